@@ -407,7 +407,7 @@ func (f *conflictFinder) findConflictingPairs() {
 		}
 	}
 	slices.SortStableFunc(forward, func(a, b *keyVersion) int { return cmp.Compare(a.minReturn, b.minReturn) })
-	latest := make([]*keyVersion, len(forward)) // longest[i] is the version in forward[:i+1] with the largest maxCall
+	latest := make([]*keyVersion, len(forward)) // latest[i] is the version in forward[:i+1] with the largest maxCall
 	for i, b := range forward {
 		latest[i] = b
 		if i > 0 {

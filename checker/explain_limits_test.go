@@ -182,7 +182,8 @@ func TestReadingTheValueOfACASProvesTheWriteThatItReplaced(t *testing.T) {
 	}
 }
 
-// The first read proves that the put of "b" took effect, but returned before that put was called.
+// The read of "c" proves that the CAS from "b" to "c" took effect, and so did the put of "b". But that read returned
+// before the put was called.
 func TestUnacknowledgedWriteIsNotDescribedAsAcknowledged(t *testing.T) {
 	h := newTestHistory().put("a", 2, 3).put("b", 5, 6).asUnknown().get("a", 8, 9).
 		get("c", 0, 1).cas("b", "c", "b", 0, 1).asUnknown()

@@ -24,8 +24,8 @@ type Survey struct {
 	maxWholeKeyOps int // the maximum length of an illegal key that is loaded whole to explain its conflict
 
 	durability durabilityCheck
-	// distantWrites holds, for each long key with a conflict, the writes that were read inside the sliding window but
-	// lie outside it.
+	// distantWrites holds, for each key whose long history has a violation, the writes outside the sliding window
+	// whose values were read inside it.
 	distantWrites map[string][]history.Op
 }
 

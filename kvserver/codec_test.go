@@ -113,8 +113,8 @@ func TestLeastRecentlyUsedSessionIsEvicted(t *testing.T) {
 	}
 }
 
-// TestResultsCachedInClientSessionsStayWithinAByteLimit fills sessions with failed CAS commands, each of which has the whole
-// current value as its result.
+// TestResultsCachedInClientSessionsStayWithinAByteLimit fills sessions with failed CAS commands, each of which has the
+// whole current value as its result.
 func TestResultsCachedInClientSessionsStayWithinAByteLimit(t *testing.T) {
 	f := newFSM(Config{})
 	key, value := []byte("k"), make([]byte, maxValueBytes)

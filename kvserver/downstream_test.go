@@ -137,8 +137,8 @@ func TestWritesReachDownstreamCacheBeforeClientGetsReply(t *testing.T) {
 	}
 }
 
-// TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites checks how long a client waits and which reply it gets, for each behaviour
-// of the cache and each downstream setting.
+// TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites checks how long a client waits and which reply it gets, for
+// each behaviour of the cache and each downstream setting.
 func TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites(t *testing.T) {
 	const slow = 60 * time.Millisecond
 	refuse := func(int) string { return "-ERR out of order\r\n" }

@@ -205,8 +205,8 @@ func TestLeaderRefusesReadsDuringShutdown(t *testing.T) {
 	}
 }
 
-// TestWritesStayQueuedOnceTheProposersContextIsCancelled checks that a proposer whose context has ended takes no write from its
-// queue, where the shutdown will refuse it.
+// TestWritesStayQueuedOnceTheProposersContextIsCancelled checks that a proposer whose context has ended takes no write
+// from its queue, where the shutdown will refuse it.
 func TestWritesStayQueuedOnceTheProposersContextIsCancelled(t *testing.T) {
 	s := startCluster(t, 1, configureStableLeader, nil).nodes[0].srv
 	canceled, cancel := context.WithCancel(t.Context())

@@ -81,8 +81,8 @@ func TestLockHoldFaultAddsRequestedLatency(t *testing.T) {
 	}
 }
 
-// TestLockFaultProlongsTheRequestedPercentageOfCriticalSections checks that the fault lengthens exactly the requested share of critical
-// sections.
+// TestLockFaultProlongsTheRequestedPercentageOfCriticalSections checks that the fault lengthens exactly the requested
+// share of critical sections.
 func TestLockFaultProlongsTheRequestedPercentageOfCriticalSections(t *testing.T) {
 	for _, share := range []float64{1, 10, 33, 50, 100} {
 		h := activeLockHold{LockHold: LockHold{Which: "read", Share: share}}

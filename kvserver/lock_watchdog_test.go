@@ -57,7 +57,8 @@ func releaseReadLock(k *testCluster) bool {
 	return false
 }
 
-// TestLockWatchdogLimitsTheNumberOfDumpFilesAndTrackedWaiters checks the limits on the number of dump files and on the number of tracked waiters.
+// TestLockWatchdogLimitsTheNumberOfDumpFilesAndTrackedWaiters checks the limits on the number of dump files and on the
+// number of tracked waiters.
 func TestLockWatchdogLimitsTheNumberOfDumpFilesAndTrackedWaiters(t *testing.T) {
 	w := &lockWatchdog{dumpDir: t.TempDir()}
 	for range maxDumps + 3 {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestColdCacheFillsUnderOverloadOnlyIfQueueWaitIsLimited checks that an empty cache fills at a low read rate. At a high rate its misses time out,
-// so it fills only if the queue wait is limited.
+// TestColdCacheFillsUnderOverloadOnlyIfQueueWaitIsLimited checks that an empty cache fills at a low read rate. At a
+// high rate its misses time out, so it fills only if the queue wait is limited.
 func TestColdCacheFillsUnderOverloadOnlyIfQueueWaitIsLimited(t *testing.T) {
 	const keys, ms = 500, Duration(time.Millisecond)
 	for name, tt := range map[string]struct {

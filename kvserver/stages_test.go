@@ -15,8 +15,8 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder follows one write and one read through the trace records of all nodes. Every stage
-// must be present, in order.
+// TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder follows one write and one read through the trace records of
+// all nodes. Every stage must be present, in order.
 func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 	dir := t.TempDir()
 	file := func(id string) string { return filepath.Join(dir, id, "stages.bin") }

@@ -38,8 +38,8 @@ func TestInvalidAuthTLSRestartAndShardSettingsAreRejected(t *testing.T) {
 	}
 }
 
-// TestStoredPlanMasksCredentialsAndRecordsRestartPolicyAndShard checks that credentials are masked, that restart policies are recorded, and that
-// a key in a node selector is replaced by its shard.
+// TestStoredPlanMasksCredentialsAndRecordsRestartPolicyAndShard checks that credentials are masked, that restart
+// policies are recorded, and that a key in a node selector is replaced by its shard.
 func TestStoredPlanMasksCredentialsAndRecordsRestartPolicyAndShard(t *testing.T) {
 	const byKey = "for: 1s, process.kill: {on: leader of key a}" // the key "a" hashes to slot 15495
 	for _, tt := range []struct{ target, fault, want string }{

@@ -35,9 +35,10 @@ func editedSmallScenario(pairs ...string) string {
 // smallScenarioFault is the only fault of smallScenario, as it is written there.
 const smallScenarioFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
 
-// TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded covers YAML aliases, the extends field and environment variables. Each file must parse to
-// the same scenario as its expanded equivalent, and the JSON schema must accept it. The source that Load returns must
-// parse to the same scenario in another directory and with other environment variables.
+// TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded covers YAML aliases, the extends field and environment
+// variables. Each file must parse to the same scenario as its expanded equivalent, and the JSON schema must accept it.
+// The source that Load returns must parse to the same scenario in another directory and with other environment
+// variables.
 func TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded(t *testing.T) {
 	schema := decodedSchema(t)
 	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
@@ -121,7 +122,8 @@ func TestYAMLAliasesParentFilesAndEnvironmentVariablesAreExpanded(t *testing.T) 
 	}
 }
 
-// TestErrorsInInheritedFilesAndYAMLAliasesPointAtTheSourceLine covers errors in inherited files, YAML aliases and environment variables.
+// TestErrorsInInheritedFilesAndYAMLAliasesPointAtTheSourceLine covers errors in inherited files, YAML aliases and
+// environment variables.
 func TestErrorsInInheritedFilesAndYAMLAliasesPointAtTheSourceLine(t *testing.T) {
 	bomb := "x-0: &a0 [x, x, x, x]\n"
 	for i := range 12 {
@@ -167,8 +169,8 @@ func TestErrorsInInheritedFilesAndYAMLAliasesPointAtTheSourceLine(t *testing.T) 
 	}
 }
 
-// TestFaultsFromAParentScenarioGetTheLineOfTheExtendsField checks that a fault from a parent file has the line number of the "extends"
-// field.
+// TestFaultsFromAParentScenarioGetTheLineOfTheExtendsField checks that a fault from a parent file has the line number
+// of the "extends" field.
 func TestFaultsFromAParentScenarioGetTheLineOfTheExtendsField(t *testing.T) {
 	s, err := Parse([]byte("name: mine\nextends: quickstart\nexpect: [linearizable]\ntags: [a]"), "x.yaml")
 	if err != nil || s.Timeline.Faults[1].Line != 2 || s.Expect[0].Line != 3 || s.Tags[0] != "a" {
@@ -176,8 +178,8 @@ func TestFaultsFromAParentScenarioGetTheLineOfTheExtendsField(t *testing.T) {
 	}
 }
 
-// TestEnvironmentVariablesAreNotExpandedInStoreConfigOrKeyNames checks that ${X} is left unchanged in the store's own configuration and in the
-// key name of a node selector.
+// TestEnvironmentVariablesAreNotExpandedInStoreConfigOrKeyNames checks that ${X} is left unchanged in the store's own
+// configuration and in the key name of a node selector.
 func TestEnvironmentVariablesAreNotExpandedInStoreConfigOrKeyNames(t *testing.T) {
 	t.Setenv("X", "1")
 	src := editedSmallScenario("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}",

@@ -88,7 +88,8 @@ func TestInvalidMitigationsAreRejectedWithLineAndColumn(t *testing.T) {
 	}
 }
 
-// TestExpectationAboutAMitigationIsRejectedIfScenarioHasNone uses an expectation about the time after a fix, in a timeline without fixes.
+// TestExpectationAboutAMitigationIsRejectedIfScenarioHasNone uses an expectation about the time after a fix, in a
+// timeline without fixes.
 func TestExpectationAboutAMitigationIsRejectedIfScenarioHasNone(t *testing.T) {
 	text := strings.Replace(scenarioWithFixes(""), "  fixes:\n", "", 1)
 	if _, err := Parse([]byte(text), "x.yaml"); err == nil ||

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/report/lessons"
 )
 
-// TestEveryTutorialScenarioChecksBaselineSlowdownDiagnosisAndMitigation checks that each tutorial scenario of `brownout learn` has expectations
-// for the baseline, the slowdown, the diagnosis and the fix.
+// TestEveryTutorialScenarioChecksBaselineSlowdownDiagnosisAndMitigation checks that each tutorial scenario of `brownout
+// learn` has expectations for the baseline, the slowdown, the diagnosis and the fix.
 func TestEveryTutorialScenarioChecksBaselineSlowdownDiagnosisAndMitigation(t *testing.T) {
 	all := ListLessons()
 	for _, e := range all {

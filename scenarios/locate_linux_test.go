@@ -10,8 +10,8 @@ import (
 	"brownout/faults"
 )
 
-// TestUnsupportedFaultErrorGivesLineAndColumnInTheScenarioFile checks that the positions refer to the user's file, even if --set
-// overrides add lines to the text.
+// TestUnsupportedFaultErrorGivesLineAndColumnInTheScenarioFile checks that the positions refer to the user's file, even
+// if --set overrides add lines to the text.
 func TestUnsupportedFaultErrorGivesLineAndColumnInTheScenarioFile(t *testing.T) {
 	const src = `version: 1
 name: big
@@ -66,8 +66,8 @@ timeline:
 	}
 }
 
-// TestErrorLineRefersToTheUsersFileNotTheMergedScenario checks that the line number refers to the user's file, and not to the text that
-// results from merging it with its parent.
+// TestErrorLineRefersToTheUsersFileNotTheMergedScenario checks that the line number refers to the user's file, and not
+// to the text that results from merging it with its parent.
 func TestErrorLineRefersToTheUsersFileNotTheMergedScenario(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +

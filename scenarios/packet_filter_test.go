@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestInvalidPortsMTUsAndIdleTimesOfNetworkFaultsAreRejected covers port filters, MTU sizes, idle times and bandwidth traces.
+// TestInvalidPortsMTUsAndIdleTimesOfNetworkFaultsAreRejected covers port filters, MTU sizes, idle times and bandwidth
+// traces.
 func TestInvalidPortsMTUsAndIdleTimesOfNetworkFaultsAreRejected(t *testing.T) {
 	for _, tt := range []struct{ fault, want string }{
 		{"for: 3s, net.partition: {from: n1, port: 2380}", "port:2380"},

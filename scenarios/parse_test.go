@@ -468,7 +468,8 @@ func TestLoopDeviceFaultsConflictWithFUSEFaults(t *testing.T) {
 	}
 }
 
-// TestFaultsThatNeedFUSEAreRejectedIfTheDiskDoesNotUseIt checks which faults are accepted for each value of target.disk.
+// TestFaultsThatNeedFUSEAreRejectedIfTheDiskDoesNotUseIt checks which faults are accepted for each value of
+// target.disk.
 func TestFaultsThatNeedFUSEAreRejectedIfTheDiskDoesNotUseIt(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},

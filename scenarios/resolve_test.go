@@ -192,8 +192,8 @@ func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 	}
 }
 
-// TestPlanOmitsDefaultsOfFaultParametersThatWouldHaveNoEffect checks that a plan omits the default value of a fault parameter that has no
-// effect in combination with the given parameters.
+// TestPlanOmitsDefaultsOfFaultParametersThatWouldHaveNoEffect checks that a plan omits the default value of a fault
+// parameter that has no effect in combination with the given parameters.
 func TestPlanOmitsDefaultsOfFaultParametersThatWouldHaveNoEffect(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestRequestNameIsNotMaskedEvenIfItEqualsAPassword checks that the stored plan keeps the name of a request even if a password has the same
-// text.
+// TestRequestNameIsNotMaskedEvenIfItEqualsAPassword checks that the stored plan keeps the name of a request even if a
+// password has the same text.
 func TestRequestNameIsNotMaskedEvenIfItEqualsAPassword(t *testing.T) {
 	const text = `version: 1
 name: shop

@@ -162,8 +162,8 @@ func TestCommandLineAcceptsAlternativeSpellingsOfValues(t *testing.T) {
 	}
 }
 
-// TestRaisingACPUQuotaAcceptsTheSameUnitsAsSettingIt checks that a limit.raise fix accepts the same units as the cpu.quota fault whose
-// limit it raises.
+// TestRaisingACPUQuotaAcceptsTheSameUnitsAsSettingIt checks that a limit.raise fix accepts the same units as the
+// cpu.quota fault whose limit it raises.
 func TestRaisingACPUQuotaAcceptsTheSameUnitsAsSettingIt(t *testing.T) {
 	src := strings.Replace(smallScenarioWithField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
 		"  fixes: [{at: 1s, limit.raise: {fault: F1, to: 2 CPUs}}]\n  recovery:", 1)

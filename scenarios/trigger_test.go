@@ -8,7 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestEventTriggeredFaultsGetADefaultTimeoutAndDuration checks the default trigger timeout and node downtime of faults that wait for an event.
+// TestEventTriggeredFaultsGetADefaultTimeoutAndDuration checks the default trigger timeout and node downtime of faults
+// that wait for an event.
 func TestEventTriggeredFaultsGetADefaultTimeoutAndDuration(t *testing.T) {
 	for entry, want := range map[string]struct {
 		when          string

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// TestLoadScheduleWithExcessiveRateOrTooManyZipfExponentsIsRejected checks the limits on the request rate of overlapping load entries, and on the
-// number of different Zipf exponents.
+// TestLoadScheduleWithExcessiveRateOrTooManyZipfExponentsIsRejected checks the limits on the request rate of
+// overlapping load entries, and on the number of different Zipf exponents.
 func TestLoadScheduleWithExcessiveRateOrTooManyZipfExponentsIsRejected(t *testing.T) {
 	const burst = "{at: 0s, for: 2s, rate: 1000x},"
 	var exponents string
@@ -33,8 +33,8 @@ func TestLoadScheduleWithExcessiveRateOrTooManyZipfExponentsIsRejected(t *testin
 	}
 }
 
-// TestPlanOfASlowWorkloadHashesFewerOperationsThanTheMaximum checks that the plan's hash covers the operations of the run, but fewer than the
-// usual maximum.
+// TestPlanOfASlowWorkloadHashesFewerOperationsThanTheMaximum checks that the plan's hash covers the operations of the
+// run, but fewer than the usual maximum.
 func TestPlanOfASlowWorkloadHashesFewerOperationsThanTheMaximum(t *testing.T) {
 	s, err := Parse([]byte("version: 1\nname: a\nworkload: {load: {rate: 1/min}}\n"+
 		"timeline: {baseline: 1s, load: [{at: 0s, for: 10s, rate: 100/s}]}"), "a")

@@ -38,8 +38,8 @@ func TestPaddingIsStrippedOnlyFromValuesThatAreNotCorrupted(t *testing.T) {
 	}
 }
 
-// FuzzStripPadding checks that, for any input, either the input is exactly the padded form of the result of [Padding.Strip],
-// or that result is not a token.
+// FuzzStripPadding checks that, for any input, either the input is exactly the padded form of the result of
+// [Padding.Strip], or that result is not a token.
 func FuzzStripPadding(f *testing.F) {
 	f.Add("v1~~~~~~", 8, uint8(0))
 	f.Add("v1~~~~~~+a22~~~~+a23~~~~", 8, uint8(0))

@@ -16,7 +16,7 @@ type Fix struct {
 	Config map[string]string `json:"config,omitempty"` // target-specific settings
 	Line   int               `json:"line"`             // line in the scenario file
 
-	// for an action, the minimum length of the period that `during` refers to
+	// For is the minimum length of the period over which an expectation "during" this action is measured.
 	For      time.Duration `json:"for_ns,omitempty"`
 	Commands *Commands     `json:"commands,omitempty"`
 }

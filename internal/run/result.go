@@ -441,7 +441,7 @@ type Diagnosis struct {
 	Text   string `json:"text,omitempty"`   // one-sentence summary
 	// Suspects holds the candidate root causes, ordered by the time of their slowdown, and then the strongest first.
 	Suspects []Suspect  `json:"suspects"`
-	Slow     []SlowTime `json:"slow,omitempty"`
+	Slow     []SlowTime `json:"slow,omitempty"`     // the periods in which clients were slowed
 	BlackBox bool       `json:"blackbox,omitempty"` // the diagnosis did not use the target's own metrics and traces
 	Missing  []string   `json:"missing,omitempty"`  // data sources that were unavailable
 

@@ -208,8 +208,8 @@ func samplesFromSlice(all []Sample) Samples {
 	return func(int64, int64) iter.Seq[Sample] { return slices.Values(all) }
 }
 
-// TestLimitIsRoundedDownToAHistogramBucketBoundary checks roundDown against a real Hist. Windows with more than maxExactValues
-// samples are judged by the histogram's rounded quantiles.
+// TestLimitIsRoundedDownToAHistogramBucketBoundary checks roundDown against a real Hist. Windows with more than
+// maxExactValues samples are judged by the histogram's rounded quantiles.
 func TestLimitIsRoundedDownToAHistogramBucketBoundary(t *testing.T) {
 	median := func(v int64) int64 {
 		var h Hist

@@ -55,8 +55,8 @@ func dialFakeServer(t *testing.T, reply func([]string) string) net.Conn {
 	return client
 }
 
-// TestLoadStopsAtCommandLimitTimeLimitOrUnexpectedReply checks that the load stops after a number of commands, after a duration, or at an
-// unexpected reply.
+// TestLoadStopsAtCommandLimitTimeLimitOrUnexpectedReply checks that the load stops after a number of commands, after a
+// duration, or at an unexpected reply.
 func TestLoadStopsAtCommandLimitTimeLimitOrUnexpectedReply(t *testing.T) {
 	get := func(b []byte, i int64) []byte { return Append(b, "GET", fmt.Sprint("k", i)) }
 	answer := func(words []string) string {

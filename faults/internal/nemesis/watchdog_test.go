@@ -82,8 +82,8 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 	}
 }
 
-// TestFaultUndoneByAnotherProgramIsDetectedAfterALeaderChange uses a fault that follows the leader, and that was active for
-// longer on the first leader.
+// TestFaultUndoneByAnotherProgramIsDetectedAfterALeaderChange uses a fault that follows the leader, and that was active
+// for longer on the first leader.
 func TestFaultUndoneByAnotherProgramIsDetectedAfterALeaderChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()

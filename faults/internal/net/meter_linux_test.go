@@ -56,8 +56,8 @@ func TestOverlongDelayListIsRejectedAtParseTime(t *testing.T) {
 	}
 }
 
-// TestEmulatedDelaysFitTheRequestedDistributionAndNoOther checks that the link emulator's delays fit the distribution that a
-// meter expects, and no other distribution.
+// TestEmulatedDelaysFitTheRequestedDistributionAndNoOther checks that the link emulator's delays fit the distribution
+// that a meter expects, and no other distribution.
 func TestEmulatedDelaysFitTheRequestedDistributionAndNoOther(t *testing.T) {
 	const add = 20 * testTick
 	for _, dist := range []wire.Dist{wire.Uniform, wire.Normal, wire.Pareto} {

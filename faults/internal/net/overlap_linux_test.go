@@ -134,8 +134,8 @@ func TestPacketLossVerdictCombinesSamplesFromAllLinks(t *testing.T) {
 	}
 }
 
-// TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter checks that the mean slope of the arrival times of many
-// packet trains is right, although jitter makes each single train unreliable.
+// TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter checks that the mean slope of the arrival times of
+// many packet trains is right, although jitter makes each single train unreliable.
 func TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const gap, jitter, trains = 1.2e6, 5e6, 200

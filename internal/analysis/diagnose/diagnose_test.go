@@ -150,8 +150,8 @@ func TestSlowdownThatNoMetricShowsIsReportedAsUnexplained(t *testing.T) {
 	}
 }
 
-// TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds checks that a slow disk counts as an effect of throttling while the
-// node is throttled, and as a cause of its own if it stays slow afterwards.
+// TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds checks that a slow disk counts as an effect of throttling while
+// the node is throttled, and as a cause of its own if it stays slow afterwards.
 func TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds(t *testing.T) {
 	quota := map[string]float64{"n1 cgroup.throttled_ns": 8e8, "n1 cgroup.throttled": 4}
 	disk := map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 100}

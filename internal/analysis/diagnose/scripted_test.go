@@ -135,7 +135,7 @@ func (r scriptedRun) ops() (ops []history.Op) {
 }
 
 func (r scriptedRun) samples() (out []run.Sample) {
-	// There is one call every 2^24 ns, a little more than one for each write. A power of two keeps the means exact.
+	// The counters count one system call every 2^24 ns. A power of two keeps the means exact.
 	const callsPerSample = float64(scanStep) / (1 << 24)
 	totals := map[[2]string]float64{}
 	for at := int64(0); at <= r.end(); at += scanStep {

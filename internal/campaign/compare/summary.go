@@ -25,8 +25,8 @@ const (
 	// EventsPerSecond is the unit of the rate of a telemetry series. Unlike throughput, a higher rate need not be
 	// better.
 	EventsPerSecond Unit = "events_per_s"
-	// SeriesPercent is the unit of a percentage from a telemetry series. Its changes are ratios, whereas those of
-	// Percent are differences.
+	// SeriesPercent is the unit of a percentage from a telemetry series. Two runs are compared by the ratio of such
+	// values, and by the difference of values in Percent.
 	SeriesPercent Unit = "%"
 )
 

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestMessageDeliveryLatencyIsChartedSeparatelyFromRequestLatency checks that their latency gets a line of its own, and is not included in
-// the totals.
+// TestMessageDeliveryLatencyIsChartedSeparatelyFromRequestLatency checks that their latency gets a line of its own, and
+// is not included in the totals.
 func TestMessageDeliveryLatencyIsChartedSeparatelyFromRequestLatency(t *testing.T) {
 	line := newTimeline()
 	line.background = backgroundKinds(run.Result{}, "watch")

@@ -71,8 +71,8 @@ func TestChartNumbersMarshalWithFourSignificantDigits(t *testing.T) {
 	}
 }
 
-// TestBlockedWritesCountAsAnOutageButIdleGapsDoNot checks that blocked writes are reported as an outage, and that the pauses between infrequent
-// operations are not.
+// TestBlockedWritesCountAsAnOutageButIdleGapsDoNot checks that blocked writes are reported as an outage, and that the
+// pauses between infrequent operations are not.
 func TestBlockedWritesCountAsAnOutageButIdleGapsDoNot(t *testing.T) {
 	s := outageDetector{opClass: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {

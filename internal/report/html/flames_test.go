@@ -143,8 +143,8 @@ func TestFlameGraphComparisonIgnoresStatisticallyInsignificantDifferences(t *tes
 	}
 }
 
-// TestReferencePeriodIsTitledBaselineOnlyInsideTheBaselinePhase checks that the period with which a slowdown is compared is titled "baseline" if it lies
-// in the baseline phase, and "reference" otherwise.
+// TestReferencePeriodIsTitledBaselineOnlyInsideTheBaselinePhase checks that the period with which a slowdown is
+// compared is titled "baseline" if it lies in the baseline phase, and "reference" otherwise.
 func TestReferencePeriodIsTitledBaselineOnlyInsideTheBaselinePhase(t *testing.T) {
 	phases := []run.Phase{{Name: "baseline", Start: 2e9, End: 6e9}}
 	for start, want := range map[int64]string{0: "reference", 2e9: "baseline", 11e9: "reference"} {

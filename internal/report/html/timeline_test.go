@@ -25,8 +25,8 @@ func TestLatencyBucketsAreNarrowAndContiguous(t *testing.T) {
 	}
 }
 
-// TestDownsamplingAChartKeepsOperationCountsAndLatencyQuantiles compares a timeline's counts and quantiles with the exact
-// values, for runs that are shorter and longer than its initial slices cover.
+// TestDownsamplingAChartKeepsOperationCountsAndLatencyQuantiles compares a timeline's counts and quantiles with the
+// exact values, for runs that are shorter and longer than its initial slices cover.
 func TestDownsamplingAChartKeepsOperationCountsAndLatencyQuantiles(t *testing.T) {
 	for _, length := range []int64{50e6, 20e9, 3600e9} {
 		line := newTimeline()

@@ -48,7 +48,8 @@ func TestTopologyDiagramShowsFaultyLinkDirectionsAndLeader(t *testing.T) {
 	}
 }
 
-// TestFaultyNodesAreNamedIfFewAndCountedIfMany checks that a few nodes or links are listed by name, and that many are only counted.
+// TestFaultyNodesAreNamedIfFewAndCountedIfMany checks that a few nodes or links are listed by name, and that many are
+// only counted.
 func TestFaultyNodesAreNamedIfFewAndCountedIfMany(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":                        "",

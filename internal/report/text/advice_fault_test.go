@@ -8,7 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestAdviceForAnUnverifiedFaultDependsOnWhatItsProbeMeasured checks that the advice depends on what the fault's probe measured.
+// TestAdviceForAnUnverifiedFaultDependsOnWhatItsProbeMeasured checks that the advice depends on what the fault's probe
+// measured.
 func TestAdviceForAnUnverifiedFaultDependsOnWhatItsProbeMeasured(t *testing.T) {
 	type values = map[string]any
 	delay := values{"add_ns": 3e9}

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestReportSuggestsTheRemedyForAFaultThatCouldNotBeInjected checks that the advice repeats the remedy that was recorded for a fault that could not
-// be injected.
+// TestReportSuggestsTheRemedyForAFaultThatCouldNotBeInjected checks that the advice repeats the remedy that was
+// recorded for a fault that could not be injected.
 func TestReportSuggestsTheRemedyForAFaultThatCouldNotBeInjected(t *testing.T) {
 	const why = "not applied: n1 uses 10.5 MiB, so use 13 MiB or more; a lower limit would kill the node"
 	r := run.Result{

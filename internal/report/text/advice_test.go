@@ -14,8 +14,8 @@ func TestInconclusiveRunGetsAdviceForItsReason(t *testing.T) {
 	}
 }
 
-// TestInconclusiveResultInOldFileFormatStillSuggestsANextStep covers results that have no Reason field, only the message in Why. After they are
-// converted to the current format, they must get the same advice as new results.
+// TestInconclusiveResultInOldFileFormatStillSuggestsANextStep covers results that have no Reason field, only the
+// message in Why. After they are converted to the current format, they must get the same advice as new results.
 func TestInconclusiveResultInOldFileFormatStillSuggestsANextStep(t *testing.T) {
 	for _, tt := range []struct {
 		old  run.Result

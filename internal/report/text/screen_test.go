@@ -183,8 +183,8 @@ func TestMeasurementsInTextAreRoundedToThreeSignificantDigits(t *testing.T) {
 	}
 }
 
-// TestVerdictRoundsMeasuredValuesButNotTheUsersThreshold checks that the verdict's reason has rounded measurements, but quotes the limit
-// of an expectation with all its digits.
+// TestVerdictRoundsMeasuredValuesButNotTheUsersThreshold checks that the verdict's reason has rounded measurements, but
+// quotes the limit of an expectation with all its digits.
 func TestVerdictRoundsMeasuredValuesButNotTheUsersThreshold(t *testing.T) {
 	r := run.Result{
 		Verdict:      run.Inconclusive,

@@ -20,7 +20,8 @@ func TestBPFSupportCheckSucceedsOrReportsUnsupported(t *testing.T) {
 	}
 }
 
-// TestLoadingBPFProgramsWithoutPrivilegesReturnsUnsupportedError loads the programs from a thread that has dropped its capabilities.
+// TestLoadingBPFProgramsWithoutPrivilegesReturnsUnsupportedError loads the programs from a thread that has dropped its
+// capabilities.
 func TestLoadingBPFProgramsWithoutPrivilegesReturnsUnsupportedError(t *testing.T) {
 	needs.Host(t, needs.Root)
 	answer := make(chan error)

@@ -347,8 +347,8 @@ func (tracker *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags)
 	r.recordWrite(flags, tracker.now)
 }
 
-// inferStalledRequest creates a request for the reply that t is writing, if the real request began while tracing was
-// paused and has lasted long since. Otherwise it returns nil. This case matters because a stall that stops all clients
+// inferStalledRequest returns a record for the request that t is replying to, if that request began while tracing was
+// paused and is slow. Otherwise it returns nil. This case matters because a stall that stops all clients
 // of a busy server nearly always begins while tracing is paused.
 func (tracker *Tracker) inferStalledRequest(s *socket, t *thread) *request {
 	s.missedEvents = false

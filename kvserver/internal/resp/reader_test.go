@@ -88,8 +88,8 @@ func arrayOfHugeBulks(n int) string {
 	return fmt.Sprintf("*%d\r\n%s", n, strings.Repeat(one, n))
 }
 
-// TestRetainedCommandsAreNotOverwrittenWhenTheReadBufferIsRefilled checks that the commands returned before a call of Pin do not change when the read buffer
-// is refilled.
+// TestRetainedCommandsAreNotOverwrittenWhenTheReadBufferIsRefilled checks that the commands returned before a call of
+// Pin do not change when the read buffer is refilled.
 func TestRetainedCommandsAreNotOverwrittenWhenTheReadBufferIsRefilled(t *testing.T) {
 	var in, want []byte
 	for i := range 2000 {

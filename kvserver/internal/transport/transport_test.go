@@ -231,8 +231,8 @@ func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestEntriesSentBeforeRaftRequestsThemAreNotSentAgain checks that entries that SendAhead sends are sent only once, and that
-// Raft gets their reply when it asks to send them.
+// TestEntriesSentBeforeRaftRequestsThemAreNotSentAgain checks that entries that SendAhead sends are sent only once, and
+// that Raft gets their reply when it asks to send them.
 func TestEntriesSentBeforeRaftRequestsThemAreNotSentAgain(t *testing.T) {
 	a, b := newTestPeer(t, 0), newTestPeer(t, 0)
 	pl, err := a.AppendEntriesPipeline("b", b.addr)
