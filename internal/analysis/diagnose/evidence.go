@@ -79,9 +79,7 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 		w.TopSuspectWaitShare = waits[0].ns / all
 	}
 	if f.before != nil {
-		for _, s := range f.baselines {
-			w.Baseline = append(w.Baseline, s)
-		}
+		w.Baseline = slices.Clone(f.baselines)
 	}
 	out := []run.Suspect{}
 	for _, s := range o.causes.Explain(w) {
