@@ -2,6 +2,7 @@ package compare
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"errors"
 	"html/template"
@@ -13,6 +14,7 @@ import (
 	"sync"
 
 	"brownout/internal/escape"
+	"brownout/internal/report/theme"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
@@ -28,7 +30,7 @@ var pageSource string
 
 var pageTemplate = sync.OnceValue(func() *template.Template {
 	funcs := template.FuncMap{"visible": escape.NonGraphic, "link": runReportURL}
-	return template.Must(template.New(PageFile).Funcs(funcs).Parse(pageSource))
+	return template.Must(theme.NewTemplate(PageFile).Funcs(funcs).Parse(pageSource))
 })
 
 // runReportURL returns the relative URL of a run's report from a page in dir, or "" if the run has no report.
@@ -48,9 +50,12 @@ func (r *Report) HTML(w io.Writer, dir string) error {
 	if r.verdict == "" {
 		tables[0], tables[1] = tables[1], tables[0] // For two stored runs, show the metrics before the settings.
 	}
+	header := theme.Header{
+		Command: "compare", Name: escape.NonGraphic(r.name), Verdict: r.verdict,
+		Headline: escape.NonGraphic(cmp.Or(r.why, "Comparison of two runs")),
+	}
 	return pageTemplate().Execute(w, map[string]any{
-		"Name": r.name, "Verdict": string(r.verdict), "Class": cssClassOf(r.verdict), "Why": r.why, "Sides": r.sides,
-		"Notes": r.notes, "Tables": tables, "Dir": dir,
+		"Header": header, "Sides": r.sides, "Notes": r.notes, "Tables": tables, "Dir": dir,
 	})
 }
 

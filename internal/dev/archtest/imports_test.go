@@ -16,8 +16,8 @@ const module = "brownout"
 // analysisPackages are the packages that analyse a run. They read only the run's files.
 var analysisPackages = splitPaths(`checker internal/analysis internal/campaign/compare internal/escape internal/history internal/plan
 	internal/quantity internal/report/ci internal/report/export internal/report/html internal/report/otlp
-	internal/report/plot internal/report/serve internal/report/text internal/run internal/selector internal/stats
-	internal/workload/catalog`)
+	internal/report/plot internal/report/serve internal/report/text internal/report/theme internal/run
+	internal/selector internal/stats internal/workload/catalog`)
 
 // enginePackages are the packages that execute a test plan on a running cluster.
 var enginePackages = splitPaths("internal/observe internal/session internal/livecluster internal/testbed")

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/history"
 )
 
-// Indices into the colour palette of web/page.css. Kinds of operation use the indices 0 to 4. Further kinds get
+// Indices into the colour palette of package theme. Kinds of operation use the indices 0 to 4. Further kinds get
 // generated colours, starting at firstGeneratedColour.
 const (
 	grey                 = 6

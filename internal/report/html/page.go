@@ -22,6 +22,7 @@ import (
 
 	"brownout/internal/escape"
 	"brownout/internal/report/text"
+	"brownout/internal/report/theme"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
@@ -89,7 +90,7 @@ func render(v *pageView, charts Charts) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	style := mustReadEmbedded("uplot/uPlot.min.css") + mustReadEmbedded("page.css")
+	style := mustReadEmbedded("uplot/uPlot.min.css") + theme.Stylesheet + mustReadEmbedded("page.css")
 	library := mustReadEmbedded("uplot/uPlot.iife.min.js")
 	program := bundleScripts()
 	v.Data = data
@@ -112,12 +113,21 @@ func render(v *pageView, charts Charts) ([]byte, error) {
 	}
 }
 
+// Header returns the top of the page.
+func (v *pageView) Header() theme.Header {
+	header := theme.Header{Command: "run", Name: v.Scenario, Verdict: v.Verdict, Headline: v.Headline}
+	if v.Verdict == "" {
+		header.Label = "no verdict"
+	}
+	return header
+}
+
 // maxPageBytes is the page size above which [render] drops log lines.
 const maxPageBytes = 950_000
 
 // pageTemplate is parsed on first use, so that the helper processes of a run do not pay for parsing it at startup.
 var pageTemplate = sync.OnceValue(func() *template.Template {
-	diagrams := template.Must(template.New("page.html").Funcs(templateFuncs).Parse(text.DiagramTemplates))
+	diagrams := template.Must(theme.NewTemplate("page.html").Funcs(templateFuncs).Parse(text.DiagramTemplates))
 	return template.Must(diagrams.ParseFS(webFiles, "web/page.html"))
 })
 

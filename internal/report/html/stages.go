@@ -50,7 +50,7 @@ var stageCategories = []stageCategory{
 	{"not recorded", "not covered by any trace record", []string{trace.StageNotRecorded}},
 }
 
-// categoryColours holds the palette index in page.css for each entry of stageCategories.
+// categoryColours holds the palette index for each entry of stageCategories.
 var categoryColours = []int{7, 6, 5, 4, 3, 0, 2, 1, 8, 9, 10}
 
 // categoryOf returns the index of a stage's category.

@@ -158,7 +158,6 @@ var templateFuncs = template.FuncMap{
 	"losses":   text.DescribeLostWriteGroups,
 	"example":  text.DescribeLostWrite,
 	"join":     func(s []string) string { return strings.Join(s, ", ") },
-	"upper":    func(v run.Verdict) string { return strings.ToUpper(string(v)) },
 	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
 	"value":    func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
 	"quantity": formatMetricValue,

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"brownout/internal/report/html"
+	"brownout/internal/report/theme"
 )
 
 // A Site serves the runs of one directory.
@@ -84,6 +85,7 @@ func (s *Site) Handler() http.Handler {
 	mux.HandleFunc("GET /{$}",
 		func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, web, "runs.html") })
 	mux.Handle("GET /web/", http.StripPrefix("/web", http.FileServerFS(web)))
+	mux.HandleFunc("GET /theme.css", serveStylesheet)
 	mux.HandleFunc("GET /runs.json", s.serveList)
 	mux.HandleFunc("GET /beside.json", s.serveOverlay)
 	mux.HandleFunc("GET /runs/{run}", s.serveReport)
@@ -128,6 +130,11 @@ func (s *Site) acceptsHost(host string) bool {
 		return true
 	}
 	return isLoopback(host) || (s.hostName != "" && strings.EqualFold(host, s.hostName))
+}
+
+func serveStylesheet(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "text/css; charset=utf-8")
+	http.ServeContent(w, r, "", time.Time{}, strings.NewReader(theme.Stylesheet))
 }
 
 func (s *Site) serveList(w http.ResponseWriter, r *http.Request) {

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/escape"
 	hist "brownout/internal/history"
 	"brownout/internal/quantity"
+	"brownout/internal/report/theme"
 	"brownout/internal/run"
 )
 
@@ -123,15 +124,17 @@ func (b *DiagramBar) setPosition(from, to int64) {
 //go:embed diagram.html
 var DiagramTemplates string
 
-var diagramTemplate = template.Must(template.New("").Parse(DiagramTemplates))
+var diagramTemplate = template.Must(theme.NewTemplate("").Parse(DiagramTemplates))
 
 // renderPage renders the diagram as a standalone HTML page. If runID is not empty, the page links to that run's report.
 func (d Diagram) renderPage(runID string) ([]byte, error) {
 	var b strings.Builder
+	header := theme.Header{Command: "check", Name: cmp.Or(runID, "history"), Verdict: run.Violation, Headline: d.Heading}
 	err := diagramTemplate.ExecuteTemplate(&b, "violation", struct {
 		Diagram
-		Run string
-	}{d, runID})
+		Header theme.Header
+		Run    string
+	}{d, header, runID})
 	if err != nil {
 		return nil, fmt.Errorf("render a violation: %w", err)
 	}

@@ -1,4 +1,4 @@
-// The page's colours are in page.css, for light and dark; canvases have to ask for them.
+// The page's colours are in theme.css, for light and dark; canvases have to ask for them.
 
 /**
  * @param {string} name
