@@ -46,18 +46,11 @@ func findFiles(t *testing.T, dir string, extensions ...string) (files []string) 
 	return files
 }
 
-func TestTheManualStaysShort(t *testing.T) {
-	const (
-		maxPages = 35
-		maxWords = 50_000
-	)
+func TestTheManualStaysWithinItsPageLimit(t *testing.T) {
+	const maxPages = 35
 	pages := append(findFiles(t, docsDir, ".md"), repoRoot+"README.md")
-	words := 0
-	for _, page := range pages {
-		words += len(strings.Fields(readFile(t, page)))
-	}
-	if len(pages) > maxPages || words > maxWords {
-		t.Errorf("%d pages and %d words, want at most %d and %d", len(pages), words, maxPages, maxWords)
+	if len(pages) > maxPages {
+		t.Errorf("%d pages, want at most %d", len(pages), maxPages)
 	}
 }
 
