@@ -20,7 +20,7 @@ func TestMessageDeliveryLatencyIsChartedSeparatelyFromRequestLatency(t *testing.
 	for _, l := range clientCharts(run.Result{}, line)[0].Lines {
 		got += fmt.Sprint(l.Text, l.Values)
 	}
-	if want := "p50[10]p99[10]p99(delivery)[50]"; got != want {
+	if want := "p99[10]p50(put)[10]p99(delivery)[50]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

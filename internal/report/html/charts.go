@@ -77,6 +77,9 @@ type Limit struct {
 	Text    string  `json:"text"`
 	Verdict string  `json:"verdict"`
 	Colour  int     `json:"colour"` // the colour of the chart line that the limit applies to
+	// OffChart is the side of the chart beyond which a distant limit lies: "above", "below" or "after". Such a limit
+	// gets only a label at that edge, because an axis that reached it would flatten the lines.
+	OffChart string `json:"off,omitempty"`
 }
 
 // Numbers is a list of values that is encoded as JSON with four significant digits. NaN is encoded as null.
@@ -121,7 +124,8 @@ func (c latencyCurve) String() string { return strings.TrimSuffix(c.quantile+"("
 // maxCurves is the number of latency lines that a reader can still distinguish in one chart.
 const maxCurves = 6
 
-// clientCharts returns the charts of client metrics: latency, throughput, errors and the heat map.
+// clientCharts returns the charts of client metrics: latency with its heat map, throughput, errors and,
+// for a load with many kinds of operation, the median latency of each kind.
 func clientCharts(r run.Result, t *timeline) []Chart {
 	limits := expectationLimits(r, t)
 	kinds := slices.Clone(t.kinds)
@@ -136,8 +140,11 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	}
 	if text.HasOnlyMeanLatencies(r) {
 		curves = []latencyCurve{{metric.Mean, "all"}}
-	} else if len(curves) == 0 {
-		curves = []latencyCurve{{"p50", "all"}, {"p99", "all"}}
+	} else {
+		if len(curves) == 0 {
+			curves = []latencyCurve{{"p99", "all"}}
+		}
+		curves = t.withMedianCurves(curves)
 	}
 	delivery := string(history.Delivery)
 	if slices.Contains(t.kinds, history.Delivery) &&
@@ -147,6 +154,9 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	x := t.midpoints()
 	colours := operationColours(kinds)
 	response := Chart{ID: "response", Unit: "ns", XAxis: "time", Log: true, ShowLabels: true, X: x}
+	if !text.HasOnlyMeanLatencies(r) {
+		response.Heat = t.heatMap()
+	}
 	drawn := map[string]int{}
 	for _, c := range curves {
 		line := Line{Text: c.String(), Colour: colours[c.kind], Dash: drawn[c.kind], Values: t.latencies(c)}
@@ -186,18 +196,105 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 			response.Limits = append(response.Limits, l.Limit)
 		}
 	}
-	heat := Chart{ID: "heat", Unit: "ns", XAxis: "time", Log: true, X: x, Heat: t.heatMap()}
+	response.markDistantLimits()
+	rate.markDistantLimits()
+	medians := Chart{ID: mediansChartID, Unit: "ns", XAxis: "time", Log: true, X: x}
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
-		if slices.Contains(t.background, kind) {
+		if !slices.Contains(t.background, kind) {
+			c := latencyCurve{"p50", string(kind)}
+			line := Line{Text: c.String(), Colour: colours[c.kind], Values: t.latencies(c)}
+			medians.Lines = append(medians.Lines, line)
+		}
+	}
+	if len(medians.Lines) <= 2 { // The latency chart already has a line for reads and one for writes.
+		return []Chart{response, rate, errors}
+	}
+	return []Chart{response, rate, errors, medians}
+}
+
+// mediansChartID is the id of the chart of each operation's median latency.
+const mediansChartID = "medians"
+
+// withMedianCurves adds the median latency of the most frequent write and of the most frequent read to curves, unless
+// that operation has a curve. A percentile of all operations can hide a fault that slows only reads or only writes.
+func (t *timeline) withMedianCurves(curves []latencyCurve) []latencyCurve {
+	for _, reads := range []bool{false, true} {
+		median := latencyCurve{"p50", t.mostFrequentKind(reads)}
+		if median.kind == "" {
 			continue
 		}
-		c := latencyCurve{"p50", string(kind)}
-		if kind == history.IntervalMean {
-			c = latencyCurve{metric.Mean, "all"}
+		if len(t.kinds) == 1 {
+			median.kind = string(allKinds)
 		}
-		heat.Lines = append(heat.Lines, Line{Text: c.String(), Colour: colours[c.kind], Values: t.latencies(c)})
+		isDrawn := slices.ContainsFunc(curves, func(c latencyCurve) bool {
+			return c == median || (c.kind == median.kind && len(t.kinds) > 1)
+		})
+		if !isDrawn && len(curves) < maxCurves {
+			curves = append(curves, median)
+		}
 	}
-	return []Chart{response, rate, errors, heat}
+	return curves
+}
+
+// mostFrequentKind returns the most frequent kind of read or of write, or "" if the load has none.
+func (t *timeline) mostFrequentKind(reads bool) string {
+	var mostFrequent history.Kind
+	var maxCount int64
+	for i, kind := range t.kinds {
+		if kind.IsRead() != reads || slices.Contains(t.background, kind) {
+			continue
+		}
+		var count int64
+		for k := range t.slices {
+			count += t.slices[k][i+1].due
+		}
+		if count > maxCount {
+			mostFrequent, maxCount = kind, count
+		}
+	}
+	return string(mostFrequent)
+}
+
+// A limit is distant if it lies beyond all of a chart's values by more than these factors.
+const (
+	distantOnLogAxis    = 4
+	distantOnLinearAxis = 2
+)
+
+// markDistantLimits sets [Limit.OffChart] for the limits that are far from the chart's values.
+func (c *Chart) markDistantLimits() {
+	var values []float64
+	for _, line := range c.Lines {
+		values = append(values, line.Values...)
+	}
+	if c.Heat != nil {
+		values = append(values, c.Heat.Rows...)
+	}
+	values = slices.DeleteFunc(values, func(v float64) bool { return math.IsNaN(v) || v <= 0 })
+	if len(values) == 0 {
+		return
+	}
+	low, high := 0.0, slices.Max(values)*distantOnLinearAxis // A linear axis starts at 0.
+	if c.Log {
+		low, high = slices.Min(values)/distantOnLogAxis, slices.Max(values)*distantOnLogAxis
+	}
+	for i, limit := range c.Limits {
+		switch {
+		case limit.Value > high:
+			c.Limits[i].OffChart = "above"
+		case limit.Value > 0 && limit.Value < low:
+			c.Limits[i].OffChart = "below"
+		}
+	}
+}
+
+// markLateDeadlines sets [Limit.OffChart] for the deadlines after the time end, at which the chart ends.
+func (c *Chart) markLateDeadlines(end float64) {
+	for i, limit := range c.Limits {
+		if limit.Value == 0 && limit.End > end {
+			c.Limits[i].OffChart = "after"
+		}
+	}
 }
 
 // ratePerSecond returns, for each time slice, the value of count divided by the slice's width in seconds.

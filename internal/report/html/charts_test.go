@@ -127,3 +127,55 @@ func TestOperationHasSameColourInEveryChart(t *testing.T) {
 		t.Errorf("%d lines of the operations %v", seen, colours)
 	}
 }
+
+// mixedTimeline returns 5 s of operations at 1000/s, in which the kinds take turns and each takes 1 ms.
+func mixedTimeline(kinds ...history.Kind) *timeline {
+	line := newTimeline()
+	for i := range 5000 {
+		due := int64(i) * 1e6
+		line.add(&history.Op{Kind: kinds[i%len(kinds)], Due: due, Return: due + 1e6, Outcome: history.OK})
+	}
+	line.finish()
+	return line
+}
+
+func TestLatencyChartHasHeatMapAndSeparatesReadsFromWrites(t *testing.T) {
+	for want, kinds := range map[string][]history.Kind{
+		"p99 p50(put) p50(get)": {history.CAS, history.Get, history.Put, history.Put},
+		"p99 p50":               {history.Put},
+	} {
+		chart := clientCharts(run.Result{}, mixedTimeline(kinds...))[0]
+		var names []string
+		for _, line := range chart.Lines {
+			names = append(names, line.Text)
+		}
+		if got := strings.Join(names, " "); got != want || chart.Heat == nil {
+			t.Errorf("%v: lines %q, want %q; has a heat map: %t", kinds, got, want, chart.Heat != nil)
+		}
+	}
+}
+
+func TestDistantLimitIsLeftOffTheChart(t *testing.T) {
+	result := run.Result{
+		Phases: []run.Phase{{Name: "baseline", End: 5e9}},
+		Faults: []run.Fault{{ID: "f1", Kind: "disk.delay", Start: 1e9, End: 2e9}},
+	}
+	line := mixedTimeline(history.Put)
+	for expectation, want := range map[string]string{
+		"p99 in baseline < 3ms":            "",
+		"p99 in baseline < 10s":            "above",
+		"p50 in baseline > 10us":           "below",
+		"throughput in baseline > 1/s":     "",
+		"throughput in baseline > 90000/s": "above",
+		"time_to_recover(f1) < 2s":         "",
+		"time_to_recover(f1) < 60s":        "after",
+	} {
+		result.Expectations = []run.Expectation{{Text: expectation}}
+		charts := clientCharts(result, line)
+		charts[0].markLateDeadlines(5)
+		limits := slices.Concat(charts[0].Limits, charts[1].Limits)
+		if len(limits) != 1 || limits[0].OffChart != want {
+			t.Errorf("%s: %+v, want one limit with OffChart %q", expectation, limits, want)
+		}
+	}
+}

@@ -28,12 +28,20 @@ const (
 	offCPUSampleNS = 2e8
 )
 
+// The fewest samples for which a graph is drawn. Below 2 s of thread time, a graph would show mostly chance.
+const (
+	minOnCPUSamples  = 100
+	minOffCPUSamples = 10
+)
+
 // A FlameGraph is the data of one flame graph: a node's on-CPU or off-CPU profile in each of the compared periods.
 type FlameGraph struct {
 	Node    string  `json:"node"`
 	OnCPU   bool    `json:"on"`
 	Frames  []Frame `json:"frames"`  // in depth-first order; the first is the root
 	Samples []int   `json:"samples"` // number of stack samples in each period
+	// MinSamples is the number of samples that a period needs for its graph to be drawn.
+	MinSamples int `json:"minSamples"`
 }
 
 // A Frame is one function at one position in the call tree of a flame graph.
@@ -156,7 +164,14 @@ func (p *nodeProfile) add(sample run.StackSample, period int, idle map[string]bo
 	}
 }
 
-// readFlames returns the flame graphs of a run, or nil if it has no stacks. On an error it returns what could be read.
+// hasEnoughSamples reports whether at least one of the node's graphs can be drawn.
+func (p *nodeProfile) hasEnoughSamples() bool {
+	return slices.Max(p.onCPU.sampleCounts(maxFlamePeriods, onCPUSampleNS)) >= minOnCPUSamples ||
+		slices.Max(p.offCPU.sampleCounts(maxFlamePeriods, offCPUSampleNS)) >= minOffCPUSamples
+}
+
+// readFlames returns the flame graphs of a run, or nil if no node has enough stack samples for a graph. On an error it
+// returns what could be read.
 func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 	periods := flamePeriods(res, end)
 	profiles := map[string]*nodeProfile{}
@@ -173,6 +188,7 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 			}
 		}
 	}
+	maps.DeleteFunc(profiles, func(_ string, p *nodeProfile) bool { return !p.hasEnoughSamples() })
 	if len(profiles) == 0 {
 		return nil, readErr
 	}
@@ -188,11 +204,11 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
 		out.graphs = append(out.graphs,
 			FlameGraph{
 				node, true, p.onCPU.widestFrames(sampled, onCPUSampleNS),
-				p.onCPU.sampleCounts(len(periods), onCPUSampleNS),
+				p.onCPU.sampleCounts(len(periods), onCPUSampleNS), minOnCPUSamples,
 			},
 			FlameGraph{
 				node, false, p.offCPU.widestFrames(sampled, offCPUSampleNS),
-				p.offCPU.sampleCounts(len(periods), offCPUSampleNS),
+				p.offCPU.sampleCounts(len(periods), offCPUSampleNS), minOffCPUSamples,
 			})
 	}
 	return out, readErr

@@ -154,3 +154,16 @@ func TestReferencePeriodIsTitledBaselineOnlyInsideTheBaselinePhase(t *testing.T)
 		}
 	}
 }
+
+func TestFlameGraphsAreLeftOutIfNoNodeHasEnoughSamples(t *testing.T) {
+	sample, err := json.Marshal(run.StackSample{
+		T: 1e9, IntervalNS: 1e9, Node: "n1", OnCPU: []run.Stack{{Frames: "main;work", NS: 1e8}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := fstest.MapFS{run.StacksFile: {Data: append(sample, '\n')}}
+	if got, err := readFlames(files, run.Result{}, 4e9); got != nil || err != nil {
+		t.Errorf("got %v, %v; want no graphs", got, err)
+	}
+}

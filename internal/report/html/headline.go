@@ -159,8 +159,12 @@ func withFullStop(s string) string {
 	return strings.TrimSuffix(s, ".") + "."
 }
 
-// slowdownCause returns a sentence on what slowed the clients down, or "" if no diagnosis was made.
+// slowdownCause returns a sentence on what slowed the clients down, or "" if no diagnosis was made. It also
+// returns "" for a violation, where a reader would take the cause of a slowdown for the cause of the violation.
 func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
+	if verdict == run.Violation {
+		return ""
+	}
 	var worst run.SlowTime
 	if w, _ := worstSlowdown(d.Slow, d.Text); w != nil {
 		worst = *w
@@ -169,9 +173,6 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	case run.NotChecked:
 		return withFullStop(text.SummarizeDiagnosis(d))
 	case run.AnswerNoSlowdown:
-		if verdict == run.Violation { // For a violation, it is irrelevant that the clients were not slowed down.
-			return ""
-		}
 		if d.Bottleneck != nil { // The store may have been slow throughout the run.
 			return withFullStop(d.Text)
 		}

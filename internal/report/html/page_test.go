@@ -83,3 +83,29 @@ func TestDamagedRunStillRendersAPage(t *testing.T) {
 		t.Errorf("a directory without a run: %v", err)
 	}
 }
+
+func TestHeaderOfViolationExplainsTheViolationAndNotTheLatency(t *testing.T) {
+	files := loadRecordedRun(t, "violation")
+	result, err := run.ReadResult(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conflict := result.Consistency.Violations[0]
+	result.Diagnosis = run.Diagnosis{Answer: run.AnswerUnexplained}
+	result.Faults = []run.Fault{
+		{ID: "f1", Kind: "net.loss", Start: 1, End: 2},
+		{ID: "f2", Kind: "net.delay", Start: conflict.At + 1, End: conflict.At + 2},
+	}
+	page, err := Render(withResult(t, files, result))
+	if err != nil {
+		t.Fatal(err)
+	}
+	header, _, _ := strings.Cut(string(page), "</header>")
+	for phrase, want := range map[string]bool{
+		"<b>Evidence:</b>": true, "f1 net.loss": true, "f2 net.delay": false, "Diagnosis:": false,
+	} {
+		if strings.Contains(header, phrase) != want {
+			t.Errorf("the header has %q: %t, want %t", phrase, !want, want)
+		}
+	}
+}

@@ -34,6 +34,8 @@ type pageView struct {
 	Headline string
 	Notes    []string
 	Cause    string
+	// Violation replaces Cause and Recovered in the header if the verdict is a violation.
+	Violation violationSummary
 	// Next is advice on what to do after a run that did not pass.
 	Next string
 	// Expected holds the scenario's expectations with their results.
@@ -43,8 +45,11 @@ type pageView struct {
 	// Broken holds the injected faults that the page lists.
 	Broken []faultView
 
-	Charted  bool // whether the history has operations to draw
-	Measured bool // whether the result has statistics of operations
+	Charted        bool // whether the history has operations to draw
+	Measured       bool // whether the result has statistics of operations
+	HasLimits      bool // whether the latency chart draws the limit of an expectation
+	HasBands       bool // whether the charts shade a fault, a load change or an action
+	HasMedianChart bool // whether there is a chart of each operation's median latency
 	// Worst is the slowdown that the diagnosis describes, and Others are the remaining slowdowns.
 	Worst      *run.SlowTime
 	Others     []run.SlowTime
@@ -100,12 +105,13 @@ func (v *pageView) Sections() (out []section) {
 	}
 	add("first", "Overview", v.Charted || len(v.Expected)+len(v.Broken)+len(v.Entries) > 0)
 	add("topology", "Topology", len(v.Diagrams) > 0)
-	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0 || v.Diagnosis.Bottleneck != nil)
+	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0 || v.Diagnosis.Bottleneck != nil ||
+		(v.Verdict == run.Violation && len(v.Recovered) > 0))
 	add("calls", "Call graph", v.Calls != nil)
 	add("account", "Time account", len(v.Threads)+len(v.Requests) > 0)
 	add("stages", "Requests", len(v.Stages)+len(v.Medians) > 0)
 	add("flames", "Flame graphs", v.Flames != nil)
-	add("times", "Distribution", v.Charted || v.Measured)
+	add("times", "Distribution", v.HasMedianChart || len(v.Spreads) > 0 || v.Measured)
 	add("outages", "Availability", v.Errors || len(v.Outages)+len(v.ClientErrors) > 0)
 	add("nodes", "Node metrics", len(v.Rows) > 0)
 	add("events", "Events", len(v.Events) > 0)
@@ -351,6 +357,14 @@ func (r *runData) buildView() (*pageView, Charts) {
 		Charts: clientCharts(res, c.timeline),
 	}
 	data.Marks = dropExcessMarks(slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End }))
+	data.Charts[0].markLateDeadlines(data.End)
+	v.HasLimits = slices.ContainsFunc(data.Charts[0].Limits, func(l Limit) bool { return l.OffChart == "" })
+	v.HasBands = len(data.Faults) > 0
+	v.HasMedianChart = slices.ContainsFunc(data.Charts, func(c Chart) bool { return c.ID == mediansChartID })
+	v.Violation = summarizeViolation(res, v.Conflicts)
+	if len(v.Conflicts) > 0 && v.Violation.Evidence != "" {
+		v.Conflicts[0].Sentence = "" // The header has this sentence, directly above the diagram.
+	}
 	v.About = readScenarioInfo(r.fsys)
 	v.Errors = c.hasErrors
 	addPlannedRate(&data.Charts[1], v.About.Load, res, c.timeline)

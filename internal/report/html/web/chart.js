@@ -70,12 +70,12 @@ function shareName(nines) {
 }
 
 /**
- * The values on a log scale reach from one power of ten to another, and hold the limits.
+ * Returns the scale of the y axis, which holds the lines, the heat map and the limits that are near them.
  * @param {Chart} chart
  * @returns {uPlot.Scale}
  */
 function vertical(chart) {
-	const limits = (chart.limits ?? []).map((l) => l.value).concat(chart.heat?.rows ?? []).filter((v) => v > 0);
+	const limits = (chart.limits ?? []).filter((l) => !l.off).map((l) => l.value).concat(chart.heat?.rows ?? []).filter((v) => v > 0);
 	/** @type {uPlot.Scale["range"]} */
 	const range = (_u, low, high) => {
 		const all = [low, high, ...limits].filter((v) => v !== null && (v > 0 || !chart.log));
@@ -202,7 +202,7 @@ export function draw(data, chart, at) {
 			})),
 		],
 		hooks: {
-			drawClear: [(u) => timed && drawFaults(u, data), (u) => chart.heat && drawHeat(u, chart.heat)],
+			drawClear: [(u) => timed && drawFaults(u, data, !chart.heat), (u) => chart.heat && drawHeat(u, chart.heat)],
 			draw: [(u) => timed && drawMarks(u, data), (u) => drawLimits(u, chart), (u) => labelLimits(u, chart, spill)],
 			setCursor: [
 				(u) => {

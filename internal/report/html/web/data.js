@@ -5,7 +5,7 @@
  * @typedef {{start: number, end: number, text: string, short?: string}} Band a phase or a fault
  * @typedef {{at: number, text: string, kind: string}} Mark an instant at which something happened
  * @typedef {{text: string, values: (number | null)[], colour: number, dash?: number}} Line
- * @typedef {{start: number, end: number, value: number, text: string, verdict: string, colour: number}} Limit
+ * @typedef {{start: number, end: number, value: number, text: string, verdict: string, colour: number, off?: "above" | "below" | "after"}} Limit
  */
 
 /**
@@ -38,6 +38,7 @@
  * @property {{name: string, depth: number, time: number[], differs?: number[]}[]} frames in depth-first order, with a
  * time for each period, and the periods in which that differs significantly from the first
  * @property {number[]} samples for each period
+ * @property {number} minSamples that a period needs for its graph to be drawn
  */
 
 /**

@@ -7,12 +7,6 @@ import { show } from "./units.js";
 const frameHeight = 17;
 
 /**
- * Below 2 s of thread time, a graph would show mostly chance.
- * @param {Flame} flame
- */
-const fewestSamples = (flame) => (flame.on ? 100 : 10);
-
-/**
  * Returns the frames below a frame, with the frame itself, and where each starts in one period.
  * @param {Flame} flame
  * @param {number} root index of the frame
@@ -60,13 +54,13 @@ function drawFlames(row, flame, root) {
 		const { name, time } = flame.frames[index];
 		return `${name}: ${time.map((v) => show(v, "share")).join(" → ")} of one thread`;
 	};
-	if (reading) reading.textContent = Math.max(...flame.samples) < fewestSamples(flame) ? "" : describe(root);
+	if (reading) reading.textContent = Math.max(...flame.samples) < flame.minSamples ? "" : describe(root);
 	graphs.forEach((at, period) => {
 		const { time, depth: top } = flame.frames[root];
 		const n = flame.samples[period];
 		const count = at.parentElement?.querySelector(".samples");
 		if (count) count.textContent = `n = ${n} ${n === 1 ? "sample" : "samples"}`;
-		if (n < fewestSamples(flame)) {
+		if (n < flame.minSamples) {
 			const share = `about ${Math.round(100 * flame.frames[0].time[period])} %`;
 			const use = flame.on ? `the node used ${share} of a CPU` : `waits took ${share} of one thread`;
 			const textContent = n > 0 ? `Too few samples for a graph: ${use}.` : "No samples.";
@@ -122,7 +116,9 @@ export function startFlames(flames) {
 			const frames = flame.frames.map((f) => ({ ...f, time: pair(f.time), differs: f.differs?.filter((i) => i === chosen) }));
 			const title = row?.querySelector(".two > :nth-child(2) > small");
 			if (title) title.textContent = period.value;
-			if (row) drawFlames(row, { ...flame, frames, samples: pair(flame.samples) }, 0);
+			if (!row) continue;
+			row.hidden = Math.max(...flame.samples) < flame.minSamples;
+			drawFlames(row, { ...flame, frames, samples: pair(flame.samples) }, 0);
 		}
 	};
 	node.onchange = period.onchange = drawSelected;

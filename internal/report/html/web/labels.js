@@ -10,6 +10,9 @@ const labelHeight = 14;
 const rowHeight = 19; // a label and its bar
 const labelGap = 6;
 
+/** What the label of a distant limit adds, by the side of the chart beyond which the limit lies. */
+const offChartNotes = { above: ", above the chart ↑", below: ", below the chart ↓", after: ", after the run →" };
+
 /**
  * Adds labels to an element and measures them.
  * @param {HTMLElement} parent
@@ -115,7 +118,7 @@ export function labelLimits(u, chart, spill) {
 	for (const old of u.over.querySelectorAll(".label")) old.remove();
 	spill.replaceChildren();
 	const limits = (chart.limits ?? []).filter((l, i, all) => all.findIndex((other) => other.text === l.text) === i);
-	const labels = addLabels(u.over, limits.map((l) => `${{ pass: "✓", fail: "✗" }[l.verdict] ?? "?"} ${l.text}`), "threshold");
+	const labels = addLabels(u.over, limits.map((l) => `${{ pass: "✓", fail: "✗" }[l.verdict] ?? "?"} ${l.text}${l.off ? offChartNotes[l.off] : ""}`), "threshold");
 	const [room, height] = [u.bbox.width / devicePixelRatio, u.bbox.height / devicePixelRatio];
 	/** @type {{left: number, top: number, width: number}[]} */
 	const taken = [];
@@ -123,10 +126,13 @@ export function labelLimits(u, chart, spill) {
 		const { label, width } = labels[i];
 		label.style.color = lineColour(l.colour);
 		const deadline = l.value === 0;
-		const x = u.valToPos(deadline ? l.end : l.start, "x");
+		const x = Math.min(u.valToPos(deadline ? l.end : l.start, "x"), room);
 		const left = Math.max(deadline && x + 4 + width > room ? x - 4 - width : Math.min(x + 4, room - width), 0);
-		const y = deadline ? 0 : u.valToPos(l.value, "y");
-		const tops = deadline ? [0, 1, 2, 3].map((row) => row * (labelHeight + 1)) : [y - labelHeight - 2, y + 2, y + labelHeight + 3];
+		const y = u.valToPos(l.value, "y");
+		const fromEdge = [0, 1, 2, 3].map((row) => row * (labelHeight + 1));
+		let tops = [y - labelHeight - 2, y + 2, y + labelHeight + 3];
+		if (l.off === "below") tops = fromEdge.map((distance) => height - labelHeight - distance);
+		else if (deadline || l.off) tops = fromEdge;
 		/** @param {number} top */
 		const free = (top) => taken.every((t) => Math.abs(t.top - top) > labelHeight || left > t.left + t.width + labelGap || t.left > left + width + labelGap);
 		const top = tops.toSorted((a, b) => covered(u, left, a, width) - covered(u, left, b, width)).find((top) => top >= 0 && top + labelHeight <= height && free(top));

@@ -18,12 +18,13 @@ const across = (u, t) => {
  * Shades the times of faults, behind the lines.
  * @param {uPlot} u
  * @param {Data} data
+ * @param {boolean} hatched false for a chart whose heat map the hatching would obscure
  */
-export function drawFaults(u, data) {
+export function drawFaults(u, data, hatched) {
 	const { ctx } = u;
 	const { top, height } = u.bbox;
 	ctx.save();
-	const fills = [colour("fault"), hatch(ctx, colour("hatch"))];
+	const fills = hatched ? [colour("fault"), hatch(ctx, colour("hatch"))] : [colour("fault")];
 	// Overlapping faults are shaded once, or many of them would hide the lines.
 	ctx.beginPath();
 	for (const f of data.faults) {
@@ -74,6 +75,7 @@ export function drawLimits(u, chart) {
 	ctx.lineWidth = 1.5 * px;
 	ctx.setLineDash([9 * px, 5 * px]);
 	(chart.limits ?? []).forEach((l, i) => {
+		if (l.off) return;
 		const deadline = l.value === 0;
 		const y = deadline ? top : u.valToPos(l.value, "y", true);
 		ctx.strokeStyle = lineColour(l.colour);
@@ -96,7 +98,7 @@ export function drawHeat(u, heat) {
 	const { ctx } = u;
 	const most = Math.max(1, ...heat.counts.flat());
 	ctx.save();
-	ctx.fillStyle = colour("line9");
+	ctx.fillStyle = colour("heat");
 	heat.counts.forEach((column, i) => {
 		const from = Math.floor(across(u, i * heat.width));
 		const to = Math.floor(across(u, (i + 1) * heat.width));
@@ -104,7 +106,7 @@ export function drawHeat(u, heat) {
 			if (n === 0) return;
 			const low = Math.floor(u.valToPos(heat.rows[row], "y", true));
 			const high = Math.floor(u.valToPos(heat.rows[row + 1], "y", true));
-			ctx.globalAlpha = 0.12 + (0.88 * Math.log2(n + 1)) / Math.log2(most + 1);
+			ctx.globalAlpha = 0.08 + (0.62 * Math.log2(n + 1)) / Math.log2(most + 1);
 			ctx.fillRect(from, high, to - from, low - high);
 		});
 	});

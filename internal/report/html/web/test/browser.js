@@ -83,8 +83,7 @@ async function zoom(page, say) {
 	const graph = page.locator("#flames-on .flame").first();
 	const names = async () => (await graph.locator("button").allTextContents()).join();
 	const before = await names();
-	const sparse = page.locator("#flames-off");
-	if ((await sparse.locator("button").count()) > 0 || !/n = \d+ sample/.test(await sparse.innerText())) say("a few samples are drawn, or not counted");
+	if (await page.locator("#flames-off").isVisible()) say("a profile with too few samples is shown");
 	await graph.getByRole("button", { name: "work", exact: true }).click();
 	if ((await names()) !== "all,work") say(`a click on a function shows ${await names()}`);
 	await page.keyboard.press("Enter");
