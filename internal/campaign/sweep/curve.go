@@ -84,7 +84,7 @@ func (p Point) withValues(f Metric, values []float64) Point {
 func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	for _, s := range c.Settings {
 		p := newPoint(f, s, trials)
-		if d.Dose >= 0 {
+		if d.Dose >= 0 && s.Levels[d.Dose] != "" { // A control has no value for a field of a fault.
 			p.Dose = d.sweptFormat.parseValue(s.Levels[d.Dose])
 		}
 		if p.N > 0 {
@@ -93,6 +93,18 @@ func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	}
 	slices.SortStableFunc(out, func(a, b Point) int { return cmp.Compare(a.Dose, b.Dose) })
 	return out
+}
+
+// ControlCurve returns the fault-free settings that a curve's settings are compared with. isFlat reports that they do
+// not depend on the swept value, so that there is only one.
+func (d *Design) ControlCurve(c Curve) (controls Curve, isFlat bool) {
+	controls.Setting = d.controlOf(c.Levels)
+	for _, s := range c.Settings {
+		if control := d.controlOf(s.Levels); !slices.ContainsFunc(controls.Settings, control.equal) {
+			controls.Settings = append(controls.Settings, control)
+		}
+	}
+	return controls, d.Dose < 0 || d.isFaultField[d.Dose]
 }
 
 // Curves returns the curves of all planned and tested settings.

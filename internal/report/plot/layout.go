@@ -11,14 +11,16 @@ import (
 
 // Sizes of a chart's elements, in pixels.
 const (
-	margin      = 12
-	lineHeight  = 15
-	fontSize    = 12
-	letterWidth = 6.8 // letterWidth overestimates the mean width of a letter, so that text fits in any sans-serif font.
+	margin             = 12
+	lineHeight         = 15
+	fontSize           = 12
+	thresholdRowHeight = 13
+	legendKeyWidth     = 30  // the length of the sample line in the legend
+	letterWidth        = 6.8 // letterWidth overestimates the mean width of a letter, so that text fits in any sans-serif font.
 )
 
-// A layout is a chart with its text wrapped and its axes placed. From the top, it has the title, the plot, the
-// x axis and the legend.
+// A layout is a chart with its text wrapped and its axes placed. From the top, it has the title, a row for each
+// threshold, the plot, the x axis and the legend.
 type layout struct {
 	Chart
 	width, height    float64
@@ -33,11 +35,9 @@ type layout struct {
 }
 
 type legendEntry struct {
-	lines  []string
-	colour string
-	isZone bool
-	series Line
-	y      float64
+	lines   []string
+	drawKey func(surface canvas, y float64) // draws the sample of the line at the height y
+	y       float64
 }
 
 func textWidth(s string) float64 { return letterWidth * float64(utf8.RuneCountInString(s)) }
@@ -73,8 +73,7 @@ func formatTick(v float64) string {
 
 func (c Chart) computeLayout() *layout {
 	l := &layout{Chart: c, width: cmp.Or(c.Width, 720)}
-	var xs []float64
-	ys := slices.Clone(c.Limits)
+	var xs, ys []float64
 	for _, line := range c.Lines {
 		for _, p := range line.Points {
 			xs = append(xs, p.X)
@@ -84,9 +83,24 @@ func (c Chart) computeLayout() *layout {
 			}
 		}
 	}
+	l.References = nil
+	var offChart []string
+	for _, r := range c.References {
+		if side := r.distantSide(ys); side != "" {
+			offChart = append(offChart, r.Name+" ("+side+" the chart)")
+		} else {
+			l.References = append(l.References, r)
+		}
+	}
+	for _, r := range l.References {
+		ys = append(ys, r.Y)
+		if r.High > 0 {
+			ys = append(ys, r.Low, r.High)
+		}
+	}
 	// The title's font is larger and bold, so about 1.2 times as wide.
 	l.title = wrapText(c.Title, (l.width-2*margin)/1.2, 3)
-	top := margin + 17*float64(len(l.title)) + 8
+	top := margin + 17*float64(len(l.title)) + 8 + thresholdRowHeight*float64(len(c.Thresholds))
 	plotHeight := min(310, 0.65*l.width)
 	l.y = newAxis(ys, top+plotHeight, top)
 	l.yLabel = wrapText(c.Y, plotHeight, 3)
@@ -99,21 +113,54 @@ func (c Chart) computeLayout() *layout {
 	l.xLabelY = l.y.from + l.placeTicks() + lineHeight + 8
 	l.xLabel = wrapText(c.X, l.x.to-l.x.from, 2)
 	l.height = l.xLabelY + lineHeight*float64(len(l.xLabel)-1) + 4
-	add := func(text, colour string, zone bool, series Line) {
-		if text != "" {
-			e := legendEntry{wrapText(text, l.width-2*margin-24, 3), colour, zone, series, l.height + lineHeight + 2}
-			l.legend = append(l.legend, e)
-			l.height = l.height + lineHeight*float64(len(e.lines)) + 2
-		}
+	for _, line := range c.Lines {
+		l.addLegendEntry(line.Name, func(surface canvas, y float64) {
+			if c.Categories == nil || line.JoinPoints {
+				surface.line([][2]float64{{margin, y}, {margin + legendKeyWidth, y}}, line.stroke(curveWidth))
+			}
+			line.drawMark(surface, margin+legendKeyWidth/2, y)
+		})
 	}
-	for i, line := range c.Lines {
-		add(line.Name, cmp.Or(line.Colour, palette[i%len(palette)]), false, line)
+	for _, r := range l.References {
+		l.addLegendEntry(r.Name, func(surface canvas, y float64) {
+			r.draw(surface, margin, margin+legendKeyWidth, y, y+4, y-4)
+		})
 	}
-	for _, z := range c.Zones {
-		add(z.Text, thresholdColour, true, Line{})
+	for _, name := range offChart {
+		l.addLegendEntry(name, func(canvas, float64) {})
+	}
+	for _, t := range c.Thresholds {
+		l.addLegendEntry(t.Name, func(surface canvas, y float64) {
+			t.drawBar(surface, margin+3, margin+legendKeyWidth/2, margin+legendKeyWidth-3, y)
+		})
 	}
 	l.height = math.Ceil(l.height + margin)
 	return l
+}
+
+// addLegendEntry adds an entry at the bottom of the chart, unless name is empty.
+func (l *layout) addLegendEntry(name string, drawKey func(surface canvas, y float64)) {
+	if name == "" {
+		return
+	}
+	lines := wrapText(name, l.width-2*margin-legendKeyWidth-6, 4)
+	l.legend = append(l.legend, legendEntry{lines, drawKey, l.height + lineHeight + 2})
+	l.height += lineHeight*float64(len(lines)) + 2
+}
+
+// distantSide returns "above" or "below" if the reference is optional and so far from the values that an axis which
+// reached it would flatten them. Otherwise it returns "".
+func (r Reference) distantSide(values []float64) string {
+	const maxFactor = 5
+	switch {
+	case !r.IsOptional || len(values) == 0 || slices.Max(values) <= 0:
+		return ""
+	case r.Y > maxFactor*slices.Max(values):
+		return "above"
+	case r.Y > 0 && r.Y < slices.Min(values)/maxFactor:
+		return "below"
+	}
+	return ""
 }
 
 // placeTicks chooses ticks of the x axis whose labels do not overlap, and returns the height of the labels.
@@ -151,86 +198,4 @@ func (l *layout) placeTicks() float64 {
 		l.tickLabels = append(l.tickLabels, lines)
 	}
 	return height
-}
-
-// draw draws the chart on a canvas of its size.
-func (l *layout) draw(surface canvas) {
-	left := l.x.from
-	right := l.x.to
-	bottom := l.y.from
-	top := l.y.to
-	horizontalLine := func(y float64, s strokeStyle) { surface.line([][2]float64{{left, y}, {right, y}}, s) }
-	verticalLine := func(x float64, s strokeStyle) { surface.line([][2]float64{{x, top}, {x, bottom}}, s) }
-	// write draws lines of text below each other, or from left to right if they are rotated.
-	write := func(x, y float64, lines []string, a anchor, upwards bool) {
-		for _, line := range lines {
-			surface.text(x, y, line, textStyle{colour: textColour, size: fontSize, anchor: a, rotated: upwards})
-			if upwards {
-				x += lineHeight
-			} else {
-				y += lineHeight
-			}
-		}
-	}
-	surface.rect(0, 0, l.width, l.height, "#ffffff", 1)
-	for i, line := range l.title {
-		surface.text(margin, margin+12+17*float64(i), line,
-			textStyle{colour: textColour, size: 14, bold: true, anchor: anchorStart})
-	}
-	for _, z := range l.Zones {
-		low, high := l.x.position(z.Low), l.x.position(z.High)
-		from, to := high, right
-		if z.ShadeLeft {
-			from, to = left, low
-		}
-		surface.rect(low, top, max(0, high-low), bottom-top, zoneColour, 0.06)
-		surface.rect(from, top, max(0, to-from), bottom-top, zoneColour, 0.12)
-	}
-	for i, v := range l.ticks {
-		verticalLine(l.x.position(v), strokeStyle{colour: gridColour, width: 1})
-		if lines := l.tickLabels[i]; l.rotateTickLabels {
-			write(l.x.position(v)+4-lineHeight*float64(len(lines)-1)/2, bottom+6, lines, anchorEnd, true)
-		} else {
-			write(l.x.position(v), bottom+16, lines, anchorMiddle, false)
-		}
-	}
-	for _, v := range l.y.ticks() {
-		if l.IntegerTicksY && v != math.Trunc(v) {
-			continue
-		}
-		horizontalLine(l.y.position(v), strokeStyle{colour: gridColour, width: 1})
-		write(left-6, l.y.position(v)+4, []string{formatTick(v)}, anchorEnd, false)
-	}
-	for _, v := range l.Limits {
-		horizontalLine(l.y.position(v), strokeStyle{colour: textColour, width: 1, dashed: true})
-	}
-	for _, z := range l.Zones {
-		marks := []float64{z.X}
-		if z.OnlyRangeKnown {
-			marks = []float64{z.Low, z.High}
-		}
-		for _, v := range marks {
-			verticalLine(l.x.position(v), strokeStyle{colour: thresholdColour, width: 1})
-		}
-	}
-	for i, line := range l.Lines {
-		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, palette[i%len(palette)]), l.Categories == nil ||
-			line.JoinPoints)
-	}
-	surface.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, strokeStyle{colour: "#57606a", width: 1})
-	write((left+right)/2, l.xLabelY, l.xLabel, anchorMiddle, false)
-	write(margin+8, (top+bottom)/2, l.yLabel, anchorMiddle, true)
-	for _, e := range l.legend {
-		if e.isZone {
-			surface.rect(margin, e.y-10, 18, 12, zoneColour, 0.2)
-			surface.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, strokeStyle{colour: e.colour, width: 1})
-		} else {
-			if l.Categories == nil || e.series.JoinPoints {
-				surface.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}},
-					strokeStyle{colour: e.colour, width: 1.6})
-			}
-			e.series.Mark.draw(surface, margin+9, e.y-4, e.colour)
-		}
-		write(margin+24, e.y, e.lines, anchorStart, false)
-	}
 }

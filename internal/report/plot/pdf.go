@@ -54,8 +54,8 @@ func (c pdfCanvas) rect(x, y, width, height float64, fill string, opacity float6
 func (c pdfCanvas) line(points [][2]float64, s strokeStyle) {
 	c.SetDrawColor(parseColour(s.colour))
 	c.SetLineWidth(s.width)
-	if s.dashed {
-		c.SetDashPattern([]float64{5, 4}, 0)
+	if s.dashes != nil {
+		c.SetDashPattern(s.dashes, 0)
 		defer c.SetDashPattern(nil, 0)
 	}
 	c.MoveTo(points[0][0], points[0][1])

@@ -1,7 +1,10 @@
 // Package plot draws line charts with confidence intervals as SVG and PDF.
 package plot
 
-import "math"
+import (
+	"cmp"
+	"math"
+)
 
 // Colours from Okabe and Ito's colour-blind-safe palette, which the HTML report of a run also uses.
 const Blue, Red, Green, Purple, Grey = "#0072b2", "#d55e00", "#009e73", "#b5568f", "#6b6b6b"
@@ -10,11 +13,11 @@ var palette = []string{Blue, Red, Green, Purple, "#a87400", "#3d9bd1", Grey, "#8
 
 // A Chart is a line chart. Its values are in the units that its axis labels name.
 type Chart struct {
-	Title  string
-	X, Y   string // axis labels
-	Lines  []Line
-	Zones  []Zone
-	Limits []float64 // y values at which dashed horizontal lines are drawn
+	Title      string
+	X, Y       string // axis labels
+	Lines      []Line
+	Thresholds []Threshold
+	References []Reference
 	// Categories holds the categories of a non-numeric x axis. The points are then at x = 1, 2, ..., and by default no
 	// line joins them.
 	Categories                   []string
@@ -22,13 +25,38 @@ type Chart struct {
 	Width                        float64 // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
 }
 
-// A Line is a named series of points.
+// A Line is a named series of points. Where several lines have error bars at the same x, their points are drawn side by
+// side.
 type Line struct {
-	Name       string
-	Points     []Point
-	Colour     string // colour as #rrggbb; "" selects the next colour of the palette
-	Mark       Mark
+	Name   string
+	Points []Point
+	Style
 	JoinPoints bool // whether a line joins the points although the x axis has categories
+}
+
+// A Style is the appearance of a line. Its zero value is a solid blue line with dots.
+type Style struct {
+	Colour string // colour as #rrggbb
+	Mark   Mark
+	Dashes []float64 // alternating lengths of dashes and gaps, in px; nil for a solid line
+}
+
+// The marks and dash patterns of curves. Their numbers have no common divisor, so 30 curves differ without colour.
+var (
+	curveMarks  = []Mark{Dot, Square, Triangle, Diamond, Cross, Plus}
+	curveDashes = [][]float64{nil, {7, 3}, {7, 3, 2, 3}, {3, 3}, {12, 3}}
+)
+
+// CurveStyle returns the style of a chart's curve with the given index. The styles also differ in greyscale.
+func CurveStyle(index int) Style {
+	return Style{palette[index%len(palette)], curveMarks[index%len(curveMarks)], curveDashes[index%len(curveDashes)]}
+}
+
+// LimitStyle returns the style of a [Reference] that is a limit: dotted, as no curve is.
+func LimitStyle() Style { return Style{Colour: textColour, Mark: NoMark, Dashes: []float64{1.5, 3}} }
+
+func (s Style) stroke(width float64) strokeStyle {
+	return strokeStyle{colour: cmp.Or(s.Colour, Blue), width: width, dashes: s.Dashes}
 }
 
 // A Mark is the shape that is drawn at each point of a line.
@@ -39,14 +67,25 @@ const (
 	Dot Mark = iota
 	Square
 	Cross
+	Triangle
+	Diamond
+	Plus
 	NoMark
 )
 
-func (m Mark) draw(surface canvas, x, y float64, colour string) {
-	const r = 3.5
-	switch s := (strokeStyle{colour: colour, width: 1.6}); m {
+// drawMark draws the style's mark, centred at x and y.
+func (style Style) drawMark(surface canvas, x, y float64) {
+	const r = 3.2
+	switch s := (strokeStyle{colour: cmp.Or(style.Colour, Blue), width: 1.4}); style.Mark {
 	case Dot:
-		surface.dot(x, y, colour)
+		surface.dot(x, y, s.colour)
+	case Triangle:
+		surface.line([][2]float64{{x, y - r - 1}, {x + r + 1, y + r}, {x - r - 1, y + r}, {x, y - r - 1}}, s)
+	case Diamond:
+		surface.line([][2]float64{{x, y - r - 1}, {x + r + 1, y}, {x, y + r + 1}, {x - r - 1, y}, {x, y - r - 1}}, s)
+	case Plus:
+		surface.line([][2]float64{{x - r - 1, y}, {x + r + 1, y}}, s)
+		surface.line([][2]float64{{x, y - r - 1}, {x, y + r + 1}}, s)
 	case Square:
 		surface.line([][2]float64{{x - r, y - r}, {x + r, y - r}, {x + r, y + r}, {x - r, y + r}, {x - r, y - r}}, s)
 	case Cross:
@@ -58,12 +97,22 @@ func (m Mark) draw(surface canvas, x, y float64, colour string) {
 // A Point is a value with a confidence interval for Y, from Low to High. Both are 0 if there is no interval.
 type Point struct{ X, Y, Low, High float64 }
 
-// A Zone is a shaded area to the right of the threshold X, or to its left if [Zone.ShadeLeft] is set. Low and High are
-// the lower and upper bound of the threshold.
-type Zone struct {
-	X, Low, High   float64
-	Text           string
-	ShadeLeft      bool
+// A Reference is a horizontal line across the chart, such as a limit or a control. The band from Low to High is its
+// confidence interval; both are 0 if there is none.
+type Reference struct {
+	Name         string
+	Y, Low, High float64
+	Style
+	// IsOptional is set if the line may be left off the chart when it is far from all points. The legend then says so.
+	IsOptional bool
+}
+
+// A Threshold is the value X at which a curve crosses the limit Y, with a confidence interval from Low to High. It is
+// drawn in the curve's style, as a horizontal bar above the plot, where it cannot be mistaken for an error bar.
+type Threshold struct {
+	Name            string
+	X, Low, High, Y float64
+	Style
 	OnlyRangeKnown bool // whether only the range from Low to High is known, and not X
 }
 
@@ -147,7 +196,7 @@ type canvas interface {
 type strokeStyle struct {
 	colour string
 	width  float64
-	dashed bool
+	dashes []float64
 }
 
 // A textStyle is the appearance of text.
@@ -169,29 +218,6 @@ const (
 )
 
 const (
-	textColour      = "#1a1f24"
-	gridColour      = "#e4e8ec"
-	thresholdColour = "#a04600"
-	zoneColour      = "#d55e00"
+	textColour = "#1a1f24"
+	gridColour = "#e4e8ec"
 )
-
-func (l Line) draw(surface canvas, x, y axis, colour string, joined bool) {
-	var path [][2]float64
-	for _, p := range l.Points {
-		px := x.position(p.X)
-		py := y.position(p.Y)
-		path = append(path, [2]float64{px, py})
-		if p.High > 0 {
-			low := y.position(p.Low)
-			high := y.position(p.High)
-			s := strokeStyle{colour: colour, width: 1}
-			surface.line([][2]float64{{px - 4, low}, {px + 4, low}}, s)
-			surface.line([][2]float64{{px, low}, {px, high}}, s)
-			surface.line([][2]float64{{px - 4, high}, {px + 4, high}}, s)
-		}
-		l.Mark.draw(surface, px, py, colour)
-	}
-	if joined && len(path) > 1 {
-		surface.line(path, strokeStyle{colour: colour, width: 1.6})
-	}
-}

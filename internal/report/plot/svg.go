@@ -34,8 +34,8 @@ func (c *svgCanvas) line(points [][2]float64, s strokeStyle) {
 		fmt.Fprintf(c, "%.1f,%.1f", p[0], p[1])
 	}
 	dashes := ""
-	if s.dashed {
-		dashes = ` stroke-dasharray="5 4"`
+	if s.dashes != nil {
+		dashes = ` stroke-dasharray="` + strings.Trim(fmt.Sprint(s.dashes), "[]") + `"`
 	}
 	fmt.Fprintf(c, `" fill="none" stroke="%s" stroke-width="%.1f"%s/>`+"\n", s.colour, s.width, dashes)
 }

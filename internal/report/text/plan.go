@@ -88,14 +88,18 @@ func printPlanCluster(b *printer, p *plan.Plan) {
 	if t.Downstream != nil {
 		b.printField("", "write-through cache%s", withLabel(": ", formatSettings(t.Downstream)))
 	}
-	n := p.Network.WithProfile()
-	if network := joinNonEmpty(", ", n.Profile,
-		labelIfNonZero("delay ", n.Delay, quantity.Duration), labelIfNonZero("jitter ", n.Jitter, quantity.Duration),
-		labelIfNonZero("rate ", n.Rate, quantity.BitRate), labelIfNonZero("queue ", n.Queue, quantity.Size),
-		withLabel("congestion control ", n.Congestion), labelIfNonZero("MTU ", int64(n.MTU), quantity.Count),
-	); network != "" {
+	if network := describeNetwork(p.Network); network != "" {
 		b.printField("Network", "%s", network)
 	}
+}
+
+// describeNetwork describes the properties that all links have, or returns "" if the links are not shaped.
+func describeNetwork(network plan.Network) string {
+	n := network.WithProfile()
+	return joinNonEmpty(", ", n.Profile,
+		labelIfNonZero("delay ", n.Delay, quantity.Duration), labelIfNonZero("jitter ", n.Jitter, quantity.Duration),
+		labelIfNonZero("rate ", n.Rate, quantity.BitRate), labelIfNonZero("queue ", n.Queue, quantity.Size),
+		withLabel("congestion control ", n.Congestion), labelIfNonZero("MTU ", int64(n.MTU), quantity.Count))
 }
 
 // formatNodeCommands returns one line per distinct command, with the nodes that run it. Unless full is set, it

@@ -66,7 +66,12 @@ func printResourcesMarkdown(b *printer, r run.Result) {
 
 // printPlanResources prints the regions, link delays and resources of a plan.
 func printPlanResources(b *printer, p *plan.Plan) {
-	var lines []string
+	b.printList("Links", describePlannedLinks(p))
+	b.printList("Resources", describePlannedResources(p))
+}
+
+// describePlannedLinks returns a line for each region and each link delay of a plan.
+func describePlannedLinks(p *plan.Plan) (lines []string) {
 	if top := p.Network.Topology; top != nil {
 		for _, name := range slices.Sorted(maps.Keys(top.Regions)) {
 			lines = append(lines, "region "+name+": "+strings.Join(top.Regions[name], ", "))
@@ -82,8 +87,11 @@ func printPlanResources(b *printer, p *plan.Plan) {
 				labelIfNonZero("jitter ", d.Jitter, quantity.Duration)))
 		}
 	}
-	b.printList("Links", lines)
-	lines = nil
+	return lines
+}
+
+// describePlannedResources returns a line for each set of resource limits in a plan.
+func describePlannedResources(p *plan.Plan) (lines []string) {
 	for _, name := range slices.Sorted(maps.Keys(p.Target.Resources)) {
 		r := p.Target.Resources[name]
 		cpu := ""
@@ -99,5 +107,5 @@ func printPlanResources(b *printer, p *plan.Plan) {
 	if p.Target.Placement == plan.PlacementOff {
 		lines = append(lines, "CPU placement off")
 	}
-	b.printList("Resources", lines)
+	return lines
 }

@@ -35,14 +35,14 @@ func newStabilityChart(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 		run.Recovered, run.Draining, run.Metastable, run.Stuck, run.Overloaded, run.Unavailable,
 	}
 	marks := []plot.Line{
-		{Mark: plot.Dot, Colour: plot.Blue},
-		{Mark: plot.Square, Colour: plot.Green},
-		{Mark: plot.Cross, Colour: plot.Red},
-		{Mark: plot.Square, Colour: plot.Purple},
-		{Mark: plot.Cross, Colour: plot.Grey},
-		{Mark: plot.Cross, Colour: plot.Purple},
+		{Style: plot.Style{Mark: plot.Dot, Colour: plot.Blue}},
+		{Style: plot.Style{Mark: plot.Square, Colour: plot.Green}},
+		{Style: plot.Style{Mark: plot.Cross, Colour: plot.Red}},
+		{Style: plot.Style{Mark: plot.Triangle, Colour: plot.Purple}},
+		{Style: plot.Style{Mark: plot.Plus, Colour: plot.Grey}},
+		{Style: plot.Style{Mark: plot.Diamond, Colour: plot.Purple}},
 	}
-	edge := plot.Line{Name: "highest safe load for the trigger", JoinPoints: true, Mark: plot.NoMark, Colour: plot.Blue}
+	edge := plot.Line{Name: "highest safe load for the trigger", JoinPoints: true, Style: plot.Style{Mark: plot.NoMark}}
 	for i, b := range r.StabilityMap.Boundaries {
 		x := float64(i + 1)
 		c.Categories = append(c.Categories, cmp.Or(b.Legend, "as in the scenario"))

@@ -23,7 +23,7 @@ func roundToThreeDigits(v float64) float64 {
 	return short
 }
 
-// MethodsParagraph returns a methods paragraph for a paper, generated from the runs' manifests.
+// MethodsParagraph returns a methods paragraph for a paper, generated from the runs' manifests and plans.
 func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, error) {
 	var hosts, targets []string
 	var first run.Manifest
@@ -43,17 +43,13 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 		if first.Run == "" {
 			first = m
 		}
-		h := fmt.Sprintf("%s, %d CPUs, %s of memory, Linux %s", m.Host.CPUModel, m.Host.CPUs,
-			quantity.Size(m.Host.MemoryBytes>>20<<20), firstWord(m.Host.Kernel))
+		h := fmt.Sprintf("%s, %d CPUs, %.1f GiB of memory, Linux %s", m.Host.CPUModel, m.Host.CPUs,
+			float64(m.Host.MemoryBytes)/(1<<30), firstWord(m.Host.Kernel))
 		if !slices.Contains(hosts, h) {
 			hosts = append(hosts, h)
 		}
 	}
 	slices.Sort(targets)
-	clusterText := "each on a new cluster"
-	if d.Sweep.Standing {
-		clusterText = "in sequence on long-running clusters, each compared with the fault-free period before it"
-	}
 	s := d.Sweep
 	var b strings.Builder
 	fmt.Fprintf(&b, "We ran %s with brownout %s (sweep %s, seed %d) on %s. ", strings.Join(targets, " and "),
@@ -62,8 +58,9 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 	for i, f := range s.Factors {
 		factors = append(factors, fmt.Sprintf("%s (%s = %s)", d.FactorName(i), f.Path, strings.Join(f.Shown(), ", ")))
 	}
-	fmt.Fprintf(&b, "We varied %s. Trials ran in randomized blocks with fault-free controls, %s. ",
-		strings.Join(factors, " and "), clusterText)
+	fmt.Fprintf(&b, "We varied %s%s. ", strings.Join(factors, " and "), describeCombinations(d))
+	b.WriteString(describeSetup(d, trials))
+	b.WriteString(describeOrder(d, trials))
 	fmt.Fprintf(&b, "%d of %d trials were valid. ", r.Counted, r.Trials)
 	for _, l := range r.LeftOut {
 		fmt.Fprintf(&b, "We excluded %d for the reason “%s”. ", l.N, l.Why)
@@ -76,6 +73,7 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 	}
 	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ",
 		100*maxForeignCPU)
+	b.WriteString(describeMetric(d, trials))
 	summary := "geometric means with 95 % confidence intervals (Student's t on logarithms"
 	if d.Metric.IsOutcome() || d.Metric.Name == metric.LeaderChanges {
 		summary = "arithmetic means with their range (lowest to highest trial"
@@ -94,6 +92,9 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 	if s.Search {
 		b.WriteString("A search chose the values: it narrowed the range around each limit, " +
 			"then repeated values on both sides. ")
+	}
+	if d.Dose >= 0 && len(d.Curves(trials)) > 1 {
+		b.WriteString("In the figures, points at the same value are drawn side by side. ")
 	}
 	if len(r.Zones) > 0 {
 		b.WriteString("A threshold is where a weighted least-squares line through the nearby trials " +

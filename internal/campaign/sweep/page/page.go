@@ -14,7 +14,9 @@ import (
 
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
+	"brownout/internal/quantity"
 	"brownout/internal/report/plot"
+	"brownout/internal/report/theme"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
@@ -29,8 +31,39 @@ const (
 //go:embed page.html
 var templateFiles embed.FS
 
-var pageTemplate = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(templateFiles,
-	"page.html"))
+var pageTemplate = template.Must(theme.NewTemplate("page.html").Funcs(template.FuncMap{"show": sweep.Format}).
+	ParseFS(templateFiles, "page.html"))
+
+// Widths of a chart, in px.
+const (
+	phoneWidth = 360
+	// At paperWidth, the text of a figure is 7 pt when the figure is scaled to one column of a two-column paper.
+	paperWidth = 400
+	// maxPaperCategories is the number of categories that fit into paperWidth. A chart with more spans both columns.
+	maxPaperCategories = 4
+)
+
+// A figure is a chart on the page.
+type figure struct {
+	Wide, Narrow template.HTML // the chart as SVG; a phone shows Narrow, because scaling Wide would shrink its text
+	Path         string        // of its SVG and PDF files, relative to the page and without an extension
+}
+
+// writeFigure writes a chart as SVG and PDF in the size for a paper, and returns it in the sizes for the page.
+func writeFigure(dir, name string, chart plot.Chart) (figure, error) {
+	narrow, paper := chart, chart
+	narrow.Width = phoneWidth
+	if len(chart.Categories) <= maxPaperCategories {
+		paper.Width = paperWidth
+	}
+	var pdf bytes.Buffer
+	if err := paper.PDF(&pdf); err != nil {
+		return figure{}, fmt.Errorf("draw %s: %w", name, err)
+	}
+	path := filepath.Join(dir, FiguresDir, name)
+	err := errors.Join(run.WriteFile(path+".svg", []byte(paper.SVG())), run.WriteFile(path+".pdf", pdf.Bytes()))
+	return figure{template.HTML(chart.SVG()), template.HTML(narrow.SVG()), FiguresDir + "/" + name}, err
+}
 
 // Write writes the page, the charts and the methods paragraph into dir.
 func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
@@ -45,18 +78,11 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	if err := owner.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
 		return err
 	}
-	var charts [][2]template.HTML
+	var figures []figure
 	draw := func(name string, chart plot.Chart) error {
-		svg := chart.SVG()
-		narrow := chart // A narrow version for phones, where a scaled-down wide chart would have too small text.
-		narrow.Width = 360
-		charts = append(charts, [2]template.HTML{template.HTML(svg), template.HTML(narrow.SVG())})
-		var pdf bytes.Buffer
-		if err := chart.PDF(&pdf); err != nil {
-			return fmt.Errorf("draw %s: %w", name, err)
-		}
-		path := filepath.Join(dir, FiguresDir, name)
-		return errors.Join(run.WriteFile(path+".svg", []byte(svg)), run.WriteFile(path+".pdf", pdf.Bytes()))
+		f, err := writeFigure(dir, name, chart)
+		figures = append(figures, f)
+		return err
 	}
 	if chart, ok := newStabilityChart(d, results); ok {
 		if err := draw(stabilityMapFile, chart); err != nil {
@@ -79,14 +105,48 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 		title += ", relative to " + d.Metric.Reference()
 	}
 	data := map[string]any{
-		"Results": results, "Metric": title, "Charts": charts, "Methods": methods, "Zones": DescribeThresholds(d,
-			results),
-		"Runs": trialRows(dir, d, trials),
+		"Header": newHeader(d, results, title), "Results": results, "Metric": title, "Figures": figures,
+		"Methods": methods, "Zones": DescribeThresholds(d, results), "Runs": trialRows(dir, d, trials),
 	}
 	if err := pageTemplate.Execute(&b, data); err != nil {
 		return fmt.Errorf("render %s: %w", File, err)
 	}
 	return run.WriteFile(filepath.Join(dir, File), []byte(b.String()))
+}
+
+// newHeader returns the top of the page. metric is the title of the main metric.
+func newHeader(d *sweep.Design, r sweep.Results, metric string) theme.Header {
+	header := theme.Header{Command: "sweep", Name: r.Name, Headline: headline(d, r, metric)}
+	switch {
+	case len(r.Violations) > 0:
+		header.Verdict = run.Violation
+		header.Headline = "The store violated a guarantee in " + quantity.Plural(len(r.Violations), "run") + "."
+	case len(r.Missing) > 0:
+		header.Verdict = run.Inconclusive
+		header.Label = "incomplete"
+	default:
+		header.Label = "measured"
+	}
+	return header
+}
+
+// headline returns the sweep's answer in one sentence: the highest safe load, the first threshold that is certain, or
+// else the range of the main metric.
+func headline(d *sweep.Design, r sweep.Results, metric string) string {
+	if m := r.StabilityMap; m != nil && m.HighestSafeLoad > 0 {
+		return "The highest safe load is " + d.FormatSweptValue(m.HighestSafeLoad) + "."
+	}
+	for _, z := range r.Zones {
+		if z.Found && z.WithinTestedRange {
+			return describeCrossing(d, z) + "."
+		}
+	}
+	if len(r.Settings) == 0 {
+		return "No setting has a valid trial."
+	}
+	byMean := func(a, b sweep.SettingResult) int { return cmp.Compare(a.Mean, b.Mean) }
+	return fmt.Sprintf("%s: from %s to %s.", metric, sweep.Format(slices.MinFunc(r.Settings, byMean).Mean, r.Unit),
+		sweep.Format(slices.MaxFunc(r.Settings, byMean).Mean, r.Unit))
 }
 
 // fileName turns a metric's name into a portable file name of lower-case letters, digits and hyphens.
@@ -99,30 +159,36 @@ func formatRange(d *sweep.Design, z sweep.CurveThreshold) string {
 	return fmt.Sprintf("between %s and %s", d.FormatSweptValue(z.Low), d.FormatSweptValue(z.High))
 }
 
+// describeCrossing returns a clause on where a curve crosses a limit.
+func describeCrossing(d *sweep.Design, z sweep.CurveThreshold) string {
+	text := z.Limit
+	if z.Curve != "" {
+		text += " (" + z.Legend + ")"
+	}
+	switch {
+	case z.OnlyRangeKnown && z.HoldsBelow:
+		text += " ends " + formatRange(d, z)
+	case z.OnlyRangeKnown:
+		text += " begins " + formatRange(d, z)
+	case z.Found:
+		side := "holds from " + d.FormatSweptValue(roundToThreeDigits(z.Dose))
+		if z.HoldsBelow {
+			side = "holds up to " + d.FormatSweptValue(roundToThreeDigits(z.Dose))
+		}
+		text += fmt.Sprintf(" %s (95 %% CI %s to %s)",
+			side, d.FormatSweptValue(roundToThreeDigits(z.Low)), d.FormatSweptValue(roundToThreeDigits(z.High)))
+	case z.HoldsAtLowestValue:
+		text += " holds even at the lowest value"
+	default:
+		text += " holds at no tested value"
+	}
+	return text
+}
+
 // DescribeThresholds returns a sentence about each threshold.
 func DescribeThresholds(d *sweep.Design, r sweep.Results) (out []string) {
 	for _, z := range r.Zones {
-		text := z.Limit
-		if z.Curve != "" {
-			text += " (" + z.Legend + ")"
-		}
-		switch {
-		case z.OnlyRangeKnown && z.HoldsBelow:
-			text += " ends " + formatRange(d, z)
-		case z.OnlyRangeKnown:
-			text += " begins " + formatRange(d, z)
-		case z.Found:
-			side := "holds from " + d.FormatSweptValue(roundToThreeDigits(z.Dose))
-			if z.HoldsBelow {
-				side = "holds up to " + d.FormatSweptValue(roundToThreeDigits(z.Dose))
-			}
-			text += fmt.Sprintf(" %s (95 %% CI %s to %s)",
-				side, d.FormatSweptValue(roundToThreeDigits(z.Low)), d.FormatSweptValue(roundToThreeDigits(z.High)))
-		case z.HoldsAtLowestValue:
-			text += " holds even at the lowest value"
-		default:
-			text += " holds at no tested value"
-		}
+		text := describeCrossing(d, z)
 		if z.Found && !z.WithinTestedRange {
 			text += ", uncertain: the metric is too noisy near the threshold"
 		}
@@ -147,6 +213,9 @@ type trialRow struct {
 	sweep.Trial
 	Legend, Link, Value string
 }
+
+// BlockNumber counts from 1, as the progress lines and the names of the runs do.
+func (r trialRow) BlockNumber() int { return r.Block + 1 }
 
 func trialRows(dir string, d *sweep.Design, trials []sweep.Trial) (out []trialRow) {
 	for _, v := range trials {

@@ -32,9 +32,8 @@ limits: [p50 > 3x baseline, leader_changes > 0]
 repeats: 3
 `
 
-// writeSweepPage simulates a sweep in which only the leader's delay affects clients, writes its page and returns the
-// directory.
-func writeSweepPage(t *testing.T, file string) string {
+// simulateSweep returns the design and the trials of a sweep in which only the leader's delay affects clients.
+func simulateSweep(t *testing.T, file string) (*sweep.Design, []sweep.Trial) {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "sweep.yaml"), []byte(file), 0o644); err != nil {
@@ -62,6 +61,14 @@ func writeSweepPage(t *testing.T, file string) string {
 			trials = append(trials, v)
 		}
 	}
+	return d, trials
+}
+
+// writeSweepPage simulates a sweep, writes its page and returns the directory.
+func writeSweepPage(t *testing.T, file string) string {
+	t.Helper()
+	dir := t.TempDir()
+	d, trials := simulateSweep(t, file)
 	trials[0].Excluded = "a <busy> host"
 	if err := Write(dir, d, trials); err != nil {
 		t.Fatal(err)

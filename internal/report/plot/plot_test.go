@@ -1,0 +1,45 @@
+package plot
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+)
+
+func TestCurveStylesDifferWithoutColour(t *testing.T) {
+	seen := map[string]int{}
+	for i := range 30 {
+		style := CurveStyle(i)
+		shape := fmt.Sprint(style.Mark, style.Dashes)
+		if other, ok := seen[shape]; ok {
+			t.Errorf("curves %d and %d have the same mark and dashes", other, i)
+		}
+		seen[shape] = i
+	}
+}
+
+func TestErrorBarsAtTheSameValueStandSideBySide(t *testing.T) {
+	shared := Point{X: 1, Y: 2, Low: 1, High: 3}
+	alone := Point{X: 5, Y: 2, Low: 1, High: 3}
+	layout := Chart{Lines: []Line{{Points: []Point{shared, alone}}, {Points: []Point{shared}}}}.computeLayout()
+	if distance := math.Abs(layout.sidewaysOffset(0, 1) - layout.sidewaysOffset(1, 1)); distance < 7 {
+		t.Errorf("the error bars are %.1f px apart", distance)
+	}
+	if offset := layout.sidewaysOffset(0, 5); offset != 0 {
+		t.Errorf("a single error bar is moved by %.1f px", offset)
+	}
+}
+
+func TestDistantLimitDoesNotStretchTheAxis(t *testing.T) {
+	chart := Chart{
+		Lines:      []Line{{Points: []Point{{X: 1, Y: 2}, {X: 2, Y: 3}}}},
+		References: []Reference{{Name: "near", Y: 6, IsOptional: true}, {Name: "far", Y: 1000, IsOptional: true}},
+	}
+	if top := chart.computeLayout().y.max; top < 6 || top > 10 {
+		t.Errorf("the axis ends at %v, want a little above 6", top)
+	}
+	if !strings.Contains(chart.SVG(), ">far (above the chart)<") {
+		t.Error("the legend does not name the distant limit")
+	}
+}
