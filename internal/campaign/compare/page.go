@@ -2,7 +2,6 @@ package compare
 
 import (
 	"bytes"
-	"cmp"
 	_ "embed"
 	"errors"
 	"html/template"
@@ -47,15 +46,18 @@ func runReportURL(dir, runDir string) string {
 // HTML writes a self-contained page without scripts. Its links are relative to dir.
 func (r *Report) HTML(w io.Writer, dir string) error {
 	tables := slices.Concat(r.tables, []table{r.runs})
-	if r.verdict == "" {
-		tables[0], tables[1] = tables[1], tables[0] // For two stored runs, show the metrics before the settings.
-	}
 	header := theme.Header{
-		Command: "compare", Name: escape.NonGraphic(r.name), Verdict: r.verdict,
-		Headline: escape.NonGraphic(cmp.Or(r.why, "Comparison of two runs")),
+		Command: "compare", Name: escape.NonGraphic(r.name), Verdict: r.verdict, Headline: escape.NonGraphic(r.why),
+	}
+	notes := r.notes
+	if r.verdict == "" { // Two stored runs get no verdict, and r.why is a caveat.
+		header.Label = "no verdict"
+		header.Headline = "Comparison of two stored runs"
+		notes = slices.Concat([]string{r.why}, notes)
+		tables[0], tables[1] = tables[1], tables[0] // Show the metrics before the settings.
 	}
 	return pageTemplate().Execute(w, map[string]any{
-		"Header": header, "Sides": r.sides, "Notes": r.notes, "Tables": tables, "Dir": dir,
+		"Header": header, "Sides": r.sides, "Notes": notes, "Tables": tables, "Dir": dir,
 	})
 }
 
