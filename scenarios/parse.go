@@ -30,6 +30,22 @@ func Load(arg string, set []string) (*Scenario, []byte, error) {
 	return parse(src, name, set)
 }
 
+// LoadForSearch is like [Load] for a hunt or a crashtest. These generate their own timelines, so the file needs none.
+func LoadForSearch(arg string, set []string) (*Scenario, []byte, error) {
+	src, name, err := readScenario(arg)
+	if err != nil {
+		return nil, nil, err
+	}
+	doc, errs := openDocument(src, name)
+	if errs != nil {
+		return nil, nil, errs
+	}
+	if doc.root.Kind == yamldoc.Mapping && doc.root.Entry("timeline") == nil {
+		set = append([]string{"timeline={baseline: 1s}"}, set...)
+	}
+	return doc.load(src, set)
+}
+
 // LoadCluster is like [Load] for a long-running cluster, whose file needs no timeline, name or version. If arg is
 // empty, it loads the defaults.
 func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {

@@ -126,5 +126,5 @@ func mergeCrashtests(o *output, dirs []string, opt mergeOptions) error {
 	if err != nil {
 		return err
 	}
-	return o.printSearchReport(r)
+	return o.concludeSearch(r, opt.outDir)
 }

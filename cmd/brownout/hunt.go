@@ -28,7 +28,7 @@ func newHuntCommand() *cobra.Command {
 		Long: `Inject random plans of overlapping faults and operator actions, with recovery time between
 plans, until the store violates a guarantee. Then reproduce the failure, measure its rate, and
 shrink the plan to a minimal scenario file. The scenario supplies the target and the workload;
-its timeline and expectations are ignored, except an isolation level.
+it needs no timeline, and its expectations are ignored, except an isolation level.
 A finding that involves a power loss with names: synced
 is repeated with the default model, to show whether it is only a POSIX compliance gap.
 Run the command again with the same --out to continue a hunt.
@@ -104,8 +104,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return s.printScenario(o, h.FirstCase())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.errOut, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
-			opt.seed, len(h.Generator.Cells()), h.Dir)
+		fmt.Fprintf(o.errOut, "seed %d, output in %s\n", opt.seed, h.Dir)
 		s.printResumeNote(o, h.Report.Runs, h.Report.Findings)
 		r, err := h.Run(ctx)
 		return r, r.Runs, err
@@ -129,13 +128,13 @@ type searchTestbed struct {
 
 // Source returns the text of the scenario for c, with the additional overrides in more.
 func (t searchTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
-	_, source, err := scenarios.Load(t.scenarioFile, append(c.Set(t.overrides), more...))
+	_, source, err := scenarios.LoadForSearch(t.scenarioFile, append(c.Set(t.overrides), more...))
 	return source, err
 }
 
 // Run executes one run of the search and returns its result.
 func (t searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
-	sc, source, err := scenarios.Load(t.scenarioFile, append(r.Set(t.overrides), fmt.Sprint("seed=", r.Seed)))
+	sc, source, err := scenarios.LoadForSearch(t.scenarioFile, append(r.Set(t.overrides), fmt.Sprint("seed=", r.Seed)))
 	if err != nil {
 		return run.Result{}, err
 	}
@@ -153,11 +152,6 @@ func (t searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 	opt.Trials = r.Trials
 	opt.RecordFileOps = r.FileOps
 	opt.WillDiscard = func(res run.Result) bool { return r.Again || isRunDirDisposable(r, res) }
-	live := newProgressPrinter(t.o, r.Label)
-	if r.Label != "" && r.Again {
-		opt.Status = live.showLoad
-		opt.OnExecutionEnded = live.clearStatus
-	}
 	full := false
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)

@@ -40,7 +40,7 @@ func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 		return run.ReadJSON(run.FS(filepath.Join(dir, "h", e.Name())), run.ResultFile, &res) == nil &&
 			res.Verdict == run.Violation && strings.HasPrefix(e.Name(), "run-") && e.Name() != filepath.Base(f.Run)
 	})
-	if err != nil || len(left) != 4 { // want only the scenario, the run, the report and the lock file
+	if err != nil || len(left) != 5 { // want only the scenario, the run, the report, the page and the lock file
 		t.Errorf("%v, %v", left, err)
 	}
 	if left := awaitHostCleanup(t, before); len(left) > 0 {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/campaign/crashtest"
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/suite"
@@ -64,20 +63,6 @@ func resolveShard(flag string) (shard.Shard, error) {
 	return s, nil
 }
 
-// A shardMerger merges the results of one command whose work was split across machines. markerFile is the name of the
-// file that identifies an output directory of that command.
-type shardMerger struct {
-	command, markerFile string
-	merge               func(o *output, dirs []string, opt mergeOptions) error
-}
-
-var shardMergers = []shardMerger{
-	{"sweep", sweep.StateFile, mergeSweeps},
-	{"hunt", hunt.ReportFile, mergeHunts},
-	{"crashtest", crashtest.ReportFile, mergeCrashtests},
-	{"test", suite.StateFile, mergeTests},
-}
-
 // runMerge implements "brownout merge". It determines which command wrote most of the results in dirs, and merges the
 // results of that command.
 func runMerge(dirs []string, opt mergeOptions) error {
@@ -88,10 +73,11 @@ func runMerge(dirs []string, opt mergeOptions) error {
 	if opt.outDir == "" {
 		return &usageError{errors.New("--out is missing: name the output directory")}
 	}
-	found := make([][]string, len(shardMergers))
+	kinds := mergeableKinds()
+	found := make([][]string, len(kinds))
 	best := 0
 	empty := dirs
-	for i, m := range shardMergers {
+	for i, m := range kinds {
 		var none []string
 		if found[i], none, err = shard.FindDirs(dirs, m.markerFile); err != nil {
 			return &usageError{err}
@@ -111,13 +97,13 @@ func runMerge(dirs []string, opt mergeOptions) error {
 		return &usageError{fmt.Errorf("%s: not a sweep, hunt, crashtest or test: neither it nor a subdirectory "+
 			"is the --out directory of one", slices.Concat(empty, dirs)[0])}
 	}
-	for i, m := range shardMergers {
+	for i, m := range kinds {
 		if i != best && len(found[i]) > 0 {
 			o.warn(fmt.Sprintf("skipped %s: a %s, not a %s",
-				strings.Join(found[i], ", "), m.command, shardMergers[best].command))
+				strings.Join(found[i], ", "), m.command, kinds[best].command))
 		}
 	}
-	return shardMergers[best].merge(o, found[best], opt)
+	return kinds[best].merge(o, found[best], opt)
 }
 
 // matchesDir returns a predicate that reports whether a path refers to dir.
@@ -178,7 +164,7 @@ func mergeHunts(o *output, dirs []string, opt mergeOptions) error {
 	if err != nil {
 		return err
 	}
-	return o.printSearchReport(r)
+	return o.concludeSearch(r, opt.outDir)
 }
 
 func mergeTests(o *output, dirs []string, opt mergeOptions) error {

@@ -84,6 +84,14 @@ func (p *progressPrinter) showLoad(l workload.Progress) {
 
 // setStatus redraws the status line, or erases it if text is empty. It prints nothing unless the output is a terminal.
 func (p *progressPrinter) setStatus(text string) {
+	if text != "" {
+		text = "          " + p.label + text
+	}
+	p.drawStatus(text)
+}
+
+// drawStatus is like [progressPrinter.setStatus] for a whole line, which gets no indentation or label.
+func (p *progressPrinter) drawStatus(line string) {
 	if !p.o.canRedraw {
 		return
 	}
@@ -93,10 +101,9 @@ func (p *progressPrinter) setStatus(text string) {
 		return
 	}
 	p.eraseLocked()
-	if text == "" {
+	if line == "" {
 		return
 	}
-	line := "          " + p.label + text
 	if p.o.errOutWidth > 0 { // truncate the line, because a wrapped line cannot be erased
 		line = fmt.Sprintf("%.*s", p.o.errOutWidth-1, line)
 	}

@@ -19,15 +19,19 @@ func newReportCommand() *cobra.Command {
 	var out string
 	var open bool
 	cmd := &cobra.Command{
-		Use:   "report [RUN…]",
-		Short: "Regenerate a run's HTML report and print its path",
+		Use:   "report [RUN|DIR…]",
+		Short: "Regenerate the HTML report of a result and print its path",
 		Long: `Regenerate the HTML report of a run (default: latest) and print its path. Every
 run already has a ` + htmlpage.FileName + `. This command also works on runs of older
 versions, on interrupted runs and on run directories with a damaged file.
 
+DIR is the output directory of hunt, crashtest, sweep, compare, whatif or test,
+or any directory of runs.
+
 The report is one self-contained file: you can mail it or keep it in CI.`,
 		Example: `  brownout report --open
-  brownout report latest~1 --out /tmp/yesterday.html`,
+  brownout report latest~1 --out /tmp/yesterday.html
+  brownout report hunts/nightly`,
 		Args: withUsageHint(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -41,11 +45,11 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 				return &usageError{errors.New("--out is empty: want a file name")}
 			}
 			for _, word := range args {
-				dir, err := findRun(word)
+				kind, dir, err := findDirectory(word)
 				if err != nil {
 					return &usageError{err}
 				}
-				path, err := writeReport(dir, out)
+				path, err := writeReport(kind, dir, out)
 				if err != nil {
 					return &usageError{err}
 				}
@@ -65,26 +69,31 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 	return cmd
 }
 
-// writeReport renders the report of a run, to out if that is set, and returns its path. If the run is read-only, it
-// returns the existing report.
-func writeReport(dir, out string) (string, error) {
-	path := cmp.Or(out, filepath.Join(dir, htmlpage.FileName))
+// writeReport renders the report of the results in dir, to out if that is set, and returns its path. If dir is
+// read-only, it returns the existing report.
+func writeReport(kind directoryKind, dir, out string) (string, error) {
+	path := cmp.Or(out, filepath.Join(dir, kind.pageFile))
 	if st, err := os.Stat(out); err == nil && st.IsDir() {
-		file := filepath.Join(out, htmlpage.FileName)
+		file := filepath.Join(out, kind.pageFile)
 		return "", usageErrorWithHint("--out "+out+" is a directory", suggestedCommand("report", dir, "--out", file))
 	}
-	err := htmlpage.Write(dir, path)
+	err := kind.writePage(dir, path)
 	e, ok := errors.AsType[*fs.PathError](err)
-	// Return early if there is no error, or if the error does not concern the report's temporary file.
-	if !ok || !strings.HasPrefix(filepath.Base(e.Path), "."+htmlpage.FileName) {
+	if !ok || !isWriteError(e) {
 		return path, err
 	}
 	problem := fmt.Sprintf("cannot write to %s: %v", filepath.Dir(path), e.Err)
-	elsewhere := suggestedCommand("report", dir, "--out", htmlpage.FileName)
+	elsewhere := suggestedCommand("report", dir, "--out", kind.pageFile)
 	readOnly := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 	if out != "" || !readOnly || !isFile(path) {
 		return "", usageErrorWithHint(problem, elsewhere)
 	}
 	fmt.Fprintf(stderr, "brownout: %s; this is the existing report. For a new one: %s\n", problem, elsewhere)
 	return path, nil
+}
+
+// isWriteError reports whether e concerns a temporary file of a report, and not a file that the report is made from.
+func isWriteError(e *fs.PathError) bool {
+	name := filepath.Base(e.Path)
+	return strings.HasPrefix(name, "."+htmlpage.FileName) || strings.HasSuffix(name, ".tmp")
 }

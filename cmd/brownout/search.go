@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -18,6 +17,8 @@ import (
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/plan"
+	"brownout/internal/report/summary"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 	"brownout/internal/runner"
@@ -107,9 +108,9 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	if opt.nodes > 0 {
 		opt.overrides = append(opt.overrides, fmt.Sprint("target.nodes=", opt.nodes))
 	}
-	base, source, err := scenarios.Load(file, opt.overrides)
+	base, source, err := scenarios.LoadForSearch(file, opt.overrides)
 	if err != nil && file == scenarios.Hunted { // the default scenario's expectations do not suit every workload
-		base, source, err = scenarios.Load(file, append(slices.Clip(opt.overrides), "expect=[]"))
+		base, source, err = scenarios.LoadForSearch(file, append(slices.Clip(opt.overrides), "expect=[]"))
 	}
 	if err != nil {
 		return nil, &usageError{err}
@@ -125,11 +126,17 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
 			Like:     hunt.NewBaseCase(p, opt.recoverTimeout), UncheckedNote: hunt.DescribeUnchecked(p),
-			Files:  possibleRelativePaths(base),
-			Status: live.setStatus, Usage: newHostUsageSampler(), MaxClusters: maxClusters(p),
-			Log: func(after time.Duration, line string) {
+			Files: possibleRelativePaths(base),
+			Status: func(elapsed time.Duration, line string) {
+				if line != "" {
+					line = formatSearchProgress(elapsed, line)
+				}
+				live.drawStatus(line)
+			},
+			Usage: newHostUsageSampler(), MaxClusters: maxClusters(p),
+			Log: func(elapsed time.Duration, line string) {
 				live.clearStatus()
-				fmt.Fprintln(o.errOut, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.errOutWidth))
+				fmt.Fprintln(o.errOut, text.Wrap(formatSearchProgress(elapsed, line), cmp.Or(o.errOutWidth, 80), 12))
 			},
 		},
 	}
@@ -159,6 +166,11 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	}
 	s.hostSupports, err = newFaultSupportCheck(ctx)
 	return s, err
+}
+
+// formatSearchProgress returns a progress message of a search after its clock.
+func formatSearchProgress(elapsed time.Duration, line string) string {
+	return fmt.Sprintf("%8v  %s", elapsed.Round(time.Second), line)
 }
 
 // isValidTimeline reports whether the scenario is valid with these faults and actions as its timeline.
@@ -219,7 +231,7 @@ func (s *faultSearch) printScenario(o *output, c hunt.Case) error {
 // A searchReport is the result of "brownout hunt" or "brownout crashtest".
 type searchReport interface {
 	Verdict() run.Verdict
-	WriteText(w io.Writer)
+	Summary() summary.Summary
 }
 
 // execute locks the output directory, calls search and prints the report. search returns the report and its number of
@@ -255,7 +267,7 @@ func (s *faultSearch) execute(ctx context.Context, o *output, search func() (sea
 	if stopped != nil {
 		fmt.Fprintf(o.errOut, "brownout: the %s ended early: %v\n", s.Command, stopped)
 	}
-	err = o.printSearchReport(r)
+	err = o.concludeSearch(r, s.Dir)
 	if _, verdict := errors.AsType[*silentError](err); ctx.Err() != nil && (err == nil || verdict) {
 		return context.Cause(ctx)
 	}
@@ -269,9 +281,9 @@ func (s *faultSearch) checkOutputDir() error {
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return slices.Contains(names, e.Name()) })
 	}
-	for _, m := range shardMergers {
-		if m.command != s.Command && has(m.markerFile) {
-			return fmt.Errorf("%s holds a %s; choose another directory with --out", s.Dir, m.command)
+	for _, kind := range mergeableKinds() {
+		if kind.command != s.Command && has(kind.markerFile) {
+			return fmt.Errorf("%s holds a %s; choose another directory with --out", s.Dir, kind.command)
 		}
 	}
 	for _, e := range entries {
@@ -284,19 +296,30 @@ func (s *faultSearch) checkOutputDir() error {
 
 var searchOutputNamePattern = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 
-// printSearchReport prints the report of a search. It returns a nonzero exit code as an error.
-func (o *output) printSearchReport(r searchReport) error {
-	if !o.json {
-		var rows strings.Builder
-		r.WriteText(&rows)
-		fmt.Fprint(o.out, wrapRows(rows.String(), o.term.Width))
-	} else if err := o.printJSON(r); err != nil {
+// concludeSearch writes the page of the search in dir, and prints its report. It returns a nonzero exit code as an
+// error.
+func (o *output) concludeSearch(r searchReport, dir string) error {
+	s := r.Summary()
+	if isFile(filepath.Join(dir, s.Command+".json")) { // a search that could not start leaves no files
+		if err := s.WritePage(filepath.Join(dir, summaryPageFile(s.Command))); err != nil {
+			o.warn("page not written: " + err.Error())
+		}
+	}
+	if err := o.printSearchReport(r, dir); err != nil {
 		return err
 	}
 	if v := r.Verdict(); v != run.Pass {
 		return &silentError{v.ExitCode()}
 	}
 	return nil
+}
+
+// printSearchReport prints the report of the search in dir.
+func (o *output) printSearchReport(r searchReport, dir string) error {
+	if o.json {
+		return o.printJSON(r)
+	}
+	return o.printSummary(r.Summary(), dir)
 }
 
 // printResumeNote prints the number of earlier runs of a resumed search, and whether those runs have already found a

@@ -4,8 +4,6 @@ import (
 	"context"
 	_ "embed"
 	"errors"
-	"fmt"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -16,33 +14,40 @@ import (
 func newShowCommand() *cobra.Command {
 	var details bool
 	cmd := &cobra.Command{
-		Use:   "show [RUN]",
-		Short: "Print the stored result of a run",
+		Use:   "show [RUN|DIR]",
+		Short: "Print a stored result: of a run, hunt, sweep or suite",
 		Long: `Print the stored result of a run. RUN is "latest" (the default), "latest~1", a
 run id or a prefix of one, a run directory, or a scenario file for its latest
-run. If RUN names a built-in scenario and no run, show prints that scenario.`,
-		Example: "  brownout show\n  brownout show latest~1 --details\n  brownout show latest -o json",
-		Args:    withUsageHint(cobra.MaximumNArgs(1)),
+run. If RUN names a built-in scenario and no run, show prints that scenario.
+
+DIR is the output directory of hunt, crashtest, sweep, compare, whatif or test,
+or any directory of runs. show prints its result again and changes no file.`,
+		Example: "  brownout show\n  brownout show latest~1 --details\n  brownout show latest -o json\n" +
+			"  brownout show hunts/nightly",
+		Args: withUsageHint(cobra.MaximumNArgs(1)),
 	}
 	addDetailsFlag(cmd, &details)
 	return withOutputFlag(cmd, "(the full result)", func(_ context.Context, o *output, args []string) error {
 		name := append(args, "latest")[0]
-		_, err := run.Find(run.StoreDir, name)
-		if _, builtin := scenarios.Get(name); err != nil && builtin {
+		if _, builtin := scenarios.Get(name); builtin && !namesStoredResult(name) {
 			return printBuiltinScenario(o, name)
 		}
-		dir, err := findRun(name)
-		if err != nil {
-			return &usageError{err}
-		}
-		res, err := run.ReadResult(run.FS(dir))
-		if errors.Is(err, os.ErrNotExist) {
-			err = fmt.Errorf("%s has no result; compute it with: brownout check %s", dir, name)
-		}
+		kind, dir, err := findDirectory(name)
 		if err != nil {
 			return &usageError{err}
 		}
 		o.term.Details = details
-		return o.printResult(res, dir)
+		err = kind.show(o, dir)
+		if _, isVerdict := errors.AsType[*silentError](err); err == nil || isVerdict {
+			return nil // show succeeds whatever the stored verdict is
+		}
+		return &usageError{err}
 	})
+}
+
+// namesStoredResult reports whether name is the id of a run, or the path of a directory that brownout wrote.
+func namesStoredResult(name string) bool {
+	_, err := run.Find(run.StoreDir, name)
+	_, isKnown := kindOfDirectory(name)
+	return err == nil || isKnown
 }

@@ -140,6 +140,11 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 	if err := errors.Join(d.WriteTables(dir, trials), sweeppage.Write(dir, d, trials)); err != nil {
 		return err
 	}
+	return printSweep(o, d, trials, dir)
+}
+
+// printSweep prints the summary of the parameter sweep in dir. It returns a nonzero exit code as an error.
+func printSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) error {
 	r := d.Results(trials, dir)
 	if o.json {
 		if err := o.printJSON(r); err != nil {

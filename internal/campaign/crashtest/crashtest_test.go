@@ -18,6 +18,7 @@ import (
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/plan"
+	"brownout/internal/report/summary"
 	"brownout/internal/run"
 )
 
@@ -162,9 +163,11 @@ func TestEveryCrashPointIsTriedOnce(t *testing.T) {
 		var first, second fakeTestbed
 		r := first.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		var text strings.Builder
-		r.WriteText(&text)
+		if err := new(summary.Screen).Print(&text, r.Summary()); err != nil {
+			t.Fatal(err)
+		}
 		if r.Coverage != fullCoverage || r.PointsTested != fullCoverage.PointsTried || r.Verdict() != run.Pass ||
-			!strings.Contains(text.String(), "Not fired  load      rename rare") {
+			!strings.Contains(text.String(), "Not fired  load: rename rare") {
 			t.Errorf("%s:\n%s", r.Verdict(), &text)
 		}
 		if second.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); !slices.Equal(first.timelines, second.timelines) {

@@ -3,7 +3,6 @@ package crashtest
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"time"
@@ -105,55 +104,6 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 // Verdict returns the overall verdict. It is a pass only if some crash point was tested and the store recovered from
 // every one.
 func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.PointsTested) }
-
-// maxListedItems is the maximum number of items in each list of the text report.
-const maxListedItems = 10
-
-// WriteText prints the report as text.
-func (r Report) WriteText(w io.Writer) {
-	line := hunt.NewPrinter(w)
-	line("Tested", "%s on %s in %s (%d per hour)",
-		quantity.Plural(r.PointsTested, "crash point"), quantity.Plural(r.Runs, "cluster"),
-		hunt.FormatSeconds(r.SearchTime), r.PointsPerHour)
-	line("Coverage", "%s", r.Coverage)
-	for _, phase := range phases {
-		kinds := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
-		if len(kinds) > 0 {
-			line("", "%-9s %s", phase, coverageOf(kinds))
-		}
-	}
-	if n := r.Coverage.PointsIdentical; n > 0 {
-		line("Identical", "%s needed no restart, since another point left the same disk", quantity.Plural(n, "point"))
-	}
-	if r.FirstStart != "" && r.FirstStart != firstStartRepeatable {
-		line("Start", "%s", r.FirstStart)
-	}
-	if n := r.Coverage.PointsUnverified; n > 0 {
-		line("Unverified", "%s fired without a verified fault; not counted as tried", quantity.Plural(n, "point"))
-	}
-	var never []string
-	for _, k := range r.Kinds {
-		if k.neverFired() {
-			never = append(never, fmt.Sprintf("%-9s %s", k.Phase, k.Key))
-		}
-	}
-	printList(line, "Not fired", never)
-	if failed := r.failedPoints(); len(failed) > len(r.Violations)+len(r.FailedRecoveries)+
-		len(r.UnconfirmedOrPending()) {
-		printList(line, "Failed", failed)
-	}
-	r.Print(line, "crash point")
-}
-
-// printList prints up to maxListedItems items under a heading, and the number of items that remain.
-func printList(line hunt.Printer, head string, items []string) {
-	for i, item := range items[:min(len(items), maxListedItems)] {
-		line(hunt.HeadingForLine(i, head), "%s", item)
-	}
-	if len(items) > maxListedItems {
-		line("", "%d more, listed in %s", len(items)-maxListedItems, ReportFile)
-	}
-}
 
 // failedPoints lists the crash points after which a run failed. There can be more of them than findings, because one
 // finding covers all points with the same symptom.

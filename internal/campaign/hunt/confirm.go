@@ -50,7 +50,8 @@ func (l *Lab) QueueFailure(all *Findings, f Failure) error {
 	if known, err := l.recordIfKnown(all, f); known {
 		return err
 	}
-	l.Logf("failure after %s: %s; saved in %s", cmp.Or(f.CrashPoint, quantity.Plural(f.Plans, "plan")), f.Why, f.Run)
+	l.Logf("%s after %s; saved in %s", cmp.Or(f.Kind, "failure"), cmp.Or(f.CrashPoint, quantity.Plural(f.Plans, "plan")),
+		f.Run)
 	if f.Kind == findingKindOf(run.ReplicasDiffer) {
 		// An ordinary run compares the replicas only at its end, and further load may overwrite the difference.
 		for i, c := range f.Cases {
@@ -109,9 +110,12 @@ func (l *Lab) reproducePending(ctx context.Context, all *Findings) error {
 	}()
 	for len(all.Pending) > 0 && ctx.Err() == nil {
 		l.pausedAt = time.Now()
+		l.setActivity("reproducing " + filepath.Base(all.Pending[0].Run))
 		l.awaitEarlyReproduction()
 		err := l.confirmNextFailure(ctx, all)
-		l.startedAt = l.startedAt.Add(time.Since(l.pausedAt))
+		paused := time.Since(l.pausedAt)
+		all.ReproductionTime += int64(paused)
+		l.startedAt = l.startedAt.Add(paused)
 		l.pausedAt = time.Time{}
 		if errors.Is(err, errSearchDone) {
 			return nil
@@ -152,7 +156,6 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		if l.dismissalsBySymptom[f.symptomKey()] >= maxDismissals {
 			cases, timeout = cases[:(len(cases)+1)/2], 0
 		}
-		l.Logf("reproducing the failure of %s in ordinary runs", filepath.Base(f.Run))
 		if err := r.reproduce(ctx, cases, timeout); err != nil && r.rate.Hits == 0 {
 			return err
 		}

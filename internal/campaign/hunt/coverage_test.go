@@ -85,11 +85,10 @@ func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
 		}
 		var r Report
 		tally.writeTo(&r, []Cell{cell})
-		var text strings.Builder
-		r.WriteText(&text)
+		text := screenOf(t, r)
 		if (len(r.UncoveredCells) == 0) != covered ||
-			strings.Contains(text.String(), "cannot reach n1:/tmp/db") == covered {
-			t.Errorf("verified %s:\n%s", bit, &text)
+			strings.Contains(text, "cannot reach n1:/tmp/db") == covered {
+			t.Errorf("verified %s:\n%s", bit, text)
 		}
 	}
 }

@@ -150,7 +150,7 @@ func (h *Hunter) newJob(s Session) *Job {
 // Progress describes the coverage so far. It implements [Search].
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
-	return fmt.Sprintf("%s, %d in progress; %d of %d combinations",
+	return fmt.Sprintf("%s (+%d running), coverage %d of %d",
 		quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells), r.Cells), 0
 }
 

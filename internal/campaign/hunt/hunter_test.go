@@ -80,7 +80,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 	}{
 		{
 			"a correct store", func(Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },
-			run.Pass, 6, "hunt.json", "no violation",
+			run.Pass, 6, "hunt.json", "PASS  no failure found",
 		},
 		{
 			"a store that loses writes", losesWrites, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1",
@@ -150,18 +150,17 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 				}
 				return losesWrites(r)
 			},
-			run.Violation, 1, "found-1.yaml hunt.json run-1", "brownout run ",
+			run.Violation, 1, "found-1.yaml hunt.json run-1", "sudo brownout run ",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := newTestHunter(tt.testbed, t.TempDir())
 				r, stopped := h.Run(t.Context())
-				var text strings.Builder
-				r.WriteText(&text)
-				if r.Verdict() != tt.verdict || r.Runs < tt.runs || !strings.Contains(text.String(), tt.text) {
+				text := screenOf(t, r)
+				if r.Verdict() != tt.verdict || r.Runs < tt.runs || !strings.Contains(text, tt.text) {
 					t.Errorf("%s, %v; want %s after %d runs, and %q:\n%s", r.Verdict(), stopped, tt.verdict, tt.runs,
-						tt.text, &text)
+						tt.text, text)
 				}
 				entries, err := os.ReadDir(h.Dir)
 				var files []string
@@ -251,6 +250,7 @@ func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 // The reproduction must include the faults of the plan that came after the outage began.
 func TestReproductionOfAnOutageIncludesFaultsInjectedAfterItBegan(t *testing.T) {
 	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
+	h.Start(0)
 	kill := Fault{Kind: "process.kill"}
 	terminate := Fault{At: time.Second, Kind: "process.stop"}
 	s := NewSession(Case{}, []Plan{{Faults: []Fault{kill, terminate}}, {Faults: []Fault{kill}}})

@@ -12,8 +12,8 @@ import (
 
 	"brownout/internal/campaign/shard"
 	"brownout/internal/clock"
-	"brownout/internal/escape"
 	"brownout/internal/plan"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
@@ -34,7 +34,7 @@ type Round struct {
 	Case
 	Seed    uint64
 	Dir     string
-	Label   string       // label of the run's progress line; "" hides the line
+	Label   string       // name of the run in progress messages
 	Again   bool         // whether the run is an attempt to reproduce an earlier failure
 	Trials  *plan.Trials // how the run is divided into plans or crash points; nil for an ordinary scenario run
 	FileOps bool         // whether to record the kinds of file operation
@@ -61,9 +61,11 @@ type Lab struct {
 	// SkipDetailedShrinking shortens the analysis of a finding. It skips shrinking if the reproduction has only a few
 	// faults and actions, and it skips measuring the failure rate for each prefix of the faults.
 	SkipDetailedShrinking bool
-	Log                   func(after time.Duration, line string)
-	Status                func(line string) // redraws the progress line, or erases it; may be nil
-	Usage                 func() HostUsage  // returns the host's usage since the previous call; may be nil
+	// Log prints a progress message. elapsed is the wall time since this invocation of the search began.
+	Log func(elapsed time.Duration, line string)
+	// Status redraws the status line, or erases it if line is empty. It may be nil.
+	Status func(elapsed time.Duration, line string)
+	Usage  func() HostUsage // returns the host's usage since the previous call; may be nil
 
 	// MaxClusters is the number of clusters that the host can hold at a time; 0 for no limit. It does not change the
 	// plans of a search.
@@ -76,6 +78,7 @@ type Lab struct {
 	pausedAt        time.Time     // when the search paused to reproduce a failure; zero while it is not paused
 	priorSearchTime time.Duration // search time of earlier invocations
 
+	progress            *progress
 	search              Search
 	earlyRepro          *earlyReproduction // the reproduction that was started during the search since its last pause, or nil
 	dismissalsBySymptom map[string]int     // number of failures that did not reproduce, by symptom
@@ -96,6 +99,7 @@ func NewInconclusiveRunsError(why string) error {
 // Start starts the search's clock. priorSearchTime is the search time of earlier invocations.
 func (l *Lab) Start(priorSearchTime time.Duration) {
 	l.startedAt = time.Now()
+	l.progress = newProgress()
 	l.priorSearchTime = priorSearchTime
 	l.dismissalsBySymptom = map[string]int{}
 	l.draining = new(atomic.Bool)
@@ -108,11 +112,6 @@ func (l *Lab) SearchTime() time.Duration {
 
 // Left returns the time that remains until the time limit, [Options.TimeLimit], expires.
 func (l *Lab) Left() time.Duration { return l.TimeLimit - time.Since(l.startedAt) }
-
-// Logf prints a progress message.
-func (l *Lab) Logf(format string, a ...any) {
-	l.Log(l.SearchTime(), escape.SingleLine(fmt.Sprintf(format, a...)))
-}
 
 // Round returns the request for the search's run with the given number, counted from 0.
 func (l *Lab) Round(c Case, seed uint64, number int) Round {
@@ -140,7 +139,11 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 		return RunResult{Outcome: Outcome{Why: res.Why}}, err
 	}
 	events, err := run.ReadEvents(run.FS(r.Dir))
-	return RunResult{r.OutcomeOf(res, events), events, splitTime(events, began, clock.MonotonicNow())}, err
+	outcome := r.OutcomeOf(res, events)
+	if res.Verdict == run.Violation && outcome.Why == res.Why {
+		outcome.Brief = text.Outcome{Result: res}.Reason()
+	}
+	return RunResult{outcome, events, splitTime(events, began, clock.MonotonicNow())}, err
 }
 
 // StartedTrials returns the trials (plans or crash points) that a run has started, according to its events.

@@ -30,7 +30,8 @@ type Outcome struct {
 	Stuck  bool   // whether the store or a node did not recover
 	Kind   string // short name of the violation
 	Why    string
-	At     int64 // when the violation was observed, in ns of run time
+	Brief  string // a shorter form of Why; may be empty
+	At     int64  // when the violation was observed, in ns of run time
 
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
@@ -51,7 +52,7 @@ func (o Outcome) FailedToRecover() bool { return o.Stuck || o.Broken == Liveness
 // of plans so far.
 func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Finding {
 	return Finding{
-		Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: dir, Guarantee: o.Guarantee,
+		Property: o.Broken, Kind: o.Kind, Why: o.Why, Brief: o.Brief, Run: dir, Guarantee: o.Guarantee,
 		After: int64(searchTime), Plans: plans,
 	}
 }

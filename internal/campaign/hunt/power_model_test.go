@@ -22,7 +22,7 @@ func TestFailureUnderStrictPowerLossModelIsRetriedUnderTheDefaultModel(t *testin
 	}{
 		{"a directory that is never synced", Fault.UsesStrictModel, false, "synced", "a POSIX compliance gap"},
 		{"a log that is never synced", lossOnAllNodes, false, "ordered", "also reproduces"},
-		{"the strict model is disabled", Fault.UsesStrictModel, true, "", "no violation"},
+		{"the strict model is disabled", Fault.UsesStrictModel, true, "", "no failure found"},
 	} {
 		for _, shrink := range []time.Duration{0, 10 * time.Minute} {
 			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {
@@ -41,14 +41,13 @@ func TestFailureUnderStrictPowerLossModelIsRetriedUnderTheDefaultModel(t *testin
 					}}
 					h.Generator.NoStrictNames = tt.noStrict
 					r, err := h.Run(t.Context())
-					var text strings.Builder
-					r.WriteText(&text)
+					text := screenOf(t, r)
 					needs := ""
 					if len(r.Violations) > 0 && r.Violations[0].Model != nil {
 						needs = r.Violations[0].Model.RequiredModel
 					}
-					if err != nil || needs != tt.needs || !strings.Contains(text.String(), tt.text) {
-						t.Errorf("needs %q, %v; want %q and %q in:\n%s", needs, err, tt.needs, tt.text, &text)
+					if err != nil || needs != tt.needs || !strings.Contains(text, tt.text) {
+						t.Errorf("needs %q, %v; want %q and %q in:\n%s", needs, err, tt.needs, tt.text, text)
 					}
 				})
 			})

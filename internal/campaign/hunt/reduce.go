@@ -37,6 +37,7 @@ type shrinker struct {
 	*Lab
 	finding   *Finding
 	startedAt time.Time
+	step      string      // what the current runs are for, as shown in progress messages
 	tries     int         // number of runs so far
 	smallest  Case        // the smallest case that is known to fail
 	rate      FailureRate // failure rate of that case
@@ -46,10 +47,16 @@ func (l *Lab) newShrinker(f *Finding) *shrinker {
 	return &shrinker{Lab: l, finding: f, startedAt: time.Now()}
 }
 
+// beginStep reports what the following runs are for.
+func (s *shrinker) beginStep(format string, a ...any) {
+	s.step = filepath.Base(s.finding.Run) + ": " + fmt.Sprintf(format, a...)
+	s.Logf("%s", s.step)
+}
+
 // reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
 // rounds until timeout has passed.
 func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
-	fails := s.newFailFunc(ctx, s.finding, min(s.parallelRuns(), triesPerCase), &s.tries)
+	fails := s.newFailFunc(ctx, min(s.parallelRuns(), triesPerCase))
 	calls := 0
 	inconclusiveIndex := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
 	s.smallest, s.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
@@ -57,9 +64,8 @@ func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 			return false, errShrinkTimeout
 		}
 		current := calls / triesPerCase
-		if calls%triesPerCase == 0 && calls > 0 {
-			s.Logf("not reproduced yet; trying candidate %d of %d, which takes %s",
-				current%len(cases)+1, len(cases), FormatSeconds(int64(c.Length())))
+		if calls%triesPerCase == 0 {
+			s.beginStep("reproducing with candidate %d of %d", current%len(cases)+1, len(cases))
 		}
 		calls++
 		if current == inconclusiveIndex {
@@ -84,13 +90,15 @@ func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 	if s.ShrinkTimeout > 0 {
 		err = s.shrink(ctx)
 	}
-	if err == nil {
+	if err == nil && slices.ContainsFunc(s.smallest.Faults, Fault.UsesStrictModel) {
+		s.beginStep("trying the default power-loss model")
 		s.finding.Model, err = retryWithDefaultModel(s.smallest, s.rate,
-			s.newFailFunc(ctx, s.finding, s.parallelRuns(), &s.tries))
+			s.newFailFunc(ctx, s.parallelRuns()))
 	}
 	if err == nil && s.ShrinkTimeout > 0 && len(s.smallest.Faults) > 0 && !s.SkipDetailedShrinking {
+		s.beginStep("measuring the rate with fewer faults")
 		s.finding.PrefixFailureRates, err = MeasurePrefixFailureRates(s.smallest, s.rate, s.Tries,
-			s.newFailFunc(ctx, s.finding, min(s.parallelRuns(), s.Tries), &s.tries))
+			s.newFailFunc(ctx, min(s.parallelRuns(), s.Tries)))
 	}
 	return err
 }
@@ -99,22 +107,25 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 	shrinkCtx, cancel := context.WithDeadlineCause(ctx, s.startedAt.Add(s.ShrinkTimeout), errShrinkTimeout)
 	defer cancel()
 	// The failure rate in the scenario file is measured without parallel runs.
-	failsAlone := s.newFailFunc(ctx, s.finding, 1, &s.tries)
+	failsAlone := s.newFailFunc(ctx, 1)
 	cutShort := false
 	// A case that begins by emptying the disks is not shrunk, since a store cannot survive if only some nodes' disks
 	// are emptied.
 	if !s.SkipDetailedShrinking || (len(s.smallest.Faults) > maxUnshrunkEntries && !s.smallest.startsWithWipe()) {
-		s.Logf("reproduced in %s; shrinking", s.rate)
+		s.Logf("%s: reproduced in %s", filepath.Base(s.finding.Run), formatRuns(s.rate))
+		s.beginStep("shrinking the plan")
 		var all []Case
 		all, err = Shrink(s.smallest,
-			NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.finding, s.parallelRuns(), &s.tries)))
+			NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.parallelRuns())))
 		cutShort = errors.Is(err, errShrinkTimeout)
 		s.smallest = all[len(all)-1]
 		s.rate = FailureRate{}
 		if err == nil || cutShort {
+			s.beginStep("measuring the failure rate")
 			s.smallest, s.rate, err = ConfirmShrunkCase(all, s.Tries, failsAlone)
 		}
 	} else if s.rate.N < s.Tries {
+		s.beginStep("measuring the failure rate")
 		var more FailureRate
 		more, err = MeasureFailureRate(s.smallest, s.Tries-s.rate.N, failsAlone)
 		s.rate = FailureRate{Hits: s.rate.Hits + more.Hits, N: s.rate.N + more.N}
@@ -134,25 +145,25 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 	return err
 }
 
-// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as f. The function adds its number
-// of runs to *tries, and returns an error once ctx has ended.
+// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as the finding. The function counts
+// its runs in s.tries, and returns an error once ctx has ended.
 //
 // A case is nearly always tried several times in a row. The function therefore starts several runs in parallel (as many
 // as jobs), buffers their results, and returns one result per call.
-func (l *Lab) newFailFunc(ctx context.Context, f *Finding, jobs int, tries *int) FailFunc {
+func (s *shrinker) newFailFunc(ctx context.Context, jobs int) FailFunc {
 	var pendingCase []string // overrides of the case that the pending results belong to
 	var pending []bool
 	return func(c Case) (failed bool, err error) {
 		if len(pending) == 0 || !slices.Equal(pendingCase, c.Set(nil)) {
-			if _, err := l.Testbed.Source(c); err != nil {
+			if _, err := s.Testbed.Source(c); err != nil {
 				return false, nil // The case is invalid, which can happen because some settings depend on others.
 			}
-			if pending, err = l.runCases(ctx, slices.Repeat([]Case{c}, jobs), f,
-				fmt.Sprint("attempt ", *tries+1)); err != nil {
+			s.setActivity(fmt.Sprintf("%s; attempt %d takes %s", s.step, s.tries+1, FormatSeconds(int64(c.Length()))))
+			if pending, err = s.runCases(ctx, slices.Repeat([]Case{c}, jobs), s.finding); err != nil {
 				return false, err
 			}
 			pendingCase = c.Set(nil)
-			*tries = *tries + jobs
+			s.tries += jobs
 		}
 		failed = pending[0]
 		pending = pending[1:]
@@ -161,7 +172,7 @@ func (l *Lab) newFailFunc(ctx context.Context, f *Finding, jobs int, tries *int)
 }
 
 // runCases runs the cases in parallel, and reports for each whether it failed in the same way as f.
-func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label string) ([]bool, error) {
+func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -170,9 +181,6 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding, label stri
 	group.SetLimit(l.capClusters(len(cases)))
 	for i, c := range cases {
 		r := Round{Case: c, Seed: findingSeed, Dir: filepath.Join(l.Dir, fmt.Sprint("try-", i+1)), Again: true}
-		if i == 0 {
-			r.Label = label
-		}
 		group.Go(func() error {
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.RunRound(ctx, r)
@@ -210,6 +218,10 @@ func (s *shrinker) writeScenario(name string) (err error) {
 	f := s.finding
 	f.Failed = s.rate.Hits
 	f.Tries = s.rate.N
+	f.Faults = nil
+	for _, entries := range s.smallest.timelineLists() {
+		f.Faults = append(f.Faults, entries...)
+	}
 	comment := FindingHeaderComment(s.Command, f.Kind, f.failureRate(), f.PrefixFailureRates)
 	if f.Model != nil {
 		comment += "\nModel: " + f.Model.String() + "."

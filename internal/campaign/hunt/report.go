@@ -3,15 +3,11 @@ package hunt
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"brownout/internal/campaign/shard"
-	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/report/plot"
 	"brownout/internal/run"
@@ -63,6 +59,8 @@ type Findings struct {
 	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // failures that no ordinary run reproduced
 	// UncheckedNote describes the violations that the search could not have detected with its load.
 	UncheckedNote string `json:"not_checked,omitempty"`
+	// ReproductionTime is how long the search has paused to reproduce and shrink failures, in nanoseconds.
+	ReproductionTime int64 `json:"reproduce_ns,omitempty"`
 
 	Started []StartedRun `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
 }
@@ -86,7 +84,7 @@ func (f *Findings) Resume() {
 		Violations: append([]Finding{}, f.Violations...), FailedRecoveries: append([]FailedRecovery{},
 			f.FailedRecoveries...),
 		InconclusiveRuns: append([]InconclusiveRun{}, f.InconclusiveRuns...), UncheckedNote: f.UncheckedNote,
-		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started,
+		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started, ReproductionTime: f.ReproductionTime,
 	}
 }
 
@@ -123,6 +121,9 @@ type Finding struct {
 	ShrinkSummary      string              `json:"shrunk"` // a sentence on the result of reproducing and shrinking the failure
 	PrefixFailureRates []PrefixFailureRate `json:"curve,omitempty"`
 
+	Brief  string   `json:"brief,omitempty"`  // a shorter form of Why, for a violation of consistency or durability
+	Faults []string `json:"faults,omitempty"` // the faults and actions of the scenario File, each as a YAML mapping
+
 	Guarantee run.Breach `json:"guarantee,omitzero"` // whether the store documents what was violated
 	// Model is the result of repeating the case with the default power-loss model. It is nil unless the case uses the
 	// strict model.
@@ -137,8 +138,11 @@ func (f *Finding) failureRateText() string {
 	if f.Tries == 0 {
 		return "failure rate not measured"
 	}
-	return fmt.Sprint("fails in ", f.failureRate())
+	return "fails in " + formatRuns(f.failureRate())
 }
+
+// formatRuns formats a failure rate in words, as in "2 of 3 runs".
+func formatRuns(r FailureRate) string { return fmt.Sprint(r.Hits, " of ", quantity.Plural(r.N, "run")) }
 
 // FailedRecovery is a run in which the store or a node did not recover after a plan.
 type FailedRecovery struct {
@@ -195,126 +199,8 @@ func displayStateName(state string) string {
 	return strings.Replace(state, "calm", "steady state", 1)
 }
 
-// maxListedCells is the maximum number of uncovered cells that the text report lists.
-const maxListedCells = 5
-
-// A Printer prints the lines of a text report, each after a heading that may be empty.
-type Printer func(head, format string, a ...any)
-
-// NewPrinter returns a printer that writes to w.
-func NewPrinter(w io.Writer) Printer {
-	return func(head, format string, a ...any) {
-		fmt.Fprintf(w, "%-10s %s\n", head, escape.SingleLine(fmt.Sprintf(format, a...)))
-	}
-}
-
-// HeadingForLine returns the heading for line i of a list: head for the first line, and "" for the others.
-func HeadingForLine(i int, head string) string { return []string{head, ""}[min(i, 1)] }
-
 // FormatSeconds formats a duration in nanoseconds, rounded to whole seconds.
 func FormatSeconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
-
-// WriteText prints the report as text.
-func (r Report) WriteText(w io.Writer) {
-	line := NewPrinter(w)
-	line("Tested", "%s on %s in %s (%.0f per hour)", quantity.Plural(r.Plans, "plan"),
-		quantity.Plural(r.Runs, "cluster"),
-		FormatSeconds(r.SearchTime), float64(r.Plans)/time.Duration(r.SearchTime).Hours())
-	if r.PlansWithEqualReplicas > 0 {
-		line("", "replicas were compared after %d of them", r.PlansWithEqualReplicas)
-	}
-	line("Coverage", "%d of %d combinations of fault, node role and cluster state",
-		r.Cells-len(r.UncoveredCells), r.Cells)
-	for _, m := range r.ClusterStates {
-		switch {
-		case m.Plans == 0:
-			line("", "%-17s not run", displayStateName(m.ClusterState))
-		case !m.Observable:
-			line("", "%-17s %s; unknown whether it was reached", displayStateName(m.ClusterState),
-				quantity.Plural(m.Plans, "plan"))
-		default:
-			line("", "%-17s reached by %d of %s", displayStateName(m.ClusterState), m.Met,
-				quantity.Plural(m.Plans, "plan"))
-		}
-	}
-	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
-		line(HeadingForLine(i, "Actions"), "%-17s %d of %d verified", kind, r.Actions[kind].Verified,
-			r.Actions[kind].Run)
-	}
-	if t := r.Triggers; t.Armed > 0 {
-		line("Triggers", "%d of %d fired", t.Fired, t.Armed)
-	}
-	for i, kind := range slices.Sorted(maps.Keys(r.Workloads)) {
-		line(HeadingForLine(i, "Workloads"), "%-17s %d of the plans", kind, r.Workloads[kind])
-	}
-	if len(r.UncoveredCells) <= maxListedCells {
-		for i, c := range r.UncoveredCells {
-			line(HeadingForLine(i, "Missed"), "%s, %s, %s", c.Family, c.Role, displayStateName(c.ClusterState))
-		}
-	} else if r.Runs > 0 {
-		line("Missed", "%d combinations, listed in %s", len(r.UncoveredCells), ReportFile)
-	}
-	for i, kind := range slices.Sorted(maps.Keys(r.UnverifiedReasons)) {
-		line(HeadingForLine(i, "Scope"), "%s was never verified, and covers nothing: %s", kind,
-			r.UnverifiedReasons[kind])
-	}
-	r.Print(line, "plan")
-}
-
-// Print prints the findings. unit is the noun for the items that [Finding.Plans] counts, such as "plan" or "crash
-// point".
-func (f Findings) Print(line Printer, unit string) {
-	if f.UncheckedNote != "" {
-		line("Scope", "%s", f.UncheckedNote)
-	}
-	if f.StopReason != "" {
-		line("Incomplete", "%s", f.StopReason)
-	}
-	for i, u := range f.InconclusiveRuns {
-		line(HeadingForLine(i, "No verdict"), "%s: %s", u.Run, u.Why)
-	}
-	for _, s := range f.FailedRecoveries {
-		line("Stuck", "%s", s.Why)
-		if s.CrashPoint != "" {
-			line("", "fault: %s", s.CrashPoint)
-		}
-		line("", "logs: %s, plan: %s", filepath.Join(s.Run, run.NodesDir), cmp.Or(s.File, s.Run))
-	}
-	for _, u := range f.UnconfirmedOrPending() {
-		line("Suspected", "%s", u.Why)
-		if u.CrashPoint != "" {
-			line("", "fault: %s", u.CrashPoint)
-		}
-		line("", "%s; see %s", u.ShrinkSummary, u.Run)
-	}
-	if len(f.Violations) == 0 && len(f.UnconfirmedOrPending()) > 0 {
-		line("Found", "no violation that an ordinary run confirms")
-	} else if len(f.Violations) == 0 {
-		line("Found", "no violation")
-	}
-	for i, f := range f.Violations {
-		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
-		if f.CrashPoint != "" {
-			line("", "fault: %s", f.CrashPoint)
-		}
-		if f.Guarantee.Text != "" {
-			line("Guarantee", "%s", f.Guarantee.Text)
-		}
-		line("", "after %s and %s, in %s", FormatSeconds(f.After), quantity.Plural(f.Plans, unit), f.Run)
-		if f.ShrinkSummary != "" {
-			line("", "%s", f.ShrinkSummary)
-		}
-		if f.Model != nil {
-			line("Model", "%s", f.Model)
-		}
-		for i, s := range f.PrefixFailureRates {
-			line(HeadingForLine(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.LastFaultKind, "no fault"), s.Ratio())
-		}
-		if f.File != "" {
-			line("Reproduce", "brownout run %s   (%s)", f.File, f.failureRateText())
-		}
-	}
-}
 
 // newFailureRateChart plots the failure rate of each prefix of a finding's faults.
 func newFailureRateChart(f *Finding) plot.Chart {

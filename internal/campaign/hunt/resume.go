@@ -259,6 +259,7 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 		all.Unconfirmed = append(all.Unconfirmed, p.UnconfirmedOrPending()...)
 		all.FailedRecoveries = append(all.FailedRecoveries, p.FailedRecoveries...)
 		all.InconclusiveRuns = append(all.InconclusiveRuns, p.InconclusiveRuns...)
+		all.ReproductionTime += p.ReproductionTime
 		all.UncheckedNote = cmp.Or(all.UncheckedNote, p.UncheckedNote)
 		if p.StopReason != "" {
 			stopped = append(stopped, p.StopReason)

@@ -44,8 +44,6 @@ const (
 	// minTrialsBeforeShedding is the number of plans or crash points that a run completes before it can be ended to
 	// reduce the host's load, so that every run tests something.
 	minTrialsBeforeShedding = 3
-	// logInterval is the minimum time between two progress messages.
-	logInterval = 10 * time.Second
 )
 
 func (l *Lab) parallelRuns() int { return cmp.Or(l.Jobs, defaultJobs) }
@@ -67,7 +65,6 @@ type searchDriver struct {
 	numRunning   int
 	untestedRuns int   // number of consecutive runs that tested nothing
 	stopErr      error // the error that ends the search after too many consecutive runs that tested nothing
-	lastLogged   time.Time
 	// shedRun is set when the host is overloaded. It makes one run end after its current plan or crash point. Only a
 	// run that skips waits ([plan.Trials.Hurry]) is ended in this way.
 	shedRun atomic.Bool
@@ -84,6 +81,8 @@ type endedJob struct {
 // it adds a run only while the host has spare capacity. Failures are reproduced when no run is active.
 func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int) error {
 	l.search = s
+	l.setActivity("checking the runs of an earlier invocation")
+	defer l.startShowingActivity()()
 	if err := l.judgeUnfinishedRuns(ctx, all); err != nil {
 		return err
 	}
@@ -91,7 +90,7 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 		l.Logf("the limit of open files (ulimit -n) allows only %s at a time", quantity.Plural(fit, "cluster"))
 	}
 	limit = l.capClusters(limit)
-	d := &searchDriver{Lab: l, findings: all, endedJobs: make(chan endedJob), lastLogged: time.Now()}
+	d := &searchDriver{Lab: l, findings: all, endedJobs: make(chan endedJob)}
 	ctx, abort := context.WithCancel(ctx)
 	defer func() {
 		abort()
@@ -101,14 +100,12 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 			d.removeStarted(e.Job)
 			_ = os.RemoveAll(e.Dir) // Ignore the error, because the search has already failed.
 		}
-		l.setStatus("")
 	}()
 	tick := time.NewTicker(capacityCheckInterval)
 	defer tick.Stop()
 	var host capacityEstimator
 	for waited := false; ; {
 		if d.numRunning == 0 {
-			l.setStatus("")
 			if err := l.reproducePending(ctx, all); err != nil {
 				return err
 			}
@@ -140,7 +137,7 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 			if l.Jobs == 0 && host.shouldShedRun(d.numRunning) {
 				d.shedRun.Store(true)
 			}
-			d.showProgress()
+			d.updateActivity()
 		}
 	}
 }
@@ -210,8 +207,8 @@ func (d *searchDriver) finishJob(e endedJob) error {
 	return err
 }
 
-// showProgress redraws the status line, and logs it periodically.
-func (d *searchDriver) showProgress() {
+// updateActivity describes the coverage, the runs in progress and the remaining time for the progress messages.
+func (d *searchDriver) updateActivity() {
 	line, done := d.search.Progress()
 	line += "; " + quantity.Plural(d.numRunning, "cluster")
 	switch {
@@ -223,15 +220,5 @@ func (d *searchDriver) showProgress() {
 		// Estimate the remaining time only now, because the first runs only start clusters and record file operations.
 		line += fmt.Sprintf("; about %s left", FormatSeconds(int64(float64(d.SearchTime())*(1-done)/done)))
 	}
-	if time.Since(d.lastLogged) >= max(logInterval, time.Since(d.startedAt)/20) {
-		d.lastLogged = time.Now()
-		d.Logf("%s", line)
-	}
-	d.setStatus(line)
-}
-
-func (l *Lab) setStatus(line string) {
-	if l.Status != nil {
-		l.Status(line)
-	}
+	d.setActivity(line)
 }

@@ -192,7 +192,7 @@ func ConfirmShrunkCase(cases []Case, tries int, fails FailFunc) (c Case, r Failu
 
 // FindingHeaderComment returns the header comment of a finding's scenario file, with its failure rates.
 func FindingHeaderComment(command, kind string, r FailureRate, curve []PrefixFailureRate) string {
-	text := fmt.Sprintf("Found by brownout %s: %s\n\nFailure rate: %s.", command, kind, r)
+	text := fmt.Sprintf("Found by brownout %s: %s\n\nFails in %s.", command, kind, formatRuns(r))
 	if r.N == 0 {
 		text = fmt.Sprintf("Found by brownout %s: %s\n\nThe failure rate was not measured.", command, kind)
 	}

@@ -147,7 +147,7 @@ func TestSavedScenarioMatchesTheOneThatRan(t *testing.T) {
 		t.Errorf("the file is another scenario:\n%s\n%s", diff, file)
 	}
 	if lines := strings.Count(string(file), "\n"); lines > 30 ||
-		!strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# Failure rate: 90.0 % (9 of 10") {
+		!strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# Fails in 9 of 10 runs.") {
 		t.Errorf("%d lines:\n%s", lines, file)
 	}
 }

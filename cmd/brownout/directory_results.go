@@ -1,0 +1,201 @@
+package main
+
+// This file has the functions of the table in directory_kinds.go that print a stored result and write its page.
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"brownout/internal/campaign/compare"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/suite"
+	"brownout/internal/campaign/sweep"
+	sweeppage "brownout/internal/campaign/sweep/page"
+	"brownout/internal/report/summary"
+	"brownout/internal/run"
+)
+
+func showRun(o *output, dir string) error {
+	res, err := run.ReadResult(run.FS(dir))
+	if errors.Is(err, os.ErrNotExist) {
+		err = fmt.Errorf("%s has no result; compute it with: %s", dir, suggestedCommand("check", dir))
+	}
+	if err != nil {
+		return err
+	}
+	return o.printResult(res, dir)
+}
+
+// showWhatif prints the ranking of an experiment, and with --details also the result of its run. With -o json it prints
+// the run's result, as for any other run.
+func showWhatif(o *output, dir string) error {
+	if o.json {
+		return showRun(o, dir)
+	}
+	var opt whatifOptions
+	opt.details = o.term.Details
+	err := opt.showRanking(o, dir, false)
+	if !o.term.Details {
+		return err
+	}
+	fmt.Fprintln(o.out)
+	if runErr := showRun(o, dir); runErr != nil {
+		return runErr
+	}
+	return err
+}
+
+// searchKind returns the kind of directory of a hunt or a crashtest, whose report is read by read.
+func searchKind[R searchReport](
+	command, reportFile string, read func(dir string) (R, shard.Identity, error),
+	merge func(*output, []string, mergeOptions) error,
+) directoryKind {
+	return directoryKind{
+		command: command, markerFile: reportFile, pageFile: summaryPageFile(command), merge: merge,
+		show: func(o *output, dir string) error {
+			r, _, err := read(dir)
+			if err != nil {
+				return err
+			}
+			return o.printSearchReport(r, dir)
+		},
+		writePage: func(dir, path string) error {
+			r, _, err := read(dir)
+			if err != nil {
+				return err
+			}
+			return r.Summary().WritePage(path)
+		},
+	}
+}
+
+func showSweep(o *output, dir string) error {
+	d, trials, notes, err := sweep.Merge([]string{dir})
+	if err != nil {
+		return err
+	}
+	o.warn(notes...)
+	return printSweep(o, d, trials, dir)
+}
+
+// writeSweepPage renews the page and the figures in a sweep's directory, and copies the page to path.
+func writeSweepPage(dir, path string) error {
+	d, trials, _, err := sweep.Merge([]string{dir})
+	if err != nil {
+		return err
+	}
+	err = sweeppage.Write(dir, d, trials)
+	if isCopy := path != filepath.Join(dir, sweeppage.File); isCopy && errors.Is(err, fs.ErrPermission) {
+		err = nil // a read-only sweep still has its page
+	}
+	if err != nil {
+		return err
+	}
+	return copyReport(dir, sweeppage.File, path)
+}
+
+// copyReport copies the named report of dir to path, unless path is that report.
+func copyReport(dir, name, path string) error {
+	if path == filepath.Join(dir, name) {
+		return nil
+	}
+	report, err := fs.ReadFile(run.FS(dir), name)
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	return run.WriteFile(path, report)
+}
+
+func showComparison(o *output, dir string) error {
+	e, err := compare.Read(run.FS(dir))
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	if o.json {
+		return o.printJSON(e)
+	}
+	var footer []string
+	if page := filepath.Join(dir, compare.PageFile); isFile(page) {
+		footer = append(footer, "Page       "+page)
+	}
+	return e.Report(dir).Text(o.out, footer...)
+}
+
+func writeComparisonPage(dir, path string) error {
+	e, err := compare.Read(run.FS(dir))
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	var page bytes.Buffer
+	if err := e.Report(dir).HTML(&page, filepath.Dir(path)); err != nil {
+		return err
+	}
+	return run.WriteFile(path, page.Bytes())
+}
+
+// showSuite prints the verdicts of the runs in dir. With -o json it prints each run's result, like "brownout test".
+func showSuite(o *output, dir string) error {
+	all, err := suite.ReadOutcomes(dir)
+	if err != nil {
+		return err
+	}
+	if !o.json {
+		return o.printSummary(suite.Summary(dir, all), dir)
+	}
+	for _, outcome := range all {
+		if outcome.Result.Schema != "" {
+			err = errors.Join(err, o.printJSON(outcome.Result))
+		}
+	}
+	return err
+}
+
+func writeSuitePage(dir, path string) error {
+	all, err := suite.ReadOutcomes(dir)
+	if err != nil {
+		return err
+	}
+	return suite.Summary(dir, all).WritePage(path)
+}
+
+// reportOnlyKind returns the kind of a directory that holds a finished report, but not the data to make it again.
+func reportOnlyKind(command, reportFile string) directoryKind {
+	return directoryKind{
+		command: command, markerFile: reportFile, pageFile: reportFile,
+		show: func(o *output, dir string) error {
+			path := filepath.Join(dir, reportFile)
+			if o.json {
+				return fmt.Errorf("%s holds only the report %s; repeat brownout %s with -o json", dir, reportFile, command)
+			}
+			_, err := fmt.Fprintf(o.out, "Report     %s\nbrownout %s stored only its report here; repeat it to print the result\n",
+				path, command)
+			return err
+		},
+		writePage: func(dir, path string) error { return copyReport(dir, reportFile, path) },
+	}
+}
+
+// summaryPageFile returns the name of the page of a hunt, a crashtest or a suite.
+func summaryPageFile(command string) string { return command + ".html" }
+
+// printSummary prints the result screen of the hunt, crashtest or suite in dir, and the location of its page.
+func (o *output) printSummary(s summary.Summary, dir string) error {
+	var location []summary.Row
+	if page := filepath.Join(dir, summaryPageFile(s.Command)); isFile(page) {
+		location = append(location, summary.Row{Label: "Report", Text: page})
+	} else if _, isStored := kindOfDirectory(dir); isStored {
+		location = append(location, summary.Row{Label: "Report", Command: []string{"report", dir}})
+	}
+	s.Sections = append(s.Sections, summary.Section{Rows: location})
+	screen := summary.Screen{Terminal: o.term, CommandLine: func(args []string, needsRoot bool) string {
+		if needsRoot {
+			return sudoCommandLine(args...)
+		}
+		return commandLine(args...)
+	}}
+	return screen.Print(o.out, s)
+}

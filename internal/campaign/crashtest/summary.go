@@ -1,0 +1,81 @@
+package crashtest
+
+import (
+	"fmt"
+	"slices"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/quantity"
+	"brownout/internal/report/summary"
+)
+
+// Summary returns the crashtest's result for the screen and the page.
+func (r Report) Summary() summary.Summary {
+	effort := hunt.Effort{
+		Command: "crashtest", Campaign: r.Campaign, Seed: r.Seed, Unit: "crash point", Tested: r.PointsTested,
+		Runs: r.Runs, SearchTime: r.SearchTime, Coverage: r.Coverage.String(),
+	}
+	return r.Summarize(effort, summary.Section{Rows: r.coverageRows(), Table: r.coverageTable()})
+}
+
+// coverageRows returns the coverage of each phase, and the crash points that need an explanation.
+func (r Report) coverageRows() (rows []summary.Row) {
+	add := func(label, text string) { rows = append(rows, summary.Row{Label: label, Text: text}) }
+	for _, phase := range phases {
+		kinds := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
+		if len(kinds) > 0 {
+			add("", fmt.Sprintf("%s: %s", phase, coverageOf(kinds)))
+		}
+	}
+	if n := r.Coverage.PointsIdentical; n > 0 {
+		add("Identical", quantity.Plural(n, "point")+" needed no restart, since another point left the same disk")
+	}
+	if r.FirstStart != "" && r.FirstStart != firstStartRepeatable {
+		add("Start", r.FirstStart)
+	}
+	if n := r.Coverage.PointsUnverified; n > 0 {
+		add("Unverified", quantity.Plural(n, "point")+" fired without a verified fault; not counted as tried")
+	}
+	var neverFired []string
+	for _, k := range r.Kinds {
+		if k.neverFired() {
+			neverFired = append(neverFired, fmt.Sprintf("%s: %s", k.Phase, k.Key))
+		}
+	}
+	rows = append(rows, summary.List("Not fired", neverFired, hunt.MaxListed)...)
+	if failed := r.failedPoints(); len(failed) > len(r.Violations)+len(r.FailedRecoveries)+len(r.UnconfirmedOrPending()) {
+		rows = append(rows, summary.List("Failed", failed, hunt.MaxListed)...)
+	}
+	return rows
+}
+
+// coverageTable returns the results of each kind of file operation, or nil if no crash point was attempted.
+func (r Report) coverageTable() *summary.Table {
+	if !slices.ContainsFunc(r.Kinds, func(k *Kind) bool { return k.totalCount().attempts() > 0 }) {
+		return nil
+	}
+	table := &summary.Table{
+		Caption: "A crash point is one fault, such as a power loss, at one kind of file operation.",
+		Columns: []string{"file operation", "crash points tried"},
+	}
+	for _, phase := range phases {
+		for _, k := range r.Kinds {
+			if k.Phase == phase && len(k.Points) > 0 {
+				table.Rows = append(table.Rows, []string{fmt.Sprintf("%s: %s", phase, k.Key), k.describeAttempts()})
+			}
+		}
+	}
+	return table
+}
+
+// describeAttempts returns how many of the kind's crash points were tried, and what went wrong.
+func (k *Kind) describeAttempts() string {
+	text := fmt.Sprintf("%d of %d", coverageOf([]*Kind{k}).PointsTried, len(k.Points))
+	if n := k.totalCount().Failed; n > 0 {
+		text += "; " + quantity.Plural(n, "failure")
+	}
+	if k.neverFired() {
+		text += "; never fired"
+	}
+	return text
+}

@@ -1,0 +1,96 @@
+package hunt
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/internal/report/summary"
+	"brownout/internal/run"
+)
+
+// screenOf returns the result screen of a hunt.
+func screenOf(t *testing.T, r Report) string {
+	t.Helper()
+	var screen strings.Builder
+	if err := new(summary.Screen).Print(&screen, r.Summary()); err != nil {
+		t.Fatal(err)
+	}
+	return screen.String()
+}
+
+func TestResultScreenBeginsWithTheFinding(t *testing.T) {
+	staleRead := Finding{
+		Kind: "stale read", Why: "all the evidence", Brief: "n1 returned an old value", File: "h/found-1.yaml",
+		Failed: 2, Tries: 3, PrefixFailureRates: []PrefixFailureRate{{"", 0, 3}, {"net.delay", 2, 3}},
+	}
+	stuck := FailedRecovery{Why: "n2 does not start"}
+	for _, tt := range []struct {
+		name     string
+		plans    int
+		findings Findings
+		want     []string // the beginning of the screen, and other parts of it
+	}{
+		{"no failure", 9, Findings{}, []string{"PASS  no failure found", "Tested     9 plans", "Coverage   7 of 7"}},
+		{"no plan", 0, Findings{}, []string{"INCONCLUSIVE  no plan was tested"}},
+		{
+			"an early end", 9,
+			Findings{StopReason: "disk full"},
+			[]string{"INCONCLUSIVE  no failure found, but the hunt is incomplete", "disk full"},
+		},
+		{"a violation", 9, Findings{Violations: []Finding{staleRead}}, []string{
+			"VIOLATION  stale read  (exit 3)\n  n1 returned an old value\n",
+			"fails in 2 of 3 runs\n           fails in 0 of 3 runs without any fault\n" +
+				"Reproduce  sudo brownout run h/found-1.yaml\n",
+		}},
+		{
+			"a violation and a failed recovery", 9,
+			Findings{Violations: []Finding{staleRead}, FailedRecoveries: []FailedRecovery{stuck}},
+			[]string{"VIOLATION  2 failures: stale read, the store did not recover", "Stuck      n2 does not start"},
+		},
+		{
+			"an unconfirmed failure", 9,
+			Findings{Unconfirmed: []Finding{staleRead}},
+			[]string{"INCONCLUSIVE  suspected, but not confirmed: stale read"},
+		},
+	} {
+		screen := screenOf(t, Report{Runs: 1, Plans: tt.plans, Cells: 7, Findings: tt.findings})
+		isMissing := func(part string) bool { return !strings.Contains(screen, part) }
+		if !strings.HasPrefix(screen, tt.want[0]) || slices.ContainsFunc(tt.want, isMissing) {
+			t.Errorf("%s: want %q in:\n%s", tt.name, tt.want, screen)
+		}
+	}
+}
+
+func TestProgressClockRunsWhileAFailureIsReproduced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+			if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.Kind == "power.loss" }) {
+				return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
+			}
+			return cleanResult, nil, nil
+		}), t.TempDir())
+		began := time.Now()
+		var previous time.Duration
+		var log strings.Builder
+		h.Log = func(elapsed time.Duration, line string) {
+			if elapsed != time.Since(began) || elapsed-previous > maxSilence+statusInterval {
+				t.Errorf("%q at %v is stamped %v, and the previous line %v", line, time.Since(began), elapsed, previous)
+			}
+			previous = elapsed
+			log.WriteString(line + "\n")
+		}
+		r, err := h.Run(t.Context())
+		if err != nil || r.ReproductionTime == 0 || time.Duration(r.SearchTime+r.ReproductionTime) != time.Since(began) {
+			t.Errorf("%v; %d ns of search and %d ns of reproduction in %v", err, r.SearchTime, r.ReproductionTime,
+				time.Since(began))
+		}
+		for _, want := range []string{"run-1: shrinking the plan; attempt ", "run-1: measuring the failure rate"} {
+			if !strings.Contains(log.String(), want) {
+				t.Errorf("want %q in:\n%s", want, &log)
+			}
+		}
+	})
+}

@@ -1,0 +1,87 @@
+package summary
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"brownout/internal/escape"
+	"brownout/internal/escape/secret"
+	"brownout/internal/report/text"
+)
+
+const (
+	// maxWidth is the width of the screen, unless the terminal is narrower.
+	maxWidth = 80
+	// labelWidth is the width of the column of labels.
+	labelWidth = 11
+	// maxTextLength is the number of characters after which the screen cuts a text, unless details are requested.
+	maxTextLength = 260
+)
+
+// A Screen prints summaries as text. The zero value prints the short form without colour.
+type Screen struct {
+	Terminal text.Terminal
+	// CommandLine formats the arguments of a brownout command for a shell; optional.
+	CommandLine func(args []string, needsRoot bool) string
+}
+
+// Print prints the verdict and the headline, and then the sections. It wraps every text, but never a command.
+func (s Screen) Print(w io.Writer, summary Summary) error {
+	s.Terminal.Width = min(cmp.Or(s.Terminal.Width, maxWidth), maxWidth)
+	var head, out strings.Builder
+	verdict := summary.Verdict
+	err := s.Terminal.PrintConclusion(&head, string(verdict), secret.Mask(summary.Headline), verdict.ExitCode(),
+		s.shorten(summary.Reason))
+	if err != nil {
+		return err
+	}
+	out.WriteString(strings.TrimSpace(head.String()) + "\n")
+	for _, section := range summary.Sections {
+		gap := "\n"
+		for _, row := range section.Rows {
+			if !row.IsDetail || s.Terminal.Details {
+				out.WriteString(gap + s.formatRow(row) + "\n")
+				gap = ""
+			}
+		}
+	}
+	_, err = io.WriteString(escape.RawWriter(w), out.String()) // All text is escaped, and the verdict may have a colour.
+	return err
+}
+
+func (s Screen) formatRow(row Row) string {
+	label := fmt.Sprintf("%-*s", labelWidth, escape.SingleLine(row.Label))
+	if row.Command == nil {
+		return text.Wrap(label+escape.SingleLine(s.shorten(row.Text)), s.Terminal.Width, labelWidth+2)
+	}
+	format := s.CommandLine
+	if format == nil {
+		format = defaultCommandLine
+	}
+	return label + escape.SingleLine(format(row.Command, row.NeedsRoot))
+}
+
+// shorten masks the secrets in message and, unless details are requested, cuts it after maxTextLength characters.
+func (s Screen) shorten(message string) string {
+	message = secret.Mask(message)
+	if s.Terminal.Details || utf8.RuneCountInString(message) <= maxTextLength {
+		return message
+	}
+	message = string([]rune(message)[:maxTextLength])
+	if lastSpace := strings.LastIndexByte(message, ' '); lastSpace > 0 {
+		message = message[:lastSpace]
+	}
+	return message + " …"
+}
+
+// defaultCommandLine formats a command for an installed brownout and a user who is not root.
+func defaultCommandLine(args []string, needsRoot bool) string {
+	line := "brownout " + text.QuoteCommand(args...)
+	if needsRoot {
+		return "sudo " + line
+	}
+	return line
+}
