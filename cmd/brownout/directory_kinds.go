@@ -57,7 +57,10 @@ func directoryKinds() []directoryKind {
 		reportOnlyKind("merge", sweeppage.File),
 		reportOnlyKind("compare", compare.PageFile),
 		// A directory of runs comes from "brownout run --repeat", or from a suite without --out or of an older version.
-		{command: "run", matches: holdsRuns, pageFile: summaryPageFile("test"), show: showSuite, writePage: writeSuitePage},
+		{
+			command: "run", matches: holdsRuns, pageFile: summaryPageFile("test"),
+			show: showSuite, writePage: writeSuitePage,
+		},
 		reportOnlyKind("merge", run.SummaryFile), // the merged shards of a suite
 	}
 }

@@ -169,11 +169,11 @@ func reportOnlyKind(command, reportFile string) directoryKind {
 		show: func(o *output, dir string) error {
 			path := filepath.Join(dir, reportFile)
 			if o.json {
-				return fmt.Errorf("%s holds only the report %s; repeat brownout %s with -o json", dir, reportFile, command)
+				return fmt.Errorf("%s holds only %s; repeat brownout %s with -o json", dir, reportFile, command)
 			}
-			_, err := fmt.Fprintf(o.out, "Report     %s\nbrownout %s stored only its report here; repeat it to print the result\n",
-				path, command)
-			return err
+			fmt.Fprintf(o.out, "Report     %s\n", path)
+			fmt.Fprintf(o.out, "Only the report is stored here. To print the result, repeat brownout %s.\n", command)
+			return nil
 		},
 		writePage: func(dir, path string) error { return copyReport(dir, reportFile, path) },
 	}
@@ -189,6 +189,9 @@ func (o *output) printSummary(s summary.Summary, dir string) error {
 		location = append(location, summary.Row{Label: "Report", Text: page})
 	} else if _, isStored := kindOfDirectory(dir); isStored {
 		location = append(location, summary.Row{Label: "Report", Command: []string{"report", dir}})
+	}
+	if location != nil && s.HasDetails() && !o.term.Details {
+		location = append(location, summary.Row{Label: "Details", Command: []string{"show", "--details", dir}})
 	}
 	s.Sections = append(s.Sections, summary.Section{Rows: location})
 	screen := summary.Screen{Terminal: o.term, CommandLine: func(args []string, needsRoot bool) string {

@@ -43,7 +43,8 @@ func (r Report) coverageRows() (rows []summary.Row) {
 		}
 	}
 	rows = append(rows, summary.List("Not fired", neverFired, hunt.MaxListed)...)
-	if failed := r.failedPoints(); len(failed) > len(r.Violations)+len(r.FailedRecoveries)+len(r.UnconfirmedOrPending()) {
+	failed := r.failedPoints()
+	if len(failed) > len(r.Violations)+len(r.FailedRecoveries)+len(r.UnconfirmedOrPending()) {
 		rows = append(rows, summary.List("Failed", failed, hunt.MaxListed)...)
 	}
 	return rows

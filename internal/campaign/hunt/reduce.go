@@ -145,8 +145,8 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 	return err
 }
 
-// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as the finding. The function counts
-// its runs in s.tries, and returns an error once ctx has ended.
+// newFailFunc returns a [FailFunc] that reports whether a case fails in the same way as the finding. The function
+// counts its runs in s.tries, and returns an error once ctx has ended.
 //
 // A case is nearly always tried several times in a row. The function therefore starts several runs in parallel (as many
 // as jobs), buffers their results, and returns one result per call.

@@ -206,9 +206,8 @@ func (f Findings) limitRows() (rows []summary.Row) {
 		rows = append(rows, summary.Row{Label: "Incomplete", Text: f.StopReason})
 	}
 	if n := len(f.Started); n > 0 {
-		rows = append(rows, summary.Row{
-			Label: "Unfinished", Text: quantity.Plural(n, "run") + " without a result: the search still runs, or was killed",
-		})
+		text := quantity.Plural(n, "run") + " without a result: the search still runs, or was killed"
+		rows = append(rows, summary.Row{Label: "Unfinished", Text: text})
 	}
 	if n := len(f.InconclusiveRuns); n > 0 {
 		rows = append(rows, summary.Row{Label: "No verdict", Text: quantity.Plural(n, "run")})

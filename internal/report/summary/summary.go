@@ -3,6 +3,8 @@
 package summary
 
 import (
+	"slices"
+
 	"brownout/internal/report/plot"
 	"brownout/internal/run"
 )
@@ -15,6 +17,13 @@ type Summary struct {
 	Headline string // the answer in a few words
 	Reason   string // a sentence that supports the headline; optional
 	Sections []Section
+}
+
+// HasDetails reports whether the summary has a row that the screen shows only with --details.
+func (s Summary) HasDetails() bool {
+	return slices.ContainsFunc(s.Sections, func(section Section) bool {
+		return slices.ContainsFunc(section.Rows, func(row Row) bool { return row.IsDetail })
+	})
 }
 
 // A Section is a group of rows. Its title, chart and table appear only on the page.

@@ -62,7 +62,8 @@ func TestPageEscapesTextAndLinksOnlyToExistingFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for part, want := range map[string]bool{
-		`href="./a%231.yaml"`: true, "&lt;img src=x&gt;": true, markup: false, "gone.yaml": false, "Empty section": false,
+		`href="./a%231.yaml"`: true, "&lt;img src=x&gt;": true, markup: false,
+		"gone.yaml": false, "Empty section": false,
 	} {
 		if strings.Contains(string(page), part) != want {
 			t.Errorf("the page contains %s: %v, want %v", part, !want, want)
