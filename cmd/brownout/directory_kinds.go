@@ -53,7 +53,15 @@ func directoryKinds() []directoryKind {
 			command: "test", markerFile: suite.StateFile, pageFile: summaryPageFile("test"),
 			show: showSuite, writePage: writeSuitePage, merge: mergeTests,
 		},
-		// The data of the next two kinds stay in other directories: in a sweep's shards, or in the two compared runs.
+		{
+			command: "merge", matches: isMergeOf("sweep"), pageFile: sweeppage.File,
+			show: showSweep, writePage: writeSweepPage,
+		},
+		{
+			command: "merge", matches: isMergeOf("test"), pageFile: summaryPageFile("test"),
+			show: showSuite, writePage: writeSuitePage,
+		},
+		// Only a report is left of a merge whose shards are unknown or gone, and of a comparison of two stored runs.
 		reportOnlyKind("merge", sweeppage.File),
 		reportOnlyKind("compare", compare.PageFile),
 		// A directory of runs comes from "brownout run --repeat", or from a suite without --out or of an older version.

@@ -16,6 +16,7 @@ import (
 	"brownout/internal/campaign/sweep"
 	sweeppage "brownout/internal/campaign/sweep/page"
 	"brownout/internal/report/summary"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -73,8 +74,20 @@ func searchKind[R searchReport](
 	}
 }
 
+// readSweep reads the sweep in dir, or the shards that were merged into dir. notes lists what is missing.
+func readSweep(dir string) (d *sweep.Design, trials []sweep.Trial, notes []string, err error) {
+	record, isMerged := readMergeRecord(dir, "sweep")
+	if !isMerged {
+		record.Shards = []string{dir}
+	}
+	if d, trials, notes, err = sweep.Merge(record.Shards); err == nil {
+		d.Metric.Relative = d.Metric.Relative || record.Relative
+	}
+	return d, trials, notes, err
+}
+
 func showSweep(o *output, dir string) error {
-	d, trials, notes, err := sweep.Merge([]string{dir})
+	d, trials, notes, err := readSweep(dir)
 	if err != nil {
 		return err
 	}
@@ -84,7 +97,7 @@ func showSweep(o *output, dir string) error {
 
 // writeSweepPage renews the page and the figures in a sweep's directory, and copies the page to path.
 func writeSweepPage(dir, path string) error {
-	d, trials, _, err := sweep.Merge([]string{dir})
+	d, trials, _, err := readSweep(dir)
 	if err != nil {
 		return err
 	}
@@ -137,9 +150,19 @@ func writeComparisonPage(dir, path string) error {
 	return run.WriteFile(path, page.Bytes())
 }
 
+// readSuite returns the runs of the suite in dir, or of the shards that were merged into dir.
+func readSuite(dir string) ([]text.Outcome, error) {
+	record, isMerged := readMergeRecord(dir, "test")
+	if !isMerged {
+		return suite.ReadOutcomes(dir)
+	}
+	set, err := shard.Gather(record.Shards, suite.Read)
+	return suite.Merge(set), err
+}
+
 // showSuite prints the verdicts of the runs in dir. With -o json it prints each run's result, like "brownout test".
 func showSuite(o *output, dir string) error {
-	all, err := suite.ReadOutcomes(dir)
+	all, err := readSuite(dir)
 	if err != nil {
 		return err
 	}
@@ -155,7 +178,7 @@ func showSuite(o *output, dir string) error {
 }
 
 func writeSuitePage(dir, path string) error {
-	all, err := suite.ReadOutcomes(dir)
+	all, err := readSuite(dir)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -152,6 +153,10 @@ func mergeSweeps(o *output, dirs []string, opt mergeOptions) error {
 	if how != "" {
 		fmt.Fprintln(o.errOut, how)
 	}
+	record := mergeRecord{Command: "sweep", Shards: dirs, Relative: opt.relative}
+	if err := cmp.Or(owner.MkdirAll(opt.outDir, 0o755), record.write(opt.outDir)); err != nil {
+		return &usageError{err}
+	}
 	return concludeSweep(o, d, trials, opt.outDir)
 }
 
@@ -171,6 +176,9 @@ func mergeTests(o *output, dirs []string, opt mergeOptions) error {
 	set, err := gatherShards(o, dirs, opt.outDir, suite.Read)
 	if err != nil {
 		return err
+	}
+	if err := (mergeRecord{Command: "test", Shards: dirs}).write(opt.outDir); err != nil {
+		return &usageError{err}
 	}
 	t := &suiteReporter{o: o, opt: testOptions{runOptions: runOptions{outDir: opt.outDir}}, out: o.out}
 	if o.json {
