@@ -80,6 +80,13 @@ func (doc *document) applyOverride(text string) error {
 	return nil
 }
 
+// isOverridden reports whether an override has set the value at path, or a list or mapping that contains it.
+func (doc *document) isOverridden(path string) bool {
+	return slices.ContainsFunc(doc.overrides, func(o override) bool {
+		return path == o.path || isDescendantPath(path, o.path)
+	})
+}
+
 // normalizePath converts the path of a --set override to the spelling that the YAML tree uses: operation names in lower
 // case, and list indexes in brackets.
 func normalizePath(path string) string {

@@ -158,6 +158,8 @@ type document struct {
 	// sweepSecrets holds the secrets of the sweep file from which this document was generated. It is nil for an
 	// ordinary scenario.
 	sweepSecrets *secret.Set
+	// fallbackSecrets supplies the secrets that the environment lacks. It is set only for the scenario of a recorded run.
+	fallbackSecrets *secret.Set
 }
 
 // parseText parses doc.text into doc.root.
@@ -352,6 +354,9 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 	}
 	for i := range full.Expect {
 		full.Expect[i].Line = doc.userLine(full.Expect[i].Line)
+		if doc.isOverridden(fmt.Sprintf("expect[%d]", i)) {
+			full.Expect[i].Line = 0 // the user's file does not contain this expectation
+		}
 	}
 	for i := range full.Timeline.Faults {
 		full.Timeline.Faults[i].Line = doc.userLine(full.Timeline.Faults[i].Line)

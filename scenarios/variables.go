@@ -24,14 +24,14 @@ var variableReferenceRegexp = sync.OnceValue(func() *regexp.Regexp {
 // expandVariables replaces the references to environment variables in text. A variable's value is never parsed as YAML
 // or expanded again.
 func expandVariables(text string) (string, error) {
-	out, _, err := expandSelectedVariables(text, func(string) bool { return true })
+	out, _, err := expandSelectedVariables(text, os.LookupEnv, func(string) bool { return true })
 	return out, err
 }
 
 // expandSelectedVariables is like [expandVariables], but replaces only the references for which wanted returns true. It
-// also returns the variables that it expanded.
+// takes the values from lookup, and also returns the variables that it expanded.
 func expandSelectedVariables(
-	text string, wanted func(reference string) bool,
+	text string, lookup func(name string) (value string, set bool), wanted func(reference string) bool,
 ) (out string, used []yamldoc.Variable, err error) {
 	size := 0
 	out = variableReferenceRegexp().ReplaceAllStringFunc(text, func(whole string) string {
@@ -49,7 +49,7 @@ func expandSelectedVariables(
 			size += len(value)
 			return value
 		}
-		value, set := os.LookupEnv(name)
+		value, set := lookup(name)
 		switch {
 		case strings.HasPrefix(whole, "$${"):
 			return whole[1:]
@@ -122,6 +122,15 @@ func forEachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, pat
 	}
 }
 
+// lookupVariable returns the value of a variable from the environment, or else from the document's fallback secrets.
+func (doc *document) lookupVariable(name string) (value string, set bool) {
+	value, set = os.LookupEnv(name)
+	if set || doc.fallbackSecrets == nil {
+		return value, set
+	}
+	return doc.fallbackSecrets.Lookup(name)
+}
+
 // substituteVariables expands the variable references of the whole document.
 func (doc *document) substituteVariables() (errs Errors) {
 	forEachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
@@ -137,7 +146,7 @@ func (doc *document) substituteVariables() (errs Errors) {
 				(!doc.analysisOnly || strings.HasPrefix(reference, "$$"))
 		}
 		var err error
-		if n.Text, n.Variables, err = expandSelectedVariables(n.Text, wanted); err != nil {
+		if n.Text, n.Variables, err = expandSelectedVariables(n.Text, doc.lookupVariable, wanted); err != nil {
 			errs = append(errs, doc.errorAt(n, err))
 		}
 		doc.treeDiffersFromText = true

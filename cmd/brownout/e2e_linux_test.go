@@ -168,6 +168,7 @@ func TestInterruptHealsFaultsAndWritesResult(t *testing.T) {
 	if code := cmd.ProcessState.ExitCode(); code != 130 {
 		t.Errorf("exit %d, want 130\n%s", code, errOut.String())
 	}
+	checkReproduceLineRepeatsPlan(t, dir, "r")
 	b, err := os.ReadFile(filepath.Join(dir, "r", run.ResultFile))
 	var res run.Result
 	if err == nil {

@@ -34,6 +34,7 @@ func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 	if stdout, stderr, code := runBrownoutIn(t, dir, "run", f.File, "--dry-run"); code != 0 {
 		t.Errorf("the scenario that it wrote: exit %d\n%s%s", code, stdout, stderr)
 	}
+	checkReproduceLineRepeatsPlan(t, dir, f.Run)
 	left, err := os.ReadDir(filepath.Join(dir, "h"))
 	left = slices.DeleteFunc(left, func(e os.DirEntry) bool { // ignore parallel runs that also found the violation
 		var res run.Result

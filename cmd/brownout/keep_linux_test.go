@@ -32,6 +32,7 @@ func TestConsistencyViolationStopsRunAndNodes(t *testing.T) {
 	if code != run.Violation.ExitCode() || res.Verdict != run.Violation || res.Stopped == nil {
 		t.Fatalf("exit %d, %s, stopped %+v: %s\n%s", code, res.Verdict, res.Stopped, res.Why, stderr)
 	}
+	checkReproduceLineRepeatsPlan(t, dir, "r")
 	if d := time.Duration(res.Stopped.StoppedIn); d <= 0 {
 		t.Errorf("stopped %v after operation %d returned", d, res.Stopped.Op)
 	}

@@ -30,8 +30,12 @@ func (o *output) printResult(res run.Result, dir string) error {
 // printFindings prints a result without its verdict, and the commands that show more detail. With -o json it prints the
 // whole result.
 func (o *output) printFindings(res run.Result, dir string) error {
+	text.SetReproduceCommand(&res, dir) // the stored command may be relative to another directory
 	if o.json {
 		return o.printJSON(res)
+	}
+	if res.Reproduce != "" {
+		res.Reproduce = sudoCommandLine(text.ReproduceArgs(dir)...)
 	}
 	term := o.term
 	term.ReportLocation = filepath.Join(dir, htmlpage.FileName)
@@ -39,9 +43,17 @@ func (o *output) printFindings(res run.Result, dir string) error {
 		term.ReportLocation = "create it with: " + commandLine("report", dir)
 	}
 	if isFile(filepath.Join(dir, run.ResultFile)) {
-		term.DetailsCommand = commandLine("show", "--details", dir)
+		term.DetailsCommand = commandLine("show", "--details", shortRunName(dir))
 	}
 	return term.Findings(o.out, res)
+}
+
+// shortRunName returns the id of the run in dir if the run is in ./runs, and dir otherwise.
+func shortRunName(dir string) string {
+	if filepath.Dir(dir) == run.StoreDir {
+		return filepath.Base(dir)
+	}
+	return dir
 }
 
 // printVerdict prints a result's verdict and reason, unless the output is JSON.

@@ -52,18 +52,20 @@ func (opt *runOptions) recordChangedFlags(cmd *cobra.Command) {
 func newRunCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
-		Use:   "run FILE|NAME...",
+		Use:   "run FILE|NAME|RUN...",
 		Short: "Run scenario files or built-in scenarios (root)",
 		Long: `Run scenarios: start the cluster, send the load, inject and verify the faults,
 check the results and print the verdict. NAME is a built-in scenario (see
-"brownout list"); "brownout init" writes a FILE to start from.
+"brownout list"); "brownout init" writes a FILE to start from. RUN is the
+directory of an earlier run, whose plan is repeated with its seed and overrides.
 
 Each run is recorded in runs/ID, with report.html, result.json and junit.xml.
 Results go to stdout, progress and errors to stderr.`,
 		Example: `  brownout run scenario.yaml --dry-run
   sudo brownout run scenario.yaml
   sudo brownout run quickstart --target etcd --set workload.load.rate=200/s
-  sudo brownout run kill-leader --repeat 5 --vary-seed`,
+  sudo brownout run kill-leader --repeat 5 --vary-seed
+  sudo brownout run runs/latest`,
 		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.recordChangedFlags(cmd)
@@ -115,6 +117,15 @@ type loadedScenario struct {
 // loadScenario reads one scenario, applies the overrides from the flags and resolves it into an execution plan.
 // seedOffset is added to its seed.
 func loadScenario(arg string, opt runOptions, seedOffset int) (loadedScenario, error) {
+	sc, source, err := scenarios.Load(arg, opt.allOverrides())
+	if err != nil {
+		return loadedScenario{}, &usageError{err}
+	}
+	return resolveScenario(sc, source, opt, seedOffset)
+}
+
+// allOverrides returns the overrides from --set, --target and --nodes, each in the form PATH=VALUE.
+func (opt *runOptions) allOverrides() []string {
 	set := opt.overrides
 	if opt.target != "" {
 		set = append(set, "target.kind="+opt.target)
@@ -122,10 +133,32 @@ func loadScenario(arg string, opt runOptions, seedOffset int) (loadedScenario, e
 	if opt.nodesSet {
 		set = append(set, fmt.Sprintf("target.nodes=%d", opt.nodes))
 	}
-	sc, source, err := scenarios.Load(arg, set)
+	return set
+}
+
+// loadScenarioOrRun is like [loadScenario], but arg may also be the directory of a run. That run's plan is returned as
+// it was recorded, unless a flag or seedOffset changes it.
+func loadScenarioOrRun(arg string, opt runOptions, seedOffset int) (loadedScenario, error) {
+	if _, builtin := scenarios.Get(arg); builtin || !run.IsRunDir(run.FS(arg)) {
+		return loadScenario(arg, opt, seedOffset)
+	}
+	recorded, err := scenarios.OpenRecorded(arg, version)
 	if err != nil {
 		return loadedScenario{}, &usageError{err}
 	}
+	set := opt.allOverrides()
+	if len(set) == 0 && !opt.seedSet && seedOffset == 0 {
+		return loadedScenario{recorded.Plan, recorded.Source, opt.onViolation == "stop", opt.noStacks}, nil
+	}
+	sc, source, err := recorded.Load(set)
+	if err != nil {
+		return loadedScenario{}, &usageError{err}
+	}
+	return resolveScenario(sc, source, opt, seedOffset)
+}
+
+// resolveScenario turns a scenario into an execution plan. seedOffset is added to the seed of the flag or the scenario.
+func resolveScenario(sc *scenarios.Scenario, source []byte, opt runOptions, seedOffset int) (loadedScenario, error) {
 	s := sc.Seed
 	if opt.seedSet {
 		s = opt.seed
@@ -249,7 +282,7 @@ func loadAllScenarios(args []string, opt runOptions) ([]loadedScenario, error) {
 			continue
 		}
 		for _, arg := range args {
-			l, err := loadScenario(arg, opt, repetition)
+			l, err := loadScenarioOrRun(arg, opt, repetition)
 			errs = append(errs, err)
 			all = append(all, l)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
@@ -27,7 +28,7 @@ or any directory of runs. show prints its result again and changes no file.`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 	}
 	addDetailsFlag(cmd, &details)
-	return withOutputFlag(cmd, "(the full result)", func(_ context.Context, o *output, args []string) error {
+	return withOutputFlag(cmd, "(the full result)", func(ctx context.Context, o *output, args []string) error {
 		name := append(args, "latest")[0]
 		if _, builtin := scenarios.Get(name); builtin && !namesStoredResult(name) {
 			return printBuiltinScenario(o, name)
@@ -36,6 +37,8 @@ or any directory of runs. show prints its result again and changes no file.`,
 		if err != nil {
 			return &usageError{err}
 		}
+		// If the history cannot be read, the latency table of an older run shows reads and writes together.
+		_ = judge.AddReadWriteLatency(ctx, run.FS(dir), &res)
 		o.term.Details = details
 		err = kind.show(o, dir)
 		if _, isVerdict := errors.AsType[*silentError](err); err == nil || isVerdict {

@@ -56,6 +56,7 @@ expect:
 			}
 			t.Logf("%s is inconclusive: %s", name, res.Why)
 		}
+		checkReproduceLineRepeatsPlan(t, dir, filepath.Join("out", name+"-1"))
 		codes = append(codes, res.ExitCode)
 		if !slices.ContainsFunc(lines, func(l string) bool {
 			return strings.HasPrefix(l, statusWord(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") &&

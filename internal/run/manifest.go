@@ -14,6 +14,7 @@ type Manifest struct {
 	Seed      uint64              `json:"seed"`
 	Target    Target              `json:"target,omitzero"`
 	Argv      []string            `json:"argv"`
+	WorkDir   string              `json:"work_dir,omitempty"` // working directory of Argv; "" in older runs
 	Version   string              `json:"version"`
 	Go        string              `json:"go"`
 	Modules   map[string]string   `json:"modules"`  // version of each Go module, by module path

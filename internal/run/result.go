@@ -56,6 +56,10 @@ type Result struct {
 	Cleanup       Cleanup       `json:"cleanup"`
 	Interrupted   bool          `json:"interrupted,omitempty"` // whether the run was interrupted, whatever the verdict
 	Stopped       *Stopped      `json:"stopped,omitempty"`     // set if a violation ended the run early
+
+	// Reproduce is the command that repeats the run's plan. It names the run's directory, relative to the directory in
+	// which brownout was started. Older results lack it.
+	Reproduce string `json:"reproduce,omitempty"`
 }
 
 // Stopped records how quickly a run was stopped after the online checker found a violation.
@@ -100,6 +104,14 @@ type Phase struct {
 	Ops   map[string]Ops `json:"ops"` // metrics by kind of operation; the key "all" covers every kind
 	// Shards has the same metrics for each shard, if there are several.
 	Shards []Ops `json:"shards,omitempty"`
+	ReadWriteLatency
+}
+
+// ReadWriteLatency holds the latency of all reads and of all writes in an interval, measured like [Ops.Response]. It is
+// zero in older results, and for a load whose requests are not known to be reads or writes.
+type ReadWriteLatency struct {
+	Reads  Quantiles `json:"reads,omitzero"`
+	Writes Quantiles `json:"writes,omitzero"`
 }
 
 // A Period holds the metrics of all operations that were scheduled during a fault, load change or operator action. All
@@ -108,6 +120,7 @@ type Period struct {
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
 	Ops  Ops    `json:"ops"`
+	ReadWriteLatency
 }
 
 // Ops holds counts and latencies of the operations scheduled in an interval.

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -15,6 +16,7 @@ func (a *activeRun) recordCrash(stack string) error {
 	m, err := run.ReadManifest(run.FS(a.Dir))
 	res := run.Result{Schema: run.ResultSchema, Run: a.ID, Scenario: m.Scenario, Number: m.Number, Seed: m.Seed}
 	res.MarkCrashed(stack)
+	text.SetReproduceCommand(&res, a.Dir)
 	saved := run.WriteFile(filepath.Join(a.Dir, run.CrashFile), []byte(stack))
 	return errors.Join(err, saved, run.WriteResult(a.Dir, res))
 }

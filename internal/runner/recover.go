@@ -14,6 +14,7 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/workload"
 )
@@ -30,6 +31,7 @@ func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, e
 	if err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", dir, err)
 	}
+	text.SetReproduceCommand(&res, dir)
 	return res, nil
 }
 

@@ -241,6 +241,7 @@ func (a *activeRun) judge(ctx context.Context, nodesRunning bool) (int, error) {
 			Suspects: []run.Suspect{},
 		}
 	}
+	text.SetReproduceCommand(&res, a.Dir)
 	a.resultReserve.Release()
 	if nodesRunning {
 		res.Cleanup.Residue = nil // the cluster is still running, so its resources are not leaks

@@ -31,6 +31,7 @@ func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest 
 		Host: describeHost(dir), Providers: map[string]run.Provider{}, Sysctls: readSysctls(),
 		Mechanisms: map[string]string{},
 	}
+	m.WorkDir, _ = os.Getwd() // if it is unknown, a repetition resolves relative paths against its own directory
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
 			m.Modules[d.Path] = d.Version

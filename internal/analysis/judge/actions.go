@@ -36,6 +36,9 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 			}
 			a.Done = e.T
 			a.End = max(e.T, a.Start+int64(p.For))
+			if rec.wasKilled() {
+				a.End = max(e.T, min(a.End, rec.loadEnd()))
+			}
 			a.Verified = cmp.Or(e.Bit, run.EffectUnmeasured)
 			a.Why = e.Text
 			a.Measured = cloneOrEmpty(e.Measured)

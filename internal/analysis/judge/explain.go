@@ -3,7 +3,6 @@ package judge
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"brownout/checker"
@@ -12,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// explainConflict adds context to a conflict: the faults that were active during its operations, the leaders at that
-// time, and the command that repeats the run.
+// explainConflict adds context to a conflict: the faults that were active during its operations, and the leaders at
+// that time.
 func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, faults []run.Fault) {
 	from, to := int64(math.MaxInt64), c.At
 	byID := map[int64]*history.Op{}
@@ -49,7 +48,6 @@ func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, fault
 		}
 		out.Label = "split brain"
 	}
-	out.Again = rec.rerunCommand()
 }
 
 // A leaderTerm records which node was the leader in a term, and since when.
@@ -118,35 +116,4 @@ func (rec *record) isSplitBrain(c *checker.Conflict, shard int, byID map[int64]*
 		}
 	}
 	return false
-}
-
-// rerunCommand returns the command that repeats the run, including the flags with which the original command line
-// changed the scenario.
-func (rec *record) rerunCommand() string {
-	name := strings.TrimPrefix(rec.plan.File, "builtin:")
-	if name == "" {
-		name = run.ScenarioFile
-	}
-	words := []string{"brownout", "run", shellQuote(name)}
-	changes := []string{"--set", "--nodes", "--target"}
-	argv := rec.manifest.Argv
-	for i, w := range argv {
-		flag, _, joined := strings.Cut(w, "=")
-		switch {
-		case !slices.Contains(changes, flag):
-		case joined:
-			words = append(words, shellQuote(w))
-		case i+1 < len(argv):
-			words = append(words, w, shellQuote(argv[i+1]))
-		}
-	}
-	return strings.Join(append(words, "--seed", fmt.Sprint(rec.plan.Seed)), " ")
-}
-
-// shellQuote quotes w, if necessary, so that a shell reads it as one word.
-func shellQuote(w string) string {
-	if w != "" && !strings.ContainsAny(w, " \t\n'\"\\|&;<>()$`*?#~{}[]!") {
-		return w
-	}
-	return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
 }

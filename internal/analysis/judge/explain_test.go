@@ -6,7 +6,6 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -36,7 +35,7 @@ func TestViolationReportListsFaultsAndLeadersActiveAtTheTime(t *testing.T) {
 	}
 	var got run.Conflict
 	rec.explainConflict(&got, &conflict, faults)
-	assertEqual(t, "conflict", got, run.Conflict{Again: rec.rerunCommand(), Context: []string{
+	assertEqual(t, "conflict", got, run.Conflict{Context: []string{
 		"f2 net.loss on n1, n2 was active from 0s to 3s",
 		"f3 net.loss on n1, n2 was active from 6s to 7s",
 		"n2 led in term 2, as reported from 1s",
@@ -125,21 +124,5 @@ func TestSplitBrainAppearsInLongAndShortMessages(t *testing.T) {
 		out := run.Conflict{Text: "k: long", Brief: brief}
 		rec.explainConflict(&out, c, nil)
 		assertEqual(t, "texts", []string{out.Text, out.Brief}, []string{prefix + "long", want})
-	}
-}
-
-func TestRerunCommandKeepsOnlyFlagsThatChangeScenario(t *testing.T) {
-	for _, tt := range []struct {
-		file string
-		argv []string
-		want string
-	}{
-		{"", nil, run.ScenarioFile},
-		{"builtin:slow-disk", []string{"run", "--out", "dir", "--nodes=5"}, "slow-disk --nodes=5"},
-		{"it's.yaml", []string{"--set", "a=b c", "--target", ""}, `'it'\''s.yaml' --set 'a=b c' --target ''`},
-		{"a.yaml", []string{"--set"}, "a.yaml"},
-	} {
-		rec := &record{plan: plan.Plan{File: tt.file, Seed: 7}, manifest: run.Manifest{Argv: tt.argv}}
-		assertEqual(t, tt.file, rec.rerunCommand(), "brownout run "+tt.want+" --seed 7")
 	}
 }

@@ -446,18 +446,6 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 	}
 }
 
-// The command that repeats a run includes the flags that changed its scenario.
-func TestViolationIncludesRerunCommand(t *testing.T) {
-	st := newHealthyRun()
-	st.ops[420].Result = st.ops[400].Value
-	st.manifest.Argv = []string{"/opt/brownout", "run", "x.yaml", "--out", "o", "--set", "workload.load.rate=50% of max", "--nodes=5", "--keep", "--set", "a.b=it's"}
-	res := mustJudge(t, st.files(t))
-	want := `brownout run slow-leader-disk.yaml --set 'workload.load.rate=50% of max' --nodes=5 --set 'a.b=it'\''s' --seed 7`
-	if v := res.Consistency.Violations; len(v) == 0 || v[0].Again != want {
-		t.Errorf("violations %+v, want again %s", v, want)
-	}
-}
-
 // If a violation stopped the run, the result reports how quickly, and the last phase ends at the stop. If the checker
 // does not confirm the violation, the run is inconclusive.
 func TestResultReportsWhenViolationStoppedRunEarly(t *testing.T) {

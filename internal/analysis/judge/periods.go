@@ -9,8 +9,19 @@ import (
 )
 
 // timelineEntryMetrics returns the operation metrics during each fault, load entry and action that started.
-func (rec *record) timelineEntryMetrics(res *run.Result) (out []run.Period) {
-	spans := map[string][]run.Span{}
+func (rec *record) timelineEntryMetrics(res *run.Result) []run.Period {
+	periods, spans := timelinePeriods(res)
+	for i, p := range periods {
+		periods[i].Ops = rec.opMetricsIn(spans[p.ID])
+		periods[i].ReadWriteLatency = rec.readWriteLatency(spans[p.ID])
+	}
+	return periods
+}
+
+// timelinePeriods returns a period without metrics for each fault, load entry and action that started, and the time
+// spans of each period by its id.
+func timelinePeriods(res *run.Result) (out []run.Period, spans map[string][]run.Span) {
+	spans = map[string][]run.Span{}
 	add := func(id, kind string, start, end int64) {
 		if end <= start {
 			return
@@ -30,10 +41,7 @@ func (rec *record) timelineEntryMetrics(res *run.Result) (out []run.Period) {
 	for _, a := range res.Actions {
 		add(a.ID, a.Kind, a.Start, a.End)
 	}
-	for i := range out {
-		out[i].Ops = rec.opMetricsIn(spans[out[i].ID])
-	}
-	return out
+	return out, spans
 }
 
 // opMetricsIn returns the counts and latencies of the operations of all kinds in several spans. See also [OpMetrics].

@@ -34,9 +34,13 @@ func TestMetricsAreReportedOncePerFaultLoadChangeOrActionThatRan(t *testing.T) {
 	assertEqual(t, "periods", rec.timelineEntryMetrics(res), []run.Period{
 		{
 			ID: "f1", Kind: "net.delay",
-			Ops: run.Ops{OK: 1, Fail: 1, Aborts: 1, Rate: 1, Response: oneMilli(3), Service: oneMilli(3)},
+			Ops:              run.Ops{OK: 1, Fail: 1, Aborts: 1, Rate: 1, Response: oneMilli(3), Service: oneMilli(3)},
+			ReadWriteLatency: run.ReadWriteLatency{Writes: oneMilli(3)},
 		},
-		{ID: "l1", Kind: "burst", Ops: run.Ops{OK: 2, Rate: 1, Response: oneMilli(2), Service: oneMilli(2)}},
+		{
+			ID: "l1", Kind: "burst", Ops: run.Ops{OK: 2, Rate: 1, Response: oneMilli(2), Service: oneMilli(2)},
+			ReadWriteLatency: run.ReadWriteLatency{Writes: oneMilli(2)},
+		},
 		{ID: "l2", Kind: plan.LoadKind, Ops: run.Ops{Rate: 0.5}},
 		{ID: "a1", Kind: plan.MemberAdd},
 	})

@@ -14,8 +14,8 @@ import (
 )
 
 // phaseResults returns the run's phases with their actual times and their metrics. Each phase lasts until the next
-// phase starts. The last phase ends as planned or, if the run was interrupted, when the load ended. The recovery phase
-// does not start while a fault is still active past its planned end.
+// phase starts. The last phase ends as planned or, if the run was interrupted or killed, when the load ended. The
+// recovery phase does not start while a fault is still active past its planned end.
 func (rec *record) phaseResults() []run.Phase {
 	out := []run.Phase{}
 	for _, e := range rec.index().sortedEvents {
@@ -36,6 +36,7 @@ func (rec *record) phaseResults() []run.Phase {
 	out = rec.extendBaselineToTrigger(withFaultPhase(out, rec.index().sortedEvents))
 	for i := range out {
 		out[i].Ops, out[i].Shards = rec.opMetrics(out[i].Start, out[i].End)
+		out[i].ReadWriteLatency = rec.readWriteLatency([]run.Span{{Start: out[i].Start, End: out[i].End}})
 	}
 	return out
 }
@@ -130,6 +131,9 @@ func (rec *record) findLoadEnd() int64 {
 			end = min(end, e.T)
 		}
 	}
+	if rec.wasKilled() {
+		return min(end, rec.lastRecordedTime())
+	}
 	if end == math.MaxInt64 {
 		end = 0
 		for o := range rec.measuredOps.All() {
@@ -137,6 +141,31 @@ func (rec *record) findLoadEnd() int64 {
 		}
 	}
 	return end
+}
+
+// wasKilled reports whether the recording breaks off while the load is still running.
+func (rec *record) wasKilled() bool {
+	_, loadStarted := rec.lastEvent(run.LoadStarted)
+	_, loadEnded := rec.lastEvent(run.LoadEnded)
+	_, runEnded := rec.lastEvent(run.RunEnded)
+	return loadStarted && !loadEnded && !runEnded
+}
+
+// lastRecordedTime returns the latest time at which an event or an operation shows that the run was still going on.
+func (rec *record) lastRecordedTime() (last int64) {
+	for _, e := range rec.events {
+		last = max(last, e.T)
+	}
+	for o := range rec.measuredOps.All() {
+		// The history of a killed run is completed with estimates: the return times of the operations in flight, and the
+		// planned writes that may have been sent, which have no node. All of those have an unknown outcome.
+		if o.Outcome != history.Unknown {
+			last = max(last, o.Return)
+		} else if o.Node != "" {
+			last = max(last, o.Call)
+		}
+	}
+	return last
 }
 
 // An opTally accumulates the counts and latencies of operations in an interval.

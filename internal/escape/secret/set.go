@@ -109,6 +109,15 @@ func (s *Set) index(text string) int {
 // Has reports whether text is one of the secrets.
 func (s *Set) Has(text string) bool { return s.index(text) >= 0 }
 
+// Lookup returns the secret whose environment variable name is name.
+func (s *Set) Lookup(name string) (text string, found bool) {
+	i := slices.IndexFunc(s.values, func(v secretValue) bool { return v.name == name })
+	if i < 0 {
+		return "", false
+	}
+	return s.values[i].forms[0], true
+}
+
 // Add adds text as a secret, even if name does not indicate a secret.
 func (s *Set) Add(name, text string) {
 	text = strings.TrimRight(text, "\r\n")

@@ -52,7 +52,12 @@ var scriptModules = []string{
 
 // Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {
-	b, err := Render(run.FS(dir))
+	r, err := readRun(run.FS(dir))
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	text.SetReproduceCommand(&r.result, dir) // the stored command is wrong in an older run, or in one that has moved
+	b, err := render(r.buildView())
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}

@@ -59,38 +59,33 @@ var adviceByReason = map[run.Reason]string{
 // NextStepAdvice returns advice on what to do after a run that did not pass, chosen by the verdict's reason. It returns
 // "" for a pass.
 func NextStepAdvice(r run.Result) string {
-	reproduce := fmt.Sprintf("--seed %d", r.Seed)
 	switch r.Verdict {
 	case run.Violation:
 		where := run.HistoryFile
-		if v := r.Consistency.Violations; len(v) > 0 {
+		if len(r.Consistency.Violations) > 0 {
 			where = where + " or the diagrams in " + run.ViolationsDir + "/"
-			reproduce = cmp.Or(v[0].Again, reproduce)
 		}
-		return "inspect the conflicting operations in " + where +
-			"; node logs are in " + run.NodesDir + "/. Reproduce with: " + reproduce
+		return "inspect the conflicting operations in " + where + "; node logs are in " + run.NodesDir + "/"
 	case run.Fail:
 		if run.CompetingLeaders(r.FailedNodes) != nil && r.Reason == run.NeverReady {
 			return "check the store's replication settings and target.leader. If several leaders are intended, " +
 				"write target.leaders: many, or give each replica set's groups a set"
 		}
 		if run.CompetingLeaders(r.FailedNodes) != nil && r.Reason == run.NotRecovered {
-			return "demote or fence the former leader, or keep it down with restart: never. Reproduce with: " +
-				reproduce
+			return "demote or fence the former leader, or keep it down with restart: never"
 		}
 		switch r.Reason {
 		case run.NodeEnded:
-			return fmt.Sprintf("see %s for why the process exited. Reproduce with: %s", failedNodeLog(r), reproduce)
+			return fmt.Sprintf("see %s for why the process exited", failedNodeLog(r))
 		case run.MemoryExceeded:
-			return "raise the memory limit, or bound the store's memory use. Reproduce with: " + reproduce
+			return "raise the memory limit, or bound the store's memory use"
 		case run.NeverReady:
 			return fmt.Sprintf("read %s; for your own program, check target.port and target.ready", failedNodeLog(r))
 		case run.NotRecovered:
 			return fmt.Sprintf("read %s from the last fault onwards. If this store needs longer to recover, "+
-				"lengthen timeline.recovery. Reproduce with: %s", failedNodeLog(r), reproduce)
+				"lengthen timeline.recovery", failedNodeLog(r))
 		}
-		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " +
-			reproduce
+		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile
 	case run.Inconclusive:
 		if r.FailedStep == run.ProbeStep && r.Reason == run.SetupFailed {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +

@@ -30,7 +30,7 @@ func newOpStats(rate float64, p50, p99, max, n, fail, unknown int64) run.Ops {
 func passingResult() run.Result {
 	return run.Result{
 		Schema: run.ResultSchema, Run: "2026-01-02T03-04-05_slow-leader-disk_k7f2",
-		Scenario: "slow-leader-disk", Seed: 42,
+		Scenario: "slow-leader-disk", Seed: 42, Reproduce: "brownout run runs/r",
 		Verdict: run.Pass, Why: "3 of 3 expectations met, linearizable (1030000 operations, 128 keys), 500000 acknowledged writes kept",
 		Target: run.Target{Kind: "kvserver", Nodes: 5},
 		Phases: []run.Phase{

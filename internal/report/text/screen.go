@@ -25,7 +25,7 @@ type density int
 const (
 	densitySpacious density = iota
 	densityNoBlankLines
-	densityNoHints           // omit the hint about --details, and put the passed checks on one line
+	densityNoHints           // omit the hint about --details, join the passed checks, clip very long notes
 	densityClippedNotes      // clip each measurement and note to one line
 	densityVerifiedOnOneLine // put the verified resource limits, load changes, actions and mitigations on one line
 	densityOneLineEach       // clip each verified fault and each expectation to one line
@@ -41,7 +41,7 @@ type shortReport struct {
 }
 
 // fitToScreen renders a result without its verdict, condensed just enough that it fits on one screen together with the
-// verdict. If t has no width, the output has the same content as at 80 columns, but is not wrapped.
+// verdict. On a terminal with fewer than 80 columns, the output has the same content as at 80 columns.
 func (t Terminal) fitToScreen(r run.Result) *shortReport {
 	limit := maxLinesIfNotPassed
 	if r.Verdict == run.Pass {
@@ -113,9 +113,13 @@ func (s *shortReport) printLine(prefix escapedText, text string, maxRows int) {
 	s.WriteString(Wrap(line, s.Width, indent) + "\n")
 }
 
-// rowLimit returns how many rows an item may take: one if the report's density is d or higher, and rows otherwise.
+// rowLimit returns how many rows an item may take: any number while the whole result fits on the screen, one if the
+// report's density is d or higher, and rows in between.
 func (s *shortReport) rowLimit(d density, rows int) int {
-	if s.density >= d {
+	switch {
+	case s.density < densityNoHints:
+		return unlimitedRows
+	case s.density >= d:
 		return oneRow
 	}
 	return rows
@@ -195,9 +199,10 @@ func (s *shortReport) printExplanation() {
 			unlimitedRows)
 	}
 	s.printClippedField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
-	next, command := nextSteps(r)
-	s.printClippedField("Next", next, unlimitedRows)
-	s.printVerbatimField("Reproduce", command)
+	s.printClippedField("Next", NextStepAdvice(r), unlimitedRows)
+	if r.Verdict != run.Pass || s.density < densityEssentialsOnly {
+		s.printVerbatimField("Reproduce", r.Reproduce)
+	}
 	s.printVerbatimField("Report", s.ReportLocation)
 	if s.density < densityNoHints {
 		s.printVerbatimField("Details", s.DetailsCommand)
@@ -232,7 +237,7 @@ func (s *shortReport) printVerdict() {
 		s.printLine("  ", g.Text, unlimitedRows)
 	}
 	for _, w := range r.Warnings {
-		s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", w, 3)
+		s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", w, unlimitedRows)
 	}
 }
 

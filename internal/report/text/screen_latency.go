@@ -4,66 +4,136 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
+// An intervalRow is a row of the short form's latency table: a phase, or the period of an entry of the timeline.
+type intervalRow struct {
+	name string
+	run.Ops
+	run.ReadWriteLatency
+}
+
+// readsAndWritesDiffer reports whether reads and writes differ so clearly that their pooled percentiles would mislead.
+func (r intervalRow) readsAndWritesDiffer() bool {
+	differ := func(a, b int64, minRatio float64, minGap time.Duration) bool {
+		fast, slow := min(a, b), max(a, b)
+		return float64(slow) >= minRatio*float64(fast) && slow-fast >= int64(minGap)
+	}
+	n := min(r.Reads.N, r.Writes.N)
+	return (n >= 10 && differ(r.Reads.P50, r.Writes.P50, 1.5, 2*time.Millisecond)) ||
+		(n >= 100 && differ(r.Reads.P99, r.Writes.P99, 3, 20*time.Millisecond))
+}
+
+// A latencyColumn is a right-aligned column of the latency table.
+type latencyColumn struct {
+	heading  string
+	minWidth int // not counting the space that precedes the column
+	cell     func(intervalRow) string
+}
+
+// formatLatency formats a latency that was computed from n operations. It returns a dash if there were none.
+func formatLatency(ns, n int64) string {
+	if n == 0 {
+		return "–"
+	}
+	return FormatDuration(ns)
+}
+
+// latencyColumns returns the columns that follow the name of each row.
+func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
+	columns := []latencyColumn{{"ok/s", 6, func(r intervalRow) string { return quantity.ThreeDigits(r.Rate) }}}
+	add := func(heading string, minWidth int, cell func(intervalRow) string) {
+		columns = append(columns, latencyColumn{heading, minWidth, cell})
+	}
+	count := func(r intervalRow) string { return fmt.Sprint(r.All()) }
+	switch {
+	case !s.result.Load.PerRequest():
+		add("mean", 8, func(r intervalRow) string {
+			if r.All() == 0 {
+				return "–"
+			}
+			return formatMeanLatency(r.Ops)
+		})
+		add("n", 8, count)
+	case slices.ContainsFunc(rows, intervalRow.readsAndWritesDiffer):
+		add("read p50", 9, func(r intervalRow) string { return formatLatency(r.Reads.P50, r.Reads.N) })
+		add("read p99", 9, func(r intervalRow) string { return formatLatency(r.Reads.P99, r.Reads.N) })
+		add("write p50", 10, func(r intervalRow) string { return formatLatency(r.Writes.P50, r.Writes.N) })
+		add("write p99", 10, func(r intervalRow) string { return formatLatency(r.Writes.P99, r.Writes.N) })
+	default:
+		add("p50", 8, func(r intervalRow) string { return formatLatency(r.Response.P50, r.All()) })
+		add("p99", 8, func(r intervalRow) string { return formatLatency(r.Response.P99, r.All()) })
+		add("max", 8, func(r intervalRow) string { return formatLatency(r.Response.Max, r.All()) })
+		add("n", 8, count)
+	}
+	add("errors", 7, func(r intervalRow) string { return fmt.Sprint(r.Errors()) })
+	if slices.ContainsFunc(rows, func(r intervalRow) bool { return r.Aborts > 0 }) {
+		add("aborts", 7, func(r intervalRow) string { return fmt.Sprint(r.Aborts) })
+	}
+	return columns
+}
+
 // printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row
-// for the recovery.
+// for the recovery. It shows reads and writes apart if they differ in any row.
 func (s *shortReport) printLatency() {
 	if !HasOperations(s.result) {
 		return
 	}
 	rows := s.latencyRows()
-	nameWidth := len("Latency")
+	names := []string{"Latency"}
 	for _, row := range rows {
-		nameWidth = max(nameWidth, 2+visibleWidth(row.name))
+		names = append(names, "  "+s.escape(row.name))
 	}
-	cells := func(p50, p99, maxLatency, mean string) string {
-		if !s.result.Load.PerRequest() {
-			return fmt.Sprintf("%8s", mean)
+	numbers := make([]string, len(names))
+	for _, column := range s.latencyColumns(rows) {
+		cells := []string{column.heading}
+		for _, row := range rows {
+			cells = append(cells, column.cell(row))
 		}
-		return fmt.Sprintf("%8s %8s %8s", p50, p99, maxLatency)
+		width := max(column.minWidth, maxVisibleWidth(cells))
+		for i, cell := range cells {
+			numbers[i] += fmt.Sprintf(" %*s", width, cell)
+		}
 	}
-	aborts := func(cell any) string {
-		if !slices.ContainsFunc(rows, func(r latencyRow) bool { return r.Aborts > 0 }) {
-			return ""
+	nameWidth := min(maxVisibleWidth(names)+1, max(s.Width, screenColumns)-visibleWidth(numbers[0]))
+	for i, name := range names {
+		if visibleWidth(name) > nameWidth { // a name that is too long for its column gets a line of its own
+			s.WriteString(Wrap(name, s.Width, 4) + "\n")
+			name = ""
 		}
-		return fmt.Sprintf(" %6v", cell)
-	}
-	const format = "%-*s %7s %s %8v %7v%s\n"
-	s.printf(format, nameWidth, "Latency", "ok/s", cells("p50", "p99", "max", "mean"), "n", "errors", aborts("aborts"))
-	for _, row := range rows {
-		q := row.Response
-		n := row.All()
-		times := cells(FormatDuration(q.P50), FormatDuration(q.P99), FormatDuration(q.Max), formatMeanLatency(row.Ops))
-		if n == 0 {
-			times = cells("–", "–", "–", "–")
-		}
-		s.printf(format, nameWidth, "  "+row.name, quantity.ThreeDigits(row.Rate), times, n, row.Errors(),
-			aborts(row.Aborts))
+		s.printf("%-*s%s\n", nameWidth, escapedText(name), numbers[i])
 	}
 	if s.density < densityEssentialsOnly {
 		s.printLatencyNotes()
 	}
 }
 
+func maxVisibleWidth(texts []string) (width int) {
+	for _, text := range texts {
+		width = max(width, visibleWidth(text))
+	}
+	return width
+}
+
 // latencyRows returns the rows of the latency table. The phase "fault" gets a row only if the result has no separate
 // statistics (Periods) for each fault, action or load change.
-func (s *shortReport) latencyRows() (rows []latencyRow) {
+func (s *shortReport) latencyRows() (rows []intervalRow) {
 	for _, p := range s.result.Phases {
 		if (p.Name == "warmup" && len(s.result.Phases) > 1) || (p.Name == "fault" && len(s.result.Periods) > 0) {
 			continue
 		}
-		rows = append(rows, latencyRow{p.Name, p.Ops["all"]})
+		rows = append(rows, intervalRow{p.Name, p.Ops["all"], p.ReadWriteLatency})
 	}
-	at := slices.IndexFunc(rows, func(r latencyRow) bool { return r.name == "baseline" }) + 1
+	at := slices.IndexFunc(rows, func(r intervalRow) bool { return r.name == "baseline" }) + 1
 	for i, p := range s.result.Periods {
 		fault := slices.ContainsFunc(s.result.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
 		if fault || i < 2 || s.density < densityVerifiedOnOneLine {
-			rows = slices.Insert(rows, at, latencyRow{shorten(p.ID+" "+p.Kind, 22), p.Ops})
+			rows = slices.Insert(rows, at, intervalRow{p.ID + " " + p.Kind, p.Ops, p.ReadWriteLatency})
 			at++
 		}
 	}

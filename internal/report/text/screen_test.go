@@ -111,6 +111,7 @@ func TestRunSummaryFitsOnOneTerminalScreen(t *testing.T) {
 	}
 	for chosen := range 1 << len(additions) {
 		r := twoFaultResult()
+		r.Reproduce = "sudo brownout run runs/" + r.Run
 		for i, add := range additions {
 			if chosen>>i&1 == 1 {
 				add(&r)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"brownout/internal/escape"
@@ -39,6 +40,9 @@ func WriteMarkdownSummary(w io.Writer, _ fs.FS, r run.Result) error {
 	}
 	if next := NextStepAdvice(r); next != "" {
 		b.printf("\nNext: %s.\n", strings.TrimSuffix(next, "."))
+	}
+	if r.Reproduce != "" {
+		b.WriteString("\nReproduce:\n\n" + escape.MarkdownBlock(r.Reproduce))
 	}
 	printFailedNodesMarkdown(b, r.FailedNodes)
 	if len(r.Expectations) > 0 {
@@ -146,6 +150,7 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 		printMeanLatenciesMarkdown(b, r.Phases)
 		return
 	}
+	printReadsAndWritesMarkdown(b, r)
 	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown | late |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Phases {
@@ -161,6 +166,22 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 				FormatDuration(q.Max),
 				q.N, fails, o.Unknown, o.Late)
 		}
+	}
+}
+
+// printReadsAndWritesMarkdown prints the latency of reads and of writes in each phase and during each entry of the
+// timeline, if they differ.
+func printReadsAndWritesMarkdown(b *printer, r run.Result) {
+	rows := (&shortReport{result: r}).latencyRows()
+	if !slices.ContainsFunc(rows, intervalRow.readsAndWritesDiffer) {
+		return
+	}
+	b.WriteString("\n## Latency\n\n| | ok/s | read p50 | read p99 | write p50 | write p99 | errors |\n")
+	b.WriteString("|---|---|---|---|---|---|---|\n")
+	for _, row := range rows {
+		b.printf("| %s | %.0f | %s | %s | %s | %s | %d |\n", row.name, row.Rate,
+			formatLatency(row.Reads.P50, row.Reads.N), formatLatency(row.Reads.P99, row.Reads.N),
+			formatLatency(row.Writes.P50, row.Writes.N), formatLatency(row.Writes.P99, row.Writes.N), row.Errors())
 	}
 }
 

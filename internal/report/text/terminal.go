@@ -12,19 +12,29 @@ import (
 	"brownout/internal/run"
 )
 
-// A Terminal prints results and plans as text. The zero value prints the short form without colour or wrapping.
+// A Terminal prints results and plans as text. The zero value prints the short form without colour.
 type Terminal struct {
 	Colour bool
 	// Details selects the long form, with every phase and operation, the raw measurements and the health of brownout's
 	// own components.
 	Details bool
-	Width   int // columns at which lines wrap; 0 for no wrapping
+	// Width is the number of columns at which lines wrap. If it is 0, the short form of a result wraps at 80 columns,
+	// and other output does not wrap.
+	Width int
 
 	ReportLocation string // location of the HTML report, printed after the findings; optional
 	DetailsCommand string // the command that prints the result with details; optional
 }
 
 func (t Terminal) newPrinter() *printer { return &printer{escape: escape.SingleLine, Terminal: t} }
+
+// withScreenWidth returns the terminal to use for a result: unless t has a width or prints details, it has 80 columns.
+func (t Terminal) withScreenWidth() Terminal {
+	if t.Width == 0 && !t.Details {
+		t.Width = screenColumns
+	}
+	return t
+}
 
 // WriteFullResult prints a result in full, ending with its verdict.
 func WriteFullResult(w io.Writer, r run.Result, colour bool) error {
@@ -35,7 +45,7 @@ func WriteFullResult(w io.Writer, r run.Result, colour bool) error {
 // Findings prints all of a result except its verdict: faults, latency, checks, diagnosis and remedy.
 func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	if !t.Details {
-		return t.fitToScreen(r).write(w)
+		return t.withScreenWidth().fitToScreen(r).write(w)
 	}
 	r = MarkSkippedChecks(r)
 	b := t.newPrinter()
@@ -59,31 +69,21 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	if st := r.Stopped; st != nil {
 		b.printField("Run", "%s (use --on-violation continue to finish the run)", describeStop(st))
 	}
-	next, command := nextSteps(r)
-	if next != "" {
+	if next := NextStepAdvice(r); next != "" {
 		b.printField("Next", "%s", next)
 	}
 	if err := b.writeWrapped(w); err != nil {
 		return err
 	}
 	b.Reset()
-	b.printVerbatimField("Reproduce", command)
+	b.printVerbatimField("Reproduce", r.Reproduce)
 	b.printVerbatimField("Report", t.ReportLocation)
 	return b.write(w)
 }
 
-// nextSteps returns a result's remedy and, separately, the command that repeats the run.
-func nextSteps(r run.Result) (next, command string) {
-	next, command, _ = strings.Cut(NextStepAdvice(r), ". Reproduce with: ")
-	if strings.HasPrefix(command, "--") {
-		command = "run the same scenario with " + command
-	}
-	return next, command
-}
-
 // Verdict prints a result's verdict, its notes and its reason. Commands print it last.
 func (t Terminal) Verdict(w io.Writer, r run.Result) error {
-	b := t.newPrinter()
+	b := t.withScreenWidth().newPrinter()
 	if !t.Details {
 		(&shortReport{printer: b, result: r}).printVerdict()
 		return b.write(w)
@@ -98,7 +98,7 @@ func (t Terminal) Verdict(w io.Writer, r run.Result) error {
 
 // PrintHistoryCheck prints the result of checking a standalone history file.
 func (t Terminal) PrintHistoryCheck(w io.Writer, name string, c run.Consistency) error {
-	b := t.newPrinter()
+	b := t.withScreenWidth().newPrinter()
 	b.printf("%s\n", path.Clean(name))
 	if c.Engine == "" && c.Checks != nil {
 		b.printf("  %s, model %s\n", quantity.Plural(c.Ops, "operation"), c.Model)
@@ -134,7 +134,7 @@ func HistoryReason(c run.Consistency) string {
 // PrintConclusion prints the overall verdict of a command with its exit code, and the reason that decided it. subject
 // names what the verdict is about.
 func (t Terminal) PrintConclusion(w io.Writer, verdict, subject string, code int, reason string) error {
-	b := t.newPrinter()
+	b := t.withScreenWidth().newPrinter()
 	b.printHeadline(verdict, subject, code, "")
 	b.printf("  %s\n", reason)
 	return b.writeWrapped(w)
@@ -143,7 +143,7 @@ func (t Terminal) PrintConclusion(w io.Writer, verdict, subject string, code int
 // PrintOverallVerdict prints a line for each of several runs, then their overall verdict with the reason of the worst
 // run. missing is the number of runs that were not started; code is the command's exit code.
 func (t Terminal) PrintOverallVerdict(w io.Writer, all []Outcome, missing, code int) error {
-	b := t.newPrinter()
+	b := t.withScreenWidth().newPrinter()
 	b.WriteString("\nRuns\n")
 	printOutcomes(b, all)
 	if err := b.writeWrapped(w); err != nil {

@@ -87,10 +87,14 @@ func FormatObserved(e run.Expectation) string {
 	return fmt.Sprintf("%s (limit %s)", FormatQuantity(*e.Observed, e.Unit), FormatQuantity(*e.Limit, e.Unit))
 }
 
-// ExpectationPosition returns an expectation's position in its scenario file as FILE:LINE.
+// ExpectationPosition returns an expectation's position in its scenario file as FILE:LINE, or "--set" if the
+// expectation is from the command line.
 func ExpectationPosition(e run.Expectation) string {
 	if e.File == "" {
 		return ""
+	}
+	if e.Line == 0 {
+		return "--set"
 	}
 	return fmt.Sprintf("%s:%d", strings.TrimPrefix(e.File, "./"), e.Line)
 }

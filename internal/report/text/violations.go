@@ -240,7 +240,7 @@ func drawTimeline(v *run.Conflict, ops []hist.Op, faults []run.Fault, terms hist
 
 // explanationLines returns the explanation of a conflict, wrapped to fit below its timeline.
 func explanationLines(v *run.Conflict) (lines []string) {
-	for _, text := range slices.Concat([]string{v.Text}, v.Arrows, v.Context, []string{v.Again}) {
+	for _, text := range slices.Concat([]string{v.Text}, v.Arrows, v.Context) {
 		line := ""
 		sep := ""
 		for word := range strings.FieldsSeq(text) {
@@ -255,6 +255,9 @@ func explanationLines(v *run.Conflict) (lines []string) {
 		if line != "" {
 			lines = append(lines, line)
 		}
+	}
+	if v.Again != "" {
+		lines = append(lines, v.Again) // not wrapped, so that it can be copied
 	}
 	return lines
 }

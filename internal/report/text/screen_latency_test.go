@@ -1,0 +1,67 @@
+package text
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestLatencyTableShowsReadsAndWritesApartOnlyIfTheyDiffer(t *testing.T) {
+	reads := run.Quantiles{P50: 5e5, P99: 4e6, N: 200}
+	for _, tt := range []struct {
+		name   string
+		writes run.Quantiles
+		want   string // the fault's row, or "" if the table pools reads and writes
+	}{
+		{"slow writes", run.Quantiles{P50: 46e6, P99: 62e6, N: 200}, "f1 disk.delay 99 500µs 4ms 46ms 62ms 0"},
+		{"a slow tail", run.Quantiles{P50: 6e5, P99: 62e6, N: 200}, "f1 disk.delay 99 500µs 4ms 600µs 62ms 0"},
+		{"a small difference", run.Quantiles{P50: 14e5, P99: 9e6, N: 200}, ""},
+		{"too few writes", run.Quantiles{P50: 46e6, P99: 62e6, N: 3}, ""},
+		{"no writes", run.Quantiles{}, ""},
+	} {
+		r := twoFaultResult()
+		r.Periods[0].ReadWriteLatency = run.ReadWriteLatency{Reads: reads, Writes: tt.writes}
+		var markdown strings.Builder
+		if err := WriteMarkdownSummary(&markdown, nil, r); err != nil {
+			t.Fatal(err)
+		}
+		for _, text := range []string{renderShortForm(t, r), markdown.String()} {
+			words := strings.Join(strings.Fields(strings.NewReplacer("|", "", `\`, "").Replace(text)), " ")
+			if strings.Contains(words, "write p50") != (tt.want != "") || !strings.Contains(words, tt.want) {
+				t.Errorf("%s: want the row %q in\n%s", tt.name, tt.want, text)
+			}
+		}
+	}
+}
+
+func TestResultFitsEightyColumnsByDefaultAndKeepsItsCommandWhole(t *testing.T) {
+	for _, writeP50 := range []int64{1e6, 1e9} {
+		r := twoFaultResult()
+		addLostWrites(&r)
+		r.Reproduce = "brownout run '" + strings.Repeat("long name/", 9) + "'"
+		r.Periods[1].Kind = "a-load-change-with-a-very-long-name"
+		r.Periods[1].Ops.Aborts = 12_345_678
+		r.Periods[1].Reads = run.Quantiles{P50: 1e6, N: 50}
+		r.Periods[1].Writes = run.Quantiles{P50: writeP50, N: 50}
+		var b strings.Builder
+		if err := errors.Join(Terminal{}.Findings(&b, r), Terminal{}.Verdict(&b, r)); err != nil {
+			t.Fatal(err)
+		}
+		if text := b.String(); !strings.Contains(text, r.Reproduce+"\n") || !strings.Contains(text, r.Periods[1].Kind) {
+			t.Errorf("the command or a name is not whole:\n%s", text)
+		}
+		for line := range strings.SplitSeq(b.String(), "\n") {
+			if visibleWidth(line) > 80 && !strings.HasPrefix(line, "Reproduce") {
+				t.Errorf("%d columns: %s", visibleWidth(line), line)
+			}
+		}
+	}
+}
+
+func TestExpectationWithoutALineIsAttributedToTheCommandLine(t *testing.T) {
+	if got := ExpectationPosition(run.Expectation{File: "scenario.yaml"}); got != "--set" {
+		t.Errorf("position %q, want --set", got)
+	}
+}
