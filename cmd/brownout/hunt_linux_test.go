@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -31,7 +32,12 @@ func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 	if f.Property != hunt.Safety || f.File == "" || f.Tries != 1 {
 		t.Errorf("%+v\n%s", f, stderr)
 	}
-	if stdout, stderr, code := runBrownoutIn(t, dir, "run", f.File, "--dry-run"); code != 0 {
+	screen, _, _ := runBrownoutIn(t, dir, "show", "h")
+	reproduce := regexp.MustCompile(`(?m)^Reproduce .* (run .*)$`).FindStringSubmatch(screen)
+	if reproduce == nil || reproduce[1] != "run "+f.File {
+		t.Fatalf("want a command that runs %s:\n%s", f.File, screen)
+	}
+	if stdout, stderr, code := runBrownoutIn(t, dir, append(strings.Fields(reproduce[1]), "--dry-run")...); code != 0 {
 		t.Errorf("the scenario that it wrote: exit %d\n%s%s", code, stdout, stderr)
 	}
 	checkReproduceLineRepeatsPlan(t, dir, f.Run)

@@ -43,8 +43,11 @@ type describedFailure struct {
 func (f Findings) Summarize(e Effort, coverage summary.Section) summary.Summary {
 	failures := f.describeFailures(e.Unit)
 	s := summary.Summary{
-		Command: e.Command, Name: e.Campaign.Name, Verdict: f.VerdictOf(e.Runs, e.Tested),
+		Command: e.Command, Name: e.Command, Verdict: f.VerdictOf(e.Runs, e.Tested),
 		Headline: f.headline(e, failures),
+	}
+	if name := e.Campaign.Name; name != "" && name != e.Command {
+		s.Name += " with the scenario " + name
 	}
 	if len(failures) == 1 {
 		s.Reason = failures[0].reason

@@ -38,14 +38,14 @@ func ReadOutcomes(dir string) (all []text.Outcome, err error) {
 	return all, err
 }
 
-// verdictsWorstFirst is the order of the runs in a summary. label is the word that brownout test prints for a run.
+// verdictsWorstFirst is the order of the runs in a summary. label marks each run, and title the whole group.
 var verdictsWorstFirst = []struct {
 	verdict      run.Verdict
 	label, title string
 }{
 	{run.Violation, "VIOLATION", "Violations"},
 	{run.Fail, "FAIL", "Failed runs"},
-	{run.Inconclusive, "???", "Inconclusive runs"},
+	{run.Inconclusive, "No verdict", "Inconclusive runs"},
 	{run.Pass, "ok", "Passed runs"},
 }
 
