@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -25,7 +26,7 @@ type directoryKind struct {
 	matches  func(dir string) bool
 	pageFile string // the name of the directory's report
 	// show prints the stored result and changes no file. It may return the result's exit code as a [silentError].
-	show      func(o *output, dir string) error
+	show      func(ctx context.Context, o *output, dir string) error
 	writePage func(dir, path string) error
 	// merge merges the directories of a command whose work was split across machines. It is nil for other commands.
 	merge func(o *output, dirs []string, opt mergeOptions) error

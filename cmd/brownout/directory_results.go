@@ -4,12 +4,14 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/campaign/compare"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/suite"
@@ -20,7 +22,7 @@ import (
 	"brownout/internal/run"
 )
 
-func showRun(o *output, dir string) error {
+func showRun(ctx context.Context, o *output, dir string) error {
 	res, err := run.ReadResult(run.FS(dir))
 	if errors.Is(err, os.ErrNotExist) {
 		err = fmt.Errorf("%s has no result; compute it with: %s", dir, suggestedCommand("check", dir))
@@ -28,14 +30,16 @@ func showRun(o *output, dir string) error {
 	if err != nil {
 		return err
 	}
+	// If the history cannot be read, the latency table of an older run shows reads and writes together.
+	_ = judge.AddReadWriteLatency(ctx, run.FS(dir), &res)
 	return o.printResult(res, dir)
 }
 
 // showWhatif prints the ranking of an experiment, and with --details also the result of its run. With -o json it prints
 // the run's result, as for any other run.
-func showWhatif(o *output, dir string) error {
+func showWhatif(ctx context.Context, o *output, dir string) error {
 	if o.json {
-		return showRun(o, dir)
+		return showRun(ctx, o, dir)
 	}
 	var opt whatifOptions
 	opt.details = o.term.Details
@@ -44,7 +48,7 @@ func showWhatif(o *output, dir string) error {
 		return err
 	}
 	fmt.Fprintln(o.out)
-	if runErr := showRun(o, dir); runErr != nil {
+	if runErr := showRun(ctx, o, dir); runErr != nil {
 		return runErr
 	}
 	return err
@@ -57,7 +61,7 @@ func searchKind[R searchReport](
 ) directoryKind {
 	return directoryKind{
 		command: command, markerFile: reportFile, pageFile: summaryPageFile(command), merge: merge,
-		show: func(o *output, dir string) error {
+		show: func(_ context.Context, o *output, dir string) error {
 			r, _, err := read(dir)
 			if err != nil {
 				return err
@@ -86,7 +90,7 @@ func readSweep(dir string) (d *sweep.Design, trials []sweep.Trial, notes []strin
 	return d, trials, notes, err
 }
 
-func showSweep(o *output, dir string) error {
+func showSweep(_ context.Context, o *output, dir string) error {
 	d, trials, notes, err := readSweep(dir)
 	if err != nil {
 		return err
@@ -123,7 +127,7 @@ func copyReport(dir, name, path string) error {
 	return run.WriteFile(path, report)
 }
 
-func showComparison(o *output, dir string) error {
+func showComparison(_ context.Context, o *output, dir string) error {
 	e, err := compare.Read(run.FS(dir))
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
@@ -161,7 +165,7 @@ func readSuite(dir string) ([]text.Outcome, error) {
 }
 
 // showSuite prints the verdicts of the runs in dir. With -o json it prints each run's result, like "brownout test".
-func showSuite(o *output, dir string) error {
+func showSuite(_ context.Context, o *output, dir string) error {
 	all, err := readSuite(dir)
 	if err != nil {
 		return err
@@ -189,7 +193,7 @@ func writeSuitePage(dir, path string) error {
 func reportOnlyKind(command, reportFile string) directoryKind {
 	return directoryKind{
 		command: command, markerFile: reportFile, pageFile: reportFile,
-		show: func(o *output, dir string) error {
+		show: func(_ context.Context, o *output, dir string) error {
 			path := filepath.Join(dir, reportFile)
 			if o.json {
 				return fmt.Errorf("%s holds only %s; repeat brownout %s with -o json", dir, reportFile, command)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/analysis/judge"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
@@ -37,10 +36,8 @@ or any directory of runs. show prints its result again and changes no file.`,
 		if err != nil {
 			return &usageError{err}
 		}
-		// If the history cannot be read, the latency table of an older run shows reads and writes together.
-		_ = judge.AddReadWriteLatency(ctx, run.FS(dir), &res)
 		o.term.Details = details
-		err = kind.show(o, dir)
+		err = kind.show(ctx, o, dir)
 		if _, isVerdict := errors.AsType[*silentError](err); err == nil || isVerdict {
 			return nil // show succeeds whatever the stored verdict is
 		}
