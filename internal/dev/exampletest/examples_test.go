@@ -38,6 +38,12 @@ var (
 var examples = []example{
 	{file: "examples/compose/scenario.yaml", software: "etcd"},
 	{file: "examples/mystore/mystore.yaml", software: "python", want: run.Violation, reason: run.WriteLost},
+	{
+		// The scenario names the Python in /opt/mongodb. Here the installation's Python is the first on the PATH.
+		file: "examples/mongodb/replica-set.yaml", software: "mongodb",
+		flags: setFlags("target.client=python3 ./client.py"),
+	},
+	{file: "examples/mysql/group-replication.yaml", software: "mysql"},
 	{file: "examples/rabbitmq/quorum.yaml", software: "rabbitmq"},
 	{file: "examples/watch/scenario.yaml", software: "python"},
 
