@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -16,11 +17,26 @@ import (
 	"brownout/scenarios"
 )
 
-// featuredScenarios are the scenarios that "brownout list" shows by default on a terminal. They need no external
-// program.
-var featuredScenarios = []string{
-	"quickstart", "slow-leader-disk", "slow-follower-disk", "kill-leader", "pause-leader", "partition-leader",
-	"net-delay-leader", "net-loss-leader", "cpu-quota-leader", "memory-limit-leader", "power-loss-all", "retry-storm",
+// A starter is a built-in scenario to try first. It needs no external program.
+type starter struct {
+	name    string
+	summary string // begins with the topic, and fits on one line with the name
+}
+
+// starters are the scenarios with which "brownout list" begins. There is one for each of the seven causes of slowness.
+var starters = []starter{
+	{"quickstart", "Start here: a slow disk on a follower, then the leader"},
+	{"net-delay-leader", "Network: latency between the leader and its followers"},
+	{"cpu-steal-leader", "CPU: another process takes half of the leader's CPU"},
+	{"slow-leader-disk", "Disk: a slow fsync on the leader delays every write"},
+	{"gc-pause-leader", "GC pauses: the tail latency rises, but not the median"},
+	{"codec-xml-leader", "Serialization: a verbose codec saturates the CPU"},
+	{"cpu-quota-leader", "Throttling: a CPU limit raises the tail latency"},
+	{"lock-hold-leader", "Lock contention: clients wait while the CPU is idle"},
+	{"kill-leader", "Crash: an election follows, and no write is lost"},
+	{"partition-leader", "Partition: a leader that is cut off must step down"},
+	{"power-loss-all", "Power loss: only synced data survives"},
+	{"retry-storm", "Overload: retries keep a store down after a stall"},
 }
 
 func newListCommand() *cobra.Command {
@@ -36,7 +52,7 @@ func newListCommand() *cobra.Command {
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 	}
 	cmd.Flags().BoolVar(&bugs, "bugs", false, "list the scenarios that find bugs planted in kvserver")
-	cmd.Flags().BoolVarP(&everything, "all", "a", false, "list all scenarios on a terminal too, not only the starters")
+	cmd.Flags().BoolVarP(&everything, "all", "a", false, "list all scenarios, with their whole summaries and their tags")
 	cmd.Flags().StringSliceVar(&tags, "tag", nil, "`tags` that a scenario must have, such as disk or etcd")
 	return withOutputFlag(cmd, "", func(_ context.Context, o *output, args []string) error {
 		if len(args) == 1 {
@@ -56,8 +72,8 @@ func newListCommand() *cobra.Command {
 		if o.json {
 			return o.printJSON(all)
 		}
-		if isTerminal(os.Stdout) && !everything && !bugs && tags == nil {
-			printFeaturedScenarios(o.out, all)
+		if !everything && !bugs && tags == nil {
+			printOverview(o.out, all, isTerminal(os.Stdout))
 			return nil
 		}
 		const nameWidth = 29
@@ -91,14 +107,35 @@ func filterByTags(all []scenarios.Entry, tags []string) ([]scenarios.Entry, erro
 	return all, nil
 }
 
-func printFeaturedScenarios(w io.Writer, all []scenarios.Entry) {
-	for _, s := range all {
-		if slices.Contains(featuredScenarios, s.Name) {
-			printHelpRow(w, 21, s.Name, s.Summary)
-		}
+// printOverview prints the starters, and then the other scenarios: their number on a terminal, and otherwise one line
+// for each, so that scripts can read the names. No line is longer than 80 columns.
+func printOverview(w io.Writer, all []scenarios.Entry, onTerminal bool) {
+	for _, s := range starters {
+		printOverviewRow(w, s.name, s.summary)
 	}
-	fmt.Fprintf(w, "\n%d more: brownout list --all, or --tag disk. To run one: sudo brownout run NAME\n",
-		len(all)-len(featuredScenarios))
+	others := slices.DeleteFunc(slices.Clone(all), func(e scenarios.Entry) bool {
+		return slices.ContainsFunc(starters, func(s starter) bool { return s.name == e.Name })
+	})
+	if onTerminal {
+		fmt.Fprintf(w, "\nRun one    sudo brownout run NAME\n%-11sbrownout list --all, or --tag disk\n",
+			fmt.Sprint(len(others), " more"))
+		fmt.Fprintln(w, "Examples   brownout init --example, for PostgreSQL, MongoDB and other systems")
+		return
+	}
+	for _, e := range others {
+		printOverviewRow(w, e.Name, e.Summary)
+	}
+}
+
+// printOverviewRow prints a scenario on one line. It shortens a summary that does not fit, at the end of a word.
+func printOverviewRow(w io.Writer, name, summary string) {
+	const width = 80
+	line := fmt.Sprintf("%-23s  %s", name, summary)
+	if utf8.RuneCountInString(line) > width {
+		line, _, _ = strings.Cut(text.Wrap(line, width-1, 0), "\n")
+		line += "…"
+	}
+	fmt.Fprintln(w, line)
 }
 
 // printBuiltinScenario prints the YAML of a built-in scenario.

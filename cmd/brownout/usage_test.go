@@ -31,8 +31,8 @@ func TestSuggestedOverridesAndScenariosAreValid(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for _, name := range featuredScenarios {
-		if _, _, err := scenarios.Load(name, nil); err != nil {
+	for _, s := range starters {
+		if _, _, err := scenarios.Load(s.name, nil); err != nil {
 			t.Error(err)
 		}
 	}
