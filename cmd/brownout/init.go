@@ -14,6 +14,7 @@ import (
 	"text/template"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
@@ -29,11 +30,15 @@ import (
 // schemaFile is the JSON schema that init writes next to a scenario, for editors.
 const schemaFile = "brownout.schema.json"
 
+// defaultScenarioFile is the file that init writes unless the user names another.
+const defaultScenarioFile = "scenario.yaml"
+
 //go:embed init.yaml.tmpl
 var initTemplate string
 
 type initOptions struct {
 	target, fromScenario string
+	example              string
 	force                bool
 	composeFiles         []string
 	images               []string
@@ -48,21 +53,46 @@ func newInitCommand() *cobra.Command {
 "-" prints the scenario instead. This needs no root.
 
 init also writes ` + schemaFile + ` next to FILE. The scenario's first line
-refers to it, so editors with YAML support complete and validate its fields.`,
+refers to it, so editors with YAML support complete and validate its fields.
+
+With --example NAME, init writes a complete example with the files that it uses,
+and prints what to install. FILE may then be a directory. Without a name,
+--example lists the examples.`,
 		Example: `  brownout init
+  brownout init --example                    # list the examples
+  brownout init --example postgresql
   brownout init etcd.yaml --target etcd
   brownout init mine.yaml --target exec      # your own program
   brownout init --compose compose.yaml       # the services of a compose file
   brownout init --from partition-leader      # copy a built-in scenario`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			return initScenario(append(args, "scenario.yaml")[0], opt)
+		RunE: func(cmd *cobra.Command, args []string) error {
+			file := append(args, defaultScenarioFile)[0]
+			if !cmd.Flags().Changed("example") {
+				return initScenario(file, opt)
+			}
+			for _, other := range []string{"target", "from", "compose", "images"} {
+				if cmd.Flags().Changed(other) {
+					return usageErrorWithHint("an example is a complete scenario, so it takes no --"+other,
+						suggestedCommand("init", "--example", opt.example))
+				}
+			}
+			return initExample(file, opt)
 		},
 	}
+	// The flag parser has no optional values, so "--example" without a name arrives as an error.
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && e.GetFlag().Name == "example" {
+			printExamples(stdout)
+			return nil
+		}
+		return cmd.Root().FlagErrorFunc()(cmd, err)
+	})
 	f := cmd.Flags()
 	f.StringVar(&opt.target, "target", "", "target `kind`: "+strings.Join(target.Names(), ", ")+
 		" (default: "+target.DefaultKind+", or that of --from)")
 	f.StringVar(&opt.fromScenario, "from", "", "`name` of a built-in scenario to copy; see brownout list")
+	f.StringVar(&opt.example, "example", "", "`name` of an example to write with its files; without a name, list them")
 	f.StringArrayVar(&opt.composeFiles, "compose", nil,
 		"compose `file` whose services are the nodes, or its directory; repeat it for override files")
 	f.StringArrayVar(&opt.images, "images", nil,
@@ -83,6 +113,21 @@ func initScenario(file string, opt initOptions) error {
 	if file == "" || filepath.Base(file) == schemaFile {
 		return &usageError{fmt.Errorf("init %q: want the name of a scenario file, such as scenario.yaml", file)}
 	}
+	if err := createScenarioAndSchema(file, source, opt.force); err != nil {
+		return err
+	}
+	if install != "" {
+		fmt.Fprintf(stdout, "\nInstall    %s\n", install)
+	}
+	file = unambiguousScenarioPath(file)
+	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"),
+		sudoCommandLine("run", file))
+	return nil
+}
+
+// createScenarioAndSchema creates a scenario file, and the JSON schema next to it. It keeps an existing schema
+// unless force is set.
+func createScenarioAndSchema(file string, source []byte, force bool) error {
 	schema, err := scenarios.Schema()
 	if err != nil {
 		return err
@@ -91,11 +136,11 @@ func initScenario(file string, opt initOptions) error {
 		return err
 	}
 	header := "# yaml-language-server: $schema=./" + schemaFile + "\n"
-	if err := createFile(file, append([]byte(header), source...), opt.force); err != nil {
+	if err := createFile(file, append([]byte(header), source...), force); err != nil {
 		return err
 	}
 	schemaPath := filepath.Join(filepath.Dir(file), schemaFile)
-	if err := createFile(schemaPath, schema, opt.force); err == nil {
+	if err := createFile(schemaPath, schema, force); err == nil {
 		fmt.Fprintf(stdout, "Wrote %s, and %s for your editor.\n", file, schemaPath)
 	} else if !errors.Is(err, fs.ErrExist) {
 		return err
@@ -106,12 +151,6 @@ func initScenario(file string, opt initOptions) error {
 				schemaPath, commandLine("schema"), text.QuoteCommand(schemaPath))
 		}
 	}
-	if install != "" {
-		fmt.Fprintf(stdout, "\nInstall    %s\n", install)
-	}
-	file = unambiguousScenarioPath(file)
-	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"),
-		sudoCommandLine("run", file))
 	return nil
 }
 

@@ -1,4 +1,4 @@
-# Debian: apt install postgresql-15 patroni python3-etcd etcd-server
+# Debian: apt install postgresql patroni python3-etcd etcd-server
 # For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: patroni

@@ -1,4 +1,4 @@
-# Debian: apt install postgresql-15. For another build: --set target.env.PATH=DIR/bin
+# Debian: apt install postgresql. For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: postgresql-standby
 description: Half of the clients read from a standby that falls behind. Then the primary loses power.

@@ -1,0 +1,76 @@
+package main
+
+// An example is a scenario from the manual that "brownout init --example" writes, with the files that it refers to.
+type example struct {
+	name     string
+	summary  string
+	scenario string   // path below docs
+	files    []string // names of the other files, in the scenario's directory
+	debian   []string // the Debian packages that the example needs
+	conda    []string // the conda-forge packages that it needs; the scenario expects them in /opt/NAME
+	prepare  []string // shell commands to run in the example's directory before the first run
+	command  string   // the brownout command that runs it; the default is "run"
+	note     string   // printed after the commands
+}
+
+// examples is the table behind "brownout init --example" and the index in docs/README.md.
+var examples = []example{
+	{
+		name: "postgresql", summary: "PostgreSQL with a standby that lags; the primary loses power",
+		scenario: "examples/postgresql/standby.yaml",
+		debian:   []string{"postgresql"},
+	},
+	{
+		name: "patroni", summary: "Patroni promotes a PostgreSQL standby after a power loss",
+		scenario: "examples/postgresql/patroni.yaml",
+		debian:   []string{"postgresql", "patroni", "python3-etcd", "etcd-server"},
+	},
+	{
+		name: "mariadb", summary: "MariaDB's serializable transactions survive a power loss",
+		scenario: "examples/mariadb/txn.yaml",
+		debian:   []string{"mariadb-server"},
+	},
+	{
+		name: "galera", summary: "A MariaDB Galera cluster has a partition, then a power loss",
+		scenario: "examples/mariadb/galera.yaml", files: []string{"galera-node.sh"},
+		debian: []string{"mariadb-server", "galera-4", "rsync", "lsof"},
+	},
+	{
+		name: "mysql", summary: "MySQL Group Replication elects a new primary after a crash",
+		scenario: "examples/mysql/group-replication.yaml",
+		conda:    []string{"mysql-server", "mysql-client"},
+	},
+	{
+		name: "rabbitmq", summary: "RabbitMQ's quorum queues keep their messages when a node crashes",
+		scenario: "examples/rabbitmq/quorum.yaml",
+		debian:   []string{"rabbitmq-server"},
+	},
+	{
+		name: "mongodb", summary: "A MongoDB replica set fails over, with a client program in Python",
+		scenario: "examples/mongodb/replica-set.yaml", files: []string{"client.py", "admin.py"},
+		conda: []string{"mongodb", "pymongo"},
+	},
+	{
+		name: "compose", summary: "An application from a compose file: three etcd members and a proxy",
+		scenario: "examples/compose/scenario.yaml", files: []string{"compose.yaml", "Dockerfile"},
+		debian:  []string{"docker.io"},
+		prepare: []string{"sudo docker build -t etcd:v3.6.0 .", "sudo docker save etcd:v3.6.0 > images.tar"},
+	},
+	{
+		name: "load-tool", summary: "A load tool, pgbench, loads PostgreSQL while replication is slow",
+		scenario: "examples/postgresql/pgbench.yaml",
+		debian:   []string{"postgresql"},
+	},
+	{
+		name: "sweep", summary: "A sweep finds the fsync delay that halves a store's throughput",
+		scenario: "sweep/leader-disk.yaml", command: "sweep",
+	},
+	{
+		name: "mystore", summary: "Your own store: a small server in Go, with a client program",
+		scenario: "examples/mystore/mystore.yaml", files: []string{"store.go", "client.py"},
+		debian:  []string{"golang-go", "python3"},
+		prepare: []string{"CGO_ENABLED=0 go build -o store store.go"},
+		note: "Expect a violation: store.go acknowledges a write without an fsync. " +
+			"Call file.Sync() before it replies, and the run passes.",
+	},
+}
