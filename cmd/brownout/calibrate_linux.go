@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -51,15 +50,41 @@ func runCalibrate(ctx context.Context, families []string, format string) error {
 	case markdown:
 		return writeCalibrationPage(o.out, rows, began, loadBefore)
 	}
-	w := tabwriter.NewWriter(o.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "FAULT\tPROVIDER\tREQUESTED\tMEASURED (P50)\tP99\tSIGMA\tN\tERROR\tSTOLEN\tINJECT\tHEAL\tVERDICT")
+	printCalibration(o.wrappedOut(), rows)
+	return err
+}
+
+// printCalibration prints how many intensities were injected accurately, and then the measurements, grouped by fault
+// and provider.
+func printCalibration(w io.Writer, rows []faults.Row) {
+	accurate := 0
 	for _, r := range rows {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%.0f %%\t%s\t%s\t%s\n", r.Kind, r.Provider, r.Requested,
-			r.MeasuredP50, r.MeasuredP99, r.Sigma, r.N,
-			formatErrorPct(r), r.StolenPct, formatStepTime(r.InjectNS, r.InjectUpNS), formatStepTime(r.HealNS,
-				r.HealUpNS), strings.TrimSpace(r.Verdict+" "+r.Why+" "+r.Cure))
+		if r.Verdict == faults.RowOK {
+			accurate++
+		}
 	}
-	return errors.Join(err, w.Flush())
+	fmt.Fprintf(w, "%d of %d fault intensities were injected accurately.\n", accurate, len(rows))
+	lastHeading := ""
+	for _, r := range rows {
+		if heading := strings.TrimSuffix(r.Kind+" by "+r.Provider, " by "); heading != lastHeading {
+			fmt.Fprintf(w, "\n%s\n", heading)
+			lastHeading = heading
+		}
+		fmt.Fprintf(w, "  %-11s  %s\n", r.Verdict, joinNotes(formatMeasuredIntensity(r), joinNotes(r.Why, r.Cure)))
+		if r.MeasuredP50 != "" {
+			fmt.Fprintf(w, "  %-11s  p99 %s, sigma %s, n=%d, stolen %.0f %%, inject %s, heal %s\n", "",
+				cmp.Or(r.MeasuredP99, "-"), cmp.Or(r.Sigma, "-"), r.N, r.StolenPct,
+				formatStepTime(r.InjectNS, r.InjectUpNS), formatStepTime(r.HealNS, r.HealUpNS))
+		}
+	}
+}
+
+// formatMeasuredIntensity formats a row's requested intensity and, if it was measured, the median and its error.
+func formatMeasuredIntensity(r faults.Row) string {
+	if r.MeasuredP50 == "" {
+		return r.Requested
+	}
+	return fmt.Sprintf("requested %s, p50 %s, error %s", r.Requested, r.MeasuredP50, formatErrorPct(r))
 }
 
 func formatMillis(ns int64) string { return fmt.Sprintf("%.2f ms", float64(ns)/1e6) }

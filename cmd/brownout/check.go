@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -320,6 +321,7 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 	if o.json {
 		return result, o.printJSON(c)
 	}
+	fmt.Fprintf(o.out, "%s  ", strings.ToUpper(string(judge.ConsistencyVerdict(c))))
 	err := o.term.PrintHistoryCheck(o.out, path, c)
 	if err == nil && result.exitCode == 0 && c.Format == string(historyformat.Etcd) {
 		_, err = fmt.Fprintln(o.out, "      checked key by key; not checked: revisions, watches, atomicity across keys")

@@ -32,20 +32,21 @@ type compareOptions struct {
 func newCompareCommand() *cobra.Command {
 	var opt compareOptions
 	cmd := &cobra.Command{
-		Use:   "compare --a PATH=VALUE --b PATH=VALUE [SCENARIO] | compare RUN RUN | compare DIR",
+		Use:   "compare [SCENARIO | RUN RUN | DIR]",
 		Short: "Compare two configurations (root) or stored runs for regressions",
-		Long: `Compare two targets, a and b, on a scenario (default: ` + scenarios.Steady +
-			`, which has no faults). The two runs of
-a pair share this host and alternate their load. For each metric the result is a change with its
-confidence interval, no significant difference, or inconclusive. One comparison in 500 gives a
-false result (--risk).
+		Long: `Compare two targets, a and b, on a scenario. --a and --b name the settings that
+differ. The default scenario is ` + scenarios.Steady + `, which has no faults. The two runs of a
+pair share this host and alternate their load. For each metric the result is a
+change with its confidence interval, no significant difference, or inconclusive.
+One comparison in 500 gives a false result (--risk).
 
 With two stored runs, show them side by side; one pair cannot show significance.
 With the directory of a comparison, show it again.
 
-Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is inconclusive, 0 otherwise.`,
+Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is
+inconclusive, 0 otherwise.`,
 		Example: `  brownout compare --a target.config.codec=json --b target.config.codec=binary
-  brownout compare --b target.config.log=bolt --gate 'p50(put) during f1 < +10%' --for 5m quickstart
+  brownout compare --b target.config.log=bolt --gate 'p50(put) < +10%' --for 5m
   brownout compare latest~1 latest`,
 		Args: withUsageHint(cobra.MaximumNArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -150,16 +151,16 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 		return &usageError{err}
 	}
 	if outline.SamePlans {
-		fmt.Fprintf(o.errOut, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
+		fmt.Fprintf(o.wrappedErrOut(), "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
 			noDifferenceMessage)
 	}
 	if opt.dryRun && o.json {
 		return o.printJSON(outline)
 	}
 	if opt.dryRun {
-		return outline.Text(o.out)
+		return outline.Text(o.wrappedOut())
 	}
-	dir, err := opt.runPairs(ctx, o.errOut, e, scenario)
+	dir, err := opt.runPairs(ctx, o.wrappedErrOut(), e, scenario)
 	if len(e.Pairs) == 0 {
 		return err
 	}
@@ -188,7 +189,7 @@ func (opt compareOptions) printReport(o *output, doc any, r *compare.Report, dir
 	if writeErr != nil {
 		footer = nil
 		if opt.outDir == "" {
-			fmt.Fprintf(o.errOut, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n",
+			fmt.Fprintf(o.wrappedErrOut(), "brownout: page and JUnit XML not written: %v; choose a directory with --out\n",
 				writeErr)
 			writeErr = nil
 		}
@@ -206,7 +207,7 @@ func (opt compareOptions) printReport(o *output, doc any, r *compare.Report, dir
 	if o.json {
 		return errors.Join(o.printJSON(doc), writeErr)
 	}
-	return errors.Join(r.Text(o.out, footer...), writeErr)
+	return errors.Join(r.Text(o.wrappedOut(), footer...), writeErr)
 }
 
 // runPairs runs the scenario on both configurations, one pair of runs at a time, until the result is conclusive or the

@@ -20,16 +20,17 @@ func newCrashtestCommand() *cobra.Command {
 	opt := searchOptions{Options: hunt.Options{ShrinkTimeout: 2 * time.Minute, Tries: 3}}
 	cmd := &cobra.Command{
 		Use:   "crashtest [FILE|NAME]",
-		Short: "Crash a store at each kind of file operation that it performs (root)",
-		Long: `Record the kinds of file operation that a store performs under a scenario's load and actions,
-at start-up and in recovery. Then cut the power, or fail or hang the call, at each kind in turn,
-restart the nodes and check the store's guarantees. Report the coverage, and write each failure as
-a short scenario that reproduces it. The scenario's faults and expectations are ignored,
-except an isolation level.
-Run the command again with the same --out to resume.
+		Short: "Crash a store at each kind of its file operations (root)",
+		Long: `Record the kinds of file operation that a store performs under a scenario's load
+and actions, at start-up and in recovery. Then cut the power, or fail or hang
+the call, at each kind in turn, restart the nodes and check the store's
+guarantees. Report the coverage, and write each failure as a short scenario that
+reproduces it. The scenario's faults and expectations are ignored, except an
+isolation level. Run the command again with the same --out to resume.
 
-Exit code: 3 if a guarantee was violated or a node crashed, 1 if the store did not recover,
-4 if a failure did not reproduce or the crashtest could not continue, 0 otherwise.`,
+Exit code: 3 if a guarantee was violated or a node crashed, 1 if the store did
+not recover, 4 if a failure did not reproduce or the crashtest could not
+continue, 0 otherwise.`,
 		Example: `  sudo brownout crashtest my-store.yaml
   sudo brownout crashtest --target etcd --nodes 1 --for 10m --out etcd-1
   sudo brownout crashtest bug-short-snapshot`,

@@ -115,7 +115,7 @@ the observation early and prints the diagnosis.`,
 			if o.json {
 				return o.printJSON(d)
 			}
-			return o.term.Diagnosis(o.out, d)
+			return o.printDiagnosis(d)
 		},
 	}
 	f := cmd.Flags()

@@ -57,7 +57,7 @@ func diagnoseLive(ctx context.Context, name string, opt diagnoseOptions) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil && printed && r.Gone():
-			fmt.Fprintln(o.errOut, "the cluster was stopped")
+			fmt.Fprintln(o.wrappedErrOut(), "the cluster was stopped")
 			return nil
 		case err != nil:
 			return err
@@ -65,14 +65,14 @@ func diagnoseLive(ctx context.Context, name string, opt diagnoseOptions) error {
 			return errors.New("no requests to measure: " + noClientHelp)
 		case !now.Known && now.Passive:
 			if !printed || lastPrinted != "" {
-				fmt.Fprintln(o.errOut, "waiting for a few seconds of requests:", noClientHelp)
+				fmt.Fprintln(o.wrappedErrOut(), "waiting for a few seconds of requests:", noClientHelp)
 			}
 			printed = true
 			lastPrinted = ""
 		case !now.Known && time.Since(began) > baselineTimeout:
 			return errors.New("the cluster answers no probe requests, so client impact is unknown")
 		case !now.Known && !printed:
-			fmt.Fprintln(o.errOut, "the cluster just started: measuring the baseline for a few seconds")
+			fmt.Fprintln(o.wrappedErrOut(), "the cluster just started: measuring the baseline for a few seconds")
 			printed = true
 		case now.Known:
 			printed = true
@@ -128,7 +128,7 @@ func printLiveDiagnosis(o *output, now livecluster.Now) error {
 		if b := now.Diagnosis.Bottleneck; b != nil {
 			text += "; bottleneck: " + b.Text
 		}
-		_, err := fmt.Fprintf(o.out, "%s  %s\n", at.Format(time.TimeOnly), text)
+		_, err := fmt.Fprintf(o.wrappedOut(), "%s  %s\n", at.Format(time.TimeOnly), text)
 		return err
 	}
 	for _, t := range now.Diagnosis.Slow {
@@ -136,7 +136,7 @@ func printLiveDiagnosis(o *output, now livecluster.Now) error {
 		if ago := now.Up - time.Duration(t.Start); ago > minAgeForStartTime {
 			since = fmt.Sprintf(" (since %s)", at.Add(-ago).Format(time.TimeOnly))
 		}
-		if _, err := fmt.Fprintf(o.out, "%s  %s%s\n", at.Format(time.TimeOnly), t.Text, since); err != nil {
+		if _, err := fmt.Fprintf(o.wrappedOut(), "%s  %s%s\n", at.Format(time.TimeOnly), t.Text, since); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt di
 	for _, p := range processes {
 		names = append(names, p.Name)
 	}
-	fmt.Fprintf(o.errOut, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.duration)
+	fmt.Fprintf(o.wrappedErrOut(), "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.duration)
 	inspection, err := observe.Inspect(watch, processes)
 	if err != nil {
 		return err
@@ -42,5 +42,5 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt di
 	case o.json:
 		return o.printJSON(d)
 	}
-	return o.term.Diagnosis(o.out, d)
+	return o.printDiagnosis(d)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"time"
@@ -31,12 +32,12 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 	// Measure the host's background load before the self-test, whose own load would dominate the measurement.
 	noise, err := telemetry.MeasureHostLoad(ctx, os.TempDir(), 500*time.Millisecond)
 	if err != nil {
-		fmt.Fprintf(o.errOut, "host noise not measured: %v\n", err)
+		fmt.Fprintf(o.wrappedErrOut(), "host noise not measured: %v\n", err)
 	}
 	noiseKnown := err == nil
 	if measure && available > 0 {
 		if o.canRedraw {
-			fmt.Fprintln(o.errOut, "injecting and measuring sample faults (10 s) ...")
+			fmt.Fprintln(o.wrappedErrOut(), "injecting and measuring sample faults (10 s) ...")
 		}
 		measured, err := faults.Quick(ctx, selfExe)
 		if ctx.Err() != nil {
@@ -51,7 +52,7 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 			}
 		}
 		if err != nil { // only a warning: a failed self-test does not change which faults the host supports
-			fmt.Fprintf(o.errOut, "not measured: %v\n", err)
+			fmt.Fprintf(o.wrappedErrOut(), "not measured: %v\n", err)
 		}
 	}
 	if o.json {
@@ -68,52 +69,59 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 		}
 		return err
 	}
-	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n",
-		"FAULT", "PROVIDER", "REQUESTED: MEASURED", "ALTERNATIVES, PROBLEM → REMEDY")
-	shownRows := rows
-	if all := commonUnavailableRow(rows); all != nil { // print a common reason only once
-		shownRows = []faults.Row{*all}
-	}
-	for _, r := range shownRows {
-		mark := map[string]string{faults.RowOK: "✓", faults.RowOff: "~"}[r.Verdict]
-		fmt.Fprintf(o.out, "%s %-17s  %-9s  %-34s  %s\n", cmp.Or(mark, "✗"), r.Kind, r.Provider, formatAccuracy(r),
-			formatDoctorNote(r))
-	}
+	printFaultSupport(o.wrappedOut(), rows, available)
 	if noiseKnown {
-		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", noise, os.TempDir())
+		fmt.Fprintf(o.wrappedOut(), "\nHost now: %s (in %s)\n", noise, os.TempDir())
 	}
 	for _, q := range noise.Quotas {
-		fmt.Fprintf(o.out, "An outer CPU quota of %.3g CPUs (%s) has throttled this job for %v so far. "+
+		fmt.Fprintf(o.wrappedOut(), "An outer CPU quota of %.3g CPUs (%s) has throttled this job for %v so far. "+
 			"Throttling distorts latencies: raise the quota, or limit the job with a cpuset.\n",
 			q.CPUs, q.Cgroup, q.Throttled.Round(time.Millisecond))
 	}
 	if err := stacks.CheckSupported(); err != nil {
-		fmt.Fprintf(o.out, "Thread stack sampling is not available: %v\n", err)
+		fmt.Fprintf(o.wrappedOut(), "Thread stack sampling is not available: %v\n", err)
 	} else {
-		fmt.Fprintln(o.out, "Thread stack sampling is available.")
+		fmt.Fprintln(o.wrappedOut(), "Thread stack sampling is available.")
 	}
 	if threads, err := tracepoint.OpenThreads(1); err != nil {
-		fmt.Fprintf(o.out, "The time account uses sampled thread states: %v\n", err)
+		fmt.Fprintf(o.wrappedOut(), "The time account uses sampled thread states: %v\n", err)
 	} else if threads.Close() == nil {
-		fmt.Fprintln(o.out, "Scheduler and system call tracepoints are available.")
+		fmt.Fprintln(o.wrappedOut(), "Scheduler and system call tracepoints are available.")
 	}
 	if events, err := tracepoint.OpenEvents(); err != nil {
-		fmt.Fprintf(o.out, "The diagnosis uses only meters: %v\n", err)
+		fmt.Fprintf(o.wrappedOut(), "The diagnosis uses only meters: %v\n", err)
 	} else if events.Close() == nil {
-		fmt.Fprintln(o.out, "Request tracing is available.")
+		fmt.Fprintln(o.wrappedOut(), "Request tracing is available.")
 	}
 	for _, line := range describeSecurityPolicies() {
-		fmt.Fprintln(o.out, line)
+		fmt.Fprintln(o.wrappedOut(), line)
 	}
-	if available == 0 && os.Geteuid() != 0 {
-		fmt.Fprintln(o.out, "Only root can test which faults this host has: run sudo brownout doctor")
-		return &silentError{exitUnsupported}
-	}
-	fmt.Fprintf(o.out, "%d of %d faults available (✓ or ~).\n", available, len(rows))
 	if available == 0 {
 		return &silentError{exitUnsupported}
 	}
 	return nil
+}
+
+// printFaultSupport prints how many faults are available, and then how this host injects each of them.
+func printFaultSupport(w io.Writer, rows []faults.Row, available int) {
+	if available == 0 && os.Geteuid() != 0 {
+		fmt.Fprintln(w, "Only root can test which faults this host has: run sudo brownout doctor")
+	} else {
+		fmt.Fprintf(w, "%d of %d faults available (✓ or ~).\n", available, len(rows))
+	}
+	fmt.Fprintf(w, "\n  %-17s  %-9s  %s\n", "FAULT", "PROVIDER", "REQUESTED: MEASURED; ALTERNATIVES; PROBLEM")
+	if all := commonUnavailableRow(rows); all != nil { // print a common reason only once
+		rows = []faults.Row{*all}
+	}
+	for _, r := range rows {
+		mark := cmp.Or(map[string]string{faults.RowOK: "✓", faults.RowOff: "~"}[r.Verdict], "✗")
+		row := fmt.Sprintf("%s %-17s  %-9s  %s", mark, r.Kind, r.Provider,
+			joinNotes(formatAccuracy(r), formatDoctorNote(r)))
+		if r.Cure != "" { // a remedy may be a command, so it starts its own line
+			row += "\n    → " + r.Cure
+		}
+		fmt.Fprintln(w, strings.TrimRight(row, " "))
+	}
 }
 
 // A doctorRow is one element of the JSON output of "brownout doctor": this host's support for one kind of fault. Host
@@ -143,15 +151,11 @@ func formatAccuracy(r faults.Row) string {
 	return fmt.Sprintf("%s: %s (%+.1f %%, n=%d)", r.Requested, r.MeasuredP50, r.ErrorPct, r.N)
 }
 
-// formatDoctorNote formats the last column of a row: the other mechanisms that can inject the fault, the problem and
-// its remedy.
+// formatDoctorNote formats the last column of a row: the other mechanisms that can inject the fault, and the problem.
 func formatDoctorNote(r faults.Row) string {
 	note := r.Why
 	if r.Others != nil {
 		note = joinNotes("or "+strings.Join(r.Others, ", "), note)
-	}
-	if r.Cure != "" {
-		note += "  → " + r.Cure
 	}
 	return note
 }

@@ -121,7 +121,7 @@ func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 		"--kind", "put")
 	for _, words := range []string{
 		"2 of 3 nodes had the entry, which is a quorum", "fsync",
-		"during fault, f1 disk.delay",
+		"during f1 disk.delay",
 	} {
 		if !strings.Contains(out, words) {
 			t.Errorf("trace --slowest: exit %d, the story lacks %q:\n%s%s", code, words, out, stderr)

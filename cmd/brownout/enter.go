@@ -11,8 +11,9 @@ func newEnterCommand() *cobra.Command {
 "client", the network namespace from which clients talk to the cluster.
 The command's exit code is passed on.
 
-It works on a cluster from "brownout up" and, from another terminal, during a run.
-The run records that it was entered, and its end kills the commands on its nodes.`,
+It works on a cluster from "brownout up" and, from another terminal, during a
+run. The run records that it was entered, and its end kills the commands on its
+nodes.`,
 		Example: "  brownout enter client -- redis-cli -h n1 set k v\n  brownout enter n2 -- ss -ti",
 		Args:    withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -59,7 +59,7 @@ func runFaultList(ctx context.Context, name, format string) error {
 		if f.Why != "" {
 			effect += ": " + f.Why
 		}
-		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
+		fmt.Fprintf(o.wrappedOut(), "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
 			tui.FormatParams(f.Requested), effect)
 	}
 	return nil

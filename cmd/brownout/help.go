@@ -59,19 +59,25 @@ func addCommands(root *cobra.Command) {
 	add("Host", newDoctorCommand(), newCalibrateCommand(), newTargetCommand(), newCleanCommand())
 	root.AddCommand(newSchemaCommand(), newManCommand(), newVersionCommand())
 
-	width := terminalWidth(os.Stdout) // 0 in a pipe, which disables wrapping
-	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width))
-	root.SetUsageTemplate(usage + "{{if not .HasParent}}\n" + exitCodesHelp + "\n{{end}}")
-	full := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}\n" + exitCodesHelp + "\n{{end}}")
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if cmd.HasParent() {
-			full(cmd, args)
+			fmt.Fprint(stdout, commandHelp(cmd, outputWidth(os.Stdout)))
 			return
 		}
 		printShortHelp(root)
 	})
 	root.SetHelpCommand(newHelpCommand())
 	root.InitDefaultHelpCmd()
+}
+
+// commandHelp returns a command's description, usage, examples and flags, wrapped to width.
+func commandHelp(cmd *cobra.Command, width int) string {
+	usage := cmd.UsageString()
+	if flags := cmd.LocalFlags(); flags.HasAvailableFlags() {
+		usage = strings.Replace(usage, flags.FlagUsages(), flags.FlagUsagesWrapped(width), 1)
+	}
+	return wrapRows(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n\n"+usage, width)
 }
 
 // printShortHelp prints the top-level help, which fits on one screen.
@@ -120,7 +126,7 @@ func showHelp(root *cobra.Command, args []string) error {
 	if topic == "all" {
 		root.InitDefaultHelpFlag()
 		root.InitDefaultVersionFlag()
-		fmt.Fprint(stdout, root.UsageString())
+		fmt.Fprint(stdout, wrapRows(root.UsageString(), outputWidth(os.Stdout)))
 		return nil
 	}
 	if slices.Contains([]string{"scenario", "scenarios", "yaml", "expect", "workload", "timeline"}, topic) {

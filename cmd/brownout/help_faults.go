@@ -34,7 +34,7 @@ func printFaultHelp(w io.Writer, topic string) bool {
 
 // printHelpRow prints a name and its description, which is wrapped and starts at column indent.
 func printHelpRow(w io.Writer, indent int, name, description string) {
-	width := min(cmp.Or(terminalWidth(os.Stdout), 80), 100)
+	width := min(cmp.Or(outputWidth(os.Stdout), defaultWidth), 100)
 	line := fmt.Sprintf("%-*s%s", indent, name+" ", strings.ReplaceAll(description, "`", ""))
 	fmt.Fprintln(w, text.Wrap(line, width, indent))
 }

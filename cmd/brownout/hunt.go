@@ -25,18 +25,21 @@ func newHuntCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
 		Short: "Search for violations with random faults, then shrink (root)",
-		Long: `Inject random plans of overlapping faults and operator actions, with recovery time between
-plans, until the store violates a guarantee. Then reproduce the failure, measure its rate, and
-shrink the plan to a minimal scenario file. The scenario supplies the target and the workload;
-it needs no timeline, and its expectations are ignored, except an isolation level.
-A finding that involves a power loss with names: synced
-is repeated with the default model, to show whether it is only a POSIX compliance gap.
-Run the command again with the same --out to continue a hunt.
+		Long: `Inject random plans of overlapping faults and operator actions, with recovery
+time between plans, until the store violates a guarantee. Then reproduce the
+failure, measure its rate, and shrink the plan to a minimal scenario file. The
+scenario supplies the target and the workload; it needs no timeline, and its
+expectations are ignored, except an isolation level. A finding that involves a
+power loss with names: synced is repeated with the default model, to show
+whether it is only a POSIX compliance gap. Run the command again with the same
+--out to continue a hunt.
 
-Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the heal,
-4 if a failure did not reproduce or the hunt could not continue, 0 otherwise.`,
+Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the
+heal, 4 if a failure did not reproduce or the hunt could not continue, 0
+otherwise.`,
 		Example: `  sudo brownout hunt --for 30m
-  sudo brownout hunt --for 5m --set target.config.bug=dirty-read --set target.config.allow_bugs=true
+  sudo brownout hunt --for 5m \
+    --set target.config.bug=dirty-read --set target.config.allow_bugs=true
   sudo brownout hunt my-store.yaml --for 8h --collect`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -67,9 +67,9 @@ func listLessons(o *output) error {
 		for _, p := range l.Demos {
 			names = append(names, p.Name)
 		}
-		fmt.Fprintf(o.out, "%-14s  %-36s  %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
+		fmt.Fprintf(o.wrappedOut(), "%-14s  %s: %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
 	}
-	fmt.Fprintln(o.errOut, "\nRun one    sudo brownout learn disk       (20 s)")
+	fmt.Fprintln(o.wrappedErrOut(), "\nRun one    sudo brownout learn disk       (20 s)")
 	return nil
 }
 
@@ -106,7 +106,7 @@ func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Demo,
 	if opt.outDir != "" {
 		next = dir
 	}
-	fmt.Fprintf(w, "\nSee more   %-32s  evidence, and what was ruled out\n", "brownout diagnose "+next)
+	fmt.Fprintf(w, "\nSee more   %-32s  evidence, and causes ruled out\n", "brownout diagnose "+next)
 	fmt.Fprintf(w, "           %-32s  latency breakdown of a request\n", "brownout trace "+next)
 	fmt.Fprintf(w, "           %-32s  the other lessons\n", "brownout learn")
 	if outcome.ExitCode != 0 {

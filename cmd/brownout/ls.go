@@ -57,7 +57,7 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 		return o.printJSON(rows)
 	}
 	if len(ids) == 0 {
-		fmt.Fprintln(o.errOut, "no runs in", run.StoreDir, "yet; create one with: sudo brownout demo")
+		fmt.Fprintln(o.wrappedErrOut(), "no runs in", run.StoreDir, "yet; create one with: sudo brownout demo")
 	}
 	for _, r := range rows {
 		elsewhere := ""
@@ -65,7 +65,7 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 			elsewhere = "  (in " + r.Dir + ")"
 		}
 		why := strings.Join(append([]string{r.Why}, r.Notes...), "; ")
-		fmt.Fprintln(o.out, escape.SingleLine(fmt.Sprintf("%-12s  %s  %s%s", r.Verdict, r.Run, why, elsewhere)))
+		fmt.Fprintln(o.wrappedOut(), escape.SingleLine(fmt.Sprintf("%-12s  %s  %s%s", r.Verdict, r.Run, why, elsewhere)))
 	}
 	return nil
 }

@@ -30,13 +30,14 @@ func newMergeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
 		Short: "Merge the shards of a sweep, hunt, crashtest or test",
-		Long: `Merge the shards of a sweep, hunt, crashtest or test that ran on several machines. DIR is a shard
-or a directory of shards. Duplicates and shards of another campaign or version are skipped with
-a warning. A sweep's results from different hosts can be merged only if the metrics are relative
-to each host's baseline.
+		Long: `Merge the shards of a sweep, hunt, crashtest or test that ran on several
+machines. DIR is a shard or a directory of shards. Duplicates and shards of
+another campaign or version are skipped with a warning. A sweep's results from
+different hosts can be merged only if the metrics are relative to each host's
+baseline.
 
-The exit code is that of the sharded command. With a missing shard, a hunt, crashtest or test is
-at best inconclusive (4).`,
+The exit code is that of the sharded command. With a missing shard, a hunt,
+crashtest or test is at best inconclusive (4).`,
 		Example: "  brownout merge sweeps/disk-* --out sweeps/disk\n  brownout merge shards --out all",
 		Args:    withUsageHint(cobra.MinimumNArgs(1)),
 		RunE:    func(_ *cobra.Command, args []string) error { return runMerge(args, opt) },
@@ -119,7 +120,7 @@ func matchesDir(dir string) func(string) bool {
 // warn prints each line as a warning.
 func (o *output) warn(lines ...string) {
 	for _, line := range lines {
-		fmt.Fprintln(o.errOut, "brownout:", escape.SingleLine(line))
+		fmt.Fprintln(o.wrappedErrOut(), "brownout:", escape.SingleLine(line))
 	}
 }
 
@@ -151,7 +152,7 @@ func mergeSweeps(o *output, dirs []string, opt mergeOptions) error {
 		return &usageError{err}
 	}
 	if how != "" {
-		fmt.Fprintln(o.errOut, how)
+		fmt.Fprintln(o.wrappedErrOut(), how)
 	}
 	record := mergeRecord{Command: "sweep", Shards: dirs, Relative: opt.relative}
 	if err := cmp.Or(owner.MkdirAll(opt.outDir, 0o755), record.write(opt.outDir)); err != nil {
@@ -191,7 +192,7 @@ func mergeTests(o *output, dirs []string, opt mergeOptions) error {
 		took += outcome.WallTime
 	}
 	for _, outcome := range all {
-		fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
+		fmt.Fprint(t.out, wrapRows(formatOutcome(outcome, t.nameWidth), o.term.Width))
 		if o.json && outcome.Result.Schema != "" {
 			if err := o.printJSON(outcome.Result); err != nil {
 				return err

@@ -39,13 +39,12 @@ func newOutput(format string) (*output, error) {
 		return nil, &usageError{fmt.Errorf("--output %q: want text or json", format)}
 	}
 	dumb := os.Getenv("TERM") == "dumb" || os.Getenv("CI") != ""
-	if isTerminal(os.Stdout) && !dumb {
-		o.term = text.Terminal{Colour: os.Getenv("NO_COLOR") == "", Width: terminalWidth(os.Stdout)}
+	o.term = text.Terminal{
+		Colour: isTerminal(os.Stdout) && !dumb && os.Getenv("NO_COLOR") == "",
+		Width:  outputWidth(os.Stdout),
 	}
 	o.canRedraw = isTerminal(os.Stderr) && !dumb
-	if o.canRedraw {
-		o.errOutWidth = terminalWidth(os.Stderr)
-	}
+	o.errOutWidth = outputWidth(os.Stderr)
 	return o, nil
 }
 

@@ -28,28 +28,33 @@ func runProbe(ctx context.Context, a, b string, opt probeOptions) error {
 	if o.json {
 		return o.printJSON(paths)
 	}
+	printPaths(o, paths, opt)
+	return nil
+}
+
+// printPaths prints the latency, the loss and the goodput of each direction of a link.
+func printPaths(o *output, paths []faults.Path, opt probeOptions) {
 	short := func(ns int64) string { return time.Duration(ns).Round(100 * time.Nanosecond).String() }
 	for _, p := range paths {
 		if p.Sent > p.Lost {
-			fmt.Fprintf(o.out, "%s to %s  one way: min %s  p50 %s  p90 %s  p99 %s  max %s  sd %s  (UDP, n=%d)\n",
+			fmt.Fprintf(o.wrappedOut(), "%s to %s  one way: min %s  p50 %s  p90 %s  p99 %s  max %s  sd %s  (UDP, n=%d)\n",
 				p.From, p.To, short(p.Min), short(p.P50), short(p.P90), short(p.P99), short(p.Max), short(p.Deviation),
 				p.Sent-p.Lost)
 		}
 		if p.Sent > 0 {
-			fmt.Fprintf(o.out, "%s to %s  lost %d of %d (%.3g %%), %d duplicated, %d reordered, %d corrupted\n",
+			fmt.Fprintf(o.wrappedOut(), "%s to %s  lost %d of %d (%.3g %%), %d duplicated, %d reordered, %d corrupted\n",
 				p.From, p.To, p.Lost, p.Sent, 100*float64(p.Lost)/float64(p.Sent), p.Duplicated, p.Overtaken, p.Damaged)
 		}
 		switch {
 		case opt.tcpDuration <= 0:
 		case p.Unmeasured != "":
-			fmt.Fprintf(o.out, "%s to %s  goodput not measured: %s\n", p.From, p.To, p.Unmeasured)
+			fmt.Fprintf(o.wrappedOut(), "%s to %s  goodput not measured: %s\n", p.From, p.To, p.Unmeasured)
 		default:
-			fmt.Fprintf(o.out,
+			fmt.Fprintf(o.wrappedOut(),
 				"%s to %s  goodput %.4g Mbit/s over %s, %d retransmits, RTT under load %s (one TCP connection)\n",
 				p.From, p.To, p.Goodput/1e6, time.Duration(p.Measured).Round(time.Millisecond), p.Retrans, short(p.RTT))
 		}
 	}
-	return nil
 }
 
 // runningClusterInfo returns the description of the running cluster called name. Without root privileges, it returns an

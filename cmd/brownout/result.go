@@ -99,3 +99,8 @@ func serveCommandLine(dir string) string {
 	}
 	return commandLine("serve")
 }
+
+// printDiagnosis prints the causes of slowdowns, with their evidence.
+func (o *output) printDiagnosis(d run.Diagnosis) error {
+	return text.Terminal{}.Diagnosis(o.wrappedOut(), d)
+}

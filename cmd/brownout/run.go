@@ -201,7 +201,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		return printPlans(o, all, opt.outputSet)
 	}
 	if opt.keepNodes && !isInteractive() {
-		fmt.Fprintln(o.errOut, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
+		fmt.Fprintln(o.wrappedErrOut(), "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
 	runs := suite.Runner{OutDir: opt.outDir, Subdirs: len(all) > 1}
 	runs.OptionsFor = func(job suite.Job) runner.Options {
@@ -212,7 +212,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 			if opt.repeat > 1 || job.Number > 1 {
 				label = fmt.Sprintf("%s %d", label, job.Number)
 			}
-			fmt.Fprintf(o.errOut, "\nRun %d of %d: %s, seed %d, in %s\n", job.Index+1, len(all), label, l.plan.Seed,
+			fmt.Fprintf(o.wrappedErrOut(), "\nRun %d of %d: %s, seed %d, in %s\n", job.Index+1, len(all), label, l.plan.Seed,
 				job.Dir)
 		}
 		return newRunnerOptions(o, l, job.Dir, job.ID, label, opt.keepNodes)
@@ -223,7 +223,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		}
 		if res := outcome.Result; res.Schema != "" {
 			if outcome.ExitCode != exitInterrupted && outcome.ExitCode != exitUnsupported {
-				fmt.Fprint(o.errOut, opt.epilogue)
+				fmt.Fprint(o.wrappedErrOut(), opt.epilogue)
 			}
 			res.ExitCode = outcome.ExitCode
 			_ = o.printVerdict(res) // trackedStdout records write errors
@@ -243,7 +243,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code int) {
 	if dir != "" {
 		if err := text.WriteCombinedReports(dir, done); err != nil {
-			fmt.Fprintln(o.errOut, "brownout: write the combined reports:", err)
+			fmt.Fprintln(o.wrappedErrOut(), "brownout: write the combined reports:", err)
 		}
 	}
 	w := o.out
@@ -312,7 +312,7 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep b
 			// already been printed, so report only the resources that the cleanup left behind.
 			if printed != nil {
 				for _, left := range res.Cleanup.Residue {
-					fmt.Fprintln(o.errOut, "brownout: cleanup not confirmed:", left)
+					fmt.Fprintln(o.wrappedErrOut(), "brownout: cleanup not confirmed:", left)
 				}
 				return nil
 			}

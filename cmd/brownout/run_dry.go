@@ -18,7 +18,7 @@ import (
 // if the user set no format and stdout is not a terminal. Otherwise it prints text.
 func printPlans(o *output, all []loadedScenario, formatSet bool) error {
 	if !formatSet && !isTerminal(os.Stdout) {
-		fmt.Fprintln(o.errOut, "brownout: printing the plan as JSON; for a summary, add -o text")
+		fmt.Fprintln(o.wrappedErrOut(), "brownout: printing the plan as JSON; for a summary, add -o text")
 	}
 	for i, l := range all {
 		encoded := plan.Encode(l.plan)
@@ -46,7 +46,7 @@ func printPlans(o *output, all []loadedScenario, formatSet bool) error {
 			return err
 		}
 		if err := target.CheckInstalled(l.plan.Target.Kind); err != nil {
-			fmt.Fprintln(o.errOut, "brownout: warning:", err)
+			fmt.Fprintln(o.wrappedErrOut(), "brownout: warning:", err)
 		}
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -19,6 +20,9 @@ import (
 func TestMain(m *testing.M) {
 	if code, ok := runner.RunHelperProcess(os.Args); ok {
 		os.Exit(code)
+	}
+	if filepath.Base(os.Args[0]) != "brownout" {
+		_ = os.Setenv("COLUMNS", "0") // tests search the output of their child processes for whole sentences
 	}
 	_ = flag.Set("test.parallel", "6") // end-to-end tests mostly wait, so many can run in parallel
 	testscript.Main(m, map[string]func(){"brownout": main, "serve-http": serveHTTP})
@@ -36,5 +40,12 @@ func serveHTTP() {
 
 func TestCommandLineSessionsInTestdataGiveTheExpectedOutput(t *testing.T) {
 	t.Parallel()
-	testscript.Run(t, testscript.Params{Dir: "testdata/script", RequireUniqueNames: true})
+	testscript.Run(t, testscript.Params{
+		Dir:                "testdata/script",
+		RequireUniqueNames: true,
+		Setup: func(env *testscript.Env) error {
+			env.Setenv("COLUMNS", "0")
+			return nil
+		},
+	})
 }

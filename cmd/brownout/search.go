@@ -247,7 +247,7 @@ func (s *faultSearch) execute(ctx context.Context, o *output, search func() (sea
 	defer lock.Close()
 	s.series.Dir = s.Dir
 	s.series.Logf = func(format string, a ...any) {
-		fmt.Fprintln(o.errOut, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.errOutWidth))
+		fmt.Fprintln(o.wrappedErrOut(), run.FirstLine(fmt.Sprintf(format, a...)))
 	}
 	// remove the copies of the nodes' initial disks that a killed search may have left
 	if err := s.series.Close(); err != nil {
@@ -255,7 +255,7 @@ func (s *faultSearch) execute(ctx context.Context, o *output, search func() (sea
 	}
 	r, runs, stopped := search()
 	if err := s.series.Close(); err != nil {
-		fmt.Fprintln(o.errOut, "brownout: warning:", err)
+		fmt.Fprintln(o.wrappedErrOut(), "brownout: warning:", err)
 	}
 	if runs == 0 {
 		_ = os.Remove(lock.Name())
@@ -265,7 +265,7 @@ func (s *faultSearch) execute(ctx context.Context, o *output, search func() (sea
 		}
 	}
 	if stopped != nil {
-		fmt.Fprintf(o.errOut, "brownout: the %s ended early: %v\n", s.Command, stopped)
+		fmt.Fprintf(o.wrappedErrOut(), "brownout: the %s ended early: %v\n", s.Command, stopped)
 	}
 	err = o.concludeSearch(r, s.Dir)
 	if _, verdict := errors.AsType[*silentError](err); ctx.Err() != nil && (err == nil || verdict) {

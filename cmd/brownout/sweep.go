@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -35,11 +36,13 @@ func newSweepCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sweep FILE",
 		Short: "Run a scenario over a parameter range and plot a metric (root)",
-		Long: `Run a scenario over a range of parameter values, repeat each setting until its confidence
-interval is narrow enough, and write a table, an HTML page and a chart for each metric.
-Run the same command again to resume an interrupted sweep.
+		Long: `Run a scenario over a range of parameter values, repeat each setting until its
+confidence interval is narrow enough, and write a table, an HTML page and a
+chart for each metric. Run the same command again to resume an interrupted
+sweep.
 
-Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0 otherwise.`,
+Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0
+otherwise.`,
 		Example: "  brownout sweep disk.yaml --dry-run\n  sudo brownout sweep disk.yaml\n  sudo brownout sweep disk.yaml --shard 2/4",
 		Args:    withUsageHint(cobra.ExactArgs(1)),
 		RunE:    func(cmd *cobra.Command, args []string) error { return runSweep(cmd.Context(), args[0], opt) },
@@ -79,7 +82,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 		return o.printJSON(d.RemainingWork(nil))
 	}
 	if opt.dryRun {
-		return d.Describe(o.out, nil)
+		return d.Describe(o.wrappedOut(), nil)
 	}
 	if err := runner.RequireRoot("sweep"); err != nil {
 		return err
@@ -94,7 +97,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(o.errOut, d.RemainingWorkText(before))
+	fmt.Fprintln(o.wrappedErrOut(), d.RemainingWorkText(before))
 	began := time.Now()
 	n := 0
 	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
@@ -104,11 +107,11 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	}, version)
 	if err != nil {
 		if len(trials) > 0 {
-			fmt.Fprintf(o.errOut, "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
+			fmt.Fprintf(o.wrappedErrOut(), "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
 		}
 		return err
 	}
-	fmt.Fprintf(o.errOut, "%d runs in %v\n", n, time.Since(began).Round(time.Second))
+	fmt.Fprintf(o.wrappedErrOut(), "%d runs in %v\n", n, time.Since(began).Round(time.Second))
 	return concludeSweep(o, d, trials, dir)
 }
 
@@ -119,7 +122,7 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 	done := runner.Run(ctx, runner.Options{
 		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
 		Status: live.showLoad, OnExecutionEnded: live.clearStatus,
-		Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", err) },
+		Warn: func(err error) { fmt.Fprintln(o.wrappedErrOut(), "brownout:", err) },
 	})
 	if _, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
@@ -129,7 +132,7 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 		return nil, err
 	}
 	for _, v := range trials {
-		fmt.Fprintln(o.errOut, escape.SingleLine(d.Line(v)))
+		fmt.Fprintln(o.wrappedErrOut(), escape.SingleLine(d.Line(v)))
 	}
 	return trials, nil
 }
@@ -151,33 +154,48 @@ func printSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) er
 			return err
 		}
 	} else {
-		fmt.Fprintf(o.out, "%s: %s, %d of %d trials valid\n", r.Name, r.Metric, r.Counted, r.Trials)
-		width := 0
-		for _, m := range r.Settings {
-			width = max(width, len(m.Setting))
-		}
-		for _, m := range r.Settings {
-			fmt.Fprintf(o.out, "  %-*s %9s  %s\n", width, escape.SingleLine(m.Setting), sweep.Format(m.Mean, r.Unit),
-				strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures()))
-		}
 		for _, z := range sweeppage.DescribeThresholds(d, r) {
-			fmt.Fprintf(o.out, "%s\n", escape.SingleLine(z))
+			fmt.Fprintf(o.wrappedOut(), "%s\n", escape.SingleLine(z))
 		}
+		fmt.Fprintf(o.wrappedOut(), "%s: %s, %d of %d trials valid\n", r.Name, r.Metric, r.Counted, r.Trials)
+		printSweepSettings(o, r)
 		for _, l := range r.LeftOut {
-			fmt.Fprintf(o.out, "excluded %d: %s\n", l.N, escape.SingleLine(l.Why))
+			fmt.Fprintf(o.wrappedOut(), "excluded %d: %s\n", l.N, escape.SingleLine(l.Why))
 		}
-		fmt.Fprintf(o.out, "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File),
+		fmt.Fprintf(o.wrappedOut(), "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File),
 			filepath.Join(dir, "runs.parquet"))
 	}
 	switch {
 	case len(r.Violations) > 0:
 		first := trials[slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })]
-		fmt.Fprintf(o.errOut, "brownout: the store violated a guarantee: brownout show %s\n",
+		fmt.Fprintf(o.wrappedErrOut(), "brownout: the store violated a guarantee: brownout show %s\n",
 			escape.SingleLine(first.Dir()))
 		return &silentError{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
-		fmt.Fprintf(o.errOut, "brownout: no valid trial for: %s\n", escape.SingleLine(strings.Join(r.Missing, "; ")))
+		fmt.Fprintf(o.wrappedErrOut(), "brownout: no valid trial for: %s\n", escape.SingleLine(strings.Join(r.Missing, "; ")))
 		return &silentError{run.Inconclusive.ExitCode()}
 	}
 	return nil
+}
+
+// printSweepSettings prints a row for each setting, with the mean and the confidence interval of the metric. If the
+// rows would be too wide, each setting gets a line of its own above its numbers.
+func printSweepSettings(o *output, r sweep.Results) {
+	var names, numbers []string
+	nameWidth, numbersWidth := 0, 0
+	for i, m := range r.Settings {
+		names = append(names, escape.SingleLine(m.Setting))
+		numbers = append(numbers, fmt.Sprintf("%9s  %s", sweep.Format(m.Mean, r.Unit),
+			strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures())))
+		nameWidth = max(nameWidth, utf8.RuneCountInString(names[i]))
+		numbersWidth = max(numbersWidth, utf8.RuneCountInString(numbers[i]))
+	}
+	separator := " "
+	if o.term.Width > 0 && 2+nameWidth+len(separator)+numbersWidth > o.term.Width {
+		nameWidth = 0
+		separator = "\n    "
+	}
+	for i, name := range names {
+		fmt.Fprintf(o.wrappedOut(), "  %-*s%s%s\n", nameWidth, name, separator, numbers[i])
+	}
 }

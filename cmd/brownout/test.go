@@ -131,7 +131,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if part.Count > 1 {
 		all = runsOfShard(all, part)
 		opt.outDir = cmp.Or(opt.outDir, part.Dir(run.StoreDir))
-		fmt.Fprintf(o.errOut, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.outDir)
+		fmt.Fprintf(o.wrappedErrOut(), "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.outDir)
 	}
 	if opt.dryRun {
 		return opt.printValidScenarios(o, all)
@@ -204,7 +204,7 @@ func (opt testOptions) printValidScenarios(o *output, all []loadedScenario) erro
 			warnOnce([]string{err.Error()})
 		}
 	}
-	fmt.Fprintf(o.errOut, "%d valid; nothing was run\n", len(distinct))
+	fmt.Fprintf(o.wrappedErrOut(), "%d valid; nothing was run\n", len(distinct))
 	return nil
 }
 
@@ -314,7 +314,7 @@ func (r *suiteReporter) beginRun(job suite.Job) runner.Options {
 
 // reportOutcome prints the outcome of a run that has ended.
 func (r *suiteReporter) reportOutcome(outcome text.Outcome) {
-	fmt.Fprint(r.out, formatOutcome(outcome, r.nameWidth))
+	fmt.Fprint(r.out, wrapRows(formatOutcome(outcome, r.nameWidth), r.o.term.Width))
 	if r.opt.github && !outcome.Again {
 		_ = text.WriteGitHubAnnotations(r.out, outcome, os.Getenv("GITHUB_WORKSPACE")) // trackedStdout records write errors
 	}
@@ -372,7 +372,8 @@ func (r *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 	if r.shard.Count > 1 {
 		text += fmt.Sprintf("; only shard %s", r.shard)
 	}
-	fmt.Fprintf(r.out, "%-9s  %s, in %v\n", statusWord(code), text, took.Round(100*time.Millisecond))
+	total := fmt.Sprintf("%-9s  %s, in %v", statusWord(code), text, took.Round(100*time.Millisecond))
+	fmt.Fprintln(r.out, wrapRows(total, r.o.term.Width))
 	// the command must not exit with 0 if a report is missing, even if all runs passed
 	if reportErr := r.writeReports(done); reportErr != nil {
 		fmt.Fprintln(r.o.errOut, "brownout: write the combined reports:", reportErr)

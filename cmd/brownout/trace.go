@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,9 +31,10 @@ func newTraceCommand() *cobra.Command {
 		Short: "Break down request latency by Raft stage",
 		Long: `Break down the latency of a run's requests by Raft stage.
 
-Without flags, trace prints the typical time in each stage for each phase, then
-the stages of the operation with the median latency. Stages have no gaps, from
-the time an operation was due until its response, so they add up to its latency.
+Without flags, trace prints the stages that grew over the baseline, the typical
+time in each stage for each phase, and the stages of a typical operation from
+the phase that slowed down most. Stages have no gaps, from the time an operation
+was due until its response, so they add up to its latency.
 
 --live sends one command to a cluster that "brownout up" started, and traces it.
 
@@ -108,9 +110,11 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 			Median  *trace.RequestTrace `json:"median"`
 		}{notes.Summarize(), traces[0]})
 	case overview && !o.json:
-		if err := trace.WriteSummaryText(o.out, notes.Summarize()); err != nil {
+		summaries := notes.Summarize()
+		if err := trace.WriteSummaryText(o.wrappedOut(), summaries); err != nil {
 			return err
 		}
+		traces[0] = cmp.Or(trace.TypicalRequest(summaries), traces[0])
 	}
 	return opt.printTraces(ctx, o, dir, notes, traces)
 }
@@ -122,7 +126,7 @@ func (opt traceOptions) printTraces(
 	if opt.collectorURL != "" || opt.output == "otlp" {
 		zero, rough := notes.Zero()
 		if rough {
-			fmt.Fprintln(o.errOut, "this run has no exact start time (older version): spans may be a few 100 ms early")
+			fmt.Fprintln(o.wrappedErrOut(), "this run has no exact start time (older version): spans may be a few 100 ms early")
 		}
 		parts := func(yield func(trace.OTLP) bool) {
 			for part := range slices.Chunk(traces, otlp.TracesPerBatch) {
@@ -146,12 +150,12 @@ func (opt traceOptions) printTraces(
 		if i > 0 {
 			fmt.Fprintln(o.out)
 		}
-		if err := notes.Text(o.out, s); err != nil {
+		if err := notes.Text(o.wrappedOut(), s); err != nil {
 			return err
 		}
 	}
 	if n := notes.Lost(); n > 0 {
-		fmt.Fprintf(o.errOut, "\n%d stage records were lost: the trace buffer overflowed\n", n)
+		fmt.Fprintf(o.wrappedErrOut(), "\n%d stage records were lost: the trace buffer overflowed\n", n)
 	}
 	return nil
 }

@@ -21,9 +21,10 @@ func newTryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "try FILE|NAME",
 		Short: "Start a scenario's cluster once and show each step (root)",
-		Long: `Start the cluster of a scenario, show each node's commands and each new answer to the ready and
-leader probes, send each operation of the workload (or run workload.command for 2 s), and stop.
-No fault is injected, and the file needs no timeline. Use it to get a new target to work.
+		Long: `Start the cluster of a scenario, show each node's commands and each new answer
+to the ready and leader probes, send each operation of the workload (or run
+workload.command for 2 s), and stop. No fault is injected, and the file needs no
+timeline. Use it to get a new target to work.
 
 Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 		Example: `  brownout try scenario.yaml
@@ -43,8 +44,8 @@ Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 const maxRawLines = 8
 
 // printStep prints one step of "brownout try": the command or request, its raw output, and brownout's interpretation of
-// that output.
-func printStep(w io.Writer, s livecluster.Step) {
+// that output. Only the interpretation is wrapped to width.
+func printStep(w io.Writer, s livecluster.Step, width int) {
 	var lines []string
 	if asked := s.Request + text.QuoteCommand(s.Argv...); asked != "" {
 		lines = strings.Split(strings.TrimSpace(asked), "\n")
@@ -65,10 +66,10 @@ func printStep(w io.Writer, s livecluster.Step) {
 	if result != "" && len(lines) > 0 {
 		result = "→ " + result
 	}
-	if result != "" {
-		lines = append(lines, result)
-	}
 	head := fmt.Sprintf("%6.2fs  %-8s %-8s", s.At.Seconds(), cmp.Or(s.Node, "-"), s.Kind)
+	if result != "" {
+		lines = append(lines, strings.Split(wrapRows(result, max(width-len(head), 0)), "\n")...)
+	}
 	fmt.Fprintln(w, head+strings.Join(lines, "\n"+strings.Repeat(" ", len(head))))
 }
 

@@ -41,11 +41,11 @@ func runTry(ctx context.Context, o *output, file string, opt upOptions) (err err
 	so := livecluster.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.errOut}
 	tried, err := livecluster.TryScenario(ctx, so, func(s livecluster.Step) {
 		if !o.json {
-			printStep(o.out, s)
+			printStep(o.out, s, o.term.Width)
 		}
 	})
 	if err := owner.ChownOutputDir(dir); err != nil {
-		fmt.Fprintln(o.errOut, "brownout: warning:", err)
+		fmt.Fprintln(o.wrappedErrOut(), "brownout: warning:", err)
 	}
 	if o.json {
 		if err := o.printJSON(tried); err != nil {
@@ -56,7 +56,7 @@ func runTry(ctx context.Context, o *output, file string, opt upOptions) (err err
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err == nil:
-		fmt.Fprintln(o.errOut, "ok: the cluster started and was stopped again")
+		fmt.Fprintln(o.wrappedErrOut(), "ok: the cluster started and was stopped again")
 		return nil
 	case len(tried.Steps) == 0 || errors.Is(err, errors.ErrUnsupported):
 		return scenarios.Locate(err, p, source)

@@ -29,19 +29,20 @@ func newUpCommand() *cobra.Command {
 		Use:   "up [FILE|NAME]",
 		Short: "Start a cluster and leave it running (root)",
 		Long: `Start the cluster of a scenario, or three kvserver nodes, without a workload.
-The file needs no timeline: only its target, network, workload and seed are used.
-The cluster runs in the background until "brownout down".
+The file needs no timeline: only its target, network, workload and seed are
+used. The cluster runs in the background until "brownout down".
 
-For "brownout diagnose --live", brownout samples the nodes and sends 40 small requests
-per second with the workload's operations, on the keys bo-probe-1 to bo-probe-4
-(k0 to k3 for workloads other than kv). Without a client, it watches
-your own requests from "brownout enter client" instead. --measure=false turns all of this off.`,
+For "brownout diagnose --live", brownout samples the nodes and sends 40 small
+requests per second with the workload's operations, on the keys bo-probe-1 to
+bo-probe-4 (k0 to k3 for workloads other than kv). Without a client, it watches
+your own requests from "brownout enter client" instead. --measure=false turns
+all of this off.`,
 		Example: `  brownout up
   brownout up --target etcd --nodes 5
   brownout enter n1                              # a shell on a node
-  brownout enter client -- redis-cli -h n1       # a command in the clients' network
+  brownout enter client -- redis-cli -h n1       # a command as a client
   brownout fault add disk.delay on=n1 add=20ms   # inject a fault
-  brownout diagnose --live                       # current slowdowns and their causes`,
+  brownout diagnose --live                       # causes of current slowdowns`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file := ""

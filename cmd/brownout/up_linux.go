@@ -127,6 +127,12 @@ func printClusterInfo(ctx context.Context, o *output, id string) error {
 	if o.json {
 		return o.printJSON(info)
 	}
+	printClusterNodes(o, info)
+	return nil
+}
+
+// printClusterNodes prints each node's role and address, and then examples of commands.
+func printClusterNodes(o *output, info livecluster.Info) {
 	leader := info.Nodes[0].Name
 	width := 4
 	for _, n := range info.Nodes {
@@ -155,14 +161,13 @@ func printClusterInfo(ctx context.Context, o *output, id string) error {
 		clusterArg = " -c " + info.ID
 		fmt.Fprintf(o.errOut, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
 	}
-	fmt.Fprintf(o.errOut, `
+	fmt.Fprintf(o.wrappedErrOut(), `
 Cluster %s is up; logs and data in %s
   brownout enter%s client -- %s
   brownout enter%[3]s %[5]s
   brownout fault add%[3]s net.delay %[6]s add=5ms
   brownout down%[3]s
 `, info.ID, info.Dir, clusterArg, exampleClientCommand(info.Target, leader), info.Nodes[0].Name, faultEndpoints)
-	return nil
 }
 
 // formatLedShards returns " of shard N" with the shards that a node leads, or "" if it leads none or the cluster is not

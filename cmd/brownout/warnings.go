@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"sync"
 )
 
@@ -12,7 +13,7 @@ var printedWarnings sync.Map
 func warnOnce(warnings []string) {
 	for _, w := range warnings {
 		if _, before := printedWarnings.LoadOrStore(w, true); !before {
-			fmt.Fprintln(stderr, "brownout: warning:", w)
+			fmt.Fprintln(wrappingWriter{stderr, outputWidth(os.Stderr)}, "brownout: warning:", w)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,15 +27,18 @@ func newWhatifCommand() *cobra.Command {
 	var opt whatifOptions
 	cmd := &cobra.Command{
 		Use:   "whatif SCENARIO | whatif RUN",
-		Short: "Rank disks, CPUs and links by their share of the latency, by experiment (root)",
-		Long: `Run a scenario's load, and change one resource at a time in short time slices: each node's disk and
-CPU, each class of link, and each limit. The response gives the resource's share of the latency.
-With a closed loop, it gives the share of the time that limits throughput.
+		Short: "Rank disks, CPUs and links by their share of the latency (root)",
+		Long: `Run a scenario's load, and change one resource at a time in short time slices:
+each node's disk and CPU, each class of link, and each limit. The response gives
+the resource's share of the latency. With a closed loop, it gives the share of
+the time that limits throughput.
 
-The scenario's longest fault, and those active with it, last for the whole experiment (see --during).
-With a stored run, compute the ranking again, for example for another --metric.
+The scenario's longest fault, and those active with it, last for the whole
+experiment (see --during). With a stored run, compute the ranking again, for
+example for another --metric.
 
-Exit code: 3 if the run found a violation, 4 if no resource has a share clearly above 0, 0 otherwise.`,
+Exit code: 3 if the run found a violation, 4 if no resource has a share clearly
+above 0, 0 otherwise.`,
 		Example: `  sudo brownout whatif scenario.yaml
   sudo brownout whatif steady --target etcd --set network.delay=5ms
   brownout whatif latest --metric 'p50(get)' -o json`,
@@ -89,14 +91,14 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 		_, err := o.out.Write(plan.Encode(l.plan))
 		return err
 	} else if opt.dryRun {
-		return whatif.PrintPlan(o.out, l.plan)
+		return whatif.PrintPlan(o.wrappedOut(), l.plan)
 	}
 	if err := runner.RequireRoot("whatif"); err != nil {
 		return err
 	}
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := l.plan.WhatIf
-	fmt.Fprintln(o.errOut, "whatif:", whatif.DescribeExperiment(w))
+	fmt.Fprintln(o.wrappedErrOut(), "whatif:", whatif.DescribeExperiment(w))
 	id := runner.NewID(l.plan.Scenario)
 	dir := suite.RunDir(opt.outDir, id)
 	live := newProgressPrinter(o, "")
@@ -131,10 +133,7 @@ func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 	if o.json {
 		err = errors.Join(err, o.printJSON(r))
 	} else {
-		var rows strings.Builder
-		err = errors.Join(err, r.Text(&rows, opt.details))
-		_, printErr := fmt.Fprint(o.out, wrapRows(rows.String(), o.term.Width))
-		err = errors.Join(err, printErr)
+		err = errors.Join(err, r.Text(o.wrappedOut(), opt.details))
 	}
 	if err == nil && r.ExitCode != 0 {
 		return &silentError{r.ExitCode}

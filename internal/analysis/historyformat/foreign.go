@@ -71,54 +71,71 @@ var Models = []Model{
 }
 
 // FormatsHelp documents the formats and models; docs/automate/histories.md has an example of each format.
-const FormatsHelp = `Formats (--format; detected from the start of the file; gzip and UTF-16 are decoded):
+const FormatsHelp = `Formats (--format; detected from the start of the file; gzip and UTF-16 are
+decoded):
 
-  brownout    JSON objects, as those of history.jsonl, or a run's history.bin. ok:
-              completed; fail: certainly did not happen; unknown: may have taken effect,
-              at that time or later. Times are call_ns and return_ns. All keys start absent.
-              {"op":1,"client":4,"key":"k","kind":"put","value":"a","outcome":"ok",
-               "due_ns":5,"call_ns":5,"return_ns":9,"node":"n1"}, all on one line, is a put;
-              "append" needs a value, too; for "delete" it is optional. An ok "get" has the "result",
-              null if the key was absent; a "cas" has "expect" and "value" and, if ok, the
-              "result" that it found and "swapped", true or false.
-  edn         history.edn of Jepsen and Knossos: maps of :process, :type, :f and :value, with
-              or without [ ] around them. :ok completed; :fail certainly did not happen;
-              :info, or no completion, is unknown.
+  brownout    JSON objects, as those of history.jsonl, or a run's history.bin.
+              ok: completed; fail: certainly did not happen; unknown: may have
+              taken effect, at that time or later. Times are call_ns and
+              return_ns. All keys start absent. This is a put, all on one line:
+              {"op":1,"client":4,"key":"k","kind":"put","value":"a",
+               "outcome":"ok","due_ns":5,"call_ns":5,"return_ns":9,"node":"n1"}
+              "append" needs a value, too; for "delete" it is optional. An ok
+              "get" has the "result", null if the key was absent; a "cas" has
+              "expect" and "value" and, if ok, the "result" that it found and
+              "swapped", true or false.
+  edn         history.edn of Jepsen and Knossos: maps of :process, :type, :f and
+              :value, with or without [ ] around them. :ok completed; :fail
+              certainly did not happen; :info, or no completion, is unknown.
   jepsen-json The same events as JSON objects, in a list or one on each line.
-  jepsen-log  jepsen.log, a test's console, or history.txt. Lines without an operation are
-              skipped. Text after the value is the error. A failed cas without an error
-              means that the value was not the expected one.
-  kv-log      porcupine's key-value logs: EDN maps with :key and :f :get, :put or :append of
-              strings. An absent key reads as "".
-  etcd        operations.json of etcd's robustness tests, or the directory of a report, whose
-              clients are judged together, key by key. Reads of old revisions, the revisions
-              themselves and watches are not judged.
+  jepsen-log  jepsen.log, a test's console, or history.txt. Lines without an
+              operation are skipped. Text after the value is the error. A failed
+              cas without an error means that the value was not the expected
+              one.
+  kv-log      porcupine's key-value logs: EDN maps with :key and :f :get, :put
+              or :append of strings. An absent key reads as "".
+  etcd        operations.json of etcd's robustness tests, or the directory of a
+              report, whose clients are judged together, key by key. Reads of
+              old revisions, the revisions themselves and watches are not
+              judged.
 
-In Jepsen's formats, events happened in the order in which they are written, whatever :time says.
+In Jepsen's formats, events happened in the order in which they are written,
+whatever :time says.
 
 Models (--model; by default chosen by the first operations of the file):
 
-  cas-register  :read :write :cas on one register. In edn and jepsen-json it starts as 0, and a read of nil
-                is ignored; the result says how many there were. With --init nil the register
-                starts as nil, and such reads count; in logs this is always so. --init X starts as X.
-  kv            The same by key, from :key or [key value]; starts absent, which reads as nil.
-                The values of both may be [version value]. :append concatenates strings.
-  append-list   :append :read, of one list or, as kv, by key; starts empty, which may read as nil.
+  cas-register  :read :write :cas on one register. In edn and jepsen-json it
+                starts as 0, and a read of nil is ignored; the result says how
+                many there were. With --init nil the register starts as nil, and
+                such reads count; in logs this is always so. --init X starts as
+                X.
+  kv            The same by key, from :key or [key value]; starts absent, which
+                reads as nil. The values of both may be [version value]. :append
+                concatenates strings.
+  append-list   :append :read, of one list or, as kv, by key; starts empty,
+                which may read as nil.
   mutex         :acquire :release; starts free.
-  list-append   Transactions of [:append key value] and [:r key list], or those of the txn workload.
-                They are checked for the level of --isolation; the default is serializable.
-  bank          :transfer :read. Every read has the same total, or that of --init, and no negative balance.
-  set           :add :read. The last read has every acknowledged element; no read has an unexpected one.
-  counter       :add :read. A read lies between the acknowledged and the attempted adds.
+  list-append   Transactions of [:append key value] and [:r key list], or those
+                of the txn workload. They are checked for the level of
+                --isolation; the default is serializable.
+  bank          :transfer :read. Every read has the same total, or that of
+                --init, and no negative balance.
+  set           :add :read. The last read has every acknowledged element; no
+                read has an unexpected one.
+  counter       :add :read. A read lies between the acknowledged and the
+                attempted adds.
   watch, lease, stream, queue
-                The operations and checks of these workloads, in format brownout only.
+                The operations and checks of these workloads, in format brownout
+                only.
 
-Format brownout has every model but mutex, bank, set and counter; kv-log and etcd are kv.
-Jepsen's other workloads (rw-register, long-fork, queue, kafka, ...) are recognised but not checked.
+Format brownout has every model but mutex, bank, set and counter; kv-log and
+etcd are kv. Jepsen's other workloads (rw-register, long-fork, queue, kafka,
+...) are recognised but not checked.
 
-Malformed files get no verdict, and the error names the line: an unknown keyword, a missing field, a completion
-without an invocation, two concurrent operations of one client, or a reply that does not match its request.
-In format brownout a client needs a new number after an operation with an unknown outcome.`
+Malformed files get no verdict, and the error names the line: an unknown
+keyword, a missing field, a completion without an invocation, two concurrent
+operations of one client, or a reply that does not match its request. In format
+brownout a client needs a new number after an operation with an unknown outcome.`
 
 // Options choose how to read a history. Zero values are detected from the file.
 type Options struct {

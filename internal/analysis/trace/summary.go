@@ -51,6 +51,8 @@ type Summary struct {
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
 	attributedStageNS map[string]float64 // mean duration in ns by stage name, from [Records.attributedStages]
+	spans spanSet // the periods that the summary covers
+	median *RequestTrace // the request with the median latency
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
@@ -219,6 +221,8 @@ func (n *Records) summarizeGroup(g summaryGroup) (Summary, bool) {
 	for _, s := range band {
 		out.Response += float64(s.latency()) / float64(len(band))
 	}
+	out.spans = p.spanSet
+	out.median = band[len(band)/2]
 	sums := map[string]float64{}
 	out.attributedStageNS = map[string]float64{}
 	for _, s := range band {

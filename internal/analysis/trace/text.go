@@ -23,10 +23,15 @@ var stageLabelReplacer = strings.NewReplacer(
 // the unchanged name.
 func StageLabel(stage string) string { return stageLabelReplacer.Replace(stage) }
 
-// barWidth is the width of a waterfall's bars, in characters.
-const barWidth = 40
+// Widths in characters: of tables and waterfalls, and of the time axis of a waterfall.
+const (
+	screenWidth = 80
+	minBarWidth = 10
+	maxBarWidth = 40
+)
 
-// Text prints the trace of a request as a description in sentences, followed by a waterfall chart.
+// Text prints the trace of a request as a description in sentences, followed by a waterfall chart. The caller
+// wraps long sentences.
 func (n *Records) Text(w io.Writer, s *RequestTrace) error {
 	var b bytes.Buffer
 	op := &s.Op
@@ -108,6 +113,9 @@ func (n *Records) duringClause(t int64) string {
 	}
 	if out == nil {
 		return ""
+	}
+	if len(out) > 1 && out[0] == "fault" { // the active faults imply the phase
+		out = out[1:]
 	}
 	return ", during " + strings.Join(slices.Compact(out), ", ")
 }
@@ -222,127 +230,20 @@ func (n *Records) describeLogEntry(s *RequestTrace, addSentence func(string, ...
 
 // drawWaterfall draws one bar for each stage, on a time axis that covers the interval [from, to].
 func drawWaterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
-	nameWidth := 0
+	nodeWidth, nameWidth := len("client"), 0
 	for _, s := range stages {
+		nodeWidth = max(nodeWidth, len(s.Node))
 		nameWidth = max(nameWidth, len(StageLabel(s.Name)))
 	}
+	const row = "  %-*s  %-*s  %7s  |%s|\n"
+	labelsWidth := len(fmt.Sprintf(row, nodeWidth, "", nameWidth, "", "", "")) - len("\n")
+	barWidth := min(max(screenWidth-labelsWidth, minBarWidth), maxBarWidth)
 	scale := float64(barWidth) / float64(max(to-from, 1))
 	for _, s := range stages {
 		begin := min(int(float64(s.Start-from)*scale), barWidth-1)
 		length := max(int(float64(s.End-from)*scale+0.5)-begin, 1)
-		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, nameWidth, StageLabel(s.Name),
-			quantity.Time(s.Length()),
-			strings.Repeat(" ", begin), strings.Repeat("#", min(length, barWidth-begin)), strings.Repeat(" ",
-				max(barWidth-begin-length, 0)))
+		bar := strings.Repeat(" ", begin) + strings.Repeat("#", min(length, barWidth-begin))
+		fmt.Fprintf(b, row, nodeWidth, s.Node, nameWidth, StageLabel(s.Name), quantity.Time(s.Length()),
+			fmt.Sprintf("%-*s", barWidth, bar))
 	}
-}
-
-// WriteSummaryText prints the latency breakdown as a table with a column for each phase.
-func WriteSummaryText(w io.Writer, all []Summary) error {
-	var b bytes.Buffer
-	for _, c := range []Class{Writes, Reads} {
-		var cols []Summary
-		var names []string
-		for _, s := range all {
-			if s.Class == c {
-				cols = append(cols, s)
-			}
-		}
-		if cols == nil {
-			continue
-		}
-		for _, s := range cols {
-			for _, m := range s.Stages {
-				if !slices.Contains(names, m.Stage) {
-					names = append(names, m.Stage)
-				}
-			}
-		}
-		slices.SortStableFunc(names, func(a, b string) int { return stageRank(a) - stageRank(b) })
-		fmt.Fprintf(&b, "%-28s", "typical "+string(c))
-		for _, s := range cols {
-			fmt.Fprintf(&b, "  %20s", strings.TrimPrefix(s.Phase, "fault "))
-		}
-		b.WriteString("\n")
-		for _, name := range names {
-			fmt.Fprintf(&b, "%-28s", StageLabel(name))
-			for _, s := range cols {
-				text := "-"
-				if i := slices.IndexFunc(s.Stages, func(m StageMean) bool { return m.Stage == name }); i >= 0 {
-					text = quantity.Time(int64(s.Stages[i].NS))
-				}
-				fmt.Fprintf(&b, "  %20s", text)
-			}
-			b.WriteString("\n")
-		}
-		fmt.Fprintf(&b, "%-28s", "latency (median)")
-		for _, s := range cols {
-			fmt.Fprintf(&b, "  %20s", quantity.Time(int64(s.Response)))
-		}
-		fmt.Fprintf(&b, "\n%-28s", "explained")
-		for _, s := range cols {
-			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%.1f %%", 100*s.ExplainedShare))
-		}
-		fmt.Fprintf(&b, "\n%-28s", "traced of successful")
-		for _, s := range cols {
-			fmt.Fprintf(&b, "  %20s", fmt.Sprintf("%d of %d", s.N, s.NumSuccessful))
-		}
-		b.WriteString("\n")
-		for _, s := range cols {
-			if s.SampleSize > 0 {
-				fmt.Fprintf(&b, "%s: based on a random sample of %d operations\n",
-					strings.TrimPrefix(s.Phase, "fault "), s.SampleSize)
-			}
-		}
-		for _, s := range cols {
-			if s.Increase != nil {
-				fmt.Fprintf(&b, "%s\n", s.describeIncrease(cols))
-				if s.Increase.SharedDiskMessage != "" {
-					fmt.Fprintf(&b, "  %s\n", s.Increase.SharedDiskMessage)
-				}
-			}
-		}
-		b.WriteString("\n")
-	}
-	if len(all) > 0 {
-		b.WriteString("A stage counts only on the critical path, so its mean can be shorter than one call.\n\n")
-	}
-	_, err := w.Write(b.Bytes())
-	return err
-}
-
-// describeIncrease lists the stages that make up most of the increase over the baseline, whose summary it finds in all.
-// It separates a stage's own increase, which the table shows, from the time that requests queued behind that stage.
-func (s Summary) describeIncrease(all []Summary) string {
-	const maxStages, targetShare, minQueuedShare = 3, 0.9, 0.05
-	inc := s.Increase
-	var before Summary
-	if i := slices.IndexFunc(all, func(s Summary) bool { return s.Phase == baselinePhase }); i >= 0 {
-		before = all[i]
-	}
-	var parts []string
-	sum := 0.0
-	for _, m := range inc.Stages {
-		if len(parts) == maxStages || sum >= targetShare*inc.NS || m.NS <= 0 {
-			break
-		}
-		sum += m.NS
-		own := min(max(s.stageMean(m.Stage)-before.stageMean(m.Stage), 0), m.NS)
-		if queued := m.NS - own; queued > minQueuedShare*m.NS {
-			parts = append(parts, fmt.Sprintf("%s +%s and +%s queueing behind it",
-				StageLabel(m.Stage), quantity.Time(int64(own)), quantity.Time(int64(queued))))
-		} else {
-			parts = append(parts, fmt.Sprintf("%s +%s", StageLabel(m.Stage), quantity.Time(int64(m.NS))))
-		}
-	}
-	return fmt.Sprintf("%s: +%s over the baseline, %.1f %% explained: %s", strings.TrimPrefix(s.Phase, "fault "),
-		quantity.Time(int64(inc.NS)), 100*inc.ExplainedShare, strings.Join(parts, ", "))
-}
-
-// stageMean returns a stage's mean duration in ns, or 0 if no request passed through the stage.
-func (s Summary) stageMean(stage string) float64 {
-	if i := slices.IndexFunc(s.Stages, func(m StageMean) bool { return m.Stage == stage }); i >= 0 {
-		return s.Stages[i].NS
-	}
-	return 0
 }

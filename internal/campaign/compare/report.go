@@ -189,7 +189,6 @@ const maxDifferences = 15
 func (c RunComparison) Report() *Report {
 	r := &Report{
 		name: c.A.Result.Scenario, runs: table{Title: "Runs", Columns: []string{"side", "run", "verdict"}},
-		why: "One pair cannot show significance; use brownout compare --a ... --b ... SCENARIO.",
 	}
 	for i, f := range []StoredRun{c.A, c.B} {
 		side := string(rune('a' + i))
@@ -224,17 +223,28 @@ func (c RunComparison) Report() *Report {
 	metrics := table{Title: "Metrics", Columns: []string{"metric", "a", "b", "b vs a", "noise", "n", "result"}}
 	metrics.Legend = "noise: the change between two runs of one target in two of three cases, from " + source +
 		".\n~: within that range. Neither result is a significance test."
+	differing := 0
 	for _, m := range c.Rows {
 		if m.A == nil && m.B == nil {
 			continue
+		}
+		if m.exceedsNoise() {
+			differing++
 		}
 		cells := c.metricCells(m)
 		metrics.Rows = append(metrics.Rows, row{Cells: cells})
 		text := fmt.Sprintf("a %s, b %s, change %s; one pair cannot show significance", cells[1], cells[2], cells[3])
 		r.ciCases = append(r.ciCases, ciCase{name: cells[0], text: text, verdict: run.NotChecked})
 	}
+	r.why = fmt.Sprintf("%d of %d metrics differ by more than the usual noise. "+
+		"One pair cannot show significance; use: brownout compare --a ... --b ... SCENARIO", differing, len(metrics.Rows))
 	r.tables = []table{settings, metrics}
 	return r
+}
+
+// exceedsNoise reports whether the two values differ by more than two runs of one target usually do.
+func (m Row) exceedsNoise() bool {
+	return m.NoiseFactor > 0 && m.Ratio != nil && max(*m.Ratio, 1 / *m.Ratio) > m.NoiseFactor
 }
 
 // metricCells returns the cells of one row of the table of metrics.
@@ -257,7 +267,7 @@ func (c RunComparison) metricCells(m Row) []string {
 	if m.NoiseFactor > 0 && m.Ratio != nil {
 		cells[4] = "[" + u.formatSigned(100/m.NoiseFactor-100) + ", " + u.formatSigned(100*m.NoiseFactor-100) + "]"
 		cells[6] = "~"
-		if max(*m.Ratio, 1 / *m.Ratio) > m.NoiseFactor {
+		if m.exceedsNoise() {
 			cells[6] = "possible " + regression
 			if (*m.Ratio > 1) == (u.Unit == PerSecond) {
 				cells[6] = "possible " + improvement

@@ -161,8 +161,8 @@ func TestJUnitAndGitHubReportsShowResultsAndEscapeInput(t *testing.T) {
 					t.Errorf("want %q and no control character in:\n%s", tt.table, out)
 				}
 			}
-			if !strings.HasSuffix(text.String(), "\n"+strings.ToUpper(string(e.Verdict))+"  "+e.Why+"\n") {
-				t.Errorf("the verdict is not last:\n%s", &text)
+			if !strings.HasPrefix(text.String(), strings.ToUpper(string(e.Verdict))+"  "+e.Why+"\n") {
+				t.Errorf("the verdict is not first:\n%s", &text)
 			}
 			before := int64(maxStepSummaryBytes - summary.Len() + 1)
 			summary.Reset()

@@ -15,7 +15,8 @@ import (
 // maxForecasts is the number of top-ranked resources whose forecast is printed.
 const maxForecasts = 3
 
-// Text prints the ranking. With details, it adds the evidence of each resource.
+// Text prints the ranking, beginning with the resource that has the largest share.
+// With details, it adds the evidence of each resource.
 func (r *Ranking) Text(w io.Writer, details bool) error {
 	var b strings.Builder
 	baseline := formatNanos(r.Baseline)
@@ -26,6 +27,12 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 	}
 	if r.Baseline == 0 {
 		baseline = "unknown"
+	}
+	if len(r.Resources) > 0 && r.Resources[0].hasSignificantShare() {
+		top := r.Resources[0]
+		fmt.Fprintf(&b, "Largest    %s: %.0f %% of %s\n", top.Name, 100**top.Share, shareOf)
+	} else {
+		b.WriteString("Largest    inconclusive: no resource has a share that is clearly above 0\n")
 	}
 	fmt.Fprintf(&b, "What if    %s, seed %d: %s is %s\n", r.Scenario, r.Seed, r.Metric, baseline)
 	for _, note := range r.Notes {
@@ -50,8 +57,6 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 	}
 	if len(r.Resources) > 0 && r.Resources[0].hasSignificantShare() {
 		fmt.Fprintf(&b, "  remedy: %s\n  in production: %s\n", r.Resources[0].Remedy, r.Resources[0].Command)
-	} else {
-		b.WriteString("  inconclusive: no resource has a share that is clearly above 0\n")
 	}
 	if r.Violation != "" {
 		fmt.Fprintf(&b, "\nViolation  %s\n", r.Violation)
@@ -93,7 +98,8 @@ func DescribeExperiment(w *plan.WhatIf) string {
 
 // PrintPlan prints what an experiment will do.
 func PrintPlan(out io.Writer, p *plan.Plan) error {
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	var b strings.Builder
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "What if    %s, seed %d: %s\n", p.Scenario, p.Seed, DescribeExperiment(p.WhatIf))
 	for _, note := range p.WhatIf.Notes {
 		fmt.Fprintf(table, "Note       %s\n", note)
@@ -102,7 +108,9 @@ func PrintPlan(out io.Writer, p *plan.Plan) error {
 	for _, r := range p.WhatIf.Resources {
 		fmt.Fprintf(table, "  %s\t%s\t%s\n", r.Culprit, r.Name, strings.Trim(fmt.Sprint(r.Treatments()), "[]"))
 	}
-	return table.Flush()
+	_ = table.Flush() // Writing to a strings.Builder cannot fail.
+	_, err := io.WriteString(out, b.String())
+	return err
 }
 
 // ProgressEvent converts the event that starts a round of the experiment into a progress note. It returns any other

@@ -111,21 +111,47 @@ func printThreadTime(b *printer, a run.Account) {
 	for _, n := range a.Nodes {
 		width = max(width, len(n.Node))
 	}
-	b.printf("\nThread time, in %% of one thread\n  %*s", width, "")
-	for _, s := range states {
-		b.printf("  %6s", s)
+	b.printf("\nThread time, in %% of one thread\n")
+	const saturatedHeading = "  saturated"
+	used, first := 2+width, 0
+	for i, s := range states { // columns that do not fit the screen continue in another table
+		columnWidth := 2 + max(len(s), minStateWidth)
+		if i > first && used+columnWidth+len(saturatedHeading) > screenColumns {
+			printThreadStates(b, a.Nodes, width, states[first:i], false)
+			used, first = 2+width, i
+		}
+		used += columnWidth
 	}
-	b.WriteString("  saturated\n")
-	for _, n := range a.Nodes {
-		b.printf("  %-*s", width, n.Node)
+	printThreadStates(b, a.Nodes, width, states[first:], true)
+}
+
+// minStateWidth is the minimum width of a column in the table of thread time.
+const minStateWidth = 6
+
+// printThreadStates prints the given columns of the table of thread time. If isLast is set, it adds the column of
+// saturated resources.
+func printThreadStates(b *printer, nodes []run.NodeAccount, nameWidth int, states []run.State, isLast bool) {
+	endRow := func(saturated string) {
+		if isLast {
+			b.printf("  %s", saturated)
+		}
+		b.WriteByte('\n')
+	}
+	b.printf("  %*s", nameWidth, "")
+	for _, s := range states {
+		b.printf("  %*s", minStateWidth, s)
+	}
+	endRow("saturated")
+	for _, n := range nodes {
+		b.printf("  %-*s", nameWidth, n.Node)
 		for _, s := range states {
 			cell := "?"
 			if v, measured := n.Time[s]; measured {
 				cell = fmt.Sprintf("%.1f", 100*v)
 			}
-			b.printf("  %*s", max(len(s), 6), cell)
+			b.printf("  %*s", max(len(s), minStateWidth), cell)
 		}
-		b.printf("  %s\n", cmp.Or(strings.Join(n.Saturated, ", "), "-"))
+		endRow(cmp.Or(strings.Join(n.Saturated, ", "), "-"))
 	}
 }
 

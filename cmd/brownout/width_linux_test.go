@@ -1,0 +1,291 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/rogpeppe/go-internal/txtar"
+	"github.com/spf13/cobra"
+
+	"brownout/faults"
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/campaign/whatif"
+	"brownout/internal/livecluster"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+	"brownout/kvserver/stages/stagefile"
+)
+
+// An outputCase is an example of what a command prints by default.
+type outputCase struct {
+	args string // arguments after the command's name, for a command that can run without a cluster
+	via string // another command to run, which prints the same result from a stored directory
+	// print calls the function that prints the command's result, for a command that needs a cluster.
+	print func(o *output)
+	// begins is a regular expression for the beginning of the output, which must be the command's answer.
+	begins string
+}
+
+const longSentence = "other programs used 73 % of the host's CPU time for 726ms at 8.03s, and there were 11 shorter " +
+	"disturbances of 5.99s in total"
+
+// resultScreen matches the result of one run. It fits one screen and ends with its verdict, just above the prompt.
+const resultScreen = `(?s).*\n(PASS|FAIL|VIOLATION|INCONCLUSIVE)  [^\n]*\(exit \d\)`
+
+// outputCases has the cases of each command. The files that they name come from [writeOutputFixtures].
+var outputCases = map[string][]outputCase{
+	"demo": {{print: func(o *output) { fmt.Fprint(o.out, demoIntro) }, begins: `This run starts`}},
+	"init": {{args: "new/scenario.yaml", begins: `(?i)wrote`}},
+	"try":  {{print: printExampleStep, begins: ` +0.25s +n1 +ready +not ready`}},
+	"run":  {{args: "-n -o text everything", begins: `Scenario +everything`}},
+	"test": {
+		{args: "-n quickstart", begins: `valid +quickstart`},
+		{print: printExampleOutcome, begins: `\?\?\? +slow-leader-disk`},
+	},
+	"list":  {{begins: `\S`}},
+	"learn": {{begins: `disk +A slow disk`}},
+	"ls":    {{begins: `fail +2026`}},
+	"show": {
+		{args: "pass", begins: resultScreen}, {args: "fail", begins: resultScreen},
+		{args: "violation", begins: resultScreen}, {args: "inconclusive", begins: resultScreen},
+	},
+	"report": {{args: "inconclusive --out page.html", begins: `page.html`}},
+	"check": {
+		{args: "violation", begins: resultScreen},
+		{args: "pass/history.jsonl", begins: `PASS`},
+		{args: "violation/history.jsonl", begins: `VIOLATION`},
+	},
+	"diagnose": {{print: printExampleDiagnosis, begins: `8s to 14s +disk on n1`}},
+	"trace": {
+		{args: "traced", begins: `(?s)confirm leadership \+.*\nop \d+ [^\n]*during[^|]*f6 disk.delay`},
+		{args: "traced --slowest 1", begins: `op \d+ +get`},
+	},
+	"export": {{args: "pass --out tables", begins: ` *\d+ rows`}},
+	"compare": {
+		{args: "comparison", begins: `INCONCLUSIVE +p99`},
+		{args: "pass fail --out two", begins: `\d+ of \d+ metrics differ`},
+		{args: "-n --b network.delay=2ms", begins: `Compare +steady`},
+	},
+	"whatif": {
+		{args: "-n quickstart", begins: `What if +quickstart`},
+		{print: printExampleRanking, begins: `Largest +the fsync latency of n1: 90 %`},
+	},
+	"sweep": {
+		{args: "-n sweep.yaml", begins: `disk: \d+ runs remaining`},
+		{print: printExampleSettings, begins: ` +disk.delay.add 50ms`},
+	},
+	"merge": {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
+	"hunt": {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
+	"crashtest": {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},
+	"up":        {{print: printExampleCluster, begins: `n1 +leader`}},
+	"probe":     {{print: printExamplePath, begins: `n1 to n2 +one way`}},
+	"doctor":    {{print: func(o *output) { printFaultSupport(o.wrappedOut(), exampleRows, 1) }, begins: `1 of 2 faults`}},
+	"calibrate": {{print: func(o *output) { printCalibration(o.wrappedOut(), exampleRows) }, begins: `1 of 2 fault`}},
+	"target build": {{args: "--list", begins: `etcd +known to work`}},
+	"version":      {{begins: `brownout dev`}},
+	"help": {
+		{begins: `Inject faults`}, {args: "all", begins: `Usage`}, {args: "faults", begins: `net.delay`},
+		{args: "disk.delay", begins: `disk.delay: add latency`},
+	},
+}
+
+// commandsWithoutLayout has the commands that need no case, each with what it prints.
+var commandsWithoutLayout = map[string]string{
+	"fault": "its help", "target": "its help", "completion": "its help",
+	"fault add": "an ID", "fault ls": "one wrapped row for each fault", "fault rm": "nothing", "down": "nothing",
+	"clean": "names of resources", "serve": "a URL", "enter": "the output of the user's command",
+	"pcap": "packets", "schema": "JSON", "man": "roff",
+	"completion bash": "a script", "completion zsh": "a script", "completion fish": "a script",
+	"completion powershell": "a script",
+}
+
+func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
+	t.Parallel()
+	dir := writeOutputFixtures(t)
+	for _, cmd := range allSubcommands(newRootCommand()) {
+		name := strings.TrimPrefix(cmd.CommandPath(), "brownout ")
+		cmd.InitDefaultHelpFlag()
+		help := commandHelp(cmd, defaultWidth)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			checkWidth(t, help)
+			if !commandPattern.MatchString("brownout " + name) {
+				t.Error("add this command to commandPattern, so that wrapping keeps it on one line")
+			}
+			if outputCases[name] == nil && commandsWithoutLayout[name] == "" {
+				t.Fatal("add a case for this command to outputCases")
+			}
+			for _, c := range outputCases[name] {
+				printed := c.output(t, dir, cmp.Or(c.via, name))
+				checkWidth(t, printed)
+				if !regexp.MustCompile(`\A\n?(?:` + c.begins + `)`).MatchString(printed) {
+					t.Errorf("%s %s does not begin with %q:\n%s", name, c.args, c.begins, printed)
+				}
+			}
+		})
+	}
+}
+
+func allSubcommands(parent *cobra.Command) (all []*cobra.Command) {
+	for _, cmd := range parent.Commands() {
+		all = append(append(all, cmd), allSubcommands(cmd)...)
+	}
+	return all
+}
+
+// output returns what the case prints to a pipe: its results, followed by its messages.
+func (c outputCase) output(t *testing.T, dir, command string) string {
+	var out, errOut strings.Builder
+	if c.print != nil {
+		c.print(&output{out: &out, errOut: &errOut, errOutWidth: defaultWidth, term: text.Terminal{Width: defaultWidth}})
+		return out.String() + errOut.String()
+	}
+	cmd := newCLICommand(t.Context(), dir, strings.Fields(command+" "+c.args)...)
+	cmd.Env = append(cmd.Env, "COLUMNS=", "GITHUB_ACTIONS=")
+	cmd.Stdout, cmd.Stderr = &out, &errOut
+	if err := cmd.Run(); cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == exitUsage {
+		t.Fatalf("%s %s: %v\n%s", command, c.args, err, &errOut)
+	}
+	return out.String() + errOut.String()
+}
+
+// copiedLinePattern matches a line that users copy: a command, a path or an entry of a scenario, with at most a label.
+var copiedLinePattern = regexp.MustCompile(
+	`^\s*([A-Za-z ]+(:|  ) *)?((sudo )?\S*brownout [a-z]+ .*|(\S+  )?\S*/\S*|- \{.*\})$|^ +in production: `)
+
+// checkWidth checks that each line of printed fits the default width, unless users must be able to copy it.
+func checkWidth(t *testing.T, printed string) {
+	t.Helper()
+	for line := range strings.SplitSeq(printed, "\n") {
+		if width := utf8.RuneCountInString(line); width > defaultWidth && !copiedLinePattern.MatchString(line) {
+			t.Errorf("a line has %d columns:\n%s", width, line)
+		}
+	}
+}
+
+// writeOutputFixtures returns a directory with a run of each verdict, a traced run, and the files of width.txtar.
+func writeOutputFixtures(t *testing.T) string {
+	const storedRuns = "../../internal/analysis/judge/testdata"
+	dir := t.TempDir()
+	archive, err := txtar.ParseFile("testdata/width.txtar")
+	if err != nil {
+		t.Fatal(err)
+	}
+	archive.Files = append(archive.Files, tracedRunFiles()...)
+	err = errors.Join(
+		os.CopyFS(dir, os.DirFS(storedRuns)),
+		os.CopyFS(filepath.Join(dir, "runs/2026-01-02T03-04-05_slow-leader-disk_abcd"), os.DirFS(storedRuns+"/fail")),
+		os.Mkdir(filepath.Join(dir, "new"), 0o755),
+		txtar.Write(archive, dir),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// tracedRunFiles returns a run with one traced read in its baseline and in each of six faults, which is more than fit
+// side by side. Each read is slower than the one before.
+func tracedRunFiles() []txtar.File {
+	const second, millisecond = int64(1e9), int64(1e6)
+	events := []byte(`{"t_ns":0,"type":"phase","phase":"baseline"}
+{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":1}}
+{"t_ns":1000000000,"type":"phase","phase":"fault"}
+`)
+	stages, _ := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})
+	stages = append(stages, '\n')
+	var operations []byte
+	for i := range int64(7) {
+		due, took := i*second+millisecond, (i+1)*10*millisecond
+		if i > 0 {
+			const event = `{"t_ns":%d,"type":"fault.%s","fault":"f%d","kind":"disk.delay"}` + "\n"
+			events = fmt.Appendf(events, event, i*second, "fired", i)
+			events = fmt.Appendf(events, event, i*second+second/2, "healed", i)
+		}
+		operations = fmt.Appendf(operations, `{"op":%d,"client":1,"key":"k","kind":"get","result":null,"outcome":"ok",`+
+			`"due_ns":%d,"call_ns":%[2]d,"return_ns":%d,"node":"n1"}`+"\n", i+1, due, due+took+millisecond)
+		record := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash("k", "")}
+		for stage := range record.T {
+			record.T[stage] = due + 1000*int64(stage+1)
+			if stage >= 3 { // the fourth stage ends when the leadership is confirmed
+				record.T[stage] += took
+			}
+		}
+		stages = record.Append(stages)
+	}
+	return []txtar.File{
+		{Name: "traced/" + run.EventsFile, Data: events},
+		{Name: "traced/" + run.HistoryFile, Data: operations},
+		{Name: "traced/" + run.ManifestFile, Data: []byte(`{"schema":"brownout.manifest/1"}`)},
+		{Name: "traced/nodes/n1/notes/stages.bin", Data: stages},
+	}
+}
+
+var exampleRows = []faults.Row{
+	{
+		Kind: "process.crashloop", Provider: "blkio.throttle", Verdict: faults.RowOK, Requested: "100Mbit/s",
+		MeasuredP50: "99.87Mbit/s", MeasuredP99: "100.2Mbit/s", Sigma: "1.2Mbit/s", N: 1000, Why: longSentence,
+	},
+	{Kind: "net.delay", Verdict: faults.RowUnavailable, Why: longSentence, Cure: longSentence},
+}
+
+func printExampleStep(o *output) {
+	step := livecluster.Step{At: 250e6, Kind: "ready", Node: "n1", Interpretation: "not ready: " + longSentence}
+	printStep(o.out, step, o.term.Width)
+}
+
+func printExampleOutcome(o *output) {
+	result := run.Result{Schema: run.ResultSchema, Verdict: run.Inconclusive, Why: longSentence}
+	reporter := suiteReporter{o: o, out: o.out}
+	reporter.reportOutcome(text.Outcome{Scenario: "slow-leader-disk", Dir: "runs/1", ExitCode: 4, Result: result})
+}
+
+func printExampleDiagnosis(o *output) {
+	suspect := run.Suspect{Culprit: "disk", Node: "n1", Evidence: []string{longSentence}, Remedy: longSentence}
+	slow := run.SlowTime{Start: 8e9, End: 14e9, Text: "disk on n1: " + longSentence, Suspects: []run.Suspect{suspect}}
+	threadTime := map[run.State]float64{}
+	for _, state := range run.States {
+		threadTime[state] = 0.1
+	}
+	account := run.Account{Nodes: []run.NodeAccount{{Node: "postgres-1", Time: threadTime}}}
+	_ = o.printDiagnosis(run.Diagnosis{Slow: []run.SlowTime{slow}, Accounts: []run.Account{account}})
+}
+
+func printExampleRanking(o *output) {
+	ranking := whatif.Ranking{Scenario: "steady", Metric: "p50(put)", Notes: []string{longSentence}}
+	ranking.Resources = []whatif.Resource{
+		{
+			Culprit: "disk", Node: "n1", Name: "the fsync latency of n1", Share: new(0.9),
+			Interval: &whatif.Interval{Low: 0.8, High: 1}, Forecast: longSentence, Remedy: longSentence,
+		},
+		{Culprit: "cpu", Node: "n2", Why: longSentence},
+	}
+	_ = ranking.Text(o.wrappedOut(), false)
+}
+
+func printExampleSettings(o *output) {
+	var results sweep.Results
+	const setting = "disk.delay.add 50ms, disk.delay.on one follower, workload.load.rate 1000/s"
+	_ = json.Unmarshal([]byte(`{"settings": [{"setting": "`+setting+`"}]}`), &results)
+	printSweepSettings(o, results)
+}
+
+func printExampleCluster(o *output) {
+	printClusterNodes(o, livecluster.Info{
+		ID: "abcd", Dir: "/var/lib/brownout/clusters/2026-01-02T03-04-05_slow-leader-disk_abcd",
+		Nodes: []livecluster.NodeInfo{{Name: "n1", Role: "leader", Client: "10.0.0.1:6379"}},
+	})
+}
+
+func printExamplePath(o *output) {
+	path := faults.Path{From: "n1", To: "n2", Sent: 1000, Min: 1234567, P50: 1234567, P90: 1234567, P99: 1234567}
+	printPaths(o, []faults.Path{path}, probeOptions{tcpDuration: 1e9})
+}
