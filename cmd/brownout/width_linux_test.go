@@ -27,7 +27,7 @@ import (
 // An outputCase is an example of what a command prints by default.
 type outputCase struct {
 	args string // arguments after the command's name, for a command that can run without a cluster
-	via string // another command to run, which prints the same result from a stored directory
+	via  string // another command to run, which prints the same result from a stored directory
 	// print calls the function that prints the command's result, for a command that needs a cluster.
 	print func(o *output)
 	// begins is a regular expression for the beginning of the output, which must be the command's answer.
@@ -54,8 +54,10 @@ var outputCases = map[string][]outputCase{
 	"learn": {{begins: `disk +A slow disk`}},
 	"ls":    {{begins: `fail +2026`}},
 	"show": {
-		{args: "pass", begins: resultScreen}, {args: "fail", begins: resultScreen},
-		{args: "violation", begins: resultScreen}, {args: "inconclusive", begins: resultScreen},
+		{args: "pass", begins: resultScreen},
+		{args: "fail", begins: resultScreen},
+		{args: "violation", begins: resultScreen},
+		{args: "inconclusive", begins: resultScreen},
 	},
 	"report": {{args: "inconclusive --out page.html", begins: `page.html`}},
 	"check": {
@@ -82,17 +84,19 @@ var outputCases = map[string][]outputCase{
 		{args: "-n sweep.yaml", begins: `disk: \d+ runs remaining`},
 		{print: printExampleSettings, begins: ` +disk.delay.add 50ms`},
 	},
-	"merge": {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
-	"hunt": {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
-	"crashtest": {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},
-	"up":        {{print: printExampleCluster, begins: `n1 +leader`}},
-	"probe":     {{print: printExamplePath, begins: `n1 to n2 +one way`}},
-	"doctor":    {{print: func(o *output) { printFaultSupport(o.wrappedOut(), exampleRows, 1) }, begins: `1 of 2 faults`}},
-	"calibrate": {{print: func(o *output) { printCalibration(o.wrappedOut(), exampleRows) }, begins: `1 of 2 fault`}},
+	"merge":        {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
+	"hunt":         {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
+	"crashtest":    {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},
+	"up":           {{print: printExampleCluster, begins: `n1 +leader`}},
+	"probe":        {{print: printExamplePath, begins: `n1 to n2 +one way`}},
+	"doctor":       {{print: func(o *output) { printFaultSupport(o.wrappedOut(), exampleRows, 1) }, begins: `1 of 2 faults`}},
+	"calibrate":    {{print: func(o *output) { printCalibration(o.wrappedOut(), exampleRows) }, begins: `1 of 2 fault`}},
 	"target build": {{args: "--list", begins: `etcd +known to work`}},
 	"version":      {{begins: `brownout dev`}},
 	"help": {
-		{begins: `Inject faults`}, {args: "all", begins: `Usage`}, {args: "faults", begins: `net.delay`},
+		{begins: `Inject faults`},
+		{args: "all", begins: `Usage`},
+		{args: "faults", begins: `net.delay`},
 		{args: "disk.delay", begins: `disk.delay: add latency`},
 	},
 }

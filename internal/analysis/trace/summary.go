@@ -51,8 +51,8 @@ type Summary struct {
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
 	attributedStageNS map[string]float64 // mean duration in ns by stage name, from [Records.attributedStages]
-	spans spanSet // the periods that the summary covers
-	median *RequestTrace // the request with the median latency
+	spans             spanSet            // the periods that the summary covers
+	median            *RequestTrace      // the request with the median latency
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum

@@ -16,8 +16,8 @@ func TestSummaryTextHasOneColumnForEachDistinctEvaluatedPeriod(t *testing.T) {
 		all  []Summary
 		want []string
 	}{
-		"one fault": {[]Summary{warmup, baseline, fault, disk}, []string{"baseline", "f1 disk.delay"}},
-		"no fault":  {[]Summary{baseline, fault}, []string{"baseline", "fault"}},
+		"one fault":        {[]Summary{warmup, baseline, fault, disk}, []string{"baseline", "f1 disk.delay"}},
+		"no fault":         {[]Summary{baseline, fault}, []string{"baseline", "fault"}},
 		"only the warm-up": {[]Summary{warmup}, []string{"warmup"}},
 		"simultaneous faults": {
 			[]Summary{disk, summary("fault f2 net.loss", 2.001e9, 3.002e9)}, []string{"f1 disk.delay, f2 net.loss"},
