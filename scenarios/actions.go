@@ -99,7 +99,7 @@ func (f Fix) actionLength() time.Duration { return cmp.Or(f.For, plan.DefaultAct
 
 // resolveActions converts the timeline's actions to their plan form, and adds their repetitions. The times in the
 // result count from the start of the run.
-func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action) {
+func (s *Scenario) resolveActions(baselineEnd time.Duration, repetitionStarts []time.Duration) (out []plan.Action) {
 	for i := range s.Timeline.Actions {
 		a := s.resolveFix(&s.Timeline.Actions[i], baselineEnd)
 		a.ID = plan.ActionID(i)
@@ -107,7 +107,7 @@ func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action)
 		out = append(out, a)
 	}
 	perRepetition := len(out)
-	out = repeatEntries(out, s.Timeline.repetitions(), func(a *plan.Action) (*string, *time.Duration, *time.Duration) {
+	out = repeatEntries(out, repetitionStarts, func(a *plan.Action) (*string, *time.Duration, *time.Duration) {
 		return &a.ID, &a.At, new(time.Duration)
 	})
 	added := s.addedNodeNames()
@@ -276,21 +276,13 @@ func (s *Scenario) validateMembership(f *Fix, on string) []problem {
 	}
 	switch f.Kind {
 	case plan.LeaderMove:
-		other := peers.Where(func(n plan.Node) bool { return n.Name != cmp.Or(f.On, peers.Example(0)) }).Example(0)
 		switch {
 		case !cluster.Nodes.HasLeader():
 			return reject("", "set target.leader", "brownout cannot determine this program's leader")
 		case members == 1:
 			return reject("", "increase target.nodes", "a single node cannot transfer leadership")
-		case to == "":
-		case cluster.CheckNode(to) != nil:
-			return reject("to", "write to: "+other, "%v", cluster.CheckNode(to))
-		case !isNode(to):
-			return reject("to", "write to: "+other, "%q is not a node name", to)
-		case peers.Named(to) == nil:
-			return reject("to", "write to: "+other, "%s is not in the leader's replica set", to)
-		case to == f.On:
-			return reject("to", "", "%s is both the source and the destination", to)
+		case to != "":
+			return validateNewLeader(on, to, cluster, peers)
 		}
 	case plan.MemberRemove:
 		if selector.Parse(on).Least(members) >= members {
@@ -313,6 +305,33 @@ func (s *Scenario) validateMembership(f *Fix, on string) []problem {
 		if rejoins := added[f] == "" || s.Timeline.Repeat != nil; rejoins && def.NoRejoinReason != "" {
 			return reject("", "add a new node once: member.add: {}", "%s", def.NoRejoinReason)
 		}
+	}
+	return nil
+}
+
+// validateNewLeader checks the selector to of a leader.move. on selects the old leader, and peers is its replica set.
+func validateNewLeader(on, to string, cluster selector.Cluster, peers plan.Layout) []problem {
+	reject := func(hint, format string, a ...any) []problem {
+		return []problem{{path: "to", msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterFieldPaths}}
+	}
+	source := peers.Example(0)
+	if peers.Named(on) != nil {
+		source = on
+	}
+	useOtherNode := "write to: " + peers.Where(func(n plan.Node) bool { return n.Name != source }).Example(0)
+	destination := selector.Parse(to)
+	isPeer := func(n plan.Node) bool { return peers.Named(n.Name) != nil }
+	switch err := destination.Check(cluster); {
+	case cluster.CheckNode(to) != nil:
+		return reject(useOtherNode, "%v", cluster.CheckNode(to))
+	case err != nil:
+		return []problem{problemAt("to", err, clusterFieldPaths...)}
+	case destination.Has(selector.Minority) || destination.Has(selector.Majority):
+		return reject("write to: one follower", "to takes nodes, groups, regions and roles, but no minority or majority")
+	case cluster.Nodes.Candidates(destination).Where(isPeer) == nil:
+		return reject(useOtherNode, "%s is not in the leader's replica set", to)
+	case to == on:
+		return reject(useOtherNode, "%s is both the source and the destination", to)
 	}
 	return nil
 }

@@ -242,6 +242,9 @@ func lastFieldName(path string) string {
 
 // parse parses text and stores the value.
 func (s *scalarSpec) parse(text string) error {
+	if err := s.rejectSpread(text); err != nil {
+		return err
+	}
 	if s.normalize != nil {
 		text = s.normalize(text)
 	}

@@ -236,14 +236,16 @@ var paramPatterns = map[plan.Type]string{
 	plan.Limit: anyUnitPattern, plan.Text: ".", plan.Ports: `^[0-9][-0-9, ]*$`,
 }
 
-// paramSpec returns a spec that decodes the parameter p of the fault kind k into params. If the kind has a jitter
-// parameter, the delay and the jitter may be written together, as in add: 5ms ± 1ms.
+// deviationParams maps the name of a fault parameter to the name of the parameter that varies it at random.
+var deviationParams = map[string]string{"add": "jitter", "every": "spread"}
+
+// paramSpec returns a spec that decodes the parameter p of the fault kind k into params. If the kind has a parameter
+// that varies p, the two may be written together, as in add: 5ms ± 1ms or every: 5s ± 2s.
 func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if p.Type == plan.Flag {
 		return boolSpec(p.Doc, func(v bool) { (*params)[p.Name] = v })
 	}
-	jitter, acceptsJitter := findParam(k, "jitter")
-	acceptsJitter = acceptsJitter && p.Name == "add"
+	jitter, acceptsJitter := findParam(k, deviationParams[p.Name])
 	sp := &spec{doc: p.Doc, scalar: &scalarSpec{example: paramExample(p), enum: p.Words, pattern: paramPatterns[p.Type]}}
 	if acceptsJitter {
 		sp.scalar.pattern = delayWithJitterPattern
@@ -278,7 +280,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			}
 			if s.Dev != 0 {
 				if params.Has(jitter.Key()) {
-					return fmt.Errorf("%s sets the jitter a second time", t)
+					return fmt.Errorf("%s sets the %s a second time", t, jitter.Name)
 				}
 				(*params)[jitter.Key()] = int64(s.Dev)
 				if err := checkBounds(jitter, int64(s.Dev)); err != nil {
@@ -287,8 +289,8 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			}
 			t = quantity.Duration(s.Mean)
 		}
-		if p.Name == "jitter" && params.Has(p.Key()) {
-			return fmt.Errorf("%s sets the jitter a second time", t)
+		if (p.Name == "jitter" || p.Name == "spread") && params.Has(p.Key()) {
+			return fmt.Errorf("%s sets the %s a second time", t, p.Name)
 		}
 		amount, negative := strings.CutPrefix(t, "-")
 		if negative && strings.HasPrefix(k.Name, "clock.") && p.Type != plan.Word {

@@ -27,10 +27,11 @@ func networkSpec(n *plan.Network) *spec {
 	}
 	sp := profile()
 	sp.doc = "baseline latency and bandwidth of all links (default: an unshaped bridge)"
+	latency := latencyDecoder{&n.Delay, &n.Jitter}
 	sp.fields = []field{
 		{"profile", false, profile()},
-		{"delay", false, durationSpec("one-way latency of every link", "200us", &n.Delay)},
-		{"jitter", false, durationSpec("variation of the delay; packets are never reordered", "20us", &n.Jitter)},
+		{"delay", false, latency.delaySpec("one-way latency of every link; 5ms ± 1ms also sets jitter", "200us", 1)},
+		{"jitter", false, latency.jitterSpec("variation of the delay; packets are never reordered", "20us")},
 		{"limit", false, parsedSpec("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate,
 			quantity.ParseBitRate)},
 		{"queue", false, sizeSpec("size of the queue before the rate limit; further packets are dropped",
@@ -76,7 +77,7 @@ func namesSpec(doc, example string, set func([]string)) *spec {
 // regionsSpec returns the spec that decodes network.regions, which maps each region's name to its members.
 func regionsSpec(n *plan.Network) *spec {
 	return &spec{
-		doc: "regions by name, for delays and for the selectors of faults",
+		doc: "regions by name, for delays and for selectors",
 		specForKey: func(name string) *spec {
 			return namesSpec("nodes, groups, and client for the load", "n1, n2, client",
 				func(names []string) { ensureTopology(n).Regions[name] = names })
@@ -91,18 +92,15 @@ func linkDelaysSpec(n *plan.Network) *spec {
 		top := ensureTopology(n)
 		top.Delays = append(top.Delays, plan.LinkDelay{})
 		d := &top.Delays[len(top.Delays)-1]
+		latency := latencyDecoder{&d.Delay, &d.Jitter}
 		return &spec{doc: "a link delay", oneOf: []string{"delay", "rtt"}, oneOfNoun: "latency", fields: []field{
 			{"between", false, namesSpec("nodes, groups or regions: the links between any two, in both directions; "+
 				"with one name, the links among its members", "east, west", func(v []string) { d.Between = v })},
 			{"from", false, namesSpec("senders, for one direction only", "n1", func(v []string) { d.From = v })},
 			{"to", false, namesSpec("receivers, for one direction only", "n2", func(v []string) { d.To = v })},
-			{"delay", false, durationSpec("one-way latency", "30ms", &d.Delay)},
-			{"rtt", false, parsedSpec("round-trip time: twice the delay", "60ms", durationPattern, &d.Delay,
-				func(t string) (time.Duration, error) {
-					rtt, err := quantity.ParseDuration(t)
-					return rtt / 2, err
-				})},
-			{"jitter", false, durationSpec("variation of the one-way latency", "1ms", &d.Jitter)},
+			{"delay", false, latency.delaySpec("one-way latency; 30ms ± 1ms also sets jitter", "30ms", 1)},
+			{"rtt", false, latency.delaySpec("round-trip time: twice the delay; after ±, twice the jitter", "60ms", 2)},
+			{"jitter", false, latency.jitterSpec("variation of the one-way latency", "1ms")},
 		}}
 	}}
 }

@@ -322,6 +322,9 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 		Config: maps.Clone(f.Config), Commands: cmp.Or(f.Commands, s.Target.Actions[f.Kind]), Line: f.Line,
 	}
 	maps.Copy(r.Params, f.Params)
+	if to := f.Params.String("to"); f.Kind == plan.LeaderMove && to != "" {
+		r.Params["to"] = keysToShards(to, s.Target.toPlan().ShardSlots())
+	}
 	def, _ := target.LookupKind(s.Target.Kind)
 	for name, value := range def.WithDefaults(f.Config) {
 		if f.Config[name] != "" {

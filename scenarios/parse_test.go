@@ -220,7 +220,7 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"on: leader", "on: n0", "n0", "there is no n0", ""},
 	{"on: leader", `on: "n1,n1"`, `"n1,n1"`, "names n1 twice", ""},
 	{"on: leader", `on: "n1,"`, `"n1,"`, "names no node", ""},
-	{"on: leader", "on: client", "client", "unknown selector", ""},
+	{"on: leader", "on: client", "client", "this field takes only nodes", ""},
 	{"on: leader", "on: all, follow: role", "role", "no selector names a role", ""},
 	{"on: leader", "on: leader, follow: me", "me", "not one of role", ""},
 	{"on: leader", "on: leader, plane: peer", "plane", "unknown field", ""},

@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/internal/seed"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -22,6 +23,9 @@ type Repeat struct {
 	// Every is the time between the starts of two repetitions. The default is the end time of the last entry plus a
 	// pause. The pause is the length of the recovery phase, or 5s if there is no recovery phase.
 	Every time.Duration
+	// Spread varies each interval at random, uniformly from Every-Spread to Every+Spread. The seed determines the
+	// intervals.
+	Spread time.Duration `json:",omitempty"`
 }
 
 // repeatSpec returns the spec that decodes timeline.repeat. *repeat stays nil if the file lacks that field.
@@ -32,52 +36,77 @@ func repeatSpec(repeat **Repeat) *spec {
 		doc:    "repeat the faults, load entries and actions, as in a soak test; a duration is short for {for: DURATION}",
 		scalar: length.scalar, beforeDecode: func(*yamldoc.Node) { *repeat = r }, fields: []field{
 			{"for", true, length},
-			{"every", false, durationSpec("time between the starts of two repetitions (default: until the last entry "+
-				"ends, plus the length of recovery)", "1m", &r.Every)},
+			{"every", false, spreadSpec("time between the starts of two repetitions; 1m ± 20s varies it at random "+
+				"(default: until the last entry ends, plus the length of recovery)", "1m", func(s quantity.Spread) error {
+				r.Every, r.Spread = s.Mean, s.Dev
+				return nil
+			})},
 		},
 	}
 }
 
-// repetitions returns how many times the timeline's faults, load entries and actions run, and at what interval. It
-// returns nil if the timeline does not repeat.
-func (t Timeline) repetitions() *plan.Repeat {
-	if t.Repeat == nil {
-		return nil
-	}
+// repeatInterval returns the time between the starts of two repetitions. t.Repeat must not be nil.
+func (t Timeline) repeatInterval() quantity.Spread {
 	_, end := t.entriesTimeRange()
 	every := max(cmp.Or(t.Repeat.Every, end+cmp.Or(t.Recovery, defaultRepeatGap)), 1)
+	return quantity.Spread{Mean: every, Dev: t.Repeat.Spread}
+}
+
+// latestRepetitionStart returns the latest time at which a repetition can start and still fit into t.Repeat.For.
+func (t Timeline) latestRepetitionStart() time.Duration {
+	_, end := t.entriesTimeRange()
 	// If the last entry has no duration, add a nanosecond, so that it starts before the fault phase ends.
 	if slices.ContainsFunc(t.entries(), func(e timelineEntry) bool { return e.start == end }) {
 		end++
 	}
-	return &plan.Repeat{Every: every, Times: int((t.Repeat.For-end)/every) + 1}
+	return t.Repeat.For - end
 }
 
-// repeatEntries returns all repetitions of entries, ordered by repetition. fieldsOf returns pointers to an entry's ID,
-// start and end.
-func repeatEntries[T any](entries []T, r *plan.Repeat, fieldsOf func(*T) (id *string, start, end *time.Duration)) []T {
-	if r == nil || len(entries) == 0 {
+// repetitionStarts returns the start of each repetition, counted from the start of the first. It returns nil if the
+// timeline does not repeat. The seed matters only if the interval has a spread.
+func (t Timeline) repetitionStarts(runSeed uint64) []time.Duration {
+	if t.Repeat == nil {
+		return nil
+	}
+	rng := seed.Stream(runSeed, "repeat")
+	interval, latest := t.repeatInterval(), t.latestRepetitionStart()
+	starts := []time.Duration{0}
+	for start := interval.Draw(rng); start <= latest; start += interval.Draw(rng) {
+		starts = append(starts, start)
+	}
+	return starts
+}
+
+// repeatEntries returns a copy of entries for each element of starts, shifted by that time. fieldsOf returns pointers
+// to an entry's ID, start and end.
+func repeatEntries[T any](
+	entries []T, starts []time.Duration, fieldsOf func(*T) (id *string, start, end *time.Duration),
+) []T {
+	if starts == nil || len(entries) == 0 {
 		return entries
 	}
-	out := slices.Repeat(entries, r.Times)
+	out := slices.Repeat(entries, len(starts))
 	for i := range out {
 		n := i / len(entries)
 		id, start, end := fieldsOf(&out[i])
 		*id = plan.RepeatedID(*id, n+1)
-		*start, *end = *start+time.Duration(n)*r.Every, *end+time.Duration(n)*r.Every
+		*start, *end = *start+starts[n], *end+starts[n]
 	}
 	return out
 }
 
 // addRepetitions adds the second and later repetitions of the faults and load entries to p, and sorts the load entries
-// by start time.
-func (t Timeline) addRepetitions(p *plan.Plan) {
-	p.Repeat = t.repetitions()
-	p.Faults = repeatEntries(p.Faults, p.Repeat, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {
+// by start time. starts is the result of [Timeline.repetitionStarts].
+func (t Timeline) addRepetitions(p *plan.Plan, starts []time.Duration) {
+	if t.Repeat != nil {
+		interval := t.repeatInterval()
+		p.Repeat = &plan.Repeat{Times: len(starts), Every: interval.Mean, Spread: interval.Dev}
+	}
+	p.Faults = repeatEntries(p.Faults, starts, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {
 		return &f.ID, &f.Start, &f.End
 	})
 	fieldsOf := func(e *plan.LoadEntry) (*string, *time.Duration, *time.Duration) { return &e.ID, &e.Start, &e.End }
-	p.Load.Entries = repeatEntries(p.Load.Entries, p.Repeat, fieldsOf)
+	p.Load.Entries = repeatEntries(p.Load.Entries, starts, fieldsOf)
 	slices.SortStableFunc(p.Load.Entries, func(a, b plan.LoadEntry) int { return cmp.Compare(a.Start, b.Start) })
 }
 
@@ -88,7 +117,8 @@ func (t Timeline) validateRepeat() []problem {
 		return nil
 	}
 	if out := slices.Concat(checkTimeRange("timeline.repeat.for", r.For, maxRunDuration),
-		checkTimeRange("timeline.repeat.every", r.Every, maxRunDuration)); out != nil {
+		checkTimeRange("timeline.repeat.every", r.Every, maxRunDuration),
+		checkTimeRange("timeline.repeat.every", r.Spread, maxRunDuration)); out != nil {
 		return out
 	}
 	reject := func(field, hint, format string, a ...any) []problem {
@@ -98,24 +128,31 @@ func (t Timeline) validateRepeat() []problem {
 		}}
 	}
 	start, end := t.entriesTimeRange()
-	entries, all := len(t.entries()), t.repetitions()
+	entries, interval := len(t.entries()), t.repeatInterval()
+	length := max(end-start, minChangePeriod)
+	maxTimes := int(t.latestRepetitionStart()/max(interval.Min(), 1)) + 1
+	withSpread := func(shortest time.Duration) quantity.Spread {
+		return quantity.Spread{Mean: shortest + r.Spread, Dev: r.Spread}
+	}
 	switch show := quantity.Duration; {
 	case entries == 0:
 		return reject("", "for a long run without faults, write baseline: "+show(r.For),
 			"the timeline has no fault, load entry or action to repeat")
 	case len(t.Fixes) > 0:
 		return reject("", "remove fixes, or write them as actions", "a timeline with fixes cannot repeat")
-	case all.Every < max(end-start, minChangePeriod):
-		return reject(".every", "write every: "+show(end+defaultRepeatGap),
-			"every %s is shorter than the %s that one repetition takes",
-			show(all.Every), show(max(end-start, minChangePeriod)))
+	case interval.Mean < length:
+		return reject(".every", "write every: "+withSpread(end+defaultRepeatGap).String(),
+			"every %s is shorter than the %s that one repetition takes", interval, show(length))
+	case interval.Min() < length:
+		return reject(".every", "write every: "+quantity.Spread{Mean: interval.Mean, Dev: interval.Mean - length}.String(),
+			"every %s can be shorter than the %s that one repetition takes", interval, show(length))
 	case r.For < max(end, 1):
-		return reject(".for", "write for: "+show(end+all.Every),
+		return reject(".for", "write for: "+show(end+interval.Max()),
 			"for %s ends before the first repetition does, at %s", show(r.For), show(end))
-	case all.Times*entries > maxRepeatedEntries:
+	case maxTimes*entries > maxRepeatedEntries:
 		every := r.For/time.Duration(maxRepeatedEntries/entries) + time.Second
-		return reject(".every", "write every: "+show(every.Truncate(time.Second)),
-			"%d repetitions make %d entries; at most %d", all.Times, all.Times*entries, maxRepeatedEntries)
+		return reject(".every", "write every: "+withSpread(every.Truncate(time.Second)).String(),
+			"%d repetitions make %d entries; at most %d", maxTimes, maxTimes*entries, maxRepeatedEntries)
 	}
 	return nil
 }

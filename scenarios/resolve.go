@@ -71,7 +71,8 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		r.When = full.Timeline.resolveTrigger(f, p.Target.ShardSlots())
 		p.Faults = append(p.Faults, r)
 	}
-	p.Actions = full.resolveActions(baselineEnd)
+	repetitionStarts := full.Timeline.repetitionStarts(seed)
+	p.Actions = full.resolveActions(baselineEnd, repetitionStarts)
 	firstFix := end
 	for i := range full.Timeline.Fixes {
 		r := full.resolveFix(&full.Timeline.Fixes[i], baselineEnd)
@@ -81,7 +82,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	}
 	p.Load.Thin = loadReductions(p.Fixes)
 	p.Load.Entries = full.resolveLoadEntries(baselineEnd)
-	full.Timeline.addRepetitions(p)
+	full.Timeline.addRepetitions(p, repetitionStarts)
 	p.Phases = phasesFromEndTimes(full.Timeline.Warmup, baselineEnd, firstFix, end, end+full.Timeline.Recovery)
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})

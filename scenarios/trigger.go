@@ -164,8 +164,8 @@ func (t Timeline) resolveTrigger(f Fault, shards plan.Slots) *plan.Trigger {
 	for _, e := range t.entries() {
 		timeout = max(timeout, e.start-f.At+defaultTriggerTimeout)
 	}
-	if r := t.repetitions(); r != nil {
-		timeout = max(r.Every-f.length(), time.Second)
+	if t.Repeat != nil {
+		timeout = max(t.repeatInterval().Min()-f.length(), time.Second)
 	}
 	w := *f.When
 	w.On = keysToShards(w.On, shards)

@@ -25,6 +25,7 @@ func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem)
 	out = append(out, checkTimeRange("for", f.For, maxRunDuration)...)
 	out = append(out, f.validateParams(k)...)
 	out = append(out, f.validateDuration(k, mustEnd)...)
+	out = append(out, f.validateSpread(k)...)
 	out = append(out, f.validateProfile(k)...)
 	out = append(out, f.validateNetworkParams()...)
 	out = append(out, f.validateCPUQuota()...)
@@ -269,4 +270,26 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{longerDurationRemedy(restart)}})
 	}
 	return out
+}
+
+// validateSpread checks that even the shortest random interval of a periodic fault is a valid interval.
+func (f *Fault) validateSpread(k plan.Kind) []problem {
+	interval := f.Params.Interval()
+	every, _ := findParam(k, "every")
+	shortestAllowed, _ := quantity.ParseDuration(every.Min) // 0 if the kind has no interval
+	if length := f.Params.Duration("length"); f.Params.String("dist") == "pareto" {
+		shortestAllowed = max(shortestAllowed, 2*length)
+	} else {
+		shortestAllowed = max(shortestAllowed, length+time.Millisecond)
+	}
+	// Other checks report a mean that is too short.
+	if interval.Dev == 0 || interval.Mean < shortestAllowed || interval.Min() >= shortestAllowed {
+		return nil
+	}
+	narrower := quantity.Spread{Mean: interval.Mean, Dev: interval.Mean - shortestAllowed}
+	return []problem{{
+		path: joinPath(k.Name, "every"), hint: "write every: " + narrower.String(),
+		msg: fmt.Sprintf("every %s can be shorter than the %s that this fault needs between two starts", interval,
+			quantity.Duration(shortestAllowed)),
+	}}
 }

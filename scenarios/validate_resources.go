@@ -136,38 +136,3 @@ func (s *Scenario) validateTopology() (out []problem) {
 	}
 	return out
 }
-
-// withRegionsExpanded returns s with the regions in its faults' selectors replaced by their nodes.
-func (s Scenario) withRegionsExpanded() Scenario {
-	top := s.Network.Topology
-	if top == nil {
-		return s
-	}
-	expand := func(text string) string {
-		sides := strings.Split(text, "|")
-		for i, side := range sides {
-			words := strings.Split(side, ",")
-			for k, w := range words {
-				members := slices.Clone(top.Regions[strings.TrimSpace(w)])
-				members = slices.DeleteFunc(members, func(m string) bool { return m == selector.Client })
-				if len(members) > 0 {
-					words[k] = strings.Replace(w, strings.TrimSpace(w), strings.Join(members, ","), 1)
-				}
-			}
-			sides[i] = strings.Join(words, ",")
-		}
-		return strings.Join(sides, "|")
-	}
-	s.Timeline.Faults = slices.Clone(s.Timeline.Faults)
-	for i := range s.Timeline.Faults {
-		f := &s.Timeline.Faults[i]
-		f.On, f.From, f.To, f.Split = expand(f.On), expand(f.From), expand(f.To), expand(f.Split)
-		f.Params = f.Params.Clone()
-		for _, shape := range []string{"isolate", "bridge"} {
-			if words := f.Params.String(shape); words != "" {
-				f.Params[shape] = expand(words)
-			}
-		}
-	}
-	return s
-}

@@ -176,13 +176,18 @@ func (f *Fault) validatePartition(isolate, bridge string, cluster selector.Clust
 		})
 	}
 	// If the partition affects client traffic, the clients form the other side, so even all nodes may be isolated.
-	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both")
+	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both") &&
+		!selector.Parse(isolate).Has(selector.Client)
 	for _, s := range []struct{ name, words string }{{"isolate", isolate}, {"bridge", bridge}} {
 		if s.words == "" {
 			continue
 		}
 		words := selector.Parse(s.words)
-		if err := words.Check(cluster); err != nil {
+		var extraTerms []string
+		if s.name == "isolate" {
+			extraTerms = []string{selector.Client}
+		}
+		if err := words.Check(cluster, extraTerms...); err != nil {
 			out = append(out, problemAt(s.name, err, clusterFieldPaths...))
 		} else if words.Is(selector.All) && !withClient {
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})

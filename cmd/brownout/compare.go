@@ -154,6 +154,7 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 		fmt.Fprintf(o.wrappedErrOut(), "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
 			noDifferenceMessage)
 	}
+	warnOnce(opt.Warnings(e, scenario))
 	if opt.dryRun && o.json {
 		return o.printJSON(outline)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/campaign/suite"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
@@ -289,6 +290,9 @@ func loadAllScenarios(args []string, opt runOptions) ([]loadedScenario, error) {
 		if err := errors.Join(errs...); err != nil {
 			return nil, err
 		}
+	}
+	for _, l := range all[:len(args)] {
+		warnOnce(expect.Warnings(l.plan))
 	}
 	return all, nil
 }

@@ -77,6 +77,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
+	warnOnce(d.Warnings())
 	dir := cmp.Or(opt.outDir, shard.Dir(filepath.Join("sweeps", sw.Name)))
 	if opt.dryRun && o.json {
 		return o.printJSON(d.RemainingWork(nil))

@@ -46,7 +46,11 @@ var ActionKinds = []FixKind{
 		Mechanism: "the target's own leadership transfer",
 		Probe:     "the leader that the nodes report afterwards",
 		Example:   "{on: leader, to: n2}", DefaultSelector: "leader", Params: []Param{
-			{Name: "to", Type: Selector, Doc: "the new leader; default: the follower with the most complete log"},
+			{
+				Name: "to", Type: Selector,
+				Doc: "the new leader, or several nodes, of which the first available one is taken; not minority or " +
+					"majority; default: the follower with the most complete log",
+			},
 		},
 	},
 	{

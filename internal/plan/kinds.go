@@ -86,11 +86,26 @@ type Kind struct {
 
 // Kinds lists all kinds of faults. Each family of faults is defined in its own file. The scenario parser, the schema,
 // the docs and `brownout doctor` are derived from this list.
-var Kinds = withAddressParam(withTraceOptions(slices.Concat(
+var Kinds = withAddressParam(withSpreadParam(withTraceOptions(slices.Concat(
 	withPacketFilterParams(netKinds, "tcp", "udp"), withPacketFilterParams(netTCPKinds, "tcp"),
 	cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds,
 	dnsKinds,
-)))
+))))
+
+// withSpreadParam adds the parameter "spread" to each kind of fault that recurs at an interval.
+func withSpreadParam(kinds []Kind) []Kind {
+	spread := Param{
+		Name: "spread", Type: Duration, Max: "10m", OnlyWith: []string{"every"},
+		Doc: "random variation of each interval, up or down, from the seed; every: 5s ± 2s sets both",
+	}
+	for i, k := range kinds {
+		every := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == "every" && p.Type == Duration })
+		if every >= 0 {
+			kinds[i].Params = slices.Insert(slices.Clone(k.Params), every+1, spread)
+		}
+	}
+	return kinds
+}
 
 // LookupKind returns the kind called name.
 func LookupKind(name string) (Kind, bool) {

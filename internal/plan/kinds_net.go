@@ -162,7 +162,7 @@ var netKinds = []Kind{
 				Name: "one_way", Type: Flag, Default: "false",
 				Doc: "cut only the direction from→to; with split, only the links from each group to the groups named after it",
 			},
-			{Name: "isolate", Type: Selector, Doc: "nodes to isolate from all others, instead of split"},
+			{Name: "isolate", Type: Selector, Doc: "nodes, or client, to isolate from all others, instead of split"},
 			{
 				Name: "bridge", Type: Selector,
 				Doc: "nodes that keep their links to all groups of a split; without split, the other nodes are divided into two halves",

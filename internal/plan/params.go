@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"brownout/internal/quantity"
 )
 
 // Params are a fault's parameters, keyed by name and unit: "add_ns", "percent", "limit_bits_per_s", "op". Values are
@@ -12,6 +14,12 @@ type Params map[string]any
 
 // Duration returns the parameter name+"_ns", or 0.
 func (p Params) Duration(name string) time.Duration { return time.Duration(p.Float(name + "_ns")) }
+
+// Interval returns the interval of a periodic fault, from the parameters "every" and "spread". Its mean is 0 if the
+// fault does not recur.
+func (p Params) Interval() quantity.Spread {
+	return quantity.Spread{Mean: p.Duration("every"), Dev: p.Duration("spread")}
+}
 
 // Float returns the numeric parameter name, or 0 if it is not set.
 func (p Params) Float(name string) float64 {

@@ -11,6 +11,8 @@ import (
 type Repeat struct {
 	Times int           `json:"times"`
 	Every time.Duration `json:"every_ns"`
+	// Spread is the most by which the time between two repetitions differs from Every, at random.
+	Spread time.Duration `json:"spread_ns,omitempty"`
 }
 
 // RepeatedID returns the id of an entry's repetition n, counted from 1.

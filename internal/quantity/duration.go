@@ -3,6 +3,7 @@ package quantity
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -143,7 +144,7 @@ type Spread struct{ Mean, Dev time.Duration }
 
 // ParseSpread parses "5ms", "5ms ± 1ms", "5ms +- 1ms" or "5ms +/- 1ms".
 func ParseSpread(s string) (Spread, error) {
-	mean, dev, found := strings.Cut(strings.NewReplacer("+-", "±", "+/-", "±").Replace(s), "±")
+	mean, dev, found := CutSpread(s)
 	m, err := ParseDuration(mean)
 	if err != nil || !found {
 		return Spread{Mean: m}, err
@@ -155,6 +156,28 @@ func ParseSpread(s string) (Spread, error) {
 		}
 	}
 	return Spread{m, d}, err
+}
+
+// CutSpread splits text such as "5ms ± 1ms" at its ±, +- or +/- sign, and reports whether it has such a sign.
+func CutSpread(s string) (mean, dev string, found bool) {
+	return strings.Cut(strings.NewReplacer("+-", "±", "+/-", "±").Replace(s), "±")
+}
+
+// Min returns the shortest duration that [Spread.Draw] can return.
+func (s Spread) Min() time.Duration { return s.Mean - s.Dev }
+
+// Max returns the longest duration that [Spread.Draw] can return.
+func (s Spread) Max() time.Duration { return s.Mean + s.Dev }
+
+// Draw returns a duration that is uniformly distributed from Min to Max, in 2000 equal steps. Without a deviation, it
+// returns the mean and does not use rng.
+func (s Spread) Draw(rng *rand.Rand) time.Duration {
+	if s.Dev == 0 {
+		return s.Mean
+	}
+	const stepsPerSide = 1000
+	steps := time.Duration(rng.Uint64()%(2*stepsPerSide+1)) - stepsPerSide
+	return s.Mean + s.Dev/stepsPerSide*steps
 }
 
 func (s Spread) String() string {

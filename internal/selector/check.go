@@ -80,6 +80,8 @@ func (w Word) check(in Cluster, known []string) error {
 		return in.CheckNode(w.Name)
 	case w.Text == Cache:
 		return errorf("there is no cache in this cluster").withHint("add one with target.downstream")
+	case w.Kind == Fixed && !slices.Contains(known, w.Name):
+		return in.misplacedTermError(w.Name)
 	case w.Kind == Unknown || (w.Name != Leaders && !slices.Contains(known, w.Name)):
 		return in.unknownTermError(w, known)
 	}
@@ -112,6 +114,21 @@ func (w Word) check(in Cluster, known []string) error {
 		return errorf("%s matches no node in a %s of %s", w.Name, among, quantity.Plural(len(scope.Replicas()), "node"))
 	}
 	return nil
+}
+
+// misplacedTermError returns the error for [Client], [EveryPair] or [Others] in a field that does not take that term.
+func (c Cluster) misplacedTermError(term string) error {
+	switch term {
+	case Client:
+		return errorf("this field takes only nodes, and client is the load generator").
+			withHint("name a node, such as %s; only from, to, isolate and split of a network fault take client",
+				c.Nodes.Example(0))
+	case EveryPair:
+		return errorf("this field takes nodes, and every pair selects links").
+			withHint("name nodes, such as %s; only from and to of a network fault take every pair", c.Nodes.Example(0))
+	}
+	return errorf("others is valid only as the last side of a split").
+		withHint("name the nodes, or write split: \"%s | others\"", c.Nodes.Example(0))
 }
 
 // unknownTermError returns the error for an unrecognized selector term. Its hint suggests only terms that are valid in

@@ -68,7 +68,8 @@ func TestCheckRejectsInvalidSelectorsWithHints(t *testing.T) {
 		{"cache", three, "there is no cache in this cluster — add one with target.downstream"},
 		{"n4", three, "there is no n4: the cluster has 3 nodes — n1 to n3"},
 		{"leeder", three, `unknown selector "leeder" — did you mean "leader"?`},
-		{"client", three, `unknown selector "client" — want n1 to n3 or one of leader, follower, followers, one follower, all, all but leader, minority, majority`},
+		{"client", three, "this field takes only nodes, and client is the load generator — name a node, such as n1; " +
+			"only from, to, isolate and split of a network fault take client"},
 		{"n1,", three, `"n1," names no node between its commas — `},
 		{"n1, n1", three, `"n1, n1" names n1 twice — `},
 		{"all, n1", three, `"all, n1": all includes every node already — `},
@@ -95,7 +96,7 @@ func TestCheckRejectsInvalidSelectorsWithHints(t *testing.T) {
 		{"n1 | ", three, `split "n1 | ": group 2 is empty — `},
 		{"n1 | n2, n1", three, `split "n1 | n2, n1": n1 is in group 1 and in group 2 — `},
 		{"n1 | all", three, `split "n1 | all": all leaves no node for another group — `},
-		{"others | n1", three, `unknown selector "others" — want n1 to n3 or one of leader, follower, followers, one follower, all, all but leader, minority, majority, client`},
+		{"others | n1", three, `others is valid only as the last side of a split — name the nodes, or write split: "n1 | others"`},
 		{"leader, followers | others", three, `split "leader, followers | others" leaves no node for others in a cluster of 3 nodes — `},
 	} {
 		err := Parse(tt.in).Check(tt.c)

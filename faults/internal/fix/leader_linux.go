@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/seed"
 )
 
 // These are the timeouts of a leadership transfer.
@@ -50,18 +52,16 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 	limit := max(transferTimeout, f.For)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
-	to, named := b.Cluster.Node(f.Params.String("to"))
-	if named && !to.IsMember() {
-		return nil, fmt.Errorf("%s is not a member", to.Name())
-	}
 	var leaders []*cluster.Node
 	for _, n := range nodes {
-		shards := shardsLedBy(b.Statuses(ctx), n.Name())
-		switch {
-		case len(shards) == 0:
+		statuses := b.Statuses(ctx)
+		shards := shardsLedBy(statuses, n.Name())
+		if len(shards) == 0 {
 			return nil, fmt.Errorf("%s is not the leader of any shard", n.Name())
-		case n == to:
-			return nil, fmt.Errorf("%s is the leader already", n.Name())
+		}
+		to, err := chooseNewLeader(b, statuses, n, f)
+		if err != nil {
+			return nil, err
 		}
 		t, _ := n.Target().(cluster.Transferring)
 		if f.Commands != nil {
@@ -78,6 +78,32 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 	}
 	names := joinNames(leaders)
 	return alreadyVerified(map[string]any{"leader": names}, "%s is now the leader", names)
+}
+
+// chooseNewLeader returns the node to which the action f moves the leadership of oldLeader, or nil if f leaves that
+// choice to the store. Of several selected nodes, it takes the first member of the replica set that responds.
+func chooseNewLeader(b *fault.Bench, st []cluster.Status, oldLeader *cluster.Node, f plan.Fix) (*cluster.Node, error) {
+	to := f.Params.String("to")
+	if to == "" {
+		return nil, nil
+	}
+	names, err := cluster.Select(to, st, seed.Stream(b.Seed, "new leader/"+f.ID))
+	if err != nil {
+		return nil, err
+	}
+	candidates := slices.DeleteFunc(slices.Clone(oldLeader.Peers()), func(n *cluster.Node) bool {
+		return n == oldLeader || !n.IsMember() || !slices.Contains(names, n.Name())
+	})
+	switch {
+	case len(candidates) == 0 && slices.Contains(names, oldLeader.Name()):
+		return nil, fmt.Errorf("%s is the leader already", oldLeader.Name())
+	case len(candidates) == 0:
+		return nil, fmt.Errorf("%s is not a member", to)
+	}
+	responding := slices.IndexFunc(candidates, func(n *cluster.Node) bool {
+		return slices.ContainsFunc(st, func(s cluster.Status) bool { return s.Node == n.Name() && s.Err == nil })
+	})
+	return candidates[max(responding, 0)], nil
 }
 
 // transferLeadership retries until newLeader leads all the shards, and returns the new leaders. If newLeader is nil,

@@ -524,7 +524,8 @@ func (p *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 		fullLength := lengths
 		lengths = func(d fault.Dose) time.Duration { return fullLength(d) - memoryHighLiftMargin }
 	}
-	return process.StartPauseLoop(ctx, d, validate, lengths, hold.Heal, hold.Pulse)
+	intervals := fault.NewIntervalGenerator(p.b.Seed, site.Nodes)
+	return process.StartPauseLoop(ctx, d, validate, lengths, intervals, hold.Heal, hold.Pulse)
 }
 
 // Undone returns a reason if a load process is stopped or has left its cgroup. It ignores processes that have exited,

@@ -13,6 +13,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -24,7 +25,8 @@ type stallMeter struct {
 	b         *Bench
 	nodeNames []string
 
-	length, interval time.Duration
+	length   time.Duration
+	interval quantity.Spread
 	liveness.Monitors
 	probes             []*stallProbe
 	baseline           []memorySample
@@ -45,7 +47,7 @@ type stallProbe struct {
 }
 
 func newStallMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &stallMeter{b: b, nodeNames: site.Nodes, length: d.Duration("length"), interval: d.Duration("every")}
+	m := &stallMeter{b: b, nodeNames: site.Nodes, length: d.Duration("length"), interval: d.Interval()}
 	nodes, err := b.Nodes(site.Nodes)
 	m.Signal = liveness.PingSignal
 	if slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return !liveness.SupportsPing(n) }) {
@@ -222,7 +224,9 @@ func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 
 // Relapse waits until the next stall would have been due, and returns a reason if one still happens.
-func (m *stallMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.interval) }
+func (m *stallMeter) Relapse(ctx context.Context) string {
+	return m.Again(ctx, m.length, m.interval.Max())
+}
 
 func (m *stallMeter) Close() error {
 	for _, p := range m.probes {
@@ -235,7 +239,7 @@ func (m *stallMeter) Close() error {
 
 // Undone returns a reason if a recurring stall has stopped recurring.
 func (m *stallMeter) Undone(context.Context, fault.Dose) string {
-	if m.interval <= 0 {
+	if m.interval.Mean <= 0 {
 		return "" // a single stall is verified by its length alone
 	}
 	now := time.Now()
@@ -245,9 +249,10 @@ func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 		if last := m.probes[i].lastStallEnd(m.length / 2); last.After(from) {
 			from = last
 		}
-		if since := now.Sub(from); since > m.interval+m.length+fault.MaxPauseLateness && m.probes[i].process.Alive() {
+		if since := now.Sub(from); since > m.interval.Max()+m.length+fault.MaxPauseLateness &&
+			m.probes[i].process.Alive() {
 			return fmt.Sprintf("no allocation stall in %s's cgroup for %s (requested every %s)", n.Name(),
-				fault.FormatDuration(since), fault.FormatDuration(m.interval))
+				fault.FormatDuration(since), fault.FormatInterval(m.interval))
 		}
 	}
 	return ""

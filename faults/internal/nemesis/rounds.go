@@ -12,6 +12,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/clock"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/seed"
 	"brownout/internal/stats"
@@ -37,7 +38,7 @@ func runsInRounds(f plan.Fault) bool {
 		pauseLength *= 2 // allow for the longer mean of the Pareto distribution
 	}
 	return ok && kind.SelectorForm == plan.OnNodes && f.Follow != "" && f.Profile == nil &&
-		f.Params.Duration("every")-pauseLength >= placementTime
+		f.Params.Interval().Min()-pauseLength >= placementTime
 }
 
 // periodTimes returns when the current pause of a periodic fault ends (now, if none is in progress), and when its next
@@ -46,6 +47,10 @@ func (r *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
 	every := r.Params.Duration("every")
 	if every <= 0 {
 		return now, now
+	}
+	if interval := r.Params.Interval(); interval.Dev > 0 {
+		// Only the injection knows its random intervals, so assume that a period has just begun.
+		return now + r.Params.Duration("length"), now + interval.Min()
 	}
 	last := r.siteStart + max(now-r.siteStart, 0)/every*every
 	return max(last+r.Params.Duration("length"), now), last + every
@@ -57,6 +62,7 @@ func paramsForOneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
 	d := f.Params.Clone()
 	if kind, _ := plan.LookupKind(f.Kind); kind.Instant {
 		delete(d, "every_ns")
+		delete(d, "spread_ns")
 	}
 	if d.String("dist") == "pareto" {
 		d["length_ns"] = int64(fault.RandomParetoDuration(rng, d.Duration("length")))
@@ -70,6 +76,7 @@ type roundResult struct {
 	injectedAt   time.Duration // when the round was injected
 	effectSeenAt time.Duration // when the meter first saw the effect; equal to injectedAt if that is unknown
 	endedAt      time.Duration
+	deviation    time.Duration // by how much the random interval after this round exceeds the mean interval
 	nodes        []string
 	result       *observation
 	cutShort     bool // true if the fault ended before this round did
@@ -84,7 +91,7 @@ type onsetMeter interface {
 
 // runRounds runs a fault in rounds until its end.
 func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
-	every := l.Params.Duration("every")
+	interval := l.Params.Interval()
 	rng := seed.Stream(n.seed, "rounds/"+l.ID)
 	end := n.plannedTime(l.End)
 	if l.hasNoPlannedEnd {
@@ -94,8 +101,7 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 	var last *placement
 	defer func() { last.close() }()
 	baselineTime := func(due dueTimeFunc) dueTimeFunc { return func() time.Duration { return due() - baselineLeadTime } }
-	for due := n.plannedTime(l.Start); due() < end() &&
-		n.sleepUntil(ctx, baselineTime(due)); due = fixedTime(all[len(all)-1].injectedAt + every) {
+	for due := n.plannedTime(l.Start); due() < end() && n.sleepUntil(ctx, baselineTime(due)); {
 		deadline := end // later rounds wait until the fault's end for a node with the role
 		if all == nil {
 			deadline = n.selectDeadline(l)
@@ -113,6 +119,8 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 			last = a
 			var r roundResult
 			if r, err = n.runRound(ctx, l, a, all); err == nil {
+				r.deviation = interval.Draw(rng) - interval.Mean
+				due = fixedTime(r.injectedAt + interval.Mean + r.deviation)
 				all = append(all, r)
 				continue
 			}
@@ -132,7 +140,7 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 	}
 	start := n.timeline.At(l.Start)
 	endedAt := min(n.clock.Now(), end())
-	obs := summarizeRounds(all, every, endedAt-start)
+	obs := summarizeRounds(all, interval, endedAt-start)
 	if timingNote, wrong := checkTiming(end()-start, all[0].injectedAt-start, 0); timingNote != "" {
 		obs.why += "; " + timingNote
 		if wrong {
@@ -190,7 +198,7 @@ func (n *Nemesis) runRound(
 			}
 		}()
 	} else { // the effect is instantaneous: measure briefly, and finish long before the next round
-		roundCtx, cancel = context.WithTimeout(roundCtx, min(l.Params.Duration("every")/2, firstMeasureTime))
+		roundCtx, cancel = context.WithTimeout(roundCtx, min(l.Params.Interval().Min()/2, firstMeasureTime))
 		defer cancel()
 	}
 	r.result = n.measure(roundCtx, l, a, nil)
@@ -239,7 +247,8 @@ const (
 // summarizeRounds combines the rounds of a fault that lasted for length into one observation. It checks that the rounds
 // took effect and ran at the requested interval. A tenth of the rounds may fail, to allow for a busy host. A pause of
 // random length that is longer than the interval postpones the next round.
-func summarizeRounds(all []roundResult, every, length time.Duration) *observation {
+func summarizeRounds(all []roundResult, interval quantity.Spread, length time.Duration) *observation {
+	every := interval.Mean
 	obs := &observation{effect: run.EffectVerified}
 	var bad []string
 	var intervals, lengths []time.Duration
@@ -250,10 +259,11 @@ func summarizeRounds(all []roundResult, every, length time.Duration) *observatio
 		if i > 0 {
 			before := all[i-1]
 			gap := r.effectSeenAt - before.effectSeenAt
-			longest := max(every, before.endedAt-before.injectedAt+placementTime)
+			planned := every + before.deviation
+			longest := max(planned, before.endedAt-before.injectedAt+placementTime)
 			length -= longest - every
 			intervals = append(intervals, gap)
-			if slack := fault.Tolerance(every, roundRelTolerance, roundAbsTolerance); gap < every-slack ||
+			if slack := fault.Tolerance(planned, roundRelTolerance, roundAbsTolerance); gap < planned-slack ||
 				gap > longest+slack {
 				badIntervals++
 			}
@@ -275,9 +285,10 @@ func summarizeRounds(all []roundResult, every, length time.Duration) *observatio
 			bad = append(bad, fmt.Sprintf("round %d on %s: %s", i+1, strings.Join(r.nodes, ","), r.result.why))
 		}
 	}
-	requested := max(1+int((length-1)/every), 1)
+	length -= max(all[len(all)-1].deviation, 0)
+	requested := max(1+int((length-1)/every), len(all))
 	obs.values = map[string]any{"n": len(all), "asked": requested, "nodes": strings.Join(affectedNodes(all), ",")}
-	obs.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), requested, fault.FormatDuration(every))
+	obs.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), requested, fault.FormatInterval(interval))
 	if intervals != nil {
 		obs.values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
 		obs.values["every_min_ns"], obs.values["every_max_ns"] = int64(slices.Min(intervals)), int64(slices.Max(intervals))

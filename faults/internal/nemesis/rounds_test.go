@@ -10,6 +10,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -151,7 +152,7 @@ func TestPeriodicFaultIsVerifiedOnlyIfItRepeatsOnTime(t *testing.T) {
 		{"a random pause was longer than the interval", long, run.EffectVerified, "3 of 4 rounds"},
 		{"half of the rounds did not run", rounds(5*second, "yy"), run.EffectAbsent, "the other rounds did not run"},
 	} {
-		seen := summarizeRounds(tt.all, 5*second, 20*second)
+		seen := summarizeRounds(tt.all, quantity.Spread{Mean: 5 * second}, 20*second)
 		if seen.effect != tt.want || !strings.Contains(seen.why, tt.why) {
 			t.Errorf("%s: %s, %q; want %s, %q", tt.name, seen.effect, seen.why, tt.want, tt.why)
 		}

@@ -24,7 +24,7 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 	if err != nil {
 		return nil, err
 	}
-	r := &resetInjection{watcher: watch, drops: &b.connDrops, done: make(chan struct{}), interval: d.Duration("every")}
+	r := &resetInjection{watcher: watch, drops: &b.connDrops, done: make(chan struct{}), params: d}
 	if err = ctx.Err(); err == nil {
 		err = r.reset()
 	}
@@ -34,8 +34,8 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 	}
 	loopCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.cancel = cancel
-	go r.run(loopCtx)
-	if r.interval <= 0 {
+	go r.run(loopCtx, fault.NewIntervalGenerator(b.Seed, site.Names()))
+	if d.Duration("every") <= 0 {
 		return singleReset{r}, nil
 	}
 	return r, nil
@@ -43,28 +43,26 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 
 // A resetInjection resets the selected connections, once or periodically.
 type resetInjection struct {
-	watcher  *tcpWatcher
-	drops    *connDropCounts
-	interval time.Duration
-	cancel   context.CancelFunc
-	done     chan struct{}
+	watcher *tcpWatcher
+	drops   *connDropCounts
+	params  fault.Dose
+	cancel  context.CancelFunc
+	done    chan struct{}
 }
 
-func (r *resetInjection) run(ctx context.Context) {
+func (r *resetInjection) run(ctx context.Context, nextInterval fault.IntervalGenerator) {
 	defer close(r.done)
 	defer r.watcher.close()
-	if r.interval <= 0 {
-		return
-	}
-	t := time.NewTicker(r.interval)
-	defer t.Stop()
-	for {
-		select {
-		case <-t.C:
-			_ = r.reset() // the error can be ignored, because the meter detects a missing reset
-		case <-ctx.Done():
+	for due := time.Now(); ; {
+		interval := nextInterval(r.params)
+		due = due.Add(interval)
+		if interval <= 0 || !fault.Sleep(ctx, time.Until(due)) {
 			return
 		}
+		if time.Since(due) > interval { // skip the resets that were missed, instead of sending them in a burst
+			due = time.Now()
+		}
+		_ = r.reset() // the error can be ignored, because the meter detects a missing reset
 	}
 }
 
@@ -103,7 +101,7 @@ func (r singleReset) Done() <-chan struct{} { return r.done }
 // A resetMeter checks that probe connections end, and that they end with a reset.
 type resetMeter struct {
 	linkMeter
-	interval time.Duration
+	interval time.Duration // the longest time between two resets; 0 for a single reset
 	conns    *tcpProbeSet
 }
 
@@ -113,7 +111,7 @@ func newResetMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	}
 	m, err := newConnMeter(b, site, d)
 	m.controlLinks = nil
-	return &resetMeter{linkMeter: m, interval: d.Duration("every")}, err
+	return &resetMeter{linkMeter: m, interval: d.Interval().Max()}, err
 }
 
 func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -173,7 +171,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	if want := int(m.measuredSpans.Length()/max(m.interval, 1)) * 2 / 3; m.interval > 0 && fewest < want {
 		bad = append(bad, fmt.Sprintf("a probe connection had only %d resets in %s (requested every %s)", fewest,
-			fault.FormatDuration(m.measuredSpans.Length()), fault.FormatDuration(m.interval)))
+			fault.FormatDuration(m.measuredSpans.Length()), fault.FormatInterval(d.Interval())))
 	}
 	left := len(m.tcp.survivingConns(m.tcp.conns()))
 	if left > 0 {

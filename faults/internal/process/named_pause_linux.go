@@ -22,7 +22,8 @@ func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (
 			return nil, err
 		}
 	}
-	return StartPauseLoop(ctx, d, nil, b.PauseLengthGenerator(site.Nodes), hold.Heal, hold.Pulse)
+	return StartPauseLoop(ctx, d, nil, b.PauseLengthGenerator(site.Nodes),
+		fault.NewIntervalGenerator(b.Seed, site.Nodes), hold.Heal, hold.Pulse)
 }
 
 // stopNamed stops the processes that match one of the names. It resumes the processes that it stopped earlier and that

@@ -101,7 +101,8 @@ func (p *pauseProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 	}
 	l := p.bench.Frozen[p.name]
 	hold := l.NewInjection(site.Nodes, func(fault.Dose) (bool, error) { return true, nil })
-	return StartPauseLoop(ctx, d, nil, p.bench.PauseLengthGenerator(site.Nodes), hold.Heal, hold.Pulse)
+	return StartPauseLoop(ctx, d, nil, p.bench.PauseLengthGenerator(site.Nodes),
+		fault.NewIntervalGenerator(p.bench.Seed, site.Nodes), hold.Heal, hold.Pulse)
 }
 
 // firstPauseProvider returns the first provider of process.pause that this host supports.
@@ -236,10 +237,13 @@ type PauseLoop struct {
 //
 //   - validate, if not nil, checks the parameters.
 //   - nextLength returns the length of the next pause.
+//   - nextInterval returns the time from the start of a pause to the start of the next one.
 //   - onHeal, if not nil, is called when the fault is healed.
 //   - pauseOnce performs one pause. It calls begun when the pause starts, and returns when the pause ends.
 func StartPauseLoop(
-	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, nextLength func(fault.Dose) time.Duration, onHeal func(context.Context) error, pauseOnce func(ctx context.Context, d fault.Dose, begun func()) error,
+	ctx context.Context, d fault.Dose, validate func(fault.Dose) error, nextLength func(fault.Dose) time.Duration,
+	nextInterval fault.IntervalGenerator, onHeal func(context.Context) error,
+	pauseOnce func(ctx context.Context, d fault.Dose, begun func()) error,
 ) (fault.Injection, error) {
 	p := &PauseLoop{endPause: onHeal, done: make(chan struct{}), Validate: validate}
 	if err := p.Set(ctx, d); err != nil {
@@ -265,7 +269,7 @@ func StartPauseLoop(
 			d["length_ns"] = int64(nextLength(d))
 			report(pauseOnce(loopCtx, d, func() { report(nil) }))
 			p.endedAt = time.Now()
-			if every := d.Duration("every"); every <= 0 || !fault.Sleep(loopCtx, time.Until(start.Add(every))) {
+			if every := nextInterval(d); every <= 0 || !fault.Sleep(loopCtx, time.Until(start.Add(every))) {
 				return
 			}
 		}

@@ -36,7 +36,7 @@ type pauseMeter struct {
 	realGC    bool // true if the pauses are real GC pauses, which the runtime must report
 	isGCPause bool // true if the fault is gc.pause, which may be emulated
 	length    time.Duration
-	interval  time.Duration
+	interval  quantity.Spread
 	// nextLength returns the next randomly generated pause length. It is nil if all pauses have the same length.
 	nextLength       func() time.Duration
 	requestedLengths []time.Duration
@@ -56,7 +56,7 @@ func newProcessPauseMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter,
 func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Meter, error) {
 	m := &pauseMeter{
 		bench: b, nodes: site.Nodes, isGCPause: gc, length: d.Duration("length"),
-		interval: d.Duration("every"),
+		interval: d.Interval(),
 	}
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
@@ -200,8 +200,8 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 // in the observed time.
 func (m *pauseMeter) pausesAmong(gaps []time.Duration, usual, observed time.Duration) []time.Duration {
 	maxPauses := 1
-	if m.interval > 0 {
-		maxPauses += int(observed / m.interval)
+	if m.interval.Min() > 0 {
+		maxPauses += int(observed / m.interval.Min())
 	}
 	return fault.LongestStalls(gaps, usual, m.length, maxPauses)
 }
@@ -321,13 +321,15 @@ func (m *pauseMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 
 // Relapse waits until the next pause would have been due, and returns a reason if one still happens. It cannot detect
 // pauses that are shorter than the host's noise.
-func (m *pauseMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.interval) }
+func (m *pauseMeter) Relapse(ctx context.Context) string {
+	return m.Again(ctx, m.length, m.interval.Max())
+}
 
 func (m *pauseMeter) Close() error { m.Stop(); return nil }
 
 // Undone returns a reason if a recurring pause has stopped recurring.
 func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
-	if m.interval <= 0 {
+	if m.interval.Mean <= 0 {
 		return "" // a single pause is verified by its length alone
 	}
 	now := time.Now()
@@ -343,9 +345,9 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 				from = g.To
 			}
 		}
-		if since := now.Sub(from); since > m.interval+fault.MaxPauseLateness {
+		if since := now.Sub(from); since > m.interval.Max()+fault.MaxPauseLateness {
 			return fmt.Sprintf("%s did not pause for %s (requested every %s)", n.Name(), fault.FormatDuration(since),
-				fault.FormatDuration(m.interval))
+				fault.FormatInterval(m.interval))
 		}
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/quantity"
 	"brownout/internal/stats"
 )
 
@@ -24,7 +25,7 @@ func TestHostNoiseIsNotCountedAsExtraPauses(t *testing.T) {
 		{"gaps under half the requested length are noise", 10 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s, 53 * s}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := &pauseMeter{length: 100 * s, interval: tt.every}
+			m := &pauseMeter{length: 100 * s, interval: quantity.Spread{Mean: tt.every}}
 			if got := m.pausesAmong(gaps, 2*s, tt.observed); !slices.Equal(got, tt.want) {
 				t.Errorf("pauses = %v, want %v", got, tt.want)
 			}
@@ -49,7 +50,7 @@ func TestPausesShorterThanRequestedAreDetected(t *testing.T) {
 		{"two short pauses that the runtime reports", two, []time.Duration{300 * s, 300 * s, 300 * s, 168 * s, 168 * s}, false},
 		{"two short gaps while reported full pauses were not observed", two, append(whole, whole...), false},
 	} {
-		m := &pauseMeter{length: 300 * s, interval: time.Second, realGC: tt.reported != nil}
+		m := &pauseMeter{length: 300 * s, interval: quantity.Spread{Mean: time.Second}, realGC: tt.reported != nil}
 		if why := m.checkPauses(tt.seen, tt.reported, nil, 0, s); (why == "") != tt.ok {
 			t.Errorf("%s: %q", tt.name, why)
 		}
@@ -101,13 +102,14 @@ func TestCrashLoopCheckToleratesAFewMissedCrashes(t *testing.T) {
 		{20 * time.Second, time.Second, 19},
 		{30 * time.Second, time.Second, 28},
 	} {
-		if got := minCrashes(tt.since, tt.every); got != tt.want {
+		got := minCrashes(1 + int(tt.since/tt.every))
+		if got != tt.want {
 			t.Errorf("%v after the first, one each %v: at least %d, want %d", tt.since, tt.every, got, tt.want)
 		}
 		// A correct crash loop may start its schedule up to one interval late, because it first waits for the last node
 		// to restart. It must still have enough crashes.
 		for up := time.Duration(0); up < tt.every; up += tt.every / 10 {
-			if crashCount := 1 + int(max(tt.since-up, 0)/tt.every); crashCount < minCrashes(tt.since, tt.every) {
+			if crashCount := 1 + int(max(tt.since-up, 0)/tt.every); crashCount < got {
 				t.Errorf("%v after the first, one each %v: %d are too few", tt.since, tt.every, crashCount)
 			}
 		}

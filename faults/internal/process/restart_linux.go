@@ -362,7 +362,7 @@ func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
 	return nil
 }
 
-// injectCrashloop kills and restarts the nodes at a fixed interval.
+// injectCrashloop kills and restarts the nodes periodically.
 func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
@@ -372,13 +372,13 @@ func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Do
 		return nil, errors.New("process.crashloop: every must be above 0")
 	}
 	loopCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l := &crashLoop{bench: b, nodes: nodes, interval: d.Duration("every"), cancel: cancel}
+	l := &crashLoop{bench: b, nodes: nodes, params: d, cancel: cancel}
 	// The first crash is part of the injection.
 	if err := runConcurrently(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
 		return nil, fault.HealAfterError(ctx, err, l)
 	}
 	for _, n := range nodes {
-		l.wg.Go(func() { l.run(loopCtx, n) })
+		l.wg.Go(func() { l.run(loopCtx, n, fault.NewIntervalGenerator(b.Seed, site.Nodes)) })
 	}
 	return l, nil
 }
@@ -390,9 +390,9 @@ type crashLoop struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu       sync.Mutex
-	interval time.Duration
-	err      error
+	mu     sync.Mutex
+	params fault.Dose
+	err    error
 }
 
 // crash kills a node and starts it again.
@@ -407,10 +407,10 @@ func (l *crashLoop) crash(ctx context.Context, n *cluster.Node) error {
 }
 
 // run crashes a node at the loop's interval until ctx ends.
-func (l *crashLoop) run(ctx context.Context, n *cluster.Node) {
+func (l *crashLoop) run(ctx context.Context, n *cluster.Node, nextInterval fault.IntervalGenerator) {
 	for last := time.Now(); ; {
 		l.mu.Lock()
-		every := l.interval
+		every := nextInterval(l.params)
 		l.mu.Unlock()
 		if !fault.Sleep(ctx, time.Until(last.Add(every))) {
 			return
@@ -435,7 +435,7 @@ func (l *crashLoop) Set(_ context.Context, d fault.Dose) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.interval = d.Duration("every")
+	l.params = d
 	return nil
 }
 

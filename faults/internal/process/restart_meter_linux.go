@@ -118,7 +118,7 @@ func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 type crashLoopMeter struct {
 	bench     *Bench
 	nodeNames []string
-	interval  time.Duration
+	interval  time.Duration // the longest time between two crashes
 
 	liveness.Monitors
 	cancel context.CancelFunc
@@ -143,7 +143,7 @@ type crashRecord struct {
 }
 
 func newCrashLoopMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &crashLoopMeter{bench: b, nodeNames: site.Nodes, interval: d.Duration("every")}
+	m := &crashLoopMeter{bench: b, nodeNames: site.Nodes, interval: d.Interval().Max()}
 	m.Signal = liveness.PortSignal
 	return m, nil
 }
@@ -225,12 +225,14 @@ func openMainProcess(n *cluster.Node) *proc.Pidfd {
 func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	got := m.poll()
-	every := d.Duration("every")
+	scheduledWithin := func(length time.Duration) int {
+		return fault.NewIntervalGenerator(m.bench.Seed, m.nodeNames).CountStarts(d, length)
+	}
 	elapsed := time.Since(m.start)
-	maxCount := 1 + int(elapsed/every) // the limit for each node; the first crash happens at once
+	maxCount := scheduledWithin(elapsed) // the limit for each node; the first crash happens at once
 	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * maxCount, "every_ns": int64(elapsed)}}
 	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*maxCount,
-		fault.FormatDuration(elapsed), fault.FormatDuration(every))
+		fault.FormatDuration(elapsed), fault.FormatInterval(d.Interval()))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := time.Now()
@@ -246,7 +248,7 @@ func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		if c.exits > 1 {
 			intervals = append(intervals, c.lastExit.Sub(c.firstExit)/time.Duration(c.exits-1))
 		}
-		minCount := minCrashes(end.Sub(scheduleStart)-c.timeWithoutProcess, every)
+		minCount := minCrashes(scheduledWithin(end.Sub(scheduleStart) - c.timeWithoutProcess))
 		if c.exits < minCount || c.exits > maxCount {
 			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.exits,
 				minCount, maxCount))
@@ -258,10 +260,9 @@ func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	return fault.AnswerFromDeviations(values.Values, why, bad)
 }
 
-// minCrashes returns the fewest crashes that a node must have had, given the time since its first crash. One crash may
+// minCrashes returns the fewest crashes that a node must have had, given how many were scheduled. One crash may
 // be in progress, and a busy host may miss a tenth of the crashes. If more are missing, they were not injected.
-func minCrashes(since, every time.Duration) int {
-	scheduled := 1 + int(since/every)
+func minCrashes(scheduled int) int {
 	return max(scheduled-max(scheduled/10, 1), 1)
 }
 

@@ -64,7 +64,8 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 			return nil, fmt.Errorf("read the status of %s: %w", nodes[i].Name(), err)
 		}
 	}
-	return process.StartPauseLoop(ctx, d, nil, processes.PauseLengthGenerator(site.Nodes), nil,
+	return process.StartPauseLoop(ctx, d, nil, processes.PauseLengthGenerator(site.Nodes),
+		fault.NewIntervalGenerator(processes.Seed, site.Nodes), nil,
 		func(ctx context.Context, d fault.Dose, begun func()) error {
 			length := d.Duration("length")
 			// A pause cannot be cancelled, because the process that would get the cancellation is stopped.

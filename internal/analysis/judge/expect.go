@@ -2,6 +2,7 @@ package judge
 
 import (
 	"slices"
+	"strings"
 
 	"brownout/checker"
 	"brownout/internal/analysis/expect"
@@ -49,6 +50,9 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationCategor
 	}
 	e := expect.Eval(p.Expression, j.adjustedForTelemetry(p).metricSource())
 	e.Text = p.Text
+	if m := p.Metric; m.IsLatency() { // spell a percentile as the user did, such as p99.9 instead of p999
+		e.Why = strings.Replace(e.Why, m.Name, m.SpellingIn(p.Text), 1)
+	}
 	e.File = j.rec.plan.File
 	e.Line = p.Line
 	switch {

@@ -12,15 +12,12 @@ import (
 
 func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []run.Span, periodText string) Measurement {
 	latencies := src.Latencies(m.Ops(), m.Service, spans)
-	need := max(policy.MinLatencies, 1)
+	need := m.minOps(policy)
 	var v float64
 	var n int64
 	switch q, ok := m.Quantile(); {
 	case ok:
 		v, n = quantile(latencies, q, policy.Exact)
-		if q < 1 {
-			need = max(need, int64(math.Round(policy.MinTailOps/min(q, 1-q))))
-		}
 	case m.Name == TrimmedMean:
 		v, n = trimmedMean(latencies)
 	case src.Means != nil:

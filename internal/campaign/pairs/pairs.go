@@ -132,6 +132,23 @@ func (opt Options) Preview(e *compare.Experiment, scenario string) (compare.Prev
 	return e.Preview(arms[0].Plan, arms[1].Plan), nil
 }
 
+// Warnings returns a warning for each gate or default metric for which the runs will have too little data.
+func (opt Options) Warnings(e *compare.Experiment, scenario string) []string {
+	arms, err := opt.runnerOptions(scenario, 0)
+	if err != nil {
+		return nil // [Options.NewExperiment] has reported this error
+	}
+	var plans []*plan.Plan
+	for _, arm := range arms {
+		for _, second := range []bool{false, true} { // the order of the two loads alternates from pair to pair
+			p := *arm.Plan
+			p.Load.Turns = &plan.Turns{Slice: opt.Slice, Second: second}
+			plans = append(plans, &p)
+		}
+	}
+	return e.Warnings(opt.Gates, plans...)
+}
+
 // Run executes the next pair of runs. The target whose load starts first alternates from pair to pair.
 func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Experiment, scenario,
 	dir string,

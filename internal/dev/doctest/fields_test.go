@@ -61,9 +61,9 @@ func (s *schema) describe() string {
 	return appendAllowedValues(s.Description, words)
 }
 
-// appendAllowedValues adds the list of allowed values to a description that does not already name them all.
+// appendAllowedValues adds the list of allowed values to a description that does not explain each as "VALUE: meaning".
 func appendAllowedValues(description string, words []string) string {
-	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, w) }) {
+	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, w+":") }) {
 		return description + "; values: " + CodeSpans(words...)
 	}
 	return description

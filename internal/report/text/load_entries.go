@@ -27,7 +27,8 @@ func describePlannedRepeat(p *plan.Plan) []string {
 	if p.Repeat == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s, every %s", quantity.Plural(p.Repeat.Times, "time"), quantity.Duration(p.Repeat.Every))}
+	interval := quantity.Spread{Mean: p.Repeat.Every, Dev: p.Repeat.Spread}
+	return []string{fmt.Sprintf("%s, every %s", quantity.Plural(p.Repeat.Times, "time"), interval)}
 }
 
 // printLoadEntries prints each scheduled change of the load, with its verification and its recovery time.

@@ -68,8 +68,8 @@ var settings = []kind.Setting{
 	{
 		Name: settingReads, Type: kind.Enum, Choices: []string{readsFromLeader, readsFromAnyReplica},
 		Default: readsFromLeader,
-		Doc: "who serves reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader only " +
-			"while it is partitioned",
+		Doc: "who serves reads. leader: the bucket's leader, which is stale only while it is partitioned; " +
+			"direct: any replica, which may be stale",
 	},
 	{
 		Name: settingProcs, Min: 0, Max: 1 << 10, Default: "0",

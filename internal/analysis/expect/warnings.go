@@ -1,0 +1,44 @@
+package expect
+
+import (
+	"fmt"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// Warnings returns a warning for each expectation whose outcome the plan already decides, whatever the store does.
+func Warnings(p *plan.Plan) (warnings []string) {
+	ops := metric.OpNames(p.Load)
+	for _, written := range p.Expect {
+		e, err := Parse(written.Text, ops...)
+		if err != nil || e.Kind != Comparison {
+			continue
+		}
+		subject := fmt.Sprintf("%s:%d: %s", p.File, written.Line, written.Text)
+		if s := e.FindShortfall(p, samplePolicy, e.Reference(), written.Text); s != nil {
+			warnings = append(warnings, s.Warning(subject, "be inconclusive"))
+		} else if s := findRateShortfall(e.Condition, p); s != nil {
+			warnings = append(warnings, s.Warning(subject, "fail"))
+		}
+	}
+	return warnings
+}
+
+// findRateShortfall returns a shortfall if c requires a throughput above the rate that the plan offers.
+func findRateShortfall(c metric.Condition, p *plan.Plan) *metric.Shortfall {
+	if c.Name != metric.Throughput || c.Limit.Form != metric.Rate || c.Cmp[0] != '>' {
+		return nil
+	}
+	f, ok := c.Forecast(p)
+	if !ok || f.AtMost()/f.Length.Seconds() >= c.Threshold() {
+		return nil
+	}
+	return &metric.Shortfall{
+		// After the baseline, a backlog that drains can raise the throughput above the offered rate.
+		Certain: c.Period.BeforeFaults() || c.Period == metric.Phase("run"),
+		Problem: fmt.Sprintf("the load offers only %s/s %s", quantity.ThreeDigits(f.Ops/f.Length.Seconds()), f.Period),
+		Remedy:  "raise workload.load.rate, or lower the limit",
+	}
+}

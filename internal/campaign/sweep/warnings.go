@@ -1,0 +1,55 @@
+package sweep
+
+import (
+	"strings"
+
+	"brownout/internal/analysis/metric"
+	"brownout/scenarios"
+)
+
+// maxSettingsToCheck limits how many settings [Design.Warnings] resolves into plans, so that a dry run stays fast.
+const maxSettingsToCheck = 32
+
+// Warnings returns a warning for the main metric and for each limit if some trials will have too little data for it. A
+// trial reports a percentile of however few operations it has, so without the warning the mistake would go unnoticed.
+func (d *Design) Warnings() (warnings []string) {
+	if d.Sweep.Stairs > 0 || d.FindsStabilityMap { // the scenario's timeline does not give the length of these trials
+		return nil
+	}
+	var goals []Limit
+	if text := d.Sweep.Until.Text; text != "" {
+		goals = append(goals, Limit{Text: text, Metric: d.Metric})
+	}
+	goals = append(goals, d.Limits...)
+	worst := make([]*metric.Shortfall, len(goals))
+	worstSetting := make([]Setting, len(goals))
+	checked := min(len(d.settings), maxSettingsToCheck)
+	for k := 0; k < checked && goals != nil; k++ {
+		setting := d.settings[k*(len(d.settings)-1)/max(checked-1, 1)]
+		sc, _, err := d.Sweep.Scenario(setting.Levels)
+		if err != nil {
+			continue // [New] has reported invalid settings
+		}
+		p, err := scenarios.ResolveBrief(sc, sc.Seed, "")
+		if err != nil {
+			continue
+		}
+		for i, goal := range goals {
+			reference := goal.Metric.Reference()
+			if d.sharesCluster() { // the pauses between trials serve as baselines
+				reference = ""
+			}
+			s := goal.Metric.FindShortfall(p, metric.SamplePolicy{MinTailOps: 1}, reference, goal.Text)
+			if s != nil && (worst[i] == nil || s.Factor > worst[i].Factor) {
+				worst[i], worstSetting[i] = s, setting
+			}
+		}
+	}
+	for i, s := range worst {
+		if s != nil {
+			outcome := strings.TrimSuffix("have too little data at "+d.Label(worstSetting[i]), " at ")
+			warnings = append(warnings, s.Warning(goals[i].Text, outcome))
+		}
+	}
+	return warnings
+}
