@@ -96,7 +96,7 @@ func (s *spec) fieldNames() []string {
 func (s *spec) describeExpected() string {
 	switch {
 	case s.scalar != nil && len(s.fields) > 0:
-		return s.scalar.example + " or fields: " + strings.Join(s.fieldNames(), ", ")
+		return s.scalar.example + " or fields: " + s.summarizeFields()
 	case s.scalar != nil:
 		return s.scalar.example
 	case s.itemSpec != nil:
@@ -104,7 +104,32 @@ func (s *spec) describeExpected() string {
 	case s.specForKey != nil:
 		return "a mapping of names to values"
 	}
-	return "fields: " + strings.Join(s.fieldNames(), ", ")
+	return "fields: " + s.summarizeFields()
+}
+
+// maxListedFields is the maximum number of fields that an error message lists.
+const maxListedFields = 13
+
+// summarizeFields lists the fields of s for an error message. It abbreviates a long list.
+func (s *spec) summarizeFields() string {
+	names := s.fieldNames()
+	if len(names) <= maxListedFields {
+		return strings.Join(names, ", ")
+	}
+	if s.oneOf != nil {
+		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(s.oneOf, name) })
+		return strings.Join(names, ", ") + " and " + s.summarizeOneOf()
+	}
+	const shown = 7
+	return fmt.Sprintf("%s and %d more (see brownout schema)", strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// summarizeOneOf describes the fields of s.oneOf for an error message.
+func (s *spec) summarizeOneOf() string {
+	if slices.Contains(s.oneOf, "disk.delay") {
+		return "a fault such as disk.delay (see brownout help faults)"
+	}
+	return "one of " + strings.Join(s.oneOf, ", ")
 }
 
 // A sourceSpan is the position of a YAML node in the file, and the node's width in characters.
@@ -121,8 +146,7 @@ type decoder struct {
 	// reported.
 	failedPaths       []string
 	errs              []*Error
-	corrections       map[string]correctionSet // candidate corrections, by the path of the error
-	enclosingMappings []mappingRef             // mappings around the node that is being decoded, outermost first
+	enclosingMappings []mappingRef // mappings around the node that is being decoded, outermost first
 }
 
 // A mappingRef identifies a mapping of the scenario by its spec and its path.
@@ -189,7 +213,8 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	case isText && s.scalar != nil:
 		if err := s.scalar.parse(text); err != nil {
 			p := problemAt(path, err)
-			d.addError(path, n.At, n.Width(), p.msg, p.hint).suggestion = p.suggestion
+			e := d.addError(path, n.At, n.Width(), p.msg, p.hint)
+			e.suggestion, e.corrections, e.fallbackHint = p.suggestion, p.corrections, p.hint
 			// Here a scalar is allowed only as a shorthand for a mapping. The user may therefore have meant this value
 			// for one of the mapping's fields.
 			if s.scalar.enum != nil {
@@ -203,8 +228,11 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		} else if n.Kind == yamldoc.Mapping && s.scalar != nil && len(n.Keys) == 1 {
 			hint = "quote text that contains a colon"
 		}
-		d.addError(path, n.At, n.Width(), fmt.Sprintf("%s is %s; expected %s", lastFieldName(path), n.Kind,
-			s.describeExpected()), hint)
+		found := fmt.Sprintf("%s is %s", lastFieldName(path), n.Kind)
+		e := d.addError(path, n.At, n.Width(), found+"; expected "+s.describeExpected(), hint)
+		if s.fields != nil {
+			e.shortMsg = found + "; expected a mapping"
+		}
 		d.offerShapeCorrections(n, s, path)
 	}
 }
@@ -328,7 +356,7 @@ func (d *decoder) decodeMapping(n *yamldoc.Node, s *spec, path string) {
 	}
 	if len(s.oneOf) > 0 && !slices.ContainsFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok }) &&
 		!d.decodeFailed(path) {
-		d.addError(path, n.At, n.Width(), "no "+s.oneOfNoun+" in this entry", "add one of "+strings.Join(s.oneOf, ", "))
+		d.addError(path, n.At, n.Width(), "no "+s.oneOfNoun+" in this entry", "add "+s.summarizeOneOf())
 	}
 }
 

@@ -24,8 +24,15 @@ type Error struct {
 	Code    string // [UnknownField], [DuplicateField], or "" for any other problem
 	Hint    string // suggested fix; may be empty
 	Err     error  // underlying error, if the cause is outside the scenario
+	// Corrected is the entry that contains the error, as YAML, with corrections that are known to make it valid. It
+	// may be empty, and it may span several lines.
+	Corrected string
 
-	suggestion *suggestion // the replacement values that Msg or Hint proposes; nil if there are none
+	suggestion   *suggestion  // the replacement values that Msg or Hint proposes; nil if there are none
+	corrections  []correction // edits that might remove the error, the most likely first
+	fallbackHint string       // the hint if none of the corrections works
+	shortMsg     string       // replaces Msg if a correction is shown; may be empty
+	unknownField string       // the name of the field, if Code is [UnknownField]
 }
 
 // Values of [Error.Code].
@@ -34,7 +41,7 @@ const (
 	DuplicateField = "duplicate_field"
 )
 
-// Error returns the position, message, hint and excerpt.
+// Error returns the position, message, hint, excerpt and corrected entry.
 func (e *Error) Error() string {
 	var b strings.Builder
 	switch {
@@ -46,11 +53,17 @@ func (e *Error) Error() string {
 		fmt.Fprintf(&b, "%s: ", e.Path)
 	}
 	b.WriteString(shortenMessage(e.Msg))
-	if e.Hint != "" {
+	if e.Hint != "" && e.Hint != "write "+strings.TrimPrefix(e.Corrected, "- ") {
 		b.WriteString(" — " + shortenMessage(e.Hint))
 	}
 	if e.Excerpt != "" {
 		b.WriteString("\n" + e.Excerpt)
+	}
+	if e.Corrected != "" {
+		b.WriteString("\n  Corrected:")
+		for line := range strings.SplitSeq(e.Corrected, "\n") {
+			b.WriteString("\n" + correctedIndent + secret.Mask(secret.MaskSource(line)))
+		}
 	}
 	return b.String()
 }

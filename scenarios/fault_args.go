@@ -105,7 +105,7 @@ func parseTimeline(src string, t plan.Target) (*Scenario, error) {
 	if errs == nil {
 		return s, nil
 	}
-	return nil, verifyHints(doc.root, errs, d.corrections, func(root *yamldoc.Node) Errors {
+	return nil, verifyHints(doc.root, errs, func(root *yamldoc.Node) Errors {
 		_, errs := (&decoder{spans: map[string]sourceSpan{}}).decodeTimeline(root, t)
 		return errs
 	})
@@ -123,8 +123,11 @@ func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, 
 	for _, p := range full.validateWithRemedies() {
 		if strings.HasPrefix(p.path, "timeline") && !d.decodeFailed(p.path) &&
 			!slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
-			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint, suggestion: p.suggestion})
+			d.errs = append(d.errs, p.toError())
 		}
+	}
+	for _, e := range d.errs {
+		e.Line = 0 // The position is in a generated file, whose corrected entry would not help the user.
 	}
 	return &full, d.errs
 }

@@ -220,6 +220,9 @@ func workloadSpec(w *Workload) *spec {
 		"jitter":       "write workload.load.jitter",
 		"retry_budget": "write workload.load.retry_budget",
 		"preload":      "write workload.keys.preload",
+		"stages":       useTimelineHint + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
+		"read_ratio":   "the share of reads is part of the mix: write mix: {get: 90%, put: 10%}",
+		"duration":     "the timeline sets the length of a run: write timeline: {baseline: 30s}",
 	}
 	return &spec{doc: "client workload", rejectedKeys: misplacedKeys, fields: append([]field{
 		{"kind", false, textSpec("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,

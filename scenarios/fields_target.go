@@ -81,6 +81,8 @@ func validateTargetKind(kind string) error {
 	if _, ok := target.LookupKind(kind); ok {
 		return nil
 	}
-	return newUnknownWordProblem(fmt.Sprintf("unknown target %q", kind), kind, target.Names(),
+	p := newUnknownWordProblem(fmt.Sprintf("unknown target %q", kind), kind, target.Names(),
 		"valid kinds: "+strings.Join(target.Names(), ", ")+"; exec runs any program")
+	p.corrections = correctionsOfServer(kind)
+	return p
 }

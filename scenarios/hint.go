@@ -3,6 +3,7 @@ package scenarios
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"brownout/internal/nearest"
@@ -10,112 +11,30 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A correction is an edit of a scenario file that might remove an error. It is suggested to the user only if it causes
-// no new error.
-type correction struct {
-	hint string // the text that suggests this correction to the user
-	// name is the field or value that the correction introduces. If the correction causes another error, the hint
-	// becomes "the closest is NAME". An empty name suppresses that hint.
-	name     string
-	removeAt keyLocation   // the entry to remove, if any
-	addAt    keyLocation   // the entry to add, if any; with an empty key, the node to replace
-	value    *yamldoc.Node // the new value; nil to reuse the value of the removed entry
-}
-
-// A keyLocation identifies an entry of a YAML mapping: parent is the path of the mapping, and key is the entry's key. A
-// key may contain dots.
-type keyLocation struct{ parent, key string }
-
-func (l keyLocation) path() string { return strings.TrimSuffix(joinPath(l.parent, l.key), ".") }
-
-// A correctionSet lists the candidate corrections of one error, the most likely first.
-type correctionSet struct {
-	corrections    []correction
-	unverifiedHint string // the error's hint until the corrections have been tried
-	fallbackHint   string // the hint if no correction applies
-}
-
-// offerCorrections attaches candidate corrections to the most recent error. fallback is the hint if none of them
-// applies.
-func (d *decoder) offerCorrections(fallback string, corrections ...correction) {
-	if d.corrections == nil {
-		d.corrections = map[string]correctionSet{}
-	}
-	e := d.errs[len(d.errs)-1]
-	e.Hint = fallback
-	if i := slices.IndexFunc(corrections, func(c correction) bool { return c.name != "" }); i >= 0 {
-		e.Hint = corrections[i].hint
-	}
-	d.corrections[e.Path] = correctionSet{corrections, e.Hint, fallback}
-}
-
-func scalarNode(text string) *yamldoc.Node { return &yamldoc.Node{Kind: yamldoc.Scalar, Text: text} }
-
-// apply applies the correction to the tree. It returns false if the tree lacks a location that c refers to.
-func (c correction) apply(root *yamldoc.Node) bool {
-	entry := yamldoc.Entry{Key: c.addAt.key, Value: c.value}
-	if c.removeAt.key != "" {
-		n := root.Find(c.removeAt.parent)
-		if n == nil || n.Entry(c.removeAt.key) == nil {
-			return false
-		}
-		entry.At = n.Entry(c.removeAt.key).At
-		entry.Value = cmp.Or(c.value, n.Entry(c.removeAt.key).Value)
-		n.Keys = slices.DeleteFunc(n.Keys, func(e yamldoc.Entry) bool { return e.Key == c.removeAt.key })
-	}
-	if c.addAt == (keyLocation{}) {
-		return true
-	}
-	n := ensurePath(root, c.addAt.parent)
-	switch {
-	case n == nil:
-		return false
-	case c.addAt.key == "":
-		*n = *entry.Value
-		return true
-	}
-	n.Keys = append(n.Keys, entry)
-	return n.Kind == yamldoc.Mapping
-}
-
-// ensurePath returns the node at path, and creates any missing mappings on the way. It returns nil if an ancestor is
-// not a mapping.
-func ensurePath(root *yamldoc.Node, path string) *yamldoc.Node {
-	if n := root.Find(path); n != nil {
-		return n
-	}
-	dot := strings.LastIndexByte(path, '.')
-	parentNode := ensurePath(root, path[:max(dot, 0)])
-	if parentNode == nil || parentNode.Kind != yamldoc.Mapping {
-		return nil
-	}
-	n := &yamldoc.Node{Kind: yamldoc.Mapping, At: parentNode.At}
-	parentNode.Keys = append(parentNode.Keys, yamldoc.Entry{Key: path[dot+1:], At: parentNode.At, Value: n})
-	return n
-}
-
-// Each attempt to verify a hint validates the whole file again, so both the number of attempts and the total number of
-// bytes that they validate are limited.
+// Each attempt to verify a correction validates the whole file again, so both the number of attempts and the total
+// number of bytes that they validate are limited.
 const (
-	maxHintAttempts     = 60
-	maxHintAttemptBytes = 256 << 10
+	maxHintAttempts      = 400
+	maxHintAttemptBytes  = 512 << 10
+	maxAttemptsPerSearch = 120
+	maxAttemptsToImprove = 30
 )
 
-// A hintVerifier tests whether suggested corrections work, by applying each to a copy of the YAML tree and validating
-// the copy.
+// A hintVerifier searches for corrections that work, by applying them to copies of the YAML tree and validating the
+// copies.
 type hintVerifier struct {
+	// root is the tree with the repairs that have been found so far, and errs are its errors.
 	root *yamldoc.Node
-	errs Errors // errors of the unchanged tree
+	errs Errors
 	// check returns the errors of a tree.
 	check        func(root *yamldoc.Node) Errors
 	attemptsLeft int
 }
 
-// verifyHints replaces each hint in errs that would cause a new error if the user followed it. If a working correction
-// also removes other errors, those errors are dropped. check returns the errors of a YAML tree.
-func verifyHints(
-	root *yamldoc.Node, errs Errors, corrections map[string]correctionSet, check func(*yamldoc.Node) Errors,
-) Errors {
+// verifyHints rewrites errs so that one mistake has one error, whose advice is known to work. It repairs each invalid
+// entry of the file, such as a fault, on a copy of the tree. It sets [Error.Corrected] to the result, and drops the
+// errors that had the same cause. check returns the errors of a YAML tree.
+func verifyHints(root *yamldoc.Node, errs Errors, check func(*yamldoc.Node) Errors) Errors {
 	if len(errs) == 0 {
 		return nil
 	}
@@ -127,91 +46,191 @@ func verifyHints(
 		v.errs = append(v.errs, new(*e))
 	}
 	redundant := map[*Error]bool{}
-	for i, e := range errs[:min(len(errs), maxPrintedErrors)] {
-		o, ok := corrections[e.Path]
-		if redundant[e] {
+	visited := map[*Error]bool{}
+	for _, first := range errs[:min(len(errs), maxPrintedErrors)] {
+		if visited[first] || redundant[first] {
 			continue
 		}
-		if !ok {
-			v.verifySuggestion(e)
-			continue
+		var group Errors
+		for _, e := range errs {
+			if !redundant[e] && entryPath(e.Path) == entryPath(first.Path) {
+				visited[e] = true
+				group = append(group, e)
+			}
 		}
-		hint, remaining, works := v.chooseCorrection(o)
-		e.Hint = strings.TrimSuffix(e.Hint, o.unverifiedHint) + hint
-		for k, other := range v.errs {
-			stays := func(l *Error) bool { return l.Msg == other.Msg }
-			if works && k != i && !slices.ContainsFunc(remaining, stays) {
-				redundant[errs[k]] = true
+		before := v.errs
+		kept := v.explainEntry(group)
+		for _, e := range errs {
+			removed := before.contains(e) && !v.errs.contains(e)
+			if !slices.Contains(kept, e) && (slices.Contains(group, e) || removed) {
+				redundant[e] = true
 			}
 		}
 	}
-	return slices.DeleteFunc(errs, func(e *Error) bool { return redundant[e] })
+	errs = slices.DeleteFunc(errs, func(e *Error) bool { return redundant[e] })
+	dropRepeatedLists(errs)
+	return errs
 }
 
-// tryCorrection applies c to a copy of the tree and returns all remaining errors and the subset that is new. ok is
-// false if c does not apply or no attempts are left.
-func (v *hintVerifier) tryCorrection(c correction) (remaining, newErrs Errors, ok bool) {
-	if v.attemptsLeft == 0 {
-		return nil, nil, false
+// entryPath returns the path of the entry that contains path. An entry is an item of a list, such as a fault or an
+// expectation, or else a top-level field.
+func entryPath(path string) string {
+	if i := strings.IndexByte(path, ']'); i >= 0 {
+		return path[:i+1]
 	}
-	v.attemptsLeft--
-	root := v.root.Clone()
-	if !c.apply(root) {
-		return nil, nil, false
-	}
-	remaining = v.check(root)
-	for _, e := range remaining {
-		known := slices.ContainsFunc(v.errs, func(k *Error) bool { return k.Msg == e.Msg })
-		if to := c.addAt.path(); !known || (to != "" && (e.Path == to || isDescendantPath(e.Path, to))) {
-			newErrs = append(newErrs, e)
-		}
-	}
-	return remaining, newErrs, true
+	field, _, _ := strings.Cut(path, ".")
+	return field
 }
 
-// chooseCorrection returns the hint of the first correction that causes no new error, and the errors that remain after
-// that correction. If no correction works, the hint names the best candidate and the error that it causes.
-func (v *hintVerifier) chooseCorrection(o correctionSet) (hint string, remaining Errors, works bool) {
-	hint = o.fallbackHint
-	bestScore := 0
-	for _, c := range o.corrections {
-		remaining, newErrs, ok := v.tryCorrection(c)
-		switch {
-		case !ok:
-		case len(newErrs) == 0:
-			return c.hint, remaining, true
-		case c.name == "" || (newErrs[0].Path == c.addAt.path() && newErrs[0].Code == UnknownField):
-		case bestScore == 0 || errorScore(newErrs) < bestScore:
-			bestScore = errorScore(newErrs)
-			hint = closestCorrectionHint(c.name, newErrs[0])
-		}
-	}
-	return hint, nil, false
+// contains reports whether the list has an error with the path and message of other.
+func (e Errors) contains(other *Error) bool {
+	return slices.ContainsFunc(e, func(one *Error) bool { return one.Path == other.Path && one.Msg == other.Msg })
 }
 
-// errorScore rates the errors that a correction causes; lower is better. An unknown field counts twice, because it
-// indicates that the user meant something else.
-func errorScore(errs Errors) int {
-	n := len(errs)
+// dropRepeatedLists removes a hint that lists choices, such as the valid fields, if an earlier error has the same hint.
+func dropRepeatedLists(errs Errors) {
+	seen := map[string]bool{}
 	for _, e := range errs {
-		if e.Code == UnknownField {
-			n++
+		if seen[e.Hint] && strings.Count(e.Hint, ", ") >= 2 {
+			e.Hint = ""
 		}
+		seen[e.Hint] = true
 	}
-	return n
 }
 
-// closestCorrectionHint returns the hint for a correction that is the best candidate but would cause another error. The
-// hint names both the correction and that error.
+// explainEntry sets the hints of the errors of one entry, and returns the errors that are worth reporting.
+func (v *hintVerifier) explainEntry(group Errors) (kept Errors) {
+	needsSearch := func(e *Error) bool { return e.Line > 0 || e.corrections == nil || !e.corrections[0].isRemedy }
+	if !slices.ContainsFunc(group, needsSearch) {
+		return group // The hints have been verified, and there is no entry in a file to show.
+	}
+	r, ok := v.search(group)
+	if !ok {
+		return v.explainSeparately(group, r)
+	}
+	kept = r.distinctMistakes(group)
+	last := kept[len(kept)-1]
+	if last.Line > 0 { // An error in an override or in a command line has no entry in a file.
+		last.Corrected = formatChanges(v.root, r.root)
+	}
+	switch {
+	case len(r.steps) == len(kept):
+		for _, e := range kept {
+			own := *r
+			own.steps = slices.DeleteFunc(slices.Clone(r.steps), func(s step) bool { return !(Errors{s.err}).contains(e) })
+			v.setHint(e, &own, true)
+		}
+	case last.Corrected == "":
+		v.setHint(kept[0], r, true)
+	default:
+		for _, e := range kept {
+			if e.isCorrectable() {
+				e.Hint = ""
+			}
+			if e.suggestion != nil {
+				e.shortMsg = e.suggestion.msgWithoutChoices
+			}
+		}
+		last.Hint = cmp.Or(r.caveats(), last.Hint)
+		nameUnknownFields(kept[0], slices.DeleteFunc(slices.Clone(group), kept.contains))
+	}
+	if last.Corrected != "" {
+		kept[0].Msg = cmp.Or(kept[0].shortMsg, kept[0].Msg)
+	}
+	v.root, v.errs = r.root, r.errs
+	return kept
+}
+
+// explainSeparately is like explainEntry for an entry that cannot be made valid. Some of its errors may still have a
+// correction. closest is the most promising correction of the whole entry, or nil.
+func (v *hintVerifier) explainSeparately(group Errors, closest *repair) (kept Errors) {
+	if closest != nil {
+		// If that correction removes several errors, they are one mistake.
+		if removed := slices.DeleteFunc(slices.Clone(group), closest.errs.contains); len(removed) > 1 {
+			v.setHint(removed[0], closest, false)
+			nameUnknownFields(removed[0], removed[1:])
+			return removed[:1]
+		}
+	}
+	var unknown Errors
+	for _, e := range group {
+		if !v.errs.contains(e) {
+			continue
+		}
+		r, ok := closest, false
+		if len(group) > 1 {
+			r, ok = v.search(Errors{e})
+		}
+		v.setHint(e, r, ok)
+		if ok {
+			v.root, v.errs = r.root, r.errs
+		}
+		// Unknown fields of one mapping that have no correction share a message.
+		isPlain := e.Code == UnknownField && r == nil && e.corrections != nil
+		if isPlain && unknown != nil && unknown[0].Hint == e.Hint {
+			unknown = append(unknown, e)
+			nameUnknownFields(unknown[0], unknown[1:])
+			continue
+		}
+		if isPlain {
+			unknown = Errors{e}
+		}
+		kept = append(kept, e)
+	}
+	return kept
+}
+
+// nameUnknownFields extends the message of e, if e reports an unknown field, by the unknown fields among dropped.
+func nameUnknownFields(e *Error, dropped Errors) {
+	names := []string{strconv.Quote(e.unknownField)}
+	for _, other := range dropped {
+		if other.Code == UnknownField {
+			names = append(names, strconv.Quote(other.unknownField))
+		}
+	}
+	if e.Code == UnknownField && len(names) > 1 {
+		e.Msg = "unknown fields " + strings.Join(names, ", ")
+	}
+}
+
+// setHint sets the hint of e from the result of a search for its repair.
+func (v *hintVerifier) setHint(e *Error, r *repair, works bool) {
+	switch {
+	case e.suggestion != nil && (!works || (len(r.steps) == 1 && r.steps[0].isSuggestion)):
+		v.verifySuggestion(e)
+	case works:
+		var hints []string
+		for _, s := range r.steps {
+			if hint := cmp.Or(s.note, s.hint); hint != "" {
+				hints = append(hints, hint)
+			}
+		}
+		if hints != nil || e.isCorrectable() {
+			e.Hint = strings.Join(hints, "; then ")
+		}
+	case r != nil:
+		e.Msg = cmp.Or(e.shortMsg, e.Msg)
+		e.Hint = closestCorrectionHint(r.steps[0].name, r.obstacle())
+	case e.corrections != nil:
+		e.Hint = e.fallbackHint
+	}
+}
+
+// closestCorrectionHint returns the hint for a correction that is the best candidate but would cause an error that has
+// no correction. The hint names both the correction and that error.
 func closestCorrectionHint(name string, caused *Error) string {
 	if caused.Code == DuplicateField {
 		return "the closest is " + name + ", which is set already; merge the two, or remove one"
 	}
 	msg := caused.Msg
-	if s := caused.suggestion; s != nil && s.msgWithoutChoices != "" {
-		msg = s.msgWithoutChoices // drop the error's own suggestion, which has not been verified
+	if s := caused.suggestion; s != nil {
+		msg = cmp.Or(s.msgWithoutChoices, msg) // drop the error's own suggestion, which has not been verified
+	} else if caused.corrections == nil && caused.Hint != "" {
+		msg += "; " + caused.Hint
+	} else if caused.fallbackHint != "" {
+		msg += "; " + caused.fallbackHint
 	}
-	return "the closest is " + name + ", but then: " + msg
+	return "if you mean " + name + ": " + msg
 }
 
 // A suggestion holds the replacements that an error message proposes for the wrong part of a value.
@@ -232,15 +251,41 @@ func newSpellingSuggestion(s nearest.Suggestion) *suggestion {
 	return &suggestion{wrongText: s.Wrong, replacements: s.Replacements}
 }
 
-// verifySuggestion tries each replacement that e suggests, and removes those that cause a new error from its message
-// or hint.
-func (v *hintVerifier) verifySuggestion(e *Error) {
+// suggestedCorrections returns a correction for each replacement that e suggests. It returns nil if the wrong text
+// cannot be found in the tree.
+func (e *Error) suggestedCorrections(root *yamldoc.Node) (out []correction) {
 	s := e.suggestion
-	if s == nil {
+	n := root.Find(e.Path)
+	if s == nil || n == nil || strings.Count(n.Text, s.wrongText) != 1 {
+		return nil
+	}
+	for _, word := range s.replacements {
+		text := strings.Replace(n.Text, s.wrongText, word, 1)
+		out = append(out, correction{
+			hint: "write " + text, name: word, isSuggestion: true,
+			addAt: keyLocation{parent: e.Path}, value: scalarNode(text),
+		})
+	}
+	return out
+}
+
+// verifySuggestion tries each replacement that e suggests, and removes those that cause a new error from its message
+// or hint. A replacement that cannot be tried is kept, because the parser that suggested it has accepted it.
+func (v *hintVerifier) verifySuggestion(e *Error) {
+	corrections := e.suggestedCorrections(v.root)
+	if corrections == nil {
 		return
 	}
-	good, why := v.workingReplacements(e.Path, s.wrongText, s.replacements)
-	switch {
+	var good []string
+	why := ""
+	for _, c := range corrections {
+		if r := v.try(&repair{root: v.root}, step{c, e}, Errors{e}); r == nil || len(r.pending) == 0 {
+			good = append(good, c.name)
+		} else if why == "" {
+			why = closestCorrectionHint(c.name, r.pending[0])
+		}
+	}
+	switch s := e.suggestion; {
 	case s.msgWithoutChoices == "":
 		e.Hint = cmp.Or(nearest.DidYouMean(good), why)
 	case len(good) > 0:
@@ -249,24 +294,4 @@ func (v *hintVerifier) verifySuggestion(e *Error) {
 		e.Msg = s.msgWithoutChoices
 		e.Hint = why
 	}
-}
-
-// workingReplacements substitutes each of words for the text wrong in the value at path, and returns the words that
-// cause no new error. why describes the error that the first rejected word causes. A word that cannot be tried is kept,
-// because the parser that suggested the word has accepted it.
-func (v *hintVerifier) workingReplacements(path, wrong string, words []string) (good []string, why string) {
-	n := v.root.Find(path)
-	if n == nil || strings.Count(n.Text, wrong) != 1 {
-		return words, ""
-	}
-	for _, w := range words {
-		value := scalarNode(strings.Replace(n.Text, wrong, w, 1))
-		_, newErrs, _ := v.tryCorrection(correction{addAt: keyLocation{parent: path}, value: value})
-		if len(newErrs) == 0 {
-			good = append(good, w)
-		} else if why == "" {
-			why = closestCorrectionHint(w, newErrs[0])
-		}
-	}
-	return good, why
 }

@@ -15,10 +15,17 @@ import (
 // fieldSynonyms maps field names that other tools or other fault kinds use to the scenario fields that the user may
 // have meant. If there are several such fields, the value that the user wrote determines which field is suggested.
 var fieldSynonyms = map[string][]string{
-	"on": {"from"}, "from": {"on"}, "node": {"on", "from"}, "nodes": {"on", "from"}, "target": {"on", "from"},
+	"on": {"from", "isolate"}, "from": {"on"}, "node": selectorFields, "nodes": selectorFields,
+	"target": selectorFields, "targets": selectorFields, "selector": selectorFields, "host": selectorFields,
+	"pod": selectorFields, "pods": selectorFields,
+	"offset": {"add"}, "timeoffset": {"add"}, "correlation": {"corr"}, "toxicity": {"percent"}, "workers": {"burners"},
+	"method": {"op"}, "methods": {"op"}, "path": {"file"}, "name": {"kind"}, "users": {"clients"},
+	"steady_state": {"baseline"}, "ramp_up": {"warmup"}, "rampup": {"warmup"},
+	"events": {"faults"}, "steps": {"faults"}, "nemesis": {"faults"}, "chaos": {"faults"}, "toxics": {"faults"},
+	"experiments": {"faults"}, "slo": {"expect"}, "slos": {"expect"}, "objectives": {"expect"},
 	"source": {"from"}, "src": {"from"}, "destination": {"to"}, "dst": {"to"},
 	"delay": {"add"}, "latency": {"add"}, "by": {"add"}, "duration": {"length", "for", "baseline"}, "start": {"at"},
-	"rate": {"limit", "percent"}, "bandwidth": {"limit"}, "max": {"limit"}, "size": {"limit", "value"},
+	"rate": {"limit", "percent"}, "bandwidth": {"limit"}, "max": {"limit"}, "size": {"limit", "value", "nodes"},
 	"limit": {"percent"}, "loss": {"percent"}, "probability": {"percent"}, "percentage": {"percent"},
 	"operation": {"op"}, "type": {"kind"}, "replicas": {"nodes"}, "count": {"nodes"}, "environment": {"env"},
 	"cmd": {"command"}, "settings": {"config"}, "options": {"config"}, "value_size": {"value"},
@@ -26,6 +33,9 @@ var fieldSynonyms = map[string][]string{
 	"rps": {"rate"}, "qps": {"rate"}, "distribution": {"dist"}, "cooldown": {"recovery"},
 	"thresholds": {"expect"}, "assert": {"expect"}, "assertions": {"expect"}, "expectations": {"expect"},
 }
+
+// selectorFields are the fields that select the nodes of a fault.
+var selectorFields = []string{"on", "from", "isolate"}
 
 // reportUnknownField records an error for the entry e of n, which is not a field of s, together with candidate
 // corrections.
@@ -36,6 +46,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	err := d.addError(from.path(), e.At, len([]rune(e.Key)), cmp.Or(why, fmt.Sprintf("unknown field %q", e.Key)), "")
 	if why == "" {
 		err.Code = UnknownField
+		err.unknownField = e.Key
 	}
 	words := nearest.Matches(key, s.fieldNames())
 	if words != nil {
@@ -47,6 +58,12 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 		return
 	}
 	if len(d.errs) > maxPrintedErrors {
+		return
+	}
+	validFields := "valid fields: " + s.summarizeFields()
+	ofKind, isKindStated := s.correctionsOfKind(n, path)
+	if isKindStated {
+		d.offerCorrections(validFields, ofKind...)
 		return
 	}
 	all := slices.Concat(s.correctionsIntoNestedMappings(n, e, from), d.correctionsIntoAncestors(from))
@@ -69,7 +86,34 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 		}
 		all = append(all, d.correctionsIntoOtherMappings(e, from, name)...)
 	}
-	d.offerCorrections("valid fields: "+strings.Join(s.fieldNames(), ", "), all...)
+	all = slices.Concat(all, ofKind, correctionsOfEndTime(n, e, from),
+		s.correctionsIntoMissingFields(n, e, from))
+	if strings.Contains(path, "[") {
+		// An entry in the format of another tool often has fields without an equivalent.
+		all = append(all, correction{hint: "remove " + e.Key, removeAt: from, discards: true})
+	}
+	d.offerCorrections(validFields, all...)
+}
+
+// correctionsIntoMissingFields returns corrections that rename the entry e to each field that the mapping n needs but
+// lacks.
+func (s *spec) correctionsIntoMissingFields(n *yamldoc.Node, e yamldoc.Entry, from keyLocation) (out []correction) {
+	for _, f := range s.mainFields() {
+		// Any duration is a valid start time, and any word may be a name, so a value says nothing about these fields.
+		if n.Entry(f.name) == nil && f.name != "at" && f.name != "name" && f.spec.acceptsShape(e.Value) {
+			out = append(out, correction{
+				hint:     fmt.Sprintf("write %s: %s instead", f.name, abbreviateValue(e.Value)),
+				removeAt: from, addAt: keyLocation{from.parent, f.name}, isGuess: true,
+			})
+		}
+	}
+	return out
+}
+
+// mainFields returns the required fields of s, and the first of its alternative fields.
+func (s *spec) mainFields() []field {
+	return slices.DeleteFunc(slices.Clone(s.fields),
+		func(f field) bool { return !f.required && slices.Index(s.oneOfCheckedByValidation, f.name) != 0 })
 }
 
 // acceptsShape reports whether s accepts a node of n's kind: a mapping, a list or a scalar.
@@ -189,34 +233,57 @@ func (s *spec) mappingsWithField(name, path string) (out []mappingRef) {
 }
 
 // offerShapeCorrections attaches corrections to the most recent error, which is about a value of the wrong YAML type
-// (scalar, list or mapping). The corrections wrap the value in a list, make it the first field of a mapping, or move it
-// to another field of the same name.
+// (scalar, list or mapping). The corrections wrap the value in a list, make it a field of a mapping, or move it to
+// another field of the same name.
 func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
-	if len(d.enclosingMappings) == 0 || len(d.errs) > maxPrintedErrors || d.errs[len(d.errs)-1].Hint != "" {
+	if len(d.enclosingMappings) == 0 || len(d.errs) > maxPrintedErrors {
 		return
 	}
+	hint := d.errs[len(d.errs)-1].Hint
+	all := append(correctionsOfThresholds(n, path), s.correctionsOfPhrase(n, path)...)
 	from := keyLocation{d.enclosingMappings[len(d.enclosingMappings)-1].path, lastFieldName(path)}
-	if from.path() != path || (s.itemSpec == nil && len(s.fields) == 0) {
-		return
+	if hint == "" && from.path() == path && (s.itemSpec != nil || len(s.fields) > 0) {
+		all = slices.Concat(all, d.correctionsIntoOtherMappings(yamldoc.Entry{Value: n}, from, from.key),
+			s.correctionsByWrapping(n, from))
 	}
-	all := d.correctionsIntoOtherMappings(yamldoc.Entry{Value: n}, from, from.key)
-	wrap := func(text string, value *yamldoc.Node) {
-		all = append(all, correction{
-			hint: "write " + from.key + ": " + text, addAt: keyLocation{parent: path},
-			value: value,
-		})
+	if all != nil {
+		d.offerCorrections(hint, all...)
 	}
+}
+
+// correctionsByWrapping returns corrections that make n, the value at the given location, an item of a list or the
+// value of a field.
+func (s *spec) correctionsByWrapping(n *yamldoc.Node, at keyLocation) (out []correction) {
 	shown := abbreviateValue(n)
 	if n.Kind == yamldoc.Scalar {
 		shown = n.FormatInline()
 	}
+	wrap := func(text string, value *yamldoc.Node) {
+		out = append(out, correction{
+			hint: "write " + at.key + ": " + text, addAt: keyLocation{parent: at.path()}, value: value,
+		})
+	}
 	if s.itemSpec != nil {
 		wrap("["+shown+"]", &yamldoc.Node{Kind: yamldoc.List, Items: []*yamldoc.Node{n}})
-	} else {
-		first := yamldoc.Entry{Key: s.fields[0].name, Value: n}
-		wrap("{"+first.Key+": "+shown+"}", &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{first}})
+		return out
 	}
-	d.offerCorrections("", all...)
+	if n.Text == "true" {
+		wrap("{}", mappingNode())
+	}
+	fields := s.mainFields()
+	if i := slices.IndexFunc(s.fields, func(f field) bool { return f.spec.acceptsShape(n) }); i >= 0 {
+		fields = slices.Insert(fields, 0, s.fields[i])
+	}
+	if isolate := s.findField("isolate"); isolate != nil {
+		fields = slices.Insert(fields, 0, *isolate)
+	}
+	for _, f := range slices.CompactFunc(fields, func(a, b field) bool { return a.name == b.name }) {
+		wrap("{"+f.name+": "+shown+"}", mappingNode(yamldoc.Entry{Key: f.name, Value: n}))
+		if f.name == "kind" {
+			out[len(out)-1].name = "{kind: " + shown + "}"
+		}
+	}
+	return out
 }
 
 // reportMissingField records an error for the required field f, which n lacks.
@@ -233,7 +300,10 @@ func (d *decoder) reportMissingField(n *yamldoc.Node, f field, path string) {
 	if lastFieldName(path) == "memory.limit" {
 		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"
 	}
-	d.offerCorrections("", correction{hint: hint, name: words, addAt: to, value: scalarNode(f.spec.scalar.example)})
+	d.offerCorrections("", correction{
+		hint: hint, name: words, example: f.name, addAt: to,
+		value: scalarNode(f.spec.scalar.example),
+	})
 }
 
 // rejectProgramFields removes the fields that describe a user's program from the spec of a built-in target. If such a
@@ -259,7 +329,7 @@ func rejectProgramFields(sp *spec, n *yamldoc.Node, kind string) {
 		}
 		if n.Entry("command") == nil || n.Entry("kind") != nil {
 			remove := correction{
-				hint: "remove " + f.name, name: "to remove it",
+				hint: "remove " + f.name, name: "to remove it", isGuess: true,
 				removeAt: keyLocation{"target", f.name},
 			}
 			sp.keyCorrections[f.name] = append(sp.keyCorrections[f.name], remove)

@@ -30,7 +30,7 @@ func (doc *document) newUnknownPathError(sp *spec, rest, prefix string) *unknown
 		name = rest[:i]
 	}
 	after := rest[len(name):]
-	u := &unknownPathError{validFields: "valid fields: " + strings.Join(sp.fieldNames(), ", ")}
+	u := &unknownPathError{validFields: "valid fields: " + sp.summarizeFields()}
 	add := func(path string) { u.guesses = append(u.guesses, pathGuess{path, path}) }
 	if n := doc.root.Find(prefix); n != nil && sp.nestedMappingWithField(n, name) != "" {
 		add(joinPath(joinPath(prefix, sp.nestedMappingWithField(n, name)), rest))

@@ -42,12 +42,12 @@ func TestSingleMistakeInAScenarioYieldsOneErrorWithAHint(t *testing.T) {
 		{fault("latency: {on: leader, add: 5ms}"), "", `did you mean "disk.delay"?`},
 		{fault("net.delay: {on: leader, add: 5ms}"), "", "write from: leader instead"},
 		{fault("disk.delay: {on: leader, latency: 5ms}"), "", "write add: 5ms instead"},
-		{"timeline: {baseline: 2s, recovry: 2}", "", "the closest is recovery, but then: 2 has no unit"},
+		{"timeline: {baseline: 2s, recovry: 2}", "", "timeline: {baseline: 2s, recovery: 2s}"},
 		{timeline, "timeout=2s", `did you mean "workload.timeout"?`},
 		{timeline, "load.rate=5/s", `did you mean "workload.load.rate"?`},
 	} {
 		errs := parseErrors("version: 1\nname: x\n"+tt.text, strings.Fields(tt.set)...)
-		if len(errs) != 1 || !strings.HasSuffix(errs[0].Msg+errs[0].Hint, tt.want) {
+		if len(errs) != 1 || (!strings.HasSuffix(errs[0].Msg+errs[0].Hint, tt.want) && errs[0].Corrected != tt.want) {
 			t.Errorf("%s %s: want one error that ends with %q, got:\n%v", tt.text, tt.set, tt.want, errs)
 		}
 	}
@@ -181,7 +181,7 @@ func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 	}
 }
 
-// TestUnitErrorsExplainHowToWriteTheUnit also checks that this advice is not replaced by a generic "the closest is"
+// TestUnitErrorsExplainHowToWriteTheUnit also checks that this advice is not replaced by a generic "if you mean"
 // hint.
 func TestUnitErrorsExplainHowToWriteTheUnit(t *testing.T) {
 	for yaml, want := range map[string]string{
@@ -189,7 +189,7 @@ func TestUnitErrorsExplainHowToWriteTheUnit(t *testing.T) {
 		"expect: ['time_to_recover(f1) < 4']": "4 has no unit; write 4s",
 	} {
 		_, err := Parse([]byte("version: 1\nname: s\n"+yaml+"\n"), "s.yaml")
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "the closest is") {
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "if you mean") {
 			t.Errorf("%s: got %v, want %q", yaml, err, want)
 		}
 	}

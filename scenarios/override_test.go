@@ -112,9 +112,9 @@ func TestInvalidCommandLineOverridesAreRejected(t *testing.T) {
 	for _, tt := range []struct{ set, want string }{
 		{"seed", "--set seed  expected PATH=VALUE"},
 		{"=5", "expected PATH=VALUE"},
-		{"workload.laod.rate=5/s", `--set workload.laod.rate=5/s  workload has no field "laod" — the closest is`},
-		{"rate=5/s", `a scenario has no field "rate" — the closest is workload.load.rate, but then`},
-		{"load.rate=5/s", "the closest is workload.load.rate, but then: workload.load is a value"},
+		{"workload.laod.rate=5/s", `--set workload.laod.rate=5/s  workload has no field "laod" — if you mean`},
+		{"rate=5/s", `a scenario has no field "rate" — if you mean workload.load.rate:`},
+		{"load.rate=5/s", "if you mean workload.load.rate: workload.load is a value"},
 		{"faults[0].at=5s", `did you mean "timeline.faults[0].at"?`},
 		{"timeline.faults.at=5s", "timeline.faults is a list — add an index, such as timeline.faults[0]"},
 		{"timeline.faults[7].at=5s", "timeline.faults[7] does not exist: timeline.faults has 2 entries"},

@@ -256,7 +256,10 @@ func (doc *document) locateError(e *Error) *Error {
 	e.File = doc.name
 	for _, o := range doc.overrides {
 		if e.Path == o.path || isDescendantPath(e.Path, o.path) {
-			return &Error{File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint, suggestion: e.suggestion}
+			return &Error{
+				File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint,
+				suggestion: e.suggestion, corrections: e.corrections, fallbackHint: e.fallbackHint,
+			}
 		}
 	}
 	if e.Line == 0 {
@@ -272,8 +275,8 @@ func (doc *document) locateError(e *Error) *Error {
 				hint += "; " + e.Hint
 			}
 			e.Hint = hint
-			// Drop the suggestion, because verifyHints would otherwise replace the hint about the character.
-			e.suggestion = nil
+			// Drop the corrections, because verifyHints would otherwise replace the hint about the character.
+			e.suggestion, e.corrections = nil, nil
 		}
 	}
 	return e
@@ -307,7 +310,7 @@ func (doc *document) decodeScenario() (*Scenario, Errors) {
 	doc.resolveTracePaths()
 	d := &decoder{spans: map[string]sourceSpan{}}
 	s, errs := doc.decodeAndValidate(d)
-	return s, verifyHints(doc.root, errs, d.corrections, doc.errorsWithTree)
+	return s, verifyHints(doc.root, errs, doc.errorsWithTree)
 }
 
 // errorsWithTree returns the errors that the document would have if its tree were root.
@@ -332,8 +335,8 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 			continue // the decoder has already reported an error in this field or in one that it depends on
 		}
 		m := d.spanOf(p.path)
-		e := &Error{Path: p.path, Line: m.pos.Line, Col: m.pos.Col, Width: m.width, Msg: p.msg, Hint: p.hint}
-		e.suggestion = p.suggestion
+		e := p.toError()
+		e.Line, e.Col, e.Width = m.pos.Line, m.pos.Col, m.width
 		if p.width > 0 {
 			e.Col, e.Width = spanInsideValue(doc.root.Find(p.path), m, p)
 		}

@@ -185,7 +185,7 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"for: 3s, ", "", "{at: 0s, disk.delay: {on: leader, op: fsync, add: 20ms}}", "for is missing", "write for: 10s"},
 	{"for: 3s", "fro: 3s", "fro", "unknown field", `did you mean "for"?`},
 	{"disk.delay: {", "disk.dealy: {", "disk.dealy", "unknown field", `did you mean "disk.delay"?`},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: leader", "leader", "expected fields: on, op, add", ""},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: leader", "leader", "expected a mapping", "your own value for add"},
 	{", disk.delay: {on: leader, op: fsync, add: 20ms}", "", "{at: 0s, for: 3s}", "no fault in this entry", "disk.delay"},
 	{"add: 20ms}", "add: 20ms}, gc.pause: {on: leader, length: 1s}", "gc.pause", "an entry defines one fault", ""},
 	{"add: 20ms", "add: 20", "20", "20 has no unit; write 20ms", ""},
@@ -524,18 +524,28 @@ func TestParseReportsAllErrorsAtOnce(t *testing.T) {
      5 |   keys: {count: 10}
 >    6 |   load: {rat: 100/s}
                   ^^^
+  Corrected:
+    workload: {keys: {count: 10}, load: {rate: 100/s}}
 many.yaml:11:66  20 has no unit; write 20ms
     10 |   faults:
 >   11 |     - {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20}}
                                                                           ^^
+  Corrected:
+    - {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}
 many.yaml:12:3  unknown field "recovry" — did you mean "recovery"?
     11 |     - {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20}}
 >   12 |   recovry: 1s
            ^^^^^^^
-many.yaml:14:5  unexpected "linearisable"; expected linearizable, no acknowledged write is lost, diagnosis, recovers, recovery, p50, p95, p99, p99.9, median, mean, trimmed_mean, max, throughput, errors, unknown, fails, aborts, redeliveries, leader_changes, time_to_recover, time_to_catch_up, service, response, first_answer, min, last, rate or increase — did you mean "linearizable"?
+  Corrected:
+    timeline:
+      recovery: 1s
+      # the other fields stay
+many.yaml:14:5  unexpected "linearisable"; expected a metric or a check — did you mean "linearizable"?
     13 | expect:
 >   14 |   - linearisable
-             ^^^^^^^^^^^^`
+             ^^^^^^^^^^^^
+  Corrected:
+    - linearizable`
 	if err == nil {
 		t.Fatal("no error")
 	}

@@ -117,9 +117,9 @@ func TestErrorHintsSuggestTheIntendedValue(t *testing.T) {
 		{"fault", "memory.limit: {on: n1, limit: 512}", "write 512MiB or 512GiB"},
 		{"fault", "process.kill: {on: n1, restart: 3}", "write 3s"},
 		{"fault", "kill: {on: leader}", `did you mean "process.kill"?`},
-		{"fault", "latency: {on: leader}", "the closest is disk.delay, but then: disk.delay requires one of add, trace"},
+		{"fault", "latency: {on: leader}", "choose your own value for add"},
 		{"workload.load.rate", "\u201c5/s\u201d", "a curly quote (U+201C)"},
-		{"expect[1]", "p99(set) < 5ms", `did you mean p99(put)?`},
+		{"expect[1]", "p99(set) < 5ms", "write p99(put) < 5ms"},
 		{"expect[1]", "diagnosis is disk@leeder", `did you mean "leader"?`},
 		{"expect[1]", "p101 < 5ms", "at most p100"},
 	} {

@@ -19,18 +19,28 @@ import (
 
 // A problem is a validation error at a path of a scenario. It has no position in a file yet.
 type problem struct {
-	path       string
-	msg, hint  string
-	suggestion *suggestion // the replacement values that msg or hint proposes; nil if there are none
-	remedies   []remedy    // candidate corrections of a fault; the corrections that work replace hint
-	start      int         // offset of the invalid part of the value, in characters
-	width      int         // width of the invalid part in characters; 0 if the whole value is invalid
+	path        string
+	msg, hint   string
+	suggestion  *suggestion  // the replacement values that msg or hint proposes; nil if there are none
+	corrections []correction // edits of the file that might remove the problem
+	shortMsg    string       // see [Error.shortMsg]
+	remedies    []remedy     // candidate corrections of a fault; the corrections that work replace hint
+	start       int          // offset of the invalid part of the value, in characters
+	width       int          // width of the invalid part in characters; 0 if the whole value is invalid
 	// dependsOn lists the paths of the fields that the problem depends on. The problem is not reported if one of these
 	// fields could not be decoded.
 	dependsOn []string
 }
 
 func (p problem) Error() string { return p.msg }
+
+// toError converts the problem to an [Error] without a position.
+func (p problem) toError() *Error {
+	return &Error{
+		Path: p.path, Msg: p.msg, Hint: p.hint,
+		suggestion: p.suggestion, corrections: p.corrections, fallbackHint: p.hint, shortMsg: p.shortMsg,
+	}
+}
 
 // newUnknownWordProblem returns the problem for a word that is not in the list known. Its hint suggests similar words,
 // or is fallback if no known word is similar.

@@ -50,10 +50,20 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 	scope := MetricScope(s)
 	expectation, err := expect.Parse(text, scope.Ops...)
 	if e, ok := err.(*metric.Error); ok {
-		return []problem{{
+		p := problem{
 			path: path, msg: e.Msg, hint: e.Hint, suggestion: newSpellingSuggestion(e.Suggestion),
 			start: e.Start, width: e.Width,
-		}}
+		}
+		lastFault := faultID(max(0, len(s.Timeline.Faults)-1))
+		if texts := expect.Translate(text, lastFault, scope.Ops...); texts != nil {
+			p.corrections = []correction{replaceExpectation(path, texts)}
+			p.corrections[0].hint = "write " + strings.Join(texts, " and, as another expectation, ")
+			runes := []rune(e.Text)
+			if slices.Contains(runes[min(e.Start, len(runes)):min(e.Start+e.Width, len(runes))], ' ') {
+				p.shortMsg = "these words are not a limit" // The parser has taken all of them for one quantity.
+			}
+		}
+		return []problem{p}
 	}
 	var out []problem
 	report := func(word, msg, hint string, needs ...string) {

@@ -107,12 +107,18 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	}
 	switch {
 	case len(k.OneOf) > 0 && len(given) == 0:
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
-			k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", dependsOn: []string{k.Name}})
+		out = append(out, problem{
+			path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
+				k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", dependsOn: []string{k.Name},
+			remedies: exampleRemedy(k, k.OneOf),
+		})
 	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf,
 		func(name string) bool { p, _ := findParam(k, name); return f.Params.Has(p.Key()) }):
-		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
-			k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", dependsOn: []string{k.Name}})
+		out = append(out, problem{
+			path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
+				k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", dependsOn: []string{k.Name},
+			remedies: exampleRemedy(k, k.AnyOf),
+		})
 	case len(given) > 1:
 		out = append(out, problem{
 			path: joinPath(k.Name, given[1]),

@@ -63,9 +63,62 @@ func (s *Scenario) validateWithRemedies() []problem {
 		}
 		if offered != nil {
 			p.hint = "write " + strings.Join(offered, ", or ")
+			p.corrections = []correction{remedyCorrection(i, &s.Timeline.Faults[i], offered[0], p.hint)}
 		}
 	}
 	return all
+}
+
+// remedyCorrection converts the result of [Scenario.tryRemedy] for fault i to an edit of the file.
+func remedyCorrection(i int, f *Fault, edits, hint string) correction {
+	kind := f.Kind
+	var changes []yamldoc.Entry // an entry without a value removes the field
+	var names []string
+	for edit := range strings.SplitSeq(edits, " and ") {
+		if name, ok := strings.CutPrefix(edit, "no "); ok {
+			changes = append(changes, yamldoc.Entry{Key: name})
+		} else if fields, err := yamldoc.Parse("{" + edit + "}"); err == nil {
+			changes = append(changes, fields.Keys...)
+			for _, e := range fields.Keys {
+				names = append(names, e.Key)
+			}
+		}
+	}
+	c := correction{hint: hint, example: strings.Join(names, ", "), isRemedy: true}
+	c.overwrites = slices.ContainsFunc(changes, func(e yamldoc.Entry) bool { return e.Value == nil || f.hasField(e.Key) })
+	c.edit = func(root *yamldoc.Node) bool {
+		entry := root.Find(fmt.Sprintf("timeline.faults[%d]", i))
+		if valueOfKey(entry, kind) == nil {
+			return false
+		}
+		for _, change := range changes {
+			n := valueOfKey(entry, kind)
+			if slices.Contains([]string{"at", "when", "for", "profile"}, change.Key) {
+				n = entry
+			}
+			n.Keys = slices.DeleteFunc(n.Keys, func(e yamldoc.Entry) bool { return e.Key == change.Key })
+			if change.Value != nil {
+				n.Keys = append(n.Keys, yamldoc.Entry{Key: change.Key, Value: change.Value.Clone()})
+			}
+		}
+		return true
+	}
+	return c
+}
+
+// hasField reports whether the fault has a value for its duration, a selector or a parameter with the given name.
+func (f *Fault) hasField(name string) bool {
+	k, _ := plan.LookupKind(f.Kind)
+	if p, ok := findParam(k, name); ok {
+		return f.Params.Has(p.Key())
+	}
+	return map[string]bool{"for": f.For != 0, "on": f.On != "", "from": f.From != "", "to": f.To != ""}[name]
+}
+
+// exampleRemedy returns the remedy that gives the first of the named parameters an example value.
+func exampleRemedy(k plan.Kind, names []string) []remedy {
+	p, _ := findParam(k, names[0])
+	return newRemedies(p.Name + ": " + yamldoc.Quote(paramExample(p)))
 }
 
 // tryRemedy applies each edit in r to fault i, and returns the first edit that leaves no problems except those in

@@ -105,7 +105,7 @@ func exitCode(err error) int {
 		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, regardless of the verdict)\n", i, exitInterrupted)
 		return exitInterrupted
 	}
-	fmt.Fprintln(stderr, "brownout:", secret.Mask(plainErrorMessage(err)))
+	fmt.Fprintln(stderr, "brownout:", wrapScenarioErrors(err, secret.Mask(plainErrorMessage(err))))
 	if _, ok := err.(*testbed.DirError); ok {
 		fmt.Fprintln(stderr, "Repeat the command with: --out NEW-DIRECTORY")
 	}

@@ -17,6 +17,8 @@ var synonyms = map[string]string{
 	"del": "delete", "remove": "delete", "compare_and_set": "cas", "compare_and_swap": "cas",
 	"duration": "for", "start": "at", "after": "at", "replicas": "nodes", "concurrency": "clients",
 	"latency": "delay", "slow": "delay", "drop": "loss", "bandwidth": "rate", "crash": "kill", "freeze": "pause",
+	"primary": "leader", "master": "leader", "replica": "follower", "secondary": "follower", "standby": "follower",
+	"register": "kv", "cas-register": "kv", "bank": "txn", "list-append": "txn",
 }
 
 // familySynonyms maps other tools' names for a resource to the first part of a brownout fault name, such as "disk" in
@@ -43,9 +45,9 @@ func splitName(word string) []string {
 	return strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune(".-_", r) })
 }
 
-// findSynonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part
+// SynonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part
 // after the dot. For example, "kill" matches "process.kill".
-func findSynonymMatches(word string, candidates []string) (out []string) {
+func SynonymMatches(word string, candidates []string) (out []string) {
 	names := []string{word, synonyms[word]}
 	if p := splitName(word); len(p) == 2 {
 		for _, effect := range append([]string{p[1], synonyms[p[1]]}, effectSynonyms[p[1]]...) {
@@ -74,7 +76,7 @@ func areBothHalvesClose(word, candidate string) bool {
 // Matches returns all candidates that match word or its synonyms. If there are none, it returns the result of
 // [BestMatch], if any.
 func Matches(word string, candidates []string) []string {
-	if all := slices.Compact(findSynonymMatches(word, candidates)); all != nil {
+	if all := slices.Compact(SynonymMatches(word, candidates)); all != nil {
 		return all
 	}
 	if w := BestMatch(word, candidates); w != "" {
@@ -107,7 +109,7 @@ func MultiWordMatches(name string, candidates []string) (out []string) {
 // never all of them, are inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein
 // distance, Damerau 1964).
 func BestMatch(word string, candidates []string) string {
-	if all := findSynonymMatches(word, candidates); all != nil {
+	if all := SynonymMatches(word, candidates); all != nil {
 		return all[0]
 	}
 	best := ""
@@ -123,6 +125,18 @@ func BestMatch(word string, candidates []string) string {
 		}
 	}
 	return best
+}
+
+// Sorted returns all candidates, the most similar to phrase first. It prefers the candidates that contain more words of
+// phrase, and then those with the closer spelling.
+func Sorted(phrase string, candidates []string) []string {
+	phrase = phrase[:min(len(phrase), maxWordLen)]
+	missingWords := func(candidate string) int {
+		return len(slices.DeleteFunc(strings.Fields(phrase), func(w string) bool { return strings.Contains(candidate, w) }))
+	}
+	return slices.SortedStableFunc(slices.Values(candidates), func(a, b string) int {
+		return cmp.Or(missingWords(a)-missingWords(b), editDistance(phrase, a)-editDistance(phrase, b))
+	})
 }
 
 // A Suggestion lists replacements for a wrong word. It is passed along with the text of a hint, so that a caller with

@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
+	"brownout/internal/escape/secret"
+	"brownout/internal/nearest"
 	"brownout/internal/sys/proc"
 )
 
@@ -60,27 +63,64 @@ func listProcesses(n *cluster.Node) (all []processInfo) {
 	return all
 }
 
+// maxTitleBytes is the length up to which a command line is offered as a name of its process.
+const maxTitleBytes = 60
+
+// names returns the names that select p: the names of its program and script, and its command line or title. A long
+// command line is cut between two words, because [processInfo.matches] accepts any such prefix.
+func (p processInfo) names() []string {
+	program, args, _ := strings.Cut(strings.TrimSpace(strings.Join(p.argv, " ")), " ")
+	title := path.Base(program)
+	for word := range strings.SplitSeq(args, " ") {
+		if len(title)+1+len(word) > maxTitleBytes || secret.Mask(title+" "+word) != title+" "+word {
+			break
+		}
+		title += " " + word
+	}
+	names := []string{p.comm, p.scriptName(), strings.TrimSuffix(path.Base(program), ":"), strings.TrimSpace(title)}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "." || !p.matches(name) })
+}
+
+// namesNearest returns the names that select any of the processes, with the ones that are most like name first.
+func namesNearest(name string, processes []processInfo) (names []string) {
+	for _, p := range processes {
+		names = append(names, p.names()...)
+	}
+	slices.Sort(names)
+	return nearest.Sorted(name, slices.Compact(names))
+}
+
 // pidsByName returns the processes of a node that match name. If there is none, the error lists the names that exist.
 func pidsByName(n *cluster.Node, name string) (pids []int, err error) {
-	var others []string
-	for _, p := range listProcesses(n) {
+	processes := listProcesses(n)
+	for _, p := range processes {
 		if p.matches(name) {
 			pids = append(pids, p.pid)
-		}
-		others = append(others, p.comm)
-		if script := p.scriptName(); script != "" {
-			others = append(others, script)
 		}
 	}
 	switch {
 	case pids != nil:
 		return pids, nil
-	case others == nil:
+	case processes == nil:
 		return nil, fmt.Errorf("%s has no process %q: the node is down", n.Name(), name)
 	}
-	slices.Sort(others)
-	return nil, fault.ErrorWithRemedy(fmt.Sprintf("set process to one of %q", slices.Compact(others)),
+	return nil, fault.ErrorWithRemedy("set process to one of "+quoteNames(namesNearest(name, processes)),
 		"%s has no process %q", n.Name(), name)
+}
+
+// maxListedNames limits the names in an error, because a server may have a process with its own title for each client.
+const maxListedNames = 16
+
+// quoteNames formats names as a list for an error message.
+func quoteNames(names []string) string {
+	var quoted []string
+	for _, name := range names[:min(len(names), maxListedNames)] {
+		quoted = append(quoted, strconv.Quote(name))
+	}
+	if more := len(names) - len(quoted); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(quoted, ", "), more)
+	}
+	return strings.Join(quoted, ", ")
 }
 
 // A pidfdList holds handles of processes. Unlike a pid, a pidfd cannot come to refer to another process.

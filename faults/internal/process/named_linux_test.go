@@ -1,6 +1,7 @@
 package process
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,5 +26,26 @@ func TestProcessIsSelectedByNameCommandLineOrScript(t *testing.T) {
 		if got := (processInfo{comm: tt.comm, argv: strings.Split(tt.argv, "|")}).matches(tt.name); got != tt.want {
 			t.Errorf("%q is %q: %v, want %v", tt.argv, tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestHintForAnUnknownProcessListsTitlesWithTheNearestFirst(t *testing.T) {
+	processes := []processInfo{
+		{comm: "python3", argv: []string{"/usr/bin/python3", "/usr/bin/patroni", strings.Repeat("x", maxTitleBytes)}},
+		{comm: "postgres", argv: []string{"postgres: 15/main: checkpointer "}},
+		{comm: "postgres", argv: []string{"postgres: 15/main: walwriter "}},
+		{comm: "sleep", argv: []string{""}},
+	}
+	names := namesNearest("postgres: walwriter", processes)
+	if names[0] != "postgres: 15/main: walwriter" {
+		t.Errorf("the first of %q is not the title of the WAL writer", names)
+	}
+	slices.Sort(names)
+	want := []string{
+		"patroni", "postgres", "postgres: 15/main: checkpointer", "postgres: 15/main: walwriter", "python3",
+		"python3 /usr/bin/patroni", "sleep",
+	}
+	if !slices.Equal(names, want) {
+		t.Errorf("names = %q, want %q", names, want)
 	}
 }

@@ -63,7 +63,9 @@ func (p *parser) parseExpression() (Expression, error) {
 	}
 	starts := []string{string(Linearizable), string(Durable), "diagnosis", "recovers", "recovery"}
 	starts = append(starts, metric.QueryStartWords()...)
-	return Expression{}, p.UnexpectedWordError(first, metric.JoinWithOr(starts), slices.Concat(starts, checkNames())...)
+	err := p.UnexpectedWordError(first, "a metric or a check", slices.Concat(starts, checkNames())...).(*metric.Error)
+	err.Hint = cmp.Or(err.Hint, "examples are p99 < 20ms, errors < 1%, recovers and linearizable")
+	return Expression{}, err
 }
 
 // parseDiagnosis parses this rule:

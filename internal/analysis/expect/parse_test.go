@@ -89,7 +89,7 @@ func TestParseErrorsPointAtTheInvalidWord(t *testing.T) {
 	for _, tt := range []struct{ in, at, msg, hint string }{
 		{"p99(put) durign disk.delay < 3x baseline", "durign", "expected during, in or", "during"},
 		{"p99(putt) < 5ms", "putt", "expected get, put", "put"},
-		{"p0 < 5ms", "p0", "expected linearizable", "above p0"},
+		{"p0 < 5ms", "p0", "expected a metric or a check", "above p0"},
 		{"time_to_recover(f1) < 5", "5", "write 5s;", ""},
 		{"linearisable", "linearisable", "expected", "linearizable"},
 		{"linearizable please", "please", "the end of the expectation", ""},
@@ -115,7 +115,7 @@ func TestParseErrorsPointAtTheInvalidWord(t *testing.T) {
 		{"p99 != 5ms", "!=", "a comparison", ""},
 		{"p99", " ", "is incomplete; expected a comparison", ""},
 		{"p99 <", " ", "is incomplete; expected a duration", ""},
-		{"", " ", "is incomplete", ""},
+		{"", " ", "is incomplete", "examples are"},
 		{"service throughput > 5/s", "throughput", "expected p50", ""},
 		{"service p99 of response < 5ms", "response", "is given twice", ""},
 		{"p99 of put < 5ms", "put", "service, response or a shard", ""},

@@ -63,7 +63,7 @@ func TestSyntaxErrorUnderlinesTheInvalidWords(t *testing.T) {
 		{"recovery metastable", "metastable", `expected "is"`},
 		{"recovery is slow", "slow", "expected recovered, draining, metastable or unavailable"},
 		{"diagnosis in baseline disk", "disk", "expected during, in or is"},
-		{"p99x", "p99x", "recovery, p50"},
+		{"p99x", "p99x", "a metric or a check"},
 	} {
 		_, err := Parse(tt.text)
 		e, ok := errors.AsType[*metric.Error](err)

@@ -177,7 +177,7 @@ func (p *Parser) parseFault() (string, error) {
 		isEntryName(w.Text) {
 		return w.Text, nil
 	}
-	return "", p.UnexpectedWordError(w, "a fault's kind ("+strings.Join(faultAndActionKinds(), ", ")+") or id (f1)",
+	return "", p.UnexpectedWordError(w, "a fault's kind (such as disk.delay) or id (f1)",
 		faultAndActionKinds()...)
 }
 
@@ -209,7 +209,7 @@ func (p *Parser) ParsePeriod(follow ...string) (Period, error) {
 		fault, err := p.parseFault()
 		if err != nil {
 			return Period{}, p.UnexpectedWordError(name,
-				"a fault ("+strings.Join(faultAndActionKinds(), ", ")+", or f1) or a phase ("+
+				"a fault (such as disk.delay or f1) or a phase ("+
 					strings.Join(phaseNames, ", ")+")", append(faultAndActionKinds(), phaseNames...)...)
 		}
 		return Period{DuringFault, fault}, nil

@@ -1,0 +1,218 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/target/program"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+// This file has the corrections that translate an entry from the format of another tool, such as Chaos Mesh,
+// Toxiproxy, Jepsen or k6. Each only changes the entry's structure, and leaves names and units to further corrections.
+
+// kindKeys are the keys under which other tools name the kind of a fault.
+var kindKeys = []string{"type", "kind", "action", "fault", "nemesis", "toxic", "name", "f"}
+
+// faultSynonyms maps other tools' names of faults to fault kinds, where [nearest.Matches] does not find the kind.
+var faultSynonyms = map[string]string{
+	"reset_peer": "net.reset", "timeout": "net.halfopen", "blackhole": "net.partition", "isolate": "net.partition",
+	"split-brain": "net.partition", "hammer-time": "process.pause", "sigstop": "process.pause",
+	"sigkill": "process.kill", "sigterm": "process.term", "time": "clock.skew", "clock": "clock.skew",
+	"bitflip": "disk.damage", "dns": "dns.error",
+}
+
+// kindsNamedBy returns the kinds that words may name, either in pairs, such as network and delay, or alone.
+func kindsNamedBy(words, kinds []string) []string {
+	words = words[:min(len(words), 8)]
+	for _, family := range words {
+		for _, effect := range words {
+			if found := nearest.SynonymMatches(family+"."+effect, kinds); found != nil {
+				return found
+			}
+		}
+	}
+	for _, word := range words {
+		if found := nearest.SynonymMatches(cmp.Or(faultSynonyms[word], word), kinds); found != nil {
+			return found
+		}
+	}
+	for _, word := range words {
+		first, _, _ := strings.Cut(word, "-") // as in partition-random-halves
+		if found := nearest.SynonymMatches(first, kinds); found != nil {
+			return found
+		}
+		if strings.Contains(word, ".") && nearest.BestMatch(word, kinds) != "" {
+			return []string{nearest.BestMatch(word, kinds)}
+		}
+	}
+	return nil
+}
+
+// correctionsOfKind returns corrections for an entry n that lacks a key for its kind, such as
+// {type: disk.delay, on: leader}. They add that key, and move the fields that do not belong to the entry below it.
+// isStated reports whether the entry names the kind under one of [kindKeys], which rules out other corrections.
+func (s *spec) correctionsOfKind(n *yamldoc.Node, path string) (out []correction, isStated bool) {
+	if s.oneOf == nil || slices.ContainsFunc(s.oneOf, func(kind string) bool { return n.Entry(kind) != nil }) {
+		return nil, false
+	}
+	var kindValues, keys []string
+	var own, params []yamldoc.Entry
+	isDotted := func(e yamldoc.Entry) bool { return strings.Contains(e.Key, ".") }
+	var classify func(entries []yamldoc.Entry)
+	classify = func(entries []yamldoc.Entry) {
+		for _, e := range entries {
+			key := strings.ToLower(e.Key)
+			isOwn := func(name string) bool { return s.findField(name) != nil }
+			switch {
+			case isOwn(key) || slices.ContainsFunc(fieldSynonyms[key], isOwn) || key == "until" || key == "end":
+				own = append(own, e)
+			case e.Value.Kind == yamldoc.Mapping:
+				keys = append(keys, key)
+				classify(e.Value.Keys)
+			case key == "name" && slices.ContainsFunc(n.Keys, isDotted):
+				// The name is a label, because another key is a misspelled kind.
+			case slices.Contains(kindKeys, key):
+				kindValues = append(kindValues, strings.TrimSuffix(strings.ToLower(e.Value.Text), "chaos"))
+			default:
+				keys = append(keys, key)
+				params = append(params, e)
+			}
+		}
+	}
+	classify(n.Keys)
+	kinds := kindsNamedBy(kindValues, s.oneOf)
+	isStated = kinds != nil
+	if !isStated {
+		kinds = kindsNamedBy(append(kindValues, keys...), s.oneOf)
+	}
+	for _, kind := range kinds {
+		entry := mappingNode(append(slices.Clip(own), yamldoc.Entry{Key: kind, Value: mappingNode(params...)})...)
+		out = append(out, correction{
+			hint: "write " + kind + ": {...}", name: "the key " + kind,
+			addAt: keyLocation{parent: path}, value: entry,
+		})
+	}
+	return out, isStated
+}
+
+// correctionsOfPhrase returns corrections for an entry that is a phrase such as "kill leader".
+func (s *spec) correctionsOfPhrase(n *yamldoc.Node, path string) (out []correction) {
+	word, rest, _ := strings.Cut(strings.ToLower(n.Text), " ")
+	value := mappingNode()
+	if rest != "" {
+		value = scalarNode(strings.TrimPrefix(rest, "the "))
+	}
+	for _, kind := range kindsNamedBy([]string{word}, s.oneOf) {
+		out = append(out, correction{
+			hint: "write " + kind + ": {...}", addAt: keyLocation{parent: path},
+			value: mappingNode(yamldoc.Entry{Key: kind, Value: value}),
+		})
+	}
+	return out
+}
+
+// correctionsOfEndTime returns the correction that replaces the end time e of the timeline entry n by its duration.
+func correctionsOfEndTime(n *yamldoc.Node, e yamldoc.Entry, from keyLocation) []correction {
+	at := n.Entry("at")
+	if at == nil || (e.Key != "until" && e.Key != "end") {
+		return nil
+	}
+	start, startErr := quantity.ParseDuration(at.Value.Text)
+	end, endErr := quantity.ParseDuration(e.Value.Text)
+	if startErr != nil || endErr != nil {
+		return nil
+	}
+	length := quantity.Duration(end - start)
+	return []correction{{
+		hint: "write for: " + length + " instead", removeAt: from,
+		addAt: keyLocation{from.parent, "for"}, value: scalarNode(length),
+	}}
+}
+
+// correctionsOfThresholds returns the correction that turns a mapping of metrics to limits, such as the thresholds of
+// k6, into expectations. n is the value of expect, or an item of it.
+func correctionsOfThresholds(n *yamldoc.Node, path string) []correction {
+	var texts []string
+	for _, e := range n.Keys {
+		for _, limit := range append([]*yamldoc.Node{e.Value}, e.Value.Items...) {
+			if limit.Kind == yamldoc.Scalar {
+				texts = append(texts, e.Key+": "+limit.Text)
+			}
+		}
+	}
+	if texts == nil || !strings.HasPrefix(path, "expect") {
+		return nil
+	}
+	return []correction{replaceExpectation(path, texts)}
+}
+
+// replaceExpectation returns the correction that replaces the expectation at path, or the whole list, by texts.
+func replaceExpectation(path string, texts []string) correction {
+	return correction{edit: func(root *yamldoc.Node) bool {
+		list, n := root.Find("expect"), root.Find(path)
+		if n == nil {
+			return false
+		}
+		added := texts
+		if n == list {
+			*list = yamldoc.Node{Kind: yamldoc.List}
+		} else {
+			*n = *scalarNode(texts[0])
+			added = texts[1:] // Appending keeps the paths of the other expectations.
+		}
+		for _, text := range added {
+			list.Items = append(list.Items, scalarNode(text))
+		}
+		return true
+	}}
+}
+
+// serverGuesses lists servers that are no built-in targets but have a built-in client, with an example of their
+// command.
+var serverGuesses = map[string]struct{ client, command string }{
+	"postgres":   {"postgres", "postgres -D {data}"},
+	"postgresql": {"postgres", "postgres -D {data}"},
+	"pg":         {"postgres", "postgres -D {data}"},
+	"patroni":    {"postgres", "patroni patroni.yml"},
+	"mysql":      {"mysql", "mysqld --datadir={data}"},
+	"mariadb":    {"mysql", "mariadbd --datadir={data}"},
+	"galera":     {"mysql", "mariadbd --datadir={data}"},
+	"rabbitmq":   {"amqp", "rabbitmq-server"},
+}
+
+// correctionsOfServer returns the correction that describes the server called name as a target of kind exec.
+func correctionsOfServer(name string) []correction {
+	server, ok := serverGuesses[name]
+	if !ok {
+		return nil
+	}
+	fields := [][2]string{
+		{"client", server.client},
+		{"port", strconv.Itoa(plan.ProtocolOf(server.client).Port)},
+		{"command", server.command},
+	}
+	return []correction{{
+		note: fmt.Sprintf("%s runs as kind: exec with your own command; for complete scenarios, see "+
+			"brownout init --example", name),
+		edit: func(root *yamldoc.Node) bool {
+			target := root.Find("target")
+			if valueOfKey(target, "kind") == nil {
+				return false
+			}
+			target.Entry("kind").Value = scalarNode(program.Kind.Name)
+			for _, f := range fields {
+				if target.Entry(f[0]) == nil {
+					target.Keys = append(target.Keys, yamldoc.Entry{Key: f[0], Value: scalarNode(f[1])})
+				}
+			}
+			return true
+		},
+	}}
+}
