@@ -42,59 +42,71 @@ type Commands struct {
 // ActionKinds lists the kinds of actions. A scenario can use each of them in both timeline.actions and timeline.fixes.
 var ActionKinds = []FixKind{
 	{
-		Name: LeaderMove, Doc: "transfer the leadership of every shard that a node leads to another node",
+		Name: LeaderMove, Doc: "make a node hand its leadership to another node, for every shard that it leads",
 		Mechanism: "the target's own leadership transfer",
-		Probe:     "the leader that the nodes report afterwards",
+		Probe:     "brownout asks the nodes afterwards which one leads",
 		Example:   "{on: leader, to: n2}", DefaultSelector: "leader", Params: []Param{
 			{
 				Name: "to", Type: Selector,
-				Doc: "the new leader, or several nodes, of which the first available one is taken; not minority or " +
-					"majority; default: the follower with the most complete log",
+				Doc: "the node that becomes the leader. If you select several nodes, the first available one is " +
+					"taken, but `minority` and `majority` are not allowed. By default, it is the follower with the " +
+					"most complete log",
 			},
 		},
 	},
 	{
-		Name: NodeRestart, Doc: "graceful rolling restart, optionally with other settings or another version; " +
-			"leaders go last, after a leadership transfer",
+		Name: NodeRestart,
+		Doc: "restart nodes gracefully, one at a time, optionally with other settings or another version. " +
+			"Leaders go last, and first hand over their leadership",
 		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
-		Probe:     "a new process that is ready and has caught up, and the settings that it reports",
+		Probe: "brownout checks that each node has a new process that is ready and has caught up, and reads " +
+			"the settings that it reports",
 		Example:   `{on: all, config: {version: "3.7"}}`, DefaultSelector: "all", Config: true, Params: []Param{
 			gogcParam, goMemLimitParam,
-			{Name: "grace", Type: Duration, Min: "1ms", Max: "10m", Doc: "time from SIGTERM to SIGKILL (default 10s)"},
-			{Name: "pause", Type: Duration, Min: "0s", Max: "1h", Doc: "time between two nodes (default 0s)"},
+			{Name: "grace", Type: Duration, Min: "1ms", Max: "10m",
+				Doc: "the time that a node gets to shut down after SIGTERM, before it is killed with SIGKILL " +
+					"(default 10s)"},
+			{Name: "pause", Type: Duration, Min: "0s", Max: "1h",
+				Doc: "the time to wait after one node's restart before the next node is restarted (default 0s)"},
 		},
 	},
 	{
-		Name: MemberAdd, Doc: "add a new node, or a removed one with an empty disk",
+		Name: MemberAdd, Doc: "add a new node to the cluster, or bring back a removed node with an empty disk",
 		Mechanism: "the target's own membership change",
-		Probe:     "the members that the nodes report, and the new node catching up",
+		Probe:     "brownout asks the nodes for the list of members, and checks that the new node catches up",
 		Example:   "{}",
 	},
 	{
-		Name: MemberRemove, Doc: "remove nodes from the membership, one at a time; they keep their data",
+		Name: MemberRemove,
+		Doc: "remove nodes from the cluster's membership, one at a time. The removed nodes keep their data",
 		Mechanism: "the target's own membership change",
-		Probe:     "the members that the remaining nodes report",
+		Probe:     "brownout asks the remaining nodes for the list of members",
 		Example:   "{on: follower}", DefaultSelector: "follower",
 	},
 	{
-		Name: StoreSnapshot, Doc: "take a snapshot or backup",
-		Mechanism: "the target's own request", Probe: "the node's latest snapshot, before and after",
+		Name: StoreSnapshot, Doc: "make the store take a snapshot or backup",
+		Mechanism: "the target's own request",
+		Probe: "brownout compares the node's latest snapshot before and after the action",
 		Example: "{on: leader}", DefaultSelector: "leader",
 	},
 	{
-		Name: StoreCompact, Doc: "discard old log entries or revisions",
-		Mechanism: "the target's own request", Probe: "the node's oldest entry or revision, before and after",
+		Name: StoreCompact, Doc: "make the store discard old log entries or revisions",
+		Mechanism: "the target's own request",
+		Probe: "brownout compares the node's oldest entry or revision before and after the action",
 		Example: "{on: leader}", DefaultSelector: "leader",
 	},
 	{
-		Name: StoreDefragment, Doc: "rewrite the data to release free space, one node at a time, leaders last",
-		Mechanism: "the target's own request", Probe: "the node's data file, before and after",
+		Name: StoreDefragment,
+		Doc: "make the store rewrite its data to release free space. It does so on one node at a time, and on " +
+			"the leaders last",
+		Mechanism: "the target's own request",
+		Probe: "brownout compares the node's data file before and after the action",
 		Example: "{on: all}", DefaultSelector: "all",
 	},
 	{
-		Name: Exec, Doc: "run a command in the sandbox of each selected node, one at a time",
+		Name: Exec, Doc: "run a command inside each selected node, one node at a time",
 		Mechanism: "a process with the node's user, environment and cgroup",
-		Probe:     "its exit code, and that of `verify` if given",
+		Probe:     "brownout checks the command's exit code, and that of the `verify` command if you give one",
 		Example:   `{on: n1, command: "redis-cli memory purge"}`, DefaultSelector: "leader",
 	},
 }

@@ -38,29 +38,33 @@ func ParseDurations(list string) ([]time.Duration, error) {
 var traceOptionParams = []Param{
 	{
 		Name: "unit", Type: Word, OnlyWith: []string{"trace"}, Words: []string{"ns", "us", "ms", "s"},
-		Doc: "unit of the bare numbers in a trace",
+		Doc: "the unit of the numbers in `trace` that are written without one",
 	},
 	{
 		Name: "column", Type: Text, OnlyWith: []string{"trace"},
-		Doc: "column of the trace file that has the delays: its name, its number from 1, or all",
+		Doc: "the column of the `trace` file that holds the delays. Give its name, its number (the first is " +
+			"1), or `all`",
 	},
 	{
 		Name: "decimal", Type: Word, OnlyWith: []string{"trace"}, Words: []string{"point", "comma"},
-		Doc: "decimal separator of the trace file, if it is ambiguous",
+		Doc: "the decimal separator in the `trace` file. It is needed only if the file can be read both ways",
 	},
 	{
 		Name: "trace_name", Type: Text, OnlyWith: []string{"trace"},
-		Doc: "name of the trace in output; default: the file name and what was read from it",
+		Doc: "the name under which results show the `trace`. By default, they show the file's name and what " +
+			"was read from it",
 	},
 }
 
 // rateOptionParams replace the first entries of traceOptionParams for a parameter of type [Rates].
 var rateOptionParams = []Param{
 	{
-		Name: "unit", Type: Word, OnlyWith: []string{"trace"}, Doc: "unit of the bare rates in a trace",
+		Name: "unit", Type: Word, OnlyWith: []string{"trace"},
+		Doc: "the unit of the rates in `trace` that are written without one",
 		Words: []string{"bit/s", "kbit/s", "Mbit/s", "Gbit/s", "Byte/s", "kByte/s", "MByte/s"},
 	},
-	{Name: "column", Type: Text, OnlyWith: []string{"trace"}, Doc: "name or number of the column that has the rates"},
+	{Name: "column", Type: Text, OnlyWith: []string{"trace"},
+		Doc: "the name or number of the column of the `trace` file that holds the rates"},
 }
 
 // IsTrace reports whether a parameter of this type is a recorded trace, which a scenario can load from a file by

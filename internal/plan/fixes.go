@@ -53,50 +53,54 @@ var FixKinds = slices.Concat(mitigationKinds[:2], ActionKinds, mitigationKinds[2
 // mitigationKinds are the kinds of fixes that cannot also be used as actions.
 var mitigationKinds = []FixKind{
 	{
-		Name: "limit.raise", Doc: "raise a limit: CPU quota, bandwidth, disk throughput, IOPS or memory",
+		Name: "limit.raise",
+		Doc: "raise the limit that an active fault sets on CPU, bandwidth, disk throughput, IOPS or memory",
 		Mechanism: "the active fault is updated to the new value",
-		Probe:     "the fault's probe, which must exceed the old limit, or the new limit as read back from the kernel",
+		Probe: "brownout measures that the old limit can now be exceeded, or reads the new limit back from the " +
+			"kernel",
 		Example:   "{fault: f1, to: 200%}", Effect: RaisesFaultLimit, Params: []Param{
 			{
 				Name: "to", Type: Limit, Required: true,
-				Doc: "the new limit, in the fault's own unit: 200%, 100Mbit/s, 50MiB/s, 5k, 512MiB",
+				Doc: "the new limit, in the same unit as the fault's limit, such as 200%, 100Mbit/s, 50MiB/s, " +
+					"5k or 512MiB",
 			},
 		},
 	},
 	{
-		Name: "fault.heal", Doc: "heal a fault early, as by moving a noisy neighbour, " +
-			"repairing a link or replacing a disk",
+		Name: "fault.heal", Doc: "end a fault early, as an operator would by repairing a link or replacing a disk",
 		Mechanism: "the fault is healed as at its planned end",
-		Probe:     "the fault's probe, which must confirm that the fault is gone",
+		Probe:     "brownout measures that the fault's effect is gone",
 		Example:   "{fault: f1}", Effect: EndsFault,
 	},
 	{
-		Name: "codec.set", AdminPath: "/codec", Doc: "switch the codec of log entries, without a restart",
+		Name: "codec.set", AdminPath: "/codec",
+		Doc: "change the format in which log entries are encoded, without a restart",
 		Mechanism: "codec.switch faults on these nodes are healed, and the target uses the codec for new log entries",
-		Probe:     "the codec that each node reports",
+		Probe:     "brownout asks each node which format it uses",
 		Example:   "{codec: binary}", DefaultSelector: "all", Params: []Param{
 			{
 				Name: "codec", Type: Word, Required: true,
 				Words: []string{"binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
-				Doc:   "codec of new entries; the nodes can read all of them",
+				Doc:   "the format of new log entries. The nodes can read entries in all of these formats",
 			},
 		},
 	},
 	{
-		Name: "collector.set", AdminPath: "/collector", Doc: "change the nodes' GC settings, without a restart",
+		Name: "collector.set", AdminPath: "/collector",
+		Doc: "change the settings of the nodes' garbage collector (GC), without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
-		Probe:     "the settings that each node's runtime reports",
+		Probe:     "brownout asks each node's runtime for its settings",
 		Example:   "{on: leader, gogc: 400}", DefaultSelector: "all", Params: []Param{gogcParam, goMemLimitParam},
 		AnyOf: []string{"gogc", "memory"},
 	},
 	{
-		Name: "load.thin", Doc: "shed load for the rest of the run",
+		Name: "load.thin", Doc: "reduce the clients' load for the rest of the run",
 		Mechanism: "the load generator sends at a lower rate; in a closed loop, some clients stop",
-		Probe:     "the request rate in the history after the fix",
+		Probe:     "brownout measures the rate of requests after the fix",
 		Example:   "{to: 50%}", Params: []Param{
 			{
 				Name: "to", Type: Percent, Required: true, Min: "1%", Max: "99%",
-				Doc: "share of the scenario's load that remains",
+				Doc: "the percentage of the scenario's load that the clients still send",
 			},
 		},
 	},
@@ -104,10 +108,11 @@ var mitigationKinds = []FixKind{
 
 // These parameters set GOGC and GOMEMLIMIT of a Go program's garbage collector.
 var (
-	gogcParam = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the heap growth, in percent, " +
-		"that triggers the next GC cycle"}
-	goMemLimitParam = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB", Doc: "GOMEMLIMIT: " +
-		"the memory use above which the GC runs more often"}
+	gogcParam = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k",
+	Doc: "the value of GOGC for a Go program, which is the percentage by which the heap may grow before the " +
+		"next GC cycle starts"}
+	goMemLimitParam = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB",
+	Doc: "the value of GOMEMLIMIT for a Go program, which is the memory use above which the GC runs more often"}
 )
 
 // LookupFixKind returns the kind of fix called name.

@@ -71,8 +71,8 @@ type Kind struct {
 	Name         string
 	Doc          string
 	Providers    []string // the mechanisms that can inject the fault, in order of preference
-	Mechanism    string   // how the fault is implemented; shown in the docs
-	Probe        string   // how the fault is verified, independently of the mechanism; shown in the docs
+	Mechanism    string   // sentences on how the fault is injected, without the last period
+	Probe        string   // sentences on how the fault is verified, without the last period
 	Met          string   // the condition, if any, that must hold for the fault to affect the target; shown in the docs
 	AdminPath    string   // URL path that the admin socket must serve, if the target injects the fault itself
 	Alternative  string   // the closest alternative to this fault, for a target that does not serve AdminPath

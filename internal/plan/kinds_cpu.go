@@ -3,83 +3,96 @@ package plan
 // cpuKinds are the faults that limit or take away a node's CPU time.
 var cpuKinds = []Kind{
 	{
-		Name: "cpu.quota", Doc: "throttle a node's CPU: after using its quota, " +
-			"the node stalls for the rest of the period",
+		Name: "cpu.quota", Doc: "limit a node's CPU time, as a container's CPU limit does",
 		Providers: []string{"cgroup2", "cgroup1", "freezer2"},
-		Mechanism: "the CPU bandwidth controller of the node's cgroup (v2 cpu.max or v1 cfs_quota); on hosts without " +
-			"one, a freezer that stops the node for the rest of each period in which it has used its quota",
-		Probe: "the CPU time of a busy loop in the node's cgroup over a few periods, " +
-			"and the kernel's count of periods in which the node itself was throttled",
+		Mechanism: "brownout sets a CPU quota on the node's cgroup (cpu.max in cgroup v2, cfs_quota in v1). " +
+			"Once the node has used its quota, it stalls until the next period begins. On a host without that " +
+			"controller, brownout freezes the node for the rest of the period instead",
+		Probe: "brownout runs a busy loop in the node's cgroup for a few periods, and measures how much CPU " +
+			"time the loop gets. It also reads from the kernel in how many periods the node itself was " +
+			"throttled",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "of_demand"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Min: "1%", Max: "6400%", Worse: LowerIsWorse,
-				Doc: "CPU time that the node may use, 100% being one CPU",
+				Doc: "the CPU time that the node may use, where 100% is one CPU",
 			},
 			{
 				Name: "of_demand", Type: Percent, Min: "1%", Max: "1000%",
-				Worse: LowerIsWorse, Doc: "quota relative to baseline CPU usage; values near 100% reveal most",
+				Worse: LowerIsWorse,
+				Doc: "the quota as a percentage of the CPU time that the node used before the fault. Use it " +
+					"instead of `percent`. Values near 100% are the most informative",
 			},
 			{
 				Name: "period", Type: Duration, Default: "100ms", Min: "1ms", Max: "1s",
-				Doc: "enforcement period; the longest stall is about one period",
+				Doc: "the period after which the node gets a new quota. The longest stall lasts about one period",
 			},
 			{
 				Name: "burst", Type: Duration, Max: "1s",
-				Doc: "unused CPU time that may accumulate for a burst; at most one period's quota",
+				Doc: "the amount of unused quota that the node may save up and spend in a later period. It can " +
+					"be at most one period's quota",
 			},
 		},
 	},
 	{
 		Name: "cpu.contend", Doc: "make other processes compete for the node's CPUs",
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "busy loops (burners) in a sibling cgroup; both cgroups are pinned to the same CPUs",
-		Probe: "a busy loop in the node's cgroup, which must get the share that the weights imply, " +
-			"without throttling",
+		Mechanism: "brownout starts threads that run busy loops, called burners, in a cgroup next to the " +
+			"node's. It pins both cgroups to the same CPUs",
+		Probe: "brownout runs a busy loop in the node's cgroup. The loop must get the share of CPU time that " +
+			"follows from `weight`, and must not be throttled by a quota",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "burners", Type: Count, Default: "4", Min: "1", Max: "256", Worse: HigherIsWorse,
-				Doc: "number of competing threads",
+				Doc: "the number of busy threads that compete with the node",
 			},
 			{
 				Name: "weight", Type: Count, Default: "1024", Min: "2", Max: "262144", Worse: HigherIsWorse,
-				Doc: "total scheduler weight of the burners; a node has 1024. The shares hold on average: the kernel " +
-					"needs about 0.4 s to reach them, and again whenever another process starts to use the CPU",
+				Doc: "the scheduler weight of all competing threads together. A node has the weight 1024, so " +
+					"1024 leaves it half of the CPU time. The kernel needs about 0.4 s to reach this split, at " +
+					"the start and whenever another process begins to use the CPU",
 			},
-			{Name: "cpus", Type: CPUs, Doc: "CPUs that the node and the burners share; default: one per node, " +
-				"distinct if the host has enough"},
+			{Name: "cpus", Type: CPUs,
+				Doc: "the CPUs that the node shares with the competing threads. By default, each node gets one " +
+					"CPU, and different nodes get different ones if the host has enough"},
 		},
 	},
 	{
-		Name: "cpu.steal", Doc: "steal CPU time from a node, as a hypervisor does: the node waits to run, " +
-			"without being throttled",
+		Name: "cpu.steal", Doc: "take CPU time away from a node, as a busy hypervisor does",
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "a busy loop in a cgroup with the highest weight and a quota, " +
-			"on the CPUs that the node is pinned to",
-		Probe:        "the CPU time that a busy loop in the node's cgroup loses; the kernel must report no throttling",
+		Mechanism: "brownout pins the node to some CPUs, and runs a busy loop with the highest scheduler " +
+			"weight on them. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +
+			"is not throttled",
+		Probe: "brownout runs a busy loop in the node's cgroup, and measures how much CPU time the loop loses. " +
+			"The kernel must report that the node was not throttled",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "95%",
-				Worse: HigherIsWorse, Doc: "share of each CPU that is stolen",
+				Worse: HigherIsWorse, Doc: "the percentage of each CPU's time that is taken from the node",
 			},
 			{
 				Name: "burst", Type: Duration, Default: "10ms", Min: "1ms", Max: "500ms",
-				Doc: "CPU time stolen at once; the period is burst / percent, at most 1s",
+				Doc: "the CPU time that is taken in one piece. For example, 10ms with `percent: 20%` takes 10 " +
+					"ms out of every 50 ms. That cycle can be at most 1s long",
 			},
 			{
 				Name: "cpus", Type: CPUs,
-				Doc: "CPUs that the node is pinned to; default: one per node, distinct if the host has enough",
+				Doc: "the CPUs to which the node is pinned during the fault. By default, each node gets one " +
+					"CPU, and different nodes get different ones if the host has enough",
 			},
 		},
 	},
 	{
 		Name: "cpu.pin", Doc: "restrict a node to some of the host's CPUs",
 		Providers:    []string{"cgroup2", "cgroup1", "affinity"},
-		Mechanism:    "the cpuset of the node's cgroup (v2 or v1); on hosts without one, the affinity of each of the node's threads",
-		Probe:        "the CPUs on which the node's threads and busy loops in its cgroup run, and their CPU time",
+		Mechanism: "brownout sets the cpuset of the node's cgroup. On a host without that controller, it sets " +
+			"the CPU affinity of each of the node's threads",
+		Probe: "brownout starts busy loops in the node's cgroup. It checks on which CPUs these loops and the " +
+			"node's threads run, and how much CPU time they get",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "cpus", Type: CPUs, Required: true,
-				Doc: "numbers as in /proc/cpuinfo; at least one of the host's CPUs must be left out",
+				Doc: "the CPUs that the node may use, numbered as in /proc/cpuinfo, such as `0-1,3`. You must " +
+					"leave out at least one of the host's CPUs",
 			},
 		},
 	},

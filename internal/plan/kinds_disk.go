@@ -7,23 +7,18 @@ import (
 
 // These are fragments of documentation that several disk faults share.
 const (
-	slowfsNote  = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
-	seccompNote = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
-	dmDelayNote = "; or `provider: dm-delay`, the device mapper below a dedicated file system: for fsync or read, " +
-		"in whole milliseconds. Its delays overshoot by up to one kernel tick, or by up to an eighth above 63 ticks"
-	dmFlakeyNote      = "; or `provider: dm-flakey`, the device mapper: all writes to the node's device fail with EIO, which fsync returns"
-	blockThrottleNote = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, on a " +
-		"dedicated ext4 on a loop device. These limit the I/O that the node's processes submit to the device, " +
-		"in steps of 100 ms. On v1 that covers direct I/O and writeback by fsync, but not background writeback"
-	perCallNote    = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
-	nodeSilentNote = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
-		"no reply to a new connection. Afterwards it resets its old connections, as a rebooted machine does"
-	nodeSilentProbeNote = "; connection attempts from the clients' namespace, which must get no reply while the node is down" +
-		"; and the time until the node has a new process"
-	restartDoc = "downtime, from the exit of the node's last process to the restart; " +
-		"default: until the fault ends"
-	restartOrNeverDoc = restartDoc + ". never leaves the node down, and the run judges the others"
-	diskProbeNote     = "on a small file in the node's data directory, from a separate process"
+	slowfsNote     = "The node's data directory is on slowfs, brownout's fault-injecting file system. "
+	nodeSilentNote = "Like a machine without power, the node sends no packets until it restarts. It does not close " +
+		"its connections (no FIN or RST), and does not answer new ones. After the restart, it resets its old " +
+		"connections, as a rebooted machine does"
+	nodeSilentProbeNote = "While the node is down, brownout's attempts to connect to it must get no reply. " +
+		"brownout also measures the time until the node has a new process"
+	diskLimitProbeNote = "A separate process performs bursts of operations on a small file in the node's data " +
+		"directory, and measures their rate. With the providers `io.max` and `blkio.throttle`, that process runs " +
+		"in the node's cgroup and bypasses the page cache"
+	restartDoc = "how long the node stays down, counted from the exit of its last process. " +
+		"By default, it restarts when the fault ends"
+	restartOrNeverDoc = restartDoc + ". With `never`, it stays down, and brownout judges the remaining nodes"
 )
 
 var diskOpClasses = slices.Concat(FileOps, []string{"all"})
@@ -33,11 +28,13 @@ const DiskDamage = "disk.damage"
 
 // These parameters restrict a disk fault to some files or to a fraction of the calls.
 var (
-	fileParam = Param{Name: "file", Type: Text, Doc: "glob for the name of the affected files or, with a slash, " +
-		"their path in the data directory; default: all. A second probe checks that other files are unaffected"}
+	fileParam = Param{Name: "file", Type: Text,
+	Doc: "limits the fault to files whose name matches this pattern, such as `*.wal`. A pattern with a slash " +
+		"is matched against the path in the data directory. brownout also verifies that other files are " +
+		"unaffected"}
 	percentParam = Param{
 		Name: "percent", Type: Percent, Min: "1%", Max: "100%",
-		Doc: "probability that an operation is affected; default: 100%",
+		Doc: "the percentage of operations that the fault affects, chosen at random (default 100%)",
 	}
 )
 
@@ -62,47 +59,53 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
 		Providers:    []string{"fuse", "seccomp", "dm-delay"},
-		Mechanism:    slowfsNote + seccompNote + dmDelayNote + perCallNote,
-		Probe:        "the same operation " + diskProbeNote,
-		Met:          "the target performs such an operation during the fault",
+		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay",
+		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
+			"and measures how long it takes",
+		Met:          "the target performs the operation that `op` selects while the fault is active",
 		SelectorForm: OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
 			{
 				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
-				Doc: "operation class; fsync includes fdatasync",
+				Doc: "the file operation that the fault affects. `fsync` includes fdatasync",
 			},
 			{
 				Name: "add", Type: Duration, Min: "100us", Max: "60s", Worse: HigherIsWorse,
-				Doc: "latency added to each operation",
+				Doc: "the latency that is added to each operation",
 			},
 			{
 				Name: "jitter", OnlyWith: []string{"add"}, Type: Duration, Max: "60s", Worse: HigherIsWorse,
-				Doc: "variation of the delay around add; see dist",
+				Doc: "the amount by which the delay varies at random around `add`. `dist` selects the distribution",
 			},
 			{
 				Name: "dist", OnlyWith: []string{"jitter"}, Type: Word, Default: "uniform",
 				Words: []string{"uniform", "normal", "pareto"},
-				Doc:   "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average",
+				Doc: "the distribution of the delays. With `uniform`, they lie evenly within `add` ± `jitter`. " +
+					"With `normal`, `jitter` is their standard deviation. With `pareto`, no delay is below " +
+					"`add` and a few are far above it: the extra time has a median of 0.6 times `jitter` and a " +
+					"mean of twice `jitter`",
 			},
-			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays instead of add, one per " +
-				"operation, replayed in a loop; @FILE reads them from a file"},
+			{Name: "trace", Type: Durations, Min: "100us", Max: "60s",
+				Doc: "a list of recorded delays to use instead of `add`. Each operation gets the next delay, " +
+					"and the list repeats when it ends. Write `@FILE` to read the list from a file"},
 			fileParam, percentParam,
 		},
 	},
 	{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
 		Providers: []string{"fuse", "seccomp"},
-		Mechanism: slowfsNote + seccompNote + perCallNote,
-		Probe: "an operation " + diskProbeNote +
-			", which must block, while an operation of another class, or one on the underlying disk, must return",
-		Met:          "the target performs such an operation during the fault",
+		Mechanism: slowfsNote + "It blocks each matching operation until the hang ends",
+		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
+			"and that operation must block. Meanwhile a different operation, or one on the underlying disk, " +
+			"must complete",
+		Met:          "the target performs the operation that `op` selects while the fault is active",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
-				Doc: "operation class; fsync includes fdatasync",
+				Doc: "the file operation that the fault affects. `fsync` includes fdatasync",
 			},
 			{
 				Name: "each", Type: Duration, Min: "10ms", Max: "60s",
-				Doc: "duration of each hang; default: until the fault ends",
+				Doc: "how long each operation hangs. By default, it hangs until the fault ends",
 			},
 			fileParam, percentParam,
 		},
@@ -110,37 +113,36 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote,
-		Probe: "bursts of operations " + diskProbeNote +
-			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
-		Met:          "the target itself reaches the limit (with slowfs)",
+		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe: diskLimitProbeNote,
+		Met:          "the target's own I/O reaches the limit, which brownout checks when the provider is `fuse`",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: LowerIsWorse,
-				Doc: "bytes per second",
+				Doc: "the number of bytes per second to which the disk is limited",
 			},
 			{
 				Name: "op", Type: Word, Default: "all", Words: []string{"read", "write", "all"},
-				Doc: "operations that count; all: reads and writes share one limit",
+				Doc: "the operations that the limit applies to. With `all`, reads and writes share one limit",
 			},
 			fileParam,
 		},
 	},
 	{
-		Name: "disk.iops", Doc: "limit a node's IOPS",
+		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote + perCallNote,
-		Probe: "bursts of operations " + diskProbeNote +
-			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
-		Met:          "the target itself reaches the limit (with slowfs)",
+		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe: diskLimitProbeNote,
+		Met:          "the target's own I/O reaches the limit, which brownout checks when the provider is `fuse`",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: LowerIsWorse,
-				Doc: "operations per second",
+				Doc: "the number of operations per second to which the disk is limited",
 			},
 			{
 				Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"},
-				Doc: "operation class that counts; all: all classes share one limit",
+				Doc: "the operations that the limit applies to. With `all`, all kinds of operations share one " +
+					"limit",
 			},
 			fileParam,
 		},
@@ -148,158 +150,196 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.error", Doc: "make a node's file operations fail",
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
-		Mechanism: slowfsNote + seccompNote + "; the failed operation has no effect" + dmFlakeyNote + perCallNote +
-			". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
-		Probe:        "the share of operations that fail with this error, " + diskProbeNote,
-		Met:          "an operation of the target fails",
+		Mechanism: slowfsNote + "It returns an error instead of performing the operation. A program that reads " +
+			"a file through mmap cannot receive such an error: when a read fails, it gets SIGBUS and crashes. " +
+			"kvserver reads its log in this way",
+		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
+			"and measures the percentage of calls that fail with the requested error",
+		Met:          "at least one of the target's own operations fails",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
 			{
 				Name: "op", Type: Word, Default: "fsync", Words: diskOpClasses,
-				Doc: "operation class; fsync includes fdatasync",
+				Doc: "the file operation that the fault affects. `fsync` includes fdatasync",
 			},
 			{
 				Name: "errno", Type: Word, Default: "EIO", Words: []string{"EIO", "ENOSPC", "EROFS"},
-				Doc: "error that the operations return",
+				Doc: "the error that the failing operations return",
 			},
 			{
 				Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: HigherIsWorse,
-				Doc: "probability that an operation fails",
+				Doc: "the percentage of operations that fail, chosen at random",
 			},
 			{
 				Name: "after", Type: Count, Min: "0", Max: "1M",
-				Doc: "number of operations that succeed before all later ones fail; the probe's operations count, too",
+				Doc: "lets this many operations succeed, and fails all later ones. The operations with which " +
+					"brownout verifies the fault count too. Use it instead of `percent`",
 			},
 			fileParam,
 		},
 	},
 	{
-		Name: "disk.full", Doc: "fill a node's disk: operations that grow a file fail with ENOSPC",
+		Name: "disk.full", Doc: "fill a node's disk, so that growing a file fails with ENOSPC",
 		Providers: []string{"fuse"},
-		Mechanism: slowfsNote,
-		Probe: "appends to a small file in the node's data directory; " +
-			"above 32KiB, the free space that statfs reports",
+		Mechanism: slowfsNote + "Once the space in `free` is used up, it fails every operation that would grow " +
+			"a file",
+		Probe: "brownout appends to a small file in the node's data directory until the disk is full. If " +
+			"`free` is above 32KiB, it reads the free space with statfs instead",
 		Met: "the target allocates new space. kvserver preallocates each log segment " +
 			"(`target.config.segment_bytes`), so it needs new space only when a segment is full",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB",
-				Doc: "remaining free space; the probe's bytes count, too",
+				Doc: "the free space that is left when the fault begins. The bytes that brownout writes to " +
+					"verify the fault use up this space too",
 			},
 			fileParam,
 		},
 	},
 	{
-		Name: "disk.torn", Doc: "tear a write by a power failure: only a prefix of each file's last write survives, " +
-			"unless it was fsynced; earlier writes survive whole",
+		Name: "disk.torn", Doc: "cut a node's power so that only part of a write reaches the disk",
 		Providers: []string{"fuse"},
-		Mechanism: slowfsNote + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
-			"mounted again. All file names survive. A write that a later truncation cut into is not torn" +
-			nodeSilentNote,
-		Probe:        "a canary file in the node's data directory, read back afterwards" + nodeSilentProbeNote,
+		Mechanism: slowfsNote + "It records the writes that have not been fsynced. brownout kills the node, " +
+			"keeps only the beginning of the last such write to each file, and mounts the disk again. Earlier " +
+			"writes and all file names survive. A write is not torn if the file was later truncated into it.\n" +
+			"\n" +
+			"" + nodeSilentNote,
+		Probe: "brownout writes a test file in the node's data directory, and reads it back afterwards to see " +
+			"that the write was torn. " + nodeSilentProbeNote,
 		Met:          "the target has written data that it has not fsynced",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%",
-				Doc: "share of the last write that survives, in whole sectors of 512 bytes",
+				Doc: "the percentage of the last write that survives, rounded to whole sectors of 512 bytes",
 			},
 			lostTailParam,
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
 	},
 	{
-		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads; the data on the disk stays intact",
+		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads from its disk",
 		Providers:    []string{"fuse"},
-		Mechanism:    slowfsNote + "; the page cache of the node's files is dropped, so that the node reads them again",
-		Probe:        "repeated uncached reads of a canary file in the node's data directory",
-		Met:          "the target reads from its disk. kvserver does so when it starts: add a process.restart",
+		Mechanism: slowfsNote + "It flips bits in the data that a read returns, and leaves the stored data " +
+			"intact. brownout drops the node's files from the page cache, so that the node has to read them " +
+			"again",
+		Probe: "brownout repeatedly reads a test file in the node's data directory, bypassing the cache, and " +
+			"counts the corrupted reads",
+		Met: "the target reads from its disk. kvserver does so when it starts, so combine the fault with " +
+			"`process.restart`",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "100%",
-				Worse: HigherIsWorse, Doc: "probability that a disk read is corrupted",
+				Worse: HigherIsWorse, Doc: "the percentage of disk reads that are corrupted, chosen at random",
 			},
 			{
 				Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k",
-				Doc: "bits flipped in each corrupted read, at random offsets",
+				Doc: "the number of bits that are flipped in each corrupted read, at random positions",
 			},
 			fileParam,
 		},
 	},
 	{
-		Name: DiskDamage, Doc: "damage a node's files at rest: kill it, change the files, and start it again",
+		Name: DiskDamage, Doc: "kill a node, damage its files on disk, and start it again",
 		Providers: []string{"files"},
-		Mechanism: "SIGKILL, then writes to regular files in the node's data directory. The seed selects the files " +
-			"and places among the 4 KiB blocks that hold data; preallocated zeros are skipped. The damage stays. " +
-			"A node may refuse to start on it: the run continues without that node while a majority is left, and " +
-			"is inconclusive otherwise",
-		Probe:        "the difference between the files as read before and after the damage, and the processes' pidfds",
+		Mechanism: "brownout kills the node with SIGKILL, and then changes files in its data directory. The " +
+			"scenario's seed decides which files and which 4 KiB blocks are damaged. Blocks that hold only " +
+			"preallocated zeros are skipped. brownout does not repair the damage afterwards.\n" +
+			"\n" +
+			"A node may refuse to start with damaged files. The run then continues without that node if a " +
+			"majority of the nodes is left, and is inconclusive otherwise",
+		Probe: "brownout checks that the node's processes have exited, and compares the contents of the files " +
+			"before and after the damage",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "how", Type: Word, Default: "flip", Words: []string{"flip", "truncate", "stale"},
-				Doc: "flip: flip bits; truncate: cut off the end; stale: put back an older version of one block",
+				Doc: "the kind of damage. `flip` flips bits, `truncate` cuts off the end of the file, and " +
+					"`stale` replaces one block with an older version of that block",
 			},
-			{Name: "file", Type: Text, Default: "*", Doc: "glob for the files' names or, with a slash, their paths"},
-			{Name: "files", Type: Count, Default: "1", Min: "1", Max: "10k", Doc: "matching files to damage, at most"},
-			{Name: "bits", Type: Count, Min: "1", Max: "100k", Doc: "bits to flip in each file; default: 1"},
-			{Name: "size", Type: ByteSize, Min: "1B", Max: "1TiB", Doc: "bytes of data to cut off; default: random"},
-			{Name: "age", Type: Duration, Min: "10ms", Max: "10m", Doc: "age of a stale block; it is copied when " +
-				"the fault begins, and the node is killed this much later; default: 1s"},
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: "downtime after the damage; " +
-				"default: until the fault ends, or 1s without `for`"},
+			{Name: "file", Type: Text, Default: "*",
+				Doc: "a pattern for the names of the files that may be damaged. A pattern with a slash is " +
+					"matched against the file's path"},
+			{Name: "files", Type: Count, Default: "1", Min: "1", Max: "10k",
+				Doc: "the largest number of files to damage, among those that match `file`"},
+			{Name: "bits", Type: Count, Min: "1", Max: "100k",
+				Doc: "the number of bits that `how: flip` flips in each file (default 1)"},
+			{Name: "size", Type: ByteSize, Min: "1B", Max: "1TiB",
+				Doc: "the amount of data that `how: truncate` cuts off. By default, the amount is random"},
+			{Name: "age", Type: Duration, Min: "10ms", Max: "10m",
+				Doc: "the age of the old block that `how: stale` puts back (default 1s). brownout copies the " +
+					"block when the fault begins, and kills the node this much later"},
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m",
+				Doc: "how long the node stays down after the damage. By default, it stays down until the fault " +
+					"ends, or for 1s if the fault has no `for`"},
 		},
 	},
 	{
-		Name: "power.loss", Doc: "cut a node's power: the node is killed, and its disk loses what is not durable yet",
+		Name: "power.loss", Doc: "cut a node's power, so that it loses the data that is not yet durable",
 		Providers: []string{"fuse", "ext4"},
-		Mechanism: slowfsNote + ", which journals unsynced changes from the node's first start on (fuse); or a forced " +
-			"shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again" +
-			nodeSilentNote + ".\n" +
-			"- **Data** (fuse): a file's bytes and size return to what they were at its last fsync, fdatasync, " +
-			"msync(MS_SYNC), write with O_SYNC, O_DSYNC or RWF_DSYNC, or at the node's last syncfs or sync. " +
-			"Each of these covers the whole file, even where Linux syncs only a range. close, O_DIRECT, " +
-			"sync_file_range and an fsync of the directory save no data. Linux's writeback is modelled, too: " +
-			"changes of the last 30 s are lost, and those older than 35 s are kept. " +
-			"Modes, owners and times are never lost.\n" +
-			"- **Start scripts** (fuse): until the cluster is ready for the first time, bytes written through a " +
-			"shell's redirection (`echo x >> conf`) are durable at once, like configuration that was installed " +
-			"long ago. A missing sync there is not found. Later redirections, all names, and whatever other " +
-			"programs write (an init command, cp, sed -i) can be lost: end such a setup with `sync`.\n" +
-			"- **Names** (fuse, `names: ordered`): create, link, rename and remove follow the journals of ext4 and " +
-			"xfs. All changes since the last commit are lost, in every directory. An fsync or fdatasync of a changed " +
-			"file or directory commits, and so do syncfs and sync; an fdatasync that covers only overwrites does " +
-			"not. Changes older than 30 s are kept. ext4 often keeps more (it commits every 5 s and at any " +
-			"fsync of a directory); btrfs can lose a change that only the fsync of another file has committed.\n" +
-			"- **Names** (fuse, `names: synced`): a change survives only after an fsync of a directory that it " +
-			"changed, a syncfs or a sync, however old it is. Changes in a new directory also need its parent " +
-			"synced. A rename survives whole or not at all, with the earlier changes that it builds on. " +
-			"This is all that POSIX guarantees: a loss that needs it is a gap against POSIX, not a loss on common " +
-			"file systems. The verdict says which it is, from the measured values `strict_only_n` (names that only " +
-			"this model lost) and `default_lost_n` (files and names that `ordered` loses, too)",
-		Probe: "canary files in the node's data directory, whose fsyncs save nothing of the node's: " +
-			"fsynced bytes must survive, " +
-			"and others must not (with ext4 they may, after background writeback)" +
+		Mechanism: "brownout kills the node, discards the changes that were not yet durable, and mounts the " +
+			"disk again. With the provider `fuse`, brownout's file system slowfs records such changes from the " +
+			"node's first start. With the provider `ext4`, the node has a real ext4 file system on a loop " +
+			"device, which brownout shuts down by force.\n" +
+			"\n" +
+			"" + nodeSilentNote + ".\n" +
+			"\n" +
+			"With the provider `fuse`, these rules decide what survives:\n" +
+			"\n" +
+			"- **File contents.** A file returns to the contents and size that it had when it was last synced. " +
+			"A file is synced by fsync, fdatasync, msync(MS_SYNC), syncfs and sync, and by a write with " +
+			"O_SYNC, O_DSYNC or RWF_DSYNC. Each of these saves the whole file, even where Linux would sync " +
+			"only a range. close, O_DIRECT, sync_file_range and an fsync of the directory save no contents.\n" +
+			"- **Background writeback.** Linux eventually writes data to disk without a sync, and so does " +
+			"slowfs. Unsynced contents are lost if they were written in the last 30 s, and kept if they are " +
+			"older than 35 s. Permissions, owners and file times are never lost.\n" +
+			"- **Start scripts.** Until the cluster is ready for the first time, bytes that a shell writes by " +
+			"redirection (`echo x >> conf`) are durable at once, like configuration that was installed long " +
+			"ago. brownout therefore cannot find a missing sync there. Later redirections, file names, and the " +
+			"writes of other programs such as cp or sed -i can be lost, so end such a script with `sync`.\n" +
+			"- **File names with `names: ordered`.** Creating, linking, renaming and removing a file become " +
+			"durable when the file system commits its journal, as on ext4 and xfs. All such changes since the " +
+			"last commit are lost, in every directory, unless they are older than 30 s. syncfs and sync cause " +
+			"a commit, and so does an fsync or fdatasync of a changed file or directory. An fdatasync causes " +
+			"none if the file was only overwritten.\n" +
+			"- **Real file systems can differ from `names: ordered`.** ext4 often keeps more, because it also " +
+			"commits every 5 s and at any fsync of a directory. btrfs can keep less, because there the fsync " +
+			"of one file need not save a change to the name of another.\n" +
+			"- **File names with `names: synced`.** A change to a name survives only after an fsync of a " +
+			"directory that it changed, a syncfs or a sync, however old the change is. In a new directory, the " +
+			"parent directory must have been synced too. A rename survives completely or not at all, together " +
+			"with the earlier changes that it depends on.\n" +
+			"- **Data loss that occurs only with `names: synced`.** That setting keeps only what POSIX " +
+			"guarantees, which is less than common file systems keep. The verdict says whether they would have " +
+			"lost the data too. It uses two measured values: `strict_only_n` counts the names that only " +
+			"`synced` loses, and `default_lost_n` counts the files and names that `ordered` also loses",
+		Probe: "brownout writes test files in the node's data directory, and fsyncs only part of their data. " +
+			"These fsyncs do not save any of the node's own data. The fsynced part must survive and the rest " +
+			"must be lost, except that `ext4` may already have written the rest in the background. " +
 			nodeSilentProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
-			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, " +
-				"renamed and removed file names survive. ordered: those that ext4 and xfs keep. " +
-				"synced: only those that POSIX guarantees (provider: fuse only)"},
+			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"},
+				Doc: "decides which creations, renames and removals of files survive the power loss. `ordered` " +
+					"keeps those that ext4 and xfs would keep. `synced` keeps only those that POSIX " +
+					"guarantees, and needs the provider `fuse`"},
 			lostTailParam,
 		},
 	},
 	{
-		Name: "disk.contend", Doc: "run a noisy neighbour that writes and fsyncs on the node's disk device",
+		Name: "disk.contend", Doc: "run another process that writes and fsyncs on a node's disk",
 		Providers: []string{"tenant"},
-		Mechanism: "a load process in a separate cgroup, " +
-			"with its own files on the file system that holds the node's data",
-		Probe: "the bytes that the kernel counts for the neighbour, " +
-			"and fsync latency on that device before and during the fault",
+		Mechanism: "A process outside the node's cgroup writes and fsyncs its own files, on the file system " +
+			"that holds the node's data",
+		Probe: "brownout reads from the kernel how many bytes the competing process wrote. It also measures " +
+			"the disk's fsync latency before and during the fault",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: HigherIsWorse,
-				Doc: "fsynced writes per second, up to the device's capacity",
+				Doc: "the number of writes per second, each followed by an fsync. The actual rate is lower if " +
+					"the disk cannot keep up",
 			},
-			{Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB", Doc: "size of each write"},
-			{Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64", Doc: "number of concurrent writes"},
+			{Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB",
+				Doc: "the size of each write of the competing process"},
+			{Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64",
+				Doc: "the number of writes that the competing process runs at the same time"},
 		},
 	},
 }
@@ -308,6 +348,7 @@ var diskKinds = []Kind{
 // default value, because a default would become part of the hash of every plan that omits the parameter.
 var lostTailParam = Param{
 	Name: "tail", Type: Word, Words: []string{"cut", "zeros"},
-	Doc: "what becomes of lost appends. cut (the default): the file is shorter. zeros: the file keeps its new size " +
-		"and ends in zeros, as if the size had reached the disk before the data. Fsynced bytes never change",
+	Doc: "what a file looks like after data that was appended to it is lost. With `cut`, the default, the file " +
+		"is shorter. With `zeros`, it keeps its new size and ends in zeros, as if the size had reached the " +
+		"disk before the data. Fsynced bytes never change",
 }

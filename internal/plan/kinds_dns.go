@@ -14,13 +14,16 @@ const (
 
 // These are fragments of documentation that the DNS faults share.
 const (
-	dnsServerNote      = "the testbed's DNS server, which each node reaches at 127.0.0.11, "
-	dnsProbeNote       = "queries from the node's network namespace: "
-	dnsEffectCondition = "the node looks up a matching name during the fault; most programs do so only when they connect"
+	dnsServerNote      = "The node sends its queries to brownout's DNS server at 127.0.0.11. That server "
+	dnsProbeNote       = "brownout sends DNS queries from the node's network namespace. "
+	dnsEffectCondition = "the node looks up a matching name during the fault. Most programs look up a name " +
+		"only when they connect"
 )
 
 var dnsNameParam = Param{
-	Name: "name", Type: Text, Doc: "host name that is affected, in which `*` stands for any text; default: all names",
+	Name: "name", Type: Text,
+	Doc: "limits the fault to lookups of this host name, in which `*` stands for any text. By default, all " +
+		"names are affected",
 }
 
 // dnsKinds are the name resolution faults. They apply to the nodes that send the queries.
@@ -28,13 +31,14 @@ var dnsKinds = []Kind{
 	{
 		Name: DNSDelay, Doc: "delay the answers to a node's DNS queries",
 		Providers:    []string{"nameserver"},
-		Mechanism:    dnsServerNote + "holds each answer back",
-		Probe:        dnsProbeNote + "their median latency, also for a name that does not match",
+		Mechanism: dnsServerNote + "waits before it sends each answer",
+		Probe: dnsProbeNote + "It measures their median latency, both for an affected name and for a name that " +
+			"does not match `name`",
 		Met:          dnsEffectCondition,
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "add", Type: Duration, Required: true, Min: "5ms", Max: "1m", Worse: HigherIsWorse,
-				Doc: "delay of each answer; most resolvers time out after 5s",
+				Doc: "the delay of each answer. Most resolvers give up on a query after 5s",
 			},
 			dnsNameParam,
 		},
@@ -43,16 +47,19 @@ var dnsKinds = []Kind{
 		Name: DNSError, Doc: "fail a node's DNS queries",
 		Providers:    []string{"nameserver"},
 		Mechanism:    dnsServerNote + "returns an error or drops the query",
-		Probe:        dnsProbeNote + "the share that fails with this error, and none for a name that does not match",
+		Probe: dnsProbeNote + "It measures the percentage that fails with the requested error. Queries for a " +
+			"name that does not match `name` must not fail",
 		Met:          dnsEffectCondition,
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "error", Type: Word, Default: "servfail", Words: []string{"servfail", "nxdomain", "timeout"},
-				Doc: "servfail: a temporary failure; nxdomain: the name does not exist; timeout: no answer",
+				Doc: "how a query fails. `servfail` reports a temporary failure, `nxdomain` reports that the " +
+					"name does not exist, and `timeout` sends no answer",
 			},
 			{
 				Name: "percent", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Worse: HigherIsWorse,
-				Doc: "share of the queries that fail; resolvers retry after servfail and timeout",
+				Doc: "the percentage of queries that fail. Resolvers retry after `servfail` and `timeout`, so " +
+					"a lookup may still succeed",
 			},
 			dnsNameParam,
 		},
@@ -60,8 +67,8 @@ var dnsKinds = []Kind{
 	{
 		Name: DNSStale, Doc: "keep a node's DNS answers as they were when the fault began",
 		Providers:    []string{"nameserver"},
-		Mechanism:    dnsServerNote + "answers from a copy of its records",
-		Probe:        dnsProbeNote + "a name whose address has changed must still resolve to the old one",
+		Mechanism: dnsServerNote + "answers from a copy of its records that it made when the fault began",
+		Probe: dnsProbeNote + "A name whose address has changed must still resolve to the old address",
 		Met:          "a restart with `address: new` changes an address during the fault, and the node then looks it up",
 		SelectorForm: OnNodes, Params: []Param{dnsNameParam},
 	},
@@ -74,8 +81,9 @@ func withAddressParam(kinds []Kind) []Kind {
 		if slices.Contains([]string{"process.kill", "process.term", "process.restart", "power.loss"}, k.Name) {
 			kinds[i].Params = append(slices.Clip(k.Params), Param{
 				Name: "address", Type: Word, Words: []string{"same", "new"},
-				Doc: "new: the node returns with its name and another IP address, as a Kubernetes pod does. " +
-					"A probe verifies that the old one is silent; default: same",
+				Doc: "the IP address with which the node restarts (default `same`). With `new`, it keeps its " +
+					"name but gets another address, as a Kubernetes pod does. brownout verifies that the old " +
+					"address no longer responds",
 			})
 		}
 	}

@@ -3,44 +3,51 @@ package plan
 // memoryKinds are the faults that limit or exhaust a node's memory.
 var memoryKinds = []Kind{
 	{
-		Name: "memory.limit", Doc: "limit a node's memory, page cache included; the node cannot swap",
+		Name: "memory.limit", Doc: "limit a node's memory, including its page cache",
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "the memory controller of the node's cgroup (v2 memory.max or v1 limit_in_bytes)",
-		Probe: "the cgroup's peak memory usage while a process in it reads a file larger than the limit, " +
-			"and how often the node itself hit the limit",
+		Mechanism: "brownout sets a memory limit on the node's cgroup (memory.max in cgroup v2, limit_in_bytes " +
+			"in v1). The node cannot use swap",
+		Probe: "A process in the node's cgroup reads a file that is larger than the limit, and brownout checks " +
+			"the cgroup's peak memory usage. brownout also counts how often the node itself hit the limit",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: LowerIsWorse,
-				Doc: "limit; at least the node's usage without page cache (for less, use memory.oom)",
+				Doc: "the memory limit. It must be at least what the node already uses, not counting its page " +
+					"cache. To run a node out of memory, use `memory.oom`",
 			},
 		},
 	},
 	{
-		Name: "memory.pressure", Doc: "force constant memory reclaim: " +
-			"another process in the node's cgroup takes every free page",
+		Name: "memory.pressure", Doc: "make the kernel reclaim a node's memory constantly",
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "the cgroup's memory limit is set to the node's usage without page cache, plus headroom; a helper " +
-			"process in the same cgroup keeps dirtying a file that is larger than the headroom. The limit follows " +
-			"the node's usage every 50 ms; if the node outgrows the headroom in that time, " +
-			"the kernel kills it and the run is inconclusive",
-		Probe:        "how often the cgroup hit its limit, and its memory stalls (PSI), both compared with the baseline",
+		Mechanism: "brownout limits the node's cgroup to the memory that the node uses without its page cache, " +
+			"plus some headroom. A helper process in the same cgroup keeps writing to a file that is larger " +
+			"than the headroom, which takes every free page.\n" +
+			"\n" +
+			"brownout adjusts the memory limit to the node's usage every 50 ms. If the node grows by more than " +
+			"the headroom within that time, the kernel kills it and the run is inconclusive",
+		Probe: "brownout reads how often the node's cgroup hit its memory limit, and how long it waited for " +
+			"memory (PSI). It compares both with the values before the fault",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: LowerIsWorse,
-				Doc: "headroom above the node's memory usage",
+				Doc: "the headroom, which is the memory that the node's cgroup may use beyond what the node " +
+					"itself needs",
 			},
 			{
 				Name: "rate", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "16GiB/s", Worse: HigherIsWorse,
-				Doc: "rate at which the helper process dirties memory",
+				Doc: "the rate at which the helper process writes to its file, and so fills the page cache",
 			},
 		},
 	},
 	{
-		Name: "memory.oom", Doc: "make the kernel's OOM killer kill a node",
+		Name: "memory.oom", Doc: "make the kernel's out-of-memory (OOM) killer kill a node",
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "the cgroup's memory limit is set to the node's usage, at least 64 MiB, and a helper process " +
-			"in the cgroup allocates more. The kernel kills the node's processes, and none outside the cgroup",
-		Probe:        "the processes' pidfds, the time until the node has a new process, and the cgroup's OOM kill count",
+		Mechanism: "brownout limits the node's cgroup to the memory that the node uses, or to 64 MiB if that " +
+			"is more. A helper process in the cgroup then allocates more memory. The kernel kills the node's " +
+			"processes, and none outside the cgroup",
+		Probe: "brownout checks that the node's processes have exited and that the kernel has counted an OOM " +
+			"kill. It also measures the time until the node has a new process",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
@@ -48,22 +55,25 @@ var memoryKinds = []Kind{
 	{
 		Name: "memory.stall", Doc: "stall a node whenever it allocates memory",
 		Providers: []string{"cgroup1", "cgroup2"},
-		Mechanism: "the cgroup's memory limit is set to the node's usage, so that allocations block. cgroup v1 " +
-			"(memory.oom_control) blocks them exactly until the stall ends. cgroup v2 (memory.high) sleeps in steps " +
-			"of two seconds, so only multiples of 2s are possible. On v1 the kernel's own allocations for the node " +
-			"fail instead of blocking: a program that starts a thread during a stall may crash, " +
-			"and the run reports the exit. kvserver starts its threads in advance",
-		Probe: "a process in the same cgroup that allocates pages continuously and reports its waits; " +
-			"and pings or the state of its threads, " +
-			"which show whether the node stalled",
+		Mechanism: "brownout limits the node's cgroup to the memory that the node already uses, so that " +
+			"further allocations block. With cgroup v1 (memory.oom_control), they block exactly until the " +
+			"stall ends. With cgroup v2 (memory.high), the kernel blocks them in steps of two seconds, so " +
+			"`length` must be a multiple of 2s.\n" +
+			"\n" +
+			"With cgroup v1, memory that the kernel itself allocates for the node is refused during a stall. A " +
+			"program that starts a thread at that moment may therefore crash, and the result reports its exit. " +
+			"kvserver avoids this by starting its threads in advance",
+		Probe: "A process in the node's cgroup allocates memory continuously, and reports how long it had to " +
+			"wait. To see whether the node itself stalled, brownout pings it or inspects its threads",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "length", Type: Duration, Required: true, Min: "10ms", Max: "10m", Worse: HigherIsWorse,
-				Doc: "duration of each stall",
+				Doc: "how long each stall lasts",
 			},
 			{
 				Name: "every", Type: Duration, Min: "20ms", Max: "10m",
-				Doc: "interval between the starts of stalls; default: a single stall",
+				Doc: "the time from the start of one stall to the start of the next. By default, there is only " +
+					"one stall",
 			},
 		},
 	},

@@ -3,30 +3,32 @@ package plan
 // neighbourKinds are the faults that run a noisy neighbour on the node's host.
 var neighbourKinds = []Kind{
 	{
-		Name: "neighbour.noisy", Doc: "run a noisy neighbour: processes that use the host's CPU, disk, " +
-			"network and memory",
+		Name: "neighbour.noisy", Doc: "run processes that compete for the host's CPU, disk, network and memory",
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "load processes in separate cgroups with the default weight, and in a network namespace with a " +
-			"port on the switch: they spin up to a quota, write and fsync, send datagrams to the node, " +
-			"and keep touching memory",
-		Probe: "the neighbour's resource usage as the kernel counts it, the switch's counters for its port, " +
-			"and the run-queue wait of the node's threads",
+		Mechanism: "brownout starts processes in cgroups of their own, with the default scheduler weight, and " +
+			"connects them to the nodes' network. Depending on the parameters, they run busy loops, write and " +
+			"fsync files, send UDP packets to the node, and keep accessing memory",
+		Probe: "brownout reads how much of each resource the competing processes used, as the kernel and the " +
+			"virtual switch count it. It also measures how long the node's threads waited for a CPU",
 		SelectorForm: OnNodes, AnyOf: []string{"cpu", "disk", "net", "memory"}, Params: []Param{
 			{
 				Name: "cpu", Type: Percent, Min: "1%", Max: "6400%", Worse: HigherIsWorse,
-				Doc: "CPU time to use, 100% being one CPU; the scheduler chooses the CPUs",
+				Doc: "the CPU time that the competing processes use, where 100% is one CPU. The kernel's " +
+					"scheduler chooses the CPUs",
 			},
 			{
 				Name: "disk", Type: ByteRate, Min: "64KiB/s", Max: "4GiB/s", Worse: HigherIsWorse,
-				Doc: "write rate on the nodes' disk, with an fsync after each MiB",
+				Doc: "the rate at which the competing processes write to the nodes' disk. They fsync after " +
+					"each MiB",
 			},
 			{
 				Name: "net", Type: BitRate, Min: "64kbit/s", Max: "10Gbit/s", Worse: HigherIsWorse,
-				Doc: "send rate to each node, in full-size frames",
+				Doc: "the rate at which the competing processes send full-size packets to each selected node",
 			},
 			{
 				Name: "memory", Type: ByteSize, Min: "1MiB", Max: "1TiB", Worse: HigherIsWorse,
-				Doc: "memory to hold and touch twice a second; at most half of the available memory",
+				Doc: "the memory that the competing processes hold and access twice a second. It can be at " +
+					"most half of the host's available memory",
 			},
 		},
 	},

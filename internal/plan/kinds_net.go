@@ -1,171 +1,206 @@
 package plan
 
-// netemNote is the part of [Kind.Mechanism] that describes netem, the alternative to the userspace link emulator.
-const netemNote = "; or `provider: netem`, the kernel's network emulator, on a device for each link: before Linux 6.7 it takes no seed, and while it does more than delay packets, the sender's segmentation offload (GSO) is off"
-
 // netKinds are the network faults that act on packets.
 var netKinds = []Kind{
 	{
-		Name: "net.delay", Doc: "add latency to every packet of a directed link",
+		Name: "net.delay", Doc: "add latency to every packet in one direction of a link",
 		Providers: []string{"wire", "netem"},
-		Mechanism: "an eBPF program redirects the link's frames to the wire, a userspace link emulator, " +
-			"which holds each frame until it is due" + netemNote,
-		Probe: "one-way latency of UDP probes between the link's network namespaces (kernel receive timestamps), " +
-			"compared with the baseline",
+		Mechanism: "An eBPF program redirects the link's packets to brownout's link emulator, which holds each " +
+			"packet for the length of the delay",
+		Probe: "brownout sends UDP packets over the link, and compares their one-way latency with the latency " +
+			"before the fault",
 		SelectorForm: OnLinks, OneOf: []string{"add", "trace"}, Params: []Param{
-			{Name: "add", Type: Duration, Min: "10us", Max: "60s", Worse: HigherIsWorse, Doc: "added one-way latency"},
+			{Name: "add", Type: Duration, Min: "10us", Max: "60s", Worse: HigherIsWorse,
+				Doc: "the latency that is added to each packet, in one direction"},
 			{
 				Name: "jitter", OnlyWith: []string{"add"}, Type: Duration, Max: "60s", Worse: HigherIsWorse,
-				Doc: "variation of the delay around add; see dist",
+				Doc: "the amount by which the delay varies at random around `add`. `dist` selects the distribution",
 			},
 			{
 				Name: "dist", OnlyWith: []string{"jitter"}, Type: Word, Default: "uniform",
 				Words: []string{"uniform", "normal", "pareto"},
-				Doc:   "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: the same, with a heavy tail above add and nothing below add - 0.58 times jitter",
+				Doc: "the distribution of the delays. With `uniform`, they lie evenly within `add` ± `jitter`. " +
+					"With `normal` and `pareto`, `jitter` is their standard deviation. With `pareto`, a few " +
+					"delays are far above `add`, and none is more than 0.58 times `jitter` below it",
 			},
 			{
 				Name: "corr", OnlyWith: []string{"jitter"}, Type: Percent, Max: "99%",
-				Doc: "correlation of a packet's jitter with the next one's",
+				Doc: "how strongly the jitter of a packet correlates with the jitter of the next packet",
 			},
 			{
 				Name: "order", Type: Word, Default: "free", Words: []string{"free", "keep"},
-				Doc: "free: jitter may reorder packets; keep: packets stay in order",
+				Doc: "whether jitter may change the order of packets. With `free`, a packet can overtake an " +
+					"earlier one. With `keep`, packets stay in order",
 			},
-			{Name: "trace", Type: Durations, Min: "10us", Max: "60s", Doc: "recorded delays instead of add, one per " +
-				"packet, replayed in a loop; @FILE reads them from a file"},
+			{Name: "trace", Type: Durations, Min: "10us", Max: "60s",
+				Doc: "a list of recorded delays to use instead of `add`. Each packet gets the next delay, and " +
+					"the list repeats when it ends. Write `@FILE` to read the list from a file"},
 		},
 	},
 	{
-		Name: "net.loss", Doc: "drop packets on a directed link",
+		Name: "net.loss", Doc: "drop packets in one direction of a link",
 		Providers:    []string{"wire", "netem"},
-		Mechanism:    "the wire drops packets, segment by segment; each link has its own random stream" + netemNote,
-		Probe:        "loss rate of UDP probe bursts between the link's network namespaces",
+		Mechanism: "brownout's link emulator decides for each packet whether to drop it. The random choices of " +
+			"one link are independent of those of other links",
+		Probe:        "brownout sends bursts of UDP packets over the link, and measures the percentage that is lost",
 		SelectorForm: OnLinks, OneOf: []string{"percent", "to_bad", "every", "first"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Min: "0.01%", Max: "100%",
-				Worse: HigherIsWorse, Doc: "mean loss rate; losses are independent unless burst is set",
+				Worse: HigherIsWorse,
+				Doc: "the average percentage of packets to drop. Each packet is dropped independently of the " +
+					"others, unless you set `burst`",
 			},
 			{
 				Name: "burst", OnlyWith: []string{"percent"}, Type: Count, Min: "2", Max: "10k",
-				Doc: "mean number of packets lost in a row (Gilbert model)",
+				Doc: "the average number of packets that are dropped in a row (the Gilbert model of bursty loss)",
 			},
 			{
 				Name: "to_bad", Needs: "to_good", Type: Percent, Min: "0.001%", Max: "100%", Worse: HigherIsWorse,
-				Doc: "Gilbert-Elliott model: probability that the link goes from its good to its bad state before a packet",
+				Doc: "the probability, for each packet, that the link switches from a good state to a bad " +
+					"state. This is the Gilbert-Elliott model, in which each state has its own loss rate. Use " +
+					"it with `to_good`, instead of `percent`",
 			},
 			{
 				Name: "to_good", OnlyWith: []string{"to_bad"}, Type: Percent, Min: "0.001%", Max: "100%",
-				Doc: "probability that the link goes from its bad to its good state before a packet",
+				Doc: "the probability, for each packet, that the link switches from the bad state back to the " +
+					"good state. Use it with `to_bad`",
 			},
 			{
 				Name: "bad", OnlyWith: []string{"to_bad"}, Type: Percent, Max: "100%",
-				Doc: "loss rate in the bad state; default: 100%",
+				Doc: "the percentage of packets to drop while the link is in the bad state of `to_bad` " +
+					"(default 100%)",
 			},
 			{
 				Name: "good", OnlyWith: []string{"to_bad"}, Type: Percent, Max: "100%",
-				Doc: "loss rate in the good state; default: 0%",
+				Doc: "the percentage of packets to drop while the link is in the good state of `to_good` " +
+					"(default 0%)",
 			},
-			{Name: "every", Type: Count, Min: "2", Max: "1M", Doc: "drop every Nth packet"},
-			{Name: "first", Type: Count, Min: "1", Max: "1M", Doc: "drop only the first N packets of each link"},
+			{Name: "every", Type: Count, Min: "2", Max: "1M",
+				Doc: "drops packets at regular intervals instead of at random. For example, 10 drops every " +
+					"tenth packet"},
+			{Name: "first", Type: Count, Min: "1", Max: "1M",
+				Doc: "drops this many packets on each link when the fault begins, and no later ones"},
 		},
 	},
 	{
-		Name: "net.duplicate", Doc: "duplicate packets on a directed link",
+		Name: "net.duplicate", Doc: "duplicate packets in one direction of a link",
 		Providers:    []string{"wire", "netem"},
-		Mechanism:    "the wire sends a copy directly after the packet" + netemNote,
-		Probe:        "duplication rate of UDP probe bursts between the link's network namespaces",
+		Mechanism:    "brownout's link emulator sends a copy of a packet directly after the original",
+		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
+			"twice",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: HigherIsWorse,
-				Doc: "share of packets duplicated",
+				Doc: "the percentage of packets to duplicate",
 			},
 		},
 	},
 	{
-		Name: "net.reorder", Doc: "reorder packets on a directed link",
+		Name: "net.reorder", Doc: "reorder packets in one direction of a link",
 		Providers:    []string{"wire", "netem"},
-		Mechanism:    "the wire delays packets by add, but lets a share of them pass at once" + netemNote,
-		Probe:        "reordering rate of UDP probe bursts between the link's network namespaces",
+		Mechanism: "brownout's link emulator delays packets by `add`, but lets some of them pass at once. " +
+			"Those packets overtake the delayed ones",
+		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
+			"out of order",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.1%", Max: "90%",
-				Worse: HigherIsWorse, Doc: "share of packets that skip the delay",
+				Worse: HigherIsWorse,
+				Doc: "the percentage of packets that skip the delay, and so overtake other packets",
 			},
-			{Name: "add", Type: Duration, Required: true, Min: "100us", Max: "10s", Doc: "delay of the other packets"},
+			{Name: "add", Type: Duration, Required: true, Min: "100us", Max: "10s",
+				Doc: "the delay of the packets that `percent` does not select"},
 		},
 	},
 	{
-		Name: "net.corrupt", Doc: "corrupt packets on a directed link",
+		Name: "net.corrupt", Doc: "corrupt packets in one direction of a link",
 		Providers: []string{"wire", "netem"},
-		Mechanism: "the wire computes a packet's checksums and then flips one bit, " +
-			"so that the receiver's kernel discards it" + netemNote,
-		Probe:        "loss rate of UDP probe bursts, and the checksum errors that the receivers' kernels count",
+		Mechanism: "brownout's link emulator flips one bit of a packet after its checksums have been computed. " +
+			"The receiver's kernel notices the wrong checksum and discards the packet",
+		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that is lost. " +
+			"It also reads how many checksum errors the receiver's kernel has counted",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%",
-				Worse: HigherIsWorse, Doc: "share of packets corrupted",
+				Worse: HigherIsWorse, Doc: "the percentage of packets to corrupt",
 			},
 		},
 	},
 	{
-		Name: "net.rate", Doc: "limit a directed link's bandwidth; packets wait in a bounded queue",
+		Name: "net.rate", Doc: "limit the bandwidth in one direction of a link",
 		Providers: []string{"wire", "netem"},
-		Mechanism: "a tail-drop queue in the wire, which drains at the limit" + netemNote +
-			"; netem's queue is counted in full-size packets",
-		Probe:        "the dispersion of UDP packet trains",
+		Mechanism: "Packets wait in a queue of brownout's link emulator, which sends them on at the limited " +
+			"rate. When the queue is full, new packets are dropped. With `provider: netem`, the size of the " +
+			"queue is converted to a number of full-size packets",
+		Probe: "brownout sends UDP packets back to back, and computes the bandwidth from the gaps between " +
+			"their arrivals",
 		SelectorForm: OnLinks, OneOf: []string{"limit", "trace"}, Params: []Param{
 			{
 				Name: "limit", Type: BitRate, Min: "8kbit/s", Max: "10Gbit/s", Worse: LowerIsWorse,
-				Doc: "bandwidth of the link",
+				Doc: "the bandwidth to which the link is limited",
 			},
 			{
 				Name: "trace", Type: Rates, Min: "8kbit/s", Max: "10Gbit/s",
-				Doc: "recorded bandwidth instead of limit, replayed in a loop; at 0, packets wait. @FILE reads rows " +
-					"of time and rate, or Mahimahi's format. The range and queue_time refer to its peak",
+				Doc: "a recording of bandwidth over time to use instead of `limit`. The recording repeats when " +
+					"it ends, and packets wait while its rate is 0. Write `@FILE` to read a file that has a " +
+					"time and a rate in each row, or a trace of the network emulator Mahimahi. The allowed " +
+					"range applies to the highest rate in the recording, and so does `queue_time`",
 			},
 			{
 				Name: "queue", DefaultUnless: "queue_time", Type: ByteSize, Default: "256KiB", Min: "3000B",
 				Max: "64MiB",
-				Doc: "queue size; further packets are dropped",
+				Doc: "the size of the queue in which packets wait for the link. When it is full, new packets " +
+					"are dropped",
 			},
 			{
 				Name: "queue_time", Type: Duration, Min: "1ms", Max: "60s",
-				Doc: "queue size as drain time, instead of queue; long times cause bufferbloat",
+				Doc: "the size of the link's queue, given as the time that a full queue takes to drain. Use it " +
+					"instead of `queue`. A long time causes high latency under load (bufferbloat)",
 			},
 		},
 	},
 	{
-		Name: "net.mtu", Doc: "drop the large packets of a directed link: an MTU black hole",
+		Name: "net.mtu", Doc: "drop large packets in one direction of a link (an MTU black hole)",
 		Providers: []string{"ebpf"},
-		Mechanism: "an eBPF program at the switch port drops them, and judges offloaded segments by their size on a " +
-			"wire; the interfaces keep their MTU",
-		Probe:        "probes of size must arrive, and none that is one byte larger",
-		Met:          "the target sends a larger packet",
+		Mechanism: "An eBPF program in the virtual switch between the nodes drops packets that are larger than " +
+			"`size`. The nodes' interfaces keep their MTU. If the kernel has merged several packets " +
+			"(segmentation offload), the size of the single packets counts",
+		Probe: "brownout sends test packets over the link. Those of exactly `size` bytes must arrive, and " +
+			"those that are one byte larger must not",
+		Met:          "the target sends a packet that is larger than `size`",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "size", Type: ByteSize, Required: true, Min: "576B", Max: "8999B",
-				Doc: "largest IP packet that passes",
+				Doc: "the size of the largest IP packet that is still delivered",
 			},
 			{
 				Name: "icmp", Type: Flag, Default: "false",
-				Doc: "reply with ICMP \"fragmentation needed\", as a healthy router does",
+				Doc: "if true, the sender of a dropped packet gets the ICMP message \"fragmentation needed\", " +
+					"as it would from a healthy router",
 			},
 		},
 	},
 	{
-		Name: "net.partition", Doc: "partition the network: drop all packets on some links",
+		Name: "net.partition", Doc: "partition the network by dropping all packets on some links",
 		Providers:    []string{"ebpf"},
-		Mechanism:    "an eBPF program at the switch port drops every frame of the link",
-		Probe:        "UDP probes: all must be lost on partitioned links, and all must arrive on the others",
+		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
+			"partitioned links",
+		Probe: "brownout sends UDP packets between the nodes. All packets on partitioned links must be lost, " +
+			"and all packets on other links must arrive",
 		SelectorForm: OnPartition, Params: []Param{
 			{
 				Name: "one_way", Type: Flag, Default: "false",
-				Doc: "cut only the direction from→to; with split, only the links from each group to the groups named after it",
+				Doc: "if true, only packets from the `from` nodes to the `to` nodes are dropped. With `split`, " +
+					"only packets from each group to the groups listed after it are dropped",
 			},
-			{Name: "isolate", Type: Selector, Doc: "nodes, or client, to isolate from all others, instead of split"},
+			{
+				Name: "isolate", Type: Selector,
+				Doc: "the nodes to cut off from all others, or `client` for the clients. Use it instead of `split`",
+			},
 			{
 				Name: "bridge", Type: Selector,
-				Doc: "nodes that keep their links to all groups of a split; without split, the other nodes are divided into two halves",
+				Doc: "the nodes that can still reach both sides of the partition. If you do not set `split`, " +
+					"brownout divides the other nodes into two halves",
 			},
 		},
 	},

@@ -3,7 +3,8 @@ package plan
 // idleParam is the parameter that restricts a TCP fault to idle connections.
 var idleParam = Param{
 	Name: "idle", Type: Duration, Min: "200ms", Max: "3h",
-	Doc: "only connections, old or new, that carry no packet for this long during the fault; keepalives count",
+	Doc: "limits the fault to connections that carry no packet for this long while the fault is active, " +
+		"including connections opened during the fault. A TCP keepalive counts as a packet",
 }
 
 // netTCPKinds are the faults that break TCP connections or add competing flows to a link.
@@ -11,51 +12,57 @@ var netTCPKinds = []Kind{
 	{
 		Name: "net.reset", Doc: "reset the established TCP connections of a link",
 		Providers: []string{"sock_diag"},
-		Mechanism: "the kernel destroys the sender's sockets (SOCK_DESTROY of sock_diag): the sender gets an error, " +
-			"and its peer an RST",
-		Probe: "probe connections between the same network namespaces, which must end with ECONNRESET at the far " +
-			"end, or be aborted if both directions are reset; and the nodes' connection tables, " +
-			"in which no old connection may remain",
+		Mechanism: "brownout has the kernel destroy the sockets on the `from` side of the link (SOCK_DESTROY). " +
+			"The program on that side gets an error, and the other side gets a TCP reset (RST)",
+		Probe: "brownout opens test connections over the link. They must end with ECONNRESET on the `to` side, " +
+			"or be aborted if both directions are reset. None of the nodes' old connections may remain open",
 		SelectorForm: OnLinks, Instant: true, Params: []Param{
 			{
 				Name: "every", Type: Duration, Min: "10ms", Max: "10m",
-				Doc: "interval between resets; default: a single reset",
+				Doc: "the time between two resets. By default, the connections are reset only once",
 			},
 			idleParam,
 		},
 	},
 	{
-		Name: "net.halfopen", Doc: "blackhole established TCP connections, " +
-			"so that neither end notices that they are broken",
+		Name: "net.halfopen", Doc: "silently drop all packets of established TCP connections",
 		Providers: []string{"ebpf"},
-		Mechanism: "an eBPF program at the switch ports drops the packets, in both directions, of those connections that were established when the fault began",
-		Probe: "probe connections: those opened before the fault must carry no data and stay open, " +
-			"while new ones and UDP must pass as requested; and the nodes' connection tables",
+		Mechanism: "An eBPF program in the virtual switch between the nodes drops the packets of the " +
+			"connections that were open when the fault began. It drops them in both directions, and neither " +
+			"end is told that its connection is broken",
+		Probe: "Test connections that brownout opened before the fault must stay open but carry no data. UDP " +
+			"packets must still pass, and new connections must behave as `new` says. brownout also inspects " +
+			"the nodes' own connections",
 		SelectorForm: OnLinks, Params: []Param{
-			{Name: "one_way", Type: Flag, Default: "false", Doc: "drop only packets in the direction from→to"},
+			{Name: "one_way", Type: Flag, Default: "false",
+				Doc: "if true, only packets from the `from` nodes to the `to` nodes are dropped"},
 			{
 				Name: "new", Type: Word, Default: "pass", Words: []string{"pass", "drop"},
-				Doc: "whether new connections succeed (pass) or not (drop)",
+				Doc: "what happens to connections that are opened during the fault. With `pass` they work, and " +
+					"with `drop` their packets are dropped too",
 			},
 			idleParam,
 		},
 	},
 	{
-		Name: "net.flood", Doc: "flood a link with real TCP and UDP flows that compete with the target's traffic",
+		Name: "net.flood", Doc: "flood a link with TCP and UDP traffic that competes with the target's",
 		Providers: []string{"flows"},
-		Mechanism: "a load process in a separate cgroup sends paced TCP and UDP through sockets in the nodes' " +
-			"network namespaces",
-		Probe: "the byte counters of the receiver's network device and of the switch, compared with the " +
-			"baseline; UDP probes and the RTT of the nodes' connections show the impact on the target",
+		Mechanism: "A separate process sends real TCP and UDP traffic over the link at a steady rate. It uses " +
+			"the nodes' network interfaces, but runs outside their cgroups",
+		Probe: "brownout compares the bytes that the receiver's interface and the virtual switch count with " +
+			"those before the fault. To show the impact on the target, it also sends UDP test packets and " +
+			"reads the round-trip time of the nodes' connections",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "limit", Type: BitRate, Required: true, Min: "64kbit/s", Max: "10Gbit/s", Worse: HigherIsWorse,
-				Doc: "total send rate per link, up to its capacity",
+				Doc: "the total rate at which the flood is sent over each link, as far as the link can carry it",
 			},
-			{Name: "flows", Type: Count, Default: "4", Min: "1", Max: "64", Doc: "TCP connections on each link"},
+			{Name: "flows", Type: Count, Default: "4", Min: "1", Max: "64",
+				Doc: "the number of TCP connections that the flood uses on each link"},
 			{
 				Name: "udp", Type: Percent, Default: "20%", Max: "100%",
-				Doc: "share of the rate sent as UDP, which has no congestion control",
+				Doc: "the percentage of the flood that is sent as UDP. Unlike TCP, UDP does not slow down when " +
+					"the link is congested",
 			},
 		},
 	},

@@ -1,90 +1,112 @@
 package plan
 
+// exitProbeNote describes how the faults that stop and restart a node are verified.
+const exitProbeNote = "brownout checks that the processes have exited. It then measures the time until the node " +
+	"has a new process, and until that process listens again"
+
 // processKinds are the faults that act on a node's processes or on their garbage collector.
 var processKinds = []Kind{
 	{
-		Name: "gc.pause", Doc: "cause a stop-the-world GC pause of a given duration: a real one in kvserver's Go " +
-			"runtime, an emulated one in any other program",
+		Name: "gc.pause", Doc: "cause a stop-the-world pause of the garbage collector (GC)",
 		Providers: []string{"agent", "emulated"},
 		AdminPath: "/fault/gcpause", Alternative: "process.pause stops any program", Emulated: true,
-		Mechanism: "`agent`: one goroutine computes without a preemption point while another starts a GC cycle; " +
-			"the runtime waits for the first and counts the wait as a GC pause. `emulated`: all of the node's " +
-			"processes are frozen, as by process.pause. The program's GC log and metrics then show no pause, " +
-			"and the result says that the pause was emulated",
-		Probe: "`agent`: gaps between the node's ping replies, and the GC pauses that the runtime reports; " +
-			"both must agree. `emulated`: as process.pause",
+		Mechanism: "In kvserver, the provider `agent` causes a real pause. One goroutine computes without " +
+			"letting the Go runtime interrupt it, while another starts a GC cycle. The runtime has to wait for " +
+			"the first goroutine, and counts that wait as a GC pause.\n" +
+			"\n" +
+			"In any other program, the provider `emulated` freezes all of the node's processes, as " +
+			"`process.pause` does. The program's GC log and metrics then show no pause, and the result says " +
+			"that the pause was emulated",
+		Probe: "With `agent`, brownout pings the node and measures the gaps between its replies. They must " +
+			"agree with the GC pauses that the Go runtime reports. With `emulated`, brownout checks that none " +
+			"of the node's threads can run during a pause",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
-			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s", Doc: "duration of each pause"},
+			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s",
+				Doc: "how long each pause lasts"},
 			{
 				Name: "every", Type: Duration, Min: "2ms", Max: "10m",
-				Doc: "interval between the starts of pauses; default: a single pause",
+				Doc: "the time from the start of one pause to the start of the next. By default, there is only " +
+					"one pause",
 			},
 			{
 				Name: "dist", Type: Word, Default: "constant", Words: []string{"constant", "pareto"},
-				Doc: "distribution of the durations; pareto is heavy-tailed, with length as the median (shape 1.5, " +
-					"capped at 20 times the median)",
+				Doc: "how the length of the pauses varies. With `constant`, every pause lasts `length`. With " +
+					"`pareto`, `length` is the median, and a few pauses are up to 20 times as long (a Pareto " +
+					"distribution of shape 1.5)",
 			},
 		},
 	},
 	{
 		Name: "process.pause", Doc: "freeze a node's processes",
 		Providers: []string{"freezer2", "sigstop", "freezer1"},
-		Mechanism: "the freezer of the node's cgroup (v2 first, then SIGSTOP, then v1). A thread in uninterruptible " +
-			"sleep, as on a hung disk, is frozen only when it wakes, before it runs any user code; " +
-			"the run names such threads",
-		Probe: "the scheduler's state of every thread and the CPU time of every process, sampled every 1 to 5 ms: " +
-			"a pause counts while no thread can run. kvserver's Go runtime must not report it as a GC pause",
+		Mechanism: "brownout freezes the node with the cgroup v2 freezer. If the host lacks that, it uses " +
+			"SIGSTOP, or else the cgroup v1 freezer. A thread in uninterruptible sleep, as on a hung disk, " +
+			"freezes only when it wakes up, but before it runs any more of the program's code. The result " +
+			"names such threads",
+		Probe: "Every 1 to 5 ms, brownout reads the state of the node's threads and the CPU time of its " +
+			"processes. The node counts as paused while none of its threads can run. In kvserver, the Go " +
+			"runtime must not report the pause as a GC pause",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
-			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "10m", Doc: "duration of each pause"},
+			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "10m",
+				Doc: "how long each pause lasts"},
 			{
 				Name: "every", Type: Duration, Min: "2ms", Max: "10m",
-				Doc: "interval between the starts of pauses; default: a single pause",
+				Doc: "the time from the start of one pause to the start of the next. By default, there is only " +
+					"one pause",
 			},
 			{
 				Name: "dist", Type: Word, Default: "constant", Words: []string{"constant", "pareto"},
-				Doc: "distribution of the durations; pareto is heavy-tailed, with length as the median (shape 1.5, " +
-					"capped at 20 times the median)",
+				Doc: "how the length of the pauses varies. With `constant`, every pause lasts `length`. With " +
+					"`pareto`, `length` is the median, and a few pauses are up to 20 times as long (a Pareto " +
+					"distribution of shape 1.5)",
 			},
 			{
 				Name: "process", Type: Text,
-				Doc: "stop only the processes with this name, by SIGSTOP: the name of a program or script (`patroni`), " +
-					"or the first words of a command line (`postgres: walwriter`)",
+				Doc: "pauses only the processes with this name, by sending them SIGSTOP. Give the name of a " +
+					"program or script, such as `patroni`, or the first words of a command line, such as " +
+					"`postgres: walwriter`",
 			},
 		},
 	},
 	{
-		Name: "gc.storm", Doc: "keep a target's GC busy: a large pointer-rich heap, a low GOGC and constant allocation",
+		Name: "gc.storm", Doc: "keep a target's garbage collector (GC) constantly busy",
 		Providers: []string{"agent"},
 		AdminPath: "/fault/gcstorm", Alternative: "cpu.quota has most of the effect of a GC storm",
-		Mechanism: "the target allocates pointer-rich ballast that the GC has to scan, sets GOGC and GOMEMLIMIT, " +
-			"and allocates garbage at a given rate; allocating goroutines have to assist with marking",
-		Probe: "the process's RSS; the scannable heap and the GC cycles that the runtime reports; " +
-			"and gaps between the node's ping replies",
+		Mechanism: "A hook in the target allocates a large structure full of pointers, which the GC has to " +
+			"scan in every cycle. The hook also sets GOGC and GOMEMLIMIT, and keeps allocating garbage. " +
+			"Goroutines that allocate memory then have to help with the GC's work",
+		Probe: "brownout reads the process's resident memory (RSS), and asks the runtime for the number of GC " +
+			"cycles and the size of the heap to scan. It also pings the node and measures the gaps between its " +
+			"replies",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "heap", Type: ByteSize, Default: "64MiB", Min: "1MiB", Max: "8GiB", Worse: HigherIsWorse,
-				Doc: "ballast size, at most half of the available memory. Building and first scanning it takes " +
-					"several seconds per GiB: choose `for` long enough",
+				Doc: "the size of the structure that the GC has to scan, at most half of the host's available " +
+					"memory. Building it and scanning it for the first time take several seconds per GiB, so " +
+					"give the fault a long enough `for`",
 			},
 			{
 				Name: "gogc", Type: Count, Default: "10", Min: "1", Max: "1000", Worse: LowerIsWorse,
-				Doc: "heap growth, in percent, that triggers a GC cycle",
+				Doc: "the value of GOGC, which is the percentage by which the heap may grow before the next GC " +
+					"cycle starts",
 			},
 			{
 				Name: "alloc", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "4GiB/s", Worse: HigherIsWorse,
-				Doc: "allocation rate; lower if CPU time is short",
+				Doc: "the rate at which the target allocates garbage. The actual rate is lower if the node is " +
+					"short of CPU time",
 			},
 			{
 				Name: "limit", Type: ByteSize, Min: "1MiB", Max: "64GiB",
-				Doc: "GOMEMLIMIT; below the live heap, the GC runs continuously",
+				Doc: "the value of GOMEMLIMIT, the Go runtime's soft memory limit. If it is below the size of " +
+					"the live heap, the GC runs continuously",
 			},
 		},
 	},
 	{
-		Name: "process.kill", Doc: "kill -9 a node's processes",
+		Name: "process.kill", Doc: "kill a node's processes with SIGKILL (kill -9)",
 		Providers:    []string{"signal"},
-		Mechanism:    "SIGKILL; the node is then restarted with the same data",
-		Probe:        "the processes' pidfds, and the times until the node has a new process and listens again",
+		Mechanism:    "brownout sends SIGKILL to the node's processes, and later restarts the node with the same data",
+		Probe: exitProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
 			processParam,
@@ -93,45 +115,55 @@ var processKinds = []Kind{
 	{
 		Name: "process.term", Doc: "shut a node down gracefully, with SIGTERM",
 		Providers: []string{"signal"},
-		Mechanism: "SIGTERM to the node's first process, and SIGKILL to all processes that are left when that one " +
-			"exits or the grace period ends; the node is then restarted with the same data. The fault is active from " +
-			"the signal until the node is ready again",
-		Probe:        "the processes' pidfds, and the times until the node has a new process and listens again",
+		Mechanism: "brownout sends SIGTERM to the node's first process. When that process exits or the `grace` " +
+			"time is over, brownout kills all remaining processes with SIGKILL. It later restarts the node " +
+			"with the same data. The fault counts as active from the SIGTERM until the node is ready again",
+		Probe: exitProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
 			processParam,
 			{
 				Name: "grace", Type: Duration, Min: "10ms", Max: "10m",
-				Doc: "time from SIGTERM to SIGKILL; default: 10s",
+				Doc: "the time that the node gets to shut down after SIGTERM, before it is killed with SIGKILL " +
+					"(default 10s)",
 			},
 		},
 	},
 	{
-		Name: "process.restart", Doc: "rolling kill -9 and restart: each node as soon as the previous one is ready",
+		Name: "process.restart", Doc: "kill nodes with SIGKILL and restart them, one after another",
 		Providers: []string{"signal"},
-		Mechanism: "SIGKILL; the node's data is kept, removed, or replaced by an earlier copy. The node is frozen for a moment while that copy is taken",
-		Probe: "pidfds of the old processes, the time until the node has a new one, its listening socket, " +
-			"and marker files that show which data the node has afterwards",
+		Mechanism: "brownout kills a node with SIGKILL and starts it again. As soon as that node is ready, it " +
+			"continues with the next selected node. The parameter `data` decides whether a node keeps its " +
+			"data. With `data: older`, the node is frozen for a moment while brownout copies its data",
+		Probe: "brownout checks that the old processes have exited, measures the time until the node has a new " +
+			"one, and checks that the node listens again. Marker files in the data directory show which data " +
+			"the node has afterwards",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "data", Type: Word, Default: "same", Words: []string{"same", "lost", "older"},
-				Doc: "data that the node finds when it starts. same: all of it; lost: none; older: an earlier copy, as from a restored backup",
+				Doc: "the data that the node finds when it starts again. With `same`, it has all of its data. " +
+					"With `lost`, its disk is empty. With `older`, it has an earlier copy, as after restoring " +
+					"a backup",
 			},
 			{
 				Name: "down", Type: Duration, Max: "10m", Worse: HigherIsWorse,
-				Doc: "downtime of each node; default: none",
+				Doc: "how long each node stays down. By default, it is restarted at once",
 			},
-			{Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m", Doc: "age of the copy with data: " +
-				"older; it is taken when the fault begins, and the first restart is this much later"},
+			{Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m",
+				Doc: "the age of the copy that `data: older` restores. brownout takes the copy when the fault " +
+					"begins, and restarts the first node this much later"},
 		},
 	},
 	{
-		Name: "process.crashloop", Doc: "crash-loop a node: kill -9 and restart it repeatedly",
+		Name: "process.crashloop", Doc: "kill a node with SIGKILL and restart it, again and again",
 		Providers:    []string{"signal"},
-		Mechanism:    "SIGKILL at regular intervals, whether the node is ready or not; the node is restarted at once",
-		Probe:        "the pidfd of the node's first process after each start, and how many of these processes exited",
+		Mechanism: "brownout kills the node with SIGKILL at regular intervals, even if the node is not ready " +
+			"yet. After each kill, it restarts the node at once",
+		Probe: "brownout watches the node's first process after each start, and counts how many of these " +
+			"processes exit",
 		SelectorForm: OnNodes, Params: []Param{
-			{Name: "every", Type: Duration, Default: "1s", Min: "50ms", Max: "10m", Doc: "interval between kills"},
+			{Name: "every", Type: Duration, Default: "1s", Min: "50ms", Max: "10m",
+				Doc: "the time between two kills"},
 		},
 	},
 }
@@ -139,7 +171,8 @@ var processKinds = []Kind{
 // processParam is the parameter that restricts a fault's signal to the processes with a given name.
 var processParam = Param{
 	Name: "process", Type: Text,
-	Doc: "signal only the processes with this name, as in process.pause. The others run on, and may replace them. " +
-		"At the restart, the node's command runs again beside them if it has exited. " +
-		"If the process is still missing, the whole node is restarted",
+	Doc: "sends the signal only to the processes with this name, such as `patroni`. The node's other processes " +
+		"keep running, and may start a replacement. At the time of the restart, brownout runs the node's " +
+		"command again if that command has exited. If the named process is still missing, brownout restarts " +
+		"the whole node",
 }

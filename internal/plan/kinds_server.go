@@ -3,82 +3,88 @@ package plan
 // serverKinds are the faults that a target injects into its own locks and codecs.
 var serverKinds = []Kind{
 	{
-		Name: "lock.hold", Doc: "make a target hold its state lock longer, as slow code in a critical section does",
+		Name: "lock.hold", Doc: "make a target hold the lock on its data longer, as slow code would",
 		Providers: []string{"agent"},
 		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
-		Mechanism: "the target takes the lock once per batch of applied log entries or reads, " +
-			"and waits for the added time before it releases the lock",
-		Probe: "a probe client's read latency and the time until its writes are readable at the node; " +
-			"and the lock hold time that the target reports; both must agree",
+		Mechanism: "The target locks its data once for each batch of log entries that it applies, and for each " +
+			"batch of reads. A hook in the target waits for the added time before it releases the lock",
+		Probe: "A test client measures the latency of its reads, and the time until its writes can be read at " +
+			"the node. These times must agree with the lock hold time that the target reports",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "add", Type: Duration, Required: true, Min: "200us", Max: "10s", Worse: HigherIsWorse,
-				Doc: "lock hold time added to each batch",
+				Doc: "the extra time for which the target holds the lock in each batch",
 			},
 			{
 				Name: "which", Type: Word, Default: "apply", Words: []string{"apply", "read", "both"},
-				Doc: "kind of batch; reads hold no lock if the target's lock is lockfree-read",
+				Doc: "the work that holds the lock longer: applying log entries (`apply`), serving reads " +
+					"(`read`), or both. With kvserver's setting `lock: lockfree-read`, reads hold no lock",
 			},
 			{
 				Name: "share", Type: Percent, Default: "100%", Min: "1%", Max: "100%",
-				Doc: "share of the batches that are slowed down, evenly spread",
+				Doc: "the percentage of batches that hold the lock longer. They are spread evenly over time",
 			},
 			{
 				Name: "busy", Type: Flag, Default: "false",
-				Doc: "true: the goroutine computes for the added time; false: it sleeps, as code that does I/O under a lock",
+				Doc: "if true, the target uses the CPU during the added time. If false, it sleeps, like code " +
+					"that does I/O while it holds a lock",
 			},
 		},
 	},
 	{
-		Name: "lock.convoy", Doc: "cause a periodic lock convoy: " +
-			"background tasks take the target's state lock together, and requests queue behind them",
+		Name: "lock.convoy", Doc: "make requests queue behind background tasks that hold the target's lock",
 		Providers: []string{"agent"},
 		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
-		Mechanism: "goroutines of the target take the apply lock in turn and hold it, as a scan of all keys would. " +
-			"If the lock is sharded, each goroutine spreads its hold time over all shards. If it is lockfree-read, " +
-			"only writes are delayed",
-		Probe: "the time until a probe client's blocked writes are readable at the node, " +
-			"and the apply lock wait that the target reports; both must agree",
+		Mechanism: "At regular intervals, a hook in the target starts background tasks that take the lock on " +
+			"its data one after another. Each holds the lock for a while, as a scan of all keys would. With " +
+			"kvserver's setting `lock: sharded`, each task spreads its time over all locks. With `lock: " +
+			"lockfree-read`, only writes are delayed",
+		Probe: "A test client measures the time until its blocked writes can be read at the node. That time " +
+			"must agree with the lock wait that the target reports",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "hold", Type: Duration, Required: true, Min: "1ms", Max: "10s", Worse: HigherIsWorse,
-				Doc: "lock hold time of each task",
+				Doc: "how long each background task holds the lock",
 			},
 			{
 				Name: "period", Type: Duration, Default: "100ms", Min: "5ms", Max: "1m",
-				Doc: "interval between convoys; the tasks may hold the lock for at most 90% of it",
+				Doc: "how often the background tasks run. Together they may hold the lock for at most 90% of " +
+					"this time",
 			},
 			{
 				Name: "contenders", Type: Count, Default: "0", Max: "256",
-				Doc: "number of tasks that queue behind the first",
+				Doc: "the number of further background tasks that wait for the lock behind the first one",
 			},
 			{
 				Name: "busy", Type: Flag, Default: "false",
-				Doc: "true: the tasks compute while they hold the lock; false: they sleep",
+				Doc: "if true, the background tasks use the CPU while they hold the lock. If false, they sleep",
 			},
 		},
 	},
 	{
-		Name: "codec.switch", Doc: "switch the leader's codec for log entries, or make them larger, " +
-			"as a new API or schema does",
+		Name: "codec.switch", Doc: "change how the leader encodes its log entries, or make them larger",
 		Providers: []string{"agent"},
 		AdminPath: "/fault/codec", Alternative: "cpu.quota and net.rate slow down any program",
-		Mechanism: "from the next log entry on, the target encodes with another codec and adds padding and fields to each command; every node has to decode them when it applies the entry",
-		Probe: "the entry sizes in the nodes' log files (log: wal), which must match the requested codec, " +
-			"padding and fields. Encode and decode times are those that the target reports",
+		Mechanism: "A codec is a serialization format, such as JSON. From the next log entry on, a hook in the " +
+			"target uses another codec, and adds padding and unused fields to each command. Every node has to " +
+			"decode these when it applies the entry. This imitates the cost of a new API or schema",
+		Probe: "brownout reads the sizes of the entries in the nodes' log files (with `log: wal`). They must " +
+			"match the requested codec, padding and fields. The times for encoding and decoding come from the " +
+			"target's own metrics",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "codec", Type: Word, Default: "same",
 				Words: []string{"same", "binary", "protobuf", "json", "xml", "gob", "msgpack", "avro"},
-				Doc:   "codec of the entries; same keeps the target's own",
+				Doc:   "the format in which new log entries are encoded. `same` keeps the target's current format",
 			},
 			{
 				Name: "bloat", Type: ByteSize, Default: "0B", Max: "1MiB", Worse: HigherIsWorse,
-				Doc: "padding in each command, on top of the target's codec_bloat",
+				Doc: "the padding that is added to each command, in addition to the target's setting `codec_bloat`",
 			},
 			{
 				Name: "fields", Type: Count, Default: "0", Max: "1k", Worse: HigherIsWorse,
-				Doc: "fields of about 40 bytes in each command, on top of the target's codec_fields",
+				Doc: "the number of unused fields, of about 40 bytes each, that are added to each command, in " +
+					"addition to the target's setting `codec_fields`",
 			},
 		},
 	},
