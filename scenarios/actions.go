@@ -25,12 +25,15 @@ type Action = Fix
 
 // actionsSpec returns the spec that decodes the list timeline.actions into t.Actions.
 func actionsSpec(t *Timeline) *spec {
-	return &spec{doc: "operator actions; they run one at a time", maxItems: maxActions, itemSpec: func(int) *spec {
+	return &spec{doc: "maintenance steps that brownout performs as an operator would, such as a rolling " +
+		"restart. They run one at a time", maxItems: maxActions, itemSpec: func(int) *spec {
 		t.Actions = append(t.Actions, Action{})
 		a := &t.Actions[len(t.Actions)-1]
 		return fixOrActionSpec("action", plan.ActionKinds, a,
-			field{"at", true, durationSpec("start time, from the end of the baseline", "2s", &a.At)},
-			field{"for", false, timeoutSpec("least length of its period, which lasts until it is done (default 1s)", &a.For)},
+			field{"at", true, durationSpec("the start time, counted from the end of the baseline phase", "2s", &a.At)},
+			field{"for", false, timeoutSpec("the minimum time for which the action counts as running, for "+
+				"example in an expectation with `during` (default 1s). An action that takes longer counts "+
+				"until it is done", &a.For)},
 		)
 	}}
 }
@@ -39,9 +42,10 @@ func actionsSpec(t *Timeline) *spec {
 // for an entry of target.actions and false for an entry of the timeline. commands returns the struct in which the
 // decoded commands are stored.
 func commandFields(kind string, inTargetActions bool, commands func() *plan.Commands) (fields []field) {
-	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact",
+	run := scriptSpec("the command to run inside the node", "mystore-cli compact",
 		func() *[]string { return &commands().Run })
-	verify := scriptSpec("command that exits with 0 once the action has taken effect; repeated until it does",
+	verify := scriptSpec("a command that exits with code 0 once the action has taken effect. brownout repeats "+
+		"it until it does",
 		"test -s /data/backup", func() *[]string { return &commands().Verify })
 	node := commandSpec("exec, compose: new command line of the node", "./mystore-v2 --data {data}",
 		func() *[]string { return &commands().Node })
@@ -67,8 +71,9 @@ func commandFields(kind string, inTargetActions bool, commands func() *plan.Comm
 // targetActionsSpec returns the spec that decodes target.actions, which maps action kinds to the user's commands.
 func targetActionsSpec(t *Target) *spec {
 	sp := &spec{
-		doc: "commands that perform operator actions; {node.name} and {node.ip} name the node that is added, " +
-			"removed or made the leader",
+		doc: "the commands with which brownout performs operator actions, such as `leader.move`, on your own " +
+			"program. In these commands, {node.name} and {node.ip} stand for the node that is added, removed " +
+			"or made the leader",
 		rejectedKeys: map[string]string{
 			plan.NodeRestart: "node.restart needs no command: brownout stops and starts the node",
 			plan.Exec:        "exec has its command in the timeline",

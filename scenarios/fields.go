@@ -105,24 +105,29 @@ func scenarioSpec(s *Scenario) *spec {
 		beforeDecode: s.Workload.inferHTTPKind,
 		fields: []field{
 			{"version", true, versionSpec()},
-			{"name", true, textSpec("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
-			{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", scalar: &scalarSpec{
+			{"name", true, textSpec("the scenario's name, which appears in reports and in the name of the "+
+				"run's directory", "slow-leader-disk", &s.Name)},
+			{"extends", false, &spec{doc: "another scenario from which this one inherits its fields. Give the " +
+				"name of a built-in scenario, or a path relative to this file", scalar: &scalarSpec{
 				// Only a --set override reaches this function, because openDocument removes the file's own extends
 				// field.
 				example: "quickstart", set: func(string) error {
 					return &hintedError{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
 				},
 			}}},
-			{"description", false, textSpec("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
+			{"description", false, textSpec("a description of what the scenario tests, which reports show",
+				"A slow disk", &s.Description)},
 			{"tags", false, tagsSpec(&s.Tags)},
-			{"secrets", false, stringOrListSpec("further names of variables, flags and settings whose values are masked",
+			{"secrets", false, stringOrListSpec("the names of variables, flags and settings whose values "+
+				"brownout hides in its output, in addition to those that it recognizes as secrets",
 				"LICENSE", func() *[]string { return &s.Secrets })},
 			{"target", false, targetSpec(&s.Target)},
 			{"network", false, networkSpec(&s.Network)},
 			{"workload", false, workloadSpec(&s.Workload)},
 			{"timeline", true, timelineSpec(&s.Timeline, &s.Workload)},
 			{"expect", false, &spec{
-				doc:      "assertions about the run; linearizability and durability are always checked",
+				doc: "the expectations, which are conditions that the run must meet to pass, such as `errors < " +
+					"1%`. brownout checks linearizability and durability even if you do not list them",
 				maxItems: maxExpectations, itemSpec: func(int) *spec {
 					s.Expect = append(s.Expect, Expectation{})
 					e := &s.Expect[len(s.Expect)-1]
@@ -136,7 +141,8 @@ func scenarioSpec(s *Scenario) *spec {
 			}},
 			{"checks", false, checksSpec(&s.Checks)},
 			{"seed", false, &spec{
-				doc: "random seed (default 0)",
+				doc: "the number from which brownout derives its random choices. The same seed gives the same " +
+					"plan (default 0)",
 				scalar: &scalarSpec{example: "42", isNumber: true, maxValue: 1<<63 - 1, set: func(t string) error {
 					v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
 					if err != nil {
@@ -162,12 +168,12 @@ func tagsSpec(tags *[]string) *spec {
 		return nil
 	}}
 	item := func(int) *spec { return &spec{doc: "a label", scalar: tag} }
-	return &spec{doc: "labels of the scenario, shown in reports", scalar: tag, itemSpec: item, maxItems: maxTags}
+	return &spec{doc: "labels for the scenario, which reports show", scalar: tag, itemSpec: item, maxItems: maxTags}
 }
 
 // versionSpec returns a spec that accepts only [Version] as the version of the file format.
 func versionSpec() *spec {
-	return &spec{doc: "version of the scenario format", scalar: &scalarSpec{
+	return &spec{doc: "the version of the scenario file format, which must be 1", scalar: &scalarSpec{
 		example: strconv.Itoa(Version), isNumber: true, minValue: Version, maxValue: Version,
 		set: func(t string) error {
 			if v, err := strconv.Atoi(t); err != nil || v != Version {
@@ -181,8 +187,12 @@ func versionSpec() *spec {
 // workloadSpec returns the spec that decodes a scenario's workload field into w.
 func workloadSpec(w *Workload) *spec {
 	l := &w.Load
-	load := &spec{doc: "offered load: open loop (a rate with Poisson arrivals) or closed loop", fields: []field{
-		{"rate", false, parsedSpec("operations per second, or a share of the calibrated maximum (default 500/s)", "2000/s",
+	load := &spec{doc: "how fast the clients send requests. By default, they send at a set rate with random " +
+		"(Poisson) gaps, however slowly the store replies. This is called an open loop. Write `load: closed` " +
+		"to make each client wait for its reply instead", fields: []field{
+		{"rate", false, parsedSpec("the number of operations per second, for all clients together (default "+
+			"500/s). With a value such as `50% of max`, brownout first measures the store's maximum throughput",
+			"2000/s",
 			ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
 				r, err := quantity.ParseRate(t)
 				l.Rate = r.PerS
@@ -192,15 +202,18 @@ func workloadSpec(w *Workload) *spec {
 				}
 				return r, err
 			})},
-		{"clients", false, intSpec("number of client connections; the concurrency of a closed loop "+
-			"(default 16, and an open loop adds more as it needs them)", "16",
+		{"clients", false, intSpec("the number of client connections (default 16). With a set `rate`, brownout "+
+			"adds more when all are busy. With `closed`, this is the number of requests in flight", "16",
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
-		{"closed", false, boolSpec("closed loop: each client waits for a response before its next request",
+		{"closed", false, boolSpec("if true, each client waits for a reply before it sends its next request, "+
+			"instead of sending at a set rate",
 			func(v bool) { l.Closed = v })},
-		{"jitter", false, parsedSpec("random variation of each retry's backoff, up or down (default 0%)", "20%",
+		{"jitter", false, parsedSpec("the percentage by which the wait before each retry (`workload.backoff`) "+
+			"varies at random, up or down (default 0%)", "20%",
 			percentPattern, &l.Jitter, quantity.ParsePercent)},
-		{"retry_budget", false, parsedSpec("retries that all clients together may send, as a share of the operations "+
-			"(default: no limit)", "10%", percentPattern, &l.RetryBudget, parseRetryBudget)},
+		{"retry_budget", false, parsedSpec("limits the retries of all clients together to this percentage of "+
+			"the operations. By default, there is no such limit",
+			"10%", percentPattern, &l.RetryBudget, parseRetryBudget)},
 	}}
 	load.scalar = &scalarSpec{
 		example: "closed", enum: []string{"closed"},
@@ -215,7 +228,8 @@ func workloadSpec(w *Workload) *spec {
 		"retries": "write workload.retries",
 		"backoff": "write workload.backoff",
 	}
-	mix := operationMixSpec("share of each operation, 100% in total (default for kv: half get, half put)", &w.Mix, w)
+	mix := operationMixSpec("the percentage of each kind of operation, as in `{get: 90%, put: 10%}`. The "+
+		"percentages must add up to 100%. The `kv` workload defaults to half get and half put", &w.Mix, w)
 	misplacedKeys := map[string]string{
 		"jitter":       "write workload.load.jitter",
 		"retry_budget": "write workload.load.retry_budget",
@@ -224,38 +238,50 @@ func workloadSpec(w *Workload) *spec {
 		"read_ratio":   "the share of reads is part of the mix: write mix: {get: 90%, put: 10%}",
 		"duration":     "the timeline sets the length of a run: write timeline: {baseline: 30s}",
 	}
-	return &spec{doc: "client workload", rejectedKeys: misplacedKeys, fields: append([]field{
-		{"kind", false, textSpec("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,
-			catalog.Names()...)},
-		{"keys", false, &spec{doc: "key space", fields: []field{
-			{"count", false, keyCountSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
-			{"dist", false, keyDistributionSpec(&w.Keys)},
-			{"hot", false, hotKeySpec(&w.Keys)},
-			{"preload", false, boolSpec("write every key once before the warm-up", func(v bool) { w.Keys.Preload = v })},
-		}}},
-		{"value", false, valueSizeSpec("size of a written value (default 256B)", &w.Value)},
-		{"compression", false, parsedSpec("compression ratio of values (default 1x: random characters)", "3x",
-			ratioPattern, &w.Compression, parseCompression)},
-		{"mix", false, mix},
-		{"load", false, load},
-		{"endpoints", false, withLowerCasing(textSpec(
-			"request routing: leader (default), any, round_robin, nearest, a node, a group, or client",
-			"leader", &w.Endpoints))},
-		{"timeout", false, parsedSpec("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout,
-			func(t string) (time.Duration, error) {
-				v, err := quantity.ParseDuration(t)
-				if err == nil && v == 0 {
-					err = errors.New("a timeout of 0s would fail every operation")
-				}
-				return v, err
-			})},
-		{"retries", false, intSpec("retries after a failure or timeout, each recorded as a new operation (default 0)",
-			"3",
-			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
-		{"backoff", false, parsedSpec("delay before the first retry; doubles with each retry (default 20ms)", "20ms",
-			durationPattern, &w.Backoff, quantity.ParseDuration)},
-		{"keepalive", false, keepaliveSpec(&w.Keepalive)},
-	}, slices.Concat(workloadKindFields(w), httpFields(w), loadToolFields(w))...)}
+	return &spec{
+		doc:          "the requests that the clients send to the system under test",
+		rejectedKeys: misplacedKeys, fields: append([]field{
+			{"kind", false, textSpec("the kind of workload, which decides what the clients do and what brownout "+
+				"checks (default "+catalog.Default+")", catalog.Default, &w.Kind,
+				catalog.Names()...)},
+			{"keys", false, &spec{doc: "the keys that the clients read and write", fields: []field{
+				{"count", false, keyCountSpec("the number of different keys (default 100)", "1000", &w.Keys.Count)},
+				{"dist", false, keyDistributionSpec(&w.Keys)},
+				{"hot", false, hotKeySpec(&w.Keys)},
+				{"preload", false, boolSpec("if true, brownout writes every key once before the warm-up phase",
+					func(v bool) { w.Keys.Preload = v })},
+			}}},
+			{"value", false, valueSizeSpec("the size of each value that the clients write (default 256B)", &w.Value)},
+			{"compression", false, parsedSpec("how well the written values compress. For example, `3x` gives "+
+				"values that shrink to about a third. The default, 1x, gives random characters", "3x",
+				ratioPattern, &w.Compression, parseCompression)},
+			{"mix", false, mix},
+			{"load", false, load},
+			{"endpoints", false, withLowerCasing(textSpec(
+				"the nodes to which the clients send requests. `leader`, the default, sends them to the leader. "+
+					"`any` spreads the clients over all nodes, `round_robin` changes the node with each request, "+
+					"and `nearest` uses the node with the fastest handshake. You can also name a node or group, or "+
+					"write `client` to let your client program choose",
+				"leader", &w.Endpoints))},
+			{"timeout", false, parsedSpec("how long a client waits for the reply to an operation (default 1s)",
+				"1s", durationPattern, &w.Timeout,
+				func(t string) (time.Duration, error) {
+					v, err := quantity.ParseDuration(t)
+					if err == nil && v == 0 {
+						err = errors.New("a timeout of 0s would fail every operation")
+					}
+					return v, err
+				})},
+			{"retries", false, intSpec("how often a client retries an operation that failed or timed out (default "+
+				"0). Each retry is recorded as an operation of its own",
+				"3",
+				"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
+			{"backoff", false, parsedSpec("the time that a client waits before its first retry. It doubles with "+
+				"each further retry (default 20ms)", "20ms",
+				durationPattern, &w.Backoff, quantity.ParseDuration)},
+			{"keepalive", false, keepaliveSpec(&w.Keepalive)},
+		}, slices.Concat(workloadKindFields(w), httpFields(w), loadToolFields(w))...),
+	}
 }
 
 // operationMixSpec returns a spec that decodes the percentage of each operation, such as {get: 50%, put: 50%}, into
@@ -303,7 +329,7 @@ func valueSizeSpec(doc string, bytes *int64) *spec {
 // hotKeySpec returns a spec that decodes the percentage of the operations that use a single hot key.
 func hotKeySpec(k *Keys) *spec {
 	return &spec{
-		doc:    "share of the operations on one hot key; short for dist: hot 90%",
+		doc:    "the percentage of operations that go to one single key. `hot: 90%` is short for `dist: hot 90%`",
 		scalar: &scalarSpec{example: "90%", pattern: percentPattern, set: k.setHotPercent},
 	}
 }
@@ -356,36 +382,40 @@ func keyCountSpec(doc, example string, v *int64) *spec {
 
 // keyDistributionSpec returns a spec that decodes a key distribution, such as "zipf 0.99" or "hot 90%", into k.
 func keyDistributionSpec(k *Keys) *spec {
-	return &spec{doc: "key distribution: uniform (default), sequential, zipf with an exponent, " +
-		"or hot with the share of one key", scalar: &scalarSpec{
-		example: "zipf 0.99", pattern: keyDistributionPattern, normalize: strings.ToLower,
-		set: func(t string) error {
-			name, exp, _ := strings.Cut(strings.Join(strings.Fields(t), " "), " ")
-			switch {
-			case name == plan.HotDist || name == "hotspot":
-				k.Dist = plan.HotDist
-				return k.setHotPercent(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHotKeyPercent))))
-			case k.Hot > 0 && t == "uniform":
-				return nil
-			case name == "zipf" || name == "zipfian":
-				k.Dist = "zipf"
-				k.Zipf = defaultZipfExponent
-				if exp == "" {
+	return &spec{
+		doc: "how the clients choose keys. `uniform`, the default, chooses all keys equally often, " +
+			"and `sequential` takes them in order. `zipf` with an exponent, as in `zipf 1.1`, favours a few keys. " +
+			"`hot` with a percentage, as in `hot 90%`, sends that share of the operations to one key",
+		scalar: &scalarSpec{
+			example: "zipf 0.99", pattern: keyDistributionPattern, normalize: strings.ToLower,
+			set: func(t string) error {
+				name, exp, _ := strings.Cut(strings.Join(strings.Fields(t), " "), " ")
+				switch {
+				case name == plan.HotDist || name == "hotspot":
+					k.Dist = plan.HotDist
+					return k.setHotPercent(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHotKeyPercent))))
+				case k.Hot > 0 && t == "uniform":
+					return nil
+				case name == "zipf" || name == "zipfian":
+					k.Dist = "zipf"
+					k.Zipf = defaultZipfExponent
+					if exp == "" {
+						return nil
+					}
+					v, err := strconv.ParseFloat(exp, 64)
+					if err != nil || !(v > 0 && v <= 10) {
+						return fmt.Errorf("zipf %s: the exponent must be above 0 and at most 10, such as zipf 0.99", exp)
+					}
+					k.Zipf = v
+					return nil
+				case t == "uniform" || t == "sequential":
+					k.Dist = t
 					return nil
 				}
-				v, err := strconv.ParseFloat(exp, 64)
-				if err != nil || !(v > 0 && v <= 10) {
-					return fmt.Errorf("zipf %s: the exponent must be above 0 and at most 10, such as zipf 0.99", exp)
-				}
-				k.Zipf = v
-				return nil
-			case t == "uniform" || t == "sequential":
-				k.Dist = t
-				return nil
-			}
-			return &hintedError{fmt.Sprintf("%q is not one of uniform, sequential, zipf 0.99, hot 90%%", t), ""}
+				return &hintedError{fmt.Sprintf("%q is not one of uniform, sequential, zipf 0.99, hot 90%%", t), ""}
+			},
 		},
-	}}
+	}
 }
 
 // boolSpec returns a spec that parses a boolean and passes it to set.
@@ -399,24 +429,32 @@ func boolSpec(doc string, set func(bool)) *spec {
 // timelineSpec returns the spec that decodes a scenario's timeline field into t. w determines which operations a load
 // entry may name.
 func timelineSpec(t *Timeline, w *Workload) *spec {
-	return &spec{doc: "phases, faults and fixes of the run; at counts from the end of the baseline", fields: []field{
-		{"warmup", false, durationSpec("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},
-		{"baseline", false, durationSpec("length of the fault-free phase that the fault phase is compared with", "6s",
+	return &spec{doc: "what happens when: the length of each phase of the run, and the faults, actions, fixes " +
+		"and changes of load. Their start times (`at`) count from the end of the baseline phase", fields: []field{
+		{"warmup", false, durationSpec("the length of the warm-up, the first phase of the load. Its "+
+			"measurements are left out of comparisons", "2s", &t.Warmup)},
+		{"baseline", false, durationSpec("the length of the baseline, the phase without faults that later "+
+			"phases are compared with", "6s",
 			&t.Baseline)},
-		{"faults", false, &spec{doc: "faults to inject", maxItems: maxFaults, itemSpec: func(int) *spec {
-			t.Faults = append(t.Faults, Fault{})
-			return faultSpec(&t.Faults[len(t.Faults)-1])
-		}}},
+		{"faults", false, &spec{
+			doc:      "the faults to inject, each with its time, kind and parameters",
+			maxItems: maxFaults, itemSpec: func(int) *spec {
+				t.Faults = append(t.Faults, Fault{})
+				return faultSpec(&t.Faults[len(t.Faults)-1])
+			},
+		}},
 		{"load", false, loadEntriesSpec(&t.Load, w)},
 		{"actions", false, actionsSpec(t)},
 		{"fixes", false, &spec{
-			doc: "mitigations to apply while faults are active", maxItems: maxFixes,
+			doc: "mitigations that brownout applies while a fault is still active, such as raising a limit. " +
+				"The result shows how much they helped", maxItems: maxFixes,
 			itemSpec: func(int) *spec {
 				t.Fixes = append(t.Fixes, Fix{})
 				return fixSpec(&t.Fixes[len(t.Fixes)-1])
 			},
 		}},
 		{"repeat", false, repeatSpec(&t.Repeat)},
-		{"recovery", false, durationSpec("length of the phase after the last fault", "6s", &t.Recovery)},
+		{"recovery", false, durationSpec("the length of the recovery phase, in which the load continues after "+
+			"the last fault has ended", "6s", &t.Recovery)},
 	}}
 }

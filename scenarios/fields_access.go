@@ -14,14 +14,18 @@ import (
 func authSpec(v **plan.Auth) *spec {
 	a := new(plan.Auth)
 	return &spec{
-		doc:          "login of brownout's clients, probes, scrapes and actions; a built-in target's nodes then require it",
+		doc: "the credentials with which brownout logs in to the nodes for all of its requests. For a built-in " +
+			"store, brownout also configures the nodes to require them",
 		beforeDecode: func(*yamldoc.Node) { *v = a },
 		fields: []field{
-			{"user", false, lazyTextSpec("user name (default: Redis's default, postgres, or root for etcd and mysql)", "app",
+			{"user", false, lazyTextSpec("the user name for logging in to the nodes. The default is `default` "+
+				"for Redis, `postgres` for PostgreSQL, and `root` for etcd and MySQL", "app",
 				func() *string { return &a.User })},
-			{"password", false, lazyTextSpec("password, which is masked in all output", "example",
+			{"password", false, lazyTextSpec("the password for logging in to the nodes. brownout hides it in "+
+				"all output", "example",
 				func() *string { return &a.Password })},
-			{"token", false, lazyTextSpec("token in place of user and password; HTTP sends it as Bearer", "example",
+			{"token", false, lazyTextSpec("a token to log in with, instead of a user and password. HTTP "+
+				"requests send it as a Bearer token", "example",
 				func() *string { return &a.Token })},
 		},
 		rejectedKeys: map[string]string{"username": "write user", "pass": "write password"},
@@ -32,16 +36,21 @@ func authSpec(v **plan.Auth) *spec {
 func tlsSpec(v **plan.TLS) *spec {
 	t := new(plan.TLS)
 	return &spec{
-		doc:          "TLS of brownout's clients, probes, scrapes and actions; a built-in target's nodes use the same files",
+		doc: "makes brownout use TLS for all of its requests to the nodes. For a built-in store, brownout " +
+			"configures the nodes with the same files",
 		beforeDecode: func(*yamldoc.Node) { *v = t },
 		fields: []field{
-			{"ca", false, lazyTextSpec("PEM file of the CA that signed the nodes' certificates (default: the host's CAs)",
+			{"ca", false, lazyTextSpec("the PEM file of the certificate authority that signed the nodes' "+
+				"certificates. By default, brownout trusts the same authorities as the host",
 				"./certs/ca.crt", func() *string { return &t.CA })},
-			{"cert", false, lazyTextSpec("PEM file of the client certificate", "./certs/client.crt",
+			{"cert", false, lazyTextSpec("the PEM file of the certificate that brownout presents as a client",
+				"./certs/client.crt",
 				func() *string { return &t.Cert })},
-			{"key", false, lazyTextSpec("PEM file of its unencrypted key", "./certs/client.key",
+			{"key", false, lazyTextSpec("the PEM file of the client certificate's private key, which must not "+
+				"be encrypted", "./certs/client.key",
 				func() *string { return &t.Key })},
-			{"server_name", false, lazyTextSpec("name that the nodes' certificates must have (default: any name)",
+			{"server_name", false, lazyTextSpec("the name that the nodes' certificates must contain. By "+
+				"default, any name is accepted",
 				"db.example.com", func() *string { return &t.ServerName })},
 		},
 	}

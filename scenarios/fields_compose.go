@@ -30,7 +30,8 @@ func composeFields(t *Target) []field {
 		}
 		return t.Compose
 	}
-	services := &spec{doc: "compose: overrides for single services, by name", specForKey: func(name string) *spec {
+	services := &spec{doc: "with `kind: compose`, settings for single services of the compose file, by service " +
+		"name", specForKey: func(name string) *spec {
 		return serviceOverrideSpec(func(o ServiceOverride) {
 			if c().Services == nil {
 				c().Services = map[string]ServiceOverride{}
@@ -39,13 +40,17 @@ func composeFields(t *Target) []field {
 		})
 	}}
 	return []field{
-		{"file", false, stringOrListSpec("compose: compose file, or a list in which later files override earlier ones",
+		{"file", false, stringOrListSpec("with `kind: compose`, the path of the compose file. If you list "+
+			"several files, later ones override earlier ones",
 			"./compose.yaml", func() *[]string { return &c().Files })},
-		{"images", false, stringOrListSpec("compose: docker save archives and OCI layouts, each PATH or NAME=PATH",
+		{"images", false, stringOrListSpec("with `kind: compose`, where the container images are stored. Each "+
+			"entry is an archive from `docker save` or an OCI image directory, written as PATH or NAME=PATH",
 			compose.DefaultArchive, func() *[]string { return &c().Images })},
-		{"profiles", false, stringOrListSpec("compose: profiles to enable", "debug",
+		{"profiles", false, stringOrListSpec("with `kind: compose`, the profiles of the compose file to enable",
+			"debug",
 			func() *[]string { return &c().Profiles })},
-		{"env_fallback", false, stringOrListSpec("compose: env files that may be missing, each FILE or FILE=REPLACEMENT",
+		{"env_fallback", false, stringOrListSpec("with `kind: compose`, the env files that may be missing. "+
+			"Write each as FILE, or as FILE=REPLACEMENT to read another file while it is missing",
 			".env=.env.example", func() *[]string { return &c().EnvFallback })},
 		{"services", false, services},
 	}
@@ -65,16 +70,23 @@ func serviceOverrideSpec(store func(ServiceOverride)) *spec {
 	}
 	end := func() (string, error) { store(o); return "", nil }
 	return &spec{doc: "overrides for one service", afterDecode: end, fields: []field{
-		{"replica", false, flag("clients address its nodes (default: inferred)", &o.Replica)},
-		{"job", false, flag("it runs once, and the load waits until it has exited (default: inferred)", &o.Job)},
-		{"nodes", false, intSpec("number of its nodes; 0 leaves the service out", "3", "%d nodes", 0, maxNodes,
+		{"replica", false, flag("whether this service's nodes are replicas of the store, to which the clients "+
+			"send requests. By default, brownout infers this from the compose file", &o.Replica)},
+		{"job", false, flag("if true, this service is a job that runs once, and the load starts only after it "+
+			"has exited. By default, brownout infers this from the compose file", &o.Job)},
+		{"nodes", false, intSpec("the number of nodes that run this service. With 0, the service is not started",
+			"3", "%d nodes", 0, maxNodes,
 			func(v int) { o.Nodes = &v })},
-		{"port", false, intSpec("its client port", "7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
+		{"port", false, intSpec("the port on which this service serves clients",
+			"7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
 		{"set", false, replicaSetSpec(&o.Set)},
-		{"leader", false, textSpec("its fixed primary (default: the target's leader)", "db", &o.Leader)},
+		{"leader", false, textSpec("the node that is always the primary of this service. By default, "+
+			"`target.leader` decides", "db", &o.Leader)},
 		{"ready", false, readinessProbeSpec(func() *plan.Question { return &o.Ready })},
-		{"metrics", false, metricsSpec("its Prometheus endpoint (default for replicas: the target's)", &o.Metrics)},
-		{"data", false, stringOrListSpec("directories that become volumes on the node's disk", "/var/lib/db",
+		{"metrics", false, metricsSpec("the Prometheus endpoint of this service. A service of replicas uses "+
+			"`target.metrics` by default", &o.Metrics)},
+		{"data", false, stringOrListSpec("the directories of this service's container that are stored on the "+
+			"node's disk, where disk faults affect them", "/var/lib/db",
 			func() *[]string { return &o.Data })},
 	}}
 }

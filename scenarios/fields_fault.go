@@ -15,10 +15,11 @@ import (
 // faultSpec returns the spec that decodes one entry of timeline.faults into fault.
 func faultSpec(fault *Fault) *spec {
 	sp := &spec{doc: "one fault", oneOfNoun: "fault", rejectedKeys: map[string]string{}, fields: []field{
-		{"at", true, durationSpec("start time, from the end of the baseline; with when, the time from which the trigger "+
-			"is armed (default 0s)", "5s", &fault.At)},
+		{"at", true, durationSpec("the time at which the fault starts, counted from the end of the baseline "+
+			"phase (default 0s). If the fault has `when`, brownout begins to watch for the event at this time",
+			"5s", &fault.At)},
 		{"when", false, triggerSpec(&fault.When)},
-		{"for", false, durationSpec("duration of the fault", "10s", &fault.For)},
+		{"for", false, durationSpec("how long the fault lasts", "10s", &fault.For)},
 		{"profile", false, profileSpec(&fault.Profile)},
 	}}
 	for _, guess := range []string{"load", "load.burst", "load.ramp", "load.spike", "burst"} {

@@ -20,7 +20,9 @@ const maxSetupSteps = 100
 // later in the file, so [Target.readGroups] stores them once the rest of the target is known.
 func groupsSpec() *spec {
 	return &spec{
-		doc:        "node groups by name, in start order; a group overrides fields of the target, and its name is a selector",
+		doc: "divides the nodes into named groups, for clusters whose nodes are not all alike. Each group " +
+			"inherits the target's fields and can override them. The groups start in the listed order. A " +
+			"group's name selects its nodes in a fault, as in `on: standby`",
 		specForKey: func(string) *spec { return groupSpec(new(plan.Group), new(Target)) },
 	}
 }
@@ -29,29 +31,37 @@ func groupsSpec() *spec {
 // in groupTarget.
 func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 	var after []string
-	afterSpec := stringListSpec("groups whose nodes must be ready before this group starts", "primary",
+	afterSpec := stringListSpec("the groups whose nodes must be ready before this group starts", "primary",
 		func() *[]string { return &after })
 	afterSpec.scalar = &scalarSpec{example: "primary", set: func(t string) error {
 		after = strings.Fields(strings.ReplaceAll(t, ",", " "))
 		return nil
 	}}
-	config := stringMapSpec("settings that replace the target's", func() *map[string]string { return &g.Config })
+	config := stringMapSpec("the store's settings for this group's nodes, which replace those in "+
+		"`target.config`", func() *map[string]string { return &g.Config })
 	sp := &spec{
 		doc: "a group of nodes",
 		fields: append([]field{
-			{"nodes", false, intSpec("number of nodes (default: target.nodes, or 1)", "2",
+			{"nodes", false, intSpec("the number of nodes in this group. The default is `target.nodes`, or 1 "+
+				"if that is not set", "2",
 				"%d nodes", 1, maxNodes, func(v int) { g.Count = v })},
 			{"after", false, afterSpec},
-			{"replica", false, boolSpec("false keeps its nodes out of quorum selectors and replica checks (default true)",
+			{"replica", false, boolSpec("whether this group's nodes hold a copy of the data (default true). "+
+				"Write false for a proxy, for example. Selectors such as `majority` then ignore these nodes, "+
+				"and so do the checks that compare replicas",
 				func(v bool) { g.Serves = v })},
 			{"set", false, replicaSetSpec(&g.Set)},
-			{"start_timeout", false, timeoutSpec("timeout from a node's start to its readiness, added to the target's",
+			{"start_timeout", false, timeoutSpec("the time that a node of this group may take from its start "+
+				"until it is ready. It is added to `target.start_timeout`",
 				&g.StartTimeout)},
 			{"kind", false, targetKindSpec(&g.Kind)},
 			{"config", false, config},
-			{"restart", false, restartSpec("restart policy that replaces the target's", &g.Restart)},
-			{"resources", false, resourceLimitsSpec("resources that replace the target's", &groupTarget.Resources, plan.AllNodes)},
-			{"metrics", false, metricsSpec("Prometheus endpoint of its nodes (default for replicas: the target's)",
+			{"restart", false, restartSpec("the restart policy of this group's nodes, which replaces "+
+				"`target.restart`", &g.Restart)},
+			{"resources", false, resourceLimitsSpec("the resource limits of this group's nodes, which replace "+
+				"those in `target.resources`", &groupTarget.Resources, plan.AllNodes)},
+			{"metrics", false, metricsSpec("the Prometheus endpoint of this group's nodes. A group of replicas "+
+				"uses `target.metrics` by default",
 				&g.Metrics)},
 		}, programFields(groupTarget)...),
 		rejectedKeys: map[string]string{
@@ -68,7 +78,8 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 			return "", nil
 		},
 	}
-	sp.findField("port").spec = intSpec("client port of each node; 0 for a non-replica that has none", "7000",
+	sp.findField("port").spec = intSpec("the port on which this group's nodes serve clients. Write 0 for nodes "+
+		"that are not replicas and have no such port", "7000",
 		"port %d", 0, 65535, func(v int) { groupTarget.ensureProgram().Port = v })
 	return sp
 }
@@ -130,15 +141,19 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 // setupSpec returns the spec that decodes the list target.setup into steps.
 func setupSpec(steps *[]plan.Step) *spec {
 	const example = "psql -c 'create table t (i int)'"
-	doc := "commands that run once, in order, when all nodes are ready"
+	doc := "commands that set up the cluster, for example by creating a user. They run once, in order, when " +
+		"all nodes are ready"
 	return &spec{doc: doc, maxItems: maxSetupSteps, itemSpec: func(int) *spec {
 		*steps = append(*steps, plan.Step{})
 		s := &(*steps)[len(*steps)-1]
-		command := scriptSpec("command to run in each selected node", example, func() *[]string { return &s.Command })
+		command := scriptSpec("the setup command, which runs inside each selected node",
+			example, func() *[]string { return &s.Command })
 		return &spec{doc: "a setup step, or only its command", scalar: command.scalar, fields: []field{
-			{"on", false, selectorSpec("nodes to run it on (default: the first replica)", "primary", &s.On)},
+			{"on", false, selectorSpec("the nodes on which the setup command runs. By default, it runs on the "+
+				"first replica", "primary", &s.On)},
 			{"command", true, command},
-			{"retry", false, boolSpec("repeat it until it succeeds, within start_timeout", func(v bool) { s.Retry = v })},
+			{"retry", false, boolSpec("if true, brownout repeats the setup command until it succeeds or "+
+				"`start_timeout` is over", func(v bool) { s.Retry = v })},
 		}}
 	}}
 }

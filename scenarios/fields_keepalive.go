@@ -11,7 +11,7 @@ import (
 
 // keepaliveSpec returns the spec that decodes workload.keepalive into interval. It stores -1 for "never" and "off".
 func keepaliveSpec(interval *time.Duration) *spec {
-	const doc = "TCP keepalive interval of the built-in clients, or never (default 15s)"
+	const doc = "how often brownout's own clients send a TCP keepalive, or `never` (default 15s)"
 	return parsedSpec(doc, "15s", durationPattern+"|^(never|off)$", interval, func(t string) (time.Duration, error) {
 		if slices.Contains([]string{"never", "off"}, strings.ToLower(t)) {
 			return -1, nil

@@ -31,7 +31,7 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 		return err
 	}}
 	var every time.Duration
-	interval := timeoutSpec("time between two scrapes, rounded to 100ms (default 1s)", &every)
+	interval := timeoutSpec("how often brownout reads the Prometheus metrics, rounded to 100ms (default 1s)", &every)
 	parse := interval.scalar.set
 	interval.scalar.example, interval.scalar.set = "1s", func(t string) error {
 		err := parse(t)
@@ -41,12 +41,16 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 		}
 		return err
 	}
-	keep := stringOrListSpec("metric names to record, in which * matches any text (default: all)", "etcd_disk_*",
+	keep := stringOrListSpec("the names of the Prometheus metrics to record, in which * stands for any text. "+
+		"By default, all are recorded", "etcd_disk_*",
 		func() *[]string { return &scrape().Keep })
 	return &spec{
 		doc: doc, scalar: endpoint,
 		fields: []field{
-			{"endpoint", true, &spec{doc: "port and path on each node", scalar: endpoint}},
+			{"endpoint", true, &spec{
+				doc:    "the port and path at which each node serves its Prometheus metrics",
+				scalar: endpoint,
+			}},
 			{"interval", false, interval},
 			{"keep", false, keep},
 		},

@@ -22,7 +22,8 @@ func networkSpec(n *plan.Network) *spec {
 		docs = append(docs, p.Name+": "+p.Doc)
 	}
 	profile := func() *spec {
-		return textSpec("named profile that supplies defaults for the other fields ("+strings.Join(docs, "; ")+")",
+		return textSpec("a typical network, which supplies the defaults for the other fields of `network` ("+
+			strings.Join(docs, "; ")+")",
 			names[0], &n.Profile, names...)
 	}
 	sp := profile()
@@ -34,18 +35,22 @@ func networkSpec(n *plan.Network) *spec {
 		{"jitter", false, latency.jitterSpec("variation of the delay; packets are never reordered", "20us")},
 		{"limit", false, parsedSpec("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate,
 			quantity.ParseBitRate)},
-		{"queue", false, sizeSpec("size of the queue before the rate limit; further packets are dropped",
+		{"queue", false, sizeSpec("the size of the queue in which packets wait when a link is at its bandwidth "+
+			"`limit`. When the queue is full, new packets are dropped",
 			"256KiB", &n.Queue, quantity.ParseSize)},
-		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", scalar: &scalarSpec{
-			example: "cubic", pattern: congestionNamePattern, normalize: strings.ToLower, set: func(t string) error {
-				if !congestionNameRegexp().MatchString(t) {
-					return fmt.Errorf("%q is not the name of a congestion control algorithm, such as cubic", t)
-				}
-				n.Congestion = t
-				return nil
+		{"congestion", false, &spec{
+			doc: "the TCP congestion control algorithm on every link (default cubic)",
+			scalar: &scalarSpec{
+				example: "cubic", pattern: congestionNamePattern, normalize: strings.ToLower, set: func(t string) error {
+					if !congestionNameRegexp().MatchString(t) {
+						return fmt.Errorf("%q is not the name of a congestion control algorithm, such as cubic", t)
+					}
+					n.Congestion = t
+					return nil
+				},
 			},
-		}}},
-		{"mtu", false, intSpec("maximum packet size in bytes (default 1500)", "1500",
+		}},
+		{"mtu", false, intSpec("the size of the largest packet on the links, in bytes (default 1500)", "1500",
 			"MTU %d", minMTU, maxMTU, func(v int) { n.MTU = v })},
 		{"regions", false, regionsSpec(n)},
 		{"delays", false, linkDelaysSpec(n)},
@@ -77,7 +82,8 @@ func namesSpec(doc, example string, set func([]string)) *spec {
 // regionsSpec returns the spec that decodes network.regions, which maps each region's name to its members.
 func regionsSpec(n *plan.Network) *spec {
 	return &spec{
-		doc: "regions by name, for delays and for selectors",
+		doc: "assigns nodes to named regions, as in `{east: [n1, n2], west: n3}`. You can use a region's name " +
+			"in `network.delays`, and to select its nodes in a fault",
 		specForKey: func(name string) *spec {
 			return namesSpec("nodes, groups, and client for the load", "n1, n2, client",
 				func(names []string) { ensureTopology(n).Regions[name] = names })
@@ -87,7 +93,8 @@ func regionsSpec(n *plan.Network) *spec {
 
 // linkDelaysSpec returns the spec that decodes network.delays, which lists the latencies of individual links.
 func linkDelaysSpec(n *plan.Network) *spec {
-	const doc = "latency of particular links, in place of delay and jitter; the last entry for a link applies"
+	const doc = "latencies for particular links, which replace `network.delay` and `network.jitter` there. If " +
+		"several entries match a link, the last one applies"
 	return &spec{doc: doc, maxItems: maxLinkDelays, itemSpec: func(int) *spec {
 		top := ensureTopology(n)
 		top.Delays = append(top.Delays, plan.LinkDelay{})

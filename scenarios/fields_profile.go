@@ -25,7 +25,8 @@ const (
 func profileSpec(profile **plan.Profile) *spec {
 	p := &plan.Profile{}
 	sp := &spec{
-		doc: "fault intensity over time (default: constant full intensity)", oneOfNoun: "profile",
+		doc: "how the fault's intensity changes over time. By default, the fault has its full intensity from " +
+			"start to end", oneOfNoun: "profile",
 		oneOf: []string{"ramp", "step", "sine", "flap", "trace"},
 	}
 	sp.beforeDecode = func(*yamldoc.Node) { *profile = p }
@@ -39,13 +40,18 @@ func profileSpec(profile **plan.Profile) *spec {
 		})
 	}
 	sp.fields = []field{
-		{"ramp", false, period("time to rise linearly from zero to full intensity, which then holds", "5s", &p.Ramp)},
-		{"step", false, intSpec("number of equal steps up to full intensity; requires every", "5",
+		{"ramp", false, period("the time in which the intensity rises steadily from zero to full. It then "+
+			"stays at full", "5s", &p.Ramp)},
+		{"step", false, intSpec("the number of equal steps in which the intensity rises to full. Give the "+
+			"length of a step in `every`", "5",
 			"%d steps", 2, maxProfileSteps, func(v int) { p.Step = v })},
-		{"every", false, period("length of a step", "1s", &p.Every)},
-		{"sine", false, period("period of a sine wave between zero and full intensity", "4s", &p.Sine)},
-		{"flap", false, period("period of an on/off cycle", "1s", &p.Flap)},
-		{"duty", false, parsedSpec("share of each flap period at full intensity (default 50%)", "50%",
+		{"every", false, period("how long each step of a `step` profile lasts", "1s", &p.Every)},
+		{"sine", false, period("makes the intensity rise and fall between zero and full, as a sine wave. The "+
+			"value is the length of one cycle", "4s", &p.Sine)},
+		{"flap", false, period("switches the fault on and off repeatedly. The value is the length of one cycle",
+			"1s", &p.Flap)},
+		{"duty", false, parsedSpec("the percentage of each `flap` cycle during which the fault is on (default "+
+			"50%)", "50%",
 			percentPattern, &p.Duty, func(t string) (float64, error) {
 				v, err := quantity.ParsePercent(t)
 				if err == nil && !(v > 0 && v < 100) {
@@ -53,8 +59,9 @@ func profileSpec(profile **plan.Profile) *spec {
 				}
 				return v / 100, err
 			})},
-		{"trace", false, parsedSpec("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the "+
-			"last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseIntensityTrace)},
+		{"trace", false, parsedSpec("your own list of times and intensities, such as `0s 10%, 2s 100%`. The "+
+			"times count from the fault's start, and the last intensity holds until its end",
+			"0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseIntensityTrace)},
 	}
 	sp.findField("trace").spec.scalar.separators = []string{", ", " "}
 	return sp

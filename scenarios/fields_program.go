@@ -24,33 +24,43 @@ func programFields(t *Target) []field {
 	image := &scalarSpec{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
 	return []field{
 		{"command", false, commandSpec(
-			"exec: command line of each node, with placeholders like {name}, {ip}, {data} and {peers <ip>:7000}",
+			"with `kind: exec`, the command that starts each node. It can contain placeholders such as {name}, "+
+				"{ip}, {data} and {peers <ip>:7000}",
 			"./mystore --listen {ip}:7000", func() *[]string { return &p().Command })},
-		{"init", false, scriptSpec("exec: command that runs first whenever the node's disk is empty",
+		{"init", false, scriptSpec("with `kind: exec`, a command that prepares a node's data. It runs before "+
+			"`command` whenever the node's disk is empty",
 			"initdb -D {data}", func() *[]string { return &p().Init })},
-		{"port", false, intSpec("exec: client port of each node", "7000",
+		{"port", false, intSpec("with `kind: exec`, the port on which each node serves clients", "7000",
 			"port %d", 1, 65535, func(v int) { p().Port = v })},
-		{"client", false, commandSpec("exec: client protocol: "+strings.Join(program.Protocols, ", ")+
-			", or a command that reads operations and writes responses",
+		{"client", false, commandSpec("with `kind: exec`, the client that sends the load. Name a built-in "+
+			"client ("+strings.Join(program.Protocols, ", ")+
+			"), or give the command of your own client program",
 			"redis", func() *[]string { return &p().Client })},
-		{"database", false, lazyTextSpec("exec: database in which client: postgres or mysql creates its table "+
-			"(default: postgres; for mysql, a new database brownout), or the virtual host of amqp (default: /)",
+		{"database", false, lazyTextSpec("with `kind: exec`, the database in which the `postgres` or `mysql` "+
+			"client creates its table. The default is `postgres` for PostgreSQL, and a new database `brownout` "+
+			"for MySQL. For the `amqp` client, it is the virtual host (default /)",
 			"app", func() *string { return &p().Database })},
-		{"env", false, stringMapSpec("exec: environment variables", func() *map[string]string { return &p().Env })},
-		{"files", false, stringMapSpec("exec: files to create in each node's sandbox, by path; may contain placeholders",
+		{"env", false, stringMapSpec("with `kind: exec`, the environment variables of each node's program",
+			func() *map[string]string { return &p().Env })},
+		{"files", false, stringMapSpec("with `kind: exec`, files that brownout creates on each node, as a "+
+			"mapping from path to content. The content can contain placeholders such as {ip}",
 			func() *map[string]string { return &p().Files })},
 		{"ready", false, readinessProbeSpec(func() *plan.Question { return &p().Ready })},
 		{"leader", false, leaderProbeSpec(func() *plan.Question { return &p().Leader })},
 		{"leaders", false, leaderCountSpec(p)},
 		{"guarantees", false, guaranteesSpec(p)},
-		{"show", false, stringListSpec("exec: additional host files and directories to mount read-only", "./certificates",
+		{"show", false, stringListSpec("with `kind: exec`, further files and directories of the host that each "+
+			"node can see. They are mounted read-only", "./certificates",
 			func() *[]string { return &p().Show })},
 		{"image", false, &spec{
-			doc: "exec: directory with an unpacked container image, used as the root file system", scalar: image,
+			doc: "with `kind: exec`, a directory with an unpacked container image, which becomes the root file " +
+				"system of each node", scalar: image,
 		}},
-		{"rootfs", false, &spec{doc: "exec: alias of image", scalar: image}},
-		{"tmp_size", false, tmpfsSizeSpec("exec: size of /tmp (default 1GiB)", func(v int64) { p().TmpBytes = v })},
-		{"shm_size", false, tmpfsSizeSpec("exec: size of /dev/shm (default 1GiB)", func(v int64) { p().ShmBytes = v })},
+		{"rootfs", false, &spec{doc: "with `kind: exec`, another name for the field `image`", scalar: image}},
+		{"tmp_size", false, tmpfsSizeSpec("with `kind: exec`, the size of each node's /tmp (default 1GiB)",
+			func(v int64) { p().TmpBytes = v })},
+		{"shm_size", false, tmpfsSizeSpec("with `kind: exec`, the size of each node's /dev/shm (default 1GiB)",
+			func(v int64) { p().ShmBytes = v })},
 	}
 }
 
@@ -70,7 +80,8 @@ func tmpfsSizeSpec(doc string, set func(int64)) *spec {
 // provide.
 func guaranteesSpec(p func() *plan.Program) *spec {
 	return &spec{
-		doc: "exec: guarantees that the program claims; a violation reports whether it breaks one",
+		doc: "with `kind: exec`, the guarantees that your program claims to give. When brownout finds a " +
+			"violation, the result says whether it breaks one of them",
 		fields: settingFields(program.GuaranteeSettings, func(name, value string) {
 			if p().Guarantees == nil {
 				p().Guarantees = map[string]string{}
@@ -92,7 +103,7 @@ func commandSpec(doc, example string, dest func() *[]string) *spec {
 
 // scriptSpec is like [commandSpec], but a command that is written as one string may use shell syntax.
 func scriptSpec(doc, example string, dest func() *[]string) *spec {
-	sp := commandSpec(doc+"; as a string it may use shell syntax", example, dest)
+	sp := commandSpec(doc+". If you write it as one string, it can use shell syntax", example, dest)
 	sp.scalar.set = func(t string) (err error) {
 		*dest(), err = program.ScriptArgv(t)
 		return err
@@ -129,11 +140,12 @@ func stringMapSpec(doc string, dest func() *map[string]string) *spec {
 
 // readinessProbeSpec returns a spec that decodes the probe that determines whether a node is ready.
 func readinessProbeSpec(probe func() *plan.Question) *spec {
-	sp := probeSpec("exec: readiness probe (default: a TCP connection to the port)", probe)
+	sp := probeSpec("with `kind: exec`, the check that tells brownout when a node is ready for requests. By "+
+		"default, a node is ready once its `port` accepts a TCP connection", probe)
 	sp.fields = append(sp.fields,
-		field{"tcp", false, intSpec("port that accepts connections once the node is ready", "8080",
+		field{"tcp", false, intSpec("a port that accepts TCP connections once the node is ready", "8080",
 			"port %d", 1, 65535, func(v int) { probe().TCP = v })},
-		field{"log", false, lazyTextSpec("regular expression for a line that the process prints once it is ready",
+		field{"log", false, lazyTextSpec("a regular expression for a log line that the node prints once it is ready",
 			"ready to accept connections", func() *string { return &probe().Log })},
 	)
 	return sp
@@ -141,8 +153,10 @@ func readinessProbeSpec(probe func() *plan.Question) *spec {
 
 // leaderProbeSpec returns a spec that decodes either the probe that finds the leader, or the names of fixed leaders.
 func leaderProbeSpec(probe func() *plan.Question) *spec {
-	sp := probeSpec("exec: the fixed primaries (nodes or groups), or a query that returns leader, true or "+
-		"primary on the leader, or the leader's name or address", probe)
+	sp := probeSpec("with `kind: exec`, how brownout finds the leader. If the leader never changes, name its "+
+		"node or group. Otherwise give a probe, which is an HTTP request or a command that brownout runs for "+
+		"each node. The leader must answer with a word such as `leader`, `primary` or `true`, or the nodes "+
+		"must answer with the leader's name or address", probe)
 	sp.scalar = lazyTextSpec("", "n1", func() *string { return &probe().Node }).scalar
 	sp.scalar.separators = []string{","}
 	return sp
@@ -157,16 +171,22 @@ func probeSpec(doc string, probe func() *plan.Question) *spec {
 		doc: doc, beforeDecode: func(*yamldoc.Node) { *probe() = plan.Question{} },
 		afterDecode: func() (string, error) { probe().Timeout, probe().Interval = q.Timeout, q.Interval; return "", nil },
 		fields: []field{
-			{"http", false, lazyTextSpec("port and path of a GET request to the node", ":8080/status",
+			{"http", false, lazyTextSpec("the port and path to which the probe sends an HTTP GET request, such "+
+				"as `:8080/status`", ":8080/status",
 				func() *string { return &probe().HTTP })},
-			{"field", false, lazyTextSpec("field of the JSON response, such as raft.state (default: the whole response)",
+			{"field", false, lazyTextSpec("the field of the probe's JSON response that holds the answer, such "+
+				"as `raft.state`. By default, the whole response is the answer",
 				"role", func() *string { return &probe().Field })},
-			{"command", false, commandSpec("command to run in the node's sandbox", "mystore-cli status", command)},
-			{"shell", false, scriptSpec("in place of command", "mystore-cli status | head -1", command)},
-			{"match", false, lazyTextSpec("regular expression for the response; its first group, if any, is the answer",
+			{"command", false, commandSpec("the command to run inside the node", "mystore-cli status", command)},
+			{"shell", false, scriptSpec("a command for the probe to run, as an alternative to `command`",
+				"mystore-cli status | head -1", command)},
+			{"match", false, lazyTextSpec("a regular expression that the probe's response must match. If it "+
+				"has a group in parentheses, the text of the first group is the answer",
 				`role:(\w+)`, func() *string { return &probe().Match })},
-			{"timeout", false, timeoutSpec("timeout of one run of the command (default 10s)", &q.Timeout)},
-			{"interval", false, timeoutSpec("pause between two runs (default: by their run time)", &q.Interval)},
+			{"timeout", false, timeoutSpec("the time limit for one run of the probe's command (default 10s)",
+				&q.Timeout)},
+			{"interval", false, timeoutSpec("the time between two runs of the probe's command. By default, "+
+				"brownout chooses it by how long the command takes", &q.Interval)},
 		},
 	}
 }

@@ -11,10 +11,11 @@ import (
 
 // resourcesSpec returns the spec that decodes target.resources into m.
 func resourcesSpec(m *plan.ResourceMap) *spec {
-	sp := resourceLimitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m,
+	sp := resourceLimitsSpec("the limits on each node's CPU, memory, open files and disk. They apply from the "+
+		"node's start, and faults act in addition to them", m,
 		plan.AllNodes)
 	sp.fields = append(sp.fields, field{"overrides", false, &spec{
-		doc: "resources of single nodes or groups, by name",
+		doc: "different resource limits for particular nodes or groups, by name, as in `{n3: {cpu: 250m}}`",
 		specForKey: func(name string) *spec {
 			return resourceLimitsSpec("resources of a node or a group", m, strings.ToLower(name))
 		},
@@ -42,15 +43,18 @@ func resourceLimitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 		}
 		return sp
 	}
-	cpu := faultParam("cpu.quota", "percent", "CPU limit: 1.5 (CPUs), 500m or 50%", "500m",
+	cpu := faultParam("cpu.quota", "percent", "the node's CPU limit. Write a number of CPUs such as `1.5`, or "+
+		"half a CPU as `500m` or `50%`", "500m",
 		func(v float64) plan.Resources { return plan.Resources{CPU: v} })
 	cpu.scalar.normalize = func(t string) string { return quantity.AsCPUPercent(withDefaultUnit(t, " cpu")) }
 	cpu.extraSchemaForms = []*spec{{scalar: &scalarSpec{example: "1", isNumber: true, maxValue: 64}}}
-	memory := faultParam("memory.limit", "limit", "memory limit, page cache included; the node cannot swap", "512Mi",
+	memory := faultParam("memory.limit", "limit", "the node's memory limit, which includes its page cache. The "+
+		"node cannot use swap", "512Mi",
 		func(v float64) plan.Resources { return plan.Resources{MemoryBytes: int64(v)} })
 	memory.scalar.normalize = func(t string) string { return quantity.AsSize(withDefaultUnit(t, "B")) }
 	memory.extraSchemaForms = []*spec{{scalar: &scalarSpec{example: "536870912", isNumber: true, maxValue: 1 << 53}}}
-	bandwidth := faultParam("disk.rate", "limit", "throughput of reads and writes together", "125MiB/s",
+	bandwidth := faultParam("disk.rate", "limit", "the disk's maximum throughput, for reads and writes together",
+		"125MiB/s",
 		func(v float64) plan.Resources { return plan.Resources{Bandwidth: int64(v)} })
 	bandwidth.scalar.pattern += "|^" + numberPattern + `[kmg]i(/s)?$`
 	bandwidth.scalar.normalize = func(t string) string {
@@ -64,13 +68,17 @@ func resourceLimitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	return &spec{
 		doc: doc, rejectedKeys: map[string]string{"requests": "nodes have no reservations, only limits; remove requests"},
 		fields: append(pod[:2:2],
-			field{"limits", false, &spec{doc: "cpu and memory, nested as in a Kubernetes pod", fields: pod}},
-			field{"files", false, intSpec("open file descriptors of each process, as ulimit -n or LimitNOFILE", "1024",
+			field{"limits", false, &spec{doc: "another place to write the `cpu` and `memory` limits, so that " +
+				"you can copy them from a Kubernetes pod", fields: pod}},
+			field{"files", false, intSpec("the maximum number of open file descriptors of each process, as set "+
+				"by `ulimit -n` or systemd's LimitNOFILE", "1024",
 				"%d files", 8, 1<<30, func(v int) { addResources(m, name, plan.Resources{Files: int64(v)}) })},
-			field{"disk", false, &spec{doc: "the node's volume", fields: []field{
-				{"latency", false, faultParam("disk.delay", "add", "added to each fsync and each uncached read", "1ms",
+			field{"disk", false, &spec{doc: "the performance of the node's disk", fields: []field{
+				{"latency", false, faultParam("disk.delay", "add", "the latency that the disk adds to each "+
+					"fsync, and to each read that the page cache does not serve", "1ms",
 					func(v float64) plan.Resources { return plan.Resources{Latency: time.Duration(v)} })},
-				{"iops", false, faultParam("disk.iops", "limit", "file operations of all classes per second", "3000",
+				{"iops", false, faultParam("disk.iops", "limit", "the maximum number of file operations per "+
+					"second, of all kinds together", "3000",
 					func(v float64) plan.Resources { return plan.Resources{IOPS: int64(v)} })},
 				{"bandwidth", false, bandwidth},
 			}, rejectedKeys: map[string]string{"throughput": "write bandwidth"}}},

@@ -32,12 +32,18 @@ func restartSpec(doc string, v **plan.Restart) *spec {
 			return nil
 		},
 	}
-	delay := timeoutSpec("pause before each restart (default: from 100ms, doubled each time)", &r.Delay)
+	delay := timeoutSpec("the time to wait before each restart. By default, it begins at 100ms and doubles "+
+		"with each restart", &r.Delay)
 	delay.scalar.example = "1s"
 	return &spec{doc: doc, scalar: policy, beforeDecode: func(*yamldoc.Node) { *v = r }, fields: []field{
-		{"policy", false, &spec{doc: "on-failure (default) ignores exit code 0, and always does not", scalar: policy}},
+		{"policy", false, &spec{
+			doc: "when to restart the node. `on-failure`, the default, restarts it unless " +
+				"it exited with code 0. `always` restarts it after any exit, and `never` leaves it down",
+			scalar: policy,
+		}},
 		{"delay", false, delay},
-		{"max", false, intSpec("limit of restarts in a row, until a process has run for 10s (default: none)", "5",
+		{"max", false, intSpec("the maximum number of restarts in a row. The count starts again once a process "+
+			"has run for 10s. By default, there is no limit", "5",
 			"%d restarts", 1, 1_000_000, func(n int) { r.Max = n })},
 	}}
 }

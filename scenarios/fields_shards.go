@@ -17,8 +17,9 @@ import (
 // shardsSpec returns a spec that decodes the shards of a Redis Cluster. They are written either as the number of shards
 // or as a list with the first hash slot of each shard.
 func shardsSpec(v *plan.Slots) *spec {
-	sp := intSpec("client: redis: number of a Redis Cluster's slot ranges, or the first slot of each (default: "+
-		"from redis-cli --cluster create in a command). Only selectors and metrics of a shard need it", "3",
+	sp := intSpec("how a Redis Cluster that you run with `client: redis` divides its hash slots. Give the "+
+		"number of shards, or the first slot of each shard. By default, brownout reads this from a `redis-cli "+
+		"--cluster create` among your commands. You need it only to select or measure a single shard", "3",
 		"%d shards", 1, slots.MaxShards, func(n int) { *v = redis.DefaultSlotRanges(n) })
 	sp.maxItems = slots.MaxShards
 	sp.beforeDecode = func(*yamldoc.Node) { *v = nil }

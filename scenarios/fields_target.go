@@ -19,37 +19,48 @@ func targetSpec(t *Target) *spec {
 		t.Config[name] = value
 	}
 	storeCache := func(name, value string) { t.Downstream[name] = value }
-	config := &spec{doc: "settings of the target", fields: allTargetSettings(configSettings, store)}
+	config := &spec{doc: "the settings of a built-in store, such as its timeouts. Each store has its own " +
+		"settings", fields: allTargetSettings(configSettings, store)}
 	downstream := &spec{
-		doc:          "cache that the leader writes through to before it responds; {} uses the defaults",
+		doc: "adds a cache behind the store. The leader copies each write to this cache before it replies to " +
+			"the client. Write `downstream: {}` to use the default settings",
 		beforeDecode: func(*yamldoc.Node) { t.Downstream = map[string]string{} },
 		fields:       allTargetSettings(cacheSettings, storeCache),
 	}
-	sp := &spec{doc: "system under test", fields: []field{
-		{"kind", false, targetKindSpec(&t.Kind)},
-		{"nodes", false, intSpec("number of nodes (default 3)", "3",
-			"%d nodes", 1, maxNodes, func(v int) { t.Nodes = v })},
-		{"config", false, config},
-		{"downstream", false, downstream},
-		{"disk", false, textSpec("file system of the data: slowfs, which most disk faults need, or plain, the host's, "+
-			"which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
-		{"resources", false, resourcesSpec(&t.Resources)},
-		{"placement", false, textSpec("auto gives the testbed and each node CPUs of their own if the host has enough; "+
-			"off lets them share all CPUs", plan.PlacementAuto, &t.Placement, plan.PlacementAuto, plan.PlacementOff)},
-	}}
+	sp := &spec{
+		doc: "the system under test: which program runs, on how many nodes, and with which settings",
+		fields: []field{
+			{"kind", false, targetKindSpec(&t.Kind)},
+			{"nodes", false, intSpec("the number of nodes in the cluster (default 3)", "3",
+				"%d nodes", 1, maxNodes, func(v int) { t.Nodes = v })},
+			{"config", false, config},
+			{"downstream", false, downstream},
+			{"disk", false, textSpec("the file system that holds the nodes' data. `slowfs` is brownout's "+
+				"fault-injecting file system, which most disk faults need. `plain` is the host's file system, "+
+				"which is faster. By default, brownout chooses one that suits the target and the faults",
+				diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
+			{"resources", false, resourcesSpec(&t.Resources)},
+			{"placement", false, textSpec("how the host's CPUs are divided. With `auto`, brownout itself and each "+
+				"node get CPUs of their own, if the host has enough. With `off`, they all share all CPUs",
+				plan.PlacementAuto, &t.Placement, plan.PlacementAuto, plan.PlacementOff)},
+		},
+	}
 	sp.fields = append(sp.fields, programFields(t)...)
 	sp.fields = append(sp.fields,
-		field{"metrics", false, metricsSpec("Prometheus endpoint to scrape on each replica", &t.Metrics)},
+		field{"metrics", false, metricsSpec("a Prometheus endpoint on each replica, whose metrics brownout "+
+			"records during the run", &t.Metrics)},
 		field{"auth", false, authSpec(&t.Auth)},
 		field{"tls", false, tlsSpec(&t.TLS)},
-		field{"restart", false, restartSpec("restart policy for a node that exits by itself (default: never, or the "+
-			"compose file's). An exit without a fault on the node still fails the run", &t.Restart)},
+		field{"restart", false, restartSpec("whether brownout restarts a node whose process exits by itself. "+
+			"The default is `never`, or the policy in the compose file. Even with a restart, the run fails if "+
+			"a node exits while no fault affects it", &t.Restart)},
 		field{"shards", false, shardsSpec(&t.Slots)},
 		field{"groups", false, groupsSpec()},
 		field{"actions", false, targetActionsSpec(t)},
 		field{"setup", false, setupSpec(&t.Setup)},
-		field{"start_timeout", false, timeoutSpec("timeout for init, readiness and setup "+
-			"(default 30s, plus 2s for each node above nine)", &t.StartTimeout)},
+		field{"start_timeout", false, timeoutSpec("the time that the cluster may take to start, including the "+
+			"`init` and `setup` commands. The default is 30s, plus 2s for each node beyond the ninth",
+			&t.StartTimeout)},
 	)
 	sp.fields = append(sp.fields, composeFields(t)...)
 	sp.beforeDecode = func(n *yamldoc.Node) {
@@ -72,7 +83,9 @@ func targetSpec(t *Target) *spec {
 
 // targetKindSpec returns a spec that decodes the name of a target kind, such as etcd, and rejects unknown names.
 func targetKindSpec(v *string) *spec {
-	sp := withLowerCasing(textSpec("target kind: "+strings.Join(target.Names(), ", "), target.DefaultKind, v))
+	sp := withLowerCasing(textSpec("the kind of system to test. `exec` runs your own program, `compose` runs a "+
+		"compose file, and the others are built-in stores. The kinds are "+strings.Join(target.Names(), ", "),
+		target.DefaultKind, v))
 	sp.scalar.set = func(t string) error { *v = t; return validateTargetKind(t) }
 	return sp
 }

@@ -29,8 +29,9 @@ func loadToolFields(w *Workload) []field {
 		return w.Tool
 	}
 	output := &spec{
-		doc: "measurements in the load tool's output, or the tool's name " +
-			"(default: JSON lines if it prints any, else the clients' link)",
+		doc: "how brownout reads measurements from the load tool's output. Name a known tool, or describe the " +
+			"format with `json` or `regex`. By default, brownout reads JSON lines if the tool prints any, and " +
+			"otherwise measures the tool's network traffic",
 		scalar: &scalarSpec{
 			example: plan.OutputJSON,
 			enum: append([]string{plan.OutputJSON, plan.OutputIgnored},
@@ -39,22 +40,28 @@ func loadToolFields(w *Workload) []field {
 		},
 		fields: []field{
 			{"regex", false, &spec{
-				doc: "regular expression with named groups: " + strings.Join(tool.MeasurementNames(), ", "),
+				doc: "a regular expression that extracts measurements from a line of the load tool's output. " +
+					"The name of each group says what the group holds, and is one of " +
+					strings.Join(tool.MeasurementNames(), ", "),
 				scalar: &scalarSpec{
 					example: `'took (?P<latency_ms>[0-9.]+) ms'`,
 					set:     func(v string) error { t().Output.Regex = v; return nil },
 				},
 			}},
-			{"json", false, stringMapSpec("path in a JSON line, by measurement",
+			{"json", false, stringMapSpec("for a load tool that prints JSON lines, a mapping from each "+
+				"measurement, such as `latency_ms`, to the path of the JSON field that holds it",
 				func() *map[string]string { return &t().Output.Keys })},
-			{"where", false, stringMapSpec("value that a JSON line must have to be measured, by path",
+			{"where", false, stringMapSpec("selects the JSON lines that are measurements. It maps the path of "+
+				"a JSON field to the value that the field must have",
 				func() *map[string]string { return &t().Output.Where })},
 		},
 	}
 	return []field{
-		{"command", false, scriptSpec("load tool to run in place of the built-in clients; may use {leader}, {port} "+
-			"and {duration}", "pgbench -h {leader} -T {duration}", func() *[]string { return &t().Command })},
-		{"env", false, stringMapSpec("environment variables of the load tool, which checks inherit",
+		{"command", false, scriptSpec("the command of a load tool, such as pgbench, which runs instead of "+
+			"brownout's own clients. It can contain the placeholders {leader}, {port} and {duration}",
+			"pgbench -h {leader} -T {duration}", func() *[]string { return &t().Command })},
+		{"env", false, stringMapSpec("the environment variables of the load tool. The commands in `checks` get "+
+			"them too",
 			func() *map[string]string { return &t().Env })},
 		{"output", false, output},
 	}
@@ -63,18 +70,22 @@ func loadToolFields(w *Workload) []field {
 // checksSpec returns the spec that decodes a scenario's checks: the user's commands that run after the recovery phase.
 func checksSpec(checks *[]plan.Check) *spec {
 	return &spec{
-		doc: "commands that run after recovery; a non-zero exit code fails the run", maxItems: maxChecks,
+		doc: "your own commands that check the system after the recovery phase. The run fails if one of them " +
+			"exits with a code other than 0", maxItems: maxChecks,
 		itemSpec: func(int) *spec {
 			*checks = append(*checks, plan.Check{})
 			c := &(*checks)[len(*checks)-1]
-			command := scriptSpec("command of the check", "./verify.sh {leader}",
+			command := scriptSpec("the command that performs the check", "./verify.sh {leader}",
 				func() *[]string { return &c.Command })
 			return &spec{doc: "a check", scalar: command.scalar, fields: []field{
 				{"command", true, command},
-				{"name", false, textSpec("name in the result (default: checks[N])", "balances", &c.Name)},
-				{"on", false, textSpec("nodes to run it on (default: the clients' namespace)", "leader", &c.On)},
-				{"env", false, stringMapSpec("environment variables", func() *map[string]string { return &c.Env })},
-				{"timeout", false, durationSpec("time limit (default 1m)", "30s", &c.Timeout)},
+				{"name", false, textSpec("the name under which the result lists the check. The default is "+
+					"`checks[N]`, where N counts from 0", "balances", &c.Name)},
+				{"on", false, textSpec("the nodes inside which the check runs. By default, it runs outside the "+
+					"nodes, on the same network as the clients", "leader", &c.On)},
+				{"env", false, stringMapSpec("the environment variables of the command",
+					func() *map[string]string { return &c.Env })},
+				{"timeout", false, durationSpec("the time that the check may take (default 1m)", "30s", &c.Timeout)},
 			}}
 		},
 	}

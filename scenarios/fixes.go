@@ -22,7 +22,8 @@ import (
 // fixSpec returns the spec that decodes one entry of timeline.fixes into fix.
 func fixSpec(fix *Fix) *spec {
 	return fixOrActionSpec("fix", plan.FixKinds, fix, field{"at", true, durationSpec(
-		"time to apply the fix, from the end of the baseline; after a fault has begun", "8s", &fix.At)})
+		"the time at which the fix is applied, counted from the end of the baseline phase. A fault must have "+
+			"begun by then", "8s", &fix.At)})
 }
 
 // fixOrActionSpec returns a spec that decodes a fix (a mitigation) or an operator action into f. The entry has the

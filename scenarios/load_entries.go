@@ -54,42 +54,55 @@ func loadEntryID(i int) string { return "l" + strconv.Itoa(i+1) }
 
 // loadEntriesSpec returns the spec that decodes the list timeline.load into entries.
 func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
-	return &spec{doc: "load changes, such as bursts and ramps", maxItems: maxLoadEntries, itemSpec: func(int) *spec {
-		*entries = append(*entries, LoadEntry{})
-		e := &(*entries)[len(*entries)-1]
-		profile := profileSpec(&e.Profile)
-		profile.doc = "course from the workload's load to the entry's (default: the entry's throughout)"
-		rate := &spec{
-			doc: "a multiple of the workload's rate, operations per second, or a share of the calibrated maximum",
-			scalar: &scalarSpec{
-				example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern,
-				set: e.setRate,
-			},
-		}
-		keys := &spec{doc: "keys during the entry", scalar: keyDistributionSpec(&e.Keys).scalar, fields: []field{
-			{"count", false, keyCountSpec("number of keys to use, from the first on", "10", &e.Keys.Count)},
-			{"dist", false, keyDistributionSpec(&e.Keys)},
-			{"hot", false, hotKeySpec(&e.Keys)},
-		}}
-		return &spec{
-			doc: "one change of the load", beforeDecode: func(n *yamldoc.Node) { e.Line = n.At.Line },
-			rejectedKeys: map[string]string{
-				"dist":    "dist is a field of keys: write keys: {dist: zipf 1.2}",
-				"hot":     "hot is a field of keys: write keys: {hot: 90%}",
-				"clients": "the number of clients is constant: set workload.load.clients",
-			},
-			fields: []field{
-				{"at", true, durationSpec("start time, from the end of the baseline", "2s", &e.At)},
-				{"for", true, durationSpec("duration of the change", "3s", &e.For)},
-				{"name", false, withLowerCasing(textSpec("name for expectations, as in during burst", "burst", &e.Name))},
-				{"rate", false, rate},
-				{"mix", false, operationMixSpec("share of each operation, 100% in total", &e.Mix, w)},
-				{"value", false, valueSizeSpec("size of a written value", &e.Value)},
-				{"keys", false, keys},
-				{"profile", false, profile},
-			},
-		}
-	}}
+	return &spec{
+		doc:      "temporary changes of the clients' load, such as a burst or a slow increase",
+		maxItems: maxLoadEntries, itemSpec: func(int) *spec {
+			*entries = append(*entries, LoadEntry{})
+			e := &(*entries)[len(*entries)-1]
+			profile := profileSpec(&e.Profile)
+			profile.doc = "how the load moves over time from the workload's normal load to this entry's load. By " +
+				"default, the entry's load applies from its start to its end"
+			rate := &spec{
+				doc: "the request rate while this entry is active. Write a multiple of the workload's rate " +
+					"(`10x`), operations per second (`2000/s`), or a share of the store's measured maximum (`50% " +
+					"of max`)",
+				scalar: &scalarSpec{
+					example: "10x", pattern: ratioPattern + "|" + ratePattern + "|" + zeroPattern,
+					set: e.setRate,
+				},
+			}
+			keys := &spec{
+				doc:    "the keys that the clients use while this entry is active",
+				scalar: keyDistributionSpec(&e.Keys).scalar, fields: []field{
+					{"count", false, keyCountSpec("limits the clients to this many keys, beginning with the workload's "+
+						"first key", "10", &e.Keys.Count)},
+					{"dist", false, keyDistributionSpec(&e.Keys)},
+					{"hot", false, hotKeySpec(&e.Keys)},
+				},
+			}
+			return &spec{
+				doc: "one change of the load", beforeDecode: func(n *yamldoc.Node) { e.Line = n.At.Line },
+				rejectedKeys: map[string]string{
+					"dist":    "dist is a field of keys: write keys: {dist: zipf 1.2}",
+					"hot":     "hot is a field of keys: write keys: {hot: 90%}",
+					"clients": "the number of clients is constant: set workload.load.clients",
+				},
+				fields: []field{
+					{"at", true, durationSpec("the start time, counted from the end of the baseline phase", "2s", &e.At)},
+					{"for", true, durationSpec("how long the change of load lasts", "3s", &e.For)},
+					{"name", false, withLowerCasing(textSpec("a name by which expectations can refer to this "+
+						"entry. For example, the name `burst` allows `errors during burst < 1%`", "burst", &e.Name))},
+					{"rate", false, rate},
+					{"mix", false, operationMixSpec("the percentage of each kind of operation while this entry is "+
+						"active. The percentages must add up to 100%", &e.Mix, w)},
+					{"value", false, valueSizeSpec("the size of each value that the clients write while this entry "+
+						"is active", &e.Value)},
+					{"keys", false, keys},
+					{"profile", false, profile},
+				},
+			}
+		},
+	}
 }
 
 // setRate parses a rate such as 10x, 4000/s or 80% of max, and sets the matching field of e.

@@ -31,9 +31,10 @@ type Repeat struct {
 // repeatSpec returns the spec that decodes timeline.repeat. *repeat stays nil if the file lacks that field.
 func repeatSpec(repeat **Repeat) *spec {
 	r := &Repeat{}
-	length := durationSpec("how long the repetitions go on", "2h", &r.For)
+	length := durationSpec("the total time for which the timeline is repeated", "2h", &r.For)
 	return &spec{
-		doc:    "repeat the faults, load entries and actions, as in a soak test; a duration is short for {for: DURATION}",
+		doc: "repeats the timeline's faults, changes of load and actions, as in a soak test. `repeat: 1h` is " +
+			"short for `repeat: {for: 1h}`",
 		scalar: length.scalar, beforeDecode: func(*yamldoc.Node) { *repeat = r }, fields: []field{
 			{"for", true, length},
 			{"every", false, spreadSpec("time between the starts of two repetitions; 1m ± 20s varies it at random "+

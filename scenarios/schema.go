@@ -63,7 +63,7 @@ func Schema() ([]byte, error) {
 	sweep := sweepSpec(new(Sweep))
 	needsVary := jsonObject{}
 	for _, f := range sweep.fields {
-		f.spec.doc = "sweep: " + f.spec.doc
+		f.spec.doc = "in a sweep, " + f.spec.doc
 		whole.fields = append(whole.fields, field{f.name, false, f.spec})
 		needsVary[f.name] = jsonObject{"anyOf": []any{requiredFieldSchema("vary"), requiredFieldSchema("extends")}}
 	}

@@ -254,33 +254,41 @@ func sweepSpec(s *Sweep) *spec {
 	value := acceptAnyValue(&spec{doc: "a value of a field, or a list of them", schemaAcceptsAny: true})
 	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
 		{"vary", true, &spec{
-			doc:          "field paths, each with a list of values; or a list of explicit settings",
+			doc: "the fields to vary. Give the path of each field with a list of values, or list the " +
+				"combinations of values to run",
 			beforeDecode: func(n *yamldoc.Node) { s.varyNode = n },
 			specForKey:   func(string) *spec { return value }, itemSpec: func(int) *spec { return value },
 			maxItems: maxFactorValues,
 		}},
-		{"until", false, expression("metric and the confidence interval at which to stop repeating", "p50(put) ±5%",
+		{"until", false, expression("a metric and the precision that you need, such as `p50(put) ±5%`. "+
+			"brownout repeats each combination of values until the metric's confidence interval is that narrow",
+			"p50(put) ±5%",
 			&s.Until)},
-		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", scalar: &scalarSpec{
+		{"repeats", false, &spec{doc: "how often each combination of values is run. Give a number, or a range " +
+			"such as `3 to 10` (the default)", scalar: &scalarSpec{
 			example: "3 to 10", isNumber: true, minValue: 1, maxValue: maxSweepRepeats, pattern: repeatsPattern,
 			set: func(t string) (err error) {
 				s.Repeats, err = parseRepeats(t)
 				return err
 			},
 		}}},
-		{"retries", false, intSpec("retries of an inconclusive run (default 2)", "2",
+		{"retries", false, intSpec("how often brownout tries a run again if it was inconclusive (default 2)", "2",
 			"%d retries", 0, maxSweepRepeats, func(v int) { s.Retries = v })},
-		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity " +
-			"that crosses each", maxItems: maxExpectations, itemSpec: func(int) *spec {
+		{"limits", false, &spec{doc: "conditions that are written like expectations, such as `throughput < 90% " +
+			"of baseline`. For each one, the sweep reports the value of the varied field at which the " +
+			"threshold is crossed", maxItems: maxExpectations, itemSpec: func(int) *spec {
 			s.Limits = append(s.Limits, Words{})
 			return expression("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
 		}}},
-		{"search", false, boolSpec("search between the listed values for each threshold", func(v bool) { s.Search = v })},
-		{"stairs", false, durationSpec("step through the values of workload.load.rate in one run, up and down, with "+
-			"steps of this length", "5s", &s.Stairs)},
-		{"standing", false, boolSpec("run several settings in turn on one long-running cluster",
+		{"search", false, boolSpec("whether brownout chooses further values between those in `vary`, to locate "+
+			"each threshold in `limits` more precisely", func(v bool) { s.Search = v })},
+		{"stairs", false, durationSpec("how long each value of `workload.load.rate` is held. With this field, "+
+			"brownout tries all rates in one run, first in rising and then in falling order", "5s", &s.Stairs)},
+		{"standing", false, boolSpec("whether the trials run one after another on the same cluster. By "+
+			"default, each trial starts a new cluster",
 			func(v bool) { s.Standing = v })},
-		{"rest", false, durationSpec("fault-free gap between two trials on a long-running cluster", "1s", &s.Rest)},
+		{"rest", false, durationSpec("the time without faults between two trials that run on the same cluster "+
+			"(see `standing`)", "1s", &s.Rest)},
 	}}
 }
 

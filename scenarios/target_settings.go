@@ -66,7 +66,7 @@ func settingFields(settings []kind.Setting, store func(name, value string)) (fie
 func allTargetSettings(settingsOf func(kind.Kind) []kind.Setting, store func(name, value string)) (fields []field) {
 	for _, k := range target.Defs {
 		for _, f := range settingFields(settingsOf(k.Kind), store) {
-			f.spec.doc = k.Name + ": " + f.spec.doc
+			f.spec.doc = "for " + k.Name + ", " + f.spec.doc
 			if i := slices.IndexFunc(fields, func(o field) bool { return o.name == f.name }); i >= 0 {
 				fields[i].spec.extraSchemaForms = append(fields[i].spec.extraSchemaForms, f.spec)
 				continue

@@ -37,25 +37,35 @@ func triggerSpec(when **plan.Trigger) *spec {
 	t := &plan.Trigger{}
 	ops := append(slices.Clone(plan.FileOps), "all")
 	return &spec{
-		doc:          "inject the fault at an event: a file operation, a log line or a function call",
+		doc: "makes the fault wait for an event in a node, instead of starting at a fixed time. The event is a " +
+			"file operation, a log line or a function call",
 		beforeDecode: func(*yamldoc.Node) { *when = t }, fields: []field{
-			{"on", true, selectorSpec("nodes to watch; the first with the event fires it", "leader", &t.On)},
-			{"op", false, textSpec("file operation (default: all); open includes create", "rename", &t.Op, ops...)},
-			{"file", false, textSpec("glob for the file's name or, with a slash, its path in the data directory",
+			{"on", true, selectorSpec("the nodes to watch. The fault is injected as soon as the event occurs "+
+				"on one of them", "leader", &t.On)},
+			{"op", false, textSpec("the file operation that is the event. By default, any operation counts. "+
+				"`open` includes `create`", "rename", &t.Op, ops...)},
+			{"file", false, textSpec("a pattern for the name of the file whose operation is the event, such as "+
+				"`*.snap`. A pattern with a slash is matched against the path in the data directory",
 				`"*.snap"`, &t.File)},
-			{"previous", false, textSpec("the operation before it on the same file; none for the first since the node's "+
-				"start", "write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoPreviousOp)...)},
-			{"hold", false, textSpec("hold the call before (default) or after it takes effect", plan.HoldAfter, &t.Hold,
+			{"previous", false, textSpec("counts a file operation only if this operation came directly before "+
+				"it on the same file. `none` selects the first operation on the file since the node started",
+				"write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoPreviousOp)...)},
+			{"hold", false, textSpec("when brownout blocks the file operation in order to inject the fault: "+
+				"`before` the operation takes effect (the default), or `after`", plan.HoldAfter, &t.Hold,
 				plan.HoldBefore, plan.HoldAfter)},
-			{"log", false, textSpec("text or regular expression in a line of stdout or stderr", `"sending snapshot"`,
+			{"log", false, textSpec("text or a regular expression. The event occurs when the node prints a "+
+				"matching line to stdout or stderr", `"sending snapshot"`,
 				&t.Log)},
-			{"function", false, textSpec("the end of a function's name", "backend.defragdb", &t.Function)},
-			{"nth", false, intSpec("occurrence on one node that fires the trigger (default 1)", "2", "nth %d", 1, 1<<30,
+			{"function", false, textSpec("the function whose call is the event. The end of its name is enough",
+				"backend.defragdb", &t.Function)},
+			{"nth", false, intSpec("how many times the event must occur on one node before the fault is "+
+				"injected (default 1)", "2", "nth %d", 1, 1<<30,
 				func(n int) { t.Nth = n })},
-			{"after", false, textSpec("id of an earlier fault; the trigger is armed when that one has been injected", "f1",
+			{"after", false, textSpec("the id of an earlier fault, such as `f1`. brownout watches for the "+
+				"event only after that fault has been injected", "f1",
 				&t.After)},
-			{"within", false, timeoutSpec("time from at until the trigger expires (default: until 30s after the "+
-				"start of the timeline's last entry)", &t.Within)},
+			{"within", false, timeoutSpec("how long brownout watches for the event, counted from `at`. By "+
+				"default, it watches until 30s after the last entry of the timeline starts", &t.Within)},
 		},
 	}
 }

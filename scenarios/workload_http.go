@@ -53,14 +53,16 @@ func httpFields(w *Workload) []field {
 		return w.HTTP
 	}
 	requests := &spec{
-		doc: "http: the requests to send (default: GET /)", maxItems: maxRequests,
+		doc:      "in the `http` workload, the requests to send. By default, the clients send `GET /`",
+		maxItems: maxRequests,
 		itemSpec: func(int) *spec {
 			h().Requests = append(h().Requests, Request{})
 			return requestSpec(&h().Requests[len(h().Requests)-1])
 		},
 	}
 	scheme := &spec{
-		doc: "http: protocol of the requests (default: https if target.tls is set)",
+		doc: "in the `http` workload, whether requests use `http` or `https`. The default is `https` if " +
+			"`target.tls` is set",
 		scalar: &scalarSpec{
 			example: "http", enum: []string{"http", "https"},
 			set: func(v string) error { h().Scheme = v; return nil },
@@ -68,8 +70,10 @@ func httpFields(w *Workload) []field {
 	}
 	return []field{
 		{"requests", false, requests},
-		{"headers", false, stringMapSpec("http: headers of every request", func() *map[string]string { return &h().Headers })},
-		{"port", false, intSpec("http: port of the server (default: the client port of workload.endpoints)", "8080",
+		{"headers", false, stringMapSpec("in the `http` workload, the headers that are sent with every request",
+			func() *map[string]string { return &h().Headers })},
+		{"port", false, intSpec("in the `http` workload, the port to which requests are sent. By default, it "+
+			"is the client port of the nodes in `workload.endpoints`", "8080",
 			"port %d", 1, 65535, func(v int) { h().Port = v })},
 		{"scheme", false, scheme},
 	}
@@ -77,7 +81,8 @@ func httpFields(w *Workload) []field {
 
 // requestSpec returns the spec that decodes one entry of workload.requests into r.
 func requestSpec(r *Request) *spec {
-	weight := parsedSpec("relative frequency; 0 for a request that only a mix selects (default 1)", "3", "", &r.Weight,
+	weight := parsedSpec("how often this request is sent, relative to the other requests (default 1). With 0, "+
+		"it is sent only where a `mix` names it", "3", "", &r.Weight,
 		func(t string) (*float64, error) {
 			v, err := strconv.ParseFloat(strings.TrimSuffix(t, "%"), 64)
 			if err != nil {
@@ -94,15 +99,20 @@ func requestSpec(r *Request) *spec {
 			"accept": accepted, "expect": accepted, "statuses": accepted,
 		},
 		fields: []field{
-			{"name", false, textSpec("operation name, as in p99(checkout) (default: from the method and the path)",
+			{"name", false, textSpec("the name by which results and expectations refer to this request, as in "+
+				"`p99(checkout)`. By default, brownout derives it from the method and the path",
 				"checkout", &r.Name)},
 			{"weight", false, weight},
-			{"method", false, textSpec("HTTP method (default GET, or POST with a body)", "POST", &r.Method)},
-			{"path", true, textSpec("path and query", "/items", &r.Path)},
-			{"headers", false, stringMapSpec("headers, beside workload.headers", func() *map[string]string { return &r.Headers })},
-			{"body", false, parsedSpec("body; one that starts with { or [ is sent as application/json", "text", "", &r.Body,
+			{"method", false, textSpec("the HTTP method. The default is GET, or POST if the request has a body",
+				"POST", &r.Method)},
+			{"path", true, textSpec("the path of the request's URL, including any query string", "/items", &r.Path)},
+			{"headers", false, stringMapSpec("the headers of this request, in addition to those in "+
+				"`workload.headers`", func() *map[string]string { return &r.Headers })},
+			{"body", false, parsedSpec("the body of the request. A body that starts with { or [ is sent as "+
+				"application/json", "text", "", &r.Body,
 				func(t string) (string, error) { return t, nil })},
-			{"status", false, stringOrListSpec("status codes and classes that count as success (default: 2xx and 3xx)", "2xx",
+			{"status", false, stringOrListSpec("the HTTP status codes that count as success, such as 404 or a "+
+				"whole class like 2xx. The default is 2xx and 3xx", "2xx",
 				func() *[]string { return &r.Status })},
 		},
 	}

@@ -18,9 +18,9 @@ import (
 func workloadKindFields(w *Workload) (fields []field) {
 	for _, workloadKind := range catalog.Workloads {
 		for _, s := range workloadKind.Settings {
-			doc := fmt.Sprintf("%s: %s (default %s)", workloadKind.Name, s.Doc, s.Default)
+			doc := fmt.Sprintf("in the `%s` workload, %s (default %s)", workloadKind.Name, s.Doc, s.Default)
 			if i := slices.IndexFunc(fields, func(f field) bool { return f.name == s.Name }); i >= 0 {
-				fields[i].spec.doc += "; " + doc
+				fields[i].spec.doc += ". Likewise, " + doc
 				continue
 			}
 			l := &scalarSpec{example: s.Default, set: func(t string) error {
@@ -39,7 +39,7 @@ func workloadKindFields(w *Workload) (fields []field) {
 			case catalog.Duration:
 				l.pattern = durationPattern
 			case catalog.Word:
-				doc += "; one of " + strings.Join(s.AllowedWords, ", ")
+				doc += ". It is one of " + strings.Join(s.AllowedWords, ", ")
 			case catalog.Percent:
 				l.pattern = percentPattern
 			}

@@ -69,7 +69,7 @@ func printFaultDescription(w io.Writer, k plan.Kind) {
 	fmt.Fprintln(w)
 	row("Exactly one of", strings.Join(k.OneOf, ", "))
 	row("One or more of", strings.Join(k.AnyOf, ", "))
-	row("Verified by", k.Probe)
+	row("Verification", k.Probe)
 	row("Effective if", k.Met)
 }
 

@@ -61,13 +61,17 @@ var ActionKinds = []FixKind{
 		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
 		Probe: "brownout checks that each node has a new process that is ready and has caught up, and reads " +
 			"the settings that it reports",
-		Example:   `{on: all, config: {version: "3.7"}}`, DefaultSelector: "all", Config: true, Params: []Param{
+		Example: `{on: all, config: {version: "3.7"}}`, DefaultSelector: "all", Config: true, Params: []Param{
 			gogcParam, goMemLimitParam,
-			{Name: "grace", Type: Duration, Min: "1ms", Max: "10m",
+			{
+				Name: "grace", Type: Duration, Min: "1ms", Max: "10m",
 				Doc: "the time that a node gets to shut down after SIGTERM, before it is killed with SIGKILL " +
-					"(default 10s)"},
-			{Name: "pause", Type: Duration, Min: "0s", Max: "1h",
-				Doc: "the time to wait after one node's restart before the next node is restarted (default 0s)"},
+					"(default 10s)",
+			},
+			{
+				Name: "pause", Type: Duration, Min: "0s", Max: "1h",
+				Doc: "the time to wait after one node's restart before the next node is restarted (default 0s)",
+			},
 		},
 	},
 	{
@@ -77,8 +81,8 @@ var ActionKinds = []FixKind{
 		Example:   "{}",
 	},
 	{
-		Name: MemberRemove,
-		Doc: "remove nodes from the cluster's membership, one at a time. The removed nodes keep their data",
+		Name:      MemberRemove,
+		Doc:       "remove nodes from the cluster's membership, one at a time. The removed nodes keep their data",
 		Mechanism: "the target's own membership change",
 		Probe:     "brownout asks the remaining nodes for the list of members",
 		Example:   "{on: follower}", DefaultSelector: "follower",
@@ -86,22 +90,22 @@ var ActionKinds = []FixKind{
 	{
 		Name: StoreSnapshot, Doc: "make the store take a snapshot or backup",
 		Mechanism: "the target's own request",
-		Probe: "brownout compares the node's latest snapshot before and after the action",
-		Example: "{on: leader}", DefaultSelector: "leader",
+		Probe:     "brownout compares the node's latest snapshot before and after the action",
+		Example:   "{on: leader}", DefaultSelector: "leader",
 	},
 	{
 		Name: StoreCompact, Doc: "make the store discard old log entries or revisions",
 		Mechanism: "the target's own request",
-		Probe: "brownout compares the node's oldest entry or revision before and after the action",
-		Example: "{on: leader}", DefaultSelector: "leader",
+		Probe:     "brownout compares the node's oldest entry or revision before and after the action",
+		Example:   "{on: leader}", DefaultSelector: "leader",
 	},
 	{
 		Name: StoreDefragment,
 		Doc: "make the store rewrite its data to release free space. It does so on one node at a time, and on " +
 			"the leaders last",
 		Mechanism: "the target's own request",
-		Probe: "brownout compares the node's data file before and after the action",
-		Example: "{on: all}", DefaultSelector: "all",
+		Probe:     "brownout compares the node's data file before and after the action",
+		Example:   "{on: all}", DefaultSelector: "all",
 	},
 	{
 		Name: Exec, Doc: "run a command inside each selected node, one node at a time",

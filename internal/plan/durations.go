@@ -60,11 +60,13 @@ var traceOptionParams = []Param{
 var rateOptionParams = []Param{
 	{
 		Name: "unit", Type: Word, OnlyWith: []string{"trace"},
-		Doc: "the unit of the rates in `trace` that are written without one",
+		Doc:   "the unit of the rates in `trace` that are written without one",
 		Words: []string{"bit/s", "kbit/s", "Mbit/s", "Gbit/s", "Byte/s", "kByte/s", "MByte/s"},
 	},
-	{Name: "column", Type: Text, OnlyWith: []string{"trace"},
-		Doc: "the name or number of the column of the `trace` file that holds the rates"},
+	{
+		Name: "column", Type: Text, OnlyWith: []string{"trace"},
+		Doc: "the name or number of the column of the `trace` file that holds the rates",
+	},
 }
 
 // IsTrace reports whether a parameter of this type is a recorded trace, which a scenario can load from a file by

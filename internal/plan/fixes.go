@@ -53,12 +53,12 @@ var FixKinds = slices.Concat(mitigationKinds[:2], ActionKinds, mitigationKinds[2
 // mitigationKinds are the kinds of fixes that cannot also be used as actions.
 var mitigationKinds = []FixKind{
 	{
-		Name: "limit.raise",
-		Doc: "raise the limit that an active fault sets on CPU, bandwidth, disk throughput, IOPS or memory",
+		Name:      "limit.raise",
+		Doc:       "raise the limit that an active fault sets on CPU, bandwidth, disk throughput, IOPS or memory",
 		Mechanism: "the active fault is updated to the new value",
 		Probe: "brownout measures that the old limit can now be exceeded, or reads the new limit back from the " +
 			"kernel",
-		Example:   "{fault: f1, to: 200%}", Effect: RaisesFaultLimit, Params: []Param{
+		Example: "{fault: f1, to: 200%}", Effect: RaisesFaultLimit, Params: []Param{
 			{
 				Name: "to", Type: Limit, Required: true,
 				Doc: "the new limit, in the same unit as the fault's limit, such as 200%, 100Mbit/s, 50MiB/s, " +
@@ -74,7 +74,7 @@ var mitigationKinds = []FixKind{
 	},
 	{
 		Name: "codec.set", AdminPath: "/codec",
-		Doc: "change the format in which log entries are encoded, without a restart",
+		Doc:       "change the format in which log entries are encoded, without a restart",
 		Mechanism: "codec.switch faults on these nodes are healed, and the target uses the codec for new log entries",
 		Probe:     "brownout asks each node which format it uses",
 		Example:   "{codec: binary}", DefaultSelector: "all", Params: []Param{
@@ -87,7 +87,7 @@ var mitigationKinds = []FixKind{
 	},
 	{
 		Name: "collector.set", AdminPath: "/collector",
-		Doc: "change the settings of the nodes' garbage collector (GC), without a restart",
+		Doc:       "change the settings of the nodes' garbage collector (GC), without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
 		Probe:     "brownout asks each node's runtime for its settings",
 		Example:   "{on: leader, gogc: 400}", DefaultSelector: "all", Params: []Param{gogcParam, goMemLimitParam},
@@ -108,11 +108,15 @@ var mitigationKinds = []FixKind{
 
 // These parameters set GOGC and GOMEMLIMIT of a Go program's garbage collector.
 var (
-	gogcParam = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k",
-	Doc: "the value of GOGC for a Go program, which is the percentage by which the heap may grow before the " +
-		"next GC cycle starts"}
-	goMemLimitParam = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB",
-	Doc: "the value of GOMEMLIMIT for a Go program, which is the memory use above which the GC runs more often"}
+	gogcParam = Param{
+		Name: "gogc", Type: Count, Min: "1", Max: "10k",
+		Doc: "the value of GOGC for a Go program, which is the percentage by which the heap may grow before the " +
+			"next GC cycle starts",
+	}
+	goMemLimitParam = Param{
+		Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB",
+		Doc: "the value of GOMEMLIMIT for a Go program, which is the memory use above which the GC runs more often",
+	}
 )
 
 // LookupFixKind returns the kind of fix called name.

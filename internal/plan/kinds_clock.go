@@ -51,8 +51,10 @@ var clockKinds = []Kind{
 		Probe: "brownout makes each of the node's processes call clock_gettime, and compares the result with " +
 			"the host's clock just before and after. To kvserver, it sends the TIME command instead",
 		SelectorForm: OnNodes, OneOf: []string{"add", "rate"}, Params: []Param{
-			{Name: "add", Type: Duration, Min: "1ms", Max: "876000h", Worse: HigherIsWorse,
-				Doc: "the fixed amount by which the clock is shifted"},
+			{
+				Name: "add", Type: Duration, Min: "1ms", Max: "876000h", Worse: HigherIsWorse,
+				Doc: "the fixed amount by which the clock is shifted",
+			},
 			{
 				Name: "rate", Type: Percent, Min: "0.01%", Max: "1000%",
 				Worse: HigherIsWorse,

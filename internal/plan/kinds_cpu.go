@@ -51,9 +51,11 @@ var cpuKinds = []Kind{
 					"1024 leaves it half of the CPU time. The kernel needs about 0.4 s to reach this split, at " +
 					"the start and whenever another process begins to use the CPU",
 			},
-			{Name: "cpus", Type: CPUs,
+			{
+				Name: "cpus", Type: CPUs,
 				Doc: "the CPUs that the node shares with the competing threads. By default, each node gets one " +
-					"CPU, and different nodes get different ones if the host has enough"},
+					"CPU, and different nodes get different ones if the host has enough",
+			},
 		},
 	},
 	{
@@ -83,7 +85,7 @@ var cpuKinds = []Kind{
 	},
 	{
 		Name: "cpu.pin", Doc: "restrict a node to some of the host's CPUs",
-		Providers:    []string{"cgroup2", "cgroup1", "affinity"},
+		Providers: []string{"cgroup2", "cgroup1", "affinity"},
 		Mechanism: "brownout sets the cpuset of the node's cgroup. On a host without that controller, it sets " +
 			"the CPU affinity of each of the node's threads",
 		Probe: "brownout starts busy loops in the node's cgroup. It checks on which CPUs these loops and the " +

@@ -28,10 +28,12 @@ const DiskDamage = "disk.damage"
 
 // These parameters restrict a disk fault to some files or to a fraction of the calls.
 var (
-	fileParam = Param{Name: "file", Type: Text,
-	Doc: "limits the fault to files whose name matches this pattern, such as `*.wal`. A pattern with a slash " +
-		"is matched against the path in the data directory. brownout also verifies that other files are " +
-		"unaffected"}
+	fileParam = Param{
+		Name: "file", Type: Text,
+		Doc: "limits the fault to files whose name matches this pattern, such as `*.wal`. A pattern with a slash " +
+			"is matched against the path in the data directory. brownout also verifies that other files are " +
+			"unaffected",
+	}
 	percentParam = Param{
 		Name: "percent", Type: Percent, Min: "1%", Max: "100%",
 		Doc: "the percentage of operations that the fault affects, chosen at random (default 100%)",
@@ -58,7 +60,7 @@ func FineSelectorParam(kind string, p Params) string {
 var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
-		Providers:    []string{"fuse", "seccomp", "dm-delay"},
+		Providers: []string{"fuse", "seccomp", "dm-delay"},
 		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay",
 		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
 			"and measures how long it takes",
@@ -84,9 +86,11 @@ var diskKinds = []Kind{
 					"`add` and a few are far above it: the extra time has a median of 0.6 times `jitter` and a " +
 					"mean of twice `jitter`",
 			},
-			{Name: "trace", Type: Durations, Min: "100us", Max: "60s",
+			{
+				Name: "trace", Type: Durations, Min: "100us", Max: "60s",
 				Doc: "a list of recorded delays to use instead of `add`. Each operation gets the next delay, " +
-					"and the list repeats when it ends. Write `@FILE` to read the list from a file"},
+					"and the list repeats when it ends. Write `@FILE` to read the list from a file",
+			},
 			fileParam, percentParam,
 		},
 	},
@@ -112,9 +116,9 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
-		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
-		Probe: diskLimitProbeNote,
+		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
+		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe:        diskLimitProbeNote,
 		Met:          "the target's own I/O reaches the limit, which brownout checks when the provider is `fuse`",
 		SelectorForm: OnNodes, Params: []Param{
 			{
@@ -130,9 +134,9 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
-		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
-		Probe: diskLimitProbeNote,
+		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
+		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe:        diskLimitProbeNote,
 		Met:          "the target's own I/O reaches the limit, which brownout checks when the provider is `fuse`",
 		SelectorForm: OnNodes, Params: []Param{
 			{
@@ -217,7 +221,7 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads from its disk",
-		Providers:    []string{"fuse"},
+		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "It flips bits in the data that a read returns, and leaves the stored data " +
 			"intact. brownout drops the node's files from the page cache, so that the node has to read them " +
 			"again",
@@ -254,21 +258,33 @@ var diskKinds = []Kind{
 				Doc: "the kind of damage. `flip` flips bits, `truncate` cuts off the end of the file, and " +
 					"`stale` replaces one block with an older version of that block",
 			},
-			{Name: "file", Type: Text, Default: "*",
+			{
+				Name: "file", Type: Text, Default: "*",
 				Doc: "a pattern for the names of the files that may be damaged. A pattern with a slash is " +
-					"matched against the file's path"},
-			{Name: "files", Type: Count, Default: "1", Min: "1", Max: "10k",
-				Doc: "the largest number of files to damage, among those that match `file`"},
-			{Name: "bits", Type: Count, Min: "1", Max: "100k",
-				Doc: "the number of bits that `how: flip` flips in each file (default 1)"},
-			{Name: "size", Type: ByteSize, Min: "1B", Max: "1TiB",
-				Doc: "the amount of data that `how: truncate` cuts off. By default, the amount is random"},
-			{Name: "age", Type: Duration, Min: "10ms", Max: "10m",
+					"matched against the file's path",
+			},
+			{
+				Name: "files", Type: Count, Default: "1", Min: "1", Max: "10k",
+				Doc: "the largest number of files to damage, among those that match `file`",
+			},
+			{
+				Name: "bits", Type: Count, Min: "1", Max: "100k",
+				Doc: "the number of bits that `how: flip` flips in each file (default 1)",
+			},
+			{
+				Name: "size", Type: ByteSize, Min: "1B", Max: "1TiB",
+				Doc: "the amount of data that `how: truncate` cuts off. By default, the amount is random",
+			},
+			{
+				Name: "age", Type: Duration, Min: "10ms", Max: "10m",
 				Doc: "the age of the old block that `how: stale` puts back (default 1s). brownout copies the " +
-					"block when the fault begins, and kills the node this much later"},
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m",
+					"block when the fault begins, and kills the node this much later",
+			},
+			{
+				Name: "restart", Type: Duration, Min: "1ms", Max: "10m",
 				Doc: "how long the node stays down after the damage. By default, it stays down until the fault " +
-					"ends, or for 1s if the fault has no `for`"},
+					"ends, or for 1s if the fault has no `for`",
+			},
 		},
 	},
 	{
@@ -316,10 +332,12 @@ var diskKinds = []Kind{
 			nodeSilentProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
-			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"},
+			{
+				Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"},
 				Doc: "decides which creations, renames and removals of files survive the power loss. `ordered` " +
 					"keeps those that ext4 and xfs would keep. `synced` keeps only those that POSIX " +
-					"guarantees, and needs the provider `fuse`"},
+					"guarantees, and needs the provider `fuse`",
+			},
 			lostTailParam,
 		},
 	},
@@ -336,10 +354,14 @@ var diskKinds = []Kind{
 				Doc: "the number of writes per second, each followed by an fsync. The actual rate is lower if " +
 					"the disk cannot keep up",
 			},
-			{Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB",
-				Doc: "the size of each write of the competing process"},
-			{Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64",
-				Doc: "the number of writes that the competing process runs at the same time"},
+			{
+				Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB",
+				Doc: "the size of each write of the competing process",
+			},
+			{
+				Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64",
+				Doc: "the number of writes that the competing process runs at the same time",
+			},
 		},
 	},
 }

@@ -30,7 +30,7 @@ var dnsNameParam = Param{
 var dnsKinds = []Kind{
 	{
 		Name: DNSDelay, Doc: "delay the answers to a node's DNS queries",
-		Providers:    []string{"nameserver"},
+		Providers: []string{"nameserver"},
 		Mechanism: dnsServerNote + "waits before it sends each answer",
 		Probe: dnsProbeNote + "It measures their median latency, both for an affected name and for a name that " +
 			"does not match `name`",
@@ -45,8 +45,8 @@ var dnsKinds = []Kind{
 	},
 	{
 		Name: DNSError, Doc: "fail a node's DNS queries",
-		Providers:    []string{"nameserver"},
-		Mechanism:    dnsServerNote + "returns an error or drops the query",
+		Providers: []string{"nameserver"},
+		Mechanism: dnsServerNote + "returns an error or drops the query",
 		Probe: dnsProbeNote + "It measures the percentage that fails with the requested error. Queries for a " +
 			"name that does not match `name` must not fail",
 		Met:          dnsEffectCondition,
@@ -67,8 +67,8 @@ var dnsKinds = []Kind{
 	{
 		Name: DNSStale, Doc: "keep a node's DNS answers as they were when the fault began",
 		Providers:    []string{"nameserver"},
-		Mechanism: dnsServerNote + "answers from a copy of its records that it made when the fault began",
-		Probe: dnsProbeNote + "A name whose address has changed must still resolve to the old address",
+		Mechanism:    dnsServerNote + "answers from a copy of its records that it made when the fault began",
+		Probe:        dnsProbeNote + "A name whose address has changed must still resolve to the old address",
 		Met:          "a restart with `address: new` changes an address during the fault, and the node then looks it up",
 		SelectorForm: OnNodes, Params: []Param{dnsNameParam},
 	},

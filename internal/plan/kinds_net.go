@@ -10,8 +10,10 @@ var netKinds = []Kind{
 		Probe: "brownout sends UDP packets over the link, and compares their one-way latency with the latency " +
 			"before the fault",
 		SelectorForm: OnLinks, OneOf: []string{"add", "trace"}, Params: []Param{
-			{Name: "add", Type: Duration, Min: "10us", Max: "60s", Worse: HigherIsWorse,
-				Doc: "the latency that is added to each packet, in one direction"},
+			{
+				Name: "add", Type: Duration, Min: "10us", Max: "60s", Worse: HigherIsWorse,
+				Doc: "the latency that is added to each packet, in one direction",
+			},
 			{
 				Name: "jitter", OnlyWith: []string{"add"}, Type: Duration, Max: "60s", Worse: HigherIsWorse,
 				Doc: "the amount by which the delay varies at random around `add`. `dist` selects the distribution",
@@ -32,14 +34,16 @@ var netKinds = []Kind{
 				Doc: "whether jitter may change the order of packets. With `free`, a packet can overtake an " +
 					"earlier one. With `keep`, packets stay in order",
 			},
-			{Name: "trace", Type: Durations, Min: "10us", Max: "60s",
+			{
+				Name: "trace", Type: Durations, Min: "10us", Max: "60s",
 				Doc: "a list of recorded delays to use instead of `add`. Each packet gets the next delay, and " +
-					"the list repeats when it ends. Write `@FILE` to read the list from a file"},
+					"the list repeats when it ends. Write `@FILE` to read the list from a file",
+			},
 		},
 	},
 	{
 		Name: "net.loss", Doc: "drop packets in one direction of a link",
-		Providers:    []string{"wire", "netem"},
+		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator decides for each packet whether to drop it. The random choices of " +
 			"one link are independent of those of other links",
 		Probe:        "brownout sends bursts of UDP packets over the link, and measures the percentage that is lost",
@@ -75,17 +79,21 @@ var netKinds = []Kind{
 				Doc: "the percentage of packets to drop while the link is in the good state of `to_good` " +
 					"(default 0%)",
 			},
-			{Name: "every", Type: Count, Min: "2", Max: "1M",
+			{
+				Name: "every", Type: Count, Min: "2", Max: "1M",
 				Doc: "drops packets at regular intervals instead of at random. For example, 10 drops every " +
-					"tenth packet"},
-			{Name: "first", Type: Count, Min: "1", Max: "1M",
-				Doc: "drops this many packets on each link when the fault begins, and no later ones"},
+					"tenth packet",
+			},
+			{
+				Name: "first", Type: Count, Min: "1", Max: "1M",
+				Doc: "drops this many packets on each link when the fault begins, and no later ones",
+			},
 		},
 	},
 	{
 		Name: "net.duplicate", Doc: "duplicate packets in one direction of a link",
-		Providers:    []string{"wire", "netem"},
-		Mechanism:    "brownout's link emulator sends a copy of a packet directly after the original",
+		Providers: []string{"wire", "netem"},
+		Mechanism: "brownout's link emulator sends a copy of a packet directly after the original",
 		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
 			"twice",
 		SelectorForm: OnLinks, Params: []Param{
@@ -97,7 +105,7 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.reorder", Doc: "reorder packets in one direction of a link",
-		Providers:    []string{"wire", "netem"},
+		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator delays packets by `add`, but lets some of them pass at once. " +
 			"Those packets overtake the delayed ones",
 		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
@@ -106,10 +114,12 @@ var netKinds = []Kind{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.1%", Max: "90%",
 				Worse: HigherIsWorse,
-				Doc: "the percentage of packets that skip the delay, and so overtake other packets",
+				Doc:   "the percentage of packets that skip the delay, and so overtake other packets",
 			},
-			{Name: "add", Type: Duration, Required: true, Min: "100us", Max: "10s",
-				Doc: "the delay of the packets that `percent` does not select"},
+			{
+				Name: "add", Type: Duration, Required: true, Min: "100us", Max: "10s",
+				Doc: "the delay of the packets that `percent` does not select",
+			},
 		},
 	},
 	{
@@ -182,7 +192,7 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.partition", Doc: "partition the network by dropping all packets on some links",
-		Providers:    []string{"ebpf"},
+		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
 			"partitioned links",
 		Probe: "brownout sends UDP packets between the nodes. All packets on partitioned links must be lost, " +

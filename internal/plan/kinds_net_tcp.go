@@ -34,8 +34,10 @@ var netTCPKinds = []Kind{
 			"packets must still pass, and new connections must behave as `new` says. brownout also inspects " +
 			"the nodes' own connections",
 		SelectorForm: OnLinks, Params: []Param{
-			{Name: "one_way", Type: Flag, Default: "false",
-				Doc: "if true, only packets from the `from` nodes to the `to` nodes are dropped"},
+			{
+				Name: "one_way", Type: Flag, Default: "false",
+				Doc: "if true, only packets from the `from` nodes to the `to` nodes are dropped",
+			},
 			{
 				Name: "new", Type: Word, Default: "pass", Words: []string{"pass", "drop"},
 				Doc: "what happens to connections that are opened during the fault. With `pass` they work, and " +
@@ -57,8 +59,10 @@ var netTCPKinds = []Kind{
 				Name: "limit", Type: BitRate, Required: true, Min: "64kbit/s", Max: "10Gbit/s", Worse: HigherIsWorse,
 				Doc: "the total rate at which the flood is sent over each link, as far as the link can carry it",
 			},
-			{Name: "flows", Type: Count, Default: "4", Min: "1", Max: "64",
-				Doc: "the number of TCP connections that the flood uses on each link"},
+			{
+				Name: "flows", Type: Count, Default: "4", Min: "1", Max: "64",
+				Doc: "the number of TCP connections that the flood uses on each link",
+			},
 			{
 				Name: "udp", Type: Percent, Default: "20%", Max: "100%",
 				Doc: "the percentage of the flood that is sent as UDP. Unlike TCP, UDP does not slow down when " +

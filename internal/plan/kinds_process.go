@@ -21,8 +21,10 @@ var processKinds = []Kind{
 			"agree with the GC pauses that the Go runtime reports. With `emulated`, brownout checks that none " +
 			"of the node's threads can run during a pause",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
-			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s",
-				Doc: "how long each pause lasts"},
+			{
+				Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s",
+				Doc: "how long each pause lasts",
+			},
 			{
 				Name: "every", Type: Duration, Min: "2ms", Max: "10m",
 				Doc: "the time from the start of one pause to the start of the next. By default, there is only " +
@@ -47,8 +49,10 @@ var processKinds = []Kind{
 			"processes. The node counts as paused while none of its threads can run. In kvserver, the Go " +
 			"runtime must not report the pause as a GC pause",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
-			{Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "10m",
-				Doc: "how long each pause lasts"},
+			{
+				Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "10m",
+				Doc: "how long each pause lasts",
+			},
 			{
 				Name: "every", Type: Duration, Min: "2ms", Max: "10m",
 				Doc: "the time from the start of one pause to the start of the next. By default, there is only " +
@@ -73,8 +77,8 @@ var processKinds = []Kind{
 		Providers: []string{"agent"},
 		AdminPath: "/fault/gcstorm", Alternative: "cpu.quota has most of the effect of a GC storm",
 		Mechanism: "A hook in the target allocates a large structure full of pointers, which the GC has to " +
-			"scan in every cycle. The hook also sets GOGC and GOMEMLIMIT, and keeps allocating garbage. " +
-			"Goroutines that allocate memory then have to help with the GC's work",
+			"scan in every cycle. It then keeps allocating garbage. In kvserver, the hook also sets GOGC and " +
+			"GOMEMLIMIT, and goroutines that allocate memory have to help with the GC's work",
 		Probe: "brownout reads the process's resident memory (RSS), and asks the runtime for the number of GC " +
 			"cycles and the size of the heap to scan. It also pings the node and measures the gaps between its " +
 			"replies",
@@ -106,7 +110,7 @@ var processKinds = []Kind{
 		Name: "process.kill", Doc: "kill a node's processes with SIGKILL (kill -9)",
 		Providers:    []string{"signal"},
 		Mechanism:    "brownout sends SIGKILL to the node's processes, and later restarts the node with the same data",
-		Probe: exitProbeNote,
+		Probe:        exitProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
 			processParam,
@@ -118,7 +122,7 @@ var processKinds = []Kind{
 		Mechanism: "brownout sends SIGTERM to the node's first process. When that process exits or the `grace` " +
 			"time is over, brownout kills all remaining processes with SIGKILL. It later restarts the node " +
 			"with the same data. The fault counts as active from the SIGTERM until the node is ready again",
-		Probe: exitProbeNote,
+		Probe:        exitProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
 			processParam,
@@ -149,21 +153,25 @@ var processKinds = []Kind{
 				Name: "down", Type: Duration, Max: "10m", Worse: HigherIsWorse,
 				Doc: "how long each node stays down. By default, it is restarted at once",
 			},
-			{Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m",
+			{
+				Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m",
 				Doc: "the age of the copy that `data: older` restores. brownout takes the copy when the fault " +
-					"begins, and restarts the first node this much later"},
+					"begins, and restarts the first node this much later",
+			},
 		},
 	},
 	{
 		Name: "process.crashloop", Doc: "kill a node with SIGKILL and restart it, again and again",
-		Providers:    []string{"signal"},
+		Providers: []string{"signal"},
 		Mechanism: "brownout kills the node with SIGKILL at regular intervals, even if the node is not ready " +
 			"yet. After each kill, it restarts the node at once",
 		Probe: "brownout watches the node's first process after each start, and counts how many of these " +
 			"processes exit",
 		SelectorForm: OnNodes, Params: []Param{
-			{Name: "every", Type: Duration, Default: "1s", Min: "50ms", Max: "10m",
-				Doc: "the time between two kills"},
+			{
+				Name: "every", Type: Duration, Default: "1s", Min: "50ms", Max: "10m",
+				Doc: "the time between two kills",
+			},
 		},
 	},
 }

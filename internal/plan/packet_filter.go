@@ -43,10 +43,14 @@ func withPacketFilterParams(kinds []Kind, protocols ...string) []Kind {
 	for i, k := range kinds {
 		if k.Name != "net.flood" {
 			kinds[i].Params = append(slices.Clip(k.Params),
-				Param{Name: "port", Type: Ports,
-				Doc: "limits the fault to packets whose source or destination is one of these ports"},
-				Param{Name: "protocol", Type: Word, Words: protocols,
-				Doc: "limits the fault to packets of this protocol"})
+				Param{
+					Name: "port", Type: Ports,
+					Doc: "limits the fault to packets whose source or destination is one of these ports",
+				},
+				Param{
+					Name: "protocol", Type: Word, Words: protocols,
+					Doc: "limits the fault to packets of this protocol",
+				})
 		}
 	}
 	return kinds

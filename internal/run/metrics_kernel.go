@@ -66,27 +66,37 @@ func kernelMetrics() []Metric {
 	total := row(TCPSource, Count, Counter)
 	traffic := row(TCPSource, Bytes, Counter)
 	return []Metric{
-		count(KernelTimesScheduled, "times that a thread got a CPU"),
-		time(KernelRunQueueWait, "run-queue wait, without throttled time; the next four split it when a wait ends"),
-		time(KernelWaitBehindOwnThreads, "run-queue wait behind the node's own threads"),
-		time(KernelWaitBehindOtherNodes, "run-queue wait behind other nodes"),
-		time(KernelWaitBehindOtherTasks, "run-queue wait behind any other task, brownout's included"),
-		time(KernelWaitOnIdleCPU, "run-queue wait on an idle CPU: wake-up latency and steal"),
+		count(KernelTimesScheduled, "the number of times that one of the node's threads got a CPU"),
+		time(KernelRunQueueWait, "the time that the node's threads waited for a CPU, not counting time under a "+
+			"CPU quota's throttling. When a wait ends, its time is also divided among the four `behind_` "+
+			"metrics"),
+		time(KernelWaitBehindOwnThreads, "the time spent waiting for a CPU that the node's own threads were using"),
+		time(KernelWaitBehindOtherNodes, "the time spent waiting for a CPU that other nodes were using"),
+		time(KernelWaitBehindOtherTasks, "the time spent waiting for a CPU that any other task was using, "+
+			"including brownout itself"),
+		time(KernelWaitOnIdleCPU, "the time spent waiting for a CPU that was idle, because it was slow to wake "+
+			"up or the hypervisor had taken it away"),
 		time(KernelThrottledTime, "time that threads were held by a CPU quota"),
 		count(KernelFsyncCount, "fsync, fdatasync and similar calls, and writes to files opened with O_SYNC or O_DSYNC"),
-		time(KernelFsyncTime, "time in those calls"),
+		time(KernelFsyncTime, "the time spent in the calls that `fsync_count` counts"),
 		count(KernelFileReadCount, "reads of regular files and block devices"),
-		time(KernelFileReadTime, "time in those calls"),
-		count(KernelFileWriteCount, "other writes to regular files and block devices"),
-		time(KernelFileWriteTime, "time in those calls"),
+		time(KernelFileReadTime, "the time spent in the calls that `file_read_count` counts"),
+		count(KernelFileWriteCount, "writes to regular files and block devices, except those that "+
+			"`fsync_count` counts"),
+		time(KernelFileWriteTime, "the time spent in the calls that `file_write_count` counts"),
 		count(KernelOtherFileCallCount, "other file calls, such as open, rename, unlink, truncate and fallocate"),
-		time(KernelOtherFileCallTime, "time in those calls"),
-		time(KernelDiskSleepTime, "time asleep in all these sync and file calls"),
-		count(KernelDiskSleepCount, "those sleeps; a call can sleep several times"),
-		count(KernelLockWaitCount, "sleeps on a contended pthread or Rust mutex, process-shared semaphore or flock"),
-		time(KernelLockWaitTime, "time in those sleeps; the kernel cannot see Go's mutexes and Java's monitors"),
-		time(KernelPageFaultTime, "time asleep in page faults and, with PSI, in other memory stalls"),
-		time(KernelReclaimTime, "time in direct and cgroup memory reclaim"),
+		time(KernelOtherFileCallTime, "the time spent in the calls that `file_other_count` counts"),
+		time(KernelDiskSleepTime, "the time that threads were blocked in fsyncs, reads, writes and other file calls"),
+		count(KernelDiskSleepCount, "the number of times that a thread blocked in an fsync or another file "+
+			"call. One call can block several times"),
+		count(KernelLockWaitCount, "the number of times that a thread blocked on a lock: a pthread or Rust "+
+			"mutex, a semaphore shared between processes, or flock"),
+		time(KernelLockWaitTime, "the time that threads were blocked on the locks that `lock_count` counts. "+
+			"Go's mutexes and Java's monitors are not included, because the kernel cannot see them"),
+		time(KernelPageFaultTime, "the time that threads were blocked in page faults. If the kernel has "+
+			"pressure stall information (PSI), other waits for memory count too"),
+		time(KernelReclaimTime, "the time that threads spent freeing memory before they could allocate it "+
+			"(direct and cgroup reclaim)"),
 		count(FailedSamples, readingsFailedDoc),
 
 		sched(SchedBusiestThreadCPUTime, "on-CPU time of the busiest thread of each interval"),

@@ -9,38 +9,47 @@ type MetricPlaceholder struct {
 
 // MetricPlaceholders lists all placeholders in metric names.
 var MetricPlaceholders = []MetricPlaceholder{
-	{"side", []string{"peer", "client"}, "connections to other nodes; all other connections"},
-	{"node", []string{"n#"}, "the other node"},
-	{"box", []string{"n#", "client", "cache"}, "the destination: a node, the clients, or the downstream store"},
+	{"side", []string{"peer", "client"}, "which TCP connections are counted. `peer` stands for those to other " +
+		"nodes, and `client` for all others"},
+	{"node", []string{"n#"}, "the node at the other end of the connection, such as `n2`"},
+	{"box", []string{"n#", "client", "cache"}, "where the probe packets go: to a node, to the clients, or to " +
+		"the cache of `target.downstream`"},
 	{
 		"pause",
 		[]string{"gc_pause", "other_pause", "sched"},
-		"stop-the-world pauses for GC; other stop-the-world pauses; goroutine scheduling latency",
+		"a kind of wait in the Go runtime. `gc_pause` is a stop-the-world pause for garbage collection (GC), " +
+			"and `other_pause` is one for another reason. `sched` is the wait of a runnable goroutine until it " +
+			"runs",
 	},
 	{"step", []string{
 		"lock_apply_wait", "lock_apply_hold", "lock_read_wait", "lock_read_hold", "codec_encode", "codec_decode",
 		KVStepDownstreamWait,
-	}, "lock wait and hold times for applying entries and for reads; encoding and decoding an entry; writing an " +
-		"entry downstream"},
-	{"codec", []string{"codec_encode", "codec_decode"}, "encoded entries; decoded entries"},
-	{"raft", []string{"raft", "shard#_raft"}, "the Raft group of shard 0, and of each shard if there are several"},
-	{"bucket", []string{"#_to_#"}, "the bounds of a histogram bucket, in ns"},
-	{"shard", []string{"shard#"}, "each shard, if there are several"},
+	}, "a step of kvserver's work. The `lock_` steps are waiting for and holding the lock on its data, either " +
+		"to apply log entries or to read. The `codec_` steps are encoding and decoding a log entry. " +
+		"`downstream_wait` is writing an entry to the cache of `target.downstream`"},
+	{"codec", []string{"codec_encode", "codec_decode"}, "whether the metric counts the log entries that the " +
+		"node encoded, or those that it decoded"},
+	{"raft", []string{"raft", "shard#_raft"}, "a Raft group. `raft` is the group of shard 0. If there are " +
+		"several shards, `shard#_raft` is the group of the shard with that number"},
+	{"bucket", []string{"#_to_#"}, "the lower and upper bound of a histogram bucket, in nanoseconds"},
+	{"shard", []string{"shard#"}, "the shard with that number. These metrics exist only if there are several shards"},
 	{
 		"stage",
 		[]string{"request_read", "request_update", "quorum_ack", "txnlog_fsync"},
-		"client reads and updates, from arrival to reply; the leader's wait for a quorum; fsync of the transaction " +
-			"log. Each in whole milliseconds, sampled once a second",
+		"a stage of ZooKeeper's work. `request_read` and `request_update` last from the arrival of a client's " +
+			"request to its reply. `quorum_ack` is the leader's wait for a quorum, and `txnlog_fsync` is an " +
+			"fsync of the transaction log. The times are in whole milliseconds, and are sampled once a second",
 	},
 	{
 		"collection",
 		[]string{"gc_young", "gc_full", "gc_mark"},
-		"young GC pauses; full GC pauses; the short pauses of a concurrent collector",
+		"a kind of pause of Java's garbage collector. `gc_young` collects the young generation, and `gc_full` " +
+			"the whole heap. `gc_mark` is a short pause of a concurrent collector",
 	},
 	{
 		"op",
 		[]string{"read", "write", "fsync", "open", "rename", "meta"},
-		"a class of file operations; `meta` covers changes of names, sizes and modes",
+		"a kind of file operation. `meta` covers changes to the names, sizes and permissions of files",
 	},
 }
 
@@ -48,17 +57,21 @@ const readingsFailedDoc = "failed readings so far; the sample of a failed readin
 
 // Metrics lists the metrics by source. docs/reference/metrics.md is generated from it.
 var Metrics = []Metric{
-	{HostSource, HostBusyTime, Nanoseconds, Counter, FromHost, "busy CPU time, summed over CPUs"},
-	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "total CPU time, idle time included"},
-	{HostSource, HostIOWait, Nanoseconds, Counter, FromHost, "iowait: idle CPU time while tasks waited for disk I/O"},
-	{HostSource, HostSteal, Nanoseconds, Counter, FromHost, "CPU steal: time that the hypervisor gave to other guests"},
+	{HostSource, HostBusyTime, Nanoseconds, Counter, FromHost, "the time in which the host's CPUs were busy, " +
+		"summed over all CPUs"},
+	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "the busy and idle time of the host's CPUs together"},
+	{HostSource, HostIOWait, Nanoseconds, Counter, FromHost, "the time in which a CPU was idle while tasks " +
+		"waited for disk I/O (iowait)"},
+	{HostSource, HostSteal, Nanoseconds, Counter, FromHost, "the CPU time that the hypervisor gave to other " +
+		"virtual machines (steal)"},
 	{
 		HostSource, HostQuotaThrottledTime, Nanoseconds, Counter, FromHost,
-		"throttled time, if a CPU quota applies to brownout",
+		"the time for which brownout itself was throttled, if it runs under a CPU quota, as in a container",
 	},
-	{HostSource, HostCPUs, Count, Gauge, FromHost, "online CPUs"},
-	{HostSource, HostRunnableTasks, Count, Gauge, FromHost, "running or runnable tasks"},
-	{HostSource, HostBlockedTasks, Count, Gauge, FromHost, "tasks blocked on disk I/O"},
+	{HostSource, HostCPUs, Count, Gauge, FromHost, "the number of CPUs that are online"},
+	{HostSource, HostRunnableTasks, Count, Gauge, FromHost, "the number of tasks that are running or waiting " +
+		"for a CPU"},
+	{HostSource, HostBlockedTasks, Count, Gauge, FromHost, "the number of tasks that are waiting for disk I/O"},
 	{HostSource, HostLoad, Count, Gauge, FromHost, "one-minute load average"},
 	{
 		HostSource, CPUPressureSome, Nanoseconds, Counter, FromHost,
@@ -82,34 +95,40 @@ var Metrics = []Metric{
 	},
 	{
 		HostSource, HostFsyncLatency, Nanoseconds, Gauge, FromProbe,
-		"highest fsync latency since the last sample, of a small " +
-			"file on the run directory's device; an unfinished fsync counts with its time so far",
+		"the longest fsync since the last sample, which brownout measures with a small file on the disk that " +
+			"holds the run's directory. An fsync that has not finished counts with its time so far",
 	},
-	{HostSource, HostTimerDelay, Nanoseconds, Gauge, FromProbe, "highest timer wake-up delay of brownout since the " +
-		"last sample; the host adds this to every timeout and CPU wait"},
+	{HostSource, HostTimerDelay, Nanoseconds, Gauge, FromProbe, "the longest time by which one of brownout's " +
+		"timers fired late since the last sample. The host adds such a delay to every timeout and every wait " +
+		"for a CPU"},
 	{
 		HostSource, HostOwnCPUTime, Nanoseconds, Counter, FromTestbed,
-		"CPU time of brownout, the nodes and injected noisy neighbours",
+		"the CPU time of brownout itself, of the nodes, and of the competing processes that faults start",
 	},
 	{
 		HostSource, HostForeignCPU, Share, Gauge, FromTestbed,
-		"fraction of all CPU time that other processes used since sampling began",
+		"the fraction of the host's CPU time that processes outside this run have used since sampling began",
 	},
 	{HostSource, FailedSamples, Count, Counter, FromHost, readingsFailedDoc},
 
-	{CgroupSource, CgroupCPU, Nanoseconds, Counter, FromNode, "CPU time"},
-	{CgroupSource, CgroupCPUUser, Nanoseconds, Counter, FromNode, "user CPU time, as estimated by the kernel"},
-	{CgroupSource, CgroupCPUSystem, Nanoseconds, Counter, FromNode, "system CPU time, as estimated by the kernel"},
-	{CgroupSource, CgroupQuotaPeriods, Count, Counter, FromNode, "CPU quota periods in which the node ran"},
+	{CgroupSource, CgroupCPU, Nanoseconds, Counter, FromNode, "the CPU time that the node used"},
+	{CgroupSource, CgroupCPUUser, Nanoseconds, Counter, FromNode, "the node's CPU time in user mode, as the " +
+		"kernel estimates it"},
+	{CgroupSource, CgroupCPUSystem, Nanoseconds, Counter, FromNode, "the node's CPU time in the kernel, as the " +
+		"kernel estimates it"},
+	{CgroupSource, CgroupQuotaPeriods, Count, Counter, FromNode, "the number of periods of the node's CPU " +
+		"quota in which the node ran"},
 	{
 		CgroupSource, CgroupThrottledPeriods, Count, Counter, FromNode,
-		"CPU quota periods in which the node was throttled",
+		"the number of periods in which the node used up its CPU quota and was throttled",
 	},
-	{CgroupSource, CgroupThrottledTime, Nanoseconds, Counter, FromNode, "throttled time, summed over CPUs"},
-	{CgroupSource, CgroupMemory, Bytes, Gauge, FromNode, "memory in use, page cache included"},
+	{CgroupSource, CgroupThrottledTime, Nanoseconds, Counter, FromNode, "the time for which the node's CPU " +
+		"quota kept it from running, summed over all CPUs"},
+	{CgroupSource, CgroupMemory, Bytes, Gauge, FromNode, "the memory that the node uses, including its page cache"},
 	{CgroupSource, CgroupOOMKills, Count, Counter, FromNode, "processes killed by the OOM killer"},
 	{CgroupSource, ReadBytes, Bytes, Counter, FromNode, "bytes read from block devices"},
-	{CgroupSource, WriteBytes, Bytes, Counter, FromNode, "bytes written to block devices; cgroup v1 omits writeback"},
+	{CgroupSource, WriteBytes, Bytes, Counter, FromNode, "the bytes that the node wrote to block devices. With " +
+		"cgroup v1, writeback from the page cache is not counted"},
 	{CgroupSource, CgroupReads, Count, Counter, FromNode, "reads from block devices"},
 	{CgroupSource, CgroupWrites, Count, Counter, FromNode, "writes to block devices"},
 	{
@@ -139,11 +158,11 @@ var Metrics = []Metric{
 	{CgroupSource, CgroupFrozen, Count, Gauge, FromNode, "1 while the cgroup is frozen"},
 	{
 		CgroupSource, CgroupFrozenTime, Nanoseconds, Counter, FromNode,
-		"time in which it was frozen; Linux 6.18 or later",
+		"the time for which the node's cgroup was frozen. It needs Linux 6.18 or later",
 	},
 	{CgroupSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
 
-	{IOSource, IOProcesses, Count, Gauge, FromNode, "processes of the target"},
+	{IOSource, IOProcesses, Count, Gauge, FromNode, "the number of the target's processes on this node"},
 	{
 		IOSource, IOReadChars, Bytes, Counter, FromNode,
 		"bytes read by system calls, from files, the page cache and sockets",
@@ -156,14 +175,17 @@ var Metrics = []Metric{
 	{IOSource, MajorFaults, Count, Counter, FromNode, "major page faults"},
 	{IOSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
 
-	{SchedSource, SchedOnCPUTime, Nanoseconds, Counter, FromNode, "on-CPU time of all threads"},
+	{SchedSource, SchedOnCPUTime, Nanoseconds, Counter, FromNode, "the time that the node's threads spent " +
+		"running on a CPU"},
 	{
 		SchedSource, SchedRunQueueWait, Nanoseconds, Counter, FromNode,
 		"run-queue wait: time that runnable threads waited for a CPU",
 	},
-	{SchedSource, SchedTimeSlices, Count, Counter, FromNode, "time slices that threads ran"},
+	{SchedSource, SchedTimeSlices, Count, Counter, FromNode, "the number of times that one of the node's " +
+		"threads got to run on a CPU"},
 	{SchedSource, SchedStoppedProcesses, Count, Gauge, FromNode, "processes stopped by a signal or a debugger"},
-	{SchedSource, SchedAllowedCPUs, Count, Gauge, FromNode, "CPUs in the processes' affinity mask"},
+	{SchedSource, SchedAllowedCPUs, Count, Gauge, FromNode, "the number of CPUs on which the node's processes " +
+		"are allowed to run"},
 	{SchedSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
 
 	{ThreadsSource, Threads, Count, Gauge, FromNode, "threads of the target's processes"},
@@ -176,7 +198,8 @@ var Metrics = []Metric{
 		ThreadsSource, ThreadsInFileCall, Count, Gauge, FromNode,
 		"threads blocked in another file call, such as read, write, open or rename",
 	},
-	{ThreadsSource, ThreadsInFutex, Count, Gauge, FromNode, "threads blocked on a futex: idle, or waiting for a lock"},
+	{ThreadsSource, ThreadsInFutex, Count, Gauge, FromNode, "threads that are blocked on a futex, which means " +
+		"that they are idle or waiting for a lock"},
 	{ThreadsSource, ThreadsInPoll, Count, Gauge, FromNode, "threads waiting for events: epoll, poll, select, io_uring"},
 	{
 		ThreadsSource, ThreadsInSocketCall, Count, Gauge, FromNode,
@@ -192,51 +215,57 @@ var Metrics = []Metric{
 	},
 	{
 		ThreadsSource, ThreadsStopped, Count, Gauge, FromNode,
-		"threads stopped by a signal or a debugger, or frozen; counted in no other state",
+		"threads that are frozen, or stopped by a signal or a debugger. The other thread states do not count them",
 	},
 	{ThreadsSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
 
-	{DeviceSource, DeviceFsyncCount, Count, Counter, FromNode, "fsyncs of the target"},
+	{DeviceSource, DeviceFsyncCount, Count, Counter, FromNode, "the number of fsyncs that the target performed"},
 	{
 		DeviceSource, DeviceFsyncTime, Nanoseconds, Counter, FromNode,
-		"total fsync latency; on slowfs, it grows during an fsync",
+		"the total time that the target's fsyncs took. On slowfs, it includes fsyncs that are still in progress",
 	},
 	{
 		DeviceSource, DeviceFsyncBucket, Count, Gauge, FromNode,
-		"fsyncs with such a latency that completed since the last sample; missing if there are none",
+		"the number of fsyncs since the last sample whose latency was within the bucket's bounds. It is " +
+			"missing if there were none",
 	},
 	{DeviceSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
 
 	{
 		ReplicationSource, ReplicationPosition, Count, Gauge, FromTarget,
-		"applied log entries, summed over shards; Redis: bytes. Missing while the node does not respond",
+		"how far the node has got in the replicated log, as the number of applied entries in all shards. For " +
+			"Redis, it is in bytes. It is missing while the node does not respond",
 	},
 	{
 		ReplicationSource, ReplicationLeaderPosition, Count, Gauge, FromTarget,
-		"the leader's `position` at the same time",
+		"how far the leader has got in the replicated log at the same time, in the unit of `position`",
 	},
 	{
 		ReplicationSource, ReplicationLag, Count, Gauge, FromTarget,
-		"replication lag: `leader_position` minus the node's last known `position`, at least 0",
+		"how far the node is behind the leader. It is `leader_position` minus the node's last known " +
+			"`position`, and never below 0",
 	},
 
-	{PrometheusSource, ScrapeUp, Count, Gauge, FromTarget, "1 if the scrape succeeded, else 0"},
+	{PrometheusSource, ScrapeUp, Count, Gauge, FromTarget, "1 if brownout could read the Prometheus endpoint, " +
+		"and 0 if not"},
 	{
 		PrometheusSource, ScrapeHasAllSeries, Count, Gauge, FromTarget,
-		"1 if the sample has all series; other samples have only those that changed",
+		"1 if this sample contains all of the endpoint's series. Other samples contain only the series whose " +
+			"value changed",
 	},
 
 	{
 		LinkSource, LinkProbeLatency, Nanoseconds, Gauge, FromProbe,
-		"one-way latency of the latest probe packet; missing if none arrived since the last sample",
+		"the one-way latency of the latest probe packet. It is missing if no packet arrived since the last sample",
 	},
 	{LinkSource, LinkProbesSent, Count, Counter, FromProbe, "probe packets sent"},
 	{LinkSource, LinkProbesArrived, Count, Counter, FromProbe, "probe packets that arrived, duplicates included"},
 	{LinkSource, FailedSamples, Count, Counter, FromProbe, readingsFailedDoc},
 
-	{TCPSource, TCPConns, Count, Gauge, FromNode, "connections"},
-	{TCPSource, TCPMaxRTT, Nanoseconds, Gauge, FromNode, "highest smoothed RTT of any connection"},
-	{TCPSource, TCPUnacked, Count, Gauge, FromNode, "unacknowledged segments"},
+	{TCPSource, TCPConns, Count, Gauge, FromNode, "the number of TCP connections"},
+	{TCPSource, TCPMaxRTT, Nanoseconds, Gauge, FromNode, "the highest round-trip time of any of these " +
+		"connections, as the kernel estimates it (smoothed RTT)"},
+	{TCPSource, TCPUnacked, Count, Gauge, FromNode, "TCP segments that have been sent but not yet acknowledged"},
 	{TCPSource, TCPLostSegments, Count, Gauge, FromNode, "segments presumed lost and not yet retransmitted"},
 	{TCPSource, TCPNotSent, Bytes, Gauge, FromNode, "send queue: bytes written and not yet sent"},
 	{TCPSource, TCPRecvQueue, Bytes, Gauge, FromNode, "receive queue: bytes received and not yet read"},
@@ -245,7 +274,8 @@ var Metrics = []Metric{
 	{TCPSource, TCPReceived, Bytes, Counter, FromNode, "bytes received"},
 	{
 		TCPSource, TCPPeerRTT, Nanoseconds, Gauge, FromNode,
-		"highest RTT of a connection to this node; missing if there is none",
+		"the highest round-trip time of a connection to the node in the metric's name. It is missing if there " +
+			"is no such connection",
 	},
 	{TCPSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
 
@@ -253,70 +283,100 @@ var Metrics = []Metric{
 	{RuntimeSource, KVCommands, Count, Counter, FromTarget, "commands received from clients"},
 	{RuntimeSource, KVFailures, Count, Counter, FromTarget, "commands answered with an error"},
 	{RuntimeSource, KVLogEntries, Count, Counter, FromTarget, "log entries proposed by this node and committed"},
-	{RuntimeSource, KVEntryCommands, Count, Counter, FromTarget, "commands in those log entries"},
-	{RuntimeSource, KVQueuedWrites, Count, Gauge, FromTarget, "writes queued for proposal"},
-	{RuntimeSource, LogFsyncs, Count, Counter, FromTarget, "WAL fsyncs"},
-	{RuntimeSource, LogFsyncTime, Nanoseconds, Counter, FromTarget, "total WAL fsync latency"},
+	{RuntimeSource, KVEntryCommands, Count, Counter, FromTarget, "the client commands in the log entries that " +
+		"this node proposed and committed"},
+	{RuntimeSource, KVQueuedWrites, Count, Gauge, FromTarget, "writes that are waiting to be proposed as a log entry"},
+	{RuntimeSource, LogFsyncs, Count, Counter, FromTarget, "the number of fsyncs of the write-ahead log"},
+	{RuntimeSource, LogFsyncTime, Nanoseconds, Counter, FromTarget, "the total time that fsyncs of the " +
+		"write-ahead log took"},
 	{RuntimeSource, KVLogBytesWritten, Bytes, Counter, FromTarget, "bytes written to the Raft log"},
-	{RuntimeSource, KVReadsConfirmed, Count, Counter, FromTarget, "reads for which leadership was confirmed"},
+	{RuntimeSource, KVReadsConfirmed, Count, Counter, FromTarget, "reads for which the node confirmed that it " +
+		"is still the leader"},
 	{RuntimeSource, KVFailedPeerRequests, Count, Counter, FromTarget, "failed requests to other nodes"},
-	{RuntimeSource, KVShedAbandoned, Count, Counter, FromTarget, "queued writes dropped because the client had gone"},
-	{RuntimeSource, KVShedOverdue, Count, Counter, FromTarget, "commands refused after max_queue_wait"},
-	{RuntimeSource, KVLeaderHandovers, Count, Counter, FromTarget, "shards handed over because this leader was slow"},
-	{RuntimeSource, KVStepDowns, Count, Counter, FromTarget, "shards given up because their log hung"},
-	{RuntimeSource, KVGoroutines, Count, Gauge, FromTarget, "goroutines"},
-	{RuntimeSource, KVHeap, Bytes, Gauge, FromTarget, "heap objects, unswept garbage included"},
+	{RuntimeSource, KVShedAbandoned, Count, Counter, FromTarget, "queued writes that were dropped because " +
+		"their client had disconnected (the setting `drop_abandoned`)"},
+	{RuntimeSource, KVShedOverdue, Count, Counter, FromTarget, "commands that were refused because they had " +
+		"been queued for longer than the setting `max_queue_wait`"},
+	{RuntimeSource, KVLeaderHandovers, Count, Counter, FromTarget, "the number of times that this node handed " +
+		"the leadership of a shard to another node because it was slow (the setting `hand_over`)"},
+	{RuntimeSource, KVStepDowns, Count, Counter, FromTarget, "the number of times that this node gave up the " +
+		"leadership of a shard because a write to its log hung (the setting `step_down_after`)"},
+	{RuntimeSource, KVGoroutines, Count, Gauge, FromTarget, "the number of goroutines"},
+	{RuntimeSource, KVHeap, Bytes, Gauge, FromTarget, "the size of all objects on the heap, including garbage " +
+		"that has not been freed yet"},
 	{RuntimeSource, KVMemory, Bytes, Gauge, FromTarget, "all memory that the Go runtime has mapped"},
-	{RuntimeSource, KVGCCycles, Count, Counter, FromTarget, "GC cycles"},
-	{RuntimeSource, KVGCCPU, Nanoseconds, Counter, FromTarget, "GC CPU time"},
+	{RuntimeSource, KVGCCycles, Count, Counter, FromTarget, "the number of garbage collection (GC) cycles"},
+	{RuntimeSource, KVGCCPU, Nanoseconds, Counter, FromTarget, "the CPU time spent on garbage collection"},
 	{RuntimeSource, KVMutexWait, Nanoseconds, Counter, FromTarget, "time that goroutines waited for mutexes"},
-	{RuntimeSource, KVTotalAllocBytes, Bytes, Counter, FromTarget, "cumulative heap allocations"},
+	{RuntimeSource, KVTotalAllocBytes, Bytes, Counter, FromTarget, "all bytes allocated on the heap so far, " +
+		"including those that have since been freed"},
 	{
 		RuntimeSource, KVGCAssist, Nanoseconds, Counter, FromTarget,
-		"GC assist time, a part of `gc_cpu_ns`; updated at the end of each cycle",
+		"the part of `gc_cpu_ns` in which the program's own goroutines had to help the garbage collector. It " +
+			"is updated at the end of each GC cycle",
 	},
 	{
 		RuntimeSource, KVGCPause, Nanoseconds, Counter, FromTarget,
 		"total stop-the-world GC pause time, accurate to a few percent",
 	},
 	{RuntimeSource, KVRunnableGoroutines, Count, Gauge, FromTarget, "runnable goroutines waiting for a CPU"},
-	{RuntimeSource, KVPauseCount, Count, Counter, FromTarget, "number of occurrences"},
-	{RuntimeSource, KVPauseP99, Nanoseconds, Gauge, FromTarget, "p99 since the process started"},
-	{RuntimeSource, KVPauseMax, Nanoseconds, Gauge, FromTarget, "maximum since the process started"},
-	{RuntimeSource, KVStepCount, Count, Counter, FromTarget, "number of occurrences"},
-	{RuntimeSource, KVStepTime, Nanoseconds, Counter, FromTarget, "total time"},
-	{RuntimeSource, KVStepMax, Nanoseconds, Gauge, FromTarget, "maximum since the process started"},
-	{RuntimeSource, KVCodecCommands, Count, Counter, FromTarget, "commands in these entries"},
-	{RuntimeSource, KVCodecBytes, Bytes, Counter, FromTarget, "encoded size of these entries"},
-	{RuntimeSource, KVDownstreamQueued, Count, Gauge, FromTarget, "downstream commands queued or in flight"},
-	{RuntimeSource, KVDownstreamWrites, Count, Counter, FromTarget, "completed downstream commands"},
+	{RuntimeSource, KVPauseCount, Count, Counter, FromTarget, "the number of waits of this kind"},
+	{RuntimeSource, KVPauseP99, Nanoseconds, Gauge, FromTarget, "the 99th percentile of the length of these " +
+		"waits since the process started"},
+	{RuntimeSource, KVPauseMax, Nanoseconds, Gauge, FromTarget, "the longest such wait since the process started"},
+	{RuntimeSource, KVStepCount, Count, Counter, FromTarget, "the number of times that this step ran"},
+	{RuntimeSource, KVStepTime, Nanoseconds, Counter, FromTarget, "the total time spent in this step"},
+	{RuntimeSource, KVStepMax, Nanoseconds, Gauge, FromTarget, "the longest such step since the process started"},
+	{RuntimeSource, KVCodecCommands, Count, Counter, FromTarget, "the number of commands in the log entries " +
+		"that the node encoded or decoded"},
+	{RuntimeSource, KVCodecBytes, Bytes, Counter, FromTarget, "the encoded size of the log entries that the " +
+		"node encoded or decoded"},
+	{RuntimeSource, KVDownstreamQueued, Count, Gauge, FromTarget, "commands for the cache of " +
+		"`target.downstream` that are queued or in flight"},
+	{RuntimeSource, KVDownstreamWrites, Count, Counter, FromTarget, "commands that the cache of " +
+		"`target.downstream` has completed"},
 	{
 		RuntimeSource, KVDownstreamFailed, Count, Counter, FromTarget,
-		"downstream commands that failed or have an unknown outcome",
+		"commands for the cache of `target.downstream` that failed or have an unknown outcome",
 	},
 	{
 		RuntimeSource, KVDownstreamDropped, Count, Counter, FromTarget,
-		"failed downstream commands that found the queue full",
+		"commands for the cache of `target.downstream` that failed because the queue was full",
 	},
-	{RuntimeSource, KVDownstreamRetried, Count, Counter, FromTarget, "downstream retries"},
-	{RuntimeSource, KVDownstreamTimeouts, Count, Counter, FromTarget, "downstream attempts that timed out"},
-	{RuntimeSource, KVRaftCommitIndex, Count, Counter, FromTarget, "Raft commit index"},
-	{RuntimeSource, KVRaftAppliedIndex, Count, Counter, FromTarget, "Raft applied index"},
-	{RuntimeSource, KVRaftLastLogIndex, Count, Gauge, FromTarget, "last log index; a new leader may truncate the log"},
-	{RuntimeSource, KVRaftTerm, Count, Gauge, FromTarget, "Raft term; it grows with each election"},
-	{RuntimeSource, KVRaftPendingApplies, Count, Gauge, FromTarget, "batches queued for apply"},
-	{RuntimeSource, KVRaftLastContact, Nanoseconds, Gauge, FromTarget, "always 0; present only on a leader"},
-	{RuntimeSource, KVRaftRole, Count, Gauge, FromTarget, "0 follower, 1 candidate, 2 leader"},
-	{RuntimeSource, KVShardEntries, Count, Counter, FromTarget, "`entries` of one shard"},
-	{RuntimeSource, KVShardQueued, Count, Gauge, FromTarget, "`queued` of one shard"},
+	{RuntimeSource, KVDownstreamRetried, Count, Counter, FromTarget, "retries of commands for the cache of " +
+		"`target.downstream`"},
+	{RuntimeSource, KVDownstreamTimeouts, Count, Counter, FromTarget, "attempts to write to the cache of " +
+		"`target.downstream` that timed out"},
+	{RuntimeSource, KVRaftCommitIndex, Count, Counter, FromTarget, "the index of the last Raft log entry that " +
+		"the node knows to be committed"},
+	{RuntimeSource, KVRaftAppliedIndex, Count, Counter, FromTarget, "the index of the last Raft log entry that " +
+		"the node has applied to its data"},
+	{RuntimeSource, KVRaftLastLogIndex, Count, Gauge, FromTarget, "the index of the last entry in the node's " +
+		"Raft log. It can fall, because a new leader may truncate the log"},
+	{RuntimeSource, KVRaftTerm, Count, Gauge, FromTarget, "the Raft term, a number that grows with each election"},
+	{RuntimeSource, KVRaftPendingApplies, Count, Gauge, FromTarget, "batches of committed log entries that are " +
+		"waiting to be applied to the node's data"},
+	{RuntimeSource, KVRaftLastContact, Nanoseconds, Gauge, FromTarget, "a marker that only a leader reports. " +
+		"Its value is always 0"},
+	{RuntimeSource, KVRaftRole, Count, Gauge, FromTarget, "the node's Raft role, which is 0 for a follower, 1 " +
+		"for a candidate and 2 for the leader"},
+	{RuntimeSource, KVShardEntries, Count, Counter, FromTarget, "the log entries of one shard that this node " +
+		"proposed and committed"},
+	{RuntimeSource, KVShardQueued, Count, Gauge, FromTarget, "the writes to one shard that are waiting to be " +
+		"proposed as a log entry"},
 
-	{RuntimeSource, EtcdCommits, Count, Counter, FromTarget, "etcd: backend commits, each a batch of writes"},
-	{RuntimeSource, EtcdCommitTime, Nanoseconds, Counter, FromTarget, "etcd: total backend commit latency"},
-	{RuntimeSource, EtcdProposalsPending, Count, Gauge, FromTarget, "etcd: pending proposals"},
-	{RuntimeSource, EtcdProposalsFailed, Count, Counter, FromTarget, "etcd: failed proposals"},
+	{RuntimeSource, EtcdCommits, Count, Counter, FromTarget, "etcd: commits to its database file, each of " +
+		"which holds a batch of writes"},
+	{RuntimeSource, EtcdCommitTime, Nanoseconds, Counter, FromTarget, "etcd: the total time that commits to " +
+		"its database file took"},
+	{RuntimeSource, EtcdProposalsPending, Count, Gauge, FromTarget, "etcd: Raft proposals, such as writes, " +
+		"that are waiting to be committed"},
+	{RuntimeSource, EtcdProposalsFailed, Count, Counter, FromTarget, "etcd: Raft proposals, such as writes, " +
+		"that failed"},
 	{RuntimeSource, EtcdLeaderChanges, Count, Counter, FromTarget, "etcd: leader changes seen by this node"},
 	{RuntimeSource, EtcdSlowApplies, Count, Counter, FromTarget, "etcd: entries that took more than 100 ms to apply"},
-	{RuntimeSource, EtcdSlowReads, Count, Counter, FromTarget, "etcd: slow read index requests of linearizable reads"},
+	{RuntimeSource, EtcdSlowReads, Count, Counter, FromTarget, "etcd: the number of times that a linearizable " +
+		"read waited long for the leader's confirmation (read index)"},
 	{
 		RuntimeSource, EtcdHeartbeatsLate, Count, Counter, FromTarget,
 		"etcd: heartbeats that the leader sent late, usually because of a slow disk or CPU",
@@ -328,17 +388,20 @@ var Metrics = []Metric{
 	{RuntimeSource, RedisBlockedClients, Count, Gauge, FromTarget, "Redis: blocked clients, for example in WAIT"},
 	{
 		RuntimeSource, RedisReplicationOffset, Bytes, Counter, FromTarget,
-		"Redis: replication offset; a failover may reset it",
+		"Redis: the node's position in the replication stream, in bytes. A failover may reset it",
 	},
 	{RuntimeSource, RedisReplicas, Count, Gauge, FromTarget, "Redis: connected replicas"},
 	{
 		RuntimeSource, RedisReplicaLagBytes, Bytes, Gauge, FromTarget,
-		"Redis: replication lag of the slowest replica; replicas acknowledge once a second",
+		"Redis: the bytes by which the slowest replica is behind. Replicas report their position only once a second",
 	},
-	{RuntimeSource, RedisFullResyncs, Count, Counter, FromTarget, "Redis: full resyncs served to replicas"},
-	{RuntimeSource, RedisPendingFsyncs, Count, Gauge, FromTarget, "Redis: AOF fsyncs pending or in progress"},
-	{RuntimeSource, RedisDelayedAOFWrites, Count, Counter, FromTarget, "Redis: AOF writes delayed by a slow fsync"},
-	{RuntimeSource, RedisAOFBytes, Bytes, Gauge, FromTarget, "Redis: AOF size"},
+	{RuntimeSource, RedisFullResyncs, Count, Counter, FromTarget, "Redis: the number of times that this node " +
+		"sent a full copy of its data to a replica"},
+	{RuntimeSource, RedisPendingFsyncs, Count, Gauge, FromTarget, "Redis: fsyncs of the append-only file that " +
+		"are waiting or in progress"},
+	{RuntimeSource, RedisDelayedAOFWrites, Count, Counter, FromTarget, "Redis: writes to the append-only file " +
+		"that a slow fsync delayed"},
+	{RuntimeSource, RedisAOFBytes, Bytes, Gauge, FromTarget, "Redis: the size of the append-only file"},
 	{
 		RuntimeSource, RedisForkTime, Nanoseconds, Gauge, FromTarget,
 		"Redis: duration of the last fork, which blocks all requests",
@@ -347,26 +410,33 @@ var Metrics = []Metric{
 	{RuntimeSource, FailedSamples, Count, Counter, FromTarget, readingsFailedDoc},
 
 	{DiskSource, DiskOpsBeingDelayed, Count, Gauge, FromTestbed, "operations that a fault is delaying now"},
-	{DiskSource, DiskCount, Count, Counter, FromTestbed, "operations, those of probes included"},
+	{DiskSource, DiskCount, Count, Counter, FromTestbed, "the number of file operations of this kind, " +
+		"including those with which brownout verifies faults"},
 	{DiskSource, DiskBytes, Bytes, Counter, FromTestbed, "bytes read or written"},
-	{DiskSource, DiskErrors, Count, Counter, FromTestbed, "errors of the backing file system"},
-	{DiskSource, DiskBackingFSTime, Nanoseconds, Counter, FromTestbed, "time in the backing file system"},
-	{DiskSource, DiskDelay, Nanoseconds, Counter, FromTestbed, "total injected delay"},
+	{DiskSource, DiskErrors, Count, Counter, FromTestbed, "file operations that failed in the host's file " +
+		"system below slowfs"},
+	{DiskSource, DiskBackingFSTime, Nanoseconds, Counter, FromTestbed, "the time that file operations spent in " +
+		"the host's file system below slowfs"},
+	{DiskSource, DiskDelay, Nanoseconds, Counter, FromTestbed, "the total delay that faults added to file " +
+		"operations of this kind"},
 	{DiskSource, DiskDelayedOps, Count, Counter, FromTestbed, "operations that a fault delayed"},
-	{DiskSource, DiskNodeOps, Count, Counter, FromTestbed, "operations of the node's own processes"},
+	{DiskSource, DiskNodeOps, Count, Counter, FromTestbed, "file operations of the node's own processes, " +
+		"without those of brownout"},
 	{
 		DiskSource, DiskNodeErrors, Count, Counter, FromTestbed,
-		"failed operations of the node's own processes, for any reason",
+		"file operations of the node's own processes that failed, because of a fault or for any other reason",
 	},
 	{DiskSource, FailedSamples, Count, Counter, FromTestbed, readingsFailedDoc},
 }
 
 // ZooKeeperMetrics are the additional [RuntimeSource] metrics of ZooKeeper and its JVM.
 var ZooKeeperMetrics = []Metric{
-	{RuntimeSource, ZKOutstandingRequests, Count, Gauge, FromTarget, "ZooKeeper: outstanding requests"},
+	{RuntimeSource, ZKOutstandingRequests, Count, Gauge, FromTarget, "ZooKeeper: requests that have arrived " +
+		"and have not been processed yet"},
 	{RuntimeSource, ZKReceived, Count, Counter, FromTarget, "ZooKeeper: packets received from clients"},
 	{RuntimeSource, ZKSent, Count, Counter, FromTarget, "ZooKeeper: packets sent to clients"},
-	{RuntimeSource, ZKZnodes, Count, Gauge, FromTarget, "ZooKeeper: znodes, its own included"},
+	{RuntimeSource, ZKZnodes, Count, Gauge, FromTarget, "ZooKeeper: the number of znodes (data nodes), " +
+		"including ZooKeeper's internal ones"},
 	{
 		RuntimeSource, ZKLatencyAvg, Nanoseconds, Gauge, FromTarget,
 		"ZooKeeper: mean request latency since the process started",
@@ -377,12 +447,13 @@ var ZooKeeperMetrics = []Metric{
 	},
 	{
 		RuntimeSource, ZKEpoch, Count, Gauge, FromTarget,
-		"ZooKeeper: epoch of the last applied transaction; it grows with each election",
+		"ZooKeeper: the epoch of the last applied transaction. The epoch is a number that grows with each election",
 	},
-	{RuntimeSource, ZKTransactions, Count, Gauge, FromTarget, "ZooKeeper: applied transactions of that epoch"},
-	{RuntimeSource, ZKIsLeader, Count, Gauge, FromTarget, "ZooKeeper: 1 on the leader"},
-	{RuntimeSource, ZKStageCount, Count, Counter, FromTarget, "ZooKeeper: number of occurrences"},
-	{RuntimeSource, ZKStageTime, Nanoseconds, Counter, FromTarget, "ZooKeeper: total time"},
+	{RuntimeSource, ZKTransactions, Count, Gauge, FromTarget, "ZooKeeper: the number of transactions that the " +
+		"node has applied in the current `epoch`"},
+	{RuntimeSource, ZKIsLeader, Count, Gauge, FromTarget, "ZooKeeper: 1 if this node is the leader, and 0 if not"},
+	{RuntimeSource, ZKStageCount, Count, Counter, FromTarget, "ZooKeeper: the number of times that this stage ran"},
+	{RuntimeSource, ZKStageTime, Nanoseconds, Counter, FromTarget, "ZooKeeper: the total time spent in this stage"},
 	{RuntimeSource, ZKGCPauseCount, Count, Counter, FromTarget, "Java: number of GC pauses"},
 	{RuntimeSource, ZKGCPauseTime, Nanoseconds, Counter, FromTarget, "Java: total GC pause time"},
 	{

@@ -39,15 +39,24 @@ type OverheadPart struct {
 // All returns a description of each field of p, with a pointer to the field.
 func (p *OverheadParts) All() []OverheadPart {
 	return []OverheadPart{
-		{"load_generator_ns", "load generator", "the load generator with client programs, or the load tool", &p.Load},
-		{"history_writer_ns", "history writer", "writing the history during the load", &p.History},
-		{"online_checker_ns", "online checker", "the online checker", &p.Checker},
-		{"slowfs_ns", "slowfs", "the nodes' init processes, if they serve slowfs", &p.SlowFS},
-		{"link_emulator_ns", "link emulator", "the userspace link emulator", &p.Wire},
-		{"telemetry_ns", "telemetry", "sampling and writing telemetry, and polling the nodes' status", &p.Telemetry},
-		{"stack_sampling_ns", "stack sampling", "reading, symbolizing and writing stack samples", &p.Stacks},
-		{"probes_ns", "probes", "host and stall probes, probe processes of faults, and probe commands", &p.Probes},
-		{"supervisor_ns", "supervisor", "the rest: fault injection and meters, events, the Go runtime", &p.Supervisor},
+		{"load_generator_ns", "load generator", "the CPU time of the load generator and your client programs, " +
+			"or of the load tool", &p.Load},
+		{"history_writer_ns", "history writer", "the CPU time for recording the clients' operations during the " +
+			"load", &p.History},
+		{"online_checker_ns", "online checker", "the CPU time for checking consistency while the load is " +
+			"running", &p.Checker},
+		{"slowfs_ns", "slowfs", "the CPU time of the processes that serve slowfs, brownout's fault-injecting " +
+			"file system", &p.SlowFS},
+		{"link_emulator_ns", "link emulator", "the CPU time of brownout's link emulator, which delays and " +
+			"drops packets", &p.Wire},
+		{"telemetry_ns", "telemetry", "the CPU time for sampling and writing these metrics, and for polling " +
+			"the nodes' status", &p.Telemetry},
+		{"stack_sampling_ns", "stack sampling", "the CPU time for sampling the nodes' stacks, resolving their " +
+			"function names and writing them", &p.Stacks},
+		{"probes_ns", "probes", "the CPU time for measuring the host, detecting stalls, verifying faults and " +
+			"running your probe commands", &p.Probes},
+		{"supervisor_ns", "supervisor", "the rest of brownout's CPU time, such as for injecting and measuring " +
+			"faults, recording events and the Go runtime", &p.Supervisor},
 	}
 }
 
@@ -83,7 +92,8 @@ func (o Overhead) Values() map[string]float64 {
 func overheadMetrics() []Metric {
 	all := []Metric{
 		{OverheadSource, OverheadNodes, Nanoseconds, Counter, FromTestbed, "CPU time of all nodes"},
-		{OverheadSource, OverheadTestbed, Nanoseconds, Counter, FromTestbed, "CPU time of all following parts"},
+		{OverheadSource, OverheadTestbed, Nanoseconds, Counter, FromTestbed, "the CPU time of brownout itself. " +
+			"The other metrics of this source, except `nodes_cpu_ns`, are its parts"},
 	}
 	for _, p := range new(OverheadParts).All() {
 		all = append(all, Metric{OverheadSource, p.Metric, Nanoseconds, Counter, FromTestbed, p.Doc})

@@ -20,10 +20,13 @@ type Statistic struct {
 
 // Statistics lists every statistic. A statistic that applies to both operations and telemetry has a row for each.
 var Statistics = []Statistic{
-	{"pNN", "any percentile of latency, from the due time; median is p50", "p95", "< 20ms"},
-	{"service pNN", "latency from the send time; also with mean, trimmed_mean and max", "service p50", "< 20ms"},
+	{"pNN", "a percentile of the latency, such as p99, counted from when each request was due to be sent. " +
+		"`median` means p50", "p95", "< 20ms"},
+	{"service pNN", "like pNN, but counted from when each request was actually sent. `service` also works with " +
+		"`mean`, `trimmed_mean` and `max`", "service p50", "< 20ms"},
 	{
-		firstAnswerKeyword + " pNN", "time from the send to the first reply or error, or else to the timeout",
+		firstAnswerKeyword + " pNN", "a percentile of the time from sending a request until its first reply or " +
+			"error. A request without either counts with its timeout",
 		firstAnswerKeyword + " p99", "< 500ms",
 	},
 	{Mean, "arithmetic mean of latency", "mean", "< 3x baseline"},
@@ -33,18 +36,35 @@ var Statistics = []Statistic{
 	{Errors, "operations that did not succeed within the timeout", "errors", "< 1%"},
 	{Unknown, "operations with an unknown outcome", "unknown", "= 0"},
 	{Fails, "operations that certainly had no effect", "fails", "= 0"},
-	{Aborts, "transactions rolled back after a conflict; they are neither errors nor fails", "aborts", "< 20%"},
-	{Redeliveries, "deliveries that a queue repeated without a nack; a share is of enqueues", "redeliveries", "< 1%"},
-	{LeaderChanges, "new leaders and new terms", "leader_changes", "= 0"},
-	{TimeToRecover, "time from a heal until clients are back at the baseline", "time_to_recover(f1)", "< 1s"},
-	{TimeToCatchUp, "time from a heal until replicas have the leader's log", "time_to_catch_up(f1)", "< 1s"},
-	{"pNN(SERIES)", "percentile of a gauge or histogram, on the node where it is highest", "p99(fsync)", "< 10ms"},
-	{"mean(SERIES)", "mean of a gauge or histogram, on the node where it is highest", "mean(memory)", "< 1GiB"},
-	{"max(SERIES)", "highest sample of any node", "max(memory)", "< 1GiB"},
-	{"min(SERIES)", "lowest sample of any node", "min(memory)", "> 1MiB"},
-	{"last(SERIES)", "last sample, on the node where it is highest", "last(memory)", "< 2x baseline"},
-	{"rate(SERIES)", "increase per second, summed over the nodes", "rate(cgroup.cpu_ns)", "< 80%"},
-	{"increase(SERIES)", "increase, summed over the nodes", "increase(io.write_bytes)", "< 1GiB"},
+	{Aborts, "transactions that the store rolled back after a conflict. They count neither as `errors` nor as " +
+		"`fails`", "aborts", "< 20%"},
+	{Redeliveries, "messages that a queue delivered again although no consumer had returned them. A percentage " +
+		"is relative to the enqueued messages", "redeliveries", "< 1%"},
+	{
+		LeaderChanges, "the number of times that the leader changed or a new election term began",
+		"leader_changes", "= 0",
+	},
+	{TimeToRecover, "the time from the end of a fault until the clients see the same performance as in the " +
+		"baseline", "time_to_recover(f1)", "< 1s"},
+	{
+		TimeToCatchUp, "the time from the end of a fault until the replicas have caught up with the leader's log",
+		"time_to_catch_up(f1)", "< 1s",
+	},
+	{"pNN(SERIES)", "a percentile of a node metric that is a gauge or histogram, on the node where the result " +
+		"is highest", "p99(fsync)", "< 10ms"},
+	{"mean(SERIES)", "the mean of a node metric that is a gauge or histogram, on the node where the result is " +
+		"highest", "mean(memory)", "< 1GiB"},
+	{"max(SERIES)", "the highest value that a node metric had on any node", "max(memory)", "< 1GiB"},
+	{"min(SERIES)", "the lowest value that a node metric had on any node", "min(memory)", "> 1MiB"},
+	{
+		"last(SERIES)", "the last value of a node metric, on the node where that value is highest",
+		"last(memory)", "< 2x baseline",
+	},
+	{"rate(SERIES)", "how much a node metric grew per second, summed over the nodes", "rate(cgroup.cpu_ns)", "< 80%"},
+	{
+		"increase(SERIES)", "how much a node metric grew in total, summed over the nodes",
+		"increase(io.write_bytes)", "< 1GiB",
+	},
 }
 
 // These are the names of the statistics of operations and events, other than percentiles. [Statistics] describes each.

@@ -50,6 +50,14 @@ func EscapeMarkdown(s string) string {
 // CodeSpans formats words as comma-separated Markdown code spans.
 func CodeSpans(words ...string) string { return "`" + strings.Join(words, "`, `") + "`" }
 
+// AsSentence starts a description with a capital letter and ends it with a period. The name brownout keeps its case.
+func AsSentence(description string) string {
+	if description != "" && !strings.HasPrefix(description, "brownout") {
+		description = strings.ToUpper(description[:1]) + description[1:]
+	}
+	return description + "."
+}
+
 // ListItem returns a Markdown list item with a name and its description.
 func ListItem(name, description string) string {
 	return "- " + CodeSpans(name) + ": " + EscapeMarkdown(description) + "\n"

@@ -15,19 +15,24 @@ func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 	var b strings.Builder
 	first := map[string]string{} // maps a parameter's description to the first fault that has it
 	for _, k := range plan.Kinds {
-		mechanism := k.Mechanism
-		for note, short := range plan.SharedNotes {
-			mechanism = strings.ReplaceAll(mechanism, note, short)
-		}
-		fmt.Fprintf(&b, "\n## %s\n\n%s.", k.Name, strings.ToUpper(k.Doc[:1])+k.Doc[1:])
+		fmt.Fprintf(&b, "\n## %s\n\n%s", k.Name, AsSentence(k.Doc))
 		if k.Met != "" {
-			fmt.Fprintf(&b, " It has an effect only if %s.", k.Met)
+			fmt.Fprintf(&b, " This fault has an effect only if %s.", k.Met)
 		}
 		if k.Instant {
-			b.WriteString(" It needs no `for`.")
+			b.WriteString(" You do not have to give this fault a duration (`for`).")
 		}
-		fmt.Fprintf(&b, "\n\n**Mechanism** (%s): %s.\n\n", CodeSpans(plan.Providers[k.Name]...), mechanism)
-		fmt.Fprintf(&b, "**Verified by** %s.\n\n%s", k.Probe, formatFaultParameters(k, first))
+		fmt.Fprintf(&b, "\n\n**How it is injected.** %s\n\n", AsSentence(k.Mechanism))
+		fmt.Fprintf(&b, "**How it is verified.** %s\n\n", AsSentence(k.Probe))
+		fmt.Fprintf(&b, "**[Providers](#providers):** %s.\n\n", CodeSpans(k.Providers...))
+		b.WriteString("**Parameters.**")
+		if k.OneOf != nil {
+			fmt.Fprintf(&b, " Set exactly one of %s.", CodeSpans(k.OneOf...))
+		}
+		if k.AnyOf != nil {
+			fmt.Fprintf(&b, " Set at least one of %s.", CodeSpans(k.AnyOf...))
+		}
+		b.WriteString("\n\n" + formatFaultParameters(k, first))
 	}
 	CheckGenerated(t, faultsPage, "faults", b.String())
 }
@@ -53,8 +58,8 @@ func faultLink(name string) string {
 // to that fault.
 func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
 	if k.SelectorForm == plan.OnPartition {
-		list = ListItem("split",
-			"groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
+		list = ListItem("split", "The groups of nodes that cannot reach each other, as in `\"n1 | n2,n3\"`. "+
+			"A node that is in no group can still reach all nodes.")
 	}
 	shared := map[string][]string{}
 	for _, p := range k.Params {
@@ -67,7 +72,7 @@ func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
 		list += item
 	}
 	for _, earlier := range sortedKeys(shared) {
-		list += fmt.Sprintf("- %s: as for %s\n", CodeSpans(shared[earlier]...), faultLink(earlier))
+		list += fmt.Sprintf("- %s: The same meaning as in %s.\n", CodeSpans(shared[earlier]...), faultLink(earlier))
 	}
 	return list
 }
@@ -75,10 +80,12 @@ func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
 func formatParameter(p plan.Param) string {
 	values := string(p.Type)
 	switch {
+	case p.Type == plan.Flag:
+		values = "true or false"
 	case p.Words != nil:
 		values = strings.Join(p.Words, ", ")
 	case p.Type == plan.Durations:
-		values = "longest " + p.Min + "–" + p.Max
+		values = "the longest must be " + p.Min + "–" + p.Max
 	case p.Min != "" && p.Max != "":
 		values = p.Min + "–" + p.Max
 	case p.Max != "":
@@ -91,36 +98,31 @@ func formatParameter(p plan.Param) string {
 		values += "; default " + p.Default
 	}
 	mark := map[plan.WorseDirection]string{plan.HigherIsWorse: "↑", plan.LowerIsWorse: "↓"}[p.Worse]
-	return fmt.Sprintf("- `%s`%s (%s): %s\n", p.Name, mark, EscapeMarkdown(values), EscapeMarkdown(p.Doc))
+	return fmt.Sprintf("- `%s`%s (%s): %s\n", p.Name, mark, EscapeMarkdown(values),
+		EscapeMarkdown(AsSentence(p.Doc)))
 }
 
 func TestGeneratedDocsListFaultInjectionLimitations(t *testing.T) {
-	reasons := map[string][]string{}
+	table := TableHeader("fault", "provider", "parameter", "why some values are refused", "what to write instead")
 	for _, k := range plan.Kinds {
-		for _, provider := range plan.Providers[k.Name] {
+		for _, provider := range k.Providers {
 			for _, r := range plan.Refusals(k.Name, provider) {
-				if !slices.Contains(reasons[provider], r.Why) {
-					reasons[provider] = append(reasons[provider], r.Why)
-				}
+				table += TableRow(CodeSpans(k.Name), CodeSpans(provider), CodeSpans(r.Param), r.Why, r.Cure)
 			}
 		}
 	}
-	list := ""
-	for _, provider := range sortedKeys(reasons) {
-		list += ListItem(provider, strings.Join(reasons[provider], "; "))
-	}
-	CheckGenerated(t, faultsPage, "refusals", list)
+	CheckGenerated(t, faultsPage, "refusals", table)
 }
 
 func TestGeneratedDocsDescribeEveryMitigation(t *testing.T) {
 	list := ""
 	for _, k := range plan.FixKinds {
-		about := k.Doc + ". Verified by " + k.Probe + "."
+		about := AsSentence(k.Doc) + " To verify this, " + k.Probe + "."
 		if k.DefaultSelector != "" {
-			about += " `on` defaults to " + CodeSpans(k.DefaultSelector) + "."
+			about += " The parameter `on` selects the nodes, and defaults to " + CodeSpans(k.DefaultSelector) + "."
 		}
 		if !slices.ContainsFunc(plan.ActionKinds, func(a plan.FixKind) bool { return a.Name == k.Name }) {
-			about += " Only in `fixes`."
+			about += " You can use it in `timeline.fixes`, but not in `timeline.actions`."
 		}
 		list += ListItem(k.Name+": "+k.Example, about)
 		for _, p := range k.Params {
@@ -129,6 +131,8 @@ func TestGeneratedDocsDescribeEveryMitigation(t *testing.T) {
 	}
 	CheckGenerated(t, faultsPage, "fixes", list)
 }
+
+const needsNothingSpecial = "no special feature of the host"
 
 // providerNeeds maps each mechanism that is the preferred way to inject some fault to what it requires of the host, as
 // "brownout doctor" checks it.
@@ -142,11 +146,17 @@ var providerNeeds = map[string]string{
 	"freezer2":   "the cgroup v2 freezer",
 	"timens":     "time namespaces",
 	"agent":      "a hook in the target, as kvserver has",
-	"nameserver": "nothing more",
-	"flows":      "nothing more",
-	"files":      "nothing more",
-	"tenant":     "nothing more",
-	"signal":     "nothing more",
+	"nameserver": needsNothingSpecial,
+	"flows":      needsNothingSpecial,
+	"files":      needsNothingSpecial,
+	"tenant":     needsNothingSpecial,
+	"signal":     needsNothingSpecial,
+}
+
+// emulationNeeds maps each fault that prefers a hook in the target, but also works without one, to what it requires.
+var emulationNeeds = map[string]string{
+	"gc.pause":   "a hook in the target for a real pause, which kvserver has. Any other program is frozen instead",
+	"clock.skew": "an x86-64 host with ptrace, on which it works with any program. kvserver uses its own hook instead",
 }
 
 func TestGeneratedDocsListHostRequirementsOfEveryFault(t *testing.T) {
@@ -156,9 +166,15 @@ func TestGeneratedDocsListHostRequirementsOfEveryFault(t *testing.T) {
 		if need == "" {
 			t.Errorf("providerNeeds lacks the first provider of %s", k.Name)
 		}
+		if k.Emulated {
+			need = emulationNeeds[k.Name]
+			if need == "" {
+				t.Errorf("emulationNeeds lacks %s", k.Name)
+			}
+		}
 		kinds[need] = append(kinds[need], k.Name)
 	}
-	table := TableHeader("faults", "need")
+	table := TableHeader("faults", "what they need")
 	for _, need := range sortedKeys(kinds) {
 		table += TableRow(CodeSpans(kinds[need]...), need)
 	}

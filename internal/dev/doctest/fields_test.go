@@ -2,6 +2,7 @@ package doctest
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -61,10 +62,11 @@ func (s *schema) describe() string {
 	return appendAllowedValues(s.Description, words)
 }
 
-// appendAllowedValues adds the list of allowed values to a description that does not explain each as "VALUE: meaning".
+// appendAllowedValues adds the list of allowed values to a description that does not already have them all as
+// code spans. A value that occurs only as an ordinary word, as "leader" may, does not count.
 func appendAllowedValues(description string, words []string) string {
-	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, w+":") }) {
-		return description + "; values: " + CodeSpans(words...)
+	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, "`"+w+"`") }) {
+		return description + ". The allowed values are " + CodeSpans(words...)
 	}
 	return description
 }
@@ -93,13 +95,13 @@ func formatFieldList(fields map[string]schema, path, indent string, seen map[str
 	}
 	for _, name := range fresh {
 		field := fields[name]
-		list += indent + ListItem(name, field.describe())
+		list += indent + ListItem(name, AsSentence(field.describe()))
 		if name != "config" && name != "mix" { // the pages on targets and workloads describe their fields
 			list += formatFieldList(field.fields(), path+"."+name, indent+"  ", seen)
 		}
 	}
 	for _, earlier := range sortedKeys(repeated) {
-		list += indent + "- " + CodeSpans(repeated[earlier]...) + ": as in " + CodeSpans(earlier) + "\n"
+		list += fmt.Sprintf("%s- %s: The same meaning as under `%s`.\n", indent, CodeSpans(repeated[earlier]...), earlier)
 	}
 	return list
 }
@@ -118,7 +120,8 @@ func TestGeneratedDocsDescribeEveryScenarioField(t *testing.T) {
 	sections := ""
 	for _, name := range []string{"target", "network", "workload", "timeline", "checks"} {
 		section := top[name]
-		sections += "\n## " + name + "\n\n" + formatFieldList(section.fields(), name, "", seen)
+		sections += "\n## " + name + "\n\n" + AsSentence(section.Description) + "\n\n" +
+			formatFieldList(section.fields(), name, "", seen)
 		top[name] = schema{Description: section.Description}
 	}
 	CheckGenerated(t, docsDir+"reference/scenario.md", "fields",

@@ -2,6 +2,7 @@ package doctest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +17,11 @@ func TestGeneratedDocsListTheSettingsOfEveryStore(t *testing.T) {
 		}
 		table := TableHeader("setting", "default", "meaning")
 		for _, s := range def.Settings {
-			table += TableRow(CodeSpans(s.Name), s.Default, appendAllowedValues(s.Doc, s.Choices))
+			choices := s.Choices
+			if slices.Contains(choices, "true") { // a boolean, whose values need no list
+				choices = nil
+			}
+			table += TableRow(CodeSpans(s.Name), s.Default, AsSentence(appendAllowedValues(s.Doc, choices)))
 		}
 		page := "targets/stores.md"
 		if def.Name == "kvserver" {

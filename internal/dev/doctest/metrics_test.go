@@ -11,20 +11,46 @@ import (
 
 // telemetrySources describes the sources of telemetry, in the order of the manual's page on metrics.
 var telemetrySources = []struct{ name, about string }{
-	{run.HostSource, "The whole machine, as node `host`, twice a second."},
-	{run.CgroupSource, "A node's cgroup. A metric that the host does not provide is missing, never 0."},
-	{run.IOSource, "Sums over a node's processes. The totals drop when a process exits."},
-	{run.SchedSource, "Sums over a node's threads, including those that have exited."},
-	{run.KernelSource, "Sums over a node's threads, from tracepoints. They need Linux 5.18 with BTF."},
-	{run.ThreadsSource, "Thread states, five to ten times a second. Of many threads, a subset is sampled."},
-	{run.DeviceSource, "Disk latency from slowfs, in buckets 12.5% wide. Without slowfs, only etcd and kvserver have it."},
-	{run.ReplicationSource, "Replication lag of the built-in stores. A node that does not respond falls behind."},
-	{run.LinkSource, "One-way UDP probes from the node, ten times a second. They bypass the store's processes."},
-	{run.TCPSource, "The store's TCP connections, twice a second. The totals include closed connections."},
-	{run.RuntimeSource, "The store's own metrics. Counters reset when the process restarts."},
-	{run.DiskSource, "Once a second, on `target.disk: slowfs`. Reads and writes count only if a fault needs them."},
-	{run.OverheadSource, "CPU time since the start of the load. The sum is exact, and the split approximate."},
-	{run.PrometheusSource, "The series of the endpoint that `target.metrics` names, and these two."},
+	{run.HostSource, "These metrics describe the whole machine. brownout samples them twice a second, and " +
+		"records them under the node name `host`."},
+	{run.CgroupSource, "These metrics come from the cgroup that holds a node's processes. A metric that the " +
+		"host's kernel does not provide is left out, and never recorded as 0. PSI is the kernel's pressure " +
+		"stall information."},
+	{run.IOSource, "These metrics count the I/O of a node's running processes. The totals therefore drop when " +
+		"a process exits."},
+	{run.SchedSource, "These metrics come from the kernel's CPU scheduler. They are summed over a node's " +
+		"threads, including threads that have exited."},
+	{run.KernelSource, "These metrics show what a node's threads waited for, summed over all threads. brownout " +
+		"collects them at the kernel's tracepoints, which needs Linux 5.18 with BTF type information."},
+	{run.ThreadsSource, "These metrics count how many of a node's threads are in each state. brownout samples " +
+		"them five to ten times a second. If a node has many threads, it inspects only some of them each time."},
+	{run.DeviceSource, "These metrics describe the latency of a node's fsyncs, as a total and as a histogram " +
+		"whose buckets are 12.5% wide. They come from slowfs, brownout's fault-injecting file system. Without " +
+		"slowfs, they are available only for etcd and kvserver."},
+	{run.ReplicationSource, "These metrics show how far each node of a built-in store is behind its leader. A " +
+		"node that does not respond counts as falling behind."},
+	{run.LinkSource, "These metrics describe the network alone. Ten times a second, brownout sends a small UDP " +
+		"packet, called a probe packet, from the node to each destination. The store's processes do not handle " +
+		"these packets."},
+	{run.TCPSource, "These metrics describe the store's TCP connections, and are sampled twice a second. The " +
+		"counters include connections that have since been closed."},
+	{run.RuntimeSource, "A built-in store reports these metrics about itself, and their counters start again " +
+		"at 0 when its process restarts. A description that begins with a name, such as etcd, applies only to " +
+		"that store (Java means ZooKeeper). The other metrics are kvserver's, and the other stores report some " +
+		"of them too."},
+	{run.DiskSource, "These metrics count the file operations that pass through slowfs, brownout's " +
+		"fault-injecting file system. They exist only if the nodes' data is on slowfs, and are sampled once a " +
+		"second. Reads and writes are counted only if a fault needs to intercept them."},
+	{run.OverheadSource, "These metrics show how much CPU time brownout itself has used since the load began, " +
+		"next to that of the nodes. brownout's total is exact, but its division into parts is approximate."},
+	{run.PrometheusSource, "This source has the metrics that brownout reads from the Prometheus endpoint in " +
+		"`target.metrics`. brownout adds the two metrics below."},
+}
+
+// metricKindIntroductions has the sentence that introduces a source's list of each kind of metric.
+var metricKindIntroductions = map[run.MetricKind]string{
+	run.Counter: "These metrics are counters, which hold a running total:",
+	run.Gauge:   "These metrics are gauges, which hold the value at the time of the sample:",
 }
 
 func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
@@ -44,14 +70,14 @@ func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
 		}
 	}
 	var b strings.Builder
-	b.WriteString(TableHeader("placeholder", "words", "meaning"))
+	b.WriteString(TableHeader("placeholder", "values", "meaning"))
 	for _, p := range run.MetricPlaceholders {
-		b.WriteString(TableRow(CodeSpans("{"+p.Name+"}"), CodeSpans(p.Values...), p.Doc))
+		b.WriteString(TableRow(CodeSpans("{"+p.Name+"}"), CodeSpans(p.Values...), AsSentence(p.Doc)))
 	}
 	for _, s := range telemetrySources {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.name, s.about)
 		for _, kind := range sortedKeys(lists[s.name]) {
-			fmt.Fprintf(&b, "\nIts %ss:\n\n%s", kind, lists[s.name][kind])
+			fmt.Fprintf(&b, "\n%s\n\n%s", metricKindIntroductions[run.MetricKind(kind)], lists[s.name][kind])
 		}
 	}
 	CheckGenerated(t, docsDir+"reference/metrics.md", "metrics", b.String())
@@ -60,7 +86,7 @@ func TestGeneratedDocsListEveryTelemetryMetric(t *testing.T) {
 func TestGeneratedDocsListEveryStatisticForExpectations(t *testing.T) {
 	table := TableHeader("metric", "meaning", "example")
 	for _, s := range metric.Statistics {
-		table += TableRow(CodeSpans(s.Name), s.Doc, CodeSpans(s.Example+" "+s.Limit))
+		table += TableRow(CodeSpans(s.Name), AsSentence(s.Doc), CodeSpans(s.Example+" "+s.Limit))
 	}
 	CheckGenerated(t, docsDir+"write/expectations.md", "statistics", table)
 }

@@ -39,33 +39,42 @@ const linearizable, serializable = "linearizable", "serializable"
 var settings = []kind.Setting{
 	{
 		Name: "version", Type: kind.Text, Default: "latest",
-		Doc: "version or prefix, such as 3.6; latest: the newest built one, else the installed one",
+		Doc: "the version of etcd to run, or its beginning, such as 3.6. `latest` is the newest version that " +
+			"`brownout target build` has built, or else the one installed on the host",
 	},
 	{
 		Name: "reads", Type: kind.Enum, Choices: []string{linearizable, serializable}, Default: linearizable,
-		Doc: "read consistency; serializable reads are served from any node's local state and may be stale",
+		Doc: "the consistency of reads. A `linearizable` read returns the latest write. A `serializable` read " +
+			"is served from any node's own copy, and may be stale",
 	},
 	{
 		Name: "heartbeat", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(10 * time.Second),
-		Default: "100ms", Doc: "heartbeat interval, in whole milliseconds",
+		Default: "100ms", Doc: "how often the leader sends heartbeats, in whole milliseconds",
 	},
 	{
 		Name: "election", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(50 * time.Second),
-		Default: "1s", Doc: "election timeout, in whole milliseconds; at least 5 times heartbeat",
+		Default: "1s",
+		Doc: "how long a follower waits without a heartbeat before it starts an election, in whole " +
+			"milliseconds. It must be at least 5 times `heartbeat`",
 	},
 	{
 		Name: "snapshot_count", Min: 1, Max: 1 << 40, Default: "10000",
-		Doc: "log entries between snapshots; etcd 3.5's own default is 100000",
+		Doc: "the number of new log entries after which a node takes a snapshot. Outside brownout, etcd 3.5 " +
+			"defaults to 100000",
 	},
 	{
 		Name: "quota", Type: kind.Bytes, Min: 1 << 16, Max: 1 << 40, Default: "2GiB",
-		Doc: "database size above which writes are rejected",
+		Doc: "the size of the database above which etcd rejects writes",
 	},
 	{
 		Name: "procs", Min: 0, Max: 1 << 10, Default: "0",
-		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
+		Doc: "the number of CPUs that each node's Go runtime uses (GOMAXPROCS). With 0, the host's CPUs are " +
+			"divided among the nodes",
 	},
-	{Name: "flags", Type: kind.Text, Doc: "extra etcd flags, such as --max-txn-ops=256 --unsafe-no-fsync"},
+	{
+		Name: "flags", Type: kind.Text,
+		Doc: "further command-line flags for etcd, such as `--max-txn-ops=256 --unsafe-no-fsync`",
+	},
 }
 
 // reservedFlags lists the etcd flags that the "flags" setting must not contain. Each maps to the setting to use

@@ -43,149 +43,186 @@ var defenceOffValues = map[string]string{
 var settings = []kind.Setting{
 	{
 		Name: "log", Type: kind.Enum, Choices: []string{"wal", "bolt", "memory"}, Default: "wal",
-		Doc: "Raft log store; a memory log is lost when the process exits",
+		Doc: "where each node stores its Raft log. `wal` uses segment files and `bolt` a bbolt database. With " +
+			"`memory`, the log is lost when the process exits",
 	},
 	{
 		Name: "shards", Min: 1, Max: slots.MaxShards, Default: "1",
-		Doc: "number of Raft groups, each with its own keys and leader",
+		Doc: "the number of shards. Each shard is a Raft group with its own keys and its own leader",
 	},
 	{
 		Name: "reads", Type: kind.Enum, Choices: []string{"readindex", "lease", "local"}, Default: "readindex",
-		Doc: "read mode. readindex: always linearizable; lease: linearizable unless clock rates differ or the leader " +
-			"is paused; local: may be stale",
+		Doc: "how reads are served. With `readindex`, they are always linearizable. With `lease`, they are " +
+			"linearizable unless the nodes' clocks run at different speeds or the leader is paused. With " +
+			"`local`, they may return stale values",
 	},
 	{
 		Name: "codec", Type: kind.Enum, Choices: []string{
 			"binary", "protobuf", "json", "xml", "gob",
 			"msgpack", "avro",
 		},
-		Default: "binary", Doc: "codec for log entries, on disk and between nodes; every node can read all codecs",
+		Default: "binary",
+		Doc: "the format in which log entries are encoded, on disk and between nodes. Every node can read all " +
+			"formats",
 	},
 	{
 		Name: "codec_bloat", Type: kind.Bytes, Min: 0, Max: 1 << 20, Default: "0B",
-		Doc: "padding added to each command",
+		Doc: "the padding that is added to each command in the log, to make entries larger",
 	},
 	{
 		Name: "codec_fields", Min: 0, Max: 1000, Default: "0",
-		Doc: "unused fields of about 40 bytes added to each command",
+		Doc: "the number of unused fields, of about 40 bytes each, that are added to each command in the log",
 	},
 	{
 		Name: "lock", Type: kind.Enum, Choices: []string{"global", "rw", "sharded", "lockfree-read"}, Default: "rw",
-		Doc: "state machine lock. global: one mutex; rw: one readers-writer lock; sharded: lock_shards locks, by " +
-			"key; lockfree-read: reads take no lock",
+		Doc: "how a node locks its data. `global` uses one mutex, and `rw` one readers-writer lock. `sharded` " +
+			"divides the keys among several locks (see `lock_shards`). With `lockfree-read`, reads take no lock",
 	},
-	{Name: "lock_shards", Min: 1, Max: 256, Default: "16", Doc: "number of locks with lock: sharded"},
+	{
+		Name: "lock_shards", Min: 1, Max: 256, Default: "16",
+		Doc: "the number of locks among which `lock: sharded` divides the keys",
+	},
 	{
 		Name: "lock_dump", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute), Default: "500ms",
-		Doc: "lock wait after which the node dumps all goroutine stacks to nodes/NODE/notes",
+		Doc: "if a wait for the lock takes this long, the node writes the stacks of all goroutines to " +
+			"nodes/NODE/notes in the run's directory",
 	},
 	{
 		Name: "mutex_profile", Min: 0, Max: 1 << 30, Default: "0",
-		Doc: "mutex profile sampling: one in this many contention events; 0 disables it",
+		Doc: "turns on Go's mutex profile, which then records one in this many waits for a mutex. 0 turns it off",
 	},
 	{
 		Name: "block_profile", Type: kind.Time, Min: 1, Max: int64(time.Minute), Default: "1ms",
-		Doc: "block profile sampling: one event per this much blocked time; disabled if unset",
+		Doc: "turns on Go's block profile, which then records one event for this much blocked time. The " +
+			"profile is off unless you set this",
 	},
 	{
 		Name: "heartbeat", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "1s",
-		Doc: "heartbeat timeout: time without a leader after which a follower starts an election",
+		Doc: "how long a follower waits without hearing from a leader before it starts an election",
 	},
 	{
 		Name: "election", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "1s",
-		Doc: "election timeout of a candidate; at least heartbeat",
+		Doc: "how long a candidate waits for votes before it starts a new election. It must be at least " +
+			"`heartbeat`",
 	},
 	{
 		Name: "lease", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "500ms",
-		Doc: "time without a quorum after which the leader steps down; at most heartbeat",
+		Doc: "how long a leader may be out of contact with a majority before it steps down. It must be at most " +
+			"`heartbeat`",
 	},
 	{
 		Name: "commit_timeout", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute),
 		Default: "50ms",
-		Doc:     "interval at which an idle leader sends the commit index",
+		Doc:     "how often a leader without new writes tells its followers which entries are committed",
 	},
 	{
 		Name: "rpc_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
-		Default: "10s", Doc: "timeout of one RPC between nodes",
+		Default: "10s", Doc: "the time limit for one request from a node to another node",
 	},
 	{
 		Name: "peer_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
-		Default: "2s", Doc: "time with unacknowledged bytes after which a peer connection is closed",
+		Default: "2s",
+		Doc:     "how long data sent to another node may stay unacknowledged before the connection is closed",
 	},
 	{
 		Name: "timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
 		Default: "5s",
-		Doc:     "server-side timeout of a client command",
+		Doc:     "the time after which a node gives up on a client's command",
 	},
-	{Name: "snapshot_threshold", Min: 1, Max: 1 << 40, Default: "8192", Doc: "log entries between snapshots"},
+	{
+		Name: "snapshot_threshold", Min: 1, Max: 1 << 40, Default: "8192",
+		Doc: "the number of new log entries after which a node takes a snapshot",
+	},
 	{
 		Name: "snapshot_interval", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Hour),
-		Default: "30s", Doc: "interval between checks for a due snapshot",
+		Default: "30s", Doc: "how often a node checks whether it is time to take a snapshot",
 	},
 	{
 		Name: "trailing_logs", Min: 1, Max: 1 << 40, Default: "4096",
-		Doc: "number of log entries kept after a snapshot",
+		Doc: "the number of log entries that a node keeps after it has taken a snapshot",
 	},
 	{
 		Name: "snapshot_bytes", Type: kind.Bytes, Min: 1 << 10, Max: 1 << 40, Default: "64MiB",
-		Doc: "log size that also triggers a snapshot and is kept after it, unless the state is larger; the default " +
-			"is divided among the shards",
+		Doc: "a node also takes a snapshot when its log has grown by this much, and keeps this much of the log " +
+			"afterwards. If the node's data is larger, that size applies instead. The default is divided among " +
+			"the shards",
 	},
 	{
 		Name: "segment_bytes", Type: kind.Bytes, Min: 1 << 20, Max: 1 << 30, Default: "64MiB",
-		Doc: "segment size of log: wal. Segments are preallocated, so a node notices a full disk only at the next " +
-			"one; the default is divided among the shards",
+		Doc: "the size of each log file with `log: wal`. A file's space is allocated in advance, so a node " +
+			"notices a full disk only when it needs the next file. The default is divided among the shards",
 	},
-	{Name: "bug", Type: kind.Enum, Choices: []string{
-		"none", "stale-follower-read", "unguarded-lease", "dirty-read", "ack-before-quorum", "ack-before-fsync",
-		"double-apply",
-		"append-lost", "cas-ignores-expected", "delete-resurrects", "reordered-apply", "short-snapshot",
-		"snapshot-names", "hang-after-election",
-		"vote-not-stored", "snapshot-off-by-one", "stale-term-accepted",
-	}, Default: "none", Doc: "a planted bug that the checker should find; needs allow_bugs"},
-	{Name: "allow_bugs", Type: kind.Enum, Choices: boolChoices, Default: "false", Doc: "allows planted bugs (see bug)"},
+	{
+		Name: "bug", Type: kind.Enum, Choices: []string{
+			"none", "stale-follower-read", "unguarded-lease", "dirty-read", "ack-before-quorum", "ack-before-fsync",
+			"double-apply",
+			"append-lost", "cas-ignores-expected", "delete-resurrects", "reordered-apply", "short-snapshot",
+			"snapshot-names", "hang-after-election",
+			"vote-not-stored", "snapshot-off-by-one", "stale-term-accepted",
+		}, Default: "none",
+		Doc: "a deliberate bug to switch on, so that you can see brownout find it. It also needs `allow_bugs: true`",
+	},
+	{
+		Name: "allow_bugs", Type: kind.Enum, Choices: boolChoices, Default: "false",
+		Doc: "must be true for the setting `bug` to be accepted",
+	},
 	{
 		Name: "cache_miss", Type: kind.Time, Min: 0, Max: int64(time.Second), Default: "0s",
-		Doc: "after a restart, the first read of each key takes this long, one read at a time; 0s is off",
+		Doc: "simulates a cold cache. After a restart, the first read of each key takes this long, and such " +
+			"reads are served one at a time. 0s turns this off",
 	},
 	{
 		Name: "cache_timeout", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute),
 		Default: "200ms",
-		Doc:     "a cache miss that takes longer fails and leaves its key uncached",
+		Doc: "the time limit for a slow first read of a key (see `cache_miss`). A read that takes longer " +
+			"fails, and its key stays uncached",
 	},
-	{Name: "defend", Type: kind.Enum, Choices: boolChoices, Default: "false", Doc: "turns all defences on"},
+	{
+		Name: "defend", Type: kind.Enum, Choices: boolChoices, Default: "false",
+		Doc: "turns on all defences against overload and slow leaders: `drop_abandoned`, `max_queue_wait`, " +
+			"`step_down_after` and `hand_over`",
+	},
 	{
 		Name: "drop_abandoned", Type: kind.Enum, Choices: boolChoices, Default: "false",
-		Doc: "defence: drop queued writes whose client has closed its connection",
+		Doc: "if true, a node drops a queued write when its client has closed the connection",
 	},
 	{
 		Name: "max_queue_wait", Type: kind.Time, Min: 0, Max: int64(time.Minute), Default: "0s",
-		Doc: "defence: refuse commands that have been queued for this long; 0s is off, or 250ms with defend",
+		Doc: "a node refuses commands that have waited in its queue for this long. 0s turns this off. With " +
+			"`defend: true`, the default is 250ms",
 	},
 	{
 		Name: "step_down_after", Type: kind.Time, Min: 0, Max: int64(time.Minute), Default: "0s",
-		Doc: "defence: a leader steps down if one append to its log takes this long; 0s is off, or 1s with defend",
+		Doc: "a leader steps down if one append to its log takes this long. 0s turns this off. With `defend: " +
+			"true`, the default is 1s",
 	},
 	{
 		Name: "hand_over", Type: kind.Enum, Choices: boolChoices, Default: "false",
-		Doc: "defence: a leader whose disk, CPU or link is much slower than its followers' hands over",
+		Doc: "if true, a leader hands its role to another node when its disk, CPU or network is much slower " +
+			"than those of its followers",
 	},
 	{
 		Name: "hand_over_pause", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Hour), Default: "5s",
-		Doc: "time after a handover in which neither the old nor the new leader hands over again",
+		Doc: "the time after a leader has handed over its role during which neither the old nor the new leader " +
+			"hands over again",
 	},
-	{Name: "max_batch", Min: 1, Max: 1 << 16, Default: "4096", Doc: "maximum number of writes in one log entry"},
+	{
+		Name: "max_batch", Min: 1, Max: 1 << 16, Default: "4096",
+		Doc: "the maximum number of writes that the leader combines into one log entry",
+	},
 	{
 		Name: "procs", Min: 0, Max: 1 << 10, Default: "0",
-		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
+		Doc: "the number of CPUs that each node's Go runtime uses (GOMAXPROCS). With 0, the host's CPUs are " +
+			"divided among the nodes",
 	},
 	{
 		Name: "log_cache", Min: 1, Max: 1 << 16, Default: "1024",
-		Doc: "number of log entries kept in memory to send to followers",
+		Doc: "the number of recent log entries that a node keeps in memory, to send them to followers",
 	},
 	{
 		Name: "log_cache_bytes", Type: kind.Bytes, Min: 1, Max: 1 << 34, Default: "32MiB",
-		Doc: "maximum size of the entries in log_cache; the default is divided among the shards",
+		Doc: "the maximum total size of the log entries that `log_cache` keeps in memory. The default is " +
+			"divided among the shards",
 	},
 }
 
@@ -193,20 +230,25 @@ var settings = []kind.Setting{
 var cacheSettings = []kind.Setting{
 	{
 		Name: "timeout", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute), Default: "200ms",
-		Doc: "timeout of one attempt",
+		Doc: "the time limit for one attempt to write to the cache",
 	},
-	{Name: "retries", Min: 0, Max: 100, Default: "0", Doc: "number of retries"},
+	{
+		Name: "retries", Min: 0, Max: 100, Default: "0",
+		Doc: "how often the leader retries a failed write to the cache",
+	},
 	{
 		Name: "backoff", Type: kind.Time, Min: 1, Max: int64(time.Minute), Default: "20ms",
-		Doc: "delay before the first retry; doubles after each",
+		Doc: "the time that the leader waits before it first retries a write to the cache. It doubles with " +
+			"each retry",
 	},
 	{
 		Name: "on_error", Type: kind.Enum, Choices: []string{"fail", "ignore"}, Default: "fail",
-		Doc: "reply after all attempts fail. fail: the write's outcome is unknown; ignore: the write succeeds",
+		Doc: "what the client is told if all attempts to write to the cache fail. With `fail`, it gets an " +
+			"error, and the outcome of its write is unknown. With `ignore`, its write succeeds",
 	},
 	{
 		Name: "mode", Type: kind.Enum, Choices: []string{"sync", "async"}, Default: "sync",
-		Doc: "sync: the reply waits for the cache write; async: it does not",
+		Doc: "whether the reply to the client waits for the write to the cache (`sync`) or not (`async`)",
 	},
 }
 

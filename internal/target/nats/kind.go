@@ -59,23 +59,25 @@ const (
 var settings = []kind.Setting{
 	{
 		Name: settingVersion, Type: kind.Text, Default: "latest",
-		Doc: "version or prefix, such as 2.15; latest: the newest built one, else the installed one",
+		Doc: "the version of NATS to run, or its beginning, such as 2.15. `latest` is the newest version that " +
+			"`brownout target build` has built, or else the one installed on the host",
 	},
 	{
 		Name: settingSync, Type: kind.Text, Default: "2m",
-		Doc: "fsync interval, or always to fsync before each acknowledgement",
+		Doc: "how often the server fsyncs its data. With `always`, it fsyncs before it acknowledges each write",
 	},
 	{
 		Name: settingReads, Type: kind.Enum, Choices: []string{readsFromLeader, readsFromAnyReplica},
 		Default: readsFromLeader,
-		Doc: "who serves reads. leader: the bucket's leader, which is stale only while it is partitioned; " +
-			"direct: any replica, which may be stale",
+		Doc: "which node serves reads. With `leader`, the bucket's leader does, and a read can be stale only " +
+			"while that leader is partitioned. With `direct`, any replica does, and any read can be stale",
 	},
 	{
 		Name: settingProcs, Min: 0, Max: 1 << 10, Default: "0",
-		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
+		Doc: "the number of CPUs that each node's Go runtime uses (GOMAXPROCS). With 0, the host's CPUs are " +
+			"divided among the nodes",
 	},
-	{Name: settingConf, Type: kind.Text, Doc: "extra lines for the server configuration file"},
+	{Name: settingConf, Type: kind.Text, Doc: "further lines for the server's configuration file"},
 }
 
 // checkSettings returns an error if sync_interval is neither "always" nor a duration of at least 1 ms.

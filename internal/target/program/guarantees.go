@@ -11,15 +11,18 @@ import (
 var GuaranteeSettings = []kind.Setting{
 	{
 		Name: "consistency", Type: kind.Enum, Choices: []string{"linearizable", "stale_reads"},
-		Doc: "read guarantee. linearizable: every read returns the latest write; stale_reads: reads may be stale",
+		Doc: "what your program guarantees for reads. With `linearizable`, every read returns the latest " +
+			"write. With `stale_reads`, a read may return an older value",
 	},
 	{
 		Name: "durability", Type: kind.Enum, Choices: []string{"always", "unless_power_loss", "none"},
-		Doc: "when acknowledged writes are guaranteed to survive",
+		Doc: "whether your program guarantees to keep acknowledged writes: `always`, except after a power loss " +
+			"(`unless_power_loss`), or not at all (`none`)",
 	},
 	{
 		Name: "revisions", Type: kind.Enum, Choices: []string{"consecutive"},
-		Doc: "consecutive: each write raises the store's revision by one, and nothing else does",
+		Doc: "write `consecutive` if each write raises the store's revision number by exactly one, and nothing " +
+			"else changes that number",
 	},
 	{
 		Name: "isolation", Type: kind.Enum,
@@ -27,7 +30,8 @@ var GuaranteeSettings = []kind.Setting{
 			"read_uncommitted", "read_committed", "snapshot_isolation", "serializable",
 			"strict_serializable",
 		},
-		Doc: "isolation level of transactions; the workload txn is judged by it unless expect names one",
+		Doc: "the isolation level that your program guarantees for transactions. brownout checks the `txn` " +
+			"workload against this level, unless `expect` names another",
 	},
 	workloadGuaranteeSetting("watch"), workloadGuaranteeSetting("lease"), workloadGuaranteeSetting("stream"),
 	workloadGuaranteeSetting("queue"),
@@ -36,7 +40,8 @@ var GuaranteeSettings = []kind.Setting{
 func workloadGuaranteeSetting(workload string) kind.Setting {
 	return kind.Setting{
 		Name: workload, Type: kind.Enum, Choices: []string{"always", "unless_power_loss", "none"},
-		Doc: "when the guarantees that the workload " + workload + " checks hold",
+		Doc: "whether your program guarantees the properties that the `" + workload + "` workload checks: " +
+			"`always`, except after a power loss (`unless_power_loss`), or not at all (`none`)",
 	}
 }
 

@@ -75,56 +75,63 @@ const (
 var settings = []kind.Setting{
 	{
 		Name: settingFsync, Type: kind.Enum, Choices: []string{"always", "everysec", "no"}, Default: "everysec",
-		Doc: "fsync policy of the append-only file. always: before each acknowledgement; everysec: once a second; " +
-			"no: left to the kernel",
+		Doc: "when the server fsyncs its append-only file (AOF). With `always`, it does so before it " +
+			"acknowledges each write, and with `everysec` once a second. With `no`, the kernel decides when to " +
+			"write the data",
 	},
 	{
 		Name: settingWait, Min: 0, Max: 24, Default: "0",
-		Doc: "replicas that must acknowledge a write (the client sends " +
-			"WAIT after each). If fewer do so in time, the outcome is unknown",
+		Doc: "the number of replicas that must acknowledge each write. The client sends the command WAIT after " +
+			"each write. If too few replicas acknowledge in time, the outcome of the write is unknown",
 	},
 	{
 		Name: settingWaitTimeout, Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute),
 		Default: "500ms",
-		Doc:     "timeout of WAIT; requires wait",
+		Doc:     "how long the client waits for the replicas to acknowledge a write. It needs the setting `wait`",
 	},
 	{
 		Name: settingMinReplicas, Min: 0, Max: 24, Default: "0",
-		Doc: "a primary with fewer reachable replicas rejects writes (min-replicas-to-write)",
+		Doc: "the number of replicas that a primary must be able to reach. With fewer, it rejects writes " +
+			"(Redis's min-replicas-to-write)",
 	},
 	{
 		Name: settingReplicaLag, Type: kind.Time, Min: int64(time.Second), Max: int64(time.Hour), Default: "10s",
-		Doc: "maximum lag of a reachable replica, in whole seconds (min-replicas-max-lag); requires " +
-			"min_replicas_to_write",
+		Doc: "how far a replica may lag, in whole seconds, and still count towards `min_replicas_to_write` " +
+			"(Redis's min-replicas-max-lag). It needs that setting",
 	},
 	{
 		Name: settingDownAfter, Type: kind.Time, Min: int64(10 * time.Millisecond), Max: int64(time.Hour),
 		Default: "1s",
-		Doc: "time without a reply after which Sentinel marks a server down (down-after-milliseconds; Redis's own " +
-			"default is 30s); with shards, cluster-node-timeout",
+		Doc: "how long a server may fail to reply before Sentinel marks it as down (down-after-milliseconds, " +
+			"which is 30s outside brownout). In a Redis Cluster, this sets cluster-node-timeout",
 	},
 	{
 		Name: settingFailoverTimeout, Type: kind.Time, Min: int64(100 * time.Millisecond), Max: int64(time.Hour),
 		Default: defaultFailoverTimeout,
-		Doc: "failover timeout; a failed failover is retried after twice this time (failover-timeout; Redis's own " +
-			"default is 3m)",
+		Doc: "Sentinel's time limit for a failover (failover-timeout, which is 3m outside brownout). Sentinel " +
+			"retries a failed failover after twice this time",
 	},
 	{
 		Name: settingReads, Type: kind.Enum, Choices: []string{readsFromPrimary, readsFromReplica},
 		Default: readsFromPrimary,
-		Doc:     "where clients with endpoints: leader send reads; replica reads may be stale",
+		Doc: "whether clients send their reads to the `primary` or to a `replica`, when `workload.endpoints` " +
+			"is `leader`. Reads from a replica may be stale",
 	},
 	{
 		Name: settingShards, Min: 1, Max: 25,
-		Doc: "primaries of a Redis Cluster, which replaces Sentinel if this is above 1. The other nodes are their " +
-			"replicas; a failover needs at least 3 primaries",
+		Doc: "the number of primaries. With more than 1, brownout runs a Redis Cluster instead of Sentinel, " +
+			"and the remaining nodes are replicas. A Redis Cluster needs at least 3 primaries to fail over",
 	},
 	{
 		Name: settingAnnounce, Type: kind.Enum, Choices: []string{"ip", announceHostname},
-		Doc: "how servers and Sentinels know each other; hostname sets resolve-hostnames, announce-hostnames and " +
-			"the announced names. Default: ip",
+		Doc: "whether servers and Sentinels know each other by `ip` (the default) or by `hostname`. The latter " +
+			"turns on resolve-hostnames and announce-hostnames, and makes each node announce its name",
 	},
-	{Name: settingConf, Type: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
+	{
+		Name: settingConf, Type: kind.Text,
+		Doc: "further lines for the server's configuration file. They override what the other settings put " +
+			"there",
+	},
 }
 
 // checkSettings returns the errors in the combination of settings, which validating each setting by itself does not

@@ -36,39 +36,48 @@ const (
 var settings = []kind.Setting{
 	{
 		Name: "gc", Type: kind.Enum, Choices: []string{"serial", "g1", "zgc"}, Default: "g1",
-		Doc: "garbage collector. serial stops the world for all of its work, g1 for most, zgc for almost none",
+		Doc: "the JVM's garbage collector. `serial` pauses the program for all of its work, `g1` for most of " +
+			"it, and `zgc` for almost none",
 	},
-	{Name: "heap", Type: kind.Bytes, Min: 32 << 20, Max: 1 << 40, Default: "256MiB", Doc: "heap size of each node"},
+	{
+		Name: "heap", Type: kind.Bytes, Min: 32 << 20, Max: 1 << 40, Default: "256MiB",
+		Doc: "the size of each node's Java heap",
+	},
 	{
 		Name: "reads", Type: kind.Enum, Choices: []string{readsSync, readsLocal}, Default: readsSync,
-		Doc: "read mode. sync: the node first catches up with the leader; local: from the node's own state, " +
-			"which may be stale",
+		Doc: "how reads are served. With `sync`, the node first catches up with the leader. With `local`, it " +
+			"answers from its own copy, which may be stale",
 	},
 	{
 		Name: "tick_time", Type: kind.Time, Min: int64(10 * time.Millisecond), Max: int64(time.Minute),
-		Default: "200ms", Doc: "ZooKeeper's tickTime; heartbeats are sent every half tick",
+		Default: "200ms",
+		Doc:     "the length of a tick, ZooKeeper's unit of time (tickTime). Heartbeats are sent twice in each tick",
 	},
 	{
 		Name: "sync_limit", Min: 2, Max: 10000, Default: "5",
-		Doc: "ticks without a reply after which a follower and its leader disconnect",
+		Doc: "the number of ticks (see `tick_time`) without a reply after which a follower and its leader " +
+			"disconnect",
 	},
 	{
 		Name: "snap_count", Min: 2, Max: 1 << 30, Default: "100k",
-		Doc: "maximum number of transactions between snapshots",
+		Doc: "the maximum number of transactions between two snapshots",
 	},
 	{
 		Name: "garbage", Type: kind.Text, Default: "0B/s",
-		Doc: "extra allocation rate of each node, such as 200MiB/s; see also the fault gc.storm",
+		Doc: "makes each node allocate extra memory at this rate, such as 200MiB/s, to give its garbage " +
+			"collector work. To do so for only part of a run, use the fault `gc.storm`",
 	},
 	{
 		Name: "garbage_kept", Type: kind.Bytes, Min: 0, Max: 1 << 40, Default: "0B",
-		Doc: "live part of that garbage, which the GC has to copy or mark; at most half of the heap",
+		Doc: "how much of the memory that the setting `garbage` allocates stays in use, so that the garbage " +
+			"collector has to copy or mark it. It can be at most half of the heap",
 	},
-	{Name: "zoo_cfg", Type: kind.Text, Doc: "extra lines for zoo.cfg"},
-	{Name: "jvm", Type: kind.Text, Doc: "extra java options, separated by spaces"},
+	{Name: "zoo_cfg", Type: kind.Text, Doc: "further lines for ZooKeeper's configuration file, zoo.cfg"},
+	{Name: "jvm", Type: kind.Text, Doc: "further options for the java command, separated by spaces"},
 	{
 		Name: "home", Type: kind.Text,
-		Doc: "directory of an unpacked Apache archive under /opt or /usr; default: the host's package",
+		Doc: "the directory of an unpacked ZooKeeper release, which must be under /opt or /usr. By default, " +
+			"brownout uses the host's ZooKeeper package",
 	},
 }
 

@@ -35,18 +35,22 @@ var leaseWorkload = Workload{
 	Settings: []Setting{
 		{
 			Name: "holders", Type: Count, Default: "8", Min: 1, Max: 256,
-			Doc: "clients that acquire and renew leases; they take the keys in pairs",
+			Doc: "the number of clients that acquire and renew leases. Two of them compete for each key",
 		},
 		{
 			Name: "ttl", Type: Duration, Default: "2s",
 			Min: int64(100 * time.Millisecond), Max: int64(10 * time.Minute),
-			Doc: "requested time to live of a lease; holders renew after a third of the granted one",
+			Doc: "the time to live that a client requests for a lease. The client renews the lease after a " +
+				"third of the time that the store granted",
 		},
 		{
 			Name: "hold", Type: Duration, Default: "2s", Min: int64(time.Millisecond), Max: int64(1000 * time.Hour),
-			Doc: "mean time for which a holder keeps a lease alive",
+			Doc: "the average time for which a client keeps renewing a lease that it holds",
 		},
-		{Name: "abandon", Type: Percent, Default: "30%", Doc: "share of leases that are left to expire, not released"},
+		{
+			Name: "abandon", Type: Percent, Default: "30%",
+			Doc: "the percentage of leases that their holders leave to expire, instead of releasing them",
+		},
 	},
 	BuildRequest:   func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
 	FirstWrite:     acquireUnusedKey,

@@ -26,25 +26,27 @@ var queueWorkload = Workload{
 	Settings: []Setting{
 		{
 			Name: "consumers", Type: Count, Default: "4", Max: 256,
-			Doc: "clients that compete for messages; they take the queues in turn",
+			Doc: "the number of clients that compete for messages. They are spread evenly over the queues",
 		},
 		{
 			Name: "backlogs", Type: Count, Default: "1", Max: 1000,
-			Doc: "queues that only the final drain reads, so that faults hit stored messages; never the first one",
+			Doc: "the number of queues that are not consumed until the load has ended, so that faults hit " +
+				"stored messages. The first queue is always consumed during the load",
 		},
 		{
 			Name: "nack", Type: Percent, Default: "5%",
-			Doc: "share of deliveries that consumers hold for up to half of ack_timeout, " +
-				"and then return to the queue; now and then a consumer drops its connection instead",
+			Doc: "the percentage of delivered messages that a consumer returns to the queue instead of " +
+				"acknowledging them. It first holds such a message for up to half of `ack_timeout`. Now and " +
+				"then, it drops its connection instead of returning the message",
 		},
 		{
 			Name: "queue_type", Type: Word, Default: "quorum", AllowedWords: []string{"quorum", "classic"},
-			Doc: "type of the queues that client: amqp declares unless they exist: quorum or classic",
+			Doc: "the type of queue that the `amqp` client creates if a queue does not exist yet",
 		},
 		{
 			Name: "ack_timeout", Type: Duration, Default: "2s",
 			Min: int64(100 * time.Millisecond), Max: int64(45 * time.Second),
-			Doc: "time after which the store delivers an unacknowledged message again",
+			Doc: "the time after which the store delivers a message again if no consumer has acknowledged it",
 		},
 	},
 	BuildRequest:  enqueueRequest,

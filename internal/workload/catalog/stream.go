@@ -29,7 +29,8 @@ var streamWorkload = Workload{
 	Rate:       200,
 	Settings: []Setting{{
 		Name: "consumers", Type: Count, Default: "4", Max: 256,
-		Doc: "clients that each follow one stream from its start; they take the keys in turn",
+		Doc: "the number of clients that each read one stream from its beginning. They are spread evenly over " +
+			"the streams",
 	}},
 	BuildRequest:   publishRequest,
 	FirstWrite:     func(_ plan.Load, id int64) history.Request { return publishRequest(id, Publish, FirstKey) },

@@ -39,15 +39,15 @@ var txnWorkload = Workload{
 		{
 			Name: Isolation, Type: Word, Default: Serializable,
 			AllowedWords: []string{ReadUncommitted, ReadCommitted, RepeatableRead, Serializable},
-			Doc:          "SQL isolation level that the client asks the database for",
+			Doc:          "the SQL isolation level that the client requests from the database",
 		},
 		{
 			Name: "steps", Type: Count, Default: "4", Min: 2, Max: maxSteps,
-			Doc: "most reads and appends in one transaction",
+			Doc: "the maximum number of reads and appends in one transaction",
 		},
 		{
 			Name: "list_length", Type: Count, Default: "32", Min: 2, Max: 1000,
-			Doc: "planned appends after which a key continues with a new list",
+			Doc: "the number of appends that are planned for one list, after which its key starts a new list",
 		},
 	},
 	BuildRequest:       singleStepProbe,

@@ -31,27 +31,36 @@ var watchWorkload = Workload{
 	Rate: 200,
 	Settings: []Setting{
 		watcherCountSetting(payload.RoleLive, "3",
-			"watchers that follow the latest revision, and reconnect only when their watch breaks"),
-		watcherCountSetting(payload.RoleResuming, "1", "watchers that resume on the next node after each reopen"),
+			"the number of clients that watch for changes from the latest revision on, and reconnect only when "+
+				"their watch breaks"),
+		watcherCountSetting(payload.RoleResuming, "1", "the number of watchers that regularly move to the next "+
+			"node, and resume their watch where they left off. `reopen` sets how often"),
 		watcherCountSetting(payload.RolePast, "1",
-			"watchers that start at a past revision, which may be compacted, after each reopen"),
-		watcherCountSetting(payload.RoleFuture, "1", "watchers that start at a future revision"),
-		watcherCountSetting(payload.RoleSlow, "1", "watchers that read little for each stall, and then catch up"),
+			"the number of watchers that start each new watch at a past revision, which the store may already "+
+				"have compacted"),
+		watcherCountSetting(payload.RoleFuture, "1", "the number of watchers that start their watch at a "+
+			"revision that does not exist yet"),
+		watcherCountSetting(payload.RoleSlow, "1", "the number of watchers that read very slowly for the time "+
+			"in `stall`, and then catch up"),
 		{
 			Name: "reopen", Type: Duration, Min: int64(10 * time.Millisecond), Max: int64(time.Hour),
-			Default: "500ms", Doc: "lifetime of the watches of resuming, past and future watchers",
+			Default: "500ms",
+			Doc: "how often the clients in `resuming_watchers`, `past_watchers` and `future_watchers` close " +
+				"their watch and open a new one",
 		},
 		{
 			Name: "distance", Min: 2, Max: 1 << 30, Default: "200",
-			Doc: "revisions by which past and future watches start away from the current one, at most",
+			Doc: "the maximum number of revisions by which `past_watchers` start before the current revision, " +
+				"and `future_watchers` after it",
 		},
 		{
 			Name: "stall", Type: Duration, Min: int64(10 * time.Millisecond), Max: int64(time.Hour),
-			Default: "3s", Doc: "period in which a slow watcher reads only 10 responses",
+			Default: "3s",
+			Doc:     "the length of the period in which each of the `slow_watchers` reads only 10 responses",
 		},
 		{
 			Name: "progress", Type: Duration, Max: int64(time.Hour), Default: "200ms",
-			Doc: "interval of each watcher's progress requests; 0s for none",
+			Doc: "how often each watcher asks the store for a progress notification. With 0s, it never asks",
 		},
 	},
 	Actors:        newWatchActors,
