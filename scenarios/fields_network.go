@@ -19,12 +19,11 @@ func networkSpec(n *plan.Network) *spec {
 	var names, docs []string
 	for _, p := range plan.NetworkProfiles {
 		names = append(names, p.Name)
-		docs = append(docs, p.Name+": "+p.Doc)
+		docs = append(docs, "`"+p.Name+"` resembles "+p.Doc)
 	}
 	profile := func() *spec {
-		return textSpec("a typical network, which supplies the defaults for the other fields of `network` ("+
-			strings.Join(docs, "; ")+")",
-			names[0], &n.Profile, names...)
+		return textSpec("the name of a typical network, which supplies the defaults for the other fields of "+
+			"`network`. "+strings.Join(docs, ". "), names[0], &n.Profile, names...)
 	}
 	sp := profile()
 	sp.doc = "baseline latency and bandwidth of all links (default: an unshaped bridge)"

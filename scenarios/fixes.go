@@ -67,7 +67,8 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 		add("fault", true, withLowerCasing(textSpec("id of the fault to change: f1 is the first in the file",
 			"f1", &f.Fault)))
 	case k.DefaultSelector != "":
-		add("on", false, selectorSpec("node selector (default "+k.DefaultSelector+")", k.DefaultSelector, &f.On))
+		add("on", false, selectorSpec("the nodes to act on, such as `n1` or `followers` (default "+
+			k.DefaultSelector+")", k.DefaultSelector, &f.On))
 	case k.Name == plan.MemberAdd:
 		add("on", false, selectorSpec("name of a removed node (default: a new node with the next number)", "n4", &f.On))
 	}

@@ -99,23 +99,27 @@ func kernelMetrics() []Metric {
 			"(direct and cgroup reclaim)"),
 		count(FailedSamples, readingsFailedDoc),
 
-		sched(SchedBusiestThreadCPUTime, "on-CPU time of the busiest thread of each interval"),
-		sched(SchedBusiestThreadWaitTime, "run-queue wait of that thread"),
-		sched(SchedGCThreadCPUTime, "on-CPU time of a JVM's GC threads; missing if there are none"),
+		sched(SchedBusiestThreadCPUTime, "the CPU time of the node's busiest thread, which is chosen again for "+
+			"each interval between samples"),
+		sched(SchedBusiestThreadWaitTime, "the time that the node's busiest thread (see `busiest_run_ns`) "+
+			"waited for a CPU"),
+		sched(SchedGCThreadCPUTime, "the CPU time of a JVM's garbage collector threads. It is missing if the "+
+			"node has no such threads"),
 
-		rtt(TCPMinSmoothedRTT, "lowest smoothed RTT of the connections that had data acknowledged since the last sample; "+
-			"delayed ACKs inflate it"),
-		rtt(TCPMinRTT, "lowest RTT of any connection in about the last five minutes"),
+		rtt(TCPMinSmoothedRTT, "the lowest estimated round-trip time (smoothed RTT) among the connections "+
+			"whose data was acknowledged since the last sample. Delayed acknowledgements can make it too high"),
+		rtt(TCPMinRTT, "the lowest round-trip time of any connection in about the last five minutes"),
 		queue(TCPSendQueue, "bytes written and not yet acknowledged"),
 		total(TCPSegments, "data segments sent, retransmissions included"),
-		total(TCPOpened, "connections that a sample found for the first time"),
-		rtt(TCPToMinSmoothedRTT, "as `{side}_rtt_low_ns`, for one peer"),
-		rtt(TCPToMinRTT, "as `{side}_rtt_min_ns`, for one peer"),
-		queue(TCPToSendQueue, "as `{side}_send_queue_bytes`, for one peer"),
-		total(TCPToSegments, "as `{side}_segments`, for one peer"),
-		total(TCPToRetrans, "as `{side}_retrans`, for one peer"),
-		traffic(TCPToSent, "as `{side}_sent_bytes`, for one peer"),
-		traffic(TCPInterfaceSent, "bytes that any process sent on the namespace's interfaces, without loopback"),
-		traffic(TCPInterfaceReceived, "bytes received on those interfaces"),
+		total(TCPOpened, "the number of new connections. One that opens and closes between two samples is not counted"),
+		rtt(TCPToMinSmoothedRTT, "the same as `{side}_rtt_low_ns`, but only for connections to the node in the "+
+			"metric's name"),
+		rtt(TCPToMinRTT, "the lowest round-trip time to the node in the metric's name, in about the last five minutes"),
+		queue(TCPToSendQueue, "the bytes written for the node in the metric's name that it has not yet acknowledged"),
+		total(TCPToSegments, "the data segments sent to the node in the metric's name, including retransmissions"),
+		total(TCPToRetrans, "the segments retransmitted to the node in the metric's name"),
+		traffic(TCPToSent, "the bytes that were sent to the node in the metric's name, and that it acknowledged"),
+		traffic(TCPInterfaceSent, "the bytes that any process sent on the node's network interfaces, except loopback"),
+		traffic(TCPInterfaceReceived, "the bytes received on the node's network interfaces, except loopback"),
 	}
 }

@@ -75,23 +75,24 @@ var Metrics = []Metric{
 	{HostSource, HostLoad, Count, Gauge, FromHost, "one-minute load average"},
 	{
 		HostSource, CPUPressureSome, Nanoseconds, Counter, FromHost,
-		"CPU pressure (PSI some): time in which a task waited for a CPU; 0 if the kernel has no PSI",
+		"the time in which at least one task waited for a CPU (Linux's pressure stall information, PSI). It is " +
+			"0 if the kernel has no PSI",
 	},
 	{
 		HostSource, IOPressureSome, Nanoseconds, Counter, FromHost,
-		"I/O pressure (PSI some): time in which a task waited for I/O",
+		"the time in which at least one task waited for I/O (PSI)",
 	},
 	{
 		HostSource, IOPressureFull, Nanoseconds, Counter, FromHost,
-		"I/O pressure (PSI full): time in which all tasks waited for I/O",
+		"the time in which all non-idle tasks waited for I/O at once (PSI)",
 	},
 	{
 		HostSource, MemoryPressureSome, Nanoseconds, Counter, FromHost,
-		"memory pressure (PSI some): time in which a task waited for memory",
+		"the time in which at least one task waited for memory (PSI)",
 	},
 	{
 		HostSource, MemoryPressureFull, Nanoseconds, Counter, FromHost,
-		"memory pressure (PSI full): time in which all tasks waited for memory",
+		"the time in which all non-idle tasks waited for memory at once (PSI)",
 	},
 	{
 		HostSource, HostFsyncLatency, Nanoseconds, Gauge, FromProbe,
@@ -196,7 +197,7 @@ var Metrics = []Metric{
 	},
 	{
 		ThreadsSource, ThreadsInFileCall, Count, Gauge, FromNode,
-		"threads blocked in another file call, such as read, write, open or rename",
+		"threads blocked in a file call other than a sync, such as read, write, open or rename",
 	},
 	{ThreadsSource, ThreadsInFutex, Count, Gauge, FromNode, "threads that are blocked on a futex, which means " +
 		"that they are idle or waiting for a lock"},

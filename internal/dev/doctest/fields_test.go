@@ -59,14 +59,19 @@ func (s *schema) describe() string {
 	if slices.Contains(words, "yes") { // a boolean, whose values need no list
 		return s.Description
 	}
-	return appendAllowedValues(s.Description, words)
+	if len(s.fields()) > 0 {
+		return appendValues(s.Description, "Instead of its fields, you can write one of", words)
+	}
+	return appendValues(s.Description, allowedValuesIntroduction, words)
 }
 
-// appendAllowedValues adds the list of allowed values to a description that does not already have them all as
-// code spans. A value that occurs only as an ordinary word, as "leader" may, does not count.
-func appendAllowedValues(description string, words []string) string {
-	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, "`"+w+"`") }) {
-		return description + ". The allowed values are " + CodeSpans(words...)
+const allowedValuesIntroduction = "The allowed values are"
+
+// appendValues adds a sentence that lists the words to a description that does not already have them all as code
+// spans. A value that occurs only as an ordinary word, as "leader" may, does not count.
+func appendValues(description, introduction string, words []string) string {
+	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, CodeSpans(w)) }) {
+		return description + ". " + introduction + " " + CodeSpans(words...)
 	}
 	return description
 }

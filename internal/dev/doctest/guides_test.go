@@ -21,7 +21,8 @@ func TestGeneratedDocsListTheSettingsOfEveryStore(t *testing.T) {
 			if slices.Contains(choices, "true") { // a boolean, whose values need no list
 				choices = nil
 			}
-			table += TableRow(CodeSpans(s.Name), s.Default, AsSentence(appendAllowedValues(s.Doc, choices)))
+			meaning := appendValues(s.Doc, allowedValuesIntroduction, choices)
+			table += TableRow(CodeSpans(s.Name), s.Default, AsSentence(meaning))
 		}
 		page := "targets/stores.md"
 		if def.Name == "kvserver" {
