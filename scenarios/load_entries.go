@@ -88,7 +88,8 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 					"clients": "the number of clients is constant: set workload.load.clients",
 				},
 				fields: []field{
-					{"at", true, durationSpec("the start time, counted from the end of the baseline phase", "2s", &e.At)},
+					{"at", true, durationSpec("the start time, counted from the end of the baseline phase",
+						"2s", &e.At)},
 					{"for", true, durationSpec("how long the change of load lasts", "3s", &e.For)},
 					{"name", false, withLowerCasing(textSpec("a name by which expectations can refer to this "+
 						"entry. For example, the name `burst` allows `errors during burst < 1%`", "burst", &e.Name))},

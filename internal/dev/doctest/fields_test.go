@@ -60,6 +60,9 @@ func (s *schema) describe() string {
 		return s.Description
 	}
 	if len(s.fields()) > 0 {
+		if len(words) == 1 { // the description itself explains a single word
+			return s.Description
+		}
 		return appendValues(s.Description, "Instead of its fields, you can write one of", words)
 	}
 	return appendValues(s.Description, allowedValuesIntroduction, words)
@@ -106,7 +109,8 @@ func formatFieldList(fields map[string]schema, path, indent string, seen map[str
 		}
 	}
 	for _, earlier := range sortedKeys(repeated) {
-		list += fmt.Sprintf("%s- %s: The same meaning as under `%s`.\n", indent, CodeSpans(repeated[earlier]...), earlier)
+		list += fmt.Sprintf("%s- %s: The same meaning as under `%s`.\n",
+			indent, CodeSpans(repeated[earlier]...), earlier)
 	}
 	return list
 }
