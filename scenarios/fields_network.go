@@ -26,13 +26,16 @@ func networkSpec(n *plan.Network) *spec {
 			"`network`. "+strings.Join(docs, ". "), names[0], &n.Profile, names...)
 	}
 	sp := profile()
-	sp.doc = "baseline latency and bandwidth of all links (default: an unshaped bridge)"
+	sp.doc = "the latency and bandwidth that the links have throughout the run, even without a fault. By " +
+		"default, brownout neither delays nor limits them"
 	latency := latencyDecoder{&n.Delay, &n.Jitter}
 	sp.fields = []field{
 		{"profile", false, profile()},
-		{"delay", false, latency.delaySpec("one-way latency of every link; 5ms ± 1ms also sets jitter", "200us", 1)},
-		{"jitter", false, latency.jitterSpec("variation of the delay; packets are never reordered", "20us")},
-		{"limit", false, parsedSpec("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate,
+		{"delay", false, latency.delaySpec("the one-way latency of every link. A value such as `5ms ± 1ms` "+
+			"sets `jitter` too", "200us", 1)},
+		{"jitter", false, latency.jitterSpec("the amount by which the latency of every link varies at random. "+
+			"Packets still arrive in order", "20us")},
+		{"limit", false, parsedSpec("the bandwidth of every link", "100Mbit/s", bitRatePattern, &n.Rate,
 			quantity.ParseBitRate)},
 		{"queue", false, sizeSpec("the size of the queue in which packets wait when a link is at its bandwidth "+
 			"`limit`. When the queue is full, new packets are dropped",
@@ -100,13 +103,20 @@ func linkDelaysSpec(n *plan.Network) *spec {
 		d := &top.Delays[len(top.Delays)-1]
 		latency := latencyDecoder{&d.Delay, &d.Jitter}
 		return &spec{doc: "a link delay", oneOf: []string{"delay", "rtt"}, oneOfNoun: "latency", fields: []field{
-			{"between", false, namesSpec("nodes, groups or regions: the links between any two, in both directions; "+
-				"with one name, the links among its members", "east, west", func(v []string) { d.Between = v })},
-			{"from", false, namesSpec("senders, for one direction only", "n1", func(v []string) { d.From = v })},
-			{"to", false, namesSpec("receivers, for one direction only", "n2", func(v []string) { d.To = v })},
-			{"delay", false, latency.delaySpec("one-way latency; 30ms ± 1ms also sets jitter", "30ms", 1)},
-			{"rtt", false, latency.delaySpec("round-trip time: twice the delay; after ±, twice the jitter", "60ms", 2)},
-			{"jitter", false, latency.jitterSpec("variation of the one-way latency", "1ms")},
+			{"between", false, namesSpec("a list of nodes, groups or regions. The entry applies to the links "+
+				"between any two of them, in both directions. If you give only one name, it applies to the "+
+				"links among that group's or region's own nodes", "east, west", func(v []string) { d.Between = v })},
+			{"from", false, namesSpec("the sending nodes, if the entry is to apply in only one direction",
+				"n1", func(v []string) { d.From = v })},
+			{"to", false, namesSpec("the receiving nodes, if the entry is to apply in only one direction",
+				"n2", func(v []string) { d.To = v })},
+			{"delay", false, latency.delaySpec("the one-way latency of the selected links. A value such as "+
+				"`30ms ± 1ms` sets `jitter` too", "30ms", 1)},
+			{"rtt", false, latency.delaySpec("the round-trip time of the selected links, as an alternative to "+
+				"`delay`. Each direction gets half of it, and half of any variation that you write after ±",
+				"60ms", 2)},
+			{"jitter", false, latency.jitterSpec("the amount by which the one-way latency of the selected "+
+				"links varies at random", "1ms")},
 		}}
 	}}
 }

@@ -37,8 +37,9 @@ func repeatSpec(repeat **Repeat) *spec {
 			"short for `repeat: {for: 1h}`",
 		scalar: length.scalar, beforeDecode: func(*yamldoc.Node) { *repeat = r }, fields: []field{
 			{"for", true, length},
-			{"every", false, spreadSpec("time between the starts of two repetitions; 1m ± 20s varies it at random "+
-				"(default: until the last entry ends, plus the length of recovery)", "1m", func(s quantity.Spread) error {
+			{"every", false, spreadSpec("the time from the start of one repetition to the start of the next. A "+
+				"value such as `1m ± 20s` varies it at random. By default, it is the time until the last entry "+
+				"has ended, plus the length of `recovery`", "1m", func(s quantity.Spread) error {
 				r.Every, r.Spread = s.Mean, s.Dev
 				return nil
 			})},

@@ -96,7 +96,8 @@ var Kinds = withAddressParam(withSpreadParam(withTraceOptions(slices.Concat(
 func withSpreadParam(kinds []Kind) []Kind {
 	spread := Param{
 		Name: "spread", Type: Duration, Max: "10m", OnlyWith: []string{"every"},
-		Doc: "random variation of each interval, up or down, from the seed; every: 5s ± 2s sets both",
+		Doc: "the amount by which each interval of `every` is made longer or shorter at random. The same seed " +
+			"gives the same intervals. `every: 5s ± 2s` is short for `every: 5s` with `spread: 2s`",
 	}
 	for i, k := range kinds {
 		every := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == "every" && p.Type == Duration })
