@@ -117,7 +117,8 @@ func (v *hintVerifier) explainEntry(group Errors) (kept Errors) {
 	case len(r.steps) == len(kept):
 		for _, e := range kept {
 			own := *r
-			own.steps = slices.DeleteFunc(slices.Clone(r.steps), func(s step) bool { return !(Errors{s.err}).contains(e) })
+			own.steps = slices.DeleteFunc(slices.Clone(r.steps),
+				func(s step) bool { return !(Errors{s.err}).contains(e) })
 			v.setHint(e, &own, true)
 		}
 	case last.Corrected == "":

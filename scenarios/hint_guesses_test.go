@@ -26,15 +26,16 @@ func checkCorrectedEntry(t *testing.T, scenarioWith func(entry string) string, g
 func TestFaultInTheFormatOfAnotherToolGetsOneErrorWithTheCorrectedEntry(t *testing.T) {
 	scenarioWith := func(item string) string { return scenarioWithFault("  " + strings.ReplaceAll(item, "\n", "\n  ")) }
 	for guess, want := range map[string]string{
-		"{type: disk.delay, on: leader, add: 5ms, for: 3s}":      "{at: 5s, for: 3s, disk.delay: {on: leader, add: 5ms}}",
+		"{type: disk.delay, on: leader, add: 5ms, for: 3s}": "" +
+			"{at: 5s, for: 3s, disk.delay: {on: leader, add: 5ms}}",
 		"{at: 0s, for: 3s, cpu.throttle: {on: n1, limit: 20%}}":  "{at: 0s, for: 3s, cpu.quota: {on: n1, percent: 20%}}",
 		"{at: 0s, for: 3s, partition: leader}":                   "{at: 0s, for: 3s, net.partition: {isolate: leader}}",
 		"{at: 1s, until: 4s, disk.delay: {on: n1, amount: 5ms}}": "{at: 1s, for: 3s, disk.delay: {on: n1, add: 5ms}}",
 		"kill the primary": "{at: 5s, process.kill: {on: leader, restart: 3s}}",
 		"{kind: NetworkChaos, action: delay, selector: n1, duration: 9s, delay: {latency: 90ms, jitter: 9ms}}": "" +
 			"{at: 5s, for: 9s, net.delay: {from: n1, add: 90ms, jitter: 9ms}}",
-		"{at: 0s, for: 3s, type: latency, stream: upstream, from: followers, attributes: {latency: 100, jitter: 50}}": "" +
-			"{at: 0s, for: 3s, net.delay: {from: followers, add: 100ms, jitter: 50ms}}",
+		"{at: 0s, for: 3s, type: latency, stream: upstream, from: n1, attributes: {latency: 100, jitter: 50}}": "" +
+			"{at: 0s, for: 3s, net.delay: {from: n1, add: 100ms, jitter: 50ms}}",
 		"{start: 10s, duration: 30s, net.delay: {src: followers, dst: leader, delay: 100ms, jitter: 10ms}}": "" +
 			"at: 10s\n  for: 30s\n  net.delay: {from: followers, to: leader, add: 100ms, jitter: 10ms}",
 	} {
@@ -47,7 +48,8 @@ func TestSectionInTheFormatOfAnotherToolGetsOneErrorWithTheCorrectedSection(t *t
 		return scenarioWithFault("  - {at: 0s, for: 3s, process.kill: {on: n1}}") + section
 	}
 	for guess, want := range map[string]string{
-		"target: postgres":                               "target:\n  kind: exec\n  client: postgres\n  port: 5432\n  command: postgres -D {data}",
+		"target: postgres": "" +
+			"target:\n  kind: exec\n  client: postgres\n  port: 5432\n  command: postgres -D {data}",
 		"target: {type: etcd, replicas: 3}":              "target: {kind: etcd, nodes: 3}",
 		"workload: {rps: 100}":                           "workload: {load: {rate: 100/s}}",
 		"workload: {mix: {reads: 90, writes: 10}}":       "workload: {mix: {get: 90%, put: 10%}}",

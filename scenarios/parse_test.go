@@ -185,7 +185,10 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"for: 3s, ", "", "{at: 0s, disk.delay: {on: leader, op: fsync, add: 20ms}}", "for is missing", "write for: 10s"},
 	{"for: 3s", "fro: 3s", "fro", "unknown field", `did you mean "for"?`},
 	{"disk.delay: {", "disk.dealy: {", "disk.dealy", "unknown field", `did you mean "disk.delay"?`},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: leader", "leader", "expected a mapping", "your own value for add"},
+	{
+		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: leader", "leader", "expected a mapping",
+		"your own value for add",
+	},
 	{", disk.delay: {on: leader, op: fsync, add: 20ms}", "", "{at: 0s, for: 3s}", "no fault in this entry", "disk.delay"},
 	{"add: 20ms}", "add: 20ms}, gc.pause: {on: leader, length: 1s}", "gc.pause", "an entry defines one fault", ""},
 	{"add: 20ms", "add: 20", "20", "20 has no unit; write 20ms", ""},

@@ -85,7 +85,8 @@ func remedyCorrection(i int, f *Fault, edits, hint string) correction {
 		}
 	}
 	c := correction{hint: hint, example: strings.Join(names, ", "), isRemedy: true}
-	c.overwrites = slices.ContainsFunc(changes, func(e yamldoc.Entry) bool { return e.Value == nil || f.hasField(e.Key) })
+	c.overwrites = slices.ContainsFunc(changes,
+		func(e yamldoc.Entry) bool { return e.Value == nil || f.hasField(e.Key) })
 	c.edit = func(root *yamldoc.Node) bool {
 		entry := root.Find(fmt.Sprintf("timeline.faults[%d]", i))
 		if valueOfKey(entry, kind) == nil {

@@ -132,7 +132,8 @@ func BestMatch(word string, candidates []string) string {
 func Sorted(phrase string, candidates []string) []string {
 	phrase = phrase[:min(len(phrase), maxWordLen)]
 	missingWords := func(candidate string) int {
-		return len(slices.DeleteFunc(strings.Fields(phrase), func(w string) bool { return strings.Contains(candidate, w) }))
+		isPresent := func(word string) bool { return strings.Contains(candidate, word) }
+		return len(slices.DeleteFunc(strings.Fields(phrase), isPresent))
 	}
 	return slices.SortedStableFunc(slices.Values(candidates), func(a, b string) int {
 		return cmp.Or(missingWords(a)-missingWords(b), editDistance(phrase, a)-editDistance(phrase, b))

@@ -72,7 +72,8 @@ func (p processInfo) names() []string {
 	program, args, _ := strings.Cut(strings.TrimSpace(strings.Join(p.argv, " ")), " ")
 	title := path.Base(program)
 	for word := range strings.SplitSeq(args, " ") {
-		if len(title)+1+len(word) > maxTitleBytes || secret.Mask(title+" "+word) != title+" "+word {
+		namesClient := strings.HasSuffix(word, ")") // such as 10.0.0.1(56202), which differs in the next run
+		if namesClient || len(title)+1+len(word) > maxTitleBytes || secret.Mask(title+" "+word) != title+" "+word {
 			break
 		}
 		title += " " + word

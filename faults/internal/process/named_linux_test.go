@@ -34,6 +34,7 @@ func TestHintForAnUnknownProcessListsTitlesWithTheNearestFirst(t *testing.T) {
 		{comm: "python3", argv: []string{"/usr/bin/python3", "/usr/bin/patroni", strings.Repeat("x", maxTitleBytes)}},
 		{comm: "postgres", argv: []string{"postgres: 15/main: checkpointer "}},
 		{comm: "postgres", argv: []string{"postgres: 15/main: walwriter "}},
+		{comm: "postgres", argv: []string{"postgres: app 10.0.0.1(56202) idle"}},
 		{comm: "sleep", argv: []string{""}},
 	}
 	names := namesNearest("postgres: walwriter", processes)
@@ -42,8 +43,8 @@ func TestHintForAnUnknownProcessListsTitlesWithTheNearestFirst(t *testing.T) {
 	}
 	slices.Sort(names)
 	want := []string{
-		"patroni", "postgres", "postgres: 15/main: checkpointer", "postgres: 15/main: walwriter", "python3",
-		"python3 /usr/bin/patroni", "sleep",
+		"patroni", "postgres", "postgres: 15/main: checkpointer", "postgres: 15/main: walwriter", "postgres: app",
+		"python3", "python3 /usr/bin/patroni", "sleep",
 	}
 	if !slices.Equal(names, want) {
 		t.Errorf("names = %q, want %q", names, want)

@@ -80,8 +80,8 @@ var comparisonWords = map[string]string{
 var (
 	// conditionPattern captures the subject, the comparison and the limit of a condition.
 	conditionPattern = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^(.*?)\s*(<=|>=|==|[<>=≤≥:]|\b(?:under|below|within|in|above|over|at (?:most|least)|` +
-			`(?:less|more|faster|greater) than)\b)\s*([0-9.][^<>=:]*)$`)
+		return regexp.MustCompile(`^(.*?)\s*(<=|>=|==|[<>=≤≥:]|\b(?:under|below|within|in|above|over|` +
+			`at (?:most|least)|(?:less|more|faster|greater) than)\b)\s*([0-9.][^<>=:]*)$`)
 	})
 	periodPattern = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(` (during [a-z][a-z0-9._-]*|in (?:warmup|baseline|fault|fixed|recovery|run)\b)`)
