@@ -54,25 +54,25 @@ func runCalibrate(ctx context.Context, families []string, format string) error {
 	return err
 }
 
-// printCalibration prints how many intensities were injected accurately, and then the measurements, grouped by fault
-// and provider.
+// printCalibration prints how many intensities were verified, and then the measurements, grouped by fault and
+// provider.
 func printCalibration(w io.Writer, rows []faults.Row) {
-	accurate := 0
+	verified := 0
 	for _, r := range rows {
 		if r.Verdict == faults.RowOK {
-			accurate++
+			verified++
 		}
 	}
-	fmt.Fprintf(w, "%d of %d fault intensities were injected accurately.\n", accurate, len(rows))
+	fmt.Fprintf(w, "%d of %d fault intensities were within the tolerance of their probes.\n", verified, len(rows))
 	lastHeading := ""
 	for _, r := range rows {
 		if heading := strings.TrimSuffix(r.Kind+" by "+r.Provider, " by "); heading != lastHeading {
 			fmt.Fprintf(w, "\n%s\n", heading)
 			lastHeading = heading
 		}
-		fmt.Fprintf(w, "  %-11s  %s\n", r.Verdict, joinNotes(formatMeasuredIntensity(r), joinNotes(r.Why, r.Cure)))
+		fmt.Fprintf(w, "  %-3s  %s\n", r.Verdict, joinNotes(formatMeasuredIntensity(r), joinNotes(r.Why, r.Cure)))
 		if r.MeasuredP50 != "" {
-			fmt.Fprintf(w, "  %-11s  p99 %s, sigma %s, n=%d, stolen %.0f %%, inject %s, heal %s\n", "",
+			fmt.Fprintf(w, "       p99 %s, sigma %s, n=%d, stolen %.0f %%, inject %s, heal %s\n",
 				cmp.Or(r.MeasuredP99, "-"), cmp.Or(r.Sigma, "-"), r.N, r.StolenPct,
 				formatStepTime(r.InjectNS, r.InjectUpNS), formatStepTime(r.HealNS, r.HealUpNS))
 		}

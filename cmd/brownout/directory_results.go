@@ -139,7 +139,7 @@ func showComparison(_ context.Context, o *output, dir string) error {
 	if page := filepath.Join(dir, compare.PageFile); isFile(page) {
 		footer = append(footer, "Page       "+page)
 	}
-	return e.Report(dir).Text(o.out, footer...)
+	return e.Report(dir).Text(o.wrappedOut(), footer...)
 }
 
 func writeComparisonPage(dir, path string) error {
@@ -199,7 +199,7 @@ func reportOnlyKind(command, reportFile string) directoryKind {
 				return fmt.Errorf("%s holds only %s; repeat brownout %s with -o json", dir, reportFile, command)
 			}
 			fmt.Fprintf(o.out, "Report     %s\n", path)
-			fmt.Fprintf(o.out, "Only the report is stored here. To print the result, repeat brownout %s.\n", command)
+			fmt.Fprintf(o.wrappedOut(), "Only the report is stored here. To print the result, repeat brownout %s.\n", command)
 			return nil
 		},
 		writePage: func(dir, path string) error { return copyReport(dir, reportFile, path) },

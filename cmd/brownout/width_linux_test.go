@@ -43,14 +43,18 @@ const resultScreen = `(?s).*\n(PASS|FAIL|VIOLATION|INCONCLUSIVE)  [^\n]*\(exit \
 // outputCases has the cases of each command. The files that they name come from [writeOutputFixtures].
 var outputCases = map[string][]outputCase{
 	"demo": {{print: func(o *output) { fmt.Fprint(o.out, demoIntro) }, begins: `This run starts`}},
-	"init": {{args: "new/scenario.yaml", begins: `(?i)wrote`}},
-	"try":  {{print: printExampleStep, begins: ` +0.25s +n1 +ready +not ready`}},
-	"run":  {{args: "-n -o text everything", begins: `Scenario +everything`}},
+	"init": {
+		{args: "new/scenario.yaml", begins: `(?i)wrote`},
+		{args: "--example", begins: `postgresql`},
+		{args: "--example postgresql", begins: `Wrote`},
+	},
+	"try": {{print: printExampleStep, begins: ` +0.25s +n1 +ready +not ready`}},
+	"run": {{args: "-n -o text everything", begins: `Scenario +everything`}},
 	"test": {
 		{args: "-n quickstart", begins: `valid +quickstart`},
 		{print: printExampleOutcome, begins: `\?\?\? +slow-leader-disk`},
 	},
-	"list":  {{begins: `\S`}},
+	"list":  {{begins: `quickstart`}},
 	"learn": {{begins: `disk +A slow disk`}},
 	"ls":    {{begins: `fail +2026`}},
 	"show": {
@@ -58,6 +62,7 @@ var outputCases = map[string][]outputCase{
 		{args: "fail", begins: resultScreen},
 		{args: "violation", begins: resultScreen},
 		{args: "inconclusive", begins: resultScreen},
+		{args: "comparison", begins: `INCONCLUSIVE +p99`},
 	},
 	"report": {{args: "inconclusive --out page.html", begins: `page.html`}},
 	"check": {
