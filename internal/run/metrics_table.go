@@ -1,5 +1,7 @@
 package run
 
+import "slices"
+
 // A MetricPlaceholder is a placeholder in metric names, such as {side} in "{side}_conns".
 type MetricPlaceholder struct {
 	Name   string   // the placeholder's name, which a metric's name contains in braces
@@ -56,7 +58,10 @@ var MetricPlaceholders = []MetricPlaceholder{
 const readingsFailedDoc = "failed readings so far; the sample of a failed reading has no other value"
 
 // Metrics lists the metrics by source. docs/reference/metrics.md is generated from it.
-var Metrics = []Metric{
+var Metrics = slices.Concat(commonMetrics, KVServerMetrics, EtcdMetrics, RedisMetrics, runtimeErrorMetrics, slowfsMetrics)
+
+// commonMetrics are the metrics that brownout collects for any target.
+var commonMetrics = []Metric{
 	{HostSource, HostBusyTime, Nanoseconds, Counter, FromHost, "the time in which the host's CPUs were busy, " +
 		"summed over all CPUs"},
 	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "the busy and idle time of the host's CPUs together"},
@@ -279,7 +284,10 @@ var Metrics = []Metric{
 			"is no such connection",
 	},
 	{TCPSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
+}
 
+// KVServerMetrics are the [RuntimeSource] metrics of kvserver. Other stores report some of them too.
+var KVServerMetrics = []Metric{
 	{RuntimeSource, KVClients, Count, Gauge, FromTarget, "connected clients"},
 	{RuntimeSource, KVCommands, Count, Counter, FromTarget, "commands received from clients"},
 	{RuntimeSource, KVFailures, Count, Counter, FromTarget, "commands answered with an error"},
@@ -365,7 +373,10 @@ var Metrics = []Metric{
 		"proposed and committed"},
 	{RuntimeSource, KVShardQueued, Count, Gauge, FromTarget, "the writes to one shard that are waiting to be " +
 		"proposed as a log entry"},
+}
 
+// EtcdMetrics are the additional [RuntimeSource] metrics of etcd.
+var EtcdMetrics = []Metric{
 	{RuntimeSource, EtcdCommits, Count, Counter, FromTarget, "etcd: commits to its database file, each of " +
 		"which holds a batch of writes"},
 	{RuntimeSource, EtcdCommitTime, Nanoseconds, Counter, FromTarget, "etcd: the total time that commits to " +
@@ -384,7 +395,10 @@ var Metrics = []Metric{
 	},
 	{RuntimeSource, EtcdDatabaseBytes, Bytes, Gauge, FromTarget, "etcd: database file size"},
 	{RuntimeSource, EtcdMemory, Bytes, Gauge, FromTarget, "etcd: resident memory"},
+}
 
+// RedisMetrics are the additional [RuntimeSource] metrics of Redis.
+var RedisMetrics = []Metric{
 	{RuntimeSource, RedisMemory, Bytes, Gauge, FromTarget, "Redis: allocated memory"},
 	{RuntimeSource, RedisBlockedClients, Count, Gauge, FromTarget, "Redis: blocked clients, for example in WAIT"},
 	{
@@ -407,9 +421,15 @@ var Metrics = []Metric{
 		RuntimeSource, RedisForkTime, Nanoseconds, Gauge, FromTarget,
 		"Redis: duration of the last fork, which blocks all requests",
 	},
+}
 
+// runtimeErrorMetrics count the failed attempts to read the metrics of a store.
+var runtimeErrorMetrics = []Metric{
 	{RuntimeSource, FailedSamples, Count, Counter, FromTarget, readingsFailedDoc},
+}
 
+// slowfsMetrics are the metrics of a node's disk that slowfs reports.
+var slowfsMetrics = []Metric{
 	{DiskSource, DiskOpsBeingDelayed, Count, Gauge, FromTestbed, "operations that a fault is delaying now"},
 	{DiskSource, DiskCount, Count, Counter, FromTestbed, "the number of file operations of this kind, " +
 		"including those with which brownout verifies faults"},

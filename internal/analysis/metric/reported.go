@@ -10,25 +10,23 @@ import (
 
 // A reportedMetrics describes which runtime metrics a built-in store reports.
 type reportedMetrics struct {
-	// docPrefixes selects the store's metrics from [run.Metrics] by the prefix of their descriptions, such as "etcd" in
-	// "etcd: pending proposals". The prefix "" selects the descriptions that have no prefix.
-	docPrefixes        []string
-	sharedWithKVServer []string // names of kvserver series that this store also reports
+	own                []run.Metric // the store's own rows of the table of metrics
+	sharedWithKVServer []string     // names of kvserver series that this store also reports
 }
 
 // reportedMetricsByStore maps each built-in store to the runtime metrics that it reports. Any other target is assumed
 // to be able to report any metric.
 var reportedMetricsByStore = map[string]reportedMetrics{
-	"kvserver": {docPrefixes: []string{""}},
+	"kvserver": {own: run.KVServerMetrics},
 	"nats":     {},
-	"redis":    {[]string{"Redis"}, []string{run.KVClients, run.KVCommands, run.KVFailures}},
-	"etcd": {[]string{"etcd"}, []string{
+	"redis":    {run.RedisMetrics, []string{run.KVClients, run.KVCommands, run.KVFailures}},
+	"etcd": {run.EtcdMetrics, []string{
 		run.KVTotalAllocBytes, run.KVGCCycles, run.KVGCPause, run.KVGoroutines, run.KVHeap, run.KVMemory,
 		run.KVLogBytesWritten,
 		run.KVRaftAppliedIndex, run.KVRaftCommitIndex, run.KVRaftRole, run.KVRaftTerm,
 		run.LogFsyncs, run.LogFsyncTime,
 	}},
-	"zookeeper": {[]string{"ZooKeeper", "Java"}, []string{
+	"zookeeper": {run.ZooKeeperMetrics, []string{
 		run.KVTotalAllocBytes, run.KVClients, run.KVGCCPU, run.KVGCCycles, run.KVGCPause,
 		run.KVPauseCount, run.KVPauseMax, run.KVPauseP99,
 	}},
@@ -39,13 +37,9 @@ var reportedMetricsByStore = map[string]reportedMetrics{
 func mayReportSeries(store, name string) bool {
 	r, known := reportedMetricsByStore[store]
 	return !known || name == run.FailedSamples || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
-		label, _, labelled := strings.Cut(m.Doc, ": ")
-		if !labelled {
-			label = ""
-		}
 		row, _ := run.LookupMetric(run.RuntimeSource, name) // several metrics may share the name
 		named := m == row || (m.Source == run.RuntimeSource && slices.Contains(m.Names(), name))
-		return named && (slices.Contains(r.docPrefixes, label) || slices.Contains(r.sharedWithKVServer, m.Name))
+		return named && (slices.Contains(r.own, m) || slices.Contains(r.sharedWithKVServer, m.Name))
 	})
 }
 
