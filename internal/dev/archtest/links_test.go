@@ -11,10 +11,13 @@ import (
 // Code that handles stored runs and campaigns must not use file functions that follow symbolic links.
 func TestRunFilesAreAccessedWithoutFollowingSymlinks(t *testing.T) {
 	follows := regexp.MustCompile(`\bos\.(DirFS|WriteFile|Create)\(`)
-	namedByUser := map[string]bool{"cmd/brownout/pcap_linux.go": true, "internal/campaign/suite/patterns.go": true}
+	// These files access paths that the user names, or installed programs, and no stored run.
+	exempt := map[string]bool{
+		"cmd/brownout/pcap_linux.go": true, "cmd/brownout/init_example.go": true, "internal/campaign/suite/patterns.go": true,
+	}
 	tree := os.DirFS("../../..")
 	visit := func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || namedByUser[path] {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || exempt[path] {
 			return err
 		}
 		src, err := fs.ReadFile(tree, path)
