@@ -71,7 +71,7 @@ func TestPausingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 	for kind, provider := range map[string]string{"process.pause": "sigstop", "process.kill": "signal"} {
 		_, err := bench.Source(kind, provider).Inject(t.Context(), siteN1,
 			faults.Dose{"process": "slep", "length_ns": ms})
-		if err == nil || !strings.Contains(err.Error(), `["sh" "sleep"]`) {
+		if err == nil || !strings.Contains(err.Error(), `one of "sleep", "sh"`) {
 			t.Errorf("%s of an unknown process: %v", kind, err)
 		}
 	}
