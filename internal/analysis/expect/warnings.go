@@ -17,6 +17,9 @@ func Warnings(p *plan.Plan) (warnings []string) {
 			continue
 		}
 		subject := fmt.Sprintf("%s:%d: %s", p.File, written.Line, written.Text)
+		if written.Line == 0 { // the expectation is not in the file
+			subject = "--set: " + written.Text
+		}
 		if s := e.FindShortfall(p, samplePolicy, e.Reference(), written.Text); s != nil {
 			warnings = append(warnings, s.Warning(subject, "be inconclusive"))
 		} else if s := findRateShortfall(e.Condition, p); s != nil {
