@@ -85,7 +85,7 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 				rejectedKeys: map[string]string{
 					"dist":    "dist is a field of keys: write keys: {dist: zipf 1.2}",
 					"hot":     "hot is a field of keys: write keys: {hot: 90%}",
-					"clients": "the number of clients is constant: set workload.load.clients",
+					"clients": "a load entry cannot change the clients: set workload.load.clients",
 				},
 				fields: []field{
 					{"at", true, durationSpec("the start time, counted from the end of the baseline phase",

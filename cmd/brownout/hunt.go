@@ -34,9 +34,9 @@ power loss with names: synced is repeated with the default model, to show
 whether it is only a POSIX compliance gap. Run the command again with the same
 --out to continue a hunt.
 
-Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the
-heal, 4 if a failure did not reproduce or the hunt could not continue, 0
-otherwise.`,
+Exit code: 3 if a guarantee was violated or the store hung after faults on a
+minority of its nodes, 1 if a node did not recover after other faults, 4 if a
+failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 		Example: `  sudo brownout hunt --for 30m
   sudo brownout hunt --for 5m \
     --set target.config.bug=dirty-read --set target.config.allow_bugs=true
