@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -77,8 +78,8 @@ var (
 	}
 )
 
-// TestExternalDocsExamplesCanReadExportedTables runs each example of docs/reference/files.md whose interpreter is
-// installed.
+// TestExternalDocsExamplesCanReadExportedTables runs each example of docs/reference/files.md that reads the exported
+// tables, if its interpreter is installed.
 func TestExternalDocsExamplesCanReadExportedTables(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts other programs")
@@ -94,6 +95,7 @@ func TestExternalDocsExamplesCanReadExportedTables(t *testing.T) {
 		}
 	}
 	found := codeBlockPattern.FindAllStringSubmatch(string(page), -1)
+	found = slices.DeleteFunc(found, func(m []string) bool { return !strings.Contains(m[2], "tables/") })
 	if len(found) != 3 {
 		t.Fatalf("%d examples, want 3", len(found))
 	}
