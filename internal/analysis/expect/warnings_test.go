@@ -83,3 +83,11 @@ func TestWarningsNameTheOutcomesThatThePlanDecides(t *testing.T) {
 		})
 	}
 }
+
+func TestWarningCitesTheFlagForAnExpectationFromAnOverride(t *testing.T) {
+	p := planWithThreeSecondFault()
+	p.Expect = []plan.Expectation{{Text: "p99.9(put) during f1 < 500ms"}}
+	if got := Warnings(p); len(got) != 1 || !strings.HasPrefix(got[0], "--set: p99.9(put)") {
+		t.Errorf("warnings %q, want one that begins with --set", got)
+	}
+}
