@@ -51,7 +51,7 @@ func (l keyLocation) path() string { return strings.TrimSuffix(joinPath(l.parent
 // if none of them applies.
 func (d *decoder) offerCorrections(fallback string, corrections ...correction) {
 	e := d.errs[len(d.errs)-1]
-	e.corrections, e.fallbackHint, e.Hint = corrections, fallback, fallback
+	e.corrections, e.fallbackHint, e.Hint = pointerToCorrections(corrections), fallback, fallback
 	if i := slices.IndexFunc(corrections, func(c correction) bool { return c.name != "" }); i >= 0 {
 		e.Hint = corrections[i].hint
 	}

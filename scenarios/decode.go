@@ -214,7 +214,7 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		if err := s.scalar.parse(text); err != nil {
 			p := problemAt(path, err)
 			e := d.addError(path, n.At, n.Width(), p.msg, p.hint)
-			e.suggestion, e.corrections, e.fallbackHint = p.suggestion, p.corrections, p.hint
+			e.suggestion, e.corrections, e.fallbackHint = p.suggestion, pointerToCorrections(p.corrections), p.hint
 			// Here a scalar is allowed only as a shorthand for a mapping. The user may therefore have meant this value
 			// for one of the mapping's fields.
 			if s.scalar.enum != nil {

@@ -28,11 +28,11 @@ type Error struct {
 	// may be empty, and it may span several lines.
 	Corrected string
 
-	suggestion   *suggestion  // the replacement values that Msg or Hint proposes; nil if there are none
-	corrections  []correction // edits that might remove the error, the most likely first
-	fallbackHint string       // the hint if none of the corrections works
-	shortMsg     string       // replaces Msg if a correction is shown; may be empty
-	unknownField string       // the name of the field, if Code is [UnknownField]
+	suggestion   *suggestion   // the replacement values that Msg or Hint proposes; nil if there are none
+	corrections  *[]correction // see [Error.possibleCorrections]; a pointer keeps Error comparable
+	fallbackHint string        // the hint if none of the corrections works
+	shortMsg     string        // replaces Msg if a correction is shown; may be empty
+	unknownField string        // the name of the field, if Code is [UnknownField]
 }
 
 // Values of [Error.Code].
@@ -158,3 +158,19 @@ func printableSubstring(line string, from int) string {
 
 // A TargetError reports that the system under test cannot be run. It is returned before the run has created anything.
 type TargetError = testbed.TargetError
+
+// possibleCorrections returns the edits that might remove the error, the most likely first.
+func (e *Error) possibleCorrections() []correction {
+	if e.corrections == nil {
+		return nil
+	}
+	return *e.corrections
+}
+
+// pointerToCorrections returns the value for [Error.corrections], which is nil for a nil list.
+func pointerToCorrections(list []correction) *[]correction {
+	if list == nil {
+		return nil
+	}
+	return &list
+}

@@ -100,7 +100,9 @@ func dropRepeatedLists(errs Errors) {
 
 // explainEntry sets the hints of the errors of one entry, and returns the errors that are worth reporting.
 func (v *hintVerifier) explainEntry(group Errors) (kept Errors) {
-	needsSearch := func(e *Error) bool { return e.Line > 0 || e.corrections == nil || !e.corrections[0].isRemedy }
+	needsSearch := func(e *Error) bool {
+		return e.Line > 0 || e.corrections == nil || !e.possibleCorrections()[0].isRemedy
+	}
 	if !slices.ContainsFunc(group, needsSearch) {
 		return group // The hints have been verified, and there is no entry in a file to show.
 	}

@@ -101,7 +101,7 @@ func (r *repair) obstacle() *Error {
 // other errors.
 func (r *repair) nextSteps() (out []step) {
 	for _, e := range unknownFieldsFirst(r.pending) {
-		for _, c := range append(e.suggestedCorrections(r.root), e.corrections...) {
+		for _, c := range append(e.suggestedCorrections(r.root), e.possibleCorrections()...) {
 			out = append(out, step{c, e})
 		}
 		if out != nil {

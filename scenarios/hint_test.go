@@ -194,3 +194,10 @@ func TestUnitErrorsExplainHowToWriteTheUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsCanBeComparedAndUsedAsMapKeys(t *testing.T) {
+	seen := map[Error]bool{{Msg: "unknown field"}: true}
+	if !seen[Error{Msg: "unknown field"}] || seen[Error{Msg: "other"}] {
+		t.Errorf("lookups in %v", seen)
+	}
+}

@@ -38,7 +38,8 @@ func (p problem) Error() string { return p.msg }
 func (p problem) toError() *Error {
 	return &Error{
 		Path: p.path, Msg: p.msg, Hint: p.hint,
-		suggestion: p.suggestion, corrections: p.corrections, fallbackHint: p.hint, shortMsg: p.shortMsg,
+		suggestion: p.suggestion, corrections: pointerToCorrections(p.corrections), fallbackHint: p.hint,
+		shortMsg: p.shortMsg,
 	}
 }
 
