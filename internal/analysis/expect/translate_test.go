@@ -3,6 +3,8 @@ package expect
 import (
 	"strings"
 	"testing"
+
+	"brownout/internal/analysis/metric"
 )
 
 func TestTranslateRewritesSLOsAndThresholdsOfOtherTools(t *testing.T) {
@@ -24,6 +26,33 @@ func TestTranslateRewritesSLOsAndThresholdsOfOtherTools(t *testing.T) {
 		"no data loss":                    "no acknowledged write is lost",
 		"p99 < 100ms during disk.delay":   "p99 during disk.delay < 100ms",
 		"p99 < 2x and errors in run < 1%": "p99 < 2x baseline; errors in run < 1%",
+		// Checks.
+		"Strong  Consistency": "linearizable",
+		"durable: true":       "no acknowledged write is lost",
+		// A colon states an objective, whose direction depends on the metric.
+		"throughput: 100": "throughput >= 100/s",
+		"latency: 100":    "p99 <= 100ms",
+		// Percentages, fractions and counts.
+		"availability >= 1":   "errors <= 0%",
+		"availability > 1%":   "errors < 99%",
+		"availability >= 100": "errors <= 0%",
+		"availability < 90%":  "errors > 10%",
+		"availability > 101":  "",
+		"error rate < 1":      "errors < 1%",
+		"error rate < 0.5%":   "errors < 0.5%",
+		"failures < 0.02":     "errors < 2%",
+		"error rate < 2x":     "",
+		// Subjects and limits.
+		"write availability > 99%":    "errors(put) < 1%",
+		"service p99(put) under 50ms": "service p99(put) < 50ms",
+		"95th percentile < 10":        "p95 < 10ms",
+		"latency.p95 < 10":            "p95 < 10ms",
+		"average read latency < 1.5":  "mean(get) < 1.5ms",
+		"latency median < 10":         "p50 < 10ms",
+		"throughput > 80%":            "throughput > 80% baseline",
+		"no errors && rps > 5":        "errors = 0; throughput > 5/s",
+		"requests < 5":                "",
+		"no errors and all is well":   "",
 		// A translation never drops a word that it does not know, and never changes the metric.
 		"checkout latency < 1s": "",
 		"p99 error rate < 1%":   "",
@@ -34,5 +63,16 @@ func TestTranslateRewritesSLOsAndThresholdsOfOtherTools(t *testing.T) {
 		if got := strings.Join(Translate(text, "f2", "get", "put"), "; "); got != want {
 			t.Errorf("Translate(%q) = %q, want %q", text, got, want)
 		}
+	}
+}
+
+func TestTranslateRejectsTextAboveTheSizeLimit(t *testing.T) {
+	const objective = "availability > 99%"
+	longest := objective + strings.Repeat(" ", metric.MaxTextBytes-len(objective))
+	if got := Translate(longest, "f1"); len(got) != 1 || got[0] != "errors < 1%" {
+		t.Errorf("text at the limit is translated to %q, want errors < 1%%", got)
+	}
+	if got := Translate(longest+" ", "f1"); got != nil {
+		t.Errorf("text above the limit is translated to %q, want nothing", got)
 	}
 }

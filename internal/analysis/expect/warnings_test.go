@@ -69,6 +69,22 @@ func TestWarningsNameTheOutcomesThatThePlanDecides(t *testing.T) {
 			"will fail\n  the load offers only 100/s in run\n  raise workload.load.rate, or lower the limit",
 		},
 		{"throughput below the rate", "throughput in run > 90/s", nil, ""},
+		// The fault has 36 operations on average, and nearly never more than 54, which is 18 per second.
+		{"throughput at the highest likely rate", "throughput > 18/s", func(p *plan.Plan) { p.Load.Rate = 12 }, ""},
+		{
+			"throughput above the rate in the baseline", "throughput in baseline >= 200/s", nil,
+			"will fail\n  the load offers only 100/s in baseline\n  raise workload.load.rate, or lower the limit",
+		},
+		{
+			"throughput that a draining backlog may reach", "throughput during f1 > 200/s", nil,
+			"may fail\n  the load offers only 100/s during f1\n  raise workload.load.rate, or lower the limit",
+		},
+		{"upper limit on the throughput", "throughput in run < 200/s", nil, ""},
+		{"throughput relative to the baseline", "throughput > 200x baseline", nil, ""},
+		{"throughput of a closed loop", "throughput > 200/s", func(p *plan.Plan) { p.Load.Closed = true }, ""},
+		{"lower limit on a latency", "p50 > 1s", nil, ""},
+		{"check of a guarantee", "linearizable", nil, ""},
+		{"invalid expectation", "p99.9(put) during f1 < soon", nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := planWithThreeSecondFault()

@@ -31,3 +31,42 @@ func TestPhasesAndFaultsOfAKilledRunEndAtTheLastRecordedTime(t *testing.T) {
 		assertEqual(t, "verdict", res.Verdict, run.Inconclusive)
 	}
 }
+
+func TestRunCountsAsKilledOnlyIfItsEventsEndWhileTheLoadIsRunning(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		events []run.Event
+		want   bool
+	}{
+		{"load never started", nil, false},
+		{"load still running", []run.Event{{Type: run.LoadStarted}}, true},
+		{"load ended", []run.Event{{Type: run.LoadStarted}, {Type: run.LoadEnded}}, false},
+		{"run ended during the load", []run.Event{{Type: run.LoadStarted}, {Type: run.RunEnded}}, false},
+	} {
+		rec := newBareRecord(t)
+		rec.events = tt.events
+		assertEqual(t, tt.name, rec.wasKilled(), tt.want)
+	}
+}
+
+func TestLastRecordedTimeOfAKilledRunIgnoresEstimatedTimes(t *testing.T) {
+	inFlight := func(call int64) history.Op { return opSentWhenDue(history.Put, history.Unknown, call, 9*s) }
+	planned := inFlight(6 * s)
+	planned.Node = ""
+	for _, tt := range []struct {
+		name string
+		op   history.Op
+		want int64 // the latest event is at 5 s
+	}{
+		{"return before the latest event", ackedPut(s, s, 2*s), 5 * s},
+		{"return after the latest event", ackedPut(s, s, 7*s), 7 * s},
+		{"failure after the latest event", opSentWhenDue(history.Put, history.Fail, s, 7*s), 7 * s},
+		{"operation in flight since before the latest event", inFlight(4 * s), 5 * s},
+		{"operation in flight since after the latest event", inFlight(6 * s), 6 * s},
+		{"planned write that may have been sent", planned, 5 * s},
+	} {
+		rec := newBareRecord(t, tt.op)
+		rec.events = []run.Event{{T: 5 * s}, {T: 3 * s}}
+		assertEqual(t, tt.name, rec.lastRecordedTime(), tt.want)
+	}
+}
