@@ -123,8 +123,8 @@ func (t translator) candidates(text string) (out []string) {
 	case name == availability:
 		comparison = strings.NewReplacer("<", ">", ">", "<").Replace(comparison)
 		limits = []string{formatPercent(100 - percent)}
-	case name == metric.Errors && isPercent && (strings.Contains(subject, "rat") || strings.Contains(limit, ".")):
-		if limit == "1" { // An error rate below 100% would be no objective.
+	case name == metric.Errors && isPercent && (rateWordPattern().MatchString(subject) || strings.Contains(limit, ".")):
+		if percent == 100 && !strings.HasSuffix(limit, "%") { // An error rate below 100% would be no objective.
 			percent = 1
 		}
 		limits = []string{formatPercent(percent)}
@@ -140,6 +140,9 @@ func (t translator) candidates(text string) (out []string) {
 	}
 	return out
 }
+
+// rateWordPattern matches a word that makes a count a rate, as in "error_rate". It does not match in "operations".
+var rateWordPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|[^a-z])rat(e|io)`) })
 
 // translateSubject returns the name of the metric that a phrase such as "p99 write latency" means, and the query for
 // it. The query is "" if the phrase has an unknown word.
@@ -161,6 +164,8 @@ func (t translator) translateSubject(subject string) (name, query string) {
 			best = min(best, row)
 		case digits != nil:
 			percentile = "p" + digits[1] + digits[2]
+		case ops != nil && op != "" && op != "("+ops[0]+")":
+			return "", "" // a query has only one kind of operation
 		case ops != nil:
 			op = "(" + ops[0] + ")"
 		case !slices.Contains(fillerWords, word):

@@ -33,15 +33,17 @@ func TestTranslateRewritesSLOsAndThresholdsOfOtherTools(t *testing.T) {
 		"throughput: 100": "throughput >= 100/s",
 		"latency: 100":    "p99 <= 100ms",
 		// Percentages, fractions and counts.
-		"availability >= 1":   "errors <= 0%",
-		"availability > 1%":   "errors < 99%",
-		"availability >= 100": "errors <= 0%",
-		"availability < 90%":  "errors > 10%",
-		"availability > 101":  "",
-		"error rate < 1":      "errors < 1%",
-		"error rate < 0.5%":   "errors < 0.5%",
-		"failures < 0.02":     "errors < 2%",
-		"error rate < 2x":     "",
+		"availability >= 1":     "errors <= 0%",
+		"availability > 1%":     "errors < 99%",
+		"availability >= 100":   "errors <= 0%",
+		"availability < 90%":    "errors > 10%",
+		"availability > 101":    "",
+		"error rate < 1.0":      "errors < 1%",
+		"failed operations < 5": "errors < 5",
+		"error rate < 1":        "errors < 1%",
+		"error rate < 0.5%":     "errors < 0.5%",
+		"failures < 0.02":       "errors < 2%",
+		"error rate < 2x":       "",
 		// Subjects and limits.
 		"write availability > 99%":    "errors(put) < 1%",
 		"service p99(put) under 50ms": "service p99(put) < 50ms",
@@ -74,5 +76,11 @@ func TestTranslateRejectsTextAboveTheSizeLimit(t *testing.T) {
 	}
 	if got := Translate(longest+" ", "f1"); got != nil {
 		t.Errorf("text above the limit is translated to %q, want nothing", got)
+	}
+}
+
+func TestPhraseWithTwoKindsOfOperationIsNotTranslated(t *testing.T) {
+	if got := Translate("read write latency < 5ms", "f1"); len(got) != 0 {
+		t.Errorf("got %q, want no translation", got)
 	}
 }
