@@ -56,6 +56,19 @@ func (s *lockService) Do(_ context.Context, req history.Request, _ time.Duration
 	return op, history.Reply{Data: reply}
 }
 
+// A holderSession is the session of one holder. Its requests reach the store at times that no other holder uses, so
+// that their order does not depend on Go's scheduler.
+type holderSession struct {
+	*lockService
+	index int
+}
+
+func (h holderSession) Do(ctx context.Context, req history.Request, d time.Duration) (history.Op, history.Reply) {
+	const round = 100 * time.Nanosecond // has one nanosecond for each holder
+	time.Sleep(round - h.Now()%round + time.Duration(h.index))
+	return h.lockService.Do(ctx, req, d)
+}
+
 // currentHolder returns the name of the lease that holds the lock, or "" if the lock is free. It simulates one restart
 // of the store after 4 s.
 func (s *lockService) currentHolder(key string) string {
@@ -148,8 +161,8 @@ func runHoldersAndCheck(t *testing.T, defect string, runSeed uint64) []checker.F
 	s := &lockService{defect: defect, startTime: time.Now(), locks: map[string]leaseGrant{}}
 	load := plan.Load{Keys: int(leaseWorkload.Keys), Settings: leaseWorkload.WithDefaults(nil)}
 	var running sync.WaitGroup
-	for _, actor := range newLeaseActors(load, runSeed) {
-		running.Go(func() { actor(ctx, s) })
+	for i, actor := range newLeaseActors(load, runSeed) {
+		running.Go(func() { actor(ctx, holderSession{s, i}) })
 	}
 	running.Wait()
 	c := lease.New(lease.Options{Monitored: true})
