@@ -388,12 +388,9 @@ func (c *leaseChecker) checkLateEnd(k *lockLog, l *lease, gone *lockObservation)
 	}
 	reportRevival := func(end checker.Step) {
 		c.expiryCheck.Add("lease came back", func() (string, []checker.Step) {
-			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key,
-				quantity.TimeOffset(seen.Sent),
-				quantity.TimeOffset(end.At)), []checker.Step{
-				l.firstObservation.conflictStep(), end,
-				seen.conflictStep(),
-			}
+			text := fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key,
+				quantity.TimeOffset(seen.Sent), quantity.TimeOffset(end.At))
+			return text, []checker.Step{l.firstObservation.conflictStep(), end, seen.conflictStep()}
 		})
 	}
 	// A renewal with an unknown outcome may arrive at any time, and restart the TTL once.
