@@ -34,7 +34,7 @@ func copyComposeExample(t *testing.T, files map[string]string) (dir string) {
 		entries = append(entries, imagetest.File(name, content))
 	}
 	saved := imagetest.Save(imagetest.Image{
-		Name: "etcd:v3.6.0", Config: v1.Config{User: "1001"},
+		Name: "etcd:local", Config: v1.Config{User: "1001"},
 		Layers: [][]byte{imagetest.Tar(entries...)},
 	})
 	if err := os.WriteFile(filepath.Join(dir, "images.tar"), saved, 0o644); err != nil {
@@ -126,19 +126,19 @@ func TestInitGeneratesValidScenarioFromComposeFile(t *testing.T) {
 	}
 	stdout, _, _ = brownoutWithImageCache(t, dir, "init", "other.yaml", "--compose", "compose.yaml", "--images",
 		"absent.tar")
-	if !strings.Contains(stdout, "docker save -o absent.tar etcd:v3.6.0") {
+	if !strings.Contains(stdout, "docker save -o absent.tar etcd:local") {
 		t.Errorf("init without images prints:\n%s", stdout)
 	}
 }
 
 func TestInitFromComposeFileDetectsDatabasePorts(t *testing.T) {
 	t.Parallel()
-	const service = `{image: "etcd:v3.6.0", command: `
+	const service = `{image: "etcd:local", command: `
 	for _, c := range [][2]string{
 		{`db: ` + service + `redis-server --port 7001}`, "port 7001"},
 		{`db: ` + service + `mysqld}`, "port 3306"},
 		{`db: ` + service + `postgres, environment: {POSTGRES_PASSWORD: example}}`, "port 5432"},
-		{`db: ` + service + `mongod}, web: {image: "etcd:v3.6.0", command: nginx, ports: [80]}`, "port 27017"},
+		{`db: ` + service + `mongod}, web: {image: "etcd:local", command: nginx, ports: [80]}`, "port 27017"},
 	} {
 		dir := copyComposeExample(t, nil)
 		for name, text := range map[string]string{

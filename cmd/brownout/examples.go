@@ -52,9 +52,9 @@ var examples = []example{
 	},
 	{
 		name: "compose", summary: "An application from a compose file: three etcd members and a proxy",
-		scenario: "examples/compose/scenario.yaml", files: []string{"compose.yaml", "Dockerfile"},
-		debian:  []string{"docker.io"},
-		prepare: []string{"sudo docker build -t etcd:v3.6.0 .", "sudo docker save etcd:v3.6.0 > images.tar"},
+		scenario: "examples/compose/scenario.yaml", files: []string{"compose.yaml", "build-image.sh"},
+		debian:  []string{"etcd-server"},
+		prepare: []string{"sh build-image.sh"},
 	},
 	{
 		name: "load-tool", summary: "A load tool, pgbench, loads PostgreSQL while replication is slow",

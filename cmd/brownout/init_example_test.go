@@ -23,7 +23,7 @@ var (
 func TestInitWritesEveryExampleWithTheFilesThatItUses(t *testing.T) {
 	// These stand in for the files that the examples' build commands create.
 	image := imagetest.Image{
-		Name: "etcd:v3.6.0", Layers: [][]byte{imagetest.Tar(imagetest.File("usr/local/bin/etcd", nil))},
+		Name: "etcd:local", Layers: [][]byte{imagetest.Tar(imagetest.File("usr/local/bin/etcd", nil))},
 	}
 	built := map[string]map[string][]byte{"compose": {"images.tar": imagetest.Save(image)}, "mystore": {"store": nil}}
 	for _, e := range examples {

@@ -1,6 +1,6 @@
 # Three etcd members and a gRPC proxy. The file has nothing that is specific to brownout.
 x-member: &member
-  image: etcd:${ETCD_VERSION:-v3.6.0}
+  image: etcd:local
   command: etcd --data-dir /var/lib/etcd
   restart: unless-stopped
   deploy:
@@ -38,7 +38,7 @@ services:
       ETCD_INITIAL_ADVERTISE_PEER_URLS: http://etcd3:2380
     volumes: [data3:/var/lib/etcd]
   proxy:
-    image: etcd:${ETCD_VERSION:-v3.6.0}
+    image: etcd:local
     command: etcd grpc-proxy start --endpoints etcd1:2379,etcd2:2379,etcd3:2379 --listen-addr 0.0.0.0:2379
     ports: ["2379:2379"]
     depends_on: [etcd1, etcd2, etcd3]

@@ -1,3 +1,5 @@
+# Debian: apt install etcd-server. Before the first run, create images.tar with: sh build-image.sh
+# For another build: sh build-image.sh DIR/bin/etcd
 version: 1
 name: compose-etcd
 target: {kind: compose, file: ./compose.yaml, images: [./images.tar], port: 2379, client: etcd}

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/target/compose/image/imagetest"
-	"brownout/internal/target/program"
 	"brownout/scenarios"
 )
 
@@ -27,7 +25,7 @@ func prepareExample(t *testing.T, e example, b installation) string {
 	file := filepath.Join(dir, filepath.Base(e.file))
 	switch filepath.Dir(e.file) {
 	case "examples/compose":
-		saveEtcdImage(t, b, dir)
+		buildEtcdImage(t, b, dir)
 	case "examples/mystore":
 		buildExampleStore(t, dir)
 	case "sweep":
@@ -45,23 +43,17 @@ func buildExampleStore(t *testing.T, dir string) {
 	}
 }
 
-// saveEtcdImage does the work of "docker save": it packs the installed etcd into an image with the name that
-// compose.yaml uses.
-func saveEtcdImage(t *testing.T, b installation, dir string) {
+// buildEtcdImage runs the compose example's script, which packs the installed etcd into images.tar.
+func buildEtcdImage(t *testing.T, b installation, dir string) {
 	binary := filepath.Join(b.dir, "etcd")
 	if b.source == builtFromSource {
 		binary += "-" + b.version
 	}
-	libraries, err := program.InspectBinary(binary)
-	if err != nil {
-		t.Fatal(err)
+	cmd := exec.CommandContext(t.Context(), "sh", "build-image.sh", binary)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build the image: %v\n%s", err, out)
 	}
-	entries := []imagetest.Entry{imagetest.File("usr/local/bin/etcd", readFile(t, binary))}
-	for _, library := range libraries {
-		entries = append(entries, imagetest.File(library, readFile(t, library)))
-	}
-	image := imagetest.Image{Name: "etcd:v3.6.0", Layers: [][]byte{imagetest.Tar(entries...)}}
-	writeFile(t, filepath.Join(dir, "images.tar"), imagetest.Save(image))
 }
 
 // shrinkSweep writes a smaller version of the parameter sweep in file, and returns its path. That version runs only the
