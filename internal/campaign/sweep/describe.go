@@ -128,8 +128,8 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 		fmt.Fprintf(&b, "%s: %s\n", f.Path, escape.SingleLine(strings.Join(f.Shown(), ", ")))
 	}
 	s := d.Sweep
-	fmt.Fprintf(&b, "%d settings and %d fault-free controls in each block; each runs %s times",
-		len(d.settings), len(d.controls), d.Repeats())
+	fmt.Fprintf(&b, "%s and %s in each block; each runs %s times", quantity.Plural(len(d.settings), "setting"),
+		quantity.Plural(len(d.controls), "fault-free control"), d.Repeats())
 	if d.TargetPrecision > 0 {
 		fmt.Fprintf(&b, ", until the confidence interval of %s is within ±%s", d.Metric,
 			quantity.Percent(d.TargetPrecision*100))

@@ -73,7 +73,7 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 	}
 	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ",
 		100*maxForeignCPU)
-	b.WriteString(describeMetric(d, trials))
+	b.WriteString(describeMetrics(d, trials))
 	summary := "geometric means with 95 % confidence intervals (Student's t on logarithms"
 	if d.Metric.IsOutcome() || d.Metric.Name == metric.LeaderChanges {
 		summary = "arithmetic means with their range (lowest to highest trial"
@@ -104,7 +104,7 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 	}
 	for _, z := range r.Zones {
 		if z.Outliers > 0 {
-			fmt.Fprintf(&b, "For “%s”, a Hampel filter excluded %d of %d trials. ",
+			fmt.Fprintf(&b, "For the threshold of “%s” only, a Hampel filter excluded %d of %d trials. ",
 				strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
 		}
 	}

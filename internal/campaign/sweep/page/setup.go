@@ -115,16 +115,29 @@ func describeOrder(d *sweep.Design, trials []sweep.Trial) string {
 	return "Trials ran in randomized blocks" + controls + ", " + clusters + ". " + seeds
 }
 
-// describeMetric returns a sentence on what each trial contributes to the main metric, followed by a space.
-func describeMetric(d *sweep.Design, trials []sweep.Trial) string {
-	metric := d.Metric
-	period := ""
+// describeMetrics returns sentences on what each trial contributes to the main metric and to each limit, each followed
+// by a space.
+func describeMetrics(d *sweep.Design, trials []sweep.Trial) string {
 	hasFaultPhase := slices.ContainsFunc(trials, func(t sweep.Trial) bool { return phaseOf(t, "fault").Name != "" })
+	sentences := "Each trial gave one value of the main metric: " + defineMetric(d.Metric, hasFaultPhase) + ". "
+	for _, limit := range d.Limits {
+		definition := "the main metric"
+		if limit.Metric != d.Metric {
+			definition = defineMetric(limit.Metric, hasFaultPhase)
+		}
+		sentences += fmt.Sprintf("The limit “%s” refers to %s. ", limit.Text, definition)
+	}
+	return sentences
+}
+
+// defineMetric returns a noun phrase for a metric, with the phase in which it is measured and its reference.
+func defineMetric(metric sweep.Metric, hasFaultPhase bool) string {
+	definition := "the " + metric.Title()
 	if hasFaultPhase && metric.Period.String() == "" && !metric.CountsFromHeal() {
-		period = " in the fault phase"
+		definition += " in the fault phase"
 	}
 	if metric.Relative {
-		period += ", divided by its value in the " + metric.Reference() + " phase"
+		definition += ", divided by its value in the " + metric.Reference() + " phase"
 	}
-	return "Each trial gave one value: the " + metric.Title() + period + ". "
+	return definition
 }
