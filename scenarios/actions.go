@@ -44,8 +44,8 @@ func actionsSpec(t *Timeline) *spec {
 func commandFields(kind string, inTargetActions bool, commands func() *plan.Commands) (fields []field) {
 	run := scriptSpec("the command to run inside the node", "mystore-cli compact",
 		func() *[]string { return &commands().Run })
-	verify := scriptSpec("a command that exits with code 0 once the action has taken effect. brownout repeats "+
-		"it until it does",
+	verify := scriptSpec("a command that exits with code 0 once the action has taken effect. brownout repeats it "+
+		"until it does, or until the action times out",
 		"test -s /data/backup", func() *[]string { return &commands().Verify })
 	node := commandSpec("exec, compose: new command line of the node", "./mystore-v2 --data {data}",
 		func() *[]string { return &commands().Node })

@@ -127,7 +127,8 @@ func scenarioSpec(s *Scenario) *spec {
 			{"timeline", true, timelineSpec(&s.Timeline, &s.Workload)},
 			{"expect", false, &spec{
 				doc: "the expectations, which are conditions that the run must meet to pass, such as `errors < " +
-					"1%`. brownout checks linearizability and durability even if you do not list them",
+					"1%`. brownout checks the workload's correctness properties, such as linearizability and " +
+					"durability for the `kv` workload, even if you do not list them",
 				maxItems: maxExpectations, itemSpec: func(int) *spec {
 					s.Expect = append(s.Expect, Expectation{})
 					e := &s.Expect[len(s.Expect)-1]
@@ -190,8 +191,9 @@ func workloadSpec(w *Workload) *spec {
 	load := &spec{doc: "how fast the clients send requests. By default, they send at a set rate with random " +
 		"(Poisson) gaps, however slowly the store replies. This is called an open loop. Write `load: closed` " +
 		"to make each client wait for its reply instead", fields: []field{
-		{"rate", false, parsedSpec("the number of operations per second, for all clients together (default "+
-			"500/s). With a value such as `50% of max`, brownout first measures the store's maximum throughput",
+		{"rate", false, parsedSpec("the number of operations per second, for all clients together. The default "+
+			"is 500/s for the `kv` workload, 100/s for `lease` and `http`, and 200/s for the others. With a "+
+			"value such as `50% of max`, brownout first measures the store's maximum throughput",
 			"2000/s",
 			ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
 				r, err := quantity.ParseRate(t)
@@ -202,8 +204,10 @@ func workloadSpec(w *Workload) *spec {
 				}
 				return r, err
 			})},
-		{"clients", false, intSpec("the number of client connections (default 16). With a set `rate`, brownout "+
-			"adds more when all are busy. With `closed`, this is the number of requests in flight", "16",
+		{"clients", false, intSpec("the number of clients, each of which has one request in flight at a time. A "+
+			"number that you set is fixed. By default, a closed loop has 16 clients. An open loop starts with at "+
+			"least 16, and adds more when all are busy: up to 256 for kvserver, etcd, NATS and the Redis "+
+			"protocol, and up to 48 otherwise", "16",
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
 		{"closed", false, boolSpec("if true, each client waits for a reply before it sends its next request, "+
 			"instead of sending at a set rate",
@@ -245,7 +249,9 @@ func workloadSpec(w *Workload) *spec {
 				"checks (default "+catalog.Default+")", catalog.Default, &w.Kind,
 				catalog.Names()...)},
 			{"keys", false, &spec{doc: "the keys that the clients read and write", fields: []field{
-				{"count", false, keyCountSpec("the number of different keys (default 100)", "1000", &w.Keys.Count)},
+				{"count", false, keyCountSpec("the number of different keys, or of queues or streams in those "+
+					"workloads. The default is 100, but 4 in the `lease` and `txn` workloads, and 2 in `queue` "+
+					"and `stream`", "1000", &w.Keys.Count)},
 				{"dist", false, keyDistributionSpec(&w.Keys)},
 				{"hot", false, hotKeySpec(&w.Keys)},
 				{"preload", false, boolSpec("if true, brownout writes every key once before the warm-up phase",
@@ -258,9 +264,10 @@ func workloadSpec(w *Workload) *spec {
 			{"mix", false, mix},
 			{"load", false, load},
 			{"endpoints", false, withLowerCasing(textSpec(
-				"the nodes to which the clients send requests. `leader`, the default, sends them to the leader. "+
-					"`any` spreads the clients over all nodes, `round_robin` changes the node with each request, "+
-					"and `nearest` uses the node with the fastest handshake. You can also name a node or group, or "+
+				"the nodes to which the clients send requests. `leader` sends them to the leader. It is the "+
+					"default, except that the `http` workload uses `any` if the target has no `leader`. `any` "+
+					"spreads the clients over all nodes, `round_robin` changes the node with each request, and "+
+					"`nearest` uses the node with the fastest handshake. You can also name a node or group, or "+
 					"write `client` to let your client program choose",
 				"leader", &w.Endpoints))},
 			{"timeout", false, parsedSpec("how long a client waits for the reply to an operation (default 1s)",
@@ -272,8 +279,8 @@ func workloadSpec(w *Workload) *spec {
 					}
 					return v, err
 				})},
-			{"retries", false, intSpec("how often a client retries an operation that failed or timed out (default "+
-				"0). Each retry is recorded as an operation of its own",
+			{"retries", false, intSpec("how many times a client retries an operation that failed or timed out "+
+				"(default 0, at most 10). Each retry is recorded as an operation of its own",
 				"3",
 				"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
 			{"backoff", false, parsedSpec("the time that a client waits before its first retry. It doubles with "+
@@ -431,10 +438,10 @@ func boolSpec(doc string, set func(bool)) *spec {
 func timelineSpec(t *Timeline, w *Workload) *spec {
 	return &spec{doc: "what happens when: the length of each phase of the run, and the faults, actions, fixes " +
 		"and changes of load. Their start times (`at`) count from the end of the baseline phase", fields: []field{
-		{"warmup", false, durationSpec("the length of the warm-up, the first phase of the load. Its "+
-			"measurements are left out of comparisons", "2s", &t.Warmup)},
-		{"baseline", false, durationSpec("the length of the baseline, the phase without faults that later "+
-			"phases are compared with", "6s",
+		{"warmup", false, durationSpec("the length of the warm-up, the first phase of the load. Its measurements "+
+			"are left out of comparisons. By default, there is no warm-up", "2s", &t.Warmup)},
+		{"baseline", false, durationSpec("the length of the baseline, the phase without faults that later phases "+
+			"are compared with. By default, there is no baseline", "6s",
 			&t.Baseline)},
 		{"faults", false, &spec{
 			doc:      "the faults to inject, each with its time, kind and parameters",
@@ -455,6 +462,6 @@ func timelineSpec(t *Timeline, w *Workload) *spec {
 		}},
 		{"repeat", false, repeatSpec(&t.Repeat)},
 		{"recovery", false, durationSpec("the length of the recovery phase, in which the load continues after "+
-			"the last fault has ended", "6s", &t.Recovery)},
+			"the last fault has ended. By default, there is no recovery phase", "6s", &t.Recovery)},
 	}}
 }

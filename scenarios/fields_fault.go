@@ -16,7 +16,8 @@ import (
 func faultSpec(fault *Fault) *spec {
 	sp := &spec{doc: "one fault", oneOfNoun: "fault", rejectedKeys: map[string]string{}, fields: []field{
 		{"at", true, durationSpec("the time at which the fault starts, counted from the end of the baseline "+
-			"phase (default 0s). If the fault has `when`, brownout begins to watch for the event at this time",
+			"phase. It is required unless the fault has `when`. With `when`, brownout begins to watch for the "+
+			"event at this time (default 0s)",
 			"5s", &fault.At)},
 		{"when", false, triggerSpec(&fault.When)},
 		{"for", false, durationSpec("how long the fault lasts", "10s", &fault.For)},

@@ -37,8 +37,8 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 		after = strings.Fields(strings.ReplaceAll(t, ",", " "))
 		return nil
 	}}
-	config := stringMapSpec("the store's settings for this group's nodes, which replace those in "+
-		"`target.config`", func() *map[string]string { return &g.Config })
+	config := stringMapSpec("the store's settings for this group's nodes. Each one overrides the setting of the "+
+		"same name in `target.config`", func() *map[string]string { return &g.Config })
 	sp := &spec{
 		doc: "a group of nodes",
 		fields: append([]field{
@@ -58,8 +58,9 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 			{"config", false, config},
 			{"restart", false, restartSpec("the restart policy of this group's nodes, which replaces "+
 				"`target.restart`", &g.Restart)},
-			{"resources", false, resourceLimitsSpec("the resource limits of this group's nodes, which replace "+
-				"those in `target.resources`", &groupTarget.Resources, plan.AllNodes)},
+			{"resources", false, resourceLimitsSpec("the resource limits of this group's nodes. Each one "+
+				"overrides the same limit in `target.resources`, whose other limits still "+
+				"apply", &groupTarget.Resources, plan.AllNodes)},
 			{"metrics", false, metricsSpec("the Prometheus endpoint of this group's nodes. A group of replicas "+
 				"uses `target.metrics` by default",
 				&g.Metrics)},

@@ -155,8 +155,8 @@ func readinessProbeSpec(probe func() *plan.Question) *spec {
 func leaderProbeSpec(probe func() *plan.Question) *spec {
 	sp := probeSpec("with `kind: exec`, how brownout finds the leader. If the leader never changes, name its "+
 		"node or group. Otherwise give a probe, which is an HTTP request or a command that brownout runs for "+
-		"each node. The leader must answer with a word such as `leader`, `primary` or `true`, or the nodes "+
-		"must answer with the leader's name or address", probe)
+		"each node. A node counts as the leader if it answers with a word such as `leader`, `primary` or `true`. "+
+		"Alternatively, the nodes can answer with the name or address of the current leader", probe)
 	sp.scalar = lazyTextSpec("", "n1", func() *string { return &probe().Node }).scalar
 	sp.scalar.separators = []string{","}
 	return sp

@@ -32,13 +32,14 @@ func restartSpec(doc string, v **plan.Restart) *spec {
 			return nil
 		},
 	}
-	delay := timeoutSpec("the time to wait before each restart. By default, it begins at 100ms and doubles "+
-		"with each restart", &r.Delay)
+	delay := timeoutSpec("the time to wait before each restart. By default, it begins at 100ms and doubles with "+
+		"each restart in a row, up to 1m", &r.Delay)
 	delay.scalar.example = "1s"
 	return &spec{doc: doc, scalar: policy, beforeDecode: func(*yamldoc.Node) { *v = r }, fields: []field{
 		{"policy", false, &spec{
-			doc: "when to restart the node. `on-failure`, the default, restarts it unless " +
-				"it exited with code 0. `always` restarts it after any exit, and `never` leaves it down",
+			doc: "when to restart the node. `on-failure` restarts it unless it exited with code 0, and applies " +
+				"if you write `restart` as a mapping without `policy`. `always` restarts it after any exit, and " +
+				"`never` leaves it down",
 			scalar: policy,
 		}},
 		{"delay", false, delay},

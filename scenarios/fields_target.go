@@ -22,8 +22,8 @@ func targetSpec(t *Target) *spec {
 	config := &spec{doc: "the settings of a built-in store, such as its timeouts. Each store has its own " +
 		"settings", fields: allTargetSettings(configSettings, store)}
 	downstream := &spec{
-		doc: "adds a cache behind the store. The leader copies each write to this cache before it replies to " +
-			"the client. Write `downstream: {}` to use the default settings",
+		doc: "adds a cache behind the store. The leader copies each write to this cache, by default before it " +
+			"replies to the client. Write `downstream: {}` to use the default settings",
 		beforeDecode: func(*yamldoc.Node) { t.Downstream = map[string]string{} },
 		fields:       allTargetSettings(cacheSettings, storeCache),
 	}

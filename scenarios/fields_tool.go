@@ -71,8 +71,8 @@ func loadToolFields(w *Workload) []field {
 func checksSpec(checks *[]plan.Check) *spec {
 	return &spec{
 		doc: "your own commands that check the system after the recovery phase. The run fails if one of them " +
-			"exits with a code other than 0. The run is inconclusive if a command times out or cannot be started " +
-			"(codes 126 and 127)", maxItems: maxChecks,
+			"exits with a code other than 0. If a command times out or cannot be started (exit codes 126 and " +
+			"127), the run is inconclusive instead", maxItems: maxChecks,
 		itemSpec: func(int) *spec {
 			*checks = append(*checks, plan.Check{})
 			c := &(*checks)[len(*checks)-1]

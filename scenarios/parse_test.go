@@ -309,7 +309,7 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 		"50ms", "maximum of 10ms, the quota of one period", "",
 	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 10%, burst: 5ms, " +
-		"provider: freezer2}", "5ms", "a freezer cannot accumulate", "no burst"},
+		"provider: freezer2}", "5ms", "does not save unused CPU time", "no burst"},
 	{
 		"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.rate: {on: leader, limit: 1MiB/s, provider: io.max}",
 		"io.max", "separate read and write limits", "op: read",

@@ -31,7 +31,8 @@ type Repeat struct {
 // repeatSpec returns the spec that decodes timeline.repeat. *repeat stays nil if the file lacks that field.
 func repeatSpec(repeat **Repeat) *spec {
 	r := &Repeat{}
-	length := durationSpec("the total time for which the timeline is repeated", "2h", &r.For)
+	length := durationSpec("the total time for which the timeline is repeated. A repetition starts only if it "+
+		"can end within this time", "2h", &r.For)
 	return &spec{
 		doc: "repeats the timeline's faults, changes of load and actions, as in a soak test. `repeat: 1h` is " +
 			"short for `repeat: {for: 1h}`",
@@ -39,7 +40,8 @@ func repeatSpec(repeat **Repeat) *spec {
 			{"for", true, length},
 			{"every", false, spreadSpec("the time from the start of one repetition to the start of the next. A "+
 				"value such as `1m ± 20s` varies it at random. By default, it is the time until the last entry "+
-				"has ended, plus the length of `recovery`", "1m", func(s quantity.Spread) error {
+				"has ended, plus the length of `recovery`, or plus 5s if there is no recovery "+
+				"phase", "1m", func(s quantity.Spread) error {
 				r.Every, r.Spread = s.Mean, s.Dev
 				return nil
 			})},

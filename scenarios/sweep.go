@@ -260,23 +260,27 @@ func sweepSpec(s *Sweep) *spec {
 			specForKey:   func(string) *spec { return value }, itemSpec: func(int) *spec { return value },
 			maxItems: maxFactorValues,
 		}},
-		{"until", false, expression("a metric and the precision that you need, such as `p50(put) ±5%`. "+
-			"brownout repeats each combination of values until the metric's confidence interval is that narrow",
+		{"until", false, expression("a metric and the precision that you need, such as `p50(put) ±5%`. brownout "+
+			"repeats each combination of values until the metric's 95% confidence interval is that narrow, but "+
+			"not more often than the maximum of `repeats`",
 			"p50(put) ±5%",
 			&s.Until)},
-		{"repeats", false, &spec{doc: "how often each combination of values is run. Give a number, or a range " +
-			"such as `3 to 10` (the default)", scalar: &scalarSpec{
+		{"repeats", false, &spec{doc: "how many times each combination of values is run. Give a number, or a " +
+			"range such as `3 to 10` (the default). brownout goes beyond the minimum of a range only if `until` " +
+			"or `search` needs more runs", scalar: &scalarSpec{
 			example: "3 to 10", isNumber: true, minValue: 1, maxValue: maxSweepRepeats, pattern: repeatsPattern,
 			set: func(t string) (err error) {
 				s.Repeats, err = parseRepeats(t)
 				return err
 			},
 		}}},
-		{"retries", false, intSpec("how often brownout tries a run again if it was inconclusive (default 2)", "2",
+		{"retries", false, intSpec("how many invalid runs, such as inconclusive ones, brownout repeats for each "+
+			"combination of values (default 2)", "2",
 			"%d retries", 0, maxSweepRepeats, func(v int) { s.Retries = v })},
 		{"limits", false, &spec{doc: "conditions that are written like expectations, such as `throughput < 90% " +
-			"of baseline`. For each one, the sweep reports the value of the varied field at which the " +
-			"threshold is crossed", maxItems: maxExpectations, itemSpec: func(int) *spec {
+			"of baseline`. For each one, the sweep reports the value of the varied field at which the condition " +
+			"becomes true, if that happens within the tested " +
+			"range", maxItems: maxExpectations, itemSpec: func(int) *spec {
 			s.Limits = append(s.Limits, Words{})
 			return expression("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
 		}}},
@@ -284,8 +288,8 @@ func sweepSpec(s *Sweep) *spec {
 			"each threshold in `limits` more precisely", func(v bool) { s.Search = v })},
 		{"stairs", false, durationSpec("how long each value of `workload.load.rate` is held. With this field, "+
 			"brownout tries all rates in one run, first in rising and then in falling order", "5s", &s.Stairs)},
-		{"standing", false, boolSpec("whether the trials run one after another on the same cluster. By "+
-			"default, each trial starts a new cluster",
+		{"standing", false, boolSpec("whether several trials run one after another on the same cluster. A trial "+
+			"is one measurement of one combination of values. By default, each trial starts a new cluster",
 			func(v bool) { s.Standing = v })},
 		{"rest", false, durationSpec("the time without faults between two trials that run on the same cluster "+
 			"(see `standing`)", "1s", &s.Rest)},

@@ -47,22 +47,26 @@ func triggerSpec(when **plan.Trigger) *spec {
 			{"file", false, textSpec("a pattern for the name of the file whose operation is the event, such as "+
 				"`*.snap`. A pattern with a slash is matched against the path in the data directory",
 				`"*.snap"`, &t.File)},
-			{"previous", false, textSpec("counts a file operation only if this operation came directly before "+
-				"it on the same file. `none` selects the first operation on the file since the node started",
+			{"previous", false, textSpec("the operation that must come directly before the event on the same "+
+				"file. For example, `op: fsync` with `previous: write` waits for an fsync that follows a write. "+
+				"With `none`, the event must be the first operation on the file since the node started",
 				"write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoPreviousOp)...)},
-			{"hold", false, textSpec("when brownout blocks the file operation in order to inject the fault: "+
-				"`before` the operation takes effect (the default), or `after`", plan.HoldAfter, &t.Hold,
+			{"hold", false, textSpec("the point at which brownout blocks the file operation while it injects the "+
+				"fault. With `before`, the default, the operation has not taken effect yet. With `after`, it has "+
+				"taken effect, but the call has not returned to the program", plan.HoldAfter, &t.Hold,
 				plan.HoldBefore, plan.HoldAfter)},
 			{"log", false, textSpec("text or a regular expression. The event occurs when the node prints a "+
 				"matching line to stdout or stderr", `"sending snapshot"`,
 				&t.Log)},
-			{"function", false, textSpec("the function whose call is the event. The end of its name is enough",
+			{"function", false, textSpec("the function of the node's program whose call is the event. The end of "+
+				"its full name is enough, as in `backend.defragdb`",
 				"backend.defragdb", &t.Function)},
 			{"nth", false, intSpec("how many times the event must occur on one node before the fault is "+
 				"injected (default 1)", "2", "nth %d", 1, 1<<30,
 				func(n int) { t.Nth = n })},
-			{"after", false, textSpec("the id of an earlier fault, such as `f1`. brownout watches for the "+
-				"event only after that fault has been injected", "f1",
+			{"after", false, textSpec("the id of an earlier fault: `f1` for the first fault in the list, `f2` "+
+				"for the second, and so on. brownout watches for the event only after that fault has been "+
+				"injected", "f1",
 				&t.After)},
 			{"within", false, timeoutSpec("how long brownout watches for the event, counted from `at`. By "+
 				"default, it watches until 30s after the last entry of the timeline starts", &t.Within)},

@@ -48,16 +48,17 @@ var ActionKinds = []FixKind{
 		Example:   "{on: leader, to: n2}", DefaultSelector: "leader", Params: []Param{
 			{
 				Name: "to", Type: Selector,
-				Doc: "the node that becomes the leader. If you select several nodes, the first available one is " +
-					"taken, but `minority` and `majority` are not allowed. By default, it is the follower with the " +
-					"most complete log",
+				Doc: "the node that becomes the leader. If you select several nodes, brownout takes the first " +
+					"one that responds. The selectors `minority` and `majority` are not allowed here. By " +
+					"default, an up-to-date follower becomes the leader",
 			},
 		},
 	},
 	{
 		Name: NodeRestart,
 		Doc: "restart nodes gracefully, one at a time, optionally with other settings or another version. " +
-			"Leaders go last, and first hand over their leadership",
+			"Leaders are restarted last. If the store can transfer leadership, brownout first tries to move it " +
+			"to another node",
 		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
 		Probe: "brownout checks that each node has a new process that is ready and has caught up, and reads " +
 			"the settings that it reports",

@@ -30,13 +30,14 @@ var clockKinds = []Kind{
 		Name: "clock.skew", Doc: "shift a running node's time of day, or make it drift",
 		Providers: []string{"agent", "vdso"},
 		AdminPath: "/fault/clock", Alternative: "other programs need the provider vdso", Emulated: true,
-		Mechanism: "In kvserver, the provider `agent` uses a hook that changes the time for the TIME command " +
-			"and for the leases of `reads: lease`.\n" +
+		Mechanism: "In kvserver, the provider `agent` uses a hook in the server. It changes the time that the " +
+			"TIME command returns, and the clock that decides when the leader's lease expires under kvserver's " +
+			"setting `reads: lease`.\n" +
 			"\n" +
 			"In any other program on x86-64, the provider `vdso` uses ptrace to redirect clock_gettime, " +
-			"gettimeofday and time. It covers all of the node's processes, including those that start during " +
-			"the fault. A seccomp filter also adjusts direct system calls, and absolute deadlines such as that " +
-			"of pthread_cond_timedwait.\n" +
+			"gettimeofday and time. It covers all of the node's processes, including those that start during the " +
+			"fault. A seccomp filter also adjusts direct system calls, and absolute deadlines such as that of " +
+			"pthread_cond_timedwait.\n" +
 			"\n" +
 			"When the fault ends, the node's clock jumps to the correct time. Monotonic clocks and the host's " +
 			"clock never change. The provider `vdso` has these limits:\n" +
@@ -48,8 +49,8 @@ var clockKinds = []Kind{
 			"changes or measures the clock, it interrupts epoll_wait, as SIGSTOP does.\n" +
 			"- **The processes stay traced after the fault.** Signals, forks and waits for a time of day take " +
 			"longer, and no debugger can attach",
-		Probe: "brownout makes each of the node's processes call clock_gettime, and compares the result with " +
-			"the host's clock just before and after. To kvserver, it sends the TIME command instead",
+		Probe: "brownout makes each of the node's processes call clock_gettime, and compares the result with the " +
+			"host's clock just before and after. With kvserver, it compares the reply to the TIME command instead",
 		SelectorForm: OnNodes, OneOf: []string{"add", "rate"}, Params: []Param{
 			{
 				Name: "add", Type: Duration, Min: "1ms", Max: "876000h", Worse: HigherIsWorse,

@@ -19,8 +19,9 @@ var cpuKinds = []Kind{
 			{
 				Name: "of_demand", Type: Percent, Min: "1%", Max: "1000%",
 				Worse: LowerIsWorse,
-				Doc: "the quota as a percentage of the CPU time that the node used before the fault. Use it " +
-					"instead of `percent`. Values near 100% are the most informative",
+				Doc: "the quota as a percentage of the CPU time that the node used in the baseline phase. For " +
+					"example, 50% gives a node that used 0.4 CPUs a quota of 0.2 CPUs. Use it instead of " +
+					"`percent`",
 			},
 			{
 				Name: "period", Type: Duration, Default: "100ms", Min: "1ms", Max: "1s",
@@ -47,9 +48,10 @@ var cpuKinds = []Kind{
 			},
 			{
 				Name: "weight", Type: Count, Default: "1024", Min: "2", Max: "262144", Worse: HigherIsWorse,
-				Doc: "the scheduler weight of all competing threads together. A node has the weight 1024, so " +
-					"1024 leaves it half of the CPU time. The kernel needs about 0.4 s to reach this split, at " +
-					"the start and whenever another process begins to use the CPU",
+				Doc: "the scheduler weight of all competing threads together. The kernel divides a busy CPU in " +
+					"proportion to the weights, and a node has the weight 1024. So 1024 leaves the node half of " +
+					"the CPU time, and 3072 a quarter. The kernel needs about 0.4 s to reach this split, at the " +
+					"start and whenever another process begins to use the CPU",
 			},
 			{
 				Name: "cpus", Type: CPUs,

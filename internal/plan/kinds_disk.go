@@ -16,9 +16,10 @@ const (
 	diskLimitProbeNote = "A separate process performs bursts of operations on a small file in the node's data " +
 		"directory, and measures their rate. With the providers `io.max` and `blkio.throttle`, that process runs " +
 		"in the node's cgroup and bypasses the page cache"
-	restartDoc = "how long the node stays down, counted from the exit of its last process. " +
-		"By default, it restarts when the fault ends"
-	restartOrNeverDoc = restartDoc + ". With `never`, it stays down, and brownout judges the remaining nodes"
+	restartDoc = "how long the node stays down, counted from the exit of its last process. By default, it " +
+		"restarts at the end of the fault's duration (`for`)"
+	restartOrNeverDoc = restartDoc + ". With `never`, it stays down for the rest of the run, and brownout checks " +
+		"only the remaining nodes"
 )
 
 var diskOpClasses = slices.Concat(FileOps, []string{"all"})
@@ -76,15 +77,16 @@ var diskKinds = []Kind{
 			},
 			{
 				Name: "jitter", OnlyWith: []string{"add"}, Type: Duration, Max: "60s", Worse: HigherIsWorse,
-				Doc: "the amount by which the delay varies at random around `add`. `dist` selects the distribution",
+				Doc: "the amount by which the delay varies at random around `add`. `dist` selects the " +
+					"distribution. It can be at most `add`, except with `dist: pareto`",
 			},
 			{
 				Name: "dist", OnlyWith: []string{"jitter"}, Type: Word, Default: "uniform",
 				Words: []string{"uniform", "normal", "pareto"},
 				Doc: "the distribution of the delays. With `uniform`, they lie evenly within `add` ± `jitter`. " +
-					"With `normal`, `jitter` is their standard deviation. With `pareto`, no delay is below " +
-					"`add` and a few are far above it: the extra time has a median of 0.6 times `jitter` and a " +
-					"mean of twice `jitter`",
+					"With `normal`, `jitter` is their standard deviation. With `pareto`, no delay is below `add` " +
+					"and a few are far above it: the extra time has a median of 0.6 times `jitter` and a mean of " +
+					"twice `jitter`. No delay is longer than 60s",
 			},
 			{
 				Name: "trace", Type: Durations, Min: "100us", Max: "60s",
@@ -116,10 +118,11 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
-		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
-		Probe:        diskLimitProbeNote,
-		Met:          "the target's own I/O reaches the limit, which brownout checks when the provider is `fuse`",
+		Providers: []string{"fuse", "io.max", "blkio.throttle"},
+		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe:     diskLimitProbeNote,
+		Met: "the target's own I/O reaches the limit. brownout checks that it does only with the " +
+			"provider `fuse`",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: LowerIsWorse,
@@ -134,10 +137,11 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
-		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
-		Probe:        diskLimitProbeNote,
-		Met:          "the target's own I/O reaches the limit, which brownout checks when the provider is `fuse`",
+		Providers: []string{"fuse", "io.max", "blkio.throttle"},
+		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe:     diskLimitProbeNote,
+		Met: "the target's own I/O reaches the limit. brownout checks that it does only with the " +
+			"provider `fuse`",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: LowerIsWorse,
@@ -204,16 +208,17 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "It records the writes that have not been fsynced. brownout kills the node, " +
 			"keeps only the beginning of the last such write to each file, and mounts the disk again. Earlier " +
-			"writes and all file names survive. A write is not torn if the file was later truncated into it.\n" +
-			"\n" +
-			"" + nodeSilentNote,
+			"writes and all file names survive. A write is not torn if a later truncation of the file has cut " +
+			"off some of its bytes.\n" +
+			"\n" + nodeSilentNote,
 		Probe: "brownout writes a test file in the node's data directory, and reads it back afterwards to see " +
 			"that the write was torn. " + nodeSilentProbeNote,
 		Met:          "the target has written data that it has not fsynced",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%",
-				Doc: "the percentage of the last write that survives, rounded to whole sectors of 512 bytes",
+				Doc: "the percentage of each file's last write that survives. The point at which the write is " +
+					"cut is rounded down to the start of a 512-byte sector",
 			},
 			lostTailParam,
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
@@ -246,7 +251,8 @@ var diskKinds = []Kind{
 		Providers: []string{"files"},
 		Mechanism: "brownout kills the node with SIGKILL, and then changes files in its data directory. The " +
 			"scenario's seed decides which files and which 4 KiB blocks are damaged. Blocks that hold only " +
-			"preallocated zeros are skipped. brownout does not repair the damage afterwards.\n" +
+			"zeros, such as preallocated space, are skipped. The files that match `file` may hold at most 512 " +
+			"MiB of other data. brownout does not repair the damage afterwards.\n" +
 			"\n" +
 			"A node may refuse to start with damaged files. The run then continues without that node if a " +
 			"majority of the nodes is left, and is inconclusive otherwise",
@@ -273,7 +279,8 @@ var diskKinds = []Kind{
 			},
 			{
 				Name: "size", Type: ByteSize, Min: "1B", Max: "1TiB",
-				Doc: "the amount of data that `how: truncate` cuts off. By default, the amount is random",
+				Doc: "the amount of data that `how: truncate` cuts off, not counting any zeros at the end of the " +
+					"file. By default, the amount is random",
 			},
 			{
 				Name: "age", Type: Duration, Min: "10ms", Max: "10m",
@@ -282,8 +289,8 @@ var diskKinds = []Kind{
 			},
 			{
 				Name: "restart", Type: Duration, Min: "1ms", Max: "10m",
-				Doc: "how long the node stays down after the damage. By default, it stays down until the fault " +
-					"ends, or for 1s if the fault has no `for`",
+				Doc: "how long the node stays down after the damage. By default, it stays down for the fault's " +
+					"duration (`for`), or for 1s if the fault has none",
 			},
 		},
 	},
@@ -299,33 +306,39 @@ var diskKinds = []Kind{
 			"\n" +
 			"With the provider `fuse`, these rules decide what survives:\n" +
 			"\n" +
-			"- **File contents.** A file returns to the contents and size that it had when it was last synced. " +
-			"A file is synced by fsync, fdatasync, msync(MS_SYNC), syncfs and sync, and by a write with " +
-			"O_SYNC, O_DSYNC or RWF_DSYNC. Each of these saves the whole file, even where Linux would sync " +
-			"only a range. close, O_DIRECT, sync_file_range and an fsync of the directory save no contents.\n" +
+			"- **File contents.** A file returns to the contents and size that it had when it was last " +
+			"synced. A file is synced by fsync, fdatasync, msync(MS_SYNC), syncfs and sync, and by a write " +
+			"with O_SYNC, O_DSYNC or RWF_DSYNC. Each of these saves the whole file, even where Linux would " +
+			"sync only a range. close, O_DIRECT, sync_file_range and an fsync of the directory save no " +
+			"contents.\n" +
 			"- **Background writeback.** Linux eventually writes data to disk without a sync, and so does " +
 			"slowfs. Unsynced contents are lost if they were written in the last 30 s, and kept if they are " +
-			"older than 35 s. Permissions, owners and file times are never lost.\n" +
-			"- **Start scripts.** Until the cluster is ready for the first time, bytes that a shell writes by " +
-			"redirection (`echo x >> conf`) are durable at once, like configuration that was installed long " +
-			"ago. brownout therefore cannot find a missing sync there. Later redirections, file names, and the " +
-			"writes of other programs such as cp or sed -i can be lost, so end such a script with `sync`.\n" +
+			"older than 35 s. slowfs also keeps newer contents if it would need more than 128 MiB of memory " +
+			"to undo them, and the result then says how many bytes survived in this way. Permissions, owners " +
+			"and file times are never lost.\n" +
+			"- **Start scripts.** A script that starts a node often writes its configuration by shell " +
+			"redirection, as in `echo x >> conf`. Until the cluster is ready for the first time, slowfs " +
+			"treats those bytes as synced, like configuration that was installed long ago. The exception " +
+			"does not cover later redirections, the names of new files, or what other programs such as cp or " +
+			"sed -i write. To keep those too, end the script with `sync`.\n" +
 			"- **File names with `names: ordered`.** Creating, linking, renaming and removing a file become " +
-			"durable when the file system commits its journal, as on ext4 and xfs. All such changes since the " +
-			"last commit are lost, in every directory, unless they are older than 30 s. syncfs and sync cause " +
-			"a commit, and so does an fsync or fdatasync of a changed file or directory. An fdatasync causes " +
-			"none if the file was only overwritten.\n" +
-			"- **Real file systems can differ from `names: ordered`.** ext4 often keeps more, because it also " +
-			"commits every 5 s and at any fsync of a directory. btrfs can keep less, because there the fsync " +
-			"of one file need not save a change to the name of another.\n" +
+			"durable when the file system commits its journal, as on ext4 and xfs. All such changes since " +
+			"the last commit are lost, in every directory, unless they are older than 30 s. syncfs and sync " +
+			"cause a commit, and so does an fsync or fdatasync of a changed file or directory. An fdatasync " +
+			"causes no commit if the program has only overwritten existing bytes of the file.\n" +
+			"- **Real file systems can differ from `names: ordered`.** ext4 often keeps more, because it " +
+			"also commits every 5 s and at any fsync of a directory. btrfs can keep less, because there the " +
+			"fsync of one file need not save a change to the name of another.\n" +
 			"- **File names with `names: synced`.** A change to a name survives only after an fsync of a " +
-			"directory that it changed, a syncfs or a sync, however old the change is. In a new directory, the " +
-			"parent directory must have been synced too. A rename survives completely or not at all, together " +
-			"with the earlier changes that it depends on.\n" +
+			"directory that it changed, a syncfs or a sync, however old the change is. In a new directory, " +
+			"the parent directory must have been synced too. A rename survives completely or not at all, " +
+			"together with the earlier changes that it depends on.\n" +
 			"- **Data loss that occurs only with `names: synced`.** That setting keeps only what POSIX " +
-			"guarantees, which is less than common file systems keep. The verdict says whether they would have " +
-			"lost the data too. It uses two measured values: `strict_only_n` counts the names that only " +
-			"`synced` loses, and `default_lost_n` counts the files and names that `ordered` also loses",
+			"guarantees, which is less than common file systems keep. If a run finds lost data with that " +
+			"setting, its verdict therefore says whether ext4 and xfs would have lost the data too. The " +
+			"fault's measurements have the counts behind this: `strict_only_n` is the number of changes to " +
+			"names that only `synced` loses, and `default_lost_n` is the number of files and names that " +
+			"`ordered` also loses",
 		Probe: "brownout writes test files in the node's data directory, and fsyncs only part of their data. " +
 			"These fsyncs do not save any of the node's own data. The fsynced part must survive and the rest " +
 			"must be lost, except that `ext4` may already have written the rest in the background. " +
@@ -335,8 +348,8 @@ var diskKinds = []Kind{
 			{
 				Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"},
 				Doc: "decides which creations, renames and removals of files survive the power loss. `ordered` " +
-					"keeps those that ext4 and xfs would keep. `synced` keeps only those that POSIX " +
-					"guarantees, and needs the provider `fuse`",
+					"follows the journal of ext4 and xfs, and keeps those that it had committed. `synced` keeps " +
+					"only those that POSIX guarantees, and needs the provider `fuse`",
 			},
 			lostTailParam,
 		},

@@ -12,8 +12,8 @@ var memoryKinds = []Kind{
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: LowerIsWorse,
-				Doc: "the memory limit. It must be at least what the node already uses, not counting its page " +
-					"cache. To run a node out of memory, use `memory.oom`",
+				Doc: "the memory limit. It must be at least 2 MiB above what the node uses without its page " +
+					"cache, and at most the host's memory. To run a node out of memory, use `memory.oom`",
 			},
 		},
 	},
@@ -21,8 +21,9 @@ var memoryKinds = []Kind{
 		Name: "memory.pressure", Doc: "make the kernel reclaim a node's memory constantly",
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node uses without its page cache, " +
-			"plus some headroom. A helper process in the same cgroup keeps writing to a file that is larger " +
-			"than the headroom, which takes every free page.\n" +
+			"plus some headroom. A helper process in the same cgroup keeps writing to a file that is twice as " +
+			"large as the headroom. Its writes fill the page cache, so the kernel has to keep reclaiming " +
+			"memory.\n" +
 			"\n" +
 			"brownout adjusts the memory limit to the node's usage every 50 ms. If the node grows by more than " +
 			"the headroom within that time, the kernel kills it and the run is inconclusive",
@@ -31,8 +32,8 @@ var memoryKinds = []Kind{
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Default: "16MiB", Min: "1MiB", Max: "1TiB", Worse: LowerIsWorse,
-				Doc: "the headroom, which is the memory that the node's cgroup may use beyond what the node " +
-					"itself needs",
+				Doc: "the headroom, which is the memory that the node's cgroup may use beyond what the node uses " +
+					"without its page cache. A value below 2MiB counts as 2MiB",
 			},
 			{
 				Name: "rate", Type: ByteRate, Default: "64MiB/s", Min: "64KiB/s", Max: "16GiB/s", Worse: HigherIsWorse,
@@ -55,10 +56,11 @@ var memoryKinds = []Kind{
 	{
 		Name: "memory.stall", Doc: "stall a node whenever it allocates memory",
 		Providers: []string{"cgroup1", "cgroup2"},
-		Mechanism: "brownout limits the node's cgroup to the memory that the node already uses, so that " +
-			"further allocations block. With cgroup v1 (memory.oom_control), they block exactly until the " +
-			"stall ends. With cgroup v2 (memory.high), the kernel blocks them in steps of two seconds, so " +
-			"`length` must be a multiple of 2s.\n" +
+		Mechanism: "brownout limits the node's cgroup to the memory that the node already uses, so that further " +
+			"allocations block. With cgroup v1 (memory.oom_control), they block exactly until the stall ends. " +
+			"With cgroup v2 (memory.high), the kernel blocks them in steps of two seconds, so a stall lasts " +
+			"until the next multiple of 2s. brownout refuses a `length` that this would extend by more than " +
+			"15%.\n" +
 			"\n" +
 			"With cgroup v1, memory that the kernel itself allocates for the node is refused during a stall. A " +
 			"program that starts a thread at that moment may therefore crash, and the result reports its exit. " +

@@ -16,7 +16,8 @@ var netKinds = []Kind{
 			},
 			{
 				Name: "jitter", OnlyWith: []string{"add"}, Type: Duration, Max: "60s", Worse: HigherIsWorse,
-				Doc: "the amount by which the delay varies at random around `add`. `dist` selects the distribution",
+				Doc: "the amount by which the delay varies at random around `add`. `dist` selects the " +
+					"distribution. It can be at most `add`, except with `dist: pareto`",
 			},
 			{
 				Name: "dist", OnlyWith: []string{"jitter"}, Type: Word, Default: "uniform",
@@ -56,13 +57,14 @@ var netKinds = []Kind{
 			},
 			{
 				Name: "burst", OnlyWith: []string{"percent"}, Type: Count, Min: "2", Max: "10k",
-				Doc: "the average number of packets that are dropped in a row (the Gilbert model of bursty loss)",
+				Doc: "makes packets get lost in bursts, and sets the average number of packets in a burst. " +
+					"`percent` still sets the overall loss",
 			},
 			{
 				Name: "to_bad", Needs: "to_good", Type: Percent, Min: "0.001%", Max: "100%", Worse: HigherIsWorse,
-				Doc: "the probability, for each packet, that the link switches from a good state to a bad " +
-					"state. This is the Gilbert-Elliott model, in which each state has its own loss rate. Use " +
-					"it with `to_good`, instead of `percent`",
+				Doc: "makes the link alternate between a good and a bad state, each with its own loss rate (the " +
+					"Gilbert-Elliott model). The value is the probability, for each packet, that the link " +
+					"switches from the good state to the bad one. Use it with `to_good`, instead of `percent`",
 			},
 			{
 				Name: "to_good", OnlyWith: []string{"to_bad"}, Type: Percent, Min: "0.001%", Max: "100%",
@@ -71,13 +73,13 @@ var netKinds = []Kind{
 			},
 			{
 				Name: "bad", OnlyWith: []string{"to_bad"}, Type: Percent, Max: "100%",
-				Doc: "the percentage of packets to drop while the link is in the bad state of `to_bad` " +
-					"(default 100%)",
+				Doc: "the percentage of packets to drop while the link is in the bad state that `to_bad` " +
+					"describes (default 100%)",
 			},
 			{
 				Name: "good", OnlyWith: []string{"to_bad"}, Type: Percent, Max: "100%",
-				Doc: "the percentage of packets to drop while the link is in the good state of `to_good` " +
-					"(default 0%)",
+				Doc: "the percentage of packets to drop while the link is in the good state that `to_bad` " +
+					"describes (default 0%)",
 			},
 			{
 				Name: "every", Type: Count, Min: "2", Max: "1M",
@@ -152,9 +154,10 @@ var netKinds = []Kind{
 			{
 				Name: "trace", Type: Rates, Min: "8kbit/s", Max: "10Gbit/s",
 				Doc: "a recording of bandwidth over time to use instead of `limit`. The recording repeats when " +
-					"it ends, and packets wait while its rate is 0. Write `@FILE` to read a file that has a " +
-					"time and a rate in each row, or a trace of the network emulator Mahimahi. The allowed " +
-					"range applies to the highest rate in the recording, and so does `queue_time`",
+					"it ends, and packets wait while its rate is 0. Write `@FILE` to read a file that has a time " +
+					"and a rate in each row, or a trace of the network emulator Mahimahi. Only the highest rate " +
+					"in the recording must be within the allowed range. With `queue_time`, the size of the queue " +
+					"is computed from that highest rate",
 			},
 			{
 				Name: "queue", DefaultUnless: "queue_time", Type: ByteSize, Default: "256KiB", Min: "3000B",
@@ -173,8 +176,9 @@ var netKinds = []Kind{
 		Name: "net.mtu", Doc: "drop large packets in one direction of a link (an MTU black hole)",
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops packets that are larger than " +
-			"`size`. The nodes' interfaces keep their MTU. If the kernel has merged several packets " +
-			"(segmentation offload), the size of the single packets counts",
+			"`size`. The nodes' interfaces keep their MTU. The kernel may send several packets as one large " +
+			"batch (segmentation offload). brownout then compares `size` with the packets in the batch, and not " +
+			"with the whole batch",
 		Probe: "brownout sends test packets over the link. Those of exactly `size` bytes must arrive, and " +
 			"those that are one byte larger must not",
 		Met:          "the target sends a packet that is larger than `size`",

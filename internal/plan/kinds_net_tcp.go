@@ -3,8 +3,9 @@ package plan
 // idleParam is the parameter that restricts a TCP fault to idle connections.
 var idleParam = Param{
 	Name: "idle", Type: Duration, Min: "200ms", Max: "3h",
-	Doc: "limits the fault to connections that carry no packet for this long while the fault is active, " +
-		"including connections opened during the fault. A TCP keepalive counts as a packet",
+	Doc: "makes the fault break a connection only once that connection has carried no packet for this long, as a " +
+		"firewall's idle timeout does. The time counts only while the fault is active, and connections that are " +
+		"opened during the fault are affected too. A TCP keepalive counts as a packet",
 }
 
 // netTCPKinds are the faults that break TCP connections or add competing flows to a link.
@@ -14,8 +15,9 @@ var netTCPKinds = []Kind{
 		Providers: []string{"sock_diag"},
 		Mechanism: "brownout has the kernel destroy the sockets on the `from` side of the link (SOCK_DESTROY). " +
 			"The program on that side gets an error, and the other side gets a TCP reset (RST)",
-		Probe: "brownout opens test connections over the link. They must end with ECONNRESET on the `to` side, " +
-			"or be aborted if both directions are reset. None of the nodes' old connections may remain open",
+		Probe: "brownout opens test connections over the link. On the `to` side, they must fail with ECONNRESET. " +
+			"If the fault also selects the opposite direction, that side's own socket is destroyed too, so it " +
+			"may report an aborted connection instead. None of the nodes' old connections may remain open",
 		SelectorForm: OnLinks, Instant: true, Params: []Param{
 			{
 				Name: "every", Type: Duration, Min: "10ms", Max: "10m",
@@ -27,9 +29,9 @@ var netTCPKinds = []Kind{
 	{
 		Name: "net.halfopen", Doc: "silently drop all packets of established TCP connections",
 		Providers: []string{"ebpf"},
-		Mechanism: "An eBPF program in the virtual switch between the nodes drops the packets of the " +
-			"connections that were open when the fault began. It drops them in both directions, and neither " +
-			"end is told that its connection is broken",
+		Mechanism: "An eBPF program in the virtual switch between the nodes drops the packets of the connections " +
+			"that were open when the fault began. It drops them in both directions unless you set `one_way`, and " +
+			"neither end is told that its connection is broken",
 		Probe: "Test connections that brownout opened before the fault must stay open but carry no data. UDP " +
 			"packets must still pass, and new connections must behave as `new` says. brownout also inspects " +
 			"the nodes' own connections",

@@ -119,9 +119,10 @@ var processKinds = []Kind{
 	{
 		Name: "process.term", Doc: "shut a node down gracefully, with SIGTERM",
 		Providers: []string{"signal"},
-		Mechanism: "brownout sends SIGTERM to the node's first process. When that process exits or the `grace` " +
-			"time is over, brownout kills all remaining processes with SIGKILL. It later restarts the node " +
-			"with the same data. The fault counts as active from the SIGTERM until the node is ready again",
+		Mechanism: "brownout sends SIGTERM to the node's first process, or the stop signal that a compose " +
+			"service or its image sets. When that process exits or the `grace` time is over, brownout kills all " +
+			"remaining processes with SIGKILL. It later restarts the node with the same data. The fault counts " +
+			"as active from the SIGTERM until the node is ready again",
 		Probe:        exitProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, AllowsNever: true},
@@ -180,7 +181,7 @@ var processKinds = []Kind{
 var processParam = Param{
 	Name: "process", Type: Text,
 	Doc: "sends the signal only to the processes with this name, such as `patroni`. The node's other processes " +
-		"keep running, and may start a replacement. At the time of the restart, brownout runs the node's " +
-		"command again if that command has exited. If the named process is still missing, brownout restarts " +
-		"the whole node",
+		"keep running, and may start a replacement. When the time of the restart comes, brownout runs the node's " +
+		"command again if that command has exited. If no process has the name a second later, brownout kills and " +
+		"restarts the whole node",
 }

@@ -35,10 +35,10 @@ var serverKinds = []Kind{
 		Name: "lock.convoy", Doc: "make requests queue behind background tasks that hold the target's lock",
 		Providers: []string{"agent"},
 		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
-		Mechanism: "At regular intervals, a hook in the target starts background tasks that take the lock on " +
-			"its data one after another. Each holds the lock for a while, as a scan of all keys would. With " +
-			"kvserver's setting `lock: sharded`, each task spreads its time over all locks. With `lock: " +
-			"lockfree-read`, only writes are delayed",
+		Mechanism: "At regular intervals, a hook in the target starts background tasks that take the lock on its " +
+			"data one after another. Each holds the lock for a while, as a scan of all keys would. With " +
+			"kvserver's setting `lock: sharded`, the data has several locks, and each task divides its time " +
+			"among them. With `lock: lockfree-read`, reads need no lock, so only writes are delayed",
 		Probe: "A test client measures the time until its blocked writes can be read at the node. That time " +
 			"must agree with the lock wait that the target reports",
 		SelectorForm: OnNodes, Params: []Param{
@@ -48,8 +48,8 @@ var serverKinds = []Kind{
 			},
 			{
 				Name: "period", Type: Duration, Default: "100ms", Min: "5ms", Max: "1m",
-				Doc: "how often the background tasks run. Together they may hold the lock for at most 90% of " +
-					"this time",
+				Doc: "the time from one round of the background tasks to the next. Together they may hold the " +
+					"lock for at most 90% of this time",
 			},
 			{
 				Name: "contenders", Type: Count, Default: "0", Max: "256",
@@ -68,9 +68,9 @@ var serverKinds = []Kind{
 		Mechanism: "A codec is a serialization format, such as JSON. From the next log entry on, a hook in the " +
 			"target uses another codec, and adds padding and unused fields to each command. Every node has to " +
 			"decode these when it applies the entry. This imitates the cost of a new API or schema",
-		Probe: "brownout reads the sizes of the entries in the nodes' log files (with `log: wal`). They must " +
-			"match the requested codec, padding and fields. The times for encoding and decoding come from the " +
-			"target's own metrics",
+		Probe: "brownout reads the sizes of the entries in the nodes' log files, which must match the requested " +
+			"codec, padding and fields. The fault therefore needs kvserver's default setting `log: wal`. The " +
+			"times for encoding and decoding come from the target's own metrics",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "codec", Type: Word, Default: "same",

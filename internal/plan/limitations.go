@@ -30,11 +30,11 @@ var limitations = map[string]map[string][]limitation{
 	},
 	"disk.delay": {"dm-delay": {
 		{
-			Refusal{"trace", "dm-delay has one constant delay", useFuseRemedy},
+			Refusal{"trace", "dm-delay cannot vary the delay from one request to the next", useFuseRemedy},
 			func(p Params) bool { return p.Has("trace") },
 		},
 		{
-			Refusal{"jitter", "dm-delay has one constant delay", useFuseRemedy},
+			Refusal{"jitter", "dm-delay cannot vary the delay from one request to the next", useFuseRemedy},
 			func(p Params) bool { return p.Duration("jitter") > 0 },
 		},
 		{
@@ -42,33 +42,53 @@ var limitations = map[string]map[string][]limitation{
 			func(p Params) bool { return p.Duration("add")%time.Millisecond != 0 },
 		},
 		{Refusal{
-			"op", "other operations may be served by the kernel's cache and never reach the device",
+			"op", "this provider delays only the device's reads and the cache flushes that an fsync causes",
 			"op: fsync, or op: read, or provider: fuse",
 		}, paramIsNoneOf("op", "", "fsync", "read")},
 	}},
 	"disk.error": {"dm-flakey": {
-		{Refusal{"op", "other operations may be served by the kernel's cache and never reach the device", "op: fsync, or provider: fuse"}, paramIsNoneOf("op", "", "fsync")},
+		{Refusal{
+			"op", "this provider fails the device's writes, and a program reliably notices that only at an fsync",
+			"op: fsync, or provider: fuse",
+		}, paramIsNoneOf("op", "", "fsync")},
 		{
-			Refusal{"errno", "a failing device returns only EIO", "errno: EIO, or provider: fuse"},
+			Refusal{"errno", "dm-flakey can only return EIO", "errno: EIO, or provider: fuse"},
 			paramIsNoneOf("errno", "", "EIO"),
 		},
 		{
-			Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"},
+			Refusal{
+				"percent",
+				"dm-flakey fails all writes or none, and cannot count them",
+				"percent: 100%, or provider: fuse",
+			},
 			func(p Params) bool { return p.Float("percent") != 100 },
 		},
 	}},
 	"cpu.quota": {"freezer2": {
 		{
-			Refusal{"burst", "a freezer cannot accumulate unused CPU time", "no burst, or no provider"},
+			Refusal{
+				"burst",
+				"this provider does not save unused CPU time for a later period",
+				"no burst, or no provider",
+			},
 			func(p Params) bool { return p.Duration("burst") > 0 },
 		},
 		{
-			Refusal{"period", "a freezer is too slow for periods below 4ms", "period: 4ms, or no provider"},
+			Refusal{
+				"period",
+				"this provider reads the node's CPU time at most every 1ms, too rarely for a period below 4ms",
+				"period: 4ms, or no provider",
+			},
 			func(p Params) bool { return p.Has("period_ns") && p.Duration("period") < MinFreezerPeriod },
 		},
 	}},
 	"power.loss": {"ext4": {{
-		Refusal{"tail", "ext4 itself decides the size of a file", useFuseRemedy}, paramIsNoneOf("tail", "", "cut"),
+		Refusal{
+			"tail",
+			"on a real ext4 file system, brownout cannot make a file end in zeros",
+			useFuseRemedy,
+		},
+		paramIsNoneOf("tail", "", "cut"),
 	}}},
 	"process.pause": {"freezer2": freezerLimitations, "freezer1": freezerLimitations},
 	"memory.stall": {"cgroup2": {
@@ -86,7 +106,11 @@ var limitations = map[string]map[string][]limitation{
 			func(p Params) bool { return p.Has("trace") },
 		},
 		{
-			Refusal{"order", "netem reorders packets when their delay varies", "order: free, or provider: wire"},
+			Refusal{
+				"order",
+				"netem reorders packets when their delay varies, so it cannot keep their order under jitter",
+				"order: free, or provider: wire",
+			},
 			func(p Params) bool { return p.String("order") == "keep" && p.Duration("jitter") > 0 },
 		},
 		{Refusal{
@@ -95,7 +119,11 @@ var limitations = map[string]map[string][]limitation{
 		}, func(p Params) bool { return p.Float("corr") > 0 }},
 	}},
 	"net.rate": {"netem": {{
-		Refusal{"trace", "netem cannot change the rate of packets that are already queued", useWireRemedy},
+		Refusal{
+			"trace",
+			"a trace keeps changing the rate, and netem cannot change it for packets that are already queued",
+			useWireRemedy,
+		},
 		func(p Params) bool { return p.Has("trace") },
 	}}},
 	"net.loss": {"netem": {
@@ -134,20 +162,24 @@ const (
 var (
 	blockDeviceLimitations = []limitation{{
 		Refusal{
-			"op", "a block device has separate read and write limits, and none for other operations",
+			"op", "a cgroup has separate read and write limits, but no limit for both together and none for fsync",
 			"op: read, or op: write, or provider: fuse",
 		},
 		func(p Params) bool { return p.String("op") != "read" && p.String("op") != "write" },
 	}}
 	// io.max rejects a limit of 1 operation per second.
 	blockIOPSLimitations = []limitation{{Refusal{
-		"limit", "the lowest limit of a device is 2 operations per second",
+		"limit", "brownout sets no limit below 2 operations per second, the lowest that cgroup v2 accepts",
 		"limit: 2, or provider: fuse",
 	}, func(p Params) bool { return p.Float("limit") < 2 }}}
 )
 
 var freezerLimitations = []limitation{{
-	Refusal{"process", "a freezer stops all of a node's processes", "provider: sigstop"},
+	Refusal{
+		"process",
+		"a freezer stops all of a node's processes, and cannot select one by name",
+		"provider: sigstop",
+	},
 	func(p Params) bool { return p.Has("process") },
 }}
 

@@ -45,7 +45,8 @@ func withPacketFilterParams(kinds []Kind, protocols ...string) []Kind {
 			kinds[i].Params = append(slices.Clip(k.Params),
 				Param{
 					Name: "port", Type: Ports,
-					Doc: "limits the fault to packets whose source or destination is one of these ports",
+					Doc: "limits the fault to packets whose source or destination is one of these ports. Write " +
+						"at most 16 ports, as in `2380` or `7000-7005`",
 				},
 				Param{
 					Name: "protocol", Type: Word, Words: protocols,

@@ -101,12 +101,13 @@ var commonMetrics = []Metric{
 	},
 	{
 		HostSource, HostFsyncLatency, Nanoseconds, Gauge, FromProbe,
-		"the longest fsync since the last sample, which brownout measures with a small file on the disk that " +
-			"holds the run's directory. An fsync that has not finished counts with its time so far",
+		"the latency of the host's disk. brownout regularly fsyncs a small file of its own on the disk that " +
+			"holds the run's directory, and this is the longest such fsync since the last sample. An fsync that " +
+			"has not finished counts with its time so far",
 	},
 	{HostSource, HostTimerDelay, Nanoseconds, Gauge, FromProbe, "the longest time by which one of brownout's " +
-		"timers fired late since the last sample. The host adds such a delay to every timeout and every wait " +
-		"for a CPU"},
+		"timers fired late since the last sample. A high value means that the host wakes processes up late, " +
+		"which probably delays the nodes too"},
 	{
 		HostSource, HostOwnCPUTime, Nanoseconds, Counter, FromTestbed,
 		"the CPU time of brownout itself, of the nodes, and of the competing processes that faults start",
@@ -291,7 +292,8 @@ var KVServerMetrics = []Metric{
 	{RuntimeSource, KVClients, Count, Gauge, FromTarget, "connected clients"},
 	{RuntimeSource, KVCommands, Count, Counter, FromTarget, "commands received from clients"},
 	{RuntimeSource, KVFailures, Count, Counter, FromTarget, "commands answered with an error"},
-	{RuntimeSource, KVLogEntries, Count, Counter, FromTarget, "log entries proposed by this node and committed"},
+	{RuntimeSource, KVLogEntries, Count, Counter, FromTarget, "log entries that this node proposed as the " +
+		"leader, and that were committed"},
 	{RuntimeSource, KVEntryCommands, Count, Counter, FromTarget, "the client commands in the log entries that " +
 		"this node proposed and committed"},
 	{RuntimeSource, KVQueuedWrites, Count, Gauge, FromTarget, "writes that are waiting to be proposed as a log entry"},
@@ -365,8 +367,8 @@ var KVServerMetrics = []Metric{
 	{RuntimeSource, KVRaftTerm, Count, Gauge, FromTarget, "the Raft term, a number that grows with each election"},
 	{RuntimeSource, KVRaftPendingApplies, Count, Gauge, FromTarget, "batches of committed log entries that are " +
 		"waiting to be applied to the node's data"},
-	{RuntimeSource, KVRaftLastContact, Nanoseconds, Gauge, FromTarget, "a marker that only a leader reports. " +
-		"Its value is always 0"},
+	{RuntimeSource, KVRaftLastContact, Nanoseconds, Gauge, FromTarget, "0 on the leader, and missing on all " +
+		"other nodes. Despite its name, it does not measure a time"},
 	{RuntimeSource, KVRaftRole, Count, Gauge, FromTarget, "the node's Raft role, which is 0 for a follower, 1 " +
 		"for a candidate and 2 for the leader"},
 	{RuntimeSource, KVShardEntries, Count, Counter, FromTarget, "the log entries of one shard that this node " +

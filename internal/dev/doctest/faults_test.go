@@ -20,7 +20,7 @@ func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 			fmt.Fprintf(&b, " This fault has an effect only if %s.", k.Met)
 		}
 		if k.Instant {
-			b.WriteString(" You do not have to give this fault a duration (`for`).")
+			b.WriteString(" " + describeInstantDuration(k))
 		}
 		fmt.Fprintf(&b, "\n\n**How it is injected.** %s\n\n", AsSentence(k.Mechanism))
 		fmt.Fprintf(&b, "**How it is verified.** %s\n\n", AsSentence(k.Probe))
@@ -35,6 +35,23 @@ func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 		b.WriteString("\n\n" + formatFaultParameters(k, first))
 	}
 	CheckGenerated(t, faultsPage, "faults", b.String())
+}
+
+// describeInstantDuration returns the sentences that say when an instantaneous fault needs the field "for".
+func describeInstantDuration(k plan.Kind) string {
+	has := func(name string) bool {
+		return slices.ContainsFunc(k.Params, func(p plan.Param) bool { return p.Name == name })
+	}
+	switch {
+	case has("restart") && k.Name != plan.DiskDamage:
+		return "Set how long the node stays down with `restart` or with the fault's duration (`for`). If the " +
+			"fault waits for an event (`when`), you can leave out both, and the node then stays down for 1s."
+	case has("idle"):
+		return "This fault needs a duration (`for`) only if you set `every` or `idle`."
+	case has("every"):
+		return "This fault needs a duration (`for`) only if you set `every`."
+	}
+	return "You do not have to give this fault a duration (`for`)."
 }
 
 func TestGeneratedDocsIndexLinksToEveryFault(t *testing.T) {
@@ -63,6 +80,9 @@ func formatFaultParameters(k plan.Kind, first map[string]string) (list string) {
 	}
 	shared := map[string][]string{}
 	for _, p := range k.Params {
+		if k.Instant { // an instantaneous fault cannot have a profile, so no arrow applies
+			p.Worse = ""
+		}
 		item := formatParameter(p)
 		if earlier := first[item]; earlier != "" {
 			shared[earlier] = append(shared[earlier], p.Name)

@@ -24,16 +24,18 @@ var telemetrySources = []struct{ name, about string }{
 		"collects them at the kernel's tracepoints, which needs Linux 5.18 with BTF type information."},
 	{run.ThreadsSource, "These metrics count how many of a node's threads are in each state. brownout samples " +
 		"them five to ten times a second. If a node has many threads, it inspects only some of them each time."},
-	{run.DeviceSource, "These metrics describe the latency of a node's fsyncs, as a total and as a histogram " +
-		"whose buckets are 12.5% wide. They come from slowfs, brownout's fault-injecting file system. Without " +
-		"slowfs, they are available only for etcd and kvserver."},
-	{run.ReplicationSource, "These metrics show how far each node of a built-in store is behind its leader. A " +
-		"node that does not respond counts as falling behind."},
+	{run.DeviceSource, "These metrics describe the latency of a node's fsyncs, as a total and as a histogram. " +
+		"The upper bound of each bucket is at most 12.5% above its lower bound. They come from slowfs, " +
+		"brownout's fault-injecting file system. Without slowfs, they are available only for etcd and kvserver."},
+	{run.ReplicationSource, "These metrics show how far each node of a built-in store is behind its leader. " +
+		"While a node does not respond, brownout uses its last known position, so its `lag` grows as the leader " +
+		"moves on."},
 	{run.LinkSource, "These metrics describe the network alone. Ten times a second, brownout sends a small UDP " +
 		"packet, called a probe packet, from the node to each destination. The store's processes do not handle " +
 		"these packets."},
-	{run.TCPSource, "These metrics describe the store's TCP connections, and are sampled twice a second. The " +
-		"counters include connections that have since been closed."},
+	{run.TCPSource, "These metrics describe the store's TCP connections, and are sampled twice a second, or less " +
+		"often in a cluster of more than nine nodes. The counters include connections that have since been " +
+		"closed."},
 	{run.RuntimeSource, "A built-in store reports these metrics about itself, and their counters start again " +
 		"at 0 when its process restarts. A description that begins with a name, such as etcd, applies only to " +
 		"that store (Java means ZooKeeper). The other metrics are kvserver's, and the other stores report some " +

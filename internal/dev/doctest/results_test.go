@@ -69,23 +69,26 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 		{run.ResultFile, "all verdicts and metrics"},
 		{"report.html", "the [report](../start/results.md#the-report)"},
 		{run.SummaryFile, "the result in Markdown"},
-		{run.JUnitFile, "the result for CI; parts that were not checked are skipped"},
+		{run.JUnitFile, "the result for CI; a check that could not be made appears as a skipped test"},
 		{run.ManifestFile, "host, versions, command line, effective settings and providers"},
-		{run.ScenarioFile, "the scenario with overrides, parents and variables applied; programs are not copied"},
-		{run.PlanFile, "the plan, which is the same for the same scenario, seed and version"},
+		{run.ScenarioFile, "the scenario, with `--set`, `extends` and environment variables applied"},
+		{run.PlanFile, "the plan: the scenario with all defaults and random choices filled in"},
 		{run.HistoryFile, "one [client operation](../automate/histories.md#brownout) per line"},
-		{run.SpoolFile, "the same in a tenth of the space"},
+		{run.SpoolFile, "the same operations in a compact binary format"},
 		{run.EventsFile, "phases, faults, leader changes, exits and host noise"},
 		{run.TelemetryFile, "samples of the [metrics](metrics.md)"},
-		{run.StacksFile, "on-CPU and off-CPU profiles for each second and node"},
-		{run.RequestsFile, "where the requests of each node spent their time, and its calls, for each 250 ms"},
-		{run.FileOpsFile, "the kinds of file operation, in a run with a file trigger"},
+		{run.StacksFile, "the stacks in which each node's threads ran or waited, for each second"},
+		{run.RequestsFile, "for each node and each 250 ms, where its requests spent their time, and the calls " +
+			"that it made"},
+		{run.FileOpsFile, "the kinds of file operation that the nodes performed, if a fault waits for one " +
+			"(`when`)"},
 		{run.WhatIfFile, "the ranking of a `whatif` experiment"},
 		{run.LoadLogFile, "output of the load tool or the client programs"},
 		{run.ViolationsDir + "/", "the operations and a diagram of each violation"},
-		{run.NodesDir + "/", "logs and traces; also the data, with `--keep` or if the run did not pass"},
+		{run.NodesDir + "/", "each node's logs and traces; also its data, with `--keep` or if the run did not " +
+			"pass"},
 		{run.CleanupFile, "every change to the host, and whether it was undone"},
-		{run.CrashFile, "the stack, if brownout itself crashed"},
+		{run.CrashFile, "brownout's own stack trace, if it crashed"},
 	} {
 		table += TableRow(CodeSpans(f[0]), f[1])
 	}

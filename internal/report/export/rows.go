@@ -10,7 +10,7 @@ type runRow struct {
 	Seed        int64   `parquet:"seed" doc:"seed of the plan"`
 	Verdict     string  `parquet:"verdict" doc:"pass, fail, violation or inconclusive"`
 	Why         string  `parquet:"why" doc:"reason for the verdict"`
-	Culprit     string  `parquet:"culprit" doc:"top culprit and its node's role, as in disk@leader; empty if none"`
+	Culprit     string  `parquet:"culprit" doc:"main cause of slowness and node role, as in disk@leader, or empty"`
 	Target      string  `parquet:"target" doc:"kind of target"`
 	Version     string  `parquet:"target_version" doc:"version that the target reports; empty for kvserver"`
 	Nodes       int64   `parquet:"nodes" doc:"number of nodes"`
@@ -19,7 +19,7 @@ type runRow struct {
 	Phase       string  `parquet:"phase" doc:"warmup, baseline, fault, fixed or recovery"`
 	Start       int64   `parquet:"start_ns" doc:"start of the phase"`
 	End         int64   `parquet:"end_ns" doc:"end of the phase"`
-	OK          int64   `parquet:"ok_ops" doc:"successful operations that were due in the phase"`
+	OK          int64   `parquet:"ok_ops" doc:"successful operations that were scheduled in the phase"`
 	Failed      int64   `parquet:"failed_ops" doc:"failed operations, which had no effect"`
 	Unknown     int64   `parquet:"unknown_ops" doc:"operations with an unknown outcome"`
 	Rate        float64 `parquet:"rate_per_s" doc:"throughput: successful operations per second"`
@@ -33,8 +33,8 @@ type runRow struct {
 	PutP99      *int64  `parquet:"put_p99_ns" doc:"p99 latency of put"`
 
 	Recovery      string   `parquet:"recovery" doc:"recovered, draining or metastable; empty if not classified"`
-	RecoveryTime  *int64   `parquet:"recovery_time_ns" doc:"time to recover, extrapolated if draining"`
-	Amplification *float64 `parquet:"amplification" doc:"attempts for each first attempt after the trigger"`
+	RecoveryTime  *int64   `parquet:"recovery_time_ns" doc:"time to recover; an estimate if a backlog was left"`
+	Amplification *float64 `parquet:"amplification" doc:"mean attempts per request, retries included"`
 	Overhead      *float64 `parquet:"overhead_ratio" doc:"brownout's CPU time divided by the nodes'"`
 	Late          int64    `parquet:"late_ops" doc:"successful operations that took longer than the timeout"`
 	Aborted       int64    `parquet:"aborted_ops" doc:"transactions that were rolled back after a conflict"`
@@ -57,7 +57,7 @@ type operationRow struct {
 	Call        int64   `parquet:"call_ns" doc:"actual send time"`
 	Return      int64   `parquet:"return_ns" doc:"time of the response or the timeout"`
 	Response    int64   `parquet:"response_ns" doc:"latency: return_ns - due_ns"`
-	Phase       string  `parquet:"phase" doc:"phase in which it was due; preload or final outside the measured load"`
+	Phase       string  `parquet:"phase" doc:"phase of due_ns; preload for a preload write, final for a final read"`
 	Faults      string  `parquet:"faults" doc:"ids of the faults, load entries and actions active when it was due, space-separated"`
 	Error       string  `parquet:"error" doc:"error message, if the outcome is not ok"`
 	Sends       int64   `parquet:"sends" doc:"number of sends; above 1 if the request was refused and repeated"`
@@ -84,7 +84,7 @@ type sampleRow struct {
 	Metric string  `parquet:"metric" doc:"name of the metric; see [Metrics](metrics.md)"`
 	Value  float64 `parquet:"value" doc:"value of the metric"`
 	Unit   string  `parquet:"unit" doc:"ns, bytes, count or share"`
-	Kind   string  `parquet:"kind" doc:"counter (a total: take differences) or gauge"`
+	Kind   string  `parquet:"kind" doc:"counter (a running total) or gauge (a current value)"`
 }
 
 // An eventRow is one event of a run.

@@ -77,7 +77,7 @@ type loadRow struct {
 	Change    string  `parquet:"change" doc:"what the entry changes, as in rate 10x"`
 	Verified  string  `parquet:"verified" doc:"whether the whole entry was offered as requested: yes, no or unmeasured"`
 	Start     int64   `parquet:"start_ns" doc:"start of the second"`
-	Requested float64 `parquet:"requested_per_s" doc:"rate of the plan"`
+	Requested float64 `parquet:"requested_per_s" doc:"rate that the plan requests"`
 	Offered   float64 `parquet:"offered_per_s" doc:"rate at which the load generator had operations ready"`
 	Sent      float64 `parquet:"sent_per_s" doc:"rate at which clients sent them, without retries"`
 }
@@ -106,7 +106,7 @@ type actionRow struct {
 	Done      *int64 `parquet:"done_ns" doc:"time at which it was verified or failed; null if neither"`
 	Verified  string `parquet:"verified" doc:"whether it took effect: yes, no or unmeasured"`
 	Rejected  string `parquet:"rejected" doc:"the store's message, if the store refused it"`
-	Errors    int64  `parquet:"errors" doc:"operations of its period that failed or have an unknown outcome"`
+	Errors    int64  `parquet:"errors" doc:"operations during the action that failed or have an unknown outcome"`
 	Requested string `parquet:"requested" doc:"parameters, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"the verification's measurements, as a JSON object"`
 }
