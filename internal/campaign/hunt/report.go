@@ -173,6 +173,8 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 		return run.Violation
 	case len(f.FailedRecoveries) > 0:
 		return run.Fail
+	case len(f.Started) > 0: // The search still runs or was killed, so these runs may hold a violation.
+		return run.Inconclusive
 	case f.StopReason != "", len(f.UnconfirmedOrPending()) > 0, plans == 0, runs == len(f.InconclusiveRuns):
 		return run.Inconclusive
 	}
