@@ -89,6 +89,16 @@ func resolveRunDir(store, id string) string {
 	return filepath.Join(store, to)
 }
 
+// ResolveLatestLink returns the shortest form of dir. If dir is a store's link to its newest run, it returns the path
+// of that run in the store instead.
+func ResolveLatestLink(dir string) string {
+	dir = filepath.Clean(dir)
+	if filepath.Base(dir) != latestLink {
+		return dir
+	}
+	return resolveRunDir(filepath.Dir(dir), latestLink)
+}
+
 // NextSequenceNumber returns the sequence number for the run in dir. The number is one more than the highest number
 // among the other runs of the same scenario in dir's parent directory, or 1 if there are no such runs.
 func NextSequenceNumber(dir, scenario string) int {

@@ -10,7 +10,7 @@ import (
 
 // ReproduceArgs returns the arguments with which brownout repeats the plan of the run in dir.
 func ReproduceArgs(dir string) []string {
-	dir = filepath.Clean(dir)
+	dir = run.ResolveLatestLink(dir) // The command must still name this run after the next one.
 	// Without "./", the directory could be mistaken for a built-in scenario or for a flag.
 	if !strings.ContainsRune(dir, filepath.Separator) || strings.HasPrefix(dir, "-") {
 		dir = "./" + dir
