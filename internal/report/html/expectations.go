@@ -78,7 +78,8 @@ func newFaultView(f run.Fault) faultView {
 	measured := text.FirstClause(f.Why)
 	switch {
 	case !text.WasInjected(f):
-		b.Dose = joinClauses(strings.TrimSpace("requested "+text.FormatParams(f.Requested)), "not injected", f.Why)
+		b.Dose = joinClauses(strings.TrimSpace("requested "+text.FormatParams(f.Requested)), "not injected",
+			f.Explanation())
 		return b
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("requested %s; measured %s",

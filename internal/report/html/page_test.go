@@ -109,3 +109,22 @@ func TestHeaderOfViolationExplainsTheViolationAndNotTheLatency(t *testing.T) {
 		}
 	}
 }
+
+func TestPageDoesNotRepeatALabelInItsText(t *testing.T) {
+	files := loadRecordedRun(t, "violation")
+	result, err := run.ReadResult(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	result.Guarantee = &run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee: fresh reads"}
+	result.Faults = []run.Fault{{ID: "f1", Kind: "net.loss", Why: run.NeverInjected}}
+	page, err := Render(withResult(t, files, result))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`<p class="note">` + result.Guarantee.Text + "</p>", "not injected</small>"} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}

@@ -115,7 +115,7 @@ func SkippedChecksNote(r run.Result) string {
 // VerdictNotes returns the lines that accompany a verdict: the store's documented guarantee, and the warnings.
 func VerdictNotes(r run.Result) (notes []string) {
 	if g := r.Guarantee; g != nil && g.Text != "" {
-		notes = append(notes, "guarantee: "+g.Text)
+		notes = append(notes, g.Text) // The text itself says that it is about a guarantee.
 	}
 	for _, w := range r.Warnings {
 		notes = append(notes, "warning: "+w)

@@ -92,3 +92,13 @@ func TestWarningsAndTheStoresConsistencyGuaranteeArePrintedNextToTheVerdict(t *t
 		}
 	}
 }
+
+func TestFaultThatNeverStartedIsReportedAsNotInjectedOnlyOnce(t *testing.T) {
+	r := passingResult()
+	r.Faults = []run.Fault{{ID: "f1", Kind: "disk.delay", Why: run.NeverInjected}}
+	for format, text := range renderAllFormats(t, r) {
+		if strings.Contains(text, run.NeverInjected) || (format != "github" && !strings.Contains(text, "not injected")) {
+			t.Errorf("%s should say only that the fault was not injected:\n%s", format, text)
+		}
+	}
+}

@@ -82,7 +82,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 		case f.Bit == run.EffectVerified && f.Healed == run.HealedYes:
 			v = run.Pass
 		case !WasInjected(f):
-			message = "not injected. " + f.Why
+			message = joinNonEmpty(". ", "not injected", f.Explanation())
 		}
 		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
 			fmt.Sprintf("requested %s\nmeasured %s", formatParamsOrNothing(f.Requested),

@@ -127,7 +127,7 @@ func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider,
 			formatParamsOrNothing(f.Requested))
 		if !WasInjected(f) {
-			b.printf("%s | %s not injected | | |\n", f.Why, VerdictSymbol(run.NotChecked))
+			b.printf("%s | %s not injected | | |\n", f.Explanation(), VerdictSymbol(run.NotChecked))
 			continue
 		}
 		b.printf("%s | %s %s | %s %s | %s |\n",

@@ -307,8 +307,8 @@ func printFaults(b *printer, r run.Result) {
 			return
 		}
 		if !WasInjected(f) {
-			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind,
-				formatParamsOrNothing(f.Requested), f.Why)
+			b.printf("  %s %s  not injected\n      requested %s%s\n", f.ID, f.Kind,
+				formatParamsOrNothing(f.Requested), withLabel("; ", f.Explanation()))
 			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
