@@ -38,7 +38,7 @@ func TestGeneratedDocsExplainEveryCauseOfSlowness(t *testing.T) {
 	for _, l := range lessons.All {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n**Symptoms.** %s\n\n", l.Title, line(l.Mechanism), line(l.Symptoms))
 		for _, tool := range l.Tools {
-			b.WriteString(ListItem(tool.Command, tool.Description))
+			fmt.Fprintf(&b, "- `%s` %s\n", tool.Command, tool.Description)
 		}
 		fmt.Fprintf(&b, "\n**Remedy.** %s See `brownout learn %s`.\n", line(l.Remedy), l.Culprit)
 	}

@@ -7,16 +7,24 @@ var All = []Lesson{
 	{
 		Culprit: run.CulpritDisk, Title: "A slow disk",
 		Mechanism: `A Raft node must not acknowledge a log entry before it is on disk, or a crash could undo an acknowledged write. Each write therefore waits for an fsync on the leader and one on a follower. They run in parallel, and the slower one sets the latency. Reads do not wait for a disk.`,
-		Symptoms:  `Write latency rises by one to two fsyncs, and reads stay fast. Throughput holds, because all writes that arrive during one fsync share the next.`,
+		Symptoms:  `Write latency rises by the duration of one to two fsyncs, and reads stay fast. Throughput does not fall, because all writes that arrive during one fsync are flushed together by the next fsync.`,
 		Tools: []Tool{
-			{"iostat -x 1", "`f_await` and `w_await`: how long flushes and writes take; `%util`: how busy the device is"},
+			{
+				"iostat -x 1",
+				"shows how long flushes and writes take in its columns `f_await` and `w_await`, and how busy the " +
+					"disk is in `%util`.",
+			},
 			{
 				"strace -f -T -e trace=fsync,fdatasync -p PID",
-				"how long each fsync of the process takes, even if the device looks idle",
+				"shows how long each fsync of the process takes. It reveals slow fsyncs even if the disk looks " +
+					"idle.",
 			},
-			{"cat /proc/pressure/io", "the share of time in which a task was stalled on I/O"},
+			{
+				"cat /proc/pressure/io",
+				"shows the share of time in which at least one task on the host was waiting for I/O.",
+			},
 		},
-		Remedy: `Transfer leadership to a node with a healthy disk first. Then find other writers on the device, raise its I/O limit, or replace it. Larger batches help where fsync is inherently slow.`,
+		Remedy: `Transfer leadership to a node with a healthy disk first. Then look for other programs that write to the slow disk, raise the disk's I/O limit, or replace the disk. If fsync is always slow on your hardware, put more writes into each fsync.`,
 		Demos: []Demo{
 			{
 				Name: "disk-leader", Fault: `Each fsync on the leader takes 30 ms longer.`,
@@ -35,13 +43,27 @@ var All = []Lesson{
 		Mechanism: `A write commits when a majority has it, so the leader waits for one round trip to a follower. A linearizable read costs a round trip too, because the leader first confirms its leadership. Otherwise it could return stale data after another node was elected.`,
 		Symptoms:  `Read and write latency rise by the same amount, about one round trip, while disks and CPUs are idle. Packet loss shows in tail latency first, because only some messages are retransmitted.`,
 		Tools: []Tool{
-			{"ping -i 0.2 PEER", "round-trip time, independent of the process"},
-			{"ss -ti dst PEER", "`rtt`, `retrans` and `cwnd` of each connection. A slow peer process raises `rtt`, " +
-				"too: compare with ping"},
-			{"iperf3 -c PEER", "available bandwidth; it saturates the link while it runs"},
-			{"ip -s link", "dropped and corrupted packets on this host"},
+			{
+				"ping -i 0.2 PEER",
+				"measures the round-trip time to another node. The kernel answers the ping, so a slow store " +
+					"process on that node does not affect the result.",
+			},
+			{
+				"ss -ti dst PEER",
+				"shows the round-trip time (`rtt`), the retransmissions (`retrans`) and the congestion window " +
+					"(`cwnd`) of each TCP connection to another node. A slow process on that node can raise `rtt` " +
+					"too, so blame the network only if `ping` is also slow.",
+			},
+			{
+				"iperf3 -c PEER",
+				"measures the bandwidth that is available to another node. It saturates the link while it runs.",
+			},
+			{
+				"ip -s link",
+				"shows how many packets this host's network interfaces have dropped or received corrupted.",
+			},
 		},
-		Remedy: `Repair or bypass the link, or move the leadership to a node that is close to a majority. Leases make reads independent of the round trip, but rely on clocks instead.`,
+		Remedy: `Repair or bypass the link, or move the leadership to a node that is close to a majority. With a leader lease, the leader serves reads for a limited time without asking its followers. That saves the round trip, but is correct only if the nodes' clocks run at about the same speed.`,
 		Demos: []Demo{
 			{
 				Name: "network-leader", Fault: `Packets from the leader to its followers are delayed by 20 ms.`,
@@ -58,14 +80,24 @@ var All = []Lesson{
 	{
 		Culprit: run.CulpritCPU, Title: "CPU contention",
 		Mechanism: `A request wakes several threads in turn: one reads it from the network, one writes the log, others replicate it and read the acknowledgements. When other processes saturate the CPU, each thread waits in the run queue, and many short waits add up. The leader does the most work, so it suffers first.`,
-		Symptoms:  `Everything on the node slows down at once: fsync, network and locks. Contention is therefore often mistaken for a slow disk or network. Run-queue latency distinguishes them.`,
+		Symptoms:  `Everything on the node slows down at once: fsync, network and locks. Contention is therefore often mistaken for a slow disk or network. To tell them apart, check how long the threads wait in the run queue for a CPU.`,
 		Tools: []Tool{
-			{"mpstat -P ALL 1", "which CPUs have no idle time left; `%steal` is what the hypervisor gave to other machines"},
-			{"cat /proc/PID/schedstat", "the second number is the time in ns that the main thread spent in the run " +
-				"queue; `/proc/PID/task/*/schedstat` has all threads"},
-			{"cat /proc/pressure/cpu", "the share of time in which a task waited for a CPU"},
+			{
+				"mpstat -P ALL 1",
+				"shows which CPUs have no idle time left. Its column `%steal` is the CPU time that the hypervisor " +
+					"gave to other virtual machines.",
+			},
+			{
+				"cat /proc/PID/schedstat",
+				"prints three numbers. The second is the time in nanoseconds that the process's main thread has " +
+					"waited for a CPU. The files `/proc/PID/task/*/schedstat` have the same numbers for every thread.",
+			},
+			{
+				"cat /proc/pressure/cpu",
+				"shows the share of time in which at least one task on the host was waiting for a CPU.",
+			},
 		},
-		Remedy: `Move the other processes away, or give the store a larger share (` + "`cpu.weight`" +
+		Remedy: `Move the competing processes to other CPUs or hosts, or give the store a larger CPU share (` + "`cpu.weight`" +
 			`) or dedicated CPUs.`,
 		Demos: []Demo{
 			{
@@ -83,13 +115,21 @@ var All = []Lesson{
 	{
 		Culprit: run.CulpritThrottling, Title: "Throttling",
 		Mechanism: `A container's CPU limit is a quota per period, usually 100 ms. Once the node exhausts it, the kernel stops all its threads until the next period, even if CPUs are idle. Requests queue meanwhile and use up more of the next period. A throttled leader serves no client, and it loses its leadership if the stall exceeds the election timeout.`,
-		Symptoms:  `Average CPU usage looks low, yet requests take up to one period longer. Below a certain quota a backlog builds up, and latency grows without bound.`,
+		Symptoms:  `Average CPU usage looks low, yet some requests are delayed by up to one period of the CPU quota, usually 100 ms. If the quota is too small for the load, a backlog builds up, and latency grows without bound.`,
 		Tools: []Tool{
-			{"cat /sys/fs/cgroup/GROUP/cpu.stat", "`nr_throttled` against `nr_periods`, and `throttled_usec`: how " +
-				"often and for how long the cgroup was throttled"},
-			{"cat /sys/fs/cgroup/GROUP/cpu.max", "the quota and the period, in µs"},
+			{
+				"cat /sys/fs/cgroup/GROUP/cpu.stat",
+				"shows how often and for how long the kernel throttled a cgroup. `nr_throttled` counts the " +
+					"throttled periods, `nr_periods` counts all periods, and `throttled_usec` is the total throttled " +
+					"time.",
+			},
+			{
+				"cat /sys/fs/cgroup/GROUP/cpu.max",
+				"shows a cgroup's CPU quota and the length of its period, both in microseconds. For example, " +
+					"`50000 100000` allows half a CPU.",
+			},
 		},
-		Remedy: `Raise the limit, or remove it and let weights share the CPUs. Fewer threads (` + "`GOMAXPROCS`" +
+		Remedy: `Raise the CPU limit, or remove it and divide the CPUs among containers by weight instead. Fewer threads (` + "`GOMAXPROCS`" +
 			`, or the JVM's ` + "`-XX:ActiveProcessorCount`" + `) spend the quota more evenly.`,
 		Demos: []Demo{
 			{
@@ -107,17 +147,26 @@ var All = []Lesson{
 	{
 		Culprit: run.CulpritGC, Title: "Garbage collection",
 		Mechanism: `GC has two costs. A stop-the-world collector halts the process, so a leader responds to neither clients nor followers; a long pause looks like a crash and triggers an election. A concurrent collector, such as Go's, takes CPU time instead: the less heap headroom it has, the more often it scans all live data, and allocating threads must assist it.`,
-		Symptoms:  `Pauses show in tail latency: most requests miss them, and the rest wait until the pause ends. A collector that runs continuously slows every request.`,
+		Symptoms:  `Garbage collection pauses show in tail latency. Most requests run between two pauses and stay fast, but a request that meets a pause waits until the pause ends. A collector that runs continuously slows every request.`,
 		Tools: []Tool{
 			{
 				"GODEBUG=gctrace=1 PROGRAM",
-				"Go: a line for each collection with its pauses, its CPU time and the heap before and after",
+				"makes a Go program print a line for each garbage collection. The line has the collection's " +
+					"pauses, its CPU time, and the size of the heap before and after it.",
 			},
-			{"java -Xlog:gc*,safepoint …", "JVM: each pause with its reason, and how long threads took to stop"},
-			{"jstat -gcutil PID 1000", "JVM: how full each part of the heap is, and the time spent collecting"},
+			{
+				"java -Xlog:gc*,safepoint …",
+				"makes a JVM log each pause with its reason, and how long the threads took to stop.",
+			},
+			{
+				"jstat -gcutil PID 1000",
+				"shows once a second how full each part of a JVM's heap is, and how much time the JVM has spent " +
+					"collecting garbage.",
+			},
 		},
-		Remedy: `Give GC more headroom: a higher ` + "`GOGC`" + ` or ` + "`GOMEMLIMIT`" + `, a larger ` + "`-Xmx`" +
-			`; on a JVM, a collector with short pauses (G1, ZGC). Then allocate less.`,
+		Remedy: "Give the garbage collector more spare memory. In Go, raise `GOGC` or `GOMEMLIMIT`. On a JVM, " +
+			"raise `-Xmx`, and choose a collector with short pauses, such as G1 or ZGC. Then change the " +
+			"program to allocate less.",
 		Demos: []Demo{
 			{
 				Name: "gc-leader", Fault: `The leader has a large live heap, a high allocation rate and almost no heap headroom.`,
@@ -134,14 +183,23 @@ var All = []Lesson{
 	{
 		Culprit: run.CulpritSerialization, Title: "Serialization",
 		Mechanism: `The leader encodes each command once, and every node decodes it before applying it. This happens in log order, so one slow entry blocks those behind it. A verbose format also makes entries larger on every disk and link.`,
-		Symptoms:  `CPU usage is high, on followers too. Under light load the cost is barely visible; under heavier load the CPU saturates and requests queue.`,
+		Symptoms:  `CPU usage is high, on followers too. Under light load, the cost of encoding and decoding is barely visible; under heavier load the CPU saturates and requests queue.`,
 		Tools: []Tool{
 			{
 				"perf record -g -p PID -- sleep 10; perf report",
-				"the share of CPU time in functions that encode, decode, copy and allocate",
+				"profiles a process for 10 s. In the report, look at the share of CPU time in functions that " +
+					"encode, decode, copy and allocate.",
 			},
-			{"go tool pprof http://HOST/debug/pprof/profile", "the same for Go programs that serve profiles"},
-			{"asprof -d 10 -f profile.html PID", "the same for a JVM, with async-profiler"},
+			{
+				"go tool pprof http://HOST/debug/pprof/profile",
+				"records a CPU profile of a Go program that serves profiles over HTTP. The profile shows how much " +
+					"CPU time goes to encoding and decoding.",
+			},
+			{
+				"asprof -d 10 -f profile.html PID",
+				"records a CPU profile of a JVM for 10 s with async-profiler. The profile shows how much CPU time " +
+					"goes to encoding and decoding.",
+			},
 		},
 		Remedy: `Use a compact binary format, and drop unused fields. Every node has to be able to read the new format before the first one writes it.`,
 		Demos: []Demo{
@@ -161,15 +219,22 @@ var All = []Lesson{
 	},
 	{
 		Culprit: run.CulpritLocks, Title: "Lock contention",
-		Mechanism: `All nodes apply the same entries in the same order, and a lock keeps readers from seeing a half-applied one. A thread that holds it for a slow scan, a log line or a remote call blocks all others. Disk, network and CPU are idle meanwhile.`,
+		Mechanism: `All nodes apply the same entries in the same order, and a lock keeps readers from seeing a half-applied entry. A thread that holds this lock during a slow scan, a write to a log file or a remote call blocks all other threads. Disk, network and CPU are idle meanwhile.`,
 		Symptoms:  `Latency rises although no resource is saturated, and more hardware does not help. The stacks of the blocked threads end in the same lock.`,
 		Tools: []Tool{
 			{
 				"go tool pprof http://HOST/debug/pprof/mutex",
-				"Go: which code held the locks that others waited for (needs `runtime.SetMutexProfileFraction`)",
+				"shows which code in a Go program held the locks that other goroutines waited for. The program " +
+					"must turn this profile on with `runtime.SetMutexProfileFraction`.",
 			},
-			{"jstack PID", "JVM: the threads that wait for a lock, and the one that holds it"},
-			{"strace -c -f -e trace=futex -p PID", "how much time threads spend waiting for each other"},
+			{
+				"jstack PID",
+				"shows which threads of a JVM are waiting for a lock, and which thread holds that lock.",
+			},
+			{
+				"strace -c -f -e trace=futex -p PID",
+				"shows how much time the threads of a process spend waiting for each other.",
+			},
 		},
 		Remedy: `Shorten the critical section, shard the lock, or let readers use an immutable snapshot.`,
 		Demos: []Demo{
@@ -188,11 +253,19 @@ var All = []Lesson{
 	},
 	{
 		Culprit: run.CulpritDownstream, Title: "The next bottleneck, downstream",
-		Mechanism: `This store writes each change through to a cache before it responds. While the store is slow, it shields the cache, because fewer requests get that far. Once the store is fast again, the cache gets the full load.`,
-		Symptoms:  `The fix works and throughput rises, then requests time out at another component. Every stage in the store is fast except the wait for the cache.`,
+		Mechanism: `Removing one bottleneck can overload the next component. For example, the store in this lesson copies each write to a cache before it responds. While the store is slow, it shields the cache, because fewer requests get that far. Once the store is fast again, the cache gets the full load.`,
+		Symptoms:  `After you fix a bottleneck in the store, throughput rises, but then requests time out at a component that the store calls, such as a cache. Every stage in the store is fast except the wait for that component.`,
 		Tools: []Tool{
-			{"ss -tni dst CACHE", "a growing `Send-Q` and `notsent`: the cache receives more than it can accept"},
-			{"the caller's log", "timeouts with the address of the other component"},
+			{
+				"ss -tni dst CACHE",
+				"shows the store's connections to the cache. If their unsent data (`Send-Q` and `notsent`) keeps " +
+					"growing, the store is sending more than the cache can accept.",
+			},
+			{
+				"grep -i timeout CALLER_LOG",
+				"finds timeouts in the log of the service that calls a slow dependency. The address in those " +
+					"lines tells you which dependency is slow.",
+			},
 		},
 		Remedy: `Measure downstream capacity before you remove a bottleneck. Rate-limit the dependency, drop retries that only add load, and let writes succeed when the cache fails.`,
 		Demos: []Demo{

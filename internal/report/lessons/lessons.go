@@ -19,7 +19,7 @@ type Lesson struct {
 // A Tool is a diagnostic command for a production system, with a description of what its output shows.
 type Tool struct {
 	Command     string `json:"command"`
-	Description string `json:"shows"`
+	Description string `json:"shows"` // continues a sentence whose subject is the command
 }
 
 // A Demo is one scenario that demonstrates the cause of slowness that a [Lesson] explains, with the text that
