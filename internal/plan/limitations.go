@@ -56,12 +56,12 @@ var limitations = map[string]map[string][]limitation{
 			paramIsNoneOf("errno", "", "EIO"),
 		},
 		{
-			Refusal{
-				"percent",
-				"dm-flakey fails all writes or none, and cannot count them",
-				"percent: 100%, or provider: fuse",
-			},
-			func(p Params) bool { return p.Float("percent") != 100 },
+			Refusal{"after", "dm-flakey cannot count writes", useFuseRemedy},
+			func(p Params) bool { return p.Has("after") },
+		},
+		{
+			Refusal{"percent", "dm-flakey fails all writes or none", "percent: 100%, or provider: fuse"},
+			func(p Params) bool { return !p.Has("after") && p.Float("percent") != 100 },
 		},
 	}},
 	"cpu.quota": {"freezer2": {
@@ -82,14 +82,16 @@ var limitations = map[string]map[string][]limitation{
 			func(p Params) bool { return p.Has("period_ns") && p.Duration("period") < MinFreezerPeriod },
 		},
 	}},
-	"power.loss": {"ext4": {{
-		Refusal{
-			"tail",
-			"on a real ext4 file system, brownout cannot make a file end in zeros",
-			useFuseRemedy,
+	"power.loss": {"ext4": {
+		{
+			Refusal{"tail", "on a real ext4 file system, brownout cannot make a file end in zeros", useFuseRemedy},
+			paramIsNoneOf("tail", "", "cut"),
 		},
-		paramIsNoneOf("tail", "", "cut"),
-	}}},
+		{
+			Refusal{"names", "ext4 itself decides which file names survive", useFuseRemedy},
+			paramIsNoneOf("names", "", "ordered"),
+		},
+	}},
 	"process.pause": {"freezer2": freezerLimitations, "freezer1": freezerLimitations},
 	"memory.stall": {"cgroup2": {
 		{

@@ -76,9 +76,6 @@ func (p *powerLossProvider) probeExt4() error {
 
 // Bound rejects fault parameters that ask ext4 to lose data that ext4 keeps.
 func (p *powerLossProvider) Bound(d fault.Dose) error {
-	if p.ext4 && losesUnsyncedNames(d) {
-		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
-	}
 	if p.ext4 {
 		return fault.CheckParamsSupported("power.loss", "ext4", d)
 	}
