@@ -47,10 +47,21 @@ func (q Query) Forecast(p *plan.Plan) (f Forecast, ok bool) {
 		}
 	}
 	// With skewed keys, one shard may get nearly all operations, so the number for all shards is kept.
-	if q.Shard != "" && load.Zipf == 0 && load.Hot == 0 {
+	if q.Shard != "" && !hasSkewedKeys(load, spans) {
 		f.Ops /= float64(p.Target.Shards())
 	}
 	return f, true
+}
+
+// hasSkewedKeys reports whether the workload, or a load entry that overlaps one of the spans, prefers some keys.
+func hasSkewedKeys(load plan.Load, spans []run.Span) bool {
+	for _, e := range load.Entries {
+		overlaps := func(s run.Span) bool { return int64(e.Start) < s.End && s.Start < int64(e.End) }
+		if (e.Zipf > 0 || e.Hot > 0 || e.Keys > 0) && slices.ContainsFunc(spans, overlaps) {
+			return true
+		}
+	}
+	return load.Zipf > 0 || load.Hot > 0
 }
 
 // AtLeast returns a number of operations that about 98 % of runs reach.

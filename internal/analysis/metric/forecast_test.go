@@ -48,6 +48,13 @@ func TestForecastCountsTheOperationsThatThePlanSchedules(t *testing.T) {
 			p.Load.Thin = thin
 		}
 	}
+	fourShardsWith := func(change plan.LoadChange) func(*plan.Plan) {
+		return func(p *plan.Plan) {
+			fourShards(0, 0)(p)
+			withLoadEntryInFault(change)(p)
+		}
+	}
+	hotKey := plan.LoadChange{Dist: plan.HotDist, Hot: 0.9}
 	halved := plan.Thin{At: 5 * s, To: 0.5}
 	onlyPuts := plan.LoadChange{Mix: []plan.Share{{Kind: "put", P: 1}}}
 	for _, tt := range []struct {
@@ -85,6 +92,12 @@ func TestForecastCountsTheOperationsThatThePlanSchedules(t *testing.T) {
 		{"all of four shards", "p99", fourShards(0, 0), inFault(400)},
 		{"one shard with zipf keys", "p99 of shard 1", fourShards(1.1, 0), inFault(400)},
 		{"one shard with a hot key", "p99 of shard 1", fourShards(0, 0.5), inFault(400)},
+		{"one shard with a load entry's hot key", "p99 of shard 1", fourShardsWith(hotKey), inFault(400)},
+		{"one shard with an entry's few keys", "p99 of shard 1", fourShardsWith(plan.LoadChange{Keys: 1}), inFault(400)},
+		{
+			"one shard before a load entry's hot key", "p99 of shard 1 in baseline", fourShardsWith(hotKey),
+			Forecast{50, 2 * s, "in baseline"},
+		},
 		{
 			"constant load for an hour", "p99 in recovery", recoveryOf(time.Hour),
 			Forecast{360000, time.Hour, "in recovery"},
