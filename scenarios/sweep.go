@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -540,6 +541,9 @@ func (s *Sweep) relocateError(e *Error, set, setting []string) *Error {
 		return e
 	}
 	moved := s.errorAt(f.nodes[k], e.Msg, e.Hint)
+	if e.Hint == "" && strings.HasPrefix(f.Path, "timeline.faults") && quantity.IsZero(setting[i]) {
+		moved.Hint = "remove " + setting[i] + "; the sweep adds a fault-free control by itself"
+	}
 	moved.Path = e.Path
 	moved.Err = e.Err
 	return moved

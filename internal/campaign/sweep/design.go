@@ -81,6 +81,9 @@ func newDesign(s *scenarios.Sweep, shard Shard, maxRuns int, stored bool) (*Desi
 	if err := d.parseGoals(); err != nil {
 		return nil, err
 	}
+	if problem, remedy := d.explainZeroValue(); s.Search && d.Dose < 0 && problem != "" {
+		return nil, s.TooMuch("search needs a numeric field, and "+problem, remedy)
+	}
 	if s.Search && (d.Dose < 0 || (len(d.Limits) == 0 && !d.FindsStabilityMap)) {
 		return nil, s.TooMuch("search needs a numeric field and at least one limit",
 			"for example, limits: [throughput < 90% of baseline]")

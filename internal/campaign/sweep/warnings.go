@@ -1,18 +1,52 @@
 package sweep
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/quantity"
 	"brownout/scenarios"
 )
 
 // maxSettingsToCheck limits how many settings [Design.Warnings] resolves into plans, so that a dry run stays fast.
 const maxSettingsToCheck = 32
 
-// Warnings returns a warning for the main metric and for each limit if some trials will have too little data for it. A
-// trial reports a percentile of however few operations it has, so without the warning the mistake would go unnoticed.
-func (d *Design) Warnings() (warnings []string) {
+// Warnings returns the mistakes in the sweep file that do not keep the sweep from running.
+func (d *Design) Warnings() []string {
+	warnings := d.shortfallWarnings()
+	if problem, remedy := d.explainZeroValue(); problem != "" {
+		warnings = append(warnings, problem+", so its values are categories instead of an x axis\n  "+remedy)
+	}
+	return warnings
+}
+
+// explainZeroValue describes the field that would be the swept field if its values did not include zero. problem is ""
+// if there is no such field. A field with only one other value, such as retries: [0, 3], is a mere switch.
+func (d *Design) explainZeroValue() (problem, remedy string) {
+	for i, f := range d.Sweep.Factors {
+		if i == d.Dose {
+			break
+		}
+		others := slices.DeleteFunc(slices.Clone(f.Levels), quantity.IsZero)
+		if _, isNumeric := findNumberFormat(others); !isNumeric || len(others) < 2 || len(others) == len(f.Levels) {
+			continue
+		}
+		zero := f.Levels[slices.IndexFunc(f.Levels, quantity.IsZero)]
+		remedy = fmt.Sprintf("write %s: [%s]", f.Path, strings.Join(others, ", "))
+		if d.isFaultField[i] {
+			remedy += "; the sweep adds a fault-free control by itself"
+		}
+		return fmt.Sprintf("%s is not numeric because it includes %s", f.Path, zero), remedy
+	}
+	return "", ""
+}
+
+// shortfallWarnings returns a warning for the main metric and for each limit if some trials will have too little data
+// for it. A trial reports a percentile of however few operations it has, so without the warning the mistake would go
+// unnoticed.
+func (d *Design) shortfallWarnings() (warnings []string) {
 	if d.Sweep.Stairs > 0 || d.FindsStabilityMap { // the scenario's timeline does not give the length of these trials
 		return nil
 	}
