@@ -72,6 +72,7 @@ func (c correction) apply(root *yamldoc.Node) bool {
 	if c.value != nil {
 		entry.Value = c.value.Clone() // later corrections change the tree
 	}
+	list := c.existingList(root)
 	if c.removeAt.key != "" {
 		n := root.Find(c.removeAt.parent)
 		if n == nil || n.Entry(c.removeAt.key) == nil {
@@ -80,13 +81,21 @@ func (c correction) apply(root *yamldoc.Node) bool {
 		old := n.Entry(c.removeAt.key)
 		entry.At = old.At
 		entry.Value = cmp.Or(entry.Value, old.Value)
-		if c.addAt.key != "" && c.addAt.parent == c.removeAt.parent {
+		if list == nil && c.addAt.key != "" && c.addAt.parent == c.removeAt.parent {
 			*old = entry
 			return true
 		}
 		n.Keys = slices.DeleteFunc(n.Keys, func(e yamldoc.Entry) bool { return e.Key == c.removeAt.key })
 	}
 	if c.addAt == (keyLocation{}) {
+		return true
+	}
+	if list != nil {
+		if entry.Value.Kind == yamldoc.List {
+			list.Items = append(list.Items, entry.Value.Items...)
+		} else {
+			list.Items = append(list.Items, entry.Value)
+		}
 		return true
 	}
 	n := ensurePath(root, c.addAt.parent)
@@ -99,6 +108,16 @@ func (c correction) apply(root *yamldoc.Node) bool {
 	}
 	n.Keys = append(n.Keys, entry)
 	return n.Kind == yamldoc.Mapping
+}
+
+// existingList returns the list that is already at the location to which c moves an entry, or nil. The entry's value
+// then extends that list.
+func (c correction) existingList(root *yamldoc.Node) *yamldoc.Node {
+	n := valueOfKey(root.Find(c.addAt.parent), c.addAt.key)
+	if n == nil || n.Kind != yamldoc.List || c.removeAt.key == "" {
+		return nil
+	}
+	return n
 }
 
 // ensurePath returns the node at path, and creates any missing mappings on the way. It returns nil if an ancestor is

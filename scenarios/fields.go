@@ -185,6 +185,9 @@ func versionSpec() *spec {
 	}}
 }
 
+// useTimelineHint begins the advice for a field that tries to change the load over time. An example follows it.
+const useTimelineHint = "a load that changes belongs in the timeline: write timeline.load: "
+
 // workloadSpec returns the spec that decodes a scenario's workload field into w.
 func workloadSpec(w *Workload) *spec {
 	l := &w.Load
@@ -224,7 +227,6 @@ func workloadSpec(w *Workload) *spec {
 		set: func(string) error { l.Closed = true; return nil },
 	}
 
-	const useTimelineHint = "a load that changes belongs in the timeline: write timeline.load: "
 	load.rejectedKeys = map[string]string{
 		"profile": useTimelineHint + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
 		"ramp":    useTimelineHint + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
@@ -238,7 +240,6 @@ func workloadSpec(w *Workload) *spec {
 		"jitter":       "write workload.load.jitter",
 		"retry_budget": "write workload.load.retry_budget",
 		"preload":      "write workload.keys.preload",
-		"stages":       useTimelineHint + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
 		"read_ratio":   "the share of reads is part of the mix: write mix: {get: 90%, put: 10%}",
 		"duration":     "the timeline sets the length of a run: write timeline: {baseline: 30s}",
 	}

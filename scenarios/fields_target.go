@@ -95,7 +95,8 @@ func validateTargetKind(kind string) error {
 		return nil
 	}
 	p := newUnknownWordProblem(fmt.Sprintf("unknown target %q", kind), kind, target.Names(),
-		"valid kinds: "+strings.Join(target.Names(), ", ")+"; exec runs any program")
+		"for a store that is not built in, write kind: exec with its command (brownout init --example lists complete "+
+			"scenarios); valid kinds: "+strings.Join(target.Names(), ", "))
 	p.corrections = correctionsOfServer(kind)
 	return p
 }

@@ -39,10 +39,11 @@ func verifyHints(root *yamldoc.Node, errs Errors, check func(*yamldoc.Node) Erro
 		return nil
 	}
 	v := hintVerifier{
-		root: root, check: check,
+		root:         root,
+		check:        func(tree *yamldoc.Node) Errors { return addValueCorrections(tree, check(tree)) },
 		attemptsLeft: min(maxHintAttempts, maxHintAttemptBytes/len(root.FormatInline())),
 	}
-	for _, e := range errs {
+	for _, e := range addValueCorrections(root, errs) {
 		v.errs = append(v.errs, new(*e))
 	}
 	redundant := map[*Error]bool{}
@@ -213,7 +214,7 @@ func (v *hintVerifier) setHint(e *Error, r *repair, works bool) {
 		}
 	case r != nil:
 		e.Msg = cmp.Or(e.shortMsg, e.Msg)
-		e.Hint = closestCorrectionHint(r.steps[0].name, r.obstacle())
+		e.Hint = closestCorrectionHint(r.name(), r.obstacle())
 	case e.corrections != nil:
 		e.Hint = e.fallbackHint
 	}

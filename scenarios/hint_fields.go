@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"brownout/internal/nearest"
@@ -17,7 +18,7 @@ import (
 var fieldSynonyms = map[string][]string{
 	"on": {"from", "isolate"}, "from": {"on"}, "node": selectorFields, "nodes": selectorFields,
 	"target": selectorFields, "targets": selectorFields, "selector": selectorFields, "host": selectorFields,
-	"pod": selectorFields, "pods": selectorFields,
+	"pod": selectorFields, "pods": selectorFields, "mode": selectorFields,
 	"offset": {"add"}, "timeoffset": {"add"}, "correlation": {"corr"}, "toxicity": {"percent"}, "workers": {"burners"},
 	"method": {"op"}, "methods": {"op"}, "path": {"file"}, "name": {"kind"}, "users": {"clients"},
 	"steady_state": {"baseline"}, "ramp_up": {"warmup"}, "rampup": {"warmup"},
@@ -30,7 +31,7 @@ var fieldSynonyms = map[string][]string{
 	"operation": {"op"}, "type": {"kind"}, "replicas": {"nodes"}, "count": {"nodes"}, "environment": {"env"},
 	"cmd": {"command"}, "settings": {"config"}, "options": {"config"}, "value_size": {"value"},
 	"vus": {"clients"}, "threads": {"clients"}, "concurrency": {"clients"}, "connections": {"clients"},
-	"rps": {"rate"}, "qps": {"rate"}, "distribution": {"dist"}, "cooldown": {"recovery"},
+	"preallocatedvus": {"clients"}, "rps": {"rate"}, "qps": {"rate"}, "distribution": {"dist"}, "cooldown": {"recovery"},
 	"thresholds": {"expect"}, "assert": {"expect"}, "assertions": {"expect"}, "expectations": {"expect"},
 }
 
@@ -60,7 +61,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	if len(d.errs) > maxPrintedErrors {
 		return
 	}
-	validFields := "valid fields: " + s.summarizeFields()
+	validFields := "remove it, or use one of the valid fields: " + s.summarizeFields()
 	ofKind, isKindStated := s.correctionsOfKind(n, path)
 	if isKindStated {
 		d.offerCorrections(validFields, ofKind...)
@@ -86,13 +87,17 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 		}
 		all = append(all, d.correctionsIntoOtherMappings(e, from, name)...)
 	}
-	all = slices.Concat(all, ofKind, correctionsOfEndTime(n, e, from),
+	foreign := s.findForeignField(key)
+	if foreign.translate != nil {
+		all = append(all, foreign.translate(n, e, from)...)
+	}
+	all = slices.Concat(all, s.correctionsOfNetem(e, from), ofKind, correctionsOfEndTime(n, e, from),
 		s.correctionsIntoMissingFields(n, e, from))
 	if strings.Contains(path, "[") {
 		// An entry in the format of another tool often has fields without an equivalent.
 		all = append(all, correction{hint: "remove " + e.Key, removeAt: from, discards: true})
 	}
-	d.offerCorrections(validFields, all...)
+	d.offerCorrections(cmp.Or(foreign.advice, validFields), all...)
 }
 
 // correctionsIntoMissingFields returns corrections that rename the entry e to each field that the mapping n needs but
@@ -240,7 +245,8 @@ func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
 		return
 	}
 	hint := d.errs[len(d.errs)-1].Hint
-	all := append(correctionsOfThresholds(n, path), s.correctionsOfPhrase(n, path)...)
+	all := slices.Concat(correctionsOfThresholds(n, path), s.correctionsOfPhrase(n, path),
+		s.correctionsOfList(n, path))
 	from := keyLocation{d.enclosingMappings[len(d.enclosingMappings)-1].path, lastFieldName(path)}
 	if hint == "" && from.path() == path && (s.itemSpec != nil || len(s.fields) > 0) {
 		all = slices.Concat(all, d.correctionsIntoOtherMappings(yamldoc.Entry{Value: n}, from, from.key),
@@ -249,6 +255,26 @@ func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
 	if all != nil {
 		d.offerCorrections(hint, all...)
 	}
+}
+
+// correctionsOfList returns corrections for a list n in a field that takes a single value. They replace the list by its
+// only item, or a list of nodes by their number.
+func (s *spec) correctionsOfList(n *yamldoc.Node, path string) (out []correction) {
+	if s.scalar == nil || s.fields != nil {
+		return nil
+	}
+	replaceBy := func(value *yamldoc.Node) {
+		out = append(out, correction{
+			hint: "write " + value.FormatInline(), addAt: keyLocation{parent: path}, value: value,
+		})
+	}
+	if len(n.Items) == 1 {
+		replaceBy(n.Items[0])
+	}
+	if len(n.Items) > 0 && lastFieldName(path) == "nodes" {
+		replaceBy(scalarNode(strconv.Itoa(len(n.Items))))
+	}
+	return out
 }
 
 // correctionsByWrapping returns corrections that make n, the value at the given location, an item of a list or the
@@ -275,12 +301,12 @@ func (s *spec) correctionsByWrapping(n *yamldoc.Node, at keyLocation) (out []cor
 		fields = slices.Insert(fields, 0, s.fields[i])
 	}
 	if isolate := s.findField("isolate"); isolate != nil {
-		fields = slices.Insert(fields, 0, *isolate)
+		fields = slices.Insert(fields, 0, *isolate, *s.findField("split"))
 	}
 	for _, f := range slices.CompactFunc(fields, func(a, b field) bool { return a.name == b.name }) {
 		wrap("{"+f.name+": "+shown+"}", mappingNode(yamldoc.Entry{Key: f.name, Value: n}))
-		if f.name == "kind" {
-			out[len(out)-1].name = "{kind: " + shown + "}"
+		if f.name == "kind" || (n.Kind == yamldoc.Scalar && (f.name == "on" || f.name == "isolate")) {
+			out[len(out)-1].name = "{" + f.name + ": " + shown + "}"
 		}
 	}
 	return out

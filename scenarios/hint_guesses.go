@@ -44,6 +44,11 @@ func kindsNamedBy(words, kinds []string) []string {
 		}
 	}
 	for _, word := range words {
+		if first, second, ok := strings.Cut(strings.ReplaceAll(word, "_", "-"), "-"); ok {
+			if found := nearest.SynonymMatches(second+"."+first, kinds); found != nil { // as in stress-cpu
+				return found
+			}
+		}
 		first, _, _ := strings.Cut(word, "-") // as in partition-random-halves
 		if found := nearest.SynonymMatches(first, kinds); found != nil {
 			return found

@@ -61,9 +61,55 @@ func TestSectionInTheFormatOfAnotherToolGetsOneErrorWithTheCorrectedSection(t *t
 		"- recovers within 5s and availability > 99.9%", "- time_to_recover(f1) < 5s\n- errors < 0.1%")
 }
 
+func TestValueInTheNotationOfAnotherToolGetsOneErrorWithTheCorrectedEntry(t *testing.T) {
+	scenarioWith := func(item string) string { return scenarioWithFault("  " + item) }
+	for _, tt := range []struct{ guess, want string }{
+		{"disk.error: {on: n1, errno: 5, percent: 9%}", "disk.error: {on: n1, errno: EIO, percent: 9%}"},
+		{"process.kill: node2", "process.kill: {on: n2}"},
+		{"process.kill: {mode: one}", "process.kill: {on: one follower}"},
+		{"process.kill: {on: n1, signal: SIGTERM}", "process.term: {on: n1}"},
+		{"net.partition: random-halves", `net.partition: {split: "minority | majority"}`},
+		{"net.delay: {from: n1, add: 9ms 2ms}", `net.delay: {from: n1, add: "9ms ± 2ms"}`},
+		{"netem: loss 10%", "net.loss: {from: leader, to: followers, percent: 10%}"},
+		{"clock.skew: {on: n1, add: -10m}", "clock.skew: {on: n1, add: 10m, direction: back}"},
+		{"stress-cpu: {on: n1, workers: 2}", "cpu.contend: {on: n1, burners: 2}"},
+		{"disk.delay: {on: n1, add: 5ms, methods: [write]}", "disk.delay: {on: n1, add: 5ms, op: write}"},
+	} {
+		checkCorrectedEntry(t, scenarioWith, "- {at: 0s, for: 5s, "+tt.guess+"}", "- {at: 0s, for: 5s, "+tt.want+"}")
+	}
+	checkCorrectedEntry(t, scenarioWith, `- {at: "00:00:05", for: 3s, process.kill: {on: n1}}`,
+		"- {at: 5s, for: 3s, process.kill: {on: n1}}")
+}
+
+func TestFieldOfAnotherToolGetsOneErrorThatSaysWhatToWrite(t *testing.T) {
+	const kill = "  - {at: 0s, for: 3s, process.kill: {on: n1}}\n"
+	for _, tt := range []struct{ text, want string }{
+		{
+			kill + "workload: {stages: [{duration: 10s, target: 100}, {duration: 20s, target: 500}]}",
+			"load: [{at: 0s, for: 10s, rate: 100/s}, {at: 10s, for: 20s, rate: 500/s}]",
+		},
+		{kill + "stages: 3", "write timeline.load"},
+		{kill + "workload: {load: {rate: 600, timeUnit: 1m}}", "workload: {load: {rate: 10/s}}"},
+		{kill + "expect: [linearizable]\nthresholds: {http_req_duration: [p(95)<200]}", `[linearizable, "p95 < 200ms"]`},
+		{kill + "time-limit: 60", "timeline.repeat: 1m"},
+		{kill + "colour: red", "remove it"},
+		{kill + "target: kafka", "write kind: exec with its command (brownout init --example"},
+		{kill + "target: {nodes: [a, b, c, d, e]}", "target: {nodes: 5}"},
+		{kill + "workload: list-append", "if you mean {kind: txn}: kvserver does not support"},
+		{`  - {at: 0s, for: 3s, cron: "@every 10s", process.kill: {on: n1}}`, "repeat: {for: 1m, every: 10s}"},
+		{"  - {at: 0s, for: 3s, net.delay: {from: n1, add: 5ms, direction: both}}", "a second fault that swaps them"},
+		{"  - {at: 0s, for: 3s, process.kill: n9}", "if you mean {on: n9}: there is no n9"},
+	} {
+		errs := parseErrors(scenarioWithFault(tt.text))
+		if len(errs) != 1 || !strings.Contains(errs[0].Hint+errs[0].Corrected, tt.want) {
+			t.Errorf("%s: want one error with %q, got\n%v", tt.text, tt.want, errs)
+		}
+	}
+}
+
 func TestCorrectedEntryNamesTheFieldsThatItDropsAndInvents(t *testing.T) {
-	errs := parseErrors(scenarioWithFault("  - {action: pod-kill, mode: one, at: 0s, duration: 5s}"))
-	const want = "the correction leaves out mode; choose your own value for on"
+	errs := parseErrors(scenarioWithFault("  - {action: pod-kill, gracePeriod: 0, at: 0s, duration: 5s}"))
+	const want = "the correction leaves out gracePeriod; choose your own value for on"
 	if len(errs) != 1 || errs[0].Hint != want {
 		t.Errorf("got %v, want the hint %q", errs, want)
 	}

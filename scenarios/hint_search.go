@@ -55,7 +55,8 @@ func (v *hintVerifier) search(group Errors) (best *repair, ok bool) {
 			switch r := v.try(from, s, group); {
 			case r == nil:
 			case len(r.pending) > 0:
-				if r.isWorthNaming() && (closest == nil || errorScore(r.pending) < errorScore(closest.pending)) {
+				isCloser := r.isWorthNaming() && (closest == nil || errorScore(r.pending) < errorScore(closest.pending))
+				if isCloser || (from == closest && r.respellsName()) {
 					closest = r
 				}
 				if !r.isDeadEnd(from) {
@@ -151,6 +152,21 @@ func (r *repair) isWorthNaming() bool {
 		(first.Path != r.steps[0].addAt.path() || first.Code != UnknownField)
 }
 
+// respellsName reports whether the repair is a correction followed by the respelling of a word in that correction's
+// name, as when {kind: bank} becomes {kind: txn}.
+func (r *repair) respellsName() bool {
+	return len(r.steps) == 2 && r.steps[1].isSuggestion &&
+		strings.Contains(r.steps[0].name, ": "+r.steps[1].err.suggestion.wrongText+"}")
+}
+
+// name returns the field or value that an incomplete repair introduces.
+func (r *repair) name() string {
+	if !r.respellsName() {
+		return r.steps[0].name
+	}
+	return strings.Replace(r.steps[0].name, r.steps[1].err.suggestion.wrongText+"}", r.steps[1].name+"}", 1)
+}
+
 // errorScore rates the errors that a correction causes; lower is better. An unknown field counts twice, because it
 // indicates that the user meant something else.
 func errorScore(errs Errors) int {
@@ -192,7 +208,7 @@ func (r *repair) caveats() string {
 			notes = append(notes, s.note)
 		case s.discards:
 			discarded = append(discarded, s.removeAt.key)
-		case s.example != "":
+		case s.example != "" && !slices.Contains(examples, s.example):
 			examples = append(examples, s.example)
 		}
 	}

@@ -33,7 +33,8 @@ var familySynonyms = map[string]string{
 // fault family has at most one of the listed alternatives.
 var effectSynonyms = map[string][]string{
 	"stress": {"contend", "pressure"}, "hog": {"contend", "pressure"}, "load": {"contend", "pressure"},
-	"burn": {"contend"}, "leak": {"pressure"}, "throttle": {"quota", "rate"}, "limit": {"quota", "rate"},
+	"stressors": {"contend", "pressure"},
+	"burn":      {"contend"}, "leak": {"pressure"}, "throttle": {"quota", "rate"}, "limit": {"quota", "rate"},
 	"stop": {"pause"}, "suspend": {"pause"}, "hang": {"pause"}, "stall": {"hang", "pause"}, "freeze": {"hang"},
 	"fill": {"full"}, "fault": {"error"}, "fail": {"error", "kill"}, "failure": {"error", "kill", "loss"},
 	"split": {"partition"}, "isolate": {"partition"}, "blackhole": {"partition"}, "down": {"partition", "kill"},

@@ -1,0 +1,95 @@
+package scenarios
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/internal/quantity"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+// A valueRewrite translates a value from the notation of another tool.
+type valueRewrite struct {
+	fields      []string // the names of the fields to which the rewrite applies
+	pattern     *regexp.Regexp
+	replacement string // may refer to the groups of pattern
+	note        string // explains a difference in meaning; may be empty
+}
+
+var valueRewrites = sync.OnceValue(func() []valueRewrite {
+	nodeFields := []string{"on", "from", "to", "isolate", "split"}
+	timeFields := []string{"at", "for", "every", "length", "warmup", "baseline", "recovery", "timeout"}
+	errno := []string{"errno"}
+	re := regexp.MustCompile
+	return []valueRewrite{
+		{errno, re(`^5$`), "EIO", ""},
+		{errno, re(`^28$`), "ENOSPC", ""},
+		{errno, re(`^30$`), "EROFS", ""},
+		{nodeFields, re(`(?i)\b(?:node|server|host)[-_ ]?(\d+)\b`), "n$1", ""},
+		{
+			nodeFields, re(`(?i)^(?:one|any|random)(?:[-_ ]node)?$`), "one follower",
+			"one follower is chosen at random; write leader or minority to include the leader",
+		},
+		{[]string{"split"}, re(`(?i)^(?:partition[-_ ])?(?:random[-_ ])?halves$`), "minority | majority", ""},
+		{timeFields, re(`^(\d+):(\d\d):(\d\d)$`), "${1}h${2}m${3}s", ""},
+		{timeFields, re(`^PT(\d+)S$`), "${1}s", ""},
+		{timeFields, re(`^PT(\d+)M$`), "${1}m", ""},
+		{
+			[]string{"for"},
+			re(`(?i)^(?:forever|infinite|inf|permanent)$`), "1m",
+			"everything in the timeline has an end; choose your own duration",
+		},
+		// tc writes the jitter after the delay.
+		{[]string{"add", "delay", "rtt"}, re(`^([\d.]+[mu]?s) +([\d.]+[mu]?s)$`), "$1 ± $2", ""},
+	}
+})
+
+// addValueCorrections gives each error about a value in another tool's notation the correction that translates the
+// value. It returns errs.
+func addValueCorrections(root *yamldoc.Node, errs Errors) Errors {
+	for _, e := range errs {
+		n := root.Find(e.Path)
+		if n == nil || n.Kind != yamldoc.Scalar || e.Code != "" {
+			continue
+		}
+		added := correctionsOfValue(n.Text, e.Path)
+		if added == nil {
+			continue
+		}
+		if e.corrections == nil {
+			e.fallbackHint = e.Hint
+		}
+		e.corrections = pointerToCorrections(slices.Concat(e.possibleCorrections(), added))
+	}
+	return errs
+}
+
+// correctionsOfValue returns the corrections that translate text, the invalid value at path.
+func correctionsOfValue(text, path string) (out []correction) {
+	name := lastFieldName(path)
+	for _, r := range valueRewrites() {
+		if !slices.Contains(r.fields, name) || !r.pattern.MatchString(text) {
+			continue
+		}
+		rewritten := r.pattern.ReplaceAllString(text, r.replacement)
+		if d, err := time.ParseDuration(rewritten); err == nil {
+			rewritten = quantity.Duration(d)
+		}
+		out = append(out, correction{
+			hint: "write " + rewritten, note: r.note, name: rewritten,
+			addAt: keyLocation{parent: path}, value: scalarNode(rewritten),
+		})
+	}
+	parent := strings.TrimSuffix(path, "."+name)
+	if amount, ok := strings.CutPrefix(text, "-"); ok && strings.HasPrefix(lastFieldName(parent), "clock.") {
+		setAmount := correction{addAt: keyLocation{parent: path}, value: scalarNode(amount)}
+		setDirection := correction{addAt: keyLocation{parent, "direction"}, value: scalarNode("back")}
+		out = append(out, correction{
+			edit: func(root *yamldoc.Node) bool { return setAmount.apply(root) && setDirection.apply(root) },
+		})
+	}
+	return out
+}
