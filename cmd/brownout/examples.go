@@ -64,6 +64,8 @@ var examples = []example{
 	{
 		name: "sweep", summary: "A sweep finds the fsync delay that halves a store's throughput",
 		scenario: "sweep/leader-disk.yaml", command: "sweep",
+		note: "The sweep takes a few minutes. It excludes the trials during which other processes keep the host " +
+			"busy; add --busy-host to keep them. After Ctrl-C, the same command resumes the sweep.",
 	},
 	{
 		name: "mystore", summary: "Your own store: a small server in Go, with a client program",

@@ -198,7 +198,7 @@ func DescribeThresholds(d *sweep.Design, r sweep.Results) (out []string) {
 		}
 		text += fmt.Sprintf("; n=%d", z.Runs)
 		if z.Outliers > 0 {
-			text += fmt.Sprintf(", %d excluded as outliers", z.Outliers)
+			text += ", " + quantity.Plural(z.Outliers, "outlier") + " excluded"
 		}
 		if hint := d.NarrowingHint(z); hint != "" {
 			text += "; " + hint
