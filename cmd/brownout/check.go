@@ -52,9 +52,9 @@ A run that was killed is checked up to that point.
 
 HISTORY is a file, "-" for stdin, or an output directory of Jepsen or of etcd's
 robustness tests, in which every test is checked. A history is checked for
-consistency only. To check a run's history.jsonl, name the run: in the file
-alone, missing last lines cannot be detected, and reads may then appear to
-return values that were never written.
+consistency only. A run's history.jsonl is refused if it has fewer operations
+than the run recorded. A copy outside the run's directory has no such count, so
+if its last lines are missing, reads may appear to return unwritten values.
 
 ` + historyformat.FormatsHelp + `
 
@@ -129,19 +129,30 @@ func runCheck(ctx context.Context, args []string, opt checkOptions) error {
 		if explainRoot != "" && len(sources) > 1 { // each input gets its own subdirectory
 			opt.explainDir = filepath.Join(explainRoot, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
+		// The overall verdict comes first, so the text of each input is held back until all inputs are checked.
+		var report strings.Builder
+		held := *o
+		if !o.json {
+			held.out = &report
+		}
 		result, err := callInterruptibly(ctx, interruptGracePeriod,
-			func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
+			func() (checkResult, error) { return checkSource(ctx, &held, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
+			printCheckReports(o, all)
 			return cause
 		}
 		if err != nil {
-			fmt.Fprintln(o.errOut, "brownout:", plainErrorMessage(err))
+			o.printError(plainErrorMessage(err))
 			if i == len(sources)-1 {
 				fmt.Fprintln(o.errOut, "See: brownout check --help")
 			}
 			result = checkResult{exitCode: exitUsage}
 		}
 		result.name = src.Path
+		if src.Path == "-" {
+			result.name = "stdin"
+		}
+		result.report = report.String()
 		all = append(all, result)
 	}
 	return concludeChecks(o, all)
@@ -149,13 +160,25 @@ func runCheck(ctx context.Context, args []string, opt checkOptions) error {
 
 // A checkResult is the outcome of checking one run or history.
 type checkResult struct {
-	name, reason string
-	exitCode     int  // exit code for this input alone
-	printed      bool // whether the verdict of this input has already been printed
+	name, reason   string
+	exitCode       int    // exit code for this input alone
+	report         string // the escaped text of the result; empty with -o json, or if the input cannot be read
+	hasClosingLine bool   // whether report ends with the verdict
 }
 
-// concludeChecks prints the overall verdict of all inputs, unless there is only one input and its verdict has already
-// been printed. It returns a nonzero exit code as an error.
+// printCheckReports prints the text of each input, with an empty line between two inputs.
+func printCheckReports(o *output, all []checkResult) {
+	var reports []string
+	for _, result := range all {
+		if result.report != "" {
+			reports = append(reports, result.report)
+		}
+	}
+	fmt.Fprint(escape.RawWriter(o.out), strings.Join(reports, "\n"))
+}
+
+// concludeChecks prints the overall verdict if there are several inputs, then the result of each input, and then the
+// closing line. It returns a nonzero exit code as an error.
 func concludeChecks(o *output, all []checkResult) error {
 	worst := all[0]
 	for _, result := range all {
@@ -164,24 +187,30 @@ func concludeChecks(o *output, all []checkResult) error {
 		}
 	}
 	verdict := "error"
-	subject := worst.name
-	reason := cmp.Or(worst.reason, "cannot be read")
 	for _, v := range []run.Verdict{run.Pass, run.Fail, run.Violation, run.Inconclusive} {
 		if v.ExitCode() == worst.exitCode {
 			verdict = string(v)
 		}
 	}
-	if len(all) > 1 {
-		subject = fmt.Sprint(len(all), " inputs")
-		reason = worst.name + ": " + reason
-		if worst.exitCode == 0 {
-			reason = "every check passed"
-		}
+	subject := fmt.Sprint(len(all), " inputs")
+	reason := worst.name + ": " + cmp.Or(worst.reason, "cannot be read")
+	if worst.exitCode == 0 {
+		reason = "every check passed"
 	}
-	if !o.json && worst.exitCode != exitUsage && (len(all) > 1 || !worst.printed) {
-		_ = o.term.PrintConclusion(o.out, verdict, subject, worst.exitCode, reason) // trackedStdout records write errors
-	} else if len(all) > 1 && worst.exitCode == exitUsage {
-		_ = text.Terminal{}.PrintConclusion(o.errOut, verdict, subject, worst.exitCode, reason)
+	// trackedStdout records write errors.
+	switch {
+	case len(all) == 1:
+		printCheckReports(o, all)
+		if worst.report != "" && !worst.hasClosingLine {
+			_ = o.term.PrintClosingLine(o.out, verdict, filepath.Clean(worst.name), worst.exitCode)
+		}
+	case !o.json:
+		_ = o.term.PrintConclusion(o.out, verdict, subject, worst.exitCode, reason)
+		fmt.Fprintln(o.out)
+		printCheckReports(o, all)
+		_ = o.term.PrintClosingLine(o.out, verdict, subject, worst.exitCode)
+	case worst.exitCode == exitUsage:
+		_ = text.Terminal{Width: o.errOutWidth}.PrintConclusion(o.errOut, verdict, subject, worst.exitCode, reason)
 	}
 	if worst.exitCode != 0 {
 		return &silentError{worst.exitCode}
@@ -292,7 +321,7 @@ func checkRunOrHistory(ctx context.Context, o *output, arg string, opt checkOpti
 		return checkResult{}, err
 	}
 	writeConflictDiagrams(o, opt, res.Consistency, res.Faults)
-	result := checkResult{reason: res.Why, exitCode: res.ExitCode, printed: true}
+	result := checkResult{reason: res.Why, exitCode: res.ExitCode, hasClosingLine: true}
 	if o.json {
 		return result, o.printJSON(res.Consistency)
 	}
@@ -321,8 +350,7 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 	if o.json {
 		return result, o.printJSON(c)
 	}
-	fmt.Fprintf(o.out, "%s  ", strings.ToUpper(string(judge.ConsistencyVerdict(c))))
-	err := o.term.PrintHistoryCheck(o.out, path, c)
+	err := o.term.PrintHistoryCheck(o.out, path, judge.ConsistencyVerdict(c), c)
 	if err == nil && result.exitCode == 0 && c.Format == string(historyformat.Etcd) {
 		_, err = fmt.Fprintln(o.out, "      checked key by key; not checked: revisions, watches, atomicity across keys")
 	}
@@ -336,7 +364,7 @@ func writeConflictDiagrams(o *output, opt checkOptions, c run.Consistency, fault
 		return
 	}
 	if err := text.WriteViolationDiagrams(opt.explainDir, c, faults); err != nil {
-		fmt.Fprintln(o.errOut, "brownout: --explain:", err)
+		o.printError("--explain: " + err.Error())
 	}
 }
 

@@ -91,7 +91,7 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 		return s.printScenario(o, t.Recording())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.errOut, "seed %d, output in %s\n", t.Seed, t.Dir)
+		fmt.Fprintf(o.wrappedErrOut(), "seed %d, output in %s\n", t.Seed, t.Dir)
 		s.printResumeNote(o, t.Report.Runs, t.Report.Findings)
 		r, err := t.Run(ctx)
 		return r, r.Runs, err

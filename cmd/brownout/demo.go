@@ -33,7 +33,7 @@ func runDemo(ctx context.Context, opt runOptions) error {
 	if !opt.dryRun {
 		fmt.Fprint(o.errOut, demoIntro)
 	}
-	opt.epilogue = "Try next   " + commandLine("init") + "    write your own scenario\n" +
+	opt.epilogue = "\nTry next   " + commandLine("init") + "    write your own scenario\n" +
 		"           " + commandLine("list") + "    list the built-in scenarios\n"
 	return runScenarios(ctx, []string{"quickstart"}, opt)
 }

@@ -44,7 +44,7 @@ func latestRunOf(scenario string, ids []string) (string, error) {
 	for _, id := range slices.Backward(ids) {
 		m, err := run.ReadManifest(run.FS(filepath.Join(run.StoreDir, id)))
 		if err == nil && m.Scenario == sc.Name {
-			fmt.Fprintf(stderr, "brownout: using %s, the latest run of %s\n", id, sc.Name)
+			printError(fmt.Sprintf("using %s, the latest run of %s", id, sc.Name))
 			return run.Find(run.StoreDir, id)
 		}
 	}

@@ -107,7 +107,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return s.printScenario(o, h.FirstCase())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.errOut, "seed %d, output in %s\n", opt.seed, h.Dir)
+		fmt.Fprintf(o.wrappedErrOut(), "seed %d, output in %s\n", opt.seed, h.Dir)
 		s.printResumeNote(o, h.Report.Runs, h.Report.Findings)
 		r, err := h.Run(ctx)
 		return r, r.Runs, err
@@ -159,7 +159,7 @@ func (t searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
 		if !r.Again { // a run that reproduces a failure would print the same warning again
-			fmt.Fprintln(t.o.errOut, "brownout:", run.FirstLine(run.ErrorSummary(err)))
+			t.o.printError(run.FirstLine(run.ErrorSummary(err)))
 		}
 	}
 	var done text.Outcome

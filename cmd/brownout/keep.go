@@ -6,11 +6,40 @@ import (
 	"strings"
 
 	"brownout/internal/livecluster"
+	"brownout/internal/run"
+	"brownout/internal/runner"
 	"brownout/internal/target"
 )
 
 // isInteractive reports whether a user is at a terminal, and can therefore stop nodes that are kept running.
 func isInteractive() bool { return isTerminal(os.Stdin) && os.Getenv("CI") == "" }
+
+// keepNodesAfterFailure changes opt so that the nodes keep running if the run does not pass. The run then prints its
+// result and the commands to inspect the nodes, and calls onKept.
+func keepNodesAfterFailure(o *output, opt *runner.Options, onKept func()) {
+	var first *run.Result
+	onResult := opt.OnResult
+	opt.OnResult = func(res run.Result) error {
+		if first == nil {
+			first = &res
+			return onResult(res)
+		}
+		// The second call comes after the nodes have stopped. Only the resources that the cleanup left behind are new.
+		for _, left := range res.Cleanup.Residue {
+			o.printError("cleanup not confirmed: " + left)
+		}
+		return nil
+	}
+	opt.KeepRunning = func(info livecluster.Info) bool {
+		onlyKeepingNodesUp.Store(true)
+		if first != nil {
+			o.printResultAfterProgress(*first, opt.Dir)
+			onKept()
+		}
+		printKeptNodesHelp(o, info)
+		return true
+	}
+}
 
 // printKeptNodesHelp prints the commands for inspecting and stopping the nodes that --keep has left running.
 func printKeptNodesHelp(o *output, info livecluster.Info) {

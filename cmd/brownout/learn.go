@@ -89,13 +89,14 @@ func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Demo,
 	narrator := lessons.StartNarration(w, l, p)
 	id := runner.NewID(loaded.plan.Scenario)
 	dir := suite.RunDir(opt.outDir, id)
-	r := newRunnerOptions(o, loaded, dir, id, "", false)
+	r := newRunnerOptions(o, loaded, dir, id, "")
 	r.Event, r.Status = narrator.Event, func(now workload.Progress) { narrator.RecordLatency(now.P50) }
 	r.OnResult = func(res run.Result) error {
 		narrator.End(res)
 		if !o.json && !opt.details {
 			return nil
 		}
+		fmt.Fprintln(w)
 		return ignoreClosedPipe(o.printResult(res, dir))
 	}
 	outcome := runner.Run(ctx, r)

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/testbed"
+	"brownout/scenarios"
 )
 
 // version is set by the Makefile.
@@ -98,14 +99,18 @@ func exitCode(err error) int {
 		return j.verdict.ExitCode()
 	}
 	if u, ok := errors.AsType[*runner.NothingToJudgeError](err); ok {
-		fmt.Fprintln(stderr, "brownout:", quoteLog(u.Error()))
+		printError(quoteLog(u.Error()))
 		return run.Inconclusive.ExitCode()
 	}
 	if i, ok := errors.AsType[*interruptError](err); ok {
-		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, regardless of the verdict)\n", i, exitInterrupted)
+		printError(fmt.Sprintf("interrupted: %v (exit %d, regardless of the verdict)", i, exitInterrupted))
 		return exitInterrupted
 	}
-	fmt.Fprintln(stderr, "brownout:", wrapScenarioErrors(err, secret.Mask(plainErrorMessage(err))))
+	if _, ok := errors.AsType[*scenarios.Error](err); ok {
+		fmt.Fprintln(stderr, "brownout:", wrapScenarioErrors(err, secret.Mask(plainErrorMessage(err))))
+	} else {
+		printError(plainErrorMessage(err))
+	}
 	if _, ok := err.(*testbed.DirError); ok {
 		fmt.Fprintln(stderr, "Repeat the command with: --out NEW-DIRECTORY")
 	}

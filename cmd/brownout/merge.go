@@ -192,7 +192,6 @@ func mergeTests(o *output, dirs []string, opt mergeOptions) error {
 		took += outcome.WallTime
 	}
 	for _, outcome := range all {
-		fmt.Fprint(t.out, wrapRows(formatOutcome(outcome, t.nameWidth), o.term.Width))
 		if o.json && outcome.Result.Schema != "" {
 			if err := o.printJSON(outcome.Result); err != nil {
 				return err

@@ -53,10 +53,11 @@ func (p *progressPrinter) printEvent(e run.Event) {
 		at = fmt.Sprintf("%.1fs", float64(e.T)/1e9)
 	}
 	line = fmt.Sprintf("%8s  %s%s", at, p.label, quoteLog(line))
-	if !strings.Contains(line, "\n") { // do not wrap a log excerpt
-		line = text.Wrap(line, p.o.errOutWidth, 14)
+	message, excerpt, hasExcerpt := strings.Cut(line, "\n")
+	fmt.Fprintln(w, text.Wrap(message, p.o.errOutWidth, 14))
+	if hasExcerpt { // do not wrap a log excerpt
+		fmt.Fprintln(w, excerpt)
 	}
-	fmt.Fprintln(w, line)
 }
 
 // startBuffering buffers all further lines until stopBuffering is called, so that the full-screen display can use the

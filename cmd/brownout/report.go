@@ -88,7 +88,7 @@ func writeReport(kind directoryKind, dir, out string) (string, error) {
 	if out != "" || !readOnly || !isFile(path) {
 		return "", usageErrorWithHint(problem, elsewhere)
 	}
-	fmt.Fprintf(stderr, "brownout: %s; this is the existing report. For a new one: %s\n", problem, elsewhere)
+	printError(problem + "; this is the existing report. For a new one: " + elsewhere)
 	return path, nil
 }
 

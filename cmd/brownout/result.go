@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -19,17 +20,9 @@ func addDetailsFlag(cmd *cobra.Command, details *bool) {
 		"print full output: latency per phase and operation, raw fault measurements, testbed health")
 }
 
-// printResult prints a run's result, ending with the verdict.
+// printResult prints a run's result, beginning with its verdict, and the commands that show more detail. With -o json
+// it prints the whole result.
 func (o *output) printResult(res run.Result, dir string) error {
-	if err := o.printFindings(res, dir); err != nil {
-		return err
-	}
-	return o.printVerdict(res)
-}
-
-// printFindings prints a result without its verdict, and the commands that show more detail. With -o json it prints the
-// whole result.
-func (o *output) printFindings(res run.Result, dir string) error {
 	text.SetReproduceCommand(&res, dir) // the stored command may be relative to another directory
 	if o.json {
 		return o.printJSON(res)
@@ -45,7 +38,7 @@ func (o *output) printFindings(res run.Result, dir string) error {
 	if isFile(filepath.Join(dir, run.ResultFile)) {
 		term.DetailsCommand = commandLine("show", "--details", shortRunName(dir))
 	}
-	return term.Findings(o.out, res)
+	return term.PrintResult(o.out, res)
 }
 
 // shortRunName returns the id of the run in dir if the run is in ./runs, and dir otherwise.
@@ -56,12 +49,13 @@ func shortRunName(dir string) string {
 	return dir
 }
 
-// printVerdict prints a result's verdict and reason, unless the output is JSON.
-func (o *output) printVerdict(res run.Result) error {
-	if o.json {
-		return nil
+// printResultAfterProgress prints the result of a run that has just ended, set off from the progress lines by an empty
+// line. It prints nothing with -o json, because [newRunnerOptions] prints that form.
+func (o *output) printResultAfterProgress(res run.Result, dir string) {
+	if !o.json {
+		fmt.Fprintln(o.errOut)
+		_ = o.printResult(res, dir) // trackedStdout records write errors
 	}
-	return o.term.Verdict(o.out, res)
 }
 
 // ignoreClosedPipe returns nil if err is EPIPE, and err otherwise. A parent process that has stopped reading the output

@@ -11,7 +11,6 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/campaign/suite"
-	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -39,7 +38,7 @@ type runOptions struct {
 	onViolation string // what a run does when it detects a consistency violation: "stop" or "continue"
 	outputSet   bool
 	details     bool
-	epilogue    string // text to print before the verdict of a run that completed
+	epilogue    string // text to print after the result of a run that completed
 }
 
 // recordChangedFlags records whether the user has set --seed, --output and --nodes, which their values alone do not
@@ -205,6 +204,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		fmt.Fprintln(o.wrappedErrOut(), "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
 	runs := suite.Runner{OutDir: opt.outDir, Subdirs: len(all) > 1}
+	nodesWereKept := false
 	runs.OptionsFor = func(job suite.Job) runner.Options {
 		l := all[job.Index]
 		label := ""
@@ -216,20 +216,15 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 			fmt.Fprintf(o.wrappedErrOut(), "\nRun %d of %d: %s, seed %d, in %s\n", job.Index+1, len(all), label, l.plan.Seed,
 				job.Dir)
 		}
-		return newRunnerOptions(o, l, job.Dir, job.ID, label, opt.keepNodes)
-	}
-	runs.OnRunEnd = func(outcome text.Outcome) {
-		if outcome.Err != nil {
-			exitCode(outcome.Err) // called only because it prints the error
+		runOpt := newRunnerOptions(o, l, job.Dir, job.ID, label)
+		runOpt.KeepData = opt.keepNodes
+		nodesWereKept = false
+		if opt.keepNodes && isInteractive() {
+			keepNodesAfterFailure(o, &runOpt, func() { nodesWereKept = true })
 		}
-		if res := outcome.Result; res.Schema != "" {
-			if outcome.ExitCode != exitInterrupted && outcome.ExitCode != exitUnsupported {
-				fmt.Fprint(o.wrappedErrOut(), opt.epilogue)
-			}
-			res.ExitCode = outcome.ExitCode
-			_ = o.printVerdict(res) // trackedStdout records write errors
-		}
+		return runOpt
 	}
+	runs.OnRunEnd = func(outcome text.Outcome) { printRunEnd(o, outcome, nodesWereKept, opt.epilogue) }
 	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
 	err = overallError(done, missing)
@@ -237,6 +232,27 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		summarizeRuns(o, done, missing, opt.outDir, exitCode(err))
 	}
 	return err
+}
+
+// printRunEnd prints the error and the result of a run that has ended, and epilogue if the run completed. If --keep
+// left the nodes running, the result has already been printed, and only its closing line is repeated.
+func printRunEnd(o *output, outcome text.Outcome, nodesWereKept bool, epilogue string) {
+	if outcome.Err != nil {
+		exitCode(outcome.Err) // called only because it prints the error
+	}
+	res := outcome.Result
+	if res.Schema == "" {
+		return
+	}
+	res.ExitCode = outcome.ExitCode
+	if !nodesWereKept {
+		o.printResultAfterProgress(res, outcome.Dir)
+	} else if !o.json {
+		_ = o.term.PrintClosingLine(o.out, string(res.Verdict), res.Scenario, res.ExitCode) // see trackedStdout
+	}
+	if outcome.ExitCode != exitInterrupted && outcome.ExitCode != exitUnsupported {
+		fmt.Fprint(o.wrappedErrOut(), epilogue)
+	}
 }
 
 // summarizeRuns writes the combined reports of several runs to dir if it is set, and prints the overall verdict.
@@ -252,7 +268,7 @@ func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code
 	if o.json {
 		// Keep stdout for the JSON result of each run.
 		w = o.errOut
-		term = text.Terminal{}
+		term = text.Terminal{Width: o.errOutWidth}
 	}
 	_ = term.PrintOverallVerdict(w, done, missing, code) // trackedStdout records write errors
 }
@@ -297,14 +313,13 @@ func loadAllScenarios(args []string, opt runOptions) ([]loadedScenario, error) {
 	return all, nil
 }
 
-// newRunnerOptions returns the options of one run. Their callbacks print the run's progress, its findings and, if
-// --keep leaves the nodes running, the commands to inspect them. label identifies the run if the command makes several.
-func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool) runner.Options {
+// newRunnerOptions returns the options of one run. Their callbacks print the run's progress and, with -o json, its
+// result. The caller prints the text form, which needs the final exit code. label identifies the run if the command
+// makes several.
+func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner.Options {
 	lines := newProgressPrinter(o, label)
-	var printed *run.Result
 	opt := runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: l.stopOnViolation,
-		KeepData: keep,
 		NoStacks: l.noStacks,
 		Event:    lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
 		OnExecutionEnded: func() {
@@ -312,31 +327,15 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string, keep b
 			lines.clearStatus()
 		},
 		OnResult: func(res run.Result) error {
-			// With --keep, this callback runs a second time, after the kept nodes have stopped. The findings have
-			// already been printed, so report only the resources that the cleanup left behind.
-			if printed != nil {
-				for _, left := range res.Cleanup.Residue {
-					fmt.Fprintln(o.wrappedErrOut(), "brownout: cleanup not confirmed:", left)
-				}
+			if !o.json {
 				return nil
 			}
-			printed = &res
-			return ignoreClosedPipe(o.printFindings(res, dir))
+			return ignoreClosedPipe(o.printResult(res, dir))
 		},
-		Warn: func(err error) { fmt.Fprintln(o.errOut, "brownout:", quoteLog(err.Error())) },
+		Warn: func(err error) { o.printError(quoteLog(err.Error())) },
 	}
 	if o.fullScreen {
 		newLiveView(l.plan, label, lines, os.Stdin, os.Stderr).attach(&opt)
-	}
-	if keep && isInteractive() {
-		opt.KeepRunning = func(info livecluster.Info) bool {
-			onlyKeepingNodesUp.Store(true)
-			printKeptNodesHelp(o, info)
-			if printed != nil {
-				_ = o.printVerdict(*printed) // trackedStdout records write errors
-			}
-			return true
-		}
 	}
 	return opt
 }

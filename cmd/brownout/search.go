@@ -329,6 +329,6 @@ func (s *faultSearch) printResumeNote(o *output, runs int, before hunt.Findings)
 		fmt.Fprintf(o.errOut, "resuming after run %d\n", runs)
 	}
 	if len(before.Violations) > 0 && !s.ContinueAfterFinding {
-		fmt.Fprintf(o.errOut, "%s already has a finding; add --collect to continue\n", s.Dir)
+		fmt.Fprintf(o.wrappedErrOut(), "%s already has a finding; add --collect to continue\n", s.Dir)
 	}
 }

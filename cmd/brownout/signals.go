@@ -74,7 +74,8 @@ func announceInterrupt(sig os.Signal) {
 	if v := activeView.Load(); v != nil {
 		v.close() // closing the display restores the terminal, which an abort would not do
 	}
-	fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)
+	fmt.Fprintln(stderr)
+	printError(fmt.Sprintf("%v: %s; press Ctrl-C again to abort", sig, doing))
 }
 
 // awaitAbort returns at the first signal that arrives after duplicateSignalWindow. SIGHUP never counts, because it only

@@ -52,9 +52,10 @@ A PATTERN is a file, a directory, a directory tree (./..., the default), the
 name of a built-in scenario, or a glob of files or names. As in go test, flags
 may have one dash.
 
-Each run prints one line: ok, FAIL (an expectation was missed), VIOLATION (of
-consistency or durability) or ??? (inconclusive or not run). The exit code is
-that of the worst run.`,
+Progress goes to stderr. The result begins and ends with the totals, and has a
+line for each run, worst first: VIOLATION (of consistency or durability), FAIL
+(an expectation was missed), ??? (inconclusive or not run) or ok. The exit code
+is that of the worst run.`,
 		Example: `  brownout test --dry-run
   sudo brownout test ./... -run 'leader$' -count 3 -failfast
   sudo brownout test 'net-*' -shuffle on -junit junit.xml
@@ -153,7 +154,8 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(t.out, "-shuffle", order)
+		t.shuffleFlag = fmt.Sprint("-shuffle ", order)
+		fmt.Fprintln(o.errOut, t.shuffleFlag)
 		shuffleRuns(all, order)
 	}
 	if opt.timeout > 0 {
@@ -174,7 +176,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	runs := suite.Runner{
 		OutDir: opt.outDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, OptionsFor: t.beginRun,
-		OnRunEnd: t.reportOutcome,
+		OnRunEnd: t.reportProgress,
 	}
 	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
@@ -199,7 +201,7 @@ func (opt testOptions) printValidScenarios(o *output, all []loadedScenario) erro
 		return printPlans(o, distinct, true)
 	}
 	for _, l := range distinct {
-		fmt.Fprintf(o.out, "valid  %s  %s\n", l.plan.Scenario, escape.SingleLine(l.plan.File))
+		fmt.Fprintf(o.wrappedOut(), "valid  %s  %s\n", l.plan.Scenario, escape.SingleLine(l.plan.File))
 		if err := target.CheckInstalled(l.plan.Target.Kind); err != nil {
 			warnOnce([]string{err.Error()})
 		}
@@ -296,23 +298,42 @@ type suiteReporter struct {
 	out       io.Writer // receives one line per run, and the totals
 	nameWidth int       // length of the longest scenario name
 	saveErr   error     // error from saving the state for "brownout merge"
+
+	shuffleFlag string // the flag that repeats the order of the runs; empty if the order is not random
+	runsEnded   int    // number of runs that have ended, not counting those that are retried
 }
 
 // beginRun returns the options for a run that is about to start.
 func (r *suiteReporter) beginRun(job suite.Job) runner.Options {
 	l := r.scenarios[job.Index]
-	opt := newRunnerOptions(r.o, l, job.Dir, job.ID, l.plan.Scenario, false)
+	opt := newRunnerOptions(r.o, l, job.Dir, job.ID, l.plan.Scenario)
 	r.o.term.Details = r.opt.verbose
 	if !r.opt.verbose {
 		opt.Event = nil
-		if !r.o.json {
-			opt.OnResult = nil
-		}
 	}
 	return opt
 }
 
-// reportOutcome prints the outcome of a run that has ended.
+// reportProgress prints a progress line for a run that has just ended and, with -v, the run's full result.
+func (r *suiteReporter) reportProgress(outcome text.Outcome) {
+	if res := outcome.Result; r.opt.verbose && res.Schema != "" {
+		res.ExitCode = outcome.ExitCode
+		r.o.printResultAfterProgress(res, outcome.Dir)
+	}
+	line := fmt.Sprintf("run %d of %d  %s: %s", r.runsEnded+1, len(r.scenarios), escape.SingleLine(outcome.Scenario),
+		statusWord(outcome.ExitCode))
+	if outcome.Again {
+		line += " (will be retried)"
+	} else {
+		r.runsEnded++
+	}
+	if outcome.ExitCode != 0 && outcome.Result.Schema != "" {
+		line += ", brownout show " + escape.SingleLine(outcome.Dir)
+	}
+	fmt.Fprintln(r.o.wrappedErrOut(), line)
+}
+
+// reportOutcome prints a run's line of the result, and its GitHub annotations.
 func (r *suiteReporter) reportOutcome(outcome text.Outcome) {
 	fmt.Fprint(r.out, wrapRows(formatOutcome(outcome, r.nameWidth), r.o.term.Width))
 	if r.opt.github && !outcome.Again {
@@ -338,7 +359,7 @@ func statusWord(code int) string {
 func formatOutcome(o text.Outcome, width int) string {
 	why := o.Reason()
 	if o.Again {
-		why = "(will be retried) " + why
+		why = "(was retried) " + why
 	}
 	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n",
 		statusWord(o.ExitCode), width, o.Scenario, o.WallTime.Seconds(), escape.SingleLine(why))
@@ -357,8 +378,46 @@ func formatOutcome(o text.Outcome, width int) string {
 	return lines + "    " + escape.SingleLine(strings.Join(append(places, "brownout show "+o.Dir), ", ")) + "\n"
 }
 
-// conclude prints the totals, writes the combined reports, and returns an error
-// with the exit code.
+// printResult prints the totals, a line for each run with the worst run first, and the totals again. The last line is
+// for scripts, and for a terminal on which the first line has scrolled away.
+func (r *suiteReporter) printResult(totals string, done []text.Outcome) {
+	if r.runsEnded > 0 {
+		fmt.Fprintln(r.o.errOut) // separate the result from the progress lines
+	}
+	totals = wrapRows(totals, r.o.term.Width)
+	fmt.Fprintln(r.out, totals)
+	if len(done) == 0 {
+		return
+	}
+	if r.shuffleFlag != "" {
+		fmt.Fprintln(r.out, r.shuffleFlag)
+	}
+	fmt.Fprintln(r.out)
+	for _, outcome := range slices.SortedStableFunc(slices.Values(done), compareWorstFirst) {
+		r.reportOutcome(outcome)
+	}
+	fmt.Fprintf(r.out, "\n%s\n", totals)
+}
+
+// compareWorstFirst orders runs by their exit codes, from worst to best. A run that was retried does not count towards
+// the verdict, so it is ordered like a pass.
+func compareWorstFirst(a, b text.Outcome) int {
+	code := func(o text.Outcome) int {
+		if o.Again {
+			return 0
+		}
+		return o.ExitCode
+	}
+	switch {
+	case code(a) == code(b):
+		return 0
+	case suite.WorstCode(code(a), code(b)) == code(a):
+		return -1
+	}
+	return 1
+}
+
+// conclude prints the result, writes the combined reports, and returns an error with the exit code.
 func (r *suiteReporter) conclude(done []text.Outcome, missing int, took time.Duration) error {
 	err := overallError(done, missing)
 	code := 0
@@ -373,10 +432,10 @@ func (r *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 		text += fmt.Sprintf("; only shard %s", r.shard)
 	}
 	total := fmt.Sprintf("%-9s  %s, in %v", statusWord(code), text, took.Round(100*time.Millisecond))
-	fmt.Fprintln(r.out, wrapRows(total, r.o.term.Width))
+	r.printResult(total, done)
 	// the command must not exit with 0 if a report is missing, even if all runs passed
 	if reportErr := r.writeReports(done); reportErr != nil {
-		fmt.Fprintln(r.o.errOut, "brownout: write the combined reports:", reportErr)
+		r.o.printError("write the combined reports: " + reportErr.Error())
 		return cmp.Or(err, error(&silentError{exitUsage}))
 	}
 	return err
@@ -387,6 +446,7 @@ func (r *suiteReporter) writeReports(done []text.Outcome) error {
 	errs := []error{r.saveErr}
 	if r.opt.outDir != "" {
 		errs = append(errs, text.WriteCombinedReports(r.opt.outDir, done))
+		errs = append(errs, writeSuitePage(r.opt.outDir, filepath.Join(r.opt.outDir, summaryPageFile("test"))))
 	}
 	if r.opt.junit != "" {
 		errs = append(errs, writeFile(r.opt.junit, os.O_TRUNC,

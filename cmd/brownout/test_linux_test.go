@@ -66,13 +66,16 @@ expect:
 		}
 	}
 	worst := suite.WorstCode(codes...)
-	if code := cmd.ProcessState.ExitCode(); code != worst ||
+	if code := cmd.ProcessState.ExitCode(); code != worst || lines[0] != lines[len(lines)-1] ||
 		!strings.HasPrefix(lines[len(lines)-1], statusWord(worst)+" ") {
 		t.Errorf("exit %d, want %d, and the last line is %s\n%s", code, worst, lines[len(lines)-1], errOut.String())
 	}
 	if want := map[int]string{1: "error", 4: "warning"}[codes[1]] +
 		" file=missed.yaml,line=7,title="; !strings.Contains(out.String(), "\n::"+want) {
 		t.Errorf("no annotation %q in\n%s", want, out.String())
+	}
+	if !isFile(filepath.Join(dir, "out", "test.html")) {
+		t.Error("the suite has no page")
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "page.md"))
 	if err != nil || !strings.Contains(string(page), ": missed\n") {

@@ -110,7 +110,7 @@ func TestFormatOutcomePrintsStatusDurationAndReasonOfARun(t *testing.T) {
 		{text.Outcome{ExitCode: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
 		{
 			text.Outcome{ExitCode: 4, Again: true, Err: errors.New("busy")},
-			"???        s       1.5s  (will be retried) busy\n",
+			"???        s       1.5s  (was retried) busy\n",
 		},
 	} {
 		tt.one.Scenario, tt.one.WallTime = "s", 1500*time.Millisecond

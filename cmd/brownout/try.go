@@ -14,6 +14,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/livecluster"
 	"brownout/internal/report/text"
+	"brownout/internal/run"
 )
 
 func newTryCommand() *cobra.Command {
@@ -25,6 +26,9 @@ func newTryCommand() *cobra.Command {
 to the ready and leader probes, send each operation of the workload (or run
 workload.command for 2 s), and stop. No fault is injected, and the file needs no
 timeline. Use it to get a new target to work.
+
+A terminal shows each step as it happens. In a file or a pipe, the result comes
+first, and the steps follow it.
 
 Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 		Example: `  brownout try scenario.yaml
@@ -73,16 +77,31 @@ func printStep(w io.Writer, s livecluster.Step, width int) {
 	fmt.Fprintln(w, head+strings.Join(lines, "\n"+strings.Repeat(" ", len(head))))
 }
 
-// printFailure prints why "brownout try" failed: the node logs that the error does not already quote, the error, and a
-// remedy.
-func printFailure(w io.Writer, t livecluster.TryResult) {
+// printTryResult prints whether "brownout try" succeeded. After a failure it prints the error, a remedy, and the node
+// logs that the error does not already quote. It then prints steps, if there are any, and repeats the verdict.
+func printTryResult(w io.Writer, t livecluster.TryResult, steps []livecluster.Step, width int) {
+	const success = "ok: the cluster started and was stopped again"
+	closingLine := success
+	if t.OK {
+		fmt.Fprintln(w, success)
+	} else {
+		closingLine = fmt.Sprintf("failed  (exit %d)", run.Inconclusive.ExitCode())
+		fmt.Fprintln(w, wrapMessage("failed: "+quoteLog(t.Error), width))
+	}
+	if t.Remedy != "" {
+		fmt.Fprintln(w, wrapMessage("remedy: "+t.Remedy, width))
+	}
 	for _, node := range slices.Sorted(maps.Keys(t.Logs)) {
 		if !strings.Contains(t.Error, t.Logs[node]) {
 			fmt.Fprintln(w, quoteLog("the end of "+node+"'s log:\n"+t.Logs[node]))
 		}
 	}
-	fmt.Fprintln(w, "brownout:", quoteLog(t.Error))
-	if t.Remedy != "" {
-		fmt.Fprintln(w, "remedy:", t.Remedy)
+	if len(steps) == 0 {
+		return
 	}
+	fmt.Fprintln(w)
+	for _, s := range steps {
+		printStep(w, s, width)
+	}
+	fmt.Fprintf(w, "\n%s\n", closingLine)
 }

@@ -38,10 +38,13 @@ func runTry(ctx context.Context, o *output, file string, opt upOptions) (err err
 		return err
 	}
 	onlyKeepingNodesUp.Store(true)
-	so := livecluster.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.errOut}
+	so := livecluster.StartOptions{
+		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.wrappedErrOut(),
+	}
+	showsStepsLive := !o.json && isTerminal(os.Stderr)
 	tried, err := livecluster.TryScenario(ctx, so, func(s livecluster.Step) {
-		if !o.json {
-			printStep(o.out, s, o.term.Width)
+		if showsStepsLive {
+			printStep(o.errOut, s, o.errOutWidth)
 		}
 	})
 	if err := owner.ChownOutputDir(dir); err != nil {
@@ -52,15 +55,29 @@ func runTry(ctx context.Context, o *output, file string, opt upOptions) (err err
 			return err
 		}
 	}
-	switch {
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case err == nil:
-		fmt.Fprintln(o.wrappedErrOut(), "ok: the cluster started and was stopped again")
-		return nil
-	case len(tried.Steps) == 0 || errors.Is(err, errors.ErrUnsupported):
+	steps := tried.Steps // the steps that are still to be printed
+	if o.json || (showsStepsLive && isTerminal(os.Stdout)) {
+		steps = nil
+	}
+	if ctx.Err() != nil || (err != nil && (len(tried.Steps) == 0 || errors.Is(err, errors.ErrUnsupported))) {
+		for _, s := range steps { // there is no result, but the steps show how far the command got
+			printStep(o.out, s, o.term.Width)
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		return scenarios.Locate(err, p, source)
 	}
-	printFailure(o.errOut, tried)
-	return &silentError{run.Inconclusive.ExitCode()}
+	if showsStepsLive {
+		fmt.Fprintln(o.errOut)
+	}
+	if o.json {
+		printTryResult(o.errOut, tried, steps, o.errOutWidth)
+	} else {
+		printTryResult(o.out, tried, steps, o.term.Width)
+	}
+	if err != nil {
+		return &silentError{run.Inconclusive.ExitCode()}
+	}
+	return nil
 }

@@ -151,10 +151,7 @@ func formatStoredResult(t *testing.T, name string) string {
 	}
 	var b strings.Builder
 	term := text.Terminal{Width: 80}
-	if err := term.Findings(&b, res); err != nil {
-		t.Fatal(err)
-	}
-	if err := term.Verdict(&b, res); err != nil {
+	if err := term.PrintResult(&b, res); err != nil {
 		t.Fatal(err)
 	}
 	return doctest.CodeBlock("text", b.String())

@@ -40,7 +40,7 @@ func runUp(ctx context.Context, file string, opt upOptions) error {
 	so := livecluster.StartOptions{
 		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Wait: opt.readyTimeout,
 		Blind:    !opt.collectTelemetry,
-		Progress: o.errOut,
+		Progress: o.wrappedErrOut(),
 	}
 	if opt.foreground {
 		return reportStartFailure(livecluster.ServeForeground(ctx, so,
@@ -89,7 +89,7 @@ func reportStartFailure(err error, dir string) error {
 	if refused || stopped {
 		return err
 	}
-	fmt.Fprintln(stderr, "brownout:", quoteLog(err.Error()))
+	printError(quoteLog(err.Error()))
 	return &silentError{run.Inconclusive.ExitCode()}
 }
 
@@ -159,7 +159,7 @@ func printClusterNodes(o *output, info livecluster.Info) {
 	clusterArg := ""
 	if ids, err := livecluster.RunningClusterIDs(); err == nil && len(ids) > 1 {
 		clusterArg = " -c " + info.ID
-		fmt.Fprintf(o.errOut, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
+		fmt.Fprintf(o.wrappedErrOut(), "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
 	}
 	fmt.Fprintf(o.wrappedErrOut(), `
 Cluster %s is up; logs and data in %s

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/campaign/suite"
 	"brownout/internal/campaign/whatif"
 	"brownout/internal/plan"
+	htmlpage "brownout/internal/report/html"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -106,7 +107,7 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: true, NoStacks: true,
 		LocateError: scenarios.Locate, Status: live.showLoad,
 		OnExecutionEnded: func() { live.startBuffering(); live.stopBuffering() },
-		Warn:             func(err error) { fmt.Fprintln(o.errOut, "brownout:", quoteLog(err.Error())) },
+		Warn:             func(err error) { o.printError(quoteLog(err.Error())) },
 		Event:            func(e run.Event) { live.printEvent(whatif.ProgressEvent(w, e)) },
 	})
 	if outcome.Result.Schema == "" {
@@ -128,6 +129,10 @@ func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 	}
 	if store {
 		err = run.WriteDocument(filepath.Join(dir, run.WhatIfFile), r)
+		// The run wrote its report before the ranking existed.
+		if pageErr := htmlpage.Write(dir, filepath.Join(dir, htmlpage.FileName)); pageErr != nil {
+			o.printError("add the ranking to the report: " + pageErr.Error())
+		}
 	}
 	r.Dir = dir
 	if o.json {

@@ -31,14 +31,13 @@ type outputCase struct {
 	// print calls the function that prints the command's result, for a command that needs a cluster.
 	print func(o *output)
 	// begins is a regular expression for the beginning of the output, which must be the command's answer.
-	begins string
+	begins    string
+	isMistake bool // whether the command must refuse its arguments
 }
 
 const longSentence = "other programs used 73 % of the host's CPU time for 726ms at 8.03s, and there were 11 shorter " +
 	"disturbances of 5.99s in total"
 
-// resultScreen matches the result of one run. It fits one screen and ends with its verdict, just above the prompt.
-const resultScreen = `(?s).*\n(PASS|FAIL|VIOLATION|INCONCLUSIVE)  [^\n]*\(exit \d\)`
 
 // outputCases has the cases of each command. The files that they name come from [writeOutputFixtures].
 var outputCases = map[string][]outputCase{
@@ -48,27 +47,34 @@ var outputCases = map[string][]outputCase{
 		{args: "--example", begins: `postgresql`},
 		{args: "--example postgresql", begins: `Wrote`},
 	},
-	"try": {{print: printExampleStep, begins: ` +0.25s +n1 +ready +not ready`}},
-	"run": {{args: "-n -o text everything", begins: `Scenario +everything`}},
+	"try": {{print: printExampleTry, begins: `failed: n1 is not ready`}},
+	"run": {
+		{args: "-n -o text everything", begins: `Scenario +everything`},
+		{print: printExampleRun, begins: `INCONCLUSIVE  slow-leader-disk .*\n  other programs`},
+	},
 	"test": {
 		{args: "-n quickstart", begins: `valid +quickstart`},
-		{print: printExampleOutcome, begins: `\?\?\? +slow-leader-disk`},
+		{print: printExampleSuite, begins: `\?\?\? +2 runs: .*\n\n\?\?\? +slow-leader-disk`},
+		{args: "new", begins: `brownout: `, isMistake: true},
+		{args: "-shuffle in-an-order-that-is-different-every-time quickstart -n", begins: `brownout: `, isMistake: true},
 	},
 	"list":  {{begins: `quickstart`}},
 	"learn": {{begins: `disk +A slow disk`}},
 	"ls":    {{begins: `fail +2026`}},
 	"show": {
-		{args: "pass", begins: resultScreen},
-		{args: "fail", begins: resultScreen},
-		{args: "violation", begins: resultScreen},
-		{args: "inconclusive", begins: resultScreen},
+		{args: "pass", begins: `PASS  `},
+		{args: "fail", begins: `FAIL  .*\n  \S`},
+		{args: "violation", begins: `VIOLATION  .*\n  \S`},
+		{args: "inconclusive", begins: `INCONCLUSIVE  .*\n  \S`},
 		{args: "comparison", begins: `INCONCLUSIVE +p99`},
 	},
 	"report": {{args: "inconclusive --out page.html", begins: `page.html`}},
 	"check": {
-		{args: "violation", begins: resultScreen},
+		{args: "violation", begins: `VIOLATION  .*\n  \S`},
 		{args: "pass/history.jsonl", begins: `PASS`},
-		{args: "violation/history.jsonl", begins: `VIOLATION`},
+		{args: "violation/history.jsonl", begins: `VIOLATION  .*\n  not linearizable`},
+		{args: "pass/history.jsonl violation", begins: `VIOLATION  2 inputs`},
+		{args: "new", begins: `brownout: `, isMistake: true},
 	},
 	"diagnose": {{print: printExampleDiagnosis, begins: `8s to 14s +disk on n1`}},
 	"trace": {
@@ -135,7 +141,7 @@ func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
 			for _, c := range outputCases[name] {
 				printed := c.output(t, dir, cmp.Or(c.via, name))
 				checkWidth(t, printed)
-				if !regexp.MustCompile(`\A\n?(?:` + c.begins + `)`).MatchString(printed) {
+				if !regexp.MustCompile(`\A(?:` + c.begins + `)`).MatchString(printed) {
 					t.Errorf("%s %s does not begin with %q:\n%s", name, c.args, c.begins, printed)
 				}
 			}
@@ -160,7 +166,7 @@ func (c outputCase) output(t *testing.T, dir, command string) string {
 	cmd := newCLICommand(t.Context(), dir, strings.Fields(command+" "+c.args)...)
 	cmd.Env = append(cmd.Env, "COLUMNS=", "GITHUB_ACTIONS=")
 	cmd.Stdout, cmd.Stderr = &out, &errOut
-	if err := cmd.Run(); cmd.ProcessState == nil || cmd.ProcessState.ExitCode() == exitUsage {
+	if err := cmd.Run(); cmd.ProcessState == nil || (cmd.ProcessState.ExitCode() == exitUsage) != c.isMistake {
 		t.Fatalf("%s %s: %v\n%s", command, c.args, err, &errOut)
 	}
 	return out.String() + errOut.String()
@@ -246,15 +252,33 @@ var exampleRows = []faults.Row{
 	{Kind: "net.delay", Verdict: faults.RowUnavailable, Why: longSentence, Cure: longSentence},
 }
 
-func printExampleStep(o *output) {
-	step := livecluster.Step{At: 250e6, Kind: "ready", Node: "n1", Interpretation: "not ready: " + longSentence}
-	printStep(o.out, step, o.term.Width)
+func printExampleTry(o *output) {
+	steps := []livecluster.Step{{At: 250e6, Kind: "ready", Node: "n1", Interpretation: "not ready: " + longSentence}}
+	tried := livecluster.TryResult{Error: "n1 is not ready: " + longSentence, Remedy: longSentence}
+	printTryResult(o.out, tried, steps, o.term.Width)
 }
 
-func printExampleOutcome(o *output) {
-	result := run.Result{Schema: run.ResultSchema, Verdict: run.Inconclusive, Why: longSentence}
-	reporter := suiteReporter{o: o, out: o.out}
-	reporter.reportOutcome(text.Outcome{Scenario: "slow-leader-disk", Dir: "runs/1", ExitCode: 4, Result: result})
+var exampleOutcome = text.Outcome{
+	Scenario: "slow-leader-disk", Dir: "runs/1", ExitCode: 4,
+	Result: run.Result{Schema: run.ResultSchema, Scenario: "slow-leader-disk", Verdict: run.Inconclusive, Why: longSentence},
+}
+
+func printExampleRun(o *output) {
+	callbacks := newRunnerOptions(o, loadedScenario{}, exampleOutcome.Dir, "1", "")
+	callbacks.Event(run.Event{T: 1e9, Type: run.Note, Text: longSentence + "\na line of the log"})
+	callbacks.Warn(errors.New(longSentence))
+	_ = callbacks.OnResult(exampleOutcome.Result)
+	printRunEnd(o, exampleOutcome, false, "")
+}
+
+func printExampleSuite(o *output) {
+	passed := run.Result{Schema: run.ResultSchema, Verdict: run.Pass, Why: longSentence}
+	done := []text.Outcome{{Scenario: "steady", Result: passed}, exampleOutcome}
+	reporter := suiteReporter{o: o, out: o.out, scenarios: make([]loadedScenario, len(done))}
+	for _, outcome := range done {
+		reporter.reportProgress(outcome)
+	}
+	_ = reporter.conclude(done, 0, 0)
 }
 
 func printExampleDiagnosis(o *output) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"brownout/internal/escape"
+	"brownout/internal/escape/secret"
 	"brownout/internal/report/text"
 )
 
@@ -45,6 +47,27 @@ func (o *output) wrappedOut() io.Writer { return wrappingWriter{o.out, o.term.Wi
 
 // wrappedErrOut returns the writer for progress messages and warnings.
 func (o *output) wrappedErrOut() io.Writer { return wrappingWriter{o.errOut, o.errOutWidth} }
+
+// printError prints an error message or a warning after the program's name.
+func (o *output) printError(message string) {
+	fmt.Fprintln(o.errOut, wrapMessage("brownout: "+message, o.errOutWidth))
+}
+
+// printError is like [output.printError] for code that has no output.
+func printError(message string) {
+	(&output{errOut: stderr, errOutWidth: outputWidth(os.Stderr)}).printError(message)
+}
+
+// wrapMessage wraps the sentences of a message. It leaves indented lines whole, because they quote a log or a file.
+func wrapMessage(message string, width int) string {
+	lines := strings.Split(secret.Mask(message), "\n")
+	for i, line := range lines {
+		if width > 0 && utf8.RuneCountInString(line) > width && !strings.HasPrefix(line, " ") {
+			lines[i] = wrapRows(line, width)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
 
 var (
 	// columnGapPattern matches the text that precedes a column: two or more spaces, or a ten-character heading and the

@@ -30,6 +30,7 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 	if g.Query, err = p.parseQuery("<", ">"); err != nil {
 		return g, err
 	}
+	g.keepPercentileSpelling(text)
 	w := p.Take()
 	if w.Text != "<" && w.Text != ">" {
 		return g, p.UnexpectedWordError(w, "< or >")
@@ -85,6 +86,16 @@ func (g *Gate) setLimit(text string) bool {
 		g.Limit = -g.Limit
 	}
 	return true
+}
+
+// keepPercentileSpelling restores the decimal point of p99.9, which the canonical name omits, if text has it. The
+// results of a comparison then name the gate as the user wrote it.
+func (g *Gate) keepPercentileSpelling(text string) {
+	for _, name := range []*string{&g.Name, &g.Series.Stat} {
+		if *name == "p999" && strings.Contains(Metric{Name: *name}.SpellingIn(text), ".") {
+			*name = "p99.9"
+		}
+	}
 }
 
 // String formats the gate in the syntax that [ParseGate] accepts.

@@ -85,3 +85,11 @@ func TestInvalidRegressionLimitShowsAnExample(t *testing.T) {
 		{"rate(io.write_bytes) < +1", "+1", `unexpected "+1"` + expected + "+1MiB/s", ""},
 	})
 }
+
+func TestGateKeepsTheSpellingOfItsPercentile(t *testing.T) {
+	for _, text := range []string{"p99.9(put) < +10%", "p999(put) < +10%", "p99.9(fsync) < +10%"} {
+		if g, err := ParseGate(text); err != nil || g.String() != text {
+			t.Errorf("ParseGate(%q) = %s, %v", text, g, err)
+		}
+	}
+}

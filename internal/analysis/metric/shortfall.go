@@ -101,7 +101,7 @@ func (m Metric) minOps(policy SamplePolicy) int64 {
 func (m Metric) SpellingIn(text string) string {
 	p, _ := NewParser("metric", text, nil) // after an error, p still has the words before it
 	for _, w := range p.words {
-		if canonicalName(w.Text) == m.Name {
+		if canonicalName(w.Text) == canonicalName(m.Name) {
 			return string([]rune(text)[w.start:w.end])
 		}
 	}

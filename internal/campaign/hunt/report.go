@@ -196,10 +196,11 @@ func (r Report) coverageSummary() string {
 	return text
 }
 
+// clusterStateLabels has the printed name of each cluster state that is stored under another name.
+var clusterStateLabels = map[string]string{"calm": "steady state"}
+
 // displayStateName returns the printed name of a cluster state.
-func displayStateName(state string) string {
-	return strings.Replace(state, "calm", "steady state", 1)
-}
+func displayStateName(state string) string { return cmp.Or(clusterStateLabels[state], state) }
 
 // FormatSeconds formats a duration in nanoseconds, rounded to whole seconds.
 func FormatSeconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }

@@ -36,6 +36,8 @@ type pageView struct {
 	Cause    string
 	// Violation replaces Cause and Recovered in the header if the verdict is a violation.
 	Violation violationSummary
+	// Ranking is the result of a whatif experiment, or nil for any other run.
+	Ranking *ranking
 	// Next is advice on what to do after a run that did not pass.
 	Next string
 	// Expected holds the scenario's expectations with their results.
@@ -103,6 +105,7 @@ func (v *pageView) Sections() (out []section) {
 			out = append(out, section{id, title})
 		}
 	}
+	add("ranking", "Ranking", v.Ranking != nil)
 	add("first", "Overview", v.Charted || len(v.Expected)+len(v.Broken)+len(v.Entries) > 0)
 	add("topology", "Topology", len(v.Diagrams) > 0)
 	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0 || v.Diagnosis.Bottleneck != nil ||
@@ -263,6 +266,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 		Trust: reliabilityItems(res), Limits: limitations(r.manifest, res),
 		Notes: text.VerdictNotes(res), Measured: text.HasOperations(res), Summarized: text.HasOnlyMeanLatencies(res),
 	}
+	v.Ranking = r.readRanking()
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
 		v.Recovered = nil // The latency recovered but the data did not, so "recovered" would mislead.
 	}

@@ -3,7 +3,6 @@ package text
 import (
 	"bytes"
 	"encoding/xml"
-	"errors"
 	"flag"
 	"io"
 	"io/fs"
@@ -96,9 +95,7 @@ func TestReportsMatchGoldenFiles(t *testing.T) {
 	forms := map[string]func(io.Writer, fs.FS, run.Result) error{
 		"txt": func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, false) },
 		"md":  WriteMarkdownSummary,
-		"short": func(w io.Writer, _ fs.FS, r run.Result) error {
-			return errors.Join(Terminal{Width: 80}.Findings(w, r), Terminal{Width: 80}.Verdict(w, r))
-		},
+		"short": func(w io.Writer, _ fs.FS, r run.Result) error { return Terminal{Width: 80}.PrintResult(w, r) },
 		"xml":    WriteJUnit,
 		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, true) },
 	}

@@ -32,16 +32,16 @@ const (
 	densityEssentialsOnly    // omit notes, including measurements that only confirm the request
 )
 
-// A shortReport renders the short form of a run's result, which should fit on one screen: faults, latency,
-// expectations, diagnosis and verdict.
+// A shortReport renders the short form of a run's result, which should fit on one screen: verdict, faults,
+// latency, expectations and diagnosis.
 type shortReport struct {
 	*printer
 	result  run.Result
 	density density
 }
 
-// fitToScreen renders a result without its verdict, condensed just enough that it fits on one screen together with the
-// verdict. On a terminal with fewer than 80 columns, the output has the same content as at 80 columns.
+// fitToScreen renders a result, condensed just enough that it fits on one screen. On a terminal with fewer than 80
+// columns, the output has the same content as at 80 columns.
 func (t Terminal) fitToScreen(r run.Result) *shortReport {
 	limit := maxLinesIfNotPassed
 	if r.Verdict == run.Pass {
@@ -52,18 +52,17 @@ func (t Terminal) fitToScreen(r run.Result) *shortReport {
 	sized.Width = max(t.Width, screenColumns)
 	d := densitySpacious
 	for ; d < densityEssentialsOnly; d++ {
-		s := sized.renderShortReport(r, d)
-		s.printVerdict()
-		if wrappedHeight(s.String(), sized.Width) <= limit {
+		if wrappedHeight(sized.renderShortReport(r, d).String(), sized.Width) <= limit {
 			break
 		}
 	}
 	return t.renderShortReport(r, d)
 }
 
-// renderShortReport renders a result, without its verdict, at the level of condensing d.
+// renderShortReport renders a result at the level of condensing d.
 func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
 	s := &shortReport{t.newPrinter(), MarkSkippedChecks(r), d}
+	s.printVerdict()
 	for _, section := range []func(){
 		s.printTimeline, s.printLatency, s.printExpectationsAndChecks, s.printFailedNodes,
 		s.printExplanation,
@@ -77,6 +76,10 @@ func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
 			s.Truncate(start)
 		}
 	}
+	if d == densitySpacious {
+		s.WriteByte('\n')
+	}
+	s.printClosingLine(string(r.Verdict), r.Scenario, r.ExitCode)
 	return s
 }
 
@@ -136,9 +139,12 @@ func (s *shortReport) verdictBullet(verdict string) escapedText {
 
 // printNote writes an indented note below an item. It skips the note at densityEssentialsOnly, or if the verdict's
 // reason already contains the note.
-func (s *shortReport) printNote(text string) {
+func (s *shortReport) printNote(text string) { s.printClippedNote(text, unlimitedRows) }
+
+// printClippedNote is like [shortReport.printNote], but truncates the note to at most maxRows rows.
+func (s *shortReport) printClippedNote(text string, maxRows int) {
 	if text != "" && s.density < densityEssentialsOnly && !s.isInVerdictReason(text) {
-		s.printLine("      ", text, s.rowLimit(densityClippedNotes, 3))
+		s.printLine("      ", text, min(maxRows, s.rowLimit(densityClippedNotes, 3)))
 	}
 }
 
@@ -227,7 +233,6 @@ func briefDiagnosis(d run.Diagnosis) string {
 // printVerdict prints the verdict, its reason and its notes.
 func (s *shortReport) printVerdict() {
 	r := s.result
-	s.WriteByte('\n')
 	word := s.withANSIStyle("1", s.colourByVerdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
 	s.printLine(word+"  ", fmt.Sprintf("%s  (exit %d)  %s", r.Scenario, r.ExitCode, describeTarget(r)), unlimitedRows)
 	if reason := briefReason(r); reason != "" {
@@ -250,7 +255,7 @@ func roundCaveat(why string, e run.Expectation) string {
 	return why
 }
 
-// briefReason returns the reason for a verdict, shortened to avoid repeating the findings printed above it. It returns
+// briefReason returns the reason for a verdict, shortened to avoid repeating the findings printed below it. It returns
 // "" for a pass.
 func briefReason(r run.Result) string {
 	if r.Verdict == run.Pass {

@@ -159,7 +159,7 @@ func (s *shortReport) printLatencyNotes() {
 		sends += p.Ops["all"].ResentSends
 	}
 	if resent > 0 {
-		s.printLine("  ", fmt.Sprintf("%s refused and repeated, in %d sends; latency spans them all",
+		s.printLine("  ", fmt.Sprintf("%s refused and retried (%d attempts); latency includes retries",
 			quantity.Plural(int(resent), "request"), sends), rows)
 	}
 	if requests := formatP99ByRequest(s.result); requests != "" {
@@ -169,8 +169,8 @@ func (s *shortReport) printLatencyNotes() {
 		s.printLine("  ", "source: "+origin, rows)
 	}
 	if s.result.Load.Verdict == "waited" {
-		s.printLine("  ", "latency includes waits in brownout, for a client (workload.load.clients) or an audit read",
-			rows)
+		s.printLine("  ", "latency includes time queued in brownout, waiting for a free client "+
+			"(workload.load.clients) or for an audit read", rows)
 	}
 }
 

@@ -1,7 +1,6 @@
 package text
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -46,7 +45,7 @@ func TestResultFitsEightyColumnsByDefaultAndKeepsItsCommandWhole(t *testing.T) {
 		r.Periods[1].Reads = run.Quantiles{P50: 1e6, N: 50}
 		r.Periods[1].Writes = run.Quantiles{P50: writeP50, N: 50}
 		var b strings.Builder
-		if err := errors.Join(Terminal{}.Findings(&b, r), Terminal{}.Verdict(&b, r)); err != nil {
+		if err := (Terminal{}).PrintResult(&b, r); err != nil {
 			t.Fatal(err)
 		}
 		if text := b.String(); !strings.Contains(text, r.Reproduce+"\n") || !strings.Contains(text, r.Periods[1].Kind) {

@@ -17,7 +17,7 @@ func renderShortForm(t *testing.T, r run.Result) string {
 	dir := "runs/" + r.Run
 	term := Terminal{Width: 80, ReportLocation: dir + "/report.html", DetailsCommand: "brownout show --details " + dir}
 	var b strings.Builder
-	if err := errors.Join(term.Findings(&b, r), term.Verdict(&b, r)); err != nil {
+	if err := term.PrintResult(&b, r); err != nil {
 		t.Fatal(err)
 	}
 	return b.String()

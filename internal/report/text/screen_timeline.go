@@ -61,12 +61,8 @@ func (s *shortReport) printTimeline() {
 		faults = append(faults, newFaultEntry(f))
 	}
 	others := nonFaultEntries(s.result)
-	switch {
-	case s.density == densityEssentialsOnly:
-	case len(others) > 0:
-		s.WriteString("Timeline\n")
-	case len(faults) > 0:
-		s.WriteString("Faults\n")
+	if heading := timelineHeading(s.result); heading != "" && s.density < densityEssentialsOnly {
+		s.WriteString(heading + "\n")
 	}
 	for _, e := range mergeRepetitions(faults) {
 		s.printEntry(e)
@@ -84,6 +80,31 @@ func (s *shortReport) printTimeline() {
 	}
 }
 
+// timelineHeading names the kinds of timeline entry that a result has, as in "Faults, actions". It returns "" if the
+// result has none.
+func timelineHeading(r run.Result) string {
+	var names []string
+	for _, kind := range []struct {
+		name  string
+		count int
+	}{
+		{"faults", len(r.Faults)},
+		{"load changes", len(r.LoadEntries)},
+		{"actions", len(r.Actions)},
+		{"fixes", len(r.Fixes)},
+		{"resource limits", len(r.Resources)},
+	} {
+		if kind.count > 0 {
+			names = append(names, kind.name)
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	heading := strings.Join(names, ", ")
+	return strings.ToUpper(heading[:1]) + heading[1:]
+}
+
 func (s *shortReport) printEntry(e timelineEntry) {
 	if s.density >= densityOneLineEach && e.verified == run.EffectVerified {
 		s.printItem("yes", joinNonEmpty(": ", e.label, e.notes[0]), oneRow)
@@ -92,7 +113,7 @@ func (s *shortReport) printEntry(e timelineEntry) {
 	s.printItem(string(e.verified), joinNonEmpty(" ", e.label, e.timing), s.rowLimit(densityEssentialsOnly, 2))
 	for i, note := range e.notes {
 		if i == 0 || s.density < densityClippedNotes || e.verified != run.EffectVerified {
-			s.printNote(note)
+			s.printClippedNote(note, 3) // a probe's raw measurements can fill the screen; --details has them
 		}
 	}
 }
@@ -162,7 +183,14 @@ func FormatPlannedStart(f run.Fault) string {
 	return formatBaselineOffset(time.Duration(*f.At))
 }
 
-func formatBaselineOffset(d time.Duration) string { return "(baseline + " + quantity.Duration(d) + ")" }
+// formatBaselineOffset formats a time after the baseline. It rounds, because a random time has nanoseconds.
+func formatBaselineOffset(d time.Duration) string {
+	offset := quantity.Duration(d.Round(time.Millisecond))
+	if d < time.Second {
+		offset = FormatDuration(int64(d))
+	}
+	return "(baseline + " + offset + ")"
+}
 
 // NonDefaultParams returns the parameters of a fault that differ from their defaults. It always keeps the parameter
 // "op" of a disk fault.

@@ -36,19 +36,23 @@ func (t Terminal) withScreenWidth() Terminal {
 	return t
 }
 
-// WriteFullResult prints a result in full, ending with its verdict.
+// WriteFullResult prints a result with all its details.
 func WriteFullResult(w io.Writer, r run.Result, colour bool) error {
-	t := Terminal{Colour: colour, Details: true}
-	return cmp.Or(t.Findings(w, r), t.Verdict(w, r))
+	return Terminal{Colour: colour, Details: true}.PrintResult(w, r)
 }
 
-// Findings prints all of a result except its verdict: faults, latency, checks, diagnosis and remedy.
-func (t Terminal) Findings(w io.Writer, r run.Result) error {
+// PrintResult prints a run's verdict with its reason, then the findings, and then the closing line.
+func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	if !t.Details {
 		return t.withScreenWidth().fitToScreen(r).write(w)
 	}
 	r = MarkSkippedChecks(r)
 	b := t.newPrinter()
+	b.printHeadline(string(r.Verdict), r.Scenario, r.ExitCode, describeTarget(r))
+	b.printf("  %s\n", r.Why)
+	for _, note := range VerdictNotes(r) {
+		b.printf("  %s\n", b.withANSIStyle("33", escapedText(escape.SingleLine(note))))
+	}
 	printResources(b, r)
 	printFaults(b, r)
 	printLoadEntries(b, r)
@@ -78,28 +82,37 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	b.Reset()
 	b.printVerbatimField("Reproduce", r.Reproduce)
 	b.printVerbatimField("Report", t.ReportLocation)
+	if err := b.write(w); err != nil {
+		return err
+	}
+	return t.PrintClosingLine(w, string(r.Verdict), r.Scenario, r.ExitCode)
+}
+
+// PrintClosingLine repeats a verdict without its reason. It ends a result, for a script that reads the last line and
+// for a terminal on which the first line has scrolled away.
+func (t Terminal) PrintClosingLine(w io.Writer, verdict, subject string, code int) error {
+	b := t.newPrinter()
+	b.WriteByte('\n')
+	b.printClosingLine(verdict, subject, code)
 	return b.write(w)
 }
 
-// Verdict prints a result's verdict, its notes and its reason. Commands print it last.
-func (t Terminal) Verdict(w io.Writer, r run.Result) error {
-	b := t.withScreenWidth().newPrinter()
-	if !t.Details {
-		(&shortReport{printer: b, result: r}).printVerdict()
-		return b.write(w)
+// printClosingLine prints a verdict on exactly one line. It omits a subject that does not fit.
+func (p *printer) printClosingLine(verdict, subject string, code int) {
+	start := p.Len()
+	p.printHeadline(verdict, subject, code, "")
+	if wrappedHeight(p.String()[start:], cmp.Or(p.Width, screenColumns)) > 1 {
+		p.Truncate(start)
+		p.printHeadline(verdict, "", code, "")
 	}
-	b.printHeadline(string(r.Verdict), r.Scenario, r.ExitCode, describeTarget(r))
-	for _, note := range VerdictNotes(r) {
-		b.printf("  %s\n", b.withANSIStyle("33", escapedText(escape.SingleLine(note))))
-	}
-	b.printf("  %s\n", r.Why)
-	return b.writeWrapped(w)
 }
 
-// PrintHistoryCheck prints the result of checking a standalone history file.
-func (t Terminal) PrintHistoryCheck(w io.Writer, name string, c run.Consistency) error {
+// PrintHistoryCheck prints the result of checking a standalone history file: the verdict with its reason, and then each
+// check.
+func (t Terminal) PrintHistoryCheck(w io.Writer, name string, verdict run.Verdict, c run.Consistency) error {
 	b := t.withScreenWidth().newPrinter()
-	b.printf("%s\n", path.Clean(name))
+	b.printHeadline(string(verdict), path.Clean(name), verdict.ExitCode(), "")
+	b.printf("  %s\n\n", HistoryReason(c))
 	if c.Engine == "" && c.Checks != nil {
 		b.printf("  %s, model %s\n", quantity.Plural(c.Ops, "operation"), c.Model)
 	} else {
@@ -146,6 +159,7 @@ func (t Terminal) PrintOverallVerdict(w io.Writer, all []Outcome, missing, code 
 	b := t.withScreenWidth().newPrinter()
 	b.WriteString("\nRuns\n")
 	printOutcomes(b, all)
+	b.WriteByte('\n')
 	if err := b.writeWrapped(w); err != nil {
 		return err
 	}
@@ -172,5 +186,5 @@ func (t Terminal) PrintOverallVerdict(w io.Writer, all []Outcome, missing, code 
 // details is optional text for the end of the line.
 func (p *printer) printHeadline(verdict, title string, code int, details string) {
 	word := p.withANSIStyle("1", p.colourByVerdict(verdict, strings.ToUpper(verdict)))
-	p.printf("\n%s  %s  (exit %d)%s\n", word, title, code, withLabel("  ", details))
+	p.printf("%s%s  (exit %d)%s\n", word, withLabel("  ", title), code, withLabel("  ", details))
 }

@@ -10,12 +10,46 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTextReportEndsWithVerdictAndReason(t *testing.T) {
+func TestResultBeginsWithVerdictAndReasonAndEndsWithVerdictAlone(t *testing.T) {
 	for name, r := range sampleResults {
-		text := renderAllFormats(t, r)["text"]
-		last := text[strings.LastIndex(text, "\n\n")+2:]
-		if !strings.HasPrefix(last, strings.ToUpper(string(r.Verdict))+"  ") || !strings.HasSuffix(last, r.Why+"\n") {
-			t.Errorf("%s ends with:\n%s", name, last)
+		word := strings.ToUpper(string(r.Verdict)) + "  "
+		for reason, text := range map[string]string{r.Why: renderAllFormats(t, r)["text"], briefReason(r): renderShortForm(t, r)} {
+			head, _, _ := strings.Cut(text, "\n\n")
+			if !strings.HasPrefix(head, word) || !strings.Contains(strings.Join(strings.Fields(head), " "), reason) {
+				t.Errorf("%s begins with:\n%s", name, head)
+			}
+			lines := strings.Split(strings.TrimSpace(text), "\n")
+			if last := lines[len(lines)-1]; !strings.HasPrefix(last, word) || !strings.HasSuffix(last, ")") {
+				t.Errorf("%s ends with:\n%s", name, last)
+			}
+		}
+	}
+}
+
+func TestClosingLineOmitsASubjectThatDoesNotFit(t *testing.T) {
+	var b strings.Builder
+	err := Terminal{}.PrintClosingLine(&b, "fail", strings.Repeat("long/", 20), 1)
+	if want := "\nFAIL  (exit 1)\n"; err != nil || b.String() != want {
+		t.Errorf("got %q, %v; want %q", &b, err, want)
+	}
+}
+
+func TestPlannedStartOfAFaultIsRounded(t *testing.T) {
+	for at, want := range map[int64]string{0: "0s", 59_642: "59.6µs", 1_125_000_321: "1.125s", 90e9: "1m30s"} {
+		if got := FormatPlannedStart(run.Fault{At: &at}); got != "(baseline + "+want+")" {
+			t.Errorf("%d ns: got %s, want %s", at, got, want)
+		}
+	}
+}
+
+func TestTimelineHeadingNamesTheKindsOfEntry(t *testing.T) {
+	for want, r := range map[string]run.Result{
+		"":                {},
+		"Faults, actions": {Faults: make([]run.Fault, 1), Actions: make([]run.Action, 1)},
+		"Load changes":    {LoadEntries: make([]run.LoadEntry, 2)},
+	} {
+		if got := timelineHeading(r); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
