@@ -50,7 +50,7 @@ func printKeptNodesHelp(o *output, info livecluster.Info) {
 		}
 	}
 	fmt.Fprintf(o.errOut, `
-Kept       the nodes keep running, with all faults healed; from another terminal:
+Kept       the nodes keep running, with all faults healed. In another shell:
            brownout enter %s
            brownout enter client -- %s
            brownout down

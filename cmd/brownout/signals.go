@@ -75,7 +75,7 @@ func announceInterrupt(sig os.Signal) {
 		v.close() // closing the display restores the terminal, which an abort would not do
 	}
 	fmt.Fprintln(stderr)
-	printError(fmt.Sprintf("%v: %s; press Ctrl-C again to abort", sig, doing))
+	printError(fmt.Sprintf("%v: %s; Ctrl-C again to abort", sig, doing))
 }
 
 // awaitAbort returns at the first signal that arrives after duplicateSignalWindow. SIGHUP never counts, because it only

@@ -55,7 +55,7 @@ var outputCases = map[string][]outputCase{
 	"test": {
 		{args: "-n quickstart", begins: `valid +quickstart`},
 		{print: printExampleSuite, begins: `\?\?\? +2 runs: .*\n\n\?\?\? +slow-leader-disk`},
-		{args: "new", begins: `brownout: `, isMistake: true},
+		{args: "traced/nodes", begins: `brownout: `, isMistake: true},
 		{args: "-shuffle in-an-order-that-is-different-every-time quickstart -n", begins: `brownout: `, isMistake: true},
 	},
 	"list":  {{begins: `quickstart`}},
@@ -74,7 +74,7 @@ var outputCases = map[string][]outputCase{
 		{args: "pass/history.jsonl", begins: `PASS`},
 		{args: "violation/history.jsonl", begins: `VIOLATION  .*\n  not linearizable`},
 		{args: "pass/history.jsonl violation", begins: `VIOLATION  2 inputs`},
-		{args: "new", begins: `brownout: `, isMistake: true},
+		{args: "traced/nodes", begins: `brownout: `, isMistake: true},
 	},
 	"diagnose": {{print: printExampleDiagnosis, begins: `8s to 14s +disk on n1`}},
 	"trace": {
@@ -174,7 +174,7 @@ func (c outputCase) output(t *testing.T, dir, command string) string {
 
 // copiedLinePattern matches a line that users copy: a command, a path or an entry of a scenario, with at most a label.
 var copiedLinePattern = regexp.MustCompile(
-	`^\s*([A-Za-z ]+(:|  ) *)?((sudo )?\S*brownout [a-z]+ .*|(\S+  )?\S*/\S*|- \{.*\})$|^ +in production: `)
+	`^\s*([A-Za-z ]+(:|  ) *)?((sudo )?\S*brownout(\.test)? [a-z]+ .*|(\S+  )?\S*/\S*|- \{.*\})$|^ +in production: `)
 
 // checkWidth checks that each line of printed fits the default width, unless users must be able to copy it.
 func checkWidth(t *testing.T, printed string) {

@@ -1,6 +1,7 @@
 package html
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,7 +39,10 @@ type rankedResource struct {
 // readRanking returns the ranking of a whatif experiment, or nil if the run has none.
 func (r *runData) readRanking() *ranking {
 	var stored ranking
-	err := run.ReadJSON(r.fsys, run.WhatIfFile, &stored)
+	content, err := fs.ReadFile(r.fsys, run.WhatIfFile)
+	if err == nil {
+		err = json.Unmarshal(content, &stored) // run.ReadJSON would refuse the keys that the page does not show
+	}
 	if err == nil {
 		return &stored
 	}

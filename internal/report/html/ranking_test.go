@@ -11,7 +11,7 @@ import (
 
 func TestReportOfAWhatifExperimentShowsItsRanking(t *testing.T) {
 	for stored, wants := range map[string][]string{
-		`{"metric": "p50(put)", "baseline": 2e6, "resources": [
+		`{"schema": "brownout.whatif/1", "metric": "p50(put)", "baseline": 2e6, "resources": [
 			{"name": "the <disk> of n1", "share": 0.9, "interval": {"low": 0.8, "high": 1}, "remedy": "use an SSD"},
 			{"name": "the CPU of n2", "share": null, "interval": null, "why": "too few trials"}]}`: {
 			"Largest share:</b> the &lt;disk&gt; of n1, 90 % of p50(put)", "80 to 100 %", "use an SSD", "too few trials",

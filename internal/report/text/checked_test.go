@@ -83,7 +83,7 @@ func TestWarningsAndTheStoresConsistencyGuaranteeArePrintedNextToTheVerdict(t *t
 	for format, text := range renderAllFormats(t, r) {
 		switch format {
 		case "text":
-			_, text, _ = strings.Cut(text, "\nPASS ")
+			text, _, _ = strings.Cut(text, "\n\n")
 		case "md":
 			text, _, _ = strings.Cut(text, "Expectations")
 		}
