@@ -38,7 +38,6 @@ type outputCase struct {
 const longSentence = "other programs used 73 % of the host's CPU time for 726ms at 8.03s, and there were 11 shorter " +
 	"disturbances of 5.99s in total"
 
-
 // outputCases has the cases of each command. The files that they name come from [writeOutputFixtures].
 var outputCases = map[string][]outputCase{
 	"demo": {{print: func(o *output) { fmt.Fprint(o.out, demoIntro) }, begins: `This run starts`}},

@@ -93,9 +93,9 @@ var sampleResults = map[string]run.Result{
 
 func TestReportsMatchGoldenFiles(t *testing.T) {
 	forms := map[string]func(io.Writer, fs.FS, run.Result) error{
-		"txt": func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, false) },
-		"md":  WriteMarkdownSummary,
-		"short": func(w io.Writer, _ fs.FS, r run.Result) error { return Terminal{Width: 80}.PrintResult(w, r) },
+		"txt":    func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, false) },
+		"md":     WriteMarkdownSummary,
+		"short":  func(w io.Writer, _ fs.FS, r run.Result) error { return Terminal{Width: 80}.PrintResult(w, r) },
 		"xml":    WriteJUnit,
 		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return WriteFullResult(w, r, true) },
 	}
