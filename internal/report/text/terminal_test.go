@@ -98,6 +98,7 @@ func TestWrapBreaksLinesAtSpacesAndIgnoresColourCodes(t *testing.T) {
 		{"ab  cd ef", 6, "ab  cd\n  ef"},
 		{"  a-long-word x", 6, "  a-long-word\n  x"},
 		{"\x1b[32m✓ ok\x1b[0m µs", 7, "\x1b[32m✓ ok\x1b[0m µs"},
+		{"abc 97 %, x", 7, "abc\n  97 %,\n  x"},
 		{"abc def", 1, "abc def"},
 	} {
 		if got := Wrap(tt.line, tt.width, 2); got != tt.want {

@@ -17,6 +17,10 @@ func Wrap(line string, width, indent int) string {
 		rest := strings.TrimLeft(line, " ")
 		gap := line[:len(line)-len(rest)]
 		word, _, _ := strings.Cut(rest, " ")
+		if strings.HasPrefix(rest[len(word):], " %") { // keep a number and its percent sign together
+			sign, _, _ := strings.Cut(rest[len(word)+1:], " ")
+			word += " " + sign
+		}
 		line = rest[len(word):]
 		if word != "" && used > indent && used+len(gap)+visibleWidth(word) > width {
 			b.WriteByte('\n')
