@@ -425,7 +425,7 @@ func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 }
 
 // applyOverrides applies the --set arguments to the sweep's base scenario. It rejects an override of a field that
-// varies, and a varying field whose path does not exist.
+// varies or that only a sweep has, and a varying field whose path does not exist.
 func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
@@ -434,6 +434,12 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 				return f.Path == path || isDescendantPath(f.Path, path) || isDescendantPath(path, f.Path)
 			}) {
 			errs = append(errs, &Error{File: "--set " + text, Msg: path + " varies in this sweep"})
+		}
+		if field, _, _ := strings.Cut(path, "."); sweepSpec(new(Sweep)).findField(field) != nil {
+			errs = append(errs, &Error{
+				File: "--set " + text, Msg: "--set changes only the scenario, and " + field + " belongs to the sweep",
+				Hint: "change " + field + " in " + s.File,
+			})
 		}
 	}
 	if errs != nil {
