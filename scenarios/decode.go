@@ -38,6 +38,7 @@ type spec struct {
 	extraSchemaForms []*spec
 	// optionalWithField names a sibling field. If the sibling is present, this required field may be omitted.
 	optionalWithField string
+	hintIfMissing     string // replaces the generated hint for a required mapping or list that is absent
 
 	keyCorrections map[string][]correction // corrections to try for each key of rejectedKeys
 
@@ -395,6 +396,7 @@ func firstFieldNameAfter(prefix, path string) string {
 }
 
 func (d *decoder) decodeList(n *yamldoc.Node, s *spec, path string) {
+	splitEnd := 0 // the index after the last item that is known to be part of a split entry
 	for i, item := range n.Items {
 		if i == s.maxItems {
 			d.addError(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items),
@@ -403,6 +405,18 @@ func (d *decoder) decodeList(n *yamldoc.Node, s *spec, path string) {
 				"")
 			return
 		}
-		d.decode(item, s.itemSpec(i), path+"["+strconv.Itoa(i)+"]")
+		itemSpec := s.itemSpec(i)
+		if i >= splitEnd {
+			if count := itemSpec.countSplitItems(n.Items[i:]); count > 1 {
+				d.reportSplitEntry(n, path, i, count)
+				splitEnd = i + count
+			}
+		}
+		before := len(d.errs)
+		d.decode(item, itemSpec, itemPath(path, i))
+		if i < splitEnd { // The errors of the parts are consequences of the split.
+			d.errs = d.errs[:before]
+			d.failedPaths = append(d.failedPaths, itemPath(path, i))
+		}
 	}
 }

@@ -28,7 +28,6 @@ func authSpec(v **plan.Auth) *spec {
 				"requests send it as a Bearer token", "example",
 				func() *string { return &a.Token })},
 		},
-		rejectedKeys: map[string]string{"username": "write user", "pass": "write password"},
 	}
 }
 

@@ -33,6 +33,8 @@ var fieldSynonyms = map[string][]string{
 	"vus": {"clients"}, "threads": {"clients"}, "concurrency": {"clients"}, "connections": {"clients"},
 	"preallocatedvus": {"clients"}, "rps": {"rate"}, "qps": {"rate"}, "distribution": {"dist"}, "cooldown": {"recovery"},
 	"thresholds": {"expect"}, "assert": {"expect"}, "assertions": {"expect"}, "expectations": {"expect"},
+	"ram": {"memory"}, "mem": {"memory"}, "cores": {"cpu"}, "protocol": {"client"}, "username": {"user"},
+	"pass": {"password"}, "run": {"exec"}, "shell": {"exec"}, "compose": {"file"},
 }
 
 // selectorFields are the fields that select the nodes of a fault.
@@ -55,7 +57,16 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 		d.failedPaths = append(d.failedPaths, joinPath(path, words[0]))
 	}
 	if known {
-		d.offerCorrections("", s.keyCorrections[e.Key]...)
+		moves := correctionsOfLoadAmongFaults(n, e, path)
+		if moves != nil {
+			err.shortMsg = e.Key + " is not a fault: write timeline.load"
+		}
+		renames := s.correctionsOfURL(e, from)
+		if renames != nil {
+			err.shortMsg = fmt.Sprintf("unknown field %q", e.Key)
+			d.failedPaths = append(d.failedPaths, renames[0].addAt.path()) // Do not also report the path as missing.
+		}
+		d.offerCorrections("", slices.Concat(s.keyCorrections[e.Key], moves, renames)...)
 		return
 	}
 	if len(d.errs) > maxPrintedErrors {
@@ -67,7 +78,8 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 		d.offerCorrections(validFields, ofKind...)
 		return
 	}
-	all := slices.Concat(s.correctionsIntoNestedMappings(n, e, from), d.correctionsIntoAncestors(from))
+	all := slices.Concat(s.correctionsOfIndentation(n, e, path), s.correctionsIntoNestedMappings(n, e, from),
+		d.correctionsIntoAncestors(from))
 	for _, w := range words {
 		c := correction{hint: nearest.DidYouMean([]string{w}), removeAt: from, addAt: keyLocation{path, w}}
 		if s.findField(w).spec.acceptsShape(e.Value) || (n.Entry(w) == nil && d.nearestMappingsWithField(key) == nil) {
@@ -87,12 +99,18 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 		}
 		all = append(all, d.correctionsIntoOtherMappings(e, from, name)...)
 	}
+	unwrapped := s.correctionsByUnwrapping(n, e, from)
+	if unwrapped != nil {
+		for _, inner := range e.Value.Keys { // Do not also report the wrapped fields as missing.
+			d.failedPaths = append(d.failedPaths, joinPath(path, s.fieldMeantBy(inner.Key)))
+		}
+	}
 	foreign := s.findForeignField(key)
 	if foreign.translate != nil {
 		all = append(all, foreign.translate(n, e, from)...)
 	}
 	all = slices.Concat(all, s.correctionsOfNetem(e, from), ofKind, correctionsOfEndTime(n, e, from),
-		s.correctionsIntoMissingFields(n, e, from))
+		s.correctionsIntoMissingFields(n, e, from), unwrapped)
 	if strings.Contains(path, "[") {
 		// An entry in the format of another tool often has fields without an equivalent.
 		all = append(all, correction{hint: "remove " + e.Key, removeAt: from, discards: true})
@@ -246,7 +264,8 @@ func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
 	}
 	hint := d.errs[len(d.errs)-1].Hint
 	all := slices.Concat(correctionsOfThresholds(n, path), s.correctionsOfPhrase(n, path),
-		s.correctionsOfList(n, path))
+		s.correctionsOfList(n, path), s.correctionsOfDashes(n, path), s.correctionsOfNamedItems(n, path),
+		s.correctionsOfRequestLine(n, path), correctionsOfShares(n, path))
 	from := keyLocation{d.enclosingMappings[len(d.enclosingMappings)-1].path, lastFieldName(path)}
 	if hint == "" && from.path() == path && (s.itemSpec != nil || len(s.fields) > 0) {
 		all = slices.Concat(all, d.correctionsIntoOtherMappings(yamldoc.Entry{Value: n}, from, from.key),
@@ -317,7 +336,7 @@ func (d *decoder) reportMissingField(n *yamldoc.Node, f field, path string) {
 	to := keyLocation{path, f.name}
 	d.addError(to.path(), n.At, n.Width(), fmt.Sprintf("%s has no %s", lastFieldName(path), f.name), "")
 	if f.spec.scalar == nil {
-		d.offerCorrections("add " + f.name + ", with " + f.spec.describeExpected())
+		d.offerCorrections(cmp.Or(f.spec.hintIfMissing, "add "+f.name+", with "+f.spec.describeExpected()))
 		return
 	}
 	words := f.name + ": " + f.spec.scalar.example

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -35,6 +36,7 @@ var valueRewrites = sync.OnceValue(func() []valueRewrite {
 		},
 		{[]string{"split"}, re(`(?i)^(?:partition[-_ ])?(?:random[-_ ])?halves$`), "minority | majority", ""},
 		{timeFields, re(`^(\d+):(\d\d):(\d\d)$`), "${1}h${2}m${3}s", ""},
+		{[]string{"at"}, re(`(?i)^(?:start|beginning|now|immediately)$`), "0s", ""},
 		{timeFields, re(`^PT(\d+)S$`), "${1}s", ""},
 		{timeFields, re(`^PT(\d+)M$`), "${1}m", ""},
 		{
@@ -83,6 +85,9 @@ func correctionsOfValue(text, path string) (out []correction) {
 			addAt: keyLocation{parent: path}, value: scalarNode(rewritten),
 		})
 	}
+	if short := abbreviateEnglish(text); short != strings.ToLower(text) && !strings.HasPrefix(path, "expect") {
+		out = append(out, correction{hint: "write " + short, addAt: keyLocation{parent: path}, value: scalarNode(short)})
+	}
 	parent := strings.TrimSuffix(path, "."+name)
 	if amount, ok := strings.CutPrefix(text, "-"); ok && strings.HasPrefix(lastFieldName(parent), "clock.") {
 		setAmount := correction{addAt: keyLocation{parent: path}, value: scalarNode(amount)}
@@ -92,4 +97,24 @@ func correctionsOfValue(text, path string) (out []correction) {
 		})
 	}
 	return out
+}
+
+// numberWords lists the English names of small numbers. The index of a name is its number.
+var numberWords = strings.Fields("zero one two three four five six seven eight nine ten")
+
+// sizeWordRegexp matches a unit of size that is spelled out.
+var sizeWordRegexp = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(` ?(?:kilo|mega|giga)bytes?\b`)
+})
+
+// abbreviateEnglish rewrites a value in plain English, such as "the leader" or "two kilobytes", without its article and
+// with digits and unit symbols. The rest of the value is converted to lower case.
+func abbreviateEnglish(text string) string {
+	text = strings.TrimPrefix(strings.ToLower(text), "the ")
+	first, _, _ := strings.Cut(text, " ")
+	if number := slices.Index(numberWords, first); number >= 0 {
+		text = strconv.Itoa(number) + text[len(first):]
+	}
+	return sizeWordRegexp().ReplaceAllStringFunc(text,
+		func(unit string) string { return strings.ToUpper(strings.TrimSpace(unit)[:1]) + "B" })
 }

@@ -260,6 +260,8 @@ func sweepSpec(s *Sweep) *spec {
 			beforeDecode: func(n *yamldoc.Node) { s.varyNode = n },
 			specForKey:   func(string) *spec { return value }, itemSpec: func(int) *spec { return value },
 			maxItems: maxFactorValues,
+			hintIfMissing: "add vary at the top level, with the path of a field and its values, as in " +
+				"vary: {workload.load.rate: [100/s, 200/s]}",
 		}},
 		{"until", false, expression("a metric and the precision that you need, such as `p50(put) ±5%`. brownout "+
 			"repeats each combination of values until the metric's 95% confidence interval is that narrow, but "+

@@ -19,6 +19,8 @@ var synonyms = map[string]string{
 	"latency": "delay", "slow": "delay", "drop": "loss", "bandwidth": "rate", "crash": "kill", "freeze": "pause",
 	"primary": "leader", "master": "leader", "replica": "follower", "secondary": "follower", "standby": "follower",
 	"register": "kv", "cas-register": "kv", "bank": "txn", "list-append": "txn",
+	"docker-compose": "compose", "docker_compose": "compose", "docker": "compose",
+	"transaction": "txn", "transactions": "txn",
 }
 
 // familySynonyms maps other tools' names for a resource to the first part of a brownout fault name, such as "disk" in
