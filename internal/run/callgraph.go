@@ -44,4 +44,7 @@ type CallEdge struct {
 	// Before is the value of Latency in the baseline period.
 	Before float64 `json:"baseline_ns,omitempty"`
 	Added  float64 `json:"added_ns"` // mean latency that the link itself added to a client's request
+	// PerRequest is the mean number of these calls for each request that the caller served. It is 0 for the clients.
+	PerRequest       float64 `json:"calls_per_request,omitempty"`
+	PerRequestBefore float64 `json:"baseline_calls_per_request,omitempty"`
 }

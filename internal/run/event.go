@@ -147,18 +147,3 @@ type Sample struct {
 	// Values is keyed by the metric names in [Metrics]. A counter's value is a running total, not a rate.
 	Values map[string]float64 `json:"values"`
 }
-
-// A StackSample is one line of stacks.jsonl: a node's on-CPU and off-CPU profile over one interval.
-type StackSample struct {
-	T          int64   `json:"t_ns"`   // end of the interval
-	IntervalNS int64   `json:"for_ns"` // length of the interval
-	Node       string  `json:"node"`
-	OnCPU      []Stack `json:"on"`  // on-CPU stacks, in descending order of time
-	OffCPU     []Stack `json:"off"` // off-CPU stacks: waits for something other than a CPU
-}
-
-// A Stack is a call stack and the time that threads spent in it.
-type Stack struct {
-	Frames string `json:"stack"` // function names, outermost first, separated by ";"
-	NS     int64  `json:"ns"`    // time in this stack, summed over threads
-}

@@ -45,6 +45,8 @@ type RequestSample struct {
 	// CPU is the on-CPU time by thread name while tracing was on, inside and outside requests. It includes short-lived
 	// child processes.
 	CPU map[string]int64 `json:"cpu_ns,omitempty"`
+	// GCPauses holds the stop-the-world pauses that ended in the interval, in runtimes that have a thread for them.
+	GCPauses Pauses `json:"gc_pauses,omitzero"`
 }
 
 // An Endpoint is the other end of a socket.
@@ -147,7 +149,15 @@ type RequestWait struct {
 	Syscall   string   `json:"in,omitempty"`
 	Peer      Endpoint `json:"peer,omitzero"` // the remote endpoint that the request or the waking thread waited for
 	WakerName string   `json:"by,omitempty"`  // name of the waking thread, or of the child process
+	// Queue is what makes the requests take turns, if the tracer recognized it: [QueueGIL] or [QueueEventLoop].
+	Queue string `json:"queue,omitempty"`
 }
+
+// Values of [RequestWait.Queue].
+const (
+	QueueGIL       = "gil"        // the request's thread waits for CPython's global interpreter lock
+	QueueEventLoop = "event_loop" // the request waits for an event loop that is busy with other work
+)
 
 // Root returns the state of the thread that the request ultimately waited for: [RequestWait.WakerState] if it is known,
 // and the request's own state otherwise.

@@ -518,7 +518,19 @@ type Suspect struct {
 	Signals  []Signal `json:"signals,omitempty"`
 	Remedy   string   `json:"remedy,omitempty"`  // the usual mitigation; see [RemedyFor]
 	Command  string   `json:"command,omitempty"` // a command that shows the same cause on a production host
+	// Grew is the factor that rose, if the cause's time is a number of calls times the time of one call.
+	Grew Factor `json:"grew,omitempty"`
 }
+
+// A Factor is one of the two factors of the time that a request spends in calls, such as queries or fsyncs.
+type Factor string
+
+// Values of [Factor].
+const (
+	FactorCount Factor = "count" // the number of calls for each request
+	FactorCost  Factor = "cost"  // the time of one call
+	FactorBoth  Factor = "both"
+)
 
 // A Signal is a metric whose change is evidence for a [Suspect].
 type Signal struct {
@@ -529,6 +541,8 @@ type Signal struct {
 	Now  float64 `json:"now"`
 	Unit string  `json:"unit"` // "ns", "share", "per_s", "bytes" or "count"
 	Why  string  `json:"why"`  // why the signal points to the suspect
+	// Place is set if the signal is the time at one place in the program.
+	Place *Place `json:"place,omitempty"`
 }
 
 // RuledOut is a root cause that the evidence excludes.

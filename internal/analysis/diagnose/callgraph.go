@@ -107,6 +107,8 @@ func (r *requestAnalysis) calleeEdges(name string) (out []run.CallEdge) {
 		out = append(out, run.CallEdge{
 			From: name, To: peer, PerS: 1e9 * float64(now.Count) / n.tracedNS,
 			Latency: mean(now.NS, now.Count), Before: mean(before.NS, before.Count),
+			PerRequest:       safeDiv(float64(now.Count), r.now.loads[name].now.count),
+			PerRequestBefore: safeDiv(float64(before.Count), r.now.loads[name].before.count),
 		})
 	}
 	return out
