@@ -10,6 +10,9 @@ type Event struct {
 	Time   int64  // nanoseconds on CLOCK_MONOTONIC; events of different CPUs can be slightly out of order
 	Socket uint64 // the socket's ID, which is never reused
 	Arg    int64  // a time, a futex address or a process ID; see the Kind constants
+	// Goroutine is the thread's register R14 (x28 on arm64), in Received events. In a Go program, that is the address
+	// of the goroutine that reads. In other programs, the value has no meaning.
+	Goroutine uint64
 
 	TID, PID uint32 // thread and process ID, in this process's PID namespace
 	Other    uint32 // another thread's ID or a byte count; see the Kind constants

@@ -59,6 +59,7 @@ type exchange struct {
 type request struct {
 	exchange
 	reader              *thread
+	goroutine           uint64 // the [tracepoint.Event.Goroutine] of the latest read
 	firstRead, lastRead int64
 	smallReadCount      int // number of small reads whose data arrived separately
 	readerSleepCount    int // the reading thread's sleepCount at the time lastRead
@@ -317,6 +318,7 @@ func (tracker *Tracker) readRequest(s *socket, t *thread, arrived int64, known b
 		}
 	}
 	r.lastRead = tracker.now
+	r.goroutine = e.Goroutine
 	r.readerSleepCount = t.sleepCount
 	t.switchToRequest(r, tracker.now)
 }

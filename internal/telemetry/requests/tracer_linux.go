@@ -175,3 +175,18 @@ func (t *Tracer) IsServingRequest(tid int) (holds, known bool) {
 	t.events.Drain(t.tracker.Add)
 	return t.tracker.IsServingRequest(tid)
 }
+
+// RequestGoroutines returns the result of [Tracker.RequestGoroutines] after reading all pending events. Any goroutine
+// may call it, even on a nil Tracer.
+func (t *Tracer) RequestGoroutines(pid int) []uint64 {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.tracker == nil {
+		return nil
+	}
+	t.events.Drain(t.tracker.Add)
+	return t.tracker.RequestGoroutines(pid)
+}

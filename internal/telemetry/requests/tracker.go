@@ -146,6 +146,20 @@ func (tracker *Tracker) IsServingRequest(tid int) (holds, known bool) {
 	return holds, holds || (t.lastServedSocket != nil && !t.sharesRequests)
 }
 
+// RequestGoroutines returns the addresses of the goroutines that read the unanswered requests of a process, in
+// ascending order. It leaves out streams. The values come from a register, and have no meaning unless the process is a
+// Go program.
+func (tracker *Tracker) RequestGoroutines(pid int) []uint64 {
+	var goroutines []uint64
+	for _, r := range tracker.requests {
+		if r.goroutine != 0 && int(r.reader.pid) == pid && r.awaitsReply() && !r.socket.isStream() {
+			goroutines = append(goroutines, r.goroutine)
+		}
+	}
+	slices.Sort(goroutines)
+	return slices.Compact(goroutines)
+}
+
 // Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to
 // [FlushDelay] after end.
 func (tracker *Tracker) Flush(end int64) []run.RequestSample {

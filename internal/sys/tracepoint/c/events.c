@@ -15,7 +15,7 @@ enum { TCP = 1, UDP, UNIX };
 enum { THREAD_CREDIT = 192, OUTGOING_CREDIT = 96, ACCEPTED_CREDIT = 12 };
 
 struct event {
-	u64 time, socket, arg;
+	u64 time, socket, arg, goroutine;
 	u32 tid, pid, other, netns;
 	u16 group, flags, local_port, remote_port;
 	u8 kind, in, protocol, pad[5];
@@ -407,6 +407,15 @@ SEC("tp_btf/sk_data_ready") int bo_arrive(u64 *args)
 	return 0;
 }
 
+// goroutine_register returns the user register in which Go programs keep the address of the running goroutine.
+INLINE u64 goroutine_register(void)
+{
+	void *regs = task_pt_regs(get_current_task_btf());
+	struct pt_regs___amd64 *x = regs;
+	struct pt_regs___arm64 *a = regs;
+	return EXISTS(x->orig_ax) ? x->r14 : a->regs[28];
+}
+
 SEC("tp_btf/sock_recv_length") int bo_read(u64 *args)
 {
 	struct sock *sk = (void *)args[0];
@@ -419,6 +428,7 @@ SEC("tp_btf/sock_recv_length") int bo_read(u64 *args)
 		struct tcp_sock *tcp = skc_to_tcp_sock(sk);
 		e.kind = READ;
 		e.other = size;
+		e.goroutine = goroutine_register();
 		u32 next = tcp ? tcp->copied_seq : 0;
 		e.arg = !tcp || next - s->first <= size ? s->arrived : 0;
 		s->first = next;

@@ -35,7 +35,7 @@ char _license[] SEC("license") = "Dual MIT/GPL";
 
 #pragma clang attribute push(__attribute__((preserve_access_index)), apply_to = record)
 
-struct pt_regs___amd64 { u64 di, si, dx, r10, r8, sp, orig_ax; };
+struct pt_regs___amd64 { u64 di, si, dx, r10, r8, r14, sp, orig_ax; };
 struct pt_regs___arm64 { u64 regs[31], sp, orig_x0; int syscallno; };
 
 struct inode { u16 i_mode; u32 i_flags; };
