@@ -60,7 +60,8 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	recent := NewLiveBuffer()
 	recent.Add(in.Samples, nil)
 	recent.AddStacks(in.Stacks)
-	d := run.Diagnosis{Suspects: []run.Suspect{}, Missing: in.Missing, Accounts: recent.Summary(Options{}).Accounts}
+	d := run.Diagnosis{Suspects: []run.Suspect{}, Accounts: recent.Summary(Options{}).Accounts}
+	d.Missing = slices.Concat(in.Missing, recent.observed.missingData)
 	if len(d.Accounts) == 0 {
 		return d, ErrTooShort
 	}

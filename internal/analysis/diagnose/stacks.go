@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"iter"
+	"slices"
 
 	"brownout/internal/run"
 )
@@ -37,9 +38,15 @@ type stackKey struct {
 	frames string
 }
 
+// goroutineWaits lists the waits that have a series, such as "goroutines.mutex".
+var goroutineWaits = []run.GoroutineWait{
+	run.WaitMutex, run.WaitPool, run.WaitChannel, run.WaitSleep, run.WaitNetwork, run.WaitGC, run.WaitOther,
+}
+
 // addStacks adds a stack sample to the node's series of thread time, in thread-seconds per second. There is a series
-// for each kind of stack, such as "on.gc", and for each function. The sample is dated to the middle of its interval.
-// known caches the location of each stack.
+// for each kind of stack, such as "on.gc", for all on-CPU time ("on.all"), for each wait of goroutines, and for each
+// function. The series "gc.longest_pause_ns" holds the sample's longest GC pause. The sample is dated to the middle of
+// its interval. known caches the location of each stack.
 func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocation) {
 	n := o.nodes[s.Node]
 	if n == nil || s.IntervalNS <= 0 {
@@ -48,7 +55,21 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 	if len(known) > maxCachedStacks {
 		clear(known)
 	}
-	kinds := map[string]float64{"on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0}
+	o.recordMissingNames(s)
+	kinds := map[string]float64{
+		"on.all": 0, "on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0,
+	}
+	for _, wait := range goroutineWaits {
+		kinds["goroutines."+string(wait)] = 0
+	}
+	for _, st := range s.OnCPU {
+		kinds["on.all"] += float64(st.NS)
+	}
+	for _, st := range s.Goroutines {
+		if slices.Contains(goroutineWaits, st.Wait) {
+			kinds["goroutines."+string(st.Wait)] += float64(st.NS)
+		}
+	}
 	places := map[codeLocation]float64{}
 	for _, on := range []bool{true, false} {
 		stacks := s.OffCPU
@@ -70,12 +91,16 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 			}
 		}
 	}
-	for name, ns := range kinds {
+	add := func(name string, value float64) {
 		if n[name] == nil {
 			n[name] = &series{resolution: o.resolution}
 		}
-		n[name].add(s.T-s.IntervalNS/2, ns/float64(s.IntervalNS))
+		n[name].add(s.T-s.IntervalNS/2, value)
 	}
+	for name, ns := range kinds {
+		add(name, ns/float64(s.IntervalNS))
+	}
+	add("gc.longest_pause_ns", float64(s.GCPauses.Max))
 	if o.locations == nil {
 		o.locations = map[codeLocation]*series{}
 	}
@@ -84,6 +109,15 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 			o.locations[p] = &series{}
 		}
 		o.locations[p].add(s.T-s.IntervalNS/2, ns/float64(s.IntervalNS))
+	}
+}
+
+// recordMissingNames adds what a stack sample lacks to o.missingData, unless the same text is already there.
+func (o *Observations) recordMissingNames(s run.StackSample) {
+	for _, text := range s.Missing {
+		if !slices.Contains(o.missingData, text) {
+			o.missingData = append(o.missingData, text)
+		}
 	}
 }
 

@@ -44,7 +44,10 @@ func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 		OnCPU: []run.Stack{
 			{Frames: "[other];[gc]", NS: 1e9}, {Frames: "main;serve", NS: 0.5e9}, {Frames: "serve", NS: 1e9},
 		},
-		OffCPU: []run.Stack{{Frames: "main;put;__x64_sys_futex;futex_wait;[mutex]", NS: 4e9}},
+		OffCPU:     []run.Stack{{Frames: "main;put;__x64_sys_futex;futex_wait;[mutex]", NS: 4e9}},
+		Goroutines: []run.GoroutineStack{{Stack: run.Stack{Frames: "main.query", NS: 6e9}, Wait: run.WaitPool}},
+		GCPauses:   run.Pauses{Count: 2, NS: 200e6, Max: 150e6},
+		Missing:    []string{"function names"},
 	}
 	later := sample
 	later.T = 4e9
@@ -56,8 +59,12 @@ func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 	twice := func(v float64) *series { return &series{times: []int64{1e9, 3e9}, values: []float64{v, v}} }
 	assertEqual(t, "kinds", o.nodes, metricsByNode{"n1": {
 		"on.gc": twice(0.5), "off.lock": twice(2), "on.serialization": twice(0), "on.lock": twice(0),
-		"off.gc": twice(0),
+		"off.gc": twice(0), "on.all": twice(1.25), "gc.longest_pause_ns": twice(150e6),
+		"goroutines.pool": twice(3), "goroutines.mutex": twice(0), "goroutines.channel": twice(0),
+		"goroutines.sleep": twice(0), "goroutines.network": twice(0), "goroutines.gc": twice(0),
+		"goroutines.other": twice(0),
 	}})
+	assertEqual(t, "missing data", o.missingData, []string{"function names"})
 	assertEqual(t, "functions", o.locations, map[codeLocation]*series{
 		{"n1", "on.other", "serve"}: twice(0.75), {"n1", "off.lock", "put"}: twice(2),
 	})
