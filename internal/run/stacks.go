@@ -13,6 +13,10 @@ type StackSample struct {
 	// GCPauses holds the pauses for garbage collection that the samples show, in runtimes that collect on the thread
 	// that serves requests.
 	GCPauses Pauses `json:"gc_pauses,omitzero"`
+	// Statements holds the SQL statements that a PostgreSQL server was running, if the user asked for them.
+	Statements []Statement `json:"statements,omitempty"`
+	// StatementsSkipped is true if the node runs PostgreSQL, but the user did not ask for its statements.
+	StatementsSkipped bool `json:"statements_skipped,omitempty"`
 	// Missing describes the stacks or function names that could not be read, each with what would provide them.
 	Missing []string `json:"missing,omitempty"`
 }
@@ -41,6 +45,30 @@ const (
 	WaitNetwork GoroutineWait = "network" // a socket, or the reply that a client library reads from one
 	WaitGC      GoroutineWait = "gc"      // the garbage collector
 	WaitOther   GoroutineWait = "other"
+)
+
+// A Statement is an SQL statement and the time that a database's backends spent running it in one state.
+type Statement struct {
+	Text  string         `json:"text"` // the statement without its literals; "" in the state [StatementIdleInTransaction]
+	State StatementState `json:"state"`
+	NS    int64          `json:"ns"` // time in this statement and state, summed over the backends
+	// DuringLockWaitNS is the time for which at least one backend was in this statement and state while another backend
+	// waited for a lock on a row, a table or another object of the database.
+	DuringLockWaitNS int64 `json:"during_lock_wait_ns,omitempty"`
+}
+
+// A StatementState is what a backend was doing for its statement.
+type StatementState string
+
+// Values of [StatementState].
+const (
+	StatementOnCPU  StatementState = "cpu"  // running, or waiting for a CPU
+	StatementOnLock StatementState = "lock" // waiting for a lock
+	StatementOnDisk StatementState = "disk" // reading, writing or syncing a file
+	StatementOther  StatementState = "other"
+	// StatementIdleInTransaction is the state between two statements of a transaction. It is sampled only while another
+	// backend waits for a lock.
+	StatementIdleInTransaction StatementState = "idle_in_transaction"
 )
 
 // Pauses summarizes the times at which a process stopped serving requests.
