@@ -124,6 +124,7 @@ const (
 // Names of the metrics of a node's processes. [Metrics] describes each metric.
 const (
 	IOProcesses           = "processes"
+	IOExitedServers       = "exited_servers"
 	IOReadChars           = "rchar_bytes"
 	IOWriteChars          = "wchar_bytes"
 	IOReadCalls           = "read_calls"

@@ -171,6 +171,13 @@ var commonMetrics = []Metric{
 
 	{IOSource, IOProcesses, Count, Gauge, FromNode, "the number of the target's processes on this node"},
 	{
+		IOSource, IOExitedServers, Count, Gauge, FromNode,
+		"the number of server processes that have exited and have not been replaced, while another process of the " +
+			"node, such as a supervisor, keeps running. A server process ran when sampling began. It counts if it " +
+			"was the last to listen on its sockets or, from Linux 6.15, if a signal killed the last process of " +
+			"its name",
+	},
+	{
 		IOSource, IOReadChars, Bytes, Counter, FromNode,
 		"bytes read by system calls, from files, the page cache and sockets",
 	},

@@ -60,6 +60,8 @@ func (o *Observations) explainFinding(f *finding) run.SlowTime {
 		}
 		t.Suspects = o.withStoreCauses(f, t.Suspects)
 		t.Answer = []run.Answer{run.AnswerUnexplained, run.AnswerSingleCause, run.AnswerSeveralCauses}[min(len(t.Suspects), 2)]
+	} else {
+		t.Suspects = f.now.describePartitions(t.Suspects)
 	}
 	t.RuledOut = f.requests.filterRuledOut(f.ruledOutCauses(t.Suspects), t.Suspects)
 	t.Text = f.summaryText(t)
@@ -88,7 +90,7 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 		}
 		out = append(out, s.WithRemedy())
 	}
-	return out
+	return f.now.describePartitions(out)
 }
 
 // buildSuspect returns the suspected cause to report for the wait w, which explains a part of total ns of latency. base

@@ -24,9 +24,16 @@ type linkStats struct {
 	probesSent, probesLost float64 // numbers of probe packets that were sent and lost
 	segments, retransmits  float64 // TCP segments sent and retransmitted on the store's own connections
 	lostSegmentTimeShare   float64 // fraction of the time in which the store's connections had lost segments
+	// cutFor holds for how long no packet passed, in ns: index 0 from the first of the [linkEnds] to the second, and
+	// index 1 in the other direction. It is 0 for a direction that was not cut.
+	cutFor [2]int64
 }
 
 func (l linkStats) rtt() float64 { return l.baseRTT + l.queueDelay }
+
+// isPartitioned reports whether the link passed nothing for some time, in one direction or in both. Its loss rate and
+// its round-trip time then describe only the rest of the period.
+func (l linkStats) isPartitioned() bool { return l.cutFor != [2]int64{} }
 
 // probeDestination returns the destination in the name of a probe latency metric, or false for any other metric.
 func probeDestination(name string) (string, bool) {
@@ -103,6 +110,7 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 		if k.sent != nil && k.arrived != nil && !p.wasDown(k.from) && !p.wasDown(k.to) {
 			if lost := k.missingPackets(p.End) - k.missingPackets(p.Start); lost > 0 && !math.IsInf(lost, 0) {
 				l.probesLost += min(math.Round(lost), sent)
+				l.cutFor[btoi(k.from > k.to)] = k.cutDuration(p.Span, lost)
 			}
 			l.lostSegmentTimeShare = max(l.lostSegmentTimeShare, p.lostSegmentTimeShare(k.from, k.to))
 			own := "tcp.to_" + k.to

@@ -1,0 +1,179 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Conditions under which lost probe packets show a partition, and not random or bursty loss.
+const (
+	minCutProbes    = 10  // the number of probes in a row that must be lost
+	minCutLossShare = 0.8 // the fraction of all lost probes that must belong to such gaps
+)
+
+// cutDuration returns the time in s during which no probe arrived, in ns. lost is the number of probes that were lost
+// in s. The result is 0 if the probes were only delayed, or if many were also lost one by one.
+func (p probePath) cutDuration(s run.Span, lost float64) (total int64) {
+	lostInGaps := 0.0
+	for _, gap := range p.arrived.spansWithoutGrowth(s) {
+		sent, _ := p.sent.growth(gap.Start, gap.End)
+		nextDelays := p.delay.valuesIn(gap.End, gap.End+maxSampleGap)
+		wereDelayed := len(nextDelays) > 0 && nextDelays[0] > float64(gap.Length())/2
+		if sent >= minCutProbes && !wereDelayed {
+			lostInGaps += sent
+			total += gap.Length()
+		}
+	}
+	if lostInGaps < minCutLossShare*lost {
+		return 0
+	}
+	return total
+}
+
+// spansWithoutGrowth returns the parts of within in which a counter kept its value from sample to sample.
+func (s *series) spansWithoutGrowth(within run.Span) (out []run.Span) {
+	first, _ := slices.BinarySearch(s.times, within.Start)
+	for i := first + 1; i < len(s.times) && s.times[i] <= within.End; i++ {
+		switch last := len(out) - 1; {
+		case s.values[i] != s.values[i-1]:
+		case last >= 0 && out[last].End == s.times[i-1]:
+			out[last].End = s.times[i]
+		default:
+			out = append(out, run.Span{Start: s.times[i-1], End: s.times[i]})
+		}
+	}
+	return out
+}
+
+// The remedy for a partition, and the command that shows one on a production host.
+const (
+	partitionRemedy  = "end the partition: check the firewall rules, routes and interfaces between the two sides"
+	partitionCommand = "ping -c 3 PEER; ip route get PEER; nft list ruleset"
+)
+
+// describePartitions rewrites each network suspect whose links passed nothing, so that its evidence and its remedy
+// describe the partition. Suspects at the same partition become one.
+func (p *period) describePartitions(suspects []run.Suspect) []run.Suspect {
+	out := make([]run.Suspect, 0, len(suspects))
+	described := -1 // index in out of the suspect that describes the partition
+	for _, s := range suspects {
+		if s.Culprit != run.CulpritNetwork || !p.isAtPartition(s) {
+			out = append(out, s)
+			continue
+		}
+		if described < 0 {
+			described = len(out)
+			out = append(out, p.withPartitionEvidence(s))
+		} else if first := &out[described]; first.Share != nil && s.Share != nil {
+			first.Share = new(min(*first.Share+*s.Share, 1))
+		}
+	}
+	return out
+}
+
+// isAtPartition reports whether a link of the suspect's node is partitioned. If the suspect names a peer, only the link
+// to that peer counts.
+func (p *period) isAtPartition(s run.Suspect) bool {
+	for ends, l := range p.links {
+		if peer, ok := ends.otherEnd(s.Node); ok && l.isPartitioned() && (s.Peer == "" || s.Peer == peer) {
+			return true
+		}
+	}
+	return false
+}
+
+// withPartitionEvidence returns s with the partition as its evidence. It drops the loss rates and the times, which
+// depend only on how long the partition lasted.
+func (p *period) withPartitionEvidence(s run.Suspect) run.Suspect {
+	var longest int64
+	cutLinks := 0
+	for ends, l := range p.links {
+		longest = max(longest, l.cutFor[0], l.cutFor[1])
+		_, ok := ends.otherEnd(s.Node)
+		cutLinks += btoi(ok && l.isPartitioned())
+	}
+	if cutLinks > 1 {
+		s.Peer = ""
+	}
+	signal := run.Signal{
+		Name: "time in which no packet passed", Node: s.Node, Unit: "ns", Now: float64(longest),
+		Why: "all probe packets were lost, although no node on these links was down",
+	}
+	s.Signals = []run.Signal{signal}
+	s.Evidence = []string{fmt.Sprintf("partition %s: no packet passed for %s; %s",
+		p.partitionSides(), quantity.Time(longest), signal.Why)}
+	s.Remedy = partitionRemedy
+	s.Command = partitionCommand
+	return s
+}
+
+// maxPartitionSides bounds the number of groups of links that the description of a partition lists.
+const maxPartitionSides = 3
+
+// partitionSides describes the links that were cut, as in "between n1 and {n2, n3}" or "from n1 to n2 (one way)".
+func (p *period) partitionSides() string {
+	bothWays := map[string][]string{}
+	oneWay := map[string][]string{}
+	for ends, l := range p.links {
+		for i, from := range ends {
+			switch to := ends[1-i]; {
+			case l.cutFor[i] == 0:
+			case l.cutFor[1-i] == 0:
+				oneWay[from] = append(oneWay[from], to)
+			default:
+				bothWays[from] = append(bothWays[from], to)
+			}
+		}
+	}
+	var texts []string
+	listed := map[linkEnds]bool{}
+	for _, c := range groupCuts(bothWays) {
+		isNew := false
+		for _, from := range c.from {
+			for _, to := range c.to {
+				isNew = isNew || !listed[newLinkEnds(from, to)]
+				listed[newLinkEnds(from, to)] = true
+			}
+		}
+		if isNew {
+			texts = append(texts, "between "+formatSide(c.from)+" and "+formatSide(c.to))
+		}
+	}
+	for _, c := range groupCuts(oneWay) {
+		texts = append(texts, "from "+formatSide(c.from)+" to "+formatSide(c.to)+" (one way)")
+	}
+	if len(texts) > maxPartitionSides {
+		texts = append(texts[:maxPartitionSides], "and on more links")
+	}
+	return strings.Join(texts, ", ")
+}
+
+// A cut is a group of senders, none of which could reach any of a group of receivers. Both lists are sorted.
+type cut struct{ from, to []string }
+
+// groupCuts groups the senders that could not reach the same receivers. unreachable holds the receivers of each sender.
+// The groups with the most receivers come first.
+func groupCuts(unreachable map[string][]string) (out []cut) {
+	for _, from := range slices.Sorted(maps.Keys(unreachable)) {
+		to := slices.Sorted(slices.Values(unreachable[from]))
+		if i := slices.IndexFunc(out, func(c cut) bool { return slices.Equal(c.to, to) }); i >= 0 {
+			out[i].from = append(out[i].from, from)
+		} else {
+			out = append(out, cut{from: []string{from}, to: to})
+		}
+	}
+	slices.SortStableFunc(out, func(a, b cut) int { return len(b.to) - len(a.to) })
+	return out
+}
+
+func formatSide(ends []string) string {
+	if len(ends) == 1 {
+		return ends[0]
+	}
+	return "{" + strings.Join(ends, ", ") + "}"
+}
