@@ -26,13 +26,25 @@ func readGoFunctions(f *elf.File) ([]goFunction, error) {
 	if t.callBytes == 0 {
 		return all, nil
 	}
+	if _, err := t.findFuncdata(f, all); err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// findFuncdata returns the data to which the functions' funcdata offsets refer. It verifies the data by filling in the
+// inlinedNames fields of first, which holds the table's first functions.
+func (t *goTable) findFuncdata(f *elf.File, first []goFunction) (byteView, error) {
 	// The offset of the gofunc field in the runtime's moduledata differs between Go versions, so try each candidate.
 	// Only the right one leads to valid names.
 	for word := uint64(38); word < 48; word++ {
 		addr := t.moduleData.uint(8*word, 8)
 		i := slices.IndexFunc(f.Sections, func(s *elf.Section) bool { return s.Addr != 0 && addr-s.Addr < s.Size })
-		if i >= 0 && t.readInlined(all, loadSection(f, f.Sections[i]).sliceFrom(addr-f.Sections[i].Addr)) {
-			return all, nil
+		if i < 0 {
+			continue
+		}
+		if data := loadSection(f, f.Sections[i]).sliceFrom(addr - f.Sections[i].Addr); t.readInlined(first, data) {
+			return data, nil
 		}
 	}
 	return nil, errUnverifiedGoTable
@@ -78,23 +90,29 @@ func (t *goTable) addrAfterStackCheck(i uint64) uint64 {
 	return t.entry(i)
 }
 
+// inlineTree returns the calls that are inlined into the ith function, and the offset of the pc-value table that gives
+// each instruction's index in calls. The offset is 0 if nothing is inlined.
+func (t *goTable) inlineTree(i uint64, funcdata byteView) (indexes uint64, calls byteView) {
+	const pcdataCount, treeIndex, tree = 24, 2, 3 // _func.npcdata, PCDATA_InlTreeIndex, FUNCDATA_InlTree
+	d := t.funcInfo(i)
+	lists := d.uint(pcdataCount, 4)
+	if lists <= treeIndex || d.uint(t.funcBytes-1, 1) <= tree {
+		return 0, nil
+	}
+	return d.uint(t.funcBytes+4*treeIndex, 4), funcdata.sliceFrom(d.uint(t.funcBytes+4*(lists+tree), 4))
+}
+
 // readInlined fills in the inlinedNames field of each function from funcdata, and reports whether all inlined calls
 // that it found are valid.
 func (t *goTable) readInlined(all []goFunction, funcdata byteView) bool {
-	const pcdataCount, treeIndex, tree = 24, 2, 3 // _func.npcdata, PCDATA_InlTreeIndex, FUNCDATA_InlTree
 	wrapper := t.wrapperID()
-	for i := range t.numFuncs {
-		d := t.funcInfo(i)
+	for i := range uint64(len(all)) {
 		fn := &all[i]
-		lists := d.uint(pcdataCount, 4)
-		if lists <= treeIndex || d.uint(t.funcBytes-1, 1) <= tree {
-			continue
-		}
+		indexes, calls := t.inlineTree(i, funcdata)
 		var count int64
-		for _, index := range t.pcValues(d.uint(t.funcBytes+4*treeIndex, 4)) {
+		for _, index := range t.pcValues(indexes) {
 			count = max(count, index+1)
 		}
-		calls := funcdata.sliceFrom(d.uint(t.funcBytes+4*(lists+tree), 4))
 		fn.inlinedNames = nil
 		for range count {
 			name := calls.uint(t.callNameOffset, 4)
