@@ -127,6 +127,7 @@ func SampleStacks(
 		return 0, err
 	}
 	sampler.IsServingRequest = tracer.IsServingRequest
+	sampler.RequestGoroutines = tracer.RequestGoroutines
 	err = sampler.Run(ctx, emit)
 	return sampler.Lost(), errors.Join(err, sampler.Close())
 }

@@ -52,7 +52,11 @@ type Sampler struct {
 	// IsServingRequest reports whether a thread is serving a request, and whether that is known. The caller may replace
 	// it before Run.
 	IsServingRequest func(tid int) (holds, known bool)
+	// RequestGoroutines returns the addresses of a process's goroutines that have read an unanswered request. The
+	// caller may replace it before Run.
+	RequestGoroutines func(pid int) []uint64
 
+	goroutines        *goroutinePoller
 	perf              *perf.Sampler
 	clock             clock.Clock
 	nodes             []Node
@@ -79,6 +83,7 @@ type process struct {
 	symbols     *symbols.Process
 	stacks      map[uint64]*stack
 	threads     map[int]*polledThread
+	goroutines  goroutineState
 }
 
 // A polledThread is a thread together with the paths of the /proc files that show where it sleeps; see proc(5).
@@ -121,6 +126,7 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer) (*Sampler, err
 		perf: p, clock: c, nodes: nodes, symbolizer: names, seed: maphash.MakeSeed(),
 		procs: map[int]*process{}, leafIsEnoughCache: map[string]bool{}, files: files, lastEmit: now, lastPoll: now,
 		IsServingRequest: func(int) (bool, bool) { return false, false }, unwoundWaits: map[sleepSite]wait{},
+		RequestGoroutines: func(int) []uint64 { return nil }, goroutines: newGoroutinePoller(),
 	}, nil
 }
 
@@ -134,6 +140,9 @@ func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) err
 		select {
 		case <-ctx.Done():
 			done = true
+		case <-s.goroutines.timer.C:
+			cost.Stacks.Do(s.pollGoroutines)
+			continue
 		case <-tick.C:
 		}
 		var err error
@@ -311,6 +320,10 @@ func (s *Sampler) emitSamples(now int64, emit func(run.StackSample) error) error
 		on[i] = map[string]int64{}
 		off[i] = map[string]int64{}
 	}
+	samples := make([]run.StackSample, len(s.nodes))
+	for i := range samples {
+		samples[i].Goroutines, samples[i].Missing = s.takeGoroutineWaits(i)
+	}
 	for pid, p := range s.procs {
 		s.sumProcess(p, on[p.nodeIndex], off[p.nodeIndex])
 		if p.exited || p.symbols.HasExecedOrExited() {
@@ -321,6 +334,7 @@ func (s *Sampler) emitSamples(now int64, emit func(run.StackSample) error) error
 		if err := emit(run.StackSample{
 			T: now - s.clock.Zero(), IntervalNS: now - s.lastEmit, Node: n.Name,
 			OnCPU: foldStacks(on[i], true, maxOnCPUStacks), OffCPU: foldStacks(off[i], false, maxOffCPUStacks),
+			Goroutines: samples[i].Goroutines, Missing: samples[i].Missing,
 		}); err != nil {
 			return fmt.Errorf("write stacks: %w", err)
 		}
