@@ -207,4 +207,6 @@ type SlowRequest struct {
 type RequestStep struct {
 	Start int64 `json:"start_ns"`
 	RequestPart
+	// Calls is the number of calls that the request made to the peer. It is set only in a merged wait for a peer.
+	Calls int `json:"calls,omitempty"`
 }

@@ -208,9 +208,13 @@ func (s *session) watchStalls(ctx context.Context) error {
 	})
 }
 
-// stallWatchTargets returns the name, cgroup and init process of each node that is watched for stalls.
+// stallWatchTargets returns the name, cgroup and init process of each node that is watched for stalls. A job that
+// has completed is not watched, because it is meant to have no process.
 func (s *session) stallWatchTargets() (nodes []telemetry.NodeToWatch) {
 	for _, n := range s.cluster.Boxes() {
+		if n.Completed() {
+			continue
+		}
 		nodes = append(nodes, telemetry.NodeToWatch{Name: n.Name(), Group: n.Group(), PID: n.InitPid()})
 	}
 	return nodes

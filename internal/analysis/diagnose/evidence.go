@@ -86,7 +86,7 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 	out := []run.Suspect{}
 	for _, s := range o.causes.Explain(w) {
 		if n := f.now.nodes[s.Node]; n != nil {
-			s.Role = n.role
+			s.Role = o.roleOfSuspect(s, n.role)
 		}
 		out = append(out, s.WithRemedy())
 	}

@@ -35,6 +35,16 @@ func (o *Observations) role(node string, s run.Span) string {
 	return roleFollower
 }
 
+// roleOfSuspect returns the role to report for a suspect whose node had the given role during the slowdown. A node that
+// led a shard just before the cause began is a leader, even if the cause then made that shard fail over.
+func (o *Observations) roleOfSuspect(s run.Suspect, role string) string {
+	justBefore := run.Span{Start: s.Onset - 2*scanWindow, End: s.Onset}
+	if role == roleFollower && o.isOneOfSeveralLeaders(s.Node, justBefore) {
+		return roleLeader
+	}
+	return role
+}
+
 // isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or
 // replica sets.
 func (o *Observations) isOneOfSeveralLeaders(node string, s run.Span) bool {

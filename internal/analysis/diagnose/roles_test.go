@@ -83,3 +83,16 @@ func TestLeadersOfMultiLeaderClusterAreRecognizedFromEventLog(t *testing.T) {
 		assertEqual(t, tt.name, o.isOneOfSeveralLeaders("n1", run.Span{Start: 0, End: 10}), tt.want)
 	}
 }
+
+func TestKilledShardLeaderIsReportedAsLeaderAfterTheFailover(t *testing.T) {
+	shard := run.Pack(run.LeaderData{Shard: new(1)})
+	o := &Observations{leaderEvents: []run.Event{
+		{Type: run.LeaderChanged, Node: "n1", Data: shard}, {T: 5.5e9, Type: run.LeaderChanged, Node: "n2", Data: shard},
+	}}
+	role := func(node string, onset int64) string {
+		return o.roleOfSuspect(run.Suspect{Node: node, Onset: onset}, roleFollower)
+	}
+	assertEqual(t, "the killed leader", role("n1", 5e9), roleLeader)
+	assertEqual(t, "the same node later", role("n1", 9e9), roleFollower)
+	assertEqual(t, "another node", role("n3", 5e9), roleFollower)
+}

@@ -19,10 +19,11 @@ import (
 // A stackKey identifies one entry of a profile. The times of all samples with the same key are summed.
 type stackKey struct{ node, phase, state, frames string }
 
-// States of a sampled thread.
+// States of a sampled thread or goroutine.
 const (
-	onCPU  = "on-cpu"
-	offCPU = "off-cpu"
+	onCPU         = "on-cpu"
+	offCPU        = "off-cpu"
+	goroutineWait = "goroutine-wait" // a goroutine that serves a request waits without a thread
 )
 
 // sumStacks returns the total time of each stack of a run in ns, and the stacks in sorted order. A sample belongs to
@@ -46,6 +47,9 @@ func sumStacks(r Run) (map[stackKey]int64, []stackKey, error) {
 			for _, s := range stacks {
 				sums[stackKey{sample.Node, phase, state, s.Frames}] += s.NS
 			}
+		}
+		for _, g := range sample.Goroutines {
+			sums[stackKey{sample.Node, phase, goroutineWait, g.Frames}] += g.NS
 		}
 	}
 	if len(sums) == 0 {
@@ -83,7 +87,8 @@ const (
 	profileDefaultType = 14
 )
 
-// writePprofProfile writes a profile with the sample types cpu and off_cpu, and the labels node, phase and kind.
+// writePprofProfile writes a profile with the sample types cpu, off_cpu and goroutine_wait, and the labels node,
+// phase and kind.
 func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
 	sums, keys, err := sumStacks(r)
 	if err != nil {
@@ -91,7 +96,7 @@ func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
 	}
 	p := pprofBuilder{strings: map[string]uint64{}, functions: map[string]uint64{}}
 	p.stringIndex("") // The string table must start with the empty string.
-	for _, name := range []string{"cpu", "off_cpu"} {
+	for _, name := range []string{"cpu", "off_cpu", "goroutine_wait"} {
 		p.add(profileSampleType, protoMessage{}.withVarint(1, p.stringIndex(name)).withVarint(2,
 			p.stringIndex("nanoseconds")))
 	}
@@ -103,12 +108,13 @@ func writePprofProfile(w io.Writer, r Run, _ string) (int, error) {
 		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
 			sample = sample.withVarint(1, p.locationID(name))
 		}
-		on := uint64(sums[k])
-		off := uint64(0)
-		if k.state == offCPU {
-			on, off = off, on
+		for _, state := range []string{onCPU, offCPU, goroutineWait} {
+			ns := int64(0)
+			if state == k.state {
+				ns = sums[k]
+			}
+			sample = sample.withVarint(2, uint64(ns))
 		}
-		sample = sample.withVarint(2, on).withVarint(2, off)
 		kind := run.StackKind(k.frames, k.state == onCPU)
 		for _, label := range [][2]string{{"node", k.node}, {"phase", k.phase}, {"kind", kind}} {
 			sample = sample.withBytes(3, protoMessage{}.withVarint(1, p.stringIndex(label[0])).withVarint(2,

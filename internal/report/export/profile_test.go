@@ -21,6 +21,7 @@ func runWithStacks() Run {
 			`{"t_ns":10,"for_ns":10,"node":"n1","on":[{"stack":"main;a\nb","ns":1}],"off":[]}
 {"t_ns":21,"for_ns":10,"node":"n1","on":[{"stack":"main;a\nb","ns":2}],"off":[]}
 {"t_ns":30,"for_ns":10,"node":"n1","on":[],"off":[{"stack":"main;do_fsync","ns":400}]}
+{"t_ns":30,"for_ns":10,"node":"n2","goroutines":[{"stack":"main;get","ns":7,"wait":"pool"}]}
 `)}},
 		Result: run.Result{Phases: []run.Phase{{Name: "baseline", End: 20}, {Name: "fault", Start: 20, End: 30}}},
 	}
@@ -30,8 +31,9 @@ func runWithStacks() Run {
 // line.
 func TestFoldedStacksExportSumsSamples(t *testing.T) {
 	var b strings.Builder
-	const want = "n1;baseline;on-cpu;main;a\\nb 3\nn1;fault;off-cpu;main;do_fsync 400\n"
-	if n, err := writeFoldedStacks(&b, runWithStacks(), ""); n != 2 || err != nil || b.String() != want {
+	const want = "n1;baseline;on-cpu;main;a\\nb 3\nn1;fault;off-cpu;main;do_fsync 400\n" +
+		"n2;fault;goroutine-wait;main;get 7\n"
+	if n, err := writeFoldedStacks(&b, runWithStacks(), ""); n != 3 || err != nil || b.String() != want {
 		t.Errorf("%d stacks, %v:\n%s", n, err, &b)
 	}
 	if _, err := writeFoldedStacks(&b, Run{Files: fstest.MapFS{}}, ""); err == nil {
@@ -84,7 +86,9 @@ func TestPprofExportDecodesToExpectedSamplesAndLabels(t *testing.T) {
 		got = append(got, line)
 	}
 	want := []string{
-		`[3 0] a\nb main node=n1 phase=baseline kind=other`, "[0 400] do_fsync main node=n1 phase=fault kind=fsync",
+		`[3 0 0] a\nb main node=n1 phase=baseline kind=other`,
+		"[0 400 0] do_fsync main node=n1 phase=fault kind=fsync",
+		"[0 0 7] get main node=n2 phase=fault kind=other",
 	}
 	if diff := cmp.Diff(want, got); diff != "" || len(texts[0]) > 0 {
 		t.Errorf("first string %q; samples (-want +got):\n%s", texts[0], diff)

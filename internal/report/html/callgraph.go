@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -48,6 +49,7 @@ type calleeBox struct {
 	// added.
 	Calls, LinkAdded string
 	SlowLink         bool
+	PerRequest       string // the incoming edge's calls per request; empty if that number stayed near 1
 }
 
 // layOutCallGraph lays out a call graph. It returns nil if g is nil or has no edges.
@@ -87,6 +89,7 @@ func (d *callDiagram) placeBox(box calleeBox, descend bool) {
 		next.Path = fmt.Sprintf("M%d %dh%dV%dH%dm-7 -4l7 4l-7 4", box.X+callBoxWidth, box.Y, callBendOffset,
 			next.Y, next.X)
 		next.Calls = callLabel(e)
+		next.PerRequest = text.DescribeCallsPerRequest(e)
 		next.LinkAdded = d.addedLatencyLabel("link", e.Added)
 		next.SlowLink = e.Added > highlightShare*d.totalAdded
 		d.placeBox(next, d.isTreeEdge(e))

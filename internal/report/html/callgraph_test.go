@@ -26,7 +26,7 @@ func proxyCallGraph() *run.CallGraph {
 		Edges: []run.CallEdge{
 			{From: "client", To: "n1"},
 			{From: "n1", To: "n2"},
-			{From: "n1", To: "n3", Added: 3e6},
+			{From: "n1", To: "n3", Added: 3e6, PerRequest: 40, PerRequestBefore: 1},
 			{From: "n2", To: "n3"},
 			{From: "n3", To: "n2"},
 		},
@@ -71,6 +71,7 @@ func TestPageShowsTheSlowestRequestAcrossNodes(t *testing.T) {
 		}
 	}
 	slow := request("n1", "client", 1100e6, 40e6, run.RequestWait{State: run.StatePeer, Peer: run.Endpoint{Node: "n3"}})
+	slow.Steps[0].Calls = 40
 	lock := run.RequestWait{State: run.StateBlocked, WakerState: run.StateCPU, WakerName: "batch"}
 	slow.Callees = []run.SlowRequest{request("n3", "n1", 1104e6, 30e6, lock)}
 	early := request("n2", "client", 0, 90e6, lock)
@@ -96,13 +97,26 @@ func TestPageShowsTheSlowestRequestAcrossNodes(t *testing.T) {
 	}
 	rest := string(page)
 	for _, want := range []string{
-		`id="calls"`, "n1:80, &lt;app&gt;", "waiting for n3", "n3:80", "blocked while batch is on CPU",
-		`x="10" width="75"`,
+		`id="calls"`, "1 → 40 per request", "n1:80, &lt;app&gt;", "waiting for n3, 40 calls", "n3:80",
+		"blocked while batch is on CPU", `x="10" width="75"`,
 	} {
 		var found bool
 		_, rest, found = strings.Cut(rest, want)
 		if !found {
 			t.Fatalf("the page lacks %q, or has it out of order", want)
+		}
+	}
+}
+
+func TestWaterfallNamesTheGILAndTheEventLoop(t *testing.T) {
+	for want, wait := range map[string]run.RequestWait{
+		"waiting for the GIL": {State: run.StateBlocked, Queue: run.QueueGIL},
+		"waiting for the event loop while node is on CPU": {
+			State: run.StateUnread, Queue: run.QueueEventLoop, WakerState: run.StateCPU, WakerName: "node",
+		},
+	} {
+		if got := waitLabel(wait); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

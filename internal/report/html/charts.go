@@ -26,7 +26,7 @@ type Charts struct {
 	Faults []Band       `json:"faults"`
 	Marks  []Mark       `json:"marks"`
 	Charts []Chart      `json:"charts"`
-	Flames []FlameGraph `json:"flames,omitempty"` // two graphs for each node: on-CPU and off-CPU
+	Flames []FlameGraph `json:"flames,omitempty"` // one graph for each node and profile
 }
 
 // A Band is a labelled time interval that a chart highlights: a phase, fault, scheduled load change or operator action.

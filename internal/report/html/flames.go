@@ -19,28 +19,49 @@ const (
 	maxFlamePeriods = 10
 	maxFrames       = 600 // the number of frames in one graph; the narrowest frames are left out
 	maxFrameName    = 120 // the length of a frame's name, in bytes
+	maxMissingNotes = 10  // the number of notes about missing stacks or function names
 )
 
-// The thread time, in ns, that one on-CPU or off-CPU stack sample stands for. The values follow from the sampling rates
-// of package stacks.
-const (
-	onCPUSampleNS  = 1e9 / 49.0
-	offCPUSampleNS = 2e8
-)
+// A profileKind is one of the profiles that a stack sample holds.
+type profileKind struct {
+	name string // the suffix of the id of the profile's element in page.html
+	// maxSampleNS is the time that one sample stands for at the lowest sampling rate of any version, in ns.
+	maxSampleNS float64
+	// isCounted is set if the time of each stack is a multiple of the time of one sample.
+	isCounted bool
+	// minSamples is the fewest samples that a graph needs in at least one period. With fewer, it would show
+	// mostly chance.
+	minSamples int
+	stacks     func(run.StackSample) []run.Stack
+}
 
-// The fewest samples for which a graph is drawn. Below 2 s of thread time, a graph would show mostly chance.
-const (
-	minOnCPUSamples  = 100
-	minOffCPUSamples = 10
-)
+// profileKinds lists the profiles in the order of the page.
+var profileKinds = [...]profileKind{
+	{"on", 1e9 / 49.0, true, 20, func(s run.StackSample) []run.Stack { return s.OnCPU }},
+	{offCPUProfile, 2e8, false, 10, func(s run.StackSample) []run.Stack { return s.OffCPU }},
+	{"goroutines", 2e8, true, 10, goroutineStacks},
+}
 
-// A FlameGraph is the data of one flame graph: a node's on-CPU or off-CPU profile in each of the compared periods.
+const offCPUProfile = "off"
+
+// minSampleNS is a lower bound on the time that one sample stands for, in ns.
+const minSampleNS = 1e6
+
+// goroutineStacks returns the stacks of the waiting goroutines, each below a frame that names its wait, as "[mutex]".
+func goroutineStacks(sample run.StackSample) (stacks []run.Stack) {
+	for _, g := range sample.Goroutines {
+		stacks = append(stacks, run.Stack{Frames: "[" + string(g.Wait) + "];" + g.Frames, NS: g.NS})
+	}
+	return stacks
+}
+
+// A FlameGraph is the data of one flame graph: one of a node's profiles in each of the compared periods.
 type FlameGraph struct {
 	Node    string  `json:"node"`
-	OnCPU   bool    `json:"on"`
+	Profile string  `json:"profile"` // "on" or "off" the CPU, or "goroutines"
 	Frames  []Frame `json:"frames"`  // in depth-first order; the first is the root
 	Samples []int   `json:"samples"` // number of stack samples in each period
-	// MinSamples is the number of samples that a period needs for its graph to be drawn.
+	// MinSamples is the number of samples that at least one period needs for the graph to be drawn.
 	MinSamples int `json:"minSamples"`
 }
 
@@ -60,6 +81,8 @@ type flameGraphs struct {
 	Periods []string // title of each period
 	Nodes   []string
 	Omitted int // number of nodes that have no graph
+	// Missing describes the stacks or function names that could not be read, each with what would provide them.
+	Missing []string
 	graphs  []FlameGraph
 }
 
@@ -114,12 +137,16 @@ func flamePeriods(res run.Result, end int64) []flamePeriod {
 		}
 		return periods
 	}
-	w, _ := worstSlowdown(res.Diagnosis.Slow, res.Diagnosis.Text)
+	w := worstSlowdown(res.Diagnosis)
 	if w != nil && w.Start >= 2*minLength && w.End-w.Start >= minLength {
 		return []flamePeriod{
 			{"before the slowdown", [][2]int64{{0, w.Start}}}, {"slowdown", [][2]int64{{w.Start, w.End}}},
 		}
 	}
+	return wholeRunPeriod(end)
+}
+
+func wholeRunPeriod(end int64) []flamePeriod {
 	return []flamePeriod{{"whole run", [][2]int64{{0, end}}}}
 }
 
@@ -143,73 +170,115 @@ func (t *callTree) add(frames string, period int, ns float64) {
 	}
 }
 
-// A nodeProfile holds a node's on-CPU and off-CPU call trees, and how long the node was sampled in each period, in ns.
+// A nodeProfile holds a node's call tree for each of the profileKinds, and how long the node was sampled in each
+// period, in ns.
 type nodeProfile struct {
-	onCPU, offCPU callTree
-	sampledNS     [maxFlamePeriods]float64
+	trees     [len(profileKinds)]callTree
+	sampledNS [maxFlamePeriods]float64
 }
 
-func (p *nodeProfile) add(sample run.StackSample, period int, idle map[string]bool) {
-	p.sampledNS[period] += float64(sample.IntervalNS)
-	for _, s := range sample.OnCPU {
-		p.onCPU.add(s.Frames, period, float64(s.NS))
+// A profileSet sums the stack samples of a run by node and period.
+type profileSet struct {
+	periods []flamePeriod
+	nodes   map[string]*nodeProfile
+	// sampleNS is the time that one sample of each profile stands for. The file does not record the sampling rates, so
+	// this is the shortest time of any stack, which can only underestimate the number of samples.
+	sampleNS [len(profileKinds)]float64
+	idle     map[string]bool // caches whether an off-CPU stack is idle, because classifying it is slow
+	missing  []string
+}
+
+// readProfiles sums the stack samples of a run. On an error it returns what could be read.
+func readProfiles(fsys fs.FS, periods []flamePeriod) (set *profileSet, readErr error) {
+	set = &profileSet{periods: periods, nodes: map[string]*nodeProfile{}, idle: map[string]bool{}}
+	for k, kind := range profileKinds {
+		set.sampleNS[k] = kind.maxSampleNS
 	}
-	for _, s := range sample.OffCPU {
-		if _, known := idle[s.Frames]; !known {
-			idle[s.Frames] = run.StackKind(s.Frames, false) == run.StackIdle
-		}
-		if !idle[s.Frames] {
-			p.offCPU.add(s.Frames, period, float64(s.NS))
-		}
-	}
-}
-
-// hasEnoughSamples reports whether at least one of the node's graphs can be drawn.
-func (p *nodeProfile) hasEnoughSamples() bool {
-	return slices.Max(p.onCPU.sampleCounts(maxFlamePeriods, onCPUSampleNS)) >= minOnCPUSamples ||
-		slices.Max(p.offCPU.sampleCounts(maxFlamePeriods, offCPUSampleNS)) >= minOffCPUSamples
-}
-
-// readFlames returns the flame graphs of a run, or nil if no node has enough stack samples for a graph. On an error it
-// returns what could be read.
-func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
-	periods := flamePeriods(res, end)
-	profiles := map[string]*nodeProfile{}
-	idle := map[string]bool{} // caches whether a stack is idle, because classifying it is slow
-	var readErr error
 	for sample, err := range run.Stacks(fsys) {
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err == nil {
+			set.add(sample)
+		} else if !errors.Is(err, fs.ErrNotExist) {
 			readErr = err
 		}
-		for i, period := range periods {
-			if err == nil && period.contains(sample) {
-				profiles[sample.Node] = cmp.Or(profiles[sample.Node], &nodeProfile{})
-				profiles[sample.Node].add(sample, i, idle)
+	}
+	return set, readErr
+}
+
+func (s *profileSet) add(sample run.StackSample) {
+	for _, missing := range sample.Missing {
+		if len(s.missing) < maxMissingNotes && !slices.Contains(s.missing, missing) {
+			s.missing = append(s.missing, missing)
+		}
+	}
+	for i, period := range s.periods {
+		if period.contains(sample) {
+			s.addToPeriod(sample, i)
+		}
+	}
+}
+
+func (s *profileSet) addToPeriod(sample run.StackSample, period int) {
+	node := cmp.Or(s.nodes[sample.Node], &nodeProfile{})
+	s.nodes[sample.Node] = node
+	node.sampledNS[period] += float64(sample.IntervalNS)
+	for k, kind := range profileKinds {
+		for _, stack := range kind.stacks(sample) {
+			if kind.isCounted && stack.NS >= minSampleNS {
+				s.sampleNS[k] = min(s.sampleNS[k], float64(stack.NS))
+			}
+			if kind.name != offCPUProfile || !s.isIdle(stack.Frames) {
+				node.trees[k].add(stack.Frames, period, float64(stack.NS))
 			}
 		}
 	}
-	maps.DeleteFunc(profiles, func(_ string, p *nodeProfile) bool { return !p.hasEnoughSamples() })
-	if len(profiles) == 0 {
+}
+
+func (s *profileSet) isIdle(frames string) bool {
+	if _, known := s.idle[frames]; !known {
+		s.idle[frames] = run.StackKind(frames, false) == run.StackIdle
+	}
+	return s.idle[frames]
+}
+
+// drawableNodes returns the nodes that have enough samples for at least one graph.
+func (s *profileSet) drawableNodes() (names []string) {
+	for name, node := range s.nodes {
+		for k, kind := range profileKinds {
+			if slices.Max(node.trees[k].sampleCounts(len(s.periods), s.sampleNS[k])) >= kind.minSamples {
+				names = append(names, name)
+				break
+			}
+		}
+	}
+	return names
+}
+
+// readFlames returns the flame graphs of a run, or nil if no node has enough stack samples for a graph. If no single
+// period has enough, the graphs show the whole run. On an error it returns what could be read.
+func readFlames(fsys fs.FS, res run.Result, end int64) (*flameGraphs, error) {
+	set, readErr := readProfiles(fsys, flamePeriods(res, end))
+	if len(set.drawableNodes()) == 0 && len(set.periods) > 1 {
+		set, readErr = readProfiles(fsys, wholeRunPeriod(end))
+	}
+	out := &flameGraphs{Nodes: set.drawableNodes(), Missing: set.missing}
+	if len(out.Nodes) == 0 {
 		return nil, readErr
 	}
-	out := &flameGraphs{Nodes: slices.SortedFunc(maps.Keys(profiles), compareSuspectsFirst(res.Diagnosis))}
+	slices.SortFunc(out.Nodes, compareSuspectsFirst(res.Diagnosis))
 	out.Omitted = max(len(out.Nodes)-maxFlameNodes, 0)
 	out.Nodes = out.Nodes[:len(out.Nodes)-out.Omitted]
-	for _, p := range periods {
+	for _, p := range set.periods {
 		out.Periods = append(out.Periods, p.title)
 	}
-	for _, node := range out.Nodes {
-		p := profiles[node]
-		sampled := p.sampledNS[:len(periods)]
-		out.graphs = append(out.graphs,
-			FlameGraph{
-				node, true, p.onCPU.widestFrames(sampled, onCPUSampleNS),
-				p.onCPU.sampleCounts(len(periods), onCPUSampleNS), minOnCPUSamples,
-			},
-			FlameGraph{
-				node, false, p.offCPU.widestFrames(sampled, offCPUSampleNS),
-				p.offCPU.sampleCounts(len(periods), offCPUSampleNS), minOffCPUSamples,
+	for _, name := range out.Nodes {
+		node := set.nodes[name]
+		for k, kind := range profileKinds {
+			out.graphs = append(out.graphs, FlameGraph{
+				Node: name, Profile: kind.name, MinSamples: kind.minSamples,
+				Frames:  node.trees[k].widestFrames(node.sampledNS[:len(set.periods)], set.sampleNS[k]),
+				Samples: node.trees[k].sampleCounts(len(set.periods), set.sampleNS[k]),
 			})
+		}
 	}
 	return out, readErr
 }

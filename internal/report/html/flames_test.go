@@ -1,6 +1,7 @@
 package html
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -165,5 +166,52 @@ func TestFlameGraphsAreLeftOutIfNoNodeHasEnoughSamples(t *testing.T) {
 	files := fstest.MapFS{run.StacksFile: {Data: append(sample, '\n')}}
 	if got, err := readFlames(files, run.Result{}, 4e9); got != nil || err != nil {
 		t.Errorf("got %v, %v; want no graphs", got, err)
+	}
+}
+
+// stacksEverySecond returns a run that has a copy of sample for n1 in each of its first ten seconds.
+func stacksEverySecond(t *testing.T, sample run.StackSample) fstest.MapFS {
+	t.Helper()
+	var lines bytes.Buffer
+	sample.Node = "n1"
+	sample.IntervalNS = 1e9
+	for sample.T = 1e9; sample.T <= 10e9; sample.T += 1e9 {
+		if err := json.NewEncoder(&lines).Encode(sample); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return fstest.MapFS{run.StacksFile: {Data: lines.Bytes()}}
+}
+
+func TestFlameGraphsOfALightLoadCountSamplesAtTheRecordedRate(t *testing.T) {
+	const sampleNS = int64(1e9) / 199
+	phases := []run.Phase{{Name: "baseline", End: 5e9}, {Name: "fault", Start: 5e9, End: 10e9}}
+	for perSecond, want := range map[int64]string{6: "[baseline fault] [30 30]", 3: "[whole run] [30]"} {
+		files := stacksEverySecond(t, run.StackSample{
+			OnCPU: []run.Stack{{Frames: "main;a", NS: (perSecond - 1) * sampleNS}, {Frames: "main;b", NS: sampleNS}},
+		})
+		got, err := readFlames(files, run.Result{Phases: phases}, 10e9)
+		if err != nil || got == nil {
+			t.Fatalf("%d samples per second: %v, %v", perSecond, got, err)
+		}
+		if text := fmt.Sprint(got.Periods, got.graphs[0].Samples); text != want {
+			t.Errorf("%d samples per second: %s, want %s", perSecond, text, want)
+		}
+	}
+}
+
+func TestFlameGraphsShowWaitingGoroutinesAndMissingNames(t *testing.T) {
+	missing := []string{"function names of n2: start it with --perf-basic-prof"}
+	files := stacksEverySecond(t, run.StackSample{
+		Goroutines: []run.GoroutineStack{{Stack: run.Stack{Frames: "main.reserve", NS: 3e9}, Wait: run.WaitMutex}},
+		Missing:    missing,
+	})
+	got, err := readFlames(files, run.Result{}, 10e9)
+	if err != nil || got == nil {
+		t.Fatalf("got %v, %v", got, err)
+	}
+	want := []Frame{{"all", 0, Numbers{3}, nil}, {"[mutex]", 1, Numbers{3}, nil}, {"main.reserve", 2, Numbers{3}, nil}}
+	if diff := cmp.Diff(want, got.graphs[2].Frames) + cmp.Diff(missing, got.Missing); diff != "" {
+		t.Errorf("frames and missing names (-want +got):\n%s", diff)
 	}
 }

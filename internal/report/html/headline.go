@@ -166,7 +166,7 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 		return ""
 	}
 	var worst run.SlowTime
-	if w, _ := worstSlowdown(d.Slow, d.Text); w != nil {
+	if w := worstSlowdown(d); w != nil {
 		worst = *w
 	}
 	switch d.Answer {
@@ -185,13 +185,7 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	}
 	var reasons []string
 	for _, s := range worst.Suspects {
-		reason := strings.Replace(cmp.Or(causeDescriptions[s.Culprit], s.Culprit+" on %s"), "%s", nodeWithRole(s), 1)
-		if s.Peer != "" {
-			reason += " (peer " + s.Peer + ")"
-		}
-		if s.Culprit == run.CulpritRefused && len(s.Evidence) > 0 { // The evidence quotes the store's error message.
-			reason = strings.TrimSuffix(s.Evidence[0], ".")
-		}
+		reason := describeCause(s, callsDuring(worst, d.Graph, s))
 		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.AnswerSeveralCauses) {
 			reasons = append(reasons, reason)
 		}
@@ -206,14 +200,59 @@ func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
 	return because + describeClientImpact(worst.Felt) + "."
 }
 
-// worstSlowdown returns the slowdown that the diagnosis text describes, and the other slowdowns. If no slowdown matches
-// text, it picks the first.
-func worstSlowdown(slow []run.SlowTime, text string) (worst *run.SlowTime, others []run.SlowTime) {
-	if len(slow) == 0 {
-		return nil, nil
+// callsDuring returns the edge from a suspected node to its peer in the slowdown t. It returns the zero value if g,
+// which may be nil, lacks that edge or covers another period.
+func callsDuring(t run.SlowTime, g *run.CallGraph, s run.Suspect) run.CallEdge {
+	if g == nil || g.Start < t.Start || g.End > t.End {
+		return run.CallEdge{}
 	}
-	i := max(slices.IndexFunc(slow, func(t run.SlowTime) bool { return t.Text == text }), 0)
-	return &slow[i], slices.Concat(slow[:i], slow[i+1:])
+	if i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return e.From == s.Node && e.To == s.Peer }); i >= 0 {
+		return g.Edges[i]
+	}
+	return run.CallEdge{}
+}
+
+// describeCause describes a suspected cause for the page's header. calls holds the calls from its node to its peer.
+func describeCause(s run.Suspect, calls run.CallEdge) string {
+	cause := strings.Replace(cmp.Or(causeDescriptions[s.Culprit], s.Culprit+" on %s"), "%s", nodeWithRole(s), 1)
+	switch {
+	case s.Culprit == run.CulpritRefused && len(s.Evidence) > 0: // The evidence quotes the store's error message.
+		return strings.TrimSuffix(s.Evidence[0], ".")
+	case s.Grew == run.FactorCount && s.Peer != "":
+		cause = describeCallCount(s, calls)
+	case s.Grew == run.FactorCount && s.Culprit == run.CulpritDisk:
+		cause = "more disk operations per request on " + nodeWithRole(s)
+	case s.Grew == run.FactorBoth && s.Peer != "":
+		cause = describeCallCount(s, calls) + ", and each call took longer"
+	case s.Peer != "":
+		cause += " (peer " + s.Peer + ")"
+	}
+	if function := text.SuspectFunction(s); function != "" {
+		cause += ", in " + function
+	}
+	return cause
+}
+
+// describeCallCount describes a cause that is the number of calls from its node to its peer.
+func describeCallCount(s run.Suspect, calls run.CallEdge) string {
+	route := "calls per request from " + nodeWithRole(s) + " to " + s.Peer
+	now := text.FormatCallCount(calls.PerRequest)
+	switch {
+	case calls.PerRequest == 0:
+		return "more " + route
+	case calls.PerRequestBefore == 0:
+		return now + " " + route
+	}
+	return route + " rose from " + text.FormatCallCount(calls.PerRequestBefore) + " to " + now
+}
+
+// worstSlowdown returns the slowdown that the text of d describes, or the first if none matches. It returns nil if d
+// has no slowdowns.
+func worstSlowdown(d run.Diagnosis) *run.SlowTime {
+	if len(d.Slow) == 0 {
+		return nil
+	}
+	return &d.Slow[max(slices.IndexFunc(d.Slow, func(t run.SlowTime) bool { return t.Text == d.Text }), 0)]
 }
 
 func nodeWithRole(s run.Suspect) string {

@@ -99,3 +99,34 @@ func TestSlowdownSummaryStatesCauseAndImpact(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowdownSummaryStatesCallCountAndFunction(t *testing.T) {
+	calls := func(grew run.Factor) run.Suspect {
+		return run.Suspect{Culprit: run.CulpritDownstream, Node: "n1", Peer: "n2", Grew: grew}
+	}
+	graph := func(end int64, before float64) *run.CallGraph {
+		edge := run.CallEdge{From: "n1", To: "n2", PerRequest: 39.8, PerRequestBefore: before}
+		return &run.CallGraph{End: end, Edges: []run.CallEdge{{From: "n1", To: "n3", PerRequest: 2}, edge}}
+	}
+	place := []run.Signal{{Place: &run.Place{}}, {Place: &run.Place{Function: "main.reserve"}}}
+	const route = "calls per request from n1 to n2"
+	for _, tt := range []struct {
+		suspect run.Suspect
+		graph   *run.CallGraph
+		want    string
+	}{
+		{calls(run.FactorCount), graph(1e9, 1), route + " rose from 1 to 40."},
+		{calls(run.FactorBoth), graph(1e9, 1), route + " rose from 1 to 40, and each call took longer."},
+		{calls(run.FactorCount), graph(1e9, 0), "40 " + route + "."},
+		{calls(run.FactorCount), graph(9e9, 1), "more " + route + "."},
+		{calls(run.FactorCount), nil, "more " + route + "."},
+		{calls(run.FactorCost), graph(1e9, 40), "slow downstream dependency of n1 (peer n2)."},
+		{run.Suspect{Culprit: run.CulpritLocks, Node: "n1", Signals: place}, nil, "lock contention on n1, in main.reserve."},
+	} {
+		slow := []run.SlowTime{{End: 1e9, Suspects: []run.Suspect{tt.suspect}}}
+		d := run.Diagnosis{Answer: run.AnswerSingleCause, Slow: slow, Graph: tt.graph}
+		if got := slowdownCause(run.Pass, d); got != tt.want {
+			t.Errorf("got %q, want %q", got, tt.want)
+		}
+	}
+}

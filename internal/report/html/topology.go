@@ -31,6 +31,7 @@ type topologyDiagram struct {
 	Title, Note   string
 	Width, Height float64
 	Mesh          string // SVG path of all links
+	HasLeader     bool   // whether a box is marked as a leader
 	Links         []faultyLink
 	Boxes         []nodeBox
 	Tags          []labelBox // labels with fault ids, placed on the links
@@ -140,7 +141,8 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 		}
 		allRepetitions = append(allRepetitions, run.Fault{ID: plan.EntryID(f.ID), Nodes: f.Nodes})
 	}
-	all := layOutTopology(names[:min(len(names), maxDrawnNodes)], allRepetitions, r.leadersAt(0))
+	backends := r.backends(names[1:])
+	all := layOutTopology(names[:min(len(names), maxDrawnNodes)], backends, allRepetitions, r.leadersAt(0))
 	all.Title = "All faults"
 	if len(allRepetitions) == 0 {
 		all.Title = "No fault was injected"
@@ -150,7 +152,7 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 		names = names[:maxDrawnNodes]
 	}
 	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxTotalLinks/(len(names)*len(names)), 1))] {
-		d := layOutTopology(names, []run.Fault{f}, r.leadersAt(f.Start))
+		d := layOutTopology(names, backends, []run.Fault{f}, r.leadersAt(f.Start))
 		d.Title = faultLabel(f)
 		d.Note = quantity.TimeOffset(f.Start) + " to " + quantity.TimeOffset(f.End)
 		out = append(out, d)
@@ -159,6 +161,38 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 		return out, 0
 	}
 	return append([]topologyDiagram{all}, out...), len(faults) - len(out)
+}
+
+// backends returns those of the named nodes that no client calls. Clients call the nodes that the call graph or the
+// load's endpoints name. They can also call any replica, unless the call graph shows that they reach none directly.
+func (r *runData) backends(names []string) []string {
+	graph := r.result.Diagnosis.Graph
+	if graph == nil && r.result.Load.Tool != nil { // A load tool can call any node.
+		return nil
+	}
+	nonReplicaGroups := map[string]string{}
+	for _, e := range r.events {
+		if e.Type == run.NonReplica {
+			nonReplicaGroups[e.Node] = e.Group
+		}
+	}
+	called := map[string]bool{}
+	var p plan.Plan
+	if run.ReadJSON(r.fsys, run.PlanFile, &p) == nil && p.Load.Endpoints != "" {
+		called[p.Load.Endpoints] = true
+	}
+	callsReplicas := graph == nil
+	for _, e := range cmp.Or(graph, &run.CallGraph{}).Edges {
+		if e.From == clientNode {
+			_, isNonReplica := nonReplicaGroups[e.To]
+			called[e.To] = true
+			callsReplicas = callsReplicas || !isNonReplica
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		group, isNonReplica := nonReplicaGroups[name]
+		return called[name] || called[group] || (callsReplicas && !isNonReplica)
+	})
 }
 
 // leadersAt returns the leader of each shard at a time.
@@ -177,8 +211,9 @@ func (r *runData) leadersAt(t int64) map[int]string {
 	return leaders
 }
 
-// layOutTopology returns a diagram of the named nodes that marks the given faults and leaders.
-func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) topologyDiagram {
+// layOutTopology returns a diagram of the named nodes that marks the given faults and leaders. The nodes in backends
+// get no link to the clients.
+func layOutTopology(names, backends []string, faults []run.Fault, leaders map[int]string) topologyDiagram {
 	var d topologyDiagram
 	onNode := make([][]string, len(names))
 	for _, f := range faults {
@@ -203,6 +238,7 @@ func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) 
 		for _, leader := range leaders {
 			if leader == name && !strings.HasPrefix(b.Text, "★") {
 				b.Text = "★" + b.Text
+				d.HasLeader = true
 			}
 		}
 		if name == clientNode {
@@ -215,7 +251,7 @@ func layOutTopology(names []string, faults []run.Fault, leaders map[int]string) 
 		d.Boxes = append(d.Boxes, b)
 	}
 	d.arrangeInRing()
-	d.drawLinks()
+	d.drawLinks(backends)
 	return d
 }
 
@@ -267,13 +303,15 @@ func (d *topologyDiagram) arrangeInRing() {
 }
 
 // drawLinks draws the links, and labels each faulty link at a position where its label overlaps no other.
-func (d *topologyDiagram) drawLinks() {
+func (d *topologyDiagram) drawLinks(backends []string) {
 	var mesh strings.Builder
 	var taken []labelBox
 	for i, a := range d.Boxes {
 		taken = append(taken, a.labelBox)
 		for _, b := range d.Boxes[:i] {
-			fmt.Fprintf(&mesh, "M%g %gL%g %g", a.X, a.Y, b.X, b.Y)
+			if b.Name != clientNode || !slices.Contains(backends, a.Name) {
+				fmt.Fprintf(&mesh, "M%g %gL%g %g", a.X, a.Y, b.X, b.Y)
+			}
 		}
 	}
 	d.Mesh = mesh.String()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"brownout/internal/run"
 )
@@ -17,7 +18,7 @@ func TestTopologyDiagramsHaveNoOverlappingLabels(t *testing.T) {
 			name := fmt.Sprint(prefix, n)
 			faults = append(faults, run.Fault{ID: fmt.Sprint("f", n), Nodes: []string{name, name + ">" + names[n/2]}})
 			names = append(names, name)
-			d := layOutTopology(names, faults, map[int]string{0: names[1]})
+			d := layOutTopology(names, nil, faults, map[int]string{0: names[1]})
 			boxes := d.Tags
 			for _, b := range d.Boxes {
 				boxes = append(boxes, b.labelBox)
@@ -36,7 +37,7 @@ func TestTopologyDiagramsHaveNoOverlappingLabels(t *testing.T) {
 }
 
 func TestTopologyDiagramShowsFaultyLinkDirectionsAndLeader(t *testing.T) {
-	d := layOutTopology([]string{clientNode, "n1", "n2", "n3"}, []run.Fault{
+	d := layOutTopology([]string{clientNode, "n1", "n2", "n3"}, nil, []run.Fault{
 		{ID: "f1", Nodes: []string{"n1>n2", "n2>n1"}},
 		{ID: "f2", Nodes: []string{"n3>n1", "n3"}},
 	}, map[int]string{0: "n2"})
@@ -61,6 +62,34 @@ func TestFaultyNodesAreNamedIfFewAndCountedIfMany(t *testing.T) {
 	} {
 		if got := describeLocation(strings.Fields(nodes)); got != want {
 			t.Errorf("%s: %q, want %q", nodes, got, want)
+		}
+	}
+}
+
+func TestTopologyLinksClientsOnlyToNodesThatTheyCall(t *testing.T) {
+	clientsCall := func(node string) run.Result {
+		graph := &run.CallGraph{Edges: []run.CallEdge{{From: clientNode, To: node}, {From: node, To: "db"}}}
+		return run.Result{Diagnosis: run.Diagnosis{Graph: graph}}
+	}
+	events := []run.Event{{Type: run.NonReplica, Node: "db"}, {Type: run.NonReplica, Node: "lb", Group: "proxy"}}
+	names := []string{clientNode, "n1", "n2", "db", "lb"}
+	for _, tt := range []struct {
+		name, endpoints string
+		result          run.Result
+		backends        []string
+	}{
+		{"the load goes to the replicas", "leader", run.Result{}, []string{"db", "lb"}},
+		{"the load goes to a group", "proxy", run.Result{}, []string{"db"}},
+		{"clients call one replica", "", clientsCall("n1"), []string{"db", "lb"}},
+		{"clients call only a proxy", "", clientsCall("lb"), []string{"n1", "n2", "db"}},
+		{"a load tool was not traced", "", run.Result{Load: run.Load{Tool: &run.Tool{}}}, nil},
+	} {
+		planFile := fmt.Appendf(nil, `{"load": {"endpoints": %q}}`, tt.endpoints)
+		r := runData{fsys: fstest.MapFS{run.PlanFile: {Data: planFile}}, result: tt.result, events: events}
+		got := r.backends(names[1:])
+		links := strings.Count(layOutTopology(names, got, nil, nil).Mesh, "M")
+		if !slices.Equal(got, tt.backends) || links != 10-len(tt.backends) {
+			t.Errorf("%s: backends %v and %d links, want %v", tt.name, got, links, tt.backends)
 		}
 	}
 }

@@ -52,9 +52,11 @@ type pageView struct {
 	HasLimits      bool // whether the latency chart draws the limit of an expectation
 	HasBands       bool // whether the charts shade a fault, a load change or an action
 	HasMedianChart bool // whether there is a chart of each operation's median latency
-	// Worst is the slowdown that the diagnosis describes, and Others are the remaining slowdowns.
-	Worst      *run.SlowTime
-	Others     []run.SlowTime
+	// Worst holds the slowdowns with the cause that the diagnosis describes, and Others holds the remaining slowdowns.
+	Worst  *text.SlowdownGroup
+	Others []text.SlowdownGroup
+	// Bottleneck is nil if the bottleneck only repeats a cause of a slowdown.
+	Bottleneck *run.Bottleneck
 	Conflicts  []ViolationDiagram
 	Outages    []Outage
 	Summarized bool     // whether only mean latencies are known
@@ -124,6 +126,11 @@ func (v *pageView) Sections() (out []section) {
 	return out
 }
 
+// MarksLeader reports whether a topology diagram marks a node as a leader.
+func (v *pageView) MarksLeader() bool {
+	return slices.ContainsFunc(v.Diagrams, func(d topologyDiagram) bool { return d.HasLeader })
+}
+
 // Has reports whether the page has a section.
 func (v *pageView) Has(id string) bool {
 	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
@@ -155,29 +162,33 @@ func (v *pageView) During(t run.SlowTime) string {
 
 // templateFuncs are the functions that the page template can call.
 var templateFuncs = template.FuncMap{
-	"mark":     verdictMark,
-	"word":     text.VerdictLabel,
-	"injected": text.WasInjected,
-	"where":    text.ExpectationPosition,
-	"time":     quantity.Time,
-	"at":       text.FormatRunTime,
-	"planned":  text.FormatPlannedStart,
-	"rounded":  text.RoundMeasurements,
-	"lost":     text.DescribeLostWriteCount,
-	"losses":   text.DescribeLostWriteGroups,
-	"example":  text.DescribeLostWrite,
-	"join":     func(s []string) string { return strings.Join(s, ", ") },
-	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
-	"value":    func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
-	"quantity": formatMetricValue,
-	"least":    func(a, b int) int { return min(a, b) },
-	"target":   describeTarget,
-	"place":    describeLocation,
-	"entry":    plan.EntryID,
-	"remedy":   func(culprit string) run.Suspect { return run.Suspect{Culprit: culprit}.WithRemedy() },
-	"evidence": furtherEvidence,
-	"compared": hasBaseline,
-	"effect":   text.EffectLabel,
+	"mark":       verdictMark,
+	"word":       text.VerdictLabel,
+	"injected":   text.WasInjected,
+	"where":      text.ExpectationPosition,
+	"time":       quantity.Time,
+	"at":         text.FormatRunTime,
+	"planned":    text.FormatPlannedStart,
+	"rounded":    text.RoundMeasurements,
+	"lost":       text.DescribeLostWriteCount,
+	"losses":     text.DescribeLostWriteGroups,
+	"example":    text.DescribeLostWrite,
+	"join":       func(s []string) string { return strings.Join(s, ", ") },
+	"length":     func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
+	"value":      func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
+	"quantity":   formatMetricValue,
+	"least":      func(a, b int) int { return min(a, b) },
+	"target":     describeTarget,
+	"place":      describeLocation,
+	"entry":      plan.EntryID,
+	"suspect":    text.DescribeSuspect,
+	"qualify":    text.QualifySuspect,
+	"repeat":     text.DescribeRepeat,
+	"bottleneck": text.DescribeBottleneck,
+	"remedy":     func(b run.Bottleneck) run.Suspect { return text.BottleneckAsSuspect(b).WithRemedy() },
+	"evidence":   furtherEvidence,
+	"compared":   text.HasBaseline,
+	"effect":     text.EffectLabel,
 	// Results of older versions store a stage's increase instead of its values before and during the slowdown.
 	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") },
 }
@@ -187,11 +198,6 @@ func furtherEvidence(s run.Suspect) []string {
 	return slices.DeleteFunc(slices.Clone(s.Evidence), func(text string) bool {
 		return slices.ContainsFunc(s.Signals, func(sig run.Signal) bool { return strings.HasSuffix(text, sig.Why) })
 	})
-}
-
-// hasBaseline reports whether a slowdown was compared with another period.
-func hasBaseline(t run.SlowTime) bool {
-	return len(t.Felt) == 0 || slices.ContainsFunc(t.Felt, func(f run.Felt) bool { return f.Before != 0 })
 }
 
 // formatMetricValue formats a metric value from the diagnosis with its unit.
@@ -263,15 +269,14 @@ func (r *runData) buildView() (*pageView, Charts) {
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
 		Cause: slowdownCause(res.Verdict, res.Diagnosis), Next: text.NextStepAdvice(res),
 		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
-		Trust: reliabilityItems(res), Limits: limitations(r.manifest, res),
+		Trust: reliabilityItems(res),
 		Notes: text.VerdictNotes(res), Measured: text.HasOperations(res), Summarized: text.HasOnlyMeanLatencies(res),
 	}
 	v.Ranking = r.readRanking()
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
 		v.Recovered = nil // The latency recovered but the data did not, so "recovered" would mislead.
 	}
-	v.Worst, v.Others = worstSlowdown(res.Diagnosis.Slow, res.Diagnosis.Text)
-	v.Others, v.Omitted.Slowdowns = keepMostImportant(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
+	v.addSlowdowns(res.Diagnosis)
 	for _, e := range res.Expectations {
 		if e.Verdict == run.Pass {
 			v.Met++
@@ -394,7 +399,11 @@ func (r *runData) buildView() (*pageView, Charts) {
 	data.Charts = append(data.Charts, threads...)
 	if v.Flames != nil {
 		data.Flames = v.Flames.graphs
+		// The section of flame graphs lists the missing function names, so the limitations need not repeat them.
+		res.Diagnosis.Missing = slices.DeleteFunc(slices.Clone(res.Diagnosis.Missing),
+			func(missing string) bool { return slices.Contains(v.Flames.Missing, missing) })
 	}
+	v.Limits = limitations(r.manifest, res)
 	if traces != nil {
 		v.Legend = traces.legend
 		v.Journeys = traces.waterfalls
@@ -420,6 +429,25 @@ func (r *runData) buildView() (*pageView, Charts) {
 	}
 	v.Gaps = r.gaps
 	return v, data
+}
+
+// addSlowdowns sets the slowdowns and the bottleneck that the page shows.
+func (v *pageView) addSlowdowns(d run.Diagnosis) {
+	v.Bottleneck = text.DistinctBottleneck(d)
+	worst := worstSlowdown(d)
+	for _, group := range text.GroupSlowdowns(d) {
+		var omitted int
+		group.Repeats, omitted = keepMostImportant(group.Repeats, func(t run.SlowTime) int64 { return t.Start - t.End })
+		v.Omitted.Slowdowns += omitted
+		if v.Worst == nil && group.Start == worst.Start && group.Text == worst.Text {
+			v.Worst = &group
+		} else {
+			v.Others = append(v.Others, group)
+		}
+	}
+	var omitted int
+	v.Others, omitted = keepMostImportant(v.Others, func(g text.SlowdownGroup) int64 { return g.Start - g.End })
+	v.Omitted.Slowdowns += omitted
 }
 
 // formatStartTime returns the run's start time in UTC, to the second, or "" if it is unknown.

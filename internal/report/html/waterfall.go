@@ -75,7 +75,7 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 	for i, s := range r.Steps {
 		if float64(s.NS) >= minVisibleShare*float64(root.NS) {
 			colour := stateStyles[requestStateStyles[s.State].colourOf].colour
-			rows = append(rows, row(depth+1, waitLabel(s.RequestWait), s.Start, s.NS, colour))
+			rows = append(rows, row(depth+1, stepLabel(s), s.Start, s.NS, colour))
 		}
 		// Order each downstream request by its midpoint instead of its start, because a nearby node can receive the
 		// request before the caller begins to wait for it.
@@ -85,6 +85,20 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 		}
 	}
 	return rows
+}
+
+// stepLabel returns the label of a request's step, with the number of calls that were merged into the step.
+func stepLabel(s run.RequestStep) string {
+	if s.Calls > 1 {
+		return fmt.Sprintf("%s, %d calls", waitLabel(s.RequestWait), s.Calls)
+	}
+	return waitLabel(s.RequestWait)
+}
+
+// queueLabels holds the label of a wait in each queue that the tracer recognizes.
+var queueLabels = map[string]string{
+	run.QueueGIL:       "waiting for the GIL",
+	run.QueueEventLoop: "waiting for the event loop",
 }
 
 // waitLabel returns the label of a request's step, including the thread that the request waited for, if any.
@@ -100,8 +114,8 @@ func waitLabel(w run.RequestWait) string {
 		return label
 	}
 	if w.WakerState == "" {
-		return name(w.State, w.Why)
+		return cmp.Or(queueLabels[w.Queue], name(w.State, w.Why))
 	}
-	return fmt.Sprintf("%s while %s is %s", name(w.State, ""), cmp.Or(w.WakerName, "a thread"),
-		name(w.WakerState, w.WakerWhy))
+	return fmt.Sprintf("%s while %s is %s", cmp.Or(queueLabels[w.Queue], name(w.State, "")),
+		cmp.Or(w.WakerName, "a thread"), name(w.WakerState, w.WakerWhy))
 }

@@ -96,7 +96,38 @@ func printCallGraph(b *printer, g *run.CallGraph) {
 		b.printf("  "+row, width, e.From+" to "+e.To, quantity.ThreeDigits(e.PerS), formatTime(e.Latency),
 			formatTime(e.Before), formatTime(e.Added),
 			formatTime(added[e.To]))
+		if calls := DescribeCallsPerRequest(e); calls != "" {
+			b.printf("    calls per request: %s\n", calls)
+		}
 	}
+}
+
+// minCallCountFactor is the factor by which the number of calls per request must differ from 1, or from its baseline
+// value, to be shown.
+const minCallCountFactor = 1.25
+
+// DescribeCallsPerRequest returns the number of calls that an edge carries for each request of its caller, as in "40"
+// or, if the number changed, "1 → 40". It returns "" if the number is unknown, or if it was about 1 throughout.
+func DescribeCallsPerRequest(e run.CallEdge) string {
+	differs := func(a, b float64) bool { return max(a, b) >= minCallCountFactor*min(a, b) }
+	switch {
+	case e.PerRequest == 0:
+		return ""
+	case e.PerRequestBefore > 0 && differs(e.PerRequest, e.PerRequestBefore):
+		return FormatCallCount(e.PerRequestBefore) + " → " + FormatCallCount(e.PerRequest)
+	case differs(e.PerRequest, 1):
+		return FormatCallCount(e.PerRequest)
+	}
+	return ""
+}
+
+// FormatCallCount formats a mean number of calls: as a whole number from 10 on, and otherwise with two significant
+// digits.
+func FormatCallCount(calls float64) string {
+	if calls >= 10 {
+		return fmt.Sprintf("%.0f", calls)
+	}
+	return fmt.Sprintf("%.2g", calls)
 }
 
 // printThreadTime prints a table of thread time, with a row for each node and a column for each measured thread state.

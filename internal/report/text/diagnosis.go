@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -31,52 +31,29 @@ func SummarizeDiagnosis(d run.Diagnosis) string {
 	return text
 }
 
-// BottleneckLines returns the sentence about a run's bottleneck as a one-element list, or nil if the run has no
-// bottleneck.
+// BottleneckLines returns the sentence about a run's bottleneck as a one-element list. It returns nil if the run has no
+// bottleneck, or if [SummarizeDiagnosis] already names it.
 func BottleneckLines(d run.Diagnosis) []string {
-	if d.Bottleneck == nil || d.Answer == run.NotChecked {
+	if DistinctBottleneck(d) == nil || d.Answer == run.NotChecked {
 		return nil
 	}
 	return []string{d.Bottleneck.Text}
 }
 
-// Diagnosis prints the diagnosis of a run's slowdowns, with its evidence, as terminal text.
+// Diagnosis prints the diagnosis of a run or of inspected processes, with its evidence, as terminal text.
 func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	b := t.newPrinter()
+	causes := causePrinter{printer: b, remedyOwners: map[run.Remedy]string{}}
 	if why := cmp.Or(SummarizeDiagnosis(d), d.Text); len(d.Slow) == 0 && why != "" {
 		b.printf("%s\n", why)
 	}
-	for i, t := range d.Slow {
-		if i > 0 {
-			b.WriteByte('\n')
-		}
-		b.printf("%s to %s  %s\n", FormatRunTime(t.Start), FormatRunTime(t.End), t.Text)
-		for _, s := range t.Suspects {
-			printSuspectedCause(b, t, s)
-		}
-		if len(t.Felt) > 0 {
-			b.WriteString("  client impact\n")
-			for _, f := range t.Felt {
-				before := ""
-				if f.Before > 0 {
-					before = FormatQuantity(f.Before, f.Unit) + " → "
-				}
-				b.printf("    %-12s %s%s\n", f.What, before, FormatQuantity(f.Now, f.Unit))
-			}
-		}
-		if len(t.RuledOut) > 0 {
-			b.WriteString("  ruled out\n")
-			for _, r := range t.RuledOut {
-				b.printf("    %-14s %s\n", r.Culprit, r.Because)
-			}
-		}
+	for _, group := range GroupSlowdowns(d) {
+		causes.printSlowdown(group)
 	}
-	if x := d.Bottleneck; x != nil {
-		if b.Len() > 0 {
-			b.WriteByte('\n')
-		}
-		b.printf("Bottleneck: %s\n", RoundMeasurements(x.Text))
-		printEvidence(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
+	if len(d.Slow) == 0 && len(d.Suspects) > 0 {
+		causes.printInspection(d)
+	} else if bottleneck := DistinctBottleneck(d); bottleneck != nil {
+		causes.printBottleneck(*bottleneck)
 	}
 	if len(d.Accounts) > 0 {
 		printLatencyBreakdown(b, d.Accounts)
@@ -96,32 +73,110 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	return b.writeWrapped(w)
 }
 
-// printSuspectedCause prints one suspected cause of the slowdown t, with its evidence and remedy.
-func printSuspectedCause(b *printer, t run.SlowTime, s run.Suspect) {
-	role := ""
-	if s.Role != "" && s.Role != s.Node {
-		role = " (" + s.Role + ")"
-	}
-	share := ""
-	explains := ""
-	switch {
-	case s.Share == nil:
-	case t.Answer == run.AnswerSeveralCauses:
-		share = fmt.Sprintf(", %s %% of the slowdown", quantity.ThreeDigits(100**s.Share))
-	case t.Answer == run.AnswerSingleCause:
-		explains = fmt.Sprintf("; it explains %s %% of the added latency", quantity.ThreeDigits(100**s.Share))
-	}
-	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
-		s.Culprit, s.Node, role, FormatRunTime(s.Onset), share, s.Confidence, explains)
-	printEvidence(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
+// A causePrinter prints the causes that a diagnosis names. It prints each remedy only once.
+type causePrinter struct {
+	*printer
+	// remedyOwners maps each remedy that has been printed to the cause under which it appears.
+	remedyOwners map[run.Remedy]string
 }
 
-// printEvidence prints the evidence about a node, then the remedy and the command to run in production.
-func printEvidence(b *printer, indent, node string, all []string, remedy, command string) {
-	for _, e := range all {
-		b.printf("%s%s\n", indent, strings.TrimPrefix(e, node+": "))
+// startParagraph writes an empty line, unless nothing has been printed yet.
+func (p causePrinter) startParagraph() {
+	if p.Len() > 0 {
+		p.WriteByte('\n')
 	}
-	if remedy != "" {
-		b.printf("%sremedy: %s\n%sin production: %s\n", indent, remedy, indent, command)
+}
+
+// printSlowdown prints a slowdown with its causes, and lists the other slowdowns that have the same causes.
+func (p causePrinter) printSlowdown(group SlowdownGroup) {
+	t := group.SlowTime
+	p.startParagraph()
+	p.printf("%s to %s  ", FormatRunTime(t.Start), FormatRunTime(t.End))
+	indent := "  "
+	switch {
+	case len(t.Suspects) == 0, t.Answer == run.AnswerUnexplained:
+		p.printf("%s\n", t.Text)
+	case len(t.Suspects) > 1:
+		p.printf("%d causes\n", len(t.Suspects))
+	default: // The only cause continues the line of the period.
+		indent = ""
+	}
+	for _, s := range t.Suspects {
+		p.printf("%s%s%s\n", indent, DescribeSuspect(s), QualifySuspect(t, s))
+		p.printEvidence(indent+"  ", s)
+	}
+	if len(t.Felt) > 0 {
+		p.WriteString("  client impact\n")
+	}
+	for _, f := range t.Felt {
+		p.printf("    %-12s %s\n", f.What, formatImpact(f))
+	}
+	if len(t.RuledOut) > 0 {
+		p.WriteString("  ruled out\n")
+	}
+	for _, r := range t.RuledOut {
+		p.printf("    %-14s %s\n", r.Culprit, r.Because)
+	}
+	if len(group.Repeats) > 0 {
+		p.WriteString("  other slowdowns with the same cause\n")
+	}
+	for _, repeat := range group.Repeats {
+		p.printf("    %s\n", DescribeRepeat(repeat))
+	}
+}
+
+// printInspection prints the suspected causes of a diagnosis that has no slowdowns, as that of inspected processes. The
+// bottleneck is the first of these causes, so only its further evidence is printed.
+func (p causePrinter) printInspection(d run.Diagnosis) {
+	var printed []string
+	for _, s := range d.Suspects {
+		p.startParagraph()
+		p.printf("%s%s\n", DescribeSuspect(s), confidenceAndShare(s, "a request's time"))
+		p.printEvidence("  ", s)
+		printed = append(printed, s.Evidence...)
+	}
+	if d.Bottleneck == nil {
+		return
+	}
+	further := slices.DeleteFunc(slices.Clone(d.Bottleneck.Evidence),
+		func(line string) bool { return slices.Contains(printed, line) })
+	if len(further) > 0 {
+		p.WriteString("\nAlso observed\n")
+	}
+	for _, line := range further {
+		p.printf("  %s\n", line)
+	}
+}
+
+func (p causePrinter) printBottleneck(b run.Bottleneck) {
+	period := ""
+	if b.Culprit != run.CulpritUnknown && b.End > b.Start {
+		period = " from " + FormatRunTime(b.Start) + " to " + FormatRunTime(b.End)
+		if b.NoBaseline {
+			period += " (no faster period to compare)"
+		}
+	}
+	p.startParagraph()
+	p.printf("Bottleneck: %s%s\n", DescribeBottleneck(b), period)
+	p.printEvidence("  ", BottleneckAsSuspect(b))
+}
+
+// printEvidence prints the evidence for a cause, then the remedy and the command to run in production.
+func (p causePrinter) printEvidence(indent string, s run.Suspect) {
+	for _, line := range s.Evidence {
+		p.printf("%s%s\n", indent, strings.TrimPrefix(line, s.Node+": "))
+	}
+	if s.Remedy == "" {
+		return
+	}
+	remedy := run.Remedy{Action: s.Remedy, Command: s.Command}
+	if owner, isPrinted := p.remedyOwners[remedy]; isPrinted {
+		p.printf("%sremedy: as for %s, above\n", indent, owner)
+		return
+	}
+	p.remedyOwners[remedy] = s.Culprit + withLabel(" on ", s.Node)
+	p.printf("%sremedy: %s\n", indent, s.Remedy)
+	if s.Command != "" {
+		p.printf("%sin production: %s\n", indent, s.Command)
 	}
 }

@@ -275,7 +275,11 @@ func (tracker *Tracker) buildSlowRequest(r *request, depth int) run.SlowRequest 
 		Node: s.node.name, Port: s.port, Caller: s.peer, PID: int(r.reader.pid), Command: r.reader.name,
 		Start: r.start - tracker.runZero, NS: r.finishTime() - r.start,
 	}
-	slow.Steps = mergeSteps(tracker.splitIntoSteps(r, r.start, r.finishTime()), slow.NS)
+	steps := tracker.splitIntoSteps(r, r.start, r.finishTime())
+	slow.Steps = mergeSteps(steps, slow.NS)
+	if len(slow.Steps) < len(steps) {
+		r.setCallCounts(slow.Steps)
+	}
 	if s.protocol == tracepoint.ProtocolTCP {
 		slow.Caller.Addr = s.key.remote.String()
 	}

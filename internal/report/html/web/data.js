@@ -34,11 +34,11 @@
 /**
  * @typedef {object} Flame the profile of a node
  * @property {string} node
- * @property {boolean} on whether it is of the time on a CPU
+ * @property {"on" | "off" | "goroutines"} profile time on or off the CPU, or the waits of goroutines
  * @property {{name: string, depth: number, time: number[], differs?: number[]}[]} frames in depth-first order, with a
  * time for each period, and the periods in which that differs significantly from the first
  * @property {number[]} samples for each period
- * @property {number} minSamples that a period needs for its graph to be drawn
+ * @property {number} minSamples that at least one period needs for the graph to be drawn
  */
 
 /**
@@ -49,7 +49,7 @@
  * @property {Band[]} faults
  * @property {Mark[]} marks
  * @property {Chart[]} charts
- * @property {Flame[]} [flames] for each node, on and off the CPU
+ * @property {Flame[]} [flames] one for each node and profile
  */
 
 /**

@@ -52,21 +52,16 @@ function drawFlames(row, flame, root) {
 	/** @param {number} index */
 	const describe = (index) => {
 		const { name, time } = flame.frames[index];
+		if (flame.profile === "goroutines") return `${name}: ${time.map((v) => +v.toPrecision(3)).join(" → ")} goroutines on average`;
 		return `${name}: ${time.map((v) => show(v, "share")).join(" → ")} of one thread`;
 	};
-	if (reading) reading.textContent = Math.max(...flame.samples) < flame.minSamples ? "" : describe(root);
+	if (reading) reading.textContent = describe(root);
 	graphs.forEach((at, period) => {
 		const { time, depth: top } = flame.frames[root];
 		const n = flame.samples[period];
 		const count = at.parentElement?.querySelector(".samples");
-		if (count) count.textContent = `n = ${n} ${n === 1 ? "sample" : "samples"}`;
-		if (n < flame.minSamples) {
-			const share = `about ${Math.round(100 * flame.frames[0].time[period])} %`;
-			const use = flame.on ? `the node used ${share} of a CPU` : `waits took ${share} of one thread`;
-			const textContent = n > 0 ? `Too few samples for a graph: ${use}.` : "No samples.";
-			at.replaceChildren(Object.assign(document.createElement("p"), { className: "read", textContent }));
-			return;
-		}
+		const caveat = n > 0 && n < flame.minSamples ? ", so the widths are rough" : "";
+		if (count) count.textContent = `n = ${n} ${n === 1 ? "sample" : "samples"}${caveat}`;
 		const zoomed = root > 0 ? 1 : 0; // a row for the way back
 		let rows = 1;
 		/** @type {(index: number, left: number, width: number, level: number) => HTMLElement} */
@@ -107,9 +102,10 @@ function drawFlames(row, flame, root) {
 export function startFlames(flames) {
 	const [node, period] = ["flame-node", "flame-period"].map((id) => document.getElementById(id));
 	if (!(node instanceof HTMLSelectElement && period instanceof HTMLSelectElement)) return;
+	const profiles = flames.length / node.length;
 	const drawSelected = () => {
-		for (const flame of flames.slice(2 * node.selectedIndex, 2 * node.selectedIndex + 2)) {
-			const row = document.getElementById(flame.on ? "flames-on" : "flames-off");
+		for (const flame of flames.slice(profiles * node.selectedIndex, profiles * (node.selectedIndex + 1))) {
+			const row = document.getElementById(`flames-${flame.profile}`);
 			const chosen = period.selectedIndex + 1;
 			/** @param {number[]} all */
 			const pair = (all) => all.filter((_, i) => i === 0 || i === chosen);
