@@ -28,7 +28,11 @@ type Event struct {
 	// WaitKind is what the thread waits for, in Slept and Woken events.
 	WaitKind Wait
 	Protocol Protocol
-	_        [5]byte
+	// Frames describes the data of a Received or Wrote event, if the connection carries HTTP/2 without TLS.
+	Frames Frames
+	// RecordLengths holds the lengths of the first and the last TLS record of application data that begin in the data
+	// of a Received or Wrote event. An element is 0 if there are fewer records.
+	RecordLengths [2]uint16
 	Data     [64]byte // a name or the socket's addresses; see [Event.Name] and [Event.Ends]
 }
 
@@ -116,6 +120,24 @@ const (
 	HeldByCork
 	HeldByReceiveWindow
 	HeldByCongestion
+)
+
+// Frames is a bit set that describes the HTTP/2 frames in a read or write. A call is what HTTP/2 names a stream. The
+// kernel follows only the latest call of each connection. The values must match c/frames.h.
+type Frames uint8
+
+// Properties of the frames in a read or write. If only FramesOfHTTP2 is set, all of them are control frames.
+const (
+	FramesOfHTTP2   Frames = 1 << iota // the connection carries HTTP/2
+	FramesOfMessage                    // some bytes belong to the headers or the body of a request or reply
+	FramesOfBody                       // some bytes belong to a body
+	FramesOpenCall                     // the client opens a call
+	// FramesEndCall means that the server's reply is complete, or that either side cancels the call. Together with
+	// FramesOpenCall, it applies to the previous call.
+	FramesEndCall
+	FramesOfOtherCall // some bytes belong to a call that is not the latest
+	FramesUnparsed    // the boundaries of some frames were not found
+	FramesDuringWrite // the server read the start of a call while one of its writes had not been reported yet
 )
 
 // A Protocol is the type of a socket.

@@ -30,6 +30,10 @@ type socket struct {
 	// outOfOrderScore rises when a message breaks the request-reply order, and falls with each exchange. A high score
 	// marks the socket as a stream.
 	outOfOrderScore int
+	// multiplexed is set for good once the socket is known to carry HTTP/2 calls that cannot be told apart.
+	multiplexed bool
+	http2 http2State
+	tls tlsState
 
 	request *request // the latest request on the socket
 	call    *call
@@ -133,10 +137,20 @@ func (e *exchange) markDrained(at int64) {
 // finishTime returns when the last byte of the reply was sent, or never.
 func (r *request) finishTime() int64 { return max(cmp.Or(r.end, never), r.unsent.End) }
 
-// isStream reports whether the socket carries a stream instead of requests and replies. That is the case if more than
-// about a quarter of its recent messages broke the request-reply order.
+// isStream reports whether the socket carries a stream instead of requests and replies.
 func (s *socket) isStream() bool {
-	return s.outOfOrderScore > 8 || (!s.accepted && s.otherEnd != nil && s.otherEnd.outOfOrderScore > 8)
+	return s.looksLikeStream() || (!s.accepted && s.otherEnd != nil && s.otherEnd.looksLikeStream())
+}
+
+// looksLikeStream reports whether this end of the connection has seen signs of a stream. Unless the protocol is known,
+// the sign is that more than about a quarter of the recent messages broke the request-reply order.
+func (s *socket) looksLikeStream() bool {
+	return s.multiplexed || (!s.http2.detected && (s.outOfOrderScore > 8 || s.tls.suspectsHTTP2()))
+}
+
+// isFromClient reports whether a read or write carries data from the end that opened the connection.
+func (s *socket) isFromClient(e *tracepoint.Event) bool {
+	return s.accepted == (e.Kind == tracepoint.Received)
 }
 
 func (s *socket) countOutOfOrder() { s.outOfOrderScore = min(s.outOfOrderScore+4, 64) }
@@ -196,31 +210,57 @@ func (tracker *Tracker) handleSocketSyscall(s *socket, t *thread, e *tracepoint.
 		if r := s.request; r != nil && t == r.reader && t.sleepCount > r.readerSleepCount && !t.isEventLoop {
 			s.countOutOfOrder()
 		}
-	case tracepoint.Received:
-		arrived := min(e.Arg, tracker.now)
-		known := arrived > tracker.lastDrop
-		if !known {
-			arrived = tracker.now
+	case tracepoint.Received, tracepoint.Wrote:
+		if e.Frames != 0 {
+			tracker.handleHTTP2(s, t, e)
+			return
 		}
-		if s.accepted {
-			tracker.readRequest(s, t, arrived, known, e)
-		} else {
-			tracker.readReply(s, t, arrived)
-		}
-		s.unreadSince = 0
-		s.reader = t
-		s.missedEvents = false
-		t.lastReadSocket = s
-	case tracepoint.Wrote:
+		s.addRecords(e, tracker.now)
+		tracker.handleMessage(s, t, e)
+	}
+}
+
+// handleMessage handles a read or write that is all or part of a request, a call or a reply.
+func (tracker *Tracker) handleMessage(s *socket, t *thread, e *tracepoint.Event) {
+	if e.Kind == tracepoint.Wrote {
 		t.hasWritten = true
-		if e.Flags&tracepoint.HasUnreadData == 0 {
-			s.unreadSince = 0 // the data was consumed by splice, which causes no event
-		}
+		s.updateUnread(e)
 		if s.accepted {
 			tracker.writeReply(s, t, e.Flags)
 		} else {
 			tracker.writeCall(s, t, e.Flags)
 		}
+		return
+	}
+	arrived := min(e.Arg, tracker.now)
+	known := arrived > tracker.lastDrop
+	if !known {
+		arrived = tracker.now
+	}
+	if s.accepted {
+		tracker.readRequest(s, t, arrived, known, e)
+	} else {
+		tracker.readReply(s, t, arrived)
+	}
+	s.updateUnread(e)
+	s.reader = t
+	s.missedEvents = false
+	t.lastReadSocket = s
+}
+
+// updateUnread records that a read or write has left the socket without unread data. Before a write, the data may have
+// been consumed by splice, which causes no event.
+func (s *socket) updateUnread(e *tracepoint.Event) {
+	if e.Flags&tracepoint.HasUnreadData == 0 {
+		s.unreadSince = 0
+	}
+}
+
+// discardExchange leaves the socket's latest request or call out of the samples, because its time is wrong.
+func (s *socket) discardExchange() {
+	if x := s.latestExchange(); x != nil && (s.accepted || !s.call.isConnect) {
+		x.countsInSamples = false
+		x.lost = true
 	}
 }
 
@@ -318,7 +358,9 @@ func (tracker *Tracker) readRequest(s *socket, t *thread, arrived int64, known b
 		}
 	}
 	r.lastRead = tracker.now
-	r.goroutine = e.Goroutine
+	if !s.http2.detected { // the goroutine that reads HTTP/2 frames does not handle the request
+		r.goroutine = e.Goroutine
+	}
 	r.readerSleepCount = t.sleepCount
 	t.switchToRequest(r, tracker.now)
 }
@@ -338,6 +380,9 @@ func (tracker *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags)
 	if r.addedToSample || (!r.awaitsReply() && t.currentRequest != r && r.unsentReason == "" &&
 		tracker.now-r.end > minMessageGap) {
 		s.countOutOfOrder()
+		if s.tls.detected && !s.isStream() { // the first write may have held only HTTP/2's headers or a control frame
+			r.countsInSamples = false
+		}
 		return
 	}
 	if t.lastReadSocket != nil && t.lastReadSocket.call != nil && r.awaitsReply() {
@@ -444,6 +489,9 @@ func (tracker *Tracker) readReply(s *socket, t *thread, arrived int64) {
 	case c.end != 0 && s.unreadSince == 0: // the thread read more of a reply that had already arrived
 	case c.end != 0 && arrived-c.end > minMessageGap && (c.parent == nil || c.parent.addedToSample):
 		s.countOutOfOrder()
+		if s.tls.detected && !s.isStream() { // as in writeReply
+			c.countsInSamples = false
+		}
 	default:
 		c.end = max(arrived, c.start)
 		c.markDrained(c.end)
@@ -477,4 +525,5 @@ func (tracker *Tracker) resetSocket(s *socket) {
 	s.request = nil
 	s.call = nil
 	s.unreadSince = 0
+	s.http2 = http2State{detected: s.http2.detected}
 }

@@ -1,8 +1,8 @@
 // Package requests infers requests from the kernel's socket events, and explains their time with its scheduler events.
 //
 // A [Tracker] does no I/O. It keeps a timeline of each thread (threads.go) and the requests and calls of each socket
-// (sockets.go). When a request has ended, it reads the timelines of the threads that the request waited for
-// (explain.go), and adds the result to the node's sample (sums.go).
+// (sockets.go, with http2.go and tls.go for HTTP/2). When a request has ended, it reads the timelines of the threads
+// that the request waited for (explain.go), and adds the result to the node's sample (sums.go).
 package requests
 
 import (
@@ -147,8 +147,8 @@ func (tracker *Tracker) IsServingRequest(tid int) (holds, known bool) {
 }
 
 // RequestGoroutines returns the addresses of the goroutines that read the unanswered requests of a process, in
-// ascending order. It leaves out streams. The values come from a register, and have no meaning unless the process is a
-// Go program.
+// ascending order. It leaves out streams and HTTP/2. The values come from a register, and have no meaning unless the
+// process is a Go program.
 func (tracker *Tracker) RequestGoroutines(pid int) []uint64 {
 	var goroutines []uint64
 	for _, r := range tracker.requests {
@@ -163,6 +163,9 @@ func (tracker *Tracker) RequestGoroutines(pid int) []uint64 {
 // Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to
 // [FlushDelay] after end.
 func (tracker *Tracker) Flush(end int64) []run.RequestSample {
+	for _, s := range tracker.sockets {
+		s.detectStreamingCall(end)
+	}
 	tracker.sumCalls(end)
 	oldest := tracker.sumRequests(end)
 	for tid, t := range tracker.threads {

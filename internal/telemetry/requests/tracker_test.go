@@ -211,6 +211,7 @@ func FuzzTracker(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := newEventScript()
 		var samples []run.RequestSample
+		hasHTTP2 := len(b) > 0 && b[0]%4 == 0
 		for ; len(b) >= 5; b = b[5:] {
 			e := tp.Event{
 				Kind: tp.Kind(1 + b[0]%uint8(tp.Resumed)), TID: uint32(1 + b[1]%3), Other: uint32(b[2] % 4),
@@ -219,6 +220,10 @@ func FuzzTracker(f *testing.F) {
 			}
 			if e.Kind >= tp.DataArrived && e.Kind <= tp.SocketTraceEnded {
 				e.Socket = 8 + uint64(b[1]>>6)
+				e.RecordLengths[0] = uint16(b[2]>>2) * uint16(b[1]>>6&1)
+				if hasHTTP2 {
+					e.Frames = tp.FramesOfHTTP2 | tp.Frames(b[2])
+				}
 			}
 			s.advanceMS(time.Duration(b[4] % 3)).addEvent(e)
 			if b[4] > 250 {

@@ -3,6 +3,7 @@
 // The reader grants a budget of events. When that is spent, tracing pauses: each thread and socket then reports a few
 // more events from its own credit, so that requests in progress are seen to their end however long they wait. Its last
 // event is a CUT.
+#include "frames.h"
 #include "task.h"
 
 enum { RUN = 1, PREEMPT, SLEEP, WAKE, FORK, EXIT, CUT_THREAD, PAUSE,
@@ -18,7 +19,8 @@ struct event {
 	u64 time, socket, arg, goroutine;
 	u32 tid, pid, other, netns;
 	u16 group, flags, local_port, remote_port;
-	u8 kind, in, protocol, pad[5];
+	u8 kind, in, protocol, frames;
+	u16 records[2];
 	u8 data[64];
 };
 
@@ -36,6 +38,7 @@ struct socket {
 	int credit;
 	u8 protocol; // 0 for a socket that is ignored or closed
 	bool accepted, early, unsent, unanswered;
+	struct framing framing;
 };
 
 struct {
@@ -407,6 +410,19 @@ SEC("tp_btf/sk_data_ready") int bo_arrive(u64 *args)
 	return 0;
 }
 
+// describe_frames adds the HTTP/2 frames or the TLS records of a read or write of size bytes to its event.
+static __attribute__((noinline)) void describe_frames(struct event *e, struct socket *s, u32 size, u32 sequence)
+{
+	if (s->protocol == UDP)
+		return;
+	bool reads = e->kind == READ;
+	struct walk w = {.size = size, .from_client = reads == s->accepted};
+	find_frames(&w, &s->framing, reads ? &s->framing.in : &s->framing.out, sequence);
+	e->frames = w.flags;
+	e->records[0] = w.records[0];
+	e->records[1] = w.records[1];
+}
+
 // goroutine_register returns the user register in which Go programs keep the address of the running goroutine.
 INLINE u64 goroutine_register(void)
 {
@@ -432,6 +448,9 @@ SEC("tp_btf/sock_recv_length") int bo_read(u64 *args)
 		u32 next = tcp ? tcp->copied_seq : 0;
 		e.arg = !tcp || next - s->first <= size ? s->arrived : 0;
 		s->first = next;
+		describe_frames(&e, s, size, next);
+		if (e.frames & OPENS && tcp && tcp->write_seq != s->framing.out.sequence)
+			e.frames |= WRITE_PENDING;
 		e.flags = s->early ? EARLY : 0;
 		s->early = 0;
 		s->unanswered = s->accepted;
@@ -474,6 +493,7 @@ SEC("tp_btf/sock_send_length") int bo_write(u64 *args)
 	e.kind = WRITE;
 	s->unanswered = 0;
 	struct tcp_sock *tcp = skc_to_tcp_sock(sk);
+	describe_frames(&e, s, args[1], tcp ? tcp->write_seq : 0);
 	if (tcp) {
 		e.flags = held_by(tcp);
 		s->unsent = e.flags;
