@@ -33,7 +33,7 @@ type Event struct {
 	// RecordLengths holds the lengths of the first and the last TLS record of application data that begin in the data
 	// of a Received or Wrote event. An element is 0 if there are fewer records.
 	RecordLengths [2]uint16
-	Data     [64]byte // a name or the socket's addresses; see [Event.Name] and [Event.Ends]
+	Data          [64]byte // a name or the socket's addresses; see [Event.Name] and [Event.Ends]
 }
 
 // A Kind is the type of an event.

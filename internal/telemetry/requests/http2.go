@@ -19,8 +19,8 @@ const (
 type http2State struct {
 	detected bool
 	// replyBodySince is when the body of the latest call's reply began, or 0.
-	replyBodySince int64
-	strayMessages  int
+	replyBodySince   int64
+	strayMessages    int
 	lastStrayMessage int64
 	// expectsLateWrite is set if the next write was made before the latest call arrived. The kernel reports a write
 	// when it returns, and a quick client can have sent its next call by then.

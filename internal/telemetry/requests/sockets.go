@@ -32,8 +32,8 @@ type socket struct {
 	outOfOrderScore int
 	// multiplexed is set for good once the socket is known to carry HTTP/2 calls that cannot be told apart.
 	multiplexed bool
-	http2 http2State
-	tls tlsState
+	http2       http2State
+	tls         tlsState
 
 	request *request // the latest request on the socket
 	call    *call
