@@ -27,7 +27,8 @@ type profileKind struct {
 	name string // the suffix of the id of the profile's element in page.html
 	// maxSampleNS is the time that one sample stands for at the lowest sampling rate of any version, in ns.
 	maxSampleNS float64
-	// isCounted is set if the time of each stack is a multiple of the time of one sample.
+	// isCounted is set if the time of each stack is a multiple of the time of one sample. Otherwise the sampler
+	// divides a sample among stacks, and a sample stands for maxSampleNS, the time between two polls.
 	isCounted bool
 	// minSamples is the fewest samples that a graph needs in at least one period. With fewer, it would show
 	// mostly chance.
@@ -39,7 +40,7 @@ type profileKind struct {
 var profileKinds = [...]profileKind{
 	{"on", 1e9 / 49.0, true, 20, func(s run.StackSample) []run.Stack { return s.OnCPU }},
 	{offCPUProfile, 2e8, false, 10, func(s run.StackSample) []run.Stack { return s.OffCPU }},
-	{"goroutines", 2e8, true, 10, goroutineStacks},
+	{"goroutines", 5e7, false, 10, goroutineStacks},
 }
 
 const offCPUProfile = "off"
@@ -182,7 +183,7 @@ type profileSet struct {
 	periods []flamePeriod
 	nodes   map[string]*nodeProfile
 	// sampleNS is the time that one sample of each profile stands for. The file does not record the sampling rates, so
-	// this is the shortest time of any stack, which can only underestimate the number of samples.
+	// for a counted profile this is the shortest time of any stack, which can only underestimate the number of samples.
 	sampleNS [len(profileKinds)]float64
 	idle     map[string]bool // caches whether an off-CPU stack is idle, because classifying it is slow
 	missing  []string
