@@ -31,7 +31,7 @@ type http2State struct {
 func (tracker *Tracker) handleHTTP2(s *socket, t *thread, e *tracepoint.Event) {
 	if !s.http2.detected {
 		s.http2.detected = true
-		s.discardExchange() // it was inferred without knowledge of the frames
+		tracker.discardExchanges(s) // they were inferred without knowledge of the frames
 	}
 	frames := e.Frames
 	if e.Kind == tracepoint.Wrote && s.http2.expectsLateWrite {
@@ -99,6 +99,24 @@ func (tracker *Tracker) handleServerFrames(s *socket, t *thread, e *tracepoint.E
 	s.latestExchange().end = 0
 	if e.Frames&tracepoint.FramesOfBody != 0 && s.http2.replyBodySince == 0 {
 		s.http2.replyBodySince = tracker.now
+	}
+}
+
+// discardExchanges leaves out of the samples those requests and calls of a socket that have not been added yet.
+func (tracker *Tracker) discardExchanges(s *socket) {
+	if s.exchangeCount == 0 {
+		return
+	}
+	for _, r := range tracker.requests {
+		if r.socket == s {
+			r.countsInSamples = false
+			r.lost = true
+		}
+	}
+	for _, c := range tracker.calls {
+		if c.socket == s && !c.isConnect {
+			c.lost = true
+		}
 	}
 }
 

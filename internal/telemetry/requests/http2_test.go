@@ -59,6 +59,9 @@ func playDialogue(dialogue string, accepted bool, describe func(name string) tp.
 }
 
 func describeFrames(name string) tp.Event {
+	if name == "undetected" {
+		return tp.Event{}
+	}
 	return tp.Event{Frames: tp.FramesOfHTTP2 | map[string]tp.Frames{
 		"open":    tp.FramesOfMessage | tp.FramesOpenCall,
 		"racing":  tp.FramesOfMessage | tp.FramesOpenCall | tp.FramesDuringWrite,
@@ -97,6 +100,15 @@ func TestHTTP2CallIsTimedToItsLastFrameOrMarkedAsStream(t *testing.T) {
 					t.Errorf("got %+v, want %+v", got, tt.want)
 				}
 			})
+		}
+	}
+}
+
+func TestMessagesBeforeHTTP2IsDetectedAreNotCounted(t *testing.T) {
+	for _, accepted := range []bool{true, false} {
+		got := playDialogue(">undetected <undetected >undetected <ack >open 50 <end", accepted, describeFrames)
+		if want := (exchangeTotal{count: 1, time: 50 * ms}); got != want {
+			t.Errorf("accepted %t: got %+v, want %+v", accepted, got, want)
 		}
 	}
 }

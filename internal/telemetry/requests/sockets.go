@@ -256,14 +256,6 @@ func (s *socket) updateUnread(e *tracepoint.Event) {
 	}
 }
 
-// discardExchange leaves the socket's latest request or call out of the samples, because its time is wrong.
-func (s *socket) discardExchange() {
-	if x := s.latestExchange(); x != nil && (s.accepted || !s.call.isConnect) {
-		x.countsInSamples = false
-		x.lost = true
-	}
-}
-
 // identifySocket fills in a socket's addresses and peer from an event, and returns the socket. If a UDP socket has
 // switched to another peer, it returns a new socket that replaces the old one.
 func (tracker *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {

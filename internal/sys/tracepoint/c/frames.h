@@ -167,12 +167,13 @@ INLINE void find_frames(struct walk *w, struct framing *f, struct direction *d, 
 	find_buffers(w);
 	for (int i = 0; i < MAX_WALK_STEPS && walk_step(w); i++)
 		;
-	// A connection is HTTP/2 from the first read or write that consists of valid frames and nothing else.
-	if (w->distinctive && !w->tls && w->offset == w->size)
-		f->http2 = 1;
+	// A connection is HTTP/2 from the first read or write that consists of whole, valid frames, or that has a valid frame
+	// where the previous one says that the next begins.
 	bool parsed = w->offset >= w->size;
+	if (w->distinctive && !w->tls && (w->offset == w->size || (parsed && w->aligned)))
+		f->http2 = 1;
 	d->sequence = sequence;
-	d->aligned = parsed && (f->http2 || w->tls || w->aligned);
+	d->aligned = parsed && (f->http2 || w->tls || w->aligned || w->distinctive);
 	d->remaining = w->offset - w->size;
 	d->flags = w->last_flags;
 	if (!f->http2) {
