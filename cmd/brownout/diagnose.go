@@ -19,6 +19,7 @@ import (
 type diagnoseOptions struct {
 	output         string
 	blackbox, once bool
+	statements     bool
 	duration       time.Duration
 }
 
@@ -49,11 +50,16 @@ periods since the cluster started.
 --pid and --cgroup diagnose any server, container or systemd unit on this host,
 without a baseline. They are read-only: brownout sends no request and changes
 nothing. Root sees everything; other users are told what is missing. Ctrl-C ends
-the observation early and prints the diagnosis.`,
+the observation early and prints the diagnosis.
+
+--statements also names the SQL statement that is slow in a PostgreSQL server.
+It reads the running statements from the server's memory, and removes their
+literals and comments. Without the flag, brownout reads no statement.`,
 		Example: `  brownout diagnose latest
   brownout diagnose latest --blackbox -o json
   brownout diagnose --live
   brownout diagnose --pid $(pidof etcd)
+  brownout diagnose --cgroup postgresql@15-main.service --statements
   brownout diagnose --cgroup system.slice/redis.service --for 5s -o json`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("pid") || cmd.Flags().Changed("cgroup") {
@@ -77,6 +83,10 @@ the observation early and prints the diagnosis.`,
 					return &usageError{err}
 				}
 				return diagnoseProcesses(cmd.Context(), numbers, paths, opt)
+			}
+			if opt.statements {
+				return &usageError{errors.New("--statements needs --pid or --cgroup; " +
+					"for a run, record the statements with brownout run --statements")}
 			}
 			if live {
 				if len(args) > 0 {
@@ -128,6 +138,8 @@ the observation early and prints the diagnosis.`,
 		"observation time (default: 10s with --pid or --cgroup, no limit with --live)")
 	f.StringArrayVar(&pids, "pid", nil, "ids of running processes to diagnose, each with its threads and children")
 	f.StringArrayVar(&cgroups, "cgroup", nil, "cgroups to diagnose: paths, systemd units or container ids")
+	f.BoolVar(&opt.statements, "statements", false,
+		"with --pid or --cgroup: sample PostgreSQL's SQL statements, without their literals")
 	return cmd
 }
 

@@ -27,6 +27,7 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt di
 	var names []string
 	for _, p := range processes {
 		names = append(names, p.Name)
+		p.ReadStatements = opt.statements
 	}
 	fmt.Fprintf(o.wrappedErrOut(), "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.duration)
 	inspection, err := observe.Inspect(watch, processes)

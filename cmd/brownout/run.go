@@ -32,6 +32,7 @@ type runOptions struct {
 	varySeed    bool
 	keepNodes   bool
 	noStacks    bool
+	statements  bool
 	plainOutput bool // whether to print plain lines instead of the full-screen display
 	fullScreen  bool // whether the command may show the full-screen display
 
@@ -69,6 +70,9 @@ Results go to stdout, progress and errors to stderr.`,
 		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opt.recordChangedFlags(cmd)
+			if opt.statements && opt.noStacks {
+				return &usageError{errors.New("--statements are sampled together with the stacks: remove --no-stacks")}
+			}
 			opt.fullScreen = !opt.plainOutput
 			return runScenarios(cmd.Context(), args, opt)
 		},
@@ -76,6 +80,8 @@ Results go to stdout, progress and errors to stderr.`,
 	addRunFlags(cmd, &opt)
 	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false,
 		"disable stack sampling and request tracing: less overhead, less diagnostic evidence")
+	cmd.Flags().BoolVar(&opt.statements, "statements", false,
+		"sample PostgreSQL's SQL statements, without their literals, for the diagnosis")
 	cmd.Flags().BoolVar(&opt.plainOutput, "plain", false, "print one line per event instead of the live view")
 	return cmd
 }
@@ -111,7 +117,8 @@ type loadedScenario struct {
 	source          []byte
 	stopOnViolation bool // whether to stop the run at the first violation
 
-	noStacks bool
+	noStacks   bool
+	statements bool
 }
 
 // loadScenario reads one scenario, applies the overrides from the flags and resolves it into an execution plan.
@@ -148,7 +155,7 @@ func loadScenarioOrRun(arg string, opt runOptions, seedOffset int) (loadedScenar
 	}
 	set := opt.allOverrides()
 	if len(set) == 0 && !opt.seedSet && seedOffset == 0 {
-		return loadedScenario{recorded.Plan, recorded.Source, opt.onViolation == "stop", opt.noStacks}, nil
+		return loadedScenario{recorded.Plan, recorded.Source, opt.onViolation == "stop", opt.noStacks, opt.statements}, nil
 	}
 	sc, source, err := recorded.Load(set)
 	if err != nil {
@@ -169,7 +176,7 @@ func resolveScenario(sc *scenarios.Scenario, source []byte, opt runOptions, seed
 		return loadedScenario{}, &usageError{err}
 	}
 	warnOnce(p.Target.Warnings)
-	return loadedScenario{p, source, opt.onViolation == "stop", opt.noStacks}, nil
+	return loadedScenario{p, source, opt.onViolation == "stop", opt.noStacks, opt.statements}, nil
 }
 
 func runScenarios(ctx context.Context, args []string, opt runOptions) error {
@@ -320,7 +327,7 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner
 	lines := newProgressPrinter(o, label)
 	opt := runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: l.stopOnViolation,
-		NoStacks: l.noStacks,
+		NoStacks: l.noStacks, Statements: l.statements,
 		Event:    lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
 		OnExecutionEnded: func() {
 			onlyKeepingNodesUp.Store(false)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,7 +97,10 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	}
 	unanswered := paths.findUnansweredRequests(age)
 	in.Stacks, err = stacks()
-	in.recordMissing(err, "The time in Go's garbage collector is unknown")
+	if in.recordMissing(err, "The time in Go's garbage collector is unknown") &&
+		slices.ContainsFunc(processes, func(p *Process) bool { return p.ReadStatements }) {
+		in.Missing = append(in.Missing, "SQL statements, which are sampled together with the stacks")
+	}
 	for i, p := range processes {
 		in.Processes[i].Paths = paths.pathsOf(p)
 		in.Processes[i].Unanswered = unanswered[p]
@@ -136,7 +140,7 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 func (in *inspection) resolveCgroups(throttle *tracingThrottle) {
 	cgroups, noCgroups := cgroup.Discover()
 	for _, p := range in.processes {
-		s := Node{Name: p.Name, Pids: throttle.pidLister(p)}
+		s := Node{Name: p.Name, Pids: throttle.pidLister(p), ReadStatements: p.ReadStatements}
 		facts := diagnose.Process{Name: p.Name}
 		if pids, _ := p.listPids(); len(pids) > 0 {
 			var limits cgroup.Limits

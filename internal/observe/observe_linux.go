@@ -29,6 +29,8 @@ type Node struct {
 	NetNS  *os.File     // network namespace, for TCP statistics and link probes
 	Addr   netip.Addr   // IPv4 address in NetNS for link probes; without it, no packet is sent
 	Peer   []netip.Addr // addresses whose connections count as peer traffic, not client traffic
+	// ReadStatements adds the SQL statements of the node's PostgreSQL backends to the stack samples.
+	ReadStatements bool
 
 	Metrics telemetry.MetricsFunc     // the program's own metrics
 	Disk    telemetry.DiskMetricsFunc // slowfs metrics
@@ -128,7 +130,12 @@ func SampleStacks(
 	}
 	sampler.IsServingRequest = tracer.IsServingRequest
 	sampler.RequestGoroutines = tracer.RequestGoroutines
-	err = sampler.Run(ctx, emit)
+	statements := sampleStatements(ctx, nodes)
+	defer statements.stop()
+	err = sampler.Run(ctx, func(sample run.StackSample) error {
+		statements.addTo(&sample)
+		return emit(sample)
+	})
 	return sampler.Lost(), errors.Join(err, sampler.Close())
 }
 

@@ -25,19 +25,27 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// BenchmarkTracing reports the throughput that a saturated server loses to [Inspect]. The result is the median over
-// pairs of time slices, one with Inspect and one without. The start of Inspect, which loads programs and symbols, is
-// not measured. Each iteration is one pair: use -benchtime 40x.
+// BenchmarkTracing reports the throughput that a saturated server loses to [Inspect], as the median over pairs of time
+// slices with and without Inspect. "%lost-at-start" covers the first second, in which Inspect loads programs and
+// symbols, and "%lost-later" the next one. "%lost" weighs the two as in an inspection of ten seconds.
+//
+// Each iteration is one pair and takes three seconds. This command takes under two minutes:
+//
+//	go test ./internal/observe -run '^$' -bench Tracing/postgres -benchtime 16x
 func BenchmarkTracing(b *testing.B) {
 	const postgres = "/usr/lib/postgresql/15/bin"
 	needs.Host(b, needs.Root, needs.Program("ip"), needs.Program("redis-server"), needs.Program("redis-benchmark"),
 		needs.File(postgres))
-	for _, tt := range []struct{ name, script string }{
-		{"redis-server", `redis-server --save "" & until redis-cli ping; do sleep 0.1; done
+	pgbench := func(script string) string {
+		return `export PATH=` + postgres + `:$PATH PGHOST=127.0.0.1 PGDATA=/tmp/pg PGDATABASE=postgres
+			setpriv --reuid nobody sh -c 'initdb -N && pg_ctl -o "-k /tmp" start && pgbench -i -I dtGvp -s 8 &&
+				pgbench -b ` + script + ` -M prepared -c 8 -T 3600'`
+	}
+	for _, tt := range []struct{ name, command, script string }{
+		{"redis", "redis-server", `redis-server --save "" & until redis-cli ping; do sleep 0.1; done
 			redis-benchmark -t get -n 2000000000 -q`},
-		{"postgres", `export PATH=` + postgres + `:$PATH PGHOST=127.0.0.1 PGDATA=/tmp/pg PGDATABASE=postgres
-			setpriv --reuid nobody sh -c 'initdb -N && pg_ctl -o "-k /tmp" start && pgbench -i &&
-				pgbench -S -M prepared -c 8 -T 3600'`},
+		{"postgres-select-only", "postgres", pgbench("select-only")},
+		{"postgres-tpcb-like", "postgres", pgbench("tpcb-like")},
 	} {
 		b.Run(tt.name, func(b *testing.B) {
 			const setup = "set -e; ip link set lo up; mount -t tmpfs none /tmp; cd /tmp; "
@@ -48,7 +56,7 @@ func BenchmarkTracing(b *testing.B) {
 			}
 			must(0, cmd.Start())
 			b.Cleanup(func() { _ = cmd.Wait() })
-			measureOverhead(b, tt.name, cmd.Process.Pid)
+			measureOverhead(b, tt.command, cmd.Process.Pid)
 		})
 	}
 }
@@ -76,33 +84,45 @@ func measureOverhead(b *testing.B, command string, root int) {
 		return must(proc.ReadStat(pid)).Comm != command
 	})
 	processes := must(FindProcesses(pids[:1], nil))
-	var losses []float64
-	var reader time.Duration
+	var lostAtStart, lostLater, lost []float64
+	var cpuAtStart, cpuLater time.Duration
+	measure := func(cpu *time.Duration) float64 {
+		began := cputime.Process()
+		defer func() { *cpu += cputime.Process() - began }()
+		return measureThroughput(root, cycle)
+	}
 	before := measureThroughput(root, cycle/2)
 	for b.Loop() {
 		ctx, stop := context.WithCancel(b.Context())
-		measured := make(chan float64, 1)
-		measure := func() {
+		var atStart, later float64
+		var measuring sync.WaitGroup
+		measuring.Go(func() {
 			defer stop()
-			reader -= cputime.Process()
-			with := measureThroughput(root, cycle)
-			reader += cputime.Process()
-			measured <- with
-		}
-		start := sync.OnceFunc(func() { time.AfterFunc(3*cycle/2, measure) })
-		if in := must(Inspect(notifyingContext{ctx, start}, processes)); len(in.Requests) == 0 {
+			atStart = measure(&cpuAtStart)
+			later = measure(&cpuLater)
+		})
+		if in := must(Inspect(ctx, processes)); len(in.Requests) == 0 {
 			b.Fatalf("no requests were traced: %q", in.Missing)
 		}
-		with := <-measured
+		measuring.Wait()
 		after := measureThroughput(root, cycle/2)
-		losses = append(losses, 100-200*with/(before+after))
+		percentLost := func(with float64) float64 { return 100 - 200*with/(before+after) }
+		startWeight := cycle.Seconds() / 10
+		lostAtStart = append(lostAtStart, percentLost(atStart))
+		lostLater = append(lostLater, percentLost(later))
+		lost = append(lost, percentLost(startWeight*atStart+(1-startWeight)*later))
 		before = after
 	}
-	slices.Sort(losses)
-	n := len(losses)
-	b.ReportMetric(losses[n/2], "%lost")
+	n := len(lost)
+	for unit, losses := range map[string][]float64{
+		"%lost": lost, "%lost-at-start": lostAtStart, "%lost-later": lostLater,
+	} {
+		slices.Sort(losses)
+		b.ReportMetric(losses[n/2], unit)
+	}
 	// 95 % margin of error of the median
-	b.ReportMetric(1.58*(losses[3*n/4]-losses[n/4])/math.Sqrt(float64(n)), "%margin")
-	b.ReportMetric(100*reader.Seconds()/cycle.Seconds()/float64(n), "%reader-cpu")
+	b.ReportMetric(1.58*(lost[3*n/4]-lost[n/4])/math.Sqrt(float64(n)), "%margin")
+	b.ReportMetric(100*cpuAtStart.Seconds()/cycle.Seconds()/float64(n), "%own-cpu-at-start")
+	b.ReportMetric(100*cpuLater.Seconds()/cycle.Seconds()/float64(n), "%own-cpu-later")
 	b.ReportMetric(before, "requests/s")
 }

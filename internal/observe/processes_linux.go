@@ -17,6 +17,8 @@ import (
 // start it.
 type Process struct {
 	Name string // "etcd[1234]", or the path of the cgroup
+	// ReadStatements is copied to [Node.ReadStatements]. The caller may set it before [Inspect].
+	ReadStatements bool
 
 	cgroup       *cgroup.ExistingCgroup // nil unless the Process is a cgroup
 	excludedPids []int                  // PIDs to exclude: the root PIDs of the other Processes, and brownout's own PID

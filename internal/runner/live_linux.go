@@ -47,6 +47,7 @@ func (a *activeRun) execute(ctx context.Context) error {
 		Plan: a.Plan, Source: a.Source, Dir: a.Dir, ID: a.ID, Short: ShortID(a.ID), Exe: SelfExePath, Argv: os.Args,
 		Pair: a.Pair, Watch: a.StopOnViolation, Event: a.Event, Sample: a.OnSample, Status: a.Status, Heal: a.Heal,
 		HoldPhase: a.ExtendPhase, Trials: a.Trials, NoStacks: a.NoStacks, Lean: a.MinimalTelemetry,
+		Statements: a.Statements,
 		Locate:  a.LocateError,
 		Reserve: &a.resultReserve, FileOps: a.RecordFileOps,
 	}

@@ -73,6 +73,9 @@ type Options struct {
 	// NoStacks disables stack sampling and request tracing.
 	NoStacks bool
 
+	// Statements adds the SQL statements of PostgreSQL nodes to the stack samples.
+	Statements bool
+
 	// Lean turns off most telemetry, for a run that measures no latency and needs no diagnosis. It implies NoStacks,
 	// and only the host is monitored. Faults are still verified, and the run still records whether the host starved the
 	// store.

@@ -189,8 +189,11 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	lost, err := observe.SampleStacks(ctx, s.clock, testbed.MonitoredSubjects(s.cluster), s.symbols, s.tracer,
-		log.WriteStacks)
+	nodes := testbed.MonitoredSubjects(s.cluster)
+	for i := range nodes {
+		nodes[i].ReadStatements = s.Statements
+	}
+	lost, err := observe.SampleStacks(ctx, s.clock, nodes, s.symbols, s.tracer, log.WriteStacks)
 	if errors.Is(err, errors.ErrUnsupported) {
 		s.emitNote("stacks     not recorded: %v", err)
 		err = os.Remove(s.path(run.StacksFile))
