@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -15,6 +16,8 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt di
 	// Stop observing a little early, because detaching and printing also count towards --for.
 	watch, cancel := context.WithTimeout(ctx, opt.duration-min(opt.duration/20, 250*time.Millisecond))
 	defer cancel()
+	// Loading BPF programs and symbols makes much garbage, and collecting it takes CPU time from the server.
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	o, err := newOutput(opt.output)
 	if err != nil {
 		return err

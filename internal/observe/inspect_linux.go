@@ -74,6 +74,7 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 			})
 	})
 	if in.tracer != nil {
+		in.tracer.ShouldReduceCost = throttle.isSteadilySaturated
 		g.Go(func() error {
 			return TraceRequests(ctx, in.clock, in.nodes, in.tracer, func(s run.RequestSample) error {
 				in.Requests = append(in.Requests, s)

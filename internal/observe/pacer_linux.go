@@ -15,7 +15,7 @@ import (
 const (
 	// attachedDuration is how long the BPF programs stay attached between two periods in which they are detached. An
 	// attached period plus a detached period is not a round duration, to avoid aliasing with the server's timers.
-	attachedDuration = 60 * time.Millisecond
+	attachedDuration = 40 * time.Millisecond
 	// detachedStep is the length of one step of a detached period. The period ends early, after any step, if the
 	// server's load has dropped.
 	detachedStep           = 220 * time.Millisecond
@@ -87,6 +87,12 @@ func (t *tracingThrottle) wait(ctx context.Context, segments float64) error {
 	return nil
 }
 
+// isSteadilySaturated reports whether the server is saturated and has not slowed down recently. Its requests then
+// resemble each other, so that a small sample of them is enough. Any goroutine may call it.
+func (t *tracingThrottle) isSteadilySaturated() bool {
+	return t.detached.Load() && !t.load.hasRecentDip()
+}
+
 // pidLister returns a function that lists the PIDs of a Process. The function does not walk /proc while the BPF
 // programs are detached. The BPF programs follow forks by themselves.
 func (t *tracingThrottle) pidLister(process *Process) func() ([]int, error) {
@@ -146,6 +152,9 @@ type serverLoad struct {
 	mu           sync.Mutex // the sampler adds samples while the tracingThrottle reads them
 	sched, io    map[string]samplePair
 	wasSaturated bool // the latest result of isSaturated
+
+	latestSample int64 // time of the latest sample
+	dipEnds      int64 // sample time until which the latest dip in a node's activity counts as recent
 }
 
 // A samplePair holds the latest two samples from one telemetry source of one node.
@@ -167,12 +176,30 @@ func (l *serverLoad) add(s run.Sample) {
 		l.sched = map[string]samplePair{}
 		l.io = map[string]samplePair{}
 	}
+	l.latestSample = s.T
 	switch s.Source {
 	case run.SchedSource:
-		l.sched[s.Node] = samplePair{l.sched[s.Node].latest, s}
+		l.advance(l.sched, s, run.SchedTimeSlices)
 	case run.IOSource:
-		l.io[s.Node] = samplePair{l.io[s.Node].latest, s}
+		l.advance(l.io, s, run.IOWriteCalls)
 	}
+}
+
+// advance makes s the latest sample of its node in pairs. It records a dip if the named counter was growing fast, and
+// has slowed down by a third or more.
+func (l *serverLoad) advance(pairs map[string]samplePair, s run.Sample, counter string) {
+	was := pairs[s.Node].rate(counter)
+	pairs[s.Node] = samplePair{pairs[s.Node].latest, s}
+	if was >= busyEventsPerSec/2 && pairs[s.Node].rate(counter) <= was*2/3 {
+		l.dipEnds = s.T + int64(stayAttachedAfterStall)
+	}
+}
+
+// hasRecentDip reports whether a busy node's activity has recently dropped, as it does when its requests stall.
+func (l *serverLoad) hasRecentDip() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.latestSample < l.dipEnds
 }
 
 // isSaturated reports whether a node is short of CPU time and causes many events. traffic is in TCP segments per

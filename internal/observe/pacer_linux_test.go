@@ -35,6 +35,31 @@ func TestServerIsSaturatedOnlyWithCPUShortageAndHighEventRate(t *testing.T) {
 	}
 }
 
+func TestDipInActivityOfABusyServerCountsAsRecentForThreeSeconds(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		slices []float64 // time slices in each second
+		want   bool
+	}{
+		{"steady", []float64{0, 30_000, 27_000, 33_000}, false},
+		{"dip", []float64{0, 30_000, 15_000, 30_000}, true},
+		{"old dip", []float64{0, 30_000, 15_000, 30_000, 30_000, 30_000}, false},
+		{"light load", []float64{0, 300, 10}, false},
+	} {
+		var l serverLoad
+		total := 0.0
+		for second, slices := range tt.slices {
+			total += slices
+			l.add(run.Sample{
+				T: int64(second) * 1e9, Source: run.SchedSource, Values: map[string]float64{run.SchedTimeSlices: total},
+			})
+		}
+		if got := l.hasRecentDip(); got != tt.want {
+			t.Errorf("%s: hasRecentDip = %v", tt.name, got)
+		}
+	}
+}
+
 func TestThrottlingAndSlowDiskCountAsStallButRunQueueWaitDoesNot(t *testing.T) {
 	for totals, want := range map[tracepoint.Totals]bool{
 		{tracepoint.RunnableTime: 5e9}: false,

@@ -14,7 +14,8 @@ import (
 // The BPF programs may emit only a limited number of events, the budget. It grows at a fixed rate, and tracing pauses
 // when it is used up. That bounds the cost of tracing, whatever the load and the number of CPUs.
 const (
-	eventsPerSecond = 10_000
+	eventsPerSecond        = 10_000
+	reducedEventsPerSecond = 2_000 // with [EventTracer.ReducedBudget]
 	// maxEventBudget is the upper limit of the budget. The ring buffer has room for this many events, plus the few that
 	// are still emitted after tracing pauses.
 	maxEventBudget  = 16_000
@@ -24,6 +25,8 @@ const (
 // An EventTracer reports the scheduler and socket events of groups of processes. Only one goroutine may use it.
 type EventTracer struct {
 	*attachedObject
+	// ReducedBudget makes the budget grow more slowly, so that tracing pauses for longer.
+	ReducedBudget bool
 	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
 	// mapped twice in a row.
 	consumerMem, producerMem []byte
@@ -89,7 +92,11 @@ func (e *EventTracer) DrainAndRefillBudget(f func(*Event)) error {
 		e.tracing = false // the Paused event may be among the dropped events
 		f(&Event{Kind: Dropped, Time: now})
 	}
-	e.limit = min(e.limit+uint64(now-e.lastRefill)*eventsPerSecond/1e9, spent+maxEventBudget)
+	rate := uint64(eventsPerSecond)
+	if e.ReducedBudget {
+		rate = reducedEventsPerSecond
+	}
+	e.limit = min(e.limit+uint64(now-e.lastRefill)*rate/1e9, spent+maxEventBudget)
 	e.lastRefill = now
 	err := e.Variables["limit"].Set(e.limit)
 	if err != nil || e.tracing || e.limit < spent+minResumeBudget {

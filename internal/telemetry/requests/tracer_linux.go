@@ -34,6 +34,10 @@ const (
 
 // A Tracer reads socket and scheduler events from the kernel and passes them to a [Tracker].
 type Tracer struct {
+	// ShouldReduceCost reports whether the tracer should trace a smaller part of the time than usual. The caller may
+	// replace it before Run.
+	ShouldReduceCost func() bool
+
 	mu      sync.Mutex // guards events and tracker; never held while samples are emitted
 	events  *tracepoint.EventTracer
 	tracker *Tracker // nil outside Run
@@ -48,7 +52,7 @@ func Open() (*Tracer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Tracer{events: events}, nil
+	return &Tracer{events: events, ShouldReduceCost: func() bool { return false }}, nil
 }
 
 // Close unloads the programs, after [Tracer.Run] has returned. It does nothing on a nil or closed Tracer.
@@ -148,6 +152,7 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	if last {
 		return append(samples, k.Flush(now)...), nil
 	}
+	t.events.ReducedBudget = t.ShouldReduceCost()
 	return samples, t.events.DrainAndRefillBudget(k.Add) // refill the budget last, so that the work above is not traced
 }
 
