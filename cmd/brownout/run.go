@@ -328,7 +328,7 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner
 	opt := runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: l.stopOnViolation,
 		NoStacks: l.noStacks, Statements: l.statements,
-		Event:    lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
+		Event: lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
 		OnExecutionEnded: func() {
 			onlyKeepingNodesUp.Store(false)
 			lines.clearStatus()

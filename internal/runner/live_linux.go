@@ -48,8 +48,8 @@ func (a *activeRun) execute(ctx context.Context) error {
 		Pair: a.Pair, Watch: a.StopOnViolation, Event: a.Event, Sample: a.OnSample, Status: a.Status, Heal: a.Heal,
 		HoldPhase: a.ExtendPhase, Trials: a.Trials, NoStacks: a.NoStacks, Lean: a.MinimalTelemetry,
 		Statements: a.Statements,
-		Locate:  a.LocateError,
-		Reserve: &a.resultReserve, FileOps: a.RecordFileOps,
+		Locate:     a.LocateError,
+		Reserve:    &a.resultReserve, FileOps: a.RecordFileOps,
 	}
 	o.DisksFrom = a.disksFrom
 	o.Calibrated = a.calibratedMaxRate

@@ -47,7 +47,7 @@ type Options struct {
 	StopOnViolation  bool // check consistency during the run, and stop at the first violation
 	KeepData         bool // keep the nodes' data even if the run passes
 	NoStacks         bool // disable stack sampling
-	Statements bool // sample the SQL statements of PostgreSQL nodes
+	Statements       bool // sample the SQL statements of PostgreSQL nodes
 	MinimalTelemetry bool // record no stacks, request traces or node telemetry; for runs that do not measure latency
 	RecordFileOps    bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 

@@ -169,6 +169,7 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 			distortion = why
 			continue
 		}
+		o.missingData = f.statements.addEvidence(t.Suspects, o.missingData)
 		d.Slow = append(d.Slow, t)
 		d.Suspects = append(d.Suspects, t.Suspects...)
 		if worst == nil || f.severity() > worst.severity() {

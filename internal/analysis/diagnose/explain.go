@@ -25,7 +25,8 @@ type finding struct {
 	functionEvidence map[cause]run.Signal // for each cause, the function to which the stack samples attribute it
 	// scheduled and successful requests per second: index 0 is the period, index 1 its baseline
 	offeredRate, servedRate [2]float64
-	outerThrottledShare     float64 // fraction of the time in which an outer CPU quota throttled brownout itself
+	outerThrottledShare     float64        // fraction of the time in which an outer CPU quota throttled brownout itself
+	statements              statementLoads // the SQL statements that ran in the period
 
 	requests             *requestAnalysis // the analysis of kernel-traced requests; nil if there is none
 	fallbackReason       string           // the reason to report if the diagnosis uses node metrics instead of traced requests
@@ -44,6 +45,7 @@ const (
 // analyzePeriod measures a candidate slowdown and compares it with the nearest of the baselines.
 func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []run.Span) *finding {
 	f := &finding{slowdownCandidate: g, baselines: baselines, impactFactor: 1, functionEvidence: map[cause]run.Signal{}}
+	f.statements = o.measureStatements(g.Span, baselines)
 	f.outerThrottledShare, _ = o.nodes[hostNode]["host.outer_throttled_ns"].rate(g.Start, g.End)
 	leader := o.leaderIn(run.Span{Start: g.Start - 3*scanWindow, End: g.Start - scanWindow})
 	f.targetIsInstrumented = !o.blackbox && o.nodes[leader]["runtime.lock_apply_wait_ns"] != nil

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -116,6 +117,8 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.Suspects[i].Onset = account.Start
 		d.Suspects[i].End = account.End
 	}
+	whole := run.Span{Start: 0, End: math.MaxInt64}
+	d.Missing = recent.observed.measureStatements(whole, nil).addEvidence(d.Suspects, d.Missing)
 	d.Method = run.MethodRequestTracing
 	if requests == nil || (len(d.Suspects) > 0 && d.Suspects[0].Share == nil) {
 		d.Method = run.MethodNodeMetrics

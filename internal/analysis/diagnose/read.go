@@ -19,6 +19,7 @@ type Observations struct {
 	ops              []packedOp // sorted by scheduled start time
 	nodes            map[string]nodeMetrics
 	locations        map[codeLocation]*series   // thread time at each code location, from the stack samples
+	statements       map[statementKey]*series   // time in each SQL statement, from the stack samples
 	leaderEvents     []run.Event                // leader change events, in time order
 	stalls           map[string][]run.StallData // periods in which each node was down, stopped, frozen or unreachable
 	nonReplicaGroups map[string]string          // the group of each node that is not a replica, by node name
@@ -132,7 +133,7 @@ func (o *Observations) addOps(table *history.Table, s run.Span) {
 func (o *Observations) withoutCaches() *Observations {
 	return &Observations{
 		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaderEvents: o.leaderEvents,
-		start: o.start, end: o.end,
+		start: o.start, end: o.end, statements: o.statements,
 	}
 }
 

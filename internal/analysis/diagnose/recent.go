@@ -82,9 +82,10 @@ func (l *LiveBuffer) RecordLeader(node string, at int64) {
 	}
 }
 
-// allSeries returns the series of all metrics and code locations.
+// allSeries returns the series of all metrics, code locations and SQL statements.
 func (l *LiveBuffer) allSeries() []*series {
 	all := slices.Collect(maps.Values(l.observed.locations))
+	all = slices.AppendSeq(all, maps.Values(l.observed.statements))
 	for _, node := range l.observed.nodes {
 		all = slices.AppendSeq(all, maps.Values(node))
 	}
@@ -175,6 +176,7 @@ func (l *LiveBuffer) dropBefore(before int64) {
 		s.values = slices.Delete(s.values, 0, i)
 	}
 	maps.DeleteFunc(l.observed.locations, func(_ codeLocation, s *series) bool { return len(s.times) == 0 })
+	maps.DeleteFunc(l.observed.statements, func(_ statementKey, s *series) bool { return len(s.times) == 0 })
 	l.observed.ops = slices.DeleteFunc(l.observed.ops, func(op packedOp) bool { return op.due < before })
 	l.observed.requests = slices.DeleteFunc(l.observed.requests, func(s run.RequestSample) bool { return s.T < before })
 	for len(l.observed.leaderEvents) > 1 && l.observed.leaderEvents[1].T <= before {

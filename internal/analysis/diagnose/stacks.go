@@ -52,6 +52,7 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 	if n == nil || s.IntervalNS <= 0 {
 		return
 	}
+	o.addStatements(s)
 	if len(known) > maxCachedStacks {
 		clear(known)
 	}

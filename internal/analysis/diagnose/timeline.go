@@ -23,6 +23,7 @@ func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 	for s := range o.readStackSamples(fsys) {
 		o.addStacks(s, known)
 		clear(o.locations)
+		clear(o.statements)
 	}
 	var out []run.Account
 	for s := (run.Span{Start: 0, End: step}); s.End <= o.loadEndTime; s = (run.Span{Start: s.End, End: s.End + step}) {
