@@ -3,6 +3,7 @@ package telemetry
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -62,7 +63,13 @@ const (
 // NodeSources returns the sources of a node, and a function that closes their files.
 func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) {
 	files := proc.NewReader()
-	closeFiles = func() error { files.Close(); return nil }
+	servers := newServerTracker()
+	closeProcFiles := func() error {
+		files.Close()
+		servers.close()
+		return nil
+	}
+	closeFiles = closeProcFiles
 	add := func(name string, slow bool, skip int, read MetricsFunc) {
 		sources = append(sources, Source{Node: n.Name, Name: name, MayBlock: slow, SkipTicks: skip, Read: read})
 	}
@@ -86,6 +93,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 	if n.Pids != nil { // frozen is up to date, because the same goroutine reads the cgroup source first
 		p := newProcessPoller(files, n.Pids, func() bool { return frozen })
 		p.tracepoints = n.Tracepoints
+		p.servers = servers
 		if n.Tracepoints.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often
 			p.roundTicks = counters + 1
 		} else {
@@ -98,7 +106,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		if err != nil {
 			return nil, nil, fmt.Errorf("telemetry of %s: %w", n.Name, err)
 		}
-		closeFiles = func() error { files.Close(); return s.Close() }
+		closeFiles = func() error { return errors.Join(closeProcFiles(), s.Close()) }
 		// A full mesh has more connections for each node, so the interval grows with the cluster.
 		skip := n.ticksToSkip(tcpInterval * time.Duration(n.clusterSizeFactor()))
 		add(run.TCPSource, false, skip, newTCPReader(n, s))

@@ -32,6 +32,7 @@ type processPoller struct {
 	isFrozen func() bool // reports whether the processes are frozen; nil if that is unknown
 
 	tracepoints TracepointGroup
+	servers     *serverTracker // nil if exited servers are not counted
 
 	roundTicks          int // sampler ticks in one polling round
 	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
@@ -122,6 +123,7 @@ func (p *processPoller) readCounters() (err error) {
 	var sum proc.IO
 	var faults uint64
 	alive := 0
+	names := make(map[int]string, len(p.pids))
 	stopped := 0
 	threads := 0
 	for _, pid := range p.pids {
@@ -140,6 +142,7 @@ func (p *processPoller) readCounters() (err error) {
 			return err
 		}
 		alive++
+		names[pid] = st.Comm
 		threads += st.Threads
 		if st.State == 'T' || st.State == 't' {
 			stopped++
@@ -157,6 +160,9 @@ func (p *processPoller) readCounters() (err error) {
 		run.IOReadCalls: float64(sum.SyscR), run.IOWriteCalls: float64(sum.SyscW),
 		run.ReadBytes: float64(sum.ReadBytes), run.WriteBytes: float64(sum.WriteBytes),
 		run.MajorFaults: float64(faults),
+	}
+	if p.servers != nil {
+		p.io[run.IOExitedServers] = float64(p.servers.update(names, time.Now()))
 	}
 	if threads != len(p.threads) || p.threadExited {
 		if err := p.listThreads(); err != nil {

@@ -30,6 +30,9 @@ type Window struct {
 	// TopSuspectWaitShare is the fraction of all measured waiting time that the first suspect accounts for. It
 	// supplements that suspect's Share, which excludes the time that requests queued behind the resource.
 	TopSuspectWaitShare float64
+	// Method is how the shares of Suspects were obtained. A cause that is only guessed from counters never replaces a
+	// suspect whose share was measured from traced requests.
+	Method run.Method
 }
 
 // Evidence gives access to a run's records of its load and of the store's own work. Each source is read when it is
@@ -38,6 +41,7 @@ type Evidence struct {
 	table            *history.Table
 	events           func() *runEvents
 	metrics          func() *nodeMetrics
+	valueSizes       func() valueSizes
 	loggedActivities func() []storeActivity // activities found in the nodes' logs
 	stackActivities  func() []storeActivity // activities found in the stack samples
 }
@@ -47,6 +51,7 @@ func NewEvidence(fsys fs.FS, table *history.Table) *Evidence {
 	e := &Evidence{table: table}
 	e.events = sync.OnceValue(func() *runEvents { return readEvents(fsys) })
 	e.metrics = sync.OnceValue(func() *nodeMetrics { return readMetrics(fsys) })
+	e.valueSizes = sync.OnceValue(func() valueSizes { return readValueSizes(fsys, e.events().valueSize) })
 	e.loggedActivities = sync.OnceValue(func() []storeActivity { return readActivitiesFromLogs(fsys, e.events()) })
 	e.stackActivities = sync.OnceValue(func() []storeActivity { return readActivitiesFromStacks(fsys) })
 	return e
@@ -161,6 +166,11 @@ func (w *windowAnalysis) topSuspectIsIn(share float64, groups ...[]string) bool 
 	top := w.Suspects[0]
 	return slices.Contains(slices.Concat(groups...), top.Culprit) &&
 		(top.Share == nil || max(*top.Share, w.TopSuspectWaitShare) >= share)
+}
+
+// hasMeasuredSuspect reports whether traced requests measured the share of the strongest suspect.
+func (w *windowAnalysis) hasMeasuredSuspect() bool {
+	return w.Method == run.MethodRequestTracing && len(w.Suspects) > 0
 }
 
 // topSuspectIsOnOtherNode reports whether the strongest suspect explains at least half of the slowdown, and is a

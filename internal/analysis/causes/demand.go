@@ -85,6 +85,10 @@ func (w *windowAnalysis) detectSaturation() *run.Suspect {
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
 	cpus, busy := w.metrics().nodesCPU(w.Span)
+	// Busy CPUs are only a counter, so they do not overrule a wait for a slow device that traced requests measured.
+	if latency, ok := w.suspectedDeviceLatency(0.5); ok && w.hasMeasuredSuspect() && latency >= slowDeviceLatencyNanos {
+		return nil
+	}
 	if w.topSuspectIsIn(0.5, internalCauses) || (!busy && len(w.Suspects) > 0 && !w.isSuspectedDeviceFast()) {
 		return nil
 	}
@@ -110,12 +114,18 @@ func (w *windowAnalysis) addDroppedRequestsEvidence(s *run.Suspect) {
 // isSuspectedDeviceFast reports whether the strongest suspect is a disk or link whose own latency is a small part of
 // the store's service time. In that case requests queue in the store because there are too many of them.
 func (w *windowAnalysis) isSuspectedDeviceFast() bool {
-	if !w.topSuspectIsIn(0, deviceCauses) || len(w.Suspects[0].Signals) == 0 {
-		return false
+	latency, ok := w.suspectedDeviceLatency(0)
+	return ok && latency < slowDeviceLatencyNanos && 5*latency < float64(maxOfReadAndWriteMedian(&w.load.service))
+}
+
+// suspectedDeviceLatency returns the latency of the strongest suspect in ns, if that suspect is a disk or a link that
+// explains at least the given share of the slowdown.
+func (w *windowAnalysis) suspectedDeviceLatency(share float64) (ns float64, ok bool) {
+	if !w.topSuspectIsIn(share, deviceCauses) || len(w.Suspects[0].Signals) == 0 {
+		return 0, false
 	}
-	latency := w.Suspects[0].Signals[0]
-	return latency.Unit == "ns" && latency.Now < slowDeviceLatencyNanos &&
-		5*latency.Now < float64(maxOfReadAndWriteMedian(&w.load.service))
+	signal := w.Suspects[0].Signals[0]
+	return signal.Now, signal.Unit == "ns"
 }
 
 // slowDeviceLatencyNanos is the latency, in ns, at or above which a disk or a link counts as slow under any load.
@@ -206,34 +216,51 @@ const (
 	largeValueBytes   = 64 << 10 // Values of this size cost more than a request's fixed overhead in any store.
 )
 
-// detectValueGrowth finds writes that became much larger with the slowdown. The history has no sizes, so it estimates
-// them from the bytes that the nodes received from clients. The nodes must also have written at least half as many
-// bytes, which rules out unrelated traffic.
+// detectValueGrowth finds writes that became much larger with the slowdown.
 func (w *windowAnalysis) detectValueGrowth() *run.Suspect {
 	if w.baselineLoad == nil || w.topSuspectIsIn(0.3, outageCauses) {
 		return nil
 	}
-	m := w.metrics()
 	onset := w.onsetPeriod()
-	now := w.measureLoad(onset)
-	received := m.counterIncrease(clientBytesMetric, onset)
-	// Divide by the writes that were due or by those that were sent, whichever is more. Few writes are sent during a
-	// stall, and few are due while its queue drains, so either count alone could inflate the size.
-	size := received / max(now.writes, now.writesSent, 1)
-	before := m.counterIncrease(clientBytesMetric, w.Baseline...) / max(w.baselineLoad.writes, 1)
-	if now.writes < minSampleOps/2 || size < notableValueBytes || size < 4*before ||
-		m.counterIncrease(writtenBytesMetric, onset) < received/2 {
+	now := w.valueSizes().during(onset)
+	before := cmp.Or(w.valueSizes().during(w.Baseline...).mean(), float64(w.events().valueSize))
+	subject := "size"
+	source := "the size of the values that the clients sent"
+	confidence := confidenceLikely
+	if len(w.valueSizes()) == 0 {
+		now, before = w.estimateWriteSizes(onset)
+		subject = "estimated size"
+		source = "received from clients, then replicated and synced"
+		confidence = confidencePossible
+	}
+	size := now.mean()
+	if now.writes < minSampleOps/2 || size < notableValueBytes || size < 4*before {
 		return nil
+	}
+	s := w.newSuspect(run.CulpritLargeValues, confidence, w.latencyShareOfLoad(), fmt.Sprintf(
+		"the %s of a write rose from %s to %s (%s/s)", subject, formatBytes(before), formatBytes(size),
+		formatBytes(now.bytes/onset.Seconds())))
+	return addSignal(s, "bytes per write", "bytes", before, size, source)
+}
+
+// estimateWriteSizes estimates the writes of the onset period, and the size of a write in the baseline, from byte
+// counters. now is empty if the estimate is not reliable. The nodes must have written at least half as many bytes as
+// they received, which rules out unrelated traffic.
+func (w *windowAnalysis) estimateWriteSizes(onset run.Span) (now sizeSum, before float64) {
+	m := w.metrics()
+	load := w.measureLoad(onset)
+	// Count the writes that were due or those that were sent, whichever is more. Few writes are sent during a stall,
+	// and few are due while its queue drains, so either count alone could inflate the size.
+	now = sizeSum{writes: max(load.writes, load.writesSent), bytes: w.estimatedWriteBytes(onset)}
+	if load.writes < minSampleOps/2 || m.counterIncrease(writtenBytesMetric, onset) < now.bytes/2 {
+		return sizeSum{}, 0
 	}
 	// If the baseline had hardly any writes, the values may always have been this large and only the share of writes
 	// rose. Require larger values in that case.
-	if w.baselineLoad.writes < minSampleOps/2 && size < largeValueBytes/2 {
-		return nil
+	if w.baselineLoad.writes < minSampleOps/2 && now.mean() < largeValueBytes/2 {
+		return sizeSum{}, 0
 	}
-	s := w.newSuspect(run.CulpritLargeValues, confidenceLikely, w.latencyShareOfLoad(), fmt.Sprintf(
-		"the size of a write rose from %s to %s (%s/s)", formatBytes(before), formatBytes(size),
-		formatBytes(received/onset.Seconds())))
-	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
+	return now, m.counterIncrease(clientBytesMetric, w.Baseline...) / max(w.baselineLoad.writes, 1)
 }
 
 // detectLargeValues finds values that were large from the start, unless a fixed link delay explains the latency.
@@ -247,7 +274,7 @@ func (w *windowAnalysis) detectLargeValues() *run.Suspect {
 	size := float64(w.events().valueSize)
 	// Estimate the value size for an external load tool, which does not report it.
 	if size == 0 && w.load.writes >= minSampleOps {
-		size = w.metrics().counterIncrease(clientBytesMetric, w.Span) / w.load.writes
+		size = w.estimatedWriteBytes(w.Span) / w.load.writes
 	}
 	if size < largeValueBytes {
 		return nil

@@ -1,8 +1,10 @@
 package causes
 
 import (
+	"bytes"
 	"slices"
 	"testing"
+	"testing/fstest"
 
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -101,6 +103,10 @@ func TestSteadyBacklogIsOverloadUnlessASlowResourceExplainsIt(t *testing.T) {
 			q.Suspects = []run.Suspect{{Culprit: culprit, Share: new(0.0), Signals: []run.Signal{{Unit: unit, Now: v}}}}
 		}
 	}
+	slowDisk := func(q *windowAnalysis) {
+		signal(run.CulpritDisk, "ns", 10e6)(q)
+		q.Suspects[0].Share = new(0.5)
+	}
 	slowService := func(q *windowAnalysis) { q.load.service[0].Record(second) }
 	const possible = "overload n1 possible"
 	checkDetections(t, detect, []detectionCase{
@@ -118,6 +124,8 @@ func TestSteadyBacklogIsOverloadUnlessASlowResourceExplainsIt(t *testing.T) {
 		{"a disk with a fifth of the service time", newBacklogWindow(signal(run.CulpritDisk, "ns", 2e6)), "", ""},
 		{"a link under 10 ms", newBacklogWindow(slowService, signal(run.CulpritNetwork, "ns", 9.9e6)), possible, ""},
 		{"a link of 10 ms", newBacklogWindow(slowService, signal(run.CulpritNetwork, "ns", 10e6)), "", ""},
+		{"busy nodes and a slow disk", newBacklogWindow(busy, slowDisk), "overload n1 likely", ""},
+		{"busy nodes and a measured wait for a slow disk", newBacklogWindow(busy, slowDisk, withTracedRequests), "", ""},
 		{"a lossy link", newBacklogWindow(signal(run.CulpritNetwork, "share", 0.1)), "", ""},
 		{"a short wait for a CPU", newBacklogWindow(signal(run.CulpritCPU, "ns", 1e6)), "", ""},
 	})
@@ -306,29 +314,29 @@ func TestGrowthOfValueSizeIsDetected(t *testing.T) {
 	detect := (*windowAnalysis).detectValueGrowth
 	least := valueGrowth{writesBefore: 5, writes: 5, sizeBefore: 2048, size: 8192}
 	checkSuspects(t, "the least growth", detect(least.analyze()), &run.Suspect{
-		Culprit: run.CulpritLargeValues, Node: "n1", Confidence: confidenceLikely, Onset: 4e9, End: 6e9,
+		Culprit: run.CulpritLargeValues, Node: "n1", Confidence: confidencePossible, Onset: 4e9, End: 6e9,
 		Share:    new(1.0),
-		Evidence: []string{"the size of a write rose from 2KiB to 8KiB (40KiB/s)"},
+		Evidence: []string{"the estimated size of a write rose from 2KiB to 8KiB (40KiB/s)"},
 		Signals: []run.Signal{{
 			Name: "bytes per write", Node: "n1", Before: 2048, Now: 8192, Unit: "bytes",
 			Why: "received from clients, then replicated and synced",
 		}},
 	})
 	lessWritten := func(q *windowAnalysis) { q.metrics().counters[writtenBytesMetric][0].totals[2]-- }
-	const likely = "large_values n1 likely"
+	const possible = "large_values n1 possible"
 	checkDetections(t, detect, []detectionCase{
 		{"under 8 KiB", valueGrowth{5, 5, 100, 8191, 0}.analyze(), "", ""},
 		{"under four times", valueGrowth{5, 5, 2049, 8192, 0}.analyze(), "", ""},
 		{"four writes", valueGrowth{5, 4, 2048, 8192, 0}.analyze(), "", ""},
 		{
-			"retries", valueGrowth{5, 5, 1023, 8192, 5}.analyze(), likely,
-			"the size of a write rose from 1023B to 8KiB (80KiB/s)",
+			"retries", valueGrowth{5, 5, 1023, 8192, 5}.analyze(), possible,
+			"the estimated size of a write rose from 1023B to 8KiB (80KiB/s)",
 		},
-		{"few writes before, and 32 KiB", valueGrowth{4, 5, 100, 32 << 10, 0}.analyze(), likely, ""},
+		{"few writes before, and 32 KiB", valueGrowth{4, 5, 100, 32 << 10, 0}.analyze(), possible, ""},
 		{"few writes before, and under 32 KiB", valueGrowth{4, 5, 100, 32<<10 - 1, 0}.analyze(), "", ""},
 		{
-			"one write before", valueGrowth{1, 5, 1024, 1 << 20, 0}.analyze(), likely,
-			"the size of a write rose from 1KiB to 1MiB (5MiB/s)",
+			"one write before", valueGrowth{1, 5, 1024, 1 << 20, 0}.analyze(), possible,
+			"the estimated size of a write rose from 1KiB to 1MiB (5MiB/s)",
 		},
 		{
 			"a short window", least.analyze(func(q *windowAnalysis) {
@@ -336,12 +344,57 @@ func TestGrowthOfValueSizeIsDetected(t *testing.T) {
 				q.metrics().counters[clientBytesMetric][0].times[2] = q.End
 				q.metrics().counters[writtenBytesMetric][0].times[2] = q.End
 			}),
-			likely, "the size of a write rose from 2KiB to 8KiB (44.4KiB/s)",
+			possible, "the estimated size of a write rose from 2KiB to 8KiB (44.4KiB/s)",
 		},
 		{"under half is written", least.analyze(lessWritten), "", ""},
+		{"the bytes came over loopback", least.analyze(withInterfaceBytes(20<<10 - 1)), "", ""},
+		{"half of the bytes came over the network", least.analyze(withInterfaceBytes(20 << 10)), possible, ""},
+		{"a guessed suspect", least.analyze(withSuspect(run.CulpritThrottling, 0.6)), possible, ""},
+		{"a measured suspect", least.analyze(withSuspect(run.CulpritThrottling, 0.6), withTracedRequests), "", ""},
 		{"no baseline", least.analyze(withoutBaseline), "", ""},
 	})
 	checkPrecedence(t, detect, least.analyze(), overridingCauses{0.3: {outageCauses}})
+}
+
+func withTracedRequests(q *windowAnalysis) { q.Method = run.MethodRequestTracing }
+
+// withInterfaceBytes sets the bytes that the node's interface received in the first second of the window.
+func withInterfaceBytes(n float64) windowChange {
+	return func(q *windowAnalysis) {
+		q.metrics().counters[interfaceBytesMetric] = []*counter{linearCounter(0, 0, n, n)}
+	}
+}
+
+// The byte counters of this window suggest that values grew from 256 B to 512 KiB.
+func TestRecordedValueSizesOverruleByteCounters(t *testing.T) {
+	withValues := func(value string, changes ...windowChange) *windowAnalysis {
+		q := valueGrowth{writesBefore: 5, writes: 5, sizeBefore: 256, size: 512 << 10}.analyze(changes...)
+		var file bytes.Buffer
+		for op := range q.table.All() {
+			op := *op
+			op.ID = int64(file.Len() + 1)
+			op.Key = "k"
+			op.Value = new("v1")
+			if slowWindow.Contains(op.Due) {
+				op.Value = &value
+			}
+			if op.Kind == history.Put {
+				file.Write(append(history.AppendJSON(nil, &op), '\n'))
+			}
+		}
+		sizes := readValueSizes(fstest.MapFS{run.HistoryFile: {Data: file.Bytes()}}, 256)
+		q.valueSizes = func() valueSizes { return sizes }
+		return q
+	}
+	const likely = "large_values n1 likely"
+	checkDetections(t, (*windowAnalysis).detectValueGrowth, []detectionCase{
+		{"the values kept their size", withValues("v2"), "", ""},
+		{"the values grew", withValues("v2s65536"), likely, "the size of a write rose from 256B to 64KiB (320KiB/s)"},
+		{
+			"recorded sizes replace a measured suspect",
+			withValues("v2s65536", withSuspect(run.CulpritDisk, 0.9), withTracedRequests), likely, "",
+		},
+	})
 }
 
 // Values of 64 KiB count as the cause, unless a link delay or a resource that slowed down explains the latency.
@@ -369,6 +422,7 @@ func TestWritesOfLargeValuesAreBlamedForHighLatency(t *testing.T) {
 		{"smaller values", values(64<<10-1, 10, 0), "", ""},
 		{"a longer link delay", values(64<<10, 10, 1.01e6), "", ""},
 		{"estimated from ten writes", values(0, 10, 0), possible, "values had 128KiB each, 640KiB/s in all"},
+		{"an estimate and a measured suspect", values(0, 10, 0, withSuspect(run.CulpritDisk, 0.5), withTracedRequests), "", ""},
 		{"too few writes to estimate", values(0, 9, 0), "", ""},
 		{"a baseline and no slow resource", values(64<<10, 10, 0, baseline), possible, ""},
 		{"a disk became slow", values(64<<10, 10, 0, baseline, withSuspect(run.CulpritDisk, 0.1)), "", ""},

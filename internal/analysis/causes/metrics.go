@@ -11,10 +11,11 @@ import (
 
 // Names of the counters that the detectors read, in the form source.name.
 const (
-	clientBytesMetric  = run.TCPSource + ".client_received_bytes"
-	writtenBytesMetric = run.IOSource + "." + run.IOWriteChars
-	nodeCPUMetric      = run.CgroupSource + "." + run.CgroupCPU
-	hostCPUMetric      = run.HostSource + "." + run.HostTotalTime
+	clientBytesMetric    = run.TCPSource + ".client_received_bytes"
+	interfaceBytesMetric = run.TCPSource + "." + run.TCPInterfaceReceived
+	writtenBytesMetric   = run.IOSource + "." + run.IOWriteChars
+	nodeCPUMetric        = run.CgroupSource + "." + run.CgroupCPU
+	hostCPUMetric        = run.HostSource + "." + run.HostTotalTime
 )
 
 // nodeMetrics holds the telemetry that the detectors need.
@@ -33,7 +34,8 @@ func readMetrics(fsys fs.FS) *nodeMetrics {
 			m.minLinkDelays = append(m.minLinkDelays, lowest)
 			return func(_ int64, v float64) { *lowest = min(*lowest, v) }
 		case s.Node == "client":
-		case name == clientBytesMetric, name == writtenBytesMetric, name == nodeCPUMetric, name == hostCPUMetric:
+		case name == clientBytesMetric, name == interfaceBytesMetric, name == writtenBytesMetric,
+			name == nodeCPUMetric, name == hostCPUMetric:
 			c := &counter{}
 			m.counters[name] = append(m.counters[name], c)
 			return c.add

@@ -54,6 +54,7 @@ func newEvidenceOf(groups ...[]history.Op) *Evidence {
 		table:            history.NewTable(ops),
 		events:           func() *runEvents { return events },
 		metrics:          func() *nodeMetrics { return metrics },
+		valueSizes:       func() valueSizes { return nil },
 		loggedActivities: func() []storeActivity { return nil },
 		stackActivities:  func() []storeActivity { return nil },
 	}

@@ -71,7 +71,7 @@ func (o *Observations) explainFinding(f *finding) run.SlowTime {
 // withStoreCauses asks package causes whether the load or the store's own work explains the suspected causes. It
 // returns the suspects, with the explained ones replaced.
 func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
-	w := causes.Window{Span: f.Span, Leader: f.now.leader, Suspects: suspects}
+	w := causes.Window{Span: f.Span, Leader: f.now.leader, Suspects: suspects, Method: f.method()}
 	if waits, _, total := f.divideAddedLatency(); !f.usesTracedRequests() && len(waits) > 0 &&
 		waits[0].ns >= minShare*total {
 		all := 0.0
@@ -86,7 +86,7 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 	out := []run.Suspect{}
 	for _, s := range o.causes.Explain(w) {
 		if n := f.now.nodes[s.Node]; n != nil {
-			s.Role = o.roleOfSuspect(s, n.role)
+			s.Role = n.role
 		}
 		out = append(out, s.WithRemedy())
 	}

@@ -47,7 +47,8 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []run.Span)
 	f := &finding{slowdownCandidate: g, baselines: baselines, impactFactor: 1, functionEvidence: map[cause]run.Signal{}}
 	f.statements = o.measureStatements(g.Span, baselines)
 	f.outerThrottledShare, _ = o.nodes[hostNode]["host.outer_throttled_ns"].rate(g.Start, g.End)
-	leader := o.leaderIn(run.Span{Start: g.Start - 3*scanWindow, End: g.Start - scanWindow})
+	beforeOnset := run.Span{Start: g.Start - 3*scanWindow, End: g.Start - scanWindow}
+	leader := o.leaderIn(beforeOnset)
 	f.targetIsInstrumented = !o.blackbox && o.nodes[leader]["runtime.lock_apply_wait_ns"] != nil
 	base := o.fasterBaseline(baselines, g.Span)
 	f.offeredRate[0], f.servedRate[0] = o.offeredAndServedRates(g.Span)
@@ -60,6 +61,7 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []run.Span)
 	f.baselineSpan = base
 	class := o.mostSlowedRequestClass(g.Span, base)
 	f.now = o.breakdownPerSecond(g.Span, class, leader, average)
+	f.now.keepLeaderRoles(o, beforeOnset)
 	f.before = o.breakdownPerSecond(base, class, cmp.Or(o.leaderIn(base), leader), median).withLeader(leader)
 	f.offeredRate[1], f.servedRate[1] = o.offeredAndServedRates(base)
 	o.addRequestAnalysis(f)

@@ -134,6 +134,14 @@ func (p *period) wasDown(node string) bool {
 	})
 }
 
+// anyProcessExited reports whether a node, or a server process on a node, was down during or close to the period. That
+// ends connections as a network fault does.
+func (p *period) anyProcessExited() bool {
+	return slices.ContainsFunc(p.observed.storeNodes(), func(node string) bool {
+		return p.wasDown(node) || p.observed.nodes[node][exitedServersMetric].positiveSpans(p.Widen(2*scanWindow)) != nil
+	})
+}
+
 // isPeer reports whether the end of a link is on the store's side, and not the client or the downstream cache.
 func isPeer(end string) bool { return end != clientEnd && end != cacheNode }
 
@@ -293,7 +301,7 @@ func readRetransmissions(w nodePeriod) measurement {
 func readReconnects(w nodePeriod) measurement {
 	opened := w.readRate("tcp.peer_opened")
 	conns, _ := w.series("tcp.peer_conns").mean(w.Start, w.End)
-	if !opened.known || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
+	if !opened.known || w.anyProcessExited() {
 		return measurement{}
 	}
 	stalled := opened.threadTime / max(conns, 1) * float64(sampleInterval)
@@ -307,7 +315,7 @@ func readReconnects(w nodePeriod) measurement {
 // they reconnect, so the count of new connections would miss such a period.
 func readDisconnected(w nodePeriod) measurement {
 	conns := w.series("tcp.peer_conns").valuesIn(w.Start, w.End)
-	if len(conns) == 0 || len(w.observed.storeNodes()) == 1 || slices.ContainsFunc(w.observed.storeNodes(), w.wasDown) {
+	if len(conns) == 0 || len(w.observed.storeNodes()) == 1 || w.anyProcessExited() {
 		return measurement{}
 	}
 	share := 1 - fractionPositive(conns)

@@ -36,6 +36,10 @@ var stateMeters = []stateMeter{
 		read: func(w nodePeriod) measurement { return w.readRecordedStalls(run.NodeDown) },
 	},
 	{
+		state: run.Exited, name: "server process down", unit: "share", explanation: serverExitExplanation,
+		mayMissState: true, read: readExitedServers,
+	},
+	{
 		state: run.NotRunning, name: "stopped or frozen", unit: "share",
 		explanation: "its processes were stopped externally",
 		read:        readStopped,
@@ -153,9 +157,8 @@ var stateMeters = []stateMeter{
 	},
 	{
 		state: run.OnLink, name: "time without a connection to any peer", unit: "share",
-		explanation: "its connections ended while all processes ran", needsBaseline: true, mayBeSideEffect: true,
-		mayMissState: true,
-		read:         readDisconnected,
+		explanation: "its connections to all peers ended", needsBaseline: true, mayBeSideEffect: true,
+		mayMissState: true, read: readDisconnected,
 	},
 	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
@@ -171,6 +174,18 @@ var stateMeters = []stateMeter{
 		state: run.OnCPU, name: "CPU time per request", unit: "ns", explanation: "the process computed for that long",
 		read: readOtherCPU,
 	},
+}
+
+// exitedServersMetric counts the server processes that have exited on a node that still has other processes.
+const exitedServersMetric = run.IOSource + "." + run.IOExitedServers
+
+const serverExitExplanation = "a server process exited, while its supervisor or another process kept running"
+
+// readExitedServers measures the time in which a server process was missing on a node that was not down as a whole.
+func readExitedServers(w nodePeriod) measurement {
+	exited := w.series(exitedServersMetric)
+	around := w.Widen(maxSampleGap) // an outage that reaches beyond the period delays requests for longer
+	return w.measureStalls(exited.positiveSpans(around), exited != nil)
 }
 
 func readStopped(w nodePeriod) measurement {

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"testing"
 
 	"brownout/internal/run"
@@ -110,4 +111,42 @@ func TestFrozenNodeCountsAsStoppedForDurationOfTheFreeze(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"sched.stopped": 1})
 	w.observed.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
 	assertEqual(t, "reading", readStopped(w), timeShareMeasurement(0.5, 125e6))
+}
+
+// In each run, n1 has no connection to a peer from 8 s to 12 s.
+func TestServerThatExitsUnderSupervisorIsBlamedInsteadOfNetwork(t *testing.T) {
+	outage := secs(8, 12)
+	gauge := func(usual, inOutage float64) *series {
+		s := &series{}
+		for at := int64(0); at <= 20e9; at += scanStep {
+			s.add(at, map[bool]float64{false: usual, true: inOutage}[outage.Contains(at)])
+		}
+		return s
+	}
+	slow := scriptedRun{delays: []scriptedDelay{{outage, 200e6}}}
+	refused := scriptedRun{failureSpan: outage, failure: "connection refused"}
+	for _, tt := range []struct {
+		name   string
+		script scriptedRun
+		exited string
+		want   string
+	}{
+		{"no server exited", slow, "", "named network@n1 leader"},
+		{"a follower that commits wait for", slow, "n2", "named down@n2 follower"},
+		{"a follower that commits do not wait for", scriptedRun{}, "n2", "hidden down@n2 follower"},
+		{"a leader whose clients are refused", refused, "n1", "named down@n1 leader"},
+	} {
+		o := tt.script.observations()
+		o.stalls = map[string][]run.StallData{}
+		o.nodes["n1"]["tcp.peer_conns"] = gauge(1, 0)
+		for _, node := range scriptedNodes {
+			o.nodes[node][exitedServersMetric] = gauge(0, float64(btoi(node == tt.exited)))
+		}
+		d := o.Diagnose(Options{})
+		assertEqual(t, tt.name, formatDiagnosis(d), tt.want)
+		for _, s := range d.Slow {
+			isRuledOut := slices.ContainsFunc(s.RuledOut, func(r run.RuledOut) bool { return r.Culprit == run.CulpritDown })
+			assertEqual(t, tt.name+": down is ruled out", isRuledOut, tt.exited == "")
+		}
+	}
 }

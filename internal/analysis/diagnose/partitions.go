@@ -35,21 +35,6 @@ func (p probePath) cutDuration(s run.Span, lost float64) (total int64) {
 	return total
 }
 
-// spansWithoutGrowth returns the parts of within in which a counter kept its value from sample to sample.
-func (s *series) spansWithoutGrowth(within run.Span) (out []run.Span) {
-	first, _ := slices.BinarySearch(s.times, within.Start)
-	for i := first + 1; i < len(s.times) && s.times[i] <= within.End; i++ {
-		switch last := len(out) - 1; {
-		case s.values[i] != s.values[i-1]:
-		case last >= 0 && out[last].End == s.times[i-1]:
-			out[last].End = s.times[i]
-		default:
-			out = append(out, run.Span{Start: s.times[i-1], End: s.times[i]})
-		}
-	}
-	return out
-}
-
 // The remedy for a partition, and the command that shows one on a production host.
 const (
 	partitionRemedy  = "end the partition: check the firewall rules, routes and interfaces between the two sides"

@@ -67,6 +67,12 @@ func (u *processUsage) resourceDelays() []resourceDelay {
 	for i := range all {
 		all[i].node = u.Name
 	}
+	if share := min(u.values[exitedServersMetric], 1); share > 0 && u.Exited == 0 {
+		w := resourceDelay{rootCause: run.CulpritDown, node: u.Name, exceedsLimit: true}
+		w.delayNS = share * min(share*u.observedNS, maxSampleGap) / 2
+		w.addEvidence("server process down for %s of the time; %s", formatPercent(share), serverExitExplanation)
+		all = append(all, w)
+	}
 	if u.Exited > 0 { // an exit adds no delay, so it ranks after the resources that delayed the process while it ran
 		w := resourceDelay{rootCause: run.CulpritDown, node: u.Name, exceedsLimit: true}
 		w.addEvidence("the last process exited after %s", quantity.Time(u.Exited))

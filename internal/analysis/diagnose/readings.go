@@ -81,13 +81,22 @@ const sampleInterval = int64(100e6)
 
 // readRecordedStalls reads the stalls of the given kinds that the supervisor timed.
 func (p nodePeriod) readRecordedStalls(how ...run.StallKind) measurement {
-	r := measurement{known: p.observed.stalls != nil}
+	var stalls []run.Span
 	for _, d := range p.observed.stalls[p.node] {
 		if slices.Contains(how, d.Kind) {
-			ns := float64(p.Overlap(d.Span))
-			r.threadTime += ns / float64(p.Length())
-			r.wait += ns / float64(p.Length()) * min(float64(d.End-d.Start), maxSampleGap) / 2
+			stalls = append(stalls, d.Span)
 		}
+	}
+	return p.measureStalls(stalls, p.observed.stalls != nil)
+}
+
+// measureStalls returns the measurement for a node that serves no requests during the given spans.
+func (p nodePeriod) measureStalls(stalls []run.Span, known bool) measurement {
+	r := measurement{known: known}
+	for _, s := range stalls {
+		share := float64(p.Overlap(s)) / float64(p.Length())
+		r.threadTime += share
+		r.wait += share * min(float64(s.Length()), maxSampleGap) / 2
 	}
 	r.threadTime = min(r.threadTime, 1)
 	r.value = r.threadTime

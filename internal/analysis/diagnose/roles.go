@@ -21,7 +21,8 @@ func (o *Observations) role(node string, s run.Span) string {
 		return group
 	}
 	if r := o.nodes[node]["runtime.raft_role"].valuesIn(s.Start, s.End); len(r) > 0 && !o.blackbox {
-		if stats.UpperQuantile(r, 0.5) == 2 {
+		// The metric describes only the first shard.
+		if stats.UpperQuantile(r, 0.5) == 2 || o.isOneOfSeveralLeaders(node, s) {
 			return roleLeader
 		}
 		return roleFollower
@@ -35,14 +36,15 @@ func (o *Observations) role(node string, s run.Span) string {
 	return roleFollower
 }
 
-// roleOfSuspect returns the role to report for a suspect whose node had the given role during the slowdown. A node that
-// led a shard just before the cause began is a leader, even if the cause then made that shard fail over.
-func (o *Observations) roleOfSuspect(s run.Suspect, role string) string {
-	justBefore := run.Span{Start: s.Onset - 2*scanWindow, End: s.Onset}
-	if role == roleFollower && o.isOneOfSeveralLeaders(s.Node, justBefore) {
-		return roleLeader
+// keepLeaderRoles marks as a leader each node that was one just before a slowdown began. A node that loses its shard in
+// the slowdown is reported with the role in which it failed.
+func (a *timeBreakdown) keepLeaderRoles(o *Observations, beforeOnset run.Span) {
+	for name, n := range a.nodes {
+		if n.role == roleFollower && o.role(name, beforeOnset) == roleLeader {
+			n.role = roleLeader
+			n.requestShare = 1
+		}
 	}
-	return role
 }
 
 // isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or

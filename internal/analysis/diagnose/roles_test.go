@@ -84,15 +84,19 @@ func TestLeadersOfMultiLeaderClusterAreRecognizedFromEventLog(t *testing.T) {
 	}
 }
 
+// The role metric describes shard 0, which n2 leads throughout.
 func TestKilledShardLeaderIsReportedAsLeaderAfterTheFailover(t *testing.T) {
 	shard := run.Pack(run.LeaderData{Shard: new(1)})
-	o := &Observations{leaderEvents: []run.Event{
-		{Type: run.LeaderChanged, Node: "n1", Data: shard}, {T: 5.5e9, Type: run.LeaderChanged, Node: "n2", Data: shard},
-	}}
-	role := func(node string, onset int64) string {
-		return o.roleOfSuspect(run.Suspect{Node: node, Onset: onset}, roleFollower)
+	o := scriptedRun{}.observations()
+	o.nodes["n1"]["runtime.raft_role"] = seriesEvery(scanStep, make([]float64, 80)...)
+	o.leaderEvents = []run.Event{
+		{Type: run.LeaderChanged, Node: "n1", Data: shard}, {Type: run.LeaderChanged, Node: "n2"},
+		{T: 5.5e9, Type: run.LeaderChanged, Node: "n2", Data: shard},
 	}
-	assertEqual(t, "the killed leader", role("n1", 5e9), roleLeader)
-	assertEqual(t, "the same node later", role("n1", 9e9), roleFollower)
-	assertEqual(t, "another node", role("n3", 5e9), roleFollower)
+	role := func(node string, s run.Span) string {
+		return o.analyzePeriod(&slowdownCandidate{Span: s}, []run.Span{secs(0, 4)}).now.nodes[node].role
+	}
+	assertEqual(t, "the killed leader", role("n1", secs(5, 8)), roleLeader)
+	assertEqual(t, "the same node later", role("n1", secs(9, 12)), roleFollower)
+	assertEqual(t, "another node", role("n3", secs(5, 8)), roleFollower)
 }

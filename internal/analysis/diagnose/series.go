@@ -3,6 +3,7 @@ package diagnose
 import (
 	"sort"
 
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
@@ -127,6 +128,41 @@ func (s *series) valuesIn(from, to int64) []float64 {
 	i := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= from })
 	j := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= to })
 	return s.values[i:max(i, j)]
+}
+
+// positiveSpans returns the spans within the given one in which a gauge was above 0. Each sample is taken to describe
+// the time since the previous sample.
+func (s *series) positiveSpans(within run.Span) (out []run.Span) {
+	if s == nil {
+		return nil
+	}
+	first := sort.Search(len(s.times), func(i int) bool { return s.times[i] > within.Start })
+	for i := max(first, 1); i < len(s.times) && s.times[i-1] < within.End; i++ {
+		if s.values[i] > 0 {
+			out = appendOrExtend(out, run.Span{Start: s.times[i-1], End: s.times[i]})
+		}
+	}
+	return out
+}
+
+// spansWithoutGrowth returns the spans within the given one in which a counter kept its value from sample to sample.
+func (s *series) spansWithoutGrowth(within run.Span) (out []run.Span) {
+	first := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= within.Start })
+	for i := first + 1; i < len(s.times) && s.times[i] <= within.End; i++ {
+		if s.values[i] == s.values[i-1] {
+			out = appendOrExtend(out, run.Span{Start: s.times[i-1], End: s.times[i]})
+		}
+	}
+	return out
+}
+
+// appendOrExtend appends s to spans, or extends the last span if s begins where that one ends.
+func appendOrExtend(spans []run.Span, s run.Span) []run.Span {
+	if last := len(spans) - 1; last >= 0 && spans[last].End == s.Start {
+		spans[last].End = s.End
+		return spans
+	}
+	return append(spans, s)
 }
 
 func (s *series) mean(from, to int64) (float64, bool) {

@@ -252,6 +252,14 @@ func (p *Pidfd) HasExited() bool {
 	return ended
 }
 
+// WasKilled reports whether a signal ended the process. It returns false until the parent has reaped the process, and
+// always before Linux 6.15.
+func (p *Pidfd) WasKilled() bool {
+	info := unix.PidfdInfo{Mask: unix.PIDFD_INFO_EXIT}
+	err := p.withFD(func(fd int) error { return unix.IoctlPidfdInfo(fd, &info) })
+	return err == nil && info.Mask&unix.PIDFD_INFO_EXIT != 0 && unix.WaitStatus(info.Exit_code).Signaled()
+}
+
 // Wait returns when the process has exited, or with ctx's error. It does not reap the process, so the parent must still
 // wait for it. Calls must not be concurrent.
 func (p *Pidfd) Wait(ctx context.Context) error {
