@@ -22,6 +22,7 @@ type period struct {
 
 	links                          map[linkEnds]linkStats
 	hostBusyCPUs, otherProcessCPUs float64 // CPUs in use on the whole host, and by processes other than the nodes
+	host hostUsage
 }
 
 // A timeBreakdown shows where requests spent their time in one period. It holds the result of every [stateMeter] on
@@ -83,6 +84,7 @@ func (o *Observations) measureBreakdown(s run.Span, class int, leader string) *t
 			all += traffic[name]
 		}
 	}
+	a.host = a.readHostUsage()
 	for _, name := range a.nodeNames {
 		w := nodePeriod{&a.period, name}
 		n := &nodeBreakdown{role: o.role(name, s), measurements: make([]measurement, len(stateMeters))}

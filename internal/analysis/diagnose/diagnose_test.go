@@ -252,12 +252,12 @@ func TestFaultOnAllNodesIsBlamedOnHostOnlyIfHostIsSlow(t *testing.T) {
 		want, text string
 	}{
 		{"all links are slow", syntheticRun{faultGauges: links, writeDelay: 16e6}, 3e5, "named network@n1 leader", ""},
-		{"all disks and the host's disk are slightly slow", syntheticRun{faultRates: mild, writeDelay: 4e6, readDelay: 2e6}, 15e5, "named disk@n1 leader", "shared by all"},
+		{"all disks and the host's disk are slightly slow", syntheticRun{faultRates: mild, writeDelay: 4e6, readDelay: 2e6}, 15e5, "named disk@n1 leader", "disk on the host"},
 		{"all disks are slow but the host's disk is not", syntheticRun{faultRates: disks, writeDelay: 20e6}, 3e5, "named disk@n1 leader", "(leader): fsync"},
 		{
 			"all disks and the host's disk are slow",
 			syntheticRun{faultRates: disks, writeDelay: 20e6},
-			14e6, "named disk@n1 leader", "shared by all nodes",
+			14e6, "named disk@n1 leader", "disk on the host",
 		},
 	} {
 		o, probe := tt.world.observations(), &series{}

@@ -90,7 +90,7 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 		}
 		out = append(out, s.WithRemedy())
 	}
-	return f.now.describePartitions(out)
+	return f.attributeToHost(f.now.describePartitions(out))
 }
 
 // buildSuspect returns the suspected cause to report for the wait w, which explains a part of total ns of latency. base
@@ -226,6 +226,9 @@ func firstEvidence(s run.Suspect) string {
 
 // describeSuspect formats a suspect, as in "disk on n1 (leader)".
 func describeSuspect(s run.Suspect) string {
+	if s.Shared {
+		return s.Culprit + " on the host"
+	}
 	text := s.Culprit
 	if s.Node != "" {
 		text += " on " + s.Node
@@ -234,8 +237,6 @@ func describeSuspect(s run.Suspect) string {
 		text += " (" + s.Role + ")"
 	}
 	switch {
-	case s.Shared:
-		text += ", shared by all nodes"
 	case s.Peer != "" && s.Culprit == run.CulpritDownstream:
 		text += ", calling " + s.Peer
 	case s.Peer != "":

@@ -297,12 +297,19 @@ func readRetransmissions(w nodePeriod) measurement {
 	return r
 }
 
+// reconnectLookback is how far before a period a node's usual connections are looked for, in ns.
+const reconnectLookback = int64(10e9)
+
 // readReconnects measures how often a node reopened its connections to peers. Each reconnect counts as a short stall.
 func readReconnects(w nodePeriod) measurement {
 	opened := w.readRate("tcp.peer_opened")
 	conns, _ := w.series("tcp.peer_conns").mean(w.Start, w.End)
 	if !opened.known || w.anyProcessExited() {
 		return measurement{}
+	}
+	if earlier := w.series("tcp.peer_conns").valuesIn(w.Start-reconnectLookback, w.Start); len(earlier) > 0 &&
+		fractionPositive(earlier) < 0.5 {
+		return measurement{known: true, sampled: true} // the node had no connection to lose, so these are new calls
 	}
 	stalled := opened.threadTime / max(conns, 1) * float64(sampleInterval)
 	return measurement{

@@ -318,3 +318,14 @@ func TestNonStoreNetworkTrafficIsBlamedOnNodeCarryingTheMost(t *testing.T) {
 		assertEqual(t, tt.name, readOtherTraffic(nodePeriod{p, "n1"}), tt.want)
 	}
 }
+
+func TestNewConnectionsCountAsResetsOnlyIfNodeHadConnectionsBefore(t *testing.T) {
+	for connections, want := range map[float64]bool{0: false, 2: true} {
+		metrics := nodeMetrics{
+			"tcp.peer_opened": constantRateCounter(5),
+			"tcp.peer_conns":  seriesEvery(1e9, connections, connections, connections, connections, 2, 2),
+		}
+		p := &period{observed: &Observations{nodes: map[string]nodeMetrics{"n1": metrics}}, Span: secs(4, 6)}
+		assertEqual(t, "reconnects delay requests", readReconnects(nodePeriod{p, "n1"}).wait > 0, want)
+	}
+}

@@ -54,8 +54,8 @@ func (p *period) describePartitions(suspects []run.Suspect) []run.Suspect {
 		if described < 0 {
 			described = len(out)
 			out = append(out, p.withPartitionEvidence(s))
-		} else if first := &out[described]; first.Share != nil && s.Share != nil {
-			first.Share = new(min(*first.Share+*s.Share, 1))
+		} else {
+			out[described].Share = addShares(out[described].Share, s.Share)
 		}
 	}
 	return out

@@ -61,7 +61,8 @@ var usedMetrics = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some
 	tcp.client_lost tcp.client_received_bytes tcp.client_retrans tcp.client_segments tcp.client_sent_bytes
 	tcp.interface_received_bytes tcp.interface_sent_bytes
 	tcp.peer_conns tcp.peer_lost tcp.peer_opened tcp.peer_received_bytes tcp.peer_sent_bytes
-	host.cpus host.outer_throttled_ns host.steal_ns io.exited_servers threads.in_fault threads.in_file threads.in_fsync`)
+	host.cpus host.outer_throttled_ns host.steal_ns io.exited_servers io.wchar_bytes
+	threads.in_fault threads.in_file threads.in_fsync`)
 
 // seriesOf returns the series for a metric, and creates it if needed. It returns nil for a metric that is unused, or
 // that comes from brownout itself and so would not be available to an operator.

@@ -90,7 +90,8 @@ func TestKilledShardLeaderIsReportedAsLeaderAfterTheFailover(t *testing.T) {
 	o := scriptedRun{}.observations()
 	o.nodes["n1"]["runtime.raft_role"] = seriesEvery(scanStep, make([]float64, 80)...)
 	o.leaderEvents = []run.Event{
-		{Type: run.LeaderChanged, Node: "n1", Data: shard}, {Type: run.LeaderChanged, Node: "n2"},
+		{Type: run.LeaderChanged, Node: "n1", Data: shard},
+		{Type: run.LeaderChanged, Node: "n2"},
 		{T: 5.5e9, Type: run.LeaderChanged, Node: "n2", Data: shard},
 	}
 	role := func(node string, s run.Span) string {

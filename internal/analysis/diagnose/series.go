@@ -117,7 +117,10 @@ func (s *series) rate(from, to int64) (float64, bool) {
 	}
 	from, to = max(from, s.times[0]), min(to, s.times[len(s.times)-1])
 	g, ok := s.growth(from, to)
-	return g / float64(max(to-from, 1)), ok
+	if !ok {
+		return 0, false
+	}
+	return g / float64(to-from), true
 }
 
 // valuesIn returns the samples of a gauge in [from, to).
