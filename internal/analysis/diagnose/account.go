@@ -22,7 +22,7 @@ type period struct {
 
 	links                          map[linkEnds]linkStats
 	hostBusyCPUs, otherProcessCPUs float64 // CPUs in use on the whole host, and by processes other than the nodes
-	host hostUsage
+	host                           hostUsage
 }
 
 // A timeBreakdown shows where requests spent their time in one period. It holds the result of every [stateMeter] on

@@ -84,6 +84,7 @@ func TestPeriodStatisticsCoverRequestLatencyHostLoadAndLinkDelay(t *testing.T) {
 		Span: run.Span{Start: 0, End: 50e6}, leader: "n1", requestClass: 1, latency: 3e6, serviceTime: 3e6,
 		requestRate: 60e-9, classRequestRate: 40e-9, hostBusyCPUs: 2, otherProcessCPUs: 1.25,
 		links: statsByLink{{clientEnd, "n1"}: {baseRTT: 5e4}},
+		host:  hostUsage{nodeCPUs: 0.5, runQueueWait: 0.0625},
 	})
 	assertEqual(t, "mean latency", a.meanLatency, 3e6)
 	assertEqual(t, "mean service time", a.meanServiceTime, 3e6)

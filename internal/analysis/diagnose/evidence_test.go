@@ -192,7 +192,7 @@ func TestDescriptionOfACauseNamesItsNodeAndPeer(t *testing.T) {
 		"overload":                            {Culprit: run.CulpritOverload},
 		"cpu on n1":                           {Culprit: run.CulpritCPU, Node: "n1"},
 		"cpu on proxy":                        {Culprit: run.CulpritCPU, Node: "proxy", Role: "proxy"},
-		"disk on the host":     {Culprit: run.CulpritDisk, Node: "n1", Shared: true},
+		"disk on the host":                    {Culprit: run.CulpritDisk, Node: "n1", Shared: true},
 		"downstream on n1":                    {Culprit: run.CulpritDownstream, Node: "n1"},
 		"downstream on n1, calling db":        {Culprit: run.CulpritDownstream, Node: "n1", Peer: "db"},
 		"network on n1, on its link to proxy": {Culprit: run.CulpritNetwork, Node: "n1", Peer: "proxy"},

@@ -126,7 +126,9 @@ func (f *finding) stealRose() bool {
 }
 
 // stretchGrowth returns the factor by which the host slowed the nodes' work down, compared with the baseline.
-func (f *finding) stretchGrowth() float64 { return f.now.host.cpuStretch() / f.before.host.cpuStretch() }
+func (f *finding) stretchGrowth() float64 {
+	return f.now.host.cpuStretch() / f.before.host.cpuStretch()
+}
 
 // hostShare returns the added wait for a CPU per request, as a fraction of the added service time. It can exceed 1,
 // because it includes threads that no request waits for.

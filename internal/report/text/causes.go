@@ -16,7 +16,7 @@ func DescribeSuspect(s run.Suspect) string {
 	}
 	switch {
 	case s.Shared:
-		text += ", shared by all nodes"
+		return s.Culprit + " on the host"
 	case s.Culprit == run.CulpritDownstream:
 		text += withLabel(", calling ", s.Peer)
 	default:
