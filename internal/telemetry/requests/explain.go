@@ -77,6 +77,7 @@ func (q *stateQuery) findState(r *request) {
 		if r.inAcceptQueue {
 			q.Why = run.WhyAccept
 		}
+		q.markBusyEventLoop(r.reader, r.firstRead)
 		q.followWakers(r.reader, r.firstRead)
 		if q.wakingSocket == r.socket { // the reading thread was idle, waiting for this very request
 			q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: q.State, Why: q.Why}}
@@ -104,11 +105,12 @@ func (q *stateQuery) findState(r *request) {
 	case holder != nil:
 		q.explainInProgress(r, holder, own)
 	case following != nil && (next == len(r.workIntervals) || following.start < r.workIntervals[next].Start):
-		q.explainQueued(following.caller, following.start)
+		q.explainQueued(following.caller, following.start, following.start)
 	case next < len(r.workIntervals):
-		q.explainQueued(r.workIntervals[next].thread, r.workIntervals[next].Start)
+		work := &r.workIntervals[next]
+		q.explainQueued(work.thread, work.Start, work.otherWorkEnd)
 	default:
-		q.explainQueued(r.reader, never)
+		q.explainQueued(r.reader, never, never)
 	}
 }
 
@@ -166,12 +168,18 @@ func (q *stateQuery) explainCall(c *call) {
 // explainInProgress sets the query's result for a time in which the thread t was working on r. s is the span of t at
 // that time.
 func (q *stateQuery) explainInProgress(r *request, t *thread, s *span) {
+	if s.onGIL {
+		q.State = run.StateBlocked
+		q.Why = run.WhyThread
+		q.explainGILWait(t.process)
+		return
+	}
 	q.State, q.Why = q.describeSpan(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
 		return
 	}
 	waker := s.waker
-	q.followWakers(waker, t.spanEnd(t.spanIndexAt(q.at)))
+	q.followWakers(waker, s.at)
 	if waker.forkTime < r.firstRead || waker.pid == t.pid || s.cause == wokenByOtherRequest {
 		return
 	}
@@ -186,11 +194,14 @@ func (q *stateQuery) explainInProgress(r *request, t *thread, s *span) {
 }
 
 // explainQueued sets the query's result for a time in which no thread was working on the request. The thread t
-// continues the request at the time resumed.
-func (q *stateQuery) explainQueued(t *thread, resumed int64) {
+// continues the request at the time resumed, and has other work until otherWorkEnd.
+func (q *stateQuery) explainQueued(t *thread, resumed, otherWorkEnd int64) {
 	q.State = run.StateQueued
+	if q.isBefore(otherWorkEnd) {
+		q.markBusyEventLoop(t, resumed)
+	}
 	q.followWakers(t, resumed)
-	if q.WakerState == "" {
+	if q.WakerState == "" && q.Queue != run.QueueGIL {
 		q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: run.StateUnattributed}}
 	}
 }
@@ -208,7 +219,14 @@ func (q *stateQuery) followWakers(t *thread, done int64) {
 		if s.state == threadUnknown {
 			return
 		}
+		if t.name == vmThreadName {
+			q.nameSafepoint(t)
+		}
 		s, done = t.relevantSpan(t.spanIndexAt(q.at), done)
+		if s.onGIL {
+			q.explainGILWait(t.process)
+			return
+		}
 		// the thread only polls, as the Go runtime's sysmon thread does
 		if s.waitKind == tracepoint.InSleep && done-s.from < maxRecheckTime {
 			q.WakerState = ""
@@ -222,17 +240,18 @@ func (q *stateQuery) followWakers(t *thread, done int64) {
 			return
 		}
 		t = s.waker
+		done = s.at
 	}
 }
 
 // relevantSpan returns the span of t that explains why a request waited during span i, and the end of the returned
-// span. The request's wait ends at done. The result is span i itself unless t is an event loop. An event loop wakes up
-// for many requests, and only its last wake-up before done was for this request, so short jobs before that wake-up did
-// not delay the request.
+// span. The request's wait ends at done. The result is span i itself unless t is an event loop, or the span is a sleep
+// that t resumes after a timeout. An event loop wakes up for many requests, and only its last wake-up before done was
+// for this request, so short jobs before that wake-up did not delay the request.
 func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
 	idle := func(s *span) bool {
-		return s.waitKind == tracepoint.InEpoll || (s.waitKind == tracepoint.InFutex && t.sharesRequests)
+		return s.waitKind == tracepoint.InEpoll || (s.waitKind == tracepoint.InFutex && t.mayBeIdle(s))
 	}
 	small := s.state == threadRunnable || (s.state == threadRunning && t.spanEnd(i)-s.from < minMessageGap)
 	switch {
@@ -244,7 +263,51 @@ func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 			i = j
 		}
 	}
-	return &t.spans[i], t.spanEnd(i)
+	i = t.skipIdleTimeouts(i, done)
+	if s = &t.spans[i]; s.at > done && t.spanEnd(i) <= done {
+		// The sleep timed out, and then t ended the request's wait. The recorded waker came later, for something else.
+		s = &span{from: s.from, state: threadAsleep, waitKind: s.waitKind, wakeup: wakeup{cause: wokenByTimer}}
+	}
+	return s, t.spanEnd(i)
+}
+
+// skipIdleTimeouts returns the index of the last sleep of the wait that span i is part of. A helper thread often waits
+// with a timeout, finds nothing to do, and waits again. Such a timeout did not delay a request whose wait t ended at the
+// later time done; what ended the last sleep did. The result is i if that span is not a sleep that timed out.
+func (t *thread) skipIdleTimeouts(i int, done int64) int {
+	const maxTimeouts = 256
+	for range maxTimeouts {
+		s := &t.spans[i]
+		if (s.cause != wokenByTimer && s.cause != wokenWithoutReply) || s.waitKind == tracepoint.InSleep {
+			break
+		}
+		next := t.sleepAfterRecheck(i)
+		if next < 0 || t.spanEnd(next) > done || t.spans[next].waitKind != s.waitKind ||
+			!isSameFutex(t.spans[next].futex, s.futex) {
+			break
+		}
+		i = next
+	}
+	return i
+}
+
+// sleepAfterRecheck returns the index of the next sleep after span i. It returns -1 if there is none, or if t did real
+// work in between: if it wrote to a socket, or ran for longer than a check of a condition takes.
+func (t *thread) sleepAfterRecheck(i int) int {
+	var cpu int64
+	for j := i + 1; j < min(i+16, len(t.spans)); j++ {
+		s := &t.spans[j]
+		if s.state == threadRunning {
+			cpu += t.spanEnd(j) - s.from
+		}
+		switch {
+		case s.state == threadUnknown || s.wroteSocket || cpu > maxRecheckTime:
+			return -1
+		case s.state == threadAsleep && !s.isImposedByRuntime():
+			return j
+		}
+	}
+	return -1
 }
 
 func (s *span) waitsForThread() bool { return s.waker != nil && s.waitKind < tracepoint.InReceive }

@@ -82,6 +82,8 @@ type request struct {
 type workInterval struct {
 	run.Span
 	thread *thread
+	// otherWorkEnd is the time up to which the thread is taken to have done other work before the interval.
+	otherWorkEnd int64
 }
 
 // A call is an exchange that the node began on an outgoing socket, or an attempt to connect.
@@ -225,6 +227,7 @@ func (tracker *Tracker) handleMessage(s *socket, t *thread, e *tracepoint.Event)
 	if e.Kind == tracepoint.Wrote {
 		t.hasWritten = true
 		s.updateUnread(e)
+		t.lastSpan().wroteSocket = true
 		if s.accepted {
 			tracker.writeReply(s, t, e.Flags)
 		} else {

@@ -31,6 +31,7 @@ type intervalSums struct {
 	calls                []run.CallTotals
 	cpuByThreadName      map[string]int64
 	lostRequests         int64
+	gcPauses run.Pauses
 	slowest, mostCPU     topRequest
 }
 
@@ -115,7 +116,7 @@ func (all requestGroups) condense() []run.RequestTotals {
 		for rank, p := range g.Parts {
 			switch {
 			case p.NS < g.NS/100 && p.State != run.StatePeer:
-				p = run.RequestPart{RequestWait: run.RequestWait{State: p.State}, NS: p.NS}
+				p = withoutDetails(p)
 			case rank >= maxParts:
 				p.WakerName = ""
 				p.PID = 0
@@ -127,6 +128,12 @@ func (all requestGroups) condense() []run.RequestTotals {
 		all[i].Parts = parts
 	}
 	return all
+}
+
+// withoutDetails returns p with only its state and its queue. The queue stays because the time in one queue can be
+// spread over many small parts.
+func withoutDetails(p run.RequestPart) run.RequestPart {
+	return run.RequestPart{RequestWait: run.RequestWait{State: p.State, Queue: p.Queue}, NS: p.NS}
 }
 
 // sumRequests adds the requests up to the time end to their nodes' totals. It returns the start time of the oldest
@@ -257,6 +264,7 @@ func (tracker *Tracker) buildSample(n *node, end int64) run.RequestSample {
 		TracedNS: tracker.tracedTime(tracker.lastFlush,
 			end), Lost: n.lostRequests,
 		Served: n.finished.condense(), Unfinished: n.unfinished.condense(), Calls: n.calls, CPU: n.cpuByThreadName,
+		GCPauses: n.gcPauses,
 	}
 	if r := n.slowest.request; r != nil {
 		s.Slow = append(s.Slow, tracker.buildSlowRequest(r, maxCalleeDepth))
@@ -299,7 +307,7 @@ func (tracker *Tracker) buildSlowRequest(r *request, depth int) run.SlowRequest 
 func mergeSteps(steps []step, total int64) (result []step) {
 	for i, s := range steps {
 		if s.NS < total/100 && s.State != run.StatePeer {
-			steps[i].RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: s.State}, NS: s.NS}
+			steps[i].RequestPart = withoutDetails(s.RequestPart)
 		}
 	}
 	if len(steps) <= maxSlowRequestSteps {

@@ -13,6 +13,7 @@ import (
 type thread struct {
 	node     *node // nil for a waking thread that belongs to no node
 	pid      uint32
+	process  *process // never nil if the timeline has a known state
 	name     string
 	parent   *thread // the thread that forked this one; nil if the fork was not traced
 	forkTime int64
@@ -36,6 +37,9 @@ type thread struct {
 	usesEpoll      bool // whether the thread has slept in epoll
 	isEventLoop    bool // whether the thread sleeps with requests unanswered, as an event loop does
 	sharesRequests bool // whether the thread has worked on the same request as another thread
+	connections    connectionUse
+
+	pausesSummedUntil int64 // for a JVM's VM thread: the end of the last operation that was added to a sample
 }
 
 type threadState uint8
@@ -55,6 +59,9 @@ type span struct {
 	state threadState
 	// waitKind is the kind of wait that the thread sleeps in.
 	waitKind tracepoint.Wait
+	onGIL    bool // the thread sleeps on CPython's global interpreter lock
+	// wroteSocket and wokeGCWorker record what a running thread did during the span.
+	wroteSocket, wokeGCWorker bool
 	wakeup
 }
 
@@ -63,6 +70,8 @@ type wakeup struct {
 	cause  wakeCause
 	waker  *thread
 	socket *socket
+	// at is when the waker ended the wait. For a wait that was retried after timeouts, that is the end of its last sleep.
+	at int64
 }
 
 type wakeCause uint8
@@ -102,10 +111,10 @@ func (t *thread) spanEnd(i int) int64 {
 }
 
 // lastSleepIndexBefore returns the index of the last sleep before span i, or -1 if there is none among the 16 spans
-// before it.
+// before it. It skips the sleeps that a language runtime imposes.
 func (t *thread) lastSleepIndexBefore(i int) int {
 	for j := i - 1; j >= max(i-16, 0) && t.spans[j].state != threadUnknown; j-- {
-		if t.spans[j].state == threadAsleep {
+		if s := &t.spans[j]; s.state == threadAsleep && !s.isImposedByRuntime() {
 			return j
 		}
 	}
@@ -140,16 +149,21 @@ func (s *span) waitsForSocket() bool {
 	return s.waitKind == tracepoint.InEpoll || s.waitKind == tracepoint.InPoll || s.waitKind == tracepoint.InReceive
 }
 
+// isImposedByRuntime reports whether the span is a wait for the GIL or at a JVM's safepoint. Such a wait can interrupt
+// a thread anywhere, so it does not show what the program waits for.
+func (s *span) isImposedByRuntime() bool { return s.onGIL || s.isAtSafepoint() }
+
 // mayBeIdle reports whether t may be waiting for new work in a span.
 func (t *thread) mayBeIdle(s *span) bool {
 	return (s.waitsForSocket() && s.cause != wokenWithoutReply) ||
-		(s.waitKind == tracepoint.InFutex && t.sharesRequests)
+		(s.waitKind == tracepoint.InFutex && t.sharesRequests && !s.isImposedByRuntime())
 }
 
 func (tracker *Tracker) findOrAddThread(e *tracepoint.Event) *thread {
 	t := tracker.threads[e.TID]
 	if t == nil || t.exited || e.Kind == tracepoint.Forked {
 		t = &thread{node: tracker.nodes[e.Group], pid: e.PID, spans: []span{{}}}
+		t.process = tracker.processes.findOrAdd(e.PID)
 		tracker.threads[e.TID] = t
 	}
 	return t
@@ -158,7 +172,7 @@ func (tracker *Tracker) findOrAddThread(e *tracepoint.Event) *thread {
 func (tracker *Tracker) handleThreadEvent(e *tracepoint.Event) {
 	t := tracker.findOrAddThread(e)
 	if e.Kind == tracepoint.Slept || e.Kind == tracepoint.Preempted || e.Kind == tracepoint.Exited {
-		t.setName(e.Name())
+		tracker.updateName(t, e)
 	}
 	ready := threadRunnable
 	if e.Flags&tracepoint.CgroupThrottled != 0 {
@@ -186,8 +200,15 @@ func (tracker *Tracker) handleThreadEvent(e *tracepoint.Event) {
 		}
 		was := t.lastSpan().state
 		t.wokenOnCPU = was == threadRunning
-		if was == threadAsleep {
-			t.endSleep(tracker.inferWakeup(t, e))
+		if t.lastSpan().onGIL {
+			tracker.recordGILWakeup(t, e)
+		} else if was == threadAsleep {
+			by := tracker.inferWakeup(t, e)
+			by.at = tracker.now
+			t.endSleep(by)
+		}
+		if waker := tracker.threads[e.Other]; waker != nil && hasAnyPrefix(t.name, gcWorkerPrefix) {
+			waker.lastSpan().wokeGCWorker = true
 		}
 		if was == threadAsleep || was == threadUnknown {
 			t.enterState(ready, tracker.now)
@@ -204,13 +225,21 @@ func (tracker *Tracker) handleThreadEvent(e *tracepoint.Event) {
 	}
 }
 
-// setName sets the thread's name without a trailing number, so that the threads of a pool share a name.
-func (t *thread) setName(name []byte) {
+// updateName sets the name of t from an event. It drops a trailing number, so that the threads of a pool share a name.
+func (tracker *Tracker) updateName(t *thread, e *tracepoint.Event) {
+	name := e.Name()
 	if stem := bytes.TrimRight(name, "0123456789"); bytes.HasSuffix(stem, []byte("-")) {
 		name = stem[:len(stem)-1]
 	}
-	if t.name != string(name) {
-		t.name = string(name)
+	if t.name == string(name) {
+		return
+	}
+	t.name = string(name)
+	if e.TID == e.PID { // the main thread gets a new name when the process executes another program
+		tracker.processes.forgetRuntime(e.PID)
+	}
+	if hasAnyPrefix(t.name, gcWorkerPrefix) {
+		t.process.gcWorkers = append(t.process.gcWorkers, t)
 	}
 }
 
@@ -224,6 +253,12 @@ func (tracker *Tracker) resetThread(t *thread) {
 
 func (tracker *Tracker) handleSleep(t *thread, e *tracepoint.Event) {
 	s := span{from: tracker.now, state: threadAsleep, waitKind: e.WaitKind, futex: uint32(e.Arg)}
+	if s.waitKind == tracepoint.InFutex {
+		s.onGIL = t.process.isGIL(uint64(e.Arg))
+		if r := t.currentRequest; !s.onGIL && (r == nil || !r.awaitsReply()) {
+			t.connections.idlesOnFutex = true
+		}
+	}
 	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.waitKind != tracepoint.InEpoll {
 		// The sleep counts as a wait for the call's reply, unless the thread may be an event loop that uses poll.
 		if !t.isEventLoop || t.sharesRequests || c.socket.protocol == tracepoint.ProtocolUDP {
@@ -318,13 +353,24 @@ func isSameFutex(a, b uint32) bool { return a-b+4 <= 8 }
 // sleep.
 func (t *thread) recordSocketWakeup(c wakeCause, s *socket, at int64) {
 	i := t.lastSleepIndexBefore(len(t.spans))
-	if i >= 0 && t.spans[i].waitsForSocket() && t.spans[i].from <= at && at <= t.spanEnd(i) {
+	if i < 0 || !t.spans[i].waitsForSocket() || at < t.spans[i].from || at > t.spanEnd(i) {
+		return
+	}
+	// A thread that is blocked in a call on one socket sleeps on while data arrives on its other sockets.
+	if other := t.spans[i].socket; other == nil || other == s || t.spanEnd(i)-at < minMessageGap {
 		t.spans[i].wakeup = wakeup{cause: c, socket: s}
 	}
 }
 
 // switchToRequest makes r the request that t works on. r may be nil.
 func (t *thread) switchToRequest(r *request, now int64) {
+	otherWorkEnd := now
+	if t.lastReply == now { // t has been preparing this reply since it last read or wrote for another request
+		otherWorkEnd = t.connections.lastTime
+	}
+	if r != nil {
+		t.recordConnectionUse(r.socket, now)
+	}
 	if t.currentRequest == r {
 		return
 	}
@@ -343,7 +389,7 @@ func (t *thread) switchToRequest(r *request, now int64) {
 		}
 	}
 	t.currentRequest = r
-	r.workIntervals = append(r.workIntervals, workInterval{run.Span{Start: now, End: never}, t})
+	r.workIntervals = append(r.workIntervals, workInterval{run.Span{Start: now, End: never}, t, otherWorkEnd})
 }
 
 // leaveRequest ends t's work on its current request, because t has turned to other work. If the request is unanswered,

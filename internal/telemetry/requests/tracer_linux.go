@@ -74,7 +74,9 @@ func (t *Tracer) Run(
 	for _, n := range nodes {
 		groups = append(groups, n.Name)
 	}
-	t.setTracker(NewTracker(groups, names, c.Zero(), clock.MonotonicNow()))
+	tracker := NewTracker(groups, names, c.Zero(), clock.MonotonicNow())
+	tracker.SetRuntimeFinder(newRuntimeFinder())
+	t.setTracker(tracker)
 	defer t.setTracker(nil)
 	var known map[int]bool
 	steady := beat.New(time.Duration(sampleInterval), 0)

@@ -3,6 +3,9 @@
 // A [Tracker] does no I/O. It keeps a timeline of each thread (threads.go) and the requests and calls of each socket
 // (sockets.go, with http2.go and tls.go for HTTP/2). When a request has ended, it reads the timelines of the threads
 // that the request waited for (explain.go), and adds the result to the node's sample (sums.go).
+//
+// Three kinds of waits get a name of their own: for a busy event loop (eventloop.go), for CPython's GIL (gil.go), and
+// for a JVM's garbage collector (jvm.go).
 package requests
 
 import (
@@ -41,6 +44,7 @@ type Tracker struct {
 	runZero         int64
 
 	threads        map[uint32]*thread
+	processes processTable
 	removedThreads []*thread // removed threads whose timelines may still be needed
 	sockets        map[uint64]*socket
 	socketsByAddr  map[connKey]*socket // TCP sockets by their addresses
@@ -170,6 +174,7 @@ func (tracker *Tracker) Flush(end int64) []run.RequestSample {
 	oldest := tracker.sumRequests(end)
 	for tid, t := range tracker.threads {
 		tracker.sumCPU(t, end)
+		t.sumGCPauses(end)
 		t.trimSpans(oldest - timelineRetention)
 		if last := t.lastSpan(); last.state == threadUnknown && last.from <= end &&
 			(t.exited || end-last.from > idleRetention) {
@@ -177,6 +182,7 @@ func (tracker *Tracker) Flush(end int64) []run.RequestSample {
 			tracker.removedThreads = append(tracker.removedThreads, t)
 		}
 	}
+	tracker.processes.trim(tracker.threads, oldest-timelineRetention)
 	tracker.removedThreads = slices.DeleteFunc(tracker.removedThreads,
 		func(t *thread) bool { return t.clearIfEnded(oldest - timelineRetention) })
 	maps.DeleteFunc(tracker.sockets, func(_ uint64, s *socket) bool {

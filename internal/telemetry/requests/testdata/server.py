@@ -36,6 +36,9 @@ def answer(client: socket.socket) -> None:
         until = time.thread_time() + 0.02
         while time.thread_time() < until:
             pass
+    elif kind == "spin":  # holds the GIL for several of its 5 ms time slices
+        for _ in range(2_000_000):
+            pass
     elif kind == "lock":
         with lock:
             time.sleep(0.02)
@@ -71,6 +74,8 @@ async def serve_in_loop(reader: asyncio.StreamReader, writer: asyncio.StreamWrit
             calls.write(b"?")
             await replies.read(2)
             calls.close()
+        elif kind == "block":
+            time.sleep(0.02)
         else:
             await asyncio.sleep(0.02)
         writer.write(b"ok")
