@@ -31,7 +31,7 @@ type intervalSums struct {
 	calls                []run.CallTotals
 	cpuByThreadName      map[string]int64
 	lostRequests         int64
-	gcPauses run.Pauses
+	gcPauses             run.Pauses
 	slowest, mostCPU     topRequest
 }
 

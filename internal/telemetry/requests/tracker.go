@@ -44,7 +44,7 @@ type Tracker struct {
 	runZero         int64
 
 	threads        map[uint32]*thread
-	processes processTable
+	processes      processTable
 	removedThreads []*thread // removed threads whose timelines may still be needed
 	sockets        map[uint64]*socket
 	socketsByAddr  map[connKey]*socket // TCP sockets by their addresses
