@@ -52,7 +52,10 @@ func TestKernelDescribesHTTP2FramesAndTLSRecords(t *testing.T) {
 	}{
 		{name: "Redis", from: server, parts: net.Buffers{[]byte("$10\r\n0123456789\r\n")}},
 		{name: "MySQL", from: client, parts: net.Buffers{[]byte("\x09\x00\x00\x00\x03SELECT 1")}},
-		{name: "ZooKeeper", from: client, parts: net.Buffers{[]byte("\x00\x00\x00\x08\xff\xff\xff\xfe\x00\x00\x00\x0b")}},
+		{
+			name: "ZooKeeper", from: client,
+			parts: net.Buffers{[]byte("\x00\x00\x00\x08\xff\xff\xff\xfe\x00\x00\x00\x0b")},
+		},
 		{
 			name: "TLS", from: client, records: [2]uint16{2, 1},
 			parts: net.Buffers{[]byte("\x17\x03\x03\x00\x02ab\x17\x03\x03\x00\x01c")},
@@ -67,13 +70,22 @@ func TestKernelDescribesHTTP2FramesAndTLSRecords(t *testing.T) {
 		},
 		{name: "early headers", from: server, frames: message, parts: net.Buffers{http2Frame(headers, 4, 7, 4)}},
 		{name: "start of the last frame", from: server, frames: body, parts: net.Buffers{lastFrame[:50]}},
-		{name: "end of the last frame", from: server, frames: body | tp.FramesEndCall, parts: net.Buffers{lastFrame[50:]}},
+		{
+			name: "end of the last frame", from: server, frames: body | tp.FramesEndCall,
+			parts: net.Buffers{lastFrame[50:]},
+		},
 		{
 			name: "reply to an older call", from: server, frames: message | tp.FramesOfOtherCall,
 			parts: net.Buffers{http2Frame(data, 0, 3, 5)},
 		},
-		{name: "reset", from: client, frames: control | tp.FramesEndCall, parts: net.Buffers{http2Frame(reset, 0, 7, 4)}},
-		{name: "no frame", from: client, frames: control | tp.FramesUnparsed, parts: net.Buffers{[]byte("not a frame")}},
+		{
+			name: "reset", from: client, frames: control | tp.FramesEndCall,
+			parts: net.Buffers{http2Frame(reset, 0, 7, 4)},
+		},
+		{
+			name: "no frame", from: client, frames: control | tp.FramesUnparsed,
+			parts: net.Buffers{[]byte("not a frame")},
+		},
 	} {
 		must(0, events.DrainAndRefillBudget(func(*tp.Event) {}))
 		size := must(tt.parts.WriteTo(tt.from))

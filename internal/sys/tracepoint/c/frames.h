@@ -6,7 +6,8 @@
 #include "task.h"
 
 enum { HTTP2 = 1, MESSAGE = 2, BODY = 4, OPENS = 8, ENDS = 16, OTHER_CALL = 32, UNPARSED = 64, WRITE_PENDING = 128 };
-enum { H2_DATA, H2_HEADERS, H2_PRIORITY, H2_RESET, H2_SETTINGS, H2_PUSH, H2_PING, H2_GOAWAY, H2_WINDOW, H2_CONTINUATION };
+enum { H2_DATA, H2_HEADERS, H2_PRIORITY, H2_RESET, H2_SETTINGS, H2_PUSH, H2_PING, H2_GOAWAY, H2_WINDOW,
+       H2_CONTINUATION };
 enum { H2_END_STREAM = 1, H2_HEADER_SIZE = 9, H2_PREFACE_SIZE = 24, H2_DEFAULT_MAX_FRAME = 1 << 14 };
 enum { H2_MAX_FRAME = 1 << 20, H2_MAX_CONTROL_FRAME = 1 << 10, H2_LAST_EXTENSION = 16 };
 enum { TLS_FIRST_TYPE = 20, TLS_DATA = 23, TLS_HEADER_SIZE = 5, TLS_MAX_RECORD = (1 << 14) + 2048 };
@@ -167,8 +168,8 @@ INLINE void find_frames(struct walk *w, struct framing *f, struct direction *d, 
 	find_buffers(w);
 	for (int i = 0; i < MAX_WALK_STEPS && walk_step(w); i++)
 		;
-	// A connection is HTTP/2 from the first read or write that consists of whole, valid frames, or that has a valid frame
-	// where the previous one says that the next begins.
+	// A connection is HTTP/2 from the first read or write that consists of whole, valid frames, or that has a valid
+	// frame where the previous one says that the next begins.
 	bool parsed = w->offset >= w->size;
 	if (w->distinctive && !w->tls && (w->offset == w->size || (parsed && w->aligned)))
 		f->http2 = 1;
