@@ -36,6 +36,9 @@ func (e *UnsupportedError) Error() string {
 		e.Version, OldestRelease, NewestRelease)
 }
 
+// Unwrap returns [errors.ErrUnsupported].
+func (e *UnsupportedError) Unwrap() error { return errors.ErrUnsupported }
+
 // checkVersion returns an [UnsupportedError] unless the version in a program's build information is a known release.
 func checkVersion(built string) error {
 	name, _, _ := strings.Cut(built, " ") // experiments may follow, as in "go1.24.4 X:boringcrypto"
@@ -75,13 +78,18 @@ func (g *Goroutine) Checksum(frame int) uint32 {
 // A Stack is a call stack. Goroutines of a process that are parked at the same place share one Stack.
 type Stack struct {
 	Frames []string // function names, outermost first, including inlined functions
-	depths []int    // for each of Frames, the index of the physical frame that contains it
+	// AwaitsTimer is true if the first goroutine that was found here was only sleeping on channels: on that of a timer,
+	// and at most on one more that looks like the Done channel of a context.
+	AwaitsTimer bool
+
+	depths []int // for each of Frames, the index of the physical frame that contains it
 }
 
 // A header holds the fields of a g structure that show whether and where the goroutine is parked.
 type header struct {
 	id, parentID         uint64
 	sp, pc, bp, stackEnd uint64
+	waiting              uint64 // address of the first sudog, if the goroutine waits on channels
 	status               uint32
 	switches             uint8 // g.trackingSeq, which counts how often the goroutine has stopped running
 }

@@ -30,16 +30,19 @@ func wordAt(data []byte, offset uint64) uint64 { return binary.LittleEndian.Uint
 
 // A layout holds the offsets of the fields of [header] in runtime.g.
 type layout struct {
-	id, sp, pc, bp, stackEnd, status, switches uint64
+	id, sp, pc, bp, stackEnd, status, switches, waiting uint64
 
 	parentID uint64 // 0 if the release has no such field
 	size     uint64 // number of bytes that contain all of these fields
+
+	sudogChannel, sudogNext uint64 // offsets of the fields c and waitlink in runtime.sudog
 }
 
 func (l *layout) parseHeader(g []byte) header {
 	h := header{
 		id: wordAt(g, l.id), sp: wordAt(g, l.sp), pc: wordAt(g, l.pc), bp: wordAt(g, l.bp),
 		stackEnd: wordAt(g, l.stackEnd), status: uint32(wordAt(g, l.status)) &^ statusScanBit, switches: g[l.switches],
+		waiting: wordAt(g, l.waiting),
 	}
 	if l.parentID != 0 {
 		h.parentID = wordAt(g, l.parentID)
@@ -55,8 +58,11 @@ func findLayout(m memory, addrs []uint64) (layout, error) {
 		g := readStructFields(m, addr)
 		sched := readStructFields(m, g["sched"].typeAddr)
 		stack := readStructFields(m, g["stack"].typeAddr)
+		const elemOffset = 48 // of the element type in the descriptor of a pointer type
+		sudog := readStructFields(m, m.word(g["waiting"].typeAddr+elemOffset))
 		required := []structField{
 			g["goid"], g["atomicstatus"], g["trackingSeq"], sched["sp"], sched["pc"], sched["bp"], stack["hi"],
+			sudog["c"], sudog["waitlink"],
 		}
 		if slices.Contains(required, structField{}) {
 			continue
@@ -66,8 +72,9 @@ func findLayout(m memory, addrs []uint64) (layout, error) {
 			status: g["atomicstatus"].offset, switches: g["trackingSeq"].offset,
 			sp: g["sched"].offset + sched["sp"].offset, pc: g["sched"].offset + sched["pc"].offset,
 			bp: g["sched"].offset + sched["bp"].offset, stackEnd: g["stack"].offset + stack["hi"].offset,
+			waiting: g["waiting"].offset, sudogChannel: sudog["c"].offset, sudogNext: sudog["waitlink"].offset,
 		}
-		l.size = max(l.id, l.parentID, l.status, l.switches, l.sp, l.pc, l.bp, l.stackEnd) + 8
+		l.size = max(l.id, l.parentID, l.status, l.switches, l.sp, l.pc, l.bp, l.stackEnd, l.waiting) + 8
 		return l, nil
 	}
 	return layout{}, errUnknownLayout

@@ -162,6 +162,12 @@ func (p *Process) unwind(g *Goroutine, stack []byte) {
 			clear(p.stacks)
 		}
 		stackOfAddrs = p.symbolize(p.returnAddrs)
+		if stackOfAddrs != nil && h.waiting != 0 {
+			stackOfAddrs.AwaitsTimer = p.awaitsTimer(h.waiting)
+			if p.layout.parseHeader(p.memory.bytes(g.Addr, p.layout.size)) != h {
+				return // the goroutine has run, so the channels may be those of another wait
+			}
+		}
 		p.stacks[string(p.returnAddrs)] = stackOfAddrs
 	}
 	g.Stack = stackOfAddrs
@@ -196,4 +202,26 @@ func (p *Process) symbolize(returnAddrs []byte) *Stack {
 	slices.Reverse(s.Frames)
 	slices.Reverse(s.depths)
 	return s
+}
+
+// awaitsTimer returns [Stack.AwaitsTimer] for a goroutine's list of sudogs, which has one entry for each channel.
+func (p *Process) awaitsTimer(sudog uint64) bool {
+	// These are offsets in runtime.hchan. Go 1.23 inserted a field before the element type.
+	const capacity, elemSize, oldElemType, elemType, channelBytes = 8, 24, 32, 40, 48
+	isTime := func(typeAddr uint64) bool { return readStructFields(p.memory, typeAddr)["wall"] != structField{} }
+	hasTimer := false
+	for range 2 {
+		channel := p.memory.bytes(p.memory.word(sudog+p.layout.sudogChannel), channelBytes)
+		switch {
+		case isTime(wordAt(channel, elemType)) || isTime(wordAt(channel, oldElemType)):
+			hasTimer = true
+		case wordAt(channel, capacity) != 0 || uint16(wordAt(channel, elemSize)) != 0:
+			return false
+		}
+		sudog = p.memory.word(sudog + p.layout.sudogNext)
+		if sudog == 0 {
+			return hasTimer
+		}
+	}
+	return false
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"brownout/internal/run"
+	"brownout/internal/sys/goroutines"
 )
 
 // A parkSite is a call stack at which goroutines are parked, with what its function names reveal.
@@ -44,10 +45,10 @@ var rolesByFunction = map[string]goroutineRole{
 	"net/http.(*timeoutHandler).ServeHTTP":          roleBackground, // another goroutine runs the handler
 	"net/http.(*persistConn).readLoop":              roleBackground,
 	"net/http.(*persistConn).writeLoop":             roleBackground,
-	"net/http.setRequestCancel.func4":               roleBackground,
 	"http2.(*serverConn).serve":                     roleBackground,
 	"http2.(*serverConn).readFrames":                roleBackground,
 	"http2.(*ClientConn).readLoop":                  roleBackground,
+	"net/http.setRequestCancel.func4":               roleBackground, // enforces a client's timeout
 	"net/rpc.(*Server).ServeCodec":                  roleBackground,
 	"database/sql.(*Rows).awaitDone":                roleBackground,
 	"database/sql.(*Tx).awaitDone":                  roleBackground,
@@ -89,7 +90,8 @@ var libraryRules = []waitRule{
 		"database/sql.(*DB).conn", "net/http.(*Transport).getConn", "golang.org/x/sync/semaphore.",
 		"http2.(*ClientConn).awaitOpenSlotForStream", "golang.org/x/sync/errgroup.(*Group).Go",
 		"github.com/jackc/puddle.(*Pool).Acquire", "github.com/gomodule/redigo/redis.(*Pool).",
-		"github.com/valyala/fasthttp.(*HostClient).AcquireConn", "github.com/valyala/fasthttp.(*HostClient).acquireConn",
+		"github.com/valyala/fasthttp.(*HostClient).AcquireConn",
+		"github.com/valyala/fasthttp.(*HostClient).acquireConn",
 		"github.com/redis/go-redis/internal/pool.(*ConnPool).waitTurn", "github.com/redis/go-redis/internal.(*FastSem",
 		"github.com/redis/go-redis/internal.(*FIFOSem", "github.com/go-redis/redis/internal/pool.(*ConnPool).waitTurn",
 		"go.mongodb.org/mongo-driver/x/mongo/driver/topology.(*pool).checkOut", "github.com/panjf2000/ants.",
@@ -106,18 +108,12 @@ var libraryRules = []waitRule{
 	{run.WaitOther, []string{"os/exec."}},
 }
 
-// newParkSite classifies a stack whose frames are given outermost first.
-func newParkSite(frames []string) *parkSite {
+// newParkSite classifies a stack.
+func newParkSite(stack *goroutines.Stack) *parkSite {
+	frames := stack.Frames
 	site := &parkSite{frames: frames, roleFrame: len(frames) - 1}
-	for i, name := range frames {
-		role := rolesByFunction[canonicalHTTP2Name(name)]
-		if strings.HasPrefix(name, fasthttpServe) && i+1 < len(frames) {
-			role = roleHandler
-			if hasAnyPrefix(frames[i+1], fasthttpReaders) {
-				role = roleBackground
-			}
-		}
-		if role != roleUnknown {
+	for i := range frames {
+		if role := roleOfFrame(frames, i); role != roleUnknown {
 			site.role = role
 			site.roleFrame = i
 		}
@@ -125,7 +121,8 @@ func newParkSite(frames []string) *parkSite {
 	callers := site.callers()
 	primitives := frames[len(callers):]
 	site.wait = matchWaitRules(primitiveRules, primitives, run.WaitOther)
-	if len(callers) == 0 {
+	if len(callers) == 0 { // one of the runtime's own goroutines
+		site.role = roleBackground
 		return site
 	}
 	caller := withoutMajorVersion(canonicalHTTP2Name(callers[len(callers)-1]))
@@ -137,8 +134,24 @@ func newParkSite(frames []string) *parkSite {
 		// getConn waits in the same place for a free connection and for one that another goroutine dials.
 		site.mayAwaitChildren = caller == "net/http.(*Transport).getConn" ||
 			(site.wait == run.WaitChannel && !slices.Contains(primitives, "runtime.chansend"))
+		if site.wait == run.WaitChannel && stack.AwaitsTimer {
+			site.wait = run.WaitSleep
+		}
 	}
 	return site
+}
+
+// roleOfFrame returns the role that the ith of the frames shows.
+func roleOfFrame(frames []string, i int) goroutineRole {
+	switch name := frames[i]; {
+	case strings.HasSuffix(name, "/rafthttp.(*streamHandler).ServeHTTP"): // etcd, whose module path varies
+		return roleStream
+	case !strings.HasPrefix(name, fasthttpServe):
+		return rolesByFunction[canonicalHTTP2Name(name)]
+	case i+1 == len(frames) || hasAnyPrefix(frames[i+1], fasthttpReaders):
+		return roleBackground
+	}
+	return roleHandler
 }
 
 // callers returns the frames without the innermost ones, which belong to the runtime and its primitives.

@@ -15,6 +15,8 @@ const (
 	// maxActiveReads and maxInactiveReads bound the goroutines of a process that one poll reads.
 	maxActiveReads   = 96
 	maxInactiveReads = 32
+	// maxFirstReads bounds the goroutines, the newest, that the first poll reads to find the streams that are open.
+	maxFirstReads = 8192
 	// maxNewActive is how many of the goroutines that are listed together, the newest, are presumed to be active.
 	maxNewActive = 512
 	// inactiveAfter is the time after which a goroutine that has not run, and serves no request, becomes inactive.
@@ -61,8 +63,9 @@ type trackedGoroutine struct {
 	lastID          uint64
 	startedAt       int64 // when lastID was first seen
 
-	request      requestIdentity // the zero value if the goroutine was serving no request
-	requestStart int64           // when request was first seen
+	request         requestIdentity // the zero value if the goroutine was serving no request
+	requestStart    int64           // when request was first seen
+	isRequestSteady bool            // whether the last two reads found the same request
 }
 
 // A requestIdentity distinguishes the requests that one g structure serves in succession.
@@ -89,7 +92,8 @@ func newGoroutineProfile(source goroutineSource, random *rand.Rand) *goroutinePr
 // poll adds the elapsed nanoseconds to the sites at which goroutines that serve requests are parked. traced holds the
 // addresses of the goroutines that are known to have read an unanswered request.
 func (p *goroutineProfile) poll(now, elapsed int64, traced []uint64) error {
-	if err := p.listNew(now); err != nil {
+	isFirstPoll := len(p.all) == 0
+	if err := p.listNew(now, isFirstPoll); err != nil {
 		return err
 	}
 	isTraced := map[uint64]bool{}
@@ -99,7 +103,7 @@ func (p *goroutineProfile) poll(now, elapsed int64, traced []uint64) error {
 			p.activate(g, now)
 		}
 	}
-	sample := p.chooseSample()
+	sample := p.chooseSample(isFirstPoll)
 	batch := make([]*goroutines.Goroutine, len(sample))
 	for i, g := range sample {
 		batch[i] = &g.Goroutine
@@ -107,6 +111,13 @@ func (p *goroutineProfile) poll(now, elapsed int64, traced []uint64) error {
 	if err := p.source.Update(batch); err != nil {
 		return err
 	}
+	p.addSample(sample, now, elapsed, isTraced)
+	p.active = slices.DeleteFunc(p.active, func(g *trackedGoroutine) bool { return !g.isActive })
+	return nil
+}
+
+// addSample adds the waits of goroutines that have just been read, and decides which of them are active.
+func (p *goroutineProfile) addSample(sample []sampledGoroutine, now, elapsed int64, isTraced map[uint64]bool) {
 	var parents, others []sampledGoroutine
 	for _, g := range sample {
 		g.site = p.siteOf(g.Stack)
@@ -123,7 +134,7 @@ func (p *goroutineProfile) poll(now, elapsed int64, traced []uint64) error {
 		switch {
 		case waitsForRequest:
 			p.waits[g.site] += g.weight * float64(elapsed)
-			if g.site.mayAwaitChildren {
+			if g.site.mayAwaitChildren && len(parents) < maxActiveReads+maxInactiveReads { // bounds the first poll
 				parents = append(parents, g)
 			}
 		case g.ID != 0 && (g.site == nil || g.site.role == roleUnknown):
@@ -133,19 +144,16 @@ func (p *goroutineProfile) poll(now, elapsed int64, traced []uint64) error {
 	for _, parent := range parents {
 		p.addChildWaits(parent, others, elapsed)
 	}
-	p.active = slices.DeleteFunc(p.active, func(g *trackedGoroutine) bool { return !g.isActive })
-	return nil
 }
 
 // listNew starts to track the g structures that the process has created since the last poll.
-func (p *goroutineProfile) listNew(now int64) error {
+func (p *goroutineProfile) listNew(now int64, isFirstPoll bool) error {
 	addrs, err := p.source.ListNew()
-	isFirstList := len(p.all) == 0
 	added := make([]trackedGoroutine, len(addrs))
 	for i, addr := range addrs {
 		g := &added[i]
 		g.Addr = addr
-		g.predatesProfile = isFirstList
+		g.predatesProfile = isFirstPoll
 		p.all = append(p.all, g)
 		p.byAddr[addr] = g
 		if len(addrs)-i <= maxNewActive {
@@ -164,8 +172,14 @@ func (p *goroutineProfile) activate(g *trackedGoroutine, now int64) {
 }
 
 // chooseSample returns the goroutines that one poll reads.
-func (p *goroutineProfile) chooseSample() []sampledGoroutine {
+func (p *goroutineProfile) chooseSample(isFirstPoll bool) []sampledGoroutine {
 	sample := make([]sampledGoroutine, 0, min(len(p.all), maxActiveReads+maxInactiveReads))
+	if isFirstPoll {
+		for _, g := range p.all[max(len(p.all)-maxFirstReads, 0):] {
+			sample = append(sample, sampledGoroutine{trackedGoroutine: g, weight: 1})
+		}
+		return sample
+	}
 	// choose takes goroutines at equal distances from a random start, which gives each the same chance.
 	choose := func(from []*trackedGoroutine, limit int, wantActive bool) {
 		step := max(float64(len(from))/float64(limit), 1)
@@ -189,7 +203,7 @@ func (p *goroutineProfile) siteOf(stack *goroutines.Stack) *parkSite {
 		if len(p.sites) >= maxParkSites {
 			clear(p.sites)
 		}
-		p.sites[stack] = newParkSite(stack.Frames)
+		p.sites[stack] = newParkSite(stack)
 	}
 	return p.sites[stack]
 }
@@ -209,13 +223,15 @@ func (g sampledGoroutine) followRequest(now int64, isTraced bool) bool {
 	}
 	current := requestIdentity{g.ID, g.StackEnd, g.Checksum(g.site.roleFrame)}
 	// Moving a stack changes the pointers in it, and therefore its checksum.
-	hasMoved := current.goroutineID == g.request.goroutineID && current.stackEnd != g.request.stackEnd
+	hasMoved := g.isRequestSteady && current.goroutineID == g.request.goroutineID &&
+		current.stackEnd != g.request.stackEnd
 	switch {
 	case g.predatesProfile && !isTraced:
 		g.requestStart = now - maxRequestAge
 	case current != g.request && !hasMoved:
 		g.requestStart = now
 	}
+	g.isRequestSteady = current == g.request
 	g.request = current
 	isStream := g.site.role == roleStream || now-g.requestStart >= maxRequestAge
 	return !isStream || g.site.wait == run.WaitMutex || g.site.wait == run.WaitPool
@@ -235,7 +251,8 @@ func (p *goroutineProfile) addChildWaits(parent sampledGoroutine, candidates []s
 		if p.childWaits[parent.site] == nil {
 			p.childWaits[parent.site] = map[*parkSite]float64{}
 		}
-		p.childWaits[parent.site][child.site] += parent.weight * child.weight * float64(elapsed) / float64(len(children))
+		share := parent.weight * child.weight / float64(len(children))
+		p.childWaits[parent.site][child.site] += share * float64(elapsed)
 	}
 }
 
