@@ -18,6 +18,7 @@ import (
 	"brownout/internal/sys/tracepoint"
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/requests"
+	"brownout/internal/telemetry/stacks"
 )
 
 // socketPollInterval is the interval at which an inspection reads sockets and checks for exits.
@@ -121,10 +122,11 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 	var all []run.StackSample
 	done := make(chan error, 1)
 	go func() {
-		_, err := SampleStacks(ctx, in.clock, in.nodes, LoadSymbols(nil), in.tracer, func(s run.StackSample) error {
-			all = append(all, s)
-			return nil
-		})
+		_, err := SampleStacks(ctx, in.clock, in.nodes, LoadSymbols(nil), in.tracer, stacks.ProductionHz,
+			func(s run.StackSample) error {
+				all = append(all, s)
+				return nil
+			})
 		done <- err
 	}()
 	return func() ([]run.StackSample, error) {

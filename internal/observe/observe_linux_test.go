@@ -19,6 +19,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/telemetry"
+	"brownout/internal/telemetry/stacks"
 )
 
 // startBusyProcess starts a process that spins until the test ends, and returns its PID.
@@ -77,6 +78,7 @@ func TestStacksAreSampledForProcessWithoutCgroup(t *testing.T) {
 	subjects := []Node{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
 	var got run.StackSample
 	_, err := SampleStacks(ctx, clock.NewWithZero(clock.MonotonicNow()), subjects, LoadSymbols(subjects), nil,
+		stacks.ProductionHz,
 		func(s run.StackSample) error {
 			if len(s.OnCPU) > 0 {
 				got = s

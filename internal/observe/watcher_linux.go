@@ -15,6 +15,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/requests"
+	"brownout/internal/telemetry/stacks"
 )
 
 const (
@@ -62,7 +63,8 @@ func (w *Watcher) Run(ctx context.Context) {
 		return SampleTelemetry(ctx, sampler, w.Nodes, host, appendTo(w, &w.samples))
 	})
 	g.Go(func() error {
-		_, err := SampleStacks(ctx, w.Clock, w.Nodes, LoadSymbols(w.Nodes), tracer, appendTo(w, &w.stacks))
+		_, err := SampleStacks(ctx, w.Clock, w.Nodes, LoadSymbols(w.Nodes), tracer, stacks.ProductionHz,
+			appendTo(w, &w.stacks))
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil
 		}

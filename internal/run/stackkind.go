@@ -31,7 +31,7 @@ func StackKind(frames string, onCPU bool) string {
 	if _, kind, ok := strings.Cut(frames, "[other];["); ok {
 		return strings.TrimSuffix(kind, "]")
 	}
-	frames = ";" + frames + ";"
+	frames = strings.ReplaceAll(";"+frames+";", middlewareFrame, ";")
 	for _, tier := range tiers {
 		kind := ""
 		innermost := -1
@@ -109,9 +109,12 @@ var (
 		";ZCollect", ";VM_G1", ";VM_GC", ";VM_Gen", ";VM_Parallel", ";VM_CollectForMetadata",
 		";MarkFromRoots", ";ReferenceProcessor", ";CollectedHeap::collect", ";MemAllocator::mem_allocate_slow",
 		";ConcurrentMark",
-		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng", "::gc_heap::",
-		";gc_collect_main", ";deduce_unreachable", ";PyGC_Collect", ";rb_gc", ";gc_sweep", ";gc_marks",
-		";erts_garbage_collect",
+		";v8::internal::Heap::", ";v8::internal::MarkCompact", ";v8::internal::Scaveng",
+		";v8::internal::ConcurrentMarking", ";v8::internal::IncrementalMarking", ";v8::internal::MinorMark",
+		";v8::internal::Sweeper", ";v8::internal::PageEvacuationJob", ";v8::internal::PointersUpdatingJob",
+		";gc_collect", ";deduce_unreachable", ";PyGC_Collect", ";_PyGC_Collect", ";_Py_RunGC", ";visit_decref",
+		";visit_reachable",
+		"::gc_heap::", ";rb_gc", ";gc_sweep", ";gc_marks", ";erts_garbage_collect",
 	}
 	gcWaitFrames = []string{ // functions in which a thread waits for the GC
 		";runtime.stopTheWorld", ";runtime.gcParkAssist", ";runtime.gcStart", ";runtime.GC", ";runtime.forEachP",
@@ -128,13 +131,18 @@ var codecFrames = []string{
 	"ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
 	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize",
 	"::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
+	";v8::internal::Json", ";v8::internal::Builtin_Json", ";v8::internal::FastJson", ";pickle.", ";_pickle",
 }
 
 // genericCodecFrames matches typical names of encoding and decoding functions, for programs that use no known library.
 var genericCodecFrames = []string{
 	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode",
-	"_decode", ";decode", "::decode",
+	"_decode", ";decode", "::decode", ".encode", ".decode",
 }
+
+// middlewareFrame is the function of Express that parses JSON bodies. It also calls the handler of each request that
+// has no body, so it is no sign of serialization.
+const middlewareFrame = ";body-parser.jsonParser;"
 
 // lockFrames matches the functions that acquire a lock or spin on it.
 var lockFrames = []string{

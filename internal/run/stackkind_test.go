@@ -46,6 +46,15 @@ func TestStackKindCategorizesStacksByFunctionNames(t *testing.T) {
 		{false, "java.util.concurrent.ThreadPoolExecutor.getTask;ConditionObject.await;LockSupport.park;pthread_cond_wait" + futex, StackIdle},
 		{false, "db.Store.put;SafepointSynchronize::block;pthread_cond_wait" + futex, StackGC},
 		{true, "com.fasterxml.jackson.databind.ObjectMapper.writeValue", StackSerialization},
+		{true, "shop.OrderCodec.encodeOrder;java.lang.StringBuilder.append", StackSerialization},
+		// Stacks of Node.js and CPython.
+		{true, "render;v8::internal::Builtin_JsonParse;v8::internal::Factory::NewFixedArray", StackSerialization},
+		{true, "render;v8::internal::JsonStringify;v8::internal::Heap::CollectGarbage", StackGC},
+		{true, "node::PlatformWorkerThread;v8::internal::ConcurrentMarking::RunMajor", StackGC},
+		{true, "body-parser.jsonParser;express.next;priceBasket", StackOther},
+		{true, "render;json.encoder.JSONEncoder.encode;encoder_listencode_obj", StackSerialization},
+		{true, "render;_pickle_dumps;save", StackSerialization},
+		{true, "render;_Py_HandlePending;_PyGC_Collect;dict_traverse", StackGC},
 		{true, "", StackOther},
 		{false, "[other]", StackOther},
 	} {

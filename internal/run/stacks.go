@@ -7,6 +7,8 @@ type StackSample struct {
 	Node       string  `json:"node"`
 	OnCPU      []Stack `json:"on"`  // on-CPU stacks, in descending order of time
 	OffCPU     []Stack `json:"off"` // off-CPU stacks: waits for something other than a CPU
+	// Hz is the number of on-CPU samples per second and CPU. Older runs lack it; see [StackSample.OnCPUHz].
+	Hz int `json:"hz,omitempty"`
 	// Goroutines holds the waits of a Go program's goroutines that were serving a request. OffCPU cannot show them,
 	// because a waiting goroutine does not occupy a thread.
 	Goroutines []GoroutineStack `json:"goroutines,omitempty"`
@@ -21,11 +23,29 @@ type StackSample struct {
 	Missing []string `json:"missing,omitempty"`
 }
 
+// OnCPUHz returns the number of on-CPU samples per second and CPU, also for runs that did not record it.
+func (s StackSample) OnCPUHz() int {
+	const hzOfOlderRuns = 49
+	if s.Hz <= 0 {
+		return hzOfOlderRuns
+	}
+	return s.Hz
+}
+
 // A Stack is a call stack and the time that threads spent in it.
 type Stack struct {
 	Frames string `json:"stack"` // function names, outermost first, separated by ";"
 	NS     int64  `json:"ns"`    // time in this stack, summed over threads
+	// Origins has one letter for each of the frames, which shows whose code the frame is. Older runs lack it.
+	Origins string `json:"origins,omitempty"`
 }
+
+// The letters of [Stack.Origins].
+const (
+	OriginApplication = 'a' // the program's own code
+	OriginLibrary     = 'l' // a dependency or a framework
+	OriginRuntime     = 'r' // the language's runtime or standard library, the kernel, or a frame without a name
+)
 
 // A GoroutineStack is a call stack at which goroutines waited. Its time is summed over the goroutines.
 type GoroutineStack struct {

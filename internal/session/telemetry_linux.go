@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/telemetry"
+	"brownout/internal/telemetry/stacks"
 	"brownout/internal/testbed"
 )
 
@@ -193,7 +194,7 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 	for i := range nodes {
 		nodes[i].ReadStatements = s.Statements
 	}
-	lost, err := observe.SampleStacks(ctx, s.clock, nodes, s.symbols, s.tracer, log.WriteStacks)
+	lost, err := observe.SampleStacks(ctx, s.clock, nodes, s.symbols, s.tracer, stacks.TestbedHz, log.WriteStacks)
 	if errors.Is(err, errors.ErrUnsupported) {
 		s.emitNote("stacks     not recorded: %v", err)
 		err = os.Remove(s.path(run.StacksFile))

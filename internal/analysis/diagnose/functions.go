@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -9,142 +10,250 @@ import (
 	"brownout/internal/run"
 )
 
-// A codeLocation is the place in a node's program that a stack sample shows.
-type codeLocation struct {
-	node     string
-	kind     string // "on." or "off." (CPU) followed by the stack's kind, as in "on.gc" and "off.fsync"
-	function string // the function that an engineer would look up; "" if the stack has none
+// An activity is something that a program does at a [codeLocation].
+type activity struct {
+	name  string   // the words before " in FUNCTION"
+	kinds []string // the kinds of location that show the activity
 }
 
-func (l codeLocation) onCPU() bool { return strings.HasPrefix(l.kind, "on.") }
+func (a activity) isOnCPU() bool { return strings.HasPrefix(a.kinds[0], "on.") }
 
-// specificWaitKinds are the kinds of off-CPU stack that name a specific wait. Any other off-CPU stack of a thread that
-// is handling a request gets the kind "off.request".
-var specificWaitKinds = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
+var (
+	computing     = activity{"CPU time", []string{"on.other", "on.lock", "on.memory", "on.file", kindAllocation}}
+	serializing   = activity{"CPU time", []string{"on.serialization"}}
+	allocating    = activity{"CPU time for allocation and GC", []string{"on.gc", kindAllocation}}
+	awaitingLock  = activity{"waiting for a lock", []string{"off.lock"}}
+	awaitingMutex = activity{"waiting for a mutex", []string{"goroutines.mutex"}}
+	awaitingPool  = activity{"waiting for a pool", []string{"goroutines.pool"}}
+	awaitingChan  = activity{"waiting for a channel", []string{"goroutines.channel"}}
+	awaitingOther = activity{"waiting", []string{kindRequestWait}}
+	awaitingDisk  = activity{"waiting for the disk", []string{"off.fsync", "off.file"}}
+	awaitingReply = activity{"waiting for a reply", []string{"goroutines.network", kindReplyWait}}
+	sleeping      = activity{"sleeping", []string{"goroutines.sleep", kindSleep}}
+)
 
-// classifyStack returns the kind of a stack and the function to report for it. For GC or a codec, that is the outermost
-// function of that work. Otherwise it is the innermost function of the program itself, which took the lock, called
-// fsync or did the work.
-func classifyStack(frames string, onCPU bool) codeLocation {
-	kind := run.StackKind(frames, onCPU)
-	p := codeLocation{kind: "off." + kind}
-	if onCPU {
-		p.kind = "on." + kind
-	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(specificWaitKinds, p.kind) {
-		p.kind = "off.request"
-	} else if kind == run.StackIdle || kind == run.StackNetwork {
-		return p
-	}
-	names := strings.Split(frames, ";")
-	if i := slices.IndexFunc(names, entersKernel); i >= 0 {
-		names = names[:i]
-	}
-	for _, name := range names {
-		if (kind == run.StackGC || kind == run.StackSerialization) && !strings.HasPrefix(name, "[") &&
-			run.StackKind(name, onCPU) == kind {
-			p.function = name
-			break
-		}
-		if isProgramFunction(name) {
-			p.function = name
-		}
-	}
-	path, _, _ := strings.Cut(p.function, "(") // keep only the last element of a Go package path
-	p.function = p.function[strings.LastIndexByte(path, '/')+1:]
-	return p
+// activitiesByState lists, for each state, the activities that show where in the program that time is spent. They are
+// grouped in order of preference. If no function is seen waiting for a lock, the function on the CPU is its holder.
+var activitiesByState = map[run.State][][]activity{
+	run.InGC:    {{allocating}},
+	run.InCodec: {{serializing}},
+	run.OnCPU:   {{computing}, {serializing}},
+	run.InDisk:  {{awaitingDisk}},
+	run.OnLocks: {
+		{awaitingLock, awaitingMutex, awaitingPool, awaitingChan, awaitingOther}, {computing, serializing},
+	},
+	run.Queued:          {{awaitingLock, awaitingMutex, awaitingPool, awaitingChan, awaitingOther}},
+	run.AsleepInProgram: {{sleeping}, {awaitingOther, awaitingChan}},
+	run.OnDownstream:    {{awaitingReply}},
 }
 
-// entersKernel reports whether a function is an entry point of system calls or interrupts.
-func entersKernel(name string) bool {
-	return strings.Contains(name, "_sys_") || strings.HasPrefix(name, "ksys_") || strings.HasPrefix(name, "asm_") ||
-		strings.HasPrefix(name, "el0")
+// An increase holds thread time in the baseline and now, in thread-seconds per second.
+type increase struct{ before, now float64 }
+
+func (i increase) plus(other increase) increase {
+	return increase{i.before + other.before, i.now + other.now}
 }
 
-// isProgramFunction reports whether a function probably belongs to the program, and not to its language runtime or the
-// C library.
-func isProgramFunction(name string) bool {
-	name += ";"
-	return !slices.ContainsFunc([]string{
-		"[", "_", "runtime.", "syscall.", "os.", "time.", "sync.", "internal/", "golang.org/x/sys/", "std::", "core::",
-		"pthread_", "clock_", "futex",
-		"fsync;", "fdatasync;", "read;", "write;", "pread", "pwrite", "syscall;",
-		"epoll_", "poll;", "ppoll;", "select;", "nanosleep;", "os::",
-	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+func (i increase) size() float64 { return i.now - i.before }
+
+// A callIncrease is the increase at one location, whose functions and callees are split into names.
+type callIncrease struct {
+	increase
+	functions, callees []string
 }
 
-// stackKindsByState lists, for each state, the kinds of stack that show where in the program that time is spent.
-var stackKindsByState = map[run.State][]string{
-	run.InGC:            {"on.gc", "off.gc"},
-	run.InCodec:         {"on.serialization"},
-	run.OnLocks:         {"on.lock", "off.lock", "off.request", "on.other"},
-	run.AsleepInProgram: {"off.request"},
-	run.InDisk:          {"off.fsync", "off.file"},
-	run.OnCPU:           {"on.other", "on.lock"},
-}
-
-// A locationIncrease is the thread time at one location in the baseline and now, in thread-seconds per second.
-type locationIncrease struct {
-	codeLocation
-	before, now float64
-}
-
-// largestIncrease returns the code location of a node whose thread time rose most over the baselines, among the
-// locations for which wanted returns true. ok is false if none rose by more than sampling noise.
-func (o *Observations) largestIncrease(
-	node string, s run.Span, baselines []run.Span, wanted func(codeLocation) bool,
-) (best locationIncrease, ok bool) {
-	// To count the stack samples, use the series "on.gc", which has a value in every sample. The series of a code
-	// location has a value only while a thread is at that location.
-	samples := func(spans ...run.Span) (n float64) {
-		for _, s := range spans {
-			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.Start, s.End)))
-		}
-		return n
-	}
-	now := samples(s)
-	before := samples(baselines...)
-	if now == 0 || (before == 0 && len(baselines) > 0) {
-		return best, false
-	}
-	for p, line := range o.locations {
-		if p.node != node || !wanted(p) {
-			continue
-		}
-		r := locationIncrease{codeLocation: p, now: sumOf(line.valuesIn(s.Start, s.End)) / now}
-		for _, c := range baselines {
-			r.before += sumOf(line.valuesIn(c.Start, c.End)) / before
-		}
-		numSamples := now * threadPollsPerSecond
-		if p.onCPU() {
-			numSamples = now * stacksPerSecond
-		}
-		if r.now-r.before <= 2*math.Sqrt(r.now/numSamples) || r.now < 2*r.before {
-			continue
-		}
-		if !ok || cmp.Or(cmp.Compare(r.now-r.before, best.now-best.before),
-			cmp.Compare(best.function, r.function)) > 0 {
-			best = r
-			ok = true
-		}
-	}
-	return best, ok
+// A hotFunction is the function of the application that accounts for most of an activity's increase.
+type hotFunction struct {
+	increase
+	activity activity
+	caller   string // the application's function that calls it most; "" if there is none
+	place    run.Place
 }
 
 // functionEvidence returns evidence that names the function in which most of a cause's time is spent. It returns false
 // if the stack samples show no such function.
 func (o *Observations) functionEvidence(c cause, s run.Span, baselines []run.Span) (run.Signal, bool) {
-	r, ok := o.largestIncrease(c.node, s, baselines,
-		func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
+	for _, group := range activitiesByState[c.state] {
+		var best hotFunction
+		for _, a := range group {
+			if f, ok := o.findHotFunction(c.node, a, s, baselines); ok && f.size() > best.size() {
+				best = f
+			}
+		}
+		if best.place.Function != "" {
+			return best.signal(c.node, len(baselines) > 0), true
+		}
+	}
+	return run.Signal{}, false
+}
+
+func (f hotFunction) signal(node string, hasBaseline bool) run.Signal {
 	sig := run.Signal{
-		Name: "threads blocked in " + r.function, Node: c.node, Before: r.before, Now: r.now,
-		Unit: "count", Why: "the function with the largest increase in stack samples",
+		Name: f.activity.name + " in " + f.place.Function, Node: node, Before: f.before, Now: f.now,
+		Unit: "count", Why: "the function with the most stack samples", Place: &f.place,
 	}
-	if len(baselines) == 0 {
-		sig.Why = "the function with the most stack samples"
-	}
-	if r.onCPU() {
-		sig.Name = "CPU time in " + r.function
+	if f.activity.isOnCPU() {
 		sig.Unit = "share"
 	}
-	return sig, ok
+	if hasBaseline {
+		sig.Why = "the function with the largest increase in stack samples"
+	}
+	if f.caller != "" {
+		sig.Why += ", called by " + f.caller
+	}
+	if len(f.place.Path) > 0 {
+		sig.Why += ": " + strings.Join(f.place.Path, " > ")
+	}
+	return sig
+}
+
+// findHotFunction returns false unless a function's time in the activity has doubled, has risen by more than sampling
+// noise, and is a considerable part of the activity's increase.
+func (o *Observations) findHotFunction(
+	node string, a activity, s run.Span, baselines []run.Span,
+) (hotFunction, bool) {
+	const minShareOfActivity = 0.25
+	calls, samples := o.callIncreases(node, a, s, baselines)
+	f := hotFunction{activity: a, place: run.Place{Function: chooseFunction(calls)}}
+	var total increase
+	callers := map[string]increase{}
+	var paths []callIncrease
+	for _, c := range calls {
+		// A collector's own threads have no function of the application, and take most of the GC's time.
+		if len(c.functions) > 0 || a.name != allocating.name {
+			total = total.plus(c.increase)
+		}
+		at := slices.Index(c.functions, f.place.Function)
+		if at < 0 {
+			continue
+		}
+		f.increase = f.plus(c.increase)
+		paths = append(paths, callIncrease{increase: c.increase, callees: slices.Concat(c.functions[at:], c.callees)})
+		if at > 0 {
+			callers[c.functions[at-1]] = callers[c.functions[at-1]].plus(c.increase)
+		}
+	}
+	if len(paths) == 0 || f.size() <= 2*math.Sqrt(f.now/samples) || f.now < 2*f.before ||
+		f.size() < minShareOfActivity*total.size() {
+		return hotFunction{}, false
+	}
+	if caller := largestIncrease(callers); callers[caller].size() > f.size()/2 {
+		f.caller = caller
+	}
+	f.place.Path = choosePath(paths)
+	return f, true
+}
+
+// callIncreases returns the increase at each of a node's locations of an activity, in a fixed order. samples is the
+// number of times that a thread which spends all of s in the activity is sampled.
+func (o *Observations) callIncreases(
+	node string, a activity, s run.Span, baselines []run.Span,
+) (calls []callIncrease, samples float64) {
+	// To count the stack samples, use the series "on.gc", which has a value in every sample. The series of a code
+	// location has a value only while a thread is at that location.
+	countSamples := func(spans ...run.Span) (n float64) {
+		for _, s := range spans {
+			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.Start, s.End)))
+		}
+		return n
+	}
+	now := countSamples(s)
+	before := countSamples(baselines...)
+	if now == 0 || (before == 0 && len(baselines) > 0) {
+		return nil, 0
+	}
+	var locations []codeLocation
+	for l := range o.locations {
+		if l.node == node && slices.Contains(a.kinds, l.kind) {
+			locations = append(locations, l)
+		}
+	}
+	slices.SortFunc(locations, func(a, b codeLocation) int {
+		return cmp.Or(cmp.Compare(a.functions, b.functions), cmp.Compare(a.callees, b.callees),
+			cmp.Compare(a.kind, b.kind))
+	})
+	split := func(names string) []string { return strings.FieldsFunc(names, func(r rune) bool { return r == ';' }) }
+	for _, l := range locations {
+		c := callIncrease{functions: split(l.functions), callees: split(l.callees)}
+		c.now = sumOf(o.locations[l].valuesIn(s.Start, s.End)) / now
+		for _, baseline := range baselines {
+			c.before += sumOf(o.locations[l].valuesIn(baseline.Start, baseline.End)) / before
+		}
+		calls = append(calls, c)
+	}
+	if a.isOnCPU() {
+		return calls, now * float64(o.nodes[node].stacksPerSecond())
+	}
+	return calls, now * threadPollsPerSecond
+}
+
+// chooseFunction returns the innermost function that accounts for much of the increase, or "" if there is none. It
+// begins with the function whose calls rose most. It then moves to a callee as long as that callee has risen more than
+// the function's own time, and by at least a third of the function's total.
+func chooseFunction(calls []callIncrease) (function string) {
+	for {
+		var own, total increase
+		callees := map[string]increase{}
+		for _, c := range calls {
+			total = total.plus(c.increase)
+			if len(c.functions) == 0 {
+				own = own.plus(c.increase)
+			}
+			for _, name := range c.functions {
+				callees[name] = callees[name].plus(c.increase)
+			}
+		}
+		callee := largestIncrease(callees)
+		if callee == "" || (function != "" && callees[callee].size() < max(own.size(), total.size()/3)) {
+			return function
+		}
+		function = callee
+		var inside []callIncrease
+		for _, c := range calls {
+			if at := slices.Index(c.functions, function); at >= 0 {
+				inside = append(inside, callIncrease{increase: c.increase, functions: c.functions[at+1:]})
+			}
+		}
+		calls = inside
+	}
+}
+
+// choosePath returns a short call path that follows the largest increase at each step. The callees of each of calls
+// begin with the same function. The path is nil if that function calls nothing that matters.
+func choosePath(calls []callIncrease) (path []string) {
+	const maxLength, minShareOfCalls = 4, 0.1
+	var total increase
+	for _, c := range calls {
+		total = total.plus(c.increase)
+	}
+	for depth := 0; ; depth++ {
+		calls = slices.DeleteFunc(calls, func(c callIncrease) bool { return len(c.callees) <= depth })
+		next := map[string]increase{}
+		for _, c := range calls {
+			next[c.callees[depth]] = next[c.callees[depth]].plus(c.increase)
+		}
+		name := largestIncrease(next)
+		if name == "" || (depth == 1 && next[name].size() < minShareOfCalls*total.size()) {
+			break
+		}
+		path = append(path, name)
+		calls = slices.DeleteFunc(calls, func(c callIncrease) bool { return c.callees[depth] != name })
+	}
+	switch {
+	case len(path) < 2:
+		return nil
+	case len(path) > maxLength:
+		return []string{path[0], path[1], ellipsis, path[len(path)-1]}
+	}
+	return path
+}
+
+// largestIncrease returns the name with the largest increase, or "" if none has risen. A tie goes to the first name.
+func largestIncrease(increases map[string]increase) (largest string) {
+	for _, name := range slices.Sorted(maps.Keys(increases)) {
+		if increases[name].size() > increases[largest].size() {
+			largest = name
+		}
+	}
+	return largest
 }

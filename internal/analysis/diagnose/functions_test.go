@@ -7,29 +7,6 @@ import (
 	"brownout/internal/run"
 )
 
-func TestStackTraceIsClassifiedByActivityAndResponsibleFunction(t *testing.T) {
-	const futex = ";__x64_sys_futex;do_futex;futex_wait"
-	for _, tt := range []struct {
-		on     bool
-		frames string
-		want   codeLocation
-	}{
-		{true, "main.run;encoding/xml.(*Encoder).Encode;encoding/xml.(*printer).marshalValue;runtime.memmove", codeLocation{kind: "on.serialization", function: "xml.(*Encoder).Encode"}},
-		{true, "runtime.gcBgMarkWorker;runtime.systemstack;runtime.scanobject", codeLocation{kind: "on.gc", function: "runtime.gcBgMarkWorker"}},
-		{true, "[libc.so.6];serve;rebuild_index;clock_gettime;[vdso]", codeLocation{kind: "on.other", function: "rebuild_index"}},
-		{true, "main.(*locks).end;main.compact", codeLocation{kind: "on.other", function: "main.compact"}},
-		{false, "example.org/db/wal.(*Log).sync;os.(*File).Sync;syscall.Syscall;__x64_sys_fsync;do_fsync;fuse_fsync", codeLocation{kind: "off.fsync", function: "wal.(*Log).sync"}},
-		{false, "main;put;pthread_mutex_lock" + futex + ";[mutex]", codeLocation{kind: "off.lock", function: "put"}},
-		{false, "[libc.so.6]" + futex + ";[mutex]", codeLocation{kind: "off.lock"}},
-		{false, "main;next" + futex + ";[condition]", codeLocation{kind: "off.idle"}},
-		{true, "[other];[gc]", codeLocation{kind: "on.gc"}},
-	} {
-		if got := classifyStack(tt.frames, tt.on); got != tt.want {
-			t.Errorf("%s: %+v, want %+v", tt.frames, got, tt.want)
-		}
-	}
-}
-
 // addSyntheticStacks adds stack samples for every node. During the fault, n1 has an additional stack with the given
 // frames, in which the given number of threads spend their time.
 func addSyntheticStacks(o *Observations, onCPU bool, frames string, threads float64) {
@@ -69,7 +46,7 @@ func TestDiagnosisNamesTheSlowFunctionSeenInStackSamples(t *testing.T) {
 			"a mutex",
 			syntheticRun{writeDelay: 9e6, readDelay: 9e6},
 			false, lock, 3, "named locks@n1 leader",
-			"threads blocked in put 0 → ",
+			"waiting for a lock in put 0 → ",
 		},
 		{
 			"mutex contention caused by a slow disk",
@@ -99,29 +76,6 @@ func TestLockSeenInFewStackSamplesIsNotBlamed(t *testing.T) {
 	}
 }
 
-// Kernel frames and marker frames are skipped.
-func TestStackTraceIsAttributedToApplicationFunctionNotKernelFrame(t *testing.T) {
-	const condition = ";__x64_sys_futex;futex_wait;[condition]"
-	for _, tt := range []struct {
-		on     bool
-		frames string
-		want   codeLocation
-	}{
-		{false, "[request];main;next" + condition, codeLocation{kind: "off.request", function: "next"}},
-		{false, "[request];main;flush;__x64_sys_fsync;do_fsync", codeLocation{kind: "off.fsync", function: "flush"}},
-		{false, "main;fetch;__x64_sys_recvfrom;tcp_recvmsg;sk_wait_data", codeLocation{kind: "off.network"}},
-		{true, "serve;read", codeLocation{kind: "on.other", function: "serve"}},
-		{true, "serve;read_config", codeLocation{kind: "on.other", function: "read_config"}},
-		{true, "serve;ksys_work;helper", codeLocation{kind: "on.other", function: "serve"}},
-		{true, "serve;asm_interrupt;helper", codeLocation{kind: "on.other", function: "serve"}},
-		{true, "serve;el0_svc;helper", codeLocation{kind: "on.other", function: "serve"}},
-		{true, "asm_interrupt;helper", codeLocation{kind: "on.other"}},
-		{true, "[libjson_dump.so];json_dump", codeLocation{kind: "on.serialization", function: "json_dump"}},
-	} {
-		assertEqual(t, tt.frames, classifyStack(tt.frames, tt.on), tt.want)
-	}
-}
-
 // stackSeries returns observations of n1 with one stack sample at 0 s and one at 0.1 s.
 func stackSeries(locations map[codeLocation]*series) *Observations {
 	return &Observations{nodes: metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0, 0)}}, locations: locations}
@@ -139,15 +93,15 @@ func TestFunctionIsBlamedOnlyIfTimeInItRoseSignificantly(t *testing.T) {
 		baseline, period run.Span
 		want             bool
 	}{
-		{"more than the noise", codeLocation{"n1", "off.lock", "f"}, 0, 1.25, first, second, true},
-		{"as much as the noise", codeLocation{"n1", "off.lock", "f"}, 0.25, 1.25, first, second, false},
-		{"CPUs are sampled more often", codeLocation{"n1", "on.lock", "f"}, 0.25, 1.25, first, second, true},
-		{"twice as many threads", codeLocation{"n1", "off.lock", "f"}, 10, 20, first, second, true},
-		{"less than twice as many", codeLocation{"n1", "off.lock", "f"}, 11, 20, first, second, false},
-		{"another node", codeLocation{"n2", "off.lock", "f"}, 0, 20, first, second, false},
-		{"a stack of another state", codeLocation{"n1", "off.fsync", "f"}, 0, 20, first, second, false},
-		{"no samples in the baseline", codeLocation{"n1", "off.lock", "f"}, 0, 20, unsampled, second, false},
-		{"no samples in the period", codeLocation{"n1", "off.lock", "f"}, 0, 20, first, unsampled, false},
+		{"more than the noise", codeLocation{"n1", "off.lock", "f", ""}, 0, 1.25, first, second, true},
+		{"as much as the noise", codeLocation{"n1", "off.lock", "f", ""}, 0.25, 1.25, first, second, false},
+		{"CPUs are sampled more often", codeLocation{"n1", "on.lock", "f", ""}, 0.25, 1.25, first, second, true},
+		{"twice as many threads", codeLocation{"n1", "off.lock", "f", ""}, 10, 20, first, second, true},
+		{"less than twice as many", codeLocation{"n1", "off.lock", "f", ""}, 11, 20, first, second, false},
+		{"another node", codeLocation{"n2", "off.lock", "f", ""}, 0, 20, first, second, false},
+		{"a stack of another state", codeLocation{"n1", "off.fsync", "f", ""}, 0, 20, first, second, false},
+		{"no samples in the baseline", codeLocation{"n1", "off.lock", "f", ""}, 0, 20, unsampled, second, false},
+		{"no samples in the period", codeLocation{"n1", "off.lock", "f", ""}, 0, 20, first, unsampled, false},
 	} {
 		o := stackSeries(map[codeLocation]*series{tt.at: gaugeFrom(0, tt.before, tt.now)})
 		_, ok := o.functionEvidence(cause{run.OnLocks, "n1"}, tt.period, []run.Span{tt.baseline})
@@ -157,22 +111,82 @@ func TestFunctionIsBlamedOnlyIfTimeInItRoseSignificantly(t *testing.T) {
 
 func TestDiagnosisNamesFunctionWhoseStackSamplesIncreasedMost(t *testing.T) {
 	o := stackSeries(map[codeLocation]*series{
-		{"n1", "off.lock", "a"}: gaugeFrom(0, 0, 4),
-		{"n1", "off.lock", "b"}: gaugeFrom(0, 1, 9),
-		{"n1", "off.lock", "c"}: gaugeFrom(0, 0, 8), // a tie goes to the first name
-		{"n1", "on.other", "d"}: gaugeFrom(0, 5, 10),
+		{"n1", "off.lock", "a", ""}: gaugeFrom(0, 0, 4),
+		{"n1", "off.lock", "b", ""}: gaugeFrom(0, 1, 9),
+		{"n1", "off.lock", "c", ""}: gaugeFrom(0, 0, 8), // a tie goes to the first name
+		{"n1", "on.other", "d", ""}: gaugeFrom(0, 5, 10),
 	})
 	now := run.Span{Start: 0.1e9, End: 0.2e9}
 	// Repeat, so that a result that depends on the order of the map is noticed.
 	for i := 0; i < 20 && !t.Failed(); i++ {
 		got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, []run.Span{{Start: 0, End: 0.1e9}})
 		assertEqual(t, "with a baseline", got, run.Signal{
-			Name: "threads blocked in b", Node: "n1", Before: 1, Now: 9, Unit: "count",
-			Why: "the function with the largest increase in stack samples",
+			Name: "waiting for a lock in b", Node: "n1", Before: 1, Now: 9, Unit: "count",
+			Place: &run.Place{Function: "b"},
+			Why:   "the function with the largest increase in stack samples",
 		})
 	}
-	got, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, now, nil)
+	got, _ := o.functionEvidence(cause{run.OnCPU, "n1"}, now, nil)
 	assertEqual(t, "without a baseline", got, run.Signal{
 		Name: "CPU time in d", Node: "n1", Now: 10, Unit: "share", Why: "the function with the most stack samples",
+		Place: &run.Place{Function: "d"},
 	})
+}
+
+func TestFunctionEvidenceSumsStacksByApplicationFunction(t *testing.T) {
+	stack := func(frames, origins string, seconds float64) run.Stack {
+		return run.Stack{Frames: frames, Origins: origins, NS: int64(seconds * 1e9)}
+	}
+	onCPU := func(stacks ...run.Stack) run.StackSample { return run.StackSample{Hz: 199, OnCPU: stacks} }
+	goroutines := run.StackSample{Goroutines: []run.GoroutineStack{
+		{Stack: stack("main.reserve;sync.(*Mutex).Lock", "ar", 5), Wait: run.WaitMutex},
+		{Stack: stack("main.fetch;net/http.Get", "ar", 9), Wait: run.WaitNetwork},
+		{Stack: stack("main.retry;time.Sleep", "ar", 2), Wait: run.WaitSleep},
+	}}
+	gil := onCPU(stack("score", "a", 1))
+	gil.OffCPU = []run.Stack{stack("[request];reply;PyEval_RestoreThread;futex_wait;[condition]", "rarrr", 7)}
+	rarelySampled := onCPU(stack("f", "a", 0.05))
+	rarelySampled.Hz = 0
+	for _, tt := range []struct {
+		name   string
+		state  run.State
+		sample run.StackSample
+		want   string // the signal's name and the end of its reason, or "" for no signal
+	}{
+		{
+			"many leaves below one function", run.OnCPU,
+			onCPU(stack("rotate;gzip;deflate;fill;match", "arrrr", 0.25), stack("rotate;gzip;crc", "arr", 0.2),
+				stack("serve", "a", 0.3)),
+			"CPU time in rotate: rotate > gzip > … > match",
+		},
+		{
+			"a function with several small helpers", run.OnCPU,
+			onCPU(stack("serve;price;a", "aaa", 0.2), stack("serve;price;b", "aaa", 0.2),
+				stack("serve;price;c", "aaa", 0.2), stack("serve;price;d", "aaa", 0.2)),
+			"CPU time in price, called by serve: price > a",
+		},
+		{
+			"a function with several callers", run.OnCPU,
+			onCPU(stack("route;get;hash", "aaa", 0.3), stack("route;put;hash", "aaa", 0.3)), "CPU time in hash",
+		},
+		{"only a runtime's frames", run.OnCPU, onCPU(stack("PyObject_Free", "r", 0.9), stack("log", "a", 0.1)), ""},
+		{
+			"the function that allocates", run.InGC,
+			onCPU(stack("runtime.gcBgMarkWorker", "r", 0.9), stack("main.copy;runtime.mallocgc", "ar", 0.1)),
+			"CPU time for allocation and GC in main.copy: main.copy > runtime.mallocgc",
+		},
+		{"a mutex", run.OnLocks, goroutines, "waiting for a mutex in main.reserve: main.reserve > sync.(*Mutex).Lock"},
+		{"a call", run.OnDownstream, goroutines, "waiting for a reply in main.fetch: main.fetch > http.Get"},
+		{"a sleep", run.AsleepInProgram, goroutines, "sleeping in main.retry: main.retry > time.Sleep"},
+		{"the holder of the GIL", run.OnLocks, gil, "CPU time in score"},
+		{"ten samples", run.OnCPU, onCPU(stack("f", "a", 0.05)), "CPU time in f"},
+		{"the same time at the rate of an older run", run.OnCPU, rarelySampled, ""},
+	} {
+		o := &Observations{nodes: metricsByNode{"n1": {}}}
+		tt.sample.T, tt.sample.IntervalNS, tt.sample.Node = 1e9, 1e9, "n1"
+		o.addStacks(tt.sample, map[stackKey]codeLocation{})
+		sig, _ := o.functionEvidence(cause{tt.state, "n1"}, run.Span{End: 1e9}, nil)
+		got := sig.Name + strings.TrimPrefix(sig.Why, "the function with the most stack samples")
+		assertEqual(t, tt.name, got, tt.want)
+	}
 }

@@ -200,13 +200,13 @@ func TestProcessDiagnosisBlamesOnlyRequestDelaysAboveFixedThresholds(t *testing.
 func TestWaitOnConditionVariableIsBlamedWithReducedConfidence(t *testing.T) {
 	o := &Observations{
 		nodes:     metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0)}},
-		locations: map[codeLocation]*series{{"n1", "off.lock", "take"}: gaugeFrom(0, 4)},
+		locations: map[codeLocation]*series{{"n1", "off.lock", "take", ""}: gaugeFrom(0, 4)},
 	}
 	r := analysisOf(nil, eightRequests(parsePart(20, conditionWait)))
 	want := topSuspect(r)
 	want.Confidence = confidencePossible
 	want.Evidence = append(want.Evidence,
-		"long polls that wait on a condition variable look the same", "threads blocked in take 4")
+		"long polls that wait on a condition variable look the same", "waiting for a lock in take 4")
 	assertEqual(t, "suspects", r.suspectsBeyondLimits(o, 0), []run.Suspect{want})
 }
 

@@ -121,7 +121,7 @@ func (p nodePeriod) readStacks(kind string, wait func(busy float64) float64) mea
 	}
 	perSecond := threadPollsPerSecond
 	if strings.HasPrefix(kind, "on.") {
-		perSecond = stacksPerSecond
+		perSecond = p.observed.nodes[p.node].stacksPerSecond()
 	}
 	return measurementFromSamples(sumOf(v)/float64(len(v)), float64(len(v)*perSecond), wait)
 }

@@ -193,13 +193,13 @@ func bufferWithFiveSamples() *LiveBuffer {
 func TestCurrentLeaderIsRememberedAfterOldSamplesAreDiscarded(t *testing.T) {
 	r := bufferWithFiveSamples()
 	o := r.observed
-	o.locations[codeLocation{function: "old"}] = seriesEvery(10, 1)
-	o.locations[codeLocation{function: "new"}] = seriesEvery(30, 1, 2)
+	o.locations[codeLocation{functions: "old"}] = seriesEvery(10, 1)
+	o.locations[codeLocation{functions: "new"}] = seriesEvery(30, 1, 2)
 	r.removedIntervals = []removedInterval{{31, 5}, {30, 5}}
 	r.dropBefore(30)
 	assertEqual(t, "series", o.nodes["n1"]["gauge"], &series{times: []int64{30, 40}, values: []float64{4, 5}})
 	assertEqual(t, "locations", o.locations, map[codeLocation]*series{
-		{function: "new"}: {times: []int64{30}, values: []float64{2}},
+		{functions: "new"}: {times: []int64{30}, values: []float64{2}},
 	})
 	assertEqual(t, "operations", dueTimesOf(o.ops), []int64{30, 40})
 	assertEqual(t, "requests", o.requests, []run.RequestSample{{T: 30}, {T: 40}})

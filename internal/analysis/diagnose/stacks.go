@@ -32,10 +32,20 @@ func (o *Observations) readStackSamples(fsys fs.FS) iter.Seq[run.StackSample] {
 // maxCachedStacks bounds the number of stacks whose code location is cached.
 const maxCachedStacks = 4096
 
-// A stackKey identifies a stack by its frames and by whether it was sampled on a CPU.
+// A stackKey identifies a stack by its frames and by where it was sampled.
 type stackKey struct {
-	onCPU  bool
-	frames string
+	source          string // "on" or "off" (CPU), or the kind of location of a goroutine's wait
+	frames, origins string
+}
+
+// location returns the location of the stack, without its node.
+func (k stackKey) location() codeLocation {
+	l := locate(run.Stack{Frames: k.frames, Origins: k.origins})
+	l.kind = k.source
+	if k.source == "on" || k.source == "off" {
+		l.kind = stackKind(k.frames, k.source == "on")
+	}
+	return l
 }
 
 // goroutineWaits lists the waits that have a series, such as "goroutines.mutex".
@@ -63,34 +73,31 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 	for _, wait := range goroutineWaits {
 		kinds["goroutines."+string(wait)] = 0
 	}
+	places := map[codeLocation]float64{}
+	addStack := func(source string, st run.Stack) {
+		key := stackKey{source, st.Frames, st.Origins}
+		p, ok := known[key]
+		if !ok {
+			p = key.location()
+			known[key] = p
+		}
+		if _, wanted := kinds[p.kind]; wanted {
+			kinds[p.kind] += float64(st.NS)
+		}
+		if p.kind != "on.idle" && p.kind != "off.idle" {
+			p.node = s.Node
+			places[p] += float64(st.NS)
+		}
+	}
 	for _, st := range s.OnCPU {
 		kinds["on.all"] += float64(st.NS)
+		addStack("on", st)
+	}
+	for _, st := range s.OffCPU {
+		addStack("off", st)
 	}
 	for _, st := range s.Goroutines {
-		if slices.Contains(goroutineWaits, st.Wait) {
-			kinds["goroutines."+string(st.Wait)] += float64(st.NS)
-		}
-	}
-	places := map[codeLocation]float64{}
-	for _, on := range []bool{true, false} {
-		stacks := s.OffCPU
-		if on {
-			stacks = s.OnCPU
-		}
-		for _, st := range stacks {
-			p, ok := known[stackKey{on, st.Frames}]
-			if !ok {
-				p = classifyStack(st.Frames, on)
-				known[stackKey{on, st.Frames}] = p
-			}
-			if _, wanted := kinds[p.kind]; wanted {
-				kinds[p.kind] += float64(st.NS)
-			}
-			if p.function != "" {
-				p.node = s.Node
-				places[p] += float64(st.NS)
-			}
-		}
+		addStack("goroutines."+string(st.Wait), st.Stack)
 	}
 	add := func(name string, value float64) {
 		if n[name] == nil {
@@ -102,6 +109,7 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 		add(name, ns/float64(s.IntervalNS))
 	}
 	add("gc.longest_pause_ns", float64(s.GCPauses.Max))
+	add("stacks.hz", float64(s.OnCPUHz()))
 	if o.locations == nil {
 		o.locations = map[codeLocation]*series{}
 	}
@@ -122,8 +130,13 @@ func (o *Observations) recordMissingNames(s run.StackSample) {
 	}
 }
 
-// Sampling rates: how often each CPU's stack is sampled, and how often the waiting threads are counted.
-const (
-	stacksPerSecond      = 49
-	threadPollsPerSecond = 5
-)
+// threadPollsPerSecond is how often the waiting threads are counted.
+const threadPollsPerSecond = 5
+
+// stacksPerSecond returns how often the stack on each CPU was sampled.
+func (n nodeMetrics) stacksPerSecond() int {
+	if hz := n["stacks.hz"]; hz != nil && len(hz.values) > 0 {
+		return int(hz.values[0])
+	}
+	return run.StackSample{}.OnCPUHz()
+}

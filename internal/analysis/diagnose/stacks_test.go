@@ -62,11 +62,13 @@ func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 		"off.gc": twice(0), "on.all": twice(1.25), "gc.longest_pause_ns": twice(150e6),
 		"goroutines.pool": twice(3), "goroutines.mutex": twice(0), "goroutines.channel": twice(0),
 		"goroutines.sleep": twice(0), "goroutines.network": twice(0), "goroutines.gc": twice(0),
-		"goroutines.other": twice(0),
+		"goroutines.other": twice(0), "stacks.hz": twice(49),
 	}})
 	assertEqual(t, "missing data", o.missingData, []string{"function names"})
 	assertEqual(t, "functions", o.locations, map[codeLocation]*series{
-		{"n1", "on.other", "serve"}: twice(0.75), {"n1", "off.lock", "put"}: twice(2),
+		{"n1", "on.other", "serve", ""}: twice(0.5), {"n1", "on.other", "main;serve", ""}: twice(0.25),
+		{"n1", "off.lock", "main;put", ""}: twice(2), {"n1", "goroutines.pool", "main.query", ""}: twice(3),
+		{"n1", "on.gc", "", ""}: twice(0.5),
 	})
 }
 

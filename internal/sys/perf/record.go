@@ -18,6 +18,15 @@ type Record struct {
 	PID, TID int
 	N        uint64 // number of events that the record represents; for Lost, number of missing records
 	Stack    Stack  // valid until the next record is read
+	Time     int64  // time of a sample in ns, from an arbitrary zero
+	User     UserState
+}
+
+// A UserState is a copy of a running thread's state in user space, from which its stack can be unwound without frame
+// pointers. It is empty for other records, and on architectures other than amd64.
+type UserState struct {
+	BP, SP, PC uint64
+	Memory     []byte // the stack's memory from SP upwards; valid until the next record is read
 }
 
 // A Stack is a raw call chain, innermost first: addresses, with a marker before the kernel part and the user part.
@@ -44,6 +53,31 @@ func (s Stack) Each(f func(addr uint64, kernel bool)) {
 	}
 }
 
+// UserAddresses returns the addresses in user space, the innermost first.
+func (s Stack) UserAddresses() (addrs []uint64) {
+	s.Each(func(addr uint64, kernel bool) {
+		if !kernel {
+			addrs = append(addrs, addr)
+		}
+	})
+	return addrs
+}
+
+// WithUserAddresses returns a copy of the stack in which addrs replace the addresses in user space.
+func (s Stack) WithUserAddresses(addrs []uint64) Stack {
+	out := binary.NativeEndian.AppendUint64(make([]byte, 0, len(s)+8*len(addrs)), kernelContextMarker)
+	s.Each(func(addr uint64, kernel bool) {
+		if kernel {
+			out = binary.NativeEndian.AppendUint64(out, addr)
+		}
+	})
+	out = binary.NativeEndian.AppendUint64(out, userContextMarker)
+	for _, addr := range addrs {
+		out = binary.NativeEndian.AppendUint64(out, addr)
+	}
+	return out
+}
+
 // Types of records, include/uapi/linux/perf_event.h: PERF_RECORD_*.
 const (
 	recordLost   = 2
@@ -59,26 +93,43 @@ func decodeRecord(b []byte, onCPUEvents map[uint64]bool) (r Record, ok bool) {
 		return r, false
 	}
 	switch u32(b) {
-	case recordSample: // layout: identifier, pid and tid, period, number of addresses, addresses
-		if len(b) < 40 {
+	case recordSample: // layout: identifier, pid and tid, time, period, number of addresses, addresses, user state
+		if len(b) < 48 {
 			return r, false
 		}
-		n := u64(b[32:])
-		if n > uint64(len(b)-40)/8 {
+		n := u64(b[40:])
+		if n > uint64(len(b)-48)/8 {
 			return r, false
 		}
 		r = Record{
-			Kind: SwitchedOut, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]),
-			Stack: b[40 : 40+8*n],
+			Kind: SwitchedOut, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), Time: int64(u64(b[24:])),
+			N: u64(b[32:]), Stack: b[48 : 48+8*n],
 		}
 		if onCPUEvents[u64(b[8:])] {
 			// The period of an on-CPU sample is a duration rather than a count, so count the record as one sample.
 			r.Kind = Running
 			r.N = 1
+			r.User = decodeUserState(b[48+8*n:])
 		}
 		return r, true
 	case recordLost: // layout: identifier, number of lost records
 		return Record{Kind: Lost, N: u64(b[16:])}, true
 	}
 	return r, false
+}
+
+// decodeUserState decodes the end of a sample. The layout is: ABI, three registers, size of the stack's copy, the copy,
+// and the number of its bytes that are valid.
+func decodeUserState(b []byte) UserState {
+	const abi64, headerBytes = 2, 40 // PERF_SAMPLE_REGS_ABI_64
+	u64 := binary.NativeEndian.Uint64
+	if len(b) < headerBytes+8 || u64(b) != abi64 {
+		return UserState{}
+	}
+	size := u64(b[32:])
+	if size > uint64(len(b)-headerBytes-8) {
+		return UserState{}
+	}
+	valid := min(size, u64(b[headerBytes+size:]))
+	return UserState{BP: u64(b[8:]), SP: u64(b[16:]), PC: u64(b[24:]), Memory: b[headerBytes:][:valid]}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -18,8 +19,11 @@ import (
 type Options struct {
 	Hz                     int // number of samples of running threads, per second on each CPU
 	SwitchSamplesPerSecond int // approximate number of samples at context switches, per second on each CPU
-	MaxStackDepth          int // maximum stack depth; outer frames are dropped
-	RingBufferBytes        int // size of each CPU's ring buffer in bytes; must be the page size times a power of two
+	// MaxSwitchStackDepth is the maximum depth of a stack at a context switch; outer frames are dropped. The stacks of
+	// running threads are limited by kernel.perf_event_max_stack, which is 127 by default.
+	MaxSwitchStackDepth int
+	UserStackBytes      int // size of [UserState.Memory] in bytes; must be a multiple of 8
+	RingBufferBytes     int // size of each CPU's ring buffer in bytes; must be the page size times a power of two
 }
 
 // A Sampler records the stacks of the host's threads. Only one goroutine may call its Read method.
@@ -42,9 +46,15 @@ func Open(o Options) (_ *Sampler, err error) {
 	if err != nil {
 		return nil, err
 	}
-	onCPUAttr := softwareEventAttr(unix.PERF_COUNT_SW_CPU_CLOCK, o)
+	onCPUAttr := softwareEventAttr(unix.PERF_COUNT_SW_CPU_CLOCK)
 	onCPUAttr.Sample = uint64(1e9 / o.Hz)
-	switchAttr := softwareEventAttr(unix.PERF_COUNT_SW_CONTEXT_SWITCHES, o)
+	if runtime.GOARCH == "amd64" {
+		onCPUAttr.Sample_type |= unix.PERF_SAMPLE_REGS_USER | unix.PERF_SAMPLE_STACK_USER
+		onCPUAttr.Sample_regs_user = 1<<6 | 1<<7 | 1<<8 // PERF_REG_X86_BP, PERF_REG_X86_SP and PERF_REG_X86_IP
+		onCPUAttr.Sample_stack_user = uint32(o.UserStackBytes)
+	}
+	switchAttr := softwareEventAttr(unix.PERF_COUNT_SW_CONTEXT_SWITCHES)
+	switchAttr.Sample_max_stack = uint16(o.MaxSwitchStackDepth)
 	switchAttr.Sample = uint64(o.SwitchSamplesPerSecond)
 	switchAttr.Bits |= unix.PerfBitFreq
 	for _, cpu := range cpus {
@@ -74,12 +84,12 @@ func Open(o Options) (_ *Sampler, err error) {
 	return s, nil
 }
 
-func softwareEventAttr(config uint64, o Options) unix.PerfEventAttr {
+func softwareEventAttr(config uint64) unix.PerfEventAttr {
 	return unix.PerfEventAttr{
 		Type: unix.PERF_TYPE_SOFTWARE, Config: config, Size: uint32(unsafe.Sizeof(unix.PerfEventAttr{})),
-		Sample_type:      unix.PERF_SAMPLE_IDENTIFIER | unix.PERF_SAMPLE_TID | unix.PERF_SAMPLE_PERIOD | unix.PERF_SAMPLE_CALLCHAIN,
-		Bits:             unix.PerfBitDisabled | unix.PerfBitExcludeHv | unix.PerfBitExcludeGuest | unix.PerfBitExcludeIdle,
-		Sample_max_stack: uint16(o.MaxStackDepth),
+		Sample_type: unix.PERF_SAMPLE_IDENTIFIER | unix.PERF_SAMPLE_TID | unix.PERF_SAMPLE_TIME |
+			unix.PERF_SAMPLE_PERIOD | unix.PERF_SAMPLE_CALLCHAIN,
+		Bits: unix.PerfBitDisabled | unix.PerfBitExcludeHv | unix.PerfBitExcludeGuest | unix.PerfBitExcludeIdle,
 	}
 }
 

@@ -27,6 +27,12 @@ type frameRule struct {
 	savedBP          uint64 // offset of the saved frame pointer below the caller's stack pointer; 0 if it is unchanged
 }
 
+// A cachedRule holds the results of [frameTable.ruleAt].
+type cachedRule struct {
+	frameRule
+	found bool
+}
+
 // DWARF register numbers on amd64.
 const (
 	registerBP     = 6

@@ -1,11 +1,11 @@
 package symbols
 
 import (
+	"debug/elf"
 	"os"
 	"path"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -34,8 +34,8 @@ func NewSymbolizer() *Symbolizer {
 func (s *Symbolizer) Preload(pid int) {
 	p := s.Process(pid)
 	for i := range p.maps {
-		if m := &p.maps[i]; strings.HasPrefix(m.file, "/") && !strings.HasPrefix(m.file, "//anon") {
-			p.loadImage(m)
+		if m := &p.maps[i]; m.isFile() {
+			p.loadGoCode(m)
 		}
 	}
 }
@@ -50,23 +50,24 @@ func (s *Symbolizer) Kernel(addr uint64) string {
 
 // A Process resolves the addresses of one running process.
 type Process struct {
-	finder     *Symbolizer
-	dir        string // the process's directory in /proc
-	exe        string
-	maps       []mapping
-	mapsReadAt time.Time // when maps was last read
-	jitSymbols symbolTable
-	jitMapSize int64
-	jitReadAt  time.Time
+	finder       *Symbolizer
+	dir          string // the process's directory in /proc
+	exe          string
+	maps         []mapping
+	mapsReadAt   time.Time // when maps was last read
+	jit          perfMapFile
+	origins      map[string]Origin // the origin of each function that has been looked up, by name
+	program      *elfImage         // the file that implements the runtime, or else the Go program; nil if there is neither
+	programKnown bool              // whether program has been searched for in maps
 }
 
-// rereadInterval is the minimum time between two reads of a process's memory maps, or of its JIT symbol map.
+// rereadInterval is the minimum time between two reads of a process's memory maps.
 const rereadInterval = time.Second
 
 // Process returns a [Process] that resolves the addresses of the process with the given pid, in the caller's PID
 // namespace.
 func (s *Symbolizer) Process(pid int) *Process {
-	p := &Process{finder: s, dir: "/proc/" + strconv.Itoa(pid)}
+	p := &Process{finder: s, dir: "/proc/" + strconv.Itoa(pid), origins: map[string]Origin{}}
 	p.exe, _ = os.Readlink(p.dir + "/exe")
 	p.readMaps() // read now, since the process may exit before the first lookup
 	return p
@@ -75,6 +76,7 @@ func (s *Symbolizer) Process(pid int) *Process {
 func (p *Process) readMaps() {
 	if b, err := os.ReadFile(p.dir + "/maps"); err == nil && len(b) > 0 {
 		p.maps = parseMaps(string(b))
+		p.programKnown = p.program != nil // a launcher may load the runtime later
 	}
 	p.mapsReadAt = time.Now()
 }
@@ -85,32 +87,140 @@ func (p *Process) HasExecedOrExited() bool {
 	return err != nil || exe != p.exe
 }
 
-// FunctionName returns the function at an address, or the file's name in brackets if the file has no symbols.
+// mainImage returns the file that implements the process's runtime, or the Go program, or nil.
+func (p *Process) mainImage() *elfImage {
+	if p.programKnown {
+		return p.program
+	}
+	p.programKnown = true
+	for i := range p.maps {
+		m := &p.maps[i]
+		isExecutable := m.file == strings.TrimSuffix(p.exe, " (deleted)")
+		if !isExecutable && !hasAnyPrefix(path.Base(m.file), []string{"libjvm.", "libnode.", "libpython"}) {
+			continue
+		}
+		// A program that embeds CPython, as a database does for stored procedures, is not a Python program.
+		if strings.Contains(m.file, "/libpython") && !hasAnyPrefix(path.Base(p.exe), []string{"python", "uwsgi"}) {
+			continue
+		}
+		if b := p.loadImage(m); b != nil && (b.runtime != "" || b.goBuild != nil) {
+			p.program = b
+			break
+		}
+	}
+	return p.program
+}
+
+// Runtime returns the runtime of the process's program, or "" for a compiled program.
+func (p *Process) Runtime() Runtime {
+	if b := p.mainImage(); b != nil {
+		return b.runtime
+	}
+	return ""
+}
+
+// IsGo reports whether the process is a Go program.
+func (p *Process) IsGo() bool { return p.mainImage() != nil && p.mainImage().goBuild != nil }
+
+// HasStrippedRuntime reports whether only the exported functions of the process's runtime have names.
+func (p *Process) HasStrippedRuntime() bool { return p.Runtime() != "" && p.mainImage().isStripped }
+
+// Origin returns the origin of a function of the process. Unless the process is a Go program, the name must come from
+// an earlier lookup.
+func (p *Process) Origin(name string) Origin {
+	origin, known := p.origins[name]
+	if !known && p.IsGo() {
+		origin = goOrigin(name, p.mainImage().goBuild)
+		p.setOrigin(name, origin)
+	}
+	return origin
+}
+
+// maxOrigins bounds the number of functions whose origin is kept, since a program can generate code without end.
+const maxOrigins = 1 << 17
+
+func (p *Process) setOrigin(name string, origin Origin) {
+	if len(p.origins) < maxOrigins {
+		p.origins[name] = max(origin, p.origins[name])
+	}
+}
+
+// IsJITCode reports whether an address lies in code that the process has generated.
+func (p *Process) IsJITCode(addr uint64) bool {
+	m := p.mappingAt(addr)
+	return m != nil && m.isAnonymous()
+}
+
+// FunctionName returns the function at an address, or the file's name in brackets if the file has no symbols. The names
+// of generated code come from [Process.ReadPerfMap].
 func (p *Process) FunctionName(addr uint64) string {
+	m := p.currentMappingAt(addr)
+	switch {
+	case m == nil:
+		return UnknownFunction
+	case m.isAnonymous():
+		entry := p.jit.find(addr)
+		if entry == "" {
+			return UnknownFunction
+		}
+		name, origin := parseJITName(entry)
+		name = normalizeName(name)
+		p.setOrigin(name, origin)
+		return name
+	case !m.isFile():
+		return m.file
+	}
+	if name := p.symbolAt(m, addr); name != "" {
+		if p.mainImage() == nil { // in a JVM, Node.js or CPython, all native code counts as the runtime's
+			p.setOrigin(name, nativeOrigin(name, path.Base(m.file)))
+		}
+		return name
+	}
+	return "[" + normalizeName(path.Base(m.file)) + "]"
+}
+
+// FunctionNames is like [Process.FunctionName], but in a Go program it also returns the functions that are inlined at
+// the address, the innermost first. It leaves out those inside Go's runtime, which only lengthen a stack.
+func (p *Process) FunctionNames(addr uint64) []string {
+	name := p.FunctionName(addr)
+	m := p.mappingAt(addr)
+	if m == nil || !m.isFile() || strings.HasPrefix(name, "runtime.") {
+		return []string{name}
+	}
+	if b := p.loadGoCode(m); b != nil && b.goCode != nil {
+		linkAddr, _ := b.linkAddress(addr - m.start + m.offset)
+		if names, ok := b.goCode.FunctionsAt(linkAddr); ok {
+			return names
+		}
+	}
+	return []string{name}
+}
+
+// symbolAt returns the demangled name of the function at an address in a mapped file, or "".
+func (p *Process) symbolAt(m *mapping, addr uint64) string {
+	b := p.loadImage(m)
+	if b == nil {
+		return ""
+	}
+	linkAddr, ok := b.linkAddress(addr - m.start + m.offset)
+	if !ok {
+		return ""
+	}
+	name := b.functions.find(linkAddr)
+	if p.finder.demangled[name] == "" {
+		p.finder.demangled[name] = demangleName(name)
+	}
+	return p.finder.demangled[name]
+}
+
+// currentMappingAt is like mappingAt, but reads the memory maps again if they lack the address and may be outdated.
+func (p *Process) currentMappingAt(addr uint64) *mapping {
 	m := p.mappingAt(addr)
 	if m == nil && time.Since(p.mapsReadAt) > rereadInterval {
 		p.readMaps()
 		m = p.mappingAt(addr)
 	}
-	switch {
-	case m == nil:
-		return UnknownFunction
-	case m.file == "" || strings.HasPrefix(m.file, "//anon") || strings.HasPrefix(m.file, "[anon"):
-		return p.jitFunction(addr)
-	case strings.HasPrefix(m.file, "["): // a special mapping, such as [vdso]
-		return m.file
-	}
-	if b := p.loadImage(m); b != nil {
-		if a, ok := b.linkAddress(addr - m.start + m.offset); ok {
-			if name := b.functions.find(a); name != "" {
-				if p.finder.demangled[name] == "" {
-					p.finder.demangled[name] = demangleName(name)
-				}
-				return p.finder.demangled[name]
-			}
-		}
-	}
-	return "[" + normalizeName(path.Base(m.file)) + "]"
+	return m
 }
 
 func (p *Process) mappingAt(addr uint64) *mapping {
@@ -136,6 +246,23 @@ func (p *Process) loadImage(m *mapping) *elfImage {
 	return b
 }
 
+// loadGoCode is like loadImage, but also reads the inlined calls of a Go program.
+func (p *Process) loadGoCode(m *mapping) *elfImage {
+	b := p.loadImage(m)
+	if b == nil || b.goBuild == nil || b.goCodeRead {
+		return b
+	}
+	b.goCodeRead = true
+	for _, name := range p.filePaths(m) {
+		if f, err := elf.Open(name); err == nil {
+			b.goCode, _ = ReadGoCode(f) // without it, only the names of inlined functions are missing
+			f.Close()
+			break
+		}
+	}
+	return b
+}
+
 // filePaths returns the paths by which the file behind a mapping may be opened. The link in map_files works for files
 // that were deleted or are in another namespace, but needs more privileges than the ordinary path.
 func (p *Process) filePaths(m *mapping) []string {
@@ -158,40 +285,4 @@ func (p *Process) openMappedFile(m *mapping) *Program {
 		file.Close()
 	}
 	return nil
-}
-
-// jitFunction returns the name of a JIT-compiled function, from the perf map that JVMs write with
-// -XX:+DumpPerfMapAtExit, jcmd PID Compiler.perfmap or an agent.
-func (p *Process) jitFunction(addr uint64) string {
-	name := p.jitSymbols.find(addr)
-	if name == "" && time.Since(p.jitReadAt) > rereadInterval {
-		p.jitReadAt = time.Now()
-		// The inspected process controls this path, so do not block on a FIFO or follow a symlink.
-		if file, err := os.OpenFile(p.dir+"/root/tmp/perf-"+p.innerPID()+".map",
-			os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0); err == nil {
-			defer file.Close()
-			if st, err := file.Stat(); err == nil && st.Mode().IsRegular() && st.Size() != p.jitMapSize {
-				p.jitSymbols = readPerfMap(file)
-				p.jitMapSize = st.Size()
-				name = p.jitSymbols.find(addr)
-			}
-		}
-	}
-	if name == "" {
-		return UnknownFunction
-	}
-	return name
-}
-
-// innerPID returns the process's PID in its own PID namespace.
-func (p *Process) innerPID() string {
-	b, _ := os.ReadFile(p.dir + "/status")
-	for line := range strings.Lines(string(b)) {
-		if ids, ok := strings.CutPrefix(line, "NSpid:"); ok {
-			if f := strings.Fields(ids); len(f) > 0 {
-				return f[len(f)-1]
-			}
-		}
-	}
-	return path.Base(p.dir)
 }

@@ -1,15 +1,18 @@
 // Package symbols resolves addresses in running programs to function names. It reads ELF symbol tables, the function
-// table that every Go program has even when stripped, the perf map that a JVM writes for JIT-compiled code, and the
-// kernel's symbols. The programs may run in other namespaces.
+// table that every Go program has even when stripped, the perf map that a JVM, Node.js or CPython writes for its
+// program's code, and the kernel's symbols. It also tells the application's own functions from those of libraries and
+// runtimes. The programs may run in other namespaces.
 package symbols
 
 import (
 	"bufio"
 	"cmp"
+	"debug/buildinfo"
 	"debug/elf"
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,8 +71,14 @@ func (t symbolTable) find(addr uint64) string {
 // An elfImage holds the functions of an ELF executable or library, by their link-time addresses.
 type elfImage struct {
 	functions    symbolTable
-	execSegments []elf.ProgHeader // executable segments
-	frames       *frameTable      // the parsed .eh_frame section; nil until a stack is unwound
+	execSegments []elf.ProgHeader      // executable segments
+	frames       *frameTable           // the parsed .eh_frame section; nil until a stack is unwound
+	rules        map[uint64]cachedRule // the results of lookups in frames, by address
+	runtime      Runtime               // the runtime that the file implements, or ""
+	isStripped   bool                  // whether the symbol table is missing or damaged, so that only exported functions have names
+	goBuild      *debug.BuildInfo      // nil unless the file is a Go program
+	goCode       *GoCode               // nil unless the file is a Go program whose inlined calls have been read
+	goCodeRead   bool                  // whether reading goCode has been attempted
 }
 
 // linkAddress converts a file offset to a link-time address, and reports whether the offset is in an executable
@@ -96,11 +105,10 @@ func readBinary(r io.ReaderAt) (*elfImage, error) {
 			b.execSegments = append(b.execSegments, p.ProgHeader)
 		}
 	}
-	symtabMissing := false // true if the symbol table is missing or damaged
 	for i, read := range []func() ([]elf.Symbol, error){f.Symbols, f.DynamicSymbols} {
 		syms, err := read()
 		if i == 0 {
-			symtabMissing = err != nil
+			b.isStripped = err != nil
 		}
 		for _, s := range syms {
 			if t := elf.ST_TYPE(s.Info); (t == elf.STT_FUNC || t == elf.STT_GNU_IFUNC) && s.Section != elf.SHN_UNDEF &&
@@ -110,13 +118,14 @@ func readBinary(r io.ReaderAt) (*elfImage, error) {
 					fn.end = 0
 				}
 				functions = append(functions, fn)
+				b.runtime = cmp.Or(b.runtime, runtimeBySymbol[s.Name])
 			}
 		}
 		if len(functions) > 0 {
 			break
 		}
 	}
-	if symtabMissing {
+	if b.isStripped {
 		if t, _ := readGoTable(f); t != nil { // skip a table that cannot be verified, to avoid wrong names
 			for i := range t.numFuncs {
 				functions = append(functions, t.function(i))
@@ -124,23 +133,12 @@ func readBinary(r io.ReaderAt) (*elfImage, error) {
 		}
 	}
 	b.functions = newSymbolTable(functions)
-	return b, nil
-}
-
-// readPerfMap reads a perf map, in which a JVM or another JIT compiler lists its code. Each line has a start address, a
-// size and a name.
-func readPerfMap(r io.Reader) symbolTable {
-	var t []function
-	for sc := bufio.NewScanner(r); sc.Scan(); {
-		start, rest, _ := strings.Cut(sc.Text(), " ")
-		size, name, ok := strings.Cut(rest, " ")
-		a, err1 := strconv.ParseUint(strings.TrimPrefix(start, "0x"), 16, 64)
-		n, err2 := strconv.ParseUint(strings.TrimPrefix(size, "0x"), 16, 64)
-		if ok && err1 == nil && err2 == nil { // the last line may be half written
-			t = append(t, function{a, a + n, normalizeJavaName(name)})
+	if f.Section(".noptrdata") != nil {
+		if b.goBuild, err = buildinfo.Read(r); err != nil {
+			b.goBuild = &debug.BuildInfo{} // without modules, only package main counts as the application
 		}
 	}
-	return newSymbolTable(t)
+	return b, nil
 }
 
 // readKallsyms reads /proc/kallsyms. The table is empty if the kernel hides the addresses.
@@ -174,24 +172,20 @@ func demangleName(name string) string {
 		demangle.MaxLength(maxLengthLog2)))
 }
 
-// normalizeJavaName reduces a Java method's name to class and method. Perf maps use two forms: "void
-// java.util.ArrayList.add(java.lang.Object)" and "Ljava/util/ArrayList;::add".
-func normalizeJavaName(name string) string {
-	if class, method, ok := strings.Cut(name, ";::"); ok {
-		return normalizeName(strings.ReplaceAll(strings.TrimPrefix(class, "L"), "/", ".") + "." + method)
-	}
-	if head, _, ok := strings.Cut(name, "("); ok && strings.Contains(head, ".") {
-		return normalizeName(head[strings.LastIndexByte(head, ' ')+1:])
-	}
-	return normalizeName(name)
-}
-
 // A mapping is an executable region of a process's memory, as listed in /proc/PID/maps.
 type mapping struct {
 	start, end, offset uint64
 	file               string // the name in /proc/PID/maps; "" for anonymous memory
 	id                 string // device and inode number of the mapped file
 }
+
+// isAnonymous reports whether the mapping has no file, like the memory of JIT-compiled code.
+func (m *mapping) isAnonymous() bool {
+	return m.file == "" || strings.HasPrefix(m.file, "//anon") || strings.HasPrefix(m.file, "[anon")
+}
+
+// isFile reports whether the mapping has a file, unlike anonymous memory and special mappings such as [vdso].
+func (m *mapping) isFile() bool { return strings.HasPrefix(m.file, "/") && !m.isAnonymous() }
 
 // parseMaps reads the executable lines of /proc/PID/maps.
 func parseMaps(s string) (ms []mapping) {

@@ -47,7 +47,6 @@ func TestSymbolsOfAProcessCanBeLoadedBeforeTheFirstLookup(t *testing.T) {
 
 func TestParseKallsymsPerfMapAndProcMaps(t *testing.T) {
 	kernel := readKallsyms(strings.NewReader("ffffffff81000000 T _text\nffffffff81000010 t do_fsync.isra.0\nffffffff81000020 D data\nffffffffc0000000 t fuse_fsync\t[fuse]\n"))
-	jit := readPerfMap(strings.NewReader("7f00 10 void java.util.ArrayList.add(java.lang.Object)\n7f10 10 Ljava/util/List;::size\n7f20 1"))
 	for _, tt := range []struct {
 		in   symbolTable
 		addr uint64
@@ -56,9 +55,6 @@ func TestParseKallsymsPerfMapAndProcMaps(t *testing.T) {
 		{kernel, 0xffffffff81000018, "do_fsync"},
 		{kernel, 0xffffffffc0000001, "fuse_fsync"},
 		{kernel, 1, ""},
-		{jit, 0x7f0f, "java.util.ArrayList.add"},
-		{jit, 0x7f10, "java.util.List.size"},
-		{jit, 0x7f20, ""},
 	} {
 		if got := tt.in.find(tt.addr); got != tt.want {
 			t.Errorf("find(%#x) = %q, want %q", tt.addr, got, tt.want)

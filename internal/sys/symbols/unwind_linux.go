@@ -3,7 +3,7 @@ package symbols
 import (
 	"debug/elf"
 	"os"
-	"strings"
+	"slices"
 )
 
 // Unwind returns the functions on the stack of a sleeping thread, the innermost first. It reads the stack without
@@ -24,11 +24,46 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 		}
 		return page.uint(addr-loaded, 8)
 	}
-	var bp uint64 // the frame pointer; 0 until it is recovered from a frame that saved it
-	for pc != 0 && len(names) < depth {
-		pc-- // step back into the call instruction, which may be the last one of its function
-		names = append(names, p.FunctionName(pc))
+	for _, addr := range p.walkStack(0, sp, pc-1, depth, word) { // pc follows the instruction of the system call
+		if len(names) > 0 {
+			addr-- // step back into the call instruction, which may be the last one of its function
+		}
+		names = append(names, p.FunctionNames(addr)...)
+	}
+	return names
+}
+
+// UnwindCopy returns the addresses on the stack of a thread that was interrupted, the innermost first. memory is a copy
+// of the stack from sp upwards. chain holds the addresses that the frame pointers lead to. That chain breaks in code
+// without frame pointers, but it can reach beyond the end of the copy, so the result combines both.
+func (p *Process) UnwindCopy(bp, sp, pc uint64, memory []byte, chain []uint64) []uint64 {
+	const maxDepth = 128
+	addrs := p.walkStack(bp, sp, pc, maxDepth, func(addr uint64) uint64 { return byteView(memory).uint(addr-sp, 8) })
+	if len(addrs) > 1 {
+		for i, addr := range slices.Backward(chain) {
+			if addr == addrs[len(addrs)-1] {
+				return append(addrs, chain[i+1:]...)
+			}
+		}
+	}
+	if len(chain) > len(addrs) && !slices.ContainsFunc(chain, func(a uint64) bool { return p.mappingAt(a) == nil }) {
+		return chain
+	}
+	return addrs
+}
+
+// walkStack returns pc, followed by the return addresses on a stack. word reads the stack's memory. The frame pointer
+// bp is 0 if it is not known; it is then recovered from a frame that saved it.
+func (p *Process) walkStack(bp, sp, pc uint64, depth int, word func(uint64) uint64) (addrs []uint64) {
+	for pc != 0 && len(addrs) < depth && (len(addrs) == 0 || p.currentMappingAt(pc) != nil) {
+		addrs = append(addrs, pc)
+		if len(addrs) > 1 {
+			pc-- // step back into the call instruction
+		}
 		rule, found := p.frameRuleAt(pc)
+		if !found && p.Runtime() == Python && p.IsJITCode(pc) {
+			rule = pythonTrampolineRule(bp == sp)
+		}
 		var caller uint64
 		switch rule.register {
 		case registerSP:
@@ -42,13 +77,23 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 		if caller <= sp {
 			break
 		}
+		if rule.savedBP != 0 && caller-rule.savedBP >= sp { // below sp, an epilogue has already restored the register
+			bp = word(caller - rule.savedBP)
+		}
 		sp = caller
 		pc = word(sp - 8)
-		if rule.savedBP != 0 {
-			bp = word(sp - rule.savedBP)
-		}
 	}
-	return names
+	return addrs
+}
+
+// pythonTrampolineRule returns the frame rule of the code that CPython generates to give a Python function an address.
+// Its frame is one word, which only some versions use to save the frame pointer.
+func pythonTrampolineRule(savesBP bool) frameRule {
+	rule := frameRule{register: registerSP, offset: 16}
+	if savesBP {
+		rule.savedBP = 16
+	}
+	return rule
 }
 
 // guessFramePointer returns the frame pointer of the function at sp, which /proc does not show, or 0. It picks the
@@ -65,6 +110,9 @@ func (p *Process) guessFramePointer(sp uint64, word func(uint64) uint64) uint64 
 	return 0
 }
 
+// maxCachedRules bounds the number of frame rules that are cached for one file.
+const maxCachedRules = 1 << 15
+
 // frameRuleAt returns the frame rule at an address. Code without a rule, such as JIT-compiled code, is assumed to keep
 // frame pointers.
 func (p *Process) frameRuleAt(addr uint64) (_ frameRule, found bool) {
@@ -72,14 +120,22 @@ func (p *Process) frameRuleAt(addr uint64) (_ frameRule, found bool) {
 	if m == nil {
 		return frameRule{}, false
 	}
-	if strings.HasPrefix(m.file, "/") && p.loadImage(m) != nil {
+	if m.isFile() && p.loadImage(m) != nil {
 		b := p.loadImage(m)
 		if b.frames == nil {
 			b.frames = new(p.readFrames(m))
 		}
+		if b.rules == nil || len(b.rules) > maxCachedRules {
+			b.rules = map[uint64]cachedRule{}
+		}
 		linkAddr, _ := b.linkAddress(addr - m.start + m.offset)
-		if rule, found := b.frames.ruleAt(linkAddr); found {
-			return rule, true
+		rule, cached := b.rules[linkAddr]
+		if !cached {
+			rule.frameRule, rule.found = b.frames.ruleAt(linkAddr)
+			b.rules[linkAddr] = rule
+		}
+		if rule.found {
+			return rule.frameRule, true
 		}
 	}
 	return frameRule{register: registerBP, offset: 16, savedBP: 16}, false

@@ -52,3 +52,13 @@ func classifyFutexWait(call string) string {
 	}
 	return conditionFrame
 }
+
+// isJavaLockWait reports whether the frames of a JVM's thread show a wait for a monitor, or for a lock of the package
+// java.util.concurrent.
+func isJavaLockWait(frames string) bool {
+	waitsForEvent := containsAny(frames, []string{"ConditionObject.await", "ObjectMonitor::wait"})
+	return !waitsForEvent && containsAny(frames, []string{
+		";ObjectMonitor::enter", ";ObjectMonitor::Enter", ".locks.ReentrantLock", ".locks.ReentrantReadWriteLock",
+		".locks.StampedLock",
+	})
+}

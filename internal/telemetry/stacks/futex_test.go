@@ -31,3 +31,17 @@ func TestFutexArgumentsDistinguishLockWaitsFromIdleWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestJavaLockWaitIsDistinguishedFromWaitForWork(t *testing.T) {
+	const locks = "java.util.concurrent.locks."
+	for frames, want := range map[string]bool{
+		"App.price;ObjectMonitor::enter;ObjectMonitor::EnterI":                   true,
+		"App.price;" + locks + "ReentrantLock.lock;Unsafe_Park":                  true,
+		"App.next;ObjectMonitor::wait;ObjectMonitor::enter":                      false,
+		"App.next;" + locks + "AbstractQueuedSynchronizer$ConditionObject.await": false,
+	} {
+		if got := isJavaLockWait(frames); got != want {
+			t.Errorf("isJavaLockWait(%q) = %v, want %v", frames, got, want)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"math/bits"
 	"os"
 	"slices"
 	"strings"
@@ -26,13 +27,18 @@ type Node struct {
 	Pids func() ([]int, error)
 }
 
+// Rates of on-CPU samples per second and CPU. They are not round, to avoid aliasing with timers.
 const (
-	sampleHz       = 49 // on-CPU samples per second and CPU; not round, to avoid aliasing with timers
-	nsPerSample    = int64(time.Second) / sampleHz
-	offCPUSampleHz = 400
-	maxStackDepth  = 48
-	ringBufferSize = 256 << 10
-	pollInterval   = 200 * time.Millisecond // time between polls of what the threads wait for
+	TestbedHz    = 199 // for the nodes of a run, whose phases last only seconds
+	ProductionHz = 49  // for processes that brownout did not start, and must disturb as little as possible
+)
+
+const (
+	offCPUSampleHz      = 400
+	maxSwitchStackDepth = 48                     // frames of a stack that the kernel records at a context switch
+	maxUnwindDepth      = 128                    // frames that are unwound from a sleeping thread
+	userStackBytes      = 8 << 10                // bytes of a running thread's stack that are copied with each sample
+	pollInterval        = 200 * time.Millisecond // time between polls of what the threads wait for
 	// pollOffset shifts the polls away from the times at which the nodes' threads answer telemetry queries.
 	pollOffset        = pollInterval / 2
 	processListStride = 2 // the processes are listed once in this many polls
@@ -58,6 +64,8 @@ type Sampler struct {
 
 	goroutines        *goroutinePoller
 	perf              *perf.Sampler
+	hz                int
+	period            int64 // time between two on-CPU samples of one CPU, in ns
 	clock             clock.Clock
 	nodes             []Node
 	symbolizer        *symbols.Symbolizer
@@ -70,8 +78,9 @@ type Sampler struct {
 	lastEmit          int64 // end time of the last emitted sample
 	lostRecords       uint64
 
-	unwindCount  int // number of stacks unwound in the current poll
-	unwoundWaits map[sleepSite]wait
+	unwindCount     int // number of stacks unwound in the current poll
+	javaUnwindCount int // the same for JVM threads that serve no request
+	unwoundWaits    map[sleepSite]wait
 }
 
 // A process holds the stacks and threads of one of a node's processes.
@@ -90,8 +99,11 @@ type process struct {
 type polledThread struct {
 	thread
 	wchan, stack, syscall string
-	lastWait              wait // the wait found by the latest poll
-	idlePolls             int  // consecutive polls that found the same idle wait; reset when perf samples the thread
+	lastWait              wait          // the wait found by the latest poll
+	idlePolls             int           // consecutive polls that found the same idle wait; reset when perf samples the thread
+	hasRun                bool          // whether perf has sampled the thread since its stack was last unwound
+	onCPUSamples          []timedSample // the samples that pauses has not seen yet; only in Node.js and CPython
+	pauses                pauseFinder
 }
 
 // LoadSymbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more,
@@ -107,13 +119,11 @@ func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 	return f
 }
 
-// Open starts recording stacks. names, which comes from [LoadSymbols], resolves addresses to function names. An error
-// that matches [errors.ErrUnsupported] describes what the host lacks.
-func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer) (*Sampler, error) {
-	p, err := perf.Open(perf.Options{
-		Hz: sampleHz, SwitchSamplesPerSecond: offCPUSampleHz, MaxStackDepth: maxStackDepth,
-		RingBufferBytes: ringBufferSize,
-	})
+// Open starts recording stacks at a rate of hz, such as [TestbedHz]. names, which comes from [LoadSymbols], resolves
+// addresses to function names. An error that matches [errors.ErrUnsupported] describes what the host lacks.
+func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer, hz int) (*Sampler, error) {
+	// The ring buffer holds the samples of at least half a second.
+	p, err := openPerf(hz, 1<<bits.Len(uint(hz*userStackBytes/2)))
 	if err != nil {
 		return nil, err
 	}
@@ -123,11 +133,19 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer) (*Sampler, err
 		files = append(files, proc.NewReader())
 	}
 	return &Sampler{
+		hz: hz, period: int64(time.Second) / int64(hz),
 		perf: p, clock: c, nodes: nodes, symbolizer: names, seed: maphash.MakeSeed(),
 		procs: map[int]*process{}, leafIsEnoughCache: map[string]bool{}, files: files, lastEmit: now, lastPoll: now,
 		IsServingRequest: func(int) (bool, bool) { return false, false }, unwoundWaits: map[sleepSite]wait{},
 		RequestGoroutines: func(int) []uint64 { return nil }, goroutines: newGoroutinePoller(),
 	}, nil
+}
+
+func openPerf(hz, ringBufferBytes int) (*perf.Sampler, error) {
+	return perf.Open(perf.Options{
+		Hz: hz, SwitchSamplesPerSecond: offCPUSampleHz, MaxSwitchStackDepth: maxSwitchStackDepth,
+		UserStackBytes: userStackBytes, RingBufferBytes: ringBufferBytes,
+	})
 }
 
 // Run emits one sample per node and second until ctx ends.
@@ -191,6 +209,7 @@ func (s *Sampler) readRecords() {
 		if p == nil {
 			return // the process belongs to no node, or has not been listed yet
 		}
+		r.Stack = p.completeStack(r)
 		h := maphash.Bytes(s.seed, r.Stack)
 		st := p.stacks[h]
 		if st == nil {
@@ -199,13 +218,11 @@ func (s *Sampler) readRecords() {
 		}
 		st.unusedSamples = 0
 		if r.Kind == perf.Running {
-			st.onCPUTime += nsPerSample
-			if t := p.threads[r.TID]; t != nil {
-				t.idlePolls = 0
-			}
+			p.addOnCPUSample(r, st, s.period)
 		} else if t := p.findOrAddThread(r.PID, r.TID); t != nil {
 			t.addRecentStack(st)
 			t.idlePolls = 0
+			t.hasRun = true
 			st.offCPURecords++
 			st.contextSwitches += int64(r.N)
 		}
@@ -226,6 +243,7 @@ func (s *Sampler) listProcesses() {
 					nodeIndex: i, symbols: s.symbolizer.Process(pid), stacks: map[uint64]*stack{},
 					threads: map[int]*polledThread{},
 				}
+				p.refreshNames()
 				s.procs[pid] = p
 			}
 			p.exited = false
@@ -261,6 +279,7 @@ func (p *process) findOrAddThread(pid, tid int) *polledThread {
 // runnable.
 func (s *Sampler) pollThreads(elapsed int64) {
 	s.unwindCount = 0
+	s.javaUnwindCount = 0
 	clear(s.unwoundWaits)
 	for _, p := range s.procs {
 		files := s.files[p.nodeIndex]
@@ -283,6 +302,11 @@ func (s *Sampler) pollThreads(elapsed int64) {
 			}
 			if holds {
 				t.waits[s.unwindRequestWait(p, t, fn)] += elapsed
+				continue
+			}
+			if w, ok := s.findJavaLockWait(p, t, fn); ok {
+				t.waits[w] += elapsed
+				t.lastWait = w
 				continue
 			}
 			leafOnly, known := s.leafIsEnoughCache[fn]
@@ -314,28 +338,27 @@ func (s *Sampler) pollThreads(elapsed int64) {
 
 // emitSamples emits one sample for each node.
 func (s *Sampler) emitSamples(now int64, emit func(run.StackSample) error) error {
-	on := make([]map[string]int64, len(s.nodes))
-	off := make([]map[string]int64, len(s.nodes))
-	for i := range s.nodes {
-		on[i] = map[string]int64{}
-		off[i] = map[string]int64{}
+	profiles := make([]nodeProfile, len(s.nodes))
+	for i := range profiles {
+		profiles[i] = nodeProfile{on: map[string]int64{}, off: map[string]int64{}}
 	}
 	samples := make([]run.StackSample, len(s.nodes))
 	for i := range samples {
 		samples[i].Goroutines, samples[i].Missing = s.takeGoroutineWaits(i)
 	}
 	for pid, p := range s.procs {
-		s.sumProcess(p, on[p.nodeIndex], off[p.nodeIndex])
+		s.addProcess(p, &profiles[p.nodeIndex])
 		if p.exited || p.symbols.HasExecedOrExited() {
 			delete(s.procs, pid)
 		}
 	}
 	for i, n := range s.nodes {
-		if err := emit(run.StackSample{
-			T: now - s.clock.Zero(), IntervalNS: now - s.lastEmit, Node: n.Name,
-			OnCPU: foldStacks(on[i], true, maxOnCPUStacks), OffCPU: foldStacks(off[i], false, maxOffCPUStacks),
+		sample := run.StackSample{
+			T: now - s.clock.Zero(), IntervalNS: now - s.lastEmit, Node: n.Name, Hz: s.hz,
 			Goroutines: samples[i].Goroutines, Missing: samples[i].Missing,
-		}); err != nil {
+		}
+		profiles[i].fill(&sample)
+		if err := emit(sample); err != nil {
 			return fmt.Errorf("write stacks: %w", err)
 		}
 	}
@@ -414,7 +437,7 @@ func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 		if kernel {
 			names = append(names, s.symbolizer.Kernel(a))
 		} else {
-			names = append(names, p.symbols.FunctionName(a))
+			names = append(names, p.symbols.FunctionNames(a)...)
 		}
 	})
 	if len(names) == 0 {
@@ -425,10 +448,7 @@ func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 
 // CheckSupported returns an error if this host does not allow stack sampling.
 func CheckSupported() error {
-	s, err := perf.Open(perf.Options{
-		Hz: sampleHz, SwitchSamplesPerSecond: offCPUSampleHz, MaxStackDepth: maxStackDepth,
-		RingBufferBytes: os.Getpagesize(),
-	})
+	s, err := openPerf(ProductionHz, os.Getpagesize())
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,10 @@
 // Package stacks profiles each node's threads, on and off the CPU, using only the kernel. It produces one
-// [run.StackSample] per node and second. The target needs nothing but frame pointers: Go always keeps them, and C and
-// Java keep them with a compiler or JVM option.
+// [run.StackSample] per node and second. A compiled program needs only its symbols. A JVM, Node.js and CPython need an
+// option that makes them name their program's functions; a sample says so if the names are missing.
 package stacks
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// These are the maximum numbers of stacks per node and second that are written in full. The other stacks are summed by
-// their category.
+// These are the maximum numbers of stacks per node and second that are written in full. As many again are written up to
+// the application's function, and the others are summed by their category.
 const (
 	maxOnCPUStacks  = 16
 	maxOffCPUStacks = 10
@@ -137,29 +136,54 @@ func joinFrames(names []string) string {
 	return b.String()
 }
 
-// foldStacks keeps the stacks with the most time in full, up to limit of them. It merges the stacks of idle threads
-// into one stack for each innermost function, and the remaining stacks into one stack for each category.
-func foldStacks(sums map[string]int64, onCPU bool, limit int) []run.Stack {
-	short := map[string]int64{}
-	var full []run.Stack
+// foldStacks keeps the stacks with the most time in full, up to limit of them. It cuts the others after the
+// application's innermost function, so that their many different leaves count together, and keeps up to limit of those.
+// It merges the rest into one stack for each category, and the stacks of idle threads into one for each innermost
+// function.
+func foldStacks(sums map[string]int64, onCPU bool, limit int, origin originFunc) []run.Stack {
+	full, cut, merged := map[string]int64{}, map[string]int64{}, map[string]int64{}
 	for frames, ns := range sums {
 		if !onCPU && run.StackKind(frames, onCPU) == run.StackIdle {
-			short["["+run.StackIdle+"];"+frames[strings.LastIndexByte(frames, ';')+1:]] += ns
-			continue
+			merged["["+run.StackIdle+"];"+frames[strings.LastIndexByte(frames, ';')+1:]] += ns
+		} else {
+			full[frames] = ns
 		}
-		full = append(full, run.Stack{Frames: frames, NS: ns})
 	}
-	order := func(a, b run.Stack) int { return cmp.Or(cmp.Compare(b.NS, a.NS), cmp.Compare(a.Frames, b.Frames)) }
-	slices.SortFunc(full, order)
-	for _, s := range full[min(limit, len(full)):] {
-		short["[other];["+run.StackKind(s.Frames, onCPU)+"]"] += s.NS
+	kindFrames := func(frames string) string { return "[other];[" + run.StackKind(frames, onCPU) + "]" }
+	kept, rest := largestStacks(full, limit)
+	for _, s := range rest {
+		if callers := origin.upToApplication(s.Frames); callers != "" {
+			cut[callers+kindFrames(s.Frames)] += s.NS
+		} else {
+			merged[kindFrames(s.Frames)] += s.NS
+		}
 	}
-	full = full[:min(limit, len(full))]
-	for _, frames := range slices.Sorted(maps.Keys(short)) {
-		full = append(full, run.Stack{Frames: frames, NS: short[frames]})
+	keptCut, rest := largestStacks(cut, limit)
+	for _, s := range rest {
+		merged[kindFrames(s.Frames)] += s.NS
 	}
-	slices.SortFunc(full, order)
-	return full
+	keptMerged, _ := largestStacks(merged, len(merged))
+	all := slices.Concat(kept, keptCut, keptMerged)
+	for i := range all {
+		all[i].Origins = origin.letters(all[i].Frames)
+	}
+	slices.SortFunc(all, byDescendingTime)
+	return all
+}
+
+// largestStacks returns up to limit stacks with the most time, and the others.
+func largestStacks(sums map[string]int64, limit int) (largest, rest []run.Stack) {
+	all := make([]run.Stack, 0, len(sums))
+	for frames, ns := range sums {
+		all = append(all, run.Stack{Frames: frames, NS: ns})
+	}
+	slices.SortFunc(all, byDescendingTime)
+	limit = min(limit, len(all))
+	return all[:limit], all[limit:]
+}
+
+func byDescendingTime(a, b run.Stack) int {
+	return cmp.Or(cmp.Compare(b.NS, a.NS), cmp.Compare(a.Frames, b.Frames))
 }
 
 // isLeafFunctionEnough reports whether the innermost kernel function alone shows what a thread waits for. Most threads

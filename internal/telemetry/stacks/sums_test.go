@@ -1,18 +1,24 @@
 package stacks
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"brownout/internal/run"
+	"brownout/internal/sys/symbols"
 )
 
 func TestRareStackTracesAreMergedWithoutChangingTheTotalTime(t *testing.T) {
 	got := foldStacks(map[string]int64{
 		"main;do_fsync": 50, "main;tcp_recvmsg": 20, "main;sk_wait_data": 10, "work;ep_poll": 300, "rest;ep_poll": 100,
-	}, false, 1)
-	want := []run.Stack{{Frames: "[idle];ep_poll", NS: 400}, {Frames: "main;do_fsync", NS: 50}, {Frames: "[other];[network]", NS: 30}}
+	}, false, 1, originByPrefix)
+	want := []run.Stack{
+		{Frames: "[idle];ep_poll", NS: 400, Origins: "rr"},
+		{Frames: "main;do_fsync", NS: 50, Origins: "rr"},
+		{Frames: "[other];[network]", NS: 30, Origins: "rr"},
+	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("fold (-want +got):\n%s", d)
 	}
@@ -20,6 +26,30 @@ func TestRareStackTracesAreMergedWithoutChangingTheTotalTime(t *testing.T) {
 		if k := run.StackKind(got[i].Frames, false); k != kind {
 			t.Errorf("%s is %s after folding, want %s", got[i].Frames, k, kind)
 		}
+	}
+}
+
+// originByPrefix takes the functions whose names begin with "app." and "lib." for those of the application and of a
+// library.
+func originByPrefix(name string) symbols.Origin {
+	prefix, _, _ := strings.Cut(name, ".")
+	return map[string]symbols.Origin{"app": symbols.FromApplication, "lib": symbols.FromLibrary}[prefix]
+}
+
+func TestRareStacksKeepTheirApplicationFunction(t *testing.T) {
+	got := foldStacks(map[string]int64{
+		"app.serve":                              40,
+		"lib.route;app.render;lib.toJSON;memcpy": 30,
+		"lib.route;app.render;lib.toJSON;strlen": 20,
+		"app.log;write":                          10,
+	}, true, 1, originByPrefix)
+	want := []run.Stack{
+		{Frames: "lib.route;app.render;[other];[serialization]", NS: 50, Origins: "larr"},
+		{Frames: "app.serve", NS: 40, Origins: "a"},
+		{Frames: "[other];[other]", NS: 10, Origins: "rr"},
+	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("foldStacks (-want +got):\n%s", d)
 	}
 }
 
