@@ -132,7 +132,9 @@ var callGlueFrames = []string{
 }
 
 // isCallGlue reports whether a frame would say nothing in a call path.
-func isCallGlue(name string) bool { return mayHideApplication(name) || hasAnyFrame(name, callGlueFrames) }
+func isCallGlue(name string) bool {
+	return mayHideApplication(name) || hasAnyFrame(name, callGlueFrames)
+}
 
 // hasAnyFrame reports whether frames contains one of the substrings.
 func hasAnyFrame(frames string, substrings []string) bool {

@@ -16,18 +16,18 @@ const (
 	FromApplication               // the program's own code
 )
 
-// A Runtime is a virtual machine or interpreter. The functions of its programs are named only in a perf map.
-type Runtime string
+// A VM is a language's virtual machine or interpreter. The functions of its programs are named only in a perf map.
+type VM string
 
 // The runtimes that are recognized.
 const (
-	JVM    Runtime = "JVM"
-	NodeJS Runtime = "Node.js"
-	Python Runtime = "Python"
+	JVM    VM = "JVM"
+	NodeJS VM = "Node.js"
+	Python VM = "Python"
 )
 
 // runtimeBySymbol maps a function that a runtime's executable or library exports to that runtime.
-var runtimeBySymbol = map[string]Runtime{
+var runtimeBySymbol = map[string]VM{
 	"JVM_MonitorWait": JVM, "napi_create_function": NodeJS, "_PyEval_EvalFrameDefault": Python,
 }
 

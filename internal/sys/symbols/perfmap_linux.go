@@ -45,7 +45,7 @@ func (p *Process) ReadPerfMap() (changed bool) {
 	if info.ModTime().Before(p.earliestStart()) { // an earlier process with the same PID left the file
 		return false
 	}
-	if info.Size() < m.readBytes || p.Runtime() == JVM {
+	if info.Size() < m.readBytes || p.VM() == JVM {
 		m.readBytes = 0
 	}
 	m.size = min(info.Size(), m.readBytes+maxPerfMapRead)

@@ -111,8 +111,8 @@ func (p *Process) mainImage() *elfImage {
 	return p.program
 }
 
-// Runtime returns the runtime of the process's program, or "" for a compiled program.
-func (p *Process) Runtime() Runtime {
+// VM returns the virtual machine that runs the process's program, or "" for a compiled program.
+func (p *Process) VM() VM {
 	if b := p.mainImage(); b != nil {
 		return b.runtime
 	}
@@ -123,7 +123,7 @@ func (p *Process) Runtime() Runtime {
 func (p *Process) IsGo() bool { return p.mainImage() != nil && p.mainImage().goBuild != nil }
 
 // HasStrippedRuntime reports whether only the exported functions of the process's runtime have names.
-func (p *Process) HasStrippedRuntime() bool { return p.Runtime() != "" && p.mainImage().isStripped }
+func (p *Process) HasStrippedRuntime() bool { return p.VM() != "" && p.mainImage().isStripped }
 
 // Origin returns the origin of a function of the process. Unless the process is a Go program, the name must come from
 // an earlier lookup.

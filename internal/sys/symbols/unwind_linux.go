@@ -61,7 +61,7 @@ func (p *Process) walkStack(bp, sp, pc uint64, depth int, word func(uint64) uint
 			pc-- // step back into the call instruction
 		}
 		rule, found := p.frameRuleAt(pc)
-		if !found && p.Runtime() == Python && p.IsJITCode(pc) {
+		if !found && p.VM() == Python && p.IsJITCode(pc) {
 			rule = pythonTrampolineRule(bp == sp)
 		}
 		var caller uint64

@@ -32,7 +32,7 @@ func (s *Sampler) unwindRequestWait(p *process, t *polledThread, fn string) wait
 // stack is unwound only if the thread has run, or was waiting for a lock at the last poll.
 func (s *Sampler) findJavaLockWait(p *process, t *polledThread, fn string) (wait, bool) {
 	wasBlocked := t.lastWait.userFrames != ""
-	if (!t.hasRun && !wasBlocked) || !isFutexWait(fn) || p.symbols.Runtime() != symbols.JVM {
+	if (!t.hasRun && !wasBlocked) || !isFutexWait(fn) || p.symbols.VM() != symbols.JVM {
 		return wait{}, false
 	}
 	if s.javaUnwindCount >= maxUnwinds {

@@ -42,7 +42,7 @@ func (origin originFunc) upToApplication(frames string) string {
 
 // A nameCoverage describes how well the stacks of a JVM, Node.js or CPython could be named in one interval.
 type nameCoverage struct {
-	runtime    symbols.Runtime
+	runtime    symbols.VM
 	hasPerfMap bool
 	isStripped bool // whether the runtime's internal functions have no names
 	// Numbers of on-CPU samples: all, those whose innermost generated code has no name, and those that end in generated

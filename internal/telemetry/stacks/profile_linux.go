@@ -27,7 +27,7 @@ func (p *process) addOnCPUSample(r perf.Record, st *stack, period int64) {
 	}
 	t.idlePolls = 0
 	t.hasRun = true
-	if runtime := p.symbols.Runtime(); runtime == symbols.NodeJS || runtime == symbols.Python {
+	if runtime := p.symbols.VM(); runtime == symbols.NodeJS || runtime == symbols.Python {
 		t.onCPUSamples = append(t.onCPUSamples, timedSample{r.Time, st})
 	}
 }
@@ -53,7 +53,7 @@ func (p *process) refreshNames() {
 // measureNameCoverage describes the on-CPU samples and the waits since the last emitted sample.
 func (p *process) measureNameCoverage(period int64) nameCoverage {
 	c := nameCoverage{
-		runtime: p.symbols.Runtime(), hasPerfMap: p.symbols.HasPerfMap(), isStripped: p.symbols.HasStrippedRuntime(),
+		runtime: p.symbols.VM(), hasPerfMap: p.symbols.HasPerfMap(), isStripped: p.symbols.HasStrippedRuntime(),
 	}
 	if c.runtime == "" {
 		return c
