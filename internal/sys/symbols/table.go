@@ -74,7 +74,7 @@ type elfImage struct {
 	execSegments []elf.ProgHeader      // executable segments
 	frames       *frameTable           // the parsed .eh_frame section; nil until a stack is unwound
 	rules        map[uint64]cachedRule // the results of lookups in frames, by address
-	runtime      VM               // the runtime that the file implements, or ""
+	runtime      VM                    // the runtime that the file implements, or ""
 	isStripped   bool                  // whether the symbol table is missing or damaged, so that only exported functions have names
 	goBuild      *debug.BuildInfo      // nil unless the file is a Go program
 	goCode       *GoCode               // nil unless the file is a Go program whose inlined calls have been read
