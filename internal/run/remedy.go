@@ -24,15 +24,15 @@ func (s Suspect) WithRemedy() Suspect {
 // remedies maps each root cause in [Culprits] to its standard remedy.
 var remedies = map[string]Remedy{
 	CulpritNetwork: {
-		"repair or bypass the link, or move the leader closer to its quorum and clients",
+		"repair or bypass the link, or place its two ends closer together",
 		"ss -tin dst PEER; mtr -n PEER",
 	},
 	CulpritCPU: {
-		"move competing processes away or add CPUs; if the store itself is busy, profile it",
+		"move competing processes away or add CPUs; if the program itself is busy, profile it",
 		"pidstat -u 1; perf top -p PID",
 	},
 	CulpritDisk: {
-		"give the store's log a fast disk of its own, or move the leader to a healthy disk",
+		"repair the disk or use a faster one, and do not share it with other work",
 		"iostat -x 1; strace -fT -e trace=fsync,fdatasync -p PID",
 	},
 	CulpritGC: {
@@ -40,7 +40,7 @@ var remedies = map[string]Remedy{
 		"jstat -gcutil PID 1s; GODEBUG=gctrace=1 PROGRAM",
 	},
 	CulpritSerialization: {
-		"use a compact binary codec and smaller messages",
+		"encode and decode less: send smaller messages, cache the encoded form, or use a faster codec",
 		"perf record -g -p PID -- sleep 10; perf report",
 	},
 	CulpritThrottling: {
@@ -64,7 +64,7 @@ var remedies = map[string]Remedy{
 		"cat /sys/fs/cgroup/CGROUP/memory.pressure; vmstat 1",
 	},
 	CulpritPause: {
-		"find what stops the process (a signal, a debugger, the freezer, a VM migration) and fail over meanwhile",
+		"find what stops the process (a signal, a debugger, the freezer, a VM migration)",
 		"ps -L -o tid,stat,wchan -p PID; cat /sys/fs/cgroup/CGROUP/cgroup.events",
 	},
 	CulpritDown: {
@@ -84,7 +84,7 @@ var remedies = map[string]Remedy{
 		"sar -n DEV 1; redis-cli --bigkeys",
 	},
 	CulpritBackground: {
-		"run the work off-peak and on followers first, or tune its threshold and rate",
+		"run the work off-peak, or tune its threshold and rate",
 		"journalctl -u UNIT --grep 'snapshot|compact|defrag|checkpoint|rewrit'; pidstat -dt -p PID 1",
 	},
 	CulpritElection: {

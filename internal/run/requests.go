@@ -21,7 +21,8 @@ func Requests(fsys fs.FS) iter.Seq2[RequestSample, error] {
 // A RequestSample holds the kernel's measurements of one node's requests in one interval.
 //
 // A request lasts from the arrival of data on an accepted TCP or Unix socket until the reply's last byte is sent. A
-// call is the reverse, on an outgoing TCP, UDP or Unix socket. No payload is read: each round trip is one request.
+// call is the reverse, on an outgoing TCP, UDP or Unix socket. Each round trip is one request, except for the control
+// frames of HTTP/2. No payload leaves the kernel.
 type RequestSample struct {
 	T          int64  `json:"t_ns"`   // end of the interval
 	IntervalNS int64  `json:"for_ns"` // length of the interval

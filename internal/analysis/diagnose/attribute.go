@@ -7,16 +7,84 @@ import (
 	"brownout/internal/run"
 )
 
-// A server holds the totals of all requests at one node, in a period and in its baseline. The totals show whether
-// requests queue because the work ahead of them became slower, or whether the queue itself causes the slowdown.
+// A server compares the requests at one node with its baseline. That shows whether requests queue because the work
+// ahead of them became slower, or whether the queue itself causes the slowdown.
 type server struct {
 	now, before      requestTotals
 	requestRateRatio float64 // factor by which the request rate rose; 0 without a baseline
-	gcHeavy          bool    // whether garbage collector threads used over a third of the node's CPU time
+	gcHeavy          bool    // whether garbage collection used over a third of the node's CPU time
+	fsyncSlowed      bool    // whether one fsync takes longer than in the baseline
+
+	baselineCalls map[run.Endpoint]callLoad
+	// longerCalls holds the peers for which a request's own calls wait longer than in the baseline. The value is false
+	// if requests did not wait for that peer in the baseline.
+	longerCalls map[run.Endpoint]bool
+	slowerLinks map[string]bool // the peers to which the round-trip time rose
 }
 
 // growthThreshold is the factor by which a time or a rate must rise to count as changed.
 const growthThreshold = 1.5
+
+// nodeLoads compares each node with its baseline. before may be nil.
+func nodeLoads(now, before *clusterTraffic) map[string]server {
+	out := map[string]server{}
+	for name, n := range now.nodes {
+		was := before.node(name)
+		s := server{now: sumRequests(n.served, anyRequest), before: sumRequests(was.served, anyRequest)}
+		s.requestRateRatio = safeDiv(s.now.count/n.tracedNS, safeDiv(s.before.count, was.tracedNS))
+		s.gcHeavy = 3*max(n.gcThreadShare(), safeDiv(n.profile.gcCPUs, n.profile.cpus)) > 1
+		s.fsyncSlowed = was.profile.fsyncLatency > 0 && n.profile.fsyncLatency > growthThreshold*was.profile.fsyncLatency
+		if s.before.count > 0 {
+			s.compareCalls(n, was)
+			s.slowerLinks = slowerLinksOf(name, now.links, before.links)
+		}
+		out[name] = s
+	}
+	return out
+}
+
+// compareCalls sets s.baselineCalls and s.longerCalls.
+func (s *server) compareCalls(now, before *nodeTraffic) {
+	s.baselineCalls = map[run.Endpoint]callLoad{}
+	for peer, calls := range before.calls {
+		s.baselineCalls[peer] = before.loadOfCalls(calls)
+	}
+	s.longerCalls = map[run.Endpoint]bool{}
+	usual := before.ownCallTimes()
+	for peer, ns := range now.ownCallTimes() {
+		if ns/s.now.count > growthThreshold*usual[peer]/s.before.count {
+			s.longerCalls[peer] = usual[peer] > 0
+		}
+	}
+}
+
+// slowerLinksOf returns the other ends of the node's links whose round-trip time rose.
+func slowerLinksOf(node string, now, before map[linkEnds]linkStats) map[string]bool {
+	slower := map[string]bool{}
+	for ends, l := range now {
+		usual := before[ends].rtt()
+		if peer, ok := ends.otherEnd(node); ok && l.rtt() > max(growthThreshold*usual, usual+minAddedWait) {
+			slower[peer] = true
+		}
+	}
+	return slower
+}
+
+// callsCauseQueue reports whether the queue in which w waits is the effect of a change in the calls ahead of it. A lock
+// around calls that are new is a cause of its own. A wait for acknowledgements, as in replication, cannot be compared
+// with timed calls, so a lock behind it is always taken for its effect.
+func (s server) callsCauseQueue(w run.RequestWait) bool {
+	existed, longer := s.longerCalls[w.Peer]
+	isLock := queueState(w) == run.OnLocks
+	return (longer && (existed || !isLock)) || s.slowerLinks[endpointName(w.Peer)] ||
+		(isLock && w.WakerWhy == run.WhyRelayed)
+}
+
+// holderAwaitsSlowerLink reports whether w waits for a lock whose holder waits for its own client, over a link that
+// became slower. An open transaction holds its locks for longer if its client is further away.
+func (s server) holderAwaitsSlowerLink(w run.RequestWait) bool {
+	return w.State == run.StateBlocked && w.WakerWhy == run.WhyClient && s.slowerLinks[endpointName(w.Peer)]
+}
 
 // blockingWorkSlowed reports whether the work that w is queued behind takes longer per request than in the baseline.
 func (s server) blockingWorkSlowed(w run.RequestWait) bool {
@@ -30,14 +98,19 @@ func (s server) blockingWorkUnchanged(w run.RequestWait) bool {
 }
 
 // stateOf returns the state to which a wait that the kernel measured is attributed. [run.OnDownstream] means that the
-// time must be broken down further at the peer that was called.
+// request waits for a call to a peer, either its own or that of a request ahead of it.
 func (s server) stateOf(w run.RequestWait) run.State {
 	root := rootState(w)
 	switch {
 	case root == run.Throttled, root == run.OnMemory, root == run.NotRunning:
 		return root
-	case hasAnyPrefix(w.WakerName, gcThreadPrefixes), s.gcHeavy && w.Syscall == "futex" &&
-		(root == run.OnCPU || root == run.Runnable):
+	case hasAnyPrefix(w.WakerName, gcThreadPrefixes), w.Syscall == string(run.WaitGC):
+		return run.InGC
+	case root == run.OnDownstream:
+		return root
+	case w.Queue == run.QueueGIL && root != run.Runnable:
+		return run.OnCPU // the thread that holds the GIL is computing
+	case s.gcHeavy && w.Syscall == "futex" && (root == run.OnCPU || root == run.Runnable):
 		return run.InGC
 	case w.State == run.StateBlocked:
 		return s.blockedState(w, root)
@@ -45,8 +118,7 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return root
 	case root == run.OnCPU && s.requestRateRatio > 2*growthThreshold && !s.blockingWorkSlowed(w):
 		return run.Queued
-	case (root == run.OnDownstream || root == run.AsleepInProgram) && s.blockingWorkUnchanged(w) &&
-		w.State == run.StateUnread:
+	case root == run.AsleepInProgram && s.blockingWorkUnchanged(w) && w.State == run.StateUnread:
 		return run.Queued
 	case w.State == run.StateUnread && w.WakerWhy == run.WhyClient:
 		return run.Queued // the worker is occupied by another connection
@@ -64,10 +136,11 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 		return root
 	case root == run.OnCPU && w.Syscall == "futex" && hasAnyPrefix(w.WakerName, interpreterPrefixes):
 		return root
-	case root == run.InDisk && (w.WakerWhy == run.WhySync || s.blockingWorkSlowed(w) || w.Why == run.WhyThread):
+	case root == run.OnCPU && w.Syscall == string(run.WaitChannel): // a goroutine waits for a worker's result
 		return root
-	case root == run.OnDownstream &&
-		(s.blockingWorkSlowed(w) || w.Why == run.WhyThread || w.WakerWhy == run.WhyRelayed):
+	case root == run.InDisk && (s.fsyncSlowed || s.blockingWorkSlowed(w) || w.Why == run.WhyThread):
+		return root
+	case root == run.InDisk && w.WakerWhy == run.WhySync && !s.blockingWorkUnchanged(w): // usually a group commit
 		return root
 	case root == run.OnLink && s.blockingWorkSlowed(w):
 		return root

@@ -61,12 +61,11 @@ func TestOverloadIsBlamedForQueueingOnlyIfProcessingDidNotSlow(t *testing.T) {
 		{"more load and slower work", withLoad(slowed, 4), "unread cpu", run.OnCPU},
 		{"more load on the disk", withLoad(steady, 4), "unread disk", run.InDisk},
 		{"a request's own CPU time", withLoad(steady, 4), "cpu", run.OnCPU},
-		{"workers call a steady peer", steady, "unread peer", run.Queued},
 		{"workers sleep as long as before", steady, "unread blocked/timer", run.Queued},
-		{"workers call a slower peer", slowed, "unread peer", run.OnDownstream},
-		{"the calls were a minor part", minor, "unread peer", run.OnDownstream},
-		{"no baseline", server{now: workTotals(3)}, "unread peer", run.OnDownstream},
-		{"the request was already read", steady, "queued peer", run.OnDownstream},
+		{"workers sleep for longer", slowed, "unread blocked/timer", run.AsleepInProgram},
+		{"the sleeps were a minor part", minor, "unread blocked/timer", run.AsleepInProgram},
+		{"no baseline", server{now: workTotals(3)}, "unread blocked/timer", run.AsleepInProgram},
+		{"the request was already read", steady, "queued blocked/timer", run.AsleepInProgram},
 		{"the worker waits for another client", server{}, "unread blocked/client", run.Queued},
 		{"the same after the request was read", server{}, "queued blocked/client", run.Unexplained},
 		{"not accepted for an unknown reason", server{}, "unread/accept", run.Queued},
@@ -83,6 +82,8 @@ func TestOverloadIsBlamedForQueueingOnlyIfProcessingDidNotSlow(t *testing.T) {
 func TestLockIsBlamedUnlessAResourceDelaysItsHolder(t *testing.T) {
 	noBaseline := server{now: workTotals(4)}
 	slowed := server{before: workTotals(2), now: workTotals(4)}
+	steady := server{before: workTotals(4), now: workTotals(4)}
+	slowerFsync := server{before: workTotals(4), now: workTotals(4), fsyncSlowed: true}
 	collecting := server{gcHeavy: true}
 	for _, tt := range []struct {
 		server server
@@ -108,10 +109,12 @@ func TestLockIsBlamedUnlessAResourceDelaysItsHolder(t *testing.T) {
 		{noBaseline, "blocked/thread disk", run.InDisk},
 		{slowed, "blocked/request disk", run.InDisk},
 
-		{noBaseline, "blocked/request peer", run.OnLocks},
-		{noBaseline, "blocked/request peer/relayed", run.OnDownstream},
-		{noBaseline, "blocked/thread peer", run.OnDownstream},
-		{slowed, "blocked/request peer", run.OnDownstream},
+		{steady, "blocked/request disk/sync", run.OnLocks},
+		{slowerFsync, "blocked/request disk/sync", run.InDisk},
+
+		{noBaseline, "blocked/request cpu in=mutex", run.OnLocks},
+		{noBaseline, "blocked/request cpu in=channel", run.OnCPU},
+		{noBaseline, "blocked/thread in=gc", run.InGC},
 
 		{noBaseline, "blocked/request unsent", run.OnLocks},
 		{slowed, "blocked/request unsent", run.OnLink},

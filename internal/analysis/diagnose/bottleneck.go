@@ -117,6 +117,9 @@ func (o *Observations) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 	if r := f.requests; f.usesTracedRequests() && s.Culprit == rootCauseOf(r.mainDelays()[0].state) {
 		b.Share = r.mainDelays()[0].ns / r.latency[0]
 		of = fmt.Sprintf("the %s that a round trip took", formatNS(r.latency[0]))
+		if r.mainDelays()[0].includesQueue() {
+			of += ", with the queue behind it,"
+		}
 	} else if len(waits) > 0 && s.Culprit == rootCauseByState[waits[0].state] && f.now.latency > 0 {
 		if i := slices.IndexFunc(parts, func(w stateWait) bool { return w.state == waits[0].state }); i >= 0 {
 			b.Share = parts[i].reportedNS / mean

@@ -32,7 +32,7 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 		{"a slow fsync once a second", syntheticRun{faultRates: rareSlowFsync, faultGauges: distantPeers, writeDelay: 45e6}, run.CulpritNetwork, "n1"},
 		{"no metric explains the latency", syntheticRun{writeDelay: 50e6}, run.CulpritUnknown, ""},
 	} {
-		d := tt.world.observations().limitTo(run.Span{Start: faultStart, End: faultEnd}).Diagnose(Options{})
+		d := tt.world.observations().limitTo(run.Span{Start: faultStart, End: faultEnd}).diagnoseAndCheck(t, Options{})
 		b := d.Bottleneck
 		if d.Answer != run.AnswerNoSlowdown || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.5 ||
 			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no faster period") {
@@ -49,7 +49,7 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 }
 
 func TestBottleneckDescribesWorstSlowdown(t *testing.T) {
-	d := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations().Diagnose(Options{})
+	d := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations().diagnoseAndCheck(t, Options{})
 	b := d.Bottleneck
 	if b.Culprit != run.CulpritDisk || b.Role != roleLeader || b.Window != run.SlowdownWindow || b.NoBaseline ||
 		b.Start != d.Slow[0].Start || b.Remedy == "" {
@@ -65,7 +65,7 @@ func TestBottleneckDescribesWorstSlowdown(t *testing.T) {
 
 func TestLatencyComponentsAreComputedSeparatelyForSlowdownAndBaseline(t *testing.T) {
 	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations()
-	d := o.Diagnose(Options{})
+	d := o.diagnoseAndCheck(t, Options{})
 	for _, a := range d.Accounts {
 		sum := 0.0
 		for _, p := range a.Parts {
@@ -144,7 +144,7 @@ func TestStallSpanningSeveralSamplesCountsAsOneStall(t *testing.T) {
 }
 
 func TestSlowLinksToAsynchronousReplicasHaveNoClientImpact(t *testing.T) {
-	d := syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observations().Diagnose(Options{})
+	d := syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observations().diagnoseAndCheck(t, Options{})
 	if d.Answer != run.AnswerNoClientImpact || d.Bottleneck.Culprit == run.CulpritNetwork {
 		t.Errorf("%s; %s", d.Text, d.Bottleneck.Text)
 	}

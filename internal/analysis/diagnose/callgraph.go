@@ -19,6 +19,14 @@ func (r *requestAnalysis) baselineTraffic() *clusterTraffic {
 	return r.before.clusterTraffic
 }
 
+// accountedDelays returns the time that requests spent at each site, compared with the baseline.
+func (r *requestAnalysis) accountedDelays() []siteDelay {
+	if r.before == nil {
+		return r.now.account.delaysComparedWith(nil)
+	}
+	return r.now.account.delaysComparedWith(r.before.account)
+}
+
 // callGraph returns the part of the call graph that is reachable from the clients.
 func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 	g := &run.CallGraph{Start: r.now.Start, End: r.now.End, NoBaseline: r.before == nil}
@@ -36,7 +44,7 @@ func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 			}
 		}
 	}
-	for _, c := range r.delays {
+	for _, c := range r.accountedDelays() {
 		ends := newLinkEnds(c.node, c.peer)
 		i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return newLinkEnds(e.From, e.To) == ends })
 		if i >= 0 && c.state == run.OnLink {
@@ -53,7 +61,7 @@ func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
 		Name: name, Depth: depth, Observed: observed, Latency: s.now.meanLatency(),
 		Before: s.before.meanLatency(),
 	}
-	for _, c := range r.delays {
+	for _, c := range r.accountedDelays() {
 		if c.state != run.OnLink && cmp.Or(c.peer, c.node) == name && c.increase() > 0 {
 			n.Added += c.increase()
 			n.State = cmp.Or(n.State, c.state)

@@ -31,7 +31,7 @@ func TestCallGraphShowsLatencyAddedByEachNodeAndLink(t *testing.T) {
 			},
 			Edges: []run.CallEdge{
 				{From: clientEnd, To: "web", PerS: 10, Latency: 18e6, Before: 4e6},
-				{From: "web", To: "db", PerS: 10, Latency: 16e6, Before: 2e6, Added: 3e6},
+				{From: "web", To: "db", PerS: 10, Latency: 16e6, Before: 2e6, Added: 3e6, PerRequest: 1, PerRequestBefore: 1},
 			},
 		})
 	assertEqual(t, "without a baseline", analysisOf(nil, webAndDatabase(12, 4)).callGraph(isFromClient),
@@ -44,7 +44,7 @@ func TestCallGraphShowsLatencyAddedByEachNodeAndLink(t *testing.T) {
 			},
 			Edges: []run.CallEdge{
 				{From: clientEnd, To: "web", PerS: 10, Latency: 18e6, Added: 1e6},
-				{From: "web", To: "db", PerS: 10, Latency: 16e6, Added: 4e6},
+				{From: "web", To: "db", PerS: 10, Latency: 16e6, Added: 4e6, PerRequest: 1},
 			},
 		})
 }
@@ -61,7 +61,7 @@ func TestCallGraphSortsPeersByHowLongRequestsWaitedForThem(t *testing.T) {
 		{From: clientEnd, To: "web", PerS: 1, Latency: 15e6},
 		{From: "web", To: "z:1"},
 		{From: "web", To: "a:1"},
-		{From: "web", To: "b:1", PerS: 2, Latency: 3e6},
+		{From: "web", To: "b:1", PerS: 2, Latency: 3e6, PerRequest: 2},
 	})
 	assertEqual(t, "peers", g.Nodes[2:], []run.CallNode{
 		{Name: "z:1", Depth: 2, Added: 2e6, State: run.OnDownstream},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"brownout/internal/run"
 )
@@ -16,10 +15,13 @@ type delaySite struct {
 	node, peer string
 }
 
-// A siteDelay is the mean time that a client's request spends at one [delaySite].
+// A siteDelay is the mean time that one [delaySite] adds to a client's request.
 type siteDelay struct {
 	delaySite
 	ns, baselineNS float64
+	// spentNS and baselineSpentNS are the time that the request spends at the site itself. They differ from ns and
+	// baselineNS where the site is blamed for time that is spent elsewhere; see [callGraphWalk].
+	spentNS, baselineSpentNS float64
 	// the part of ns whose state is a guess, because no thread was known to be handling the request
 	inferredNS float64
 	waits      []measuredWait // the individual waits that the kernel measured
@@ -33,13 +35,30 @@ type measuredWait struct {
 	pid int
 }
 
-// increase returns how much longer a request spends at the site than in the baseline, in ns.
+// take removes a fraction of the time from w, and returns a wait that has that time.
+func (w *measuredWait) take(fraction float64) measuredWait {
+	part := *w
+	part.ns *= min(max(fraction, 0), 1)
+	w.ns -= part.ns
+	return part
+}
+
+// increase returns how much more time the site adds to a request than in the baseline, in ns.
 func (c siteDelay) increase() float64 { return c.ns - c.baselineNS }
 
-// A callGraphWalk follows the clients' requests down the call graph and divides their time among the nodes, links and
-// states in which it was spent.
+// A callGraphWalk follows the clients' requests down the call graph and divides their time among nodes, links and
+// states. There are two ways to divide the same total:
+//
+//   - The account says where the time was spent. No node or link gets more time than its own requests took, and a
+//     request that waits behind other requests' calls is in a queue of the caller.
+//   - The blame says what has to change. It differs from the account in two ways. A queue behind calls that take longer
+//     than in the baseline is blamed on what delays those calls. Calls that became more numerous are blamed on their
+//     caller.
 type callGraphWalk struct {
 	*clusterTraffic
+	blames  bool           // whether this walk is the blame
+	account *callGraphWalk // the account of the same requests; nil in the account itself
+
 	loads       map[string]server
 	delays      map[delaySite]*siteDelay
 	requestRate float64 // client requests per ns
@@ -48,44 +67,20 @@ type callGraphWalk struct {
 	latency      float64 // sum of all delays, in ns
 }
 
-// nodeLoads returns the request totals of each node, now and in the baseline. before may be nil.
-func nodeLoads(now, before *clusterTraffic) map[string]server {
-	out := map[string]server{}
-	for name, n := range now.nodes {
-		was := before.node(name)
-		s := server{now: sumRequests(n.served, anyRequest), before: sumRequests(was.served, anyRequest)}
-		s.requestRateRatio = safeDiv(s.now.count/n.tracedNS, safeDiv(s.before.count, was.tracedNS))
-		var all, gc float64
-		for thread, ns := range n.cpuByThread {
-			all += ns
-			gc += ns * float64(btoi(hasAnyPrefix(thread, gcThreadPrefixes)))
-		}
-		s.gcHeavy = 3*gc > all
-		out[name] = s
-	}
-	return out
-}
-
-// codecShares returns the fraction of each node's CPU time that its stack samples show in encoding and decoding.
-func codecShares(a run.Account) map[string]float64 {
-	const minCodecCPUs = 0.1 // below this CPU usage, there are too few stack samples
-	shares := map[string]float64{}
-	for _, n := range a.Nodes {
-		if coding := n.Time[run.InCodec]; coding >= minCodecCPUs {
-			shares[n.Node] = coding / (coding + n.Time[run.OnCPU])
-		}
-	}
-	return shares
-}
-
 // A requestSelector reports whether a group of requests served by a node came from the clients.
 type requestSelector func(node string, g run.RequestTotals) bool
 
 func isFromClient(_ string, g run.RequestTotals) bool { return g.Caller.Node == clientEnd }
 
-// walkCallGraph follows the selected requests down the call graph, and returns where they spent their time.
+// walkCallGraph follows the selected requests down the call graph, and returns the blame for their time.
 func (t *clusterTraffic) walkCallGraph(servers map[string]server, selects requestSelector) *callGraphWalk {
-	d := &callGraphWalk{clusterTraffic: t, loads: servers, delays: map[delaySite]*siteDelay{}}
+	blame := t.walk(servers, selects, true)
+	blame.account = t.walk(servers, selects, false)
+	return blame
+}
+
+func (t *clusterTraffic) walk(servers map[string]server, selects requestSelector, blames bool) *callGraphWalk {
+	d := &callGraphWalk{clusterTraffic: t, blames: blames, loads: servers, delays: map[delaySite]*siteDelay{}}
 	names := slices.Sorted(maps.Keys(t.nodes))
 	first := map[string]requestTotals{}
 	for _, name := range names {
@@ -112,84 +107,35 @@ const maxHandOffShare = 0.2
 // requests into time per client request.
 func (gw *callGraphWalk) visit(path []string, requests requestTotals, scale float64) {
 	node := path[len(path)-1]
+	var callWaits []measuredWait
 	for _, p := range requests.parts {
 		w := measuredWait{p.RequestWait, float64(p.NS) * scale, p.PID}
-		switch state := gw.loads[node].stateOf(p.RequestWait); state {
-		case run.OnDownstream:
-			gw.attributeCall(path, w)
-		case run.OnCPU:
-			coding := w
-			coding.ns *= gw.codecShare[node]
-			w.ns -= coding.ns
-			gw.addDelay(path, run.InCodec, "", coding)
+		switch state := gw.loads[node].stateOf(p.RequestWait); {
+		case state == run.OnDownstream:
+			callWaits = append(callWaits, w)
+		case state == run.OnCPU:
+			gw.divideCPUTime(path, w)
+		case state == run.Runnable:
+			// To wait for a CPU that the node's own threads occupy is to queue behind their work.
+			behindOwnWork := w.take(gw.node(node).profile.ownRunQueueShare)
+			gw.divideCPUTime(path, behindOwnWork)
 			gw.addDelay(path, state, "", w)
-		case run.OnLink:
-			gw.addDelay(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
+		case state == run.OnLink, gw.blames && gw.loads[node].holderAwaitsSlowerLink(w.RequestWait):
+			gw.addDelay(path, run.OnLink, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
 		default:
 			gw.addDelay(path, state, "", w)
 		}
 	}
+	gw.attributeCalls(path, callWaits)
 }
 
-// Limits on how far a call graph walk goes.
-const (
-	maxCallDepth   = 8   // maximum number of nodes in a call path
-	minCallDelayNS = 1e3 // a call that adds less than this to a client request is not followed
-)
-
-// attributeCall divides the time spent waiting for a peer between the link and the peer. The walk continues at the peer
-// if the peer's requests were traced.
-func (gw *callGraphWalk) attributeCall(path []string, w measuredWait) {
-	node := path[len(path)-1]
-	peer := endpointName(w.Peer)
-	calls := gw.node(node).calls[w.Peer]
-	callee := sumRequests(gw.node(peer).served, func(g run.RequestTotals) bool {
-		return g.Caller.Node == node && strings.HasSuffix(":"+w.Peer.Addr, ":"+g.Port)
-	})
-	peerLink := gw.links[newLinkEnds(node, peer)]
-	onLink := 0.0
-	switch why := rootWaitReason(w.RequestWait); {
-	case (why == run.WhyConnect || why == run.WhyNoReply) && peerLink.probesLost > 0:
-		onLink = 1
-	case why == run.WhyConnect:
-		onLink = safeDiv(peerLink.rtt(), mean(calls.ConnectNS, calls.Connects))
-		callee = requestTotals{}
-	case callee.count > 0 && calls.MatchedAtCallee > 0:
-		network := mean(calls.NetworkNS, calls.MatchedAtCallee)
-		onLink = safeDiv(network, network+callee.meanLatency())
-	case why == run.WhyRelayed || calls.Count == 0:
-		onLink = gw.roundTripShare(node, w.RequestWait, peerLink)
-	default:
-		onLink = safeDiv(peerLink.rtt(), mean(calls.NS, calls.Count))
-	}
-	part := w
-	part.ns *= min(max(onLink, 0), 1)
-	gw.addDelay(path, run.OnLink, peer, part)
-	w.ns -= part.ns
-	if callee.ns == 0 && onLink > 0.4 {
-		gw.addDelay(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
-		return
-	}
-	// Stop at a cycle, but allow a node to call itself once, as a proxy calls an application on the same node.
-	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallDelayNS {
-		gw.addDelay(path, run.OnDownstream, peer, w)
-		return
-	}
-	gw.visit(append(slices.Clip(path), peer), callee, w.ns/callee.ns)
-}
-
-// roundTripShare returns the fraction of a wait that is explained by one network round trip per request.
-func (gw *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink linkStats) float64 {
-	var all, onLink float64
-	for _, g := range gw.node(node).served {
-		for _, p := range g.Parts {
-			if p.Root() == run.StatePeer && p.Peer == w.Peer && (p.State == run.StatePeer || p.RequestWait == w) {
-				all += float64(p.NS)
-				onLink += min(float64(p.NS), float64(g.Count)*peerLink.rtt())
-			}
-		}
-	}
-	return safeDiv(onLink, all)
+// divideCPUTime divides time in or behind CPU work among garbage collection, codecs and other work, as the node's stack
+// samples divide its CPU time.
+func (gw *callGraphWalk) divideCPUTime(path []string, w measuredWait) {
+	gcShare, codecShare := gw.node(path[len(path)-1]).cpuShares()
+	gw.addDelay(path, run.InGC, "", w.take(gcShare))
+	gw.addDelay(path, run.InCodec, "", w.take(safeDiv(codecShare, 1-gcShare)))
+	gw.addDelay(path, run.OnCPU, "", w)
 }
 
 // addDelay adds w to the time spent in the given state at the last node of path.
@@ -210,7 +156,8 @@ func (gw *callGraphWalk) addDelay(path []string, state run.State, peer string, w
 	// The state is only a guess if the request is unread and its thread sleeps: a runtime that has paused all its
 	// threads, as for garbage collection, looks the same.
 	parked := w.State == run.StateUnread && state == run.AsleepInProgram && (pooled || w.Syscall == "futex")
-	if parked || w.State == run.StateQueued || (w.State == run.StateBlocked && pooled) {
+	blockedByGuess := w.State == run.StateBlocked && pooled && !isFromGoroutineSamples(w.RequestWait)
+	if parked || blockedByGuess || (w.State == run.StateQueued && w.Queue != run.QueueEventLoop) {
 		c.inferredNS += w.ns
 	}
 	if i := slices.IndexFunc(c.waits, func(x measuredWait) bool { return x.RequestWait == w.RequestWait }); i >= 0 {
@@ -220,13 +167,23 @@ func (gw *callGraphWalk) addDelay(path []string, state run.State, peer string, w
 	}
 }
 
-// delaysComparedWith returns the time spent at each site, together with the time at the same site in base. The site
+// timeAt returns the time of a site in ns. gw may be nil.
+func (gw *callGraphWalk) timeAt(at delaySite) float64 {
+	if gw == nil || gw.delays[at] == nil {
+		return 0
+	}
+	return gw.delays[at].ns
+}
+
+// delaysComparedWith returns the time of each site, together with the time at the same site in base. The site
 // with the largest increase comes first. base may be nil.
 func (gw *callGraphWalk) delaysComparedWith(base *callGraphWalk) (out []siteDelay) {
 	for _, c := range gw.delays {
 		x := *c
-		if base != nil && base.delays[c.delaySite] != nil {
-			x.baselineNS = base.delays[c.delaySite].ns
+		x.baselineNS = base.timeAt(c.delaySite)
+		x.spentNS = gw.account.timeAt(c.delaySite)
+		if base != nil {
+			x.baselineSpentNS = base.account.timeAt(c.delaySite)
 		}
 		slices.SortStableFunc(x.waits, func(a, b measuredWait) int { return cmp.Compare(b.ns, a.ns) })
 		out = append(out, x)
@@ -242,7 +199,7 @@ func (gw *callGraphWalk) delaysComparedWith(base *callGraphWalk) (out []siteDela
 // exportParts divides latency among the places where requests spent time, in the report's format. The argument covered
 // is the fraction of latency that tracing explains, and the rest is reported as unexplained.
 func (gw *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
-	for _, c := range gw.delaysComparedWith(nil) {
+	for _, c := range gw.account.delaysComparedWith(nil) {
 		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / gw.latency})
 	}
 	out = append(out, run.Part{State: run.Unexplained, Share: 1 - covered})

@@ -57,20 +57,13 @@ func TestRequestRateIncreaseAndHeavyGCAreDetectedPerNode(t *testing.T) {
 	})
 }
 
-func TestCPUTimeInSerializationIsIgnoredOnNearlyIdleNode(t *testing.T) {
-	assertEqual(t, "shares", codecShares(run.Account{Nodes: []run.NodeAccount{
-		{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.1, run.OnCPU: 0.3}},
-		{Node: "n2", Time: map[run.State]float64{run.InCodec: 0.09}},
-	}}), map[string]float64{"n1": 0.25})
-}
-
 func TestDelayAtEachNodeIsAveragedOverAllClientRequests(t *testing.T) {
 	traffic := oneSecondOfTraffic(requestsByNode{
 		"n1": {requestsFromCaller(clientEnd, 3, parsePart(4, "cpu"), parsePart(8, "unsent"), parsePart(12, "unsent peer=n3"))},
 		"n2": {requestsFromClients(1, 8, "disk")},
 		"n3": {requestsFromCaller("n2", 9, parsePart(100, "cpu"))}, // no client waits for these requests
 	})
-	traffic.codecShare = map[string]float64{"n1": 0.25}
+	traffic.nodes["n1"].profile = nodeProfile{cpus: 1, codecCPUs: 0.25}
 	traffic.links = statsByLink{{clientEnd, "n2"}: {baseRTT: 4e6}, {clientEnd, "n3"}: {baseRTT: 4e6}}
 	d := traffic.walkCallGraph(nil, isFromClient)
 	assertEqual(t, "costs", timeBySiteOf(d), timeBySite{
@@ -88,11 +81,11 @@ func TestDelayAtEachNodeIsAveragedOverAllClientRequests(t *testing.T) {
 func TestWaitForTracedPeerIsAttributedToCauseInsideThatPeer(t *testing.T) {
 	link, peer := delaySite{run.OnLink, "n1", "db"}, delaySite{run.OnDownstream, "n1", "db"}
 	disk, unknown := delaySite{run.InDisk, "db", ""}, delaySite{run.Unexplained, "n1", ""}
-	traced := []run.RequestTotals{requestsFromCaller("n1", 1, parsePart(3, "disk"))}
+	traced := []run.RequestTotals{requestsFromCaller("n1", 1, parsePart(9, "disk"))}
 	otherPort := requestsFromCaller("n1", 1, parsePart(3, "disk"))
 	otherPort.Port = "81"
 	timed := run.CallTotals{Count: 1, NS: 20e6}
-	joined := run.CallTotals{Count: 1, NS: 20e6, MatchedAtCallee: 1, NetworkNS: 1e6, Connects: 1, ConnectNS: 8e6}
+	joined := run.CallTotals{Count: 1, NS: 20e6, MatchedAtCallee: 1, NetworkNS: 3e6, Connects: 1, ConnectNS: 8e6}
 	// The client's request waits 10 ms for the peer.
 	for _, tt := range []struct {
 		name, wait string
@@ -106,6 +99,11 @@ func TestWaitForTracedPeerIsAttributedToCauseInsideThatPeer(t *testing.T) {
 			timeBySite{link: 2.5e6, disk: 7.5e6},
 		},
 		{"other calls take one round trip", "peer", 2e6, timed, traced, timeBySite{link: 1e6, disk: 9e6}},
+		{
+			"the peer's request was shorter than the wait", "peer", 2e6, timed,
+			[]run.RequestTotals{requestsFromCaller("n1", 1, parsePart(3, "disk"))},
+			timeBySite{link: 1e6, disk: 3e6, peer: 6e6},
+		},
 		{"the peer was not traced", "peer", 2e6, joined, nil, timeBySite{link: 1e6, peer: 9e6}},
 		{"it served another port", "peer", 2e6, timed, []run.RequestTotals{otherPort}, timeBySite{link: 1e6, peer: 9e6}},
 		{

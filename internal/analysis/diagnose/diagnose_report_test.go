@@ -301,7 +301,7 @@ func TestReportDescribesWorstSlowdownWhileBrownoutItselfWasNotThrottled(t *testi
 			[]*finding{findingSpec{before: 1e6, now: 2e6}.build()},
 			distorted(wholeRun(9e6)),
 			outline{
-				run.AnswerUnexplained, "clients were slowed down (p50(put) 1ms → 2ms); no node metric explains it", 1,
+				run.AnswerUnexplained, "unknown: clients were slowed down (p50(put) 1ms → 2ms), and no measurement explains it", 1,
 				run.SlowdownWindow, stacks,
 			},
 		},

@@ -134,7 +134,7 @@ func formatDiagnosis(d run.Diagnosis) string {
 // The diagnosis must not name a cause just because the others were ruled out, and must not rule out locks if lock waits
 // were not measured.
 func TestSlowdownThatNoMetricShowsIsReportedAsUnexplained(t *testing.T) {
-	d := syntheticRun{writeDelay: 20e6, readDelay: 20e6}.observations().Diagnose(Options{BlackBox: true})
+	d := syntheticRun{writeDelay: 20e6, readDelay: 20e6}.observations().diagnoseAndCheck(t, Options{BlackBox: true})
 	if d.Answer != run.AnswerUnexplained || d.Bottleneck.Culprit != run.CulpritUnknown {
 		t.Fatalf("%s; %s", d.Text, d.Bottleneck.Text)
 	}
@@ -165,7 +165,7 @@ func TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds(t *testing.T) {
 		{syntheticRun{faultRates: one, writeDelay: 60e6, readDelay: 60e6}, "named throttling@n1 leader"},
 		{syntheticRun{faultRates: quota, secondFaultRates: disk, writeDelay: 60e6, readDelay: 60e6}, "named throttling@n1 leader disk@n1 leader"},
 	} {
-		if got := formatDiagnosis(tt.world.observations().Diagnose(Options{})); got != tt.want {
+		if got := formatDiagnosis(tt.world.observations().diagnoseAndCheck(t, Options{})); got != tt.want {
 			t.Errorf("%s, want %s", got, tt.want)
 		}
 	}
@@ -185,7 +185,7 @@ func TestBriefDiskFaultIsFoundInLongSlowdown(t *testing.T) {
 // The fault starts just after the run does.
 func TestCauseIsFoundWithLessThanOneSecondOfBaseline(t *testing.T) {
 	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6, readDelay: 60e6}.observations().limitTo(run.Span{Start: faultStart - 13e8, End: faultStart + 17e8})
-	if d := o.Diagnose(Options{}); d.Answer != run.AnswerSingleCause {
+	if d := o.diagnoseAndCheck(t, Options{}); d.Answer != run.AnswerSingleCause {
 		t.Errorf("%s: %s, want the disk", d.Answer, d.Text)
 	}
 }
@@ -216,7 +216,7 @@ func TestDiagnoseIdentifiesCauseAndNodeForEachFaultKind(t *testing.T) {
 		{"lock contention while all nodes use more CPU", syntheticRun{faultRates: map[string]float64{"n1 runtime.lock_apply_hold_ns": 1.2e8, "n1 runtime.lock_apply_hold_count": 250, "n1 cgroup.cpu_ns": 7e8, "n2 cgroup.cpu_ns": 7e8, "n3 cgroup.cpu_ns": 7e8}, writeDelay: 12e5}, "named locks@n1 leader"},
 		{"slowdown that no metric explains", syntheticRun{writeDelay: 20e6, readDelay: 20e6}, "unclear"},
 	} {
-		d := tt.world.observations().Diagnose(Options{})
+		d := tt.world.observations().diagnoseAndCheck(t, Options{})
 		for _, s := range d.Suspects {
 			if off := s.Onset - faultStart; off < -5e8 || off > 5e8 {
 				t.Errorf("%s: onset %.2f s, want 10 s", tt.name, float64(s.Onset)/1e9)
@@ -265,7 +265,7 @@ func TestFaultOnAllNodesIsBlamedOnHostOnlyIfHostIsSlow(t *testing.T) {
 			probe.add(at, map[bool]float64{false: 3e5, true: tt.host}[at >= faultStart && at < faultEnd])
 		}
 		o.nodes[hostNode]["host.fsync_ns"] = probe
-		if d := o.Diagnose(Options{}); formatDiagnosis(d) != tt.want || !strings.Contains(d.Text, tt.text) {
+		if d := o.diagnoseAndCheck(t, Options{}); formatDiagnosis(d) != tt.want || !strings.Contains(d.Text, tt.text) {
 			t.Errorf("%s: %s, want %s: %s", tt.name, formatDiagnosis(d), tt.want, d.Text)
 		}
 	}
@@ -291,7 +291,7 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 			}
 			o.nodes[node]["runtime.downstream_wait_ns"], o.nodes[node]["runtime.downstream_wait_count"] = waited, calls
 		}
-		if d := o.Diagnose(Options{}); formatDiagnosis(d) != want {
+		if d := o.diagnoseAndCheck(t, Options{}); formatDiagnosis(d) != want {
 			t.Errorf("%s, want %s: %s", formatDiagnosis(d), want, d.Text)
 		}
 		for _, e := range o.findEpisodes(nil) {
@@ -310,11 +310,11 @@ func TestNodeRolesAreInferredWithoutRaftRoleMetric(t *testing.T) {
 		delete(n, "runtime.raft_role")
 	}
 	o.leaderEvents = []run.Event{{Node: "n1"}, {T: faultStart / 2, Node: "n2"}}
-	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n2 leader" {
+	if got := formatDiagnosis(o.diagnoseAndCheck(t, Options{})); got != "named disk@n2 leader" {
 		t.Error(got)
 	}
 	o.leaderEvents, o.nodes = nil, map[string]nodeMetrics{"n2": o.nodes["n2"]}
-	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n2 " {
+	if got := formatDiagnosis(o.diagnoseAndCheck(t, Options{})); got != "named disk@n2 " {
 		t.Errorf("alone: %s", got)
 	}
 }
@@ -329,7 +329,7 @@ func TestPacketLossIsBlamedOnNodeCommonToLossyLinks(t *testing.T) {
 		}
 		o.nodes["n1"]["link.to_"+to+"_sent"], o.nodes["n1"]["link.to_"+to+"_arrived"] = sent, arrived
 	}
-	if d := o.Diagnose(Options{}); formatDiagnosis(d) != "named network@n1 leader" ||
+	if d := o.diagnoseAndCheck(t, Options{}); formatDiagnosis(d) != "named network@n1 leader" ||
 		!strings.Contains(d.Text, "packet loss") {
 		t.Error(d.Text)
 	}
@@ -338,7 +338,7 @@ func TestPacketLossIsBlamedOnNodeCommonToLossyLinks(t *testing.T) {
 // The first seconds of the run must serve as the baseline.
 func TestCauseIsFoundWhenSlowdownCoversMostOfRun(t *testing.T) {
 	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 20e6}.observations().limitTo(run.Span{Start: faultStart - 25e8, End: faultEnd})
-	if got := formatDiagnosis(o.Diagnose(Options{})); got != "named disk@n1 leader" {
+	if got := formatDiagnosis(o.diagnoseAndCheck(t, Options{})); got != "named disk@n1 leader" {
 		t.Error(got)
 	}
 }

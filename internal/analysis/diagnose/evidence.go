@@ -19,25 +19,6 @@ var rootCauseByState = map[run.State]string{
 	run.Exited: run.CulpritDown, run.OnLink: run.CulpritNetwork, run.OnDownstream: run.CulpritDownstream,
 }
 
-// Confidence levels of a suspected cause. docs/evidence/accuracy.md shows how often each level was right in the blind
-// test.
-const (
-	confidenceLikely   = 0.9 // one cause explains most of the latency
-	confidencePossible = 0.6
-	confidenceDoubtful = 0.4 // most of the latency is unattributed
-)
-
-// confidenceOf returns the confidence for a suspect that explains the given share of the latency.
-func confidenceOf(share float64) float64 {
-	switch {
-	case share >= 0.6:
-		return confidenceLikely
-	case share >= minMainShare:
-		return confidencePossible
-	}
-	return confidenceDoubtful
-}
-
 // explainFinding returns the report of one slowdown: the suspected causes, the causes that are ruled out, and a
 // summary.
 func (o *Observations) explainFinding(f *finding) run.SlowTime {
@@ -88,7 +69,7 @@ func (o *Observations) withStoreCauses(f *finding, suspects []run.Suspect) []run
 		if n := f.now.nodes[s.Node]; n != nil {
 			s.Role = n.role
 		}
-		out = append(out, s.WithRemedy())
+		out = append(out, o.withLeaderRemedy(s.WithRemedy(), f.now))
 	}
 	return f.attributeToHost(f.now.describePartitions(out))
 }
@@ -108,7 +89,8 @@ func (f *finding) buildSuspect(w stateWait, base *timeBreakdown, total float64, 
 	if !hidden {
 		s.Share = new(min(w.reportedNS/max(total, 1), 1))
 		s.Confidence = confidenceOf(*s.Share)
-		if w.onAllNodes || w.state == run.OnCPU || (w.state == run.OnLocks && w.mayBeSideEffect()) {
+		if w.onAllNodes || w.state == run.OnCPU || (w.state == run.OnLocks && w.mayBeSideEffect()) ||
+			f.requestsDisagreeWith(w) {
 			s.Confidence = min(s.Confidence, confidencePossible)
 		}
 	}
@@ -198,7 +180,7 @@ func (f *finding) summaryText(t run.SlowTime) string {
 		impact = formatHighestMedian(t.Felt) + ", no baseline"
 	}
 	if len(t.Suspects) == 0 {
-		return "clients were slowed down (" + impact + "); no node metric explains it"
+		return "unknown: clients were slowed down (" + impact + "), and no measurement explains it"
 	}
 	var names []string
 	for _, s := range t.Suspects {
@@ -242,7 +224,20 @@ func describeSuspect(s run.Suspect) string {
 	case s.Peer != "":
 		text += ", on its link to " + s.Peer
 	}
+	if function := functionOf(s); function != "" {
+		text += " in " + function
+	}
 	return text
+}
+
+// functionOf returns the application's function in which the time of a suspect is spent, or "" if none is known.
+func functionOf(s run.Suspect) string {
+	for _, sig := range s.Signals {
+		if sig.Place != nil && sig.Place.Function != "" {
+			return sig.Place.Function
+		}
+	}
+	return ""
 }
 
 // degradationFactor returns the factor by which a client metric got worse.

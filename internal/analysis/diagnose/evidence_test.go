@@ -30,7 +30,7 @@ func TestSlowdownReportHasVerdictDiagnosisMethodAndSummary(t *testing.T) {
 			"no cause",
 			sketch{before: 1e6, now: 9e6},
 			run.AnswerUnexplained, run.MethodNodeMetrics,
-			"clients were slowed down (p50(put) 1ms → 9ms); no node metric explains it",
+			"unknown: clients were slowed down (p50(put) 1ms → 9ms), and no measurement explains it",
 		},
 		{
 			"one cause",

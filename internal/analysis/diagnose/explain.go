@@ -37,6 +37,8 @@ type finding struct {
 const (
 	minShare     = 0.15 // minimum for a cause to be considered at all
 	minMainShare = 0.25 // minimum for a cause to be reported from traced requests
+	// minSecondShare is the minimum for a further cause from traced requests, beside one that has minMainShare.
+	minSecondShare = 0.2
 	// minMeterShare is the minimum for a cause to be reported from node metrics, which count a wait only once even if a
 	// request incurs it repeatedly.
 	minMeterShare = 0.11
@@ -95,7 +97,7 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []run.Span)
 func (o *Observations) addRequestAnalysis(f *finding) {
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
 	for _, c := range f.requests.mainDelays() {
-		at := cause{c.state, c.node}
+		at := c.cause()
 		if sig, ok := o.functionEvidence(at, f.Span, f.baselines); ok {
 			f.functionEvidence[at] = sig
 		}

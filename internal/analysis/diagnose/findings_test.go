@@ -80,7 +80,7 @@ func (s findingSpec) build() *finding {
 		f.impactFactor = 2
 	}
 	if s.tracedState != "" {
-		walk := &callGraphWalk{clusterTraffic: &clusterTraffic{}}
+		walk := (&clusterTraffic{}).walkCallGraph(nil, isFromClient)
 		cost := siteDelay{
 			delaySite: delaySite{state: s.tracedState, node: "n1"}, ns: s.now - s.before,
 			waits: []measuredWait{{}}, callPath: []string{clientEnd, "n1"},

@@ -40,13 +40,16 @@ func withoutEdges(s run.Span) run.Span {
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
-	read := func(s run.Span, a *timeBreakdown) *clusterTraffic {
+	read := func(s run.Span) *clusterTraffic {
 		t := collectTraffic(o.requests, withoutEdges(s))
-		t.codecShare = codecShares(a.export())
+		o.addProfiles(t)
 		t.links = (&period{observed: o, Span: s}).readLinks()
+		if len(o.ops) > 0 {
+			t.limitClientLinks(o.meanOpsInFlight(t.Span))
+		}
 		return t
 	}
-	now := read(f.Span, f.now)
+	now := read(f.Span)
 	if len(now.nodes) == 0 {
 		return nil, reasonNotTraced
 	}
@@ -54,10 +57,12 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 	if f.before == nil {
 		now.dropLongPolls(now)
 	} else {
-		before = read(f.baselineSpan, f.before)
+		before = read(f.baselineSpan)
 		now.dropLongPolls(before)
 		before.dropLongPolls(before)
+		before.resolveGuessedWaits()
 	}
+	now.resolveGuessedWaits()
 	r := &requestAnalysis{now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
 	if before != nil && 2*r.now.latency*r.now.requestRate < o.meanOpsInFlight(now.Span) {
 		now.addHangingRequests(isResourceWait)
@@ -89,6 +94,24 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 	}
 	r.delays = r.now.delaysComparedWith(r.before)
 	return r, reasonMetricsExplainMore
+}
+
+// limitClientLinks lowers the queueing delay of the clients' links to what the requests can have spent on them. The
+// delay is measured by probes, and one late probe can dominate its mean. opsInFlight is the mean number of operations
+// that the clients were waiting for.
+func (t *clusterTraffic) limitClientLinks(opsInFlight float64) {
+	var atNodes, rate float64
+	for name, n := range t.nodes {
+		served := sumRequests(n.served, func(g run.RequestTotals) bool { return isFromClient(name, g) })
+		atNodes += served.ns / n.tracedNS
+		rate += served.count / n.tracedNS
+	}
+	for ends, l := range t.links {
+		if _, ok := ends.otherEnd(clientEnd); ok && rate > 0 {
+			l.queueDelay = min(l.queueDelay, max((opsInFlight-atNodes)/rate-l.baseRTT, 0))
+			t.links[ends] = l
+		}
+	}
 }
 
 // isResourceWait reports whether w is a wait for a resource. Long polls and one-way messages have no such waits.
@@ -140,6 +163,8 @@ func (r *requestAnalysis) mainDelays() (out []siteDelay) {
 		}
 		out[i].ns += c.ns
 		out[i].baselineNS += c.baselineNS
+		out[i].spentNS += c.spentNS
+		out[i].baselineSpentNS += c.baselineSpentNS
 		out[i].inferredNS += c.inferredNS
 		out[i].waits = slices.Concat(out[i].waits, c.waits)
 	}
@@ -150,10 +175,43 @@ func (r *requestAnalysis) mainDelays() (out []siteDelay) {
 	for _, c := range out {
 		sameStateShare += r.latencyShare(c) * float64(btoi(c.state == out[0].state && c.state != run.Runnable))
 	}
-	return slices.DeleteFunc(slices.Clone(out), func(c siteDelay) bool {
-		return r.latencyShare(c) < minMainShare && (c.delaySite != out[0].delaySite || sameStateShare < 2*minMainShare)
-	})
+	return withLockBeforeItsHolder(slices.DeleteFunc(slices.Clone(out), func(c siteDelay) bool {
+		if c.delaySite == out[0].delaySite {
+			return r.latencyShare(c) < minMainShare && sameStateShare < 2*minMainShare
+		}
+		// Any cause also costs some CPU time, so more CPU time needs a larger share than other second causes.
+		if rootCauseOf(c.state) == run.CulpritCPU || r.latencyShare(out[0]) < minMainShare {
+			return r.latencyShare(c) < minMainShare
+		}
+		return r.latencyShare(c) < minSecondShare
+	}))
 }
+
+// withLockBeforeItsHolder moves a contended lock to the front of the delays, if the first delay is what the holders of
+// that lock do. Both are then the time of one critical section.
+func withLockBeforeItsHolder(delays []siteDelay) []siteDelay {
+	for i, c := range delays {
+		if c.state == run.OnLocks && c.node == delays[0].node && c.waits[0].WakerState != "" &&
+			rootState(c.waits[0].RequestWait) == delays[0].state && delays[0].peer == "" {
+			return slices.Insert(slices.Delete(delays, i, i+1), 0, c)
+		}
+	}
+	return delays
+}
+
+// unattributedShare returns the fraction of the latency to explain that the traced requests attribute to no cause.
+func (r *requestAnalysis) unattributedShare() float64 {
+	share := 1.0
+	for _, c := range r.delays {
+		if c.state != run.Unexplained {
+			share -= max(r.latencyShare(c), 0)
+		}
+	}
+	return max(share, 0)
+}
+
+// isMeasured reports whether the state of most of the delay was observed, and not guessed.
+func (c siteDelay) isMeasured() bool { return 2*c.inferredNS <= c.ns }
 
 // rootCauseOf returns the name of the cause to report for a state. It extends [rootCauseByState] with the states that
 // only traced requests show.
@@ -163,16 +221,15 @@ func rootCauseOf(state run.State) string {
 		return run.CulpritBlocked
 	case run.Queued:
 		return run.CulpritOverload
+	case inExtraCalls:
+		return run.CulpritDownstream
 	}
 	return rootCauseByState[state]
 }
 
-// statesHiddenFromRequests are the states that traced requests cannot identify. GC and codecs appear as CPU time,
-// reclaim appears as disk time, and a stalled node has no requests.
-var statesHiddenFromRequests = []run.State{run.Exited, run.NotRunning, run.OnMemory, run.InGC, run.InCodec}
-
-// usesTracedRequests reports whether the slowdown is explained from the traced requests. Node metrics are used instead
-// if they show a cause that the requests cannot show.
+// usesTracedRequests reports whether the slowdown is explained from the traced requests. An estimate from node metrics
+// never replaces what the requests measured. Node metrics are used only if they show a cause that requests cannot show,
+// or if the requests' own answer is a guess or leaves most of the latency unattributed.
 func (f *finding) usesTracedRequests() bool {
 	named := f.requests.mainDelays()
 	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented {
@@ -184,28 +241,40 @@ func (f *finding) usesTracedRequests() bool {
 		return true
 	}
 	w := waits[0]
-	sameNode := w.node == lead.node || w.node == lead.peer
 	switch {
-	case w.loadsHost, w.state == run.Exited && (sameNode || f.failing):
+	case f.isHiddenFromRequests(waits, lead):
 		return false
-	case slices.Contains(hostStates, lead.state) && slices.ContainsFunc(waits, stateWait.isReclaim):
-		return false // memory reclaim on any node loads the host's disk
-	case w.state == run.InGC || w.state == run.InCodec:
-		return !sameNode || w.ns < minMainShare*total || lead.state == run.InDisk || lead.state == run.OnLink
-	case sameNode && slices.Contains(statesHiddenFromRequests, w.state):
-		return w.state == run.OnMemory && !w.isReclaim()
 	case lead.state == run.OnDownstream: // the peer's requests were not traced
 		return w.node != lead.peer && (w.state != run.OnLink || w.ns < total/2)
-	case rootCauseByState[w.state] == rootCauseOf(lead.state) && sameNode:
+	case lead.isMeasured() && f.requests.unattributedShare() <= 0.5, w.agreesWith(lead):
 		return true
-	case w.cannotBeNoise && w.state != run.OnLink && sameNode && slices.Contains(hostStates, lead.state):
-		return false
 	}
-	// A slow link can look like lock contention: a lock is held longer if the client whose request holds it is further
-	// away.
-	weak := 2*lead.inferredNS > lead.ns || f.requests.latencyShare(lead) < 0.5 ||
-		(w.state == run.OnLink && lead.waits[0].WakerWhy == run.WhyClient)
-	return !weak || w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDownstream)
+	return w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDownstream)
+}
+
+// isHiddenFromRequests reports whether the waits from node metrics show a cause that requests cannot show, and that
+// explains the requests' largest delay. A node that is down or stopped has no requests. Memory reclaim, a flood of
+// packets and an exhausted CPU quota slow down whatever else the node does.
+func (f *finding) isHiddenFromRequests(waits []stateWait, lead siteDelay) bool {
+	w := waits[0]
+	sameNode := w.node == lead.node || w.node == lead.peer
+	usesHostResource := slices.Contains(hostStates, lead.state)
+	switch {
+	case w.loadsHost, w.state == run.Exited && f.failing:
+		return true
+	case usesHostResource && slices.ContainsFunc(waits, stateWait.isReclaim):
+		return true // memory reclaim on any node loads the host's disk
+	}
+	return sameNode && (w.state == run.Exited || w.state == run.NotRunning || w.isReclaim() ||
+		(w.state == run.Throttled && usesHostResource))
+}
+
+// agreesWith reports whether a wait from node metrics and a delay of the traced requests are at the same node, and have
+// the same cause or are both kinds of CPU work.
+func (w stateWait) agreesWith(c siteDelay) bool {
+	cpuWork := []run.State{run.OnCPU, run.InGC, run.InCodec}
+	return (w.node == c.node || w.node == c.peer) && (rootCauseOf(w.state) == rootCauseOf(c.state) ||
+		(slices.Contains(cpuWork, w.state) && slices.Contains(cpuWork, c.state)))
 }
 
 // requestsProveSlowdown reports whether the traced requests show a slowdown that host noise cannot explain.
@@ -217,7 +286,7 @@ func (f *finding) requestsProveSlowdown() bool {
 	if lead.increase() < 2*minAddedWait || f.requests.latencyShare(lead) < 0.5 || lead.state == run.Runnable {
 		return false
 	}
-	if slices.Contains(hostStates, lead.state) || 2*lead.inferredNS > lead.ns || lead.increase() < 2*significantWait {
+	if slices.Contains(hostStates, lead.state) || !lead.isMeasured() || lead.increase() < 2*significantWait {
 		return f.Length() > maxNoiseDuration && lead.ns > 4*lead.baselineNS && f.latencyRatio() > 2
 	}
 	return f.Length() > minSlowdownLength
@@ -234,7 +303,7 @@ func (r *requestAnalysis) filterRuledOut(byMeters []run.RuledOut, suspects []run
 	attributed := 0.0
 	for _, c := range r.delays {
 		shares[rootCauseOf(c.state)] += max(r.latencyShare(c), 0)
-		if c.state != run.Unexplained && 2*c.inferredNS < c.ns {
+		if c.state != run.Unexplained && c.isMeasured() {
 			attributed += max(r.latencyShare(c), 0)
 		}
 	}

@@ -123,11 +123,14 @@ func TestTracedRequestsAreUsedOnlyIfConsistentWithClientLatency(t *testing.T) {
 }
 
 func TestTracedRequestLatencyIncludesLinkDelayAndSerializationTime(t *testing.T) {
-	f := findingBetween(nil,
-		clusterBreakdown(1, measurementsByMeter{{"n1", codecStackMeter}: {known: true, threadTime: 0.5}}))
+	f := findingBetween(nil, clusterBreakdown(1, nil))
 	o := &Observations{
 		requests: requestSamplesOf(f.Span, flowOf(4, 4, "cpu")),
-		nodes:    metricsByNode{"n1": {"link.to_client_ns": gaugeFrom(3e9, 1e6)}},
+		nodes: metricsByNode{"n1": {
+			"link.to_client_ns": gaugeFrom(3e9, 1e6),
+			"on.all":            gaugeFrom(3e9, 0.5),
+			"on.serialization":  gaugeFrom(3e9, 0.5),
+		}},
 	}
 	r, _ := o.analyzeRequests(f)
 	assertEqual(t, "costs", timeBySiteOf(r.now),
@@ -169,7 +172,9 @@ func TestReportedDelayMustExplainAQuarterOfTheAddedLatency(t *testing.T) {
 		name      string
 		all, want costs
 	}{
-		{"a quarter", costs{disk("n1", 2.5e6), lock}, costs{disk("n1", 2.5e6)}},
+		{"a quarter", costs{disk("n1", 2.5e6), delayAt(run.OnLocks, "n1", "", 1.9e6)}, costs{disk("n1", 2.5e6)}},
+		{"a second cause needs only a fifth", costs{disk("n1", 2.5e6), lock}, costs{disk("n1", 2.5e6), lock}},
+		{"unless it is CPU time", costs{disk("n1", 2.5e6), runnable("n1", 2e6)}, costs{disk("n1", 2.5e6)}},
 		{"unexplained time", costs{delayAt(run.Unexplained, "n1", "", 10e6)}, nil},
 		{"an unchanged cost is not merged", costs{runnable("n1", 5e6), unchangedCPU}, costs{runnable("n1", 5e6)}},
 		{"two nodes", costs{disk("n1", 5e6), disk("n2", 4e6)}, costs{disk("n1", 5e6), disk("n2", 4e6)}},
@@ -224,8 +229,6 @@ func TestNodeMetricsAreUsedIfRequestTracingCannotShowTheCause(t *testing.T) {
 	asleep, cpu, disk := at(run.AsleepInProgram, "n1"), at(run.OnCPU, "n1"), at(run.InDisk, "n1")
 	callToDB := delayAt(run.OnDownstream, "n1", "db", 10e6)
 	guessed := inferredDelay(asleep, 0.75)
-	lockHeldForClient := at(run.OnLocks, "n1")
-	lockHeldForClient.waits[0].WakerWhy = run.WhyClient
 	allDisks := measurementsByMeter{
 		{"n1", fsyncCallMeter}: waitMeasurement(8e6),
 		{"n2", fsyncCallMeter}: waitMeasurement(8e6),
@@ -250,11 +253,9 @@ func TestNodeMetricsAreUsedIfRequestTracingCannotShowTheCause(t *testing.T) {
 		{"reclaim and a sleep on the node", busy(reclaimMeter), asleep, metrics},
 		{"page faults without reclaim", meter(reclaimMeter), asleep, requests},
 
-		{"GC looks like CPU time", meter(gcPauseMeter), cpu, metrics},
-		{"a codec looks like CPU time", meter(codecStackMeter), cpu, metrics},
+		{"GC does not replace measured CPU time", meter(gcPauseMeter), cpu, requests},
+		{"a codec does not replace guessed CPU time", meter(codecStackMeter), inferredDelay(cpu, 1), requests},
 		{"GC on another node", meter(gcPauseMeter), at(run.OnCPU, "n2"), requests},
-		{"GC explains a quarter", leaderWait(gcPauseMeter, 2.5e6), cpu, metrics},
-		{"GC explains less", leaderWait(gcPauseMeter, 2e6), cpu, requests},
 		{"GC does not look like a disk", meter(gcPauseMeter), disk, requests},
 		{"a codec does not look like a link", meter(codecStackMeter), at(run.OnLink, "n1"), requests},
 
@@ -283,8 +284,6 @@ func TestNodeMetricsAreUsedIfRequestTracingCannotShowTheCause(t *testing.T) {
 		{"half of it is a guess", meter(fsyncCallMeter), inferredDelay(asleep, 0.5), requests},
 		{"requests explain half", meter(fsyncCallMeter), delayAt(run.AsleepInProgram, "n1", "", 5e6), requests},
 		{"requests explain less", meter(fsyncCallMeter), delayAt(run.AsleepInProgram, "n1", "", 4e6), metrics},
-		{"a slow link makes clients hold locks longer", meter(peerRTTMeter), lockHeldForClient, metrics},
-		{"a slow disk does not", meter(fsyncCallMeter), lockHeldForClient, requests},
 		{"a guess against possible noise", allDisks, guessed, requests},
 		{"a guess against a possible side effect", meter(lockThreadMeter), guessed, requests},
 		{"a guess against a slow cache", meter(cacheCallMeter), guessed, metrics},
@@ -368,7 +367,7 @@ func TestCauseIsRuledOutOnlyIfRequestsSpentLittleTimeInIt(t *testing.T) {
 			[]string{network},
 		},
 		{"only 90 % is attributed", tenMillisecondsAdded(sleep(9e6)), nil, []string{disk}},
-		{"half is a guess", tenMillisecondsAdded(inferredDelay(sleep(10e6), 0.5)), nil, []string{disk}},
+		{"most is a guess", tenMillisecondsAdded(inferredDelay(sleep(10e6), 0.6)), nil, []string{disk}},
 		{"the time is unexplained", tenMillisecondsAdded(delayAt(run.Unexplained, "n1", "", 10e6)), nil, []string{disk}},
 	} {
 		var got []string

@@ -101,7 +101,7 @@ func requestSamplesOf(s run.Span, flows ...requestFlow) (out []run.RequestSample
 
 // diagnoseWithFlows diagnoses a run whose operations take 30 ms longer during the fault. The traced requests are
 // duringFault while the fault is active, and baseline at other times.
-func diagnoseWithFlows(w syntheticRun, baseline, duringFault []requestFlow) run.Diagnosis {
+func diagnoseWithFlows(t *testing.T, w syntheticRun, baseline, duringFault []requestFlow) run.Diagnosis {
 	w.writeDelay = 30e6
 	w.readDelay = 30e6
 	o := w.observations()
@@ -111,7 +111,7 @@ func diagnoseWithFlows(w syntheticRun, baseline, duringFault []requestFlow) run.
 	o.requests = slices.Concat(requestSamplesOf(run.Span{Start: 0, End: faultStart}, baseline...),
 		requestSamplesOf(run.Span{Start: faultStart, End: faultEnd}, duringFault...),
 		requestSamplesOf(run.Span{Start: faultEnd, End: runEnd}, baseline...))
-	return o.Diagnose(Options{BlackBox: true})
+	return o.diagnoseAndCheck(t, Options{BlackBox: true})
 }
 
 func formatSuspect(s run.Suspect) string {
@@ -170,7 +170,7 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 			world: syntheticRun{faultGauges: map[string]float64{"n1 link.to_n3_ns": 3e7}},
 		},
 	} {
-		d := diagnoseWithFlows(tt.world, tt.usual, tt.during)
+		d := diagnoseWithFlows(t, tt.world, tt.usual, tt.during)
 		if len(d.Suspects) != 1 || d.Method != run.MethodRequestTracing {
 			t.Errorf("%s: %s, by %s: %s", tt.name, d.Text, d.Method, d.MethodWhy)
 			continue
@@ -200,7 +200,7 @@ func TestLatencyBlamedOnNetworkMatchesMeasuredLinkDelay(t *testing.T) {
 		confidence float64
 	}{{3e6, run.AnswerUnexplained, 0}, {6e6, run.AnswerSingleCause, confidenceDoubtful}, {15e6, run.AnswerSingleCause, confidencePossible}, {33e6, run.AnswerSingleCause, confidenceLikely}} {
 		links := map[string]float64{"n1 link.to_n2_ns": tt.delay, "n1 link.to_n3_ns": tt.delay}
-		d := syntheticRun{faultGauges: links, writeDelay: 33e6}.observations().Diagnose(Options{})
+		d := syntheticRun{faultGauges: links, writeDelay: 33e6}.observations().diagnoseAndCheck(t, Options{})
 		if d.Answer != tt.answer || d.Method != run.MethodNodeMetrics || d.MethodWhy != reasonNotTraced {
 			t.Errorf("%s of 33ms: %s, by %s", formatNS(tt.delay), d.Text, d.Method)
 		}
@@ -219,7 +219,7 @@ func TestNetworkIsRuledOutOnlyIfTracedRequestsExplainLatency(t *testing.T) {
 		during requestFlow
 		why    string
 	}{{clientFlow(parsePart(30, "blocked/timer")), ""}, {clientFlow(), reasonMetricsExplainMore}, {stream, reasonMultiplexed}} {
-		d := diagnoseWithFlows(syntheticRun{}, nil, []requestFlow{tt.during})
+		d := diagnoseWithFlows(t, syntheticRun{}, nil, []requestFlow{tt.during})
 		out := slices.ContainsFunc(d.Slow[0].RuledOut, func(r run.RuledOut) bool {
 			return r.Culprit == run.CulpritNetwork
 		})
@@ -249,7 +249,7 @@ func TestProcessDiagnosisBlamesResourceWaitsButNotLongPolls(t *testing.T) {
 		some.count = 5
 		in := newInspection(Process{Name: "n1"}, nil)
 		in.Requests = requestSamplesOf(run.Span{Start: 0, End: 5e9}, clientFlow(), some)
-		d, err := in.Diagnose()
+		d, err := in.diagnoseAndCheck(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -276,7 +276,7 @@ func TestPeerIsNotBlamedForDelayThatCPUStealExplains(t *testing.T) {
 		calls.count = 5
 		in := newInspection(Process{Name: "n1"}, metricRates{"host.steal_ns": tt.steal})
 		in.Requests = requestSamplesOf(run.Span{Start: 0, End: 5e9}, calls)
-		if d, err := in.Diagnose(); err != nil || len(d.Suspects) != tt.suspects {
+		if d, err := in.diagnoseAndCheck(t); err != nil || len(d.Suspects) != tt.suspects {
 			t.Errorf("%+v: got %+v, %v", tt, d.Suspects, err)
 		}
 	}
@@ -285,7 +285,7 @@ func TestPeerIsNotBlamedForDelayThatCPUStealExplains(t *testing.T) {
 func TestProcessDiagnosisCountsCPUOfShortLivedChildren(t *testing.T) {
 	in := newInspection(Process{Name: "n1"}, metricRates{"sched.cpus": 1})
 	in.Requests = []run.RequestSample{{T: 5e9, IntervalNS: 5e9, TracedNS: 5e9, Node: "n1", CPU: map[string]int64{"awk": 48e8}}}
-	d, err := in.Diagnose()
+	d, err := in.diagnoseAndCheck(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -302,7 +302,7 @@ func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 		others.count = fast
 		in := newInspection(Process{Name: "n1"}, nil)
 		in.Requests = requestSamplesOf(run.Span{Start: 0, End: 5e9}, waiting, others)
-		if d, err := in.Diagnose(); err != nil || d.Answer != want {
+		if d, err := in.diagnoseAndCheck(t); err != nil || d.Answer != want {
 			t.Errorf("%d fast requests for 6 that wait: %s, %v; want %s", fast, d.Text, err, want)
 		}
 	}
@@ -311,8 +311,7 @@ func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
 func TestRequestCPUTimeIsSplitIntoSerializationAndOtherWork(t *testing.T) {
 	all := run.Span{Start: 0, End: 2e9}
 	seen := collectTraffic(requestSamplesOf(all, clientFlow(parsePart(39, "unread cpu"))), all)
-	node := run.NodeAccount{Node: "n1", Time: map[run.State]float64{run.InCodec: 0.6, run.OnCPU: 0.2}}
-	seen.codecShare = codecShares(run.Account{Nodes: []run.NodeAccount{node}})
+	seen.nodes["n1"].profile = nodeProfile{cpus: 0.8, codecCPUs: 0.6}
 	costs := seen.walkCallGraph(nodeLoads(seen, nil), isFromClient).delaysComparedWith(nil)
 	if len(costs) != 2 || costs[0].state != run.InCodec || math.Abs(costs[0].ns-30e6)+math.Abs(costs[1].ns-10e6) > 1 {
 		t.Errorf("got %+v, want 30 ms of serialization and 10 ms of other CPU time", costs)

@@ -57,7 +57,7 @@ func TestDiagnosisNamesTheSlowFunctionSeenInStackSamples(t *testing.T) {
 	} {
 		o := tt.world.observations()
 		addSyntheticStacks(o, tt.on, tt.frames, tt.threads)
-		d := o.Diagnose(Options{BlackBox: true})
+		d := o.diagnoseAndCheck(t, Options{BlackBox: true})
 		if got := formatDiagnosis(d); got != tt.want {
 			t.Errorf("%s: %s, want %s: %s", tt.name, got, tt.want, d.Text)
 		} else if all := strings.Join(d.Suspects[0].Evidence, "\n"); !strings.Contains(all, tt.evidence) {
@@ -71,7 +71,7 @@ func TestDiagnosisNamesTheSlowFunctionSeenInStackSamples(t *testing.T) {
 func TestLockSeenInFewStackSamplesIsNotBlamed(t *testing.T) {
 	o := syntheticRun{writeDelay: 2e6}.observations()
 	addSyntheticStacks(o, false, "main;put;__x64_sys_futex;futex_wait;[mutex]", 0.1)
-	if d := o.Diagnose(Options{}); len(d.Suspects) > 0 {
+	if d := o.diagnoseAndCheck(t, Options{}); len(d.Suspects) > 0 {
 		t.Error(d.Text)
 	}
 }

@@ -166,6 +166,10 @@ func oneSecondOfTraffic(served requestsByNode) *clusterTraffic {
 
 // analysisOf follows the clients' requests down the call graph. before may be nil.
 func analysisOf(before, now *clusterTraffic) *requestAnalysis {
+	now.resolveGuessedWaits()
+	if before != nil {
+		before.resolveGuessedWaits()
+	}
 	r := &requestAnalysis{now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
 	r.latency[0] = r.now.latency
 	if before != nil {

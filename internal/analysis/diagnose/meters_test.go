@@ -142,7 +142,7 @@ func TestServerThatExitsUnderSupervisorIsBlamedInsteadOfNetwork(t *testing.T) {
 		for _, node := range scriptedNodes {
 			o.nodes[node][exitedServersMetric] = gauge(0, float64(btoi(node == tt.exited)))
 		}
-		d := o.Diagnose(Options{})
+		d := o.diagnoseAndCheck(t, Options{})
 		assertEqual(t, tt.name, formatDiagnosis(d), tt.want)
 		for _, s := range d.Slow {
 			isRuledOut := slices.ContainsFunc(s.RuledOut, func(r run.RuledOut) bool { return r.Culprit == run.CulpritDown })

@@ -70,7 +70,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	account.Source = ""
 	account.Parts = nil
 	account.Links = nil
-	requests, why := in.analyzeRequests(&d)
+	requests, why := in.analyzeRequests(&d, recent.observed)
 	var overLimit, withinLimit []resourceDelay
 	var stolen float64
 	for _, p := range in.Processes {
@@ -154,7 +154,11 @@ func concludeInspection(d *run.Diagnosis, withinLimit []resourceDelay) {
 	}
 	var names []string
 	for _, s := range d.Suspects[:min(len(d.Suspects), 4)] {
-		names = append(names, s.Culprit+" on "+s.Node)
+		name := s.Culprit + " on " + s.Node
+		if function := functionOf(s); function != "" {
+			name += " in " + function
+		}
+		names = append(names, name)
 	}
 	s := d.Suspects[0]
 	d.Answer = run.AnswerSingleCause

@@ -22,7 +22,7 @@ const (
 // analyzeRequests walks the call graph, starting at requests from callers that were not inspected. It returns nil if
 // the requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead. Requests
 // that are excluded from the analysis are described in d.Missing.
-func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, string) {
+func (in *Inspection) analyzeRequests(d *run.Diagnosis, o *Observations) (*requestAnalysis, string) {
 	t := collectTraffic(in.Requests, run.Span{Start: math.MinInt64, End: math.MaxInt64})
 	if len(t.nodes) == 0 {
 		return nil, reasonNotTraced
@@ -40,7 +40,8 @@ func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, strin
 			"long polls, or waits for a lock that was not released. Observe for longer with --for", n))
 	}
 	t.addHangingRequests(isResourceWait)
-	t.codecShare = codecShares(d.Accounts[0])
+	o.addProfiles(t)
+	t.resolveGuessedWaits()
 	r := &requestAnalysis{now: t.walkCallGraph(nodeLoads(t, nil), isFromUninspectedCaller)}
 	streams := 0.0
 	for _, n := range t.nodes {
@@ -51,6 +52,10 @@ func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, strin
 		return nil, reasonMultiplexed
 	case r.now.requestCount < minTracedRequests:
 		return nil, reasonFewRequests
+	}
+	if streams >= minTracedRequests {
+		d.Missing = append(d.Missing, fmt.Sprintf("the time of %.0f messages on multiplexed or pipelined connections, "+
+			"whose requests cannot be told apart", streams))
 	}
 	r.latency[0] = r.now.latency
 	r.delays = r.now.delaysComparedWith(nil)
@@ -138,7 +143,7 @@ func (r *requestAnalysis) meanWaitingRequests(at delaySite, latency float64) flo
 // delay a request in any state, so it raises the limit. r may be nil.
 func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) (out []run.Suspect) {
 	for _, c := range r.mainDelays() {
-		if r.droppedLongPolls && 2*c.inferredNS > c.ns && c.peer == "" {
+		if r.droppedLongPolls && !c.isMeasured() && c.peer == "" {
 			// skip an inferred delay: an event loop's other work and timers are attributed to any long poll that is
 			// open
 			continue
@@ -156,9 +161,11 @@ func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) 
 			s.Confidence = min(s.Confidence, confidencePossible)
 			s.Evidence = append(s.Evidence, "long polls that wait on a condition variable look the same")
 		}
-		if sig, ok := o.functionEvidence(cause{c.state, c.node}, r.now.Span, nil); ok {
-			s.Evidence = append(s.Evidence, formatMetric(sig, nil))
+		if sig, ok := o.functionEvidence(c.cause(), r.now.Span, nil); ok {
+			s.Signals = append(s.Signals, sig)
+			s.Evidence = append(s.Evidence, formatMetric(sig, nil)+"; "+sig.Why)
 		}
+		doubtUnnamedCPUWork(&s, c)
 		out = append(out, s)
 	}
 	return out
@@ -167,10 +174,12 @@ func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) 
 // mergeSuspects merges the suspects from the traced requests with the resources that exceed their limits. A resource is
 // listed first if request tracing cannot detect it, or if it is more certain than the suspects from the requests.
 func mergeSuspects(measured []run.Suspect, found []resourceDelay) []run.Suspect {
-	outer := []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritPause, run.CulpritGC}
+	outer := []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritPause}
 	var first, last []run.Suspect
 	for _, w := range found {
-		s := run.Suspect{Culprit: w.rootCause, Node: w.node, Peer: w.peer, Evidence: w.evidence}.WithRemedy()
+		s := run.Suspect{
+			Culprit: w.rootCause, Node: w.node, Peer: w.peer, Evidence: w.evidence, Confidence: confidencePossible,
+		}.WithRemedy()
 		i := slices.IndexFunc(measured, func(m run.Suspect) bool { return m.Culprit == s.Culprit && m.Node == s.Node })
 		if i >= 0 {
 			measured[i].Evidence = append(measured[i].Evidence, s.Evidence...)
@@ -192,6 +201,11 @@ func mergeSuspects(measured []run.Suspect, found []resourceDelay) []run.Suspect 
 			first = append(first, s)
 		default:
 			last = append(last, s)
+		}
+	}
+	if len(first) > 0 { // what the requests measured may only be an effect
+		for i := range measured {
+			measured[i].Confidence = min(measured[i].Confidence, confidencePossible)
 		}
 	}
 	return slices.Concat(first, measured, last)

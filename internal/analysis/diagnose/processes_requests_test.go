@@ -56,7 +56,7 @@ func TestProcessDiagnosisExcludesLongPollsFromRequestLatency(t *testing.T) {
 	} {
 		in := &Inspection{Requests: []run.RequestSample{{Node: "n1", TracedNS: 1e9, Served: tt.served, Unfinished: tt.open}}}
 		d := &run.Diagnosis{Accounts: []run.Account{{}}}
-		r, reason := in.analyzeRequests(d)
+		r, reason := in.analyzeRequests(d, &Observations{})
 		assertEqual(t, tt.name+": reason", reason, cmp.Or(tt.wantReason, reasonMetricsExplainMore))
 		r = cmp.Or(r, &requestAnalysis{})
 		assertEqual(t, tt.name+": latency", r.latency[0], tt.wantLatency)
@@ -66,7 +66,7 @@ func TestProcessDiagnosisExcludesLongPollsFromRequestLatency(t *testing.T) {
 			t.Errorf("%s: missing %q, want %q", tt.name, d.Missing, tt.wantMissing)
 		}
 	}
-	if r, reason := (&Inspection{}).analyzeRequests(&run.Diagnosis{}); r != nil || reason != reasonNotTraced {
+	if r, reason := (&Inspection{}).analyzeRequests(&run.Diagnosis{}, &Observations{}); r != nil || reason != reasonNotTraced {
 		t.Errorf("no samples: got %+v, %q", r, reason)
 	}
 }
@@ -81,12 +81,10 @@ func TestRTTToPeerIsLookedUpByAddressIgnoringThePort(t *testing.T) {
 			parsePart(8, "peer peer=10.0.0.3:80"),
 		)}}},
 	}
-	r, _ := in.analyzeRequests(&run.Diagnosis{Accounts: []run.Account{{
-		Start: 1e9, End: 2e9, Nodes: []run.NodeAccount{{Node: "n1", Time: map[run.State]float64{run.InCodec: 1}}},
-	}}})
+	r, _ := in.analyzeRequests(&run.Diagnosis{Accounts: []run.Account{{Start: 1e9, End: 2e9}}}, &Observations{})
 	assertEqual(t, "span", r.now.Span, run.Span{Start: 1e9, End: 2e9})
 	assertEqual(t, "costs", timeBySiteOf(r.now), timeBySite{
-		{run.InCodec, "n1", ""}:               8e6,
+		{run.OnCPU, "n1", ""}:               8e6,
 		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDownstream, "n1", "udp:10.0.0.2:53"}: 7e6,
 		{run.OnLink, "n1", "db"}: 2e6, {run.OnDownstream, "n1", "db"}: 6e6,
 		{run.OnDownstream, "n1", "10.0.0.3:80"}: 8e6,
@@ -205,8 +203,11 @@ func TestWaitOnConditionVariableIsBlamedWithReducedConfidence(t *testing.T) {
 	r := analysisOf(nil, eightRequests(parsePart(20, conditionWait)))
 	want := topSuspect(r)
 	want.Confidence = confidencePossible
+	place, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, r.now.Span, nil)
 	want.Evidence = append(want.Evidence,
-		"long polls that wait on a condition variable look the same", "waiting for a lock in take 4")
+		"long polls that wait on a condition variable look the same",
+		"waiting for a lock in take 4; "+place.Why)
+	want.Signals = append(want.Signals, place)
 	assertEqual(t, "suspects", r.suspectsBeyondLimits(o, 0), []run.Suspect{want})
 }
 
@@ -244,8 +245,10 @@ func TestCauseInvisibleToRequestTracingIsListedBeforeTracedCause(t *testing.T) {
 		{"an uncertain sleep and a busy CPU", unsure(run.CulpritBlocked), run.CulpritCPU, "n1", last},
 		{"uncertain CPU time", unsure(run.CulpritCPU), run.CulpritDisk, "n1", last},
 	} {
-		want := []run.Suspect{tt.lead, run.Suspect{Culprit: tt.culprit, Node: tt.node}.WithRemedy()}
+		resource := run.Suspect{Culprit: tt.culprit, Node: tt.node, Confidence: confidencePossible}.WithRemedy()
+		want := []run.Suspect{tt.lead, resource}
 		if tt.want == first {
+			want[0].Confidence = confidencePossible
 			slices.Reverse(want)
 		}
 		got := mergeSuspects([]run.Suspect{tt.lead}, []resourceDelay{{rootCause: tt.culprit, node: tt.node}})
@@ -266,5 +269,5 @@ func TestLockMetricsAreIgnoredIfRequestTracingFindsAnotherCause(t *testing.T) {
 	locks := []resourceDelay{{rootCause: run.CulpritLocks, node: "n1"}}
 	assertEqual(t, "with a traced cause", mergeSuspects(traced, locks), traced)
 	assertEqual(t, "without one", mergeSuspects(nil, locks),
-		[]run.Suspect{run.Suspect{Culprit: run.CulpritLocks, Node: "n1"}.WithRemedy()})
+		[]run.Suspect{run.Suspect{Culprit: run.CulpritLocks, Node: "n1", Confidence: confidencePossible}.WithRemedy()})
 }

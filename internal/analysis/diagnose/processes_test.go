@@ -110,7 +110,7 @@ func TestProcessDiagnosisBlamesOnlySlowOrSaturatedResources(t *testing.T) {
 		{"exited", Process{Exited: 3e9}, nil, run.CulpritDown, "after 3s"},
 	} {
 		tt.process.Name = "server[1]"
-		d, err := newInspection(tt.process, tt.change).Diagnose()
+		d, err := newInspection(tt.process, tt.change).diagnoseAndCheck(t)
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
@@ -129,21 +129,21 @@ func TestSlowLinkIsBlamedOnEndpointThatHasNoFastLink(t *testing.T) {
 	in := newInspection(Process{Name: "leader", Paths: []TCPPath{link("a", 1e5), link("b", 5e6)}}, nil)
 	b := newInspection(Process{Name: "b", Paths: []TCPPath{link("leader", 5e6)}}, nil)
 	in.Processes, in.Samples = append(in.Processes, b.Processes...), append(in.Samples, b.Samples...)
-	if d, err := in.Diagnose(); err != nil || d.Bottleneck.Node != "b" || d.Bottleneck.Peer != "leader" {
+	if d, err := in.diagnoseAndCheck(t); err != nil || d.Bottleneck.Node != "b" || d.Bottleneck.Peer != "leader" {
 		t.Errorf("got %+v, %v", d.Bottleneck, err)
 	}
 }
 
 func TestProcessDiagnosisFailsWithoutMetricSamples(t *testing.T) {
 	in := Inspection{Processes: []Process{{Name: "server[1]"}}}
-	if _, err := in.Diagnose(); !errors.Is(err, ErrTooShort) {
+	if _, err := in.diagnoseAndCheck(t); !errors.Is(err, ErrTooShort) {
 		t.Errorf("got %v, want %v", err, ErrTooShort)
 	}
 }
 
 func mustDiagnoseInspection(t *testing.T, in *Inspection) run.Diagnosis {
 	t.Helper()
-	d, err := in.Diagnose()
+	d, err := in.diagnoseAndCheck(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,7 +185,7 @@ func TestDiagnosisFailsIfProcessIsObservedTooBriefly(t *testing.T) {
 			values := map[string]float64{"run_ns": 0}
 			in.Samples = append(in.Samples, run.Sample{T: at, Node: "n1", Source: run.SchedSource, Values: values})
 		}
-		d, err := in.Diagnose()
+		d, err := in.diagnoseAndCheck(t)
 		if !errors.Is(err, tt.want) {
 			t.Errorf("%s: got %v, want %v", tt.name, err, tt.want)
 		} else if err == nil {

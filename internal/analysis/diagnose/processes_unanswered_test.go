@@ -10,7 +10,7 @@ import (
 func TestUnansweredRequestsAreReportedButDoNotCountAsSlowdown(t *testing.T) {
 	d, err := newInspection(Process{Name: "nginx[1]", Unanswered: []UnansweredRequest{
 		{Port: 81, Age: 40e9}, {Port: 80, Age: 30e9, Peer: "10.0.0.2:90"}, {Port: 80, Age: 20e9, Peer: "10.0.0.2:90"},
-	}}, nil).Diagnose()
+	}}, nil).diagnoseAndCheck(t)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 			s.Shared = w.causedByHost && w.state != run.OnCPU
 			signals = f.now.evidenceMetrics(w.cause(), f.before)
 		}
-		if sig, ok := f.functionEvidence[cause{c.state, c.node}]; ok {
+		if sig, ok := f.functionEvidence[c.cause()]; ok {
 			signals = append(signals, sig)
 		}
 		for _, sig := range signals {
@@ -37,54 +37,129 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 		}
 		// Put the node metrics first, because package causes takes a device's latency from the first entry of Signals.
 		s.Signals = append(signals, s.Signals...)
+		doubtUnnamedCPUWork(&s, c)
 		out = append(out, s)
 	}
+	f.doubtIfMetricsDisagree(out)
 	return out
+}
+
+// cause returns the key under which to look up the function in which the delay occurs.
+func (c siteDelay) cause() cause {
+	if c.state == inExtraCalls {
+		return cause{run.OnDownstream, c.node}
+	}
+	return cause{c.state, c.node}
 }
 
 // buildSuspect returns the suspected cause to report for the delay c, with its evidence and remedy.
 func (r *requestAnalysis) buildSuspect(c siteDelay) run.Suspect {
 	share := min(r.latencyShare(c), 1)
-	s := run.Suspect{
-		Culprit: rootCauseOf(c.state), Node: c.node, Peer: c.peer, Share: &share, Confidence: confidenceOf(share),
-	}
-	if 2*c.inferredNS > c.ns || c.state == run.Runnable {
-		s.Confidence = min(s.Confidence, confidencePossible)
-	}
-	name := "time of a request " + siteText(c.delaySite)
-	s.Signals = []run.Signal{
-		{Name: name, Node: c.node, Before: c.baselineNS, Now: c.ns, Unit: "ns", Why: "the kernel timed each request"},
-	}
+	s := run.Suspect{Culprit: rootCauseOf(c.state), Node: c.node, Peer: c.peer, Share: &share}
+	s.Confidence = r.confidenceIn(c)
 	note := func(format string, a ...any) { s.Evidence = append(s.Evidence, fmt.Sprintf(format, a...)) }
-	if text := r.expensiveRequestEvidence(c); text != "" {
-		note("%s", text)
-		s.Remedy = "find these requests in the server's slow log, and make them cheaper or send them elsewhere; " +
-			"more CPUs do not help a single thread"
+	expensive := r.expensiveRequestEvidence(c)
+	for _, text := range []string{expensive, r.gcPauseEvidence(c)} {
+		if text != "" {
+			note("%s", text)
+		}
 	}
-	note("%s %s; %s", name, r.formatChange(c.baselineNS, c.ns), s.Signals[0].Why)
+	// A higher count is the answer, so it comes first. A higher cost only confirms the time that the kernel measured.
+	factors, grew := r.factorEvidence(c)
+	s.Grew = grew
+	countLeads := grew == run.FactorCount || c.state == inExtraCalls
+	if countLeads {
+		note("%s", factors)
+	}
+	signal := run.Signal{
+		Name: "time of a request " + siteText(c), Node: c.node, Before: c.baselineSpentNS, Now: c.spentNS,
+		Unit: "ns", Why: "the kernel timed each request",
+	}
+	if c.state == inExtraCalls {
+		signal.Before = c.baselineNS
+		signal.Now = c.ns
+	}
+	s.Signals = []run.Signal{signal}
+	note("%s %s; %s", signal.Name, r.formatChange(signal.Before, signal.Now), signal.Why)
 	for i, w := range c.waits {
-		if w.State != "" && (i == 0 || w.ns >= c.ns/10) {
+		if w.State != "" && c.state != inExtraCalls && (i == 0 || w.ns >= c.ns/10) {
 			note("%s of it %s", formatPercent(w.ns/c.ns), w)
 		}
 	}
-	if waiting := c.ns * r.now.requestRate; waiting >= 0.5 {
+	if waiting := signal.Now * r.now.requestRate; waiting >= 0.5 {
 		note("%s requests were in this state on average", quantity.ThreeDigits(waiting))
+	}
+	if c.includesQueue() {
+		note("a request also queued for %s in the caller, behind other requests' calls", formatNS(c.ns-c.spentNS))
 	}
 	if len(c.callPath) > 2 {
 		note("call path: %s", strings.Join(c.callPath, " → "))
 	}
-	s.Evidence = append(s.Evidence, r.callEvidence(c)...)
-	n := r.now.node(c.node)
-	name, ns := maxEntry(n.cpuByThread)
-	if (s.Culprit == run.CulpritCPU || c.state == run.InGC) && ns > 0 {
-		note("threads named %s used %s of a CPU together", name, formatPrecisePercent(ns/n.tracedNS))
+	if factors != "" && !countLeads {
+		note("%s", factors)
 	}
-	if demand := r.now.loads[c.node].requestRateRatio; demand > growthThreshold {
-		note("%s got %s times as many requests as in the baseline", c.node, quantity.ThreeDigits(demand))
+	s.Evidence = append(s.Evidence, r.loadEvidence(c)...)
+	s.Remedy = r.remedyFor(c, grew)
+	if expensive != "" {
+		s.Remedy = "find these requests in the server's slow log, and make them cheaper or send them elsewhere; " +
+			"more CPUs do not help a single thread"
 	}
-	s.Remedy = cmp.Or(s.Remedy, remedyFor(c))
 	s.Command = run.RemedyFor(s.Culprit).Command
 	return s.WithRemedy()
+}
+
+// includesQueue reports whether a notable part of the delay was spent in a caller's queue, and not at the site itself.
+func (c siteDelay) includesQueue() bool { return c.state != inExtraCalls && c.ns > 1.1*c.spentNS }
+
+// loadEvidence describes how busy the node of the delay c was.
+func (r *requestAnalysis) loadEvidence(c siteDelay) (out []string) {
+	n := r.now.node(c.node)
+	if name, ns := maxEntry(n.cpuByThread); (rootCauseOf(c.state) == run.CulpritCPU || c.state == run.InGC) && ns > 0 {
+		out = append(out,
+			fmt.Sprintf("threads named %s used %s of a CPU together", name, formatPrecisePercent(ns/n.tracedNS)))
+	}
+	if peer := c.peerAhead(); peer != "" {
+		calls := n.callsTo(peer)
+		before := r.baselineTraffic().node(c.node).callsTo(peer)
+		out = append(out, fmt.Sprintf("the requests ahead were in calls to %s, which took %s; on average, %s such "+
+			"calls were in progress", peerText(peer), r.formatChange(mean(before.NS, before.Count),
+			mean(calls.NS, calls.Count)), quantity.ThreeDigits(float64(calls.NS)/n.tracedNS)))
+	}
+	if demand := r.now.loads[c.node].requestRateRatio; demand > growthThreshold {
+		out = append(out,
+			fmt.Sprintf("%s got %s times as many requests as in the baseline", c.node, quantity.ThreeDigits(demand)))
+	}
+	return out
+}
+
+// peerAhead returns the peer whose calls occupy the lock or the workers for which requests wait in the delay c. It
+// returns "" if c is no such queue.
+func (c siteDelay) peerAhead() string {
+	behind := map[string]float64{}
+	for _, w := range c.waits {
+		if w.WakerState == run.StatePeer && (c.state == run.OnLocks || c.state == run.Queued) {
+			behind[endpointName(w.Peer)] += w.ns
+		}
+	}
+	if peer, ns := maxEntry(behind); 2*ns > c.ns {
+		return peer
+	}
+	return ""
+}
+
+// gcPauseEvidence describes the pauses of the garbage collector, if c is time in GC and such pauses were measured.
+// Otherwise it returns "".
+func (r *requestAnalysis) gcPauseEvidence(c siteDelay) string {
+	n := r.now.node(c.node)
+	switch {
+	case c.state != run.InGC:
+	case n.gcPauses.Max >= significantWait:
+		return fmt.Sprintf("GC pause of %s, the longest of %d that took %s in all",
+			quantity.Time(n.gcPauses.Max), n.gcPauses.Count, quantity.Time(n.gcPauses.NS))
+	case n.profile.longestGCPause > 0:
+		return fmt.Sprintf("GC pause of about %s, the longest in the stack samples", formatNS(n.profile.longestGCPause))
+	}
+	return ""
 }
 
 // formatChange formats a duration, preceded by its baseline value if there is a baseline.
@@ -95,32 +170,69 @@ func (r *requestAnalysis) formatChange(before, now float64) string {
 	return formatNS(before) + " → " + formatNS(now)
 }
 
-// callEvidence describes the calls that lead to the node or link where the delay c occurred. Those calls may have
-// become slower or more frequent.
-func (r *requestAnalysis) callEvidence(c siteDelay) (out []string) {
+// factorEvidence describes the count and the cost of the calls in which the delay c occurred, and says which of the two
+// grew. These calls are the node's fsyncs, or else the calls that lead to the node or link. text is "" if there are none.
+func (r *requestAnalysis) factorEvidence(c siteDelay) (text string, grew run.Factor) {
+	if c.state == run.InDisk && rootWaitReason(c.waits[0].RequestWait) == run.WhySync {
+		now := r.now.node(c.node).loadOfFsyncs()
+		before := r.baselineTraffic().node(c.node).loadOfFsyncs()
+		grew = now.grownFactor(before)
+		if r.before != nil && before.perRequest == 0 && now.perRequest > fewCalls && now.cost < fsyncLatencyLimit {
+			grew = run.FactorCount
+		}
+		if now.perRequest > 0 {
+			return r.describeCalls("fsyncs", before, now, grew), grew
+		}
+	}
 	from := c.node
 	to := c.peer
 	if to == "" {
 		from = c.callPath[len(c.callPath)-2]
 		to = c.node
 	}
-	now := r.now.node(from).callsTo(to)
-	before := r.baselineTraffic().node(from).callsTo(to)
-	if now.Count == 0 {
-		return nil
+	caller := r.now.node(from)
+	baselineCaller := r.baselineTraffic().node(from)
+	calls := caller.callsTo(to)
+	if calls.Count == 0 {
+		return "", ""
 	}
-	text := fmt.Sprintf("a call from %s to %s took %s", from, to,
-		r.formatChange(mean(before.NS, before.Count), mean(now.NS, now.Count)))
-	if now.Failed > 0 {
-		text += fmt.Sprintf("; %d of %d got no reply", now.Failed, now.Count)
+	now := caller.loadOfCalls(calls)
+	before := baselineCaller.loadOfCalls(baselineCaller.callsTo(to))
+	grew = now.grownFactor(before)
+	switch {
+	case c.state == inExtraCalls && grew != run.FactorBoth:
+		grew = run.FactorCount // also if only the calls to one of the peer's ports became more numerous
+	case c.state != inExtraCalls && grew == run.FactorCount:
+		grew = "" // the higher count is a delay of its own
 	}
-	out = append(out, text)
-	s := r.now.loads[from]
-	each := safeDiv(float64(now.Count), s.now.count)
-	if usual := safeDiv(float64(before.Count), s.before.count); each > growthThreshold*max(usual, 1) {
-		out = append(out, fmt.Sprintf("%s made %s such calls for each request", from, quantity.ThreeDigits(each)))
+	text = r.describeCalls("calls from "+from+" to "+to, before, now, grew)
+	if calls.Failed > 0 {
+		text += fmt.Sprintf("; %d of %d got no reply", calls.Failed, calls.Count)
 	}
-	return out
+	return text, grew
+}
+
+// describeCalls formats the count and the cost of some calls. what names the calls, as in "fsyncs".
+func (r *requestAnalysis) describeCalls(what string, before, now callLoad, grew run.Factor) string {
+	count := quantity.ThreeDigits(now.perRequest)
+	usual := quantity.ThreeDigits(before.perRequest)
+	cost := formatNS(now.cost)
+	switch {
+	case r.before == nil:
+		return fmt.Sprintf("%s %s per request, which took %s each", count, what, cost)
+	case grew == run.FactorCount && before.cost > 0:
+		return fmt.Sprintf("%s per request rose from %s to %s, while each is about as fast as before (%s → %s)",
+			what, usual, count, formatNS(before.cost), cost)
+	case before.cost == 0:
+		return fmt.Sprintf("%s per request rose from 0 to %s, and each took %s", what, count, cost)
+	case grew == run.FactorBoth:
+		return fmt.Sprintf("%s per request rose from %s to %s, and the time of each from %s to %s",
+			what, usual, count, formatNS(before.cost), cost)
+	case grew == run.FactorCost:
+		return fmt.Sprintf("%s became slower (%s → %s each), and not more numerous (%s → %s per request)",
+			what, formatNS(before.cost), cost, usual, count)
+	}
+	return fmt.Sprintf("%s took %s → %s each, with %s → %s per request", what, formatNS(before.cost), cost, usual, count)
 }
 
 // expensiveRequestEvidence describes the request with the most CPU time, if a few requests far above the mean used much
@@ -153,14 +265,46 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteDelay) string {
 		formatNS(maxCPU), cmp.Or(worst.Caller.Addr, worst.Caller.Node))
 }
 
-func siteText(s delaySite) string {
-	switch s.state {
+// siteText describes where the time of the delay c is spent. The text follows "time of a request".
+func siteText(c siteDelay) string {
+	switch c.state {
 	case run.OnLink:
-		return "between " + s.node + " and " + s.peer
+		return "between " + c.node + " and " + c.peer
 	case run.OnDownstream:
-		return "waiting for " + peerText(s.peer)
+		return "waiting for " + peerText(c.peer)
+	case inExtraCalls:
+		return "in or behind the extra calls"
 	}
-	return siteTexts[s.state]
+	text := siteTexts[c.state]
+	switch queue := c.mainQueue(); {
+	case queue == run.QueueEventLoop && c.state == run.Queued:
+		return "waiting for the event loop"
+	case queue == run.QueueEventLoop && c.state != run.Runnable && c.state != run.Throttled:
+		return text + ", which blocks the event loop,"
+	case queue == run.QueueGIL:
+		return text + ", which holds the GIL,"
+	case c.state == run.OnLocks:
+		return cmp.Or(goroutineLockTexts[run.GoroutineWait(c.waits[0].Syscall)], text)
+	}
+	return text
+}
+
+// mainQueue returns the queue, such as [run.QueueGIL], in which a notable part of the delay was spent, or "".
+func (c siteDelay) mainQueue() string {
+	queues := map[string]float64{}
+	for _, w := range c.waits {
+		if w.Queue != "" {
+			queues[w.Queue] += w.ns
+		}
+	}
+	if queue, ns := maxEntry(queues); ns >= minShare*c.ns {
+		return queue
+	}
+	return ""
+}
+
+var goroutineLockTexts = map[run.GoroutineWait]string{
+	run.WaitMutex: "waiting for a mutex", run.WaitPool: "waiting for a pool", run.WaitChannel: "waiting on a channel",
 }
 
 func peerText(peer string) string {
@@ -200,6 +344,12 @@ func (w measuredWait) String() string {
 		return cmp.Or(waitTexts[string(state)+"/"+why], waitTexts[string(state)], string(state))
 	}
 	text := words(w.State, w.Why)
+	switch w.Queue {
+	case run.QueueGIL:
+		text = "waiting for the GIL"
+	case run.QueueEventLoop:
+		text = "waiting for the event loop"
+	}
 	if w.WakerState != "" {
 		text += ", behind a thread that was " + words(w.WakerState, w.WakerWhy)
 	}
@@ -223,33 +373,3 @@ func (w measuredWait) String() string {
 	return text
 }
 
-const remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
-
-// remedyFor returns advice for the delay c that is more specific than the general advice for its cause, or "" if there
-// is none.
-func remedyFor(c siteDelay) string {
-	w := c.waits[0]
-	switch why := rootWaitReason(w.RequestWait); {
-	case why == run.WhyNagle:
-		return "set TCP_NODELAY on the socket, or send each message with one write"
-	case why == run.WhyCork:
-		return "clear TCP_CORK, or leave out MSG_MORE, at the end of each message"
-	case why == run.WhyWindow:
-		return "make the receiver read faster, enlarge its receive buffer, or send less"
-	case c.state == run.Queued:
-		return "add workers or raise the connection limit, or shed load"
-	case c.state == run.OnDownstream && why == run.WhyConnect:
-		return "check the peer's listen backlog and firewall, and reuse connections"
-	case c.state == run.OnLocks && why == run.WhyClient:
-		return remedyCommitSooner
-	case c.state == run.OnLocks && w.WakerState == run.StatePeer:
-		return "do not hold the lock during a call; if it guards a connection pool, enlarge the pool"
-	case c.state == run.OnCPU && (why == run.WhyChild || w.Syscall == "child"):
-		return "make the child process cheaper, or do not start one for each request"
-	case c.state == run.OnCPU && w.State == run.StateBlocked && w.Syscall == "futex":
-		return "run more processes or do less work: the threads take turns on one CPU, so more CPUs do not help"
-	case c.state == run.OnCPU:
-		return "profile the program and do less work for each request, or spread the requests over more processes"
-	}
-	return ""
-}

@@ -31,8 +31,9 @@ func TestCauseFoundByRequestTracingHasEvidenceAndRemedy(t *testing.T) {
 				"time of a request waiting for the disk 1ms → 10ms; " + timed,
 				"100 % of it in file I/O",
 				"call path: client → web → db",
-				"a call from web to db took 2ms → 12ms",
+				"calls from web to db became slower (2ms → 12ms each), and not more numerous (1 → 1 per request)",
 			},
+			Grew:   run.FactorCost,
 			Remedy: run.RemedyFor(run.CulpritDisk).Action, Command: run.RemedyFor(run.CulpritDisk).Command,
 		})
 
@@ -107,30 +108,6 @@ func TestEvidenceFromRequestTracingOmitsSmallDelaysAndLoadChanges(t *testing.T) 
 	}
 }
 
-func TestReportMentionsFailedOrMoreFrequentCallsToAPeer(t *testing.T) {
-	// calling returns ten requests to web that make the given calls of 2 ms each.
-	calling := func(count, failed int64) *clusterTraffic {
-		traffic := webAndDatabase(1, 1)
-		traffic.nodes["web"].calls[endpoint("db")] = run.CallTotals{Count: count, NS: count * 2e6, Failed: failed}
-		return traffic
-	}
-	const took = "a call from web to db took 2ms"
-	for _, tt := range []struct {
-		name        string
-		before, now *clusterTraffic
-		want        []string
-	}{
-		{"no calls", nil, calling(0, 0), nil},
-		{"failed calls", nil, calling(10, 3), []string{took + "; 3 of 10 got no reply"}},
-		{"1.5 calls for each request", nil, calling(15, 0), []string{took}},
-		{"two calls for each request", nil, calling(20, 0), []string{took, "web made 2 such calls for each request"}},
-		{"as many calls as before", calling(20, 0), calling(20, 0), []string{took + " → 2ms"}},
-	} {
-		link := siteDelay{delaySite: delaySite{run.OnLink, "web", "db"}, callPath: []string{clientEnd, "web"}}
-		assertEqual(t, tt.name, analysisOf(tt.before, tt.now).callEvidence(link), tt.want)
-	}
-}
-
 func TestReportPointsOutUnusuallyCPUHeavyRequests(t *testing.T) {
 	slow := func(caller string, ms float64) run.SlowRequest {
 		return run.SlowRequest{Caller: endpoint(caller), Steps: []run.RequestStep{
@@ -179,7 +156,7 @@ func TestDescriptionOfNetworkOrDownstreamDelayNamesThePeer(t *testing.T) {
 		{run.OnDownstream, "n1", ""}:                "waiting for a peer",
 		{run.OnDownstream, "n1", "udp:10.0.0.2:53"}: "waiting for the DNS server udp:10.0.0.2:53",
 	} {
-		assertEqual(t, want, siteText(site), want)
+		assertEqual(t, want, siteText(siteDelay{delaySite: site}), want)
 	}
 }
 
@@ -211,7 +188,7 @@ func TestSuggestedRemedyDependsOnWhatRequestsWaitedForLongest(t *testing.T) {
 		{run.OnDownstream, "blocked/thread peer", ""},
 		{run.OnLocks, "blocked/request blocked/client", "commit sooner"},
 		{run.Unexplained, "blocked/client", ""},
-		{run.OnLocks, "blocked/request peer", "do not hold the lock during a call"},
+		{run.OnLocks, "blocked/request peer peer=db", "do not hold the lock during a call"},
 		{run.OnLocks, "blocked/request cpu in=futex", ""},
 		{run.OnCPU, "cpu/child", "make the child process cheaper"},
 		{run.OnCPU, "blocked/thread cpu in=child", "make the child process cheaper"},
@@ -222,7 +199,7 @@ func TestSuggestedRemedyDependsOnWhatRequestsWaitedForLongest(t *testing.T) {
 	} {
 		c := delayAt(tt.state, "n1", "", 1)
 		c.waits[0].RequestWait = parseWait(tt.wait)
-		got := remedyFor(c)
+		got := (&requestAnalysis{}).remedyFor(c, "")
 		if !strings.HasPrefix(got, tt.wantStart) || (tt.wantStart == "" && got != "") {
 			t.Errorf("%s, %s: got %q, want %q", tt.state, tt.wait, got, tt.wantStart)
 		}

@@ -33,7 +33,6 @@ func (l *LiveBuffer) AddRequests(samples []run.RequestSample) {
 // A clusterTraffic holds the traced requests and calls of all nodes in one span.
 type clusterTraffic struct {
 	run.Span
-	codecShare map[string]float64 // fraction of each node's CPU time spent in codecs; see [codecShares]
 	nodes      map[string]*nodeTraffic
 	links      map[linkEnds]linkStats
 }
@@ -48,6 +47,8 @@ type nodeTraffic struct {
 	calls          map[run.Endpoint]run.CallTotals
 	slowRequests   []run.SlowRequest
 	cpuByThread    map[string]float64 // CPU time in ns, by thread name
+	gcPauses       run.Pauses
+	profile        nodeProfile
 }
 
 // collectTraffic collects the requests and calls that began in s.
@@ -102,6 +103,9 @@ func (n *nodeTraffic) add(sample *run.RequestSample, s run.Span) {
 		return
 	}
 	n.tracedNS += float64(sample.TracedNS)
+	n.gcPauses.Count += sample.GCPauses.Count
+	n.gcPauses.NS += sample.GCPauses.NS
+	n.gcPauses.Max = max(n.gcPauses.Max, sample.GCPauses.Max)
 	for name, ns := range sample.CPU {
 		n.cpuByThread[name] += float64(ns)
 	}
@@ -258,7 +262,7 @@ func (t requestTotals) meanLatency() float64 { return safeDiv(t.ns, t.count) }
 func (t requestTotals) meanBlockingWorkTime(w run.RequestWait) float64 {
 	ns := 0.0
 	for _, p := range t.parts {
-		if p.State == w.WakerState && p.WakerState == "" && (p.State != run.StatePeer || p.Peer == w.Peer) {
+		if p.State == w.WakerState && p.WakerState == "" {
 			ns += float64(p.NS)
 		}
 	}

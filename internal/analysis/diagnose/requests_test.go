@@ -195,11 +195,11 @@ func TestSummingRequestsAddsUpTimeSpentOnTheSameResource(t *testing.T) {
 // The estimate is the time that the requests themselves spend on the same kind of work.
 func TestServiceTimeAheadInQueueIsEstimatedFromSimilarRequests(t *testing.T) {
 	totals := sumRequests([]run.RequestTotals{requestsFromCaller(clientEnd, 2,
-		parsePart(1, "disk"), parsePart(2, "disk/sync"), parsePart(4, "peer peer=n2"), parsePart(8, "peer peer=n3"),
+		parsePart(1, "disk"), parsePart(2, "disk/sync"),
 		parsePart(16, "blocked/timer"), parsePart(32, "blocked/request disk"),
 	)}, anyRequest)
 	for wait, want := range map[string]float64{
-		"unread disk": 3e6, "unread peer peer=n2": 4e6, "unread blocked/client peer=n9": 16e6, "unread cpu": 0,
+		"unread disk": 3e6, "unread blocked/client peer=n9": 16e6, "unread cpu": 0,
 	} {
 		assertEqual(t, wait, totals.meanBlockingWorkTime(parseWait(wait)), want)
 	}

@@ -65,7 +65,7 @@ func TestPeriodOfFailedWritesIsNeverUsedAsBaseline(t *testing.T) {
 		math.Abs(float64(much[0].End-runEnd)) > 1e9 {
 		t.Errorf("%v, want one from %v to %v", much, faultStart, runEnd)
 	}
-	if d := o.Diagnose(Options{}); d.Answer != run.AnswerUnexplained {
+	if d := o.diagnoseAndCheck(t, Options{}); d.Answer != run.AnswerUnexplained {
 		t.Errorf("%s: %s, want a slowdown although latency did not rise", d.Answer, d.Text)
 	}
 }

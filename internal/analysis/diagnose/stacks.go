@@ -110,6 +110,7 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 	}
 	add("gc.longest_pause_ns", float64(s.GCPauses.Max))
 	add("stacks.hz", float64(s.OnCPUHz()))
+	add(callsUnderMutexSeries, float64(btoi(makesCallsUnderMutex(s.Goroutines))))
 	if o.locations == nil {
 		o.locations = map[codeLocation]*series{}
 	}

@@ -63,6 +63,7 @@ func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 		"goroutines.pool": twice(3), "goroutines.mutex": twice(0), "goroutines.channel": twice(0),
 		"goroutines.sleep": twice(0), "goroutines.network": twice(0), "goroutines.gc": twice(0),
 		"goroutines.other": twice(0), "stacks.hz": twice(49),
+		callsUnderMutexSeries: twice(0),
 	}})
 	assertEqual(t, "missing data", o.missingData, []string{"function names"})
 	assertEqual(t, "functions", o.locations, map[codeLocation]*series{

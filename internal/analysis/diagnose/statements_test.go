@@ -84,7 +84,7 @@ func TestDiagnosisOfARunNamesTheStatementOrTheFlagThatSamplesIt(t *testing.T) {
 				}
 				o.addStacks(sample, map[stackKey]codeLocation{})
 			}
-			d := o.Diagnose(Options{BlackBox: true})
+			d := o.diagnoseAndCheck(t, Options{BlackBox: true})
 			evidence := strings.Join(d.Suspects[0].Evidence, "\n")
 			if strings.Contains(evidence, "`COMMIT`") != tt.wantStatement ||
 				slices.Contains(d.Missing, statementsHint) != tt.wantTip {

@@ -1,0 +1,79 @@
+package diagnose
+
+import (
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// Confidence levels of a suspected cause. docs/evidence/accuracy.md shows how often each level was right in the blind
+// test.
+const (
+	confidenceLikely   = 0.9 // one cause explains most of the latency
+	confidencePossible = 0.6
+	confidenceDoubtful = 0.4 // most of the latency is unattributed
+)
+
+// confidenceOf returns the confidence for a suspect that explains the given share of the latency.
+func confidenceOf(share float64) float64 {
+	switch {
+	case share >= 0.6:
+		return confidenceLikely
+	case share >= minMainShare:
+		return confidencePossible
+	}
+	return confidenceDoubtful
+}
+
+// confidenceIn returns the confidence that the delay c is the cause, judged by the traced requests alone.
+func (r *requestAnalysis) confidenceIn(c siteDelay) float64 {
+	confidence := confidenceOf(r.latencyShare(c))
+	unattributed := r.unattributedShare()
+	// Only a baseline shows whether a queue is too short, or the calls ahead in it too slow or too many.
+	needsBaseline := c.peerAhead() != "" || c.state == inExtraCalls
+	switch {
+	case unattributed >= 0.5:
+		return confidenceDoubtful
+	case unattributed >= minMainShare, !c.isMeasured(), c.state == run.Runnable, needsBaseline && r.before == nil:
+		return min(confidence, confidencePossible)
+	}
+	return confidence
+}
+
+// doubtUnnamedCPUWork lowers the confidence in CPU work that no function was found for. Such work may as well be
+// garbage collection or serialization.
+func doubtUnnamedCPUWork(s *run.Suspect, c siteDelay) {
+	if c.state == run.OnCPU && functionOf(*s) == "" {
+		s.Confidence = min(s.Confidence, confidencePossible)
+	}
+}
+
+// doubtIfMetricsDisagree lowers the confidence in the suspects from traced requests, if node metrics clearly point to a
+// cause that is not among them.
+func (f *finding) doubtIfMetricsDisagree(suspects []run.Suspect) {
+	waits, total := f.mainWaits()
+	if len(waits) == 0 || len(suspects) == 0 {
+		return
+	}
+	w := waits[0]
+	if w.mayBeNoise() || w.mayBeSideEffect() || confidenceOf(safeDiv(w.reportedNS, total)) < confidenceLikely ||
+		slices.ContainsFunc(f.requests.mainDelays(), w.agreesWith) {
+		return
+	}
+	for i := range suspects {
+		suspects[i].Confidence = min(suspects[i].Confidence, confidencePossible)
+	}
+	suspects[0].Evidence = append(suspects[0].Evidence,
+		"the node metrics disagree, and point to "+rootCauseOf(w.state)+" on "+w.node)
+}
+
+// requestsDisagreeWith reports whether the traced requests name other causes than the wait w from node metrics, although
+// they could have shown it.
+func (f *finding) requestsDisagreeWith(w stateWait) bool {
+	named := f.requests.mainDelays()
+	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented {
+		return false
+	}
+	return named[0].state != run.OnDownstream && !f.isHiddenFromRequests([]stateWait{w}, named[0]) &&
+		!slices.ContainsFunc(named, w.agreesWith)
+}

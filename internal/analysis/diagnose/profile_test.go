@@ -1,0 +1,191 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestCPUTimeOfRequestsIsDividedAsTheStackSamplesDivideIt(t *testing.T) {
+	at := func(state run.State) delaySite { return delaySite{state, "n1", ""} }
+	for _, tt := range []struct {
+		name, wait string
+		profile    nodeProfile
+		threads    map[string]float64
+		want       timeBySite
+	}{
+		{"no samples", "cpu", nodeProfile{}, nil, timeBySite{at(run.OnCPU): 8e6}},
+		{
+			"the queue behind the work", "unread cpu",
+			nodeProfile{cpus: 0.8, gcCPUs: 0.2, codecCPUs: 0.4},
+			nil,
+			timeBySite{at(run.InGC): 2e6, at(run.InCodec): 4e6, at(run.OnCPU): 2e6},
+		},
+		{
+			"the run queue behind the node's own threads", "runnable",
+			nodeProfile{cpus: 1, codecCPUs: 1, ownRunQueueShare: 0.75},
+			nil,
+			timeBySite{at(run.InCodec): 6e6, at(run.Runnable): 2e6},
+		},
+		{
+			"no request runs on a GC thread", "cpu",
+			nodeProfile{cpus: 1, gcCPUs: 0.5, codecCPUs: 0.25},
+			map[string]float64{"GC Thread#0": 1, "worker": 1},
+			timeBySite{at(run.InCodec): 4e6, at(run.OnCPU): 4e6},
+		},
+	} {
+		traffic := eightRequests(parsePart(8, tt.wait))
+		traffic.nodes["n1"].profile = tt.profile
+		traffic.nodes["n1"].cpuByThread = tt.threads
+		assertEqual(t, tt.name, timeBySiteOf(analysisOf(nil, traffic).now), tt.want)
+	}
+}
+
+func TestProfileIgnoresStackSamplesAtTheEdgesAndTooFewSamples(t *testing.T) {
+	bySecond := func(values ...float64) *series {
+		s := &series{}
+		for i, v := range values {
+			s.add(int64(i)*1e9+4e8, v)
+		}
+		return s
+	}
+	read := func(cpus float64) nodeProfile {
+		o := &Observations{nodes: metricsByNode{"n1": {
+			"on.all": bySecond(0, cpus, cpus), "on.gc": bySecond(0, cpus, 0), "goroutines.pool": bySecond(0, 3, 5),
+		}}}
+		return nodePeriod{&period{observed: o, Span: run.Span{End: 3e9}}, "n1"}.readProfile()
+	}
+	parked := map[run.GoroutineWait]float64{run.WaitPool: 4}
+	assertEqual(t, "enough samples", read(0.5), nodeProfile{cpus: 0.5, gcCPUs: 0.25, parked: parked})
+	assertEqual(t, "too few samples", read(0.05), nodeProfile{parked: parked})
+}
+
+func TestSamplesOfGoroutinesReplaceGuessedWaits(t *testing.T) {
+	at := func(state run.State) delaySite { return delaySite{state, "web", ""} }
+	disk := delaySite{run.InDisk, "db", ""}
+	type waits = map[run.GoroutineWait]float64
+	// Ten requests arrive in a second, so 0.1 waiting goroutines are 10 ms for each request. The call takes 6 ms.
+	for _, tt := range []struct {
+		name, guess    string
+		parked         waits
+		baselineCallMS float64
+		underMutex     bool
+		want           timeBySite
+	}{
+		{"a mutex", "queued peer peer=db", waits{run.WaitMutex: 0.2}, 6, true, timeBySite{at(run.OnLocks): 20e6}},
+		{"a mutex around a slower call", "queued peer peer=db", waits{run.WaitMutex: 0.2}, 1, true, timeBySite{disk: 20e6}},
+		{
+			"a mutex beside a slower call", "queued peer peer=db",
+			waits{run.WaitMutex: 0.2},
+			1, false,
+			timeBySite{at(run.OnLocks): 20e6},
+		},
+		{"a pool of slower calls", "queued peer peer=db", waits{run.WaitPool: 0.2}, 1, false, timeBySite{disk: 20e6}},
+		{
+			"a mutex around CPU work", "queued cpu",
+			waits{run.WaitMutex: 0.15},
+			6, false,
+			timeBySite{at(run.OnLocks): 15e6, at(run.OnCPU): 5e6},
+		},
+		{
+			"samples never add time", "unattributed",
+			waits{run.WaitSleep: 3, run.WaitGC: 1},
+			6, false,
+			timeBySite{at(run.AsleepInProgram): 15e6, at(run.InGC): 5e6},
+		},
+	} {
+		now := callingTraffic(1, 6, parsePart(6, "peer peer=db"), parsePart(20, tt.guess))
+		now.nodes["web"].profile = nodeProfile{parked: tt.parked, callsUnderMutex: tt.underMutex}
+		tt.want[disk] += 6e6
+		assertEqual(t, tt.name, timeBySiteOf(analysisOf(directCalls(1, tt.baselineCallMS), now).now), tt.want)
+	}
+}
+
+func TestCallIsUnderAMutexOnlyInTheFunctionThatLocksIt(t *testing.T) {
+	stack := func(wait run.GoroutineWait, frames string) run.GoroutineStack {
+		return run.GoroutineStack{Stack: run.Stack{Frames: frames}, Wait: wait}
+	}
+	waiter := stack(run.WaitMutex, "main.handle;main.reserve;sync.(*Mutex).Lock;runtime.gopark")
+	for frames, want := range map[string]bool{
+		"main.handle;main.reserve;net/http.Get": true, "main.handle;main.reserveLater;net/http.Get": false,
+	} {
+		assertEqual(t, frames, makesCallsUnderMutex([]run.GoroutineStack{waiter, stack(run.WaitNetwork, frames)}), want)
+	}
+}
+
+func TestEvidenceNamesTheGILTheEventLoopAndGCPauses(t *testing.T) {
+	behind := func(queue, wait string) *clusterTraffic {
+		p := parsePart(20, wait)
+		p.Queue = queue
+		return eightRequests(p)
+	}
+	paused := eightRequests(parsePart(20, "blocked/thread cpu by=ZDriver"))
+	paused.nodes["n1"].gcPauses = run.Pauses{Count: 4, NS: 400e6, Max: 150e6}
+	for _, tt := range []struct {
+		traffic                   *clusterTraffic
+		culprit, evidence, remedy string
+	}{
+		{behind(run.QueueGIL, "blocked/request cpu in=futex"), run.CulpritCPU, "GIL", "more processes"},
+		{behind(run.QueueEventLoop, "unread cpu"), run.CulpritCPU, "event loop", "off the event loop"},
+		{behind(run.QueueEventLoop, "unread peer peer=db"), run.CulpritOverload, "event loop", "do not block"},
+		{paused, run.CulpritGC, "GC pause of 150ms", "allocate less"},
+	} {
+		s := topSuspect(analysisOf(nil, tt.traffic))
+		if s.Culprit != tt.culprit || !strings.Contains(s.Evidence[0], tt.evidence) || !strings.Contains(s.Remedy, tt.remedy) {
+			t.Errorf("got %+v, want %s with %q and %q", s, tt.culprit, tt.evidence, tt.remedy)
+		}
+	}
+}
+
+func TestContendedLockRanksBeforeTheWorkOfItsHolder(t *testing.T) {
+	for holder, want := range map[string]run.State{"cpu": run.OnLocks, "blocked/timer": run.OnCPU} {
+		r := analysisOf(nil, eightRequests(parsePart(6, "cpu"), parsePart(4, "blocked/request "+holder)))
+		assertEqual(t, holder, r.mainDelays()[0].state, want)
+	}
+}
+
+func TestConfidenceFallsIfTimeIsUnattributedOrEvidenceDisagrees(t *testing.T) {
+	named := map[cause]run.Signal{{run.OnCPU, "n1"}: {Place: &run.Place{Function: "main.rank"}}}
+	for _, tt := range []struct {
+		name      string
+		parts     []run.RequestPart
+		meters    measurementsByMeter
+		functions map[cause]run.Signal
+		want      float64
+	}{
+		{"all is attributed", []run.RequestPart{parsePart(10, "disk")}, nil, nil, confidenceLikely},
+		{"a third is not", []run.RequestPart{parsePart(7, "disk"), parsePart(3, "unattributed")}, nil, nil, confidencePossible},
+		{"most is not", []run.RequestPart{parsePart(4, "disk"), parsePart(6, "unattributed")}, nil, nil, confidenceDoubtful},
+		{"metrics agree", []run.RequestPart{parsePart(10, "disk")}, leaderWait(fsyncCallMeter, 9e6), nil, confidenceLikely},
+		{"metrics disagree", []run.RequestPart{parsePart(10, "disk")}, leaderWait(peerRTTMeter, 9e6), nil, confidencePossible},
+		{"CPU work in a known function", []run.RequestPart{parsePart(10, "cpu")}, nil, named, confidenceLikely},
+		{"CPU work without a name", []run.RequestPart{parsePart(10, "cpu")}, nil, nil, confidencePossible},
+	} {
+		f := findingBetween(nil, clusterBreakdown(10e6, tt.meters))
+		f.requests = analysisOf(nil, eightRequests(tt.parts...))
+		f.functionEvidence = tt.functions
+		assertEqual(t, tt.name, f.suspectsFromRequests()[0].Confidence, tt.want)
+	}
+}
+
+func TestOnlyTheKnownLeaderOfAReplicatedStoreIsToldToMove(t *testing.T) {
+	elected := &Observations{leaderEvents: []run.Event{{}}}
+	alone := clusterBreakdown(1, nil)
+	alone.nodeNames = slices.Clip(alone.nodeNames[:1])
+	for _, tt := range []struct {
+		name, role string
+		observed   *Observations
+		cluster    *timeBreakdown
+		want       bool
+	}{
+		{"an elected leader", roleLeader, elected, clusterBreakdown(1, nil), true},
+		{"a follower", roleFollower, elected, clusterBreakdown(1, nil), false},
+		{"a leader guessed from its traffic", roleLeader, &Observations{}, clusterBreakdown(1, nil), false},
+		{"a single server", roleLeader, elected, alone, false},
+	} {
+		s := run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Role: tt.role}.WithRemedy()
+		assertEqual(t, tt.name, strings.Contains(tt.observed.withLeaderRemedy(s, tt.cluster).Remedy, "leader"), tt.want)
+	}
+}
