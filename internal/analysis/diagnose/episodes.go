@@ -57,13 +57,22 @@ func (w stateWait) mayBeNoise() bool {
 // findEpisodes returns the periods in which some wait was longer than usual, largest increase first. The usual values
 // come from the time outside the spans in slow.
 func (o *Observations) findEpisodes(slow []run.Span) (out []waitEpisode) {
+	isSlow := func(s run.Span) bool {
+		return slices.ContainsFunc(slow, func(x run.Span) bool { return x.Overlap(s) > 0 })
+	}
+	// A wait may pause within an episode. But a wait at a time when the clients were fast is not joined with a later or
+	// earlier slowdown, because the baseline between the two would be lost.
+	continues := func(last, next run.Span) bool {
+		gap := next.Start - last.End
+		return gap <= 0 || (gap <= mergeGap && isSlow(last) == isSlow(next))
+	}
 	var windows, usual []*timeBreakdown
 	class := o.dominantRequestClass(run.Span{Start: o.start, End: o.end})
 	for at := o.start; at+scanWindow <= o.end; at += scanStep {
 		s := run.Span{Start: at, End: at + scanWindow}
 		a := o.measureBreakdown(s, class, o.leaderIn(run.Span{Start: at - scanWindow, End: at}))
 		windows = append(windows, a)
-		if !slices.ContainsFunc(slow, func(x run.Span) bool { return x.Overlap(s) > 0 }) {
+		if !isSlow(s) {
 			usual = append(usual, a)
 		}
 	}
@@ -95,7 +104,7 @@ func (o *Observations) findEpisodes(slow []run.Span) (out []waitEpisode) {
 				continue
 			}
 			c := w.episodeCause()
-			if n := len(open[c]); n > 0 && a.Start-open[c][n-1].End > mergeGap {
+			if n := len(open[c]); n > 0 && !continues(open[c][n-1].Span, a.Span) {
 				finish(c)
 			}
 			open[c] = append(open[c], waitEpisode{c, a.Span, w.rawWait, w.ns})
