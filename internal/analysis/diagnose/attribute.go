@@ -187,8 +187,8 @@ var (
 	// gcThreadPrefixes match the JVM threads that stop the other threads for garbage collection and wake them again.
 	gcThreadPrefixes = []string{"VM Thread", "GC Thread", "G1 ", "ZDriver", "Shenandoah"}
 	// interpreterPrefixes match interpreters that run one thread at a time, so waiting for their global lock is
-	// queueing for one CPU.
-	interpreterPrefixes = []string{"python", "gunicorn", "uwsgi", "uvicorn", "ruby", "puma"}
+	// queueing for one CPU. CPython is not among them, because the tracer recognizes its lock: see [run.QueueGIL].
+	interpreterPrefixes = []string{"ruby", "puma"}
 )
 
 func hasAnyPrefix(name string, prefixes []string) bool {

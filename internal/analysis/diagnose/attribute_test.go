@@ -100,9 +100,9 @@ func TestLockIsBlamedUnlessAResourceDelaysItsHolder(t *testing.T) {
 		{noBaseline, "blocked/child cpu", run.OnCPU},
 		{slowed, "blocked/thread cpu in=futex", run.OnLocks},
 
-		{noBaseline, "blocked/request cpu in=futex by=python3", run.OnCPU},
-		{noBaseline, "blocked/request cpu in=lock by=python3", run.OnLocks},
-		{noBaseline, "blocked/request disk in=futex by=python3", run.OnLocks},
+		{noBaseline, "blocked/request cpu in=futex by=ruby", run.OnCPU},
+		{noBaseline, "blocked/request cpu in=lock by=ruby", run.OnLocks},
+		{noBaseline, "blocked/request disk in=futex by=ruby", run.OnLocks},
 
 		{noBaseline, "blocked/request disk", run.OnLocks},
 		{noBaseline, "blocked/request disk/sync", run.InDisk},

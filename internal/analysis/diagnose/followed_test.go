@@ -130,7 +130,7 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 	}{
 		{name: "a row lock", during: one("blocked/request blocked/client"), want: "locks n1", shows: "commit sooner"},
 		{name: "the lock holder waits for fsync", during: one("blocked/request disk/sync"), want: "disk n1"},
-		{name: "Python's global interpreter lock", during: one("blocked/request cpu in=futex by=python3"), want: "cpu n1", shows: "turns"},
+		{name: "Ruby's global interpreter lock", during: one("blocked/request cpu in=futex by=ruby"), want: "cpu n1", shows: "turns"},
 		{name: "a JVM safepoint", during: one("blocked/thread cpu in=futex by=ZDriver"), want: "gc n1"},
 		{name: "CPU time in a child process", during: one("cpu/child by=awk"), want: "cpu n1", shows: "awk"},
 		{name: "reply held by Nagle's algorithm", during: one("unsent/nagle"), want: "network n1 client", shows: "TCP_NODELAY"},

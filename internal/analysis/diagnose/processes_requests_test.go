@@ -37,7 +37,10 @@ func TestProcessDiagnosisExcludesLongPollsFromRequestLatency(t *testing.T) {
 			name: "more messages than requests", served: groups{work, stream("", 2), stream(clientEnd, 2)},
 			wantReason: reasonMultiplexed,
 		},
-		{name: "as many messages", served: groups{work, stream("", 3), stream("n2", 9)}, wantLatency: 4e6},
+		{
+			name: "as many messages", wantMissing: "the time of 3 messages",
+			served: groups{work, stream("", 3), stream("n2", 9)}, wantLatency: 4e6,
+		},
 		{
 			name:        "long polls",
 			served:      groups{work, requestsFromClients(2, 50, "blocked/message"), requestsFromClients(5, 50, conditionWait)},
@@ -84,7 +87,7 @@ func TestRTTToPeerIsLookedUpByAddressIgnoringThePort(t *testing.T) {
 	r, _ := in.analyzeRequests(&run.Diagnosis{Accounts: []run.Account{{Start: 1e9, End: 2e9}}}, &Observations{})
 	assertEqual(t, "span", r.now.Span, run.Span{Start: 1e9, End: 2e9})
 	assertEqual(t, "costs", timeBySiteOf(r.now), timeBySite{
-		{run.OnCPU, "n1", ""}:               8e6,
+		{run.OnCPU, "n1", ""}:                 8e6,
 		{run.OnLink, "n1", "udp:10.0.0.2:53"}: 1e6, {run.OnDownstream, "n1", "udp:10.0.0.2:53"}: 7e6,
 		{run.OnLink, "n1", "db"}: 2e6, {run.OnDownstream, "n1", "db"}: 6e6,
 		{run.OnDownstream, "n1", "10.0.0.3:80"}: 8e6,

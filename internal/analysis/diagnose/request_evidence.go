@@ -372,4 +372,3 @@ func (w measuredWait) String() string {
 	}
 	return text
 }
-

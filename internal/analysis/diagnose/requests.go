@@ -33,8 +33,8 @@ func (l *LiveBuffer) AddRequests(samples []run.RequestSample) {
 // A clusterTraffic holds the traced requests and calls of all nodes in one span.
 type clusterTraffic struct {
 	run.Span
-	nodes      map[string]*nodeTraffic
-	links      map[linkEnds]linkStats
+	nodes map[string]*nodeTraffic
+	links map[linkEnds]linkStats
 }
 
 // A nodeTraffic holds the requests that one node served and the calls that it made.
