@@ -29,8 +29,8 @@ func newSelfReader(t *testing.T) *selfReader {
 	return &selfReader{process: p}
 }
 
-// waitForParked returns a goroutine that is parked in a function whose name has the suffix, and that function's frame.
-func (r *selfReader) waitForParked(t *testing.T, suffix string) (*Goroutine, int) {
+// waitForParked returns a parked goroutine whose frames, joined with semicolons, contain part.
+func (r *selfReader) waitForParked(t *testing.T, part string) *Goroutine {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); runtime.Gosched() {
 		addrs, err := r.process.ListNew()
@@ -41,17 +41,13 @@ func (r *selfReader) waitForParked(t *testing.T, suffix string) (*Goroutine, int
 			t.Fatal(err)
 		}
 		for _, g := range r.all {
-			if g.Stack == nil {
-				continue
-			}
-			i := slices.IndexFunc(g.Stack.Frames, func(f string) bool { return strings.HasSuffix(f, suffix) })
-			if i >= 0 {
-				return g, i
+			if g.Stack != nil && strings.Contains(strings.Join(g.Stack.Frames, ";"), part) {
+				return g
 			}
 		}
 	}
-	t.Fatalf("no goroutine is parked in %s", suffix)
-	return nil, 0
+	t.Fatalf("no goroutine is parked in %s", part)
+	return nil
 }
 
 func lockInline(mu *sync.RWMutex) { mu.Lock() }
@@ -67,10 +63,10 @@ func TestUpdateReadsInlinedFramesAndTheParent(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	go callLockInline(&mu)
-	g, at := r.waitForParked(t, ".callLockInline")
+	g := r.waitForParked(t, ".callLockInline")
 	const pkg = "brownout/internal/sys/goroutines."
-	want := []string{pkg + "callLockInline", pkg + "lockInline", "sync.(*RWMutex).Lock", "sync.(*Mutex).Lock"}
-	if got := g.Stack.Frames[at:]; !slices.Equal(got[:len(want)], want) || got[len(got)-1] != "runtime.gopark" {
+	want := []string{"runtime.goexit", pkg + "callLockInline", pkg + "lockInline", "sync.(*RWMutex).Lock"}
+	if got := g.Stack.Frames; !slices.Equal(got[:len(want)], want) || got[len(got)-1] != "runtime.gopark" {
 		t.Errorf("frames = %q, want %q and finally runtime.gopark", got, want)
 	}
 	trace := make([]byte, 64)
@@ -103,11 +99,13 @@ func TestAwaitsTimerDistinguishesSleepsFromTimeouts(t *testing.T) {
 	go sleepOrCancel(t.Context())
 	go receiveOrTimeOut(results)
 	go awaitCancel(t.Context())
-	for function, want := range map[string]bool{
-		".sleepOrCancel": true, ".receiveOrTimeOut": false, ".awaitCancel": false,
+	for part, want := range map[string]bool{
+		".sleepOrCancel;runtime.selectgo":    true,
+		".receiveOrTimeOut;runtime.selectgo": false,
+		".awaitCancel;runtime.chanrecv":      false,
 	} {
-		if g, _ := r.waitForParked(t, function); g.Stack.AwaitsTimer != want {
-			t.Errorf("%s: AwaitsTimer = %v, want %v", function, !want, want)
+		if g := r.waitForParked(t, part); g.Stack.AwaitsTimer != want {
+			t.Errorf("AwaitsTimer = %v at %q, want %v", !want, g.Stack.Frames, want)
 		}
 	}
 }

@@ -19,8 +19,12 @@ import (
 func TestGoroutineProfileDistinguishesRequestsOnOneConnection(t *testing.T) {
 	source, err := new(goroutines.Opener).Open(os.Getpid())
 	needs.Supported(t, err)
+	entered := make(chan struct{}, 1)
 	release := make(chan struct{})
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-release }))
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		entered <- struct{}{}
+		<-release
+	}))
 	defer server.Close()
 	var client sync.WaitGroup
 	defer client.Wait()
@@ -49,6 +53,7 @@ func TestGoroutineProfileDistinguishesRequestsOnOneConnection(t *testing.T) {
 				response.Body.Close()
 			}
 		})
+		<-entered // no poll finds the connection idle, so only the checksum shows that the request is new
 		for deadline := time.Now().Add(time.Minute); !isCounted(); <-tick.C {
 			if time.Now().After(deadline) {
 				t.Fatalf("request %d is not counted", request)
