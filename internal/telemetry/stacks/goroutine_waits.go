@@ -63,9 +63,9 @@ type trackedGoroutine struct {
 	lastID          uint64
 	startedAt       int64 // when lastID was first seen
 
-	request         requestIdentity // the zero value if the goroutine was serving no request
-	requestStart    int64           // when request was first seen
-	isRequestSteady bool            // whether the last two reads found the same request
+	request       requestIdentity // the zero value if the goroutine was serving no request
+	requestStart  int64           // when request was first seen
+	isKnownStream bool            // whether the last two reads found the same request, and it was old
 }
 
 // A requestIdentity distinguishes the requests that one g structure serves in succession.
@@ -222,8 +222,8 @@ func (g sampledGoroutine) followRequest(now int64, isTraced bool) bool {
 		return false
 	}
 	current := requestIdentity{g.ID, g.StackEnd, g.Checksum(g.site.roleFrame)}
-	// Moving a stack changes the pointers in it, and therefore its checksum.
-	hasMoved := g.isRequestSteady && current.goroutineID == g.request.goroutineID &&
+	// Moving a stack changes the pointers in it, and so its checksum, although a stream is still the same.
+	hasMoved := g.isKnownStream && current.goroutineID == g.request.goroutineID &&
 		current.stackEnd != g.request.stackEnd
 	switch {
 	case g.predatesProfile && !isTraced:
@@ -231,9 +231,10 @@ func (g sampledGoroutine) followRequest(now int64, isTraced bool) bool {
 	case current != g.request && !hasMoved:
 		g.requestStart = now
 	}
-	g.isRequestSteady = current == g.request
+	isOld := now-g.requestStart >= maxRequestAge
+	g.isKnownStream = isOld && current == g.request
 	g.request = current
-	isStream := g.site.role == roleStream || now-g.requestStart >= maxRequestAge
+	isStream := g.site.role == roleStream || isOld
 	return !isStream || g.site.wait == run.WaitMutex || g.site.wait == run.WaitPool
 }
 
