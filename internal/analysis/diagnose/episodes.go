@@ -282,3 +282,19 @@ func mergeFragments(all []*slowdownCandidate) (out []*slowdownCandidate) {
 	}
 	return out
 }
+
+// beganWithReplicaExit reports whether a replica or its server process exited when the slowdown began, and node metrics
+// rank that exit first. Traced requests show only its effects on the other nodes, such as the locks that commits hold
+// while they wait for the replica.
+func (f *finding) beganWithReplicaExit() bool {
+	i := slices.IndexFunc(f.episodes, func(e waitEpisode) bool {
+		return e.state == run.Exited && max(e.Start-f.Start, f.Start-e.Start) <= scanWindow
+	})
+	if i < 0 {
+		return false
+	}
+	exit := f.episodes[i].cause
+	waits, _ := f.mainWaits()
+	return len(waits) > 0 && waits[0].cause() == exit &&
+		slices.Contains([]string{roleLeader, roleFollower}, f.now.nodes[exit.node].role)
+}

@@ -293,3 +293,21 @@ func TestSevereSlowdownsUnderASecondApartCanBeMerged(t *testing.T) {
 		assertEqual(t, tt.name, summarizeCandidates(mergeFragments(all)), want)
 	}
 }
+
+func TestExitOverrulesTracedRequestsOnlyIfReplicaExitedAtOnset(t *testing.T) {
+	for _, tt := range []struct {
+		name, role string
+		exit       run.Span
+		want       bool
+	}{
+		{"a follower exits at the onset", roleFollower, secs(2.25, 4), true},
+		{"a follower exits later", roleFollower, secs(3, 4), false},
+		{"a job ends at the onset", "migrate", secs(2, 4), false},
+	} {
+		now := clusterBreakdown(100e6, measurementsByMeter{{"n2", exitMeter}: busyMeasurement(100e6, 1)})
+		now.nodes["n2"].role = tt.role
+		f := findingBetween(clusterBreakdown(1e6, nil), now)
+		f.episodes = []waitEpisode{{cause: cause{run.Exited, "n2"}, Span: tt.exit}}
+		assertEqual(t, tt.name, f.beganWithReplicaExit(), tt.want)
+	}
+}

@@ -232,7 +232,7 @@ func rootCauseOf(state run.State) string {
 // or if the requests' own answer is a guess or leaves most of the latency unattributed.
 func (f *finding) usesTracedRequests() bool {
 	named := f.requests.mainDelays()
-	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented {
+	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented || f.beganWithReplicaExit() {
 		return false
 	}
 	lead := named[0]

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"brownout/internal/quantity"
@@ -60,7 +59,10 @@ var noiseProneCulprits = []string{
 // If the evidence for a suspect is weak, it replaces that suspect with the host if the host explains the slowdown, and
 // otherwise lowers the confidence if the host was busy. A shared suspect keeps the node on which it was measured.
 func (f *finding) attributeToHost(suspects []run.Suspect) []run.Suspect {
-	if f.before == nil || f.now.host.nodeCPUs == 0 || f.now.cpuLimitedNode(f.before) != "" ||
+	if f.before == nil {
+		return f.describeSharedCPU(suspects)
+	}
+	if f.now.host.nodeCPUs == 0 || f.now.cpuLimitedNode(f.before) != "" ||
 		(len(suspects) > 0 && !f.isNoiseProne(suspects[0])) {
 		return suspects
 	}
@@ -91,6 +93,27 @@ func (f *finding) attributeToHost(suspects []run.Suspect) []run.Suspect {
 	}
 	return out
 }
+
+// describeSharedCPU puts the CPU use of other programs first in the evidence of each suspect for the host's CPUs. It
+// needs no baseline.
+func (f *finding) describeSharedCPU(suspects []run.Suspect) []run.Suspect {
+	out := slices.Clone(suspects)
+	for i, s := range out {
+		if s.Culprit == run.CulpritCPU && s.Shared {
+			text := fmt.Sprintf("other programs used %.2f CPUs", f.now.otherProcessCPUs)
+			out[i].Evidence = append([]string{text}, s.Evidence...)
+			out[i].Remedy = hostCPURemedy
+			out[i].Command = hostCPUCommand
+		}
+	}
+	return out
+}
+
+// The remedy for other programs that take the host's CPUs, and the command that lists those programs.
+const (
+	hostCPURemedy  = "stop or move the other programs on the host, or reserve CPUs for the nodes"
+	hostCPUCommand = "pidstat -u 1"
+)
 
 // addShares returns the sum of two shares of a slowdown, or a if either is unknown.
 func addShares(a, b *float64) *float64 {
@@ -145,12 +168,14 @@ func (f *finding) lostCPUToHost() bool {
 	return nodesWaitedLonger && !f.nodesUsedMoreCPU() && f.hostShare() >= minShare
 }
 
-// signalGrowth returns the factor by which the suspect's first measurement rose.
-func signalGrowth(s run.Suspect) float64 {
-	if s.Signals[0].Before <= 0 {
-		return math.Inf(1)
+// signalGrowth returns the largest factor by which one of the suspect's measurements rose.
+func signalGrowth(s run.Suspect) (growth float64) {
+	for _, signal := range s.Signals {
+		if signal.Now > 0 {
+			growth = max(growth, signal.Now/signal.Before) // infinite for a measurement that was 0
+		}
 	}
-	return s.Signals[0].Now / s.Signals[0].Before
+	return growth
 }
 
 // hasWeakSignal reports whether the suspect's measurement rose no more than the host can explain, or whether the wait
@@ -208,7 +233,7 @@ func (f *finding) withHostCPUEvidence(s run.Suspect) run.Suspect {
 			Name: "CPUs used by other programs", Node: hostNode, Unit: "count", Why: "they compete with the nodes",
 			Before: f.before.otherProcessCPUs, Now: f.now.otherProcessCPUs,
 		}},
-		Remedy: "stop or move the other programs on the host, or reserve CPUs for the nodes", Command: "pidstat -u 1",
+		Remedy: hostCPURemedy, Command: hostCPUCommand,
 	}
 	if f.stealRose() {
 		host.Signals = append(host.Signals, run.Signal{

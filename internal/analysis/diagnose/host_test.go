@@ -95,4 +95,7 @@ func TestHostCPUEvidenceNamesOtherProgramsAndSteal(t *testing.T) {
 	assertEqual(t, "evidence", findingBetween(before.breakdown(), now.breakdown()).hostCPUText(),
 		"other programs used 1.20 CPUs (baseline 0.10), CPU steal took 20 % (baseline 0 %), "+
 			"and the nodes' CPU work took 5 times as long")
+	shared := []run.Suspect{{Culprit: run.CulpritCPU, Shared: true, Evidence: []string{"run-queue wait 45 %"}}}
+	assertEqual(t, "without a baseline", findingBetween(nil, now.breakdown()).attributeToHost(shared)[0].Evidence,
+		[]string{"other programs used 1.20 CPUs", "run-queue wait 45 %"})
 }

@@ -219,7 +219,8 @@ func (s *shortReport) printExplanation() {
 func briefDiagnosis(d run.Diagnosis) string {
 	switch b := d.Bottleneck; {
 	case d.Answer == run.AnswerNoSlowdown && b != nil && b.Culprit != run.CulpritUnknown:
-		return "no slowdown; the bottleneck is " + b.Culprit + withLabel(" on ", b.Node)
+		return "no slowdown; the bottleneck is " +
+			DescribeSuspect(run.Suspect{Culprit: b.Culprit, Node: b.Node, Shared: b.Shared})
 	case d.Answer == run.AnswerNoSlowdown:
 		return "no slowdown"
 	case d.Answer == run.AnswerUnexplained:
