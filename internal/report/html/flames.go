@@ -25,28 +25,27 @@ const (
 // A profileKind is one of the profiles that a stack sample holds.
 type profileKind struct {
 	name string // the suffix of the id of the profile's element in page.html
-	// maxSampleNS is the time that one sample stands for at the lowest sampling rate of any version, in ns.
-	maxSampleNS float64
-	// isCounted is set if the time of each stack is a multiple of the time of one sample. Otherwise the sampler
-	// divides a sample among stacks, and a sample stands for maxSampleNS, the time between two polls.
-	isCounted bool
+	// sampleNS is the time that one sample stands for, in ns, unless the run records a sampling rate.
+	sampleNS float64
 	// minSamples is the fewest samples that a graph needs in at least one period. With fewer, it would show
 	// mostly chance.
 	minSamples int
 	stacks     func(run.StackSample) []run.Stack
 }
 
+// Indices of profileKinds.
+const (
+	onCPUProfile = iota
+	offCPUProfile
+	goroutineProfile
+)
+
 // profileKinds lists the profiles in the order of the page.
 var profileKinds = [...]profileKind{
-	{"on", 1e9 / 49.0, true, 20, func(s run.StackSample) []run.Stack { return s.OnCPU }},
-	{offCPUProfile, 2e8, false, 10, func(s run.StackSample) []run.Stack { return s.OffCPU }},
-	{"goroutines", 5e7, false, 10, goroutineStacks},
+	onCPUProfile:     {"on", 1e9 / 49.0, 20, func(s run.StackSample) []run.Stack { return s.OnCPU }},
+	offCPUProfile:    {"off", 2e8, 10, func(s run.StackSample) []run.Stack { return s.OffCPU }},
+	goroutineProfile: {"goroutines", 5e7, 10, goroutineStacks},
 }
-
-const offCPUProfile = "off"
-
-// minSampleNS is a lower bound on the time that one sample stands for, in ns.
-const minSampleNS = 1e6
 
 // goroutineStacks returns the stacks of the waiting goroutines, each below a frame that names its wait, as "[mutex]".
 func goroutineStacks(sample run.StackSample) (stacks []run.Stack) {
@@ -182,8 +181,7 @@ type nodeProfile struct {
 type profileSet struct {
 	periods []flamePeriod
 	nodes   map[string]*nodeProfile
-	// sampleNS is the time that one sample of each profile stands for. The file does not record the sampling rates, so
-	// for a counted profile this is the shortest time of any stack, which can only underestimate the number of samples.
+	// sampleNS is the time that one sample of each profile stands for, in ns.
 	sampleNS [len(profileKinds)]float64
 	idle     map[string]bool // caches whether an off-CPU stack is idle, because classifying it is slow
 	missing  []string
@@ -193,7 +191,7 @@ type profileSet struct {
 func readProfiles(fsys fs.FS, periods []flamePeriod) (set *profileSet, readErr error) {
 	set = &profileSet{periods: periods, nodes: map[string]*nodeProfile{}, idle: map[string]bool{}}
 	for k, kind := range profileKinds {
-		set.sampleNS[k] = kind.maxSampleNS
+		set.sampleNS[k] = kind.sampleNS
 	}
 	for sample, err := range run.Stacks(fsys) {
 		if err == nil {
@@ -206,6 +204,9 @@ func readProfiles(fsys fs.FS, periods []flamePeriod) (set *profileSet, readErr e
 }
 
 func (s *profileSet) add(sample run.StackSample) {
+	if sample.Hz > 0 {
+		s.sampleNS[onCPUProfile] = 1e9 / float64(sample.Hz)
+	}
 	for _, missing := range sample.Missing {
 		if len(s.missing) < maxMissingNotes && !slices.Contains(s.missing, missing) {
 			s.missing = append(s.missing, missing)
@@ -224,10 +225,7 @@ func (s *profileSet) addToPeriod(sample run.StackSample, period int) {
 	node.sampledNS[period] += float64(sample.IntervalNS)
 	for k, kind := range profileKinds {
 		for _, stack := range kind.stacks(sample) {
-			if kind.isCounted && stack.NS >= minSampleNS {
-				s.sampleNS[k] = min(s.sampleNS[k], float64(stack.NS))
-			}
-			if kind.name != offCPUProfile || !s.isIdle(stack.Frames) {
+			if k != offCPUProfile || !s.isIdle(stack.Frames) {
 				node.trees[k].add(stack.Frames, period, float64(stack.NS))
 			}
 		}

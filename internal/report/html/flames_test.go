@@ -188,7 +188,7 @@ func TestFlameGraphsOfALightLoadCountSamplesAtTheRecordedRate(t *testing.T) {
 	phases := []run.Phase{{Name: "baseline", End: 5e9}, {Name: "fault", Start: 5e9, End: 10e9}}
 	for perSecond, want := range map[int64]string{6: "[baseline fault] [30 30]", 3: "[whole run] [30]"} {
 		files := stacksEverySecond(t, run.StackSample{
-			OnCPU: []run.Stack{{Frames: "main;a", NS: (perSecond - 1) * sampleNS}, {Frames: "main;b", NS: sampleNS}},
+			Hz: 199, OnCPU: []run.Stack{{Frames: "main;work", NS: perSecond * sampleNS}},
 		})
 		got, err := readFlames(files, run.Result{Phases: phases}, 10e9)
 		if err != nil || got == nil {

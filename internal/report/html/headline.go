@@ -216,6 +216,8 @@ func callsDuring(t run.SlowTime, g *run.CallGraph, s run.Suspect) run.CallEdge {
 func describeCause(s run.Suspect, calls run.CallEdge) string {
 	cause := strings.Replace(cmp.Or(causeDescriptions[s.Culprit], s.Culprit+" on %s"), "%s", nodeWithRole(s), 1)
 	switch {
+	case s.Shared:
+		return cause
 	case s.Culprit == run.CulpritRefused && len(s.Evidence) > 0: // The evidence quotes the store's error message.
 		return strings.TrimSuffix(s.Evidence[0], ".")
 	case s.Grew == run.FactorCount && s.Peer != "":
@@ -255,7 +257,11 @@ func worstSlowdown(d run.Diagnosis) *run.SlowTime {
 	return &d.Slow[max(slices.IndexFunc(d.Slow, func(t run.SlowTime) bool { return t.Text == d.Text }), 0)]
 }
 
+// nodeWithRole names the location of a suspected cause: its node, or the host if all nodes share the cause.
 func nodeWithRole(s run.Suspect) string {
+	if s.Shared {
+		return "the host"
+	}
 	if s.Role == "" || s.Role == s.Node {
 		return s.Node
 	}
