@@ -90,7 +90,7 @@ func (d *callDiagram) placeBox(box calleeBox, descend bool) {
 			next.Y, next.X)
 		next.Calls = callLabel(e)
 		next.PerRequest = text.DescribeCallsPerRequest(e)
-		next.LinkAdded = d.addedLatencyLabel("link", e.Added)
+		next.LinkAdded = d.addedLatencyLabel(linkTimeName(e), e.Added)
 		next.SlowLink = e.Added > highlightShare*d.totalAdded
 		d.placeBox(next, d.isTreeEdge(e))
 	}
@@ -151,6 +151,16 @@ func (d *callDiagram) addedLatencyLabel(what string, ns float64) string {
 		return what + " " + quantity.Time(int64(ns))
 	}
 	return what + " +" + quantity.Time(int64(ns))
+}
+
+// linkTimeName names the latency that an edge added. If its calls became more numerous but no slower, the link is not
+// at fault.
+func linkTimeName(e run.CallEdge) string {
+	const minRise = 1.25
+	if e.PerRequestBefore > 0 && e.PerRequest >= minRise*e.PerRequestBefore && e.Latency < minRise*e.Before {
+		return "extra calls"
+	}
+	return "link"
 }
 
 func callLabel(e run.CallEdge) string {

@@ -120,3 +120,14 @@ func TestWaterfallNamesTheGILAndTheEventLoop(t *testing.T) {
 		}
 	}
 }
+
+func TestCallGraphBlamesTheLinkOnlyIfCallsBecameSlower(t *testing.T) {
+	for latency, want := range map[float64]string{1.1e6: "extra calls +3ms", 2e6: "link +3ms"} {
+		g := proxyCallGraph()
+		g.Edges[2].Before = 1e6
+		g.Edges[2].Latency = latency
+		if got := layOutCallGraph(g).Boxes[2].LinkAdded; got != want {
+			t.Errorf("calls of %g ns: %q, want %q", latency, got, want)
+		}
+	}
+}

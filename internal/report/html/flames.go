@@ -25,7 +25,7 @@ const (
 // A profileKind is one of the profiles that a stack sample holds.
 type profileKind struct {
 	name string // the suffix of the id of the profile's element in page.html
-	// sampleNS is the time that one sample stands for, in ns, unless the run records a sampling rate.
+	// sampleNS is the time that one sample stands for, in ns. It is 0 if each stack sample states its own rate.
 	sampleNS float64
 	// minSamples is the fewest samples that a graph needs in at least one period. With fewer, it would show
 	// mostly chance.
@@ -42,7 +42,7 @@ const (
 
 // profileKinds lists the profiles in the order of the page.
 var profileKinds = [...]profileKind{
-	onCPUProfile:     {"on", 1e9 / 49.0, 20, func(s run.StackSample) []run.Stack { return s.OnCPU }},
+	onCPUProfile:     {"on", 0, 20, func(s run.StackSample) []run.Stack { return s.OnCPU }},
 	offCPUProfile:    {"off", 2e8, 10, func(s run.StackSample) []run.Stack { return s.OffCPU }},
 	goroutineProfile: {"goroutines", 5e7, 10, goroutineStacks},
 }
@@ -204,9 +204,7 @@ func readProfiles(fsys fs.FS, periods []flamePeriod) (set *profileSet, readErr e
 }
 
 func (s *profileSet) add(sample run.StackSample) {
-	if sample.Hz > 0 {
-		s.sampleNS[onCPUProfile] = 1e9 / float64(sample.Hz)
-	}
+	s.sampleNS[onCPUProfile] = 1e9 / float64(sample.OnCPUHz())
 	for _, missing := range sample.Missing {
 		if len(s.missing) < maxMissingNotes && !slices.Contains(s.missing, missing) {
 			s.missing = append(s.missing, missing)
