@@ -272,8 +272,8 @@ func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 }
 
 // skipIdleTimeouts returns the index of the last sleep of the wait that span i is part of. A helper thread often waits
-// with a timeout, finds nothing to do, and waits again. Such a timeout did not delay a request whose wait t ended at the
-// later time done; what ended the last sleep did. The result is i if that span is not a sleep that timed out.
+// with a timeout, finds nothing to do, and waits again. Such a timeout did not delay a request whose wait t ended at
+// the later time done; what ended the last sleep did. The result is i if that span is not a sleep that timed out.
 func (t *thread) skipIdleTimeouts(i int, done int64) int {
 	const maxTimeouts = 256
 	for range maxTimeouts {

@@ -70,7 +70,7 @@ type wakeup struct {
 	cause  wakeCause
 	waker  *thread
 	socket *socket
-	// at is when the waker ended the wait. For a wait that was retried after timeouts, that is the end of its last sleep.
+	// at is when the waker ended the wait. If the wait was retried after timeouts, that is the end of its last sleep.
 	at int64
 }
 
