@@ -141,3 +141,12 @@ func TestLateProbeDoesNotAddMoreTimeThanTheClientsWaited(t *testing.T) {
 	assertEqual(t, "links", traffic.links,
 		statsByLink{{clientEnd, "n1"}: {baseRTT: 1e6, queueDelay: 1e6}, {"n1", "n2"}: {queueDelay: 30e6}})
 }
+
+func TestSimilarDelaysOnTheLinksOfOneNodeAreOneCause(t *testing.T) {
+	r := analysisOf(nil, eightRequests(
+		parsePart(5, "unsent peer=n3"), parsePart(4, "unsent peer=n2"), parsePart(1, "unsent peer=n4")))
+	s := topSuspect(r)
+	assertEqual(t, "suspects", len(r.mainDelays()), 1)
+	assertEqual(t, "evidence", firstEvidence(s), "time of a request between n1 and n2, n3 9ms")
+	assertEqual(t, "peer and confidence", []any{s.Peer, s.Confidence}, []any{"", confidenceLikely})
+}

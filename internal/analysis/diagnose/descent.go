@@ -26,6 +26,8 @@ type siteDelay struct {
 	inferredNS float64
 	waits      []measuredWait // the individual waits that the kernel measured
 	callPath   []string       // the call path from the clients to this node
+	// mergedPeers lists the other ends of the links, if the delay is the sum of several links. peer is then empty.
+	mergedPeers []string
 }
 
 // A measuredWait is one of the waits that make up a [siteDelay].
@@ -156,7 +158,8 @@ func (gw *callGraphWalk) addDelay(path []string, state run.State, peer string, w
 	// The state is only a guess if the request is unread and its thread sleeps: a runtime that has paused all its
 	// threads, as for garbage collection, looks the same.
 	parked := w.State == run.StateUnread && state == run.AsleepInProgram && (pooled || w.Syscall == "futex")
-	blockedByGuess := w.State == run.StateBlocked && pooled && !isFromGoroutineSamples(w.RequestWait)
+	blockedByGuess := w.State == run.StateBlocked && pooled &&
+		(!isFromGoroutineSamples(w.RequestWait) || w.Syscall == string(run.WaitChannel))
 	if parked || blockedByGuess || (w.State == run.StateQueued && w.Queue != run.QueueEventLoop) {
 		c.inferredNS += w.ns
 	}

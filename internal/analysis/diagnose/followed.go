@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"slices"
 
 	"brownout/internal/run"
@@ -128,103 +127,6 @@ func (o *Observations) meanOpsInFlight(s run.Span) (n float64) {
 		}
 	}
 	return n / float64(s.Length())
-}
-
-// addedLatency returns the latency to explain, in ns: the rise over the baseline, or all of the latency if there is no
-// baseline.
-func (r *requestAnalysis) addedLatency() float64 {
-	risen := 0.0
-	for _, c := range r.delays {
-		risen += max(c.increase(), 0)
-	}
-	return max(r.latency[0]-r.latency[1], risen)
-}
-
-func (r *requestAnalysis) latencyShare(c siteDelay) float64 {
-	return safeDiv(c.increase(), r.addedLatency())
-}
-
-// mainDelays returns the delays that explain a large part of the latency, merged so that there is one for each
-// combination of cause, node and peer. r may be nil.
-func (r *requestAnalysis) mainDelays() (out []siteDelay) {
-	if r == nil || r.latency[0] < (1+minImpact/2)*r.latency[1] {
-		return nil
-	}
-	for _, c := range r.delays {
-		if c.state == run.Unexplained || c.increase() <= 0 {
-			continue
-		}
-		i := slices.IndexFunc(out, func(x siteDelay) bool {
-			return rootCauseOf(x.state) == rootCauseOf(c.state) && x.node == c.node && x.peer == c.peer
-		})
-		if i < 0 {
-			out = append(out, c)
-			continue
-		}
-		out[i].ns += c.ns
-		out[i].baselineNS += c.baselineNS
-		out[i].spentNS += c.spentNS
-		out[i].baselineSpentNS += c.baselineSpentNS
-		out[i].inferredNS += c.inferredNS
-		out[i].waits = slices.Concat(out[i].waits, c.waits)
-	}
-	slices.SortStableFunc(out, func(a, b siteDelay) int { return cmp.Compare(b.increase(), a.increase()) })
-	// If the same cause delays requests at many nodes, report it at the worst node, even if that node's share alone is
-	// small.
-	sameStateShare := 0.0
-	for _, c := range out {
-		sameStateShare += r.latencyShare(c) * float64(btoi(c.state == out[0].state && c.state != run.Runnable))
-	}
-	return withLockBeforeItsHolder(slices.DeleteFunc(slices.Clone(out), func(c siteDelay) bool {
-		if c.delaySite == out[0].delaySite {
-			return r.latencyShare(c) < minMainShare && sameStateShare < 2*minMainShare
-		}
-		// Any cause also costs some CPU time, so more CPU time needs a larger share than other second causes.
-		if rootCauseOf(c.state) == run.CulpritCPU || r.latencyShare(out[0]) < minMainShare {
-			return r.latencyShare(c) < minMainShare
-		}
-		return r.latencyShare(c) < minSecondShare
-	}))
-}
-
-// withLockBeforeItsHolder moves a contended lock to the front of the delays, if the first delay is what the holders of
-// that lock do. Both are then the time of one critical section.
-func withLockBeforeItsHolder(delays []siteDelay) []siteDelay {
-	for i, c := range delays {
-		if c.state == run.OnLocks && c.node == delays[0].node && c.waits[0].WakerState != "" &&
-			rootState(c.waits[0].RequestWait) == delays[0].state && delays[0].peer == "" {
-			return slices.Insert(slices.Delete(delays, i, i+1), 0, c)
-		}
-	}
-	return delays
-}
-
-// unattributedShare returns the fraction of the latency to explain that the traced requests attribute to no cause.
-func (r *requestAnalysis) unattributedShare() float64 {
-	share := 1.0
-	for _, c := range r.delays {
-		if c.state != run.Unexplained {
-			share -= max(r.latencyShare(c), 0)
-		}
-	}
-	return max(share, 0)
-}
-
-// isMeasured reports whether the state of most of the delay was observed, and not guessed.
-func (c siteDelay) isMeasured() bool { return 2*c.inferredNS <= c.ns }
-
-// rootCauseOf returns the name of the cause to report for a state. It extends [rootCauseByState] with the states that
-// only traced requests show.
-func rootCauseOf(state run.State) string {
-	switch state {
-	case run.AsleepInProgram:
-		return run.CulpritBlocked
-	case run.Queued:
-		return run.CulpritOverload
-	case inExtraCalls:
-		return run.CulpritDownstream
-	}
-	return rootCauseByState[state]
 }
 
 // usesTracedRequests reports whether the slowdown is explained from the traced requests. An estimate from node metrics

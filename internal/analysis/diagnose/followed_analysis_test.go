@@ -178,7 +178,7 @@ func TestReportedDelayMustExplainAQuarterOfTheAddedLatency(t *testing.T) {
 		{"unexplained time", costs{delayAt(run.Unexplained, "n1", "", 10e6)}, nil},
 		{"an unchanged cost is not merged", costs{runnable("n1", 5e6), unchangedCPU}, costs{runnable("n1", 5e6)}},
 		{"two nodes", costs{disk("n1", 5e6), disk("n2", 4e6)}, costs{disk("n1", 5e6), disk("n2", 4e6)}},
-		{"two peers", costs{link("n2", 5e6), link("n3", 4e6)}, costs{link("n2", 5e6), link("n3", 4e6)}},
+		{"two peers", costs{link("n2", 7e6), link("n3", 2.5e6)}, costs{link("n2", 7e6), link("n3", 2.5e6)}},
 		{
 			"small costs on many nodes add up to half",
 			costs{disk("n1", 1.875e6), disk("n2", 1.875e6), disk("n3", 1.25e6)},

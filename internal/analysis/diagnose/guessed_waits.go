@@ -13,6 +13,7 @@ import (
 // resolveGuessedWaits replaces the guessed waits of the requests at each node, as far as measurements allow.
 func (t *clusterTraffic) resolveGuessedWaits() {
 	for _, n := range t.nodes {
+		n.servedCount = n.requestCount()
 		n.resolveOwnCalls()
 		n.resolveGoroutineWaits()
 	}
@@ -29,7 +30,14 @@ func mayBeOwnCall(w run.RequestWait) bool {
 // told apart, and a wait that may be for the request's own call counts as such.
 func (n *nodeTraffic) isOwnCall(w run.RequestWait) bool {
 	awaitsAcknowledgement := w.State == run.StateBlocked && w.WakerWhy == run.WhyRelayed
-	return w.State == run.StatePeer || (mayBeOwnCall(w) && (n.calls[w.Peer].Count == 0 || awaitsAcknowledgement))
+	return w.State == run.StatePeer || (mayBeOwnCall(w) && (!n.timesCallsTo(w.Peer) || awaitsAcknowledgement))
+}
+
+// timesCallsTo reports whether the node's timed calls to a peer are frequent enough to be the requests' calls. Rare
+// calls beside a stream, such as health checks, are not.
+func (n *nodeTraffic) timesCallsTo(peer run.Endpoint) bool {
+	const minCallsPerRequest = 0.1
+	return float64(n.calls[peer].Count) > minCallsPerRequest*n.servedCount
 }
 
 // resolveOwnCalls counts guessed waits for a peer as the requests' own calls, up to the time that the node's calls to
@@ -131,12 +139,15 @@ func (n *nodeTraffic) usualHolder() (usual run.RequestWait) {
 // asGoroutineWait returns the wait that a thread would show in place of the goroutine. For a lock, it includes the
 // holder, unless the goroutines' stacks contradict that.
 func (n *nodeTraffic) asGoroutineWait(wait run.GoroutineWait, holder run.RequestWait) run.RequestWait {
-	w := run.RequestWait{State: run.StateBlocked, Why: run.WhyRequest, Syscall: string(wait)}
+	w := run.RequestWait{State: run.StateBlocked, Why: run.WhyThread, Syscall: string(wait)}
+	// A channel may be a semaphore, but it may as well deliver the result of a goroutine that works for the request.
+	if wait == run.WaitMutex || wait == run.WaitPool {
+		w.Why = run.WhyRequest
+	}
 	switch {
 	case wait == run.WaitSleep:
 		w.Why = run.WhyTimer
 	case wait == run.WaitGC:
-		w.Why = run.WhyThread
 	case wait != run.WaitMutex || holder.WakerState != run.StatePeer || n.profile.callsUnderMutex:
 		w.WakerState = holder.WakerState
 		w.WakerWhy = holder.WakerWhy

@@ -83,6 +83,13 @@ func TestSamplesOfGoroutinesReplaceGuessedWaits(t *testing.T) {
 			timeBySite{at(run.OnLocks): 20e6},
 		},
 		{"a pool of slower calls", "queued peer peer=db", waits{run.WaitPool: 0.2}, 1, false, timeBySite{disk: 20e6}},
+		{"a channel as a pool", "queued peer peer=db", waits{run.WaitChannel: 0.2}, 6, false, timeBySite{at(run.OnLocks): 20e6}},
+		{
+			"a channel that delivers a replica's acknowledgement", "queued peer/relayed peer=n2",
+			waits{run.WaitChannel: 0.2},
+			6, false,
+			timeBySite{{run.OnDownstream, "web", "n2"}: 20e6},
+		},
 		{
 			"a mutex around CPU work", "queued cpu",
 			waits{run.WaitMutex: 0.15},

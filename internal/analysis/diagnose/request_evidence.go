@@ -184,6 +184,9 @@ func (r *requestAnalysis) factorEvidence(c siteDelay) (text string, grew run.Fac
 			return r.describeCalls("fsyncs", before, now, grew), grew
 		}
 	}
+	if c.mergedPeers != nil {
+		return "", ""
+	}
 	from := c.node
 	to := c.peer
 	if to == "" {
@@ -269,7 +272,7 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteDelay) string {
 func siteText(c siteDelay) string {
 	switch c.state {
 	case run.OnLink:
-		return "between " + c.node + " and " + c.peer
+		return "between " + c.node + " and " + cmp.Or(c.peer, strings.Join(slices.Sorted(slices.Values(c.mergedPeers)), ", "))
 	case run.OnDownstream:
 		return "waiting for " + peerText(c.peer)
 	case inExtraCalls:

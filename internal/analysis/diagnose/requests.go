@@ -41,6 +41,8 @@ type clusterTraffic struct {
 type nodeTraffic struct {
 	tracedNS float64             // time during which new requests were traced, in ns
 	served   []run.RequestTotals // requests that began in the span, excluding streams
+	// servedCount is the number of requests in served. It is set by [clusterTraffic.resolveGuessedWaits].
+	servedCount float64
 	// unfinished holds the requests that had no reply yet when a sample was taken.
 	unfinished     []run.RequestTotals
 	streamMessages map[string]float64 // number of messages on connections whose requests cannot be traced, by caller
