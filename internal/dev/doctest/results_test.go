@@ -77,7 +77,8 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 		{run.SpoolFile, "the same operations in a compact binary format"},
 		{run.EventsFile, "phases, faults, leader changes, exits and host noise"},
 		{run.TelemetryFile, "samples of the [metrics](metrics.md)"},
-		{run.StacksFile, "the stacks in which each node's threads ran or waited, for each second"},
+		{run.StacksFile, "the stacks in which each node's threads ran or waited, for each second; " +
+			"with `run --statements`, also its SQL statements"},
 		{run.RequestsFile, "for each node and each 250 ms, where its requests spent their time, and the calls " +
 			"that it made"},
 		{run.FileOpsFile, "the kinds of file operation that the nodes performed, if a fault waits for one " +
