@@ -73,6 +73,9 @@ type hotFunction struct {
 // functionEvidence returns evidence that names the function in which most of a cause's time is spent. It returns false
 // if the stack samples show no such function.
 func (o *Observations) functionEvidence(c cause, s run.Span, baselines []run.Span) (run.Signal, bool) {
+	// A function on the CPU replaces one of a preferred activity whose increase is this many times smaller.
+	const dominanceFactor = 4
+	var chosen hotFunction
 	for _, group := range activitiesByState[c.state] {
 		var best hotFunction
 		for _, a := range group {
@@ -80,11 +83,14 @@ func (o *Observations) functionEvidence(c cause, s run.Span, baselines []run.Spa
 				best = f
 			}
 		}
-		if best.place.Function != "" {
-			return best.signal(c.node, len(baselines) > 0), true
+		if chosen.size() == 0 || (best.size() > dominanceFactor*chosen.size() && best.activity.isOnCPU()) {
+			chosen = best
 		}
 	}
-	return run.Signal{}, false
+	if chosen.size() == 0 {
+		return run.Signal{}, false
+	}
+	return chosen.signal(c.node, len(baselines) > 0), true
 }
 
 func (f hotFunction) signal(node string, hasBaseline bool) run.Signal {

@@ -77,9 +77,12 @@ func locate(stack run.Stack) codeLocation {
 	if len(origins) != len(names) {
 		origins = guessOrigins(names)
 	}
-	if i := slices.IndexFunc(names, entersKernel); i >= 0 {
-		names = names[:i]
-		origins = origins[:i]
+	for i, name := range names {
+		if origins[i] == run.OriginRuntime && entersKernel(name) {
+			names = names[:i]
+			origins = origins[:i]
+			break
+		}
 	}
 	own := byte(run.OriginApplication)
 	innermost := strings.LastIndexByte(origins, own)
@@ -91,6 +94,8 @@ func locate(stack run.Stack) codeLocation {
 	for i, name := range names {
 		name = shortFunctionName(name)
 		switch {
+		case i == innermost+1 && mayHideApplication(name):
+			callees = append(callees, "[unnamed]")
 		case i > innermost && !strings.HasPrefix(name, "["):
 			callees = append(callees, name)
 		case i <= innermost && origins[i] == own && !slices.Contains(functions, name):
@@ -115,7 +120,7 @@ func locate(stack run.Stack) codeLocation {
 
 // entersKernel reports whether a function is an entry point of system calls or interrupts.
 func entersKernel(name string) bool {
-	return hasAnyPrefix(name, []string{"__x64_sys_", "__arm64_sys_", "__do_sys_", "__sys_", "ksys_", "asm_", "el0"})
+	return strings.Contains(name, "_sys_") || hasAnyPrefix(name, []string{"ksys_", "asm_", "el0"})
 }
 
 // mayHideApplication reports whether a frame stands for code whose function is not known.
@@ -128,7 +133,7 @@ func isAnonymous(name string) bool { return strings.HasPrefix(name, "anonymous@"
 // callGlueFrames lists substrings of the frames that only pass a call on inside a runtime.
 var callGlueFrames = []string{
 	"Vectorcall", "vectorcall", "_PyEval_", "_PyObject_MakeTpCall", "cfunction_call", "Builtins_CEntry",
-	"_complete_monitor",
+	"complete_monitor_locking", "py_trampoline", "_PyObject_Call", "_Py_HandlePending",
 }
 
 // isCallGlue reports whether a frame would say nothing in a call path.
@@ -163,7 +168,7 @@ func guessOrigins(names []string) string {
 	origins := make([]byte, len(names))
 	for i, name := range names {
 		origins[i] = run.OriginApplication
-		if hasAnyPrefix(name+";", runtimeNamePrefixes) {
+		if hasAnyPrefix(name+";", runtimeNamePrefixes) || entersKernel(name) {
 			origins[i] = run.OriginRuntime
 		}
 	}

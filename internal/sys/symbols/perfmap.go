@@ -12,7 +12,13 @@ import (
 // A perfMap holds the code that a JIT compiler or an interpreter has listed in /tmp/perf-PID.map. Runtimes reuse the
 // addresses of discarded code, so an entry replaces the earlier entries that it overlaps.
 type perfMap struct {
-	pages map[uint64][]function // the entries that cover part of each page, with their names as in the file
+	pages map[uint64][]jitCode // the entries that cover part of each page, with their names as in the file
+}
+
+// A jitCode is a piece of generated code.
+type jitCode struct {
+	function
+	frameBytes uint64 // size of its stack frame, including the return address; 0 if it is not known
 }
 
 // Limits of a perfMap, whose input another process controls.
@@ -38,33 +44,33 @@ func (m *perfMap) read(r io.Reader) (consumed int64) {
 		addr, err1 := strconv.ParseUint(strings.TrimPrefix(start, "0x"), 16, 63)
 		length, err2 := strconv.ParseUint(strings.TrimPrefix(size, "0x"), 16, 63)
 		if ok && err1 == nil && err2 == nil && length > 0 && length <= maxJITCodeBytes {
-			m.add(function{addr, addr + length, name})
+			m.add(jitCode{function: function{addr, addr + length, name}})
 		}
 	}
 }
 
-func (m *perfMap) add(f function) {
+func (m *perfMap) add(f jitCode) {
 	if m.pages == nil || len(m.pages) > maxPerfMapPages {
-		m.pages = map[uint64][]function{}
+		m.pages = map[uint64][]jitCode{}
 	}
-	overlaps := func(old function) bool { return old.start < f.end && f.start < old.end }
+	overlaps := func(old jitCode) bool { return old.start < f.end && f.start < old.end }
 	for page := f.start / perfMapPageBytes; page*perfMapPageBytes < f.end; page++ {
 		m.pages[page] = append(slices.DeleteFunc(m.pages[page], overlaps), f)
 	}
 }
 
-// find returns the name in the file of the code at an address, or "".
-func (m *perfMap) find(addr uint64) string {
+// find returns the code at an address, or the zero value.
+func (m *perfMap) find(addr uint64) jitCode {
 	for _, f := range m.pages[addr/perfMapPageBytes] {
 		if f.start <= addr && addr < f.end {
-			return f.name
+			return f
 		}
 	}
-	return ""
+	return jitCode{}
 }
 
-// AnonymousPrefix begins the name of a JavaScript function that has none. The file's name and the line follow.
-const AnonymousPrefix = "anonymous@"
+// anonymousPrefix begins the name of a JavaScript function that has none. The file's name and the line follow.
+const anonymousPrefix = "anonymous@"
 
 // v8FunctionTags lists the tags with which the versions of V8 begin the name of a JavaScript function.
 var v8FunctionTags = []string{"JS", "LazyCompile", "Function", "InterpretedFunction", "Script", "Eval"}
@@ -110,7 +116,7 @@ func parseJavaScriptName(entry string) (string, Origin) {
 	if name == "" {
 		file, position, _ := strings.Cut(path.Base(strings.TrimPrefix(location, "node:")), ":")
 		line, _, _ := strings.Cut(position, ":")
-		name = AnonymousPrefix + file + ":" + line
+		name = anonymousPrefix + file + ":" + line
 	}
 	if module, ok := strings.CutPrefix(location, "node:"); ok {
 		module, _, _ = strings.Cut(module, ":")

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// maxPerfMapRead is the maximum number of bytes that one call of [Process.ReadPerfMap] reads.
+// maxPerfMapRead is the maximum number of bytes that are read from a perf map at a time.
 const maxPerfMapRead = 32 << 20
 
 // A perfMapFile is a process's perf map, and how much of its file has been read.
@@ -25,9 +25,21 @@ type perfMapFile struct {
 	readBytes int64
 }
 
-// ReadPerfMap reads the new lines of the process's perf map, and reports whether there were any. Node.js and CPython
+// RefreshGeneratedNames updates the names of the code that the process has generated, and reports whether any may have
+// changed. The names come from a JVM's memory if possible, and otherwise from the process's perf map.
+func (p *Process) RefreshGeneratedNames() (changed bool) {
+	if changed = p.refreshJVMNames(); p.jvm.hotSpot != nil {
+		return changed
+	}
+	return p.readPerfMap()
+}
+
+// HasGeneratedNames reports whether [Process.RefreshGeneratedNames] has found a source of names.
+func (p *Process) HasGeneratedNames() bool { return p.jvm.hotSpot != nil || len(p.jit.pages) > 0 }
+
+// readPerfMap reads the new lines of the process's perf map, and reports whether there were any. Node.js and CPython
 // append to the map, whereas a JVM writes all of it again.
-func (p *Process) ReadPerfMap() (changed bool) {
+func (p *Process) readPerfMap() (changed bool) {
 	m := &p.jit
 	if m.path == "" {
 		m.path = p.dir + "/root/tmp/perf-" + p.innerPID() + ".map"
@@ -53,9 +65,6 @@ func (p *Process) ReadPerfMap() (changed bool) {
 	m.readBytes += m.read(io.NewSectionReader(file, m.readBytes, maxPerfMapRead))
 	return true
 }
-
-// HasPerfMap reports whether [Process.ReadPerfMap] has found any function.
-func (p *Process) HasPerfMap() bool { return len(p.jit.pages) > 0 }
 
 // earliestStart returns a time shortly before the process started, or the zero time if that is not known.
 func (p *Process) earliestStart() time.Time {

@@ -40,7 +40,7 @@ func TestLaterPerfMapEntryReplacesThoseThatItOverlaps(t *testing.T) {
 		t.Errorf("consumed %d bytes, want %d", got, len(complete))
 	}
 	for addr, want := range map[uint64]string{0xff0: "new", 0x100f: "new", 0x1010: "", 0x1100: "kept", 0x2000: ""} {
-		if got := m.find(addr); got != want {
+		if got := m.find(addr).name; got != want {
 			t.Errorf("find(%#x) = %q, want %q", addr, got, want)
 		}
 	}
@@ -53,6 +53,6 @@ func FuzzPerfMap(f *testing.F) {
 		if consumed := m.read(strings.NewReader(text)); consumed > int64(len(text)) {
 			t.Errorf("consumed %d of %d bytes", consumed, len(text))
 		}
-		parseJITName(m.find(addr))
+		parseJITName(m.find(addr).name)
 	})
 }

@@ -56,8 +56,10 @@ type Process struct {
 	maps         []mapping
 	mapsReadAt   time.Time // when maps was last read
 	jit          perfMapFile
+	jvm          jvmNames
 	origins      map[string]Origin // the origin of each function that has been looked up, by name
 	program      *elfImage         // the file that implements the runtime, or else the Go program; nil if there is neither
+	programBias  uint64            // what loading has added to the link-time addresses of program
 	programKnown bool              // whether program has been searched for in maps
 }
 
@@ -103,8 +105,9 @@ func (p *Process) mainImage() *elfImage {
 		if strings.Contains(m.file, "/libpython") && !hasAnyPrefix(path.Base(p.exe), []string{"python", "uwsgi"}) {
 			continue
 		}
-		if b := p.loadImage(m); b != nil && (b.runtime != "" || b.goBuild != nil) {
+		if b := p.loadImage(m); b != nil && len(b.execSegments) > 0 && (b.runtime != "" || b.goBuild != nil) {
 			p.program = b
+			p.programBias = m.start - m.offset + b.execSegments[0].Off - b.execSegments[0].Vaddr
 			break
 		}
 	}
@@ -148,25 +151,21 @@ func (p *Process) setOrigin(name string, origin Origin) {
 // IsJITCode reports whether an address lies in code that the process has generated.
 func (p *Process) IsJITCode(addr uint64) bool {
 	m := p.mappingAt(addr)
-	return m != nil && m.isAnonymous()
+	return (m != nil && m.isAnonymous()) || p.isInterpretedMethod(addr)
 }
 
 // FunctionName returns the function at an address, or the file's name in brackets if the file has no symbols. The names
-// of generated code come from [Process.ReadPerfMap].
+// of generated code come from [Process.RefreshGeneratedNames].
 func (p *Process) FunctionName(addr uint64) string {
+	if p.isInterpretedMethod(addr) {
+		return p.nameGeneratedCode(p.interpretedMethodName(addr))
+	}
 	m := p.currentMappingAt(addr)
 	switch {
 	case m == nil:
 		return UnknownFunction
 	case m.isAnonymous():
-		entry := p.jit.find(addr)
-		if entry == "" {
-			return UnknownFunction
-		}
-		name, origin := parseJITName(entry)
-		name = normalizeName(name)
-		p.setOrigin(name, origin)
-		return name
+		return p.nameGeneratedCode(p.generatedCodeAt(addr).name)
 	case !m.isFile():
 		return m.file
 	}
@@ -177,6 +176,17 @@ func (p *Process) FunctionName(addr uint64) string {
 		return name
 	}
 	return "[" + normalizeName(path.Base(m.file)) + "]"
+}
+
+// nameGeneratedCode returns the function that a name in a perf map stands for, and records its origin.
+func (p *Process) nameGeneratedCode(entry string) string {
+	if entry == "" {
+		return UnknownFunction
+	}
+	name, origin := parseJITName(entry)
+	name = normalizeName(name)
+	p.setOrigin(name, origin)
+	return name
 }
 
 // FunctionNames is like [Process.FunctionName], but in a Go program it also returns the functions that are inlined at

@@ -2,34 +2,22 @@ package symbols
 
 import (
 	"debug/elf"
-	"os"
 	"slices"
 )
 
 // Unwind returns the functions on the stack of a sleeping thread, the innermost first. It reads the stack without
 // stopping the thread, so the result is invalid if the thread wakes meanwhile.
 func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
-	mem, err := os.Open(p.dir + "/mem")
-	if err != nil {
-		return nil
-	}
-	defer mem.Close()
-	page := make(byteView, 4096)
-	var loaded uint64
-	word := func(addr uint64) uint64 {
-		if start := addr &^ 4095; start != loaded {
-			loaded = start
-			clear(page) // an unreadable page then yields zeros, which end the unwinding
-			_, _ = mem.ReadAt(page, int64(start))
+	p.withMemory(func(read memoryFunc) {
+		word := func(addr uint64) uint64 { return read(addr, 8) }
+		addrs, _ := p.walkStack(0, sp, pc-1, depth, word) // pc follows the instruction of the system call
+		for i, addr := range addrs {
+			if i > 0 {
+				addr-- // step back into the call instruction, which may be the last one of its function
+			}
+			names = append(names, p.FunctionNames(addr)...)
 		}
-		return page.uint(addr-loaded, 8)
-	}
-	for _, addr := range p.walkStack(0, sp, pc-1, depth, word) { // pc follows the instruction of the system call
-		if len(names) > 0 {
-			addr-- // step back into the call instruction, which may be the last one of its function
-		}
-		names = append(names, p.FunctionNames(addr)...)
-	}
+	})
 	return names
 }
 
@@ -38,10 +26,11 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 // without frame pointers, but it can reach beyond the end of the copy, so the result combines both.
 func (p *Process) UnwindCopy(bp, sp, pc uint64, memory []byte, chain []uint64) []uint64 {
 	const maxDepth = 128
-	addrs := p.walkStack(bp, sp, pc, maxDepth, func(addr uint64) uint64 { return byteView(memory).uint(addr-sp, 8) })
+	word := func(addr uint64) uint64 { return byteView(memory).uint(addr-sp, 8) }
+	addrs, last := p.walkStack(bp, sp, pc, maxDepth, word)
 	if len(addrs) > 1 {
 		for i, addr := range slices.Backward(chain) {
-			if addr == addrs[len(addrs)-1] {
+			if addr == last {
 				return append(addrs, chain[i+1:]...)
 			}
 		}
@@ -52,17 +41,34 @@ func (p *Process) UnwindCopy(bp, sp, pc uint64, memory []byte, chain []uint64) [
 	return addrs
 }
 
-// walkStack returns pc, followed by the return addresses on a stack. word reads the stack's memory. The frame pointer
-// bp is 0 if it is not known; it is then recovered from a frame that saved it.
-func (p *Process) walkStack(bp, sp, pc uint64, depth int, word func(uint64) uint64) (addrs []uint64) {
+// walkStack returns pc, followed by the return addresses on a stack. An interpreted Java method gets an entry with
+// interpretedMethodTag instead, so last is the code address of the last entry. word reads the stack's memory. The frame
+// pointer bp is 0 if it is not known; it is then recovered from a frame that saved it.
+func (p *Process) walkStack(bp, sp, pc uint64, depth int, word func(uint64) uint64) (addrs []uint64, last uint64) {
+	// The offsets of the caller's stack pointer and of the Method below the frame pointer of an interpreted Java method.
+	const interpreterCallerSP, interpreterMethod = 8, 24
 	for pc != 0 && len(addrs) < depth && (len(addrs) == 0 || p.currentMappingAt(pc) != nil) {
 		addrs = append(addrs, pc)
+		last = pc
 		if len(addrs) > 1 {
 			pc-- // step back into the call instruction
 		}
 		rule, found := p.frameRuleAt(pc)
-		if !found && p.VM() == Python && p.IsJITCode(pc) {
+		var javaCallerSP uint64
+		switch {
+		case found || !p.IsJITCode(pc):
+		case p.VM() == Python:
 			rule = pythonTrampolineRule(bp == sp)
+		case p.jvm.hotSpot != nil:
+			code := p.generatedCodeAt(pc)
+			if method := word(bp - interpreterMethod); code.name == jvmInterpreter && method != 0 {
+				addrs[len(addrs)-1] = method | interpretedMethodTag
+				javaCallerSP = word(bp - interpreterCallerSP)
+			}
+			// Compiled methods keep a frame pointer only with -XX:+PreserveFramePointer.
+			if code.frameBytes > 0 && p.mappingAt(word(sp+code.frameBytes-8)) != nil {
+				rule = frameRule{register: registerSP, offset: code.frameBytes, savedBP: 16}
+			}
 		}
 		var caller uint64
 		switch rule.register {
@@ -80,10 +86,10 @@ func (p *Process) walkStack(bp, sp, pc uint64, depth int, word func(uint64) uint
 		if rule.savedBP != 0 && caller-rule.savedBP >= sp { // below sp, an epilogue has already restored the register
 			bp = word(caller - rule.savedBP)
 		}
-		sp = caller
-		pc = word(sp - 8)
+		pc = word(caller - 8)
+		sp = max(caller, javaCallerSP) // the interpreter extends its caller's frame
 	}
-	return addrs
+	return addrs, last
 }
 
 // pythonTrampolineRule returns the frame rule of the code that CPython generates to give a Python function an address.

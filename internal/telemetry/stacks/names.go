@@ -43,7 +43,7 @@ func (origin originFunc) upToApplication(frames string) string {
 // A nameCoverage describes how well the stacks of a JVM, Node.js or CPython could be named in one interval.
 type nameCoverage struct {
 	runtime    symbols.VM
-	hasPerfMap bool
+	hasNames   bool // whether the generated code has a source of names, such as a perf map
 	isStripped bool // whether the runtime's internal functions have no names
 	// Numbers of on-CPU samples: all, those whose innermost generated code has no name, and those that end in generated
 	// code without a caller.
@@ -61,15 +61,15 @@ func (c nameCoverage) missing(node string) (lines []string) {
 	add := func(what, remedy string) { lines = append(lines, what+" on "+node+": "+remedy) }
 	const writeJVMMap = "run `jcmd PID Compiler.perfmap` while the JVM is under load"
 	switch {
-	case c.runtime == symbols.JVM && !c.hasPerfMap:
+	case c.runtime == symbols.JVM && !c.hasNames:
 		add("the names of Java methods", "start java with -XX:+PreserveFramePointer, and "+writeJVMMap)
 	case c.runtime == symbols.JVM && isFrequent(c.withoutCallers):
 		add("the callers of Java methods", "start java with -XX:+PreserveFramePointer")
 	case c.runtime == symbols.JVM && isFrequent(c.unnamed):
 		add("the names of Java methods that were compiled after the perf map was written", writeJVMMap)
-	case c.runtime == symbols.NodeJS && !c.hasPerfMap:
+	case c.runtime == symbols.NodeJS && !c.hasNames:
 		add("the names of JavaScript functions", "start node with --perf-basic-prof --interpreted-frames-native-stack")
-	case c.runtime == symbols.Python && !c.hasPerfMap:
+	case c.runtime == symbols.Python && !c.hasNames:
 		add("the names of Python functions", "start Python 3.12 or later with -X perf, or with PYTHONPERFSUPPORT=1")
 	}
 	if c.runtime == symbols.Python && c.isStripped {

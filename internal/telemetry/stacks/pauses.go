@@ -9,18 +9,20 @@ import (
 	"brownout/internal/run"
 )
 
-// A pauseFinder finds the GC pauses of one thread in its on-CPU samples. V8 and CPython collect on the thread that
+// A pauseFinder finds the GC pauses of a process in its on-CPU samples. V8 and CPython collect on the thread that
 // serves requests, so a pause is a streak of consecutive samples in the collector.
 type pauseFinder struct {
 	streaks, otherSamples float64 // numbers of finished streaks and of samples outside the collector
 
 	length      int64 // number of samples in the current streak
+	tid         int   // the thread of the current streak
 	first, last int64 // times of the current streak's first and last sample
 }
 
 // A timedSample is an on-CPU sample of a thread.
 type timedSample struct {
 	time  int64
+	tid   int
 	stack *stack
 }
 
@@ -36,7 +38,11 @@ func (f *pauseFinder) addPauses(sum *run.Pauses, samples []timedSample, period i
 	slices.SortFunc(samples, func(a, b timedSample) int { return cmp.Compare(a.time, b.time) })
 	for _, s := range samples {
 		inGC := containsAny(s.stack.frames, pauseFrames)
-		if !inGC || s.time-f.last > maxGapPeriods*period {
+		hasGap := s.time-f.last > maxGapPeriods*period
+		if f.length > 0 && !hasGap && !inGC && s.tid != f.tid {
+			continue // another thread can run native code during a pause
+		}
+		if !inGC || hasGap || s.tid != f.tid {
 			f.endStreak(sum, period)
 		}
 		if !inGC {
@@ -45,6 +51,7 @@ func (f *pauseFinder) addPauses(sum *run.Pauses, samples []timedSample, period i
 		}
 		if f.length == 0 {
 			f.first = s.time
+			f.tid = s.tid
 		}
 		f.length++
 		f.last = s.time

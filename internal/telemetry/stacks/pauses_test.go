@@ -24,7 +24,7 @@ func TestPausesAreStreaksOfGCSamplesThatChanceDoesNotExplain(t *testing.T) {
 		var samples []timedSample
 		for i, letter := range tt.samples {
 			if stacks[letter] != nil {
-				samples = append(samples, timedSample{int64(i) * period, stacks[letter]})
+				samples = append(samples, timedSample{int64(i) * period, 1, stacks[letter]})
 			}
 		}
 		var finder pauseFinder

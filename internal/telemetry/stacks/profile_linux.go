@@ -21,21 +21,20 @@ func (p *process) completeStack(r perf.Record) perf.Stack {
 // addOnCPUSample counts a sample of a running thread. period is the time that the sample stands for.
 func (p *process) addOnCPUSample(r perf.Record, st *stack, period int64) {
 	st.onCPUTime += period
-	t := p.threads[r.TID]
-	if t == nil {
-		return
+	if t := p.threads[r.TID]; t != nil {
+		t.idlePolls = 0
+		t.hasRun = true
 	}
-	t.idlePolls = 0
-	t.hasRun = true
-	if runtime := p.symbols.VM(); runtime == symbols.NodeJS || runtime == symbols.Python {
-		t.onCPUSamples = append(t.onCPUSamples, timedSample{r.Time, st})
+	// In Node.js, the main thread serves the requests. In CPython, a collection on any thread stops all of them.
+	if vm := p.symbols.VM(); (vm == symbols.NodeJS && r.TID == r.PID) || vm == symbols.Python {
+		p.onCPUSamples = append(p.onCPUSamples, timedSample{r.Time, r.TID, st})
 	}
 }
 
-// refreshNames reads the new part of the process's perf map. It then discards the names of the cached stacks, since
+// refreshNames updates the names of the process's generated code. It then discards the names of the cached stacks, since
 // their addresses may have got a name or a different one.
 func (p *process) refreshNames() {
-	if !p.symbols.ReadPerfMap() {
+	if !p.symbols.RefreshGeneratedNames() {
 		return
 	}
 	for _, st := range p.stacks {
@@ -53,7 +52,8 @@ func (p *process) refreshNames() {
 // measureNameCoverage describes the on-CPU samples and the waits since the last emitted sample.
 func (p *process) measureNameCoverage(period int64) nameCoverage {
 	c := nameCoverage{
-		runtime: p.symbols.VM(), hasPerfMap: p.symbols.HasPerfMap(), isStripped: p.symbols.HasStrippedRuntime(),
+		runtime: p.symbols.VM(), hasNames: p.symbols.HasGeneratedNames(),
+		isStripped: p.symbols.HasStrippedRuntime(),
 	}
 	if c.runtime == "" {
 		return c
@@ -98,10 +98,8 @@ func (s *Sampler) addProcess(p *process, profile *nodeProfile) {
 	missing := p.measureNameCoverage(s.period).missing(s.nodes[p.nodeIndex].Name)
 	profile.missing = append(profile.missing, missing...)
 	s.sumProcess(p, profile.on, profile.off)
-	for _, t := range p.threads {
-		t.pauses.addPauses(&profile.pauses, t.onCPUSamples, s.period)
-		t.onCPUSamples = t.onCPUSamples[:0]
-	}
+	p.pauses.addPauses(&profile.pauses, p.onCPUSamples, s.period)
+	p.onCPUSamples = p.onCPUSamples[:0]
 	profile.processes = append(profile.processes, p.symbols)
 }
 

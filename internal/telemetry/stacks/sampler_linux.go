@@ -85,25 +85,25 @@ type Sampler struct {
 
 // A process holds the stacks and threads of one of a node's processes.
 type process struct {
-	nodeIndex   int
-	exited      bool
-	isGo        bool // whether the process is a Go program, whose stacks show what each futex is for
-	timesListed int  // number of listings that included the process
-	symbols     *symbols.Process
-	stacks      map[uint64]*stack
-	threads     map[int]*polledThread
-	goroutines  goroutineState
+	nodeIndex    int
+	exited       bool
+	isGo         bool // whether the process is a Go program, whose stacks show what each futex is for
+	timesListed  int  // number of listings that included the process
+	symbols      *symbols.Process
+	stacks       map[uint64]*stack
+	threads      map[int]*polledThread
+	onCPUSamples []timedSample // the samples that pauses has not seen yet; only in Node.js and CPython
+	pauses       pauseFinder
+	goroutines   goroutineState
 }
 
 // A polledThread is a thread together with the paths of the /proc files that show where it sleeps; see proc(5).
 type polledThread struct {
 	thread
 	wchan, stack, syscall string
-	lastWait              wait          // the wait found by the latest poll
-	idlePolls             int           // consecutive polls that found the same idle wait; reset when perf samples the thread
-	hasRun                bool          // whether perf has sampled the thread since its stack was last unwound
-	onCPUSamples          []timedSample // the samples that pauses has not seen yet; only in Node.js and CPython
-	pauses                pauseFinder
+	lastWait              wait // the wait found by the latest poll
+	idlePolls             int  // consecutive polls that found the same idle wait; reset when perf samples the thread
+	hasRun                bool // whether perf has sampled the thread since its stack was last unwound
 }
 
 // LoadSymbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more,
@@ -122,8 +122,8 @@ func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 // Open starts recording stacks at a rate of hz, such as [TestbedHz]. names, which comes from [LoadSymbols], resolves
 // addresses to function names. An error that matches [errors.ErrUnsupported] describes what the host lacks.
 func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer, hz int) (*Sampler, error) {
-	// The ring buffer holds the samples of at least half a second.
-	p, err := openPerf(hz, 1<<bits.Len(uint(hz*userStackBytes/2)))
+	// The ring buffer holds the samples of at least half a second, and more at a low rate.
+	p, err := openPerf(hz, max(512<<10, 1<<bits.Len(uint(hz*userStackBytes/2))))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 // Package stacks profiles each node's threads, on and off the CPU, using only the kernel. It produces one
-// [run.StackSample] per node and second. A compiled program needs only its symbols. A JVM, Node.js and CPython need an
-// option that makes them name their program's functions; a sample says so if the names are missing.
+// [run.StackSample] per node and second. A compiled program needs only its symbols. Node.js and CPython need an option
+// that makes them name their program's functions; a sample says so if the names are missing.
 package stacks
 
 import (
