@@ -118,7 +118,7 @@ func TestExternalTracerIdentifiesWhatEachTestServerWaitsFor(t *testing.T) {
 	}{
 		{"thread sleep", "", 1, "blocked timer"},
 		{"thread compute", "", 1, "cpu"},
-		{"thread spin", "", 4, "blocked thread cpu gil"},
+		{"thread spin", "", 6, "blocked thread cpu gil"},
 		{"loop block", "", 4, "unread blocked timer event_loop"},
 		{"thread lock", "", 4, "blocked request blocked timer"},
 		{"thread child", "", 1, "cpu child"},
