@@ -36,7 +36,7 @@ var remedies = map[string]Remedy{
 		"iostat -x 1; strace -fT -e trace=fsync,fdatasync -p PID",
 	},
 	CulpritGC: {
-		"allocate less, or give the heap more room (GOGC, GOMEMLIMIT, -Xmx)",
+		"allocate less, or give the heap more room (GOGC or GOMEMLIMIT, -Xmx, --max-old-space-size)",
 		"jstat -gcutil PID 1s; GODEBUG=gctrace=1 PROGRAM",
 	},
 	CulpritSerialization: {

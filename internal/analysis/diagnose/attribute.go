@@ -106,10 +106,10 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return root
 	case hasAnyPrefix(w.WakerName, gcThreadPrefixes), w.Syscall == string(run.WaitGC):
 		return run.InGC
-	case root == run.OnDownstream:
-		return root
 	case w.Queue == run.QueueGIL && root != run.Runnable:
 		return run.OnCPU // the thread that holds the GIL is computing
+	case root == run.OnDownstream:
+		return root
 	case s.gcHeavy && w.Syscall == "futex" && (root == run.OnCPU || root == run.Runnable):
 		return run.InGC
 	case w.State == run.StateBlocked:

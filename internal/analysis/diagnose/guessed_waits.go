@@ -95,7 +95,11 @@ func (n *nodeTraffic) resolveGoroutineWaits() {
 	for _, wait := range resolvableGoroutineWaits {
 		sampled += n.profile.parked[wait] * n.tracedNS
 	}
-	scale := min(1, safeDiv(n.timeInWaits(isGuessedWait), sampled))
+	// The samples only divide the time that the kernel measured. Stretch them a little if they fall short of the time
+	// in which requests were certainly parked, and shrink them if they exceed all guesses.
+	const maxSamplingError = 1.5
+	parked := n.timeInWaits(func(w run.RequestWait) bool { return isIdleGuess(w) && !n.isOwnCall(w) })
+	scale := min(max(safeDiv(parked, sampled), 1), maxSamplingError, safeDiv(n.timeInWaits(isGuessedWait), sampled))
 	usualHolder := n.usualHolder()
 	for _, wait := range resolvableGoroutineWaits {
 		resolve := func(guess run.RequestWait) run.RequestWait {

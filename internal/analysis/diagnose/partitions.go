@@ -92,6 +92,8 @@ func (p *period) withPartitionEvidence(s run.Suspect) run.Suspect {
 	s.Signals = []run.Signal{signal}
 	s.Evidence = []string{fmt.Sprintf("partition %s: no packet passed for %s; %s",
 		p.partitionSides(), quantity.Time(longest), signal.Why)}
+	s.Partition = true
+	s.Grew = ""
 	s.Remedy = partitionRemedy
 	s.Command = partitionCommand
 	return s

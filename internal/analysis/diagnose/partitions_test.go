@@ -85,4 +85,5 @@ func TestNetworkSuspectsAtPartitionBecomeOneThatNamesThePartition(t *testing.T) 
 	assertEqual(t, "lines of evidence", len(got[0].Evidence), 1)
 	assertEqual(t, "share", *got[0].Share, 0.5)
 	assertEqual(t, "remedy", got[0].Remedy, partitionRemedy)
+	assertEqual(t, "is marked", got[0].Partition, true)
 }

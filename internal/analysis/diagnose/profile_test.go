@@ -96,6 +96,13 @@ func TestSamplesOfGoroutinesReplaceGuessedWaits(t *testing.T) {
 			6, false,
 			timeBySite{at(run.OnLocks): 15e6, at(run.OnCPU): 5e6},
 		},
+		{"slightly too few samples", "unattributed", waits{run.WaitPool: 0.15}, 6, false, timeBySite{at(run.OnLocks): 20e6}},
+		{
+			"far too few samples", "unattributed",
+			waits{run.WaitPool: 0.1},
+			6, false,
+			timeBySite{at(run.OnLocks): 15e6, at(run.Unexplained): 5e6},
+		},
 		{
 			"samples never add time", "unattributed",
 			waits{run.WaitSleep: 3, run.WaitGC: 1},

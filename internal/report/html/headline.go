@@ -218,6 +218,8 @@ func describeCause(s run.Suspect, calls run.CallEdge) string {
 	switch {
 	case s.Shared:
 		return cause
+	case s.Partition:
+		return "a network partition at " + nodeWithRole(s)
 	case s.Culprit == run.CulpritRefused && len(s.Evidence) > 0: // The evidence quotes the store's error message.
 		return strings.TrimSuffix(s.Evidence[0], ".")
 	case s.Grew == run.FactorCount && s.Peer != "":

@@ -121,6 +121,7 @@ func TestSlowdownSummaryStatesCallCountAndFunction(t *testing.T) {
 		{calls(run.FactorCount), graph(9e9, 1), "more " + route + "."},
 		{calls(run.FactorCount), nil, "more " + route + "."},
 		{run.Suspect{Culprit: run.CulpritCPU, Node: "n1", Shared: true, Signals: place}, nil, "CPU contention on the host."},
+		{run.Suspect{Culprit: run.CulpritNetwork, Node: "n1", Partition: true}, nil, "a network partition at n1."},
 		{calls(run.FactorCost), graph(1e9, 40), "slow downstream dependency of n1 (peer n2)."},
 		{run.Suspect{Culprit: run.CulpritLocks, Node: "n1", Signals: place}, nil, "lock contention on n1, in main.reserve."},
 	} {
