@@ -32,7 +32,9 @@ const (
 	kindRequestWait = "off.request" // a wait of a thread that is serving a request, if no other kind describes it
 	kindSleep       = "off.sleep"
 	kindReplyWait   = "off.reply"
-	kindGILWait     = "off.gil" // the waiting function is arbitrary, so the function on the CPU is reported instead
+	// kindRuntimeWait is a wait for the GIL or at a JVM's safepoint. The waiting function is arbitrary, and is never
+	// reported.
+	kindRuntimeWait = "off.runtime"
 )
 
 // specificWaitKinds are the kinds of off-CPU stack that name a specific wait.
@@ -43,7 +45,10 @@ var (
 	allocationFrames = []string{
 		";runtime.mallocgc", ";MemAllocator::", ";OptoRuntime::new_", ";Runtime1::new_", "::Runtime_Allocate",
 	}
-	gilFrames   = []string{";take_gil", ";PyEval_RestoreThread", ";PyEval_AcquireThread", ";_PyThreadState_Attach"}
+	runtimeWaitFrames = []string{
+		";take_gil", ";PyEval_RestoreThread", ";PyEval_AcquireThread", ";_PyThreadState_Attach",
+		";SafepointSynchronize::", ";SafepointMechanism::", ";VMThread::",
+	}
 	sleepFrames = []string{"nanosleep", ";JVM_Sleep", ";java.lang.Thread.sleep", ";time_sleep", ";pg_usleep"}
 	// replyFrames shows a wait for a socket with a timeout, or for the threads of Java's HTTP client.
 	replyFrames = []string{";do_sys_poll", ";do_poll", ".HttpClientImpl.send"}
@@ -59,8 +64,8 @@ func stackKind(frames string, onCPU bool) string {
 		return "on." + kind
 	case !strings.HasPrefix(frames, run.RequestFrame), slices.Contains(specificWaitKinds, "off."+kind):
 		return "off." + kind
-	case hasAnyFrame(frames, gilFrames):
-		return kindGILWait
+	case hasAnyFrame(frames, runtimeWaitFrames):
+		return kindRuntimeWait
 	case hasAnyFrame(frames, sleepFrames):
 		return kindSleep
 	case kind == run.StackNetwork, hasAnyFrame(frames, replyFrames):
@@ -133,7 +138,7 @@ func isAnonymous(name string) bool { return strings.HasPrefix(name, "anonymous@"
 // callGlueFrames lists substrings of the frames that only pass a call on inside a runtime.
 var callGlueFrames = []string{
 	"Vectorcall", "vectorcall", "_PyEval_", "_PyObject_MakeTpCall", "cfunction_call", "Builtins_CEntry",
-	"complete_monitor_locking", "py_trampoline", "_PyObject_Call", "_Py_HandlePending",
+	"complete_monitor_locking", "py_trampoline", "_PyObject_Call", "_Py_HandlePending", "runtime.gopark",
 }
 
 // isCallGlue reports whether a frame would say nothing in a call path.

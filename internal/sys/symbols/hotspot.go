@@ -10,11 +10,11 @@ import (
 // is compiled again, and lacks the methods that are interpreted. The layout of the JVM's structures comes from the
 // tables that libjvm.so exports for debuggers; see vmStructs.cpp in OpenJDK.
 type hotSpot struct {
-	// fields holds the offset of each of hotSpotFields, the address of a static field, or the size of a type.
+	// fields holds the offset of each field, the address of a static field, or the size of a type.
 	fields map[string]uint64
 }
 
-// hotSpotFields lists the fields that are read, and the types whose size is needed.
+// hotSpotFields lists the fields, and the sizes of types, without which no method can be named.
 var hotSpotFields = []string{
 	"CodeCache::_heaps", "GrowableArrayBase::_len", "GrowableArray<int>::_data",
 	"CodeHeap::_memory", "CodeHeap::_segmap", "CodeHeap::_log2_segment_size",
@@ -71,15 +71,12 @@ func readHotSpot(read memoryFunc, structsVariable, typesVariable uint64) *hotSpo
 	for i, at := 0, read(typesVariable, 8); i < maxEntries && read(at, 8) != 0; i, at = i+1, at+typeBytes {
 		all[read.text(read(at, 8), maxHotSpotName)] = read(at+typeSize, 8)
 	}
-	h := &hotSpot{fields: map[string]uint64{}}
 	for _, name := range hotSpotFields {
-		value, ok := all[name]
-		if !ok {
+		if _, ok := all[name]; !ok {
 			return nil
 		}
-		h.fields[name] = value
 	}
-	return h
+	return &hotSpot{fields: all}
 }
 
 // codeAt returns the compiled method or stub at an address, with a name as in a perf map.
@@ -90,10 +87,11 @@ func (h *hotSpot) codeAt(read memoryFunc, addr uint64) (_ jitCode, ok bool) {
 		return jitCode{}, false
 	}
 	name := read.text(read(blob+h.fields["CodeBlob::_name"], 8), maxHotSpotName)
+	hasScopes := name == "nmethod"
 	if strings.HasSuffix(name, "nmethod") {
 		name = h.methodName(read, read(blob+h.fields["nmethod::_method"], 8))
 	}
-	code := jitCode{function: function{blob, blob + size, name}}
+	code := jitCode{function: function{blob, blob + size, name}, hasScopes: hasScopes}
 	if words := int32(read(blob+h.fields["CodeBlob::_frame_size"], 4)); words > 0 {
 		code.frameBytes = 8 * uint64(words)
 	}

@@ -12,9 +12,10 @@ const jvmNamesLifetime = 10 * time.Second
 // A jvmNames holds the names that have been read from a JVM's memory.
 type jvmNames struct {
 	*hotSpot
-	since   time.Time         // when the caches were last emptied
-	code    perfMap           // compiled methods and stubs
-	methods map[uint64]string // interpreted methods, by the address of their Method
+	since   time.Time           // when the caches were last emptied
+	code    perfMap             // compiled methods and stubs
+	methods map[uint64]string   // interpreted methods, by the address of their Method
+	inlined map[uint64][]string // the methods that are inlined at each address
 }
 
 // interpretedMethodTag marks an entry of a stack that is the address of an interpreted Java method's Method, in place
@@ -53,7 +54,9 @@ func (p *Process) refreshJVMNames() bool {
 	if p.jvm.hotSpot == nil || time.Since(p.jvm.since) < jvmNamesLifetime {
 		return false
 	}
-	p.jvm = jvmNames{hotSpot: p.jvm.hotSpot, since: time.Now(), methods: map[uint64]string{}}
+	p.jvm = jvmNames{
+		hotSpot: p.jvm.hotSpot, since: time.Now(), methods: map[uint64]string{}, inlined: map[uint64][]string{},
+	}
 	return true
 }
 
@@ -72,6 +75,23 @@ func (p *Process) generatedCodeAt(addr uint64) jitCode {
 		})
 	}
 	return code
+}
+
+// inlinedJavaMethods returns the methods that are inlined at an address, the innermost first. The caller must not
+// change the result.
+func (p *Process) inlinedJavaMethods(addr uint64) []string {
+	code := p.generatedCodeAt(addr)
+	names, known := p.jvm.inlined[addr]
+	if known || !code.hasScopes {
+		return names
+	}
+	p.withMemory(func(read memoryFunc) {
+		for _, name := range p.jvm.inlinedAt(read, code.start, addr) {
+			names = append(names, p.nameGeneratedCode(name))
+		}
+	})
+	p.jvm.inlined[addr] = names
+	return names
 }
 
 func (p *Process) isInterpretedMethod(entry uint64) bool {

@@ -19,6 +19,7 @@ type perfMap struct {
 type jitCode struct {
 	function
 	frameBytes uint64 // size of its stack frame, including the return address; 0 if it is not known
+	hasScopes  bool   // whether the code is a compiled Java method, which describes its inlined methods
 }
 
 // Limits of a perfMap, whose input another process controls.

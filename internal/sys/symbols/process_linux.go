@@ -4,6 +4,7 @@ import (
 	"debug/elf"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -189,11 +190,14 @@ func (p *Process) nameGeneratedCode(entry string) string {
 	return name
 }
 
-// FunctionNames is like [Process.FunctionName], but in a Go program it also returns the functions that are inlined at
+// FunctionNames is like [Process.FunctionName], but in Go and Java it also returns the functions that are inlined at
 // the address, the innermost first. It leaves out those inside Go's runtime, which only lengthen a stack.
 func (p *Process) FunctionNames(addr uint64) []string {
 	name := p.FunctionName(addr)
 	m := p.mappingAt(addr)
+	if m != nil && m.isAnonymous() {
+		return slices.Concat(p.inlinedJavaMethods(addr), []string{name})
+	}
 	if m == nil || !m.isFile() || strings.HasPrefix(name, "runtime.") {
 		return []string{name}
 	}
