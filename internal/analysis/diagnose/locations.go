@@ -138,7 +138,7 @@ func isAnonymous(name string) bool { return strings.HasPrefix(name, "anonymous@"
 // callGlueFrames lists substrings of the frames that only pass a call on inside a runtime.
 var callGlueFrames = []string{
 	"Vectorcall", "vectorcall", "_PyEval_", "_PyObject_MakeTpCall", "cfunction_call", "Builtins_CEntry",
-	"complete_monitor_locking", "py_trampoline", "_PyObject_Call", "_Py_HandlePending", "runtime.gopark",
+	"complete_monitor_locking", "py_trampoline", "_PyObject_Call", "_Py_HandlePending", ".gopark",
 }
 
 // isCallGlue reports whether a frame would say nothing in a call path.
