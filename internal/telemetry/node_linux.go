@@ -63,10 +63,10 @@ const (
 // NodeSources returns the sources of a node, and a function that closes their files.
 func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) {
 	files := proc.NewReader()
-	servers := newServerTracker()
+	closeServers := func() {}
 	closeProcFiles := func() error {
 		files.Close()
-		servers.close()
+		closeServers()
 		return nil
 	}
 	closeFiles = closeProcFiles
@@ -93,7 +93,7 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 	if n.Pids != nil { // frozen is up to date, because the same goroutine reads the cgroup source first
 		p := newProcessPoller(files, n.Pids, func() bool { return frozen })
 		p.tracepoints = n.Tracepoints
-		p.servers = servers
+		closeServers = p.servers.close
 		if n.Tracepoints.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often
 			p.roundTicks = counters + 1
 		} else {

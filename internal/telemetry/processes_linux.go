@@ -32,7 +32,7 @@ type processPoller struct {
 	isFrozen func() bool // reports whether the processes are frozen; nil if that is unknown
 
 	tracepoints TracepointGroup
-	servers     *serverTracker // nil if exited servers are not counted
+	servers     *serverTracker
 
 	roundTicks          int // sampler ticks in one polling round
 	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
@@ -68,7 +68,7 @@ type thread struct {
 }
 
 func newProcessPoller(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processPoller {
-	return &processPoller{listPids: list, isFrozen: frozen, files: files, roundTicks: 1}
+	return &processPoller{listPids: list, isFrozen: frozen, files: files, roundTicks: 1, servers: newServerTracker()}
 }
 
 // source returns a Source that emits the metrics of several sources from one poll.
@@ -161,9 +161,7 @@ func (p *processPoller) readCounters() (err error) {
 		run.ReadBytes: float64(sum.ReadBytes), run.WriteBytes: float64(sum.WriteBytes),
 		run.MajorFaults: float64(faults),
 	}
-	if p.servers != nil {
-		p.io[run.IOExitedServers] = float64(p.servers.update(names, time.Now()))
-	}
+	p.io[run.IOExitedServers] = float64(p.servers.update(names, time.Now()))
 	if threads != len(p.threads) || p.threadExited {
 		if err := p.listThreads(); err != nil {
 			return err

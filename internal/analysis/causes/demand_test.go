@@ -125,7 +125,7 @@ func TestSteadyBacklogIsOverloadUnlessASlowResourceExplainsIt(t *testing.T) {
 		{"a link under 10 ms", newBacklogWindow(slowService, signal(run.CulpritNetwork, "ns", 9.9e6)), possible, ""},
 		{"a link of 10 ms", newBacklogWindow(slowService, signal(run.CulpritNetwork, "ns", 10e6)), "", ""},
 		{"busy nodes and a slow disk", newBacklogWindow(busy, slowDisk), "overload n1 likely", ""},
-		{"busy nodes and a measured wait for a slow disk", newBacklogWindow(busy, slowDisk, withTracedRequests), "", ""},
+		{"busy nodes and a measured slow disk", newBacklogWindow(busy, slowDisk, withTracedRequests), "", ""},
 		{"a lossy link", newBacklogWindow(signal(run.CulpritNetwork, "share", 0.1)), "", ""},
 		{"a short wait for a CPU", newBacklogWindow(signal(run.CulpritCPU, "ns", 1e6)), "", ""},
 	})
@@ -422,7 +422,10 @@ func TestWritesOfLargeValuesAreBlamedForHighLatency(t *testing.T) {
 		{"smaller values", values(64<<10-1, 10, 0), "", ""},
 		{"a longer link delay", values(64<<10, 10, 1.01e6), "", ""},
 		{"estimated from ten writes", values(0, 10, 0), possible, "values had 128KiB each, 640KiB/s in all"},
-		{"an estimate and a measured suspect", values(0, 10, 0, withSuspect(run.CulpritDisk, 0.5), withTracedRequests), "", ""},
+		{
+"an estimate and a measured suspect",
+values(0, 10, 0, withSuspect(run.CulpritDisk, 0.5), withTracedRequests), "", "",
+},
 		{"too few writes to estimate", values(0, 9, 0), "", ""},
 		{"a baseline and no slow resource", values(64<<10, 10, 0, baseline), possible, ""},
 		{"a disk became slow", values(64<<10, 10, 0, baseline, withSuspect(run.CulpritDisk, 0.1)), "", ""},

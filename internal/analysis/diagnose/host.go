@@ -94,12 +94,16 @@ func (f *finding) attributeToHost(suspects []run.Suspect) []run.Suspect {
 	return out
 }
 
-// describeSharedCPU puts the CPU use of other programs first in the evidence of each suspect for the host's CPUs. It
-// needs no baseline.
+// describeSharedCPU finds the suspects for the host's CPUs in a period without a baseline, and puts the CPU use of
+// other programs first in their evidence. A CPU suspect is the host's if all nodes wait alike, or if lightly loaded
+// nodes wait for a CPU longer than they use one.
 func (f *finding) describeSharedCPU(suspects []run.Suspect) []run.Suspect {
+	crowdedOut := f.hostWasBusy() && f.now.host.cpuStretch() >= 2 && f.now.host.nodeCPUs < f.now.otherProcessCPUs/4 &&
+		f.now.cpuLimitedNode(nil) == ""
 	out := slices.Clone(suspects)
 	for i, s := range out {
-		if s.Culprit == run.CulpritCPU && s.Shared {
+		if s.Culprit == run.CulpritCPU && (s.Shared || crowdedOut) {
+			out[i].Shared = true
 			text := fmt.Sprintf("other programs used %.2f CPUs", f.now.otherProcessCPUs)
 			out[i].Evidence = append([]string{text}, s.Evidence...)
 			out[i].Remedy = hostCPURemedy

@@ -95,7 +95,19 @@ func TestHostCPUEvidenceNamesOtherProgramsAndSteal(t *testing.T) {
 	assertEqual(t, "evidence", findingBetween(before.breakdown(), now.breakdown()).hostCPUText(),
 		"other programs used 1.20 CPUs (baseline 0.10), CPU steal took 20 % (baseline 0 %), "+
 			"and the nodes' CPU work took 5 times as long")
-	shared := []run.Suspect{{Culprit: run.CulpritCPU, Shared: true, Evidence: []string{"run-queue wait 45 %"}}}
-	assertEqual(t, "without a baseline", findingBetween(nil, now.breakdown()).attributeToHost(shared)[0].Evidence,
-		[]string{"other programs used 1.20 CPUs", "run-queue wait 45 %"})
+}
+
+func TestCPUBottleneckWithoutBaselineIsTheHostsIfLightlyLoadedNodesWait(t *testing.T) {
+	for _, tt := range []struct {
+		host hostState
+		want string
+	}{
+		{hostState{others: 1.8, nodeCPUs: 0.1, runQueueWait: 0.3}, "cpu on the host: other programs used 1.80 CPUs"},
+		{hostState{others: 1.8, nodeCPUs: 0.1}, "cpu on n1: it computed"},
+		{hostState{others: 1.2, nodeCPUs: 0.8, runQueueWait: 1}, "cpu on n1: it computed"},
+	} {
+		suspects := []run.Suspect{{Culprit: run.CulpritCPU, Node: "n1", Evidence: []string{"it computed"}}}
+		s := findingBetween(nil, tt.host.breakdown()).attributeToHost(suspects)[0]
+		assertEqual(t, "headline", describeSuspect(s)+": "+firstEvidence(s), tt.want)
+	}
 }

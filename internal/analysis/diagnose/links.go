@@ -138,7 +138,8 @@ func (p *period) wasDown(node string) bool {
 // ends connections as a network fault does.
 func (p *period) anyProcessExited() bool {
 	return slices.ContainsFunc(p.observed.storeNodes(), func(node string) bool {
-		return p.wasDown(node) || p.observed.nodes[node][exitedServersMetric].positiveSpans(p.Widen(2*scanWindow)) != nil
+		exited := p.observed.nodes[node][exitedServersMetric]
+		return p.wasDown(node) || exited.positiveSpans(p.Widen(2*scanWindow)) != nil
 	})
 }
 

@@ -145,7 +145,8 @@ func TestServerThatExitsUnderSupervisorIsBlamedInsteadOfNetwork(t *testing.T) {
 		d := o.diagnoseAndCheck(t, Options{})
 		assertEqual(t, tt.name, formatDiagnosis(d), tt.want)
 		for _, s := range d.Slow {
-			isRuledOut := slices.ContainsFunc(s.RuledOut, func(r run.RuledOut) bool { return r.Culprit == run.CulpritDown })
+			isRuledOut := slices.ContainsFunc(s.RuledOut,
+func(r run.RuledOut) bool { return r.Culprit == run.CulpritDown })
 			assertEqual(t, tt.name+": down is ruled out", isRuledOut, tt.exited == "")
 		}
 	}

@@ -59,7 +59,9 @@ func TestPartitionIsDescribedByItsSidesAndDirection(t *testing.T) {
 	for want, cutLinks := range map[string]links{
 		"between n1 and n2":             {{"n1", "n2"}: both, {"n1", "n3"}: {}},
 		"between n2 and {n1, n3}":       {{"n1", "n2"}: both, {"n2", "n3"}: both},
-		"between {n1, n2} and {n3, n4}": {{"n1", "n3"}: both, {"n1", "n4"}: both, {"n2", "n3"}: both, {"n2", "n4"}: both},
+		"between {n1, n2} and {n3, n4}": {
+{"n1", "n3"}: both, {"n1", "n4"}: both, {"n2", "n3"}: both, {"n2", "n4"}: both,
+},
 		"from n1 to {n2, n3} (one way)": {{"n1", "n2"}: up, {"n1", "n3"}: up},
 		"from {n2, n3} to n1 (one way)": {{"n1", "n2"}: down, {"n1", "n3"}: down},
 
@@ -74,7 +76,8 @@ func TestNetworkSuspectsAtPartitionBecomeOneThatNamesThePartition(t *testing.T) 
 	p := &period{links: map[linkEnds]linkStats{{"n1", "n2"}: both, {"n1", "n3"}: both, {clientEnd, "n1"}: {}}}
 	network := func(peer string) run.Suspect {
 		return run.Suspect{
-			Culprit: run.CulpritNetwork, Node: "n1", Peer: peer, Share: new(0.25), Evidence: []string{"packet loss 60 %"},
+			Culprit: run.CulpritNetwork, Node: "n1", Peer: peer, Share: new(0.25),
+Evidence: []string{"packet loss 60 %"},
 		}
 	}
 	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n1"}

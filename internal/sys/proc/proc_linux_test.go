@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/internal/dev/needs"
 )
 
@@ -128,6 +130,33 @@ func TestProgramExecutedAfterDroppingPrivilegesHasNoCapabilities(t *testing.T) {
 		got = strings.TrimPrefix(got, "[] <nil>\n")
 		if got != tt.want || err != nil {
 			t.Errorf("%s: after exec the program has %s, %v; want %s", tt.what, got, err, tt.want)
+		}
+	}
+}
+
+func TestPidfdTellsKilledProcessFromFinishedOne(t *testing.T) {
+	for script, want := range map[string]bool{"read line; kill -9 $$": true, "read line; exit 1": false} {
+		cmd := exec.Command("sh", "-c", script)
+		stdin, err := cmd.StdinPipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		fd, err := OpenPidfd(cmd.Process.Pid)
+		stdin.Close()
+		_ = cmd.Wait() // both scripts fail
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { fd.Close() })
+		info := unix.PidfdInfo{Mask: unix.PIDFD_INFO_EXIT}
+		if err := fd.withFD(func(n int) error { return unix.IoctlPidfdInfo(n, &info) }); err != nil {
+			t.Skip("this kernel does not report the exit status of a reaped process through a pidfd")
+		}
+		if got := fd.WasKilled(); got != want {
+			t.Errorf("%s: WasKilled() = %v, want %v", script, got, want)
 		}
 	}
 }
