@@ -423,9 +423,9 @@ func TestWritesOfLargeValuesAreBlamedForHighLatency(t *testing.T) {
 		{"a longer link delay", values(64<<10, 10, 1.01e6), "", ""},
 		{"estimated from ten writes", values(0, 10, 0), possible, "values had 128KiB each, 640KiB/s in all"},
 		{
-"an estimate and a measured suspect",
-values(0, 10, 0, withSuspect(run.CulpritDisk, 0.5), withTracedRequests), "", "",
-},
+			"an estimate and a measured suspect",
+			values(0, 10, 0, withSuspect(run.CulpritDisk, 0.5), withTracedRequests), "", "",
+		},
 		{"too few writes to estimate", values(0, 9, 0), "", ""},
 		{"a baseline and no slow resource", values(64<<10, 10, 0, baseline), possible, ""},
 		{"a disk became slow", values(64<<10, 10, 0, baseline, withSuspect(run.CulpritDisk, 0.1)), "", ""},

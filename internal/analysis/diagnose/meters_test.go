@@ -146,7 +146,7 @@ func TestServerThatExitsUnderSupervisorIsBlamedInsteadOfNetwork(t *testing.T) {
 		assertEqual(t, tt.name, formatDiagnosis(d), tt.want)
 		for _, s := range d.Slow {
 			isRuledOut := slices.ContainsFunc(s.RuledOut,
-func(r run.RuledOut) bool { return r.Culprit == run.CulpritDown })
+				func(r run.RuledOut) bool { return r.Culprit == run.CulpritDown })
 			assertEqual(t, tt.name+": down is ruled out", isRuledOut, tt.exited == "")
 		}
 	}

@@ -57,11 +57,11 @@ func TestPartitionIsDescribedByItsSidesAndDirection(t *testing.T) {
 	down := linkStats{cutFor: [2]int64{0, 3e9}}
 	type links = map[linkEnds]linkStats
 	for want, cutLinks := range map[string]links{
-		"between n1 and n2":             {{"n1", "n2"}: both, {"n1", "n3"}: {}},
-		"between n2 and {n1, n3}":       {{"n1", "n2"}: both, {"n2", "n3"}: both},
+		"between n1 and n2":       {{"n1", "n2"}: both, {"n1", "n3"}: {}},
+		"between n2 and {n1, n3}": {{"n1", "n2"}: both, {"n2", "n3"}: both},
 		"between {n1, n2} and {n3, n4}": {
-{"n1", "n3"}: both, {"n1", "n4"}: both, {"n2", "n3"}: both, {"n2", "n4"}: both,
-},
+			{"n1", "n3"}: both, {"n1", "n4"}: both, {"n2", "n3"}: both, {"n2", "n4"}: both,
+		},
 		"from n1 to {n2, n3} (one way)": {{"n1", "n2"}: up, {"n1", "n3"}: up},
 		"from {n2, n3} to n1 (one way)": {{"n1", "n2"}: down, {"n1", "n3"}: down},
 
@@ -77,7 +77,7 @@ func TestNetworkSuspectsAtPartitionBecomeOneThatNamesThePartition(t *testing.T) 
 	network := func(peer string) run.Suspect {
 		return run.Suspect{
 			Culprit: run.CulpritNetwork, Node: "n1", Peer: peer, Share: new(0.25),
-Evidence: []string{"packet loss 60 %"},
+			Evidence: []string{"packet loss 60 %"},
 		}
 	}
 	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n1"}

@@ -51,9 +51,11 @@ func TestProcessDiagnosisBlamesOnlySlowOrSaturatedResources(t *testing.T) {
 	}{
 		{"healthy", Process{}, nil, run.CulpritUnknown, "fsync takes 1ms"},
 		{
-"a supervisor without its server", Process{}, metricRates{exitedServersMetric: 1},
-run.CulpritDown, "server process down",
-},
+			"a supervisor without its server",
+			Process{},
+			metricRates{exitedServersMetric: 1},
+			run.CulpritDown, "server process down",
+		},
 		{
 			"CPU quota that also causes run-queue wait",
 			Process{Quota: 5},
