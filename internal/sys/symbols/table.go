@@ -150,7 +150,8 @@ func readBinary(r io.ReaderAt) (*elfImage, error) {
 
 // readKallsyms reads /proc/kallsyms. The table is empty if the kernel hides the addresses.
 func readKallsyms(r io.Reader) symbolTable {
-	var t []function
+	const typicalFunctions = 150_000 // growing the slice step by step would allocate five times as much
+	t := make([]function, 0, typicalFunctions)
 	for sc := bufio.NewScanner(r); sc.Scan(); {
 		addr, rest, _ := strings.Cut(sc.Text(), " ")
 		if len(rest) < 3 || (rest[0]|0x20 != 't' && rest[0]|0x20 != 'w') {

@@ -142,7 +142,9 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	if !k.isTracing() {
 		t.lastPaused = time.Now()
 	}
-	if !k.isTracing() && len(k.sockets) > 0 && !t.events.IsDetached() && k.isTracingWindowShort(now) &&
+	t.events.ReducedBudget = t.ShouldReduceCost()
+	expectsLongPause := t.events.ReducedBudget || k.isTracingWindowShort(now)
+	if !k.isTracing() && len(k.sockets) > 0 && !t.events.IsDetached() && expectsLongPause &&
 		!k.hasPendingExchange(now) {
 		if err := t.events.Rest(k.Add); err != nil {
 			return nil, err
@@ -154,7 +156,6 @@ func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) 
 	if last {
 		return append(samples, k.Flush(now)...), nil
 	}
-	t.events.ReducedBudget = t.ShouldReduceCost()
 	return samples, t.events.DrainAndRefillBudget(k.Add) // refill the budget last, so that the work above is not traced
 }
 
@@ -164,6 +165,9 @@ func (t *Tracer) earlyReadTimer() <-chan time.Time {
 	defer t.mu.Unlock()
 	if t.events.IsDetached() || clock.MonotonicNow()-t.tracker.lastDrop > int64(readInterval) {
 		return nil
+	}
+	if t.events.ReducedBudget {
+		return time.After(earlyReadDelay / 2)
 	}
 	return time.After(earlyReadDelay)
 }
