@@ -228,6 +228,10 @@ func (p *processPoller) pollThreads(stopped bool) {
 		}
 	}
 	toPoll := min(len(p.threads), maxThreadsPerRound)
+	if p.round == 1 {
+		// Otherwise a later round would add the time that a thread has used since it started, as if it were new.
+		toPoll = len(p.threads)
+	}
 	ended := 0
 	var busiest proc.SchedStat
 	for range toPoll {

@@ -148,7 +148,7 @@ func TestTotalCPUTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
 	}
 }
 
-func TestNumberOfThreadsReadInOnePollIsBounded(t *testing.T) {
+func TestNumberOfThreadsReadInOnePollIsBoundedAfterTheFirstPoll(t *testing.T) {
 	var waiting []chan struct{}
 	for range maxThreadsPerRound + 20 {
 		started, end := make(chan struct{}), make(chan struct{})
@@ -170,14 +170,22 @@ func TestNumberOfThreadsReadInOnePollIsBounded(t *testing.T) {
 	if err := p.poll(); err != nil {
 		t.Fatal(err)
 	}
+	for _, th := range p.threads {
+		if th.lastPollRound != 1 {
+			t.Errorf("the first poll did not read the CPU time of thread %d", th.tid)
+		}
+	}
+	if err := p.poll(); err != nil {
+		t.Fatal(err)
+	}
 	seen := 0
 	for _, th := range p.threads {
-		if th.lastSched.Slices > 0 {
+		if th.lastPollRound == 2 {
 			seen++
 		}
 	}
 	n := len(p.threads)
-	// number of the Go runtime's other threads; on a busy host, the newest may not have had a time slice yet
+	// number of the Go runtime's other threads
 	runtimeThreads := n - len(waiting)
 	if runtimeThreads < 0 || seen > maxThreadsPerRound || seen < maxThreadsPerRound-runtimeThreads ||
 		(canReadThreadSyscalls() && p.stateCounts[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
