@@ -15,7 +15,7 @@ import (
 const (
 	// attachedDuration is how long the BPF programs stay attached between two periods in which they are detached. An
 	// attached period plus a detached period is not a round duration, to avoid aliasing with the server's timers.
-	attachedDuration = 25 * time.Millisecond
+	attachedDuration = 40 * time.Millisecond
 	// detachedStep is the length of one step of a detached period. The period ends early, after any step, if the
 	// server's load has dropped.
 	detachedStep           = 220 * time.Millisecond
