@@ -17,7 +17,7 @@ type codeLocation struct {
 	// functions holds the application's innermost functions, outermost first and separated by ";". It is empty if the
 	// stack has only a runtime's frames.
 	functions string
-	// callees holds the first and the last frame after functions, separated by ";", with an ellipsis for any in between.
+	// callees holds the frames after functions, separated by ";". An ellipsis replaces the middle of a long list.
 	callees string
 }
 

@@ -18,12 +18,15 @@ const UnknownFunction = "[unknown]"
 type Symbolizer struct {
 	kernel    symbolTable
 	binaries  map[string]*elfImage // ELF files by device and inode; the value is nil if the file cannot be read
+	goCode    map[string]*GoCode   // like binaries, but for the inlined calls of Go programs
 	demangled map[string]string    // cache of demangled names, by symbol name
 }
 
 // NewSymbolizer reads the kernel's symbols.
 func NewSymbolizer() *Symbolizer {
-	f := &Symbolizer{binaries: map[string]*elfImage{}, demangled: map[string]string{}}
+	f := &Symbolizer{
+		binaries: map[string]*elfImage{}, goCode: map[string]*GoCode{}, demangled: map[string]string{},
+	}
 	if k, err := os.Open("/proc/kallsyms"); err == nil {
 		f.kernel = readKallsyms(k)
 		k.Close()
@@ -59,7 +62,7 @@ type Process struct {
 	jit          perfMapFile
 	jvm          jvmNames
 	origins      map[string]Origin // the origin of each function that has been looked up, by name
-	program      *elfImage         // the file that implements the runtime, or else the Go program; nil if there is neither
+	program      *elfImage         // the file that implements the VM, or the Go program; may be nil
 	programBias  uint64            // what loading has added to the link-time addresses of program
 	programKnown bool              // whether program has been searched for in maps
 }
@@ -201,9 +204,9 @@ func (p *Process) FunctionNames(addr uint64) []string {
 	if m == nil || !m.isFile() || strings.HasPrefix(name, "runtime.") {
 		return []string{name}
 	}
-	if b := p.loadGoCode(m); b != nil && b.goCode != nil {
-		linkAddr, _ := b.linkAddress(addr - m.start + m.offset)
-		if names, ok := b.goCode.FunctionsAt(linkAddr); ok {
+	if code := p.loadGoCode(m); code != nil {
+		linkAddr, _ := p.loadImage(m).linkAddress(addr - m.start + m.offset)
+		if names, ok := code.FunctionsAt(linkAddr); ok {
 			return names
 		}
 	}
@@ -260,21 +263,22 @@ func (p *Process) loadImage(m *mapping) *elfImage {
 	return b
 }
 
-// loadGoCode is like loadImage, but also reads the inlined calls of a Go program.
-func (p *Process) loadGoCode(m *mapping) *elfImage {
-	b := p.loadImage(m)
-	if b == nil || b.goBuild == nil || b.goCodeRead {
-		return b
+// loadGoCode loads the file behind a mapping. It returns nil unless that is a Go program whose inlined calls can be
+// read.
+func (p *Process) loadGoCode(m *mapping) *GoCode {
+	code, known := p.finder.goCode[m.id]
+	if b := p.loadImage(m); known || b == nil || b.goBuild == nil {
+		return code
 	}
-	b.goCodeRead = true
 	for _, name := range p.filePaths(m) {
 		if f, err := elf.Open(name); err == nil {
-			b.goCode, _ = ReadGoCode(f) // without it, only the names of inlined functions are missing
+			code, _ = ReadGoCode(f) // without it, only the names of inlined functions are missing
 			f.Close()
 			break
 		}
 	}
-	return b
+	p.finder.goCode[m.id] = code
+	return code
 }
 
 // filePaths returns the paths by which the file behind a mapping may be opened. The link in map_files works for files

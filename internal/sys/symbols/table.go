@@ -1,6 +1,6 @@
 // Package symbols resolves addresses in running programs to function names. It reads ELF symbol tables, the function
-// table that every Go program has even when stripped, a JVM's memory, the perf map in which Node.js or CPython lists its
-// program's code, and the kernel's symbols. It also distinguishes the application's own functions from those of
+// table that every Go program has even when stripped, a JVM's memory, the perf map in which Node.js or CPython lists
+// its program's code, and the kernel's symbols. It also distinguishes the application's own functions from those of
 // libraries and runtimes. The programs may run in other namespaces.
 package symbols
 
@@ -70,16 +70,16 @@ func (t symbolTable) find(addr uint64) string {
 
 // An elfImage holds the functions of an ELF executable or library, by their link-time addresses.
 type elfImage struct {
-	functions          symbolTable
-	execSegments       []elf.ProgHeader      // executable segments
-	frames             *frameTable           // the parsed .eh_frame section; nil until a stack is unwound
-	rules              map[uint64]cachedRule // the results of lookups in frames, by address
-	runtime            VM                    // the runtime that the file implements, or ""
-	isStripped         bool                  // whether the symbol table is missing or damaged, so that only exported functions have names
-	goBuild            *debug.BuildInfo      // nil unless the file is a Go program
-	goCode             *GoCode               // nil unless the file is a Go program whose inlined calls have been read
-	vmStructs, vmTypes uint64                // in libjvm.so, the addresses of the variables that [readHotSpot] reads
-	goCodeRead         bool                  // whether reading goCode has been attempted
+	functions    symbolTable
+	execSegments []elf.ProgHeader      // executable segments
+	frames       *frameTable           // the parsed .eh_frame section; nil until a stack is unwound
+	rules        map[uint64]cachedRule // the results of lookups in frames, by address
+
+	runtime    VM               // the runtime that the file implements, or ""
+	isStripped bool             // whether only exported functions have names
+	goBuild    *debug.BuildInfo // nil unless the file is a Go program
+
+	vmStructs, vmTypes uint64 // in libjvm.so, the addresses of the variables that [readHotSpot] reads
 }
 
 // linkAddress converts a file offset to a link-time address, and reports whether the offset is in an executable

@@ -45,7 +45,7 @@ func (p *Process) UnwindCopy(bp, sp, pc uint64, memory []byte, chain []uint64) [
 // interpretedMethodTag instead, so last is the code address of the last entry. word reads the stack's memory. The frame
 // pointer bp is 0 if it is not known; it is then recovered from a frame that saved it.
 func (p *Process) walkStack(bp, sp, pc uint64, depth int, word func(uint64) uint64) (addrs []uint64, last uint64) {
-	// The offsets of the caller's stack pointer and of the Method below the frame pointer of an interpreted Java method.
+	// An interpreted Java method keeps its caller's stack pointer and its Method this far below its frame pointer.
 	const interpreterCallerSP, interpreterMethod = 8, 24
 	for pc != 0 && len(addrs) < depth && (len(addrs) == 0 || p.currentMappingAt(pc) != nil) {
 		addrs = append(addrs, pc)

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/run"
 )
@@ -34,19 +35,21 @@ var pauseFrames = []string{
 
 // addPauses adds the pauses that end in samples to sum. period is the time between two samples of a running thread.
 func (f *pauseFinder) addPauses(sum *run.Pauses, samples []timedSample, period int64) {
-	const maxGapPeriods = 3 // a collecting thread may briefly wait for a CPU or for its helper threads
+	const maxGap = int64(65 * time.Millisecond) // a collecting thread may wait for a CPU or for its helper threads
 	slices.SortFunc(samples, func(a, b timedSample) int { return cmp.Compare(a.time, b.time) })
 	for _, s := range samples {
 		inGC := containsAny(s.stack.frames, pauseFrames)
-		hasGap := s.time-f.last > maxGapPeriods*period
+		hasGap := s.time-f.last > maxGap
 		if f.length > 0 && !hasGap && !inGC && s.tid != f.tid {
 			continue // another thread can run native code during a pause
 		}
 		if !inGC || hasGap || s.tid != f.tid {
 			f.endStreak(sum, period)
 		}
-		if !inGC {
+		if !inGC || hasGap { // a gap before a streak is time outside the collector too
 			f.otherSamples++
+		}
+		if !inGC {
 			continue
 		}
 		if f.length == 0 {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestPausesAreStreaksOfGCSamplesThatChanceDoesNotExplain(t *testing.T) {
-	const period = 5
+	const period = 20e6
 	stacks := map[rune]*stack{'G': {frames: "render;v8::internal::Heap::CollectGarbage"}, '.': {frames: "render"}}
 	calm := strings.Repeat(".", 50)
 	for _, tt := range []struct {
@@ -16,8 +16,8 @@ func TestPausesAreStreaksOfGCSamplesThatChanceDoesNotExplain(t *testing.T) {
 		samples string // one character for each period; a space stands for no sample
 		want    run.Pauses
 	}{
-		{"two pauses", calm + "GGGGGG" + calm + "GGGG.", run.Pauses{Count: 2, NS: 50, Max: 30}},
-		{"a short gap", calm + "GGG GG.", run.Pauses{Count: 1, NS: 30, Max: 30}},
+		{"two pauses", calm + "GGGGGG" + calm + "GGGG.", run.Pauses{Count: 2, NS: 200e6, Max: 120e6}},
+		{"a short gap", calm + "GGG GG.", run.Pauses{Count: 1, NS: 120e6, Max: 120e6}},
 		{"single samples of a mostly idle thread", calm + strings.Repeat("G    ", 9) + ".", run.Pauses{}},
 		{"many short collections", strings.Repeat("G.GG..", 20) + "GGGGGG.", run.Pauses{}},
 	} {

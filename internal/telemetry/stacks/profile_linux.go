@@ -31,8 +31,8 @@ func (p *process) addOnCPUSample(r perf.Record, st *stack, period int64) {
 	}
 }
 
-// refreshNames updates the names of the process's generated code. It then discards the names of the cached stacks, since
-// their addresses may have got a name or a different one.
+// refreshNames updates the names of the process's generated code. It then discards the names of the cached stacks,
+// since their addresses may have got a name or a different one.
 func (p *process) refreshNames() {
 	if !p.symbols.RefreshGeneratedNames() {
 		return

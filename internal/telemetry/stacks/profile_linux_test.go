@@ -20,7 +20,8 @@ func TestExternalNodeJSStackHasTheApplicationFunctionAboveNativeCode(t *testing.
 	const script = `const log = require("crypto").randomBytes(1 << 20);
 		function rotateLog() { require("zlib").gzipSync(log); }
 		for (;;) rotateLog();`
-	cmd := exec.CommandContext(t.Context(), "node", "--perf-basic-prof", "--interpreted-frames-native-stack", "-e", script)
+	cmd := exec.CommandContext(t.Context(), "node",
+		"--perf-basic-prof", "--interpreted-frames-native-stack", "-e", script)
 	cmd.Dir = t.TempDir() // V8 writes a log file
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
