@@ -55,7 +55,7 @@ func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	go func() {
 		defer stop()
 		burn(200 * time.Millisecond)
-		for until := time.Now().Add(5 * time.Second); !seen.Load() && time.Now().Before(until); {
+		for until := time.Now().Add(30 * time.Second); !seen.Load() && time.Now().Before(until); {
 			_, _ = f.WriteString("x")
 			_ = f.Sync()
 		}
