@@ -32,6 +32,7 @@ type chunkedDiagnosis struct {
 	nextStackSample   func() (run.StackSample, bool)
 	nextRequestSample func() (run.RequestSample, bool)
 	stackCache        map[stackKey]codeLocation
+	nextLeaderEvent   int   // index of the first of the whole run's leader changes that no chunk has yet
 	nextChunkEnd      int64 // time at which the next chunk ends
 	diagnosedUntil    int64 // slowdowns that start before this time are already in the slowdowns field
 	slowdowns         []*finding
@@ -75,6 +76,7 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, load run.Span, opt Option
 	for s.observed.end < load.End {
 		s.diagnoseNextChunk()
 	}
+	s.wholeRun.missingData = append(s.wholeRun.missingData, s.observed.missingData...)
 	s.wholeRun.ops = s.observed.ops
 	s.wholeRun.table = table
 	s.wholeRun.blackbox = opt.BlackBox
@@ -151,9 +153,9 @@ func (s *chunkedDiagnosis) readNextChunk() {
 			break
 		}
 	}
-	for ; len(s.wholeRun.leaderEvents) > 0 &&
-		s.wholeRun.leaderEvents[0].T <= o.end; s.wholeRun.leaderEvents = s.wholeRun.leaderEvents[1:] {
-		o.leaderEvents = append(o.leaderEvents, s.wholeRun.leaderEvents[0])
+	for events := s.wholeRun.leaderEvents; s.nextLeaderEvent < len(events) && events[s.nextLeaderEvent].T <= o.end; {
+		o.leaderEvents = append(o.leaderEvents, events[s.nextLeaderEvent])
+		s.nextLeaderEvent++
 	}
 }
 

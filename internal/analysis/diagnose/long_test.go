@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -75,6 +76,27 @@ func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// stackSampleWithoutNames is a stack sample of n1 that says why it has no function names.
+var stackSampleWithoutNames = run.StackSample{T: 1e9, IntervalNS: 1e9, Node: "n1", Missing: []string{"function names"}}
+
+func TestLongRunKeepsTheLeaderRemedyAndTheNotesOfStackSamples(t *testing.T) {
+	load := secs(0, 30)
+	files, table := longRunWithSlowDisk(load.End, []run.Span{secs(10, 14)})
+	defer table.Close()
+	sample, err := json.Marshal(stackSampleWithoutNames)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files[run.StacksFile] = &fstest.MapFile{Data: append(sample, '\n')}
+	d := diagnoseLongRun(files, table, load, Options{})
+	if !slices.Contains(d.Missing, "function names") {
+		t.Errorf("missing %q, want the note of the stack sample", d.Missing)
+	}
+	if len(d.Suspects) != 1 || !strings.Contains(d.Suspects[0].Remedy, leaderRemedies[run.CulpritDisk]) {
+		t.Errorf("suspects %+v, want one with the remedy for a leader's disk", d.Suspects)
 	}
 }
 

@@ -134,7 +134,7 @@ func (o *Observations) addOps(table *history.Table, s run.Span) {
 func (o *Observations) withoutCaches() *Observations {
 	return &Observations{
 		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaderEvents: o.leaderEvents,
-		start: o.start, end: o.end, statements: o.statements,
+		start: o.start, end: o.end, statements: o.statements, missingData: slices.Clone(o.missingData),
 	}
 }
 

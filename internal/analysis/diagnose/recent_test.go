@@ -108,6 +108,13 @@ func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
 	}
 }
 
+func TestLiveDiagnosisReportsTheNotesOfStackSamples(t *testing.T) {
+	r := slowLeaderDisk(15, secs(8, 15)).liveBuffer()
+	r.AddStacks([]run.StackSample{stackSampleWithoutNames})
+	d, _ := r.Now(Options{})
+	assertEqual(t, "missing", d.Missing, stackSampleWithoutNames.Missing)
+}
+
 // The last scan window that overlaps the fault ends at 12.25 s.
 func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
 	for now, want := range map[int64]run.Answer{14.25e9: run.AnswerSingleCause, 14.5e9: run.AnswerNoSlowdown} {
