@@ -173,7 +173,7 @@ func guessOrigins(names []string) string {
 	origins := make([]byte, len(names))
 	for i, name := range names {
 		origins[i] = run.OriginApplication
-		if hasAnyPrefix(name+";", runtimeNamePrefixes) || entersKernel(name) {
+		if hasAnyPrefix(name+";", runtimeNamePrefixes) || entersKernel(name) || strings.HasSuffix(name, " stub") {
 			origins[i] = run.OriginRuntime
 		}
 	}
@@ -188,4 +188,5 @@ var runtimeNamePrefixes = []string{
 	"fsync;", "fdatasync;", "read;", "write;", "syscall;", "poll;", "ppoll;", "select;", "nanosleep;",
 	"java.", "jdk.", "sun.", "com.sun.", "os::", "Object", "JavaCalls::", "SharedRuntime::", "Platform", "Interpreter",
 	"Parker::", "Unsafe_", "JVM_", "v8::", "node::", "Builtins_", "uv_", "Py",
+	"thread_native_entry;", "thread_entry;", "Thread::", "JavaThread::", "Java_", "StubRoutines", "I2C/C2I ",
 }

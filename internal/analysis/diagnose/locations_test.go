@@ -29,6 +29,11 @@ func TestStackIsLocatedByItsKindAndItsApplicationFunctions(t *testing.T) {
 		{stackKey{"on", "serve;read", ""}, codeLocation{"", "on.other", "serve", "read"}},
 		{stackKey{"on", "serve;read_config", ""}, codeLocation{"", "on.other", "serve;read_config", ""}},
 		{stackKey{"on", "serve;asm_interrupt;helper", ""}, codeLocation{"", "on.other", "serve", ""}},
+		{
+			stackKey{"on", "thread_native_entry;Thread::call_run;JavaThread::thread_main_inner;thread_entry;" +
+				"JavaCalls::call_helper;StubRoutines (1);Interpreter;I2C/C2I adapters;monitorenter Runtime1 stub", ""},
+			codeLocation{kind: "on.other"},
+		},
 		{stackKey{"on", "[other];[gc]", ""}, codeLocation{kind: "on.gc"}},
 		{stackKey{"off", "[request];f" + futex + ";[condition]", ""}, codeLocation{"", kindRequestWait, "f", ""}},
 		{stackKey{"off", "[request];f;__x64_sys_fsync;do_fsync", ""}, codeLocation{"", "off.fsync", "f", ""}},
