@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"maps"
 	"slices"
 
 	"brownout/internal/run"
@@ -100,7 +101,8 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 // that the clients were waiting for.
 func (t *clusterTraffic) limitClientLinks(opsInFlight float64) {
 	var atNodes, rate float64
-	for name, n := range t.nodes {
+	for _, name := range slices.Sorted(maps.Keys(t.nodes)) { // the order affects the rounding of the sums
+		n := t.nodes[name]
 		served := sumRequests(n.served, func(g run.RequestTotals) bool { return isFromClient(name, g) })
 		atNodes += served.ns / n.tracedNS
 		rate += served.count / n.tracedNS
