@@ -25,6 +25,8 @@ func TestDiagnosisPrintsEachFactOnce(t *testing.T) {
 	otherDisk := disk
 	otherDisk.Node = "n2"
 	otherDisk.Evidence = []string{"n2: fsync 9ms"}
+	hostDisk := disk
+	hostDisk.Shared = true
 	lock := run.Suspect{
 		Culprit: run.CulpritLocks, Node: "n1", Confidence: 0.6, Evidence: []string{"3 waiters"}, Remedy: "shard it",
 		Signals: []run.Signal{{}, {Place: &run.Place{Function: "main.reserve"}}},
@@ -70,6 +72,13 @@ func TestDiagnosisPrintsEachFactOnce(t *testing.T) {
 			run.Diagnosis{Slow: []run.SlowTime{once[0], slowdown(3e9, "", otherDisk)}},
 			first + " 3s to 4s disk on n2, confidence 0.90; it explains 80 % of the added latency fsync 9ms " +
 				"remedy: as for disk on n1, above client impact p50 1ms → 30ms",
+		},
+		{
+			"a remedy refers to the host by that name",
+			run.Diagnosis{Slow: []run.SlowTime{slowdown(1e9, "", hostDisk, otherDisk)}},
+			"1s to 2s 2 causes disk on the host, confidence 0.90; it explains 80 % of the added latency " + diskDetails +
+				" disk on n2, confidence 0.90; it explains 80 % of the added latency fsync 9ms " +
+				"remedy: as for disk on the host, above client impact p50 1ms → 10ms",
 		},
 		{
 			"a slowdown has two causes",

@@ -174,7 +174,7 @@ func (p causePrinter) printEvidence(indent string, s run.Suspect) {
 		p.printf("%sremedy: as for %s, above\n", indent, owner)
 		return
 	}
-	p.remedyOwners[remedy] = s.Culprit + withLabel(" on ", s.Node)
+	p.remedyOwners[remedy] = DescribeSuspect(run.Suspect{Culprit: s.Culprit, Node: s.Node, Shared: s.Shared})
 	p.printf("%sremedy: %s\n", indent, s.Remedy)
 	if s.Command != "" {
 		p.printf("%sin production: %s\n", indent, s.Command)
