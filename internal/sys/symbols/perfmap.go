@@ -76,6 +76,9 @@ const anonymousPrefix = "anonymous@"
 // v8FunctionTags lists the tags with which the versions of V8 begin the name of a JavaScript function.
 var v8FunctionTags = []string{"JS", "LazyCompile", "Function", "InterpretedFunction", "Script", "Eval"}
 
+// v8RegExpPrefixes lists how the versions of V8 begin the name of a compiled regular expression.
+var v8RegExpPrefixes = []string{"RegExp:", "RegExp.>", "RegExp.<"}
+
 // parseJITName returns the function that a name in a perf map stands for, without its arguments and file. Functions of
 // JavaScript and Python that are not the application's own keep their module, so that equal names stay apart.
 func parseJITName(entry string) (string, Origin) {
@@ -88,8 +91,8 @@ func parseJITName(entry string) (string, Origin) {
 		return parseJavaScriptName(rest)
 	case tag == "Builtin", tag == "BytecodeHandler":
 		return "Builtins_" + rest, FromRuntime // as in the executable's symbol table
-	case tag == "RegExp", tag == "RegExp.>", tag == "RegExp.<":
-		return "RegExp", FromRuntime // the rest is the pattern
+	case hasAnyPrefix(entry, v8RegExpPrefixes):
+		return "RegExp", FromRuntime // the rest is the pattern, which may contain users' data
 	}
 	// Java has two forms: "Ljava/util/ArrayList;::add" and "void java.util.ArrayList.add(java.lang.Object)".
 	if class, method, ok := strings.Cut(entry, ";::"); ok {

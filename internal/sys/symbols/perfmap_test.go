@@ -22,6 +22,8 @@ func TestPerfMapNamesAreReducedToAFunctionAndItsOrigin(t *testing.T) {
 		{"JS:*next /srv/node_modules/@koa/router/lib/index.js:1:1", "router.next", FromLibrary},
 		{"Builtin:ArrayMap", "Builtins_ArrayMap", FromRuntime},
 		{"RegExp:^a.(b)", "RegExp", FromRuntime},
+		{"RegExp.> src: 'alice@example.org' flags: 'i'", "RegExp", FromRuntime},
+		{"RegExp.> src: '^a.(b)' flags: ''", "RegExp", FromRuntime},
 		{"py::Basket.price.<locals>.<genexpr>:/srv/app.py", "Basket.price", FromApplication},
 		{"py::dumps:/usr/lib/python3.12/json/__init__.py", "json.dumps", FromRuntime},
 		{"py::Flask.run:/env/lib/python3.12/site-packages/flask/app.py", "flask.app.Flask.run", FromLibrary},
