@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -30,6 +31,10 @@ type perfMapFile struct {
 func (p *Process) RefreshGeneratedNames() (changed bool) {
 	if changed = p.refreshJVMNames(); p.jvm.hotSpot != nil {
 		return changed
+	}
+	// Looking for a perf map can block on the process's file system, so skip a process that generates no code.
+	if p.VM() == "" && !slices.ContainsFunc(p.maps, func(m mapping) bool { return m.isAnonymous() }) {
+		return false
 	}
 	return p.readPerfMap()
 }
