@@ -34,11 +34,12 @@ const (
 )
 
 const (
-	offCPUSampleHz      = 400
-	maxSwitchStackDepth = 48                     // frames of a stack that the kernel records at a context switch
-	maxUnwindDepth      = 128                    // frames that are unwound from a sleeping thread
-	userStackBytes      = 8 << 10                // bytes of a running thread's stack that are copied with each sample
-	pollInterval        = 200 * time.Millisecond // time between polls of what the threads wait for
+	offCPUSampleHz       = 400
+	maxSwitchStackDepth  = 48                     // frames of a stack that the kernel records at a context switch
+	maxUnwindDepth       = 128                    // frames that are unwound from a sleeping thread
+	userStackBytes       = 8 << 10                // bytes of a running thread's stack that are copied with each sample
+	smallRingBufferBytes = 256 << 10              // half of what kernel.perf_event_mlock_kb allows by default
+	pollInterval         = 200 * time.Millisecond // time between polls of what the threads wait for
 	// pollOffset shifts the polls away from the times at which the nodes' threads answer telemetry queries.
 	pollOffset        = pollInterval / 2
 	processListStride = 2 // the processes are listed once in this many polls
@@ -124,6 +125,9 @@ func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer, hz int) (*Sampler, error) {
 	// The ring buffer holds the samples of at least half a second, and more at a low rate.
 	p, err := openPerf(hz, max(512<<10, 1<<bits.Len(uint(hz*userStackBytes/2))))
+	if errors.Is(err, os.ErrPermission) { // without CAP_IPC_LOCK, the kernel limits the size of the buffers
+		p, err = openPerf(hz, smallRingBufferBytes)
+	}
 	if err != nil {
 		return nil, err
 	}
