@@ -66,6 +66,10 @@ func (t *serverTracker) update(running map[int]string, now time.Time) (missing i
 		hasSurvivor = hasSurvivor || t.previous[pid] != ""
 	}
 	t.previous = running
+	untracked := maps.Clone(running)
+	for _, s := range t.servers {
+		delete(untracked, s.pid)
+	}
 	for _, s := range t.servers {
 		if name, ok := running[s.pid]; ok {
 			s.name = name
@@ -77,7 +81,8 @@ func (t *serverTracker) update(running map[int]string, now time.Time) (missing i
 		}
 		// If no process survived, the whole node went down, which WatchStalls reports.
 		s.isMissing = s.isMissing && hasSurvivor
-		t.findSuccessor(s, running, now)
+		t.findSuccessor(s, untracked, now)
+		delete(untracked, s.pid)
 		if s.isMissing {
 			missing++
 		}
@@ -127,21 +132,25 @@ func (s *server) listensOnAny(addresses []string) bool {
 	return slices.ContainsFunc(addresses, func(address string) bool { return slices.Contains(s.addresses, address) })
 }
 
-// findSuccessor replaces a server that has exited with the process that has taken its place, if there is one.
-func (t *serverTracker) findSuccessor(s *server, running map[int]string, now time.Time) {
+// findSuccessor replaces a server that has exited with the process that has taken its place, if there is one. untracked
+// holds the names of the running processes that are not servers, by PID.
+func (t *serverTracker) findSuccessor(s *server, untracked map[int]string, now time.Time) {
 	listens := s.addresses != nil
-	candidates := slices.DeleteFunc(slices.Sorted(maps.Keys(running)), func(pid int) bool {
+	var candidates []int
+	for pid, name := range untracked {
 		// Reading the sockets of every process is costly, so other names are tried only while the server is missing.
-		return (running[pid] != s.name && (!listens || !s.isMissing)) ||
-			slices.ContainsFunc(t.servers, func(other *server) bool { return other.pid == pid })
-	})
+		if name == s.name || (listens && s.isMissing) {
+			candidates = append(candidates, pid)
+		}
+	}
+	slices.Sort(candidates)
 	var addresses map[int][]string
 	if listens {
 		addresses = t.listeningAddresses(candidates)
 	}
 	for _, pid := range candidates {
-		if !listens || s.listensOnAny(addresses[pid]) || (running[pid] == s.name && addresses[pid] != nil) {
-			*s = *t.newServer(pid, running[pid], addresses[pid], now)
+		if !listens || s.listensOnAny(addresses[pid]) || (untracked[pid] == s.name && addresses[pid] != nil) {
+			*s = *t.newServer(pid, untracked[pid], addresses[pid], now)
 			return
 		}
 	}
