@@ -170,20 +170,22 @@ func TestNumberOfThreadsReadInOnePollIsBoundedAfterTheFirstPoll(t *testing.T) {
 	if err := p.poll(); err != nil {
 		t.Fatal(err)
 	}
-	for _, th := range p.threads {
-		if th.lastPollRound != 1 {
-			t.Errorf("the first poll did not read the CPU time of thread %d", th.tid)
+	countReadIn := func(round int) (count int) {
+		for _, th := range p.threads {
+			if th.lastPollRound == round {
+				count++
+			}
 		}
+		return count
+	}
+	// The thread of an earlier test may exit during the poll, so only those of this test are required.
+	if got := countReadIn(1); got < len(waiting) {
+		t.Errorf("the first poll read the CPU time of %d threads, want at least %d", got, len(waiting))
 	}
 	if err := p.poll(); err != nil {
 		t.Fatal(err)
 	}
-	seen := 0
-	for _, th := range p.threads {
-		if th.lastPollRound == 2 {
-			seen++
-		}
-	}
+	seen := countReadIn(2)
 	n := len(p.threads)
 	// number of the Go runtime's other threads
 	runtimeThreads := n - len(waiting)

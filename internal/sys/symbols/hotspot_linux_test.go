@@ -16,9 +16,10 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// In the program, main is interpreted, serve is compiled, and reserve is inlined into serve.
+// In the program, main is interpreted, serve is compiled, and reserve is inlined into serve. The program ends after
+// two minutes, in case the test is killed.
 const javaProgram = `class Shop {
-	static void reserve(int i) { java.util.concurrent.locks.LockSupport.parkNanos(i < 0 ? Long.MAX_VALUE : 0); }
+	static void reserve(int i) { java.util.concurrent.locks.LockSupport.parkNanos(i < 0 ? 120_000_000_000L : 0); }
 	static void serve(int i) { reserve(i); }
 	public static void main(String[] args) {
 		for (int i = 0; i < 2000; i++) serve(i);

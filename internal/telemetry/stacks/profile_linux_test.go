@@ -17,9 +17,10 @@ import (
 
 func TestExternalNodeJSStackHasTheApplicationFunctionAboveNativeCode(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("node"))
+	// The script ends after two minutes, in case the test is killed.
 	const script = `const log = require("crypto").randomBytes(1 << 20);
 		function rotateLog() { require("zlib").gzipSync(log); }
-		for (;;) rotateLog();`
+		while (process.uptime() < 120) rotateLog();`
 	cmd := exec.CommandContext(t.Context(), "node",
 		"--perf-basic-prof", "--interpreted-frames-native-stack", "-e", script)
 	cmd.Dir = t.TempDir() // V8 writes a log file
