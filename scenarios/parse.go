@@ -158,7 +158,8 @@ type document struct {
 	// sweepSecrets holds the secrets of the sweep file from which this document was generated. It is nil for an
 	// ordinary scenario.
 	sweepSecrets *secret.Set
-	// fallbackSecrets supplies the secrets that the environment lacks. It is set only for the scenario of a recorded run.
+	// fallbackSecrets supplies the secrets that the environment lacks. It is set only for the scenario of a recorded
+	// run.
 	fallbackSecrets *secret.Set
 }
 

@@ -67,8 +67,8 @@ func (f *finding) doubtIfMetricsDisagree(suspects []run.Suspect) {
 		"the node metrics disagree, and point to "+rootCauseOf(w.state)+" on "+w.node)
 }
 
-// requestsDisagreeWith reports whether the traced requests name other causes than the wait w from node metrics, although
-// they could have shown it.
+// requestsDisagreeWith reports whether the traced requests name other causes than the wait w from node metrics,
+// although they could have shown it.
 func (f *finding) requestsDisagreeWith(w stateWait) bool {
 	named := f.requests.mainDelays()
 	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented {

@@ -98,8 +98,8 @@ var leaderRemedies = map[string]string{
 }
 
 // withLeaderRemedy adds the advice that only fits a replicated store to the remedy of a suspect. It does so
-// only if the suspect is a leader with followers, and the store itself said so: in any other system, the role is a guess
-// from the traffic.
+// only if the suspect is a leader with followers, and the store itself said so: in any other system, the role is a
+// guess from the traffic.
 func (o *Observations) withLeaderRemedy(s run.Suspect, a *timeBreakdown) run.Suspect {
 	leaderIsKnown := len(o.leaderEvents) > 0 || o.nodes[s.Node]["runtime.raft_role"] != nil
 	hasFollower := slices.ContainsFunc(a.nodeNames, func(name string) bool { return a.nodes[name].role == roleFollower })

@@ -171,7 +171,8 @@ func (r *requestAnalysis) formatChange(before, now float64) string {
 }
 
 // factorEvidence describes the count and the cost of the calls in which the delay c occurred, and says which of the two
-// grew. These calls are the node's fsyncs, or else the calls that lead to the node or link. text is "" if there are none.
+// grew. These calls are the node's fsyncs, or else the calls that lead to the node or link. text is "" if there are
+// none.
 func (r *requestAnalysis) factorEvidence(c siteDelay) (text string, grew run.Factor) {
 	if c.state == run.InDisk && rootWaitReason(c.waits[0].RequestWait) == run.WhySync {
 		now := r.now.node(c.node).loadOfFsyncs()

@@ -157,8 +157,8 @@ func (rec *record) lastRecordedTime() (last int64) {
 		last = max(last, e.T)
 	}
 	for o := range rec.measuredOps.All() {
-		// The history of a killed run is completed with estimates: the return times of the operations in flight, and the
-		// planned writes that may have been sent, which have no node. All of those have an unknown outcome.
+		// The history of a killed run is completed with estimates: the return times of the operations in flight, and
+		// the planned writes that may have been sent, which have no node. All of those have an unknown outcome.
 		if o.Outcome != history.Unknown {
 			last = max(last, o.Return)
 		} else if o.Node != "" {
