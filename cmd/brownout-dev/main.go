@@ -27,7 +27,7 @@ func main() {
 	context.AfterFunc(ctx, stop) // a second signal aborts
 	root := &cobra.Command{Use: "brownout-dev", Short: "Tools for brownout's developers", SilenceUsage: true}
 	root.AddCommand(newBlindtestCommand(), newComparetestCommand(), newLessonsCommand(), newPidtestCommand(),
-		newCPUBurnerCommand())
+		newIncidentsCommand(), newCPUBurnerCommand())
 	root.SetErr(stderr)
 	if root.ExecuteContext(ctx) != nil {
 		os.Exit(runner.ExitUsage)

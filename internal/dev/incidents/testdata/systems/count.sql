@@ -1,0 +1,1 @@
+update counters set hits = hits + 1 where id = :client_id;

@@ -1,0 +1,1 @@
+select sum(hits), max(id) from counters;
