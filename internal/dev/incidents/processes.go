@@ -36,7 +36,11 @@ func (opt Options) observeProcesses(ctx context.Context, runPID int, runDir stri
 	if err := waitForPhase(ctx, runDir, "fault"); err != nil {
 		return err
 	}
-	time.Sleep(observationDelay)
+	select {
+	case <-ctx.Done():
+		return errors.New("the run ended at the start of the incident")
+	case <-time.After(observationDelay):
+	}
 	pids := nodeProcesses(runPID)
 	if len(pids) == 0 {
 		return errors.New("found no process of a node")

@@ -11,4 +11,4 @@ workload:
 timeline:
   actions: [{at: 0s, for: 5s, exec: {on: n1, command: "curl -sf n1:8080/incident"}}]
   faults:
-    - {at: 0s, for: 5s, disk.delay: {on: n1, op: fsync, add: 16ms}}
+    - {at: 0s, for: 5s, disk.delay: {on: n1, op: fsync, add: 11ms}}

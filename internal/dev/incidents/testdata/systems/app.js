@@ -32,7 +32,7 @@ function flagDocument(length) {
 }
 
 const smallDocument = flagDocument(200);
-const largeDocument = flagDocument(20000);
+const largeDocument = flagDocument(28000);
 
 /** @returns {unknown[]} */
 function loadFlags() {
