@@ -4,7 +4,7 @@ extends: ./systems/go.yaml
 target:
   groups:
     app:
-      env: {GOMAXPROCS: "1"}
+      env: {GOMAXPROCS: "1", GOGC: "200"}
   setup:
     - {on: app, command: "curl -sf 'n1:8080/recommend?[1-20]' > /dev/null"}
 workload:

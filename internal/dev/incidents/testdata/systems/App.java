@@ -136,7 +136,7 @@ public class App {
             System.gc();
             Runtime runtime = Runtime.getRuntime();
             long free = runtime.maxMemory() - runtime.totalMemory() + runtime.freeMemory();
-            LEAKED_ENTRIES = (free - (8 << 20)) / ENTRY_BYTES;
+            LEAKED_ENTRIES = (free - (5 << 20)) / ENTRY_BYTES;
         }
 
         static synchronized void resizeCache(long entries) {

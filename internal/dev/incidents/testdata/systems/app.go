@@ -190,7 +190,7 @@ type product struct {
 
 // loadProducts builds the live heap, and starts to apply the memory limit.
 var loadProducts = sync.OnceValue(func() []*product {
-	products := make([]*product, 600_000)
+	products := make([]*product, 1_500_000)
 	for i := range products {
 		products[i] = &product{related: products[i/2], scores: make([]byte, 32)}
 	}
@@ -204,7 +204,7 @@ var loadProducts = sync.OnceValue(func() []*product {
 
 func recommend(w io.Writer) error {
 	var candidates []*product
-	for _, related := range loadProducts()[:200] {
+	for _, related := range loadProducts()[:600] {
 		candidates = append(candidates, &product{related: related, scores: make([]byte, 512)})
 	}
 	_, err := fmt.Fprint(w, len(candidates))

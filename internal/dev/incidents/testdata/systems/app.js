@@ -1,5 +1,5 @@
 // A web shop. Each path has one weakness, which shows for 5 s after GET /incident.
-const fs = require("node:fs/promises");
+const fs = require("node:fs");
 const http = require("node:http");
 const { setTimeout: sleep } = require("node:timers/promises");
 
@@ -51,15 +51,14 @@ function fetchQuote() {
   });
 }
 
-/** @type {Promise<import("node:fs/promises").FileHandle> | undefined} */
+/** @type {number | undefined} */
 let journal;
 
-async function placeOrder() {
+function placeOrder() {
   const flagCount = loadFlags().length;
-  journal ??= fs.open("/data/orders", "a");
-  const file = await journal;
-  await file.write("an order\n");
-  await file.datasync();
+  journal ??= fs.openSync("/data/orders", "a");
+  fs.writeSync(journal, "an order\n");
+  fs.fdatasyncSync(journal);
   return flagCount;
 }
 
