@@ -32,6 +32,7 @@ func StackKind(frames string, onCPU bool) string {
 		return strings.TrimSuffix(kind, "]")
 	}
 	frames = strings.ReplaceAll(";"+frames+";", middlewareFrame, ";")
+	frames = strings.ReplaceAll(frames, passwordHashFrame, "")
 	for _, tier := range tiers {
 		kind := ""
 		innermost := -1
@@ -143,6 +144,9 @@ var genericCodecFrames = []string{
 // middlewareFrame is the function of Express that parses JSON bodies. It also calls the handler of each request that
 // has no body, so it is no sign of serialization.
 const middlewareFrame = ";body-parser.jsonParser;"
+
+// passwordHashFrame ends the names of Spring's functions that hash passwords, which is no serialization either.
+const passwordHashFrame = "PasswordEncoder.encode"
 
 // lockFrames matches the functions that acquire a lock or spin on it.
 var lockFrames = []string{

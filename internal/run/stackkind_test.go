@@ -52,6 +52,7 @@ func TestStackKindCategorizesStacksByFunctionNames(t *testing.T) {
 		{true, "render;v8::internal::JsonStringify;v8::internal::Heap::CollectGarbage", StackGC},
 		{true, "node::PlatformWorkerThread;v8::internal::ConcurrentMarking::RunMajor", StackGC},
 		{true, "body-parser.jsonParser;express.next;priceBasket", StackOther},
+		{true, "Login.check;BCryptPasswordEncoder.encode;BCrypt.hashpw", StackOther},
 		{true, "render;json.encoder.JSONEncoder.encode;encoder_listencode_obj", StackSerialization},
 		{true, "render;_pickle_dumps;save", StackSerialization},
 		{true, "render;_Py_HandlePending;_PyGC_Collect;dict_traverse", StackGC},

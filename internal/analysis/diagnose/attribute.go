@@ -13,6 +13,7 @@ type server struct {
 	now, before      requestTotals
 	requestRateRatio float64 // factor by which the request rate rose; 0 without a baseline
 	gcHeavy          bool    // whether garbage collection used over a third of the node's CPU time
+	hasGILWaits      bool    // whether the tracer recognized waits for CPython's global interpreter lock
 	fsyncSlowed      bool    // whether one fsync takes longer than in the baseline
 
 	baselineCalls map[run.Endpoint]callLoad
@@ -34,6 +35,7 @@ func nodeLoads(now, before *clusterTraffic) map[string]server {
 		s.requestRateRatio = safeDiv(s.now.count/n.tracedNS, safeDiv(s.before.count, was.tracedNS))
 		s.gcHeavy = 3*max(n.gcThreadShare(), safeDiv(n.profile.gcCPUs, n.profile.cpus)) > 1
 		s.fsyncSlowed = was.profile.fsyncLatency > 0 && n.profile.fsyncLatency > growthThreshold*was.profile.fsyncLatency
+		s.hasGILWaits = slices.ContainsFunc(s.now.parts, func(p run.RequestPart) bool { return p.Queue == run.QueueGIL })
 		if s.before.count > 0 {
 			s.compareCalls(n, was)
 			s.slowerLinks = slowerLinksOf(name, now.links, before.links)
@@ -110,7 +112,7 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return run.OnCPU // the thread that holds the GIL is computing
 	case root == run.OnDownstream:
 		return root
-	case s.gcHeavy && w.Syscall == "futex" && (root == run.OnCPU || root == run.Runnable):
+	case s.gcHeavy && w.Syscall == "futex" && w.Why != run.WhyRequest && (root == run.OnCPU || root == run.Runnable):
 		return run.InGC
 	case w.State == run.StateBlocked:
 		return s.blockedState(w, root)
@@ -134,7 +136,7 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 	switch {
 	case w.WakerState == "", root == run.Runnable, w.Syscall == "child", w.Syscall == "pipe", w.Why == run.WhyChild:
 		return root
-	case root == run.OnCPU && w.Syscall == "futex" && hasAnyPrefix(w.WakerName, interpreterPrefixes):
+	case root == run.OnCPU && w.Syscall == "futex" && !s.hasGILWaits && hasAnyPrefix(w.WakerName, interpreterPrefixes):
 		return root
 	case root == run.OnCPU && w.Syscall == string(run.WaitChannel): // a goroutine waits for a worker's result
 		return root
@@ -187,8 +189,8 @@ var (
 	// gcThreadPrefixes match the JVM threads that stop the other threads for garbage collection and wake them again.
 	gcThreadPrefixes = []string{"VM Thread", "GC Thread", "G1 ", "ZDriver", "Shenandoah"}
 	// interpreterPrefixes match interpreters that run one thread at a time, so waiting for their global lock is
-	// queueing for one CPU. CPython is not among them, because the tracer recognizes its lock: see [run.QueueGIL].
-	interpreterPrefixes = []string{"ruby", "puma"}
+	// queueing for one CPU. The names matter only where the tracer did not recognize that lock.
+	interpreterPrefixes = []string{"python", "gunicorn", "uwsgi", "uvicorn", "ruby", "puma"}
 )
 
 func hasAnyPrefix(name string, prefixes []string) bool {

@@ -101,6 +101,8 @@ func TestLockIsBlamedUnlessAResourceDelaysItsHolder(t *testing.T) {
 		{slowed, "blocked/thread cpu in=futex", run.OnLocks},
 
 		{noBaseline, "blocked/request cpu in=futex by=ruby", run.OnCPU},
+		{noBaseline, "blocked/request cpu in=futex by=python3", run.OnCPU},
+		{server{hasGILWaits: true}, "blocked/request cpu in=futex by=python3", run.OnLocks},
 		{noBaseline, "blocked/request cpu in=lock by=ruby", run.OnLocks},
 		{noBaseline, "blocked/request disk in=futex by=ruby", run.OnLocks},
 
@@ -122,6 +124,7 @@ func TestLockIsBlamedUnlessAResourceDelaysItsHolder(t *testing.T) {
 		{noBaseline, "blocked/thread cpu by=ZDriver", run.InGC},
 		{collecting, "blocked/thread cpu in=futex", run.InGC},
 		{collecting, "blocked/thread runnable in=futex", run.InGC},
+		{collecting, "blocked/request cpu in=futex", run.OnLocks},
 		{collecting, "blocked/thread disk in=futex", run.InDisk},
 		{collecting, "blocked/thread cpu in=lock", run.OnLocks},
 	} {

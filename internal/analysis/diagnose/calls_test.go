@@ -91,7 +91,7 @@ func TestAnswerSaysWhetherTheCountOrTheCostOfCallsGrew(t *testing.T) {
 		{"mostly more calls", directCalls(1, 1), directCalls(40, 2), "downstream web db", run.FactorBoth, "batch"},
 		{"mostly slower calls", directCalls(1, 1), directCalls(2, 40), "disk db", run.FactorBoth, "1ms to 40ms"},
 		{"many fast calls", nil, directCalls(manyCalls, 2), "downstream web db", run.FactorCount, "batch"},
-		{"few fast calls", nil, directCalls(manyCalls-1, 2), "disk db", "", "7 calls from web to db"},
+		{"few fast calls", nil, directCalls(manyCalls-1, 2), "disk db", "", "7 per request"},
 		{"many slow calls", nil, directCalls(manyCalls, 10), "disk db", "", "10ms each"},
 	} {
 		s := topSuspect(analysisOf(tt.before, tt.now))

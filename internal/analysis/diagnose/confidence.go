@@ -31,9 +31,14 @@ func (r *requestAnalysis) confidenceIn(c siteDelay) float64 {
 	unattributed := r.unattributedShare()
 	// Only a baseline shows whether a queue is too short, or the calls ahead in it too slow or too many.
 	needsBaseline := c.peerAhead() != "" || c.state == inExtraCalls
+	// A goroutine's lock may be held during a slow call that the stacks do not connect with the lock.
+	holderIsUnknown := c.state == run.OnLocks && isFromGoroutineSamples(c.waits[0].RequestWait) &&
+		c.waits[0].WakerState == ""
 	switch {
 	case unattributed >= 0.5:
 		return confidenceDoubtful
+	case holderIsUnknown:
+		return min(confidence, confidencePossible)
 	case unattributed >= minMainShare, !c.isMeasured(), c.state == run.Runnable, needsBaseline && r.before == nil:
 		return min(confidence, confidencePossible)
 	}

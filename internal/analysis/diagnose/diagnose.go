@@ -162,6 +162,7 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 	d.Text = "no operations to diagnose"
 	o.addStages(slow, whole)
 	var worst *finding
+	var worstRank float64
 	distortion := ""
 	for _, f := range slow {
 		t := o.explainFinding(f)
@@ -172,8 +173,9 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 		o.missingData = f.statements.addEvidence(t.Suspects, o.missingData)
 		d.Slow = append(d.Slow, t)
 		d.Suspects = append(d.Suspects, t.Suspects...)
-		if worst == nil || f.severity() > worst.severity() {
+		if rank := f.rank(t.Suspects); worst == nil || rank > worstRank {
 			worst = f
+			worstRank = rank
 			d.Answer = t.Answer
 			d.Text = t.Text
 		}

@@ -74,7 +74,7 @@ func (f *finding) attributeToHost(suspects []run.Suspect) []run.Suspect {
 	host := -1 // index in out of the suspect for the host's CPUs
 	for _, s := range suspects {
 		switch {
-		case !f.isNoiseProne(s):
+		case !f.isNoiseProne(s), s.Grew == run.FactorCount: // no other program can make a node call more often
 		case s.Culprit == run.CulpritDisk && (s.Shared || f.hostDiskSlowedLike(s)):
 			s = f.withHostDiskEvidence(s)
 		case s.Culprit == run.CulpritCPU && (s.Shared || contended), contended && f.hasWeakSignal(s),
@@ -140,6 +140,23 @@ func (f *finding) isNoiseProne(s run.Suspect) bool {
 func (f *finding) hostWasBusy() bool {
 	h := f.now.host
 	return h.cpus > 0 && (f.now.otherProcessCPUs >= busyHostShare*h.cpus || h.stolenShare() >= minStolenShare)
+}
+
+// isWaitForHostCPUs reports whether a delay of traced requests is a wait for CPUs that other programs took from all
+// nodes.
+func (f *finding) isWaitForHostCPUs(c siteDelay) bool {
+	return c.state == run.Runnable && f.before != nil && f.hostWasBusy() && !f.nodesUsedMoreCPU() &&
+		f.now.cpuLimitedNode(f.before) == ""
+}
+
+// rank orders slowdowns for the summary of a run. A mild slowdown that the host caused comes after all others, even
+// after a slow node without client impact, because it says nothing about the nodes.
+func (f *finding) rank(suspects []run.Suspect) float64 {
+	const belowAllSeverities = -2
+	if len(suspects) > 0 && suspects[0].Shared && f.before != nil && !f.failing && f.latencyRatio() < minHostGrowth {
+		return belowAllSeverities
+	}
+	return f.severity()
 }
 
 // nodesUsedMoreCPU reports whether the nodes' own demand rose. They then wait longer for a CPU even if the other

@@ -111,3 +111,34 @@ func TestCPUBottleneckWithoutBaselineIsTheHostsIfLightlyLoadedNodesWait(t *testi
 		assertEqual(t, "headline", describeSuspect(s)+": "+firstEvidence(s), tt.want)
 	}
 }
+
+func TestTracedWaitForACPUIsTheHostsOnlyIfOtherProgramsKeptItBusy(t *testing.T) {
+	idle := hostState{latencyMS: 2, nodeCPUs: 0.1}
+	for _, tt := range []struct {
+		name string
+		now  hostState
+		want bool
+	}{
+		{"other programs", hostState{latencyMS: 3, others: 1, nodeCPUs: 0.1}, true},
+		{"an idle host", hostState{latencyMS: 3, nodeCPUs: 0.1}, false},
+		{"the nodes compute more", hostState{latencyMS: 3, others: 1, nodeCPUs: 0.9}, false},
+		{"one node is confined", hostState{latencyMS: 3, others: 1, nodeCPUs: 0.1, allowedCPUs: 1}, false},
+	} {
+		f := findingBetween(idle.breakdown(), tt.now.breakdown())
+		f.requests = analysisOf(nil, eightRequests(parsePart(3, "runnable")))
+		assertEqual(t, tt.name, f.suspectsFromRequests()[0].Shared, tt.want)
+	}
+}
+
+func TestMildSlowdownByTheHostRanksBelowASlowNodeWithoutClientImpact(t *testing.T) {
+	slowdown := func(latencyMS, impactFactor float64) *finding {
+		f := findingBetween(hostState{latencyMS: 2}.breakdown(), hostState{latencyMS: latencyMS}.breakdown())
+		f.impactFactor = impactFactor
+		return f
+	}
+	host := []run.Suspect{{Shared: true}}
+	hidden := slowdown(2, 1).rank([]run.Suspect{{}})
+	assertEqual(t, "mild", slowdown(2.5, 2).rank(host) < hidden, true)
+	assertEqual(t, "strong", slowdown(8, 4).rank(host) < hidden, false)
+	assertEqual(t, "mild, by a node", slowdown(2.5, 2).rank([]run.Suspect{{}}) < hidden, false)
+}

@@ -172,6 +172,8 @@ func TestConfidenceFallsIfTimeIsUnattributedOrEvidenceDisagrees(t *testing.T) {
 		{"all is attributed", []run.RequestPart{parsePart(10, "disk")}, nil, nil, confidenceLikely},
 		{"a third is not", []run.RequestPart{parsePart(7, "disk"), parsePart(3, "unattributed")}, nil, nil, confidencePossible},
 		{"most is not", []run.RequestPart{parsePart(4, "disk"), parsePart(6, "unattributed")}, nil, nil, confidenceDoubtful},
+		{"a mutex with a known holder", []run.RequestPart{parsePart(10, "blocked/request cpu in=mutex")}, nil, nil, confidenceLikely},
+		{"an unknown holder", []run.RequestPart{parsePart(10, "blocked/request in=mutex")}, nil, nil, confidencePossible},
 		{"metrics agree", []run.RequestPart{parsePart(10, "disk")}, leaderWait(fsyncCallMeter, 9e6), nil, confidenceLikely},
 		{"metrics disagree", []run.RequestPart{parsePart(10, "disk")}, leaderWait(peerRTTMeter, 9e6), nil, confidencePossible},
 		{"CPU work in a known function", []run.RequestPart{parsePart(10, "cpu")}, nil, named, confidenceLikely},

@@ -29,6 +29,7 @@ func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 			s.Shared = w.causedByHost && w.state != run.OnCPU
 			signals = f.now.evidenceMetrics(w.cause(), f.before)
 		}
+		s.Shared = s.Shared || f.isWaitForHostCPUs(c)
 		if sig, ok := f.functionEvidence[c.cause()]; ok {
 			signals = append(signals, sig)
 		}
@@ -223,7 +224,7 @@ func (r *requestAnalysis) describeCalls(what string, before, now callLoad, grew 
 	cost := formatNS(now.cost)
 	switch {
 	case r.before == nil:
-		return fmt.Sprintf("%s %s per request, which took %s each", count, what, cost)
+		return fmt.Sprintf("%s: %s per request, which took %s each", what, count, cost)
 	case grew == run.FactorCount && before.cost > 0:
 		return fmt.Sprintf("%s per request rose from %s to %s, while each is about as fast as before (%s → %s)",
 			what, usual, count, formatNS(before.cost), cost)

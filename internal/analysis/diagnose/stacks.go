@@ -54,7 +54,7 @@ var goroutineWaits = []run.GoroutineWait{
 }
 
 // addStacks adds a stack sample to the node's series of thread time, in thread-seconds per second. There is a series
-// for each kind of stack, such as "on.gc", for all on-CPU time ("on.all"), for each wait of goroutines, and for each
+// for each kind of stack, such as "on.gc", for all work on a CPU ("on.all"), for each wait of goroutines, and for each
 // function. The series "gc.longest_pause_ns" holds the sample's longest GC pause. The sample is dated to the middle of
 // its interval. known caches the location of each stack.
 func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocation) {
@@ -88,9 +88,11 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 			p.node = s.Node
 			places[p] += float64(st.NS)
 		}
+		if source == "on" && p.kind != "on.idle" {
+			kinds["on.all"] += float64(st.NS)
+		}
 	}
 	for _, st := range s.OnCPU {
-		kinds["on.all"] += float64(st.NS)
 		addStack("on", st)
 	}
 	for _, st := range s.OffCPU {
