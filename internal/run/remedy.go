@@ -44,7 +44,7 @@ var remedies = map[string]Remedy{
 		"perf record -g -p PID -- sleep 10; perf report",
 	},
 	CulpritThrottling: {
-		"raise or remove the CPU limit, or size the thread pool (GOMAXPROCS) to it",
+		"raise or remove the CPU limit, or run no more threads at once than it allows",
 		"grep throttled /sys/fs/cgroup/CGROUP/cpu.stat",
 	},
 	CulpritLocks: {

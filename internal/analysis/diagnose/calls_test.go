@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -149,4 +150,42 @@ func TestSimilarDelaysOnTheLinksOfOneNodeAreOneCause(t *testing.T) {
 	assertEqual(t, "suspects", len(r.mainDelays()), 1)
 	assertEqual(t, "evidence", firstEvidence(s), "time of a request between n1 and n2, n3 9ms")
 	assertEqual(t, "peer and confidence", []any{s.Peer, s.Confidence}, []any{"", confidenceLikely})
+}
+
+func TestSaturatedLinkIsOneCauseForBothEndsAndNeedsMoreBandwidth(t *testing.T) {
+	for queueDelay, wantRemedy := range map[float64]string{0: "repair or bypass", 5e6: "send less"} {
+		traffic := oneSecondOfTraffic(requestsByNode{
+			"web": {requestsFromClients(10, 50, "peer peer=db")},
+			"db":  {requestsFromCaller("web", 10, parsePart(30, "unsent/congestion"))},
+		})
+		traffic.nodes["web"].calls = map[run.Endpoint]run.CallTotals{
+			endpoint("db"): {Count: 10, NS: 500e6, MatchedAtCallee: 10, NetworkNS: 200e6},
+		}
+		traffic.links = statsByLink{{"db", "web"}: {queueDelay: queueDelay}}
+		r := analysisOf(nil, traffic)
+		if s := topSuspect(r); len(r.mainDelays()) != 1 || *s.Share < 0.99 || !strings.HasPrefix(s.Remedy, wantRemedy) {
+			t.Errorf("got %+v, want one link that explains everything, with the remedy %q", s, wantRemedy)
+		}
+	}
+}
+
+// A quorum waits for the first acknowledgement, so its time can be spread unevenly over equally slow links.
+func TestLinksThatAllBecameSlowerAreOneCause(t *testing.T) {
+	for otherRTT, want := range map[float64]int{0: 2, 9e6: 1} {
+		now := eightRequests(parsePart(7.5, "unsent peer=n2"), parsePart(2.5, "unsent peer=n3"))
+		now.links = statsByLink{{"n1", "n2"}: {baseRTT: 9e6}, {"n1", "n3"}: {baseRTT: otherRTT}}
+		r := analysisOf(eightRequests(parsePart(0.1, "cpu")), now)
+		assertEqual(t, formatNS(otherRTT), len(r.mainDelays()), want)
+	}
+}
+
+func TestEdgesOfASlowdownAreAnalyzedIfTheyHoldMostOfItsAddedTime(t *testing.T) {
+	slowdown := run.Span{Start: 4e9, End: 8e9}
+	for stallAt, want := range map[int64]run.Span{6e9: withoutEdges(slowdown), 7.8e9: slowdown} {
+		o := &Observations{
+			ops:        []packedOp{timedOp(history.Put, 1e9, 1e9, 1.001e9), timedOp(history.Put, stallAt, stallAt, stallAt+2e8)},
+			maxLatency: 2e8,
+		}
+		assertEqual(t, formatNS(float64(stallAt)), o.representativePart(slowdown, run.Span{End: 3e9}), want)
+	}
 }

@@ -161,7 +161,7 @@ func TestSlowdownEndsWhenClientLatencyRecoversIfRequestsWereTraced(t *testing.T)
 func TestReportOfUnexplainedSlowdownNotesMissingRequestTraces(t *testing.T) {
 	o := &Observations{fsys: fstest.MapFS{}, table: tableWithOps(t)}
 	d := o.report([]*finding{findingSpec{before: 1e6, now: 9e6}.build()}, findingSpec{now: 1e6}.build())
-	assertEqual(t, "missing", d.Missing, []string{"request traces: not recorded in this run"})
+	assertEqual(t, "missing", d.Missing, []string{"request stages: not recorded in this run"})
 }
 
 // It is not extended if the slow period also overlaps another slowdown.

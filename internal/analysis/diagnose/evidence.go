@@ -112,6 +112,10 @@ func (f *finding) buildSuspect(w stateWait, base *timeBreakdown, total float64, 
 		s.Evidence = append(s.Evidence, f.now.sharedDiskEvidence(base))
 	}
 	s.Evidence = append(s.Evidence, f.now.stageEvidence(w, base)...)
+	if w.state == run.OnCPU {
+		s.Remedy = remedyComputeLess
+		s.Command = run.RemedyFor(s.Culprit).Command
+	}
 	return s.WithRemedy()
 }
 

@@ -96,6 +96,9 @@ func (o *Observations) analyzePeriod(g *slowdownCandidate, baselines []run.Span)
 // their largest delays.
 func (o *Observations) addRequestAnalysis(f *finding) {
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
+	if f.targetIsInstrumented && f.requests != nil {
+		f.fallbackReason = reasonInstrumented
+	}
 	for _, c := range f.requests.mainDelays() {
 		at := c.cause()
 		if sig, ok := o.functionEvidence(at, f.Span, f.baselines); ok {

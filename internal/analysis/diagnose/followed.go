@@ -22,6 +22,7 @@ const (
 	reasonMultiplexed        = "the clients' connections are multiplexed or pipelined"
 	reasonFewRequests        = "too few requests were seen"
 	reasonMismatch           = "the requests at the nodes do not match the clients' operations"
+	reasonInstrumented       = "the store times its own work, in more detail than the kernel can"
 	reasonMetricsExplainMore = "the nodes' counters explain more than the requests do"
 )
 
@@ -37,11 +38,25 @@ func withoutEdges(s run.Span) run.Span {
 	return run.Span{Start: s.Start + scanWindow, End: s.End - scanWindow}
 }
 
+// representativePart returns the part of a slowdown whose requests are analyzed. That is the slowdown without its
+// edges, unless most of the clients' added time lies in them, as with a single stall near the end.
+func (o *Observations) representativePart(slowdown, baseline run.Span) run.Span {
+	inner := withoutEdges(slowdown)
+	if baseline.Length() == 0 {
+		return inner
+	}
+	usual := o.meanOpsInFlight(baseline)
+	if 2*(o.meanOpsInFlight(inner)-usual) < o.meanOpsInFlight(slowdown)-usual {
+		return slowdown
+	}
+	return inner
+}
+
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
-	read := func(s run.Span) *clusterTraffic {
-		t := collectTraffic(o.requests, withoutEdges(s))
+	read := func(s, traced run.Span) *clusterTraffic {
+		t := collectTraffic(o.requests, traced)
 		o.addProfiles(t)
 		t.links = (&period{observed: o, Span: s}).readLinks()
 		if len(o.ops) > 0 {
@@ -49,7 +64,7 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		}
 		return t
 	}
-	now := read(f.Span)
+	now := read(f.Span, o.representativePart(f.Span, f.baselineSpan))
 	if len(now.nodes) == 0 {
 		return nil, reasonNotTraced
 	}
@@ -57,7 +72,7 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 	if f.before == nil {
 		now.dropLongPolls(now)
 	} else {
-		before = read(f.baselineSpan)
+		before = read(f.baselineSpan, withoutEdges(f.baselineSpan))
 		now.dropLongPolls(before)
 		before.dropLongPolls(before)
 		before.resolveGuessedWaits()
@@ -148,9 +163,9 @@ func (f *finding) usesTracedRequests() bool {
 	switch {
 	case f.isHiddenFromRequests(waits, lead):
 		return false
-	case lead.state == run.OnDownstream: // the peer's requests were not traced
-		return w.node != lead.peer && (w.state != run.OnLink || w.ns < total/2)
-	case lead.isMeasured() && f.requests.unattributedShare() <= 0.5, w.agreesWith(lead):
+	case lead.state == run.OnDownstream && (w.node == lead.peer || (w.state == run.OnLink && w.ns >= total/2)):
+		return false // the peer's requests were not traced, and the metrics look further
+	case lead.isMeasured() && f.requests.unattributedShare() <= 0.5, slices.ContainsFunc(named, w.agreesWith):
 		return true
 	}
 	return w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDownstream)
@@ -177,7 +192,8 @@ func (f *finding) isHiddenFromRequests(waits []stateWait, lead siteDelay) bool {
 // the same cause or are both kinds of CPU work.
 func (w stateWait) agreesWith(c siteDelay) bool {
 	cpuWork := []run.State{run.OnCPU, run.InGC, run.InCodec}
-	return (w.node == c.node || w.node == c.peer) && (rootCauseOf(w.state) == rootCauseOf(c.state) ||
+	atSameNode := w.node == c.node || w.node == c.peer || slices.Contains(c.mergedPeers, w.node)
+	return atSameNode && (rootCauseOf(w.state) == rootCauseOf(c.state) ||
 		(slices.Contains(cpuWork, w.state) && slices.Contains(cpuWork, c.state)))
 }
 

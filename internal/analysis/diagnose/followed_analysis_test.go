@@ -219,6 +219,12 @@ func tracedSlowdown(measured measurementsByMeter, lead siteDelay) *finding {
 	return f
 }
 
+func TestGuessedDelayIsKeptIfNodeMetricsConfirmTheSecondCause(t *testing.T) {
+	f := tracedSlowdown(leaderWait(fsyncCallMeter, 4e6), inferredDelay(delayAt(run.AsleepInProgram, "n2", "", 6e6), 1))
+	f.requests.delays = append(f.requests.delays, delayAt(run.InDisk, "n1", "", 4e6))
+	assertEqual(t, "uses requests", f.usesTracedRequests(), true)
+}
+
 // Node metrics are used if they show a cause that the traced requests cannot show.
 func TestNodeMetricsAreUsedIfRequestTracingCannotShowTheCause(t *testing.T) {
 	at := func(state run.State, node string) siteDelay { return delayAt(state, node, "", 10e6) }
@@ -268,6 +274,7 @@ func TestNodeMetricsAreUsedIfRequestTracingCannotShowTheCause(t *testing.T) {
 			metrics,
 		},
 		{"its caller has a slow disk", meter(fsyncCallMeter), callToDB, requests},
+		{"the wait for the peer is only a guess", meter(fsyncCallMeter), inferredDelay(callToDB, 1), metrics},
 		{"the caller's link explains half", leaderWait(peerRTTMeter, 5e6), callToDB, metrics},
 		{"the caller's link explains less", leaderWait(peerRTTMeter, 4e6), callToDB, requests},
 

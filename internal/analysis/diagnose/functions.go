@@ -40,7 +40,7 @@ var activitiesByState = map[run.State][][]activity{
 	run.OnCPU:   {{computing}, {serializing}},
 	run.InDisk:  {{awaitingDisk}},
 	run.OnLocks: {
-		{awaitingLock, awaitingMutex, awaitingPool, awaitingChan, awaitingOther}, {computing, serializing},
+		{awaitingLock, awaitingMutex, awaitingPool, awaitingOther}, {awaitingChan}, {computing, serializing},
 	},
 	run.Queued:          {{awaitingLock, awaitingMutex, awaitingPool, awaitingChan, awaitingOther}},
 	run.AsleepInProgram: {{sleeping}, {awaitingOther, awaitingChan}},

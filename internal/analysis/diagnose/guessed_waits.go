@@ -30,14 +30,14 @@ func mayBeOwnCall(w run.RequestWait) bool {
 // told apart, and a wait that may be for the request's own call counts as such.
 func (n *nodeTraffic) isOwnCall(w run.RequestWait) bool {
 	awaitsAcknowledgement := w.State == run.StateBlocked && w.WakerWhy == run.WhyRelayed
-	return w.State == run.StatePeer || (mayBeOwnCall(w) && (!n.timesCallsTo(w.Peer) || awaitsAcknowledgement))
+	return w.State == run.StatePeer || (mayBeOwnCall(w) && (!n.areFrequent(n.calls[w.Peer]) || awaitsAcknowledgement))
 }
 
-// timesCallsTo reports whether the node's timed calls to a peer are frequent enough to be the requests' calls. Rare
+// areFrequent reports whether the node's timed calls to a peer are frequent enough to be the requests' calls. Rare
 // calls beside a stream, such as health checks, are not.
-func (n *nodeTraffic) timesCallsTo(peer run.Endpoint) bool {
+func (n *nodeTraffic) areFrequent(calls run.CallTotals) bool {
 	const minCallsPerRequest = 0.1
-	return float64(n.calls[peer].Count) > minCallsPerRequest*n.servedCount
+	return float64(calls.Count) > minCallsPerRequest*n.servedCount
 }
 
 // resolveOwnCalls counts guessed waits for a peer as the requests' own calls, up to the time that the node's calls to

@@ -110,6 +110,11 @@ func locate(stack run.Stack) codeLocation {
 	if len(functions) == 0 {
 		return codeLocation{}
 	}
+	// A program's own wrappers of a wait are the same for all waits, so name their caller.
+	for n := len(functions); n > 1 && hasAnyPrefix(functions[n-1], waitWrapperPrefixes); n-- {
+		callees = slices.Insert(callees, 0, functions[n-1])
+		functions = functions[:n-1]
+	}
 	// The callback in items.map(item => ...) is easier to find by the function that contains it.
 	if n := len(functions); n > 1 && isAnonymous(functions[n-1]) && !isAnonymous(functions[n-2]) {
 		callees = slices.Insert(callees, 0, functions[n-1])
@@ -121,6 +126,11 @@ func locate(stack run.Stack) codeLocation {
 	}
 	functions = functions[max(0, len(functions)-maxLocationFunctions):]
 	return codeLocation{functions: strings.Join(functions, ";"), callees: strings.Join(callees, ";")}
+}
+
+// waitWrapperPrefixes match the functions through which PostgreSQL and MySQL perform every wait.
+var waitWrapperPrefixes = []string{
+	"WaitEventSetWait", "WaitLatch", "ProcSleep", "PGSemaphoreLock", "os_event", "ConditionVariable",
 }
 
 // entersKernel reports whether a function is an entry point of system calls or interrupts.

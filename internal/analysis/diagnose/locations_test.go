@@ -13,6 +13,10 @@ func TestStackIsLocatedByItsKindAndItsApplicationFunctions(t *testing.T) {
 			codeLocation{"", "on.serialization", "cart.sum", "xml.Marshal;…;runtime.memmove"},
 		},
 		{
+			stackKey{"off", "[request];LockAcquire;ProcSleep;WaitLatch;epoll_wait", "raaar"},
+			codeLocation{"", kindRequestWait, "LockAcquire", "ProcSleep;WaitLatch;epoll_wait"},
+		},
+		{
 			stackKey{"off", "[request];com.shop.App.price;ObjectMonitor::enter" + futex + ";[mutex]", "rarrrr"},
 			codeLocation{"", "off.lock", "App.price", "ObjectMonitor::enter"},
 		},

@@ -154,9 +154,19 @@ func TestEvidenceNamesTheGILTheEventLoopAndGCPauses(t *testing.T) {
 }
 
 func TestContendedLockRanksBeforeTheWorkOfItsHolder(t *testing.T) {
-	for holder, want := range map[string]run.State{"cpu": run.OnLocks, "blocked/timer": run.OnCPU} {
-		r := analysisOf(nil, eightRequests(parsePart(6, "cpu"), parsePart(4, "blocked/request "+holder)))
-		assertEqual(t, holder, r.mainDelays()[0].state, want)
+	for _, tt := range []struct {
+		name, work, holder string
+		lockMS             float64
+		want               run.State
+	}{
+		{"the holder computes", "cpu", "cpu", 4, run.OnLocks},
+		{"the holder sleeps", "blocked/timer", "blocked/timer", 4, run.OnLocks},
+		{"the holder does something else", "cpu", "blocked/timer", 4, run.OnCPU},
+		{"little contention", "cpu", "cpu", 2, run.OnCPU},
+		{"the holder waits for the disk", "disk", "disk", 4, run.InDisk},
+	} {
+		r := analysisOf(nil, eightRequests(parsePart(6, tt.work), parsePart(tt.lockMS, "blocked/request "+tt.holder)))
+		assertEqual(t, tt.name, r.mainDelays()[0].state, tt.want)
 	}
 }
 

@@ -32,6 +32,9 @@ func (r *requestAnalysis) mainDelays() (out []siteDelay) {
 			continue
 		}
 		i := slices.IndexFunc(out, func(x siteDelay) bool {
+			if x.state == run.OnLink && c.state == run.OnLink { // both ends of a link can wait for it
+				return newLinkEnds(x.node, x.peer) == newLinkEnds(c.node, c.peer)
+			}
 			return rootCauseOf(x.state) == rootCauseOf(c.state) && x.node == c.node && x.peer == c.peer
 		})
 		if i < 0 {
@@ -40,7 +43,7 @@ func (r *requestAnalysis) mainDelays() (out []siteDelay) {
 		}
 		out[i].add(c)
 	}
-	out = mergeSimilarLinks(out)
+	out = r.mergeSimilarLinks(out)
 	slices.SortStableFunc(out, func(a, b siteDelay) int { return cmp.Compare(b.increase(), a.increase()) })
 	// If the same cause delays requests at many nodes, report it at the worst node, even if that node's share alone is
 	// small.
@@ -70,14 +73,16 @@ func (c *siteDelay) add(other siteDelay) {
 	c.waits = slices.Concat(c.waits, other.waits)
 }
 
-// mergeSimilarLinks merges the delays on several links of one node, if they rose by similar amounts. They then have a
-// common cause at that node. The largest increase must come first in delays.
-func mergeSimilarLinks(delays []siteDelay) (out []siteDelay) {
+// mergeSimilarLinks merges the delays on several links of one node, if they rose by similar amounts or if probes show
+// that both links became slower. They then have a common cause at that node. The largest increase must come first in
+// delays.
+func (r *requestAnalysis) mergeSimilarLinks(delays []siteDelay) (out []siteDelay) {
 	for _, c := range delays {
 		i := slices.IndexFunc(out, func(x siteDelay) bool {
 			perLink := x.increase() / float64(max(len(x.mergedPeers), 1))
+			bothSlower := r.isLinkSlower(c.node, c.peer) && (x.peer == "" || r.isLinkSlower(x.node, x.peer))
 			return c.state == run.OnLink && x.state == c.state && x.node == c.node &&
-				c.increase() >= similarWaitShare*perLink
+				(c.increase() >= similarWaitShare*perLink || (bothSlower && c.peer != clientEnd && x.peer != clientEnd))
 		})
 		if i < 0 {
 			out = append(out, c)
@@ -93,15 +98,22 @@ func mergeSimilarLinks(delays []siteDelay) (out []siteDelay) {
 	return out
 }
 
-// withLockBeforeItsHolder moves a contended lock in front of a larger delay that is what the holders of that lock do.
-// Both are then the time of one critical section.
+// isLinkSlower reports whether the round-trip time from a node to a peer rose over the baseline.
+func (r *requestAnalysis) isLinkSlower(node, peer string) bool {
+	return r.now != nil && r.now.loads[node].slowerLinks[peer]
+}
+
+// withLockBeforeItsHolder moves a contended lock in front of a somewhat larger delay, if that delay is the computing or
+// sleeping of the lock's holders. Both are then the time of one critical section.
 func withLockBeforeItsHolder(delays []siteDelay) []siteDelay {
 	for i, c := range delays {
 		if c.state != run.OnLocks || c.waits[0].WakerState == "" {
 			continue
 		}
 		work := delaySite{state: rootState(c.waits[0].RequestWait), node: c.node}
-		if holder := slices.IndexFunc(delays[:i], func(x siteDelay) bool { return x.delaySite == work }); holder >= 0 {
+		holder := slices.IndexFunc(delays[:i], func(x siteDelay) bool { return x.delaySite == work })
+		if holder >= 0 && (work.state == run.OnCPU || work.state == run.AsleepInProgram) &&
+			2*c.increase() >= delays[holder].increase() {
 			return slices.Insert(slices.Delete(delays, i, i+1), holder, c)
 		}
 	}

@@ -6,7 +6,11 @@ import (
 	"brownout/internal/run"
 )
 
-const remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
+const (
+	remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
+	remedyComputeLess  = "profile the program and do less work for each request, or spread the requests over more " +
+		"processes"
+)
 
 // remedyFor returns advice for the delay c that is more specific than the general advice for its cause, or "" if there
 // is none. grew is the factor of the delay that rose.
@@ -23,6 +27,8 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 		return "clear TCP_CORK, or leave out MSG_MORE, at the end of each message"
 	case why == run.WhyWindow:
 		return "make the receiver read faster, enlarge its receive buffer, or send less"
+	case c.state == run.OnLink && r.isLinkSaturated(c):
+		return "send less over the link, or raise its bandwidth"
 	case c.state == run.OnDownstream && why == run.WhyConnect:
 		return "check the peer's listen backlog and firewall, and reuse connections"
 	case c.state == run.Queued, c.state == run.OnLocks:
@@ -35,6 +41,14 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 		return remedyForCPUWork(c)
 	}
 	return ""
+}
+
+// isLinkSaturated reports whether data waited to be sent over the link of the delay c, while packets queued on it.
+// Packet loss also holds data back, but leaves the link's queue empty.
+func (r *requestAnalysis) isLinkSaturated(c siteDelay) bool {
+	isHeldBack := func(w measuredWait) bool { return w.Why == run.WhyCongestion && w.ns >= minShare*c.ns }
+	return slices.ContainsFunc(c.waits, isHeldBack) &&
+		r.now.links[newLinkEnds(c.node, c.peer)].queueDelay >= significantWait
 }
 
 // remedyForQueue returns advice for requests that wait for a lock, a pool or a worker, or "" if there is only the
@@ -86,7 +100,7 @@ func remedyForCPUWork(c siteDelay) string {
 	case w.State == run.StateBlocked && w.Syscall == "futex":
 		return "run more processes or do less work: the threads take turns on one CPU, so more CPUs do not help"
 	}
-	return "profile the program and do less work for each request, or spread the requests over more processes"
+	return remedyComputeLess
 }
 
 // leaderRemedies holds further advice for a cause on the leader of a replicated store.

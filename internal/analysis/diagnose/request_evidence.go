@@ -198,7 +198,7 @@ func (r *requestAnalysis) factorEvidence(c siteDelay) (text string, grew run.Fac
 	caller := r.now.node(from)
 	baselineCaller := r.baselineTraffic().node(from)
 	calls := caller.callsTo(to)
-	if calls.Count == 0 {
+	if calls.Count == 0 || (c.state == run.OnLink && calls.Failed == 0 && !caller.areFrequent(calls)) {
 		return "", ""
 	}
 	now := caller.loadOfCalls(calls)

@@ -83,13 +83,13 @@ func (o *Observations) addStages(slow []*finding, whole *finding) {
 	}
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
 	if errors.Is(err, trace.ErrNoRecords) {
-		err = errors.New("the nodes recorded none")
+		err = errors.New("only kvserver records the stages of its requests")
 		if !slices.ContainsFunc(slow, func(f *finding) bool { return !f.usesTracedRequests() }) {
 			return
 		}
 	}
 	if err != nil {
-		o.recordMissingData("request traces", err)
+		o.recordMissingData("request stages", err)
 		return
 	}
 	for i, a := range accounts {

@@ -128,7 +128,7 @@ func TestMissingStoreTracesAreReportedOnlyForSlowdownsWithoutKernelTraces(t *tes
 		{
 			"metrics explain a slowdown",
 			[]*finding{traced, findingInMilliseconds(0, 50)},
-			[]string{"request traces: the nodes recorded none"},
+			[]string{"request stages: only kvserver records the stages of its requests"},
 		},
 	} {
 		o, files := runWithStageRecords(t)
