@@ -153,7 +153,7 @@ func TestSimilarDelaysOnTheLinksOfOneNodeAreOneCause(t *testing.T) {
 }
 
 func TestSaturatedLinkIsOneCauseForBothEndsAndNeedsMoreBandwidth(t *testing.T) {
-	for queueDelay, wantRemedy := range map[float64]string{0: "repair or bypass", 5e6: "send less"} {
+	for queueDelay, wantRemedy := range map[float64]string{0: "repair it", 5e6: "bandwidth"} {
 		traffic := oneSecondOfTraffic(requestsByNode{
 			"web": {requestsFromClients(10, 50, "peer peer=db")},
 			"db":  {requestsFromCaller("web", 10, parsePart(30, "unsent/congestion"))},
@@ -163,7 +163,7 @@ func TestSaturatedLinkIsOneCauseForBothEndsAndNeedsMoreBandwidth(t *testing.T) {
 		}
 		traffic.links = statsByLink{{"db", "web"}: {queueDelay: queueDelay}}
 		r := analysisOf(nil, traffic)
-		if s := topSuspect(r); len(r.mainDelays()) != 1 || *s.Share < 0.99 || !strings.HasPrefix(s.Remedy, wantRemedy) {
+		if s := topSuspect(r); len(r.mainDelays()) != 1 || *s.Share < 0.99 || !strings.HasSuffix(s.Remedy, wantRemedy) {
 			t.Errorf("got %+v, want one link that explains everything, with the remedy %q", s, wantRemedy)
 		}
 	}

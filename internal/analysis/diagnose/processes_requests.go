@@ -185,6 +185,12 @@ func mergeSuspects(measured []run.Suspect, found []resourceDelay) []run.Suspect 
 			measured[i].Evidence = append(measured[i].Evidence, s.Evidence...)
 			continue
 		}
+		isOtherEnd := func(m run.Suspect) bool {
+			return m.Culprit == run.CulpritNetwork && s.Culprit == m.Culprit && m.Node == s.Peer && m.Peer == s.Node
+		}
+		if slices.ContainsFunc(slices.Concat(first, measured, last), isOtherEnd) {
+			continue
+		}
 		if len(measured) == 0 || w.rootCause == run.CulpritDown {
 			last = append(last, s)
 			continue

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -273,4 +274,14 @@ func TestLockMetricsAreIgnoredIfRequestTracingFindsAnotherCause(t *testing.T) {
 	assertEqual(t, "with a traced cause", mergeSuspects(traced, locks), traced)
 	assertEqual(t, "without one", mergeSuspects(nil, locks),
 		[]run.Suspect{run.Suspect{Culprit: run.CulpritLocks, Node: "n1", Confidence: confidencePossible}.WithRemedy()})
+}
+
+func TestLinkThatBothEndsFindSlowIsOneSuspect(t *testing.T) {
+	got := mergeSuspects(nil, []resourceDelay{
+		{rootCause: run.CulpritNetwork, node: "a", peer: "b"},
+		{rootCause: run.CulpritNetwork, node: "b", peer: "a"},
+		{rootCause: run.CulpritNetwork, node: "c", peer: "a"},
+	})
+	assertEqual(t, "suspects", []string{formatSuspect(got[0]), formatSuspect(got[len(got)-1]), fmt.Sprint(len(got))},
+		[]string{"network a b", "network c a", "2"})
 }

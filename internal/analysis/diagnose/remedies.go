@@ -8,6 +8,7 @@ import (
 
 const (
 	remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
+	remedySendLess     = "send less over the link, or raise its bandwidth"
 	remedyComputeLess  = "profile the program and do less work for each request, or spread the requests over more " +
 		"processes"
 )
@@ -27,8 +28,11 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 		return "clear TCP_CORK, or leave out MSG_MORE, at the end of each message"
 	case why == run.WhyWindow:
 		return "make the receiver read faster, enlarge its receive buffer, or send less"
-	case c.state == run.OnLink && r.isLinkSaturated(c):
-		return "send less over the link, or raise its bandwidth"
+	// Packet loss also holds data back, but leaves the link's queue empty. Only a run has probes that measure that queue.
+	case c.isHeldByCongestion() && r.now.links[newLinkEnds(c.node, c.peer)].queueDelay >= significantWait:
+		return remedySendLess
+	case c.isHeldByCongestion() && r.before == nil:
+		return remedySendLess + "; if it loses packets, repair it"
 	case c.state == run.OnDownstream && why == run.WhyConnect:
 		return "check the peer's listen backlog and firewall, and reuse connections"
 	case c.state == run.Queued, c.state == run.OnLocks:
@@ -43,12 +47,10 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 	return ""
 }
 
-// isLinkSaturated reports whether data waited to be sent over the link of the delay c, while packets queued on it.
-// Packet loss also holds data back, but leaves the link's queue empty.
-func (r *requestAnalysis) isLinkSaturated(c siteDelay) bool {
-	isHeldBack := func(w measuredWait) bool { return w.Why == run.WhyCongestion && w.ns >= minShare*c.ns }
-	return slices.ContainsFunc(c.waits, isHeldBack) &&
-		r.now.links[newLinkEnds(c.node, c.peer)].queueDelay >= significantWait
+// isHeldByCongestion reports whether TCP's congestion control held data back for a notable part of the delay.
+func (c siteDelay) isHeldByCongestion() bool {
+	return slices.ContainsFunc(c.waits,
+		func(w measuredWait) bool { return w.Why == run.WhyCongestion && w.ns >= minShare*c.ns })
 }
 
 // remedyForQueue returns advice for requests that wait for a lock, a pool or a worker, or "" if there is only the
