@@ -122,7 +122,7 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 	var all []run.StackSample
 	done := make(chan error, 1)
 	go func() {
-		_, err := SampleStacks(ctx, in.clock, in.nodes, LoadSymbols(nil), in.tracer, stacks.ProductionHz,
+		_, err := SampleStacks(ctx, in.clock, in.nodes, LoadSymbols(nil), in.tracer, stacks.ProductionRate,
 			func(s run.StackSample) error {
 				all = append(all, s)
 				return nil

@@ -118,14 +118,13 @@ func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 
 // SampleStacks emits stack samples of the nodes until ctx ends, and returns the number of records that the kernel
 // dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling. tracer may be nil.
-// hz is the rate of on-CPU samples, such as [stacks.ProductionHz].
 func SampleStacks(
 	ctx context.Context, c clock.Clock, nodes []Node, names *symbols.Symbolizer, tracer *requests.Tracer,
-	hz int, emit func(run.StackSample) error,
+	rate stacks.Rate, emit func(run.StackSample) error,
 ) (lost uint64, err error) {
 	files := proc.NewReader()
 	defer files.Close()
-	sampler, err := stacks.Open(c, toStackNodes(nodes, files), names, hz)
+	sampler, err := stacks.Open(c, toStackNodes(nodes, files), names, rate)
 	if err != nil {
 		return 0, err
 	}

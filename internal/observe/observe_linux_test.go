@@ -78,7 +78,7 @@ func TestStacksAreSampledForProcessWithoutCgroup(t *testing.T) {
 	subjects := []Node{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
 	var got run.StackSample
 	_, err := SampleStacks(ctx, clock.NewWithZero(clock.MonotonicNow()), subjects, LoadSymbols(subjects), nil,
-		stacks.ProductionHz,
+		stacks.LongRunningRate,
 		func(s run.StackSample) error {
 			if len(s.OnCPU) > 0 {
 				got = s

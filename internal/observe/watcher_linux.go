@@ -63,7 +63,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		return SampleTelemetry(ctx, sampler, w.Nodes, host, appendTo(w, &w.samples))
 	})
 	g.Go(func() error {
-		_, err := SampleStacks(ctx, w.Clock, w.Nodes, LoadSymbols(w.Nodes), tracer, stacks.ProductionHz,
+		_, err := SampleStacks(ctx, w.Clock, w.Nodes, LoadSymbols(w.Nodes), tracer, stacks.LongRunningRate,
 			appendTo(w, &w.stacks))
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil

@@ -194,7 +194,7 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 	for i := range nodes {
 		nodes[i].ReadStatements = s.Statements
 	}
-	lost, err := observe.SampleStacks(ctx, s.clock, nodes, s.symbols, s.tracer, stacks.TestbedHz, log.WriteStacks)
+	lost, err := observe.SampleStacks(ctx, s.clock, nodes, s.symbols, s.tracer, stacks.TestbedRate, log.WriteStacks)
 	if errors.Is(err, errors.ErrUnsupported) {
 		s.emitNote("stacks     not recorded: %v", err)
 		err = os.Remove(s.path(run.StacksFile))

@@ -18,7 +18,7 @@ import (
 // Options configures a [Sampler].
 type Options struct {
 	Hz                     int // number of samples of running threads, per second on each CPU
-	SwitchSamplesPerSecond int // approximate number of samples at context switches, per second on each CPU
+	SwitchSamplesPerSecond int // approximate number of samples at context switches, per second on each CPU; may be 0
 	// MaxSwitchStackDepth is the maximum depth of a stack at a context switch; outer frames are dropped. The stacks of
 	// running threads are limited by kernel.perf_event_max_stack, which is 127 by default.
 	MaxSwitchStackDepth int
@@ -68,6 +68,9 @@ func Open(o Options) (_ *Sampler, err error) {
 			return nil, err
 		}
 		s.rings = append(s.rings, r)
+		if o.SwitchSamplesPerSecond == 0 {
+			continue
+		}
 		switchFD, _, err := s.openEvent(&switchAttr, cpu)
 		if err != nil {
 			return nil, err

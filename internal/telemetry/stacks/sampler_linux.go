@@ -27,14 +27,22 @@ type Node struct {
 	Pids func() ([]int, error)
 }
 
-// Rates of on-CPU samples per second and CPU. They are not round, to avoid aliasing with timers.
-const (
-	TestbedHz    = 199 // for the nodes of a run, whose phases last only seconds
-	ProductionHz = 49  // for processes that brownout did not start, and must disturb as little as possible
+// A Rate is the number of stack samples per second and CPU.
+type Rate struct {
+	OnCPU    int // samples of running threads; not round, to avoid aliasing with timers
+	Switches int // samples at context switches, which show where threads without a request wait
+}
+
+// Rates for the different uses of a [Sampler].
+var (
+	TestbedRate     = Rate{OnCPU: 199, Switches: 400} // for the nodes of a run, whose phases last only seconds
+	LongRunningRate = Rate{OnCPU: 49, Switches: 400}  // for the nodes of a long-running cluster
+	// ProductionRate is for processes that brownout did not start, and must disturb as little as possible. Sampling
+	// context switches would cost time at every switch.
+	ProductionRate = Rate{OnCPU: 49}
 )
 
 const (
-	offCPUSampleHz       = 400
 	maxSwitchStackDepth  = 48                     // frames of a stack that the kernel records at a context switch
 	maxUnwindDepth       = 128                    // frames that are unwound from a sleeping thread
 	userStackBytes       = 8 << 10                // bytes of a running thread's stack that are copied with each sample
@@ -120,13 +128,14 @@ func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 	return f
 }
 
-// Open starts recording stacks at a rate of hz, such as [TestbedHz]. names, which comes from [LoadSymbols], resolves
+// Open starts recording stacks at a rate such as [TestbedRate]. names, which comes from [LoadSymbols], resolves
 // addresses to function names. An error that matches [errors.ErrUnsupported] describes what the host lacks.
-func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer, hz int) (*Sampler, error) {
+func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer, rate Rate) (*Sampler, error) {
+	hz := rate.OnCPU
 	// The ring buffer holds the samples of at least half a second, and more at a low rate.
-	p, err := openPerf(hz, max(512<<10, 1<<bits.Len(uint(hz*userStackBytes/2))))
+	p, err := openPerf(rate, max(512<<10, 1<<bits.Len(uint(hz*userStackBytes/2))))
 	if errors.Is(err, os.ErrPermission) { // without CAP_IPC_LOCK, the kernel limits the size of the buffers
-		p, err = openPerf(hz, smallRingBufferBytes)
+		p, err = openPerf(rate, smallRingBufferBytes)
 	}
 	if err != nil {
 		return nil, err
@@ -145,9 +154,9 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Symbolizer, hz int) (*Samp
 	}, nil
 }
 
-func openPerf(hz, ringBufferBytes int) (*perf.Sampler, error) {
+func openPerf(rate Rate, ringBufferBytes int) (*perf.Sampler, error) {
 	return perf.Open(perf.Options{
-		Hz: hz, SwitchSamplesPerSecond: offCPUSampleHz, MaxSwitchStackDepth: maxSwitchStackDepth,
+		Hz: rate.OnCPU, SwitchSamplesPerSecond: rate.Switches, MaxSwitchStackDepth: maxSwitchStackDepth,
 		UserStackBytes: userStackBytes, RingBufferBytes: ringBufferBytes,
 	})
 }
@@ -452,7 +461,7 @@ func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 
 // CheckSupported returns an error if this host does not allow stack sampling.
 func CheckSupported() error {
-	s, err := openPerf(ProductionHz, os.Getpagesize())
+	s, err := openPerf(LongRunningRate, os.Getpagesize())
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func burn(d time.Duration) (n uint32) {
 func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}
-	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), []Node{self}, LoadSymbols([]Node{self}), TestbedHz)
+	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), []Node{self}, LoadSymbols([]Node{self}), TestbedRate)
 	if err != nil {
 		t.Fatal(err)
 	}
