@@ -184,7 +184,7 @@ func TestDiagnosisTextMentionsCPUQuotaClientCrashOrOOMKill(t *testing.T) {
 		want, telemetry string
 		modify          func(*fakeRun)
 	}{
-		{"clients were slowed down", "", func(*fakeRun) {}},
+		{"unknown: clients were slowed down", "", func(*fakeRun) {}},
 		{"not checked: an outer CPU quota", throttled, func(*fakeRun) {}},
 		{"not checked: the client failed", "", withClientCrashAtOp(301)},
 		{"memory on n2", "", withOOMKill("disk.delay", 5*s, 48<<20)},

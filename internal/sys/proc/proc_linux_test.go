@@ -152,9 +152,12 @@ func TestPidfdTellsKilledProcessFromFinishedOne(t *testing.T) {
 		}
 		t.Cleanup(func() { fd.Close() })
 		info := unix.PidfdInfo{Mask: unix.PIDFD_INFO_EXIT}
-		if err := fd.withFD(func(n int) error { return unix.IoctlPidfdInfo(n, &info) }); err != nil {
-			t.Skip("this kernel does not report the exit status of a reaped process through a pidfd")
+		err = fd.withFD(func(n int) error { return unix.IoctlPidfdInfo(n, &info) })
+		// Linux before 6.13 lacks the request, and before 6.15 it no longer finds a reaped process.
+		if errors.Is(err, unix.ENOTTY) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ESRCH) {
+			err = fmt.Errorf("the exit status of a reaped process through a pidfd: %w", errors.ErrUnsupported)
 		}
+		needs.Supported(t, err)
 		if got := fd.WasKilled(); got != want {
 			t.Errorf("%s: WasKilled() = %v, want %v", script, got, want)
 		}

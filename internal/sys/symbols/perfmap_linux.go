@@ -29,7 +29,8 @@ type perfMapFile struct {
 // RefreshGeneratedNames updates the names of the code that the process has generated, and reports whether any may have
 // changed. The names come from a JVM's memory if possible, and otherwise from the process's perf map.
 func (p *Process) RefreshGeneratedNames() (changed bool) {
-	if changed = p.refreshJVMNames(); p.jvm.hotSpot != nil {
+	changed = p.refreshJVMNames()
+	if p.jvm.hotSpot != nil {
 		return changed
 	}
 	// Looking for a perf map can block on the process's file system, so skip a process that generates no code.

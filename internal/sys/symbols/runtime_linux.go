@@ -46,7 +46,8 @@ func (f *RuntimeFinder) Find(pid int) (found Runtime) {
 		}
 		file, known := f.files[m.id]
 		if !known {
-			if file, known = readRuntimeFile(p.filePaths(&m)); known {
+			file, known = readRuntimeFile(p.filePaths(&m))
+			if known {
 				f.files[m.id] = file
 			}
 		}

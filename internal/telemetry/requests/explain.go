@@ -264,7 +264,8 @@ func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 		}
 	}
 	i = t.skipIdleTimeouts(i, done)
-	if s = &t.spans[i]; s.at > done && t.spanEnd(i) <= done {
+	s = &t.spans[i]
+	if s.at > done && t.spanEnd(i) <= done {
 		// The sleep timed out, and then t ended the request's wait. The recorded waker came later, for something else.
 		s = &span{from: s.from, state: threadAsleep, waitKind: s.waitKind, wakeup: wakeup{cause: wokenByTimer}}
 	}
