@@ -1,6 +1,9 @@
 package diagnose
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -188,5 +191,185 @@ func TestFunctionEvidenceSumsStacksByApplicationFunction(t *testing.T) {
 		sig, _ := o.functionEvidence(cause{tt.state, "n1"}, run.Span{End: 1e9}, nil)
 		got := sig.Name + strings.TrimPrefix(sig.Why, "the function with the most stack samples")
 		assertEqual(t, tt.name, got, tt.want)
+	}
+}
+
+func TestEachStateIsLocatedOnlyByItsOwnKindsOfStack(t *testing.T) {
+	const cpu, gc, disk = "CPU time", "CPU time for allocation and GC", "waiting for the disk"
+	onCPU := map[string]string{
+		"on.other": cpu, "on.lock": cpu, "on.memory": cpu, "on.file": cpu, kindAllocation: cpu, "on.serialization": cpu,
+	}
+	queued := map[string]string{
+		"off.lock": "waiting for a lock", "goroutines.mutex": "waiting for a mutex", kindRequestWait: "waiting",
+		"goroutines.pool": "waiting for a pool", "goroutines.channel": "waiting for a channel",
+	}
+	onLocks := maps.Clone(queued)
+	maps.Copy(onLocks, onCPU)
+	kinds := slices.AppendSeq([]string{
+		"on.gc", "on.network", "off.fsync", "off.file", "goroutines.sleep", "goroutines.network", kindSleep,
+		kindReplyWait, kindRuntimeWait,
+	}, maps.Keys(onLocks))
+	for state, want := range map[run.State]map[string]string{
+		run.OnCPU: onCPU, run.Queued: queued, run.OnLocks: onLocks, run.OnLink: nil,
+		run.InGC:         {"on.gc": gc, kindAllocation: gc},
+		run.InCodec:      {"on.serialization": cpu},
+		run.InDisk:       {"off.fsync": disk, "off.file": disk},
+		run.OnDownstream: {"goroutines.network": "waiting for a reply", kindReplyWait: "waiting for a reply"},
+		run.AsleepInProgram: {
+			"goroutines.sleep": "sleeping", kindSleep: "sleeping", kindRequestWait: "waiting",
+			"goroutines.channel": "waiting for a channel",
+		},
+	} {
+		got := map[string]string{}
+		for _, kind := range kinds {
+			o := stackSeries(map[codeLocation]*series{{"n1", kind, "f", ""}: gaugeFrom(0, 4)})
+			if signal, ok := o.functionEvidence(cause{state, "n1"}, run.Span{End: 0.1e9}, nil); ok {
+				got[kind] = strings.TrimSuffix(signal.Name, " in f")
+			}
+		}
+		assertEqual(t, fmt.Sprint(state), got, want)
+	}
+}
+
+func TestFunctionOfThePreferredActivityIsNamedUnlessCPUTimeDominates(t *testing.T) {
+	const lock, mutex, channel = "off.lock", "goroutines.mutex", "goroutines.channel"
+	type threadsByKind = map[string]float64
+	for _, tt := range []struct {
+		name    string
+		state   run.State
+		threads threadsByKind
+		want    string
+	}{
+		{"the second of a group is larger", run.OnLocks, threadsByKind{lock: 2, mutex: 3}, mutex},
+		{"the first of a group is larger", run.OnLocks, threadsByKind{lock: 3, mutex: 2}, lock},
+		{"a tie in a group", run.OnLocks, threadsByKind{lock: 2, mutex: 2}, lock},
+		{"a much larger wait of a later group", run.OnLocks, threadsByKind{lock: 1, channel: 9}, lock},
+		{"four times as much CPU time", run.OnLocks, threadsByKind{lock: 1, "on.other": 4}, lock},
+		{"more CPU time than that", run.OnLocks, threadsByKind{lock: 1, "on.other": 4.5}, "on.other"},
+		{"a channel before CPU time", run.OnLocks, threadsByKind{channel: 1, "on.other": 2}, channel},
+		{"other work before a codec", run.OnCPU, threadsByKind{"on.other": 1, "on.serialization": 2}, "on.other"},
+		{"a sleep before a channel", run.AsleepInProgram, threadsByKind{kindSleep: 1, channel: 9}, kindSleep},
+	} {
+		locations := map[codeLocation]*series{}
+		for kind, threads := range tt.threads {
+			locations[codeLocation{node: "n1", kind: kind, functions: kind}] = gaugeFrom(0, threads)
+		}
+		signal, _ := stackSeries(locations).functionEvidence(cause{tt.state, "n1"}, run.Span{End: 0.1e9}, nil)
+		assertEqual(t, tt.name, signal.Place, &run.Place{Function: tt.want})
+	}
+}
+
+// threadsByStack holds a number of threads for each list of names, which are separated by ";".
+type threadsByStack map[string]float64
+
+// callIncreases returns one increase for each stack. The names are both its functions and its callees.
+func (threads threadsByStack) callIncreases() (calls []callIncrease) {
+	for _, stack := range slices.Sorted(maps.Keys(threads)) {
+		names := strings.FieldsFunc(stack, func(r rune) bool { return r == ';' })
+		calls = append(calls, callIncrease{increase{before: 1, now: 1 + threads[stack]}, names, names})
+	}
+	return calls
+}
+
+func TestHotFunctionNeedsAQuarterOfItsActivityAndItsCallerMoreThanHalfOfIt(t *testing.T) {
+	for _, tt := range []struct {
+		name                     string
+		activity                 activity
+		threads                  threadsByStack
+		wantFunction, wantCaller string
+		wantThreads              float64
+	}{
+		{"no stacks", computing, nil, "", "", 0},
+		{"a quarter", computing, threadsByStack{"f": 2, "": 6}, "f", "", 2},
+		{"less than a quarter", computing, threadsByStack{"f": 2, "": 6.5}, "", "", 0},
+		{"the GC's own threads do not count", allocating, threadsByStack{"f": 2, "": 60}, "f", "", 2},
+		{"five functions allocate", allocating, threadsByStack{"a": 1, "b": 1, "c": 1, "d": 1, "e": 1}, "", "", 0},
+		{"a caller with half", computing, threadsByStack{"a;f": 2, "f": 2}, "f", "", 4},
+		{"a caller with more than half", computing, threadsByStack{"a;f": 3, "f": 2}, "f", "a", 5},
+		{"a caller in two stacks", computing, threadsByStack{"x;g;f": 2, "y;g;f": 2, "h;f": 3}, "f", "g", 7},
+	} {
+		locations := map[codeLocation]*series{}
+		for stack, threads := range tt.threads {
+			locations[codeLocation{node: "n1", kind: kindAllocation, functions: stack}] = gaugeFrom(0, threads)
+		}
+		got, ok := stackSeries(locations).findHotFunction("n1", tt.activity, run.Span{End: 0.1e9}, nil)
+		assertEqual(t, tt.name+": found", ok, tt.wantFunction != "")
+		assertEqual(t, tt.name+": function", got.place.Function, tt.wantFunction)
+		assertEqual(t, tt.name+": caller", got.caller, tt.wantCaller)
+		assertEqual(t, tt.name+": threads", got.now, tt.wantThreads)
+	}
+	_, ok := stackSeries(nil).findHotFunction("n1", computing, secs(1, 2), nil)
+	assertEqual(t, "found without samples", ok, false)
+}
+
+func TestCallIncreasesAreSortedMeansOverAllStackSamples(t *testing.T) {
+	o := &Observations{
+		nodes: metricsByNode{"n1": {"on.gc": gaugeFrom(0, 0, 0, 0, 0), "stacks.hz": gaugeFrom(0, 199)}},
+		locations: map[codeLocation]*series{
+			{"n1", "off.fsync", "a;b", "x;y"}: gaugeFrom(0, 1, 2, 3, 4),
+			{"n1", "off.file", "a;b", "z"}:    gaugeFrom(0.2e9, 2),
+			{"n1", "off.fsync", "a;b", "z"}:   gaugeFrom(0.3e9, 4),
+			{"n1", "off.file", "c", ""}:       gaugeFrom(0, 6),
+			{"n1", "off.lock", "d", ""}:       gaugeFrom(0, 9),
+			{"n2", "off.file", "e", ""}:       gaugeFrom(0, 9),
+		},
+	}
+	period := run.Span{Start: 0.2e9, End: 0.4e9}
+	baselines := []run.Span{{End: 0.1e9}, {Start: 0.1e9, End: 0.2e9}}
+	// Repeat, so that a result that depends on the order of the map is noticed.
+	for i := 0; i < 20 && !t.Failed(); i++ {
+		calls, samples := o.callIncreases("n1", awaitingDisk, period, baselines)
+		assertEqual(t, "calls", calls, []callIncrease{
+			{increase{1.5, 3.5}, []string{"a", "b"}, []string{"x", "y"}},
+			{increase{0, 1}, []string{"a", "b"}, []string{"z"}},
+			{increase{0, 2}, []string{"a", "b"}, []string{"z"}},
+			{increase{3, 0}, []string{"c"}, nil},
+		})
+		assertEqual(t, "samples of a waiting thread", samples, 2*threadPollsPerSecond)
+	}
+	_, samples := o.callIncreases("n1", computing, period, baselines)
+	assertEqual(t, "samples of a running thread", samples, 2*199)
+	calls, _ := o.callIncreases("n1", awaitingDisk, secs(1, 2), baselines)
+	assertEqual(t, "no samples in the period", calls, nil)
+	calls, _ = o.callIncreases("n1", awaitingDisk, period, []run.Span{secs(1, 2)})
+	assertEqual(t, "no samples in the baseline", calls, nil)
+}
+
+func TestCalleeIsChosenIfItOutweighsItsCallersOwnTimeAndAThirdOfTheTotal(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		threads threadsByStack
+		want    string
+	}{
+		{"no calls", nil, ""},
+		{"nothing has risen", threadsByStack{"a": 0, "b": -1}, ""},
+		{"a small function beside a runtime's frames", threadsByStack{"": 9, "a": 1}, "a"},
+		{"as much as the caller's own time", threadsByStack{"a": 2, "a;b": 2}, "b"},
+		{"less than the caller's own time", threadsByStack{"a": 3, "a;b": 2}, "a"},
+		{"a third", threadsByStack{"a;b": 1, "a;c": 1, "a;d": 1}, "b"},
+		{"less than a third", threadsByStack{"a;b": 1, "a;c": 1, "a;d": 1, "a;e": 0.5}, "a"},
+		{"calls outside the function", threadsByStack{"a;b": 2, "x": 1.5, "y": 1.5, "z": 1.5, "": 9}, "b"},
+		{"a long chain", threadsByStack{"a;b;c;d": 1}, "d"},
+	} {
+		assertEqual(t, tt.name, chooseFunction(tt.threads.callIncreases()), tt.want)
+	}
+}
+
+func TestCallPathFollowsTheLargestIncrease(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		threads threadsByStack
+		want    string
+	}{
+		{"no callee", threadsByStack{"f": 1}, ""},
+		{"a callee with a tenth", threadsByStack{"f": 9, "f;g": 1}, "f g"},
+		{"a callee with less", threadsByStack{"f": 10, "f;g": 1}, ""},
+		{"a small callee further down", threadsByStack{"f;g": 99, "f;g;h": 1}, "f g h"},
+		{"a callee that has fallen", threadsByStack{"f;g": 2, "f;g;h": -1}, "f g"},
+		{"two branches", threadsByStack{"f;b": 2, "f;b;x": 2, "f;a;y": 3}, "f b x"},
+		{"four names", threadsByStack{"f;a;b;c": 1}, "f a b c"},
+		{"five names", threadsByStack{"f;a;b;c;d": 1}, "f a … d"},
+	} {
+		assertEqual(t, tt.name, choosePath(tt.threads.callIncreases()), strings.Fields(tt.want))
 	}
 }

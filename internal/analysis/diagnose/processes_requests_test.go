@@ -285,3 +285,60 @@ func TestLinkThatBothEndsFindSlowIsOneSuspect(t *testing.T) {
 	assertEqual(t, "suspects", []string{formatSuspect(got[0]), formatSuspect(got[len(got)-1]), fmt.Sprint(len(got))},
 		[]string{"network a b", "network c a", "2"})
 }
+
+func TestProcessDiagnosisResolvesGuessedWaitsWithSamplesOfGoroutines(t *testing.T) {
+	o := &Observations{nodes: metricsByNode{"n1": {"goroutines.sleep": gaugeFrom(0.5e9, 1)}}}
+	in := &Inspection{Requests: []run.RequestSample{
+		{Node: "n1", TracedNS: 1e9, Served: []run.RequestTotals{requestsFromClients(50, 20, "queued cpu")}},
+	}}
+	r, _ := in.analyzeRequests(&run.Diagnosis{Accounts: []run.Account{{End: 1e9}}}, o)
+	assertEqual(t, "time asleep", timeBySiteOf(r.now)[delaySite{run.AsleepInProgram, "n1", ""}], 20e6)
+}
+
+func TestFewMultiplexedMessagesAreNotReportedAsMissingData(t *testing.T) {
+	served := []run.RequestTotals{requestsFromClients(3, 4, "disk"), {Count: minTracedRequests - 1, Stream: true}}
+	in := &Inspection{Requests: []run.RequestSample{{Node: "n1", TracedNS: 1e9, Served: served}}}
+	d := &run.Diagnosis{Accounts: []run.Account{{}}}
+	in.analyzeRequests(d, &Observations{})
+	assertEqual(t, "missing data", d.Missing, nil)
+}
+
+func TestProcessDiagnosisDoubtsCPUTimeUnlessAFunctionIsNamed(t *testing.T) {
+	for function, wantDoubt := range map[string]bool{"hash": false, "": true} {
+		o := stackSeries(map[codeLocation]*series{{"n1", "on.other", function, ""}: gaugeFrom(0, 1, 1)})
+		r := analysisOf(nil, oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(40, 20, "cpu")}}))
+		suspects := r.suspectsBeyondLimits(o, 0)
+		if len(suspects) != 1 || (suspects[0].Confidence <= confidencePossible) != wantDoubt {
+			t.Errorf("function %q: got %+v, want one suspect with doubt %t", function, suspects, wantDoubt)
+		}
+	}
+}
+
+func TestOnlyTheOtherEndOfASlowLinkIsDroppedFromTheSuspects(t *testing.T) {
+	const network, downstream = run.CulpritNetwork, run.CulpritDownstream
+	for _, tt := range []struct {
+		name, tracedCulprit string
+		found               resourceDelay
+		want                int
+	}{
+		{"the other end", network, resourceDelay{rootCause: network, node: "b", peer: "a"}, 1},
+		{"another link of the peer", network, resourceDelay{rootCause: network, node: "b", peer: "c"}, 2},
+		{"another link to the node", network, resourceDelay{rootCause: network, node: "c", peer: "a"}, 2},
+		{"another cause at the other end", network, resourceDelay{rootCause: downstream, node: "b", peer: "a"}, 2},
+		{"two nodes that call each other", downstream, resourceDelay{rootCause: downstream, node: "b", peer: "a"}, 2},
+	} {
+		traced := []run.Suspect{{Culprit: tt.tracedCulprit, Node: "a", Peer: "b"}}
+		got := mergeSuspects(traced, []resourceDelay{tt.found, {rootCause: run.CulpritDisk, node: "d"}})
+		assertEqual(t, tt.name+": suspects beside the disk", len(got)-1, tt.want)
+	}
+}
+
+func TestMemoryAndPausesButNotGCAreListedBeforeATracedCause(t *testing.T) {
+	for culprit, want := range map[string]string{
+		run.CulpritMemory: run.CulpritMemory, run.CulpritPause: run.CulpritPause, run.CulpritGC: run.CulpritDisk,
+	} {
+		traced := []run.Suspect{{Culprit: run.CulpritDisk, Node: "n1", Confidence: confidenceLikely}}
+		got := mergeSuspects(traced, []resourceDelay{{rootCause: culprit, node: "n1"}})
+		assertEqual(t, culprit, got[0].Culprit, want)
+	}
+}

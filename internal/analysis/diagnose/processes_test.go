@@ -292,3 +292,37 @@ func TestResourceUsageOfAProcessIsMeasuredUntilItExits(t *testing.T) {
 		Process: p, observedNS: 40, values: usageValues{"sched.run_ns": 0.25, "sched.cpus": 2, "host.steal_ns": 0.2},
 	})
 }
+
+func TestProcessDiagnosisIncludesWhatTheStackSamplesShowAndLack(t *testing.T) {
+	commit := run.Statement{Text: "COMMIT", State: run.StatementOnDisk, NS: 2e9}
+	for _, tt := range []struct {
+		name                      string
+		sample                    run.StackSample
+		wantMissing, wantEvidence string
+	}{
+		{"missing names", run.StackSample{Missing: []string{"function names"}}, "function names", ""},
+		{"skipped statements", run.StackSample{StatementsSkipped: true}, statementsHint, ""},
+		{"statements", run.StackSample{Statements: []run.Statement{commit}}, "", "`COMMIT`: 2 on average"},
+	} {
+		in := newInspection(Process{Name: "n1"}, nil)
+		in.Missing = []string{"tracepoints"}
+		in.Requests = requestSamplesOf(secs(0, 5), clientFlow(parsePart(30, "disk")))
+		tt.sample.T, tt.sample.IntervalNS, tt.sample.Node = 1e9, 1e9, "n1"
+		in.Stacks = []run.StackSample{tt.sample}
+		d := mustDiagnoseInspection(t, in)
+		assertEqual(t, tt.name, strings.Join(d.Missing, ""), "tracepoints"+tt.wantMissing)
+		if evidence := strings.Join(d.Bottleneck.Evidence, "\n"); !strings.Contains(evidence, tt.wantEvidence) {
+			t.Errorf("%s: no %q in\n%s", tt.name, tt.wantEvidence, evidence)
+		}
+	}
+}
+
+func TestVerdictOfAnInspectionNamesTheFunctionOfEachSuspect(t *testing.T) {
+	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}, Suspects: []run.Suspect{
+		{Culprit: run.CulpritCPU, Node: "a", Signals: []run.Signal{{Place: &run.Place{Function: "hash"}}}},
+		{Culprit: run.CulpritDisk, Node: "b"},
+	}}
+	concludeInspection(&d, nil)
+	verdict, _, _ := strings.Cut(d.Text, " (observed")
+	assertEqual(t, "verdict", verdict, "cpu on a in hash, then disk on b")
+}

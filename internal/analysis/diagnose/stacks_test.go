@@ -84,3 +84,39 @@ func TestCacheOfClassifiedStackTracesHasBoundedSize(t *testing.T) {
 		assertEqual(t, "cached stacks", len(known), want)
 	}
 }
+
+func TestIdleStacksHaveNoLocationAndAreNoCPUWork(t *testing.T) {
+	o := &Observations{nodes: metricsByNode{"n1": {}}}
+	o.addStacks(run.StackSample{
+		T: 1e9, IntervalNS: 1e9, Node: "n1",
+		OnCPU:  []run.Stack{{Frames: "loop;runtime.findRunnable", NS: 1e9}, {Frames: "serve", NS: 0.5e9}},
+		OffCPU: []run.Stack{{Frames: "loop;ep_poll", NS: 4e9}},
+	}, map[stackKey]codeLocation{})
+	assertEqual(t, "CPU work", o.nodes["n1"]["on.all"].values, []float64{0.5})
+	assertEqual(t, "locations", o.locations, map[codeLocation]*series{
+		{"n1", "on.other", "serve", ""}: gaugeFrom(0.5e9, 0.5),
+	})
+}
+
+func TestLocationOfAStackIsTakenFromTheCache(t *testing.T) {
+	o := &Observations{nodes: metricsByNode{"n1": {}}}
+	known := map[stackKey]codeLocation{{"on", "f", "a"}: {kind: "on.gc", functions: "cached"}}
+	sample := run.StackSample{T: 1e9, IntervalNS: 1e9, Node: "n1", OnCPU: []run.Stack{{Frames: "f", Origins: "a", NS: 1e9}}}
+	o.addStacks(sample, known)
+	assertEqual(t, "locations", o.locations, map[codeLocation]*series{{"n1", "on.gc", "cached", ""}: gaugeFrom(0.5e9, 1)})
+}
+
+func TestStackSampleRecordsCallsUnderAMutex(t *testing.T) {
+	o := &Observations{nodes: metricsByNode{"n1": {}}}
+	o.addStacks(run.StackSample{T: 1e9, IntervalNS: 1e9, Node: "n1", Goroutines: []run.GoroutineStack{
+		{Stack: run.Stack{Frames: "main.put;sync.(*Mutex).Lock", NS: 1e9}, Wait: run.WaitMutex},
+		{Stack: run.Stack{Frames: "main.put;net/http.Get", NS: 1e9}, Wait: run.WaitNetwork},
+	}}, map[stackKey]codeLocation{})
+	assertEqual(t, "calls under a mutex", o.nodes["n1"][callsUnderMutexSeries].values, []float64{1})
+}
+
+func TestStackSamplingRateIsThatOfOlderRunsUnlessItWasRecorded(t *testing.T) {
+	assertEqual(t, "no series", nodeMetrics{}.stacksPerSecond(), 49)
+	assertEqual(t, "an empty series", nodeMetrics{"stacks.hz": {}}.stacksPerSecond(), 49)
+	assertEqual(t, "a recorded rate", nodeMetrics{"stacks.hz": gaugeFrom(0, 199)}.stacksPerSecond(), 199)
+}
