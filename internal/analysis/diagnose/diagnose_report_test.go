@@ -327,3 +327,12 @@ func TestReportStatesWhetherItUsedNodeMetricsOrRequestTracing(t *testing.T) {
 		assertEqual(t, "has measured parts", d.Accounts[0].Source == run.FromSockets, byRequests)
 	}
 }
+
+func TestReportDescribesTheFirstOfTheWorstSlowdowns(t *testing.T) {
+	slowdown := func(before, now float64) *finding { return findingSpec{before: before, now: now}.build() }
+	slow := []*finding{slowdown(1e6, 2e6), slowdown(1e6, 8e6), slowdown(2e6, 16e6), slowdown(1e6, 4e6)}
+	d := (&Observations{}).report(slow, findingSpec{now: 1e6}.build())
+	if !strings.Contains(d.Text, "1ms → 8ms") {
+		t.Errorf("text %q, want the slowdown from 1ms to 8ms", d.Text)
+	}
+}

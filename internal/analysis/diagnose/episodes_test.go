@@ -311,3 +311,48 @@ func TestExitOverrulesTracedRequestsOnlyIfReplicaExitedAtOnset(t *testing.T) {
 		assertEqual(t, tt.name, f.beganWithReplicaExit(), tt.want)
 	}
 }
+
+// In each case n2 is down and n3 is not.
+func TestReplicaExitCountsOnlyIfItIsTheMainWaitAndNearTheOnset(t *testing.T) {
+	exit := func(node string, from float64) waitEpisode {
+		return waitEpisode{cause: cause{run.Exited, node}, Span: secs(from, 4)}
+	}
+	disk := waitEpisode{cause: cause{run.InDisk, "n1"}, Span: secs(2, 4)}
+	for _, tt := range []struct {
+		name     string
+		wait     float64
+		episodes []waitEpisode
+		want     bool
+	}{
+		{"half a second earlier", 100e6, []waitEpisode{exit("n2", 1.5)}, true},
+		{"half a second later", 100e6, []waitEpisode{exit("n2", 2.5)}, true},
+		{"long before", 100e6, []waitEpisode{exit("n2", 1.25)}, false},
+		{"a disk slows down too", 100e6, []waitEpisode{disk, exit("n2", 2)}, true},
+		{"the main wait is on another node", 100e6, []waitEpisode{exit("n3", 2)}, false},
+		{"there is no main wait", 0, []waitEpisode{exit("n2", 2)}, false},
+	} {
+		now := clusterBreakdown(100e6, measurementsByMeter{{"n2", exitMeter}: busyMeasurement(tt.wait, 1)})
+		f := findingBetween(clusterBreakdown(1e6, nil), now)
+		f.episodes = tt.episodes
+		assertEqual(t, tt.name, f.beganWithReplicaExit(), tt.want)
+	}
+}
+
+// Only the scan windows that lie entirely within a fault show a large enough rise.
+func TestWaitWithoutClientImpactJoinsSlowdownOnlyIfTheyTouch(t *testing.T) {
+	slow := []run.Span{secs(5, 7)}
+	for _, tt := range []struct {
+		name   string
+		faults []run.Span
+		want   int
+	}{
+		{"a second apart", []run.Span{secs(2, 4), secs(5, 7)}, 2},
+		{"without a pause", []run.Span{secs(3, 7)}, 1},
+	} {
+		r := scriptedRun{seconds: 20, latency: 1e6, calls: onEveryNode(entireRun, fsyncCalls, 1e6)}
+		for _, s := range tt.faults {
+			r.calls = append(r.calls, scriptedCalls{s, "n1", fsyncCalls, 2e6})
+		}
+		assertEqual(t, tt.name, len(r.observations().findEpisodes(slow)), tt.want)
+	}
+}

@@ -329,3 +329,22 @@ func TestNewConnectionsCountAsResetsOnlyIfNodeHadConnectionsBefore(t *testing.T)
 		assertEqual(t, "reconnects delay requests", readReconnects(nodePeriod{p, "n1"}).wait > 0, want)
 	}
 }
+
+func TestServerExitCountsWithinASecondOfThePeriod(t *testing.T) {
+	exited := metricsByNode{"n1": {}, "n2": {exitedServersMetric: seriesEvery(1e9, 0, 0, 0, 0, 1, 0)}} // 3 s to 4 s
+	for s, want := range map[run.Span]bool{secs(4.75, 6): true, secs(5, 6): false, secs(1, 2.25): true} {
+		p := &period{observed: &Observations{nodes: exited}, Span: s}
+		assertEqual(t, "a process exited", p.anyProcessExited(), want)
+	}
+}
+
+func TestNewConnectionsCountAsResetsIfNodeWasConnectedHalfOfTheTime(t *testing.T) {
+	reconnects := func(earlier ...float64) measurement {
+		metrics := nodeMetrics{"tcp.peer_opened": constantRateCounter(5), "tcp.peer_conns": gaugeFrom(0, earlier...)}
+		p := &period{observed: &Observations{nodes: metricsByNode{"n1": metrics}}, Span: secs(4, 6)}
+		return readReconnects(nodePeriod{p, "n1"})
+	}
+	assertEqual(t, "half of the time", reconnects(0, 1).value, 5)
+	assertEqual(t, "no earlier samples", reconnects().value, 5)
+	assertEqual(t, "a third of the time", reconnects(0, 0, 1), measurement{known: true, sampled: true})
+}

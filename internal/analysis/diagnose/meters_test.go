@@ -151,3 +151,13 @@ func TestServerThatExitsUnderSupervisorIsBlamedInsteadOfNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestServerOutageDelaysRequestsByItsWholeLength(t *testing.T) {
+	read := func(exited *series) measurement {
+		o := &Observations{nodes: map[string]nodeMetrics{"n1": {exitedServersMetric: exited}}}
+		return readExitedServers(nodePeriod{&period{observed: o, Span: secs(2, 4)}, "n1"})
+	}
+	assertEqual(t, "down from 1 s to 3 s", read(seriesEvery(1e9, 0, 0, 1, 1, 0)), timeShareMeasurement(0.5, 5e8))
+	assertEqual(t, "never down", read(seriesEvery(1e9, 0, 0, 0, 0, 0)), measurement{known: true})
+	assertEqual(t, "not recorded", read(nil), measurement{})
+}

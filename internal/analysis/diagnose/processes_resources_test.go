@@ -333,3 +333,34 @@ func TestReportWarnsThatLongRTTMayBeDelayedAcknowledgement(t *testing.T) {
 			"Compare with ping",
 	})
 }
+
+func TestExitedServerIsReportedAsDownWhileOtherProcessesRun(t *testing.T) {
+	down := func(delayNS float64, evidence string) []resourceDelay {
+		return []resourceDelay{{
+			rootCause: run.CulpritDown, node: "p", delayNS: delayNS, exceedsLimit: true, evidence: []string{evidence},
+		}}
+	}
+	const explanation = " of the time; " + serverExitExplanation
+	for _, tt := range []struct {
+		name                string
+		servers, observedNS float64
+		exited              int64
+		want                []resourceDelay
+	}{
+		{"no server exited", 0, 2e9, 0, nil},
+		{"down for half of the time", 0.5, 2e9, 0, down(250e6, "server process down for 50 %"+explanation)},
+		{"two servers down for long", 2, 10e9, 0, down(1.5e9, "server process down for 100 %"+explanation)},
+		{"all processes exited", 0.5, 2e9, 2e9, down(0, "the last process exited after 2s")},
+	} {
+		u := usageOverSecond(usageValues{exitedServersMetric: tt.servers})
+		u.observedNS = tt.observedNS
+		u.Exited = tt.exited
+		var got []resourceDelay
+		for _, w := range u.resourceDelays() {
+			if w.rootCause == run.CulpritDown {
+				got = append(got, w)
+			}
+		}
+		assertEqual(t, tt.name, got, tt.want)
+	}
+}

@@ -253,3 +253,14 @@ func TestCounterExcludesItsGrowthDuringADiscardedTimeRange(t *testing.T) {
 		assertEqual(t, tt.name, line, &series{isCounter: true, times: tt.times, values: tt.values})
 	}
 }
+
+func TestOldSamplesOfSQLStatementsAreDiscarded(t *testing.T) {
+	r := bufferWithFiveSamples()
+	r.observed.statements = map[statementKey]*series{
+		{text: "old"}: seriesEvery(10, 1), {text: "new"}: seriesEvery(30, 1, 2),
+	}
+	r.dropBefore(30)
+	assertEqual(t, "statements", r.observed.statements, map[statementKey]*series{
+		{text: "new"}: {times: []int64{30}, values: []float64{2}},
+	})
+}

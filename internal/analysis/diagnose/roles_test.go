@@ -101,3 +101,16 @@ func TestKilledShardLeaderIsReportedAsLeaderAfterTheFailover(t *testing.T) {
 	assertEqual(t, "the same node later", role("n1", secs(9, 12)), roleFollower)
 	assertEqual(t, "another node", role("n3", secs(5, 8)), roleFollower)
 }
+
+func TestOnlyFollowerThatLedBeforeTheOnsetBecomesLeaderAgain(t *testing.T) {
+	o := &Observations{leaderEvents: []run.Event{{Node: "n2"}}}
+	for role, want := range map[string]nodeBreakdown{
+		roleFollower: {role: roleLeader, requestShare: 1},
+		"":           {},
+	} {
+		a := &timeBreakdown{nodes: map[string]*nodeBreakdown{"n2": {role: role}, "n3": {role: roleFollower}}}
+		a.keepLeaderRoles(o, secs(1, 2))
+		assertEqual(t, "the former leader", *a.nodes["n2"], want)
+		assertEqual(t, "another node", *a.nodes["n3"], nodeBreakdown{role: roleFollower})
+	}
+}

@@ -142,3 +142,32 @@ func TestGaugeMeanIncludesStartAndExcludesEnd(t *testing.T) {
 	assertEqual(t, "known without samples", known, false)
 	assertEqual(t, "median of nothing", median(nil), 0)
 }
+
+func TestPositiveSpansOfGaugeOverlapTheGivenSpan(t *testing.T) {
+	s := seriesEvery(1e9, 1, 1, 1, 0, 1, 1)
+	for within, want := range map[run.Span][]run.Span{
+		secs(-1, 9):    {secs(0, 2), secs(3, 5)},
+		secs(1, 4):     {secs(1, 2), secs(3, 4)},
+		secs(1.5, 3.5): {secs(1, 2), secs(3, 4)},
+		secs(2, 3):     nil,
+	} {
+		assertEqual(t, "spans", s.positiveSpans(within), want)
+	}
+}
+
+func TestSpansWithoutGrowthOfCounterLieInsideTheGivenSpan(t *testing.T) {
+	s := counterBySecond(0, 0, 1, 0, 0)
+	for within, want := range map[run.Span][]run.Span{
+		secs(-1, 9):    {secs(0, 2), secs(3, 5)},
+		secs(1, 4):     {secs(1, 2), secs(3, 4)},
+		secs(1.5, 3.5): nil,
+	} {
+		assertEqual(t, "spans", s.spansWithoutGrowth(within), want)
+	}
+}
+
+func TestCounterRateIsUnknownOutsideItsSamples(t *testing.T) {
+	rate, ok := counterBySecond(5, 5).rate(2e9, 3e9)
+	assertEqual(t, "rate", rate, 0)
+	assertEqual(t, "known", ok, false)
+}
