@@ -131,3 +131,127 @@ func TestLockIsBlamedUnlessAResourceDelaysItsHolder(t *testing.T) {
 		assertEqual(t, tt.wait, tt.server.stateOf(parseWait(tt.wait)), tt.want)
 	}
 }
+
+func TestNodeHasGILWaitsOnlyIfTheTracerRecognizedThem(t *testing.T) {
+	for queue, want := range map[string]bool{run.QueueGIL: true, run.QueueEventLoop: false, "": false} {
+		p := parsePart(1, "blocked/request cpu in=futex")
+		p.Queue = queue
+		assertEqual(t, queue, nodeLoads(eightRequests(p), nil)["n1"].hasGILWaits, want)
+	}
+}
+
+func TestFsyncSlowedIfItRoseByOverAHalfFromAKnownBaseline(t *testing.T) {
+	withLatency := func(ns float64) *clusterTraffic {
+		traffic := eightRequests(parsePart(1, "cpu"))
+		traffic.nodes["n1"].profile.fsyncLatency = ns
+		return traffic
+	}
+	for latencies, want := range map[[2]float64]bool{{2e6, 3.1e6}: true, {2e6, 3e6}: false, {0, 3e6}: false} {
+		got := nodeLoads(withLatency(latencies[1]), withLatency(latencies[0]))["n1"].fsyncSlowed
+		assertEqual(t, formatNS(latencies[0])+" to "+formatNS(latencies[1]), got, want)
+	}
+}
+
+func TestNodeIsGCHeavyIfThreadsOrSamplesShowOverAThird(t *testing.T) {
+	for name, tt := range map[string]struct {
+		node nodeTraffic
+		want bool
+	}{
+		"samples":         {nodeTraffic{profile: nodeProfile{cpus: 2, gcCPUs: 0.7}}, true},
+		"exactly a third": {nodeTraffic{profile: nodeProfile{cpus: 3, gcCPUs: 1}}, false},
+		"threads":         {nodeTraffic{cpuByThread: map[string]float64{"GC Thread#0": 2, "worker": 3}}, true},
+	} {
+		traffic := &clusterTraffic{nodes: map[string]*nodeTraffic{"n1": &tt.node}}
+		assertEqual(t, name, nodeLoads(traffic, nil)["n1"].gcHeavy, tt.want)
+	}
+}
+
+func TestCallsAreLongerIfTheyRoseByOverAHalf(t *testing.T) {
+	noCalls := oneSecondOfTraffic(requestsByNode{"web": {requestsFromClients(10, 1, "cpu")}})
+	type byPeer = map[run.Endpoint]bool
+	for _, tt := range []struct {
+		name   string
+		before *clusterTraffic
+		want   byPeer
+	}{
+		{"by a half", directCalls(1, 2), nil},
+		{"by more", directCalls(1, 1.9), byPeer{endpoint("db"): true}},
+		{"new calls", noCalls, byPeer{endpoint("db"): false}},
+		{"no baseline", nil, nil},
+	} {
+		assertEqual(t, tt.name, nodeLoads(directCalls(1, 3), tt.before)["web"].longerCalls, tt.want)
+	}
+}
+
+func TestLinkIsSlowerIfItRoseByAHalfAndByANoticeableTime(t *testing.T) {
+	before := statsByLink{}
+	now := statsByLink{newLinkEnds("n2", "n3"): {baseRTT: 9e6}}
+	for peer, rtt := range map[string][2]float64{
+		"a half": {2e6, 3e6}, "more": {2e6, 3.1e6}, "tiny": {1e3, 1e3 + minAddedWait}, "noticeable": {1e3, 2e3 + minAddedWait},
+	} {
+		before[newLinkEnds("n1", peer)] = linkStats{baseRTT: rtt[0]}
+		now[newLinkEnds("n1", peer)] = linkStats{baseRTT: rtt[1]}
+	}
+	assertEqual(t, "links", slowerLinksOf("n1", now, before), map[string]bool{"more": true, "noticeable": true})
+}
+
+func TestQueueIsAnEffectOfCallsOnlyIfTheCallsOrTheirLinkChanged(t *testing.T) {
+	s := server{
+		longerCalls: map[run.Endpoint]bool{endpoint("slower"): true, endpoint("new"): false},
+		slowerLinks: map[string]bool{"far": true},
+	}
+	for wait, want := range map[string]bool{
+		"blocked peer peer=slower": true, "unread peer peer=slower": true,
+		"blocked peer peer=new": false, "unread peer peer=new": true,
+		"blocked peer peer=same": false, "unread peer peer=same": false, "blocked peer peer=far": true,
+		"blocked peer/relayed peer=same": true, "unread peer/relayed peer=same": false,
+	} {
+		assertEqual(t, wait, s.callsCauseQueue(parseWait(wait)), want)
+	}
+}
+
+func TestHolderAwaitsASlowerLinkOnlyIfItWaitsForItsDistantClient(t *testing.T) {
+	s := server{slowerLinks: map[string]bool{"far": true}}
+	for wait, want := range map[string]bool{
+		"blocked blocked/client peer=far": true, "blocked blocked/client peer=near": false,
+		"unread blocked/client peer=far": false, "blocked blocked/timer peer=far": false,
+	} {
+		assertEqual(t, wait, s.holderAwaitsSlowerLink(parseWait(wait)), want)
+	}
+}
+
+func TestWaitsOfRuntimesAndForFsyncsAreNotTakenForLocks(t *testing.T) {
+	onDisk := func(ms float64) requestTotals {
+		return sumRequests([]run.RequestTotals{requestsFromClients(1, ms, "disk")}, anyRequest)
+	}
+	sameDisk := server{now: onDisk(1), before: onDisk(1)}
+	const python = "blocked/request cpu in=futex by=python3"
+	for _, tt := range []struct {
+		name        string
+		server      server
+		wait, queue string
+		want        run.State
+	}{
+		{"a goroutine waits for GC", server{}, "blocked/thread in=gc", "", run.InGC},
+		{"the GIL", server{}, "blocked/request in=futex", run.QueueGIL, run.OnCPU},
+		{"the GIL's holder has no CPU", server{}, "blocked/request runnable in=futex", run.QueueGIL, run.Runnable},
+		{"an interpreter", server{}, python, "", run.OnCPU},
+		{"a lock beside the GIL", server{hasGILWaits: true}, python, "", run.OnLocks},
+		{"an interpreter's file lock", server{}, "blocked/request cpu in=lock by=python3", "", run.OnLocks},
+		{"an interpreter's holder sleeps", server{}, "blocked/request blocked/timer in=futex by=python3", "", run.OnLocks},
+		{"a compiled program", server{}, "blocked/request cpu in=futex by=server", "", run.OnLocks},
+		{"a worker's result", server{}, "blocked/thread cpu in=channel", "", run.OnCPU},
+		{"a channel as a semaphore", server{}, "blocked/thread blocked/timer in=channel", "", run.OnLocks},
+		{"a holder on the disk", server{}, "blocked/request disk", "", run.OnLocks},
+		{"slower fsyncs", server{fsyncSlowed: true}, "blocked/request disk", "", run.InDisk},
+		{"slower fsyncs beside the lock", server{fsyncSlowed: true}, "blocked/request cpu", "", run.OnLocks},
+		{"a slower disk", server{now: onDisk(2), before: onDisk(1)}, "blocked/request disk", "", run.InDisk},
+		{"a helper thread", sameDisk, "blocked/thread disk", "", run.InDisk},
+		{"a group commit", server{}, "blocked/request disk/sync", "", run.InDisk},
+		{"a new lock around unchanged fsyncs", sameDisk, "blocked/request disk/sync", "", run.OnLocks},
+	} {
+		w := parseWait(tt.wait)
+		w.Queue = tt.queue
+		assertEqual(t, tt.name, tt.server.stateOf(w), tt.want)
+	}
+}

@@ -189,3 +189,26 @@ func TestEdgesOfASlowdownAreAnalyzedIfTheyHoldMostOfItsAddedTime(t *testing.T) {
 		assertEqual(t, formatNS(float64(stallAt)), o.representativePart(slowdown, run.Span{End: 3e9}), want)
 	}
 }
+
+func TestExtraCallsAreBlamedOnTheCallerButAccountedAtThePeer(t *testing.T) {
+	disk := delaySite{run.InDisk, "db", ""}
+	r := analysisOf(directCalls(1, 1), directCalls(4, 1))
+	assertEqual(t, "blame", timeBySiteOf(r.now), timeBySite{{inExtraCalls, "web", "db"}: 3e6, disk: 1e6})
+	assertEqual(t, "account", timeBySiteOf(r.now.account), timeBySite{disk: 4e6})
+	r = analysisOf(nil, directCalls(manyCalls, 1))
+	assertEqual(t, "account without a baseline", timeBySiteOf(r.now.account), timeBySite{disk: manyCalls * 1e6})
+}
+
+func TestQueueStaysInTheCallerIfNoRequestMadeACallOfItsOwn(t *testing.T) {
+	walk := eightRequests(parsePart(5, "unread peer peer=db")).
+		walkCallGraph(map[string]server{"n1": {slowerLinks: map[string]bool{"db": true}}}, isFromClient)
+	assertEqual(t, "blame", timeBySiteOf(walk), timeBySite{{run.Queued, "n1", ""}: 5e6})
+}
+
+func TestPeersRequestsExplainOnlyAsMuchTimeAsTheyTook(t *testing.T) {
+	traffic := callingTraffic(1, 2, parsePart(8, "peer peer=db"))
+	traffic.links = statsByLink{newLinkEnds("web", "db"): {baseRTT: 0.5e6}} // a quarter of each call
+	assertEqual(t, "time", timeBySiteOf(analysisOf(nil, traffic).now), timeBySite{
+		{run.OnLink, "web", "db"}: 2e6, {run.InDisk, "db", ""}: 2e6, {run.OnDownstream, "web", "db"}: 4e6,
+	})
+}

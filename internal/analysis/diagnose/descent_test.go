@@ -260,3 +260,59 @@ func TestLatencyOfSlowestRequestsIsExplainedSeparatelyFromTheRest(t *testing.T) 
 		assertEqual(t, tt.name, got, tt.want)
 	}
 }
+
+func TestTakingFromAWaitMovesBetweenNoneAndAllOfIt(t *testing.T) {
+	for fraction, want := range map[float64]float64{-1: 0, 0.25: 2, 2: 8} {
+		w := measuredWait{ns: 8, pid: 7}
+		part := w.take(fraction)
+		assertEqual(t, "part and rest", []measuredWait{part, w}, []measuredWait{{ns: want, pid: 7}, {ns: 8 - want, pid: 7}})
+	}
+}
+
+func TestSampledLocksAndEventLoopQueuesAreNoGuesses(t *testing.T) {
+	for _, tt := range []struct {
+		wait, queue string
+		handedOff   float64
+		want        bool
+	}{
+		{"blocked in=futex", "", 1, false},
+		{"blocked in=futex", "", 0, true},
+		{"blocked in=mutex", "", 1, true},
+		{"blocked in=channel", "", 1, false},
+		{"blocked in=channel", "", 0, true},
+		{"cpu", "", 1, true},
+		{"queued cpu", "", 0, false},
+		{"queued cpu", run.QueueEventLoop, 0, true},
+	} {
+		gw := &callGraphWalk{
+			loads:  map[string]server{"n1": {now: requestTotals{count: 1, handedOff: tt.handedOff}}},
+			delays: map[delaySite]*siteDelay{},
+		}
+		w := measuredWait{RequestWait: parseWait(tt.wait), ns: 1}
+		w.Queue = tt.queue
+		gw.addDelay([]string{clientEnd, "n1"}, run.OnLocks, "", w)
+		if got := gw.delays[delaySite{run.OnLocks, "n1", ""}].isMeasured(); got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
+}
+
+func TestDelayHoldsBlamedAndSpentTimeOfBothPeriods(t *testing.T) {
+	disk := delaySite{run.InDisk, "db", ""}
+	walk := func(blamed, spent float64) *callGraphWalk {
+		return &callGraphWalk{
+			delays:  map[delaySite]*siteDelay{disk: {delaySite: disk, ns: blamed}},
+			account: &callGraphWalk{delays: map[delaySite]*siteDelay{disk: {delaySite: disk, ns: spent}}},
+		}
+	}
+	assertEqual(t, "delays", walk(9, 5).delaysComparedWith(walk(2, 1)),
+		[]siteDelay{{delaySite: disk, ns: 9, spentNS: 5, baselineNS: 2, baselineSpentNS: 1}})
+}
+
+func TestAccountKeepsALockThatIsBlamedOnTheLinkToAClient(t *testing.T) {
+	now := eightRequests(parsePart(40, "blocked/request blocked/client peer=web"))
+	walk := now.walkCallGraph(map[string]server{"n1": {slowerLinks: map[string]bool{"web": true}}}, isFromClient)
+	assertEqual(t, "blame", timeBySiteOf(walk), timeBySite{{run.OnLink, "n1", "web"}: 40e6})
+	assertEqual(t, "account", timeBySiteOf(walk.account), timeBySite{{run.OnLocks, "n1", ""}: 40e6})
+	assertEqual(t, "exported parts", walk.exportParts(40e6, 1), []run.Part{{State: run.OnLocks, Node: "n1", Share: 1, NS: 40e6}})
+}

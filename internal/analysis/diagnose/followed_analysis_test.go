@@ -405,3 +405,90 @@ func TestLatencyComponentsFromRequestTracingReplaceEstimatedOnes(t *testing.T) {
 		},
 	})
 }
+
+func TestGuessedWaitsAreResolvedInTheSlowdownAndInItsBaseline(t *testing.T) {
+	f := findingBetween(clusterBreakdown(1, nil), clusterBreakdown(1, nil))
+	f.baselineSpan = run.Span{End: 2e9}
+	o := &Observations{
+		requests: requestSamplesOf(run.Span{End: 4e9}, flowOf(4, 4, "unattributed")),
+		nodes:    metricsByNode{"n1": {"goroutines.sleep": gaugeFrom(0, slices.Repeat([]float64{0.0625}, 40)...)}},
+	}
+	r, _ := o.analyzeRequests(f)
+	for name, walk := range map[string]*callGraphWalk{"slowdown": r.now, "baseline": r.before} {
+		if got := walk.timeAt(delaySite{run.AsleepInProgram, "n1", ""}); got < 3.99e6 {
+			t.Errorf("%s: requests sleep for %v ns, want 4 ms", name, got)
+		}
+	}
+}
+
+func TestAnalysisLimitsTheClientsLinkToWhatTheClientsWaited(t *testing.T) {
+	f := findingBetween(nil, clusterBreakdown(1, nil))
+	o := &Observations{
+		requests: requestSamplesOf(f.Span, flowOf(4, 4, "disk")),
+		nodes:    metricsByNode{"n1": {"link.to_client_ns": gaugeFrom(3e9, 1e6, 61e6)}},
+	}
+	link := delaySite{run.OnLink, "n1", clientEnd}
+	r, _ := o.analyzeRequests(f)
+	assertEqual(t, "without a history", r.now.timeAt(link), 31e6)
+	for at := f.Start; at < f.End; at += 62.5e6 {
+		o.ops = append(o.ops, timedOp(history.Put, at, at, at+6e6))
+	}
+	if r, _ = o.analyzeRequests(f); r == nil {
+		t.Fatal("the requests were not used")
+	}
+	assertEqual(t, "operations of 6 ms", r.now.timeAt(link), 2e6)
+}
+
+func TestClientsLinkIsLimitedOnlyByTheClientsRequests(t *testing.T) {
+	for _, tt := range []struct {
+		name, caller      string
+		opsInFlight, want float64
+	}{
+		{"the clients waited long enough", clientEnd, 1, 30e6},
+		{"the clients waited less than the nodes", clientEnd, 0, 0},
+		{"no request came from the clients", "n2", 0, 30e6},
+	} {
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromCaller(tt.caller, 8, parsePart(2, "cpu"))}})
+		ends := newLinkEnds(clientEnd, "n1")
+		traffic.links = statsByLink{ends: {queueDelay: 30e6}}
+		traffic.limitClientLinks(tt.opsInFlight)
+		assertEqual(t, tt.name, traffic.links[ends].queueDelay, tt.want)
+	}
+}
+
+func TestEdgesOfASlowdownAreLeftOutIfTheRestHasHalfOfItsAddedLoad(t *testing.T) {
+	slowdown := run.Span{Start: 4e9, End: 8e9}
+	inner := withoutEdges(slowdown)
+	baseline := run.Span{End: 2e9}
+	// The baseline has 0.125 operations in flight, and the inner 3 s have 0.25.
+	for edgeNS, want := range map[int64]run.Span{750e6: inner, 1000e6: slowdown} {
+		o := &Observations{maxLatency: 1e9, ops: []packedOp{
+			timedOp(history.Put, 1e9, 1e9, 1.25e9),
+			timedOp(history.Put, 5e9, 5e9, 5.75e9),
+			timedOp(history.Put, 7.75e9, 7.75e9, 7.75e9+edgeNS),
+		}}
+		assertEqual(t, formatNS(float64(edgeNS)), o.representativePart(slowdown, baseline), want)
+		assertEqual(t, "without a baseline", o.representativePart(slowdown, run.Span{}), inner)
+	}
+}
+
+func TestMetricAgreesWithADelayOfTheSameCauseAtTheSameNode(t *testing.T) {
+	merged := delayAt(run.OnLink, "n2", "", 1)
+	merged.mergedPeers = []string{"n1", "n3"}
+	for _, tt := range []struct {
+		name  string
+		state run.State // of the metric, at n1
+		delay siteDelay
+		want  bool
+	}{
+		{"the node", run.InDisk, delayAt(run.InDisk, "n1", "", 1), true},
+		{"the peer", run.OnLink, delayAt(run.OnLink, "n2", "n1", 1), true},
+		{"a merged peer", run.OnLink, merged, true},
+		{"another node", run.OnLink, delayAt(run.OnLink, "n2", "n3", 1), false},
+		{"two kinds of CPU work", run.InGC, delayAt(run.InCodec, "n1", "", 1), true},
+		{"only the metric is CPU work", run.InGC, delayAt(run.InDisk, "n1", "", 1), false},
+		{"only the delay is CPU work", run.InDisk, delayAt(run.OnCPU, "n1", "", 1), false},
+	} {
+		assertEqual(t, tt.name, stateWait{state: tt.state, node: "n1"}.agreesWith(tt.delay), tt.want)
+	}
+}

@@ -215,3 +215,54 @@ func TestOnlyTheKnownLeaderOfAReplicatedStoreIsToldToMove(t *testing.T) {
 		assertEqual(t, tt.name, strings.Contains(tt.observed.withLeaderRemedy(s, tt.cluster).Remedy, "leader"), tt.want)
 	}
 }
+
+func TestProfileReadsEachMetricOfTheNode(t *testing.T) {
+	sampled := func(values ...float64) *series { return gaugeFrom(1e9, values...) }
+	type metrics = map[string]*series
+	for _, tt := range []struct {
+		name    string
+		metrics metrics
+		want    nodeProfile
+	}{
+		{"no metrics", nil, nodeProfile{}},
+		{"just enough CPU time", metrics{"on.all": sampled(0.15)}, nodeProfile{cpus: 0.15}},
+		{"only a sample at the edge", metrics{"on.all": gaugeFrom(0, 1)}, nodeProfile{cpus: 1}},
+		{"a sample at the end", metrics{"on.all": gaugeFrom(2.4e9, 1, 9)}, nodeProfile{cpus: 1}},
+		{"GC pauses", metrics{"gc.longest_pause_ns": sampled(1e6, 3e6, 2e6)}, nodeProfile{longestGCPause: 3e6}},
+		{"calls under a mutex", metrics{callsUnderMutexSeries: sampled(0, 1)}, nodeProfile{callsUnderMutex: true}},
+		{"no goroutine waits", metrics{"goroutines.mutex": sampled(0, 0)}, nodeProfile{}},
+		{
+			"the run queue",
+			metrics{"kernel.behind_own_ns": constantRateCounter(1e8), "kernel.runnable_ns": constantRateCounter(4e8)},
+			nodeProfile{ownRunQueueShare: 0.25},
+		},
+		{
+			"fsyncs",
+			metrics{"kernel.fsync_ns": constantRateCounter(2e7), "kernel.fsync_count": constantRateCounter(10)},
+			nodeProfile{fsyncLatency: 2e6, fsyncsPerNS: 1e-8},
+		},
+		{
+			"the device's fsyncs are preferred",
+			metrics{
+				"kernel.fsync_ns": constantRateCounter(2e7), "kernel.fsync_count": constantRateCounter(10),
+				"device.fsync_ns": constantRateCounter(2e7), "device.fsync_count": constantRateCounter(20),
+			},
+			nodeProfile{fsyncLatency: 1e6, fsyncsPerNS: 2e-8},
+		},
+	} {
+		o := &Observations{nodes: metricsByNode{"n1": tt.metrics}}
+		assertEqual(t, tt.name, nodePeriod{&period{observed: o, Span: run.Span{End: 3e9}}, "n1"}.readProfile(), tt.want)
+	}
+}
+
+func TestCallUnderAMutexNeedsAMutexWaiterAndANetworkWait(t *testing.T) {
+	stacks := func(waiter, holder run.GoroutineWait) []run.GoroutineStack {
+		return []run.GoroutineStack{
+			{Stack: run.Stack{Frames: "main.reserve"}, Wait: holder},
+			{Stack: run.Stack{Frames: "main.reserve;sync.(*Mutex).Lock"}, Wait: waiter},
+		}
+	}
+	assertEqual(t, "both", makesCallsUnderMutex(stacks(run.WaitMutex, run.WaitNetwork)), true)
+	assertEqual(t, "a pool", makesCallsUnderMutex(stacks(run.WaitPool, run.WaitNetwork)), false)
+	assertEqual(t, "a sleep", makesCallsUnderMutex(stacks(run.WaitMutex, run.WaitSleep)), false)
+}
