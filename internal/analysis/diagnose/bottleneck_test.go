@@ -149,3 +149,16 @@ func TestSlowLinksToAsynchronousReplicasHaveNoClientImpact(t *testing.T) {
 		t.Errorf("%s; %s", d.Text, d.Bottleneck.Text)
 	}
 }
+
+func TestBottleneckSaysIfItsShareIncludesTheCallersQueue(t *testing.T) {
+	for spentNS, want := range map[float64]string{
+		9e6: "90 % of the 10ms that a round trip took in the slowdown",
+		3e6: "90 % of the 10ms that a round trip took, with the queue behind it, in the slowdown",
+	} {
+		f := findingSpec{before: 1e6, now: 10e6, tracedState: run.InDisk}.build()
+		f.requests.delays[0].spentNS = spentNS
+		if got := (&Observations{}).bottleneck(f, false).Text; !strings.Contains(got, want) {
+			t.Errorf("got %q, want it to contain %q", got, want)
+		}
+	}
+}

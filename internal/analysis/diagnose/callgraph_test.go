@@ -69,3 +69,16 @@ func TestCallGraphSortsPeersByHowLongRequestsWaitedForThem(t *testing.T) {
 		{Name: "b:1", Depth: 2},
 	})
 }
+
+func TestCallGraphShowsTheTimeOfExtraCallsWhereItWasSpent(t *testing.T) {
+	now := webAndDatabase(4, 4)
+	now.nodes["db"].served = []run.RequestTotals{requestsFromCaller("web", 40, parsePart(1, "disk"))}
+	now.nodes["web"].calls[endpoint("db")] = run.CallTotals{Count: 40, NS: 80e6, MatchedAtCallee: 40, NetworkNS: 40e6}
+	g := analysisOf(webAndDatabase(1, 1), now).callGraph(isFromClient)
+	assertEqual(t, "database", g.Nodes[2], run.CallNode{
+		Name: "db", Depth: 2, Observed: true, Latency: 1e6, Before: 1e6, Added: 3e6, State: run.InDisk,
+	})
+	assertEqual(t, "calls", g.Edges[1], run.CallEdge{
+		From: "web", To: "db", PerS: 40, Latency: 2e6, Before: 2e6, Added: 3e6, PerRequest: 4, PerRequestBefore: 1,
+	})
+}

@@ -269,3 +269,68 @@ func TestSlowDiskIsBlamedOverErrorRepliesIfItDominatesLatency(t *testing.T) {
 		assertEqual(t, tt.name, got[0].Culprit, tt.want)
 	}
 }
+
+func TestPartitionIsDescribedWithAndWithoutClientImpact(t *testing.T) {
+	for answer, spec := range map[run.Answer]findingSpec{
+		run.AnswerSingleCause: {before: 1e6, now: 9e6, waits: waitAt("n1", linkMeter, 8e6)},
+		run.AnswerNoClientImpact: {
+			before: 1e6, now: 1e6, noImpact: true, waits: waitAt("n2", linkMeter, 8e6),
+			episodes: raisedForEntireRun(run.OnLink, ""),
+		},
+	} {
+		f := spec.build()
+		f.now.links = statsByLink{{"n1", "n2"}: {cutFor: [2]int64{3e9, 3e9}}}
+		got := (&Observations{}).explainFinding(f)
+		assertEqual(t, "answer", got.Answer, answer)
+		assertEqual(t, string(answer), firstEvidence(got.Suspects[0]),
+			"partition between n1 and n2: no packet passed for 3s")
+	}
+}
+
+func TestSlowdownReportAdvisesMovingAnElectedLeader(t *testing.T) {
+	o := &Observations{leaderEvents: []run.Event{{Node: "n1"}}}
+	got := o.explainFinding(findingSpec{before: 1e6, now: 9e6, waits: waitAt("n1", fsyncMeter, 8e6)}.build())
+	assertEqual(t, "remedy", got.Suspects[0].Remedy,
+		run.RemedyFor(run.CulpritDisk).Action+"; meanwhile, move the leader to a node with a healthy disk")
+}
+
+func TestConfidenceInNodeMetricsIsLimitedIfTheyAreAmbiguousOrContradicted(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		wait   stateWait
+		traced run.State
+		want   float64
+	}{
+		{"requests agree", stateWait{state: run.InDisk}, run.InDisk, confidenceLikely},
+		{"requests disagree", stateWait{state: run.InDisk}, run.OnLocks, confidencePossible},
+		{"all nodes wait", stateWait{state: run.InDisk, onAllNodes: true}, "", confidencePossible},
+		{"CPU work", stateWait{state: run.OnCPU}, "", confidencePossible},
+		{"a timed lock", stateWait{state: run.OnLocks}, "", confidenceLikely},
+		{"a lock that may be a side effect", stateWait{state: run.OnLocks, seenIndirectly: true}, "", confidencePossible},
+		{"another indirect metric", stateWait{state: run.OnDownstream, seenIndirectly: true}, "", confidenceLikely},
+	} {
+		f := findingSpec{before: 1e6, now: 11e6, tracedState: tt.traced}.build()
+		w := tt.wait
+		w.node = "n1"
+		w.reportedNS = 9e6
+		assertEqual(t, tt.name, f.buildSuspect(w, f.before, 10e6, false).Confidence, tt.want)
+	}
+}
+
+func TestCPUWorkInNodeMetricsHasAnotherRemedyThanRunQueueWait(t *testing.T) {
+	general := run.RemedyFor(run.CulpritCPU)
+	for state, want := range map[run.State]string{run.OnCPU: remedyComputeLess, run.Runnable: general.Action} {
+		f := findingSpec{before: 1e6, now: 11e6}.build()
+		s := f.buildSuspect(stateWait{state: state, node: "n1"}, f.before, 10e6, false)
+		assertEqual(t, string(state), []string{s.Remedy, s.Command}, []string{want, general.Command})
+	}
+}
+
+func TestDescriptionOfACauseNamesTheFirstKnownFunctionUnlessItIsOnTheHost(t *testing.T) {
+	s := run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Signals: []run.Signal{
+		{}, {Place: &run.Place{}}, {Place: &run.Place{Function: "save"}}, {Place: &run.Place{Function: "load"}},
+	}}
+	assertEqual(t, "on a node", describeSuspect(s), "disk on n1 in save")
+	s.Shared = true
+	assertEqual(t, "on the host", describeSuspect(s), "disk on the host")
+}

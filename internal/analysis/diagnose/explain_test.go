@@ -409,3 +409,31 @@ func TestBaselineNearestToSlowdownIsChosenIfLongEnough(t *testing.T) {
 		assertEqual(t, tt.name, nearestBaseline(tt.baselines, secs(30, 40)), tt.want)
 	}
 }
+
+func TestInstrumentedTargetIsTheReasonForNodeMetricsOnlyIfRequestsWereTraced(t *testing.T) {
+	traced := requestSamplesOf(secs(2, 4), flowOf(4, 4, "disk"))
+	for _, tt := range []struct {
+		requests       []run.RequestSample
+		isInstrumented bool
+		want           string
+	}{
+		{traced, true, reasonInstrumented},
+		{traced, false, reasonMetricsExplainMore},
+		{nil, true, reasonNotTraced},
+	} {
+		f := findingBetween(nil, clusterBreakdown(4e6, nil))
+		f.targetIsInstrumented = tt.isInstrumented
+		(&Observations{requests: tt.requests}).addRequestAnalysis(f)
+		assertEqual(t, "reason", f.fallbackReason, tt.want)
+	}
+}
+
+func TestAnalysisOfPeriodMeasuresItsSQLStatements(t *testing.T) {
+	o := &Observations{}
+	o.addStatements(run.StackSample{
+		T: 3e9, IntervalNS: 1e9, Node: "n1",
+		Statements: []run.Statement{{Text: "SELECT a", State: run.StatementOnCPU, NS: 2e9}},
+	})
+	f := o.analyzePeriod(&slowdownCandidate{Span: secs(2, 4)}, nil)
+	assertEqual(t, "backends", f.statements[statementKey{"n1", timeInState, "SELECT a", run.StatementOnCPU}].now, 2)
+}

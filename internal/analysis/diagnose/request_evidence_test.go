@@ -276,3 +276,248 @@ func TestCauseFoundByRequestTracingNamesTimeRangeAndSlowFunction(t *testing.T) {
 	want.Evidence = append(want.Evidence, "n1: threads blocked in flush 2; most samples")
 	assertEqual(t, "suspects", f.suspectsFromRequests(), []run.Suspect{want})
 }
+
+// delayOfParts returns a delay at n1 that has one wait for each part, and no time in a caller's queue.
+func delayOfParts(state run.State, parts ...run.RequestPart) siteDelay {
+	c := siteDelay{delaySite: delaySite{state: state, node: "n1"}, callPath: []string{clientEnd, "n1"}}
+	for _, p := range parts {
+		c.waits = append(c.waits, measuredWait{RequestWait: p.RequestWait, ns: float64(p.NS)})
+		c.ns += float64(p.NS)
+	}
+	c.spentNS = c.ns
+	return c
+}
+
+// partInQueue is like [parsePart], for a wait in a queue such as [run.QueueGIL].
+func partInQueue(ms float64, wait, queue string) run.RequestPart {
+	p := parsePart(ms, wait)
+	p.Queue = queue
+	return p
+}
+
+// analysisOfOneNode returns an analysis that has only the traffic of n1, and no delays. before may be nil.
+func analysisOfOneNode(before, now *nodeTraffic) *requestAnalysis {
+	walk := func(n *nodeTraffic) *callGraphWalk {
+		if n == nil {
+			return nil
+		}
+		return &callGraphWalk{clusterTraffic: &clusterTraffic{nodes: map[string]*nodeTraffic{"n1": n}}}
+	}
+	return &requestAnalysis{now: walk(now), before: walk(before)}
+}
+
+// nodeCallingDatabase returns one second in which a node served 10 requests, and called db for ms milliseconds each
+// time.
+func nodeCallingDatabase(calls, ms, failed int64) *nodeTraffic {
+	return &nodeTraffic{
+		tracedNS: 1e9, served: []run.RequestTotals{{Count: 10}}, servedCount: 10,
+		calls: map[run.Endpoint]run.CallTotals{endpoint("db"): {Count: calls, NS: calls * ms * 1e6, Failed: failed}},
+	}
+}
+
+func TestEvidenceSaysWhetherFsyncsBecameMoreNumerousOrSlower(t *testing.T) {
+	node := func(perRequest, ms float64) *nodeTraffic {
+		const tracedNS = 1 << 30 // a power of two avoids rounding errors
+		return &nodeTraffic{
+			tracedNS: tracedNS, served: []run.RequestTotals{{Count: 1}},
+			profile: nodeProfile{fsyncsPerNS: perRequest / tracedNS, fsyncLatency: ms * 1e6},
+		}
+	}
+	for _, tt := range []struct {
+		before, now *nodeTraffic
+		wantGrew    run.Factor
+		want        string
+	}{
+		{
+			node(1, 2), node(4, 1), run.FactorCount,
+			"fsyncs per request rose from 1 to 4, while each is about as fast as before (2ms → 1ms)",
+		},
+		{
+			node(1, 2), node(4, 6), run.FactorBoth,
+			"fsyncs per request rose from 1 to 4, and the time of each from 2ms to 6ms",
+		},
+		{
+			node(2, 1), node(1, 3), run.FactorCost,
+			"fsyncs became slower (1ms → 3ms each), and not more numerous (2 → 1 per request)",
+		},
+		{node(2, 3), node(1, 2), "", "fsyncs took 3ms → 2ms each, with 2 → 1 per request"},
+		{node(0, 0), node(1, 3), run.FactorCount, "fsyncs per request rose from 0 to 1, and each took 3ms"},
+		{node(0, 0), node(1, 4), "", "fsyncs per request rose from 0 to 1, and each took 4ms"},
+		{node(0, 0), node(0.5, 3), "", "fsyncs per request rose from 0 to 0.5, and each took 3ms"},
+		{nil, node(1, 3), "", "fsyncs: 1 per request, which took 3ms each"},
+		{node(1, 1), node(0, 0), "", ""},
+	} {
+		r := analysisOfOneNode(tt.before, tt.now)
+		text, grew := r.factorEvidence(delayOfParts(run.InDisk, parsePart(1, "disk/sync")))
+		assertEqual(t, "text", text, tt.want)
+		assertEqual(t, tt.want, grew, tt.wantGrew)
+
+		text, _ = r.factorEvidence(delayOfParts(run.InDisk, parsePart(1, "disk")))
+		assertEqual(t, "other file I/O", text, "")
+		text, _ = r.factorEvidence(delayOfParts(run.OnLocks, parsePart(1, "blocked/request disk/sync")))
+		assertEqual(t, "a lock around an fsync", text, "")
+	}
+}
+
+func TestEvidenceSaysWhetherCallsBecameMoreNumerousOrSlower(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		state    run.State
+		now      *nodeTraffic // the baseline has 10 calls of 1 ms
+		wantGrew run.Factor
+		wantEnd  string // "" if the calls are not described
+	}{
+		{"extra calls", inExtraCalls, nodeCallingDatabase(40, 1, 0), run.FactorCount, "as before (1ms → 1ms)"},
+		{"extra calls to one port", inExtraCalls, nodeCallingDatabase(12, 1, 0), run.FactorCount, "(1ms → 1ms)"},
+		{"extra calls that are slower", inExtraCalls, nodeCallingDatabase(40, 2, 0), run.FactorBoth, "1ms to 2ms"},
+		{"the peer of extra calls", run.OnDownstream, nodeCallingDatabase(40, 1, 0), "", "with 1 → 4 per request"},
+		{"a slower peer", run.OnDownstream, nodeCallingDatabase(10, 2, 0), run.FactorCost, "(1 → 1 per request)"},
+		{"a rarely called peer", run.OnDownstream, nodeCallingDatabase(1, 2, 0), run.FactorCost, "0.1 per request)"},
+		{"no calls", run.OnDownstream, nodeCallingDatabase(0, 0, 0), "", ""},
+		{"a link with frequent calls", run.OnLink, nodeCallingDatabase(10, 2, 0), run.FactorCost, "1 per request)"},
+		{"a link with rare calls", run.OnLink, nodeCallingDatabase(1, 2, 0), "", ""},
+		{"a link with a failed call", run.OnLink, nodeCallingDatabase(1, 2, 1), run.FactorCost, "; 1 of 1 got no reply"},
+	} {
+		c := delayOfParts(tt.state, parsePart(1, "peer peer=db"))
+		c.peer = "db"
+		text, grew := analysisOfOneNode(nodeCallingDatabase(10, 1, 0), tt.now).factorEvidence(c)
+		assertEqual(t, tt.name, grew, tt.wantGrew)
+		if !strings.HasSuffix(text, tt.wantEnd) || strings.HasPrefix(text, "calls from n1 to db") != (tt.wantEnd != "") {
+			t.Errorf("%s: got %q, want the end %q", tt.name, text, tt.wantEnd)
+		}
+	}
+}
+
+func TestDelayOnSeveralLinksNamesAllPeersAndDescribesNoCalls(t *testing.T) {
+	c := siteDelay{
+		delaySite: delaySite{state: run.OnLink, node: "db"}, callPath: []string{clientEnd, "n1", "db"},
+		mergedPeers: []string{"n3", "n2"},
+	}
+	text, _ := analysisOfOneNode(nil, nodeCallingDatabase(10, 1, 0)).factorEvidence(c)
+	assertEqual(t, "calls", text, "")
+	assertEqual(t, "site", siteText(c), "between db and n2, n3")
+}
+
+func TestEvidenceForExtraCallsBeginsWithTheirCount(t *testing.T) {
+	const timed = "; the kernel timed each request"
+	c := delayOfParts(inExtraCalls, parsePart(6, "peer peer=db"))
+	c.peer = "db"
+	c.baselineNS = 1e6
+	c.spentNS = 0
+	r := analysisOfOneNode(nodeCallingDatabase(10, 1, 0), nodeCallingDatabase(40, 2, 0))
+	r.now.requestRate = 500e-9
+	s := r.buildSuspect(c)
+	assertEqual(t, "factor", s.Grew, run.FactorBoth)
+	assertEqual(t, "evidence", s.Evidence, []string{
+		"calls from n1 to db per request rose from 1 to 4, and the time of each from 1ms to 2ms",
+		"time of a request in or behind the extra calls 1ms → 6ms" + timed,
+		"3 requests were in this state on average",
+	})
+	assertEqual(t, "key for the function", c.cause(), cause{run.OnDownstream, "n1"})
+}
+
+func TestEvidenceForNewFsyncsBeginsWithTheirCount(t *testing.T) {
+	now := nodeCallingDatabase(0, 0, 0)
+	now.profile = nodeProfile{fsyncsPerNS: 20e-9, fsyncLatency: 1e6}
+	s := analysisOfOneNode(&nodeTraffic{}, now).buildSuspect(delayOfParts(run.InDisk, parsePart(2, "disk/sync")))
+	assertEqual(t, "evidence", s.Evidence, []string{
+		"fsyncs per request rose from 0 to 2, and each took 1ms",
+		"time of a request waiting for the disk 0s → 2ms; the kernel timed each request",
+		"100 % of it in fsync",
+	})
+	assertEqual(t, "advises fewer fsyncs", strings.HasPrefix(s.Remedy, "sync less often"), true)
+}
+
+func TestEvidenceSeparatesTheCallersQueueFromTheTimeAtTheSite(t *testing.T) {
+	c := delayOfParts(run.InDisk, parsePart(25, "disk"))
+	c.spentNS = 10e6
+	assertEqual(t, "evidence", analysisOfOneNode(nil, &nodeTraffic{}).buildSuspect(c).Evidence, []string{
+		"time of a request waiting for the disk 10ms; the kernel timed each request",
+		"100 % of it in file I/O",
+		"a request also queued for 15ms in the caller, behind other requests' calls",
+	})
+	c.ns = 1.1 * c.spentNS
+	assertEqual(t, "a queue of a tenth is mentioned", c.includesQueue(), false)
+}
+
+func TestQueueIsBehindAPeerIfItsCallsFillMoreThanHalfOfTheWait(t *testing.T) {
+	const behindCall = "unread peer peer=db"
+	other := parsePart(4, "unread cpu peer=cache")
+	for _, tt := range []struct {
+		name  string
+		delay siteDelay
+		want  string
+	}{
+		{"workers", delayOfParts(run.Queued, other, parsePart(3, behindCall), parsePart(2, behindCall)), "db"},
+		{"a lock", delayOfParts(run.OnLocks, parsePart(1, "blocked peer peer=db")), "db"},
+		{"half of the wait", delayOfParts(run.Queued, other, parsePart(4, behindCall)), ""},
+		{"no calls", delayOfParts(run.Queued, other), ""},
+		{"no queue", delayOfParts(run.OnDownstream, parsePart(1, behindCall)), ""},
+	} {
+		assertEqual(t, tt.name, tt.delay.peerAhead(), tt.want)
+	}
+	r := analysisOfOneNode(nodeCallingDatabase(10, 5, 0), nodeCallingDatabase(40, 50, 0))
+	assertEqual(t, "evidence", r.loadEvidence(delayOfParts(run.Queued, parsePart(1, behindCall))), []string{
+		"the requests ahead were in calls to db, which took 5ms → 50ms; on average, 2 such calls were in progress",
+	})
+}
+
+func TestEvidenceForGarbageCollectionBeginsWithTheLongestPause(t *testing.T) {
+	const total = "time of a request waiting for the garbage collector 5ms; the kernel timed each request"
+	for _, tt := range []struct {
+		measured int64
+		sampled  float64
+		want     string
+	}{
+		{1e6, 20e6, "GC pause of 1ms, the longest of 3 that took 2ms in all"},
+		{0.9e6, 20e6, "GC pause of about 20ms, the longest in the stack samples"},
+		{0.9e6, 0, total},
+	} {
+		r := analysisOfOneNode(nil, &nodeTraffic{
+			gcPauses: run.Pauses{Count: 3, NS: 2e6, Max: tt.measured}, profile: nodeProfile{longestGCPause: tt.sampled},
+		})
+		assertEqual(t, "first line", r.buildSuspect(delayOfParts(run.InGC, parsePart(5, "cpu"))).Evidence[0], tt.want)
+		assertEqual(t, "for a disk", r.gcPauseEvidence(delayOfParts(run.InDisk)), "")
+	}
+}
+
+func TestDescriptionOfDelayNamesTheQueueOrTheKindOfLock(t *testing.T) {
+	for _, tt := range []struct {
+		state             run.State
+		wait, queue, want string
+	}{
+		{run.Queued, "unread", run.QueueEventLoop, "waiting for the event loop"},
+		{run.Queued, "unread", "", "waiting for a free worker or connection slot"},
+		{run.InDisk, "unread disk", run.QueueEventLoop, "waiting for the disk, which blocks the event loop,"},
+		{run.Runnable, "unread runnable", run.QueueEventLoop, "waiting for a CPU"},
+		{run.Throttled, "unread runnable/throttled", run.QueueEventLoop, "under CPU throttling"},
+		{run.OnCPU, "blocked cpu", run.QueueGIL, "in or behind CPU work, which holds the GIL,"},
+		{run.OnCPU, "blocked cpu in=channel", "", "in or behind CPU work"},
+		{run.OnLocks, "blocked in=channel", "", "waiting on a channel"},
+		{run.OnLocks, "blocked in=mutex", "", "waiting for a mutex"},
+		{run.OnLocks, "blocked in=futex", "", "waiting for a lock"},
+	} {
+		assertEqual(t, tt.wait, siteText(delayOfParts(tt.state, partInQueue(1, tt.wait, tt.queue))), tt.want)
+	}
+	for queue, want := range map[string]string{
+		run.QueueGIL: "waiting for the GIL", run.QueueEventLoop: "waiting for the event loop",
+	} {
+		assertEqual(t, queue, measuredWait{RequestWait: partInQueue(1, "blocked", queue).RequestWait}.String(), want)
+	}
+}
+
+func TestMainQueueOfDelayHoldsANotablePartOfItsTime(t *testing.T) {
+	for ms, want := range map[float64]string{15: run.QueueGIL, 14: ""} {
+		c := delayOfParts(run.OnCPU, parsePart(100-ms, "cpu"),
+			partInQueue(10, "blocked cpu", run.QueueGIL), partInQueue(ms-10, "blocked", run.QueueGIL))
+		assertEqual(t, fmt.Sprint(ms, " of 100 ms"), c.mainQueue(), want)
+	}
+}
+
+func TestTracedWaitForACPUIsSharedOnlyOnABusyHost(t *testing.T) {
+	for cpus, want := range map[float64]bool{2: true, 16: false} {
+		f := findingSpec{before: 1e6, now: 11e6, tracedState: run.Runnable}.build()
+		f.now.host.cpus = cpus // other programs use one CPU
+		assertEqual(t, fmt.Sprint(cpus, " CPUs"), f.suspectsFromRequests()[0].Shared, want)
+	}
+}

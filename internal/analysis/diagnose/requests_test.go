@@ -216,3 +216,15 @@ func TestTieForLargestMapValueGoesToTheSmallestKey(t *testing.T) {
 		t.Errorf("got %q with %v, want no entry, because none is positive", key, v)
 	}
 }
+
+func TestGCPausesAreSummedOverTheSamplesOfThePeriod(t *testing.T) {
+	sample := func(end int64, pauses run.Pauses) run.RequestSample {
+		return run.RequestSample{T: end, IntervalNS: 1e9, TracedNS: 1e9, Node: "n1", GCPauses: pauses}
+	}
+	traffic := collectTraffic([]run.RequestSample{
+		sample(1e9, run.Pauses{Count: 2, NS: 9e6, Max: 7e6}),
+		sample(2e9, run.Pauses{Count: 1, NS: 3e6, Max: 3e6}),
+		sample(3e9, run.Pauses{Count: 1, NS: 50e6, Max: 50e6}), // after the period
+	}, secs(0, 2))
+	assertEqual(t, "pauses", traffic.node("n1").gcPauses, run.Pauses{Count: 3, NS: 12e6, Max: 7e6})
+}
