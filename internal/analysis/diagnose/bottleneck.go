@@ -114,10 +114,10 @@ func (o *Observations) bottleneck(f *finding, isWholeRun bool) *run.Bottleneck {
 	}
 	of := "a request's estimated time"
 	parts, _, mean := f.now.forDisplay(f.before).divideMeanLatency()
-	if r := f.requests; f.usesTracedRequests() && s.Culprit == rootCauseOf(r.mainDelays()[0].state) {
-		b.Share = r.mainDelays()[0].ns / r.latency[0]
+	if r := f.requests; f.usesTracedRequests() && s.Culprit == rootCauseOf(f.rankedDelays()[0].state) {
+		b.Share = f.rankedDelays()[0].ns / r.latency[0]
 		of = fmt.Sprintf("the %s that a round trip took", formatNS(r.latency[0]))
-		if r.mainDelays()[0].includesQueue() {
+		if f.rankedDelays()[0].includesQueue() {
 			of += ", with the queue behind it,"
 		}
 	} else if len(waits) > 0 && s.Culprit == rootCauseByState[waits[0].state] && f.now.latency > 0 {

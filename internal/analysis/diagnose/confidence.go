@@ -34,10 +34,12 @@ func (r *requestAnalysis) confidenceIn(c siteDelay) float64 {
 	// A goroutine's lock may be held during a slow call that the stacks do not connect with the lock.
 	holderIsUnknown := c.state == run.OnLocks && isFromGoroutineSamples(c.waits[0].RequestWait) &&
 		c.waits[0].WakerState == ""
+	// The wait for an untraced peer includes all of the link's time beyond one round trip.
+	mayBeLink := c.state == run.OnDownstream && r.isLinkSlower(c.node, c.peer)
 	switch {
 	case unattributed >= 0.5:
 		return confidenceDoubtful
-	case holderIsUnknown:
+	case holderIsUnknown, mayBeLink:
 		return min(confidence, confidencePossible)
 	case unattributed >= minMainShare, !c.isMeasured(), c.state == run.Runnable, needsBaseline && r.before == nil:
 		return min(confidence, confidencePossible)

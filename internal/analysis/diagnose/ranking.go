@@ -120,6 +120,22 @@ func withLockBeforeItsHolder(delays []siteDelay) []siteDelay {
 	return delays
 }
 
+// rankedDelays returns the main delays of the traced requests in the order in which they are reported. If the largest
+// is only a guess, the delay that the node metrics confirm comes first.
+func (f *finding) rankedDelays() []siteDelay {
+	delays := f.requests.mainDelays()
+	waits, _ := f.mainWaits()
+	if len(delays) < 2 || delays[0].isMeasured() || len(waits) == 0 || waits[0].mayBeNoise() ||
+		waits[0].mayBeSideEffect() {
+		return delays
+	}
+	if i := slices.IndexFunc(delays, waits[0].agreesWith); i > 0 {
+		confirmed := delays[i]
+		return slices.Insert(slices.Delete(delays, i, i+1), 0, confirmed)
+	}
+	return delays
+}
+
 // unattributedShare returns the fraction of the latency to explain that the traced requests attribute to no cause.
 func (r *requestAnalysis) unattributedShare() float64 {
 	share := 1.0

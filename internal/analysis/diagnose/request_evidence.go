@@ -14,7 +14,7 @@ import (
 // node metrics and stack samples.
 func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 	waits := f.now.addedWaits(f.before)
-	for _, c := range f.requests.mainDelays() {
+	for _, c := range f.rankedDelays() {
 		s := f.requests.buildSuspect(c)
 		s.Onset = f.Start
 		s.End = f.End
