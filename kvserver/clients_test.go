@@ -150,9 +150,13 @@ func (tc *testCluster) waitForShardLeaders(shards int) {
 	})
 }
 
+// clientProgramTimeout ends a client program that hangs. It is long because many interpreters start at once, which
+// takes tens of seconds on a busy host.
+const clientProgramTimeout = 3 * time.Minute
+
 // runLibraryOnce runs the library's program to its end in the given mode, and fails the test if the program fails.
 func runLibraryOnce(t *testing.T, l redisLibrary, mode, addrs string) {
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), clientProgramTimeout)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, l.argv[0],
 		append(l.argv[1:], l.name, mode, addrs)...).CombinedOutput(); err != nil {
@@ -165,7 +169,7 @@ func runLibraryOnce(t *testing.T, l redisLibrary, mode, addrs string) {
 func runLibraryThroughFailover(
 	t *testing.T, l redisLibrary, addrs []string, onFirstPassDone func(), leaderElected <-chan struct{},
 ) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), clientProgramTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, l.argv[0], append(l.argv[1:], l.name, "cluster", strings.Join(addrs, ","))...)
 	var errs strings.Builder
@@ -212,7 +216,7 @@ func runRedisTools(t *testing.T, addr string, leaders int) {
 		if _, err := exec.LookPath(tt.argv[0]); err != nil {
 			continue // redisLibraries has already reported the missing tool
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), clientProgramTimeout)
 		out, err := exec.CommandContext(ctx, tt.argv[0], tt.argv[1:]...).CombinedOutput()
 		if cancel(); err != nil || !strings.Contains(string(out), tt.want) {
 			t.Errorf("%q: %v, want %q in\n%s", tt.argv, err, tt.want, out)

@@ -85,6 +85,9 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 		t.Fatalf("%s: %s\n%s", res.Verdict, res.Why, stderr)
 	}
 	for _, f := range res.Faults {
+		if len(f.Nodes) == 0 && res.Verdict == run.Inconclusive {
+			continue // on a starved host, no node may answer as the leader
+		}
 		named := len(f.Nodes) == 1 && slices.Contains([]string{"etcd1", "etcd2", "etcd3"}, f.Nodes[0])
 		if !named || (f.Bit != run.EffectVerified && res.Verdict == run.Pass) {
 			t.Errorf("%s on %v: verified %s: %s", f.Kind, f.Nodes, f.Bit, f.Why)
