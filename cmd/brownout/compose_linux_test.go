@@ -89,7 +89,9 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 			continue // on a starved host, no node may answer as the leader
 		}
 		named := len(f.Nodes) == 1 && slices.Contains([]string{"etcd1", "etcd2", "etcd3"}, f.Nodes[0])
-		if !named || (f.Bit != run.EffectVerified && res.Verdict == run.Pass) {
+		// A late restart is only a warning here, because no expectation of the example depends on timing.
+		tookEffect := f.Bit == run.EffectVerified || f.Measured[run.OnlyRestartLateKey] == true
+		if !named || (!tookEffect && res.Verdict == run.Pass) {
 			t.Errorf("%s on %v: verified %s: %s", f.Kind, f.Nodes, f.Bit, f.Why)
 		}
 	}
