@@ -50,9 +50,10 @@ func (e holdEvaluator) evaluate(baseline, current lockSample, values map[string]
 		if e.request.Which != side.which && e.request.Which != "both" {
 			continue
 		}
-		// Compare at the median of the delayed requests, which may be only a share of all requests.
+		// Compare the median of the delayed requests, which may be only a share of all requests, with the median of
+		// the baseline.
 		q := 1 - e.request.Share/200
-		addedLatency := stats.Quantile(side.current, q) - stats.Quantile(side.baseline, q)
+		addedLatency := stats.Quantile(side.current, q) - stats.Quantile(side.baseline, 0.5)
 		addedHold := meanLatency(side.now) - meanLatency(side.before)
 		values["p50_ns"] = int64(addedLatency)
 		values["hold_ns"] = int64(addedHold)

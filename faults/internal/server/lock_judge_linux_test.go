@@ -190,3 +190,17 @@ func TestLockConvoyDurationIsEstimatedFromWriteLatencies(t *testing.T) {
 		}
 	}
 }
+
+// A third of the requests is slow even without the fault, as on a busy host.
+func TestLockHoldOnSomeRequestsIsVerifiedDespiteSlowRequestsInTheBaseline(t *testing.T) {
+	const ms = time.Millisecond
+	baseline := lockSample{writes: []time.Duration{ms, ms, ms, ms, 6 * ms, 6 * ms}}
+	current := lockSample{
+		writes: []time.Duration{ms, ms, ms, ms, 6 * ms, 6 * ms, 11 * ms, 11 * ms, 11 * ms, 11 * ms, 16 * ms, 16 * ms},
+		locks:  kvserver.Locks{ApplyHold: kvserver.Latency{Count: 12, SumNS: int64(60 * ms)}},
+	}
+	hold := holdEvaluator{kvserver.LockHold{AddNS: int64(10 * ms), Which: "apply", Share: 50}}
+	if why, bad := hold.evaluate(baseline, current, map[string]any{}); bad != "" {
+		t.Errorf("not verified: %s: %s", bad, why)
+	}
+}
