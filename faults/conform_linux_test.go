@@ -151,8 +151,9 @@ func TestNetworkFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	checkProviderConformance(t, "net.")
 }
 
-func TestGCLockCodecAndClockFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
-	t.Parallel()
+// This test must not run concurrently with others, because its faults saturate the CPUs and its meters compare
+// latencies with a short baseline.
+func TestExclusiveGCLockCodecAndClockFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	checkProviderConformance(t, "gc.", "lock.", "codec.", "clock.")
 }
 

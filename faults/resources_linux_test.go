@@ -15,9 +15,9 @@ import (
 	"brownout/internal/run"
 )
 
-// This test also removes one limit directly in the cgroup, which the nemesis must notice.
-func TestNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
-	t.Parallel()
+// This test also removes one limit directly in the cgroup, which the nemesis must notice. It must not run
+// concurrently with others, because a busy loop has to reach the CPU limit.
+func TestExclusiveNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) {
 		cfg.Disk = cluster.DiskPlain
 		cfg.Resources = plan.ResourceMap{plan.AllNodes: {
