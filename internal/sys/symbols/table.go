@@ -133,6 +133,7 @@ func readBinary(r io.ReaderAt) (*elfImage, error) {
 		}
 	}
 	if b.isStripped {
+		functions = append(functions, findFunctionsByProbes(f)...)
 		if t, _ := readGoTable(f); t != nil { // skip a table that cannot be verified, to avoid wrong names
 			for i := range t.numFuncs {
 				functions = append(functions, t.function(i))

@@ -73,7 +73,7 @@ func (c nameCoverage) missing(node string) (lines []string) {
 		add("the names of Python functions", "start Python 3.12 or later with -X perf, or with PYTHONPERFSUPPORT=1")
 	}
 	if c.runtime == symbols.Python && c.isStripped {
-		add("the time in Python's GC and in its built-in C modules", "use a build of Python that has a symbol table")
+		add("the names of the interpreter's internal functions", "use a build of Python that has a symbol table")
 	}
 	return lines
 }
