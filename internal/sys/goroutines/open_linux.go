@@ -5,11 +5,11 @@ import (
 	"debug/elf"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/sys/proc"
 	"brownout/internal/sys/symbols"
 )
 
@@ -35,7 +35,7 @@ func (o *Opener) Open(pid int) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	entry, err := readEntryPoint(pid)
+	entry, err := proc.EntryPoint(pid)
 	if err != nil {
 		return nil, err
 	}
@@ -102,21 +102,6 @@ func (p *program) read(file *os.File) error {
 	p.entry = f.Entry
 	p.code, err = symbols.ReadGoCode(f)
 	return err
-}
-
-// readEntryPoint returns the address at which the kernel started the process's program.
-func readEntryPoint(pid int) (uint64, error) {
-	const atEntry = 9 // AT_ENTRY in getauxval(3)
-	vector, err := os.ReadFile(fmt.Sprintf("/proc/%d/auxv", pid))
-	if err != nil {
-		return 0, err
-	}
-	for pair := range slices.Chunk(vector, 16) {
-		if len(pair) == 16 && wordAt(pair, 0) == atEntry {
-			return wordAt(pair, 8), nil
-		}
-	}
-	return 0, errUnknownLayout
 }
 
 // processMemory returns the memory of a process, which it reads with process_vm_readv(2).

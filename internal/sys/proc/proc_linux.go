@@ -2,8 +2,10 @@ package proc
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strconv"
@@ -154,6 +156,20 @@ func ReadHost() (Host, error) { return parseFile(ParseHost, "/proc/stat") }
 
 // ReadPressure reads a pressure stall file, for example /proc/pressure/io or a cgroup's io.pressure.
 func ReadPressure(path string) (Pressure, error) { return parseFile(ParsePressure, path) }
+
+// EntryPoint returns the address at which the kernel started the program of a 64-bit process. The error matches
+// [fs.ErrNotExist] if the process has exited or is exiting.
+func EntryPoint(pid int) (uint64, error) { return parseFile(parseEntryPoint, pidPath(pid, "auxv")) }
+
+func parseEntryPoint(pairs []byte) (uint64, error) {
+	const atEntry = 9 // AT_ENTRY; see getauxval(3)
+	for ; len(pairs) >= 16; pairs = pairs[16:] {
+		if binary.NativeEndian.Uint64(pairs) == atEntry {
+			return binary.NativeEndian.Uint64(pairs[8:]), nil
+		}
+	}
+	return 0, fs.ErrNotExist
+}
 
 // StartTime returns the start time of a process in ticks since boot. Together with the pid, it identifies the process
 // until the host reboots.

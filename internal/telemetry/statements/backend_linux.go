@@ -58,21 +58,6 @@ func findVariables(executable string) (variables, error) {
 	return found, nil
 }
 
-// entryPoint returns the address at which a process's executable began to run.
-func entryPoint(pid int) (uint64, error) {
-	const atEntry = 9 // AT_ENTRY; see getauxval(3)
-	pairs, err := proc.ReadFile(fmt.Sprintf("/proc/%d/auxv", pid))
-	if err != nil {
-		return 0, err
-	}
-	for ; len(pairs) >= 16; pairs = pairs[16:] {
-		if binary.NativeEndian.Uint64(pairs) == atEntry {
-			return binary.NativeEndian.Uint64(pairs[8:]), nil
-		}
-	}
-	return 0, os.ErrNotExist // the process is exiting
-}
-
 // A backend is one process of a PostgreSQL server.
 type backend struct {
 	pid       int
@@ -82,7 +67,7 @@ type backend struct {
 
 // openBackend opens the memory of a process. relative holds the addresses that [findVariables] returned.
 func openBackend(pid int, relative variables) (*backend, error) {
-	entry, err := entryPoint(pid)
+	entry, err := proc.EntryPoint(pid)
 	if err != nil {
 		return nil, err
 	}
