@@ -524,6 +524,17 @@ type Suspect struct {
 	Grew Factor `json:"grew,omitempty"`
 }
 
+// Function returns the application's function in which the suspected cause takes its time, or "" if no signal names
+// one.
+func (s Suspect) Function() string {
+	for _, signal := range s.Signals {
+		if signal.Place != nil && signal.Place.Function != "" {
+			return signal.Place.Function
+		}
+	}
+	return ""
+}
+
 // A Factor is one of the two factors of the time that a request spends in calls, such as queries or fsyncs.
 type Factor string
 

@@ -50,7 +50,7 @@ func (r *requestAnalysis) confidenceIn(c siteDelay) float64 {
 // doubtUnnamedCPUWork lowers the confidence in CPU work that no function was found for. Such work may as well be
 // garbage collection or serialization.
 func doubtUnnamedCPUWork(s *run.Suspect, c siteDelay) {
-	if c.state == run.OnCPU && functionOf(*s) == "" {
+	if c.state == run.OnCPU && s.Function() == "" {
 		s.Confidence = min(s.Confidence, confidencePossible)
 	}
 }

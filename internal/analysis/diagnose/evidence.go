@@ -228,20 +228,10 @@ func describeSuspect(s run.Suspect) string {
 	case s.Peer != "":
 		text += ", on its link to " + s.Peer
 	}
-	if function := functionOf(s); function != "" {
+	if function := s.Function(); function != "" {
 		text += " in " + function
 	}
 	return text
-}
-
-// functionOf returns the application's function in which the time of a suspect is spent, or "" if none is known.
-func functionOf(s run.Suspect) string {
-	for _, sig := range s.Signals {
-		if sig.Place != nil && sig.Place.Function != "" {
-			return sig.Place.Function
-		}
-	}
-	return ""
 }
 
 // degradationFactor returns the factor by which a client metric got worse.

@@ -155,7 +155,7 @@ func concludeInspection(d *run.Diagnosis, withinLimit []resourceDelay) {
 	var names []string
 	for _, s := range d.Suspects[:min(len(d.Suspects), 4)] {
 		name := s.Culprit + " on " + s.Node
-		if function := functionOf(s); function != "" {
+		if function := s.Function(); function != "" {
 			name += " in " + function
 		}
 		names = append(names, name)

@@ -231,7 +231,7 @@ func describeCause(s run.Suspect, calls run.CallEdge) string {
 	case s.Peer != "":
 		cause += " (peer " + s.Peer + ")"
 	}
-	if function := text.SuspectFunction(s); function != "" {
+	if function := s.Function(); function != "" {
 		cause += ", in " + function
 	}
 	return cause

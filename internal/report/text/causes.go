@@ -22,18 +22,7 @@ func DescribeSuspect(s run.Suspect) string {
 	default:
 		text += withLabel(", on its link to ", s.Peer)
 	}
-	return text + withLabel(", in ", SuspectFunction(s))
-}
-
-// SuspectFunction returns the application's function in which a suspected cause takes its time, or "" if no signal
-// names one.
-func SuspectFunction(s run.Suspect) string {
-	for _, signal := range s.Signals {
-		if signal.Place != nil && signal.Place.Function != "" {
-			return signal.Place.Function
-		}
-	}
-	return ""
+	return text + withLabel(", in ", s.Function())
 }
 
 // QualifySuspect returns the clauses that follow the name of a suspected cause of the slowdown t: its onset if that is
@@ -140,7 +129,7 @@ func GroupSlowdowns(d run.Diagnosis) (groups []SlowdownGroup) {
 func haveSameCauses(a, b run.SlowTime) bool {
 	isSame := func(x, y run.Suspect) bool {
 		return isSameCause(x, y) && x.Role == y.Role && x.Grew == y.Grew && x.Remedy == y.Remedy &&
-			SuspectFunction(x) == SuspectFunction(y)
+			x.Function() == y.Function()
 	}
 	return len(a.Suspects) > 0 && a.Answer == b.Answer && slices.EqualFunc(a.Suspects, b.Suspects, isSame)
 }
