@@ -165,7 +165,11 @@ func hasAnyFrame(frames string, substrings []string) bool {
 var javaPackage = regexp.MustCompile(`^(?:[a-z][a-z0-9_]*\.){2,}([A-Z][^.]*\.[^.]+)$`)
 
 // shortFunctionName removes the directories of a Go package, the type arguments of a Go function, and a Java package.
+// It keeps a name of C++ or Rust, in which brackets and slashes may be operators.
 func shortFunctionName(name string) string {
+	if strings.Contains(name, "::") {
+		return name
+	}
 	if from, to := strings.IndexByte(name, '['), strings.LastIndexByte(name, ']'); from > 0 && to > from {
 		name = name[:from] + name[to+1:]
 	}

@@ -118,6 +118,8 @@ func TestShortFunctionNameHasNoDirectoriesTypeArgumentsOrJavaPackage(t *testing.
 		"render(views/cart.js)":                     "render(views/cart.js)",
 		"com.example.shop.Cart.add":                 "Cart.add",
 		"cart.Cart.Add":                             "cart.Cart.Add",
+		"Matrix::operator/":                         "Matrix::operator/",
+		"Matrix::operator[]":                        "Matrix::operator[]",
 		"[unknown]":                                 "[unknown]",
 		"cart.sum[go.shape.struct { a truncated na": "cart.sum[go.shape.struct { a truncated na",
 	} {
