@@ -66,10 +66,10 @@ func (f *finding) attributeToHost(suspects []run.Suspect) []run.Suspect {
 		(len(suspects) > 0 && !f.isNoiseProne(suspects[0])) {
 		return suspects
 	}
-	contended := f.lostCPUToHost()
-	if len(suspects) == 0 && contended && !f.failing {
+	if len(suspects) == 0 && f.lostCPUToHost() && !f.failing {
 		return []run.Suspect{f.withHostCPUEvidence(f.newHostSuspect())}
 	}
+	mayReplace := !f.requestsRuleOutHostCPUs()
 	out := make([]run.Suspect, 0, len(suspects))
 	host := -1 // index in out of the suspect for the host's CPUs
 	for _, s := range suspects {
@@ -77,8 +77,7 @@ func (f *finding) attributeToHost(suspects []run.Suspect) []run.Suspect {
 		case !f.isNoiseProne(s), s.Grew == run.FactorCount: // no other program can make a node call more often
 		case s.Culprit == run.CulpritDisk && (s.Shared || f.hostDiskSlowedLike(s)):
 			s = f.withHostDiskEvidence(s)
-		case s.Culprit == run.CulpritCPU && (s.Shared || contended), contended && f.hasWeakSignal(s),
-			f.isOnlyNoise(s):
+		case s.Culprit == run.CulpritCPU && s.Shared, mayReplace && f.isEffectOfHostCPUs(s):
 			if host >= 0 {
 				out[host].Share = addShares(out[host].Share, s.Share)
 				continue
@@ -92,6 +91,26 @@ func (f *finding) attributeToHost(suspects []run.Suspect) []run.Suspect {
 		out = append(out, s)
 	}
 	return out
+}
+
+// isEffectOfHostCPUs reports whether the counters of the host's CPUs explain the evidence for s.
+func (f *finding) isEffectOfHostCPUs(s run.Suspect) bool {
+	return f.isOnlyNoise(s) || (f.lostCPUToHost() && (s.Culprit == run.CulpritCPU || f.hasWeakSignal(s)))
+}
+
+// requestsRuleOutHostCPUs reports whether the traced requests lost hardly any time in waiting for a CPU. The host's
+// counters must then not replace what the requests measured. CPU steal is an exception: it looks like work on a CPU.
+func (f *finding) requestsRuleOutHostCPUs() bool {
+	if !f.usesTracedRequests() || f.stealRose() {
+		return false
+	}
+	share := 0.0
+	for _, c := range f.requests.delays {
+		if c.state == run.Runnable {
+			share += f.requests.latencyShare(c)
+		}
+	}
+	return share < minShare
 }
 
 // describeSharedCPU finds the suspects for the host's CPUs in a period without a baseline, and puts the CPU use of

@@ -142,3 +142,24 @@ func TestMildSlowdownByTheHostRanksBelowASlowNodeWithoutClientImpact(t *testing.
 	assertEqual(t, "strong", slowdown(8, 4).rank(host) < hidden, false)
 	assertEqual(t, "mild, by a node", slowdown(2.5, 2).rank([]run.Suspect{{}}) < hidden, false)
 }
+
+func TestHostReplacesATracedCauseOnlyIfRequestsWaitedForACPU(t *testing.T) {
+	stolen := crowdedHostState
+	stolen.stolen = 0.2
+	for _, tt := range []struct {
+		name       string
+		now        hostState
+		runnableMS float64 // of 10 ms
+		want       string
+	}{
+		{"requests waited for a CPU", crowdedHostState, 1.5, "cpu on the host 0.6"},
+		{"requests hardly waited for a CPU", crowdedHostState, 1.4, "gc on n1 0.4"},
+		{"requests cannot show CPU steal", stolen, 0, "cpu on the host 0.6"},
+	} {
+		f := exactHostFinding(idleHostState, tt.now)
+		f.requests = tenMillisecondsAdded(
+			delayAt(run.InGC, "n1", "", 8e6), delayAt(run.Runnable, "n1", "", tt.runnableMS*1e6))
+		s := f.attributeToHost([]run.Suspect{risenSuspect(run.CulpritGC, 2)})[0]
+		assertEqual(t, tt.name, fmt.Sprint(describeSuspect(s), " ", s.Confidence), tt.want)
+	}
+}
