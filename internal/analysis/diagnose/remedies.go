@@ -39,6 +39,8 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 		return r.remedyForQueue(c)
 	case c.state == run.InDisk && c.mainQueue() == run.QueueEventLoop && grew != run.FactorCost:
 		return "take the file I/O off the event loop, or use a faster disk"
+	case c.state == run.AsleepInProgram && c.mainQueue() == run.QueueEventLoop:
+		return "do not sleep or wait on the event loop: use an asynchronous call, or a worker thread"
 	case c.state == run.InCodec:
 		return remedyForSerialization(c)
 	case c.state == run.OnCPU:
@@ -61,6 +63,8 @@ func (r *requestAnalysis) remedyForQueue(c siteDelay) (remedy string) {
 	switch wait := run.GoroutineWait(w.Syscall); {
 	case c.state == run.Queued && peer != "" && c.mainQueue() == run.QueueEventLoop:
 		remedy = "do not block the event loop during a call"
+	case c.state == run.Queued && peer != "" && w.State == run.StateQueued: // the program has read the requests
+		remedy = "let more calls run at once: enlarge the connection pool or the limit, and hold no lock during a call"
 	case c.state == run.Queued && peer != "":
 		remedy = "add workers, or enlarge the pool or the limit for which the requests wait"
 	case c.state == run.Queued:

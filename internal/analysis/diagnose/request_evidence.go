@@ -284,7 +284,8 @@ func siteText(c siteDelay) string {
 	switch queue := c.mainQueue(); {
 	case queue == run.QueueEventLoop && c.state == run.Queued:
 		return "waiting for the event loop"
-	case queue == run.QueueEventLoop && c.state != run.Runnable && c.state != run.Throttled:
+	case c.state == run.Runnable, c.state == run.Throttled: // the host delays the thread, whatever queues behind it
+	case queue == run.QueueEventLoop:
 		return text + ", which blocks the event loop,"
 	case queue == run.QueueGIL:
 		return text + ", which holds the GIL,"
