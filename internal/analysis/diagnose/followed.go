@@ -160,10 +160,11 @@ func (f *finding) usesTracedRequests() bool {
 		return true
 	}
 	w := waits[0]
+	linkExplains := w.ns >= total/2 || f.requests.isLinkSlower(lead.node, lead.peer)
 	switch {
 	case f.isHiddenFromRequests(waits, lead):
 		return false
-	case lead.state == run.OnDownstream && (w.node == lead.peer || (w.state == run.OnLink && w.ns >= total/2)):
+	case lead.state == run.OnDownstream && (w.node == lead.peer || (w.state == run.OnLink && linkExplains)):
 		return false // the peer's requests were not traced, and the metrics look further
 	case lead.isMeasured() && f.requests.unattributedShare() <= 0.5, slices.ContainsFunc(named, w.agreesWith):
 		return true
@@ -172,8 +173,9 @@ func (f *finding) usesTracedRequests() bool {
 }
 
 // isHiddenFromRequests reports whether the waits from node metrics show a cause that requests cannot show, and that
-// explains the requests' largest delay. A node that is down or stopped has no requests. Memory reclaim, a flood of
-// packets and an exhausted CPU quota slow down whatever else the node does.
+// explains the requests' largest delay. A node that is down or stopped has no requests, and a node that has lost its
+// peers makes no calls. Memory reclaim, a flood of packets and an exhausted CPU quota slow down whatever else the node
+// does.
 func (f *finding) isHiddenFromRequests(waits []stateWait, lead siteDelay) bool {
 	w := waits[0]
 	sameNode := w.node == lead.node || w.node == lead.peer
@@ -184,7 +186,7 @@ func (f *finding) isHiddenFromRequests(waits []stateWait, lead siteDelay) bool {
 	case usesHostResource && slices.ContainsFunc(waits, stateWait.isReclaim):
 		return true // memory reclaim on any node loads the host's disk
 	}
-	return sameNode && (w.state == run.Exited || w.state == run.NotRunning || w.isReclaim() ||
+	return sameNode && (w.state == run.Exited || w.state == run.NotRunning || w.isDisconnected || w.isReclaim() ||
 		(w.state == run.Throttled && usesHostResource))
 }
 

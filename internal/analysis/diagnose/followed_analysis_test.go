@@ -492,3 +492,30 @@ func TestMetricAgreesWithADelayOfTheSameCauseAtTheSameNode(t *testing.T) {
 		assertEqual(t, tt.name, stateWait{state: tt.state, node: "n1"}.agreesWith(tt.delay), tt.want)
 	}
 }
+
+func TestLockOnANodeThatLostAllItsPeersIsNotTheCause(t *testing.T) {
+	disconnected := func(share float64) measurementsByMeter {
+		return measurementsByMeter{{"n1", disconnectedName}: {known: true, value: share, wait: share * 10e6}}
+	}
+	for _, tt := range []struct {
+		name         string
+		before, now  float64 // fractions of the time without a connection
+		usesRequests bool
+	}{
+		{"for most of the time", 0, 0.6, false},
+		{"for half of the time", 0, 0.5, true},
+		{"the node often had no connection before", 0.1, 0.9, true},
+	} {
+		f := tracedSlowdown(disconnected(tt.now), delayAt(run.OnLocks, "n1", "", 10e6))
+		f.before = clusterBreakdown(1e6, disconnected(tt.before))
+		assertEqual(t, tt.name, f.usesTracedRequests(), tt.usesRequests)
+	}
+}
+
+func TestSlowerLinkIsBlamedInsteadOfTheUntracedPeerBehindIt(t *testing.T) {
+	for _, isSlower := range []bool{true, false} {
+		f := tracedSlowdown(leaderWait(peerRTTMeter, 2e6), delayAt(run.OnDownstream, "n1", "n2", 10e6))
+		f.requests.now = &callGraphWalk{loads: map[string]server{"n1": {slowerLinks: map[string]bool{"n2": isSlower}}}}
+		assertEqual(t, "uses node metrics", !f.usesTracedRequests(), isSlower)
+	}
+}

@@ -143,6 +143,17 @@ func (p *period) anyProcessExited() bool {
 	})
 }
 
+// beganWithExit reports whether a symptom on the connections of some node is left over from a process's exit. That is
+// so if the node's gauge has shown the symptom without a break since the exit, and still does when the period begins.
+// Stores wait for seconds before they reconnect, and TCP waits as long before it retransmits to a restarted node.
+func (p *period) beganWithExit(gauge string, isSymptom func(float64) bool) bool {
+	return slices.ContainsFunc(p.observed.storeNodes(), func(node string) bool {
+		since, ok := p.observed.nodes[node][gauge].matchesSince(p.Start, isSymptom)
+		onset := period{observed: p.observed, Span: run.Span{Start: since, End: since + sampleInterval}}
+		return ok && onset.anyProcessExited()
+	})
+}
+
 // isPeer reports whether the end of a link is on the store's side, and not the client or the downstream cache.
 func isPeer(end string) bool { return end != clientEnd && end != cacheNode }
 
@@ -222,11 +233,11 @@ func readBlackholed(w nodePeriod) measurement {
 	}
 	for _, l := range w.links {
 		if l.probesLost > 0 {
-			return measurement{}
+			return measurement{known: true} // the meter for packet loss explains the lost segments
 		}
 	}
 	share := stuck(w.node)
-	if share == 0 || (w.node != w.leader && w.leader != "" && stuck(w.leader) > 0) {
+	if share == 0 || w.beganWithExit("tcp.peer_lost", func(lost float64) bool { return lost > 0 }) || (w.node != w.leader && w.leader != "" && stuck(w.leader) > 0) {
 		return measurement{known: len(w.links) > 0}
 	}
 	return measurement{known: true, value: share, utilization: 1, wait: share * minRetransmitTimeout}
@@ -323,7 +334,8 @@ func readReconnects(w nodePeriod) measurement {
 // they reconnect, so the count of new connections would miss such a period.
 func readDisconnected(w nodePeriod) measurement {
 	conns := w.series("tcp.peer_conns").valuesIn(w.Start, w.End)
-	if len(conns) == 0 || len(w.observed.storeNodes()) == 1 || w.anyProcessExited() {
+	if len(conns) == 0 || len(w.observed.storeNodes()) == 1 || w.anyProcessExited() ||
+		w.beganWithExit("tcp.peer_conns", func(conns float64) bool { return conns == 0 }) {
 		return measurement{}
 	}
 	share := 1 - fractionPositive(conns)

@@ -221,7 +221,7 @@ func TestBlackholedLinksAreBlamedOnLeaderIfItLosesItsMajority(t *testing.T) {
 		{"a leader that loses segments to a majority", "n1", majority, blamed},
 		{"a follower of that leader", "n2", majority, healthy},
 		{"the link to the clients", "n1", statsByLink{{clientEnd, "n1"}: stuck}, blamed},
-		{"probes are lost too", "n2", statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: {probesLost: 1}}, measurement{}},
+		{"probes are lost too", "n2", statsByLink{{"n1", "n2"}: stuck, {"n1", "n3"}: {probesLost: 1}}, healthy},
 		{"no links were measured", "n1", nil, measurement{}},
 	} {
 		assertEqual(t, tt.name, readBlackholed(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
@@ -347,4 +347,25 @@ func TestNewConnectionsCountAsResetsIfNodeWasConnectedHalfOfTheTime(t *testing.T
 	assertEqual(t, "half of the time", reconnects(0, 1).value, 5)
 	assertEqual(t, "no earlier samples", reconnects().value, 5)
 	assertEqual(t, "a third of the time", reconnects(0, 0, 1), measurement{known: true, sampled: true})
+}
+
+// n2 is down from 1 s to 2 s, and the period lasts from 5 s to 7 s.
+func TestLinkSymptomsThatAreLeftOverFromAnExitAreNotBlamedOnTheNetwork(t *testing.T) {
+	for onset, wantBlamed := range map[int64]bool{1.5e9: false, 4e9: true} {
+		conns := &series{}
+		lost := &series{}
+		for at := int64(0); at < 8e9; at += sampleInterval {
+			conns.add(at, float64(btoi(at < onset)))
+			lost.add(at, float64(btoi(at >= onset)))
+		}
+		o := &Observations{
+			nodes:  metricsByNode{"n1": {"tcp.peer_conns": conns, "tcp.peer_lost": lost}, "n2": {}},
+			stalls: map[string][]run.StallData{"n2": {{Kind: run.NodeDown, Span: secs(1, 2)}}},
+		}
+		links := statsByLink{{"n1", "n2"}: {lostSegmentTimeShare: 1}}
+		p := nodePeriod{&period{observed: o, Span: secs(5, 7), links: links}, "n1"}
+		name := "since " + formatNS(float64(onset))
+		assertEqual(t, name+": no connection", readDisconnected(p).wait > 0, wantBlamed)
+		assertEqual(t, name+": lost segments", readBlackholed(p).wait > 0, wantBlamed)
+	}
 }

@@ -26,7 +26,11 @@ func (m *stateMeter) waitIncrease(now, before measurement) float64 {
 	return now.wait - before.wait
 }
 
-const clientRTTName = "round-trip time to the clients"
+// Names of the meters that other code refers to.
+const (
+	clientRTTName    = "round-trip time to the clients"
+	disconnectedName = "time without a connection to any peer"
+)
 
 // stateMeters lists all meters. For each state, the meter that measures it most directly comes first. The waits from
 // the meters of one state are summed.
@@ -156,7 +160,7 @@ var stateMeters = []stateMeter{
 		read: readReconnects,
 	},
 	{
-		state: run.OnLink, name: "time without a connection to any peer", unit: "share",
+		state: run.OnLink, name: disconnectedName, unit: "share",
 		explanation: "its connections to all peers ended", needsBaseline: true, mayBeSideEffect: true,
 		mayMissState: true, read: readDisconnected,
 	},

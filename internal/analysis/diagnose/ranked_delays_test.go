@@ -16,6 +16,7 @@ func TestDelayThatNodeMetricsConfirmRanksBeforeALargerGuess(t *testing.T) {
 	}{
 		{"a guess", leaderWait(fsyncCallMeter, 4e6), inferredDelay(larger, 1), run.InDisk},
 		{"a measurement", leaderWait(fsyncCallMeter, 4e6), larger, run.Runnable},
+		{"an untraced peer", leaderWait(fsyncCallMeter, 4e6), delayAt(run.OnDownstream, "n1", "n2", 6e6), run.InDisk},
 		{"no metric rose", nil, inferredDelay(larger, 1), run.Runnable},
 		{"the metrics show a third cause", leaderWait(peerRTTMeter, 4e6), inferredDelay(larger, 1), run.Runnable},
 	} {

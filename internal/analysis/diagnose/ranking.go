@@ -121,12 +121,15 @@ func withLockBeforeItsHolder(delays []siteDelay) []siteDelay {
 }
 
 // rankedDelays returns the main delays of the traced requests in the order in which they are reported. If the largest
-// is only a guess, the delay that the node metrics confirm comes first.
+// is only a guess, or a wait for a peer whose requests were not traced, the delay that the node metrics confirm comes
+// first.
 func (f *finding) rankedDelays() []siteDelay {
 	delays := f.requests.mainDelays()
 	waits, _ := f.mainWaits()
-	if len(delays) < 2 || delays[0].isMeasured() || len(waits) == 0 || waits[0].mayBeNoise() ||
-		waits[0].mayBeSideEffect() {
+	if len(delays) < 2 || len(waits) == 0 || waits[0].mayBeNoise() || waits[0].mayBeSideEffect() {
+		return delays
+	}
+	if delays[0].isMeasured() && delays[0].state != run.OnDownstream {
 		return delays
 	}
 	if i := slices.IndexFunc(delays, waits[0].agreesWith); i > 0 {

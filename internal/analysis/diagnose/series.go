@@ -148,6 +148,19 @@ func (s *series) positiveSpans(within run.Span) (out []run.Span) {
 	return out
 }
 
+// matchesSince returns the time of the earliest sample from which all samples up to the time t match. ok is false if
+// the last sample at or before t does not match. s may be nil.
+func (s *series) matchesSince(t int64, match func(float64) bool) (since int64, ok bool) {
+	if s == nil {
+		return 0, false
+	}
+	for i := sort.Search(len(s.times), func(i int) bool { return s.times[i] > t }) - 1; i >= 0 && match(s.values[i]); i-- {
+		since = s.times[i]
+		ok = true
+	}
+	return since, ok
+}
+
 // spansWithoutGrowth returns the spans within the given one in which a counter kept its value from sample to sample.
 func (s *series) spansWithoutGrowth(within run.Span) (out []run.Span) {
 	first := sort.Search(len(s.times), func(i int) bool { return s.times[i] >= within.Start })

@@ -171,3 +171,11 @@ func TestCounterRateIsUnknownOutsideItsSamples(t *testing.T) {
 	assertEqual(t, "rate", rate, 0)
 	assertEqual(t, "known", ok, false)
 }
+
+func TestMatchesSinceReturnsTheStartOfAnUnbrokenSeriesOfSamples(t *testing.T) {
+	s := seriesEvery(1e9, 1, 0, 1, 1, 0)
+	for at, want := range map[int64]int64{-1e9: -1, 0: 0, 1.5e9: -1, 2e9: 2e9, 3.5e9: 2e9, 4e9: -1} {
+		since, ok := s.matchesSince(at, func(v float64) bool { return v > 0 })
+		assertEqual(t, formatNS(float64(at)), []any{since, ok}, []any{max(want, 0), want >= 0})
+	}
+}

@@ -16,6 +16,7 @@ type stateWait struct {
 	causedByHost     bool    // whether all nodes wait for the same resource of the host
 	cannotBeNoise    bool    // whether the wait is of a kind that host noise never causes
 	loadsHost        bool    // whether the cause also loads the host's CPUs
+	isDisconnected   bool    // whether the node, which always had a connection to a peer, had none for most of the time
 	seenIndirectly   bool    // whether a metric that can rise as a side effect of another state showed the wait
 	seenDirectly     bool    // whether a metric that cannot rise as a side effect showed the wait
 	fromTraceRecords bool    // whether ns comes from trace records
@@ -60,7 +61,13 @@ func (a *timeBreakdown) addedWaits(base *timeBreakdown) (out []stateWait) {
 		outer := 0.0
 		for _, state := range nestedStates {
 			w := own[state]
-			outer, w.rawWait = max(outer, w.rawWait), max(0, w.rawWait-nestedOverlap*outer*float64(btoi(base != nil)))
+			measured := w.rawWait
+			if base != nil {
+				w.rawWait = max(0, measured-nestedOverlap*outer)
+			}
+			if !w.mayBeSideEffect() { // otherwise an inner state may be what made this wait long
+				outer = max(outer, measured)
+			}
 			own[state] = w
 		}
 		for state, w := range own {
@@ -75,7 +82,7 @@ func (a *timeBreakdown) addedWaits(base *timeBreakdown) (out []stateWait) {
 			out = append(out, w)
 		}
 	}
-	out = a.withStages(mergeSideEffects(a.mergeHostEffects(out, base)), base)
+	out = a.mergeLossyCacheCalls(a.withStages(mergeSideEffects(a.mergeHostEffects(out, base)), base))
 	slices.SortStableFunc(out, func(a, b stateWait) int { return cmp.Compare(b.ns, a.ns) })
 	return out
 }
@@ -102,6 +109,7 @@ func (a *timeBreakdown) nodeWaits(name string, base *timeBreakdown) map[run.Stat
 			w.seenDirectly = w.seenDirectly || (!m.mayBeSideEffect && rise > minAddedWait/2)
 			w.seenIndirectly = w.seenIndirectly || m.mayBeSideEffect
 			w.loadsHost = w.loadsHost || (m.loadsHost && r.utilization >= saturatedUtilization)
+			w.isDisconnected = w.isDisconnected || (m.name == disconnectedName && before.wait == 0 && r.value > 0.5)
 		}
 		w.baseline += before.wait
 		out[m.state] = w
@@ -275,6 +283,20 @@ func mergeSideEffects(all []stateWait) (out []stateWait) {
 		}
 	}
 	return slices.DeleteFunc(all, func(w stateWait) bool { return w.rawWait == 0 })
+}
+
+// mergeLossyCacheCalls adds a node's wait for the downstream cache to its wait on its links, if the link to the cache
+// loses packets as its other links do. The calls then wait for retransmissions, and not for the cache.
+func (a *timeBreakdown) mergeLossyCacheCalls(all []stateWait) []stateWait {
+	calls := slices.IndexFunc(all, func(w stateWait) bool {
+		return w.state == run.OnDownstream && a.links[newLinkEnds(w.node, cacheNode)].probesLost > 0
+	})
+	link := slices.IndexFunc(all, func(w stateWait) bool { return w.state == run.OnLink && w.rawWait >= minAddedWait })
+	if calls < 0 || link < 0 || all[link].node != all[calls].node {
+		return all
+	}
+	all[link].ns += all[calls].ns
+	return slices.Delete(all, calls, calls+1)
 }
 
 // divideLatency divides total ns of latency among the waits. It returns the waits with their parts set, and the time

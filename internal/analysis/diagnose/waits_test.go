@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"testing"
 
 	"brownout/internal/run"
@@ -510,4 +511,41 @@ func TestEstimatedDelaysAreScaledDownIfTheirSumExceedsLatency(t *testing.T) {
 		{state: run.InGC, rawWait: 10, ns: 5, reportedNS: 5},
 	})
 	assertEqual(t, "unexplained", unexplained, 0)
+}
+
+func TestWaitThatMayBeASideEffectDoesNotShortenTheWaitsNestedInIt(t *testing.T) {
+	for outer, want := range map[string]float64{fsyncCallMeter: 1e6, cacheCallMeter: 2e6} {
+		now := clusterBreakdown(9e6, measurementsByMeter{
+			{"n1", outer}: waitMeasurement(2e6), {"n1", lockTimeMeter}: waitMeasurement(2e6),
+		})
+		waits := now.addedWaits(clusterBreakdown(1e6, nil))
+		lock := slices.IndexFunc(waits, func(w stateWait) bool { return w.state == run.OnLocks })
+		assertEqual(t, outer, waits[lock].rawWait, want)
+	}
+}
+
+func TestCallsToTheCacheCountAsNetworkTimeIfTheirLinkLosesPackets(t *testing.T) {
+	calls := stateWait{state: run.OnDownstream, node: "n1", ns: 60e6}
+	link := func(node string, rawWait, ns float64) stateWait {
+		return stateWait{state: run.OnLink, node: node, rawWait: rawWait, ns: ns}
+	}
+	for _, tt := range []struct {
+		name       string
+		probesLost float64
+		link       stateWait
+		wantMerged bool
+	}{
+		{"all links of the node lose packets", 1, link("n1", minAddedWait, 1e6), true},
+		{"the link to the cache loses none", 0, link("n1", minAddedWait, 1e6), false},
+		{"the other links are healthy", 1, link("n1", minAddedWait-1, 1e6), false},
+		{"another node's links lose packets", 1, link("n2", minAddedWait, 1e6), false},
+	} {
+		a := clusterBreakdown(61e6, nil)
+		a.links = statsByLink{newLinkEnds("n1", cacheNode): {probesLost: tt.probesLost}}
+		want := []stateWait{calls, tt.link}
+		if tt.wantMerged {
+			want = []stateWait{link("n1", minAddedWait, 61e6)}
+		}
+		assertEqual(t, tt.name, a.mergeLossyCacheCalls([]stateWait{calls, tt.link}), want)
+	}
 }
