@@ -107,7 +107,8 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.Missing = append(d.Missing, u.ambiguousRTTNotes()...)
 	}
 	slices.SortStableFunc(overLimit, func(a, b resourceDelay) int { return cmp.Compare(b.delayNS, a.delayNS) })
-	d.Suspects = append(d.Suspects, mergeSuspects(requests.suspectsBeyondLimits(recent.observed, stolen), overLimit)...)
+	measured := requests.suspectsBeyondLimits(recent.observed, stolen, overLimit)
+	d.Suspects = append(d.Suspects, mergeSuspects(measured, overLimit)...)
 	if requests != nil && len(d.Suspects) == 0 && stolen > slowWaitersLimit {
 		d.Missing = append(d.Missing,
 			fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+

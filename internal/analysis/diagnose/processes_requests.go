@@ -138,22 +138,31 @@ func (r *requestAnalysis) meanWaitingRequests(at delaySite, latency float64) flo
 	return slow.delays[at].ns * slow.requestRate
 }
 
-// suspectsBeyondLimits returns the causes for which the traced requests exceed the fixed limits. Run-queue wait counts
-// as CPU time here, because it is checked against separate limits elsewhere. stolen is the CPU steal in CPUs. Steal can
-// delay a request in any state, so it raises the limit. r may be nil.
-func (r *requestAnalysis) suspectsBeyondLimits(o *Observations, stolen float64) (out []run.Suspect) {
+// exceedsLimits reports whether the delay c exceeds the fixed limits. Run-queue wait counts as CPU time here, because
+// it is checked against separate limits elsewhere. stolen is the CPU steal in CPUs. Steal can delay a request in any
+// state, so it raises the limit.
+func (r *requestAnalysis) exceedsLimits(c siteDelay, stolen float64) bool {
+	if r.droppedLongPolls && !c.isMeasured() && c.peer == "" {
+		return false // an event loop's other work and timers are attributed to any long poll that is open
+	}
+	if c.state == run.Runnable {
+		c.state = run.OnCPU
+	}
+	if c.state == run.OnLocks && r.meanWaitingRequests(c.delaySite, significantWait) >= lockWaitersLimit {
+		return true
+	}
+	slow := r.meanWaitingRequests(c.delaySite, slowRequestLatency)
+	return slow >= max(slowWaitersLimit+stolen, minShare*r.now.latency*r.now.requestRate)
+}
+
+// suspectsBeyondLimits returns the causes for which the traced requests exceed the fixed limits, or which one of the
+// resources in overLimit confirms. r may be nil.
+func (r *requestAnalysis) suspectsBeyondLimits(
+	o *Observations, stolen float64, overLimit []resourceDelay,
+) (out []run.Suspect) {
 	for _, c := range r.mainDelays() {
-		if r.droppedLongPolls && !c.isMeasured() && c.peer == "" {
-			// skip an inferred delay: an event loop's other work and timers are attributed to any long poll that is
-			// open
-			continue
-		}
-		if c.state == run.Runnable {
-			c.state = run.OnCPU
-		}
-		contended := c.state == run.OnLocks && r.meanWaitingRequests(c.delaySite, significantWait) >= lockWaitersLimit
-		slow := r.meanWaitingRequests(c.delaySite, slowRequestLatency)
-		if !contended && slow < max(slowWaitersLimit+stolen, minShare*r.now.latency*r.now.requestRate) {
+		confirms := func(w resourceDelay) bool { return w.confirms(rootCauseOf(c.state), c.node) }
+		if !r.exceedsLimits(c, stolen) && !slices.ContainsFunc(overLimit, confirms) {
 			continue
 		}
 		s := r.buildSuspect(c)
@@ -180,7 +189,12 @@ func mergeSuspects(measured []run.Suspect, found []resourceDelay) []run.Suspect 
 		s := run.Suspect{
 			Culprit: w.rootCause, Node: w.node, Peer: w.peer, Evidence: w.evidence, Confidence: confidencePossible,
 		}.WithRemedy()
-		i := slices.IndexFunc(measured, func(m run.Suspect) bool { return m.Culprit == s.Culprit && m.Node == s.Node })
+		if w.isOwnWork && w.rootCause == run.CulpritCPU {
+			s.Remedy = remedyComputeLess
+		}
+		i := slices.IndexFunc(measured, func(m run.Suspect) bool {
+			return (m.Culprit == s.Culprit && m.Node == s.Node) || w.confirms(m.Culprit, m.Node)
+		})
 		if i >= 0 {
 			measured[i].Evidence = append(measured[i].Evidence, s.Evidence...)
 			continue

@@ -192,7 +192,7 @@ func TestProcessDiagnosisBlamesOnlyRequestDelaysAboveFixedThresholds(t *testing.
 		r := analysisOf(nil, oneSecondOfTraffic(requestsByNode{"n1": tt.served}))
 		r.droppedLongPolls = tt.droppedPolls
 		got := ""
-		for _, s := range r.suspectsBeyondLimits(&Observations{}, tt.stolen) {
+		for _, s := range r.suspectsBeyondLimits(&Observations{}, tt.stolen, nil) {
 			got += formatSuspect(s)
 		}
 		assertEqual(t, tt.name, got, tt.want)
@@ -212,7 +212,7 @@ func TestWaitOnConditionVariableIsBlamedWithReducedConfidence(t *testing.T) {
 		"long polls that wait on a condition variable look the same",
 		"waiting for a lock in take 4; "+place.Why)
 	want.Signals = append(want.Signals, place)
-	assertEqual(t, "suspects", r.suspectsBeyondLimits(o, 0), []run.Suspect{want})
+	assertEqual(t, "suspects", r.suspectsBeyondLimits(o, 0, nil), []run.Suspect{want})
 }
 
 // A resource comes first if request tracing cannot detect it.
@@ -307,7 +307,7 @@ func TestProcessDiagnosisDoubtsCPUTimeUnlessAFunctionIsNamed(t *testing.T) {
 	for function, wantDoubt := range map[string]bool{"hash": false, "": true} {
 		o := stackSeries(map[codeLocation]*series{{"n1", "on.other", function, ""}: gaugeFrom(0, 1, 1)})
 		r := analysisOf(nil, oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(40, 20, "cpu")}}))
-		suspects := r.suspectsBeyondLimits(o, 0)
+		suspects := r.suspectsBeyondLimits(o, 0, nil)
 		if len(suspects) != 1 || (suspects[0].Confidence <= confidencePossible) != wantDoubt {
 			t.Errorf("function %q: got %+v, want one suspect with doubt %t", function, suspects, wantDoubt)
 		}
@@ -341,4 +341,37 @@ func TestMemoryAndPausesButNotGCAreListedBeforeATracedCause(t *testing.T) {
 		got := mergeSuspects(traced, []resourceDelay{{rootCause: culprit, node: "n1"}})
 		assertEqual(t, culprit, got[0].Culprit, want)
 	}
+}
+
+// The requests take 4 ms, which is below the limit for slow requests.
+func TestFastRequestsNameTheCauseIfTheProcessSaturatesItsCPU(t *testing.T) {
+	saturated := resourceDelay{rootCause: run.CulpritCPU, node: "n1", isOwnWork: true}
+	for _, tt := range []struct {
+		name, wait string
+		found      resourceDelay
+		want       string
+	}{
+		{"the process encodes", "cpu", saturated, run.CulpritSerialization},
+		{"requests wait for something else", "disk", saturated, run.CulpritCPU},
+		{"other programs take the CPU", "cpu", resourceDelay{rootCause: run.CulpritCPU, node: "n1"}, run.CulpritCPU},
+		{"another process computes", "cpu", resourceDelay{rootCause: run.CulpritCPU, node: "n2", isOwnWork: true}, run.CulpritCPU},
+	} {
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(200, 4, tt.wait)}})
+		traffic.nodes["n1"].profile = nodeProfile{cpus: 1, codecCPUs: 1}
+		found := []resourceDelay{tt.found}
+		got := mergeSuspects(analysisOf(nil, traffic).suspectsBeyondLimits(&Observations{}, 0, found), found)
+		if len(got) != 1 || got[0].Culprit != tt.want {
+			t.Fatalf("%s: got %+v, want only %s", tt.name, got, tt.want)
+		}
+		wantComputeLess := tt.want == run.CulpritCPU && tt.found.isOwnWork
+		assertEqual(t, tt.name+": advises less work", got[0].Remedy == remedyComputeLess, wantComputeLess)
+	}
+}
+
+func TestProcessThatWaitsForACPUIsNotToldToComputeLess(t *testing.T) {
+	r := analysisOf(nil, oneSecondOfTraffic(requestsByNode{"n1": {
+		requestsFromCaller(clientEnd, 40, parsePart(15, "runnable"), parsePart(5, "cpu")),
+	}}))
+	assertEqual(t, "remedy", r.suspectsBeyondLimits(&Observations{}, 0, nil)[0].Remedy,
+		run.RemedyFor(run.CulpritCPU).Action)
 }

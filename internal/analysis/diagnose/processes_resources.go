@@ -42,7 +42,14 @@ type resourceDelay struct {
 	rootCause, node, peer string
 	delayNS               float64 // estimated delay of one request, in ns
 	exceedsLimit          bool    // whether the resource exceeds its limit
+	isOwnWork             bool    // whether the resource is the CPU, and the process's own work saturates it
 	evidence              []string
+}
+
+// confirms reports whether c is a saturated CPU that explains why requests spend time in the given cause on a node.
+func (c resourceDelay) confirms(rootCause, node string) bool {
+	cpuWork := []string{run.CulpritCPU, run.CulpritGC, run.CulpritSerialization}
+	return c.isOwnWork && c.node == node && slices.Contains(cpuWork, rootCause)
 }
 
 func (c *resourceDelay) addEvidence(format string, a ...any) {
@@ -139,6 +146,7 @@ func (u *processUsage) cpuDelay() resourceDelay {
 		rootCause: run.CulpritCPU, delayNS: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
 		exceedsLimit: saturated || (queued >= waitShareLimit && waitPerWakeup >= runQueueWaitLimit) ||
 			(queued >= 0.5 && queued >= 2*running),
+		isOwnWork: saturated && queued < running/2,
 	}
 	if saturated { // requests also queue inside the process, where the kernel cannot time them
 		w.delayNS = min(max(w.delayNS, fsyncLatencyLimit/2), assumedStallLength)

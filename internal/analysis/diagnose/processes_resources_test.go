@@ -284,7 +284,9 @@ func TestNetworkDelayIsEstimatedFromTCPConnectionStatistics(t *testing.T) {
 		return []TCPPath{p}
 	}
 	cost := func(peer string, delayNS float64, exceeds bool, evidence ...string) resourceDelay {
-		return resourceDelay{run.CulpritNetwork, "", peer, delayNS, exceeds, evidence}
+		return resourceDelay{
+			rootCause: run.CulpritNetwork, peer: peer, delayNS: delayNS, exceedsLimit: exceeds, evidence: evidence,
+		}
 	}
 	const fastRTT = "RTT to a is 100µs"
 	for _, tt := range []struct {

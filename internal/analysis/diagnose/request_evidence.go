@@ -298,10 +298,17 @@ func siteText(c siteDelay) string {
 // mainQueue returns the queue, such as [run.QueueGIL], in which a notable part of the delay was spent, or "".
 func (c siteDelay) mainQueue() string {
 	queues := map[string]float64{}
+	unreadElsewhere := 0.0
 	for _, w := range c.waits {
 		if w.Queue != "" {
 			queues[w.Queue] += w.ns
+		} else if w.State == run.StateUnread {
+			unreadElsewhere += w.ns
 		}
+	}
+	// A worker looks like an event loop until the tracer has seen another worker serve one of its connections.
+	if unreadElsewhere > queues[run.QueueEventLoop] {
+		delete(queues, run.QueueEventLoop)
 	}
 	if queue, ns := maxEntry(queues); ns >= minShare*c.ns {
 		return queue

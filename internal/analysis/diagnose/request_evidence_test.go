@@ -522,3 +522,11 @@ func TestTracedWaitForACPUIsSharedOnlyOnABusyHost(t *testing.T) {
 		assertEqual(t, fmt.Sprint(cpus, " CPUs"), f.suspectsFromRequests()[0].Shared, want)
 	}
 }
+
+func TestEventLoopIsNamedOnlyIfMostUnreadRequestsWaitForIt(t *testing.T) {
+	for ms, want := range map[float64]string{10: run.QueueEventLoop, 11: ""} {
+		c := delayOfParts(run.OnCPU,
+			parsePart(20, "cpu"), parsePart(ms, "unread cpu"), partInQueue(10, "unread cpu", run.QueueEventLoop))
+		assertEqual(t, fmt.Sprint(ms, " ms outside the loop"), c.mainQueue(), want)
+	}
+}
