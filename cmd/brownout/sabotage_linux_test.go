@@ -298,14 +298,16 @@ func runAndSabotage(t *testing.T, scenario string, when sabotageTime, do func(sa
 	go func() { _ = cmd.Wait(); close(ended) }()
 	p := saboteur{cmd, filepath.Join(dir, "r"), ended}
 	missed := ""
-	if p.awaitEvent(when.match) {
+	withHighestPriority(func() { // on a busy host, the sabotage could otherwise come after the fault has ended
+		if !p.awaitEvent(when.match) {
+			missed = fmt.Sprintf("nothing to undo: the run never showed %s\n", when.description)
+			return
+		}
 		time.Sleep(when.delay)
 		if err := do(p); err != nil {
 			missed = fmt.Sprintf("sabotage: %v\n", err)
 		}
-	} else {
-		missed = fmt.Sprintf("nothing to undo: the run never showed %s\n", when.description)
-	}
+	})
 	<-ended
 	if missed != "" {
 		t.Fatal(missed + errOut.String())

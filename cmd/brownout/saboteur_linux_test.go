@@ -350,10 +350,22 @@ func (p saboteur) floodUDP(to netip.AddrPort, datagrams int) error {
 		return err
 	}
 	defer s.Close()
-	for range datagrams {
-		s.Send(to, [][]byte{make([]byte, 64)})
+	if sent := s.Send(to, slices.Repeat([][]byte{make([]byte, 64)}, datagrams)); sent < datagrams {
+		return fmt.Errorf("sent only %d of %d datagrams", sent, datagrams)
 	}
 	return nil
+}
+
+// withHighestPriority calls f on a thread with the nice value -20, if the host allows that.
+func withHighestPriority(f func()) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	tid := unix.Gettid()
+	priority, err := unix.Getpriority(unix.PRIO_PROCESS, tid) // the system call returns 20 minus the nice value
+	if err == nil && unix.Setpriority(unix.PRIO_PROCESS, tid, -20) == nil {
+		defer func() { _ = unix.Setpriority(unix.PRIO_PROCESS, tid, 20-priority) }() // raising it is always allowed
+	}
+	f()
 }
 
 // isDescendant reports whether a process is a descendant of the run's process.
