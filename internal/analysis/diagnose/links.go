@@ -237,7 +237,8 @@ func readBlackholed(w nodePeriod) measurement {
 		}
 	}
 	share := stuck(w.node)
-	if share == 0 || w.beganWithExit("tcp.peer_lost", func(lost float64) bool { return lost > 0 }) || (w.node != w.leader && w.leader != "" && stuck(w.leader) > 0) {
+	leaderIsStuck := w.node != w.leader && w.leader != "" && stuck(w.leader) > 0
+	if share == 0 || leaderIsStuck || w.beganWithExit("tcp.peer_lost", func(lost float64) bool { return lost > 0 }) {
 		return measurement{known: len(w.links) > 0}
 	}
 	return measurement{known: true, value: share, utilization: 1, wait: share * minRetransmitTimeout}

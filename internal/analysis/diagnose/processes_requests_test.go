@@ -346,6 +346,7 @@ func TestMemoryAndPausesButNotGCAreListedBeforeATracedCause(t *testing.T) {
 // The requests take 4 ms, which is below the limit for slow requests.
 func TestFastRequestsNameTheCauseIfTheProcessSaturatesItsCPU(t *testing.T) {
 	saturated := resourceDelay{rootCause: run.CulpritCPU, node: "n1", isOwnWork: true}
+	elsewhere := resourceDelay{rootCause: run.CulpritCPU, node: "n2", isOwnWork: true}
 	for _, tt := range []struct {
 		name, wait string
 		found      resourceDelay
@@ -354,7 +355,7 @@ func TestFastRequestsNameTheCauseIfTheProcessSaturatesItsCPU(t *testing.T) {
 		{"the process encodes", "cpu", saturated, run.CulpritSerialization},
 		{"requests wait for something else", "disk", saturated, run.CulpritCPU},
 		{"other programs take the CPU", "cpu", resourceDelay{rootCause: run.CulpritCPU, node: "n1"}, run.CulpritCPU},
-		{"another process computes", "cpu", resourceDelay{rootCause: run.CulpritCPU, node: "n2", isOwnWork: true}, run.CulpritCPU},
+		{"another process computes", "cpu", elsewhere, run.CulpritCPU},
 	} {
 		traffic := oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(200, 4, tt.wait)}})
 		traffic.nodes["n1"].profile = nodeProfile{cpus: 1, codecCPUs: 1}

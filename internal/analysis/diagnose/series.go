@@ -154,7 +154,8 @@ func (s *series) matchesSince(t int64, match func(float64) bool) (since int64, o
 	if s == nil {
 		return 0, false
 	}
-	for i := sort.Search(len(s.times), func(i int) bool { return s.times[i] > t }) - 1; i >= 0 && match(s.values[i]); i-- {
+	later := sort.Search(len(s.times), func(i int) bool { return s.times[i] > t })
+	for i := later - 1; i >= 0 && match(s.values[i]); i-- {
 		since = s.times[i]
 		ok = true
 	}
