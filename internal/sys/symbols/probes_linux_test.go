@@ -43,7 +43,8 @@ func TestOnlyInstructionsThatTestTheGivenSemaphoreAreFound(t *testing.T) {
 		cmpw + "\xf7\x0f\x00\x00\x00" + // tests 0x2008
 		cmpw + "\xe7\x0f\x00\x00\x00" + // tests 0x2000
 		cmpw + "\xdf\x0f" // is cut off
-	if got, want := findSemaphoreTests([]byte(code), 0x1000, 0x2000), []uint64{0x1001, 0x1011}; !slices.Equal(got, want) {
+	got := findSemaphoreTests([]byte(code), 0x1000, 0x2000)
+	if want := []uint64{0x1001, 0x1011}; !slices.Equal(got, want) {
 		t.Errorf("addresses = %#x, want %#x", got, want)
 	}
 }
