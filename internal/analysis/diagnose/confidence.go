@@ -84,3 +84,14 @@ func (f *finding) requestsDisagreeWith(w stateWait) bool {
 	return named[0].state != run.OnDownstream && !f.isHiddenFromRequests([]stateWait{w}, named[0]) &&
 		!slices.ContainsFunc(named, w.agreesWith)
 }
+
+// mayBeRetransmissions reports whether w is a wait for a downstream service at a node that loses packets on some link.
+// A few seconds have too few probes to show that the link to the service loses none.
+func (p *period) mayBeRetransmissions(w stateWait) bool {
+	for ends, l := range p.links {
+		if _, ok := ends.otherEnd(w.node); ok && w.state == run.OnDownstream && l.probesLost > 0 {
+			return true
+		}
+	}
+	return false
+}

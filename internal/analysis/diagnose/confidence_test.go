@@ -99,3 +99,22 @@ func TestRequestsDisagreeWithNodeMetricsOnlyIfTheyCouldHaveShownTheCause(t *test
 		assertEqual(t, tt.name, f.requestsDisagreeWith(stateWait{state: tt.metered, node: "n1"}), tt.want)
 	}
 }
+
+func TestWaitForDownstreamIsUncertainIfItsNodeLosesPackets(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		state run.State
+		links statsByLink
+		want  float64
+	}{
+		{"no loss", run.OnDownstream, statsByLink{{"n1", "n2"}: {probesSent: 40}}, confidenceLikely},
+		{"loss at the node", run.OnDownstream, statsByLink{{"n1", "n2"}: {probesLost: 1}}, confidencePossible},
+		{"loss between other nodes", run.OnDownstream, statsByLink{{"n2", "n3"}: {probesLost: 1}}, confidenceLikely},
+		{"a wait for the disk", run.InDisk, statsByLink{{"n1", "n2"}: {probesLost: 1}}, confidenceLikely},
+	} {
+		f := findingSpec{before: 1e6, now: 9e6}.build()
+		f.now.links = tt.links
+		s := f.buildSuspect(stateWait{state: tt.state, node: "n1", reportedNS: 8e6}, f.before, 8e6, false)
+		assertEqual(t, tt.name, s.Confidence, tt.want)
+	}
+}

@@ -90,7 +90,7 @@ func (f *finding) buildSuspect(w stateWait, base *timeBreakdown, total float64, 
 		s.Share = new(min(w.reportedNS/max(total, 1), 1))
 		s.Confidence = confidenceOf(*s.Share)
 		if w.onAllNodes || w.state == run.OnCPU || (w.state == run.OnLocks && w.mayBeSideEffect()) ||
-			f.requestsDisagreeWith(w) {
+			f.requestsDisagreeWith(w) || f.now.mayBeRetransmissions(w) {
 			s.Confidence = min(s.Confidence, confidencePossible)
 		}
 	}
