@@ -8,6 +8,10 @@ import (
 
 func TestDelayThatNodeMetricsConfirmRanksBeforeALargerGuess(t *testing.T) {
 	larger := delayAt(run.Runnable, "n1", "", 6e6)
+	onAllNodes := measurementsByMeter{}
+	for _, node := range []string{"n1", "n2", "n3"} {
+		onAllNodes[[2]string{node, fsyncCallMeter}] = waitMeasurement(4e6)
+	}
 	for _, tt := range []struct {
 		name   string
 		meters measurementsByMeter
@@ -17,6 +21,7 @@ func TestDelayThatNodeMetricsConfirmRanksBeforeALargerGuess(t *testing.T) {
 		{"a guess", leaderWait(fsyncCallMeter, 4e6), inferredDelay(larger, 1), run.InDisk},
 		{"a measurement", leaderWait(fsyncCallMeter, 4e6), larger, run.Runnable},
 		{"an untraced peer", leaderWait(fsyncCallMeter, 4e6), delayAt(run.OnDownstream, "n1", "n2", 6e6), run.InDisk},
+		{"the metric rose on all nodes", onAllNodes, inferredDelay(larger, 1), run.Runnable},
 		{"no metric rose", nil, inferredDelay(larger, 1), run.Runnable},
 		{"the metrics show a third cause", leaderWait(peerRTTMeter, 4e6), inferredDelay(larger, 1), run.Runnable},
 	} {

@@ -42,6 +42,7 @@ func TestRemedyFitsTheWaitsOfTheDelay(t *testing.T) {
 		{"a sleep in an event loop", inLoop(run.AsleepInProgram, "unread blocked/timer"), "", "do not sleep"},
 		{"a sleep in a thread", on(run.AsleepInProgram, "blocked/timer"), "", ""},
 		{"calls that take turns", on(run.Queued, "queued peer peer=db"), "", "let more calls run at once"},
+		{"a queue in the program without calls", on(run.Queued, "queued cpu"), "", addWorkers},
 		{"a full event loop", inLoop(run.Queued, "unread cpu"), "", addWorkers},
 		{"workers in calls", on(run.Queued, "unread peer peer=db"), "", "add workers, or enlarge the pool"},
 		{"workers that wait for clients", on(run.Queued, "unread blocked/client"), "", addWorkers},

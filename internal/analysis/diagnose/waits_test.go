@@ -547,5 +547,7 @@ func TestCallsToTheCacheCountAsNetworkTimeIfTheirLinkLosesPackets(t *testing.T) 
 			want = []stateWait{link("n1", minAddedWait, 61e6)}
 		}
 		assertEqual(t, tt.name, a.mergeLossyCacheCalls([]stateWait{calls, tt.link}), want)
+		merged := a.mergeLossyCacheCalls([]stateWait{tt.link, calls})
+		assertEqual(t, tt.name+", with the link first", len(merged), len(want))
 	}
 }
