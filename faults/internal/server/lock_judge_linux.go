@@ -78,7 +78,7 @@ func (e holdEvaluator) evaluate(baseline, current lockSample, values map[string]
 
 // describeDeviation describes how the added latency and hold time of n requests deviate from the requested values, or
 // returns "". A saturated lock has no upper limit on latency, since the fault specifies only the hold time and not the
-// length of the queue.
+// length of the queue. A wrong hold time is reported before a wrong latency, which it would explain.
 func (e holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, n int, saturated bool) string {
 	add := time.Duration(e.request.AddNS)
 	wait := fault.Tolerance(add, waitLowRelTolerance, waitLowAbsTolerance)
@@ -89,13 +89,13 @@ func (e holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, 
 	switch {
 	case n == 0:
 		return fmt.Sprintf("no request completed (requested +%s)", fault.FormatDuration(add))
+	case addedHold < want-lowTol || addedHold > want+highTol:
+		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.FormatSigned(addedHold),
+			fault.FormatDuration(want), fault.FormatDuration(lowTol), fault.FormatDuration(highTol))
 	case addedLatency < add-wait || (addedLatency > maxLatency && !saturated):
 		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.FormatSigned(addedLatency),
 			fault.FormatDuration(add),
 			fault.FormatDuration(add-wait), fault.FormatDuration(maxLatency))
-	case addedHold < want-lowTol || addedHold > want+highTol:
-		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.FormatSigned(addedHold),
-			fault.FormatDuration(want), fault.FormatDuration(lowTol), fault.FormatDuration(highTol))
 	}
 	return ""
 }

@@ -55,7 +55,7 @@ func TestLockFaultMustShowInBothLatencyAndLockMetrics(t *testing.T) {
 		{"half of the requested hold time", hold(100), lockSample{
 			writes: repeat(50, 7*ms),
 			locks:  kvserver.Locks{ApplyHold: metric(80, 5*ms)},
-		}, "expected 7.5ms to 70ms"},
+		}, "mean hold time"},
 		{"latency is too high for the hold time", hold(100), lockSample{
 			writes: repeat(50, 120*ms),
 			locks:  kvserver.Locks{ApplyHold: metric(80, 10*ms)},
