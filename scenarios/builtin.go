@@ -38,6 +38,9 @@ const Steady = "steady"
 // randomized search for bugs) and `brownout crashtest`.
 const Hunted = "hunt"
 
+// Profiled is the name of the built-in scenario that supplies the default target and load for `brownout profile`.
+const Profiled = "profile"
+
 // List returns the general built-in scenarios: "quickstart" and "everything" first, then the others sorted by name.
 func List() []Entry { return entriesForNames(builtinNames()) }
 
@@ -92,7 +95,7 @@ func Get(name string) ([]byte, bool) {
 		name = bugDir + bug
 	} else if lesson, ok := strings.CutPrefix(name, lessonPrefix); ok {
 		name = lessonDir + lesson
-	} else if name == Steady || name == Hunted {
+	} else if name == Steady || name == Hunted || name == Profiled {
 		name = faultFreeDir + name
 	}
 	b, err := builtinFS.ReadFile("builtin/" + name + ".yaml")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,7 +42,8 @@ change with its confidence interval, no significant difference, or inconclusive.
 One comparison in 500 gives a false result (--risk).
 
 With two stored runs, show them side by side; one pair cannot show significance.
-With the directory of a comparison, show it again.
+Two stored profiles are shown side by side too. With the directory of a
+comparison, show it again.
 
 Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is
 inconclusive, 0 otherwise.`,
@@ -81,6 +83,9 @@ inconclusive, 0 otherwise.`,
 				}
 				args = []string{scenarios.Steady}
 			case 2:
+				if slices.ContainsFunc(args, isProfileDir) {
+					return showStoredProfiles(cmd, o, args, opt.outDir)
+				}
 				return compareRuns(cmd.Context(), o, args, opt)
 			}
 			if isComparisonDir(args[0]) {

@@ -11,6 +11,8 @@ import (
 	"brownout/internal/campaign/compare"
 	"brownout/internal/campaign/crashtest"
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/profile"
+	profilereport "brownout/internal/campaign/profile/report"
 	"brownout/internal/campaign/suite"
 	"brownout/internal/campaign/sweep"
 	sweeppage "brownout/internal/campaign/sweep/page"
@@ -44,6 +46,10 @@ func directoryKinds() []directoryKind {
 			command: "sweep", markerFile: sweep.StateFile, pageFile: sweeppage.File,
 			show: showSweep, writePage: writeSweepPage, merge: mergeSweeps,
 		},
+		{
+			command: "profile", markerFile: profile.StateFile, pageFile: profilereport.PageFile,
+			show: showProfile, writePage: writeProfilePage, merge: mergeProfiles,
+		},
 		searchKind("hunt", hunt.ReportFile, hunt.Read, mergeHunts),
 		searchKind("crashtest", crashtest.ReportFile, crashtest.Read, mergeCrashtests),
 		{
@@ -59,12 +65,17 @@ func directoryKinds() []directoryKind {
 			show: showSweep, writePage: writeSweepPage,
 		},
 		{
+			command: "merge", matches: isMergeOf("profile"), pageFile: profilereport.PageFile,
+			show: showProfile, writePage: writeProfilePage,
+		},
+		{
 			command: "merge", matches: isMergeOf("test"), pageFile: summaryPageFile("test"),
 			show: showSuite, writePage: writeSuitePage,
 		},
 		// Only a report is left of a merge whose shards are unknown or gone, and of a comparison of two stored runs.
 		reportOnlyKind("merge", sweeppage.File),
 		reportOnlyKind("compare", compare.PageFile),
+		reportOnlyKind("profile", profilereport.PageFile), // several profiles side by side
 		// A directory of runs comes from "brownout run --repeat", or from a suite without --out or of an older version.
 		{
 			command: "run", matches: holdsRuns, pageFile: summaryPageFile("test"),
@@ -138,7 +149,7 @@ func findDirectory(ref string) (directoryKind, string, error) {
 	if st, statErr := os.Stat(ref); statErr != nil || !st.IsDir() {
 		return directoryKind{}, "", err
 	}
-	problem := fmt.Sprintf("%s holds no result of run, hunt, crashtest, sweep, compare, whatif or test", ref)
+	problem := fmt.Sprintf("%s holds no result of run, hunt, crashtest, sweep, profile, compare, whatif or test", ref)
 	for _, below := range slices.Backward(subdirectories(ref)) {
 		if _, ok := kindOfDirectory(below); ok {
 			return directoryKind{}, "", usageErrorWithHint(problem, suggestedCommand("show", below))

@@ -36,7 +36,9 @@ const moreHelp = `More help:
   brownout help faults                all faults; for one: help disk.delay`
 
 // mainCommands are the commands that the top-level help lists.
-var mainCommands = []string{"init", "run", "test", "list", "show", "report", "diagnose", "compare", "hunt", "doctor"}
+var mainCommands = []string{
+	"init", "run", "test", "list", "show", "report", "diagnose", "compare", "profile", "hunt", "doctor",
+}
 
 // addCommands adds all commands to root, grouped by purpose, and sets the layout of the help.
 func addCommands(root *cobra.Command) {
@@ -51,8 +53,8 @@ func addCommands(root *cobra.Command) {
 		newListCommand(), newLearnCommand())
 	add("Inspect results", newLsCommand(), newShowCommand(), newReportCommand(), newServeCommand(), newCheckCommand(),
 		newDiagnoseCommand(), newTraceCommand(), newExportCommand())
-	add("Experiment", newCompareCommand(), newWhatifCommand(), newSweepCommand(), newMergeCommand(), newHuntCommand(),
-		newCrashtestCommand())
+	add("Experiment", newCompareCommand(), newWhatifCommand(), newSweepCommand(), newProfileCommand(),
+		newMergeCommand(), newHuntCommand(), newCrashtestCommand())
 	add("Long-running cluster", newUpCommand(), newFaultCommand(), newEnterCommand(), newProbeCommand(),
 		newPcapCommand(),
 		newDownCommand())

@@ -134,6 +134,11 @@ func matrixCommands(stat metric.Statistic) []matrixCommand {
 		{args: []string{"run", "cell.yaml"}, usesStatistic: true},
 		{args: []string{"test", "cell.yaml"}, usesStatistic: true},
 		{args: []string{"sweep", "sweep.yaml"}, usesStatistic: true},
+		{args: []string{"profile", "system.yaml"}},
+		{
+			args:          []string{"profile", "system.yaml", "--limit", stat.Example + " " + stat.Limit},
+			usesStatistic: true, use: metric.ForProfile,
+		},
 		{args: []string{"whatif", "system.yaml"}},
 		{args: []string{"whatif", "system.yaml", "--metric", stat.Example}, usesStatistic: true, use: metric.ForRanking},
 		{args: []string{"compare", "system.yaml", "--b", "network.delay=1ms"}},

@@ -29,15 +29,15 @@ func newMergeCommand() *cobra.Command {
 	var opt mergeOptions
 	cmd := &cobra.Command{
 		Use:   "merge DIR...",
-		Short: "Merge the shards of a sweep, hunt, crashtest or test",
-		Long: `Merge the shards of a sweep, hunt, crashtest or test that ran on several
-machines. DIR is a shard or a directory of shards. Duplicates and shards of
-another campaign or version are skipped with a warning. A sweep's results from
-different hosts can be merged only if the metrics are relative to each host's
-baseline.
+		Short: "Merge the shards of a sweep, profile, hunt, crashtest or test",
+		Long: `Merge the shards of a sweep, profile, hunt, crashtest or test that ran on
+several machines. DIR is a shard or a directory of shards. Duplicates and shards
+of another campaign or version are skipped with a warning. A sweep's results
+from different hosts can be merged only if the metrics are relative to each
+host's baseline.
 
-The exit code is that of the sharded command. With a missing shard, a hunt,
-crashtest or test is at best inconclusive (4).`,
+The exit code is that of the sharded command. With a missing shard, a profile,
+hunt, crashtest or test is at best inconclusive (4).`,
 		Example: "  brownout merge sweeps/disk-* --out sweeps/disk\n  brownout merge shards --out all",
 		Args:    withUsageHint(cobra.MinimumNArgs(1)),
 		RunE:    func(_ *cobra.Command, args []string) error { return runMerge(args, opt) },
@@ -96,8 +96,8 @@ func runMerge(dirs []string, opt mergeOptions) error {
 		}
 	}
 	if len(empty) > 0 || len(found[best]) == 0 {
-		return &usageError{fmt.Errorf("%s: not a sweep, hunt, crashtest or test: neither it nor a subdirectory "+
-			"is the --out directory of one", slices.Concat(empty, dirs)[0])}
+		return &usageError{fmt.Errorf("%s: not a sweep, profile, hunt, crashtest or test: neither it nor a "+
+			"subdirectory is the --out directory of one", slices.Concat(empty, dirs)[0])}
 	}
 	for i, m := range kinds {
 		if i != best && len(found[i]) > 0 {

@@ -12,10 +12,10 @@ import (
 // mergeRecordFile is the name of the file that holds the [mergeRecord] in the output directory of "brownout merge".
 const mergeRecordFile = "merge.json"
 
-// A mergeRecord lists the shards of a merged sweep or suite. Their runs stay in the shards' directories, from where
-// "brownout show" and "brownout report" read them again.
+// A mergeRecord lists the shards of a merged sweep, profile or suite. Their runs stay in the shards' directories, from
+// where "brownout show" and "brownout report" read them again.
 type mergeRecord struct {
-	Command  string   `json:"command"`            // "sweep" or "test"
+	Command  string   `json:"command"`            // "sweep", "profile" or "test"
 	Shards   []string `json:"shards"`             // in the file, these paths are relative to the file's directory
 	Relative bool     `json:"relative,omitempty"` // whether the merge had the flag --relative
 }

@@ -25,8 +25,8 @@ func newReportCommand() *cobra.Command {
 run already has a ` + htmlpage.FileName + `. This command also works on runs of older
 versions, on interrupted runs and on run directories with a damaged file.
 
-DIR is the output directory of hunt, crashtest, sweep, compare, whatif or test,
-or any directory of runs.
+DIR is the output directory of hunt, crashtest, sweep, profile, compare, whatif
+or test, or any directory of runs.
 
 The report is one self-contained file: you can mail it or keep it in CI.`,
 		Example: `  brownout report --open

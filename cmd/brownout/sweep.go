@@ -104,7 +104,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
 		n++
 		j.Busy = opt.allowBusyHost
-		return measureSweepRun(ctx, o, d, j, dir)
+		return measureJob(ctx, o, j, dir, d.Line)
 	}, version)
 	if err != nil {
 		if len(trials) > 0 {
@@ -116,12 +116,16 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	return concludeSweep(o, d, trials, dir)
 }
 
-// measureSweepRun executes one run of a parameter sweep, and returns its measurements (trials).
-func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Trial, error) {
+// measureJob executes one run of a sweep or a profile, and returns its measurements (trials). It prints each trial's
+// progressLine.
+func measureJob(
+	ctx context.Context, o *output, j sweep.Job, dir string, progressLine func(sweep.Trial) string,
+) ([]sweep.Trial, error) {
 	live := newProgressPrinter(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
 		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
+		Trials: j.Schedule, NoStacks: j.NoStacks,
 		Status: live.showLoad, OnExecutionEnded: live.clearStatus,
 		Warn: func(err error) { fmt.Fprintln(o.wrappedErrOut(), "brownout:", err) },
 	})
@@ -133,7 +137,7 @@ func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Jo
 		return nil, err
 	}
 	for _, v := range trials {
-		fmt.Fprintln(o.wrappedErrOut(), escape.SingleLine(d.Line(v)))
+		fmt.Fprintln(o.wrappedErrOut(), escape.SingleLine(progressLine(v)))
 	}
 	return trials, nil
 }

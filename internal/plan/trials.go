@@ -32,7 +32,19 @@ type Trials struct {
 	Heal time.Duration
 	// Begin is called before each trial. If it returns false, the trial is skipped.
 	Begin func(trial int) bool
+
+	// MinLength is the shortest time from the start of a trial to the check of the store's recovery. It is set only
+	// for trials that measure latency; see [Trials.MeasureLatency].
+	MinLength time.Duration
 }
+
+// TrialLeadTime is the fault-free time before each trial, in which the faults' probes measure their baselines. It is
+// skipped if [Trials.Hurry] is set.
+const TrialLeadTime = 800 * time.Millisecond
+
+// MeasureLatency reports whether the trials are latency measurements. Their cluster is then set up as in an ordinary
+// run, and each trial also waits until the backlog of the previous trial has drained.
+func (t *Trials) MeasureLatency() bool { return t.MinLength > 0 }
 
 // A TrialStep is a group of faults and actions in a trial. A run may shift the group in time, but keeps the timing
 // within it.

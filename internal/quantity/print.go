@@ -26,8 +26,14 @@ func ThreeDigits(v float64) string {
 	case a < 1:
 		return strconv.FormatFloat(v, 'g', 3, 64)
 	}
-	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
-	return formatFloat(rounded)
+	return formatFloat(RoundToDigits(v, 3))
+}
+
+// RoundToDigits rounds v to a number of significant digits.
+func RoundToDigits(v float64, digits int) float64 {
+	// Round through a string, because arithmetic can give 13.600000000000001.
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', digits, 64), 64)
+	return rounded
 }
 
 // Time formats a measured duration given in ns, as in "22.1ms".

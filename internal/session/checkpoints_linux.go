@@ -60,6 +60,13 @@ func (s *session) checkRecovery(ctx context.Context) error {
 	return nil
 }
 
+// awaitEmptyBacklog waits until no request waits for a free client. It gives up silently after the recovery timeout.
+func (s *session) awaitEmptyBacklog(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover)
+	defer cancel()
+	s.pollUntil(ctx, healthPollInterval, func() bool { return s.load.Progress().Queued == 0 })
+}
+
 // awaitServing waits until the store serves an unbroken series of the load's requests.
 func (s *session) awaitServing(ctx context.Context) { s.awaitServingSince(ctx, s.clock.Now()) }
 

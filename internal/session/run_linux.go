@@ -300,8 +300,9 @@ func (s *session) setup(ctx context.Context) error {
 	cfg.Block = disk.Block
 	cfg.Loop = disk.Loop
 	cfg.Keep = disk.Keep
-	cfg.Parallel = s.Trials != nil
-	cfg.ResetClients = s.Trials != nil
+	isSearch := s.Trials != nil && !s.Trials.MeasureLatency()
+	cfg.Parallel = isSearch
+	cfg.ResetClients = isSearch
 	cfg.WatchFiles = disk.WatchFiles
 	cfg.LeanDisk = s.Lean
 	if s.Lean {

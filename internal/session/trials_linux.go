@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	// probeLeadTime is the time before each group of faults (a trial) in which the faults' probes measure their
-	// baselines. It is skipped if [plan.Trials.Hurry] is set.
-	probeLeadTime = 800 * time.Millisecond
 	// verifyTimeout is how long the next group of faults waits for the probes to verify the previous group.
 	verifyTimeout = time.Second
 	// minRecoveryPhaseLength is the minimum length of the recovery phase.
@@ -27,7 +24,7 @@ const (
 // starts as soon as the store has recovered from the previous group.
 type trialRunner struct {
 	s *session
-	// leadTime is the pause before each trial, in which the probes measure their baselines; see probeLeadTime.
+	// leadTime is the pause before each trial, in which the probes measure their baselines; see [plan.TrialLeadTime].
 	leadTime time.Duration
 	// the plan with the faults, actions and phases that have run so far, at their actual times
 	actualPlan  plan.Plan
@@ -41,7 +38,7 @@ func newTrialRunner(s *session) *trialRunner {
 	p.actualPlan.Actions = nil
 	p.actualPlan.Phases = nil
 	if !s.Trials.Hurry {
-		p.leadTime = probeLeadTime
+		p.leadTime = plan.TrialLeadTime
 	}
 	return p
 }
@@ -117,9 +114,14 @@ func (r *trialRunner) runTrials(ctx context.Context) error {
 		if ctx.Err() != nil || !s.Trials.Begin(i) {
 			continue
 		}
+		earliestEnd := s.clock.Now() + r.leadTime + s.Trials.MinLength
 		steps := r.startTrial(ctx, i)
 		for _, step := range steps {
 			<-step.Ended
+		}
+		if s.Trials.MeasureLatency() {
+			r.sleepUntil(ctx, earliestEnd)
+			s.awaitEmptyBacklog(ctx)
 		}
 		if err := s.checkRecovery(ctx); err != nil {
 			return err

@@ -44,7 +44,10 @@ type Def struct {
 	// RecoveryTimeout is the time that a hunt (a random search for bugs) allows the target to recover from faults. Zero
 	// selects the hunt's default.
 	RecoveryTimeout time.Duration
-	DurableConfig   map[string]string // settings that make writes wait for fsync; nil if the default settings already do
+	// ProfileHold is how long a degradation profile holds each fault, which must leave time for a failover. Zero selects
+	// the profile's default.
+	ProfileHold   time.Duration
+	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
 	// Variants returns groups of --set overrides for the nth run of a hunt (a random search for bugs), chosen to
 	// exercise rare code paths. unreachable names the events, such as a snapshot install, that cannot occur with those
 	// overrides. Variants may be nil.
@@ -65,6 +68,7 @@ var Defs = []Def{
 		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe,
 		DurableConfig:   nats.DurableConfig,
 		RecoveryTimeout: 15 * time.Second, // followers wait 4 to 9 s before an election
+		ProfileHold:     10 * time.Second,
 	},
 	{Kind: program.Kind, New: program.Open, Dialer: program.NewDialer(), Protocol: program.LinesProtocol},
 	{Kind: compose.Kind, New: compose.Open},

@@ -303,7 +303,8 @@ func (m *rateMeter) relativeTolerance(got []float64) float64 {
 func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limitBitsPerSec = d.Float("limit_bits_per_s")
 	var early sync.WaitGroup
-	if len(m.measuredSpans) == 0 && m.trainsPerSecond < minTrainRate {
+	fullQueueSeconds := float64(8*queueBytesOf(d)) / m.limitBitsPerSec
+	if len(m.measuredSpans) == 0 && (m.trainsPerSecond < minTrainRate || fullQueueSeconds > 1) {
 		// Send some packet trains at once. On such a slow link, the system under test soon fills the queue, and later
 		// trains are dropped or arrive after the fault.
 		early.Go(func() {

@@ -16,6 +16,7 @@ const (
 	ForRanking                    // the query is the metric by which whatif ranks, given with --metric
 	// ForSharedCluster is a sweep whose trials share one cluster, as with the sweep options "standing" and "stairs".
 	ForSharedCluster
+	ForProfile // the query is the limit of a degradation profile, given to profile --limit
 )
 
 // UnsuitableReason returns the reason why the query is not suitable for a use with the given load, including the
@@ -27,6 +28,13 @@ func (q Query) UnsuitableReason(use Purpose, load plan.Load) string {
 		return "trials on one cluster have only a baseline and a fault phase, and the next one starts whether or not " +
 			"the store has recovered; remove standing or stairs"
 	case use == ForSharedCluster:
+		return ""
+	case use == ForProfile && (q.CountsFromHeal() || q.IsSeries() || q.Name == LeaderChanges):
+		return "a profile's limit describes what clients see during a fault, and " + q.MetricText() +
+			" does not; use a latency, throughput or errors"
+	case use == ForProfile && q.Period != Period{}:
+		return "a profile's limit applies during each of its faults; remove \"" + q.Period.String() + "\""
+	case use == ForProfile:
 		return ""
 	case q.Name == Max:
 		return "a single operation decides max, so it does not repeat between measurements; use p99 instead"

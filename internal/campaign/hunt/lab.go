@@ -171,7 +171,7 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 		return "", err
 	}
 	path := filepath.Join(l.Dir, name+".yaml")
-	if err := run.WriteFile(path, c.File(rebasePaths(source, l.From, l.Dir, l.Files...), comment)); err != nil {
+	if err := run.WriteFile(path, c.File(RebasePaths(source, l.From, l.Dir, l.Files...), comment)); err != nil {
 		return "", err
 	}
 	return path, nil

@@ -274,7 +274,7 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 		if missing != nil {
 			return // The file cannot be read, so the report keeps the path in the shard's directory.
 		}
-		source = rebasePaths(source, filepath.Dir(*file), dir)
+		source = RebasePaths(source, filepath.Dir(*file), dir)
 		*file = filepath.Join(dir, fmt.Sprintf("%s-%d.yaml", name, number))
 		err = cmp.Or(err, run.WriteFile(*file, source))
 	}

@@ -44,9 +44,9 @@ var blockTimelinePattern = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
 // that precedes the path.
 var pathCandidatePattern = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
 
-// rebasePaths rewrites the relative paths in a scenario that moves from one directory to another, so that they refer to
+// RebasePaths rewrites the relative paths in a scenario that moves from one directory to another, so that they refer to
 // the same files. A word counts as a path if it begins with ./ or ../ or is listed in files, and the file exists.
-func rebasePaths(source []byte, from, to string, files ...string) []byte {
+func RebasePaths(source []byte, from, to string, files ...string) []byte {
 	from, errFrom := filepath.Abs(from)
 	to, errTo := filepath.Abs(to)
 	if errFrom != nil || errTo != nil {

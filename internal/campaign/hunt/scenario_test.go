@@ -121,7 +121,7 @@ func TestBareFileNamesAreAdjustedWhenScenarioIsSavedInAnotherDirectory(t *testin
 	const want = "target: {file: ../compose.yaml, images: [../redis, db=../db.tar], client: redis}\n" +
 		"workload: {command: pgbench -f ../load.sql -l out.log}\n"
 	source := strings.ReplaceAll(want, "../", "")
-	if got := rebasePaths([]byte(source), dir, filepath.Join(dir, "out"),
+	if got := RebasePaths([]byte(source), dir, filepath.Join(dir, "out"),
 		append(files, "out.log")...); string(got) != want {
 		t.Errorf("got %swant %s", got, want)
 	}

@@ -171,7 +171,7 @@ func TestShrinkingStepsShortenGapsBetweenFaults(t *testing.T) {
 }
 
 func TestSavingAScenarioAdjustsOnlyRelativePathsOfExistingFiles(t *testing.T) {
-	got := rebasePaths([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`),
+	got := RebasePaths([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`),
 		".", "hunts/1")
 	if want := `{command: ../../replay.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
 		t.Errorf("%s\nwant %s", got, want)

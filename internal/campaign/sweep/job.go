@@ -2,20 +2,14 @@ package sweep
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"io/fs"
-	"slices"
 	"strings"
 	"time"
 
-	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/turns"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
-	"brownout/internal/run"
-	"brownout/internal/stats"
 	"brownout/scenarios"
 )
 
@@ -27,6 +21,15 @@ type Job struct {
 	Trials []Trial
 
 	Busy bool // whether trials stay valid even if other processes keep the host busy
+	// MaxSteal is the largest share of the demanded CPU time that a hypervisor may take during a valid trial, unless
+	// Busy is set. 0 leaves that to the run's verdict.
+	MaxSteal float64
+	NoStacks bool // whether the run saves the cost of sampling stacks and tracing requests
+
+	// Schedule, if set, starts each trial as soon as the store has recovered from the previous one; see [Job.Pace].
+	Schedule *plan.Trials
+	// Evaluate, if set, adds its own measurements to the trials of the finished run. It may exclude trials.
+	Evaluate func(finished FinishedRun, trials []Trial) error
 
 	forStabilityMap  bool           // whether the run is part of a search for the load above which the store fails metastably
 	queries          []metric.Query // the queries whose values each trial stores
@@ -50,6 +53,16 @@ const (
 	maxFaultsPerRun    = 100
 	maxSharedRunLength = 10 * time.Minute
 )
+
+// NextJob implements [Planner].
+func (d *Design) NextJob(done []Trial, version string) (_ Job, ok bool, err error) {
+	next := d.Next(done)
+	if len(next) == 0 {
+		return Job{}, false, nil
+	}
+	job, err := d.Job(next, version)
+	return job, true, err
+}
 
 // Job returns the run for the first of the given trials. On a long-running cluster, the run holds as many of the trials
 // as fit.
@@ -239,177 +252,4 @@ func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
 	var err error
 	j.Plan, err = scenarios.Resolve(&combined, d.Sweep.Seed+uint64(next[0].Block), version)
 	return j, err
-}
-
-// Measure returns the trials of the finished run in fsys. runErr is why the run has no result, or nil.
-func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duration) ([]Trial, error) {
-	out := slices.Clone(j.Trials)
-	for i := range out {
-		v := &out[i]
-		v.Run = j.Name
-		v.Verdict = res.Verdict
-		v.Duration = int64(took) / int64(len(out))
-		v.OfferedRates = offeredRates(j.Plan.Load)
-		if runErr != nil {
-			v.Verdict = run.Inconclusive
-			v.Excluded = runErr.Error()
-		}
-	}
-	if runErr != nil {
-		return out, nil
-	}
-	events, err := run.ReadEvents(fsys)
-	if err != nil {
-		return nil, err
-	}
-	others, err := turns.ReadExternalCPUUsage(events)
-	if err != nil {
-		return nil, err
-	}
-	rec, err := judge.OpenRecording(context.Background(), fsys, res, j.queries...)
-	if err != nil {
-		return nil, err
-	}
-	if j.timeSlices == nil {
-		out[0].Phases = res.Phases
-		out[0].LeaderChanges = res.LeaderChanges
-		out[0].measure(rec.Source, j.queries)
-		invalid := whyInvalid
-		if j.forStabilityMap {
-			invalid = whyRecoveryUnclassified
-		}
-		out[0].Excluded = cmp.Or(invalid(res), j.checkHostLoad(&out[0], others))
-		if res.Recovery != nil {
-			out[0].Recovery = res.Recovery.Class
-		}
-	} else {
-		j.measureSlices(rec, res, others, out)
-	}
-	for i, v := range out {
-		out[i].Excluded = cmp.Or(v.Excluded, whyTooFewClients(v, j.requestedMetrics))
-	}
-	return out, rec.Close()
-}
-
-// whyInvalid returns why a run's measurements cannot be used, or "" if they can. A failed expectation or a violated
-// guarantee does not invalidate them.
-func whyInvalid(r run.Result) string {
-	switch {
-	case r.Verdict == run.Inconclusive && !isInconclusiveBecauseReadOnly(r):
-		return r.Why
-	case r.Load.Verdict == "starved":
-		return r.Load.Why
-	case r.Interrupted:
-		return "interrupted"
-	}
-	for _, f := range r.Faults {
-		// The verdict gives only its first reason, which may hide an unverified fault.
-		if why := whyUnverified(f); why != "" && isInconclusiveBecauseReadOnly(r) {
-			return why
-		}
-	}
-	return ""
-}
-
-// isInconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
-// run shows nothing about consistency, but its latencies are valid.
-func isInconclusiveBecauseReadOnly(r run.Result) bool {
-	return r.Reason == run.NothingObserved && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
-		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
-	})
-}
-
-// whyUnverified returns why a fault is not known to have taken effect, or "" if it was verified.
-func whyUnverified(f run.Fault) string {
-	if f.Bit == run.EffectVerified {
-		return ""
-	}
-	return fmt.Sprintf("%s was not verified: %s (verified: %s)", f.Kind, f.Why, f.Bit)
-}
-
-// maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
-const maxForeignCPU = 0.3
-
-// checkHostLoad sets [Trial.ForeignCPU] of v to the highest CPU share of other processes in the baseline and fault
-// phases. It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
-func (j Job) checkHostLoad(v *Trial, others turns.ExternalCPUUsage) string {
-	when := ""
-	for _, p := range v.Phases {
-		if share := others.MeanShare(p.Start, p.End); share > v.ForeignCPU &&
-			(p.Name == "baseline" || p.Name == "fault") {
-			v.ForeignCPU = share
-			when = p.Name
-		}
-	}
-	if v.ForeignCPU <= maxForeignCPU || j.Busy {
-		return ""
-	}
-	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
-		100*v.ForeignCPU, when, 100*maxForeignCPU)
-}
-
-// perTrialReasons are the reasons for an inconclusive verdict that may concern only some trials of a run. The run's
-// other trials stay valid.
-var perTrialReasons = []run.Reason{
-	run.HostBusy, run.FaultHadNoEffect, run.FaultUnmeasured, run.FaultOverlappedNoOps,
-	run.FaultNotHealed, run.FaultNotFired, run.BaselineUnstable, run.LoadNotSent,
-}
-
-// maxBaselineRatio is the largest ratio of a valid trial's baseline latency to the median baseline latency of its run.
-const maxBaselineRatio = 1.5
-
-// measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
-func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.ExternalCPUUsage, trials []Trial) {
-	ops := rec.ScheduledOps()
-	deadline := judge.NewDeadline(ops, j.Plan)
-	var baseline []float64
-	for i := range trials {
-		v := &trials[i]
-		start, end, why := j.timeSlices[i].activeSpan(res)
-		before := j.timeSlices[i].baseline
-		if before[1] == 0 {
-			before = [2]int64{start - j.timeSlices[i].baselineLength, start}
-		}
-		for _, p := range []run.Phase{
-			{Name: "baseline", Start: before[0], End: before[1]},
-			{Name: "fault", Start: start, End: end},
-		} {
-			p.Ops, _ = judge.OpMetrics(ops, deadline, 1, p.Start, p.End)
-			v.Phases = append(v.Phases, p)
-		}
-		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) &&
-			!isInconclusiveBecauseReadOnly(res) {
-			why = res.Why
-		}
-		v.Excluded = cmp.Or(why, j.checkHostLoad(v, others))
-		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
-		v.LeaderChanges = rec.LeaderChanges("", []run.Span{{Start: start, End: end}})
-		v.measure(j.timeSlices[i].withOwnFaults(rec.Source), j.queries)
-	}
-	median := stats.Median(baseline)
-	for i := range trials {
-		if trials[i].Excluded == "" && baseline[i] > maxBaselineRatio*median {
-			trials[i].Excluded = fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials",
-				baseline[i]/median)
-		}
-	}
-}
-
-// activeSpan returns the period in which the time slice's faults were active. why is the reason to exclude the trial,
-// or "" if all of its faults were active and verified.
-func (t timeSlice) activeSpan(res run.Result) (start, end int64, why string) {
-	start, end = t.start, t.end
-	for i, id := range t.faults {
-		k := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == id })
-		if k < 0 || res.Faults[k].End <= res.Faults[k].Start {
-			return start, end, "a fault was never active: " + id
-		}
-		f := res.Faults[k]
-		why = cmp.Or(whyUnverified(f), why)
-		if i == 0 {
-			start, end = f.Start, f.End
-		}
-		start, end = min(start, f.Start), max(end, f.End)
-	}
-	return start, end, why
 }

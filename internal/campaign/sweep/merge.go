@@ -18,8 +18,8 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 		return nil, nil, nil, err
 	}
 	set, err := shard.Gather(found, func(dir string) (State, shard.Identity, error) {
-		s, err := readState(dir)
-		return s, s.identity(), err
+		s, err := sweepDirFormat.ReadState(dir)
+		return s, s.Identity(), err
 	})
 	if err != nil {
 		return nil, nil, nil, err

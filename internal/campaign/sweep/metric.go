@@ -94,9 +94,9 @@ func (f Metric) opKind() string { return cmp.Or(f.Op, metric.AllOps) }
 // phase returns the trial's phase that the metric is measured in. The default is the fault phase, or the baseline if
 // the trial has no fault phase.
 func (f Metric) phase(v Trial) (run.Phase, bool) {
-	p, ok := v.phase(cmp.Or(f.Period.Name, "fault"))
+	p, ok := v.Phase(cmp.Or(f.Period.Name, "fault"))
 	if !ok && f.Period.Name == "" {
-		return v.phase("baseline")
+		return v.Phase("baseline")
 	}
 	return p, ok
 }

@@ -83,7 +83,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
 		Unit: d.Metric.Unit(), StabilityMap: d.stabilityMap(trials), Notes: d.incompleteValueNotes(trials),
-		LeftOut: []ExclusionCount{}, Violations: []string{}, Missing: []string{}, Settings: []SettingResult{},
+		LeftOut: CountExclusions(trials), Violations: []string{}, Missing: []string{}, Settings: []SettingResult{},
 		Zones: []CurveThreshold{},
 	}
 	if d.Dose >= 0 {
@@ -96,16 +96,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		}
 		if v.Excluded == "" {
 			r.Counted++
-			continue
 		}
-		// Group the reasons that differ only in their numbers or in the details after the colon.
-		why, _, _ := strings.Cut(v.Excluded, ": ")
-		i := slices.IndexFunc(r.LeftOut,
-			func(l ExclusionCount) bool { return withoutDigits(l.Why) == withoutDigits(why) })
-		if i < 0 {
-			r.LeftOut, i = append(r.LeftOut, ExclusionCount{Why: why}), len(r.LeftOut)
-		}
-		r.LeftOut[i].N++
 	}
 	measure := func(s Setting) {
 		p := newPoint(d.Metric, s, trials)
@@ -135,6 +126,25 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		measure(s)
 	}
 	return r
+}
+
+// CountExclusions counts the excluded trials by reason. It groups the reasons that differ only in their numbers or in
+// the details after the colon.
+func CountExclusions(trials []Trial) []ExclusionCount {
+	counts := []ExclusionCount{}
+	for _, v := range trials {
+		if v.Excluded == "" {
+			continue
+		}
+		why, _, _ := strings.Cut(v.Excluded, ": ")
+		i := slices.IndexFunc(counts, func(c ExclusionCount) bool { return withoutDigits(c.Why) == withoutDigits(why) })
+		if i < 0 {
+			i = len(counts)
+			counts = append(counts, ExclusionCount{Why: why})
+		}
+		counts[i].N++
+	}
+	return counts
 }
 
 // A threshold is interpolated only if the tested values on its two sides differ by at most this ratio. A sweep that

@@ -86,8 +86,7 @@ func cacheParser(parse func(string) (float64, error)) func(string) (float64, err
 
 // formatRounded formats v as a field value, rounded to three significant digits.
 func (f numberFormat) formatRounded(v float64) string {
-	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
-	return f.print(short)
+	return f.print(quantity.RoundToDigits(v, 3))
 }
 
 // parseValue parses a field value that [findNumberFormat] has accepted.

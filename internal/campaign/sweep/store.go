@@ -34,6 +34,15 @@ const Schema = "brownout.sweep/1"
 // whole repetitions of all settings or, in a search for a threshold, of whole curves.
 type Shard = shard.Shard
 
+// A DirFormat names the files of a command that stores its trials as a sweep does.
+type DirFormat struct {
+	Command               string
+	Schema                string
+	StateFile, SourceFile string
+}
+
+var sweepDirFormat = DirFormat{Command: "sweep", Schema: Schema, StateFile: StateFile, SourceFile: SourceFile}
+
 // A State identifies the sweep that a directory belongs to.
 type State struct {
 	Schema string `json:"schema"`
@@ -43,6 +52,8 @@ type State struct {
 	Set     []string `json:"set,omitempty"`
 	Version string   `json:"version"` // brownout's version
 	Shard   Shard    `json:"shard,omitzero"`
+	// Settings belongs to the command that is built on sweep. A sweep has none.
+	Settings json.RawMessage `json:"settings,omitempty"`
 }
 
 // A Store is a sweep's directory, locked for use by this process.
@@ -54,7 +65,12 @@ type Store struct {
 
 // Open creates or resumes a sweep's directory and locks it. It refuses the directory of another sweep.
 func Open(dir string, want State, source []byte) (*Store, error) {
-	want.Schema = Schema
+	return sweepDirFormat.Open(dir, want, source)
+}
+
+// Open creates or resumes a directory of this format and locks it. It refuses the directory of another campaign.
+func (f DirFormat) Open(dir string, want State, source []byte) (*Store, error) {
+	want.Schema = f.Schema
 	if err := run.CheckInsideDir(dir, RunsDir); err != nil {
 		return nil, err
 	}
@@ -66,15 +82,14 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{Dir: dir, State: want, lock: lock}
-	have, err := readState(dir)
+	have, err := f.ReadState(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = errors.Join(run.WriteFile(filepath.Join(dir, SourceFile), source),
-			writeJSON(filepath.Join(dir, StateFile), want))
+		err = f.initialize(dir, want, source)
 	case err == nil:
-		if why := have.identity().Mismatch(want.identity()); why != "" {
-			err = fmt.Errorf("%s holds another sweep: %s; choose another directory with --out, or remove this one", dir,
-				why)
+		if why := have.Identity().Mismatch(want.Identity()); why != "" {
+			err = fmt.Errorf("%s holds another %s: %s; choose another directory with --out, or remove this one", dir,
+				f.Command, why)
 		}
 	}
 	if err != nil {
@@ -84,16 +99,27 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	return s, nil
 }
 
+// initialize writes the state and the source into a directory that has no state yet.
+func (f DirFormat) initialize(dir string, state State, source []byte) error {
+	if trials, _ := ReadTrials(dir); len(trials) > 0 {
+		return fmt.Errorf("%s holds trials, but no %s; choose another directory with --out", dir, f.Command)
+	}
+	return errors.Join(run.WriteFile(filepath.Join(dir, f.SourceFile), source),
+		writeJSON(filepath.Join(dir, f.StateFile), state))
+}
+
 // Close releases the directory's lock.
 func (s *Store) Close() { _ = s.lock.Close() }
 
-func (s State) identity() shard.Identity {
+// Identity identifies the campaign and its shard.
+func (s State) Identity() shard.Identity {
 	return shard.Identity{Name: s.Name, Hash: s.Hash, Version: s.Version, Shard: s.Shard}
 }
 
-func readState(dir string) (s State, err error) {
-	if err = run.ReadJSON(run.FS(dir), StateFile, &s); err == nil && s.Schema != Schema {
-		err = fmt.Errorf("%s: schema %q, want %s", filepath.Join(dir, StateFile), s.Schema, Schema)
+// ReadState reads the state of a directory of this format.
+func (f DirFormat) ReadState(dir string) (s State, err error) {
+	if err = run.ReadJSON(run.FS(dir), f.StateFile, &s); err == nil && s.Schema != f.Schema {
+		err = fmt.Errorf("%s: schema %q, want %s", filepath.Join(dir, f.StateFile), s.Schema, f.Schema)
 	}
 	return s, err
 }
@@ -131,22 +157,23 @@ func ReadTrials(dir string) (all []Trial, err error) {
 // A Runner runs a job in a directory and measures it. An error ends the sweep.
 type Runner func(ctx context.Context, j Job, dir string) ([]Trial, error)
 
+// A Planner chooses a campaign's next run from its finished trials. ok is false if the campaign is complete.
+type Planner interface {
+	NextJob(done []Trial, version string) (_ Job, ok bool, err error)
+}
+
 // Run executes the missing runs in sequence. A run is complete once its trials are written.
-func (s *Store) Run(ctx context.Context, d *Design, runner Runner, version string) ([]Trial, error) {
+func (s *Store) Run(ctx context.Context, planner Planner, runner Runner, version string) ([]Trial, error) {
 	for {
 		done, err := ReadTrials(s.Dir)
 		if err != nil {
 			return nil, err
 		}
-		next := d.Next(done)
-		if len(next) == 0 {
-			return done, nil
-		}
-		if err := context.Cause(ctx); err != nil {
+		job, ok, err := planner.NextJob(done, version)
+		if err != nil || !ok {
 			return done, err
 		}
-		job, err := d.Job(next, version)
-		if err != nil {
+		if err := context.Cause(ctx); err != nil {
 			return done, err
 		}
 		dir := filepath.Join(s.Dir, RunsDir, job.Name)
@@ -187,7 +214,7 @@ func writeJSON(path string, v any) error {
 
 // Load reads the design of a stored sweep.
 func Load(dir string) (*Design, State, error) {
-	st, err := readState(dir)
+	st, err := sweepDirFormat.ReadState(dir)
 	if err != nil {
 		return nil, st, err
 	}

@@ -1,6 +1,7 @@
 package sweep
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -17,10 +18,14 @@ type Trial struct {
 	Attempt int    `json:"try"`            // attempt at this setting in this block, from 1
 	Run     string `json:"run,omitempty"`  // name of the run's directory
 	Host    string `json:"host,omitempty"` // identifier of the host that ran the trial
+	// FaultID is the ID of the trial's fault in the run's result. It is set only by a paced job; see [Job.Pace].
+	FaultID string `json:"fault_id,omitempty"`
 
-	Excluded string      `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
-	Verdict  run.Verdict `json:"verdict"`
-	Phases   []run.Phase `json:"phases"`
+	Excluded string `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
+	// FaultUnverified is set if a trial on a shared cluster is invalid because one of its faults was not verified.
+	FaultUnverified bool        `json:"fault_unverified,omitempty"`
+	Verdict         run.Verdict `json:"verdict"`
+	Phases          []run.Phase `json:"phases"`
 	// ForeignCPU is the highest share of the host's CPU time that other processes used in the baseline or fault phase,
 	// from 0 to 1.
 	ForeignCPU    float64 `json:"foreign_cpu"`
@@ -35,6 +40,9 @@ type Trial struct {
 	// Values holds the measurements by query, such as "p95(put) in baseline".
 	Values map[string]metric.Measurement `json:"values,omitempty"`
 
+	// Details holds the measurements of a command that is built on sweep; see [Job.Evaluate].
+	Details json.RawMessage `json:"details,omitempty"`
+
 	// FailuresAsTimeouts and Latencies are set only in trials that older versions stored. FailuresAsTimeouts holds
 	// statistics that count failed operations as timeouts, by phase and operation kind. Latencies holds the latency
 	// metrics that Phases lacks.
@@ -47,7 +55,8 @@ type Trial struct {
 // Dir returns the run's directory, if the trial was read from disk.
 func (t Trial) Dir() string { return t.dir }
 
-func (t Trial) phase(name string) (run.Phase, bool) {
+// Phase returns the trial's phase with the given name, and whether the trial has it.
+func (t Trial) Phase(name string) (run.Phase, bool) {
 	i := slices.IndexFunc(t.Phases, func(p run.Phase) bool { return p.Name == name })
 	if i < 0 {
 		return run.Phase{}, false
@@ -58,7 +67,7 @@ func (t Trial) phase(name string) (run.Phase, bool) {
 // ownSuspects filters the suspected causes that the diagnosis found in a run with several trials. It returns those that
 // belong to this trial, because more than half of their duration lies in its fault phase.
 func (t Trial) ownSuspects(all []run.Suspect) (own []run.Suspect) {
-	p, _ := t.phase("fault")
+	p, _ := t.Phase("fault")
 	for _, s := range all {
 		if s.End > s.Onset && 2*(min(s.End, p.End)-max(s.Onset, p.Start)) > s.End-s.Onset {
 			own = append(own, s)

@@ -55,8 +55,8 @@ func (t *Trial) measure(src metric.Source, queries []metric.Query) {
 
 // resolvePeriod returns q with its period replaced by the one that applies to this trial's phases.
 func (t *Trial) resolvePeriod(q metric.Query) metric.Query {
-	_, faulty := t.phase("fault")
-	_, recovers := t.phase("recovery")
+	_, faulty := t.Phase("fault")
+	_, recovers := t.Phase("recovery")
 	switch {
 	case t.Control && q.Period.Place == metric.DuringFault:
 		return q.In("fault")

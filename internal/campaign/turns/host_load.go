@@ -38,11 +38,20 @@ func (c ExternalCPUUsage) Busy(start, end int64) bool {
 
 // MeanShare returns the share of CPU time that other processes used in an interval, from 0 to 1.
 func (c ExternalCPUUsage) MeanShare(start, end int64) float64 {
+	return c.mean(start, end, func(p run.HostCPUInterval) float64 { return p.ForeignCPU })
+}
+
+// MeanSteal returns the share of the demanded CPU time that the hypervisor took away in an interval, from 0 to 1.
+func (c ExternalCPUUsage) MeanSteal(start, end int64) float64 {
+	return c.mean(start, end, func(p run.HostCPUInterval) float64 { return p.StolenCPU })
+}
+
+func (c ExternalCPUUsage) mean(start, end int64, value func(run.HostCPUInterval) float64) float64 {
 	sum := 0.0
 	n := 0
 	for _, p := range c {
 		if p.Start < end && start < p.End {
-			sum += p.ForeignCPU
+			sum += value(p)
 			n++
 		}
 	}

@@ -94,8 +94,6 @@ var examples = []example{
 	{file: "sweep/xinda-delay.yaml", software: "etcd", command: "sweep"},
 	{file: "sweep/xinda-disk.yaml", software: "etcd", command: "sweep"},
 	{file: "sweep/xinda-loss.yaml", software: "etcd", command: "sweep"},
-	{file: "sweep/xinda-zones-delay.yaml", software: "etcd", command: "sweep"},
-	{file: "sweep/xinda-zones-loss.yaml", software: "etcd", command: "sweep"},
 	{file: "sweep/zones.yaml", software: kvserver, command: "sweep"},
 	{file: "sweep/zones-grid.yaml", software: kvserver, command: "sweep"},
 

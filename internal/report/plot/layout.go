@@ -102,6 +102,9 @@ func (c Chart) computeLayout() *layout {
 	l.title = wrapText(c.Title, (l.width-2*margin)/1.2, 3)
 	top := margin + 17*float64(len(l.title)) + 8 + thresholdRowHeight*float64(len(c.Thresholds))
 	plotHeight := min(310, 0.65*l.width)
+	if c.IsLinearY {
+		ys = append(ys, 0)
+	}
 	l.y = newAxis(ys, top+plotHeight, top)
 	l.yLabel = wrapText(c.Y, plotHeight, 3)
 	left := 0.0
@@ -110,6 +113,9 @@ func (c Chart) computeLayout() *layout {
 	}
 	left += margin + lineHeight*float64(len(l.yLabel)) + 8
 	l.x = newAxis(xs, left, l.width-margin-8)
+	if c.ReverseX {
+		l.x.min, l.x.max = l.x.max, l.x.min
+	}
 	l.xLabelY = l.y.from + l.placeTicks() + lineHeight + 8
 	l.xLabel = wrapText(c.X, l.x.to-l.x.from, 2)
 	l.height = l.xLabelY + lineHeight*float64(len(l.xLabel)-1) + 4

@@ -11,22 +11,23 @@ import (
 )
 
 // PDF writes the chart as a one-page PDF. The output is deterministic.
-func (c Chart) PDF(w io.Writer) error {
+func (c Chart) PDF(w io.Writer) error { return c.drawing().writePDF(w) }
+
+func (d drawing) writePDF(w io.Writer) error {
 	const px = 0.75 // size of one pixel in points
-	l := c.computeLayout()
-	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: l.width * px, Ht: l.height * px}})
+	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: d.width * px, Ht: d.height * px}})
 	f.SetAutoPageBreak(false, 0)
 	f.SetCatalogSort(true)
 	f.SetCreationDate(time.Unix(0, 0))
 	f.SetModificationDate(time.Unix(0, 0))
-	f.SetTitle(c.Title, true)
+	f.SetTitle(d.title, true)
 	// Embed the fonts, as publishers require.
 	f.AddUTF8FontFromBytes(pdfFontFamily, "", goregular.TTF)
 	f.AddUTF8FontFromBytes(pdfFontFamily, "B", gobold.TTF)
 	f.AddPage()
 	f.TransformBegin()
 	f.TransformScale(100*px, 100*px, 0, 0)
-	l.draw(pdfCanvas{f})
+	d.draw(pdfCanvas{f})
 	f.TransformEnd()
 	return f.Output(w)
 }

@@ -4,6 +4,7 @@ package plot
 import (
 	"cmp"
 	"math"
+	"slices"
 )
 
 // Colours from Okabe and Ito's colour-blind-safe palette, which the HTML report of a run also uses.
@@ -22,6 +23,8 @@ type Chart struct {
 	// line joins them.
 	Categories                   []string
 	IntegerTicksX, IntegerTicksY bool    // whether the x or y axis gets ticks only at whole numbers
+	IsLinearY                    bool    // whether the y axis is linear even if its values differ by much
+	ReverseX                     bool    // whether the x axis runs from its highest value on the left to its lowest
 	Width                        float64 // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
 }
 
@@ -119,7 +122,7 @@ type Threshold struct {
 // An axis maps data values to pixel positions.
 type axis struct {
 	isLog    bool
-	min, max float64
+	min, max float64 // the values at its two ends; on a reversed axis, min is the larger
 	from, to float64 // pixel positions of min and max
 }
 
@@ -155,8 +158,14 @@ func newAxis(values []float64, from, to float64) axis {
 	return a
 }
 
-// ticks returns about six round values within the axis's range.
+// ticks returns about six round values within the axis's range, in the direction of the axis.
 func (a axis) ticks() (out []float64) {
+	if a.min > a.max {
+		a.min, a.max = a.max, a.min
+		out = a.ticks()
+		slices.Reverse(out)
+		return out
+	}
 	if !a.isLog {
 		step := math.Pow(10, math.Floor(math.Log10((a.max-a.min)/3)))
 		for _, m := range []float64{1, 2, 5, 10} {
@@ -182,6 +191,18 @@ func (a axis) ticks() (out []float64) {
 		}
 	}
 	return out
+}
+
+// A drawing is a figure that is ready to be drawn as SVG or PDF. Its size is in px.
+type drawing struct {
+	title         string
+	width, height float64
+	draw          func(canvas)
+}
+
+func (c Chart) drawing() drawing {
+	l := c.computeLayout()
+	return drawing{title: c.Title, width: l.width, height: l.height, draw: l.draw}
 }
 
 // A canvas is a surface that a chart is drawn on. Coordinates are in px from the upper left corner.

@@ -8,12 +8,13 @@ import (
 )
 
 // SVG returns the chart as a self-contained SVG element.
-func (c Chart) SVG() string {
+func (c Chart) SVG() string { return c.drawing().svg() }
+
+func (d drawing) svg() string {
 	var b svgCanvas
-	l := c.computeLayout()
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" font-family="Helvetica, Arial, sans-serif" role="img"><title>%s</title>`+"\n",
-		l.width, l.height, l.width, l.height, escape.HTML(c.Title))
-	l.draw(&b)
+		d.width, d.height, d.width, d.height, escape.HTML(d.title))
+	d.draw(&b)
 	b.WriteString("</svg>\n")
 	return b.String()
 }

@@ -7,7 +7,15 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/internal/run"
 )
+
+// DescribeHardware describes a host's CPUs, memory and kernel, for the methods section of a paper.
+func DescribeHardware(host run.Host) string {
+	release, _, _ := strings.Cut(host.Kernel, " ")
+	return fmt.Sprintf("%s, %d CPUs, %.1f GiB of memory, Linux %s", host.CPUModel, host.CPUs,
+		float64(host.MemoryBytes)/(1<<30), release)
+}
 
 // ClusterSentences describes a plan's nodes, network and resource limits, for the methods section of a paper.
 func ClusterSentences(p *plan.Plan) string {

@@ -4,24 +4,17 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
-// roundToThreeDigits rounds an estimated threshold to three significant digits.
-func roundToThreeDigits(v float64) float64 {
-	if v <= 0 || math.IsInf(v, 0) {
-		return v
-	}
-	// Round through a string, because arithmetic can give 13.600000000000001.
-	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
-	return short
-}
+// roundToThreeDigits rounds an estimated threshold.
+func roundToThreeDigits(v float64) float64 { return quantity.RoundToDigits(v, 3) }
 
 // MethodsParagraph returns a methods paragraph for a paper, generated from the runs' manifests and plans.
 func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, error) {
@@ -43,9 +36,7 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 		if first.Run == "" {
 			first = m
 		}
-		h := fmt.Sprintf("%s, %d CPUs, %.1f GiB of memory, Linux %s", m.Host.CPUModel, m.Host.CPUs,
-			float64(m.Host.MemoryBytes)/(1<<30), firstWord(m.Host.Kernel))
-		if !slices.Contains(hosts, h) {
+		if h := text.DescribeHardware(m.Host); !slices.Contains(hosts, h) {
 			hosts = append(hosts, h)
 		}
 	}
@@ -110,8 +101,6 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 	}
 	return strings.TrimSpace(b.String()), nil
 }
-
-func firstWord(s string) string { w, _, _ := strings.Cut(s, " "); return w }
 
 // formatTrialCounts formats the number of valid trials per setting, as a range if the settings differ.
 func formatTrialCounts(r sweep.Results) string {

@@ -1,0 +1,272 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/profile"
+	profilereport "brownout/internal/campaign/profile/report"
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/escape"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/run/owner"
+	"brownout/internal/runner"
+	"brownout/scenarios"
+)
+
+type profileOptions struct {
+	profile.Options
+	output, outDir string
+	target, load   string
+	nodes          int
+	shard          string
+	dryRun         bool
+	allowBusyHost  bool
+}
+
+func newProfileCommand() *cobra.Command {
+	var opt profileOptions
+	cmd := &cobra.Command{
+		Use:   "profile [FILE|NAME | DIR DIR…]",
+		Short: "Measure how slow a node may get before clients notice (root)",
+		Long: `Measure a store's degradation profile. Under an open load at a share of the
+store's capacity, vary link delay, packet loss, bandwidth, fsync latency, CPU
+quota and pauses, on the leader and on a follower. For each, find the intensity
+that clients tolerate, the intensity that halves goodput, and the intensity from
+which the store rescues itself. The scenario supplies the target and the
+workload; it needs no timeline. Run the same command again to resume, or with a
+longer --for to narrow the confidence intervals.
+
+With the directories of stored profiles, show them side by side (no root).
+
+Exit code: 3 if the store violated a guarantee, 1 if it crashed or did not
+recover, 4 if a cell has no valid trial, 0 otherwise.`,
+		Example: `  sudo brownout profile --target etcd --quick
+  sudo brownout profile my-store.yaml --limit 'p99(put) < 20ms' --load 50%
+  brownout profile profiles/before profiles/after`,
+		Args: withUsageHint(cobra.ArbitraryArgs),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := newOutput(opt.output)
+			if err != nil {
+				return err
+			}
+			if len(args) > 1 || (len(args) == 1 && isProfileDir(args[0])) {
+				return showStoredProfiles(cmd, o, args, opt.outDir)
+			}
+			if cmd.Flags().Changed("for") && opt.TimeLimit <= 0 {
+				return &usageError{fmt.Errorf("--for %v: want more than 0", opt.TimeLimit)}
+			}
+			if cmd.Flags().Changed("hold") && opt.Hold <= 0 {
+				return &usageError{fmt.Errorf("--hold %v: want more than 0", opt.Hold)}
+			}
+			if cmd.Flags().Changed("nodes") {
+				opt.Overrides = append(opt.Overrides, fmt.Sprint("target.nodes=", opt.nodes))
+			}
+			opt.Scenario = append(args, scenarios.Profiled)[0]
+			return runProfile(cmd.Context(), o, opt)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
+	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
+	f.StringArrayVar(&opt.Overrides, "set", nil, "override a scenario field: PATH=VALUE")
+	f.StringVar(&opt.Limit, "limit", profile.DefaultLimit,
+		"condition that clients must meet during a fault, such as 'p99 < 3x baseline' or 'errors < 1%'")
+	f.StringVar(&opt.load, "load", quantity.Percent(profile.DefaultLoadPercent),
+		"offered load, as a percentage of the measured capacity")
+	f.DurationVar(&opt.Hold, "hold", 0,
+		"length of each fault; it must exceed the store's failover time (default 3s, nats 10s)")
+	f.BoolVar(&opt.Quick, "quick", false, "stop after 5 minutes instead of 20, with wider confidence intervals")
+	f.DurationVar(&opt.TimeLimit, "for", 0,
+		"time limit, including the time before a resume (default 20m, and more with a longer --hold)")
+	f.StringSliceVar(&opt.Faults, "fault", nil,
+		"faults to vary (default: all of "+strings.Join(profile.FaultNames(), ", ")+")")
+	f.StringSliceVar(&opt.Roles, "role", nil, "roles to degrade: leader or follower (default: both)")
+	f.StringVar(&opt.outDir, "out", "", "output directory; an existing one is resumed (default profiles/NAME)")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the cells and the estimated duration, and exit")
+	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
+		"keep trials during which other processes or CPU steal took much of the host's CPU time")
+	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
+	addShardFlag(cmd, &opt.shard)
+	return cmd
+}
+
+// newDesign validates the flags and the scenario. Unless it is a dry run, it also probes what the host supports.
+func (opt *profileOptions) newDesign(ctx context.Context) (_ *profile.Design, err error) {
+	if opt.Shard, err = resolveShard(opt.shard); err != nil {
+		return nil, err
+	}
+	if opt.LoadPercent, err = quantity.ParsePercent(opt.load); err != nil {
+		return nil, &usageError{fmt.Errorf("--load %s: want a percentage of the store's capacity, such as 50%%", opt.load)}
+	}
+	if opt.target != "" {
+		opt.Overrides = append(opt.Overrides, "target.kind="+opt.target)
+	}
+	opt.HostSupports = func(string) bool { return true }
+	d, err := profile.New(opt.Options)
+	if err != nil {
+		return nil, &usageError{err}
+	}
+	if opt.dryRun {
+		return d, nil
+	}
+	if err := runner.RequireRoot("profile"); err != nil {
+		return nil, err
+	}
+	if opt.HostSupports, err = newFaultSupportCheck(ctx); err != nil {
+		return nil, err
+	}
+	return profile.New(opt.Options)
+}
+
+// runProfile implements "brownout profile" for a scenario.
+func runProfile(ctx context.Context, o *output, opt profileOptions) error {
+	d, err := opt.newDesign(ctx)
+	if err != nil {
+		return err
+	}
+	dir := cmp.Or(opt.outDir, opt.Shard.Dir(filepath.Join("profiles", d.Name)))
+	state, err := d.State(version)
+	if err != nil {
+		return err
+	}
+	if opt.dryRun {
+		return printProfileOutline(o, d, state, dir)
+	}
+	store, err := profile.DirFormat.Open(dir, state, d.Source)
+	if err != nil {
+		return &usageError{err}
+	}
+	defer store.Close()
+	outline, err := outlineProfile(d, state, dir)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(o.wrappedErrOut(), "%s; output in %s\n", profilereport.RemainingWork(outline), dir)
+	measurer := &profileMeasurer{o: o, settings: d.Settings, allowBusyHost: opt.allowBusyHost}
+	trials, err := store.Run(ctx, d, measurer.measure, version)
+	if failed, ok := errors.AsType[*profile.StoreError](err); ok {
+		o.printError(failed.Error() + "\n  " + suggestedCommand("show", filepath.Join(dir, sweep.RunsDir, failed.Run)))
+		return &silentError{cmp.Or(failed.Verdict.ExitCode(), run.Inconclusive.ExitCode())}
+	}
+	if err != nil && !errors.Is(err, errNoValidTrials) {
+		if len(trials) > 0 {
+			fmt.Fprintf(o.wrappedErrOut(), "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
+		}
+		return err
+	}
+	if err != nil {
+		o.printError(err.Error())
+	}
+	if err := writeProfileScenarios(d, filepath.Dir(opt.Scenario), dir); err != nil {
+		return err
+	}
+	if verdictErr := concludeProfile(o, dir, []string{dir}); verdictErr != nil || err == nil {
+		return verdictErr
+	}
+	return &silentError{run.Inconclusive.ExitCode()}
+}
+
+// outlineProfile returns the work that is left, counting the trials in dir if it holds the same profile.
+func outlineProfile(d *profile.Design, want sweep.State, dir string) (profile.Outline, error) {
+	have, err := profile.DirFormat.ReadState(dir)
+	if err != nil || have.Identity().Mismatch(want.Identity()) != "" {
+		return d.Outline(nil)
+	}
+	done, err := sweep.ReadTrials(dir)
+	if err != nil {
+		return profile.Outline{}, err
+	}
+	return d.Outline(done)
+}
+
+func printProfileOutline(o *output, d *profile.Design, state sweep.State, dir string) error {
+	outline, err := outlineProfile(d, state, dir)
+	if err != nil {
+		return err
+	}
+	if o.json {
+		return o.printJSON(outline)
+	}
+	_, err = fmt.Fprint(o.out, profilereport.OutlineText(outline, o.term.Width))
+	return err
+}
+
+// A profile gives up after this many consecutive runs or trials that the host or the load has made invalid.
+const (
+	maxInvalidProfileRuns   = 5
+	maxInvalidProfileTrials = 20
+)
+
+var errNoValidTrials = errors.New("the profile ended early, because its trials keep being invalid")
+
+// A profileMeasurer executes the runs of a profile.
+type profileMeasurer struct {
+	o             *output
+	settings      profile.Settings
+	allowBusyHost bool
+
+	// The runs and the trials since the last trial that told the search anything, and why the last one was excluded.
+	invalidRuns, invalidTrials int
+	lastExclusion              string
+}
+
+// measure implements [sweep.Runner].
+func (m *profileMeasurer) measure(ctx context.Context, job sweep.Job, dir string) ([]sweep.Trial, error) {
+	if m.invalidRuns >= maxInvalidProfileRuns || m.invalidTrials >= maxInvalidProfileTrials {
+		return nil, fmt.Errorf("%w: %s\n  On a busy host, wait or add --busy-host. If the limit is missed without a "+
+			"fault, loosen --limit or lower --load.", errNoValidTrials, m.lastExclusion)
+	}
+	job.Busy = m.allowBusyHost
+	fmt.Fprintf(m.o.wrappedErrOut(), "run %s: %s\n", job.Name, quantity.Plural(len(job.Trials), "trial"))
+	trials, err := measureJob(ctx, m.o, job, dir, m.settings.Line)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(trials, func(t sweep.Trial) bool { return t.Excluded == "" || t.FaultUnverified }) {
+		m.invalidRuns = 0
+		m.invalidTrials = 0
+		return trials, nil
+	}
+	m.invalidRuns++
+	m.invalidTrials += len(trials)
+	m.lastExclusion = trials[len(trials)-1].Excluded
+	return trials, nil
+}
+
+// writeProfileScenarios writes a scenario for each measured cell of the profile in dir. The relative paths of the
+// user's scenario refer to scenarioDir.
+func writeProfileScenarios(d *profile.Design, scenarioDir, dir string) error {
+	results, _, err := profile.Read(dir, []string{dir})
+	if err != nil {
+		return err
+	}
+	outDir := filepath.Join(dir, profile.ScenariosDir)
+	if err := cmp.Or(run.CheckInsideDir(dir, profile.ScenariosDir), owner.MkdirAll(outDir, 0o755)); err != nil {
+		return err
+	}
+	for _, cell := range results.Cells {
+		if cell.NotMeasured != "" {
+			continue
+		}
+		source, err := d.ScenarioOf(cell)
+		if err != nil {
+			return err
+		}
+		source = hunt.RebasePaths(source, scenarioDir, outDir, possibleRelativePaths(d.Scenario)...)
+		comment := "# " + escape.SingleLine(profilereport.DescribeExample(results, cell)) + "\n"
+		if err := run.WriteFile(filepath.Join(dir, cell.ScenarioFile()), append([]byte(comment), source...)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,177 @@
+package main
+
+// This file has the commands that read stored profiles: show, report, merge and the comparison of profiles.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"brownout/internal/campaign/profile"
+	profilereport "brownout/internal/campaign/profile/report"
+	"brownout/internal/escape"
+	"brownout/internal/run"
+	"brownout/internal/run/owner"
+)
+
+// isProfileDir reports whether dir holds a profile, or a merge of a profile's shards.
+func isProfileDir(dir string) bool {
+	return isFile(filepath.Join(dir, profile.StateFile)) || isMergeOf("profile")(dir)
+}
+
+// profileShards returns the directories that hold the trials of the profile in dir.
+func profileShards(dir string) []string {
+	if record, isMerged := readMergeRecord(dir, "profile"); isMerged {
+		return record.Shards
+	}
+	return []string{dir}
+}
+
+// readProfile computes the results of a profile, and warns about its skipped and missing shards.
+func readProfile(o *output, dir string, shards []string) (profile.Results, error) {
+	results, notes, err := profile.Read(dir, shards)
+	if err != nil {
+		return results, &usageError{err}
+	}
+	o.warn(notes...)
+	return results, nil
+}
+
+// concludeProfile writes the tables and the page of a profile into dir, and prints it. It returns a nonzero exit code
+// as an error.
+func concludeProfile(o *output, dir string, shards []string) error {
+	results, _, err := profile.Read(dir, shards)
+	if err != nil {
+		return &usageError{err}
+	}
+	if err := errors.Join(results.WriteTables(dir), profilereport.Write(dir, results)); err != nil {
+		return err
+	}
+	return printProfile(o, results)
+}
+
+// printProfile prints a profile's result. It returns a nonzero exit code as an error.
+func printProfile(o *output, r profile.Results) error {
+	if o.json {
+		if err := o.printJSON(r); err != nil {
+			return err
+		}
+	} else {
+		fmt.Fprint(o.out, profilereport.Screen(r, o.term.Width))
+		if finding, ok := r.MainFinding(); ok {
+			fmt.Fprintf(o.out, "Finding    %s\n", commandLine("show", finding.Run))
+		}
+		printProfilePage(o, r.Dir)
+	}
+	if verdict := r.Verdict(); verdict != run.Pass {
+		return &silentError{verdict.ExitCode()}
+	}
+	return nil
+}
+
+func printProfilePage(o *output, dir string) {
+	location := filepath.Join(dir, profilereport.PageFile)
+	if !isFile(location) {
+		location = commandLine("report", dir)
+	}
+	fmt.Fprintf(o.out, "Page       %s\n", escape.SingleLine(location))
+}
+
+func showProfile(_ context.Context, o *output, dir string) error {
+	results, err := readProfile(o, dir, profileShards(dir))
+	if err != nil {
+		return err
+	}
+	return printProfile(o, results)
+}
+
+// writeProfilePage renews the page, the figures and the tables in a profile's directory, and copies the page to path.
+func writeProfilePage(dir, path string) error {
+	results, _, err := profile.Read(dir, profileShards(dir))
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(profilereport.Write(dir, results), results.WriteTables(dir))
+	if isCopy := path != filepath.Join(dir, profilereport.PageFile); isCopy && errors.Is(err, fs.ErrPermission) {
+		err = nil // a read-only profile still has its page
+	}
+	if err != nil {
+		return err
+	}
+	return copyReport(dir, profilereport.PageFile, path)
+}
+
+func mergeProfiles(o *output, dirs []string, opt mergeOptions) error {
+	if _, err := readProfile(o, opt.outDir, dirs); err != nil {
+		return err
+	}
+	record := mergeRecord{Command: "profile", Shards: dirs}
+	if err := cmp.Or(owner.MkdirAll(opt.outDir, 0o755), record.write(opt.outDir)); err != nil {
+		return &usageError{err}
+	}
+	return concludeProfile(o, opt.outDir, dirs)
+}
+
+// showStoredProfiles implements "brownout profile" and "brownout compare" for the directories of stored profiles.
+func showStoredProfiles(cmd *cobra.Command, o *output, dirs []string, outDir string) error {
+	if i := slices.IndexFunc(dirs, func(dir string) bool { return !isProfileDir(dir) }); i >= 0 {
+		return &usageError{fmt.Errorf("%s holds no profile: name one scenario, or the directories of stored profiles",
+			dirs[i])}
+	}
+	var err error
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		if flag.Name != "output" && (flag.Name != "out" || len(dirs) == 1) {
+			err = &usageError{fmt.Errorf("--%s does not apply to a stored profile; to continue one, repeat its "+
+				"command with --out %s", flag.Name, dirs[0])}
+		}
+	})
+	switch {
+	case err != nil:
+		return err
+	case len(dirs) == 1:
+		return showProfile(cmd.Context(), o, dirs[0])
+	}
+	return compareProfiles(o, dirs, outDir)
+}
+
+// compareProfiles writes a page that shows the profiles side by side, and prints their tables.
+func compareProfiles(o *output, dirs []string, outDir string) error {
+	var profiles []profile.Results
+	var names []string
+	for _, dir := range dirs {
+		results, err := readProfile(o, filepath.Clean(dir), profileShards(dir))
+		if err != nil {
+			return err
+		}
+		profiles = append(profiles, results)
+		names = append(names, filepath.Base(dir))
+	}
+	outDir = cmp.Or(outDir, filepath.Join("profiles", strings.Join(names, "-vs-")))
+	if kind, ok := kindOfDirectory(outDir); ok && kind.markerFile != profilereport.PageFile {
+		return &usageError{fmt.Errorf("--out %s holds the result of brownout %s; choose another directory", outDir,
+			kind.command)}
+	}
+	comparison := profile.Compare(profiles)
+	if err := owner.MkdirAll(outDir, 0o755); err != nil {
+		return &usageError{fmt.Errorf("%w; choose another directory with --out", err)}
+	}
+	err := errors.Join(profile.WriteThresholds(outDir, comparison.Profiles...),
+		profilereport.WriteComparison(outDir, comparison))
+	if err != nil {
+		return err
+	}
+	if o.json {
+		return o.printJSON(comparison)
+	}
+	fmt.Fprint(o.out, profilereport.ComparisonScreen(comparison, o.term.Width))
+	printProfilePage(o, outDir)
+	return nil
+}

@@ -1,0 +1,335 @@
+package profile
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/selector"
+	"brownout/internal/target"
+	"brownout/scenarios"
+)
+
+// The defaults of [Options].
+const (
+	DefaultLimit       = "p95 < 50ms"
+	DefaultLoadPercent = 25
+	DefaultHold        = 3 * time.Second
+	// DefaultTimeLimit and QuickTimeLimit apply to [DefaultHold]. They grow with the length of a trial.
+	DefaultTimeLimit = 20 * time.Minute
+	QuickTimeLimit   = 5 * time.Minute
+)
+
+// The range of [Options.Hold].
+const (
+	minHold = time.Second
+	maxHold = 5 * time.Minute
+)
+
+// Options holds the user's choices for a profile.
+type Options struct {
+	Scenario    string   // the file or built-in scenario that supplies the target and the workload
+	Overrides   []string // PATH=VALUE overrides of the scenario
+	Limit       string
+	LoadPercent float64
+	Hold        time.Duration // 0 selects the target's default
+	TimeLimit   time.Duration // 0 selects the default
+	Quick       bool          // whether the default time limit is [QuickTimeLimit]
+	// Faults and Roles restrict the cells. If one is empty, it allows all.
+	Faults, Roles []string
+	Shard         shard.Shard
+	// HostSupports reports whether this host can inject a kind of fault.
+	HostSupports func(kind string) bool
+}
+
+// A Design is the plan of a profile. It chooses the next trials from the finished ones.
+type Design struct {
+	Name      string
+	TimeLimit time.Duration
+	Scenario  *scenarios.Scenario // the user's scenario
+	Source    []byte              // the text of Scenario
+
+	storedSettings
+	options   Options
+	basePlan  *plan.Plan // the plan of Scenario
+	condition metric.Condition
+}
+
+// New validates the options and the scenario, and returns the design of their profile.
+func New(options Options) (*Design, error) {
+	d := &Design{options: options}
+	var err error
+	if d.Scenario, d.Source, err = scenarios.LoadForSearch(options.Scenario, options.Overrides); err != nil {
+		return nil, err
+	}
+	if d.basePlan, err = scenarios.ResolveBrief(d.Scenario, d.Scenario.Seed, ""); err != nil {
+		return nil, err
+	}
+	d.Name = d.Scenario.Name
+	if options.Scenario == scenarios.Profiled {
+		d.Name = d.basePlan.Target.Kind
+	}
+	d.Timeout = d.basePlan.Load.Timeout
+	for _, choose := range []func() error{d.chooseTimes, d.chooseLoad, d.chooseCells, d.parseLimit} {
+		if err := choose(); err != nil {
+			return nil, err
+		}
+	}
+	return d, nil
+}
+
+// chooseTimes sets the length of a trial and the time limit.
+func (d *Design) chooseTimes() error {
+	def, _ := target.Lookup(d.basePlan.Target.Kind)
+	d.Hold = cmp.Or(d.options.Hold, def.ProfileHold, DefaultHold)
+	if d.Hold < minHold || d.Hold > maxHold {
+		return fmt.Errorf("--hold %s: want %s to %s", quantity.Duration(d.Hold), quantity.Duration(minHold),
+			quantity.Duration(maxHold))
+	}
+	timeLimit := DefaultTimeLimit
+	if d.options.Quick {
+		timeLimit = QuickTimeLimit
+	}
+	growth := max(1, float64(d.Hold+pauseBetweenTrials)/float64(DefaultHold+pauseBetweenTrials))
+	d.TimeLimit = cmp.Or(d.options.TimeLimit, time.Duration(growth*float64(timeLimit)).Round(time.Minute))
+	return nil
+}
+
+// chooseLoad sets the share of the capacity that is offered, unless a load tool sets its own pace.
+func (d *Design) chooseLoad() error {
+	percent := d.options.LoadPercent
+	if percent < 1 || percent > 100 {
+		return fmt.Errorf("--load %s: want 1%% to 100%% of the store's capacity", quantity.Percent(percent))
+	}
+	if !d.basePlan.Load.Source().Adjustable {
+		if percent != DefaultLoadPercent {
+			return errors.New("--load: the scenario's load tool sets its own pace; change workload.command instead")
+		}
+		return nil
+	}
+	d.LoadPercent = percent
+	open, err := d.resolve(d.openLoad(1), d.timeline(nil))
+	if err != nil {
+		return fmt.Errorf("profile replaces the timeline and the rate, which this scenario needs: %w", err)
+	}
+	d.MaxClients = open.Load.PoolSize()
+	return nil
+}
+
+// chooseCells selects the cells, and records the faults that this host or this target does not support.
+func (d *Design) chooseCells() error {
+	roles, err := filterNames("--role", d.options.Roles, d.roles())
+	if err != nil {
+		return err
+	}
+	faults, err := filterNames("--fault", d.options.Faults, FaultNames())
+	if err != nil {
+		return err
+	}
+	for _, role := range roles {
+		for _, fault := range faults {
+			d.Cells = append(d.Cells, CellID{Fault: fault, Role: role})
+		}
+	}
+	if count := d.options.Shard.Count; count > len(d.Cells) {
+		return fmt.Errorf("%s cannot be split into %d shards; use at most %d",
+			quantity.Plural(len(d.Cells), "cell"), count, len(d.Cells))
+	}
+	d.Unsupported = map[string]string{}
+	for _, name := range faults {
+		if why := d.whyUnsupported(CellID{Fault: name, Role: roles[0]}); why != "" {
+			d.Unsupported[name] = why
+		}
+	}
+	if len(d.Unsupported) == len(faults) {
+		return fmt.Errorf("no fault can be injected: %s: %w", d.Unsupported[faults[0]], errors.ErrUnsupported)
+	}
+	return nil
+}
+
+// FaultNames returns the names of all [Faults].
+func FaultNames() (names []string) {
+	for _, f := range Faults {
+		names = append(names, f.Name)
+	}
+	return names
+}
+
+// filterNames returns those of all names that the user selected with a flag, or all of them if the flag is not set.
+func filterNames(flag string, selected, all []string) ([]string, error) {
+	for _, name := range selected {
+		if !slices.Contains(all, name) {
+			return nil, fmt.Errorf("%s %q: want %s", flag, name, metric.JoinWithOr(all))
+		}
+	}
+	return slices.DeleteFunc(all, func(name string) bool {
+		return len(selected) > 0 && !slices.Contains(selected, name)
+	}), nil
+}
+
+// roles returns the roles of the target's first replica set.
+func (d *Design) roles() []string {
+	replicas := d.basePlan.Target.Layout().Replicas()
+	first := replicas[0]
+	if first.Leaders == selector.NoLeader || first.Leaders == selector.ManyLeaders ||
+		len(replicas.InSet(first.Set)) == 1 {
+		return []string{AnyNode}
+	}
+	return []string{Leader, Follower}
+}
+
+// selectorOf returns the selector of the node that has a role.
+func (d *Design) selectorOf(role string) string {
+	switch role {
+	case Leader:
+		return "leader"
+	case Follower:
+		return "one follower"
+	}
+	return d.basePlan.Target.Layout().Replicas()[0].Name
+}
+
+// whyUnsupported returns why the cell's fault cannot be injected, or "" if it can.
+func (d *Design) whyUnsupported(id CellID) string {
+	fault, _ := LookupFault(id.Fault)
+	if !d.options.HostSupports(fault.Kind) {
+		return "this host cannot inject " + fault.Kind + "; see brownout doctor"
+	}
+	_, err := d.resolve(d.openLoad(1), d.timeline([]plannedTrial{{CellID: id, intensity: fault.strongest(d.Hold)}}))
+	if problems, ok := errors.AsType[scenarios.Errors](err); ok {
+		return problems[0].Msg
+	}
+	if err != nil {
+		return run.FirstLine(err.Error())
+	}
+	return ""
+}
+
+// parseLimit parses the condition that clients must meet, and checks that the load can measure it.
+func (d *Design) parseLimit() (err error) {
+	d.Limit = strings.TrimSpace(d.options.Limit)
+	if d.condition, err = metric.ParseCondition(d.Limit, metric.OpNames(d.basePlan.Load)...); err != nil {
+		return fmt.Errorf("--limit: %w", err)
+	}
+	if why := d.condition.UnsuitableReason(metric.ForProfile, d.basePlan.Load); why != "" {
+		return fmt.Errorf("--limit %q: %s", d.Limit, why)
+	}
+	scope := metric.ScopeOf(d.basePlan)
+	scope.Phases = []string{"baseline", "fault"}
+	scope.Entries = []metric.Entry{{ID: "f1"}}
+	if problems := d.condition.Check(scope); problems != nil {
+		return fmt.Errorf("--limit %q: %w", d.Limit, problems[0])
+	}
+	plotted := sweep.Metric{Query: d.condition.Query, Percent: d.condition.IsShare()}
+	d.Metric = plotted.Title()
+	d.MetricUnit = plotted.Unit()
+	return nil
+}
+
+// State returns the state that identifies the profile's directory. The time limit is not part of it, so that a later
+// command can continue a quick profile.
+func (d *Design) State(version string) (sweep.State, error) {
+	settings, err := json.Marshal(d.storedSettings)
+	return sweep.State{
+		Name: d.Name, Hash: shard.Hash(string(d.Source), d.Settings, d.Cells), Version: version,
+		Shard: d.options.Shard, Settings: settings,
+	}, err
+}
+
+// resolve returns the plan of the user's scenario with another load and timeline.
+func (d *Design) resolve(load, timeline string) (*plan.Plan, error) {
+	sc, _, err := d.load(load, timeline)
+	if err != nil {
+		return nil, err
+	}
+	return scenarios.ResolveBrief(sc, sc.Seed, "")
+}
+
+// load returns the user's scenario with another load and timeline, both in YAML. It keeps only the expectations that
+// choose an isolation level, and adds the given ones.
+func (d *Design) load(load, timeline string, expectations ...string) (*scenarios.Scenario, []byte, error) {
+	overrides := append(slices.Clone(d.options.Overrides), "timeline="+timeline)
+	if d.basePlan.Load.Source().Adjustable {
+		overrides = append(overrides, "workload.load="+load)
+	}
+	// Every run uses slowfs if the host has it, because capacity and latency differ without it.
+	if d.basePlan.Target.Disk == "" && d.options.HostSupports("power.loss") {
+		overrides = append(overrides, "target.disk="+plan.DiskSlowFS)
+	}
+	for _, level := range expect.IsolationLevels(d.basePlan) {
+		expectations = append(expectations, string(level))
+	}
+	overrides = append(overrides, "expect=["+strings.Join(expectations, ", ")+"]")
+	return scenarios.LoadForSearch(d.options.Scenario, overrides)
+}
+
+// closedLoad returns the load that measures the capacity, in YAML.
+func (d *Design) closedLoad() string {
+	if clients := d.fixedClients(); clients > 0 {
+		return fmt.Sprintf("{closed: true, clients: %d}", clients)
+	}
+	return "{closed: true}"
+}
+
+// openLoad returns the scenario's load at the given rate, in YAML.
+func (d *Design) openLoad(rate float64) string {
+	offer := d.Scenario.Workload.Load
+	fields := []string{"rate: " + quantity.PerSecond(rate)}
+	if clients := d.fixedClients(); clients > 0 {
+		fields = append(fields, fmt.Sprint("clients: ", clients))
+	}
+	if offer.Jitter > 0 {
+		fields = append(fields, "jitter: "+quantity.Percent(offer.Jitter))
+	}
+	if offer.RetryBudget > 0 {
+		fields = append(fields, "retry_budget: "+quantity.Percent(offer.RetryBudget))
+	}
+	return "{" + strings.Join(fields, ", ") + "}"
+}
+
+// fixedClients returns the number of clients that the scenario sets, or 0 if brownout chooses it.
+func (d *Design) fixedClients() int {
+	if offer := d.Scenario.Workload.Load; offer.MaxClients == 0 {
+		return offer.Clients
+	}
+	return 0
+}
+
+// warmup returns how long a new cluster is under load before its first measurement.
+func (d *Design) warmup() time.Duration {
+	const minWarmup = 1500 * time.Millisecond
+	return max(d.Scenario.Timeline.Warmup, minWarmup)
+}
+
+// timeline returns a timeline in YAML that injects the faults of the trials in turn.
+func (d *Design) timeline(trials []plannedTrial) string {
+	// A run starts each trial when the store has recovered, so this gap matters only if the run is repeated.
+	const plannedRecovery = 5 * time.Second
+	var entries []string
+	for i, t := range trials {
+		fault, _ := LookupFault(t.Fault)
+		at := time.Duration(i) * (d.Hold + plannedRecovery)
+		entries = append(entries, fault.entry(d.selectorOf(t.Role), t.intensity, at, d.Hold))
+	}
+	return fmt.Sprintf("{baseline: %s, faults: [%s], recovery: %s}", quantity.Duration(d.warmup()+plan.TrialLeadTime),
+		strings.Join(entries, ", "), quantity.Duration(plannedRecovery))
+}
+
+// ScenarioOf returns a scenario file that repeats a measured cell at its [Cell.Example] intensity, and expects the
+// profile's limit. Its relative paths are those of the user's scenario.
+func (d *Design) ScenarioOf(cell Cell) ([]byte, error) {
+	timeline := d.timeline([]plannedTrial{{CellID: cell.CellID, intensity: cell.Example}})
+	_, source, err := d.load(d.openLoad(cell.Rate), timeline, fmt.Sprintf("%q", d.Limit))
+	return source, err
+}

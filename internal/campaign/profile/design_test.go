@@ -1,0 +1,263 @@
+package profile
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/sweep"
+	"brownout/scenarios"
+)
+
+func defaultOptions(overrides ...string) Options {
+	return Options{
+		Scenario: scenarios.Profiled, Overrides: overrides, Limit: DefaultLimit, LoadPercent: DefaultLoadPercent,
+		HostSupports: func(string) bool { return true },
+	}
+}
+
+func mustDesign(t testing.TB, options Options) *Design {
+	t.Helper()
+	d, err := New(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// runSimulated runs or resumes a profile in dir on a simulated store, and returns its trials.
+func runSimulated(t testing.TB, dir string, options Options, cells map[CellID]simulatedCell) []sweep.Trial {
+	t.Helper()
+	d := mustDesign(t, options)
+	state, err := d.State("test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, err := DirFormat.Open(dir, state, d.Source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	simulated := newSimulatedStore(1, cells)
+	trials, err := store.Run(t.Context(), d, func(_ context.Context, job sweep.Job, _ string) ([]sweep.Trial, error) {
+		if !job.Trials[0].Control && (job.Plan.Load.Rate != 250 || len(job.Plan.Faults) != len(job.Trials)) {
+			t.Errorf("%s has the rate %v, and %d faults for %d trials", job.Name, job.Plan.Load.Rate,
+				len(job.Plan.Faults), len(job.Trials))
+		}
+		return simulated.run(job.Name, job.Trials), nil
+	}, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return trials
+}
+
+func mustRead(t testing.TB, dirs ...string) Results {
+	t.Helper()
+	r, _, err := Read(dirs[0], dirs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+var slowLeader = map[CellID]simulatedCell{
+	leaderDelay:     {tolerated: 22, collapse: 180, failover: 900},
+	leaderBandwidth: {tolerated: 7, collapse: 1.4},
+}
+
+func TestProfileStopsAtItsTimeLimitAndContinuesWithALongerOne(t *testing.T) {
+	dir := t.TempDir()
+	options := defaultOptions()
+	options.TimeLimit = 2 * time.Minute
+	first := runSimulated(t, dir, options, slowLeader)
+	short := mustRead(t, dir)
+	if short.Duration > options.TimeLimit || short.Cells[0].Tolerated.Open != OpenByTimeLimit {
+		t.Errorf("took %v, and the first threshold is %+v", short.Duration, short.Cells[0].Tolerated)
+	}
+	if again := runSimulated(t, dir, options, slowLeader); len(again) != len(first) {
+		t.Errorf("repeating the command added %d trials", len(again)-len(first))
+	}
+	options.TimeLimit = 0
+	all := runSimulated(t, dir, options, slowLeader)
+	if !reflect.DeepEqual(all[:len(first)], first) {
+		t.Error("continuing changed the earlier trials")
+	}
+	if got := mustRead(t, dir).Cells[0].Tolerated; got.Open != "" || !isWithinFactor(got.Value, 22, 1.2) {
+		t.Errorf("after continuing: %+v, want 22", got)
+	}
+}
+
+func TestShardsSplitTheCellsAndMerge(t *testing.T) {
+	options := defaultOptions()
+	options.Faults = []string{"delay", "bandwidth"}
+	var dirs []string
+	for index := range 3 {
+		options.Shard = shard.Shard{Index: index + 1, Count: 3}
+		dirs = append(dirs, t.TempDir())
+		runSimulated(t, dirs[index], options, slowLeader)
+	}
+	unmeasured := func(r Results) int {
+		return len(slices.DeleteFunc(r.Cells, func(c Cell) bool { return c.NotMeasured == "" }))
+	}
+	if got := unmeasured(mustRead(t, dirs[1:]...)); got != 2 {
+		t.Errorf("%d cells are missing without the first shard, want 2", got)
+	}
+	merged := mustRead(t, dirs...)
+	if got := merged.Cells[1].Tolerated; !isWithinFactor(got.Value, 7, 1.2) || unmeasured(merged) != 0 {
+		t.Errorf("the merged profile has %+v for the bandwidth", got)
+	}
+}
+
+func TestDirectoryOfAnotherProfileIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	options := defaultOptions()
+	options.Faults = []string{"cpu"}
+	runSimulated(t, dir, options, nil)
+	options.Limit = "p99 < 1s"
+	state, err := mustDesign(t, options).State("test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := DirFormat.Open(dir, state, nil); err == nil || !strings.Contains(err.Error(), "holds another profile") {
+		t.Errorf("another limit: %v", err)
+	}
+	if _, err := sweep.Open(dir, state, nil); err == nil || !strings.Contains(err.Error(), "holds trials, but no sweep") {
+		t.Errorf("a sweep: %v", err)
+	}
+}
+
+func TestRolesFollowTheTarget(t *testing.T) {
+	const program = "target={kind: exec, nodes: 3, port: 7000, command: sleep 9, client: cat%s}"
+	for _, tt := range []struct {
+		target string
+		want   []string
+	}{
+		{"target.kind=etcd", []string{Leader, Follower}},
+		{"target.nodes=1", []string{AnyNode}},
+		{fmt.Sprintf(program, ""), []string{AnyNode}},
+		{fmt.Sprintf(program, ", leader: n1"), []string{Leader, Follower}},
+		{fmt.Sprintf(program, ", leader: 'n1,n2'"), []string{AnyNode}},
+	} {
+		d := mustDesign(t, defaultOptions(tt.target))
+		if got := d.roles(); !slices.Equal(got, tt.want) || len(d.Unsupported) > 0 {
+			t.Errorf("%s: roles %v, want %v; unsupported: %v", tt.target, got, tt.want, d.Unsupported)
+		}
+	}
+}
+
+func TestEveryIntensityIsAValidFault(t *testing.T) {
+	for _, hold := range []time.Duration{minHold, DefaultHold, maxHold} {
+		options := defaultOptions()
+		options.Hold = hold
+		d := mustDesign(t, options)
+		for _, fault := range Faults {
+			var trials []plannedTrial
+			scale := fault.Scale(hold)
+			for step, intensity := range scale {
+				trials = append(trials, plannedTrial{CellID: CellID{fault.Name, Leader}, intensity: intensity})
+				if step > 0 && ((intensity < scale[step-1]) != fault.IsLimit() || !isWithinFactor(intensity, scale[step-1], 1.45)) {
+					t.Errorf("%s: %v follows %v", fault.Name, intensity, scale[step-1])
+				}
+			}
+			if _, _, err := d.load(d.openLoad(100), d.timeline(trials)); err != nil {
+				t.Errorf("%s for %v: %v", fault.Name, hold, err)
+			}
+		}
+	}
+}
+
+func TestFaultThatTheHostLacksIsReportedAndSkipped(t *testing.T) {
+	dir := t.TempDir()
+	options := defaultOptions()
+	options.Faults = []string{"fsync", "cpu"}
+	options.Roles = []string{Leader}
+	options.HostSupports = func(kind string) bool { return kind != "disk.delay" }
+	runSimulated(t, dir, options, nil)
+	cells := mustRead(t, dir).Cells
+	if !strings.Contains(cells[0].NotMeasured, "cannot inject disk.delay") || cells[1].NotMeasured != "" {
+		t.Errorf("%q and %q, want that only fsync is skipped", cells[0].NotMeasured, cells[1].NotMeasured)
+	}
+	options.Faults = []string{"fsync"}
+	if _, err := New(options); !errors.Is(err, errors.ErrUnsupported) {
+		t.Errorf("without any supported fault: %v", err)
+	}
+}
+
+func TestScenarioOfACellRepeatsItsFaultLoadAndLimit(t *testing.T) {
+	options := defaultOptions("workload.load={closed: true, clients: 7}")
+	options.Limit = "p99(put) < 3x baseline"
+	source, err := mustDesign(t, options).ScenarioOf(Cell{CellID: followerFsync, Rate: 250, Example: 32})
+	if err != nil {
+		t.Fatal(err)
+	}
+	sc, err := scenarios.Parse(source, "cell.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := scenarios.ResolveBrief(sc, 1, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	fault := p.Faults[0]
+	if p.Load.Rate != 250 || p.Load.PoolSize() != 7 || p.Expect[0].Text != options.Limit ||
+		fault.On != "one follower" || fault.Params.Duration("add") != 32*time.Millisecond {
+		t.Errorf("unexpected scenario:\n%s", source)
+	}
+}
+
+func TestTablesHaveARowForEachThresholdAndTrial(t *testing.T) {
+	dir := t.TempDir()
+	options := defaultOptions()
+	options.Faults = []string{"delay"}
+	runSimulated(t, dir, options, slowLeader)
+	r := mustRead(t, dir)
+	if err := r.WriteTables(dir); err != nil {
+		t.Fatal(err)
+	}
+	for table, want := range map[string]int{ThresholdsTable: 6, TrialsTable: r.Trials} {
+		csv, err := os.ReadFile(filepath.Join(dir, table+".csv"))
+		if got := strings.Count(string(csv), "\n") - 1; err != nil || got != want {
+			t.Errorf("%s has %d rows, want %d: %v", table, got, want, err)
+		}
+		if parquet, err := os.ReadFile(filepath.Join(dir, table+".parquet")); !strings.HasPrefix(string(parquet), "PAR1") {
+			t.Errorf("%s is no Parquet file: %v", table, err)
+		}
+	}
+}
+
+// A damaged state file or trial must give an error or a result with finite numbers, which JSON can encode.
+func FuzzReadStoredProfile(f *testing.F) {
+	dir := f.TempDir()
+	options := defaultOptions()
+	options.Faults = []string{"delay"}
+	trials := runSimulated(f, dir, options, slowLeader)
+	state, err := DirFormat.ReadState(dir)
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add([]byte(state.Settings), []byte(trials[1].Details), trials[1].Levels[intensityLevel])
+	f.Add([]byte(`{"hold_ns": 1, "cells": [{}]}`), []byte("{}"), "7ms")
+	f.Fuzz(func(t *testing.T, settings, details []byte, intensity string) {
+		state.Settings = settings
+		damaged := slices.Clone(trials)
+		damaged[1].Details = details
+		damaged[1].Levels = []string{"delay", Leader, intensity}
+		var r Results
+		if r.addShard(dir, state, damaged) != nil {
+			return
+		}
+		if _, err := json.Marshal(r); err != nil {
+			t.Error(err)
+		}
+	})
+}

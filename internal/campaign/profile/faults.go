@@ -1,0 +1,123 @@
+package profile
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"brownout/internal/quantity"
+)
+
+// A Fault is one of the faults whose intensity a profile varies.
+type Fault struct {
+	Name  string // the name in flags, files and JSON
+	Title string // the name in sentences
+	Kind  string // the kind of fault in a scenario
+	Unit  string // the unit of all its intensities, as a scenario writes it
+
+	params  string // the fault's parameters in YAML, with verbs for the selector and the intensity
+	mildest float64
+	// strongest returns the strongest intensity that a probe can verify within hold.
+	strongest func(hold time.Duration) float64
+}
+
+// Faults lists the faults of a profile. The network faults act on every packet that the node sends, as a bad network
+// card would.
+var Faults = []Fault{
+	{
+		Name: "delay", Title: "link delay", Kind: "net.delay", Unit: "ms",
+		params: "from: %s, plane: both, add: %s", mildest: 0.1, strongest: longestDelay,
+	},
+	{
+		Name: "loss", Title: "packet loss", Kind: "net.loss", Unit: "%",
+		params: "from: %s, plane: both, percent: %s", mildest: 0.5, strongest: fixedIntensity(80),
+	},
+	{
+		Name: "bandwidth", Title: "bandwidth", Kind: "net.rate", Unit: "Mbit/s",
+		params: "from: %s, plane: both, limit: %s", mildest: 1000, strongest: fixedIntensity(0.1),
+	},
+	{
+		Name: "fsync", Title: "fsync latency", Kind: "disk.delay", Unit: "ms",
+		params: "on: %s, op: fsync, add: %s", mildest: 0.1, strongest: longestDelay,
+	},
+	{
+		Name: "cpu", Title: "CPU quota", Kind: "cpu.quota", Unit: "%",
+		params: "on: %s, percent: %s", mildest: 400, strongest: fixedIntensity(1),
+	},
+	{
+		Name: "pause", Title: "pause", Kind: "process.pause", Unit: "ms",
+		params: "on: %s, length: %s", mildest: 5, strongest: milliseconds,
+	},
+}
+
+func fixedIntensity(intensity float64) func(time.Duration) float64 {
+	return func(time.Duration) float64 { return intensity }
+}
+
+// longestDelay leaves a third of hold for the delayed probes to arrive.
+func longestDelay(hold time.Duration) float64 {
+	return quantity.RoundToDigits(milliseconds(min(hold*2/3, time.Minute)), 2)
+}
+
+func milliseconds(d time.Duration) float64 { return float64(d.Milliseconds()) }
+
+// LookupFault returns the fault with the given name, and whether there is one.
+func LookupFault(name string) (Fault, bool) {
+	i := slices.IndexFunc(Faults, func(f Fault) bool { return f.Name == name })
+	if i < 0 {
+		return Fault{}, false
+	}
+	return Faults[i], true
+}
+
+// IsLimit reports whether a lower intensity is the stronger fault, as for a quota.
+func (f Fault) IsLimit() bool { return f.mildest > f.strongest(time.Second) }
+
+// Format returns an intensity with its unit, as a scenario writes it.
+func (f Fault) Format(intensity float64) string {
+	return strconv.FormatFloat(intensity, 'f', -1, 64) + f.Unit
+}
+
+// entry returns the fault as an entry of a scenario's timeline.
+func (f Fault) entry(selector string, intensity float64, at, hold time.Duration) string {
+	params := fmt.Sprintf(f.params, selector, f.Format(intensity))
+	return fmt.Sprintf("{at: %s, for: %s, %s: {%s}}", quantity.Duration(at), quantity.Duration(hold), f.Kind, params)
+}
+
+// A Scale lists the intensities that a search may test, from the mildest to the strongest.
+type Scale []float64
+
+// preferredNumbers is the Renard series R10, times 100. It divides a decade into ten nearly equal ratios.
+var preferredNumbers = []int{100, 125, 160, 200, 250, 320, 400, 500, 630, 800}
+
+// Scale returns the fault's intensities for trials of the length hold: its two ends, and the preferred numbers that lie
+// clearly between them.
+func (f Fault) Scale(hold time.Duration) Scale {
+	const minRatioToEnd = 1.1
+	low := min(f.mildest, f.strongest(hold))
+	high := max(f.mildest, f.strongest(hold))
+	scale := Scale{low}
+	for exponent := -3; exponent <= 3; exponent++ {
+		for _, digits := range preferredNumbers {
+			// Parse the number, because multiplying would give values such as 0.6300000000000001.
+			v, _ := strconv.ParseFloat(fmt.Sprintf("%de%d", digits, exponent), 64)
+			if v > low*minRatioToEnd && v < high/minRatioToEnd {
+				scale = append(scale, v)
+			}
+		}
+	}
+	scale = append(scale, high)
+	if f.IsLimit() {
+		slices.Reverse(scale)
+	}
+	return scale
+}
+
+// intensityAt returns the intensity at a position that may lie between two steps.
+func (s Scale) intensityAt(position float64) float64 {
+	step := min(max(int(position), 0), len(s)-2)
+	fraction := position - float64(step)
+	return s[step] * math.Pow(s[step+1]/s[step], fraction)
+}

@@ -1,0 +1,174 @@
+package profile
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/quantity"
+	"brownout/internal/seed"
+	"brownout/scenarios"
+)
+
+const (
+	// capacityDuration is how long the closed loop that measures the capacity runs, after its warm-up.
+	capacityDuration = 4 * time.Second
+	// pauseBetweenTrials estimates the time that a trial adds to its fault: the recovery, the next baseline, and a
+	// share of starting and judging the run.
+	pauseBetweenTrials = 2 * time.Second
+	// minRecoveryTimeout is the shortest time that a store gets to recover from a trial.
+	minRecoveryTimeout = 20 * time.Second
+	// maxSteal is the share of CPU steal above which a trial is invalid. It is the limit that also excuses a missed
+	// expectation.
+	maxSteal = 0.15
+)
+
+// The number of trials in a run. A longer run saves starts of a cluster, but its trials cannot learn from each other.
+const (
+	preferredTrialsPerRun = 12
+	maxTrialsPerRun       = 24
+)
+
+// NextJob implements [sweep.Planner].
+func (d *Design) NextJob(done []sweep.Trial, version string) (_ sweep.Job, ok bool, err error) {
+	state, err := newProgress(d.storedSettings, d.options.Shard, done)
+	if err != nil {
+		return sweep.Job{}, false, err
+	}
+	if state.load == nil {
+		job, err := d.capacityJob(state, version)
+		return job, true, err
+	}
+	timeLeft := d.timeLeft(state)
+	trials := chooseRun(state.wantedTrials(), int(timeLeft/d.trialDuration(state)))
+	if len(trials) == 0 {
+		return sweep.Job{}, false, nil
+	}
+	job, err := d.trialsJob(state, trials, version)
+	if err != nil {
+		return job, false, err
+	}
+	lastStart := time.Now().Add(timeLeft - d.trialDuration(state))
+	job.Pace(d.Hold, max(minRecoveryTimeout, 2*d.Hold), func() bool { return time.Now().Before(lastStart) })
+	return job, true, nil
+}
+
+// timeLeft returns how long further trials may take. It keeps a reserve for judging the last run.
+func (d *Design) timeLeft(state progress) time.Duration {
+	reserve := min(d.TimeLimit/20, 30*time.Second)
+	return d.TimeLimit - reserve - state.timeSpent
+}
+
+// trialDuration estimates how long one more trial takes.
+func (d *Design) trialDuration(state progress) time.Duration {
+	if state.faultTrials < preferredTrialsPerRun {
+		return d.Hold + pauseBetweenTrials
+	}
+	return state.timeSpent / time.Duration(state.faultTrials)
+}
+
+// chooseRun returns the most urgent of the wanted trials that can share a run, and at most limit of them.
+func chooseRun(wanted []plannedTrial, limit int) (chosen []plannedTrial) {
+	slices.SortStableFunc(wanted, func(a, b plannedTrial) int { return cmp.Compare(b.urgency, a.urgency) })
+	for _, t := range wanted {
+		isFull := len(chosen) >= preferredTrialsPerRun && t.urgency < wanted[0].urgency/2
+		if isFull || len(chosen) >= min(limit, maxTrialsPerRun) {
+			break
+		}
+		if t.group == wanted[0].group {
+			chosen = append(chosen, t)
+		}
+	}
+	return chosen
+}
+
+// capacityJob returns the run that measures the store's capacity, or the throughput of a load tool.
+func (d *Design) capacityJob(state progress, version string) (sweep.Job, error) {
+	timeline := fmt.Sprintf("{warmup: %s, baseline: %s}", quantity.Duration(d.warmup()),
+		quantity.Duration(capacityDuration))
+	job, err := d.newJob(state, "capacity", d.closedLoad(), timeline, version)
+	job.Trials = []sweep.Trial{{Setting: sweep.Setting{Control: true}, Block: state.runs, Attempt: 1}}
+	job.Evaluate = d.evaluateCapacity
+	return job, err
+}
+
+// trialsJob returns the run of the given trials. Their order is random but seeded, so that drift of the host and the
+// age of the cluster affect all cells alike.
+func (d *Design) trialsJob(state progress, trials []plannedTrial, version string) (sweep.Job, error) {
+	seed.Stream(d.Scenario.Seed, fmt.Sprintf("run %d of a profile", state.runs)).Shuffle(len(trials),
+		func(i, k int) { trials[i], trials[k] = trials[k], trials[i] })
+	label := trials[0].FileName()
+	if slices.ContainsFunc(trials, func(t plannedTrial) bool { return t.CellID != trials[0].CellID }) {
+		label = "mixed"
+	}
+	job, err := d.newJob(state, label, d.openLoad(state.load.Rate), d.timeline(trials), version)
+	for _, t := range trials {
+		job.Trials = append(job.Trials, sweep.Trial{Setting: t.setting(), Block: state.runs, Attempt: 1})
+	}
+	job.Evaluate = func(finished sweep.FinishedRun, trials []sweep.Trial) error {
+		return d.evaluateTrials(finished, job.Plan, trials)
+	}
+	return job, err
+}
+
+// newJob returns a job without trials.
+func (d *Design) newJob(state progress, label, load, timeline, version string) (sweep.Job, error) {
+	sc, source, err := d.load(load, timeline)
+	if err != nil {
+		return sweep.Job{}, err
+	}
+	job := sweep.Job{Name: fmt.Sprintf("%03d-%s", state.runs+1, label), Source: source}
+	job.MaxSteal = maxSteal
+	job.NoStacks = true
+	job.Plan, err = scenarios.Resolve(sc, sc.Seed+uint64(state.runs), version)
+	return job, err
+}
+
+// An Outline describes the work that a profile has left. It is the result of a dry run.
+type Outline struct {
+	Name  string      `json:"name"`
+	Shard shard.Shard `json:"shard,omitzero"`
+	Settings
+	Cells []PlannedCell `json:"cells"`
+	// MinDuration is the estimated duration if no fault harms the clients. MaxDuration is what is left of the time
+	// limit.
+	MinDuration time.Duration `json:"min_duration_ns"`
+	MaxDuration time.Duration `json:"max_duration_ns"`
+	TrialsDone  int           `json:"trials_done"`
+}
+
+// A PlannedCell is a cell with the range of its intensities.
+type PlannedCell struct {
+	CellID
+	Unit        string  `json:"unit"`
+	Mildest     float64 `json:"mildest"`
+	Strongest   float64 `json:"strongest"`
+	Unsupported string  `json:"unsupported,omitempty"` // why the cell cannot be measured
+}
+
+// Outline describes the work that remains after the trials in done.
+func (d *Design) Outline(done []sweep.Trial) (Outline, error) {
+	state, err := newProgress(d.storedSettings, d.options.Shard, done)
+	if err != nil {
+		return Outline{}, err
+	}
+	outline := Outline{
+		Name: d.Name, Shard: d.options.Shard, Settings: d.Settings, TrialsDone: state.faultTrials,
+		MaxDuration: max(d.TimeLimit-state.timeSpent, 0),
+	}
+	minTrials := -state.faultTrials
+	for _, cell := range state.cells {
+		outline.Cells = append(outline.Cells, PlannedCell{
+			CellID: cell.CellID, Unit: cell.fault.Unit, Mildest: cell.scale[0], Strongest: cell.scale[len(cell.scale)-1],
+			Unsupported: cell.unsupported,
+		})
+		if cell.unsupported == "" {
+			minTrials += minTrialsAtStrongest + len(spotChecks)
+		}
+	}
+	outline.MinDuration = min(time.Duration(max(minTrials, 0))*d.trialDuration(state), outline.MaxDuration)
+	return outline, nil
+}

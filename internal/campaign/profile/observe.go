@@ -1,0 +1,318 @@
+package profile
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/judge"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// CollapseGoodput is the share of the fault-free goodput below which a store has collapsed.
+const CollapseGoodput = 0.5
+
+// The sliding window in which clients must be within the limit to count as recovered.
+const (
+	recoveryWindow = int64(500 * time.Millisecond)
+	recoveryStep   = int64(100 * time.Millisecond)
+)
+
+// The ways in which a store rescues itself from a slow node.
+const (
+	ByFailover      = "failover"    // another node took over from the slow leader
+	ByLeavingBehind = "left_behind" // the clients no longer waited for the slow node
+)
+
+// An Observation is what a profile measured in one trial. It is stored in [sweep.Trial.Details].
+type Observation struct {
+	// Capacity is the throughput of a closed loop, and Rate is the load that all further trials offer. Both are in
+	// requests per second, and are set only for the first run.
+	Capacity float64 `json:"capacity_per_s,omitempty"`
+	Rate     float64 `json:"rate_per_s,omitempty"`
+
+	// Metric is the value of the limit's metric during the fault, and Limit is the value that it was compared with.
+	Metric    float64 `json:"metric"`
+	Limit     float64 `json:"limit"`
+	OverLimit bool    `json:"over_limit"`
+	Goodput   float64 `json:"goodput"` // the goodput during the fault, as a share of that without a fault
+	// RescuedBy is set if the clients were served well at the end of the fault.
+	RescuedBy string `json:"rescued_by,omitempty"`
+	// Recovery is the time from the heal until the clients were within the limit. It is a lower bound if NotRecovered
+	// is set.
+	Recovery     time.Duration `json:"recovery_ns"`
+	NotRecovered bool          `json:"not_recovered,omitempty"`
+	// WaitedForClients is set if the median request spent more than half of its time waiting for a free client.
+	WaitedForClients bool `json:"waited_for_clients,omitempty"`
+
+	Consistency Consistency `json:"consistency"`       // the verdict of the trial's whole run
+	Finding     *Finding    `json:"finding,omitempty"` // set if the store violated a guarantee or failed in that run
+}
+
+// A Consistency is the combined verdict of the checks of a store's data.
+type Consistency string
+
+// Values of [Consistency].
+const (
+	Consistent         Consistency = "ok"
+	Violated           Consistency = "violation"
+	ConsistencyUnknown Consistency = "unknown"
+	NotChecked         Consistency = "not_checked"
+)
+
+// A Finding is a run in which the store violated a guarantee, crashed, hung or did not recover.
+type Finding struct {
+	Run       string      `json:"run"` // the run's directory; in a stored trial, only its name
+	Verdict   run.Verdict `json:"verdict"`
+	Reason    run.Reason  `json:"reason"`
+	Why       string      `json:"why"`
+	Guarantee *run.Breach `json:"guarantee,omitempty"`
+}
+
+// observeRun returns the part of an observation that all trials of a run share.
+func observeRun(name string, res run.Result) Observation {
+	observation := Observation{Consistency: consistencyOf(res)}
+	if res.Verdict == run.Violation || res.Verdict == run.Fail {
+		observation.Finding = &Finding{
+			Run: name, Verdict: res.Verdict, Reason: res.Reason, Why: run.FirstLine(res.Why), Guarantee: res.Guarantee,
+		}
+	}
+	return observation
+}
+
+func consistencyOf(res run.Result) Consistency {
+	verdicts := []string{res.Consistency.Verdict, res.Durability.Verdict}
+	for _, check := range res.Checks {
+		verdicts = append(verdicts, string(check.Verdict))
+	}
+	has := func(verdict run.Verdict) bool { return slices.Contains(verdicts, string(verdict)) }
+	switch {
+	case res.Verdict == run.Violation:
+		return Violated
+	case has("unknown") || has(run.Inconclusive) || has(run.Fail):
+		return ConsistencyUnknown
+	case has("ok") || has(run.Pass):
+		return Consistent
+	}
+	return NotChecked
+}
+
+// evaluateCapacity stores the capacity that a run without faults has measured, and the rate that follows from it. It
+// returns an error if the store or the load does not work, because no trial could then be valid.
+func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Trial) (err error) {
+	trial := &trials[0]
+	res := finished.Result
+	baseline, _ := trial.Phase("baseline")
+	all := baseline.Ops[metric.AllOps]
+	if all.Rate == 0 || res.Verdict == run.Fail {
+		return &StoreError{Verdict: res.Verdict, Run: trial.Run, Why: run.FirstLine(res.Why)}
+	}
+	limit := newClientView(finished, d.condition, d.basePlan).measure(run.Span{Start: baseline.Start, End: baseline.End})
+	if limit.Reason == run.NoPercentiles {
+		return fmt.Errorf("--limit %q: %s; use a limit such as 'mean < 50ms'", d.Limit, limit.Problem)
+	}
+	observation := observeRun(trial.Run, res)
+	aborts := float64(all.Aborts) / time.Duration(baseline.End-baseline.Start).Seconds()
+	observation.Capacity = all.Rate + aborts
+	observation.Rate = observation.Capacity
+	if d.LoadPercent > 0 {
+		observation.Rate = max(quantity.RoundToDigits(observation.Capacity*d.LoadPercent/100, 2), 1)
+	}
+	trial.Details, err = json.Marshal(observation)
+	return err
+}
+
+// A StoreError reports that the store failed or served nothing before any fault was injected.
+type StoreError struct {
+	Verdict run.Verdict
+	Run     string // the name of the run's directory
+	Why     string
+}
+
+func (e *StoreError) Error() string { return "the store does not work without a fault: " + e.Why }
+
+// evaluateTrials stores an [Observation] in each trial of a finished run. It excludes the trials in whose baseline the
+// clients were not within the limit.
+func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials []sweep.Trial) (err error) {
+	clients := newClientView(finished, d.condition, p)
+	clients.calibrate(trials)
+	whole, _ := finished.Phase("run")
+	for i := range trials {
+		trial := &trials[i]
+		observation := observeRun(trial.Run, finished.Result)
+		if trial.Excluded == "" {
+			trial.Excluded = clients.whyUnfitBaseline(spanOf(*trial, "baseline"))
+		}
+		if trial.Excluded == "" {
+			nextStart := whole.End
+			if i+1 < len(trials) {
+				nextStart = spanOf(trials[i+1], "fault").Start
+			}
+			clients.observe(*trial, nextStart, &observation)
+		}
+		details, marshalErr := json.Marshal(observation)
+		trial.Details = details
+		err = errors.Join(err, marshalErr)
+	}
+	return err
+}
+
+func spanOf(trial sweep.Trial, phase string) run.Span {
+	p, _ := trial.Phase(phase)
+	return run.Span{Start: p.Start, End: p.End}
+}
+
+// A clientView measures what the clients of a finished run saw in any period.
+type clientView struct {
+	finished  sweep.FinishedRun
+	condition metric.Condition
+	deadline  judge.Deadline
+
+	limit           float64 // the condition's limit in the metric's unit
+	baselineGoodput float64 // in requests per second
+}
+
+func newClientView(finished sweep.FinishedRun, condition metric.Condition, p *plan.Plan) *clientView {
+	return &clientView{
+		finished: finished, condition: condition, deadline: judge.NewDeadline(finished.ScheduledOps(), p),
+		limit: condition.Threshold(),
+	}
+}
+
+// calibrate sets the fault-free goodput, and resolves a limit that is relative to the baseline. It uses the median of
+// all baselines in the run, because a single baseline is short.
+func (v *clientView) calibrate(trials []sweep.Trial) {
+	var goodputs, values []float64
+	for _, trial := range trials {
+		baseline := spanOf(trial, "baseline")
+		goodputs = append(goodputs, v.goodput(baseline))
+		values = append(values, v.measure(baseline).Value)
+	}
+	v.baselineGoodput = stats.Median(goodputs)
+	if v.condition.Reference() != "" {
+		v.limit *= stats.Median(values)
+	}
+}
+
+// measure returns the value of the limit's metric in a period.
+func (v *clientView) measure(span run.Span) metric.Measurement {
+	source := v.finished.Source
+	source.Faults = nil
+	source.Phases = []run.Phase{{Name: "fault", Start: span.Start, End: span.End}}
+	m := v.condition.Measure(source, metric.SamplePolicy{})
+	if v.condition.IsShare() {
+		return m.AsPercentOfOps()
+	}
+	return m
+}
+
+// isWithinLimit reports whether the clients met the limit in a period. A period without any request counts as a stall
+// only if the load waits for its replies.
+func (v *clientView) isWithinLimit(span run.Span) bool {
+	m := v.measure(span)
+	if m.Problem != "" {
+		return v.finished.Load.Scheduled
+	}
+	return metric.ComparisonHolds(m.Value, v.condition.Cmp, v.limit)
+}
+
+// goodput returns the rate of the requests that succeeded in a period and within their timeout.
+func (v *clientView) goodput(span run.Span) float64 {
+	all := metric.Ops{Kind: metric.AllOps}
+	inTime := v.finished.Completed(all, []run.Span{span})
+	for op := range v.finished.Operations(all, span) {
+		if span.Contains(op.Return) && v.deadline.Late(op) && !op.Aborted() {
+			inTime--
+		}
+	}
+	return float64(inTime) / time.Duration(span.End-span.Start).Seconds()
+}
+
+// goodputShare returns the goodput in a period as a share of the fault-free goodput.
+func (v *clientView) goodputShare(span run.Span) float64 { return v.goodput(span) / v.baselineGoodput }
+
+// whyUnfitBaseline returns a reason if the clients were already harmed in the period before a fault, or "".
+func (v *clientView) whyUnfitBaseline(baseline run.Span) string {
+	switch {
+	case v.baselineGoodput == 0:
+		return "too few requests without a fault: raise --load"
+	case !v.isWithinLimit(baseline):
+		value := sweep.Format(v.measure(baseline).Value, sweep.Metric{
+			Query: v.condition.Query, Percent: v.condition.IsShare(),
+		}.Unit())
+		return "the limit was not met before the fault: " + v.condition.MetricText() + " was " + value
+	}
+	return ""
+}
+
+// observe measures a valid trial. nextStart is when the next fault of the run began.
+func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Observation) {
+	span := spanOf(trial, "fault")
+	faults := v.finished.Result.Faults
+	healed := faults[slices.IndexFunc(faults, func(f run.Fault) bool { return f.ID == trial.FaultID })].End
+
+	m := v.measure(span)
+	if m.Problem != "" && v.condition.IsLatency() && !v.finished.Load.Scheduled { // every client waited throughout
+		m.Value = float64(span.End - span.Start)
+	}
+	observation.Metric = m.Value
+	observation.Limit = v.limit
+	observation.OverLimit = !v.isWithinLimit(span)
+	observation.Goodput = v.goodputShare(span)
+	observation.RescuedBy = v.findRescue(trial, span, healed)
+	observation.Recovery, observation.NotRecovered = v.findRecovery(healed, nextStart)
+	phase, _ := trial.Phase("fault")
+	all := phase.Ops[metric.AllOps]
+	observation.WaitedForClients = all.Response.P50 > 2*all.Service.P50
+}
+
+// findRescue returns how the store restored its service before the end of a trial, or "" if it did not. It judges the
+// last third of the trial, in which goodput must not be collapsed.
+func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) string {
+	lastPart := run.Span{Start: span.End - (span.End-span.Start)/3, End: span.End}
+	if at, ok := v.failoverTime(trial); ok {
+		lastPart.Start = max(lastPart.Start, at)
+		if lastPart.End-lastPart.Start >= recoveryStep && v.goodputShare(lastPart) >= CollapseGoodput {
+			return ByFailover
+		}
+		return ""
+	}
+	if healed < span.End-recoveryStep { // A pause that ends by itself is no rescue.
+		lastPart = span
+	}
+	if v.isWithinLimit(lastPart) && v.goodputShare(lastPart) >= CollapseGoodput {
+		return ByLeavingBehind
+	}
+	return ""
+}
+
+// failoverTime returns when another node replaced the leader that had the trial's fault, and whether one did.
+func (v *clientView) failoverTime(trial sweep.Trial) (at int64, ok bool) {
+	i := slices.IndexFunc(v.finished.Events, func(e run.Event) bool {
+		return e.Type == run.RoleMoved && e.Fault == trial.FaultID
+	})
+	if i < 0 || cellOf(trial).Role != Leader {
+		return 0, false
+	}
+	return v.finished.Events[i].T, true
+}
+
+// findRecovery returns the time from a heal to the first window in which the clients were within the limit and goodput
+// was not collapsed. If no such window ends by until, it returns a lower bound.
+func (v *clientView) findRecovery(healed, until int64) (took time.Duration, notRecovered bool) {
+	start := healed
+	for ; start+recoveryWindow <= until; start += recoveryStep {
+		window := run.Span{Start: start, End: start + recoveryWindow}
+		if v.isWithinLimit(window) && v.goodputShare(window) >= CollapseGoodput {
+			return time.Duration(start - healed), false
+		}
+	}
+	return time.Duration(start - healed), true
+}

@@ -1,0 +1,243 @@
+package profile
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+const ms = time.Millisecond
+
+// The times of the only fault in a [recordedTrial].
+const (
+	faultStart = 2 * time.Second
+	faultEnd   = faultStart + DefaultHold
+	loadEnd    = faultEnd + 2*time.Second
+)
+
+// A recordedTrial describes a run with one trial, under a load of 200 requests a second with a timeout of 1 s.
+type recordedTrial struct {
+	role, limit string
+	// latency returns the latency of the request that is due at a time after the fault's start, and healthyLatency if
+	// the fault does not affect it.
+	latency func(sinceStart time.Duration) time.Duration
+	// waitsForClients makes the latency a wait for a client, so that a request does not time out.
+	waitsForClients bool
+	healedAfter     time.Duration // 0 for the whole hold
+	failoverAfter   time.Duration // 0 for none
+	steal           float64
+	isUnverified    bool
+}
+
+const healthyLatency = 2 * ms
+
+// slowBetween returns a latency function for a slowdown in a period after the fault's start.
+func slowBetween(from, to, latency time.Duration) func(time.Duration) time.Duration {
+	return func(at time.Duration) time.Duration {
+		if at >= from && at < to {
+			return latency
+		}
+		return healthyLatency
+	}
+}
+
+// stalledUntil returns a latency function for a stall from the fault's start.
+func stalledUntil(end time.Duration) func(time.Duration) time.Duration {
+	return func(at time.Duration) time.Duration { return slowBetween(0, end, end-at+healthyLatency)(at) }
+}
+
+func (r recordedTrial) history() (lines []byte) {
+	for due := time.Duration(0); due < loadEnd; due += 5 * ms {
+		end := due + r.latency(due-faultStart)
+		op := history.Op{
+			ID: int64(due/ms) + 1, Client: int(due / ms), Key: "k", Kind: history.Get, Outcome: history.OK,
+			Due: int64(due), Call: int64(due), Return: int64(end),
+		}
+		if r.waitsForClients {
+			op.Call = int64(end - healthyLatency)
+		} else if end > due+time.Second {
+			op.Outcome = history.Unknown
+			op.Return = int64(due + time.Second)
+		}
+		lines = append(history.AppendJSON(lines, &op), '\n')
+	}
+	return lines
+}
+
+func (r recordedTrial) events(t *testing.T) (lines []byte) {
+	hostUsage := []run.HostCPUInterval{{Span: run.Span{End: int64(loadEnd)}, StolenCPU: r.steal}}
+	events := []run.Event{
+		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Start: int64(faultStart)})},
+		{Type: run.HostNoise, Phase: "fault", Data: run.Pack(run.HostData{CPUIntervals: hostUsage})},
+	}
+	if r.failoverAfter > 0 {
+		events = append(events, run.Event{T: int64(faultStart + r.failoverAfter), Type: run.RoleMoved, Fault: "f1"})
+	}
+	for _, event := range events {
+		line, err := json.Marshal(event)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines = append(append(lines, line...), '\n')
+	}
+	return lines
+}
+
+// measure returns the trial's observation, and the reason why it is excluded. A second trial is planned but never
+// starts.
+func (r recordedTrial) measure(t *testing.T) (Observation, string) {
+	t.Helper()
+	options := defaultOptions()
+	if r.limit != "" {
+		options.Limit = r.limit
+	}
+	d := mustDesign(t, options)
+	state, err := newProgress(d.storedSettings, shard.Shard{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	state.load = &Observation{Rate: 200}
+	planned := plannedTrial{CellID: CellID{Fault: "fsync", Role: r.role}, intensity: 10}
+	job, err := d.trialsJob(state, []plannedTrial{planned, planned}, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	job.Pace(DefaultHold, time.Second, nil)
+	fault := run.Fault{ID: "f1", Start: int64(faultStart), End: int64(faultEnd), Bit: run.EffectVerified}
+	if r.healedAfter > 0 {
+		fault.End = int64(faultStart + r.healedAfter)
+	}
+	if r.isUnverified {
+		fault.Bit = run.EffectAbsent
+	}
+	res := run.Result{
+		Verdict: run.Pass, Faults: []run.Fault{fault}, Phases: []run.Phase{{Name: "fault", End: int64(loadEnd)}},
+	}
+	files := fstest.MapFS{
+		run.PlanFile: {Data: plan.Encode(job.Plan)}, run.EventsFile: {Data: r.events(t)},
+		run.HistoryFile: {Data: r.history()},
+	}
+	trials, err := job.Measure(files, res, nil, time.Second)
+	if err != nil || len(trials) != 1 || trials[0].FaultUnverified != r.isUnverified {
+		t.Fatalf("trials %+v, error %v", trials, err)
+	}
+	observation, err := observationOf(trials[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return observation, trials[0].Excluded
+}
+
+func TestObservationOfATrial(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		trial recordedTrial
+		want  Observation // Goodput is compared within 5 points
+	}{
+		{
+			"no harm",
+			recordedTrial{role: Follower, latency: slowBetween(0, DefaultHold, 40*ms)},
+			Observation{Goodput: 1, RescuedBy: ByLeavingBehind},
+		},
+		{
+			"a relative limit",
+			recordedTrial{role: Follower, limit: "p50 < 3x baseline", latency: slowBetween(0, DefaultHold, 7*ms)},
+			Observation{OverLimit: true, Goodput: 1},
+		},
+		{
+			"slow until after the heal",
+			recordedTrial{role: Leader, latency: slowBetween(0, DefaultHold+700*ms, 60*ms)},
+			Observation{OverLimit: true, Goodput: 1, Recovery: 700 * ms},
+		},
+		{
+			"slow until the run ends",
+			recordedTrial{role: Leader, latency: slowBetween(0, time.Hour, 60*ms)},
+			Observation{OverLimit: true, Goodput: 1, Recovery: 1600 * ms, NotRecovered: true},
+		},
+		{
+			"a failover",
+			recordedTrial{role: Leader, latency: stalledUntil(1500 * ms), failoverAfter: 1500 * ms},
+			Observation{OverLimit: true, Goodput: 0.83, RescuedBy: ByFailover},
+		},
+		{
+			"a failover that does not help",
+			recordedTrial{role: Leader, latency: stalledUntil(DefaultHold), failoverAfter: 1500 * ms},
+			Observation{OverLimit: true},
+		},
+		{
+			"a slow follower that wins an election is no failover",
+			recordedTrial{role: Follower, latency: slowBetween(0, DefaultHold, 60*ms), failoverAfter: 1500 * ms},
+			Observation{OverLimit: true, Goodput: 1},
+		},
+		{
+			"a follower is dropped",
+			recordedTrial{role: Follower, latency: stalledUntil(900 * ms)},
+			Observation{OverLimit: true, Goodput: 1, RescuedBy: ByLeavingBehind},
+		},
+		{
+			"a pause that ends by itself is no rescue",
+			recordedTrial{role: Leader, latency: stalledUntil(900 * ms), healedAfter: 900 * ms},
+			Observation{OverLimit: true, Goodput: 1},
+		},
+		{
+			"replies that only the heal releases are no rescue",
+			recordedTrial{role: Leader, limit: "errors < 1%", latency: stalledUntil(DefaultHold)},
+			Observation{OverLimit: true},
+		},
+		{
+			"late replies are no goodput",
+			recordedTrial{role: Leader, latency: stalledUntil(2900 * ms), waitsForClients: true},
+			Observation{OverLimit: true, Goodput: 0.37, WaitedForClients: true},
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			got, excluded := tt.trial.measure(t)
+			if got.Goodput > tt.want.Goodput-0.05 && got.Goodput < tt.want.Goodput+0.05 {
+				got.Goodput = tt.want.Goodput
+			}
+			tt.want.Metric, tt.want.Limit, tt.want.Consistency = got.Metric, got.Limit, NotChecked
+			if got != tt.want || excluded != "" {
+				t.Errorf("got %+v, want %+v; excluded: %q", got, tt.want, excluded)
+			}
+		})
+	}
+}
+
+func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
+	slow := slowBetween(0, DefaultHold, 60*ms)
+	for want, trial := range map[string]recordedTrial{
+		"CPU steal was 30 %": {role: Leader, latency: slow, steal: 0.3},
+		"was not verified":   {role: Leader, latency: slow, isUnverified: true},
+		"the limit was not met before the fault: p95 was": {role: Leader, latency: slowBetween(-time.Second, 0, 60*ms)},
+	} {
+		if _, excluded := trial.measure(t); !strings.Contains(excluded, want) {
+			t.Errorf("excluded because %q, want %q", excluded, want)
+		}
+	}
+}
+
+func TestConsistencyOfARun(t *testing.T) {
+	linearizable := run.Consistency{Verdict: "ok"}
+	for _, tt := range []struct {
+		res  run.Result
+		want Consistency
+	}{
+		{run.Result{Verdict: run.Pass}, NotChecked},
+		{run.Result{Verdict: run.Fail, Consistency: linearizable}, Consistent},
+		{run.Result{Checks: []run.Check{{Verdict: run.Pass}}}, Consistent},
+		{run.Result{Consistency: linearizable, Durability: run.Durability{Verdict: "unknown"}}, ConsistencyUnknown},
+		{run.Result{Consistency: linearizable, Checks: []run.Check{{Verdict: run.Inconclusive}}}, ConsistencyUnknown},
+		{run.Result{Verdict: run.Violation, Consistency: linearizable}, Violated},
+	} {
+		if got := consistencyOf(tt.res); got != tt.want {
+			t.Errorf("%+v: %s, want %s", tt.res, got, tt.want)
+		}
+	}
+}

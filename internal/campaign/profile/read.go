@@ -1,0 +1,100 @@
+package profile
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/plan"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// Read computes the results of the profile whose shards are in shardDirs. dir is where the results belong. notes lists
+// the skipped and the missing shards.
+func Read(dir string, shardDirs []string) (r Results, notes []string, err error) {
+	set, err := shard.Gather(shardDirs, func(dir string) (sweep.State, shard.Identity, error) {
+		state, err := DirFormat.ReadState(dir)
+		return state, state.Identity(), err
+	})
+	if err != nil {
+		return r, nil, err
+	}
+	r = Results{Schema: Schema, Dir: dir, Hosts: []string{}, Findings: []Finding{}}
+	var all []sweep.Trial
+	for _, part := range set.Parts {
+		trials, err := sweep.ReadTrials(part.Dir)
+		if err != nil {
+			return r, nil, err
+		}
+		if err := r.addShard(part.Dir, part.State, trials); err != nil {
+			return r, nil, fmt.Errorf("%s%c%w", part.Dir, filepath.Separator, err)
+		}
+		all = append(all, trials...)
+	}
+	r.Exclusions = sweep.CountExclusions(slices.DeleteFunc(all, func(t sweep.Trial) bool { return t.Control }))
+	return r, slices.Concat(set.Skipped, set.Missing), nil
+}
+
+// addShard adds the cells and the trials of one shard.
+func (r *Results) addShard(dir string, state sweep.State, trials []sweep.Trial) error {
+	var settings storedSettings
+	if err := json.Unmarshal(state.Settings, &settings); err != nil {
+		return fmt.Errorf("%s: settings: %w", StateFile, err)
+	}
+	if settings.Hold < minHold || settings.Hold > maxHold || len(settings.Cells) == 0 {
+		return fmt.Errorf("%s: settings: hold_ns or cells is missing or out of range", StateFile)
+	}
+	p, err := newProgress(settings, state.Shard, trials)
+	if err != nil {
+		return err
+	}
+	if r.Cells == nil {
+		r.Name = state.Name
+		r.Version = state.Version
+		r.Settings = settings.Settings
+		for _, id := range settings.Cells {
+			r.Cells = append(r.Cells, newUnmeasuredCell(id, "its shard is missing"))
+		}
+	}
+	for _, cell := range p.cells {
+		i := slices.IndexFunc(r.Cells, func(c Cell) bool { return c.CellID == cell.CellID })
+		if i < 0 {
+			return fmt.Errorf("%s: its cells differ from those of the other shards", StateFile)
+		}
+		r.Cells[i] = p.summarize(cell)
+		if source, err := fs.ReadFile(run.FS(dir), cell.ScenarioFile()); err == nil {
+			r.Cells[i].Scenario = filepath.Join(dir, cell.ScenarioFile())
+			r.Cells[i].ScenarioText = string(source)
+		}
+		r.ValidTrials += len(cell.validTrials())
+		r.trialRows = append(r.trialRows, newTrialRows(cell)...)
+	}
+	r.Trials += p.faultTrials
+	r.Duration += p.timeSpent
+	r.Findings = append(r.Findings, p.findings...)
+	r.describeSetup(trials)
+	return nil
+}
+
+// describeSetup describes the host, the target and the load from the last readable run among the trials.
+func (r *Results) describeSetup(trials []sweep.Trial) {
+	for _, trial := range slices.Backward(trials) {
+		files := run.FS(trial.Dir())
+		var p plan.Plan
+		manifest, err := run.ReadManifest(files)
+		if err != nil || run.ReadJSON(files, run.PlanFile, &p) != nil {
+			continue
+		}
+		r.Target = text.DescribeCluster(manifest.Target)
+		r.Setup = text.ClusterSentences(&p) + " " + text.LoadSentences(&p)
+		if host := text.DescribeHardware(manifest.Host); !slices.Contains(r.Hosts, host) {
+			r.Hosts = append(r.Hosts, host)
+		}
+		return
+	}
+}

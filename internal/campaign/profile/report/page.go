@@ -1,0 +1,240 @@
+package report
+
+import (
+	"bytes"
+	"embed"
+	"errors"
+	"fmt"
+	"html/template"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/campaign/profile"
+	"brownout/internal/escape"
+	"brownout/internal/report/plot"
+	"brownout/internal/report/theme"
+	"brownout/internal/run"
+	"brownout/internal/run/owner"
+)
+
+// Names of the files and the directory that this package writes.
+const (
+	PageFile    = "profile.html"
+	FiguresDir  = "figures"
+	MethodsFile = "methods.md"
+)
+
+// Widths of the figures, in px.
+const (
+	chartWidth = 400 // fits a phone, and one column of a two-column paper
+	phoneWidth = 360
+)
+
+//go:embed page.html
+var templateFiles embed.FS
+
+var pageTemplate = template.Must(theme.NewTemplate("page.html").ParseFS(templateFiles, "page.html"))
+
+// A page holds the data of page.html. It shows one profile, or several side by side.
+type page struct {
+	Header         theme.Header
+	IsComparison   bool
+	Statements     []string // the weaknesses of one profile, or the differences between two
+	Profiles       []pageProfile
+	Overview       figure
+	NarrowOverview template.HTML
+	Cells          []pageCell
+}
+
+// A pageProfile holds the facts about one profile.
+type pageProfile struct {
+	Name, Facts, Methods string
+	Notes                []string
+	Findings             []pageLink
+}
+
+type pageLink struct{ Text, Path string }
+
+// A pageCell is one cell in all profiles.
+type pageCell struct {
+	Anchor, Title, Unit string
+	Rows                []pageRow // one for each profile that has the cell
+	Figures             []figure
+}
+
+type pageRow struct {
+	tableRow
+	Profile, Sentence, Zone string
+	RescueName              string
+	Differs                 []bool // for each threshold, whether two profiles clearly differ in it
+	ScenarioPath            string
+}
+
+// A figure is a drawing on the page.
+type figure struct {
+	SVG  template.HTML
+	Path string // of its SVG and PDF files, relative to the page and without an extension
+}
+
+// Write writes a profile's page, figures and methods paragraph into dir.
+func Write(dir string, r profile.Results) error {
+	header := theme.Header{Command: "profile", Name: r.Name, Headline: Headline(r), Label: "measured"}
+	if verdict := r.Verdict(); verdict != run.Pass {
+		header.Verdict = verdict
+		header.Label = ""
+	}
+	p := page{Header: header}
+	if weaknesses := Weaknesses(r); len(weaknesses) > 1 {
+		p.Statements = weaknesses[1:] // The headline is the first.
+	}
+	return p.write(dir, profile.Comparison{Profiles: []profile.Results{r}})
+}
+
+// WriteComparison writes the page, the figures and the methods paragraphs of several profiles into dir.
+func WriteComparison(dir string, c profile.Comparison) error {
+	var names []string
+	for _, r := range c.Profiles {
+		names = append(names, r.Name)
+	}
+	header := theme.Header{Command: "profile", Name: strings.Join(names, " vs. "), Headline: comparisonHeadline(c)}
+	return page{Header: header, IsComparison: true, Statements: comparisonNotes(c)}.write(dir, c)
+}
+
+func (p page) write(dir string, c profile.Comparison) (err error) {
+	if err := run.CheckInsideDir(dir, FiguresDir); err != nil {
+		return err
+	}
+	if err := owner.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
+		return err
+	}
+	overview := newOverview(c.Profiles)
+	if p.Overview, err = writeFigure(dir, "profile", overview); err != nil {
+		return err
+	}
+	overview.Width = phoneWidth
+	p.NarrowOverview = template.HTML(overview.SVG())
+	var paragraphs []string
+	for _, r := range c.Profiles {
+		p.Profiles = append(p.Profiles, newPageProfile(dir, r))
+		paragraphs = append(paragraphs, escape.Markdown(methods(r))+"\n")
+	}
+	for _, id := range allCellIDs(c.Profiles) {
+		cell, err := newPageCell(dir, c, id)
+		if err != nil {
+			return err
+		}
+		p.Cells = append(p.Cells, cell)
+	}
+	var html bytes.Buffer
+	if err := pageTemplate.Execute(&html, p); err != nil {
+		return fmt.Errorf("render %s: %w", PageFile, err)
+	}
+	return errors.Join(run.WriteFile(filepath.Join(dir, MethodsFile), []byte(strings.Join(paragraphs, "\n"))),
+		run.WriteFile(filepath.Join(dir, PageFile), html.Bytes()))
+}
+
+func newPageProfile(dir string, r profile.Results) pageProfile {
+	p := pageProfile{
+		Name: r.Name, Methods: methods(r), Notes: Notes(r),
+		Facts: strings.Join([]string{r.Target, describeConditions(r), describeEffort(r)}, " · "),
+	}
+	for _, finding := range r.Findings {
+		p.Findings = append(p.Findings, pageLink{
+			Text: filepath.Base(finding.Run) + ": " + finding.Why,
+			Path: relativeLink(dir, filepath.Join(finding.Run, "report.html")),
+		})
+	}
+	return p
+}
+
+// allCellIDs returns the cells that any of the profiles has.
+func allCellIDs(profiles []profile.Results) (ids []profile.CellID) {
+	for _, r := range profiles {
+		for _, cell := range r.Cells {
+			if !slices.Contains(ids, cell.CellID) {
+				ids = append(ids, cell.CellID)
+			}
+		}
+	}
+	return ids
+}
+
+// newPageCell returns the rows of a cell, and writes its charts.
+func newPageCell(dir string, c profile.Comparison, id profile.CellID) (pageCell, error) {
+	section := pageCell{Anchor: id.FileName(), Title: cellTitle(id), Unit: faultOf(id).Unit}
+	for _, r := range c.Profiles {
+		if cell, ok := r.Cell(id); ok {
+			section.Rows = append(section.Rows, newPageRow(dir, r, cell, c.Pairs))
+		}
+	}
+	for _, chart := range []struct {
+		name string
+		plot.Chart
+	}{{limitCurve.name, newLimitChart(c.Profiles, id)}, {goodputCurve.name, newGoodputChart(c.Profiles, id)}} {
+		if len(chart.Lines) == 0 {
+			continue
+		}
+		chart.Width = chartWidth
+		f, err := writeFigure(dir, id.FileName()+"-"+chart.name, chart)
+		if err != nil {
+			return section, err
+		}
+		section.Figures = append(section.Figures, f)
+	}
+	return section, nil
+}
+
+func newPageRow(dir string, r profile.Results, cell profile.Cell, pairs []profile.ThresholdPair) pageRow {
+	row := pageRow{tableRow: newTableRow(cell), Profile: r.Name, Sentence: describeCell(r, cell), Zone: "none"}
+	if cell.Rescue.HasEffect() {
+		row.RescueName = rescueName(cell.RescuedBy)
+	}
+	switch zone := cell.DangerZone; {
+	case cell.NotMeasured != "":
+		row.Zone = "–"
+	case zone != nil && zone.EndsWithRescue:
+		row.Zone = formatNumber(zone.From) + " to " + formatNumber(zone.To)
+	case zone != nil:
+		row.Zone = "from " + formatNumber(zone.From) + " on"
+	}
+	for _, name := range profile.ThresholdNames {
+		row.Differs = append(row.Differs, slices.ContainsFunc(pairs, func(pair profile.ThresholdPair) bool {
+			return pair.CellID == cell.CellID && pair.Threshold == name && pair.IsClearDifference()
+		}))
+	}
+	if cell.Scenario != "" {
+		row.ScenarioPath = relativeLink(dir, cell.Scenario)
+	}
+	return row
+}
+
+// relativeLink returns the link to path from a page in dir.
+func relativeLink(dir, path string) string {
+	from, errFrom := filepath.Abs(dir)
+	to, errTo := filepath.Abs(path)
+	link, err := filepath.Rel(from, to)
+	if errors.Join(errFrom, errTo, err) != nil {
+		return path
+	}
+	return filepath.ToSlash(link)
+}
+
+// A drawing is a figure of package plot.
+type drawing interface {
+	SVG() string
+	PDF(io.Writer) error
+}
+
+// writeFigure writes a drawing as SVG and as PDF.
+func writeFigure(dir, name string, d drawing) (figure, error) {
+	var pdf bytes.Buffer
+	if err := d.PDF(&pdf); err != nil {
+		return figure{}, fmt.Errorf("draw %s: %w", name, err)
+	}
+	svg := d.SVG()
+	path := filepath.Join(dir, FiguresDir, name)
+	err := errors.Join(run.WriteFile(path+".svg", []byte(svg)), run.WriteFile(path+".pdf", pdf.Bytes()))
+	return figure{SVG: template.HTML(svg), Path: FiguresDir + "/" + name}, err
+}

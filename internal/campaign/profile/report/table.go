@@ -1,0 +1,146 @@
+// Package report presents degradation profiles: as a screen of text, as an HTML page and as figures.
+package report
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	"brownout/internal/campaign/profile"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Marks that follow a threshold in a table.
+const (
+	openMark          = "?"
+	clientLimitedMark = "*"
+)
+
+// A tableEntry is the text of one threshold, in the unit of its cell.
+type tableEntry struct {
+	Value    string
+	Interval string // the confidence interval, or ""
+	Marks    string
+}
+
+// A tableRow is the text of one cell.
+type tableRow struct {
+	profile.Cell
+	Label                string // the fault and the unit of its intensities
+	Entries              []tableEntry
+	RecoveryText, Checks string
+}
+
+func faultOf(id profile.CellID) profile.Fault {
+	fault, _ := profile.LookupFault(id.Fault) // Reading the profile has validated the name.
+	return fault
+}
+
+func newTableRow(cell profile.Cell) tableRow {
+	fault := faultOf(cell.CellID)
+	row := tableRow{
+		Cell: cell, Label: fault.Title + " " + fault.Unit, RecoveryText: recoveryText(cell), Checks: checksText(cell),
+	}
+	notReached := []string{beyondSign(fault) + formatNumber(cell.Tolerated.Value), "none", noRescueText(cell)}
+	for i, threshold := range cell.Thresholds() {
+		row.Entries = append(row.Entries, newTableEntry(fault, threshold, notReached[i]))
+	}
+	return row
+}
+
+// newTableEntry formats a threshold. notReached is the text for one that no tested intensity reached.
+func newTableEntry(fault profile.Fault, t profile.Threshold, notReached string) (entry tableEntry) {
+	switch t.State {
+	case profile.Found:
+		entry.Value = formatNumber(t.Value)
+		entry.Interval = formatNumber(t.Low) + "–" + formatNumber(t.High)
+	case profile.BelowTested:
+		entry.Value = beforeSign(fault) + formatNumber(t.Value)
+	case profile.NotReached:
+		entry.Value = notReached
+	case profile.NotMeasured:
+		entry.Value = "–"
+	}
+	if t.Open != "" {
+		entry.Marks += openMark
+	}
+	if t.ClientLimited {
+		entry.Marks += clientLimitedMark
+	}
+	return entry
+}
+
+// beyondSign returns the sign for "at least as strong as", and beforeSign the one for "milder than".
+func beyondSign(fault profile.Fault) string {
+	if fault.IsLimit() {
+		return "≤"
+	}
+	return "≥"
+}
+
+func beforeSign(fault profile.Fault) string {
+	if fault.IsLimit() {
+		return ">"
+	}
+	return "<"
+}
+
+// noRescueText returns the entry for a cell in which no intensity triggered a rescue.
+func noRescueText(cell profile.Cell) string {
+	switch {
+	case cell.RescuedBy == profile.ByLeavingBehind:
+		return "left behind"
+	case cell.Tolerated.State == profile.NotReached:
+		return "not needed"
+	}
+	return "never"
+}
+
+func recoveryText(cell profile.Cell) string {
+	switch {
+	case cell.Finding != nil && cell.Finding.Verdict == run.Fail:
+		return "FAILED"
+	case cell.NotMeasured != "":
+		return "–"
+	case cell.RecoveryIsLowerBound:
+		return "≥" + formatSeconds(cell.Recovery)
+	}
+	return formatSeconds(cell.Recovery)
+}
+
+func checksText(cell profile.Cell) string {
+	switch cell.Consistency {
+	case profile.Consistent:
+		return "ok"
+	case profile.ConsistencyUnknown:
+		return "unknown"
+	case profile.Violated:
+		return "VIOLATED"
+	}
+	return "–"
+}
+
+func formatSeconds(d time.Duration) string {
+	return strconv.FormatFloat(d.Round(100*time.Millisecond).Seconds(), 'f', -1, 64) + "s"
+}
+
+// formatNumber formats an intensity with two significant digits, which is more than its interval supports.
+func formatNumber(v float64) string {
+	return strconv.FormatFloat(quantity.RoundToDigits(v, 2), 'f', -1, 64)
+}
+
+// formatIntensity formats an intensity with its unit, for a sentence.
+func formatIntensity(fault profile.Fault, v float64) string {
+	const millisecondsPerSecond = 1000
+	if fault.Unit == "ms" && quantity.RoundToDigits(v, 2) >= millisecondsPerSecond {
+		return formatNumber(v/millisecondsPerSecond) + "s"
+	}
+	return formatNumber(v) + fault.Unit
+}
+
+// rescueName returns the name of a way in which a store rescues itself.
+func rescueName(rescuedBy string) string {
+	names := map[string]string{profile.ByFailover: "failover", profile.ByLeavingBehind: "left behind"}
+	return cmp.Or(names[rescuedBy], "rescue")
+}

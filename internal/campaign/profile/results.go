@@ -1,0 +1,362 @@
+package profile
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// Results is a finished or partial profile.
+type Results struct {
+	Schema  string `json:"schema"`
+	Name    string `json:"name"`
+	Dir     string `json:"dir"`
+	Version string `json:"version"` // brownout's version
+	Settings
+	Target string   `json:"target"` // such as "3 nodes of etcd 3.7.4"
+	Hosts  []string `json:"hosts"`  // the hardware of each kind of host that ran a shard
+	Setup  string   `json:"setup"`  // sentences on the cluster and the load
+
+	Cells       []Cell                 `json:"cells"`
+	Findings    []Finding              `json:"findings"` // all runs in which the store violated a guarantee or failed
+	Trials      int                    `json:"trials"`
+	ValidTrials int                    `json:"valid_trials"`
+	Exclusions  []sweep.ExclusionCount `json:"exclusions"`
+	Duration    time.Duration          `json:"duration_ns"` // the sum over all shards
+
+	trialRows []trialRow
+}
+
+// A Cell is the result of one fault on one role. All of its intensities are in Unit.
+type Cell struct {
+	CellID
+	Unit string `json:"unit"`
+	// NotMeasured is the reason why the cell has no valid trial, or "".
+	NotMeasured string `json:"not_measured,omitempty"`
+	// Capacity and Rate are the measured capacity and the offered load of the shard that has the cell, per second.
+	Capacity float64 `json:"capacity_per_s"`
+	Rate     float64 `json:"rate_per_s"`
+
+	Tolerated Threshold `json:"tolerated"` // from here on, clients miss the limit
+	Collapse  Threshold `json:"collapse"`  // from here on, goodput is below [CollapseGoodput]
+	Rescue    Threshold `json:"rescue"`    // from here on, the store rescues itself
+	// RescuedBy is [ByFailover], [ByLeavingBehind] or "". A follower that harms at no intensity is left behind.
+	RescuedBy  string      `json:"rescued_by,omitempty"`
+	DangerZone *DangerZone `json:"danger_zone,omitempty"`
+
+	// Recovery is the longest time from a heal until the clients were within the limit.
+	Recovery             time.Duration `json:"recovery_ns"`
+	RecoveryIsLowerBound bool          `json:"recovery_is_lower_bound,omitempty"`
+
+	Consistency Consistency `json:"consistency"`
+	Finding     *Finding    `json:"finding,omitempty"` // from a run that had only this cell's faults
+
+	Example float64 `json:"example"` // the intensity that shows the cell's result best
+	// Scenario is the path of the scenario file that repeats the cell at that intensity, and ScenarioText is its content.
+	Scenario     string `json:"scenario,omitempty"`
+	ScenarioText string `json:"-"`
+
+	Points []Point `json:"points"` // from the mildest to the strongest tested intensity
+}
+
+// The reasons why a threshold is open.
+const (
+	OpenByTimeLimit    = "time_limit"
+	OpenByNoise        = "noise"
+	OpenByVerification = "unverified" // the probes cannot verify the intensities that would decide it
+)
+
+// A Threshold is the intensity at which half of the trials show an effect.
+type Threshold struct {
+	State ThresholdState `json:"state"`
+	// Value is the estimate. If the state is [NotReached], it is the strongest tested intensity, and if the state is
+	// [BelowTested], the mildest.
+	Value float64 `json:"value"`
+	// Low and High are the ends of the 95 % confidence interval. They are set only if the state is [Found].
+	Low  float64 `json:"low,omitempty"`
+	High float64 `json:"high,omitempty"`
+	// Open is set if the interval spans more than a factor of 2.5 or the state is in doubt. It gives the reason.
+	Open string `json:"open,omitempty"`
+	// ClientLimited is set if requests mostly waited for a free client at the threshold, so that it may be higher
+	// with more clients.
+	ClientLimited bool `json:"client_limited,omitempty"`
+}
+
+// HasEffect reports whether some tested intensity had the threshold's effect.
+func (t Threshold) HasEffect() bool { return t.State == Found || t.State == BelowTested }
+
+// A DangerZone is the range of intensities that harm the clients and from which the store does not rescue itself.
+type DangerZone struct {
+	From float64 `json:"from"`
+	To   float64 `json:"to"`
+	// EndsWithRescue is false if To is only the strongest tested intensity.
+	EndsWithRescue bool    `json:"ends_with_rescue"`
+	Ratio          float64 `json:"ratio"` // the factor between the two ends; at least 1
+}
+
+// A Point summarizes the valid trials of one intensity.
+type Point struct {
+	Intensity float64 `json:"intensity"`
+	Trials    int     `json:"trials"`
+	Metric    Spread  `json:"metric"`  // the limit's metric, in [Settings.MetricUnit]
+	Limit     float64 `json:"limit"`   // the value that the metric was compared with
+	Goodput   Spread  `json:"goodput"` // as a share of the fault-free goodput
+	// OverLimit and Rescued count the trials that missed the limit, and those in which the store rescued itself.
+	OverLimit int `json:"over_limit"`
+	Rescued   int `json:"rescued"`
+}
+
+// A Spread is the median and the range of some measurements.
+type Spread struct {
+	Median float64 `json:"median"`
+	Min    float64 `json:"min"`
+	Max    float64 `json:"max"`
+}
+
+func newSpread(values []float64) Spread {
+	return Spread{Median: stats.Median(values), Min: slices.Min(values), Max: slices.Max(values)}
+}
+
+// Verdict returns the profile's overall verdict, which decides its exit code. Harm to the clients is a measurement, and
+// no failure.
+func (r Results) Verdict() run.Verdict {
+	switch {
+	case slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Verdict == run.Violation }):
+		return run.Violation
+	case len(r.Findings) > 0:
+		return run.Fail
+	case slices.ContainsFunc(r.Cells, func(c Cell) bool { return c.NotMeasured != "" }):
+		return run.Inconclusive
+	}
+	return run.Pass
+}
+
+// MainFinding returns the finding that decides the profile's verdict, and whether there is one. It prefers a finding that
+// is attributed to a cell.
+func (r Results) MainFinding() (Finding, bool) {
+	var candidates []Finding
+	for _, cell := range r.Cells {
+		if cell.Finding != nil {
+			candidates = append(candidates, *cell.Finding)
+		}
+	}
+	for _, finding := range append(candidates, r.Findings...) {
+		if finding.Verdict == r.Verdict() {
+			return finding, true
+		}
+	}
+	return Finding{}, false
+}
+
+// Cell returns the cell with the given ID, and whether the profile has it.
+func (r Results) Cell(id CellID) (Cell, bool) {
+	i := slices.IndexFunc(r.Cells, func(c Cell) bool { return c.CellID == id })
+	if i < 0 {
+		return Cell{}, false
+	}
+	return r.Cells[i], true
+}
+
+// Thresholds returns the cell's thresholds in the order of a table's columns.
+func (c Cell) Thresholds() []Threshold { return []Threshold{c.Tolerated, c.Collapse, c.Rescue} }
+
+// newUnmeasuredCell returns the result of a cell without a valid trial.
+func newUnmeasuredCell(id CellID, why string) Cell {
+	fault, _ := LookupFault(id.Fault)
+	none := Threshold{State: NotMeasured}
+	return Cell{
+		CellID: id, Unit: fault.Unit, NotMeasured: why, Tolerated: none, Collapse: none, Rescue: none,
+		Consistency: NotChecked, Points: []Point{},
+	}
+}
+
+// summarize returns the result of one of the shard's cells.
+func (p progress) summarize(c *cellState) Cell {
+	cell := newUnmeasuredCell(c.CellID, c.whyUnmeasured())
+	own, hasFinding := c.ownFinding()
+	cell.Finding = own.Finding
+	cell.Consistency = p.consistencyOfCell(c)
+	if cell.NotMeasured != "" || p.load == nil {
+		return cell
+	}
+	cell.Capacity = p.load.Capacity
+	cell.Rate = p.load.Rate
+	locations := c.locateThresholds()
+	cell.Tolerated = c.newThreshold(locations.tolerated)
+	cell.Collapse = c.newThreshold(locations.collapse)
+	cell.Rescue = c.newThreshold(locations.rescue)
+	cell.Tolerated.ClientLimited = c.isClientLimited(locations.tolerated)
+	cell.Collapse.ClientLimited = c.isClientLimited(locations.collapse)
+	cell.RescuedBy = c.rescueMechanism(locations)
+	cell.Points = c.points(locations.tolerated)
+	cell.DangerZone = newDangerZone(cell, locations)
+	longest := slices.MaxFunc(c.validTrials(), func(a, b cellTrial) int {
+		return cmp.Compare(a.Observation.Recovery, b.Observation.Recovery)
+	})
+	cell.Recovery = longest.Observation.Recovery
+	cell.RecoveryIsLowerBound = slices.ContainsFunc(c.validTrials(), func(t cellTrial) bool { return t.NotRecovered })
+	cell.Example = c.scale[c.exampleStep(locations.tolerated)]
+	if hasFinding {
+		cell.Example = c.scale[c.strongestStepInRun(own.Run)]
+	}
+	return cell
+}
+
+// whyUnmeasured returns why the cell has no valid trial, or "" if it has one.
+func (c *cellState) whyUnmeasured() string {
+	switch {
+	case len(c.validTrials()) > 0:
+		return ""
+	case c.unsupported != "":
+		return c.unsupported
+	case len(c.trials) > 0:
+		return c.trials[len(c.trials)-1].Excluded
+	}
+	return "the profile ended before its first trial"
+}
+
+// newThreshold converts a location to intensities.
+func (c *cellState) newThreshold(l location) Threshold {
+	intensityAt := func(position float64) float64 { return quantity.RoundToDigits(c.scale.intensityAt(position), 3) }
+	t := Threshold{State: l.state, Value: intensityAt(l.at)}
+	if l.state == Found {
+		t.Low = min(intensityAt(l.low), intensityAt(l.high))
+		t.High = max(intensityAt(l.low), intensityAt(l.high))
+	}
+	if l.isDoubtful || l.width() > openWidth || (l.state == BelowTested && l.at > 0) {
+		_, _, stop := c.nextStepFor(l)
+		t.Open = cmp.Or(string(stop), OpenByTimeLimit)
+	}
+	return t
+}
+
+// isClientLimited reports whether requests waited for clients in most trials just beyond a threshold.
+func (c *cellState) isClientLimited(l location) bool {
+	if l.state != Found {
+		return false
+	}
+	surplus := 0
+	for _, t := range c.validTrials() {
+		switch {
+		case float64(t.step) < l.at || float64(t.step) > math.Ceil(l.high):
+		case t.WaitedForClients:
+			surplus++
+		default:
+			surplus--
+		}
+	}
+	return surplus > 0
+}
+
+// rescueMechanism returns how the store rescued itself in most of the trials in which it did.
+func (c *cellState) rescueMechanism(l cellLocations) string {
+	if l.rescue.state == NotReached {
+		if l.tolerated.state == NotReached && c.Role == Follower {
+			return ByLeavingBehind
+		}
+		return ""
+	}
+	counts := map[string]int{}
+	for _, t := range c.validTrials() {
+		if t.isRescued(l.tolerated) && float64(t.step) >= l.rescue.at {
+			counts[t.RescuedBy]++
+		}
+	}
+	if counts[ByLeavingBehind] > counts[ByFailover] {
+		return ByLeavingBehind
+	}
+	return ByFailover
+}
+
+// newDangerZone returns the cell's danger zone, or nil if it has none.
+func newDangerZone(cell Cell, l cellLocations) *DangerZone {
+	endsWithRescue := cell.Rescue.HasEffect()
+	if !cell.Tolerated.HasEffect() || (endsWithRescue && l.rescue.at <= l.tolerated.at) {
+		return nil
+	}
+	from, to := cell.Tolerated.Value, cell.Rescue.Value
+	return &DangerZone{From: from, To: to, EndsWithRescue: endsWithRescue, Ratio: quantity.RoundToDigits(max(from/to, to/from), 3)}
+}
+
+// points summarizes the valid trials at each tested intensity.
+func (c *cellState) points(tolerated location) (points []Point) {
+	for step, intensity := range c.scale {
+		point := Point{Intensity: intensity}
+		var metrics, limits, goodputs []float64
+		for _, t := range c.validTrials() {
+			if t.step != step {
+				continue
+			}
+			metrics = append(metrics, t.Metric)
+			limits = append(limits, t.Limit)
+			goodputs = append(goodputs, t.Goodput)
+			if t.OverLimit {
+				point.OverLimit++
+			}
+			if t.isRescued(tolerated) {
+				point.Rescued++
+			}
+		}
+		if metrics != nil {
+			point.Trials = len(metrics)
+			point.Metric = newSpread(metrics)
+			point.Limit = stats.Median(limits)
+			point.Goodput = newSpread(goodputs)
+			points = append(points, point)
+		}
+	}
+	return points
+}
+
+// exampleStep returns a step that is clearly beyond the tolerated intensity and still near it, or the strongest tested
+// step if the cell is harmless.
+func (c *cellState) exampleStep(tolerated location) int {
+	strongest := slices.MaxFunc(c.validTrials(), func(a, b cellTrial) int { return cmp.Compare(a.step, b.step) }).step
+	if tolerated.state == NotReached {
+		return strongest
+	}
+	return min(int(math.Ceil(tolerated.high))+1, strongest)
+}
+
+func (c *cellState) strongestStepInRun(name string) (step int) {
+	for _, t := range c.trials {
+		if t.Run == name {
+			step = max(step, t.step)
+		}
+	}
+	return step
+}
+
+// consistencyOfCell returns the verdict of the checks for one cell. A violation in a run of several cells makes the
+// verdict unknown, until the cell has passed on its own and another cell of that run has repeated the violation.
+func (p progress) consistencyOfCell(c *cellState) Consistency {
+	verdicts := map[Consistency]bool{}
+	for _, t := range c.trials {
+		switch {
+		case t.Consistency != Violated || t.hadOwnRun:
+			verdicts[t.Consistency] = true
+		case slices.Contains(c.suspectSteps(), t.step) || !p.isViolationAttributed(t.Run):
+			verdicts[ConsistencyUnknown] = true
+		}
+	}
+	for _, verdict := range []Consistency{Violated, ConsistencyUnknown, Consistent} {
+		if verdicts[verdict] {
+			return verdict
+		}
+	}
+	return NotChecked
+}
+
+// isViolationAttributed reports whether a cell that took part in the named run has caused a violation on its own.
+func (p progress) isViolationAttributed(name string) bool {
+	return slices.ContainsFunc(p.cells, func(c *cellState) bool {
+		return slices.ContainsFunc(c.trials, func(t cellTrial) bool { return t.Run == name }) &&
+			slices.ContainsFunc(c.trials, func(t cellTrial) bool { return t.hadOwnRun && t.Consistency == Violated })
+	})
+}

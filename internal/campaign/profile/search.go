@@ -1,0 +1,208 @@
+package profile
+
+import (
+	"math"
+	"slices"
+
+	"brownout/internal/campaign/sweep"
+)
+
+// Widths of a threshold's confidence interval, in steps. Ten steps are a factor of ten.
+const (
+	targetWidth = 2.5 // the search for a threshold ends at this width, a factor of 1.8
+	openWidth   = 4.0 // a threshold with a wider interval, a factor of 2.5, is reported as open
+)
+
+const (
+	// minTrialsAtStrongest is how often the strongest intensity is tested. It decides whether a cell has an effect at
+	// all.
+	minTrialsAtStrongest = 2
+	// The search gives up on a noisy threshold after this many trials within its interval, or at one doubtful step.
+	maxTrialsInInterval = 14
+	maxTrialsAtOneStep  = 6
+	// maxExcessUnverified is by how many the unverified trials of a cell may outnumber its valid ones.
+	maxExcessUnverified = 6
+)
+
+// Urgencies of the trials that do not narrow an interval. A trial that does has the interval's width as its urgency.
+const (
+	firstTrialUrgency   = 100
+	attributionUrgency  = 8 // finds the cell that caused a finding
+	doubtUrgency        = 6
+	confirmationUrgency = 3.5
+)
+
+// spotChecks are the further trials of a cell whose strongest intensity is harmless, in steps below that intensity. A
+// store may drop a very slow node at once and still wait for a moderately slow one.
+var spotChecks = []struct {
+	stepsBelow int
+	urgency    float64
+}{{8, 5}, {4, 3}, {14, 3}}
+
+// A plannedTrial is a trial that the search wants to run.
+type plannedTrial struct {
+	CellID
+	intensity float64
+	urgency   float64
+	group     string // only trials of the same group share a run
+}
+
+func (t plannedTrial) setting() sweep.Setting {
+	fault, _ := LookupFault(t.Fault)
+	levels := make([]string, levelCount)
+	levels[faultLevel] = t.Fault
+	levels[roleLevel] = t.Role
+	levels[intensityLevel] = fault.Format(t.intensity)
+	return sweep.Setting{Levels: levels}
+}
+
+// wantedTrials returns the next trials of all cells, or none if the profile is complete.
+func (p progress) wantedTrials() (wanted []plannedTrial) {
+	for _, cell := range p.cells {
+		wanted = append(wanted, cell.wantedTrials()...)
+	}
+	return wanted
+}
+
+// wantedTrials returns the cell's next trials.
+//
+// The checks judge a whole run, so a finding in a run of several cells blames none of them. Each of these cells then
+// repeats its trials in a run of its own. The cells that have caused a finding stay apart from the others afterwards.
+func (c *cellState) wantedTrials() (wanted []plannedTrial) {
+	urgencies := c.wantedSteps()
+	group := ""
+	if _, ok := c.ownFinding(); ok {
+		group = "cells with a finding"
+	} else if suspects := c.suspectSteps(); suspects != nil {
+		group = c.FileName()
+		for _, step := range suspects {
+			urgencies[step] = max(urgencies[step], attributionUrgency)
+		}
+	}
+	for step, intensity := range c.scale {
+		if urgency, ok := urgencies[step]; ok {
+			wanted = append(wanted, plannedTrial{c.CellID, intensity, urgency, group})
+		}
+	}
+	return wanted
+}
+
+// suspectSteps returns the steps that were tested in a shared run with a finding, and not yet in a run of their own.
+func (c *cellState) suspectSteps() (steps []int) {
+	for _, t := range c.trials {
+		wasRepeated := slices.ContainsFunc(c.trials, func(other cellTrial) bool {
+			return other.step == t.step && other.hadOwnRun && other.Block > t.Block
+		})
+		if t.Finding != nil && !t.hadOwnRun && !wasRepeated {
+			steps = append(steps, t.step)
+		}
+	}
+	return steps
+}
+
+// wantedSteps returns the steps at which a trial would improve the cell's thresholds, each with its urgency.
+func (c *cellState) wantedSteps() map[int]float64 {
+	urgencies := map[int]float64{}
+	strongest, ok := c.nearestVerifiable(float64(len(c.scale) - 1))
+	if !ok {
+		return urgencies
+	}
+	want := func(step int, urgency float64) { urgencies[step] = max(urgencies[step], urgency) }
+	if trials := c.countValid(float64(strongest), math.Inf(1)); trials == 0 {
+		want(strongest, firstTrialUrgency)
+	} else if trials < minTrialsAtStrongest {
+		want(strongest, confirmationUrgency)
+	}
+	locations := c.locateThresholds()
+	for _, l := range []location{locations.tolerated, locations.collapse, locations.rescue} {
+		if step, urgency, stop := c.nextStepFor(l); stop == "" {
+			want(step, urgency)
+		}
+	}
+	if locations.tolerated.state == NotReached {
+		for _, check := range spotChecks {
+			position := float64(strongest - check.stepsBelow)
+			if step, _ := c.nearestVerifiable(position); c.countValid(float64(step), float64(step)) == 0 {
+				want(step, check.urgency)
+			}
+		}
+	}
+	return urgencies
+}
+
+// A stopReason says why the search for a threshold has ended.
+type stopReason string
+
+const (
+	stoppedPrecise    stopReason = "precise"
+	stoppedNoisy      stopReason = OpenByNoise
+	stoppedUnverified stopReason = OpenByVerification
+)
+
+// nextStepFor returns the step at which to test a threshold next, or why the search for it has ended.
+func (c *cellState) nextStepFor(l location) (step int, urgency float64, stop stopReason) {
+	urgency = l.width()
+	switch {
+	case l.isDoubtful:
+		urgency = doubtUrgency
+	case l.state == BelowTested && l.at > 0:
+		urgency = max(urgency, confirmationUrgency)
+	case l.state != Found || l.width() <= targetWidth:
+		return 0, 0, stoppedPrecise
+	case c.countValid(l.low, l.high) >= maxTrialsInInterval:
+		return 0, 0, stoppedNoisy
+	}
+	step, ok := c.nearestVerifiable(c.lessTestedNeighbour(l.nextTest))
+	isInformative := l.isDoubtful || (float64(step) > l.low-1 && float64(step) < l.high+1)
+	if l.state == BelowTested && !l.isDoubtful {
+		isInformative = float64(step) < l.at
+	}
+	switch {
+	case !ok || !isInformative:
+		return 0, 0, stoppedUnverified
+	case c.countValid(float64(step), float64(step)) >= maxTrialsAtOneStep:
+		return 0, 0, stoppedNoisy
+	}
+	return step, urgency, ""
+}
+
+// lessTestedNeighbour returns that of the two steps around position which has fewer trials, or else the nearer one.
+// Testing both sides in turn narrows both ends of an interval.
+func (c *cellState) lessTestedNeighbour(position float64) float64 {
+	below, above := math.Floor(position), math.Ceil(position)
+	switch trialsBelow, trialsAbove := c.countValid(below, below), c.countValid(above, above); {
+	case trialsBelow < trialsAbove:
+		return below
+	case trialsAbove < trialsBelow:
+		return above
+	}
+	return math.Round(position)
+}
+
+// nearestVerifiable returns the step nearest to position around which the probes can verify the fault. ok is false if
+// the cell cannot be measured.
+func (c *cellState) nearestVerifiable(position float64) (nearest int, ok bool) {
+	const neighbourhood, maxExcessNearby = 2, 1
+	if c.unsupported != "" || c.excessUnverified(0, len(c.scale)) >= maxExcessUnverified {
+		return 0, false
+	}
+	for step := range c.scale {
+		isNearer := !ok || math.Abs(float64(step)-position) < math.Abs(float64(nearest)-position)
+		if isNearer && c.excessUnverified(step-neighbourhood, step+neighbourhood) <= maxExcessNearby {
+			nearest = step
+			ok = true
+		}
+	}
+	return nearest, ok
+}
+
+// excessUnverified returns by how many the unverified trials outnumber the valid ones, from step low to step high.
+func (c *cellState) excessUnverified(low, high int) int {
+	unverified := 0
+	for _, t := range c.trials {
+		if t.FaultUnverified && t.step >= low && t.step <= high {
+			unverified++
+		}
+	}
+	return unverified - c.countValid(float64(low), float64(high))
+}
