@@ -30,7 +30,6 @@ type profileOptions struct {
 	nodes          int
 	shard          string
 	dryRun         bool
-	allowBusyHost  bool
 }
 
 func newProfileCommand() *cobra.Command {
@@ -84,16 +83,16 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 	f.StringVar(&opt.load, "load", quantity.Percent(profile.DefaultLoadPercent),
 		"offered load, as a percentage of the measured capacity")
 	f.DurationVar(&opt.Hold, "hold", 0,
-		"length of each fault; it must exceed the store's failover time (default 3s, nats 10s)")
+		"length of each fault; it must exceed the store's failover time (default 5s; etcd, zookeeper 3s; nats 10s)")
 	f.BoolVar(&opt.Quick, "quick", false, "stop after 5 minutes instead of 20, with wider confidence intervals")
 	f.DurationVar(&opt.TimeLimit, "for", 0,
-		"time limit, including the time before a resume (default 20m, and more with a longer --hold)")
+		"time limit, including the time before a resume (default 20m, and more if --hold is above 5s)")
 	f.StringSliceVar(&opt.Faults, "fault", nil,
 		"faults to vary (default: all of "+strings.Join(profile.FaultNames(), ", ")+")")
 	f.StringSliceVar(&opt.Roles, "role", nil, "roles to degrade: leader or follower (default: both)")
 	f.StringVar(&opt.outDir, "out", "", "output directory; an existing one is resumed (default profiles/NAME)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the cells and the estimated duration, and exit")
-	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
+	f.BoolVar(&opt.AllowBusyHost, "busy-host", false,
 		"keep trials during which other processes or CPU steal took much of the host's CPU time")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	addShardFlag(cmd, &opt.shard)
@@ -152,7 +151,7 @@ func runProfile(ctx context.Context, o *output, opt profileOptions) error {
 		return err
 	}
 	fmt.Fprintf(o.wrappedErrOut(), "%s; output in %s\n", profilereport.RemainingWork(outline), dir)
-	measurer := &profileMeasurer{o: o, settings: d.Settings, allowBusyHost: opt.allowBusyHost}
+	measurer := &profileMeasurer{o: o, settings: d.Settings}
 	trials, err := store.Run(ctx, d, measurer.measure, version)
 	if failed, ok := errors.AsType[*profile.StoreError](err); ok {
 		o.printError(failed.Error() + "\n  " + suggestedCommand("show", filepath.Join(dir, sweep.RunsDir, failed.Run)))
@@ -211,9 +210,8 @@ var errNoValidTrials = errors.New("the profile ended early, because its trials k
 
 // A profileMeasurer executes the runs of a profile.
 type profileMeasurer struct {
-	o             *output
-	settings      profile.Settings
-	allowBusyHost bool
+	o        *output
+	settings profile.Settings
 
 	// The runs and the trials since the last trial that told the search anything, and why the last one was excluded.
 	invalidRuns, invalidTrials int
@@ -226,7 +224,6 @@ func (m *profileMeasurer) measure(ctx context.Context, job sweep.Job, dir string
 		return nil, fmt.Errorf("%w: %s\n  On a busy host, wait or add --busy-host. If the limit is missed without a "+
 			"fault, loosen --limit or lower --load.", errNoValidTrials, m.lastExclusion)
 	}
-	job.Busy = m.allowBusyHost
 	fmt.Fprintf(m.o.wrappedErrOut(), "run %s: %s\n", job.Name, quantity.Plural(len(job.Trials), "trial"))
 	trials, err := measureJob(ctx, m.o, job, dir, m.settings.Line)
 	if err != nil {

@@ -33,8 +33,9 @@ type Trials struct {
 	// Begin is called before each trial. If it returns false, the trial is skipped.
 	Begin func(trial int) bool
 
-	// MinLength is the shortest time from the start of a trial to the check of the store's recovery. It is set only
-	// for trials that measure latency; see [Trials.MeasureLatency].
+	// MinLength is the part of each trial in which latency is measured; see [Trials.MeasureLatency]. The store's
+	// recovery is not checked before it has passed. If a fault lasts longer, its probe starts only then, so that a probe
+	// that competes with the store does not change the latency.
 	MinLength time.Duration
 }
 

@@ -3,6 +3,7 @@ package stats
 import (
 	"math"
 	"slices"
+	"sync"
 )
 
 // A StepCount counts the trials at one step of a stimulus, such as a fault intensity, by whether they showed an effect.
@@ -26,16 +27,33 @@ const (
 )
 
 // onsetWidths is the prior for the scale of the logistic curve, in steps.
-var onsetWidths = []struct{ steps, prior float64 }{{0.15, 0.35}, {0.3, 0.3}, {0.6, 0.2}, {1.2, 0.1}, {2.4, 0.05}}
+var onsetWidths = []struct{ steps, prior float64 }{{0.2, 0.15}, {0.4, 0.2}, {0.8, 0.25}, {1.6, 0.25}, {3.2, 0.15}}
+
+// maxOnsetDistance is the distance from the midpoint, in points of the grid, beyond which all curves count as flat.
+const maxOnsetDistance = 25 * onsetGridPerStep
+
+// onsetLogProbabilities holds the logarithm of the probability of an effect. It is indexed like onsetWidths, and then by
+// the distance above the midpoint in points of the grid, plus maxOnsetDistance.
+var onsetLogProbabilities = sync.OnceValue(func() (table [][]float64) {
+	for _, width := range onsetWidths {
+		var curve []float64
+		for distance := -maxOnsetDistance; distance <= maxOnsetDistance; distance++ {
+			logistic := 1 / (1 + math.Exp(-float64(distance)/onsetGridPerStep/width.steps))
+			curve = append(curve, math.Log(onsetLapseRate+(1-2*onsetLapseRate)*logistic))
+		}
+		table = append(table, curve)
+	}
+	return table
+})
 
 // FitOnset estimates where an effect sets in, from the counts at each step in ascending order of the stimulus.
 func FitOnset(counts []StepCount) Onset {
 	points := (len(counts)-1+2*onsetMarginSteps)*onsetGridPerStep + 1
 	logPosterior := make([]float64, 0, points*len(onsetWidths))
-	for i := range points {
-		for _, width := range onsetWidths {
-			logLikelihood := onsetLogLikelihood(counts, onsetPosition(i), width.steps)
-			logPosterior = append(logPosterior, math.Log(width.prior)+logLikelihood)
+	curves := onsetLogProbabilities()
+	for midpoint := range points {
+		for i, width := range onsetWidths {
+			logPosterior = append(logPosterior, math.Log(width.prior)+onsetLogLikelihood(counts, midpoint, curves[i]))
 		}
 	}
 	peak := slices.Max(logPosterior)
@@ -53,21 +71,18 @@ func FitOnset(counts []StepCount) Onset {
 // Quantile returns the position below which the midpoint lies with probability q.
 func (o Onset) Quantile(q float64) float64 {
 	i, _ := slices.BinarySearch(o.cumulative, q*o.cumulative[len(o.cumulative)-1])
-	return onsetPosition(i)
+	return float64(i)/onsetGridPerStep - onsetMarginSteps
 }
 
-func onsetPosition(gridIndex int) float64 {
-	return float64(gridIndex)/onsetGridPerStep - onsetMarginSteps
-}
-
-func onsetLogLikelihood(counts []StepCount, midpoint, width float64) (sum float64) {
+// onsetLogLikelihood returns the log-likelihood of the counts under one curve, whose midpoint is a point of the grid.
+func onsetLogLikelihood(counts []StepCount, midpoint int, curve []float64) (sum float64) {
 	for step, count := range counts {
 		if count == (StepCount{}) {
 			continue
 		}
-		logistic := 1 / (1 + math.Exp((midpoint-float64(step))/width))
-		p := onsetLapseRate + (1-2*onsetLapseRate)*logistic
-		sum += float64(count.With)*math.Log(p) + float64(count.Without)*math.Log(1-p)
+		distance := min(max((step+onsetMarginSteps)*onsetGridPerStep-midpoint, -maxOnsetDistance), maxOnsetDistance)
+		// The curve is symmetric: no effect at a distance is as likely as an effect at the opposite distance.
+		sum += float64(count.With)*curve[maxOnsetDistance+distance] + float64(count.Without)*curve[maxOnsetDistance-distance]
 	}
 	return sum
 }

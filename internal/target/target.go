@@ -57,12 +57,13 @@ type Def struct {
 // Defs is the table of all targets.
 var Defs = []Def{
 	{Kind: kv.Kind, New: kv.Open, Dialer: kv.NewDialer(), Variants: kv.HuntVariants},
-	{Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe},
+	{Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe, ProfileHold: 3 * time.Second},
 	{Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.DurableConfig},
 	{Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.DurableConfig},
 	{
 		Kind: zookeeper.Kind, New: zookeeper.Open, Dialer: zookeeper.NewDialer(),
 		RecoveryTimeout: 10 * time.Second, // a JVM takes seconds to start
+		ProfileHold:     3 * time.Second,
 	},
 	{
 		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe,

@@ -52,6 +52,9 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		n.updateState(l, obs)
 		return obs
 	}
+	if delay := l.probeDelay(ctx); delay > 0 {
+		fault.Sleep(ctx, delay)
+	}
 	if at, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, at.Add(-min(healMargin, time.Until(at)/4)))

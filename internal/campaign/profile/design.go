@@ -25,8 +25,8 @@ import (
 const (
 	DefaultLimit       = "p95 < 50ms"
 	DefaultLoadPercent = 25
-	DefaultHold        = 3 * time.Second
-	// DefaultTimeLimit and QuickTimeLimit apply to [DefaultHold]. They grow with the length of a trial.
+	DefaultHold        = 5 * time.Second
+	// DefaultTimeLimit and QuickTimeLimit grow with the length of a trial, if that exceeds [DefaultHold].
 	DefaultTimeLimit = 20 * time.Minute
 	QuickTimeLimit   = 5 * time.Minute
 )
@@ -49,6 +49,7 @@ type Options struct {
 	// Faults and Roles restrict the cells. If one is empty, it allows all.
 	Faults, Roles []string
 	Shard         shard.Shard
+	AllowBusyHost bool // whether trials stay valid even if other processes or CPU steal may have slowed them
 	// HostSupports reports whether this host can inject a kind of fault.
 	HostSupports func(kind string) bool
 }

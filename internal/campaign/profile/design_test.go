@@ -18,10 +18,12 @@ import (
 	"brownout/scenarios"
 )
 
+const testHold = 3 * time.Second
+
 func defaultOptions(overrides ...string) Options {
 	return Options{
 		Scenario: scenarios.Profiled, Overrides: overrides, Limit: DefaultLimit, LoadPercent: DefaultLoadPercent,
-		HostSupports: func(string) bool { return true },
+		Hold: testHold, HostSupports: func(string) bool { return true },
 	}
 }
 
@@ -156,7 +158,7 @@ func TestRolesFollowTheTarget(t *testing.T) {
 }
 
 func TestEveryIntensityIsAValidFault(t *testing.T) {
-	for _, hold := range []time.Duration{minHold, DefaultHold, maxHold} {
+	for _, hold := range []time.Duration{minHold, testHold, maxHold} {
 		options := defaultOptions()
 		options.Hold = hold
 		d := mustDesign(t, options)

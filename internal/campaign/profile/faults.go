@@ -21,6 +21,9 @@ type Fault struct {
 	mildest float64
 	// strongest returns the strongest intensity that a probe can verify within hold.
 	strongest func(hold time.Duration) float64
+	// probeTime is set if the fault's probe would slow down the node. The fault then lasts this much longer than the
+	// trial, and is verified in that time.
+	probeTime time.Duration
 }
 
 // Faults lists the faults of a profile. The network faults act on every packet that the node sends, as a bad network
@@ -32,7 +35,7 @@ var Faults = []Fault{
 	},
 	{
 		Name: "loss", Title: "packet loss", Kind: "net.loss", Unit: "%",
-		params: "from: %s, plane: both, percent: %s", mildest: 0.5, strongest: fixedIntensity(80),
+		params: "from: %s, plane: both, percent: %s", mildest: 0.5, strongest: fixedIntensity(100),
 	},
 	{
 		Name: "bandwidth", Title: "bandwidth", Kind: "net.rate", Unit: "Mbit/s",
@@ -45,6 +48,7 @@ var Faults = []Fault{
 	{
 		Name: "cpu", Title: "CPU quota", Kind: "cpu.quota", Unit: "%",
 		params: "on: %s, percent: %s", mildest: 400, strongest: fixedIntensity(1),
+		probeTime: 1500 * time.Millisecond, // The probe is a busy loop that uses the node's quota.
 	},
 	{
 		Name: "pause", Title: "pause", Kind: "process.pause", Unit: "ms",
@@ -83,7 +87,8 @@ func (f Fault) Format(intensity float64) string {
 // entry returns the fault as an entry of a scenario's timeline.
 func (f Fault) entry(selector string, intensity float64, at, hold time.Duration) string {
 	params := fmt.Sprintf(f.params, selector, f.Format(intensity))
-	return fmt.Sprintf("{at: %s, for: %s, %s: {%s}}", quantity.Duration(at), quantity.Duration(hold), f.Kind, params)
+	length := quantity.Duration(hold + f.probeTime)
+	return fmt.Sprintf("{at: %s, for: %s, %s: {%s}}", quantity.Duration(at), length, f.Kind, params)
 }
 
 // A Scale lists the intensities that a search may test, from the mildest to the strongest.

@@ -21,13 +21,11 @@ const (
 	pauseBetweenTrials = 2 * time.Second
 	// minRecoveryTimeout is the shortest time that a store gets to recover from a trial.
 	minRecoveryTimeout = 20 * time.Second
-	// maxSteal is the share of CPU steal above which a trial is invalid. It is the limit that also excuses a missed
-	// expectation.
-	maxSteal = 0.15
 )
 
 // The number of trials in a run. A longer run saves starts of a cluster, but its trials cannot learn from each other.
 const (
+	minTrialsPerRun       = 6
 	preferredTrialsPerRun = 12
 	maxTrialsPerRun       = 24
 )
@@ -70,11 +68,14 @@ func (d *Design) trialDuration(state progress) time.Duration {
 	return state.timeSpent / time.Duration(state.faultTrials)
 }
 
-// chooseRun returns the most urgent of the wanted trials that can share a run, and at most limit of them.
+// chooseRun returns the most urgent of the wanted trials that can share a run. limit is the number of trials for which
+// there is time. If that is ample, less urgent trials fill the run, to save starts of a cluster.
 func chooseRun(wanted []plannedTrial, limit int) (chosen []plannedTrial) {
+	const minRunsLeft = 6
+	preferred := min(preferredTrialsPerRun, limit/minRunsLeft)
 	slices.SortStableFunc(wanted, func(a, b plannedTrial) int { return cmp.Compare(b.urgency, a.urgency) })
 	for _, t := range wanted {
-		isFull := len(chosen) >= preferredTrialsPerRun && t.urgency < wanted[0].urgency/2
+		isFull := len(chosen) >= max(preferred, minTrialsPerRun) && t.urgency < wanted[0].urgency/3
 		if isFull || len(chosen) >= min(limit, maxTrialsPerRun) {
 			break
 		}
@@ -121,7 +122,7 @@ func (d *Design) newJob(state progress, label, load, timeline, version string) (
 		return sweep.Job{}, err
 	}
 	job := sweep.Job{Name: fmt.Sprintf("%03d-%s", state.runs+1, label), Source: source}
-	job.MaxSteal = maxSteal
+	job.Busy = d.options.AllowBusyHost
 	job.NoStacks = true
 	job.Plan, err = scenarios.Resolve(sc, sc.Seed+uint64(state.runs), version)
 	return job, err

@@ -1,9 +1,11 @@
 package profile
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -23,6 +25,14 @@ const CollapseGoodput = 0.5
 const (
 	recoveryWindow = int64(500 * time.Millisecond)
 	recoveryStep   = int64(100 * time.Millisecond)
+)
+
+const (
+	// maxSteal is the share of CPU steal above which the host may be the cause of a missed limit. An expectation is
+	// excused from the same share on.
+	maxSteal = 0.15
+	// maxFactorBySteal is the largest factor beyond the limit that CPU steal explains.
+	maxFactorBySteal = 5
 )
 
 // The ways in which a store rescues itself from a slow node.
@@ -51,6 +61,9 @@ type Observation struct {
 	NotRecovered bool          `json:"not_recovered,omitempty"`
 	// WaitedForClients is set if the median request spent more than half of its time waiting for a free client.
 	WaitedForClients bool `json:"waited_for_clients,omitempty"`
+	// NeededLess is set if the fault was a quota or a bandwidth that the node never reached, and the clients were within
+	// the limit. The fault then had no effect, and the trial is excluded; see [cellState.admitUnreachedLimits].
+	NeededLess bool `json:"needed_less,omitempty"`
 
 	Consistency Consistency `json:"consistency"`       // the verdict of the trial's whole run
 	Finding     *Finding    `json:"finding,omitempty"` // set if the store violated a guarantee or failed in that run
@@ -114,12 +127,14 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	if all.Rate == 0 || res.Verdict == run.Fail {
 		return &StoreError{Verdict: res.Verdict, Run: trial.Run, Why: run.FirstLine(res.Why)}
 	}
-	limit := newClientView(finished, d.condition, d.basePlan).measure(run.Span{Start: baseline.Start, End: baseline.End})
+	span := spanOf(*trial, "baseline")
+	limit := newClientView(finished, d.condition, d.basePlan).measure(span)
 	if limit.Reason == run.NoPercentiles {
 		return fmt.Errorf("--limit %q: %s; use a limit such as 'mean < 50ms'", d.Limit, limit.Problem)
 	}
+	trial.Excluded = cmp.Or(trial.Excluded, d.describeSteal(finished, span))
 	observation := observeRun(trial.Run, res)
-	aborts := float64(all.Aborts) / time.Duration(baseline.End-baseline.Start).Seconds()
+	aborts := float64(all.Aborts) / span.Seconds()
 	observation.Capacity = all.Rate + aborts
 	observation.Rate = observation.Capacity
 	if d.LoadPercent > 0 {
@@ -138,8 +153,8 @@ type StoreError struct {
 
 func (e *StoreError) Error() string { return "the store does not work without a fault: " + e.Why }
 
-// evaluateTrials stores an [Observation] in each trial of a finished run. It excludes the trials in whose baseline the
-// clients were not within the limit.
+// evaluateTrials stores an [Observation] in each trial of a finished run. It excludes the trials whose harm may have
+// another cause than their fault.
 func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials []sweep.Trial) (err error) {
 	clients := newClientView(finished, d.condition, p)
 	clients.calibrate(trials)
@@ -147,21 +162,45 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 	for i := range trials {
 		trial := &trials[i]
 		observation := observeRun(trial.Run, finished.Result)
-		if trial.Excluded == "" {
-			trial.Excluded = clients.whyUnfitBaseline(spanOf(*trial, "baseline"))
-		}
-		if trial.Excluded == "" {
+		isUnreached := trial.FaultUnverified && run.CauseOf(faultOf(finished, *trial).Measured) == run.CauseLimitNotReached
+		unfit := clients.whyUnfitBaseline(spanOf(*trial, "baseline"))
+		if (trial.Excluded == "" || isUnreached) && unfit == "" {
 			nextStart := whole.End
 			if i+1 < len(trials) {
 				nextStart = spanOf(trials[i+1], "fault").Start
 			}
 			clients.observe(*trial, nextStart, &observation)
+			observation.NeededLess = isUnreached && !observation.OverLimit
 		}
+		// CPU steal cannot explain that the clients were within the limit, or very far beyond it.
+		if observation.OverLimit && logDistance(observation.Metric, observation.Limit) <= math.Log(maxFactorBySteal) {
+			unfit = d.describeSteal(finished, spanOf(*trial, "fault"))
+		}
+		trial.Excluded = cmp.Or(trial.Excluded, unfit)
 		details, marshalErr := json.Marshal(observation)
 		trial.Details = details
 		err = errors.Join(err, marshalErr)
 	}
 	return err
+}
+
+// describeSteal returns a reason to distrust a period in which the hypervisor took much CPU time, or "".
+func (d *Design) describeSteal(finished sweep.FinishedRun, span run.Span) string {
+	steal := finished.Host.MeanSteal(span.Start, span.End)
+	if steal <= maxSteal || d.options.AllowBusyHost {
+		return ""
+	}
+	return fmt.Sprintf("CPU steal was %.0f %% of the demanded CPU time (limit %.0f %%)", 100*steal, 100*maxSteal)
+}
+
+// faultOf returns the result of a trial's fault, or the zero value if the run has none.
+func faultOf(finished sweep.FinishedRun, trial sweep.Trial) run.Fault {
+	for _, fault := range finished.Result.Faults {
+		if fault.ID == trial.FaultID {
+			return fault
+		}
+	}
+	return run.Fault{}
 }
 
 func spanOf(trial sweep.Trial, phase string) run.Span {
@@ -232,7 +271,7 @@ func (v *clientView) goodput(span run.Span) float64 {
 			inTime--
 		}
 	}
-	return float64(inTime) / time.Duration(span.End-span.Start).Seconds()
+	return float64(inTime) / span.Seconds()
 }
 
 // goodputShare returns the goodput in a period as a share of the fault-free goodput.
@@ -255,12 +294,11 @@ func (v *clientView) whyUnfitBaseline(baseline run.Span) string {
 // observe measures a valid trial. nextStart is when the next fault of the run began.
 func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Observation) {
 	span := spanOf(trial, "fault")
-	faults := v.finished.Result.Faults
-	healed := faults[slices.IndexFunc(faults, func(f run.Fault) bool { return f.ID == trial.FaultID })].End
+	healed := faultOf(v.finished, trial).End
 
 	m := v.measure(span)
 	if m.Problem != "" && v.condition.IsLatency() && !v.finished.Load.Scheduled { // every client waited throughout
-		m.Value = float64(span.End - span.Start)
+		m.Value = float64(span.Length())
 	}
 	observation.Metric = m.Value
 	observation.Limit = v.limit
@@ -276,10 +314,10 @@ func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Ob
 // findRescue returns how the store restored its service before the end of a trial, or "" if it did not. It judges the
 // last third of the trial, in which goodput must not be collapsed.
 func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) string {
-	lastPart := run.Span{Start: span.End - (span.End-span.Start)/3, End: span.End}
+	lastPart := run.Span{Start: span.End - span.Length()/3, End: span.End}
 	if at, ok := v.failoverTime(trial); ok {
 		lastPart.Start = max(lastPart.Start, at)
-		if lastPart.End-lastPart.Start >= recoveryStep && v.goodputShare(lastPart) >= CollapseGoodput {
+		if lastPart.Length() >= recoveryStep && v.goodputShare(lastPart) >= CollapseGoodput {
 			return ByFailover
 		}
 		return ""

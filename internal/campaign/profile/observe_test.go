@@ -18,7 +18,7 @@ const ms = time.Millisecond
 // The times of the only fault in a [recordedTrial].
 const (
 	faultStart = 2 * time.Second
-	faultEnd   = faultStart + DefaultHold
+	faultEnd   = faultStart + testHold
 	loadEnd    = faultEnd + 2*time.Second
 )
 
@@ -109,7 +109,7 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job.Pace(DefaultHold, time.Second, nil)
+	job.Pace(testHold, time.Second, nil)
 	fault := run.Fault{ID: "f1", Start: int64(faultStart), End: int64(faultEnd), Bit: run.EffectVerified}
 	if r.healedAfter > 0 {
 		fault.End = int64(faultStart + r.healedAfter)
@@ -143,17 +143,17 @@ func TestObservationOfATrial(t *testing.T) {
 	}{
 		{
 			"no harm",
-			recordedTrial{role: Follower, latency: slowBetween(0, DefaultHold, 40*ms)},
+			recordedTrial{role: Follower, latency: slowBetween(0, testHold, 40*ms)},
 			Observation{Goodput: 1, RescuedBy: ByLeavingBehind},
 		},
 		{
 			"a relative limit",
-			recordedTrial{role: Follower, limit: "p50 < 3x baseline", latency: slowBetween(0, DefaultHold, 7*ms)},
+			recordedTrial{role: Follower, limit: "p50 < 3x baseline", latency: slowBetween(0, testHold, 7*ms)},
 			Observation{OverLimit: true, Goodput: 1},
 		},
 		{
 			"slow until after the heal",
-			recordedTrial{role: Leader, latency: slowBetween(0, DefaultHold+700*ms, 60*ms)},
+			recordedTrial{role: Leader, latency: slowBetween(0, testHold+700*ms, 60*ms)},
 			Observation{OverLimit: true, Goodput: 1, Recovery: 700 * ms},
 		},
 		{
@@ -168,12 +168,12 @@ func TestObservationOfATrial(t *testing.T) {
 		},
 		{
 			"a failover that does not help",
-			recordedTrial{role: Leader, latency: stalledUntil(DefaultHold), failoverAfter: 1500 * ms},
+			recordedTrial{role: Leader, latency: stalledUntil(testHold), failoverAfter: 1500 * ms},
 			Observation{OverLimit: true},
 		},
 		{
 			"a slow follower that wins an election is no failover",
-			recordedTrial{role: Follower, latency: slowBetween(0, DefaultHold, 60*ms), failoverAfter: 1500 * ms},
+			recordedTrial{role: Follower, latency: slowBetween(0, testHold, 60*ms), failoverAfter: 1500 * ms},
 			Observation{OverLimit: true, Goodput: 1},
 		},
 		{
@@ -188,7 +188,7 @@ func TestObservationOfATrial(t *testing.T) {
 		},
 		{
 			"replies that only the heal releases are no rescue",
-			recordedTrial{role: Leader, limit: "errors < 1%", latency: stalledUntil(DefaultHold)},
+			recordedTrial{role: Leader, limit: "errors < 1%", latency: stalledUntil(testHold)},
 			Observation{OverLimit: true},
 		},
 		{
@@ -211,7 +211,7 @@ func TestObservationOfATrial(t *testing.T) {
 }
 
 func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
-	slow := slowBetween(0, DefaultHold, 60*ms)
+	slow := slowBetween(0, testHold, 60*ms)
 	for want, trial := range map[string]recordedTrial{
 		"CPU steal was 30 %": {role: Leader, latency: slow, steal: 0.3},
 		"was not verified":   {role: Leader, latency: slow, isUnverified: true},

@@ -3,6 +3,7 @@ package profile
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -26,7 +27,7 @@ type cellState struct {
 	fault       Fault
 	scale       Scale
 	unsupported string // why the fault cannot be injected, or ""
-	trials      []cellTrial
+	trials      []*cellTrial
 }
 
 // A cellTrial is a finished trial of a cell.
@@ -77,15 +78,32 @@ func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial
 			})
 		}
 	}
+	cellsByRun := map[string][]CellID{}
 	for _, trial := range trials {
-		isShared := slices.ContainsFunc(trials, func(other sweep.Trial) bool {
-			return other.Run == trial.Run && cellOf(other) != cellOf(trial)
-		})
-		if err := p.add(trial, !isShared); err != nil {
+		if id := cellOf(trial); !slices.Contains(cellsByRun[trial.Run], id) {
+			cellsByRun[trial.Run] = append(cellsByRun[trial.Run], id)
+		}
+	}
+	for _, trial := range trials {
+		if err := p.add(trial, len(cellsByRun[trial.Run]) == 1); err != nil {
 			return p, err
 		}
 	}
+	for _, cell := range p.cells {
+		cell.admitUnreachedLimits()
+	}
 	return p, nil
+}
+
+// admitUnreachedLimits makes the trials valid whose quota or bandwidth the node never reached, if a stronger intensity
+// was verified. They show that the threshold lies beyond them. Without a verified trial, the fault may simply not work.
+func (c *cellState) admitUnreachedLimits() {
+	for _, t := range c.trials {
+		if t.NeededLess && c.countValid(float64(t.step+1), math.Inf(1)) > 0 {
+			t.Excluded = ""
+			t.FaultUnverified = false
+		}
+	}
 }
 
 // add records a finished trial.
@@ -109,11 +127,14 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 		return nil
 	}
 	for _, cell := range p.cells {
+		if cell.CellID != cellOf(trial) {
+			continue
+		}
 		step := slices.IndexFunc(cell.scale, func(intensity float64) bool {
-			return cell.CellID == cellOf(trial) && cell.fault.Format(intensity) == trial.Levels[intensityLevel]
+			return cell.fault.Format(intensity) == trial.Levels[intensityLevel]
 		})
 		if step >= 0 {
-			cell.trials = append(cell.trials, cellTrial{trial, observation, step, hadOwnRun})
+			cell.trials = append(cell.trials, &cellTrial{trial, observation, step, hadOwnRun})
 			p.faultTrials++
 			return nil
 		}
@@ -122,8 +143,8 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 }
 
 // validTrials returns the cell's trials that count.
-func (c *cellState) validTrials() []cellTrial {
-	return slices.DeleteFunc(slices.Clone(c.trials), func(t cellTrial) bool { return t.Excluded != "" })
+func (c *cellState) validTrials() []*cellTrial {
+	return slices.DeleteFunc(slices.Clone(c.trials), func(t *cellTrial) bool { return t.Excluded != "" })
 }
 
 // countValid returns the number of valid trials from step low to step high.
@@ -137,39 +158,45 @@ func (c *cellState) countValid(low, high float64) (n int) {
 }
 
 // cellLocations holds the three thresholds of a cell.
-type cellLocations struct{ tolerated, collapse, rescue location }
+type cellLocations struct {
+	tolerated, collapse, rescue location
+	rescuedBy                   string // the way in which the store rescues itself, if it does
+}
 
 // locateThresholds finds the cell's thresholds from its valid trials.
 func (c *cellState) locateThresholds() (l cellLocations) {
 	var overLimit, collapsed, rescued []sample
 	trials := c.validTrials()
+	l.rescuedBy = ByLeavingBehind
 	for _, t := range trials {
-		overLimit = append(overLimit, sample{t.step, t.OverLimit, relativeMargin(t.Metric, t.Limit, t.OverLimit)})
-		hasCollapsed := t.Goodput < CollapseGoodput
-		collapsed = append(collapsed, sample{t.step, hasCollapsed, relativeMargin(t.Goodput, CollapseGoodput, hasCollapsed)})
+		overLimit = append(overLimit, newSample(t.step, t.OverLimit, logDistance(t.Metric, t.Limit)))
+		collapsed = append(collapsed, newSample(t.step, t.Goodput < CollapseGoodput, t.Goodput-CollapseGoodput))
+		if t.RescuedBy == ByFailover {
+			l.rescuedBy = ByFailover
+		}
 	}
 	l.tolerated = locate(overLimit, len(c.scale), false)
 	l.collapse = locate(collapsed, len(c.scale), false)
 	for _, t := range trials {
-		isRescued := t.isRescued(l.tolerated)
-		rescued = append(rescued, sample{t.step, isRescued, relativeMargin(1, 0, isRescued)})
+		rescued = append(rescued, newSample(t.step, l.isRescue(t), 1))
 	}
 	l.rescue = locate(rescued, len(c.scale), true)
 	return l
 }
 
-// isRescued reports whether the store rescued itself in the trial. Good service at the end of a fault counts only from
-// the tolerated intensity on, because milder faults need no rescue.
-func (t cellTrial) isRescued(tolerated location) bool {
-	isHarmful := tolerated.state != NotReached && float64(t.step) >= tolerated.at
-	return t.RescuedBy == ByFailover || (t.RescuedBy == ByLeavingBehind && isHarmful)
+// isRescue reports whether the store rescued itself in a trial. Good service at the end of a fault counts only from the
+// tolerated intensity on, because milder faults need no rescue. It does not count in a cell that has failovers, where
+// it is chance near the limit.
+func (l cellLocations) isRescue(t *cellTrial) bool {
+	isHarmful := l.tolerated.state != NotReached && float64(t.step) >= l.tolerated.at
+	return t.RescuedBy == l.rescuedBy && (l.rescuedBy == ByFailover || isHarmful)
 }
 
 // ownFinding returns the first trial of the cell that had a run of its own with a finding, and whether there is one.
-func (c *cellState) ownFinding() (cellTrial, bool) {
-	i := slices.IndexFunc(c.trials, func(t cellTrial) bool { return t.hadOwnRun && t.Finding != nil })
+func (c *cellState) ownFinding() (*cellTrial, bool) {
+	i := slices.IndexFunc(c.trials, func(t *cellTrial) bool { return t.hadOwnRun && t.Finding != nil })
 	if i < 0 {
-		return cellTrial{}, false
+		return nil, false
 	}
 	return c.trials[i], true
 }

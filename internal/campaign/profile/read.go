@@ -25,18 +25,16 @@ func Read(dir string, shardDirs []string) (r Results, notes []string, err error)
 		return r, nil, err
 	}
 	r = Results{Schema: Schema, Dir: dir, Hosts: []string{}, Findings: []Finding{}}
-	var all []sweep.Trial
 	for _, part := range set.Parts {
 		trials, err := sweep.ReadTrials(part.Dir)
 		if err != nil {
 			return r, nil, err
 		}
 		if err := r.addShard(part.Dir, part.State, trials); err != nil {
-			return r, nil, fmt.Errorf("%s%c%w", part.Dir, filepath.Separator, err)
+			return r, nil, fmt.Errorf("%s: %w", part.Dir, err)
 		}
-		all = append(all, trials...)
 	}
-	r.Exclusions = sweep.CountExclusions(slices.DeleteFunc(all, func(t sweep.Trial) bool { return t.Control }))
+	r.Exclusions = sweep.CountExclusions(r.faultTrials)
 	return r, slices.Concat(set.Skipped, set.Missing), nil
 }
 
@@ -72,6 +70,9 @@ func (r *Results) addShard(dir string, state sweep.State, trials []sweep.Trial) 
 			r.Cells[i].ScenarioText = string(source)
 		}
 		r.ValidTrials += len(cell.validTrials())
+		for _, t := range cell.trials {
+			r.faultTrials = append(r.faultTrials, t.Trial)
+		}
 		r.trialRows = append(r.trialRows, newTrialRows(cell)...)
 	}
 	r.Trials += p.faultTrials

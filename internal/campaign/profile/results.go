@@ -30,7 +30,8 @@ type Results struct {
 	Exclusions  []sweep.ExclusionCount `json:"exclusions"`
 	Duration    time.Duration          `json:"duration_ns"` // the sum over all shards
 
-	trialRows []trialRow
+	faultTrials []sweep.Trial
+	trialRows   []trialRow
 }
 
 // A Cell is the result of one fault on one role. All of its intensities are in Unit.
@@ -180,7 +181,9 @@ func newUnmeasuredCell(id CellID, why string) Cell {
 func (p progress) summarize(c *cellState) Cell {
 	cell := newUnmeasuredCell(c.CellID, c.whyUnmeasured())
 	own, hasFinding := c.ownFinding()
-	cell.Finding = own.Finding
+	if hasFinding {
+		cell.Finding = own.Finding
+	}
 	cell.Consistency = p.consistencyOfCell(c)
 	if cell.NotMeasured != "" || p.load == nil {
 		return cell
@@ -193,14 +196,19 @@ func (p progress) summarize(c *cellState) Cell {
 	cell.Rescue = c.newThreshold(locations.rescue)
 	cell.Tolerated.ClientLimited = c.isClientLimited(locations.tolerated)
 	cell.Collapse.ClientLimited = c.isClientLimited(locations.collapse)
-	cell.RescuedBy = c.rescueMechanism(locations)
-	cell.Points = c.points(locations.tolerated)
+	if cell.Rescue.HasEffect() || (cell.Tolerated.State == NotReached && c.Role == Follower) {
+		cell.RescuedBy = locations.rescuedBy
+	}
+	if cell.Collapse.State == NotReached && cell.Tolerated.HasEffect() { // Goodput may collapse just below the rescue.
+		cell.Collapse.Open = cmp.Or(cell.Collapse.Open, cell.Rescue.Open)
+	}
+	cell.Points = c.points(locations)
 	cell.DangerZone = newDangerZone(cell, locations)
-	longest := slices.MaxFunc(c.validTrials(), func(a, b cellTrial) int {
+	longest := slices.MaxFunc(c.validTrials(), func(a, b *cellTrial) int {
 		return cmp.Compare(a.Observation.Recovery, b.Observation.Recovery)
 	})
 	cell.Recovery = longest.Observation.Recovery
-	cell.RecoveryIsLowerBound = slices.ContainsFunc(c.validTrials(), func(t cellTrial) bool { return t.NotRecovered })
+	cell.RecoveryIsLowerBound = slices.ContainsFunc(c.validTrials(), func(t *cellTrial) bool { return t.NotRecovered })
 	cell.Example = c.scale[c.exampleStep(locations.tolerated)]
 	if hasFinding {
 		cell.Example = c.scale[c.strongestStepInRun(own.Run)]
@@ -236,15 +244,17 @@ func (c *cellState) newThreshold(l location) Threshold {
 	return t
 }
 
-// isClientLimited reports whether requests waited for clients in most trials just beyond a threshold.
+// isClientLimited reports whether requests waited for clients in most trials just beyond a threshold, within a factor
+// of two.
 func (c *cellState) isClientLimited(l location) bool {
 	if l.state != Found {
 		return false
 	}
+	const nearSteps = 3
 	surplus := 0
 	for _, t := range c.validTrials() {
 		switch {
-		case float64(t.step) < l.at || float64(t.step) > math.Ceil(l.high):
+		case float64(t.step) < l.at || float64(t.step) > l.at+nearSteps:
 		case t.WaitedForClients:
 			surplus++
 		default:
@@ -252,26 +262,6 @@ func (c *cellState) isClientLimited(l location) bool {
 		}
 	}
 	return surplus > 0
-}
-
-// rescueMechanism returns how the store rescued itself in most of the trials in which it did.
-func (c *cellState) rescueMechanism(l cellLocations) string {
-	if l.rescue.state == NotReached {
-		if l.tolerated.state == NotReached && c.Role == Follower {
-			return ByLeavingBehind
-		}
-		return ""
-	}
-	counts := map[string]int{}
-	for _, t := range c.validTrials() {
-		if t.isRescued(l.tolerated) && float64(t.step) >= l.rescue.at {
-			counts[t.RescuedBy]++
-		}
-	}
-	if counts[ByLeavingBehind] > counts[ByFailover] {
-		return ByLeavingBehind
-	}
-	return ByFailover
 }
 
 // newDangerZone returns the cell's danger zone, or nil if it has none.
@@ -285,7 +275,7 @@ func newDangerZone(cell Cell, l cellLocations) *DangerZone {
 }
 
 // points summarizes the valid trials at each tested intensity.
-func (c *cellState) points(tolerated location) (points []Point) {
+func (c *cellState) points(l cellLocations) (points []Point) {
 	for step, intensity := range c.scale {
 		point := Point{Intensity: intensity}
 		var metrics, limits, goodputs []float64
@@ -299,7 +289,7 @@ func (c *cellState) points(tolerated location) (points []Point) {
 			if t.OverLimit {
 				point.OverLimit++
 			}
-			if t.isRescued(tolerated) {
+			if l.isRescue(t) {
 				point.Rescued++
 			}
 		}
@@ -317,7 +307,7 @@ func (c *cellState) points(tolerated location) (points []Point) {
 // exampleStep returns a step that is clearly beyond the tolerated intensity and still near it, or the strongest tested
 // step if the cell is harmless.
 func (c *cellState) exampleStep(tolerated location) int {
-	strongest := slices.MaxFunc(c.validTrials(), func(a, b cellTrial) int { return cmp.Compare(a.step, b.step) }).step
+	strongest := slices.MaxFunc(c.validTrials(), func(a, b *cellTrial) int { return cmp.Compare(a.step, b.step) }).step
 	if tolerated.state == NotReached {
 		return strongest
 	}
@@ -334,14 +324,14 @@ func (c *cellState) strongestStepInRun(name string) (step int) {
 }
 
 // consistencyOfCell returns the verdict of the checks for one cell. A violation in a run of several cells makes the
-// verdict unknown, until the cell has passed on its own and another cell of that run has repeated the violation.
+// verdict unknown, until the cell has passed a repeat and another cell of that run has repeated the violation.
 func (p progress) consistencyOfCell(c *cellState) Consistency {
 	verdicts := map[Consistency]bool{}
 	for _, t := range c.trials {
 		switch {
 		case t.Consistency != Violated || t.hadOwnRun:
 			verdicts[t.Consistency] = true
-		case slices.Contains(c.suspectSteps(), t.step) || !p.isViolationAttributed(t.Run):
+		case slices.Contains(c.suspectTrials(), t) || !p.isViolationAttributed(t.Run):
 			verdicts[ConsistencyUnknown] = true
 		}
 	}
@@ -356,7 +346,7 @@ func (p progress) consistencyOfCell(c *cellState) Consistency {
 // isViolationAttributed reports whether a cell that took part in the named run has caused a violation on its own.
 func (p progress) isViolationAttributed(name string) bool {
 	return slices.ContainsFunc(p.cells, func(c *cellState) bool {
-		return slices.ContainsFunc(c.trials, func(t cellTrial) bool { return t.Run == name }) &&
-			slices.ContainsFunc(c.trials, func(t cellTrial) bool { return t.hadOwnRun && t.Consistency == Violated })
+		return slices.ContainsFunc(c.trials, func(t *cellTrial) bool { return t.Run == name }) &&
+			slices.ContainsFunc(c.trials, func(t *cellTrial) bool { return t.hadOwnRun && t.Consistency == Violated })
 	})
 }

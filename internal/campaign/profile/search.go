@@ -27,7 +27,7 @@ const (
 // Urgencies of the trials that do not narrow an interval. A trial that does has the interval's width as its urgency.
 const (
 	firstTrialUrgency   = 100
-	attributionUrgency  = 8 // finds the cell that caused a finding
+	attributionUrgency  = 12 // finds the cell that caused a finding
 	doubtUrgency        = 6
 	confirmationUrgency = 3.5
 )
@@ -67,16 +67,20 @@ func (p progress) wantedTrials() (wanted []plannedTrial) {
 // wantedTrials returns the cell's next trials.
 //
 // The checks judge a whole run, so a finding in a run of several cells blames none of them. Each of these cells then
-// repeats its trials in a run of its own. The cells that have caused a finding stay apart from the others afterwards.
+// repeats its trials in a run of its own, except that the harmless cells first try to clear themselves together. The
+// cells that have caused a finding stay apart from the others afterwards.
 func (c *cellState) wantedTrials() (wanted []plannedTrial) {
 	urgencies := c.wantedSteps()
 	group := ""
 	if _, ok := c.ownFinding(); ok {
 		group = "cells with a finding"
-	} else if suspects := c.suspectSteps(); suspects != nil {
-		group = c.FileName()
-		for _, step := range suspects {
-			urgencies[step] = max(urgencies[step], attributionUrgency)
+	} else if suspects := c.suspectTrials(); suspects != nil {
+		group = "harmless suspects"
+		for _, t := range suspects {
+			urgencies[t.step] = max(urgencies[t.step], attributionUrgency)
+			if t.OverLimit || t.Run != suspects[0].Run {
+				group = c.FileName()
+			}
 		}
 	}
 	for step, intensity := range c.scale {
@@ -87,17 +91,18 @@ func (c *cellState) wantedTrials() (wanted []plannedTrial) {
 	return wanted
 }
 
-// suspectSteps returns the steps that were tested in a shared run with a finding, and not yet in a run of their own.
-func (c *cellState) suspectSteps() (steps []int) {
+// suspectTrials returns the trials in shared runs with a finding that have not been repeated yet, either in a run of
+// their own or in a run without a finding.
+func (c *cellState) suspectTrials() (suspects []*cellTrial) {
 	for _, t := range c.trials {
-		wasRepeated := slices.ContainsFunc(c.trials, func(other cellTrial) bool {
-			return other.step == t.step && other.hadOwnRun && other.Block > t.Block
-		})
-		if t.Finding != nil && !t.hadOwnRun && !wasRepeated {
-			steps = append(steps, t.step)
+		repeats := func(other *cellTrial) bool {
+			return other.step == t.step && other.Block > t.Block && (other.hadOwnRun || other.Finding == nil)
+		}
+		if t.Finding != nil && !t.hadOwnRun && !slices.ContainsFunc(c.trials, repeats) {
+			suspects = append(suspects, t)
 		}
 	}
-	return steps
+	return suspects
 }
 
 // wantedSteps returns the steps at which a trial would improve the cell's thresholds, each with its urgency.

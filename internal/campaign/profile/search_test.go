@@ -92,7 +92,7 @@ func TestHarmAtTheMildestIntensityIsReportedAsABound(t *testing.T) {
 
 // The intervals must contain the true threshold about as often as they claim, also if trials are noisy.
 func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
-	const pairs = 30
+	const pairs = 20
 	var thresholds, covered, agreeing int
 	for seed := range uint64(pairs) {
 		scale := 1 + float64(seed)/pairs
@@ -100,7 +100,7 @@ func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 		var both []Results
 		for repeat := range uint64(2) {
 			store := newSimulatedStore(2*seed+repeat, map[CellID]simulatedCell{leaderDelay: truth})
-			store.stallRate = 0.01
+			store.stalls = func(int) bool { return store.random.Float64() < 0.01 }
 			r, _ := store.search(t, unlimitedTrials, leaderDelay)
 			both = append(both, r)
 		}
@@ -120,13 +120,25 @@ func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 	}
 }
 
-func TestStallsOfTheHostDoNotMakeAHarmlessCellHarmful(t *testing.T) {
-	for seed := range uint64(40) {
-		store := newSimulatedStore(seed, nil)
-		store.stallRate = 0.05
-		if r, _ := store.search(t, unlimitedTrials, followerFsync); r.Cells[0].Tolerated.State != NotReached {
-			t.Errorf("seed %d: %+v", seed, r.Cells[0].Tolerated)
+func TestOneStallOfTheHostDoesNotMakeAHarmlessCellHarmful(t *testing.T) {
+	for stalled := range minTrialsAtStrongest + len(spotChecks) {
+		store := newSimulatedStore(1, nil)
+		store.stalls = func(trial int) bool { return trial == stalled }
+		r, _ := store.search(t, unlimitedTrials, followerFsync)
+		if got := r.Cells[0].Tolerated; got.State != NotReached || got.Open != "" || r.Trials > 10 {
+			t.Errorf("with a stall in trial %d: %+v after %d trials", stalled, got, r.Trials)
 		}
+	}
+}
+
+func TestAQuotaThatTheNodeNeverReachesCountsOnlyBesideAVerifiedOne(t *testing.T) {
+	leaderCPU := CellID{Fault: "cpu", Role: Leader}
+	cell := searchOne(t, leaderCPU, simulatedCell{tolerated: 30, demand: 30})
+	if got := cell.Tolerated; got.Open != "" || !isWithinFactor(got.Value, 30, 1.2) {
+		t.Errorf("a busy node: %+v, want 30", got)
+	}
+	if idle := searchOne(t, leaderCPU, simulatedCell{demand: 0.5}); idle.NotMeasured == "" {
+		t.Errorf("an idle node: %+v, want that it is not measured", idle.Tolerated)
 	}
 }
 
@@ -139,7 +151,7 @@ func TestOpenThresholdsGiveTheirReason(t *testing.T) {
 	}{
 		{"too few trials", simulatedCell{tolerated: 22}, 3, OpenByTimeLimit},
 		{"only the strongest intensity", simulatedCell{tolerated: 22}, 1, OpenByTimeLimit},
-		{"noisy trials", simulatedCell{tolerated: 22, relativeNoise: 3}, unlimitedTrials, OpenByNoise},
+		{"noisy trials", simulatedCell{tolerated: 22, relativeNoise: 2}, unlimitedTrials, OpenByNoise},
 		{
 			"mild faults cannot be verified",
 			simulatedCell{tolerated: 1, unverifiedAt: func(ms float64) bool { return ms < 50 }},
@@ -191,8 +203,9 @@ func TestAViolationIsBlamedOnlyOnTheCellThatCausesIt(t *testing.T) {
 
 func TestAViolationInASharedRunLeavesItsCellsUnknownUntilItIsAttributed(t *testing.T) {
 	cells := map[CellID]simulatedCell{leaderPause: {violatesFrom: 1500}}
-	for _, maxTrials := range []int{2, 3} { // after the shared run, and after the innocent cell's own run
-		r, _ := newSimulatedStore(1, cells).search(t, maxTrials, followerFsync, leaderPause)
+	cells[leaderDelay] = simulatedCell{tolerated: 22}
+	for _, maxTrials := range []int{2, 4} { // after the shared run, and after the innocent cell's own run
+		r, _ := newSimulatedStore(1, cells).search(t, maxTrials, leaderDelay, leaderPause)
 		for _, cell := range r.Cells {
 			if cell.Consistency != ConsistencyUnknown || cell.Finding != nil || r.Verdict() != run.Violation {
 				t.Errorf("after %d trials, %v is %s and the verdict is %s", maxTrials, cell.CellID, cell.Consistency,

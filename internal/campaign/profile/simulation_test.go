@@ -22,6 +22,7 @@ type simulatedCell struct {
 	// droppedFrom is the intensity from which the store drops the node at once, so that the clients notice nothing.
 	droppedFrom   float64
 	violatesFrom  float64
+	demand        float64 // a higher quota has no effect
 	unverifiedAt  func(intensity float64) bool
 	relativeNoise float64 // the standard deviation of the logarithm of the effective intensity
 }
@@ -30,8 +31,9 @@ type simulatedCell struct {
 type simulatedStore struct {
 	cells  map[CellID]simulatedCell
 	random *rand.Rand
-	// stallRate is the share of the trials in which the host makes the clients miss the limit.
-	stallRate float64
+	// stalls reports whether the host makes the clients miss the limit in a trial, counted from 0. It may be nil.
+	stalls func(trial int) bool
+	trials int
 }
 
 const simulatedLimit = 50e6
@@ -69,9 +71,11 @@ func (s *simulatedStore) observe(trial sweep.Trial) (o Observation, violates boo
 		o.Metric = simulatedLimit * min(0.1+0.9*severity(cell.tolerated), 20)
 		o.Goodput = 1 / (1 + math.Pow(severity(cell.collapse), 4))
 	}
-	if s.random.Float64() < s.stallRate {
+	if s.stalls != nil && s.stalls(s.trials) {
 		o.Metric = 3 * simulatedLimit
 	}
+	s.trials++
+	o.NeededLess = cell.demand > 0 && intensityOf(trial) > cell.demand
 	o.OverLimit = o.Metric >= simulatedLimit
 	switch {
 	case severity(cell.failover) >= 1:
@@ -103,7 +107,8 @@ func (s *simulatedStore) run(name string, trials []sweep.Trial) []sweep.Trial {
 		trial.Run = name
 		trial.Duration = int64(5 * time.Second)
 		trial.Details, _ = json.Marshal(o) // An Observation has only plain fields.
-		if unverifiedAt := s.cells[cellOf(*trial)].unverifiedAt; unverifiedAt != nil && unverifiedAt(intensityOf(*trial)) {
+		unverifiedAt := s.cells[cellOf(*trial)].unverifiedAt
+		if o.NeededLess || (unverifiedAt != nil && unverifiedAt(intensityOf(*trial))) {
 			trial.Excluded = "the fault was not verified"
 			trial.FaultUnverified = true
 		}
@@ -114,7 +119,7 @@ func (s *simulatedStore) run(name string, trials []sweep.Trial) []sweep.Trial {
 // search runs the search for the given cells until it is complete or has had maxTrials trials.
 func (s *simulatedStore) search(t *testing.T, maxTrials int, cells ...CellID) (Results, []sweep.Trial) {
 	t.Helper()
-	settings := storedSettings{Settings: Settings{Hold: DefaultHold}, Cells: cells}
+	settings := storedSettings{Settings: Settings{Hold: testHold}, Cells: cells}
 	done := s.run("capacity", []sweep.Trial{{Setting: sweep.Setting{Control: true}}})
 	for {
 		p, err := newProgress(settings, shard.Shard{}, done)

@@ -58,6 +58,8 @@ type trialRow struct {
 	NotRecovered     bool     `parquet:"not_recovered"`
 	WaitedForClients bool     `parquet:"waited_for_clients"`
 
+	NeededLess bool `parquet:"needed_less"`
+
 	Run         string `parquet:"run"`
 	FaultID     string `parquet:"fault_id"`
 	Consistency string `parquet:"run_consistency"`
@@ -73,8 +75,8 @@ func newTrialRows(cell *cellState) (rows []trialRow) {
 			Metric:   optional(t.Metric, isValid), Limit: optional(t.Limit, isValid), OverLimit: t.OverLimit,
 			Goodput: optional(t.Goodput, isValid), RescuedBy: t.RescuedBy,
 			Recovery: optional(float64(t.Observation.Recovery), isValid), NotRecovered: t.NotRecovered,
-			WaitedForClients: t.WaitedForClients,
-			Run:              t.Run, FaultID: t.FaultID, Consistency: string(t.Consistency), Host: t.Host,
+			WaitedForClients: t.WaitedForClients, NeededLess: t.NeededLess,
+			Run: t.Run, FaultID: t.FaultID, Consistency: string(t.Consistency), Host: t.Host,
 		})
 	}
 	return rows
@@ -125,6 +127,8 @@ func (s Settings) Line(trial sweep.Trial) string {
 	switch {
 	case err != nil:
 		facts = []string{err.Error()}
+	case observation.NeededLess:
+		facts = []string{"the node needed less"}
 	case trial.Excluded != "":
 		facts = []string{"excluded: " + trial.Excluded}
 	case trial.Control:

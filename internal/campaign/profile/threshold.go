@@ -1,6 +1,7 @@
 package profile
 
 import (
+	"math"
 	"slices"
 
 	"brownout/internal/stats"
@@ -24,20 +25,26 @@ const confidence = 0.95
 type sample struct {
 	step      int
 	hasEffect bool
-	// margin says how far the trial was from having the effect, from -1 to 1. It is positive with the effect.
+	// margin says how far the trial was from the border of the effect. It is positive with the effect.
 	margin float64
 }
 
-// relativeMargin returns how far apart value and limit are, as a [sample.margin].
-func relativeMargin(value, limit float64, hasEffect bool) float64 {
-	distance := 1.0
-	if value+limit > 0 {
-		distance = max(value-limit, limit-value) / (value + limit)
-	}
+// newSample returns a sample that is at the given distance from the border of its effect.
+func newSample(step int, hasEffect bool, distance float64) sample {
 	if hasEffect {
-		return distance
+		return sample{step, true, math.Abs(distance)}
 	}
-	return -distance
+	return sample{step, false, -math.Abs(distance)}
+}
+
+// logDistance returns the logarithm of the factor between a metric and its limit. If either is 0, as a count of errors
+// may be, the factor counts as maxFactor.
+func logDistance(value, limit float64) float64 {
+	const maxFactor = 100
+	if value <= 0 || limit <= 0 {
+		return math.Log(maxFactor)
+	}
+	return math.Log(min(max(value/limit, limit/value), maxFactor))
 }
 
 // A location is a threshold in steps of a [Scale].
@@ -127,8 +134,8 @@ func fitLocation(counts []stats.StepCount, samples []sample) location {
 		l.at = min(max(at, l.low), l.high)
 	}
 	l.at = min(l.at, l.high)
-	// Interpolation finds a smooth crossing in few trials. The quartiles keep the search fast at a cliff too.
-	l.nextTest = onScale(min(max(l.at, onset.Quantile(0.25)), onset.Quantile(0.75)))
+	// Interpolation finds a smooth crossing in few trials. Cutting off the tails keeps the search fast at a cliff.
+	l.nextTest = onScale(min(max(l.at, onset.Quantile(0.15)), onset.Quantile(0.85)))
 	return l
 }
 

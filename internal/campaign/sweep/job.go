@@ -20,10 +20,7 @@ type Job struct {
 	Source []byte
 	Trials []Trial
 
-	Busy bool // whether trials stay valid even if other processes keep the host busy
-	// MaxSteal is the largest share of the demanded CPU time that a hypervisor may take during a valid trial, unless
-	// Busy is set. 0 leaves that to the run's verdict.
-	MaxSteal float64
+	Busy     bool // whether trials stay valid even if other processes keep the host busy
 	NoStacks bool // whether the run saves the cost of sampling stacks and tracing requests
 
 	// Schedule, if set, starts each trial as soon as the store has recovered from the previous one; see [Job.Pace].

@@ -20,6 +20,7 @@ type FinishedRun struct {
 	*judge.Recording
 	Result run.Result
 	Events []run.Event
+	Host   turns.ExternalCPUUsage
 }
 
 // Measure returns the trials of the finished run in fsys. runErr is why the run has no result, or nil.
@@ -58,7 +59,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 		out[i].Excluded = cmp.Or(v.Excluded, whyTooFewClients(v, j.requestedMetrics))
 	}
 	if j.Evaluate != nil {
-		err = j.Evaluate(FinishedRun{rec, res, events}, out)
+		err = j.Evaluate(FinishedRun{rec, res, events, others}, out)
 	}
 	return out, errors.Join(err, rec.Close())
 }
@@ -130,29 +131,21 @@ func whyUnverified(f run.Fault) string {
 const maxForeignCPU = 0.3
 
 // checkHostLoad sets [Trial.ForeignCPU] of v to the highest CPU share of other processes in the baseline and fault
-// phases. Unless j.Busy is set, it returns a reason to exclude the trial if that share or CPU steal is too high.
+// phases. It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
 func (j Job) checkHostLoad(v *Trial, others turns.ExternalCPUUsage) string {
 	when := ""
-	steal := 0.0
 	for _, p := range v.Phases {
-		if p.Name != "baseline" && p.Name != "fault" {
-			continue
-		}
-		if share := others.MeanShare(p.Start, p.End); share > v.ForeignCPU {
+		if share := others.MeanShare(p.Start, p.End); share > v.ForeignCPU &&
+			(p.Name == "baseline" || p.Name == "fault") {
 			v.ForeignCPU = share
 			when = p.Name
 		}
-		steal = max(steal, others.MeanSteal(p.Start, p.End))
 	}
-	switch {
-	case j.Busy:
-	case v.ForeignCPU > maxForeignCPU:
-		return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
-			100*v.ForeignCPU, when, 100*maxForeignCPU)
-	case j.MaxSteal > 0 && steal > j.MaxSteal:
-		return fmt.Sprintf("CPU steal was %.0f %% of the demanded CPU time (limit %.0f %%)", 100*steal, 100*j.MaxSteal)
+	if v.ForeignCPU <= maxForeignCPU || j.Busy {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
+		100*v.ForeignCPU, when, 100*maxForeignCPU)
 }
 
 // perTrialReasons are the reasons for an inconclusive verdict that may concern only some trials of a run. The run's

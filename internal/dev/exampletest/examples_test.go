@@ -72,6 +72,10 @@ var examples = []example{
 	{file: "examples/postgresql/pgbench.yaml", software: "postgresql"},
 	{file: "examples/postgresql/search.yaml", software: "postgresql", command: "crashtest", flags: searchBudgetFlags},
 	{file: "examples/postgresql/standby.yaml", software: "postgresql"},
+	{
+		file: "examples/postgresql/sync-standby.yaml", software: "postgresql", command: "profile",
+		flags: []string{"--role", "follower", "--fault", "fsync", "--for", "40s", "--busy-host"},
+	},
 	{file: "examples/postgresql/txn.yaml", software: "postgresql"},
 
 	{file: "examples/redis/cluster-search.yaml", software: "redis", command: "hunt", flags: searchBudgetFlags},

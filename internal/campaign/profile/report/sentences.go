@@ -232,8 +232,8 @@ func failoverNotes(r profile.Results) []string {
 	if !ok || frozen.Rescue.State != profile.NotReached || hasFailover {
 		return nil
 	}
-	return []string{fmt.Sprintf("Even a frozen leader was not replaced within %s. If the store fails over later than "+
-		"that, raise --hold.", quantity.Duration(r.Hold))}
+	return []string{fmt.Sprintf("No failover helped within %s, even with the leader frozen. If yours takes "+
+		"longer, raise --hold.", quantity.Duration(r.Hold))}
 }
 
 // comparisonHeadline returns how well two profiles agree, or the number of profiles if there are more.
