@@ -98,10 +98,16 @@ func isSweepDir(dir string) bool {
 	return err == nil
 }
 
-// expandRunDirs resolves arguments to run directories. The output directory of "brownout sweep", or any other directory
-// of runs, expands to all the runs in it.
+// expandRunDirs resolves arguments to run directories. The output directory of a sweep or a profile, or any other
+// directory of runs, expands to all the runs in it.
 func expandRunDirs(runRefs []string) (dirs []string, err error) {
 	for _, ref := range runRefs {
+		if isProfileDir(ref) {
+			for _, shardDir := range profileShards(ref) {
+				dirs = append(dirs, subdirectories(filepath.Join(shardDir, sweep.RunsDir))...)
+			}
+			continue
+		}
 		sweepDirs, err := sweep.RunDirs(ref)
 		if err != nil {
 			return nil, err

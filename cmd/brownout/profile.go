@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -151,7 +152,7 @@ func runProfile(ctx context.Context, o *output, opt profileOptions) error {
 		return err
 	}
 	fmt.Fprintf(o.wrappedErrOut(), "%s; output in %s\n", profilereport.RemainingWork(outline), dir)
-	measurer := &profileMeasurer{o: o, settings: d.Settings}
+	measurer := &profileMeasurer{o: o, design: d}
 	trials, err := store.Run(ctx, d, measurer.measure, version)
 	if failed, ok := errors.AsType[*profile.StoreError](err); ok {
 		o.printError(failed.Error() + "\n  " + suggestedCommand("show", filepath.Join(dir, sweep.RunsDir, failed.Run)))
@@ -200,42 +201,46 @@ func printProfileOutline(o *output, d *profile.Design, state sweep.State, dir st
 	return err
 }
 
-// A profile gives up after this many consecutive runs or trials that the host or the load has made invalid.
+// A profile gives up after a series of runs without a valid trial: once it has minInvalidProfileRuns and has taken a
+// quarter of the time limit, or once it has maxInvalidProfileRuns. A busy host often calms down within minutes.
 const (
-	maxInvalidProfileRuns   = 5
-	maxInvalidProfileTrials = 20
+	minInvalidProfileRuns = 3
+	maxInvalidProfileRuns = 40
 )
 
 var errNoValidTrials = errors.New("the profile ended early, because its trials keep being invalid")
 
 // A profileMeasurer executes the runs of a profile.
 type profileMeasurer struct {
-	o        *output
-	settings profile.Settings
+	o      *output
+	design *profile.Design
 
-	// The runs and the trials since the last trial that told the search anything, and why the last one was excluded.
-	invalidRuns, invalidTrials int
-	lastExclusion              string
+	// The runs since the last trial that told the search anything, their duration, and why their last trial is invalid.
+	invalidRuns   int
+	invalidTime   time.Duration
+	lastExclusion string
 }
 
 // measure implements [sweep.Runner].
 func (m *profileMeasurer) measure(ctx context.Context, job sweep.Job, dir string) ([]sweep.Trial, error) {
-	if m.invalidRuns >= maxInvalidProfileRuns || m.invalidTrials >= maxInvalidProfileTrials {
-		return nil, fmt.Errorf("%w: %s\n  On a busy host, wait or add --busy-host. If the limit is missed without a "+
-			"fault, loosen --limit or lower --load.", errNoValidTrials, m.lastExclusion)
+	if m.invalidRuns >= maxInvalidProfileRuns ||
+		(m.invalidRuns >= minInvalidProfileRuns && m.invalidTime >= m.design.TimeLimit/4) {
+		return nil, fmt.Errorf("%w: %s. On a busy host, try again later or add --busy-host. If the limit is missed "+
+			"without a fault, loosen --limit or lower --load", errNoValidTrials, m.lastExclusion)
 	}
+	began := time.Now()
 	fmt.Fprintf(m.o.wrappedErrOut(), "run %s: %s\n", job.Name, quantity.Plural(len(job.Trials), "trial"))
-	trials, err := measureJob(ctx, m.o, job, dir, m.settings.Line)
+	trials, err := measureJob(ctx, m.o, job, dir, m.design.Line)
 	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(trials, func(t sweep.Trial) bool { return t.Excluded == "" || t.FaultUnverified }) {
 		m.invalidRuns = 0
-		m.invalidTrials = 0
+		m.invalidTime = 0
 		return trials, nil
 	}
 	m.invalidRuns++
-	m.invalidTrials += len(trials)
+	m.invalidTime += time.Since(began)
 	m.lastExclusion = trials[len(trials)-1].Excluded
 	return trials, nil
 }

@@ -1,4 +1,4 @@
-# What a slow link to one node costs etcd, set up as the artifact of Xinda (NSDI'25) is: 300 clients use one
+# What a slow link to one node costs etcd, set up as in the artifact of Xinda (NSDI'25): 300 clients use one
 # endpoint, and the packets to the slow node suffer. Run it again with --set workload.endpoints=n2.
 # docs/evidence/track-record.md has the method and the results.
 version: 1
@@ -8,6 +8,7 @@ target:
   groups:
     early: {nodes: 1} # n1 starts its election timer early, and so becomes the leader
     late: {nodes: 2, config: {flags: --initial-election-tick-advance=false}}
+network: {delay: 10us} # the baseline pays for the link emulator too
 workload:
   keys: {count: 10000}
   value: 1KiB
@@ -16,7 +17,7 @@ workload:
   endpoints: n1
   timeout: 30s
 timeline:
-  warmup: 3s
+  warmup: 2s
   baseline: 4s
   faults:
     - {at: 0s, for: 3s, net.delay: {to: n1, add: 10ms, plane: both}}
@@ -24,8 +25,7 @@ timeline:
 seed: 1
 
 vary:
-  # 10us measures what the link emulator itself costs.
-  timeline.faults[0].net.delay.add: [10us, 1ms, 10ms, 100ms]
+  timeline.faults[0].net.delay.add: [1ms, 10ms, 100ms]
   timeline.faults[0].net.delay.to: [n1, n2]
 until: throughput / baseline ±10%
 standing: true

@@ -1,25 +1,33 @@
-# The impact of a slow disk at one node on etcd, with the fault intensities and locations of Xinda
-# (NSDI'25, Fig. 2 and App. B.1). docs/evidence/track-record.md has the results.
+# What a slow disk on one node costs etcd, set up as in the artifact of Xinda (NSDI'25): 300 clients use one
+# endpoint. Run it again with --set workload.endpoints=n2.
+# docs/evidence/track-record.md has the method and the results.
 version: 1
 name: xinda-disk
-target: {kind: etcd, nodes: 3}
+target:
+  kind: etcd
+  groups:
+    early: {nodes: 1} # n1 starts its election timer early, and so becomes the leader
+    late: {nodes: 2, config: {flags: --initial-election-tick-advance=false}}
 workload:
-  keys: {count: 1000}
+  keys: {count: 10000}
   value: 1KiB
   mix: {get: 50%, put: 50%}
-  load: {closed: true, clients: 32}
-  endpoints: any
-  timeout: 5s
+  load: {closed: true, clients: 300}
+  endpoints: n1
+  timeout: 30s
 timeline:
-  warmup: 3s
-  baseline: 5s
+  warmup: 2s
+  baseline: 4s
   faults:
-    - {at: 0s, for: 4s, disk.delay: {on: leader, op: all, add: 10ms}}
-  recovery: 2s
+    - {at: 0s, for: 3s, disk.delay: {on: n1, op: all, add: 10ms}}
+  recovery: 1s
 seed: 1
 
 vary:
   timeline.faults[0].disk.delay.add: [1ms, 10ms, 100ms]
-  timeline.faults[0].disk.delay.on: [leader, one follower]
+  # In the artifact, all nodes share one file system that holds a lock during each delay. all imitates that.
+  timeline.faults[0].disk.delay.on: [n1, n2, all]
+until: throughput / baseline ±10%
 standing: true
-repeats: 3
+rest: 4s
+repeats: 2

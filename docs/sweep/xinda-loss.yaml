@@ -1,25 +1,31 @@
-# The impact of packet loss at one node on etcd, with the fault intensities and locations of Xinda
-# (NSDI'25, Fig. 2 and App. B.1). docs/evidence/track-record.md has the results.
+# What packet loss at one node costs etcd, set up as in the artifact of Xinda (NSDI'25): 300 clients use one
+# endpoint, and the packets to the slow node suffer. Run it again with --set workload.endpoints=n2.
+# docs/evidence/track-record.md has the method and the results.
 version: 1
 name: xinda-loss
-target: {kind: etcd, nodes: 3}
+target:
+  kind: etcd
+  groups:
+    early: {nodes: 1} # n1 starts its election timer early, and so becomes the leader
+    late: {nodes: 2, config: {flags: --initial-election-tick-advance=false}}
+network: {delay: 10us} # the baseline pays for the link emulator too
 workload:
-  keys: {count: 1000}
+  keys: {count: 10000}
   value: 1KiB
   mix: {get: 50%, put: 50%}
-  load: {closed: true, clients: 32}
-  endpoints: any
-  timeout: 5s
+  load: {closed: true, clients: 300}
+  endpoints: n1
+  timeout: 30s
 timeline:
-  warmup: 3s
-  baseline: 5s
+  warmup: 1s
+  baseline: 3s
   faults:
-    - {at: 0s, for: 4s, net.loss: {from: leader, percent: 10%, plane: both}}
-  recovery: 2s
+    - {at: 0s, for: 8s, net.loss: {to: n1, percent: 10%, plane: both}}
 seed: 1
 
+# Each trial has its own cluster, because heavy loss moves the leader.
 vary:
   timeline.faults[0].net.loss.percent: [1%, 10%, 40%, 70%]
-  timeline.faults[0].net.loss.from: [leader, one follower]
-standing: true
-repeats: 3
+  timeline.faults[0].net.loss.to: [n1, n2]
+until: throughput / baseline ±10%
+repeats: 2

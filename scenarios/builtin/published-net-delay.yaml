@@ -2,7 +2,7 @@
 #
 # The load is closed-loop, so throughput shows the cost of the link. The result depends on
 # which node is slow, which nodes the clients use (workload.endpoints), and whether client
-# links are slow too (plane: both). docs/evidence/track-record.md compares the cases.
+# links are slow too (plane: both). docs/evidence/track-record.md compares etcd with the studies.
 version: 1
 name: published-net-delay
 target: {kind: etcd, nodes: 3}

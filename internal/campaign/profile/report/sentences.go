@@ -195,6 +195,7 @@ func Notes(r profile.Results) (notes []string) {
 
 // unmeasuredNotes lists the cells without a valid trial, by reason.
 func unmeasuredNotes(r profile.Results) (notes []string) {
+	const maxListedCells = 4
 	var reasons []string
 	cellsByReason := map[string][]string{}
 	for _, cell := range r.Cells {
@@ -206,7 +207,11 @@ func unmeasuredNotes(r profile.Results) (notes []string) {
 		}
 	}
 	for _, why := range reasons {
-		notes = append(notes, fmt.Sprintf("Not measured (%s): %s.", strings.Join(cellsByReason[why], ", "), why))
+		cells := strings.Join(cellsByReason[why], ", ")
+		if n := len(cellsByReason[why]); n > maxListedCells {
+			cells = quantity.Plural(n, "cell")
+		}
+		notes = append(notes, fmt.Sprintf("Not measured (%s): %s.", cells, why))
 	}
 	return notes
 }

@@ -1,0 +1,261 @@
+package report
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"brownout/internal/campaign/profile"
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+func found(value, low, high float64) profile.Threshold {
+	return profile.Threshold{State: profile.Found, Value: value, Low: low, High: high}
+}
+
+// harmlessCell returns a cell that harms at no intensity.
+func harmlessCell(fault profile.Fault, role string) profile.Cell {
+	scale := fault.Scale(3 * time.Second)
+	strongest := scale[len(scale)-1]
+	notReached := profile.Threshold{State: profile.NotReached, Value: strongest}
+	cell := profile.Cell{
+		CellID: profile.CellID{Fault: fault.Name, Role: role}, Unit: fault.Unit, Rate: 400,
+		Tolerated: notReached, Collapse: notReached, Rescue: notReached, Consistency: profile.Consistent,
+		Scenario: "scenarios/cell.yaml", ScenarioText: "name: <b>cell</b>\n",
+	}
+	for _, intensity := range []float64{scale[len(scale)/2], strongest} {
+		cell.Points = append(cell.Points, profile.Point{
+			Intensity: intensity, Trials: 2, Limit: 50e6, Metric: profile.Spread{Median: 5e6, Min: 4e6, Max: 6e6},
+			Goodput: profile.Spread{Median: 1, Min: 0.9, Max: 1},
+		})
+	}
+	if role == profile.Follower {
+		cell.RescuedBy = profile.ByLeavingBehind
+	}
+	return cell
+}
+
+// exampleProfile returns a profile with a harmful link delay, packet loss, bandwidth and pause on the leader.
+func exampleProfile() profile.Results {
+	r := profile.Results{
+		Name: "etcd", Target: "3 nodes of etcd 3.7.4", ValidTrials: 180, Duration: 17 * time.Minute,
+		Settings: profile.Settings{
+			Limit: "p95 < 50ms", Metric: "p95 latency", MetricUnit: "ns", LoadPercent: 25, MaxClients: 256,
+			Hold: 3 * time.Second, Timeout: time.Second,
+		},
+	}
+	for _, role := range []string{profile.Leader, profile.Follower} {
+		for _, fault := range profile.Faults {
+			r.Cells = append(r.Cells, harmlessCell(fault, role))
+		}
+	}
+	harm := func(cell *profile.Cell, tolerated, collapse, rescue profile.Threshold, ratio float64) {
+		cell.Tolerated, cell.Collapse, cell.Rescue = tolerated, collapse, rescue
+		cell.DangerZone = &profile.DangerZone{
+			From: tolerated.Value, To: rescue.Value, EndsWithRescue: rescue.HasEffect(), Ratio: ratio,
+		}
+		if rescue.HasEffect() {
+			cell.RescuedBy = profile.ByFailover
+		}
+	}
+	harm(&r.Cells[0], found(21.3, 18, 26), found(1100, 1000, 1400), found(1310, 1000, 1600), 61)
+	harm(&r.Cells[1], found(2.1, 1.5, 2.7), found(25, 20, 32), found(71, 63, 80), 34)
+	harm(&r.Cells[2], found(4.1, 3.2, 5), found(0.95, 0.75, 1.2), r.Cells[2].Rescue, 41)
+	harm(&r.Cells[5], found(180, 140, 230), r.Cells[5].Collapse, found(1400, 1100, 1800), 7.8)
+	return r
+}
+
+func TestScreenFitsOneTerminal(t *testing.T) {
+	got := Screen(exampleProfile(), 80)
+	const want = `PROFILE  etcd  3 nodes of etcd 3.7.4, 180 trials in 17 min
+Load 400/s (25% of capacity), limit p95 < 50ms, faults of 3s
+LEADER           tolerated     collapse         failover         recovery data
+delay ms         21 (18–26)    1100 (1000–1400) 1300 (1000–1600) 0s       ok
+loss %           2.1 (1.5–2.7) 25 (20–32)       71 (63–80)       0s       ok
+bandwidth Mbit/s 4.1 (3.2–5)   0.95 (0.75–1.2)  never            0s       ok
+fsync ms         ≥2000         none             not needed       0s       ok
+cpu %            ≤1            none             not needed       0s       ok
+pause ms         180 (140–230) none             1400 (1100–1800) 0s       ok
+FOLLOWER         tolerated     collapse         rescue           recovery data
+delay ms         ≥2000         none             left behind      0s       ok
+loss %           ≥100          none             left behind      0s       ok
+bandwidth Mbit/s ≤0.1          none             left behind      0s       ok
+fsync ms         ≥2000         none             left behind      0s       ok
+cpu %            ≤1            none             left behind      0s       ok
+pause ms         ≥3000         none             left behind      0s       ok
+
+1. Link delay of 21ms on the leader breaks the limit, and 1.1s halves goodput.
+   The store fails over only at 1.3s.
+2. Bandwidth of 4.1Mbit/s on the leader breaks the limit, and 0.95Mbit/s halves
+   goodput. The store does not rescue itself within 3s.
+3. Packet loss of 2.1% on the leader breaks the limit, and 25% halves goodput.
+   The store fails over only at 71%.
+`
+	if got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+	for _, width := range []int{64, 75, 120} {
+		for line := range strings.SplitSeq(Screen(exampleProfile(), width), "\n") {
+			if utf8.RuneCountInString(line) > width {
+				t.Errorf("wider than %d columns: %s", width, line)
+			}
+		}
+	}
+}
+
+func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
+	lostWrites := profile.Finding{
+		Verdict: run.Violation, Reason: run.WriteLost, Guarantee: &run.Breach{Verdict: run.GuaranteeNotPromised},
+	}
+	for _, tt := range []struct {
+		name   string
+		change func(r *profile.Results)
+		want   []string
+	}{
+		{
+			"an open threshold", func(r *profile.Results) { r.Cells[0].Tolerated.Open = profile.OpenByNoise },
+			[]string{"21? (18–26)", "delay of roughly 21ms", "? Left open: 1 by noise."},
+		},
+		{
+			"too few clients", func(r *profile.Results) { r.Cells[1].Collapse.ClientLimited = true },
+			[]string{"25* (20–32)", "* All 256 clients were busy"},
+		},
+		{
+			"harm at the mildest quota",
+			func(r *profile.Results) {
+				r.Cells[4].Tolerated = profile.Threshold{State: profile.BelowTested, Value: 400}
+			},
+			[]string{">400"},
+		},
+		{
+			"a cell without a valid trial", func(r *profile.Results) { r.Cells[3].NotMeasured = "no fsync\x1b[2J" },
+			[]string{"INCONCLUSIVE  etcd  (exit 4)", `Not measured (leader fsync): no fsync\u001b[2J.`},
+		},
+		{
+			"a violation comes first",
+			func(r *profile.Results) {
+				r.Findings = []profile.Finding{lostWrites}
+				r.Cells[5].Finding = &lostWrites
+				r.Cells[5].Consistency = profile.Violated
+			},
+			[]string{
+				"VIOLATION  etcd  (exit 3)", "VIOLATED",
+				"1. Pause on the leader: acknowledged writes were lost, which the store's documentation allows.",
+			},
+		},
+		{
+			"a crash that no cell repeated",
+			func(r *profile.Results) { r.Findings = []profile.Finding{{Verdict: run.Fail, Reason: run.NodeEnded}} },
+			[]string{"FAIL  etcd  (exit 1)", "In a run that no single cell accounts for, a node crashed."},
+		},
+		{
+			"no failover",
+			func(r *profile.Results) {
+				r.Cells = []profile.Cell{r.Cells[5]}
+				r.Cells[0].Rescue.State = profile.NotReached
+				r.Cells[0].RescuedBy = ""
+			},
+			[]string{"raise --hold"},
+		},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := exampleProfile()
+			tt.change(&r)
+			got := Screen(r, 0)
+			for _, want := range tt.want {
+				if !strings.Contains(got, want) {
+					t.Errorf("%q is missing in:\n%s", want, got)
+				}
+			}
+		})
+	}
+}
+
+// exampleComparison returns two profiles that differ clearly in one threshold, and within their intervals in another.
+func exampleComparison() profile.Comparison {
+	a, b := exampleProfile(), exampleProfile()
+	a.Dir, b.Dir = "before", "<i>after"
+	b.Cells[0].Rescue = found(300, 250, 400)
+	b.Cells[1].Tolerated = found(3.3, 2.5, 4)
+	b.Cells[2].Tolerated = found(5.5, 5.1, 6)
+	return profile.Compare([]profile.Results{a, b})
+}
+
+func TestComparisonNamesTheThresholdsThatDiffer(t *testing.T) {
+	got := ComparisonScreen(exampleComparison(), 0)
+	const want = `34 of 36 thresholds agree within a factor of 1.5.
+Link delay on the leader, rescue: 1.3s in before, 300ms in <i>after.
+Packet loss on the leader, tolerated: 2.1% in before, 3.3% in <i>after (may be chance).
+`
+	if !strings.HasSuffix(got, want) {
+		t.Errorf("got:\n%s\nwant that it ends with:\n%s", got, want)
+	}
+}
+
+func TestComparisonPageHasBothProfilesAndEveryFigure(t *testing.T) {
+	dir := t.TempDir()
+	comparison := exampleComparison()
+	for i := range comparison.Profiles {
+		comparison.Profiles[i].Cells = comparison.Profiles[i].Cells[:2]
+	}
+	if err := WriteComparison(dir, comparison); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(dir, PageFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, want := range map[string]int{"<mark>": 2, "<i>": 0, "<b>cell": 0, "name: &lt;b&gt;cell": 4, "<figure>": 5} {
+		if got := bytes.Count(page, []byte(text)); got != want {
+			t.Errorf("the page has %q %d times, want %d", text, got, want)
+		}
+	}
+	for _, name := range []string{"profile", "leader-delay-limit", "leader-loss-goodput"} {
+		if pdf, err := os.ReadFile(filepath.Join(dir, FiguresDir, name+".pdf")); !bytes.HasPrefix(pdf, []byte("%PDF-")) {
+			t.Errorf("%s is no PDF: %v", name, err)
+		}
+	}
+}
+
+func TestOverviewLeavesUntestedIntensitiesBlank(t *testing.T) {
+	cell := exampleProfile().Cells[0]
+	classes := func() (all []int) {
+		for _, r := range newOverviewRow(cell, 0.1).Ranges {
+			all = append(all, r.Class)
+		}
+		return all
+	}
+	if got, want := classes(), []int{withinLimitClass, overLimitClass, collapsedClass, rescuedClass}; !slices.Equal(got, want) {
+		t.Errorf("classes %v, want %v", got, want)
+	}
+	cell.Tolerated.State = profile.BelowTested
+	if got := classes(); slices.Contains(got, withinLimitClass) {
+		t.Errorf("classes %v, although no tested intensity was within the limit", got)
+	}
+}
+
+func TestExternalProfilePagesRenderInABrowser(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+	const web = "../../../report/html/web"
+	needs.Host(t, needs.Browser(web))
+	chromium, _ := exec.LookPath("chromium")
+	dir := t.TempDir()
+	r := exampleProfile()
+	r.Cells = r.Cells[:3]
+	if err := Write(dir, r); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "node", web+"/test/static.js", chromium, filepath.Join(dir, PageFile))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
