@@ -27,7 +27,7 @@ import (
 type profileOptions struct {
 	profile.Options
 	output, outDir string
-	target, load   string
+	target         string
 	nodes          int
 	shard          string
 	dryRun         bool
@@ -81,8 +81,8 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 	f.StringArrayVar(&opt.Overrides, "set", nil, "override a scenario field: PATH=VALUE")
 	f.StringVar(&opt.Limit, "limit", profile.DefaultLimit,
 		"condition that clients must meet during a fault, such as 'p99 < 3x baseline' or 'errors < 1%'")
-	f.StringVar(&opt.load, "load", quantity.Percent(profile.DefaultLoadPercent),
-		"offered load, as a percentage of the measured capacity")
+	f.StringVar(&opt.Load, "load", profile.DefaultLoad,
+		"offered load: a percentage of the measured capacity, or a rate such as 500/s")
 	f.DurationVar(&opt.Hold, "hold", 0,
 		"length of each fault; it must exceed the store's failover time (default 5s; etcd, zookeeper 3s; nats 10s)")
 	f.BoolVar(&opt.Quick, "quick", false, "stop after 5 minutes instead of 20, with wider confidence intervals")
@@ -104,9 +104,6 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 func (opt *profileOptions) newDesign(ctx context.Context) (_ *profile.Design, err error) {
 	if opt.Shard, err = resolveShard(opt.shard); err != nil {
 		return nil, err
-	}
-	if opt.LoadPercent, err = quantity.ParsePercent(opt.load); err != nil {
-		return nil, &usageError{fmt.Errorf("--load %s: want a percentage of the store's capacity, such as 50%%", opt.load)}
 	}
 	if opt.target != "" {
 		opt.Overrides = append(opt.Overrides, "target.kind="+opt.target)
@@ -159,9 +156,7 @@ func runProfile(ctx context.Context, o *output, opt profileOptions) error {
 		return &silentError{cmp.Or(failed.Verdict.ExitCode(), run.Inconclusive.ExitCode())}
 	}
 	if err != nil && !errors.Is(err, errNoValidTrials) {
-		if len(trials) > 0 {
-			fmt.Fprintf(o.wrappedErrOut(), "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
-		}
+		printResumeHint(o, trials, dir)
 		return err
 	}
 	if err != nil {
@@ -266,7 +261,8 @@ func writeProfileScenarios(d *profile.Design, scenarioDir, dir string) error {
 		}
 		source = hunt.RebasePaths(source, scenarioDir, outDir, possibleRelativePaths(d.Scenario)...)
 		comment := "# " + escape.SingleLine(profilereport.DescribeExample(results, cell)) + "\n"
-		if err := run.WriteFile(filepath.Join(dir, cell.ScenarioFile()), append([]byte(comment), source...)); err != nil {
+		source = append([]byte(comment), source...)
+		if err := run.WriteFile(filepath.Join(dir, cell.ScenarioFile()), source); err != nil {
 			return err
 		}
 	}

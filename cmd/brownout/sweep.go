@@ -16,6 +16,7 @@ import (
 	"brownout/internal/campaign/sweep"
 	sweeppage "brownout/internal/campaign/sweep/page"
 	"brownout/internal/escape"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -107,13 +108,19 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 		return measureJob(ctx, o, j, dir, d.Line)
 	}, version)
 	if err != nil {
-		if len(trials) > 0 {
-			fmt.Fprintf(o.wrappedErrOut(), "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
-		}
+		printResumeHint(o, trials, dir)
 		return err
 	}
 	fmt.Fprintf(o.wrappedErrOut(), "%d runs in %v\n", n, time.Since(began).Round(time.Second))
 	return concludeSweep(o, d, trials, dir)
+}
+
+// printResumeHint says how to continue a sweep or a profile that ended early, if it has saved any trials.
+func printResumeHint(o *output, saved []sweep.Trial, dir string) {
+	if len(saved) > 0 {
+		fmt.Fprintf(o.wrappedErrOut(), "%s saved in %s; run the same command to resume\n",
+			quantity.Plural(len(saved), "trial"), dir)
+	}
 }
 
 // measureJob executes one run of a sweep or a profile, and returns its measurements (trials). It prints each trial's

@@ -81,7 +81,7 @@ var (
 	// or a comma. It names the commands, because a sentence may also begin with "brownout".
 	commandPattern = regexp.MustCompile(`(?:^\s*|[:, ] )((?:sudo )?\S*brownout (?:calibrate|check|clean|compare|` +
 		`completion|crashtest|demo|diagnose|doctor|down|enter|export|fault|help|hunt|init|learn|list|ls|man|merge|pcap|` +
-		`probe|report|run|schema|serve|show|sweep|target|test|trace|try|up|version|whatif)(?: |$))`)
+		`probe|profile|report|run|schema|serve|show|sweep|target|test|trace|try|up|version|whatif)(?: |$))`)
 )
 
 // wrapRows wraps each row of a report. Paths and commands stay on one line, so that they can be copied. A width of 0

@@ -21,8 +21,8 @@ type Onset struct {
 const (
 	onsetGridPerStep = 10 // points of the posterior's grid for each step
 	onsetMarginSteps = 2  // how far beyond each end of the scale the midpoint may lie
-	// onsetLapseRate is the probability that a trial has the wrong outcome however far it is from the midpoint, as after
-	// a stall of the host. It keeps a single such trial from deciding the result.
+	// onsetLapseRate is the probability that a trial has the wrong outcome however far it is from the midpoint, as
+	// after a stall of the host. It keeps a single such trial from deciding the result.
 	onsetLapseRate = 0.01
 )
 
@@ -32,8 +32,8 @@ var onsetWidths = []struct{ steps, prior float64 }{{0.2, 0.15}, {0.4, 0.2}, {0.8
 // maxOnsetDistance is the distance from the midpoint, in points of the grid, beyond which all curves count as flat.
 const maxOnsetDistance = 25 * onsetGridPerStep
 
-// onsetLogProbabilities holds the logarithm of the probability of an effect. It is indexed like onsetWidths, and then by
-// the distance above the midpoint in points of the grid, plus maxOnsetDistance.
+// onsetLogProbabilities holds the logarithm of the probability of an effect. It is indexed like onsetWidths, and then
+// by the distance above the midpoint in points of the grid, plus maxOnsetDistance.
 var onsetLogProbabilities = sync.OnceValue(func() (table [][]float64) {
 	for _, width := range onsetWidths {
 		var curve []float64
@@ -82,7 +82,8 @@ func onsetLogLikelihood(counts []StepCount, midpoint int, curve []float64) (sum 
 		}
 		distance := min(max((step+onsetMarginSteps)*onsetGridPerStep-midpoint, -maxOnsetDistance), maxOnsetDistance)
 		// The curve is symmetric: no effect at a distance is as likely as an effect at the opposite distance.
-		sum += float64(count.With)*curve[maxOnsetDistance+distance] + float64(count.Without)*curve[maxOnsetDistance-distance]
+		sum += float64(count.With) * curve[maxOnsetDistance+distance]
+		sum += float64(count.Without) * curve[maxOnsetDistance-distance]
 	}
 	return sum
 }

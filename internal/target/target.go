@@ -44,8 +44,8 @@ type Def struct {
 	// RecoveryTimeout is the time that a hunt (a random search for bugs) allows the target to recover from faults. Zero
 	// selects the hunt's default.
 	RecoveryTimeout time.Duration
-	// ProfileHold is how long a degradation profile holds each fault, which must leave time for a failover. Zero selects
-	// the profile's default.
+	// ProfileHold is how long a degradation profile holds each fault, which must leave time for a failover. Zero
+	// selects the profile's default.
 	ProfileHold   time.Duration
 	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
 	// Variants returns groups of --set overrides for the nth run of a hunt (a random search for bugs), chosen to

@@ -36,6 +36,9 @@ func TestAFaultThatOutlastsALatencyTrialIsProbedOnlyAfterIt(t *testing.T) {
 			injectedAt := time.Now().Add(start)
 			n := New(t.Context(), env, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
 			quota := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "n1", Start: start, End: start + length}
+			if _, err := n.Prepare(t.Context(), []plan.Fault{quota}); err != nil {
+				t.Fatal(err)
+			}
 			step := n.StartStep(t.Context(), &plan.Trials{MinLength: tt.minLength},
 				plan.TrialStep{Start: start, Faults: []plan.Fault{quota}}, nil)
 			if err := step.Err(); err != nil {

@@ -52,8 +52,10 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		n.updateState(l, obs)
 		return obs
 	}
+	length := firstMeasureTime
 	if delay := l.probeDelay(ctx); delay > 0 {
 		fault.Sleep(ctx, delay)
+		length = l.End - l.Start // Little time is left, so a second measurement would be too short.
 	}
 	if at, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -71,7 +73,6 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		defer func() { offChecks.applyTo(obs); n.updateState(l, obs) }()
 		params = c.kind.At(params, l.Profile.Peak())
 	}
-	length := firstMeasureTime
 	var lastMeasuredAt time.Time // when the latest successful call of Measure ended
 	for {
 		if obs.effect != run.EffectVerified {

@@ -46,7 +46,9 @@ func pairThresholds(a, b Results) (pairs []ThresholdPair) {
 			continue
 		}
 		for i, name := range ThresholdNames {
-			pair := ThresholdPair{CellID: cellA.CellID, Threshold: name, A: cellA.Thresholds()[i], B: cellB.Thresholds()[i]}
+			pair := ThresholdPair{
+				CellID: cellA.CellID, Threshold: name, A: cellA.Thresholds()[i], B: cellB.Thresholds()[i],
+			}
 			ratio := max(pair.A.Value/pair.B.Value, pair.B.Value/pair.A.Value)
 			pair.Agree = pair.A.State == pair.B.State && (pair.A.State != Found || ratio <= AgreementFactor)
 			pairs = append(pairs, pair)
@@ -56,7 +58,7 @@ func pairThresholds(a, b Results) (pairs []ThresholdPair) {
 }
 
 // IsClearDifference reports whether the thresholds disagree, and chance is an unlikely reason: their confidence
-// intervals do not overlap, or they have different states and neither is open.
+// intervals do not overlap, or one is not open and lies far inside the range in which the other was not found.
 func (p ThresholdPair) IsClearDifference() bool {
 	if p.Agree {
 		return false
@@ -64,5 +66,6 @@ func (p ThresholdPair) IsClearDifference() bool {
 	if p.A.State == Found && p.B.State == Found {
 		return p.A.High < p.B.Low || p.B.High < p.A.Low
 	}
-	return p.A.Open == "" && p.B.Open == ""
+	const minRatioToBound = 2.5
+	return p.A.Open == "" && p.B.Open == "" && max(p.A.Value/p.B.Value, p.B.Value/p.A.Value) > minRatioToBound
 }

@@ -23,9 +23,9 @@ import (
 
 // The defaults of [Options].
 const (
-	DefaultLimit       = "p95 < 50ms"
-	DefaultLoadPercent = 25
-	DefaultHold        = 5 * time.Second
+	DefaultLimit = "p95 < 50ms"
+	DefaultLoad  = "25%"
+	DefaultHold  = 5 * time.Second
 	// DefaultTimeLimit and QuickTimeLimit grow with the length of a trial, if that exceeds [DefaultHold].
 	DefaultTimeLimit = 20 * time.Minute
 	QuickTimeLimit   = 5 * time.Minute
@@ -39,13 +39,13 @@ const (
 
 // Options holds the user's choices for a profile.
 type Options struct {
-	Scenario    string   // the file or built-in scenario that supplies the target and the workload
-	Overrides   []string // PATH=VALUE overrides of the scenario
-	Limit       string
-	LoadPercent float64
-	Hold        time.Duration // 0 selects the target's default
-	TimeLimit   time.Duration // 0 selects the default
-	Quick       bool          // whether the default time limit is [QuickTimeLimit]
+	Scenario  string   // the file or built-in scenario that supplies the target and the workload
+	Overrides []string // PATH=VALUE overrides of the scenario
+	Limit     string
+	Load      string        // a percentage of the capacity, or a rate
+	Hold      time.Duration // 0 selects the target's default
+	TimeLimit time.Duration // 0 selects the default
+	Quick     bool          // whether the default time limit is [QuickTimeLimit]
 	// Faults and Roles restrict the cells. If one is empty, it allows all.
 	Faults, Roles []string
 	Shard         shard.Shard
@@ -107,20 +107,27 @@ func (d *Design) chooseTimes() error {
 	return nil
 }
 
-// chooseLoad sets the share of the capacity that is offered, unless a load tool sets its own pace.
+// chooseLoad sets the load that is offered, unless a load tool sets its own pace.
 func (d *Design) chooseLoad() error {
-	percent := d.options.LoadPercent
-	if percent < 1 || percent > 100 {
-		return fmt.Errorf("--load %s: want 1%% to 100%% of the store's capacity", quantity.Percent(percent))
-	}
+	load := d.options.Load
 	if !d.basePlan.Load.Source().Adjustable {
-		if percent != DefaultLoadPercent {
+		if load != DefaultLoad {
 			return errors.New("--load: the scenario's load tool sets its own pace; change workload.command instead")
 		}
 		return nil
 	}
-	d.LoadPercent = percent
-	open, err := d.resolve(d.openLoad(1), d.timeline(nil))
+	percent, percentErr := quantity.ParsePercent(load)
+	switch rate, rateErr := quantity.ParseRate(load); {
+	case rateErr == nil && rate.PerS >= 1:
+		d.FixedRate = rate.PerS
+	case rateErr == nil && rate.OfMax >= 1 && rate.OfMax <= 100:
+		d.LoadPercent = rate.OfMax
+	case percentErr == nil && percent >= 1 && percent <= 100:
+		d.LoadPercent = percent
+	default:
+		return fmt.Errorf("--load %s: want 1%% to 100%% of the store's capacity, or a rate such as 500/s", load)
+	}
+	open, err := d.resolve(d.openLoad(max(d.FixedRate, 1)), d.timeline(nil))
 	if err != nil {
 		return fmt.Errorf("profile replaces the timeline and the rate, which this scenario needs: %w", err)
 	}

@@ -22,7 +22,7 @@ const testHold = 3 * time.Second
 
 func defaultOptions(overrides ...string) Options {
 	return Options{
-		Scenario: scenarios.Profiled, Overrides: overrides, Limit: DefaultLimit, LoadPercent: DefaultLoadPercent,
+		Scenario: scenarios.Profiled, Overrides: overrides, Limit: DefaultLimit, Load: DefaultLoad,
 		Hold: testHold, HostSupports: func(string) bool { return true },
 	}
 }
@@ -99,6 +99,27 @@ func TestProfileStopsAtItsTimeLimitAndContinuesWithALongerOne(t *testing.T) {
 	}
 }
 
+func TestCapacityIsMeasuredAgainAfterCPUStealAndTheHighestCounts(t *testing.T) {
+	for _, tt := range []struct {
+		runs      []Observation
+		wantAgain bool
+		want      float64
+	}{
+		{[]Observation{{Capacity: 900, Steal: 0.01}}, false, 900},
+		{[]Observation{{Capacity: 500, Steal: 0.1}}, true, 500},
+		{[]Observation{{Capacity: 500, Steal: 0.1}, {Capacity: 900}}, false, 900},
+		{slices.Repeat([]Observation{{Capacity: 600, Steal: 0.1}, {Capacity: 500, Steal: 0.1}}, 2), false, 600},
+	} {
+		var p progress
+		for _, observation := range tt.runs {
+			p.addCapacity(observation)
+		}
+		if p.needsCapacityRun() != tt.wantAgain || p.load.Capacity != tt.want {
+			t.Errorf("after %+v: again %v, capacity %v", tt.runs, p.needsCapacityRun(), p.load.Capacity)
+		}
+	}
+}
+
 func TestShardsSplitTheCellsAndMerge(t *testing.T) {
 	options := defaultOptions()
 	options.Faults = []string{"delay", "bandwidth"}
@@ -130,10 +151,12 @@ func TestDirectoryOfAnotherProfileIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := DirFormat.Open(dir, state, nil); err == nil || !strings.Contains(err.Error(), "holds another profile") {
+	_, err = DirFormat.Open(dir, state, nil)
+	if err == nil || !strings.Contains(err.Error(), "holds another profile") {
 		t.Errorf("another limit: %v", err)
 	}
-	if _, err := sweep.Open(dir, state, nil); err == nil || !strings.Contains(err.Error(), "holds trials, but no sweep") {
+	_, err = sweep.Open(dir, state, nil)
+	if err == nil || !strings.Contains(err.Error(), "holds trials, but no sweep") {
 		t.Errorf("a sweep: %v", err)
 	}
 }
@@ -167,7 +190,10 @@ func TestEveryIntensityIsAValidFault(t *testing.T) {
 			scale := fault.Scale(hold)
 			for step, intensity := range scale {
 				trials = append(trials, plannedTrial{CellID: CellID{fault.Name, Leader}, intensity: intensity})
-				if step > 0 && ((intensity < scale[step-1]) != fault.IsLimit() || !isWithinFactor(intensity, scale[step-1], 1.45)) {
+				if step == 0 {
+					continue
+				}
+				if (intensity < scale[step-1]) != fault.IsLimit() || !isWithinFactor(intensity, scale[step-1], 1.45) {
 					t.Errorf("%s: %v follows %v", fault.Name, intensity, scale[step-1])
 				}
 			}
@@ -231,7 +257,8 @@ func TestTablesHaveARowForEachThresholdAndTrial(t *testing.T) {
 		if got := strings.Count(string(csv), "\n") - 1; err != nil || got != want {
 			t.Errorf("%s has %d rows, want %d: %v", table, got, want, err)
 		}
-		if parquet, err := os.ReadFile(filepath.Join(dir, table+".parquet")); !strings.HasPrefix(string(parquet), "PAR1") {
+		parquet, err := os.ReadFile(filepath.Join(dir, table+".parquet"))
+		if !strings.HasPrefix(string(parquet), "PAR1") {
 			t.Errorf("%s is no Parquet file: %v", table, err)
 		}
 	}

@@ -36,7 +36,7 @@ func (d *Design) NextJob(done []sweep.Trial, version string) (_ sweep.Job, ok bo
 	if err != nil {
 		return sweep.Job{}, false, err
 	}
-	if state.load == nil {
+	if state.needsCapacityRun() {
 		job, err := d.capacityJob(state, version)
 		return job, true, err
 	}
@@ -163,8 +163,8 @@ func (d *Design) Outline(done []sweep.Trial) (Outline, error) {
 	minTrials := -state.faultTrials
 	for _, cell := range state.cells {
 		outline.Cells = append(outline.Cells, PlannedCell{
-			CellID: cell.CellID, Unit: cell.fault.Unit, Mildest: cell.scale[0], Strongest: cell.scale[len(cell.scale)-1],
-			Unsupported: cell.unsupported,
+			CellID: cell.CellID, Unit: cell.fault.Unit, Unsupported: cell.unsupported,
+			Mildest: cell.scale[0], Strongest: cell.scale[len(cell.scale)-1],
 		})
 		if cell.unsupported == "" {
 			minTrials += minTrialsAtStrongest + len(spotChecks)

@@ -44,9 +44,10 @@ const (
 // An Observation is what a profile measured in one trial. It is stored in [sweep.Trial.Details].
 type Observation struct {
 	// Capacity is the throughput of a closed loop, and Rate is the load that all further trials offer. Both are in
-	// requests per second, and are set only for the first run.
+	// requests per second. They and Steal, the share of CPU steal, are set only for a run that measures the capacity.
 	Capacity float64 `json:"capacity_per_s,omitempty"`
 	Rate     float64 `json:"rate_per_s,omitempty"`
+	Steal    float64 `json:"steal,omitempty"`
 
 	// Metric is the value of the limit's metric during the fault, and Limit is the value that it was compared with.
 	Metric    float64 `json:"metric"`
@@ -59,10 +60,8 @@ type Observation struct {
 	// is set.
 	Recovery     time.Duration `json:"recovery_ns"`
 	NotRecovered bool          `json:"not_recovered,omitempty"`
-	// WaitedForClients is set if the median request spent more than half of its time waiting for a free client.
-	WaitedForClients bool `json:"waited_for_clients,omitempty"`
-	// NeededLess is set if the fault was a quota or a bandwidth that the node never reached, and the clients were within
-	// the limit. The fault then had no effect, and the trial is excluded; see [cellState.admitUnreachedLimits].
+	// NeededLess is set if the fault was a quota or a bandwidth that the node never reached, and the clients were
+	// within the limit. The fault then had no effect, and the trial is excluded; see [cellState.admitUnreachedLimits].
 	NeededLess bool `json:"needed_less,omitempty"`
 
 	Consistency Consistency `json:"consistency"`       // the verdict of the trial's whole run
@@ -136,7 +135,10 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	observation := observeRun(trial.Run, res)
 	aborts := float64(all.Aborts) / span.Seconds()
 	observation.Capacity = all.Rate + aborts
-	observation.Rate = observation.Capacity
+	observation.Rate = cmp.Or(d.FixedRate, observation.Capacity)
+	if !d.options.AllowBusyHost {
+		observation.Steal = finished.Host.MeanSteal(span.Start, span.End)
+	}
 	if d.LoadPercent > 0 {
 		observation.Rate = max(quantity.RoundToDigits(observation.Capacity*d.LoadPercent/100, 2), 1)
 	}
@@ -162,7 +164,8 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 	for i := range trials {
 		trial := &trials[i]
 		observation := observeRun(trial.Run, finished.Result)
-		isUnreached := trial.FaultUnverified && run.CauseOf(faultOf(finished, *trial).Measured) == run.CauseLimitNotReached
+		cause := run.CauseOf(faultOf(finished, *trial).Measured)
+		isUnreached := trial.FaultUnverified && cause == run.CauseLimitNotReached
 		unfit := clients.whyUnfitBaseline(spanOf(*trial, "baseline"))
 		if (trial.Excluded == "" || isUnreached) && unfit == "" {
 			nextStart := whole.End
@@ -306,9 +309,14 @@ func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Ob
 	observation.Goodput = v.goodputShare(span)
 	observation.RescuedBy = v.findRescue(trial, span, healed)
 	observation.Recovery, observation.NotRecovered = v.findRecovery(healed, nextStart)
+}
+
+// waitedForClients reports whether waiting for a free client caused most of a trial's errors, or more than half of its
+// median latency.
+func waitedForClients(trial sweep.Trial) bool {
 	phase, _ := trial.Phase("fault")
 	all := phase.Ops[metric.AllOps]
-	observation.WaitedForClients = all.Response.P50 > 2*all.Service.P50
+	return 2*all.Queued > all.Errors() || all.Response.P50 > 2*all.Service.P50
 }
 
 // findRescue returns how the store restored its service before the end of a trial, or "" if it did not. It judges the

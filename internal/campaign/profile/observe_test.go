@@ -128,6 +128,9 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	if err != nil || len(trials) != 1 || trials[0].FaultUnverified != r.isUnverified {
 		t.Fatalf("trials %+v, error %v", trials, err)
 	}
+	if got := waitedForClients(trials[0]); got != r.waitsForClients {
+		t.Errorf("waited for clients: %v, want %v", got, r.waitsForClients)
+	}
 	observation, err := observationOf(trials[0])
 	if err != nil {
 		t.Fatal(err)
@@ -145,6 +148,16 @@ func TestObservationOfATrial(t *testing.T) {
 			"no harm",
 			recordedTrial{role: Follower, latency: slowBetween(0, testHold, 40*ms)},
 			Observation{Goodput: 1, RescuedBy: ByLeavingBehind},
+		},
+		{
+			"CPU steal cannot explain that there is no harm",
+			recordedTrial{role: Follower, latency: slowBetween(0, testHold, 40*ms), steal: 0.3},
+			Observation{Goodput: 1, RescuedBy: ByLeavingBehind},
+		},
+		{
+			"CPU steal cannot explain great harm",
+			recordedTrial{role: Follower, latency: slowBetween(0, testHold-100*ms, 260*ms), steal: 0.3},
+			Observation{OverLimit: true, Goodput: 0.95},
 		},
 		{
 			"a relative limit",
@@ -194,7 +207,7 @@ func TestObservationOfATrial(t *testing.T) {
 		{
 			"late replies are no goodput",
 			recordedTrial{role: Leader, latency: stalledUntil(2900 * ms), waitsForClients: true},
-			Observation{OverLimit: true, Goodput: 0.37, WaitedForClients: true},
+			Observation{OverLimit: true, Goodput: 0.37},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

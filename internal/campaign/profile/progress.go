@@ -13,12 +13,13 @@ import (
 
 // A progress is the state of one shard of a profile, computed from its stored trials.
 type progress struct {
-	load        *Observation // the measured capacity and the rate; nil until a run has measured them
-	cells       []*cellState
-	findings    []Finding // one for each run that has a finding
-	runs        int
-	faultTrials int
-	timeSpent   time.Duration
+	load         *Observation // the highest measured capacity, and its rate; nil until a run has measured them
+	capacityRuns int          // the number of valid runs that measured the capacity
+	cells        []*cellState
+	findings     []Finding // one for each run that has a finding
+	runs         int
+	faultTrials  int
+	timeSpent    time.Duration
 }
 
 // A cellState holds the finished trials of one cell.
@@ -74,7 +75,8 @@ func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial
 		}
 		if part.Has(i) {
 			p.cells = append(p.cells, &cellState{
-				CellID: id, fault: fault, scale: fault.Scale(settings.Hold), unsupported: settings.Unsupported[id.Fault],
+				CellID: id, fault: fault, scale: fault.Scale(settings.Hold),
+				unsupported: settings.Unsupported[id.Fault],
 			})
 		}
 	}
@@ -122,7 +124,7 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 	}
 	if trial.Control {
 		if trial.Excluded == "" {
-			p.load = &observation
+			p.addCapacity(observation)
 		}
 		return nil
 	}
@@ -139,7 +141,21 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s of run %s: the trial %q is not part of this profile", sweep.TrialsFile, trial.Run, trial.Levels)
+	return fmt.Errorf("%s of run %s: %q is no trial of this profile", sweep.TrialsFile, trial.Run, trial.Levels)
+}
+
+func (p *progress) addCapacity(observation Observation) {
+	p.capacityRuns++
+	if p.load == nil || observation.Capacity > p.load.Capacity {
+		p.load = &observation
+	}
+}
+
+// needsCapacityRun reports whether to measure the capacity, or to measure it again. A little CPU steal goes with
+// neighbours that slow the host much more, and the capacity sets the load of all trials.
+func (p progress) needsCapacityRun() bool {
+	const maxQuietSteal, maxRuns = 0.03, 4
+	return p.load == nil || (p.load.Steal > maxQuietSteal && p.capacityRuns < maxRuns)
 }
 
 // validTrials returns the cell's trials that count.

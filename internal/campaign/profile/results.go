@@ -59,7 +59,8 @@ type Cell struct {
 	Finding     *Finding    `json:"finding,omitempty"` // from a run that had only this cell's faults
 
 	Example float64 `json:"example"` // the intensity that shows the cell's result best
-	// Scenario is the path of the scenario file that repeats the cell at that intensity, and ScenarioText is its content.
+	// Scenario is the path of the scenario file that repeats the cell at that intensity, and ScenarioText is its
+	// content.
 	Scenario     string `json:"scenario,omitempty"`
 	ScenarioText string `json:"-"`
 
@@ -138,8 +139,8 @@ func (r Results) Verdict() run.Verdict {
 	return run.Pass
 }
 
-// MainFinding returns the finding that decides the profile's verdict, and whether there is one. It prefers a finding that
-// is attributed to a cell.
+// MainFinding returns the finding that decides the profile's verdict, and whether there is one. It prefers a finding
+// that is attributed to a cell.
 func (r Results) MainFinding() (Finding, bool) {
 	var candidates []Finding
 	for _, cell := range r.Cells {
@@ -255,7 +256,7 @@ func (c *cellState) isClientLimited(l location) bool {
 	for _, t := range c.validTrials() {
 		switch {
 		case float64(t.step) < l.at || float64(t.step) > l.at+nearSteps:
-		case t.WaitedForClients:
+		case waitedForClients(t.Trial):
 			surplus++
 		default:
 			surplus--
@@ -271,7 +272,8 @@ func newDangerZone(cell Cell, l cellLocations) *DangerZone {
 		return nil
 	}
 	from, to := cell.Tolerated.Value, cell.Rescue.Value
-	return &DangerZone{From: from, To: to, EndsWithRescue: endsWithRescue, Ratio: quantity.RoundToDigits(max(from/to, to/from), 3)}
+	ratio := quantity.RoundToDigits(max(from/to, to/from), 3)
+	return &DangerZone{From: from, To: to, EndsWithRescue: endsWithRescue, Ratio: ratio}
 }
 
 // points summarizes the valid trials at each tested intensity.

@@ -106,7 +106,8 @@ func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 		}
 		for i, pair := range Compare(both).Pairs {
 			thresholds++
-			if want := []float64{truth.tolerated, truth.collapse, truth.failover}[i]; pair.A.Low <= want && want <= pair.A.High {
+			want := []float64{truth.tolerated, truth.collapse, truth.failover}[i]
+			if pair.A.Low <= want && want <= pair.A.High {
 				covered++
 			}
 			if pair.Agree {
@@ -116,7 +117,7 @@ func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 	}
 	t.Logf("of %d thresholds, %d are covered and %d agree", thresholds, covered, agreeing)
 	if thresholds != 3*pairs || covered < thresholds*9/10 || agreeing < thresholds*9/10 {
-		t.Errorf("of %d thresholds, %d are covered and %d agree; want 90 %% of %d", thresholds, covered, agreeing, 3*pairs)
+		t.Errorf("want that 90 %% of %d thresholds are covered and agree", 3*pairs)
 	}
 }
 
@@ -174,7 +175,8 @@ func TestUnverifiedFaultsNeverCountAsTolerated(t *testing.T) {
 		t.Errorf("%+v, want that it is tolerated up to a verified intensity", got)
 	}
 	never := simulatedCell{unverifiedAt: func(float64) bool { return true }}
-	r, _ := newSimulatedStore(1, map[CellID]simulatedCell{followerFsync: never}).search(t, unlimitedTrials, followerFsync)
+	store := newSimulatedStore(1, map[CellID]simulatedCell{followerFsync: never})
+	r, _ := store.search(t, unlimitedTrials, followerFsync)
 	if r.Cells[0].NotMeasured == "" || r.Verdict() != run.Inconclusive || r.Trials != maxExcessUnverified {
 		t.Errorf("%+v, verdict %s, %d trials", r.Cells[0], r.Verdict(), r.Trials)
 	}

@@ -46,8 +46,10 @@ type Settings struct {
 	// Metric is the readable name of the limit's metric, and MetricUnit is the unit of its values.
 	Metric     string `json:"metric"`
 	MetricUnit string `json:"metric_unit"`
-	// LoadPercent is the offered load as a percentage of the capacity. It is 0 if a load tool sets its own pace.
+	// LoadPercent is the offered load as a percentage of the capacity, unless the user has set FixedRate, in requests
+	// per second. Both are 0 if a load tool sets its own pace.
 	LoadPercent float64       `json:"load_percent"`
+	FixedRate   float64       `json:"fixed_rate_per_s,omitempty"`
 	MaxClients  int           `json:"max_clients"` // the largest number of requests in flight; 0 for a load tool
 	Timeout     time.Duration `json:"timeout_ns"`  // a request that takes longer does not count as goodput
 	Hold        time.Duration `json:"hold_ns"`     // the length of each trial

@@ -75,7 +75,7 @@ func newTrialRows(cell *cellState) (rows []trialRow) {
 			Metric:   optional(t.Metric, isValid), Limit: optional(t.Limit, isValid), OverLimit: t.OverLimit,
 			Goodput: optional(t.Goodput, isValid), RescuedBy: t.RescuedBy,
 			Recovery: optional(float64(t.Observation.Recovery), isValid), NotRecovered: t.NotRecovered,
-			WaitedForClients: t.WaitedForClients, NeededLess: t.NeededLess,
+			WaitedForClients: waitedForClients(t.Trial), NeededLess: t.NeededLess,
 			Run: t.Run, FaultID: t.FaultID, Consistency: string(t.Consistency), Host: t.Host,
 		})
 	}

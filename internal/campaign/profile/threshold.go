@@ -84,7 +84,8 @@ func locate(samples []sample, steps int, mustLast bool) location {
 	end, surplus := findEffectRange(counts[:strongest+1], mustLast)
 	if surplus <= 0 {
 		at := float64(strongest)
-		return location{state: NotReached, at: at, low: at, high: at, nextTest: float64(max(end, 0)), isDoubtful: end >= 0}
+		isTied := end >= 0 // As many trials of some steps had the effect as had not.
+		return location{state: NotReached, at: at, low: at, high: at, nextTest: float64(end), isDoubtful: isTied}
 	}
 	clear(counts[end+1:])
 	l := fitLocation(counts, slices.DeleteFunc(slices.Clone(samples), func(s sample) bool { return s.step > end }))

@@ -32,7 +32,7 @@ func (id Identity) Mismatch(o Identity) string {
 	case id.Name != o.Name:
 		return fmt.Sprintf("it is %s, not %s", cmp.Or(id.Name, "unnamed"), cmp.Or(o.Name, "unnamed"))
 	case id.Hash != o.Hash:
-		return "its file or its --set overrides differ"
+		return "its file or its flags, such as --set, differ"
 	case id.Version != o.Version:
 		return fmt.Sprintf("it was run by brownout %s, not %s", id.Version, o.Version)
 	case id.Seed != nil && o.Seed != nil && *id.Seed != *o.Seed:

@@ -64,7 +64,7 @@ func TestMergeRejectsAbsoluteMetricsFromDifferentHosts(t *testing.T) {
 				t.Fatalf("%d visits, %v; want 16", len(trials), err)
 			}
 			if all := strings.Join(notes, "\n"); len(notes) != 2 || !strings.Contains(all,
-				"shard 2/2 was already read from") || !strings.Contains(all, "its file or its --set overrides differ") {
+				"shard 2/2 was already read from") || !strings.Contains(all, "its file or its flags, such as --set, differ") {
 				t.Errorf("notes:\n%s", all)
 			}
 			how, err := d.CheckHostsComparable(trials)
@@ -97,7 +97,7 @@ func TestMergeSkipsShardsOfOtherSweeps(t *testing.T) {
 	writeShard(t, dir, "3", varyThreeDelays, Shard{Index: 1, Count: 2}, "a", 1)
 	writeShard(t, dir, "4", varyThreeDelays, Shard{Index: 2, Count: 2}, "a", 1)
 	_, _, notes, err := Merge([]string{dir})
-	want := "skipped 1: its file or its --set overrides differ\nskipped 2: it is shard 1/3, but the others belong to " +
+	want := "skipped 1: its file or its flags, such as --set, differ\nskipped 2: it is shard 1/3, but the others belong to " +
 		"a split into 2"
 	if got := strings.ReplaceAll(strings.Join(notes, "\n"), dir+"/", ""); err != nil || got != want {
 		t.Errorf("%v\n%s\nwant\n%s", err, got, want)

@@ -138,7 +138,7 @@ func TestResultsDirectoryIsRejectedIfLockedOrFromADifferentSweep(t *testing.T) {
 	}{
 		{func(*State) {}, ""},
 		{func(s *State) { s.Name = "b" }, "it is a, not b"},
-		{func(s *State) { s.Hash = "2" }, "its file or its --set overrides differ"},
+		{func(s *State) { s.Hash = "2" }, "its file or its flags, such as --set, differ"},
 		{func(s *State) { s.Version = "v2" }, "run by brownout v1, not v2"},
 		{func(s *State) { s.Shard = Shard{Index: 2, Count: 3} }, "it is shard 1/1, not 2/3"},
 	} {

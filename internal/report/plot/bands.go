@@ -6,8 +6,8 @@ import (
 	"math"
 )
 
-// Bands is a figure of several panels with the same rows. In each panel, a row is a bar along a logarithmic axis that is
-// divided into coloured ranges.
+// Bands is a figure of several panels with the same rows. In each panel, a row is a bar along a logarithmic axis that
+// is divided into coloured ranges.
 type Bands struct {
 	Title   string
 	Rows    []string // the label of each row
@@ -47,10 +47,10 @@ type BandRange struct {
 const (
 	bandRowHeight     = 17
 	bandBarHeight     = 13
-	bandPanelGap      = 20
+	bandPanelGap      = 32
 	bandTitleHeight   = 22
 	bandAxisHeight    = 28
-	minBandPanelWidth = 190
+	minBandPanelWidth = 180
 )
 
 // SVG returns the figure as a self-contained SVG element.
@@ -106,7 +106,8 @@ func (l bandsLayout) draw(surface canvas) {
 		}
 		for row, label := range l.Rows {
 			for _, line := range wrapText(label, l.labelWidth+1, 1) {
-				surface.text(margin+l.labelWidth, top+bandRowHeight*float64(row)+bandBarHeight, line, bandText(anchorEnd))
+				baseline := top + bandRowHeight*float64(row) + bandBarHeight
+				surface.text(margin+l.labelWidth, baseline, line, bandText(anchorEnd))
 			}
 		}
 	}
@@ -167,7 +168,7 @@ func (l bandsLayout) drawLegend(surface canvas) (bottom float64) {
 		}
 		surface.text(x+keyWidth+gap, y+bandBarHeight-2, name, bandText(anchorStart))
 		keyLeft = x
-		x += width + gap
+		x += width + 3*gap
 		return keyLeft
 	}
 	for _, class := range l.Classes {

@@ -38,6 +38,6 @@ func TestBandsRunFromLeftToRightOnRisingAndFallingAxes(t *testing.T) {
 func TestReversedAxisHasItsHighestValueOnTheLeft(t *testing.T) {
 	layout := Chart{Lines: []Line{{Points: []Point{{X: 1, Y: 2}, {X: 100, Y: 3}}}}, ReverseX: true}.computeLayout()
 	if layout.x.position(100) >= layout.x.position(1) || !slices.Contains(layout.ticks, 1) || layout.ticks[0] != 100 {
-		t.Errorf("100 is at %v and 1 at %v, with the ticks %v", layout.x.position(100), layout.x.position(1), layout.ticks)
+		t.Errorf("100 is at %v and 1 at %v; ticks %v", layout.x.position(100), layout.x.position(1), layout.ticks)
 	}
 }

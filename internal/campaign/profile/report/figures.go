@@ -115,8 +115,8 @@ var (
 	}
 )
 
-// newLimitChart returns the chart of the limit's metric in one cell. It leaves out the profiles whose limit is on another
-// metric than that of the first.
+// newLimitChart returns the chart of the limit's metric in one cell. It leaves out the profiles whose limit is on
+// another metric than that of the first.
 func newLimitChart(profiles []profile.Results, id profile.CellID) plot.Chart {
 	first := profiles[0]
 	profiles = slices.DeleteFunc(slices.Clone(profiles), func(r profile.Results) bool {

@@ -182,6 +182,7 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 func exampleComparison() profile.Comparison {
 	a, b := exampleProfile(), exampleProfile()
 	a.Dir, b.Dir = "before", "<i>after"
+	b.Cells[0].Rate = 600
 	b.Cells[0].Rescue = found(300, 250, 400)
 	b.Cells[1].Tolerated = found(3.3, 2.5, 4)
 	b.Cells[2].Tolerated = found(5.5, 5.1, 6)
@@ -193,6 +194,7 @@ func TestComparisonNamesTheThresholdsThatDiffer(t *testing.T) {
 	const want = `34 of 36 thresholds agree within a factor of 1.5.
 Link delay on the leader, rescue: 1.3s in before, 300ms in <i>after.
 Packet loss on the leader, tolerated: 2.1% in before, 3.3% in <i>after (may be chance).
+The loads differ, which also moves thresholds. For equal loads, give both profiles --load 400/s.
 `
 	if !strings.HasSuffix(got, want) {
 		t.Errorf("got:\n%s\nwant that it ends with:\n%s", got, want)
@@ -212,13 +214,15 @@ func TestComparisonPageHasBothProfilesAndEveryFigure(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]int{"<mark>": 2, "<i>": 0, "<b>cell": 0, "name: &lt;b&gt;cell": 4, "<figure>": 5} {
+	counts := map[string]int{"<mark>": 2, "<i>": 0, "<b>cell": 0, "name: &lt;b&gt;cell": 4, "<figure>": 5}
+	for text, want := range counts {
 		if got := bytes.Count(page, []byte(text)); got != want {
 			t.Errorf("the page has %q %d times, want %d", text, got, want)
 		}
 	}
 	for _, name := range []string{"profile", "leader-delay-limit", "leader-loss-goodput"} {
-		if pdf, err := os.ReadFile(filepath.Join(dir, FiguresDir, name+".pdf")); !bytes.HasPrefix(pdf, []byte("%PDF-")) {
+		pdf, err := os.ReadFile(filepath.Join(dir, FiguresDir, name+".pdf"))
+		if !bytes.HasPrefix(pdf, []byte("%PDF-")) {
 			t.Errorf("%s is no PDF: %v", name, err)
 		}
 	}
@@ -232,7 +236,8 @@ func TestOverviewLeavesUntestedIntensitiesBlank(t *testing.T) {
 		}
 		return all
 	}
-	if got, want := classes(), []int{withinLimitClass, overLimitClass, collapsedClass, rescuedClass}; !slices.Equal(got, want) {
+	want := []int{withinLimitClass, overLimitClass, collapsedClass, rescuedClass}
+	if got := classes(); !slices.Equal(got, want) {
 		t.Errorf("classes %v, want %v", got, want)
 	}
 	cell.Tolerated.State = profile.BelowTested

@@ -153,6 +153,8 @@ func OutlineText(o profile.Outline, width int) string {
 	load := "The scenario's load tool sets the load."
 	if o.LoadPercent > 0 {
 		load = "The load is " + quantity.Percent(o.LoadPercent) + " of the capacity, which the first run measures."
+	} else if o.FixedRate > 0 {
+		load = "The load is " + quantity.PerSecond(o.FixedRate) + "."
 	}
 	conditions := fmt.Sprintf("%s Limit: %s. Each fault lasts %s.", load, o.Limit, quantity.Duration(o.Hold))
 	var table [][]string

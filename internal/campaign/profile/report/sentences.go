@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -142,25 +143,29 @@ func describeFinding(f profile.Finding) string {
 
 // describeConditions returns the load, the limit and the length of a fault, on which all thresholds depend.
 func describeConditions(r profile.Results) string {
-	var rates []float64
+	return fmt.Sprintf("Load %s, limit %s, faults of %s", describeLoad(r), r.Limit, quantity.Duration(r.Hold))
+}
+
+// describeLoad returns the offered rate and its share of the capacity. They are ranges if the shards differ.
+func describeLoad(r profile.Results) string {
+	var rates, percents []float64
 	for _, cell := range r.Cells {
 		if cell.Rate > 0 {
 			rates = append(rates, cell.Rate)
+			percents = append(percents, cmp.Or(r.LoadPercent, quantity.RoundToDigits(100*cell.Rate/cell.Capacity, 2)))
 		}
 	}
-	load := "not measured"
-	if rates != nil {
-		load = quantity.ThreeDigits(slices.Min(rates))
-		if slices.Min(rates) < slices.Max(rates) {
-			load += " to " + quantity.ThreeDigits(slices.Max(rates))
-		}
-		load += "/s"
+	formatRange := func(values []float64) string {
+		ends := []string{quantity.ThreeDigits(slices.Min(values)), quantity.ThreeDigits(slices.Max(values))}
+		return strings.Join(slices.Compact(ends), " to ")
 	}
-	source := "the load tool's own pace"
-	if r.LoadPercent > 0 {
-		source = quantity.Percent(r.LoadPercent) + " of capacity"
+	switch {
+	case rates == nil:
+		return "not measured"
+	case r.LoadPercent == 0 && r.FixedRate == 0:
+		return formatRange(rates) + "/s (the load tool's own pace)"
 	}
-	return fmt.Sprintf("Load %s (%s), limit %s, faults of %s", load, source, r.Limit, quantity.Duration(r.Hold))
+	return formatRange(rates) + "/s (" + formatRange(percents) + "% of capacity)"
 }
 
 // Notes explains the marks in a profile's table, and says what is missing and how to get it.
@@ -272,14 +277,29 @@ func comparisonNotes(c profile.Comparison) (notes []string) {
 	}
 	first := c.Profiles[0]
 	if slices.ContainsFunc(c.Profiles, func(r profile.Results) bool {
-		return r.Limit != first.Limit || r.LoadPercent != first.LoadPercent || r.Hold != first.Hold
+		return r.Limit != first.Limit || r.Hold != first.Hold
 	}) {
-		notes = append(notes, "The profiles differ in --limit, --load or --hold, which also moves thresholds.")
+		notes = append(notes, "The profiles differ in --limit or --hold, which also moves thresholds.")
+	}
+	const maxLoadRatio = 1.2
+	if len(c.Profiles) == 2 {
+		a, b := highestRate(first), highestRate(c.Profiles[1])
+		if min(a, b) > 0 && max(a/b, b/a) > maxLoadRatio {
+			notes = append(notes, fmt.Sprintf("The loads differ, which also moves thresholds. For equal loads, give "+
+				"both profiles --load %s.", quantity.PerSecond(math.Round(min(a, b)))))
+		}
 	}
 	if slices.ContainsFunc(c.Profiles, func(r profile.Results) bool { return !slices.Equal(r.Hosts, first.Hosts) }) {
 		notes = append(notes, "The profiles were measured on different hardware.")
 	}
 	return notes
+}
+
+func highestRate(r profile.Results) (rate float64) {
+	for _, cell := range r.Cells {
+		rate = max(rate, cell.Rate)
+	}
+	return rate
 }
 
 func describeThreshold(fault profile.Fault, t profile.Threshold) string {
