@@ -28,11 +28,9 @@ workload: {mix: {put: 100%}, load: {clients: 1}}
 	// Each command continues the previous one. The first only measures the capacity, and a slow host needs a later one.
 	for _, timeLimit := range []string{"1s", "14s", "30s", "90s"} {
 		stdout, stderr, code := runBrownoutIn(t, dir, append(args, timeLimit)...)
-		if err := json.Unmarshal([]byte(stdout), &results); err != nil {
+		results = profile.Results{}
+		if err := json.Unmarshal([]byte(stdout), &results); err != nil || code != results.Verdict().ExitCode() {
 			t.Fatalf("exit %d, %v\n%s\n%s", code, err, stdout, stderr)
-		}
-		if code != 0 && results.ValidTrials > 0 {
-			t.Fatalf("exit %d\n%s", code, stdout)
 		}
 		if results.ValidTrials > 0 {
 			break

@@ -12,7 +12,7 @@ func TestFitOnset(t *testing.T) {
 		minWidth, maxWidth float64 // of the 95 % interval
 	}{
 		{"only the two ends are known", trials{0: {Without: 1}, 29: {With: 1}}, 14.5, 25, 30},
-		{"a cliff", trials{5: {Without: 1}, 10: {Without: 3}, 11: {With: 3}, 20: {With: 1}}, 10.5, 0.5, 2},
+		{"a cliff", trials{9: {Without: 2}, 10: {Without: 6}, 11: {With: 6}, 12: {With: 2}}, 10.5, 0.5, 2},
 		{
 			"mixed outcomes over several steps",
 			trials{8: {Without: 2}, 9: {1, 1}, 10: {1, 1}, 11: {1, 1}, 12: {With: 2}},
@@ -20,8 +20,8 @@ func TestFitOnset(t *testing.T) {
 		},
 		{
 			"one outlier far from a cliff",
-			trials{2: {With: 1}, 9: {Without: 2}, 10: {Without: 3}, 11: {With: 3}, 12: {With: 2}},
-			10.5, 0.5, 4,
+			trials{2: {With: 1}, 9: {Without: 2}, 10: {Without: 6}, 11: {With: 6}, 12: {With: 2}},
+			10.5, 0.5, 2.5,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -24,11 +24,7 @@ func TestGeneratedDocsListTheSettingsOfEveryStore(t *testing.T) {
 			meaning := appendValues(s.Doc, allowedValuesIntroduction, choices)
 			table += TableRow(CodeSpans(s.Name), s.Default, AsSentence(meaning))
 		}
-		page := "targets/stores.md"
-		if def.Name == "kvserver" {
-			page = "targets/kvserver.md"
-		}
-		CheckGenerated(t, docsDir+page, def.Name, table)
+		CheckGenerated(t, docsDir+"targets/stores.md", def.Name, table)
 	}
 }
 
