@@ -6,8 +6,10 @@ name: xinda-delay
 target:
   kind: etcd
   groups:
-    early: {nodes: 1} # n1 starts its election timer early, and so becomes the leader
+    early: {nodes: 1} # n1 starts its election timer early, and so nearly always becomes the leader
     late: {nodes: 2, config: {flags: --initial-election-tick-advance=false}}
+  setup: # fails if another node has won, so that the sweep repeats the run
+    - {on: n1, command: "curl -s {n1.ip}:2379/metrics | grep '^etcd_server_is_leader 1'"}
 network: {delay: 10us} # the baseline pays for the link emulator too
 workload:
   keys: {count: 10000}
