@@ -27,10 +27,10 @@ func newExportCommand() *cobra.Command {
 
 The tables are runs (one row per phase), operations, stages, telemetry, events,
 faults, load, actions and resources. Column names include the unit. RUN may also
-be a directory of runs or of a sweep. The other formats write one file per run:
-openmetrics (telemetry, for Prometheus), hlog (latencies, for HdrHistogram), edn
-(histories, for Jepsen and Knossos), and pprof and folded (on-CPU and off-CPU
-stacks, for go tool pprof and flame graph tools).`,
+be a directory of runs, of a sweep or of a profile. The other formats write one
+file per run: openmetrics (telemetry, for Prometheus), hlog (latencies, for
+HdrHistogram), edn (histories, for Jepsen and Knossos), and pprof and folded
+(on-CPU and off-CPU stacks, for go tool pprof and flame graph tools).`,
 		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n" +
 			"  brownout export latest --format edn --out histories\n  brownout export latest --format pprof --out profiles",
 		Args: withUsageHint(cobra.MinimumNArgs(1)),

@@ -48,6 +48,7 @@ workload: {mix: {put: 100%}, load: {clients: 1}}
 		{[]string{"show", "p"}, "Fsync latency of"},
 		{[]string{"merge", "p", "--out", "merged"}, "Fsync latency of"},
 		{[]string{"report", "merged"}, "profile.html"},
+		{[]string{"export", "merged", "--out", "tables"}, "tables"},
 		{[]string{"compare", "p", "merged"}, "3 of 3 thresholds agree"},
 		{[]string{"run", cell.Scenario, "--dry-run", "-o", "text"}, "disk.delay"},
 	} {
