@@ -165,7 +165,7 @@ func runProfile(ctx context.Context, o *output, opt profileOptions) error {
 	if err := writeProfileScenarios(d, filepath.Dir(opt.Scenario), dir); err != nil {
 		return err
 	}
-	if verdictErr := concludeProfile(o, dir, []string{dir}); verdictErr != nil || err == nil {
+	if verdictErr := concludeProfile(o, dir); verdictErr != nil || err == nil {
 		return verdictErr
 	}
 	return &silentError{run.Inconclusive.ExitCode()}
@@ -243,7 +243,7 @@ func (m *profileMeasurer) measure(ctx context.Context, job sweep.Job, dir string
 // writeProfileScenarios writes a scenario for each measured cell of the profile in dir. The relative paths of the
 // user's scenario refer to scenarioDir.
 func writeProfileScenarios(d *profile.Design, scenarioDir, dir string) error {
-	results, _, err := profile.Read(dir, []string{dir})
+	results, err := profile.Read(dir)
 	if err != nil {
 		return err
 	}

@@ -35,23 +35,28 @@ func profileShards(dir string) []string {
 	return []string{dir}
 }
 
-// readProfile computes the results of a profile, and warns about its skipped and missing shards.
-func readProfile(o *output, dir string, shards []string) (profile.Results, error) {
-	results, notes, err := profile.Read(dir, shards)
-	if err != nil {
-		return results, &usageError{err}
+// readProfile computes the results of the profile, the shard or the merge in dir. notes lists the shards that a merge
+// skips or lacks.
+func readProfile(dir string) (results profile.Results, notes []string, err error) {
+	if record, isMerged := readMergeRecord(dir, "profile"); isMerged {
+		results, notes, err = profile.Merge(dir, record.Shards)
+	} else {
+		results, err = profile.Read(dir)
 	}
-	o.warn(notes...)
-	return results, nil
+	if err != nil {
+		return results, nil, &usageError{err}
+	}
+	return results, notes, nil
 }
 
 // concludeProfile writes the tables and the page of a profile into dir, and prints it. It returns a nonzero exit code
 // as an error.
-func concludeProfile(o *output, dir string, shards []string) error {
-	results, _, err := profile.Read(dir, shards)
+func concludeProfile(o *output, dir string) error {
+	results, notes, err := readProfile(dir)
 	if err != nil {
-		return &usageError{err}
+		return err
 	}
+	o.warn(notes...)
 	if err := errors.Join(results.WriteTables(dir), profilereport.Write(dir, results)); err != nil {
 		return err
 	}
@@ -86,16 +91,17 @@ func printProfilePage(o *output, dir string) {
 }
 
 func showProfile(_ context.Context, o *output, dir string) error {
-	results, err := readProfile(o, dir, profileShards(dir))
+	results, notes, err := readProfile(dir)
 	if err != nil {
 		return err
 	}
+	o.warn(notes...)
 	return printProfile(o, results)
 }
 
 // writeProfilePage renews the page, the figures and the tables in a profile's directory, and copies the page to path.
 func writeProfilePage(dir, path string) error {
-	results, _, err := profile.Read(dir, profileShards(dir))
+	results, _, err := readProfile(dir)
 	if err != nil {
 		return err
 	}
@@ -110,14 +116,14 @@ func writeProfilePage(dir, path string) error {
 }
 
 func mergeProfiles(o *output, dirs []string, opt mergeOptions) error {
-	if _, err := readProfile(o, opt.outDir, dirs); err != nil {
-		return err
+	if _, _, err := profile.Merge(opt.outDir, dirs); err != nil {
+		return &usageError{err}
 	}
 	record := mergeRecord{Command: "profile", Shards: dirs}
 	if err := cmp.Or(owner.MkdirAll(opt.outDir, 0o755), record.write(opt.outDir)); err != nil {
 		return &usageError{err}
 	}
-	return concludeProfile(o, opt.outDir, dirs)
+	return concludeProfile(o, opt.outDir)
 }
 
 // showStoredProfiles implements "brownout profile" and "brownout compare" for the directories of stored profiles.
@@ -147,10 +153,11 @@ func compareProfiles(o *output, dirs []string, outDir string) error {
 	var profiles []profile.Results
 	var names []string
 	for _, dir := range dirs {
-		results, err := readProfile(o, filepath.Clean(dir), profileShards(dir))
+		results, notes, err := readProfile(filepath.Clean(dir))
 		if err != nil {
 			return err
 		}
+		o.warn(notes...)
 		profiles = append(profiles, results)
 		names = append(names, filepath.Base(dir))
 	}

@@ -15,6 +15,7 @@ import (
 
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/run"
 	"brownout/scenarios"
 )
 
@@ -65,7 +66,7 @@ func runSimulated(t testing.TB, dir string, options Options, cells map[CellID]si
 
 func mustRead(t testing.TB, dirs ...string) Results {
 	t.Helper()
-	r, _, err := Read(dirs[0], dirs)
+	r, _, err := Merge(dirs[0], dirs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,6 +135,11 @@ func TestShardsSplitTheCellsAndMerge(t *testing.T) {
 	}
 	if got := unmeasured(mustRead(t, dirs[1:]...)); got != 2 {
 		t.Errorf("%d cells are missing without the first shard, want 2", got)
+	}
+	own, err := Read(dirs[1])
+	if err != nil || len(own.Cells) != 1 || own.Cells[0].Fault != "bandwidth" || own.Shard.Index != 2 ||
+		own.Verdict() != run.Pass {
+		t.Errorf("a shard by itself must pass with its own cell: %+v, %v", own, err)
 	}
 	merged := mustRead(t, dirs...)
 	if got := merged.Cells[1].Tolerated; !isWithinFactor(got.Value, 7, 1.2) || unmeasured(merged) != 0 {

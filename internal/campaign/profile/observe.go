@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/internal/analysis/judge"
@@ -35,10 +36,11 @@ const (
 	maxFactorBySteal = 5
 )
 
-// The ways in which a store rescues itself from a slow node.
+// The ways in which the clients are rescued from a slow node.
 const (
 	ByFailover      = "failover"    // another node took over from the slow leader
-	ByLeavingBehind = "left_behind" // the clients no longer waited for the slow node
+	ByLeavingBehind = "left_behind" // the store no longer waited for the slow node
+	ByAvoiding      = "avoided"     // the clients sent their requests to other nodes, which is not the store's doing
 )
 
 // An Observation is what a profile measured in one trial. It is stored in [sweep.Trial.Details].
@@ -319,7 +321,7 @@ func waitedForClients(trial sweep.Trial) bool {
 	return 2*all.Queued > all.Errors() || all.Response.P50 > 2*all.Service.P50
 }
 
-// findRescue returns how the store restored its service before the end of a trial, or "" if it did not. It judges the
+// findRescue returns how the service was restored before the end of a trial, or "" if it was not. It judges the
 // last third of the trial, in which goodput must not be collapsed.
 func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) string {
 	lastPart := run.Span{Start: span.End - span.Length()/3, End: span.End}
@@ -333,10 +335,32 @@ func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) 
 	if healed < span.End-recoveryStep { // A pause that ends by itself is no rescue.
 		lastPart = span
 	}
-	if v.isWithinLimit(lastPart) && v.goodputShare(lastPart) >= CollapseGoodput {
-		return ByLeavingBehind
+	switch {
+	case !v.isWithinLimit(lastPart) || v.goodputShare(lastPart) < CollapseGoodput:
+		return ""
+	case v.requestShare(trial, lastPart) < v.requestShare(trial, spanOf(trial, "baseline"))/2:
+		return ByAvoiding
 	}
-	return ""
+	return ByLeavingBehind
+}
+
+// requestShare returns the share of the requests due in a period that went to the node with the trial's fault.
+func (v *clientView) requestShare(trial sweep.Trial, span run.Span) float64 {
+	var faultyNode string
+	if places := faultOf(v.finished, trial).Nodes; len(places) > 0 {
+		faultyNode, _, _ = strings.Cut(places[0], ">") // A network fault lists the links from its node.
+	}
+	var toNode, total int
+	for op := range v.finished.Operations(metric.Ops{Kind: metric.AllOps}, span) {
+		if !span.Contains(op.Due) {
+			continue
+		}
+		total++
+		if op.Node == faultyNode {
+			toNode++
+		}
+	}
+	return float64(toNode) / float64(max(total, 1))
 }
 
 // failoverTime returns when another node replaced the leader that had the trial's fault, and whether one did.

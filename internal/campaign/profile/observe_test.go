@@ -32,8 +32,10 @@ type recordedTrial struct {
 	waitsForClients bool
 	healedAfter     time.Duration // 0 for the whole hold
 	failoverAfter   time.Duration // 0 for none
-	steal           float64
-	isUnverified    bool
+	// movesAfter is when the clients turn from the faulty node to another one, or 0 if they never do.
+	movesAfter   time.Duration
+	steal        float64
+	isUnverified bool
 }
 
 const healthyLatency = 2 * ms
@@ -58,7 +60,10 @@ func (r recordedTrial) history() (lines []byte) {
 		end := due + r.latency(due-faultStart)
 		op := history.Op{
 			ID: int64(due/ms) + 1, Client: int(due / ms), Key: "k", Kind: history.Get, Outcome: history.OK,
-			Due: int64(due), Call: int64(due), Return: int64(end),
+			Due: int64(due), Call: int64(due), Return: int64(end), Node: "n1",
+		}
+		if r.movesAfter > 0 && due >= faultStart+r.movesAfter {
+			op.Node = "n2"
 		}
 		if r.waitsForClients {
 			op.Call = int64(end - healthyLatency)
@@ -110,7 +115,10 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 		t.Fatal(err)
 	}
 	job.Pace(testHold, time.Second, nil)
-	fault := run.Fault{ID: "f1", Start: int64(faultStart), End: int64(faultEnd), Bit: run.EffectVerified}
+	fault := run.Fault{
+		ID: "f1", Nodes: []string{"n1>n2", "n1>client"}, Start: int64(faultStart), End: int64(faultEnd),
+		Bit: run.EffectVerified,
+	}
 	if r.healedAfter > 0 {
 		fault.End = int64(faultStart + r.healedAfter)
 	}
@@ -193,6 +201,11 @@ func TestObservationOfATrial(t *testing.T) {
 			"a follower is dropped",
 			recordedTrial{role: Follower, latency: stalledUntil(900 * ms)},
 			Observation{OverLimit: true, Goodput: 1, RescuedBy: ByLeavingBehind},
+		},
+		{
+			"the store gets no credit if the clients turn to another node",
+			recordedTrial{role: AnyNode, latency: stalledUntil(900 * ms), movesAfter: 900 * ms},
+			Observation{OverLimit: true, Goodput: 1, RescuedBy: ByAvoiding},
 		},
 		{
 			"a pause that ends by itself is no rescue",

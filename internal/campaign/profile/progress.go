@@ -183,16 +183,13 @@ type cellLocations struct {
 func (c *cellState) locateThresholds() (l cellLocations) {
 	var overLimit, collapsed, rescued []sample
 	trials := c.validTrials()
-	l.rescuedBy = ByLeavingBehind
 	for _, t := range trials {
 		overLimit = append(overLimit, newSample(t.step, t.OverLimit, logDistance(t.Metric, t.Limit)))
 		collapsed = append(collapsed, newSample(t.step, t.Goodput < CollapseGoodput, t.Goodput-CollapseGoodput))
-		if t.RescuedBy == ByFailover {
-			l.rescuedBy = ByFailover
-		}
 	}
 	l.tolerated = locate(overLimit, len(c.scale), false)
 	l.collapse = locate(collapsed, len(c.scale), false)
+	l.rescuedBy = mainRescue(trials, l.tolerated)
 	for _, t := range trials {
 		rescued = append(rescued, newSample(t.step, l.isRescue(t), 1))
 	}
@@ -200,12 +197,33 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 	return l
 }
 
+// mainRescue returns [ByFailover] if any trial had one, and otherwise the more frequent way of rescue from the tolerated
+// intensity on.
+func mainRescue(trials []*cellTrial, tolerated location) string {
+	counts := map[string]int{}
+	for _, t := range trials {
+		if t.RescuedBy == ByFailover {
+			return ByFailover
+		}
+		if float64(t.step) >= tolerated.at {
+			counts[t.RescuedBy]++
+		}
+	}
+	if counts[ByAvoiding] > counts[ByLeavingBehind] {
+		return ByAvoiding
+	}
+	return ByLeavingBehind
+}
+
 // isRescue reports whether the store rescued itself in a trial. Good service at the end of a fault counts only from the
 // tolerated intensity on, because milder faults need no rescue. It does not count in a cell that has failovers, where
 // it is chance near the limit.
 func (l cellLocations) isRescue(t *cellTrial) bool {
+	if l.rescuedBy == ByFailover {
+		return t.RescuedBy == ByFailover
+	}
 	isHarmful := l.tolerated.state != NotReached && float64(t.step) >= l.tolerated.at
-	return t.RescuedBy == l.rescuedBy && (l.rescuedBy == ByFailover || isHarmful)
+	return t.RescuedBy != "" && isHarmful
 }
 
 // ownFinding returns the first trial of the cell that had a run of its own with a finding, and whether there is one.

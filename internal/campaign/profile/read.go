@@ -14,9 +14,30 @@ import (
 	"brownout/internal/run"
 )
 
-// Read computes the results of the profile whose shards are in shardDirs. dir is where the results belong. notes lists
+// Read computes the results of the profile in dir. If that is one of several shards, they have only its own cells.
+func Read(dir string) (Results, error) {
+	state, err := DirFormat.ReadState(dir)
+	if err != nil {
+		return Results{}, err
+	}
+	r, _, err := Merge(dir, []string{dir})
+	if err != nil || state.Shard.Count <= 1 {
+		return r, err
+	}
+	r.Shard = state.Shard
+	all := r.Cells
+	r.Cells = nil
+	for i, cell := range all {
+		if state.Shard.Has(i) {
+			r.Cells = append(r.Cells, cell)
+		}
+	}
+	return r, nil
+}
+
+// Merge computes the results of the profile whose shards are in shardDirs. dir is where the results belong. notes lists
 // the skipped and the missing shards.
-func Read(dir string, shardDirs []string) (r Results, notes []string, err error) {
+func Merge(dir string, shardDirs []string) (r Results, notes []string, err error) {
 	set, err := shard.Gather(shardDirs, func(dir string) (sweep.State, shard.Identity, error) {
 		state, err := DirFormat.ReadState(dir)
 		return state, state.Identity(), err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -18,6 +19,8 @@ type Results struct {
 	Name    string `json:"name"`
 	Dir     string `json:"dir"`
 	Version string `json:"version"` // brownout's version
+	// Shard is set if the results have only the cells of one shard.
+	Shard shard.Shard `json:"shard,omitzero"`
 	Settings
 	Target string   `json:"target"` // such as "3 nodes of etcd 3.7.4"
 	Hosts  []string `json:"hosts"`  // the hardware of each kind of host that ran a shard
@@ -47,7 +50,8 @@ type Cell struct {
 	Tolerated Threshold `json:"tolerated"` // from here on, clients miss the limit
 	Collapse  Threshold `json:"collapse"`  // from here on, goodput is below [CollapseGoodput]
 	Rescue    Threshold `json:"rescue"`    // from here on, the store rescues itself
-	// RescuedBy is [ByFailover], [ByLeavingBehind] or "". A follower that harms at no intensity is left behind.
+	// RescuedBy is [ByFailover], [ByLeavingBehind], [ByAvoiding] or "". It is also set for a follower that harms at no
+	// intensity.
 	RescuedBy  string      `json:"rescued_by,omitempty"`
 	DangerZone *DangerZone `json:"danger_zone,omitempty"`
 

@@ -52,6 +52,12 @@ func TestSearchFindsKnownThresholds(t *testing.T) {
 			[3]float64{30, 0, 700},
 			ByLeavingBehind,
 		},
+		{
+			"a follower that the clients avoid only when it is very slow", followerFsync,
+			simulatedCell{tolerated: 30, droppedFrom: 700, isAvoided: true},
+			[3]float64{30, 0, 700},
+			ByAvoiding,
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cell := searchOne(t, tt.id, tt.truth)

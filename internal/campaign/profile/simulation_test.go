@@ -21,6 +21,7 @@ type simulatedCell struct {
 	tolerated, collapse, failover float64
 	// droppedFrom is the intensity from which the store drops the node at once, so that the clients notice nothing.
 	droppedFrom   float64
+	isAvoided     bool // whether it is the clients that drop the node
 	violatesFrom  float64
 	demand        float64 // a higher quota has no effect
 	unverifiedAt  func(intensity float64) bool
@@ -81,6 +82,8 @@ func (s *simulatedStore) observe(trial sweep.Trial) (o Observation, violates boo
 	case severity(cell.failover) >= 1:
 		o.RescuedBy = ByFailover
 		o.Goodput = 0.6
+	case cell.isAvoided && severity(cell.droppedFrom) >= 1:
+		o.RescuedBy = ByAvoiding
 	case !o.OverLimit:
 		o.RescuedBy = ByLeavingBehind
 	}

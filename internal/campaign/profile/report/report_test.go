@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"brownout/internal/campaign/profile"
+	"brownout/internal/campaign/shard"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -154,6 +155,14 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 			"a crash that no cell repeated",
 			func(r *profile.Results) { r.Findings = []profile.Finding{{Verdict: run.Fail, Reason: run.NodeEnded}} },
 			[]string{"FAIL  etcd  (exit 1)", "In a run that no single cell accounts for, a node crashed."},
+		},
+		{
+			"the clients avoid the node", func(r *profile.Results) { r.Cells[0].RescuedBy = profile.ByAvoiding },
+			[]string{"The clients themselves avoid the node only at"},
+		},
+		{
+			"one shard", func(r *profile.Results) { r.Shard = shard.Shard{Index: 2, Count: 3} },
+			[]string{"PROFILE  etcd", "This is shard 2/3; brownout merge"},
 		},
 		{
 			"no failover",

@@ -76,6 +76,13 @@ func describeFault(cell profile.Cell, intensity string) string {
 	return fmt.Sprintf("%s of %s on %s", sweep.Capitalize(faultOf(cell.CellID).Title), intensity, nodeName(cell.Role))
 }
 
+// rescueClauses says who rescues the clients, by [profile.Cell.RescuedBy].
+var rescueClauses = map[string]string{
+	profile.ByFailover:      "The store fails over",
+	profile.ByLeavingBehind: "The store leaves the node behind",
+	profile.ByAvoiding:      "The clients themselves avoid the node",
+}
+
 // describeCell returns a cell's result in one or two sentences.
 func describeCell(r profile.Results, cell profile.Cell) string {
 	fault := faultOf(cell.CellID)
@@ -99,17 +106,14 @@ func describeCell(r profile.Results, cell profile.Cell) string {
 	if cell.Collapse.HasEffect() {
 		harm += ", and " + intensity(cell.Collapse) + " halves goodput"
 	}
-	rescue := "fails over"
-	if cell.RescuedBy == profile.ByLeavingBehind {
-		rescue = "leaves the node behind"
-	}
+	rescue := rescueClauses[cell.RescuedBy]
 	switch {
 	case !cell.Rescue.HasEffect():
 		return harm + ". The store does not rescue itself within " + quantity.Duration(r.Hold) + "."
 	case cell.DangerZone == nil:
-		return fmt.Sprintf("%s. The store %s from %s on.", harm, rescue, intensity(cell.Rescue))
+		return fmt.Sprintf("%s. %s from %s on.", harm, rescue, intensity(cell.Rescue))
 	}
-	return fmt.Sprintf("%s. The store %s only at %s.", harm, rescue, intensity(cell.Rescue))
+	return fmt.Sprintf("%s. %s only at %s.", harm, rescue, intensity(cell.Rescue))
 }
 
 // DescribeExample returns a sentence on what to expect from the scenario that repeats a cell.
@@ -194,6 +198,9 @@ func Notes(r profile.Results) (notes []string) {
 	if isClientLimited {
 		notes = append(notes, fmt.Sprintf("%s All %d clients were busy; a higher workload.load.clients may move it.",
 			clientLimitedMark, r.MaxClients))
+	}
+	if r.Shard.Count > 1 {
+		notes = append(notes, "This is shard "+r.Shard.String()+"; brownout merge joins it with the others.")
 	}
 	return slices.Concat(notes, unmeasuredNotes(r), findingNotes(r), failoverNotes(r))
 }

@@ -89,8 +89,8 @@ func beforeSign(fault profile.Fault) string {
 // noRescueText returns the entry for a cell in which no intensity triggered a rescue.
 func noRescueText(cell profile.Cell) string {
 	switch {
-	case cell.RescuedBy == profile.ByLeavingBehind:
-		return "left behind"
+	case cell.RescuedBy != "":
+		return rescueName(cell.RescuedBy)
 	case cell.Tolerated.State == profile.NotReached:
 		return "not needed"
 	}
@@ -139,8 +139,10 @@ func formatIntensity(fault profile.Fault, v float64) string {
 	return formatNumber(v) + fault.Unit
 }
 
-// rescueName returns the name of a way in which a store rescues itself.
+// rescueName returns the name of a way in which the clients are rescued from a slow node.
 func rescueName(rescuedBy string) string {
-	names := map[string]string{profile.ByFailover: "failover", profile.ByLeavingBehind: "left behind"}
+	names := map[string]string{
+		profile.ByFailover: "failover", profile.ByLeavingBehind: "left behind", profile.ByAvoiding: "avoided",
+	}
 	return cmp.Or(names[rescuedBy], "rescue")
 }
