@@ -282,6 +282,13 @@ func (v *clientView) goodput(span run.Span) float64 {
 // goodputShare returns the goodput in a period as a share of the fault-free goodput.
 func (v *clientView) goodputShare(span run.Span) float64 { return v.goodput(span) / v.baselineGoodput }
 
+// throughputShare is like goodputShare, but also counts the requests that were late because they waited for a client.
+// After an outage, the clients first send their backlog, however well the store works.
+func (v *clientView) throughputShare(span run.Span) float64 {
+	succeeded := v.finished.Completed(metric.Ops{Kind: metric.AllOps}, []run.Span{span})
+	return float64(succeeded) / span.Seconds() / v.baselineGoodput
+}
+
 // whyUnfitBaseline returns a reason if the clients were already harmed in the period before a fault, or "".
 func (v *clientView) whyUnfitBaseline(baseline run.Span) string {
 	switch {
@@ -322,12 +329,12 @@ func waitedForClients(trial sweep.Trial) bool {
 }
 
 // findRescue returns how the service was restored before the end of a trial, or "" if it was not. It judges the
-// last third of the trial, in which goodput must not be collapsed.
+// last third of the trial.
 func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) string {
 	lastPart := run.Span{Start: span.End - span.Length()/3, End: span.End}
 	if at, ok := v.failoverTime(trial); ok {
 		lastPart.Start = max(lastPart.Start, at)
-		if lastPart.Length() >= recoveryStep && v.goodputShare(lastPart) >= CollapseGoodput {
+		if lastPart.Length() >= recoveryStep && v.throughputShare(lastPart) >= CollapseGoodput {
 			return ByFailover
 		}
 		return ""

@@ -188,6 +188,14 @@ func TestObservationOfATrial(t *testing.T) {
 			Observation{OverLimit: true, Goodput: 0.83, RescuedBy: ByFailover},
 		},
 		{
+			"the clients' backlog does not hide a failover",
+			recordedTrial{
+				role: Leader, latency: slowBetween(0, testHold, 1500*ms), waitsForClients: true,
+				failoverAfter: 1500 * ms,
+			},
+			Observation{OverLimit: true, RescuedBy: ByFailover},
+		},
+		{
 			"a failover that does not help",
 			recordedTrial{role: Leader, latency: stalledUntil(testHold), failoverAfter: 1500 * ms},
 			Observation{OverLimit: true},

@@ -194,6 +194,12 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 		rescued = append(rescued, newSample(t.step, l.isRescue(t), 1))
 	}
 	l.rescue = locate(rescued, len(c.scale), true)
+	// An election takes a random time, so a single trial cannot show that there is no rescue.
+	if l.rescue.state == NotReached && l.tolerated.state != NotReached &&
+		c.countValid(l.rescue.at, l.rescue.at) < minTrialsAtStrongest {
+		l.rescue.nextTest = l.rescue.at
+		l.rescue.isDoubtful = true
+	}
 	return l
 }
 

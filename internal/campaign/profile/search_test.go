@@ -175,6 +175,16 @@ func TestOpenThresholdsGiveTheirReason(t *testing.T) {
 	}
 }
 
+func TestOneTrialWithoutARescueLeavesTheRescueOpen(t *testing.T) {
+	store := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: {tolerated: 20}})
+	for trials, want := range map[int]string{1: OpenByTimeLimit, 3: ""} {
+		r, _ := store.search(t, trials, leaderDelay)
+		if got := r.Cells[0].Rescue; got.State != NotReached || got.Open != want {
+			t.Errorf("after %d trials: %+v, want it open by %q", trials, got, want)
+		}
+	}
+}
+
 func TestUnverifiedFaultsNeverCountAsTolerated(t *testing.T) {
 	cell := searchOne(t, followerFsync, simulatedCell{unverifiedAt: func(ms float64) bool { return ms > 700 }})
 	if got := cell.Tolerated; got.State != NotReached || got.Value > 700 {
