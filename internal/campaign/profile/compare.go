@@ -58,14 +58,26 @@ func pairThresholds(a, b Results) (pairs []ThresholdPair) {
 }
 
 // IsClearDifference reports whether the thresholds disagree, and chance is an unlikely reason: their confidence
-// intervals do not overlap, or one is not open and lies far inside the range in which the other was not found.
+// intervals do not overlap, or one lies far inside the range in which the other was certainly not found.
 func (p ThresholdPair) IsClearDifference() bool {
 	if p.Agree {
 		return false
 	}
+	lowA, highA := p.A.interval()
+	lowB, highB := p.B.interval()
+	gap := max(lowA/highB, lowB/highA)
 	if p.A.State == Found && p.B.State == Found {
-		return p.A.High < p.B.Low || p.B.High < p.A.Low
+		return gap > 1
 	}
-	const minRatioToBound = 2.5
-	return p.A.Open == "" && p.B.Open == "" && max(p.A.Value/p.B.Value, p.B.Value/p.A.Value) > minRatioToBound
+	const minGapToBound = 2
+	isOpenBound := func(t Threshold) bool { return t.State != Found && t.Open != "" }
+	return gap > minGapToBound && !isOpenBound(p.A) && !isOpenBound(p.B)
+}
+
+// interval returns the confidence interval of a threshold that was found, and otherwise its bound as both ends.
+func (t Threshold) interval() (low, high float64) {
+	if t.State == Found {
+		return t.Low, t.High
+	}
+	return t.Value, t.Value
 }
