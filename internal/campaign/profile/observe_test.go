@@ -36,6 +36,7 @@ type recordedTrial struct {
 	movesAfter   time.Duration
 	steal        float64
 	isUnverified bool
+	isUnreached  bool // whether the fault is unverified because the node stayed below its quota
 }
 
 const healthyLatency = 2 * ms
@@ -125,6 +126,9 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	if r.isUnverified {
 		fault.Bit = run.EffectAbsent
 	}
+	if r.isUnreached {
+		fault.Measured = map[string]any{"cause": string(run.CauseLimitNotReached)}
+	}
 	res := run.Result{
 		Verdict: run.Pass, Faults: []run.Fault{fault}, Phases: []run.Phase{{Name: "fault", End: int64(loadEnd)}},
 	}
@@ -196,6 +200,18 @@ func TestObservationOfATrial(t *testing.T) {
 			Observation{OverLimit: true, RescuedBy: ByFailover},
 		},
 		{
+			"a late failover is judged from its own time on",
+			recordedTrial{role: Leader, latency: stalledUntil(2700 * ms), failoverAfter: 2700 * ms},
+			Observation{OverLimit: true, Goodput: 0.43, RescuedBy: ByFailover},
+		},
+		{
+			"replies from before a failover do not count for it",
+			recordedTrial{
+				role: Leader, latency: slowBetween(2700*ms, testHold, 400*ms), failoverAfter: 2700 * ms,
+			},
+			Observation{OverLimit: true, Goodput: 0.9},
+		},
+		{
 			"a failover that does not help",
 			recordedTrial{role: Leader, latency: stalledUntil(testHold), failoverAfter: 1500 * ms},
 			Observation{OverLimit: true},
@@ -253,6 +269,23 @@ func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
 	} {
 		if _, excluded := trial.measure(t); !strings.Contains(excluded, want) {
 			t.Errorf("excluded because %q, want %q", excluded, want)
+		}
+	}
+}
+
+func TestAnUnreachedQuotaCountsAsToleratedOnlyIfTheClientsWereWell(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		latency func(time.Duration) time.Duration
+		want    bool
+	}{
+		{"no harm", slowBetween(0, 0, 0), true},
+		{"harm during the fault", slowBetween(0, testHold, 60*ms), false},
+		{"harm before the fault", slowBetween(-time.Second, 0, 60*ms), false},
+	} {
+		got, excluded := recordedTrial{role: Leader, latency: tt.latency, isUnverified: true, isUnreached: true}.measure(t)
+		if got.NeededLess != tt.want || excluded == "" {
+			t.Errorf("%s: %+v, excluded because %q", tt.name, got, excluded)
 		}
 	}
 }

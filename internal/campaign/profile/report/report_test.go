@@ -143,12 +143,12 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 			"a violation comes first",
 			func(r *profile.Results) {
 				r.Findings = []profile.Finding{lostWrites}
-				r.Cells[5].Finding = &lostWrites
-				r.Cells[5].Consistency = profile.Violated
+				r.Cells[3].Finding = &lostWrites
+				r.Cells[3].Consistency = profile.Violated
 			},
 			[]string{
 				"VIOLATION  etcd  (exit 3)", "VIOLATED",
-				"1. Pause on the leader: acknowledged writes were lost, which the store's documentation allows.",
+				"1. Fsync latency on the leader: acknowledged writes were lost, which the store's documentation allows.",
 			},
 		},
 		{
@@ -233,6 +233,55 @@ func TestComparisonPageHasBothProfilesAndEveryFigure(t *testing.T) {
 		pdf, err := os.ReadFile(filepath.Join(dir, FiguresDir, name+".pdf"))
 		if !bytes.HasPrefix(pdf, []byte("%PDF-")) {
 			t.Errorf("%s is no PDF: %v", name, err)
+		}
+	}
+}
+
+func TestPageOfOneProfileHasItsWeaknessesZonesAndScenarios(t *testing.T) {
+	dir := t.TempDir()
+	r := exampleProfile()
+	r.Cells = r.Cells[:3]
+	r.Cells[0].Scenario = filepath.Join(dir, r.Cells[0].ScenarioFile())
+	if err := Write(dir, r); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(dir, PageFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"<li>Bandwidth of 4.1Mbit/s", "failover from 1300", ">21 to 1300<", ">from 4.1 on<", ">leader<",
+		`href="scenarios/leader-delay.yaml"`,
+	} {
+		if !bytes.Contains(page, []byte(want)) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
+
+func TestChartHasANamedLineForEachProfileThatIsComparable(t *testing.T) {
+	a, b, otherMetric, unmeasured := exampleProfile(), exampleProfile(), exampleProfile(), exampleProfile()
+	b.Name = "b"
+	otherMetric.Metric = "throughput"
+	unmeasured.Cells[0].Points = nil
+	id := a.Cells[0].CellID
+	lines := newLimitChart([]profile.Results{a, otherMetric, unmeasured, b}, id).Lines
+	if len(lines) != 2 || lines[0].Name != a.Name || lines[1].Name != b.Name {
+		t.Fatalf("lines %+v", lines)
+	}
+	if point := lines[0].Points[0]; point.Y != 5 || point.Low != 4 || point.High != 6 {
+		t.Errorf("point %+v, want 5 ms within 4 to 6", point)
+	}
+	if name := newLimitChart([]profile.Results{a}, id).Lines[0].Name; name != "" {
+		t.Errorf("the only line has the name %q", name)
+	}
+}
+
+func TestScenarioOfACellSaysWhetherItBreaksTheLimit(t *testing.T) {
+	r := exampleProfile()
+	for cell, want := range map[int]string{0: "breaks the limit", 3: "stays within the limit"} {
+		if got := DescribeExample(r, r.Cells[cell]); !strings.Contains(got, want) {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }
