@@ -260,6 +260,13 @@ func TestObservationOfATrial(t *testing.T) {
 	}
 }
 
+func TestALimitInPercentIsComparedWithAShareOfTheRequests(t *testing.T) {
+	trial := recordedTrial{role: Leader, limit: "errors < 10%", latency: slowBetween(0, 150*ms, time.Hour)}
+	if got, _ := trial.measure(t); got.OverLimit || got.Metric != 5 {
+		t.Errorf("30 of 600 requests failed: %+v", got)
+	}
+}
+
 func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
 	slow := slowBetween(0, testHold, 60*ms)
 	for want, trial := range map[string]recordedTrial{
@@ -283,7 +290,8 @@ func TestAnUnreachedQuotaCountsAsToleratedOnlyIfTheClientsWereWell(t *testing.T)
 		{"harm during the fault", slowBetween(0, testHold, 60*ms), false},
 		{"harm before the fault", slowBetween(-time.Second, 0, 60*ms), false},
 	} {
-		got, excluded := recordedTrial{role: Leader, latency: tt.latency, isUnverified: true, isUnreached: true}.measure(t)
+		trial := recordedTrial{role: Leader, latency: tt.latency, isUnverified: true, isUnreached: true}
+		got, excluded := trial.measure(t)
 		if got.NeededLess != tt.want || excluded == "" {
 			t.Errorf("%s: %+v, excluded because %q", tt.name, got, excluded)
 		}

@@ -203,8 +203,8 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 	return l
 }
 
-// mainRescue returns [ByFailover] if any trial had one, and otherwise the more frequent way of rescue from the tolerated
-// intensity on.
+// mainRescue returns [ByFailover] if any trial had one, and otherwise the more frequent way of rescue from the
+// tolerated intensity on.
 func mainRescue(trials []*cellTrial, tolerated location) string {
 	counts := map[string]int{}
 	for _, t := range trials {

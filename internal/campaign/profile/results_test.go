@@ -131,9 +131,11 @@ func TestTablesHaveNumbersOnlyWhereTheyWereMeasured(t *testing.T) {
 
 func TestProgressLineSummarizesATrial(t *testing.T) {
 	for want, observation := range map[string]Observation{
-		"5ms, goodput 100 %":                           {Metric: 5e6, Goodput: 1},
-		"80ms, goodput 60 %, over the limit, failover": {Metric: 8e7, Goodput: 0.6, OverLimit: true, RescuedBy: ByFailover},
-		"the node needed less":                         {NeededLess: true},
+		"5ms, goodput 100 %": {Metric: 5e6, Goodput: 1},
+		"80ms, goodput 60 %, over the limit, failover": {
+			Metric: 8e7, Goodput: 0.6, OverLimit: true, RescuedBy: ByFailover,
+		},
+		"the node needed less": {NeededLess: true},
 	} {
 		trial := sweep.Trial{Setting: plannedTrial{CellID: leaderDelay, intensity: 8}.setting()}
 		trial.Details, _ = json.Marshal(observation) // An Observation has only plain fields.
@@ -173,5 +175,34 @@ func TestRunOfSeveralCellsIsPacedAndSamplesNoStacks(t *testing.T) {
 	if job.Name != "002-mixed" || !job.NoStacks || job.Schedule.MinLength != testHold ||
 		slices.ContainsFunc(job.Trials, lacksFault) || d.Timeout != job.Plan.Load.Timeout {
 		t.Errorf("unexpected job %s with %+v", job.Name, job.Schedule)
+	}
+}
+
+func TestACrashIsAFindingButNoViolation(t *testing.T) {
+	got := observeRun("002-mixed", run.Result{Verdict: run.Fail, Reason: run.NodeEnded})
+	if got.Finding == nil || got.Consistency == Violated {
+		t.Fatalf("%+v", got)
+	}
+	own := Finding{Run: "003-leader-cpu", Verdict: run.Fail}
+	r := Results{Findings: []Finding{*got.Finding, own}, Cells: []Cell{{Finding: &own}}}
+	if main, _ := r.MainFinding(); r.Verdict() != run.Fail || main != own {
+		t.Errorf("verdict %s and finding %+v, want the failure that a cell accounts for", r.Verdict(), main)
+	}
+}
+
+func TestThresholdIsClientLimitedIfTheTrialsJustBeyondItWaitedForClients(t *testing.T) {
+	trialAt := func(step int, waits bool) *cellTrial {
+		var all run.Ops
+		if waits {
+			all.Response.P50 = 1e9
+		}
+		phase := run.Phase{Name: "fault", Ops: map[string]run.Ops{"all": all}}
+		return &cellTrial{Trial: sweep.Trial{Phases: []run.Phase{phase}}, step: step}
+	}
+	for _, waits := range []bool{false, true} {
+		cell := cellState{trials: []*cellTrial{trialAt(9, !waits), trialAt(11, waits), trialAt(20, !waits)}}
+		if got := cell.isClientLimited(location{state: Found, at: 10}); got != waits {
+			t.Errorf("client-limited: %v, want %v", got, waits)
+		}
 	}
 }

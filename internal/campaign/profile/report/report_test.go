@@ -161,6 +161,18 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 			[]string{"The clients themselves avoid the node only at"},
 		},
 		{
+			"no weakness", func(r *profile.Results) { r.Cells = r.Cells[6:] },
+			[]string{"\n\nThe clients stayed within the limit under every fault that was measured.\n"},
+		},
+		{
+			"a crash that a cell repeated",
+			func(r *profile.Results) {
+				r.Findings = []profile.Finding{{Verdict: run.Fail, Reason: run.NodeEnded}}
+				r.Cells[4].Finding = &r.Findings[0]
+			},
+			[]string{"FAILED", "1. CPU quota on the leader: a node crashed."},
+		},
+		{
 			"one shard", func(r *profile.Results) { r.Shard = shard.Shard{Index: 2, Count: 3} },
 			[]string{"PROFILE  etcd", "This is shard 2/3; brownout merge"},
 		},
