@@ -20,8 +20,9 @@ name: single
 target: {nodes: 1}
 workload: {mix: {put: 100%}, load: {clients: 1}}
 `)
+	// The heal releases the waiting requests, so only the slowest one is certain to exceed the limit.
 	args := []string{
-		"profile", file, "--fault", "fsync", "--hold", "1s", "--limit", "p50 < 300ms", "--load", "5%", "--busy-host",
+		"profile", file, "--fault", "fsync", "--hold", "1s", "--limit", "max < 400ms", "--load", "5%", "--busy-host",
 		"--out", "p", "-o", "json", "--for",
 	}
 	var results profile.Results

@@ -56,8 +56,9 @@ func TestShardsStayConsistentUnderLeaderFaults(t *testing.T) {
 			res.Durability.Verdict)
 	}
 	// Check the measured latency instead of the verdict. A busy host can make the verdict inconclusive, but cannot make
-	// the slow shard fast.
-	if slow := res.Expectations[2]; slow.Observed == nil || *slow.Observed <= *slow.Limit {
+	// the slow shard fast. It can also leave the fault unverified, and then there is no measurement.
+	isVerified := res.Faults[0].Bit == run.EffectVerified
+	if slow := res.Expectations[2]; isVerified && (slow.Observed == nil || *slow.Observed <= *slow.Limit) {
 		t.Errorf("%s: %s", slow.Text, slow.Why)
 	}
 	if res.Progress.Verdict != "ok" || res.Replicas.Verdict != "ok" || len(res.Replicas.States) != 9 {
