@@ -339,6 +339,8 @@ func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) 
 		}
 		return ""
 	}
+	// The heal releases waiting requests, which must not look like good service.
+	lastPart.End = min(span.End, healed) - recoveryStep
 	if healed < span.End-recoveryStep { // A pause that ends by itself is no rescue.
 		lastPart = span
 	}

@@ -242,6 +242,11 @@ func TestObservationOfATrial(t *testing.T) {
 			Observation{OverLimit: true},
 		},
 		{
+			"nor are they if the heal comes a little early",
+			recordedTrial{role: Leader, limit: "p95 < 2s", latency: stalledUntil(2950 * ms), healedAfter: 2950 * ms},
+			Observation{Goodput: 0.35},
+		},
+		{
 			"late replies are no goodput",
 			recordedTrial{role: Leader, latency: stalledUntil(2900 * ms), waitsForClients: true},
 			Observation{OverLimit: true, Goodput: 0.37},
