@@ -320,7 +320,8 @@ func TestScheduledFaultsAreInjectedVerifiedAndHealedOnARealCluster(t *testing.T)
 	const s = time.Second
 	fs := []plan.Fault{
 		{ID: "f1", Kind: "net.delay", From: "leader", To: "followers", Start: 1 * s, End: 4 * s, Params: plan.Params{"add_ns": 20 * ms, "jitter_ns": 2 * ms, "dist": "normal"}},
-		{ID: "f2", Kind: "disk.delay", On: "one follower", Start: 1 * s, End: 4 * s, Params: plan.Params{"op": "fsync", "add_ns": 10 * ms}},
+		// The tolerance grows with the delay. It must exceed what parallel tests add to the baseline's fsyncs.
+		{ID: "f2", Kind: "disk.delay", On: "one follower", Start: 1 * s, End: 4 * s, Params: plan.Params{"op": "fsync", "add_ns": 50 * ms}},
 		{ID: "f3", Kind: "net.partition", Split: "leader | followers", Plane: "client", Start: 5 * s, End: 6 * s},
 		{ID: "f4", Kind: "gc.pause", On: "n1", Start: 7 * s, End: 7 * s, Params: plan.Params{"length_ns": 200 * ms}},
 		{ID: "f5", Kind: "process.kill", On: "one follower", Start: 8 * s, End: 9 * s, Params: plan.Params{}},
