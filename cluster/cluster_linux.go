@@ -47,6 +47,7 @@ type Cluster struct {
 
 	placement   run.Placement
 	nameService nameService
+	proxies     proxies
 
 	plugMu          sync.Mutex     // held during the steps that connect a node to the switch
 	background      sync.WaitGroup // tracks the goroutines that Down waits for
@@ -270,6 +271,9 @@ func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Nod
 		if _, err := n.NameServer(ctx); err != nil {
 			return err
 		}
+	}
+	if err := n.startPlannedProxy(); err != nil {
+		return err
 	}
 	return c.startAfterDependencies(ctx, n, started)
 }

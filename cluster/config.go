@@ -87,6 +87,12 @@ type Config struct {
 	DNS          bool // nodes resolve each other's names with a DNS server instead of /etc/hosts
 	NewAddresses bool // reserves spare IP addresses for each node, which [Node.ChangeAddress] needs
 
+	// ProxyPorts maps a node's name to the TCP ports that get a proxy before the node starts, which faults on requests
+	// need; see [Node.Proxy]. Port 0 is the node's client port, if it has one.
+	ProxyPorts map[string][]int
+	// ProxyAllPorts puts the proxy in front of every TCP port of every node; see [Cluster.Calls].
+	ProxyAllPorts bool
+
 	// DisksFrom is the Dir of an earlier [SaveDisks] call with the same groups. Each node starts with a durable copy of
 	// the disk that was saved there. DisksFrom cannot be combined with Block or Loop.
 	DisksFrom string

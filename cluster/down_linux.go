@@ -45,7 +45,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("stop %s: its init process does not exit: %w", n.name, context.Cause(ctx)))
 		}
 	}
-	errs = append(errs, c.nameService.close(), c.closeSwitch())
+	errs = append(errs, c.nameService.close(), c.proxies.close(), c.closeSwitch())
 	for _, n := range c.allNodes {
 		if n.sandbox.init != nil {
 			n.sandbox.conn.Close()

@@ -150,6 +150,7 @@ func (n *Node) Start(ctx context.Context) error {
 		<-last.done
 	}
 	b.setStarting(true)
+	n.resetProxyConnections()
 	// Power on only after startCount has been incremented. If the node replied before that, the probe that verifies a
 	// power loss would conclude that the fault had no effect.
 	err := n.PowerOn()

@@ -17,6 +17,7 @@ import (
 	"brownout/faults/internal/nemesis"
 	"brownout/faults/internal/net"
 	"brownout/faults/internal/process"
+	"brownout/faults/internal/request"
 	"brownout/faults/internal/server"
 	"brownout/internal/plan"
 )
@@ -26,7 +27,7 @@ import (
 var mechanismTable = sortByKind(slices.Concat(
 	net.Mechanisms, disk.Mechanisms, cpu.Mechanisms, memory.Mechanisms, process.Mechanisms, clock.Mechanisms,
 	server.Mechanisms, neighbour.Mechanisms,
-	dns.Mechanisms,
+	dns.Mechanisms, request.Mechanisms,
 ))
 
 func sortByKind(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Bench] {

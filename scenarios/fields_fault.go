@@ -58,6 +58,11 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 			"nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, "+
 				"all; a role may be of shard 1 or of key k7", "leader", &f.On))
 		sp.findField("on").spec.absenceCheckedByValidation = true
+	case plan.OnCalls:
+		add("from", false, selectorSpec("callers: a node selector, or client (default: all nodes and the client)",
+			"client", &f.From))
+		add("to", true, selectorSpec("callees: a node selector", "leader", &f.To))
+		sp.findField("to").spec.absenceCheckedByValidation = true
 	default:
 		add("from", false, selectorSpec("senders: a node selector, client, or every pair", "leader", &f.From))
 		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))

@@ -98,6 +98,8 @@ func normalizeParam(kind string, p plan.Param, t string) string {
 		if r, err := quantity.ParseRate(t); err == nil && r.OfMax == 0 {
 			return strconv.FormatFloat(r.PerS, 'f', -1, 64)
 		}
+	case name == plan.GRPCError+".code":
+		return normalizeGRPCCode(t)
 	case p.Type == plan.BitRate:
 		return quantity.AsBitRate(t)
 	case p.Type == plan.ByteRate:
@@ -108,6 +110,18 @@ func normalizeParam(kind string, p plan.Param, t string) string {
 		return normalizeSelector(t)
 	case p.Type == plan.CPUs || p.Type == plan.Ports:
 		return strings.Trim(strings.ReplaceAll(t, ", ", ","), "[]")
+	}
+	return t
+}
+
+// normalizeGRPCCode accepts a gRPC code as its number, and as the gRPC libraries spell it: DEADLINE_EXCEEDED,
+// DeadlineExceeded, Canceled.
+func normalizeGRPCCode(t string) string {
+	squeeze := strings.NewReplacer("_", "", "ll", "l")
+	for i, code := range plan.GRPCCodes {
+		if t == strconv.Itoa(i+1) || squeeze.Replace(strings.ToLower(t)) == squeeze.Replace(code) {
+			return code
+		}
 	}
 	return t
 }

@@ -93,6 +93,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.validateCompose()...)
 	out = append(out, validateNetwork(s.Network)...)
 	out = append(out, s.validateMTUFaults()...)
+	out = append(out, s.validateCallees()...)
 	out = append(out, s.validateResources()...)
 	out = append(out, s.Workload.validate()...)
 	out = append(out, s.validateWorkloadKind()...)

@@ -64,6 +64,7 @@ func (f *Fault) validateFeasibility() (out []problem) {
 		}
 	}
 	out = append(out, f.validateDNS()...)
+	out = append(out, f.validateRequestParams()...)
 	switch f.Kind {
 	case "cpu.steal":
 		percent := p.Float("percent")

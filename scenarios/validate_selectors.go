@@ -17,7 +17,8 @@ func (f *Fault) validateSelectors(k plan.Kind, cluster selector.Cluster) (out []
 			out = append(out, problemAt(joinPath(k.Name, name), err, clusterFieldPaths...))
 		}
 	}
-	if k.SelectorForm == plan.OnNodes {
+	switch k.SelectorForm {
+	case plan.OnNodes:
 		if f.On == "" {
 			out = append(out, problem{
 				path: joinPath(k.Name, "on"), msg: k.Name + " requires on",
@@ -29,7 +30,9 @@ func (f *Fault) validateSelectors(k plan.Kind, cluster selector.Cluster) (out []
 		if f.From+f.To+f.Split+f.Plane != "" {
 			out = append(out, problem{path: k.Name, msg: k.Name + " does not take from, to, split or plane"})
 		}
-	} else {
+	case plan.OnCalls:
+		out = f.validateCallers(cluster)
+	default:
 		for _, p := range f.validateLinks(k, cluster) {
 			p.path = strings.TrimSuffix(joinPath(k.Name, p.path), ".")
 			out = append(out, p)

@@ -52,9 +52,13 @@ func printFaultDescription(w io.Writer, k plan.Kind) {
 		fmt.Fprintf(w, "\nExample for timeline.faults (brownout list %s):\n  %s\n", name, entry)
 	}
 	fmt.Fprintln(w, "\nParameters:")
-	if k.SelectorForm == plan.OnNodes {
+	switch k.SelectorForm {
+	case plan.OnNodes:
 		row("  on", "nodes, such as leader, one follower, majority, all or n1 (required)")
-	} else {
+	case plan.OnCalls:
+		row("  from", "callers, such as client, n1 or a service (default: all nodes and the client)")
+		row("  to", "callees, such as leader, all, n1 or a service (required)")
+	default:
 		row("  from, to", "senders and receivers, such as leader, followers, n1 or client; or from: every pair")
 		row("  plane", "affected traffic (peer, client, both; default peer)")
 	}

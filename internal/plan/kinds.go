@@ -63,6 +63,7 @@ const (
 	OnNodes     SelectorForm = "on"      // on: SELECTOR
 	OnLinks     SelectorForm = "from,to" // from: SELECTOR, to: SELECTOR
 	OnPartition SelectorForm = "cut"     // from/to, or split: "n1 | n2,n3"
+	OnCalls     SelectorForm = "call"    // from: CALLERS, to: CALLEES; the client is one of the default callers
 )
 
 // A Kind describes a fault that a scenario can name: its parameters and documentation. Package faults has the
@@ -89,7 +90,7 @@ type Kind struct {
 var Kinds = withAddressParam(withSpreadParam(withTraceOptions(slices.Concat(
 	withPacketFilterParams(netKinds, "tcp", "udp"), withPacketFilterParams(netTCPKinds, "tcp"),
 	cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds,
-	dnsKinds,
+	dnsKinds, requestKinds,
 ))))
 
 // withSpreadParam adds the parameter "spread" to each kind of fault that recurs at an interval.

@@ -41,6 +41,9 @@ type Plan struct {
 	Expect  []Expectation `json:"expect"`
 	Checks  []Check       `json:"checks,omitempty"`
 	Ops     Ops           `json:"ops"`
+
+	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
+	RecordCalls bool `json:"record_calls,omitempty"`
 }
 
 // Target describes the system under test.

@@ -15,6 +15,7 @@ const (
 	CauseProbeStarved      Cause = "host_busy"         // the probe or the injector got too little CPU time
 	CauseRemovedExternally Cause = "undone"            // something outside the run removed the fault
 	CauseFilesOutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
+	CauseEncrypted         Cause = "encrypted"         // the port speaks TLS, so its requests cannot be read
 )
 
 // OnlyRestartLateKey is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only

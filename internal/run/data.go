@@ -29,7 +29,7 @@ var eventDataTypes = map[EventType]reflect.Type{
 	TriggerFired:   reflect.TypeFor[Trigger](), TriggerExpired: reflect.TypeFor[Trigger](),
 	FaultHealed: reflect.TypeFor[HealData](),
 	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](),
-	WireReport: reflect.TypeFor[WireData](),
+	WireReport: reflect.TypeFor[WireData](), CallsReport: reflect.TypeFor[CallsData](),
 }
 
 // Pack converts a struct to the map that [Event.Data] holds. It panics if v cannot be encoded as a JSON object.

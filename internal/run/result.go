@@ -51,6 +51,7 @@ type Result struct {
 	Overhead      *Overhead     `json:"overhead,omitempty"`   // nil in older runs, and if the load never started
 	Downstream    *Downstream   `json:"downstream,omitempty"` // set if the target writes through to a cache
 	ClientErrors  []ClientError `json:"client_errors,omitempty"`
+	Calls         []Call        `json:"calls,omitempty"` // set only if the plan records calls
 	LeaderChanges int           `json:"leader_changes"`
 	Restarts      int           `json:"restarts,omitempty"` // node restarts by a restart policy since the load started
 	Cleanup       Cleanup       `json:"cleanup"`

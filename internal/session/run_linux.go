@@ -471,6 +471,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	s.events.Start(s.clock)
 	s.forwardEvents()
 	defer s.eventHook.Store(nil)
+	s.cluster.ForgetCalls()
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.maxRate, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
 		Compression: s.Plan.Load.Compression, ReadsBeforeOverwrite: s.Plan.Load.Source().Keyed,
@@ -564,6 +565,9 @@ func (s *session) runLoad(ctx context.Context) error {
 	}
 	rep, err := s.load.Run(ctx)
 	s.events.Emit(run.Event{Type: run.LoadEnded, Data: run.Pack(rep)})
+	if s.Plan.RecordCalls {
+		s.events.Emit(run.Event{Type: run.CallsReport, Data: run.Pack(run.CallsData{Calls: s.cluster.Calls()})})
+	}
 	return err
 }
 

@@ -26,7 +26,7 @@ func (s *session) needsSlowFSMetrics() bool {
 // mayStallProcess reports whether a fault can prevent a running node from getting CPU time.
 func mayStallProcess(f plan.Fault) bool {
 	family, _, _ := strings.Cut(f.Kind, ".")
-	return family != "net" && family != "dns" && f.Kind != "process.kill"
+	return family != "net" && family != "dns" && !plan.IsRequestFault(f.Kind) && f.Kind != "process.kill"
 }
 
 // expectsSlowFSMetric reports whether one of the plan's expectations refers to a disk metric that slowfs measures.

@@ -38,6 +38,7 @@ func ClusterConfig(p *plan.Plan) (cluster.Config, error) {
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
 		Resources: p.Target.Resources, Place: true, Unplaced: sharedCPUReason(p),
 		DNS: p.NeedsDNS(), NewAddresses: p.ChangesAddresses(),
+		ProxyPorts: p.ProxyPorts(), ProxyAllPorts: p.RecordCalls,
 		LayersOnDisk: slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles),
 	}, err
 }

@@ -41,6 +41,8 @@ func resolveSite(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site,
 		if err == nil && slices.Contains(site.Nodes, cluster.ClientName) {
 			err = errors.New("on: client: the client is not a node")
 		}
+	case kind.SelectorForm == plan.OnCalls:
+		site.Links, err = linksOfCalls(f, pick)
 	case f.Split != "" || f.Params.Has("isolate"):
 		site.Links, err = linksAcrossSplit(f, pick)
 	case f.Params.Has("bridge"):
@@ -224,6 +226,23 @@ func linksFromTo(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
 	return links, nil
 }
 
+// linksOfCalls returns the links from the callers of a request fault to its callees. The default callers are all nodes
+// and the client.
+func linksOfCalls(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
+	if f.From != "" {
+		return linksFromTo(f, pick)
+	}
+	callers, err := pick(selector.Parse(selector.Others))
+	if err != nil {
+		return nil, err
+	}
+	callees, err := pick(selector.Parse(f.To))
+	if err != nil {
+		return nil, fmt.Errorf("to: %w", err)
+	}
+	return fault.AppendLinks(nil, append([]string{cluster.ClientName}, callers...), callees), nil
+}
+
 // describeSelectors returns the fault's selectors as the scenario spells them.
 func describeSelectors(f plan.Fault) string {
 	switch {
@@ -380,6 +399,14 @@ func meterIsAffectedBy(a string, siteA fault.Site, b string, siteB fault.Site) b
 	shareNode := slices.ContainsFunc(siteB.Nodes, func(n string) bool { return slices.Contains(siteA.Nodes, n) })
 	if family(a) == "dns" || family(b) == "dns" { // the DNS probe and server run outside the nodes' processes
 		return family(a) == family(b) && shareNode
+	}
+	if plan.IsRequestFault(b) { // no other probe sends HTTP requests from outside a node
+		return false
+	}
+	if plan.IsRequestFault(a) { // the probe needs both directions of its links, and a callee that listens
+		touches := func(l fault.Link) bool { return siteA.Touches(l.From) && siteA.Touches(l.To) }
+		return (family(b) == "net" && slices.ContainsFunc(siteB.Links, touches)) ||
+			((family(b) == "process" || killsNode(b)) && slices.ContainsFunc(siteB.Nodes, siteA.Touches))
 	}
 	switch family(a) {
 	case "net": // network probes have their own sockets, so only network faults affect them

@@ -198,6 +198,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 		Cleanup:    run.Cleanup{Residue: rec.cleanupResidue},
 		Wire:       rec.linkEmulatorMetrics(),
 		Overhead:   rec.testbed.overhead,
+		Calls:      rec.testbed.calls,
 		Downstream: rec.downstreamMetrics(),
 	}
 	rec.estimateDroppedOps()

@@ -15,6 +15,7 @@ type testbedEvents struct {
 	replicas     []replicaState
 	load         *run.LoadData // nil if the load generator did not report
 	overhead     *run.Overhead
+	calls        []run.Call    // nil unless the plan records calls
 	linkEmulator *run.WireData // nil if there was no link emulator or it did not report
 	hostPhases   []hostPhaseData
 	nodeStalls   []nodeStall
@@ -92,6 +93,11 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			t.overhead, err = unpackEventData[run.Overhead](e)
 		case run.WireReport:
 			t.linkEmulator, err = unpackEventData[run.WireData](e)
+		case run.CallsReport:
+			var d *run.CallsData
+			if d, err = unpackEventData[run.CallsData](e); err == nil {
+				t.calls = d.Calls
+			}
 		case run.FinalReads:
 			t.finalReads, err = unpackEventData[run.FinalReadsData](e)
 		case run.LeaderChanged:

@@ -44,6 +44,8 @@ func adviseOnFault(r run.Result) string {
 	case run.CauseNoAffectedCall:
 		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID,
 			adviseUsingAffectedOperations(f, r.Target))
+	case run.CauseEncrypted:
+		return fmt.Sprintf("turn off TLS between the caller and the callee of %s, or use a net fault with port", f.ID)
 	case run.CauseLimitNotReached:
 		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, adviseReachingLimit(f))
 	case run.CauseFilesOutsideDisk:
@@ -121,6 +123,9 @@ func adviseUsingAffectedOperations(f run.Fault, t run.Target) string {
 	}
 	if strings.HasPrefix(f.Kind, "dns.") {
 		return "configure the nodes by name, and make them reconnect during the fault, as net.reset does"
+	}
+	if plan.IsRequestFault(f.Kind) {
+		return "select a caller, port, method and path that the application uses, or raise percent or for"
 	}
 	if f.Kind == "net.mtu" {
 		return "lower size, or raise workload.value"

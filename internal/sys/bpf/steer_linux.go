@@ -57,6 +57,7 @@ const (
 	emulatorPortNumber                      = 0
 
 	tcActUnspec = -1 // TC_ACT_UNSPEC: no verdict, so processing of the frame continues
+	tcActOK     = 0  // TC_ACT_OK: the frame goes to the network stack
 	tcActShot   = 2  // TC_ACT_SHOT
 
 	skbLenOffset     = 0   // offset of len in struct __sk_buff (include/uapi/linux/bpf.h)

@@ -81,6 +81,23 @@ func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string
 	})
 }
 
+// DialAnnounced is like [Dial] for TCP over IPv4, but passes the local port to announce before it connects.
+func DialAnnounced(ctx context.Context, ns *os.File, address string, announce func(port uint16)) (net.Conn, error) {
+	return dialWith(ctx, ns, "tcp4", address, func(_, _ string, c syscall.RawConn) error {
+		var bindErr error
+		err := c.Control(func(fd uintptr) {
+			var local unix.Sockaddr
+			if bindErr = unix.Bind(int(fd), &unix.SockaddrInet4{}); bindErr == nil {
+				local, bindErr = unix.Getsockname(int(fd))
+			}
+			if bindErr == nil {
+				announce(uint16(local.(*unix.SockaddrInet4).Port))
+			}
+		})
+		return cmp.Or(err, bindErr, setMark(c, DialMark))
+	})
+}
+
 func dialWith(
 	ctx context.Context, ns *os.File, network, address string, control func(_, _ string, c syscall.RawConn) error,
 ) (c net.Conn, err error) {

@@ -1,0 +1,236 @@
+package request
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/run"
+	"brownout/internal/sys/httpproxy"
+)
+
+const (
+	// maxProbedLinks bounds the links of one fault that get test requests.
+	maxProbedLinks = 16
+	// maxRounds bounds how often the test requests are sent during one fault. A busy host or another fault can spoil a
+	// round.
+	maxRounds     = 10
+	roundInterval = 100 * time.Millisecond
+	// earlyConnectTimeout bounds the opening of the connections that must be open before the fault.
+	earlyConnectTimeout = 200 * time.Millisecond
+)
+
+// A meter verifies a request fault with test requests. It uses the proxies' counters only to learn whether the fault hit
+// a request of the application.
+type meter struct {
+	b       *Bench
+	kind    string
+	rule    httpproxy.Rule
+	links   []*linkState
+	firedAt time.Time
+
+	// ctx ends when the meter is closed. A round of test requests outlasts a call of Measure if the delay is long.
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	rounds     int
+	pending    chan []linkResults // receives the results of the round in progress; nil if there is none
+	latest     []linkResults      // the results of the last round that has ended
+	confirmed  bool               // whether latest shows the requested fault
+	unverified bool
+}
+
+// A linkState is the state that a meter keeps for one link.
+type linkState struct {
+	linkProbe
+	isProbed bool
+	// nextRound is the first round during the fault, and early is its connection that was opened before the fault.
+	nextRound *probeRound
+	early     *testConn
+
+	// The remaining fields are recorded just before the injection.
+	counts    httpproxy.Counts
+	calls     map[httpproxy.Call]int
+	sameRules int // the number of active faults with the same selectors and action
+}
+
+func newMeter(b *Bench, kind string, links []fault.Link, d fault.Dose) (*meter, error) {
+	m := &meter{b: b, kind: kind, rule: ruleOf(kind, d)}
+	stride := (len(links) + maxProbedLinks - 1) / maxProbedLinks
+	for i, l := range links {
+		s := &linkState{linkProbe: linkProbe{link: l}, isProbed: i%stride == 0}
+		var err error
+		if s.proxy, s.rule, err = b.bind(l, m.rule.RuleID); err != nil {
+			return nil, err
+		}
+		if s.callee, err = b.Node(l.To); err != nil {
+			return nil, err
+		}
+		if _, s.callerNS, err = b.Endpoint(l.From); err != nil {
+			return nil, err
+		}
+		m.links = append(m.links, s)
+	}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	return m, nil
+}
+
+// Baseline opens one test connection on each link, to show later that the fault affects open connections. No latency
+// is measured, because each round has its own control requests.
+func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
+	ctx, cancel := context.WithTimeout(ctx, earlyConnectTimeout)
+	defer cancel()
+	for _, s := range m.links {
+		if s.isProbed {
+			s.nextRound = s.newRound()
+			if c, err := s.nextRound.connect(ctx, s.rule.Protocol); err == nil { // another fault may prevent it
+				s.early = c
+			}
+		}
+	}
+	m.Fires()
+	return fault.Reading{}, nil
+}
+
+// Fires records the proxies' counters just before the injection. It implements [fault.PreInjectionHook].
+func (m *meter) Fires() {
+	m.firedAt = time.Now()
+	for _, s := range m.links {
+		s.counts = s.proxy.Counts(s.rule, m.firedAt)
+		s.calls = s.proxy.Calls()
+		s.sameRules = m.b.countRules(s.link, s.rule)
+	}
+}
+
+// startRound sends test requests on all probed links, and returns the channel that receives their results.
+func (m *meter) startRound(ctx context.Context) chan []linkResults {
+	var sends []func() linkResults
+	for _, s := range m.links {
+		if !s.isProbed {
+			continue
+		}
+		round, early, rule := s.nextRound, s.early, m.rule
+		s.nextRound = nil
+		s.early = nil
+		if round == nil {
+			round = s.newRound()
+		}
+		sends = append(sends, func() linkResults { return round.run(ctx, blockSize(rule.Percent), rule.Delay, early) })
+	}
+	done := make(chan []linkResults, 1)
+	m.running.Go(func() {
+		results := make([]linkResults, len(sends))
+		var wg sync.WaitGroup
+		for i, send := range sends {
+			wg.Go(func() { results[i] = send() })
+		}
+		wg.Wait()
+		done <- results
+	})
+	return done
+}
+
+// probeUntilConfirmed sends rounds of test requests until one shows the requested fault, or ctx ends.
+func (m *meter) probeUntilConfirmed(ctx context.Context) {
+	for !m.confirmed && (m.pending != nil || m.rounds < maxRounds) {
+		if m.pending == nil {
+			if m.rounds > 0 && !fault.Sleep(ctx, roundInterval) {
+				return
+			}
+			m.rounds++
+			m.pending = m.startRound(m.ctx)
+		}
+		select {
+		case m.latest = <-m.pending:
+			m.pending = nil
+			var f fault.Findings
+			judgeFault(&f, m.rule, m.latest)
+			m.confirmed = f.IsEmpty()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	m.rule = ruleOf(m.kind, d)
+	m.probeUntilConfirmed(ctx)
+	if m.b.Played { // the application's requests are counted until the fault ends
+		<-ctx.Done()
+	}
+	var f fault.Findings
+	values := map[string]any{"n": 0}
+	var summary string
+	switch {
+	case !m.confirmed && m.hasTwin(1):
+		f.Unknown(run.CauseOtherFault, "another fault does the same to the same requests")
+	case m.latest == nil:
+		f.TooFewSamples(m.rule.Delay+time.Second, "the test requests have not ended")
+	default:
+		values, summary = judgeFault(&f, m.rule, m.latest)
+	}
+	if m.b.Played {
+		if seen := m.observeTraffic(values); f.IsEmpty() {
+			summary += seen.judge(&f, m.links[0].rule.Port)
+		}
+	}
+	m.unverified = !f.IsEmpty()
+	return f.Answer(values, summary)
+}
+
+// UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
+func (m *meter) UnmetYet() bool { return m.unverified }
+
+// hasTwin reports whether a link has more than own active faults with the measured fault's selectors and action.
+func (m *meter) hasTwin(own int) bool {
+	for _, s := range m.links {
+		if m.b.countRules(s.link, s.rule) > own {
+			return true
+		}
+	}
+	return false
+}
+
+// observeTraffic returns what the proxies have seen of the application since the injection, and adds it to values.
+func (m *meter) observeTraffic(values map[string]any) traffic {
+	seen := traffic{others: map[httpproxy.Call]int{}}
+	for _, s := range m.links {
+		seen.add(s.counts, s.proxy.Counts(s.rule, m.firedAt))
+		seen.addCalls(s.link, s.rule, s.calls, s.proxy.Calls())
+	}
+	values[run.RequestsMatchedKey] = seen.Matched
+	values[run.RequestsHitKey] = seen.Hit
+	if m.rule.Action == httpproxy.DropReply {
+		values[run.CallersWaitingKey] = seen.Waiting
+		values[run.LongestWaitKey] = int64(seen.LongestWait)
+	}
+	return seen
+}
+
+func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	for _, s := range m.links {
+		if s.sameRules > 0 && m.hasTwin(0) {
+			return fault.AnswerUnknown(run.CauseOtherFault, nil, "another fault does the same to the same requests")
+		}
+	}
+	var f fault.Findings
+	sent := judgeHeal(&f, m.rule, <-m.startRound(ctx))
+	values := map[string]any{"n": sent}
+	if m.b.Played {
+		m.observeTraffic(values)
+	}
+	return f.Answer(values, "test requests are served as usual")
+}
+
+func (m *meter) Close() error {
+	m.cancel()
+	m.running.Wait()
+	for _, s := range m.links {
+		if s.early != nil {
+			s.early.client.Close()
+		}
+	}
+	return nil
+}

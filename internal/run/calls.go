@@ -1,0 +1,39 @@
+package run
+
+// CallsReport lists the calls that nodes received while the load ran. Data is a [CallsData].
+const CallsReport EventType = "calls.report"
+
+// CallsData is the data of a [CallsReport] event.
+type CallsData struct {
+	Calls []Call `json:"calls"`
+}
+
+// A Call counts similar requests from one caller to one port of a node.
+type Call struct {
+	From     string `json:"from"` // a node, or "client"
+	To       string `json:"to"`
+	Port     int    `json:"port"`
+	Protocol string `json:"protocol"` // [CallHTTP], [CallGRPC] or [CallTLS]
+	// Method is the HTTP method, or the full name of a gRPC method. Method and Path are valid parameters of a fault.
+	Method string `json:"method,omitempty"`
+	Path   string `json:"path,omitempty"` // the path of an HTTP request, with * in place of ids
+	// Count is the number of requests. For [CallTLS], it is the number of connections since the node's first start.
+	Count int `json:"count"`
+}
+
+// Values of [Call.Protocol].
+const (
+	CallHTTP = "http"
+	CallGRPC = "grpc"
+	CallTLS  = "tls"
+)
+
+// Keys in [Fault.Measured] of a fault on requests. They do not count test requests.
+const (
+	RequestsMatchedKey = "requests_matched_n"
+	RequestsHitKey     = "requests_hit_n"
+	// CallersWaitingKey is the number of callers that still waited for a dropped reply when the fault ended, and
+	// LongestWaitKey is how long the first of them had waited.
+	CallersWaitingKey = "callers_waiting_n"
+	LongestWaitKey    = "longest_wait_ns"
+)
