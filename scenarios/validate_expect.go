@@ -11,6 +11,7 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/workload/catalog"
 )
@@ -123,10 +124,12 @@ func (s *Scenario) validateCheckName(
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
-		names = nil
+		if !s.Workload.planHTTPLoad().ReadsBack() {
+			names = nil
+		}
 		// This load records no keys, so validate only the names of the user's own checks here.
-		// validateKeylessExpectations reports expectations about linearizability and durability.
-		known = expectation.Kind == expect.NamedCheck
+		// validateKeylessExpectations reports the other expectations about data.
+		known = expectation.Kind == expect.NamedCheck && (expectation.Name != expect.AtMostOnce || workload != plan.HTTPKind)
 	}
 	for _, c := range s.checksWithDefaults() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))
@@ -135,6 +138,9 @@ func (s *Scenario) validateCheckName(
 		hint := "remove this expectation"
 		if names != nil {
 			hint += ", or name one of: " + strings.Join(names, ", ")
+		}
+		if name == expect.AtMostOnce {
+			hint = "it needs an HTTP load with verify; " + hint
 		}
 		report(name, fmt.Sprintf("this scenario has no check %q", name), hint, "workload.kind", "checks")
 	}

@@ -42,6 +42,7 @@ type Request struct {
 	Headers map[string]string
 	Body    string
 	Status  []string // status codes and classes that count as success; default 2xx and 3xx
+	Verify  []Verify `json:",omitempty"` // one read-back for each effect of the request
 }
 
 // httpFields returns the YAML fields of a workload that describe an HTTP load.
@@ -114,6 +115,7 @@ func requestSpec(r *Request) *spec {
 			{"status", false, stringOrListSpec("the HTTP status codes that count as success, such as 404 or a "+
 				"whole class like 2xx. The default is 2xx and 3xx", "2xx",
 				func() *[]string { return &r.Status })},
+			{"verify", false, verifySpec(r)},
 		},
 	}
 }
@@ -172,6 +174,9 @@ func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 	}
 	if p.Status == nil {
 		p.Status = []string{"2xx", "3xx"}
+	}
+	for _, v := range r.Verify {
+		p.Verify = append(p.Verify, v.toPlan())
 	}
 	return p
 }

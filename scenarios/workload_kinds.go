@@ -61,6 +61,7 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 		out = append(out, validateWorkloadSetting(workloadKind, name, w.Settings[name])...)
 	}
 	out = append(out, s.validateKeylessExpectations()...)
+	out = append(out, s.validateReadBacks()...)
 	if s.ClusterOnly || !w.Source().Adjustable {
 		return out
 	}
@@ -105,26 +106,34 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 	return out
 }
 
-// validateKeylessExpectations rejects expectations about linearizability and durability if the load records no keys and
-// values.
+// validateKeylessExpectations rejects the expectations about data that a load without keys and values cannot check.
 func (s *Scenario) validateKeylessExpectations() (out []problem) {
 	source := s.Workload.Source()
 	if source.Keyed {
 		return nil
 	}
-	why := "workload.command: its keys and values are unknown"
-	if source.Adjustable {
-		why = "an HTTP load: it checks status codes, not data"
-	}
+	http := s.Workload.planHTTPLoad()
 	for i, e := range s.Expect {
-		expectation, err := expect.Parse(e.Text)
-		if err == nil && (expectation.Kind == expect.Linearizable || expectation.Kind == expect.Durable) {
-			out = append(out, problem{
-				path: fmt.Sprintf("expect[%d]", i),
-				msg:  "consistency and durability are not checked with " + why,
-				hint: "verify the data with checks: [{command: …}], or use target.client",
-			})
+		p := problem{path: fmt.Sprintf("expect[%d]", i), dependsOn: []string{"workload.requests"}}
+		switch expectation, err := expect.Parse(e.Text); {
+		case err != nil:
+			continue
+		case http == nil && (expectation.Kind == expect.Linearizable || expectation.Kind == expect.Durable):
+			p.msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
+			p.hint = "verify the data with checks: [{command: …}], or use target.client"
+		case expectation.Kind == expect.Linearizable:
+			p.msg = "linearizability is not checked with an HTTP load"
+			p.hint = "use target.client; or add verify to a request, and expect that no acknowledged write is lost"
+		case expectation.Kind == expect.Durable && !http.ReadsBack():
+			p.msg = "durability is not checked, because no request has verify"
+			p.hint = `add verify: {path: "/orders/{id}"} to a request that writes`
+		case expectation.Name == expect.AtMostOnce && http != nil && !http.CountsEffects():
+			p.msg = "duplicates are not checked, because no request has verify with a count"
+			p.hint = `add verify: {path: "/payments?order={id}", count: .} to a request that writes`
+		default:
+			continue
 		}
+		out = append(out, p)
 	}
 	return out
 }

@@ -204,6 +204,9 @@ func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) err
 		}
 		return rep
 	})
+	if err == nil && t.Plan.Load.HTTP.ReadsBack() {
+		return t.testReadBacks(ctx, c, clients, client)
+	}
 	return err
 }
 

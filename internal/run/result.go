@@ -581,6 +581,8 @@ type Load struct {
 	Tool   *Tool    `json:"tool,omitempty"`
 	HTTP   bool     `json:"http,omitempty"`   // set if the scenario's workload.kind is http
 	Output []string `json:"output,omitempty"` // last lines of a load tool that failed
+	// ReadsBack is set if a request of an HTTP load has verify, so that [Result.Durability] applies.
+	ReadsBack bool `json:"reads_back,omitempty"`
 
 	Retries       int64 `json:"retries,omitempty"`        // number of retries sent
 	RetriesDenied int64 `json:"retries_denied,omitempty"` // retries that the retry budget denied

@@ -27,8 +27,9 @@ type generatedLoad struct {
 	*workload.Generator
 	s                  *session
 	workload           catalog.Workload
-	usesClientPrograms bool // whether the clients are the user's own programs
-	hadFailures        bool // whether some operations of the load did not succeed; set when Run returns
+	usesClientPrograms bool  // whether the clients are the user's own programs
+	hadFailures        bool  // whether some operations of the load did not succeed; set when Run returns
+	sent               int64 // the number of requests that the load sent; set when Run returns
 }
 
 // newGeneratedLoad starts the load generator.
@@ -73,6 +74,7 @@ func (g *generatedLoad) Prepare(ctx context.Context) error {
 func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
 	report, err := g.Generator.Run(ctx, g.s.loadSpec())
 	g.hadFailures = report.Fail+report.Unknown > 0
+	g.sent = report.Sent
 	return report, err
 }
 
@@ -89,6 +91,9 @@ func (g *generatedLoad) CPUTime() time.Duration {
 // scenario may be at fault.
 var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 
+// errReadBackUnusable ends a run before its load starts, because the read-backs of an HTTP load failed their test.
+var errReadBackUnusable = errors.New("the requests cannot be read back")
+
 // verifyFirstWrite verifies that the store acknowledges a write and returns it in a read. For a load that uses a proxy,
 // it also decides whether durability is checked through the proxy or at the replicas.
 func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
@@ -99,6 +104,9 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 	wait.End()
 	if err != nil {
 		return fmt.Errorf("first write: %w", err)
+	}
+	if first.ReadBackError != "" {
+		return fmt.Errorf("%w: %s", errReadBackUnusable, first.ReadBackError)
 	}
 	if r := first.Refusal; r != nil {
 		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, timeout, r.Error,

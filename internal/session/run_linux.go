@@ -156,7 +156,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 	}
 	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || errors.Is(err, errNoFirstWrite) ||
-		isLoadToolFailure(err) {
+		errors.Is(err, errReadBackUnusable) || isLoadToolFailure(err) {
 		s.earlyEndErr = err
 		return nil
 	} else if err != nil {
@@ -445,6 +445,7 @@ func (s *session) loadSpec() workload.Spec {
 	sp.Target = entry.Protocol
 	sp.Options = entry.Options
 	sp.Access = entry.Access
+	sp.ReadBackRoutes = testbed.ReadBackRoutes(s.Plan, s.cluster)
 	if s.readsReplicas {
 		sp.Replicas = entry.DirectRoute
 	}

@@ -3,9 +3,7 @@ package session
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -35,12 +33,41 @@ func (g *generatedLoad) closeStatefulClients(ctx context.Context) bool {
 func (g *generatedLoad) verify(
 	ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure),
 ) error {
-	switch {
-	case g.s.Plan.Load.Source().Keyed:
+	if g.s.Plan.Load.Source().Keyed {
 		return g.readBackAllKeys(ctx, timeout, settled, record)
-	case settled && g.wasDisrupted():
+	}
+	// Read back first, because a probe could get the id of a lost request from the application, and hide the loss.
+	if g.s.Plan.Load.HTTP.ReadsBack() {
+		if err := g.readBackRequests(ctx, timeout, settled); err != nil {
+			return err
+		}
+	}
+	if settled && g.wasDisrupted() {
 		return g.retryFailingRequests(ctx, record)
 	}
+	return nil
+}
+
+// readBackRequests reads back the requests of an HTTP load. It waits for missing effects only if the nodes are ready and
+// have caught up (settled). Otherwise a node that is down may still hold them.
+func (g *generatedLoad) readBackRequests(ctx context.Context, timeout time.Duration, settled bool) error {
+	s := g.s
+	var recovery time.Duration
+	switch {
+	case settled && s.Plan.Search != nil:
+		recovery = s.Plan.Search.Recover
+	case settled:
+		recovery = recoveryTimeout(s.Plan)
+	}
+	wait := cluster.StartWait(s.events.Emit, "the read-backs")
+	back, err := g.ReadBackRequests(ctx, s.loadSpec(), timeout, recovery, int(g.sent))
+	wait.End()
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("read the requests back: %w", err)
+	}
+	s.events.Emit(run.Event{Type: run.FinalReads, Data: run.Pack(run.FinalReadsData{
+		Keys: int64(back.Keys), UnreadKeys: int64(back.Unread), DurationNS: int64(back.Elapsed),
+	})})
 	return nil
 }
 
@@ -124,23 +151,13 @@ func (g *generatedLoad) retryFailingRequests(ctx context.Context, record func(*s
 // the run, but their last attempt did not. It maps each kind to the key of its last successful operation. spool is the
 // path of the load's operation log.
 func findOperationsThatStoppedWorking(spool string) (map[history.Kind]string, error) {
-	f, err := os.Open(spool)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
 	worked := map[history.Kind]string{}
 	stopped := map[history.Kind]string{}
-	for op, err := range history.ReadSpool(f, info.Size()) {
+	for op, err := range history.ReadOpenSpool(spool) {
 		switch {
-		case errors.Is(err, history.ErrTruncated):
-			// the last record may be incomplete, because the file has been flushed but not closed yet
 		case err != nil:
 			return nil, err
+		case op.Phase != "": // a read-back
 		case op.Outcome == history.OK:
 			worked[op.Kind] = op.Key
 			delete(stopped, op.Kind)
@@ -158,7 +175,7 @@ func (g *generatedLoad) confirmServing(
 	s := g.s
 	defer cluster.StartWait(s.events.Emit, fmt.Sprintf("the store to serve one %s", req.Kind)).End()
 	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Timeout: s.servingTimeout()})
-	if refusal == nil {
+	if refusal == nil || refusal.Injected { // the verdict reports a fault that was not healed
 		return nil, testbed.WrapStepError("probe the store", err)
 	}
 	f := &storeFailure{run.FailureData{Stage: stage}}

@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -79,6 +80,9 @@ func ResolveClientTarget(p *plan.Plan, c *cluster.Cluster) ClientTarget {
 	if h := p.Load.HTTP; h != nil {
 		options := httpload.Options(*h)
 		maps.Copy(options, e.Options)
+		if len(p.Checks) > 0 {
+			options[httpload.OptionAllFields] = "true"
+		}
 		e.Protocol = httpload.Protocol
 		e.Options = options
 		for i, n := range nodes {
@@ -88,4 +92,31 @@ func ResolveClientTarget(p *plan.Plan, c *cluster.Cluster) ClientTarget {
 		}
 	}
 	return e
+}
+
+// ReadBackRoutes returns the routes to the other servers that the read-backs of an HTTP load ask; see
+// [workload.Spec.ReadBackRoutes].
+func ReadBackRoutes(p *plan.Plan, c *cluster.Cluster) map[string]workload.Route {
+	if !p.Load.HTTP.ReadsBack() {
+		return nil
+	}
+	routes := map[string]workload.Route{}
+	for _, r := range p.Load.HTTP.Requests {
+		for _, v := range r.Verify {
+			if v.Server() == "" {
+				continue
+			}
+			redirected := *p
+			redirected.Load.HTTP = &plan.HTTPLoad{Port: v.Port, Requests: p.Load.HTTP.Requests}
+			redirected.Load.Endpoints = cmp.Or(v.On, p.Load.Endpoints)
+			if v.On == "" {
+				redirected.Load.HTTP.Scheme = p.Load.HTTP.Scheme
+			}
+			e := ResolveClientTarget(&redirected, c)
+			routes[v.Server()] = workload.Route{
+				Endpoints: e.Endpoints, Options: e.Options, Access: e.Access, Routing: e.Routing,
+			}
+		}
+	}
+	return routes
 }

@@ -16,6 +16,7 @@ type controlCall struct {
 	Spec      *Spec         `json:"spec,omitempty"`
 	Keys      []string      `json:"keys,omitempty"`
 	TimeLimit time.Duration `json:"within_ns,omitempty"`
+	Recovery  time.Duration `json:"recovery_ns,omitempty"` // see [Generator.ReadBackRequests]
 	End       time.Duration `json:"end_ns,omitempty"`
 	Since     time.Duration `json:"since_ns,omitempty"`
 	Probe     *Probe        `json:"probe,omitempty"`

@@ -29,6 +29,16 @@ const (
 	maxRereads = 5
 )
 
+// A FinalReadResult is the result of the final reads, which read the written keys back after the load.
+type FinalReadResult struct {
+	Keys int `json:"keys"` // number of keys to read
+	// Missing lists the keys that could not be read.
+	Missing []string `json:"missing,omitempty"`
+	// Unread is the number of an HTTP load's read-backs that failed. Keys is then the number of read-backs.
+	Unread  int           `json:"unread,omitempty"`
+	Elapsed time.Duration `json:"took_ns"`
+}
+
 // A keyBitmap is a set of keys with one bit for each key number. It holds the keys for which a load has sent a write,
 // whatever the outcome.
 type keyBitmap []atomic.Uint64

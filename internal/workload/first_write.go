@@ -24,6 +24,8 @@ type FirstWrite struct {
 	// it is false, the proxy may rename keys or use other credentials, so reads from the replicas would wrongly show
 	// lost writes.
 	VisibleAtReplicas bool `json:"at_replicas,omitempty"`
+	// ReadBackError is the error of [TestReadBacks] for an HTTP load, or "".
+	ReadBackError string `json:"read_back_error,omitempty"`
 }
 
 // A firstWriter repeats requests until they succeed, and counts their errors.
@@ -39,6 +41,9 @@ type firstWriter struct {
 // sendFirstWrite sends a test write and reads it back, and retries both until timeout. It does not verify the value,
 // which is left to the consistency checks.
 func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
+	if p.spec.Load.HTTP.ReadsBack() {
+		return p.testReadBacks(ctx, timeout)
+	}
 	write, key := p.firstWriteRequest()
 	// Send no test message if the load begins with an idle period. The scenario may erase the disks in that period, and
 	// the recorded message would then appear lost.
@@ -210,7 +215,7 @@ func (w *firstWriter) send(ctx context.Context, req history.Request) history.Rep
 		w.failures++
 	}
 	if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errorCounts) == 0) {
-		w.errorCounts[Refusal{rep.Node, errorText(rep.Err)}]++
+		w.errorCounts[Refusal{Node: rep.Node, Error: errorText(rep.Err)}]++
 	}
 	return rep
 }

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -415,12 +416,20 @@ func (g *Generator) FinalReads(
 	return r.Missing, err
 }
 
-// A FinalReadResult is the result of the final reads, which read the written keys back after the load.
-type FinalReadResult struct {
-	Keys int `json:"keys"` // number of keys to read
-	// Missing lists the keys that could not be read.
-	Missing []string      `json:"missing,omitempty"`
-	Elapsed time.Duration `json:"took_ns"`
+// ReadBackRequests reads back the requests of an HTTP load, and records the read-backs in the history's phase "final".
+// It gives up on a server that has not responded for timeout. recovery is how long it waits for a missing effect by
+// default, or 0 for no wait. sent is the number of requests that the load sent.
+func (g *Generator) ReadBackRequests(
+	ctx context.Context, s Spec, timeout, recovery time.Duration, sent int,
+) (FinalReadResult, error) {
+	var perRequest int
+	for _, r := range s.Load.HTTP.Requests {
+		perRequest = max(perRequest, len(r.Verify))
+	}
+	replyTimeout := 2*readBackTimeLimit(s.Load, recovery, sent*perRequest) + dialTimeout
+	call := controlCall{Verb: "read_back", Spec: &s, TimeLimit: timeout, Recovery: recovery}
+	a, err := g.callWithTimeout(ctx, replyTimeout, call)
+	return *cmp.Or(a.FinalReads, &FinalReadResult{}), err
 }
 
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.

@@ -486,7 +486,9 @@ func (p *pool) applyReply(op *history.Op, req history.Request, rep *history.Repl
 			*result = p.spec.padding().Strip(*rep.Found)
 			op.Result = result
 		}
-		rep.Data = p.spec.padding().StripPayload(rep.Data)
+		if p.spec.Load.HTTP == nil { // the fields of an application's reply are not padded values
+			rep.Data = p.spec.padding().StripPayload(rep.Data)
+		}
 		op.Swapped = rep.Swapped
 		op.Data = history.Payload(op.Kind, req.Data, rep.Data)
 	case history.Fail, history.Unknown:

@@ -30,6 +30,7 @@ type keyPass struct {
 	idleTimeout   time.Duration    // the pass ends if no key succeeds for this long
 	notify        func(LoadUpdate) // receives progress updates; may be nil
 	bypassProxy   bool             // the pass bypasses a proxy; see [Spec.Replicas]
+	to            *Cluster         // if set, the clients send to this cluster instead of the leader
 }
 
 // A passClient is one of the clients of a [keyPass], with its own log in the history.
@@ -52,6 +53,9 @@ func (k keyPass) run(
 	to := p.spec.leaderCluster()
 	if k.bypassProxy {
 		to = p.spec.routedToReplicas().leaderCluster()
+	}
+	if k.to != nil {
+		to = *k.to
 	}
 	var workers sync.WaitGroup
 	var next, done atomic.Int64

@@ -2,6 +2,7 @@ package workload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -15,11 +16,15 @@ type Probe struct {
 	Timeout time.Duration   `json:"within_ns"`
 }
 
+// ErrInjected marks the error of a request whose response a fault made up. Such a response is not the store's.
+var ErrInjected = errors.New("injected by a fault")
+
 // A Refusal describes a request that never succeeded: the error, and the node that returned it. For a [Probe] both come
 // from the last reply.
 type Refusal struct {
-	Node  string `json:"node,omitempty"`
-	Error string `json:"error"`
+	Node     string `json:"node,omitempty"`
+	Error    string `json:"error"`
+	Injected bool   `json:"injected,omitempty"` // the error is [ErrInjected]
 }
 
 // send repeats the probe's request, and returns nil if the request succeeded in time ([Probe.Timeout]). Each attempt
@@ -42,7 +47,7 @@ func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
 		case time.Now().After(end):
-			return &Refusal{rep.Node, fmt.Sprint(rep.Err)}, nil
+			return &Refusal{Node: rep.Node, Error: fmt.Sprint(rep.Err), Injected: errors.Is(rep.Err, ErrInjected)}, nil
 		}
 	}
 }

@@ -264,6 +264,9 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 			return errors.New("no probe")
 		}
 		a.Refusal, err = c.Probe.send(ctx, d, *c.Spec)
+	case "read_back":
+		a.FinalReads = new(FinalReadResult)
+		*a.FinalReads, err = s.pool.readBackRequests(ctx, d, c.TimeLimit, c.Recovery, notify)
 	case "final":
 		keys := c.Keys
 		began := time.Now()

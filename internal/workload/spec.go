@@ -39,6 +39,8 @@ type Spec struct {
 	// Replicas is set if the endpoints are proxies, and the replicas behind them speak the same protocol. The reads
 	// that check durability then go directly to the replicas.
 	Replicas *Route `json:"replicas,omitempty"`
+	// ReadBackRoutes has the other servers that the read-backs of an HTTP load ask, by [plan.HTTPVerify.Server].
+	ReadBackRoutes map[string]Route `json:"read_back_routes,omitempty"`
 
 	AddressesMayChange bool `json:"new_addresses,omitempty"` // a node may restart with a different address
 
@@ -51,6 +53,7 @@ type Route struct {
 	Endpoints []Endpoint        `json:"endpoints"`
 	Options   map[string]string `json:"options,omitempty"`
 	Access    *access.Access    `json:"access,omitempty"`
+	Routing   string            `json:"routing,omitempty"` // see [Cluster.Routing]; set only for read-backs
 }
 
 // routedToReplicas returns the spec for the reads that check durability. If s.Replicas is set, they bypass the proxies.

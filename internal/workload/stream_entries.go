@@ -103,6 +103,10 @@ func (s *Stream) retryRow(row plan.Row, id int64) plan.Row {
 		req := history.Request{Kind: history.Kind(row.Kind), Key: row.Key, Data: history.Data(row.Data)}
 		return plan.Row{Op: id, Kind: row.Kind, Key: row.Key, Data: string(s.workload.RetryRequest(req, id).Data)}
 	}
+	// An application can recognize a retry only if it equals the first attempt, and the read-back expects one value.
+	if r := s.load.HTTP.Request(row.Kind); r != nil && r.Verify != nil {
+		return plan.Row{Op: id, Kind: row.Kind, Key: row.Key, Value: row.Value}
+	}
 	again := s.buildRow(id, row.Kind, row.Key)
 	if size, ok := history.ParseSizeSuffix(row.Value); ok {
 		again.Value = history.WithSizeSuffix(history.Kind(row.Kind), again.Value, size)

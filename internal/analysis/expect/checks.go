@@ -17,7 +17,14 @@ var ChecksOf = map[string][]string{
 		"read uncommitted", "read committed", "snapshot isolation", "serializable", "strict serializable", "durable",
 	},
 	"queue": {"complete", "authentic"},
+	"http":  {"durable", AtMostOnce},
 }
+
+// AtMostOnce is the name of the check to which the expectation [NoDuplicates] refers.
+const AtMostOnce = "at-most-once"
+
+// NoDuplicates is the expectation that no request of an HTTP load takes effect more than once.
+const NoDuplicates = "no request takes effect twice"
 
 // checkNames returns the sorted names of the checks of all workloads, without duplicates.
 func checkNames() (names []string) {

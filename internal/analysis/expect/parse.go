@@ -49,7 +49,7 @@ func (p *parser) parseExpression() (Expression, error) {
 	case startsIsolationLevel(first.Text):
 		return p.parseIsolationLevel()
 	case first.Text == "no":
-		return Expression{Kind: Durable}, p.ExpectPhrase("no", "acknowledged", "write", "is", "lost")
+		return p.parseNegation()
 	case first.Text == "recovers" || first.Text == "recovery":
 		return p.parseRecovery()
 	case first.Text == "diagnosis":
@@ -66,6 +66,15 @@ func (p *parser) parseExpression() (Expression, error) {
 	err := p.UnexpectedWordError(first, "a metric or a check", slices.Concat(starts, checkNames())...).(*metric.Error)
 	err.Hint = cmp.Or(err.Hint, "examples are p99 < 20ms, errors < 1%, recovers and linearizable")
 	return Expression{}, err
+}
+
+// parseNegation parses the expectations that start with "no".
+func (p *parser) parseNegation() (Expression, error) {
+	p.Take()
+	if p.Peek().Text == "request" {
+		return Expression{Kind: NamedCheck, Name: AtMostOnce}, p.ExpectPhrase(strings.Fields(NoDuplicates)[1:]...)
+	}
+	return Expression{Kind: Durable}, p.ExpectPhrase(strings.Fields(string(Durable))[1:]...)
 }
 
 // parseDiagnosis parses this rule:

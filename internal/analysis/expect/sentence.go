@@ -45,6 +45,9 @@ func (e Expression) String() string {
 	case Comparison, Telemetry:
 		return e.Condition.String()
 	case NamedCheck:
+		if e.Name == AtMostOnce {
+			return NoDuplicates
+		}
 		return "check " + e.Name
 	case Recovery:
 		return e.text()

@@ -33,6 +33,7 @@ var Checkers = map[string]func(CheckerInput) checker.Checker{
 	"stream": newStreamChecker,
 	"txn":    newTxnChecker,
 	"queue":  func(CheckerInput) checker.Checker { return queue.New() },
+	"http":   newReadBackChecker,
 }
 
 // workloadName returns the name of the plan's workload.
@@ -40,7 +41,7 @@ func (rec *record) workloadName() string { return cmp.Or(rec.plan.Load.Kind, "kv
 
 // openChecker creates the checker for the plan's workload, and stores it in rec.checker.
 func (rec *record) openChecker() error {
-	if !rec.plan.Load.Source().Keyed {
+	if !rec.plan.Load.Source().Keyed && !rec.plan.Load.HTTP.ReadsBack() {
 		rec.checker = noopChecker{}
 		return nil
 	}

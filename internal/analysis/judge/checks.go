@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"brownout/checker"
+	"brownout/checker/readback"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -43,8 +44,10 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		why := fmt.Sprintf("workload %s has its own checks", rec.workloadName())
 		if source := rec.plan.Load.Source(); !source.Adjustable {
 			why = "the keys and values of a load tool are unknown"
+		} else if rec.plan.Load.HTTP.ReadsBack() {
+			why = "an HTTP load checks the effects of its requests, not their order"
 		} else if !source.Keyed {
-			why = "an HTTP load checks status codes, not data"
+			why = "an HTTP load checks status codes, not data, unless a request has verify"
 		}
 		res.Checks = checks
 		res.Consistency = run.Consistency{
@@ -52,12 +55,15 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 			Violations: []run.Conflict{},
 		}
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}
+		if readBacks, ok := rec.checker.(*readback.Checker); ok {
+			rec.addDurability(res, readBacks.Durability(), checks)
+			res.Checks = slices.DeleteFunc(slices.Clone(checks), func(c run.Check) bool { return c.Name == checker.Durable })
+		}
 		return
 	}
 	c := kv.Consistency()
 	res.Consistency = convertConsistency(c)
-	res.Durability = convertDurability(kv.Durability())
-	res.Durability.Losses = rec.lossesByNode(res.Durability.Lost)
+	rec.addDurability(res, kv.Durability(), checks)
 	if c.Verdict == checker.Illegal {
 		res.Consistency.Levels = convertConsistencyLevels(kv.Levels(ctx, rec.newReadModeLabeler()))
 	}
@@ -69,19 +75,30 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		case checker.Linearizable:
 			addEvidence(&res.Consistency, check)
 		case checker.Durable:
-			res.Durability.Evidence = check.Evidence
-			if check.Verdict == run.Pass {
-				res.Durability.Brief = fmt.Sprintf("%d read back", res.Durability.Kept)
-				res.Durability.Why = rec.durabilityFinding.WithNote(res.Durability.Brief)
-				res.Durability.Caveat = rec.durabilityFinding.Caveat
-			}
-			if check.Reason == run.NothingObserved {
-				res.Durability.Verdict = run.NotChecked
-				res.Durability.Why = rec.durabilityFinding.Missing
-			}
 		default:
 			res.Checks = append(res.Checks, check)
 		}
+	}
+}
+
+// addDurability stores in res the result d of the durability check, with the evidence from that check in checks.
+func (rec *record) addDurability(res *run.Result, d checker.DurabilityResult, checks []run.Check) {
+	res.Durability = convertDurability(d)
+	res.Durability.Losses = rec.lossesByNode(res.Durability.Lost)
+	i := slices.IndexFunc(checks, func(c run.Check) bool { return c.Name == checker.Durable })
+	if i < 0 {
+		return
+	}
+	check := checks[i]
+	res.Durability.Evidence = check.Evidence
+	if check.Verdict == run.Pass {
+		res.Durability.Brief = fmt.Sprintf("%d read back", res.Durability.Kept)
+		res.Durability.Why = rec.durabilityFinding.WithNote(res.Durability.Brief)
+		res.Durability.Caveat = rec.durabilityFinding.Caveat
+	}
+	if check.Reason == run.NothingObserved {
+		res.Durability.Verdict = run.NotChecked
+		res.Durability.Why = rec.durabilityFinding.Missing
 	}
 }
 

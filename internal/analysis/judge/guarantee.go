@@ -19,6 +19,10 @@ func (j *judgement) assessGuarantees() *run.Breach {
 	if g == nil {
 		return nil
 	}
+	// An application in front of the store may have lost the data itself, so the store's guarantees explain nothing.
+	if t := j.rec.plan.Target; j.rec.plan.Load.HTTP != nil && (t.Program == nil || len(t.NodeGroups()) > 1) {
+		return nil
+	}
 	var all []run.Breach
 	for _, c := range j.res.Checks {
 		claim := g.Of(j.rec.workloadName())

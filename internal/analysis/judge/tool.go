@@ -205,6 +205,7 @@ func (j *judgement) assessTool() {
 	rec := j.rec
 	res := j.res
 	res.Load.HTTP = rec.plan.Load.HTTP != nil
+	res.Load.ReadsBack = rec.plan.Load.HTTP.ReadsBack()
 	planned := rec.plan.Load.Tool
 	if planned == nil {
 		return

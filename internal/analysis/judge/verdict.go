@@ -267,7 +267,7 @@ func (j *judgement) findInconclusiveCheck() (other finding) {
 		if c.Verdict != run.Inconclusive {
 			continue
 		}
-		if f := j.rec.testbed.finalReads; c.Name == "durable" && f != nil && f.UnreadKeys > 0 {
+		if f := j.rec.testbed.finalReads; c.Name == "durable" && f != nil && f.UnreadKeys > 0 && !j.res.Load.HTTP {
 			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.UnreadKeys,
 				f.Keys, quantity.Time(f.DurationNS))
 		}
@@ -359,7 +359,7 @@ func (j *judgement) passMessage() string {
 	if n := len(j.commandChecks); n > 0 {
 		why += fmt.Sprintf(", %d of %[1]d checks passed", n)
 	}
-	if j.res.Load.HTTP {
+	if j.res.Load.HTTP && !j.res.Load.ReadsBack {
 		why += ", consistency not checked"
 	}
 	return why

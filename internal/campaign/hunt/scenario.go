@@ -23,6 +23,8 @@ func NewBaseCase(p *plan.Plan, recovery time.Duration) Case {
 		c.Expect = append(c.Expect, string(level))
 	}
 	switch program := p.Target.Program; {
+	case p.Load.HTTP.ReadsBack():
+		c.Expect = []string{Durable}
 	case !c.Load.Keyed || p.Load.Kind != "":
 	case program != nil && program.Guarantees["consistency"] == "stale_reads":
 		c.Expect = []string{Durable}
@@ -37,8 +39,12 @@ func NewBaseCase(p *plan.Plan, recovery time.Duration) Case {
 func DescribeUnchecked(p *plan.Plan) string {
 	const text = "consistency was not checked, because this load records no keys or values; "
 	switch {
-	case p.Load.Source().Keyed:
+	case p.Load.Source().Keyed, p.Load.HTTP.CountsEffects():
 		return ""
+	case p.Load.HTTP.ReadsBack():
+		return "duplicates were not checked, because no verify has a count"
+	case p.Load.HTTP != nil && len(p.Checks) == 0:
+		return text + "findings are crashes and failed recoveries. Add verify to a request to check its effect"
 	case len(p.Checks) == 0:
 		return text + "findings are crashes and failed recoveries. Add checks to verify the data"
 	}

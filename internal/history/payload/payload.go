@@ -1,5 +1,5 @@
-// Package payload defines the requests and replies of the watch, lease, stream, txn and queue workloads. Clients write
-// them, and checkers read them.
+// Package payload defines the requests and replies of the watch, lease, stream, txn, queue and http workloads. Clients
+// write them, and checkers read them.
 package payload
 
 import (

@@ -74,17 +74,19 @@ func describeStaleRead(v run.Conflict) string {
 
 // DescribeLostWriteCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
 func DescribeLostWriteCount(d run.Durability) string {
+	count := fmt.Sprintf("%d of %s lost", len(d.Lost)+d.Unlisted, quantity.Plural(d.Acknowledged, "acknowledged write"))
 	keys := map[string]bool{}
 	for _, l := range d.Lost {
 		keys[l.Key] = true
+	}
+	if len(keys) == 1 && keys[""] { // the requests of an HTTP load
+		return count
 	}
 	on := quantity.Plural(len(keys), "key")
 	if d.Unlisted > 0 {
 		on = "at least " + on
 	}
-	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted,
-		quantity.Plural(d.Acknowledged, "acknowledged write"),
-		on)
+	return count + ", on " + on
 }
 
 // DescribeLostWriteGroups returns a phrase for each group of lost writes: their number, the node that acknowledged

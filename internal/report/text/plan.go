@@ -193,8 +193,15 @@ func describeHTTPRequests(h *plan.HTTPLoad) (lines []string) {
 	for _, r := range h.Requests {
 		accepted := strings.Join(r.Status, ", ")
 		lines = append(lines, fmt.Sprintf("%s: %s %s%s, accepts %s", r.Name, r.Method, port, r.Path, accepted))
+		for _, v := range r.Verify {
+			lines = append(lines, r.Name+" is read back: "+joinNonEmpty(", ", "GET "+v.Path, withLabel("on ", v.On),
+				withLabel("field ", v.Field), withLabel("value ", v.Value), withLabel("count ", v.Count)))
+		}
 	}
-	return append(lines, "consistency and durability are not checked")
+	if h.ReadsBack() {
+		return lines
+	}
+	return append(lines, "consistency and durability are not checked; add verify to a request to check its effect")
 }
 
 // networkIsolationNote returns a note for a fault that isolates a node, or "" if no note is needed. The note lists the

@@ -148,7 +148,9 @@ func ExpectationReason(e run.Expectation, r run.Result) string {
 // scenario.
 func (s *shortReport) checkRows() (rows []verdictRow) {
 	r := s.result
-	if !r.Load.Keyed() {
+	if r.Load.ReadsBack {
+		rows = append(rows, s.durabilityRow())
+	} else if !r.Load.Keyed() {
 		rows = append(rows, s.checkRow("consistency", run.NotChecked, r.Consistency.Why))
 	} else if !hasOnlyWorkloadChecks(r) {
 		rows = append(rows, s.consistencyRow(), s.durabilityRow())

@@ -42,11 +42,12 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 			harmless.Method = http.MethodHead
 			harmless.Body = ""
 		}
-		status, failed := c.send(ctx, addr, deadline, harmless, op)
-		if status == http.StatusUnauthorized && !isRead(r) {
-			status, failed = c.send(ctx, addr, deadline, r, op)
+		resp, failed := c.send(ctx, addr, deadline, harmless, op, false)
+		if resp.status == http.StatusUnauthorized && !resp.injected && !isRead(r) {
+			resp, failed = c.send(ctx, addr, deadline, r, op, false)
 		}
-		switch {
+		switch status := resp.status; {
+		case resp.injected:
 		case access.IsRefused(failed.Err):
 			return failed.Err
 		case failed.Err != nil:
@@ -55,7 +56,7 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 			if err := c.access.MissingTLS(ctx, c.dialPlain, addr); err != nil {
 				return err
 			}
-		case status == http.StatusUnauthorized && !acceptsStatus(r, status):
+		case status == http.StatusUnauthorized && !matchesStatus(r.Status, status):
 			return c.loginRefusedError(addr, r)
 		}
 	}

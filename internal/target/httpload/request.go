@@ -60,14 +60,22 @@ func operationID(op history.Request) int64 {
 	return id % history.RetryIDStep
 }
 
-// isRead reports whether HTTP defines the request's method as free of side effects.
+// isRead reports whether HTTP defines the request's method as free of side effects, and the request has no effect to
+// read back.
 func isRead(r plan.HTTPRequest) bool {
-	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
+	isSafe := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
+	return isSafe && r.Verify == nil
 }
 
-func acceptsStatus(r plan.HTTPRequest, status int) bool {
+// matchesStatus reports whether a list of codes and classes, such as 404 and 2xx, includes a status.
+func matchesStatus(list []string, status int) bool {
 	code := strconv.Itoa(status)
-	return slices.Contains(r.Status, code) || slices.Contains(r.Status, code[:1]+"xx")
+	return slices.Contains(list, code) || slices.Contains(list, code[:1]+"xx")
+}
+
+// unknownPlaceholder returns the first name in braces that is not a placeholder, or "".
+func unknownPlaceholder(text string) string {
+	return bracedNamePattern().FindString(placeholderPattern().ReplaceAllString(text, "0"))
 }
 
 // newRequest builds the HTTP request for an operation. The URL is used only for the request line and the Host header.
@@ -102,7 +110,7 @@ func Check(r plan.HTTPRequest) (out []kind.SettingError) {
 		addMistake("method", "write method: POST", "%q is not a supported method", r.Method)
 	}
 	_, err := newRequest(plan.HTTPRequest{Path: r.Path}, "node", sample)
-	switch unknown := bracedNamePattern().FindString(placeholderPattern().ReplaceAllString(r.Path, "0")); {
+	switch unknown := unknownPlaceholder(r.Path); {
 	case !strings.HasPrefix(r.Path, "/"):
 		addMistake("path", "write path: /items; workload.endpoints and workload.port select the server",
 			"the path does not start with /")

@@ -1,0 +1,145 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/target/httpload"
+	"brownout/internal/target/program"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+// Limits of a request's verify.
+const (
+	maxVerifies     = 10
+	maxVerifyWithin = time.Hour
+)
+
+// A Verify describes a read-back: the GET that finds one effect of a [Request] after the faults. Its path and value may
+// hold the request's placeholders, and {reply.FIELD} for a JSON field of the request's reply.
+type Verify struct {
+	Path   string
+	Status []string      // statuses that mean that the effect is present; default 2xx
+	Field  string        // a JSON field that the response must have, such as order.state
+	Value  string        // the expected text of Field, or of the whole body
+	Count  string        // a JSON number or array that states how often the request took effect
+	On     string        // the service, group or node to read from; default: the server of the load
+	Port   int           // default: the port of the load, or the client port of On
+	Within time.Duration // how long the effect may take to appear; default: the recovery timeout
+
+	inList bool // the file has a list of read-backs
+}
+
+// verifySpec returns the spec that decodes a request's verify, which is one read-back or a list of them.
+func verifySpec(r *Request) *spec {
+	var single Verify
+	s := readBackSpec(&single)
+	s.doc = "how to find the effect of this request after the faults, or a list for a request with several effects. " +
+		"The run then checks that no acknowledged request is lost"
+	s.beforeDecode = func(*yamldoc.Node) { r.Verify = nil }
+	s.afterDecode = func() (string, error) {
+		r.Verify = []Verify{single}
+		return "", nil
+	}
+	s.maxItems = maxVerifies
+	s.itemSpec = func(int) *spec {
+		r.Verify = append(r.Verify, Verify{inList: true})
+		return readBackSpec(&r.Verify[len(r.Verify)-1])
+	}
+	return s
+}
+
+// readBackSpec returns the spec that decodes one read-back into v.
+func readBackSpec(v *Verify) *spec {
+	const compare = `write field: state and value: paid`
+	return &spec{
+		doc: "a GET that finds one effect of the request",
+		rejectedKeys: map[string]string{
+			"url":     `write path: "/orders/{id}"; on and port select the server`,
+			"method":  "a read-back is always a GET; use checks for another method",
+			"headers": "a read-back has the headers of its request and those in workload.headers",
+			"timeout": "write within: 30s",
+			"json":    compare, "equals": compare, "expect": compare, "body": compare,
+		},
+		fields: []field{
+			{"path", true, textSpec("the path to read. It must have `{id}` or `{value}`, or `{reply.FIELD}` for a JSON "+
+				"field of the request's reply", `"/orders/{id}"`, &v.Path)},
+			{"status", false, stringOrListSpec("the statuses that mean that the effect is present (default 2xx). "+
+				"Otherwise 404, 410 and 2xx mean that it is absent", "200", func() *[]string { return &v.Status })},
+			{"field", false, textSpec("a JSON field that the response must have, such as `order.state` or `items.0.id`",
+				"state", &v.Field)},
+			{"value", false, textSpec("the expected text of `field`, or of the whole body if there is no `field`. It "+
+				"may have placeholders", "paid", &v.Value)},
+			{"count", false, textSpec("the JSON number or array that states how often the request took effect; `.` "+
+				"is the whole response", "payments", &v.Count)},
+			{"on", false, textSpec("the service, group or node to read from. By default, it is the server of the load",
+				"ledger", &v.On)},
+			{"port", false, intSpec("the port to read from. By default, it is the port of the load, or the client "+
+				"port of `on`", "8080", "port %d", 1, 65535, func(port int) { v.Port = port })},
+			{"within", false, durationSpec("how long to wait for a missing effect before it counts as lost. The "+
+				"default is at least 15s, and 40s after a reply with the status 202", "30s", &v.Within)},
+		},
+	}
+}
+
+// toPlan converts the read-back to its plan form, with defaults.
+func (v Verify) toPlan() plan.HTTPVerify {
+	p := plan.HTTPVerify{
+		Path: v.Path, Field: v.Field, Value: v.Value, Count: v.Count, On: v.On, Port: v.Port, Within: v.Within,
+	}
+	for _, status := range v.Status {
+		p.Status = append(p.Status, strings.ToLower(status))
+	}
+	if p.Status == nil {
+		p.Status = []string{"2xx"}
+	}
+	return p
+}
+
+// validateReadBacks validates the verify of each request of an HTTP load.
+func (s *Scenario) validateReadBacks() (out []problem) {
+	h := cmp.Or(s.Workload.HTTP, &HTTP{})
+	for i, r := range h.Requests {
+		for j, v := range r.Verify {
+			path := fmt.Sprintf("workload.requests[%d].verify.", i)
+			if v.inList {
+				path = fmt.Sprintf("workload.requests[%d].verify[%d].", i, j)
+			}
+			out = append(out, mistakesToProblems(path, httpload.CheckVerify(r.toPlan(h.Headers), v.toPlan()))...)
+			if v.Within < 0 || v.Within > maxVerifyWithin {
+				out = append(out, problem{
+					path: path + "within", msg: "the time is out of range (0s to 1h)", hint: "write within: 30s",
+				})
+			}
+			if p := s.checkReadBackServer(v); p != nil {
+				out = append(out, problemAt(path+"on", p, clusterFieldPaths...))
+			}
+		}
+	}
+	return out
+}
+
+// checkReadBackServer returns an error unless v.On is empty, or names a group or a node with a port.
+func (s *Scenario) checkReadBackServer(v Verify) error {
+	if v.On == "" {
+		return nil
+	}
+	planned := s.Target.toPlan()
+	places := program.PlannedNodeInfos(planned)
+	i := slices.IndexFunc(places, func(p program.NodeInfo) bool { return p.Name == v.On || p.Group == v.On })
+	if i < 0 {
+		nodes := s.Target.selectorCluster().Nodes
+		known := slices.Compact(slices.Sorted(slices.Values(append(nodes.Groups(), nodes.Example(0)))))
+		return newUnknownWordProblem(fmt.Sprintf("%q is not one of %s", v.On, strings.Join(known, ", ")), v.On, known, "")
+	}
+	groups := planned.NodeGroups()
+	group := groups[slices.IndexFunc(groups, func(g plan.Group) bool { return g.Name == places[i].Group })]
+	if p := planned.Of(group).Program; v.Port == 0 && p != nil && p.Port == 0 {
+		return &hintedError{v.On + " has no client port", "add port: 8080 to this verify"}
+	}
+	return nil
+}
