@@ -26,7 +26,7 @@ func (s Scenario) withDefaults() Scenario {
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withNodeCountFromGroups().withInferredSlots()
 	s.Timeline = s.Timeline.withDefaultDowntimes()
-	s = s.withHTTPDefaults()
+	s = s.withHTTPDefaults().withClientAPIDefaults()
 	w := &s.Workload
 	workloadKind, _ := catalog.ByName(w.Kind) // validation reports an unknown kind
 	w.Keys.Count = cmp.Or(w.Keys.Count, workloadKind.Keys, 100)

@@ -205,6 +205,7 @@ func (s *Scenario) validateCompose() (out []problem) {
 	if t.Kind != compose.Kind.Name {
 		return []problem{{path: "target", msg: "file, images, profiles and services are for kind: compose"}}
 	}
+	out = mistakesToProblems("target.", program.CheckClientAPI(cmp.Or(t.Program, &plan.Program{})))
 	places := program.PlannedNodeInfos(t.toPlan())
 	check := func(path string, ready, leader plan.Question) {
 		probes := &plan.Program{Command: []string{"unused"}, Port: 1, Ready: ready, Leader: leader}

@@ -2,7 +2,6 @@ package scenarios
 
 import (
 	"fmt"
-	"strings"
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -32,10 +31,7 @@ func programFields(t *Target) []field {
 			"initdb -D {data}", func() *[]string { return &p().Init })},
 		{"port", false, intSpec("with `kind: exec`, the port on which each node serves clients", "7000",
 			"port %d", 1, 65535, func(v int) { p().Port = v })},
-		{"client", false, commandSpec("with `kind: exec`, the client that sends the load. Name a built-in "+
-			"client ("+strings.Join(program.Protocols, ", ")+
-			"), or give the command of your own client program",
-			"redis", func() *[]string { return &p().Client })},
+		{"client", false, clientSpec(p)},
 		{"database", false, lazyTextSpec("with `kind: exec`, the database in which the `postgres` or `mysql` "+
 			"client creates its table. The default is `postgres` for PostgreSQL, and a new database `brownout` "+
 			"for MySQL. For the `amqp` client, it is the virtual host (default /)",

@@ -193,6 +193,10 @@ func (s *Scenario) planLoad() plan.Load {
 	}
 	l.Zipf, l.Hot = w.Keys.distributionParams()
 	l.HTTP = w.planHTTPLoad()
+	if api := s.Target.clientAPI(); api != nil && l.Kind == "" {
+		l.RemovesKeys = true
+		l.CreatesKeys = api.CanCreate()
+	}
 	workloadKind, _ := catalog.ForLoad(l) // validation has checked the kind
 	l.Mix = sharesInOrder(w.Mix, workloadKind.Ops)
 	l.Settings = workloadKind.WithDefaults(w.Settings)

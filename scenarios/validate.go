@@ -97,6 +97,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.validateResources()...)
 	out = append(out, s.Workload.validate()...)
 	out = append(out, s.validateWorkloadKind()...)
+	out = append(out, s.validateClientAPI()...)
 	out = append(out, s.validateEndpoints()...)
 	out = append(out, s.Timeline.validate(s.selectorCluster())...)
 	for i, f := range s.Timeline.Faults {

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -118,7 +119,7 @@ func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, nodeInfos 
 		}
 		out = append(out, at)
 	}
-	if g.Serves && !slices.Equal(p.Client, t.replicaPrograms()[0].Client) {
+	if g.Serves && (!slices.Equal(p.Client, t.replicaPrograms()[0].Client) || !reflect.DeepEqual(p.API, t.clientAPI())) {
 		out = append(out, problem{path: path + "client", msg: "replicas differ in client", hint: "set target.client"})
 	}
 	return out
@@ -235,7 +236,7 @@ func (s *Scenario) validateEndpoints() []problem {
 				"or send requests with workload.kind: http, or run a load tool with workload.command",
 		}}
 	case endpoints == selector.Client &&
-		(builtIn || (len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0]))):
+		(builtIn || p.API != nil || (len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0]))):
 		return reject("use leader, any, nearest, a node or a group", "endpoints: client needs a client program")
 	}
 	return nil

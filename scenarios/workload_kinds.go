@@ -80,6 +80,13 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 		k.Name = p.Name
 		workloads = p.Workloads
 	}
+	if api := s.Target.clientAPI(); api != nil {
+		if workloadKind.Name == catalog.Default {
+			return out // validateClientAPI checks the operations
+		}
+		k.Name = "the client " + api.Name()
+		known = false
+	}
 	// A user's client program receives every operation, so there is nothing to check.
 	if k.Name == "" || k.Name == program.Kind.Name {
 		return out

@@ -30,7 +30,7 @@ type clientFactory struct {
 	cluster     workload.Cluster
 	load        plan.Load // defines the operations and keys to send
 	workload    catalog.Workload
-	checkAccess func() error // returns an error if the store rejects the login or a certificate; the result is cached
+	prepareOnce func() error // calls [testbed.PrepareClients], and caches the result
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
@@ -53,7 +53,7 @@ func newClientFactory(p *plan.Plan, c *cluster.Cluster, dir string) (*clientFact
 		return nil, err
 	}
 	cl := &clientFactory{dialer: dialer, load: p.Load}
-	cl.checkAccess = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
+	cl.prepareOnce = sync.OnceValue(func() error { return testbed.PrepareClients(context.Background(), p, c) })
 	if !p.Load.Source().Adjustable { // the operations of an external load tool are unknown, so use the default workload
 		kv, _ := catalog.ByName(catalog.Default)
 		cl.load = plan.Load{Keys: numProbeKeys, Mix: kv.Mix}
@@ -105,7 +105,7 @@ func startClient(info Info, cmd *exec.Cmd) error {
 
 // dial returns a client that is ready for its first request.
 func (c *clientFactory) dial(ctx context.Context) (workload.Client, error) {
-	if err := c.checkAccess(); err != nil {
+	if err := c.prepareOnce(); err != nil {
 		return nil, err
 	}
 	client, err := c.dialer.Dial(ctx, c.cluster)

@@ -198,6 +198,9 @@ type Program struct {
 
 	Database string `json:"database,omitempty"` // the database that an SQL client uses; "" for the client's default
 
+	// API is set if the built-in client for S3 or for a key-value API sends the load. Client then holds its name.
+	API *ClientAPI `json:"client_api,omitempty"`
+
 	// Guarantees holds the consistency and durability guarantees that the scenario declares.
 	Guarantees map[string]string `json:"guarantees,omitempty"`
 
@@ -297,6 +300,11 @@ type Load struct {
 	// the fraction of operations that go to [HotKey] under [HotDist], 0..1
 	Hot     float64     `json:"hot,omitempty"`
 	Entries []LoadEntry `json:"entries,omitempty"` // the entries of timeline.load, ordered by start time
+
+	// RemovesKeys is set if a delete of the kv workload removes its key. Otherwise it writes a unique tombstone.
+	RemovesKeys bool `json:"removes_keys,omitempty"`
+	// CreatesKeys is set if a compare-and-swap expects an absent key when no client has seen a value of the key.
+	CreatesKeys bool `json:"creates_keys,omitempty"`
 
 	// Settings holds the workload-specific settings, with defaults filled in.
 	Settings map[string]string `json:"settings,omitempty"`

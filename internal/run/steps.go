@@ -6,6 +6,9 @@ const StepDone EventType = "step.done"
 // StepFailed records that an init or setup step failed on Node. It also sets Kind, Text and Tail.
 const StepFailed EventType = "step.failed"
 
+// ClientStep is the Kind of a [StepFailed] event if the store cannot serve the requests of the scenario's client.
+const ClientStep = "client"
+
 // ProbeStep is the Kind of a [StepFailed] event if the nodes replied to their probe, but not with the reply that the
 // probe expects.
 const ProbeStep = "probe"

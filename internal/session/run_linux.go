@@ -311,7 +311,7 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.startCluster(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
-	if err := testbed.CheckAccess(ctx, s.Plan, s.cluster); err != nil {
+	if err := testbed.PrepareClients(ctx, s.Plan, s.cluster); err != nil {
 		return err
 	}
 	if err := s.recordRedisSlots(); err != nil {

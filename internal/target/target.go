@@ -20,6 +20,7 @@ import (
 	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/kv"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/target/nats"
 	"brownout/internal/target/program"
 	"brownout/internal/target/redis"
@@ -145,6 +146,7 @@ func NewGroups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 // standaloneDialers maps a protocol name to its dialer, for the protocols that belong to no entry of [Defs].
 var standaloneDialers = map[string]workload.Dialer{
 	httpload.Protocol: httpload.NewDialer(),
+	kvapi.Protocol:    kvapi.NewDialer(),
 	amqp.Protocol:     amqp.NewDialer(),
 	sqldb.Postgres:    sqldb.NewDialer(sqldb.Postgres),
 	sqldb.MySQL:       sqldb.NewDialer(sqldb.MySQL),

@@ -5,15 +5,18 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/access"
 	"brownout/internal/sys/netns"
 	systems "brownout/internal/target"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/target/program"
 	"brownout/internal/workload"
 )
@@ -35,13 +38,7 @@ func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, accessCheckTimeout)
 	defer cancel()
-	to := workload.Cluster{
-		Endpoints: entry.Endpoints, Options: entry.Options, Access: entry.Access, Workload: p.Load.Kind,
-		Nodes: func() []workload.Node { return WorkloadNodes(c) },
-		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
-		},
-	}
+	to := clusterForSupervisor(p, c, entry)
 	var key string
 	if len(p.Ops.Rows) > 0 {
 		key = p.Ops.Rows[0].Key
@@ -55,8 +52,34 @@ func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	return cmp.Or(errs...)
 }
 
-// LoginRefusedEvent returns the event for a refused login or certificate. ok is false for any other error.
-func LoginRefusedEvent(err error) (_ run.Event, ok bool) {
+// PrepareClients runs once before the first client starts. It calls [CheckAccess], and prepares a store that has a
+// key-value API for the load, for example by creating a bucket.
+func PrepareClients(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
+	entry := ResolveClientTarget(p, c)
+	if err := CheckAccess(ctx, p, c); err != nil || entry.Protocol != kvapi.Protocol {
+		return err
+	}
+	usesCAS := slices.Contains(p.Load.Kinds(), string(history.CAS))
+	return kvapi.Prepare(ctx, clusterForSupervisor(p, c, entry), usesCAS)
+}
+
+// clusterForSupervisor describes the cluster to a client that runs outside the clients' network namespace.
+func clusterForSupervisor(p *plan.Plan, c *cluster.Cluster, entry ClientTarget) workload.Cluster {
+	return workload.Cluster{
+		Endpoints: entry.Endpoints, Options: entry.Options, Access: entry.Access, Workload: p.Load.Kind,
+		Nodes: func() []workload.Node { return WorkloadNodes(c) },
+		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
+		},
+	}
+}
+
+// ClientRefusedEvent returns the event for a refused login or certificate, or for a store that cannot serve the
+// client's requests. ok is false for any other error.
+func ClientRefusedEvent(err error) (_ run.Event, ok bool) {
+	if e, ok := errors.AsType[*kvapi.SetupError](err); ok {
+		return run.Event{Type: run.StepFailed, Kind: run.ClientStep, Text: e.Error()}, true
+	}
 	e, ok := errors.AsType[*access.RefusedError](err)
 	if !ok {
 		return run.Event{}, false

@@ -109,7 +109,7 @@ func (c *caller) prepare(a *attempt, it plannedOp) {
 	if kind == history.CAS {
 		var found bool
 		a.req.Expect, found = c.lastSeen.get(it.row.Key)
-		if !found {
+		if !found && !c.spec.Load.CreatesKeys { // an empty Expect stands for the absent key
 			a.req.Expect = c.spec.padding().Pad(c.initialValue(it.row.Key))
 		}
 		if it.row.Op%mismatchInterval == 0 {
@@ -183,7 +183,7 @@ func (c *caller) buildOp(a *attempt) *history.Op {
 	if c.value != "" {
 		c.op.Value = &c.value
 	}
-	if a.req.Kind == history.CAS {
+	if a.req.Kind == history.CAS && (a.req.Expect != "" || !c.spec.Load.CreatesKeys) {
 		c.expect = neverWritten
 		if a.req.Expect != c.spec.padding().Pad(neverWritten) {
 			c.expect = c.spec.padding().Strip(a.req.Expect)

@@ -532,7 +532,11 @@ func (l *load) rememberValue(op *history.Op, req history.Request, rep history.Re
 	case history.Get:
 		l.lastSeen.put(op.Key, rep.Found)
 	case history.Put, history.Delete:
-		l.lastSeen.put(op.Key, new(req.Value))
+		if req.Value == "" { // a delete that removed the key
+			l.lastSeen.put(op.Key, nil)
+		} else {
+			l.lastSeen.put(op.Key, new(req.Value))
+		}
 	case history.Append:
 		if old, found := l.lastSeen.get(op.Key); found {
 			v := old + req.Value

@@ -78,6 +78,10 @@ func (v *versionTracker) begin(key, value string) {
 
 // noteOutcome updates the versions of a key with the outcome of an operation.
 func (v *versionTracker) noteOutcome(op *history.Op) {
+	if v != nil && op.Kind == history.Delete && op.Value == nil {
+		v.noteRemoval(op)
+		return
+	}
 	if v == nil || op.Outcome == history.Unknown {
 		return
 	}
@@ -97,6 +101,23 @@ func (v *versionTracker) noteOutcome(op *history.Op) {
 		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.appliedBy < op.Call })
 		k.lastAck = max(k.lastAck, op.Return)
 	}
+}
+
+// noteRemoval updates the versions of a key with the outcome of a delete that leaves the key absent.
+func (v *versionTracker) noteRemoval(op *history.Op) {
+	if op.Outcome == history.Fail {
+		return
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	k := v.versionsOf(op.Key)
+	absent := version{appliedBy: math.MaxInt64}
+	if op.Outcome == history.OK {
+		absent.appliedBy = op.Return
+		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x.appliedBy < op.Call })
+		k.lastAck = max(k.lastAck, op.Return)
+	}
+	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], absent)
 }
 
 // observe records that the key had a value no later than the time seenAt. It reports whether that value may be the

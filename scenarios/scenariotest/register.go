@@ -81,6 +81,7 @@ func substituteRegisteredCommands(t plan.Target) error {
 			continue
 		}
 		if len(p.Client) == 1 && registeredClients[p.Client[0]] != nil {
+			p.API = nil // a registered client called s3 takes precedence over the built-in one
 			p.Client = []string{self, clientModeArg, p.Client[0]}
 		}
 		if len(p.Command) > 0 && p.Container == nil && registeredServers[p.Command[0]] != nil {

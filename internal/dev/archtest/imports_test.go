@@ -127,6 +127,7 @@ var dependencyOwners = []struct {
 	{"github.com/containerd/cgroups", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
 	{"github.com/hanwen/go-fuse", splitPaths("internal/faultfs"), "the slow disk is the only filesystem"},
 	{"github.com/rabbitmq/amqp091-go", splitPaths("internal/target/amqp"), "one client speaks AMQP"},
+	{"github.com/aws/smithy-go/aws-http-auth", splitPaths("internal/target/kvapi"), "one client signs for S3"},
 	{"github.com/spf13/cobra", splitPaths("cmd"), "only commands parse flags"},
 	{"github.com/mattn/go-isatty", splitPaths("cmd"), "only commands ask for a terminal"},
 	{"charm.land/bubbletea", splitPaths("cmd"), "only commands have a terminal"},

@@ -10,7 +10,7 @@ import (
 var (
 	// inputFields are the fields of scenarios and plans whose text is passed to a user's program.
 	inputFields = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
-		auth config exec run node verify requests headers`)
+		client_api auth config exec run node verify requests headers`)
 	// freeTextFields are the fields other than inputFields that hold free text.
 	freeTextFields = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
 		tail brief caveat remedy log_error request_error`)

@@ -87,6 +87,9 @@ func NextStepAdvice(r run.Result) string {
 		}
 		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile
 	case run.Inconclusive:
+		if r.FailedStep == run.ClientStep && r.Reason == run.SetupFailed {
+			return "make target.client and workload.mix fit the store; brownout try sends each operation once"
+		}
 		if r.FailedStep == run.ProbeStep && r.Reason == run.SetupFailed {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +
 				"node logs in " + run.NodesDir + "/"

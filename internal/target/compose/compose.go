@@ -69,6 +69,9 @@ func (p *project) replicaLogin() *plan.Auth {
 	if p.speaksAMQP() {
 		return p.amqpLogin()
 	}
+	if p.speaksS3() {
+		return p.s3Login()
+	}
 	if protocol := plan.ProtocolOf(p.targetDefaults.Client...); protocol.SQL {
 		login, _ := p.sqlLogin(protocol.Name)
 		var s secret.Set
@@ -155,6 +158,9 @@ func (p *project) assignRoles() {
 		}
 	}
 	defaultPort := plan.ProtocolOf(p.targetDefaults.Client...).Port
+	if p.speaksS3() && slices.ContainsFunc(p.services, func(s *service) bool { return s.detectStore() == minio }) {
+		defaultPort = minio.port
+	}
 	replicas := explicitReplicas
 	if explicitReplicas == nil {
 		replicas = guessReplicas(undecided, cmp.Or(p.targetDefaults.Port, defaultPort))
@@ -169,9 +175,8 @@ func (p *project) assignRoles() {
 	}
 	for _, s := range replicas {
 		s.isReplica = true
-		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.targetDefaults.Port, p.serviceClientPort(s, defaultPort), declaredPort,
-			defaultPort,
-			s.detectStore().port)
+		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.targetDefaults.Port, p.s3Port(s),
+			p.serviceClientPort(s, defaultPort), declaredPort, defaultPort, s.detectStore().port)
 		if s.port == 0 && !p.isDraft {
 			p.addFieldError("port", "write services: {"+s.Name+": {port: 7000}}",
 				"service %s declares no port, and the target has none", s.Name)
@@ -199,6 +204,7 @@ func (p *project) nodeGroups() (groups []plan.Group) {
 		}
 		if s.isReplica {
 			program.Client = p.targetDefaults.Client
+			program.API = p.clientAPI()
 			program.Database = p.database()
 			program.Leader = p.targetDefaults.Leader
 			program.Guarantees = p.targetDefaults.Guarantees

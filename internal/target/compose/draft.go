@@ -78,6 +78,14 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	if first.detectStore().hasKVClient() || d.SQL || (broker && d.Front == nil) {
 		d.Client = first.detectStore().protocol
 	}
+	isFront := func(s *service) bool { return d.Front == nil || s.group == d.Front.Group }
+	if first.detectStore() == minio && slices.ContainsFunc(sets[0], isFront) {
+		d.Client = plan.S3Client
+		d.Front = nil
+	} else if first.detectStore() == minio {
+		p.addNote("To check the objects of %s instead, write target.client: s3, and remove workload.kind, "+
+			"endpoints and requests.", first.Name)
+	}
 	if d.Client != "" || d.Front == nil { // The load reaches only one store, so inject faults only into that store.
 		sets = sets[:1]
 	}
@@ -88,7 +96,7 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 		d.Victims[0].On = "leader"
 	}
 	d.Roles = p.draftRoles(sets, d.Front)
-	if d.SQL || d.Client == "amqp" {
+	if d.SQL || d.Client == "amqp" || d.Client == plan.S3Client {
 		p.addNote("Clients log in with the account in the environment of %s, which is read at each run.", first.Name)
 	} else if first.detectStore().speaksSQL() {
 		p.addNote("To check the transactions of %s instead, write target.client: %s and workload: {kind: txn}.",

@@ -44,7 +44,7 @@ var knownStores = []store{
 	{"rabbitmq", 5672, "amqp", "RABBITMQ_NODE_PORT RABBITMQ_NODE_PORT_NUMBER"},
 	{"nats", 4222, "", ""},
 	{"etcd", 2379, "etcd", ""},
-	{"minio", 9000, "http", ""},
+	minio,
 	{"consul", 8500, "http", ""},
 	{"zookeeper", 2181, "", "ZOOKEEPER_CLIENT_PORT"},
 	{"memcached", 11211, "", ""},
@@ -195,6 +195,8 @@ func (p *project) configuredPort(s *service) int {
 		return 0
 	case st.protocol == "etcd":
 		text = findLastMatch(`:(\d+)`, cmp.Or(p.serviceSetting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
+	case st == minio:
+		text = findLastMatch(`:(\d+)`, cmp.Or(p.serviceSetting(s, "address"), s.env["MINIO_ADDRESS"]))
 	case st.protocol == "postgres":
 		text = cmp.Or(text, findLastMatch(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
 	case text == "0":

@@ -21,6 +21,7 @@ import (
 	"brownout/internal/target/etcd"
 	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/target/redis"
 )
 
@@ -101,10 +102,20 @@ func resolvePath(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
+// apiSettingsHints shows how to write the settings of the built-in clients whose names may also be those of programs.
+var apiSettingsHints = map[string]string{
+	plan.HTTPClient: `write client: {http: {get: "/kv/{key}", put: "/kv/{key}"}}`,
+	plan.S3Client:   "write client: {s3: {bucket: brownout}}",
+}
+
 // resolveClient selects the built-in client protocol that the scenario names, or resolves the path of its client
 // program.
 func (t *Target) resolveClient(dir string) error {
 	if len(t.spec.Client) == 0 {
+		return nil
+	}
+	if t.spec.API != nil {
+		t.clientProtocol = kvapi.Protocol
 		return nil
 	}
 	if len(t.spec.Client) == 1 && slices.Contains(Protocols, t.spec.Client[0]) {
@@ -127,6 +138,9 @@ func (t *Target) resolveClient(dir string) error {
 		}
 	}
 	path, err := exec.LookPath(argv[0])
+	if hint := apiSettingsHints[argv[0]]; err != nil && hint != "" {
+		return fmt.Errorf("%w; for the built-in client, %s", err, hint)
+	}
 	if err != nil {
 		return fmt.Errorf("%w; want %s, or a client program", err, strings.Join(Protocols, ", "))
 	}
@@ -144,6 +158,9 @@ func (t *Target) Protocol() (string, map[string]string) {
 	}
 	if s := t.Slots(); s != nil {
 		return t.clientProtocol, map[string]string{redis.OptionSlots: s.String()}
+	}
+	if t.spec.API != nil {
+		return t.clientProtocol, kvapi.Options(*t.spec.API)
 	}
 	if t.sql != nil {
 		return t.clientProtocol, t.sql.Options()

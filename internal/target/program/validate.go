@@ -12,6 +12,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/target/kind"
+	"brownout/internal/target/kvapi"
 )
 
 // clientHints maps common mistakes in a scenario's client field to a hint with the built-in client's name. Some of
@@ -45,6 +46,7 @@ func Check(p *plan.Program, self int, nodes []NodeInfo) (out []kind.SettingError
 	if hint := clientHints[strings.Join(p.Client, " ")]; hint != "" {
 		addError("client", hint, "%s is not a built-in client (%s)", p.Client[0], strings.Join(Protocols, ", "))
 	}
+	out = append(out, CheckClientAPI(p)...)
 	checkPlaceholders("command", p.Command...)
 	checkPlaceholders("init", p.Init...)
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
@@ -104,6 +106,18 @@ func Check(p *plan.Program, self int, nodes []NodeInfo) (out []kind.SettingError
 		}
 	}
 	slices.SortStableFunc(out, func(a, b kind.SettingError) int { return strings.Compare(a.Setting, b.Setting) })
+	return out
+}
+
+// CheckClientAPI validates the settings of p's client, if it is the one for S3 or for a key-value API.
+func CheckClientAPI(p *plan.Program) []kind.SettingError {
+	if p.API == nil {
+		return nil
+	}
+	out := kvapi.Check(*p.API)
+	for i := range out {
+		out[i].Setting = "client." + out[i].Setting
+	}
 	return out
 }
 

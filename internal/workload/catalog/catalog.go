@@ -105,6 +105,10 @@ func ForLoad(l plan.Load) (Workload, error) {
 			w.Ops = append(w.Ops, r.Name)
 		}
 	}
+	if l.RemovesKeys {
+		w.BuildRequest = requestWithoutTombstone
+		w.TryOperations = writeSwapAndRemove
+	}
 	return w, err
 }
 

@@ -37,3 +37,11 @@ func keyValueRequest(id int64, kind history.Kind, key string) history.Request {
 	}
 	return req
 }
+
+// requestWithoutTombstone is like keyValueRequest, but its delete removes the key.
+func requestWithoutTombstone(id int64, kind history.Kind, key string) history.Request {
+	if kind == history.Delete {
+		return history.Request{Kind: kind, Key: key}
+	}
+	return keyValueRequest(id, kind, key)
+}

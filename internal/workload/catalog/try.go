@@ -71,6 +71,28 @@ func writeAndGet(l plan.Load, send SendFunc) {
 	}
 }
 
+// writeSwapAndRemove is like writeAndGet, but also sends compare-and-swaps that must succeed. A client that builds them
+// from the requests that a scenario describes sends its conditional write only then.
+func writeSwapAndRemove(l plan.Load, send SendFunc) {
+	write := func(n int64, kind history.Kind, expect string) string {
+		req := keyValueRequest(firstProbeID+n, kind, FirstKey)
+		req.Expect = expect
+		send(req, "")
+		send(history.Request{Kind: history.Get, Key: FirstKey}, req.Value)
+		return req.Value
+	}
+	usesCAS := slices.Contains(l.Kinds(), string(history.CAS))
+	if written := write(0, history.Put, ""); usesCAS {
+		write(1, history.CAS, written)
+	}
+	if slices.Contains(l.Kinds(), string(history.Delete)) {
+		send(history.Request{Kind: history.Delete, Key: FirstKey}, "")
+		if usesCAS && l.CreatesKeys {
+			write(2, history.CAS, "")
+		}
+	}
+}
+
 func putAndWatch(_ plan.Load, send SendFunc) {
 	current := decodeResponse(send(history.Request{Kind: Revision}, "")).Revision
 	from := Query{From: current + 1, Watcher: string(payload.RoleLive)}
