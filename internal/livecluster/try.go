@@ -8,6 +8,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/sys/access"
+	"brownout/internal/target/kvapi"
 )
 
 // Values of [Step.Kind].
@@ -60,8 +61,9 @@ func suggestRemedy(err error, steps []Step) string {
 	}
 	step, isStep := errors.AsType[*cluster.StepError](err)
 	node, notReady := errors.AsType[*cluster.NotReadyError](err)
+	_, isClientSetup := errors.AsType[*kvapi.SetupError](err)
 	switch {
-	case access.IsRefused(err): // the error already includes a remedy
+	case access.IsRefused(err), isClientSetup: // the error already includes a remedy
 	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
 		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
 			"can write to {data} and /tmp, and has to finish within target.start_timeout"

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"brownout/internal/plan"
 	"brownout/internal/sys/access"
@@ -23,6 +24,10 @@ func LoadAccess(t plan.Target, dir string) (*access.Access, error) {
 	a := new(access.Access)
 	if t.Auth != nil {
 		a.Auth = access.Login(*t.Auth)
+		a.SignsOnly = slices.ContainsFunc(t.NodeGroups(), func(g plan.Group) bool {
+			p := t.Of(g).Program
+			return g.Serves && p != nil && p.API != nil && p.API.S3 != nil
+		})
 	}
 	if t.TLS == nil {
 		return a, nil

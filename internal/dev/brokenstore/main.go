@@ -4,6 +4,7 @@
 //
 //	brokenstore serve ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...]
+//	brokenstore objects ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore client
 //
 // One node serves the data. Followers and proxies forward to it. A proxy with several upstreams shards the keys.
@@ -24,10 +25,12 @@ func main() {
 		err = runClient(os.Stdin, os.Stdout)
 	case len(args) >= 3 && args[0] == "serve":
 		err = serve(args[1], args[2], newSwitchSet(args[3:]))
+	case len(args) >= 3 && args[0] == "objects":
+		err = serveObjects(args[1], args[2], newSwitchSet(args[3:]))
 	case len(args) >= 4 && args[0] == "forward":
 		err = runForwarder(args[1], args[2], strings.Split(args[3], ","), newSwitchSet(args[4:]))
 	default:
-		log.Fatal("usage: brokenstore serve ADDRESS DIRECTORY [SWITCH...] | " +
+		log.Fatal("usage: brokenstore serve|objects ADDRESS DIRECTORY [SWITCH...] | " +
 			"forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...] | client")
 	}
 	if err != nil {

@@ -18,6 +18,8 @@ type Access struct {
 	// Auth holds the credentials; it is the zero value if the target needs no login.
 	Auth Login `json:"auth,omitzero"`
 	TLS  *TLS  `json:"tls,omitempty"`
+	// SignsOnly is set if Auth holds a key that signs requests, as for S3. Such a key is never sent to a server.
+	SignsOnly bool `json:"signs_only,omitempty"`
 
 	plaintextAddrs sync.Map // set of addresses that turned out not to use TLS; see [Access.DialAny]
 }
@@ -49,7 +51,7 @@ func (a *Access) HasTLS() bool { return a != nil && a.TLS != nil }
 // Authorize adds the credentials to a request that has none: a token as Bearer, a password as Basic.
 func (a *Access) Authorize(req *http.Request) {
 	switch l := a.Login(); {
-	case req.Header.Get("Authorization") != "":
+	case req.Header.Get("Authorization") != "", a != nil && a.SignsOnly:
 	case l.Token != "":
 		req.Header.Set("Authorization", "Bearer "+l.Token)
 	case l.Password != "":

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+
+	"brownout/internal/dev/needs"
+)
+
+// objectClients holds the value of target.client for each client that can load the object store.
+var objectClients = map[string]string{
+	"s3": "{s3: {bucket: test}}",
+	"http": `{http: {setup: /test, get: "/test/{key}", put: "/test/{key}", delete: "/test/{key}", ` +
+		`cas: {path: "/test/{key}", headers: {If-Match: "{version}"}}, ` +
+		`create: {path: "/test/{key}", headers: {If-None-Match: "*"}}}}`,
+}
+
+var withoutCAS = []string{"workload.mix={get: 50%, put: 40%, delete: 10%}"}
+
+// objectVariants lists the test cases of the object store, for one client or for both.
+var objectVariants = map[string][]storeVariant{
+	"both": {
+		{switches: "no-fsync", fault: powerLossFault, verdict: "violation", reason: "lost"},
+		{switches: "forgets-tail", fault: killFault, verdict: "violation", reason: "lost"},
+		{switches: "forgets-all", fault: killFault, verdict: "violation", reason: "lost"}, // also loses the bucket
+		{switches: "stale-reads", fault: delayFault, overrides: withoutCAS, verdict: "violation", reason: "not linearizable"},
+		{switches: "hides-objects", fault: delayFault, verdict: "violation", reason: "not linearizable"},
+		{switches: "truncates", fault: delayFault, verdict: "violation", reason: "not linearizable"},
+		{switches: "keeps-deleted", fault: delayFault, verdict: "violation", reason: "not linearizable|lost"},
+		{switches: "ignores-conditions", fault: delayFault, verdict: "violation", reason: "not linearizable"},
+		{switches: "racy-cas", fault: delayFault, verdict: "violation", reason: "not linearizable"},
+		{switches: "applies-refused", fault: delayFault, verdict: "violation", reason: "not linearizable"},
+
+		{fault: powerLossFault, verdict: "pass"},
+		{switches: "slow-restart", fault: killFault, verdict: "pass"},
+		{switches: "fails-after-commit resets-after-commit", fault: killFault, verdict: "pass"},
+		{switches: "false-conflicts closes-idle", fault: powerLossFault, verdict: "pass"},
+		{switches: "stale-reads", fault: powerLossFault, overrides: allowStaleReads, verdict: "pass"},
+		{fault: "for: 2s, http.error: {to: n1, status: 404, percent: 30%}", verdict: "pass"},
+		{fault: "for: 2s, http.lose_reply: {to: n1, percent: 10%}", verdict: "pass"},
+	},
+	"s3": {
+		{
+			switches: "has-no-conditions", fault: delayFault, verdict: "inconclusive",
+			reason: "does not support conditional writes", runByDefault: true,
+		},
+		{switches: "finds-bucket-late", fault: killFault, verdict: "pass"},
+	},
+	"http": {
+		// The scenario declares that the store has conditional writes.
+		{switches: "has-no-conditions", fault: delayFault, verdict: "violation", reason: "not linearizable"},
+	},
+}
+
+// This test runs a sample of the object store's variants. With BROWNOUT_BUGS set, it runs all of them with three seeds.
+func TestBrokenObjectStoresAreCaughtAndCorrectOnesPass(t *testing.T) {
+	needs.Host(t, needs.Root)
+	all := os.Getenv("BROWNOUT_BUGS") != ""
+	t.Parallel()
+	bin := builtBinariesDir(t)
+	var runs sync.WaitGroup
+	defer runs.Wait()
+	for client, settings := range objectClients {
+		for _, v := range slices.Concat(objectVariants["both"], objectVariants[client]) {
+			v.overrides = slices.Concat([]string{
+				"target.command=./brokenstore objects {ip}:7000 {data} " + v.switches,
+				"target.client=" + settings,
+				"workload.mix={get: 40%, put: 20%, cas: 30%, delete: 10%}",
+				"workload.keys.count=20",
+				"workload.load.rate=200/s",
+			}, v.overrides)
+			for seed := 1; seed <= 3; seed++ {
+				if !all && (!v.runByDefault || seed > 1) {
+					continue
+				}
+				name := fmt.Sprintf("%s/%s/%s/seed%d", client, v.verdict, cmp.Or(v.switches, v.fault), seed)
+				runs.Go(func() {
+					clusterSlots <- struct{}{}
+					defer func() { <-clusterSlots }()
+					t.Run(name, func(t *testing.T) { v.run(t, bin, "kv", seed) })
+				})
+			}
+		}
+	}
+}
