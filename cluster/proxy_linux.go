@@ -161,8 +161,11 @@ func (n *Node) startProxy() (*nodeProxy, error) {
 	c.sw.mu.Lock()
 	p := &nodeProxy{node: n, port: c.sw.ports[n.index], routed: map[uint16]bool{}}
 	c.sw.mu.Unlock()
+	report := func(a httpproxy.Activity) {
+		n.emit(run.Event{Type: run.ProxyReport, Data: run.Pack(run.ProxyData(a))})
+	}
 	p.Proxy = httpproxy.Serve(listener,
-		httpproxy.Config{Dial: p.dial, NameOf: c.endpointAt, Seed: c.cfg.Seed, Name: n.name})
+		httpproxy.Config{Dial: p.dial, NameOf: c.endpointAt, Report: report, Seed: c.cfg.Seed, Name: n.name})
 	return p, nil
 }
 

@@ -21,6 +21,9 @@ const (
 // its status.
 const InjectedHeader = "Brownout-Injected"
 
+// InjectedMessage is the body of such a response, or its message in gRPC.
+const InjectedMessage = "injected by brownout"
+
 // GRPCCodes lists the names of gRPC's error codes, from code 1 upwards.
 var GRPCCodes = []string{
 	"cancelled", "unknown", "invalid_argument", "deadline_exceeded", "not_found", "already_exists",

@@ -37,3 +37,22 @@ const (
 	CallersWaitingKey = "callers_waiting_n"
 	LongestWaitKey    = "longest_wait_ns"
 )
+
+// ProxyReport records what the proxy in front of Node did to requests in the second before the event. Data is a
+// [ProxyData].
+const ProxyReport EventType = "proxy.report"
+
+// ProxyData is the data of a [ProxyReport] event. Each field is a number of requests.
+type ProxyData struct {
+	Delayed int `json:"delayed"`
+	Failed  int `json:"failed"`
+	Lost    int `json:"lost"` // requests whose reply was lost
+}
+
+// Plus returns the sum of two reports.
+func (d ProxyData) Plus(o ProxyData) ProxyData {
+	return ProxyData{Delayed: d.Delayed + o.Delayed, Failed: d.Failed + o.Failed, Lost: d.Lost + o.Lost}
+}
+
+// Hits returns the number of all requests that the proxy has affected.
+func (d ProxyData) Hits() int { return d.Delayed + d.Failed + d.Lost }

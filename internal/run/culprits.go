@@ -5,7 +5,7 @@ var Culprits = []string{
 	CulpritNetwork, CulpritCPU, CulpritDisk, CulpritGC, CulpritSerialization, CulpritThrottling, CulpritLocks,
 	CulpritDownstream, CulpritMemory, CulpritPause, CulpritDown,
 	CulpritOverload, CulpritHotKey, CulpritLargeValues, CulpritBackground, CulpritElection, CulpritRecovery,
-	CulpritRefused, CulpritBlocked,
+	CulpritRefused, CulpritBlocked, CulpritProxy,
 }
 
 // Values of [Culprits].
@@ -30,6 +30,7 @@ const (
 	CulpritElection    = "election"     // requests wait for a new leader
 	CulpritRecovery    = "recovery"     // a restarted node replays its log
 	CulpritRefused     = "refused"      // the store rejects requests with an error
+	CulpritProxy       = "proxy"        // a proxy in front of a node delays or fails requests
 )
 
 // CulpritUnknown is the culprit of a [Bottleneck] whose cause no measurement identifies.

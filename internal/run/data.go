@@ -30,6 +30,7 @@ var eventDataTypes = map[EventType]reflect.Type{
 	FaultHealed: reflect.TypeFor[HealData](),
 	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](),
 	WireReport: reflect.TypeFor[WireData](), CallsReport: reflect.TypeFor[CallsData](),
+	ProxyReport: reflect.TypeFor[ProxyData](),
 }
 
 // Pack converts a struct to the map that [Event.Data] holds. It panics if v cannot be encoded as a JSON object.

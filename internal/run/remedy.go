@@ -95,6 +95,10 @@ var remedies = map[string]Remedy{
 		"snapshot more often so that less log is replayed; send no traffic to a node until it is ready",
 		"journalctl -u UNIT --grep 'replay|recover|restor|loading'; pidstat -d -p PID 1",
 	},
+	CulpritProxy: {
+		"check the proxy's rules, limits and timeouts; give its callers a timeout and idempotent retries",
+		"journalctl -u PROXY_UNIT --since -10min",
+	},
 	CulpritRefused: {
 		"do what the store's message asks for: usually free space, or raise its quota or memory limit",
 		"journalctl -u UNIT -p warning; df -h DATA_DIR",

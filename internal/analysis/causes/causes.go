@@ -60,6 +60,7 @@ func NewEvidence(fsys fs.FS, table *history.Table) *Evidence {
 // detectors lists the functions that each detect one cause, in order of precedence. A change in the load comes before
 // the store's own work, because the change can trigger that work. A load that was always heavy comes last.
 var detectors = []func(*windowAnalysis) *run.Suspect{
+	(*windowAnalysis).detectProxy,
 	(*windowAnalysis).detectRefusalsAtLimit, (*windowAnalysis).detectDiskError, (*windowAnalysis).detectRecovery,
 	(*windowAnalysis).detectHotKey, (*windowAnalysis).detectValueGrowth, (*windowAnalysis).detectRateIncrease,
 	(*windowAnalysis).detectBackgroundWork, (*windowAnalysis).detectElection,

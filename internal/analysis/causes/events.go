@@ -19,6 +19,7 @@ type runEvents struct {
 	leaderChanges []storeActivity    // instants at which a node became the leader
 	stalls        []run.Span         // periods in which a node was down, stopped or unreachable
 	oomKills      []run.Event
+	proxyReports  []proxyReport
 }
 
 func readEvents(fsys fs.FS) *runEvents {
@@ -40,6 +41,9 @@ func readEvents(fsys fs.FS) *runEvents {
 			out.dropped = d.Dropped
 		case run.NodeOOM:
 			out.oomKills = append(out.oomKills, e)
+		case run.ProxyReport:
+			d, _ := run.Unpack[run.ProxyData](e)
+			out.proxyReports = append(out.proxyReports, proxyReport{run.Span{Start: e.T - second, End: e.T}, d, e.Node})
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
 			// Count each start as a stall, because a quick restart has no event for its downtime.

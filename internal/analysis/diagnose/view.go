@@ -22,11 +22,11 @@ var visibleFiles = []string{
 }
 
 // visibleEvents lists the events that an operator could observe without knowing what was injected: the start and end of
-// the load, leader and membership changes, and the times at which a node was stopped, frozen, OOM-killed or
-// unreachable.
+// the load, leader and membership changes, the times at which a node was stopped, frozen, OOM-killed or unreachable,
+// and what a proxy's access log would show.
 var visibleEvents = []run.EventType{
 	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStalled, run.NonReplica, run.NodeStarted, run.NodeReady,
-	run.MemberChanged, run.NodeOOM,
+	run.MemberChanged, run.NodeOOM, run.ProxyReport,
 }
 
 // OperatorView returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault

@@ -36,6 +36,9 @@ func TestBlindTestScenariosAreValidAndCoverEveryFault(t *testing.T) {
 		if strings.HasPrefix(k.Name, "dns.") { // the stores in a blind test make no DNS lookups
 			continue
 		}
+		if plan.IsRequestFault(k.Name) { // the proxy reports these faults itself, so the test would not be blind
+			continue
+		}
 		if !drawn[k.Name] {
 			t.Errorf("the fault %s was never drawn; add it to templates", k.Name)
 		}

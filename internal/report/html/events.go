@@ -95,6 +95,7 @@ var eventLabels = map[run.EventType]struct {
 	run.ReplicasEqual:     {"", rankHidden},
 	run.CacheReport:       {"", rankHidden},
 	run.OverheadReport:    {"", rankHidden},
+	run.ProxyReport:       {"", rankHidden},
 	run.CallsReport:       {"", rankHidden},
 	run.WireReport:        {"", rankHidden},
 }

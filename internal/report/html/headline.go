@@ -31,6 +31,7 @@ var causeDescriptions = map[string]string{
 	run.CulpritBackground:    "background work on %s",
 	run.CulpritElection:      "leader election on %s",
 	run.CulpritRecovery:      "recovery after a restart on %s",
+	run.CulpritProxy:         "the proxy in front of %s",
 	run.CulpritRefused:       "requests refused by %s",
 }
 

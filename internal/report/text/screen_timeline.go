@@ -145,12 +145,22 @@ func newFaultEntry(f run.Fault) timelineEntry {
 			value := formatParamValue(key, v)
 			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
 		})
-		e.notes = []string{joinNonEmpty("; ", measured, FormatParams(rest))}
+		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), FormatParams(rest))}
 	}
 	if t := f.Trigger; t != nil {
 		e.notes = append(e.notes, "triggered "+t.Event)
 	}
 	return e
+}
+
+// requestsHit says how many of the application's requests a fault on requests has hit. It is "" for other faults.
+func requestsHit(f run.Fault) string {
+	measured := plan.Params(f.Measured)
+	if !measured.Has(run.RequestsHitKey) {
+		return ""
+	}
+	return fmt.Sprintf("hit %.0f of %.0f matching requests", measured.Float(run.RequestsHitKey),
+		measured.Float(run.RequestsMatchedKey))
 }
 
 // faultLocation describes where a fault was injected: its selector, followed by the selected nodes unless it selected

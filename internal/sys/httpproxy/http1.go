@@ -145,7 +145,8 @@ func (r *http1Relay) replyWithError(request *http.Request, rule Rule) (open bool
 		ProtoMajor: 1, ProtoMinor: 1, StatusCode: rule.Status, Request: request,
 		Close:         request.Close || withholdsBody,
 		Header:        http.Header{"Content-Type": {"text/plain"}, plan.InjectedHeader: {"true"}},
-		ContentLength: int64(len(injectedText)), Body: io.NopCloser(strings.NewReader(injectedText)),
+		ContentLength: int64(len(plan.InjectedMessage)),
+		Body:          io.NopCloser(strings.NewReader(plan.InjectedMessage)),
 	}
 	var text bytes.Buffer
 	_ = response.Write(&text) // writing to memory cannot fail
@@ -161,9 +162,6 @@ func (r *http1Relay) replyWithError(request *http.Request, rule Rule) (open bool
 	}
 	return !response.Close
 }
-
-// injectedText is the body or the message of an injected error.
-const injectedText = "injected by brownout"
 
 // finishTimeout is how long the proxy keeps a request running in the callee after the caller has given up on a reply
 // that a rule delayed or is about to lose.

@@ -200,12 +200,12 @@ func (f flushingWriter) Write(b []byte) (n int, err error) {
 func writeError(w http.ResponseWriter, rule Rule) {
 	w.Header().Set(plan.InjectedHeader, "true")
 	if rule.Protocol == HTTP {
-		http.Error(w, injectedText, rule.Status)
+		http.Error(w, plan.InjectedMessage, rule.Status)
 		return
 	}
 	w.Header().Set("Content-Type", "application/grpc")
 	w.Header().Set("Grpc-Status", strconv.Itoa(rule.Status))
-	w.Header().Set("Grpc-Message", injectedText)
+	w.Header().Set("Grpc-Message", plan.InjectedMessage)
 }
 
 // ServeConn serves HTTP/1.1 or unencrypted HTTP/2 on one connection, until that connection ends.

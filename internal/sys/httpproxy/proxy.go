@@ -23,6 +23,8 @@ type Config struct {
 	Dial func(ctx context.Context, caller, callee netip.AddrPort) (net.Conn, error)
 	// NameOf returns the name of the caller that has an address.
 	NameOf func(netip.Addr) string
+	// Report, if not nil, is called after each second in which rules have hit requests.
+	Report func(Activity)
 	// Seed and Name determine which requests a rule with a percentage hits.
 	Seed uint64
 	Name string
@@ -33,14 +35,15 @@ type Proxy struct {
 	cfg      Config
 	listener net.Listener
 	running  sync.WaitGroup
+	closing  chan struct{} // closed, with mu held, by Close
 
-	mu     sync.Mutex // guards the fields below, and the ledgers of probes
-	closed bool
-	rules  []Rule
-	conns  map[*connection]bool
-	probes map[Source]*Probe // the probes that are about to connect
-	ledger ledger            // covers all requests except those of probes
-	calls  callLog
+	mu       sync.Mutex // guards the fields below, and the ledgers of probes
+	rules    []Rule
+	conns    map[*connection]bool
+	probes   map[Source]*Probe // the probes that are about to connect
+	ledger   ledger            // covers all requests except those of probes
+	calls    callLog
+	activity Activity // the hits that have not been reported yet
 }
 
 // A ledger holds what the rules have done to one class of requests.
@@ -82,7 +85,7 @@ type Source struct {
 // Serve starts a proxy for the connections that l accepts. The local address of each must be the callee's.
 func Serve(l net.Listener, cfg Config) *Proxy {
 	p := &Proxy{
-		cfg: cfg, listener: l,
+		cfg: cfg, listener: l, closing: make(chan struct{}),
 		conns: map[*connection]bool{}, probes: map[Source]*Probe{}, ledger: ledger{}, calls: callLog{},
 	}
 	p.running.Go(p.accept)
@@ -96,7 +99,7 @@ func (p *Proxy) accept() {
 	for {
 		conn, err := p.listener.Accept()
 		p.mu.Lock()
-		closed := p.closed
+		closed := p.isClosed()
 		if err == nil && !closed {
 			c := p.newConnection(conn)
 			p.conns[c] = true
@@ -119,10 +122,19 @@ func (p *Proxy) accept() {
 	}
 }
 
-// Close resets all connections and stops the proxy.
+func (p *Proxy) isClosed() bool {
+	select {
+	case <-p.closing:
+		return true
+	default:
+		return false
+	}
+}
+
+// Close resets all connections and stops the proxy. It must be called once.
 func (p *Proxy) Close() error {
 	p.mu.Lock()
-	p.closed = true
+	close(p.closing)
 	p.mu.Unlock()
 	err := p.listener.Close()
 	p.ResetConnections()
@@ -214,7 +226,7 @@ func (p *Proxy) decide(c *connection, call Call) (t treatment) {
 		case !state.sampler.next(r.Percent):
 		case r.Action == Delay:
 			t.delay += r.Delay
-			state.counts.Hit++
+			p.recordHit(c, r.RuleID)
 		case t.final.Action == "":
 			t.final = r
 		}
@@ -241,7 +253,7 @@ func (p *Proxy) stateOf(c *connection, id RuleID) *ruleState {
 func (p *Proxy) countHit(c *connection, id RuleID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stateOf(c, id).counts.Hit++
+	p.recordHit(c, id)
 }
 
 // countWait records that the caller of c waits for a dropped reply, and returns once gaveUp is closed.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
 )
@@ -67,6 +68,12 @@ func classifyError(err error, read bool) (result client.Result, broken bool) {
 		return client.NotApplied, broken
 	}
 	st, _ := status.FromError(err)
+	if st.Message() == plan.InjectedMessage { // The code is not etcd's, and a retry would hide the fault.
+		if read {
+			return client.Refused, false
+		}
+		return client.OutcomeUnknown, false
+	}
 	for _, r := range refusals {
 		if strings.HasPrefix(st.Message(), r.text) {
 			return r.result, false

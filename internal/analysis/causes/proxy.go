@@ -1,0 +1,79 @@
+package causes
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A proxyReport is the activity of the proxy in front of one node during a period.
+type proxyReport struct {
+	run.Span
+	run.ProxyData
+	node string
+}
+
+// nodeResourceCauses are the causes that a proxy's delays and errors do not produce.
+var nodeResourceCauses = []string{
+	run.CulpritDown, run.CulpritPause, run.CulpritThrottling, run.CulpritMemory, run.CulpritDisk, run.CulpritGC,
+}
+
+// detectProxy finds a proxy that has delayed or failed enough requests to explain the slowdown. Without it, the proxy's
+// errors would count as refusals by a node, and its delays as those of a link or a dependency.
+func (w *windowAnalysis) detectProxy() *run.Suspect {
+	totals := map[string]run.ProxyData{}
+	var busiest string
+	var hits float64
+	for _, r := range w.events().proxyReports {
+		if !r.Touches(w.Span) {
+			continue
+		}
+		totals[r.node] = totals[r.node].Plus(r.ProxyData)
+		hits += float64(r.Hits())
+		if totals[r.node].Hits() > totals[busiest].Hits() {
+			busiest = r.node
+		}
+	}
+	if hits == 0 || w.topSuspectIsIn(0.5, nodeResourceCauses) {
+		return nil
+	}
+	share := hits / max(w.countFailedOrSlow(), 1)
+	if share < 0.5 {
+		return nil
+	}
+	s := w.newSuspect(run.CulpritProxy, confidenceLikely, share, describeProxy(busiest, totals[busiest]))
+	s.Node = busiest
+	return s
+}
+
+// countFailedOrSlow returns how many operations of the window failed, or took twice as long as nearly all did in the
+// baseline. The wait for a free client does not count.
+func (w *windowAnalysis) countFailedOrSlow() (n float64) {
+	var usual [2]int64
+	if w.baselineLoad != nil {
+		usual = [2]int64{w.baselineLoad.service[0].Quantile(0.99), w.baselineLoad.service[1].Quantile(0.99)}
+	}
+	for op := range w.table.During(w.Start, w.End) {
+		limit := 2 * cmp.Or(usual[readWriteIndex(op)], second)
+		if op.Return > op.Call && (op.Outcome != history.OK || op.Return-op.Call > limit) {
+			n++
+		}
+	}
+	return n
+}
+
+func describeProxy(node string, d run.ProxyData) string {
+	var done []string
+	for _, part := range []struct {
+		verb  string
+		count int
+	}{{"delayed", d.Delayed}, {"failed", d.Failed}, {"lost the replies to", d.Lost}} {
+		if part.count > 0 {
+			done = append(done, fmt.Sprintf("%s %d", part.verb, part.count))
+		}
+	}
+	return fmt.Sprintf("the proxy in front of %s %s requests", node, strings.Join(done, " and "))
+}
