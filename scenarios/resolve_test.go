@@ -155,6 +155,8 @@ func TestPlanIncludesDefaultValuesOfFaultParameters(t *testing.T) {
 		switch k.SelectorForm {
 		case plan.OnNodes:
 			f.On = "leader"
+		case plan.OnCalls:
+			f.To = "leader"
 		default:
 			f.From = "leader"
 		}

@@ -13,10 +13,10 @@ import (
 const (
 	// maxProbedLinks bounds the links of one fault that get test requests.
 	maxProbedLinks = 16
-	// maxRounds bounds how often the test requests are sent during one fault. A busy host or another fault can spoil a
-	// round.
-	maxRounds     = 10
-	roundInterval = 100 * time.Millisecond
+	// A busy host or another fault can spoil a round of test requests. The pause before the next round grows by
+	// roundPauseStep each time, up to maxRoundPause.
+	roundPauseStep = 50 * time.Millisecond
+	maxRoundPause  = 500 * time.Millisecond
 	// earlyConnectTimeout bounds the opening of the connections that must be open before the fault.
 	earlyConnectTimeout = 200 * time.Millisecond
 )
@@ -35,7 +35,7 @@ type meter struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	rounds     int
+	pause      time.Duration      // before the next round
 	pending    chan []linkResults // receives the results of the round in progress; nil if there is none
 	latest     []linkResults      // the results of the last round that has ended
 	confirmed  bool               // whether latest shows the requested fault
@@ -134,12 +134,12 @@ func (m *meter) startRound(ctx context.Context) chan []linkResults {
 
 // probeUntilConfirmed sends rounds of test requests until one shows the requested fault, or ctx ends.
 func (m *meter) probeUntilConfirmed(ctx context.Context) {
-	for !m.confirmed && (m.pending != nil || m.rounds < maxRounds) {
+	for !m.confirmed {
 		if m.pending == nil {
-			if m.rounds > 0 && !fault.Sleep(ctx, roundInterval) {
+			if !fault.Sleep(ctx, m.pause) {
 				return
 			}
-			m.rounds++
+			m.pause = min(m.pause+roundPauseStep, maxRoundPause)
 			m.pending = m.startRound(m.ctx)
 		}
 		select {

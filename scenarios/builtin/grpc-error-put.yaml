@@ -1,0 +1,18 @@
+# A fifth of etcd's writes fail before they reach it
+#
+# The clients get UNAVAILABLE for these Put calls. Range calls on the same connections succeed.
+version: 1
+name: grpc-error-put
+target: {kind: etcd, nodes: 3}
+workload: {load: {rate: 100/s, clients: 16}}
+timeline:
+  baseline: 3s
+  faults:
+    - at: 0s
+      for: 5s
+      grpc.error: {from: client, to: all, method: /etcdserverpb.KV/Put, code: unavailable, percent: 20%}
+  recovery: 3s
+expect:
+  - errors(put) during f1 > 10%
+  - errors(get) during f1 = 0
+seed: 1

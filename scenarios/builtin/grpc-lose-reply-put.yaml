@@ -1,0 +1,18 @@
+# etcd commits writes whose replies are lost
+#
+# The clients time out, so the outcome of these writes is unknown. Later reads return their values.
+version: 1
+name: grpc-lose-reply-put
+target: {kind: etcd, nodes: 3}
+workload: {load: {rate: 100/s, clients: 16}}
+timeline:
+  baseline: 3s
+  faults:
+    - at: 0s
+      for: 5s
+      grpc.lose_reply: {from: client, to: all, method: /etcdserverpb.KV/Put, mode: drop, percent: 10%}
+  recovery: 3s
+expect:
+  - errors(put) during f1 > 5%
+  - linearizable
+seed: 1
