@@ -30,15 +30,23 @@ func TestMain(m *testing.M) {
 // pingInterval is the pause between two requests of [runPingLoadTool].
 const pingInterval = 10 * time.Millisecond
 
-// runPingLoadTool is a minimal load tool. It reports no measurements, and returns when its connection breaks.
+// runPingLoadTool is a minimal load tool. It reports no measurements, and returns when it cannot connect.
+//
+// It reconnects at once if its connection breaks, and so meets the closed port of a killed node. On a busy host, a new
+// process of the tool may start only after the node is back.
 func runPingLoadTool(addr string) error {
-	c, err := net.Dial("tcp", addr)
-	for in := bufio.NewReader(c); err == nil; time.Sleep(pingInterval) {
-		if _, err = c.Write([]byte("*1\r\n$4\r\nPING\r\n")); err == nil {
-			_, err = in.ReadString('\n')
+	for {
+		c, err := net.Dial("tcp", addr)
+		if err != nil {
+			return err
 		}
+		for in := bufio.NewReader(c); err == nil; time.Sleep(pingInterval) {
+			if _, err = c.Write([]byte("*1\r\n$4\r\nPING\r\n")); err == nil {
+				_, err = in.ReadString('\n')
+			}
+		}
+		c.Close()
 	}
-	return err
 }
 
 // runLoadToolScenario runs a one-node scenario with the given YAML fields, in which EXE stands for the test binary.
@@ -64,8 +72,8 @@ timeline:
   baseline: 1s
   faults:
     - {at: 0s, for: 1s, net.delay: {from: client, to: n1, add: 40ms}}
-    - {at: 1500ms, process.kill: {on: n1, restart: 300ms}}
-  recovery: 2s
+    - {at: 1500ms, process.kill: {on: n1, restart: 800ms}}
+  recovery: 3s
 checks:
   - test "$BROWNOUT_LEADER" = {n1.ip}
   - {name: data, on: n1, command: "echo in $(hostname); exit 3"}
