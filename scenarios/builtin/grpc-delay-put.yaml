@@ -1,6 +1,7 @@
 # etcd's writes are slow, and its reads are not
 #
-# Only Put calls are delayed. Range calls use the same connections, and stay fast.
+# Only the Put calls are delayed, on their way from the clients to etcd. The Range calls share their
+# connections, and stay fast.
 version: 1
 name: grpc-delay-put
 target: {kind: etcd, nodes: 3}
@@ -11,8 +12,11 @@ timeline:
     - at: 0s
       for: 5s
       grpc.delay: {from: client, to: all, method: /etcdserverpb.KV/Put, add: 100ms}
-  recovery: 3s
+  recovery: 5s
 expect:
   - p50(put) during f1 > 100ms
   - p50(get) during f1 < 50ms
+  - linearizable
+  - no acknowledged write is lost
+  - time_to_recover(f1) < 4s
 seed: 1

@@ -16,7 +16,7 @@ import (
 const (
 	delayToleranceFraction = 0.15
 	minDelayTolerance      = 3 * time.Millisecond
-	// maxSlowedByHost is how many test requests of a block a busy host may slow so much that they look delayed or lost.
+	// maxSlowedByHost is how many test requests of a round a busy host may slow so much that they look delayed or lost.
 	maxSlowedByHost = 2
 )
 
@@ -45,14 +45,8 @@ type testResult struct {
 type linkResults struct {
 	link              fault.Link
 	matching, control []testResult
-}
-
-// blockSize returns the number of test requests that measures a percentage.
-func blockSize(percent float64) int {
-	if percent == 100 {
-		return 3
-	}
-	return httpproxy.SampleBlock
+	// sampled is set if the rule's percentage applied to the requests. Otherwise the rule must hit them all.
+	sampled bool
 }
 
 // isUsable reports whether the results say anything about the rule. If not, it records the reason.
@@ -121,6 +115,7 @@ func noiseOf(rule httpproxy.Rule, n int) int {
 // judgeFault compares the results of all links with the rule, and returns the measured values and a summary.
 func judgeFault(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (map[string]any, string) {
 	var delays []time.Duration
+	var percent float64 // as measured on the first usable link
 	sent := 0
 	for _, r := range all {
 		if !r.isUsable(f) {
@@ -128,9 +123,15 @@ func judgeFault(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (map[
 		}
 		hits, strange := r.classify(rule)
 		n := len(r.matching)
+		if sent == 0 {
+			percent = 100 * float64(len(hits)) / float64(n)
+		}
 		sent += n
 		delays = append(delays, hits...)
-		want := rule.Percent * float64(n) / 100
+		want := float64(n)
+		if r.sampled {
+			want = want * rule.Percent / 100
+		}
 		tolerance := fault.Tolerance(rule.Delay, delayToleranceFraction, minDelayTolerance)
 		switch {
 		case strange > 0:
@@ -148,7 +149,6 @@ func judgeFault(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (map[
 	if sent == 0 {
 		return values, ""
 	}
-	percent := 100 * float64(len(delays)) / float64(sent)
 	values["percent"] = fault.Round1(percent)
 	if rule.Action != httpproxy.Delay || len(delays) == 0 {
 		return values, fmt.Sprintf("%s for %.3g%% of test requests (requested %.3g%%)", describeEffect(rule), percent,
@@ -175,7 +175,7 @@ func describeEffect(rule httpproxy.Rule) string {
 	return fmt.Sprintf("HTTP %d", rule.Status)
 }
 
-// judgeHeal checks that the rule no longer affects the test requests, and returns their number.
+// judgeHeal checks that the rule no longer affects test requests that it would all hit, and returns their number.
 func judgeHeal(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (sent int) {
 	for _, r := range all {
 		if !r.isUsable(f) {
@@ -184,8 +184,7 @@ func judgeHeal(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (sent 
 		hits, strange := r.classify(rule)
 		n := len(r.matching)
 		sent += n
-		whileActive := int(rule.Percent * float64(n) / 100)
-		if strange > 0 || len(hits) > min(noiseOf(rule, n), max(whileActive-1, 0)) {
+		if strange > 0 || len(hits) > noiseOf(rule, n) {
 			f.Mismatch("%s: %d of %d test requests are still affected", r.link, len(hits)+strange, n)
 		}
 	}

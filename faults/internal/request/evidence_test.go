@@ -14,7 +14,7 @@ const ms = time.Millisecond
 func resultsOf(n, hits int, hit testResult) linkResults {
 	usual := []testResult{{ending: served, arrived: true, latency: ms}}
 	return linkResults{
-		control:  usual,
+		control: usual, sampled: n == 100,
 		matching: slices.Concat(slices.Repeat([]testResult{hit}, hits), slices.Repeat(usual, n-hits)),
 	}
 }
@@ -62,7 +62,7 @@ func TestOnlyTheRequestedEffectVerifiesAFault(t *testing.T) {
 		if f.IsEmpty() != tt.want {
 			t.Errorf("%s: verified %t, want %t", tt.name, f.IsEmpty(), tt.want)
 		}
-		if tt.want {
+		if tt.want && !tt.results.sampled {
 			if judgeHeal(&f, ruleOf(tt.kind, tt.dose), []linkResults{tt.results}); f.IsEmpty() {
 				t.Errorf("%s: healed while the fault is active", tt.name)
 			}
@@ -74,18 +74,17 @@ func TestHealToleratesOnlyWhatABusyHostCanCause(t *testing.T) {
 	slow := testResult{ending: served, latency: 101 * ms}
 	for _, tt := range []struct {
 		name, kind string
-		percent    float64
 		results    linkResults
 		want       bool
 	}{
-		{"no error", "http.error", 20, resultsOf(100, 0, slow), true},
-		{"one error", "http.error", 20, resultsOf(100, 1, testResult{ending: gotError, status: 503}), false},
-		{"one fast request", "http.delay", 100, resultsOf(3, 2, slow), true},
-		{"as many slow requests as during the fault", "http.delay", 1, resultsOf(100, 1, slow), false},
-		{"a reset", "http.delay", 100, resultsOf(3, 1, testResult{ending: wasReset}), false},
+		{"no error", "http.error", resultsOf(3, 0, slow), true},
+		{"one error", "http.error", resultsOf(3, 1, testResult{ending: gotError, status: 503}), false},
+		{"one fast request", "http.delay", resultsOf(3, 2, slow), true},
+		{"only slow requests", "http.delay", resultsOf(3, 3, slow), false},
+		{"a reset", "http.delay", resultsOf(3, 1, testResult{ending: wasReset}), false},
 	} {
 		var f fault.Findings
-		judgeHeal(&f, ruleOf(tt.kind, fault.Dose{"add_ns": 100 * ms, "percent": tt.percent}), []linkResults{tt.results})
+		judgeHeal(&f, ruleOf(tt.kind, fault.Dose{"add_ns": 100 * ms}), []linkResults{tt.results})
 		if f.IsEmpty() != tt.want {
 			t.Errorf("%s: healed %t, want %t", tt.name, f.IsEmpty(), tt.want)
 		}

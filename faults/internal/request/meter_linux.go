@@ -46,9 +46,8 @@ type meter struct {
 type linkState struct {
 	linkProbe
 	isProbed bool
-	// nextRound is the first round during the fault, and early is its connection that was opened before the fault.
-	nextRound *probeRound
-	early     *testConn
+	// firstRound is the first round during the fault, until it starts. It has a connection from before the fault.
+	firstRound *probeRound
 
 	// The remaining fields are recorded just before the injection.
 	counts    httpproxy.Counts
@@ -82,12 +81,10 @@ func newMeter(b *Bench, kind string, links []fault.Link, d fault.Dose) (*meter, 
 func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 	ctx, cancel := context.WithTimeout(ctx, earlyConnectTimeout)
 	defer cancel()
-	for _, s := range m.links {
+	for i, s := range m.links {
 		if s.isProbed {
-			s.nextRound = s.newRound()
-			if c, err := s.nextRound.connect(ctx, s.rule.Protocol); err == nil { // another fault may prevent it
-				s.early = c
-			}
+			s.firstRound = s.newRound(m.isSampled(i))
+			s.firstRound.connectEarly(ctx)
 		}
 	}
 	m.Fires()
@@ -104,20 +101,23 @@ func (m *meter) Fires() {
 	}
 }
 
+// isSampled reports whether the fault's percentage is measured on the link with an index. That takes many requests, so
+// it is done on one link. A few requests show that the others have the fault too.
+func (m *meter) isSampled(link int) bool { return link == 0 && m.rule.Percent < 100 }
+
 // startRound sends test requests on all probed links, and returns the channel that receives their results.
-func (m *meter) startRound(ctx context.Context) chan []linkResults {
+func (m *meter) startRound(ctx context.Context, duringFault bool) chan []linkResults {
 	var sends []func() linkResults
-	for _, s := range m.links {
+	delay := m.rule.Delay
+	for i, s := range m.links {
 		if !s.isProbed {
 			continue
 		}
-		round, early, rule := s.nextRound, s.early, m.rule
-		s.nextRound = nil
-		s.early = nil
-		if round == nil {
-			round = s.newRound()
+		round := s.newRound(duringFault && m.isSampled(i))
+		if duringFault && s.firstRound != nil {
+			round, s.firstRound = s.firstRound, nil
 		}
-		sends = append(sends, func() linkResults { return round.run(ctx, blockSize(rule.Percent), rule.Delay, early) })
+		sends = append(sends, func() linkResults { return round.run(ctx, delay) })
 	}
 	done := make(chan []linkResults, 1)
 	m.running.Go(func() {
@@ -140,7 +140,7 @@ func (m *meter) probeUntilConfirmed(ctx context.Context) {
 				return
 			}
 			m.pause = min(m.pause+roundPauseStep, maxRoundPause)
-			m.pending = m.startRound(m.ctx)
+			m.pending = m.startRound(m.ctx, true)
 		}
 		select {
 		case m.latest = <-m.pending:
@@ -216,20 +216,23 @@ func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error)
 		}
 	}
 	var f fault.Findings
-	sent := judgeHeal(&f, m.rule, <-m.startRound(ctx))
+	sent := judgeHeal(&f, m.rule, <-m.startRound(ctx, false))
 	values := map[string]any{"n": sent}
 	if m.b.Played {
 		m.observeTraffic(values)
 	}
-	return f.Answer(values, "test requests are served as usual")
+	if !f.IsEmpty() {
+		return f.Answer(values, "")
+	}
+	return fault.AnswerYes(values, "test requests are served as usual")
 }
 
 func (m *meter) Close() error {
 	m.cancel()
 	m.running.Wait()
 	for _, s := range m.links {
-		if s.early != nil {
-			s.early.client.Close()
+		if s.firstRound != nil {
+			s.firstRound.close()
 		}
 	}
 	return nil

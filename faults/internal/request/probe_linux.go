@@ -10,6 +10,7 @@ import (
 	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"brownout/cluster"
@@ -27,7 +28,8 @@ const (
 	silenceTime = 200 * time.Millisecond
 	// sendInterval is the longest pause between two test requests. The next one is sent earlier if the last has ended.
 	sendInterval = 2 * time.Millisecond
-	numControls  = 3
+	// minRequests is the number of control requests, and of matching requests unless they measure a percentage.
+	minRequests = 3
 )
 
 // A linkProbe sends test requests over one link, from the caller's network namespace to the callee's real port. The
@@ -40,43 +42,54 @@ type linkProbe struct {
 	proxy    *httpproxy.Proxy
 }
 
-// A probeRound is one series of test connections, which the proxy samples together.
+// A probeRound is one series of test requests, which the proxy samples together. It is also the test server's handler.
 type probeRound struct {
 	*linkProbe
 	probe httpproxy.Probe
-	conns sync.Map // maps the source of each connection that is being opened to its *testConn
+	idle  chan *testConn // the open connections that have the rule's protocol and no request in flight
+	// accepted has a channel for the source of each connection that is being opened. It is closed when the proxy has
+	// connected to the test server.
+	accepted sync.Map
+	// arrived has a channel for the id of each request. It is closed when the test server has the request.
+	arrived sync.Map
+	lastID  atomic.Int64
 }
 
-func (p *linkProbe) newRound() *probeRound {
-	r := &probeRound{linkProbe: p}
+// newRound returns a round. If sampled is false, the rule hits all of its matching requests.
+func (p *linkProbe) newRound(sampled bool) *probeRound {
+	r := &probeRound{linkProbe: p, idle: make(chan *testConn, httpproxy.SampleBlock+minRequests+1)}
 	r.probe.Rule = p.rule
+	r.probe.Always = !sampled
 	r.probe.Connect = func(from httpproxy.Source) net.Conn {
 		proxyEnd, serverEnd := net.Pipe()
-		if c, ok := r.conns.LoadAndDelete(from); ok {
-			close(c.(*testConn).accepted)
-			go httpproxy.ServeConn(serverEnd, c.(*testConn))
-		} else {
-			serverEnd.Close()
-		}
+		go httpproxy.ServeConn(serverEnd, r)
+		signal(&r.accepted, from)
 		return proxyEnd
 	}
 	return r
 }
 
-// A testConn carries one test request. It is also the test server's handler for that request.
-type testConn struct {
-	client      *http.ClientConn
-	connectTime time.Duration
-	accepted    chan struct{} // closed when the proxy has connected to the test server
-	arrived     chan struct{} // closed when the test server has the request
+// signal closes the channel that a map holds for a key, and removes it.
+func signal(channels *sync.Map, key any) {
+	if c, ok := channels.LoadAndDelete(key); ok {
+		close(c.(chan struct{}))
+	}
 }
 
-func (c *testConn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	close(c.arrived)
-	if r.ProtoMajor == 2 {
+const idHeader = "Brownout-Test"
+
+func (r *probeRound) ServeHTTP(w http.ResponseWriter, request *http.Request) {
+	signal(&r.arrived, request.Header.Get(idHeader))
+	if request.ProtoMajor == 2 {
 		w.Header().Set("Content-Type", "application/grpc")
 		w.Header().Set("Grpc-Status", "0")
 	}
+}
+
+// A testConn carries one test request at a time.
+type testConn struct {
+	client      *http.ClientConn
+	connectTime time.Duration
 }
 
 var errMissedProxy = errors.New("the connection did not reach the proxy")
@@ -85,14 +98,14 @@ var errMissedProxy = errors.New("the connection did not reach the proxy")
 func (r *probeRound) connect(ctx context.Context, protocol httpproxy.Protocol) (*testConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	c := &testConn{accepted: make(chan struct{}), arrived: make(chan struct{})}
+	accepted := make(chan struct{})
 	began := time.Now()
 	forget := func() {}
 	defer func() { forget() }()
 	addr := r.callee.Addr(r.rule.Port)
 	conn, err := netns.DialAnnounced(ctx, r.callerNS, addr, func(port uint16) {
 		source := httpproxy.Source{Caller: r.link.From, Port: port}
-		r.conns.Store(source, c)
+		r.accepted.Store(source, accepted)
 		forget = r.proxy.ExpectProbe(source, &r.probe)
 	})
 	if err != nil {
@@ -100,12 +113,12 @@ func (r *probeRound) connect(ctx context.Context, protocol httpproxy.Protocol) (
 	}
 	_ = conn.(*net.TCPConn).SetLinger(0) // close with a reset, which leaves no socket in TIME_WAIT
 	select {
-	case <-c.accepted:
+	case <-accepted:
 	case <-ctx.Done():
 		conn.Close()
 		return nil, errMissedProxy
 	}
-	c.connectTime = time.Since(began)
+	c := &testConn{connectTime: time.Since(began)}
 	var protocols http.Protocols
 	protocols.SetHTTP1(protocol == httpproxy.HTTP)
 	protocols.SetUnencryptedHTTP2(protocol == httpproxy.GRPC)
@@ -119,51 +132,82 @@ func (r *probeRound) connect(ctx context.Context, protocol httpproxy.Protocol) (
 	return c, err
 }
 
-// run sends control requests and n matching requests, each on its own connection. The first matching request uses the
-// connection open, unless that is nil or has been closed.
-func (r *probeRound) run(ctx context.Context, n int, delay time.Duration, open *testConn) linkResults {
-	matching, control := testCalls(r.rule.Match)
-	results := linkResults{link: r.link, matching: make([]testResult, n), control: make([]testResult, numControls)}
-	var wg sync.WaitGroup
-	start := func(result *testResult, call httpproxy.Call, c *testConn) {
-		ended := make(chan struct{})
-		wg.Go(func() {
-			defer close(ended)
-			*result = r.send(ctx, c, call, delay)
-		})
+// connectEarly opens a connection for the round's first matching request. Another fault may prevent that.
+func (r *probeRound) connectEarly(ctx context.Context) {
+	if c, err := r.connect(ctx, r.rule.Protocol); err == nil {
+		r.idle <- c
+	}
+}
+
+// takeConn returns an idle connection, or else opens one.
+func (r *probeRound) takeConn(ctx context.Context, protocol httpproxy.Protocol) (*testConn, error) {
+	if protocol == r.rule.Protocol {
 		select {
-		case <-ended:
-		case <-time.After(sendInterval):
+		case c := <-r.idle:
+			if c.client.Err() == nil {
+				return c, nil
+			}
+		default:
 		}
 	}
-	for i := range results.control {
-		start(&results.control[i], control, nil)
+	return r.connect(ctx, protocol)
+}
+
+// close closes the idle connections. No request may be in flight.
+func (r *probeRound) close() {
+	for len(r.idle) > 0 {
+		(<-r.idle).client.Close()
 	}
-	for i := range results.matching {
-		start(&results.matching[i], matching, open)
-		open = nil
+}
+
+// run sends the round's requests, each of which the rule may hold for delay.
+func (r *probeRound) run(ctx context.Context, delay time.Duration) linkResults {
+	defer r.close()
+	results := linkResults{
+		link: r.link, sampled: !r.probe.Always,
+		matching: make([]testResult, minRequests), control: make([]testResult, minRequests),
 	}
+	if results.sampled {
+		results.matching = make([]testResult, httpproxy.SampleBlock)
+	}
+	var wg sync.WaitGroup
+	sendAll := func(call httpproxy.Call, into []testResult) {
+		for i := range into {
+			ended := make(chan struct{})
+			wg.Go(func() {
+				defer close(ended)
+				into[i] = r.send(ctx, call, delay)
+			})
+			select {
+			case <-ended:
+			case <-time.After(sendInterval):
+			}
+		}
+	}
+	matching, control := testCalls(r.rule.Match)
+	sendAll(matching, results.matching)
+	sendAll(control, results.control)
 	wg.Wait()
 	return results
 }
 
-// send sends one test request, which a rule may hold for delay. It opens a connection unless c is usable.
-func (r *probeRound) send(ctx context.Context, c *testConn, call httpproxy.Call, delay time.Duration) testResult {
-	if c == nil || c.client.Err() != nil {
-		var err error
-		if c, err = r.connect(ctx, call.Protocol); errors.Is(err, errMissedProxy) {
-			return testResult{ending: missedProxy}
-		} else if err != nil {
-			return testResult{ending: notSent, err: err}
-		}
+// send sends one test request.
+func (r *probeRound) send(ctx context.Context, call httpproxy.Call, delay time.Duration) testResult {
+	c, err := r.takeConn(ctx, call.Protocol)
+	if errors.Is(err, errMissedProxy) {
+		return testResult{ending: missedProxy}
+	} else if err != nil {
+		return testResult{ending: notSent, err: err}
 	}
-	defer c.client.Close()
+	id := strconv.FormatInt(r.lastID.Add(1), 10)
+	arrived := make(chan struct{})
+	r.arrived.Store(id, arrived)
 	ctx, giveUp := context.WithTimeout(ctx, delay+connectTimeout)
 	defer giveUp()
 	if r.rule.Action == httpproxy.DropReply {
 		go func() {
 			select {
-			case <-c.arrived:
+			case <-arrived:
 				fault.Sleep(ctx, silenceTime+2*c.connectTime)
 				giveUp()
 			case <-ctx.Done():
@@ -171,7 +215,7 @@ func (r *probeRound) send(ctx context.Context, c *testConn, call httpproxy.Call,
 		}()
 	}
 	began := time.Now()
-	response, err := c.client.RoundTrip(newTestRequest(ctx, call, r.link.To))
+	response, err := c.client.RoundTrip(newTestRequest(ctx, call, r.link.To, id))
 	result := testResult{latency: time.Since(began)}
 	switch {
 	case err != nil && ctx.Err() != nil:
@@ -182,17 +226,22 @@ func (r *probeRound) send(ctx context.Context, c *testConn, call httpproxy.Call,
 		_, _ = io.Copy(io.Discard, response.Body) // only the status matters
 		result.ending, result.status = endingOf(call.Protocol, response)
 	}
+	if err == nil && call.Protocol == r.rule.Protocol {
+		r.idle <- c
+	} else {
+		c.client.Close()
+	}
 	select {
-	case <-c.arrived:
+	case <-arrived:
 		result.arrived = true
 	default:
 	}
 	return result
 }
 
-func newTestRequest(ctx context.Context, call httpproxy.Call, host string) *http.Request {
+func newTestRequest(ctx context.Context, call httpproxy.Call, host, id string) *http.Request {
 	request := &http.Request{
-		Method: call.Method, Header: http.Header{},
+		Method: call.Method, Header: http.Header{idHeader: {id}},
 		URL: &url.URL{Scheme: "http", Host: host, Path: call.Path, RawQuery: call.Query},
 	}
 	if call.Protocol == httpproxy.GRPC {

@@ -52,7 +52,7 @@ func (t *traffic) judge(f *fault.Findings, port int) string {
 	case t.Hit > 0:
 		return fmt.Sprintf("; it hit %d of %d matching requests", t.Hit, t.Matched)
 	case t.Matched > 0:
-		f.NoEffect(run.CauseNoAffectedCall, "it hit none of %d matching requests", t.Matched)
+		f.TooFewSamples(0, "it hit none of %d matching requests", t.Matched)
 	case t.encrypted != "":
 		f.NoEffect(run.CauseEncrypted, "%s speaks TLS, so its requests cannot be read", t.encrypted)
 	case len(t.others) > 0:

@@ -24,13 +24,13 @@ var (
 		`|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
 		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
 		`|MISCONF|read.only (transaction|mode)|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
-	// nonRefusalErrorPattern matches the errors that are not refusals, such as timeouts, lost connections and
-	// elections.
+	// nonRefusalErrorPattern matches the errors that are not refusals, such as timeouts, lost connections,
+	// elections and injected errors.
 	nonRefusalErrorPattern = lazyRegexp(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
 		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
 		`|loading|starting up|shutting down|shut down|recovery|not yet accepting|stopped|exited|downstream` +
-		`|conflict|withdrawn|took no entry|replicas? (acknowledged|in time)`)
+		`|injected|conflict|withdrawn|took no entry|replicas? (acknowledged|in time)`)
 	// clientErrorPrefixPattern matches the text that clients put before the store's error message.
 	clientErrorPrefixPattern = lazyRegexp(`^(no answer from [\w-]+: |rpc error: code = \w+ desc = )+`)
 )

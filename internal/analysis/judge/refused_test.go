@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // opsFromPattern returns one operation per second, for each character of pattern:
@@ -68,6 +70,15 @@ func TestRefusedWritesAreReportedWithoutAnErrorText(t *testing.T) {
 	}
 	assertEqual(t, "warning", recordEndingAt(60*s, ops...).refusedWritesWarning(),
 		"the store refused 10 of the 10 writes (100 %) of the run")
+}
+
+func TestWritesThatFailDuringARequestFaultAreNotTheStoresRefusals(t *testing.T) {
+	for kind, wantWarning := range map[string]bool{"http.error": false, "grpc.lose_reply": false, "disk.full": true} {
+		rec := recordEndingAt(60*s, opsFromPattern(strings.Repeat("x", 10))...)
+		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: kind}}
+		rec.events = append(rec.events, run.Event{T: 1, Type: run.FaultFired, Fault: "f1", Kind: kind})
+		assertEqual(t, kind, rec.refusedWritesWarning() != "", wantWarning)
+	}
 }
 
 // The store must have accepted a write, and then refused most writes for lack of space.

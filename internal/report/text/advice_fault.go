@@ -125,7 +125,7 @@ func adviseUsingAffectedOperations(f run.Fault, t run.Target) string {
 		return "configure the nodes by name, and make them reconnect during the fault, as net.reset does"
 	}
 	if plan.IsRequestFault(f.Kind) {
-		return "select a caller, port, method and path that the application uses, or raise percent or for"
+		return "select a caller, port, method and path that the application uses"
 	}
 	if f.Kind == "net.mtu" {
 		return "lower size, or raise workload.value"

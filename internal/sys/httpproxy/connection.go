@@ -116,6 +116,22 @@ func (c *connection) sleep(d time.Duration) bool {
 	}
 }
 
+// finishTimeout is how long the proxy keeps a request running in the callee after the caller has given up on a reply
+// that a rule delayed or is about to lose.
+const finishTimeout = 10 * time.Second
+
+// streamTime is how long the body of a reply may take before the proxy takes it for an endless stream.
+const streamTime = time.Second
+
+// drain calls discardBody, which reads a lost reply to its end. If the rule resets the connection, a stream cannot
+// postpone that for ever.
+func (c *connection) drain(rule Rule, discardBody func()) {
+	if rule.Action == ResetReply {
+		defer time.AfterFunc(streamTime, c.reset).Stop()
+	}
+	discardBody()
+}
+
 // relay copies the bytes of both directions until both have ended.
 func (c *connection) relay(caller, callee *side) {
 	var wg sync.WaitGroup

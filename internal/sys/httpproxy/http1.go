@@ -163,10 +163,6 @@ func (r *http1Relay) replyWithError(request *http.Request, rule Rule) (open bool
 	return !response.Close
 }
 
-// finishTimeout is how long the proxy keeps a request running in the callee after the caller has given up on a reply
-// that a rule delayed or is about to lose.
-const finishTimeout = 10 * time.Second
-
 // letCalleeFinish waits for the reply to a request. Some servers cancel a request when they notice that its caller has
 // gone.
 func (r *http1Relay) letCalleeFinish(e *exchange) {
@@ -224,7 +220,7 @@ func (r *http1Relay) loseReply(e *exchange, response *http.Response) {
 	rule := e.treatment.final
 	r.proxy.countHit(r.connection, rule.RuleID)
 	if response != nil {
-		_ = r.responses.forward(io.Discard, response.Body) // the caller gets nothing either way
+		r.drain(rule, func() { _ = r.responses.forward(io.Discard, response.Body) })
 	}
 	close(e.replied)
 	if rule.Action == ResetReply {

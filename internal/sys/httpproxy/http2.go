@@ -132,7 +132,7 @@ func (r *http2Relay) apply(t treatment, w http.ResponseWriter, request *http.Req
 	defer response.Body.Close()
 	if t.losesReply() {
 		r.proxy.countHit(r.connection, t.final.RuleID)
-		_, _ = io.Copy(io.Discard, response.Body) // the caller gets nothing either way
+		r.drain(t.final, func() { _, _ = io.Copy(io.Discard, response.Body) })
 	} else if copyResponse(w, response) != nil {
 		r.abort()
 	}

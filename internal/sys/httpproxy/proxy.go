@@ -70,6 +70,8 @@ type Counts struct {
 type Probe struct {
 	// Rule is the only rule that applies to the probe's requests.
 	Rule RuleID
+	// Always makes that rule hit every matching request, whatever its percentage.
+	Always bool
 	// Connect returns a connection to the probe's server.
 	Connect func(from Source) net.Conn
 
@@ -223,7 +225,7 @@ func (p *Proxy) decide(c *connection, call Call) (t treatment) {
 		state := p.stateOf(c, r.RuleID)
 		state.counts.Matched++
 		switch {
-		case !state.sampler.next(r.Percent):
+		case !state.sampler.next(r.Percent) && (c.probe == nil || !c.probe.Always):
 		case r.Action == Delay:
 			t.delay += r.Delay
 			p.recordHit(c, r.RuleID)

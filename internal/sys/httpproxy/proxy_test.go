@@ -240,6 +240,17 @@ func TestLostReplyResetsTheCallerOnlyAfterTheCalleeHasReplied(t *testing.T) {
 	f.awaitCounts(t, id, 1, 0)
 }
 
+func TestLostStreamEndsWithAResetToo(t *testing.T) {
+	t.Parallel()
+	f := startProxy(t)
+	f.inject(HTTP, "/pay", ResetReply, Rule{})
+	caller, callee := f.connect(t)
+	caller.send(pay)
+	callee.expect(pay)
+	callee.send("HTTP/1.1 200 OK\r\n" + chunked)
+	caller.expectEnd(syscall.ECONNRESET)
+}
+
 func TestDroppedReplyLeavesTheCallerWaitingEvenAfterTheHeal(t *testing.T) {
 	f := startProxy(t)
 	id := f.inject(HTTP, "/pay", DropReply, Rule{})

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"brownout/internal/plan"
 	"brownout/internal/target/client"
 )
 
@@ -40,6 +41,7 @@ func TestErrorsAreClassifiedByWhetherTheRequestMayHaveApplied(t *testing.T) {
 		{"database quota exceeded", rpctypes.ErrGRPCNoSpace, unknown, notApplied},
 		{"unrecognized etcd error", status.Error(codes.Unknown, "etcdserver: of next year"), unknown, notApplied},
 		{"error that is not a gRPC status", errors.New("strange"), unknown, notApplied},
+		{"an injected error", status.Error(codes.Unavailable, plan.InjectedMessage), unknown, refused},
 
 		{"deadline exceeded", status.FromContextError(context.DeadlineExceeded).Err(), unknownNoReply, unknownNoReply},
 		{"request canceled", status.FromContextError(context.Canceled).Err(), unknownNoReply, unknownNoReply},
