@@ -51,6 +51,11 @@ var examples = []example{
 		conda: []string{"mongodb", "pymongo"},
 	},
 	{
+		name: "minio", summary: "Four MinIO nodes keep their objects when one crashes, with the S3 client",
+		scenario: "examples/minio/distributed.yaml",
+		conda:    []string{"minio-server"},
+	},
+	{
 		name: "compose", summary: "An application from a compose file: three etcd members and a proxy",
 		scenario: "examples/compose/scenario.yaml", files: []string{"compose.yaml", "build-image.sh"},
 		debian:  []string{"etcd-server"},

@@ -30,6 +30,9 @@ const (
 	externalToolLoad = "command: sleep 9"
 )
 
+// apiClients are the built-in clients that have settings.
+var apiClients = []string{"{s3: {}}", `{http: {get: "/{key}", put: "/{key}"}}`}
+
 // A nodeLayout is one arrangement of nodes. fields holds its YAML fields for the scenario's target section, and replica
 // selects the node that gets the fault.
 type nodeLayout struct{ name, fields, replica string }
@@ -68,7 +71,7 @@ func allMatrixScenarios() (all []matrixScenario) {
 			for _, workload := range catalog.Names() {
 				clients := []string{""}
 				if runsUserProgram(kind) && workload != plan.HTTPKind {
-					clients = append([]string{"cat"}, program.Protocols...)
+					clients = slices.Concat([]string{"cat"}, program.Protocols, apiClients)
 				}
 				for _, client := range clients {
 					all = append(all,
@@ -106,6 +109,9 @@ timeline:
 func (s matrixScenario) expectedError() string {
 	def, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
 	supported := plan.ProtocolOf(s.client).Workloads
+	if slices.Contains(apiClients, s.client) {
+		supported = []string{catalog.Default}
+	}
 	switch {
 	case supported != nil && !slices.Contains(supported, s.workload):
 		return "does not support the workload " + s.workload

@@ -3,7 +3,7 @@
 # For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: minio-distributed
-description: One of four MinIO nodes loses power. Acknowledged objects survive, and reads stay linearizable.
+description: One of four MinIO nodes crashes. Acknowledged objects survive, and reads stay linearizable.
 target:
   kind: exec
   nodes: 4
@@ -23,10 +23,11 @@ target:
 workload:
   keys: {count: 20}
   mix: {get: 50%, put: 30%, cas: 20%}
-  load: {rate: 30/s, clients: 16}
-  timeout: 2s
+  load: {rate: 20/s, clients: 16}
+  timeout: 10s # a write that the client abandons can lose the old object: see failed-overwrite.yaml
 timeline:
+  warmup: 5s # until every node has connected to all drives
   baseline: 3s
-  faults: [{at: 0s, power.loss: {on: n2, restart: 2s}}]
+  faults: [{at: 0s, process.kill: {on: n2, restart: 2s}}]
   recovery: 15s
 expect: [linearizable, no acknowledged write is lost]

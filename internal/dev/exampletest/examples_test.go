@@ -43,6 +43,8 @@ var examples = []example{
 		file: "examples/mongodb/replica-set.yaml", software: "mongodb",
 		flags: setFlags("target.client=python3 ./client.py"),
 	},
+	{file: "examples/minio/distributed.yaml", software: "minio"},
+	{file: "examples/minio/failed-overwrite.yaml", software: "minio", want: run.Violation, reason: run.WriteLost},
 	{file: "examples/mysql/group-replication.yaml", software: "mysql"},
 	{file: "examples/rabbitmq/quorum.yaml", software: "rabbitmq"},
 	{file: "examples/watch/scenario.yaml", software: "python"},

@@ -43,6 +43,12 @@ func TestScenarioGeneratedFromComposeFileIdentifiesReplicasAndClientProtocol(t *
 		{`app: {image: redis, command: httpd, ports: [80]}, db: {image: redis}`, "db*6379 on db app:80/redis"},
 		{`db: {image: mongo}, mq: {image: "rabbitmq:4-management", ports: [15672]}`, "mq*5672 on mq amqp"},
 		{`es: {image: elasticsearch}`, "es*9200 on es es:9200/"},
+		{`s: {image: quay.io/minio/minio, command: "server /data --address :9100"}`, "s*9100 on s s3"},
+		{
+			`m1: {image: minio/minio}, m2: {image: minio/minio}, lb: {image: nginx, ports: [9000]}`,
+			"m1*9000 m2*9000 on m1 s3",
+		},
+		{`app: {build: ., ports: [8000]}, s: {image: minio/minio}`, "app8000 s*9000 on s app:8000/"},
 		{`a: {image: tool}`, "declares a port"},
 	} {
 		resolveProject(t, "services: {"+strings.Join(strings.Fields(c[0]), " ")+"}", nil)

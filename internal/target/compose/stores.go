@@ -196,7 +196,7 @@ func (p *project) configuredPort(s *service) int {
 	case st.protocol == "etcd":
 		text = findLastMatch(`:(\d+)`, cmp.Or(p.serviceSetting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
 	case st == minio:
-		text = findLastMatch(`:(\d+)`, cmp.Or(p.serviceSetting(s, "address"), s.env["MINIO_ADDRESS"]))
+		text = findLastMatch(`(\d+)$`, cmp.Or(p.serviceSetting(s, "address"), s.env["MINIO_ADDRESS"]))
 	case st.protocol == "postgres":
 		text = cmp.Or(text, findLastMatch(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
 	case text == "0":

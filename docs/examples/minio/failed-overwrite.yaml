@@ -1,0 +1,18 @@
+# A PUT that fails destroys the object that it was to replace (MinIO 2025-01-20). It needs the same installation as
+# distributed.yaml.
+#
+# If a write reaches too few drives, MinIO undoes it on the drives that it did reach (renameData). A drive on another
+# node ignores the option that restores the old object (DeleteVersionHandler), and deletes the object instead.
+#
+# Control: with --set workload.endpoints=n3, only one such drive is on another node, and two copies are enough to read.
+extends: ./distributed.yaml
+name: minio-failed-overwrite
+description: Two of four MinIO nodes cannot rename files for two seconds. Overwrites fail, and the old objects are lost.
+workload:
+  endpoints: n1
+  keys: {count: 10, preload: true}
+  mix: {get: 50%, put: 50%, cas: 0%}
+  load: {rate: 10/s}
+timeline:
+  faults: [{at: 0s, for: 2s, disk.error: {on: "n1,n2", op: rename, percent: 100%}}]
+  recovery: 5s
