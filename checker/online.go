@@ -11,7 +11,7 @@ import (
 
 // An Online finds violations while a history is being recorded, with bounded memory: two versions of a key that must
 // each precede the other, a self-contradictory cas reply, or a duplicated append. It can miss violations. It has no
-// false positives if values are unique and deletes write tombstones (a delete in flight could explain an absent key).
+// false positives if values are unique and deletes write tombstones; otherwise call [Online.AllowRemovals].
 // Operations arrive in any order, each when its outcome is known.
 //
 // It is not safe for concurrent use.
@@ -19,6 +19,7 @@ type Online struct {
 	keys          map[string]*onlineKey
 	spanQueue     []queuedSpan // the remembered versions in the order of their first appearance, for eviction
 	keyQueue      []string     // the remembered keys in the order of their first appearance, for eviction
+	allowsRemoval bool         // set by [Online.AllowRemovals]
 	hasEvictedKey bool         // set once any key has been evicted
 }
 
@@ -63,6 +64,10 @@ type onlineKey struct {
 // NewOnline returns an online checker that has seen no operations.
 func NewOnline() *Online { return &Online{keys: map[string]*onlineKey{}} }
 
+// AllowRemovals declares that deletes may leave their keys absent. A delete that is still in flight can then explain an
+// absent key, so the checker ignores reads that find no value. Call it before the first operation.
+func (online *Online) AllowRemovals() { online.allowsRemoval = true }
+
 // Add checks the next operation. bad reports that the history is not linearizable, and text explains why.
 func (online *Online) Add(o *history.Op) (text string, bad bool) {
 	if o.Outcome == history.Fail {
@@ -99,7 +104,7 @@ func (online *Online) addKey(key string) *onlineKey {
 	// If this key was evicted earlier, a forgotten delete may have left it absent.
 	k := &onlineKey{
 		spans:              map[string]*versionSpan{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}},
-		mayHaveBeenDeleted: online.hasEvictedKey,
+		mayHaveBeenDeleted: online.hasEvictedKey || online.allowsRemoval,
 	}
 	online.keys[key] = k
 	online.keyQueue = append(online.keyQueue, key)

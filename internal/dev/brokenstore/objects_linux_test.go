@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -67,7 +68,7 @@ func TestBrokenObjectStoresAreCaughtAndCorrectOnesPass(t *testing.T) {
 	for client, settings := range objectClients {
 		for _, v := range slices.Concat(objectVariants["both"], objectVariants[client]) {
 			v.overrides = slices.Concat([]string{
-				"target.command=./brokenstore objects {ip}:7000 {data} " + v.switches,
+				strings.TrimSpace("target.command=./brokenstore objects {ip}:7000 {data} " + v.switches),
 				"target.client=" + settings,
 				"workload.mix={get: 40%, put: 20%, cas: 30%, delete: 10%}",
 				"workload.keys.count=20",

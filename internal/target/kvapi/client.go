@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"brownout/internal/history"
@@ -22,15 +23,18 @@ import (
 // Protocol is the name under which the dialer is registered.
 const Protocol = "kvapi"
 
-const optionAPI = "api"
+const (
+	optionAPI        = "api"
+	optionStaleReads = "stale_reads"
+)
 
 // maxReplacedVersions limits the number of keys for which a client remembers a version that it has replaced.
 const maxReplacedVersions = 1024
 
-// Options returns the client options for an API.
-func Options(api plan.ClientAPI) map[string]string {
+// Options returns the client options for an API. staleReads is true if the store may return old values.
+func Options(api plan.ClientAPI, staleReads bool) map[string]string {
 	text, _ := json.Marshal(api) // Marshaling plain data cannot fail.
-	return map[string]string{optionAPI: string(text)}
+	return map[string]string{optionAPI: string(text), optionStaleReads: strconv.FormatBool(staleReads)}
 }
 
 // NewDialer returns the dialer of the clients.
@@ -41,14 +45,16 @@ func NewDialer() *client.Dialer {
 // A caller sends operations over one HTTP/1.1 connection to each node.
 type caller struct {
 	*transport
-	api     plan.ClientAPI
-	dialect dialect
+	api        plan.ClientAPI
+	dialect    dialect
+	staleReads bool
 	// replacedVersions holds, for some keys, the version that this client's last compare-and-swap has replaced.
 	replacedVersions map[string]string
 }
 
 func newCaller(to workload.Cluster) (*caller, error) {
 	c := &caller{transport: newTransport(to), replacedVersions: map[string]string{}}
+	c.staleReads = to.Options[optionStaleReads] == "true"
 	if err := json.Unmarshal([]byte(to.Options[optionAPI]), &c.api); err != nil {
 		return nil, fmt.Errorf("read the client's settings: %w", err)
 	}
@@ -145,7 +151,7 @@ func (c *caller) compareAndSwap(ctx context.Context, to destination, req history
 	case !current.isRead() || current.holds(s.expect):
 		return abortedAttempt("the store refused the conditional write")
 	default:
-		return attemptForRead(current)
+		return c.mismatchAttempt(current)
 	}
 }
 
@@ -158,16 +164,25 @@ func (c *caller) writeOutdated(ctx context.Context, to destination, s step, curr
 	// A version that is a counter may start again after a delete, so use one only if the key has passed it.
 	order := cmp.Or(cmp.Compare(len(s.version), len(current.version)), cmp.Compare(s.version, current.version))
 	if s.version == "" || order >= 0 {
-		return attemptForRead(current)
+		return c.mismatchAttempt(current)
 	}
 	switch written := c.dialect.send(ctx, to, s); {
 	case written.class == classOK:
 		return swappedAttempt(s.expect)
 	case written.isConditionRefused():
-		return attemptForRead(current)
+		return c.mismatchAttempt(current)
 	default:
 		return attemptForFailedWrite(written)
 	}
+}
+
+// mismatchAttempt returns the attempt of a compare-and-swap whose read found another value than the expected one. The
+// checks hold a compare-and-swap to be linearizable even if reads may be stale, so such a read proves no mismatch.
+func (c *caller) mismatchAttempt(current result) client.Attempt {
+	if c.staleReads {
+		return abortedAttempt("a read, which may be stale, found another value")
+	}
+	return attemptForRead(current)
 }
 
 func (c *caller) rememberReplaced(key, version string) {
@@ -182,7 +197,7 @@ func (c *caller) readVersion(ctx context.Context, to destination, key string) re
 	return c.dialect.send(ctx, to, step{name: stepGet, key: key, wantsVersion: true})
 }
 
-// attemptForRead returns the attempt of a get, or of a compare-and-swap that found another value.
+// attemptForRead returns the attempt that reports what a get found.
 func attemptForRead(r result) client.Attempt {
 	switch r.class {
 	case classOK:

@@ -23,14 +23,15 @@ import (
 // A scriptedStore replies to each request with the next of its replies, and then repeats the last one. A reply has the
 // form "STATUS|HEADER|BODY". The reply "reset" closes the connection, and one that begins with HTTP/ is sent as it is.
 type scriptedStore struct {
-	replies  []string
-	requests []string // each as "METHOD URI CONDITION BODY"
-	header   http.Header
+	replies    []string
+	requests   []string // each as "METHOD URI CONDITION BODY"
+	header     http.Header
+	staleReads bool
 }
 
 func (s *scriptedStore) cluster(api plan.ClientAPI) workload.Cluster {
 	return workload.Cluster{
-		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "192.0.2.1:80"}}, Options: Options(api),
+		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "192.0.2.1:80"}}, Options: Options(api, s.staleReads),
 		Access: &access.Access{Auth: access.Login{User: "key-id", Password: "hidden"}},
 		Connect: func(context.Context, string, string) (net.Conn, error) {
 			client, server := net.Pipe()
@@ -221,6 +222,15 @@ func TestCASExposesAStoreThatAcceptsAReplacedVersion(t *testing.T) {
 		store := &scriptedStore{replies: []string{foundV1, "200", c[0], c[1]}}
 		if got := store.do(t, etagAPI, 0, swap, swap); got != c[2] {
 			t.Errorf("%q: %s after %q", c, got, store.requests)
+		}
+	}
+}
+
+func TestCASReportsNoMismatchFromAReadThatMayBeStale(t *testing.T) {
+	for _, replies := range [][]string{{foundV3}, {foundV1, "412", foundV3}} {
+		store := &scriptedStore{replies: replies, staleReads: true}
+		if got := store.do(t, etagAPI, 0, swap); got != "fail aborted" {
+			t.Errorf("%q: %s", replies, got)
 		}
 	}
 }

@@ -109,6 +109,9 @@ func ForLoad(l plan.Load) (Workload, error) {
 		w.BuildRequest = requestWithoutTombstone
 		w.TryOperations = writeSwapAndRemove
 	}
+	if l.RemovesKeys && slices.Contains(l.Kinds(), string(history.Delete)) {
+		w.NewOnlineChecker = newOnlineCheckerForRemovals
+	}
 	return w, err
 }
 

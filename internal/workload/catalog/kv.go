@@ -45,3 +45,9 @@ func requestWithoutTombstone(id int64, kind history.Kind, key string) history.Re
 	}
 	return keyValueRequest(id, kind, key)
 }
+
+func newOnlineCheckerForRemovals() OnlineChecker {
+	online := checker.NewOnline()
+	online.AllowRemovals()
+	return online
+}
