@@ -32,6 +32,9 @@ const (
 const (
 	RequestsMatchedKey = "requests_matched_n"
 	RequestsHitKey     = "requests_hit_n"
+	// RequestsBeforeKey is the number of matching requests from the start of the load until the fault. It is 0 if the
+	// fault's path has a query or a specific id.
+	RequestsBeforeKey = "requests_before_n"
 	// CallersWaitingKey is the number of callers that still waited for a dropped reply when the fault ended, and
 	// LongestWaitKey is how long the first of them had waited.
 	CallersWaitingKey = "callers_waiting_n"

@@ -229,6 +229,8 @@ type Expectation struct {
 	Why      string   `json:"why"`
 	// Caveat is the last clause of Why, if that clause names a possible cause of the result other than the store.
 	Caveat string `json:"caveat,omitempty"`
+	// Since is when the wait or the retry storm began that missed an expectation on callers.
+	Since int64 `json:"since_ns,omitempty"`
 }
 
 // A Check is the result of one of a workload's correctness checks, or of a check command.

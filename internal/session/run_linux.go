@@ -168,6 +168,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	} else if err != nil {
 		return err
 	}
+	s.awaitCallTimeouts(ctx)
 	if err := s.recheckAccess(ctx); err != nil {
 		return err
 	}

@@ -202,6 +202,7 @@ func (m *meter) observeTraffic(values map[string]any) traffic {
 	}
 	values[run.RequestsMatchedKey] = seen.Matched
 	values[run.RequestsHitKey] = seen.Hit
+	values[run.RequestsBeforeKey] = seen.before
 	if m.rule.Action == httpproxy.DropReply {
 		values[run.CallersWaitingKey] = seen.Waiting
 		values[run.LongestWaitKey] = int64(seen.LongestWait)

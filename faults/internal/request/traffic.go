@@ -15,6 +15,7 @@ import (
 // A traffic value describes the application's own requests on the links of a fault, since its injection.
 type traffic struct {
 	httpproxy.Counts
+	before int                    // the number of matching requests before the injection
 	others map[httpproxy.Call]int // all calls on the fault's ports, without caller and port
 	// encrypted and unreadable each name a port on which a caller speaks TLS, or another protocol than HTTP.
 	encrypted, unreadable string
@@ -30,6 +31,11 @@ func (t *traffic) add(before, now httpproxy.Counts) {
 
 // addCalls adds the calls of one link. Connections that cannot be read count even if they were opened before the fault.
 func (t *traffic) addCalls(l fault.Link, id httpproxy.RuleID, before, now map[httpproxy.Call]int) {
+	for call, n := range before {
+		if id.Covers(call) {
+			t.before += n
+		}
+	}
 	for call, n := range now {
 		switch {
 		case call.Caller != id.Caller || call.Port != id.Port:

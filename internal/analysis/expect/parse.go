@@ -50,6 +50,8 @@ func (p *parser) parseExpression() (Expression, error) {
 		return p.parseIsolationLevel()
 	case first.Text == "no":
 		return p.parseNegation()
+	case first.Text == "every":
+		return p.parseCallsTimeOut()
 	case first.Text == "recovers" || first.Text == "recovery":
 		return p.parseRecovery()
 	case first.Text == "diagnosis":
@@ -71,6 +73,9 @@ func (p *parser) parseExpression() (Expression, error) {
 // parseNegation parses the expectations that start with "no".
 func (p *parser) parseNegation() (Expression, error) {
 	p.Take()
+	if p.Accept("retry") {
+		return Expression{Kind: NoRetryStorm}, p.ExpectPhrase("storm")
+	}
 	if p.Peek().Text == "request" {
 		return Expression{Kind: NamedCheck, Name: AtMostOnce}, p.ExpectPhrase(strings.Fields(NoDuplicates)[1:]...)
 	}

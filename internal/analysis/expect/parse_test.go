@@ -15,6 +15,8 @@ func TestParsedExpectationPrintsInCanonicalFormAndRoundTrips(t *testing.T) {
 		{"  no   acknowledged write is lost ", "no acknowledged write is lost"},
 		{"p99(put) during disk.delay < 3x baseline", "p99(put) during disk.delay < 3x baseline"},
 		{"p99(put) during disk.delay<3x the baseline", "p99(put) during disk.delay < 3x baseline"},
+		{"every call times out within 90s", "every call times out within 1m30s"},
+		{"no retry storm", "no retry storm"},
 		{"p50 < 20ms", "p50 < 20ms"},
 		{"p50(all) in fault < 20 ms", "p50 < 20ms"},
 		{"p50 during fault <= 20ms", "p50 <= 20ms"},

@@ -7,8 +7,10 @@ package expect
 
 import (
 	"strings"
+	"time"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/quantity"
 )
 
 // A Kind is the type of an expectation.
@@ -37,6 +39,8 @@ type Expression struct {
 	At      string // At is where that root cause must be: a role, a node, or "" for anywhere.
 
 	RecoveryClaim // set only for [Recovery]
+
+	CallTimeout time.Duration // set only for [CallsTimeOut]
 }
 
 // String formats the expectation in the syntax that [Parse] accepts.
@@ -49,6 +53,8 @@ func (e Expression) String() string {
 			return NoDuplicates
 		}
 		return "check " + e.Name
+	case CallsTimeOut:
+		return string(e.Kind) + " " + quantity.Duration(e.CallTimeout)
 	case Recovery:
 		return e.text()
 	case Diagnosis:

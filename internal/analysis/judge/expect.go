@@ -48,6 +48,9 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationCategor
 	if e, ok := j.evaluateNamedCheck(p); ok {
 		return e, categoryHistory
 	}
+	if e, ok := j.evaluateCallers(p); ok {
+		return e, categoryHistory
+	}
 	e := expect.Eval(p.Expression, j.adjustedForTelemetry(p).metricSource())
 	e.Text = p.Text
 	if m := p.Metric; m.IsLatency() { // spell a percentile as the user did, such as p99.9 instead of p999

@@ -15,8 +15,9 @@ type testbedEvents struct {
 	replicas     []replicaState
 	load         *run.LoadData // nil if the load generator did not report
 	overhead     *run.Overhead
-	calls        []run.Call    // nil unless the plan records calls
-	linkEmulator *run.WireData // nil if there was no link emulator or it did not report
+	calls        []run.Call     // nil unless the plan records calls
+	waits        *run.WaitsData // nil unless the plan expects calls to time out
+	linkEmulator *run.WireData  // nil if there was no link emulator or it did not report
 	hostPhases   []hostPhaseData
 	nodeStalls   []nodeStall
 	finalReads   *run.FinalReadsData
@@ -93,6 +94,8 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			t.overhead, err = unpackEventData[run.Overhead](e)
 		case run.WireReport:
 			t.linkEmulator, err = unpackEventData[run.WireData](e)
+		case run.WaitsReport:
+			t.waits, err = unpackEventData[run.WaitsData](e)
 		case run.CallsReport:
 			var d *run.CallsData
 			if d, err = unpackEventData[run.CallsData](e); err == nil {

@@ -53,6 +53,8 @@ type ruleState struct {
 	sampler sampler
 	counts  Counts
 	waiting map[*time.Time]bool // when each caller that still waits for a dropped reply lost it
+	// longestWait is the longest wait that has ended.
+	longestWait Wait
 }
 
 // Counts says what one rule has done since the proxy started.
@@ -269,4 +271,5 @@ func (p *Proxy) countWait(c *connection, id RuleID, gaveUp <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(state.waiting, since)
+	state.longestWait = state.longestWait.longer(Wait{*since, time.Now()})
 }

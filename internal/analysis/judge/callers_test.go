@@ -1,0 +1,56 @@
+package judge
+
+import (
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+func TestOnlyACallerThatWaitsBeyondTheLimitHasNoTimeout(t *testing.T) {
+	const s = int64(time.Second)
+	drop := run.Fault{Kind: "http.lose_reply", Start: 2 * s, End: 4 * s}
+	waited := func(seconds int64) *run.WaitsData {
+		return &run.WaitsData{Longest: []run.Wait{{Since: 3 * s, Until: (3 + seconds) * s}}}
+	}
+	for _, tt := range []struct {
+		name   string
+		faults []run.Fault
+		waits  *run.WaitsData
+		want   run.Verdict
+	}{
+		{"a long timeout", []run.Fault{drop}, waited(29), run.Pass},
+		{"no timeout", []run.Fault{drop}, waited(30), run.Fail},
+		{"a kill closes connections", []run.Fault{drop, {Kind: "process.kill", End: 5 * s}}, waited(30), run.Fail},
+		{"a power loss does not", []run.Fault{drop, {Kind: "power.loss", End: 5 * s}}, waited(30), run.Inconclusive},
+		{"an earlier power loss", []run.Fault{drop, {Kind: "power.loss", End: s}}, waited(30), run.Fail},
+		{"no node waited", []run.Fault{drop}, &run.WaitsData{}, run.Inconclusive},
+		{"an interrupted run", []run.Fault{drop}, nil, run.Inconclusive},
+	} {
+		e := judgeCallTimeouts(tt.faults, tt.waits, 30*time.Second)
+		if e.Verdict != tt.want || (e.Since == 3*s) != (tt.want == run.Fail) {
+			t.Errorf("%s: %s since %d: %s; want %s", tt.name, e.Verdict, e.Since, e.Why, tt.want)
+		}
+	}
+}
+
+func TestRetryStormNeedsAHighRateAndALargeIncrease(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		before, during float64 // requests in 10 s before the fault, and in its 2 s
+		want           run.Verdict
+	}{
+		{"retries without a limit", 40, 400, run.Fail},
+		{"three nested calls with three attempts each", 1000, 5400, run.Pass},
+		{"a worker that polls for a rare job", 1, 100, run.Pass},
+		{"no earlier request to compare with", 0, 5000, run.Inconclusive},
+	} {
+		f := run.Fault{
+			Start: int64(10 * time.Second), End: int64(12 * time.Second),
+			Measured: map[string]any{run.RequestsBeforeKey: tt.before, run.RequestsMatchedKey: tt.during},
+		}
+		if e := judgeRetryRates([]run.Fault{f}); e.Verdict != tt.want {
+			t.Errorf("%s: %s: %s; want %s", tt.name, e.Verdict, e.Why, tt.want)
+		}
+	}
+}
