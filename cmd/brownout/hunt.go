@@ -34,6 +34,9 @@ power loss with names: synced is repeated with the default model, to show
 whether it is only a POSIX compliance gap. Run the command again with the same
 --out to continue a hunt.
 
+With an HTTP load, the hunt first learns the calls between the services from a
+fault-free run, and tries errors, delays and lost replies on each call.
+
 Exit code: 3 if a guarantee was violated or the store hung after faults on a
 minority of its nodes, 1 if a node did not recover after other faults, 4 if a
 failure did not reproduce or the hunt could not continue, 0 otherwise.`,
@@ -53,6 +56,7 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 		"time limit of the search, not counting reproducing and shrinking")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
+	f.StringSliceVar(&opt.faults, "fault", nil, "faults or families to inject, such as http,net.delay (default: all)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
 	return cmd
 }
@@ -66,6 +70,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	if opt.TimeLimit <= 0 {
 		return &usageError{fmt.Errorf("--for %v: want more than 0", opt.TimeLimit)}
+	}
+	if err := validateFaultFilter(opt.faults); err != nil {
+		return &usageError{err}
 	}
 	s, err := newFaultSearch(ctx, o, "hunt", file, opt)
 	if err != nil {
@@ -99,7 +106,14 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		h.Generator.UseTriggers()
 	}
 	h.Generator.NoStrictNames = opt.noStrictNames
-	if h.Generator.Empty() {
+	if s.shouldLearnCalls() {
+		h.UseCalls(s.plan.Load, s.maySelectFault)
+	}
+	if !h.HasFaults() && len(opt.faults) > 0 {
+		return &usageError{fmt.Errorf("--fault %s: a hunt injects no such fault into this target on this host; "+
+			"add another fault, or remove the flag", strings.Join(opt.faults, ","))}
+	}
+	if !h.HasFaults() {
 		return fmt.Errorf("this host supports no fault for this target; run brownout doctor to see what "+
 			"is missing: %w", errors.ErrUnsupported)
 	}
@@ -146,6 +160,7 @@ func (t searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 		return run.Result{}, err
 	}
 	p.Search = r.Limits()
+	p.RecordCalls = r.RecordCalls
 	opt := runner.Options{
 		Plan: p, Source: source, LocateError: scenarios.Locate, Dir: r.Dir,
 		ID: runner.NewID(p.Scenario),

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/target"
 )
@@ -11,7 +14,7 @@ import (
 // newFaultGenerator returns the generator of the random faults that "brownout hunt" injects.
 func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Generator {
 	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f hunt.Fault) bool {
-		return s.supportsFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
+		return s.maySelectFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
 	})
 	if s.plan.NeedsDNS() || (s.baseScenario.Target.Compose != nil && len(s.Like.Nodes) > 1) {
 		g.UseDNSFaults(s.plan.ChangesAddresses())
@@ -21,6 +24,39 @@ func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Gener
 		g.UseProcessFaults(name)
 	}
 	return g
+}
+
+// maySelectFault reports whether --fault allows a fault, and the host and the target support it.
+func (s *faultSearch) maySelectFault(f hunt.Fault) bool {
+	return (len(s.faultFilter) == 0 || filterSelects(s.faultFilter, f.Kind)) && s.supportsFault(f)
+}
+
+// filterSelects reports whether the values of --fault name a kind of fault, or its family.
+func filterSelects(filter []string, kind string) bool {
+	family, _, _ := strings.Cut(kind, ".")
+	return slices.Contains(filter, kind) || slices.Contains(filter, family)
+}
+
+// validateFaultFilter rejects a value of --fault that is neither a kind of fault nor a family.
+func validateFaultFilter(filter []string) error {
+	for _, name := range filter {
+		if !slices.ContainsFunc(plan.Kinds, func(k plan.Kind) bool { return filterSelects([]string{name}, k.Name) }) {
+			return fmt.Errorf("--fault %s: no such fault or family; brownout help faults lists them", name)
+		}
+	}
+	return nil
+}
+
+// shouldLearnCalls reports whether the hunt injects faults into HTTP and gRPC calls. It does so by default only for an
+// application, since the calls between the nodes of a store are seldom independent requests.
+func (s *faultSearch) shouldLearnCalls() bool {
+	if len(s.faultFilter) > 0 {
+		return slices.ContainsFunc(plan.Kinds, func(k plan.Kind) bool {
+			return plan.IsRequestFault(k.Name) && filterSelects(s.faultFilter, k.Name) && s.hostSupports(k.Name)
+		})
+	}
+	hasRequestFault := slices.ContainsFunc(s.plan.Faults, func(f plan.Fault) bool { return plan.IsRequestFault(f.Kind) })
+	return (s.plan.Load.Kind == plan.HTTPKind || hasRequestFault) && s.hostSupports(plan.HTTPError)
 }
 
 // mustSurviveClockSteps reports whether the random faults may make the nodes' wall clocks jump. They may if the store's

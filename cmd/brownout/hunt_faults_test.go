@@ -3,6 +3,7 @@ package main
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"brownout/internal/campaign/hunt"
 )
@@ -28,5 +29,38 @@ func TestRandomFaultsIncludeOnlyKindsThatSuitTheScenario(t *testing.T) {
 				t.Errorf("%s: draws %s: %v, want %v", tt.set, family, got, want)
 			}
 		}
+	}
+}
+
+func TestHuntLearnsCallsOnlyForAnApplicationOrOnRequest(t *testing.T) {
+	httpLoad := []string{
+		"target={kind: exec, nodes: 2, port: 80, command: sleep 9}", "expect=[]", "timeline={baseline: 1s}",
+		"workload={kind: http, load: {rate: 9/s}, requests: [{name: home, path: /}]}",
+	}
+	requestFault := []string{"timeline.faults=[{at: 0s, for: 2s, grpc.error: {to: all}}]", "expect=[]"}
+	for _, tt := range []struct {
+		name        string
+		set, filter []string
+		calls, rest bool // whether the hunt injects faults into calls, and other faults
+	}{
+		{"a store", nil, nil, false, true},
+		{"an HTTP load", httpLoad, nil, true, true},
+		{"a request fault in the timeline", requestFault, nil, true, true},
+		{"only gRPC faults", nil, []string{"grpc"}, true, false},
+		{"only kills", httpLoad, []string{"process.kill"}, false, true},
+	} {
+		opt := searchOptions{Options: hunt.Options{Tries: 1}, dryRun: true, overrides: tt.set, faults: tt.filter}
+		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "kill-leader", opt)
+		if err != nil {
+			t.Fatalf("%s: %v", tt.name, err)
+		}
+		calls := s.shouldLearnCalls()
+		rest := s.maySelectFault(hunt.Fault{For: time.Second, Kind: "process.kill", Params: "on: n1, restart: {for}"})
+		if calls != tt.calls || rest != tt.rest {
+			t.Errorf("%s: faults on calls: %t, other faults: %t", tt.name, calls, rest)
+		}
+	}
+	if validateFaultFilter([]string{"http", "net.delay"}) != nil || validateFaultFilter([]string{"htp"}) == nil {
+		t.Error("--fault must accept exactly the names of faults and families")
 	}
 }

@@ -39,6 +39,7 @@ type searchOptions struct {
 	shard          string
 	dryRun         bool
 	recoverTimeout time.Duration
+	faults         []string // the kinds and families of faults that a hunt may inject; empty for all
 
 	noStrictNames, noActions, noTriggers bool
 }
@@ -85,6 +86,7 @@ type faultSearch struct {
 	source       []byte
 	series       runner.Series
 	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
+	faultFilter  []string               // the value of --fault
 }
 
 // newFaultSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
@@ -121,7 +123,8 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	}
 	live := newProgressPrinter(o, "")
 	s := &faultSearch{
-		baseScenario: base, plan: p, source: source, hostSupports: func(string) bool { return true },
+		baseScenario: base, plan: p, source: source, faultFilter: opt.faults,
+		hostSupports: func(string) bool { return true },
 		Lab: hunt.Lab{
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
@@ -294,7 +297,7 @@ func (s *faultSearch) checkOutputDir() error {
 	return err
 }
 
-var searchOutputNamePattern = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
+var searchOutputNamePattern = regexp.MustCompile(`^(run|calls|try|found|stuck)-\d+`)
 
 // concludeSearch writes the page of the search in dir, and prints its report. It returns a nonzero exit code as an
 // error.

@@ -27,7 +27,9 @@ var errNotRecovered = errors.New("the nodes had not recovered at a checkpoint")
 //
 // If the store does not recover, checkRecovery returns an error that ends the trials. The faults of a later trial might
 // otherwise repair the store by chance, or be blamed for its failure.
-func (s *session) checkRecovery(ctx context.Context) error {
+//
+// If needsStreak is set, the store must also serve an unbroken series of requests.
+func (s *session) checkRecovery(ctx context.Context, needsStreak bool) error {
 	began := s.clock.Now()
 	if s.cluster.Reconcile(ctx) != nil { // the membership is unknown, so a node may be down on purpose
 		s.awaitServing(ctx)
@@ -44,7 +46,13 @@ func (s *session) checkRecovery(ctx context.Context) error {
 		if now := s.cluster.Statuses(waiting); waiting.Err() == nil {
 			last = now
 		}
-		return madeProgress(first, last, keyed) && (!keyed || s.load.Health(waiting, began, s.clock.Now()).Served)
+		if !madeProgress(first, last, keyed) {
+			return false
+		}
+		if needsStreak {
+			return s.load.Health(waiting, began, s.clock.Now()).Stable
+		}
+		return !keyed || s.load.Health(waiting, began, s.clock.Now()).Served
 	})
 	switch {
 	case ctx.Err() != nil:
@@ -72,11 +80,11 @@ func (s *session) awaitServing(ctx context.Context) { s.awaitServingSince(ctx, s
 
 // awaitServingSince waits until the store has served an unbroken series of requests that were sent after the given
 // time. It gives up silently after the recovery timeout, because some loads always have errors, and a hang is detected
-// when the run is checked.
-func (s *session) awaitServingSince(ctx context.Context, since time.Duration) {
+// when the run is checked. It reports whether the store has served the series.
+func (s *session) awaitServingSince(ctx context.Context, since time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover+digestTimeout)
 	defer cancel()
-	s.pollUntil(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Stable })
+	return s.pollUntil(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Stable })
 }
 
 // pollUntil calls cond at each interval. It reports whether cond returned true before ctx ended or a cluster member

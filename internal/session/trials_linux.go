@@ -106,8 +106,12 @@ func (r *trialRunner) runTrials(ctx context.Context) error {
 	s.pollUntil(starting, healthPollInterval, func() bool { return s.load.EndAt(ctx, clock.Never) == nil })
 	started()
 	r.sleepUntil(ctx, first-r.leadTime)
+	// An application's nodes stay ready while its requests fail. If it serves a series of requests before the first
+	// trial, it must therefore do so after each trial.
+	needsStreak := false
 	if first > 0 { // wait for writes, so that a crash has data to lose
-		s.awaitServing(ctx)
+		isServing := s.awaitServingSince(ctx, s.clock.Now())
+		needsStreak = isServing && s.Plan.Load.Kind == plan.HTTPKind && !s.Trials.MeasureLatency()
 		r.startNextPhase(s.clock.Now() + r.leadTime)
 	}
 	for i := range s.Trials.Starts {
@@ -123,7 +127,7 @@ func (r *trialRunner) runTrials(ctx context.Context) error {
 			r.sleepUntil(ctx, earliestEnd)
 			s.awaitEmptyBacklog(ctx)
 		}
-		if err := s.checkRecovery(ctx); err != nil {
+		if err := s.checkRecovery(ctx, needsStreak); err != nil {
 			return err
 		}
 		verifying, cancel := context.WithTimeout(ctx, verifyTimeout)

@@ -207,6 +207,7 @@ func (l *Lab) AddFailedRecovery(all *Findings, st FailedRecovery, last Case, see
 	if st.Reproduced {
 		comment = "Found by brownout " + l.Command + ": the store does not recover from these faults."
 	}
+	st.Call = callsOf(last.Faults)
 	st.File, err = l.Write(last, fmt.Sprint("stuck-", len(all.FailedRecoveries)+1), seed, comment)
 	all.FailedRecoveries = append(all.FailedRecoveries, st)
 	l.Logf("the store did not recover: %s; logs: %s, plan: %s",

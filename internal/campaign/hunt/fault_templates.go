@@ -125,6 +125,8 @@ type Fault struct {
 	Kind string        `json:"kind"`
 	// the fault's parameters in YAML, in which {for} is a placeholder for the fault's duration
 	Params string `json:"words"`
+	// Call names the call into which a request fault is injected; see [Call.String].
+	Call string `json:"call,omitempty"`
 
 	// When and Wait describe an optional trigger. A fault with a trigger begins when the trigger's event occurs, at
 	// most Wait after At.

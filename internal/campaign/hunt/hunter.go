@@ -22,9 +22,10 @@ type Hunter struct {
 	Workloads        []string // workload kinds that alternate with the scenario's own workload, one per run
 	Report           Report   // report of the hunt to resume; zero for a new hunt
 
+	calls           *callSearch // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
 	tally           *CoverageTally
 	queuedSessions  []Session    // sessions that have been generated but not started
-	runsStarted     int          // number of runs started, including those of earlier invocations
+	runsStarted     int          // number of runs started, including those of earlier invocations but not those for calls
 	firstRun        int          // number of the first run of this invocation
 	plansInProgress atomic.Int64 // number of plans that the runs in progress have begun
 }
@@ -32,8 +33,15 @@ type Hunter struct {
 // plansPerRun is the number of plans injected into one cluster. The run's recording is judged as a whole.
 const plansPerRun = 11
 
-// FirstCase returns the case of the first run.
+// HasFaults reports whether the hunt can inject any fault.
+func (h *Hunter) HasFaults() bool { return !h.Generator.Empty() || h.calls != nil }
+
+// FirstCase returns the case of the first run whose plans do not depend on the application's calls. If there is no such
+// run, it returns the case of the run that learns the calls.
 func (h *Hunter) FirstCase() Case {
+	if h.Generator.Empty() {
+		return h.calls.learningCase()
+	}
 	return h.generateSession(h.Campaign.Shard.GlobalIndex(0), h.TimeLimit, Coverage{}).Case
 }
 
@@ -85,7 +93,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Report.Resume()
 	h.Report.UncheckedNote = h.UncheckedNote
 	h.Generator.FileOps = h.Report.FileOps
-	h.runsStarted = h.Report.Runs
+	h.runsStarted = h.Report.Runs - h.Report.Calls.numRuns()
 	h.firstRun = h.runsStarted
 	h.updateReport()
 	err := h.RunSearch(ctx, h, &h.Report.Findings, h.parallelRuns())
@@ -100,10 +108,19 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 // parallel runs are generated together, after all earlier runs have ended, so that they do not depend on which run ends
 // first.
 func (h *Hunter) Next(running int) *Job {
+	timeLeft := h.Left()
+	if h.calls != nil {
+		if job, mustWait := h.calls.next(running); job != nil || mustWait || h.Generator.Empty() {
+			return job
+		}
+		if h.runsStarted == h.firstRun { // the first plans must not depend on how long the runs for calls took
+			timeLeft = h.TimeLimit
+		}
+	}
 	if running == 0 && len(h.queuedSessions) == 0 {
 		planned := maps.Clone(h.tally.InjectedPlans)
 		for i := range h.parallelRuns() {
-			s := h.generateSession(h.Campaign.Shard.GlobalIndex(h.runsStarted+i), h.Left(), planned)
+			s := h.generateSession(h.Campaign.Shard.GlobalIndex(h.runsStarted+i), timeLeft, planned)
 			for _, p := range s.Plans {
 				planned[p.Cell]++
 			}
@@ -128,36 +145,44 @@ func (h *Hunter) newJob(s Session) *Job {
 	runs := h.runsStarted
 	r.FileOps = h.Generator.useTriggers
 	r.Trials = s.Trials(s.planStarts)
-	begun := 0
-	r.Trials.Begin = func(i int) bool {
-		p := s.Plans[i]
-		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell && s.keepsFinalPowerLoss())
-		if !required && (begun < i || !h.CanStartTrial(p.length()+time.Second)) {
-			return false
-		}
-		begun++
-		h.plansInProgress.Add(1)
-		return true
-	}
+	begun := h.limitTrials(s, r.Trials)
 	return &Job{Round: r, RecordResult: func(o RunResult) (bool, error) {
-		h.plansInProgress.Add(-int64(begun))
-		h.Report.Runs = max(h.Report.Runs, runs)
+		h.plansInProgress.Add(-int64(*begun))
+		h.Report.Runs = max(h.Report.Runs, runs+h.Report.Calls.numRuns())
 		h.Report.Time = h.Report.Time.Plus(o.Time)
 		return o.HasVerdict() || o.Excused, h.recordRun(s.withStartedPlans(o.Events), r, o)
 	}}
 }
 
+// limitTrials makes a session's run skip the plans that do not fit in the time limit. It returns the counter of the
+// plans that the run has begun.
+func (h *Hunter) limitTrials(s Session, trials *plan.Trials) (begun *int) {
+	begun = new(int)
+	trials.Begin = func(i int) bool {
+		p := s.Plans[i]
+		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell && s.keepsFinalPowerLoss())
+		if !required && (*begun < i || !h.CanStartTrial(p.length()+time.Second)) {
+			return false
+		}
+		*begun++
+		h.plansInProgress.Add(1)
+		return true
+	}
+	return begun
+}
+
 // Progress describes the coverage so far. It implements [Search].
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
-	return fmt.Sprintf("%s (+%d running), coverage %d of %d",
-		quantity.Plural(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells), r.Cells), 0
+	_, coveredOnCalls, faultsOnCalls := r.Calls.count()
+	return fmt.Sprintf("%s (+%d running), coverage %d of %d", quantity.Plural(r.Plans, "plan"),
+		h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells)+coveredOnCalls, r.Cells+faultsOnCalls), 0
 }
 
 // Dismiss implements [Search]. It does nothing, because a hunt has no crash points.
 func (*Hunter) Dismiss(string) {}
 
-// recordRun adds a finished run to the report. It removes the run's directory only if the run passed.
+// recordRun adds a finished run to the report.
 func (h *Hunter) recordRun(s Session, r Round, o RunResult) error {
 	if o.HasVerdict() {
 		if err := h.addCoverage(s, r, o); err != nil {
@@ -170,8 +195,14 @@ func (h *Hunter) recordRun(s Session, r Round, o RunResult) error {
 		until = s.endOfPlanAt(o.At)
 	}
 	s = s.TruncateAt(o.Events, until)
-	survivable := len(s.Plans) == 0 || s.Plans[len(s.Plans)-1].Survivable
 	f := Failure{Finding: o.Finding(r.Dir, h.SearchTime(), h.tally.Plans), Cases: s.Suspects(), Seed: r.Seed}
+	return h.recordOutcome(s, r, o, f)
+}
+
+// recordOutcome removes the directory of a run that passed, and queues the failure f for a run that failed. s has the
+// run's plans up to the failure.
+func (h *Hunter) recordOutcome(s Session, r Round, o RunResult, f Failure) error {
+	survivable := len(s.Plans) == 0 || s.Plans[len(s.Plans)-1].Survivable
 	switch {
 	case o.Kept:
 		h.updateReport()

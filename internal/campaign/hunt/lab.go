@@ -38,6 +38,8 @@ type Round struct {
 	Again   bool         // whether the run is an attempt to reproduce an earlier failure
 	Trials  *plan.Trials // how the run is divided into plans or crash points; nil for an ordinary scenario run
 	FileOps bool         // whether to record the kinds of file operation
+
+	RecordCalls bool // whether to record the HTTP and gRPC calls to the nodes
 }
 
 // Options holds a search's limits and output directory.
@@ -125,7 +127,8 @@ func (l *Lab) Round(c Case, seed uint64, number int) Round {
 type RunResult struct {
 	Outcome
 	Events []run.Event
-	Time   TimeSplit // breakdown of the run's wall time; zero if the run has no verdict
+	Time   TimeSplit  // breakdown of the run's wall time; zero if the run has no verdict
+	Calls  []run.Call // set only with [Round.RecordCalls]
 }
 
 // RunRound executes one run. It first removes the run's directory, which a killed search may have left behind.
@@ -143,7 +146,7 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	if res.Verdict == run.Violation && outcome.Why == res.Why {
 		outcome.Brief = text.Outcome{Result: res}.Reason()
 	}
-	return RunResult{outcome, events, splitTime(events, began, clock.MonotonicNow())}, err
+	return RunResult{outcome, events, splitTime(events, began, clock.MonotonicNow()), res.Calls}, err
 }
 
 // StartedTrials returns the trials (plans or crash points) that a run has started, according to its events.

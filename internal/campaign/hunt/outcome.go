@@ -16,9 +16,10 @@ type Property string
 
 // The properties that a search tests.
 const (
-	Safety   Property = "safety"   // the history is linearizable, no acknowledged write is lost, replicas are equal
-	Liveness Property = "liveness" // the store responds and all nodes catch up after the faults end
-	Uptime   Property = "uptime"   // no process crashes
+	Safety    Property = "safety"    // the history is linearizable, no acknowledged write is lost, replicas are equal
+	Liveness  Property = "liveness"  // the store responds and all nodes catch up after the faults end
+	Uptime    Property = "uptime"    // no process crashes
+	Restraint Property = "restraint" // a caller limits its waits and its retries
 )
 
 // An Outcome is a search's classification of a run. The outcome is unknown if none of Kept, Broken and Stuck is set.
@@ -135,6 +136,10 @@ func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 		o.At = firstEventTime(events, run.NodeOOM)
 	case run.NotRecovered:
 		c.describeNoRecovery(o, res, events)
+	case run.ExpectationMissed:
+		if !c.describeMissedExpectation(o, res) {
+			o.describeViolation(res, events)
+		}
 	default: // A check command failed.
 		o.describeViolation(res, events)
 	}
@@ -188,6 +193,8 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 			o.At = res.Progress.Start
 		}
 	case res.Reason == run.ToolBroken && res.Progress.Verdict != "stalled", res.Reason == run.NothingObserved:
+	case res.Load.HTTP && res.Reason == run.EndedEarly && firstEventTime(events, run.NodesNotRecovered) != atEnd:
+		o.Kept = c.checksPassed(res) // The application recovered late, since it served the probes after the load.
 	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittleData):
 		// The stall may be caused by the load and not by the store.
 	default:

@@ -87,6 +87,10 @@ func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 // shrinkAndMeasure shrinks the failing case, measures how its failure depends on the power-loss model and on each
 // fault, and stores the results in the finding. After an error, s.smallest is the smallest failing case so far.
 func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
+	if s.finding.Kind == noTimeout && len(s.smallest.Faults) == 1 {
+		s.finding.ShrinkSummary = "not shrunk further, because each attempt waits for the timeout"
+		return nil
+	}
 	if s.ShrinkTimeout > 0 {
 		err = s.shrink(ctx)
 	}
@@ -218,11 +222,15 @@ func (s *shrinker) writeScenario(name string) (err error) {
 	f := s.finding
 	f.Failed = s.rate.Hits
 	f.Tries = s.rate.N
+	f.Call = callsOf(s.smallest.Faults)
 	f.Faults = nil
 	for _, entries := range s.smallest.timelineLists() {
 		f.Faults = append(f.Faults, entries...)
 	}
 	comment := FindingHeaderComment(s.Command, f.Kind, f.failureRate(), f.PrefixFailureRates)
+	if f.Call != "" {
+		comment += "\nCall: " + f.Call
+	}
 	if f.Model != nil {
 		comment += "\nModel: " + f.Model.String() + "."
 	}

@@ -46,6 +46,8 @@ type Report struct {
 	// FaultSet is extraFaultSet if the hunt also uses the extra fault templates, and otherwise 0; see
 	// [Generator.UseExtraFaults].
 	FaultSet int `json:"fault_set,omitempty"`
+	// Calls is nil unless the hunt injects faults into an application's calls; see [Hunter.UseCalls].
+	Calls *CallCoverage `json:"calls,omitempty"`
 }
 
 // Findings are the runs of a search that did not pass.
@@ -102,7 +104,11 @@ func (f Findings) UnconfirmedOrPending() []Finding {
 func (f *Findings) hasKind(found Finding, c Case) bool {
 	// A finding that needs the strict power-loss model differs from a failure of the same kind under the default model.
 	strict := slices.ContainsFunc(c.Faults, Fault.UsesStrictModel)
-	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrictModel()) }
+	same := func(o Finding) bool {
+		// Different calls can have different bugs of one kind. A finding that needs no fault explains them all.
+		sameCall := o.Call == found.Call || len(o.Faults) == 0
+		return o.Kind == found.Kind && sameCall && (strict || !o.needsStrictModel())
+	}
 	return slices.ContainsFunc(f.Violations, same)
 }
 
@@ -112,6 +118,7 @@ type Finding struct {
 	Kind               string              `json:"kind"` // short name, such as "stale read" or "hang"
 	Why                string              `json:"why"`
 	CrashPoint         string              `json:"point,omitempty"` // the crash point, in a crashtest
+	Call               string              `json:"call,omitempty"`  // the calls whose faults cause the violation
 	After              int64               `json:"after_ns"`        // search time until the violation, in nanoseconds
 	Plans              int                 `json:"plans"`           // number of plans run until the violation
 	Run                string              `json:"run"`             // the run's directory
@@ -149,6 +156,7 @@ type FailedRecovery struct {
 	Run        string `json:"run"`
 	Why        string `json:"why"`
 	CrashPoint string `json:"point,omitempty"` // the crash point, in a crashtest
+	Call       string `json:"call,omitempty"`  // the calls that had faults in the last plan
 	File       string `json:"file,omitempty"`  // path of the scenario file with the plan
 	// Survivable is always true in new reports. Older versions set it to false if the faults affected a majority of the
 	// nodes.
@@ -184,6 +192,9 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 // coverageSummary returns a short description of the coverage for progress messages.
 func (r Report) coverageSummary() string {
 	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.UncoveredCells), r.Cells)
+	if _, covered, faults := r.Calls.count(); faults > 0 && (covered < faults || r.Cells == 0) {
+		return r.withCallCoverage(text)
+	}
 	var missed []string
 	for _, m := range r.ClusterStates {
 		if m.Met == 0 {

@@ -54,7 +54,7 @@ func ReadForResume[T any](dir string, want shard.Identity, read func(string) (T,
 }
 
 // runDirPattern matches the directories of a search's runs and reproductions.
-var runDirPattern = regexp.MustCompile(`^(run|try)-\d+$`)
+var runDirPattern = regexp.MustCompile(`^(run|calls|try)-\d+$`)
 
 // judgeUnfinishedRuns judges the runs that a killed search left behind. A run with a violation becomes a pending
 // failure, and the other runs are removed.
@@ -201,6 +201,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		all.Time = all.Time.Plus(r.Time)
 		all.Runs += r.Runs
 		all.FaultSet = max(all.FaultSet, r.FaultSet)
+		all.Calls = all.Calls.plus(r.Calls)
 		parts = append(parts, r.Findings)
 		own := slices.Clone(r.UncoveredCells)
 		for _, c := range r.CoveredCells {

@@ -15,10 +15,10 @@ func (r Report) Summary() summary.Summary {
 	effort := Effort{
 		Command: "hunt", Campaign: r.Campaign, Seed: r.Seed, Unit: "plan", Tested: r.Plans, Runs: r.Runs,
 		SearchTime: r.SearchTime,
-		Coverage: fmt.Sprintf("%d of %d combinations of fault, node role and cluster state",
-			r.Cells-len(r.UncoveredCells), r.Cells),
+		Coverage: r.withCallCoverage(fmt.Sprintf("%d of %d combinations of fault, node role and cluster state",
+			r.Cells-len(r.UncoveredCells), r.Cells)),
 	}
-	rows := slices.Concat(r.clusterStateRows(), r.missedCellRows(), r.countRows(), r.unverifiedRows())
+	rows := slices.Concat(r.Calls.rows(), r.clusterStateRows(), r.missedCellRows(), r.countRows(), r.unverifiedRows())
 	return r.Summarize(effort, summary.Section{Rows: rows, Table: r.coverageTable()})
 }
 

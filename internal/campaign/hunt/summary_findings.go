@@ -124,6 +124,7 @@ func (f *Finding) describe(label, unit string, reproduction []summary.Row) descr
 	}
 	add("Guarantee", f.Guarantee.Text)
 	add("Crash at", f.CrashPoint)
+	add("Call", f.Call)
 	rows = append(rows, summary.List("Faults", f.Faults, len(f.Faults))...)
 	rows = append(rows, reproduction...)
 	if f.Model != nil {
@@ -179,6 +180,9 @@ func (r FailedRecovery) describe() describedFailure {
 	var rows []summary.Row
 	if r.CrashPoint != "" {
 		rows = append(rows, summary.Row{Label: "Crash at", Text: r.CrashPoint})
+	}
+	if r.Call != "" {
+		rows = append(rows, summary.Row{Label: "Call", Text: r.Call})
 	}
 	if r.Reproduced {
 		rows = append(rows, summary.Row{Label: "Repeated", Text: "reproduced in an ordinary run"})

@@ -1,0 +1,309 @@
+package hunt
+
+import (
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/seed"
+	"brownout/internal/selector"
+)
+
+// A callSearch is the part of a hunt that injects faults into an application's calls. It learns the calls in a
+// fault-free run, and tries each of callTemplates on each call. After that, its runs of random plans take turns with
+// the hunt's other runs.
+//
+// Its runs have their own numbers and random stream, so they do not change the plans of the other runs.
+type callSearch struct {
+	*Hunter
+	load     plan.Load
+	supports func(Fault) bool
+
+	started        int // number of runs started, including those of earlier invocations
+	learningRuns   int // number of fault-free runs of this invocation
+	isLearning     bool
+	claimed        map[callTrial]bool // the trials of the runs in progress
+	randomRunsDue  int                // number of runs of random plans to start before the hunt's other runs
+	runsAtLastTurn int                // Hunter.runsStarted when randomRunsDue was last set
+}
+
+// A callTrial is one of callTemplates on one call.
+type callTrial struct {
+	call     Call
+	template callTemplate
+}
+
+const (
+	// The fault-free run lasts a quarter of the time limit, within these limits.
+	minLearningTime = 2 * time.Second
+	maxLearningTime = 10 * time.Second
+	// maxLearningRuns is the number of fault-free runs without a result after which a hunt continues without calls.
+	maxLearningRuns = 2
+	// callPlansPerRun is lower than plansPerRun, since the read-backs at a run's end are what shows most bugs.
+	callPlansPerRun = 8
+)
+
+// UseCalls makes the hunt inject those faults into the application's calls for which supports returns true. load is
+// the scenario's load. UseCalls does nothing if the hunt is resumed and began without these faults.
+func (h *Hunter) UseCalls(load plan.Load, supports func(Fault) bool) {
+	if h.Report.Calls == nil && h.Report.Runs == 0 {
+		h.Report.Calls = &CallCoverage{Calls: []LearnedCall{}}
+	}
+	if h.Report.Calls != nil {
+		h.calls = &callSearch{
+			Hunter: h, load: load, supports: supports, claimed: map[callTrial]bool{},
+			started: h.Report.Calls.Runs, runsAtLastTurn: h.Report.Runs - h.Report.Calls.Runs,
+		}
+	}
+}
+
+// next returns the next run for calls. If there is none, mustWait reports whether the hunt's other runs must wait too.
+func (c *callSearch) next(running int) (job *Job, mustWait bool) {
+	coverage := c.Report.Calls
+	switch {
+	case c.isLearning:
+		return nil, true
+	case !coverage.Learned && c.learningRuns < maxLearningRuns:
+		return c.newLearningJob(), false
+	case len(c.queuedSessions) > 0:
+		return nil, false
+	}
+	if trials := c.nextTrials(); len(trials) > 0 {
+		return c.newTrialsJob(trials), false
+	}
+	hadOtherRuns := c.runsStarted > c.runsAtLastTurn || c.Generator.Empty()
+	if running == 0 && c.randomRunsDue == 0 && hadOtherRuns {
+		c.randomRunsDue = c.parallelRuns()
+		c.runsAtLastTurn = c.runsStarted
+	}
+	if c.randomRunsDue > 0 {
+		c.randomRunsDue--
+		return c.newRandomJob(), false
+	}
+	return nil, false
+}
+
+// learningCase returns the case of the fault-free run.
+func (c *callSearch) learningCase() Case {
+	learning := c.Like
+	learning.Before = min(max(c.TimeLimit/4, minLearningTime), maxLearningTime).Truncate(time.Second)
+	learning.After = time.Second
+	return learning
+}
+
+func (c *callSearch) newLearningJob() *Job {
+	c.isLearning = true
+	c.learningRuns++
+	r := c.newRound(c.learningCase())
+	r.RecordCalls = true
+	r.Trials = r.Case.Trials([]time.Duration{r.Before})
+	r.Trials.Begin = func(int) bool { return false }
+	number := c.started
+	return &Job{Round: r, RecordResult: func(o RunResult) (bool, error) {
+		c.isLearning = false
+		c.countRun(number, o)
+		if o.HasVerdict() || len(o.Calls) > 0 {
+			c.learn(o.Calls, r.Before)
+			c.Logf("%s: %s", r.Label, c.Report.Calls.describeLearned())
+		}
+		return o.HasVerdict(), c.recordRun(Session{Case: c.Like}, r, o)
+	}}
+}
+
+// learn stores the calls that a fault-free run of the given length has recorded, and chooses their faults.
+func (c *callSearch) learn(recorded []run.Call, length time.Duration) {
+	coverage := c.Report.Calls
+	coverage.Learned = true
+	for _, call := range groupCalls(recorded, c.Like.Nodes, length) {
+		switch {
+		case call.Protocol == run.CallTLS:
+			call.Skipped = skippedTLS
+		case call.From == selector.Client && c.load.Retries == 0 && c.load.Tool == nil:
+			call.Skipped = skippedClient
+		default:
+			call.Faults = c.faultsFor(call)
+			if len(call.Faults) == 0 {
+				call.Skipped = skippedUnsupported
+			}
+		}
+		coverage.Calls = append(coverage.Calls, call)
+	}
+}
+
+// faultsFor returns the names of the templates that apply to a call.
+func (c *callSearch) faultsFor(call LearnedCall) (names []string) {
+	for _, t := range callTemplates {
+		// The load's own retries are bounded, and a rate that cannot be lowered would only repeat another template.
+		isUseless := t.lightLoad && (call.From == selector.Client || t.loadRateFor(call, c.Like.Rate) == c.Like.Rate)
+		if !isUseless && c.supports(t.faultOn(call, c.load.Timeout)) {
+			names = append(names, t.name)
+		}
+	}
+	return names
+}
+
+// nextTrials returns the trials of the next run, which all need the same load.
+func (c *callSearch) nextTrials() []callTrial {
+	var trials []callTrial
+	for _, t := range callTemplates {
+		for _, call := range c.Report.Calls.Calls {
+			if trial := (callTrial{call.Call, t}); call.needs(t.name) && !c.claimed[trial] && c.isInShard(trial) {
+				trials = append(trials, trial)
+			}
+		}
+	}
+	if len(trials) == 0 {
+		return nil
+	}
+	ranks := map[callTrial]int{}
+	for _, t := range trials {
+		ranks[t] = c.rankOf(t)
+	}
+	slices.SortStableFunc(trials, func(a, b callTrial) int { return ranks[a] - ranks[b] })
+	rate := c.loadRateOf(trials[0])
+	trials = slices.DeleteFunc(trials, func(t callTrial) bool { return c.loadRateOf(t) != rate })
+	return trials[:min(len(trials), callPlansPerRun)]
+}
+
+// rankOf returns a trial's place in the breadth-first order, which tries each template on all calls before the next.
+// The load's own calls lag behind, because faults on them test no retry loop of the application. Second attempts come
+// last.
+func (c *callSearch) rankOf(t callTrial) int {
+	rank := slices.Index(callTemplates, t.template)
+	if t.call.From == selector.Client {
+		rank += len(callTemplates) / 2
+	}
+	return rank + 2*len(callTemplates)*c.Report.Calls.find(t.call).Attempts[t.template.name]
+}
+
+// isInShard reports whether this shard runs a trial. Each shard learns the calls by itself, and one may miss a rare
+// call, so the assignment does not depend on the other calls.
+func (c *callSearch) isInShard(t callTrial) bool {
+	index := slices.Index(callTemplates, t.template)
+	return c.Campaign.Shard.Has(int(crc32.ChecksumIEEE([]byte(t.call.String()))>>1) + index)
+}
+
+func (c *callSearch) loadRateOf(t callTrial) int {
+	return t.template.loadRateFor(*c.Report.Calls.find(t.call), c.Like.Rate)
+}
+
+// newTrialsJob returns the job that runs the trials, or nil if no time is left.
+func (c *callSearch) newTrialsJob(trials []callTrial) *Job {
+	var plans []Plan
+	for _, t := range trials {
+		f := t.template.faultOn(*c.Report.Calls.find(t.call), c.load.Timeout)
+		plans = append(plans, Plan{Cell: callCell, Faults: []Fault{f}, Survivable: true})
+	}
+	job := c.newJob(plans, c.loadRateOf(trials[0]), func(covered []bool) {
+		for i, t := range trials {
+			delete(c.claimed, t)
+			if i < len(covered) {
+				c.Report.Calls.find(t.call).addAttempt(t.template.name, covered[i])
+			}
+		}
+	})
+	for _, t := range trials {
+		c.claimed[t] = job != nil
+	}
+	return job
+}
+
+// newRandomJob returns a job with random plans, or nil if no call can be hit or no time is left.
+func (c *callSearch) newRandomJob() *Job {
+	coverage := c.Report.Calls
+	calls := slices.DeleteFunc(slices.Clone(coverage.Calls),
+		func(call LearnedCall) bool { return call.Skipped != "" || call.isUnreachable() })
+	stream := fmt.Sprintf("hunt %d calls", c.Campaign.Shard.GlobalIndex(coverage.RandomRuns))
+	r := sampler{seed.Stream(c.Generator.Seed, stream)}
+	var plans []Plan
+	for i := 0; i < callPlansPerRun && len(calls) > 0; i++ {
+		if p := r.randomCallPlan(calls, c.load.Timeout, c.supports); len(p.Faults) > 0 {
+			plans = append(plans, p)
+		}
+	}
+	job := c.newJob(plans, c.Like.Rate, func([]bool) {})
+	if job != nil {
+		coverage.RandomRuns++
+	}
+	return job
+}
+
+// newJob returns the job that runs the plans under a load of the given rate, or nil if no time is left. When the run
+// has ended, record learns for each plan that counts as tried whether it has covered its call.
+func (c *callSearch) newJob(plans []Plan, rate int, record func(covered []bool)) *Job {
+	if len(plans) == 0 || !c.CanStartTrial(warmupTime+plans[0].length()+nodeCheckTime) {
+		return nil
+	}
+	like := c.Like
+	like.Rate = rate
+	like.Expect = slices.Concat(like.Expect, slices.Sorted(maps.Values(like.callExpectations())))
+	s := NewSession(like, plans)
+	r := c.newRound(s.Case)
+	r.Trials = s.Trials(s.planStarts)
+	begun := c.limitTrials(s, r.Trials)
+	number := c.started
+	return &Job{Round: r, RecordResult: func(o RunResult) (bool, error) {
+		c.plansInProgress.Add(-int64(*begun))
+		c.countRun(number, o)
+		return o.HasVerdict() || o.Excused, c.recordCallRun(s.withStartedPlans(o.Events), r, o, record)
+	}}
+}
+
+// newRound returns the next run for calls.
+func (c *callSearch) newRound(of Case) Round {
+	number := c.Campaign.Shard.GlobalIndex(c.started)
+	c.started++
+	r := c.Round(of, c.Generator.Seed, number)
+	r.Dir = filepath.Join(c.Dir, fmt.Sprint("calls-", number+1))
+	r.Label = fmt.Sprint("calls ", number+1)
+	return r
+}
+
+// countRun adds the ended run with the given number, counted from 1, to the report's totals.
+func (c *callSearch) countRun(number int, o RunResult) {
+	added := max(number-c.Report.Calls.Runs, 0)
+	c.Report.Calls.Runs += added
+	c.Report.Runs += added
+	c.Report.Time = c.Report.Time.Plus(o.Time)
+}
+
+// recordCallRun adds a finished run to the report. The plans after a failure do not count as tried.
+func (c *callSearch) recordCallRun(s Session, r Round, o RunResult, record func(covered []bool)) error {
+	at := o.At
+	if o.LostFrom > 0 { // the read-backs find a loss only at the run's end
+		at = min(at, o.LostFrom)
+	}
+	s.Expect = c.Like.expectationsToReproduce(o.Kind)
+	tried := s
+	if hasFailed := o.Excused || (o.HasVerdict() && !o.Kept); hasFailed && len(s.Plans) > 0 {
+		tried.Plans = s.Plans[:s.planNearest(at)+1]
+	}
+	covered := make([]bool, len(tried.Plans))
+	for i := range covered {
+		covered[i] = o.HasVerdict() && hasHitRequests(o.Events, s.mainFaultIDs[i])
+	}
+	record(covered)
+	if o.HasVerdict() {
+		if err := c.tally.Add(tried, run.FS(r.Dir)); err != nil {
+			return err
+		}
+	}
+	f := Failure{Finding: o.Finding(r.Dir, c.SearchTime(), c.tally.Plans), Cases: s.callSuspects(at), Seed: r.Seed}
+	f.Call = callsOf(tried.lastPlans(1).Faults)
+	return c.recordOutcome(tried, r, o, f)
+}
+
+// hasHitRequests reports whether a request fault was verified, which requires that it hit a request of the application.
+func hasHitRequests(events []run.Event, fault string) bool {
+	for _, e := range slices.Backward(events) {
+		if e.Type == run.FaultMeasured && e.Fault == fault {
+			return IsFaultVerified(e)
+		}
+	}
+	return false
+}

@@ -1,0 +1,93 @@
+package hunt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/report/summary"
+)
+
+// count returns the number of calls that get faults, and how many of their faults are covered out of how many.
+func (c *CallCoverage) count() (calls, covered, faults int) {
+	if c == nil {
+		return 0, 0, 0
+	}
+	for _, call := range c.Calls {
+		if call.Skipped == "" {
+			calls++
+		}
+		covered += len(call.Covered)
+		faults += len(call.Faults)
+	}
+	return calls, covered, faults
+}
+
+// describeLearned returns the progress message for the end of the fault-free run.
+func (c *CallCoverage) describeLearned() string {
+	calls, _, faults := c.count()
+	text := fmt.Sprintf("learned %s, with %s to try", quantity.Plural(len(c.Calls), "call"),
+		quantity.Plural(faults, "fault"))
+	if skipped := len(c.Calls) - calls; skipped > 0 {
+		text += fmt.Sprintf("; skipping %s", quantity.Plural(skipped, "call"))
+	}
+	return text
+}
+
+// withCallCoverage puts the coverage of the calls, if the hunt has any, before the coverage of its other plans.
+func (r Report) withCallCoverage(other string) string {
+	calls, covered, faults := r.Calls.count()
+	if calls == 0 {
+		return other
+	}
+	text := fmt.Sprintf("%d of %s on %s", covered, quantity.Plural(faults, "fault"), quantity.Plural(calls, "call"))
+	if r.Cells == 0 {
+		return text
+	}
+	return text + "; " + other
+}
+
+// rows returns a row for each call, with the faults that have not covered it. The least covered calls come first.
+func (c *CallCoverage) rows() []summary.Row {
+	switch {
+	case c == nil:
+		return nil
+	case !c.Learned:
+		return []summary.Row{{Label: "Calls", Text: "not tested, because no fault-free run has listed them"}}
+	case len(c.Calls) == 0:
+		return []summary.Row{{Label: "Calls", Text: "the fault-free run showed no HTTP or gRPC call"}}
+	}
+	var tested, skipped []string
+	byCoverage := func(a, b LearnedCall) int { return len(a.Covered) - len(b.Covered) }
+	for _, call := range slices.SortedStableFunc(slices.Values(c.Calls), byCoverage) {
+		if call.Skipped != "" {
+			skipped = append(skipped, call.String()+": "+skipExplanations[call.Skipped])
+		} else {
+			tested = append(tested, call.String()+": "+call.describeCoverage())
+		}
+	}
+	return slices.Concat(listCalls("Calls", tested), listCalls("Skipped", skipped))
+}
+
+// listCalls returns a row for each text, and says how many of them the screen leaves out.
+func listCalls(label string, texts []string) []summary.Row {
+	if len(texts) <= MaxListed {
+		return summary.List(label, texts, MaxListed)
+	}
+	more := fmt.Sprintf("and %d more, which the page and --details show:", len(texts)-MaxListed+1)
+	return summary.List(label, slices.Insert(texts, MaxListed-1, more), MaxListed)
+}
+
+func (c *LearnedCall) describeCoverage() string {
+	missed := slices.DeleteFunc(slices.Clone(c.Faults), func(name string) bool { return slices.Contains(c.Covered, name) })
+	switch {
+	case len(missed) == 0:
+		return "all " + quantity.Plural(len(c.Faults), "fault")
+	case len(c.Attempts) == 0:
+		return "not reached"
+	case len(c.Covered) == 0:
+		return "no fault hit it in a run with a verdict"
+	}
+	return fmt.Sprintf("%d of %d faults; not reached: %s", len(c.Covered), len(c.Faults), strings.Join(missed, ", "))
+}
