@@ -62,6 +62,15 @@ var examples = []example{
 		prepare: []string{"sh build-image.sh"},
 	},
 	{
+		name: "shop", summary: "A shop of three services loses replies, and has ten retry bugs to hunt",
+		scenario: "examples/shop/scenario.yaml",
+		files:    []string{"compose.yaml", "build-image.sh", "client.py", "services.py"},
+		debian:   []string{"python3"},
+		prepare:  []string{"sh build-image.sh"},
+		note: "The run passes. To find a bug, run: " +
+			"sudo brownout hunt scenario.yaml --for 5m --set target.env.BUG=new-key-per-retry",
+	},
+	{
 		name: "load-tool", summary: "A load tool, pgbench, loads PostgreSQL while replication is slow",
 		scenario: "examples/postgresql/pgbench.yaml",
 		debian:   []string{"postgresql"},

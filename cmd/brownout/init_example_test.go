@@ -25,7 +25,13 @@ func TestInitWritesEveryExampleWithTheFilesThatItUses(t *testing.T) {
 	image := imagetest.Image{
 		Name: "etcd:local", Layers: [][]byte{imagetest.Tar(imagetest.File("usr/local/bin/etcd", nil))},
 	}
-	built := map[string]map[string][]byte{"compose": {"images.tar": imagetest.Save(image)}, "mystore": {"store": nil}}
+	shop := imagetest.Image{
+		Name: "shop:local", Layers: [][]byte{imagetest.Tar(imagetest.File("usr/local/bin/python3", nil))},
+	}
+	built := map[string]map[string][]byte{
+		"compose": {"images.tar": imagetest.Save(image)}, "shop": {"images.tar": imagetest.Save(shop)},
+		"mystore": {"store": nil},
+	}
 	for _, e := range examples {
 		t.Run(e.name, func(t *testing.T) {
 			t.Parallel()

@@ -83,6 +83,13 @@ var examples = []example{
 	{file: "examples/redis/cluster-search.yaml", software: "redis", command: "hunt", flags: searchBudgetFlags},
 	{file: "examples/redis/stream.yaml", software: "redis"},
 
+	{file: "examples/shop/scenario.yaml", software: "python"},
+	{
+		file: "examples/shop/scenario.yaml", variant: "hunt", software: "python", command: "hunt",
+		flags: []string{"--for", "40s", "--shrink", "0", "--set", "target.env.BUG=new-key-per-retry"},
+		want:  run.Violation,
+	},
+
 	{file: "examples/whatif/all-disks.yaml", software: "etcd", command: "whatif", flags: whatifBudgetFlags},
 	{file: "examples/whatif/client-link.yaml", software: "redis", command: "whatif", flags: whatifBudgetFlags},
 	{file: "examples/whatif/closed-disk.yaml", software: "redis", command: "whatif", flags: whatifBudgetFlags},
@@ -119,7 +126,8 @@ var examples = []example{
 
 // nonScenarioFiles are the YAML files below docs that other programs read.
 var nonScenarioFiles = []string{
-	"examples/compose/compose.yaml", "sweep/github.yml", "sweep/gitlab-ci.yml", "sweep/kubernetes.yaml",
+	"examples/compose/compose.yaml", "examples/shop/compose.yaml",
+	"sweep/github.yml", "sweep/gitlab-ci.yml", "sweep/kubernetes.yaml",
 }
 
 // setFlags returns a --set flag for each override.

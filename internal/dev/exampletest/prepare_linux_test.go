@@ -26,6 +26,8 @@ func prepareExample(t *testing.T, e example, b installation) string {
 	switch filepath.Dir(e.file) {
 	case "examples/compose":
 		buildEtcdImage(t, b, dir)
+	case "examples/shop":
+		buildImage(t, dir, filepath.Join(b.dir, "python3"))
 	case "examples/mystore":
 		buildExampleStore(t, dir)
 	case "sweep":
@@ -49,6 +51,11 @@ func buildEtcdImage(t *testing.T, b installation, dir string) {
 	if b.source == builtFromSource {
 		binary += "-" + b.version
 	}
+	buildImage(t, dir, binary)
+}
+
+// buildImage runs an example's script that packs an installed program into images.tar.
+func buildImage(t *testing.T, dir, binary string) {
 	cmd := exec.CommandContext(t.Context(), "sh", "build-image.sh", binary)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
