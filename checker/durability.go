@@ -287,7 +287,7 @@ func findLostWrites(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, 
 		}
 	case w.hasDeleteToAbsent:
 		for i := range ops {
-			if ops[i].isDeleteToAbsent() {
+			if ops[i].isDeleteToAbsent() && ops[i].Call <= r.Return { // a later delete cannot explain what r found
 				baseWrittenBy = max(baseWrittenBy, ops[i].ret)
 			}
 		}

@@ -48,6 +48,8 @@ func TestLostWriteIsFoundInShortAndLongHistories(t *testing.T) {
 		{"rejected cas offered the final value", final(two().cas("x", "a", "b", 4, 5), "a"), "lost [2]"},
 		{"deleted", final(two().deleteToAbsent(4, 5), "-"), "ok []"},
 		{"absent", final(two(), "-"), "lost [1 2]"},
+		{"absent before it was deleted", final(two().get("-", 4, 5).inAuditPhase().deleteToAbsent(6, 7), "-"), "lost [1 2]"},
+		{"deleted as the audit read returns", final(two().get("-", 4, 5).inAuditPhase().deleteToAbsent(5, 7), "-"), "ok []"},
 		{"unwritten final value", final(two(), "z"), "unknown []"},
 		{"unwritten final value without acknowledged writes", final(unknown(), "z"), "ok []"},
 		{"no final read", two(), "unknown []"},

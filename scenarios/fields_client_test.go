@@ -55,9 +55,10 @@ func TestClientProgramsNamedHTTPOrS3AreNotBuiltInClients(t *testing.T) {
 func TestClientAPIDecidesWhichOperationsTheLoadGenerates(t *testing.T) {
 	const mapping = `  client: {http: {get: "/{key}", put: "/{key}", delete: "/{key}", headers: {X-Token: hidden-5c1d7e}}}`
 	for fields, want := range map[string]string{
-		"  client: {s3: {}}":               "any true true",
-		"  client: {s3: {}}\n  leader: n1": "leader true true",
-		mapping:                            "any true false",
+		"  client: {s3: {}}":                                           "any true true",
+		"  client: {s3: {}}\n  leader: n1":                             "leader true true",
+		"  client: {s3: {}}\n  guarantees: {consistency: stale_reads}": "any true false",
+		mapping: "any true false",
 		mapping + "\n  groups: {a: {client: redis}}": "leader false false",
 	} {
 		p := resolveClientScenario(t, fields+"\nworkload: {mix: {delete: 100%}}")

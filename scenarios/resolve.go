@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/selector"
+	"brownout/internal/target/program"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
@@ -195,7 +196,8 @@ func (s *Scenario) planLoad() plan.Load {
 	l.HTTP = w.planHTTPLoad()
 	if api := s.Target.clientAPI(); api != nil && l.Kind == "" {
 		l.RemovesKeys = true
-		l.CreatesKeys = api.CanCreate()
+		// An absent key does not identify its delete, so the checker could blame a cas for another client's stale read.
+		l.CreatesKeys = api.CanCreate() && !program.AllowsStaleReads(s.Target.replicaPrograms()[0])
 	}
 	workloadKind, _ := catalog.ForLoad(l) // validation has checked the kind
 	l.Mix = sharesInOrder(w.Mix, workloadKind.Ops)

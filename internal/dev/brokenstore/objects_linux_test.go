@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 
@@ -36,13 +34,13 @@ var objectVariants = map[string][]storeVariant{
 		{switches: "racy-cas", fault: delayFault, verdict: "violation", reason: "not linearizable"},
 		{switches: "applies-refused", fault: delayFault, verdict: "violation", reason: "not linearizable"},
 
-		{fault: powerLossFault, verdict: "pass"},
+		{switches: "closes-idle", fault: powerLossFault, verdict: "pass"},
 		{switches: "slow-restart", fault: killFault, verdict: "pass"},
 		{switches: "fails-after-commit resets-after-commit", fault: killFault, verdict: "pass"},
-		{switches: "false-conflicts closes-idle", fault: powerLossFault, verdict: "pass"},
+		{switches: "false-conflicts", fault: powerLossFault, verdict: "pass"},
 		{switches: "stale-reads", fault: powerLossFault, overrides: allowStaleReads, verdict: "pass"},
-		{fault: "for: 2s, http.error: {to: n1, status: 404, percent: 30%}", verdict: "pass"},
-		{fault: "for: 2s, http.lose_reply: {to: n1, percent: 10%}", verdict: "pass"},
+		{switches: "closes-idle", fault: "for: 2s, http.error: {to: n1, status: 404, percent: 30%}", verdict: "pass"},
+		{switches: "closes-idle", fault: "for: 2s, http.lose_reply: {to: n1, percent: 10%}", verdict: "pass"},
 	},
 	"s3": {
 		{
@@ -68,7 +66,7 @@ func TestBrokenObjectStoresAreCaughtAndCorrectOnesPass(t *testing.T) {
 	for client, settings := range objectClients {
 		for _, v := range slices.Concat(objectVariants["both"], objectVariants[client]) {
 			v.overrides = slices.Concat([]string{
-				strings.TrimSpace("target.command=./brokenstore objects {ip}:7000 {data} " + v.switches),
+				"target.command=./brokenstore objects {ip}:7000 {data} " + v.switches,
 				"target.client=" + settings,
 				"workload.mix={get: 40%, put: 20%, cas: 30%, delete: 10%}",
 				"workload.keys.count=20",
@@ -78,7 +76,7 @@ func TestBrokenObjectStoresAreCaughtAndCorrectOnesPass(t *testing.T) {
 				if !all && (!v.runByDefault || seed > 1) {
 					continue
 				}
-				name := fmt.Sprintf("%s/%s/%s/seed%d", client, v.verdict, cmp.Or(v.switches, v.fault), seed)
+				name := fmt.Sprintf("%s/%s/%s/seed%d", client, v.verdict, v.switches, seed)
 				runs.Go(func() {
 					clusterSlots <- struct{}{}
 					defer func() { <-clusterSlots }()

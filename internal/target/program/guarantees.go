@@ -3,6 +3,7 @@ package program
 import (
 	"strings"
 
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/target/kind"
 )
@@ -58,6 +59,9 @@ func workloadClaim(declared map[string]string, workload string) *run.Claim {
 	}
 	return nil
 }
+
+// AllowsStaleReads reports whether the scenario declares that a read of p may return an old value.
+func AllowsStaleReads(p *plan.Program) bool { return p.Guarantees["consistency"] == "stale_reads" }
 
 // Guarantees returns the claims that a scenario declares.
 func Guarantees(declared map[string]string) run.Guarantees {

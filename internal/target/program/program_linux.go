@@ -160,7 +160,7 @@ func (t *Target) Protocol() (string, map[string]string) {
 		return t.clientProtocol, map[string]string{redis.OptionSlots: s.String()}
 	}
 	if t.spec.API != nil {
-		return t.clientProtocol, kvapi.Options(*t.spec.API, t.spec.Guarantees["consistency"] == "stale_reads")
+		return t.clientProtocol, kvapi.Options(*t.spec.API, AllowsStaleReads(&t.spec))
 	}
 	if t.sql != nil {
 		return t.clientProtocol, t.sql.Options()
