@@ -3,8 +3,6 @@
 #
 # If a write reaches too few drives, MinIO undoes it on the drives that it did reach (renameData). A drive on another
 # node ignores the option that restores the old object (DeleteVersionHandler), and deletes the object instead.
-#
-# Control: with --set workload.endpoints=n3, only one such drive is on another node, and two copies are enough to read.
 extends: ./distributed.yaml
 name: minio-failed-overwrite
 description: Two of four MinIO nodes cannot rename files for two seconds. Overwrites fail, and the old objects are lost.
