@@ -3,6 +3,8 @@
 #
 # If a write reaches too few drives, MinIO undoes it on the drives that it did reach (renameData). A drive on another
 # node ignores the option that restores the old object (DeleteVersionHandler), and deletes the object instead.
+#
+# Control: with --set workload.endpoints=n3, the run passes, because only one such drive is on another node.
 extends: ./distributed.yaml
 name: minio-failed-overwrite
 description: Two of four MinIO nodes cannot rename files for two seconds. Overwrites fail, and the old objects are lost.
