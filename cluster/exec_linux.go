@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -12,13 +13,18 @@ import (
 // Exec runs a one-off command with the node's environment, user, mounts and cgroup. The error is nil if the command
 // exited, whatever its code. When ctx ends, the command is killed and the result has its output so far.
 func (n *Node) Exec(ctx context.Context, argv ...string) (ExecResult, error) {
-	return n.exec(ctx, verbExec, argv)
+	return n.exec(ctx, verbExec, nil, argv)
+}
+
+// ExecWithEnv is like [Node.Exec], but adds variables of the form NAME=VALUE to the command's environment.
+func (n *Node) ExecWithEnv(ctx context.Context, env []string, argv ...string) (ExecResult, error) {
+	return n.exec(ctx, verbExec, env, argv)
 }
 
 // Poll is like [Node.Exec], but runs the command outside the node's cgroup. It is meant for commands that are repeated
 // during faults, such as health checks.
 func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
-	return n.exec(ctx, verbExecOutsideCgroup, argv)
+	return n.exec(ctx, verbExecOutsideCgroup, nil, argv)
 }
 
 // ProbeCPU returns the CPU time used by health checks and other one-off commands that ran outside the node's cgroup;
@@ -55,17 +61,18 @@ func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 // jobKillTimeout bounds the wait for a one-off command to be killed.
 const jobKillTimeout = time.Second
 
-// exec runs argv with the environment variables of the target's latest start.
-func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, error) {
+// exec runs argv with the environment variables of the target's latest start, and those in env.
+func (n *Node) exec(ctx context.Context, v verb, env, argv []string) (ExecResult, error) {
 	b := &n.sandbox
 	b.mu.Lock()
 	t := cmp.Or(b.target, b.lastExited)
 	b.mu.Unlock()
 	if t != nil {
-		return n.runJob(ctx, v, Command{Argv: argv, Env: t.cmd.Env})
+		return n.runJob(ctx, v, Command{Argv: argv, Env: slices.Concat(t.cmd.Env, env)})
 	}
 	cmd := n.Target().Command(n)
 	cmd.Argv = argv
+	cmd.Env = slices.Concat(cmd.Env, env)
 	return n.runJob(ctx, v, cmd)
 }
 

@@ -18,4 +18,6 @@ const (
 	ViolationsDir = "violations" // one set of files per consistency violation: operations, timeline, porcupine view
 	NodesDir      = "nodes"
 	CleanupFile   = "cleanup.json"
+	// AcknowledgedFile lists the acknowledged requests of an HTTP load, for the scenario's checks.
+	AcknowledgedFile = "acknowledged.jsonl"
 )

@@ -85,7 +85,7 @@ func (s *session) verifyFinalState(ctx context.Context) error {
 		err = v.verify(ctx, readTimeout, settled, record)
 	}
 	if err == nil && healthy && settled {
-		s.runChecks(ctx)
+		err = s.runChecks(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }

@@ -81,7 +81,11 @@ func isLoadToolFailure(err error) bool {
 }
 
 // runChecks runs the scenario's check commands in order and records each outcome.
-func (s *session) runChecks(ctx context.Context) {
+func (s *session) runChecks(ctx context.Context) error {
+	acknowledged, err := s.writeAcknowledged()
+	if err != nil {
+		return fmt.Errorf("write %s: %w", run.AcknowledgedFile, err)
+	}
 	for i, c := range s.Plan.Checks {
 		record := func(node string, exec func(context.Context) (int, string, error)) {
 			limited, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("timeout after %v", c.Timeout))
@@ -100,7 +104,9 @@ func (s *session) runChecks(ctx context.Context) {
 			}
 		}
 		if c.On == "" {
-			record("", func(ctx context.Context) (int, string, error) { return s.commands.Check(ctx, c) })
+			record("", func(ctx context.Context) (int, string, error) {
+				return s.commands.Check(ctx, withAcknowledged(c, acknowledged))
+			})
 			continue
 		}
 		names, err := cluster.Select(c.On, s.cluster.AllStatuses(ctx), seed.Stream(s.Plan.Seed, "check "+c.Name))
@@ -108,17 +114,25 @@ func (s *session) runChecks(ctx context.Context) {
 			record("", func(context.Context) (int, string, error) { return 0, "", err })
 		}
 		for _, name := range names {
-			record(name, func(ctx context.Context) (int, string, error) { return s.runCheckOnNode(ctx, name, c) })
+			record(name, func(ctx context.Context) (int, string, error) {
+				return s.runCheckOnNode(ctx, name, c, acknowledged)
+			})
 		}
 	}
+	return nil
 }
 
-// runCheckOnNode runs a check command on a node, with the node's user and environment.
-func (s *session) runCheckOnNode(ctx context.Context, name string, c plan.Check) (code int, tail string, err error) {
+// runCheckOnNode runs a check command on a node, with the node's user and environment. acknowledged is the path of
+// [run.AcknowledgedFile], or "".
+func (s *session) runCheckOnNode(
+	ctx context.Context, name string, c plan.Check, acknowledged string,
+) (code int, tail string, err error) {
 	n, ok := s.cluster.Node(name)
 	if !ok {
 		return 0, "", fmt.Errorf("%s is not a node", name)
 	}
+	onNode, remove := s.copyAcknowledgedTo(n, acknowledged)
+	defer remove()
 	var argv []string
 	for _, name := range slices.Sorted(maps.Keys(c.Env)) {
 		argv = append(argv, name+"="+c.Env[name])
@@ -131,6 +145,10 @@ func (s *session) runCheckOnNode(ctx context.Context, name string, c plan.Check)
 	for i := range argv {
 		argv[i] = v.Expand(argv[i])
 	}
-	r, err := n.Exec(ctx, program.StepArgv(n, argv)...)
+	var env []string
+	if onNode != "" {
+		env = []string{acknowledgedVariable + "=" + onNode}
+	}
+	r, err := n.ExecWithEnv(ctx, env, program.StepArgv(n, argv)...)
 	return r.Code, r.Tail, testbed.WrapStepError("run on "+name, err)
 }
