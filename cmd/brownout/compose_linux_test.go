@@ -136,6 +136,29 @@ func TestInitGeneratesValidScenarioFromComposeFile(t *testing.T) {
 	}
 }
 
+func TestCheckedWriteThatInitSuggestsIsValid(t *testing.T) {
+	t.Parallel()
+	dir := copyComposeExample(t, nil)
+	const services = `services: {db: {image: "etcd:local", command: mongod}, ` +
+		`web: {image: "etcd:local", command: nginx, ports: [80]}}`
+	if err := os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(services), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	_, notes, _ := brownoutWithImageCache(t, dir, "init", "new.yaml", "--compose", ".")
+	file := filepath.Join(dir, "new.yaml")
+	source, _ := os.ReadFile(file) // without the file, the dry run fails
+	for _, line := range checkedWriteLines {
+		source = []byte(strings.Replace(string(source), "# "+line, line, 1))
+	}
+	if err := os.WriteFile(file, source, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	stdout, stderr, code := brownoutWithImageCache(t, dir, "run", "new.yaml", "--dry-run", "-o", "text")
+	if code != 0 || !strings.Contains(stdout, "order is read back") || !strings.Contains(notes, checkedWriteLines[1]) {
+		t.Errorf("exit code %d:\n%s%s%s", code, notes, stdout, stderr)
+	}
+}
+
 func TestInitFromComposeFileDetectsDatabasePorts(t *testing.T) {
 	t.Parallel()
 	const service = `{image: "etcd:local", command: `

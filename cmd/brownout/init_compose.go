@@ -20,6 +20,12 @@ import (
 //go:embed init_compose.yaml.tmpl
 var composeTemplate string
 
+// checkedWriteLines are the lines of workload.requests that add a write with a read-back to an application's load.
+var checkedWriteLines = []string{
+	`- {name: order, method: POST, path: /orders, body: '{"id": {id}, "item": {key.number}}',`,
+	`   verify: {path: "/orders/{id}"}}`,
+}
+
 // starterFromCompose returns a scenario for a Docker Compose file, and the commands that produce its missing images.
 func (opt initOptions) starterFromCompose(file string) (source []byte, imageCommands []string, err error) {
 	if opt.fromScenario != "" || (opt.target != "" && opt.target != compose.Kind.Name) {
@@ -45,6 +51,10 @@ func (opt initOptions) starterFromCompose(file string) (source []byte, imageComm
 	for _, note := range slices.Concat(notes, draft.Notes, []string{describeDraft(draft)}) {
 		fmt.Fprintln(stderr, note)
 	}
+	if draft.Client == "" && draft.Front != nil {
+		fmt.Fprintln(stderr, "To check that no confirmed write is lost, add two lines like these to workload.requests:")
+		fmt.Fprintln(stderr, "    "+strings.Join(checkedWriteLines, "\n    "))
+	}
 	funcs := template.FuncMap{"text": formatYAMLScalar, "list": formatYAMLList, "role": formatServiceRole}
 	t, err := template.New("compose").Funcs(funcs).Parse(composeTemplate)
 	if err != nil {
@@ -53,9 +63,10 @@ func (opt initOptions) starterFromCompose(file string) (source []byte, imageComm
 	var b bytes.Buffer
 	err = t.Execute(&b, struct {
 		compose.Draft
-		Name   string
-		Faults []string
-	}{draft, scenarioName(file), starterFaults(draft)})
+		Name         string
+		Faults       []string
+		CheckedWrite []string
+	}{draft, scenarioName(file), starterFaults(draft), checkedWriteLines})
 	return b.Bytes(), draft.Supply, err
 }
 
