@@ -3,6 +3,7 @@
 // require the right verdict for each switch.
 //
 //	brokenstore serve ADDRESS DIRECTORY [SWITCH...]
+//	brokenstore shop ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...]
 //	brokenstore objects ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore client
@@ -25,12 +26,14 @@ func main() {
 		err = runClient(os.Stdin, os.Stdout)
 	case len(args) >= 3 && args[0] == "serve":
 		err = serve(args[1], args[2], newSwitchSet(args[3:]))
+	case len(args) >= 3 && args[0] == "shop":
+		err = serveShop(args[1], args[2], newSwitchSet(args[3:]))
 	case len(args) >= 3 && args[0] == "objects":
 		err = serveObjects(args[1], args[2], newSwitchSet(args[3:]))
 	case len(args) >= 4 && args[0] == "forward":
 		err = runForwarder(args[1], args[2], strings.Split(args[3], ","), newSwitchSet(args[4:]))
 	default:
-		log.Fatal("usage: brokenstore serve|objects ADDRESS DIRECTORY [SWITCH...] | " +
+		log.Fatal("usage: brokenstore serve|shop|objects ADDRESS DIRECTORY [SWITCH...] | " +
 			"forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...] | client")
 	}
 	if err != nil {

@@ -48,6 +48,15 @@ type session struct {
 }
 
 func serve(address, dir string, sw *switchSet) error {
+	s, err := openStore(dir, sw)
+	if err != nil {
+		return err
+	}
+	return listen(address, s.serveConnection)
+}
+
+// openStore returns the store whose journal is in dir.
+func openStore(dir string, sw *switchSet) (*store, error) {
 	s := &store{
 		switchSet:     sw,
 		refusedValues: map[string]bool{},
@@ -56,10 +65,7 @@ func serve(address, dir string, sw *switchSet) error {
 		queues:        map[string][]*job{},
 		locks:         map[string]record{},
 	}
-	if err := s.openJournal(dir); err != nil {
-		return err
-	}
-	return listen(address, s.serveConnection)
+	return s, s.openJournal(dir)
 }
 
 // listen serves each connection to an address in a goroutine of its own.

@@ -49,6 +49,7 @@ var storeVariants = map[string][]storeVariant{
 		{switches: "late-replies sheds-load", fault: killFault, verdict: "pass"},
 		{switches: "stale-reads", fault: powerLossFault, overrides: allowStaleReads, verdict: "pass"},
 	},
+	"http": shopVariants(),
 	"watch": {
 		{switches: "watch-stalls", fault: delayFault, verdict: "violation", reason: "stall"},
 		{switches: "delivery-wedges", fault: delayFault, verdict: "violation", reason: "stall"},
