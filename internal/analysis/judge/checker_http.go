@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"brownout/checker"
-	"brownout/checker/readback"
+	"brownout/internal/analysis/readback"
 	"brownout/internal/run"
 )
 

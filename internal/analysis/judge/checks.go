@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"brownout/checker"
-	"brownout/checker/readback"
+	"brownout/internal/analysis/readback"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -47,7 +47,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		} else if rec.plan.Load.HTTP.ReadsBack() {
 			why = "an HTTP load checks the effects of its requests, not their order"
 		} else if !source.Keyed {
-			why = "an HTTP load checks status codes, not data, unless a request has verify"
+			why = "an HTTP load checks status codes, not data; add verify to a request to check its effect"
 		}
 		res.Checks = checks
 		res.Consistency = run.Consistency{

@@ -89,9 +89,9 @@ func TestOperationOfAnotherWorkloadIsAnError(t *testing.T) {
 func TestResultSaysWhyKeyValueChecksDoNotApply(t *testing.T) {
 	checks := []run.Check{{Name: "exclusive"}}
 	for why, load := range map[string]plan.Load{
-		"workload lease has its own checks":              {Kind: "lease"},
-		"the keys and values of a load tool are unknown": {Tool: &plan.Tool{}},
-		"an HTTP load checks status codes, not data":     {Kind: plan.HTTPKind},
+		"workload lease has its own checks":                                                       {Kind: "lease"},
+		"the keys and values of a load tool are unknown":                                          {Tool: &plan.Tool{}},
+		"an HTTP load checks status codes, not data; add verify to a request to check its effect": {Kind: plan.HTTPKind},
 	} {
 		rec := &record{plan: plan.Plan{Load: load}, history: historySummary{numOps: 3}}
 		var res run.Result

@@ -20,6 +20,7 @@ import (
 var checkExplanations = map[string]string{
 	string(expect.Linearizable): "all responses fit one order of operations, as with a single copy of the data",
 	string(expect.Durable):      "checked against the final reads",
+	expect.NoDuplicates:         "checked against the counts that verify read back",
 }
 
 // An expectationView is an expectation with a gauge that compares its observed value with its limit.

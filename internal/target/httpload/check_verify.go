@@ -1,6 +1,7 @@
 package httpload
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -31,6 +32,17 @@ func CheckVerify(r plan.HTTPRequest, v plan.HTTPVerify) (out []kind.SettingError
 	}
 	if slices.ContainsFunc(v.Status, func(status string) bool { return strings.HasPrefix(status, "5") }) {
 		addMistake("status", "a 5xx status does not show that a request took effect", "write status: 200")
+	}
+	checkFieldPath := func(field, path string) {
+		if strings.HasPrefix(path, "$.") || strings.ContainsAny(path, "[]{}") {
+			addMistake(field, fmt.Sprintf("%q is not the path of a JSON field", path),
+				"join names and array indexes with dots, as in items.0.id; a single dot is the whole reply")
+		}
+	}
+	checkFieldPath("field", v.Field)
+	checkFieldPath("count", v.Count)
+	for _, name := range v.ReplyFields() {
+		checkFieldPath("path", name)
 	}
 	if out != nil {
 		return out

@@ -1,16 +1,14 @@
 package httpload
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/jsonfield"
 )
 
 // Limits of the fields of a reply that the history records.
@@ -19,39 +17,10 @@ const (
 	maxExtraFields = 32 // fields that no read-back names
 )
 
-// decodeJSON decodes a body that is exactly one JSON value. Numbers keep their text.
-func decodeJSON(body []byte) (doc any, ok bool) {
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.UseNumber()
-	if d.Decode(&doc) != nil {
-		return nil, false
-	}
-	_, err := d.Token()
-	return doc, errors.Is(err, io.EOF)
-}
-
-// lookUp returns the value at a path such as order.id or items.0.id, or nil if there is none. The path "." is the whole
-// document. The spellings $.order.id and items[0].id work too.
-func lookUp(doc any, path string) any {
-	isSeparator := func(r rune) bool { return r == '.' || r == '[' || r == ']' }
-	if path == "$" || strings.HasPrefix(path, "$.") || strings.HasPrefix(path, "$[") {
-		path = path[1:]
-	}
-	for _, name := range strings.FieldsFunc(path, isSeparator) {
-		switch v := doc.(type) {
-		case map[string]any:
-			doc = v[name]
-		case []any:
-			i, err := strconv.Atoi(name)
-			if err != nil || i < 0 || i >= len(v) {
-				return nil
-			}
-			doc = v[i]
-		default:
-			return nil
-		}
-	}
-	return doc
+// valueAt returns the value at a path, or nil if there is none.
+func valueAt(doc jsonfield.Document, path string) any {
+	value, _ := doc.Lookup(path)
+	return value
 }
 
 // scalarText returns the text of a string, a number or a boolean. ok is false for any other value.
@@ -102,8 +71,8 @@ func countOf(v any) (count int64, ok bool) {
 // other top-level fields that hold no secret. It omits empty fields, because a path with an empty id names another
 // resource.
 func replyFields(body []byte, paths []string, all bool) map[string]string {
-	doc, ok := decodeJSON(body)
-	if !ok {
+	doc, err := jsonfield.Parse(body)
+	if err != nil {
 		return nil
 	}
 	fields := map[string]string{}
@@ -112,7 +81,7 @@ func replyFields(body []byte, paths []string, all bool) map[string]string {
 			fields[name] = text
 		}
 	}
-	if object, _ := doc.(map[string]any); all {
+	if object, _ := valueAt(doc, ".").(map[string]any); all {
 		for _, name := range slices.Sorted(maps.Keys(object)) {
 			text, _ := scalarText(object[name])
 			isSecret := secret.IsSecretName(name) || secret.Mask(text) != text
@@ -122,7 +91,7 @@ func replyFields(body []byte, paths []string, all bool) map[string]string {
 		}
 	}
 	for _, path := range paths {
-		add(path, lookUp(doc, path))
+		add(path, valueAt(doc, path))
 	}
 	return fields
 }

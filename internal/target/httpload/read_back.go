@@ -15,6 +15,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/history"
 	"brownout/internal/history/payload"
+	"brownout/internal/jsonfield"
 	"brownout/internal/plan"
 	"brownout/internal/target/client"
 )
@@ -99,31 +100,32 @@ func effectOf(v plan.HTTPVerify, want string, resp response) (payload.Effect, er
 
 // effectInBody applies the field, the value and the count of a read-back to the body of its response.
 func effectInBody(v plan.HTTPVerify, want string, body []byte) (payload.Effect, error) {
-	doc, isJSON := decodeJSON(body)
+	doc, notJSON := jsonfield.Parse(body)
+	bodyIsValue := string(body) == strings.TrimSpace(want) || equalsText(valueAt(doc, "."), want)
 	switch {
 	case len(body) == 0:
 		return payload.Effect{Seen: "an empty body"}, nil
-	case v.Field == "" && v.Value != "" && string(body) != strings.TrimSpace(want) && !equalsText(doc, want):
+	case v.Field == "" && v.Value != "" && !bodyIsValue:
 		return payload.Effect{Seen: fmt.Sprintf("the body %s, not %s", quote(string(body)), quote(want))}, nil
 	case v.Field == "" && v.Count == "":
 		return payload.Effect{Count: 1, Seen: "the body " + quote(want)}, nil
-	case !isJSON:
+	case notJSON != nil:
 		return payload.Effect{}, fmt.Errorf("the body is not JSON: %s", quote(string(body)))
 	}
 	if v.Field != "" {
-		field := lookUp(doc, v.Field)
+		field := valueAt(doc, v.Field)
 		switch {
 		case field == nil:
 			return payload.Effect{Seen: describeField(v.Field, nil)}, nil
 		case v.Value != "" && !equalsText(field, want):
 			return payload.Effect{Seen: describeField(v.Field, field) + ", not " + quote(want)}, nil
-		case v.Value == "" && isEmptyJSON(field):
+		case v.Value == "" && doc.IsEmpty(v.Field):
 			return payload.Effect{Seen: describeField(v.Field, field)}, nil
 		case v.Count == "":
 			return payload.Effect{Count: 1, Seen: describeField(v.Field, field)}, nil
 		}
 	}
-	field := lookUp(doc, v.Count)
+	field := valueAt(doc, v.Count)
 	count, ok := countOf(field)
 	switch {
 	case !ok:
@@ -132,17 +134,6 @@ func effectInBody(v plan.HTTPVerify, want string, body []byte) (payload.Effect, 
 		return payload.Effect{Seen: describeField(v.Count, nil)}, nil
 	}
 	return payload.Effect{Count: count, Seen: fmt.Sprint("a count of ", count)}, nil
-}
-
-// isEmptyJSON reports whether a JSON value is false, or an empty string, array or object.
-func isEmptyJSON(v any) bool {
-	switch v := v.(type) {
-	case []any:
-		return len(v) == 0
-	case map[string]any:
-		return len(v) == 0
-	}
-	return v == false || v == ""
 }
 
 // describeField describes the value of a JSON field for a message.

@@ -122,7 +122,7 @@ func (c *Checker) checkDurable(shared map[effectID]sharedPath) checker.Finding {
 	case lost.n > 0:
 		d.Verdict = checker.Lost
 		f.Verdict = checker.Illegal
-		f.Why = fmt.Sprintf("%d of %s lost: %s", lost.n, quantity.Plural(d.Acknowledged, "acknowledged write"), lost.first)
+		f.Why = fmt.Sprintf("of %s, %d lost: %s", quantity.Plural(d.Acknowledged, "acknowledged write"), lost.n, lost.first)
 		if d.Kept == 0 {
 			f.Why += "; no write was found, although verify found a test write before the load"
 		}
@@ -167,7 +167,7 @@ func (r *request) allowedCount() int64 {
 func (c *Checker) checkAtMostOnce(shared map[effectID]sharedPath) checker.Finding {
 	f := checker.Finding{Name: AtMostOnce, Verdict: checker.OK, Evidence: checker.Evidence{Unit: "requests counted"}}
 	if !c.opt.Load.CountsEffects() {
-		return f.RequireEvidence("no verify has a count")
+		return checker.Finding{Name: AtMostOnce, Verdict: checker.NotChecked, Why: "no verify has a count"}
 	}
 	var duplicates, unknown tally
 	var retried int
