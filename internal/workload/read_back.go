@@ -167,7 +167,8 @@ func (p *pool) readBackRequests(
 		}
 		r.quietFor = time.Since(lastProgress)
 		var progressed bool
-		if progressed, err = r.run(ctx, pending); progressed {
+		progressed, err = r.run(ctx, pending)
+		if progressed {
 			lastProgress = time.Now()
 			isCatchingUp = true
 		}

@@ -73,7 +73,8 @@ func (t *readBackTest) run(ctx context.Context, r *plan.HTTPRequest, timeout tim
 		if len(writes) < maxTestWrites && (writes == nil || time.Since(lastWrite) >= testWriteInterval) {
 			lastWrite = time.Now()
 			effects, err := t.write(limited, r)
-			if note(err); err == nil {
+			note(err)
+			if err == nil {
 				writes = append(writes, effects)
 			}
 		}
@@ -82,7 +83,8 @@ func (t *readBackTest) run(ctx context.Context, r *plan.HTTPRequest, timeout tim
 				continue
 			}
 			err := t.find(limited, e)
-			if note(err); err == nil {
+			note(err)
+			if err == nil {
 				found[e.query.Verify] = e
 			}
 		}
@@ -214,10 +216,12 @@ func (p *pool) recordExistingEffects(ctx context.Context, send SendFunc) error {
 			}
 			req := e.request(load)
 			rep := send(ctx, e.verify.Server(), req)
-			if isPastExisting[e.verify] = stateOf(rep) != effectPresent; isPastExisting[e.verify] {
+			if stateOf(rep) != effectPresent {
+				isPastExisting[e.verify] = true
 				continue
 			}
-			if existing++; existing > maxExistingIDs {
+			existing++
+			if existing > maxExistingIDs {
 				return fmt.Errorf("verify of the request %s: it finds more than %d of the load's ids before the load; "+
 					"put a prefix before {id} in the request and in verify", row.Kind, maxExistingIDs)
 			}

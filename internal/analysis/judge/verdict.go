@@ -267,7 +267,8 @@ func (j *judgement) findInconclusiveCheck() (other finding) {
 		if c.Verdict != run.Inconclusive {
 			continue
 		}
-		if f := j.rec.testbed.finalReads; c.Name == "durable" && f != nil && f.UnreadKeys > 0 && !j.res.Load.HTTP {
+		f := j.rec.testbed.finalReads
+		if c.Name == "durable" && f != nil && f.UnreadKeys > 0 && j.rec.plan.Load.HTTP == nil {
 			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.UnreadKeys,
 				f.Keys, quantity.Time(f.DurationNS))
 		}

@@ -49,6 +49,9 @@ func (c *Checker) whyUnread(r *request, i int, shared map[effectID]sharedPath) s
 	case isShared && !s.isLatest:
 		why = "other requests got the same id, so GET " + e.Path + " does not identify it; " +
 			"use a field of the reply that differs for each request"
+	case e.Count != 1 && c.interference.by(e.Path) != "":
+		why = fmt.Sprintf("the request %s may have changed %s; give the two requests different ids, as with a prefix "+
+			"before {id}", c.interference.by(e.Path), e.Path)
 	case findsAnything && e.Count > 0:
 		why = fmt.Sprintf("verify also finds a request that was never sent (GET %s: %s)", control.Path, control.Seen)
 	default:
@@ -104,7 +107,8 @@ func (c *Checker) checkDurable(shared map[effectID]sharedPath) checker.Finding {
 		case c.wasIDInUse(r):
 			inUse++
 		case whyLost != "":
-			if lost.add(whyLost); lost.n <= maxListedLost {
+			lost.add(whyLost)
+			if lost.n <= maxListedLost {
 				d.Lost = append(d.Lost, checker.LostWrite{Op: r.last.id, Text: whyLost})
 			}
 		case whyUnknown != "":
@@ -186,7 +190,8 @@ func (c *Checker) checkAtMostOnce(shared map[effectID]sharedPath) checker.Findin
 		switch {
 		case highest.Count > r.allowedCount():
 			conflict := r.duplicateConflict(highest)
-			if duplicates.add(conflict.Text); duplicates.n <= maxListedDuplicates {
+			duplicates.add(conflict.Text)
+			if duplicates.n <= maxListedDuplicates {
 				f.Conflicts = append(f.Conflicts, conflict)
 			}
 		case unread != "":
@@ -210,7 +215,7 @@ func (c *Checker) checkAtMostOnce(shared map[effectID]sharedPath) checker.Findin
 		f.Verdict = checker.Unknown
 		f.Why = fmt.Sprintf("%s could not be counted, such as %s", quantity.Plural(unknown.n, "request"), unknown.first)
 	case retried > 0:
-		f.Note = fmt.Sprintf("%d more once for each of the load's own retries, which have no idempotency key", retried)
+		f.Note = fmt.Sprintf("the load's own retries repeated %d more, which have no idempotency key", retried)
 		fallthrough
 	default:
 		f.Why = f.WithNote(quantity.Plural(f.Evidence.N-retried, "request") + " took effect once")

@@ -35,6 +35,7 @@ type Checker struct {
 	existing map[effectID]bool  // the effects that were present before the load
 	// foundControls holds the read-backs that found a request that was never sent.
 	foundControls map[*plan.HTTPVerify]payload.Effect
+	interference  interference
 
 	durability checker.DurabilityResult
 }
@@ -81,12 +82,16 @@ func New(opt Options) *Checker {
 	return &Checker{
 		opt: opt, requests: map[int64]*request{}, existing: map[effectID]bool{},
 		foundControls: map[*plan.HTTPVerify]payload.Effect{},
+		interference:  interference{changed: map[string]string{}, deleted: map[string]string{}},
 	}
 }
 
 // Add implements [checker.Checker].
 func (c *Checker) Add(op *checker.Operation) {
 	planned := c.opt.Load.Request(string(op.Kind))
+	if planned != nil && op.Phase == "" && op.Outcome != history.Fail {
+		c.interference.add(planned, op.Key)
+	}
 	switch {
 	case planned == nil || planned.Verify == nil:
 	case op.Phase == "":

@@ -86,7 +86,10 @@ type ops = []history.Op
 func check(t *testing.T, order plan.HTTPRequest, opt Options, all ops) ([]checker.Finding, checker.DurabilityResult) {
 	t.Helper()
 	order.Name = "order"
-	opt.Load = &plan.HTTPLoad{Requests: []plan.HTTPRequest{{Name: "browse"}, order}}
+	if opt.Load == nil {
+		opt.Load = &plan.HTTPLoad{}
+	}
+	opt.Load.Requests = append(opt.Load.Requests, plan.HTTPRequest{Name: "browse"}, order)
 	c := New(opt)
 	defer c.Close()
 	c.Add(&history.Op{ID: 500, Kind: "browse", Outcome: history.OK, Data: sent(1, 200).Data})
@@ -203,7 +206,7 @@ func TestDuplicateIsBlamedOnTheApplicationOnlyIfTheLoadDidNotCauseIt(t *testing.
 		{"second read", "Idempotency-Key", ops{found(1, 2)}, checker.Illegal, "sent once, but GET /orders/1 returned a count of 2"},
 		{"all", "", ops{found(1, 2), sent(2, 201), found(2, 2)}, checker.Illegal, "a request that took effect once"},
 		{"own retry", "X-Request-Id", ops{sent(2, 0), retried(2, 201), found(2, 2)}, checker.OK, "1 request took " +
-			"effect once (1 more once for each of the load's own retries, which have no idempotency key)"},
+			"effect once (the load's own retries repeated 1 more, which have no idempotency key)"},
 		{"more than the retries", "", ops{sent(2, 0), retried(2, 201), found(2, 3)}, checker.Illegal, "sent 2 times, " +
 			"but GET /orders/2 returned a count of 3"},
 		{
@@ -281,6 +284,36 @@ func TestRepeatedIDFromAReplyProvesALossOnlyAcrossADisruption(t *testing.T) {
 		assertFinding(t, tt.name, findings[0], tt.verdict, tt.why)
 		if findings[1].Verdict == checker.Illegal || (tt.verdict == checker.Illegal && d.Kept != 1) {
 			t.Errorf("%s: %d kept; %s", tt.name, d.Kept, findings[1].Why)
+		}
+	}
+}
+
+func TestEffectThatAnotherRequestMayHaveChangedIsUndecided(t *testing.T) {
+	for _, tt := range []struct {
+		method, path string
+		outcome      history.Outcome
+		want         checker.Verdict
+	}{
+		{"DELETE", "/orders/{key.number}", history.OK, checker.Unknown},
+		{"DELETE", "/orders/?all=1", history.Unknown, checker.Unknown},
+		{"POST", "/orders/{key.number}/pay", history.OK, checker.Unknown},
+		{"DELETE", "/orders/{key.number}", history.Fail, checker.Illegal},
+		{"DELETE", "/orders/{key}", history.OK, checker.Illegal},
+		{"DELETE", "/orders/{id}", history.OK, checker.Illegal},
+		{"POST", "/orders/2/{id}", history.OK, checker.Illegal},
+		{"POST", "/orders/2/{value}", history.OK, checker.Illegal},
+		{"POST", "/orders", history.OK, checker.Illegal},
+		{"GET", "/orders/{key.number}", history.OK, checker.Illegal},
+	} {
+		for finding, read := range (ops{missing(2, 0), found(2, 2), found(2, 1)}) {
+			edit := plan.HTTPRequest{Name: "edit", Method: tt.method, Path: tt.path}
+			all := ops{sent(2, 201), {ID: 3, Kind: "edit", Key: "k2", Outcome: tt.outcome}, read}
+			findings, _ := check(t, verifiedBy(byCount), Options{Load: &plan.HTTPLoad{Requests: []plan.HTTPRequest{edit}}}, all)
+			if finding == len(findings) {
+				assertFinding(t, "present once", findings[0], checker.OK, "kept")
+			} else if f := findings[finding]; f.Verdict != tt.want {
+				t.Errorf("%+v: %s: %s", tt, f.Verdict, f.Why)
+			}
 		}
 	}
 }

@@ -61,7 +61,7 @@ func shopVariants() []storeVariant {
 	var all []storeVariant
 	for _, row := range rows {
 		row.overrides = slices.Concat(row.overrides, []string{
-			`target.command="./brokenstore shop {ip}:7000 {data} ` + row.switches + `"`,
+			"target.command=./brokenstore shop {ip}:7000 {data} " + row.switches,
 			"workload.timeout=500ms",
 			`workload.requests=[{name: order, path: /orders, body: '{"ref": {id}, "item": {key.number}}', ` +
 				row.fields + "}]",

@@ -59,7 +59,8 @@ func expandReplyInPath(path string, fields map[string]string) string {
 		return plan.ExpandReply(text, escaped)
 	}
 	path, query, hasQuery := strings.Cut(path, "?")
-	if path = expand(path, url.PathEscape); hasQuery {
+	path = expand(path, url.PathEscape)
+	if hasQuery {
 		return path + "?" + expand(query, url.QueryEscape)
 	}
 	return path
