@@ -66,8 +66,8 @@ func readBackSpec(v *Verify) *spec {
 			"json":    compare, "equals": compare, "expect": compare, "body": compare,
 		},
 		fields: []field{
-			{"path", true, textSpec("the path to read. It must have `{id}` or `{value}`, or `{reply.FIELD}` for a JSON "+
-				"field of the request's reply", `"/orders/{id}"`, &v.Path)},
+			{"path", true, textSpec("the path to read. It must have `{id}` or `{value}`, or `{reply.FIELD}` for a "+
+				"JSON field of the request's reply", `"/orders/{id}"`, &v.Path)},
 			{"status", false, stringOrListSpec("the statuses that mean that the effect is present (default 2xx). "+
 				"Otherwise 404, 410 and 2xx mean that it is absent", "200", func() *[]string { return &v.Status })},
 			{"field", false, textSpec("a JSON field that the response must have, such as `order.state` or `items.0.id`",
@@ -134,7 +134,8 @@ func (s *Scenario) checkReadBackServer(v Verify) error {
 	if i < 0 {
 		nodes := s.Target.selectorCluster().Nodes
 		known := slices.Compact(slices.Sorted(slices.Values(append(nodes.Groups(), nodes.Example(0)))))
-		return newUnknownWordProblem(fmt.Sprintf("%q is not one of %s", v.On, strings.Join(known, ", ")), v.On, known, "")
+		msg := fmt.Sprintf("%q is not one of %s", v.On, strings.Join(known, ", "))
+		return newUnknownWordProblem(msg, v.On, known, "")
 	}
 	groups := planned.NodeGroups()
 	group := groups[slices.IndexFunc(groups, func(g plan.Group) bool { return g.Name == places[i].Group })]

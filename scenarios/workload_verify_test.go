@@ -43,8 +43,8 @@ expect: [no acknowledged write is lost, no request takes effect twice]
 		{
 			{Path: "/payments/{reply.payment.id}", Field: "state", Value: "paid", Status: []string{"200", "3xx"}},
 			{
-				Path: "/entries?payment={reply.payment.id}", Status: []string{"2xx"}, Count: ".", On: "ledger", Port: 81,
-				Within: time.Minute,
+				Path: "/entries?payment={reply.payment.id}", Status: []string{"2xx"}, Count: ".", On: "ledger",
+				Port: 81, Within: time.Minute,
 			},
 		},
 	}

@@ -101,8 +101,8 @@ func (v HTTPVerify) Server() string {
 	return fmt.Sprint(v.On, ":", v.Port)
 }
 
-// AddressesOwnID reports whether the path has a placeholder that the load makes unique. Otherwise the path depends on an
-// id that the application assigns.
+// AddressesOwnID reports whether the path has a placeholder that the load makes unique. Otherwise the path depends on
+// an id that the application assigns.
 func (v HTTPVerify) AddressesOwnID() bool { return hasOwnID(v.Path) }
 
 // ReplyFields returns the FIELD of each {reply.FIELD} in the path and the value.

@@ -92,7 +92,7 @@ func (g *generatedLoad) CPUTime() time.Duration {
 var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 
 // errReadBackUnusable ends a run before its load starts, because the read-backs of an HTTP load failed their test.
-var errReadBackUnusable = errors.New("the requests cannot be read back")
+var errReadBackUnusable = errors.New("verify failed its test")
 
 // verifyFirstWrite verifies that the store acknowledges a write and returns it in a read. For a load that uses a proxy,
 // it also decides whether durability is checked through the proxy or at the replicas.

@@ -48,8 +48,8 @@ func (g *generatedLoad) verify(
 	return nil
 }
 
-// readBackRequests reads back the requests of an HTTP load. It waits for missing effects only if the nodes are ready and
-// have caught up (settled). Otherwise a node that is down may still hold them.
+// readBackRequests reads back the requests of an HTTP load. It waits for missing effects only if the nodes are ready
+// and have caught up (settled). Otherwise a node that is down may still hold them.
 func (g *generatedLoad) readBackRequests(ctx context.Context, timeout time.Duration, settled bool) error {
 	s := g.s
 	var recovery time.Duration

@@ -42,7 +42,7 @@ func TestReadBacks(ctx context.Context, l plan.Load, timeout time.Duration, send
 			continue
 		}
 		if err := t.run(ctx, r, timeout); err != nil {
-			return cmp.Or(context.Cause(ctx), fmt.Errorf("verify of the request %s: %w", name, err))
+			return cmp.Or(context.Cause(ctx), fmt.Errorf("request %s: %w", name, err))
 		}
 	}
 	return nil
@@ -101,7 +101,8 @@ func (t *readBackTest) run(ctx context.Context, r *plan.HTTPRequest, timeout tim
 		seen, _ := decodeEffect(t.send(ctx, e.verify.Server(), e.control().request(t.load)))
 		if seen.Count > 0 {
 			return fmt.Errorf("it finds a request that was never sent (GET %s: %s), so it cannot show a loss; "+
-				"correct its path, or add a field and a value that only this request's effect has", seen.Path, seen.Seen)
+				"correct its path, or add a field and a value that only this request's effect has",
+				seen.Path, seen.Seen)
 		}
 	}
 	return nil
@@ -216,13 +217,13 @@ func (p *pool) recordExistingEffects(ctx context.Context, send SendFunc) error {
 			}
 			req := e.request(load)
 			rep := send(ctx, e.verify.Server(), req)
-			if stateOf(rep) != effectPresent {
+			if !p.isIDInUse(ctx, send, e, rep) {
 				isPastExisting[e.verify] = true
 				continue
 			}
 			existing++
 			if existing > maxExistingIDs {
-				return fmt.Errorf("verify of the request %s: it finds more than %d of the load's ids before the load; "+
+				return fmt.Errorf("request %s: it finds more than %d of the load's ids before the load; "+
 					"put a prefix before {id} in the request and in verify", row.Kind, maxExistingIDs)
 			}
 			tick += 2
@@ -235,4 +236,15 @@ func (p *pool) recordExistingEffects(ctx context.Context, send SendFunc) error {
 		}
 	}
 	return nil
+}
+
+// isIDInUse reports whether the reply to a read-back before the load shows a record with the request's ID. A response
+// with another value shows such a record unless an unused ID gets that kind of response too.
+func (p *pool) isIDInUse(ctx context.Context, send SendFunc, e *effect, rep history.Reply) bool {
+	seen, _ := decodeEffect(rep)
+	if !seen.Differs {
+		return seen.Count > 0
+	}
+	unused, _ := decodeEffect(send(ctx, e.verify.Server(), e.control().request(p.spec.Load)))
+	return !unused.Differs
 }

@@ -24,16 +24,17 @@ import (
 // A fakeShop is an application with the nodes n1 and n2. Its fields other than orders make it deviate from a correct
 // application; each applies to the order with the ID 5 unless it says otherwise.
 type fakeShop struct {
-	status      int           // the status of all acknowledgements; default 201
-	lag         time.Duration // how late the order appears
-	backlog     time.Duration // how much later than the previous one each order of the load appears
-	secondAfter time.Duration // if set, the order takes effect again after this time
-	timesOut    bool          // the first attempt takes effect, but gets no reply
-	unreadable  bool          // the order's read-back hangs
-	omitsID     bool          // the reply has no field id
-	separate    bool          // each node has only its own orders
-	findsAll    bool          // every read-back finds one effect
-	dropsTests  int           // the number of test writes that are acknowledged and dropped
+	status      int                     // the status of all acknowledgements; default 201
+	lag         time.Duration           // how late the order appears
+	backlog     time.Duration           // how much later than the previous one each order of the load appears
+	secondAfter time.Duration           // if set, the order takes effect again after this time
+	timesOut    bool                    // the first attempt takes effect, but gets no reply
+	unreadable  bool                    // the order's read-back hangs
+	omitsID     bool                    // the reply has no field id
+	separate    bool                    // each node has only its own orders
+	findsAll    bool                    // every read-back finds one effect
+	otherValue  func(value string) bool // whether a read-back that finds nothing sees another value
+	dropsTests  int                     // the number of test writes that are acknowledged and dropped
 
 	mu     sync.Mutex
 	orders map[string][]time.Time // when each effect appears, by the request's value
@@ -74,6 +75,7 @@ func (c *fakeShopClient) Do(ctx context.Context, req history.Request) history.Re
 			seen.Count++
 		}
 	}
+	seen.Differs = seen.Count == 0 && c.otherValue != nil && c.otherValue(req.Value)
 	if c.findsAll {
 		seen.Count = 1
 	}
@@ -157,6 +159,8 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 	const recovery = 15 * time.Second
 	before := []time.Time{{}}
+	isFirst := func(value string) bool { return value == "v1" }
+	isAny := func(string) bool { return true }
 	for _, tt := range []struct {
 		name        string
 		shop        *fakeShop
@@ -176,14 +180,28 @@ func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 		{name: "catches up", shop: &fakeShop{backlog: 5 * time.Second}, want: "ok ok"},
 		{name: "never catches up", shop: &fakeShop{backlog: 14 * time.Second}, want: "unknown ok"},
 		{name: "has not recovered", shop: &fakeShop{lag: time.Hour}, isUnsettled: true, want: "unknown ok"},
-		{name: "duplicate in the backlog", shop: &fakeShop{backlog: time.Second, secondAfter: 12 * time.Second}, want: "ok illegal"},
+		{
+			name: "duplicate in the backlog", shop: &fakeShop{backlog: time.Second, secondAfter: 12 * time.Second},
+			want: "ok illegal",
+		},
 		{name: "duplicate without a reply", shop: &fakeShop{timesOut: true, secondAfter: 1}, want: "ok illegal"},
 		{name: "the load's own retry", shop: &fakeShop{timesOut: true}, retries: 1, want: "ok ok"},
-		{name: "one read-back hangs", shop: &fakeShop{unreadable: true}, want: "unknown unknown: durability undecided: 1 of"},
+		{
+			name: "one read-back hangs", shop: &fakeShop{unreadable: true},
+			want: "unknown unknown: durability undecided: 1 of",
+		},
 		{name: "nodes share no data", shop: &fakeShop{separate: true}, want: "ok ok"},
 		{name: "id from the reply", shop: &fakeShop{timesOut: true}, path: "/{reply.id}", want: "ok ok"},
-		{name: "reply without an id", shop: &fakeShop{omitsID: true}, path: "/{reply.id}", want: "reply has no field id"},
-		{name: "initial data", shop: &fakeShop{orders: map[string][]time.Time{"v1": before, "v2": before}}, want: "(2 skipped"},
+		{
+			name: "reply without an id", shop: &fakeShop{omitsID: true}, path: "/{reply.id}",
+			want: "reply has no field id",
+		},
+		{
+			name: "initial data", shop: &fakeShop{orders: map[string][]time.Time{"v1": before, "v2": before}},
+			want: "(2 skipped",
+		},
+		{name: "other initial data", shop: &fakeShop{otherValue: isFirst}, want: "(1 skipped"},
+		{name: "a default value", shop: &fakeShop{otherValue: isAny, lag: time.Hour}, want: "illegal ok"},
 		{name: "drops a test write", shop: &fakeShop{dropsTests: 2}, want: "ok ok"},
 		{name: "finds nothing", shop: &fakeShop{dropsTests: 99}, want: "no test write was found within 15s"},
 		{name: "wrong field", shop: &fakeShop{}, path: "/{reply.number}", want: "reply has no JSON field number"},

@@ -60,8 +60,8 @@ func (c *Checker) whyUnread(r *request, i int, shared map[effectID]sharedPath) s
 	return fmt.Sprintf("%s %d: %s", r.planned.Name, r.id, why)
 }
 
-// judgeDurability returns the evidence that an acknowledged request is lost, or else the reason why that is unknown. Both
-// are "" if all effects are present.
+// judgeDurability returns the evidence that an acknowledged request is lost, or else the reason why that is unknown.
+// Both are "" if all effects are present.
 func (c *Checker) judgeDurability(r *request, shared map[effectID]sharedPath) (lost, unknown string) {
 	for i, e := range r.effects {
 		unread := c.whyUnread(r, i, shared)
@@ -121,12 +121,21 @@ func (c *Checker) checkDurable(shared map[effectID]sharedPath) checker.Finding {
 		}
 	}
 	d.Unlisted = lost.n - len(d.Lost)
-	f := checker.Finding{Name: checker.Durable, Main: true, Evidence: checker.Evidence{N: d.Kept, Unit: "writes read back"}}
+	return c.durabilityFinding(lost, unknown, inUse)
+}
+
+// durabilityFinding sets the verdict of c.durability, and returns it as a finding. inUse is the number of acknowledged
+// requests whose ids were in use before the load.
+func (c *Checker) durabilityFinding(lost, unknown tally, inUse int) checker.Finding {
+	d := &c.durability
+	acknowledged := quantity.Plural(d.Acknowledged, "acknowledged write")
+	f := checker.Finding{Name: checker.Durable, Main: true}
+	f.Evidence = checker.Evidence{N: d.Kept, Unit: "writes read back"}
 	switch {
 	case lost.n > 0:
 		d.Verdict = checker.Lost
 		f.Verdict = checker.Illegal
-		f.Why = fmt.Sprintf("of %s, %d lost: %s", quantity.Plural(d.Acknowledged, "acknowledged write"), lost.n, lost.first)
+		f.Why = fmt.Sprintf("of %s, %d lost: %s", acknowledged, lost.n, lost.first)
 		if d.Kept == 0 {
 			f.Why += "; no write was found, although verify found a test write before the load"
 		}
@@ -134,8 +143,7 @@ func (c *Checker) checkDurable(shared map[effectID]sharedPath) checker.Finding {
 		return f
 	case unknown.n > 0:
 		d.Verdict = checker.Unknown
-		d.Why = fmt.Sprintf("%d of %s could not be verified, such as %s", unknown.n,
-			quantity.Plural(d.Acknowledged, "acknowledged write"), unknown.first)
+		d.Why = fmt.Sprintf("%d of %s could not be verified, such as %s", unknown.n, acknowledged, unknown.first)
 		f.Verdict = checker.Unknown
 		f.Why = "durability undecided: " + d.Why
 		return f
@@ -235,7 +243,10 @@ func (r *request) duplicateConflict(e effect) checker.Conflict {
 	read := fmt.Sprintf("GET %s returned %s", e.Path, e.Seen)
 	return checker.Conflict{
 		Label: "duplicate effect", Ops: []int64{r.last.id, e.readID}, At: r.last.ret,
-		Text:  fmt.Sprintf("%s %d was sent %s, but %s", r.planned.Name, r.id, sent, read),
-		Steps: []checker.Step{{Op: r.last.id, At: r.last.ret, Text: r.describe()}, {Op: e.readID, At: e.readAt, Text: read}},
+		Text: fmt.Sprintf("%s %d was sent %s, but %s", r.planned.Name, r.id, sent, read),
+		Steps: []checker.Step{
+			{Op: r.last.id, At: r.last.ret, Text: r.describe()},
+			{Op: e.readID, At: e.readAt, Text: read},
+		},
 	}
 }

@@ -133,7 +133,7 @@ func (c *Checker) addReadBack(planned *plan.HTTPRequest, op *checker.Operation) 
 	switch r := c.requests[query.Of]; {
 	case query.Control && isPresent:
 		c.foundControls[verify] = seen
-	case op.Phase == history.Preload && isPresent:
+	case op.Phase == history.Preload && (isPresent || seen.Differs):
 		c.existing[effectID{query.Of, verify}] = true
 	case op.Phase != history.Final || query.Control || r == nil || r.planned != planned:
 	case op.Outcome != history.OK:

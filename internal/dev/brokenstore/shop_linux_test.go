@@ -1,6 +1,9 @@
 package main
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // These are the fields of the shop's request, in addition to its path and body.
 const (
@@ -28,13 +31,17 @@ func shopVariants() []storeVariant {
 		{byRef, storeVariant{switches: "forgets-all", fault: killFault, verdict: "violation", reason: "lost"}},
 		{byRef, storeVariant{switches: "slow-restart", fault: killFault, verdict: "pass"}},
 
-		{byReceipt, storeVariant{switches: "forgets-all", fault: killFault, verdict: "violation", reason: "was given to"}},
+		{byReceipt, storeVariant{
+			switches: "forgets-all", fault: killFault, verdict: "violation", reason: "was given to",
+		}},
 		{byReceipt, storeVariant{switches: "late-replies", fault: killFault, verdict: "pass"}},
 
 		{byRef, storeVariant{switches: "swallows-errors", fault: delayFault, verdict: "violation", reason: "lost"}},
 		{byRef, storeVariant{switches: "sheds-load limits-reads", fault: delayFault, verdict: "pass"}},
 
-		{byRefSoon, storeVariant{switches: "queues-in-memory", fault: killFault, verdict: "violation", reason: "HTTP 202"}},
+		{byRefSoon, storeVariant{
+			switches: "queues-in-memory", fault: killFault, verdict: "violation", reason: "HTTP 202",
+		}},
 		{byRef, storeVariant{switches: "lags", fault: killFault, verdict: "pass"}},
 
 		{byItem, storeVariant{switches: "mixes-up-items", fault: delayFault, verdict: "violation", reason: "item ="}},
@@ -45,23 +52,29 @@ func shopVariants() []storeVariant {
 		}},
 		{byCount, storeVariant{switches: "has-examples", fault: killFault, verdict: "pass"}},
 
-		{byCount, storeVariant{switches: "pays-twice-and-fails", fault: delayFault, verdict: "violation", reason: "count of 2"}},
+		{byCount, storeVariant{
+			switches: "pays-twice-and-fails", fault: delayFault, verdict: "violation", reason: "count of 2",
+		}},
 		{byCount, storeVariant{switches: "late-replies", fault: killFault, overrides: withRetries, verdict: "pass"}},
 
 		{byCountWithKey, storeVariant{
 			switches: "late-replies ignores-idempotency-key", fault: delayFault, overrides: withRetries,
 			verdict: "violation", reason: "with one idempotency key",
 		}},
-		{byCountWithKey, storeVariant{switches: "late-replies", fault: killFault, overrides: withRetries, verdict: "pass"}},
+		{byCountWithKey, storeVariant{
+			switches: "late-replies", fault: killFault, overrides: withRetries, verdict: "pass",
+		}},
 
 		{byRef, storeVariant{switches: "reads-fail", fault: delayFault, verdict: "inconclusive", reason: "HTTP 500"}},
-		{byRef, storeVariant{switches: "finds-anything", fault: delayFault, verdict: "inconclusive", reason: "never sent"}},
+		{byRef, storeVariant{
+			switches: "finds-anything", fault: delayFault, verdict: "inconclusive", reason: "never sent",
+		}},
 		{byWrongPath, storeVariant{fault: delayFault, verdict: "inconclusive", reason: "no test write was found"}},
 	}
 	var all []storeVariant
 	for _, row := range rows {
 		row.overrides = slices.Concat(row.overrides, []string{
-			"target.command=./brokenstore shop {ip}:7000 {data} " + row.switches,
+			strings.TrimSpace("target.command=./brokenstore shop {ip}:7000 {data} " + row.switches),
 			"workload.timeout=500ms",
 			`workload.requests=[{name: order, path: /orders, body: '{"ref": {id}, "item": {key.number}}', ` +
 				row.fields + "}]",

@@ -30,16 +30,16 @@ func Acknowledgement(op *history.Op) (reply HTTPReply, ok bool) {
 	return reply, reply.Acknowledges()
 }
 
-// A ReadBack is the request that looks for the effect of an earlier request of an HTTP load. Its operation has the kind,
-// the key and the value of that request.
+// A ReadBack is the request that looks for the effect of an earlier request of an HTTP load. Its operation has the
+// kind, the key and the value of that request.
 type ReadBack struct {
 	Of     int64             `json:"of"`               // the ID of the earlier request's first attempt
 	Verify int               `json:"verify"`           // the index in the request's list of read-backs
 	Fields map[string]string `json:"fields,omitempty"` // see [HTTPReply.Fields]
 	// Control is set if the earlier request was never sent, so that the read-back must find nothing.
 	Control bool `json:"control,omitempty"`
-	// Waited is set on the last read-back of an effect that is still missing. It is the time, in ns, that the effect was
-	// given to appear. Only this read-back proves a loss.
+	// Waited is set on the last read-back of an effect that is still missing. It is the time, in ns, that the effect
+	// was given to appear. Only this read-back proves a loss.
 	Waited int64 `json:"waited_ns,omitempty"`
 }
 
@@ -49,4 +49,6 @@ type Effect struct {
 	Path  string `json:"path"`  // the path that was read
 	Count int64  `json:"count"` // how often the request took effect; at most 1 if the read-back does not count
 	Seen  string `json:"seen"`  // the part of the response that decided, such as "HTTP 404"
+	// Differs is set if Count is 0 because the response has another value than the expected one.
+	Differs bool `json:"differs,omitempty"`
 }

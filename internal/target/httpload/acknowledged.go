@@ -21,8 +21,8 @@ type AcknowledgedRequest struct {
 	Reply  map[string]string `json:"reply"` // see [payload.HTTPReply.Fields]; never nil
 }
 
-// AcknowledgedRequestOf describes an operation of the HTTP load l. ok is false unless the operation is one of the load's
-// requests, and was acknowledged.
+// AcknowledgedRequestOf describes an operation of the HTTP load l. ok is false unless the operation is one of the
+// load's requests, and was acknowledged.
 func AcknowledgedRequestOf(l plan.Load, op *history.Op) (_ AcknowledgedRequest, ok bool) {
 	planned := l.HTTP.Request(string(op.Kind))
 	reply, ok := payload.Acknowledgement(op)
@@ -36,7 +36,7 @@ func AcknowledgedRequestOf(l plan.Load, op *history.Op) (_ AcknowledgedRequest, 
 		reply.Fields = map[string]string{}
 	}
 	return AcknowledgedRequest{
-		ID: operationID(sent), Name: planned.Name, Method: planned.Method, Path: secret.Mask(Expand(planned.Path, sent)),
-		Key: op.Key, Status: reply.Status, Reply: reply.Fields,
+		ID: operationID(sent), Name: planned.Name, Method: planned.Method,
+		Path: secret.Mask(Expand(planned.Path, sent)), Key: op.Key, Status: reply.Status, Reply: reply.Fields,
 	}, true
 }

@@ -23,8 +23,8 @@ import (
 // maxQuotedLength limits the characters of a response that a message quotes.
 const maxQuotedLength = 60
 
-// readBack looks for the effect of an earlier request. op.Data is a [payload.ReadBack]. The attempt succeeds only if the
-// response shows that the effect is present, or that it is absent.
+// readBack looks for the effect of an earlier request. op.Data is a [payload.ReadBack]. The attempt succeeds only if
+// the response shows that the effect is present, or that it is absent.
 func (c *caller) readBack(ctx context.Context, addr string, deadline time.Time, op history.Request) client.Attempt {
 	var query payload.ReadBack
 	written := c.requests[op.Kind]
@@ -107,7 +107,7 @@ func effectInBody(v plan.HTTPVerify, want string, body []byte) (payload.Effect, 
 	case len(body) == 0:
 		return payload.Effect{Seen: "an empty body"}, nil
 	case v.Field == "" && v.Value != "" && !bodyIsValue:
-		return payload.Effect{Seen: fmt.Sprintf("the body %s, not %s", quote(string(body)), quote(want))}, nil
+		return payload.Effect{Seen: "the body " + quote(string(body)) + ", not " + quote(want), Differs: true}, nil
 	case v.Field == "" && v.Count == "":
 		return payload.Effect{Count: 1, Seen: "the body " + quote(want)}, nil
 	case notJSON != nil:
@@ -119,9 +119,9 @@ func effectInBody(v plan.HTTPVerify, want string, body []byte) (payload.Effect, 
 		case field == nil:
 			return payload.Effect{Seen: describeField(v.Field, nil)}, nil
 		case v.Value != "" && !equalsText(field, want):
-			return payload.Effect{Seen: describeField(v.Field, field) + ", not " + quote(want)}, nil
+			return payload.Effect{Seen: describeField(v.Field, field) + ", not " + quote(want), Differs: true}, nil
 		case v.Value == "" && doc.IsEmpty(v.Field):
-			return payload.Effect{Seen: describeField(v.Field, field)}, nil
+			return payload.Effect{Seen: describeField(v.Field, field), Differs: true}, nil
 		case v.Count == "":
 			return payload.Effect{Count: 1, Seen: describeField(v.Field, field)}, nil
 		}

@@ -111,7 +111,8 @@ func TestReadBackUsesTheReplyAndTheLoginOfItsRequest(t *testing.T) {
 	defer cancel()
 	req := history.Request{Kind: "op", Key: "k7", Value: "v17"}
 	rep := c.Do(ctx, req)
-	op := history.Op{Kind: "op", Key: "k7", Value: &req.Value, Outcome: rep.Outcome, Data: history.Payload("", "", rep.Data)}
+	op := history.Op{Kind: "op", Key: "k7", Value: &req.Value, Outcome: rep.Outcome}
+	op.Data = history.Payload(op.Kind, "", rep.Data)
 	order.Name = "op"
 	line, _ := AcknowledgedRequestOf(plan.Load{HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{order}}}, &op)
 	const want = "{17 op POST /orders/17 k7 200 map[n:9007199254740993 order.id:a/b c&{id} value:v1]}"
@@ -135,7 +136,8 @@ func TestInjectedResponseIsNeverTheApplicationsAnswer(t *testing.T) {
 		for _, status := range []string{"200", "401", "404", "503"} {
 			to := newTestCluster(server, plan.HTTPRequest{Method: method, Path: "/{key}", Status: []string{"404"}})
 			to.Options[OptionProbe] = "true"
-			if rep := newRequestSender(t, to)(status); rep.Outcome != want || !errors.Is(rep.Err, workload.ErrInjected) {
+			rep := newRequestSender(t, to)(status)
+			if rep.Outcome != want || !errors.Is(rep.Err, workload.ErrInjected) {
 				t.Errorf("%s with the status %s: %s, %v", method, status, rep.Outcome, rep.Err)
 			}
 			c, _ := newCaller(to)
