@@ -134,8 +134,9 @@ func (c *Checker) durabilityFinding(lost, unknown tally, inUse int) checker.Find
 	switch {
 	case lost.n > 0:
 		d.Verdict = checker.Lost
+		d.Why = fmt.Sprint(lost.n, " lost")
 		f.Verdict = checker.Illegal
-		f.Why = fmt.Sprintf("of %s, %d lost: %s", acknowledged, lost.n, lost.first)
+		f.Why = fmt.Sprintf("of %s, %s: %s", acknowledged, d.Why, lost.first)
 		if d.Kept == 0 {
 			f.Why += "; no write was found, although verify found a test write before the load"
 		}

@@ -124,20 +124,26 @@ func TestRequestIsLostOnlyIfAcknowledgedAndStillMissingAfterTheWait(t *testing.T
 	}{
 		{"present", ops{sent(2, 202), found(2, 1), control(0)}, checker.OK, "2 acknowledged writes kept"},
 		{
-"appears late", ops{sent(2, 303), found(2, 0), failed(2), found(2, 1)}, checker.OK,
-"2 acknowledged writes kept",
+			"appears late",
+			ops{sent(2, 303), found(2, 0), failed(2), found(2, 1)},
+			checker.OK,
+			"2 acknowledged writes kept",
 		},
 		{
-"present at one time", ops{sent(2, 302), found(2, 1), missing(2, 0)}, checker.OK,
-"2 acknowledged writes kept",
+			"present at one time",
+			ops{sent(2, 302), found(2, 1), missing(2, 0)},
+			checker.OK,
+			"2 acknowledged writes kept",
 		},
 		{"unknown outcome", ops{sent(2, 0), missing(2, 0)}, checker.OK, "1 acknowledged write kept"},
 		{"an accepted refusal", ops{sent(2, 409), missing(2, 0)}, checker.OK, "1 acknowledged write kept"},
 		{"a redirect", ops{sent(2, 307), missing(2, 0)}, checker.OK, "1 acknowledged write kept"},
 		{"never sent", ops{missing(2, 0), missing(1, 1), missing(1, -1)}, checker.OK, "1 acknowledged write kept"},
 		{
-"missing", ops{sent(2, 201), found(2, 0), missing(2, 0)}, checker.Illegal, "of 2 acknowledged writes,
-" + lost,
+			"missing",
+			ops{sent(2, 201), found(2, 0), missing(2, 0)},
+			checker.Illegal,
+			"of 2 acknowledged writes, " + lost,
 		},
 		{"read once more", ops{sent(2, 201), missing(2, 0), found(2, 0)}, checker.Illegal, lost},
 		{"acknowledged retry", ops{sent(2, 0), retried(2, 201), missing(2, 0)}, checker.Illegal, lost},
@@ -176,7 +182,8 @@ func TestRequestWithSeveralEffectsNeedsAllOfThem(t *testing.T) {
 	history := ops{sent(1, 201), found(1, 2), second, sent(2, 201), failed(2), missing(2, 1), sent(3, 201), found(3, 1)}
 	findings, d := check(t, verifiedBy(byID, byCount), Options{}, history)
 	want := checker.DurabilityResult{
-		Verdict: checker.Lost, Acknowledged: 3, Kept: 1, Lost: []checker.LostWrite{{Op: 2, Text: d.Lost[0].Text}},
+		Verdict: checker.Lost, Why: "1 lost", Acknowledged: 3, Kept: 1,
+		Lost: []checker.LostWrite{{Op: 2, Text: d.Lost[0].Text}},
 	}
 	if diff := cmp.Diff(want, d); diff != "" {
 		t.Error(diff)
@@ -209,15 +216,19 @@ func TestDuplicateIsBlamedOnTheApplicationOnlyIfTheLoadDidNotCauseIt(t *testing.
 		why          string
 	}{
 		{
-"once", "", ops{sent(2, 0), found(2, 1), sent(3, 0), found(3, 0), sent(4, 0)}, checker.OK,
-"2 requests took effect once",
+			"once", "",
+			ops{sent(2, 0), found(2, 1), sent(3, 0), found(3, 0), sent(4, 0)},
+			checker.OK,
+			"2 requests took effect once",
 		},
 		{"twice", "", ops{sent(2, 201), found(2, 2)}, checker.Illegal, "1 of 2 requests took effect more than once: " +
 			"order 2 was sent once, but GET /orders/2 returned a count of 2"},
 		{"unknown outcome", "", ops{sent(2, 0), found(2, 2)}, checker.Illegal, "a count of 2"},
 		{
-"second read", "Idempotency-Key", ops{found(1, 2)}, checker.Illegal,
-"sent once, but GET /orders/1 returned a count of 2",
+			"second read", "Idempotency-Key",
+			ops{found(1, 2)},
+			checker.Illegal,
+			"sent once, but GET /orders/1 returned a count of 2",
 		},
 		{"all", "", ops{found(1, 2), sent(2, 201), found(2, 2)}, checker.Illegal, "a request that took effect once"},
 		{"own retry", "X-Request-Id", ops{sent(2, 0), retried(2, 201), found(2, 2)}, checker.OK, "1 request took " +
@@ -324,7 +335,7 @@ func TestEffectThatAnotherRequestMayHaveChangedIsUndecided(t *testing.T) {
 			edit := plan.HTTPRequest{Name: "edit", Method: tt.method, Path: tt.path}
 			all := ops{sent(2, 201), {ID: 3, Kind: "edit", Key: "k2", Outcome: tt.outcome}, read}
 			opt := Options{Load: &plan.HTTPLoad{Requests: []plan.HTTPRequest{edit}}}
-findings, _ := check(t, verifiedBy(byCount), opt, all)
+			findings, _ := check(t, verifiedBy(byCount), opt, all)
 			if finding == len(findings) {
 				assertFinding(t, "present once", findings[0], checker.OK, "kept")
 			} else if f := findings[finding]; f.Verdict != tt.want {
