@@ -108,9 +108,9 @@ func (c *Checker) checkDurable(shared map[effectID]sharedPath) checker.Finding {
 			inUse++
 		case whyLost != "":
 			lost.add(whyLost)
-			if lost.n <= maxListedLost {
-				d.Lost = append(d.Lost, checker.LostWrite{Op: r.last.id, Text: whyLost})
-			}
+			// A full list ends with the last lost request, whose time points to the fault.
+			d.Lost = d.Lost[:min(len(d.Lost), maxListedLost-1)]
+			d.Lost = append(d.Lost, checker.LostWrite{Op: r.last.id, Text: whyLost})
 		case whyUnknown != "":
 			unknown.add(whyUnknown)
 		default:

@@ -276,6 +276,9 @@ func TestListsOfViolationsAreBounded(t *testing.T) {
 	if len(d.Lost) != maxListedLost || d.Unlisted != 2 || len(findings[1].Conflicts) != maxListedDuplicates {
 		t.Errorf("%d lost, %d unlisted, %d duplicates", len(d.Lost), d.Unlisted, len(findings[1].Conflicts))
 	}
+	if last := d.Lost[len(d.Lost)-1].Op; last != 2*(maxListedLost+2) {
+		t.Errorf("the list ends with request %d, not with the last lost one", last)
+	}
 }
 
 func TestRepeatedIDFromAReplyProvesALossOnlyAcrossADisruption(t *testing.T) {

@@ -195,7 +195,8 @@ func (h *Hunter) recordRun(s Session, r Round, o RunResult) error {
 		until = s.endOfPlanAt(o.At)
 	}
 	s = s.TruncateAt(o.Events, until)
-	f := Failure{Finding: o.Finding(r.Dir, h.SearchTime(), h.tally.Plans), Cases: s.Suspects(), Seed: r.Seed}
+	f := Failure{Finding: o.Finding(r.Dir, h.SearchTime(), h.tally.Plans), Seed: r.Seed}
+	f.Cases = s.suspectsOfLoss(o.Events, o.LostUntil)
 	return h.recordOutcome(s, r, o, f)
 }
 

@@ -39,6 +39,8 @@ type Outcome struct {
 	// Excused is set if the store did not recover, but a busy host may be the cause. The outcome is then unknown.
 	Excused  bool
 	LostFrom int64 // when the first lost write was acknowledged, in ns of run time; 0 if no lost write is known
+	// LostUntil is when the last lost request of an HTTP load was acknowledged, in ns of run time; otherwise it is 0.
+	LostUntil int64
 
 	EndedEarly string // why a run without a violation stopped injecting plans
 }
@@ -76,6 +78,9 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	}
 	if losses := res.Durability.Losses; len(losses) > 0 {
 		o.LostFrom = losses[0].First
+		if res.Load.ReadsBack {
+			o.LostUntil = losses[0].Last
+		}
 	}
 	switch res.Verdict {
 	case run.Violation:

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/run"
 )
@@ -84,4 +85,16 @@ func (s Session) Suspects() (out []Case) {
 		}
 	}
 	return append(out, restarts.withMaxGap(2*electionGap), all.withMaxGap(electionGap), all)
+}
+
+// suspectsOfLoss is like [Session.Suspects] for a run whose last lost request was acknowledged at lostUntil, which may
+// be 0. Read-backs show a loss only at the end of the run, but its cause is the plan that was active at that time, or
+// that started just afterwards. The whole session remains the last suspect.
+func (s Session) suspectsOfLoss(events []run.Event, lostUntil int64) []Case {
+	const maxTimeToFault = int64(time.Second)
+	early := s.TruncateAt(events, s.endOfPlanAt(lostUntil+maxTimeToFault))
+	if lostUntil == 0 || len(early.Plans) == len(s.Plans) {
+		return s.Suspects()
+	}
+	return append(early.Suspects(), s.lastPlans(len(s.Plans)))
 }
