@@ -94,6 +94,9 @@ func NextStepAdvice(r run.Result) string {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +
 				"node logs in " + run.NodesDir + "/"
 		}
+		if r.Reason == run.EndedEarly && r.Load.ReadsBack && !HasOperations(r) {
+			return "run brownout try, which shows each request and its read-back"
+		}
 		if c := r.Host.Cause; c != nil && c.Metric == run.BrownoutCPUQuota &&
 			(r.Reason == run.HostBusy || r.Reason == run.TestbedLate || r.Reason == run.BaselineUnstable) {
 			return "raise the CPU quota of the job or container, or limit it with a cpuset instead"
