@@ -79,7 +79,7 @@ func keyValueAPISpec(api *plan.KeyValueAPI) *spec {
 	return &spec{
 		doc: "the built-in client for a key-value API over HTTP. A request's path, headers and body may use " +
 			kvapi.Placeholders,
-		rejectedKeys: map[string]string{"append": "this client has get, put, delete and cas; append needs a client program"},
+		rejectedKeys: map[string]string{"append": "append needs a client program; this client has no request for it"},
 		fields: []field{
 			{"get", true, get},
 			{"put", true, put},
@@ -113,7 +113,8 @@ func apiRequestSpec(doc string, dest **plan.APIRequest, replyFields func(*plan.A
 			{"method", false, textSpec("the HTTP method. The default is GET for `get` (POST if it has a body), "+
 				"DELETE for `delete`, and otherwise PUT", "POST", &r.Method)},
 			{"path", true, path},
-			{"headers", false, stringMapSpec("the headers of this request", func() *map[string]string { return &r.Headers })},
+			{"headers", false, stringMapSpec("the headers of this request",
+				func() *map[string]string { return &r.Headers })},
 			{"body", false, textSpec("the body of the request. A write sends {value} by default", "text", &r.Body)},
 			{"status", false, statusListSpec("the statuses that mean success", "200", &r.Status)},
 		}, replyFields(r)...),
@@ -185,7 +186,8 @@ func (s *Scenario) validateClientAPI() (out []problem) {
 		return nil
 	}
 	reject := func(path, hint, format string, a ...any) {
-		out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"target"}})
+		msg := fmt.Sprintf(format, a...)
+		out = append(out, problem{path: path, msg: msg, hint: hint, dependsOn: []string{"target"}})
 	}
 	if a := s.Target.Auth; api.S3 != nil && a != nil && a.User == "" {
 		reject("target.auth", "write auth: {user: ACCESS_KEY, password: SECRET_KEY}", "s3 needs an access key")

@@ -119,7 +119,8 @@ func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, nodeInfos 
 		}
 		out = append(out, at)
 	}
-	if g.Serves && (!slices.Equal(p.Client, t.replicaPrograms()[0].Client) || !reflect.DeepEqual(p.API, t.clientAPI())) {
+	if g.Serves && (!slices.Equal(p.Client, t.replicaPrograms()[0].Client) ||
+		!reflect.DeepEqual(p.API, t.clientAPI())) {
 		out = append(out, problem{path: path + "client", msg: "replicas differ in client", hint: "set target.client"})
 	}
 	return out

@@ -58,11 +58,12 @@ func (s objectStore) handleObjectRequest(r *http.Request, value string) objectRe
 	bucket := "/" + r.PathValue("bucket")
 	key := r.PathValue("key")
 	hasRestarted := s.committedCount.Load() < int64(len(s.changes))
+	hasJustRestarted := hasRestarted && time.Since(s.startedAt) < time.Second
 	switch {
 	case key == "":
 		s.commit(record{Op: "put", Key: bucket})
 		return objectReply{status: http.StatusOK}
-	case s.versions[bucket] == nil, hasRestarted && time.Since(s.startedAt) < time.Second && s.isOn("finds-bucket-late"):
+	case s.versions[bucket] == nil, hasJustRestarted && s.isOn("finds-bucket-late"):
 		return objectError(http.StatusNotFound, "NoSuchBucket")
 	case r.Method == http.MethodGet:
 		return s.getObject(key)

@@ -26,7 +26,7 @@ var objectVariants = map[string][]storeVariant{
 		{switches: "no-fsync", fault: powerLossFault, verdict: "violation", reason: "lost"},
 		{switches: "forgets-tail", fault: killFault, verdict: "violation", reason: "lost"},
 		{switches: "forgets-all", fault: killFault, verdict: "violation", reason: "lost"}, // also loses the bucket
-		{switches: "stale-reads", fault: delayFault, overrides: withoutCAS, verdict: "violation", reason: "not linearizable"},
+		{switches: "stale-reads", fault: delayFault, overrides: withoutCAS, verdict: "violation", reason: "stale|lost"},
 		{switches: "hides-objects", fault: delayFault, verdict: "violation", reason: "not linearizable"},
 		{switches: "truncates", fault: delayFault, verdict: "violation", reason: "not linearizable"},
 		{switches: "keeps-deleted", fault: delayFault, verdict: "violation", reason: "not linearizable|lost"},

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"brownout/internal/escape/secret"
-	"brownout/internal/jsonfield"
+	"brownout/internal/target/jsonfield"
 )
 
 // Limits of the fields of a reply that the history records.

@@ -15,9 +15,9 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/history"
 	"brownout/internal/history/payload"
-	"brownout/internal/jsonfield"
 	"brownout/internal/plan"
 	"brownout/internal/target/client"
+	"brownout/internal/target/jsonfield"
 )
 
 // maxQuotedLength limits the characters of a response that a message quotes.

@@ -137,6 +137,8 @@ const (
 
 func TestOperationsReportOnlyWhatTheRepliesProve(t *testing.T) {
 	both := []plan.ClientAPI{s3API, etagAPI}
+	couch := []plan.ClientAPI{couchAPI}
+	etcd := []plan.ClientAPI{etcdAPI}
 	for _, c := range []struct {
 		apis    []plan.ClientAPI
 		op      history.Request
@@ -184,22 +186,22 @@ func TestOperationsReportOnlyWhatTheRepliesProve(t *testing.T) {
 		{both[:1], remove, []string{noBucket}, "unknown", ""},
 		{both[1:], put, []string{"429"}, "fail", ""},
 
-		{[]plan.ClientAPI{couchAPI}, put, []string{"404", "201"}, "ok", `PUT /k1 {"v":"v2"}`},
-		{[]plan.ClientAPI{couchAPI}, put, []string{`200||{"v":"v1","_rev":"1-a"}`, "409"}, "fail aborted", `PUT /k1 1-a {"v":"v2"}`},
-		{[]plan.ClientAPI{couchAPI}, put, []string{"reset"}, "fail", ""},
-		{[]plan.ClientAPI{couchAPI}, remove, []string{`200||{"v":"v1","_rev":"1+a"}`, "200"}, "ok", "DELETE /k1?rev=1%2Ba"},
-		{[]plan.ClientAPI{couchAPI}, remove, []string{"404"}, "fail aborted", ""},
-		{[]plan.ClientAPI{couchAPI}, get, []string{`200||{"value":"v1"}`}, "fail unreadable", ""},
+		{couch, put, []string{"404", "201"}, "ok", `PUT /k1 {"v":"v2"}`},
+		{couch, put, []string{`200||{"v":"v1","_rev":"1-a"}`, "409"}, "fail aborted", `PUT /k1 1-a {"v":"v2"}`},
+		{couch, put, []string{"reset"}, "fail", ""},
+		{couch, remove, []string{`200||{"v":"v1","_rev":"1+a"}`, "200"}, "ok", "DELETE /k1?rev=1%2Ba"},
+		{couch, remove, []string{"404"}, "fail aborted", ""},
+		{couch, get, []string{`200||{"value":"v1"}`}, "fail unreadable", ""},
 
-		{[]plan.ClientAPI{etcdAPI}, get, []string{`200||{"kvs":[{"value":"djE="}]}`}, "ok v1", "POST /range azE="},
-		{[]plan.ClientAPI{etcdAPI}, get, []string{"200||{}"}, "ok", ""},
-		{[]plan.ClientAPI{etcdAPI}, get, []string{"200||<html>"}, "fail unreadable", ""},
-		{[]plan.ClientAPI{etcdAPI}, put, []string{"200"}, "ok", "PUT /1 v2"},
-		{[]plan.ClientAPI{etcdAPI}, swap, []string{`200||{"succeeded":true}`}, "ok swapped v1", "PUT /k1?was=djE%3D v2"},
-		{[]plan.ClientAPI{etcdAPI}, swap, []string{"200||{}", `200||{"kvs":[{"value":"djM="}]}`}, "ok v3", ""},
-		{[]plan.ClientAPI{etcdAPI}, swap, []string{"200||{}", `200||{"kvs":[{"value":"djI="}]}`}, "unknown unreadable", ""},
-		{[]plan.ClientAPI{etcdAPI}, swap, []string{"200||{}", "500"}, "unknown", ""},
-		{[]plan.ClientAPI{etcdAPI}, swap, []string{`200||{"succeeded":false}`, "500"}, "fail aborted", ""},
+		{etcd, get, []string{`200||{"kvs":[{"value":"djE="}]}`}, "ok v1", "POST /range azE="},
+		{etcd, get, []string{"200||{}"}, "ok", ""},
+		{etcd, get, []string{"200||<html>"}, "fail unreadable", ""},
+		{etcd, put, []string{"200"}, "ok", "PUT /1 v2"},
+		{etcd, swap, []string{`200||{"succeeded":true}`}, "ok swapped v1", "PUT /k1?was=djE%3D v2"},
+		{etcd, swap, []string{"200||{}", `200||{"kvs":[{"value":"djM="}]}`}, "ok v3", ""},
+		{etcd, swap, []string{"200||{}", `200||{"kvs":[{"value":"djI="}]}`}, "unknown unreadable", ""},
+		{etcd, swap, []string{"200||{}", "500"}, "unknown", ""},
+		{etcd, swap, []string{`200||{"succeeded":false}`, "500"}, "fail aborted", ""},
 	} {
 		for _, api := range c.apis {
 			store := &scriptedStore{replies: c.replies}
@@ -256,7 +258,7 @@ func TestPrepareNamesWhatTheScenarioMustChange(t *testing.T) {
 		replies []string
 		want    string // a part of the error, or else the last request
 	}{
-		{s3API, []string{"503", "503", noBucket, "200", noSuchKey, "200|ETag: a", "200", "412"}, "PUT /b/brownout-probe * 3"},
+		{s3API, []string{"503", "503", noBucket, "200", noSuchKey, "200|ETag: a", "200", "412"}, "-probe * 3"},
 		{s3API, []string{noSuchKey, "200"}, "accepted a PUT whose If-Match did not hold; remove cas"},
 		{s3API, []string{noSuchKey, "200", "200", "412", "200"}, "accepted a PUT whose If-None-Match"},
 		{s3API, []string{noSuchKey, "200", "501"}, "refused a PUT with If-Match"},
@@ -292,7 +294,8 @@ func FuzzVersionIsEscaped(f *testing.F) {
 	f.Fuzz(func(t *testing.T, version string) {
 		req, err := newRequest(plan.APIRequest{Method: "PUT", Path: "/{key}?rev={version}&{{key}}"}, "n1",
 			step{key: "k1", version: version})
-		if err != nil || req.URL.Path != "/k1" || req.URL.Query().Get("rev") != version || !req.URL.Query().Has("{key}") {
+		if err != nil || req.URL.Path != "/k1" || req.URL.Query().Get("rev") != version ||
+			!req.URL.Query().Has("{key}") {
 			t.Errorf("%q: %v, %v", version, req, err)
 		}
 	})

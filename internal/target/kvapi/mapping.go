@@ -12,8 +12,8 @@ import (
 	"strconv"
 
 	"brownout/internal/history"
-	"brownout/internal/jsonfield"
 	"brownout/internal/plan"
+	"brownout/internal/target/jsonfield"
 	"brownout/internal/workload"
 )
 
@@ -108,7 +108,8 @@ func decodeWrite(planned plan.APIRequest, s step, resp *response) result {
 	}
 	switch applied, ok := doc.Text(planned.Applied); {
 	case !ok: // JSON that is generated from protobuf omits a field that is false.
-		return result{class: classUnconfirmed, err: fmt.Errorf("the reply to %s has no field %s", s.name, planned.Applied)}
+		err := fmt.Errorf("the reply to %s has no field %s", s.name, planned.Applied)
+		return result{class: classUnconfirmed, err: err}
 	case applied == "true":
 		return result{class: classOK}
 	case applied == "false":

@@ -42,7 +42,8 @@ type response struct {
 }
 
 func newTransport(to workload.Cluster) *transport {
-	return &transport{Conns: client.Conns{Connect: to.Access.Dial(to.Connect)}, access: to.Access, dialPlain: to.Connect}
+	conns := client.Conns{Connect: to.Access.Dial(to.Connect)}
+	return &transport{Conns: conns, access: to.Access, dialPlain: to.Connect}
 }
 
 // exchange sends a request once. If no response of the store arrives, it returns nil and the result of the step.

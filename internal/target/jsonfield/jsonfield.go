@@ -1,5 +1,5 @@
-// Package jsonfield finds a field of a JSON reply by its dotted path, such as items.0.id. A number selects an element of
-// an array, and the path "." selects the whole reply.
+// Package jsonfield finds a field of a JSON reply by its dotted path, such as items.0.id. A number selects an element
+// of an array, and the path "." selects the whole reply.
 package jsonfield
 
 import (
