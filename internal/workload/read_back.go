@@ -18,6 +18,9 @@ import (
 
 const (
 	maxReadBackClients = 32
+	// minReadBackTimeout is the minimum timeout of one read-back. Each timeout costs the application a new connection,
+	// so a short one could keep it overloaded.
+	minReadBackTimeout = 5 * time.Second
 	// minAcceptedTimeout is the minimum time for the effect of a request with the status 202 to appear. It exceeds the
 	// usual 30 s after which a queue delivers a message again.
 	minAcceptedTimeout = 40 * time.Second
@@ -155,7 +158,7 @@ func (p *pool) readBackRequests(
 	}
 	ctx, cancel := context.WithTimeout(ctx, readBackTimeLimit(p.spec.Load, recovery, len(all)))
 	defer cancel()
-	r := readBackRound{pool: p, dialer: d, idleTimeout: idleTimeout, recovery: recovery, notify: notify}
+	r := &readBackRound{pool: p, dialer: d, idleTimeout: idleTimeout, recovery: recovery, notify: notify}
 	_, err = r.run(ctx, all)
 	r.notify = nil
 	lastProgress := time.Now()
@@ -208,10 +211,12 @@ type readBackRound struct {
 	recovery    time.Duration // see [effect.timeout]
 	quietFor    time.Duration // how long no round has made progress
 	notify      func(LoadUpdate)
+	// isOverloaded is set once all read-backs of a round have failed. Later rounds then use only one client.
+	isOverloaded bool
 }
 
 // run reads the effects, one server after another. It reports whether any effect has come closer to being present.
-func (r readBackRound) run(ctx context.Context, effects []*effect) (progressed bool, err error) {
+func (r *readBackRound) run(ctx context.Context, effects []*effect) (progressed bool, err error) {
 	byServer := map[string][]*effect{}
 	for _, e := range effects {
 		byServer[e.verify.Server()] = append(byServer[e.verify.Server()], e)
@@ -226,12 +231,16 @@ func (r readBackRound) run(ctx context.Context, effects []*effect) (progressed b
 			phase: history.Final, keys: len(some), clients: min(r.spec.Load.Clients, maxReadBackClients),
 			idleTimeout: r.idleTimeout, notify: r.notify, to: &to,
 		}
+		if r.isOverloaded {
+			pass.clients = 1
+		}
 		missed, err := pass.run(ctx, r.pool, r.dialer, func(ctx context.Context, c *passClient, n int) bool {
 			return r.read(ctx, c, to, some[n])
 		})
 		if err != nil {
 			return false, err
 		}
+		r.isOverloaded = r.isOverloaded || len(missed) == len(some)
 		for _, n := range missed {
 			some[n].finished = some[n].finished || r.quietFor >= some[n].timeout(r.recovery)
 		}
@@ -249,7 +258,7 @@ func sumOfStates(effects []*effect) (sum effectState) {
 
 // read reads one effect back, and reports whether the response showed its presence or absence. The history gets the
 // first and the last read-back of the effect, and each one that shows something new.
-func (r readBackRound) read(ctx context.Context, c *passClient, to Cluster, e *effect) bool {
+func (r *readBackRound) read(ctx context.Context, c *passClient, to Cluster, e *effect) bool {
 	isLast := r.quietFor > 0 && r.quietFor >= e.timeout(r.recovery)
 	e.query.Waited = 0
 	if isLast {
@@ -282,13 +291,15 @@ func (r readBackRound) read(ctx context.Context, c *passClient, to Cluster, e *e
 
 // askNodes sends a read-back to each node until one has the effect. The effect is absent only if all nodes lack it. The
 // node "" stands for the client's own choice.
-func (r readBackRound) askNodes(ctx context.Context, c *passClient, nodes []string, req history.Request) history.Reply {
+func (r *readBackRound) askNodes(
+	ctx context.Context, c *passClient, nodes []string, req history.Request,
+) history.Reply {
 	var worst history.Reply
 	for i, node := range nodes {
 		if pinner, ok := c.Client.(Pinner); ok && node != "" {
 			pinner.Pin(node)
 		}
-		rep := c.doWithTimeout(ctx, max(minFinalTimeout, r.spec.Load.Timeout), req)
+		rep := c.doWithTimeout(ctx, max(minReadBackTimeout, r.spec.Load.Timeout), req)
 		if stateOf(rep) == effectPresent {
 			return rep
 		}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,6 +21,9 @@ import (
 	"brownout/internal/history/payload"
 	"brownout/internal/plan"
 )
+
+// fakeShopClients is the number of clients of the load.
+const fakeShopClients = 4
 
 // A fakeShop is an application with the nodes n1 and n2. Its fields other than orders make it deviate from a correct
 // application; each applies to the order with the ID 5 unless it says otherwise.
@@ -34,11 +38,13 @@ type fakeShop struct {
 	separate    bool                    // each node has only its own orders
 	findsAll    bool                    // every read-back finds one effect
 	otherValue  func(value string) bool // whether a read-back that finds nothing sees another value
+	overloaded  bool                    // after the load, all read-backs hang unless only one client sends them
 	dropsTests  int                     // the number of test writes that are acknowledged and dropped
 
 	mu     sync.Mutex
 	orders map[string][]time.Time // when each effect appears, by the request's value
 	dials  int
+	open   atomic.Int64 // the number of clients that are open
 }
 
 type fakeShopClient struct {
@@ -48,14 +54,20 @@ type fakeShopClient struct {
 
 func (s *fakeShop) Dial(context.Context, Cluster) (Client, error) {
 	s.dials++
+	s.open.Add(1)
 	return &fakeShopClient{s, fmt.Sprint("n", 1+s.dials%2)}, nil
 }
 
-func (c *fakeShopClient) Close() error    { return nil }
+func (c *fakeShopClient) Close() error {
+	c.open.Add(-1)
+	return nil
+}
+
 func (c *fakeShopClient) Pin(node string) { c.node = node }
 
 func (c *fakeShopClient) Do(ctx context.Context, req history.Request) history.Reply {
-	if c.unreadable && req.Value == "v5" && req.Data != "" {
+	isOverloaded := c.overloaded && c.open.Load() > fakeShopClients+1
+	if (isOverloaded || (c.unreadable && req.Value == "v5")) && req.Data != "" {
 		<-ctx.Done()
 		return history.Reply{Outcome: history.Unknown, Err: errors.New("timeout")}
 	}
@@ -120,8 +132,9 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 		ClockZero: clock.MonotonicNow() + int64(time.Hour), Seed: 1, End: time.Second,
 		Endpoints: []Endpoint{{Node: "n1"}, {Node: "n2"}}, SpoolPath: filepath.Join(t.TempDir(), "spool"),
 		Load: plan.Load{
-			Kind: plan.HTTPKind, HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{order}}, Rate: 20, Clients: 4,
-			Keys: 10, Dist: "uniform", Mix: []plan.Share{{Kind: "order", P: 1}}, Timeout: time.Second,
+			Kind: plan.HTTPKind, HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{order}}, Rate: 20,
+			Clients: fakeShopClients,
+			Keys:    10, Dist: "uniform", Mix: []plan.Share{{Kind: "order", P: 1}}, Timeout: time.Second,
 			Endpoints: plan.RouteAny, Retries: retries,
 		},
 	}
@@ -190,6 +203,7 @@ func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 			name: "one read-back hangs", shop: &fakeShop{unreadable: true},
 			want: "unknown unknown: durability undecided: 1 of",
 		},
+		{name: "serves only one client", shop: &fakeShop{overloaded: true}, want: "ok ok"},
 		{name: "nodes share no data", shop: &fakeShop{separate: true}, want: "ok ok"},
 		{name: "id from the reply", shop: &fakeShop{timesOut: true}, path: "/{reply.id}", want: "ok ok"},
 		{
