@@ -155,6 +155,9 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 // A case is nearly always tried several times in a row. The function therefore starts several runs in parallel (as many
 // as jobs), buffers their results, and returns one result per call.
 func (s *shrinker) newFailFunc(ctx context.Context, jobs int) FailFunc {
+	if s.finding.Kind == retryStorm { // parallel storms would share the CPUs, and each would stay below the limit
+		jobs = 1
+	}
 	var pendingCase []string // overrides of the case that the pending results belong to
 	var pending []bool
 	return func(c Case) (failed bool, err error) {
