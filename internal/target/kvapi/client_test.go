@@ -170,6 +170,7 @@ func TestOperationsReportOnlyWhatTheRepliesProve(t *testing.T) {
 		{both, swap, []string{"reset"}, "fail", ""},
 		{both, swap, []string{"200||v1"}, "fail unreadable", ""},
 		{both, swap, []string{foundV1, "412", foundV3}, "ok v3", ""},
+		{both, swap, []string{foundV1, "HTTP/1.1 412 X\r\nContent-Length: 0\r\n\r\n", foundV3}, "ok v3", ""},
 		{both, swap, []string{foundV1, noSuchKey, noSuchKey}, "ok", ""},
 		{both, swap, []string{foundV1, "412", foundV1}, "fail aborted", ""},
 		{both, swap, []string{foundV1, "412", "500"}, "fail aborted", ""},

@@ -96,7 +96,9 @@ func (t *transport) readResponse(in io.Reader, req *http.Request) (_ *response, 
 		// A server that is killed after it has sent the header must not appear to hold an empty value.
 		return nil, false, errors.New("the connection closed before the body of the response")
 	}
-	reusable = !req.Close && !resp.Close && t.in.Buffered() == 0
+	// A server that refuses a request before it has read the body may close the connection without announcing that.
+	refusedBody := req.ContentLength > 0 && resp.StatusCode >= http.StatusMultipleChoices
+	reusable = !req.Close && !resp.Close && !refusedBody && t.in.Buffered() == 0
 	return &response{resp.StatusCode, resp.Header, body}, reusable, nil
 }
 
