@@ -21,6 +21,9 @@ var nodeResourceCauses = []string{
 	run.CulpritDown, run.CulpritPause, run.CulpritThrottling, run.CulpritMemory, run.CulpritDisk, run.CulpritGC,
 }
 
+// minAffectedOps is the number of failed or slow operations below which a proxy's hits had no impact on the clients.
+const minAffectedOps = 3
+
 // detectProxy finds a proxy that has delayed or failed enough requests to explain the slowdown. Without it, the proxy's
 // errors would count as refusals by a node, and its delays as those of a link or a dependency.
 func (w *windowAnalysis) detectProxy() *run.Suspect {
@@ -40,11 +43,11 @@ func (w *windowAnalysis) detectProxy() *run.Suspect {
 	if hits == 0 || w.topSuspectIsIn(0.5, nodeResourceCauses) {
 		return nil
 	}
-	share := hits / max(w.countFailedOrSlow(), 1)
-	if share < 0.5 {
+	affected := w.countFailedOrSlow()
+	if affected < minAffectedOps || hits < affected/2 {
 		return nil
 	}
-	s := w.newSuspect(run.CulpritProxy, confidenceLikely, share, describeProxy(busiest, totals[busiest]))
+	s := w.newSuspect(run.CulpritProxy, confidenceLikely, hits/affected, describeProxy(busiest, totals[busiest]))
 	s.Node = busiest
 	return s
 }

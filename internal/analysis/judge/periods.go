@@ -74,6 +74,8 @@ func (rec *record) addPlannedDetails(faults []run.Fault) {
 		f.Selector = cmp.Or(p.On, p.Split)
 		if p.From != "" && p.To != "" {
 			f.Selector = p.From + " → " + p.To
+		} else if plan.IsRequestFault(p.Kind) {
+			f.Selector = "any caller → " + p.To
 		}
 		if p.When == nil {
 			f.At = new(int64(p.Start) - origin)
