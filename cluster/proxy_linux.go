@@ -23,9 +23,6 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// proxyAddr is where a node's proxy listens. Callers never dial it: an eBPF program hands their connections to it.
-const proxyAddr = "127.0.0.12:1"
-
 // The proxy connects to its node from the caller's IP address, so that the node sees no difference. It uses source ports
 // below those that any caller picks, and a routing rule keeps the node's replies to these ports inside the node.
 const (
@@ -129,7 +126,7 @@ func (n *Node) divertToProxy(port uint16) (p *nodeProxy, isNew bool, err error) 
 	} else if err := p.routeReplies(port); err != nil {
 		return nil, false, err
 	}
-	if err := bpf.Divert(p.port.conn, p.port.eth0Index, selected, netip.MustParseAddrPort(proxyAddr)); err != nil {
+	if err := bpf.Divert(p.port.conn, p.port.eth0Index, selected, netns.ProxyAddr); err != nil {
 		return nil, false, err
 	}
 	p.diverted = ports
@@ -152,7 +149,7 @@ func (n *Node) startProxy() (*nodeProxy, error) {
 	err := netns.Do(n.NetNS(), func() (err error) {
 		config := net.ListenConfig{KeepAlive: -1}
 		config.SetMultipathTCP(false)
-		listener, err = config.Listen(context.Background(), "tcp4", proxyAddr)
+		listener, err = config.Listen(context.Background(), "tcp4", netns.ProxyAddr.String())
 		return err
 	})
 	if err != nil {

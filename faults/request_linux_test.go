@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -20,6 +21,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/sys/bpf"
 	"brownout/internal/sys/netns"
+	"brownout/internal/sys/tcpdiag"
 )
 
 const (
@@ -202,5 +204,11 @@ func TestClusterListsTheCallsOnAllPorts(t *testing.T) {
 	want := run.Call{From: "client", To: "n1", Port: appPort, Protocol: "http", Method: "GET", Path: "/items/*", Count: 2}
 	if got := a.cluster.Calls(); len(got) != 1 || got[0] != want {
 		t.Errorf("calls %+v, want %+v", got, want)
+	}
+	diag, err := tcpdiag.Open(a.cluster.Nodes()[0].NetNS())
+	needs.Supported(t, err)
+	defer diag.Close()
+	if addrs, err := diag.ListeningAddrs(); err != nil || slices.Contains(addrs, netns.ProxyAddr) {
+		t.Errorf("the proxy passes for a port of the node: %v, %v", addrs, err)
 	}
 }

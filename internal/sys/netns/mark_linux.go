@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net"
+	"net/netip"
 	"os"
 	"syscall"
 
@@ -25,6 +26,10 @@ const ProbeTTL = 211
 // CraftedProbeTTL is the TTL of hand-built probe packets, whose destination address does not exist. It is 1, so that no
 // namespace forwards them.
 const CraftedProbeTTL = 1
+
+// ProxyAddr is where the proxy for faults on requests listens inside a node. Callers never dial it: an eBPF program
+// hands their connections to it.
+var ProxyAddr = netip.MustParseAddrPort("127.0.0.12:1")
 
 // MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It can be used as the Control function of a [net.Dialer]
 // or [net.ListenConfig].

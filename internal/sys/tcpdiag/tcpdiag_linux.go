@@ -65,14 +65,16 @@ func (s *Socket) Conns() ([]Conn, error) {
 	return s.listConns(1 << stateEstablished)
 }
 
-// ListeningAddrs returns the addresses of listening sockets.
+// ListeningAddrs returns the addresses of listening sockets, except that of brownout's own proxy.
 func (s *Socket) ListeningAddrs() (addrs []netip.AddrPort, err error) {
 	const listen = 10 // TCP_LISTEN
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	conns, err := s.listConns(1 << listen)
 	for _, c := range conns {
-		addrs = append(addrs, c.Local)
+		if c.Local != netns.ProxyAddr {
+			addrs = append(addrs, c.Local)
+		}
 	}
 	return addrs, err
 }
