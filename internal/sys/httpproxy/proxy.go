@@ -121,7 +121,10 @@ func (p *Proxy) accept() {
 		case closed:
 			return
 		case err != nil:
-			time.Sleep(acceptRetryInterval)
+			select {
+			case <-time.After(acceptRetryInterval):
+			case <-p.closing:
+			}
 		}
 	}
 }
