@@ -86,7 +86,7 @@ func (n *Node) startPlannedProxy() error {
 	cfg := &n.sandbox.cluster.cfg
 	var ports []int
 	for _, port := range cfg.ProxyPorts[n.name] {
-		if port = cmp.Or(port, n.ClientPort()); port != 0 {
+		if port := cmp.Or(port, n.ClientPort()); port != 0 {
 			ports = append(ports, port)
 		}
 	}
@@ -107,7 +107,8 @@ func (n *Node) divertToProxy(port uint16) (p *nodeProxy, isNew bool, err error) 
 	c := n.sandbox.cluster
 	c.proxies.mu.Lock()
 	defer c.proxies.mu.Unlock()
-	if p = c.proxies.byNode[n]; p == nil {
+	p = c.proxies.byNode[n]
+	if p == nil {
 		if p, err = n.startProxy(); err != nil {
 			return nil, false, err
 		}

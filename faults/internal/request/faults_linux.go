@@ -88,7 +88,8 @@ func (b *Bench) bind(l fault.Link, id httpproxy.RuleID) (*httpproxy.Proxy, httpp
 		return nil, id, err
 	}
 	id.Caller = l.From
-	if id.Port = cmp.Or(id.Port, callee.ClientPort()); id.Port == 0 {
+	id.Port = cmp.Or(id.Port, callee.ClientPort())
+	if id.Port == 0 {
 		return nil, id, fault.ErrorWithRemedy("set port", "%s has no client port", l.To)
 	}
 	proxy, err := callee.Proxy(id.Port)
