@@ -129,7 +129,8 @@ func (s *Scenario) validateCheckName(
 		}
 		// This load records no keys, so validate only the names of the user's own checks here.
 		// validateKeylessExpectations reports the other expectations about data.
-		known = expectation.Kind == expect.NamedCheck && (expectation.Name != expect.AtMostOnce || workload != plan.HTTPKind)
+		known = expectation.Kind == expect.NamedCheck &&
+			(expectation.Name != expect.AtMostOnce || workload != plan.HTTPKind)
 	}
 	for _, c := range s.checksWithDefaults() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))

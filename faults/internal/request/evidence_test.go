@@ -26,6 +26,9 @@ func TestOnlyTheRequestedEffectVerifiesAFault(t *testing.T) {
 		r.control = []testResult{control}
 		return r
 	}
+	reset := testResult{ending: wasReset, arrived: true}
+	silent := testResult{ending: gotNoReply, arrived: true}
+	delayed := resultsOf(100, 20, slow(100*ms))
 	fifth := fault.Dose{"percent": 20.0}
 	delay := fault.Dose{"add_ns": 100 * ms, "percent": 20.0}
 	drop := fault.Dose{"mode": "drop"}
@@ -45,15 +48,15 @@ func TestOnlyTheRequestedEffectVerifiesAFault(t *testing.T) {
 			resultsOf(3, 3, testResult{ending: gotError, status: 503, arrived: true}), false,
 		},
 		{"the control fails too", "http.error", nil, withControl(resultsOf(3, 3, failed), failed), false},
-		{"the delay", "http.delay", delay, resultsOf(100, 20, slow(100*ms)), true},
+		{"the delay", "http.delay", delay, delayed, true},
 		{"two more requests on a busy host", "http.delay", delay, resultsOf(100, 22, slow(100*ms)), true},
 		{"three more requests", "http.delay", delay, resultsOf(100, 23, slow(100*ms)), false},
 		{"too short a delay", "http.delay", delay, resultsOf(100, 20, slow(80*ms)), false},
 		{"too long a delay", "http.delay", delay, resultsOf(100, 20, slow(120*ms)), false},
-		{"the control is slow too", "http.delay", delay, withControl(resultsOf(100, 20, slow(100*ms)), slow(100*ms)), false},
-		{"a reset after forwarding", "http.lose_reply", nil, resultsOf(3, 3, testResult{ending: wasReset, arrived: true}), true},
+		{"the control is slow too", "http.delay", delay, withControl(delayed, slow(100*ms)), false},
+		{"a reset after forwarding", "http.lose_reply", nil, resultsOf(3, 3, reset), true},
 		{"a reset before forwarding", "http.lose_reply", nil, resultsOf(3, 3, testResult{ending: wasReset}), false},
-		{"silence after forwarding", "http.lose_reply", drop, resultsOf(3, 3, testResult{ending: gotNoReply, arrived: true}), true},
+		{"silence after forwarding", "http.lose_reply", drop, resultsOf(3, 3, silent), true},
 		{"a lost request", "http.lose_reply", drop, resultsOf(3, 3, testResult{ending: gotNoReply}), false},
 		{"a callee that is down", "http.error", nil, resultsOf(3, 3, testResult{ending: notSent}), false},
 	} {

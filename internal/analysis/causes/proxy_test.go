@@ -12,7 +12,7 @@ func TestProxyIsBlamedOnlyIfItHitEnoughRequests(t *testing.T) {
 	usual := evenlySpacedOps(history.Put, 100, baselineSpan, millisecond)
 	failed := evenlySpacedOps(history.Put, 40, slowWindow, millisecond, failedWith("status 503"))
 	slow := evenlySpacedOps(history.Put, 40, slowWindow, 20*millisecond)
-	fast := evenlySpacedOps(history.Put, 40, slowWindow, millisecond)
+	twoSlow := slices.Concat(slow[:2], evenlySpacedOps(history.Put, 40, slowWindow, millisecond))
 	for _, tt := range []struct {
 		name    string
 		ops     []history.Op
@@ -27,7 +27,7 @@ func TestProxyIsBlamedOnlyIfItHitEnoughRequests(t *testing.T) {
 		{"errors of another time", failed, msSpan(8000, 9000), run.ProxyData{Failed: 40}, "", "refused n1"},
 		{"a delay that looks like a link", slow, slowWindow, run.ProxyData{Delayed: 40}, run.CulpritNetwork, "proxy n2"},
 		{"few of the slow requests", slow, slowWindow, run.ProxyData{Delayed: 4}, run.CulpritNetwork, "network n1"},
-		{"no impact on the clients", slices.Concat(slow[:2], fast), slowWindow, run.ProxyData{Lost: 4}, run.CulpritCPU, "cpu n1"},
+		{"no client impact", twoSlow, slowWindow, run.ProxyData{Lost: 4}, run.CulpritCPU, "cpu n1"},
 		{"a slow disk as well", slow, slowWindow, run.ProxyData{Delayed: 40}, run.CulpritDisk, "disk n1"},
 	} {
 		e := newEvidenceOf(usual, tt.ops)

@@ -82,7 +82,8 @@ func judgeRetryRates(faults []run.Fault) run.Expectation {
 		rate := measuredNumber(f, run.RequestsMatchedKey) / time.Duration(f.End-f.Start).Seconds()
 		highest = max(highest, rate/usual)
 		if rate >= minStormRate && rate >= stormFactor*usual {
-			why := fmt.Sprintf("during %s %s, the matching requests rose from %.3g/s to %.0f/s", f.ID, f.Kind, usual, rate)
+			why := fmt.Sprintf("during %s %s, the matching requests rose from %.3g/s to %.0f/s", f.ID, f.Kind, usual,
+				rate)
 			return run.Expectation{Verdict: run.Fail, Why: why, Since: f.Start}
 		}
 	}

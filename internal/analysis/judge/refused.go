@@ -14,17 +14,13 @@ import (
 // minWritesForFailureRate is the minimum number of writes for which a failure rate is meaningful.
 const minWritesForFailureRate = 10
 
-var requestFaultFamilies = []string{"http", "grpc"}
-
 // refusedWritesWarning returns a warning if most writes failed, either over the whole run or from some time to its end.
 // Otherwise it returns "". The warning matters because such a store passes every check of its history.
 func (rec *record) refusedWritesWarning() string {
-	// A compare-and-swap that found a different value counts as a read. A write that failed during a fault on requests
-	// does not count, because the store may never have seen it.
+	// A compare-and-swap that found a different value counts as a read.
 	isWrite := func(o *history.Op) bool {
 		return (o.Outcome != history.OK || isAcknowledgedWrite(o)) && !o.Kind.IsRead() && !isUnsent(o) &&
-			!o.ClientFailure().Certain() &&
-			(o.Outcome == history.OK || !rec.isFaultActive("", run.Span{Start: o.Call, End: o.Return}, requestFaultFamilies))
+			!o.ClientFailure().Certain() && !rec.failedDuringRequestFault(o)
 	}
 	// onset is the write at which the failures began. It is chosen so that, from this write on, failures outnumber
 	// successes by the largest margin.
@@ -87,6 +83,12 @@ func (rec *record) refusedWritesWarning() string {
 	}
 	return fmt.Sprintf("the store %s %d of the %d writes (%d %%) %s%s",
 		verb, failed, writes, 100*failed/writes, when, errorText)
+}
+
+// failedDuringRequestFault reports whether a fault on requests may have failed an operation that the store never saw.
+func (rec *record) failedDuringRequestFault(o *history.Op) bool {
+	return o.Outcome != history.OK &&
+		rec.isFaultActive("", run.Span{Start: o.Call, End: o.Return}, []string{"http", "grpc"})
 }
 
 // storeFullPattern matches the error messages with which stores report that they are out of space or memory.

@@ -80,7 +80,8 @@ func listCalls(label string, texts []string) []summary.Row {
 }
 
 func (c *LearnedCall) describeCoverage() string {
-	missed := slices.DeleteFunc(slices.Clone(c.Faults), func(name string) bool { return slices.Contains(c.Covered, name) })
+	isCovered := func(name string) bool { return slices.Contains(c.Covered, name) }
+	missed := slices.DeleteFunc(slices.Clone(c.Faults), isCovered)
 	switch {
 	case len(missed) == 0:
 		return "all " + quantity.Plural(len(c.Faults), "fault")
