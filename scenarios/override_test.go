@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -82,6 +83,18 @@ func TestCommandLineOverridesLeaveTheRestOfTheFileUnchanged(t *testing.T) {
 		}
 		if _, err := Parse(got, "x.yaml"); err != nil {
 			t.Errorf("%s: the text with overrides does not parse: %v", tt.name, err)
+		}
+	}
+}
+
+func TestCommandLineOverridesReplaceValuesBeforeTrailingSpace(t *testing.T) {
+	const source = "version: 1\nname: %s\ntimeline: {baseline: 1s}\n"
+	for _, after := range []string{" ", "    ", "\t", "  # comment", " \n"} {
+		for _, value := range []string{"a", "a-a-a", `"a"`, "'a'"} {
+			_, got, err := parse(fmt.Appendf(nil, source, value+after), "x.yaml", []string{"name=other"})
+			if want := fmt.Sprintf(source, "other"+after); err != nil || string(got) != want {
+				t.Errorf("%q: got %q, error %v", value+after, got, err)
+			}
 		}
 	}
 }

@@ -103,9 +103,7 @@ func (v storeVariant) run(t *testing.T, bin, workload string, seed int) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "scenario.yaml")
-	// Without switches the command would end in a space, and --set cannot replace such a value.
-	text := strings.ReplaceAll(fmt.Sprintf(scenarioTemplate, v.switches, workload, v.fault), " \n", "\n")
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, scenarioTemplate, v.switches, workload, v.fault), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	out := filepath.Join(t.ArtifactDir(), "run")

@@ -75,7 +75,7 @@ func Parse(text string) (n *Node, err error) {
 	if len(file.Docs) == 0 || file.Docs[0].Body == nil || file.Docs[0].Body.Type() == ast.CommentType {
 		return nil, &Error{At: Position{1, 1}, Msg: "the file is empty", Hint: "a scenario starts with version: 1"}
 	}
-	c := &converter{unmask: unmask, anchors: map[string]*Node{}}
+	c := &converter{lines: strings.Split(masked, "\n"), unmask: unmask, anchors: map[string]*Node{}}
 	return c.convert(file.Docs[0].Body, 0)
 }
 
@@ -171,6 +171,8 @@ func convertSyntaxError(err error) error {
 // A converter turns the YAML library's syntax tree into a tree of [Node]. It replaces each alias with a copy of the
 // anchored value.
 type converter struct {
+	// lines holds the text that was parsed.
+	lines []string
 	// unmask restores the punctuation of variable references; see [maskReferences].
 	unmask func(string) string
 	// anchors maps the name of each YAML anchor seen so far to its value.
@@ -226,6 +228,7 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 		if strings.Contains(n.Raw, "\n") {
 			n.Raw = ""
 		}
+		n.At = c.startOf(n.Raw, n.At)
 		if s, ok := a.(*ast.StringNode); ok {
 			n.Text = s.Value
 		}
@@ -237,6 +240,20 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 		At:  n.At,
 		Msg: fmt.Sprintf("%s is not supported in scenarios", strings.ToLower(a.Type().String())),
 	}
+}
+
+// startOf returns the position of the scalar raw, which the YAML library has reported at the position at. The library
+// moves an unquoted scalar to the right by the number of spaces that end its line.
+func (c *converter) startOf(raw string, at Position) Position {
+	if at.Line > len(c.lines) {
+		return at
+	}
+	line := []rune(c.lines[at.Line-1])
+	before := string(line[:min(at.Col-1+utf8.RuneCountInString(raw), len(line))])
+	if i := strings.LastIndex(before, raw); i >= 0 && raw != "" {
+		at.Col = utf8.RuneCountInString(before[:i]) + 1
+	}
+	return at
 }
 
 // expandAlias returns a copy of an anchored value. The copy has the position of the alias, and the nodes inside it keep
