@@ -109,18 +109,11 @@ func (rec *record) shardProgress(
 			excused.Why = "the client failed on most writes " + spanText(run.Span{Start: p.Start, End: p.End})
 			continue
 		}
-		stallTime := rec.generatorStallTime(run.Span{Start: p.Start, End: p.End})
-		starved := rec.timeWritesWereStarved(run.Span{Start: p.Start, End: p.End})
-		quota, _ := rec.measureQuotaThrottling([]run.Span{{Start: p.Start, End: p.End}}, 0)
-		starved = max(starved, int64(quota.Share*float64(gapLength)))
-		if gapLength-stallTime-starved < int64(hangThreshold) {
-			excuse := "the load generator itself stalled"
-			if starved > stallTime {
-				excuse = "the testbed starved the nodes of CPU time"
-			}
+		lost, excuse := rec.timeLostToTestbed(run.Span{Start: p.Start, End: p.End})
+		if gapLength-lost < int64(hangThreshold) {
 			p.Verdict = verdictUnknown
-			p.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s, but %s for %s of that time", noWrite,
-				quantity.Time(gapLength), quantity.TimeOffset(p.Start), excuse, quantity.Time(max(stallTime, starved)))
+			p.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s, but %s", noWrite,
+				quantity.Time(gapLength), quantity.TimeOffset(p.Start), excuse)
 			if gapLength > excused.End-excused.Start {
 				excused = p
 			}
@@ -153,22 +146,6 @@ func (rec *record) shardProgress(
 			quantity.Time(longest.End-longest.Start), quantity.TimeOffset(longest.Start))
 	}
 	return longest
-}
-
-// generatorStallTime returns how long the load generator stalled during s, according to its own records. Older runs
-// lack those records, so for them it assumes that the generator's maximum lateness fell within s.
-func (rec *record) generatorStallTime(s run.Span) (sum int64) {
-	l := rec.testbed.load
-	switch {
-	case l == nil:
-		return 0
-	case l.Stalls == nil:
-		return min(l.Max, s.End-s.Start)
-	}
-	for _, x := range l.Stalls {
-		sum += max(min(x.End, s.End)-max(x.Start, s.Start), 0)
-	}
-	return sum
 }
 
 // A writeGapTracker tracks the longest time without an acknowledged write on one shard in a period.

@@ -63,8 +63,8 @@ func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 // applySearchLimits adjusts the progress verdict of a run of `brownout hunt` or `brownout crashtest`. A hang that is
 // shorter than the recovery timeout counts only as a stall.
 //
-// If other programs used most of the CPU time, a verdict that would fail the run becomes unknown. Such runs share the
-// host, and do not record how long the nodes waited for a CPU.
+// A verdict that would fail the run becomes unknown if the testbed explains the stall, or if other programs used most
+// of the CPU time. Such runs share the host, and do not record how long the nodes waited for a CPU.
 func (rec *record) applySearchLimits(p *run.Progress) {
 	limits := rec.plan.Search
 	if limits == nil {
@@ -78,10 +78,21 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 		return
 	}
 	from := p.Start + rec.timeUntilLastNodeStart(*p)
-	if n, _ := rec.measureCPUContention([]run.Span{{Start: from, End: from + int64(limits.Recover)}}); n.Share > maxOtherCPUShareInSearch {
+	allowed := limits.MaxStall
+	if p.Verdict == progressHang {
+		allowed = limits.Recover
+	}
+	contention, _ := rec.measureCPUContention([]run.Span{{Start: from, End: from + int64(limits.Recover)}})
+	lost, excuse := rec.timeLostToTestbed(run.Span{Start: from, End: p.End})
+	switch {
+	case contention.Share > maxOtherCPUShareInSearch:
 		p.Verdict = verdictUnknown
 		p.Reason = run.HostBusy
-		p.Why = run.WithCaveat(p.Why, n.why)
+		p.Why = run.WithCaveat(p.Why, contention.why)
+	case lost > 0 && time.Duration(p.End-from-lost) < allowed:
+		p.Verdict = verdictUnknown
+		p.Reason = run.TestbedLate
+		p.Why = run.WithCaveat(p.Why, excuse)
 	}
 }
 

@@ -66,6 +66,38 @@ func TestStallFailsBugSearchRunOnlyIfItExceedsTimeLimits(t *testing.T) {
 	}
 }
 
+func TestStalledProxyIsNotBlamedOnTheStore(t *testing.T) {
+	const short, long = 5 * time.Second, time.Minute
+	unhealed := func(st *fakeRun) { st.event(run.FaultHealVerified).Healed = run.HealedNo }
+	ordinary := func(st *fakeRun) { st.plan.Search = nil }
+	for _, tt := range []struct {
+		name       string
+		maxStall   time.Duration
+		change     func(*fakeRun)
+		stallsFrom int64 // brownout stalls from this time until 15 s
+		hasProxy   bool
+		want       run.Reason
+	}{
+		{"a hang in an ordinary run", long, ordinary, 9 * s, true, run.TestbedLate},
+		{"a hang without a proxy", long, ordinary, 9 * s, false, run.Hang},
+		{"a hang that a short stall cannot explain", long, ordinary, 14 * s, true, run.Hang},
+		{"a long stall in a search", short, unhealed, 9 * s, true, run.TestbedLate},
+		{"a long stall without a proxy", short, unhealed, 9 * s, false, run.NotRecovered},
+		{"a long stall that a short stall cannot explain", short, unhealed, 14 * s, true, run.NotRecovered},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			st := newSearchRun(short, tt.maxStall)
+			st.timeOutWrites(8500*ms, 15*s)
+			st.plan.RecordCalls = tt.hasProxy
+			st.stallNodes(run.SupervisorStalled, tt.stallsFrom, 15*s, "")
+			tt.change(st)
+			if res := mustJudge(t, st.files(t)); res.Reason != tt.want {
+				t.Errorf("reason = %s (%s), want %s", res.Reason, res.Why, tt.want)
+			}
+		})
+	}
+}
+
 func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 	restarted := run.Event{T: 9 * s, Type: run.NodeStarted, Node: "n2"}
 	for _, tt := range []struct {
