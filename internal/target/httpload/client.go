@@ -14,6 +14,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"brownout/internal/history"
@@ -70,6 +71,7 @@ type caller struct {
 type response struct {
 	status    int
 	injected  bool   // a fault made the response up; see [plan.InjectedHeader]
+	location  string // the header Location
 	body      []byte // empty unless the body was requested
 	truncated bool   // body holds only the start
 }
@@ -171,7 +173,10 @@ func (c *caller) readHeader(in io.Reader, req *http.Request) (*http.Response, er
 
 // readBody reads a response to its end. It discards the body unless keep is set.
 func readBody(resp *http.Response, keep bool) (out response, err error) {
-	out = response{status: resp.StatusCode, injected: len(resp.Header.Values(plan.InjectedHeader)) > 0}
+	out = response{
+		status: resp.StatusCode, injected: len(resp.Header.Values(plan.InjectedHeader)) > 0,
+		location: resp.Header.Get("Location"),
+	}
 	if keep {
 		if out.body, err = io.ReadAll(io.LimitReader(resp.Body, maxKeptBodyBytes)); err != nil {
 			return out, err
@@ -207,8 +212,12 @@ func (c *caller) attemptFor(r plan.HTTPRequest, resp response) client.Attempt {
 		a.Err = fmt.Errorf("%s: %w", r.Name, injectedError(status))
 	case matchesStatus(r.Status, status) || (c.isProbe && status < http.StatusInternalServerError):
 		reply := payload.HTTPReply{Status: status}
+		paths := c.replyPaths[history.Kind(r.Name)]
 		if len(resp.body) > 0 {
-			reply.Fields = replyFields(resp.body, c.replyPaths[history.Kind(r.Name)], c.allFields)
+			reply.Fields = replyFields(resp.body, paths, c.allFields)
+		}
+		if slices.Contains(paths, idField) {
+			reply.Fields = withIDFromLocation(reply.Fields, resp.location)
 		}
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: payload.Encode(reply)}}
 	default:

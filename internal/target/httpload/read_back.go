@@ -66,6 +66,26 @@ func expandReplyInPath(path string, fields map[string]string) string {
 	return path
 }
 
+// idField is the field of a reply that may also come from the header Location.
+const idField = "id"
+
+// withIDFromLocation completes the fields of a reply that has no id in its body. The id is then the last segment of the
+// path in the header Location, as 17 is in /orders/17.
+func withIDFromLocation(fields map[string]string, location string) map[string]string {
+	u, err := url.Parse(location)
+	if err != nil || fields[idField] != "" {
+		return fields
+	}
+	path := strings.TrimRight(u.EscapedPath(), "/")
+	id, _ := url.PathUnescape(path[strings.LastIndex(path, "/")+1:]) // EscapedPath is always valid
+	if id == "" || len(id) > maxFieldBytes {
+		return fields
+	}
+	completed := map[string]string{idField: id}
+	maps.Copy(completed, fields)
+	return completed
+}
+
 // readBackHeaders returns the headers of a request that its read-back needs too, such as a login or a tenant. It omits
 // those that describe the write itself.
 func readBackHeaders(written plan.HTTPRequest, v plan.HTTPVerify) map[string]string {

@@ -125,6 +125,30 @@ func TestReadBackUsesTheReplyAndTheLoginOfItsRequest(t *testing.T) {
 	}
 }
 
+func TestIDComesFromTheBodyOrElseFromLocation(t *testing.T) {
+	for _, tt := range []struct{ body, location, want string }{
+		{`{"id":5}`, "/orders/17", `{"id":"5"}`},
+		{``, "/orders/17", `{"id":"17"}`},
+		{`{"state":"new"}`, "https://shop.example/orders/a%2Fb/?created=1", `{"id":"a/b"}`},
+		{`<html>`, "17", `{"id":"17"}`},
+		{``, "/", `null`},
+		{``, "", `null`},
+		{``, "/orders/%zz", `null`},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Location", tt.location)
+			fmt.Fprint(w, tt.body)
+		}))
+		order := plan.HTTPRequest{Method: "POST", Path: "/orders", Verify: []plan.HTTPVerify{{Path: "/{reply.id}"}}}
+		rep := newRequestSender(t, newTestCluster(server, order))("k1")
+		server.Close()
+		reply, _ := payload.Acknowledgement(&history.Op{Outcome: rep.Outcome, Data: history.Payload("", "", rep.Data)})
+		if got := string(payload.Encode(reply.Fields)); got != tt.want || reply.Status != http.StatusOK {
+			t.Errorf("%+v: fields %s, error %v", tt, got, rep.Err)
+		}
+	}
+}
+
 func TestInjectedResponseIsNeverTheApplicationsAnswer(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		status, _ := strconv.Atoi(r.URL.Path[1:])
