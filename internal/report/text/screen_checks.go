@@ -191,8 +191,12 @@ func (s *shortReport) anomalyRow(c run.Check) verdictRow {
 	for _, v := range c.Violations {
 		labels = append(labels, v.Label)
 	}
+	value := strings.Join(slices.Compact(labels), ", ")
+	if c.Name == expect.AtMostOnce { // its violations are all of one kind, and its summary counts them
+		value, _, _ = strings.Cut(c.Why, ": "+c.Violations[0].Text)
+	}
 	return verdictRow{
-		verdict: string(c.Verdict), name: c.Name, value: strings.Join(labels, ", "),
+		verdict: string(c.Verdict), name: c.Name, value: value,
 		notes: []string{RoundMeasurements(c.Violations[0].Text)},
 	}
 }

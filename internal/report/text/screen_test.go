@@ -149,6 +149,23 @@ func TestRunSummaryStatesEachFactOnlyOnce(t *testing.T) {
 	}
 }
 
+func TestRowOfACheckNamesEachKindOfViolationOnce(t *testing.T) {
+	twice := run.Conflict{Label: "duplicate effect", Text: "order 2 has a count of 2"}
+	check := run.Check{
+		Why:        "7 of 90 requests took effect more than once: " + twice.Text,
+		Violations: []run.Conflict{twice, twice},
+	}
+	for name, want := range map[string]string{
+		"at-most-once": "7 of 90 requests took effect more than once",
+		"authentic":    "duplicate effect",
+	} {
+		check.Name = name
+		if got := new(shortReport).anomalyRow(check).value; got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
 func TestEveryViolationGetsAnHTMLPage(t *testing.T) {
 	r := twoFaultResult()
 	addLostWrites(&r)
