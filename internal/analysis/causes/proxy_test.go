@@ -8,6 +8,13 @@ import (
 	"brownout/internal/run"
 )
 
+func TestProxyDescriptionNamesOnlyWhatItDid(t *testing.T) {
+	got := describeProxy("n2", run.ProxyData{Delayed: 1, Lost: 5})
+	if want := "the proxy in front of n2 delayed 1 and lost the replies to 5 requests"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestProxyIsBlamedOnlyIfItHitEnoughRequests(t *testing.T) {
 	usual := evenlySpacedOps(history.Put, 100, baselineSpan, millisecond)
 	failed := evenlySpacedOps(history.Put, 40, slowWindow, millisecond, failedWith("status 503"))

@@ -24,6 +24,8 @@ func TestOnlyACallerThatWaitsBeyondTheLimitHasNoTimeout(t *testing.T) {
 		{"a kill closes connections", []run.Fault{drop, {Kind: "process.kill", End: 5 * s}}, waited(30), run.Fail},
 		{"a power loss does not", []run.Fault{drop, {Kind: "power.loss", End: 5 * s}}, waited(30), run.Inconclusive},
 		{"an earlier power loss", []run.Fault{drop, {Kind: "power.loss", End: s}}, waited(30), run.Fail},
+		{"a power loss until the wait", []run.Fault{{Kind: "power.loss", End: 3 * s}}, waited(30), run.Inconclusive},
+		{"a later power loss", []run.Fault{{Kind: "power.loss", Start: 34 * s, End: 35 * s}}, waited(30), run.Fail},
 		{"no node waited", []run.Fault{drop}, &run.WaitsData{}, run.Inconclusive},
 		{"an interrupted run", []run.Fault{drop}, nil, run.Inconclusive},
 	} {

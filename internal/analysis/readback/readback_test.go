@@ -242,6 +242,7 @@ func TestDuplicateIsBlamedOnTheApplicationOnlyIfTheLoadDidNotCauseIt(t *testing.
 			"sent 2 times with one idempotency key, but GET /orders/2 returned a count of 2",
 		},
 		{"id in use", "", ops{inPhase(found(2, 1), history.Preload), sent(2, 201), found(2, 2)}, checker.OK, "once"},
+		{"acknowledged, but never read back", "", ops{sent(2, 201)}, checker.Unknown, "it was not read back"},
 		{"read-back fails", "", ops{sent(2, 0), failed(2)}, checker.Unknown, "order 2: HTTP 503"},
 		{"counts all requests", "", ops{control(7), sent(2, 201), found(2, 7)}, checker.Unknown, "a count of 7)"},
 	} {
@@ -326,6 +327,7 @@ func TestEffectThatAnotherRequestMayHaveChangedIsUndecided(t *testing.T) {
 		{"DELETE", "/orders/{key.number}", history.OK, checker.Unknown},
 		{"DELETE", "/orders/?all=1", history.Unknown, checker.Unknown},
 		{"POST", "/orders/{key.number}/pay", history.OK, checker.Unknown},
+		{"PUT", "/orders/{key.number}/", history.OK, checker.Unknown},
 		{"DELETE", "/orders/{key.number}", history.Fail, checker.Illegal},
 		{"DELETE", "/orders/{key}", history.OK, checker.Illegal},
 		{"DELETE", "/orders/{id}", history.OK, checker.Illegal},
