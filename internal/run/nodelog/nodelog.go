@@ -141,7 +141,7 @@ func (l Log) readLines(from, to Position) (out []logLine) {
 		f.Close()
 		head := -1 // index in out of the last line that is not a stack frame
 		for text := range strings.Lines(string(b)) {
-			text = strings.TrimRight(text, " \t\r\n")
+			text = plainLine(text)
 			if text == "" {
 				continue
 			}
@@ -169,6 +169,17 @@ func findMostSevere(lines []logLine, maxRank rank) (best logLine) {
 		}
 	}
 	return best
+}
+
+// colorPattern matches the terminal codes for colors and styles, which some programs also write to a file.
+var colorPattern = lazyRegexp(`\x1b\[[\d;]*m`)
+
+// plainLine returns a line of a log without color codes, and without the white space at its end.
+func plainLine(line string) string {
+	if strings.Contains(line, "\x1b") {
+		line = colorPattern().ReplaceAllString(line, "")
+	}
+	return strings.TrimRight(line, " \t\r\n")
 }
 
 // truncateLine cuts s to maxLineBytes and removes invalid UTF-8.

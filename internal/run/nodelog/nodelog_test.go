@@ -51,6 +51,7 @@ func TestExitReasonPicksLogLineThatExplainsProcessExit(t *testing.T) {
 			"Java", "", "ERROR Unable to load\njava.io.IOException: No snapshot\n\tat a.B\n", true,
 			"ERROR Unable to load: java.io.IOException: No snapshot",
 		},
+		{"colors", "\x1b[1;31mERROR\x1b[0m no key\x1b[m\nstopping\n", "", true, "ERROR no key"},
 		{"empty log", "", "", true, ""},
 	} {
 		if got := newTestLog(tt.stderr, tt.stdout).ExitReason(Position{}, tt.exitedWithError); got != tt.want {

@@ -65,7 +65,7 @@ func (e Entry) Severity() Severity {
 	return [...]Severity{
 		rankHarmless: Info, rankRoutineError: Warning, rankPlainWarning: Warning, rankWarning: Warning,
 		rankError: Error, rankRootCause: Fatal, rankFatal: Fatal,
-	}[rankLine(e.Text)]
+	}[rankLine(plainLine(e.Text))]
 }
 
 // Is reports whether the entry is the log line that a run's result quotes as a failed node's first error.
@@ -73,10 +73,11 @@ func (e Entry) Is(firstError string) bool {
 	// If the line is JSON, firstError holds its decoded text, so only the first word is certain to appear in the raw
 	// line.
 	word := firstError[:strings.IndexAny(firstError+" ", " :\"\\<>&")]
-	if firstError == "" || !strings.Contains(e.Text, word) {
+	text := plainLine(e.Text)
+	if firstError == "" || !strings.Contains(text, word) {
 		return false
 	}
-	display := logLine{text: e.Text}.displayText()
+	display := logLine{text: text}.displayText()
 	rest, hasPrefix := strings.CutPrefix(firstError, strings.TrimSuffix(display, ":")+": ")
 	return display == firstError || (hasPrefix && exceptionPattern().MatchString(rest))
 }
