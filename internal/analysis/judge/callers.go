@@ -20,13 +20,15 @@ const (
 	// minStormRate is the lowest rate of a retry storm, in requests per second. It keeps a worker that polls for a
 	// rare job from counting as one.
 	minStormRate = 100
+	// proxyCatchUpTime is how long after a stall a proxy may take to notice that a caller has given up.
+	proxyCatchUpTime = 500 * time.Millisecond
 )
 
 // evaluateCallers evaluates an expectation on callers. It returns false for any other expectation.
 func (j *judgement) evaluateCallers(p expectation) (e run.Expectation, ok bool) {
 	switch p.Kind {
 	case expect.CallsTimeOut:
-		e = judgeCallTimeouts(j.res.Faults, j.rec.testbed.waits, p.CallTimeout)
+		e = j.rec.judgeCallTimeouts(j.res.Faults, p.CallTimeout)
 	case expect.NoRetryStorm:
 		e = judgeRetryRates(j.res.Faults)
 	default:
@@ -38,9 +40,9 @@ func (j *judgement) evaluateCallers(p expectation) (e run.Expectation, ok bool) 
 	return e, true
 }
 
-// judgeCallTimeouts decides whether all callers gave up on their dropped replies within the limit. waits is nil if the
-// run ended before it could check that.
-func judgeCallTimeouts(faults []run.Fault, waits *run.WaitsData, limit time.Duration) run.Expectation {
+// judgeCallTimeouts decides whether all callers gave up on their dropped replies within the limit.
+func (rec *record) judgeCallTimeouts(faults []run.Fault, limit time.Duration) run.Expectation {
+	waits := rec.testbed.waits
 	switch {
 	case waits == nil:
 		return lacksEvidence("the run ended before its callers were checked")
@@ -58,6 +60,9 @@ func judgeCallTimeouts(faults []run.Fault, waits *run.WaitsData, limit time.Dura
 			w.From, quantity.Time(int64(waited)), w.Describe())
 		if i := slices.IndexFunc(faults, func(f run.Fault) bool { return mayHideGivingUp(f, w) }); i >= 0 {
 			return lacksEvidence(fmt.Sprintf("%s, but %s %s may be the cause", why, faults[i].ID, faults[i].Kind))
+		}
+		if rec.proxyStallTime(run.Span{Start: w.Until - int64(proxyCatchUpTime), End: w.Until}) > 0 {
+			return lacksEvidence(why + ", but brownout's proxy stalled at the end of that time")
 		}
 		return run.Expectation{Verdict: run.Fail, Why: why, Since: w.Since}
 	}

@@ -29,9 +29,23 @@ func TestOnlyACallerThatWaitsBeyondTheLimitHasNoTimeout(t *testing.T) {
 		{"no node waited", []run.Fault{drop}, &run.WaitsData{}, run.Inconclusive},
 		{"an interrupted run", []run.Fault{drop}, nil, run.Inconclusive},
 	} {
-		e := judgeCallTimeouts(tt.faults, tt.waits, 30*time.Second)
+		rec := &record{testbed: testbedEvents{waits: tt.waits}}
+		e := rec.judgeCallTimeouts(tt.faults, 30*time.Second)
 		if e.Verdict != tt.want || (e.Since == 3*s) != (tt.want == run.Fail) {
 			t.Errorf("%s: %s since %d: %s; want %s", tt.name, e.Verdict, e.Since, e.Why, tt.want)
+		}
+	}
+}
+
+func TestCallerIsNotBlamedIfAStalledProxyMayHaveMissedItsTimeout(t *testing.T) {
+	for stallEnd, want := range map[int64]run.Verdict{32 * s: run.Fail, 32900 * ms: run.Inconclusive} {
+		rec := newSmallRecord(t)
+		rec.plan.RecordCalls = true
+		rec.testbed.waits = &run.WaitsData{Longest: []run.Wait{{Since: 3 * s, Until: 33 * s}}}
+		stall := run.StallData{Span: run.Span{Start: 20 * s, End: stallEnd}, Kind: run.SupervisorStalled}
+		rec.testbed.nodeStalls = []nodeStall{{"", stall}}
+		if e := rec.judgeCallTimeouts(nil, 30*time.Second); e.Verdict != want {
+			t.Errorf("a stall until %d: %s: %s; want %s", stallEnd, e.Verdict, e.Why, want)
 		}
 	}
 }
