@@ -7,7 +7,8 @@ name: grpc-lose-reply-put
 target: {kind: etcd, nodes: 3}
 workload: {load: {rate: 100/s, clients: 16}}
 timeline:
-  baseline: 3s
+  warmup: 2s
+  baseline: 4s
   faults:
     - at: 0s
       for: 5s
