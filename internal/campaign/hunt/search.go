@@ -202,9 +202,18 @@ func (d *searchDriver) finishJob(e endedJob) error {
 	// Raise the limit by the number of runs in progress, because one disturbance of the host can spoil all parallel
 	// runs.
 	if d.untestedRuns >= MaxInconclusiveRuns+d.numRunning && d.stopErr == nil {
-		d.stopErr = NewInconclusiveRunsError(cmp.Or(e.result.Why, "it injected no fault"))
+		d.stopErr = untestedRunsError(e.result.Outcome)
 	}
 	return err
+}
+
+// untestedRunsError returns the error that ends a search whose runs test nothing. last is the last run's outcome.
+func untestedRunsError(last Outcome) error {
+	if last.HasVerdict() && !last.Kept {
+		return fmt.Errorf("%d consecutive runs failed before they tested anything new; the last: %s",
+			MaxInconclusiveRuns, last.Why)
+	}
+	return NewInconclusiveRunsError(cmp.Or(last.Why, "it injected no fault"))
 }
 
 // updateActivity describes the coverage, the runs in progress and the remaining time for the progress messages.
