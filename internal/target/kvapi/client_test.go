@@ -289,6 +289,22 @@ func TestPrepareNamesWhatTheScenarioMustChange(t *testing.T) {
 	}
 }
 
+func TestLoginMayReachTheOtherNodesLate(t *testing.T) {
+	const denied = "403||<Error><Code>AccessDenied</Code></Error>"
+	const absent = "404||<Error><Code>NoSuchKey</Code></Error>"
+	for refusedFor, wantRefusal := range map[time.Duration]bool{10 * time.Second: false, time.Minute: true} {
+		synctest.Test(t, func(t *testing.T) {
+			refusals := slices.Repeat([]string{denied}, int(refusedFor/prepareInterval))
+			store := &scriptedStore{replies: slices.Concat([]string{absent}, refusals, []string{absent})}
+			to := store.cluster(s3API)
+			to.Endpoints = append(to.Endpoints, to.Endpoints[0])
+			if err := Prepare(t.Context(), to, false); (err != nil) != wantRefusal {
+				t.Errorf("refused for %v: %v", refusedFor, err)
+			}
+		})
+	}
+}
+
 // Whatever a version contains, the server must receive it unchanged, and it must not change the rest of the request.
 func FuzzVersionIsEscaped(f *testing.F) {
 	f.Add(`W/"a+b/c=" &x#{key}%`)

@@ -18,8 +18,10 @@ const (
 	prepareTimeout        = 30 * time.Second // for all attempts to prepare a store
 	prepareAttemptTimeout = 10 * time.Second
 	prepareInterval       = 100 * time.Millisecond
-	// loginGracePeriod is how long a node may refuse the login, which may not have been replicated to it yet.
-	loginGracePeriod = 2 * time.Second
+	// A node may refuse a login that has not been replicated to it yet. It gets more time once another node has accepted
+	// the login.
+	loginGracePeriod         = 2 * time.Second
+	acceptedLoginGracePeriod = 20 * time.Second
 )
 
 // A SetupError reports that a store cannot serve the load that a scenario describes. It is no failure of the store.
@@ -44,7 +46,7 @@ func Prepare(ctx context.Context, to workload.Cluster, usesCAS bool) error {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	// Use only one node, because concurrent requests to several nodes may create several buckets of the same name.
-	err = retryPreparation(ctx, to.Endpoints[0].Addr, func(at destination) error {
+	err = retryPreparation(ctx, to.Endpoints[0].Addr, loginGracePeriod, func(at destination) error {
 		return c.dialect.prepare(ctx, at, usesCAS)
 	})
 	if bucket, ok := c.dialect.(*s3); ok && err == nil {
@@ -56,7 +58,7 @@ func Prepare(ctx context.Context, to workload.Cluster, usesCAS bool) error {
 // awaitBucket waits until no endpoint denies that the bucket exists.
 func (d *s3) awaitBucket(ctx context.Context, endpoints []workload.Endpoint) error {
 	for _, e := range endpoints {
-		err := retryPreparation(ctx, e.Addr, func(at destination) error {
+		err := retryPreparation(ctx, e.Addr, acceptedLoginGracePeriod, func(at destination) error {
 			r := d.sendOnce(ctx, at, step{name: stepGet, key: probeKey})
 			if errorCode(r) == "NoSuchBucket" {
 				return r.err
@@ -71,12 +73,12 @@ func (d *s3) awaitBucket(ctx context.Context, endpoints []workload.Endpoint) err
 }
 
 // retryPreparation calls attempt until it succeeds, until it returns a final error, or until ctx ends. It returns only
-// a final error, which is a [SetupError] or an [access.RefusedError].
-func retryPreparation(ctx context.Context, addr string, attempt func(destination) error) error {
+// a final error, which is a [SetupError] or an [access.RefusedError] after the time grace.
+func retryPreparation(ctx context.Context, addr string, grace time.Duration, attempt func(destination) error) error {
 	for began := time.Now(); ctx.Err() == nil; {
 		err := attempt(destination{addr, time.Now().Add(prepareAttemptTimeout)})
 		_, isSetupError := errors.AsType[*SetupError](err)
-		if err == nil || isSetupError || (access.IsRefused(err) && time.Since(began) >= loginGracePeriod) {
+		if err == nil || isSetupError || (access.IsRefused(err) && time.Since(began) >= grace) {
 			return err
 		}
 		select {
