@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -88,10 +89,15 @@ func TestStalledProxyIsNotBlamedOnTheStore(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newSearchRun(short, tt.maxStall)
 			st.timeOutWrites(8500*ms, 15*s)
-			st.plan.RecordCalls = tt.hasProxy
+			if tt.hasProxy {
+				st.plan.Faults[0].Kind = plan.GRPCError
+				st.plan.Faults[0].To = "n1"
+			}
 			st.stallNodes(run.SupervisorStalled, tt.stallsFrom, 15*s, "")
 			tt.change(st)
-			if res := mustJudge(t, st.files(t)); res.Reason != tt.want {
+			res := mustJudge(t, st.files(t))
+			namesProxy := strings.Contains(res.Why, "but brownout's proxy stalled for 6s")
+			if res.Reason != tt.want || namesProxy != (tt.want == run.TestbedLate) {
 				t.Errorf("reason = %s (%s), want %s", res.Reason, res.Why, tt.want)
 			}
 		})

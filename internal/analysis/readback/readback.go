@@ -135,7 +135,7 @@ func (c *Checker) addReadBack(planned *plan.HTTPRequest, op *checker.Operation) 
 		c.foundControls[verify] = seen
 	case op.Phase == history.Preload && (isPresent || seen.Differs):
 		c.existing[effectID{query.Of, verify}] = true
-	case op.Phase != history.Final || query.Control || r == nil || r.planned != planned:
+	case op.Phase != history.Final || r == nil || r.planned != planned:
 	case op.Outcome != history.OK:
 		r.effects[query.Verify].err = strings.Clone(op.Error)
 	case seen.Count >= r.effects[query.Verify].Count:
