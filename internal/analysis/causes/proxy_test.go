@@ -20,6 +20,7 @@ func TestProxyIsBlamedOnlyIfItHitEnoughRequests(t *testing.T) {
 	failed := evenlySpacedOps(history.Put, 40, slowWindow, millisecond, failedWith("status 503"))
 	slow := evenlySpacedOps(history.Put, 40, slowWindow, 20*millisecond)
 	twoSlow := slices.Concat(slow[:2], evenlySpacedOps(history.Put, 40, slowWindow, millisecond))
+	unsent := slices.Concat(failed, evenlySpacedOps(history.Put, 100, slowWindow, 0, failedWith("not sent")))
 	for _, tt := range []struct {
 		name    string
 		ops     []history.Op
@@ -29,6 +30,7 @@ func TestProxyIsBlamedOnlyIfItHitEnoughRequests(t *testing.T) {
 		want    string
 	}{
 		{"injected errors", failed, slowWindow, run.ProxyData{Failed: 40}, "", "proxy n2"},
+		{"requests that were not sent", unsent, slowWindow, run.ProxyData{Failed: 40}, "", "proxy n2"},
 		{"half of the errors", failed, slowWindow, run.ProxyData{Lost: 20}, "", "proxy n2"},
 		{"few of the errors", failed, slowWindow, run.ProxyData{Failed: 19}, "", "refused n1"},
 		{"errors of another time", failed, msSpan(8000, 9000), run.ProxyData{Failed: 40}, "", "refused n1"},

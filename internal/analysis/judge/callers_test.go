@@ -27,6 +27,7 @@ func TestOnlyACallerThatWaitsBeyondTheLimitHasNoTimeout(t *testing.T) {
 		{"a power loss does not", []run.Fault{drop, {Kind: "power.loss", End: 5 * s}}, waited(30), run.Inconclusive},
 		{"an earlier power loss", []run.Fault{drop, {Kind: "power.loss", End: s}}, waited(30), run.Fail},
 		{"a power loss until the wait", []run.Fault{{Kind: "power.loss", End: 3 * s}}, waited(30), run.Inconclusive},
+		{"a pause", []run.Fault{{Kind: "process.pause", Start: 33 * s, End: 35 * s}}, waited(30), run.Inconclusive},
 		{"a later power loss", []run.Fault{{Kind: "power.loss", Start: 34 * s, End: 35 * s}}, waited(30), run.Fail},
 		{"no node waited", []run.Fault{drop}, &run.WaitsData{}, run.Inconclusive},
 		{"an interrupted run", []run.Fault{drop}, nil, run.Inconclusive},
@@ -60,6 +61,7 @@ func TestRetryStormNeedsAHighRateAndALargeIncrease(t *testing.T) {
 	}{
 		{"retries without a limit", 40, 400, run.Fail},
 		{"three nested calls with three attempts each", 1000, 5400, run.Pass},
+		{"exactly the lowest rate", 10, 200, run.Fail},
 		{"a worker that polls for a rare job", 1, 100, run.Pass},
 		{"no earlier request to compare with", 0, 5000, run.Inconclusive},
 	} {

@@ -97,6 +97,9 @@ func TestStalledProxyIsNotBlamedOnTheStore(t *testing.T) {
 			tt.change(st)
 			res := mustJudge(t, st.files(t))
 			namesProxy := strings.Contains(res.Why, "but brownout's proxy stalled for 6s")
+			if st.plan.Search != nil && namesProxy {
+				assertEqual(t, "reason of the progress check", res.Progress.Reason, run.TestbedLate)
+			}
 			if res.Reason != tt.want || namesProxy != (tt.want == run.TestbedLate) {
 				t.Errorf("reason = %s (%s), want %s", res.Reason, res.Why, tt.want)
 			}

@@ -195,6 +195,14 @@ func TestRequestWithSeveralEffectsNeedsAllOfThem(t *testing.T) {
 		"it was not read back")
 }
 
+func TestDuplicateOfAnyEffectCounts(t *testing.T) {
+	for _, counts := range [][2]int64{{2, 1}, {1, 2}} {
+		second := readBack(payload.ReadBack{Of: 1, Verify: 1}, "/payments/1", counts[1])
+		findings, _ := check(t, verifiedBy(byCount, byCount), Options{}, ops{sent(1, 201), found(1, counts[0]), second})
+		assertFinding(t, fmt.Sprint(counts), findings[1], checker.Illegal, "a count of 2")
+	}
+}
+
 func TestPassAfterACrashNeedsARequestFromBeforeIt(t *testing.T) {
 	for crash, want := range map[int64]checker.Verdict{2 * second: checker.NotChecked, 2*second + 1: checker.OK} {
 		opt := Options{Crashes: []checker.Crash{{To: crash}}}
@@ -288,6 +296,7 @@ func TestRepeatedIDFromAReplyProvesALossOnlyAcrossADisruption(t *testing.T) {
 	repeat := ops{sent(1, 201), sent(7, 201), foundAt(1, "/orders/a", 1), foundAt(7, "/orders/a", 1)}
 	sameKey := append(ops{withKey(repeat[0], "k7")}, repeat[1:]...)
 	overtaken := append(ops{repeat[1], repeat[0]}, repeat[2:]...)
+	unacknowledged := append(ops{sent(1, 0)}, repeat[1:]...)
 	withoutFault := append(ops{sent(20, 201), sent(21, 201), foundAt(20, "/b", 2), foundAt(21, "/b", 2)}, repeat...)
 	for _, tt := range []struct {
 		name, body string
@@ -306,6 +315,7 @@ func TestRepeatedIDFromAReplyProvesALossOnlyAcrossADisruption(t *testing.T) {
 		{"the same key's number", "{key.number}", 5 * second, 5 * second, sameKey, checker.Unknown, ambiguous},
 		{"also without a fault", "", 5 * second, 5 * second, withoutFault, checker.Unknown, ambiguous},
 		{"different ids", "", 0, 0, ops{sent(1, 201), sent(7, 201), found(1, 1), found(7, 1)}, checker.OK, "kept"},
+		{"one is not acknowledged", "", 5 * second, 5 * second, unacknowledged, checker.OK, "kept"},
 		{"unread", "", 0, 9 * second, ops{sent(1, 201), sent(7, 201)}, checker.Unknown, "not read back"},
 	} {
 		order := verifiedBy(byReply)
@@ -336,7 +346,7 @@ func TestEffectThatAnotherRequestMayHaveChangedIsUndecided(t *testing.T) {
 		{"POST", "/orders", history.OK, checker.Illegal},
 		{"GET", "/orders/{key.number}", history.OK, checker.Illegal},
 	} {
-		for finding, read := range (ops{missing(2, 0), found(2, 2), found(2, 1)}) {
+		for finding, read := range (ops{missing(2, 0), foundAt(2, "/orders/2/", 2), found(2, 1)}) {
 			edit := plan.HTTPRequest{Name: "edit", Method: tt.method, Path: tt.path}
 			all := ops{sent(2, 201), {ID: 3, Kind: "edit", Key: "k2", Outcome: tt.outcome}, read}
 			opt := Options{Load: &plan.HTTPLoad{Requests: []plan.HTTPRequest{edit}}}
@@ -345,6 +355,8 @@ func TestEffectThatAnotherRequestMayHaveChangedIsUndecided(t *testing.T) {
 				assertFinding(t, "present once", findings[0], checker.OK, "kept")
 			} else if f := findings[finding]; f.Verdict != tt.want {
 				t.Errorf("%+v: %s: %s", tt, f.Verdict, f.Why)
+			} else if f.Verdict == checker.Unknown {
+				assertFinding(t, tt.path, f, tt.want, "as with a prefix before {id}")
 			}
 		}
 	}
