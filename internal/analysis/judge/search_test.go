@@ -82,6 +82,7 @@ func TestStalledProxyIsNotBlamedOnTheStore(t *testing.T) {
 		{"a hang in an ordinary run", long, ordinary, 9 * s, true, run.TestbedLate},
 		{"a hang without a proxy", long, ordinary, 9 * s, false, run.Hang},
 		{"a hang that a short stall cannot explain", long, ordinary, 14 * s, true, run.Hang},
+		{"a hang in a search that a short stall cannot explain", long, func(*fakeRun) {}, 14 * s, true, run.Hang},
 		{"a long stall in a search", short, unhealed, 9 * s, true, run.TestbedLate},
 		{"a long stall without a proxy", short, unhealed, 9 * s, false, run.NotRecovered},
 		{"a long stall that a short stall cannot explain", short, unhealed, 14 * s, true, run.NotRecovered},
