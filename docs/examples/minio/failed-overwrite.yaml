@@ -11,8 +11,9 @@ description: Two of four MinIO nodes cannot rename files for two seconds. Overwr
 workload:
   endpoints: n1
   keys: {count: 10, preload: true}
-  mix: {get: 50%, put: 50%, cas: 0%}
+  mix: {get: 100%, put: 0%, cas: 0%} # a later put would replace a lost object
   load: {rate: 10/s}
 timeline:
+  load: [{at: 200ms, for: 1.5s, mix: {put: 100%}}]
   faults: [{at: 0s, for: 2s, disk.error: {on: "n1,n2", op: rename, percent: 100%}}]
   recovery: 5s
