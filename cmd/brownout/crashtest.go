@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/campaign/crashtest"
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/scenarios"
 )
 
 func newCrashtestCommand() *cobra.Command {
-	opt := searchOptions{Options: hunt.Options{ShrinkTimeout: 2 * time.Minute, Tries: 3}}
+	opt := searchOptions{Options: search.Options{ShrinkTimeout: 2 * time.Minute, Tries: 3}}
 	cmd := &cobra.Command{
 		Use:   "crashtest [FILE|NAME]",
 		Short: "Crash a store at each kind of its file operations (root)",
@@ -64,11 +64,11 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 		return err
 	}
 	if file == scenarios.Hunted {
-		s.Like.Settings, _ = hunt.SettingsForRun(s.baseScenario.Target.Kind, 0)
+		s.Like.Settings, _ = search.SettingsForRun(s.baseScenario.Target.Kind, 0)
 	}
 	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.seed}
 	t.SkipDetailedShrinking = true
-	if t.Report, err = hunt.ReadForResume(s.Dir, s.Campaign, crashtest.Read); err != nil {
+	if t.Report, err = search.ReadForResume(s.Dir, s.Campaign, crashtest.Read); err != nil {
 		return &usageError{err}
 	}
 	if !opt.seedSet {
@@ -100,18 +100,18 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 
 // operatorActions returns the scenario's operator actions, shifted so that the first starts at 0s. If the scenario has
 // none, it returns the maintenance actions that the store supports.
-func (s *faultSearch) operatorActions() (all []hunt.Fault, err error) {
+func (s *faultSearch) operatorActions() (all []search.Fault, err error) {
 	params, err := scenarios.ActionParams(s.baseScenario, s.source)
 	if len(params) == 0 {
 		return crashtest.DefaultMaintenanceActions(s.isValidTimeline), err
 	}
 	for i, a := range s.baseScenario.Timeline.Actions {
-		all = append(all, hunt.Fault{
+		all = append(all, search.Fault{
 			At: a.At, For: cmp.Or(a.For, plan.DefaultActionDuration), Kind: a.Kind,
 			Params: params[i],
 		})
 	}
-	slices.SortStableFunc(all, func(a, b hunt.Fault) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(all, func(a, b search.Fault) int { return cmp.Compare(a.At, b.At) })
 	for i := range slices.Backward(all) {
 		all[i].At -= all[0].At
 	}

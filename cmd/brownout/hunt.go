@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
@@ -21,7 +22,7 @@ import (
 )
 
 func newHuntCommand() *cobra.Command {
-	opt := searchOptions{Options: hunt.Options{ShrinkTimeout: 10 * time.Minute, Tries: 10}}
+	opt := searchOptions{Options: search.Options{ShrinkTimeout: 10 * time.Minute, Tries: 10}}
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
 		Short: "Search for violations with random faults, then shrink (root)",
@@ -79,7 +80,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return err
 	}
 	h := &hunt.Hunter{Lab: s.Lab}
-	if h.Report, err = hunt.ReadForResume(s.Dir, s.Campaign, hunt.Read); err != nil {
+	if h.Report, err = search.ReadForResume(s.Dir, s.Campaign, hunt.Read); err != nil {
 		return &usageError{err}
 	}
 	if !opt.seedSet {
@@ -144,13 +145,13 @@ type searchTestbed struct {
 }
 
 // Source returns the text of the scenario for c, with the additional overrides in more.
-func (t searchTestbed) Source(c hunt.Case, more ...string) ([]byte, error) {
+func (t searchTestbed) Source(c search.Case, more ...string) ([]byte, error) {
 	_, source, err := scenarios.LoadForSearch(t.scenarioFile, append(c.Set(t.overrides), more...))
 	return source, err
 }
 
 // Run executes one run of the search and returns its result.
-func (t searchTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
+func (t searchTestbed) Run(ctx context.Context, r search.Round) (run.Result, error) {
 	sc, source, err := scenarios.LoadForSearch(t.scenarioFile, append(r.Set(t.overrides), fmt.Sprint("seed=", r.Seed)))
 	if err != nil {
 		return run.Result{}, err
@@ -202,7 +203,7 @@ func (searchTestbed) Judge(ctx context.Context, dir string) (run.Result, error) 
 }
 
 // isRunDirDisposable reports whether the search will remove the directory of a run with this result.
-func isRunDirDisposable(r hunt.Round, res run.Result) bool {
+func isRunDirDisposable(r search.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)
 	return err == nil && (o.Kept || (res.Interrupted && o.Broken == ""))

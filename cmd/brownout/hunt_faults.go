@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/target"
@@ -13,7 +14,7 @@ import (
 
 // newFaultGenerator returns the generator of the random faults that "brownout hunt" injects.
 func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Generator {
-	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f hunt.Fault) bool {
+	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f search.Fault) bool {
 		return s.maySelectFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
 	})
 	if s.plan.NeedsDNS() || (s.baseScenario.Target.Compose != nil && len(s.Like.Nodes) > 1) {
@@ -27,7 +28,7 @@ func (s *faultSearch) newFaultGenerator(seed uint64, r *hunt.Report) *hunt.Gener
 }
 
 // maySelectFault reports whether --fault allows a fault, and the host and the target support it.
-func (s *faultSearch) maySelectFault(f hunt.Fault) bool {
+func (s *faultSearch) maySelectFault(f search.Fault) bool {
 	return (len(s.faultFilter) == 0 || filterSelects(s.faultFilter, f.Kind)) && s.supportsFault(f)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 )
 
 func TestRandomFaultsIncludeOnlyKindsThatSuitTheScenario(t *testing.T) {
@@ -18,7 +19,7 @@ func TestRandomFaultsIncludeOnlyKindsThatSuitTheScenario(t *testing.T) {
 		{"target.config.reads=lease", false, false},
 		{"timeline.faults[0].process.kill.process=brownout", true, true},
 	} {
-		opt := searchOptions{Options: hunt.Options{Tries: 1, Jobs: 1}, dryRun: true, overrides: []string{tt.set}}
+		opt := searchOptions{Options: search.Options{Tries: 1, Jobs: 1}, dryRun: true, overrides: []string{tt.set}}
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "kill-leader", opt)
 		if err != nil {
 			t.Fatal(err)
@@ -49,13 +50,13 @@ func TestHuntLearnsCallsOnlyForAnApplicationOrOnRequest(t *testing.T) {
 		{"only gRPC faults", nil, []string{"grpc"}, true, false},
 		{"only kills", httpLoad, []string{"process.kill"}, false, true},
 	} {
-		opt := searchOptions{Options: hunt.Options{Tries: 1}, dryRun: true, overrides: tt.set, faults: tt.filter}
+		opt := searchOptions{Options: search.Options{Tries: 1}, dryRun: true, overrides: tt.set, faults: tt.filter}
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "kill-leader", opt)
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		calls := s.shouldLearnCalls()
-		rest := s.maySelectFault(hunt.Fault{For: time.Second, Kind: "process.kill", Params: "on: n1, restart: {for}"})
+		rest := s.maySelectFault(search.Fault{For: time.Second, Kind: "process.kill", Params: "on: n1, restart: {for}"})
 		if calls != tt.calls || rest != tt.rest {
 			t.Errorf("%s: faults on calls: %t, other faults: %t", tt.name, calls, rest)
 		}

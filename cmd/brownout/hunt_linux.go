@@ -9,7 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/sys/proc"
 	"brownout/internal/testbed"
@@ -34,10 +34,10 @@ func newFaultSupportCheck(ctx context.Context) (func(kind string) bool, error) {
 // newHostUsageSampler returns a function that measures the usage of the CPUs that brownout may run on, since the
 // function's previous call. That function reports a memory shortage once half of the initially available memory is in
 // use.
-func newHostUsageSampler() func() hunt.HostUsage {
+func newHostUsageSampler() func() search.HostUsage {
 	before, _ := proc.ReadHost() // if /proc is unreadable, runs cannot start anyway
 	atStart, _ := proc.ReadMemInfo()
-	return func() hunt.HostUsage {
+	return func() search.HostUsage {
 		now, _ := proc.ReadHost()
 		memory, _ := proc.ReadMemInfo()
 		cpus := proc.AllowedCPUs()
@@ -46,7 +46,7 @@ func newHostUsageSampler() func() hunt.HostUsage {
 		free := float64(len(cpus)) * float64(spent.Idle+spent.IOWait) / float64(max(spent.Total(), 1))
 		busy := float64(len(cpus)) - free
 		free = min(free, float64(runtime.GOMAXPROCS(0))-busy) // GOMAXPROCS reflects a container's CPU quota
-		return hunt.HostUsage{Idle: max(free, 0), Busy: busy, IsLowOnMemory: memory.Available < atStart.Available/2}
+		return search.HostUsage{Idle: max(free, 0), Busy: busy, IsLowOnMemory: memory.Available < atStart.Available/2}
 	}
 }
 

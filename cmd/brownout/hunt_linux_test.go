@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/scenarios"
@@ -29,7 +30,7 @@ func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
 	}
 	f := got.Violations[0]
-	if f.Property != hunt.Safety || f.File == "" || f.Tries != 1 {
+	if f.Property != search.Safety || f.File == "" || f.Tries != 1 {
 		t.Errorf("%+v\n%s", f, stderr)
 	}
 	screen, _, _ := runBrownoutIn(t, dir, "show", "h")

@@ -6,7 +6,7 @@ import (
 	"context"
 	"os"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/runner"
 )
@@ -32,7 +32,7 @@ func runProbe(context.Context, string, string, probeOptions) error    { return e
 func runPcap(context.Context, string, pcapOptions) error              { return errNeedsLinux }
 func runningClusters(context.Context) []runRow                        { return []runRow{} }
 func traceLive(context.Context, string, string, traceOptions) error   { return errNeedsLinux }
-func newHostUsageSampler() func() hunt.HostUsage                      { return nil }
+func newHostUsageSampler() func() search.HostUsage                    { return nil }
 func newFaultSupportCheck(context.Context) (func(string) bool, error) { return nil, errNeedsLinux }
 func diagnoseLive(context.Context, string, diagnoseOptions) error     { return errNeedsLinux }
 

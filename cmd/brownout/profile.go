@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/profile"
 	profilereport "brownout/internal/campaign/profile/report"
+	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
@@ -259,7 +259,7 @@ func writeProfileScenarios(d *profile.Design, scenarioDir, dir string) error {
 		if err != nil {
 			return err
 		}
-		source = hunt.RebasePaths(source, scenarioDir, outDir, possibleRelativePaths(d.Scenario)...)
+		source = search.RebasePaths(source, scenarioDir, outDir, possibleRelativePaths(d.Scenario)...)
 		comment := "# " + escape.SingleLine(profilereport.DescribeExample(results, cell)) + "\n"
 		source = append([]byte(comment), source...)
 		if err := run.WriteFile(filepath.Join(dir, cell.ScenarioFile()), source); err != nil {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/plan"
 	"brownout/internal/report/summary"
@@ -28,7 +28,7 @@ import (
 
 // searchOptions holds the flags that "brownout hunt" and "brownout crashtest" share.
 type searchOptions struct {
-	hunt.Options
+	search.Options
 	output         string
 	seed           uint64
 	seedSet        bool
@@ -59,9 +59,9 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
 	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
-	defaults := hunt.MinRecoveryTimeout.String()
+	defaults := search.MinRecoveryTimeout.String()
 	for _, d := range target.Defs {
-		if d.RecoveryTimeout > hunt.MinRecoveryTimeout {
+		if d.RecoveryTimeout > search.MinRecoveryTimeout {
 			defaults += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoveryTimeout)
 		}
 	}
@@ -81,7 +81,7 @@ func (opt *searchOptions) recordChangedFlags(cmd *cobra.Command) {
 // by running one scenario many times with generated faults.
 type faultSearch struct {
 	plan *plan.Plan // the plan of the original scenario, before the search replaces its timeline
-	hunt.Lab
+	search.Lab
 	baseScenario *scenarios.Scenario
 	source       []byte
 	series       runner.Series
@@ -97,8 +97,9 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	if opt.Jobs < 1 && opt.jobsSet {
 		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
 	}
-	if opt.recoverTimeout != 0 && opt.recoverTimeout < hunt.MinRecoveryTimeout {
-		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, hunt.MinRecoveryTimeout)}
+	if opt.recoverTimeout != 0 && opt.recoverTimeout < search.MinRecoveryTimeout {
+		err := fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, search.MinRecoveryTimeout)
+		return nil, &usageError{err}
 	}
 	part, err := resolveShard(opt.shard)
 	if err != nil {
@@ -125,10 +126,10 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	s := &faultSearch{
 		baseScenario: base, plan: p, source: source, faultFilter: opt.faults,
 		hostSupports: func(string) bool { return true },
-		Lab: hunt.Lab{
+		Lab: search.Lab{
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-			Like:     hunt.NewBaseCase(p, opt.recoverTimeout), UncheckedNote: hunt.DescribeUnchecked(p),
+			Like:     search.NewBaseCase(p, opt.recoverTimeout), UncheckedNote: search.DescribeUnchecked(p),
 			Files: possibleRelativePaths(base),
 			Status: func(elapsed time.Duration, line string) {
 				if line != "" {
@@ -177,11 +178,11 @@ func formatSearchProgress(elapsed time.Duration, line string) string {
 }
 
 // isValidTimeline reports whether the scenario is valid with these faults and actions as its timeline.
-func (s *faultSearch) isValidTimeline(entries []hunt.Fault) bool {
+func (s *faultSearch) isValidTimeline(entries []search.Fault) bool {
 	return s.validateTimeline(entries) == nil
 }
 
-func (s *faultSearch) validateTimeline(entries []hunt.Fault) error {
+func (s *faultSearch) validateTimeline(entries []search.Fault) error {
 	c := s.Like
 	c.Before = time.Second
 	c.Faults = entries
@@ -218,12 +219,12 @@ func possibleRelativePaths(s *scenarios.Scenario) (files []string) {
 }
 
 // supportsFault reports whether both the host and the target support a fault.
-func (s *faultSearch) supportsFault(f hunt.Fault) bool {
-	return s.isValidTimeline([]hunt.Fault{f}) && s.hostSupports(f.Kind)
+func (s *faultSearch) supportsFault(f search.Fault) bool {
+	return s.isValidTimeline([]search.Fault{f}) && s.hostSupports(f.Kind)
 }
 
 // printScenario prints the scenario of the generated run c, for --dry-run.
-func (s *faultSearch) printScenario(o *output, c hunt.Case) error {
+func (s *faultSearch) printScenario(o *output, c search.Case) error {
 	source, err := s.Testbed.Source(c)
 	if err == nil {
 		_, err = o.out.Write(source)
@@ -237,9 +238,9 @@ type searchReport interface {
 	Summary() summary.Summary
 }
 
-// execute locks the output directory, calls search and prints the report. search returns the report and its number of
+// execute locks the output directory, calls find and prints the report. find returns the report and its number of
 // runs.
-func (s *faultSearch) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
+func (s *faultSearch) execute(ctx context.Context, o *output, find func() (searchReport, int, error)) error {
 	if err := cmp.Or(owner.MkdirAll(s.Dir, 0o755), s.checkOutputDir()); err != nil {
 		return &usageError{err}
 	}
@@ -256,7 +257,7 @@ func (s *faultSearch) execute(ctx context.Context, o *output, search func() (sea
 	if err := s.series.Close(); err != nil {
 		return &usageError{err}
 	}
-	r, runs, stopped := search()
+	r, runs, stopped := find()
 	if err := s.series.Close(); err != nil {
 		fmt.Fprintln(o.wrappedErrOut(), "brownout: warning:", err)
 	}
@@ -327,7 +328,7 @@ func (o *output) printSearchReport(r searchReport, dir string) error {
 
 // printResumeNote prints the number of earlier runs of a resumed search, and whether those runs have already found a
 // failure.
-func (s *faultSearch) printResumeNote(o *output, runs int, before hunt.Findings) {
+func (s *faultSearch) printResumeNote(o *output, runs int, before search.Findings) {
 	if runs > 0 {
 		fmt.Fprintf(o.errOut, "resuming after run %d\n", runs)
 	}

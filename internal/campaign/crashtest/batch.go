@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -21,15 +21,15 @@ const (
 // A slot is the part of a run's timeline that tests one crash point, or that crashes the nodes at a fixed time instead
 // of at a file operation.
 type slot struct {
-	crashPoint              // the crash point under test; zero if the slot crashes the nodes at a fixed time
-	entries    []hunt.Fault // faults and actions, with times relative to the slot's start
-	mainIndex  int          // index in entries of the fault that the file operation triggers
+	crashPoint                // the crash point under test; zero if the slot crashes the nodes at a fixed time
+	entries    []search.Fault // faults and actions, with times relative to the slot's start
+	mainIndex  int            // index in entries of the fault that the file operation triggers
 }
 
 // changesMembership reports whether the slot adds or removes a member. The change is permanent, so no other slot can
 // follow.
 func (s slot) changesMembership() bool {
-	return slices.ContainsFunc(s.entries, func(f hunt.Fault) bool {
+	return slices.ContainsFunc(s.entries, func(f search.Fault) bool {
 		return f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove
 	})
 }
@@ -37,7 +37,7 @@ func (s slot) changesMembership() bool {
 // A batch is one run that tests several crash points in sequence, each in its own slot of the timeline. After each
 // slot, the run checks that the store has recovered.
 type batch struct {
-	hunt.Case
+	search.Case
 	slots      []slot
 	slotStarts []time.Duration // start time of each slot, on the same clock as the run's events
 	faultIDs   []string        // ID of each slot's triggered fault; "" if it has none
@@ -45,7 +45,7 @@ type batch struct {
 
 // newBatch returns a batch that runs the slots in order, with the other settings of base. settle is the time that the
 // store gets to recover after each crash in an ordinary scenario run.
-func newBatch(base hunt.Case, slots []slot, settle time.Duration) batch {
+func newBatch(base search.Case, slots []slot, settle time.Duration) batch {
 	b := batch{Case: base, slots: slots}
 	b.Before = baselineTime
 	if len(slots) > 0 && slots[0].wipesDisks() {
@@ -68,7 +68,7 @@ func newBatch(base hunt.Case, slots []slot, settle time.Duration) batch {
 		}
 		b.slotStarts = append(b.slotStarts, b.Before+at)
 		b.faultIDs = append(b.faultIDs, id)
-		at += hunt.LatestEnd(s.entries) + b.After
+		at += search.LatestEnd(s.entries) + b.After
 	}
 	return b
 }
@@ -90,7 +90,7 @@ func (b batch) withShortBaseline() batch { return b.withBaseline(min(b.Before, b
 // withStartedSlots returns the batch with only the slots that its run has started, at their actual start times.
 func (b batch) withStartedSlots(events []run.Event) batch {
 	out := batch{Case: b.Case}
-	for _, t := range hunt.StartedTrials(events) {
+	for _, t := range search.StartedTrials(events) {
 		out.slots = append(out.slots, b.slots[t.Trial])
 		out.faultIDs = append(out.faultIDs, b.faultIDs[t.Trial])
 		out.slotStarts = append(out.slotStarts, time.Duration(t.Start))
@@ -109,7 +109,7 @@ func (b batch) slotEnd(slot int) int64 {
 // verifyingEvent returns the event that verifies the fault in the timeline slot with the given index. The slot's crash
 // point must have passed.
 func (b batch) verifyingEvent(slot int, events []run.Event) run.Event {
-	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && hunt.IsFaultVerified(e) })]
+	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && search.IsFaultVerified(e) })]
 }
 
 // slotOfNextCrash returns the index of the slot that contains the first node exit after time t. It returns -1 if there
@@ -139,7 +139,7 @@ func (b batch) slotResults(events []run.Event, until int64) (counts []AttemptCou
 		switch {
 		case has(func(e run.Event) bool { return e.Type == run.TriggerExpired }):
 			c.TriggerExpired = 1
-		case has(hunt.IsFaultVerified):
+		case has(search.IsFaultVerified):
 			c.Passed = 1
 		case has(func(e run.Event) bool { return e.Type == run.TriggerFired || e.Type == run.FaultFailed }):
 			c.Unverified = 1
@@ -198,7 +198,7 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 //   - an earlier slot that may have lost the write
 //   - the last two slots
 //   - all slots
-func (b batch) reproductionCandidates(blamed int, o hunt.RunResult) [][]slot {
+func (b batch) reproductionCandidates(blamed int, o search.RunResult) [][]slot {
 	slots := b.slots[:blamed+1]
 	n := len(slots)
 	losing := b.slotOfNextCrash(o.LostFrom, o.Events)
@@ -206,7 +206,7 @@ func (b batch) reproductionCandidates(blamed int, o hunt.RunResult) [][]slot {
 	if n > 0 {
 		lists = append(lists, slots[n-1:])
 		if last := slots[n-1]; !last.changesMembership() && !last.wipesDisks() {
-			restart := slot{entries: []hunt.Fault{powerLoss}}
+			restart := slot{entries: []search.Fault{powerLoss}}
 			lists = append(lists, []slot{restart, b.withObservedTiming(blamed, o.Events)}, []slot{last, last})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -16,9 +16,9 @@ func TestReproductionTriesCrashingNodesJustBeforeTheDiskErrorEnds(t *testing.T) 
 	isDiskError := func(v faultVariant) bool { return v.kind == "disk.error" }
 	failedCall := faultVariants[slices.IndexFunc(faultVariants, isDiskError)]
 	k := &Kind{Key: Key{PhaseLoad, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
-	b := newBatch(hunt.Case{}, []slot{crashPoint{k, failedCall}.newSlot(1)}, time.Second)
+	b := newBatch(search.Case{}, []slot{crashPoint{k, failedCall}.newSlot(1)}, time.Second)
 	const healed = 400 * time.Millisecond
-	o := hunt.RunResult{Events: []run.Event{{T: int64(b.slotStarts[0] + healed), Type: run.FaultHealed, Fault: "f1"}}}
+	o := search.RunResult{Events: []run.Event{{T: int64(b.slotStarts[0] + healed), Type: run.FaultHealed, Fault: "f1"}}}
 	if all := b.reproductionCandidates(0, o); !slices.ContainsFunc(all[1:], func(slots []slot) bool {
 		crash := slots[len(slots)-1].entries[1]
 		return crash.At < healed && healed < crash.At+crash.For
@@ -29,7 +29,7 @@ func TestReproductionTriesCrashingNodesJustBeforeTheDiskErrorEnds(t *testing.T) 
 
 // untriggeredSlot returns a slot with one entry of the given kind, which lasts for a second.
 func untriggeredSlot(kind string) slot {
-	return slot{entries: []hunt.Fault{{Kind: kind, For: time.Second}}}
+	return slot{entries: []search.Fault{{Kind: kind, For: time.Second}}}
 }
 
 // triggeredSlot returns a slot like [untriggeredSlot], whose fault an fsync in the given phase triggers.
@@ -39,13 +39,13 @@ func triggeredSlot(kind string, phase Phase) slot {
 	return s
 }
 
-func wipingSlot() slot { return slot{entries: wipeFaults(hunt.NumberedLayout(1))} }
+func wipingSlot() slot { return slot{entries: wipeFaults(search.NumberedLayout(1))} }
 
 // batchOfThree returns a batch whose slots start at 1 s, 3 s and 5 s. The first has no trigger, and the triggered
 // faults of the others are f2 and f3.
 func batchOfThree() batch {
 	slots := []slot{untriggeredSlot("power.loss"), triggeredSlot("power.loss", PhaseLoad), triggeredSlot("disk.hang", PhaseLoad)}
-	return newBatch(hunt.Case{}, slots, 0)
+	return newBatch(search.Case{}, slots, 0)
 }
 
 func TestOnlyAddingOrRemovingAMemberChangesTheMembership(t *testing.T) {
@@ -60,15 +60,15 @@ func TestOnlyAddingOrRemovingAMemberChangesTheMembership(t *testing.T) {
 func TestCrashPointsInOneRunAreScheduledOneAfterAnother(t *testing.T) {
 	const s = time.Second
 	afterAction := triggeredSlot("disk.error", PhaseAction)
-	afterAction.entries = []hunt.Fault{
+	afterAction.entries = []search.Fault{
 		{Kind: plan.Exec, For: s}, {Kind: "disk.error", Wait: s, For: s}, {Kind: "power.loss", At: 2 * s, For: s},
 	}
 	afterAction.mainIndex = 1
 	slots := []slot{untriggeredSlot("power.loss"), afterAction, triggeredSlot("disk.hang", PhaseLoad)}
 	want := batch{
-		Case: hunt.Case{
+		Case: search.Case{
 			Rate: 7, Before: s, After: 2 * s,
-			Faults: []hunt.Fault{
+			Faults: []search.Fault{
 				{Kind: "power.loss", For: s},
 				{Kind: plan.Exec, At: 3 * s, For: s},
 				{Kind: "disk.error", At: 3 * s, Wait: s, For: s},
@@ -80,7 +80,7 @@ func TestCrashPointsInOneRunAreScheduledOneAfterAnother(t *testing.T) {
 		slotStarts: []time.Duration{s, 4 * s, 9 * s},
 		faultIDs:   []string{"", "f2", "f4"},
 	}
-	if got := newBatch(hunt.Case{Rate: 7}, slots, 1500*time.Millisecond); !reflect.DeepEqual(got, want) {
+	if got := newBatch(search.Case{Rate: 7}, slots, 1500*time.Millisecond); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v from %v with the IDs %q, want %+v from %v with %q", got.Case, got.slotStarts, got.faultIDs,
 			want.Case, want.slotStarts, want.faultIDs)
 	}
@@ -98,7 +98,7 @@ func TestRunBeginsWithFaultFreeLoad(t *testing.T) {
 		{"a wipe after a crash", []slot{crash, wipingSlot()}, time.Second, 100 * time.Millisecond},
 		{"a wipe", []slot{wipingSlot()}, 0, 0},
 	} {
-		b := newBatch(hunt.Case{}, tt.slots, 0)
+		b := newBatch(search.Case{}, tt.slots, 0)
 		if short := b.withShortBaseline().Before; b.Before != tt.before || short != tt.short || b.After != time.Second {
 			t.Errorf("%s: a baseline of %v (shortened: %v) and a recovery of %v, want %v (%v) and 1s", tt.name,
 				b.Before, short, b.After, tt.before, tt.short)
@@ -220,7 +220,7 @@ func TestFailureIsBlamedOnTheMostRecentFault(t *testing.T) {
 // The file operations of a recovery become new crash points only if the preceding crash can be repeated.
 func TestCrashesDuringRecoveryAreTestedOnlyIfTheFirstCrashIsRepeatable(t *testing.T) {
 	addsMember := triggeredSlot("power.loss", PhaseAction)
-	addsMember.entries = append(addsMember.entries, hunt.Fault{Kind: plan.MemberAdd})
+	addsMember.entries = append(addsMember.entries, search.Fault{Kind: plan.MemberAdd})
 	slots := []slot{
 		untriggeredSlot("power.loss"), triggeredSlot("power.loss", PhaseLoad), triggeredSlot("disk.hang", PhaseLoad),
 		triggeredSlot("power.loss", PhaseRecovery), addsMember,
@@ -232,33 +232,33 @@ func TestCrashesDuringRecoveryAreTestedOnlyIfTheFirstCrashIsRepeatable(t *testin
 		{"", 7000 * ms, 9000 * ms, slots[3].entries},
 		{"", 9000 * ms, atEnd, slots[4].entries},
 	}
-	if got := newBatch(hunt.Case{}, slots, 0).opCauses(); !reflect.DeepEqual(got, want) {
+	if got := newBatch(search.Case{}, slots, 0).opCauses(); !reflect.DeepEqual(got, want) {
 		t.Errorf("causes = %+v, want %+v", got, want)
 	}
 }
 
 // In a reproduction, the final crash is moved to just before the time at which the triggered fault ended.
 func TestReproductionTimesItsCrashByWhenTheFaultEndedInTheFailedRun(t *testing.T) {
-	planned := hunt.Fault{Kind: "power.loss", At: 4 * time.Second, For: crashDowntime}
+	planned := search.Fault{Kind: "power.loss", At: 4 * time.Second, For: crashDowntime}
 	// The slot starts at 1 s, and its fault ends 723 ms later.
-	moved := hunt.Fault{Kind: "power.loss", At: 620 * time.Millisecond, For: 500 * time.Millisecond}
+	moved := search.Fault{Kind: "power.loss", At: 620 * time.Millisecond, For: 500 * time.Millisecond}
 	healed := run.Event{T: 1723 * ms, Type: run.FaultHealed, Fault: "f1"}
 	others := []run.Event{
 		{T: 1100 * ms, Type: run.FaultFired, Fault: "f1"}, {T: 1200 * ms, Type: run.FaultHealed, Fault: "f2"},
 	}
 	for _, tt := range []struct {
 		name        string
-		crash, want []hunt.Fault // the entries after the triggered fault
+		crash, want []search.Fault // the entries after the triggered fault
 		events      []run.Event
 	}{
-		{"the fault ended", []hunt.Fault{planned}, []hunt.Fault{moved}, []run.Event{healed}},
-		{"the fault never ended", []hunt.Fault{planned}, []hunt.Fault{planned}, others},
+		{"the fault ended", []search.Fault{planned}, []search.Fault{moved}, []run.Event{healed}},
+		{"the fault never ended", []search.Fault{planned}, []search.Fault{planned}, others},
 		{"the slot has no final crash", nil, nil, []run.Event{healed}},
 	} {
 		s := triggeredSlot("disk.error", PhaseLoad)
 		want := slices.Concat(s.entries, tt.want)
 		s.entries = append(s.entries, tt.crash...)
-		got := newBatch(hunt.Case{}, []slot{s}, 0).withObservedTiming(0, tt.events)
+		got := newBatch(search.Case{}, []slot{s}, 0).withObservedTiming(0, tt.events)
 		if !slices.Equal(got.entries, want) {
 			t.Errorf("%s: entries = %#v, want %#v", tt.name, got.entries, want)
 		}
@@ -271,25 +271,25 @@ func TestReproductionTimesItsCrashByWhenTheFaultEndedInTheFailedRun(t *testing.T
 // The candidates for reproducing a failure range from the load alone to the whole run.
 func TestFaultSequencesForReproducingAFailureRangeFromNoFaultsToAll(t *testing.T) {
 	a, b, c := untriggeredSlot("process.kill"), untriggeredSlot("disk.torn"), untriggeredSlot("disk.hang")
-	restart := slot{entries: []hunt.Fault{powerLoss}}
+	restart := slot{entries: []search.Fault{powerLoss}}
 	addsMember := untriggeredSlot(plan.MemberAdd)
 	wipe := wipingSlot()
 	// The slots start at 1 s, 3 s and 5 s.
-	lostBeforeExit := func(at int64) hunt.RunResult {
-		return hunt.RunResult{Outcome: hunt.Outcome{LostFrom: 1}, Events: []run.Event{{T: at, Type: run.NodeExited}}}
+	lostBeforeExit := func(at int64) search.RunResult {
+		return search.RunResult{Outcome: search.Outcome{LostFrom: 1}, Events: []run.Event{{T: at, Type: run.NodeExited}}}
 	}
 	abc := []slot{a, b, c}
 	for _, tt := range []struct {
 		name   string
 		slots  []slot
 		blamed int
-		played hunt.RunResult
+		played search.RunResult
 		want   [][]slot
 	}{
-		{"no slot is blamed", abc, -1, hunt.RunResult{}, [][]slot{nil}},
-		{"the first slot", abc, 0, hunt.RunResult{}, [][]slot{nil, {a}, {restart, a}, {a, a}}},
-		{"the second slot", abc, 1, hunt.RunResult{}, [][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}}},
-		{"the third slot", abc, 2, hunt.RunResult{}, [][]slot{nil, {c}, {restart, c}, {c, c}, {b, c}, abc}},
+		{"no slot is blamed", abc, -1, search.RunResult{}, [][]slot{nil}},
+		{"the first slot", abc, 0, search.RunResult{}, [][]slot{nil, {a}, {restart, a}, {a, a}}},
+		{"the second slot", abc, 1, search.RunResult{}, [][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}}},
+		{"the third slot", abc, 2, search.RunResult{}, [][]slot{nil, {c}, {restart, c}, {c, c}, {b, c}, abc}},
 		{
 			"an earlier slot lost the write", abc, 1, lostBeforeExit(1500 * ms),
 			[][]slot{nil, {b}, {restart, b}, {b, b}, {a}, {a, b}},
@@ -298,10 +298,10 @@ func TestFaultSequencesForReproducingAFailureRangeFromNoFaultsToAll(t *testing.T
 			"the blamed slot lost the write", abc, 1, lostBeforeExit(3500 * ms),
 			[][]slot{nil, {b}, {restart, b}, {b, b}, {a, b}},
 		},
-		{"a change of membership is not repeated", []slot{addsMember}, 0, hunt.RunResult{}, [][]slot{nil, {addsMember}}},
-		{"a wipe is not repeated", []slot{wipe}, 0, hunt.RunResult{}, [][]slot{nil, {wipe}}},
+		{"a change of membership is not repeated", []slot{addsMember}, 0, search.RunResult{}, [][]slot{nil, {addsMember}}},
+		{"a wipe is not repeated", []slot{wipe}, 0, search.RunResult{}, [][]slot{nil, {wipe}}},
 	} {
-		got := newBatch(hunt.Case{}, tt.slots, 0).reproductionCandidates(tt.blamed, tt.played)
+		got := newBatch(search.Case{}, tt.slots, 0).reproductionCandidates(tt.blamed, tt.played)
 		if !reflect.DeepEqual(got, tt.want) {
 			t.Errorf("%s: candidates = %#v, want %#v", tt.name, got, tt.want)
 		}

@@ -1,6 +1,6 @@
 // Package crashtest injects a crash or a disk fault at each kind of file operation that a store performs.
 //
-//	recording run ─fileops.json─► kinds ─× variants─► queue of points ─► batches ─hunt.Lab─► Report, findings
+//	recording run ─fileops.json─► kinds ─× variants─► queue of points ─► batches ─search.Lab─► Report, findings
 //	                                ▲──────────────── new kinds ────────────┘
 //
 // The report is the only state. The next attempt at a crash point depends only on the report and the seed, so a
@@ -16,18 +16,18 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
-// A Tester runs a crashtest. Without a time limit ([hunt.Options.TimeLimit]), it ends when it has tried every crash
+// A Tester runs a crashtest. Without a time limit ([search.Options.TimeLimit]), it ends when it has tried every crash
 // point once.
 type Tester struct {
-	hunt.Lab
+	search.Lab
 	Seed    uint64
-	Actions []hunt.Fault // operator actions whose file operations are tested too
-	Report  Report       // report of the crashtest to resume; zero for a new crashtest
+	Actions []search.Fault // operator actions whose file operations are tested too
+	Report  Report         // report of the crashtest to resume; zero for a new crashtest
 
 	variants     []faultVariant
 	strictNames  bool
@@ -38,7 +38,7 @@ type Tester struct {
 // atEnd is a timestamp that is later than any event of a run.
 const atEnd = math.MaxInt64
 
-// Values of [hunt.Finding.CrashPoint] for failures that did not happen at a crash point.
+// Values of [search.Finding.CrashPoint] for failures that did not happen at a crash point.
 const (
 	atRecordingRun         = "the actions and power losses of the recording run"
 	atUntriggeredPowerLoss = "a power loss without a trigger"
@@ -46,7 +46,7 @@ const (
 
 // UseVariants selects the fault variants for which supports, called with an example fault, returns true. strictNames
 // enables the power-loss model that keeps only synced file names. UseVariants reports whether a crashtest is possible.
-func (t *Tester) UseVariants(supports func(hunt.Fault) bool, strictNames bool) bool {
+func (t *Tester) UseVariants(supports func(search.Fault) bool, strictNames bool) bool {
 	t.strictNames = strictNames
 	replicas := t.Like.Nodes.Replicas().Names()
 	t.variants = slices.DeleteFunc(slices.Clone(faultVariants), func(v faultVariant) bool {
@@ -81,7 +81,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 
 // recordRun adds the results of a run's crash points to the report. It removes the run's directory only if the run
 // passed.
-func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.RunResult) (tested bool, err error) {
+func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested bool, err error) {
 	if !o.HasVerdict() && !o.Excused {
 		t.AddInconclusiveRun(&t.Report.Findings, r, o.Why)
 		return false, nil
@@ -115,7 +115,7 @@ func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.RunResult) (tested bool
 // run will be tried again, because their damage may show only in the final reads and checks, which need a working
 // store.
 func (t *Tester) recordFailure(
-	b batch, counts []AttemptCounts, blamed int, r hunt.Round, o hunt.RunResult,
+	b batch, counts []AttemptCounts, blamed int, r search.Round, o search.RunResult,
 ) (bool, error) {
 	pointName := atUntriggeredPowerLoss
 	for i, c := range counts {
@@ -134,7 +134,7 @@ func (t *Tester) recordFailure(
 	return pointName != atUntriggeredPowerLoss, t.QueueFailure(&t.Report.Findings, f)
 }
 
-// Dismiss implements [hunt.Search]. It marks the failed crash point as unverified, so that it can be tried again.
+// Dismiss implements [search.Search]. It marks the failed crash point as unverified, so that it can be tried again.
 func (t *Tester) Dismiss(name string) {
 	for _, k := range t.Report.Kinds {
 		for _, v := range t.variants {
@@ -147,8 +147,8 @@ func (t *Tester) Dismiss(name string) {
 
 // newFailure returns the failure of a run, with its candidate reproductions. blamed is the index in b.slots of the
 // crash point that the failure is attributed to.
-func (t *Tester) newFailure(b batch, blamed int, r hunt.Round, o hunt.RunResult) hunt.Failure {
-	f := hunt.Failure{
+func (t *Tester) newFailure(b batch, blamed int, r search.Round, o search.RunResult) search.Failure {
+	f := search.Failure{
 		Finding: o.Finding(r.Dir, t.SearchTime(), t.Report.PointsTested), Seed: r.Seed,
 		NotRecovered: o.FailedToRecover() || o.Excused, HostMayBeCause: o.Excused,
 	}
@@ -209,7 +209,7 @@ func (t *Tester) updateReport() {
 	t.Report.updateTotals()
 }
 
-// Store saves the report. It implements [hunt.Search].
+// Store saves the report. It implements [search.Search].
 func (t *Tester) Store() {
 	t.updateReport()
 	t.Save(ReportFile, t.Report, t.Report.Runs > 0 || t.Report.HasRunsOrFailures())

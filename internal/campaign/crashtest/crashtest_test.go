@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/plan"
 	"brownout/internal/report/summary"
@@ -27,21 +27,21 @@ const ms = int64(time.Millisecond)
 // A fakeTestbed is a testbed without nodes. Its store creates "wal" at the first start, writes and syncs it under load,
 // and reads it in recovery. The store also renames "rare" once, so triggers on that file never fire.
 type fakeTestbed struct {
-	losesWrite func(hunt.Fault) bool // reports whether a fault loses a write; may be nil
-	jobs       int                   // number of parallel runs; 0 means 1
-	measured   map[string]any        // the measured values that every probe returns
-	actions    []hunt.Fault
+	losesWrite func(search.Fault) bool // reports whether a fault loses a write; may be nil
+	jobs       int                     // number of parallel runs; 0 means 1
+	measured   map[string]any          // the measured values that every probe returns
+	actions    []search.Fault
 	// reports whether a fault or action blocks its run until the run is cancelled; may be nil
-	blocksRun func(hunt.Fault) bool
+	blocksRun func(search.Fault) bool
 	mu        sync.Mutex
 	timelines []string // timelines of all runs
 }
 
-func (*fakeTestbed) Source(c hunt.Case, _ ...string) ([]byte, error) {
+func (*fakeTestbed) Source(c search.Case, _ ...string) ([]byte, error) {
 	return []byte(strings.Replace(strings.Join(c.Set(nil), "\n"), "timeline=", "timeline: ", 1)), nil
 }
 
-func (ft *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
+func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, error) {
 	began := time.Now()
 	recording := r.Trials != nil && !r.Trials.Hurry
 	ft.mu.Lock()
@@ -122,16 +122,16 @@ func (ft *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error
 // runCrashtest runs or resumes a crashtest in dir.
 func (ft *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
-	c := &Tester{Seed: 1, Actions: ft.actions, Lab: hunt.Lab{
-		Options: hunt.Options{Dir: dir, TimeLimit: limit, ShrinkTimeout: time.Hour, Tries: 3, Jobs: max(ft.jobs, 1)},
+	c := &Tester{Seed: 1, Actions: ft.actions, Lab: search.Lab{
+		Options: search.Options{Dir: dir, TimeLimit: limit, ShrinkTimeout: time.Hour, Tries: 3, Jobs: max(ft.jobs, 1)},
 		Command: "crashtest", SkipDetailedShrinking: true,
 		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: ft,
-		Like: hunt.NewBaseCase(&plan.Plan{Target: plan.Target{Nodes: 1}}, 0),
+		Like: search.NewBaseCase(&plan.Plan{Target: plan.Target{Nodes: 1}}, 0),
 		Log:  func(time.Duration, string) {},
 	}}
-	c.UseVariants(func(hunt.Fault) bool { return true }, true)
+	c.UseVariants(func(search.Fault) bool { return true }, true)
 	var err error
-	if c.Report, err = hunt.ReadForResume(dir, c.Campaign, Read); err != nil {
+	if c.Report, err = search.ReadForResume(dir, c.Campaign, Read); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -185,7 +185,7 @@ func TestParallelRunsShareTheCrashPoints(t *testing.T) {
 			t.Errorf("%d tested in %d ns, against %d ns: %s", three.PointsTested, three.SearchTime, one.SearchTime,
 				three.Coverage)
 		}
-		m := fakeTestbed{jobs: 3, losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
+		m := fakeTestbed{jobs: 3, losesWrite: func(f search.Fault) bool { return f.Kind == "disk.torn" }}
 		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Violations) != 1 ||
 			r.Violations[0].Failed != 3 {
 			t.Errorf("%+v", r.Violations)
@@ -196,8 +196,8 @@ func TestParallelRunsShareTheCrashPoints(t *testing.T) {
 func TestCrashTestingStartsBeforeAllFileOperationsAreRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		actions := []hunt.Fault{{Kind: plan.StoreCompact, For: time.Second}}
-		interrupted := fakeTestbed{jobs: 3, actions: actions, blocksRun: hunt.Fault.IsAction}
+		actions := []search.Fault{{Kind: plan.StoreCompact, For: time.Second}}
+		interrupted := fakeTestbed{jobs: 3, actions: actions, blocksRun: search.Fault.IsAction}
 		if r := interrupted.runCrashtest(t, dir, 0, shard.Shard{}); r.PointsTested == 0 || !r.RecordingUnfinished {
 			t.Errorf("%d points tested; recording: %v", r.PointsTested, r.RecordingUnfinished)
 		}
@@ -212,7 +212,7 @@ func TestCrashTestingStartsBeforeAllFileOperationsAreRecorded(t *testing.T) {
 // The nodes never come up on their emptied disks. The crashtest must cancel that run at its time limit.
 func TestTimeLimitCancelsAHungClusterStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fakeTestbed{jobs: 3, blocksRun: hunt.Fault.WipesDisk}
+		m := fakeTestbed{jobs: 3, blocksRun: search.Fault.WipesDisk}
 		r := m.runCrashtest(t, t.TempDir(), time.Minute, shard.Shard{})
 		if took := time.Duration(r.SearchTime); took > 2*time.Minute || r.FirstStart != "" || r.Verdict() != run.Pass {
 			t.Errorf("%s after %v; first start: %q", r.Verdict(), took, r.FirstStart)
@@ -280,7 +280,7 @@ func TestMergedShardsHaveFullCoverage(t *testing.T) {
 
 func TestSavedScenarioHasOnlyTheFailedCrashPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := fakeTestbed{losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
+		m := fakeTestbed{losesWrite: func(f search.Fault) bool { return f.Kind == "disk.torn" }}
 		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		if len(r.Violations) != 1 || r.Violations[0].CrashPoint != "disk.torn after at write wal, in load" ||
 			r.Violations[0].Failed != 3 {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -31,9 +31,9 @@ const (
 )
 
 // wipeFaults returns the faults that restart the nodes on empty disks.
-func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
+func wipeFaults(nodes plan.Layout) (faults []search.Fault) {
 	for _, n := range nodes {
-		faults = append(faults, hunt.Fault{
+		faults = append(faults, search.Fault{
 			Kind: "process.restart", For: wipeTime + 200*time.Millisecond,
 			Params: fmt.Sprintf("on: %s, data: lost, down: {for}", n.Name),
 		})
@@ -42,7 +42,7 @@ func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
 }
 
 // wipesDisks reports whether one of the slot's faults empties the disk of a node.
-func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, hunt.Fault.WipesDisk) }
+func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, search.Fault.WipesDisk) }
 
 // initialCrashSlots returns the start of a run's timeline, before its crash points. It has a power loss with the
 // default model, which makes the file names from the first start durable, as in an old installation.
@@ -50,12 +50,12 @@ func (s slot) wipesDisks() bool { return slices.ContainsFunc(s.entries, hunt.Fau
 // If the store has already failed after such a power loss, the nodes sync their files first. Otherwise the same failure
 // would end every run before its crash points.
 func (t *Tester) initialCrashSlots() []slot {
-	sync := hunt.Fault{
+	sync := search.Fault{
 		Kind: plan.Exec, For: max(t.Report.RecoveryTime, minSyncTime),
 		Params: `on: all, command: "sync"`,
 	}
-	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
-	withoutTrigger := func(f hunt.Finding) bool {
+	synced := []slot{{entries: []search.Fault{sync}}, {entries: []search.Fault{powerLoss}}}
+	withoutTrigger := func(f search.Finding) bool {
 		return f.CrashPoint == atRecordingRun || f.CrashPoint == atUntriggeredPowerLoss
 	}
 	if slices.ContainsFunc(slices.Concat(t.Report.Violations, t.Report.UnconfirmedOrPending()), withoutTrigger) {
@@ -68,7 +68,7 @@ func (t *Tester) initialCrashSlots() []slot {
 
 // newControlJob returns the control run, which restarts the nodes on empty disks without injecting a crash. It returns
 // nil if the scenario does not allow such a run.
-func (t *Tester) newControlJob() *hunt.Job {
+func (t *Tester) newControlJob() *search.Job {
 	if !t.Like.Load.Scheduled {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
 		return nil
@@ -89,10 +89,10 @@ func (t *Tester) newControlJob() *hunt.Job {
 
 // recordControlRun records the result of the control run. If the store passed, it adds the crash points of the first
 // start.
-func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.RunResult) (bool, error) {
+func (t *Tester) recordControlRun(_ batch, r search.Round, o search.RunResult) (bool, error) {
 	t.controlActive = false
 	t.controlRuns++
-	if !o.HasVerdict() && t.controlRuns < hunt.MaxInconclusiveRuns {
+	if !o.HasVerdict() && t.controlRuns < search.MaxInconclusiveRuns {
 		return true, os.RemoveAll(r.Dir) // The control run was inconclusive, so it will be repeated.
 	}
 	if !o.Kept {

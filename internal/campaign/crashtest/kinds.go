@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -43,11 +43,11 @@ func (k Key) String() string {
 // perform the operation, and the results of the operation's crash points.
 type Kind struct {
 	Key
-	Example string        `json:"example"`         // the actual path of one matching file
-	Nodes   []string      `json:"nodes"`           // nodes that performed the operation
-	Calls   int           `json:"calls"`           // number of calls to expect on one node within Wait
-	Wait    time.Duration `json:"wait_ns"`         // how long a trigger waits for the operation
-	Setup   []hunt.Fault  `json:"setup,omitempty"` // the crash or the actions that cause the operation
+	Example string         `json:"example"`         // the actual path of one matching file
+	Nodes   []string       `json:"nodes"`           // nodes that performed the operation
+	Calls   int            `json:"calls"`           // number of calls to expect on one node within Wait
+	Wait    time.Duration  `json:"wait_ns"`         // how long a trigger waits for the operation
+	Setup   []search.Fault `json:"setup,omitempty"` // the crash or the actions that cause the operation
 	// results of this shard's crash points, by the name of the fault variant
 	Points map[string]AttemptCounts `json:"points"`
 
@@ -143,7 +143,7 @@ func lifetimesOf(events []run.Event) map[string][]processLifetime {
 type opCause struct {
 	phase    Phase // [PhaseAction] or [PhaseRecovery]; "" if the span's file operations cannot be repeated
 	from, to int64
-	setup    []hunt.Fault
+	setup    []search.Fault
 }
 
 // causeAt returns the element of causes whose time span contains t.
@@ -205,7 +205,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 			l.ready = 0 // Treat the node's first start as lasting until the load begins, at time 0.
 		}
 		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.PreviousOp} }
-		add := func(p Phase, wait time.Duration, calls int64, setup []hunt.Fault) {
+		add := func(p Phase, wait time.Duration, calls int64, setup []search.Fault) {
 			seen[key(p)] = true
 			out = append(out, Kind{
 				Key: key(p), Example: op.Example, Nodes: []string{op.Node},
@@ -231,7 +231,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 			add(PhaseAction, c.triggerTimeout(op.First), op.Count, restrictActionToNode(c.setup, op.Node))
 			continue
 		case recovering:
-			add(PhaseRecovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.LatestEnd(c.setup))),
+			add(PhaseRecovery, max(c.triggerTimeout(op.First), roundUpCoarsely(search.LatestEnd(c.setup))),
 				min(op.Count, maxCallNumber), c.setup)
 			// Once the node is ready, its durable data depend on the load and cannot be predicted.
 			if op.First <= l.ready {
@@ -246,7 +246,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 			c, _ = causeAt(causes, t)
 			add(PhaseAction, c.triggerTimeout(t), 1, restrictActionToNode(c.setup, op.Node))
 		}
-		acting := slices.ContainsFunc(c.setup, hunt.Fault.IsAction)
+		acting := slices.ContainsFunc(c.setup, search.Fault.IsAction)
 		if (recurs || (!starting && !recovering)) && (isLoad || !acting) &&
 			!isKnown(key(PhaseAction)) && !(early && known(key(PhaseRecovery))) {
 			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))

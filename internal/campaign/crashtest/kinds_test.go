@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -13,7 +13,7 @@ import (
 // load.
 func TestRecurringFileOperationIsAttributedToWorkloadOrOperatorAction(t *testing.T) {
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}, {T: 5000 * ms, Type: run.LoadEnded}}
-	causes := []opCause{{PhaseAction, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
+	causes := []opCause{{PhaseAction, 3000 * ms, 4000 * ms, []search.Fault{{Kind: plan.StoreCompact}}}}
 	for _, tt := range []struct {
 		name  string
 		again []int64
@@ -47,7 +47,7 @@ func TestOneOffFileOperationAfterARestartIsAttributedToRecovery(t *testing.T) {
 		{T: 3200 * ms, Type: run.NodeReady, Node: "n1"},
 		{T: 9000 * ms, Type: run.LoadEnded},
 	}
-	causes := []opCause{{PhaseRecovery, 2000 * ms, atEnd, []hunt.Fault{powerLossOn("n1")}}}
+	causes := []opCause{{PhaseRecovery, 2000 * ms, atEnd, []search.Fault{powerLossOn("n1")}}}
 	for _, tt := range []struct {
 		name, node  string
 		start       int

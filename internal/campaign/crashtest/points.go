@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/seed"
 )
@@ -99,8 +99,8 @@ var faultVariants = []faultVariant{
 func (v faultVariant) isCrash() bool { return faultLengths[v.kind] == 0 }
 
 // newFault returns the variant as a fault without a trigger. on selects the nodes.
-func (v faultVariant) newFault(k Key, on string) hunt.Fault {
-	f := hunt.Fault{Kind: v.kind, For: crashDowntime, Params: "on: " + on}
+func (v faultVariant) newFault(k Key, on string) search.Fault {
+	f := search.Fault{Kind: v.kind, For: crashDowntime, Params: "on: " + on}
 	if v.params != "" {
 		f.Params += ", " + v.params
 	}
@@ -120,8 +120,8 @@ func (v faultVariant) newFault(k Key, on string) hunt.Fault {
 // systems keep.
 var powerLoss = powerLossOn("all")
 
-func powerLossOn(nodes string) hunt.Fault {
-	return hunt.Fault{Kind: "power.loss", For: crashDowntime, Params: "on: " + nodes + ", restart: {for}"}
+func powerLossOn(nodes string) search.Fault {
+	return search.Fault{Kind: "power.loss", For: crashDowntime, Params: "on: " + nodes + ", restart: {for}"}
 }
 
 // A crashPoint is one fault variant injected at one kind of file operation.
@@ -216,7 +216,7 @@ func (p crashPoint) newSlot(campaignSeed uint64) slot {
 		// A store may exit or refuse writes after a failed call. Its acknowledged writes must still survive a power
 		// loss.
 		restart := powerLossOn(allNodes)
-		restart.At = hunt.LatestEnd(entries)
+		restart.At = search.LatestEnd(entries)
 		entries = append(entries, restart)
 	}
 	return slot{p, entries, main}

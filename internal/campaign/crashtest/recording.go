@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -24,10 +24,10 @@ var maintenanceActions = []string{plan.StoreSnapshot, plan.StoreCompact, plan.St
 
 // DefaultMaintenanceActions returns the default actions: a snapshot, a compaction and a defragmentation on all nodes.
 // It omits each action for which valid returns false.
-func DefaultMaintenanceActions(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
+func DefaultMaintenanceActions(valid func([]search.Fault) bool) (actions []search.Fault) {
 	for _, kind := range maintenanceActions {
-		a := hunt.Fault{At: hunt.LatestEnd(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}
-		if valid([]hunt.Fault{a}) {
+		a := search.Fault{At: search.LatestEnd(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}
+		if valid([]search.Fault{a}) {
 			actions = append(actions, a)
 		}
 	}
@@ -35,7 +35,7 @@ func DefaultMaintenanceActions(valid func([]hunt.Fault) bool) (actions []hunt.Fa
 }
 
 // Recording returns the case of the first run, which records the store's file operations.
-func (t *Tester) Recording() hunt.Case { return t.newRecordingBatch().Case }
+func (t *Tester) Recording() search.Case { return t.newRecordingBatch().Case }
 
 // newRecordingBatch returns the batch of the recording run: the load, the actions and a power loss of all nodes. Unless
 // the actions change the membership, it runs the actions and the power loss twice, because a store removes old files
@@ -43,7 +43,7 @@ func (t *Tester) Recording() hunt.Case { return t.newRecordingBatch().Case }
 // synced file names, if that strict model is enabled.
 func (t *Tester) newRecordingBatch() batch {
 	crash := powerLoss
-	crash.At = hunt.LatestEnd(t.Actions)
+	crash.At = search.LatestEnd(t.Actions)
 	slots := []slot{{entries: append(slices.Clone(t.Actions), crash)}}
 	if !slots[0].changesMembership() {
 		if t.strictNames {
@@ -55,10 +55,10 @@ func (t *Tester) newRecordingBatch() batch {
 }
 
 // newRecordingJob returns the run that records the store's file operations.
-func (t *Tester) newRecordingJob() *hunt.Job {
+func (t *Tester) newRecordingJob() *search.Job {
 	t.recordingActive = true
 	t.Report.RecordingUnfinished = true
-	return t.newJob(t.newRecordingBatch(), func(b batch, r hunt.Round, o hunt.RunResult) (bool, error) {
+	return t.newJob(t.newRecordingBatch(), func(b batch, r search.Round, o search.RunResult) (bool, error) {
 		t.recordingActive = false
 		t.Report.RecordingUnfinished = !o.HasVerdict()
 		return t.processRecordingRun(b, r, o)
@@ -67,14 +67,14 @@ func (t *Tester) newRecordingJob() *hunt.Job {
 
 // newPreviewJob returns a short recording run with only the load and one power loss. Its crash points can be tested
 // while the full recording run is still executing its actions.
-func (t *Tester) newPreviewJob() *hunt.Job {
+func (t *Tester) newPreviewJob() *search.Job {
 	t.previewStarted = true
-	b := newBatch(t.Like, []slot{{entries: []hunt.Fault{powerLoss}}}, t.Like.Recover).withBaseline(recordingLoadTime)
+	b := newBatch(t.Like, []slot{{entries: []search.Fault{powerLoss}}}, t.Like.Recover).withBaseline(recordingLoadTime)
 	return t.newJob(b, t.processRecordingRun)
 }
 
 // processRecordingRun extracts the kinds of file operation and the recovery time from a finished recording run.
-func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.RunResult) (bool, error) {
+func (t *Tester) processRecordingRun(b batch, r search.Round, o search.RunResult) (bool, error) {
 	if !o.HasVerdict() {
 		t.AddInconclusiveRun(&t.Report.Findings, r, o.Why)
 		return false, nil
@@ -82,7 +82,7 @@ func (t *Tester) processRecordingRun(b batch, r hunt.Round, o hunt.RunResult) (b
 	var causes []opCause
 	actions := 0
 	for _, e := range o.Events {
-		c := opCause{PhaseRecovery, e.T, atEnd, []hunt.Fault{powerLoss}}
+		c := opCause{PhaseRecovery, e.T, atEnd, []search.Fault{powerLoss}}
 		if e.Type == run.ActionStarted {
 			c.phase = PhaseAction
 			c.setup = actionsToRepeatLast(t.Actions[:actions%len(t.Actions)+1])
@@ -144,18 +144,18 @@ func recoveryTime(events []run.Event) (longest time.Duration) {
 
 // actionsToRepeatLast returns the actions that are needed to repeat the last of the given actions. That is the last
 // action alone, moved to time 0, or all actions if they include a membership change that it may depend on.
-func actionsToRepeatLast(actions []hunt.Fault) []hunt.Fault {
+func actionsToRepeatLast(actions []search.Fault) []search.Fault {
 	if (slot{entries: actions}).changesMembership() {
 		return slices.Clone(actions)
 	}
 	last := actions[len(actions)-1]
 	last.At = 0
-	return []hunt.Fault{last}
+	return []search.Fault{last}
 }
 
 // restrictActionToNode returns a copy of setup whose final maintenance action targets only node. Such an action ends
 // when that node crashes.
-func restrictActionToNode(setup []hunt.Fault, node string) []hunt.Fault {
+func restrictActionToNode(setup []search.Fault, node string) []search.Fault {
 	setup = slices.Clone(setup)
 	if last := &setup[len(setup)-1]; slices.Contains(maintenanceActions, last.Kind) {
 		last.Params = "on: " + node

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -34,10 +34,10 @@ type Report struct {
 	// InitTime is the time that the scenario's init command adds to a node's first start.
 	InitTime time.Duration `json:"init_ns,omitempty"`
 	// whether the recording run is unfinished, so that kinds of file operation may be missing
-	RecordingUnfinished bool           `json:"recording,omitempty"`
-	Coverage            Coverage       `json:"coverage"`
-	Time                hunt.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
-	hunt.Findings
+	RecordingUnfinished bool             `json:"recording,omitempty"`
+	Coverage            Coverage         `json:"coverage"`
+	Time                search.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
+	search.Findings
 	Kinds []*Kind `json:"kinds"`
 }
 
@@ -77,7 +77,7 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 	all.Campaign = set.Parts[0].State.Campaign
 	all.Seed = set.Parts[0].State.Seed
 	all.Campaign.Shard = shard.Shard{}
-	var parts []hunt.Findings
+	var parts []search.Findings
 	for _, p := range set.Parts {
 		r := p.State
 		all.SearchTime += r.SearchTime
@@ -95,7 +95,7 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 		}
 	}
 	all.updateTotals()
-	if all.Findings, err = hunt.MergeFindings(parts, set.Missing, dir); err != nil {
+	if all.Findings, err = search.MergeFindings(parts, set.Missing, dir); err != nil {
 		return all, err
 	}
 	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)

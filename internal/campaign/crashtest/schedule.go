@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 )
 
 const (
@@ -52,8 +52,8 @@ func (t *Tester) maxParallelRuns() int {
 	return maxRuns
 }
 
-// Next returns the next run to start, or nil if there is none. It implements [hunt.Search].
-func (t *Tester) Next(int) *hunt.Job {
+// Next returns the next run to start, or nil if there is none. It implements [search.Search].
+func (t *Tester) Next(int) *search.Job {
 	switch {
 	case t.recordingErr != nil:
 		return nil
@@ -77,7 +77,7 @@ func (t *Tester) Next(int) *hunt.Job {
 }
 
 // newJob returns the job that runs a batch. onEnd is called with the started slots when the run has ended.
-func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.RunResult) (bool, error)) *hunt.Job {
+func (t *Tester) newJob(b batch, onEnd func(batch, search.Round, search.RunResult) (bool, error)) *search.Job {
 	r := t.Round(b.Case, t.Seed, t.runsStarted)
 	r.FileOps = true
 	r.Trials = t.Like.Trials(b.slotStarts)
@@ -85,7 +85,7 @@ func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.RunResult) (
 	r.Trials.Heal = r.Trials.Recover + 5*t.Report.InitTime
 	t.runsStarted++
 	runs := t.runsStarted
-	return &hunt.Job{Round: r, RecordResult: func(o hunt.RunResult) (bool, error) {
+	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
 		t.Report.Runs = max(t.Report.Runs, runs) // A resumed crashtest must not reuse the directory of a saved run.
 		t.Report.Time = t.Report.Time.Plus(o.Time)
 		return onEnd(b.withStartedSlots(o.Events), r, o)
@@ -94,7 +94,7 @@ func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.RunResult) (
 
 // newPointsJob returns a run that tests the batch's crash points until the time limit. Each invocation of the crashtest
 // tests at least one point.
-func (t *Tester) newPointsJob(b batch) *hunt.Job {
+func (t *Tester) newPointsJob(b batch) *search.Job {
 	untried := make([]bool, len(b.slots))
 	for i, s := range b.slots {
 		if s.kind != nil {
@@ -103,7 +103,7 @@ func (t *Tester) newPointsJob(b batch) *hunt.Job {
 		}
 	}
 	begun := int64(0)
-	job := t.newJob(b.withShortBaseline(), func(played batch, r hunt.Round, o hunt.RunResult) (bool, error) {
+	job := t.newJob(b.withShortBaseline(), func(played batch, r search.Round, o search.RunResult) (bool, error) {
 		t.pointsInProgress.Add(-begun)
 		tested, err := t.recordRun(played, r, o)
 		for _, s := range b.slots {
@@ -187,7 +187,7 @@ func (t *Tester) nextSlots(points []crashPoint) (slots []slot) {
 	return slots
 }
 
-// Progress describes the coverage so far and returns the completed fraction. It implements [hunt.Search].
+// Progress describes the coverage so far and returns the completed fraction. It implements [search.Search].
 func (t *Tester) Progress() (coverage string, done float64) {
 	c := t.Report.Coverage
 	if c.Points == 0 {

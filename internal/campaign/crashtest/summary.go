@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	"brownout/internal/campaign/hunt"
+	"brownout/internal/campaign/search"
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
 )
 
 // Summary returns the crashtest's result for the screen and the page.
 func (r Report) Summary() summary.Summary {
-	effort := hunt.Effort{
+	effort := search.Effort{
 		Command: "crashtest", Campaign: r.Campaign, Seed: r.Seed, Unit: "crash point", Tested: r.PointsTested,
 		Runs: r.Runs, SearchTime: r.SearchTime, Coverage: r.Coverage.String(),
 	}
@@ -42,10 +42,10 @@ func (r Report) coverageRows() (rows []summary.Row) {
 			neverFired = append(neverFired, fmt.Sprintf("%s: %s", k.Phase, k.Key))
 		}
 	}
-	rows = append(rows, summary.List("Not fired", neverFired, hunt.MaxListed)...)
+	rows = append(rows, summary.List("Not fired", neverFired, search.MaxListed)...)
 	failed := r.failedPoints()
 	if len(failed) > len(r.Violations)+len(r.FailedRecoveries)+len(r.UnconfirmedOrPending()) {
-		rows = append(rows, summary.List("Failed", failed, hunt.MaxListed)...)
+		rows = append(rows, summary.List("Failed", failed, search.MaxListed)...)
 	}
 	return rows
 }

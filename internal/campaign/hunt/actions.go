@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -36,22 +37,10 @@ var actionSequences = []actionSequence{
 	}},
 }
 
-// IsAction reports whether the timeline entry is an operator action, which belongs in timeline.actions.
-func (f Fault) IsAction() bool {
-	_, ok := plan.LookupActionKind(f.Kind)
-	return ok
-}
-
-// splitFaultsAndActions separates timeline entries into faults and operator actions.
-func splitFaultsAndActions(all []Fault) (faults, actions []Fault) {
-	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
-		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
-}
-
 // timelineEntries returns the sequence as timeline entries that target node and start at the time at.
-func (a actionSequence) timelineEntries(r sampler, node string, at time.Duration) (out []Fault) {
+func (a actionSequence) timelineEntries(r sampler, node string, at time.Duration) (out []search.Fault) {
 	for _, s := range a.steps {
-		out = append(out, Fault{At: at, For: s.length, Kind: s.kind, Params: r.fillPlaceholders(s.params, node)})
+		out = append(out, search.Fault{At: at, For: s.length, Kind: s.kind, Params: r.fillPlaceholders(s.params, node)})
 		at += s.length
 	}
 	return out
@@ -59,7 +48,7 @@ func (a actionSequence) timelineEntries(r sampler, node string, at time.Duration
 
 // UseActions makes the generator add an operator action to about half of its plans. valid reports whether the target
 // accepts a timeline. Actions use a separate random stream, so a seed gives the same faults with and without them.
-func (d *Generator) UseActions(valid func([]Fault) bool) {
+func (d *Generator) UseActions(valid func([]search.Fault) bool) {
 	d.actionSequences = slices.DeleteFunc(slices.Clone(actionSequences), func(o actionSequence) bool {
 		return !valid(o.timelineEntries(sampler{}, d.replicas[0], 0))
 	})
@@ -76,16 +65,6 @@ func (d *Generator) withAction(r sampler, p Plan) Plan {
 	p.Faults = append(slices.Clone(p.Faults), o.timelineEntries(r, r.pickNode(d.replicas), at)...)
 	p.Survivable = p.Survivable && !o.takesNodeDown
 	return p
-}
-
-// hasLeftCluster reports whether a node was not a full member at the end of a run, so that it need not be ready.
-func hasLeftCluster(events []run.Event, node string) bool {
-	for _, e := range slices.Backward(events) {
-		if e.Type == run.MemberChanged && e.Node == node {
-			return e.Kind != run.MemberJoined
-		}
-	}
-	return false
 }
 
 // An ActionCount counts the operator actions of one kind that a hunt ran, and how many of them were verified.

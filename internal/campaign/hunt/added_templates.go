@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/seed"
 )
 
@@ -40,7 +41,7 @@ func (d *Generator) UseExtraFaults(r *Report) {
 	d.extraTemplates = slices.DeleteFunc(slices.Concat(extraTemplates, d.dnsAndAddressTemplates),
 		func(w faultTemplate) bool {
 			return (len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.")) ||
-				!d.supports(Fault{
+				!d.supports(search.Fault{
 					For: maxFaultLength, Kind: w.kind,
 					Params: example.fillPlaceholders(w.params, d.replicas[0]),
 				})

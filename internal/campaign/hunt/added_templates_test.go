@@ -8,7 +8,7 @@ import (
 )
 
 func TestEnablingExtraFaultKindsOnlyAddsToTheGeneratedPlans(t *testing.T) {
-	want := NewGenerator(7, NumberedLayout(3), supportsAll).Draw(1, plansPerRun, Coverage{})
+	want := NewGenerator(7, threeNodes, supportsAll).Draw(1, plansPerRun, Coverage{})
 	for _, tt := range []struct {
 		name   string
 		report Report
@@ -18,7 +18,7 @@ func TestEnablingExtraFaultKindsOnlyAddsToTheGeneratedPlans(t *testing.T) {
 		{"resumed", Report{Runs: 1, FaultSet: extraFaultSet}, extraPlansPerRun},
 		{"resumed from a report without the added faults", Report{Runs: 1}, 0},
 	} {
-		d := NewGenerator(7, NumberedLayout(3), supportsAll)
+		d := NewGenerator(7, threeNodes, supportsAll)
 		d.UseExtraFaults(&tt.report)
 		got := d.Draw(1, plansPerRun, Coverage{})
 		if len(got) != len(want)+tt.added || (tt.report.FaultSet > 0) != (tt.added > 0) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/seed"
@@ -22,7 +23,7 @@ import (
 type callSearch struct {
 	*Hunter
 	load     plan.Load
-	supports func(Fault) bool
+	supports func(search.Fault) bool
 
 	started        int // number of runs started, including those of earlier invocations
 	learningRuns   int // number of fault-free runs of this invocation
@@ -50,7 +51,7 @@ const (
 
 // UseCalls makes the hunt inject those faults into the application's calls for which supports returns true. load is
 // the scenario's load. UseCalls does nothing if the hunt is resumed and began without these faults.
-func (h *Hunter) UseCalls(load plan.Load, supports func(Fault) bool) {
+func (h *Hunter) UseCalls(load plan.Load, supports func(search.Fault) bool) {
 	if h.Report.Calls == nil && h.Report.Runs == 0 {
 		h.Report.Calls = &CallCoverage{Calls: []LearnedCall{}}
 	}
@@ -63,7 +64,7 @@ func (h *Hunter) UseCalls(load plan.Load, supports func(Fault) bool) {
 }
 
 // next returns the next run for calls. If there is none, mustWait reports whether the hunt's other runs must wait too.
-func (c *callSearch) next(running int) (job *Job, mustWait bool) {
+func (c *callSearch) next(running int) (job *search.Job, mustWait bool) {
 	coverage := c.Report.Calls
 	switch {
 	case c.isLearning:
@@ -78,7 +79,7 @@ func (c *callSearch) next(running int) (job *Job, mustWait bool) {
 	}
 	hadOtherRuns := c.runsStarted > c.runsAtLastTurn || c.Generator.Empty()
 	if running == 0 && c.randomRunsDue == 0 && hadOtherRuns {
-		c.randomRunsDue = c.parallelRuns()
+		c.randomRunsDue = c.ParallelRuns()
 		c.runsAtLastTurn = c.runsStarted
 	}
 	if c.randomRunsDue > 0 {
@@ -89,14 +90,14 @@ func (c *callSearch) next(running int) (job *Job, mustWait bool) {
 }
 
 // learningCase returns the case of the fault-free run.
-func (c *callSearch) learningCase() Case {
+func (c *callSearch) learningCase() search.Case {
 	learning := c.Like
 	learning.Before = min(max(c.TimeLimit/4, minLearningTime), maxLearningTime).Truncate(time.Second)
 	learning.After = time.Second
 	return learning
 }
 
-func (c *callSearch) newLearningJob() *Job {
+func (c *callSearch) newLearningJob() *search.Job {
 	c.isLearning = true
 	c.learningRuns++
 	r := c.newRound(c.learningCase())
@@ -104,7 +105,7 @@ func (c *callSearch) newLearningJob() *Job {
 	r.Trials = r.Case.Trials([]time.Duration{r.Before})
 	r.Trials.Begin = func(int) bool { return false }
 	number := c.started
-	return &Job{Round: r, RecordResult: func(o RunResult) (bool, error) {
+	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
 		c.isLearning = false
 		c.countRun(number, o)
 		if o.HasVerdict() || len(o.Calls) > 0 {
@@ -193,11 +194,11 @@ func (c *callSearch) loadRateOf(t callTrial) int {
 }
 
 // newTrialsJob returns the job that runs the trials, or nil if no time is left.
-func (c *callSearch) newTrialsJob(trials []callTrial) *Job {
+func (c *callSearch) newTrialsJob(trials []callTrial) *search.Job {
 	var plans []Plan
 	for _, t := range trials {
 		f := t.template.faultOn(*c.Report.Calls.find(t.call), c.load.Timeout)
-		plans = append(plans, Plan{Cell: callCell, Faults: []Fault{f}, Survivable: true})
+		plans = append(plans, Plan{Cell: callCell, Faults: []search.Fault{f}, Survivable: true})
 	}
 	job := c.newJob(plans, c.loadRateOf(trials[0]), func(covered []bool) {
 		for i, t := range trials {
@@ -214,7 +215,7 @@ func (c *callSearch) newTrialsJob(trials []callTrial) *Job {
 }
 
 // newRandomJob returns a job with random plans, or nil if no call can be hit or no time is left.
-func (c *callSearch) newRandomJob() *Job {
+func (c *callSearch) newRandomJob() *search.Job {
 	coverage := c.Report.Calls
 	calls := slices.DeleteFunc(slices.Clone(coverage.Calls),
 		func(call LearnedCall) bool { return call.Skipped != "" || call.isUnreachable() })
@@ -235,19 +236,19 @@ func (c *callSearch) newRandomJob() *Job {
 
 // newJob returns the job that runs the plans under a load of the given rate, or nil if no time is left. When the run
 // has ended, record learns for each plan that counts as tried whether it has covered its call.
-func (c *callSearch) newJob(plans []Plan, rate int, record func(covered []bool)) *Job {
-	if len(plans) == 0 || !c.CanStartTrial(warmupTime+plans[0].length()+nodeCheckTime) {
+func (c *callSearch) newJob(plans []Plan, rate int, record func(covered []bool)) *search.Job {
+	if len(plans) == 0 || !c.CanStartTrial(warmupTime+plans[0].length()+search.NodeCheckTime) {
 		return nil
 	}
 	like := c.Like
 	like.Rate = rate
-	like.Expect = slices.Concat(like.Expect, slices.Sorted(maps.Values(like.callExpectations())))
+	like.Expect = slices.Concat(like.Expect, slices.Sorted(maps.Values(like.CallExpectations())))
 	s := NewSession(like, plans)
 	r := c.newRound(s.Case)
 	r.Trials = s.Trials(s.planStarts)
 	begun := c.limitTrials(s, r.Trials)
 	number := c.started
-	return &Job{Round: r, RecordResult: func(o RunResult) (bool, error) {
+	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
 		c.plansInProgress.Add(-int64(*begun))
 		c.countRun(number, o)
 		return o.HasVerdict() || o.Excused, c.recordCallRun(s.withStartedPlans(o.Events), r, o, record)
@@ -255,7 +256,7 @@ func (c *callSearch) newJob(plans []Plan, rate int, record func(covered []bool))
 }
 
 // newRound returns the next run for calls.
-func (c *callSearch) newRound(of Case) Round {
+func (c *callSearch) newRound(of search.Case) search.Round {
 	number := c.Campaign.Shard.GlobalIndex(c.started)
 	c.started++
 	r := c.Round(of, c.Generator.Seed, number)
@@ -265,7 +266,7 @@ func (c *callSearch) newRound(of Case) Round {
 }
 
 // countRun adds the ended run with the given number, counted from 1, to the report's totals.
-func (c *callSearch) countRun(number int, o RunResult) {
+func (c *callSearch) countRun(number int, o search.RunResult) {
 	added := max(number-c.Report.Calls.Runs, 0)
 	c.Report.Calls.Runs += added
 	c.Report.Runs += added
@@ -273,12 +274,12 @@ func (c *callSearch) countRun(number int, o RunResult) {
 }
 
 // recordCallRun adds a finished run to the report. The plans after a failure do not count as tried.
-func (c *callSearch) recordCallRun(s Session, r Round, o RunResult, record func(covered []bool)) error {
+func (c *callSearch) recordCallRun(s Session, r search.Round, o search.RunResult, record func(covered []bool)) error {
 	at := o.At
 	if o.LostFrom > 0 { // the read-backs find a loss only at the run's end
 		at = min(at, o.LostFrom)
 	}
-	s.Expect = c.Like.expectationsToReproduce(o.Kind)
+	s.Expect = c.Like.ExpectationsToReproduce(o.Kind)
 	tried := s
 	if hasFailed := o.Excused || (o.HasVerdict() && !o.Kept); hasFailed && len(s.Plans) > 0 {
 		tried.Plans = s.Plans[:s.planNearest(at)+1]
@@ -293,8 +294,9 @@ func (c *callSearch) recordCallRun(s Session, r Round, o RunResult, record func(
 			return err
 		}
 	}
-	f := Failure{Finding: o.Finding(r.Dir, c.SearchTime(), c.tally.Plans), Cases: s.callSuspects(at), Seed: r.Seed}
-	f.Call = callsOf(tried.lastPlans(1).Faults)
+	f := search.Failure{Finding: o.Finding(r.Dir, c.SearchTime(), c.tally.Plans), Seed: r.Seed}
+	f.Cases = s.callSuspects(at)
+	f.Call = search.CallsOf(tried.lastPlans(1).Faults)
 	return c.recordOutcome(tried, r, o, f)
 }
 
@@ -302,7 +304,7 @@ func (c *callSearch) recordCallRun(s Session, r Round, o RunResult, record func(
 func hasHitRequests(events []run.Event, fault string) bool {
 	for _, e := range slices.Backward(events) {
 		if e.Type == run.FaultMeasured && e.Fault == fault {
-			return IsFaultVerified(e)
+			return search.IsFaultVerified(e)
 		}
 	}
 	return false

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -43,14 +44,14 @@ const (
 // A fakeShop is a Testbed for an application that makes shopCalls.
 type fakeShop struct {
 	fakeTestbed
-	isBuggy func(Fault) bool // selects the faults that lose a request; may be nil
-	isRare  func(Fault) bool // selects the faults that hit no request; may be nil
+	isBuggy func(search.Fault) bool // selects the faults that lose a request; may be nil
+	isRare  func(search.Fault) bool // selects the faults that hit no request; may be nil
 
 	mu     sync.Mutex
-	rounds []Round // the search's runs, in the order of their starts
+	rounds []search.Round // the search's runs, in the order of their starts
 }
 
-func (s *fakeShop) Run(ctx context.Context, r Round) (run.Result, error) {
+func (s *fakeShop) Run(ctx context.Context, r search.Round) (run.Result, error) {
 	if !r.Again {
 		s.mu.Lock()
 		s.rounds = append(s.rounds, r)
@@ -59,7 +60,7 @@ func (s *fakeShop) Run(ctx context.Context, r Round) (run.Result, error) {
 	return fakeTestbed(s.finish).Run(ctx, r)
 }
 
-func (s *fakeShop) finish(r Round) (run.Result, []run.Event, error) {
+func (s *fakeShop) finish(r search.Round) (run.Result, []run.Event, error) {
 	res := cleanResult
 	if r.RecordCalls {
 		res.Calls = shopCalls
@@ -82,7 +83,7 @@ func (s *fakeShop) finish(r Round) (run.Result, []run.Event, error) {
 }
 
 // faults returns the faults of the search's runs whose directories have the given prefix.
-func (s *fakeShop) faults(prefix string) (all []Fault) {
+func (s *fakeShop) faults(prefix string) (all []search.Fault) {
 	for _, r := range s.rounds {
 		if strings.HasPrefix(filepath.Base(r.Dir), prefix) {
 			all = append(all, r.Faults...)
@@ -120,7 +121,7 @@ func TestHuntTriesEachFaultOnEachCallBeforeOtherPlans(t *testing.T) {
 		t.Errorf("%s after %d of %d runs, %d with random plans for calls", r.Verdict(), r.Runs, len(shop.rounds),
 			r.Calls.RandomRuns)
 	}
-	i := slices.IndexFunc(shop.rounds, func(r Round) bool { return r.Label == "calls 2" })
+	i := slices.IndexFunc(shop.rounds, func(r search.Round) bool { return r.Label == "calls 2" })
 	var got []string
 	for _, f := range shop.rounds[i].Faults {
 		f.At = 0
@@ -141,7 +142,7 @@ func TestHuntTriesEachFaultOnEachCallBeforeOtherPlans(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the first faults on calls:\n%s", diff)
 	}
-	if !slices.ContainsFunc(shop.rounds, func(r Round) bool { return r.Rate == 3 }) {
+	if !slices.ContainsFunc(shop.rounds, func(r search.Round) bool { return r.Rate == 3 }) {
 		t.Error("no run has a light load")
 	}
 	screen := strings.Join(strings.Fields(screenOf(t, r)), " ")
@@ -159,12 +160,12 @@ func TestFaultsOnCallsDoNotChangeTheOtherPlansOfASeed(t *testing.T) {
 	withCalls := &fakeShop{}
 	huntShop(t, withCalls, nil)
 	firstRun := func(s *fakeShop) string {
-		return s.rounds[slices.IndexFunc(s.rounds, func(r Round) bool { return r.Label == "run 1" })].timeline()
+		return s.rounds[slices.IndexFunc(s.rounds, func(r search.Round) bool { return r.Label == "run 1" })].Timeline()
 	}
 	h := newTestHunter(nil, "")
 	h.Like.Nodes = shopNodes
 	h.Generator = NewGenerator(1, shopNodes, supportsAll)
-	if got, want := firstRun(withCalls), h.FirstCase().timeline(); got != want {
+	if got, want := firstRun(withCalls), h.FirstCase().Timeline(); got != want {
 		t.Errorf("run 1 has\n%s\nwant\n%s", got, want)
 	}
 	stored := &fakeShop{}
@@ -174,7 +175,7 @@ func TestFaultsOnCallsDoNotChangeTheOtherPlansOfASeed(t *testing.T) {
 }
 
 func TestFindingNamesItsCall(t *testing.T) {
-	shop := &fakeShop{isBuggy: func(f Fault) bool { return strings.HasSuffix(f.Kind, ".error") }}
+	shop := &fakeShop{isBuggy: func(f search.Fault) bool { return strings.HasSuffix(f.Kind, ".error") }}
 	r := huntShop(t, shop, func(h *Hunter) {
 		h.ContinueAfterFinding = true
 		h.ShrinkTimeout = 0
@@ -194,9 +195,9 @@ func TestFindingNamesItsCall(t *testing.T) {
 }
 
 func TestHuntGivesUpOnACallThatNoFaultHits(t *testing.T) {
-	shop := &fakeShop{isRare: func(f Fault) bool { return f.Call == mailCall }}
+	shop := &fakeShop{isRare: func(f search.Fault) bool { return f.Call == mailCall }}
 	r := huntShop(t, shop, func(h *Hunter) { h.Jobs = 1 })
-	rare := slices.DeleteFunc(shop.faults("calls"), func(f Fault) bool { return f.Call != mailCall })
+	rare := slices.DeleteFunc(shop.faults("calls"), func(f search.Fault) bool { return f.Call != mailCall })
 	screen := strings.Join(strings.Fields(screenOf(t, r)), " ")
 	if len(rare) > callPlansPerRun || !strings.Contains(screen, mailCall+": no fault hit it") {
 		t.Errorf("%d faults on the rare call:\n%s", len(rare), screen)
@@ -205,7 +206,7 @@ func TestHuntGivesUpOnACallThatNoFaultHits(t *testing.T) {
 
 func TestResumedHuntContinuesWithTheCallsThatItHasLearned(t *testing.T) {
 	onlyCalls := func(h *Hunter) {
-		h.Generator = NewGenerator(1, shopNodes, func(Fault) bool { return false })
+		h.Generator = NewGenerator(1, shopNodes, func(search.Fault) bool { return false })
 		h.TimeLimit = time.Minute
 	}
 	first := huntShop(t, &fakeShop{}, onlyCalls)
@@ -217,7 +218,7 @@ func TestResumedHuntContinuesWithTheCallsThatItHasLearned(t *testing.T) {
 		h.TimeLimit = 5 * time.Minute
 	})
 	_, after, _ := second.Calls.count()
-	learnedAgain := slices.ContainsFunc(shop.rounds, func(r Round) bool { return r.RecordCalls })
+	learnedAgain := slices.ContainsFunc(shop.rounds, func(r search.Round) bool { return r.RecordCalls })
 	if before == 0 || before == all || after != all || learnedAgain || second.Runs != first.Runs+len(shop.rounds) {
 		t.Errorf("covered %d and then %d of %d faults in %d runs; learned again: %t", before, after, all, second.Runs,
 			learnedAgain)
@@ -244,7 +245,7 @@ func TestApplicationThatRecoversLateEndsItsRunButPasses(t *testing.T) {
 	res.Reason = run.EndedEarly
 	res.Load.HTTP = true
 	res.Progress.Verdict = "stalled"
-	o := Case{Expect: []string{Linearizable}}.OutcomeOf(res, []run.Event{{Type: run.NodesNotRecovered, T: 1}})
+	o := search.Case{Expect: []string{search.Linearizable}}.OutcomeOf(res, []run.Event{{Type: run.NodesNotRecovered, T: 1}})
 	if !o.Kept || !strings.Contains(o.EndedEarly, "--recover") {
 		t.Errorf("%+v", o)
 	}

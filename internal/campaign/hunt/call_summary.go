@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
 )
@@ -72,11 +73,11 @@ func (c *CallCoverage) rows() []summary.Row {
 
 // listCalls returns a row for each text, and says how many of them the screen leaves out.
 func listCalls(label string, texts []string) []summary.Row {
-	if len(texts) <= MaxListed {
-		return summary.List(label, texts, MaxListed)
+	if len(texts) <= search.MaxListed {
+		return summary.List(label, texts, search.MaxListed)
 	}
-	more := fmt.Sprintf("and %d more, which the page and --details show:", len(texts)-MaxListed+1)
-	return summary.List(label, slices.Insert(texts, MaxListed-1, more), MaxListed)
+	more := fmt.Sprintf("and %d more, which the page and --details show:", len(texts)-search.MaxListed+1)
+	return summary.List(label, slices.Insert(texts, search.MaxListed-1, more), search.MaxListed)
 }
 
 func (c *LearnedCall) describeCoverage() string {

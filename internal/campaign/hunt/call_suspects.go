@@ -1,9 +1,6 @@
 package hunt
 
-import (
-	"slices"
-	"strings"
-)
+import "brownout/internal/campaign/search"
 
 // planNearest returns the index of the plan whose faults were active nearest to the time at. The session has plans.
 //
@@ -20,8 +17,8 @@ func (s Session) planNearest(at int64) int {
 
 // callSuspects returns cases that may reproduce a failure at the time at, fastest first: the load alone, the nearest
 // plan, each of its neighbours, and all plans up to the later neighbour.
-func (s Session) callSuspects(at int64) []Case {
-	cases := []Case{s.lastPlans(0)}
+func (s Session) callSuspects(at int64) []search.Case {
+	cases := []search.Case{s.lastPlans(0)}
 	if len(s.Plans) == 0 {
 		return cases
 	}
@@ -35,15 +32,4 @@ func (s Session) callSuspects(at int64) []Case {
 		cases = append(cases, NewSession(s.Case, s.Plans[:min(nearest+2, len(s.Plans))]).Case)
 	}
 	return cases
-}
-
-// callsOf names the calls into which the faults are injected. It returns "" if there are none.
-func callsOf(faults []Fault) string {
-	var names []string
-	for _, f := range faults {
-		if f.Call != "" && !slices.Contains(names, f.Call) {
-			names = append(names, f.Call)
-		}
-	}
-	return strings.Join(names, "; ")
 }

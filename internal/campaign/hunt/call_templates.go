@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/selector"
@@ -75,7 +76,7 @@ const (
 var callCell = Cell{Family: "call", ClusterState: clusterStates[0].name}
 
 // faultOn returns the template's fault on a call. loadTimeout is the timeout of the load's requests.
-func (t callTemplate) faultOn(c LearnedCall, loadTimeout time.Duration) Fault {
+func (t callTemplate) faultOn(c LearnedCall, loadTimeout time.Duration) search.Fault {
 	params := []string{"from: " + c.From, "to: " + c.To, fmt.Sprint("port: ", c.Port)}
 	if c.Method != "" {
 		params = append(params, fmt.Sprintf("method: %q", c.Method))
@@ -104,7 +105,9 @@ func (t callTemplate) faultOn(c LearnedCall, loadTimeout time.Duration) Fault {
 	if t.percent < 100 {
 		params = append(params, fmt.Sprintf("percent: %d%%", t.percent))
 	}
-	return Fault{For: length, Kind: c.Protocol + "." + t.action, Params: strings.Join(params, ", "), Call: c.String()}
+	return search.Fault{
+		For: length, Kind: c.Protocol + "." + t.action, Params: strings.Join(params, ", "), Call: c.String(),
+	}
 }
 
 // loadRateFor returns the rate of the load under which to inject the template's fault into a call. rate is the
@@ -127,7 +130,7 @@ func (s sampler) randomCallTemplate() callTemplate {
 
 // randomCallPlan returns a random fault on one of the calls. It overlaps with a fault on another call, or with a crash
 // of the caller or the callee, which may then forget what it has already done.
-func (s sampler) randomCallPlan(calls []LearnedCall, loadTimeout time.Duration, supports func(Fault) bool) Plan {
+func (s sampler) randomCallPlan(calls []LearnedCall, loadTimeout time.Duration, supports func(search.Fault) bool) Plan {
 	c := calls[s.IntN(len(calls))]
 	first := s.randomCallTemplate().faultOn(c, loadTimeout)
 	for i := 0; i < maxFaultAttempts && !supports(first); i++ {
@@ -138,13 +141,13 @@ func (s sampler) randomCallPlan(calls []LearnedCall, loadTimeout time.Duration, 
 	}
 	second := s.randomCallTemplate().faultOn(calls[s.IntN(len(calls))], loadTimeout)
 	if victim := s.pickNode([]string{c.From, c.To}); victim != selector.Client && s.IntN(2) == 0 {
-		second = Fault{For: minFaultLength, Kind: "process.kill", Params: "on: " + victim + ", restart: {for}"}
+		second = search.Fault{For: minFaultLength, Kind: "process.kill", Params: "on: " + victim + ", restart: {for}"}
 	}
 	second.At = s.randomDuration(100*time.Millisecond, first.For)
-	p := Plan{Cell: callCell, Faults: []Fault{first}, Survivable: true}
+	p := Plan{Cell: callCell, Faults: []search.Fault{first}, Survivable: true}
 	if second.Call != first.Call && supports(second) {
 		p.Faults = append(p.Faults, second)
-		p.Survivable = !second.restartsNode()
+		p.Survivable = !second.RestartsNode()
 	}
 	return p
 }

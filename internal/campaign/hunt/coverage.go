@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
@@ -88,7 +89,7 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	}
 	for i, p := range s.Plans {
 		start := int64(s.planStarts[i])
-		end := int64(atEnd)
+		end := int64(search.AtEnd)
 		if i+1 < len(s.planStarts) {
 			end = int64(s.planStarts[i+1])
 		}
@@ -128,16 +129,6 @@ func (t *CoverageTally) Add(s Session, fsys fs.FS) error {
 	return nil
 }
 
-// IsFaultVerified reports whether an event shows that a probe observed a fault's effect. It also accepts two partial
-// results:
-//   - a disk fault on all nodes that hit a system call on only some of them
-//   - a crash whose downtime was longer than requested, since a search does not test specific downtimes
-func IsFaultVerified(e run.Event) bool {
-	hits, _ := e.Measured["node_hits"].(float64)
-	return e.Type == run.FaultMeasured && (e.Bit == run.EffectVerified || e.Measured[run.OnlyRestartLateKey] == true ||
-		(run.CauseOf(e.Measured) == run.CauseNoAffectedCall && hits > 0))
-}
-
 // addFaults counts the verified faults of a run, and returns whether each measured fault was verified, by ID.
 func (t *CoverageTally) addFaults(events []run.Event) (verified map[string]bool) {
 	latest := map[string]run.Event{}
@@ -151,7 +142,7 @@ func (t *CoverageTally) addFaults(events []run.Event) (verified map[string]bool)
 	verified = map[string]bool{}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		e := latest[id]
-		verified[id] = IsFaultVerified(e)
+		verified[id] = search.IsFaultVerified(e)
 		if verified[id] {
 			t.VerifiedFaults[e.Kind]++
 		} else if t.UnverifiedReasons[e.Kind] == "" || e.Bit == run.EffectAbsent {

@@ -9,6 +9,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
@@ -17,12 +18,12 @@ import (
 func TestCoverageCountsFaultPlansAndClusterStates(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{
-		{Cell: Cell{"disk", roleLeader, "election"}, Faults: []Fault{{For: time.Second}}},
-		{Cell: Cell{"net", roleFollower, "snapshot install"}, Faults: []Fault{{For: time.Second}}},
-		{Cell: Cell{"net", roleLeader, "start"}, Faults: []Fault{{For: time.Second}, {At: time.Second}}, Main: 1},
-		{Cell: Cell{"net", roleLeader, "calm"}, Faults: []Fault{{For: time.Second}}},
+		{Cell: Cell{"disk", roleLeader, "election"}, Faults: []search.Fault{{For: time.Second}}},
+		{Cell: Cell{"net", roleFollower, "snapshot install"}, Faults: []search.Fault{{For: time.Second}}},
+		{Cell: Cell{"net", roleLeader, "start"}, Faults: []search.Fault{{For: time.Second}, {At: time.Second}}, Main: 1},
+		{Cell: Cell{"net", roleLeader, "calm"}, Faults: []search.Fault{{For: time.Second}}},
 	}
-	s := NewSession(Case{Nodes: NumberedLayout(3)}, plans)
+	s := NewSession(search.Case{Nodes: threeNodes}, plans)
 	var events strings.Builder
 	for _, e := range []run.Event{
 		{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{ZeroTime: zero.Format(time.RFC3339Nano)})},
@@ -68,7 +69,7 @@ func TestCoverageCountsFaultPlansAndClusterStates(t *testing.T) {
 
 func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
 	cell := Cell{"power", roleLeader, "snapshot install"} // The store's logs do not show this cluster state.
-	s := NewSession(Case{Nodes: NumberedLayout(3)}, []Plan{{Cell: cell, Faults: []Fault{{For: time.Second}}}})
+	s := NewSession(search.Case{Nodes: threeNodes}, []Plan{{Cell: cell, Faults: []search.Fault{{For: time.Second}}}})
 	for bit, covered := range map[run.Bit]bool{run.EffectVerified: true, run.EffectAbsent: false} {
 		var events bytes.Buffer
 		for _, e := range []run.Event{

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -71,7 +72,7 @@ type clusterState struct {
 	logText    string        // text in kvserver's log that shows that the state was reached, if no event does
 }
 
-// The cluster states that kvserver reaches only with some of its settings; see [SettingsForRun].
+// The cluster states that kvserver reaches only with some of its settings; see [search.SettingsForRun].
 const (
 	snapshotInstall = "snapshot install"
 	logTruncation   = "log truncation"
@@ -118,59 +119,6 @@ func clusterStateNamed(name string) clusterState {
 	return clusterState{name: name}
 }
 
-// A Fault is one entry of a scenario's timeline: a fault or an action.
-type Fault struct {
-	At   time.Duration `json:"at_ns"`
-	For  time.Duration `json:"for_ns"`
-	Kind string        `json:"kind"`
-	// the fault's parameters in YAML, in which {for} is a placeholder for the fault's duration
-	Params string `json:"words"`
-	// Call names the call into which a request fault is injected; see [Call.String].
-	Call string `json:"call,omitempty"`
-
-	// When and Wait describe an optional trigger. A fault with a trigger begins when the trigger's event occurs, at
-	// most Wait after At.
-	When string        `json:"when,omitempty"` // the trigger's fields in YAML
-	Wait time.Duration `json:"wait_ns,omitempty"`
-	// whether the trigger is armed only once the previous fault has been injected
-	ArmAfterPrevious bool `json:"chained,omitempty"`
-}
-
-const lengthPlaceholder = "{for}"
-
-// String returns the fault in scenario syntax.
-func (f Fault) String() string {
-	length := quantity.Duration(f.For)
-	ends := fmt.Sprintf("for: %s, ", length)
-	if strings.Contains(f.Params, lengthPlaceholder) {
-		ends = ""
-	}
-	if f.When != "" {
-		ends = fmt.Sprintf("when: {%s, within: %s}, %s", f.When, quantity.Duration(f.Wait), ends)
-	}
-	return fmt.Sprintf("{at: %s, %s%s: {%s}}",
-		quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Params, lengthPlaceholder, length))
-}
-
-func (f Fault) end() time.Duration { return f.At + f.Wait + f.For }
-
-// LatestEnd returns the latest time at which one of the faults or actions can end.
-func LatestEnd(entries []Fault) (end time.Duration) {
-	for _, f := range entries {
-		end = max(end, f.end())
-	}
-	return end
-}
-
-// WipesDisk reports whether the fault empties a node's disk.
-func (f Fault) WipesDisk() bool { return strings.Contains(f.Params, "data: lost") }
-
-// restartsNode reports whether the fault makes a node restart from the data on its disk.
-func (f Fault) restartsNode() bool {
-	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset" ||
-		f.Kind == "node.restart"
-}
-
 // A sampler generates the random values of a fault.
 type sampler struct{ *rand.Rand }
 
@@ -180,7 +128,7 @@ var placeholderPattern = regexp.MustCompile(`\{[^{}]+\}`)
 // It leaves {for} unchanged.
 func (s sampler) fillPlaceholders(params, nodes string) string {
 	return placeholderPattern.ReplaceAllStringFunc(params, func(b string) string {
-		if b == lengthPlaceholder {
+		if b == search.LengthPlaceholder {
 			return b
 		}
 		b = b[1 : len(b)-1]

@@ -1,8 +1,7 @@
-// Package hunt generates random fault plans and shrinks those that violate a guarantee.
+// Package hunt searches for violations with random fault plans.
 //
-// A [Generator] produces the plans, and a [Session] schedules several of them in one run. The caller's [Testbed]
-// executes the run, whose [Outcome] is added to the [CoverageTally] and the [Report]. A run with a violation is
-// reproduced ([Reproduce]), minimized ([Shrink]) and written as a scenario file.
+// A [Generator] produces the plans, and a [Session] schedules several of them in one run. Package search executes the
+// run, and reproduces and shrinks it if it fails. The run's outcome is added to the [CoverageTally] and the [Report].
 //
 // The plans depend only on the seed, the coverage so far and the outcomes.
 package hunt
@@ -13,9 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/seed"
-	"brownout/internal/target"
 )
 
 // A Cell is one unit of a hunt's coverage: a combination of a fault family, the target node's role, and the cluster
@@ -35,15 +34,15 @@ type Coverage map[Cell]int
 // A Plan is a group of faults that overlap or follow each other closely.
 type Plan struct {
 	Cell   Cell
-	Faults []Fault // the plan's faults and actions, with times relative to the plan's start
-	Main   int     // index in Faults of the main fault, which Cell describes
+	Faults []search.Fault // the plan's faults and actions, with times relative to the plan's start
+	Main   int            // index in Faults of the main fault, which Cell describes
 
 	// Survivable is set if the faults affect only a minority of the nodes at a time, so that the store must also stay
 	// available.
 	Survivable bool
 }
 
-func (p Plan) length() time.Duration { return LatestEnd(p.Faults) }
+func (p Plan) length() time.Duration { return search.LatestEnd(p.Faults) }
 
 // A Generator generates random plans for a target.
 type Generator struct {
@@ -64,17 +63,17 @@ type Generator struct {
 	clusterStates          []clusterState
 	actionSequences        []actionSequence // sequences that UseActions has enabled
 	useTriggers            bool             // whether UseTriggers has enabled triggers
-	supports               func(Fault) bool
+	supports               func(search.Fault) bool
 }
 
 // NewGenerator returns a generator for the given nodes. It uses only those faults, roles and cluster states for which
 // can, called with an example fault, returns true.
-func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generator {
+func NewGenerator(seed uint64, nodes plan.Layout, can func(search.Fault) bool) *Generator {
 	replicas := nodes.InSet(nodes.Sets()[0]).Names()
 	d := &Generator{Seed: seed, replicas: replicas, roles: []string{roleOneNode, roleAll}, supports: can}
 	r := sampler{rand.New(rand.NewPCG(seed, 0))}
 	supports := func(kind, params, target string) bool {
-		return can(Fault{For: maxFaultLength, Kind: kind, Params: r.fillPlaceholders(params, target)})
+		return can(search.Fault{For: maxFaultLength, Kind: kind, Params: r.fillPlaceholders(params, target)})
 	}
 	for _, w := range baseTemplates {
 		if (len(replicas) > 1 || w.family != "net") && supports(w.kind, w.params, replicas[0]) {
@@ -155,18 +154,18 @@ func (d *Generator) Draw(run, plans int, coverage Coverage, unreachableStates ..
 	}
 	if slices.ContainsFunc(d.templates, func(w faultTemplate) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {
-			f := Fault{
+			f := search.Fault{
 				For: r.randomDuration(minFaultLength, time.Second), Kind: "power.loss",
-				Params: "on: all, " + strictModelParam + ", restart: " + lengthPlaceholder,
+				Params: "on: all, " + search.StrictModelParam + ", restart: " + search.LengthPlaceholder,
 			}
-			out[i] = Plan{Cell: allNodesPowerLossCell, Faults: []Fault{f}}
+			out[i] = Plan{Cell: allNodesPowerLossCell, Faults: []search.Fault{f}}
 		}
 	}
 	out = d.withOtherGroups(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d groups", run))}, out, coverage)
 	out = d.withExtraPlans(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d added", run))}, out, coverage)
 	if d.NoStrictNames {
 		for i := range out {
-			out[i].Faults = withDefaultPowerLossModel(out[i].Faults)
+			out[i].Faults = search.WithDefaultPowerLossModel(out[i].Faults)
 		}
 	}
 	return out
@@ -191,23 +190,9 @@ func (s sampler) weightedIndex(weights []float64) int {
 	return len(weights) - 1
 }
 
-// SettingsForRun returns the settings that exercise a target's rarer code paths in one run, and the cluster states that
-// cannot occur with those settings.
-func SettingsForRun(kind string, run int) (out []Setting, unreachableStates []string) {
-	d, _ := target.Lookup(kind)
-	if d.Variants == nil {
-		return nil, nil
-	}
-	sets, unreachableStates := d.Variants(run)
-	for _, s := range sets {
-		out = append(out, s)
-	}
-	return out, unreachableStates
-}
-
 const (
-	minFaultLength = 300 * time.Millisecond
-	maxFaultLength = 3500 * time.Millisecond
+	minFaultLength = search.MinFaultLength
+	maxFaultLength = search.MaxFaultLength
 
 	// maxFaultAttempts is the maximum number of attempts to generate valid values for a fault. If all fail, the last
 	// values are used, and the run reports why they are invalid.
@@ -223,7 +208,7 @@ func (d *Generator) randomPlan(r sampler, c Cell) Plan {
 	at := time.Duration(0)
 	if m.kind != "" {
 		victim := r.pickNode(d.replicas)
-		setup := Fault{
+		setup := search.Fault{
 			For: r.randomDuration(m.minLength, m.maxLength), Kind: m.kind,
 			Params: r.fillPlaceholders(m.params, victim),
 		}
@@ -253,7 +238,7 @@ func (d *Generator) randomPlan(r sampler, c Cell) Plan {
 }
 
 // randomFault returns a random fault of the given family that starts at the time at. target is a role or a node name.
-func (d *Generator) randomFault(r sampler, from []faultTemplate, family, target string, at time.Duration) Fault {
+func (d *Generator) randomFault(r sampler, from []faultTemplate, family, target string, at time.Duration) search.Fault {
 	var candidates []faultTemplate
 	for _, w := range from {
 		if w.family == family {
@@ -270,9 +255,9 @@ func (d *Generator) randomFault(r sampler, from []faultTemplate, family, target 
 		target = "every pair"
 	}
 	// Some combinations of values are invalid: for example, a long delay cannot be measured in a short fault.
-	var f Fault
+	var f search.Fault
 	for range maxFaultAttempts {
-		f = (Fault{
+		f = (search.Fault{
 			At: at, For: r.randomDuration(w.minLength, maxFaultLength), Kind: w.kind,
 			Params: r.fillPlaceholders(w.params, target),
 		})

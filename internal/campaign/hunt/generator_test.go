@@ -8,16 +8,17 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/internal/campaign/search"
 	"brownout/scenarios"
 )
 
-func supportsAll(Fault) bool { return true }
+func supportsAll(search.Fault) bool { return true }
 
 // This test also checks that a different seed, run number or coverage gives different plans.
 func TestPlanGenerationIsDeterministic(t *testing.T) {
-	d := NewGenerator(7, NumberedLayout(3), supportsAll)
+	d := NewGenerator(7, threeNodes, supportsAll)
 	first := d.Draw(2, 10, Coverage{})
-	if diff := cmp.Diff(first, NewGenerator(7, NumberedLayout(3), supportsAll).Draw(2, 10, Coverage{})); diff != "" {
+	if diff := cmp.Diff(first, NewGenerator(7, threeNodes, supportsAll).Draw(2, 10, Coverage{})); diff != "" {
 		t.Errorf("the same seed gave other plans:\n%s", diff)
 	}
 	played := Coverage{}
@@ -25,7 +26,7 @@ func TestPlanGenerationIsDeterministic(t *testing.T) {
 		played[c] = 9
 	}
 	for name, other := range map[string][]Plan{
-		"seed": NewGenerator(8, NumberedLayout(3), supportsAll).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10,
+		"seed": NewGenerator(8, threeNodes, supportsAll).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10,
 			Coverage{}),
 		"coverage": d.Draw(2, 10, played),
 	} {
@@ -41,10 +42,10 @@ func TestPlanGenerationIsDeterministic(t *testing.T) {
 // This test generates plans until nearly all coverage cells are covered, and loads every fifth run as a scenario.
 func TestRandomPlansAreValidScenarios(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		d := NewGenerator(uint64(nodes), NumberedLayout(nodes), supportsAll)
+		d := NewGenerator(uint64(nodes), search.NumberedLayout(nodes), supportsAll)
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
-			settings, outOfReach := SettingsForRun("kvserver", n)
+			settings, outOfReach := search.SettingsForRun("kvserver", n)
 			plans := d.Draw(n, plansPerRun, played, outOfReach...)
 			for _, p := range plans {
 				played[p.Cell]++
@@ -61,7 +62,7 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 			if n%5 > 0 { // Loading a scenario is slower than generating its plans.
 				continue
 			}
-			s := NewSession(Case{Settings: settings, Nodes: NumberedLayout(nodes), Rate: 300}, plans)
+			s := NewSession(search.Case{Settings: settings, Nodes: search.NumberedLayout(nodes), Rate: 300}, plans)
 			sc, _, err := scenarios.Load(scenarios.Hunted, s.Set(nil))
 			if err != nil {
 				t.Fatalf("run %d: %v", n, err)
@@ -81,8 +82,8 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 
 // An invalid fault must be generated again, because a scenario that rejects it would end the hunt.
 func TestInvalidRandomFaultIsGeneratedAgain(t *testing.T) {
-	long := func(f Fault) bool { return f.For >= time.Second }
-	for _, p := range NewGenerator(1, NumberedLayout(3), long).Draw(0, 200, Coverage{})[:198] {
+	long := func(f search.Fault) bool { return f.For >= time.Second }
+	for _, p := range NewGenerator(1, threeNodes, long).Draw(0, 200, Coverage{})[:198] {
 		if f := p.Faults[p.Main]; !long(f) {
 			t.Errorf("drew %v", f)
 		}
@@ -90,7 +91,7 @@ func TestInvalidRandomFaultIsGeneratedAgain(t *testing.T) {
 }
 
 func TestRunEndsWithTwoClusterWidePowerLosses(t *testing.T) {
-	for _, p := range NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
+	for _, p := range NewGenerator(1, threeNodes, supportsAll).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
 		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
 			t.Errorf("one of the last two plans is %v", p.Faults)
 		}
@@ -105,15 +106,15 @@ func TestRandomPlansAreValidForSingleNodeAndLeaderlessTargets(t *testing.T) {
 		"one node":  {1, nil},
 		"no leader": {3, []string{"target={kind: exec, command: ./store, port: 7000, client: ./client}"}},
 	} {
-		load := func(c Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
-		d := NewGenerator(1, NumberedLayout(tt.nodes),
-			func(f Fault) bool {
-				return load(Case{Nodes: NumberedLayout(tt.nodes), Before: warmupTime, Faults: []Fault{f}}) == nil
+		load := func(c search.Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
+		d := NewGenerator(1, search.NumberedLayout(tt.nodes),
+			func(f search.Fault) bool {
+				return load(search.Case{Nodes: search.NumberedLayout(tt.nodes), Before: warmupTime, Faults: []search.Fault{f}}) == nil
 			})
 		if len(d.Cells()) < 30 {
 			t.Fatalf("%s: only %d combinations", name, len(d.Cells()))
 		}
-		if err := load(NewSession(Case{Nodes: NumberedLayout(tt.nodes)}, d.Draw(0, 30, Coverage{})).Case); err != nil {
+		if err := load(NewSession(search.Case{Nodes: search.NumberedLayout(tt.nodes)}, d.Draw(0, 30, Coverage{})).Case); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -126,7 +127,7 @@ func maxAffectedNodes(p Plan, nodes int) (peak int) {
 		var targets []string
 		for _, f := range p.Faults {
 			_, on, _ := strings.Cut(f.Params, ": ")
-			if on, _, _ = strings.Cut(on, ","); f.At <= at.At && at.At < f.end() && !slices.Contains(targets, on) {
+			if on, _, _ = strings.Cut(on, ","); f.At <= at.At && at.At < f.End() && !slices.Contains(targets, on) {
 				targets = append(targets, on)
 			}
 		}
@@ -140,7 +141,7 @@ func maxAffectedNodes(p Plan, nodes int) (peak int) {
 }
 
 func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
-	d := NewGenerator(1, NumberedLayout(3), func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
+	d := NewGenerator(1, threeNodes, func(f search.Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
 	for _, p := range d.Draw(0, 50, Coverage{}) {
 		if p.Cell.Family != "net" {
 			t.Fatalf("drew %v", p)
@@ -150,10 +151,10 @@ func TestGeneratorOmitsUnsupportedFaults(t *testing.T) {
 
 // The candidates for reproducing a failure range from the load alone to all fault plans.
 func TestFaultSequencesForReproducingAFailureRangeFromNoFaultsToAll(t *testing.T) {
-	plans := NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 4, Coverage{})
-	s := NewSession(Case{Nodes: NumberedLayout(3)}, plans)
+	plans := NewGenerator(1, threeNodes, supportsAll).Draw(0, 4, Coverage{})
+	s := NewSession(search.Case{Nodes: threeNodes}, plans)
 	// Count the faults that restart a node. The power loss of the last plan is one of them.
-	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restartsNode() }))
+	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f search.Fault) bool { return !f.RestartsNode() }))
 	count := func(plans []Plan) (n int) {
 		for _, p := range plans {
 			n += len(p.Faults)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -16,7 +17,7 @@ import (
 
 // A Hunter runs a hunt: it injects random fault plans until one makes the store violate a guarantee.
 type Hunter struct {
-	Lab
+	search.Lab
 	Generator        *Generator
 	VariedTargetKind string   // kind of the target if its settings should vary between runs, and otherwise ""; see [SettingsForRun]
 	Workloads        []string // workload kinds that alternate with the scenario's own workload, one per run
@@ -38,7 +39,7 @@ func (h *Hunter) HasFaults() bool { return !h.Generator.Empty() || h.calls != ni
 
 // FirstCase returns the case of the first run whose plans do not depend on the application's calls. If there is no such
 // run, it returns the case of the run that learns the calls.
-func (h *Hunter) FirstCase() Case {
+func (h *Hunter) FirstCase() search.Case {
 	if h.Generator.Empty() {
 		return h.calls.learningCase()
 	}
@@ -48,7 +49,7 @@ func (h *Hunter) FirstCase() Case {
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
 // in timeLeft.
 func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Coverage) Session {
-	settings, unreachableStates := SettingsForRun(h.VariedTargetKind, number)
+	settings, unreachableStates := search.SettingsForRun(h.VariedTargetKind, number)
 	like := h.Like
 	like.Settings = settings
 	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
@@ -58,10 +59,10 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
-		if plans[last].Cell == allNodesPowerLossCell && like.keepsFinalPowerLoss() {
+		if plans[last].Cell == allNodesPowerLossCell && keepsFinalPowerLoss(like) {
 			// Use the default power-loss model. The strict model would drop a file whose directory was not synced, and
 			// the run would then not test whether the file's data survive.
-			plans[last].Faults = withDefaultPowerLossModel(plans[last].Faults)
+			plans[last].Faults = search.WithDefaultPowerLossModel(plans[last].Faults)
 			last--
 		}
 		plans = slices.Delete(plans, last, last+1)
@@ -72,7 +73,7 @@ func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Co
 
 // minLength returns the length of the run if the store recovers from each plan immediately.
 func (s Session) minLength() time.Duration {
-	return s.Length() - time.Duration(len(s.Plans))*(s.quietPeriod()-time.Second)
+	return s.Length() - time.Duration(len(s.Plans))*(s.QuietPeriod()-time.Second)
 }
 
 // keepsFinalPowerLoss reports whether to keep a run's final power loss when plans are dropped to fit the time limit. A
@@ -80,7 +81,7 @@ func (s Session) minLength() time.Duration {
 //
 // It returns false for a built-in client on nodes named n1 to nN, so that a seed's plans for those targets stay the
 // same.
-func (c Case) keepsFinalPowerLoss() bool {
+func keepsFinalPowerLoss(c search.Case) bool {
 	return !c.Load.Keyed || c.Nodes.Example(0) != plan.NodeName(0)
 }
 
@@ -96,7 +97,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.runsStarted = h.Report.Runs - h.Report.Calls.numRuns()
 	h.firstRun = h.runsStarted
 	h.updateReport()
-	err := h.RunSearch(ctx, h, &h.Report.Findings, h.parallelRuns())
+	err := h.RunSearch(ctx, h, &h.Report.Findings, h.ParallelRuns())
 	if err != nil {
 		h.Report.StopReason = err.Error()
 	}
@@ -104,10 +105,10 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	return h.Report, err
 }
 
-// Next returns the next run to start, or nil if there is none. It implements [Search]. The plans for a group of
+// Next returns the next run to start, or nil if there is none. It implements [search.Search]. The plans for a group of
 // parallel runs are generated together, after all earlier runs have ended, so that they do not depend on which run ends
 // first.
-func (h *Hunter) Next(running int) *Job {
+func (h *Hunter) Next(running int) *search.Job {
 	timeLeft := h.Left()
 	if h.calls != nil {
 		if job, mustWait := h.calls.next(running); job != nil || mustWait || h.Generator.Empty() {
@@ -119,7 +120,7 @@ func (h *Hunter) Next(running int) *Job {
 	}
 	if running == 0 && len(h.queuedSessions) == 0 {
 		planned := maps.Clone(h.tally.InjectedPlans)
-		for i := range h.parallelRuns() {
+		for i := range h.ParallelRuns() {
 			s := h.generateSession(h.Campaign.Shard.GlobalIndex(h.runsStarted+i), timeLeft, planned)
 			for _, p := range s.Plans {
 				planned[p.Cell]++
@@ -131,7 +132,7 @@ func (h *Hunter) Next(running int) *Job {
 		return nil
 	}
 	s := h.queuedSessions[0]
-	if h.runsStarted > h.firstRun && !h.CanStartTrial(s.Before+s.Plans[0].length()+nodeCheckTime) {
+	if h.runsStarted > h.firstRun && !h.CanStartTrial(s.Before+s.Plans[0].length()+search.NodeCheckTime) {
 		return nil
 	}
 	h.queuedSessions = h.queuedSessions[1:]
@@ -139,14 +140,14 @@ func (h *Hunter) Next(running int) *Job {
 }
 
 // newJob returns the job that runs a session. The job skips the plans that do not fit in the time limit.
-func (h *Hunter) newJob(s Session) *Job {
+func (h *Hunter) newJob(s Session) *search.Job {
 	r := h.Round(s.Case, h.Generator.Seed, h.Campaign.Shard.GlobalIndex(h.runsStarted))
 	h.runsStarted++
 	runs := h.runsStarted
 	r.FileOps = h.Generator.useTriggers
 	r.Trials = s.Trials(s.planStarts)
 	begun := h.limitTrials(s, r.Trials)
-	return &Job{Round: r, RecordResult: func(o RunResult) (bool, error) {
+	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
 		h.plansInProgress.Add(-int64(*begun))
 		h.Report.Runs = max(h.Report.Runs, runs+h.Report.Calls.numRuns())
 		h.Report.Time = h.Report.Time.Plus(o.Time)
@@ -160,7 +161,7 @@ func (h *Hunter) limitTrials(s Session, trials *plan.Trials) (begun *int) {
 	begun = new(int)
 	trials.Begin = func(i int) bool {
 		p := s.Plans[i]
-		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell && s.keepsFinalPowerLoss())
+		required := i == 0 || (i == len(s.Plans)-1 && p.Cell == allNodesPowerLossCell && keepsFinalPowerLoss(s.Case))
 		if !required && (*begun < i || !h.CanStartTrial(p.length()+time.Second)) {
 			return false
 		}
@@ -171,7 +172,7 @@ func (h *Hunter) limitTrials(s Session, trials *plan.Trials) (begun *int) {
 	return begun
 }
 
-// Progress describes the coverage so far. It implements [Search].
+// Progress describes the coverage so far. It implements [search.Search].
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	_, coveredOnCalls, faultsOnCalls := r.Calls.count()
@@ -179,11 +180,11 @@ func (h *Hunter) Progress() (coverage string, done float64) {
 		h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells)+coveredOnCalls, r.Cells+faultsOnCalls), 0
 }
 
-// Dismiss implements [Search]. It does nothing, because a hunt has no crash points.
+// Dismiss implements [search.Search]. It does nothing, because a hunt has no crash points.
 func (*Hunter) Dismiss(string) {}
 
 // recordRun adds a finished run to the report.
-func (h *Hunter) recordRun(s Session, r Round, o RunResult) error {
+func (h *Hunter) recordRun(s Session, r search.Round, o search.RunResult) error {
 	if o.HasVerdict() {
 		if err := h.addCoverage(s, r, o); err != nil {
 			return err
@@ -195,14 +196,14 @@ func (h *Hunter) recordRun(s Session, r Round, o RunResult) error {
 		until = s.endOfPlanAt(o.At)
 	}
 	s = s.TruncateAt(o.Events, until)
-	f := Failure{Finding: o.Finding(r.Dir, h.SearchTime(), h.tally.Plans), Seed: r.Seed}
+	f := search.Failure{Finding: o.Finding(r.Dir, h.SearchTime(), h.tally.Plans), Seed: r.Seed}
 	f.Cases = s.suspectsOfLoss(o.Events, o.LostUntil)
 	return h.recordOutcome(s, r, o, f)
 }
 
 // recordOutcome removes the directory of a run that passed, and queues the failure f for a run that failed. s has the
 // run's plans up to the failure.
-func (h *Hunter) recordOutcome(s Session, r Round, o RunResult, f Failure) error {
+func (h *Hunter) recordOutcome(s Session, r search.Round, o search.RunResult, f search.Failure) error {
 	survivable := len(s.Plans) == 0 || s.Plans[len(s.Plans)-1].Survivable
 	switch {
 	case o.Kept:
@@ -217,7 +218,7 @@ func (h *Hunter) recordOutcome(s Session, r Round, o RunResult, f Failure) error
 		// All faults have healed, so the store must recover even if they affected a majority.
 		f.NotRecovered = true
 		f.HostMayBeCause = o.Excused
-		f.Cases = []Case{s.lastPlans(1), s.lastPlans(len(s.Plans))}
+		f.Cases = []search.Case{s.lastPlans(1), s.lastPlans(len(s.Plans))}
 	case !o.HasVerdict():
 		h.AddInconclusiveRun(&h.Report.Findings, r, o.Why)
 		return nil
@@ -226,7 +227,7 @@ func (h *Hunter) recordOutcome(s Session, r Round, o RunResult, f Failure) error
 }
 
 // addCoverage adds the plans and the file operations of a run with a verdict to the coverage.
-func (h *Hunter) addCoverage(s Session, r Round, o RunResult) error {
+func (h *Hunter) addCoverage(s Session, r search.Round, o search.RunResult) error {
 	s.Plans = s.PlansStartedBy(o.At) // Later plans ran against a store that was already broken, so they do not count.
 	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
 		return err
@@ -247,7 +248,7 @@ func (h *Hunter) updateReport() {
 	h.tally.writeTo(&h.Report, h.Generator.Cells())
 }
 
-// Store saves the report. It implements [Search].
+// Store saves the report. It implements [search.Search].
 func (h *Hunter) Store() {
 	h.updateReport()
 	h.Save(ReportFile, h.Report, h.Report.Runs > 0 || h.Report.HasRunsOrFailures())

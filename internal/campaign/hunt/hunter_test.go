@@ -13,14 +13,27 @@ import (
 	"testing/synctest"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
-// A fakeTestbed is a Testbed without nodes. The function returns the result of a run and the last events of its log.
-type fakeTestbed func(Round) (run.Result, []run.Event, error)
+const second = int64(time.Second)
 
-func (fakeTestbed) Source(c Case, _ ...string) ([]byte, error) {
-	return []byte("timeline: " + c.timeline()), nil
+// cleanResult is the result of a run whose history has no violation.
+var cleanResult = run.Result{
+	Verdict: run.Inconclusive, Reason: run.FaultHadNoEffect,
+	Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"},
+}
+
+func exitEvent(at int64, expected bool) run.Event {
+	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{Expected: expected})}
+}
+
+// A fakeTestbed is a Testbed without nodes. The function returns the result of a run and the last events of its log.
+type fakeTestbed func(search.Round) (run.Result, []run.Event, error)
+
+func (fakeTestbed) Source(c search.Case, _ ...string) ([]byte, error) {
+	return []byte("timeline: " + c.Timeline()), nil
 }
 
 // Judge returns the result that a test has stored in a run's directory.
@@ -30,7 +43,7 @@ func (fakeTestbed) Judge(_ context.Context, dir string) (res run.Result, err err
 
 const verdictFile = "verdict.json"
 
-func (ft fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
+func (ft fakeTestbed) Run(_ context.Context, r search.Round) (run.Result, error) {
 	began := time.Now()
 	length := r.Length()
 	var events []run.Event
@@ -63,8 +76,8 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 	unrecovered := []run.Event{
 		{T: 3 * second, Type: run.NodesNotRecovered}, {Type: run.StoreFailed, Data: run.Pack(run.FailureData{})},
 	}
-	losesWrites := func(r Round) (run.Result, []run.Event, error) {
-		if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.Kind == "power.loss" }) {
+	losesWrites := func(r search.Round) (run.Result, []run.Event, error) {
+		if slices.ContainsFunc(r.Faults, func(f search.Fault) bool { return f.Kind == "power.loss" }) {
 			return lost, nil, nil
 		}
 		return cleanResult, nil, nil
@@ -79,7 +92,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 		text  string
 	}{
 		{
-			"a correct store", func(Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },
+			"a correct store", func(search.Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },
 			run.Pass, 6, "hunt.json", "PASS  no failure found",
 		},
 		{
@@ -87,7 +100,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 			"shrunk to 1 fault",
 		},
 		{
-			"a failure that does not reproduce", func(r Round) (run.Result, []run.Event, error) {
+			"a failure that does not reproduce", func(r search.Round) (run.Result, []run.Event, error) {
 				if r.Again || r.Seed > 1 {
 					return cleanResult, nil, nil
 				}
@@ -96,7 +109,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 			run.Inconclusive, 6, "hunt.json run-1 run-1.yaml", "not reproduced in ",
 		},
 		{
-			"a replica difference that further load overwrites", func(r Round) (run.Result, []run.Event, error) {
+			"a replica difference that further load overwrites", func(r search.Round) (run.Result, []run.Event, error) {
 				if r.Again && (r.After > time.Second || len(r.Faults) == 0) {
 					return cleanResult, nil, nil
 				}
@@ -105,7 +118,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 			run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1", "shrunk to 1 fault",
 		},
 		{
-			"a slow recovery on a busy host", func(r Round) (run.Result, []run.Event, error) {
+			"a slow recovery on a busy host", func(r search.Round) (run.Result, []run.Event, error) {
 				if r.Again || r.Seed > 1 {
 					return cleanResult, nil, nil
 				}
@@ -114,7 +127,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 			run.Pass, 6, "hunt.json run-1", "No verdict",
 		},
 		{
-			"a failed recovery on a busy host that also reproduces", func(r Round) (run.Result, []run.Event, error) {
+			"a failed recovery on a busy host that also reproduces", func(r search.Round) (run.Result, []run.Event, error) {
 				if r.Again {
 					return run.Result{Verdict: run.Fail, Reason: run.NotRecovered}, nil, nil
 				}
@@ -123,8 +136,8 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 			run.Fail, 6, "hunt.json run-1", "stuck-1.yaml",
 		},
 		{
-			"inconclusive runs during shrinking", func(r Round) (run.Result, []run.Event, error) {
-				if r.Again && r.After < r.quietPeriod() {
+			"inconclusive runs during shrinking", func(r search.Round) (run.Result, []run.Event, error) {
+				if r.Again && r.After < r.QuietPeriod() {
 					return run.Result{Why: "no record"}, nil, nil
 				}
 				return losesWrites(r)
@@ -132,7 +145,7 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 			run.Violation, 1, "found-1.yaml hunt.json run-1", "failure rate not measured",
 		},
 		{
-			"a store that never recovers", func(Round) (run.Result, []run.Event, error) {
+			"a store that never recovers", func(search.Round) (run.Result, []run.Event, error) {
 				failed := run.Result{Verdict: run.Fail, Reason: run.NotRecovered}
 				return failed, []run.Event{exitEvent(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
 			},
@@ -140,12 +153,12 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 		},
 		{
 			"only inconclusive search runs",
-			func(Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
-			run.Inconclusive, MaxInconclusiveRuns, "hunt.json run-1 run-2 run-3", "no record",
+			func(search.Round) (run.Result, []run.Event, error) { return run.Result{Why: "no record"}, nil, nil },
+			run.Inconclusive, search.MaxInconclusiveRuns, "hunt.json run-1 run-2 run-3", "no record",
 		},
 		{
-			"a disk that fills during shrinking", func(r Round) (run.Result, []run.Event, error) {
-				if r.Again && r.After < r.quietPeriod() {
+			"a disk that fills during shrinking", func(r search.Round) (run.Result, []run.Event, error) {
+				if r.Again && r.After < r.QuietPeriod() {
 					return run.Result{}, nil, errors.New("full")
 				}
 				return losesWrites(r)
@@ -177,34 +190,34 @@ func TestFaultSearchReportsVerdictAndSavesFailures(t *testing.T) {
 }
 
 func TestFaultPlansDoNotDependOnHostLoad(t *testing.T) {
-	plans := func(host HostUsage) (byRun [6]string, runs int) {
+	plans := func(host search.HostUsage) (byRun [6]string, runs int) {
 		synctest.Test(t, func(t *testing.T) {
-			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+			h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 				if int(r.Seed) <= len(byRun) {
-					byRun[r.Seed-1] = r.timeline()
+					byRun[r.Seed-1] = r.Timeline()
 				}
 				return cleanResult, nil, nil
 			}), t.TempDir())
 			h.TimeLimit = 15 * time.Minute
 			h.Jobs = 0
-			h.Usage = func() HostUsage { return host }
+			h.Usage = func() search.HostUsage { return host }
 			r, _ := h.Run(t.Context())
 			runs = r.Runs
 		})
 		return byRun, runs
 	}
-	busy, few := plans(HostUsage{Busy: 2})
-	idle, many := plans(HostUsage{Idle: 2})
+	busy, few := plans(search.HostUsage{Busy: 2})
+	idle, many := plans(search.HostUsage{Idle: 2})
 	if busy != idle || many < 2*few {
 		t.Errorf("%d runs on a busy host and %d on an idle one:\n%q\n%q", few, many, busy, idle)
 	}
 }
 
-func newTestHunter(testbed Testbed, dir string) *Hunter {
-	return &Hunter{Generator: NewGenerator(1, NumberedLayout(3), supportsAll), Lab: Lab{
-		Options: Options{Dir: dir, TimeLimit: 10 * time.Minute, ShrinkTimeout: 10 * time.Minute, Tries: 3, Jobs: 1},
+func newTestHunter(testbed search.Testbed, dir string) *Hunter {
+	return &Hunter{Generator: NewGenerator(1, threeNodes, supportsAll), Lab: search.Lab{
+		Options: search.Options{Dir: dir, TimeLimit: 10 * time.Minute, ShrinkTimeout: 10 * time.Minute, Tries: 3, Jobs: 1},
 		Command: "hunt", Testbed: testbed,
-		Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(3)},
+		Like: search.Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: threeNodes},
 		Log:  func(time.Duration, string) {},
 	}}
 }
@@ -212,7 +225,7 @@ func newTestHunter(testbed Testbed, dir string) *Hunter {
 // A search that continues after findings must reproduce a violation while its other runs go on.
 func TestViolationIsReproducedWhileTheSearchContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 			if r.Seed == 2 {
 				<-time.After(time.Hour)
 				return cleanResult, nil, nil
@@ -232,16 +245,16 @@ func TestViolationIsReproducedWhileTheSearchContinues(t *testing.T) {
 func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failed uint64 // seed of the search's latest run
-		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 			if !r.Again {
 				failed = r.Seed
-			} else if failed <= maxDismissals+1 {
+			} else if failed <= search.MaxDismissals+1 {
 				return cleanResult, nil, nil
 			}
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		}), t.TempDir())
 		h.TimeLimit, h.ShrinkTimeout = time.Hour, 0
-		if r, err := h.Run(t.Context()); err != nil || len(r.Violations) != 1 || len(r.Unconfirmed) != maxDismissals+1 {
+		if r, err := h.Run(t.Context()); err != nil || len(r.Violations) != 1 || len(r.Unconfirmed) != search.MaxDismissals+1 {
 			t.Errorf("%v: %d found, %d unconfirmed", err, len(r.Violations), len(r.Unconfirmed))
 		}
 	})
@@ -249,13 +262,13 @@ func TestUnreproducibleFailuresDoNotHideARealOne(t *testing.T) {
 
 // The reproduction must include the faults of the plan that came after the outage began.
 func TestReproductionOfAnOutageIncludesFaultsInjectedAfterItBegan(t *testing.T) {
-	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
+	h := &Hunter{Lab: search.Lab{Log: func(time.Duration, string) {}}, tally: NewCoverageTally()}
 	h.Start(0)
-	kill := Fault{Kind: "process.kill"}
-	terminate := Fault{At: time.Second, Kind: "process.stop"}
-	s := NewSession(Case{}, []Plan{{Faults: []Fault{kill, terminate}}, {Faults: []Fault{kill}}})
-	if err := h.recordRun(s, Round{},
-		RunResult{Outcome: Outcome{Excused: true, At: int64(warmupTime) + 1}}); err != nil {
+	kill := search.Fault{Kind: "process.kill"}
+	terminate := search.Fault{At: time.Second, Kind: "process.stop"}
+	s := NewSession(search.Case{}, []Plan{{Faults: []search.Fault{kill, terminate}}, {Faults: []search.Fault{kill}}})
+	if err := h.recordRun(s, search.Round{},
+		search.RunResult{Outcome: search.Outcome{Excused: true, At: int64(warmupTime) + 1}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := h.Report.Pending[0].Cases[0].Faults; len(got) != 2 {

@@ -6,15 +6,16 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
 func TestLostRequestIsBlamedOnThePlanNearItsAcknowledgement(t *testing.T) {
 	var plans []Plan
 	for _, kind := range []string{"net.delay", "process.kill", "process.pause"} {
-		plans = append(plans, Plan{Faults: []Fault{{Kind: kind, For: time.Second}}})
+		plans = append(plans, Plan{Faults: []search.Fault{{Kind: kind, For: time.Second}}})
 	}
-	s := NewSession(Case{}, plans)
+	s := NewSession(search.Case{}, plans)
 	kill := s.planStarts[1]
 	for at, want := range map[time.Duration]string{
 		0: "process.pause", kill - 2*time.Second: "net.delay", kill - time.Millisecond: "process.kill",

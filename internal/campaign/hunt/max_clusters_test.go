@@ -6,17 +6,18 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
 // A countingTestbed records the largest number of concurrent runs.
 type countingTestbed struct {
-	Testbed
+	search.Testbed
 	mu            sync.Mutex
 	running, peak int
 }
 
-func (c *countingTestbed) Run(ctx context.Context, r Round) (run.Result, error) {
+func (c *countingTestbed) Run(ctx context.Context, r search.Round) (run.Result, error) {
 	c.add(1)
 	defer c.add(-1)
 	return c.Testbed.Run(ctx, r)
@@ -31,7 +32,7 @@ func (c *countingTestbed) add(runs int) {
 
 func TestSearchRunsAtMostMaxClustersAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		testbed := &countingTestbed{Testbed: fakeTestbed(func(Round) (run.Result, []run.Event, error) {
+		testbed := &countingTestbed{Testbed: fakeTestbed(func(search.Round) (run.Result, []run.Event, error) {
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		})}
 		h := newTestHunter(testbed, t.TempDir())

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 )
 
@@ -31,7 +32,7 @@ func (d *Generator) UseDNSFaults(newAddresses bool) {
 }
 
 // withForcedLookups returns f and, if f is a DNS fault, a second fault that forces nodes to resolve a peer's name.
-func (d *Generator) withForcedLookups(r sampler, f Fault, target string) []Fault {
+func (d *Generator) withForcedLookups(r sampler, f search.Fault, target string) []search.Fault {
 	var cause faultTemplate
 	switch f.Kind {
 	case plan.DNSDelay, plan.DNSError:
@@ -43,12 +44,12 @@ func (d *Generator) withForcedLookups(r sampler, f Fault, target string) []Fault
 		target = d.replicas[(resolver+1)%len(d.replicas)]
 		cause = addressTemplates[0]
 	default:
-		return []Fault{f}
+		return []search.Fault{f}
 	}
 	second := d.randomFault(r, []faultTemplate{cause}, cause.family, target, f.At+100*time.Millisecond)
 	second.For = cause.minLength
 	if (f.Kind == plan.DNSStale && len(d.replicas) == 1) || !d.supports(second) {
-		return []Fault{f}
+		return []search.Fault{f}
 	}
-	return []Fault{f, second}
+	return []search.Fault{f, second}
 }

@@ -9,7 +9,7 @@ import (
 
 func TestDNSFaultPlansForceNameLookups(t *testing.T) {
 	for _, newAddresses := range []bool{false, true} {
-		d := NewGenerator(7, NumberedLayout(3), supportsAll)
+		d := NewGenerator(7, threeNodes, supportsAll)
 		d.UseDNSFaults(newAddresses)
 		d.UseExtraFaults(&Report{})
 		drawn := map[string]bool{}

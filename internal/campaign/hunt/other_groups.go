@@ -3,6 +3,7 @@ package hunt
 import (
 	"slices"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 )
 
@@ -57,7 +58,7 @@ func (d *Generator) withOtherGroups(r sampler, plans []Plan, coverage Coverage) 
 			weights[i] *= cellWeight(1)
 			g := d.otherGroups[slices.IndexFunc(d.otherGroups, func(g otherGroup) bool { return g.role == cells[i].Role })]
 			f := d.randomFault(r, g.templates, cells[i].Family, r.pickNode(g.nodes), 0)
-			out = append(out, Plan{Cell: cells[i], Faults: []Fault{f}})
+			out = append(out, Plan{Cell: cells[i], Faults: []search.Fault{f}})
 		}
 		out = append(out, p)
 	}

@@ -8,35 +8,36 @@ import (
 	"testing/synctest"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
 func TestFailureUnderStrictPowerLossModelIsRetriedUnderTheDefaultModel(t *testing.T) {
-	lossOnAllNodes := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
+	lossOnAllNodes := func(f search.Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
 	for _, tt := range []struct {
 		name     string
-		loses    func(Fault) bool
+		loses    func(search.Fault) bool
 		noStrict bool
 		needs    string // the power-loss model that the finding needs; "" if no finding is expected
 		text     string
 	}{
-		{"a directory that is never synced", Fault.UsesStrictModel, false, "synced", "a POSIX compliance gap"},
+		{"a directory that is never synced", search.Fault.UsesStrictModel, false, "synced", "a POSIX compliance gap"},
 		{"a log that is never synced", lossOnAllNodes, false, "ordered", "also reproduces"},
-		{"the strict model is disabled", Fault.UsesStrictModel, true, "", "no failure found"},
+		{"the strict model is disabled", search.Fault.UsesStrictModel, true, "", "no failure found"},
 	} {
 		for _, shrink := range []time.Duration{0, 10 * time.Minute} {
 			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					testbed := fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+					testbed := fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 						if slices.ContainsFunc(r.Faults,
-							func(f Fault) bool { return tt.loses(f) && (r.Again || f.UsesStrictModel()) }) {
+							func(f search.Fault) bool { return tt.loses(f) && (r.Again || f.UsesStrictModel()) }) {
 							return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 						}
 						return cleanResult, nil, nil
 					})
-					h := Hunter{Generator: NewGenerator(1, NumberedLayout(3), supportsAll), Lab: Lab{
-						Options: Options{Dir: t.TempDir(), TimeLimit: 10 * time.Minute, ShrinkTimeout: shrink, Tries: 3, Jobs: 2},
-						Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: NumberedLayout(3)},
+					h := Hunter{Generator: NewGenerator(1, threeNodes, supportsAll), Lab: search.Lab{
+						Options: search.Options{Dir: t.TempDir(), TimeLimit: 10 * time.Minute, ShrinkTimeout: shrink, Tries: 3, Jobs: 2},
+						Testbed: testbed, Like: search.Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: threeNodes},
 						Log: func(time.Duration, string) {},
 					}}
 					h.Generator.NoStrictNames = tt.noStrict
@@ -51,25 +52,6 @@ func TestFailureUnderStrictPowerLossModelIsRetriedUnderTheDefaultModel(t *testin
 					}
 				})
 			})
-		}
-	}
-}
-
-func TestRarerPowerLossFailuresGetMoreRetries(t *testing.T) {
-	c := Case{Faults: []Fault{{Kind: "power.loss", Params: "on: all, " + strictModelParam}}}
-	for _, tt := range []struct {
-		strict FailureRate
-		needs  string
-		tries  int
-	}{
-		{FailureRate{Hits: 10, N: 10}, "synced", triesPerCase},
-		{FailureRate{Hits: 2, N: 10}, "synced", 15},
-		{FailureRate{Hits: 1, N: 20}, "unknown", maxTriesPerStep},
-		{FailureRate{N: 3}, "unknown", triesPerCase},
-	} {
-		m, err := retryWithDefaultModel(c, tt.strict, func(Case) (bool, error) { return false, nil })
-		if err != nil || m.RequiredModel != tt.needs || m.DefaultRuns.Tries != tt.tries {
-			t.Errorf("after %v: %+v, %v; want %s after %d runs", tt.strict, m, err, tt.needs, tt.tries)
 		}
 	}
 }

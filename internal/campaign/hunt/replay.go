@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
@@ -21,7 +22,7 @@ func (s Session) TruncateAt(events []run.Event, until int64) Session {
 				s.leaders[i] = cmp.Or(e.Node, s.leaders[i])
 			}
 		}
-		late := func(f Fault) bool { return int64(s.planStarts[i]+f.At) > until }
+		late := func(f search.Fault) bool { return int64(s.planStarts[i]+f.At) > until }
 		s.Plans[i].Faults = slices.DeleteFunc(slices.Clone(s.Plans[i].Faults), late)
 	}
 	return s
@@ -35,7 +36,7 @@ var nodeParamPattern = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 // A new cluster is likely to elect the session's first leader again, but another node may have been the leader when
 // these plans began. lastPlans swaps the names of those two nodes, so that a fault on a named node hits the same role
 // as before.
-func (s Session) lastPlans(n int) Case {
+func (s Session) lastPlans(n int) search.Case {
 	from := max(0, len(s.Plans)-n)
 	c := NewSession(s.Case, s.Plans[from:]).Case
 	if from >= len(s.leaders) {
@@ -66,7 +67,7 @@ func (s Session) lastPlans(n int) Case {
 //   - the last plan after all earlier restarts
 //   - all plans with short gaps
 //   - all plans unchanged
-func (s Session) Suspects() (out []Case) {
+func (s Session) Suspects() (out []search.Case) {
 	n := len(s.Plans)
 	for i := range min(n, 2) + 1 {
 		out = append(out, s.lastPlans(i))
@@ -80,17 +81,17 @@ func (s Session) Suspects() (out []Case) {
 	restarts := all
 	restarts.Faults = nil
 	for i, f := range all.Faults {
-		if f.restartsNode() || i >= len(all.Faults)-len(trigger.Faults) {
+		if f.RestartsNode() || i >= len(all.Faults)-len(trigger.Faults) {
 			restarts.Faults = append(restarts.Faults, f)
 		}
 	}
-	return append(out, restarts.withMaxGap(2*electionGap), all.withMaxGap(electionGap), all)
+	return append(out, restarts.WithMaxGap(2*search.ElectionGap), all.WithMaxGap(search.ElectionGap), all)
 }
 
 // suspectsOfLoss is like [Session.Suspects] for a run whose last lost request was acknowledged at lostUntil, which may
 // be 0. Read-backs show a loss only at the end of the run, but its cause is the plan that was active at that time, or
 // that started just afterwards. The whole session remains the last suspect.
-func (s Session) suspectsOfLoss(events []run.Event, lostUntil int64) []Case {
+func (s Session) suspectsOfLoss(events []run.Event, lostUntil int64) []search.Case {
 	const maxTimeToFault = int64(time.Second)
 	early := s.TruncateAt(events, s.endOfPlanAt(lostUntil+maxTimeToFault))
 	if lostUntil == 0 || len(early.Plans) == len(s.Plans) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
@@ -14,11 +15,11 @@ import (
 func TestReplayedPlanKeepsNodeRolesAndDropsLaterFaults(t *testing.T) {
 	on := func(nodes ...string) (p Plan) {
 		for i, n := range nodes {
-			p.Faults = append(p.Faults, Fault{At: time.Duration(i) * time.Second, Params: "on: " + n})
+			p.Faults = append(p.Faults, search.Fault{At: time.Duration(i) * time.Second, Params: "on: " + n})
 		}
 		return p
 	}
-	s := NewSession(Case{}, []Plan{on("n1"), on("n3", "n1", "n2", "leader", "all"), on("n2")})
+	s := NewSession(search.Case{}, []Plan{on("n1"), on("n3", "n1", "n2", "leader", "all"), on("n2")})
 	events := []run.Event{
 		{T: -1, Type: run.LeaderChanged, Node: "n1"},
 		{T: int64(s.planStarts[0]) + second, Type: run.LeaderChanged, Node: "n3"},

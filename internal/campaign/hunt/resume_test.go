@@ -11,6 +11,7 @@ import (
 	"testing/fstest"
 	"testing/synctest"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/run"
 )
@@ -19,7 +20,7 @@ func TestResumedSearchDoesNotReuseSeeds(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var seeds []uint64
-			testbed := fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+			testbed := fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 				seeds = append(seeds, r.Seed)
 				return cleanResult, nil, nil
 			})
@@ -35,7 +36,7 @@ func TestResumedSearchDoesNotReuseSeeds(t *testing.T) {
 				h.Save(ReportFile, first, true)
 			}
 			h = newTestHunter(testbed, dir)
-			if h.Report, err = ReadForResume(dir, id, Read); err != nil {
+			if h.Report, err = search.ReadForResume(dir, id, Read); err != nil {
 				t.Fatal(err)
 			}
 			second, err := h.Run(t.Context())
@@ -63,7 +64,7 @@ func TestResumeFindsViolationsInInterruptedRuns(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
 			var stored Report
-			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+			h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 				if r.Again {
 					return lost, nil, nil
 				}
@@ -86,7 +87,8 @@ func TestResumeFindsViolationsInInterruptedRuns(t *testing.T) {
 				h.Report = stored
 			}
 			r, err := h.Run(t.Context())
-			kept := exists(killed + "-killed")
+			_, missing := os.Stat(killed + "-killed")
+			kept := missing == nil
 			if err != nil || r.Verdict() != tt.want || kept != (tt.want != run.Pass) {
 				t.Errorf("%s: %s, %v, kept %t; want %s", tt.name, r.Verdict(), err, kept, tt.want)
 			}
@@ -97,10 +99,10 @@ func TestResumeFindsViolationsInInterruptedRuns(t *testing.T) {
 func TestResumeRejectsReportOfAnotherScenario(t *testing.T) {
 	dir := t.TempDir()
 	newTestHunter(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}}, true)
-	if _, err := ReadForResume(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
+	if _, err := search.ReadForResume(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
 		t.Errorf("a newer version: %v", err)
 	}
-	if _, err := ReadForResume(dir, shard.Identity{Name: "b"}, Read); err == nil ||
+	if _, err := search.ReadForResume(dir, shard.Identity{Name: "b"}, Read); err == nil ||
 		!strings.Contains(err.Error(), "it is a, not b") {
 		t.Errorf("another scenario: %v", err)
 	}
@@ -111,7 +113,7 @@ func TestMergeCombinesShardReports(t *testing.T) {
 		var dirs []string
 		plans := 0
 		for i := range 3 {
-			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
+			h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 				if !r.Again && int(r.Seed-1)%3 != i {
 					t.Errorf("shard %d has the run with seed %d", i+1, r.Seed)
 				}
@@ -151,7 +153,7 @@ func TestResumedSearchReproducesFailureFoundBeforeTheInterruption(t *testing.T) 
 	synctest.Test(t, func(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
-		testbed := fakeTestbed(func(Round) (run.Result, []run.Event, error) {
+		testbed := fakeTestbed(func(search.Round) (run.Result, []run.Event, error) {
 			interrupt()
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		})
@@ -179,8 +181,8 @@ func TestResumeRemovesUnfinishedRunsOfKilledSearch(t *testing.T) {
 		if err := os.CopyFS(dir, files); err != nil {
 			t.Fatal(err)
 		}
-		h := newTestHunter(fakeTestbed(func(Round) (run.Result, []run.Event, error) { return run.Result{}, nil, os.ErrClosed }), dir)
-		h.Report.InconclusiveRuns = []InconclusiveRun{{Run: filepath.Join(dir, "run-99")}}
+		h := newTestHunter(fakeTestbed(func(search.Round) (run.Result, []run.Event, error) { return run.Result{}, nil, os.ErrClosed }), dir)
+		h.Report.InconclusiveRuns = []search.InconclusiveRun{{Run: filepath.Join(dir, "run-99")}}
 		_, _ = h.Run(t.Context())
 		for name, kept := range map[string]bool{
 			"run-97": false, "try-9": false, "run-98": true, "run-99": true, "run-97-notes": true,

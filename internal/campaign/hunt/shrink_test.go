@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/seed"
 	"brownout/scenarios"
 )
@@ -30,22 +31,22 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 		correct, tries := 0, 0
 		for n := range 100 {
 			r := seed.Stream(uint64(n), "flaky")
-			s := NewSession(Case{Nodes: NumberedLayout(5), Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
-				NewGenerator(uint64(n), NumberedLayout(5), supportsAll).Draw(0, 6, Coverage{}))
+			s := NewSession(search.Case{Nodes: search.NumberedLayout(5), Rate: 400, Settings: []search.Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
+				NewGenerator(uint64(n), search.NumberedLayout(5), supportsAll).Draw(0, 6, Coverage{}))
 			one, two := 2, len(s.Faults)-2
-			s.Faults[one] = Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
-			s.Faults[two] = Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
-			fails := func(c Case) (bool, error) {
+			s.Faults[one] = search.Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
+			s.Faults[two] = search.Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
+			fails := func(c search.Case) (bool, error) {
 				tries++
 				has := func(kind string) bool {
 					return slices.ContainsFunc(c.Faults,
-						func(f Fault) bool { return f.Kind == kind && f.For >= 600*time.Millisecond })
+						func(f search.Fault) bool { return f.Kind == kind && f.For >= 600*time.Millisecond })
 				}
-				setting := slices.ContainsFunc(c.Settings, func(s Setting) bool { return s[0] == "b=2" })
+				setting := slices.ContainsFunc(c.Settings, func(s search.Setting) bool { return s[0] == "b=2" })
 				return has("one") && has("two") && setting && c.After >= time.Second && r.Float64() < tt.rate, nil
 			}
-			measured := FailureRate{Hits: int(10 * tt.rate), N: 10}
-			all, err := Shrink(s.Case, NewSequentialFailFunc(measured, fails))
+			measured := search.FailureRate{Hits: int(10 * tt.rate), N: 10}
+			all, err := search.Shrink(s.Case, search.NewSequentialFailFunc(measured, fails))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -64,10 +65,10 @@ func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 }
 
 func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
-	s := NewSession(Case{Nodes: NumberedLayout(3)},
-		NewGenerator(1, NumberedLayout(3), supportsAll).Draw(0, 6, Coverage{}))
+	s := NewSession(search.Case{Nodes: threeNodes},
+		NewGenerator(1, threeNodes, supportsAll).Draw(0, 6, Coverage{}))
 	left, errTimeout := 4, errors.New("time is over")
-	all, err := Shrink(s.Case, func(Case) (bool, error) {
+	all, err := search.Shrink(s.Case, func(search.Case) (bool, error) {
 		if left--; left < 0 {
 			return true, errTimeout
 		}
@@ -79,57 +80,16 @@ func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
 	}
 }
 
-// If shrinking went too far, [ConfirmShrunkCase] must return an earlier case that does fail.
-func TestShrinkingFallsBackToLargerCaseIfSmallestDoesNotFail(t *testing.T) {
-	cases := []Case{{Rate: 400}, {Rate: 200}, {Rate: 100}, {Rate: 50}, {Rate: 25}}
-	for _, tt := range []struct {
-		name    string
-		minRate int // lowest rate, in operations per second, at which the case fails
-		want    int
-		hits    int
-	}{
-		{"the smallest case fails", 25, 25, 3},
-		{"the two smallest cases do not fail", 100, 100, 3},
-		{"only the original case fails", 300, 400, 3},
-		{"no case fails again", 500, 400, 0},
-	} {
-		c, r, err := ConfirmShrunkCase(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.minRate, nil })
-		if err != nil || c.Rate != tt.want || r != (FailureRate{Hits: tt.hits, N: 3}) {
-			t.Errorf("%s: %d a second, %v, %v; want %d", tt.name, c.Rate, r, err, tt.want)
-		}
-	}
-}
-
-func TestReproductionReturnsFirstScenarioThatFailsAndItsFailureRate(t *testing.T) {
-	cases := []Case{{Nodes: NumberedLayout(1)}, {Nodes: NumberedLayout(2)}, {Nodes: NumberedLayout(3)}}
-	for _, tt := range []struct {
-		name string
-		from int // smallest number of nodes with which every second run fails
-		want int
-		rate FailureRate
-	}{
-		{"the second case is the first to fail", 2, 2, FailureRate{Hits: 2, N: 4}},
-		{"none fails", 9, 3, FailureRate{N: 4 * maxReproduceRounds}},
-	} {
-		n := 0
-		c, r, err := Reproduce(cases, 4,
-			func(c Case) (bool, error) { n++; return len(c.Nodes) >= tt.from && n%2 == 0, nil })
-		if err != nil || len(c.Nodes) != tt.want || r != tt.rate {
-			t.Errorf("%s: %d nodes, %v, %v; want %d, %v", tt.name, len(c.Nodes), r, err, tt.want, tt.rate)
-		}
-	}
-}
-
 // The formatted scenario file must describe the same scenario as the one that was run.
 func TestSavedScenarioMatchesTheOneThatRan(t *testing.T) {
-	settings, _ := SettingsForRun("kvserver", 0)
-	s := NewSession(Case{Nodes: NumberedLayout(3), Rate: 300, Settings: settings},
-		NewGenerator(3, NumberedLayout(3), supportsAll).Draw(0, 2, Coverage{}))
+	settings, _ := search.SettingsForRun("kvserver", 0)
+	s := NewSession(search.Case{Nodes: threeNodes, Rate: 300, Settings: settings},
+		NewGenerator(3, threeNodes, supportsAll).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := s.File(source, FindingHeaderComment("hunt", "stale read", FailureRate{Hits: 9, N: 10}, nil))
+	file := s.File(source, search.FindingHeaderComment("hunt", "stale read", search.FailureRate{Hits: 9, N: 10}, nil))
 	got, err := scenarios.Parse(file, want.File)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)
@@ -149,31 +109,5 @@ func TestSavedScenarioMatchesTheOneThatRan(t *testing.T) {
 	if lines := strings.Count(string(file), "\n"); lines > 30 ||
 		!strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# Fails in 9 of 10 runs.") {
 		t.Errorf("%d lines:\n%s", lines, file)
-	}
-}
-
-func TestShrinkingStepsShortenGapsBetweenFaults(t *testing.T) {
-	const s = time.Second
-	c := Case{Faults: []Fault{{At: 0, For: 3 * s}, {At: s, For: s}, {At: 9 * s, For: s}, {At: 16 * s, For: s}}}
-	for _, tt := range []struct {
-		name string
-		got  Case
-		want []time.Duration
-	}{
-		{"gaps limited to one second", c.withMaxGap(s), []time.Duration{0, s, 4 * s, 6 * s}},
-		{"first two faults removed", c.withoutFaults(0, 2), []time.Duration{0, 7 * s}},
-		{"a middle fault removed", c.withoutFaults(2, 1), []time.Duration{0, s, 9 * s}},
-	} {
-		if !slices.EqualFunc(tt.got.Faults, tt.want, func(f Fault, at time.Duration) bool { return f.At == at }) {
-			t.Errorf("%s: %v, want them at %v", tt.name, tt.got.Faults, tt.want)
-		}
-	}
-}
-
-func TestSavingAScenarioAdjustsOnlyRelativePathsOfExistingFiles(t *testing.T) {
-	got := RebasePaths([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`),
-		".", "hunts/1")
-	if want := `{command: ../../replay.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
-		t.Errorf("%s\nwant %s", got, want)
 	}
 }

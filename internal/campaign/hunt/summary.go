@@ -6,13 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
 )
 
 // Summary returns the hunt's result for the screen and the page.
 func (r Report) Summary() summary.Summary {
-	effort := Effort{
+	effort := search.Effort{
 		Command: "hunt", Campaign: r.Campaign, Seed: r.Seed, Unit: "plan", Tested: r.Plans, Runs: r.Runs,
 		SearchTime: r.SearchTime,
 		Coverage: r.withCallCoverage(fmt.Sprintf("%d of %d combinations of fault, node role and cluster state",
@@ -45,7 +46,7 @@ func (r Report) clusterStateRows() []summary.Row {
 
 // missedCellRows lists the uncovered cells if there are only a few.
 func (r Report) missedCellRows() []summary.Row {
-	if len(r.UncoveredCells) > MaxListed {
+	if len(r.UncoveredCells) > search.MaxListed {
 		return nil
 	}
 	var texts []string

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/report/summary"
 	"brownout/internal/run"
 )
@@ -22,37 +23,38 @@ func screenOf(t *testing.T, r Report) string {
 }
 
 func TestResultScreenBeginsWithTheFinding(t *testing.T) {
-	staleRead := Finding{
+	staleRead := search.Finding{
 		Kind: "stale read", Why: "all the evidence", Brief: "n1 returned an old value", File: "h/found-1.yaml",
-		Failed: 2, Tries: 3, PrefixFailureRates: []PrefixFailureRate{{"", 0, 3}, {"net.delay", 2, 3}},
+		Failed: 2, Tries: 3,
+		PrefixFailureRates: []search.PrefixFailureRate{{Tries: 3}, {LastFaultKind: "net.delay", Failed: 2, Tries: 3}},
 	}
-	stuck := FailedRecovery{Why: "n2 does not start"}
+	stuck := search.FailedRecovery{Why: "n2 does not start"}
 	for _, tt := range []struct {
 		name     string
 		plans    int
-		findings Findings
+		findings search.Findings
 		want     []string // the beginning of the screen, and other parts of it
 	}{
-		{"no failure", 9, Findings{}, []string{"PASS  no failure found", "Tested     9 plans", "Coverage   7 of 7"}},
-		{"no plan", 0, Findings{}, []string{"INCONCLUSIVE  no plan was tested"}},
+		{"no failure", 9, search.Findings{}, []string{"PASS  no failure found", "Tested     9 plans", "Coverage   7 of 7"}},
+		{"no plan", 0, search.Findings{}, []string{"INCONCLUSIVE  no plan was tested"}},
 		{
 			"an early end", 9,
-			Findings{StopReason: "disk full"},
+			search.Findings{StopReason: "disk full"},
 			[]string{"INCONCLUSIVE  no failure found, but the hunt is incomplete", "disk full"},
 		},
-		{"a violation", 9, Findings{Violations: []Finding{staleRead}}, []string{
+		{"a violation", 9, search.Findings{Violations: []search.Finding{staleRead}}, []string{
 			"VIOLATION  stale read  (exit 3)\n  n1 returned an old value\n",
 			"fails in 2 of 3 runs\n           fails in 0 of 3 runs without any fault\n" +
 				"Reproduce  sudo brownout run h/found-1.yaml\n",
 		}},
 		{
 			"a violation and a failed recovery", 9,
-			Findings{Violations: []Finding{staleRead}, FailedRecoveries: []FailedRecovery{stuck}},
+			search.Findings{Violations: []search.Finding{staleRead}, FailedRecoveries: []search.FailedRecovery{stuck}},
 			[]string{"VIOLATION  2 failures: stale read, the store did not recover", "Stuck      n2 does not start"},
 		},
 		{
 			"an unconfirmed failure", 9,
-			Findings{Unconfirmed: []Finding{staleRead}},
+			search.Findings{Unconfirmed: []search.Finding{staleRead}},
 			[]string{"INCONCLUSIVE  suspected, but not confirmed: stale read"},
 		},
 	} {
@@ -66,8 +68,8 @@ func TestResultScreenBeginsWithTheFinding(t *testing.T) {
 
 func TestProgressClockRunsWhileAFailureIsReproduced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
-			if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.Kind == "power.loss" }) {
+		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
+			if slices.ContainsFunc(r.Faults, func(f search.Fault) bool { return f.Kind == "power.loss" }) {
 				return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 			}
 			return cleanResult, nil, nil
@@ -76,7 +78,7 @@ func TestProgressClockRunsWhileAFailureIsReproduced(t *testing.T) {
 		var previous time.Duration
 		var log strings.Builder
 		h.Log = func(elapsed time.Duration, line string) {
-			if elapsed != time.Since(began) || elapsed-previous > maxSilence+statusInterval {
+			if elapsed != time.Since(began) || elapsed-previous > time.Minute+time.Second {
 				t.Errorf("%q at %v is stamped %v, and the previous line %v", line, time.Since(began), elapsed, previous)
 			}
 			previous = elapsed

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
@@ -39,7 +40,7 @@ const (
 // faults to one file or to a share of the calls. These choices use a separate random stream, as actions do.
 func (d *Generator) UseTriggers() {
 	on := "on: " + d.replicas[0]
-	d.useTriggers = d.supports(Fault{
+	d.useTriggers = d.supports(search.Fault{
 		For: minFaultLength, Kind: "process.pause", Params: on + ", length: {for}",
 		When: on + ", op: fsync", Wait: triggerWait,
 	})
@@ -48,12 +49,7 @@ func (d *Generator) UseTriggers() {
 var (
 	opParamPattern = regexp.MustCompile(`op: \w+`)
 	onParamPattern = regexp.MustCompile(`^on: [^,]+`)
-	// callFilterPattern matches the parameters with which [Generator.withTrigger] limits a disk fault to certain calls.
-	callFilterPattern = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
 )
-
-// canFilterCalls reports whether a kind of fault can be limited to one file or to a share of the calls.
-func canFilterCalls(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
 
 // withTrigger returns the plan p, after randomly limiting its main fault to certain calls or giving that fault a
 // trigger.
@@ -64,23 +60,23 @@ func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 	ops := slices.Concat(defaultFileOps, d.FileOps)
 	p.Faults = slices.Clone(p.Faults)
 	main := &p.Faults[p.Main]
-	change := func(modify func(*Fault)) {
+	change := func(modify func(*search.Fault)) {
 		f := *main
 		modify(&f)
 		if d.supports(f) {
 			*main = f
 		}
 	}
-	if canFilterCalls(main.Kind) && r.IntN(2) == 0 {
-		change(func(f *Fault) {
+	if search.CanFilterCalls(main.Kind) && r.IntN(2) == 0 {
+		change(func(f *search.Fault) {
 			f.Params = opParamPattern.ReplaceAllLiteralString(f.Params, ops[r.IntN(len(ops))].params())
 		})
 	}
-	if canFilterCalls(main.Kind) && r.IntN(3) == 0 {
-		change(func(f *Fault) { f.Params += r.fillPlaceholders(", percent: {5..50}%", "") })
+	if search.CanFilterCalls(main.Kind) && r.IntN(3) == 0 {
+		change(func(f *search.Fault) { f.Params += r.fillPlaceholders(", percent: {5..50}%", "") })
 	}
 	if r.IntN(3) == 0 {
-		change(func(f *Fault) {
+		change(func(f *search.Fault) {
 			f.When = fmt.Sprint(cmp.Or(onParamPattern.FindString(f.Params), "on: all"), ", ",
 				ops[r.IntN(len(ops))].params(),
 				r.fillPlaceholders(", hold: {before|after}", ""))
@@ -101,21 +97,4 @@ func mergeFrequentOps(known []FileOp, seen []run.FileOp) []FileOp {
 	}
 	slices.SortFunc(known, func(a, b FileOp) int { return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Op, b.Op)) })
 	return known
-}
-
-// faultSimplifications are shrinking steps for one fault. The first removes its trigger, and the second widens it to
-// all files and calls. Either may leave the fault unchanged.
-var faultSimplifications = []func(Fault) Fault{
-	func(f Fault) Fault {
-		f.When = ""
-		f.Wait = 0
-		f.ArmAfterPrevious = false
-		return f
-	},
-	func(f Fault) Fault {
-		if canFilterCalls(f.Kind) {
-			f.Params = callFilterPattern.ReplaceAllString(f.Params, "")
-		}
-		return f
-	},
 }

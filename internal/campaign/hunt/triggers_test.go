@@ -6,25 +6,26 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
 
-// This test also checks that faultSimplifications undo the changes to the main fault.
+// This test also checks that FaultSimplifications undo the changes to the main fault.
 func TestEnablingEventTriggeredFaultsChangesOnlyOneFaultPerPlan(t *testing.T) {
-	plain, with := NewGenerator(1, NumberedLayout(3), supportsAll), NewGenerator(1, NumberedLayout(3), supportsAll)
+	plain, with := NewGenerator(1, threeNodes, supportsAll), NewGenerator(1, threeNodes, supportsAll)
 	with.UseTriggers()
 	with.FileOps = mergeFrequentOps(nil, []run.FileOp{
 		{Op: "rename", File: "*.snap", Count: 50},
 		{Op: "mkdir", File: "rare", Count: 1},
 	})
-	var drawn []Fault
+	var drawn []search.Fault
 	for n := range 20 {
 		plans := with.Draw(n, plansPerRun, Coverage{})
 		for i, p := range plain.Draw(n, plansPerRun, Coverage{}) {
 			main := plans[i].Faults[p.Main]
 			drawn = append(drawn, main)
-			for _, simpler := range faultSimplifications {
+			for _, simpler := range search.FaultSimplifications {
 				main = simpler(main)
 			}
 			main.Params = opParamPattern.ReplaceAllString(main.Params,
@@ -35,14 +36,14 @@ func TestEnablingEventTriggeredFaultsChangesOnlyOneFaultPerPlan(t *testing.T) {
 		}
 	}
 	for _, want := range []string{`file: "*.snap", hold: after`, `op: rename, file: "*.snap", add`, "%}}"} {
-		i := slices.IndexFunc(drawn, func(f Fault) bool {
-			return strings.Contains(f.String(), want) && (f.When != "" || canFilterCalls(f.Kind))
+		i := slices.IndexFunc(drawn, func(f search.Fault) bool {
+			return strings.Contains(f.String(), want) && (f.When != "" || search.CanFilterCalls(f.Kind))
 		})
 		if i < 0 {
 			t.Fatalf("no fault has %s", want)
 		}
 		if _, _, err := scenarios.Load(scenarios.Hunted,
-			Case{Nodes: NumberedLayout(3), Before: warmupTime, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
+			search.Case{Nodes: threeNodes, Before: warmupTime, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -52,10 +53,10 @@ func TestEnablingEventTriggeredFaultsChangesOnlyOneFaultPerPlan(t *testing.T) {
 }
 
 func TestNonDefaultWorkloadGetsItsVerdictFromItsOwnChecks(t *testing.T) {
-	for verdict, want := range map[run.Verdict]Outcome{
-		run.Pass:         {Kept: true, At: atEnd},
-		run.Inconclusive: {At: atEnd},
-		run.Violation:    {Broken: Safety, Kind: "gap", At: 7},
+	for verdict, want := range map[run.Verdict]search.Outcome{
+		run.Pass:         {Kept: true, At: search.AtEnd},
+		run.Inconclusive: {At: search.AtEnd},
+		run.Violation:    {Broken: search.Safety, Kind: "gap", At: 7},
 	} {
 		res := run.Result{Verdict: verdict, Checks: []run.Check{{
 			Verdict:    verdict,
@@ -64,7 +65,7 @@ func TestNonDefaultWorkloadGetsItsVerdictFromItsOwnChecks(t *testing.T) {
 			Verdict:    verdict,
 			Violations: []run.Conflict{{Label: "reordered", At: 7}},
 		}}}
-		if got := (Case{Load: builtinLoad, Expect: keyValueExpect, Workload: "watch"}).OutcomeOf(res,
+		if got := (search.Case{Load: builtinLoad, Expect: keyValueExpect, Workload: "watch"}).OutcomeOf(res,
 			nil); got != want {
 			t.Errorf("%s: %+v, want %+v", verdict, got, want)
 		}

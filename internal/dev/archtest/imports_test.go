@@ -79,6 +79,10 @@ var forbiddenImports = []importRule{
 		splitPaths("internal/report internal/analysis"), splitPaths("internal/campaign"),
 		"campaigns are made of runs, not the reverse",
 	},
+	{
+		splitPaths("internal/campaign/crashtest"), splitPaths("internal/campaign/hunt"),
+		"what the searches share is in package search",
+	},
 	{splitPaths("internal/analysis checker"), splitPaths("internal/workload"), "a history is judged without its generator"},
 	{splitPaths("cmd/brownout"), splitPaths("internal/dev"), "developer tools are in cmd/brownout-dev"},
 	{splitPaths("internal/sys"), splitPaths("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},

@@ -34,12 +34,13 @@ var verdictCodePaths = []string{
 	"internal/analysis/readback",
 	"internal/analysis/recovery",
 	"internal/campaign/crashtest/batch.go",
-	"internal/campaign/hunt/outcome.go",
+	"internal/campaign/search/outcome.go",
 }
 
 // testedPackages are the packages whose tests may kill a mutant.
 var testedPackages = []string{
 	"./checker/...", "./internal/analysis/...", "./internal/campaign/crashtest", "./internal/campaign/hunt",
+	"./internal/campaign/search",
 }
 
 func main() {

@@ -1,9 +1,10 @@
-package hunt
+package search
 
 import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"time"
 
@@ -117,19 +118,19 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 			}
 		}
 	}
-	if smaller := c; c.After > 2*electionGap { // Start with the reductions that speed up all later attempts.
-		smaller.After = 2 * electionGap
+	if smaller := c; c.After > 2*ElectionGap { // Start with the reductions that speed up all later attempts.
+		smaller.After = 2 * ElectionGap
 		try(smaller)
 	}
-	if c.longestGap() > electionGap {
-		try(c.withMaxGap(electionGap))
+	if c.longestGap() > ElectionGap {
+		try(c.WithMaxGap(ElectionGap))
 	}
 	// State that carries over from one plan to a later one is mostly on disk, so try the last fault with only one
 	// earlier restart. These attempts are quick.
 	for i := len(c.Faults) - 2; i >= 0 && len(c.Faults) > 3; i-- {
-		if pair := c; c.Faults[i].restartsNode() {
+		if pair := c; c.Faults[i].RestartsNode() {
 			pair.Faults = []Fault{c.Faults[i], c.Faults[len(c.Faults)-1]}
-			try(pair.withMaxGap(2 * electionGap))
+			try(pair.WithMaxGap(2 * ElectionGap))
 		}
 	}
 	remove := func(n int) {
@@ -144,7 +145,7 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 	}
 	remove(1) // Try again, because an earlier removal may have been rejected wrongly.
 	for i := range c.Faults {
-		for _, simpler := range faultSimplifications {
+		for _, simpler := range FaultSimplifications {
 			smaller := c
 			smaller.Faults = slices.Clone(c.Faults)
 			smaller.Faults[i] = simpler(c.Faults[i])
@@ -165,7 +166,7 @@ func Shrink(c Case, stillFails FailFunc) ([]Case, error) {
 		}
 	}
 	for i := range c.Faults {
-		shorten(minFaultLength, func(c *Case) *time.Duration { return &c.Faults[i].For })
+		shorten(MinFaultLength, func(c *Case) *time.Duration { return &c.Faults[i].For })
 		shorten(0, func(c *Case) *time.Duration { return &c.Faults[i].At })
 	}
 	shorten(time.Second, func(c *Case) *time.Duration { return &c.After })
@@ -201,4 +202,24 @@ func FindingHeaderComment(command, kind string, r FailureRate, curve []PrefixFai
 			s.Failed, s.Tries)
 	}
 	return text
+}
+
+// callFilterPattern matches the parameters with which a hunt limits a disk fault to certain calls.
+var callFilterPattern = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
+
+// FaultSimplifications are shrinking steps for one fault. The first removes its trigger, and the second widens it to
+// all files and calls. Either may leave the fault unchanged.
+var FaultSimplifications = []func(Fault) Fault{
+	func(f Fault) Fault {
+		f.When = ""
+		f.Wait = 0
+		f.ArmAfterPrevious = false
+		return f
+	},
+	func(f Fault) Fault {
+		if CanFilterCalls(f.Kind) {
+			f.Params = callFilterPattern.ReplaceAllString(f.Params, "")
+		}
+		return f
+	},
 }

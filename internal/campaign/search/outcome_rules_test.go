@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"testing"
@@ -90,12 +90,12 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 		{
 			name: "a conflict without a time",
 			res:  ofHistory(run.Conflict{Label: "stale read"}),
-			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: atEnd},
+			want: Outcome{Broken: Safety, Kind: "stale read", Why: "not linearizable", At: AtEnd},
 		},
 		{
 			name: "a check without conflicts",
 			res:  ofChecks(violated),
-			want: Outcome{Broken: Safety, Kind: "queue", Why: violated.Why, At: atEnd},
+			want: Outcome{Broken: Safety, Kind: "queue", Why: violated.Why, At: AtEnd},
 		},
 		{
 			name: "a check with conflicts after one that passed",
@@ -105,7 +105,7 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 		{
 			name: "a check whose conflict has no time",
 			res:  ofChecks(untimed),
-			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: atEnd},
+			want: Outcome{Broken: Safety, Kind: "lost message", Why: violated.Why, At: AtEnd},
 		},
 		{
 			name: "another check shows the violation earlier",
@@ -118,7 +118,7 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 				Verdict: run.Fail, Reason: run.CheckFailed,
 				Checks: []run.Check{passed, {Name: "fsck", Verdict: run.Fail, Why: "exit code 1"}},
 			},
-			want: Outcome{Broken: Safety, Kind: "fsck", Why: "exit code 1", At: atEnd},
+			want: Outcome{Broken: Safety, Kind: "fsck", Why: "exit code 1", At: AtEnd},
 		},
 		{
 			name:   "replicas differ",
@@ -132,7 +132,7 @@ func TestOutcomeGivesKindAndTimeOfAViolation(t *testing.T) {
 				Verdict: run.Violation, Reason: run.WriteLost, Guarantee: &promise,
 				Durability: run.Durability{Losses: []run.Loss{{First: 5, Last: 6}}},
 			},
-			want: Outcome{Broken: Safety, Kind: "lost write", At: atEnd, Guarantee: promise, LostFrom: 5},
+			want: Outcome{Broken: Safety, Kind: "lost write", At: AtEnd, Guarantee: promise, LostFrom: 5},
 		},
 	})
 }
@@ -148,9 +148,9 @@ func TestFailedRunIsClassifiedAsCrashLivenessViolationOrNodeStayingDown(t *testi
 		{Node: "n1", State: run.ClaimsLeadership}, {Node: "n2", State: run.ClaimsLeadership},
 	}
 	noWrites := []run.Event{storeFailureAtStage(run.StageWrites)}
-	liveness := func(kind string) Outcome { return Outcome{Broken: Liveness, Kind: kind, At: atEnd} }
+	liveness := func(kind string) Outcome { return Outcome{Broken: Liveness, Kind: kind, At: AtEnd} }
 	checkOutcomeCases(t, []outcomeCase{
-		{"an unknown node crashes", failed(run.NodeEnded), nil, Outcome{Broken: Uptime, Kind: "node ended", At: atEnd}},
+		{"an unknown node crashes", failed(run.NodeEnded), nil, Outcome{Broken: Uptime, Kind: "node ended", At: AtEnd}},
 		{
 			"a kill at the memory limit", failed(run.MemoryExceeded),
 			[]run.Event{{T: 7, Type: run.NodeOOM}},
@@ -203,7 +203,7 @@ func TestInconclusiveRunUpholdsGuaranteesOnlyIfItsChecksHadCompleteData(t *testi
 		{"a stall of which too little was observed", stalled(run.TooLittleData, false), false},
 	} {
 		got := Case{Load: builtinLoad, Expect: keyValueExpect}.OutcomeOf(tt.res, nil)
-		if want := (Outcome{Kept: tt.kept, Kind: findingKindOf(tt.res.Reason), At: atEnd}); got != want {
+		if want := (Outcome{Kept: tt.kept, Kind: findingKindOf(tt.res.Reason), At: AtEnd}); got != want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, want)
 		}
 	}
@@ -223,13 +223,13 @@ func TestFailureToRecoverOnAnOverloadedHostIsNotAViolation(t *testing.T) {
 	}
 	passed := withProgress("unknown", 6)
 	passed.Verdict = run.Pass
-	kept := Outcome{Kept: true, Kind: "host busy", At: atEnd}
+	kept := Outcome{Kept: true, Kind: "host busy", At: AtEnd}
 	checkOutcomeCases(t, []outcomeCase{
-		{"the store failed", busy, both, Outcome{Excused: true, Kind: "host busy", At: atEnd}},
-		{"the store failed before any plan", busy, []run.Event{failure}, Outcome{Kind: "host busy", At: atEnd}},
-		{"an interruption", cleanInconclusiveResult(run.WasInterrupted), both, Outcome{Kind: "interrupted", At: atEnd}},
-		{"a full disk", cleanInconclusiveResult(run.DiskFull), both, Outcome{Kind: "host disk full", At: atEnd}},
-		{"a file limit", cleanInconclusiveResult(run.FileLimit), both, Outcome{Kind: "host file limit", At: atEnd}},
+		{"the store failed", busy, both, Outcome{Excused: true, Kind: "host busy", At: AtEnd}},
+		{"the store failed before any plan", busy, []run.Event{failure}, Outcome{Kind: "host busy", At: AtEnd}},
+		{"an interruption", cleanInconclusiveResult(run.WasInterrupted), both, Outcome{Kind: "interrupted", At: AtEnd}},
+		{"a full disk", cleanInconclusiveResult(run.DiskFull), both, Outcome{Kind: "host disk full", At: AtEnd}},
+		{"a file limit", cleanInconclusiveResult(run.FileLimit), both, Outcome{Kind: "host file limit", At: AtEnd}},
 		{"a possible hang", withProgress("unknown", 6), both[:1], Outcome{Excused: true, Kind: "host busy", At: 5}},
 		{"unknown progress without a gap", withProgress("unknown", 5), both[:1], kept},
 		{"a gap that is no hang", withProgress("ok", 6), both[:1], kept},
@@ -270,7 +270,7 @@ func TestRunIsInconclusiveIfInitialDiskWipeHappensAfterLoadStarts(t *testing.T) 
 	}
 	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
 	for exitedAt, want := range map[time.Duration]Outcome{
-		wipePause - 1: {Broken: Safety, Kind: "lost write", At: atEnd},
+		wipePause - 1: {Broken: Safety, Kind: "lost write", At: AtEnd},
 		wipePause:     {Why: "the nodes' disks were emptied too late, after the load had begun"},
 	} {
 		events := []run.Event{{T: int64(exitedAt), Type: run.NodeExited, Node: "n1"}}
@@ -325,7 +325,7 @@ func TestChecksRequiredForARunToPassDependOnTheWorkload(t *testing.T) {
 // An out-of-memory kill is blamed on a fault only if memory.pressure hit the same node at about the same time.
 func TestOOMKillIsBlamedOnInjectedMemoryPressure(t *testing.T) {
 	const at = 20 * second
-	const planLength = int64(maxFaultLength + MinRecoveryTimeout + nodeCheckTime)
+	const planLength = int64(MaxFaultLength + MinRecoveryTimeout + NodeCheckTime)
 	killed := outOfMemoryExit(at)
 	malformed := run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: map[string]any{"expected": "maybe"}}
 	fault := func(event run.EventType, kind string, t int64) run.Event {
@@ -358,7 +358,7 @@ func TestOOMKillIsBlamedOnInjectedMemoryPressure(t *testing.T) {
 // A node counts as permanently down if it never became ready again, although the run lasted long enough.
 func TestDetectsNodeThatNeverRecoversFromAnExit(t *testing.T) {
 	const quiet = 7 * time.Second
-	const deadline = 10*second + int64(maxFaultLength+quiet)
+	const deadline = 10*second + int64(MaxFaultLength+quiet)
 	exit := exitEvent(10*second, true)
 	event := func(typ run.EventType, node string) run.Event {
 		return run.Event{T: deadline + 1, Type: typ, Node: node}

@@ -1,4 +1,4 @@
-package hunt
+package search
 
 // A PrefixFailureRate is the failure rate of a case when only its first few faults are injected.
 type PrefixFailureRate struct {

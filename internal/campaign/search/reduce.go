@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"context"
@@ -56,7 +56,7 @@ func (s *shrinker) beginStep(format string, a ...any) {
 // reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
 // rounds until timeout has passed.
 func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
-	fails := s.newFailFunc(ctx, min(s.parallelRuns(), triesPerCase))
+	fails := s.newFailFunc(ctx, min(s.ParallelRuns(), triesPerCase))
 	calls := 0
 	inconclusiveIndex := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
 	s.smallest, s.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
@@ -97,12 +97,12 @@ func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 	if err == nil && slices.ContainsFunc(s.smallest.Faults, Fault.UsesStrictModel) {
 		s.beginStep("trying the default power-loss model")
 		s.finding.Model, err = retryWithDefaultModel(s.smallest, s.rate,
-			s.newFailFunc(ctx, s.parallelRuns()))
+			s.newFailFunc(ctx, s.ParallelRuns()))
 	}
 	if err == nil && s.ShrinkTimeout > 0 && len(s.smallest.Faults) > 0 && !s.SkipDetailedShrinking {
 		s.beginStep("measuring the rate with fewer faults")
 		s.finding.PrefixFailureRates, err = MeasurePrefixFailureRates(s.smallest, s.rate, s.Tries,
-			s.newFailFunc(ctx, min(s.parallelRuns(), s.Tries)))
+			s.newFailFunc(ctx, min(s.ParallelRuns(), s.Tries)))
 	}
 	return err
 }
@@ -120,7 +120,7 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 		s.beginStep("shrinking the plan")
 		var all []Case
 		all, err = Shrink(s.smallest,
-			NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.parallelRuns())))
+			NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.ParallelRuns())))
 		cutShort = errors.Is(err, errShrinkTimeout)
 		s.smallest = all[len(all)-1]
 		s.rate = FailureRate{}
@@ -134,7 +134,7 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 		more, err = MeasureFailureRate(s.smallest, s.Tries-s.rate.N, failsAlone)
 		s.rate = FailureRate{Hits: s.rate.Hits + more.Hits, N: s.rate.N + more.N}
 	}
-	faults, actions := splitFaultsAndActions(s.smallest.Faults)
+	faults, actions := SplitFaultsAndActions(s.smallest.Faults)
 	left := "no faults"
 	if len(faults) > 0 {
 		left = quantity.Plural(len(faults), "fault")
@@ -225,7 +225,7 @@ func (s *shrinker) writeScenario(name string) (err error) {
 	f := s.finding
 	f.Failed = s.rate.Hits
 	f.Tries = s.rate.N
-	f.Call = callsOf(s.smallest.Faults)
+	f.Call = CallsOf(s.smallest.Faults)
 	f.Faults = nil
 	for _, entries := range s.smallest.timelineLists() {
 		f.Faults = append(f.Faults, entries...)

@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"cmp"
@@ -46,7 +46,7 @@ const (
 	minTrialsBeforeShedding = 3
 )
 
-func (l *Lab) parallelRuns() int { return cmp.Or(l.Jobs, defaultJobs) }
+func (l *Lab) ParallelRuns() int { return cmp.Or(l.Jobs, defaultJobs) }
 
 // capClusters returns clusters, limited to the number of clusters that the host can hold at a time.
 func (l *Lab) capClusters(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }

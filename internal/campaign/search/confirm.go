@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"cmp"
@@ -35,10 +35,10 @@ const (
 	noRecovery = "no recovery"
 	// maxReproductionDelay is how long the search may continue before it pauses to reproduce a pending failure.
 	maxReproductionDelay = 5 * time.Minute
-	// maxDismissals is the number of failures with the same symptom that get a full attempt at reproduction without
+	// MaxDismissals is the number of failures with the same symptom that get a full attempt at reproduction without
 	// success. After that, a failure with this symptom gets a shorter attempt: one round of only the smaller half of
 	// its candidate cases.
-	maxDismissals = 3
+	MaxDismissals = 3
 )
 
 // QueueFailure queues a failure for reproduction, unless a failure of the same kind is already confirmed.
@@ -153,7 +153,7 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	r := l.newShrinkerWithEarlyResult(&f.Finding)
 	if r.rate.Hits == 0 {
 		cases, timeout := f.Cases, max(l.ShrinkTimeout, minReproduceTime)
-		if l.dismissalsBySymptom[f.symptomKey()] >= maxDismissals {
+		if l.dismissalsBySymptom[f.symptomKey()] >= MaxDismissals {
 			cases, timeout = cases[:(len(cases)+1)/2], 0
 		}
 		if err := r.reproduce(ctx, cases, timeout); err != nil && r.rate.Hits == 0 {
@@ -207,7 +207,7 @@ func (l *Lab) AddFailedRecovery(all *Findings, st FailedRecovery, last Case, see
 	if st.Reproduced {
 		comment = "Found by brownout " + l.Command + ": the store does not recover from these faults."
 	}
-	st.Call = callsOf(last.Faults)
+	st.Call = CallsOf(last.Faults)
 	st.File, err = l.Write(last, fmt.Sprint("stuck-", len(all.FailedRecoveries)+1), seed, comment)
 	all.FailedRecoveries = append(all.FailedRecoveries, st)
 	l.Logf("the store did not recover: %s; logs: %s, plan: %s",

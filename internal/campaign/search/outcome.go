@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"fmt"
@@ -60,8 +60,8 @@ func (o Outcome) Finding(dir string, searchTime time.Duration, plans int) Findin
 	}
 }
 
-// atEnd is the timestamp of a result that is known only once the run is over.
-const atEnd = math.MaxInt64
+// AtEnd is the timestamp of a result that is known only once the run is over.
+const AtEnd = math.MaxInt64
 
 // OutcomeOf converts a run's verdict into an outcome. [Outcome.Broken] and [Outcome.Stuck] are set only for the
 // verdicts Fail and Violation.
@@ -72,7 +72,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if c.startsWithWipe() && !c.wasWipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
 	}
-	o := Outcome{Kind: findingKindOf(res.Reason), Why: res.Why, At: atEnd}
+	o := Outcome{Kind: findingKindOf(res.Reason), Why: res.Why, At: AtEnd}
 	if res.Guarantee != nil {
 		o.Guarantee = *res.Guarantee
 	}
@@ -153,7 +153,7 @@ func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 // describeNoRecovery distinguishes a store that is down ([Outcome.Stuck]) from a store that serves requests but has not
 // fully recovered (a Liveness violation).
 func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event) {
-	switch down := findPermanentExit(events, c.quietPeriod()); {
+	switch down := findPermanentExit(events, c.QuietPeriod()); {
 	case down >= 0:
 		o.Stuck = true
 		o.At = events[down].T
@@ -198,7 +198,7 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 			o.At = res.Progress.Start
 		}
 	case res.Reason == run.ToolBroken && res.Progress.Verdict != "stalled", res.Reason == run.NothingObserved:
-	case res.Load.HTTP && res.Reason == run.EndedEarly && firstEventTime(events, run.NodesNotRecovered) != atEnd:
+	case res.Load.HTTP && res.Reason == run.EndedEarly && firstEventTime(events, run.NodesNotRecovered) != AtEnd:
 		o.Kept = c.checksPassed(res) // The application recovered late, since it served the probes after the load.
 	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittleData):
 		// The stall may be caused by the load and not by the store.
@@ -207,12 +207,12 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 	}
 }
 
-// firstEventTime returns the time of the first event of type t, or atEnd if there is none.
+// firstEventTime returns the time of the first event of type t, or AtEnd if there is none.
 func firstEventTime(events []run.Event, t run.EventType) int64 {
 	if i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t }); i >= 0 {
 		return events[i].T
 	}
-	return atEnd
+	return AtEnd
 }
 
 // hasFailedAtStage reports whether the store failed at the given stage of the wait for recovery after the load.
@@ -274,7 +274,7 @@ func findMemoryPressureKill(events []run.Event) int {
 	// Compare times, not event order: the kill can be recorded before the fault fired or after it was healed.
 	pressure := func(e run.Event) bool {
 		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
-			time.Duration(events[i].T-e.T).Abs() < maxFaultLength+MinRecoveryTimeout+nodeCheckTime
+			time.Duration(events[i].T-e.T).Abs() < MaxFaultLength+MinRecoveryTimeout+NodeCheckTime
 	}
 	if !slices.ContainsFunc(events, pressure) {
 		return -1
@@ -287,7 +287,7 @@ func findMemoryPressureKill(events []run.Event) int {
 func findPermanentExit(events []run.Event, quiet time.Duration) int {
 	for i, e := range events {
 		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
-		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > maxFaultLength+quiet }
+		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > MaxFaultLength+quiet }
 		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) &&
 			slices.ContainsFunc(events[i:], hadTime) && !hasLeftCluster(events, e.Node) {
 			return i
@@ -317,7 +317,7 @@ func lastNodeStartTime(events []run.Event, stall run.Progress) int64 {
 // firstViolationTime returns the time of the earliest violation of any check. A lost write shows only in the final
 // reads, but another check may give an earlier time for it.
 func firstViolationTime(checks []run.Check) int64 {
-	first := int64(atEnd)
+	first := int64(AtEnd)
 	for _, c := range checks {
 		for _, v := range c.Violations {
 			if v.At > 0 {
@@ -326,4 +326,24 @@ func firstViolationTime(checks []run.Check) int64 {
 		}
 	}
 	return first
+}
+
+// hasLeftCluster reports whether a node was not a full member at the end of a run, so that it need not be ready.
+func hasLeftCluster(events []run.Event, node string) bool {
+	for _, e := range slices.Backward(events) {
+		if e.Type == run.MemberChanged && e.Node == node {
+			return e.Kind != run.MemberJoined
+		}
+	}
+	return false
+}
+
+// IsFaultVerified reports whether an event shows that a probe observed a fault's effect. It also accepts two partial
+// results:
+//   - a disk fault on all nodes that hit a system call on only some of them
+//   - a crash whose downtime was longer than requested, since a search does not test specific downtimes
+func IsFaultVerified(e run.Event) bool {
+	hits, _ := e.Measured["node_hits"].(float64)
+	return e.Type == run.FaultMeasured && (e.Bit == run.EffectVerified || e.Measured[run.OnlyRestartLateKey] == true ||
+		(run.CauseOf(e.Measured) == run.CauseNoAffectedCall && hits > 0))
 }

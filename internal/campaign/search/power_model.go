@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 // The two models of a power loss. The strict model keeps a file name only if its directory was synced, which is all
 // that POSIX guarantees. The default model keeps the names that common file systems keep.
 const (
-	strictModelParam  = "names: synced"
+	StrictModelParam  = "names: synced"
 	defaultModelParam = "names: ordered"
 )
 
@@ -32,7 +32,7 @@ type FailureCount struct {
 
 func (m *ModelCheck) String() string {
 	counts := fmt.Sprintf("failed in %d of %d runs with %s, in %d of %d with %s",
-		m.StrictRuns.Failed, m.StrictRuns.Tries, strictModelParam, m.DefaultRuns.Failed, m.DefaultRuns.Tries,
+		m.StrictRuns.Failed, m.StrictRuns.Tries, StrictModelParam, m.DefaultRuns.Failed, m.DefaultRuns.Tries,
 		defaultModelParam)
 	switch m.RequiredModel {
 	case "synced":
@@ -45,13 +45,13 @@ func (m *ModelCheck) String() string {
 }
 
 // UsesStrictModel reports whether the fault is a power loss with the strict model, which keeps only synced file names.
-func (f Fault) UsesStrictModel() bool { return strings.Contains(f.Params, strictModelParam) }
+func (f Fault) UsesStrictModel() bool { return strings.Contains(f.Params, StrictModelParam) }
 
-// withDefaultPowerLossModel returns the faults with the default power-loss model in place of the strict one.
-func withDefaultPowerLossModel(faults []Fault) []Fault {
+// WithDefaultPowerLossModel returns the faults with the default power-loss model in place of the strict one.
+func WithDefaultPowerLossModel(faults []Fault) []Fault {
 	faults = slices.Clone(faults)
 	for i := range faults {
-		faults[i].Params = strings.ReplaceAll(faults[i].Params, strictModelParam, defaultModelParam)
+		faults[i].Params = strings.ReplaceAll(faults[i].Params, StrictModelParam, defaultModelParam)
 	}
 	return faults
 }
@@ -70,7 +70,7 @@ func retryWithDefaultModel(c Case, strict FailureRate, fails FailFunc) (*ModelCh
 		p := float64(strict.Hits) / (float64(strict.N) + 0.5)
 		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
 	}
-	c.Faults = withDefaultPowerLossModel(c.Faults)
+	c.Faults = WithDefaultPowerLossModel(c.Faults)
 	for m.DefaultRuns.Tries < min(need, maxTriesPerStep) {
 		hit, err := fails(c)
 		if err != nil {

@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"cmp"
@@ -59,12 +59,10 @@ const (
 	// MinRecoveryTimeout is the minimum recovery timeout. It is the shortest outage that a run's verdict counts as a
 	// hang.
 	MinRecoveryTimeout = 5 * time.Second
-	// nodeCheckTime is the time allowed for checking the nodes, between their recovery and the next plan.
-	nodeCheckTime = 1500 * time.Millisecond
-	// electionGap is a fault-free period that is just long enough for a leader election.
-	electionGap = 1500 * time.Millisecond
-	// warmupTime is the duration of the load before the first plan.
-	warmupTime = 2 * time.Second
+	// NodeCheckTime is the time allowed for checking the nodes, between their recovery and the next plan.
+	NodeCheckTime = 1500 * time.Millisecond
+	// ElectionGap is a fault-free period that is just long enough for a leader election.
+	ElectionGap = 1500 * time.Millisecond
 	// wipePause is how long the load pauses in a case that begins by emptying the disks.
 	wipePause = time.Second
 )
@@ -78,70 +76,12 @@ func DefaultRecoveryTimeout(kind string) time.Duration {
 // recoveryTimeout returns how long the store may take to recover after a plan.
 func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecoveryTimeout) }
 
-// quietPeriod returns the length of the fault-free period after each plan.
-func (c Case) quietPeriod() time.Duration { return c.recoveryTimeout() + nodeCheckTime }
+// QuietPeriod returns the length of the fault-free period after each plan.
+func (c Case) QuietPeriod() time.Duration { return c.recoveryTimeout() + NodeCheckTime }
 
 // Limits returns the recovery timeout and the longest allowed stall for a run of the case.
 func (c Case) Limits() *plan.Search {
-	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*maxFaultLength + c.quietPeriod()}
-}
-
-// A Session is one run that injects several fault plans in sequence.
-type Session struct {
-	Case
-	Plans        []Plan
-	planStarts   []time.Duration // start time of each plan, on the same clock as the run's events
-	mainFaultIDs []string        // ID of each plan's main fault
-	leaders      []string        // the leader at the start of each plan; set by [Session.TruncateAt]
-}
-
-// NewSession schedules plans with a fault-free period after each. base supplies the other fields of the case.
-func NewSession(base Case, plans []Plan) Session {
-	s := Session{Case: base, Plans: plans}
-	s.Faults = nil
-	s.Before = warmupTime
-	s.After = base.quietPeriod()
-	at := time.Duration(0)
-	for _, p := range plans {
-		s.planStarts = append(s.planStarts, warmupTime+at)
-		earlier, _ := splitFaultsAndActions(s.Faults)
-		s.mainFaultIDs = append(s.mainFaultIDs, fmt.Sprint("f", len(earlier)+p.Main+1))
-		for _, f := range p.Faults {
-			f.At += at
-			s.Faults = append(s.Faults, f)
-		}
-		at += p.length() + s.quietPeriod()
-	}
-	return s
-}
-
-// PlansStartedBy returns the plans that had started by the time at, given in ns of run time.
-func (s Session) PlansStartedBy(at int64) []Plan {
-	n := 0
-	for n < len(s.planStarts) && int64(s.planStarts[n]) <= at {
-		n++
-	}
-	return s.Plans[:n]
-}
-
-// endOfPlanAt returns the last nanosecond of the plan that is active at the time at, including its quiet period. It
-// returns atEnd for the last plan.
-func (s Session) endOfPlanAt(at int64) int64 {
-	if next := len(s.PlansStartedBy(at)); next < len(s.planStarts) {
-		return int64(s.planStarts[next]) - 1
-	}
-	return atEnd
-}
-
-// withStartedPlans returns the session with only the plans that its run has started, at their actual start times.
-func (s Session) withStartedPlans(events []run.Event) Session {
-	out := Session{Case: s.Case}
-	for _, t := range StartedTrials(events) {
-		out.Plans = append(out.Plans, s.Plans[t.Trial])
-		out.mainFaultIDs = append(out.mainFaultIDs, s.mainFaultIDs[t.Trial])
-		out.planStarts = append(out.planStarts, time.Duration(t.Start))
-	}
-	return out
+	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*MaxFaultLength + c.QuietPeriod()}
 }
 
 // Trials returns the schedule that divides a run into trials, one for each of the given start times. A trial is one
@@ -173,7 +113,7 @@ func (c Case) Set(userOverrides []string) []string {
 	if c.startsWithWipe() && c.Load.Keyed {
 		out = append(out, "workload.keys.preload=false")
 	}
-	return append(out, "timeline="+c.timeline(), "expect=["+strings.Join(c.expectations(), ", ")+"]")
+	return append(out, "timeline="+c.Timeline(), "expect=["+strings.Join(c.expectations(), ", ")+"]")
 }
 
 // startsWithWipe reports whether the case begins by emptying the disks. No write may be acknowledged before they are
@@ -192,7 +132,7 @@ func (c Case) wasWipedInTime(events []run.Event) bool {
 }
 
 // timeline returns the case's timeline as a YAML flow mapping.
-func (c Case) timeline() string {
+func (c Case) Timeline() string {
 	lists := ""
 	for name, entries := range c.timelineLists() {
 		lists += fmt.Sprintf("%s: [%s], ", name, strings.Join(entries, ", "))
@@ -206,7 +146,7 @@ func (c Case) timelineLists() iter.Seq2[string, []string] {
 		if c.startsWithWipe() && !yield("load", []string{fmt.Sprintf("{at: 0s, for: %v, rate: 0/s}", wipePause)}) {
 			return
 		}
-		faults, actions := splitFaultsAndActions(c.Faults)
+		faults, actions := SplitFaultsAndActions(c.Faults)
 		for i, list := range [][]Fault{faults, actions} {
 			var entries []string
 			for n, f := range list {
@@ -223,11 +163,11 @@ func (c Case) timelineLists() iter.Seq2[string, []string] {
 }
 
 // withoutFaults returns the case without the n faults from index i on. It moves the remaining faults closer together,
-// so that no fault-free gap exceeds the longest original gap or electionGap, whichever is larger.
+// so that no fault-free gap exceeds the longest original gap or ElectionGap, whichever is larger.
 func (c Case) withoutFaults(i, n int) Case {
 	gap := c.longestGap()
 	c.Faults = slices.Delete(slices.Clone(c.Faults), i, min(i+n, len(c.Faults)))
-	return c.withMaxGap(max(gap, electionGap))
+	return c.WithMaxGap(max(gap, ElectionGap))
 }
 
 // faultsByStart returns the faults sorted by start time.
@@ -239,21 +179,21 @@ func (c Case) faultsByStart() []Fault {
 func (c Case) longestGap() (gap time.Duration) {
 	end := time.Duration(0)
 	for _, f := range c.faultsByStart() {
-		gap, end = max(gap, f.At-end), max(end, f.end())
+		gap, end = max(gap, f.At-end), max(end, f.End())
 	}
 	return gap
 }
 
-// withMaxGap returns the case with its faults moved earlier, so that the first starts at 0 and no fault-free period
+// WithMaxGap returns the case with its faults moved earlier, so that the first starts at 0 and no fault-free period
 // between faults exceeds gap.
-func (c Case) withMaxGap(gap time.Duration) Case {
+func (c Case) WithMaxGap(gap time.Duration) Case {
 	c.Faults = c.faultsByStart()
 	var shift, latest time.Duration
 	for i := range c.Faults {
 		f := &c.Faults[i]
 		shift = max(shift, f.At-latest)
 		f.At -= shift
-		latest = max(latest, f.end()+gap)
+		latest = max(latest, f.End()+gap)
 	}
 	return c
 }

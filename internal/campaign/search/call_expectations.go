@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"slices"
@@ -18,8 +18,8 @@ const (
 	retryStorm = "retry storm"
 )
 
-// callExpectations returns the expectations of a run with faults on calls, by the kind of finding that each detects.
-func (c Case) callExpectations() map[string]string {
+// CallExpectations returns the expectations of a run with faults on calls, by the kind of finding that each detects.
+func (c Case) CallExpectations() map[string]string {
 	timesOut := expect.Expression{Kind: expect.CallsTimeOut, CallTimeout: callTimeoutAllowance + c.recoveryTimeout()}
 	return map[string]string{noTimeout: timesOut.String(), retryStorm: string(expect.NoRetryStorm)}
 }
@@ -27,7 +27,7 @@ func (c Case) callExpectations() map[string]string {
 // describeMissedExpectation fills in the outcome of a run that has missed an expectation on callers. It reports whether
 // there is one.
 func (c Case) describeMissedExpectation(o *Outcome, res run.Result) bool {
-	expectations := c.callExpectations()
+	expectations := c.CallExpectations()
 	for _, kind := range []string{noTimeout, retryStorm} {
 		isMissed := func(e run.Expectation) bool { return e.Text == expectations[kind] && e.Verdict == run.Fail }
 		if i := slices.IndexFunc(res.Expectations, isMissed); i >= 0 {
@@ -41,10 +41,10 @@ func (c Case) describeMissedExpectation(o *Outcome, res run.Result) bool {
 	return false
 }
 
-// expectationsToReproduce returns the expectations of the runs that reproduce a kind of finding. They leave out the
+// ExpectationsToReproduce returns the expectations of the runs that reproduce a kind of finding. They leave out the
 // other expectations on callers, since a run may have to wait a long time for a timeout.
-func (c Case) expectationsToReproduce(kind string) []string {
-	if e, found := c.callExpectations()[kind]; found {
+func (c Case) ExpectationsToReproduce(kind string) []string {
+	if e, found := c.CallExpectations()[kind]; found {
 		return append(slices.Clip(c.Expect), e)
 	}
 	return c.Expect

@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ func (c Case) File(source []byte, comment string) []byte {
 	for line := range strings.Lines(comment) {
 		fmt.Fprintln(&out, strings.TrimSpace("# "+line))
 	}
-	flow := "timeline: " + c.timeline()
+	flow := "timeline: " + c.Timeline()
 	head, tail, found := strings.Cut(string(source), flow)
 	if !found {
 		head = blockTimelinePattern.ReplaceAllString(head, "")

@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"testing"
@@ -38,9 +38,9 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 		events []run.Event
 		want   Outcome
 	}{
-		{"a clean history with an unverified fault", cleanResult, nil, Outcome{Kept: true, At: atEnd}},
-		{"an undecided consistency check", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: atEnd}},
-		{"a history that a broken testbed left incomplete", run.Result{Reason: run.TestbedBroken, Consistency: cleanResult.Consistency, Durability: cleanResult.Durability}, nil, Outcome{At: atEnd}},
+		{"a clean history with an unverified fault", cleanResult, nil, Outcome{Kept: true, At: AtEnd}},
+		{"an undecided consistency check", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: AtEnd}},
+		{"a history that a broken testbed left incomplete", run.Result{Reason: run.TestbedBroken, Consistency: cleanResult.Consistency, Durability: cleanResult.Durability}, nil, Outcome{At: AtEnd}},
 		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
 		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
 		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9, End: 6 * second}}, nil, Outcome{Broken: Liveness, At: 9}},
@@ -62,9 +62,9 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 			nil,
 			Outcome{Broken: Uptime, At: 5},
 		},
-		{"a node that restarted and became ready", cleanResult, []run.Event{exitEvent(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
+		{"a node that restarted and became ready", cleanResult, []run.Event{exitEvent(second, true), ready, end}, Outcome{Kept: true, At: AtEnd}},
 		{"a node that never became ready again", behind, []run.Event{exitEvent(second, true), exitEvent(58*second, true), unsettled, end}, Outcome{Stuck: true, At: second}},
-		{"a node that exited too late to become ready again", run.Result{Verdict: run.Inconclusive}, []run.Event{exitEvent(58*second, true), end}, Outcome{At: atEnd}},
+		{"a node that exited too late to become ready again", run.Result{Verdict: run.Inconclusive}, []run.Event{exitEvent(58*second, true), end}, Outcome{At: AtEnd}},
 		{
 			"a node that memory.pressure killed", cleanResult,
 			[]run.Event{exitEvent(second, true), pressure, killed, unsettled, end},
@@ -74,10 +74,10 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 			},
 		},
 		{"a memory.pressure kill without a durability check", run.Result{}, []run.Event{pressure, killed, end}, Outcome{At: 3 * second}},
-		{"a memory.pressure kill with a lost write", run.Result{Verdict: run.Violation}, []run.Event{pressure, killed, end}, Outcome{Broken: Safety, At: atEnd}},
-		{"a node that something else killed", killedFromOutside, []run.Event{killed, end}, Outcome{At: atEnd}},
-		{"an external kill with memory.pressure on another node", killedFromOutside, []run.Event{elsewhere, killed, end}, Outcome{At: atEnd}},
-		{"an external kill with memory.pressure in an earlier plan", killedFromOutside, []run.Event{longAgo, killed, end}, Outcome{At: atEnd}},
+		{"a memory.pressure kill with a lost write", run.Result{Verdict: run.Violation}, []run.Event{pressure, killed, end}, Outcome{Broken: Safety, At: AtEnd}},
+		{"a node that something else killed", killedFromOutside, []run.Event{killed, end}, Outcome{At: AtEnd}},
+		{"an external kill with memory.pressure on another node", killedFromOutside, []run.Event{elsewhere, killed, end}, Outcome{At: AtEnd}},
+		{"an external kill with memory.pressure in an earlier plan", killedFromOutside, []run.Event{longAgo, killed, end}, Outcome{At: AtEnd}},
 		{
 			"nodes that recovered late", cleanResult,
 			[]run.Event{{T: 4, Type: run.NodesNotRecovered}, end},
@@ -87,8 +87,8 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 			},
 		},
 		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotRecovered}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
-		{"a node that never caught up in an inconclusive run", cleanResult, []run.Event{unsettled, end}, Outcome{At: atEnd}},
-		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: atEnd}},
+		{"a node that never caught up in an inconclusive run", cleanResult, []run.Event{unsettled, end}, Outcome{At: AtEnd}},
+		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: AtEnd}},
 	} {
 		got := Case{Load: builtinLoad, Expect: keyValueExpect}.OutcomeOf(tt.res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {
@@ -118,19 +118,5 @@ func TestInconclusiveCheckPreventsAPass(t *testing.T) {
 		if got := (Case{Load: builtinLoad, Expect: tt.expect}).checksPassed(res); got != tt.want {
 			t.Errorf("%s: passed = %t, want %t", tt.name, got, tt.want)
 		}
-	}
-}
-
-func TestRecoveryTimeoutDeterminesGapBetweenFaultPlans(t *testing.T) {
-	c := Case{Load: builtinLoad, Expect: keyValueExpect, Recover: 15 * time.Second}
-	if limits := c.Limits(); limits.Recover != c.Recover || limits.MaxStall <= c.Recover+maxFaultLength {
-		t.Errorf("limits = %+v, want a recovery timeout of %v, and a stall that outlasts a plan", limits, c.Recover)
-	}
-	plan := Plan{Faults: []Fault{{For: time.Second}}}
-	s := NewSession(c, []Plan{plan, plan})
-	if got := s.Trials(s.planStarts).Recover; got != c.Recover || s.planStarts[1] <= warmupTime+time.Second+got ||
-		s.lastPlans(1).Recover != got {
-		t.Errorf("the recovery timeout is %v, and the next plan starts at %v: %+v", got, s.planStarts[1],
-			s.lastPlans(1))
 	}
 }

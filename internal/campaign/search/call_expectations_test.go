@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"slices"
@@ -17,11 +17,11 @@ func TestMissedExpectationOnCallersIsAFindingOfItsOwnKind(t *testing.T) {
 		if o.Broken != Restraint || o.Kind != kind || o.At != 7 {
 			t.Errorf("%s: %+v", text, o)
 		}
-		if got := c.expectationsToReproduce(kind); !slices.Equal(got, []string{Durable, text}) {
+		if got := c.ExpectationsToReproduce(kind); !slices.Equal(got, []string{Durable, text}) {
 			t.Errorf("%s is reproduced with the expectations %q", kind, got)
 		}
 	}
-	if got := c.expectationsToReproduce("lost write"); !slices.Equal(got, c.Expect) {
+	if got := c.ExpectationsToReproduce("lost write"); !slices.Equal(got, c.Expect) {
 		t.Errorf("a lost write is reproduced with the expectations %q", got)
 	}
 }

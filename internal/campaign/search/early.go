@@ -1,4 +1,4 @@
-package hunt
+package search
 
 import (
 	"context"
@@ -13,7 +13,7 @@ type earlyReproduction struct {
 }
 
 // earlyReproductionJobs returns the number of parallel runs that may reproduce a failure while the search continues.
-func (l *Lab) earlyReproductionJobs() int { return max(1, l.parallelRuns()/max(1, len(l.Like.Nodes))) }
+func (l *Lab) earlyReproductionJobs() int { return max(1, l.ParallelRuns()/max(1, len(l.Like.Nodes))) }
 
 // reproduceEarly starts to reproduce the first pending failure that is not a liveness failure, in the background. It
 // runs each candidate case once, but omits the last case, which is the whole run. It does nothing if an early

@@ -1,0 +1,99 @@
+package search
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// A Fault is one entry of a scenario's timeline: a fault or an action.
+type Fault struct {
+	At   time.Duration `json:"at_ns"`
+	For  time.Duration `json:"for_ns"`
+	Kind string        `json:"kind"`
+	// the fault's parameters in YAML, in which {for} is a placeholder for the fault's duration
+	Params string `json:"words"`
+	// Call names the call into which a request fault is injected; see the method String of hunt.Call.
+	Call string `json:"call,omitempty"`
+
+	// When and Wait describe an optional trigger. A fault with a trigger begins when the trigger's event occurs, at
+	// most Wait after At.
+	When string        `json:"when,omitempty"` // the trigger's fields in YAML
+	Wait time.Duration `json:"wait_ns,omitempty"`
+	// whether the trigger is armed only once the previous fault has been injected
+	ArmAfterPrevious bool `json:"chained,omitempty"`
+}
+
+// LengthPlaceholder stands for the fault's duration in [Fault.Params].
+const LengthPlaceholder = "{for}"
+
+// The range of a generated fault's duration. Shrinking keeps to the minimum, and the limits on stalls allow for the
+// maximum.
+const (
+	MinFaultLength = 300 * time.Millisecond
+	MaxFaultLength = 3500 * time.Millisecond
+)
+
+// String returns the fault in scenario syntax.
+func (f Fault) String() string {
+	length := quantity.Duration(f.For)
+	ends := fmt.Sprintf("for: %s, ", length)
+	if strings.Contains(f.Params, LengthPlaceholder) {
+		ends = ""
+	}
+	if f.When != "" {
+		ends = fmt.Sprintf("when: {%s, within: %s}, %s", f.When, quantity.Duration(f.Wait), ends)
+	}
+	return fmt.Sprintf("{at: %s, %s%s: {%s}}",
+		quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Params, LengthPlaceholder, length))
+}
+
+// End returns the latest time at which the fault can end.
+func (f Fault) End() time.Duration { return f.At + f.Wait + f.For }
+
+// LatestEnd returns the latest time at which one of the faults or actions can end.
+func LatestEnd(entries []Fault) (end time.Duration) {
+	for _, f := range entries {
+		end = max(end, f.End())
+	}
+	return end
+}
+
+// WipesDisk reports whether the fault empties a node's disk.
+func (f Fault) WipesDisk() bool { return strings.Contains(f.Params, "data: lost") }
+
+// RestartsNode reports whether the fault makes a node restart from the data on its disk.
+func (f Fault) RestartsNode() bool {
+	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset" ||
+		f.Kind == "node.restart"
+}
+
+// IsAction reports whether the timeline entry is an operator action, which belongs in timeline.actions.
+func (f Fault) IsAction() bool {
+	_, ok := plan.LookupActionKind(f.Kind)
+	return ok
+}
+
+// SplitFaultsAndActions separates timeline entries into faults and operator actions.
+func SplitFaultsAndActions(all []Fault) (faults, actions []Fault) {
+	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
+		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
+}
+
+// CallsOf names the calls into which the faults are injected. It returns "" if there are none.
+func CallsOf(faults []Fault) string {
+	var names []string
+	for _, f := range faults {
+		if f.Call != "" && !slices.Contains(names, f.Call) {
+			names = append(names, f.Call)
+		}
+	}
+	return strings.Join(names, "; ")
+}
+
+// CanFilterCalls reports whether a kind of fault can be limited to one file or to a share of the calls.
+func CanFilterCalls(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
