@@ -6,9 +6,11 @@
 //	brokenstore shop ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...]
 //	brokenstore objects ADDRESS DIRECTORY [SWITCH...]
+//	brokenstore engine ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore client
 //
 // One node serves the data. Followers and proxies forward to it. A proxy with several upstreams shards the keys.
+// The engine, whose bugs are in its use of files, also takes a switch from the environment variable BUG.
 //
 // It imports nothing from brownout, so that it depends on the documented client protocol alone.
 package main
@@ -30,10 +32,12 @@ func main() {
 		err = serveShop(args[1], args[2], newSwitchSet(args[3:]))
 	case len(args) >= 3 && args[0] == "objects":
 		err = serveObjects(args[1], args[2], newSwitchSet(args[3:]))
+	case len(args) >= 3 && args[0] == "engine":
+		err = serveEngine(args[1], args[2], newSwitchSet(append(args[3:], os.Getenv("BUG"))))
 	case len(args) >= 4 && args[0] == "forward":
 		err = runForwarder(args[1], args[2], strings.Split(args[3], ","), newSwitchSet(args[4:]))
 	default:
-		log.Fatal("usage: brokenstore serve|shop|objects ADDRESS DIRECTORY [SWITCH...] | " +
+		log.Fatal("usage: brokenstore serve|shop|objects|engine ADDRESS DIRECTORY [SWITCH...] | " +
 			"forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...] | client")
 	}
 	if err != nil {
