@@ -17,7 +17,9 @@ import (
 )
 
 func newCrashtestCommand() *cobra.Command {
-	opt := searchOptions{Options: search.Options{ShrinkTimeout: 2 * time.Minute, Tries: 3}}
+	opt := searchOptions{Options: search.Options{
+		ConfirmTimeout: search.DefaultConfirmTimeout, ShrinkTimeout: 2 * time.Minute, Tries: 3,
+	}}
 	cmd := &cobra.Command{
 		Use:   "crashtest [FILE|NAME]",
 		Short: "Crash a store at each kind of its file operations (root)",
@@ -46,8 +48,8 @@ continue, 0 otherwise.`,
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
 	f.DurationVar(&opt.TimeLimit, "for", 0,
-		"search time, not counting reproducing; spare time repeats the crash points at "+
-			"later calls (default: until each was tried once)")
+		"search time; the command ends at most --confirm plus --shrink later "+
+			"(default: until each crash point was tried once)")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the recording run and exit")
 	return cmd
@@ -91,8 +93,7 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 		return s.printScenario(o, t.Recording())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.wrappedErrOut(), "seed %d, output in %s\n", t.Seed, t.Dir)
-		s.printResumeNote(o, t.Report.Runs, t.Report.Findings)
+		s.printStart(o, t.Seed, t.Report.Runs, t.Report.Findings)
 		r, err := t.Run(ctx)
 		return r, r.Runs, err
 	})

@@ -22,7 +22,9 @@ import (
 )
 
 func newHuntCommand() *cobra.Command {
-	opt := searchOptions{Options: search.Options{ShrinkTimeout: 10 * time.Minute, Tries: 10}}
+	opt := searchOptions{Options: search.Options{
+		ConfirmTimeout: 10 * time.Minute, ShrinkTimeout: 10 * time.Minute, Tries: 10,
+	}}
 	cmd := &cobra.Command{
 		Use:   "hunt [FILE|NAME]",
 		Short: "Search for violations with random faults, then shrink (root)",
@@ -54,7 +56,7 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
 	f.DurationVar(&opt.TimeLimit, "for", 30*time.Minute,
-		"time limit of the search, not counting reproducing and shrinking")
+		"search time; the command ends at most --confirm plus --shrink later")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.StringSliceVar(&opt.faults, "fault", nil, "faults or families to inject, such as http,net.delay (default: all)")
@@ -122,8 +124,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return s.printScenario(o, h.FirstCase())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.wrappedErrOut(), "seed %d, output in %s\n", opt.seed, h.Dir)
-		s.printResumeNote(o, h.Report.Runs, h.Report.Findings)
+		s.printStart(o, opt.seed, h.Report.Runs, h.Report.Findings)
 		r, err := h.Run(ctx)
 		return r, r.Runs, err
 	})

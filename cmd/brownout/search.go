@@ -54,6 +54,7 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 	f.StringVar(&opt.Dir, "out", "", "output directory; an existing one is resumed (default "+cmd.Name()+"s/TIME)")
 	f.BoolVar(&opt.ContinueAfterFinding, "collect", false, "continue after a violation and report each distinct one")
+	f.DurationVar(&opt.ConfirmTimeout, "confirm", opt.ConfirmTimeout, "time limit for reproducing a failure")
 	f.DurationVar(&opt.ShrinkTimeout, "shrink", opt.ShrinkTimeout,
 		"time limit for shrinking a plan; 0 disables shrinking")
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
@@ -93,6 +94,9 @@ type faultSearch struct {
 func newFaultSearch(ctx context.Context, o *output, command, file string, opt searchOptions) (*faultSearch, error) {
 	if opt.Tries < 1 {
 		return nil, &usageError{fmt.Errorf("--tries %d: want more than 0", opt.Tries)}
+	}
+	if opt.ConfirmTimeout <= 0 {
+		return nil, &usageError{fmt.Errorf("--confirm %v: want more than 0", opt.ConfirmTimeout)}
 	}
 	if opt.Jobs < 1 && opt.jobsSet {
 		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
@@ -326,9 +330,11 @@ func (o *output) printSearchReport(r searchReport, dir string) error {
 	return o.printSummary(r.Summary(), dir)
 }
 
-// printResumeNote prints the number of earlier runs of a resumed search, and whether those runs have already found a
-// failure.
-func (s *faultSearch) printResumeNote(o *output, runs int, before search.Findings) {
+// printStart prints the search's seed, directory and time limits. For a resumed search, it also prints the number of
+// earlier runs, and whether those runs have already found a failure.
+func (s *faultSearch) printStart(o *output, seed uint64, runs int, before search.Findings) {
+	fmt.Fprintf(o.wrappedErrOut(), "seed %d, output in %s\n", seed, s.Dir)
+	fmt.Fprintln(o.wrappedErrOut(), s.DescribeLimits())
 	if runs > 0 {
 		fmt.Fprintf(o.errOut, "resuming after run %d\n", runs)
 	}

@@ -43,20 +43,23 @@ func (fakeTestbed) Judge(_ context.Context, dir string) (res run.Result, err err
 
 const verdictFile = "verdict.json"
 
-func (ft fakeTestbed) Run(_ context.Context, r search.Round) (run.Result, error) {
+func (ft fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, error) {
 	began := time.Now()
 	length := r.Length()
 	var events []run.Event
 	for i := 0; r.Trials != nil && i < len(r.Trials.Starts); i++ {
 		start := r.Trials.Starts[i]
-		<-time.After(start - time.Since(began))
+		sleep(ctx, start-time.Since(began))
 		if !r.Trials.Begin(i) {
 			length = start
 			break
 		}
 		events = append(events, run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: i, Start: int64(start)})})
 	}
-	<-time.After(length - time.Since(began))
+	sleep(ctx, length-time.Since(began))
+	if ctx.Err() != nil {
+		return run.Result{}, nil
+	}
 	res, last, err := ft(r)
 	for _, f := range r.Faults {
 		events = append(events, run.Event{Type: run.FaultFired, T: int64(r.Before + f.At)})
@@ -67,6 +70,14 @@ func (ft fakeTestbed) Run(_ context.Context, r search.Round) (run.Result, error)
 	}
 	return res, errors.Join(err, os.Mkdir(r.Dir, 0o755),
 		os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644))
+}
+
+// sleep returns after d, or once ctx has ended.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
 }
 
 // Each simulated store must lead to the expected verdict, and leave the expected files in the hunt's directory.
@@ -227,7 +238,7 @@ func TestViolationIsReproducedWhileTheSearchContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
 			if r.Seed == 2 {
-				<-time.After(time.Hour)
+				<-time.After(10 * time.Minute)
 				return cleanResult, nil, nil
 			}
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil

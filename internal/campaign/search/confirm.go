@@ -163,7 +163,7 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 	resolve()
 	switch {
 	case r.rate.Hits == 0:
-		return l.dismissFailure(all, f, r.tries)
+		return l.dismissFailure(all, f, r)
 	case f.NotRecovered:
 		st := f.toFailedRecovery()
 		st.Reproduced = true
@@ -176,18 +176,38 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		return err
 	}
 	l.search.Store()
-	err := errors.Join(r.shrinkAndMeasure(ctx), r.writeScenario(name))
+	shrinking, cancel := l.withDeadline(ctx, l.timeForOtherFailures(all))
+	defer cancel()
+	err := r.shrinkAndMeasure(shrinking)
+	if isTimeout(err) {
+		err = nil
+	}
+	err = errors.Join(err, r.writeScenario(name))
 	l.Logf("%s: %s", r.finding.File, r.finding.failureRateText())
 	return err
 }
 
-// dismissFailure records a failure that did not reproduce. tries is the number of ordinary runs that were attempted.
-func (l *Lab) dismissFailure(all *Findings, f Failure, tries int) (err error) {
+// timeForOtherFailures returns the time that shrinking must leave before the search's deadline, so that the failures of
+// other kinds can still be confirmed.
+func (l *Lab) timeForOtherFailures(all *Findings) time.Duration {
+	isNew := func(f Failure) bool { return !all.hasKind(f.Finding, Case{}) }
+	if l.hasFinalFinding(all) || (l.Left() <= 0 && !slices.ContainsFunc(all.Pending, isNew)) {
+		return 0
+	}
+	return l.confirmTimeout()
+}
+
+// dismissFailure records a failure that did not reproduce in the ordinary runs of attempt.
+func (l *Lab) dismissFailure(all *Findings, f Failure, attempt *shrinker) (err error) {
+	tries := attempt.tries
 	l.dismissalsBySymptom[f.symptomKey()]++
 	l.search.Dismiss(f.CrashPoint)
 	f.Tries = tries
 	f.ShrinkSummary = "not reproduced in " + quantity.Plural(tries, "ordinary run")
-	if tries == 0 {
+	switch {
+	case attempt.timedOut:
+		f.ShrinkSummary += "; a longer --confirm may reproduce it"
+	case tries == 0:
 		f.ShrinkSummary = "not confirmed, since the ordinary runs were inconclusive"
 	}
 	l.Logf("%s: %s", filepath.Base(f.Run), f.ShrinkSummary)

@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -64,7 +65,7 @@ type searchDriver struct {
 	endedJobs    chan endedJob
 	numRunning   int
 	untestedRuns int   // number of consecutive runs that tested nothing
-	stopErr      error // the error that ends the search after too many consecutive runs that tested nothing
+	stopErr      error // the error that ends the search once its runs have ended
 	// shedRun is set when the host is overloaded. It makes one run end after its current plan or crash point. Only a
 	// run that skips waits ([plan.Trials.Hurry]) is ended in this way.
 	shedRun atomic.Bool
@@ -74,7 +75,7 @@ type endedJob struct {
 	*Job
 	result      RunResult
 	err         error
-	interrupted bool // whether the run's context was cancelled
+	cancelCause error // why the run's context was cancelled; nil if it was not
 }
 
 // RunSearch runs at most limit jobs at a time, until the search has none left or has a finding. If [Options.Jobs] is 0,
@@ -91,7 +92,7 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 	}
 	limit = l.capClusters(limit)
 	d := &searchDriver{Lab: l, findings: all, endedJobs: make(chan endedJob)}
-	ctx, abort := context.WithCancel(ctx)
+	ctx, abort := l.withDeadline(ctx, 0)
 	defer func() {
 		abort()
 		l.awaitEarlyReproduction()
@@ -168,7 +169,7 @@ func (d *searchDriver) startNextJob(ctx context.Context) bool {
 			defer time.AfterFunc(d.Left(), cancel).Stop()
 		}
 		played, err := d.RunRound(ctx, job.Round)
-		d.endedJobs <- endedJob{job, played, err, ctx.Err() != nil}
+		d.endedJobs <- endedJob{job, played, err, context.Cause(ctx)}
 	}()
 	return true
 }
@@ -190,7 +191,10 @@ func (d *searchDriver) finishJob(e endedJob) error {
 	if e.err != nil {
 		return e.err
 	}
-	if e.interrupted && e.result.Broken == "" {
+	if e.cancelCause != nil && e.result.Broken == "" {
+		if errors.Is(e.cancelCause, errDeadline) { // The store may hang, so the search must not pass.
+			d.stopErr = d.newUnfinishedRunError(e.Label)
+		}
 		return os.RemoveAll(e.Dir)
 	}
 	tested, err := e.RecordResult(e.result)

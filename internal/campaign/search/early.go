@@ -28,6 +28,8 @@ func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 	l.earlyRepro = e
 	go func() {
 		defer close(e.done)
+		ctx, cancel := context.WithTimeout(ctx, l.confirmTimeout())
+		defer cancel()
 		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyReproductionJobs()) {
 			e.tries += len(cases)
 			// Ignore the error. The regular reproduction after the search pauses will report it.

@@ -45,8 +45,9 @@ type Round struct {
 // Options holds a search's limits and output directory.
 type Options struct {
 	Dir                  string        // output directory
-	TimeLimit            time.Duration // time limit of this invocation, excluding the time for reproducing and shrinking failures
+	TimeLimit            time.Duration // search time of this invocation; see also [Options.Overtime]
 	ContinueAfterFinding bool          // whether to continue after a violation
+	ConfirmTimeout       time.Duration // time limit for reproducing each failure
 	ShrinkTimeout        time.Duration // time limit for shrinking each finding; 0 disables shrinking
 	Tries                int           // number of runs with which a finding's failure rate is measured
 	Jobs                 int           // number of parallel runs; 0 adapts it to the host
@@ -111,9 +112,6 @@ func (l *Lab) Start(priorSearchTime time.Duration) {
 func (l *Lab) SearchTime() time.Duration {
 	return l.priorSearchTime + cmp.Or(l.pausedAt, time.Now()).Sub(l.startedAt)
 }
-
-// Left returns the time that remains until the time limit, [Options.TimeLimit], expires.
-func (l *Lab) Left() time.Duration { return l.TimeLimit - time.Since(l.startedAt) }
 
 // Round returns the request for the search's run with the given number, counted from 0.
 func (l *Lab) Round(c Case, seed uint64, number int) Round {

@@ -29,9 +29,6 @@ const (
 	maxUnshrunkEntries = 3
 )
 
-// errShrinkTimeout means that the time allowed by [Options.ShrinkTimeout] has run out.
-var errShrinkTimeout = errors.New("shrinking timed out")
-
 // A shrinker reproduces a failure in ordinary scenario runs, and then shrinks the failing case.
 type shrinker struct {
 	*Lab
@@ -41,6 +38,7 @@ type shrinker struct {
 	tries     int         // number of runs so far
 	smallest  Case        // the smallest case that is known to fail
 	rate      FailureRate // failure rate of that case
+	timedOut  bool        // whether [Options.ConfirmTimeout] ended the attempts to reproduce the failure
 }
 
 func (l *Lab) newShrinker(f *Finding) *shrinker {
@@ -54,14 +52,16 @@ func (s *shrinker) beginStep(format string, a ...any) {
 }
 
 // reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
-// rounds until timeout has passed.
+// rounds until timeout has passed. [Options.ConfirmTimeout] ends even the first round.
 func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
+	ctx, cancel := context.WithDeadlineCause(ctx, s.startedAt.Add(s.confirmTimeout()), errStepTimeout)
+	defer cancel()
 	fails := s.newFailFunc(ctx, min(s.ParallelRuns(), triesPerCase))
 	calls := 0
 	inconclusiveIndex := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
 	s.smallest, s.rate, err = Reproduce(cases, triesPerCase, func(c Case) (bool, error) {
 		if calls >= len(cases)*triesPerCase && calls%triesPerCase == 0 && time.Since(s.startedAt) >= timeout {
-			return false, errShrinkTimeout
+			return false, errStepTimeout
 		}
 		current := calls / triesPerCase
 		if calls%triesPerCase == 0 {
@@ -78,7 +78,8 @@ func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 		}
 		return hit, err
 	})
-	if errors.Is(err, errShrinkTimeout) {
+	if errors.Is(err, errStepTimeout) {
+		s.timedOut = ctx.Err() != nil
 		return nil
 	}
 	return err
@@ -108,7 +109,7 @@ func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 }
 
 func (s *shrinker) shrink(ctx context.Context) (err error) {
-	shrinkCtx, cancel := context.WithDeadlineCause(ctx, s.startedAt.Add(s.ShrinkTimeout), errShrinkTimeout)
+	shrinkCtx, cancel := context.WithDeadlineCause(ctx, s.startedAt.Add(s.ShrinkTimeout), errStepTimeout)
 	defer cancel()
 	// The failure rate in the scenario file is measured without parallel runs.
 	failsAlone := s.newFailFunc(ctx, 1)
@@ -121,12 +122,15 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 		var all []Case
 		all, err = Shrink(s.smallest,
 			NewSequentialFailFunc(s.rate, s.newFailFunc(shrinkCtx, s.ParallelRuns())))
-		cutShort = errors.Is(err, errShrinkTimeout)
-		s.smallest = all[len(all)-1]
-		s.rate = FailureRate{}
+		cutShort = isTimeout(err)
+		smallest, rate := all[len(all)-1], FailureRate{}
 		if err == nil || cutShort {
 			s.beginStep("measuring the failure rate")
-			s.smallest, s.rate, err = ConfirmShrunkCase(all, s.Tries, failsAlone)
+			smallest, rate, err = ConfirmShrunkCase(all, s.Tries, failsAlone)
+		}
+		// If the time was too short for the shrunk case to fail again, keep the case whose failure rate is known.
+		if rate.Hits > 0 || !isTimeout(err) {
+			s.smallest, s.rate = smallest, rate
 		}
 	} else if s.rate.N < s.Tries {
 		s.beginStep("measuring the failure rate")
@@ -143,7 +147,7 @@ func (s *shrinker) shrink(ctx context.Context) (err error) {
 		left += " and " + quantity.Plural(len(actions), "action")
 	}
 	s.finding.ShrinkSummary = fmt.Sprintf("shrunk to %s in %d attempts", left, s.tries)
-	if cutShort {
+	if cutShort || isTimeout(err) {
 		s.finding.ShrinkSummary += "; a longer --shrink may reduce it further"
 	}
 	return err
@@ -165,7 +169,7 @@ func (s *shrinker) newFailFunc(ctx context.Context, jobs int) FailFunc {
 			if _, err := s.Testbed.Source(c); err != nil {
 				return false, nil // The case is invalid, which can happen because some settings depend on others.
 			}
-			s.setActivity(fmt.Sprintf("%s; attempt %d takes %s", s.step, s.tries+1, FormatSeconds(int64(c.Length()))))
+			s.showAttempt(ctx, c)
 			if pending, err = s.runCases(ctx, slices.Repeat([]Case{c}, jobs), s.finding); err != nil {
 				return false, err
 			}
@@ -176,6 +180,15 @@ func (s *shrinker) newFailFunc(ctx context.Context, jobs int) FailFunc {
 		pending = pending[1:]
 		return failed, nil
 	}
+}
+
+// showAttempt describes the next run of c for the progress messages, with the time until ctx ends the current step.
+func (s *shrinker) showAttempt(ctx context.Context, c Case) {
+	activity := fmt.Sprintf("%s; attempt %d takes %s", s.step, s.tries+1, FormatSeconds(int64(c.Length())))
+	if end, ok := ctx.Deadline(); ok {
+		activity += fmt.Sprintf("; ends by %s", FormatSeconds(int64(end.Sub(s.progress.startedAt))))
+	}
+	s.setActivity(activity)
 }
 
 // runCases runs the cases in parallel, and reports for each whether it failed in the same way as f.

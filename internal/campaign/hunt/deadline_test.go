@@ -1,0 +1,85 @@
+package hunt
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/internal/campaign/search"
+	"brownout/internal/run"
+)
+
+// However slowly its failures reproduce, a search ends within the overtime that it has announced.
+func TestSearchEndsWithinItsOvertime(t *testing.T) {
+	lostWrite := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
+	var runs atomic.Int64
+	for _, tt := range []struct {
+		name     string
+		collect  bool
+		confirm  time.Duration
+		result   func(search.Round) run.Result
+		want     run.Verdict
+		wantText string
+	}{
+		{
+			name: "a failure that never reproduces", confirm: 30 * time.Second,
+			result: func(r search.Round) run.Result {
+				if r.Again {
+					return cleanResult
+				}
+				return lostWrite
+			},
+			want: run.Inconclusive, wantText: "a longer --confirm may reproduce it",
+		},
+		{
+			name: "a failure that takes long to shrink and measure", confirm: 5 * time.Minute,
+			result: func(r search.Round) run.Result {
+				if len(r.Faults) < 4 {
+					return cleanResult
+				}
+				return lostWrite
+			},
+			want: run.Violation, wantText: "a longer --shrink may reduce it further",
+		},
+		{
+			name: "a new kind of failure in each run", collect: true, confirm: time.Minute,
+			result: func(search.Round) run.Result {
+				return run.Result{Verdict: run.Violation, Reason: run.Reason(fmt.Sprint("kind", runs.Add(1)))}
+			},
+			want: run.Violation, wantText: "fails in",
+		},
+		{
+			name: "a run that outlasts the overtime", confirm: time.Second,
+			result: func(search.Round) run.Result {
+				<-time.After(2*time.Minute + 3*time.Second)
+				return cleanResult
+			},
+			want: run.Inconclusive, wantText: "run 1 had not ended",
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
+				return tt.result(r), nil, nil
+			}), t.TempDir())
+			h.TimeLimit, h.ConfirmTimeout, h.ShrinkTimeout = 2*time.Minute, tt.confirm, time.Minute
+			h.ContinueAfterFinding, h.Tries = tt.collect, 100
+			began := time.Now()
+			r, _ := h.Run(t.Context())
+			screen := strings.Join(strings.Fields(screenOf(t, r)), " ")
+			if r.Verdict() != tt.want || !strings.Contains(screen, tt.wantText) {
+				t.Errorf("%s: want %s and %q: %s", tt.name, tt.want, tt.wantText, screen)
+			}
+			if took := time.Since(began); r.StopReason == "" && took > h.TimeLimit+h.Overtime() {
+				t.Errorf("%s: took %v: %s", tt.name, took, h.DescribeLimits())
+			}
+			for _, f := range r.Violations {
+				if f.Failed == 0 {
+					t.Errorf("%s: %s never failed", tt.name, f.File)
+				}
+			}
+		})
+	}
+}
