@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	baselineCommit = "065ca440"
+	baselineCommit = "ec9af98c"
 	repoRoot       = "../../.."
 )
 

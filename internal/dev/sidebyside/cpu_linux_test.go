@@ -27,7 +27,7 @@ func BenchmarkTestbedCPU(b *testing.B) {
 	} {
 		b.Run(tt.name, func(b *testing.B) {
 			requireOrSkip(b, tt.needs...)
-			file, slowfs := strings.CutSuffix(tt.name, "_slowfs") // the baseline build uses slowfs by default
+			file, slowfs := strings.CutSuffix(tt.name, "_slowfs")
 			args := []string{"run", "testdata/" + file + ".yaml", "--set", load}
 			if slowfs {
 				args = append(args, "--set", "target.disk=slowfs")

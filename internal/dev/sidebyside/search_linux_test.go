@@ -29,7 +29,7 @@ type searchReport struct {
 }
 
 // runSearch runs the crashtest or hunt command for the given time; a limit of 0 selects the command's default. It
-// resumes a search that gives up early, as the baseline build does while it learns a store's recovery time.
+// resumes a search that gives up early.
 func (x build) runSearch(b *testing.B, limit time.Duration, args ...string) (s searchReport) {
 	b.Helper()
 	const attempts = 3
@@ -48,6 +48,17 @@ func (x build) runSearch(b *testing.B, limit time.Duration, args ...string) (s s
 		if s.Stopped == "" || limit-s.wall < time.Second {
 			break
 		}
+	}
+	return s
+}
+
+// runCrashtestWithoutRepeats runs a crashtest for the given time. A crashtest with time to spare repeats crash points.
+// If the repeats exceed 10 %, the result is that of a crashtest without a time limit, which tests each point once.
+func (x build) runCrashtestWithoutRepeats(b *testing.B, limit time.Duration, args []string) searchReport {
+	b.Helper()
+	s := x.runSearch(b, limit, args...)
+	if repeats := s.Tested - s.Coverage.Tried; repeats > s.Coverage.Tried/10 {
+		return x.runSearch(b, 0, args...)
 	}
 	return s
 }
@@ -78,21 +89,14 @@ func BenchmarkCrashPoints(b *testing.B) {
 	measure := func(b *testing.B, target ...string) {
 		args := slices.Concat([]string{"crashtest", "--collect", "--seed", "1"}, target)
 		for b.Loop() {
-			was := baseline.runSearch(b, limit, args...)
-			now := current.runSearch(b, limit, args...)
-			// A crashtest with time to spare repeats crash points. If the repeats exceed 10 %, time a crashtest without
-			// a time limit instead, which tests each point once.
-			if repeats := now.Tested - now.Coverage.Tried; repeats > now.Coverage.Tried/10 {
-				now = current.runSearch(b, 0, args...)
-			}
-			// Cap the baseline build's time at the limit. Its test of a restart on empty disks can overrun the limit by
-			// a minute, but that happens only once, however long the search is.
-			before := perMinute(was.Coverage.Tried, min(was.wall, limit))
+			was := baseline.runCrashtestWithoutRepeats(b, limit, args)
+			now := current.runCrashtestWithoutRepeats(b, limit, args)
 			c := now.Coverage
+			before := perMinute(was.Coverage.Tried, was.wall)
 			reportComparison(b, "points/min", "ratio", before, perMinute(c.Tried, now.wall))
-			if before > 0 {
-				b.ReportMetric(perMinute(c.Tried-c.Identical, now.wall)/before, "executed-ratio")
-				b.ReportMetric(perMinute(c.Tried, now.Took)/before, "search-ratio")
+			if executed := was.Coverage.Tried - was.Coverage.Identical; executed > 0 {
+				b.ReportMetric(perMinute(c.Tried-c.Identical, now.wall)/perMinute(executed, was.wall), "executed-ratio")
+				b.ReportMetric(perMinute(c.Tried, now.Took)/perMinute(was.Coverage.Tried, was.Took), "search-ratio")
 			}
 			b.ReportMetric(float64(c.Tried), "points-tried")
 			b.ReportMetric(float64(c.Points), "points-known")
