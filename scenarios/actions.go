@@ -26,15 +26,21 @@ type Action = Fix
 // actionsSpec returns the spec that decodes the list timeline.actions into t.Actions.
 func actionsSpec(t *Timeline) *spec {
 	return &spec{doc: "maintenance steps that brownout performs as an operator would, such as a rolling " +
-		"restart. They run one at a time", maxItems: maxActions, itemSpec: func(int) *spec {
+		"restart. Those without `when` run one at a time", maxItems: maxActions, itemSpec: func(int) *spec {
 		t.Actions = append(t.Actions, Action{})
 		a := &t.Actions[len(t.Actions)-1]
-		return fixOrActionSpec("action", plan.ActionKinds, a,
-			field{"at", true, durationSpec("the start time, counted from the end of the baseline phase", "2s", &a.At)},
+		sp := fixOrActionSpec("action", plan.ActionKinds, a,
+			field{"at", true, durationSpec("the start time, counted from the end of the baseline phase. It is "+
+				"required unless the action has `when`. With `when`, brownout begins to watch for the event at "+
+				"this time (default 0s)", "2s", &a.At)},
+			field{"when", false, triggerSpec(&a.When, "action")},
 			field{"for", false, timeoutSpec("the minimum time for which the action counts as running, for "+
 				"example in an expectation with `during` (default 1s). An action that takes longer counts "+
-				"until it is done", &a.For)},
+				"until it is done. With `when`, it is also the longest time for which the node stays blocked at "+
+				"the event", &a.For)},
 		)
+		sp.findField("at").spec.optionalWithField = "when"
+		return sp
 	}}
 }
 
@@ -106,9 +112,11 @@ func (f Fix) actionLength() time.Duration { return cmp.Or(f.For, plan.DefaultAct
 // result count from the start of the run.
 func (s *Scenario) resolveActions(baselineEnd time.Duration, repetitionStarts []time.Duration) (out []plan.Action) {
 	for i := range s.Timeline.Actions {
-		a := s.resolveFix(&s.Timeline.Actions[i], baselineEnd)
+		entry := &s.Timeline.Actions[i]
+		a := s.resolveFix(entry, baselineEnd)
 		a.ID = plan.ActionID(i)
-		a.For = s.Timeline.Actions[i].actionLength()
+		a.For = entry.actionLength()
+		a.When = s.Timeline.resolveTrigger(entry.When, entry.At, a.For, s.Target.toPlan().ShardSlots())
 		out = append(out, a)
 	}
 	perRepetition := len(out)

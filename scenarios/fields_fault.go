@@ -19,7 +19,7 @@ func faultSpec(fault *Fault) *spec {
 			"phase. It is required unless the fault has `when`. With `when`, brownout begins to watch for the "+
 			"event at this time (default 0s)",
 			"5s", &fault.At)},
-		{"when", false, triggerSpec(&fault.When)},
+		{"when", false, triggerSpec(&fault.When, "fault")},
 		{"for", false, durationSpec("how long the fault lasts", "10s", &fault.For)},
 		{"profile", false, profileSpec(&fault.Profile)},
 	}}

@@ -24,6 +24,14 @@ func (s Scenario) withRegionsExpanded() Scenario {
 		}
 		return params
 	}
+	expandTrigger := func(when *plan.Trigger) *plan.Trigger {
+		if when == nil {
+			return nil
+		}
+		trigger := *when
+		trigger.On = expand(trigger.On)
+		return &trigger
+	}
 	t := &s.Timeline
 	t.Faults, t.Actions, t.Fixes = slices.Clone(t.Faults), slices.Clone(t.Actions), slices.Clone(t.Fixes)
 	for i := range t.Faults {
@@ -31,15 +39,12 @@ func (s Scenario) withRegionsExpanded() Scenario {
 		k, _ := plan.LookupKind(f.Kind)
 		f.On, f.From, f.To, f.Split = expand(f.On), expand(f.From), expand(f.To), expand(f.Split)
 		f.Params = expandParams(f.Params, k.Params)
-		if f.When != nil {
-			trigger := *f.When
-			trigger.On = expand(trigger.On)
-			f.When = &trigger
-		}
+		f.When = expandTrigger(f.When)
 	}
 	for _, f := range t.actionsAndFixes() {
 		k, _ := plan.LookupFixKind(f.Kind)
 		f.On = expand(f.On)
+		f.When = expandTrigger(f.When)
 		f.Params = expandParams(f.Params, k.Params)
 	}
 	s.Target.Setup = slices.Clone(s.Target.Setup)

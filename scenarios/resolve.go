@@ -69,7 +69,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	for i, f := range full.Timeline.Faults {
 		r := f.resolve(baselineEnd, p.Target.ShardSlots())
 		r.ID = faultID(i)
-		r.When = full.Timeline.resolveTrigger(f, p.Target.ShardSlots())
+		r.When = full.Timeline.resolveTrigger(f.When, f.At, f.length(), p.Target.ShardSlots())
 		p.Faults = append(p.Faults, r)
 	}
 	repetitionStarts := full.Timeline.repetitionStarts(seed)

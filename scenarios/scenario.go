@@ -187,6 +187,10 @@ type Fix struct {
 	// default 1s.
 	For      time.Duration  `json:",omitempty"`
 	Commands *plan.Commands `json:",omitempty"` // commands of a fix or action of kind exec or node.restart
+
+	// When is used only by an [Action]. It is an event at which to start the action. If it is set, At is the time at
+	// which the trigger is armed.
+	When *plan.Trigger `json:",omitempty"`
 }
 
 // An Expectation is one assertion about the run, with its position in the scenario file. Package expect defines the

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// defaultTriggerTimeout is how long a fault waits for its trigger event by default, counted from the start of the
+	// defaultTriggerTimeout is how long a trigger waits for its event by default, counted from the start of the
 	// timeline's last entry.
 	defaultTriggerTimeout = 30 * time.Second
 	// defaultDowntime is how long a node stays down after a triggered crash that has neither a restart field nor a for
@@ -26,21 +26,29 @@ const (
 	// contains the encoded pattern, so the pattern must fit in a file name.
 	maxGlobBytes = 100
 
-	// triggerMargin is added to the fault phase if a fault has a trigger. The phase does not end until pending triggers
+	// triggerMargin is added to the fault phase if an entry has a trigger. The phase does not end until pending triggers
 	// have fired, and the margin keeps the phase's end from coinciding with the end of the last timeline entry.
 	triggerMargin = time.Millisecond
 )
 
-// triggerSpec returns the spec that decodes a fault's when field: the event, such as a file operation or a log line, at
-// which the fault is injected.
-func triggerSpec(when **plan.Trigger) *spec {
+// triggerSpec returns the spec that decodes a when field: the event, such as a file operation or a log line, at which a
+// fault is injected or an action starts. noun is "fault" or "action".
+func triggerSpec(when **plan.Trigger, noun string) *spec {
 	t := &plan.Trigger{}
 	ops := append(slices.Clone(plan.FileOps), "all")
+	starts, while := "fault is injected", "it injects the fault"
+	afterDoc := "the id of an earlier fault: `f1` for the first fault in the list, `f2` for the second, and so on. " +
+		"brownout watches for the event only after that fault has been injected"
+	if noun == "action" {
+		starts, while = "action starts", "it runs the action"
+		afterDoc = "the id of a fault, such as `f1`, or of an earlier action, such as `a1`. brownout watches for " +
+			"the event only after that fault has been injected, or that action has ended"
+	}
 	return &spec{
-		doc: "makes the fault wait for an event in a node, instead of starting at a fixed time. The event is a " +
-			"file operation, a log line or a function call",
+		doc: "makes the " + noun + " wait for an event in a node, instead of starting at a fixed time. The event " +
+			"is a file operation, a log line or a function call",
 		beforeDecode: func(*yamldoc.Node) { *when = t }, fields: []field{
-			{"on", true, selectorSpec("the nodes to watch. The fault is injected as soon as the event occurs "+
+			{"on", true, selectorSpec("the nodes to watch. The "+starts+" as soon as the event occurs "+
 				"on one of them", "leader", &t.On)},
 			{"op", false, textSpec("the file operation that is the event. By default, any operation counts. "+
 				"`open` includes `create`", "rename", &t.Op, ops...)},
@@ -51,8 +59,8 @@ func triggerSpec(when **plan.Trigger) *spec {
 				"file. For example, `op: fsync` with `previous: write` waits for an fsync that follows a write. "+
 				"With `none`, the event must be the first operation on the file since the node started",
 				"write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoPreviousOp)...)},
-			{"hold", false, textSpec("the point at which brownout blocks the file operation while it injects the "+
-				"fault. With `before`, the default, the operation has not taken effect yet. With `after`, it has "+
+			{"hold", false, textSpec("the point at which brownout blocks the file operation while "+while+
+				". With `before`, the default, the operation has not taken effect yet. With `after`, it has "+
 				"taken effect, but the call has not returned to the program", plan.HoldAfter, &t.Hold,
 				plan.HoldBefore, plan.HoldAfter)},
 			{"log", false, textSpec("text or a regular expression. The event occurs when the node prints a "+
@@ -61,65 +69,83 @@ func triggerSpec(when **plan.Trigger) *spec {
 			{"function", false, textSpec("the function of the node's program whose call is the event. The end of "+
 				"its full name is enough, as in `backend.defragdb`",
 				"backend.defragdb", &t.Function)},
-			{"nth", false, intSpec("how many times the event must occur on one node before the fault is "+
-				"injected (default 1)", "2", "nth %d", 1, 1<<30,
+			{"nth", false, intSpec("how many times the event must occur on one node before the "+starts+
+				" (default 1)", "2", "nth %d", 1, 1<<30,
 				func(n int) { t.Nth = n })},
-			{"after", false, textSpec("the id of an earlier fault: `f1` for the first fault in the list, `f2` "+
-				"for the second, and so on. brownout watches for the event only after that fault has been "+
-				"injected", "f1",
-				&t.After)},
+			{"after", false, textSpec(afterDoc, "f1", &t.After)},
 			{"within", false, timeoutSpec("how long brownout watches for the event, counted from `at`. By "+
 				"default, it watches until 30s after the last entry of the timeline starts", &t.Within)},
 		},
 	}
 }
 
-// validateTriggers validates the when field of each fault.
+// validateTriggers validates the when field of each fault and action.
 func (s *Scenario) validateTriggers() (out []problem) {
+	var earlier []string // the ids that the after field of the next entry may name
 	for i, f := range s.Timeline.Faults {
-		if f.When == nil {
-			continue
-		}
-		t := f.When
-		at := fmt.Sprintf("timeline.faults[%d].when", i)
-		reject := func(field, hint, format string, a ...any) {
+		out = append(out, s.validateTrigger(fmt.Sprintf("timeline.faults[%d].when", i), f.When, earlier,
+			"an earlier fault", "faults are f1, f2, ...")...)
+		earlier = append(earlier, faultID(i))
+	}
+	for i, a := range s.Timeline.Actions {
+		out = append(out, s.validateTrigger(fmt.Sprintf("timeline.actions[%d].when", i), a.When, earlier,
+			"a fault or an earlier action", "faults are f1, f2, ..., and actions a1, a2, ...")...)
+		earlier = append(earlier, plan.ActionID(i))
+	}
+	for i, f := range s.Timeline.Fixes {
+		if f.When != nil {
 			out = append(out, problem{
-				path: strings.TrimSuffix(at+"."+field, "."), msg: fmt.Sprintf(format, a...), hint: hint,
-				dependsOn: []string{at, "target"},
+				path: fmt.Sprintf("timeline.fixes[%d]", i), msg: "a fix cannot wait for an event",
+				hint: "write it in timeline.actions",
 			})
 		}
-		if err := selector.Parse(t.On).Check(s.selectorCluster()); err != nil {
-			out = append(out, problemAt(at+".on", err, clusterFieldPaths...))
-		}
-		events := slices.DeleteFunc([]string{t.Op + t.File, t.Log, t.Function}, func(s string) bool { return s == "" })
-		_, badLog := regexp.Compile(t.Log)
-		switch {
-		case len(events) == 0:
-			reject("", "add op and file, log, or function", "when names no event")
-		case len(events) > 1:
-			reject("", "keep one of op and file, log, and function", "when names %d kinds of event", len(events))
-		case !t.OnFile() && t.Hold+t.Previous != "":
-			reject("", "remove them", "hold and previous apply only to file operations")
-		case badLog != nil:
-			reject("log", `put a backslash before each of ( ) [ ] * + ?`, "%v", badLog)
-		case t.OnFile() && s.Target.Disk == diskPlain:
-			reject("", "target: {disk: "+diskSlowFS+"}",
-				"a trigger on a file requires slowfs, but the target has disk: "+
-					diskPlain)
-		case t.Op != "" && t.Op != "all" && !slices.Contains(plan.FileOps, t.Op):
-			reject("op", "", "%q is not one of %s", t.Op, strings.Join(plan.FileOps, ", "))
-		}
-		if err := checkGlob(t.File); err != nil {
-			out = append(out, problemAt(at+".file", err))
-		}
-		earlier := func(e timelineEntry) bool { return e.id == t.After }
-		if t.After != "" && !slices.ContainsFunc(s.Timeline.entries()[:i], earlier) {
-			reject("after", "faults are f1, f2, ...; to hold a call after its effect, write hold: after",
-				"%q is not an earlier fault", t.After)
-		}
-		out = append(out, checkTimeRange(at+".within", t.Within, maxRunDuration)...)
 	}
 	return out
+}
+
+// validateTrigger validates the trigger t, which may be nil, at the field path at. Its after field may name one of the
+// ids in earlier; earlierNoun and idHint describe those ids in an error.
+func (s *Scenario) validateTrigger(
+	at string, t *plan.Trigger, earlier []string, earlierNoun, idHint string,
+) (out []problem) {
+	if t == nil {
+		return nil
+	}
+	reject := func(field, hint, format string, a ...any) {
+		out = append(out, problem{
+			path: strings.TrimSuffix(at+"."+field, "."), msg: fmt.Sprintf(format, a...), hint: hint,
+			dependsOn: []string{at, "target"},
+		})
+	}
+	if err := selector.Parse(t.On).Check(s.selectorCluster()); err != nil {
+		out = append(out, problemAt(at+".on", err, clusterFieldPaths...))
+	}
+	events := slices.DeleteFunc([]string{t.Op + t.File, t.Log, t.Function}, func(s string) bool { return s == "" })
+	_, badLog := regexp.Compile(t.Log)
+	switch {
+	case len(events) == 0:
+		reject("", "add op and file, log, or function", "when names no event")
+	case len(events) > 1:
+		reject("", "keep one of op and file, log, and function", "when names %d kinds of event", len(events))
+	case !t.OnFile() && t.Hold+t.Previous != "":
+		reject("", "remove them", "hold and previous apply only to file operations")
+	case badLog != nil:
+		reject("log", `put a backslash before each of ( ) [ ] * + ?`, "%v", badLog)
+	case t.OnFile() && s.Target.Disk == diskPlain:
+		reject("", "target: {disk: "+diskSlowFS+"}",
+			"a trigger on a file requires slowfs, but the target has disk: "+
+				diskPlain)
+	case t.Op != "" && t.Op != "all" && !slices.Contains(plan.FileOps, t.Op):
+		reject("op", "", "%q is not one of %s", t.Op, strings.Join(plan.FileOps, ", "))
+	}
+	if err := checkGlob(t.File); err != nil {
+		out = append(out, problemAt(at+".file", err))
+	}
+	if t.After != "" && !slices.Contains(earlier, t.After) {
+		reject("after", idHint+"; to hold a call after its effect, write hold: after",
+			"%q is not %s", t.After, earlierNoun)
+	}
+	return append(out, checkTimeRange(at+".within", t.Within, maxRunDuration)...)
 }
 
 // checkGlob validates a pattern for files in a node's data directory.
@@ -160,28 +186,30 @@ func (t Timeline) withDefaultDowntimes() Timeline {
 	return t
 }
 
-// faultPhaseMargin returns the time that is added to the end of the fault phase: [triggerMargin] if any fault has a
-// trigger, and 0 otherwise.
+// faultPhaseMargin returns the time that is added to the end of the fault phase: [triggerMargin] if any fault or
+// action has a trigger, and 0 otherwise.
 func (t Timeline) faultPhaseMargin() time.Duration {
-	if slices.ContainsFunc(t.Faults, func(f Fault) bool { return f.When != nil }) {
+	if slices.ContainsFunc(t.Faults, func(f Fault) bool { return f.When != nil }) ||
+		slices.ContainsFunc(t.Actions, func(a Action) bool { return a.When != nil }) {
 		return triggerMargin
 	}
 	return 0
 }
 
-// resolveTrigger returns the trigger of a fault with its defaults, or nil if the fault has no trigger.
-func (t Timeline) resolveTrigger(f Fault, shards plan.Slots) *plan.Trigger {
-	if f.When == nil {
+// resolveTrigger returns the trigger with its defaults, or nil if when is nil. at and length are the start and the
+// duration of the fault or action that has the trigger.
+func (t Timeline) resolveTrigger(when *plan.Trigger, at, length time.Duration, shards plan.Slots) *plan.Trigger {
+	if when == nil {
 		return nil
 	}
 	timeout := defaultTriggerTimeout
 	for _, e := range t.entries() {
-		timeout = max(timeout, e.start-f.At+defaultTriggerTimeout)
+		timeout = max(timeout, e.start-at+defaultTriggerTimeout)
 	}
 	if t.Repeat != nil {
-		timeout = max(t.repeatInterval().Min()-f.length(), time.Second)
+		timeout = max(t.repeatInterval().Min()-length, time.Second)
 	}
-	w := *f.When
+	w := *when
 	w.On = keysToShards(w.On, shards)
 	w.Nth = max(w.Nth, 1)
 	w.Within = cmp.Or(w.Within, timeout)

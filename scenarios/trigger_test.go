@@ -69,3 +69,35 @@ func TestInvalidFaultTriggersAndFilePatternsAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestActionTriggersAreResolvedAndValidatedLikeThoseOfFaults(t *testing.T) {
+	const restart = ", node.restart: {on: n1}}"
+	const first = "{at: 0s, leader.move: {}}, "
+	for entries, want := range map[string]string{
+		"{when: {on: n1, op: fsync}" + restart:                 "before fsync on n1",
+		"{when: {on: n1, log: x, after: f1}" + restart:         `log line "x" on n1 after f1`,
+		first + "{when: {on: n1, log: x, after: a1}" + restart: `log line "x" on n1 after a1`,
+		"{when: {on: n1, log: x, after: a1}" + restart:         `"a1" is not a fault or an earlier action`,
+		"{when: {on: n1}" + restart:                            "names no event",
+		"{when: {on: n9, log: x}" + restart:                    "n9",
+		"{for: 1s" + restart:                                   "has no at",
+	} {
+		s, err := Parse([]byte(strings.Replace(smallScenario, "  faults:", "  actions: ["+entries+"]\n  faults:", 1)),
+			"x.yaml")
+		var p *plan.Plan
+		if err == nil {
+			p, err = resolve(s, 1, "v0", describeNoOps)
+		}
+		if err != nil {
+			if !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v, want %q", entries, err, want)
+			}
+			continue
+		}
+		when := p.Actions[len(p.Actions)-1].When
+		if when.String() != want || when.Within < defaultTriggerTimeout || !p.HasTriggers() ||
+			p.HasFileTriggers() != when.OnFile() {
+			t.Errorf("%s: when %s within %v, want %q", entries, when, when.Within, want)
+		}
+	}
+}

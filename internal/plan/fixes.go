@@ -19,6 +19,8 @@ type Fix struct {
 	// For is the minimum length of the period over which an expectation "during" this action is measured.
 	For      time.Duration `json:"for_ns,omitempty"`
 	Commands *Commands     `json:"commands,omitempty"`
+	// When is the event at which an action starts. If it is set, At is the time at which the trigger is armed.
+	When *Trigger `json:"when,omitempty"`
 }
 
 // A FixKind describes a kind of fix that a scenario can name. Most kinds are implemented in package faults; the others

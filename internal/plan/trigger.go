@@ -9,7 +9,8 @@ import (
 
 // A Trigger injects a fault when an event occurs instead of at a fixed time. The wait for the event begins at the
 // fault's Start, and the fault then lasts for End-Start from the event. The event is a log line (Log), a function call
-// (Function) or, if neither field is set, a file operation.
+// (Function) or, if neither field is set, a file operation. A trigger can also start an [Action]; the wait then begins
+// at the action's At.
 type Trigger struct {
 	On string `json:"on"` // selector of the nodes to watch
 
@@ -26,8 +27,9 @@ type Trigger struct {
 	Function string `json:"function,omitempty"` // a suffix of the function's name
 
 	// Nth states which occurrence of the event on one node fires the trigger. The default is 1.
-	Nth    int           `json:"nth,omitempty"`
-	After  string        `json:"after,omitempty"`     // id of a fault that must be injected before the wait begins
+	Nth int `json:"nth,omitempty"`
+	// After is the id of a fault that must be injected, or of an action that must have ended, before the wait begins.
+	After  string        `json:"after,omitempty"`
 	Within time.Duration `json:"within_ns,omitempty"` // the time from the fault's Start until the trigger expires
 }
 
@@ -76,7 +78,14 @@ func (t *Trigger) String() string {
 	return strings.Join(words, " ")
 }
 
-// HasTriggers reports whether a fault of the plan waits for an event.
+// HasTriggers reports whether a fault or an action of the plan waits for an event.
 func (p *Plan) HasTriggers() bool {
-	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.When != nil })
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.When != nil }) ||
+		slices.ContainsFunc(p.Actions, func(a Action) bool { return a.When != nil })
+}
+
+// HasFileTriggers reports whether a fault or an action of the plan waits for a file operation.
+func (p *Plan) HasFileTriggers() bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.When.OnFile() }) ||
+		slices.ContainsFunc(p.Actions, func(a Action) bool { return a.When.OnFile() })
 }

@@ -24,6 +24,9 @@ const (
 // RejectedKey is the key in [Event.Measured] that holds the message with which the store refused an action or a fix.
 const RejectedKey = "rejected"
 
+// HeldKey is the key in [Action.Measured] that holds the nanoseconds for which the action's trigger blocked a node.
+const HeldKey = "held_ns"
+
 // Action describes one operator action: the request, whether it took effect, and its client impact.
 type Action struct {
 	ID    string `json:"id"`
@@ -40,6 +43,8 @@ type Action struct {
 	Verified  Bit            `json:"verified"`
 	Why       string         `json:"why,omitempty"`
 	Rejected  string         `json:"rejected,omitempty"` // the store's error message, if the store refused the action
+
+	Trigger *Trigger `json:"trigger,omitempty"` // the outcome of the action's `when` clause; nil if it has none
 
 	// Before is the client performance in the baseline, and During is the client performance from Start to End. Each is
 	// nil if the run has no such period.

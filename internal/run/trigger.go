@@ -12,7 +12,8 @@ const (
 	TriggerExpired EventType = "trigger.expired"
 )
 
-// A Trigger is the outcome of a fault's `when` clause, which delays the fault until an event occurs.
+// A Trigger is the outcome of a `when` clause, which delays a fault or an action until an event occurs. The events of
+// an action's trigger set Fix in place of Fault.
 type Trigger struct {
 	When  string `json:"when"`            // the event that the scenario asked to wait for
 	Armed int64  `json:"armed_ns"`        // time when the wait for the event began

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -43,7 +44,7 @@ func newHealTracker(p *plan.Plan) *healTracker {
 func (h *healTracker) onEvent(e run.Event) {
 	switch e.Type {
 	case run.FaultHealed, run.FaultFailed, run.TriggerExpired:
-		h.markEnded(e.Fault, time.Duration(e.T))
+		h.markEnded(cmp.Or(e.Fault, e.Fix), time.Duration(e.T))
 	case run.ActionEnded:
 		h.markEnded(e.Fix, time.Duration(e.T))
 	}

@@ -127,7 +127,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	if s.Pair != nil && s.Plan.HasTriggers() {
 		return &testbed.TargetError{Err: errors.New("when: the two runs of a comparison share one timeline, " +
-			"so their faults need fixed times; write at in place of when")}
+			"so their faults and actions need fixed times; write at in place of when")}
 	}
 	if err := s.createRunDir(); err != nil {
 		return err
@@ -372,7 +372,7 @@ func (s *session) diskConfig() cluster.Disk {
 		return !ok
 	})
 	needs := faults.Needs(s.Plan.Faults)
-	if s.FileOps {
+	if s.FileOps || s.Plan.HasFileTriggers() {
 		needs = needs.Watched()
 	}
 	slowfs := !reportsFsync || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles || s.needsSlowFSMetrics()

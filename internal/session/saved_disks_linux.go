@@ -35,7 +35,7 @@ func needsImageLayersOnDisk(o Options) bool {
 	contained := slices.ContainsFunc(p.Target.NodeGroups(), func(g plan.Group) bool {
 		return p.Target.Of(g).Program.Container != nil
 	})
-	watched := o.FileOps || faults.Needs(p.Faults).WatchFiles
+	watched := o.FileOps || p.HasFileTriggers() || faults.Needs(p.Faults).WatchFiles
 	return contained && (watched || slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles))
 }
 

@@ -47,10 +47,12 @@ func retry(ctx context.Context, what string, try func() error) error {
 func forEachNode(
 	ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix, do func(context.Context, *cluster.Node) error,
 ) error {
-	st := b.Statuses(ctx)
-	nodes = slices.Clone(nodes)
-	slices.SortStableFunc(nodes,
-		func(x, y *cluster.Node) int { return len(shardsLedBy(st, x.Name())) - len(shardsLedBy(st, y.Name())) })
+	if len(nodes) > 1 { // a node that a trigger blocks may be slow to report its status
+		st := b.Statuses(ctx)
+		nodes = slices.Clone(nodes)
+		slices.SortStableFunc(nodes,
+			func(x, y *cluster.Node) int { return len(shardsLedBy(st, x.Name())) - len(shardsLedBy(st, y.Name())) })
+	}
 	for i, n := range nodes {
 		if i > 0 {
 			fault.Sleep(ctx, f.Params.Duration("pause"))

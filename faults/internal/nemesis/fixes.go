@@ -30,13 +30,19 @@ type fixApplier interface {
 	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) (fault.VerifyFunc, error)
 }
 
-// PrepareFixes returns a [*Refusal] for each fix or action that the target does not support.
+// PrepareFixes returns a [*Refusal] for each fix or action that the target does not support, or whose trigger cannot
+// work.
 func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 	applier, ok := n.env.(fixApplier)
 	var errs []error
 	for _, f := range fs {
 		if ok {
 			if err := applier.MissingFix(f); err != nil {
+				errs = append(errs, &Refusal{f.ID, err})
+			}
+		}
+		if f.When != nil {
+			if err := n.prepareActionTrigger(f); err != nil {
 				errs = append(errs, &Refusal{f.ID, err})
 			}
 		}
@@ -74,6 +80,7 @@ func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
 		applyCtx = ctx
 		n.actionMu.Lock()
 		defer n.actionMu.Unlock()
+		defer n.lockMembersFor(f.Kind)()
 	}
 	x := &fixRun{Fix: f, startedAt: n.now()}
 	verify, err := n.applyFix(applyCtx, x)
@@ -126,20 +133,23 @@ func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.VerifyFunc, er
 // selectFixNodes resolves a fix's selector into x.nodes. If no node has the selected role, it retries until the
 // timeout.
 func (n *Nemesis) selectFixNodes(ctx context.Context, x *fixRun, timeout time.Duration) (err error) {
-	if x.On == "" {
-		x.nodes, err = findRemovedNode(n.env.Statuses(ctx))
-		return err
-	}
 	for deadline := n.clock.Now() + timeout; ; {
-		nodes, err := cluster.Select(x.On, n.env.Statuses(ctx), seed.Stream(n.seed, "fix/"+x.ID))
-		if err == nil {
-			x.nodes = nodes
-			return nil
+		x.nodes, err = n.resolveFixNodes(x.Fix, n.env.Statuses(ctx))
+		if err == nil || x.On == "" {
+			return err
 		}
 		if n.clock.Now() > deadline || !fault.Sleep(ctx, rolePollInterval/4) {
 			return err
 		}
 	}
+}
+
+// resolveFixNodes returns the nodes that a fix or an action selects in a cluster with the statuses st.
+func (n *Nemesis) resolveFixNodes(f plan.Fix, st []cluster.Status) ([]string, error) {
+	if f.On == "" {
+		return findRemovedNode(st)
+	}
+	return cluster.Select(f.On, st, seed.Stream(n.seed, "fix/"+f.ID))
 }
 
 // A faultHandle gives a fix access to the injection and the meter of an active fault, so that the fix can change the

@@ -31,6 +31,10 @@ func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, c
 	l.progress = n.triggerProgress[f.ID]
 	l.state.Requested = l.requestedParams()
 	n.faultRuns = append(n.faultRuns, l)
+	if awaited := n.awaitedFaults[f.ID]; awaited != nil && awaited.run == nil {
+		awaited.run = l
+		close(awaited.registered)
+	}
 	return l, ctx
 }
 

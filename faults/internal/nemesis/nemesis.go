@@ -64,13 +64,17 @@ type Nemesis struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup // tracks the goroutines of the faults started by Add and of the watchers
 
-	actionMu sync.Mutex // held during an action, so that only one action runs at a time
-	healedAt sync.Map   // maps a node's name to the time.Time at which a fault was last healed there
+	actionMu sync.Mutex // held during an action without a trigger, so that only one of them runs at a time
+	// membersMu is held during an action that restarts, adds or removes nodes. It is locked after actionMu.
+	membersMu        sync.Mutex
+	triggeredActions atomic.Int32 // the number of running actions that a trigger has started
+	healedAt         sync.Map     // maps a node's name to the time.Time at which a fault was last healed there
 
 	mu              sync.Mutex
 	emitMu          sync.Mutex
 	providerChoices map[string]providerChoice   // the provider of each fault, by fault id
 	triggerProgress map[string]*triggerProgress // progress of each fault that has a trigger, by fault id
+	awaitedFaults   map[string]*awaitedFault    // the faults that the triggers of actions wait for, by fault id
 	probeResults    map[string]error            // cached results of Provider.Probe, by kind and provider name
 	faultRuns       []*faultRun                 // active and pending faults, in order of their start
 	activeChanged   chan struct{}               // closed and replaced when the active faults change
@@ -152,7 +156,7 @@ func New(
 	n := &Nemesis{
 		env: env, clock: c, timeline: clock.NewTimeline(c), seed: seed, onEvent: emit,
 		providerChoices: map[string]providerChoice{}, triggerProgress: map[string]*triggerProgress{},
-		probeResults:  map[string]error{},
+		probeResults: map[string]error{}, awaitedFaults: map[string]*awaitedFault{},
 		activeChanged: make(chan struct{}),
 	}
 	n.ctx, n.stop = context.WithCancel(ctx)

@@ -45,24 +45,24 @@ func (n *Nemesis) StartStep(
 	triggered, ended, verified := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	step := &Step{Triggered: triggered, Ended: ended, Verified: verified}
 	maintenance, abandon := context.WithCancelCause(ctx)
-	var acting sync.WaitGroup
-	acting.Go(func() {
-		for _, a := range sortedByTime(entries.Actions) {
-			ctx := ctx
+	player := actionPlayer{
+		n: n,
+		contextFor: func(a plan.Action) context.Context {
 			if strings.HasPrefix(a.Kind, "store.") {
-				ctx = maintenance
+				return maintenance
 			}
-			if !n.sleepUntil(ctx, n.plannedTime(a.At)) {
-				return
-			}
+			return ctx
+		},
+		awaitFaultTriggers: func(due time.Duration) {
 			for i, l := range runs {
-				if l.progress != nil && fs[i].Start <= a.At {
-					<-l.progress.armed.Done() // the action may cause the event that the trigger waits for
+				if l.progress != nil && fs[i].Start <= due {
+					<-l.progress.armed.Done()
 				}
 			}
-			n.runAction(ctx, a)
-		}
-	})
+		},
+	}
+	var acting sync.WaitGroup
+	acting.Go(func() { player.play(entries.Actions) })
 	go func() {
 		defer abandon(nil)
 		for _, l := range slices.Backward(runs) {

@@ -42,31 +42,41 @@ type triggerArmer interface {
 
 // A triggerProgress lets other parts of the run wait for a triggered fault. The context armed ends when the trigger is
 // armed. The context finished ends when the fault has lasted its time or the trigger has expired. Both contexts also
-// end with the fault.
+// end with the fault. An action has one too, whose context finished ends with the action.
 type triggerProgress struct {
 	plannedStart            time.Duration
 	armed, finished         context.Context
 	markArmed, markFinished context.CancelFunc
+	actionRan               atomic.Bool // for an action: set before finished ends, unless the action never started
 
 	// The fields below are set when the trigger fires, and guarded by Nemesis.mu.
 	event       run.Trigger
 	crashesNode bool // true if the fault takes down the node on which the event occurred
 }
 
+func newTriggerProgress(plannedStart time.Duration) *triggerProgress {
+	g := &triggerProgress{plannedStart: plannedStart}
+	g.finished, g.markFinished = context.WithCancel(context.Background())
+	g.armed, g.markArmed = context.WithCancel(g.finished)
+	return g
+}
+
 // prepareTrigger checks a fault's trigger and creates its triggerProgress. The caller must hold n.mu.
 func (n *Nemesis) prepareTrigger(f plan.Fault) error {
+	if err := n.checkTrigger(f.When); err != nil {
+		return err
+	}
+	n.triggerProgress[f.ID] = newTriggerProgress(f.Start)
+	return nil
+}
+
+// checkTrigger returns an error if a trigger cannot work on this cluster.
+func (n *Nemesis) checkTrigger(t *plan.Trigger) error {
 	armer, ok := n.env.(triggerArmer)
 	if !ok {
 		return errors.New("this cluster does not support triggers")
 	}
-	if err := armer.PrepareTrigger(f.When); err != nil {
-		return err
-	}
-	g := &triggerProgress{plannedStart: f.Start}
-	g.finished, g.markFinished = context.WithCancel(context.Background())
-	g.armed, g.markArmed = context.WithCancel(g.finished)
-	n.triggerProgress[f.ID] = g
-	return nil
+	return armer.PrepareTrigger(t)
 }
 
 // AwaitTriggers returns when each prepared fault with a trigger has lasted its time or has expired, or when ctx ends.
@@ -139,11 +149,11 @@ func (w *triggerWatch) release(except string) {
 }
 
 // armTrigger arms a fault's trigger on nodes. The caller must release the watch even after an error.
-func (n *Nemesis) armTrigger(ctx context.Context, l *faultRun, nodes []string) (*triggerWatch, error) {
+func (n *Nemesis) armTrigger(ctx context.Context, f plan.Fault, nodes []string) (*triggerWatch, error) {
 	w := &triggerWatch{nodes: nodes, firstEvent: make(chan run.Trigger, 1)}
 	for _, node := range nodes {
 		held := make(chan struct{})
-		armed, err := n.env.(triggerArmer).Arm(ctx, l.Fault, node, func(event string) {
+		armed, err := n.env.(triggerArmer).Arm(ctx, f, node, func(event string) {
 			close(held)
 			if !w.hasFired.Swap(true) {
 				w.firstEvent <- run.Trigger{At: n.now(), Node: node, Event: event}
@@ -189,12 +199,7 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 		w.release("")
 		a.close()
 		if ctx.Err() == nil {
-			outcome.Why = err.Error()
-			outcome.Similar = w.similarEvents(ctx, err)
-			e.Type = run.TriggerExpired
-			e.Text = expiredMessage(outcome)
-			e.Data = run.Pack(outcome)
-			n.emit(e)
+			n.emit(w.asExpired(ctx, e, outcome, err))
 		}
 		return
 	}
@@ -286,7 +291,7 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTimeFun
 				return a, w, outcome, err
 			}
 			outcome.Armed = cmp.Or(outcome.Armed, n.now())
-			if w, err = n.armTrigger(ctx, l, nodes); err != nil {
+			if w, err = n.armTrigger(ctx, l.Fault, nodes); err != nil {
 				return a, w, outcome, err
 			}
 			l.progress.markArmed()
@@ -357,6 +362,16 @@ func (n *Nemesis) awaitSelection(
 	}
 }
 
+// asExpired turns e into the event for a trigger that never fired because of err. The watch must have been released.
+func (w *triggerWatch) asExpired(ctx context.Context, e run.Event, outcome run.Trigger, err error) run.Event {
+	outcome.Why = err.Error()
+	outcome.Similar = w.similarEvents(ctx, err)
+	e.Type = run.TriggerExpired
+	e.Text = expiredMessage(outcome)
+	e.Data = run.Pack(outcome)
+	return e
+}
+
 // similarEvents lists the observed events that most resemble the awaited event, which did not occur. Each entry names
 // its node.
 func (w *triggerWatch) similarEvents(ctx context.Context, err error) (all []string) {
@@ -372,7 +387,7 @@ func (w *triggerWatch) similarEvents(ctx context.Context, err error) (all []stri
 	return all
 }
 
-// expiredMessage returns the event text for a fault whose trigger never fired.
+// expiredMessage returns the event text for a fault or an action whose trigger never fired.
 func expiredMessage(t run.Trigger) string {
 	why := fmt.Sprintf("its trigger (%s) never fired: %s", t.When, t.Why)
 	if t.Similar != nil {

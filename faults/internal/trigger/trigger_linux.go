@@ -1,4 +1,5 @@
-// Package trigger watches nodes for the events that faults wait for: file operations, log lines and function calls.
+// Package trigger watches nodes for the events that faults and actions wait for: file operations, log lines and
+// function calls.
 package trigger
 
 import (

@@ -2,9 +2,11 @@ package judge
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -15,7 +17,8 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 	}
 	events := map[string][]run.Event{}
 	for _, e := range rec.events {
-		if e.Type == run.ActionStarted || e.Type == run.ActionEnded {
+		switch e.Type {
+		case run.ActionStarted, run.ActionEnded, run.TriggerFired, run.TriggerExpired:
 			events[e.Fix] = append(events[e.Fix], e)
 		}
 	}
@@ -29,6 +32,10 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 			Measured: map[string]any{}, Verified: run.EffectUnmeasured, Why: "the run ended first", Before: baseline,
 		}
 		for _, e := range events[p.ID] {
+			if e.Type == run.TriggerFired || e.Type == run.TriggerExpired {
+				readActionTrigger(&a, e)
+				continue
+			}
 			a.Nodes = append(a.Nodes[:0], e.Nodes...)
 			if e.Type == run.ActionStarted {
 				a.Start = e.T
@@ -56,6 +63,36 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 	return out
 }
 
+// readActionTrigger stores in a the outcome of its trigger, from a TriggerFired or TriggerExpired event.
+func readActionTrigger(a *run.Action, e run.Event) {
+	if t, err := run.Unpack[run.Trigger](e); err == nil { // the events were validated when they were read
+		a.Trigger = &t
+	}
+	if e.Type == run.TriggerExpired {
+		a.Why = e.Text
+	}
+}
+
+// actionTriggerHolds returns the periods in which the trigger of an action may have kept a node blocked. Such a period
+// ends with the action at the latest.
+func (rec *record) actionTriggerHolds() (holds []activeFault) {
+	byAction := map[string]int{} // index in holds
+	for _, e := range rec.events {
+		i, held := byAction[e.Fix]
+		switch {
+		case e.Type == run.TriggerFired && e.Fix != "":
+			byAction[e.Fix] = len(holds)
+			span := run.Span{Start: e.T - faultTimeSlackNanos, End: math.MaxInt64}
+			holds = append(holds, activeFault{span, "process", []string{e.Node}, span.End})
+		case e.Type == run.ActionEnded && held:
+			length := int64(plan.Params(e.Measured).Float(run.HeldKey))
+			holds[i].End = holds[i].Start + length + 2*faultTimeSlackNanos
+			holds[i].maxEndSoFar = holds[i].End
+		}
+	}
+	return holds
+}
+
 // actionsAsLoadEntries converts actions to load entries, so that an expectation can refer to the period of an action in
 // the same way as to the period of a load entry.
 func actionsAsLoadEntries(all []run.Action) (out []run.LoadEntry) {
@@ -71,6 +108,8 @@ func findUnverifiedAction(all []run.Action) finding {
 		name := a.ID + " " + a.Kind + ": "
 		switch {
 		case a.Verified == run.EffectVerified:
+		case a.Trigger != nil && a.Trigger.At == 0:
+			return finding{run.ActionUnverified, "an action never started: " + name + a.Why}
 		case a.Rejected != "":
 			return finding{run.ActionRejected, "the store rejected an action: " + name + a.Rejected}
 		case a.Verified == run.EffectAbsent:

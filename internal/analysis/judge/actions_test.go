@@ -172,3 +172,40 @@ func TestStoreMayBeUnavailableDuringNodeDowntimeActionsAndMembershipChanges(t *t
 		assertEqual(t, tt.name, rec.unavailablePeriods(end), tt.want)
 	}
 }
+
+func TestRunPassesOnlyIfTheTriggerOfAnActionFired(t *testing.T) {
+	fired := run.Trigger{When: "call of f on n1", At: 6100 * ms, Node: "n1", Event: "call of f"}
+	expired := run.Trigger{When: "call of f on n1", Why: "it did not occur"}
+	for _, tt := range []struct {
+		trigger run.Trigger
+		events  []run.Event
+		reason  run.Reason
+		why     string
+	}{
+		{fired, []run.Event{
+			{T: 6100 * ms, Type: run.TriggerFired, Node: "n1", Data: run.Pack(fired)},
+			{T: 6101 * ms, Type: run.ActionStarted},
+			{T: 6200 * ms, Type: run.ActionEnded, Bit: run.EffectVerified},
+		}, run.AllChecksPassed, ""},
+		{
+			expired,
+			[]run.Event{{T: 7000 * ms, Type: run.TriggerExpired, Text: "never fired", Data: run.Pack(expired)}},
+			run.ActionUnverified, "never started: a1 leader.move: never fired",
+		},
+	} {
+		st := newHealthyRun()
+		when := &plan.Trigger{On: "n1", Function: "f"}
+		st.plan.Actions = []plan.Action{{ID: "a1", Kind: plan.LeaderMove, At: 6 * time.Second, When: when}}
+		for _, e := range tt.events {
+			e.Fix, e.Kind = "a1", plan.LeaderMove
+			st.addEvent(e)
+		}
+		res := mustJudge(t, st.files(t))
+		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) {
+			t.Errorf("%s (%s), want %s (%s)", res.Reason, res.Why, tt.reason, tt.why)
+		}
+		if diff := cmp.Diff(&tt.trigger, res.Actions[0].Trigger); diff != "" {
+			t.Error(diff)
+		}
+	}
+}

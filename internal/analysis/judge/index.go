@@ -100,6 +100,7 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 			out = append(out, activeFault{held, "process", []string{t.Node}, held.End})
 		}
 	}
+	out = append(out, rec.actionTriggerHolds()...)
 	slices.SortFunc(out, func(a, b activeFault) int { return cmp.Compare(a.Start, b.Start) })
 	for i := 1; i < len(out); i++ {
 		out[i].maxEndSoFar = max(out[i].maxEndSoFar, out[i-1].maxEndSoFar)

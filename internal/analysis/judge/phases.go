@@ -62,7 +62,7 @@ func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
 	return slices.Insert(phases, i, fault)
 }
 
-// extendBaselineToTrigger extends the baseline until the first trigger of a fault fired, or until another fault, action
+// extendBaselineToTrigger extends the baseline until the first trigger fired, or until another fault, action
 // or load entry started if that was earlier.
 func (rec *record) extendBaselineToTrigger(phases []run.Phase) []run.Phase {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == "fault" })

@@ -31,7 +31,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.FaultOverlappedNoOps:   "no operation overlapped a fault",
 	run.FaultNotHealed:         "a fault outlasted its end",
 	run.FixUnverified:          "a fix was not verified",
-	run.ActionUnverified:       "an action had no effect or timed out",
+	run.ActionUnverified:       "an action had no effect, timed out or was never triggered",
 	run.ActionRejected:         "the store refused an action",
 	run.ResourceUnverified:     "a resource limit or link delay was not verified",
 	run.BaselineUnstable:       "the baseline varied or drifted",

@@ -2,6 +2,7 @@ package text
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"brownout/internal/plan"
@@ -18,6 +19,11 @@ func printActions(b *printer, r run.Result) {
 	for _, a := range r.Actions {
 		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.ID), DescribeAction(a))
 		b.printf("      %s\n", DescribeActionOutcome(a))
+		if a.Trigger != nil {
+			for _, event := range a.Trigger.Similar {
+				b.printf("      similar: %s\n", event)
+			}
+		}
 		if impact := DescribeActionImpact(a); impact != "" {
 			b.printf("      client impact: %s\n", impact)
 		}
@@ -27,6 +33,9 @@ func printActions(b *printer, r run.Result) {
 // DescribeAction describes an operator action in one line: its kind, nodes, time and parameters.
 func DescribeAction(a run.Action) string {
 	when := "at " + quantity.TimeOffset(a.Start)
+	if neverFired(a.Trigger) {
+		when = "did not start"
+	}
 	if a.Done > 0 {
 		when += ", took " + quantity.Time(a.Done-a.Start)
 	}
@@ -34,9 +43,23 @@ func DescribeAction(a run.Action) string {
 	return joinNonEmpty(": ", what, shorten(FormatParams(a.Requested), 120))
 }
 
-// DescribeActionOutcome returns a phrase that states whether an action was verified, followed by the evidence.
+// DescribeActionOutcome returns a phrase that states whether an action was verified, followed by the evidence. It
+// also names the event that triggered the action.
 func DescribeActionOutcome(a run.Action) string {
+	if a.Trigger == nil || neverFired(a.Trigger) {
+		return describeActionEffect(a)
+	}
+	text := fmt.Sprintf("%s; triggered on %s: %s", describeActionEffect(a), a.Trigger.Node, a.Trigger.Event)
+	if held := plan.Params(a.Measured).Float(run.HeldKey); held > 0 {
+		text += ", blocked for " + quantity.Time(int64(held))
+	}
+	return text
+}
+
+func describeActionEffect(a run.Action) string {
 	switch {
+	case neverFired(a.Trigger):
+		return a.Why
 	case a.Verified == run.EffectVerified:
 		return "verified: " + a.Why
 	case a.Rejected != "":
@@ -60,6 +83,15 @@ func DescribeActionImpact(a run.Action) string {
 		p99 = FormatDuration(a.Before.P99) + " → " + p99
 	}
 	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, quantity.Plural(int(a.Errors), "error"))
+}
+
+// adviseOnAction returns a remedy if the run is inconclusive because the trigger of an action never fired, or else "".
+func adviseOnAction(r run.Result) string {
+	i := slices.IndexFunc(r.Actions, func(a run.Action) bool { return a.Verified != run.EffectVerified })
+	if r.Reason != run.ActionUnverified || i < 0 || !neverFired(r.Actions[i].Trigger) {
+		return ""
+	}
+	return adviseOnTrigger(r.Actions[i].ID)
 }
 
 // printActionsMarkdown prints the "Actions" section of summary.md.
@@ -86,8 +118,11 @@ func actionVerdict(a run.Action) run.Verdict {
 // describePlannedOperations returns a line for each of the given operator actions or mitigations of a plan.
 func describePlannedOperations(all []plan.Fix) (lines []string) {
 	for _, f := range all {
-		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
-			joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))
+		when := "at " + quantity.Duration(f.At)
+		if f.When != nil {
+			when = fmt.Sprintf("when %s (armed %s, for up to %s), then", f.When, when, quantity.Duration(f.When.Within))
+		}
+		what := fmt.Sprintf("%s  %s  %s", f.ID, when, joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))
 		details := joinNonEmpty(", ", FormatParams(f.Params), formatSettings(f.Config))
 		if c := f.Commands; c != nil {
 			details = joinNonEmpty(", ", details, QuoteCommand(c.Run...),

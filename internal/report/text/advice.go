@@ -110,7 +110,7 @@ func NextStepAdvice(r run.Result) string {
 		if r.Reason == run.TooLittleData && len(r.FailedNodes) > 0 {
 			return "a replica was still catching up; lengthen timeline.recovery"
 		}
-		return cmp.Or(adviseOnFault(r), adviceByReason[r.Reason],
+		return cmp.Or(adviseOnFault(r), adviseOnAction(r), adviceByReason[r.Reason],
 			"the run proves neither success nor failure; see the verdict for what to change")
 	}
 	return ""

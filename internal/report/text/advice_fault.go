@@ -35,8 +35,7 @@ func adviseOnFault(r run.Result) string {
 		if !wasNeverTriggered(f) {
 			return fmt.Sprintf("change %s: %s", f.ID, f.Remedy)
 		}
-		return fmt.Sprintf("change the when of %s to one of the similar events, add load or an action that causes "+
-			"the event, or raise when.within", f.ID)
+		return adviseOnTrigger(f.ID)
 	}
 	switch cause {
 	case run.CauseTooShort:
@@ -79,7 +78,16 @@ func adviseOnFault(r run.Result) string {
 }
 
 // wasNeverTriggered reports whether a fault waited for a triggering event that never occurred.
-func wasNeverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
+func wasNeverTriggered(f run.Fault) bool { return neverFired(f.Trigger) }
+
+// neverFired reports whether the event of a trigger never occurred. It returns false if t is nil.
+func neverFired(t *run.Trigger) bool { return t != nil && t.At == 0 }
+
+// adviseOnTrigger returns the remedy for the fault or action with the given id, whose trigger never fired.
+func adviseOnTrigger(id string) string {
+	return fmt.Sprintf("change the when of %s to one of the similar events, add load or an action that causes "+
+		"the event, or raise when.within", id)
+}
 
 // hostWasBusy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
 func hostWasBusy(host run.Noise) bool {

@@ -240,10 +240,14 @@ func nonFaultEntries(r run.Result) (out []timelineEntry) {
 	}
 	for _, a := range r.Actions {
 		what := joinNonEmpty(" ", a.ID, a.Kind, withLabel("on ", abbreviateNodes(a.Nodes)))
-		out = append(out, timelineEntry{
-			a.ID, a.Verified, what, "at " + FormatRunTime(a.Start),
-			measured(a.Verified, DescribeActionOutcome(a)),
-		})
+		when := "at " + FormatRunTime(a.Start)
+		notes := measured(a.Verified, describeActionEffect(a))
+		if neverFired(a.Trigger) {
+			when = "did not start"
+		} else if a.Trigger != nil {
+			notes = append(notes, "triggered "+a.Trigger.Event)
+		}
+		out = append(out, timelineEntry{a.ID, a.Verified, what, when, notes})
 	}
 	for _, f := range r.Fixes {
 		what, effect, _ := strings.Cut(DescribeFix(r, f), ": ")

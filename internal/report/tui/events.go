@@ -57,9 +57,9 @@ func EventLine(e run.Event) string {
 	case run.FixMeasured, run.ActionEnded:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fix, e.Kind, text.EffectLabel(e.Bit), e.Text)
 	case run.TriggerFired:
-		return fmt.Sprintf("  %s %s  triggered on %s: %s", e.Fault, e.Kind, e.Node, e.Text)
+		return fmt.Sprintf("  %s %s  triggered on %s: %s", cmp.Or(e.Fault, e.Fix), e.Kind, e.Node, e.Text)
 	case run.FaultFailed, run.RoleMoved, run.TriggerExpired:
-		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, e.Text)
+		return fmt.Sprintf("! %s %s  %s", cmp.Or(e.Fault, e.Fix), e.Kind, e.Text)
 	case run.LeaderChanged:
 		d := eventData[run.LeaderData](e)
 		shardSuffix := d.ShardSuffix()
@@ -117,7 +117,7 @@ func BriefEventLine(e run.Event) string {
 	case run.ViolationFound:
 		return "! violation found"
 	case run.TriggerExpired:
-		return fmt.Sprintf("! %s %s  its trigger never fired", e.Fault, e.Kind)
+		return fmt.Sprintf("! %s %s  its trigger never fired", cmp.Or(e.Fault, e.Fix), e.Kind)
 	case run.RoleMoved, run.CheckRan:
 		return ""
 	case run.LeaderChanged:
