@@ -151,8 +151,12 @@ func (s *session) recordReplicaDigests(ctx context.Context, settled bool) {
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
+	var states []run.Event
 	for {
-		states, same := fetchReplicaStates(ctx, s.replicas())
+		latest, same := fetchReplicaStates(ctx, s.replicas())
+		if states == nil || same || ctx.Err() == nil { // a poll that the timeout cut short has only errors
+			states = latest
+		}
 		if !same && settled && ctx.Err() == nil {
 			select {
 			case <-ctx.Done():
