@@ -83,6 +83,11 @@ func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
 	case k.AuthForms != nil && !slices.Contains(k.AuthForms, loginMethod(a)):
 		reject("auth", fmt.Sprintf("%s has no login by a %s alone", k.Name, loginMethod(a)), "write user and password")
 	}
+	if k.CheckAuth != nil {
+		for _, e := range k.CheckAuth(t.Config, t.Auth) {
+			reject("config."+e.Setting, e.Msg, "")
+		}
+	}
 	switch c := t.TLS; {
 	case c == nil:
 	case unsupported:

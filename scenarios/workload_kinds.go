@@ -1,9 +1,11 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"brownout/internal/analysis/expect"
@@ -18,12 +20,15 @@ import (
 func workloadKindFields(w *Workload) (fields []field) {
 	for _, workloadKind := range catalog.Workloads {
 		for _, s := range workloadKind.Settings {
-			doc := fmt.Sprintf("in the `%s` workload, %s (default %s)", workloadKind.Name, s.Doc, s.Default)
+			doc := fmt.Sprintf("in the `%s` workload, %s", workloadKind.Name, s.Doc)
+			if s.Default != "" {
+				doc += " (default " + s.Default + ")"
+			}
 			if i := slices.IndexFunc(fields, func(f field) bool { return f.name == s.Name }); i >= 0 {
 				fields[i].spec.doc += ". Likewise, " + doc
 				continue
 			}
-			l := &scalarSpec{example: s.Default, set: func(t string) error {
+			l := &scalarSpec{example: cmp.Or(s.Default, strconv.FormatInt(s.Min, 10)), set: func(t string) error {
 				if w.Settings == nil {
 					w.Settings = map[string]string{}
 				}

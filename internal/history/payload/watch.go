@@ -11,6 +11,8 @@ type Query struct {
 
 	Put    []string `json:"put,omitempty"`    // for a txn: further keys that are set to the operation's value
 	Delete string   `json:"delete,omitempty"` // for a txn: a key to delete
+	// ReadBack makes a txn also read its key at a past revision: this many before the latest that the client has seen.
+	ReadBack int64 `json:"read_back,omitempty"`
 
 	From    int64  `json:"from,omitempty"`    // for a watch: the first revision to deliver
 	Watcher string `json:"watcher,omitempty"` // for a watch: the watcher's [Role]

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 
+	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -31,7 +31,7 @@ func accessFlags(a *access.Access) (flags []string) {
 }
 
 // enableAuth turns on authentication in an etcd that brownout started, if a password is configured and it is not on
-// yet. The configured user gets the root role.
+// yet. The configured user gets the role from the settings, by default root.
 func (s *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 	l := n.Access().Login()
 	if s.Path == "" || l.Password == "" || s.authEnabled.Load() {
@@ -53,9 +53,19 @@ func (s *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 		}
 	}
 	recordError(api.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: rootUser}))
-	for _, user := range slices.Compact([]string{rootUser, userOf(l)}) {
+	addUser := func(user, role string) {
 		recordError(api.UserAdd(ctx, &pb.AuthUserAddRequest{Name: user, Password: l.Password}))
-		recordError(api.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: user, Role: rootUser}))
+		recordError(api.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: user, Role: role}))
+	}
+	addUser(rootUser, rootUser)
+	role := cmp.Or(s.Config[optionRole], rootUser)
+	if role == readWriteRole {
+		allKeys := &authpb.Permission{PermType: authpb.Permission_READWRITE, Key: []byte{0}, RangeEnd: []byte{0}}
+		recordError(api.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: role}))
+		recordError(api.RoleGrantPermission(ctx, &pb.AuthRoleGrantPermissionRequest{Name: role, Perm: allKeys}))
+	}
+	if userOf(l) != rootUser {
+		addUser(userOf(l), role)
 	}
 	if err == nil {
 		recordError(api.AuthEnable(ctx, &pb.AuthEnableRequest{}))

@@ -41,14 +41,15 @@ func NewDialer() *client.Dialer {
 
 // A caller sends operations to etcd's nodes.
 type caller struct {
-	connect     access.DialFunc
-	access      *access.Access
-	staleReads  bool // reads are serializable: any node serves them from its local state
-	conns       map[string]*conn
-	maxRaftTerm uint64 // the highest Raft term seen in a response
-	options     []grpc.DialOption
-	watch       *watchStream // nil if no watch is open
-	locker      locker
+	connect      access.DialFunc
+	access       *access.Access
+	staleReads   bool // reads are serializable: any node serves them from its local state
+	conns        map[string]*conn
+	maxRaftTerm  uint64 // the highest Raft term seen in a response
+	lastRevision int64  // the highest revision seen in a response
+	options      []grpc.DialOption
+	watch        *watchStream // nil if no watch is open
+	locker       locker
 }
 
 // Close implements [client.Caller].
@@ -91,7 +92,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	if conn == nil || !conn.isHandshaking() {
 		c.drop(addr)
 		var err error
-		if conn, err = newConn(addr, c.access, c.connect, time.Second, c.options...); err != nil {
+		if conn, err = newConn(loginFor(c.access, addr, ""), c.connect, time.Second, c.options...); err != nil {
 			return err
 		}
 		c.conns[addr] = conn
@@ -160,6 +161,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	conn.timedOut = status.Code(err) == codes.DeadlineExceeded
 	if err == nil {
 		answer.Revision = h.GetRevision()
+		c.lastRevision = max(c.lastRevision, answer.Revision)
 		if !catalog.IsLease(req.Kind) && reply.Data == "" {
 			reply.Data = answer.Data()
 		}
@@ -223,7 +225,7 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 	case req.Kind == catalog.Range:
 		h, err = c.readRange(ctx, kv, req, a)
 	case req.Kind == catalog.Txn:
-		h, err = runWatchTxn(ctx, kv, req, a)
+		h, err = c.runWatchTxn(ctx, kv, req, a)
 	case req.Kind == history.Transact, req.Kind == history.Query:
 		reply.Data, h, err = c.transact(ctx, kv, req)
 	case req.Kind == catalog.Compact:

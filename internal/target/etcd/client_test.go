@@ -3,6 +3,7 @@ package etcd
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os/exec"
@@ -16,7 +17,9 @@ import (
 
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // etcdBinary is the test requirement that etcd 3.5 or later is built or installed.
@@ -154,6 +157,45 @@ func TestExternalKeyValueOperationsReturnExpectedResults(t *testing.T) {
 }
 
 // Each of the concurrent appends must appear exactly once in the final value.
+func TestExternalTxnThatReadsACompactedRevisionIsAborted(t *testing.T) {
+	c := newClient(t, "leader", nil, startMembers(t, 1)...)
+	do := func(req history.Request) history.Reply { return doWithTimeout(t, c, time.Minute, req) }
+	txn := func(value string) history.Reply {
+		q := catalog.Query{Delete: "k/a", ReadBack: 1}
+		return do(history.Request{Kind: catalog.Txn, Key: "k", Value: value, Data: q.Data()})
+	}
+	if r := txn("before"); r.Outcome != history.OK {
+		t.Fatalf("txn before the compaction: %+v", r)
+	}
+	if r := do(history.Request{Kind: catalog.Compact}); r.Outcome != history.OK {
+		t.Fatalf("compact: %+v", r)
+	}
+	if r := txn("after"); r.Outcome != history.Fail || !errors.Is(r.Err, history.ErrAborted) {
+		t.Errorf("txn after the compaction: %+v, want it aborted", r)
+	}
+	if r := do(history.Request{Kind: history.Get, Key: "k"}); r.Found == nil || *r.Found != "before" {
+		t.Errorf("get: %+v, want the value from before the compaction", r)
+	}
+}
+
+func TestLimitedRoleNeedsAUserOtherThanRoot(t *testing.T) {
+	for _, tt := range []struct {
+		role  string
+		auth  *plan.Auth
+		valid bool
+	}{
+		{"", nil, true},
+		{readWriteRole, &plan.Auth{User: "app", Password: "x"}, true},
+		{readWriteRole, nil, false},
+		{readWriteRole, &plan.Auth{Password: "x"}, false},
+		{readWriteRole, &plan.Auth{User: rootUser, Password: "x"}, false},
+	} {
+		if errs := checkAuth(map[string]string{optionRole: tt.role}, tt.auth); (errs == nil) != tt.valid {
+			t.Errorf("role %q, auth %+v: %v", tt.role, tt.auth, errs)
+		}
+	}
+}
+
 func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 	members := startMembers(t, 1)
 	const clients, opsPerClient = 4, 10
@@ -219,7 +261,7 @@ func TestExternalClientsFollowTheLeader(t *testing.T) {
 	}
 	leader := func() (name string, st *pb.StatusResponse, cc *conn) {
 		for _, m := range members {
-			cc, err := newConn(m.Addr, nil, nil, time.Second)
+			cc, err := newConn(loginFor(nil, m.Addr, ""), nil, time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -37,10 +37,9 @@ const flowWindowBytes = 16 << 20
 // breaks, but never resends a request that a node may have received. connectTimeout bounds each attempt to connect:
 // etcd listens before it serves, and never responds to a client that connects in between.
 func newConn(
-	addr string, a *access.Access, connect access.DialFunc, connectTimeout time.Duration, options ...grpc.DialOption,
+	l *login, connect access.DialFunc, connectTimeout time.Duration, options ...grpc.DialOption,
 ) (*conn, error) {
-	connect = a.Dial(connect, "h2")
-	l := loginFor(a, addr)
+	connect = l.access.Dial(connect, "h2")
 	c := &conn{}
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := connect(ctx, "tcp", addr)
@@ -52,7 +51,7 @@ func newConn(
 		}
 		return client.NewFastConn(conn), err
 	}
-	cc, err := grpc.NewClient("passthrough:///"+addr, append([]grpc.DialOption{
+	cc, err := grpc.NewClient("passthrough:///"+l.addr, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(l.interceptUnary),
 		grpc.WithStreamInterceptor(l.interceptStream),
@@ -69,7 +68,7 @@ func newConn(
 		}),
 	}, options...)...)
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", addr, err)
+		return nil, fmt.Errorf("connect to %s: %w", l.addr, err)
 	}
 	c.ClientConn, c.KVClient = cc, pb.NewKVClient(cc)
 	return c, nil

@@ -19,8 +19,9 @@ var Kind = kind.Kind{
 	Actions: []string{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},
-	FixedSettings: []string{optionReads},
+	FixedSettings: []string{optionReads, optionRole},
 	AuthForms:     []string{kind.AuthPassword, kind.AuthUserPassword},
+	CheckAuth:     checkAuth,
 	Workloads:     []string{"watch", "lease", "txn"}, Operations: []string{"range", "txn", "compact"},
 }
 
@@ -34,6 +35,9 @@ var Recipe = install.Recipe{
 
 const linearizable, serializable = "linearizable", "serializable"
 
+// optionRole is the setting that selects the role of the clients' user: the role named rootUser, or readWriteRole.
+const optionRole, readWriteRole = "role", "readwrite"
+
 // settings lists the etcd options that a plan can set by name. Any other option goes into the "flags" setting. The
 // defaults are etcd's, except for "procs".
 var settings = []kind.Setting{
@@ -46,6 +50,12 @@ var settings = []kind.Setting{
 		Name: "reads", Type: kind.Enum, Choices: []string{linearizable, serializable}, Default: linearizable,
 		Doc: "the consistency of reads. A `linearizable` read returns the latest write. A `serializable` read " +
 			"is served from any node's own copy, and may be stale",
+	},
+	{
+		Name: optionRole, Type: kind.Enum, Choices: []string{rootUser, readWriteRole},
+		Doc: "the role of the user in `target.auth`. By default it is `root`, for which etcd checks no " +
+			"permissions. With `readwrite`, the user may only read and write keys, and brownout logs in as root " +
+			"with the same password for its probes and actions",
 	},
 	{
 		Name: "heartbeat", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(10 * time.Second),
@@ -126,6 +136,17 @@ func checkSettings(config map[string]string) (out []kind.SettingError) {
 		}
 	}
 	return out
+}
+
+// checkAuth rejects a limited role unless the clients log in as a user other than root.
+func checkAuth(config map[string]string, auth *plan.Auth) []kind.SettingError {
+	if withDefaults(config)[optionRole] != readWriteRole || (auth != nil && auth.User != "" && auth.User != rootUser) {
+		return nil
+	}
+	return []kind.SettingError{{
+		Setting: optionRole,
+		Msg:     "role readwrite needs a login; set target.auth to a password and a user other than root",
+	}}
 }
 
 // withDefaults returns config with the default added for each setting that it omits.

@@ -30,12 +30,14 @@ type login struct {
 type loginKey struct {
 	access *access.Access
 	addr   string
+	user   string
 }
 
 var sharedLogins sync.Map // sharedLogins maps each loginKey to its shared *login.
 
-func loginFor(a *access.Access, addr string) *login {
-	key := loginKey{a, addr}
+// loginFor returns the login to the node at addr. If user is "", it logs in as the user that a names.
+func loginFor(a *access.Access, addr, user string) *login {
+	key := loginKey{a, addr, cmp.Or(user, userOf(a.Login()))}
 	l := &login{loginKey: key, renewSemaphore: make(chan struct{}, 1)}
 	if given := a.Login(); given.Password == "" {
 		l.token.Store(&given.Token)
@@ -87,8 +89,7 @@ func (l *login) renewToken(ctx context.Context, cc *grpc.ClientConn, stale *stri
 	if l.token.Load() != stale {
 		return nil
 	}
-	given := l.access.Login()
-	request := &pb.AuthenticateRequest{Name: userOf(given), Password: given.Password}
+	request := &pb.AuthenticateRequest{Name: l.user, Password: l.access.Login().Password}
 	r, err := pb.NewAuthClient(cc).Authenticate(ctx, request)
 	switch {
 	case isEtcdError(err, rpctypes.ErrGRPCAuthFailed):

@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -30,8 +31,9 @@ func (c *caller) readRange(ctx context.Context, kv pb.KVClient, req history.Requ
 	return r.GetHeader(), err
 }
 
-// runWatchTxn runs a transaction of the watch workload, which deletes one key and writes several others.
-func runWatchTxn(
+// runWatchTxn runs a transaction of the watch workload, which deletes one key and writes several others. It may
+// also read at a past revision, and is aborted if etcd does not have that revision.
+func (c *caller) runWatchTxn(
 	ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer,
 ) (*pb.ResponseHeader, error) {
 	q := catalog.QueryOf(req)
@@ -41,7 +43,15 @@ func runWatchTxn(
 		put := &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(req.Value)}}
 		ops = append(ops, &pb.RequestOp{Request: put})
 	}
+	if q.ReadBack > 0 {
+		read := &pb.RangeRequest{Key: []byte(req.Key), Revision: max(c.lastRevision-q.ReadBack, 1)}
+		ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: read}})
+	}
 	r, err := kv.Txn(ctx, &pb.TxnRequest{Success: ops})
+	// etcd checks the revisions of a transaction's reads before it executes any of its operations.
+	if isEtcdError(err, rpctypes.ErrGRPCCompacted, rpctypes.ErrGRPCFutureRev) {
+		return nil, fmt.Errorf("%w: %s", history.ErrAborted, status.Convert(err).Message())
+	}
 	if results := r.GetResponses(); len(results) > 0 {
 		a.Absent = results[0].GetResponseDeleteRange().GetDeleted() == 0
 	}

@@ -254,7 +254,12 @@ func (s *Server) conn(n *cluster.Node) (*conn, error) {
 	if n.Access().HasTLS() {
 		timeout = inside.QueryTimeout
 	}
-	c, err := newConn(n.Addr(s.port), n.Access(), inside.Dialer(n), timeout, grpc.WithIdleTimeout(idleTimeout))
+	user := ""
+	if s.Config[optionRole] == readWriteRole { // the clients' user may not query or administer the nodes
+		user = rootUser
+	}
+	l := loginFor(n.Access(), n.Addr(s.port), user)
+	c, err := newConn(l, inside.Dialer(n), timeout, grpc.WithIdleTimeout(idleTimeout))
 	if err == nil {
 		s.conns[n.Name()] = c
 	}

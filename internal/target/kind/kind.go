@@ -47,6 +47,8 @@ type Kind struct {
 	// AuthForms lists the forms of target.auth that brownout can configure on the target's nodes. If the list is empty,
 	// the target does not support TLS either.
 	AuthForms []string
+	// CheckAuth validates the settings in combination with target.auth, which may be nil. The field may be nil.
+	CheckAuth func(config map[string]string, auth *plan.Auth) []SettingError
 
 	// Guarantees returns the guarantees that the store documents for config, which includes the defaults. It is nil if
 	// the scenario must declare the guarantees.

@@ -105,6 +105,9 @@ func ForLoad(l plan.Load) (Workload, error) {
 			w.Ops = append(w.Ops, r.Name)
 		}
 	}
+	if revisions := Settings(l.Settings).Count(txnReadBackSetting); revisions > 0 {
+		w.BuildRequest = watchRequestsWithReadBack(revisions)
+	}
 	if l.RemovesKeys {
 		w.BuildRequest = requestWithoutTombstone
 		w.TryOperations = writeSwapAndRemove

@@ -25,7 +25,7 @@ const (
 type Setting struct {
 	Name, Doc string
 	Type      SettingType
-	Default   string // the default value, in the form that [Setting.Canonical] returns
+	Default   string // the default value, in the form that [Setting.Canonical] returns; "" if there is none
 	// These are the inclusive bounds of a count or a duration.
 	Min, Max int64
 	// AllowedWords lists the valid values of a setting of type [Word].
@@ -83,13 +83,15 @@ func (s Settings) Fraction(name string) float64 {
 }
 
 // WithDefaults returns all settings of the workload in canonical form. A setting that is missing or invalid in the map
-// given gets its default. WithDefaults returns nil if the workload has no settings.
+// given gets its default, if it has one. WithDefaults returns nil if the workload has no settings.
 func (w Workload) WithDefaults(given map[string]string) (all Settings) {
 	for _, s := range w.Settings {
 		if all == nil {
 			all = Settings{}
 		}
-		all[s.Name] = s.Default
+		if s.Default != "" {
+			all[s.Name] = s.Default
+		}
 		if v, err := s.Canonical(given[s.Name]); err == nil {
 			all[s.Name] = v
 		}

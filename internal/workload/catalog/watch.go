@@ -62,6 +62,11 @@ var watchWorkload = Workload{
 			Name: "progress", Type: Duration, Max: int64(time.Hour), Default: "200ms",
 			Doc: "how often each watcher asks the store for a progress notification. With 0s, it never asks",
 		},
+		{
+			Name: txnReadBackSetting, Min: 1, Max: 1 << 30,
+			Doc: "makes each `txn` also read its key at a past revision, this many revisions before the latest " +
+				"that its client has seen. If that revision is compacted, the store must abort the whole `txn`",
+		},
 	},
 	Actors:        newWatchActors,
 	BuildRequest:  watchRequest,
@@ -99,6 +104,21 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 		return keyValueRequest(id, kind, key)
 	}
 	return req
+}
+
+const txnReadBackSetting = "txn_read_back"
+
+// watchRequestsWithReadBack returns a function like [watchRequest], whose txns also read at a past revision.
+func watchRequestsWithReadBack(revisions int) func(int64, history.Kind, string) history.Request {
+	return func(id int64, kind history.Kind, key string) history.Request {
+		req := watchRequest(id, kind, key)
+		if kind == Txn {
+			q := QueryOf(req)
+			q.ReadBack = int64(revisions)
+			req.Data = q.Data()
+		}
+		return req
+	}
 }
 
 // markerPrefix is the prefix of the marker's value, and is followed by three digits. The marker is the last write,
