@@ -30,7 +30,9 @@ type triggeringEnv struct {
 func (e *triggeringEnv) PrepareTrigger(*plan.Trigger) error { return nil }
 func (e *triggeringEnv) MissingFix(plan.Fix) error          { return nil }
 
-func (e *triggeringEnv) Arm(_ context.Context, _ plan.Fault, node string, fire func(string)) (fault.ArmedTrigger, error) {
+func (e *triggeringEnv) Arm(
+	_ context.Context, _ plan.Fault, node string, fire func(string),
+) (fault.ArmedTrigger, error) {
 	armed := &fakeArmedTrigger{env: e, node: node}
 	e.armed.Store(node, func() {
 		armed.fired = true
@@ -91,7 +93,9 @@ func TestTriggeredActionStartsAtItsEvent(t *testing.T) {
 		{
 			name: "the node is blocked until the action ends", actions: []plan.Action{defragment("a1", onFile)},
 			actionTime: 300 * ms, eventsAt: []time.Duration{time.Second},
-			want: []string{"1s a1 trigger.fired", "1s a1 action.started n1", "1.3s released n1", "1.3s a1 action.ended n1"},
+			want: []string{
+				"1s a1 trigger.fired", "1s a1 action.started n1", "1.3s released n1", "1.3s a1 action.ended n1",
+			},
 		},
 		{
 			name: "a slow action does not keep the node blocked", actions: []plan.Action{defragment("a1", onFile)},
@@ -102,7 +106,9 @@ func TestTriggeredActionStartsAtItsEvent(t *testing.T) {
 			name:       "a stopped process continues if the action needs it",
 			actions:    []plan.Action{defragment("a1", plan.Trigger{On: "n1", Function: "f"})},
 			actionTime: 300 * ms, eventsAt: []time.Duration{time.Second},
-			want: []string{"1s a1 trigger.fired", "1s a1 action.started n1", "1.02s released n1", "1.3s a1 action.ended n1"},
+			want: []string{
+				"1s a1 trigger.fired", "1s a1 action.started n1", "1.02s released n1", "1.3s a1 action.ended n1",
+			},
 		},
 		{
 			name: "no event", actions: []plan.Action{defragment("a1", onFile)},
@@ -122,9 +128,11 @@ func TestTriggeredActionStartsAtItsEvent(t *testing.T) {
 			want: []string{"0s a1 action.started n1", "301ms a1 action.ended n1", "1s a2 trigger.fired"},
 		},
 		{
-			name:     "after a fault",
-			actions:  []plan.Action{defragment("a1", plan.Trigger{On: "n1", Log: "x", After: "f1"})},
-			faults:   []plan.Fault{{ID: "f1", Kind: "cpu.quota", On: "n3", Start: 2 * time.Second, End: 4 * time.Second}},
+			name:    "after a fault",
+			actions: []plan.Action{defragment("a1", plan.Trigger{On: "n1", Log: "x", After: "f1"})},
+			faults: []plan.Fault{
+				{ID: "f1", Kind: "cpu.quota", On: "n3", Start: 2 * time.Second, End: 4 * time.Second},
+			},
 			eventsAt: []time.Duration{time.Second, 3 * time.Second},
 			want:     []string{"3s a1 trigger.fired"},
 		},
