@@ -63,6 +63,9 @@ func triggerSpec(when **plan.Trigger, noun string) *spec {
 				". With `before`, the default, the operation has not taken effect yet. With `after`, it has "+
 				"taken effect, but the call has not returned to the program", plan.HoldAfter, &t.Hold,
 				plan.HoldBefore, plan.HoldAfter)},
+			{"tearable", false, boolSpec("if true, the event is a write that crosses the boundary of a 512-byte "+
+				"sector. `disk.torn` can keep a part of only such a write. It needs `op: write`",
+				func(b bool) { t.Tearable = b })},
 			{"log", false, textSpec("text or a regular expression. The event occurs when the node prints a "+
 				"matching line to stdout or stderr", `"sending snapshot"`,
 				&t.Log)},
@@ -75,6 +78,8 @@ func triggerSpec(when **plan.Trigger, noun string) *spec {
 			{"after", false, textSpec(afterDoc, "f1", &t.After)},
 			{"within", false, timeoutSpec("how long brownout watches for the event, counted from `at`. By "+
 				"default, it watches until 30s after the last entry of the timeline starts", &t.Within)},
+			{"delay", false, durationSpec("how long to wait after the event. The node is not blocked during that "+
+				"time", "200ms", &t.Delay)},
 		},
 	}
 }
@@ -129,6 +134,8 @@ func (s *Scenario) validateTrigger(
 		reject("", "keep one of op and file, log, and function", "when names %d kinds of event", len(events))
 	case !t.OnFile() && t.Hold+t.Previous != "":
 		reject("", "remove them", "hold and previous apply only to file operations")
+	case t.Tearable && t.Op != "write":
+		reject("tearable", "add op: write, or remove tearable", "tearable applies only to writes")
 	case badLog != nil:
 		reject("log", `put a backslash before each of ( ) [ ] * + ?`, "%v", badLog)
 	case t.OnFile() && s.Target.Disk == diskPlain:
@@ -145,6 +152,7 @@ func (s *Scenario) validateTrigger(
 		reject("after", idHint+"; to hold a call after its effect, write hold: after",
 			"%q is not %s", t.After, earlierNoun)
 	}
+	out = append(out, checkTimeRange(at+".delay", t.Delay, maxRunDuration)...)
 	return append(out, checkTimeRange(at+".within", t.Within, maxRunDuration)...)
 }
 

@@ -24,6 +24,9 @@ func TestEventTriggeredFaultsGetADefaultTimeoutAndDuration(t *testing.T) {
 		`{when: {on: n1, function: "backend.defragdb"}, process.kill: {on: n1}}`: {
 			"call of backend.defragdb on n1", 0, time.Second,
 		},
+		`{when: {on: n1, op: write, tearable: true, hold: after, delay: 200ms}, disk.torn: {on: n1}}`: {
+			"after tearable write on n1, delayed by 200ms", 0, time.Second,
+		},
 		`{at: 2s, when: {on: all, op: all, hold: after}, process.kill: {on: n1, restart: 9ms}}`: {
 			"after any operation on all", 2 * time.Second, 9 * time.Millisecond,
 		},
@@ -58,6 +61,7 @@ func TestInvalidFaultTriggersAndFilePatternsAreRejected(t *testing.T) {
 		`{when: {on: n1, file: "[a"}` + kill:                                  "not a valid glob",
 		"{when: {on: n1, file: /data/db}" + kill:                              `as in "db"`,
 		"{when: {on: n1, op: fsync, after: true}" + kill:                      "write hold: after",
+		"{when: {on: n1, op: fsync, tearable: true}" + kill:                   "only to writes",
 		"{for: 1s" + kill:                                                     "has no at",
 		"{at: 0s, disk.damage: {on: n1, file: ../x}}":                         "not relative",
 		"{at: 0s, disk.damage: {on: n1, how: truncate, bits: 2}}":             "only to how: flip",

@@ -88,6 +88,7 @@ type writeRecord struct {
 	off, end         int64
 	overwritten      []byte // the overwritten bytes, from off up to end or the former end of the file
 	sizeWithoutWrite int64  // size of the file without this write
+	continuesCall    bool   // see [contentChange]
 }
 
 // A contentChange describes a modification of a file's bytes from off to end, and perhaps of its size.
@@ -98,6 +99,8 @@ type contentChange struct {
 	off, end  int64 // a negative end means the end of the file
 	isWrite   bool  // true for a write, which can be torn; false for truncate and fallocate
 	durable   bool  // the change is durable at once, together with the file's earlier changes
+	// continuesCall is set for a write that is not the first request of its system call; see [Call.Part].
+	continuesCall bool
 }
 
 const (
@@ -153,7 +156,7 @@ func (j *journal) applyChange(c contentChange, f func() (int, error)) (int, erro
 	if n > 0 {
 		u.lastWrite = &writeRecord{
 			gen: g, off: c.off, end: c.off + int64(n), overwritten: before,
-			sizeWithoutWrite: st.Size,
+			sizeWithoutWrite: st.Size, continuesCall: c.continuesCall,
 		}
 	}
 	return n, err
@@ -307,11 +310,22 @@ func (d *dirtyFile) undoAll() (lost int64, err error) {
 	return lost + max(st.Size-d.generations[0].sizeBefore, 0), nil
 }
 
-// tearLastWrite rolls back the end of the last write, and returns the number of bytes lost. The given share of the
-// write survives, rounded down to a sector boundary.
-func (d *dirtyFile) tearLastWrite(share float64) (lost int64, err error) {
+// nextSectorStart returns the first sector boundary after a file offset.
+func nextSectorStart(off int64) int64 { return (off/sectorSize + 1) * sectorSize }
+
+// tearOffset returns the file offset up to which the write survives. That is the given share of it, rounded down to a
+// sector boundary, but at least its first sector. A write within one sector is lost whole, as is any with the share 0.
+func (w *writeRecord) tearOffset(share float64) int64 {
+	firstBoundary := nextSectorStart(w.off)
+	if share == 0 || firstBoundary >= w.end {
+		return w.off
+	}
+	return max((w.off+int64(share*float64(w.end-w.off)))/sectorSize*sectorSize, firstBoundary)
+}
+
+// tearLastWrite rolls back the last write from the file offset cut on, and returns the number of bytes lost.
+func (d *dirtyFile) tearLastWrite(cut int64) (lost int64, err error) {
 	w := d.lastWrite
-	cut := max((w.off+int64(share*float64(w.end-w.off)))/sectorSize*sectorSize, w.off)
 	size := w.sizeWithoutWrite
 	if cut > w.off {
 		size = max(size, cut)

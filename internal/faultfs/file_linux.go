@@ -133,14 +133,22 @@ func (h *fileHandle) write(
 	ctx context.Context, off int64, bytes int, f func() (int, error),
 ) (n uint32, errno syscall.Errno) {
 	call := h.newCall(ctx, Write, bytes)
+	end := off + int64(bytes)
+	if h.node.server.opt.Watcher != nil && h.nodeOwned {
+		var st unix.Stat_t
+		call.tearable = nextSectorStart(off) < end
+		call.appends = unix.Fstat(h.fd, &st) == nil && end > st.Size
+	}
 	errno = h.node.server.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
-		if errno := h.node.server.reserveSpace(call, h.fd, off+int64(bytes)); errno != 0 {
+		if errno := h.node.server.reserveSpace(call, h.fd, end); errno != 0 {
 			return 0, errno
 		}
 		var w int
 		var err error
 		if j := h.node.server.journal; j != nil {
-			w, err = j.applyChange(h.newChange(off, off+int64(bytes), true), f)
+			change := h.newChange(off, end, true)
+			change.continuesCall = call.Part
+			w, err = j.applyChange(change, f)
 		} else {
 			w, err = f()
 		}

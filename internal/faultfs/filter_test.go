@@ -93,11 +93,44 @@ func TestFileOperationsAreCountedSeparatelyForEachProcessStart(t *testing.T) {
 	}
 }
 
+func TestTriggerSelectsCallsByWhatPrecedesThemAndByWhetherTheyCanTear(t *testing.T) {
+	calls := []Call{
+		0: {Name: "rename", File: "d/new", To: "d/manifest"},
+		1: {Name: "fsync", File: "d"},
+		2: {Name: "unlink", File: "d/log"},
+		3: {Name: "fsync", File: "d"},
+		4: {Name: "fsync", File: "d"},
+		5: {Name: "write", File: "d/table"},
+		6: {Name: "write", File: "d/table", tearable: true},
+	}
+	for _, tt := range []struct {
+		trigger Trigger
+		want    int
+	}{
+		{Trigger{Filter: Filter{Name: "fsync"}, Previous: "rename"}, 1},
+		{Trigger{Filter: Filter{Name: "fsync"}, Previous: "unlink"}, 3},
+		{Trigger{Filter: Filter{Name: "fsync"}, Previous: "fsync"}, 3}, // as in the findings of older crashtests
+		{Trigger{Filter: Filter{Name: "write"}}, 5},
+		{Trigger{Filter: Filter{Name: "write"}, Tearable: true}, 6},
+	} {
+		var w Watcher
+		tt.trigger.Nth = 1
+		w.Arm(1, tt.trigger, nil)
+		got := slices.IndexFunc(calls, func(c Call) bool {
+			selected, _ := w.observe(c, 7)
+			return selected != nil
+		})
+		if got != tt.want {
+			t.Errorf("%+v selects call %d, want %d", tt.trigger, got, tt.want)
+		}
+	}
+}
+
 // A tally stores a limited number of call times, with a minimum gap between them.
 func TestNumberOfStoredCallTimestampsIsBounded(t *testing.T) {
 	var tally Tally
 	for at := int64(0); at < 100*minRepeatGapNanos; at += minRepeatGapNanos / 5 {
-		tally.add(at)
+		tally.add(Call{}, at)
 	}
 	if n := len(tally.Again); n != maxRepeatSamples || tally.Again[0] != minRepeatGapNanos ||
 		tally.Again[n-1] != maxRepeatSamples*minRepeatGapNanos {

@@ -316,7 +316,11 @@ func (n *fuseNode) Lookup(ctx context.Context, name string, out *fuse.EntryOut) 
 	if name == TrashDir && n.IsRoot() {
 		return nil, syscall.ENOENT
 	}
-	return n.LoopbackNode.Lookup(ctx, name, out)
+	child, errno := n.LoopbackNode.Lookup(ctx, name, out)
+	if w := n.server.opt.Watcher; w != nil && errno == syscall.ENOENT {
+		w.countMissingFile(n.childPath(name))
+	}
+	return child, errno
 }
 
 func (n *fuseNode) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {

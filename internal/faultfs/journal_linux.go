@@ -89,6 +89,8 @@ type Loss struct {
 	StrictOnly []string `json:"strict_only,omitempty"`
 	// Zeroed lists the paths of the store's files whose lost end was replaced with zeros.
 	Zeroed []string `json:"zeroed,omitempty"`
+	// Partial lists the paths of the store's files that kept a part of their last write.
+	Partial []string `json:"partial,omitempty"`
 }
 
 func newJournal(root int, k Keep) (*journal, error) {
@@ -286,7 +288,11 @@ func (j *journal) tearLastWrites(share float64) (loss Loss, err error) {
 		if u.lastWrite == nil {
 			continue
 		}
-		lost, err := j.rollBack(u, &loss, func() (int64, error) { return u.tearLastWrite(share) })
+		cut := u.lastWrite.tearOffset(share)
+		if name, ok := j.nameOf(u); ok && u.nodeOwned && (cut > u.lastWrite.off || u.lastWrite.continuesCall) {
+			loss.Partial = append(loss.Partial, name)
+		}
+		lost, err := j.rollBack(u, &loss, func() (int64, error) { return u.tearLastWrite(cut) })
 		errs = append(errs, err)
 		loss.Files++
 		loss.Torn++
@@ -322,6 +328,7 @@ func (j *journal) rollBack(u *dirtyFile, loss *Loss, undo func() (int64, error))
 // finishLoss completes the summary of a power loss, closes the journal's files and removes the [TrashDir] directory.
 func (j *journal) finishLoss(loss Loss, errs []error) (Loss, error) {
 	slices.Sort(loss.Zeroed)
+	slices.Sort(loss.Partial)
 	loss.WrittenBack = j.writtenBackBytes.Load()
 	for _, u := range j.files {
 		unix.Close(u.fd)

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -154,6 +155,32 @@ func TestTornWriteKeepsWholeSectorsOfTheLastWrite(t *testing.T) {
 	}
 	if l.Torn != 1 {
 		t.Errorf("loss = %+v", l)
+	}
+}
+
+// A short record is torn if it crosses a sector boundary, wherever in the record that boundary lies.
+func TestTornWriteLeavesAPartOfEachRecordThatCrossesASector(t *testing.T) {
+	m := newTestMount(t, "")
+	m.send(serverRequest{Arm: true})
+	const recordBytes = 280
+	files := []struct {
+		name             string
+		synced, wantSize int64
+	}{{"boundary-early", 500, 512}, {"boundary-late", 250, 512}, {"within-a-sector", 100, 100}}
+	for _, file := range files {
+		f := createFile(t, m.path(file.name))
+		err := errors.Join(errOnly(f.Write(make([]byte, file.synced))), f.Sync(), errOnly(f.Write(make([]byte, recordBytes))))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if l := m.losePower(0.5); !slices.Equal(l.Partial, []string{"boundary-early", "boundary-late"}) {
+		t.Errorf("partial writes in %q", l.Partial)
+	}
+	for _, file := range files {
+		if got, err := os.ReadFile(m.path(file.name)); err != nil || int64(len(got)) != file.wantSize {
+			t.Errorf("%s has %d bytes, want %d (%v)", file.name, len(got), file.wantSize, err)
+		}
 	}
 }
 

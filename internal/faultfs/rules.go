@@ -369,6 +369,8 @@ type Call struct {
 	File, To string
 
 	exemptParts Parts // the baseline speed limits of the [Volume] that do not apply to the call
+	// For a write that a [Watcher] observes: whether it crosses a sector boundary, and whether it extends its file.
+	tearable, appends bool
 }
 
 // Decide returns what happens to the next operation.

@@ -2,7 +2,9 @@ package faultfs
 
 import (
 	"cmp"
+	"path"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -24,8 +26,20 @@ type Watcher struct {
 	triggers   map[int]*armedTrigger
 }
 
-// A watchedFile holds a file's masked path, and the name of the last call on it since the node started.
-type watchedFile struct{ glob, previousCall string }
+// A watchedFile holds a file's masked path and its latest calls since the node started.
+type watchedFile struct {
+	glob         string
+	previousCall string // name of the last call on the file, or "none"
+	// entryChange is, for a directory, the name of the last call that has changed one of its entries since
+	// previousCall. It tells the fsync that commits a rename from the fsync that commits an unlink.
+	entryChange string
+}
+
+// MissingFile is the [Kind.Name] of a lookup of a file that does not exist. Triggers cannot select it.
+const MissingFile = "missing"
+
+// entryChanges are the names of the calls that change an entry of a directory.
+var entryChanges = []string{"create", "rename", "unlink", "mkdir", "rmdir", "link"}
 
 // A Kind groups similar file system calls under a key that is the same in every run. To that end its file names are
 // globs, with * in place of numbers and random words.
@@ -33,7 +47,9 @@ type Kind struct {
 	Start    int // how many times the node had been started when it made the call
 	Name     string
 	File, To string
-	Previous string // name of the previous call on the same file, or "none"
+	// Previous is the name of the previous call on the same file, or "none". For a directory, a change of one of its
+	// entries counts as such a call.
+	Previous string
 }
 
 // A Tally records how often and when the calls of one [Kind] occurred.
@@ -48,6 +64,8 @@ type Tally struct {
 	// Durable holds the disk's durability version before and after the first call, or 0 if it is unknown. The version
 	// is a counter that increases whenever more of the store's changes would survive a power loss.
 	Durable [2]uint64
+	// Tearable counts the writes that crossed a sector boundary, and Appends those that extended their file.
+	Tearable, Appends int64
 }
 
 // These constants limit how many times of repeated calls a [Tally] stores, and how close together they may be.
@@ -56,8 +74,14 @@ const (
 	minRepeatGapNanos = int64(500e6)
 )
 
-func (t *Tally) add(now int64) {
+func (t *Tally) add(c Call, now int64) {
 	t.Count++
+	if c.tearable {
+		t.Tearable++
+	}
+	if c.appends {
+		t.Appends++
+	}
 	t.Last = now
 	if n := len(t.Again); n < maxRepeatSamples && now-t.First >= minRepeatGapNanos &&
 		(n == 0 || now-t.Again[n-1] >= minRepeatGapNanos) {
@@ -71,6 +95,13 @@ type Trigger struct {
 	Previous string // name of the call that must precede it on the same file; "" matches any
 	Nth      int
 	After    bool // block the call after it has taken effect, instead of before
+	Tearable bool // match only writes that cross a sector boundary
+}
+
+// selects reports whether the trigger counts a call. file is the state of the call's file before the call.
+func (t Trigger) selects(c Call, file watchedFile) bool {
+	follows := t.Previous == "" || t.Previous == file.previousCall || t.Previous == file.entryChange
+	return t.matches(c) && follows && (c.tearable || !t.Tearable)
 }
 
 // An armedTrigger is the state of a trigger between [Watcher.Arm] and [Watcher.Release].
@@ -105,7 +136,7 @@ func (w *Watcher) Started() {
 		clear(w.files)
 	}
 	for _, f := range w.files { // keep the entries: a recovery opens the same files, and globs are expensive to compute
-		f.previousCall = "none"
+		*f = watchedFile{glob: f.glob, previousCall: "none"}
 	}
 }
 
@@ -133,7 +164,7 @@ func (w *Watcher) Release(id int) (matched int) {
 	return t.matchCount
 }
 
-// Tallies returns the counts for each [Kind] of call, in the order of their first occurrence.
+// Tallies returns the counts for each [Kind] of call, including [MissingFile], in the order of their first occurrence.
 func (w *Watcher) Tallies() (all []Tally) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -149,9 +180,9 @@ func (w *Watcher) Tallies() (all []Tally) {
 func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, first *Tally) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	previous := ""
+	var file watchedFile
 	if !c.Part {
-		previous, first = w.countCall(c)
+		file, first = w.countCall(c)
 	}
 	if w.suspended {
 		return nil, first
@@ -160,7 +191,7 @@ func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, firs
 		if c.Part && t.thread == thread {
 			selected = append(selected, t)
 		}
-		if !c.Part && t.matches(c) && cmp.Or(t.Previous, previous) == previous {
+		if !c.Part && t.selects(c, file) {
 			t.matchCount++
 			if t.matchCount == t.Nth {
 				t.thread, selected = thread, append(selected, t)
@@ -186,30 +217,58 @@ func (t *armedTrigger) fireOnce(c Call) {
 	}
 }
 
-// countCall adds a call to the [Tally] of its kind, and returns the name of the previous call on the same file. It also
-// returns the tally if this is the first call of its kind.
-func (w *Watcher) countCall(c Call) (previous string, first *Tally) {
-	if w.kinds == nil {
-		w.files = map[string]*watchedFile{}
-		w.rawClock = clock.NewWithZero(0)
-		w.kinds = map[Kind]*Tally{}
+// countCall adds a call to the [Tally] of its kind, and returns the state of its file before the call. It also returns
+// the tally if this is the first call of its kind.
+func (w *Watcher) countCall(c Call) (before watchedFile, first *Tally) {
+	f := w.file(c.File)
+	before = *f
+	k := Kind{
+		Start: w.startCount, Name: c.Name, File: f.glob, To: maskPath(c.To),
+		Previous: cmp.Or(f.entryChange, f.previousCall),
 	}
-	f := w.files[c.File]
-	if f == nil {
-		if len(w.files) >= maxWatcherEntries {
-			clear(w.files)
-		}
-		f = &watchedFile{maskPath(c.File), "none"}
-		w.files[c.File] = f
+	*f = watchedFile{glob: f.glob, previousCall: c.Name}
+	if slices.Contains(entryChanges, c.Name) {
+		w.file(path.Dir(c.File)).entryChange = c.Name
 	}
-	k := Kind{Start: w.startCount, Name: c.Name, File: f.glob, To: maskPath(c.To), Previous: f.previousCall}
-	f.previousCall = c.Name
 	switch c.Name {
 	case "rename":
-		w.files[c.To] = &watchedFile{k.To, c.Name}
+		w.file(path.Dir(c.To)).entryChange = c.Name
+		w.files[c.To] = &watchedFile{glob: k.To, previousCall: c.Name}
 		fallthrough
 	case "unlink", "rmdir":
 		delete(w.files, c.File)
+	}
+	return before, w.count(k, c)
+}
+
+// countMissingFile counts a lookup of a file that does not exist. It ignores the files of probes, and a container's
+// writable layer, in which the kernel looks for every file of the image.
+func (w *Watcher) countMissingFile(file string) {
+	if !isNodeFile(file) || strings.HasPrefix(file, ContainerLayerDir) {
+		return
+	}
+	glob := maskPath(file)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.count(Kind{Start: w.startCount, Name: MissingFile, File: glob, Previous: "none"}, Call{File: file})
+}
+
+// file returns the state of a file, and creates it if there is none.
+func (w *Watcher) file(name string) *watchedFile {
+	if w.files[name] == nil {
+		if w.files == nil || len(w.files) >= maxWatcherEntries {
+			w.files = map[string]*watchedFile{}
+		}
+		w.files[name] = &watchedFile{glob: maskPath(name), previousCall: "none"}
+	}
+	return w.files[name]
+}
+
+// count adds a call to the tally of the kind k. It returns the tally if this is the first call of that kind.
+func (w *Watcher) count(k Kind, c Call) (first *Tally) {
+	if w.kinds == nil {
+		w.rawClock = clock.NewWithZero(0)
+		w.kinds = map[Kind]*Tally{}
 	}
 	now := int64(w.rawClock.Now())
 	t := w.kinds[k]
@@ -219,7 +278,7 @@ func (w *Watcher) countCall(c Call) (previous string, first *Tally) {
 		first = t
 	}
 	if t != nil {
-		t.add(now)
+		t.add(c, now)
 	}
-	return k.Previous, first
+	return first
 }

@@ -218,7 +218,9 @@ var diskKinds = []Kind{
 			{
 				Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%",
 				Doc: "the percentage of each file's last write that survives. The point at which the write is " +
-					"cut is rounded down to the start of a 512-byte sector",
+					"cut is rounded down to the start of a 512-byte sector, but above 0% the write's first sector " +
+					"survives. A write within one sector is lost whole, because disks write a sector atomically. " +
+					"The measurement `partial_n` counts the files that kept a part of a write",
 			},
 			lostTailParam,
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},

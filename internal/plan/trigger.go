@@ -22,6 +22,8 @@ type Trigger struct {
 	// Hold states whether the fault is injected before the call takes effect ([HoldBefore], the default) or after
 	// ([HoldAfter]).
 	Hold string `json:"hold,omitempty"`
+	// Tearable selects only writes that cross a sector boundary, of which a power loss can keep a part.
+	Tearable bool `json:"tearable,omitempty"`
 
 	Log      string `json:"log,omitempty"`      // text or regular expression in a line of stdout or stderr
 	Function string `json:"function,omitempty"` // a suffix of the function's name
@@ -31,6 +33,8 @@ type Trigger struct {
 	// After is the id of a fault that must be injected, or of an action that must have ended, before the wait begins.
 	After  string        `json:"after,omitempty"`
 	Within time.Duration `json:"within_ns,omitempty"` // the time from the fault's Start until the trigger expires
+	// Delay is the time from the event to the injection, in which the node keeps running.
+	Delay time.Duration `json:"delay_ns,omitempty"`
 }
 
 // Values of [Trigger.Hold].
@@ -66,6 +70,9 @@ func (t *Trigger) String() string {
 	add("call"+nth+" of %s", t.Function)
 	if t.OnFile() {
 		add("%s", t.Hold)
+		if t.Tearable {
+			add("%s", "tearable")
+		}
 		add("%s"+nth, t.Op)
 		if t.Op == "" {
 			add("%s"+nth, "any operation")
@@ -75,6 +82,9 @@ func (t *Trigger) String() string {
 	}
 	add("on %s", t.On)
 	add("after %s", t.After)
+	if t.Delay > 0 {
+		return fmt.Sprintf("%s, delayed by %v", strings.Join(words, " "), t.Delay)
+	}
 	return strings.Join(words, " ")
 }
 

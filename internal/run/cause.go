@@ -22,6 +22,13 @@ const (
 // deviation from the request was that the node restarted too late.
 const OnlyRestartLateKey = "only_restart_late"
 
+// Keys in [Fault.Measured] of a power loss, for the numbers of the store's files that kept a part of a write, and that
+// end in zeros.
+const (
+	PartialWritesKey = "partial_n"
+	ZeroedFilesKey   = "zeroed_n"
+)
+
 // Keys in [Fault.Measured] for the [Cause], and for the minimum fault duration that the probe needs.
 const (
 	causeKey            = "cause"

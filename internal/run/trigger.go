@@ -48,7 +48,13 @@ type FileOp struct {
 	// call. They are 0 if unknown. Within one start of a node, two power losses at the same version leave the same
 	// files.
 	DurableVersions [2]uint64 `json:"durable,omitzero"`
+
+	Tearable int64 `json:"tearable,omitempty"` // number of writes that crossed a sector boundary
+	Appends  int64 `json:"appends,omitempty"`  // number of writes that extended their file
 }
+
+// MissingFileOp is the [FileOp.Op] of a lookup of a file that does not exist. A trigger cannot wait for it.
+const MissingFileOp = "missing"
 
 // ReadFileOps returns the content of [FileOpsFile].
 func ReadFileOps(fsys fs.FS) (ops []FileOp, err error) {

@@ -103,7 +103,7 @@ func (s *session) writeFileOps(ctx context.Context) {
 			ops = append(ops, run.FileOp{
 				Node: n.Name(), Start: t.Start, Op: t.Name, File: t.File, To: t.To, PreviousOp: t.Previous,
 				Example: t.Example, Count: t.Count, First: t.First - s.clock.Zero(), Last: t.Last - s.clock.Zero(),
-				Again: t.Again, DurableVersions: t.Durable,
+				Again: t.Again, DurableVersions: t.Durable, Tearable: t.Tearable, Appends: t.Appends,
 			})
 		}
 	}

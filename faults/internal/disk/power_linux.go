@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -414,6 +413,14 @@ type canaryResult struct {
 	syncedRecords int64
 }
 
+// canaryTearOffset returns how many bytes of a write to the block file should survive a torn write.
+func canaryTearOffset(keptFraction float64) int64 {
+	if keptFraction == 0 {
+		return 0
+	}
+	return max(int64(keptFraction*canaryBlockBytes)/sectorBytes, 1) * sectorBytes
+}
+
 // inspect reads the canary's files after a power loss. keptFraction is the fraction of a torn write that should
 // survive.
 func (c *canary) inspect(keptFraction float64) (r canaryResult, err error) {
@@ -443,7 +450,7 @@ func (c *canary) inspect(keptFraction float64) (r canaryResult, err error) {
 			r.unsyncedKeptBytes += sectorBytes
 		}
 	}
-	r.tearOffset = int64(keptFraction*canaryBlockBytes) / sectorBytes * sectorBytes
+	r.tearOffset = canaryTearOffset(keptFraction)
 	// The last write to the block may not have reached the disk at all, so also compare the block with the previous
 	// write.
 	for _, k := range []int64{c.blockWrites, c.blockWrites - 1} {
@@ -549,8 +556,12 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		reading.Values["unsynced_files"] = joinFirstFew(all.Unsynced)
 		why += " (unsynced data of " + joinFirstFew(all.Unsynced) + ")"
 	}
+	if m.torn {
+		reading.Values[run.PartialWritesKey] = len(all.Partial)
+		why += "; " + describePartialWrites(all.Partial)
+	}
 	if zeroesTail(d) {
-		reading.Values["zeroed_n"] = len(all.Zeroed)
+		reading.Values[run.ZeroedFilesKey] = len(all.Zeroed)
 		why += "; zeros at the end of " + cmp.Or(joinFirstFew(all.Zeroed), "a canary file only: no node lost an append")
 	}
 	if all.WrittenBack > 0 {
@@ -561,6 +572,13 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return reading, fault.Answer{Why: strings.Join(deviations, "; ")}, nil
 	}
 	return reading, fault.Answer{Yes: true, Why: why + "; " + dead.Why}, nil
+}
+
+func describePartialWrites(files []string) string {
+	if len(files) == 0 {
+		return "no node kept a part of a write"
+	}
+	return "a part of a write survived in " + joinFirstFew(files)
 }
 
 // joinFirstFew joins the first three names, and adds the number of the remaining ones.
@@ -587,6 +605,9 @@ func (m *powerMeter) nodeLosses() (all faultfs.Loss, unaffected []string) {
 		}
 		for _, name := range loss.Zeroed {
 			all.Zeroed = append(all.Zeroed, w.node.Name()+":"+name)
+		}
+		for _, name := range loss.Partial {
+			all.Partial = append(all.Partial, w.node.Name()+":"+name)
 		}
 		all.Own += loss.Own
 		if loss.Own == 0 {
@@ -640,7 +661,7 @@ func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 		canaryBlockBytes*int64(len(m.canaries)), "synced_lost_bytes": all.syncedLostBytes}
 	if m.torn {
 		values["percent"] = 100 * float64(all.keptPrefixBytes) / canaryBlockBytes
-		values["asked_percent"] = 100 * math.Floor(m.prefixFraction*canaryBlockBytes/sectorBytes) * sectorBytes / canaryBlockBytes
+		values["asked_percent"] = 100 * float64(canaryTearOffset(m.prefixFraction)) / canaryBlockBytes
 	} else {
 		values["unsynced_kept_bytes"] = all.unsyncedKeptBytes
 	}

@@ -73,13 +73,17 @@ func (p *actionPlayer) runTriggered(ctx context.Context, a plan.Action) {
 	defer time.AfterFunc(wait.maxBlockTime(), func() { unblock() }).Stop()
 	e.Text, e.Data = outcome.Event, run.Pack(outcome)
 	n.emit(e)
+	if !w.awaitDelay(ctx, a.When) {
+		return
+	}
 
 	p.awaitArmed(a.At)
-	if a.When.Log != "" { // no node is blocked, so the roles can be queried again; the line may announce a new role
+	blocksNode := a.When.Log == "" && a.When.Delay == 0
+	if !blocksNode { // the roles can be queried again; the event may announce a new role
 		wait.nodes = nil
 	}
 	end := n.runAction(ctx, a, wait.nodes)
-	if held := unblock(); a.When.Log == "" {
+	if held := unblock(); blocksNode {
 		measured := map[string]any{run.HeldKey: int64(held)}
 		maps.Copy(measured, end.Measured)
 		end.Measured = measured

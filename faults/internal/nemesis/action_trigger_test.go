@@ -111,6 +111,12 @@ func TestTriggeredActionStartsAtItsEvent(t *testing.T) {
 			},
 		},
 		{
+			name:     "the node continues during a delay",
+			actions:  []plan.Action{defragment("a1", plan.Trigger{On: "n1", Op: "fsync", Delay: 200 * ms})},
+			eventsAt: []time.Duration{time.Second},
+			want:     []string{"1s a1 trigger.fired", "1s released n1", "1.2s a1 action.started n1"},
+		},
+		{
 			name: "no event", actions: []plan.Action{defragment("a1", onFile)},
 			want: []string{"a1 trigger.expired"},
 		},

@@ -148,6 +148,15 @@ func (w *triggerWatch) release(except string) {
 	wg.Wait()
 }
 
+// awaitDelay lets the node continue for the delay of a trigger that has fired. It returns false if ctx ends meanwhile.
+func (w *triggerWatch) awaitDelay(ctx context.Context, t *plan.Trigger) bool {
+	if t.Delay == 0 {
+		return true
+	}
+	w.release("")
+	return fault.Sleep(ctx, t.Delay)
+}
+
 // armTrigger arms a fault's trigger on nodes. The caller must release the watch even after an error.
 func (n *Nemesis) armTrigger(ctx context.Context, f plan.Fault, nodes []string) (*triggerWatch, error) {
 	w := &triggerWatch{nodes: nodes, firstEvent: make(chan run.Trigger, 1)}
@@ -211,6 +220,10 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	n.mu.Unlock()
 	e.Text, e.Data = outcome.Event, run.Pack(outcome)
 	n.emit(e)
+	if !w.awaitDelay(ctx, l.When) {
+		a.close()
+		return
+	}
 
 	// From here on, the fault's Start and End are times of the run's clock, because the plan is paused until the fault
 	// ends.

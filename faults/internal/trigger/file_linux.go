@@ -29,7 +29,7 @@ func armFileTrigger(
 	t := &fileTrigger{node: n, spec: want}
 	t.release, err = n.HoldFileOp(ctx, faultfs.Trigger{
 		Filter:   faultfs.Filter{Name: want.Op, File: want.File},
-		Previous: want.Previous, Nth: want.Nth, After: want.Hold == plan.HoldAfter,
+		Previous: want.Previous, Nth: want.Nth, After: want.Hold == plan.HoldAfter, Tearable: want.Tearable,
 	}, func(c faultfs.Call) { fire(want.Hold + " " + describeCall(c.Name, c.File, c.To)) })
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func describeSimilarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out 
 		return t.Kind
 	}
 	for _, t := range now {
-		if count[kindOf(t)] == 0 {
+		if count[kindOf(t)] == 0 && t.Name != faultfs.MissingFile {
 			kinds = append(kinds, kindOf(t))
 		}
 		count[kindOf(t)] += t.Count

@@ -49,7 +49,7 @@ func (h *Hunter) FirstCase() search.Case {
 // generateSession generates the plans of the run with the given number, and drops plans from the end until the run fits
 // in timeLeft.
 func (h *Hunter) generateSession(number int, timeLeft time.Duration, coverage Coverage) Session {
-	settings, unreachableStates := search.SettingsForRun(h.VariedTargetKind, number)
+	settings, unreachableStates := SettingsForRun(h.VariedTargetKind, number)
 	like := h.Like
 	like.Settings = settings
 	if turn := (h.Generator.Seed + uint64(number)) % uint64(len(h.Workloads)+1); turn > 0 {
@@ -234,7 +234,7 @@ func (h *Hunter) addCoverage(s Session, r search.Round, o search.RunResult) erro
 	}
 	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // A run without triggers records no file operations.
 		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool {
-			return !slices.Contains(h.Generator.replicas, op.Node)
+			return !slices.Contains(h.Generator.replicas, op.Node) || op.Op == run.MissingFileOp
 		})
 		h.Report.FileOps = mergeFrequentOps(h.Report.FileOps, ops)
 		h.Generator.FileOps = h.Report.FileOps
