@@ -65,8 +65,10 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	if err != nil {
 		return err
 	}
-	if file == scenarios.Hunted {
-		s.Like.Settings, _ = search.SettingsForRun(s.baseScenario.Target.Kind, 0)
+	store := s.baseScenario.Target
+	s.Like.Settings = crashtest.SettingsFor(store.Kind, store.Config, file == scenarios.Hunted)
+	if !s.isValidTimeline(nil) { // the scenario's other settings rule these out
+		s.Like.Settings = nil
 	}
 	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.seed}
 	t.SkipDetailedShrinking = true

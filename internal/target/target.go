@@ -49,6 +49,12 @@ type Def struct {
 	// selects the profile's default.
 	ProfileHold   time.Duration
 	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
+	// LowThresholds holds settings that make the store take snapshots and compact its files within seconds. A crashtest
+	// uses them unless the scenario sets one of them.
+	LowThresholds map[string]string
+	// FastElections holds settings that shorten the recovery from a crash. Only a crashtest without a scenario file
+	// uses them.
+	FastElections map[string]string
 	// Variants returns groups of --set overrides for the nth run of a hunt (a random search for bugs), chosen to
 	// exercise rare code paths. unreachable names the events, such as a snapshot install, that cannot occur with those
 	// overrides. Variants may be nil.
@@ -57,12 +63,24 @@ type Def struct {
 
 // Defs is the table of all targets.
 var Defs = []Def{
-	{Kind: kv.Kind, New: kv.Open, Dialer: kv.NewDialer(), Variants: kv.HuntVariants},
-	{Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe, ProfileHold: 3 * time.Second},
-	{Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.DurableConfig},
-	{Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.DurableConfig},
+	{
+		Kind: kv.Kind, New: kv.Open, Dialer: kv.NewDialer(), Variants: kv.HuntVariants,
+		LowThresholds: map[string]string{"snapshot_threshold": "32", "snapshot_interval": "50ms", "trailing_logs": "1"},
+		FastElections: map[string]string{"heartbeat": "300ms", "election": "300ms", "lease": "150ms"},
+	},
+	{
+		Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe, ProfileHold: 3 * time.Second,
+		LowThresholds: map[string]string{"snapshot_count": "100"},
+		FastElections: map[string]string{"heartbeat": "30ms", "election": "300ms"},
+	},
+	{
+		Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.DurableConfig,
+		LowThresholds: redis.LowThresholds,
+	},
+	{Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.DurableConfig, LowThresholds: redis.LowThresholds},
 	{
 		Kind: zookeeper.Kind, New: zookeeper.Open, Dialer: zookeeper.NewDialer(),
+		LowThresholds:   map[string]string{"snap_count": "200"},
 		RecoveryTimeout: 10 * time.Second, // a JVM takes seconds to start
 		ProfileHold:     3 * time.Second,
 	},

@@ -41,6 +41,8 @@ type batch struct {
 	slots      []slot
 	slotStarts []time.Duration // start time of each slot, on the same clock as the run's events
 	faultIDs   []string        // ID of each slot's triggered fault; "" if it has none
+	// ID of each slot's second crash; "" if it has none. See [newSecondCrash].
+	secondCrashIDs []string
 }
 
 // newBatch returns a batch that runs the slots in order, with the other settings of base. settle is the time that the
@@ -55,7 +57,10 @@ func newBatch(base search.Case, slots []slot, settle time.Duration) batch {
 	at := time.Duration(0)
 	faults := 0
 	for _, s := range slots {
-		id := ""
+		if s.kind != nil {
+			b.Rate = max(b.Rate, s.kind.Rate)
+		}
+		id, secondID := "", ""
 		for i, f := range s.entries {
 			f.At += at
 			if !f.IsAction() {
@@ -64,10 +69,14 @@ func newBatch(base search.Case, slots []slot, settle time.Duration) batch {
 			if i == s.mainIndex && s.kind != nil {
 				id = fmt.Sprint("f", faults)
 			}
+			if i > s.mainIndex && s.kind != nil && f.ArmAfterPrevious {
+				secondID = fmt.Sprint("f", faults)
+			}
 			b.Faults = append(b.Faults, f)
 		}
 		b.slotStarts = append(b.slotStarts, b.Before+at)
 		b.faultIDs = append(b.faultIDs, id)
+		b.secondCrashIDs = append(b.secondCrashIDs, secondID)
 		at += search.LatestEnd(s.entries) + b.After
 	}
 	return b
@@ -93,6 +102,7 @@ func (b batch) withStartedSlots(events []run.Event) batch {
 	for _, t := range search.StartedTrials(events) {
 		out.slots = append(out.slots, b.slots[t.Trial])
 		out.faultIDs = append(out.faultIDs, b.faultIDs[t.Trial])
+		out.secondCrashIDs = append(out.secondCrashIDs, b.secondCrashIDs[t.Trial])
 		out.slotStarts = append(out.slotStarts, time.Duration(t.Start))
 	}
 	return out
@@ -109,7 +119,8 @@ func (b batch) slotEnd(slot int) int64 {
 // verifyingEvent returns the event that verifies the fault in the timeline slot with the given index. The slot's crash
 // point must have passed.
 func (b batch) verifyingEvent(slot int, events []run.Event) run.Event {
-	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && search.IsFaultVerified(e) })]
+	verifies := func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && search.IsFaultVerified(e) }
+	return events[slices.IndexFunc(events, verifies)]
 }
 
 // slotOfNextCrash returns the index of the slot that contains the first node exit after time t. It returns -1 if there
@@ -139,7 +150,7 @@ func (b batch) slotResults(events []run.Event, until int64) (counts []AttemptCou
 		switch {
 		case has(func(e run.Event) bool { return e.Type == run.TriggerExpired }):
 			c.TriggerExpired = 1
-		case has(search.IsFaultVerified):
+		case has(b.slots[i].hasHitStore) && b.hasCrashedAgain(i, events):
 			c.Passed = 1
 		case has(func(e run.Event) bool { return e.Type == run.TriggerFired || e.Type == run.FaultFailed }):
 			c.Unverified = 1
@@ -156,6 +167,14 @@ func (b batch) slotResults(events []run.Event, until int64) (counts []AttemptCou
 	return counts, blamed
 }
 
+// hasCrashedAgain reports whether the second crash of a timeline slot was injected. It returns true if the slot has no
+// second crash with a trigger; see [newSecondCrash].
+func (b batch) hasCrashedAgain(slot int, events []run.Event) bool {
+	id := b.secondCrashIDs[slot]
+	isInjected := func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }
+	return id == "" || slices.ContainsFunc(events, isInjected)
+}
+
 // opCauses returns, for each timeline slot, its time span and the faults that caused the file operations in that span.
 //
 // Only some slots get [PhaseRecovery], which makes their file operations new crash points: slots without a trigger, and
@@ -164,7 +183,10 @@ func (b batch) slotResults(events []run.Event, until int64) (counts []AttemptCou
 func (b batch) opCauses() (out []opCause) {
 	for i, s := range b.slots {
 		c := opCause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
-		if s.kind == nil || (occursWhileServing(s.kind.Key) && s.faultVariant.isCrash() && !s.changesMembership()) {
+		if b.secondCrashIDs[i] != "" { // What the recovery from a torn write does depends on that write alone.
+			c.setup = s.entries[:s.mainIndex+1]
+		}
+		if s.kind == nil || (occursWhileServing(s.kind) && s.faultVariant.isCrash() && !s.changesMembership()) {
 			c.phase = PhaseRecovery
 		}
 		out = append(out, c)
@@ -181,7 +203,7 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 	last := len(s.entries) - 1
 	healed := slices.IndexFunc(events,
 		func(e run.Event) bool { return e.Type == run.FaultHealed && e.Fault == b.faultIDs[i] })
-	if healed >= 0 && last > s.mainIndex {
+	if healed >= 0 && last > s.mainIndex && b.secondCrashIDs[i] == "" {
 		s.entries = slices.Clone(s.entries)
 		s.entries[last].At = (time.Duration(events[healed].T) - b.slotStarts[i] - margin).Round(margin / 10)
 		s.entries[last].For = 5 * margin

@@ -16,7 +16,7 @@ func TestReproductionTriesCrashingNodesJustBeforeTheDiskErrorEnds(t *testing.T) 
 	isDiskError := func(v faultVariant) bool { return v.kind == "disk.error" }
 	failedCall := faultVariants[slices.IndexFunc(faultVariants, isDiskError)]
 	k := &Kind{Key: Key{PhaseLoad, "fsync", "log", "write"}, Nodes: []string{"n1"}, Calls: 1, Wait: 4 * time.Second}
-	b := newBatch(search.Case{}, []slot{crashPoint{k, failedCall}.newSlot(1)}, time.Second)
+	b := newBatch(search.Case{}, []slot{crashPoint{k, failedCall}.newSlot(1, nil)}, time.Second)
 	const healed = 400 * time.Millisecond
 	o := search.RunResult{Events: []run.Event{{T: int64(b.slotStarts[0] + healed), Type: run.FaultHealed, Fault: "f1"}}}
 	if all := b.reproductionCandidates(0, o); !slices.ContainsFunc(all[1:], func(slots []slot) bool {
@@ -76,9 +76,10 @@ func TestCrashPointsInOneRunAreScheduledOneAfterAnother(t *testing.T) {
 				{Kind: "disk.hang", At: 8 * s, For: s},
 			},
 		},
-		slots:      slots,
-		slotStarts: []time.Duration{s, 4 * s, 9 * s},
-		faultIDs:   []string{"", "f2", "f4"},
+		slots:          slots,
+		slotStarts:     []time.Duration{s, 4 * s, 9 * s},
+		faultIDs:       []string{"", "f2", "f4"},
+		secondCrashIDs: []string{"", "", ""},
 	}
 	if got := newBatch(search.Case{Rate: 7}, slots, 1500*time.Millisecond); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v from %v with the IDs %q, want %+v from %v with %q", got.Case, got.slotStarts, got.faultIDs,
@@ -126,7 +127,9 @@ func TestPlannedTimesOfCrashPointsAreReplacedByObservedTimes(t *testing.T) {
 		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 0, Start: 11})},
 		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 2, Start: 22})},
 	})
-	want := batch{b.Case, []slot{b.slots[0], b.slots[2]}, []time.Duration{11, 22}, []string{"", "f3"}}
+	want := batch{
+		b.Case, []slot{b.slots[0], b.slots[2]}, []time.Duration{11, 22}, []string{"", "f3"}, []string{"", ""},
+	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%d slots from %v with the IDs %q, want the first and the last", len(got.slots), got.slotStarts,
 			got.faultIDs)

@@ -41,6 +41,7 @@ const atEnd = math.MaxInt64
 // Values of [search.Finding.CrashPoint] for failures that did not happen at a crash point.
 const (
 	atRecordingRun         = "the actions and power losses of the recording run"
+	atLongRecording        = "the power loss after a long recording"
 	atUntriggeredPowerLoss = "a power loss without a trigger"
 )
 
@@ -54,7 +55,7 @@ func (t *Tester) UseVariants(supports func(search.Fault) bool, strictNames bool)
 			Key: Key{PhaseLoad, "write", "log", plan.NoPreviousOp}, Nodes: replicas[:1], Calls: 1,
 			Wait: minTriggerWait,
 		}
-		f := crashPoint{k, v}.newSlot(t.Seed).entries[0]
+		f := crashPoint{k, v}.newSlot(t.Seed, nil).entries[0]
 		return (v.singleNode && len(replicas) == 1) || (!strictNames && f.UsesStrictModel()) || !supports(f)
 	})
 	return len(t.variants) > 0 && supports(powerLoss)
@@ -90,9 +91,9 @@ func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested 
 	if !o.Kept {
 		return t.recordFailure(b, counts, blamed, r, o)
 	}
-	ops, err := run.ReadFileOps(run.FS(r.Dir))
+	ops, err := t.readFileOps(r.Dir)
 	if err != nil {
-		return false, fmt.Errorf("%s: %w", r.Dir, err)
+		return false, err
 	}
 	for i, c := range counts {
 		if s := b.slots[i]; s.kind != nil {
@@ -107,7 +108,7 @@ func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested 
 	if o.EndedEarly != "" {
 		t.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 	}
-	t.addNewKinds(ops, o.Events, b.opCauses(), false)
+	t.addNewKinds(t.testableKinds(ops, o.Events, b.opCauses()), b.Rate, false)
 	return tested || !t.CanStartTrial(0), os.RemoveAll(r.Dir)
 }
 
@@ -165,14 +166,29 @@ func (t *Tester) newFailure(b batch, blamed int, r search.Round, o search.RunRes
 	}
 	for _, list := range lists {
 		c := newBatch(t.Like, list, settle).Case
+		c.Rate = b.Rate
 		c.After = after
 		f.Cases = append(f.Cases, c)
 	}
 	return f
 }
 
-// addNewKinds adds the kinds of file operation that a run observed to the report, and creates their crash points.
-func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []opCause, recording bool) {
+// readFileOps returns the file operations of the run in dir, grouped by their file patterns. It also adds the run's
+// patterns and lookups to the report.
+func (t *Tester) readFileOps(dir string) ([]run.FileOp, error) {
+	ops, err := run.ReadFileOps(run.FS(dir))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	isLookup := func(op run.FileOp) bool { return op.Op == run.MissingFileOp }
+	t.Report.FilePatterns = learnPatterns(t.Report.FilePatterns, slices.DeleteFunc(slices.Clone(ops), isLookup))
+	ops = groupByPattern(t.Report.FilePatterns, ops)
+	t.Report.addLookups(ops)
+	return ops, nil
+}
+
+// testableKinds returns the kinds of file operation of a run, except those of nodes that a crashtest cannot crash.
+func (t *Tester) testableKinds(ops []run.FileOp, events []run.Event, causes []opCause) (kinds []Kind) {
 	for _, seen := range observedKinds(ops, events, causes, func(k Key) bool { return t.Report.findKind(k) != nil }) {
 		// A node that is not in the plan is a member that was added during the run.
 		n, planned := t.Like.Nodes.Find(seen.Nodes[0])
@@ -180,12 +196,22 @@ func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []opCa
 		if n.Job || (seen.NonReplica && seen.Phase == PhaseFirstStart) { // Only the replicas can repeat their first start.
 			continue
 		}
+		kinds = append(kinds, seen)
+	}
+	return kinds
+}
+
+// addNewKinds adds the kinds of file operation that a run observed to the report, and creates their crash points. rate
+// is the rate of the run's load.
+func (t *Tester) addNewKinds(kinds []Kind, rate int, recording bool) {
+	for _, seen := range kinds {
 		// The state of the disk can be predicted only from the recording run of a single node. With several nodes, the
 		// other nodes' disks differ from call to call.
 		if !recording || len(t.Like.Nodes) > 1 {
 			seen.RecordedStart = 0
 			seen.DiskVersions = [2]uint64{}
 		}
+		seen.Rate = rate
 		if seen.Phase != PhaseFirstStart || recording {
 			t.addPoints(t.Report.addKind(seen))
 		}
@@ -197,8 +223,8 @@ func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := crashPoint{k, v}
 		reachable := k.Phase != PhaseFirstStart ||
-			(k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key))
-		if reachable && (!v.singleNode || !k.NonReplica) && v.appliesTo(k.Key) && t.Campaign.Shard.Has(p.shardHash()) {
+			(k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k))
+		if reachable && (!v.singleNode || !k.NonReplica) && v.appliesTo(k) && t.Campaign.Shard.Has(p.shardHash()) {
 			p.add(AttemptCounts{})
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,7 +23,10 @@ import (
 	"brownout/internal/run"
 )
 
-const ms = int64(time.Millisecond)
+const (
+	ms           = int64(time.Millisecond)
+	scenarioRate = 100
+)
 
 // A fakeTestbed is a testbed without nodes. Its store creates "wal" at the first start, writes and syncs it under load,
 // and reads it in recovery. The store also renames "rare" once, so triggers on that file never fire.
@@ -31,6 +35,9 @@ type fakeTestbed struct {
 	jobs       int                     // number of parallel runs; 0 means 1
 	measured   map[string]any          // the measured values that every probe returns
 	actions    []search.Fault
+	// snapshotAfter is the length of a fault-free load after which the store unlinks "old"; 0 for never. A trigger on
+	// that file fires only at a higher rate than the scenario's.
+	snapshotAfter time.Duration
 	// reports whether a fault or action blocks its run until the run is cancelled; may be nil
 	blocksRun func(search.Fault) bool
 	mu        sync.Mutex
@@ -64,11 +71,16 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 		op(1, "create", "wal", 1, -100*ms, -100*ms), op(1, "write", "wal", 900, ms, 2900*ms),
 		op(1, "fsync", "wal", 900, ms, 2900*ms), op(1, "rename", "rare", 1, 2000*ms, 2000*ms),
 	}
+	ops[1].Tearable = 300
+	ops = append(ops, op(1, run.MissingFileOp, "wal", 1, -150*ms, -150*ms), op(1, run.MissingFileOp, "old", 1, -ms, -ms))
+	res.Phases = []run.Phase{{Ops: map[string]run.Ops{"all": {OK: int64(r.Rate) * int64(r.Length()/time.Second)}}}}
+	res.Durability.Acknowledged = r.Rate
 	start := 1
 	trial := 0
 	for i, f := range r.Faults {
 		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.EffectVerified}
-		e.Measured = ft.measured
+		e.Measured = map[string]any{run.PartialWritesKey: 1}
+		maps.Copy(e.Measured, ft.measured)
 		<-time.After(time.Duration(e.T) - time.Since(began))
 		if r.Trials != nil && trial < len(r.Trials.Starts) && e.T >= int64(r.Trials.Starts[trial]) {
 			if !r.Trials.Begin(trial) {
@@ -82,7 +94,7 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 				events = append(events, e)
 			}
 		}
-		if strings.Contains(f.When, "rare") {
+		if strings.Contains(f.When, "rare") || (strings.Contains(f.When, `"old"`) && r.Rate <= scenarioRate) {
 			emit(run.TriggerExpired)
 			continue
 		}
@@ -107,6 +119,9 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 	if !recording {
 		ops = nil
 	}
+	if at := ft.snapshotAfter; at > 0 && len(r.Faults) == 1 && r.Faults[0].At > at {
+		ops = append(ops, op(1, "unlink", "old", 1, int64(at), int64(at)))
+	}
 	var lines bytes.Buffer
 	for _, e := range events {
 		if e.Type == run.TriggerExpired {
@@ -126,7 +141,7 @@ func (ft *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duratio
 		Options: search.Options{Dir: dir, TimeLimit: limit, ShrinkTimeout: time.Hour, Tries: 3, Jobs: max(ft.jobs, 1)},
 		Command: "crashtest", SkipDetailedShrinking: true,
 		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: ft,
-		Like: search.NewBaseCase(&plan.Plan{Target: plan.Target{Nodes: 1}}, 0),
+		Like: search.NewBaseCase(&plan.Plan{Target: plan.Target{Nodes: 1}, Load: plan.Load{Rate: scenarioRate}}, 0),
 		Log:  func(time.Duration, string) {},
 	}}
 	c.UseVariants(func(search.Fault) bool { return true }, true)
@@ -144,12 +159,12 @@ func (ft *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duratio
 }
 
 // fullCoverage is the coverage of a complete crashtest on fakeTestbed. It has 2 crash points for the first start, 7 for
-// the write, 6 for the fsync, 1 for the read, and 5 for the rename, whose triggers never fire.
-var fullCoverage = Coverage{KindsSeen: 5, KindsTried: 4, KindsNeverFired: 1, Points: 21, PointsTried: 16}
+// the write, 6 for the fsync, 1 for the read, and 7 for the rename, whose triggers never fire.
+var fullCoverage = Coverage{KindsSeen: 5, KindsTried: 4, KindsNeverFired: 1, Points: 23, PointsTried: 16}
 
 func TestCoverageSummaryCountsFileOperationsAndCrashPoints(t *testing.T) {
 	for c, want := range map[Coverage]string{
-		fullCoverage:   "4 of 5 kinds of file operation, 16 of 21 crash points; 1 kind never fired",
+		fullCoverage:   "4 of 5 kinds of file operation, 16 of 23 crash points; 1 kind never fired",
 		{KindsSeen: 1}: "1 kind of file operation, no crash points",
 	} {
 		if got := c.String(); got != want {
@@ -174,6 +189,47 @@ func TestEveryCrashPointIsTriedOnce(t *testing.T) {
 			t.Errorf("one seed gave two plans:\n%q\n%q", first.timelines, second.timelines)
 		}
 	})
+}
+
+func TestResultNamesWhatWasCoveredAndWhatWasNeverSeen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var text strings.Builder
+		r := new(fakeTestbed).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+		if err := new(summary.Screen).Print(&text, r.Summary()); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{
+			"Covered wal under load: fsync, write wal at a start: create, read", "Not tried rare under load: rename",
+			"under load, no create, no truncate, no unlink", "never created: old whatever needs more than 2000 writes",
+		} {
+			if !strings.Contains(strings.Join(strings.Fields(text.String()), " "), want) {
+				t.Errorf("want %q in:\n%s", want, &text)
+			}
+		}
+	})
+}
+
+func TestLongRecordingsReachRareFileOperations(t *testing.T) {
+	for _, tt := range []struct {
+		snapshotAfter, limit time.Duration
+		wantFound            bool
+	}{
+		{4 * time.Second, 0, true},
+		{time.Minute, 0, false},
+		{time.Minute, 15 * time.Minute, true}, // spare time goes to longer recordings
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := fakeTestbed{
+				snapshotAfter: tt.snapshotAfter,
+				losesWrite:    func(f search.Fault) bool { return strings.Contains(f.When, `"old"`) },
+			}
+			r := m.runCrashtest(t, t.TempDir(), tt.limit, shard.Shard{})
+			if found := len(r.Violations) == 1; found != tt.wantFound || slices.Contains(r.NeverSeen.Files, "old") == found {
+				t.Errorf("a snapshot after %v, --for %v: %+v; never seen: %v", tt.snapshotAfter, tt.limit, r.Findings,
+					r.NeverSeen)
+			}
+		})
+	}
 }
 
 func TestParallelRunsShareTheCrashPoints(t *testing.T) {
@@ -287,7 +343,8 @@ func TestSavedScenarioHasOnlyTheFailedCrashPoint(t *testing.T) {
 			t.Fatalf("%+v", r.Violations)
 		}
 		file, err := os.ReadFile(r.Violations[0].File)
-		if err != nil || bytes.Count(file, []byte("{at: ")) != 1 ||
+		if err != nil || bytes.Count(file, []byte("{at: ")) != 2 || // the torn write and the second crash
+
 			!bytes.Contains(file, []byte(`op: write, file: "wal"`)) {
 			t.Errorf("%v:\n%s", err, file)
 		}

@@ -51,6 +51,13 @@ type Kind struct {
 	// results of this shard's crash points, by the name of the fault variant
 	Points map[string]AttemptCounts `json:"points"`
 
+	// Rate is the load's rate, in operations per second, at which Wait and Setup suffice. If it is lower than
+	// the scenario's rate, that rate is used.
+	Rate int `json:"rate,omitempty"`
+	// TearableShare is the share of the writes that crossed a sector boundary. Appends is set if some extended the file.
+	TearableShare float64 `json:"tearable,omitempty"`
+	Appends       bool    `json:"appends,omitempty"`
+
 	// whether only nodes other than replicas perform the operation; its faults then target Nodes
 	NonReplica bool `json:"non_replica,omitempty"`
 
@@ -59,6 +66,15 @@ type Kind struct {
 	// recovery of a single-node cluster.
 	RecordedStart int       `json:"recorded_start,omitempty"`
 	DiskVersions  [2]uint64 `json:"durable,omitzero"`
+
+	interval time.Duration // for an operation under load that a run has just observed: the time between its calls
+}
+
+// setInterval sets the trigger timeout of an operation under load from the time between its calls.
+func (k *Kind) setInterval(interval time.Duration) {
+	k.interval = max(interval, 1)
+	k.Wait = max(roundUpCoarsely(2*k.interval), (2 * k.interval).Truncate(maxTriggerWait/2))
+	k.Calls = max(int(k.Wait/k.interval/4), 1)
 }
 
 // AttemptCounts holds the numbers of attempts at one crash point, by result.
@@ -210,6 +226,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 			out = append(out, Kind{
 				Key: key(p), Example: op.Example, Nodes: []string{op.Node},
 				Calls: int(max(calls, 1)), Wait: wait, Setup: setup,
+				TearableShare: float64(op.Tearable) / float64(op.Count), Appends: op.Appends > 0,
 			})
 		}
 		c, caused := causeAt(causes, op.First)
@@ -248,10 +265,9 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 		}
 		acting := slices.ContainsFunc(c.setup, search.Fault.IsAction)
 		if (recurs || (!starting && !recovering)) && (isLoad || !acting) &&
-			!isKnown(key(PhaseAction)) && !(early && known(key(PhaseRecovery))) {
-			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))
-			wait := roundUpCoarsely(2 * gap)
-			add(PhaseLoad, wait, int64(wait/gap/4), nil)
+			!isKnown(key(PhaseAction)) && !(op.Start > 1 && early && known(key(PhaseRecovery))) {
+			add(PhaseLoad, 0, 1, nil)
+			out[len(out)-1].setInterval(time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready)))
 		}
 	}
 	return out

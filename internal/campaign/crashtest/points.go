@@ -4,125 +4,15 @@ import (
 	"cmp"
 	"fmt"
 	"hash/fnv"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"brownout/internal/campaign/search"
-	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/seed"
 )
-
-// A faultVariant is one way to disrupt a kind of file operation, such as a power loss just after the call.
-type faultVariant struct {
-	name string
-	kind string
-	// injectAt is plan.HoldBefore or plan.HoldAfter. It selects whether the fault is injected before or after the
-	// system call takes effect.
-	injectAt  string
-	params    string // the fault's parameters except "on"; a disk fault also gets the operation and the file
-	appliesTo func(Key) bool
-	// singleNode injects the fault only on the node that performs the operation. Otherwise it hits all nodes, since a
-	// quorum hides one node's loss.
-	singleNode bool
-	// appliesAtStart further restricts appliesTo during the nodes' first start, where each crash point costs a whole
-	// run. If it is nil, the variant is not used during the first start.
-	appliesAtStart func(Key) bool
-}
-
-const (
-	// crashDowntime is how long the nodes stay down after a crash of all of them.
-	crashDowntime = 30 * time.Millisecond
-	// singleNodeDowntime is the downtime of a single-node crash, after which the node must catch up with the others.
-	singleNodeDowntime = 2 * time.Second
-	// maxCallNumber is the highest number n for which a trigger waits for the nth matching call.
-	maxCallNumber = 20
-)
-
-// faultLengths holds the duration of each kind of fault that is not a crash.
-var faultLengths = map[string]time.Duration{
-	"disk.hang":  time.Second,     // longer than most election timeouts
-	"disk.delay": 2 * time.Second, // long enough for several rounds of slow commits
-	"disk.error": 300 * time.Millisecond,
-}
-
-func anyOp(Key) bool                { return true }
-func isMutation(k Key) bool         { return k.Op != "read" && k.Op != "open" }
-func isFsync(k Key) bool            { return k.Op == "fsync" }
-func isWrite(k Key) bool            { return k.Op == "write" }
-func occursWhileServing(k Key) bool { return k.Phase == PhaseLoad || k.Phase == PhaseAction }
-
-func isLoadFsync(k Key) bool { return isFsync(k) && k.Phase == PhaseLoad }
-
-// isVisibleAfterKill reports whether an operation changes the files that a process finds after it was killed.
-func isVisibleAfterKill(k Key) bool { return isMutation(k) && k.Op != "fsync" }
-
-// canPersist reports whether an operation can change the data that survive a power loss. A write can do so with O_SYNC.
-func canPersist(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
-
-// Names of the fault variants that may leave the same disk contents; see [milderVariants].
-const (
-	strictPowerLossAfter  = "power.loss after, names: synced"
-	defaultPowerLossAfter = "power.loss after"
-	killAfter             = "process.kill after"
-)
-
-var faultVariants = []faultVariant{
-	{
-		name: strictPowerLossAfter, kind: "power.loss", injectAt: plan.HoldAfter,
-		params: "names: synced", appliesTo: isMutation,
-	},
-	{name: "disk.hang", kind: "disk.hang", injectAt: plan.HoldBefore, appliesTo: occursWhileServing},
-	{name: "power.loss before", kind: "power.loss", injectAt: plan.HoldBefore, appliesTo: canPersist},
-	{
-		name: "disk.error", kind: "disk.error", injectAt: plan.HoldBefore,
-		params: "percent: 100%", appliesTo: anyOp, appliesAtStart: isMutation,
-	},
-	{
-		name: defaultPowerLossAfter, kind: "power.loss", injectAt: plan.HoldAfter, appliesTo: isMutation,
-		appliesAtStart: isFsync,
-	},
-	{
-		name: killAfter, kind: "process.kill", injectAt: plan.HoldAfter, appliesTo: isVisibleAfterKill,
-		appliesAtStart: isVisibleAfterKill,
-	},
-	{name: "disk.torn after", kind: "disk.torn", injectAt: plan.HoldAfter, appliesTo: isWrite},
-	{
-		name: "power.loss after, one node", kind: "power.loss", injectAt: plan.HoldAfter, appliesTo: isMutation,
-		singleNode: true,
-	},
-	{name: "disk.delay", kind: "disk.delay", injectAt: plan.HoldBefore, params: "add: 150ms", appliesTo: isLoadFsync},
-}
-
-func (v faultVariant) isCrash() bool { return faultLengths[v.kind] == 0 }
-
-// newFault returns the variant as a fault without a trigger. on selects the nodes.
-func (v faultVariant) newFault(k Key, on string) search.Fault {
-	f := search.Fault{Kind: v.kind, For: crashDowntime, Params: "on: " + on}
-	if v.params != "" {
-		f.Params += ", " + v.params
-	}
-	if v.singleNode {
-		f.For = singleNodeDowntime
-	}
-	if v.isCrash() {
-		f.Params += ", restart: {for}"
-	} else {
-		f.For = faultLengths[v.kind]
-		f.Params += fmt.Sprintf(", op: %s, file: %s", k.Op, strconv.Quote(k.File))
-	}
-	return f
-}
-
-// powerLoss is a power loss on all replicas. It uses the default model, which keeps the file names that common file
-// systems keep.
-var powerLoss = powerLossOn("all")
-
-func powerLossOn(nodes string) search.Fault {
-	return search.Fault{Kind: "power.loss", For: crashDowntime, Params: "on: " + nodes + ", restart: {for}"}
-}
 
 // A crashPoint is one fault variant injected at one kind of file operation.
 type crashPoint struct {
@@ -170,8 +60,9 @@ func (k *Kind) onlyVariantToRetry() string {
 }
 
 // newSlot returns the part of a timeline for the next attempt at the crash point. The first attempt triggers on the
-// first matching call. Once the point has passed, attempts trigger on a random call.
-func (p crashPoint) newSlot(campaignSeed uint64) slot {
+// first matching call. Once the point has passed, attempts trigger on a random call. busiestWrite is the store's most
+// frequent write under load, and may be nil.
+func (p crashPoint) newSlot(campaignSeed uint64, busiestWrite *Kind) slot {
 	k, c := p.kind, p.attemptCounts()
 	r := seed.Stream(campaignSeed, fmt.Sprint("crashtest ", p, c.attempts()))
 	allNodes := "all"
@@ -183,14 +74,14 @@ func (p crashPoint) newSlot(campaignSeed uint64) slot {
 		on = k.Nodes[r.IntN(len(k.Nodes))]
 	}
 	f := p.newFault(k.Key, on)
-	f.When = fmt.Sprintf("on: %s, op: %s, file: %s, previous: %s, hold: %s",
-		on, k.Op, strconv.Quote(k.File), k.PreviousOp, p.injectAt)
-	if nth := 1 + r.IntN(min(k.Calls, maxCallNumber)); c.Passed > 0 && c.TriggerExpired == 0 && nth > 1 {
+	f.When, f.Wait = p.newTrigger(on)
+	// A store may repeat an operation within one snapshot, so even a rare operation gets later calls.
+	if nth := 1 + r.IntN(min(max(k.Calls, 2), maxCallNumber)); c.Passed > 0 && c.TriggerExpired == 0 && nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)
+		f.Wait *= 2
 	}
-	f.Wait = k.Wait
-	if c.TriggerExpired > 0 {
-		f.Wait = min(3*k.Wait, maxTriggerWait)
+	if p.isTorn() && c.Passed > 0 {
+		f.Params += fmt.Sprintf(", prefix: %d%%", 1+r.IntN(99))
 	}
 	entries := slices.Clone(k.Setup)
 	main := len(entries)
@@ -212,101 +103,56 @@ func (p crashPoint) newSlot(campaignSeed uint64) slot {
 		f.At = wipeTime
 	}
 	entries = append(entries, f)
-	if p.faultVariant.kind == "disk.error" {
+	switch {
+	case p.faultVariant.kind == "disk.error":
 		// A store may exit or refuse writes after a failed call. Its acknowledged writes must still survive a power
 		// loss.
 		restart := powerLossOn(allNodes)
 		restart.At = search.LatestEnd(entries)
 		entries = append(entries, restart)
+	case p.isTorn() && busiestWrite != nil && busiestWrite.NonReplica == k.NonReplica:
+		entries = append(entries, newSecondCrash(f, allNodes, busiestWrite))
 	}
 	return slot{p, entries, main}
 }
 
-// opsByPriority orders file operations by how much state a crash at each can expose. Operations that commit data come
-// first.
-var opsByPriority = []string{
-	"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read",
-}
-
-// orderForVariety sorts kinds of file operation so that neighbours differ: the first kind of each file comes before the
-// second kind of any file, and the phases alternate.
-func orderForVariety(kinds []*Kind) []*Kind {
-	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
-		return cmp.Or(cmp.Compare(slices.Index(opsByPriority, a.Op), slices.Index(opsByPriority, b.Op)),
-			cmp.Compare(a.File, b.File), cmp.Compare(a.PreviousOp, b.PreviousOp),
-			cmp.Compare(slices.Index(phases, a.Phase), slices.Index(phases, b.Phase)))
-	})
-	interleave(kinds, func(k *Kind) string { return string(k.Phase) + path.Base(k.File) })
-	interleave(kinds, func(k *Kind) string { return string(k.Phase) })
-	return kinds
-}
-
-// interleave reorders kinds round-robin by their groups.
-func interleave(kinds []*Kind, group func(*Kind) string) {
-	seen := map[string]int{}
-	round := map[*Kind]int{}
-	for _, k := range kinds {
-		round[k] = seen[group(k)]
-		seen[group(k)]++
+// newTrigger returns the fields and the timeout of a trigger for the point's first matching call on the given nodes.
+func (p crashPoint) newTrigger(on string) (when string, timeout time.Duration) {
+	k := p.kind
+	when = fmt.Sprintf("%s, hold: %s", k.triggerFields(on), p.injectAt)
+	timeout = k.Wait
+	if p.attemptCounts().TriggerExpired > 0 {
+		timeout = max(min(3*k.Wait, maxTriggerWait), k.Wait)
 	}
-	slices.SortStableFunc(kinds, func(a, b *Kind) int { return cmp.Compare(round[a], round[b]) })
-}
-
-// busiestFsync returns the most frequent fsync under load, which acknowledged writes depend on. It returns nil if there
-// is none.
-func busiestFsync(kinds []*Kind) (busiest *Kind) {
-	rate := func(k *Kind) float64 { return float64(k.Calls) / k.Wait.Seconds() }
-	for _, k := range kinds {
-		if isLoadFsync(k.Key) && (busiest == nil || rate(k) > rate(busiest)) {
-			busiest = k
+	if p.isTorn() && isTearable(k) {
+		when += ", tearable: true"
+		if k.Phase == PhaseLoad {
+			timeout = max(roundUpCoarsely(time.Duration(float64(timeout)/k.TearableShare)), timeout)
 		}
 	}
-	return busiest
+	if p.isDelayed {
+		// Crash well before the next such operation, which may make up for what this one has left undone.
+		const minDelay, maxDelay = 50 * time.Millisecond, 400 * time.Millisecond
+		delay := min(max(k.Wait/time.Duration(20*k.Calls), minDelay), maxDelay).Round(minDelay)
+		when += ", delay: " + quantity.Duration(delay)
+		timeout += delay
+	}
+	return when, timeout
 }
 
-// firstPass returns the pass of [prioritizedPoints] in which the first crash point of this kind of file operation is
-// tried. The longer its trigger waits, the later the pass. A trigger in a recovery adds no waiting time.
-func (k *Kind) firstPass() int {
-	const waitPerPass = 4 * time.Second
-	if k.Phase == PhaseRecovery {
-		return 0
-	}
-	return int(k.Wait / waitPerPass)
+// triggerFields returns the fields of a trigger that select the file operation on the given nodes.
+func (k Key) triggerFields(on string) string {
+	return fmt.Sprintf("on: %s, op: %s, file: %s, previous: %s", on, k.Op, strconv.Quote(k.File), k.PreviousOp)
 }
 
-// prioritizedPoints returns the crash points that are worth attempting, those with the fewest attempts first.
-//
-// The order consists of passes. Each pass tries every kind of file operation once, and successive kinds of a phase
-// begin with successive fault variants, so that even a short crashtest covers all phases, files and variants. All
-// variants of the [busiestFsync] come first. A rare operation begins in a later pass, since its trigger waits long.
-func prioritizedPoints(kinds []*Kind, variants []faultVariant) []crashPoint {
-	var all []crashPoint
-	pass := map[*Kind]map[string]int{}
-	first := map[Phase]int{}
-	commit := busiestFsync(kinds)
-	for _, k := range orderForVariety(kinds) {
-		pass[k] = map[string]int{}
-		from := first[k.Phase]
-		for i := range variants {
-			p := crashPoint{k, variants[(from+i)%len(variants)]}
-			if _, own := k.Points[p.name]; !own {
-				continue
-			}
-			if len(pass[k]) == 0 {
-				first[k.Phase] = from + i + 1
-			}
-			pass[k][p.name] = len(pass[k]) + k.firstPass()
-			if p.isWorthAttempting() {
-				all = append(all, p)
-			}
-			if k == commit {
-				pass[k][p.name] = -1
-			}
-		}
-	}
-	slices.SortStableFunc(all, func(a, b crashPoint) int {
-		return cmp.Or(cmp.Compare(a.attemptCounts().attempts(), b.attemptCounts().attempts()),
-			cmp.Compare(pass[a.kind][a.name], pass[b.kind][b.name]))
-	})
-	return all
+// newSecondCrash returns a power loss that follows the recovery from a torn write, once the store has made a few more
+// writes. A recovery that leaves the partial record in place loses those writes only in the next recovery.
+func newSecondCrash(torn search.Fault, on string, write *Kind) search.Fault {
+	const minWrites, maxWrites = 4, 10
+	f := powerLossOn(on)
+	f.At = torn.At
+	f.ArmAfterPrevious = true
+	f.When = fmt.Sprint(write.triggerFields(on), ", nth: ", min(max(write.Calls, minWrites), maxWrites))
+	f.Wait = torn.Wait + maxTriggerWait/2
+	return f
 }

@@ -103,12 +103,10 @@ func (t *Tester) processRecordingRun(b batch, r search.Round, o search.RunResult
 			t.Report.RecoveryTime += toolRestartDelay
 		}
 	}
-	ops, err := run.ReadFileOps(run.FS(r.Dir))
-	t.addNewKinds(ops, o.Events, causes, true)
+	ops, err := t.readFileOps(r.Dir)
+	t.addNewKinds(t.testableKinds(ops, o.Events, causes), b.Rate, true)
 	t.addStartPoints()
-	if err != nil {
-		err = fmt.Errorf("%s: %w", r.Dir, err)
-	} else if len(t.Report.Kinds) == 0 && !t.Report.RecordingUnfinished {
+	if err == nil && len(t.Report.Kinds) == 0 && !t.Report.RecordingUnfinished {
 		err = fmt.Errorf("the store performed no file operation in its data directory; see the run in %s", r.Dir)
 	}
 	if !o.Kept {

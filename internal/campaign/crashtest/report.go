@@ -38,7 +38,18 @@ type Report struct {
 	Coverage            Coverage         `json:"coverage"`
 	Time                search.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
 	search.Findings
-	Kinds []*Kind `json:"kinds"`
+	Files     []FileCoverage `json:"files"`
+	NeverSeen NeverSeen      `json:"never_seen"`
+	// MaxRequests and MaxWrites are the most requests that one cluster has served, and the most writes that one has
+	// acknowledged. MaxWrites is 0 for a load that does not record its writes.
+	MaxRequests int `json:"max_requests,omitempty"`
+	MaxWrites   int `json:"max_writes,omitempty"`
+	// LongRecording is the length of the longest recording at a high rate, or 0 if there has been none.
+	LongRecording time.Duration `json:"long_recording_ns,omitempty"`
+	FilePatterns  []string      `json:"file_patterns,omitempty"` // patterns that stand for many similar files
+	// LookedUpFiles has the files that the store has looked for when they did not exist, and whether they ever did.
+	LookedUpFiles map[string]bool `json:"looked_up,omitempty"`
+	Kinds         []*Kind         `json:"kinds"`
 }
 
 // Coverage counts kinds of file operation and their crash points.
@@ -47,8 +58,10 @@ type Coverage struct {
 	// number of kinds of file operation with at least one crash point that passed or failed
 	KindsTried      int `json:"kinds_tried"`
 	KindsNeverFired int `json:"kinds_never_fired"` // number of kinds of file operation whose triggers all expired
-	Points          int `json:"points"`
-	PointsTried     int `json:"points_tried"`
+	// KindsWithoutPoints is the number of kinds in a first start that cannot be repeated, or in other shards.
+	KindsWithoutPoints int `json:"kinds_without_points"`
+	Points             int `json:"points"`
+	PointsTried        int `json:"points_tried"`
 	// PointsUnverified is the number of crash points whose trigger fired but whose fault was never verified.
 	PointsUnverified int `json:"points_unverified"`
 	// PointsIdentical is the number of tried crash points that needed no run, because another point left the same disk
@@ -77,6 +90,7 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 	all.Campaign = set.Parts[0].State.Campaign
 	all.Seed = set.Parts[0].State.Seed
 	all.Campaign.Shard = shard.Shard{}
+	all.LookedUpFiles = map[string]bool{}
 	var parts []search.Findings
 	for _, p := range set.Parts {
 		r := p.State
@@ -86,6 +100,12 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 		all.RecoveryTime = max(all.RecoveryTime, r.RecoveryTime)
 		all.InitTime = max(all.InitTime, r.InitTime)
 		all.FirstStart = cmp.Or(all.FirstStart, r.FirstStart)
+		all.MaxRequests = max(all.MaxRequests, r.MaxRequests)
+		all.MaxWrites = max(all.MaxWrites, r.MaxWrites)
+		all.LongRecording = max(all.LongRecording, r.LongRecording)
+		for file, existed := range r.LookedUpFiles {
+			all.LookedUpFiles[file] = all.LookedUpFiles[file] || existed
+		}
 		parts = append(parts, r.Findings)
 		for _, k := range r.Kinds {
 			sum := all.addKind(*k)
@@ -128,6 +148,9 @@ func (c Coverage) String() string {
 	if c.KindsNeverFired > 0 {
 		text += "; " + quantity.Plural(c.KindsNeverFired, "kind") + " never fired"
 	}
+	if c.KindsWithoutPoints > 0 {
+		text += "; " + quantity.Plural(c.KindsWithoutPoints, "kind") + " without a crash point"
+	}
 	return text
 }
 
@@ -142,6 +165,9 @@ func coverageOf(kinds []*Kind) Coverage {
 		c.KindsTried += min(k.totalCount().withVerdict(), 1)
 		if k.neverFired() {
 			c.KindsNeverFired++
+		}
+		if len(k.Points) == 0 {
+			c.KindsWithoutPoints++
 		}
 		for _, p := range k.Points {
 			c.Points++
@@ -164,6 +190,8 @@ func (r *Report) updateTotals() {
 	for _, k := range r.Kinds {
 		r.PointsTested += k.totalCount().withVerdict()
 	}
+	r.Files = coverageByFile(r.Kinds)
+	r.NeverSeen = r.findNeverSeen()
 	r.PointsPerHour = int(float64(r.PointsTested) / time.Duration(max(r.SearchTime, 1)).Hours())
 }
 
@@ -189,6 +217,8 @@ func (r *Report) addKind(observed Kind) *Kind {
 		observed.Points = k.Points
 		*k = observed
 	}
+	k.TearableShare = cmp.Or(k.TearableShare, observed.TearableShare)
+	k.Appends = k.Appends || observed.Appends
 	k.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.Nodes, observed.Nodes))))
 	return k
 }

@@ -35,12 +35,13 @@ type schedule struct {
 	pointsInProgress atomic.Int64
 	// needsPoints is set if the host has spare capacity but all crash points are assigned. A run should then end early
 	// and release some of its points.
-	needsPoints     atomic.Bool
-	recordingActive bool // whether the run that records the file operations is in progress
-	previewStarted  bool // whether the short recording run of newPreviewJob has been started
-	controlActive   bool // whether the run that tests a restart on empty disks (the control run) is in progress
-	controlRuns     int  // number of control runs that have ended
-	pointsStarted   bool // whether this invocation has started a run that tests crash points
+	needsPoints         atomic.Bool
+	recordingActive     bool // whether the run that records the file operations is in progress
+	previewStarted      bool // whether the short recording run of newPreviewJob has been started
+	longRecordingActive bool // whether a run of newLongRecordingJob is in progress
+	controlActive       bool // whether the run that tests a restart on empty disks (the control run) is in progress
+	controlRuns         int  // number of control runs that have ended
+	pointsStarted       bool // whether this invocation has started a run that tests crash points
 }
 
 // maxParallelRuns returns the maximum number of parallel runs.
@@ -63,6 +64,8 @@ func (t *Tester) Next(int) *search.Job {
 		return t.newPreviewJob()
 	case t.pointsStarted && !t.CanStartTrial(t.Report.RecoveryTime):
 		return nil
+	case t.nextLongRecording() > 0:
+		return t.newLongRecordingJob(t.nextLongRecording())
 	case t.Report.FirstStart == "" && !t.controlActive && t.CanStartTrial(minControlTime):
 		if job := t.newControlJob(); job != nil {
 			return job
@@ -88,6 +91,8 @@ func (t *Tester) newJob(b batch, onEnd func(batch, search.Round, search.RunResul
 	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
 		t.Report.Runs = max(t.Report.Runs, runs) // A resumed crashtest must not reuse the directory of a saved run.
 		t.Report.Time = t.Report.Time.Plus(o.Time)
+		t.Report.MaxRequests = max(t.Report.MaxRequests, o.Requests)
+		t.Report.MaxWrites = max(t.Report.MaxWrites, o.Writes)
 		return onEnd(b.withStartedSlots(o.Events), r, o)
 	}}
 }
@@ -132,54 +137,76 @@ func (t *Tester) newPointsJob(b batch) *search.Job {
 	return job
 }
 
-// candidatePoints returns the crash points that the next run may test, in order of priority. With a time limit, points
-// are repeated once no untried point is left.
-func (t *Tester) candidatePoints() []crashPoint {
-	points := prioritizedPoints(t.Report.Kinds, t.variants)
-	tried := func(p crashPoint) bool { return p.attemptCounts().withVerdict() > 0 }
-	untried := slices.DeleteFunc(slices.Clone(points), tried)
-	if t.TimeLimit == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
-		points = untried
-	}
-	waiting, awaited := findEquivalentPoints(t.Report.Kinds, t.variants)
-	commit := busiestFsync(t.Report.Kinds)
-	var first, others []crashPoint
-	for _, p := range points {
-		switch _, assigned := t.assignedPoints[p.id()]; {
-		case assigned, waiting[p.id()]:
-		case awaited[p.id()], p.kind == commit && p.attemptCounts().attempts() == 0:
-			first = append(first, p)
-		default:
-			others = append(others, p)
+// untriedPoints returns the crash points that have no verdict and are worth attempting.
+func (t *Tester) untriedPoints() (points []crashPoint) {
+	for _, k := range t.Report.Kinds {
+		for _, p := range k.pointsFrom(t.variants, 0) {
+			if p.attemptCounts().withVerdict() == 0 && p.isWorthAttempting() && t.hasTimeFor(k) {
+				points = append(points, p)
+			}
 		}
 	}
-	return append(first, others...)
+	return points
+}
+
+// hasTimeFor reports whether a rare file operation is likely to occur before the time limit.
+func (t *Tester) hasTimeFor(k *Kind) bool {
+	return k.Phase != PhaseLoad || k.Wait <= maxTriggerWait/2 || t.CanStartTrial(k.Wait/2)
+}
+
+// candidatePoints returns the crash points that the next run may test, in order of priority. While a point of pass 0 is
+// left, it returns only such points. With a time limit, points are repeated once no untried point is left.
+func (t *Tester) candidatePoints() (points []crashPoint) {
+	mayRepeat := t.TimeLimit > 0 && len(t.untriedPoints()) == 0 && !t.controlActive && !t.recordingActive
+	waiting := findWaitingPoints(t.Report.Kinds, t.variants)
+	isAvailable := func(p crashPoint) bool {
+		return p.isWorthAttempting() && !waiting[p.id()] && t.hasTimeFor(p.kind) &&
+			(mayRepeat || p.attemptCounts().withVerdict() == 0)
+	}
+	isAssigned := func(p crashPoint) bool { return t.assignedPoints[p.id()].kind != nil }
+	ranked := rankPoints(t.Report.Kinds, t.variants, isAvailable, isAssigned)
+	for _, p := range ranked {
+		if p.pass == 0 || ranked[0].pass > 0 {
+			points = append(points, p.crashPoint)
+		}
+	}
+	return points
 }
 
 // nextSlots chooses the next run's share of the given crash points, and returns a timeline slot for each.
 func (t *Tester) nextSlots(points []crashPoint) (slots []slot) {
+	write := mostFrequent(t.Report.Kinds, "write")
 	others := slices.DeleteFunc(slices.Clone(points), crashPoint.inFirstStart)
+	numStartPoints := len(points) - len(others)
 	// A crash point in the nodes' first start needs a new cluster, and cannot lose an acknowledged write. Defer these
 	// points until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
 	quick := t.Report.InitTime+t.Report.RecoveryTime <= minTriggerWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assignedPoints)) >= c.Points
 	i := slices.IndexFunc(points, crashPoint.inFirstStart)
-	if i >= 0 && (len(others) == 0 || (due && points[i].attemptCounts().attempts() <= others[0].attemptCounts().attempts())) {
-		slots = append(slots, points[i].newSlot(t.Seed))
+	attempts := func(p crashPoint) int { return p.attemptCounts().attempts() }
+	if i >= 0 && (len(others) == 0 || (due && attempts(points[i]) <= attempts(others[0]))) {
+		slots = append(slots, points[i].newSlot(t.Seed, write))
 	}
 	if len(others) == 0 {
 		return slots
 	}
 	slots = append(slots, t.initialCrashSlots()...)
+	// A run has one rate, and a high rate would waste CPU time on the points that do not need it.
+	isFast := func(p crashPoint) bool { return p.kind.Rate > t.Like.Rate }
+	fast := isFast(others[0])
+	others = slices.DeleteFunc(others, func(p crashPoint) bool { return isFast(p) != fast })
 	share := (len(others) + len(t.assignedPoints)) / min(t.maxParallelRuns(), 2*runtime.GOMAXPROCS(0))
 	// Each crash point in the first start needs its own cluster, so spread the other points over those clusters.
 	if slots[0].wipesDisks() {
-		share = len(others) / (len(points) - len(others))
+		share = len(others) / numStartPoints
 	}
 	share = min(max(share, minPointsPerRun), maxPointsPerRun)
+	if fast { // Each of these points takes longer than the start of a cluster.
+		share = min(1+len(others)/t.maxParallelRuns(), minPointsPerRun)
+	}
 	for _, p := range others[:min(share, len(others))] {
-		slots = append(slots, p.newSlot(t.Seed))
+		slots = append(slots, p.newSlot(t.Seed, write))
 		if slots[len(slots)-1].changesMembership() {
 			break
 		}

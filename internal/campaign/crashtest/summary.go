@@ -27,6 +27,7 @@ func (r Report) coverageRows() (rows []summary.Row) {
 			add("", fmt.Sprintf("%s: %s", phase, coverageOf(kinds)))
 		}
 	}
+	rows = append(rows, r.fileRows()...)
 	if n := r.Coverage.PointsIdentical; n > 0 {
 		add("Identical", quantity.Plural(n, "point")+" needed no restart, since another point left the same disk")
 	}
@@ -34,7 +35,7 @@ func (r Report) coverageRows() (rows []summary.Row) {
 		add("Start", r.FirstStart)
 	}
 	if n := r.Coverage.PointsUnverified; n > 0 {
-		add("Unverified", quantity.Plural(n, "point")+" fired without a verified fault; not counted as tried")
+		add("Unverified", quantity.Plural(n, "point")+" fired without a verified effect on the store; not counted as tried")
 	}
 	var neverFired []string
 	for _, k := range r.Kinds {

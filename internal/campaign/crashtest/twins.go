@@ -42,7 +42,7 @@ func (p crashPoint) diskStateAt(start int, versions [2]uint64) (diskState, bool)
 	if p.injectAt == plan.HoldAfter {
 		d.version = versions[1]
 	}
-	return d, p.faultVariant.kind == "power.loss" && !p.singleNode && d.version > 0
+	return d, p.faultVariant.kind == "power.loss" && !p.singleNode && !p.isDelayed && d.version > 0
 }
 
 // unattemptedPoints returns the crash points that are worth attempting and have no attempt yet, in the order in which
@@ -58,20 +58,17 @@ func unattemptedPoints(kinds []*Kind, variants []faultVariant) (points []crashPo
 	return points
 }
 
-// findEquivalentPoints finds the crash points that may not need a run, because another point leaves the same disk
-// contents. waiting holds the points whose result may be copied from such an equivalent point. awaited holds the points
-// whose results they are known to need.
+// findWaitingPoints returns the crash points that may not need a run, because another point leaves the same disk
+// contents. Their result may be copied from that point.
 //
 // Among points with the same disk state, the latest is the one to run, because the node may have acknowledged more
-// requests by then. The points of the [busiestFsync] are always run.
-func findEquivalentPoints(kinds []*Kind, variants []faultVariant) (waiting, awaited map[pointID]bool) {
-	waiting = map[pointID]bool{}
-	awaited = map[pointID]bool{}
+// requests by then. The points of the most frequent fsync are always run.
+func findWaitingPoints(kinds []*Kind, variants []faultVariant) map[pointID]bool {
+	waiting := map[pointID]bool{}
 	latest := map[diskState]crashPoint{}
-	commit := busiestFsync(kinds)
+	commit := mostFrequent(kinds, "fsync")
 	for _, p := range slices.Backward(unattemptedPoints(kinds, variants)) {
 		if d, ok := p.predictedDisk(); ok && latest[d].kind != nil {
-			awaited[latest[d].id()] = true
 			waiting[p.id()] = true
 		} else if ok {
 			latest[d] = p
@@ -81,7 +78,7 @@ func findEquivalentPoints(kinds []*Kind, variants []faultVariant) (waiting, awai
 			}
 		}
 	}
-	return waiting, awaited
+	return waiting
 }
 
 // diskVersionsAt returns the versions of the disk's durable data before and after each call of the recovery that a

@@ -72,7 +72,7 @@ type clusterState struct {
 	logText    string        // text in kvserver's log that shows that the state was reached, if no event does
 }
 
-// The cluster states that kvserver reaches only with some of its settings; see [search.SettingsForRun].
+// The cluster states that kvserver reaches only with some of its settings; see [SettingsForRun].
 const (
 	snapshotInstall = "snapshot install"
 	logTruncation   = "log truncation"

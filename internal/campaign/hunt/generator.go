@@ -15,6 +15,7 @@ import (
 	"brownout/internal/campaign/search"
 	"brownout/internal/plan"
 	"brownout/internal/seed"
+	"brownout/internal/target"
 )
 
 // A Cell is one unit of a hunt's coverage: a combination of a fault family, the target node's role, and the cluster
@@ -266,4 +267,18 @@ func (d *Generator) randomFault(r sampler, from []faultTemplate, family, target 
 		}
 	}
 	return f
+}
+
+// SettingsForRun returns the settings that exercise a target's rarer code paths in one run, and the cluster states that
+// cannot occur with those settings.
+func SettingsForRun(kind string, run int) (out []search.Setting, unreachableStates []string) {
+	d, _ := target.Lookup(kind)
+	if d.Variants == nil {
+		return nil, nil
+	}
+	sets, unreachableStates := d.Variants(run)
+	for _, s := range sets {
+		out = append(out, s)
+	}
+	return out, unreachableStates
 }

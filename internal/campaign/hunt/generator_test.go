@@ -45,7 +45,7 @@ func TestRandomPlansAreValidScenarios(t *testing.T) {
 		d := NewGenerator(uint64(nodes), search.NumberedLayout(nodes), supportsAll)
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
-			settings, outOfReach := search.SettingsForRun("kvserver", n)
+			settings, outOfReach := SettingsForRun("kvserver", n)
 			plans := d.Draw(n, plansPerRun, played, outOfReach...)
 			for _, p := range plans {
 				played[p.Cell]++

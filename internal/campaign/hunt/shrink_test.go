@@ -82,7 +82,7 @@ func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
 
 // The formatted scenario file must describe the same scenario as the one that was run.
 func TestSavedScenarioMatchesTheOneThatRan(t *testing.T) {
-	settings, _ := search.SettingsForRun("kvserver", 0)
+	settings, _ := SettingsForRun("kvserver", 0)
 	s := NewSession(search.Case{Nodes: threeNodes, Rate: 300, Settings: settings},
 		NewGenerator(3, threeNodes, supportsAll).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))

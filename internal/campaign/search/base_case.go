@@ -6,7 +6,6 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
-	"brownout/internal/target"
 )
 
 // NewBaseCase returns the base case of a search: the settings that all its runs take from the scenario's plan. recovery
@@ -50,18 +49,4 @@ func DescribeUnchecked(p *plan.Plan) string {
 		return text + "findings are crashes and failed recoveries. Add checks to verify the data"
 	}
 	return text + "findings are failed checks, crashes and failed recoveries"
-}
-
-// SettingsForRun returns the settings that exercise a target's rarer code paths in one run, and the cluster states that
-// cannot occur with those settings.
-func SettingsForRun(kind string, run int) (out []Setting, unreachableStates []string) {
-	d, _ := target.Lookup(kind)
-	if d.Variants == nil {
-		return nil, nil
-	}
-	sets, unreachableStates := d.Variants(run)
-	for _, s := range sets {
-		out = append(out, s)
-	}
-	return out, unreachableStates
 }

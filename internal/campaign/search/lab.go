@@ -127,6 +127,8 @@ type RunResult struct {
 	Events []run.Event
 	Time   TimeSplit  // breakdown of the run's wall time; zero if the run has no verdict
 	Calls  []run.Call // set only with [Round.RecordCalls]
+	// Requests is the number of requests that succeeded, and Writes the number of writes whose durability was checked.
+	Requests, Writes int
 }
 
 // RunRound executes one run. It first removes the run's directory, which a killed search may have left behind.
@@ -144,7 +146,14 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	if res.Verdict == run.Violation && outcome.Why == res.Why {
 		outcome.Brief = text.Outcome{Result: res}.Reason()
 	}
-	return RunResult{outcome, events, splitTime(events, began, clock.MonotonicNow()), res.Calls}, err
+	out := RunResult{
+		Outcome: outcome, Events: events, Time: splitTime(events, began, clock.MonotonicNow()), Calls: res.Calls,
+		Writes: res.Durability.Acknowledged,
+	}
+	for _, phase := range res.Phases {
+		out.Requests += int(phase.Ops["all"].OK)
+	}
+	return out, err
 }
 
 // StartedTrials returns the trials (plans or crash points) that a run has started, according to its events.

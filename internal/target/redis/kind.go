@@ -45,6 +45,9 @@ var fixedSettings = []string{
 // DurableConfig holds the settings that make writes wait for fsync.
 var DurableConfig = map[string]string{settingFsync: "always"}
 
+// LowThresholds holds the settings that make the server rewrite its append-only file after a few hundred writes.
+var LowThresholds = map[string]string{settingConf: "auto-aof-rewrite-min-size 64kb"}
+
 // Names of settings that are used in several places.
 const (
 	settingFsync           = "appendfsync"

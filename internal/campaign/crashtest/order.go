@@ -1,0 +1,153 @@
+package crashtest
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/search"
+)
+
+// A crashtest orders its crash points in passes, so that a short search has the breadth of a complete one. Pass 0 has
+// one crash point for each kind of file operation, and one for each fault variant. Each further pass has one more crash
+// point for each kind.
+
+// A rankedPoint is a crash point with the number of its pass.
+type rankedPoint struct {
+	crashPoint
+	pass int
+}
+
+// rankPoints returns the available crash points in the order in which to attempt them. Points that already have a
+// verdict come last. isAssigned reports whether a run in progress will attempt a point.
+func rankPoints(
+	kinds []*Kind, variants []faultVariant, isAvailable, isAssigned func(crashPoint) bool,
+) []rankedPoint {
+	busiest := map[string]*Kind{}
+	for _, v := range variants {
+		busiest[v.name] = busiestKind(kinds, v)
+	}
+	var first, others []rankedPoint
+	rotation := map[Phase]int{} // Successive kinds of a phase begin with successive variants.
+	for _, k := range orderForVariety(kinds) {
+		points := k.pointsFrom(variants, 0) // A rare operation may get few attempts, so begin with the harshest fault.
+		if k.cost() == 0 {
+			points = k.pointsFrom(variants, rotation[k.Phase])
+			rotation[k.Phase]++
+		}
+		pass := 0
+		for _, p := range points {
+			if p.attemptCounts().attempts() > 0 || isAssigned(p) || busiest[p.name] == k {
+				pass++
+			}
+		}
+		for _, p := range points {
+			switch {
+			case !isAvailable(p) || isAssigned(p):
+			case busiest[p.name] == k && p.attemptCounts().attempts() == 0:
+				first = append(first, rankedPoint{p, 0})
+			default:
+				others = append(others, rankedPoint{p, k.delayedPass(pass)})
+				pass++
+			}
+		}
+	}
+	slices.SortStableFunc(others, func(a, b rankedPoint) int {
+		return cmp.Or(cmp.Compare(a.attemptCounts().withVerdict(), b.attemptCounts().withVerdict()),
+			cmp.Compare(a.pass, b.pass), cmp.Compare(a.kind.cost(), b.kind.cost()))
+	})
+	return append(first, others...)
+}
+
+// pointsFrom returns the kind's crash points, those with the fewest attempts first. The order of the variants is
+// rotated by the given number. A torn write is never first, because its trigger may expire although the operation
+// occurs.
+func (k *Kind) pointsFrom(variants []faultVariant, rotation int) (points []crashPoint) {
+	for _, v := range variants {
+		if _, own := k.Points[v.name]; own {
+			points = append(points, crashPoint{k, v})
+		}
+	}
+	if len(points) == 0 {
+		return nil
+	}
+	start := rotation % len(points)
+	for n := 0; n < len(points) && points[start].isTorn(); n++ {
+		start = (start + 1) % len(points)
+	}
+	points = slices.Concat(points[start:], points[:start])
+	slices.SortStableFunc(points, func(a, b crashPoint) int {
+		return cmp.Compare(a.attemptCounts().attempts(), b.attemptCounts().attempts())
+	})
+	return points
+}
+
+// cost ranks how long a trigger waits for the kind of file operation. In a recovery, that is the time until the crash.
+func (k *Kind) cost() int {
+	const waitPerStep = 4 * time.Second
+	if k.Phase == PhaseRecovery {
+		return int(search.LatestEnd(k.Setup) / waitPerStep)
+	}
+	return int(k.Wait / waitPerStep)
+}
+
+// delayedPass returns the pass of the kind's nth crash point, counted from 0. All but the first point of a rare
+// operation come later, since each takes long.
+func (k *Kind) delayedPass(n int) int {
+	if n == 0 {
+		return 0
+	}
+	return n + k.cost()
+}
+
+// busiestKind returns the kind of file operation under load at which a fault variant is tried first: the most frequent
+// fsync, on which acknowledged writes depend, or else the most frequent operation. It returns nil if there is none.
+func busiestKind(kinds []*Kind, v faultVariant) *Kind {
+	candidates := slices.DeleteFunc(slices.Clone(kinds), func(k *Kind) bool {
+		return k.Phase != PhaseLoad || !v.appliesTo(k)
+	})
+	return cmp.Or(mostFrequent(candidates, "fsync"), mostFrequent(candidates, ""))
+}
+
+// mostFrequent returns the most frequent kind under load with the given operation, or with any if op is "". It returns
+// nil if there is none.
+func mostFrequent(kinds []*Kind, op string) (busiest *Kind) {
+	rate := func(k *Kind) float64 { return float64(k.Calls) / k.Wait.Seconds() }
+	for _, k := range kinds {
+		if k.Phase == PhaseLoad && cmp.Or(op, k.Op) == k.Op && (busiest == nil || rate(k) > rate(busiest)) {
+			busiest = k
+		}
+	}
+	return busiest
+}
+
+// opsByPriority orders file operations by how much state a crash at each can expose. Operations that commit data come
+// first.
+var opsByPriority = []string{
+	"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read",
+}
+
+// orderForVariety sorts kinds of file operation so that neighbours differ: the first kind of each file comes before the
+// second kind of any file, and the phases alternate.
+func orderForVariety(kinds []*Kind) []*Kind {
+	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
+		return cmp.Or(cmp.Compare(slices.Index(opsByPriority, a.Op), slices.Index(opsByPriority, b.Op)),
+			cmp.Compare(a.File, b.File), cmp.Compare(a.PreviousOp, b.PreviousOp),
+			cmp.Compare(slices.Index(phases, a.Phase), slices.Index(phases, b.Phase)))
+	})
+	interleave(kinds, func(k *Kind) string { return string(k.Phase) + path.Base(k.File) })
+	interleave(kinds, func(k *Kind) string { return string(k.Phase) })
+	return kinds
+}
+
+// interleave reorders kinds round-robin by their groups.
+func interleave(kinds []*Kind, group func(*Kind) string) {
+	seen := map[string]int{}
+	round := map[*Kind]int{}
+	for _, k := range kinds {
+		round[k] = seen[group(k)]
+		seen[group(k)]++
+	}
+	slices.SortStableFunc(kinds, func(a, b *Kind) int { return cmp.Compare(round[a], round[b]) })
+}
