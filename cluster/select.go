@@ -91,6 +91,9 @@ func selectTerm(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	st = slices.DeleteFunc(Shard(st, shard), func(s Status) bool { return !slices.Contains(scope, s.Node) })
 	leaders := namesWhere(st, func(s Status) bool { return leading[s.Node] })
 	followers := namesWhere(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && !leading[s.Node] })
+	if name == selector.Follower && w.Nth > 0 {
+		name = selector.AllButLeader // Count all of them, so that a node keeps its number while it is down or cut off.
+	}
 	switch name {
 	case selector.All:
 		return replicas, nil
@@ -110,7 +113,14 @@ func selectTerm(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		if len(st) == 0 || nodes.InSet(st[0].Set).Where(led) == nil {
 			return nil, fmt.Errorf("no leader: %s", describeStatuses(st))
 		}
-		return namesWhere(st, func(s Status) bool { return !leading[s.Node] }), nil
+		others := namesWhere(st, func(s Status) bool { return !leading[s.Node] })
+		if w.Nth > len(others) {
+			return nil, fmt.Errorf("no %s: %s", w.Text, describeStatuses(st))
+		}
+		if w.Nth > 0 {
+			return others[w.Nth-1 : w.Nth], nil
+		}
+		return others, nil
 	case selector.Follower, selector.OneFollower, selector.Followers:
 		if len(followers) == 0 {
 			return nil, fmt.Errorf("no follower: %s", describeStatuses(st))

@@ -26,6 +26,7 @@ func (s Scenario) withDefaults() Scenario {
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withNodeCountFromGroups().withInferredSlots()
 	s.Timeline = s.Timeline.withDefaultDowntimes()
+	s = s.withGraphsPlaced()
 	s = s.withHTTPDefaults().withClientAPIDefaults()
 	w := &s.Workload
 	workloadKind, _ := catalog.ByName(w.Kind) // validation reports an unknown kind

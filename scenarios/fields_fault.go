@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/internal/selector"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -68,7 +69,7 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))
 		if k.SelectorForm == plan.OnPartition {
 			add("split", false, selectorSpec(
-				"groups of nodes that cannot reach each other; a node in no group reaches all",
+				"groups of nodes that cannot reach each other, or their sizes; a node in no group reaches all",
 				"n1 | n2,n3", &f.Split, " | "))
 		}
 		add("plane", false, textSpec("affected traffic: peer (between nodes, the default), client, or both", "peer",
@@ -82,6 +83,9 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 		if p.Type == plan.Rates {
 			sp.afterDecode = func() (string, error) { return p.Name, f.readBandwidthTrace(p) }
 		}
+	}
+	if k.SelectorForm == plan.OnPartition {
+		acceptGraphSpellings(sp, f)
 	}
 	add("follow", false, textSpec("role: move the fault when the role moves (default: stay on the node)", "role",
 		&f.Follow, "role"))
@@ -113,6 +117,9 @@ func parseParam(p plan.Param, t string) (any, error) {
 		return t, err
 	case plan.Flag:
 		return t == "true", nil
+	case plan.Links:
+		cuts, err := selector.ParseCuts(t)
+		return cuts.String(), err
 	}
 	return t, nil
 }
@@ -225,6 +232,8 @@ func paramExample(p plan.Param) string {
 		return "2380"
 	case p.Type == plan.Selector:
 		return "leader"
+	case p.Type == plan.Links:
+		return "n1 <-> n2"
 	case p.Type == plan.Limit:
 		return "200%"
 	case p.Type == plan.Flag:
@@ -267,6 +276,8 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		sp.scalar.separators = []string{","}
 	case p.Type.IsTrace():
 		sp.scalar.separators = []string{", "}
+	case p.Type == plan.Links:
+		sp.scalar.separators = []string{", ", " <-> "}
 	}
 	// YAML reads a value without a unit as a number, so the schema must accept numbers for these types.
 	sp.scalar.isNumber = slices.Contains([]plan.Type{plan.Text, plan.Count, plan.CPUs, plan.Limit, plan.Ports}, p.Type)

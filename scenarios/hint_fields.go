@@ -34,6 +34,8 @@ var fieldSynonyms = map[string][]string{
 	"preallocatedvus": {"clients"}, "rps": {"rate"}, "qps": {"rate"}, "distribution": {"dist"}, "cooldown": {"recovery"},
 	"thresholds": {"expect"}, "assert": {"expect"}, "assertions": {"expect"}, "expectations": {"expect"},
 	"ram": {"memory"}, "mem": {"memory"}, "cores": {"cpu"}, "protocol": {"client"}, "username": {"user"},
+	"links": {"cut"}, "edges": {"cut"}, "pairs": {"cut"}, "drop": {"cut"}, "block": {"cut"}, "topology": {"graph"},
+	"star": {"hub"}, "center": {"hub"}, "line": {"chain"},
 	"pass": {"password"}, "run": {"exec"}, "shell": {"exec"}, "compose": {"file"},
 }
 

@@ -20,6 +20,8 @@ func (s Scenario) withRegionsExpanded() Scenario {
 		for _, p := range definitions {
 			if text := params.String(p.Name); p.Type == plan.Selector && text != "" {
 				params[p.Name] = expand(text)
+			} else if p.Type == plan.Links && params.Cuts() != nil {
+				params[p.Name] = params.Cuts().Replace(expand).String()
 			}
 		}
 		return params

@@ -139,11 +139,15 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 	if f.Kind == "process.pause" && f.Params.Has("process") {
 		r.Provider = "sigstop"
 	}
-	for _, shape := range []string{"isolate", "bridge"} {
-		if words := r.Params.String(shape); words != "" {
-			r.Params[shape] = withShards(words)
+	for _, p := range k.Params {
+		if words := r.Params.String(p.Name); p.Type == plan.Selector && words != "" {
+			r.Params[p.Name] = withShards(words)
 		}
 	}
+	if cuts := r.Params.Cuts(); cuts != nil {
+		r.Params["cut"] = cuts.Replace(withShards).String()
+	}
+	delete(r.Params, "graph") // [Scenario.withGraphsPlaced] has set the field of that name
 	return r
 }
 

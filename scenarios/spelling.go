@@ -106,7 +106,7 @@ func normalizeParam(kind string, p plan.Param, t string) string {
 		return quantity.AsByteRate(t)
 	case p.Type == plan.ByteSize:
 		return quantity.AsSize(t)
-	case p.Type == plan.Selector:
+	case p.Type == plan.Selector || p.Type == plan.Links:
 		return normalizeSelector(t)
 	case p.Type == plan.CPUs || p.Type == plan.Ports:
 		return strings.Trim(strings.ReplaceAll(t, ", ", ","), "[]")

@@ -52,13 +52,12 @@ func (f *Fault) validateSelectors(k plan.Kind, cluster selector.Cluster) (out []
 // mayNameRole reports whether any of the fault's node selectors depends on a role, such as leader. It also returns true
 // if a selector is invalid.
 func (f *Fault) mayNameRole() bool {
-	return slices.ContainsFunc([]string{
-		f.On, f.From, f.To, f.Split, f.Params.String("isolate"),
-		f.Params.String("bridge"),
-	}, func(words string) bool {
-		return slices.ContainsFunc(selector.ParseSplit(words).Words(), func(w selector.Word) bool {
-			return w.Kind == selector.Role || (w.Kind == selector.Unknown && w.Text != "")
-		})
+	terms := f.Params.PartitionTerms()
+	for _, words := range []string{f.On, f.From, f.To, f.Split} {
+		terms = append(terms, selector.ParseSplit(words).Words()...)
+	}
+	return slices.ContainsFunc(terms, func(w selector.Word) bool {
+		return w.Kind == selector.Role || (w.Kind == selector.Unknown && w.Text != "")
 	})
 }
 
@@ -70,6 +69,13 @@ func (f *Fault) validateLinks(k plan.Kind, cluster selector.Cluster) (out []prob
 	}
 	if !slices.Contains([]string{"", "peer", "client", "both"}, f.Plane) {
 		out = append(out, problem{path: "plane", msg: fmt.Sprintf("%q is not one of peer, client, both", f.Plane)})
+	}
+	if k.SelectorForm == plan.OnPartition {
+		problems, isComplete := f.validateGraph(cluster)
+		out = append(out, problems...)
+		if isComplete {
+			return out
+		}
 	}
 	isolate := f.Params.String("isolate")
 	bridge := f.Params.String("bridge")

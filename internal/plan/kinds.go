@@ -23,6 +23,7 @@ const (
 	Durations Type = "durations" // "5ms, 20ms" → name, string; see [ParseDurations]
 	Rates     Type = "rates"     // "0s 1Mbit/s" → name, string; see [ParseRates]
 	Ports     Type = "ports"     // "2888,3888" → name, string; see [ParsePorts]
+	Links     Type = "links"     // "n1 -> n2"  → name, string; see [Params.Cuts]
 
 	// Limit is used only by fixes. Such a parameter takes the type of the limit that the fix raises; see
 	// [LimitParamOf].

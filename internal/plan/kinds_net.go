@@ -216,6 +216,29 @@ var netKinds = []Kind{
 				Doc: "the nodes that can still reach both sides of the partition. If you do not set `split`, " +
 					"brownout divides the other nodes into two halves",
 			},
+			{
+				Name: "hub", Type: Selector,
+				Doc: "the replica that can still reach all others, while they cannot reach each other",
+			},
+			{
+				Name: "ring", Type: Selector,
+				Doc: "the order of the replicas in a ring, in which each reaches only its two neighbours. Replicas " +
+					"that you do not list follow in the order of their names, so `all` is enough",
+			},
+			{
+				Name: "chain", Type: Selector,
+				Doc: "like `ring`, but the first and the last replica cannot reach each other",
+			},
+			{
+				Name: "graph", Type: Word, Words: GraphNames,
+				Doc: "a named link graph, in which brownout places the nodes unless the field of that name does. " +
+					"The bridge or hub is a follower, and `split` separates a minority from the majority",
+			},
+			{
+				Name: "cut", Type: Links,
+				Doc: "a list of links to cut. `n1 <-> n2` cuts both directions, and `leader -> follower 1` only " +
+					"one. With a named graph, these links are cut too",
+			},
 		},
 	},
 }

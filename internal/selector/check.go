@@ -113,6 +113,10 @@ func (w Word) check(in Cluster, known []string) error {
 		}
 		return errorf("%s matches no node in a %s of %s", w.Name, among, quantity.Plural(len(scope.Replicas()), "node"))
 	}
+	if followers := len(scope) - 1; w.Nth > followers && !w.hasGroupScope() {
+		return errorf("there is no %s: the cluster has %s", w.Text, quantity.Plural(followers, "follower")).
+			withHint("write follower 1 to follower %d, or increase target.nodes", followers)
+	}
 	return nil
 }
 
@@ -131,6 +135,9 @@ func (c Cluster) misplacedTermError(term string) error {
 		withHint("name the nodes, or write split: \"%s | others\"", c.Nodes.Example(0))
 }
 
+// numberedFollowerPattern matches misspellings of a term such as "follower 2".
+var numberedFollowerPattern = regexp.MustCompile(`^follower[-_]?([1-9][0-9]?)$`)
+
 // unknownTermError returns the error for an unrecognized selector term. Its hint suggests only terms that are valid in
 // this cluster.
 func (c Cluster) unknownTermError(w Word, known []string) error {
@@ -145,6 +152,10 @@ func (c Cluster) unknownTermError(w Word, known []string) error {
 	}
 	similar := nearest.Suggest(w.Text, slices.Concat(terms, names))
 	hint := similar.Hint()
+	if m := numberedFollowerPattern.FindStringSubmatch(w.Text); m != nil && slices.Contains(terms, Follower) {
+		similar = nearest.Suggest(Follower+m[1], []string{Follower + " " + m[1]})
+		hint = similar.Hint()
+	}
 	if hint == "" {
 		hint = fmt.Sprintf("want %s or one of %s", c.Nodes.Hint(), strings.Join(terms, ", "))
 	}
@@ -209,6 +220,9 @@ func (s Split) Check(in Cluster) error {
 	}
 	seen := map[string]int{}
 	for i, g := range s.Groups {
+		if size, ok := g.Size(); ok && size > 0 {
+			continue
+		}
 		extraTerms := []string{Client}
 		if i == last {
 			extraTerms = append(extraTerms, Others)

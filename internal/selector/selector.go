@@ -52,6 +52,9 @@ type Word struct {
 	Of    string // the part of the term after "of": "shard 1", "key k7", a replica set, a group, or ""
 	Shard int    // the N of "of shard N"; 0 if the term has no "of", and -1 if "of" names something else
 	Key   string // the K of "of key K", such as k7; otherwise empty
+	// Nth is the N of "follower N", the Nth replica that does not lead. Name is then [Follower]. Nth is 0 for any
+	// other term.
+	Nth int
 }
 
 // A Selector is a list of terms; it selects the union of their nodes.
@@ -87,6 +90,12 @@ func ParseSplit(text string) Split {
 func parseWord(text string) Word {
 	w := Word{Text: strings.Join(strings.Fields(text), " ")}
 	w.Name, w.Of, _ = strings.Cut(w.Text, " of ")
+	if digits, ok := strings.CutPrefix(w.Name, Follower+" "); ok {
+		if i, ok := NodeNumber("n" + digits); ok && i > 0 {
+			w.Name = Follower
+			w.Nth = i
+		}
+	}
 	w.Kind = termKinds[w.Name]
 	if _, ok := NodeNumber(w.Name); ok {
 		w.Kind = Node
@@ -156,6 +165,15 @@ func (s Selector) Without(word string) (rest Selector, had bool) {
 	return rest, had
 }
 
+// Size returns the number of nodes in a side of a split that is written as a number, as in "2 | 3". ok is false for any
+// other selector.
+func (s Selector) Size() (nodes int, ok bool) {
+	if len(s.Words) != 1 {
+		return 0, false
+	}
+	return NodeNumber("n" + s.Words[0].Text)
+}
+
 // Words returns the terms of all sides of the partition.
 func (s Split) Words() (out []Word) {
 	for _, g := range s.Groups {
@@ -182,6 +200,8 @@ func (s Selector) Sole(nodes int) Word {
 		return parseWord(Leader + " of " + of)
 	case w.Kind == Role && w.Name != Leaders && nodes == 2:
 		return parseWord(Follower + " of " + of)
+	case w.Kind == Role && w.Nth > 0:
+		return w
 	}
 	return Word{}
 }
@@ -189,6 +209,7 @@ func (s Selector) Sole(nodes int) Word {
 // minSelected returns the minimum number of nodes that the terms select in a cluster of the given size.
 func minSelected(words []Word, nodes int) int {
 	named := map[string]bool{}
+	byRole := map[string]bool{} // the leader and the numbered followers, which are all different nodes
 	largest := 0
 	hasLeader := false
 	hasFollowers := false
@@ -215,12 +236,15 @@ func minSelected(words []Word, nodes int) int {
 		if w.Kind == Node {
 			named[w.Name] = true
 		}
+		if w.Of == "" && (w.Nth > 0 || w.Name == Leader) {
+			byRole[w.Text] = true
+		}
 		largest = max(largest, n)
 	}
 	if hasLeader && hasFollowers {
 		return nodes
 	}
-	return max(len(named), largest)
+	return max(len(named), len(byRole), largest)
 }
 
 // Least returns the minimum number of nodes that s selects in a cluster of the given size.

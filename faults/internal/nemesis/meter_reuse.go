@@ -32,7 +32,7 @@ func meterSuccessors(fs []plan.Fault) map[int]int {
 	taken := map[int]bool{}
 	same := func(f, g *plan.Fault) bool {
 		return f.When == nil && g.When == nil && f.Kind == g.Kind && f.Provider == g.Provider && f.Plane == g.Plane &&
-			slices.Equal(selectors(*f), selectors(*g)) && maps.Equal(f.Params, g.Params)
+			slices.Equal(selectorWords(*f), selectorWords(*g)) && maps.Equal(f.Params, g.Params)
 	}
 	byStart := sortedIndexes(fs, func(f *plan.Fault) time.Duration { return f.Start })
 	for i := range fs {

@@ -43,13 +43,8 @@ func resolveSite(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site,
 		}
 	case kind.SelectorForm == plan.OnCalls:
 		site.Links, err = linksOfCalls(f, pick)
-	case f.Split != "" || f.Params.Has("isolate"):
-		site.Links, err = linksAcrossSplit(f, pick)
-	case f.Params.Has("bridge"):
-		f.Split, err = splitIntoRandomHalves(selector.Parse(f.Params.String("bridge")), pick, rng)
-		if err == nil {
-			site.Links, err = linksAcrossSplit(f, pick)
-		}
+	case f.Split != "" || f.Params.Has("isolate") || f.Params.IsPartialPartition():
+		site.Links, err = linksOfGraph(f, st, pick, rng)
 	default:
 		site.Links, err = linksFromTo(f, pick)
 	}
@@ -83,8 +78,9 @@ type nodePicker func(selector.Selector) ([]string, error)
 //
 // A node belongs to the first group that selects it. The last group may be "majority", "minority" or "others", which
 // all stand for the remaining nodes. If the fault affects client traffic, the client belongs to the last group, unless
-// a group names it. A bridge node belongs to no group.
-func linksAcrossSplit(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
+// a group names it. A bridge node belongs to no group. A group that is a number takes that many of the remaining
+// replicas, at random.
+func linksAcrossSplit(f plan.Fault, pick nodePicker, rng *rand.Rand) ([]fault.Link, error) {
 	if words := f.Params.String("isolate"); words != "" {
 		f.Split = words + " | others"
 	}
@@ -112,8 +108,17 @@ func linksAcrossSplit(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
 			group = append(group, cluster.ClientName)
 			clientNamed = true
 		}
-		if i == len(parts)-1 && (rest.Is(selector.Majority) || rest.Is(selector.Minority) || rest.Is(selector.Others)) {
+		size, isSize := rest.Size()
+		isRemainder := isSize || rest.Is(selector.Majority) || rest.Is(selector.Minority) || rest.Is(selector.Others)
+		if i == len(parts)-1 && isRemainder {
 			rest = selector.Parse(selector.Others) // the nodes of earlier groups are removed below
+		} else if isSize {
+			replicas, err := pick(selector.Parse(selector.All))
+			if err != nil {
+				return nil, err
+			}
+			group = drawNodes(slices.DeleteFunc(replicas, func(n string) bool { return assigned[n] }), size, rng)
+			rest = selector.Selector{}
 		}
 		if len(rest.Words) > 0 {
 			nodes, err := pick(rest)
@@ -166,13 +171,17 @@ func splitIntoRandomHalves(bridge selector.Selector, pick nodePicker, rng *rand.
 	if len(left) < 2 {
 		return "", fmt.Errorf("bridge %q leaves %d nodes, too few for two groups", bridge.Text, len(left))
 	}
-	var one []string
-	for range len(left) / 2 {
-		i := int(rng.Uint64() % uint64(len(left)))
-		one = append(one, left[i])
-		left = slices.Delete(left, i, i+1)
+	return strings.Join(drawNodes(left, len(left)/2, rng), ",") + "|" + selector.Others, nil
+}
+
+// drawNodes returns up to n random elements of nodes, which it overwrites.
+func drawNodes(nodes []string, n int, rng *rand.Rand) (drawn []string) {
+	for range min(n, len(nodes)) {
+		i := int(rng.Uint64() % uint64(len(nodes)))
+		drawn = append(drawn, nodes[i])
+		nodes = slices.Delete(nodes, i, i+1)
 	}
-	return strings.Join(one, ",") + "|" + selector.Others, nil
+	return drawn
 }
 
 // maxReselections limits the attempts to select a random "to" node that differs from the "from" node. If such a node
@@ -245,6 +254,11 @@ func linksOfCalls(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
 
 // describeSelectors returns the fault's selectors as the scenario spells them.
 func describeSelectors(f plan.Fault) string {
+	for _, name := range []string{plan.HubGraph, plan.RingGraph, plan.ChainGraph} {
+		if f.Params.Has(name) {
+			return name + " " + f.Params.String(name)
+		}
+	}
 	switch {
 	case f.Split != "":
 		return "split " + f.Split
@@ -252,6 +266,8 @@ func describeSelectors(f plan.Fault) string {
 		return "isolate " + f.Params.String("isolate")
 	case f.Params.Has("bridge"):
 		return "bridge " + f.Params.String("bridge")
+	case f.Params.Has("cut"):
+		return "cut " + f.Params.String("cut")
 	case f.On != "":
 		return "on " + f.On
 	}
@@ -278,17 +294,12 @@ func dependsOnRoles(f plan.Fault) bool {
 	})
 }
 
-// selectors returns all the fields of a fault that can hold a selector.
-func selectors(f plan.Fault) []string {
-	return []string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}
-}
-
 // selectorWords returns the parsed words of all of the fault's selectors.
 func selectorWords(f plan.Fault) (out []selector.Word) {
-	for _, words := range selectors(f) {
+	for _, words := range []string{f.On, f.From, f.To, f.Split} {
 		out = append(out, selector.ParseSplit(words).Words()...)
 	}
-	return out
+	return append(out, f.Params.PartitionTerms()...)
 }
 
 // A roleHolder is a node with the role that it had in a shard when a fault selected it. term is the highest term of the

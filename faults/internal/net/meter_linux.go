@@ -44,6 +44,8 @@ type linkMeter struct {
 	allFaultLinks    []fault.Link // all links that the fault depends on, which Undone checks
 	nextLinkToCheck  int          // index in allFaultLinks of the next link that Undone checks
 	delayDists       map[wire.Impairment]fault.Distribution
+	// probesAllLinks is set for a link graph, in which a single wrong link may connect a majority or disconnect it.
+	probesAllLinks bool
 }
 
 // delayDist returns delayDistribution(imp). It caches the result, which can be slow to compute.
@@ -187,7 +189,8 @@ func (m *linkMeter) describeProbed(n int, noun string) string {
 }
 
 func (m *linkMeter) openProbes() (err error) {
-	if m.impairmentOf != nil { // an impairment is the same on each link, so a sample is enough; Undone checks all
+	// An impairment is the same on each link, so a sample is enough; Undone checks all.
+	if m.impairmentOf != nil && !m.probesAllLinks {
 		m.links = sampleLinks(m.links)
 		m.controlLinks = sampleLinks(m.controlLinks)
 	}
@@ -600,6 +603,7 @@ func newPartitionMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, er
 	}
 	m.controlLinks = slices.DeleteFunc(b.allLinks(), func(l fault.Link) bool { return slices.Contains(m.links, l) })
 	m.impairmentOf = dropImpairment
+	m.probesAllLinks = d.IsPartialPartition()
 	return &partitionMeter{m}, nil
 }
 
@@ -629,14 +633,16 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 			timeout = partitionLeakTimeout + m.delayDist(m.impairments[i].atBaseline)(0.999)
 		}
 		if i >= len(m.links) {
-			if len(m.baselineDelays[i]) == 0 { // another fault partitioned this link during the baseline
+			if len(m.baselineDelays[i]) == 0 && !m.probesAllLinks { // another fault cut it during the baseline
 				continue
 			}
 			seen := m.faultFreeProbes(i, timeout)
 			arrived := len(probeDelays(seen))
 			pass += arrived
 			passN += len(seen)
-			if lost := len(seen) - arrived; lost > minProbes && float64(arrived) < minPassRate*float64(len(seen)) {
+			isDead := m.probesAllLinks && arrived == 0 && len(seen) >= minProbes
+			isLossy := len(seen)-arrived > minProbes && float64(arrived) < minPassRate*float64(len(seen))
+			if isDead || isLossy {
 				bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost %d of %d probes", l, len(seen)-arrived,
 					len(seen)))
 			}

@@ -235,7 +235,7 @@ func (v *queryValidator) checkSeries(s Series) {
 		return
 	}
 	for _, w := range nodes.Words {
-		if w.Kind == selector.Random || w.Name == selector.OneFollower || w.Of != "" {
+		if w.Kind == selector.Random || w.Name == selector.OneFollower || w.Nth > 0 || w.Of != "" {
 			v.addProblem(w.Text, w.Text+" cannot select telemetry", "write nodes, a group, leader or followers")
 		}
 	}
