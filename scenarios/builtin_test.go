@@ -47,6 +47,10 @@ func TestBuiltInScenariosAreValidShortAndDocumented(t *testing.T) {
 		if issueScenarioPattern.MatchString(e.Name) {
 			maxDuration, requiredExpectations = time.Minute, nil
 		}
+		// A scenario on the progress of a majority is about the time during its partition, and not after it.
+		if slices.ContainsFunc(s.Expect, func(x Expectation) bool { return strings.HasPrefix(x.Text, "majority") }) {
+			requiredExpectations = slices.DeleteFunc(requiredExpectations, func(x string) bool { return x == "recover" })
+		}
 		if end := p.Phases[len(p.Phases)-1].End; end > maxDuration {
 			t.Errorf("%s takes %v", e.Name, end)
 		}

@@ -87,6 +87,10 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		report(p.Word, p.Msg, p.Hint, p.Fields...)
 		out[len(out)-1].suggestion = newSpellingSuggestion(p.Suggestion)
 	}
+	if expectation.IsAboutMajority() && out == nil && !s.hasFixedPartition(expectation.Period.Name) {
+		report(expectation.Period.Name, "this expectation needs a net.partition without profile, follow, port or "+
+			"protocol", s.faultListHint(), timelineEntryPaths...)
+	}
 	if expectation.Kind == expect.Recovery && s.Timeline.Recovery == 0 {
 		report("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}

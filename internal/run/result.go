@@ -43,7 +43,8 @@ type Result struct {
 	Checks        []Check       `json:"checks,omitempty"`
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
-	Recovery      *Recovery     `json:"recovery,omitempty"` // nil unless the run had a disturbance and a recovery phase
+	Partitions    []Partition   `json:"partitions,omitempty"` // the progress of a connected majority in each partition
+	Recovery      *Recovery     `json:"recovery,omitempty"`   // nil unless the run had a disturbance and a recovery phase
 	Diagnosis     Diagnosis     `json:"diagnosis"`
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`
@@ -95,6 +96,10 @@ type Target struct {
 	Version string `json:"version,omitempty"`
 
 	Guarantees *Guarantees `json:"guarantees,omitempty"` // nil in older runs, which did not record the guarantees
+
+	// FailoverTime is how long a built-in store may need to replace its leader, with these settings. Only the manifest
+	// records it, and only for a store whose timeouts brownout knows.
+	FailoverTime int64 `json:"failover_ns,omitempty"`
 }
 
 // Phase holds the metrics of one interval of the run.

@@ -154,6 +154,7 @@ func readProcField(path, name string) string {
 func describeTarget(t plan.Target, l plan.Load, running cluster.Target) (run.Target, error) {
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
 	out.Guarantees = systems.GuaranteesForLoad(t, l)
+	out.FailoverTime = int64(systems.FailoverTime(t))
 	if i, ok := running.(cluster.Installed); ok {
 		var path string
 		path, out.Version = i.Program()

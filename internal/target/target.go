@@ -196,6 +196,16 @@ func LookupRecipe(name string) (*install.Recipe, error) {
 	return nil, fmt.Errorf("%q cannot be built: want %s", name, strings.Join(names, " or "))
 }
 
+// FailoverTime returns how long a built-in store may need to replace its leader with the target's settings. It returns
+// 0 for a user's program.
+func FailoverTime(t plan.Target) time.Duration {
+	d, _ := Lookup(t.Kind)
+	if d.FailoverTime == nil {
+		return d.RecoveryTimeout
+	}
+	return max(d.RecoveryTimeout, d.FailoverTime(d.WithDefaults(t.Config)))
+}
+
 // Guarantees returns the guarantees that a built-in target documents for its settings. For a user's program, it returns
 // the guarantees that the scenario declares.
 func Guarantees(t plan.Target) *run.Guarantees {

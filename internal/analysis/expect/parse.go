@@ -54,6 +54,8 @@ func (p *parser) parseExpression() (Expression, error) {
 		return p.parseCallsTimeOut()
 	case first.Text == "recovers" || first.Text == "recovery":
 		return p.parseRecovery()
+	case first.Text == "majority":
+		return p.parseMajority()
 	case first.Text == "diagnosis":
 		return p.parseDiagnosis()
 	case p.AtQuery():

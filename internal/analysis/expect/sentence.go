@@ -33,7 +33,9 @@ type Expression struct {
 	Kind Kind
 	Name string // the name of the check, in lower case; set only for [NamedCheck]
 
-	metric.Condition // The condition is set for [Comparison] and [Telemetry]. For [Diagnosis], only its period is set.
+	// The condition is set for [Comparison] and [Telemetry]. For [Diagnosis] and for the expectations on a majority,
+	// only its period is set.
+	metric.Condition
 
 	Culprit string // Culprit is the root cause that a [Diagnosis] expectation requires, such as network, cpu or none.
 	At      string // At is where that root cause must be: a role, a node, or "" for anywhere.
@@ -55,6 +57,8 @@ func (e Expression) String() string {
 		return "check " + e.Name
 	case CallsTimeOut:
 		return string(e.Kind) + " " + quantity.Duration(e.CallTimeout)
+	case MajorityProgresses, MajorityStalls:
+		return strings.TrimSpace(string(e.Kind) + " " + e.Period.String())
 	case Recovery:
 		return e.text()
 	case Diagnosis:

@@ -51,6 +51,9 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationCategor
 	if e, ok := j.evaluateCallers(p); ok {
 		return e, categoryHistory
 	}
+	if p.IsAboutMajority() { // a partition's outcome already allows for the host and the testbed
+		return j.evaluateMajority(p), categoryHistory
+	}
 	e := expect.Eval(p.Expression, j.adjustedForTelemetry(p).metricSource())
 	e.Text = p.Text
 	if m := p.Metric; m.IsLatency() { // spell a percentile as the user did, such as p99.9 instead of p999

@@ -219,6 +219,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	rec.countInstantFaultOverlaps(res.Faults)
 	rec.addChecks(ctx, &res, checks)
 	res.Progress = rec.assessProgress(res.Faults)
+	res.Partitions = rec.assessPartitions(res.Faults)
 	rec.classifyRecovery(&res)
 	rec.applySearchLimits(&res.Progress)
 	res.Replicas = rec.compareReplicas()

@@ -116,6 +116,7 @@ func (j *judgement) decideVerdict() {
 			res.Warnings = append(res.Warnings, oneLine(e.Text))
 		}
 	}
+	res.Warnings = append(res.Warnings, j.stallWarnings()...)
 	j.rec.countRestarts(res)
 	if verdict == run.Violation {
 		res.Guarantee = j.assessGuarantees()
