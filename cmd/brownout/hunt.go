@@ -40,6 +40,10 @@ whether it is only a POSIX compliance gap. Run the command again with the same
 With an HTTP load, the hunt first learns the calls between the services from a
 fault-free run, and tries errors, delays and lost replies on each call.
 
+With three or more replicas, the hunt also injects partial partitions (link
+graphs), and reports each in which a connected majority stalls. A stall does
+not change the exit code. --fault graphs injects nothing else.
+
 Exit code: 3 if a guarantee was violated or the store hung after faults on a
 minority of its nodes, 1 if a node did not recover after other faults, 4 if a
 failure did not reproduce or the hunt could not continue, 0 otherwise.`,
@@ -59,7 +63,7 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 		"search time; the command ends at most --confirm plus --shrink later")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
-	f.StringSliceVar(&opt.faults, "fault", nil, "faults or families to inject, such as http,net.delay (default: all)")
+	f.StringSliceVar(&opt.faults, "fault", nil, "faults or families to inject, such as http,net.delay,graphs (default: all)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
 	return cmd
 }
@@ -112,6 +116,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if s.shouldLearnCalls() {
 		h.UseCalls(s.plan.Load, s.maySelectFault)
 	}
+	h.UseGraphs(s.selectGraphs(), target.FailoverTime(s.plan.Target))
 	if !h.HasFaults() && len(opt.faults) > 0 {
 		return &usageError{fmt.Errorf("--fault %s: a hunt injects no such fault into this target on this host; "+
 			"add another fault, or remove the flag", strings.Join(opt.faults, ","))}
@@ -121,6 +126,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 			"is missing: %w", errors.ErrUnsupported)
 	}
 	if opt.dryRun {
+		if note := h.DescribeGraphs(); note != "" {
+			fmt.Fprintln(o.wrappedErrOut(), note)
+		}
 		return s.printScenario(o, h.FirstCase())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
@@ -207,5 +215,6 @@ func (searchTestbed) Judge(ctx context.Context, dir string) (run.Result, error) 
 func isRunDirDisposable(r search.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)
-	return err == nil && (o.Kept || (res.Interrupted && o.Broken == ""))
+	hasStall := slices.ContainsFunc(res.Partitions, func(p run.Partition) bool { return p.Outcome == run.MajorityStalled })
+	return err == nil && !hasStall && (o.Kept || (res.Interrupted && o.Broken == ""))
 }

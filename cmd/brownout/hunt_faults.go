@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/search"
@@ -38,11 +39,33 @@ func filterSelects(filter []string, kind string) bool {
 	return slices.Contains(filter, kind) || slices.Contains(filter, family)
 }
 
-// validateFaultFilter rejects a value of --fault that is neither a kind of fault nor a family.
+// allGraphsFilter lists the values of --fault that select all link graphs and no other fault.
+var allGraphsFilter = []string{"graphs", "graph"}
+
+// selectGraphs returns the link graphs that --fault allows, and that the host and the target support.
+func (s *faultSearch) selectGraphs() []hunt.Graph {
+	isListed := func(name string) bool { return slices.Contains(s.faultFilter, name) }
+	wantsAll := len(s.faultFilter) == 0 || filterSelects(s.faultFilter, plan.Partition) ||
+		slices.ContainsFunc(allGraphsFilter, isListed)
+	graphs := slices.DeleteFunc(hunt.Graphs(s.Like.Nodes), func(g hunt.Graph) bool {
+		return !wantsAll && !slices.ContainsFunc(g.Shapes, isListed)
+	})
+	// All graphs need the same of the host and the target, so one example is enough.
+	if len(graphs) == 0 || !s.supportsFault(graphs[0].Plan(time.Second).Faults[0]) {
+		return nil
+	}
+	return graphs
+}
+
+// validateFaultFilter rejects a value of --fault that is not a kind of fault, a family or a name of link graphs.
 func validateFaultFilter(filter []string) error {
 	for _, name := range filter {
+		if slices.Contains(allGraphsFilter, name) || slices.Contains(plan.GraphNames, name) {
+			continue
+		}
 		if !slices.ContainsFunc(plan.Kinds, func(k plan.Kind) bool { return filterSelects([]string{name}, k.Name) }) {
-			return fmt.Errorf("--fault %s: no such fault or family; brownout help faults lists them", name)
+			return fmt.Errorf("--fault %s: no such fault or family; brownout help faults lists them, and graphs or one "+
+				"of %s selects link graphs", name, strings.Join(plan.GraphNames, ", "))
 		}
 	}
 	return nil

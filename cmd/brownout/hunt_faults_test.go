@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -63,5 +64,39 @@ func TestHuntLearnsCallsOnlyForAnApplicationOrOnRequest(t *testing.T) {
 	}
 	if validateFaultFilter([]string{"http", "net.delay"}) != nil || validateFaultFilter([]string{"htp"}) == nil {
 		t.Error("--fault must accept exactly the names of faults and families")
+	}
+}
+
+func TestFaultFlagSelectsLinkGraphsThatAreValidScenarios(t *testing.T) {
+	leaderless := "target={kind: exec, port: 1, command: sleep 9, client: redis, leaders: none}"
+	for _, tt := range []struct {
+		nodes  int
+		set    []string
+		filter []string
+		want   int
+	}{
+		{3, nil, nil, 35},
+		{3, []string{leaderless}, []string{"net"}, 15},
+		{3, nil, []string{"chain"}, 2},
+		{3, nil, []string{"disk"}, 0},
+		{4, []string{leaderless}, []string{"net.partition"}, 6},
+		{5, nil, []string{"graphs"}, 11},
+		{5, nil, []string{"ring", "hub"}, 4},
+		{8, nil, []string{"graphs"}, 12},
+	} {
+		opt := searchOptions{dryRun: true, nodes: tt.nodes, overrides: tt.set, faults: tt.filter}
+		opt.Tries = 1
+		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "hunt", opt)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var plans []hunt.Plan
+		for _, g := range s.selectGraphs() {
+			plans = append(plans, g.Plan(time.Second))
+		}
+		err = errors.Join(validateFaultFilter(tt.filter), s.validateTimeline(hunt.NewSession(s.Like, plans).Faults))
+		if err != nil || len(plans) != tt.want {
+			t.Errorf("%d nodes, --fault %q: %d graphs, want %d; %v", tt.nodes, tt.filter, len(plans), tt.want, err)
+		}
 	}
 }

@@ -302,7 +302,7 @@ func (s *faultSearch) checkOutputDir() error {
 	return err
 }
 
-var searchOutputNamePattern = regexp.MustCompile(`^(run|calls|try|found|stuck)-\d+`)
+var searchOutputNamePattern = regexp.MustCompile(`^(run|calls|graphs|try|found|stuck|stall)-\d+`)
 
 // concludeSearch writes the page of the search in dir, and prints its report. It returns a nonzero exit code as an
 // error.

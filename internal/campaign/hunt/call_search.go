@@ -58,7 +58,7 @@ func (h *Hunter) UseCalls(load plan.Load, supports func(search.Fault) bool) {
 	if h.Report.Calls != nil {
 		h.calls = &callSearch{
 			Hunter: h, load: load, supports: supports, claimed: map[callTrial]bool{},
-			started: h.Report.Calls.Runs, runsAtLastTurn: h.Report.Runs - h.Report.Calls.Runs,
+			started: h.Report.Calls.Runs, runsAtLastTurn: h.Report.Runs - h.Report.runsWithOwnNumbers(),
 		}
 	}
 }
@@ -87,6 +87,15 @@ func (c *callSearch) next(running int) (job *search.Job, mustWait bool) {
 		return c.newRandomJob(), false
 	}
 	return nil, false
+}
+
+// hasUntriedFaults reports whether the calls are still to be learned, or have faults that no run has begun. c may be
+// nil.
+func (c *callSearch) hasUntriedFaults() bool {
+	if c == nil {
+		return false
+	}
+	return c.isLearning || (!c.Report.Calls.Learned && c.learningRuns < maxLearningRuns) || len(c.nextTrials()) > 0
 }
 
 // learningCase returns the case of the fault-free run.

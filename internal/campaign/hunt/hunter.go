@@ -23,10 +23,11 @@ type Hunter struct {
 	Workloads        []string // workload kinds that alternate with the scenario's own workload, one per run
 	Report           Report   // report of the hunt to resume; zero for a new hunt
 
-	calls           *callSearch // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
+	calls           *callSearch  // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
+	graphSearch     *graphSearch // nil unless the hunt injects link graphs; see [Hunter.UseGraphs]
 	tally           *CoverageTally
 	queuedSessions  []Session    // sessions that have been generated but not started
-	runsStarted     int          // number of runs started, including those of earlier invocations but not those for calls
+	runsStarted     int          // number of runs of random plans started, including those of earlier invocations
 	firstRun        int          // number of the first run of this invocation
 	plansInProgress atomic.Int64 // number of plans that the runs in progress have begun
 }
@@ -35,11 +36,18 @@ type Hunter struct {
 const plansPerRun = 11
 
 // HasFaults reports whether the hunt can inject any fault.
-func (h *Hunter) HasFaults() bool { return !h.Generator.Empty() || h.calls != nil }
+func (h *Hunter) HasFaults() bool {
+	return !h.Generator.Empty() || h.calls != nil || h.graphSearch != nil
+}
+
+func (h *Hunter) injectsOnlyGraphs() bool { return h.Generator.Empty() && h.calls == nil }
 
 // FirstCase returns the case of the first run whose plans do not depend on the application's calls. If there is no such
-// run, it returns the case of the run that learns the calls.
+// run, it returns the case of the run that learns the calls, or of the first run for link graphs.
 func (h *Hunter) FirstCase() search.Case {
+	if g := h.graphSearch; h.injectsOnlyGraphs() {
+		return g.session(g.graphs[:min(len(g.graphs), graphsPerRun)], false).Case
+	}
 	if h.Generator.Empty() {
 		return h.calls.learningCase()
 	}
@@ -94,10 +102,14 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Report.Resume()
 	h.Report.UncheckedNote = h.UncheckedNote
 	h.Generator.FileOps = h.Report.FileOps
-	h.runsStarted = h.Report.Runs - h.Report.Calls.numRuns()
+	h.runsStarted = h.Report.Runs - h.Report.runsWithOwnNumbers()
 	h.firstRun = h.runsStarted
 	h.updateReport()
-	err := h.RunSearch(ctx, h, &h.Report.Findings, h.ParallelRuns())
+	limit := h.ParallelRuns()
+	if h.graphSearch != nil && h.Jobs == 0 {
+		limit += extraGraphJobs
+	}
+	err := h.RunSearch(ctx, h, &h.Report.Findings, limit)
 	if err != nil {
 		h.Report.StopReason = err.Error()
 	}
@@ -105,10 +117,25 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	return h.Report, err
 }
 
-// Next returns the next run to start, or nil if there is none. It implements [search.Search]. The plans for a group of
-// parallel runs are generated together, after all earlier runs have ended, so that they do not depend on which run ends
-// first.
-func (h *Hunter) Next(running int) *search.Job {
+// Next returns the next run to start, or nil if there is none. It implements [search.Search].
+func (h *Hunter) Next(running int) (job *search.Job) {
+	others := running - h.graphSearch.numRunning()
+	if h.graphSearch.hasTurn(others) {
+		job = h.graphSearch.next()
+	}
+	if job == nil && others < h.ParallelRuns() && !h.injectsOnlyGraphs() {
+		job = h.nextWithoutGraphs(others)
+	}
+	if job == nil {
+		job = h.graphSearch.next()
+	}
+	return job
+}
+
+// nextWithoutGraphs returns the next run of random plans or for calls, or nil. running counts only such runs. The plans
+// for a group of parallel runs are generated together, after all earlier runs have ended, so that they do not depend on
+// which run ends first.
+func (h *Hunter) nextWithoutGraphs(running int) *search.Job {
 	timeLeft := h.Left()
 	if h.calls != nil {
 		if job, mustWait := h.calls.next(running); job != nil || mustWait || h.Generator.Empty() {
@@ -149,7 +176,7 @@ func (h *Hunter) newJob(s Session) *search.Job {
 	begun := h.limitTrials(s, r.Trials)
 	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
 		h.plansInProgress.Add(-int64(*begun))
-		h.Report.Runs = max(h.Report.Runs, runs+h.Report.Calls.numRuns())
+		h.Report.Runs = max(h.Report.Runs, runs+h.Report.runsWithOwnNumbers())
 		h.Report.Time = h.Report.Time.Plus(o.Time)
 		return o.HasVerdict() || o.Excused, h.recordRun(s.withStartedPlans(o.Events), r, o)
 	}}
@@ -176,8 +203,10 @@ func (h *Hunter) limitTrials(s Session, trials *plan.Trials) (begun *int) {
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	_, coveredOnCalls, faultsOnCalls := r.Calls.count()
+	coveredGraphs, graphs := r.Graphs.count()
 	return fmt.Sprintf("%s (+%d running), coverage %d of %d", quantity.Plural(r.Plans, "plan"),
-		h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells)+coveredOnCalls, r.Cells+faultsOnCalls), 0
+		h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells)+coveredOnCalls+coveredGraphs,
+		r.Cells+faultsOnCalls+graphs), 0
 }
 
 // Dismiss implements [search.Search]. It does nothing, because a hunt has no crash points.

@@ -45,7 +45,13 @@ type Report struct {
 	FaultSet int `json:"fault_set,omitempty"`
 	// Calls is nil unless the hunt injects faults into an application's calls; see [Hunter.UseCalls].
 	Calls *CallCoverage `json:"calls,omitempty"`
+	// Graphs is nil unless the hunt injects link graphs; see [Hunter.UseGraphs].
+	Graphs *GraphCoverage `json:"graphs,omitempty"`
+	Stalls []Stall        `json:"stalls,omitempty"`
 }
+
+// runsWithOwnNumbers returns the number of runs for calls and for link graphs.
+func (r Report) runsWithOwnNumbers() int { return r.Calls.numRuns() + r.Graphs.numRuns() }
 
 // Verdict returns the overall verdict. It is a pass only if some run had no violation and the store recovered from
 // every plan.
@@ -56,6 +62,10 @@ func (r Report) coverageSummary() string {
 	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.UncoveredCells), r.Cells)
 	if _, covered, faults := r.Calls.count(); faults > 0 && (covered < faults || r.Cells == 0) {
 		return r.withCallCoverage(text)
+	}
+	text = r.withGraphCoverage(text)
+	if r.Cells == 0 {
+		return text
 	}
 	var missed []string
 	for _, m := range r.ClusterStates {

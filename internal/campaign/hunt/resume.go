@@ -25,6 +25,9 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 		return r, r.Campaign, fmt.Errorf("%s: %w", dir, err)
 	}
 	r.Findings.MoveTo(dir)
+	for i := range r.Stalls {
+		r.Stalls[i].moveTo(dir)
+	}
 	return r, r.Campaign, nil
 }
 
@@ -109,6 +112,8 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		all.Runs += r.Runs
 		all.FaultSet = max(all.FaultSet, r.FaultSet)
 		all.Calls = all.Calls.plus(r.Calls)
+		all.Graphs = all.Graphs.plus(r.Graphs)
+		all.Stalls = append(all.Stalls, r.Stalls...)
 		parts = append(parts, r.Findings)
 		own := slices.Clone(r.UncoveredCells)
 		for _, c := range r.CoveredCells {
@@ -124,6 +129,9 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	all.Cells = max(all.Cells, first.Cells) // Older versions did not store the covered cells.
 	var err error
 	if all.Findings, err = search.MergeFindings(parts, set.Missing, dir); err != nil {
+		return all, err
+	}
+	if err := copyStallFiles(all.Stalls, dir); err != nil {
 		return all, err
 	}
 	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)

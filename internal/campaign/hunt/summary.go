@@ -16,11 +16,15 @@ func (r Report) Summary() summary.Summary {
 	effort := search.Effort{
 		Command: "hunt", Campaign: r.Campaign, Seed: r.Seed, Unit: "plan", Tested: r.Plans, Runs: r.Runs,
 		SearchTime: r.SearchTime,
-		Coverage: r.withCallCoverage(fmt.Sprintf("%d of %d combinations of fault, node role and cluster state",
-			r.Cells-len(r.UncoveredCells), r.Cells)),
 	}
-	rows := slices.Concat(r.Calls.rows(), r.clusterStateRows(), r.missedCellRows(), r.countRows(), r.unverifiedRows())
-	return r.Summarize(effort, summary.Section{Rows: rows, Table: r.coverageTable()})
+	effort.Coverage = r.withGraphCoverage(r.withCallCoverage(fmt.Sprintf(
+		"%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.UncoveredCells), r.Cells)))
+	states := r.clusterStateRows()
+	if r.Cells == 0 && r.Calls == nil { // link graphs target no cluster state
+		states = nil
+	}
+	rows := slices.Concat(r.Calls.rows(), r.Graphs.rows(), states, r.missedCellRows(), r.countRows(), r.unverifiedRows())
+	return r.withStalls(r.Summarize(effort, summary.Section{Rows: rows, Table: r.coverageTable()}))
 }
 
 // clusterStateRows returns how often the plans reached each cluster state that they targeted.

@@ -81,7 +81,13 @@ func (c Case) QuietPeriod() time.Duration { return c.recoveryTimeout() + NodeChe
 
 // Limits returns the recovery timeout and the longest allowed stall for a run of the case.
 func (c Case) Limits() *plan.Search {
-	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*MaxFaultLength + c.QuietPeriod()}
+	longestPlan := 2 * MaxFaultLength
+	for _, f := range c.Faults {
+		if f.Kind == plan.Partition { // a link graph lasts longer than other faults
+			longestPlan = max(longestPlan, f.For)
+		}
+	}
+	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: longestPlan + c.QuietPeriod()}
 }
 
 // Trials returns the schedule that divides a run into trials, one for each of the given start times. A trial is one

@@ -129,6 +129,8 @@ type RunResult struct {
 	Calls  []run.Call // set only with [Round.RecordCalls]
 	// Requests is the number of requests that succeeded, and Writes the number of writes whose durability was checked.
 	Requests, Writes int
+
+	Partitions []run.Partition
 }
 
 // RunRound executes one run. It first removes the run's directory, which a killed search may have left behind.
@@ -148,7 +150,7 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	}
 	out := RunResult{
 		Outcome: outcome, Events: events, Time: splitTime(events, began, clock.MonotonicNow()), Calls: res.Calls,
-		Writes: res.Durability.Acknowledged,
+		Writes: res.Durability.Acknowledged, Partitions: res.Partitions,
 	}
 	for _, phase := range res.Phases {
 		out.Requests += int(phase.Ops["all"].OK)

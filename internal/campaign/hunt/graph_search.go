@@ -1,0 +1,239 @@
+package hunt
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/campaign/search"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A graphSearch is the part of a hunt that injects link graphs. It tries each graph once, in a fixed order, and then
+// repeats them now and then. A graph in which a connected majority makes no progress is injected again for longer, on a
+// new cluster. Only that long run can report a stall.
+//
+// Its runs have their own numbers and use no random numbers, so they do not change the plans of the other runs.
+type graphSearch struct {
+	*Hunter
+	graphs []Graph // the graphs of this shard
+	// failoverTime is the time without a write that a long run must show for a stall.
+	failoverTime time.Duration
+
+	started    int             // number of runs started, including those of earlier invocations
+	running    int             // number of runs in progress
+	claimed    map[string]bool // the names of the graphs in the runs in progress
+	nextRepeat int             // the value of Hunter.runsStarted from which covered graphs may be repeated
+}
+
+const (
+	graphsPerRun = 5
+	// extraGraphJobs is the number of runs for graphs that a hunt adds to its other runs, if the host has capacity.
+	extraGraphJobs = 2
+	// runsBetweenRepeats is the number of other runs between two runs that repeat covered graphs.
+	runsBetweenRepeats = 3
+	// maxGraphTries limits the tries for covering a graph, and those for confirming its stall.
+	maxGraphTries = 3
+	// graphMargin is the time by which a graph outlasts the recovery timeout, so that progress can show.
+	graphMargin = 2 * time.Second
+	// minLongGraphLength leaves time for several elections, even in a store whose timeouts are unknown.
+	minLongGraphLength = 20 * time.Second
+)
+
+// UseGraphs makes the hunt inject link graphs. failoverTime is how long the store may need to replace its leader, or 0
+// if that is unknown. UseGraphs does nothing if the hunt is resumed and began without graphs.
+func (h *Hunter) UseGraphs(graphs []Graph, failoverTime time.Duration) {
+	if len(graphs) == 0 || (h.Report.Graphs == nil && h.Report.Runs > 0) {
+		return
+	}
+	if h.Report.Graphs == nil {
+		h.Report.Graphs = &GraphCoverage{}
+	}
+	g := &graphSearch{
+		Hunter: h, failoverTime: max(failoverTime, h.Like.Recover, search.MinRecoveryTimeout),
+		started: h.Report.Graphs.Runs, claimed: map[string]bool{},
+	}
+	for i, graph := range graphs {
+		h.Report.Graphs.find(graph.Name) // A shard lists all graphs, so that a merge shows those of a missing shard.
+		if h.Campaign.Shard.Has(i) || len(graphs) < h.Campaign.Shard.Count {
+			g.graphs = append(g.graphs, graph)
+		}
+	}
+	h.graphSearch = g
+}
+
+// numRunning returns the number of runs in progress. g may be nil.
+func (g *graphSearch) numRunning() int {
+	if g == nil {
+		return 0
+	}
+	return g.running
+}
+
+// hasTurn reports whether a free slot goes to the graphs first, while the given number of other runs is in progress.
+// The two kinds of runs share the slots evenly, but the hunt begins with one of the others.
+func (g *graphSearch) hasTurn(others int) bool {
+	return g != nil && (g.running < others || (g.running == 0 && g.runsStarted > g.firstRun))
+}
+
+// next returns the next run for graphs, or nil. g may be nil.
+func (g *graphSearch) next() *search.Job {
+	if g == nil || g.running >= g.ParallelRuns() || g.calls.hasUntriedFaults() {
+		return nil
+	}
+	for _, graph := range g.unclaimed(func(r *GraphResult) bool { return r.Suspected && r.LongTries < maxGraphTries }) {
+		if job := g.newJob([]Graph{graph}, true); job != nil {
+			return job
+		}
+	}
+	graphs := g.unclaimed(func(r *GraphResult) bool { return !r.isCovered() && r.Tries < maxGraphTries })
+	if len(graphs) == 0 && (g.injectsOnlyGraphs() || g.runsStarted >= g.nextRepeat) {
+		graphs = g.unclaimed(func(*GraphResult) bool { return true })
+		if len(graphs) < min(graphsPerRun, len(g.graphs)) { // too few to be worth a cluster
+			return nil
+		}
+	}
+	return g.newJob(graphs[:min(len(graphs), graphsPerRun)], false)
+}
+
+// unclaimed returns the graphs that no run is injecting and whose result is wanted, with the fewest tries first.
+func (g *graphSearch) unclaimed(isWanted func(*GraphResult) bool) []Graph {
+	results := g.Report.Graphs
+	graphs := slices.DeleteFunc(slices.Clone(g.graphs), func(graph Graph) bool {
+		return g.claimed[graph.Name] || !isWanted(results.find(graph.Name))
+	})
+	slices.SortStableFunc(graphs, func(a, b Graph) int { return results.find(a.Name).Tries - results.find(b.Name).Tries })
+	return graphs
+}
+
+// shortLength returns how long a graph with a connected majority lasts, unless it is to confirm a stall.
+func (g *graphSearch) shortLength() time.Duration {
+	return max(g.Like.Recover, search.MinRecoveryTimeout) + graphMargin
+}
+
+// session returns the run that injects the graphs one after another.
+func (g *graphSearch) session(graphs []Graph, isLong bool) Session {
+	like := g.Like
+	recovery := max(like.Recover, search.MinRecoveryTimeout)
+	var plans []Plan
+	for _, graph := range graphs {
+		length := g.shortLength()
+		if isLong {
+			length = max(2*g.failoverTime, minLongGraphLength)
+		} else if !graph.hasMajority {
+			length = search.MaxFaultLength
+		}
+		p := graph.Plan(length)
+		plans = append(plans, p)
+		// TCP doubles the time between retransmissions, so a connection may stay silent for as long as it was cut.
+		like.Recover = max(like.Recover, recovery+p.length())
+	}
+	return NewSession(like, plans)
+}
+
+// newJob returns the job that injects the graphs, or nil if there are none or no time is left.
+func (g *graphSearch) newJob(graphs []Graph, isLong bool) *search.Job {
+	if len(graphs) == 0 {
+		return nil
+	}
+	s := g.session(graphs, isLong)
+	isRequired := g.injectsOnlyGraphs() && g.started == 0
+	if !isRequired && !g.CanStartTrial(s.Before+s.Plans[0].length()+search.NodeCheckTime) {
+		return nil
+	}
+	for _, graph := range graphs {
+		g.claimed[graph.Name] = true
+	}
+	number := g.Campaign.Shard.GlobalIndex(g.started)
+	r := g.Round(s.Case, g.Generator.Seed, number)
+	r.Dir = filepath.Join(g.Dir, fmt.Sprint("graphs-", number+1))
+	r.Label = fmt.Sprint("graphs ", number+1)
+	r.Trials = s.Trials(s.planStarts)
+	begun := g.limitTrials(s, r.Trials)
+	g.started++
+	g.running++
+	g.nextRepeat = g.runsStarted + runsBetweenRepeats
+	started := g.started
+	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
+		g.plansInProgress.Add(-int64(*begun))
+		g.running--
+		for _, graph := range graphs {
+			delete(g.claimed, graph.Name)
+		}
+		added := max(started-g.Report.Graphs.Runs, 0)
+		g.Report.Graphs.Runs += added
+		g.Report.Runs += added
+		g.Report.Time = g.Report.Time.Plus(o.Time)
+		return o.HasVerdict() || o.Excused, g.recordGraphRun(s, graphs, isLong, r, o)
+	}}
+}
+
+// recordGraphRun adds the outcome of each graph that a run has begun to the report, and then the run itself.
+func (g *graphSearch) recordGraphRun(s Session, graphs []Graph, isLong bool, r search.Round, o search.RunResult) error {
+	hasStall := false
+	for _, trial := range search.StartedTrials(o.Events) {
+		if o.HasVerdict() && trial.Start > o.At {
+			break // The store was already broken.
+		}
+		graph := graphs[trial.Trial]
+		p := partitionOf(s.mainFaultIDs[trial.Trial], o)
+		if p.Outcome == run.MajorityStalled && p.FinalGap < int64(g.failoverTime) {
+			p.Outcome = run.ProgressUnknown
+			p.Why += "; that is less than the recovery timeout"
+		}
+		g.Report.Graphs.find(graph.Name).addTry(p, isLong)
+		if isLong && p.Outcome == run.MajorityStalled {
+			hasStall = true
+			if err := g.addStall(graph, s.Case, p, r); err != nil {
+				return err
+			}
+		}
+	}
+	s = s.withStartedPlans(o.Events)
+	if hasStall && o.Kept { // Keep the run's directory as evidence.
+		return g.addCoverage(s, r, o)
+	}
+	return g.recordRun(s, r, o)
+}
+
+// partitionOf returns the longest period of a run's partition fault. Its outcome is unknown if the run has no verdict,
+// or stopped during the fault.
+func partitionOf(fault string, o search.RunResult) run.Partition {
+	unknown := run.Partition{Outcome: run.ProgressUnknown, Reason: run.FaultUnmeasured, Why: "it was not injected"}
+	longest := unknown
+	for _, p := range o.Partitions {
+		if slices.Contains(p.Faults, fault) && p.Length() > longest.Length() {
+			longest = p
+		}
+	}
+	stoppedEarly := slices.ContainsFunc(o.Events, func(e run.Event) bool {
+		return e.Type == run.ViolationFound && e.T <= longest.End
+	})
+	if stoppedEarly || !o.HasVerdict() {
+		unknown.Why = "its run ended early or had no verdict: " + o.Why
+		return unknown
+	}
+	return longest
+}
+
+// addStall reports a confirmed stall, and writes the case of its run as a scenario that expects progress.
+func (g *graphSearch) addStall(graph Graph, c search.Case, p run.Partition, r search.Round) (err error) {
+	stall := Stall{
+		Graph: graph.Name, Cut: p.Cut, Majority: p.Majority, Length: p.FinalGap,
+		Leaders: append(run.Reigns{}, p.Leaders...), Why: p.Why, Run: r.Dir,
+	}
+	for _, f := range c.Faults {
+		stall.Faults = append(stall.Faults, f.String())
+	}
+	c.After = graphMargin
+	c.Expect = append(slices.Clone(c.Expect), fmt.Sprintf("%s during f%d", expect.MajorityProgresses, len(c.Faults)))
+	comment := fmt.Sprintf("Found by brownout hunt: a connected majority stalls. This is not a violation.\nGraph: %s",
+		graph.Name)
+	stall.File, err = g.Write(c, fmt.Sprint("stall-", len(g.Report.Stalls)+1), r.Seed, comment)
+	g.Report.Stalls = append(g.Report.Stalls, stall)
+	g.Logf("%s: stall: %s: no write for %s; saved in %s", r.Label, graph.Name, quantity.Time(p.FinalGap), stall.File)
+	return err
+}
