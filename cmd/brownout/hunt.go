@@ -63,7 +63,8 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 		"search time; the command ends at most --confirm plus --shrink later")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
-	f.StringSliceVar(&opt.faults, "fault", nil, "faults or families to inject, such as http,net.delay,graphs (default: all)")
+	f.StringSliceVar(&opt.faults, "fault", nil,
+		"faults or families to inject, such as http,net.delay,graphs (default: all)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
 	return cmd
 }
@@ -175,7 +176,7 @@ func (t searchTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 		Plan: p, Source: source, LocateError: scenarios.Locate, Dir: r.Dir,
 		ID: runner.NewID(p.Scenario),
 	}
-	opt.StopOnViolation = true
+	opt.StopOnViolation = !r.RunsToEnd
 	opt.MinimalTelemetry = !r.Again
 	opt.Trials = r.Trials
 	opt.RecordFileOps = r.FileOps
@@ -215,6 +216,8 @@ func (searchTestbed) Judge(ctx context.Context, dir string) (run.Result, error) 
 func isRunDirDisposable(r search.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)
-	hasStall := slices.ContainsFunc(res.Partitions, func(p run.Partition) bool { return p.Outcome == run.MajorityStalled })
+	hasStall := slices.ContainsFunc(res.Partitions, func(p run.Partition) bool {
+		return p.Outcome == run.MajorityStalled
+	})
 	return err == nil && !hasStall && (o.Kept || (res.Interrupted && o.Broken == ""))
 }

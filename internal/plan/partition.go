@@ -46,5 +46,6 @@ func (p Params) IsPartialPartition() bool {
 
 // CutsFixedLinks reports whether the fault drops all packets on the same links from its start to its end.
 func (f Fault) CutsFixedLinks() bool {
-	return f.Kind == Partition && f.Profile == nil && f.Follow == "" && !f.Params.Has("port") && !f.Params.Has("protocol")
+	isFiltered := f.Params.Has("port") || f.Params.Has("protocol")
+	return f.Kind == Partition && f.Profile == nil && f.Follow == "" && !isFiltered
 }

@@ -44,7 +44,7 @@ type Result struct {
 	Replicas      Replicas      `json:"replicas"`
 	Progress      Progress      `json:"progress"`
 	Partitions    []Partition   `json:"partitions,omitempty"` // the progress of a connected majority in each partition
-	Recovery      *Recovery     `json:"recovery,omitempty"`   // nil unless the run had a disturbance and a recovery phase
+	Recovery      *Recovery     `json:"recovery,omitempty"`   // nil without a disturbance and a recovery phase
 	Diagnosis     Diagnosis     `json:"diagnosis"`
 	Load          Load          `json:"load"`
 	Host          Noise         `json:"host"`

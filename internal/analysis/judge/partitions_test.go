@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A partitionRun is a run of three nodes in which the leader n1 is isolated from 10 s to 30 s. Before an edit, n2 and n3
-// are sent writes and acknowledge none.
+// A partitionRun is a run of three nodes in which the leader n1 is isolated from 10 s to 30 s. Before an edit, n2 and
+// n3 are sent writes and acknowledge none.
 type partitionRun struct {
 	*record
 	ops    []history.Op
@@ -33,7 +33,9 @@ func newPartitionRun() *partitionRun {
 func (r *partitionRun) addFault(kind string, start, end int64, nodes ...string) {
 	id := "f" + string(rune('1'+len(r.faults)))
 	r.plan.Faults = append(r.plan.Faults, plan.Fault{ID: id, Kind: kind})
-	r.faults = append(r.faults, run.Fault{ID: id, Kind: kind, Start: start, End: end, Nodes: nodes, Bit: run.EffectVerified})
+	r.faults = append(r.faults, run.Fault{
+		ID: id, Kind: kind, Start: start, End: end, Nodes: nodes, Bit: run.EffectVerified,
+	})
 }
 
 // addWrites adds two writes a second through a node.
@@ -64,16 +66,24 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 		why  string
 	}{
 		{"no write", func(*partitionRun) {}, stall, "n2,n3 acknowledged no write for 20s; leaders: n1 (term 2), none"},
-		{"a slow election", func(r *partitionRun) { r.addWrites("n3", history.OK, 27*s, 30*s) }, progress, "gap was 17s"},
+		{"a slow election", func(r *partitionRun) {
+			r.addWrites("n3", history.OK, 27*s, 30*s)
+		}, progress, "gap was 17s"},
 		{"writes through a proxy", func(r *partitionRun) { r.addWrites("lb", history.OK, 12*s, 30*s) }, progress, ""},
 		{"only the cut-off node serves", func(r *partitionRun) { r.addWrites("n1", history.OK, 10*s, 30*s) }, stall, ""},
-		{"writes only at first", func(r *partitionRun) { r.addWrites("n2", history.OK, 10*s, 12*s) }, stall, "last 18.5s"},
-		{"writes stop late", func(r *partitionRun) { r.addWrites("n2", history.OK, 10*s, 27*s) }, unknown, "may take 5s"},
+		{"writes only at first", func(r *partitionRun) {
+			r.addWrites("n2", history.OK, 10*s, 12*s)
+		}, stall, "last 18.5s"},
+		{"writes stop late", func(r *partitionRun) {
+			r.addWrites("n2", history.OK, 10*s, 27*s)
+		}, unknown, "may take 5s"},
 		{"only reads succeed", func(r *partitionRun) {
-			r.ops = append(r.ops, history.Op{Kind: history.Get, Outcome: history.OK, Node: "n2", Call: 29 * s, Return: 29 * s})
+			r.ops = append(r.ops, onTimeOp(history.Get, history.OK, 29*s, 29*s))
 		}, stall, ""},
 		{"a long failover", func(r *partitionRun) { r.manifest.Target.FailoverTime = 21 * s }, unknown, "last 42s"},
-		{"no majority", func(r *partitionRun) { r.faults[0].Nodes = append(r.faults[0].Nodes, "n2>n3") }, run.NoMajority, ""},
+		{"no majority", func(r *partitionRun) {
+			r.faults[0].Nodes = append(r.faults[0].Nodes, "n2>n3")
+		}, run.NoMajority, ""},
 		{"an unverified fault", func(r *partitionRun) { r.faults[0].Bit = run.EffectAbsent }, unknown, "not verified"},
 		{"pinned clients", func(r *partitionRun) {
 			r.plan.Load.Endpoints = "n2"

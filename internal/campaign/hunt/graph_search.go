@@ -105,7 +105,9 @@ func (g *graphSearch) unclaimed(isWanted func(*GraphResult) bool) []Graph {
 	graphs := slices.DeleteFunc(slices.Clone(g.graphs), func(graph Graph) bool {
 		return g.claimed[graph.Name] || !isWanted(results.find(graph.Name))
 	})
-	slices.SortStableFunc(graphs, func(a, b Graph) int { return results.find(a.Name).Tries - results.find(b.Name).Tries })
+	slices.SortStableFunc(graphs, func(a, b Graph) int {
+		return results.find(a.Name).Tries - results.find(b.Name).Tries
+	})
 	return graphs
 }
 
@@ -151,6 +153,7 @@ func (g *graphSearch) newJob(graphs []Graph, isLong bool) *search.Job {
 	r := g.Round(s.Case, g.Generator.Seed, number)
 	r.Dir = filepath.Join(g.Dir, fmt.Sprint("graphs-", number+1))
 	r.Label = fmt.Sprint("graphs ", number+1)
+	r.RunsToEnd = g.ContinueAfterFinding // A store that is not linearizable can still stall.
 	r.Trials = s.Trials(s.planStarts)
 	begun := g.limitTrials(s, r.Trials)
 	g.started++
@@ -175,11 +178,11 @@ func (g *graphSearch) newJob(graphs []Graph, isLong bool) *search.Job {
 func (g *graphSearch) recordGraphRun(s Session, graphs []Graph, isLong bool, r search.Round, o search.RunResult) error {
 	hasStall := false
 	for _, trial := range search.StartedTrials(o.Events) {
-		if o.HasVerdict() && trial.Start > o.At {
-			break // The store was already broken.
+		if o.HasVerdict() && o.Broken != search.Safety && trial.Start > o.At {
+			break // The store was already down.
 		}
 		graph := graphs[trial.Trial]
-		p := partitionOf(s.mainFaultIDs[trial.Trial], o)
+		p := partitionOf(s.mainFaultIDs[trial.Trial], r, o)
 		if p.Outcome == run.MajorityStalled && p.FinalGap < int64(g.failoverTime) {
 			p.Outcome = run.ProgressUnknown
 			p.Why += "; that is less than the recovery timeout"
@@ -201,7 +204,7 @@ func (g *graphSearch) recordGraphRun(s Session, graphs []Graph, isLong bool, r s
 
 // partitionOf returns the longest period of a run's partition fault. Its outcome is unknown if the run has no verdict,
 // or stopped during the fault.
-func partitionOf(fault string, o search.RunResult) run.Partition {
+func partitionOf(fault string, r search.Round, o search.RunResult) run.Partition {
 	unknown := run.Partition{Outcome: run.ProgressUnknown, Reason: run.FaultUnmeasured, Why: "it was not injected"}
 	longest := unknown
 	for _, p := range o.Partitions {
@@ -210,7 +213,7 @@ func partitionOf(fault string, o search.RunResult) run.Partition {
 		}
 	}
 	stoppedEarly := slices.ContainsFunc(o.Events, func(e run.Event) bool {
-		return e.Type == run.ViolationFound && e.T <= longest.End
+		return e.Type == run.ViolationFound && e.T <= longest.End && !r.RunsToEnd
 	})
 	if stoppedEarly || !o.HasVerdict() {
 		unknown.Why = "its run ended early or had no verdict: " + o.Why

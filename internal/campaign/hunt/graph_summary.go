@@ -59,17 +59,19 @@ func (r Report) withStalls(s summary.Summary) summary.Summary {
 }
 
 func (s Stall) rows() []summary.Row {
+	gap := strings.Join(s.Majority, ",") + " acknowledged no write for " + quantity.Time(s.Length)
+	page := filepath.Join(s.Run, htmlpage.FileName)
 	return slices.Concat(
 		[]summary.Row{
 			{Label: "Stall", Text: s.Graph},
-			{Text: fmt.Sprintf("%s acknowledged no write for %s", strings.Join(s.Majority, ","), quantity.Time(s.Length))},
+			{Text: gap},
 			{Label: "Leaders", Text: cmp.Or(s.Leaders.String(), "unknown")},
 			{Label: "Cut links", Text: s.Cut, IsDetail: true},
 		},
 		summary.List("Faults", s.Faults, 0),
 		[]summary.Row{
 			{Label: "Reproduce", Command: []string{"run", s.File}, NeedsRoot: true, Link: s.File},
-			{Label: "Its run", Command: []string{"show", s.Run}, Link: filepath.Join(s.Run, htmlpage.FileName), IsDetail: true},
+			{Label: "Its run", Command: []string{"show", s.Run}, Link: page, IsDetail: true},
 		})
 }
 
@@ -104,7 +106,8 @@ func (g *GraphResult) label() string {
 	}
 	return map[run.PartitionOutcome]string{
 		"": "not tried", run.ProgressUnknown: "undecided", run.ProgressNotChecked: "checked for safety only",
-		run.NoMajority: "without a majority", run.MajorityProgressed: "with progress", run.MajorityStalled: "with a stall",
+		run.NoMajority: "without a majority", run.MajorityProgressed: "with progress",
+		run.MajorityStalled: "with a stall",
 	}[g.Outcome]
 }
 

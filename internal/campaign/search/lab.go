@@ -40,6 +40,7 @@ type Round struct {
 	FileOps bool         // whether to record the kinds of file operation
 
 	RecordCalls bool // whether to record the HTTP and gRPC calls to the nodes
+	RunsToEnd   bool // whether the run continues after a violation
 }
 
 // Options holds a search's limits and output directory.
