@@ -46,7 +46,8 @@ type connection struct {
 
 const (
 	// rawPollTimeout is how long a listener waits in a raw system call, unknown to Go's scheduler. The listener keeps
-	// its P meanwhile, and the runtime would send it a preemption signal after 10 ms.
+	// its P meanwhile, and the runtime would send it a preemption signal after 10 ms. While sysmon dozes, the
+	// listener waits for as long as it may run, because each timeout costs a wake-up.
 	rawPollTimeout = 8 * time.Millisecond
 	// yieldInterval is how long a listener runs before it yields to other goroutines. After 10 ms the runtime would
 	// take the listener's P in every system call, and poll for such calls every 20 µs.
@@ -170,8 +171,9 @@ var requestBufferPool = sync.Pool{New: func() any { return new(requestBuffer) }}
 type listener struct {
 	*connection
 	*requestBuffer
-	epollFD   int       // the listener's own epoll instance
-	lastYield time.Time // when the listener last yielded to other goroutines
+	epollFD   int                // the listener's own epoll instance
+	event     [1]unix.EpollEvent // the result of a wait; a local variable would be allocated for each request
+	lastYield time.Time          // when the listener last yielded to other goroutines
 }
 
 // run handles requests one at a time, until the connection ends or enough other listeners are idle.
@@ -212,22 +214,23 @@ func (l *listener) run() (err error) {
 
 // readRequest waits for a request and reads it into the listener's buffer.
 func (l *listener) readRequest() (bytes int, errno syscall.Errno) {
-	if time.Since(l.lastYield) > time.Duration(l.yieldAfterNanos.Load()) {
+	yieldAfter := time.Duration(l.yieldAfterNanos.Load())
+	if time.Since(l.lastYield) > yieldAfter {
 		runtime.Gosched()
 		l.lastYield = time.Now()
 	}
-	var event [1]unix.EpollEvent
 	ready := uintptr(0)
 	if l.inRawPoll.CompareAndSwap(false, true) {
-		ready, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epollFD), uintptr(unsafe.Pointer(&event[0])),
-			1, uintptr(rawPollTimeout.Milliseconds()), 0, 0)
+		timeout := max(rawPollTimeout, yieldAfter)
+		ready, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epollFD),
+			uintptr(unsafe.Pointer(&l.event[0])), 1, uintptr(timeout.Milliseconds()), 0, 0)
 		l.inRawPoll.Store(false)
 		if errno != 0 {
 			return 0, errno // on EINTR the runtime wants to preempt this goroutine, and does so at the next call
 		}
 	}
 	if ready == 0 {
-		if _, err := unix.EpollWait(l.epollFD, event[:], -1); err != nil {
+		if _, err := unix.EpollWait(l.epollFD, l.event[:], -1); err != nil {
 			errors.As(err, &errno)
 			return 0, errno
 		}

@@ -34,6 +34,9 @@ const (
 	// slackResetInterval is how often the default timer slack is restored on threads that have inherited sysmon's
 	// slack.
 	slackResetInterval = 500 * time.Millisecond
+	// threadListStride is the number of those intervals after which the threads are listed even if their number is
+	// unchanged, because a new thread may have replaced another.
+	threadListStride = 10
 )
 
 var (
@@ -138,12 +141,18 @@ func resetInheritedSlack(ctx context.Context, monitorTID int) {
 	t := beat.New(slackResetInterval, 0)
 	defer t.Stop()
 	known := map[int]bool{monitorTID: true}
-	for more := true; more; {
+	lastCount := 0
+	for round, more := 0, true; more; round++ {
 		select {
 		case <-t.C:
 		case <-ctx.Done():
 			more = false // make one final pass
 		}
+		count, _ := runtime.ThreadCreateProfile(nil) // much cheaper than a listing
+		if more && count == lastCount && round%threadListStride != 0 {
+			continue
+		}
+		lastCount = count
 		for _, tid := range listThreads() {
 			if !known[tid] && readSlack(tid) >= relaxedTimerSlack {
 				setSlack(tid, proc.DefaultTimerSlack)
