@@ -33,14 +33,21 @@ func BenchmarkTestbedCPU(b *testing.B) {
 				args = append(args, "--set", "target.disk=slowfs")
 			}
 			cpus := func(o run.Overhead) float64 { return float64(o.Testbed) / float64(o.For) }
+			var wasCPUs, nowCPUs float64 // sums over all pairs of runs, whose number BENCHTIME sets, as in 5x
+			var wasProcess, nowProcess time.Duration
 			for b.Loop() {
 				was, wasCost := baseline.measureOverhead(b, args)
 				now, nowCost := current.measureOverhead(b, args)
-				reportComparison(b, "cpus", "ratio", cpus(was), cpus(now))
-				reportComparison(b, "process-cpu-s", "process-ratio", wasCost.cpu.Seconds(), nowCost.cpu.Seconds())
+				wasCPUs += cpus(was)
+				nowCPUs += cpus(now)
+				wasProcess += wasCost.cpu
+				nowProcess += nowCost.cpu
 				b.ReportMetric(was.Ratio, "baseline-testbed/nodes")
 				b.ReportMetric(now.Ratio, "testbed/nodes")
 			}
+			pairs := float64(b.N)
+			reportComparison(b, "cpus", "ratio", wasCPUs/pairs, nowCPUs/pairs)
+			reportComparison(b, "process-cpu-s", "process-ratio", wasProcess.Seconds()/pairs, nowProcess.Seconds()/pairs)
 		})
 	}
 }
