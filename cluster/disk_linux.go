@@ -133,15 +133,51 @@ func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
 	return n.diskStats(ctx, request{Verb: verbDiskStats, OmitHistograms: true})
 }
 
+// mountCounters are the counters of one mount of a node's disk.
+type mountCounters struct {
+	reader   *faultfs.CounterReader
+	remounts int64 // the value of [Node.Remounts] during the mount
+}
+
+// SampleDisk returns the statistics that [faultfs.CounterReader.Read] lists. It is much cheaper than
+// [Node.DiskCounts], because it usually reads them from shared memory.
+func (n *Node) SampleDisk(ctx context.Context) (faultfs.Stats, error) {
+	remounts := n.Remounts()
+	if c := n.sandbox.diskCounters.Load(); c != nil && c.remounts == remounts {
+		if st, ok := c.reader.Read(); ok {
+			return st, nil
+		}
+		return n.DiskCounts(ctx)
+	}
+	r, err := n.requestDiskStats(ctx, request{Verb: verbDiskStats, OmitHistograms: true})
+	if err != nil {
+		return faultfs.Stats{}, err
+	}
+	// Without a reader, the next sample asks the node's init again. During a remount, either mount may have replied.
+	if reader, err := faultfs.OpenCounters(n.InitPid(), r.CountersFD); err == nil && remounts%2 == 0 {
+		n.sandbox.diskCounters.Store(&mountCounters{reader, remounts})
+	}
+	return *r.Stats, nil
+}
+
 func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error) {
+	r, err := n.requestDiskStats(ctx, req)
+	if err != nil {
+		return faultfs.Stats{}, err
+	}
+	return *r.Stats, nil
+}
+
+// requestDiskStats returns init's response to verbDiskStats. Unless there is an error, the response has statistics.
+func (n *Node) requestDiskStats(ctx context.Context, req request) (response, error) {
 	if n.sandbox.cluster.cfg.Disk == DiskPlain {
-		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, errPlainDisk)
+		return response{}, fmt.Errorf("statistics of %s's disk: %w", n.name, errPlainDisk)
 	}
 	r, err := n.sandbox.call(ctx, req)
 	if err != nil || r.Stats == nil {
-		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, err)
+		return response{}, fmt.Errorf("statistics of %s's disk: %w", n.name, err)
 	}
-	return *r.Stats, nil
+	return r, nil
 }
 
 // ArmDisk prepares the node's disk for a simulated power loss, by starting to track unsynced data. If torn is true, a

@@ -252,7 +252,8 @@ func (in *initProcess) handle(req request) (response, error) {
 	case verbFileOps:
 		return response{FileOps: in.watcher.Tallies()}, nil
 	case verbDiskStats:
-		st := in.disk.server.Load().Stats()
+		server := in.disk.server.Load()
+		st := server.Stats()
 		if req.OmitHistograms {
 			for op, one := range st.Ops {
 				one.Delays = nil
@@ -260,7 +261,7 @@ func (in *initProcess) handle(req request) (response, error) {
 				st.Ops[op] = one
 			}
 		}
-		return response{Stats: &st}, nil
+		return response{Stats: &st, CountersFD: server.CountersFD()}, nil
 	}
 	return response{}, fmt.Errorf("unknown request %q", req.Verb)
 }

@@ -127,6 +127,8 @@ type response struct {
 	Error string         `json:"error,omitempty"`
 	PID   int            `json:"pid,omitempty"` // PID of the started program inside the sandbox
 	Stats *faultfs.Stats `json:"stats,omitempty"`
+	// CountersFD is set for verbDiskStats: init's descriptor of the counters of the current mount.
+	CountersFD int `json:"counters_fd,omitempty"`
 	// TrapStats is the result of verbTrapStats: how many of the node's calls of each class the fault rules affected.
 	TrapStats map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss      *faultfs.Loss              `json:"loss,omitempty"`

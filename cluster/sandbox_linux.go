@@ -50,7 +50,8 @@ type sandbox struct {
 	clusterUp      atomic.Bool  // set once the cluster's startup has ended; see markStartupDone
 	probeCPUNanos  atomic.Int64 // CPU time in ns of the finished commands that ran outside the node's cgroup
 
-	oom oomWatcher
+	oom          oomWatcher
+	diskCounters atomic.Pointer[mountCounters] // nil until [Node.SampleDisk] has opened them
 
 	powerMu    sync.Mutex      // guards the next three fields
 	poweredOff bool            // set from [Node.PowerOff] until [Node.PowerOn]

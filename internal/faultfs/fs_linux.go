@@ -85,7 +85,7 @@ func (s *Server) handleMetadataCall(
 func (s *Server) performCall(
 	ctx context.Context, call Call, f func(Decision) (int, syscall.Errno),
 ) (errno syscall.Errno) {
-	op, c := call.Op, &s.opCounters[opIndex(call.Op)]
+	op, c := call.Op, &s.counters.classes[opIndex(call.Op)]
 	begin := time.Now()
 	d := s.engine.Load().decide(call, begin.Sub(s.epoch))
 	if !call.Part {

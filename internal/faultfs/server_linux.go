@@ -69,8 +69,8 @@ type Server struct {
 
 	provisioning atomic.Bool // the node is still being set up; see [Server.SetProvisioning]
 
-	opCounters                 [6]classCounters // statistics for each class of operations, indexed by opIndex
-	waitingOps                 atomic.Int64
+	counters                   *sharedCounters
+	countersFile               *os.File // the memory file that holds counters
 	killedWaits, releasedWaits atomic.Uint64
 	panics                     atomic.Uint64
 	passthroughFiles           atomic.Int64
@@ -132,7 +132,9 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	change := make(chan struct{})
 	s.releaseWaits.Store(&release)
 	s.rulesChanged.Store(&change)
-	s.epoch = time.Now()
+	if err := s.createCounters(); err != nil {
+		return nil, fmt.Errorf("mount slowfs: %w", err)
+	}
 	if s.backingDir, err = filepath.Abs(backing); err != nil {
 		return nil, err
 	}
@@ -280,12 +282,12 @@ func (s *Server) invalidatePageCache() {
 func (s *Server) Stats() Stats {
 	st := Stats{
 		Ops:     make(map[Op]OpStats, len(Ops)),
-		Waiting: s.waitingOps.Load(), Killed: s.killedWaits.Load(), Released: s.releasedWaits.Load(),
+		Waiting: s.counters.waitingOps.Load(), Killed: s.killedWaits.Load(), Released: s.releasedWaits.Load(),
 		Passthrough: s.passthroughFiles.Load(), Panics: s.panics.Load(),
 		FilteredOps: s.filteredOps.Load(), FilteredBytes: s.filteredBytes.Load(),
 	}
 	for i, op := range Ops {
-		o := s.opCounters[i].stats(time.Since(s.epoch))
+		o := s.counters.classes[i].stats(time.Since(s.epoch))
 		o.Total = o.Own.Plus(s.opt.PreviousStats.Ops[op].Total)
 		st.Ops[op] = o
 	}

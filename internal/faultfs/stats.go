@@ -188,9 +188,10 @@ type classCounters struct {
 // A stopwatch sums the durations of concurrent operations. The total includes operations in progress, so a hung
 // operation shows up before it ends.
 type stopwatch struct {
-	mu         sync.Mutex
-	inProgress int64
-	sum        time.Duration // durations of the finished operations, minus the start times of those in progress
+	mu         sync.Mutex    // serializes updates
+	version    atomic.Uint64 // incremented before and after each update
+	inProgress atomic.Int64
+	sum        atomic.Int64 // durations of the finished operations, minus the start times of those in progress
 }
 
 func (s *stopwatch) begin(at time.Duration) { s.adjust(1, -at) }
@@ -199,14 +200,24 @@ func (s *stopwatch) end(at time.Duration)   { s.adjust(-1, at) }
 func (s *stopwatch) adjust(countDelta int64, sumDelta time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.inProgress += countDelta
-	s.sum += sumDelta
+	s.version.Add(1)
+	s.inProgress.Add(countDelta)
+	s.sum.Add(int64(sumDelta))
+	s.version.Add(1)
 }
 
 func (s *stopwatch) total(at time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.sum + time.Duration(s.inProgress)*at
+	total, _ := s.totalWithoutLock(at)
+	return total
+}
+
+// totalWithoutLock is like total, for a process that cannot take the lock. ok is false if an update interfered.
+func (s *stopwatch) totalWithoutLock(at time.Duration) (total time.Duration, ok bool) {
+	version := s.version.Load()
+	total = time.Duration(s.sum.Load()) + time.Duration(s.inProgress.Load())*at
+	return total, version%2 == 0 && s.version.Load() == version
 }
 
 // StoreOpCounter counts the operations of the store under test. Its counters correspond to the fields of [Own]. It is
@@ -249,12 +260,20 @@ func (c *StoreOpCounter) Stats() Own {
 }
 
 func (c *classCounters) stats(now time.Duration) OpStats {
+	o := c.counts()
+	o.Delays = c.delays.histogram()
+	o.Backings = c.backingTimes.histogram()
+	o.OwnTook = c.storeTotalTime.total(now)
+	return o
+}
+
+// counts returns the statistics that are cheap to read and need no lock.
+func (c *classCounters) counts() OpStats {
 	return OpStats{
 		N: c.n.Load(), Errors: c.errors.Load(), Bytes: c.bytes.Load(),
 		Delayed: uint64(c.delays.n.Load()), Delay: time.Duration(c.delays.sum.Load()),
 		MaxDelay: time.Duration(c.delays.max.Load()),
 		Backing:  time.Duration(c.backingTimes.sum.Load()), MaxBacking: time.Duration(c.backingTimes.max.Load()),
-		Delays: c.delays.histogram(), Backings: c.backingTimes.histogram(), Own: c.storeCounts.Stats(),
-		OwnTook: c.storeTotalTime.total(now), OwnTooks: c.storeLatencies.histogram(),
+		Own: c.storeCounts.Stats(), OwnTooks: c.storeLatencies.histogram(),
 	}
 }

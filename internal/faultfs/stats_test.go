@@ -23,3 +23,15 @@ func TestTotalOperationTimeIncludesOperationsStillInProgress(t *testing.T) {
 	w.end(50 * ms)
 	want(1000*ms, 60*ms)
 }
+
+func TestStopwatchIsNotReadWithoutLockDuringAnUpdate(t *testing.T) {
+	var w stopwatch
+	w.begin(10)
+	if got, ok := w.totalWithoutLock(15); got != 5 || !ok {
+		t.Errorf("between updates: got %v, %v; want 5ns, true", got, ok)
+	}
+	w.version.Add(1) // the server was preempted in adjust
+	if _, ok := w.totalWithoutLock(15); ok {
+		t.Error("the total counts as valid during an update")
+	}
+}

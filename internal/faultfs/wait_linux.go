@@ -29,8 +29,8 @@ const (
 // rate limit, and for the operation's own delay. It returns early with EINTR if the caller was killed, and without an
 // error if [Rules.Release] ends the wait.
 func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) syscall.Errno {
-	s.waitingOps.Add(1)
-	defer s.waitingOps.Add(-1)
+	s.counters.waitingOps.Add(1)
+	defer s.counters.waitingOps.Add(-1)
 	w := waiter{server: s, ctx: ctx, release: *s.releaseWaits.Load()}
 	whileRule := func(rule func(*Engine, Op) bool) func(*Engine) bool {
 		return func(e *Engine) bool { return e.anyEngineFor(call, func(e *Engine) bool { return rule(e, call.Op) }) }

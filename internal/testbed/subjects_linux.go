@@ -30,7 +30,7 @@ func MonitoredSubjects(c *cluster.Cluster) []observe.Node {
 		}
 		if n.Slowable() {
 			s.Disk = func(ctx context.Context) (func() map[string]float64, map[string]float64, error) {
-				st, err := n.DiskCounts(ctx)
+				st, err := n.SampleDisk(ctx)
 				return func() map[string]float64 { return diskMetrics(st) }, fsyncMetrics(st), err
 			}
 		} else if t, ok := n.Target().(cluster.Syncing); ok {
