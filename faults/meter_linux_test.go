@@ -10,6 +10,7 @@ import (
 	"brownout/faults"
 	"brownout/faults/faultstest"
 	"brownout/internal/dev/needs"
+	"brownout/internal/wire"
 )
 
 // No fault is injected, so no meter may verify its fault. This is what makes a run inconclusive if its faults had no
@@ -44,6 +45,26 @@ func TestNetworkAndKillFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 			checkNotVerified(t, bench, tt.kind, site, tt.params, time.Second, tt.want)
 		})
 	}
+}
+
+// A link that was dead before the fault makes a link graph another graph than the requested one.
+func TestLinkGraphIsNotVerifiedIfAnotherLinkIsDead(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	bench := faults.NewBench(faults.Bed{Cluster: c})
+	cut := func(from, to string) {
+		i, _ := c.Index(from)
+		j, _ := c.Index(to)
+		needs.Supported(t, c.Switch().Impair(t.Context(), i, j, wire.Impairment{Partition: true}))
+	}
+	params := faults.Dose{"cut": "n1 -> n3"}
+	site := faults.Site{Links: []faults.Link{{From: "n1", To: "n3"}}}
+	cut("n2", "n3")
+	m := newMeterWithBaseline(t.Context(), t, bench, "net.partition", site, params)
+	cut("n1", "n3")
+	awaitMeasureResult(t, m, params, 200*time.Millisecond, func(r measureResult) bool {
+		return !r.Yes && strings.Contains(r.Why, "should be unaffected")
+	})
 }
 
 // A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a

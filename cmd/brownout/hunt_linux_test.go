@@ -46,7 +46,7 @@ func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 	left = slices.DeleteFunc(left, func(e os.DirEntry) bool { // ignore parallel runs that also found the violation
 		var res run.Result
 		return run.ReadJSON(run.FS(filepath.Join(dir, "h", e.Name())), run.ResultFile, &res) == nil &&
-			res.Verdict == run.Violation && strings.HasPrefix(e.Name(), "run-") && e.Name() != filepath.Base(f.Run)
+			res.Verdict == run.Violation && !strings.HasPrefix(e.Name(), "try-") && e.Name() != filepath.Base(f.Run)
 	})
 	if err != nil || len(left) != 5 { // want only the scenario, the run, the report, the page and the lock file
 		t.Errorf("%v, %v", left, err)

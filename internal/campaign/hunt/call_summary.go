@@ -68,11 +68,11 @@ func (c *CallCoverage) rows() []summary.Row {
 			tested = append(tested, call.String()+": "+call.describeCoverage())
 		}
 	}
-	return slices.Concat(listCalls("Calls", tested), listCalls("Skipped", skipped))
+	return slices.Concat(listWithOverflow("Calls", tested), listWithOverflow("Skipped", skipped))
 }
 
-// listCalls returns a row for each text, and says how many of them the screen leaves out.
-func listCalls(label string, texts []string) []summary.Row {
+// listWithOverflow returns a row for each text, and says how many of them the screen leaves out.
+func listWithOverflow(label string, texts []string) []summary.Row {
 	if len(texts) <= search.MaxListed {
 		return summary.List(label, texts, search.MaxListed)
 	}

@@ -26,6 +26,8 @@ type graphSearch struct {
 	started    int             // number of runs started, including those of earlier invocations
 	running    int             // number of runs in progress
 	claimed    map[string]bool // the names of the graphs in the runs in progress
+	longTries  map[string]int  // the number of long runs that this invocation has started, by graph
+	isRetrying bool            // whether a graph's second or third long run is in progress
 	nextRepeat int             // the value of Hunter.runsStarted from which covered graphs may be repeated
 }
 
@@ -35,7 +37,7 @@ const (
 	extraGraphJobs = 2
 	// runsBetweenRepeats is the number of other runs between two runs that repeat covered graphs.
 	runsBetweenRepeats = 3
-	// maxGraphTries limits the tries for covering a graph, and those for confirming its stall.
+	// maxGraphTries limits the tries for covering a graph, and an invocation's tries for confirming its stall.
 	maxGraphTries = 3
 	// graphMargin is the time by which a graph outlasts the recovery timeout, so that progress can show.
 	graphMargin = 2 * time.Second
@@ -54,7 +56,7 @@ func (h *Hunter) UseGraphs(graphs []Graph, failoverTime time.Duration) {
 	}
 	g := &graphSearch{
 		Hunter: h, failoverTime: max(failoverTime, h.Like.Recover, search.MinRecoveryTimeout),
-		started: h.Report.Graphs.Runs, claimed: map[string]bool{},
+		started: h.Report.Graphs.Runs, claimed: map[string]bool{}, longTries: map[string]int{},
 	}
 	for i, graph := range graphs {
 		h.Report.Graphs.find(graph.Name) // A shard lists all graphs, so that a merge shows those of a missing shard.
@@ -81,11 +83,15 @@ func (g *graphSearch) hasTurn(others int) bool {
 
 // next returns the next run for graphs, or nil. g may be nil.
 func (g *graphSearch) next() *search.Job {
-	if g == nil || g.running >= g.ParallelRuns() || g.calls.hasUntriedFaults() {
+	if g == nil || g.running >= g.ParallelRuns() || g.isRetrying || g.calls.hasUntriedFaults() {
 		return nil
 	}
-	for _, graph := range g.unclaimed(func(r *GraphResult) bool { return r.Suspected && r.LongTries < maxGraphTries }) {
+	needsLongRun := func(r *GraphResult) bool { return r.Suspected && g.longTries[r.Name] < maxGraphTries }
+	for _, graph := range g.unclaimed(needsLongRun) {
 		if job := g.newJob([]Graph{graph}, true); job != nil {
+			// A long run mostly ends undecided because the host is busy, so no other graph starts during the next.
+			g.isRetrying = g.longTries[graph.Name] > 0
+			g.longTries[graph.Name]++
 			return job
 		}
 	}
@@ -163,6 +169,7 @@ func (g *graphSearch) newJob(graphs []Graph, isLong bool) *search.Job {
 	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
 		g.plansInProgress.Add(-int64(*begun))
 		g.running--
+		g.isRetrying = g.isRetrying && !isLong
 		for _, graph := range graphs {
 			delete(g.claimed, graph.Name)
 		}

@@ -66,6 +66,26 @@ func TestHuntReportsAStallOnlyAfterALongRunAndPasses(t *testing.T) {
 	})
 }
 
+func TestStallOnABusyHostStaysSuspected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
+			res, _, _ := storeWithStall(r)
+			if p := &res.Partitions[0]; p.Outcome == run.MajorityStalled {
+				p.Outcome = run.ProgressUnknown
+				p.Reason = run.HostBusy
+			}
+			return res, nil, nil
+		}), t.TempDir())
+		h.Generator = NewGenerator(1, threeNodes, func(search.Fault) bool { return false })
+		h.UseGraphs(Graphs(threeNodes)[:1], 0)
+		r, err := h.Run(t.Context())
+		g := r.Graphs.find(stallingGraph)
+		if err != nil || r.Stalls != nil || !g.Suspected || g.LongTries != maxGraphTries {
+			t.Errorf("%+v, stalls %+v: %v", g, r.Stalls, err)
+		}
+	})
+}
+
 // The runs for graphs must not change a seed's other runs, and a hunt that began without graphs resumes without them.
 func TestGraphsLeaveTheOtherPlansOfASeedUnchanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -47,7 +47,7 @@ func (r Report) withStalls(s summary.Summary) summary.Summary {
 		sections = append(sections, section)
 	}
 	if unlisted != nil {
-		sections = append(sections, summary.Section{Title: "Stalls", Rows: listCalls("Stalls", unlisted)})
+		sections = append(sections, summary.Section{Title: "Stalls", Rows: listWithOverflow("Stalls", unlisted)})
 	}
 	if len(r.Stalls) > 0 && failures == 0 {
 		s.Headline += "; stalls in " + quantity.Plural(len(r.Stalls), "link graph")
@@ -114,10 +114,10 @@ func (g *GraphResult) label() string {
 func (g *GraphResult) describe() string {
 	judged := quantity.Plural(g.Progressed+g.NoProgress, "run")
 	switch {
-	case g.Suspected && g.LongTries == 0:
+	case g.Suspected && (g.LongTries == 0 || g.Why == ""):
 		return "suspected stall; resume the hunt to confirm it"
 	case g.Suspected:
-		return "suspected stall; " + cmp.Or(g.Why, "not confirmed")
+		return "suspected stall: " + g.Why + "; resume the hunt to confirm it"
 	case g.Outcome == run.MajorityStalled:
 		return fmt.Sprintf("stall in %d of %s", g.NoProgress, judged)
 	case g.Outcome == run.MajorityProgressed:
