@@ -10,6 +10,8 @@ import (
 	"brownout/internal/campaign/search"
 )
 
+var validSearchLimits = search.Options{Tries: 1, Jobs: 1, ConfirmTimeout: time.Minute}
+
 func TestRandomFaultsIncludeOnlyKindsThatSuitTheScenario(t *testing.T) {
 	for _, tt := range []struct {
 		set              string
@@ -20,7 +22,7 @@ func TestRandomFaultsIncludeOnlyKindsThatSuitTheScenario(t *testing.T) {
 		{"target.config.reads=lease", false, false},
 		{"timeline.faults[0].process.kill.process=brownout", true, true},
 	} {
-		opt := searchOptions{Options: search.Options{Tries: 1, Jobs: 1}, dryRun: true, overrides: []string{tt.set}}
+		opt := searchOptions{Options: validSearchLimits, dryRun: true, overrides: []string{tt.set}}
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "kill-leader", opt)
 		if err != nil {
 			t.Fatal(err)
@@ -51,7 +53,7 @@ func TestHuntLearnsCallsOnlyForAnApplicationOrOnRequest(t *testing.T) {
 		{"only gRPC faults", nil, []string{"grpc"}, true, false},
 		{"only kills", httpLoad, []string{"process.kill"}, false, true},
 	} {
-		opt := searchOptions{Options: search.Options{Tries: 1}, dryRun: true, overrides: tt.set, faults: tt.filter}
+		opt := searchOptions{Options: validSearchLimits, dryRun: true, overrides: tt.set, faults: tt.filter}
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "kill-leader", opt)
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
@@ -84,8 +86,8 @@ func TestFaultFlagSelectsLinkGraphsThatAreValidScenarios(t *testing.T) {
 		{5, nil, []string{"ring", "hub"}, 4},
 		{8, nil, []string{"graphs"}, 12},
 	} {
-		opt := searchOptions{dryRun: true, nodes: tt.nodes, overrides: tt.set, faults: tt.filter}
-		opt.Tries = 1
+		opt := searchOptions{Options: validSearchLimits, dryRun: true, nodes: tt.nodes, overrides: tt.set}
+		opt.faults = tt.filter
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "hunt", opt)
 		if err != nil {
 			t.Fatal(err)
