@@ -57,7 +57,8 @@ func triggerSpec(when **plan.Trigger, noun string) *spec {
 				`"*.snap"`, &t.File)},
 			{"previous", false, textSpec("the operation that must come directly before the event on the same "+
 				"file. For example, `op: fsync` with `previous: write` waits for an fsync that follows a write. "+
-				"With `none`, the event must be the first operation on the file since the node started",
+				"With `none`, the event must be the first operation on the file since the node started. For a "+
+				"directory, the last change of one of its entries counts too",
 				"write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoPreviousOp)...)},
 			{"hold", false, textSpec("the point at which brownout blocks the file operation while "+while+
 				". With `before`, the default, the operation has not taken effect yet. With `after`, it has "+
