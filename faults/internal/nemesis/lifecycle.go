@@ -264,6 +264,8 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 			late -= l.injectDuration // the time of the shutdown or the restart counts as part of the fault
 		}
 		timingNote, wrongDuration = checkTiming(l.End-l.Start, late, time.Since(end))
+		// A run in fast mode tests what a crash leaves behind, however long the nodes were down.
+		wrongDuration = wrongDuration && !(fault.IsFastMode(ctx) && restartsNodes(l.Fault))
 	}
 	n.revokeHandle(l)
 	err := n.heal(ctx, inj)

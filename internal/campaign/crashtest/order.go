@@ -29,12 +29,10 @@ func rankPoints(
 		busiest[v.name] = busiestKind(kinds, v)
 	}
 	var first, others []rankedPoint
-	rotation := map[Phase]int{} // Successive kinds of a phase begin with successive variants.
-	for _, k := range orderForVariety(kinds) {
-		points := k.pointsFrom(variants, 0) // A rare operation may get few attempts, so begin with the harshest fault.
-		if k.cost() == 0 {
-			points = k.pointsFrom(variants, rotation[k.Phase])
-			rotation[k.Phase]++
+	for n, k := range orderForVariety(kinds) {
+		points := k.orderedPoints(variants)
+		if k.Phase != PhaseLoad && k.totalCount().attempts() == 0 {
+			points = withRotatedFirst(points, n)
 		}
 		pass := 0
 		for _, p := range points {
@@ -48,7 +46,7 @@ func rankPoints(
 			case busiest[p.name] == k && p.attemptCounts().attempts() == 0:
 				first = append(first, rankedPoint{p, 0})
 			default:
-				others = append(others, rankedPoint{p, k.delayedPass(pass)})
+				others = append(others, rankedPoint{p, p.delayedPass(pass)})
 				pass++
 			}
 		}
@@ -60,27 +58,29 @@ func rankPoints(
 	return append(first, others...)
 }
 
-// pointsFrom returns the kind's crash points, those with the fewest attempts first. The order of the variants is
-// rotated by the given number. A torn write is never first, because its trigger may expire although the operation
-// occurs.
-func (k *Kind) pointsFrom(variants []faultVariant, rotation int) (points []crashPoint) {
+// orderedPoints returns the kind's crash points, those with the fewest attempts first, and otherwise in the order of the
+// variants.
+func (k *Kind) orderedPoints(variants []faultVariant) (points []crashPoint) {
 	for _, v := range variants {
 		if _, own := k.Points[v.name]; own {
 			points = append(points, crashPoint{k, v})
 		}
 	}
-	if len(points) == 0 {
-		return nil
-	}
-	start := rotation % len(points)
-	for n := 0; n < len(points) && points[start].isTorn(); n++ {
-		start = (start + 1) % len(points)
-	}
-	points = slices.Concat(points[start:], points[:start])
 	slices.SortStableFunc(points, func(a, b crashPoint) int {
 		return cmp.Compare(a.attemptCounts().attempts(), b.attemptCounts().attempts())
 	})
 	return points
+}
+
+// withRotatedFirst moves the nth of a kind's points to the front, so that the kinds of a phase begin with different
+// faults. It passes over slow faults, and over torn writes, whose trigger may expire although the operation occurs.
+func withRotatedFirst(points []crashPoint, n int) []crashPoint {
+	quick := slices.DeleteFunc(slices.Clone(points), func(p crashPoint) bool { return p.isSlow() || p.isTorn() })
+	if len(quick) == 0 {
+		return points
+	}
+	first := quick[n%len(quick)]
+	return append([]crashPoint{first}, slices.DeleteFunc(points, func(p crashPoint) bool { return p.name == first.name })...)
 }
 
 // cost ranks how long a trigger waits for the kind of file operation. In a recovery, that is the time until the crash.
@@ -92,13 +92,16 @@ func (k *Kind) cost() int {
 	return int(k.Wait / waitPerStep)
 }
 
-// delayedPass returns the pass of the kind's nth crash point, counted from 0. All but the first point of a rare
-// operation come later, since each takes long.
-func (k *Kind) delayedPass(n int) int {
-	if n == 0 {
+// delayedPass returns the pass of a crash point that is its kind's nth, counted from 0. Except for a kind's first
+// point, those that take long come later: the points of a rare operation, and slow faults.
+func (p crashPoint) delayedPass(n int) int {
+	switch {
+	case n == 0:
 		return 0
+	case p.isSlow():
+		return n + p.kind.cost() + len(faultVariants)
 	}
-	return n + k.cost()
+	return n + p.kind.cost()
 }
 
 // busiestKind returns the kind of file operation under load at which a fault variant is tried first: the most frequent

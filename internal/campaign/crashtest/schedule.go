@@ -140,7 +140,7 @@ func (t *Tester) newPointsJob(b batch) *search.Job {
 // untriedPoints returns the crash points that have no verdict and are worth attempting.
 func (t *Tester) untriedPoints() (points []crashPoint) {
 	for _, k := range t.Report.Kinds {
-		for _, p := range k.pointsFrom(t.variants, 0) {
+		for _, p := range k.orderedPoints(t.variants) {
 			if p.attemptCounts().withVerdict() == 0 && p.isWorthAttempting() && t.hasTimeFor(k) {
 				points = append(points, p)
 			}

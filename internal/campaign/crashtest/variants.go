@@ -95,6 +95,10 @@ var faultVariants = []faultVariant{
 		params: "names: synced", appliesTo: replacesFiles, isDelayed: true,
 	},
 	{name: "disk.torn after", kind: "disk.torn", injectAt: plan.HoldAfter, appliesTo: isTearable},
+	{
+		name: tornToZeros, kind: "disk.torn", injectAt: plan.HoldAfter, params: "tail: zeros",
+		appliesTo: canEndInZeros,
+	},
 	{name: "power.loss later", kind: "power.loss", injectAt: plan.HoldAfter, appliesTo: replacesFiles, isDelayed: true},
 	{name: "power.loss before", kind: "power.loss", injectAt: plan.HoldBefore, appliesTo: canPersist},
 	{
@@ -104,10 +108,6 @@ var faultVariants = []faultVariant{
 	{
 		name: killAfter, kind: "process.kill", injectAt: plan.HoldAfter, appliesTo: isVisibleAfterKill,
 		appliesAtStart: isVisibleAfterKill,
-	},
-	{
-		name: tornToZeros, kind: "disk.torn", injectAt: plan.HoldAfter, params: "tail: zeros",
-		appliesTo: canEndInZeros,
 	},
 	{
 		name: "disk.error", kind: "disk.error", injectAt: plan.HoldBefore,
@@ -122,6 +122,9 @@ var faultVariants = []faultVariant{
 }
 
 func (v faultVariant) isCrash() bool { return faultLengths[v.kind] == 0 }
+
+// isSlow reports whether the fault lasts for a second or more.
+func (v faultVariant) isSlow() bool { return v.singleNode || faultLengths[v.kind] >= time.Second }
 
 func (v faultVariant) isTorn() bool { return v.kind == "disk.torn" }
 
