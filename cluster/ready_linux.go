@@ -399,6 +399,9 @@ func (n *Node) queryWithTimeout(ctx context.Context, getStatus func(context.Cont
 	if !n.Running() {
 		return Status{Node: n.name, Err: ErrNotRunning}
 	}
+	if IsStopped(ctx, n.name) {
+		return Status{Node: n.name, Err: errors.New("the process is stopped")}
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, statusTimeout, errNoResponse)
 	defer cancel()
 	answer := make(chan Status, 1)

@@ -65,7 +65,9 @@ func (p *actionPlayer) runTriggered(ctx context.Context, a plan.Action) {
 	n.triggeredActions.Add(1)
 	defer n.triggeredActions.Add(-1)
 	go w.release(outcome.Node)
+	unblocked := make(chan struct{})
 	unblock := sync.OnceValue(func() time.Duration {
+		close(unblocked)
 		held := time.Duration(n.now() - outcome.At)
 		w.release("")
 		return held
@@ -81,6 +83,10 @@ func (p *actionPlayer) runTriggered(ctx context.Context, a plan.Action) {
 	blocksNode := a.When.Log == "" && a.When.Delay == 0
 	if !blocksNode { // the roles can be queried again; the event may announce a new role
 		wait.nodes = nil
+	}
+	// The action would otherwise spend the hold on the status timeouts of the stopped process.
+	if blocksNode && a.When.Function != "" && !wait.needsStoppedProcess() {
+		ctx = cluster.WithStoppedNode(ctx, outcome.Node, unblocked)
 	}
 	end := n.runAction(ctx, a, wait.nodes)
 	if held := unblock(); blocksNode {
@@ -105,12 +111,15 @@ type actionWait struct {
 // maxBlockTime returns how long the node stays blocked at the event if the action has not ended by then. The limit is
 // needed because the action may wait for the blocked call.
 func (w *actionWait) maxBlockTime() time.Duration {
-	a := w.action
-	// A function trigger stops the whole process, which then cannot serve the action's request.
-	if a.When.Function != "" && a.Kind != plan.Exec && slices.Contains(w.nodes, w.outcome.Node) {
+	if w.needsStoppedProcess() {
 		return briefNodeBlockTime
 	}
-	return min(cmp.Or(a.For, plan.DefaultActionDuration), maxNodeBlockTime)
+	return min(cmp.Or(w.action.For, plan.DefaultActionDuration), maxNodeBlockTime)
+}
+
+// needsStoppedProcess reports whether a function trigger has stopped a process that must serve the action's request.
+func (w *actionWait) needsStoppedProcess() bool {
+	return w.action.When.Function != "" && w.action.Kind != plan.Exec && slices.Contains(w.nodes, w.outcome.Node)
 }
 
 // awaitEvent arms an action's trigger and waits for the event. If a watched role moves, it arms the trigger on the new

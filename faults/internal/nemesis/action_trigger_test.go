@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/clock"
 	"brownout/internal/plan"
@@ -49,6 +50,9 @@ func (e *triggeringEnv) causeEvent(node string) {
 }
 
 func (e *triggeringEnv) ApplyFix(ctx context.Context, f plan.Fix, _ []string) (fault.VerifyFunc, error) {
+	if cluster.IsStopped(ctx, "n1") {
+		e.record("n1 is not queried")
+	}
 	if f.ID == e.causedBy {
 		fault.Sleep(ctx, time.Millisecond)
 		e.causeEvent("n1")
@@ -115,6 +119,17 @@ func TestTriggeredActionStartsAtItsEvent(t *testing.T) {
 			actions:  []plan.Action{defragment("a1", plan.Trigger{On: "n1", Op: "fsync", Delay: 200 * ms})},
 			eventsAt: []time.Duration{time.Second},
 			want:     []string{"1s a1 trigger.fired", "1s released n1", "1.2s a1 action.started n1"},
+		},
+		{
+			name: "a process stays stopped during an action on another node",
+			actions: []plan.Action{{
+				ID: "a1", Kind: plan.LeaderMove, On: "n2",
+				When: &plan.Trigger{On: "n1", Function: "f", Within: time.Hour},
+			}},
+			actionTime: 300 * ms, eventsAt: []time.Duration{time.Second},
+			want: []string{
+				"1s a1 trigger.fired", "1s a1 action.started n2", "1s n1 is not queried", "1.3s released n1",
+			},
 		},
 		{
 			name: "no event", actions: []plan.Action{defragment("a1", onFile)},

@@ -18,12 +18,14 @@ func printActions(b *printer, r run.Result) {
 	b.WriteString("\nActions\n")
 	for _, a := range r.Actions {
 		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.ID), DescribeAction(a))
-		b.printf("      %s\n", DescribeActionOutcome(a))
-		if a.Trigger != nil {
-			for _, event := range a.Trigger.Similar {
+		if t := a.Trigger; neverFired(t) {
+			b.printf("      trigger never fired: %s: %s\n", t.When, t.Why)
+			for _, event := range t.Similar {
 				b.printf("      similar: %s\n", event)
 			}
+			continue
 		}
+		b.printf("      %s\n", DescribeActionOutcome(a))
 		if impact := DescribeActionImpact(a); impact != "" {
 			b.printf("      client impact: %s\n", impact)
 		}
