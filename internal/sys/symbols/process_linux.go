@@ -61,11 +61,15 @@ type Process struct {
 	mapsReadAt   time.Time // when maps was last read
 	jit          perfMapFile
 	jvm          jvmNames
-	origins      map[string]Origin // the origin of each function that has been looked up, by name
-	program      *elfImage         // the file that implements the VM, or the Go program; may be nil
-	programBias  uint64            // what loading has added to the link-time addresses of program
-	programKnown bool              // whether program has been searched for in maps
+	origins      map[string]Origin   // the origin of each function that has been looked up, by name
+	goNames      map[uint64][]string // cached results of FunctionNames in Go code; reset when maps is read
+	program      *elfImage           // the file that implements the VM, or the Go program; may be nil
+	programBias  uint64              // what loading has added to the link-time addresses of program
+	programKnown bool                // whether program has been searched for in maps
 }
+
+// maxCachedGoAddresses bounds a process's cache of names. New stacks mostly consist of known return addresses.
+const maxCachedGoAddresses = 8192
 
 // rereadInterval is the minimum time between two reads of a process's memory maps.
 const rereadInterval = time.Second
@@ -82,6 +86,7 @@ func (s *Symbolizer) Process(pid int) *Process {
 func (p *Process) readMaps() {
 	if b, err := os.ReadFile(p.dir + "/maps"); err == nil && len(b) > 0 {
 		p.maps = parseMaps(string(b))
+		p.goNames = map[uint64][]string{}
 		p.programKnown = p.program != nil // a launcher may load the runtime later
 	}
 	p.mapsReadAt = time.Now()
@@ -194,8 +199,12 @@ func (p *Process) nameGeneratedCode(entry string) string {
 }
 
 // FunctionNames is like [Process.FunctionName], but in Go and Java it also returns the functions that are inlined at
-// the address, the innermost first. It leaves out those inside Go's runtime, which only lengthen a stack.
+// the address, the innermost first. It leaves out those inside Go's runtime, which only lengthen a stack. The
+// caller must not change the result.
 func (p *Process) FunctionNames(addr uint64) []string {
+	if names, ok := p.goNames[addr]; ok {
+		return names
+	}
 	name := p.FunctionName(addr)
 	m := p.mappingAt(addr)
 	if m != nil && m.isAnonymous() {
@@ -207,6 +216,9 @@ func (p *Process) FunctionNames(addr uint64) []string {
 	if code := p.loadGoCode(m); code != nil {
 		linkAddr, _ := p.loadImage(m).linkAddress(addr - m.start + m.offset)
 		if names, ok := code.FunctionsAt(linkAddr); ok {
+			if p.goNames != nil && len(p.goNames) < maxCachedGoAddresses {
+				p.goNames[addr] = names
+			}
 			return names
 		}
 	}
