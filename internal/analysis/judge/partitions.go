@@ -206,7 +206,11 @@ func (rec *record) whyMajorityWasNotTried(p *partitionPeriod) string {
 		if p.graph.IsCut(selector.Client, node) || p.graph.IsCut(node, selector.Client) {
 			return "the clients were cut off from " + node
 		}
-		if writes[node] == 0 && (!searches || hasLedIn(p.Leaders, node, gap)) {
+		switch {
+		case writes[node] > 0 || (searches && !hasLedIn(p.Leaders, node, gap)):
+		case rec.plan.Load.Endpoints == plan.RouteAny:
+			return "the clients stayed with other nodes than " + node
+		default:
 			return "no write was sent to " + node + "; write workload.endpoints: any"
 		}
 	}

@@ -93,7 +93,7 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 		{"clients that miss the new leader", func(r *partitionRun) {
 			r.removeOps("n3")
 			r.testbed.leaders[2].node = "n3"
-		}, notChecked, "no write was sent to n3"},
+		}, notChecked, "other nodes than n3"},
 		{"no writes", func(r *partitionRun) { r.ops = r.ops[:3] }, notChecked, "sent only 2 writes"},
 		{"cut-off clients", func(r *partitionRun) {
 			r.faults[0].Nodes = append(r.faults[0].Nodes, "client>n2")
