@@ -1,8 +1,8 @@
 # etcd keeps its leader when one follower can reach only the other follower
 #
-# The chained scenario of the Omni-Paxos paper (EuroSys 2023), and the shape of Cloudflare's
-# outage of November 2020. The follower at the end of the chain keeps asking for votes. With
-# PreVote, the node in the middle refuses while it hears the leader, so the term stays the same.
+# The chained scenario of the Omni-Paxos paper (EuroSys 2023). The follower at the end of the
+# chain keeps asking for votes. With PreVote, the node in the middle refuses while it hears
+# the leader, so the term stays the same.
 version: 1
 name: etcd-chained
 target: {kind: etcd, nodes: 3}
