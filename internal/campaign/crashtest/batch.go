@@ -24,6 +24,7 @@ type slot struct {
 	crashPoint                // the crash point under test; zero if the slot crashes the nodes at a fixed time
 	entries    []search.Fault // faults and actions, with times relative to the slot's start
 	mainIndex  int            // index in entries of the fault that the file operation triggers
+	nthCall    int            // which matching call triggers that fault, counted from 1
 }
 
 // changesMembership reports whether the slot adds or removes a member. The change is permanent, so no other slot can
@@ -32,6 +33,26 @@ func (s slot) changesMembership() bool {
 	return slices.ContainsFunc(s.entries, func(f search.Fault) bool {
 		return f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove
 	})
+}
+
+// atSecondCall returns the slot with its trigger on the second matching call. ok is false unless the slot waits for the
+// first call of an operation under load that is rare enough for the calls to differ.
+func (s slot) atSecondCall() (_ slot, ok bool) {
+	if s.kind == nil || s.kind.Phase != PhaseLoad || s.kind.Wait <= minTriggerWait || s.nthCall > 1 {
+		return s, false
+	}
+	s.entries = slices.Clone(s.entries)
+	main := &s.entries[s.mainIndex]
+	for i := range s.entries[s.mainIndex+1:] {
+		if later := &s.entries[s.mainIndex+1+i]; later.ArmAfterPrevious {
+			later.Wait += main.Wait
+		} else {
+			later.At += main.Wait
+		}
+	}
+	main.When += ", nth: 2"
+	main.Wait *= 2
+	return s, true
 }
 
 // A batch is one run that tests several crash points in sequence, each in its own slot of the timeline. After each
@@ -215,6 +236,7 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 // first:
 //   - the load alone
 //   - the blamed slot
+//   - the blamed slot at the next call, since a store may do more at every second one
 //   - the blamed slot after a restart
 //   - the blamed slot twice, since a second crash may expose the damage of the first
 //   - an earlier slot that may have lost the write
@@ -227,6 +249,9 @@ func (b batch) reproductionCandidates(blamed int, o search.RunResult) [][]slot {
 	lists := [][]slot{nil}
 	if n > 0 {
 		lists = append(lists, slots[n-1:])
+		if next, ok := slots[n-1].atSecondCall(); ok {
+			lists = append(lists, []slot{next})
+		}
 		if last := slots[n-1]; !last.changesMembership() && !last.wipesDisks() {
 			restart := slot{entries: []search.Fault{powerLoss}}
 			lists = append(lists, []slot{restart, b.withObservedTiming(blamed, o.Events)}, []slot{last, last})

@@ -3,6 +3,7 @@ package crashtest
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,6 +25,18 @@ func TestReproductionTriesCrashingNodesJustBeforeTheDiskErrorEnds(t *testing.T) 
 		return crash.At < healed && healed < crash.At+crash.For
 	}) {
 		t.Errorf("no candidate has the nodes down when the error ends: %v", all)
+	}
+}
+
+func TestReproductionTriesTheNextCallOfARareOperationAndKeepsTheBaseline(t *testing.T) {
+	c := &Tester{}
+	c.Start(0)
+	k := &Kind{Key: Key{PhaseLoad, "create", "log", "none"}, Nodes: []string{"n1"}, Calls: 1, Wait: 2 * time.Second}
+	b := newBatch(search.Case{}, []slot{crashPoint{k, variantNamed(killAfter)}.newSlot(1, nil)}, 0)
+	cases := c.newFailure(b.withBaseline(5*time.Second), 0, search.Round{}, search.RunResult{}).Cases
+	if timeline := cases[2].Timeline(); !strings.Contains(timeline, "nth: 2, within: 4s") ||
+		!strings.Contains(timeline, "baseline: 5s") {
+		t.Errorf("the third candidate is %s", timeline)
 	}
 }
 

@@ -166,6 +166,9 @@ func (t *Tester) newFailure(b batch, blamed int, r search.Round, o search.RunRes
 	}
 	for _, list := range lists {
 		c := newBatch(t.Like, list, settle).Case
+		if c.Before > 0 { // The store may need the whole baseline of the failed run to reach its state.
+			c.Before = max(c.Before, b.Before)
+		}
 		c.Rate = b.Rate
 		c.After = after
 		f.Cases = append(f.Cases, c)

@@ -11,7 +11,7 @@ import (
 
 // A crashtest orders its crash points in passes, so that a short search has the breadth of a complete one. Pass 0 has
 // one crash point for each kind of file operation, and one for each fault variant. Each further pass has one more crash
-// point for each kind.
+// point for each kind. A kind begins with its harshest fault, which often makes the milder ones unnecessary.
 
 // A rankedPoint is a crash point with the number of its pass.
 type rankedPoint struct {
@@ -29,11 +29,8 @@ func rankPoints(
 		busiest[v.name] = busiestKind(kinds, v)
 	}
 	var first, others []rankedPoint
-	for n, k := range orderForVariety(kinds) {
+	for _, k := range orderForVariety(kinds) {
 		points := k.orderedPoints(variants)
-		if k.Phase != PhaseLoad && k.totalCount().attempts() == 0 {
-			points = withRotatedFirst(points, n)
-		}
 		pass := 0
 		for _, p := range points {
 			if p.attemptCounts().attempts() > 0 || isAssigned(p) || busiest[p.name] == k {
@@ -53,7 +50,7 @@ func rankPoints(
 	}
 	slices.SortStableFunc(others, func(a, b rankedPoint) int {
 		return cmp.Or(cmp.Compare(a.attemptCounts().withVerdict(), b.attemptCounts().withVerdict()),
-			cmp.Compare(a.pass, b.pass), cmp.Compare(a.kind.cost(), b.kind.cost()))
+			cmp.Compare(a.pass, b.pass), cmp.Compare(a.kind.rankInPass(), b.kind.rankInPass()))
 	})
 	return append(first, others...)
 }
@@ -67,41 +64,44 @@ func (k *Kind) orderedPoints(variants []faultVariant) (points []crashPoint) {
 		}
 	}
 	slices.SortStableFunc(points, func(a, b crashPoint) int {
-		return cmp.Compare(a.attemptCounts().attempts(), b.attemptCounts().attempts())
+		return cmp.Or(cmp.Compare(a.attemptCounts().attempts(), b.attemptCounts().attempts()),
+			cmp.Compare(a.tornRank(), b.tornRank()))
 	})
 	return points
 }
 
-// withRotatedFirst moves the nth of a kind's points to the front, so that the kinds of a phase begin with different
-// faults. It passes over slow faults, and over torn writes, whose trigger may expire although the operation occurs.
-func withRotatedFirst(points []crashPoint, n int) []crashPoint {
-	quick := slices.DeleteFunc(slices.Clone(points), func(p crashPoint) bool { return p.isSlow() || p.isTorn() })
-	if len(quick) == 0 {
-		return points
-	}
-	first := quick[n%len(quick)]
-	return append([]crashPoint{first}, slices.DeleteFunc(points, func(p crashPoint) bool { return p.name == first.name })...)
-}
-
-// cost ranks how long a trigger waits for the kind of file operation. In a recovery, that is the time until the crash.
-func (k *Kind) cost() int {
-	const waitPerStep = 4 * time.Second
-	if k.Phase == PhaseRecovery {
-		return int(search.LatestEnd(k.Setup) / waitPerStep)
-	}
-	return int(k.Wait / waitPerStep)
-}
-
-// delayedPass returns the pass of a crash point that is its kind's nth, counted from 0. Except for a kind's first
-// point, those that take long come later: the points of a rare operation, and slow faults.
-func (p crashPoint) delayedPass(n int) int {
+// tornRank moves a torn write within the points of its kind. It is the harshest fault for a write, so it comes first.
+// If few of the writes can be torn, its trigger may expire, so it waits until another point of the kind was attempted.
+func (p crashPoint) tornRank() int {
 	switch {
-	case n == 0:
-		return 0
-	case p.isSlow():
-		return n + p.kind.cost() + len(faultVariants)
+	case p.isTorn() && p.kind.TearableShare >= 0.5:
+		return -1
+	case p.isTorn() && p.kind.totalCount().attempts() == 0:
+		return 1
 	}
-	return n + p.kind.cost()
+	return 0
+}
+
+// rankInPass orders the kinds of file operation within a pass. Those under load come first, since only they run while
+// the store acknowledges writes. The others follow by how long they keep a run waiting.
+func (k *Kind) rankInPass() int {
+	const waitPerRank = 4 * time.Second
+	switch k.Phase {
+	case PhaseLoad:
+		return 0
+	case PhaseRecovery: // The trigger itself adds no waiting time, but the crash before it may.
+		return 1 + int(search.LatestEnd(k.Setup)/waitPerRank)
+	}
+	return 1 + int(k.Wait/waitPerRank)
+}
+
+// delayedPass returns the pass of a crash point that is its kind's nth, counted from 0. A slow fault comes after all
+// others, unless it is the kind's first point.
+func (p crashPoint) delayedPass(n int) int {
+	if n > 0 && p.isSlow() {
+		return n + len(faultVariants)
+	}
+	return n
 }
 
 // busiestKind returns the kind of file operation under load at which a fault variant is tried first: the most frequent

@@ -76,7 +76,11 @@ func (p crashPoint) newSlot(campaignSeed uint64, busiestWrite *Kind) slot {
 	f := p.newFault(k.Key, on)
 	f.When, f.Wait = p.newTrigger(on)
 	// A store may repeat an operation within one snapshot, so even a rare operation gets later calls.
-	if nth := 1 + r.IntN(min(max(k.Calls, 2), maxCallNumber)); c.Passed > 0 && c.TriggerExpired == 0 && nth > 1 {
+	nth := 1
+	if c.Passed > 0 && c.TriggerExpired == 0 {
+		nth += r.IntN(min(max(k.Calls, 2), maxCallNumber))
+	}
+	if nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)
 		f.Wait *= 2
 	}
@@ -113,7 +117,7 @@ func (p crashPoint) newSlot(campaignSeed uint64, busiestWrite *Kind) slot {
 	case p.isTorn() && busiestWrite != nil && busiestWrite.NonReplica == k.NonReplica:
 		entries = append(entries, newSecondCrash(f, allNodes, busiestWrite))
 	}
-	return slot{p, entries, main}
+	return slot{p, entries, main, nth}
 }
 
 // newTrigger returns the fields and the timeout of a trigger for the point's first matching call on the given nodes.

@@ -72,7 +72,7 @@ func findWaitingPoints(kinds []*Kind, variants []faultVariant) map[pointID]bool 
 			waiting[p.id()] = true
 		} else if ok {
 			latest[d] = p
-		} else if p.kind != commit {
+		} else if p.kind != commit && p.kind.Points[strictPowerLossAfter].attempts() == 0 {
 			for name := range milderVariants[p.name] {
 				waiting[pointID{p.kind.Key, name}] = true
 			}

@@ -83,31 +83,32 @@ const (
 
 const tornToZeros = "disk.torn after, tail: zeros"
 
-// faultVariants begins with the variants that discard the most data. A power loss before a call precedes the one
-// after it, because [findWaitingPoints] runs the last of several equivalent points.
+// faultVariants is in the order in which a kind of file operation gets them. It begins with the extremes: a crash that
+// discards all that it may, one that keeps a part of a write, and one that keeps everything. A power loss before a call
+// precedes the one after it, because [findWaitingPoints] runs the last of several equivalent points.
 var faultVariants = []faultVariant{
 	{
 		name: strictPowerLossAfter, kind: "power.loss", injectAt: plan.HoldAfter,
 		params: "names: synced", appliesTo: isMutation,
-	},
-	{
-		name: "power.loss later, names: synced", kind: "power.loss", injectAt: plan.HoldAfter,
-		params: "names: synced", appliesTo: replacesFiles, isDelayed: true,
 	},
 	{name: "disk.torn after", kind: "disk.torn", injectAt: plan.HoldAfter, appliesTo: isTearable},
 	{
 		name: tornToZeros, kind: "disk.torn", injectAt: plan.HoldAfter, params: "tail: zeros",
 		appliesTo: canEndInZeros,
 	},
+	{
+		name: killAfter, kind: "process.kill", injectAt: plan.HoldAfter, appliesTo: isVisibleAfterKill,
+		appliesAtStart: isVisibleAfterKill,
+	},
+	{
+		name: "power.loss later, names: synced", kind: "power.loss", injectAt: plan.HoldAfter,
+		params: "names: synced", appliesTo: replacesFiles, isDelayed: true,
+	},
 	{name: "power.loss later", kind: "power.loss", injectAt: plan.HoldAfter, appliesTo: replacesFiles, isDelayed: true},
 	{name: "power.loss before", kind: "power.loss", injectAt: plan.HoldBefore, appliesTo: canPersist},
 	{
 		name: defaultPowerLossAfter, kind: "power.loss", injectAt: plan.HoldAfter, appliesTo: isMutation,
 		appliesAtStart: isFsync,
-	},
-	{
-		name: killAfter, kind: "process.kill", injectAt: plan.HoldAfter, appliesTo: isVisibleAfterKill,
-		appliesAtStart: isVisibleAfterKill,
 	},
 	{
 		name: "disk.error", kind: "disk.error", injectAt: plan.HoldBefore,
