@@ -154,7 +154,8 @@ func (s *session) recordReplicaDigests(ctx context.Context, settled bool) {
 	var states []run.Event
 	for {
 		latest, same := fetchReplicaStates(ctx, s.replicas())
-		if states == nil || same || ctx.Err() == nil { // a poll that the timeout cut short has only errors
+		// A poll that the timeout cut short has only errors. A client may notice the deadline before ctx does.
+		if deadline, _ := ctx.Deadline(); states == nil || same || time.Now().Before(deadline) {
 			states = latest
 		}
 		if !same && settled && ctx.Err() == nil {
