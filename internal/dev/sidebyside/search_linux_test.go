@@ -14,10 +14,12 @@ import (
 type searchReport struct {
 	processTimes
 
-	Took     time.Duration `json:"took_ns"`
-	Plans    int           `json:"plans"`
-	Tested   int           `json:"points_tested"`
-	Coverage struct {
+	Took time.Duration `json:"took_ns"`
+	// Reproducing is the time for confirming failures, which is not part of the wall time of a search.
+	Reproducing time.Duration `json:"reproduce_ns"`
+	Plans       int           `json:"plans"`
+	Tested      int           `json:"points_tested"`
+	Coverage    struct {
 		Points    int `json:"points"`
 		Tried     int `json:"points_tried"`
 		Identical int `json:"points_identical"`
@@ -49,6 +51,7 @@ func (x build) runSearch(b *testing.B, limit time.Duration, args ...string) (s s
 			break
 		}
 	}
+	s.wall -= s.Reproducing
 	return s
 }
 
