@@ -20,7 +20,7 @@ func TestExclusiveLearnCommandExplainsEachPhase(t *testing.T) {
 	at := 0
 	for _, want := range []string{
 		"A SLOW NETWORK", "BASELINE", "is the leader", "→ Median latency is", "FAULT on",
-		"x the baseline", "FIX", "DIAGNOSIS", "baseline", "fault", "fixed", "Verdict",
+		"the baseline", "FIX", "DIAGNOSIS", "baseline", "fault", "fixed", "Verdict",
 		"brownout diagnose latest",
 	} {
 		i := strings.Index(stdout[at:], want)
@@ -37,7 +37,8 @@ func TestExclusiveLearnCommandExplainsEachPhase(t *testing.T) {
 		t.Errorf("exit %d, of a run that came to %d", code, res.ExitCode)
 	}
 	// The example's scenario expects certain latencies and a certain diagnosis, and a busy host changes both.
-	if !hostWasBusy(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
+	showsFault := strings.Contains(stdout, "x the baseline") && strings.Contains(stdout, "network on n")
+	if !hostWasBusy(res) && (res.Verdict != run.Pass || !showsFault) {
 		t.Errorf("verdict %s: %s", res.Verdict, res.Why)
 	}
 	if left := awaitHostCleanup(t, before); len(left) > 0 {
