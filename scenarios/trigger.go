@@ -26,8 +26,8 @@ const (
 	// contains the encoded pattern, so the pattern must fit in a file name.
 	maxGlobBytes = 100
 
-	// triggerMargin is added to the fault phase if an entry has a trigger. The phase does not end until pending triggers
-	// have fired, and the margin keeps the phase's end from coinciding with the end of the last timeline entry.
+	// triggerMargin is added to the fault phase if an entry has a trigger. The phase does not end until pending
+	// triggers have fired, and the margin keeps the phase's end from coinciding with the end of the last entry.
 	triggerMargin = time.Millisecond
 )
 

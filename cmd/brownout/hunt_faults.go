@@ -64,8 +64,8 @@ func validateFaultFilter(filter []string) error {
 			continue
 		}
 		if !slices.ContainsFunc(plan.Kinds, func(k plan.Kind) bool { return filterSelects([]string{name}, k.Name) }) {
-			return fmt.Errorf("--fault %s: no such fault or family; brownout help faults lists them, and graphs or one "+
-				"of %s selects link graphs", name, strings.Join(plan.GraphNames, ", "))
+			return fmt.Errorf("--fault %s: no such fault or family; brownout help faults lists them, and graphs or "+
+				"one of %s selects link graphs", name, strings.Join(plan.GraphNames, ", "))
 		}
 	}
 	return nil

@@ -251,7 +251,9 @@ func (rec *record) findStallExcuse(p *partitionPeriod, others []run.Fault) findi
 	if overlapWith(mergeSpans(rec.unavailablePeriods(p.End)), last.Start, last.End) > 0 {
 		return finding{run.TooLittleData, "a node was down, or an action was running"}
 	}
-	isEarlierAck := func(o *history.Op) bool { return o.Return <= gap.Start && isAcknowledgedWrite(o) && rec.isWrite(o) }
+	isEarlierAck := func(o *history.Op) bool {
+		return o.Return <= gap.Start && isAcknowledgedWrite(o) && rec.isWrite(o)
+	}
 	if rec.findOp(run.Span{Start: allTime.Start, End: gap.Start}, isEarlierAck) == nil {
 		return finding{run.TooLittleData, "the store had acknowledged none before the partition either"}
 	}

@@ -102,15 +102,15 @@ func (r Report) fileRows() []summary.Row {
 	starting := slices.DeleteFunc(slices.Clone(r.Kinds), occursWhileServing)
 	covered := func(c FileCoverage) []string { return c.Covered }
 	untried := func(c FileCoverage) []string { return c.Untried }
+	describe := func(ops func(FileCoverage) []string) []string {
+		return append(describeFiles(serving, ops, "under load"), describeFiles(starting, ops, "at a start")...)
+	}
 	return slices.Concat(
-		listFiles("Covered", describeFiles(serving, covered, "under load"), describeFiles(starting, covered, "at a start")),
-		listFiles("Not tried", describeFiles(serving, untried, "under load"), describeFiles(starting, untried, "at a start")),
-		r.neverSeenRows())
+		listFiles("Covered", describe(covered)), listFiles("Not tried", describe(untried)), r.neverSeenRows())
 }
 
 // listFiles returns the rows of a list of files. The screen shows its beginning, and says how long it is.
-func listFiles(label string, groups ...[]string) []summary.Row {
-	texts := slices.Concat(groups...)
+func listFiles(label string, texts []string) []summary.Row {
 	if len(texts) <= maxListedFiles+1 {
 		return summary.List(label, texts, len(texts))
 	}

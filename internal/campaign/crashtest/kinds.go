@@ -53,10 +53,9 @@ type Kind struct {
 
 	// Rate is the load's rate, in operations per second, at which Wait and Setup suffice. If it is lower than
 	// the scenario's rate, that rate is used.
-	Rate int `json:"rate,omitempty"`
-	// TearableShare is the share of the writes that crossed a sector boundary. Appends is set if some extended the file.
-	TearableShare float64 `json:"tearable,omitempty"`
-	Appends       bool    `json:"appends,omitempty"`
+	Rate          int     `json:"rate,omitempty"`
+	TearableShare float64 `json:"tearable,omitempty"` // share of the writes that crossed a sector boundary
+	Appends       bool    `json:"appends,omitempty"`  // whether some of the writes extended the file
 
 	// whether only nodes other than replicas perform the operation; its faults then target Nodes
 	NonReplica bool `json:"non_replica,omitempty"`

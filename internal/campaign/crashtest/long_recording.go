@@ -47,7 +47,8 @@ func (t *Tester) newLongRecordingJob(length time.Duration) *search.Job {
 	}
 	job := t.newJob(b, func(b batch, r search.Round, o search.RunResult) (bool, error) {
 		t.longRecordingActive = false
-		t.Report.LongRecording = length // also without a verdict, so that a store that cannot take the load is still tested
+		// Count a run without a verdict too, so that a store that cannot take the load is still tested.
+		t.Report.LongRecording = length
 		return t.processLongRecording(b, r, o)
 	})
 	job.Trials.Hurry = true

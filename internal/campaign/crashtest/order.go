@@ -55,8 +55,8 @@ func rankPoints(
 	return append(first, others...)
 }
 
-// orderedPoints returns the kind's crash points, those with the fewest attempts first, and otherwise in the order of the
-// variants.
+// orderedPoints returns the kind's crash points, those with the fewest attempts first, and otherwise in the order of
+// the variants.
 func (k *Kind) orderedPoints(variants []faultVariant) (points []crashPoint) {
 	for _, v := range variants {
 		if _, own := k.Points[v.name]; own {

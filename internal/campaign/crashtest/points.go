@@ -75,10 +75,14 @@ func (p crashPoint) newSlot(campaignSeed uint64, busiestWrite *Kind) slot {
 	}
 	f := p.newFault(k.Key, on)
 	f.When, f.Wait = p.newTrigger(on)
-	// A store may repeat an operation within one snapshot, so even a rare operation gets later calls.
+	calls := min(k.Calls, maxCallNumber)
+	// A store may repeat an operation within one snapshot, so even a rare operation under load gets later calls.
+	if k.Phase == PhaseLoad {
+		calls = max(calls, 2)
+	}
 	nth := 1
 	if c.Passed > 0 && c.TriggerExpired == 0 {
-		nth += r.IntN(min(max(k.Calls, 2), maxCallNumber))
+		nth += r.IntN(calls)
 	}
 	if nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)

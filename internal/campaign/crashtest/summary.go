@@ -35,7 +35,7 @@ func (r Report) coverageRows() (rows []summary.Row) {
 		add("Start", r.FirstStart)
 	}
 	if n := r.Coverage.PointsUnverified; n > 0 {
-		add("Unverified", quantity.Plural(n, "point")+" fired without a verified effect on the store; not counted as tried")
+		add("Unverified", quantity.Plural(n, "point")+" had no verified effect on the store; not counted as tried")
 	}
 	var neverFired []string
 	for _, k := range r.Kinds {

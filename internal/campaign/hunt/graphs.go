@@ -110,7 +110,8 @@ func namedGraphs(terms []string, hasLeader bool) []Graph {
 	add(&variants, plan.HubGraph, "hub", " on a lagging follower, leader cut off", "hub: "+followers[0], true)
 	variants[0].headStart = "cut: " + leader + " <-> " + followers[0]
 	add(&variants, plan.HubGraph, "hub", " on the leader", "hub: "+leader, true)
-	add(&variants, plan.BridgeGraph, "bridge", " on the leader", "bridge: "+leader+", "+split(followers, minority), true)
+	add(&variants, plan.BridgeGraph, "bridge", " on the leader",
+		"bridge: "+leader+", "+split(followers, minority), true)
 	add(&variants, plan.ChainGraph, "chain", ", leader second", "chain: ["+followers[0]+", "+leader+"]",
 		neighboursAreMajority)
 	if minority > 1 {

@@ -23,7 +23,8 @@ func (r Report) Summary() summary.Summary {
 	if r.Cells == 0 && r.Calls == nil { // link graphs target no cluster state
 		states = nil
 	}
-	rows := slices.Concat(r.Calls.rows(), r.Graphs.rows(), states, r.missedCellRows(), r.countRows(), r.unverifiedRows())
+	rows := slices.Concat(r.Calls.rows(), r.Graphs.rows(), states, r.missedCellRows(),
+		r.countRows(), r.unverifiedRows())
 	return r.withStalls(r.Summarize(effort, summary.Section{Rows: rows, Table: r.coverageTable()}))
 }
 
