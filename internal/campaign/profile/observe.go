@@ -13,6 +13,7 @@ import (
 	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -345,12 +346,23 @@ func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) 
 		lastPart = span
 	}
 	switch {
-	case !v.isWithinLimit(lastPart) || v.goodputShare(lastPart) < CollapseGoodput:
+	case !v.servedNewRequest(lastPart) || !v.isWithinLimit(lastPart) || v.goodputShare(lastPart) < CollapseGoodput:
 		return ""
 	case v.requestShare(trial, lastPart) < v.requestShare(trial, spanOf(trial, "baseline"))/2:
 		return ByAvoiding
 	}
 	return ByLeavingBehind
+}
+
+// servedNewRequest reports whether a request both became due and succeeded in a period. At a low rate, late replies to
+// earlier requests alone can give a short period a good goodput.
+func (v *clientView) servedNewRequest(span run.Span) bool {
+	for op := range v.finished.Operations(metric.Ops{Kind: metric.AllOps}, span) {
+		if span.Contains(op.Due) && span.Contains(op.Return) && op.Outcome == history.OK {
+			return true
+		}
+	}
+	return false
 }
 
 // requestShare returns the share of the requests due in a period that went to the node with the trial's fault.

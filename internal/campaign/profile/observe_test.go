@@ -1,6 +1,7 @@
 package profile
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 	"testing"
@@ -25,6 +26,7 @@ const (
 // A recordedTrial describes a run with one trial, under a load of 200 requests a second with a timeout of 1 s.
 type recordedTrial struct {
 	role, limit string
+	interval    time.Duration // the time between two requests; 0 for the default load
 	// latency returns the latency of the request that is due at a time after the fault's start, and healthyLatency if
 	// the fault does not affect it.
 	latency func(sinceStart time.Duration) time.Duration
@@ -57,7 +59,7 @@ func stalledUntil(end time.Duration) func(time.Duration) time.Duration {
 }
 
 func (r recordedTrial) history() (lines []byte) {
-	for due := time.Duration(0); due < loadEnd; due += 5 * ms {
+	for due := time.Duration(0); due < loadEnd; due += cmp.Or(r.interval, 5*ms) {
 		end := due + r.latency(due-faultStart)
 		op := history.Op{
 			ID: int64(due/ms) + 1, Client: int(due / ms), Key: "k", Kind: history.Get, Outcome: history.OK,
@@ -262,6 +264,24 @@ func TestObservationOfATrial(t *testing.T) {
 				t.Errorf("got %+v, want %+v; excluded: %q", got, tt.want, excluded)
 			}
 		})
+	}
+}
+
+// At a low rate, one late reply to an earlier request is enough for a good goodput at the end of a trial.
+func TestLateRepliesToEarlierRequestsAreNoRescue(t *testing.T) {
+	for name, interval := range map[string]time.Duration{
+		"no request is due at the end of the trial": 1300 * ms,
+		"the heal releases the last request":        900 * ms,
+	} {
+		trial := recordedTrial{
+			role: AnyNode, limit: "max < 850ms", interval: interval,
+			latency: func(at time.Duration) time.Duration {
+				return slowBetween(0, testHold, min(990*ms, testHold-at+healthyLatency))(at)
+			},
+		}
+		if got, _ := trial.measure(t); !got.OverLimit || got.RescuedBy != "" {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }
 
