@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -147,14 +148,30 @@ type entry struct {
 	revision uint64  // 0 if the key was never written
 }
 
+// shows reports whether the entry has the value of a compare-and-swap, or the element of an append.
+func (e entry) shows(req history.Request) bool {
+	if e.value == nil {
+		return false
+	}
+	if req.Kind == history.Append { // Each element begins with a plus sign.
+		return strings.Contains(*e.value+"+", req.Value+"+")
+	}
+	return *e.value == req.Value
+}
+
 // readModifyWrite runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision
 // is unchanged, and retries after a concurrent write.
 func (c *caller) readModifyWrite(at callParams, req history.Request) client.Attempt {
-	for {
+	for isRetry := false; ; isRetry = true {
 		current, failed := c.get(at, req.Key, false)
 		if failed != nil {
 			failed.Result = client.NotApplied // Nothing has been written yet.
 			return *failed
+		}
+		// A deposed leader can reject a write that the new leader applies. Writing again would apply it twice, and
+		// the history would blame NATS for this client's retry.
+		if isRetry && current.shows(req) {
+			return client.Attempt{Result: client.Refused, Err: errRejectedButApplied}
 		}
 		value := req.Value
 		if req.Kind == history.CAS && (current.value == nil || *current.value != req.Expect) {
@@ -280,4 +297,7 @@ func (c *caller) publish(at callParams, key, header, value string) (seq uint64, 
 	return ack.Seq, client.Attempt{Reply: newWriteReply(ack.Seq)}, false
 }
 
-var errNoLeader = errors.New("the bucket has no leader")
+var (
+	errNoLeader           = errors.New("the bucket has no leader")
+	errRejectedButApplied = errors.New("NATS rejected the write for a wrong last sequence, but the next read showed it")
+)

@@ -3,6 +3,7 @@ package nats
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -184,5 +186,44 @@ func TestClientSendsFirstRequestToLeader(t *testing.T) {
 	if rep := doWithTimeout(t, dial(t, workload.Cluster{Routing: "leader"}, addr,
 		startFakeServer(t, func(string) string { return `{"seq":5}` })), time.Second, putRequest); rep.Node != "n2" {
 		t.Errorf("%+v", rep)
+	}
+}
+
+func TestClientDoesNotRepeatARejectedWriteThatWasApplied(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		req        history.Request
+		afterwards string // the key's value after the first write
+		wantWrites int32
+		want       history.Outcome
+	}{
+		{"the append was applied", appendRequest, "v+a1", 1, history.Fail},
+		{"the append was applied before another one", appendRequest, "v+a1+a2", 1, history.Fail},
+		{"only an append with a similar element was applied", appendRequest, "v+a12", 2, history.OK},
+		{"the compare-and-swap was applied", casRequest, "w", 1, history.Fail},
+		{"another value was written", casRequest, "x", 1, history.OK},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var writes atomic.Int32
+			addr := startFakeServer(t, func(subject string) string {
+				switch {
+				case subject == apiStreamInfo:
+					return "{}"
+				case subject == apiGet && writes.Load() == 0:
+					return `{"message":{"seq":4,"data":"dg=="}}`
+				case subject == apiGet:
+					data := base64.StdEncoding.EncodeToString([]byte(tt.afterwards))
+					return fmt.Sprintf(`{"message":{"seq":5,"data":%q}}`, data)
+				case writes.Add(1) == 1:
+					return errorResponse(10071)
+				}
+				return `{"seq":6}`
+			})
+			got := doWithTimeout(t, dial(t, workload.Cluster{}, addr), 2*time.Second, tt.req)
+			if got.Outcome != tt.want || writes.Load() != tt.wantWrites {
+				t.Errorf("%s after %d writes (%v), want %s after %d", got.Outcome, writes.Load(), got.Err, tt.want,
+					tt.wantWrites)
+			}
+		})
 	}
 }
