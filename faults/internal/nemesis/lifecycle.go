@@ -320,6 +320,9 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		T: int64(l.result.endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind,
 		Measured: l.result.values, Bit: l.result.effect, Text: l.result.why,
 	})
+	if errors.Is(err, errAbandoned) {
+		return nil
+	}
 	if err != nil && !follows {
 		n.recordFailure(l, fmt.Errorf("heal: %w", err))
 		return nil
@@ -407,16 +410,28 @@ func checkTiming(length, startDelay, endDelay time.Duration) (why string, wrong 
 }
 
 // heal heals an injection even if ctx has ended. It retries after an error, so that a fault is not left active.
-func (n *Nemesis) heal(ctx context.Context, inj fault.Injection) (err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealTimeout(ctx))
+//
+// A cancelled run in fast mode must not wait for a store that is slow to recover, so its heal returns errAbandoned
+// after a short time. The run's cleanup removes whatever is left of the fault.
+func (n *Nemesis) heal(runCtx context.Context, inj fault.Injection) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(runCtx), fault.HealTimeout(runCtx))
 	defer cancel()
+	if fault.IsFastMode(runCtx) {
+		defer context.AfterFunc(runCtx, func() { time.AfterFunc(cancelledHealTimeout, cancel) })()
+	}
 	for range maxHealAttempts {
 		if err = inj.Heal(ctx); err == nil || !fault.Sleep(ctx, settleTime) {
-			return err
+			break
 		}
+	}
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return errAbandoned
 	}
 	return err
 }
+
+// errAbandoned means that a cancelled run did not wait for the end of a heal. It says nothing about the store.
+var errAbandoned = errors.New("the run was cancelled during the heal")
 
 func (n *Nemesis) now() int64 { return int64(n.clock.Now()) }
 

@@ -35,6 +35,8 @@ const (
 	maxHealAttempts     = 3
 	shortVerifyTimeout  = time.Second // timeout for verifying a heal after the run was interrupted
 	verifyRetryInterval = 100 * time.Millisecond
+	// cancelledHealTimeout is how long a heal may continue after a run in fast mode was cancelled.
+	cancelledHealTimeout = 3 * time.Second
 )
 
 // An environment gives a nemesis access to the cluster and to the fault mechanisms. Optional features are separate
