@@ -48,7 +48,7 @@ continue, 0 otherwise.`,
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
 	f.DurationVar(&opt.TimeLimit, "for", 0,
-		"search time; the command ends at most --confirm plus --shrink later "+
+		"search time; runs are cancelled at most --confirm plus --shrink later "+
 			"(default: until each crash point was tried once)")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the recording run and exit")
@@ -70,7 +70,7 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	if !s.isValidTimeline(nil) { // the scenario's other settings rule these out
 		s.Like.Settings = nil
 	}
-	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.seed}
+	t := &crashtest.Tester{Lab: s.Lab, Seed: opt.seed, HasSetup: len(store.Setup) > 0}
 	t.SkipDetailedShrinking = true
 	if t.Report, err = search.ReadForResume(s.Dir, s.Campaign, crashtest.Read); err != nil {
 		return &usageError{err}

@@ -60,7 +60,7 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 	addSearchFlags(cmd, &opt)
 	f := cmd.Flags()
 	f.DurationVar(&opt.TimeLimit, "for", 30*time.Minute,
-		"search time; the command ends at most --confirm plus --shrink later")
+		"search time; runs are cancelled at most --confirm plus --shrink later")
 	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.StringSliceVar(&opt.faults, "fault", nil,

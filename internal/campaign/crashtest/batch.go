@@ -25,6 +25,9 @@ type slot struct {
 	entries    []search.Fault // faults and actions, with times relative to the slot's start
 	mainIndex  int            // index in entries of the fault that the file operation triggers
 	nthCall    int            // which matching call triggers that fault, counted from 1
+	// isChained is set if the slot continues a chain: the previous slot's last crash replaces the entries before
+	// mainIndex. See chains.go.
+	isChained bool
 }
 
 // changesMembership reports whether the slot adds or removes a member. The change is permanent, so no other slot can
@@ -41,22 +44,39 @@ func (s slot) atSecondCall() (_ slot, ok bool) {
 	if s.kind == nil || s.kind.Phase != PhaseLoad || s.kind.Wait <= minTriggerWait || s.nthCall > 1 {
 		return s, false
 	}
-	s.entries = slices.Clone(s.entries)
-	main := &s.entries[s.mainIndex]
-	for i := range s.entries[s.mainIndex+1:] {
-		if later := &s.entries[s.mainIndex+1+i]; later.ArmAfterPrevious {
-			later.Wait += main.Wait
-		} else {
-			later.At += main.Wait
-		}
-	}
-	main.When += ", nth: 2"
-	main.Wait *= 2
+	s = s.withLongerWait(s.entries[s.mainIndex].Wait)
+	s.entries[s.mainIndex].When += ", nth: 2"
 	return s, true
 }
 
+// withLongerWait returns a copy of the slot whose trigger waits longer by extra, with the later entries postponed.
+func (s slot) withLongerWait(extra time.Duration) slot {
+	s.entries = slices.Clone(s.entries)
+	for i := s.mainIndex; i < len(s.entries); i++ {
+		if f := &s.entries[i]; f.When != "" {
+			f.Wait += extra
+		} else {
+			f.At += extra
+		}
+	}
+	return s
+}
+
+// chainedTo returns the slot without its own cause, and with its trigger armed once the given crash is injected. The
+// times of its entries are relative to the planned time of that crash.
+func (s slot) chainedTo(crash search.Fault) slot {
+	s = s.withLongerWait(crash.End() - crash.At)
+	s.entries, s.mainIndex = s.entries[s.mainIndex:], 0
+	s.entries[0].ArmAfterPrevious = true
+	begin := s.entries[0].At
+	for i := range s.entries {
+		s.entries[i].At -= begin
+	}
+	return s
+}
+
 // A batch is one run that tests several crash points in sequence, each in its own slot of the timeline. After each
-// slot, the run checks that the store has recovered.
+// slot or chain of slots, the run checks that the store has recovered.
 type batch struct {
 	search.Case
 	slots      []slot
@@ -81,6 +101,11 @@ func newBatch(base search.Case, slots []slot, settle time.Duration) batch {
 		if s.kind != nil {
 			b.Rate = max(b.Rate, s.kind.Rate)
 		}
+		if s.isChained && len(b.Faults) > 0 {
+			crash := b.Faults[len(b.Faults)-1]
+			at = crash.At
+			s = s.chainedTo(crash)
+		}
 		id, secondID := "", ""
 		for i, f := range s.entries {
 			f.At += at
@@ -89,6 +114,7 @@ func newBatch(base search.Case, slots []slot, settle time.Duration) batch {
 			}
 			if i == s.mainIndex && s.kind != nil {
 				id = fmt.Sprint("f", faults)
+				f.CrashPoint = s.crashPoint.String()
 			}
 			if i > s.mainIndex && s.kind != nil && f.ArmAfterPrevious {
 				secondID = fmt.Sprint("f", faults)
@@ -117,14 +143,43 @@ func (b batch) withBaseline(d time.Duration) batch {
 // few writes before the first fault, and no baseline latency.
 func (b batch) withShortBaseline() batch { return b.withBaseline(min(b.Before, baselineTime/10)) }
 
+// trials returns the indexes of the slots in each trial, which is a chain or a single slot.
+func (b batch) trials() (trials [][]int) {
+	for i, s := range b.slots {
+		if !s.isChained || i == 0 {
+			trials = append(trials, nil)
+		}
+		trials[len(trials)-1] = append(trials[len(trials)-1], i)
+	}
+	return trials
+}
+
+// trialStarts returns the start time of each trial.
+func (b batch) trialStarts() (starts []time.Duration) {
+	for _, slots := range b.trials() {
+		starts = append(starts, b.slotStarts[slots[0]])
+	}
+	return starts
+}
+
 // withStartedSlots returns the batch with only the slots that its run has started, at their actual start times.
 func (b batch) withStartedSlots(events []run.Event) batch {
 	out := batch{Case: b.Case}
+	trials := b.trials()
 	for _, t := range search.StartedTrials(events) {
-		out.slots = append(out.slots, b.slots[t.Trial])
-		out.faultIDs = append(out.faultIDs, b.faultIDs[t.Trial])
-		out.secondCrashIDs = append(out.secondCrashIDs, b.secondCrashIDs[t.Trial])
-		out.slotStarts = append(out.slotStarts, time.Duration(t.Start))
+		for n, i := range trials[t.Trial] {
+			start, isStarted := t.Start, true
+			if n > 0 {
+				start, isStarted = armingTime(b.faultIDs[i], events)
+			}
+			if !isStarted {
+				break
+			}
+			out.slots = append(out.slots, b.slots[i])
+			out.faultIDs = append(out.faultIDs, b.faultIDs[i])
+			out.secondCrashIDs = append(out.secondCrashIDs, b.secondCrashIDs[i])
+			out.slotStarts = append(out.slotStarts, time.Duration(start))
+		}
 	}
 	return out
 }
@@ -220,7 +275,7 @@ func (b batch) opCauses() (out []opCause) {
 // repair its files meanwhile.
 func (b batch) withObservedTiming(i int, events []run.Event) slot {
 	const margin = 100 * time.Millisecond
-	s := b.slots[i]
+	s := b.slots[i].alone()
 	last := len(s.entries) - 1
 	healed := slices.IndexFunc(events,
 		func(e run.Event) bool { return e.Type == run.FaultHealed && e.Fault == b.faultIDs[i] })
@@ -232,39 +287,68 @@ func (b batch) withObservedTiming(i int, events []run.Event) slot {
 	return s
 }
 
+// chainUpTo returns the slots of a chain, from its first one to the one with the given index. It returns
+// none for the index -1.
+func (b batch) chainUpTo(last int) []slot {
+	first := max(last, 0)
+	for first > 0 && b.slots[first].isChained {
+		first--
+	}
+	return b.slots[first : last+1]
+}
+
 // reproductionCandidates returns lists of slots that may reproduce a failure in the slot with index blamed, smallest
 // first:
 //   - the load alone
 //   - the blamed slot
+//   - each earlier slot of its chain
 //   - the blamed slot at the next call, since a store may do more at every second one
 //   - the blamed slot after a restart
 //   - the blamed slot twice, since a second crash may expose the damage of the first
 //   - an earlier slot that may have lost the write
-//   - the last two slots
+//   - the blamed slot's chain, or the last two slots
 //   - all slots
 func (b batch) reproductionCandidates(blamed int, o search.RunResult) [][]slot {
 	slots := b.slots[:blamed+1]
 	n := len(slots)
+	chain := b.chainUpTo(blamed)
 	losing := b.slotOfNextCrash(o.LostFrom, o.Events)
 	lists := [][]slot{nil}
 	if n > 0 {
-		lists = append(lists, slots[n-1:])
+		for _, s := range slices.Backward(chain) {
+			lists = append(lists, []slot{s.alone()})
+		}
 		if next, ok := slots[n-1].atSecondCall(); ok {
 			lists = append(lists, []slot{next})
 		}
-		if last := slots[n-1]; !last.changesMembership() && !last.wipesDisks() {
+		if last := slots[n-1].alone(); !last.changesMembership() && !last.wipesDisks() {
 			restart := slot{entries: []search.Fault{powerLoss}}
 			lists = append(lists, []slot{restart, b.withObservedTiming(blamed, o.Events)}, []slot{last, last})
 		}
 	}
-	if 0 <= losing && losing < n-1 {
+	if 0 <= losing && losing < n-len(chain) {
 		lists = append(lists, slots[losing:losing+1])
 	}
-	if n > 2 {
-		lists = append(lists, slots[n-2:])
+	if tail := max(len(chain), 2); n > tail {
+		lists = append(lists, slots[n-tail:])
 	}
 	if n > 1 {
 		lists = append(lists, slots)
+	}
+	return lists
+}
+
+// recoveryCandidates is like [batch.reproductionCandidates], for a store that did not recover. It returns fewer lists,
+// because each attempt waits for the recovery timeout: each slot of the blamed chain, and then all slots.
+func (b batch) recoveryCandidates(blamed int) (lists [][]slot) {
+	if blamed < 0 {
+		return [][]slot{nil}
+	}
+	for _, s := range slices.Backward(b.chainUpTo(blamed)) {
+		lists = append(lists, []slot{s.alone()})
+	}
+	if blamed > 0 {
+		lists = append(lists, b.slots[:blamed+1])
 	}
 	return lists
 }

@@ -84,9 +84,9 @@ func TestCrashPointsInOneRunAreScheduledOneAfterAnother(t *testing.T) {
 			Faults: []search.Fault{
 				{Kind: "power.loss", For: s},
 				{Kind: plan.Exec, At: 3 * s, For: s},
-				{Kind: "disk.error", At: 3 * s, Wait: s, For: s},
+				{Kind: "disk.error", At: 3 * s, Wait: s, For: s, CrashPoint: afterAction.crashPoint.String()},
 				{Kind: "power.loss", At: 5 * s, For: s},
-				{Kind: "disk.hang", At: 8 * s, For: s},
+				{Kind: "disk.hang", At: 8 * s, For: s, CrashPoint: slots[2].crashPoint.String()},
 			},
 		},
 		slots:          slots,

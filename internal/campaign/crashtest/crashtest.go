@@ -3,8 +3,7 @@
 //	recording run ─fileops.json─► kinds ─× variants─► queue of points ─► batches ─search.Lab─► Report, findings
 //	                                ▲──────────────── new kinds ────────────┘
 //
-// The report is the only state. The next attempt at a crash point depends only on the report and the seed, so a
-// crashtest can resume.
+// The next attempt at a crash point depends only on the report and the seed, so a crashtest can resume.
 package crashtest
 
 import (
@@ -28,6 +27,8 @@ type Tester struct {
 	Seed    uint64
 	Actions []search.Fault // operator actions whose file operations are tested too
 	Report  Report         // report of the crashtest to resume; zero for a new crashtest
+	// HasSetup is set if the target has setup commands, which run only after a cluster's real first start.
+	HasSetup bool
 
 	variants     []faultVariant
 	strictNames  bool
@@ -71,6 +72,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Report.UncheckedNote = t.UncheckedNote
 	t.runsStarted = t.Report.Runs
 	t.assignedPoints = map[pointID]crashPoint{}
+	t.missedInChain = map[Key]bool{}
 	err := t.RunSearch(ctx, t, &t.Report.Findings, t.maxParallelRuns())
 	err = errors.Join(err, t.recordingErr)
 	if err != nil {
@@ -96,13 +98,15 @@ func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested 
 		return false, err
 	}
 	for i, c := range counts {
-		if s := b.slots[i]; s.kind != nil {
-			s.add(c)
-			tested = tested || c.attempts() > 0
-			if c.Passed > 0 && s.attemptCounts().Passed == 1 {
-				t.passEquivalentPoints(s.crashPoint, b.verifyingEvent(i, o.Events),
-					diskVersionsAt(b.faultIDs[i], o.Events, ops))
-			}
+		s := b.slots[i]
+		if s.kind == nil {
+			continue
+		}
+		tested = tested || c.attempts() > 0
+		t.addAttempt(s, c)
+		if c.Passed > 0 && s.attemptCounts().Passed == 1 {
+			t.passEquivalentPoints(s.crashPoint, b.verifyingEvent(i, o.Events),
+				diskVersionsAt(b.faultIDs[i], o.Events, ops))
 		}
 	}
 	if o.EndedEarly != "" {
@@ -110,6 +114,16 @@ func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested 
 	}
 	t.addNewKinds(t.testableKinds(ops, o.Events, b.opCauses()), b.Rate, false)
 	return tested || !t.CanStartTrial(0), os.RemoveAll(r.Dir)
+}
+
+// addAttempt adds the result of a slot to its crash point. A trigger that expires within a chain does not count, because
+// the earlier crashes of the chain may be the reason. The point is then tried alone.
+func (t *Tester) addAttempt(s slot, c AttemptCounts) {
+	if s.isChained && c.TriggerExpired > 0 {
+		t.missedInChain[s.kind.Key] = true
+		return
+	}
+	s.add(c)
 }
 
 // recordFailure marks a crash point as failed. blamed is the index of its slot in b. The earlier crash points of the
@@ -126,7 +140,7 @@ func (t *Tester) recordFailure(
 			s.add(AttemptCounts{Failed: 1})
 			pointName = s.crashPoint.String()
 		case c.Passed == 0:
-			s.add(c)
+			t.addAttempt(s, c)
 		}
 	}
 	t.updateReport()
@@ -135,12 +149,15 @@ func (t *Tester) recordFailure(
 	return pointName != atUntriggeredPowerLoss, t.QueueFailure(&t.Report.Findings, f)
 }
 
-// Dismiss implements [search.Search]. It marks the failed crash point as unverified, so that it can be tried again.
-func (t *Tester) Dismiss(name string) {
+// MoveFailure implements [search.Search]. It marks the crash point from as unverified, so that it can be tried again.
+func (t *Tester) MoveFailure(from, to string) {
 	for _, k := range t.Report.Kinds {
 		for _, v := range t.variants {
-			if p := (crashPoint{k, v}); p.attemptCounts().Failed > 0 && p.String() == name {
+			switch p := (crashPoint{k, v}); {
+			case p.attemptCounts().Failed > 0 && p.String() == from:
 				p.add(AttemptCounts{Failed: -1, Unverified: 1})
+			case p.attemptCounts().Failed == 0 && p.String() == to:
+				p.add(AttemptCounts{Failed: 1})
 			}
 		}
 	}
@@ -153,16 +170,12 @@ func (t *Tester) newFailure(b batch, blamed int, r search.Round, o search.RunRes
 		Finding: o.Finding(r.Dir, t.SearchTime(), t.Report.PointsTested), Seed: r.Seed,
 		NotRecovered: o.FailedToRecover() || o.Excused, HostMayBeCause: o.Excused,
 	}
-	slots := b.slots[:blamed+1]
 	settle := t.Report.RecoveryTime
 	after := settle + 2*probeBaselineTime
 	lists := b.reproductionCandidates(blamed, o)
 	if f.NotRecovered {
 		after = t.Like.Recover + probeBaselineTime
-		lists = [][]slot{slots[max(blamed, 0):]}
-		if blamed > 0 {
-			lists = append(lists, slots)
-		}
+		lists = b.recoveryCandidates(blamed)
 	}
 	for _, list := range lists {
 		c := newBatch(t.Like, list, settle).Case

@@ -35,11 +35,18 @@ type fakeTestbed struct {
 	jobs       int                     // number of parallel runs; 0 means 1
 	measured   map[string]any          // the measured values that every probe returns
 	actions    []search.Fault
+	hasSetup   bool
 	// snapshotAfter is the length of a fault-free load after which the store unlinks "old"; 0 for never. A trigger on
 	// that file fires only at a higher rate than the scenario's.
 	snapshotAfter time.Duration
 	// reports whether a fault or action blocks its run until the run is cancelled; may be nil
 	blocksRun func(search.Fault) bool
+	// recoveryReads lists further files that the store reads in recovery. A trigger on the file "once" fires only at
+	// the beginning of a chain.
+	recoveryReads []string
+	// noticesLossLate makes a run continue to the end of the trial in which it loses a write.
+	noticesLossLate bool
+
 	mu        sync.Mutex
 	timelines []string // timelines of all runs
 }
@@ -77,15 +84,18 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 	res.Durability.Acknowledged = r.Rate
 	start := 1
 	trial := 0
+	pointsInTrial := 0
+	isChainBroken := false
 	for i, f := range r.Faults {
 		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.EffectVerified}
 		e.Measured = map[string]any{run.PartialWritesKey: 1}
 		maps.Copy(e.Measured, ft.measured)
 		<-time.After(time.Duration(e.T) - time.Since(began))
 		if r.Trials != nil && trial < len(r.Trials.Starts) && e.T >= int64(r.Trials.Starts[trial]) {
-			if !r.Trials.Begin(trial) {
+			if res.Verdict != run.Pass || !r.Trials.Begin(trial) {
 				break
 			}
+			pointsInTrial, isChainBroken = 0, false
 			events = append(events, run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: trial, Start: e.T})})
 			trial++
 		}
@@ -94,9 +104,20 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 				events = append(events, e)
 			}
 		}
-		if strings.Contains(f.When, "rare") || (strings.Contains(f.When, `"old"`) && r.Rate <= scenarioRate) {
-			emit(run.TriggerExpired)
+		if isChainBroken {
 			continue
+		}
+		if f.When != "" {
+			isChainBroken = strings.Contains(f.When, "rare") || (strings.Contains(f.When, "once") && pointsInTrial > 0) ||
+				(strings.Contains(f.When, `"old"`) && r.Rate <= scenarioRate)
+			pointsInTrial++
+			e.Data = run.Pack(run.Trigger{Armed: e.T})
+			if isChainBroken {
+				emit(run.TriggerExpired)
+				continue
+			}
+			emit(run.TriggerFired)
+			e.Data = nil
 		}
 		if f.WipesDisk() {
 			e.Node, e.Data = "n1", run.Pack(run.ExitData{Expected: true})
@@ -110,10 +131,13 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 			emit(run.NodeReady)
 			start++
 			ops = append(ops, op(start, "read", "wal", 5, e.T-50*ms, e.T-40*ms))
+			for _, file := range ft.recoveryReads {
+				ops = append(ops, op(start, "read", file, 1, e.T-30*ms, e.T-30*ms))
+			}
 		}
 		if ft.losesWrite != nil && ft.losesWrite(f) {
 			res = run.Result{Verdict: run.Violation, Reason: run.WriteLost, Why: "a write was lost"}
-			break
+			isChainBroken = !ft.noticesLossLate
 		}
 	}
 	if !recording {
@@ -124,9 +148,6 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 	}
 	var lines bytes.Buffer
 	for _, e := range events {
-		if e.Type == run.TriggerExpired {
-			e.Data = run.Pack(run.Trigger{})
-		}
 		_ = json.NewEncoder(&lines).Encode(e)
 	}
 	return res, errors.Join(os.Mkdir(r.Dir, 0o755),
@@ -137,7 +158,7 @@ func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 // runCrashtest runs or resumes a crashtest in dir.
 func (ft *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
-	c := &Tester{Seed: 1, Actions: ft.actions, Lab: search.Lab{
+	c := &Tester{Seed: 1, Actions: ft.actions, HasSetup: ft.hasSetup, Lab: search.Lab{
 		Options: search.Options{Dir: dir, TimeLimit: limit, ShrinkTimeout: time.Hour, Tries: 3, Jobs: max(ft.jobs, 1)},
 		Command: "crashtest", SkipDetailedShrinking: true,
 		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: ft,
@@ -272,6 +293,16 @@ func TestTimeLimitCancelsAHungClusterStart(t *testing.T) {
 		r := m.runCrashtest(t, t.TempDir(), time.Minute, shard.Shard{})
 		if took := time.Duration(r.SearchTime); took > 2*time.Minute || r.FirstStart != "" || r.Verdict() != run.Pass {
 			t.Errorf("%s after %v; first start: %q", r.Verdict(), took, r.FirstStart)
+		}
+	})
+}
+
+func TestDisksOfATargetWithSetupCommandsAreNeverEmptied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := fakeTestbed{hasSetup: true}
+		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+		if strings.Contains(fmt.Sprint(m.timelines), "data: lost") || !strings.Contains(r.FirstStart, "setup") {
+			t.Errorf("first start: %q; timelines: %q", r.FirstStart, m.timelines)
 		}
 	})
 }

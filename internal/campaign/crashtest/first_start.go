@@ -69,6 +69,10 @@ func (t *Tester) initialCrashSlots() []slot {
 // newControlJob returns the control run, which restarts the nodes on empty disks without injecting a crash. It returns
 // nil if the scenario does not allow such a run.
 func (t *Tester) newControlJob() *search.Job {
+	if t.HasSetup {
+		t.Report.FirstStart = "not repeatable: emptying the disks would undo the target's setup commands"
+		return nil
+	}
 	if !t.Like.Load.Scheduled {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
 		return nil

@@ -153,6 +153,20 @@ func lifetimesOf(events []run.Event) map[string][]processLifetime {
 	return lifetimes
 }
 
+// allReadyAfter returns when the processes that were starting at the time t were all ready, or t if none was starting.
+// Until then, even a ready node may be working for the others, for example by sending them its data.
+func allReadyAfter(t int64, lifetimes map[string][]processLifetime) int64 {
+	latest := t
+	for _, own := range lifetimes {
+		for _, l := range own {
+			if l.start <= t && l.ready < l.end {
+				latest = max(latest, l.ready)
+			}
+		}
+	}
+	return latest
+}
+
 // An opCause is a time span of a run, with the actions or crashes (its setup) that caused the file operations in that
 // span. Repeating the setup repeats those operations.
 type opCause struct {
@@ -233,7 +247,7 @@ func observedKinds(ops []run.FileOp, events []run.Event, causes []opCause, known
 			continue
 		}
 		isLoad := isKnown(key(PhaseLoad))
-		settled := max(l.ready, op.First) + startupGrace/2
+		settled := max(l.ready, allReadyAfter(op.First, lifetimes)) + startupGrace/2
 		recurs := op.Last > settled
 		knownOutsideStart := isLoad || isKnown(key(PhaseAction))
 		early := op.First < l.ready+startupGrace

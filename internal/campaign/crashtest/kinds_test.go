@@ -42,6 +42,8 @@ func TestOneOffFileOperationAfterARestartIsAttributedToRecovery(t *testing.T) {
 	events := []run.Event{
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n1"},
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n2"},
+		{T: -100 * ms, Type: run.NodeReady, Node: "n1"},
+		{T: -100 * ms, Type: run.NodeReady, Node: "n2"},
 		{T: 3000 * ms, Type: run.NodeExited, Node: "n1"},
 		{T: 3100 * ms, Type: run.NodeStarted, Node: "n1"},
 		{T: 3200 * ms, Type: run.NodeReady, Node: "n1"},
@@ -56,6 +58,8 @@ func TestOneOffFileOperationAfterARestartIsAttributedToRecovery(t *testing.T) {
 	}{
 		{"long after the node is ready", "n1", 2, 7000, 7000, PhaseRecovery},
 		{"on a node that survived", "n2", 1, 4000, 4000, PhaseRecovery},
+		{"on a node that survived, until the other node is ready", "n2", 1, 3100, 3650, PhaseRecovery},
+		{"on a node that survived, and also later", "n2", 1, 3100, 3750, PhaseLoad},
 		{"before the crash", "n2", 1, 2500, 2500, PhaseLoad},
 		{"a call that recurs", "n1", 2, 5000, 8000, PhaseLoad},
 	} {

@@ -83,16 +83,16 @@ func (p crashPoint) tornRank() int {
 }
 
 // rankInPass orders the kinds of file operation within a pass. Those under load come first, since only they run while
-// the store acknowledges writes. The others follow by how long they keep a run waiting.
+// the store acknowledges writes. Very rare ones and all others follow by how long they keep a run waiting.
 func (k *Kind) rankInPass() int {
 	const waitPerRank = 4 * time.Second
-	switch k.Phase {
-	case PhaseLoad:
+	switch {
+	case k.Phase == PhaseLoad && k.Wait < maxTriggerWait:
 		return 0
-	case PhaseRecovery: // The trigger itself adds no waiting time, but the crash before it may.
+	case k.Phase == PhaseRecovery: // A chain makes these points quick, unless the crash before them has a trigger.
 		return 1 + int(search.LatestEnd(k.Setup)/waitPerRank)
 	}
-	return 1 + int(k.Wait/waitPerRank)
+	return 2 + int(k.Wait/waitPerRank)
 }
 
 // delayedPass returns the pass of a crash point that is its kind's nth, counted from 0. A slow fault comes after all

@@ -121,7 +121,7 @@ func (p crashPoint) newSlot(campaignSeed uint64, busiestWrite *Kind) slot {
 	case p.isTorn() && busiestWrite != nil && busiestWrite.NonReplica == k.NonReplica:
 		entries = append(entries, newSecondCrash(f, allNodes, busiestWrite))
 	}
-	return slot{p, entries, main, nth}
+	return slot{crashPoint: p, entries: entries, mainIndex: main, nthCall: nth}
 }
 
 // newTrigger returns the fields and the timeout of a trigger for the point's first matching call on the given nodes.

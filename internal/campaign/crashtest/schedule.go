@@ -13,10 +13,10 @@ const (
 	// nodesPerCPU limits the number of clusters that run at a time. It is high because a cluster spends most of a crash
 	// point waiting for a trigger, a restart or an election.
 	nodesPerCPU = 18
-	// Limits on the number of crash points in one run. A long run saves cluster starts, but is slow to reproduce as a
-	// whole.
-	minPointsPerRun = 4
-	maxPointsPerRun = 30
+	// Limits on the number of trials (crash points or chains of them) in one run. A long run saves cluster starts, but
+	// is slow to reproduce as a whole.
+	minTrialsPerRun = 4
+	maxTrialsPerRun = 30
 )
 
 // A pointID identifies a crash point, for use as a map key.
@@ -31,6 +31,7 @@ func (p crashPoint) id() pointID { return pointID{p.kind.Key, p.name} }
 type schedule struct {
 	runsStarted    int                    // number of runs started, including those of earlier invocations
 	assignedPoints map[pointID]crashPoint // crash points that belong to a run in progress
+	missedInChain  map[Key]bool           // kinds of file operation that did not occur in a chain; see chains.go
 	// number of assigned crash points that have begun and have no verdict from an earlier run
 	pointsInProgress atomic.Int64
 	// needsPoints is set if the host has spare capacity but all crash points are assigned. A run should then end early
@@ -83,7 +84,7 @@ func (t *Tester) Next(int) *search.Job {
 func (t *Tester) newJob(b batch, onEnd func(batch, search.Round, search.RunResult) (bool, error)) *search.Job {
 	r := t.Round(b.Case, t.Seed, t.runsStarted)
 	r.FileOps = true
-	r.Trials = t.Like.Trials(b.slotStarts)
+	r.Trials = t.Like.Trials(b.trialStarts())
 	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.RecoveryTime) // Allow extra time, because the runs share the host.
 	r.Trials.Heal = r.Trials.Recover + 5*t.Report.InitTime
 	t.runsStarted++
@@ -100,11 +101,14 @@ func (t *Tester) newJob(b batch, onEnd func(batch, search.Round, search.RunResul
 // newPointsJob returns a run that tests the batch's crash points until the time limit. Each invocation of the crashtest
 // tests at least one point.
 func (t *Tester) newPointsJob(b batch) *search.Job {
-	untried := make([]bool, len(b.slots))
-	for i, s := range b.slots {
-		if s.kind != nil {
-			t.assignedPoints[s.id()] = s.crashPoint
-			untried[i] = s.attemptCounts().withVerdict() == 0
+	trials := b.trials()
+	untried := make([]int64, len(trials)) // number of crash points without a verdict in each trial
+	for trial, slots := range trials {
+		for _, i := range slots {
+			if s := b.slots[i]; s.kind != nil {
+				t.assignedPoints[s.id()] = s.crashPoint
+				untried[trial] += int64(1 - min(s.attemptCounts().withVerdict(), 1))
+			}
 		}
 	}
 	begun := int64(0)
@@ -120,17 +124,17 @@ func (t *Tester) newPointsJob(b batch) *search.Job {
 	})
 	required := 0
 	if !t.pointsStarted {
-		required = slices.IndexFunc(b.slots, func(s slot) bool { return s.kind != nil })
+		required = slices.IndexFunc(trials, func(slots []int) bool { return b.slots[slots[0]].kind != nil })
 	}
 	t.pointsStarted = true
 	skipping := false
 	job.Trials.Hurry = true
 	job.Trials.Begin = func(i int) bool {
-		splittable := i > minPointsPerRun && len(b.slots)-i > minPointsPerRun
+		splittable := i > minTrialsPerRun && len(trials)-i > minTrialsPerRun
 		skipping = skipping || (i > required && !t.CanStartTrial(0)) || (splittable && t.needsPoints.Swap(false))
-		if !skipping && untried[i] {
-			begun++
-			t.pointsInProgress.Add(1)
+		if !skipping {
+			begun += untried[i]
+			t.pointsInProgress.Add(untried[i])
 		}
 		return !skipping
 	}
@@ -175,38 +179,39 @@ func (t *Tester) candidatePoints() (points []crashPoint) {
 
 // nextSlots chooses the next run's share of the given crash points, and returns a timeline slot for each.
 func (t *Tester) nextSlots(points []crashPoint) (slots []slot) {
-	write := mostFrequent(t.Report.Kinds, "write")
-	others := slices.DeleteFunc(slices.Clone(points), crashPoint.inFirstStart)
-	numStartPoints := len(points) - len(others)
+	chains := t.groupIntoChains(points)
+	inFirstStart := func(chain []crashPoint) bool { return chain[0].inFirstStart() }
+	others := slices.DeleteFunc(slices.Clone(chains), inFirstStart)
+	numStartChains := len(chains) - len(others)
 	// A crash point in the nodes' first start needs a new cluster, and cannot lose an acknowledged write. Defer these
 	// points until half of all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
 	quick := t.Report.InitTime+t.Report.RecoveryTime <= minTriggerWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assignedPoints)) >= c.Points
-	i := slices.IndexFunc(points, crashPoint.inFirstStart)
-	attempts := func(p crashPoint) int { return p.attemptCounts().attempts() }
-	if i >= 0 && (len(others) == 0 || (due && attempts(points[i]) <= attempts(others[0]))) {
-		slots = append(slots, points[i].newSlot(t.Seed, write))
+	i := slices.IndexFunc(chains, inFirstStart)
+	attempts := func(chain []crashPoint) int { return chain[0].attemptCounts().attempts() }
+	if i >= 0 && (len(others) == 0 || (due && attempts(chains[i]) <= attempts(others[0]))) {
+		slots = t.newChainSlots(chains[i])
 	}
 	if len(others) == 0 {
 		return slots
 	}
 	slots = append(slots, t.initialCrashSlots()...)
 	// A run has one rate, and a high rate would waste CPU time on the points that do not need it.
-	isFast := func(p crashPoint) bool { return p.kind.Rate > t.Like.Rate }
+	isFast := func(chain []crashPoint) bool { return chain[0].kind.Rate > t.Like.Rate }
 	fast := isFast(others[0])
-	others = slices.DeleteFunc(others, func(p crashPoint) bool { return isFast(p) != fast })
+	others = slices.DeleteFunc(others, func(chain []crashPoint) bool { return isFast(chain) != fast })
 	share := (len(others) + len(t.assignedPoints)) / min(t.maxParallelRuns(), 2*runtime.GOMAXPROCS(0))
-	// Each crash point in the first start needs its own cluster, so spread the other points over those clusters.
+	// Each chain in the first start needs its own cluster, so spread the other points over those clusters.
 	if slots[0].wipesDisks() {
-		share = len(others) / numStartPoints
+		share = len(others) / numStartChains
 	}
-	share = min(max(share, minPointsPerRun), maxPointsPerRun)
+	share = min(max(share, minTrialsPerRun), maxTrialsPerRun)
 	if fast { // Each of these points takes longer than the start of a cluster.
-		share = min(1+len(others)/t.maxParallelRuns(), minPointsPerRun)
+		share = min(1+len(others)/t.maxParallelRuns(), minTrialsPerRun)
 	}
-	for _, p := range others[:min(share, len(others))] {
-		slots = append(slots, p.newSlot(t.Seed, write))
+	for _, chain := range others[:min(share, len(others))] {
+		slots = append(slots, t.newChainSlots(chain)...)
 		if slots[len(slots)-1].changesMembership() {
 			break
 		}

@@ -209,8 +209,8 @@ func (h *Hunter) Progress() (coverage string, done float64) {
 		r.Cells+faultsOnCalls+graphs), 0
 }
 
-// Dismiss implements [search.Search]. It does nothing, because a hunt has no crash points.
-func (*Hunter) Dismiss(string) {}
+// MoveFailure implements [search.Search]. It does nothing, because a hunt has no crash points.
+func (*Hunter) MoveFailure(_, _ string) {}
 
 // recordRun adds a finished run to the report.
 func (h *Hunter) recordRun(s Session, r search.Round, o search.RunResult) error {

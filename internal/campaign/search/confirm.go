@@ -76,7 +76,7 @@ func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 	case !slices.ContainsFunc(all.FailedRecoveries, func(s FailedRecovery) bool { return s.Reproduced }):
 		return false, nil
 	case f.HostMayBeCause:
-		l.search.Dismiss(f.CrashPoint)
+		l.search.MoveFailure(f.CrashPoint, "")
 		all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: f.Run, Why: f.Why})
 		return true, nil
 	}
@@ -161,10 +161,15 @@ func (l *Lab) confirmNextFailure(ctx context.Context, all *Findings) error {
 		}
 	}
 	resolve()
-	switch {
-	case r.rate.Hits == 0:
+	if r.rate.Hits == 0 {
 		return l.dismissFailure(all, f, r)
-	case f.NotRecovered:
+	}
+	// The run may have failed only after a later crash point than the one that did the damage.
+	if point := lastCrashPoint(r.smallest.Faults); point != "" && point != f.CrashPoint {
+		l.search.MoveFailure(f.CrashPoint, point)
+		f.CrashPoint = point
+	}
+	if f.NotRecovered {
 		st := f.toFailedRecovery()
 		st.Reproduced = true
 		return l.AddFailedRecovery(all, st, r.smallest, findingSeed)
@@ -201,7 +206,7 @@ func (l *Lab) timeForOtherFailures(all *Findings) time.Duration {
 func (l *Lab) dismissFailure(all *Findings, f Failure, attempt *shrinker) (err error) {
 	tries := attempt.tries
 	l.dismissalsBySymptom[f.symptomKey()]++
-	l.search.Dismiss(f.CrashPoint)
+	l.search.MoveFailure(f.CrashPoint, "")
 	f.Tries = tries
 	f.ShrinkSummary = "not reproduced in " + quantity.Plural(tries, "ordinary run")
 	switch {

@@ -22,8 +22,9 @@ type Search interface {
 	// Progress describes the coverage, and estimates the completed fraction of the search. done is 0 for a search that
 	// has no natural end.
 	Progress() (coverage string, done float64)
-	// Dismiss withdraws the failure at the named crash point, because no ordinary run has reproduced it.
-	Dismiss(point string)
+	// MoveFailure withdraws the failure at the crash point from. to is the crash point at which an ordinary run has
+	// reproduced it instead, or "" if none has.
+	MoveFailure(from, to string)
 	// Store saves the report.
 	Store()
 }

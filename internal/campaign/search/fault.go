@@ -19,6 +19,8 @@ type Fault struct {
 	Params string `json:"words"`
 	// Call names the call into which a request fault is injected; see the method String of hunt.Call.
 	Call string `json:"call,omitempty"`
+	// CrashPoint names the crash point that the fault tests, in a crashtest.
+	CrashPoint string `json:"point,omitempty"`
 
 	// When and Wait describe an optional trigger. A fault with a trigger begins when the trigger's event occurs, at
 	// most Wait after At.
@@ -93,6 +95,16 @@ func CallsOf(faults []Fault) string {
 		}
 	}
 	return strings.Join(names, "; ")
+}
+
+// lastCrashPoint returns the name of the last crash point that the faults test, or "" if they test none.
+func lastCrashPoint(faults []Fault) string {
+	for _, f := range slices.Backward(faults) {
+		if f.CrashPoint != "" {
+			return f.CrashPoint
+		}
+	}
+	return ""
 }
 
 // CanFilterCalls reports whether a kind of fault can be limited to one file or to a share of the calls.

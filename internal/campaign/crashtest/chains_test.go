@@ -1,0 +1,181 @@
+package crashtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/campaign/search"
+	"brownout/internal/campaign/shard"
+	"brownout/internal/run"
+)
+
+// recoveryKind returns a kind of file operation that follows a power loss within a second.
+func recoveryKind(op, file string) *Kind {
+	return &Kind{
+		Key: Key{PhaseRecovery, op, file, "none"}, Nodes: []string{"n1"}, Calls: 1, Wait: time.Second,
+		Setup: []search.Fault{powerLoss}, Points: map[string]AttemptCounts{},
+	}
+}
+
+func TestCrashPointsInTheSameStartFormChains(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		change func(c *Tester, b *crashPoint)
+		want   string
+	}{
+		{"in the recorded order", func(*Tester, *crashPoint) {}, "abc"},
+		{"under load", func(_ *Tester, b *crashPoint) { b.kind.Phase = PhaseLoad }, "ac b"},
+		{"in the first start", func(_ *Tester, b *crashPoint) { b.kind.Phase = PhaseFirstStart }, "ac b"},
+		{"after another crash", func(_ *Tester, b *crashPoint) { b.kind.Setup[0].At++ }, "ac b"},
+		{"at another rate", func(_ *Tester, b *crashPoint) { b.kind.Rate++ }, "ac b"},
+		{"not on a replica", func(_ *Tester, b *crashPoint) { b.kind.NonReplica = true }, "ac b"},
+		{"on one node", func(_ *Tester, b *crashPoint) { b.singleNode = true }, "ac b"},
+		{"a kill", func(_ *Tester, b *crashPoint) { b.faultVariant = variantNamed(killAfter) }, "ac b"},
+		{"a second attempt", func(_ *Tester, b *crashPoint) { b.add(AttemptCounts{Unverified: 1}) }, "ac b"},
+		{"missed in a chain", func(c *Tester, b *crashPoint) { c.missedInChain[b.kind.Key] = true }, "ac b"},
+	} {
+		c := &Tester{schedule: schedule{missedInChain: map[Key]bool{}}}
+		var points []crashPoint
+		for _, file := range []string{"a", "b", "c"} {
+			k := recoveryKind("rename", file)
+			c.Report.Kinds = append(c.Report.Kinds, k)
+			points = append(points, crashPoint{k, variantNamed(defaultPowerLossAfter)})
+		}
+		tt.change(c, &points[1])
+		slices.Reverse(points)
+		var got []string
+		for _, chain := range c.groupIntoChains(points) {
+			files := ""
+			for _, p := range chain {
+				files += p.kind.File
+			}
+			got = append(got, files)
+		}
+		if strings.Join(got, " ") != tt.want {
+			t.Errorf("%s: chains %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestAChainHasALimitedLength(t *testing.T) {
+	point := crashPoint{recoveryKind("rename", "a"), variantNamed(killAfter)}
+	chains := new(Tester).groupIntoChains(slices.Repeat([]crashPoint{point}, maxChainLength+2))
+	if len(chains) != 2 || len(chains[1]) != 2 {
+		t.Errorf("got %v, want a full chain and a chain of two", chains)
+	}
+}
+
+// chainedBatch returns a batch with a power loss, a chain of three crash points, and another power loss.
+func chainedBatch() batch {
+	crash := slot{entries: []search.Fault{powerLoss}}
+	chain := new(Tester).newChainSlots([]crashPoint{
+		{recoveryKind("rename", "a"), variantNamed(defaultPowerLossAfter)},
+		{recoveryKind("read", "b"), variantNamed("disk.error")},
+		{recoveryKind("rename", "c"), variantNamed(defaultPowerLossAfter)},
+	})
+	return newBatch(search.Case{}, slices.Concat([]slot{crash}, chain, []slot{crash}), 0)
+}
+
+func TestEachCrashOfAChainArmsTheNextTrigger(t *testing.T) {
+	b := chainedBatch()
+	var got []string
+	for _, f := range b.Faults {
+		got = append(got, fmt.Sprint(f.Kind, " ", f.At, " ", f.Wait, " ", f.ArmAfterPrevious))
+	}
+	want := []string{
+		"power.loss 0s 0s false",
+		"power.loss 1.03s 0s false", "power.loss 1.03s 1s true",
+		"disk.error 1.03s 2.03s true", "power.loss 3.36s 0s false",
+		"power.loss 3.36s 1.03s true",
+		"power.loss 5.42s 0s false",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("kind, start, timeout and arming of the faults (-want +got):\n%s", diff)
+	}
+	if starts := fmt.Sprint(b.trialStarts(), b.faultIDs); starts != "[1s 2.03s 6.42s] [ f3 f4 f6 ]" {
+		t.Errorf("the trials' starts and the faults' IDs are %s", starts)
+	}
+}
+
+func TestPointsAfterABreakInTheChainWereNotStarted(t *testing.T) {
+	got := chainedBatch().withStartedSlots([]run.Event{
+		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 1, Start: 10})},
+		{Type: run.TriggerFired, Fault: "f3", Data: run.Pack(run.Trigger{Armed: 11})},
+		{Type: run.TriggerExpired, Fault: "f4", Data: run.Pack(run.Trigger{Armed: 12})},
+		{Type: run.TriggerExpired, Fault: "f6", Data: run.Pack(run.Trigger{})},
+		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 2, Start: 20})},
+	})
+	if started := fmt.Sprint(got.faultIDs, got.slotStarts); started != "[f3 f4 ] [10ns 12ns 20ns]" {
+		t.Errorf("the started slots are %s", started)
+	}
+}
+
+func TestReproductionTriesEachPointOfAChainAlone(t *testing.T) {
+	b := chainedBatch()
+	describe := func(lists [][]slot) (out []string) {
+		for _, list := range lists {
+			text := ""
+			for _, s := range list {
+				switch {
+				case s.kind == nil:
+					text += " crash"
+				case s.isChained:
+					text += ">" + s.kind.File
+				default:
+					text += " " + s.kind.File
+				}
+			}
+			out = append(out, strings.TrimSpace(text))
+		}
+		return out
+	}
+	lostInChain := search.RunResult{
+		Outcome: search.Outcome{LostFrom: 1}, Events: []run.Event{{T: int64(b.slotStarts[1]) + 1, Type: run.NodeExited}},
+	}
+	want := []string{"", "c", "b", "a", "crash c", "c c", "a>b>c", "crash a>b>c"}
+	if diff := cmp.Diff(want, describe(b.reproductionCandidates(3, lostInChain))); diff != "" {
+		t.Errorf("candidates for a violation (-want +got):\n%s", diff)
+	}
+	if diff := cmp.Diff([]string{"b", "a", "crash a>b"}, describe(b.recoveryCandidates(2))); diff != "" {
+		t.Errorf("candidates for a failed recovery (-want +got):\n%s", diff)
+	}
+}
+
+func TestAnOperationThatAChainMissesIsTriedAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := fakeTestbed{recoveryReads: []string{"a", "once", "c"}}
+		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+		for _, file := range m.recoveryReads {
+			if got := r.findKind(Key{PhaseRecovery, "read", file, "none"}).totalCount(); got != (AttemptCounts{Passed: 1}) {
+				t.Errorf("%s: %+v, want one pass", file, got)
+			}
+		}
+		if n := strings.Count(fmt.Sprint(m.timelines), `read, file: "once", previous`); n != 2 {
+			t.Errorf("the missed operation got %d triggers, want one in a chain and one alone", n)
+		}
+	})
+}
+
+func TestAFindingNamesThePointOfTheChainThatDidTheDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := fakeTestbed{
+			recoveryReads: []string{"a", "b", "c"}, noticesLossLate: true,
+			losesWrite: func(f search.Fault) bool { return strings.Contains(f.When, `"b"`) },
+		}
+		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+		if len(r.Violations) != 1 || r.Violations[0].CrashPoint != "disk.error at read b, in recovery" {
+			t.Fatalf("%+v", r.Violations)
+		}
+		for _, k := range r.Kinds {
+			if failed := k.totalCount().Failed > 0; failed != (k.File == "b") {
+				t.Errorf("%s: %+v", k.Key, k.totalCount())
+			}
+		}
+	})
+}
