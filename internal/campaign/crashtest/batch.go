@@ -301,10 +301,10 @@ func (b batch) chainUpTo(last int) []slot {
 // first:
 //   - the load alone
 //   - the blamed slot
-//   - each earlier slot of its chain
 //   - the blamed slot at the next call, since a store may do more at every second one
 //   - the blamed slot after a restart
 //   - the blamed slot twice, since a second crash may expose the damage of the first
+//   - each earlier slot of its chain
 //   - an earlier slot that may have lost the write
 //   - the blamed slot's chain, or the last two slots
 //   - all slots
@@ -315,16 +315,16 @@ func (b batch) reproductionCandidates(blamed int, o search.RunResult) [][]slot {
 	losing := b.slotOfNextCrash(o.LostFrom, o.Events)
 	lists := [][]slot{nil}
 	if n > 0 {
-		for _, s := range slices.Backward(chain) {
-			lists = append(lists, []slot{s.alone()})
-		}
-		if next, ok := slots[n-1].atSecondCall(); ok {
+		last := slots[n-1].alone()
+		lists = append(lists, []slot{last})
+		if next, ok := last.atSecondCall(); ok {
 			lists = append(lists, []slot{next})
 		}
-		if last := slots[n-1].alone(); !last.changesMembership() && !last.wipesDisks() {
+		if !last.changesMembership() && !last.wipesDisks() {
 			restart := slot{entries: []search.Fault{powerLoss}}
 			lists = append(lists, []slot{restart, b.withObservedTiming(blamed, o.Events)}, []slot{last, last})
 		}
+		lists = append(lists, eachAlone(chain[:len(chain)-1])...)
 	}
 	if 0 <= losing && losing < n-len(chain) {
 		lists = append(lists, slots[losing:losing+1])
@@ -344,9 +344,7 @@ func (b batch) recoveryCandidates(blamed int) (lists [][]slot) {
 	if blamed < 0 {
 		return [][]slot{nil}
 	}
-	for _, s := range slices.Backward(b.chainUpTo(blamed)) {
-		lists = append(lists, []slot{s.alone()})
-	}
+	lists = eachAlone(b.chainUpTo(blamed))
 	if blamed > 0 {
 		lists = append(lists, b.slots[:blamed+1])
 	}

@@ -77,6 +77,14 @@ func (s slot) alone() slot {
 	return s
 }
 
+// eachAlone returns one list for each slot of a chain, beginning with the last slot.
+func eachAlone(chain []slot) (lists [][]slot) {
+	for _, s := range slices.Backward(chain) {
+		lists = append(lists, []slot{s.alone()})
+	}
+	return lists
+}
+
 // armingTime returns when the trigger of a fault was armed. ok is false if it never was, because the chain broke
 // earlier or the run ended.
 func armingTime(fault string, events []run.Event) (at int64, ok bool) {

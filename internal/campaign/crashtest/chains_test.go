@@ -138,7 +138,7 @@ func TestReproductionTriesEachPointOfAChainAlone(t *testing.T) {
 	lostInChain := search.RunResult{
 		Outcome: search.Outcome{LostFrom: 1}, Events: []run.Event{{T: int64(b.slotStarts[1]) + 1, Type: run.NodeExited}},
 	}
-	want := []string{"", "c", "b", "a", "crash c", "c c", "a>b>c", "crash a>b>c"}
+	want := []string{"", "c", "crash c", "c c", "b", "a", "a>b>c", "crash a>b>c"}
 	if diff := cmp.Diff(want, describe(b.reproductionCandidates(3, lostInChain))); diff != "" {
 		t.Errorf("candidates for a violation (-want +got):\n%s", diff)
 	}
