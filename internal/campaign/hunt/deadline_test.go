@@ -83,3 +83,42 @@ func TestSearchEndsWithinItsOvertime(t *testing.T) {
 		})
 	}
 }
+
+// Parallel runs can starve each other, so that none of them reaches the state in which the store fails.
+func TestFailureThatNeedsAnIdleHostIsReproduced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running atomic.Int64
+		h := newTestHunter(fakeTestbed(func(r search.Round) (run.Result, []run.Event, error) {
+			running.Add(1)
+			<-time.After(time.Second)
+			isStarved := running.Load() > 1
+			<-time.After(time.Second)
+			running.Add(-1)
+			if r.Again && isStarved {
+				return cleanResult, nil, nil
+			}
+			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
+		}), t.TempDir())
+		h.Jobs, h.ShrinkTimeout = 3, 0
+		if r, err := h.Run(t.Context()); err != nil || r.Verdict() != run.Violation {
+			t.Errorf("%v: %s", err, screenOf(t, r))
+		}
+	})
+}
+
+func TestSearchContinuesAfterAFailureThatDidNotReproduce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var runs atomic.Int64
+		h := newTestHunter(fakeTestbed(func(search.Round) (run.Result, []run.Event, error) {
+			if runs.Add(1) == 1 {
+				return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
+			}
+			return cleanResult, nil, nil
+		}), t.TempDir())
+		h.TimeLimit, h.ConfirmTimeout, h.ShrinkTimeout = 5*time.Minute, time.Hour, 0
+		r, err := h.Run(t.Context())
+		if searched := time.Duration(r.SearchTime); err != nil || len(r.Unconfirmed) != 1 || searched < 4*time.Minute {
+			t.Errorf("searched for %v, error %v: %s", searched, err, screenOf(t, r))
+		}
+	})
+}

@@ -11,8 +11,8 @@ import (
 )
 
 // A search with a time limit has a deadline in wall time: [Options.TimeLimit] plus [Options.Overtime]. The search's
-// clock stops while it confirms or shrinks a failure. Once those pauses exceed [Options.ShrinkTimeout], they count
-// against the time limit, so that a failure in the last run still gets the whole [Options.ConfirmTimeout].
+// clock stops while it confirms or shrinks a failure. If those pauses are very long, they count against the time limit,
+// so that a failure in the last run still gets half of [Options.ConfirmTimeout].
 
 // DefaultConfirmTimeout is used if [Options.ConfirmTimeout] is 0.
 const DefaultConfirmTimeout = 5 * time.Minute
@@ -45,7 +45,7 @@ func (o Options) DescribeLimits() string {
 
 // Left returns the time that remains for starting plans or crash points.
 func (l *Lab) Left() time.Duration {
-	return min(l.TimeLimit-time.Since(l.startedAt), time.Until(l.deadline())-l.confirmTimeout())
+	return min(l.TimeLimit-time.Since(l.startedAt), time.Until(l.deadline())-l.confirmTimeout()/2)
 }
 
 // deadline returns the time at which a search with a time limit cancels all its runs.

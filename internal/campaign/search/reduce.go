@@ -51,11 +51,44 @@ func (s *shrinker) beginStep(format string, a ...any) {
 	s.Logf("%s", s.step)
 }
 
-// reproduce finds the first of the candidate cases that fails. It tries every case for one round, and repeats the
-// rounds until timeout has passed. [Options.ConfirmTimeout] ends even the first round.
-func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
+// reproduce finds the first of the candidate cases that fails. It tries every case alone, then in a round of parallel
+// runs, and repeats those rounds until timeout has passed. [Options.ConfirmTimeout] ends even the first attempts.
+func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Duration) error {
 	ctx, cancel := context.WithDeadlineCause(ctx, s.startedAt.Add(s.confirmTimeout()), errStepTimeout)
 	defer cancel()
+	err := s.tryEachAlone(ctx, cases)
+	if err == nil && s.rate.Hits == 0 {
+		err = s.tryInRounds(ctx, cases, timeout)
+		s.rate.N++ // the attempt alone
+	}
+	if errors.Is(err, errStepTimeout) {
+		s.timedOut = ctx.Err() != nil
+		return nil
+	}
+	return err
+}
+
+// tryEachAlone runs each case once, until one fails. On a small host, parallel runs can slow each other down so much
+// that none of them reaches the state in which the store fails.
+func (s *shrinker) tryEachAlone(ctx context.Context, cases []Case) error {
+	fails := s.newFailFunc(ctx, 1)
+	for i, c := range cases {
+		s.beginStep("reproducing with candidate %d of %d", i+1, len(cases))
+		hit, err := fails(c)
+		if hit {
+			s.smallest, s.rate = c, FailureRate{Hits: 1, N: 1}
+			return nil
+		}
+		if err != nil && !errors.Is(err, errInconclusiveRuns) {
+			return err
+		}
+	}
+	return nil
+}
+
+// tryInRounds gives each case several parallel runs, until one fails. It returns errStepTimeout if timeout has passed
+// after a whole round.
+func (s *shrinker) tryInRounds(ctx context.Context, cases []Case, timeout time.Duration) (err error) {
 	fails := s.newFailFunc(ctx, min(s.ParallelRuns(), triesPerCase))
 	calls := 0
 	inconclusiveIndex := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
@@ -65,7 +98,7 @@ func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 		}
 		current := calls / triesPerCase
 		if calls%triesPerCase == 0 {
-			s.beginStep("reproducing with candidate %d of %d", current%len(cases)+1, len(cases))
+			s.beginStep("repeating candidate %d of %d", current%len(cases)+1, len(cases))
 		}
 		calls++
 		if current == inconclusiveIndex {
@@ -78,10 +111,6 @@ func (s *shrinker) reproduce(ctx context.Context, cases []Case, timeout time.Dur
 		}
 		return hit, err
 	})
-	if errors.Is(err, errStepTimeout) {
-		s.timedOut = ctx.Err() != nil
-		return nil
-	}
 	return err
 }
 
@@ -97,8 +126,7 @@ func (s *shrinker) shrinkAndMeasure(ctx context.Context) (err error) {
 	}
 	if err == nil && slices.ContainsFunc(s.smallest.Faults, Fault.UsesStrictModel) {
 		s.beginStep("trying the default power-loss model")
-		s.finding.Model, err = retryWithDefaultModel(s.smallest, s.rate,
-			s.newFailFunc(ctx, s.ParallelRuns()))
+		s.finding.Model, err = retryWithDefaultModel(s.smallest, s.rate, s.newFailFunc(ctx, 1))
 	}
 	if err == nil && s.ShrinkTimeout > 0 && len(s.smallest.Faults) > 0 && !s.SkipDetailedShrinking {
 		s.beginStep("measuring the rate with fewer faults")
