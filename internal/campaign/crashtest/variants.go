@@ -43,7 +43,7 @@ const (
 // faultLengths holds the duration of each kind of fault that is not a crash.
 var faultLengths = map[string]time.Duration{
 	"disk.hang":  time.Second,     // longer than most election timeouts
-	"disk.delay": 2 * time.Second, // long enough for several rounds of slow commits
+	"disk.delay": 5 * time.Second, // about ten slow commits, since later writes hide most effects of a repeated one
 	"disk.error": 300 * time.Millisecond,
 }
 
