@@ -25,11 +25,12 @@ func (t *Tester) isChainable(p crashPoint) bool {
 		!t.missedInChain[k.Key]
 }
 
-// canShareChain reports whether two chainable crash points interrupt the same start. A kill shares a chain only with
-// kills, because a power loss would discard the unsynced changes that the kill has left for the store to find.
+// canShareChain reports whether two chainable crash points interrupt the same start, with faults that can follow each
+// other. A power loss would discard the unsynced changes that a kill has left for the store to find. After a failed
+// call, the nodes may be down, so that the probe of a crash has no baseline.
 func canShareChain(a, b crashPoint) bool {
 	return a.kind.Phase == b.kind.Phase && slices.Equal(a.kind.Setup, b.kind.Setup) && a.kind.Rate == b.kind.Rate &&
-		(a.name == killAfter) == (b.name == killAfter)
+		(a.name == killAfter) == (b.name == killAfter) && a.isCrash() == b.isCrash()
 }
 
 // groupIntoChains divides crash points, which are in order of priority, into chains of one or more points. The chains

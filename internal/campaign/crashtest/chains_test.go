@@ -37,6 +37,7 @@ func TestCrashPointsInTheSameStartFormChains(t *testing.T) {
 		{"not on a replica", func(_ *Tester, b *crashPoint) { b.kind.NonReplica = true }, "ac b"},
 		{"on one node", func(_ *Tester, b *crashPoint) { b.singleNode = true }, "ac b"},
 		{"a kill", func(_ *Tester, b *crashPoint) { b.faultVariant = variantNamed(killAfter) }, "ac b"},
+		{"a failed call", func(_ *Tester, b *crashPoint) { b.faultVariant = variantNamed("disk.error") }, "ac b"},
 		{"a second attempt", func(_ *Tester, b *crashPoint) { b.add(AttemptCounts{Unverified: 1}) }, "ac b"},
 		{"missed in a chain", func(c *Tester, b *crashPoint) { c.missedInChain[b.kind.Key] = true }, "ac b"},
 	} {
