@@ -257,8 +257,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	wrongDuration := false
 	if end, planned := activeCtx.Deadline(); planned && errors.Is(context.Cause(activeCtx), context.DeadlineExceeded) {
 		late := l.startDelay
-		// a fault that ends by itself lasts for its full duration even after a late start
-		if _, ok := inj.(fault.FiniteInjection); ok {
+		if keepsDurationIfLate(ctx, l, inj) {
 			late = 0
 		} else if restartsNodes(l.Fault) || (l.Kind == "clock.offset" && late < l.End-l.Start) {
 			late -= l.injectDuration // the time of the shutdown or the restart counts as part of the fault
@@ -343,7 +342,7 @@ func (n *Nemesis) activeContext(
 ) (context.Context, context.CancelFunc) {
 	fin, ok := inj.(fault.FiniteInjection)
 	switch {
-	case l.End > l.Start && ok: // keep the requested duration, however late the fault began
+	case l.End > l.Start && keepsDurationIfLate(ctx, l, inj):
 		return l.timeline.Until(ctx, func() time.Duration { return l.timeline.At(l.End) + l.startDelay })
 	case l.End > l.Start && restartsNodes(l.Fault):
 		// A shutdown may outlast the planned duration, and the meter must see the node down.
@@ -367,6 +366,14 @@ func (n *Nemesis) activeContext(
 	default:
 		return context.WithDeadline(ctx, n.clock.Time(l.End)) // a fault without a duration ends at once
 	}
+}
+
+// keepsDurationIfLate reports whether a fault lasts for its requested duration, however long its injection took. That
+// holds for a fault that ends by itself. It also holds for a triggered fault in fast mode, where the host is busy and
+// nothing else is scheduled until the fault has ended.
+func keepsDurationIfLate(ctx context.Context, l *faultRun, inj fault.Injection) bool {
+	_, isFinite := inj.(fault.FiniteInjection)
+	return isFinite || (l.When != nil && fault.IsFastMode(ctx))
 }
 
 // endsItself reports whether a fault ends by itself after its requested duration, however late it begins.

@@ -10,6 +10,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/clock"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 func TestNodeContinuesDuringTheDelayOfAFaultsTrigger(t *testing.T) {
@@ -38,4 +39,43 @@ func TestNodeContinuesDuringTheDelayOfAFaultsTrigger(t *testing.T) {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})
+}
+
+func TestSlowInjectionDoesNotShortenATriggeredFaultInFastMode(t *testing.T) {
+	for hurry, want := range map[bool]run.Bit{true: run.EffectVerified, false: run.EffectAbsent} {
+		synctest.Test(t, func(t *testing.T) {
+			env := &triggeringEnv{fakeEnv: newFakeEnv(), record: func(string) {}}
+			env.wrapInjection = func(i fault.Injection) fault.Injection {
+				// Inject holds the lock, and a mutex does not let the fake clock advance.
+				env.mu.Unlock()
+				defer env.mu.Lock()
+				fault.Sleep(t.Context(), 900*time.Millisecond)
+				return i
+			}
+			events := make(chan run.Event, 100)
+			n := New(t.Context(), env, clock.NewWithZero(clock.MonotonicNow()), 1, func(e run.Event) { events <- e })
+			faults := []plan.Fault{{
+				ID: "f1", Kind: "cpu.quota", On: "n1", End: second,
+				When: &plan.Trigger{On: "n1", Op: "fsync", Within: time.Hour},
+			}}
+			if _, err := n.Prepare(t.Context(), faults); err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(second, func() { env.causeEvent("n1") })
+			step := n.StartStep(t.Context(), &plan.Trials{Hurry: hurry}, plan.TrialStep{Faults: faults}, nil)
+			if err := step.Err(); err != nil {
+				t.Fatal(err)
+			}
+			close(events)
+			var last run.Event
+			for e := range events {
+				if e.Type == run.FaultMeasured {
+					last = e
+				}
+			}
+			if last.Bit != want {
+				t.Errorf("fast mode %v: the effect is %q, want %q: %s", hurry, last.Bit, want, last.Text)
+			}
+		})
+	}
 }
