@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"brownout/internal/campaign/search"
 	"brownout/internal/run"
 )
 
@@ -78,14 +79,6 @@ func (s slot) alone() slot {
 	return s
 }
 
-// eachAlone returns one list for each slot of a chain, beginning with the last slot.
-func eachAlone(chain []slot) (lists [][]slot) {
-	for _, s := range slices.Backward(chain) {
-		lists = append(lists, []slot{s.alone()})
-	}
-	return lists
-}
-
 // armingTime returns when the trigger of a fault was armed. ok is false if it never was, because the chain broke
 // earlier or the run ended.
 func armingTime(fault string, events []run.Event) (at int64, ok bool) {
@@ -97,4 +90,17 @@ func armingTime(fault string, events []run.Event) (at int64, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// chainedTo returns the slot without its own cause, and with its trigger armed once the given crash is injected. The
+// times of its entries are relative to the planned time of that crash.
+func (s slot) chainedTo(crash search.Fault) slot {
+	s = s.withLongerWait(crash.End() - crash.At)
+	s.entries, s.mainIndex = s.entries[s.mainIndex:], 0
+	s.entries[0].ArmAfterPrevious = true
+	begin := s.entries[0].At
+	for i := range s.entries {
+		s.entries[i].At -= begin
+	}
+	return s
 }
