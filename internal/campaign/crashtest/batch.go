@@ -122,7 +122,7 @@ func (b batch) withShortBaseline() batch { return b.withBaseline(min(b.Before, b
 // trials returns the indexes of the slots in each trial, which is a chain or a single slot.
 func (b batch) trials() (trials [][]int) {
 	for i, s := range b.slots {
-		if !s.isChained || i == 0 {
+		if !s.isChained {
 			trials = append(trials, nil)
 		}
 		trials[len(trials)-1] = append(trials[len(trials)-1], i)

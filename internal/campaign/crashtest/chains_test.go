@@ -108,6 +108,7 @@ func TestPointsAfterABreakInTheChainWereNotStarted(t *testing.T) {
 	got := chainedBatch().withStartedSlots([]run.Event{
 		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 1, Start: 10})},
 		{Type: run.TriggerFired, Fault: "f3", Data: run.Pack(run.Trigger{Armed: 11})},
+		{Type: run.FaultMeasured, Fault: "f4"},
 		{Type: run.TriggerExpired, Fault: "f4", Data: run.Pack(run.Trigger{Armed: 12})},
 		{Type: run.TriggerExpired, Fault: "f6", Data: run.Pack(run.Trigger{})},
 		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Trial: 2, Start: 20})},
@@ -143,8 +144,10 @@ func TestReproductionTriesEachPointOfAChainAlone(t *testing.T) {
 	if diff := cmp.Diff(want, describe(b.reproductionCandidates(3, lostInChain))); diff != "" {
 		t.Errorf("candidates for a violation (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"b", "a", "crash a>b"}, describe(b.recoveryCandidates(2))); diff != "" {
-		t.Errorf("candidates for a failed recovery (-want +got):\n%s", diff)
+	for blamed, want := range map[int][]string{-1: {""}, 0: {"crash"}, 2: {"b", "a", "crash a>b"}} {
+		if diff := cmp.Diff(want, describe(b.recoveryCandidates(blamed))); diff != "" {
+			t.Errorf("candidates for a failed recovery in slot %d (-want +got):\n%s", blamed, diff)
+		}
 	}
 }
 
@@ -179,4 +182,46 @@ func TestAFindingNamesThePointOfTheChainThatDidTheDamage(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAChainInTheFirstStartEmptiesTheDisksOnce(t *testing.T) {
+	var chain []crashPoint
+	for _, file := range []string{"a", "b"} {
+		k := recoveryKind("mkdir", file)
+		k.Phase = PhaseFirstStart
+		k.Setup = wipeFaults(search.NumberedLayout(1))
+		chain = append(chain, crashPoint{k, variantNamed(killAfter)})
+	}
+	faults := newBatch(search.Case{}, new(Tester).newChainSlots(chain), 0).Faults
+	if len(faults) != 3 || faults[2].At != wipeTime || !faults[2].ArmAfterPrevious {
+		t.Errorf("got %v, want a wipe and two kills, the second armed by the first", faults)
+	}
+}
+
+func TestMovingAFailureLeavesOtherFailedPointsAlone(t *testing.T) {
+	c := &Tester{variants: faultVariants}
+	var points []crashPoint
+	for _, file := range []string{"from", "to", "other"} {
+		k := recoveryKind("rename", file)
+		c.Report.Kinds = append(c.Report.Kinds, k)
+		points = append(points, crashPoint{k, variantNamed(killAfter)})
+	}
+	points[0].add(AttemptCounts{Failed: 1})
+	points[2].add(AttemptCounts{Failed: 1})
+	c.MoveFailure(points[0].String(), points[1].String())
+	for i, want := range []AttemptCounts{{Unverified: 1}, {Failed: 1}, {Failed: 1}} {
+		if got := points[i].attemptCounts(); got != want {
+			t.Errorf("%s: %+v, want %+v", points[i], got, want)
+		}
+	}
+}
+
+func TestProgressCountsEachPointOfAChainThatHasBegun(t *testing.T) {
+	c := &Tester{schedule: schedule{assignedPoints: map[pointID]crashPoint{}}}
+	c.Start(0)
+	c.Report.Coverage.Points = 10
+	c.newPointsJob(chainedBatch()).Trials.Begin(1)
+	if got, _ := c.Progress(); got != "0 of 10 crash points tried, 3 in progress" {
+		t.Errorf("progress: %s", got)
+	}
 }

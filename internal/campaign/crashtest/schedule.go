@@ -105,9 +105,13 @@ func (t *Tester) newPointsJob(b batch) *search.Job {
 	untried := make([]int64, len(trials)) // number of crash points without a verdict in each trial
 	for trial, slots := range trials {
 		for _, i := range slots {
-			if s := b.slots[i]; s.kind != nil {
-				t.assignedPoints[s.id()] = s.crashPoint
-				untried[trial] += int64(1 - min(s.attemptCounts().withVerdict(), 1))
+			s := b.slots[i]
+			if s.kind == nil {
+				continue
+			}
+			t.assignedPoints[s.id()] = s.crashPoint
+			if s.attemptCounts().withVerdict() == 0 {
+				untried[trial]++
 			}
 		}
 	}
