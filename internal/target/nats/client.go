@@ -164,12 +164,16 @@ func (e entry) shows(req history.Request) bool {
 func (c *caller) readModifyWrite(at callParams, req history.Request) client.Attempt {
 	for isRetry := false; ; isRetry = true {
 		current, failed := c.get(at, req.Key, false)
-		if failed != nil {
+		if failed != nil && !isRetry {
 			failed.Result = client.NotApplied // Nothing has been written yet.
 			return *failed
 		}
 		// A deposed leader can reject a write that the new leader applies. Writing again would apply it twice, and
-		// the history would blame NATS for this client's retry.
+		// the history would blame NATS for this client's retry. So retry only if a read shows that it is safe.
+		if failed != nil {
+			failed.Result = client.Refused
+			return *failed
+		}
 		if isRetry && current.shows(req) {
 			return client.Attempt{Result: client.Refused, Err: errRejectedButApplied}
 		}

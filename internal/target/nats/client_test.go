@@ -165,8 +165,8 @@ func TestClientClassifiesServerReplies(t *testing.T) {
 			rep := doWithTimeout(t, dial(t, workload.Cluster{}, addr), 2*time.Second, tt.req)
 			mu.Lock()
 			defer mu.Unlock()
-			if tt.req.Kind == history.Get && errors.Is(rep.Err, os.ErrDeadlineExceeded) {
-				// A read is retried until the deadline, and the deadline passed during an attempt.
+			if tt.req.Kind == history.Get && errors.Is(rep.Err, os.ErrDeadlineExceeded) && rep.Outcome != history.Fail {
+				// A read is retried until the deadline, and the deadline passed after the last attempt was sent.
 				tt.want = history.Unknown
 			}
 			if rep.Outcome != tt.want || n > 2 != tt.again {
@@ -193,7 +193,7 @@ func TestClientDoesNotRepeatARejectedWriteThatWasApplied(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		req        history.Request
-		afterwards string // the key's value after the first write
+		afterwards string // the key's value after the first write; "" if the read after that write fails
 		wantWrites int32
 		want       history.Outcome
 	}{
@@ -202,13 +202,16 @@ func TestClientDoesNotRepeatARejectedWriteThatWasApplied(t *testing.T) {
 		{"only an append with a similar element was applied", appendRequest, "v+a12", 2, history.OK},
 		{"the compare-and-swap was applied", casRequest, "w", 1, history.Fail},
 		{"another value was written", casRequest, "x", 1, history.OK},
+		{"the next read fails", appendRequest, "", 1, history.Fail},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var writes atomic.Int32
+			var writes, reads atomic.Int32
 			addr := startFakeServer(t, func(subject string) string {
 				switch {
 				case subject == apiStreamInfo:
 					return "{}"
+				case subject == apiGet && reads.Add(1) == 2 && tt.afterwards == "":
+					return "nobody"
 				case subject == apiGet && writes.Load() == 0:
 					return `{"message":{"seq":4,"data":"dg=="}}`
 				case subject == apiGet:
