@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"brownout/internal/campaign/search"
 )
@@ -17,6 +18,9 @@ const (
 	// is slow to reproduce as a whole.
 	minTrialsPerRun = 4
 	maxTrialsPerRun = 30
+	// maxRunTime is the time after which a run begins no further trial. A crash point counts only when its run has
+	// passed the final checks, so a failure or an interruption wastes all earlier trials of the run.
+	maxRunTime = 2 * time.Minute
 )
 
 // A pointID identifies a crash point, for use as a map key.
@@ -126,16 +130,22 @@ func (t *Tester) newPointsJob(b batch) *search.Job {
 		}
 		return tested, err
 	})
+	firstPoint := slices.IndexFunc(trials, func(slots []int) bool { return b.slots[slots[0]].kind != nil })
 	required := 0
 	if !t.pointsStarted {
-		required = slices.IndexFunc(trials, func(slots []int) bool { return b.slots[slots[0]].kind != nil })
+		required = firstPoint
 	}
 	t.pointsStarted = true
 	skipping := false
+	var firstPointTime time.Time
 	job.Trials.Hurry = true
 	job.Trials.Begin = func(i int) bool {
+		if i <= firstPoint {
+			firstPointTime = time.Now()
+		}
+		isLate := (i > required && !t.CanStartTrial(0)) || time.Since(firstPointTime) > maxRunTime
 		splittable := i > minTrialsPerRun && len(trials)-i > minTrialsPerRun
-		skipping = skipping || (i > required && !t.CanStartTrial(0)) || (splittable && t.needsPoints.Swap(false))
+		skipping = skipping || isLate || (splittable && t.needsPoints.Swap(false))
 		if !skipping {
 			begun += untried[i]
 			t.pointsInProgress.Add(untried[i])
