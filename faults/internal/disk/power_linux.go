@@ -282,12 +282,11 @@ func (c *canary) record(i int64) []byte {
 
 // blockVersion returns the i-th contents of the block file. Every sector starts with i.
 func (c *canary) blockVersion(i int64) []byte {
-	b := make([]byte, canaryBlockBytes)
-	for at := range b {
-		b[at] = byte(i) ^ byte(at/sectorBytes)
-	}
-	for at := 0; at < len(b); at += sectorBytes {
-		binary.BigEndian.PutUint64(b[at:], uint64(i))
+	const numberBytes = 8
+	b := make([]byte, 0, canaryBlockBytes)
+	for sector := range canaryBlockBytes / sectorBytes {
+		b = binary.BigEndian.AppendUint64(b, uint64(i))
+		b = append(b, bytes.Repeat([]byte{byte(i) ^ byte(sector)}, sectorBytes-numberBytes)...)
 	}
 	return b
 }

@@ -75,7 +75,10 @@ func Parse(text string) (n *Node, err error) {
 	if len(file.Docs) == 0 || file.Docs[0].Body == nil || file.Docs[0].Body.Type() == ast.CommentType {
 		return nil, &Error{At: Position{1, 1}, Msg: "the file is empty", Hint: "a scenario starts with version: 1"}
 	}
-	c := &converter{lines: strings.Split(masked, "\n"), unmask: unmask, anchors: map[string]*Node{}}
+	c := &converter{unmask: unmask, anchors: map[string]*Node{}}
+	for line := range strings.SplitSeq(masked, "\n") {
+		c.lines = append(c.lines, []rune(line))
+	}
 	return c.convert(file.Docs[0].Body, 0)
 }
 
@@ -172,7 +175,7 @@ func convertSyntaxError(err error) error {
 // anchored value.
 type converter struct {
 	// lines holds the text that was parsed.
-	lines []string
+	lines [][]rune
 	// unmask restores the punctuation of variable references; see [maskReferences].
 	unmask func(string) string
 	// anchors maps the name of each YAML anchor seen so far to its value.
@@ -248,10 +251,12 @@ func (c *converter) startOf(raw string, at Position) Position {
 	if at.Line > len(c.lines) {
 		return at
 	}
-	line := []rune(c.lines[at.Line-1])
-	before := string(line[:min(at.Col-1+utf8.RuneCountInString(raw), len(line))])
-	if i := strings.LastIndex(before, raw); i >= 0 && raw != "" {
-		at.Col = utf8.RuneCountInString(before[:i]) + 1
+	line, scalar := c.lines[at.Line-1], []rune(raw)
+	for i := min(at.Col-1, len(line)-len(scalar)); i >= 0 && raw != ""; i-- {
+		if slices.Equal(line[i:i+len(scalar)], scalar) {
+			at.Col = i + 1
+			break
+		}
 	}
 	return at
 }
