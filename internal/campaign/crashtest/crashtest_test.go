@@ -307,12 +307,12 @@ func TestDisksOfATargetWithSetupCommandsAreNeverEmptied(t *testing.T) {
 	})
 }
 
-// A crash point needs no run only if another crash point left the same disk contents.
+// A crash point needs no run only if another crash point left the same disk contents. The first kill always runs.
 func TestEquivalentCrashPointsAreSkipped(t *testing.T) {
 	for _, tt := range []struct {
 		strictOnly, lost float64
 		identical        int
-	}{{1, 1, 0}, {0, 1, 1}, {0, 0, 2}} {
+	}{{1, 1, 0}, {0, 1, 1}, {0, 0, 1}} {
 		synctest.Test(t, func(t *testing.T) {
 			m := fakeTestbed{measured: map[string]any{"strict_only_n": tt.strictOnly, "node_lost_n": tt.lost}}
 			r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
@@ -320,7 +320,7 @@ func TestEquivalentCrashPointsAreSkipped(t *testing.T) {
 			want.PointsIdentical = tt.identical
 			killed := strings.Contains(fmt.Sprint(m.timelines),
 				`write, file: "wal", previous: none, hold: after, within: 500ms}, process.kill`)
-			if r.Coverage != want || killed != (tt.lost > 0) {
+			if r.Coverage != want || !killed {
 				t.Errorf("%v: %#v; killed after the write: %v", m.measured, r.Coverage, killed)
 			}
 		})

@@ -24,23 +24,20 @@ type rankedPoint struct {
 func rankPoints(
 	kinds []*Kind, variants []faultVariant, isAvailable, isAssigned func(crashPoint) bool,
 ) []rankedPoint {
-	busiest := map[string]*Kind{}
-	for _, v := range variants {
-		busiest[v.name] = busiestKind(kinds, v)
-	}
+	firstKind := firstKinds(kinds, variants)
 	var first, others []rankedPoint
 	for _, k := range orderForVariety(kinds) {
 		points := k.orderedPoints(variants)
 		pass := 0
 		for _, p := range points {
-			if p.attemptCounts().attempts() > 0 || isAssigned(p) || busiest[p.name] == k {
+			if p.attemptCounts().attempts() > 0 || isAssigned(p) || firstKind[p.name] == k {
 				pass++
 			}
 		}
 		for _, p := range points {
 			switch {
 			case !isAvailable(p) || isAssigned(p):
-			case busiest[p.name] == k && p.attemptCounts().attempts() == 0:
+			case firstKind[p.name] == k && p.attemptCounts().attempts() == 0:
 				first = append(first, rankedPoint{p, 0})
 			default:
 				others = append(others, rankedPoint{p, p.delayedPass(pass)})
@@ -104,13 +101,29 @@ func (p crashPoint) delayedPass(n int) int {
 	return n
 }
 
-// busiestKind returns the kind of file operation under load at which a fault variant is tried first: the most frequent
-// fsync, on which acknowledged writes depend, or else the most frequent operation. It returns nil if there is none.
-func busiestKind(kinds []*Kind, v faultVariant) *Kind {
+// firstKinds returns the result of [firstKindFor] for each fault variant, by the variant's name.
+func firstKinds(kinds []*Kind, variants []faultVariant) map[string]*Kind {
+	first := map[string]*Kind{}
+	for _, v := range variants {
+		first[v.name] = firstKindFor(kinds, v)
+	}
+	return first
+}
+
+// firstKindFor returns the kind of file operation at which a fault variant is tried first, or nil if there is none. It
+// prefers the most frequent fsync under load, on which acknowledged writes depend, then the most frequent other
+// operation under load, and then the kind with the shortest wait. It skips the kinds at which an attempt has missed.
+func firstKindFor(kinds []*Kind, v faultVariant) *Kind {
 	candidates := slices.DeleteFunc(slices.Clone(kinds), func(k *Kind) bool {
-		return k.Phase != PhaseLoad || !v.appliesTo(k)
+		counts := k.Points[v.name]
+		hasMissed := k.neverFired() || (counts.attempts() > 0 && counts.withVerdict() == 0)
+		return hasMissed || k.Phase == PhaseFirstStart || !v.appliesTo(k)
 	})
-	return cmp.Or(mostFrequent(candidates, "fsync"), mostFrequent(candidates, ""))
+	if len(candidates) == 0 {
+		return nil
+	}
+	quickest := slices.MinFunc(candidates, func(a, b *Kind) int { return cmp.Compare(a.Wait, b.Wait) })
+	return cmp.Or(mostFrequent(candidates, "fsync"), mostFrequent(candidates, ""), quickest)
 }
 
 // mostFrequent returns the most frequent kind under load with the given operation, or with any if op is "". It returns

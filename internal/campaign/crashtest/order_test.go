@@ -2,6 +2,7 @@ package crashtest
 
 import (
 	"testing"
+	"time"
 
 	"brownout/internal/campaign/search"
 )
@@ -30,8 +31,41 @@ func TestEachKindAndFaultIsTriedBeforeAnySecondPoint(t *testing.T) {
 		faults[p.name] = true
 		p.add(AttemptCounts{Passed: 1})
 	}
-	faults[killAfter] = true // It waits for the power loss at the same call, which may leave the same disk.
 	if len(faults) != len(faultVariants) {
 		t.Errorf("only these faults were tried: %v", faults)
+	}
+}
+
+func TestAFaultVariantMovesToAnotherKindUntilItHasAVerdict(t *testing.T) {
+	passed := AttemptCounts{Passed: 1}
+	expired := AttemptCounts{TriggerExpired: 1}
+	unverified := AttemptCounts{Unverified: 1}
+	type results = map[string]AttemptCounts
+	for _, tt := range []struct {
+		name       string
+		busy, rare results // the results at two kinds under load
+		want       string
+	}{
+		{"no attempt", nil, nil, "busy"},
+		{"passed", results{killAfter: passed}, nil, "busy"},
+		{"passed after a miss", results{killAfter: passed.plus(expired)}, nil, "busy"},
+		{"unverified", results{killAfter: unverified}, nil, "rare"},
+		{"another variant was unverified", results{tornToZeros: unverified}, nil, "busy"},
+		{"the kind never fired", results{tornToZeros: expired}, nil, "rare"},
+		{"missed at each kind under load", results{killAfter: expired}, results{killAfter: expired}, "early"},
+	} {
+		write := func(phase Phase, file string, wait time.Duration, points results) *Kind {
+			return &Kind{Key: Key{phase, "write", file, "none"}, Calls: 1, Wait: wait, Points: points}
+		}
+		kinds := []*Kind{
+			write(PhaseFirstStart, "first start", 0, nil),
+			write(PhaseRecovery, "late", 3*time.Second, nil),
+			write(PhaseRecovery, "early", time.Second, nil),
+			write(PhaseLoad, "rare", 8*time.Second, tt.rare),
+			write(PhaseLoad, "busy", 2*time.Second, tt.busy),
+		}
+		if got := firstKindFor(kinds, variantNamed(killAfter)).File; got != tt.want {
+			t.Errorf("%s: the variant is tried at %q, want %q", tt.name, got, tt.want)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package crashtest
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,5 +42,60 @@ func TestARunStopsBeginningTrialsWhenTimeIsUp(t *testing.T) {
 				t.Errorf("%s: the run began %d crash points, want %d", tt.name, points, tt.wantPoints)
 			}
 		})
+	}
+}
+
+func TestPointsInTheFirstStartWaitUnlessTheyAreCheap(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		nodes       int
+		initTime    time.Duration
+		pointsTried int // of 10
+		wantFirst   bool
+	}{
+		{"one node that starts quickly", 1, 0, 0, true},
+		{"one node that starts slowly", 1, time.Second, 0, false},
+		{"three nodes", 3, 0, 4, false},
+		{"three nodes, half of the points are tried", 3, 0, 5, true},
+	} {
+		c := new(Tester)
+		c.Like.Nodes = search.NumberedLayout(tt.nodes)
+		c.Report.InitTime = tt.initTime
+		c.Report.Coverage = Coverage{Points: 10, PointsTried: tt.pointsTried}
+		start := recoveryKind("create", "log")
+		start.Phase, start.Setup = PhaseFirstStart, wipeFaults(c.Like.Nodes)
+		kill := variantNamed(killAfter)
+		slots := c.nextSlots([]crashPoint{{recoveryKind("rename", "log"), kill}, {start, kill}})
+		if got := slots[0].wipesDisks(); got != tt.wantFirst {
+			t.Errorf("%s: the run begins with the first start: %v, want %v", tt.name, got, tt.wantFirst)
+		}
+	}
+}
+
+func TestPointsThatNeedAHighRateGetShortRunsOfTheirOwn(t *testing.T) {
+	const usualRate, highRate = 100, 2000
+	for _, tt := range []struct {
+		firstRate, pointsPerRate, want int
+	}{
+		{usualRate, 6, 6},
+		{highRate, 2, 2},
+		{highRate, 6, minTrialsPerRun},
+	} {
+		c := new(Tester)
+		c.Like.Rate, c.Jobs = usualRate, 1
+		var points []crashPoint
+		for _, rate := range slices.Repeat([]int{tt.firstRate, usualRate + highRate - tt.firstRate}, tt.pointsPerRate) {
+			k := &Kind{Key: Key{PhaseLoad, "rename", "log", "none"}, Calls: 1, Rate: rate}
+			points = append(points, crashPoint{k, variantNamed(killAfter)})
+		}
+		var rates []int
+		for _, s := range c.nextSlots(points) {
+			if s.kind != nil {
+				rates = append(rates, s.kind.Rate)
+			}
+		}
+		if want := slices.Repeat([]int{tt.firstRate}, tt.want); !slices.Equal(rates, want) {
+			t.Errorf("the run has points with the rates %v, want %v", rates, want)
+		}
 	}
 }

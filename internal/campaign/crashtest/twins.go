@@ -62,19 +62,21 @@ func unattemptedPoints(kinds []*Kind, variants []faultVariant) (points []crashPo
 // contents. Their result may be copied from that point.
 //
 // Among points with the same disk state, the latest is the one to run, because the node may have acknowledged more
-// requests by then. The points of the most frequent fsync are always run.
+// requests by then. A milder variant does not wait at the kind where it is tried first.
 func findWaitingPoints(kinds []*Kind, variants []faultVariant) map[pointID]bool {
 	waiting := map[pointID]bool{}
 	latest := map[diskState]crashPoint{}
-	commit := mostFrequent(kinds, "fsync")
+	firstKind := firstKinds(kinds, variants)
 	for _, p := range slices.Backward(unattemptedPoints(kinds, variants)) {
 		if d, ok := p.predictedDisk(); ok && latest[d].kind != nil {
 			waiting[p.id()] = true
 		} else if ok {
 			latest[d] = p
-		} else if p.kind != commit && p.kind.Points[strictPowerLossAfter].attempts() == 0 {
+		} else if p.kind.Points[strictPowerLossAfter].attempts() == 0 {
 			for name := range milderVariants[p.name] {
-				waiting[pointID{p.kind.Key, name}] = true
+				if firstKind[name] != p.kind {
+					waiting[pointID{p.kind.Key, name}] = true
+				}
 			}
 		}
 	}

@@ -32,3 +32,22 @@ func TestEquivalentPowerLossesRunOnlyOnce(t *testing.T) {
 		t.Errorf("%d restarts: %#v", restarts, got)
 	}
 }
+
+func TestAKillWaitsForThePowerLossAtTheSameCall(t *testing.T) {
+	for _, lostChanges := range []float64{0, 1} {
+		c := &Tester{variants: faultVariants}
+		busy := c.Report.addKind(Kind{Key: Key{PhaseLoad, "write", "log", "fsync"}, Calls: 9, Wait: minTriggerWait})
+		rare := c.Report.addKind(Kind{Key: Key{PhaseLoad, "write", "index", "fsync"}, Calls: 1, Wait: minTriggerWait})
+		c.addPoints(busy)
+		c.addPoints(rare)
+		waiting := findWaitingPoints(c.Report.Kinds, c.variants)
+		if waiting[pointID{busy.Key, killAfter}] || !waiting[pointID{rare.Key, killAfter}] {
+			t.Errorf("waiting points: %v, want the kill at the rare write, but not the first kill", waiting)
+		}
+		probe := run.Event{Measured: map[string]any{"strict_only_n": 0.0, "node_lost_n": lostChanges}}
+		c.passEquivalentPoints(crashPoint{rare, variantNamed(strictPowerLossAfter)}, probe, nil)
+		if skipped := rare.Points[killAfter].Identical == 1; skipped != (lostChanges == 0) {
+			t.Errorf("the power loss dropped %v changes, and the kill has %+v", lostChanges, rare.Points[killAfter])
+		}
+	}
+}
