@@ -3,6 +3,7 @@ package target
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -60,6 +61,25 @@ func TestConsistencyGuaranteesDependOnTargetSettings(t *testing.T) {
 	for _, d := range Defs {
 		if d.Guarantees != nil && !tested[d.Name] {
 			t.Errorf("the guarantees of %s are not tested", d.Name)
+		}
+	}
+}
+
+// A shorter time than the store needs would make a run report a stall for an ordinary failover. The manual lists the
+// times for the default settings.
+func TestFailoverTimeFollowsTheStoresTimeouts(t *testing.T) {
+	for _, tt := range []struct {
+		kind   string
+		config map[string]string
+		want   time.Duration
+	}{
+		{"zookeeper", nil, 17 * time.Second},
+		{"zookeeper", map[string]string{"tick_time": "2s"}, 35 * time.Second},
+		{"redis", nil, 11 * time.Second},
+		{"etcd", map[string]string{"election": "3s"}, 12 * time.Second},
+	} {
+		if got := FailoverTime(plan.Target{Kind: tt.kind, Config: tt.config}); got != tt.want {
+			t.Errorf("%s with %v: %v, want %v", tt.kind, tt.config, got, tt.want)
 		}
 	}
 }

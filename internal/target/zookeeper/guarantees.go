@@ -33,8 +33,17 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 	return g
 }
 
-// failoverTime returns the time allowed for electing a new leader: twice the timeout after which a follower and its
-// leader disconnect.
+const (
+	// joinTimeout bounds how long a node may take to connect to the leader and catch up (initLimit).
+	joinTimeout = 10 * time.Second
+	// electionConnectTimeout is ZooKeeper's default timeout for connecting to a peer in an election (cnxTimeout).
+	electionConnectTimeout = 5 * time.Second
+)
+
+// failoverTime returns the time allowed for electing a new leader. It covers twice the timeout after which a follower
+// and its leader disconnect, an election with an unreachable peer, and one failed attempt to join a leader. A cut of
+// the link from a follower to the leader has delayed a failover by 13 s with the default settings.
 func failoverTime(config map[string]string) time.Duration {
-	return 2 * time.Duration(settingInt(config, "sync_limit")) * kind.DurationSetting(config, "tick_time")
+	disconnect := time.Duration(settingInt(config, "sync_limit")) * kind.DurationSetting(config, "tick_time")
+	return 2*disconnect + electionConnectTimeout + joinTimeout
 }

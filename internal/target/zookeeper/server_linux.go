@@ -181,9 +181,6 @@ func (t *Target) jvmOptions(config map[string]string, processNumber int) []strin
 	return append(out, strings.Fields(config["jvm"])...)
 }
 
-// joinTimeout bounds how long a starting node may take to connect to the leader and catch up.
-const joinTimeout = 10 * time.Second
-
 // zooConfig returns the contents of zoo.cfg. If a field appears more than once, ZooKeeper uses the last line.
 func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []byte {
 	tick, _ := quantity.ParseDuration(settingValue(config, "tick_time")) // The canonical form always parses.
