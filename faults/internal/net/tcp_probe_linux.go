@@ -93,17 +93,31 @@ func (p *tcpProbe) connect(ctx context.Context) (near, far *net.TCPConn, err err
 		near.Close()
 		return nil, nil, err
 	}
-	for { // skip the connections of earlier attempts that timed out
+	for { // skip the connections of earlier attempts that timed out or were reset
 		conn, err := p.listener.Accept()
 		if err != nil {
 			near.Close()
 			return nil, nil, err
 		}
-		if conn.RemoteAddr().String() == near.LocalAddr().String() {
-			return near, conn.(*net.TCPConn), nil
+		far = conn.(*net.TCPConn)
+		// With a fixed port, all attempts have the same addresses, and only their state tells them apart.
+		isStale := !isConnected(far) && isConnected(near)
+		if far.RemoteAddr().String() == near.LocalAddr().String() && !isStale {
+			return near, far, nil
 		}
-		conn.Close()
+		far.Close()
 	}
+}
+
+// isConnected reports whether a connection is still open and has not been reset.
+func isConnected(c *net.TCPConn) bool {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return false
+	}
+	var peerErr error
+	err = raw.Control(func(fd uintptr) { _, peerErr = syscall.Getpeername(int(fd)) })
+	return err == nil && peerErr == nil
 }
 
 // run keeps a connection open until ctx ends, and reconnects whenever it breaks. It calls ready after each successful
