@@ -43,9 +43,9 @@ func startForkingCluster(t *testing.T, onTerm ...string) *cluster.Cluster {
 	})
 }
 
-// On SIGTERM, the first node exits at once, the second exits late, and the third does not exit.
-func TestSIGTERMFaultLastsUntilTheNodeRestarts(t *testing.T) {
-	t.Parallel()
+// On SIGTERM, the first node exits at once, the second exits late, and the third does not exit. This test must not run
+// concurrently with others, because the restarts have to be on time to be verified.
+func TestExclusiveSIGTERMFaultLastsUntilTheNodeRestarts(t *testing.T) {
 	const grace, restart = 2 * time.Second, 300 * time.Millisecond
 	c := startForkingCluster(t, "exit", "sleep 0.5; exit", "")
 	var mu sync.Mutex
