@@ -83,7 +83,6 @@ func TestBackgroundClusterAcceptsCommandsUntilItIsStopped(t *testing.T) {
 	if _, _, code := c.runBrownout(t, "enter", "n2", "--", "/bin/sh", "-c", "exit 7"); code != 7 {
 		t.Errorf("enter passes on exit %d, want 7", code)
 	}
-	checkLiveDiagnosis(t, c)
 	if _, stderr, code := c.runBrownout(t, "down"); code != 0 {
 		t.Errorf("down: exit %d %s", code, stderr)
 	}
@@ -92,10 +91,11 @@ func TestBackgroundClusterAcceptsCommandsUntilItIsStopped(t *testing.T) {
 	}
 }
 
-// checkLiveDiagnosis runs "diagnose --live", slows the leader's disk, and checks that the diagnosis changes to that
-// cause.
-func checkLiveDiagnosis(t *testing.T, c runningCluster) {
-	t.Helper()
+// This test runs alone. Beside other tests, the nodes wait longer for a CPU than for the disk, and the diagnosis
+// correctly names the CPU.
+func TestExclusiveLiveDiagnosisNamesTheSlowDiskOfTheLeader(t *testing.T) {
+	needs.Host(t, needs.Root)
+	c := startCluster(t)
 	cmd := newCLICommand(t.Context(), c.dir, "diagnose", "-c", c.ID, "--live", "-o", "json", "--for", "2m")
 	var errOut bytes.Buffer
 	cmd.Stderr = &errOut

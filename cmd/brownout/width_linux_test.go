@@ -59,7 +59,8 @@ var outputCases = map[string][]outputCase{
 	},
 	"list":  {{begins: `quickstart`}},
 	"learn": {{begins: `disk +A slow disk`}},
-	"ls":    {{begins: `fail +2026`}},
+	// ls begins with the running clusters of the whole host, and other tests start some.
+	"ls": {{begins: `(up .*\n( .*\n)*)*fail +2026`}},
 	"show": {
 		{args: "pass", begins: `PASS  `},
 		{args: "fail", begins: `FAIL  .*\n  \S`},
