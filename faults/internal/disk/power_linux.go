@@ -223,10 +223,11 @@ type canary struct {
 	blockWrites    int64 // the number of writes to the block file; the last may be incomplete
 	writeErr       error
 
-	// whether to continue after a power loss; true while the measured fault still waits for its trigger
-	resumeAfterLoss atomic.Bool
-	stop            context.CancelFunc
-	done            chan struct{}
+	// awaitsTrigger is set while the measured fault waits for its trigger. The canary then writes less often, and
+	// continues after the power losses of other faults.
+	awaitsTrigger atomic.Bool
+	stop          context.CancelFunc
+	done          chan struct{}
 }
 
 const (
@@ -236,7 +237,10 @@ const (
 	canaryRingRecords   = cluster.ProbeFileBytes/canaryRecordBytes - 1
 	canaryBlockBytes    = 32 << 10
 	canaryWriteInterval = 20 * time.Millisecond
-	sectorBytes         = 512
+	// canaryWaitingInterval replaces canaryWriteInterval while a fault waits for its trigger. A crashtest has many such
+	// faults at once, whose canaries would otherwise write more than the store does.
+	canaryWaitingInterval = 500 * time.Millisecond
+	sectorBytes           = 512
 )
 
 func newPowerMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -307,7 +311,7 @@ func (c *canary) start() error {
 		for {
 			for err == nil && ctx.Err() == nil {
 				if err = c.write(log, block); err == nil {
-					fault.Sleep(ctx, canaryWriteInterval)
+					c.awaitNextWrite(ctx, mount)
 				}
 			}
 			if err == nil && c.node.Remounts() != mount { // the whole power loss happened between two writes
@@ -316,7 +320,7 @@ func (c *canary) start() error {
 			log.Close()
 			block.Close()
 			// The writes have ended because the canary was stopped, the power has failed, or the disk has an error.
-			if err == nil || !c.resumeAfterLoss.Load() || c.node.Remounts() == mount {
+			if err == nil || !c.awaitsTrigger.Load() || c.node.Remounts() == mount {
 				c.mu.Lock()
 				c.writeErr = err
 				c.mu.Unlock()
@@ -331,6 +335,15 @@ func (c *canary) start() error {
 		}
 	}()
 	return nil
+}
+
+// awaitNextWrite sleeps until the next write is due. mount is the disk's remount count when the files were opened.
+func (c *canary) awaitNextWrite(ctx context.Context, mount int64) {
+	for range canaryWaitingInterval / canaryWriteInterval {
+		if !fault.Sleep(ctx, canaryWriteInterval) || !c.awaitsTrigger.Load() || c.node.Remounts() != mount {
+			return
+		}
+	}
 }
 
 // openFiles opens both files. It durably writes initialLog to the log, and the base contents to the block file.
@@ -478,7 +491,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, w := range m.canaries {
-		w.resumeAfterLoss.Store(fault.HasTrigger(ctx))
+		w.awaitsTrigger.Store(fault.HasTrigger(ctx))
 		if err := w.start(); err != nil {
 			return fault.Reading{}, err
 		}
@@ -502,7 +515,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 // power loss is the measured fault.
 func (m *powerMeter) Fires() {
 	for _, w := range m.canaries {
-		w.resumeAfterLoss.Store(false)
+		w.awaitsTrigger.Store(false)
 	}
 	m.KillMeter.Fires()
 }

@@ -76,6 +76,9 @@ func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err := m.startWatching(); err != nil {
 		return fault.Reading{}, err
 	}
+	if fault.HasTrigger(ctx) { // The wait may be long, and Fires starts new watchers.
+		m.cancel()
+	}
 	return fault.Reading{Values: map[string]any{"n": len(m.oldProcs)}}, nil
 }
 
