@@ -20,10 +20,10 @@ const maxChainLength = 8
 
 // isChainable reports whether the next attempt at a crash point may be part of a chain. Only a first attempt may, since
 // the start after an interrupted start can differ from the recorded one.
-func (t *Tester) isChainable(p crashPoint) bool {
+func (p crashPoint) isChainable() bool {
 	k := p.kind
 	return !occursWhileServing(k) && !k.NonReplica && !p.singleNode && p.attemptCounts().attempts() == 0 &&
-		!t.missedInChain[k.Key]
+		!k.missedInChain
 }
 
 // canShareChain reports whether two chainable crash points interrupt the same start, with faults that can follow each
@@ -40,7 +40,7 @@ func canShareChain(a, b crashPoint) bool {
 func (t *Tester) groupIntoChains(points []crashPoint) (chains [][]crashPoint) {
 	var open []int // indexes of the chains that can take more points
 	for _, p := range points {
-		if !t.isChainable(p) {
+		if !p.isChainable() {
 			chains = append(chains, []crashPoint{p})
 			continue
 		}

@@ -39,9 +39,9 @@ func TestCrashPointsInTheSameStartFormChains(t *testing.T) {
 		{"a kill", func(_ *Tester, b *crashPoint) { b.faultVariant = variantNamed(killAfter) }, "ac b"},
 		{"a failed call", func(_ *Tester, b *crashPoint) { b.faultVariant = variantNamed("disk.error") }, "ac b"},
 		{"a second attempt", func(_ *Tester, b *crashPoint) { b.add(AttemptCounts{Unverified: 1}) }, "ac b"},
-		{"missed in a chain", func(c *Tester, b *crashPoint) { c.missedInChain[b.kind.Key] = true }, "ac b"},
+		{"missed in a chain", func(c *Tester, b *crashPoint) { b.kind.missedInChain = true }, "ac b"},
 	} {
-		c := &Tester{schedule: schedule{missedInChain: map[Key]bool{}}}
+		c := &Tester{}
 		var points []crashPoint
 		for _, file := range []string{"a", "b", "c"} {
 			k := recoveryKind("rename", file)

@@ -72,7 +72,6 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Report.UncheckedNote = t.UncheckedNote
 	t.runsStarted = t.Report.Runs
 	t.assignedPoints = map[pointID]crashPoint{}
-	t.missedInChain = map[Key]bool{}
 	err := t.RunSearch(ctx, t, &t.Report.Findings, t.maxParallelRuns())
 	err = errors.Join(err, t.recordingErr)
 	if err != nil {
@@ -103,7 +102,7 @@ func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested 
 			continue
 		}
 		tested = tested || c.attempts() > 0
-		t.addAttempt(s, c)
+		s.addAttempt(c)
 		if c.Passed > 0 && s.attemptCounts().Passed == 1 {
 			t.passEquivalentPoints(s.crashPoint, b.verifyingEvent(i, o.Events),
 				diskVersionsAt(b.faultIDs[i], o.Events, ops))
@@ -118,9 +117,9 @@ func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested 
 
 // addAttempt adds the result of a slot to its crash point. A trigger that expires within a chain does not count, because
 // the earlier crashes of the chain may be the reason. The point is then tried alone.
-func (t *Tester) addAttempt(s slot, c AttemptCounts) {
+func (s slot) addAttempt(c AttemptCounts) {
 	if s.isChained && c.TriggerExpired > 0 {
-		t.missedInChain[s.kind.Key] = true
+		s.kind.missedInChain = true
 		return
 	}
 	s.add(c)
@@ -140,7 +139,7 @@ func (t *Tester) recordFailure(
 			s.add(AttemptCounts{Failed: 1})
 			pointName = s.crashPoint.String()
 		case c.Passed == 0:
-			t.addAttempt(s, c)
+			s.addAttempt(c)
 		}
 	}
 	t.updateReport()

@@ -67,6 +67,8 @@ type Kind struct {
 	DiskVersions  [2]uint64 `json:"durable,omitzero"`
 
 	interval time.Duration // for an operation under load that a run has just observed: the time between its calls
+	// missedInChain is set once the operation has not occurred in a chain; see chains.go.
+	missedInChain bool
 }
 
 // setInterval sets the trigger timeout of an operation under load from the time between its calls.
@@ -154,12 +156,13 @@ func lifetimesOf(events []run.Event) map[string][]processLifetime {
 }
 
 // allReadyAfter returns when the processes that were starting at the time t were all ready, or t if none was starting.
-// Until then, even a ready node may be working for the others, for example by sending them its data.
+// Until then, even a ready node may be working for the others, for example by sending them its data. A restarted
+// process that never became ready was starting until its end.
 func allReadyAfter(t int64, lifetimes map[string][]processLifetime) int64 {
 	latest := t
 	for _, own := range lifetimes {
-		for _, l := range own {
-			if l.start <= t && l.ready < l.end {
+		for restarts, l := range own {
+			if l.start <= t && (l.ready < l.end || restarts > 0) {
 				latest = max(latest, l.ready)
 			}
 		}

@@ -73,3 +73,26 @@ func TestOneOffFileOperationAfterARestartIsAttributedToRecovery(t *testing.T) {
 		}
 	}
 }
+
+// A ready node may repeat file operations for as long as another node is starting, for example to send it a copy of its
+// data. Those operations do not occur under load alone, even if the other node never becomes ready.
+func TestWorkForANodeThatNeverBecomesReadyIsAttributedToRecovery(t *testing.T) {
+	events := []run.Event{
+		{T: -200 * ms, Type: run.NodeStarted, Node: "n1"},
+		{T: -200 * ms, Type: run.NodeStarted, Node: "n2"},
+		{T: -200 * ms, Type: run.NodeStarted, Node: "job"}, // never ready and never restarted
+		{T: -100 * ms, Type: run.NodeReady, Node: "n1"},
+		{T: -100 * ms, Type: run.NodeReady, Node: "n2"},
+		{T: 3000 * ms, Type: run.NodeExited, Node: "n1"},
+		{T: 3100 * ms, Type: run.NodeStarted, Node: "n1"},
+		{T: 9000 * ms, Type: run.LoadEnded},
+	}
+	causes := []opCause{{PhaseRecovery, 2000 * ms, atEnd, []search.Fault{powerLossOn("n1")}}}
+	for first, want := range map[int64]Phase{2500 * ms: PhaseLoad, 4000 * ms: PhaseRecovery} {
+		op := run.FileOp{Node: "n2", Start: 1, Op: "read", File: "table", Count: 2, First: first, Last: 8000 * ms}
+		got := observedKinds([]run.FileOp{op}, events, causes, func(Key) bool { return false })
+		if len(got) != 1 || got[0].Phase != want {
+			t.Errorf("first call at %d ms: %+v, want one kind in %s", first/ms, got, want)
+		}
+	}
+}

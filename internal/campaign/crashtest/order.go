@@ -2,6 +2,7 @@ package crashtest
 
 import (
 	"cmp"
+	"math"
 	"path"
 	"slices"
 	"time"
@@ -80,10 +81,13 @@ func (p crashPoint) tornRank() int {
 }
 
 // rankInPass orders the kinds of file operation within a pass. Those under load come first, since only they run while
-// the store acknowledges writes. Very rare ones and all others follow by how long they keep a run waiting.
+// the store acknowledges writes. Very rare ones and all others follow by how long they keep a run waiting. Those
+// that a chain has missed come last, since each needs a recovery of its own and may not occur again.
 func (k *Kind) rankInPass() int {
 	const waitPerRank = 4 * time.Second
 	switch {
+	case k.missedInChain:
+		return math.MaxInt
 	case k.Phase == PhaseLoad && k.Wait < maxTriggerWait:
 		return 0
 	case k.Phase == PhaseRecovery: // A chain makes these points quick, unless the crash before them has a trigger.

@@ -1,6 +1,7 @@
 package crashtest
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -67,5 +68,20 @@ func TestAFaultVariantMovesToAnotherKindUntilItHasAVerdict(t *testing.T) {
 		if got := firstKindFor(kinds, variantNamed(killAfter)).File; got != tt.want {
 			t.Errorf("%s: the variant is tried at %q, want %q", tt.name, got, tt.want)
 		}
+	}
+}
+
+func TestAKindThatAChainHasMissedWaitsForTheOtherKinds(t *testing.T) {
+	c := &Tester{variants: []faultVariant{variantNamed(killAfter)}}
+	for _, file := range []string{"first", "missed", "other"} {
+		c.addPoints(c.Report.addKind(*recoveryKind("write", file)))
+	}
+	c.Report.Kinds[1].missedInChain = true
+	var files []string
+	for _, p := range c.candidatePoints() {
+		files = append(files, p.kind.File)
+	}
+	if want := []string{"first", "other", "missed"}; !slices.Equal(files, want) {
+		t.Errorf("the order is %v, want %v", files, want)
 	}
 }

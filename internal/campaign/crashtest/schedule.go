@@ -35,7 +35,6 @@ func (p crashPoint) id() pointID { return pointID{p.kind.Key, p.name} }
 type schedule struct {
 	runsStarted    int                    // number of runs started, including those of earlier invocations
 	assignedPoints map[pointID]crashPoint // crash points that belong to a run in progress
-	missedInChain  map[Key]bool           // kinds of file operation that did not occur in a chain; see chains.go
 	// number of assigned crash points that have begun and have no verdict from an earlier run
 	pointsInProgress atomic.Int64
 	// needsPoints is set if the host has spare capacity but all crash points are assigned. A run should then end early
