@@ -40,6 +40,54 @@ func TestReproductionTriesTheNextCallOfARareOperationAndKeepsTheBaseline(t *test
 	}
 }
 
+func TestAFailureIsNotBlamedOnACrashPointWhoseTriggerExpired(t *testing.T) {
+	c := &Tester{variants: faultVariants}
+	c.Log = func(time.Duration, string) {}
+	c.Start(0)
+	k := c.Report.addKind(*recoveryKind("write", "log"))
+	p := crashPoint{k, variantNamed("disk.error")}
+	b := newBatch(search.Case{}, []slot{p.newSlot(1, nil)}, 0)
+	result := search.RunResult{Events: []run.Event{
+		{T: 1000 * ms, Type: run.FaultFired, Fault: "f1"}, {T: 2000 * ms, Type: run.TriggerExpired, Fault: "f2"},
+	}}
+	counts, blamed := b.slotResults(result.Events, atEnd)
+	if _, err := c.recordFailure(b, counts, blamed, search.Round{}, result); err != nil {
+		t.Fatal(err)
+	}
+	if got := p.attemptCounts(); got != (AttemptCounts{TriggerExpired: 1}) {
+		t.Errorf("the crash point has %+v, want one expired trigger", got)
+	}
+	failure := c.Report.Pending[0]
+	if failure.CrashPoint != atMissedPoint {
+		t.Errorf("the failure is at %q", failure.CrashPoint)
+	}
+	if timeline := failure.Cases[1].Timeline(); strings.Count(timeline, "power.loss") != 2 ||
+		strings.Contains(timeline, "disk.error") {
+		t.Errorf("the reproduction is %s, want the power losses before and after the crash point", timeline)
+	}
+}
+
+func TestOnlyTheFirstCallOfARareOperationIsRepeatedAtItsNextCall(t *testing.T) {
+	for _, tt := range []struct {
+		phase   Phase
+		wait    time.Duration
+		nthCall int
+		want    bool
+	}{
+		{PhaseLoad, 2 * minTriggerWait, 1, true},
+		{PhaseLoad, minTriggerWait, 1, false},
+		{PhaseLoad, 2 * minTriggerWait, 2, false},
+		{PhaseRecovery, 2 * minTriggerWait, 1, false},
+	} {
+		s := triggeredSlot("process.kill", tt.phase)
+		s.kind.Wait = tt.wait
+		s.nthCall = tt.nthCall
+		if _, ok := s.atSecondCall(); ok != tt.want {
+			t.Errorf("%+v: got %v", tt, ok)
+		}
+	}
+}
+
 // untriggeredSlot returns a slot with one entry of the given kind, which lasts for a second.
 func untriggeredSlot(kind string) slot {
 	return slot{entries: []search.Fault{{Kind: kind, For: time.Second}}}

@@ -44,6 +44,7 @@ const (
 	atRecordingRun         = "the actions and power losses of the recording run"
 	atLongRecording        = "the power loss after a long recording"
 	atUntriggeredPowerLoss = "a power loss without a trigger"
+	atMissedPoint          = "the faults or actions around a crash point that did not occur"
 )
 
 // UseVariants selects the fault variants for which supports, called with an example fault, returns true. strictNames
@@ -135,6 +136,11 @@ func (t *Tester) recordFailure(
 	for i, c := range counts {
 		switch s := b.slots[i]; {
 		case s.kind == nil:
+		case i == blamed && c.TriggerExpired > 0:
+			s.addAttempt(c)
+			pointName = atMissedPoint
+			b.slots = slices.Clone(b.slots)
+			b.slots[i] = s.withoutCrashPoint()
 		case i == blamed:
 			s.add(AttemptCounts{Failed: 1})
 			pointName = s.crashPoint.String()

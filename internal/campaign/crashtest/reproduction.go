@@ -19,6 +19,13 @@ func (s slot) atSecondCall() (_ slot, ok bool) {
 	return s, true
 }
 
+// withoutCrashPoint returns what a slot injects if its trigger expires.
+func (s slot) withoutCrashPoint() slot {
+	isTriggered := func(f search.Fault) bool { return f.When != "" }
+	later := slices.DeleteFunc(slices.Clone(s.entries[s.mainIndex:]), isTriggered)
+	return slot{entries: slices.Concat(s.entries[:s.mainIndex], later)}
+}
+
 // slotOfNextCrash returns the index of the slot that contains the first node exit after time t. It returns -1 if there
 // is no such exit or t is 0.
 func (b batch) slotOfNextCrash(t int64, events []run.Event) int {
