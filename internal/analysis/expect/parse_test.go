@@ -99,6 +99,8 @@ func TestParseErrorsPointAtTheInvalidWord(t *testing.T) {
 		{"p99 during disk.dealy < 5ms", "disk.dealy", "a fault (", "disk.delay"},
 		{"p99 in recovry < 5ms", "recovry", "a phase", "recovery"},
 		{"p99 in disk.delay < 5ms", "disk.delay", "a phase", ""},
+		{"majority stalls in recovery", "in", "write during f1", ""},
+		{"majority stalls after f1", "after", "during and a fault", ""},
 		{"p99 < 5", "5", "5 has no unit; write 5ms", ""},
 		{"p99 < 5 moons", "5 moons", "unknown unit", ""},
 		{"p99 < 3x", "3x", "3x has no reference; write 3x baseline", ""},

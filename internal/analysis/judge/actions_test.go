@@ -187,6 +187,11 @@ func TestRunPassesOnlyIfTheTriggerOfAnActionFired(t *testing.T) {
 			{T: 6101 * ms, Type: run.ActionStarted},
 			{T: 6200 * ms, Type: run.ActionEnded, Bit: run.EffectVerified},
 		}, run.AllChecksPassed, ""},
+		{fired, []run.Event{
+			{T: 6100 * ms, Type: run.TriggerFired, Node: "n1", Data: run.Pack(fired)},
+			{T: 6101 * ms, Type: run.ActionStarted},
+			{T: 6200 * ms, Type: run.ActionEnded, Bit: run.EffectAbsent, Text: "n1 still leads"},
+		}, run.ActionUnverified, "had no effect"},
 		{
 			expired,
 			[]run.Event{{T: 7000 * ms, Type: run.TriggerExpired, Text: "never fired", Data: run.Pack(expired)}},
@@ -207,5 +212,19 @@ func TestRunPassesOnlyIfTheTriggerOfAnActionFired(t *testing.T) {
 		if diff := cmp.Diff(&tt.trigger, res.Actions[0].Trigger); diff != "" {
 			t.Error(diff)
 		}
+	}
+}
+
+func TestTheTriggerOfAnActionExcusesItsNodeOnlyWhileItBlocksIt(t *testing.T) {
+	rec := recordEndingAt(20 * s)
+	rec.events = []run.Event{
+		{T: 5 * s, Type: run.TriggerFired, Fix: "a1", Node: "n1"},
+		{T: 6 * s, Type: run.TriggerFired, Fault: "f1", Node: "n2"},
+		{T: 9 * s, Type: run.ActionEnded, Fix: "a1", Measured: map[string]any{run.HeldKey: float64(2 * s)}},
+		{T: 10 * s, Type: run.ActionEnded, Fix: "a2"},
+	}
+	want := run.Span{Start: 5*s - faultTimeSlackNanos, End: 7*s + faultTimeSlackNanos}
+	if holds := rec.actionTriggerHolds(); len(holds) != 1 || holds[0].Span != want || holds[0].nodes[0] != "n1" {
+		t.Errorf("got %+v, want n1 during %+v", holds, want)
 	}
 }

@@ -51,6 +51,12 @@ func (r *partitionRun) removeOps(node string) {
 	r.ops = slices.DeleteFunc(r.ops, func(o history.Op) bool { return o.Node == node })
 }
 
+// stallNode records a stall that no fault explains.
+func (r *partitionRun) stallNode(node string, kind run.StallKind, from, to int64) {
+	stall := run.StallData{Span: run.Span{Start: from, End: to}, Kind: kind}
+	r.testbed.nodeStalls = append(r.testbed.nodeStalls, nodeStall{node, stall})
+}
+
 func (r *partitionRun) assess() []run.Partition {
 	r.measuredOps = history.NewTable(r.ops)
 	return r.assessPartitions(r.faults)
@@ -110,6 +116,34 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 		{"a stalled load generator", func(r *partitionRun) {
 			r.testbed.load = &run.LoadData{Lateness: run.Lateness{Max: 16 * s}}
 		}, unknown, "the load generator itself"},
+		{"a stopped node", func(r *partitionRun) { r.stallNode("n2", run.NodeStopped, 20*s, 28*s) }, unknown, "planned"},
+		{"a node that stopped earlier", func(r *partitionRun) {
+			r.stallNode("n2", run.NodeStopped, 12*s, 14*s)
+		}, stall, ""},
+		{"a stalled supervisor", func(r *partitionRun) {
+			r.stallNode("", run.SupervisorStalled, 26*s, 27*s)
+		}, stall, ""},
+		{"a store that only served reads before", func(r *partitionRun) {
+			r.ops[0] = onTimeOp(history.Get, history.OK, s, s+ms)
+		}, unknown, "before the partition"},
+		{"writes that were never sent", func(r *partitionRun) {
+			for i := 1; i < len(r.ops); i++ {
+				r.ops[i].Outcome, r.ops[i].Return, r.ops[i].Error = history.Fail, r.ops[i].Call, "dropped"
+			}
+		}, notChecked, "sent only 0 writes"},
+		{"acknowledgements out of order", func(r *partitionRun) {
+			r.addWrites("n2", history.OK, 20*s, 21*s)
+			r.ops[len(r.ops)-2].Return = 29 * s
+		}, progress, "gap was 10.5s"},
+		{"a leader of another shard", func(r *partitionRun) {
+			r.removeOps("n3")
+			r.testbed.leaders = append(r.testbed.leaders, leaderEvent{at: 13 * s, node: "n3", shard: 1})
+		}, stall, ""},
+		{"a leader for a moment", func(r *partitionRun) {
+			r.removeOps("n3")
+			brief := []leaderEvent{{at: 13 * s, node: "n3"}, {at: 13*s + ms}}
+			r.testbed.leaders = append(r.testbed.leaders, brief...)
+		}, stall, ""},
 		{"a load tool", func(r *partitionRun) { r.plan.Load.Tool = &plan.Tool{} }, notChecked, "load tool"},
 	} {
 		r := newPartitionRun()
@@ -117,6 +151,22 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 		if got := r.assess(); len(got) != 1 || got[0].Outcome != tt.want || !strings.Contains(got[0].Why, tt.why) {
 			t.Errorf("%s: %+v; want %s and %q", tt.name, got, tt.want, tt.why)
 		}
+	}
+}
+
+func TestAStallOfAStoreWithoutRolesListsNoLeaders(t *testing.T) {
+	r := newPartitionRun()
+	r.testbed.leaders = nil
+	assertEqual(t, "why", r.assess()[0].Why, "the connected majority n2,n3 acknowledged no write for 20s")
+}
+
+func TestAnHTTPRequestIsAWriteUnlessItsMethodOnlyReads(t *testing.T) {
+	rec := recordEndingAt(s)
+	rec.plan.Load.HTTP = &plan.HTTPLoad{Requests: []plan.HTTPRequest{
+		{Name: "list", Method: "GET"}, {Name: "exists", Method: "HEAD"}, {Name: "order", Method: "POST"},
+	}}
+	for name, want := range map[history.Kind]bool{"list": false, "exists": false, "order": true} {
+		assertEqual(t, string(name), rec.isWrite(&history.Op{Kind: name}), want)
 	}
 }
 
@@ -142,5 +192,6 @@ func TestExpectationsOnAMajorityJudgeTheLinksOfAllActivePartitions(t *testing.T)
 	} {
 		e, _ := j.evaluate(parsedExpectationOf(t, text))
 		assertEqual(t, text, e.Verdict, want)
+		assertEqual(t, text+" cites writes", strings.Contains(e.Why, "acknowledged"), want != run.Inconclusive)
 	}
 }

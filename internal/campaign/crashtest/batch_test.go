@@ -301,6 +301,20 @@ func TestCrashesDuringRecoveryAreTestedOnlyIfTheFirstCrashIsRepeatable(t *testin
 	}
 }
 
+// The trigger of a point in a recovery also waits for an earlier crash, but it is not a second crash.
+func TestOnlyATornWriteHasASecondCrashWhichItsRecoveryDoesNotNeed(t *testing.T) {
+	write := &Kind{Key: Key{PhaseLoad, "write", "log", "fsync"}, Calls: 1, Wait: minTriggerWait, TearableShare: 1}
+	torn := crashPoint{write, variantNamed("disk.torn after")}.newSlot(1, write)
+	inRecovery := crashPoint{recoveryKind("write", "log"), variantNamed(killAfter)}.newSlot(1, write)
+	b := newBatch(search.Case{}, []slot{torn, inRecovery}, 0)
+	if want := []string{"f2", ""}; !reflect.DeepEqual(b.secondCrashIDs, want) {
+		t.Errorf("the second crashes are %q, want %q", b.secondCrashIDs, want)
+	}
+	if setup := b.opCauses()[0].setup; len(setup) != 1 || setup[0].Kind != "disk.torn" {
+		t.Errorf("the recovery is repeated with %v, want only the torn write", setup)
+	}
+}
+
 // In a reproduction, the final crash is moved to just before the time at which the triggered fault ended.
 func TestReproductionTimesItsCrashByWhenTheFaultEndedInTheFailedRun(t *testing.T) {
 	planned := search.Fault{Kind: "power.loss", At: 4 * time.Second, For: crashDowntime}

@@ -411,3 +411,50 @@ func TestFindsLastNodeStartDuringAStall(t *testing.T) {
 		}
 	}
 }
+
+func TestASearchAcceptsAPartlyVerifiedFaultOnlyIfItHitTheStore(t *testing.T) {
+	restartedLate := map[string]any{run.OnlyRestartLateKey: true}
+	missedSomeNodes := func(hits float64) map[string]any {
+		measured := map[string]any{"node_hits": hits}
+		run.CauseNoAffectedCall.Mark(measured)
+		return measured
+	}
+	for _, tt := range []struct {
+		name  string
+		event run.Event
+		want  bool
+	}{
+		{"verified", run.Event{Type: run.FaultMeasured, Bit: run.EffectVerified}, true},
+		{"an action", run.Event{Type: run.ActionEnded, Bit: run.EffectVerified}, false},
+		{"a late restart", run.Event{Type: run.FaultMeasured, Measured: restartedLate}, true},
+		{"calls on some nodes", run.Event{Type: run.FaultMeasured, Measured: missedSomeNodes(1)}, true},
+		{"calls on no node", run.Event{Type: run.FaultMeasured, Measured: missedSomeNodes(0)}, false},
+		{"another deviation", run.Event{Type: run.FaultMeasured, Measured: map[string]any{"node_hits": 1.0}}, false},
+	} {
+		if got := IsFaultVerified(tt.event); got != tt.want {
+			t.Errorf("%s: got %v", tt.name, got)
+		}
+	}
+}
+
+func TestAnApplicationThatRecoversLateIsNotBlamedForItsStall(t *testing.T) {
+	gaveUp := []run.Event{{T: 50 * second, Type: run.NodesNotRecovered}}
+	for _, tt := range []struct {
+		reason run.Reason
+		events []run.Event
+		want   bool
+	}{
+		{run.EndedEarly, gaveUp, true},
+		{run.EndedEarly, nil, false},
+		{run.TooLittleData, gaveUp, false},
+	} {
+		res := cleanInconclusiveResult(tt.reason)
+		res.Load.HTTP = true
+		res.Progress.Verdict = "stalled"
+		var o Outcome
+		Case{Load: builtinLoad, Expect: keyValueExpect}.classifyRunWithoutFailure(&o, res, tt.events)
+		if o.Kept != tt.want {
+			t.Errorf("%s with the events %v: passed is %v", tt.reason, tt.events, o.Kept)
+		}
+	}
+}
