@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -221,6 +222,48 @@ func TestFaultPlansDoNotDependOnHostLoad(t *testing.T) {
 	idle, many := plans(search.HostUsage{Idle: 2})
 	if busy != idle || many < 2*few {
 		t.Errorf("%d runs on a busy host and %d on an idle one:\n%q\n%q", few, many, busy, idle)
+	}
+}
+
+// An overlapTestbed notes whether a reproduction began while a run of the search was in progress.
+type overlapTestbed struct {
+	fakeTestbed
+	searchRuns atomic.Int32
+	overlapped atomic.Bool
+}
+
+func (o *overlapTestbed) Run(ctx context.Context, r search.Round) (run.Result, error) {
+	if !r.Again {
+		o.searchRuns.Add(1)
+		defer o.searchRuns.Add(-1)
+	} else if o.searchRuns.Load() > 0 {
+		o.overlapped.Store(true)
+	}
+	return o.fakeTestbed.Run(ctx, r)
+}
+
+func TestAFailureIsReproducedDuringTheSearchOnlyWithSpareCPUTime(t *testing.T) {
+	idle := search.HostUsage{Idle: 8}
+	for host, want := range map[search.HostUsage]bool{{Busy: 8}: false, idle: true} {
+		synctest.Test(t, func(t *testing.T) {
+			testbed := &overlapTestbed{fakeTestbed: func(search.Round) (run.Result, []run.Event, error) {
+				return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
+			}}
+			h := newTestHunter(testbed, t.TempDir())
+			h.Jobs = 0
+			h.ContinueAfterFinding = true
+			start := time.Now()
+			h.Usage = func() search.HostUsage {
+				if time.Since(start) < time.Second { // Let several runs start.
+					return idle
+				}
+				return host
+			}
+			_, _ = h.Run(t.Context()) // The hunt may give up, since every run fails.
+			if got := testbed.overlapped.Load(); got != want {
+				t.Errorf("%+v: reproduced during the search: %v", host, got)
+			}
+		})
 	}
 }
 

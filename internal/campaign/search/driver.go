@@ -113,16 +113,16 @@ func (l *Lab) RunSearch(ctx context.Context, s Search, all *Findings, limit int)
 			}
 		}
 		l.draining.Store(d.stopErr != nil || l.mustPauseToReproduce(all))
-		if d.numRunning < limit &&
-			(d.numRunning == 0 || l.Jobs > 0 || (waited && host.hasCapacityFor(d.numRunning+1))) &&
-			d.startNextJob(ctx) {
+		hasCapacity := l.Jobs > 0 || (waited && host.hasCapacityFor(d.numRunning+1))
+		if d.numRunning < limit && (d.numRunning == 0 || hasCapacity) && d.startNextJob(ctx) {
 			waited = false
 			continue
 		}
 		if d.numRunning == 0 {
 			return d.stopErr
 		}
-		if withEarly := limit + l.earlyReproductionJobs(); l.capClusters(withEarly) == withEarly {
+		// The search's clock keeps running during an early reproduction, so it gets only the capacity that is left.
+		if withEarly := limit + l.earlyReproductionJobs(); hasCapacity && l.capClusters(withEarly) == withEarly {
 			l.reproduceEarly(ctx, all)
 		}
 		select {
