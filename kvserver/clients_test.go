@@ -93,8 +93,14 @@ func TestExternalRedisClientLibrariesWorkAndSurviveFailover(t *testing.T) {
 	}
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
-			k := startProcesses(t, 3,
-				func(c *Config) { c.Shards, c.Log = shards, "memory"; c.Kick = c.Kick || shards > 1 })
+			k := startProcesses(t, 3, func(c *Config) {
+				c.Shards = shards
+				c.Log = "memory"
+				c.Kick = c.Kick || shards > 1
+				// The leader must not step down while the interpreters start and keep it from a CPU.
+				const timeout = Duration(2 * time.Second)
+				c.Heartbeat, c.Election, c.Lease = timeout, timeout, timeout
+			})
 			k.waitForShardLeaders(shards)
 			lead := k.waitForLeaderProcess()
 			runRedisTools(t, k.configs[lead].Client, shards)
