@@ -316,6 +316,13 @@ func (p *diskProber) metadataOp(fd int) func() error {
 // frees its resources. evict retries until mincore confirms the eviction, because the kernel does not always follow
 // fadvise: one read in a hundred found the file still cached, and on a busy host thousands in a row did.
 func newCacheEvictor(fd, size int) (evict func() error, release func(), err error) {
+	var fs unix.Statfs_t
+	if err := unix.Fstatfs(fd, &fs); err != nil {
+		return nil, nil, fmt.Errorf("statfs the probe's file: %w", err)
+	}
+	if fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.RAMFS_MAGIC { // the page cache is the file's only storage
+		return func() error { return nil }, func() {}, nil
+	}
 	mapping, err := unix.Mmap(fd, 0, size, unix.PROT_READ, unix.MAP_SHARED) // the mapping is never read; mincore needs it
 	if err != nil {
 		return nil, nil, fmt.Errorf("map the probe's file: %w", err)
