@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"brownout/internal/sys/cgroup"
 )
 
-// downTimeout is the maximum duration of [Cluster.Down].
-const downTimeout = 10 * time.Second
+// downTimeout is the maximum duration of [Cluster.Down]. It leaves time for [cgroup.DeleteTimeout].
+const downTimeout = cgroup.DeleteTimeout + 5*time.Second
 
 // Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is
 // idempotent.

@@ -102,11 +102,12 @@ func StartPageCacheLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop fu
 		f.Close()
 		return func() {}
 	}
-	end := context.AfterFunc(ctx, t.End)
-	return func() { // end the load process unless the end of ctx has already done so
-		if end() {
-			t.End()
-		}
+	stopWatching := context.AfterFunc(ctx, t.End)
+	return func() {
+		stopWatching()
+		// Wait for the exit before closing the file. The last close frees the file on the disk, which would keep the
+		// exiting process in the node's cgroup for as long as the disk takes.
+		t.End()
 		f.Close()
 	}
 }

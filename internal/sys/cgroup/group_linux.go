@@ -551,8 +551,9 @@ func (g *Group) containsProcess(pid int) (bool, error) {
 	return false, nil
 }
 
-// DeleteTimeout is the timeout of [Group.Delete], unless its context ends earlier.
-const DeleteTimeout = 5 * time.Second
+// DeleteTimeout is the timeout of [Group.Delete], unless its context ends earlier. A killed process first waits for its
+// disk I/O, which can take many seconds on a busy disk.
+const DeleteTimeout = 15 * time.Second
 
 // Delete kills the group's processes and removes the group with its descendants. It thaws the processes first, since
 // processes frozen by v1 ignore SIGKILL. A missing group is not an error. If ctx ends or [DeleteTimeout] passes first,
