@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -24,7 +26,8 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) != "brownout" {
 		_ = os.Setenv("COLUMNS", "0") // tests search the output of their child processes for whole sentences
 	}
-	_ = flag.Set("test.parallel", "6") // end-to-end tests mostly wait, so many can run in parallel
+	// End-to-end tests wait about half of the time. More than two for each CPU finish no sooner, and starve their nodes.
+	_ = flag.Set("test.parallel", strconv.Itoa(min(2*runtime.NumCPU(), 6)))
 	testscript.Main(m, map[string]func(){"brownout": main, "serve-http": serveHTTP})
 }
 

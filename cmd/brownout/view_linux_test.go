@@ -274,7 +274,8 @@ func TestSpaceKeyExtendsCurrentPhaseOfRun(t *testing.T) {
 		t.Errorf("lengths of the phases: %v", lengths)
 	}
 	f := res.Faults[0]
-	if lasted := time.Duration(f.End - f.Start); !faultTookEffect(f) || lasted < held {
+	lasted := time.Duration(f.End - f.Start)
+	if lasted < held || f.Healed != run.HealedYes {
 		t.Errorf("the fault was in force for %v, and the phase was held for %v: %+v", lasted, held, f)
 	}
 }

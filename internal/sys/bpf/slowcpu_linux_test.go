@@ -15,7 +15,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestCPUSlowdownAffectsOnlyProcessesInTheSelectedCgroup(t *testing.T) {
+// This test must not run concurrently with others: work takes more CPU time while the sibling hyperthread is busy.
+func TestExclusiveCPUSlowdownAffectsOnlyProcessesInTheSelectedCgroup(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("sh"))
 	host, err := cgroup.Discover()
 	needs.Supported(t, err)
@@ -47,7 +48,7 @@ func TestCPUSlowdownAffectsOnlyProcessesInTheSelectedCgroup(t *testing.T) {
 	}
 	// keep the minimum of several runs, since noise only adds time
 	slowed, outside, restored := time.Hour, time.Hour, time.Hour
-	for range 3 {
+	for range 8 {
 		if err := s.Add(st.Ino); err != nil {
 			t.Fatal(err)
 		}
