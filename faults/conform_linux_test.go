@@ -74,6 +74,13 @@ func startCluster(t *testing.T, nodes int) *cluster.Cluster {
 	return startClusterWith(t, nodes, nil)
 }
 
+// startClusterOnDisk is like startCluster, but keeps the nodes' data on a disk. The faults that fill the page cache or
+// compete for the disk need one.
+func startClusterOnDisk(t *testing.T, nodes int) *cluster.Cluster {
+	t.Helper()
+	return startClusterWith(t, nodes, nil, func(cfg *cluster.Config) { cfg.Dir = needs.DiskDir(t) })
+}
+
 // startClusterWith is like startCluster, with settings for kvserver and with functions that modify the cluster's
 // configuration.
 func startClusterWith(
@@ -148,29 +155,28 @@ const ms = int64(time.Millisecond)
 
 func TestNetworkFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	checkProviderConformance(t, "net.")
+	checkProviderConformance(t, startCluster(t, 3), "net.")
 }
 
 // This test must not run concurrently with others, because its faults saturate the CPUs and its meters compare
 // latencies with a short baseline.
 func TestExclusiveGCLockCodecAndClockFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
-	checkProviderConformance(t, "gc.", "lock.", "codec.", "clock.")
+	checkProviderConformance(t, startCluster(t, 3), "gc.", "lock.", "codec.", "clock.")
 }
 
 func TestProcessAndDiskDelayFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
 	t.Parallel()
-	checkProviderConformance(t, "process.", "disk.")
+	checkProviderConformance(t, startCluster(t, 3), "process.", "disk.")
 }
 
 // This test must not run concurrently with others, because its meter measures CPU time.
 func TestExclusiveNoisyNeighbourIsInjectedVerifiedAndHealed(t *testing.T) {
-	checkProviderConformance(t, "neighbour.")
+	checkProviderConformance(t, startClusterOnDisk(t, 3), "neighbour.")
 }
 
 // checkProviderConformance runs the conformance test on the providers of all kinds of fault whose names begin with one
-// of the given prefixes.
-func checkProviderConformance(t *testing.T, prefixes ...string) {
-	c := startCluster(t, 3)
+// of the given prefixes. The cluster must have three nodes.
+func checkProviderConformance(t *testing.T, c *cluster.Cluster, prefixes ...string) {
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	follower := "n3"
 	link := faults.Link{From: "n1", To: follower}

@@ -73,6 +73,7 @@ func checkDiskProvider(t *testing.T, bench faults.Bench, kind string, params, ch
 	provider := "fuse"
 	if kind == "disk.contend" {
 		provider = "tenant"
+		bench = faults.NewBench(faults.Bed{Cluster: startClusterOnDisk(t, 1)})
 	}
 	faultstest.Conform(t, faultstest.Subject{
 		Provider: bench.Source(kind, provider),

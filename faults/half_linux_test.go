@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cluster"
 	"brownout/faults"
 )
 
@@ -14,21 +15,22 @@ import (
 // intensity, its meter must not report a heal while the fault is still active.
 func TestFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
 	t.Parallel()
-	for _, families := range [][]string{{"disk", "clock"}, {"process", "gc", "lock", "codec"}} {
-		t.Run(strings.Join(families, " "), func(t *testing.T) {
-			t.Parallel()
-			checkHalfIntensityIsNotVerified(t, families...)
-		})
-	}
+	t.Run("disk and clock", func(t *testing.T) {
+		t.Parallel()
+		checkHalfIntensityIsNotVerified(t, startClusterOnDisk(t, 3), "disk", "clock")
+	})
+	t.Run("process and runtime", func(t *testing.T) {
+		t.Parallel()
+		checkHalfIntensityIsNotVerified(t, startCluster(t, 3), "process", "gc", "lock", "codec")
+	})
 }
 
 // These meters measure CPU time, which other tests would distort.
 func TestExclusiveCPUFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
-	checkHalfIntensityIsNotVerified(t, "cpu", "memory", "neighbour")
+	checkHalfIntensityIsNotVerified(t, startClusterOnDisk(t, 3), "cpu", "memory", "neighbour")
 }
 
-func checkHalfIntensityIsNotVerified(t *testing.T, families ...string) {
-	c := startCluster(t, 3)
+func checkHalfIntensityIsNotVerified(t *testing.T, c *cluster.Cluster, families ...string) {
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n1, _ := c.Node("n1")
 	for _, tt := range []struct {

@@ -12,9 +12,9 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-func TestMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1)
+// This test must not run concurrently with others, because memory pressure saturates the disk.
+func TestExclusiveMemoryFaultsConformToTheInjectAndHealContract(t *testing.T) {
+	c := startClusterOnDisk(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node("n1")
 	site, nowhere := faults.Site{Nodes: []string{"n1"}}, faults.Site{Nodes: []string{"n9"}}

@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
+	"brownout/internal/dev/needs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -19,6 +20,7 @@ import (
 // concurrently with others, because a busy loop has to reach the CPU limit.
 func TestExclusiveNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) {
+		cfg.Dir = needs.DiskDir(t)
 		cfg.Disk = cluster.DiskPlain
 		cfg.Resources = plan.ResourceMap{plan.AllNodes: {
 			CPU: 20, MemoryBytes: 64 << 20, Latency: 10 * time.Millisecond, IOPS: 200, Bandwidth: 1 << 20, Files: 200,

@@ -32,7 +32,7 @@ func checkNotVerified(
 // absent fault.
 func TestCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 1)
+	c := startClusterOnDisk(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind   string

@@ -160,7 +160,7 @@ type testMount struct {
 func newTestMount(t testing.TB, mode string) *testMount {
 	t.Helper()
 	needs.Host(t, needs.Root, needs.Need{Name: "fuse", Probe: func() error { return CheckSupport() }})
-	m := &testMount{t: t, backing: t.TempDir(), mountPoint: t.TempDir()}
+	m := &testMount{t: t, backing: needs.DiskDir(t), mountPoint: t.TempDir()}
 	m.cmd = exec.Command("/proc/self/exe", m.backing, m.mountPoint, mode)
 	m.cmd.Env = append(os.Environ(), childEnv+"=serve")
 	m.cmd.Stderr = os.Stderr

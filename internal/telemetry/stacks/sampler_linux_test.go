@@ -46,7 +46,7 @@ func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	}
 	defer s.Close()
 	ctx, stop := context.WithCancel(t.Context())
-	f, err := os.CreateTemp(t.TempDir(), "")
+	f, err := os.CreateTemp(needs.DiskDir(t), "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -57,7 +57,7 @@ func TestOpeningWALSegmentDoesNotReadUnwrittenSpace(t *testing.T) {
 // TestOpeningWALSegmentSyncsItsDirtyPages checks that a segment has no dirty pages after it is opened. A kill can leave
 // a complete commit only in the page cache.
 func TestOpeningWALSegmentSyncsItsDirtyPages(t *testing.T) {
-	dir, disk := t.TempDir(), &faultyDisk{}
+	dir, disk := needs.DiskDir(t), &faultyDisk{}
 	disk.heal()
 	s := openOnFaultyDisk(t, dir, disk)
 	if err := errors.Join(s.StoreLogs(makeLogs(1, 10, 1)), s.Close()); err != nil {
