@@ -201,6 +201,9 @@ func TestDurabilityDoesNotRequireAFinalReadOfPreloadedKeys(t *testing.T) {
 }
 
 func TestLostWritesBeyondTheListLimitAreStillCounted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	t.Parallel()
 	var d durabilityCheck
 	lost := make([]*op, maxListedLostWrites+7)

@@ -146,6 +146,9 @@ func (s mutatedScenario) followHint(e *Error) (out []mutatedScenario) {
 var followAllHints = flag.Bool("all-slips", false, "follow the hints of all generated mistakes, not of a fifth")
 
 func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	seen := map[string]bool{}
 	mistakes := 0
 	applied := 0

@@ -36,6 +36,9 @@ func TestLoadScheduleWithExcessiveRateOrTooManyZipfExponentsIsRejected(t *testin
 // TestPlanOfASlowWorkloadHashesFewerOperationsThanTheMaximum checks that the plan's hash covers the operations of the
 // run, but fewer than the usual maximum.
 func TestPlanOfASlowWorkloadHashesFewerOperationsThanTheMaximum(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	s, err := Parse([]byte("version: 1\nname: a\nworkload: {load: {rate: 1/min}}\n"+
 		"timeline: {baseline: 1s, load: [{at: 0s, for: 10s, rate: 100/s}]}"), "a")
 	if err != nil {

@@ -111,6 +111,9 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 }
 
 func TestInitGeneratesValidScenarioFromComposeFile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	t.Parallel()
 	dir := copyComposeExample(t, nil)
 	if _, stderr, code := brownoutWithImageCache(t, dir, "init", "sub/new.yaml", "--compose",
@@ -160,6 +163,9 @@ func TestCheckedWriteThatInitSuggestsIsValid(t *testing.T) {
 }
 
 func TestInitFromComposeFileDetectsDatabasePorts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	t.Parallel()
 	const service = `{image: "etcd:local", command: `
 	for _, c := range [][2]string{

@@ -21,6 +21,9 @@ var (
 
 // Each example is written into an empty directory, and the dry run that init suggests must accept it.
 func TestInitWritesEveryExampleWithTheFilesThatItUses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	// These stand in for the files that the examples' build commands create.
 	image := imagetest.Image{
 		Name: "etcd:local", Layers: [][]byte{imagetest.Tar(imagetest.File("usr/local/bin/etcd", nil))},

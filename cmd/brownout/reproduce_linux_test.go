@@ -64,6 +64,9 @@ func recordPlan(t *testing.T, dir string, p *plan.Plan, source []byte) {
 
 // A sweep changes a plan after resolving its scenario, so the stored scenario alone would not repeat these runs.
 func TestReproduceLineRepeatsThePlanOfASweepsTrial(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	t.Parallel()
 	for _, standing := range []string{"false", "true"} {
 		dir, file := writeScenario(t, `version: 1

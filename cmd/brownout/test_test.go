@@ -29,6 +29,9 @@ func TestTestCommandAcceptsSingleDashFlags(t *testing.T) {
 }
 
 func TestSelectScenariosAppliesRunSkipAndCountFlags(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	for _, tt := range []struct {
 		name string
 		opt  testOptions

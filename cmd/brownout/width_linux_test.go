@@ -124,6 +124,9 @@ var commandsWithoutLayout = map[string]string{
 }
 
 func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	t.Parallel()
 	dir := writeOutputFixtures(t)
 	for _, cmd := range allSubcommands(newRootCommand()) {

@@ -99,6 +99,9 @@ func randomOp(rng *rand.Rand) Op {
 }
 
 func TestAppendJSONMatchesEncodingJSON(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
 		op := randomOp(rng)
