@@ -23,7 +23,7 @@ const maxChainLength = 8
 func (p crashPoint) isChainable() bool {
 	k := p.kind
 	return !occursWhileServing(k) && !k.NonReplica && !p.singleNode && p.attemptCounts().attempts() == 0 &&
-		!k.missedInChain
+		!k.MissedInChain
 }
 
 // canShareChain reports whether two chainable crash points interrupt the same start, with faults that can follow each

@@ -39,7 +39,7 @@ func TestCrashPointsInTheSameStartFormChains(t *testing.T) {
 		{"a kill", func(_ *Tester, b *crashPoint) { b.faultVariant = variantNamed(killAfter) }, "ac b"},
 		{"a failed call", func(_ *Tester, b *crashPoint) { b.faultVariant = variantNamed("disk.error") }, "ac b"},
 		{"a second attempt", func(_ *Tester, b *crashPoint) { b.add(AttemptCounts{Unverified: 1}) }, "ac b"},
-		{"missed in a chain", func(c *Tester, b *crashPoint) { b.kind.missedInChain = true }, "ac b"},
+		{"missed in a chain", func(c *Tester, b *crashPoint) { b.kind.MissedInChain = true }, "ac b"},
 	} {
 		c := &Tester{}
 		var points []crashPoint
@@ -154,7 +154,12 @@ func TestReproductionTriesEachPointOfAChainAlone(t *testing.T) {
 func TestAnOperationThatAChainMissesIsTriedAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := fakeTestbed{recoveryReads: []string{"a", "once", "c"}}
-		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+		dir := t.TempDir()
+		r := m.runCrashtest(t, dir, 0, shard.Shard{})
+		stored, _, err := Read(dir)
+		if err != nil || !stored.findKind(Key{PhaseRecovery, "read", "once", "none"}).MissedInChain {
+			t.Errorf("a resumed crashtest would chain the missed operation again (%v)", err)
+		}
 		for _, file := range m.recoveryReads {
 			if got := r.findKind(Key{PhaseRecovery, "read", file, "none"}).totalCount(); got != (AttemptCounts{Passed: 1}) {
 				t.Errorf("%s: %+v, want one pass", file, got)

@@ -120,7 +120,7 @@ func (t *Tester) recordRun(b batch, r search.Round, o search.RunResult) (tested 
 // the earlier crashes of the chain may be the reason. The point is then tried alone.
 func (s slot) addAttempt(c AttemptCounts) {
 	if s.isChained && c.TriggerExpired > 0 {
-		s.kind.missedInChain = true
+		s.kind.MissedInChain = true
 		return
 	}
 	s.add(c)

@@ -66,9 +66,10 @@ type Kind struct {
 	RecordedStart int       `json:"recorded_start,omitempty"`
 	DiskVersions  [2]uint64 `json:"durable,omitzero"`
 
+	// MissedInChain is set once the operation has not occurred in a chain; see chains.go.
+	MissedInChain bool `json:"missed_in_chain,omitempty"`
+
 	interval time.Duration // for an operation under load that a run has just observed: the time between its calls
-	// missedInChain is set once the operation has not occurred in a chain; see chains.go.
-	missedInChain bool
 }
 
 // setInterval sets the trigger timeout of an operation under load from the time between its calls.

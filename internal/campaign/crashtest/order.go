@@ -86,7 +86,7 @@ func (p crashPoint) tornRank() int {
 func (k *Kind) rankInPass() int {
 	const waitPerRank = 4 * time.Second
 	switch {
-	case k.missedInChain:
+	case k.MissedInChain:
 		return math.MaxInt
 	case k.Phase == PhaseLoad && k.Wait < maxTriggerWait:
 		return 0

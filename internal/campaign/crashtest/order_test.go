@@ -76,7 +76,7 @@ func TestAKindThatAChainHasMissedWaitsForTheOtherKinds(t *testing.T) {
 	for _, file := range []string{"first", "missed", "other"} {
 		c.addPoints(c.Report.addKind(*recoveryKind("write", file)))
 	}
-	c.Report.Kinds[1].missedInChain = true
+	c.Report.Kinds[1].MissedInChain = true
 	var files []string
 	for _, p := range c.candidatePoints() {
 		files = append(files, p.kind.File)
