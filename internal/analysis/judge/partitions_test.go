@@ -101,6 +101,11 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 			r.testbed.leaders[2].node = "n3"
 		}, notChecked, "other nodes than n3"},
 		{"no writes", func(r *partitionRun) { r.ops = r.ops[:3] }, notChecked, "sent only 2 writes"},
+		{"only reads were sent", func(r *partitionRun) {
+			for i := 1; i < len(r.ops); i++ {
+				r.ops[i].Kind = history.Get
+			}
+		}, notChecked, "sent only 0 writes"},
 		{"cut-off clients", func(r *partitionRun) {
 			r.faults[0].Nodes = append(r.faults[0].Nodes, "client>n2")
 		}, notChecked, "cut off from n2"},
@@ -160,6 +165,20 @@ func TestAStallOfAStoreWithoutRolesListsNoLeaders(t *testing.T) {
 	assertEqual(t, "why", r.assess()[0].Why, "the connected majority n2,n3 acknowledged no write for 20s")
 }
 
+func TestAPartitionListsOnlyTheLeadersOfItsOwnPeriod(t *testing.T) {
+	r := newPartitionRun()
+	r.testbed.leaders = append(r.testbed.leaders, leaderEvent{at: 30 * s, node: "n2", term: 3})
+	assertEqual(t, "leaders", r.assess()[0].Leaders.String(), "n1 (term 2), none")
+}
+
+func TestTheMomentBetweenTwoSimultaneousPartitionsIsNotAssessed(t *testing.T) {
+	r := newPartitionRun()
+	r.addFault(plan.Partition, 10*s+ms, 30*s, "n2>n3")
+	if got := r.assess(); len(got) != 1 || got[0].Outcome != run.NoMajority {
+		t.Errorf("got %+v, want one period without a majority", got)
+	}
+}
+
 func TestAnHTTPRequestIsAWriteUnlessItsMethodOnlyReads(t *testing.T) {
 	rec := recordEndingAt(s)
 	rec.plan.Load.HTTP = &plan.HTTPLoad{Requests: []plan.HTTPRequest{
@@ -183,6 +202,8 @@ func TestExpectationsOnAMajorityJudgeTheLinksOfAllActivePartitions(t *testing.T)
 	}
 	assertEqual(t, "outcomes", strings.Join(outcomes, " "), "stall no_majority progress no_majority")
 	assertEqual(t, "warnings", len(j.stallWarnings()), 1)
+	r.expectations = []expectation{parsedExpectationOf(t, "majority stalls during f1")}
+	assertEqual(t, "warnings about an expected stall", len(j.stallWarnings()), 0)
 	for text, want := range map[string]run.Verdict{
 		"majority makes progress":           run.Fail,
 		"majority stalls during f1":         run.Pass,

@@ -208,6 +208,23 @@ func TestFindsTheEventShowingThatAFaultTookEffect(t *testing.T) {
 	}
 }
 
+func TestOnlyTheInjectionOfTheSecondCrashCountsAsACrash(t *testing.T) {
+	b := batch{secondCrashIDs: []string{"f2"}}
+	for _, tt := range []struct {
+		name  string
+		event run.Event
+		want  bool
+	}{
+		{"the second crash", run.Event{Type: run.FaultFired, Fault: "f2"}, true},
+		{"the first crash", run.Event{Type: run.FaultFired, Fault: "f1"}, false},
+		{"an expired trigger", run.Event{Type: run.TriggerExpired, Fault: "f2"}, false},
+	} {
+		if got := b.hasCrashedAgain(0, []run.Event{tt.event}); got != tt.want {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestFindsFirstCrashAfterAGivenTime(t *testing.T) {
 	events := []run.Event{
 		{T: 1500 * ms, Type: run.NodeExited},
