@@ -83,6 +83,9 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 		{"writes stop late", func(r *partitionRun) {
 			r.addWrites("n2", history.OK, 10*s, 27*s)
 		}, unknown, "may take 5s"},
+		{"writes that were sent before, or acknowledged after the partition", func(r *partitionRun) {
+			r.ops = append(r.ops, ackedPutOp(9*s, 29*s), ackedPutOp(29*s, 31*s))
+		}, stall, "no write for 20s"},
 		{"only reads succeed", func(r *partitionRun) {
 			r.ops = append(r.ops, onTimeOp(history.Get, history.OK, 29*s, 29*s))
 		}, stall, ""},
@@ -96,6 +99,10 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 			r.removeOps("n3")
 		}, notChecked, "no write was sent to n3"},
 		{"redirected clients", func(r *partitionRun) { r.removeOps("n3") }, stall, ""},
+		{"clients that stay with one node of a store without leaders", func(r *partitionRun) {
+			r.removeOps("n3")
+			r.testbed.leaders = nil
+		}, notChecked, "other nodes than n3"},
 		{"clients that miss the new leader", func(r *partitionRun) {
 			r.removeOps("n3")
 			r.testbed.leaders[2].node = "n3"
@@ -211,7 +218,10 @@ func TestExpectationsOnAMajorityJudgeTheLinksOfAllActivePartitions(t *testing.T)
 		"majority stalls during f2":         run.Fail,
 		"majority makes progress during f3": run.Inconclusive,
 	} {
-		e, _ := j.evaluate(parsedExpectationOf(t, text))
+		x := parsedExpectationOf(t, text)
+		x.Line = 7
+		e, _ := j.evaluate(x)
+		assertEqual(t, text+": line", e.Line, 7)
 		assertEqual(t, text, e.Verdict, want)
 		assertEqual(t, text+" cites writes", strings.Contains(e.Why, "acknowledged"), want != run.Inconclusive)
 	}
