@@ -8,7 +8,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -59,8 +61,9 @@ func TestMain(m *testing.M) {
 			os.Exit(0)
 		}
 	}
-	// Parallel tests mostly wait, each on a cluster of its own, so run more of them than there are CPUs.
-	if err := flag.Set("test.parallel", "10"); err != nil {
+	// Parallel tests mostly wait, each on a cluster of its own, so run more of them than there are CPUs. Too many
+	// would saturate the CPUs, and the meters would rightly refuse to verify faults that come late.
+	if err := flag.Set("test.parallel", strconv.Itoa(min(2*runtime.NumCPU()+1, 10))); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())

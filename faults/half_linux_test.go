@@ -17,7 +17,7 @@ func TestFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
 	t.Parallel()
 	t.Run("disk and clock", func(t *testing.T) {
 		t.Parallel()
-		checkHalfIntensityIsNotVerified(t, startClusterOnDisk(t, 3), "disk", "clock")
+		checkHalfIntensityIsNotVerified(t, startCluster(t, 3), "disk", "clock")
 	})
 	t.Run("process and runtime", func(t *testing.T) {
 		t.Parallel()
@@ -72,6 +72,10 @@ func checkHalfIntensityIsNotVerified(t *testing.T, c *cluster.Cluster, families 
 			params faults.Dose
 		}{{"half", tt.half}, {"not healed", tt.whole}} {
 			t.Run(tt.kind+" "+variant.name, func(t *testing.T) {
+				bench := bench
+				if tt.kind == "disk.contend" {
+					bench = faults.NewBench(faults.Bed{Cluster: startClusterOnDisk(t, 1)})
+				}
 				hold := 800 * time.Millisecond
 				if tt.kind == "cpu.quota" {
 					hold = 3 * time.Second // the probe needs several periods
