@@ -29,6 +29,9 @@ type Reading struct {
 	// Values holds the measured values. Each key consists of a name and a unit, such as p50_ns, n, percent or
 	// bits_per_s. The values are stored unchanged in the results of the run.
 	Values map[string]any
+	// Samples holds what the meter observed, or nil. It is not stored, and its type may change. A failing test prints
+	// it as JSON, so that the failure can be repeated without a cluster.
+	Samples any `json:"-"`
 }
 
 // A Provider is one mechanism that can inject faults of one kind.
