@@ -10,7 +10,7 @@ import (
 
 // The test adds data to a [LiveBuffer] one second at a time. The leader, n1, has a slow disk from second 12 to second
 // 200, which is much longer than the buffer holds.
-func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
+func TestContinuousDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 	const second, from, to, end = int64(1e9), int64(12e9), int64(200e9), int64(220e9)
 	rng := rand.New(rand.NewPCG(1, 2))
 	r := NewLiveBuffer()
@@ -80,7 +80,7 @@ func TestLiveDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
 	}
 }
 
-func TestLiveDiagnosisSortsIncomingOperationsAndTracksTheirTimeRange(t *testing.T) {
+func TestContinuousDiagnosisSortsIncomingOperationsAndTracksTheirTimeRange(t *testing.T) {
 	r := NewLiveBuffer()
 	r.Add([]run.Sample{{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{"memory_bytes": 1}}}, nil)
 	assertEqual(t, "series of an unused metric", r.allSeries(), nil)
@@ -92,7 +92,7 @@ func TestLiveDiagnosisSortsIncomingOperationsAndTracksTheirTimeRange(t *testing.
 		run.Span{Start: 0, End: 9})
 }
 
-func TestLiveDiagnosisRecordsTheLeaderOnlyWhenItChanges(t *testing.T) {
+func TestContinuousDiagnosisRecordsTheLeaderOnlyWhenItChanges(t *testing.T) {
 	r := NewLiveBuffer()
 	for at, node := range []string{"", "n1", "n1", "", "n2"} {
 		r.RecordLeader(node, int64(at))
@@ -100,7 +100,7 @@ func TestLiveDiagnosisRecordsTheLeaderOnlyWhenItChanges(t *testing.T) {
 	assertEqual(t, "events", r.observed.leaderEvents, []run.Event{{T: 1, Node: "n1"}, {T: 4, Node: "n2"}})
 }
 
-func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
+func TestContinuousDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
 	for seconds, want := range map[int64]bool{4: false, 5: true} {
 		d, ok := scriptedRun{seconds: seconds}.liveBuffer().Now(Options{BlackBox: true})
 		assertEqual(t, "known", ok, want)
@@ -108,7 +108,7 @@ func TestLiveDiagnosisNeedsFiveSecondsOfData(t *testing.T) {
 	}
 }
 
-func TestLiveDiagnosisReportsTheNotesOfStackSamples(t *testing.T) {
+func TestContinuousDiagnosisReportsTheNotesOfStackSamples(t *testing.T) {
 	r := slowLeaderDisk(15, secs(8, 15)).liveBuffer()
 	r.AddStacks([]run.StackSample{stackSampleWithoutNames})
 	d, _ := r.Now(Options{})
@@ -116,7 +116,7 @@ func TestLiveDiagnosisReportsTheNotesOfStackSamples(t *testing.T) {
 }
 
 // The last scan window that overlaps the fault ends at 12.25 s.
-func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
+func TestContinuousDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
 	for now, want := range map[int64]run.Answer{14.25e9: run.AnswerSingleCause, 14.5e9: run.AnswerNoSlowdown} {
 		r := slowLeaderDisk(15, secs(8, 12)).liveBuffer()
 		r.observed.end = now
@@ -125,7 +125,7 @@ func TestLiveDiagnosisDropsSlowdownTwoSecondsAfterItsEnd(t *testing.T) {
 	}
 }
 
-func TestLiveDiagnosisKeepsSlowdownStartTimeAfterDiscardingSamples(t *testing.T) {
+func TestContinuousDiagnosisKeepsSlowdownStartTimeAfterDiscardingSamples(t *testing.T) {
 	r := slowLeaderDisk(30, secs(16, 30)).liveBuffer()
 	for range 2 {
 		d, _ := r.Now(Options{})
@@ -137,7 +137,7 @@ func TestLiveDiagnosisKeepsSlowdownStartTimeAfterDiscardingSamples(t *testing.T)
 	}
 }
 
-func TestLiveDiagnosisSummaryCoversTimeRangeOfAllRetainedSamples(t *testing.T) {
+func TestContinuousDiagnosisSummaryCoversTimeRangeOfAllRetainedSamples(t *testing.T) {
 	r := NewLiveBuffer()
 	r.Add(scriptedRun{seconds: 3}.samples(), nil)
 	r.dropBefore(1e9)
@@ -147,7 +147,7 @@ func TestLiveDiagnosisSummaryCoversTimeRangeOfAllRetainedSamples(t *testing.T) {
 	assertEqual(t, "black box", d.BlackBox, true)
 }
 
-func TestLiveDiagnosisDiscardsOldestDataAndMiddleOfLongSlowdowns(t *testing.T) {
+func TestContinuousDiagnosisDiscardsOldestDataAndMiddleOfLongSlowdowns(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		end     int64

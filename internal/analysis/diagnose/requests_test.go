@@ -29,7 +29,7 @@ func TestCorruptRequestTraceFileIsReportedButAbsentOneIsNot(t *testing.T) {
 	}
 }
 
-func TestLiveDiagnosisAccumulatesTracedRequestsAcrossUpdates(t *testing.T) {
+func TestContinuousDiagnosisAccumulatesTracedRequestsAcrossUpdates(t *testing.T) {
 	r := NewLiveBuffer()
 	r.AddRequests([]run.RequestSample{{T: 1}})
 	r.AddRequests([]run.RequestSample{{T: 2}})

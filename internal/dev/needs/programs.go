@@ -82,7 +82,8 @@ func versionNumbers(version string) []int {
 func (n Need) checkTestName(tb testing.TB) {
 	tb.Helper()
 	name := tb.Name()
-	if n.External && strings.HasPrefix(name, "Test") && !strings.HasPrefix(name, ExternalPrefix) {
+	mayBeExternal := PrefixOf(name) == ExternalPrefix || PrefixOf(name) == AccuracyPrefix
+	if n.External && strings.HasPrefix(name, "Test") && !mayBeExternal {
 		tb.Fatalf("%s is a third-party program: rename this test to %s…, so that make test-stores runs it",
 			n.Name, ExternalPrefix)
 	}
