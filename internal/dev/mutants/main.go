@@ -1,5 +1,5 @@
-// Command mutants is a mutation test of the code that decides a verdict or a diagnosis. It makes small changes to that
-// code, one at a time, and prints those that no test notices.
+// Command mutants is a mutation test of the code that verifies a fault, or decides a verdict or a diagnosis. It makes
+// small changes to that code, one at a time, and prints those that no test notices.
 //
 //	mutants [-sample N] [-seed N] [-since COMMIT] [-min PERCENT] [PATH...]
 //
@@ -37,10 +37,13 @@ var verdictCodePaths = []string{
 	"internal/campaign/search/outcome.go",
 }
 
+// probeCodePattern matches the files that decide whether a probe's samples verify a fault.
+const probeCodePattern = "faults/internal/*/*evidence.go"
+
 // testedPackages are the packages whose tests may kill a mutant.
 var testedPackages = []string{
 	"./checker/...", "./internal/analysis/...", "./internal/campaign/crashtest", "./internal/campaign/hunt",
-	"./internal/campaign/search",
+	"./internal/campaign/search", "./faults/internal/...", "./internal/plan",
 }
 
 func main() {
@@ -53,7 +56,8 @@ func main() {
 	flag.Parse()
 	paths := flag.Args()
 	if len(paths) == 0 {
-		paths = verdictCodePaths
+		probeCode, _ := filepath.Glob(probeCodePattern) // the pattern is valid
+		paths = slices.Concat(verdictCodePaths, probeCode)
 	}
 	all, err := findMutants(paths, *since)
 	if err != nil {

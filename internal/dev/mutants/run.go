@@ -102,29 +102,52 @@ func buildTests(mutants []mutant, scratch string) (tests []testCase, err error) 
 	if err != nil {
 		return nil, err
 	}
-	const dirWithTests = "{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}"
-	dirs, err := goTool(append([]string{"list", "-f", dirWithTests}, testedPackages...)...)
+	dirs, err := dirsThatTest(mutants)
 	if err != nil {
 		return nil, err
 	}
 	log.Printf("compiling %d mutants", len(mutants))
-	args := append([]string{"test", "-c", "-vet=off", "-overlay", overlay, "-o", scratch + "/"}, testedPackages...)
+	args := append([]string{"test", "-c", "-vet=off", "-overlay", overlay, "-o", scratch + "/"}, dirs...)
 	if _, err := goTool(args...); err != nil {
 		return nil, err
 	}
-	for _, dir := range strings.FieldsFunc(dirs, func(r rune) bool { return r == '\n' }) {
+	for _, dir := range dirs {
 		binary := filepath.Join(scratch, filepath.Base(dir)+".test")
 		names, err := exec.Command(binary, "-test.list", "^(Test|Example|Fuzz)").Output()
 		if err != nil {
 			return nil, fmt.Errorf("list the tests of %s: %w", dir, err)
 		}
 		for name := range strings.FieldsSeq(string(names)) {
-			if !strings.HasPrefix(name, needs.ExternalPrefix) && !strings.HasPrefix(name, needs.ExclusivePrefix) {
+			if needs.PrefixOf(name) == "" {
 				tests = append(tests, testCase{binary: binary, dir: dir, name: name})
 			}
 		}
 	}
 	return tests, nil
+}
+
+// dirsThatTest returns the directories of those [testedPackages] whose test binaries contain one of the mutants.
+func dirsThatTest(mutants []mutant) (dirs []string, err error) {
+	mutated := map[string]bool{}
+	for _, m := range mutants {
+		mutated["brownout/"+filepath.Dir(m.file)] = true
+	}
+
+	const testBinaries = `{{if eq .Name "main"}}{{.Dir}}{{"\t"}}{{join .Deps " "}}{{end}}`
+	list, err := goTool(append([]string{"list", "-test", "-f", testBinaries}, testedPackages...)...)
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(list) {
+		dir, imports, _ := strings.Cut(line, "\t")
+		if slices.ContainsFunc(strings.Fields(imports), func(path string) bool { return mutated[path] }) {
+			dirs = append(dirs, dir)
+		}
+	}
+	if dirs == nil {
+		return nil, fmt.Errorf("no test in %s imports the mutated code", strings.Join(testedPackages, " "))
+	}
+	return dirs, nil
 }
 
 func goTool(args ...string) (string, error) {
