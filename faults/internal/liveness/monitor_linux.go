@@ -1,5 +1,3 @@
-// Package liveness samples a liveness signal of each node and records the gaps in it. All signals except [PingSignal]
-// come from the kernel, so they work for any program and send it no requests.
 package liveness
 
 import (
@@ -36,24 +34,8 @@ type Monitor struct {
 	lastSeen   time.Time     // when the signal was last seen
 	lastLag    time.Duration // how long before lastSeen that signal may have been sent
 	normalGaps stats.Hist
-	gaps       []gap
+	gaps       []Gap
 }
-
-// A gap is a period in which a node's liveness signal was absent.
-type gap struct {
-	From, To time.Time
-}
-
-// GapLengths returns the length of each gap.
-func GapLengths(gaps []gap) (out []time.Duration) {
-	for _, g := range gaps {
-		out = append(out, g.To.Sub(g.From))
-	}
-	return out
-}
-
-// LongestGap returns the length of the longest gap, or 0.
-func LongestGap(gaps []gap) time.Duration { return stats.Quantile(GapLengths(gaps), 1) }
 
 // maxGaps bounds the memory of a monitor. When it is reached, the older half of the gaps is dropped.
 const maxGaps = 1 << 14
@@ -92,7 +74,7 @@ func (m *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 		if len(m.gaps) == maxGaps {
 			m.gaps = append(m.gaps[:0], m.gaps[maxGaps/2:]...)
 		}
-		m.gaps = append(m.gaps, gap{m.lastSeen.Add(-m.lastLag), now})
+		m.gaps = append(m.gaps, Gap{m.lastSeen.Add(-m.lastLag), now})
 		lag = 0 // the lag is already part of this gap
 	}
 	m.lastSeen = now
@@ -101,7 +83,7 @@ func (m *Monitor) record(now time.Time, lag time.Duration, missed bool) {
 
 // State returns the gaps of at least m.minGap that ended after since. It also returns the median time between two
 // observations that the node is alive, and the time of the latest such observation.
-func (m *Monitor) State(since time.Time) (gaps []gap, typical time.Duration, last time.Time) {
+func (m *Monitor) State(since time.Time) (gaps []Gap, typical time.Duration, last time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, g := range m.gaps {
@@ -204,66 +186,35 @@ func (m *Monitors) Again(ctx context.Context, length, interval time.Duration) st
 		return ""
 	}
 	since := time.Now()
-	minGap := max(length-fault.Tolerance(length, ShortPauseToleranceFraction, MinShortPauseTolerance),
-		5*MinShortPauseTolerance)
 	if !fault.Sleep(ctx, min(interval+length, fault.RecurrenceTimeout)) {
 		return ""
 	}
-	for i, p := range m.NodeMonitors {
-		gaps, typical, last := p.State(since)
-		// include the ongoing gap: on a busy host a pause starts late, and may not be over yet
-		for _, x := range append(gaps, gap{last, time.Now()}) {
-			if d := x.To.Sub(x.From) - typical; d >= minGap {
-				return fmt.Sprintf("%s %s for %s, %s after the heal", m.Nodes[i].Name(), m.Signal.AbsencePhrase,
-					fault.FormatDuration(d), fault.FormatDuration(x.From.Sub(since)))
-			}
-		}
-	}
-	return ""
+	return describeRelapse(m.sampleSince(since), length)
 }
 
 // CheckAlive checks that the liveness signal of every node is present, without a gap longer than limit.
 func (m *Monitors) CheckAlive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
 	since := time.Now()
 	fault.WaitForSamples(ctx, WatchTimeAfterHeal, func() bool { return m.allSeenSince(since) })
-	now := time.Now()
-	var worst time.Duration
-	node := ""
-	for i, p := range m.NodeMonitors {
-		gaps, _, last := p.State(since)
-		longest := now.Sub(last)
-		if !last.After(since) { // no signal at all is a failure, even if limit is longer than the observation
-			return fault.AnswerNo(map[string]any{"max_ns": int64(longest)}, "%s %s for %s",
-				m.Nodes[i].Name(), m.Signal.AbsencePhrase, fault.FormatDuration(longest))
-		}
-		for _, x := range gaps {
-			if x.From.After(since) {
-				longest = max(longest, x.To.Sub(x.From))
-			}
-		}
-		if longest > worst || node == "" {
-			worst = longest
-			node = m.Nodes[i].Name()
-		}
-	}
-	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}
-	if worst > limit {
-		return fault.AnswerNo(values.Values, "%s %s for %s (tolerance %s)", node, m.Signal.AbsencePhrase,
-			fault.FormatDuration(worst),
-			fault.FormatDuration(limit))
-	}
-	return fault.AnswerYes(values.Values, "no %s above %s in %s", m.Signal.GapNoun, fault.FormatDuration(limit),
-		fault.FormatDuration(now.Sub(since)))
+	return fault.JudgeHeal(judgeAlive, aliveSamples{m.sampleSince(since), limit})
 }
 
-// The tolerances of a pause's length, and the timing of the monitors. A pause may be too short or too long by a
-// fraction of the requested length or by a minimum duration, whichever is larger. The upper tolerance is wider: on a
-// busy host, the thread that ends a pause has to be scheduled first, and the paused node has to catch up.
+func (m *Monitors) sampleSince(since time.Time) signalSamples {
+	s := signalSamples{AbsencePhrase: m.Signal.AbsencePhrase, GapNoun: m.Signal.GapNoun, From: since, To: time.Now()}
+	for i := range m.NodeMonitors {
+		s.Nodes = append(s.Nodes, m.Sample(i, since))
+	}
+	return s
+}
+
+// Sample returns the [Monitor.State] of node i.
+func (m *Monitors) Sample(i int, since time.Time) NodeSample {
+	gaps, typical, last := m.NodeMonitors[i].State(since)
+	return NodeSample{Name: m.Nodes[i].Name(), Gaps: gaps, TypicalGap: typical, LastSeen: last}
+}
+
+// The timing of the monitors.
 const (
-	ShortPauseToleranceFraction = 0.05
-	MinShortPauseTolerance      = 10 * time.Millisecond
-	LongPauseToleranceFraction  = 0.15
-	MinLongPauseTolerance       = 20 * time.Millisecond
-	WatchTimeAfterHeal          = 200 * time.Millisecond // how long the nodes are watched after a heal
-	DefaultSampleInterval       = 2 * time.Millisecond   // the default time between two samples
+	WatchTimeAfterHeal    = 200 * time.Millisecond // how long the nodes are watched after a heal
+	DefaultSampleInterval = 2 * time.Millisecond   // the default time between two samples
 )

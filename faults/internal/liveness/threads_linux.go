@@ -37,18 +37,6 @@ func isSuspended(t proc.Task) bool {
 	return t.State == 'T' || t.State == 't' || (t.State == 'S' && inFreezer)
 }
 
-// A threadState is the classification of a thread in one sample.
-type threadState int
-
-const (
-	threadExited  threadState = iota
-	threadBlocked             // the thread is stopped, frozen or in uninterruptible sleep
-	threadRunnable
-	threadAsleep       // the thread is in an ordinary, interruptible sleep
-	threadStateUnknown // the thread is sleeping but still on a run queue, so the kernel reports no wait channel
-	numThreadStates
-)
-
 // readThreadState classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that
 // state, and no freezer can freeze a thread that is already in it.
 func readThreadState(pid, tid int) threadState {
@@ -89,10 +77,6 @@ func FindSuspendedProcess(n *cluster.Node) (pid int, ok bool) {
 	return 0, false
 }
 
-// maxCPUTimeWhileStopped is the CPU time that the threads of a stopped node may use to finish system calls and receive
-// signals.
-const maxCPUTimeWhileStopped = 2 * time.Millisecond
-
 // A threadWatcher takes the samples of the signal [ThreadSignal]. It reads the state of every thread only when the
 // node's state may have changed. One thread that is not stopped proves that the node runs, and a stopped node is still
 // stopped as long as it uses no CPU time.
@@ -101,10 +85,8 @@ type threadWatcher struct {
 	// every process that listPIDs has returned and that still exists, even if it left the cgroup
 	pids []int
 
-	pid, tid       int           // a thread whose state represents the result of the latest scan
-	stopped        bool          // whether the latest sample found the node stopped
-	scanConclusive bool          // whether the latest scan found no thread that was runnable or in an unknown state
-	cpuAtStop      time.Duration // the total CPU time of pids when all their threads were found stopped
+	pid, tid int // a thread whose state represents the result of the latest scan
+	stopDetector
 }
 
 func watchThreads(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
@@ -119,22 +101,12 @@ func (w *threadWatcher) canRun() bool {
 	case w.stopped && w.scanConclusive && s == threadBlocked && w.cpuTime() == w.cpuAtStop:
 		return false
 	}
-	seen := w.scanThreads()
-	w.scanConclusive = seen[threadStateUnknown]+seen[threadRunnable] == 0
-	switch {
-	case seen[threadAsleep] > 0, seen[threadBlocked] == 0 && (w.scanConclusive || seen[threadRunnable] > 1):
-		// thawing a frozen cgroup makes all of its threads runnable at once
-		w.stopped = false
-	case seen[threadBlocked] > 0 && seen[threadRunnable] == 0:
-		w.stopped, w.cpuAtStop = true, w.cpuTime()
-	case w.stopped: // a signal or the end of an I/O makes a frozen thread runnable for a moment
-		w.stopped = (w.cpuTime() - w.cpuAtStop).Abs() < maxCPUTimeWhileStopped
-	}
+	w.update(w.scanThreads(), w.cpuTime)
 	return !w.stopped
 }
 
 // scanThreads counts the threads in each state. It stops at the first thread that is in an ordinary sleep.
-func (w *threadWatcher) scanThreads() (seen [numThreadStates]int) {
+func (w *threadWatcher) scanThreads() (seen threadCounts) {
 	now, _ := w.listPIDs()
 	w.pids = slices.DeleteFunc(w.pids, func(pid int) bool { _, err := proc.State(pid); return err != nil })
 	w.pids = slices.Compact(slices.Sorted(slices.Values(append(w.pids, now...))))
