@@ -9,5 +9,7 @@ RUN make install DESTDIR=/out
 # brownout needs no package. Debian provides a shell for CI scripts, and apt for the store under test.
 FROM debian:12-slim
 COPY --from=build /out/ /
+# Without privileges, brownout prints a `docker run` line with this name.
+ENV BROWNOUT_IMAGE=brownout
 WORKDIR /work
 CMD ["brownout", "--help"]

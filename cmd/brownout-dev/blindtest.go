@@ -83,7 +83,7 @@ func recordBlindRuns(ctx context.Context, opt blindtestOptions) (dirs []string, 
 			return nil, fmt.Errorf("--target %s: want postgresql or a built-in target, such as etcd", name)
 		}
 	}
-	if err := runner.RequireRoot("blindtest"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(stdout, "seed %d\n", opt.Seed)

@@ -103,7 +103,7 @@ func (opt comparetestOptions) recordPairs(ctx context.Context, progress io.Write
 	if len(logged) >= opt.wantedPairs {
 		return logged, nil
 	}
-	if err := runner.RequireRoot("comparetest"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return logged, err
 	}
 	dir, err := os.MkdirTemp("", "brownout-compare-")

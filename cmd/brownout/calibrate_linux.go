@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/faults"
+	"brownout/internal/runner"
 )
 
 // runCalibrate implements "brownout calibrate". It injects the faults of the given families, such as "disk", and prints
@@ -30,7 +31,7 @@ func runCalibrate(ctx context.Context, families []string, format string) error {
 	if err != nil {
 		return err
 	}
-	if err := requireRoot("calibrate"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return err
 	}
 	if slices.Contains(families, "all") {

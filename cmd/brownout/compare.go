@@ -221,7 +221,7 @@ func (opt compareOptions) printReport(o *output, doc any, r *compare.Report, dir
 func (opt compareOptions) runPairs(
 	ctx context.Context, diag io.Writer, e *compare.Experiment, scenario string,
 ) (dir string, err error) {
-	if err := runner.RequireRoot("compare"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return "", err
 	}
 	dir = cmp.Or(opt.outDir, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))

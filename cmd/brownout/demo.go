@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"brownout/internal/runner"
 )
 
 func newDemoCommand() *cobra.Command {
@@ -31,6 +33,9 @@ func runDemo(ctx context.Context, opt runOptions) error {
 		return err
 	}
 	if !opt.dryRun {
+		if err := runner.RequireClusterPrivileges(); err != nil {
+			return err
+		}
 		fmt.Fprint(o.errOut, demoIntro)
 	}
 	opt.epilogue = "\nTry next   " + commandLine("init") + "    write your own scenario\n" +

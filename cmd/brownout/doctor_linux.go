@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/runner"
 	"brownout/internal/sys/tracepoint"
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/stacks"
@@ -22,6 +23,13 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 	if err != nil {
 		return err
 	}
+
+	// Without privileges, every other check would fail for the same reason.
+	if err := runner.RequireClusterPrivileges(); err != nil && !o.json {
+		fmt.Fprintln(o.out, wrapMessage("brownout "+err.Error(), o.term.Width))
+		return &silentError{exitUnsupported}
+	}
+
 	rows := faults.Survey(ctx)
 	available := 0
 	for _, r := range rows {
@@ -104,11 +112,7 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 
 // printFaultSupport prints how many faults are available, and then how this host injects each of them.
 func printFaultSupport(w io.Writer, rows []faults.Row, available int) {
-	if available == 0 && os.Geteuid() != 0 {
-		fmt.Fprintln(w, "Only root can test which faults this host has: run sudo brownout doctor")
-	} else {
-		fmt.Fprintf(w, "%d of %d faults available (✓ or ~).\n", available, len(rows))
-	}
+	fmt.Fprintf(w, "%d of %d faults available (✓ or ~).\n", available, len(rows))
 	fmt.Fprintf(w, "\n  %-17s  %-9s  %s\n", "FAULT", "PROVIDER", "REQUESTED: MEASURED; ALTERNATIVES; PROBLEM")
 	if all := commonUnavailableRow(rows); all != nil { // print a common reason only once
 		rows = []faults.Row{*all}

@@ -116,7 +116,7 @@ func (opt *profileOptions) newDesign(ctx context.Context) (_ *profile.Design, er
 	if opt.dryRun {
 		return d, nil
 	}
-	if err := runner.RequireRoot("profile"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return nil, err
 	}
 	if opt.HostSupports, err = newFaultSupportCheck(ctx); err != nil {

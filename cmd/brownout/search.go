@@ -169,7 +169,7 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	if opt.dryRun {
 		return s, nil
 	}
-	if err := runner.RequireRoot(command); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return nil, err
 	}
 	s.hostSupports, err = newFaultSupportCheck(ctx)

@@ -86,7 +86,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if opt.dryRun {
 		return d.Describe(o.wrappedOut(), nil)
 	}
-	if err := runner.RequireRoot("sweep"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return err
 	}
 	state := sweep.State{Name: sw.Name, Hash: sw.Hash, Set: opt.overrides, Version: version, Shard: shard}

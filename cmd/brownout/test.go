@@ -54,8 +54,8 @@ may have one dash.
 
 Progress goes to stderr. The result begins and ends with the totals, and has a
 line for each run, worst first: VIOLATION (of consistency or durability), FAIL
-(an expectation was missed), ??? (inconclusive or not run) or ok. The exit code
-is that of the worst run.`,
+(an expectation was missed), INCONCLUSIVE, UNSUPPORTED (on this host), ERROR,
+INTERRUPTED or ok. The exit code is that of the worst run.`,
 		Example: `  brownout test --dry-run
   sudo brownout test ./... -run 'leader$' -count 3 -failfast
   sudo brownout test 'net-*' -shuffle on -junit junit.xml
@@ -350,8 +350,14 @@ func statusWord(code int) string {
 		return "FAIL"
 	case run.Violation.ExitCode():
 		return "VIOLATION"
+	case run.Inconclusive.ExitCode():
+		return "INCONCLUSIVE"
+	case exitUnsupported:
+		return "UNSUPPORTED"
+	case exitInterrupted:
+		return "INTERRUPTED"
 	}
-	return "???"
+	return "ERROR"
 }
 
 // formatOutcome formats a run's outcome. width is the length of the longest scenario name. If the run did not pass,
@@ -361,7 +367,7 @@ func formatOutcome(o text.Outcome, width int) string {
 	if o.Again {
 		why = "(was retried) " + why
 	}
-	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n",
+	lines := fmt.Sprintf("%-12s  %-*s  %6.1fs  %s\n",
 		statusWord(o.ExitCode), width, o.Scenario, o.WallTime.Seconds(), escape.SingleLine(why))
 	for _, note := range text.VerdictNotes(o.Result) {
 		lines += "    " + escape.SingleLine(note) + "\n"
@@ -431,7 +437,7 @@ func (r *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 	if r.shard.Count > 1 {
 		text += fmt.Sprintf("; only shard %s", r.shard)
 	}
-	total := fmt.Sprintf("%-9s  %s, in %v", statusWord(code), text, took.Round(100*time.Millisecond))
+	total := fmt.Sprintf("%-12s  %s, in %v", statusWord(code), text, took.Round(100*time.Millisecond))
 	r.printResult(total, done)
 	// the command must not exit with 0 if a report is missing, even if all runs passed
 	if reportErr := r.writeReports(done); reportErr != nil {

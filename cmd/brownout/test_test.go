@@ -105,15 +105,15 @@ func TestFormatOutcomePrintsStatusDurationAndReasonOfARun(t *testing.T) {
 		one  text.Outcome
 		want string
 	}{
-		{text.Outcome{Result: passed}, "ok         s       1.5s  all well\n"},
+		{text.Outcome{Result: passed}, "ok            s       1.5s  all well\n"},
 		{
 			text.Outcome{Result: missed, ExitCode: 1, Dir: "runs/x"},
-			"FAIL       s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n",
+			"FAIL          s       1.5s  p99 < 1ms: 3ms\n    a.yaml:11, brownout show runs/x\n",
 		},
-		{text.Outcome{ExitCode: 5, Err: errors.New("no root\nat all")}, "???        s       1.5s  no root\n"},
+		{text.Outcome{ExitCode: 5, Err: errors.New("no root\nat all")}, "UNSUPPORTED   s       1.5s  no root\n"},
 		{
 			text.Outcome{ExitCode: 4, Again: true, Err: errors.New("busy")},
-			"???        s       1.5s  (was retried) busy\n",
+			"INCONCLUSIVE  s       1.5s  (was retried) busy\n",
 		},
 	} {
 		tt.one.Scenario, tt.one.WallTime = "s", 1500*time.Millisecond

@@ -22,7 +22,7 @@ func runTry(ctx context.Context, o *output, file string, opt upOptions) (err err
 	if err != nil {
 		return &usageError{err}
 	}
-	if err := requireRoot("try"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return err
 	}
 	id := runner.NewID("try")

@@ -22,7 +22,7 @@ func runUp(ctx context.Context, file string, opt upOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := requireRoot("up"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return err
 	}
 	p, _, err := loadClusterPlan(file, opt)

@@ -94,7 +94,7 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 	} else if opt.dryRun {
 		return whatif.PrintPlan(o.wrappedOut(), l.plan)
 	}
-	if err := runner.RequireRoot("whatif"); err != nil {
+	if err := runner.RequireClusterPrivileges(); err != nil {
 		return err
 	}
 	surviveClosedPipes() // a closed pipe must not kill the run

@@ -5,7 +5,6 @@ import (
 	"os"
 	"time"
 
-	"brownout/faults"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/session"
@@ -16,24 +15,13 @@ import (
 // disk has been replaced.
 const SelfExePath = "/proc/self/exe"
 
-// RequireRoot returns an error unless this process runs as root.
-func RequireRoot(what string) error {
-	if os.Geteuid() == 0 {
-		return nil
-	}
-	return &faults.Unsupported{
-		What: what, Why: "not running as root, which namespaces, cgroups and links require",
-		Cure: "sudo " + RedactedCommandLine(os.Args...),
-	}
-}
-
 // maxSearchRunDuration caps the run duration that the disk space check assumes for a run with
 // [Options.MinimalTelemetry]. Such a run is part of a search for bugs, and skips most of its timeline.
 const maxSearchRunDuration = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.
 func (a *activeRun) execute(ctx context.Context) error {
-	if err := RequireRoot("run"); err != nil {
+	if err := RequireClusterPrivileges(); err != nil {
 		return err
 	}
 	sized := *a.Plan

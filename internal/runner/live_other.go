@@ -20,8 +20,8 @@ func (a *activeRun) execute(context.Context) error { return ErrNeedsLinux }
 // Abort ends this process immediately.
 func Abort() { os.Exit(ExitInterrupted) }
 
-// RequireRoot always returns [ErrNeedsLinux].
-func RequireRoot(string) error { return ErrNeedsLinux }
+// RequireClusterPrivileges always returns [ErrNeedsLinux].
+func RequireClusterPrivileges() error { return ErrNeedsLinux }
 
 // RunHelperProcess always returns false, because helper processes exist only on Linux.
 func RunHelperProcess([]string) (int, bool) { return 0, false }

@@ -377,7 +377,7 @@ func Probe() error {
 	if errors.Is(err, fs.ErrPermission) {
 		return &unsupported.Error{
 			What: "network namespace", Why: err.Error(),
-			Cure: "run as root; in a container add --cap-add SYS_ADMIN,NET_ADMIN",
+			Cure: "run as root; in a container: --privileged",
 		}
 	}
 	if err != nil {
@@ -402,7 +402,7 @@ func asUnsupported(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return unsupportedErr(err.Error(),
-			"run as root; in a container add --cap-add BPF,NET_ADMIN,SYS_ADMIN and allow bpf(2) in seccomp")
+			"run as root; in a container: --privileged")
 	case errors.Is(err, unix.ENOSYS), errors.Is(err, ebpf.ErrNotSupported):
 		return unsupportedErr("the kernel has no bpf(2): "+err.Error(),
 			"a kernel of 5.1 or later with CONFIG_BPF_SYSCALL=y")

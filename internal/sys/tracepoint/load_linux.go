@@ -164,7 +164,7 @@ func asUnsupported(feature, minLinux string, err error) error {
 	if errors.Is(denied, fs.ErrPermission) || (errors.Is(err, fs.ErrPermission) && !rejected) {
 		return &unsupported.Error{
 			What: feature, Why: "bpf(2) is not permitted",
-			Cure: "run as root; in a container add --cap-add BPF,PERFMON and allow bpf(2) in seccomp",
+			Cure: "run as root; in a container: --privileged",
 		}
 	}
 	return &unsupported.Error{
