@@ -24,14 +24,6 @@ import (
 	"brownout/kvserver"
 )
 
-// RequestedOffset returns the clock offset that the fault parameters d request. It is negative for "direction: back".
-func RequestedOffset(d fault.Dose) time.Duration {
-	if d.String("direction") == "back" {
-		return -d.Duration("add")
-	}
-	return d.Duration("add")
-}
-
 // probeTimeNamespaces checks that time namespaces work: it starts a child in one and compares the child's uptime with
 // this process's.
 func (b *Bench) probeTimeNamespaces(ctx context.Context) error {
@@ -112,19 +104,6 @@ func (b *Bench) restartWithOffset(ctx context.Context, n *cluster.Node, requeste
 	}
 	return processes.WaitReadyAfterRestart(ctx, n)
 }
-
-// A Sample is one measurement of a clock's offset.
-type Sample struct {
-	When time.Time
-	// Off is how far the measured clock is ahead of the host's clock.
-	Off time.Duration
-	Err time.Duration // the uncertainty of Off, such as half of the round-trip time of the request
-
-	Processes int // the number of processes that agree on Off; set only by [Bench.ReadWallClockOffset]
-}
-
-// ReadsPerSample is the number of times that [ReadOffset] reads a clock.
-const ReadsPerSample = 15
 
 // ReadOffset reads a remote clock several times, and returns its offset from the local clock. It uses the reading with
 // the shortest round trip.
@@ -219,12 +198,6 @@ func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	mono, _, err := m.readOffsets(ctx, m.nodes[0])
 	return fault.Reading{Values: map[string]any{"off_ns": int64(mono.Off)}}, err
 }
-
-const (
-	// DriftToleranceFraction is the relative tolerance of a measured drift rate.
-	DriftToleranceFraction = 0.05
-	OffsetTolerance        = 2 * time.Millisecond // the absolute tolerance of a clock offset, which is added to a sample's uncertainty
-)
 
 func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.VerifyTimeout)

@@ -1,12 +1,9 @@
 package clock
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
 	"time"
 
 	"brownout/cluster"
@@ -71,32 +68,3 @@ func (b *Bench) ReadWallClockOffset(ctx context.Context, n *cluster.Node) (s Sam
 		}
 	}
 }
-
-// consistentSample returns the most precise reading, or an error if another reading contradicts it.
-func consistentSample(all []wallclock.Reading, rate float64) (Sample, error) {
-	for _, r := range all {
-		if r.Problem != "" {
-			return Sample{}, fmt.Errorf("cannot skew the clock of %s (process %d): %s", r.Name, r.PID, r.Problem)
-		}
-	}
-	all = slices.DeleteFunc(all, func(r wallclock.Reading) bool { return r.Host == 0 })
-	if len(all) == 0 {
-		return Sample{}, nil
-	}
-	uncertainty := func(r wallclock.Reading) time.Duration {
-		return time.Duration(float64(r.Within) * (1 + math.Abs(rate)))
-	}
-	best := slices.MinFunc(all, func(a, b wallclock.Reading) int { return cmp.Compare(a.Within, b.Within) })
-	seen := wallclock.Skew{Offset: best.Offset, Rate: rate, Since: best.Host}
-	for _, r := range all {
-		if (r.Offset - seen.At(r.Host)).Abs() > 2*uncertainty(r)+InProcessOffsetTolerance {
-			return Sample{}, fmt.Errorf("%s has the clock offset %s, but %s has %s", best.Name,
-				fault.FormatDuration(best.Offset), r.Name, fault.FormatDuration(r.Offset))
-		}
-	}
-	return Sample{When: time.Unix(0, best.Host), Off: best.Offset, Err: uncertainty(best), Processes: len(all)}, nil
-}
-
-// InProcessOffsetTolerance is the absolute tolerance of a clock offset that was read inside the node's processes, by
-// [Bench.ReadWallClockOffset]. It replaces [OffsetTolerance] for such a sample.
-const InProcessOffsetTolerance = 100 * time.Microsecond

@@ -1,7 +1,6 @@
 package fault
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -60,35 +59,9 @@ func (s Spans) Length() (sum time.Duration) {
 	return sum
 }
 
-// WithinTolerance reports whether got differs from want by at most the given fraction of want, or by at most
-// minTolerance.
-func WithinTolerance(got, want time.Duration, fraction float64, minTolerance time.Duration) bool {
-	return (got - want).Abs() <= Tolerance(want, fraction, minTolerance)
-}
-
-// Tolerance returns the given fraction of want, but at least minTolerance.
-func Tolerance(want time.Duration, fraction float64, minTolerance time.Duration) time.Duration {
-	return max(time.Duration(fraction*float64(want)), minTolerance)
-}
-
 // NearestRankQuantile returns the nearest-rank q-quantile of a sorted, non-empty slice.
 func NearestRankQuantile[T any](sorted []T, q float64) T {
 	return sorted[stats.Rank(q, len(sorted))]
-}
-
-// StdDev returns the sample standard deviation of ds, or 0 for fewer than two values.
-func StdDev(ds []time.Duration) time.Duration {
-	if len(ds) < 2 {
-		return 0
-	}
-	var mean, sum float64
-	for _, d := range ds {
-		mean += float64(d) / float64(len(ds))
-	}
-	for _, d := range ds {
-		sum += (float64(d) - mean) * (float64(d) - mean)
-	}
-	return time.Duration(math.Sqrt(sum / float64(len(ds)-1)))
 }
 
 // FormatDuration formats a duration with three or four significant digits.
@@ -120,19 +93,6 @@ func FormatBitRate(bits float64) string {
 	return fmt.Sprintf("%.4g bit/s", bits)
 }
 
-// LongestStalls subtracts the typical wait from each of waits, and returns the results that are at least half of
-// length, longest first. It returns at most maxCount of them. maxCount is the number of stalls that were scheduled, so
-// any further stalls are host noise.
-func LongestStalls(waits []time.Duration, typical, length time.Duration, maxCount int) (out []time.Duration) {
-	for _, w := range waits {
-		if w-typical >= length/2 {
-			out = append(out, w-typical)
-		}
-	}
-	slices.SortFunc(out, func(a, b time.Duration) int { return cmp.Compare(b, a) })
-	return out[:min(len(out), maxCount)]
-}
-
 // An InconclusiveError is an inconclusive measurement: the meter had too few samples, or other faults masked the fault.
 type InconclusiveError struct{ Why string }
 
@@ -140,26 +100,6 @@ func (e *InconclusiveError) Error() string { return e.Why }
 
 // Round1 rounds x to one decimal place.
 func Round1(x float64) float64 { return math.Round(10*x) / 10 }
-
-// ProportionStdErr returns the standard error of a proportion p in n samples.
-func ProportionStdErr(p float64, n int) float64 { return math.Sqrt(p * (1 - p) / float64(max(n, 1))) }
-
-// A WatchPeriod tracks for how long a fault has been active without interruption. It infers that from the calls of
-// [UndoDetector.Undone], which are made regularly while the fault is active.
-type WatchPeriod struct{ firstCall, lastCall time.Time }
-
-// Since records a call of Undone at the time now, and returns when the current unbroken series of calls began.
-func (p *WatchPeriod) Since(now time.Time) time.Time {
-	if now.Sub(p.lastCall) > MaxWatchGap { // a gap between the calls means that the fault was inactive
-		p.firstCall = now
-	}
-	p.lastCall = now
-	return p.firstCall
-}
-
-// MaxPauseLateness is how late a periodic pause may start, since the goroutine that injects it has to be scheduled
-// first.
-const MaxPauseLateness = time.Second
 
 // A Distribution is the quantile function of a delay.
 type Distribution func(q float64) time.Duration

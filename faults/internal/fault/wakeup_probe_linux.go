@@ -1,10 +1,8 @@
 package fault
 
 import (
-	"math"
 	"math/rand/v2"
 	"runtime"
-	"slices"
 	"sync"
 	"time"
 
@@ -69,24 +67,4 @@ func (p *wakeupProbe) Stop() []time.Duration {
 	close(p.stop)
 	p.wg.Wait()
 	return p.latencies
-}
-
-// WakeupJitter returns the distribution of wake-up latency in excess of its p10. The p10 is subtracted because every
-// baseline already includes it.
-func WakeupJitter(latencies []time.Duration) Distribution {
-	const baselineQuantile, minSamples = 0.1, 20
-	sorted := slices.Sorted(slices.Values(latencies))
-	return func(q float64) time.Duration {
-		if len(sorted) < minSamples {
-			return 0
-		}
-		return max(NearestRankQuantile(sorted, q)-NearestRankQuantile(sorted, baselineQuantile), 0)
-	}
-}
-
-// DoubleWakeupJitter is like [WakeupJitter] for a delay that involves two wake-ups, such as one to receive a packet and
-// one to release it.
-func DoubleWakeupJitter(latencies []time.Duration) Distribution {
-	once := WakeupJitter(latencies)
-	return func(q float64) time.Duration { return once(math.Sqrt(q)) }
 }
