@@ -33,58 +33,38 @@ const addressReplyTimeout = 20 * time.Millisecond
 
 // An addressCheck verifies that one node has a new IP address, as "address: new" requests.
 type addressCheck struct {
-	node         *cluster.Node
-	oldAddr      netip.Addr
-	verifiedAddr netip.Addr // the new address; invalid until the probe has reached it
+	node   *cluster.Node
+	latest addressSample
 }
 
-// verifyAddressChanges probes each node's address change, and stores the number of verified changes in values. why
-// describes the verified changes, and bad has one message for each node whose change was not verified.
-func verifyAddressChanges(
-	c *cluster.Cluster, checks []*addressCheck, values map[string]any,
-) (why string, bad []string, err error) {
-	wrong := make([]string, len(checks))
-	err = runConcurrently(len(checks), func(i int) (err error) {
-		wrong[i], err = checks[i].probe(c)
-		return err
-	})
-	for i, a := range checks {
-		if wrong[i] != "" {
-			bad = append(bad, a.node.Name()+": "+wrong[i])
-		} else {
-			why += fmt.Sprintf("; %s now has %s, and %s is silent", a.node.Name(), a.verifiedAddr, a.oldAddr)
-		}
+// sample probes the node's addresses, unless an earlier sample has verified the change. Datagrams show which addresses
+// reach the node, even while it has no power. A connection attempt checks that the old address does not reply at all,
+// not even with a reset.
+func (a *addressCheck) sample(c *cluster.Cluster) (addressSample, error) {
+	if a.latest.describeDeviation() == "" {
+		return a.latest, nil
 	}
-	values["new_addresses_n"] = len(checks) - len(bad)
-	return why, bad, err
-}
+	s := addressSample{Old: a.latest.Old, New: a.node.IP4()}
+	if s.New == s.Old {
+		return s, nil
+	}
 
-// probe returns what is wrong with the node's addresses, or "". Datagrams show which addresses reach the node, even
-// while it has no power. A connection attempt checks that the old address does not reply at all, not even with a reset.
-func (a *addressCheck) probe(c *cluster.Cluster) (string, error) {
-	if a.verifiedAddr.IsValid() {
-		return "", nil
-	}
-	newAddr := a.node.IP4()
-	if newAddr == a.oldAddr {
-		return fmt.Sprintf("still has the address %s", newAddr), nil
-	}
 	control := c.ProbeAddr(a.node.Name())
-	got, err := countArrivals(c.ClientNetNS(), a.node, a.oldAddr, newAddr, control)
+	got, err := countArrivals(c.ClientNetNS(), a.node, s.Old, s.New, control)
 	// A link fault has dropped the datagrams, so send them from the node's own namespace.
 	if err == nil && got[control] < datagramsPerAddress {
-		got, err = countArrivals(a.node.NetNS(), a.node, a.oldAddr, newAddr)
+		got, err = countArrivals(a.node.NetNS(), a.node, s.Old, s.New)
 	}
-	switch {
-	case err != nil:
-		return "", fmt.Errorf("probe the addresses of %s: %w", a.node.Name(), err)
-	case got[newAddr] == 0:
-		return fmt.Sprintf("no packet reached its new address %s", newAddr), nil
-	case got[a.oldAddr] > 0 || repliesToSYN(c.ClientNetNS(), a.oldAddr):
-		return fmt.Sprintf("its old address %s is not silent", a.oldAddr), nil
+	if err != nil {
+		return s, fmt.Errorf("probe the addresses of %s: %w", a.node.Name(), err)
 	}
-	a.verifiedAddr = newAddr
-	return "", nil
+
+	s.NewIsReachable = got[s.New] > 0
+	if s.NewIsReachable {
+		s.OldIsReachable = got[s.Old] > 0 || repliesToSYN(c.ClientNetNS(), s.Old)
+	}
+	a.latest = s
+	return s, nil
 }
 
 const datagramsPerAddress = 8

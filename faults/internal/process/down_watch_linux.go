@@ -17,7 +17,7 @@ import (
 // listening socket.
 type downtimeWatcher struct {
 	node       *cluster.Node
-	oldProcs   []*proc.Pidfd
+	oldProcs   pidfdList
 	startCount int // how often the node had been started when oldProcs was opened
 
 	mu sync.Mutex
@@ -94,9 +94,9 @@ func (w *downtimeWatcher) downtime() (d time.Duration, over bool) {
 	return w.restartedAt.Sub(w.exitedAt), true
 }
 
-// uncertainty returns how much longer than measured the downtime may have been.
-func (w *downtimeWatcher) uncertainty() time.Duration {
+// exitTime returns when the last old process was seen to have exited, and how much earlier it may have done so.
+func (w *downtimeWatcher) exitTime() (at time.Time, uncertainty time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.exitUncertainty
+	return w.exitedAt, w.exitUncertainty
 }

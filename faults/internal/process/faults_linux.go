@@ -1,5 +1,3 @@
-// Package process implements faults that pause, kill and restart processes, and the meters that verify that these
-// faults take effect.
 package process
 
 import (

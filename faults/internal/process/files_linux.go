@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"time"
 
@@ -34,25 +33,16 @@ type fileLimitMeter struct {
 
 func (fileLimitMeter) Baseline(context.Context) (fault.Reading, error) { return fault.Reading{}, nil }
 
-func (m fileLimitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	limits := m.hardLimits()
+func (m fileLimitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	s := m.sample()
 	// A node without a readiness probe may still be running its launcher, which has yet to set the limit.
 	for range maxLimitPolls {
-		if (len(limits) > 0 && slices.Max(limits) <= m.limit) || !fault.Sleep(ctx, limitPollInterval) {
+		if (len(s.HardLimits) > 0 && !s.exceedsLimit()) || !fault.Sleep(ctx, limitPollInterval) {
 			break
 		}
-		limits = m.hardLimits()
+		s = m.sample()
 	}
-	if len(limits) == 0 {
-		return fault.Reading{}, fault.Answer{}, errors.New("the node has no process")
-	}
-	highest := slices.Max(limits)
-	answer := fault.AnswerYes
-	if highest > m.limit {
-		answer = fault.AnswerNo
-	}
-	return answer(map[string]any{"files": highest, "processes": len(limits)},
-		"the kernel allows each of the node's processes at most %d open files (limit %d)", highest, m.limit)
+	return fault.Judge(judgeFileLimit, s, d)
 }
 
 const (
@@ -63,11 +53,7 @@ const (
 // Undone returns a reason if a process of the node may open more files than the limit allows, and "" otherwise. It
 // implements [fault.UndoDetector].
 func (m fileLimitMeter) Undone(context.Context, fault.Dose) string {
-	limits := m.hardLimits()
-	if len(limits) == 0 || slices.Max(limits) <= m.limit {
-		return ""
-	}
-	return fmt.Sprintf("a process of %s may open %d files, not %d", m.node.Name(), slices.Max(limits), m.limit)
+	return m.sample().describeExcess()
 }
 
 func (fileLimitMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
@@ -75,6 +61,10 @@ func (fileLimitMeter) Healed(context.Context) (fault.Reading, fault.Answer, erro
 }
 
 func (fileLimitMeter) Close() error { return nil }
+
+func (m fileLimitMeter) sample() fileLimitSamples {
+	return fileLimitSamples{Node: m.node.Name(), Requested: m.limit, HardLimits: m.hardLimits()}
+}
 
 // hardLimits returns the hard limit of each of the node's own processes. The load processes of faults share the node's
 // cgroup, but not its PID namespace. Any process may exit meanwhile, so errors only shorten the result.

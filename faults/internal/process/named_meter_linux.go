@@ -2,14 +2,11 @@ package process
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
-	"brownout/internal/quantity"
 )
 
 // A namedKillMeter verifies that the processes selected by name have exited, and counts the other processes that
@@ -74,44 +71,28 @@ func (m *namedKillMeter) countSurvivors() (count int) {
 	return count
 }
 
-func (m *namedKillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *namedKillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.survivors = max(m.survivors, m.countSurvivors())
 	<-ctx.Done()
-	var bad []string
+
+	s := namedKillSamples{Process: m.name, Others: len(slices.Concat(m.otherPids...)), Survivors: m.survivors}
 	for i, n := range m.nodes {
-		if len(m.victims[i]) == 0 {
-			bad = append(bad, fmt.Sprintf("%s had no process %q", n.Name(), m.name))
-		}
-		for _, pid := range m.victims[i].alivePids() {
-			bad = append(bad, fmt.Sprintf("%s: process %d is still alive", n.Name(), pid))
-		}
+		s.Nodes = append(s.Nodes, namedKillNode{n.Name(), len(m.victims[i]), m.victims[i].alivePids()})
 	}
-	victims := len(slices.Concat(m.victims...))
-	values := map[string]any{"n": len(m.nodes), "processes": victims, "survivors_n": m.survivors}
-	if bad != nil {
-		return fault.AnswerNo(values, "%s", strings.Join(bad, "; "))
-	}
-	return fault.AnswerYes(values, "%s named %q exited; %d of %d others ran on",
-		quantity.Plural(victims, "process"), m.name,
-		m.survivors, len(slices.Concat(m.otherPids...)))
+	return fault.Judge(judgeNamedKill, s, d)
 }
 
 func (m *namedKillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	survivors := m.countSurvivors()
-	values := map[string]any{"survivors_n": survivors}
+	s := namedKillHealSamples{Process: m.name, Survivors: m.countSurvivors()}
 	statuses := m.bench.Statuses(ctx)
-	how := "the node replaced the process itself"
 	for i, n := range m.nodes {
-		if n.Lives() != m.startCounts[i] {
-			how = "the node's command was started again"
-		} else if _, err := pidsByName(n, m.name); err != nil {
-			return fault.AnswerNo(values, "%s has no process %q", n.Name(), m.name)
-		}
-		if !slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Node == n.Name() && s.Ready }) {
-			return fault.AnswerNo(values, "%s is not ready", n.Name())
-		}
+		node := respawnedNode{Name: n.Name(), Restarted: n.Lives() != m.startCounts[i]}
+		_, err := pidsByName(n, m.name)
+		node.HasProcess = err == nil
+		node.Ready = slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Node == n.Name() && s.Ready })
+		s.Nodes = append(s.Nodes, node)
 	}
-	return fault.AnswerYes(values, "%s; %s ran throughout", how, quantity.Plural(survivors, "other process"))
+	return fault.JudgeHeal(judgeNamedKillHeal, s)
 }
 
 func (m *namedKillMeter) Close() error {

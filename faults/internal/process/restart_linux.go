@@ -20,12 +20,6 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// Values of the "data" parameter that change a node's data before its restart.
-const (
-	dataLost  = "lost"
-	dataOlder = "older"
-)
-
 // injectRestart kills and restarts the nodes, one at a time.
 func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	nodes, err := b.Nodes(site.Nodes)

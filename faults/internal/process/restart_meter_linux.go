@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/liveness"
 	"brownout/internal/faultfs"
-	"brownout/internal/stats"
 	"brownout/internal/sys/proc"
 )
 
@@ -58,7 +56,8 @@ func (m *restartMeter) writeMarker(name string) error {
 }
 
 func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if !m.wroteSecondMarker && m.dataMode == dataOlder { // the copy of the data has already been taken, so the copy lacks this marker
+	// The copy of the data has already been taken, so the copy lacks this marker.
+	if !m.wroteSecondMarker && m.dataMode == dataOlder {
 		m.wroteSecondMarker = true
 		if err := m.writeMarker(markerAfterCopy); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -68,38 +67,27 @@ func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	if err != nil || !a.Yes {
 		return r, a, err
 	}
-	why, err := m.describeWrongData()
-	if err != nil {
-		return r, fault.Answer{}, err
+
+	s := restartSamples{Kill: innerResultOf(r, a), DataMode: m.dataMode}
+	for _, n := range m.Nodes {
+		node := nodeData{Name: n.Name()}
+		if node.HasDataBeforeFault, err = hasMarker(n, markerBeforeFault); err != nil {
+			return r, fault.Answer{}, err
+		}
+		if node.HasDataAfterCopy, err = hasMarker(n, markerAfterCopy); err != nil {
+			return r, fault.Answer{}, err
+		}
+		s.Nodes = append(s.Nodes, node)
 	}
-	if why != "" {
-		return r, fault.Answer{Why: why}, nil
-	}
-	a.Why += "; data: " + m.dataMode
-	return r, a, nil
+	return fault.Judge(judgeRestartData, s, d)
 }
 
-// describeWrongData describes the nodes whose data is not as requested, or returns "".
-func (m *restartMeter) describeWrongData() (string, error) {
-	var bad []string
-	for _, n := range m.Nodes {
-		exists := map[string]bool{}
-		for _, name := range []string{markerBeforeFault, markerAfterCopy} {
-			_, err := os.Stat(filepath.Join(n.Data(), name))
-			if err != nil && !errors.Is(err, os.ErrNotExist) {
-				return "", err
-			}
-			exists[name] = err == nil
-		}
-		switch {
-		case exists[markerBeforeFault] != (m.dataMode != dataLost):
-			bad = append(bad, fmt.Sprintf("%s: data from before the restart present: %t (requested data: %s)", n.Name(),
-				exists[markerBeforeFault], m.dataMode))
-		case m.dataMode == dataOlder && exists[markerAfterCopy]:
-			bad = append(bad, n.Name()+": data written after the copy is still present")
-		}
+func hasMarker(n *cluster.Node, name string) (bool, error) {
+	_, err := os.Stat(filepath.Join(n.Data(), name))
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
 	}
-	return strings.Join(bad, "; "), nil
+	return err == nil, err
 }
 
 func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -134,12 +122,8 @@ type crashRecord struct {
 	node        *cluster.Node
 	mainProcess *proc.Pidfd // the node's main process at the latest poll; nil if it had none
 	startCount  int         // how often the node had been started when mainProcess was last opened
-	exits       int
-
-	firstExit, lastExit time.Time // when the first and the latest exit were seen
-
-	lastPoll           time.Time
-	timeWithoutProcess time.Duration // total time without a process since the first exit; another fault may keep the node down
+	lastPoll    time.Time
+	crashedNode
 }
 
 func newCrashLoopMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -156,7 +140,7 @@ func (m *crashLoopMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
-		m.crashes = append(m.crashes, &crashRecord{node: n})
+		m.crashes = append(m.crashes, &crashRecord{node: n, crashedNode: crashedNode{Name: n.Name()}})
 	}
 	m.poll()
 	for _, c := range m.crashes {
@@ -181,20 +165,20 @@ func (m *crashLoopMeter) poll() (ended int) {
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
 		now := time.Now()
-		if c.mainProcess == nil && !c.firstExit.IsZero() {
-			c.timeWithoutProcess += now.Sub(c.lastPoll)
+		if c.mainProcess == nil && !c.FirstExit.IsZero() {
+			c.TimeWithoutProcess += now.Sub(c.lastPoll)
 		}
 		c.lastPoll = now
 		if c.mainProcess != nil && c.mainProcess.HasExited() {
-			c.exits++
-			c.lastExit = time.Now()
-			if c.firstExit.IsZero() {
-				c.firstExit = c.lastExit
+			c.Exits++
+			c.LastExit = time.Now()
+			if c.FirstExit.IsZero() {
+				c.FirstExit = c.LastExit
 			}
 			c.mainProcess.Close()
 			c.mainProcess = nil
 		}
-		ended += c.exits
+		ended += c.Exits
 		if life := c.node.Lives(); c.mainProcess == nil && life != c.startCount {
 			c.mainProcess = openMainProcess(c.node)
 			if c.mainProcess != nil {
@@ -224,55 +208,24 @@ func openMainProcess(n *cluster.Node) *proc.Pidfd {
 
 func (m *crashLoopMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	got := m.poll()
-	scheduledWithin := func(length time.Duration) int {
-		return fault.NewIntervalGenerator(m.bench.Seed, m.nodeNames).CountStarts(d, length)
-	}
-	elapsed := time.Since(m.start)
-	maxCount := scheduledWithin(elapsed) // the limit for each node; the first crash happens at once
-	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * maxCount, "every_ns": int64(elapsed)}}
-	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*maxCount,
-		fault.FormatDuration(elapsed), fault.FormatInterval(d.Interval()))
+	m.poll()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	end := time.Now()
-	var scheduleStart time.Time // when the crash schedule began, which is when the last node had its first crash
+	s := crashLoopSamples{Seed: m.bench.Seed, From: m.start, To: time.Now()}
 	for _, c := range m.crashes {
-		if c.firstExit.After(scheduleStart) {
-			scheduleStart = c.firstExit
-		}
+		s.Nodes = append(s.Nodes, c.crashedNode)
 	}
-	var bad []string
-	var intervals []time.Duration
-	for _, c := range m.crashes {
-		if c.exits > 1 {
-			intervals = append(intervals, c.lastExit.Sub(c.firstExit)/time.Duration(c.exits-1))
-		}
-		minCount := minCrashes(scheduledWithin(end.Sub(scheduleStart) - c.timeWithoutProcess))
-		if c.exits < minCount || c.exits > maxCount {
-			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.exits,
-				minCount, maxCount))
-		}
-	}
-	if intervals != nil {
-		values.Values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
-	}
-	return fault.AnswerFromDeviations(values.Values, why, bad)
-}
-
-// minCrashes returns the fewest crashes that a node must have had, given how many were scheduled. One crash may
-// be in progress, and a busy host may miss a tenth of the crashes. If more are missing, they were not injected.
-func minCrashes(scheduled int) int {
-	return max(scheduled-max(scheduled/10, 1), 1)
+	return fault.Judge(judgeCrashLoop, s, d)
 }
 
 func (m *crashLoopMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	before := m.poll()
-	r, a, err := m.CheckAlive(ctx, 25*liveness.DefaultSampleInterval)
-	if more := m.poll() - before; a.Yes && more > 0 {
-		a = fault.Answer{Why: fmt.Sprintf("%d more crashes", more)}
+	r, a, err := m.CheckAlive(ctx, liveness.MaxHealthyGap)
+	if err != nil {
+		return r, a, err
 	}
-	return r, a, err
+	return fault.JudgeHeal(judgeCrashLoopHeal, crashLoopHealSamples{innerResultOf(r, a), m.poll() - before})
 }
 
 // Relapse waits until the next crash would have been due, and returns a reason if one still happens.
@@ -309,8 +262,8 @@ func (m *crashLoopMeter) Shown() (at time.Time, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
-		if !c.firstExit.IsZero() && (!ok || c.firstExit.Before(at)) {
-			at = c.firstExit
+		if !c.FirstExit.IsZero() && (!ok || c.FirstExit.Before(at)) {
+			at = c.FirstExit
 			ok = true
 		}
 	}

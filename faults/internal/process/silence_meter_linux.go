@@ -103,28 +103,12 @@ func (p *synProbe) sendSYN() (int, error) {
 	return fd, nil
 }
 
-// verifyNoReplies stores the counts of the probes in values. why describes the result for nodes that did not reply, and
-// bad has one message for each node that replied.
-func verifyNoReplies(probes []*synProbe, values map[string]any) (why string, bad []string, err error) {
-	sent := 0
-	answered := 0
-	for _, p := range probes {
-		p.mu.Lock()
-		if p.err != nil {
-			err = fmt.Errorf("connect to %s while it is down: %w", p.downtimeWatcher.node.Name(), p.err)
-		}
-		if p.answered > 0 {
-			bad = append(bad, fmt.Sprintf("%s: replied to %d of %d connection attempts while it had no power",
-				p.downtimeWatcher.node.Name(), p.answered, p.sent))
-		}
-		sent += p.sent
-		answered += p.answered
-		p.mu.Unlock()
+// counts returns how many connection attempts the probe has made, and how many of them got a reply.
+func (p *synProbe) counts() (sent, answered int, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != nil {
+		err = fmt.Errorf("connect to %s while it is down: %w", p.downtimeWatcher.node.Name(), p.err)
 	}
-	values["syn_n"] = sent
-	values["syn_answered_n"] = answered
-	if sent == 0 {
-		return "; the downtime was too short for a connection attempt", bad, err
-	}
-	return fmt.Sprintf("; no reply to %d connection attempts", sent), bad, err
+	return p.sent, p.answered, err
 }

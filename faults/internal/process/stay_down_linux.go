@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
@@ -53,11 +52,13 @@ func (k permanentKill) Heal(ctx context.Context) error {
 
 // VerifyStillDown verifies the end of a fault with "restart: never": none of its nodes may have a process.
 func (m *KillMeter) VerifyStillDown() (fault.Reading, fault.Answer, error) {
+	var nodes []abandonedNode
 	for _, n := range m.Nodes {
-		if pids, err := n.Pids(); err != nil || (len(pids) > 0 && n.Membership() == cluster.Down) {
-			return fault.Reading{}, fault.Answer{Why: n.Name() + " runs again"}, err
+		pids, err := n.Pids()
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
 		}
+		nodes = append(nodes, abandonedNode{n.Name(), len(pids), n.Membership() == cluster.Down})
 	}
-	return fault.AnswerYes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s",
-		strings.Join(m.nodeNames, ", "))
+	return fault.JudgeHeal(judgeStillDown, nodes)
 }
