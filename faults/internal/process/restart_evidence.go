@@ -101,7 +101,7 @@ func (s crashLoopSamples) scheduledWithin(period time.Duration, d fault.Dose) in
 
 // scheduleStart returns when the crash schedule began, which is when the last node had its first crash.
 func (s crashLoopSamples) scheduleStart() time.Time {
-	var start time.Time
+	start := s.From // if no node has crashed
 	for _, n := range s.Nodes {
 		start = fault.Latest(start, n.FirstExit)
 	}

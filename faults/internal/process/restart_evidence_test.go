@@ -7,6 +7,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
+
 func TestNodeRestartsWithTheRequestedData(t *testing.T) {
 	all, old, none := nodeData{"n1", true, true}, nodeData{"n1", true, false}, nodeData{"n1", false, false}
 	restart := func(mode string, n nodeData) restartSamples {
@@ -43,6 +44,7 @@ func TestEachNodeMustCrashAsOftenAsScheduled(t *testing.T) {
 			"one crash is in progress", crashLoopOf(4500*ms, crashes(5, 0), crashes(4, 0)),
 			yes("9 crashes of at most 10 in 4.5s").with(values{"n": 9, "asked": 10, "every_ns": int64(time.Second)}),
 		},
+		{"no effect", crashLoopOf(4500*ms, crashedNode{Name: "n1"}), no("n1: 0 crashes, expected 4 to 5")},
 		{"two are missing", crashLoopOf(4500*ms, crashes(3, 0)), no("n1: 3 crashes, expected 4 to 5")},
 		{"one too many", crashLoopOf(4500*ms, crashes(6, 0)), no("6 crashes, expected 4 to 5")},
 		{"a tenth is missing", crashLoopOf(29500*ms, crashes(27, 0)), yes("")},
