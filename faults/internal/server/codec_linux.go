@@ -8,13 +8,11 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
-	"brownout/internal/run"
 	"brownout/kvserver"
 )
 
@@ -79,28 +77,13 @@ type codecNode struct {
 	stats        codecStats
 }
 
-// codecStats summarizes the entries that were read from a node's log.
-type codecStats struct {
-	// the number of log entries in total, with the requested encoding and with the configured encoding
-	entries, requestedEntries, configuredEntries int
-	commands, bytes                              int
-	requestedBytes                               int // size in bytes that the same commands would have in the requested encoding
-	configuredBytes                              int
-	codec                                        string // name of the codec of the last entry
-}
-
-// Limits and tolerances of a codecMeter.
+// The sampling settings of a codecMeter.
 const (
-	minCodecEntries       = 5 // number of log entries per node that a conclusion needs
 	codecBaselineInterval = 200 * time.Millisecond
 	codecPollInterval     = 100 * time.Millisecond
 	// bytes of log entries that are decoded per poll; at least one entry always is
 	maxSampledBytes     = 16 << 10
 	codecEntriesTimeout = 5 * time.Second // how long to wait for minCodecEntries entries
-	// relative tolerance, since gob numbers its types in order of use, which may take a byte more
-	entrySizeTolerance = 0.02
-	// fraction of log entries that must have the requested encoding; below 1, since some are in flight at the injection
-	minRequestedFraction = 0.9
 )
 
 func newCodecMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -136,11 +119,11 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 	}
 	values := map[string]any{}
 	for _, c := range m.nodes {
-		values["bytes"] = c.stats.perCommand(c.stats.bytes)
-		values["n"] = c.stats.commands
+		values["bytes"] = c.stats.perCommand(c.stats.Bytes)
+		values["n"] = c.stats.Commands
 		if c.stats.allUseRequestedEncoding() {
 			return fault.Reading{}, fmt.Errorf("%s already uses the requested encoding: %s, %d bytes per command",
-				c.Name(), c.stats.codec, c.stats.perCommand(c.stats.bytes))
+				c.Name(), c.stats.Codec, c.stats.perCommand(c.stats.Bytes))
 		}
 	}
 	return fault.Reading{Values: values}, nil
@@ -173,8 +156,8 @@ func (m *codecMeter) collectEntries(ctx context.Context, interval, timeout time.
 			if err := m.sampleEntries(c); err != nil {
 				return err
 			}
-			if c.stats.entries < minCodecEntries {
-				tooFew = fmt.Sprintf("only %d entries were appended to %s's log in %v", c.stats.entries, c.Name(),
+			if c.stats.Entries < minCodecEntries {
+				tooFew = fmt.Sprintf("only %d entries were appended to %s's log in %v", c.stats.Entries, c.Name(),
 					time.Since(begun).Round(time.Millisecond))
 			}
 		}
@@ -201,7 +184,6 @@ func (m *codecMeter) sampleEntries(c *codecNode) error {
 	if err != nil {
 		return err
 	}
-	s := &c.stats
 	for _, entry := range sampled {
 		e, err := kvserver.ReadEntry(entry)
 		if err != nil {
@@ -217,30 +199,11 @@ func (m *codecMeter) sampleEntries(c *codecNode) error {
 		if err != nil {
 			return err
 		}
-		s.entries++
-		s.commands += e.Commands
-		s.bytes += e.Bytes
-		s.codec = e.Codec
-		s.configuredBytes += configuredSize
-		s.requestedBytes += requestedSize
-		if e.Codec == c.configured.Name && similarSize(e.Bytes, configuredSize) {
-			s.configuredEntries++
-		}
-		if e.Codec == codec && similarSize(e.Bytes, requestedSize) {
-			s.requestedEntries++
-		}
+		c.stats.add(e.Commands, encoding{e.Codec, e.Bytes}, encoding{c.configured.Name, configuredSize},
+			encoding{codec, requestedSize})
 	}
 	return nil
 }
-
-func similarSize(a, b int) bool {
-	return a == b || max(a, b)-min(a, b) <= int(entrySizeTolerance*float64(max(a, b)))
-}
-
-func (s *codecStats) perCommand(bytes int) int { return bytes / max(s.commands, 1) }
-
-// allUseRequestedEncoding reports whether all entries have the requested encoding.
-func (s *codecStats) allUseRequestedEncoding() bool { return s.requestedEntries == s.entries }
 
 func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	readCtx, cancel := metricsContext(ctx)
@@ -272,77 +235,27 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	readCtx, cancel = metricsContext(ctx)
 	defer cancel()
-	values := map[string]any{}
-	var whys, bads []string
+	var samples []codecSample
 	for _, c := range m.nodes {
 		now, err := readCodecMetrics(readCtx, c.Node)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		why, bad := c.evaluate(now, values)
-		whys = append(whys, c.Name()+": "+why)
-		if c.stats.entries < minCodecEntries {
-			values = run.CauseNoAffectedCall.Mark(values)
-		}
-		if bad != "" {
-			bads = append(bads, c.Name()+": "+bad)
-		}
+		samples = append(samples, codecSample{Name: c.Name(), codecStats: c.stats, Start: c.startMetrics, End: now})
 	}
-	why := strings.Join(whys, "; ")
-	return fault.AnswerFromDeviations(values, why, bads)
-}
-
-// evaluate adds a node's measurements to values and summarizes them in why. bad describes a deviation from the request,
-// and is "" if there is none.
-func (c *codecNode) evaluate(now kvserver.Codec, values map[string]any) (why, bad string) {
-	s := &c.stats
-	got := s.perCommand(s.bytes)
-	want := s.perCommand(s.requestedBytes)
-	usual := s.perCommand(s.configuredBytes)
-	encode := codingTimePerCommand(now.Encode, c.startMetrics.Encode)
-	decode := codingTimePerCommand(now.Decode, c.startMetrics.Decode)
-	values["bytes"] = got
-	values["asked_bytes"] = want
-	values["usual_bytes"] = usual
-	values["n"] = s.commands
-	values["encode_ns"] = int64(encode)
-	values["decode_ns"] = int64(decode)
-	why = fmt.Sprintf("%d bytes per command in %s (baseline %d); n=%d in %d log entries; the target reports %s to "+
-		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.FormatDuration(encode),
-		fault.FormatDuration(decode))
-	switch {
-	case s.entries < minCodecEntries:
-		bad = fmt.Sprintf("only %d entries were appended to its log", s.entries)
-	case float64(s.requestedEntries) < minRequestedFraction*float64(s.entries):
-		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.requestedEntries,
-			s.entries, want)
-	}
-	return why, bad
-}
-
-// codingTimePerCommand returns the mean coding time per command between two snapshots of a node's counters.
-func codingTimePerCommand(now, was kvserver.Coding) time.Duration {
-	if now.Commands < was.Commands { // the node has restarted, which resets its counters
-		was = kvserver.Coding{}
-	}
-	return time.Duration((now.Entry.SumNS - was.Entry.SumNS) / max(int64(now.Commands-was.Commands), 1))
+	return fault.Judge(judgeCodec, samples, d)
 }
 
 func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if err := m.collectEntries(ctx, codecBaselineInterval, codecEntriesTimeout); err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	values := map[string]any{}
+
+	var samples []codecSample
 	for _, c := range m.nodes {
-		values["bytes"] = c.stats.perCommand(c.stats.bytes)
-		values["n"] = c.stats.commands
-		if c.stats.configuredEntries < c.stats.entries-1 { // one entry may have been in flight during the heal
-			return fault.AnswerNo(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
-				c.Name(), c.stats.configuredEntries, c.stats.entries, c.stats.perCommand(c.stats.bytes))
-		}
+		samples = append(samples, codecSample{Name: c.Name(), codecStats: c.stats})
 	}
-	return fault.AnswerYes(values, "entries use the configured encoding, %d bytes per command (n=%d)", values["bytes"],
-		values["n"])
+	return fault.JudgeHeal(judgeCodecHeal, samples)
 }
 
 func (m *codecMeter) Close() error {

@@ -2,11 +2,9 @@ package server
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +15,6 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/clock"
 	"brownout/faults/internal/fault"
-	"brownout/internal/quantity"
 	"brownout/internal/sys/wallclock"
 	"brownout/kvserver"
 )
@@ -148,14 +145,6 @@ func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) 
 	})
 }
 
-// tolerance returns by how much a sample of node i may differ from its baseline plus the requested offset.
-func (m *skewMeter) tolerance(i int, s clock.Sample) time.Duration {
-	if s.Processes > 0 {
-		return s.Err + m.baseline[i].Err + clock.InProcessOffsetTolerance
-	}
-	return s.Err + m.baseline[i].Err + clock.OffsetTolerance
-}
-
 // countActiveSkews returns the number of active clock.skew faults on the meter's nodes. It waits for a change that is
 // in progress.
 func (m *skewMeter) countActiveSkews() (count int) {
@@ -207,8 +196,6 @@ func (m *skewMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"off_ns": int64(m.baseline[0].Off)}}, nil
 }
 
-const minDriftTolerance = 0.05 // smallest tolerance of a measured clock drift, in percentage points
-
 func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	request, err := skewRequestOf(d)
 	if err != nil {
@@ -241,71 +228,35 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		}
 	}
 	<-ctx.Done() // returning early would signal that the measurement is complete
-	if request.Rate != 0 && !now[0].When.After(m.firstSamples[0].When) {
-		return fault.AnswerTooShort(2*time.Second, "a drift needs two samples")
-	}
-	m.lastMeasured = time.Now()
-	values := map[string]any{}
-	samples := 0
-	var bad, whys []string
+
+	s := skewSamples{Request: request}
 	for i, n := range m.nodes {
-		l := now[i]
-		samples += cmp.Or(l.Processes, clock.ReadsPerSample)
-		source := fmt.Sprintf("n=%d TIME replies", clock.ReadsPerSample)
-		if l.Processes > 0 {
-			source = "read by " + quantity.Plural(l.Processes, "process")
-		}
-		if request.Rate == 0 {
-			got, want := l.Off-m.baseline[i].Off, time.Duration(request.OffsetNS)
-			values["off_ns"] = int64(got)
-			whys = append(whys, fmt.Sprintf("%s: clock offset %s (requested %s); %s", n.Name(),
-				fault.FormatDuration(got), want, source))
-			if tol := m.tolerance(i, l); !fault.WithinTolerance(got, want, 0, tol) {
-				bad = append(bad, fmt.Sprintf("%s: tolerance %s", n.Name(), fault.FormatDuration(tol)))
-			}
-			continue
-		}
-		took := l.When.Sub(m.firstSamples[i].When)
-		got := 100 * float64(l.Off-m.firstSamples[i].Off) / float64(max(took, 1))
-		values["percent"] = got
-		whys = append(whys, fmt.Sprintf("%s: clock drift %+.4g%% (requested %+.4g%%) over %s", n.Name(), got,
-			100*request.Rate, fault.FormatDuration(took)))
-		uncertainty := 100 * float64(l.Err+m.firstSamples[i].Err) / float64(max(took, 1))
-		tol := max(100*clock.DriftToleranceFraction*math.Abs(request.Rate), uncertainty)
-		if l.Processes == 0 {
-			tol = max(tol, minDriftTolerance)
-		} else if tol > 100*math.Abs(request.Rate)/2 {
-			return fault.AnswerTooShort(4*took, "the drift is within the uncertainty of its samples")
-		}
-		if math.Abs(got-100*request.Rate) > tol {
-			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g percentage points", n.Name(), tol))
-		}
+		node := skewedNode{Name: n.Name(), Baseline: m.baseline[i], First: m.firstSamples[i], Last: now[i]}
+		s.Nodes = append(s.Nodes, node)
 	}
-	values["n"] = samples
-	why := strings.Join(whys, "; ")
-	if bad != nil {
-		why += ": " + strings.Join(bad, "; ")
+	if !s.needsSecondSample() {
+		m.lastMeasured = time.Now()
 	}
-	m.lastValues = fault.Reading{Values: values}
-	m.lastVerdict = fault.Answer{Yes: bad == nil, Why: why}
-	return m.lastValues, m.lastVerdict, nil
+
+	reading, answer, err := fault.Judge(judgeSkew, s, d)
+	if err == nil {
+		m.lastValues = reading
+		m.lastVerdict = answer
+	}
+	return reading, answer, err
 }
 
-func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	values := map[string]any{}
+func (m *skewMeter) Healed(ctx context.Context) (r fault.Reading, a fault.Answer, err error) {
 	for i, n := range m.nodes {
-		l, err := m.readClock(ctx, i)
-		if err != nil {
+		s := skewedNode{Name: n.Name(), Baseline: m.baseline[i]}
+		if s.Last, err = m.readClock(ctx, i); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["off_ns"] = int64(l.Off)
-		if tol := m.tolerance(i, l); !fault.WithinTolerance(l.Off, m.baseline[i].Off, 0, tol) {
-			return fault.AnswerNo(values, "%s: clock offset is still %s, tolerance %s", n.Name(),
-				fault.FormatDuration(l.Off),
-				fault.FormatDuration(tol))
+		if r, a, err = fault.JudgeHeal(judgeSkewHeal, s); !a.Yes {
+			break
 		}
 	}
-	return fault.AnswerYes(values, "no clock offset")
+	return r, a, err
 }
 
 func (m *skewMeter) Close() error { return nil }
