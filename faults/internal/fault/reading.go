@@ -19,6 +19,16 @@ type span struct{ From, To time.Time }
 // Add appends the range from..to.
 func (s *Spans) Add(from, to time.Time) { *s = append(*s, span{from, to}) }
 
+// Extend adds the range from..to to the spans. If the last span ended at most gap before from, that span is extended
+// instead, so that an operation that outlasts one call of [Meter.Measure] still lies within one span.
+func (s *Spans) Extend(from, to time.Time, gap time.Duration) {
+	if last := len(*s) - 1; last >= 0 && from.Sub((*s)[last].To) <= gap {
+		(*s)[last].To = to
+		return
+	}
+	s.Add(from, to)
+}
+
 // Contain reports whether all of from..to lies in one of the spans.
 func (s Spans) Contain(from, to time.Time) bool {
 	for _, w := range s {

@@ -117,13 +117,3 @@ func AnswerTooShort(minDuration time.Duration, format string, args ...any) (Read
 func EstimateSamplingTime(elapsed time.Duration, have, want float64) time.Duration {
 	return time.Duration(1.5 * float64(max(elapsed, time.Second/2)) * max(want/max(have, 1), 1))
 }
-
-// Extend adds the range from..to to the spans. If the last span ended at most gap before from, that span is extended
-// instead, so that an operation that outlasts one call of [Meter.Measure] still lies within one span.
-func (s *Spans) Extend(from, to time.Time, gap time.Duration) {
-	if last := len(*s) - 1; last >= 0 && from.Sub((*s)[last].To) <= gap {
-		(*s)[last].To = to
-		return
-	}
-	s.Add(from, to)
-}
