@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"math"
 	"os"
 	"time"
 
@@ -14,16 +12,6 @@ import (
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/proc"
-)
-
-// These are the tolerances of the CPU time that a fault's busy loops take from a node. The larger of the first two
-// applies: percentage points of one CPU, or a fraction of the requested percentage.
-const (
-	contendTolerancePoints   = 3.0
-	contendToleranceFraction = 0.1
-
-	// The kernel accounts hypervisor steal late and in whole ticks, so the reported steal may be off by this fraction.
-	stealErrorFraction = 0.2
 )
 
 // A contendMeter verifies cpu.contend and cpu.steal, whose busy loops (burners) compete with a node. The meter runs its
@@ -41,12 +29,8 @@ type contendMeter struct {
 	expectedLoss func(fault.Dose, *cluster.Node, int) (float64, error)
 
 	cpus            map[string][]int // maps each node to the CPUs that it runs on during the fault
-	probeSamples    []spinSample
-	lostPercent     []float64 // for each node: the CPU time that it lost, in percent
-	burnerPercent   []float64 // for each node: the burners' usage of each of its CPUs, in percent
-	baselinePercent float64   // the percentage of a CPU that a busy loop got at baseline, plus hypervisor steal
-	startCounters   []cpuCounters
-	startWaits      []SchedWait
+	probes          []contendProbe   // one for each node; nil until all probes have run
+	baselinePercent float64          // the percentage of a CPU that a busy loop got at baseline, plus hypervisor steal
 
 	// the number of cgroups for load processes that other faults had created at baseline
 	earlierLoadGroups      int
@@ -60,10 +44,11 @@ type contendMeter struct {
 	otherPinCounts map[string]int
 }
 
-// A SchedWait is the cumulative run-queue wait of a node's threads at one time.
-type SchedWait struct {
-	When time.Time
-	Wait time.Duration
+// A contendProbe is the result of the busy loop on one node.
+type contendProbe struct {
+	sample         spinSample
+	countersBefore cpuCounters
+	waitAfter      SchedWait
 }
 
 func newStealMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -100,9 +85,7 @@ func newWeightedContendMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Met
 			return 0, err
 		}
 		own, err := n.Group().CPUShares()
-		// With fewer burners than CPUs, some CPUs stay free, and the node uses those.
-		contendedFraction := min(float64(w.threads)/float64(cpus), 1)
-		return contendedFraction * 100 * float64(w.shares) / float64(w.shares+own), err
+		return weightedLossPercent(w.threads, cpus, w.shares, own), err
 	})
 }
 
@@ -153,16 +136,12 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.baselinePercent = sample.percent + sample.stealPercent
+	m.baselinePercent = sample.Percent + sample.StealPercent
 	m.baselineNonNodePercent = make([]float64, len(m.nodes))
 	for i := range m.nodes {
 		m.baselineNonNodePercent[i] = now[i].percentSince(was[i])
 	}
 	return fault.Reading{Values: map[string]any{"percent": fault.Round1(m.baselinePercent)}}, nil
-}
-
-func percentOf(used, total time.Duration) float64 {
-	return 100 * float64(used) / float64(max(total, 1))
 }
 
 // ReadSchedWait returns the total time that a node's processes have waited on a run queue so far.
@@ -217,168 +196,132 @@ func (m *contendMeter) nonNodeCPUTime(n *cluster.Node) (time.Duration, error) {
 }
 
 func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if m.probeSamples == nil {
-		length := contendProbeDuration
-		if at, ok := ctx.Deadline(); ok {
-			length = min(length, time.Until(at)*3/4/time.Duration(len(m.nodes)))
+	if m.probes == nil {
+		settle, length := m.probeTimes(ctx, d)
+		probes, err := m.runProbes(ctx, settle, length)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
 		}
-		settle := time.Duration(0)
-		if m.byWeight {
-			settle = min(weightSettleTime, length/2)
-			length -= settle
-		} else {
-			length = roundToPeriods(length, stealPeriod(d))
+		if len(probes) < len(m.nodes) {
+			minDuration := 2 * time.Duration(len(m.nodes)) * max(contendProbeDuration, length)
+			return fault.AnswerTooShort(minDuration, "the probe did not finish")
 		}
-		m.startCounters = nil
-		m.startWaits = nil
-		for _, n := range m.nodes {
-			before, err := readCPUCounters(n)
-			if err != nil {
-				return fault.Reading{}, fault.Answer{}, err
-			}
-			cpus := len(m.cpus[n.Name()])
-			sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, cpus, length,
-				func() (time.Duration, error) { return m.nonNodeCPUTime(n) }, settle)
-			if err != nil {
-				m.probeSamples = nil
-				m.lostPercent = nil
-				m.burnerPercent = nil
-				if ctx.Err() != nil {
-					return fault.AnswerTooShort(2*time.Duration(len(m.nodes))*max(contendProbeDuration, length),
-						"the probe did not finish")
-				}
-				return fault.Reading{}, fault.Answer{}, err
-			}
-			wait, err := ReadSchedWait(n)
-			if err != nil {
-				return fault.Reading{}, fault.Answer{}, err
-			}
-			taken := 100 - sample.stealPercent - sample.percent/float64(cpus)
-			if m.byWeight {
-				taken = percentOf(sample.competitorUsage, sample.competitorUsage+sample.usage)
-			}
-			m.lostPercent = append(m.lostPercent, taken)
-			// Subtract the run's baseline usage outside its nodes, which does not come from the burners.
-			burnerUsage := percentOf(sample.competitorUsage,
-				sample.wallTime) - m.baselineNonNodePercent[len(m.burnerPercent)]
-			m.burnerPercent = append(m.burnerPercent, burnerUsage/float64(cpus))
-			m.probeSamples = append(m.probeSamples, sample)
-			m.startCounters = append(m.startCounters, before)
-			m.startWaits = append(m.startWaits, wait)
-		}
+		m.probes = probes
 	}
+
 	<-ctx.Done()
-	var got, want, waited, missing, stolen float64
-	var throttled uint64
-	var deviations []string
+	samples, err := m.collectSamples(d)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+
+	judge := judgeSteal
+	if m.byWeight {
+		judge = judgeContend
+	}
+	reading, answer, err := fault.Judge(judge, samples, d)
+	if !answer.Yes {
+		m.probes = nil // the next call measures again
+	}
+	return reading, answer, err
+}
+
+// probeTimes returns how long the busy loop on each node runs before and during its measurement.
+func (m *contendMeter) probeTimes(ctx context.Context, d fault.Dose) (settle, length time.Duration) {
+	length = contendProbeDuration
+	if at, ok := ctx.Deadline(); ok {
+		length = min(length, time.Until(at)*3/4/time.Duration(len(m.nodes)))
+	}
+
+	if !m.byWeight {
+		return 0, roundToPeriods(length, stealPeriod(d))
+	}
+	settle = min(weightSettleTime, length/2)
+	return settle, length - settle
+}
+
+// runProbes runs a busy loop on one node after another. If ctx ends first, it returns the probes that have finished.
+func (m *contendMeter) runProbes(ctx context.Context, settle, length time.Duration) (probes []contendProbe, err error) {
+	for _, n := range m.nodes {
+		var p contendProbe
+		if p.countersBefore, err = readCPUCounters(n); err != nil {
+			return nil, err
+		}
+
+		competitorUsage := func() (time.Duration, error) { return m.nonNodeCPUTime(n) }
+		p.sample, err = measureWithBusyLoop(ctx, m.b.Exe, n, len(m.cpus[n.Name()]), length, competitorUsage, settle)
+		if err != nil {
+			if ctx.Err() != nil {
+				break
+			}
+			return nil, err
+		}
+
+		if p.waitAfter, err = ReadSchedWait(n); err != nil {
+			return nil, err
+		}
+		probes = append(probes, p)
+	}
+	return probes, nil
+}
+
+// collectSamples combines the probes' results with the nodes' current counters.
+func (m *contendMeter) collectSamples(d fault.Dose) (contendSamples, error) {
+	samples := contendSamples{BaselinePercent: m.baselinePercent}
 	for i, n := range m.nodes {
-		stolen = max(stolen, m.probeSamples[i].stealPercent)
 		cpus := len(m.cpus[n.Name()])
 		requested, err := m.expectedLoss(d, n, cpus)
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
+			return samples, err
 		}
-		taken := m.lostPercent[i]
-		c, err := readCPUCounters(n)
+		counters, err := readCPUCounters(n)
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
+			return samples, err
 		}
 		wait, err := ReadSchedWait(n)
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
+			return samples, err
 		}
-		waited += 100 * float64(wait.Wait-m.startWaits[i].Wait) / float64(max(wait.When.Sub(m.startWaits[i].When),
-			1)) / float64(len(m.nodes))
-		if own := 100 * n.Limits().CPUs; own == 0 {
-			throttled += c.throttledPeriods - m.startCounters[i].throttledPeriods
-		} else if m.byWeight { // the burners also get the CPU time that the node's own limit leaves unused
-			requested = max(requested, 100-own/float64(cpus))
-		}
-		measured := taken
-		// for cpu.steal, report the CPU usage of the fault's busy loops, because the node's loss includes host noise
-		if !m.byWeight {
-			measured = m.burnerPercent[i]
-			missing += taken / float64(len(m.nodes))
-		}
-		got, want = got+measured/float64(len(m.nodes)), want+requested/float64(len(m.nodes))
-		tol := max(contendTolerancePoints, contendToleranceFraction*requested) +
-			stealErrorFraction*m.probeSamples[i].stealPercent
-		off := taken - requested
-		// For cpu.steal, a larger loss is accepted, because other nodes and clients use that CPU too. Host noise is
-		// checked separately.
-		if !m.byWeight {
-			off = min(off, 0)
-		}
-		if math.Abs(off) > tol {
-			deviations = append(deviations,
-				fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
-					n.Name(), taken, requested, tol))
-		} else if !m.byWeight && math.Abs(m.burnerPercent[i]-requested) > tol {
-			deviations = append(deviations, fmt.Sprintf("%s: other processes on the host took the CPU time: "+
-				"the burners used %.1f%% of a CPU", n.Name(), m.burnerPercent[i]))
-		}
+
+		probe := m.probes[i]
+		samples.Nodes = append(samples.Nodes, contendSample{
+			Node:                   n.Name(),
+			CPUs:                   cpus,
+			OwnLimitCPUs:           n.Limits().CPUs,
+			RequestedPercent:       requested,
+			Probe:                  probe.sample,
+			ThrottledPeriods:       counters.since(probe.countersBefore).ThrottledPeriods,
+			WaitPercent:            wait.PercentSince(probe.waitAfter),
+			BaselineNonNodePercent: m.baselineNonNodePercent[i],
+		})
 	}
-	if throttled > 0 {
-		deviations = append(deviations, fmt.Sprintf("%d periods were throttled, which indicates a quota", throttled))
-	}
-	values := fault.Reading{Values: map[string]any{
-		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_wait_percent": fault.Round1(max(waited,
-			0)), "throttled_periods": int64(throttled), "n": len(m.probeSamples),
-	}}
-	if !m.byWeight {
-		values.Values["missing_percent"] = fault.Round1(missing)
-	}
-	why := fmt.Sprintf("%.1f%% of a CPU taken (requested %.4g%%); a busy loop got %.1f%% at baseline; "+
-		"the node's run-queue wait was %.1f%%", got, want, m.baselinePercent, max(waited, 0))
-	if !m.byWeight {
-		why += fmt.Sprintf("; the busy loop lost %.1f%%", missing)
-	}
-	if stolen >= 1 {
-		why += fmt.Sprintf("; hypervisor steal was another %.0f%%", stolen)
-	}
-	if deviations != nil {
-		// Discard the samples, so that the next call measures again.
-		m.probeSamples = nil
-		m.lostPercent = nil
-		m.burnerPercent = nil
-	}
-	return fault.AnswerFromDeviations(values.Values, why, deviations)
+	return samples, nil
 }
 
-// Healed runs a busy loop in each node's cgroup. The loop must get about as much CPU time as at baseline, or nearly a
-// whole CPU.
+// Healed runs a busy loop on one node after another, until one of them does not confirm the heal.
 func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	values := fault.Reading{Values: map[string]any{}}
+	samples := contendHealSamples{BaselinePercent: m.baselinePercent}
 	for _, n := range m.nodes {
-		sample, err := measureWithBusyLoop(ctx, m.b.Exe, n, 1, baselineProbeDuration, nil, 0)
+		probe, err := measureWithBusyLoop(ctx, m.b.Exe, n, 1, baselineProbeDuration, nil, 0)
 		if err != nil {
-			return values, fault.Answer{}, err
+			return fault.Reading{}, fault.Answer{}, err
 		}
-		got := sample.percent + sample.stealPercent
-		values.Values["percent"] = fault.Round1(got)
-		if minPercent := min(m.baselinePercent, 100, cmp.Or(100*n.Limits().CPUs, 100)) * 0.9; got < minPercent {
-			return fault.AnswerNo(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)",
-				n.Name(), got,
-				m.baselinePercent)
+
+		s := contendHealSample{Node: n.Name(), OwnLimitCPUs: n.Limits().CPUs, Probe: probe}
+		if cpus, err := AllowedCPUs(n); err == nil && cpus != tenant.FormatCPUs(n.CPUs()) {
+			s.PinnedTo = cpus
+			s.HasOtherPins = m.b.pins.HasOtherFaults(n.Name(), m.otherPinCounts[n.Name()])
 		}
-		cpus, err := AllowedCPUs(n)
-		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) &&
-			!m.b.pins.HasOtherFaults(n.Name(), m.otherPinCounts[n.Name()]) {
-			return fault.AnswerNo(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
+
+		samples.Nodes = append(samples.Nodes, s)
+		if _, answer, _ := judgeContendHeal(samples); !answer.Yes {
+			break
 		}
 	}
-	return fault.AnswerYes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"],
-		m.baselinePercent)
+	return fault.JudgeHeal(judgeContendHeal, samples)
 }
 
 func (m *contendMeter) Close() error { return nil }
-
-// A usageWindow is the time interval over which [quotaMeter.checkFreezerQuota] measures a node's CPU usage.
-type usageWindow struct {
-	from, lastCall time.Time
-	usageAtStart   time.Duration
-	violation      string // describes how the node exceeded its quota in the previous interval; "" if it did not
-}
 
 const (
 	// burnerUsageWindow is the time over which Undone averages the CPU usage of the fault's busy loops. It spans
@@ -419,10 +362,9 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 		if err != nil {
 			return ""
 		}
-		if used := (now[i].percentSince(was[i]) - m.baselineNonNodePercent[i]) / float64(cpus); used < requested/4 {
-			m.revertedReason = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(),
-				max(used, 0),
-				requested)
+		used := burnerPercent(now[i].percentSince(was[i]), m.baselineNonNodePercent[i], cpus)
+		if why := idleBurnersReason(n.Name(), used, requested); why != "" {
+			m.revertedReason = why
 		}
 	}
 	return m.revertedReason

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"time"
 
 	"brownout/cluster"
@@ -33,12 +31,6 @@ func newPinMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &pinMeter{b: b, nodes: nodes}, err
 }
 
-// A pinSample records on which CPUs the probe's threads and the node's threads were seen running.
-type pinSample struct {
-	probeCPUs, nodeCPUs map[int]int // map each CPU to the number of times that a running thread was seen on it
-	percent             float64     // the CPU usage of the whole cgroup, in percent of one CPU
-}
-
 const (
 	pinProbeDuration  = 300 * time.Millisecond
 	pinSampleInterval = 2 * time.Millisecond
@@ -47,7 +39,7 @@ const (
 // sampleCPUs starts one busy thread per usable CPU in the node's cgroup. For the duration length, it then samples on
 // which CPUs threads run.
 func (m *pinMeter) sampleCPUs(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
-	sample := pinSample{probeCPUs: map[int]int{}, nodeCPUs: map[int]int{}}
+	sample := pinSample{Node: n.Name(), ProbeCPUs: map[int]int{}, NodeCPUs: map[int]int{}}
 	g := n.Group()
 	nodePids, err := n.Pids()
 	if err != nil {
@@ -71,15 +63,15 @@ func (m *pinMeter) sampleCPUs(ctx context.Context, n *cluster.Node, length time.
 		return sample, err
 	}
 	for time.Since(begun) < length && fault.Sleep(ctx, pinSampleInterval) {
-		if err := countRunningThreads([]int{t.Pid()}, sample.probeCPUs); err != nil {
+		if err := countRunningThreads([]int{t.Pid()}, sample.ProbeCPUs); err != nil {
 			return sample, err
 		}
-		if err := countRunningThreads(nodePids, sample.nodeCPUs); err != nil {
+		if err := countRunningThreads(nodePids, sample.NodeCPUs); err != nil {
 			return sample, err
 		}
 	}
 	to, err := g.CPUUsage()
-	sample.percent = 100 * float64(to-from) / float64(time.Since(begun))
+	sample.Percent = 100 * float64(to-from) / float64(time.Since(begun))
 	return sample, err
 }
 
@@ -133,8 +125,7 @@ func copyNodeAffinity(pid int, n *cluster.Node) error {
 
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	l, err := m.sampleCPUs(ctx, m.nodes[0], pinProbeDuration/3)
-	cpus := tenant.FormatCPUs(slices.Sorted(maps.Keys(l.probeCPUs)))
-	return fault.Reading{Values: map[string]any{"cpus": cpus, "percent": fault.Round1(l.percent)}}, err
+	return fault.Reading{Values: map[string]any{"cpus": l.probeCPUList(), "percent": fault.Round1(l.Percent)}}, err
 }
 
 func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -146,65 +137,39 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	if at, ok := ctx.Deadline(); ok {
 		length = min(length, time.Until(at)*2/3/time.Duration(len(m.nodes)))
 	}
-	values := map[string]any{}
-	var deviations []string
-	var seen []int
-	n := 0
-	for _, node := range m.nodes {
-		l, err := m.sampleCPUs(ctx, node, length)
+
+	samples := pinSamples{RequestedCPUs: want}
+	for _, n := range m.nodes {
+		s, err := m.sampleCPUs(ctx, n, length)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		for _, on := range []map[int]int{l.probeCPUs, l.nodeCPUs} {
-			for c, times := range on {
-				seen = append(seen, c)
-				n += times
-				if !slices.Contains(want, c) {
-					deviations = append(deviations,
-						fmt.Sprintf("%s: threads ran on CPU %d in %d samples", node.Name(), c, times))
-				}
-			}
-		}
-		if maxPercent := 100*float64(len(want)) + 5; l.percent > maxPercent {
-			deviations = append(deviations,
-				fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
-					l.percent, len(want)))
-		}
-		// On a busy host, the scheduler may keep all threads on the requested CPUs without any pin.
-		if why := m.unpinnedReason(node, want); why != "" {
-			deviations = append(deviations, why)
-		}
-		if len(l.probeCPUs) == 0 {
-			deviations = append(deviations, node.Name()+": the probe's threads never ran")
-		}
-		values["percent"] = fault.Round1(l.percent)
+		s.UnpinnedReason = m.unpinnedReason(n, want)
+		samples.Nodes = append(samples.Nodes, s)
 	}
-	slices.Sort(seen)
-	values["cpus"] = tenant.FormatCPUs(slices.Compact(seen))
-	values["n"] = n
-	why := fmt.Sprintf("threads ran on CPUs %s (requested %s); n=%d, CPU usage %v%%", values["cpus"],
-		tenant.FormatCPUs(want), n, values["percent"])
-	return fault.AnswerFromDeviations(values, why, deviations)
+	return fault.Judge(judgePin, samples, d)
 }
 
-// Healed checks that threads run on all of each node's CPUs again.
+// Healed probes one node after another, until one of them does not confirm the heal.
 func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	values := map[string]any{}
-	for _, node := range m.nodes {
-		all := node.CPUs()
-		l, err := m.sampleCPUs(ctx, node, pinProbeDuration/3)
+	var samples []pinHealSample
+	for _, n := range m.nodes {
+		probe, err := m.sampleCPUs(ctx, n, pinProbeDuration/3)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["cpus"] = tenant.FormatCPUs(slices.Sorted(maps.Keys(l.probeCPUs)))
-		if values["cpus"] != tenant.FormatCPUs(all) {
-			return fault.AnswerNo(values, "%s: the probe's threads ran only on CPUs %s", node.Name(), values["cpus"])
+
+		s := pinHealSample{Node: n.Name(), UsualCPUs: tenant.FormatCPUs(n.CPUs()), ProbeCPUs: probe.probeCPUList()}
+		if s.Affinity, err = AllowedCPUs(n); err != nil {
+			s.AffinityError = err.Error()
 		}
-		if cpus, err := AllowedCPUs(node); err != nil || cpus != tenant.FormatCPUs(all) {
-			return fault.AnswerNo(values, "%s is still pinned to CPUs %s (%v)", node.Name(), cpus, err)
+
+		samples = append(samples, s)
+		if _, answer, _ := judgePinHeal(samples); !answer.Yes {
+			break
 		}
 	}
-	return fault.AnswerYes(values, "the probe's threads ran on CPUs %s", values["cpus"])
+	return fault.JudgeHeal(judgePinHeal, samples)
 }
 
 func (m *pinMeter) Close() error { return nil }

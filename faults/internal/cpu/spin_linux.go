@@ -122,17 +122,6 @@ func (s *spinner) kill() {
 	_ = s.cmd.Wait() // the error only reports the kill
 }
 
-// A spinSample is the CPU time that a node's cgroup got while a busy loop ran in it.
-type spinSample struct {
-	percent          float64 // the CPU usage of the whole cgroup, in percent of one CPU
-	wallTime         time.Duration
-	periods          uint64
-	throttledPeriods uint64
-	competitorUsage  time.Duration // the CPU time of the competing processes in the same interval, if requested
-	usage            time.Duration // the CPU time of the cgroup
-	stealPercent     float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
-}
-
 // probeOverrunAllowance is how much longer than requested a measurement may take on a busy CPU.
 const probeOverrunAllowance = 50 * time.Millisecond
 
@@ -215,19 +204,19 @@ func measureWithBusyLoop(
 		before = now
 	}
 	before.stolen = readStealTime(cpus)
-	sample.periods = before.periods - begin.periods
-	sample.throttledPeriods = before.throttled - begin.throttled
+	sample.Periods = before.periods - begin.periods
+	sample.ThrottledPeriods = before.throttled - begin.throttled
 	if first.when.IsZero() || last.periods < first.periods+2 { // no quota is enforced, so measure the whole length
 		first, last = begin, before
 	}
-	sample.wallTime = last.when.Sub(first.when)
-	sample.usage = last.usage - first.usage
-	sample.competitorUsage = last.competitorUsage - first.competitorUsage
-	if sample.wallTime <= 0 {
+	sample.WallTime = last.when.Sub(first.when)
+	sample.Usage = last.usage - first.usage
+	sample.CompetitorUsage = last.competitorUsage - first.competitorUsage
+	if sample.WallTime <= 0 {
 		return sample, errors.New("too short to measure: no time was left for the probe")
 	}
-	sample.percent = percentOf(sample.usage, sample.wallTime)
-	sample.stealPercent = min(100, percentOf(last.stolen-first.stolen, sample.wallTime)/float64(max(len(cpus), 1)))
+	sample.Percent = percentOf(sample.Usage, sample.WallTime)
+	sample.StealPercent = min(100, percentOf(last.stolen-first.stolen, sample.WallTime)/float64(max(len(cpus), 1)))
 	return sample, nil
 }
 
