@@ -202,48 +202,34 @@ func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.VerifyTimeout)
 	defer cancel()
-	want := RequestedOffset(d)
-	var all []time.Duration
-	var deviations []string
+
+	samples := offsetSamples{ReadByTarget: servesClock(m.nodes[0])}
 	for _, n := range m.nodes {
 		mono, boot, err := m.readOffsets(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the clocks of %s: %w", n.Name(), err)
 		}
-		all = append(all, mono.Off)
-		for what, sample := range map[string]Sample{"monotonic": mono, "boot": boot} {
-			if !fault.WithinTolerance(sample.Off, want, 0, sample.Err+OffsetTolerance) {
-				deviations = append(deviations, fmt.Sprintf("%s: %s clock offset %s, tolerance %s", n.Name(), what,
-					fault.FormatDuration(sample.Off), fault.FormatDuration(sample.Err+OffsetTolerance)))
-			}
-		}
+		samples.Nodes = append(samples.Nodes, offsetSample{Node: n.Name(), Monotonic: mono, Boot: boot})
 	}
-	got := slices.Sorted(slices.Values(all))[len(all)/2]
-	n := len(all) * ReadsPerSample
-	source := "read by the target"
-	if !servesClock(m.nodes[0]) {
-		n = len(all)
-		source = "reported by the kernel"
-	}
-	values := map[string]any{"off_ns": int64(got), "n": n}
-	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.FormatDuration(got), want, source, n)
-	slices.Sort(deviations)
-	return fault.AnswerFromDeviations(values, why, deviations)
+	return fault.Judge(judgeOffset, samples, d)
 }
 
+// Healed reads the clock of one node after another, until one of them does not confirm the heal.
 func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	var samples []offsetHealSample
 	for _, n := range m.nodes {
 		mono, _, err := m.readOffsets(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if !fault.WithinTolerance(mono.Off, 0, 0, mono.Err+OffsetTolerance) &&
-			!m.b.offsets.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()]) {
-			return fault.AnswerNo(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
-				fault.FormatDuration(mono.Off))
+
+		hasOtherFaults := m.b.offsets.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()])
+		samples = append(samples, offsetHealSample{Node: n.Name(), Monotonic: mono, HasOtherFaults: hasOtherFaults})
+		if _, answer, _ := judgeOffsetHeal(samples); !answer.Yes {
+			break
 		}
 	}
-	return fault.AnswerYes(map[string]any{"off_ns": int64(0)}, "no clock offset")
+	return fault.JudgeHeal(judgeOffsetHeal, samples)
 }
 
 func (m *offsetMeter) Close() error { return nil }

@@ -3,8 +3,6 @@ package memory
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"brownout/cluster"
@@ -13,15 +11,7 @@ import (
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
-	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
-)
-
-// These are the tolerances of a memory limit. The kernel charges memory in batches, so a cgroup never reaches its limit
-// exactly. The kernel also lets charges that must not fail exceed the limit.
-const (
-	limitToleranceFraction = 0.05
-	minToleranceBytes      = 1 << 20
 )
 
 // A memoryMeter reads the kernel's memory counters of the nodes. It is the common part of the limit and pressure
@@ -100,11 +90,6 @@ const (
 	fillTimeout      = 3 * time.Second
 )
 
-// limitTolerance returns how many bytes a cgroup's peak usage may differ from its limit.
-func limitTolerance(limit int64) int64 {
-	return max(int64(limitToleranceFraction*float64(limit)), minToleranceBytes)
-}
-
 // fillTimeoutFor returns the timeout for filling a node's cgroup with page cache. It is longer for a node with a CPU
 // limit, which the probe shares. While the usage is below the memory limit, the timeout restarts whenever the usage
 // grows, so that a slow probe is not mistaken for a low limit.
@@ -112,9 +97,10 @@ func fillTimeoutFor(n *cluster.Node) time.Duration {
 	return time.Duration(float64(fillTimeout) / min(cmp.Or(n.Limits().CPUs, 1), 1))
 }
 
-// fillPageCache reads a file of size bytes in a node's cgroup, and returns the cgroup's peak usage. It allows for a
-// slow disk.
-func (m *limitMeter) fillPageCache(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
+// fillPageCache reads a file that is larger than the limit in a node's cgroup, and returns the cgroup's peak usage. It
+// allows for a slow disk.
+func (m *limitMeter) fillPageCache(ctx context.Context, n *cluster.Node) (peak int64, err error) {
+	size := m.limit + m.limit/4 + 16<<20
 	minPeak := m.limit - limitTolerance(m.limit)
 	f, err := tenant.NewScratchFile(m.b.Bench, n, size)
 	if err != nil {
@@ -152,13 +138,13 @@ func (m *limitMeter) fillPageCache(ctx context.Context, n *cluster.Node, size in
 }
 
 func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	m.limit = int64(d.Float("limit_bytes"))
+	m.limit = requestedLimit(d)
 	if len(m.peaks) < len(m.nodes) {
 		// Discard what an interrupted measurement left.
 		m.peaks = nil
 		m.afterFill = nil
 		for _, n := range m.nodes {
-			peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
+			peak, err := m.fillPageCache(ctx, n)
 			if err != nil {
 				if ctx.Err() != nil {
 					return fault.AnswerTooShort(2*time.Duration(len(m.nodes))*fillTimeout,
@@ -174,55 +160,41 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			m.afterFill = append(m.afterFill, l)
 		}
 	}
+
 	<-ctx.Done()
-	values := map[string]any{"n": len(m.nodes)}
-	var found fault.Findings
-	var summaries []string
+	var samples []limitSample
 	for i, n := range m.nodes {
 		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		peak := max(m.peaks[i], now.Usage)
-		hits := now.Hits - m.afterFill[i].Hits
-		values["bytes"] = peak
-		values["used_bytes"] = now.Usage
-		values["hits"] = int64(hits)
-		summaries = append(summaries,
-			fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
-				"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
-				float64(m.baseline[i].Usage)/(1<<20), hits))
-		switch tol, own := limitTolerance(m.limit), n.Limits().MemoryBytes; {
-		case own > 0 && own <= m.limit:
-			found.NoEffect(run.CauseLimitNotReached, "%s: its own limit of %s is not higher", n.Name(),
-				formatLimit(own))
-		case peak > m.limit+tol || peak < m.limit-tol:
-			found.Mismatch("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
-		case hits == 0 && m.baseline[i].Usage <= m.limit:
-			found.NoEffect(run.CauseLimitNotReached, "%s: the node itself never reached the limit", n.Name())
-		}
-		if now.OOMKills > m.baseline[i].OOMKills {
-			summaries = append(summaries,
-				fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.baseline[i].OOMKills))
-		}
+		samples = append(samples, limitSample{
+			Node:          n.Name(),
+			OwnLimit:      n.Limits().MemoryBytes,
+			BaselineUsage: m.baseline[i].Usage,
+			ProbePeak:     m.peaks[i],
+			Usage:         now.Usage,
+			Hits:          now.Hits - m.afterFill[i].Hits,
+			OOMKills:      int64(now.OOMKills - m.baseline[i].OOMKills),
+		})
 	}
-	return found.Answer(values, strings.Join(summaries, "; "))
+	return fault.Judge(judgeLimit, samples, d)
 }
 
-// Healed fills the cgroup again, and requires its usage to exceed the old limit.
+// Healed fills one cgroup after another again, until one of them does not confirm the heal.
 func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	values := map[string]any{}
+	var samples []fillSample
 	for _, n := range m.nodes {
-		peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
+		peak, err := m.fillPageCache(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["bytes"] = peak
-		if peak <= m.limit+limitTolerance(m.limit) {
-			return fault.AnswerNo(values, "%s: memory still peaks at %.1f MiB", n.Name(), float64(peak)/(1<<20))
+		samples = append(samples, fillSample{Node: n.Name(), Limit: m.limit, Peak: peak})
+		if _, answer, _ := judgeLimitHeal(samples); !answer.Yes {
+			break
 		}
 	}
-	return fault.AnswerYes(values, "the probe filled the cgroup with page cache beyond the old limit")
+	return fault.JudgeHeal(judgeLimitHeal, samples)
 }
 
 // A pressureMeter verifies memory.pressure. It measures how often the nodes hit their limits, how long their processes
@@ -244,12 +216,7 @@ func newPressureMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 	return &pressureMeter{memoryMeter: m}, err
 }
 
-const (
-	headroomPollInterval = 5 * time.Millisecond
-	// the smallest number of times per second that a cgroup must hit its limit to count as under pressure
-	minPressureHitRate        = 5.0
-	headroomToleranceFraction = 0.15
-)
+const headroomPollInterval = 5 * time.Millisecond
 
 func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if m.firstSamples == nil {
@@ -275,68 +242,63 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			}
 		}
 	}
-	headroom := d.Float("limit_bytes")
-	values := map[string]any{}
-	var deviations, summaries []string
+
+	var samples []pressureSample
 	for i, n := range m.nodes {
 		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		took := now.when.Sub(m.firstSamples[i].when).Seconds()
-		rate := float64(now.Hits-m.firstSamples[i].Hits) / took
-		stalled := 100 * (now.stallTime - m.firstSamples[i].stallTime).Seconds() / took
-		got := float64(m.headrooms[i].peak)
-		values["hits_per_s"] = fault.Round1(rate)
-		values["stalled_percent"] = fault.Round1(stalled)
-		values["bytes"] = int64(got)
-		values["n"] = int(m.headrooms[i].n)
-		values["oom_kills"] = int64(now.OOMKills - m.baseline[i].OOMKills)
-		summaries = append(summaries,
-			fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
-				"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), headroom/(1<<20), m.headrooms[i].n,
-				rate, stalled))
-		if rate < minPressureHitRate {
-			deviations = append(deviations, n.Name()+": too few limit hits for memory pressure")
-		}
-		if tol := max(headroomToleranceFraction*headroom, 2*minToleranceBytes); got > headroom+tol ||
-			got < headroom-tol {
-			deviations = append(deviations,
-				fmt.Sprintf("%s: the headroom is outside the tolerance of %.1f MiB", n.Name(),
-					tol/(1<<20)))
-		}
+		first := m.firstSamples[i]
+		samples = append(samples, pressureSample{
+			Node:         n.Name(),
+			Elapsed:      now.when.Sub(first.when),
+			Hits:         now.Hits - first.Hits,
+			StallTime:    now.stallTime - first.stallTime,
+			PeakHeadroom: m.headrooms[i].peak,
+			Polls:        int(m.headrooms[i].n),
+			OOMKills:     int64(now.OOMKills - m.baseline[i].OOMKills),
+		})
 	}
-	return fault.AnswerFromDeviations(values, strings.Join(summaries, "; "), deviations)
+	return fault.Judge(judgePressure, samples, d)
 }
 
+// Healed watches one node after another, until one of them does not confirm the heal.
 func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	values := map[string]any{}
+	var samples []pressureHealSample
 	for _, n := range m.nodes {
-		a, err := sampleMemory(n)
+		s, err := m.sampleHeal(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		fault.Sleep(ctx, liveness.WatchTimeAfterHeal/2)
-		b, err := sampleMemory(n)
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		values["hits"] = int64(b.Hits - a.Hits)
-		limit, err := n.Group().MemoryLimit()
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		if own := n.Limits().MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
-			continue // the node may keep reaching its own limit
-		}
-		if b.Hits != a.Hits || (limit != cgroup.NoMemoryLimit &&
-			!m.b.requests.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()])) {
-			return fault.AnswerNo(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s",
-				n.Name(),
-				limit, b.Hits-a.Hits, fault.FormatDuration(b.when.Sub(a.when)))
+		samples = append(samples, s)
+		if _, answer, _ := judgePressureHeal(samples); !answer.Yes {
+			break
 		}
 	}
-	return fault.AnswerYes(values, "no node's cgroup reaches the fault's memory limit")
+	return fault.JudgeHeal(judgePressureHeal, samples)
+}
+
+func (m *pressureMeter) sampleHeal(ctx context.Context, n *cluster.Node) (pressureHealSample, error) {
+	before, err := sampleMemory(n)
+	if err != nil {
+		return pressureHealSample{}, err
+	}
+	fault.Sleep(ctx, liveness.WatchTimeAfterHeal/2)
+	after, err := sampleMemory(n)
+	if err != nil {
+		return pressureHealSample{}, err
+	}
+
+	limit, err := n.Group().MemoryLimit()
+	return pressureHealSample{
+		Node:           n.Name(),
+		Elapsed:        after.when.Sub(before.when),
+		Hits:           after.Hits - before.Hits,
+		Limit:          limit,
+		OwnLimit:       n.Limits().MemoryBytes,
+		HasOtherFaults: m.b.requests.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()]),
+	}, err
 }
 
 // An oomMeter is a [process.KillMeter] that also checks the kernel's count of OOM kills.
@@ -373,22 +335,16 @@ func (m *oomMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	if err != nil {
 		return r, a, err
 	}
-	var sum int64
+
+	samples := oomSamples{Exit: innerVerdict{a, r.Values, r.Samples}}
 	for i, n := range m.Nodes {
-		k, err := n.Group().OOMKills()
+		kills, err := n.Group().OOMKills()
 		if err != nil {
 			return r, a, err
 		}
-		sum += int64(k - m.baselineKills[i])
-		if k == m.baselineKills[i] && a.Yes {
-			a = fault.Answer{Why: n.Name() + " exited, but was not OOM-killed"}
-		}
+		samples.Nodes = append(samples.Nodes, oomSample{Node: n.Name(), Kills: int64(kills - m.baselineKills[i])})
 	}
-	r.Values["oom_kills"] = sum
-	if a.Yes {
-		a.Why += fmt.Sprintf("; the kernel counts %d OOM kills", sum)
-	}
-	return r, a, nil
+	return fault.Judge(judgeOOM, samples, d)
 }
 
 // Undone returns a reason if the kernel reports a higher memory limit than requested, if another program has changed
@@ -398,10 +354,10 @@ func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 		return why
 	}
 	for _, n := range m.nodes {
-		now, err := n.Group().MemoryLimit()
-		if want := int64(d.Float("limit_bytes")); err == nil && (now == cgroup.NoMemoryLimit || now > want) {
-			return fmt.Sprintf("%s's memory limit is %s (requested %.1f MiB)", n.Name(), formatLimit(now),
-				float64(want)/(1<<20))
+		if now, err := n.Group().MemoryLimit(); err == nil {
+			if why := limitRevertedReason(kernelLimit{n.Name(), now}, d); why != "" {
+				return why
+			}
 		}
 		if why := m.settings.DescribeExternalChange(n.Group(), "memory"); why != "" { // detects a limit that was lowered
 			return why
@@ -424,26 +380,15 @@ func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 	return ""
 }
 
-func formatLimit(limit int64) string {
-	if limit == cgroup.NoMemoryLimit {
-		return "unlimited"
-	}
-	return fmt.Sprintf("%.1f MiB", float64(limit)/(1<<20))
-}
-
-// Raised reads the memory limit back from the kernel, and checks that it is at least the raised limit in d.
+// Raised reads the memory limit back from the kernel.
 func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	want := int64(d.Float("limit_bytes"))
-	values := map[string]any{}
+	var limits []kernelLimit
 	for _, n := range m.nodes {
 		now, err := n.Group().MemoryLimit()
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["bytes"] = now
-		if now != cgroup.NoMemoryLimit && now < want-limitTolerance(want) {
-			return fault.AnswerNo(values, "%s's memory limit is only %s", n.Name(), formatLimit(now))
-		}
+		limits = append(limits, kernelLimit{n.Name(), now})
 	}
-	return fault.AnswerYes(values, "the memory limit is now %s", formatLimit(want))
+	return fault.Judge(judgeRaisedLimit, limits, d)
 }

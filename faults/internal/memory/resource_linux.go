@@ -44,15 +44,9 @@ func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		return fault.AnswerYes(map[string]any{"bytes": limit},
 			"the kernel reports a limit of %s on the node's processes; it is too large to fill", formatLimit(limit))
 	}
-	peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
+	peak, err := m.fillPageCache(ctx, n)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	answer := fault.AnswerYes
-	tol := limitTolerance(m.limit)
-	if peak > m.limit+tol || peak < m.limit-tol {
-		answer = fault.AnswerNo
-	}
-	return answer(map[string]any{"bytes": peak}, "a probe filled the node's memory to %s (limit %s)", formatLimit(peak),
-		formatLimit(m.limit))
+	return fault.Judge(judgeResourceLimit, fillSample{Node: n.Name(), Limit: m.limit, Peak: peak}, d)
 }

@@ -3,9 +3,7 @@ package memory
 import (
 	"context"
 	"encoding/binary"
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -15,7 +13,6 @@ import (
 	"brownout/faults/internal/tenant"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // A stallMeter verifies memory.stall. It runs a process in each node's cgroup that allocates memory continuously, and
@@ -108,21 +105,19 @@ func (p *stallProbe) lastStallEnd(minLength time.Duration) time.Time {
 	return time.Time{}
 }
 
-// awaitStalls is like stallsSince, but waits up to about 25 ms for a first stall. The probe needs to be scheduled
-// before it can report a stall that has just ended.
-func (p *stallProbe) awaitStalls(ctx context.Context, from int64, minLength time.Duration) []time.Duration {
+// awaitStall waits up to about 25 ms until stallsSince finds a stall. The probe needs to be scheduled before it can
+// report a stall that has just ended.
+func (p *stallProbe) awaitStall(ctx context.Context, from int64, minLength time.Duration) {
 	for range 25 {
-		if gaps := p.stallsSince(from, minLength); gaps != nil || !p.process.Alive() ||
-			!fault.Sleep(ctx, time.Millisecond) {
-			return gaps
+		if p.stallsSince(from, minLength) != nil || !p.process.Alive() || !fault.Sleep(ctx, time.Millisecond) {
+			return
 		}
 	}
-	return nil
 }
 
 func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	interval := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
-	if err := m.Start(ctx, m.b.Bench, m.nodeNames, interval, max(m.length/4, 2*interval)); err != nil {
+	if err := m.Start(ctx, m.b.Bench, m.nodeNames, interval, max(minNodeStall(m.length), 2*interval)); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
@@ -150,56 +145,34 @@ func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"used_bytes": m.baseline[0].Usage}}, nil
 }
 
-func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *stallMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	begun := fault.Monotonic() - int64(time.Since(m.baselineEnd))
 	<-ctx.Done()
 	end := time.Now()
-	var all []time.Duration
-	var deviations, summaries []string
-	idle := 0
-	values := map[string]any{}
+
+	samples := stallSamples{Length: m.length, GapNoun: m.Signal.GapNoun}
 	for i, n := range m.Nodes {
-		gaps := m.probes[i].awaitStalls(context.WithoutCancel(ctx), begun, m.length/2)
-		all = append(all, gaps...)
+		m.probes[i].awaitStall(context.WithoutCancel(ctx), begun, minProbeStall(m.length))
+		stalls := m.probes[i].stallsSince(begun, 0)
 		m.NodeMonitors[i].AwaitSignalAfter(context.WithoutCancel(ctx), end)
 		pings, typical, last := m.NodeMonitors[i].State(m.baselineEnd)
-		longest := max(0, liveness.LongestGap(pings)-typical, end.Sub(last)-typical)
 		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["ping_gap_max_ns"] = int64(longest)
-		values["hits"] = int64(now.Hits - m.baseline[i].Hits)
-		if !m.probes[i].process.Alive() {
-			summaries = append(summaries, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(),
-				fault.FormatDuration(m.length)))
-			deviations = append(deviations, n.Name()+": the probe process exited")
-			continue
-		}
-		got := stats.Quantile(gaps, 0.5)
-		summaries = append(summaries,
-			fmt.Sprintf("%s: allocations stalled for %s (requested %s); p50, n=%d; the node's "+
-				"longest %s was %s", n.Name(), fault.FormatDuration(got), fault.FormatDuration(m.length), len(gaps),
-				m.Signal.GapNoun, fault.FormatDuration(longest)))
-		early := fault.Tolerance(m.length, liveness.ShortPauseToleranceFraction, liveness.MinShortPauseTolerance)
-		late := fault.Tolerance(m.length, liveness.LongPauseToleranceFraction, liveness.MinLongPauseTolerance)
-		switch {
-		case len(gaps) == 0 || got < m.length-early || got > m.length+late:
-			deviations = append(deviations, fmt.Sprintf("%s: tolerance -%s +%s", n.Name(), fault.FormatDuration(early),
-				fault.FormatDuration(late)))
-		case longest < m.length/4:
-			idle++
-			deviations = append(deviations, n.Name()+": the node never stalled, because it allocated no memory")
-		}
+
+		samples.Nodes = append(samples.Nodes, stallSample{
+			Node:        n.Name(),
+			ProbeExited: !m.probes[i].process.Alive(),
+			ProbeStalls: stalls,
+			LongestGap:  max(0, liveness.LongestGap(pings)-typical, end.Sub(last)-typical),
+			Hits:        now.Hits - m.baseline[i].Hits,
+		})
 	}
-	values["p50_ns"], values["max_ns"], values["n"] = int64(stats.Quantile(all, 0.5)), int64(stats.Quantile(all,
-		1)), len(all)
-	why := strings.Join(summaries, "; ")
-	m.nodeDidNotAllocate = idle > 0 && idle == len(deviations)
-	if m.nodeDidNotAllocate {
-		values = run.CauseNoAffectedCall.Mark(values)
-	}
-	return fault.AnswerFromDeviations(values, why, deviations)
+
+	reading, answer, err := fault.Judge(judgeStall, samples, d)
+	m.nodeDidNotAllocate = run.CauseOf(reading.Values) == run.CauseNoAffectedCall
+	return reading, answer, err
 }
 
 // Spared reports whether the fault was active but did not affect a node, because the node allocated no memory.
@@ -207,20 +180,22 @@ func (m *stallMeter) Spared() bool { return m.nodeDidNotAllocate }
 
 func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := fault.Monotonic()
-	r, a, err := m.CheckAlive(ctx, max(m.length/4, 5*liveness.MinShortPauseTolerance))
+	r, a, err := m.CheckAlive(ctx, max(minNodeStall(m.length), minStallAfterHeal))
 	if err != nil || !a.Yes {
 		return r, a, err
 	}
+
+	samples := stallHealSamples{Alive: innerVerdict{a, r.Values, r.Samples}}
 	for i, n := range m.Nodes {
-		if gaps := m.probes[i].stallsSince(from, 5*liveness.MinShortPauseTolerance); len(gaps) > 0 {
-			return fault.AnswerNo(r.Values, "%s: a process waited %s for memory", n.Name(),
-				fault.FormatDuration(gaps[0]))
+		s := stallHealSample{Node: n.Name(), ProbeStalls: m.probes[i].stallsSince(from, 0)}
+		if now, err := sampleMemory(n); err != nil {
+			s.ReadError = err.Error()
+		} else {
+			s.UnderOOM = now.UnderOOM
 		}
-		if now, err := sampleMemory(n); err != nil || now.UnderOOM {
-			return fault.AnswerNo(r.Values, "%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)
-		}
+		samples.Nodes = append(samples.Nodes, s)
 	}
-	return r, a, nil
+	return fault.JudgeHeal(judgeStallHeal, samples)
 }
 
 // Relapse waits until the next stall would have been due, and returns a reason if one still happens.
@@ -245,14 +220,10 @@ func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 	now := time.Now()
 	began := m.watchPeriod.Since(now)
 	for i, n := range m.Nodes {
-		from := began
-		if last := m.probes[i].lastStallEnd(m.length / 2); last.After(from) {
-			from = last
-		}
-		if since := now.Sub(from); since > m.interval.Max()+m.length+fault.MaxPauseLateness &&
-			m.probes[i].process.Alive() {
-			return fmt.Sprintf("no allocation stall in %s's cgroup for %s (requested every %s)", n.Name(),
-				fault.FormatDuration(since), fault.FormatInterval(m.interval))
+		from := fault.Latest(began, m.probes[i].lastStallEnd(minProbeStall(m.length)))
+		why := overdueStallReason(n.Name(), now.Sub(from), m.length, m.interval)
+		if why != "" && m.probes[i].process.Alive() {
+			return why
 		}
 	}
 	return ""
@@ -266,7 +237,7 @@ func (m *stallMeter) Shown() (at time.Time, ok bool) {
 		p.mu.Lock()
 		for _, g := range p.stalls {
 			if from := now.Add(-time.Duration(fault.Monotonic() - g.From)); g.From > begun &&
-				time.Duration(g.To-g.From) >= m.length/2 && (!ok || from.Before(at)) {
+				time.Duration(g.To-g.From) >= minProbeStall(m.length) && (!ok || from.Before(at)) {
 				at = from
 				ok = true
 			}
