@@ -16,6 +16,8 @@ import (
 const (
 	delayToleranceFraction = 0.15
 	minDelayTolerance      = 3 * time.Millisecond
+	// minHitFraction is the fraction of the delay from which a request counts as delayed.
+	minHitFraction = 0.5
 	// maxSlowedByHost is how many test requests of a round a busy host may slow so much that they look delayed or lost.
 	maxSlowedByHost = 2
 )
@@ -34,35 +36,46 @@ const (
 
 // A testResult is what the sender and the test server saw of one test request.
 type testResult struct {
-	ending  ending
-	arrived bool // whether the test server got the request
-	status  int  // the HTTP status or gRPC code of gotError
-	latency time.Duration
-	err     error // the reason for notSent
+	Ending  ending
+	Arrived bool // whether the test server got the request
+	Status  int  // the HTTP status or gRPC code of gotError
+	Latency time.Duration
+	Err     string // the reason for notSent
 }
 
 // A linkResults value holds the test requests of one round on one link.
 type linkResults struct {
-	link              fault.Link
-	matching, control []testResult
-	// sampled is set if the rule's percentage applied to the requests. Otherwise the rule must hit them all.
-	sampled bool
+	Link              fault.Link
+	Matching, Control []testResult
+	// Sampled is set if the rule's percentage applied to the requests. Otherwise the rule must hit them all.
+	Sampled bool
 }
+
+// A samples value holds what a meter has observed, during the fault or after its heal.
+type samples struct {
+	Rule  httpproxy.Rule // the requested fault
+	Links []linkResults  // the latest round of test requests; nil if none has ended
+	// Masked is set if the test requests say nothing, because another fault has the same selectors and action.
+	Masked  bool
+	Traffic *traffic // nil if the application has no load
+}
+
+const maskedMessage = "another fault does the same to the same requests"
 
 // isUsable reports whether the results say anything about the rule. If not, it records the reason.
 func (r linkResults) isUsable(f *fault.Findings) bool {
-	for _, t := range slices.Concat(r.control, r.matching) {
-		switch t.ending {
+	for _, t := range slices.Concat(r.Control, r.Matching) {
+		switch t.Ending {
 		case notSent:
-			f.Unknown(run.CauseOtherFault, "%s: a test request could not connect: %v", r.link, t.err)
+			f.Unknown(run.CauseOtherFault, "%s: a test request could not connect: %s", r.Link, t.Err)
 			return false
 		case missedProxy:
-			f.Unknown(run.CauseProbeStarved, "%s: a test connection did not reach the proxy in time", r.link)
+			f.Unknown(run.CauseProbeStarved, "%s: a test connection did not reach the proxy in time", r.Link)
 			return false
 		}
 	}
-	if !slices.ContainsFunc(r.control, func(t testResult) bool { return t.ending == served }) {
-		f.Mismatch("%s: a request that does not match was not served", r.link)
+	if !slices.ContainsFunc(r.Control, func(t testResult) bool { return t.Ending == served }) {
+		f.Mismatch("%s: a request that does not match was not served", r.Link)
 		return false
 	}
 	return true
@@ -71,9 +84,9 @@ func (r linkResults) isUsable(f *fault.Findings) bool {
 // usualLatency returns the latency of the fastest control request.
 func (r linkResults) usualLatency() time.Duration {
 	fastest := time.Duration(math.MaxInt64)
-	for _, t := range r.control {
-		if t.ending == served {
-			fastest = min(fastest, t.latency)
+	for _, t := range r.Control {
+		if t.Ending == served {
+			fastest = min(fastest, t.Latency)
 		}
 	}
 	return fastest
@@ -82,22 +95,22 @@ func (r linkResults) usualLatency() time.Duration {
 // classify returns the added latencies of the matching requests that show the rule's effect, and the number of those
 // that show neither that effect nor an ordinary reply.
 func (r linkResults) classify(rule httpproxy.Rule) (hits []time.Duration, strange int) {
-	for _, t := range r.matching {
-		added := t.latency - r.usualLatency()
+	for _, t := range r.Matching {
+		added := t.Latency - r.usualLatency()
 		var isHit bool
 		switch rule.Action {
 		case httpproxy.Delay:
-			isHit = t.ending == served && added >= rule.Delay/2
+			isHit = t.Ending == served && float64(added) >= minHitFraction*float64(rule.Delay)
 		case httpproxy.Fail:
-			isHit = t.ending == gotError && t.status == rule.Status && !t.arrived
+			isHit = t.Ending == gotError && t.Status == rule.Status && !t.Arrived
 		case httpproxy.ResetReply:
-			isHit = t.ending == wasReset && t.arrived
+			isHit = t.Ending == wasReset && t.Arrived
 		case httpproxy.DropReply:
-			isHit = t.ending == gotNoReply && t.arrived
+			isHit = t.Ending == gotNoReply && t.Arrived
 		}
 		if isHit {
 			hits = append(hits, added)
-		} else if t.ending != served {
+		} else if t.Ending != served {
 			strange++
 		}
 	}
@@ -112,8 +125,31 @@ func noiseOf(rule httpproxy.Rule, n int) int {
 	return 0
 }
 
-// judgeFault compares the results of all links with the rule, and returns the measured values and a summary.
-func judgeFault(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (map[string]any, string) {
+// judgeFault checks that the test requests show the rule's effect, and that the rule hit a request of the application.
+func judgeFault(s samples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	var f fault.Findings
+	values := map[string]any{"n": 0}
+	var summary string
+	switch {
+	case s.Masked:
+		f.Unknown(run.CauseOtherFault, maskedMessage)
+	case s.Links == nil:
+		f.TooFewSamples(s.Rule.Delay+time.Second, "the test requests have not ended")
+	default:
+		values, summary = judgeRound(&f, s.Rule, s.Links)
+	}
+
+	if s.Traffic != nil {
+		s.Traffic.addValues(values, s.Rule.Action)
+		if f.IsEmpty() {
+			summary += s.Traffic.judge(&f)
+		}
+	}
+	return f.Answer(values, summary)
+}
+
+// judgeRound compares the results of all links with the rule, and returns the measured values and a summary.
+func judgeRound(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (map[string]any, string) {
 	var delays []time.Duration
 	var percent float64 // as measured on the first usable link
 	sent := 0
@@ -121,30 +157,14 @@ func judgeFault(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (map[
 		if !r.isUsable(f) {
 			continue
 		}
-		hits, strange := r.classify(rule)
-		n := len(r.matching)
+		hits := r.judge(f, rule)
 		if sent == 0 {
-			percent = 100 * float64(len(hits)) / float64(n)
+			percent = 100 * float64(len(hits)) / float64(len(r.Matching))
 		}
-		sent += n
+		sent += len(r.Matching)
 		delays = append(delays, hits...)
-		want := float64(n)
-		if r.sampled {
-			want = want * rule.Percent / 100
-		}
-		tolerance := fault.Tolerance(rule.Delay, delayToleranceFraction, minDelayTolerance)
-		switch {
-		case strange > 0:
-			f.Mismatch("%s: %d of %d test requests ended in another way", r.link, strange, n)
-		case len(hits) == 0 || len(hits) < int(want) || len(hits) > int(math.Ceil(want))+noiseOf(rule, n):
-			f.Mismatch("%s: it hit %d of %d test requests", r.link, len(hits), n)
-		case rule.Action != httpproxy.Delay:
-		// A busy host only adds to a latency, so the fastest request decides whether the delay is too long.
-		case stats.Quantile(hits, 0.5) < rule.Delay-tolerance || slices.Min(hits) > rule.Delay+tolerance:
-			f.Mismatch("%s: %s, tolerance ±%s", r.link, fault.FormatSigned(stats.Quantile(hits, 0.5)),
-				fault.FormatDuration(tolerance))
-		}
 	}
+
 	values := map[string]any{"n": sent}
 	if sent == 0 {
 		return values, ""
@@ -154,11 +174,37 @@ func judgeFault(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (map[
 		return values, fmt.Sprintf("%s for %.3g%% of test requests (requested %.3g%%)", describeEffect(rule), percent,
 			rule.Percent)
 	}
+
 	median := stats.Quantile(delays, 0.5)
 	values["p50_ns"] = int64(median)
 	values["p99_ns"] = int64(stats.Quantile(delays, 0.99))
 	return values, fmt.Sprintf("%s for %.3g%% of test requests (requested %s)", fault.FormatSigned(median), percent,
 		fault.FormatSigned(rule.Delay))
+}
+
+// judge compares the results of one link with the rule, and returns the added latencies of the requests that it hit.
+func (r linkResults) judge(f *fault.Findings, rule httpproxy.Rule) []time.Duration {
+	hits, strange := r.classify(rule)
+	n := len(r.Matching)
+	want := float64(n)
+	if r.Sampled {
+		want = want * rule.Percent / 100
+	}
+
+	switch {
+	case strange > 0:
+		f.Mismatch("%s: %d of %d test requests ended in another way", r.Link, strange, n)
+	case len(hits) < max(int(want), 1) || len(hits) > int(math.Ceil(want))+noiseOf(rule, n):
+		f.Mismatch("%s: it hit %d of %d test requests", r.Link, len(hits), n)
+	case rule.Action == httpproxy.Delay:
+		median := stats.Quantile(hits, 0.5)
+		tolerance := fault.Tolerance(rule.Delay, delayToleranceFraction, minDelayTolerance)
+		// A busy host only adds to a latency, so the fastest request decides whether the delay is too long.
+		if median < rule.Delay-tolerance || slices.Min(hits) > rule.Delay+tolerance {
+			f.Mismatch("%s: %s, tolerance ±%s", r.Link, fault.FormatSigned(median), fault.FormatDuration(tolerance))
+		}
+	}
+	return hits
 }
 
 func describeEffect(rule httpproxy.Rule) string {
@@ -175,18 +221,32 @@ func describeEffect(rule httpproxy.Rule) string {
 	return fmt.Sprintf("HTTP %d", rule.Status)
 }
 
-// judgeHeal checks that the rule no longer affects test requests that it would all hit, and returns their number.
-func judgeHeal(f *fault.Findings, rule httpproxy.Rule, all []linkResults) (sent int) {
-	for _, r := range all {
-		if !r.isUsable(f) {
+// judgeHeal checks that the rule no longer affects test requests that it would all hit.
+func judgeHeal(s samples) (fault.Reading, fault.Answer, error) {
+	if s.Masked {
+		return fault.AnswerUnknown(run.CauseOtherFault, nil, maskedMessage)
+	}
+
+	var f fault.Findings
+	sent := 0
+	for _, r := range s.Links {
+		if !r.isUsable(&f) {
 			continue
 		}
-		hits, strange := r.classify(rule)
-		n := len(r.matching)
+		hits, strange := r.classify(s.Rule)
+		n := len(r.Matching)
 		sent += n
-		if strange > 0 || len(hits) > noiseOf(rule, n) {
-			f.Mismatch("%s: %d of %d test requests are still affected", r.link, len(hits)+strange, n)
+		if strange > 0 || len(hits) > noiseOf(s.Rule, n) {
+			f.Mismatch("%s: %d of %d test requests are still affected", r.Link, len(hits)+strange, n)
 		}
 	}
-	return sent
+
+	values := map[string]any{"n": sent}
+	if s.Traffic != nil {
+		s.Traffic.addValues(values, s.Rule.Action)
+	}
+	if !f.IsEmpty() {
+		return f.Answer(values, "")
+	}
+	return fault.AnswerYes(values, "test requests are served as usual")
 }

@@ -2,11 +2,11 @@ package request
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/run"
 	"brownout/internal/sys/httpproxy"
 )
 
@@ -146,7 +146,7 @@ func (m *meter) probeUntilConfirmed(ctx context.Context) {
 		case m.latest = <-m.pending:
 			m.pending = nil
 			var f fault.Findings
-			judgeFault(&f, m.rule, m.latest)
+			judgeRound(&f, m.rule, m.latest)
 			m.confirmed = f.IsEmpty()
 		case <-ctx.Done():
 			return
@@ -160,24 +160,11 @@ func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 	if m.b.Played { // the application's requests are counted until the fault ends
 		<-ctx.Done()
 	}
-	var f fault.Findings
-	values := map[string]any{"n": 0}
-	var summary string
-	switch {
-	case !m.confirmed && m.hasTwin(1):
-		f.Unknown(run.CauseOtherFault, "another fault does the same to the same requests")
-	case m.latest == nil:
-		f.TooFewSamples(m.rule.Delay+time.Second, "the test requests have not ended")
-	default:
-		values, summary = judgeFault(&f, m.rule, m.latest)
-	}
-	if m.b.Played {
-		if seen := m.observeTraffic(values); f.IsEmpty() {
-			summary += seen.judge(&f, m.links[0].rule.Port)
-		}
-	}
-	m.unverified = !f.IsEmpty()
-	return f.Answer(values, summary)
+
+	s := samples{Rule: m.rule, Links: m.latest, Masked: !m.confirmed && m.hasTwin(1), Traffic: m.observeTraffic()}
+	reading, answer, err := fault.Judge(judgeFault, s, d)
+	m.unverified = !answer.Yes
+	return reading, answer, err
 }
 
 // UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
@@ -193,39 +180,27 @@ func (m *meter) hasTwin(own int) bool {
 	return false
 }
 
-// observeTraffic returns what the proxies have seen of the application since the injection, and adds it to values.
-func (m *meter) observeTraffic(values map[string]any) traffic {
-	seen := traffic{others: map[httpproxy.Call]int{}}
+// observeTraffic returns what the proxies have seen of the application since the injection, or nil if it has no load.
+func (m *meter) observeTraffic() *traffic {
+	if !m.b.Played {
+		return nil
+	}
+	seen := &traffic{Port: m.links[0].rule.Port, Others: callCounts{}}
 	for _, s := range m.links {
 		seen.add(s.counts, s.proxy.Counts(s.rule, m.firedAt))
 		seen.addCalls(s.link, s.rule, s.calls, s.proxy.Calls())
-	}
-	values[run.RequestsMatchedKey] = seen.Matched
-	values[run.RequestsHitKey] = seen.Hit
-	values[run.RequestsBeforeKey] = seen.before
-	if m.rule.Action == httpproxy.DropReply {
-		values[run.CallersWaitingKey] = seen.Waiting
-		values[run.LongestWaitKey] = int64(seen.LongestWait)
 	}
 	return seen
 }
 
 func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	for _, s := range m.links {
-		if s.sameRules > 0 && m.hasTwin(0) {
-			return fault.AnswerUnknown(run.CauseOtherFault, nil, "another fault does the same to the same requests")
-		}
+	hadTwin := slices.ContainsFunc(m.links, func(l *linkState) bool { return l.sameRules > 0 })
+	s := samples{Rule: m.rule, Masked: hadTwin && m.hasTwin(0)}
+	if !s.Masked {
+		s.Links = <-m.startRound(ctx, false)
+		s.Traffic = m.observeTraffic()
 	}
-	var f fault.Findings
-	sent := judgeHeal(&f, m.rule, <-m.startRound(ctx, false))
-	values := map[string]any{"n": sent}
-	if m.b.Played {
-		m.observeTraffic(values)
-	}
-	if !f.IsEmpty() {
-		return f.Answer(values, "")
-	}
-	return fault.AnswerYes(values, "test requests are served as usual")
+	return fault.JudgeHeal(judgeHeal, s)
 }
 
 func (m *meter) Close() error {

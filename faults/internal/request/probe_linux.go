@@ -164,11 +164,11 @@ func (r *probeRound) close() {
 func (r *probeRound) run(ctx context.Context, delay time.Duration) linkResults {
 	defer r.close()
 	results := linkResults{
-		link: r.link, sampled: !r.probe.Always,
-		matching: make([]testResult, minRequests), control: make([]testResult, minRequests),
+		Link: r.link, Sampled: !r.probe.Always,
+		Matching: make([]testResult, minRequests), Control: make([]testResult, minRequests),
 	}
-	if results.sampled {
-		results.matching = make([]testResult, httpproxy.SampleBlock)
+	if results.Sampled {
+		results.Matching = make([]testResult, httpproxy.SampleBlock)
 	}
 	var wg sync.WaitGroup
 	sendAll := func(call httpproxy.Call, into []testResult) {
@@ -185,8 +185,8 @@ func (r *probeRound) run(ctx context.Context, delay time.Duration) linkResults {
 		}
 	}
 	matching, control := testCalls(r.rule.Match)
-	sendAll(matching, results.matching)
-	sendAll(control, results.control)
+	sendAll(matching, results.Matching)
+	sendAll(control, results.Control)
 	wg.Wait()
 	return results
 }
@@ -195,9 +195,9 @@ func (r *probeRound) run(ctx context.Context, delay time.Duration) linkResults {
 func (r *probeRound) send(ctx context.Context, call httpproxy.Call, delay time.Duration) testResult {
 	c, err := r.takeConn(ctx, call.Protocol)
 	if errors.Is(err, errMissedProxy) {
-		return testResult{ending: missedProxy}
+		return testResult{Ending: missedProxy}
 	} else if err != nil {
-		return testResult{ending: notSent, err: err}
+		return testResult{Ending: notSent, Err: err.Error()}
 	}
 	id := strconv.FormatInt(r.lastID.Add(1), 10)
 	arrived := make(chan struct{})
@@ -216,15 +216,15 @@ func (r *probeRound) send(ctx context.Context, call httpproxy.Call, delay time.D
 	}
 	began := time.Now()
 	response, err := c.client.RoundTrip(newTestRequest(ctx, call, r.link.To, id))
-	result := testResult{latency: time.Since(began)}
+	result := testResult{Latency: time.Since(began)}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		result.ending = gotNoReply
+		result.Ending = gotNoReply
 	case err != nil:
-		result.ending = wasReset
+		result.Ending = wasReset
 	default:
 		_, _ = io.Copy(io.Discard, response.Body) // only the status matters
-		result.ending, result.status = endingOf(call.Protocol, response)
+		result.Ending, result.Status = endingOf(call.Protocol, response)
 	}
 	if err == nil && call.Protocol == r.rule.Protocol {
 		r.idle <- c
@@ -233,7 +233,7 @@ func (r *probeRound) send(ctx context.Context, call httpproxy.Call, delay time.D
 	}
 	select {
 	case <-arrived:
-		result.arrived = true
+		result.Arrived = true
 	default:
 	}
 	return result

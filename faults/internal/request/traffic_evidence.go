@@ -2,6 +2,7 @@ package request
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -15,10 +16,23 @@ import (
 // A traffic value describes the application's own requests on the links of a fault, since its injection.
 type traffic struct {
 	httpproxy.Counts
-	before int                    // the number of matching requests before the injection
-	others map[httpproxy.Call]int // all calls on the fault's ports, without caller and port
-	// encrypted and unreadable each name a port on which a caller speaks TLS, or another protocol than HTTP.
-	encrypted, unreadable string
+	Port   int        // the callee's port on the first link
+	Before int        // the number of matching requests before the injection
+	Others callCounts // all calls on the fault's ports, without caller and port
+	// Encrypted and Unreadable each name a port on which a caller speaks TLS, or another protocol than HTTP.
+	Encrypted, Unreadable string
+}
+
+// callCounts holds how often each call was made.
+type callCounts map[httpproxy.Call]int
+
+// MarshalJSON encodes the calls as text, because a JSON key cannot be an object.
+func (c callCounts) MarshalJSON() ([]byte, error) {
+	byName := map[string]int{}
+	for call, n := range c {
+		byName[cmp.Or(call.Method, "gRPC")+" "+call.Path] = n
+	}
+	return json.Marshal(byName)
 }
 
 // add adds the change of one link's counters.
@@ -33,24 +47,35 @@ func (t *traffic) add(before, now httpproxy.Counts) {
 func (t *traffic) addCalls(l fault.Link, id httpproxy.RuleID, before, now map[httpproxy.Call]int) {
 	for call, n := range before {
 		if id.Covers(call) {
-			t.before += n
+			t.Before += n
 		}
 	}
 	for call, n := range now {
 		switch {
 		case call.Caller != id.Caller || call.Port != id.Port:
 		case call.Protocol == httpproxy.TLS:
-			t.encrypted = fmt.Sprintf("%s:%d", l.To, id.Port)
+			t.Encrypted = fmt.Sprintf("%s:%d", l.To, id.Port)
 		case call.Protocol == httpproxy.Other:
-			t.unreadable = fmt.Sprintf("%s:%d", l.To, id.Port)
+			t.Unreadable = fmt.Sprintf("%s:%d", l.To, id.Port)
 		case n > before[call]:
-			t.others[httpproxy.Call{Protocol: call.Protocol, Method: call.Method, Path: call.Path}] += n - before[call]
+			t.Others[httpproxy.Call{Protocol: call.Protocol, Method: call.Method, Path: call.Path}] += n - before[call]
 		}
 	}
 }
 
-// judge records a finding unless the fault hit one of the application's requests. It returns an addition to the summary.
-func (t *traffic) judge(f *fault.Findings, port int) string {
+// addValues adds the counts to the measured values of a fault with the given action.
+func (t *traffic) addValues(values map[string]any, action httpproxy.Action) {
+	values[run.RequestsMatchedKey] = t.Matched
+	values[run.RequestsHitKey] = t.Hit
+	values[run.RequestsBeforeKey] = t.Before
+	if action == httpproxy.DropReply {
+		values[run.CallersWaitingKey] = t.Waiting
+		values[run.LongestWaitKey] = int64(t.LongestWait)
+	}
+}
+
+// judge records a finding unless the fault hit a request of the application. It returns an addition to the summary.
+func (t *traffic) judge(f *fault.Findings) string {
 	switch {
 	case t.Hit > 0 && t.Waiting > 0:
 		return fmt.Sprintf("; it hit %d of %d matching requests, of which %d still wait, for up to %s", t.Hit,
@@ -59,14 +84,14 @@ func (t *traffic) judge(f *fault.Findings, port int) string {
 		return fmt.Sprintf("; it hit %d of %d matching requests", t.Hit, t.Matched)
 	case t.Matched > 0:
 		f.TooFewSamples(0, "it hit none of %d matching requests", t.Matched)
-	case t.encrypted != "":
-		f.NoEffect(run.CauseEncrypted, "%s speaks TLS, so its requests cannot be read", t.encrypted)
-	case len(t.others) > 0:
+	case t.Encrypted != "":
+		f.NoEffect(run.CauseEncrypted, "%s speaks TLS, so its requests cannot be read", t.Encrypted)
+	case len(t.Others) > 0:
 		f.NoEffect(run.CauseNoAffectedCall, "no request matched; the callers sent %s", t.listOthers())
-	case t.unreadable != "":
-		f.NoEffect(run.CauseNoAffectedCall, "%s speaks neither HTTP nor gRPC", t.unreadable)
+	case t.Unreadable != "":
+		f.NoEffect(run.CauseNoAffectedCall, "%s speaks neither HTTP nor gRPC", t.Unreadable)
 	default:
-		f.NoEffect(run.CauseNoAffectedCall, "the callers sent no request to port %d during the fault", port)
+		f.NoEffect(run.CauseNoAffectedCall, "the callers sent no request to port %d during the fault", t.Port)
 	}
 	return ""
 }
@@ -74,7 +99,7 @@ func (t *traffic) judge(f *fault.Findings, port int) string {
 // listOthers names the most frequent calls.
 func (t *traffic) listOthers() string {
 	const maxListed = 3
-	counts := httpproxy.Summarize(t.others)
+	counts := httpproxy.Summarize(t.Others)
 	calls := slices.SortedFunc(maps.Keys(counts), func(a, b httpproxy.Call) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.Path, b.Path), cmp.Compare(a.Method, b.Method))
 	})
