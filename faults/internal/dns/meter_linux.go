@@ -11,7 +11,6 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 	"brownout/internal/sys/nameserver"
 )
 
@@ -74,10 +73,7 @@ func (m *dnsMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	defer cancel()
 	round, err := m.runHealthRound(ctx, 2*queriesPerBurst)
 	for _, s := range m.nodeStates {
-		all := s.resultsOfRound(nil, round).latencies()
-		if all != nil {
-			s.baselineLatency = min(max(slices.Min(all), 0), time.Millisecond) // any latency above 1 ms is host noise
-		}
+		s.baselineLatency = baselineLatencyOf(s.lookupsInRound(round))
 	}
 	return fault.Reading{Values: map[string]any{"usual_ns": int64(m.nodeStates[0].baselineLatency)}}, err
 }
@@ -133,31 +129,28 @@ func (m *dnsMeter) probeNames(s *nodeState) (affected string, changed []string, 
 
 // query sends one lookup of a name, and records the effects that the rules of other faults should have on it.
 func (s *nodeState) query(round int, name string, others []nameserver.Rule) error {
-	l := lookup{round: round, name: name}
+	l := lookup{Name: name}
 	for _, addr := range s.server.Zone().Lookup(name) {
-		l.nameExists = true
+		l.NameExists = true
 		if addr.Is4() {
-			l.wantIPs = append(l.wantIPs, addr)
+			l.WantIPs = append(l.WantIPs, addr)
 		}
 	}
 	for _, r := range others {
 		if r.Covers(name) {
-			l.otherDelay += r.Delay
-			l.otherFailureProb = 1 - (1-l.otherFailureProb)*(1-r.Share)
-			l.keptStale = l.keptStale || r.Frozen != nil
+			l.OtherDelay += r.Delay
+			l.OtherFailureProb = 1 - (1-l.OtherFailureProb)*(1-r.Share)
+			l.KeptStale = l.KeptStale || r.Frozen != nil
 		}
 	}
-	if err := s.send(l); err != nil {
+	if err := s.send(round, l); err != nil {
 		return fmt.Errorf("look up %s on %s: %w", name, s.node, err)
 	}
 	return nil
 }
 
-func (s *nodeState) resultsOfRound(f *fault.Findings, round int) lookupResults {
-	return lookupResults{
-		Findings: f, node: s.node, now: time.Now(), lookups: s.lookupsInRound(round),
-		baselineLatency: s.baselineLatency,
-	}
+func (s *nodeState) samplesOfRound(round int) nodeSamples {
+	return nodeSamples{Node: s.node, BaselineLatency: s.baselineLatency, Lookups: s.lookupsInRound(round)}
 }
 
 // sendQueries sends queries until ctx ends.
@@ -198,36 +191,27 @@ func (m *dnsMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	if err := m.sendQueries(ctx); err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	var f fault.Findings
-	var values map[string]any
-	var summary string
-	for _, s := range m.nodeStates { // the values are those of the last node; each node has its own findings
-		e := s.resultsOfRound(&f, matchingRound)
-		switch m.rule.Kind {
-		case plan.DNSDelay:
-			values, summary = e.judgeDelay(m.rule.Delay)
-		case plan.DNSError:
-			values, summary = e.judgeFailures(m.rule)
-		default:
-			values, summary = e.judgeStaleness()
-		}
-		good, n := s.resultsOfRound(nil, controlRound).countUnaffected(m.rule)
-		if n > 2*queriesPerBurst && good == 0 {
-			f.Mismatch("%s: a name that does not match %s is affected too", s.node, m.rule.Pattern)
-		}
+
+	all := samples{Rule: m.rule, QueryInterval: burstInterval / queriesPerBurst}
+	for _, s := range m.nodeStates {
+		node := s.samplesOfRound(matchingRound)
+		node.Controls = s.lookupsInRound(controlRound)
+		all.Nodes = append(all.Nodes, node)
 	}
-	if m.b.Played && f.IsEmpty() {
-		summary += m.checkNodeQueries(&f, values)
+	if m.b.Played {
+		all.OwnQueries = m.countOwnQueries()
 	}
-	m.unverified = !f.IsEmpty()
-	return f.Answer(values, summary)
+
+	reading, answer, err := fault.Judge(judgeFault, all, d)
+	m.unverified = !answer.Yes
+	return reading, answer, err
 }
 
 // UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
 func (m *dnsMeter) UnmetYet() bool { return m.unverified }
 
-// checkNodeQueries records a finding unless the fault changed a reply to one of the nodes' own queries.
-func (m *dnsMeter) checkNodeQueries(f *fault.Findings, values map[string]any) (summary string) {
+// countOwnQueries reads from the servers' counters what the nodes themselves have looked up since the injection.
+func (m *dnsMeter) countOwnQueries() *ownQueries {
 	var matched, affected int
 	queried := map[string]bool{}
 	for _, s := range m.nodeStates {
@@ -240,21 +224,7 @@ func (m *dnsMeter) checkNodeQueries(f *fault.Findings, values map[string]any) (s
 			}
 		}
 	}
-	values["node_queries_n"] = matched
-	values["node_affected_n"] = affected
-	nodes := strings.Join(m.nodes, ", ")
-	names := strings.Join(slices.Sorted(maps.Keys(queried)), ", ")
-	switch {
-	case affected > 0:
-		return fmt.Sprintf("; it affected %d of %d queries of %s", affected, matched, nodes)
-	case matched > 0:
-		f.NoEffect(run.CauseNoAffectedCall, "it affected none of %d queries of %s (for %.200s)", matched, nodes, names)
-	case names != "":
-		f.NoEffect(run.CauseNoAffectedCall, "%s did not look up %s, only %.200s", nodes, m.rule.Pattern, names)
-	default:
-		f.NoEffect(run.CauseNoAffectedCall, "%s made no DNS query during the fault", nodes)
-	}
-	return ""
+	return &ownQueries{Matched: matched, Affected: affected, Names: slices.Sorted(maps.Keys(queried))}
 }
 
 // runHealthRound sends a new round of queries that expect the fault to be absent, and waits for their replies.
@@ -277,9 +247,8 @@ func (m *dnsMeter) runHealthRound(ctx context.Context, count int) (round int, er
 		}
 		fault.Sleep(ctx, time.Millisecond)
 	}
-	pending := func(l lookup) bool { return l.reply == nil && time.Since(l.sentAt) < l.otherDelay+replyTimeout }
 	for _, s := range m.nodeStates {
-		for slices.ContainsFunc(s.lookupsInRound(round), pending) && fault.Sleep(ctx, burstInterval) {
+		for slices.ContainsFunc(s.lookupsInRound(round), lookup.isPending) && fault.Sleep(ctx, burstInterval) {
 		}
 	}
 	return round, nil
@@ -288,26 +257,18 @@ func (m *dnsMeter) runHealthRound(ctx context.Context, count int) (round int, er
 func (m *dnsMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	count := 2 * queriesPerBurst
 	if m.rule.Error != "" {
-		count = int(float64(count) / max(m.rule.Share, 0.01))
+		count = int(float64(count) / max(m.rule.Share, minSampledShare))
 	}
 	round, err := m.runHealthRound(ctx, count)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	var f fault.Findings
-	total := 0
+
+	all := samples{Rule: m.rule}
 	for _, s := range m.nodeStates {
-		e := s.resultsOfRound(&f, round)
-		good, n := e.countUnaffected(m.rule)
-		total += good
-		switch {
-		case n == 0:
-			e.reportTooFew(n, time.Second)
-		case good == 0 || (good < n && m.rule.Delay == 0): // one fast reply shows that a delay is gone
-			f.Mismatch("%s: %d of %d probe queries are still affected", s.node, n-good, n)
-		}
+		all.Nodes = append(all.Nodes, s.samplesOfRound(round))
 	}
-	return f.Answer(map[string]any{"n": total}, fmt.Sprintf("%d DNS queries answered as usual", total))
+	return fault.JudgeHeal(judgeHeal, all)
 }
 
 func (m *dnsMeter) Close() error {

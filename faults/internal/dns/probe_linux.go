@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -22,9 +21,16 @@ type dnsProbe struct {
 	conn   net.PacketConn
 	reader sync.WaitGroup
 
-	mu      sync.Mutex // guards the fields below
-	lookups []lookup   // the lookups, oldest first; their query ids count up from firstID
+	mu      sync.Mutex   // guards the fields below
+	lookups []sentLookup // the lookups, oldest first; their query ids count up from firstID
 	firstID uint16
+}
+
+// A sentLookup is a lookup that a probe remembers.
+type sentLookup struct {
+	lookup
+	round  int // groups lookups by their purpose; see matchingRound
+	sentAt time.Time
 }
 
 func openProbe(ctx context.Context, n *cluster.Node) (*dnsProbe, error) {
@@ -38,19 +44,18 @@ func openProbe(ctx context.Context, n *cluster.Node) (*dnsProbe, error) {
 }
 
 // send sends l's query, and does not wait for the reply.
-func (p *dnsProbe) send(l lookup) error {
+func (p *dnsProbe) send(round int, l lookup) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.lookups) == maxLookups {
 		p.lookups = p.lookups[1:]
 		p.firstID++
 	}
-	query, err := nameserver.EncodeQuery(p.firstID+uint16(len(p.lookups)), l.name)
+	query, err := nameserver.EncodeQuery(p.firstID+uint16(len(p.lookups)), l.Name)
 	if err != nil {
 		return err
 	}
-	l.sentAt = time.Now()
-	p.lookups = append(p.lookups, l)
+	p.lookups = append(p.lookups, sentLookup{lookup: l, round: round, sentAt: time.Now()})
 	_, err = p.conn.WriteTo(query, net.UDPAddrFromAddrPort(netip.MustParseAddrPort(nameserver.Addr)))
 	return err
 }
@@ -68,18 +73,25 @@ func (p *dnsProbe) readReplies() {
 		p.mu.Lock()
 		i := int(reply.ID - p.firstID)
 		if err == nil && i < len(p.lookups) {
-			p.lookups[i].reply = &reply
-			p.lookups[i].latency = now.Sub(p.lookups[i].sentAt)
+			p.lookups[i].Reply = &reply
+			p.lookups[i].Latency = now.Sub(p.lookups[i].sentAt)
 		}
 		p.mu.Unlock()
 	}
 }
 
 // lookupsInRound returns the lookups with the given round number.
-func (p *dnsProbe) lookupsInRound(round int) []lookup {
+func (p *dnsProbe) lookupsInRound(round int) (all []lookup) {
+	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(p.lookups), func(l lookup) bool { return l.round != round })
+	for _, l := range p.lookups {
+		if l.round == round {
+			l.Age = now.Sub(l.sentAt)
+			all = append(all, l.lookup)
+		}
+	}
+	return all
 }
 
 func (p *dnsProbe) close() error {
