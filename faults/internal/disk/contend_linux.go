@@ -3,15 +3,12 @@ package disk
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
-	"brownout/faults/internal/process"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
 	"brownout/internal/stats"
@@ -166,7 +163,7 @@ type diskContendMeter struct {
 	writesPerSecond float64
 	blockBytes      float64
 	probers         diskProbers
-	baselineP50     []time.Duration
+	baselineP50     time.Duration // the median fsync latency of the slowest node at baseline
 	windows         fault.Spans
 	writtenBytes    float64 // the bytes that the load processes wrote while the fault was measured
 	measuredTime    time.Duration
@@ -195,15 +192,12 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 	var all []time.Duration
 	for _, p := range m.probers {
 		took, _, _ := p.latencies(w)
-		m.baselineP50 = append(m.baselineP50, stats.Quantile(took, 0.5))
+		m.baselineP50 = max(m.baselineP50, stats.Quantile(took, 0.5))
 		all = append(all, took...)
 	}
 	return fault.Reading{Values: map[string]any{"fsync_p50_ns": int64(stats.Quantile(all,
 		0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)), "n": len(all)}}, nil
 }
-
-// contendToleranceFraction is the relative tolerance of the load processes' write rate.
-const contendToleranceFraction = 0.1
 
 // bytesWritten returns the total bytes that the load processes have written, and the number of those processes.
 func (m *diskContendMeter) bytesWritten() (sum float64, pids int, err error) {
@@ -220,7 +214,7 @@ func (m *diskContendMeter) bytesWritten() (sum float64, pids int, err error) {
 	return sum, pids, nil
 }
 
-func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *diskContendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	before, pids, err := m.bytesWritten()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
@@ -235,52 +229,26 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	m.windows.Add(from, now)
 	m.writtenBytes = m.writtenBytes + after - before
 	m.measuredTime += now.Sub(from)
-	rate := m.writtenBytes / m.blockBytes / m.measuredTime.Seconds() / float64(len(m.nodes))
-	var all []time.Duration
-	for _, p := range m.probers {
-		took, _, err := p.latencies(m.windows)
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		all = append(all, took...)
+
+	probes, err := m.probers.samplesIn(m.windows)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
 	}
-	base := stats.Quantile(m.baselineP50, 1)
-	values := fault.Reading{Values: map[string]any{
-		"per_s": rate, "bytes_per_s": rate * m.blockBytes, "fsync_p50_ns": int64(stats.Quantile(all,
-			0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)),
-		"before_fsync_p50_ns": int64(base), "n": len(all),
-	}}
-	why := fmt.Sprintf("%.4g writes/s (requested %.4g) of %.0f KiB; fsync p50 %s (baseline %s), p99 %s, n=%d", rate,
-		m.writesPerSecond, m.blockBytes/1024, fault.FormatDuration(stats.Quantile(all, 0.5)),
-		fault.FormatDuration(base),
-		fault.FormatDuration(stats.Quantile(all, 0.99)), len(all))
-	switch {
-	case pids == 0:
-		return values, fault.Answer{Why: why + ": the load process is not running"}, nil
-	case math.Abs(rate-m.writesPerSecond) > contendToleranceFraction*m.writesPerSecond+2/m.measuredTime.Seconds():
-		// The second term of the tolerance allows for a write that is cut off at each end of the measurement.
-		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendToleranceFraction)}, nil
-	case len(all) < minDelaySamples:
-		var found fault.Findings
-		found.TooFewSamples(fault.EstimateSamplingTime(m.measuredTime, float64(len(all)), minDelaySamples),
-			"too few fsyncs")
-		return found.Answer(values.Values, why)
-	}
-	return values, fault.Answer{Yes: true, Why: why}, nil
+	return fault.Judge(judgeContend, contendSamples{
+		WantRate: m.writesPerSecond, BlockBytes: m.blockBytes, LoadProcesses: pids, WrittenBytes: m.writtenBytes,
+		Measured: m.measuredTime, BaselineP50: m.baselineP50, Probes: probes,
+	}, d)
 }
 
 func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if _, pids, err := m.bytesWritten(); err != nil || pids > 0 {
 		return fault.AnswerNo(nil, "%d load processes are still writing (%v)", pids, err)
 	}
-	r, answer, err := m.probers.checkHealthy(ctx, 1)
-	base := stats.Quantile(m.baselineP50, 1)
-	if p50 := time.Duration(process.Int64OrZero(r.Values["p50_ns"])); err == nil && answer.Yes &&
-		p50 > max(3*base, base+2*time.Millisecond) {
-		answer = fault.Answer{Why: fmt.Sprintf("fsync latency is still %s (baseline %s)", fault.FormatDuration(p50),
-			fault.FormatDuration(base))}
+	health, err := m.probers.sampleHealth(ctx, 1)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
 	}
-	return r, answer, err
+	return fault.JudgeHeal(judgeContendHeal, contendHealSamples{healthSamples: health, BaselineP50: m.baselineP50})
 }
 
 func (m *diskContendMeter) Close() error { m.probers.close(); return nil }

@@ -166,26 +166,15 @@ func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if err != nil || !dead.Yes {
 		return r, dead, err
 	}
-	var all []string
-	bits := 0
+
+	s := damageSamples{Kill: innerVerdictOf(r, dead)}
 	for _, n := range m.Nodes {
-		if g, ok := m.b.damageRecords.LoadAndDelete(n.Name()); ok {
-			m.records[n.Name()] = g.(damageRecord)
+		if record, ok := m.b.damageRecords.LoadAndDelete(n.Name()); ok {
+			m.records[n.Name()] = record.(damageRecord)
 		}
-		changes, flipped, err := m.records[n.Name()].verify(d)
-		if err != nil {
-			return fault.AnswerNo(r.Values, "%s: %v", n.Name(), err)
-		}
-		bits += flipped
-		for _, c := range changes {
-			all = append(all, n.Name()+": "+c)
-		}
+		s.Nodes = append(s.Nodes, damagedNode{Node: n.Name(), Changes: m.records[n.Name()].changes()})
 	}
-	r.Values["files_n"], r.Values["damage"] = len(all), strings.Join(all, "; ")
-	if d.String("how") == "flip" {
-		r.Values["bits_n"] = bits
-	}
-	return fault.AnswerYes(r.Values, "read back: %s; %s", joinFirstFew(all), dead.Why)
+	return fault.Judge(judgeDamage, s, d)
 }
 
 func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

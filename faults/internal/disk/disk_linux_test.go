@@ -77,7 +77,8 @@ func TestDiskErrorSummaryNamesTheFailedOperations(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := m.(*failureRateMeter).summary(1, tt.n, tt.op); got != tt.want {
+		meter := m.(*failureRateMeter)
+		if got := describeRate(1, meter.wantFraction, tt.n, tt.op, meter.effectText); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.kind, got, tt.want)
 		}
 	}

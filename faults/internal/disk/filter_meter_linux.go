@@ -2,7 +2,6 @@ package disk
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"strings"
 	"time"
@@ -102,40 +101,23 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
+
 	window := fault.Spans{{From: from, To: time.Now()}}
-	n := 0
+	s := filterSamples{
+		Matching: innerVerdictOf(r, answer), Op: m.controls[0].op, Glob: m.glob, MinDelay: m.minAddedLatency,
+		Measured: window.Length(),
+	}
 	for i, p := range m.controls {
 		if !m.b.slowfsRules.HasAtMostOneFault(p.node) { // another fault may affect the control file
 			continue
 		}
-		seen, inFlight, err := p.resultsIn(window)
-		took, _, _ := p.latencies(window)
-		n += len(seen)
-		why := ""
-		added := stats.Quantile(took, comparedQuantile) - m.baselineP10[i]
-		for _, x := range seen {
-			if x.outcome != nil {
-				why = fmt.Sprint("failed: ", x.outcome)
-			}
-		}
-		switch {
-		case err != nil:
+		control, err := p.samplesIn(window)
+		if err != nil {
 			return r, fault.Answer{}, err
-		case len(seen) == 0 && inFlight > max(window.Length()/2, longDelay):
-			why = "is blocked"
-		case m.minAddedLatency > 0 && len(took) >= minDelaySamples &&
-			added > max(m.minAddedLatency*3/4, 4*minDelayTolerance):
-			why = "took " + fault.FormatDuration(added) + " longer"
 		}
-		if why != "" {
-			return fault.AnswerNo(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, opName(p.op),
-				m.glob, why)
-		}
+		s.Controls = append(s.Controls, controlFile{probeSamples: control, BaselineP10: m.baselineP10[i]})
 	}
-	r.Values["other_files_n"] = n
-	answer.Why += fmt.Sprintf("; on a file that matches %s, while %s on another file were unaffected", m.glob,
-		formatOpCount(n, m.controls[0].op))
-	return r, answer, nil
+	return fault.Judge(judgeFilter, s, d)
 }
 
 func (m *filterMeter) Fires() {
@@ -196,75 +178,43 @@ func (m *partialMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	m.slowThreshold += stats.Quantile(all, comparedQuantile) / 2
 	m.startTime = w[0].From
-	hits, n, _, err := m.countOps()
+	s, err := m.samples()
+	hits, n, _ := s.countOps()
 	m.baselineSlowFraction = float64(hits) / float64(n)
 	return fault.Reading{Values: map[string]any{"percent": 100 * m.baselineSlowFraction, "n": n}}, err
 }
 
 func (m *partialMeter) Fires() { m.startTime = time.Now() }
 
-// countOps counts the operations since m.startTime. hits is the number of slow operations. n is the number of
-// operations that have finished or are already slow. running is the number of other operations that are still in
-// progress.
-func (m *partialMeter) countOps() (hits, n, running int, err error) {
-	for _, p := range m.probers {
-		took, inFlight, err := p.latencies(fault.Spans{{From: m.startTime, To: time.Now()}})
-		if err != nil {
-			return 0, 0, 0, err
-		}
-		if inFlight >= m.slowThreshold {
-			took = append(took, inFlight)
-		} else if inFlight > 0 {
-			running++
-		}
-		for _, t := range took {
-			n++
-			if t >= m.slowThreshold {
-				hits++
-			}
-		}
-	}
-	return hits, n, running, nil
+// samples returns the operations since m.startTime.
+func (m *partialMeter) samples() (partialSamples, error) {
+	probes, err := m.probers.samplesIn(fault.Spans{{From: m.startTime, To: time.Now()}})
+	return partialSamples{
+		Op: m.probers[0].op, Want: m.wantFraction, SlowThreshold: m.slowThreshold,
+		BaselineSlowFraction: m.baselineSlowFraction, Measured: time.Since(m.startTime), Probes: probes,
+	}, err
 }
 
-func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *partialMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	hits, n, running, err := m.countOps()
+	s, err := m.samples()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	var found fault.Findings
-	rate := failureRateMeter{
-		wantFraction: m.wantFraction + (1-m.wantFraction)*m.baselineSlowFraction,
-		effectText:   "took " + fault.FormatDuration(m.slowThreshold) + " or longer",
-	}
-	got := float64(hits) / float64(max(n, 1))
-	lasted := time.Since(m.startTime)
-	switch {
-	case n < minRateSamples ||
-		(hits == 0 && (n < rate.samplesForOneHit() || (running > 0 && lasted < 2*m.slowThreshold))):
-		found.TooFewSamples(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
-	case m.baselineSlowFraction > m.wantFraction/2:
-		found.TooFewSamples(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay",
-			100*m.baselineSlowFraction)
-	case rate.describeMismatch(hits, n) != "":
-		found.Mismatch("%s", rate.describeMismatch(hits, n))
-	}
-	rate.wantFraction = m.wantFraction
-	values := map[string]any{"n": n, "hits": hits, "percent": 100 * got}
-	return found.Answer(values, rate.summary(got, n, m.probers[0].op))
+	return fault.Judge(judgePartial, s, d)
 }
 
 func (m *partialMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	m.startTime = time.Now()
-	r, answer, err := m.probers.checkHealthy(ctx,
-		(&failureRateMeter{wantFraction: m.wantFraction}).samplesForOneHit()/partialProbersPerNode+1)
-	if hits, n, _, _ := m.countOps(); answer.Yes &&
-		float64(hits) > (m.baselineSlowFraction+m.wantFraction/2)*float64(n) {
-		return fault.AnswerNo(r.Values, "%d of %d operations still took %s or longer", hits, n,
-			fault.FormatDuration(m.slowThreshold))
+	health, err := m.probers.sampleHealth(ctx, samplesForOneHit(m.wantFraction)/partialProbersPerNode+1)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
 	}
-	return r, answer, err
+	s, err := m.samples()
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	return fault.JudgeHeal(judgePartialHeal, partialHealSamples{partialSamples: s, Health: health})
 }
 
 func (m *partialMeter) Close() error { m.probers.close(); return nil }

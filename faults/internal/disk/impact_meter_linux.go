@@ -3,15 +3,11 @@ package disk
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 )
 
 // An impactMeter wraps a disk meter and also requires that the fault affected the node itself. A probe may see a fault
@@ -24,10 +20,6 @@ type impactMeter struct {
 	baselineOps map[string]nodeOpCounts
 	allAffected bool // whether the latest Measure found that the fault has affected every node
 }
-
-// A nodeOpCounts holds the counters of the operations that a node's own processes did on its disk, by class of
-// operation.
-type nodeOpCounts map[faultfs.Op]faultfs.Own
 
 // readNodeOps reads a node's operation counters from slowfs and from its seccomp filter, and adds them up.
 func readNodeOps(ctx context.Context, n *cluster.Node) (nodeOpCounts, error) {
@@ -84,118 +76,19 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if err != nil {
 		return r, fault.Answer{}, err
 	}
-	var unaffected, details []string
-	var totalOps, totalHits uint64
-	cause := run.CauseNoAffectedCall
+
+	s := impactSamples{Probe: innerVerdictOf(r, answer), Kind: m.kind, Op: m.op}
 	for _, n := range m.nodes {
-		ops, hits := now[n.Name()].countSince(m.baselineOps[n.Name()], m.kind, m.op, n.Block() != "")
-		totalOps += ops
-		totalHits += hits
-		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
-			cause = run.CauseLimitNotReached
-		}
-		if file := d.String("file"); hits == 0 && file != "" {
-			unaffected = append(unaffected,
-				fmt.Sprintf("%s was not affected: the fault reached no %s of a file like %s",
-					n.Name(), opName(faultfs.Op(d.String("op"))), file))
-		} else if hits == 0 {
-			unaffected = append(unaffected, n.Name()+" was not affected: "+explainUnaffected(m.kind, m.op, ops,
-				now[n.Name()].classesSince(m.baselineOps[n.Name()])))
-		}
-		details = append(details, fmt.Sprintf("%s: %d operations affected", n.Name(), hits))
+		s.Nodes = append(s.Nodes, impactNode{
+			Node: n.Name(), Before: m.baselineOps[n.Name()], Now: now[n.Name()], HasDevice: n.Block() != "",
+		})
 	}
-	if r.Values == nil {
-		r.Values = map[string]any{}
-	}
-	r.Values["node_n"] = totalOps
-	r.Values["node_hits"] = totalHits
-	m.allAffected = unaffected == nil
-	switch {
-	case !answer.Yes:
-	case m.allAffected:
-		answer.Why += "; " + strings.Join(details, ", ")
-	default:
-		r.Values = cause.Mark(r.Values)
-		answer = fault.Answer{Why: fmt.Sprintf("the fault was active (%s), but %s", answer.Why,
-			strings.Join(unaffected, "; "))}
-	}
-	return r, answer, nil
+	m.allAffected = s.allAffected()
+	return fault.Judge(judgeImpact, s, d)
 }
 
 // UnmetYet reports whether the fault has not yet affected some node.
 func (m *impactMeter) UnmetYet() bool { return !m.allAffected }
-
-// countSince counts the operations since an earlier snapshot of the counters. ops is the number of new operations of
-// the classes that the fault selects, and hits is how many of them the fault affected. If the node has its own block
-// device, the fault may act below slowfs, so every operation that reaches the device counts as affected.
-func (now nodeOpCounts) countSince(before nodeOpCounts, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
-	for _, class := range faultfs.Ops {
-		if kind != "disk.full" && op != class && op != faultfs.All {
-			continue
-		}
-		is := now[class]
-		was := before[class]
-		ops += is.N - was.N
-		switch kind {
-		case "disk.full":
-			hits += is.NoSpace - was.NoSpace
-		case "disk.error":
-			hits += is.Failed - was.Failed
-		case "disk.corrupt":
-			hits += is.Flipped - was.Flipped
-		case "disk.rate", "disk.iops":
-			hits += is.Bound - was.Bound
-		default:
-			hits += is.Held - was.Held
-			if device {
-				hits += is.N - was.N
-			}
-		}
-	}
-	return ops, hits
-}
-
-// classesSince returns the classes of operations that a node has performed since an earlier snapshot of the counters.
-// The classes are spelled as values of the parameter "op".
-func (now nodeOpCounts) classesSince(before nodeOpCounts) []string {
-	var out []string
-	for _, class := range faultfs.Ops {
-		if class != faultfs.Meta && now[class].N != before[class].N {
-			out = append(out, string(class))
-		}
-	}
-	return out
-}
-
-// explainUnaffected returns why a fault did not affect a node, and a remedy. ops is the number of selected operations
-// that the node did, and classes lists the classes of all its operations.
-func explainUnaffected(kind string, op faultfs.Op, ops uint64, classes []string) string {
-	// A remedy names only the operations that this kind of fault accepts.
-	spec, _ := plan.LookupKind(kind)
-	classes = slices.DeleteFunc(slices.Clone(classes), func(class string) bool {
-		return !slices.ContainsFunc(spec.Params, func(p plan.Param) bool {
-			return p.Name == "op" && slices.Contains(p.Words, class)
-		})
-	})
-	performed := fmt.Sprintf("it performed %s", formatOpCount(int(ops), op))
-	switch {
-	case kind == "disk.full":
-		return "the node wrote nothing, or only into space that it had allocated before; send it more writes, " +
-			"or make the files of its log smaller (for kvserver, target.config.segment_bytes: 1MiB)"
-	case kind == "disk.corrupt" && ops == 0:
-		return "the node read nothing from its disk, perhaps because it keeps all data in memory; add a process.restart during the fault, which makes it read"
-	case ops == 0 && op == faultfs.Fsync:
-		return "the target performed no fsync during the fault; it needs writes, and a setting that syncs each of them"
-	case ops == 0 && len(classes) > 0 && op != faultfs.All:
-		return fmt.Sprintf("the target performed no %s during the fault, only other operations (op: %s); it opens, "+
-			"reads and renames files when it starts (process.restart)", opName(op), strings.Join(classes, ", "))
-	case ops == 0:
-		return "the target performed no such operation during the fault; send it writes, or make the fault longer"
-	case kind == "disk.rate" || kind == "disk.iops":
-		return performed + ", which is below the limit; set a lower limit, or send the node more requests"
-	}
-	return performed + ", and the fault affected none of them; make the fault longer, or raise its percentage"
-}
 
 // withImpactCheck wraps m in an impactMeter if the fault has an effect only on operations that the nodes do themselves.
 func (b *Bench) withImpactCheck(kind string, d fault.Dose, m *mountMeter) fault.Meter {

@@ -1,16 +1,13 @@
 package disk
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -22,7 +19,6 @@ import (
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 )
 
 // A powerLossProvider kills a node and discards the data on its disk that is not durable. If torn is set, all data
@@ -215,7 +211,6 @@ type canary struct {
 	node               *cluster.Node
 	logPath, blockPath string // the paths of the two files; the log is a ring buffer
 	tailPath           string // the path of a third file, which is used only with "tail: zeros"
-	baseBlock          []byte // the durable contents of the block file
 
 	mu             sync.Mutex
 	syncedRecords  int64 // the number of records whose fsync has returned
@@ -231,16 +226,13 @@ type canary struct {
 }
 
 const (
-	canaryRecordBytes = 256
 	// canaryRingRecords is the number of records in the log's ring buffer. One more slot is used to check the disk
 	// after the heal.
 	canaryRingRecords   = cluster.ProbeFileBytes/canaryRecordBytes - 1
-	canaryBlockBytes    = 32 << 10
 	canaryWriteInterval = 20 * time.Millisecond
 	// canaryWaitingInterval replaces canaryWriteInterval while a fault waits for its trigger. A crashtest has many such
 	// faults at once, whose canaries would otherwise write more than the store does.
 	canaryWaitingInterval = 500 * time.Millisecond
-	sectorBytes           = 512
 )
 
 func newPowerMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -277,27 +269,8 @@ func (b *Bench) newCanary(n *cluster.Node) *canary {
 	return &canary{node: n, logPath: name + "-log", blockPath: name + "-block"}
 }
 
-// record returns the contents of the i-th log record.
-func (c *canary) record(i int64) []byte {
-	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecordBytes)
-	binary.BigEndian.PutUint64(b, uint64(i))
-	return b
-}
-
-// blockVersion returns the i-th contents of the block file. Every sector starts with i.
-func (c *canary) blockVersion(i int64) []byte {
-	const numberBytes = 8
-	b := make([]byte, 0, canaryBlockBytes)
-	for sector := range canaryBlockBytes / sectorBytes {
-		b = binary.BigEndian.AppendUint64(b, uint64(i))
-		b = append(b, bytes.Repeat([]byte{byte(i) ^ byte(sector)}, sectorBytes-numberBytes)...)
-	}
-	return b
-}
-
 // start makes the canary durable and keeps writing to it.
 func (c *canary) start() error {
-	c.baseBlock = c.blockVersion(0)
 	mount := c.node.Remounts()
 	log, block, err := c.openFiles(make([]byte, cluster.ProbeFileBytes))
 	if err != nil {
@@ -354,7 +327,7 @@ func (c *canary) openFiles(initialLog []byte) (log, block *os.File, err error) {
 	if log, err = overwriteDurably(c.logPath, initialLog, 0); err != nil {
 		return nil, nil, err
 	}
-	if block, err = overwriteDurably(c.blockPath, c.baseBlock, 0); err != nil {
+	if block, err = overwriteDurably(c.blockPath, canaryBlock(0), 0); err != nil {
 		return nil, nil, errors.Join(err, log.Close())
 	}
 	return log, block, nil
@@ -366,14 +339,14 @@ func (c *canary) write(log, block *os.File) error {
 	i := c.writtenRecords
 	c.writtenRecords++
 	c.mu.Unlock()
-	if err := writeSynced(log, c.record(i), i%canaryRingRecords*canaryRecordBytes); err != nil {
+	if err := writeSynced(log, canaryRecord(i), i%canaryRingRecords*canaryRecordBytes); err != nil {
 		return err
 	}
 	c.mu.Lock()
 	c.blockWrites++
 	k := c.blockWrites
 	c.mu.Unlock()
-	if _, err := block.WriteAt(c.blockVersion(k), 0); err != nil {
+	if _, err := block.WriteAt(canaryBlock(k), 0); err != nil {
 		return err
 	}
 	// Count the record as synced only now that a later write has succeeded. An fsync that is in progress while ext4
@@ -414,75 +387,24 @@ func writeSynced(f *os.File, b []byte, off int64) error {
 	}
 }
 
-// A canaryResult describes which of a canary's data survived a power loss.
-type canaryResult struct {
-	syncedLostBytes   int64 // the number of bytes that were fsynced but are missing
-	unsyncedKeptBytes int64 // the number of bytes that were not fsynced but survived
-	keptPrefixBytes   int64 // the number of bytes of the last block write that survived
-	tearOffset        int64 // the offset at which the last block write should have been torn
-	// whether the block holds exactly the last version up to keptPrefixBytes, and the previous version after it
-	torn          bool
-	syncedRecords int64
-}
-
-// canaryTearOffset returns how many bytes of a write to the block file should survive a torn write.
-func canaryTearOffset(keptFraction float64) int64 {
-	if keptFraction == 0 {
-		return 0
-	}
-	return max(int64(keptFraction*canaryBlockBytes)/sectorBytes, 1) * sectorBytes
-}
-
-// inspect reads the canary's files after a power loss. keptFraction is the fraction of a torn write that should
-// survive.
-func (c *canary) inspect(keptFraction float64) (r canaryResult, err error) {
+// inspect reads the canary's files after a power loss. tearOffset is how many bytes of a torn write should survive.
+func (c *canary) inspect(tearOffset int64) (r canaryResult, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	log, err := os.ReadFile(c.logPath)
-	if err != nil {
+	files := canaryFiles{
+		ringRecords: canaryRingRecords, syncedRecords: c.syncedRecords, writtenRecords: c.writtenRecords,
+		blockWrites: c.blockWrites,
+	}
+	if files.log, err = os.ReadFile(c.logPath); err != nil {
 		return r, err
 	}
-	block, err := os.ReadFile(c.blockPath)
-	if err != nil {
+	if files.block, err = os.ReadFile(c.blockPath); err != nil {
 		return r, err
 	}
-	for i := max(c.writtenRecords-canaryRingRecords, 0); i < c.syncedRecords; i++ {
-		r.syncedRecords++
-		if have := log[min(i%canaryRingRecords*canaryRecordBytes, int64(len(log))):]; !bytes.HasPrefix(have,
-			c.record(i)) {
-			r.syncedLostBytes += canaryRecordBytes
-		}
-	}
-	if len(block) < canaryBlockBytes {
-		r.syncedLostBytes += int64(canaryBlockBytes - len(block))
-		return r, nil
-	}
-	for at := 0; at < canaryBlockBytes; at += sectorBytes {
-		if !bytes.Equal(block[at:at+sectorBytes], c.baseBlock[at:at+sectorBytes]) {
-			r.unsyncedKeptBytes += sectorBytes
-		}
-	}
-	r.tearOffset = canaryTearOffset(keptFraction)
-	// The last write to the block may not have reached the disk at all, so also compare the block with the previous
-	// write.
-	for _, k := range []int64{c.blockWrites, c.blockWrites - 1} {
-		if k < 1 {
-			break
-		}
-		last := c.blockVersion(k)
-		before := c.blockVersion(k - 1)
-		n := 0
-		for n < canaryBlockBytes && bytes.Equal(block[n:n+sectorBytes], last[n:n+sectorBytes]) {
-			n += sectorBytes
-		}
-		if bytes.Equal(block[n:canaryBlockBytes], before[n:]) && n < canaryBlockBytes {
-			r.keptPrefixBytes = int64(n)
-			r.torn = true
-			if r.keptPrefixBytes == r.tearOffset {
-				break
-			}
-		}
-	}
+
+	r = files.compare()
+	r.WritesFailed = c.writeErr != nil
+	r.TailMismatch = c.inspectTail(tearOffset)
 	return r, nil
 }
 
@@ -525,159 +447,40 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return killed, dead, err
 	}
-	reading, deviations, err := m.inspectCanaries()
+	s, err := m.samples()
 	if err != nil {
-		return reading, fault.Answer{}, err
+		return fault.Reading{}, fault.Answer{}, err
 	}
-	for _, k := range []string{"down_ns", "syn_n", "syn_answered_n"} {
-		reading.Values[k] = killed.Values[k]
-	}
-	if cause := run.CauseOf(killed.Values); cause != "" {
-		cause.Mark(reading.Values)
-	}
-	if !dead.Yes {
-		deviations = append(deviations, dead.Why)
-	}
-	v := fault.Dose(reading.Values)
-	all, unaffected := m.nodeLosses()
-	reading.Values["node_lost_n"] = all.Own
-	if !m.torn {
-		reading.Values["default_lost_n"] = all.Default
-		reading.Values["strict_only_n"] = len(all.StrictOnly)
-	}
-	if len(all.StrictOnly) > 0 {
-		reading.Values["strict_only"] = joinFirstFew(all.StrictOnly)
-	}
-	if m.torn && m.B.Played {
-		deviations = append(deviations, unaffected...)
-	}
-	if len(deviations) == 1 && killed.Values[run.OnlyRestartLateKey] == true {
-		reading.Values[run.OnlyRestartLateKey] = true
-	}
-	why := fmt.Sprintf("canary files kept all %.0f fsynced bytes and ", v.Float("synced_bytes"))
-	switch {
-	case m.torn:
-		why += fmt.Sprintf("%.4g%% of the last write", v.Float("percent"))
-	case m.canaries[0].node.OwnDisk(): // ext4 does not report what the nodes lost
-		why += fmt.Sprintf("%.0f unsynced bytes", v.Float("unsynced_kept_bytes"))
-	default:
-		why += fmt.Sprintf("%.0f unsynced bytes; the nodes lost changes to %d files or names",
-			v.Float("unsynced_kept_bytes"), all.Own)
-	}
-	if len(all.Unsynced) > 0 {
-		reading.Values["unsynced_files"] = joinFirstFew(all.Unsynced)
-		why += " (unsynced data of " + joinFirstFew(all.Unsynced) + ")"
-	}
-	if m.torn {
-		reading.Values[run.PartialWritesKey] = len(all.Partial)
-		why += "; " + describePartialWrites(all.Partial)
-	}
-	if zeroesTail(d) {
-		reading.Values[run.ZeroedFilesKey] = len(all.Zeroed)
-		why += "; zeros at the end of " + cmp.Or(joinFirstFew(all.Zeroed), "a canary file only: no node lost an append")
-	}
-	if all.WrittenBack > 0 {
-		reading.Values["written_back_bytes"] = all.WrittenBack
-		why += fmt.Sprintf("; %d unsynced bytes survived because slowfs's journal was full", all.WrittenBack)
-	}
-	if deviations != nil {
-		return reading, fault.Answer{Why: strings.Join(deviations, "; ")}, nil
-	}
-	return reading, fault.Answer{Yes: true, Why: why + "; " + dead.Why}, nil
+	s.Kill = innerVerdictOf(killed, dead)
+	return fault.Judge(judgePowerLoss, s, d)
 }
 
-func describePartialWrites(files []string) string {
-	if len(files) == 0 {
-		return "no node kept a part of a write"
-	}
-	return "a part of a write survived in " + joinFirstFew(files)
-}
-
-// joinFirstFew joins the first three names, and adds the number of the remaining ones.
-func joinFirstFew(names []string) string {
-	const few = 3
-	if len(names) <= few {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
-}
-
-// nodeLosses sums up the data that the nodes themselves lost, and returns a message for each node that lost nothing.
-func (m *powerMeter) nodeLosses() (all faultfs.Loss, unaffected []string) {
-	for _, w := range m.canaries {
-		v, _ := BenchOf(m.B.Bench).powerLosses.Load(w.node.Name())
-		loss, _ := v.(faultfs.Loss)
-		all.Default += loss.Default
-		all.WrittenBack += loss.WrittenBack
-		for _, name := range loss.Unsynced {
-			all.Unsynced = append(all.Unsynced, w.node.Name()+":"+name)
-		}
-		for _, name := range loss.StrictOnly {
-			all.StrictOnly = append(all.StrictOnly, w.node.Name()+":"+name)
-		}
-		for _, name := range loss.Zeroed {
-			all.Zeroed = append(all.Zeroed, w.node.Name()+":"+name)
-		}
-		for _, name := range loss.Partial {
-			all.Partial = append(all.Partial, w.node.Name()+":"+name)
-		}
-		all.Own += loss.Own
-		if loss.Own == 0 {
-			unaffected = append(unaffected, w.node.Name()+" was not affected: it was not writing when its power failed")
-		}
-	}
-	return all, unaffected
-}
-
-// inspectCanaries stops all canaries and reads their files. It returns the totals, and a message for each problem.
-func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
-	var bad []string
-	var all canaryResult
-	for _, w := range m.canaries {
-		w.stop()
-		<-w.done
-		r, err := w.inspect(m.prefixFraction)
+// samples stops all canaries, and returns what they and the nodes lost.
+func (m *powerMeter) samples() (powerSamples, error) {
+	s := powerSamples{Torn: m.torn, TearOffset: canaryTearOffset(m.prefixFraction), InRealRun: m.B.Played}
+	for _, c := range m.canaries {
+		c.stop()
+		<-c.done
+		name := c.node.Name()
+		result, err := c.inspect(s.TearOffset)
 		if err != nil {
-			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.node.Name(), err)
+			return s, fmt.Errorf("read a canary file on %s's disk: %w", name, err)
 		}
-		all.syncedRecords += r.syncedRecords
-		all.syncedLostBytes += r.syncedLostBytes
-		all.unsyncedKeptBytes += r.unsyncedKeptBytes
-		all.keptPrefixBytes = r.keptPrefixBytes
-		all.tearOffset = r.tearOffset
-		name := w.node.Name()
-		w.mu.Lock()
-		failed := w.writeErr
-		w.mu.Unlock()
-		if err := w.checkTail(r.tearOffset); err != nil {
-			bad = append(bad, name+": "+err.Error())
-		}
-		switch {
-		case failed == nil:
-			bad = append(bad, fmt.Sprintf("%s: its disk never stopped accepting writes", name))
-		case r.syncedLostBytes > 0:
-			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.syncedLostBytes))
-		case m.torn && !r.torn:
-			bad = append(bad, fmt.Sprintf("%s: the last write was not torn", name))
-		case m.torn && r.keptPrefixBytes != r.tearOffset:
-			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name,
-				r.keptPrefixBytes,
-				r.tearOffset))
-		case !m.torn && r.unsyncedKeptBytes > 0 && !w.node.OwnDisk():
-			// This is an error only on slowfs. On a node's own ext4 disk, the kernel may write unsynced data back at
-			// any time.
-			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.unsyncedKeptBytes))
-		}
+		s.Nodes = append(s.Nodes, powerNode{
+			Node: name, OwnDisk: c.node.OwnDisk(), Canary: result, Loss: m.lossOf(name),
+		})
 	}
-	values := map[string]any{"synced_bytes": all.syncedRecords*canaryRecordBytes +
-		canaryBlockBytes*int64(len(m.canaries)), "synced_lost_bytes": all.syncedLostBytes}
-	if m.torn {
-		values["percent"] = 100 * float64(all.keptPrefixBytes) / canaryBlockBytes
-		values["asked_percent"] = 100 * float64(canaryTearOffset(m.prefixFraction)) / canaryBlockBytes
-	} else {
-		values["unsynced_kept_bytes"] = all.unsyncedKeptBytes
+	return s, nil
+}
+
+// lossOf returns the data that a node itself lost in its latest power loss.
+func (m *powerMeter) lossOf(node string) storeLoss {
+	stored, _ := BenchOf(m.B.Bench).powerLosses.Load(node)
+	loss, _ := stored.(faultfs.Loss)
+	return storeLoss{
+		Own: loss.Own, Default: loss.Default, WrittenBack: loss.WrittenBack,
+		Unsynced: loss.Unsynced, StrictOnly: loss.StrictOnly, Zeroed: loss.Zeroed, Partial: loss.Partial,
 	}
-	return fault.Reading{Values: values}, bad, nil
 }
 
 // Healed checks that the nodes are ready, that no fsynced canary data was lost, and that the disks accept synced
@@ -686,35 +489,26 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	if m.StaysDown {
 		return m.VerifyStillDown()
 	}
-	reading, _, err := m.inspectCanaries()
+	s, err := m.samples()
 	if err != nil {
-		return reading, fault.Answer{}, err
+		return fault.Reading{}, fault.Answer{}, err
 	}
-	var bad []string
-	if lost := fault.Dose(reading.Values).Float("synced_lost_bytes"); lost > 0 {
-		bad = append(bad, fmt.Sprintf("%.0f fsynced bytes were lost", lost))
-	}
+
 	ready := map[string]bool{}
 	for _, st := range m.B.Cluster.AllStatuses(ctx) {
 		ready[st.Node] = st.Ready
 	}
-	for _, w := range m.canaries {
-		if !ready[w.node.Name()] {
-			bad = append(bad, w.node.Name()+" is not ready")
-		}
-		f, err := overwriteDurably(w.logPath, w.record(0), canaryRingRecords*canaryRecordBytes)
+	for i, c := range m.canaries {
+		s.Nodes[i].Ready = ready[c.node.Name()]
+		f, err := overwriteDurably(c.logPath, canaryRecord(0), canaryRingRecords*canaryRecordBytes)
 		if err == nil {
 			err = f.Close()
 		}
 		if err != nil {
-			bad = append(bad, fmt.Sprintf("%s: write after the restart: %v", w.node.Name(), err))
+			s.Nodes[i].WriteError = err.Error()
 		}
 	}
-	if bad != nil {
-		return reading, fault.Answer{Why: strings.Join(bad, "; ")}, nil
-	}
-	return reading, fault.Answer{Yes: true, Why: "the nodes are ready, their disks accept writes, " +
-		"and no fsynced canary data was lost"}, nil
+	return fault.JudgeHeal(judgePowerHeal, s)
 }
 
 func (m *powerMeter) Close() error {

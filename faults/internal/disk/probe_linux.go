@@ -21,6 +21,18 @@ import (
 	"brownout/internal/faultfs"
 )
 
+// These constants set the timing of the disk probes.
+const (
+	baselineDuration    = 350 * time.Millisecond
+	maxBaselineDuration = 4 * time.Second // the longest wait for each prober to complete minBaselineOps operations
+	minBaselineOps      = 10
+	fastProbeInterval   = 10 * time.Millisecond // the time between two probes during the baseline
+	slowProbeInterval   = 50 * time.Millisecond // the time between two probes after the baseline
+	maxKeptProbes       = 1 << 17               // the maximum number of results that a prober keeps
+	// two calls of Measure that are at most this far apart count as one continuous measurement
+	maxMeasurementGap = 100 * time.Millisecond
+)
+
 // A diskProber repeats one file operation on a dedicated thread, which blocks for as long as the operation takes.
 type diskProber struct {
 	node        string
@@ -456,6 +468,21 @@ func (p *diskProber) resultsIn(w fault.Spans) (seen []probeResult, inFlight time
 	return seen, inFlight, p.err
 }
 
+// samplesIn returns the operations that began and ended within w, for a verdict.
+func (p *diskProber) samplesIn(w fault.Spans) (probeSamples, error) {
+	seen, inFlight, err := p.resultsIn(w)
+	s := probeSamples{Node: p.node, InFlight: inFlight}
+	for _, x := range seen {
+		op := opSample{Latency: x.to.Sub(x.from)}
+		if x.outcome != nil {
+			op.Failure = fmt.Sprint(x.outcome)
+			_, op.Unexpected = x.outcome.(unexpectedResult)
+		}
+		s.Ops = append(s.Ops, op)
+	}
+	return s, err
+}
+
 // waitInterval waits between two operations. It reads the interval again while it waits, so that a change to a shorter
 // one takes effect soon.
 func (p *diskProber) waitInterval(ctx context.Context) {
@@ -510,6 +537,32 @@ func (ps diskProbers) allCompleted(since time.Time, n int) bool {
 		}
 	}
 	return true
+}
+
+// samplesIn returns each prober's operations within w.
+func (ps diskProbers) samplesIn(w fault.Spans) (all []probeSamples, err error) {
+	for _, p := range ps {
+		s, err := p.samplesIn(w)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// sampleHealth collects operations until they allow [judgeHealth] a verdict, or ctx ends.
+func (ps diskProbers) sampleHealth(ctx context.Context, minOps int) (s healthSamples, err error) {
+	s = healthSamples{Op: ps[0].op, MinOps: minOps}
+	for from := time.Now(); ; {
+		more := fault.WaitForSamples(ctx, baselineDuration, func() bool { return ps.allCompleted(from, minOps) })
+		if s.Probes, err = ps.samplesIn(fault.Spans{{From: from, To: time.Now()}}); err != nil {
+			return s, err
+		}
+		if _, _, inconclusive := judgeHealth(s); inconclusive == nil || !more {
+			return s, nil
+		}
+	}
 }
 
 func (ps diskProbers) close() {

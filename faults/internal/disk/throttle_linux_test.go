@@ -1,12 +1,12 @@
 package disk
 
 import (
-	"math"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
 )
 
@@ -34,10 +34,11 @@ func TestCgroupIORateExcludesIdleTime(t *testing.T) {
 	at := func(ms int, n int64) ioSample {
 		return ioSample{begin.Add(time.Duration(ms) * time.Millisecond), n}
 	}
-	m := &throttleMeter{}
-	m.windows.Add(begin, begin.Add(time.Minute))
-	p := &diskProber{ioSamples: []ioSample{at(100, 1000), at(200, 1100), at(1100, 2000), at(3000, idlePhaseMarker), at(3100, 2050), at(4100, 3050)}}
-	if got := m.cgroupRate(p); math.Abs(got-1000) > 1e-6 {
-		t.Errorf("%v a second, want 1000", got)
+	p := &diskProber{ioSamples: []ioSample{
+		at(100, 1000), at(200, 1100), at(1100, 2000), at(3000, idlePhaseMarker), at(3100, 2050), at(4100, 3050),
+	}}
+	sum, length := p.cgroupIOIn(fault.Spans{{From: begin, To: begin.Add(time.Minute)}})
+	if sum != 2000 || length != 2*time.Second {
+		t.Errorf("%d in %s, want 2000 in 2s", sum, length)
 	}
 }

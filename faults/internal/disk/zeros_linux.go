@@ -1,25 +1,9 @@
 package disk
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"os"
-
-	"brownout/faults/internal/fault"
 )
-
-// zeroesTail reports whether the fault parameters d have "tail: zeros". Files then keep their size after a power loss,
-// and their lost end reads as zeros.
-func zeroesTail(d fault.Dose) bool { return d.String("tail") == "zeros" }
-
-// tailStartOffset is the offset at which the unsynced append to a canary's third file begins. It is a multiple of the
-// page size, because FUSE splits a write that begins inside a page.
-const tailStartOffset = 64 << 10
-
-// tailContent returns the contents of a canary's third file: an fsynced start, and a block that is appended without an
-// fsync.
-func tailContent() []byte { return bytes.Repeat([]byte{0xa5}, tailStartOffset+canaryBlockBytes) }
 
 func (c *canary) writeTail() error {
 	if c.tailPath == "" {
@@ -34,19 +18,14 @@ func (c *canary) writeTail() error {
 	return errors.Join(err, f.Close())
 }
 
-// checkTail returns an error unless the appended part of the canary's third file consists of keptBytes bytes of the
-// written data, followed by zeros.
-func (c *canary) checkTail(keptBytes int64) error {
+// inspectTail returns what is wrong with the canary's third file, or ""; see [describeTailMismatch].
+func (c *canary) inspectTail(keptBytes int64) string {
 	if c.tailPath == "" {
-		return nil
+		return ""
 	}
-	want := tailContent()
-	clear(want[tailStartOffset+keptBytes:])
 	got, err := os.ReadFile(c.tailPath)
-	if err != nil || bytes.Equal(got, want) {
-		return err
+	if err != nil {
+		return err.Error()
 	}
-	data := len(bytes.TrimRight(got, "\x00"))
-	return fmt.Errorf("a canary file has %d bytes of data and %d zeros (requested %d and %d)",
-		data, len(got)-data, tailStartOffset+keptBytes, canaryBlockBytes-keptBytes)
+	return describeTailMismatch(got, keptBytes)
 }

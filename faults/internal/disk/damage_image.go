@@ -7,14 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
-	"brownout/internal/quantity"
 )
 
 const (
@@ -160,49 +158,3 @@ func chooseEdits(now, older fileSnapshot, d fault.Dose, rng *rand.Rand) (edits [
 }
 
 func bitsToFlip(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
-
-// A damageRecord holds a node's files before and after the damage, and at an earlier time for "how: stale".
-type damageRecord struct{ older, before, after fileSnapshot }
-
-// verify describes each file that changed and counts the bits that differ. It returns an error unless the change is
-// what the fault parameters d request.
-func (r damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
-	for _, name := range slices.Sorted(maps.Keys(r.before)) {
-		was := r.before[name]
-		is := r.after[name]
-		if is == nil {
-			return nil, 0, fmt.Errorf("%s is gone", name)
-		}
-		var changed []int64
-		flipped := 0
-		for at := int64(0); at < min(was.size, is.size); at += damageBlockBytes {
-			n := int(min(damageBlockBytes, is.size-at))
-			if (was.blocks[at] == nil && is.blocks[at] == nil) || bytes.Equal(was.block(at, n), is.block(at, n)) {
-				continue
-			}
-			changed = append(changed, at)
-			now := is.block(at, n)
-			for i, b := range was.block(at, n) {
-				flipped += bits.OnesCount8(b ^ now[i])
-			}
-		}
-		switch how, old := d.String("how"), r.older[name]; {
-		case changed == nil && is.size == was.size:
-		case how == "truncate" && changed == nil && is.size < was.size:
-			changes = append(changes, fmt.Sprintf("%s cut from %d to %d bytes", name, was.size, is.size))
-		case how == "flip" && is.size == was.size && flipped == bitsToFlip(d):
-			changes = append(changes, fmt.Sprintf("%s of %s flipped, from the block at %d on",
-				quantity.Plural(flipped, "bit"), name, changed[0]))
-		case how == "stale" && is.size == was.size && len(changed) == 1 && old != nil &&
-			bytes.Equal(old.block(changed[0], damageBlockBytes), is.block(changed[0], damageBlockBytes)):
-			changes = append(changes, fmt.Sprintf("the block at %d of %s has its older content", changed[0], name))
-		default:
-			return nil, 0, fmt.Errorf("%s: %d bytes (before: %d), %d bits differ", name, is.size, was.size, flipped)
-		}
-		allFlipped += flipped
-	}
-	if changes == nil {
-		return nil, 0, errors.New("its files are unchanged")
-	}
-	return changes, allFlipped, nil
-}

@@ -22,6 +22,11 @@ func TestFileDamageIsReproducibleFromItsSeedAndVerified(t *testing.T) {
 	}
 	preallocated := func(n int) []byte { return append(bytes.Repeat([]byte{7}, n), make([]byte, 64<<10-n)...) }
 	older, before := read(preallocated(damageBlockBytes+5)), read(preallocated(used))
+	judge := func(after fileSnapshot, d fault.Dose) fault.Answer {
+		changes := damageRecord{older, before, after}.changes()
+		_, answer, _ := judgeDamage(damageSamples{Nodes: []damagedNode{{Changes: changes}}}, d)
+		return answer
+	}
 	paramSets := []fault.Dose{
 		{"how": "flip", "bits": 40}, {"how": "truncate"}, {"how": "truncate", "size_bytes": 1}, {"how": "stale"},
 	}
@@ -40,11 +45,11 @@ func TestFileDamageIsReproducibleFromItsSeedAndVerified(t *testing.T) {
 			t.Errorf("%v: the data are intact, or %d bytes are left", d, len(log))
 		}
 		for _, as := range paramSets {
-			if _, _, err := (damageRecord{older, before, read(log)}).verify(as); (err == nil) != (as["how"] == d["how"]) {
-				t.Errorf("%v verified as %v: %v", d, as, err)
+			if answer := judge(read(log), as); answer.Yes != (as["how"] == d["how"]) {
+				t.Errorf("%v verified as %v: %v", d, as, answer)
 			}
 		}
-		if _, _, err := (damageRecord{older, before, before}).verify(d); err == nil {
+		if judge(before, d).Yes {
 			t.Errorf("%v: intact files are verified", d)
 		}
 	}

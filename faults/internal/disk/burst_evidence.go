@@ -1,0 +1,115 @@
+package disk
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
+)
+
+// burstQuantile is the quantile of the bursts' rates that is compared with the limit.
+const burstQuantile = 0.9
+
+// A burstSamples value holds the probes of a limit in slowfs, which are bursts of back-to-back operations.
+type burstSamples struct {
+	rateLimit
+	MaxPause time.Duration // the longest pause between two bursts
+	Measured time.Duration // the total length of the measurements
+	Nodes    []burstNode
+}
+
+// A burstNode holds the bursts of one node's probe.
+type burstNode struct {
+	Node              string
+	BurstOps          int
+	BurstDuration     time.Duration // how long a burst takes at the limit
+	HasPermanentLimit bool          // whether the disk is limited even without the fault
+	ProbeRates        []float64     // the probe's rate in each burst
+	CombinedRates     []float64     // the rate of the probe and the node, in each burst whose counters could be read
+	InFlight          time.Duration // how long the current burst has been running
+}
+
+// judgeBursts compares each node's rate with the limit.
+func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	var found fault.Findings
+	var details []string
+	bursts := 0
+	slowest := math.Inf(1)
+	for _, n := range s.Nodes {
+		if len(n.ProbeRates) == 0 {
+			// Ask for extra time: a burst takes longer when it competes with the node's operations, and the first burst
+			// may begin before the measurement and so not count.
+			found.TooFewSamples(max(3*n.BurstDuration+s.MaxPause, 2*s.Measured),
+				"%s: no burst of %d operations completed (one has been running for %s)", n.Node, n.BurstOps,
+				fault.FormatDuration(n.InFlight))
+			continue
+		}
+
+		rate := upperQuantile(n.ProbeRates, burstQuantile)
+		combined := upperQuantile(n.CombinedRates, 0.5)
+		details = append(details, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", n.Node, s.formatRate(rate),
+			len(n.ProbeRates), s.formatRate(slices.Max(n.ProbeRates)), s.formatRate(upperQuantile(n.ProbeRates, 0.5))))
+		if isShared := s.judgeRate(&found, n.Node, rate, combined, 0); isShared {
+			details = append(details, s.formatRate(combined)+" including the node's I/O")
+		}
+
+		if rate < s.minRate() {
+			rate = combined
+		}
+		slowest = min(slowest, rate)
+		bursts += len(n.ProbeRates)
+	}
+	s.judgeBaseline(&found)
+
+	values := map[string]any{"n": bursts}
+	if bursts > 0 {
+		values[s.Unit+"_per_s"] = slowest
+	}
+	return found.Answer(values, s.summary(slowest, details))
+}
+
+// judgeBurstsHeal checks that each node's disk allows clearly more than the limit.
+func judgeBurstsHeal(s burstSamples) (fault.Reading, fault.Answer, error) {
+	for _, n := range s.Nodes {
+		if len(n.ProbeRates) == 0 {
+			return fault.AnswerNo(nil, "%s: no probe burst completed (one has been running for %s)", n.Node,
+				fault.FormatDuration(n.InFlight))
+		}
+	}
+	return judgeLimitHeal(rateSample{rateLimit: s.rateLimit, Rate: s.availableRate(1)})
+}
+
+// availableRate estimates the rate that the slowest disk allows, as the q-quantile of its probe's rates. If a disk has
+// a permanent limit, the probe shares that limit with the node. The estimate is then their combined rate.
+func (s burstSamples) availableRate(q float64) float64 {
+	slowest := math.Inf(1)
+	for _, n := range s.Nodes {
+		rate := upperQuantile(n.ProbeRates, q)
+		if n.HasPermanentLimit && len(n.CombinedRates) > 0 {
+			// Use the median, because the counters are sometimes read late, which inflates single values.
+			rate = upperQuantile(n.CombinedRates, 0.5)
+		}
+		slowest = min(slowest, rate)
+	}
+	return slowest
+}
+
+// peakRate returns the highest rate that every node's probe has reached in some burst, or 0 if one has no burst.
+func (s burstSamples) peakRate() float64 {
+	var peaks []float64
+	for _, n := range s.Nodes {
+		peaks = append(peaks, stats.Quantile(n.ProbeRates, 1))
+	}
+	return stats.Quantile(peaks, 0)
+}
+
+// upperQuantile returns the q-quantile of rates, or NaN if there are none. Between two rates, it picks the higher one.
+func upperQuantile(rates []float64, q float64) float64 {
+	if len(rates) == 0 {
+		return math.NaN()
+	}
+	return slices.Sorted(slices.Values(rates))[min(int(q*float64(len(rates))), len(rates)-1)]
+}

@@ -1,0 +1,115 @@
+package disk
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
+)
+
+const (
+	minGapBetweenBatches = 10 * time.Millisecond // a longer gap between two completions starts a new batch
+	minBatchStarts       = 3                     // with fewer such gaps in a busy phase, the I/O flows evenly
+	minOpsForRate        = 3                     // the fewest operations from which a rate is computed
+)
+
+// A throttleSamples value holds the probes of a cgroup I/O limit, which alternate between busy and idle phases.
+type throttleSamples struct {
+	rateLimit
+	OpSize     float64       // the size of one operation: its bytes, or 1 if the unit is "ops"
+	QueueDepth int           // the number of concurrent operations of a probe
+	Busy, Idle time.Duration // the lengths of the phases
+	Measured   time.Duration // the total length of the measurements
+	Nodes      []throttleNode
+}
+
+// A throttleNode holds the I/O of one node's probe, and of its whole cgroup.
+type throttleNode struct {
+	Node        string
+	Completions []time.Duration // when each operation of the probe ended, counted from the first
+	InFlight    time.Duration   // how long the current operation has been running
+	CgroupIO    int64           // the bytes or operations of the probe and the node during CgroupTime
+	CgroupTime  time.Duration   // the part of the busy phases that the kernel's counters cover
+}
+
+// judgeThrottle compares each node's rate with the limit.
+func judgeThrottle(s throttleSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	// The combined rate has a wider tolerance, because each concurrent operation may be counted in the next batch.
+	extraTolerance := float64(s.QueueDepth) * s.OpSize / s.Busy.Seconds()
+
+	var found fault.Findings
+	var details []string
+	totalOps := 0
+	slowest := math.Inf(1)
+	for _, n := range s.Nodes {
+		ops := len(n.Completions)
+		totalOps += ops
+		rates := s.phaseRates(n)
+		if len(rates) == 0 {
+			found.TooFewSamples(2*max(s.Busy+s.Idle, s.Measured),
+				"%s: only %d probe operations completed (one has been running for %s)", n.Node, ops,
+				fault.FormatDuration(n.InFlight))
+			continue
+		}
+
+		// Use the lower median, because some rates are too high: when a limit changes, the kernel immediately grants
+		// the budget that the idle probe left unused under the old limit.
+		rate := stats.Quantile(rates, 0.5)
+		combined := float64(n.CgroupIO) / n.CgroupTime.Seconds() // NaN if there were no batches
+		details = append(details, fmt.Sprintf("%s: %s over %d probe operations", n.Node, s.formatRate(rate), ops))
+		if isShared := s.judgeRate(&found, n.Node, rate, combined, extraTolerance); isShared {
+			rate = combined
+			details = append(details, s.formatRate(combined)+" including the node's I/O")
+		}
+		slowest = min(slowest, rate)
+	}
+	s.judgeBaseline(&found)
+
+	values := map[string]any{"n": totalOps}
+	if !math.IsInf(slowest, 1) {
+		values[s.Unit+"_per_s"] = slowest
+	}
+	return found.Answer(values, s.summary(slowest, details))
+}
+
+// peakRate returns the highest rate that every node's probe has reached in some busy phase, or 0 if one has no rate.
+func (s throttleSamples) peakRate() float64 {
+	var peaks []float64
+	for _, n := range s.Nodes {
+		peaks = append(peaks, stats.Quantile(s.phaseRates(n), 1))
+	}
+	return stats.Quantile(peaks, 0)
+}
+
+// phaseRates returns the rate of a node's probe in each busy phase that has enough operations.
+func (s throttleSamples) phaseRates(n throttleNode) (rates []float64) {
+	start := 0
+	for _, end := range append(indexesAfterGaps(n.Completions, s.Idle/2), len(n.Completions)) {
+		phase := n.Completions[start:end]
+		start = end
+
+		// The kernel releases throttled I/O in batches, so measure from the start of one batch to that of another.
+		if batches := indexesAfterGaps(phase, minGapBetweenBatches); len(batches) >= minBatchStarts {
+			phase = phase[batches[0] : batches[len(batches)-1]+1]
+		}
+		if len(phase) < minOpsForRate {
+			continue
+		}
+		if length := phase[len(phase)-1] - phase[0]; length > 0 {
+			rates = append(rates, s.OpSize*float64(len(phase)-1)/length.Seconds())
+		}
+	}
+	return rates
+}
+
+// indexesAfterGaps returns the indexes of the times that are more than gap after the previous one.
+func indexesAfterGaps(times []time.Duration, gap time.Duration) (indexes []int) {
+	for i := 1; i < len(times); i++ {
+		if times[i]-times[i-1] > gap {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}

@@ -1,0 +1,72 @@
+package disk
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// throttled returns the samples of one node under [iops100], with a busy phase at each of the rates.
+func throttled(rates ...int) throttleSamples {
+	n := throttleNode{Node: "n1", InFlight: sec}
+	for phase, rate := range rates {
+		start := time.Duration(phase) * 3 * sec
+		n.Completions = slices.Concat(n.Completions, times(rate, start), times(1, start+sec))
+	}
+	return throttleSamples{
+		rateLimit: iops100, OpSize: 1, QueueDepth: 4, Busy: sec, Idle: 2 * sec, Measured: sec, Nodes: []throttleNode{n},
+	}
+}
+
+func TestThrottledProbeReachesTheLimitButDoesNotExceedIt(t *testing.T) {
+	shared := func(opsIn10s int64) throttleSamples {
+		s := throttled(50)
+		s.Nodes[0].CgroupIO = opsIn10s
+		s.Nodes[0].CgroupTime = 10 * sec
+		return s
+	}
+	slowDisk := throttled(100)
+	slowDisk.BaselineRate = 107
+	checkFault(t, judgeThrottle, nil, []row[throttleSamples]{
+		{"no effect", throttled(1000), no("above the limit")},
+		{"8 % above", throttled(108), yes("over 109 probe operations").with(values{"ops_per_s": 108.0, "n": 109})},
+		{"9 % above", throttled(109), no("above the limit")},
+		{"8 % below", throttled(92), yes("")},
+		{"9 % below", throttled(91), no("below the limit").with(values{"ops_per_s": 91.0})},
+		{"unused budget in the first phase", throttled(300, 100), yes("rate 100")},
+
+		{"with the node 8 % and a queue below", shared(880), yes("").with(values{"ops_per_s": 88.0})},
+		{"with the node further below", shared(879), no("below the limit")},
+		{"with the node 8 % and a queue above", shared(1120), yes("112 ops/s including the node's I/O")},
+		{"with the node further above", shared(1121), no("below the limit")},
+
+		{"the disk is as slow as the limit", slowDisk, noEffect(run.CauseLimitNotReached, "no effect")},
+		{"two operations", throttled(1), tooShort("only 2").needing(6 * sec)},
+		{"stalled probe", throttled(), tooShort("running for 1s").with(values{"n": 0, "ops_per_s": nil})},
+	})
+
+	if got := throttled(100, 300, 200).peakRate(); got != 300 {
+		t.Errorf("peak rate %v, want 300", got)
+	}
+}
+
+func TestThrottledRateIsMeasuredFromBatchToBatch(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		completions []time.Duration
+		want        []float64
+	}{
+		{"three operations", []time.Duration{0, ms, 500 * ms}, []float64{40}},
+		{"all at once", []time.Duration{0, 0, 0}, nil},
+		{"two gaps", []time.Duration{0, 490 * ms, 500 * ms, sec, sec}, []float64{40}},
+		{"three gaps", []time.Duration{0, 500 * ms, 511 * ms, sec, sec, sec}, []float64{40}},
+		{"two phases", []time.Duration{0, 0, sec, 2001 * ms, 2001 * ms, 2501 * ms}, []float64{20, 40}},
+	} {
+		s := throttleSamples{OpSize: 10, Idle: 2 * sec}
+		if got := s.phaseRates(throttleNode{Completions: tt.completions}); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: rates %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
