@@ -9,6 +9,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
@@ -34,6 +35,10 @@ const (
 	maxDiskNoiseFraction   = 0.5     // of the delay
 	maxWakeupFraction      = 1.0 / 3 // of the delay
 	wakeupsPerOp           = 2       // one in the file system and one in the probe
+
+	// maxShortfallFraction is how far below a fixed delay noise may leave the measured one. Any further, and it is
+	// closer to half of the delay.
+	maxShortfallFraction = 0.25
 
 	rankToleranceStdDevs = 3   // for the rank of a quantile of a varying delay
 	minMeanFraction      = 0.5 // the smallest mean of a varying delay, as a fraction of the requested mean
@@ -167,6 +172,33 @@ func (s delaySamples) judgeNode(found *fault.Findings, n delayNode) {
 		s.judgeQuantile(found, n, 0.5)
 		s.judgeQuantile(found, n, 0.9)
 		s.judgeMean(found, n)
+	default:
+		s.judgeLowerBound(found, n)
+	}
+}
+
+// judgeLowerBound checks that noise does not make a shorter delay look like the requested fixed one. Noise can do that
+// in two ways: it widens the tolerance, and it adds to every one of a few samples.
+func (s delaySamples) judgeLowerBound(found *fault.Findings, n delayNode) {
+	count := len(n.Latencies)
+	shortfall := max(s.Delay.Add-n.addedP10(), 0)
+	maxShortfall := fault.Tolerance(s.Delay.Add, maxShortfallFraction, minDelayTolerance)
+
+	// The noise in the p10 is about its distance from the next few samples, which shrinks as samples are added.
+	fromP10 := slices.Sorted(slices.Values(n.Latencies))[stats.Rank(comparedQuantile, count):]
+	scatter := fromP10[minDelaySamples-1] - fromP10[0]
+
+	switch {
+	case n.p10() < scale(s.Delay.Add, 1-delayToleranceFraction): // no noise makes an operation faster than its delay
+		found.Mismatch("%s: total latency is %s at p10, less than the delay alone (n=%d)", n.Node,
+			fault.FormatDuration(n.p10()), count)
+	case shortfall > maxShortfall:
+		found.Unknown(run.CauseProbeStarved,
+			"%s: added latency is only %s at p10: either the delay is too short, or the host was busier at baseline",
+			n.Node, fault.FormatDuration(n.addedP10()))
+	case shortfall+scatter > maxShortfall && !s.isConclusiveAlone(n, n.p10()):
+		found.TooFewSamples(3*s.Measured, "%s: the fastest of %d probes differ by %s, which could hide a shorter delay",
+			n.Node, count, fault.FormatDuration(scatter))
 	}
 }
 
@@ -196,8 +228,7 @@ func (s delaySamples) judgeFewSamples(found *fault.Findings, n delayNode) {
 //   - A fixed fraction of the delay.
 //   - The noise of the underlying disk, whose latency changes when the node writes less. This term is at most half of
 //     the delay.
-//   - The host's wake-up latency. This term is at most a third of the delay, so that half of the requested delay is
-//     never accepted.
+//   - The host's wake-up latency. This term is at most a third of the delay.
 func (s delaySamples) tolerance(baseline latencyBaseline) time.Duration {
 	delayP90 := s.Delay.Quantile(0.9)
 	diskNoise := min(baseline.noiseAt(baseline.P10), scale(delayP90, maxDiskNoiseFraction))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/internal/faultfs"
+	"brownout/internal/run"
 )
 
 // delayed returns the samples of one node with a baseline of 1 ms, under a requested fixed delay.
@@ -74,6 +75,36 @@ func TestFixedDelayIsVerifiedWithinItsTolerance(t *testing.T) {
 		{"beyond two late wake-ups", steady(30*ms, 37*ms+1).wakingLate(3 * ms), no("tolerance 6ms")},
 		{"the cap on wake-ups", steady(30*ms, 41*ms).wakingLate(20 * ms), yes("")},
 		{"beyond the cap on wake-ups", steady(30*ms, 41*ms+1).wakingLate(20 * ms), no("tolerance 10ms")},
+	})
+}
+
+func TestNoiseDoesNotMakeAShortDelayLookRight(t *testing.T) {
+	saturated := func(latencies ...time.Duration) delaySamples {
+		return delayed(40*ms, latencies...).onDisk(4*ms, 30*ms).wakingLate(5 * ms)
+	}
+	ambiguous := unknown(run.CauseProbeStarved, "either the delay is too short")
+	checkFault(t, judgeDelay, nil, []row[delaySamples]{
+		{"half the delay, one fast probe", saturated(26*ms, 45*ms, 60*ms, 150*ms), no("total latency is 26ms")},
+		{
+			"half the delay, four slow probes", saturated(44*ms, 58*ms, 75*ms, 150*ms),
+			tooShort("the fastest of 4 probes differ by 31ms").needing(3 * sec),
+		},
+		{"half the delay on a slow disk", steady(40*ms, 70*ms).onDisk(50*ms, 50*ms), ambiguous},
+		{"the whole delay, more probes", saturated(44*ms, 58*ms, 75*ms, 150*ms, 47*ms, 90*ms, 52*ms), yes("")},
+		{"the whole delay on a slow disk", steady(40*ms, 90*ms).onDisk(50*ms, 50*ms), yes("")},
+		{"the whole delay, the disk has become idle", saturated(40*ms, 40*ms, 41*ms), yes("")},
+		{"the heal released one probe early", saturated(append(times(10, 44*ms), 5*ms)...), yes("")},
+		{"one exact sample of a long delay", delayed(sec, sec, 2*sec, 3*sec), yes("")},
+
+		{"in total 5 % below", saturated(38*ms, 38*ms, 38*ms), yes("")},
+		{"in total over 5 % below", saturated(38*ms-1, 38*ms, 38*ms), no("less than the delay alone")},
+		{"a quarter short", steady(40*ms, 80*ms).onDisk(50*ms, 50*ms), yes("")},
+		{"over a quarter short", steady(40*ms, 80*ms-1).onDisk(50*ms, 50*ms), ambiguous},
+		{"short and scattered by a quarter", saturated(40*ms, 41*ms, 46*ms), yes("")},
+		{"short and scattered by more", saturated(40*ms, 41*ms, 46*ms+1), tooShort("differ by 6ms")},
+		{"extra latency excuses no scatter", saturated(60*ms, 65*ms, 70*ms+1), tooShort("differ by 10ms")},
+		{"scattered by the floor", delayed(ms, 2*ms, 2*ms, 2500*us), yes("")},
+		{"scattered beyond the floor", delayed(ms, 2*ms, 2*ms, 2501*us), tooShort("differ by 501µs")},
 	})
 }
 
