@@ -2,13 +2,12 @@ package faults_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/plan"
-	"brownout/internal/run"
-	"brownout/internal/run/runtest"
+	"brownout/faults/internal/fault"
 )
 
 // waitTimeout bounds a wait that would otherwise hang.
@@ -27,10 +26,23 @@ func (r measureResult) isConclusive() bool { return r.err == nil }
 
 func (r measureResult) isVerified() bool { return r.err == nil && r.Yes }
 
-// tookEffect reports whether the fault was verified, or lasted longer than requested. Tests accept an overlong fault if
-// it occurs only once, because the meter then has no further samples that could correct the result.
-func (r measureResult) tookEffect() bool {
-	return r.err == nil && (r.Yes || runtest.MeasuredAtLeastRequested(r.params, r.Values))
+// logSamplesOnFailure prints the samples of a reading if the test ends in failure.
+func logSamplesOnFailure(t *testing.T, label string, r faults.Reading) {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("%s: %s", label, fault.FormatSamples(r))
+		}
+	})
+}
+
+// measureOnce calls m.Measure once.
+func measureOnce(ctx context.Context, t *testing.T, m faults.Meter, d faults.Dose) measureResult {
+	t.Helper()
+	r := measureResult{params: d}
+	r.Reading, r.Answer, r.err = m.Measure(ctx, d)
+	t.Log(r.Values, r.Why, r.err)
+	logSamplesOnFailure(t, fmt.Sprint(d), r.Reading)
+	return r
 }
 
 // awaitMeasureResult calls m.Measure repeatedly, each time for twice as long, until accept returns true for the result.
@@ -42,6 +54,8 @@ func awaitMeasureResult(
 	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	defer stop()
 	r := measureResult{params: d}
+	defer func() { logSamplesOnFailure(t, fmt.Sprint(d), r.Reading) }()
+
 	for ; ctx.Err() == nil; window *= 2 {
 		windowCtx, cancel := context.WithTimeout(ctx, window)
 		r.Reading, r.Answer, r.err = m.Measure(windowCtx, d)
@@ -63,18 +77,30 @@ func awaitHealed(t *testing.T, m faults.Meter) {
 	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	defer stop()
 	for ; ; time.Sleep(10 * time.Millisecond) {
-		_, answer, err := m.Healed(ctx)
+		r, answer, err := m.Healed(ctx)
 		if err == nil && answer.Yes {
 			return
 		}
 		if ctx.Err() != nil {
 			t.Errorf("not healed: %s (%v)", answer.Why, err)
+			logSamplesOnFailure(t, "after the heal", r)
 			return
 		}
 	}
 }
 
-// tookEffect is like [measureResult.tookEffect] for a [run.FaultMeasured] event.
-func tookEffect(e run.Event, requested plan.Params) bool {
-	return e.Bit == run.EffectVerified || runtest.MeasuredAtLeastRequested(requested, e.Measured)
+// newMeterWithBaseline returns a meter that has measured its baseline. The meter is closed when the test ends.
+func newMeterWithBaseline(
+	ctx context.Context, t *testing.T, bench faults.Bench, kind string, site faults.Site, params faults.Dose,
+) faults.Meter {
+	t.Helper()
+	m, err := bench.Meter(kind, site, params)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { m.Close() })
+	if _, err := m.Baseline(ctx); err != nil {
+		t.Fatal(err)
+	}
+	return m
 }

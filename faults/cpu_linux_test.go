@@ -15,51 +15,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"brownout/cluster"
 	"brownout/faults"
-	"brownout/faults/faultstest"
 	"brownout/internal/dev/needs"
 	"brownout/internal/sys/cgroup"
 )
-
-// checkCPUProviders runs the conformance test on the providers of cpu.steal, cpu.contend and cpu.pin, and on the
-// freezer-based provider of cpu.quota.
-func checkCPUProviders(t *testing.T, bench faults.Bench, node *cluster.Node) {
-	site, nowhere := faults.Site{Nodes: []string{node.Name()}}, faults.Site{Nodes: []string{"n9"}}
-	before, err := faults.AllowedCPUs(node)
-	if err != nil {
-		t.Fatal(err)
-	}
-	residue := func() string {
-		if now, err := faults.AllowedCPUs(node); err != nil || now != before {
-			return fmt.Sprintf("the node may run on CPUs %s, %s before (%v)", now, before, err)
-		}
-		return faults.FrozenReason(node)
-	}
-	for _, s := range []struct {
-		kind, providers string
-		params, changed faults.Dose
-		hold            time.Duration
-	}{
-		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 60.0, "burst_ns": 10 * ms}, faults.Dose{"percent": 30.0, "burst_ns": 10 * ms}, 1500 * time.Millisecond},
-		{"cpu.contend", "cgroup2 cgroup1", faults.Dose{"burners": int64(2), "weight": int64(1024)}, faults.Dose{"burners": int64(2), "weight": int64(4096)}, 1500 * time.Millisecond},
-		{"cpu.pin", "cgroup2 cgroup1", faults.Dose{"cpus": "0"}, faults.Dose{"cpus": "1"}, time.Second},
-		{"cpu.pin", "affinity", faults.Dose{"cpus": "1"}, faults.Dose{"cpus": "0"}, time.Second},
-		{"cpu.quota", "freezer2", faults.Dose{"percent": 10.0, "period_ns": 50 * ms}, faults.Dose{"percent": 15.0, "period_ns": 50 * ms}, 2500 * time.Millisecond},
-	} {
-		t.Run(s.kind+" "+s.providers, func(t *testing.T) {
-			if s.kind == "cpu.quota" {
-				startPingLoad(t, bench.Cluster, node.Name())
-			}
-			p := supportedProvider(t, bench, s.kind, s.providers)
-			faultstest.Conform(t, faultstest.Subject{
-				Provider: p, Site: site, Nowhere: nowhere, Dose: s.params, Changed: s.changed, Hold: s.hold,
-				Residue: residue,
-				Meter:   func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
-			})
-		})
-	}
-}
 
 // supportedProvider returns the first of the space-separated providers that works on this host. It skips the test if
 // none does.
@@ -79,16 +38,13 @@ func supportedProvider(t *testing.T, bench faults.Bench, kind, names string) fau
 	return nil
 }
 
-func TestExclusiveCPUQuotaCanBeAPercentageOfMeasuredUsage(t *testing.T) {
+func TestAccuracyCPUQuotaCanBeAPercentageOfMeasuredUsage(t *testing.T) {
+	needs.QuietHost(t)
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
 	params := faults.Dose{"of_demand": 50.0, "period_ns": 50 * ms}
 	p := supportedProvider(t, bench, "cpu.quota", "cgroup2 cgroup1")
-	if _, err := p.Inject(t.Context(), site, params); err == nil ||
-		!strings.Contains(err.Error(), "too short to measure CPU usage") {
-		t.Errorf("with nothing known: %v", err)
-	}
 	startPingLoad(t, c, "n1")
 	go bench.Watch(t.Context())
 	n, _ := c.Node("n1")
@@ -116,7 +72,7 @@ func TestExclusiveCPUQuotaCanBeAPercentageOfMeasuredUsage(t *testing.T) {
 	}
 }
 
-func TestErrorForInvalidFaultParametersNamesTheValidRange(t *testing.T) {
+func TestLiveErrorForInvalidFaultParametersNamesTheValidRange(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -132,6 +88,11 @@ func TestErrorForInvalidFaultParametersNamesTheValidRange(t *testing.T) {
 			"quota of one period, 20ms",
 		},
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{}, "either percent or of_demand"},
+		{
+			"cpu.quota", "cgroup2 cgroup1",
+			faults.Dose{"of_demand": 50.0, "period_ns": 50 * ms},
+			"too short to measure CPU usage",
+		},
 		{"cpu.quota", "freezer2", faults.Dose{"percent": 60.0, "period_ns": 2 * ms}, "period: 4ms"},
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 5.0, "burst_ns": 100 * ms}, "1ms to 50ms"},
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 50.0, "cpus": "4000"}, "this host has"},
@@ -190,7 +151,8 @@ func checkCPUShareTaken(t *testing.T, m faults.Meter, params faults.Dose, percen
 
 // The meter of cpu.steal takes its baseline while a noisy neighbour is active. The neighbour's CPU time must be neither
 // added to the measured steal, nor subtracted from it after the neighbour has healed.
-func TestExclusiveCPUStealMeasurementExcludesANoisyNeighbour(t *testing.T) {
+func TestAccuracyCPUStealMeasurementExcludesANoisyNeighbour(t *testing.T) {
+	needs.QuietHost(t)
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
@@ -217,13 +179,10 @@ func TestExclusiveCPUStealMeasurementExcludesANoisyNeighbour(t *testing.T) {
 
 // The meter of cpu.pin must use the affinity of the node's own process. Another process in the node's cgroup must not
 // mislead it, even if that process has the lowest pid, as can happen after pids wrap around.
-func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
+func TestLiveCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 	t.Parallel()
-	if runtime.NumCPU() < 2 {
-		t.Skip("needs two CPUs")
-	}
-	needs.Host(t, needs.Root)
-	other := exec.Command("sleep", "60")
+	needs.Host(t, needs.Root, needsTwoCPUs)
+	other := exec.Command("sleep", "600")
 	if err := other.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -255,10 +214,9 @@ func TestCPUPinVerificationIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 
 // For each node, a meter must count only the CPU time that was taken on that node's own CPU, even if some fault runs
 // busy loops on another CPU.
-func TestExclusiveCPUFaultVerificationIgnoresLoadOnOtherCPUs(t *testing.T) {
-	if faults.NumUsableCPUs() < 2 {
-		t.Skip("one CPU")
-	}
+func TestAccuracyCPUFaultVerificationIgnoresLoadOnOtherCPUs(t *testing.T) {
+	needs.QuietHost(t)
+	needs.Host(t, needsTwoCPUs)
 	c := startCluster(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	provider := cpuCgroupProvider(t)
@@ -294,7 +252,8 @@ func TestExclusiveCPUFaultVerificationIgnoresLoadOnOtherCPUs(t *testing.T) {
 
 // The meter takes its baseline while another cpu.steal is active. After that fault has healed, the meter must measure
 // the requested share without subtracting the other fault's.
-func TestExclusiveCPUStealMeasurementExcludesAnEarlierFault(t *testing.T) {
+func TestAccuracyCPUStealMeasurementExcludesAnEarlierFault(t *testing.T) {
+	needs.QuietHost(t)
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
@@ -322,7 +281,8 @@ func TestExclusiveCPUStealMeasurementExcludesAnEarlierFault(t *testing.T) {
 
 // The busy loops of cpu.contend must not starve kernel threads that the whole host depends on, such as those that write
 // file system journals.
-func TestExclusiveCPUContentionDoesNotStarveKernelThreads(t *testing.T) {
+func TestAccuracyCPUContentionDoesNotStarveKernelThreads(t *testing.T) {
+	needs.QuietHost(t)
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	all := make([]string, runtime.NumCPU())
@@ -365,7 +325,7 @@ func TestExclusiveCPUContentionDoesNotStarveKernelThreads(t *testing.T) {
 
 // On a very busy host, a fault can heal before its meter samples again. Measure must then return an error instead of a
 // verdict on the intensity.
-func TestMeasuringANoisyNeighbourAfterItHasHealedReturnsAnError(t *testing.T) {
+func TestLiveMeasuringANoisyNeighbourAfterItHasHealedReturnsAnError(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -15,147 +15,14 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/faults/faultstest"
 	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/netns"
 )
 
-// diskFaultCases lists parameters for the kinds of disk fault. whyNotVerified is a part of the reason that the meter
-// gives if the fault is not injected; "|" separates alternatives.
-var diskFaultCases = []struct {
-	kind           string
-	params         faults.Dose
-	changed        faults.Dose
-	whyNotVerified string
-}{
-	{"disk.delay", faults.Dose{"op": "write", "add_ns": 5 * ms, "jitter_ns": 2 * ms, "dist": "normal"}, nil, "tolerance"},
-	{"disk.delay", faults.Dose{"op": "fsync", "trace": "2ms, 2ms, 2ms, 40ms"}, nil, "tolerance"},
-	{"disk.hang", faults.Dose{"op": "fsync"}, nil, "returned"},
-	{"disk.hang", faults.Dose{"op": "unlink", "file": "*.wal"}, nil, "returned"},
-	{"disk.delay", faults.Dose{"op": "write", "add_ns": 20 * ms, "percent": 30.0}, nil, "none of|tolerance"},
-	{"disk.hang", faults.Dose{"op": "all"}, nil, "returned"},
-	{"disk.hang", faults.Dose{"op": "write", "each_ns": 50 * ms}, nil, "tolerance"},
-	{"disk.rate", faults.Dose{"op": "write", "limit_bytes_per_s": int64(1 << 20)}, nil, "above the limit"},
-	{"disk.iops", faults.Dose{"op": "all", "limit": int64(100)}, nil, "above the limit"},
-	{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 20.0}, nil, "none of"},
-	{"disk.error", faults.Dose{"op": "open", "errno": "EROFS", "after": int64(3)}, nil, "none of"},
-	{"disk.full", faults.Dose{"free_bytes": int64(8192)}, nil, "none of"},
-	{"disk.full", faults.Dose{"free_bytes": int64(20e6)}, nil, "more space is free"},
-	{"disk.torn", faults.Dose{"prefix": 50.0, "restart_ns": 100 * ms}, nil, "still alive"},
-	{"disk.corrupt", faults.Dose{"percent": 30.0, "bits": int64(3)}, nil, "none of"},
-	{"power.loss", faults.Dose{"restart_ns": 100 * ms}, nil, "still alive"},
-	{
-		"disk.contend",
-		faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)},
-		nil,
-		"the load process is not running",
-	},
-}
-
-func TestDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
-	t.Parallel()
-	const casesPerCluster = 8 // the clusters run in parallel
-	for paramSets := range slices.Chunk(diskFaultCases, casesPerCluster) {
-		t.Run("cluster", func(t *testing.T) {
-			t.Parallel()
-			bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
-			for _, d := range paramSets {
-				t.Run(fmt.Sprint(d.kind, " ", d.params), func(t *testing.T) {
-					checkDiskProvider(t, bench, d.kind, d.params, d.changed)
-				})
-			}
-		})
-	}
-}
-
-func checkDiskProvider(t *testing.T, bench faults.Bench, kind string, params, changed faults.Dose) {
-	provider := "fuse"
-	if kind == "disk.contend" {
-		provider = "tenant"
-		bench = faults.NewBench(faults.Bed{Cluster: startClusterOnDisk(t, 1)})
-	}
-	faultstest.Conform(t, faultstest.Subject{
-		Provider: bench.Source(kind, provider),
-		Site:     faults.Site{Nodes: []string{"n1"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
-		Dose: params, Changed: changed, Hold: time.Second, Residue: func() string { return "" },
-		Meter: func(site faults.Site, params faults.Dose) (faults.Meter, error) {
-			return bench.Meter(kind, site, params)
-		},
-	})
-}
-
-// This test covers the disk faults that intercept the target's system calls, on a disk without slowfs.
-func TestSeccompDiskFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
-	t.Parallel()
-	c := startClusterWith(t, 3, nil, func(cfg *cluster.Config) {
-		cfg.Disk, cfg.Trap = cluster.DiskPlain, []faultfs.Op{faultfs.All}
-	})
-	bench := faults.NewBench(faults.Bed{Cluster: c})
-	for _, d := range []struct {
-		kind            string
-		params, changed faults.Dose
-	}{
-		{"disk.delay", faults.Dose{"op": "fsync", "add_ns": 20 * ms}, faults.Dose{"op": "fsync", "add_ns": 5 * ms}},
-		{"disk.delay", faults.Dose{"op": "write", "add_ns": 5 * ms}, nil},
-		{"disk.delay", faults.Dose{"op": "read", "add_ns": 5 * ms}, nil},
-		{"disk.delay", faults.Dose{"op": "open", "add_ns": 5 * ms}, nil},
-		{"disk.delay", faults.Dose{"op": "rename", "add_ns": 5 * ms}, nil},
-		{"disk.hang", faults.Dose{"op": "fsync"}, nil},
-		{"disk.hang", faults.Dose{"op": "all"}, nil},
-		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 30.0}, nil},
-		{"disk.error", faults.Dose{"op": "write", "errno": "ENOSPC", "after": int64(5)}, nil},
-	} {
-		t.Run(fmt.Sprint(d.kind, " ", d.params), func(t *testing.T) {
-			p := bench.Source(d.kind, "seccomp")
-			needs.Supported(t, p.Probe(t.Context()))
-			faultstest.Conform(t, faultstest.Subject{
-				Provider: p, Site: faults.Site{Nodes: []string{"n3"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose: d.params, Changed: d.changed, Hold: time.Second, Residue: func() string { return "" },
-				Meter: func(site faults.Site, params faults.Dose) (faults.Meter, error) {
-					return bench.Meter(d.kind, site, params)
-				},
-			})
-		})
-	}
-	node, _ := c.Node("n3")
-	if ok, err := setKey(t.Context(), c, node, "after", "all"); err != nil {
-		t.Errorf("write afterwards = %v, %v", ok, err)
-	}
-}
-
-// No fault is injected, so every meter must report that its fault is not verified.
-func TestDiskFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 1)
-	bench := faults.NewBench(faults.Bed{Cluster: c})
-	for _, d := range diskFaultCases {
-		t.Run(fmt.Sprint(d.kind, " ", d.params), func(t *testing.T) {
-			t.Parallel()
-			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.params, time.Second,
-				d.whyNotVerified)
-		})
-	}
-}
-
-// This test covers a power loss that is injected by shutting down the node's own ext4 file system.
-func TestExt4PowerLossIsInjectedVerifiedAndHealed(t *testing.T) {
-	t.Parallel()
-	needs.Supported(t, cluster.ProbeLoop())
-	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
-	bench := faults.NewBench(faults.Bed{Cluster: c})
-	faultstest.Conform(t, faultstest.Subject{
-		Provider: bench.Source("power.loss", "ext4"), Site: faults.Site{Nodes: []string{"n1"}},
-		Nowhere: faults.Site{Nodes: []string{"n9"}},
-		Dose:    faults.Dose{"restart_ns": 100 * ms}, Hold: time.Second, Residue: func() string { return "" },
-		Meter: func(site faults.Site, params faults.Dose) (faults.Meter, error) {
-			return bench.Meter("power.loss", site, params)
-		},
-	})
-}
-
 // A node on which every disk operation hangs must be killable, and must restart once its disk has healed.
-func TestNodeWithAHungDiskCanBeKilledAndRestarted(t *testing.T) {
+func TestLiveNodeWithAHungDiskCanBeKilledAndRestarted(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
@@ -164,7 +31,7 @@ func TestNodeWithAHungDiskCanBeKilledAndRestarted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	go func() { _, _ = setKey(ctx, c, n, "k", "v") }() // the call returns when the node is killed
 	awaitBlockedDiskOp(ctx, t, n)
@@ -183,7 +50,7 @@ func TestNodeWithAHungDiskCanBeKilledAndRestarted(t *testing.T) {
 // awaitBlockedDiskOp returns once a disk fault is blocking an operation of the node.
 func awaitBlockedDiskOp(ctx context.Context, t *testing.T, n *cluster.Node) {
 	t.Helper()
-	for {
+	for ; ; time.Sleep(time.Millisecond) {
 		st, err := n.DiskStats(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -231,7 +98,7 @@ func roundTrip(conn net.Conn, r *bufio.Reader, args ...string) (string, error) {
 
 // This test cuts the power of a node under write load, and then reads back every write that the node acknowledged.
 // Writes must be lost only if the store keeps its log in memory, or if its fsync has no effect.
-func TestPowerLossLosesOnlyUnsyncedWrites(t *testing.T) {
+func TestLivePowerLossLosesOnlyUnsyncedWrites(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		log, provider string
@@ -249,10 +116,11 @@ func TestPowerLossLosesOnlyUnsyncedWrites(t *testing.T) {
 		{"memory", "ext4", false, true, ""},
 	} {
 		t.Run(fmt.Sprintf("%s by %s, fsync lies %v %s", tt.log, tt.provider, tt.lie, tt.names), func(t *testing.T) {
+			t.Parallel()
 			if tt.provider == "ext4" {
-				needs.Host(t, needsLoopDevice)
+				needs.Host(t, needs.Root, needsLoopDevice)
 			}
-			config := map[string]string{"log": tt.log}
+			config := map[string]string{"log": tt.log, "timeout": "1m"}
 			if tt.names != "" { // frequent snapshots make the node remove old entries from its log
 				maps.Copy(config, map[string]string{"snapshot_threshold": "10", "snapshot_interval": "5ms", "trailing_logs": "1"})
 			}
@@ -373,7 +241,8 @@ func countLostWrites(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked ma
 }
 
 // Providers must validate a fault's parameters themselves, because not every fault comes through the scenario parser.
-func TestDiskFaultsWithInvalidParametersAreRejected(t *testing.T) {
+func TestLiveDiskFaultsWithInvalidParametersAreRejected(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
@@ -404,7 +273,7 @@ func TestDiskFaultsWithInvalidParametersAreRejected(t *testing.T) {
 
 // After a power loss, brownout remounts the disk with the disk fault still active. The meter must not mistake that for
 // an external removal of the fault.
-func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
+func TestLiveDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -415,7 +284,7 @@ func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 	if err := power.Probe(ctx); err != nil {
 		t.Fatal(err)
 	}
-	params := faults.Dose{"op": "fsync", "add_ns": 20 * ms}
+	params := faults.Dose{"op": "fsync", "add_ns": 40 * ms}
 	m := newMeterWithBaseline(ctx, t, bench, "disk.delay", site, params)
 	slow, err := bench.Source("disk.delay", "fuse").Inject(ctx, site, params)
 	if err != nil {
@@ -441,7 +310,7 @@ func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 		if err := lost.Heal(ctx); err != nil {
 			t.Fatal(err)
 		}
-		awaitMeasureResult(t, m, params, time.Second, measureResult.isVerified)
+		awaitMeasureResult(t, m, params, 300*time.Millisecond, showsEffect("disk.delay"))
 	}
 	if err := slow.Heal(ctx); err != nil {
 		t.Error(err)

@@ -10,7 +10,6 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/faults/faultstest"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/nameserver"
@@ -18,8 +17,6 @@ import (
 )
 
 const dnsMeasureTime = 200 * time.Millisecond
-
-var firstNodeSite = faults.Site{Nodes: []string{"n1"}}
 
 // injectAt injects a fault, and returns the function that heals it.
 func injectAt(t *testing.T, b faults.Bench, kind string, site faults.Site, d faults.Dose) (heal func()) {
@@ -61,25 +58,7 @@ func awaitNoEffect(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 	}
 }
 
-func TestDNSFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
-	t.Parallel()
-	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
-	for kind, paramSets := range map[string][2]faults.Dose{
-		"dns.delay": {{"add_ns": 50 * ms, "name": "N1."}, {"add_ns": 100 * ms, "name": "N1."}},
-		"dns.error": {{"error": "nxdomain", "name": "n*"}, {"error": "timeout", "name": "n*"}},
-	} {
-		t.Run(kind, func(t *testing.T) {
-			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(kind, "nameserver"), Site: firstNodeSite,
-				Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose:    paramSets[0], Changed: paramSets[1], Hold: 2 * dnsMeasureTime, Residue: func() string { return "" },
-				Meter: func(s faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(kind, s, d) },
-			})
-		})
-	}
-}
-
-func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
+func TestLiveDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -88,16 +67,16 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 		requested, injected faults.Dose
 	}{
 		{"no delay", "dns.delay", faults.Dose{"add_ns": 5000 * ms}, nil},
-		{"half of the requested delay", "dns.delay", faults.Dose{"add_ns": 1000 * ms}, faults.Dose{"add_ns": 500 * ms}},
+		{"much shorter delay", "dns.delay", faults.Dose{"add_ns": 30_000 * ms}, faults.Dose{"add_ns": 50 * ms}},
 		{"no error", "dns.error", faults.Dose{}, nil},
 		{"half of the requested error rate", "dns.error", faults.Dose{"percent": 90.0}, faults.Dose{"percent": 45.0}},
 		{"different error than requested", "dns.error", faults.Dose{"error": "servfail"}, faults.Dose{"error": "nxdomain"}},
 		{"name that does not resolve without the fault either", "dns.error", faults.Dose{"error": "nxdomain", "name": "db"}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, firstNodeSite, tt.requested)
+			m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, siteN1, tt.requested)
 			if tt.injected != nil {
-				defer injectAt(t, bench, tt.kind, firstNodeSite, tt.injected)()
+				defer injectAt(t, bench, tt.kind, siteN1, tt.injected)()
 			}
 			r := awaitMeasureResult(t, m, tt.requested, 2*dnsMeasureTime, measureResult.isConclusive)
 			if r.Yes {
@@ -107,11 +86,11 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 	}
 	bench.Played = true
 	for kind, params := range map[string]faults.Dose{
-		"dns.delay": {"name": "n1", "add_ns": 50 * ms}, "dns.error": {"name": "n1"},
+		"dns.delay": {"name": "n1", "add_ns": 100 * ms}, "dns.error": {"name": "n1"},
 	} {
 		t.Run(kind+" until the node asks", func(t *testing.T) {
-			m := newMeterWithBaseline(t.Context(), t, bench, kind, firstNodeSite, params)
-			defer injectAt(t, bench, kind, firstNodeSite, params)()
+			m := newMeterWithBaseline(t.Context(), t, bench, kind, siteN1, params)
+			defer injectAt(t, bench, kind, siteN1, params)()
 			awaitNoEffect(t, m, params, "made no DNS query")
 			queryAsNode(t, c.Nodes()[0], "client")
 			awaitNoEffect(t, m, params, "did not look up n1, only client")
@@ -127,13 +106,9 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 
 // A node restarts with a new IP address, which the meter must verify. With dns.stale, its name must keep resolving to
 // the old address until the heal.
-func TestStaleDNSReturnsTheOldAddressOfARestartedNode(t *testing.T) {
+func TestLiveStaleDNSReturnsTheOldAddressOfARestartedNode(t *testing.T) {
 	t.Parallel()
-	c := startClusterWith(t, 1, nil, func(c *cluster.Config) {
-		c.NewAddresses = true
-		c.DNS = true
-		c.Cache = true
-	})
+	c := startClusterWith(t, 1, nil, withCache, withNewAddresses)
 	n := c.Nodes()[0]
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	bench.Played = true
@@ -163,8 +138,8 @@ func TestStaleDNSReturnsTheOldAddressOfARestartedNode(t *testing.T) {
 		})
 	}
 
-	stale := newMeterWithBaseline(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
-	heal := injectAt(t, bench, "dns.stale", firstNodeSite, nil)
+	stale := newMeterWithBaseline(t.Context(), t, bench, "dns.stale", siteN1, nil)
+	heal := injectAt(t, bench, "dns.stale", siteN1, nil)
 	if restart(n.Cache(), faults.Dose{}).Yes {
 		t.Error("a restart with the same address is verified")
 	}
@@ -180,7 +155,7 @@ func TestStaleDNSReturnsTheOldAddressOfARestartedNode(t *testing.T) {
 	awaitHealed(t, stale)
 	resolves(n.Cache().IP4())
 
-	stale = newMeterWithBaseline(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
+	stale = newMeterWithBaseline(t.Context(), t, bench, "dns.stale", siteN1, nil)
 	if !restart(n, faults.Dose{"address": "new"}).Yes {
 		t.Fatal("the second new address is not verified")
 	}

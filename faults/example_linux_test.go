@@ -46,10 +46,14 @@ var niceMechanism = fault.Mechanism[fault.Bench]{
 // A niceProvider injects process.nice.
 type niceProvider struct{ b *fault.Bench }
 
-// Probe reports whether this host supports the fault. Healing lowers the nice value again, which requires root.
+// Probe reports whether this host supports the fault. Healing lowers the nice value again, which needs a capability.
 func (*niceProvider) Probe(context.Context) error {
-	if unix.Geteuid() != 0 {
-		return &faults.Unsupported{What: "process.nice", Why: "only root may take a nice value back", Cure: "run as root"}
+	var caps [2]unix.CapUserData
+	if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &caps[0]); err != nil {
+		return fmt.Errorf("read capabilities: %w", err)
+	}
+	if caps[0].Effective&(1<<unix.CAP_SYS_NICE) == 0 {
+		return &faults.Unsupported{What: "process.nice", Why: "CAP_SYS_NICE is missing", Cure: "run as root"}
 	}
 	return nil
 }
@@ -131,8 +135,8 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 }
 
 // The code above is all that a new fault needs. The nemesis then selects its nodes, and injects, measures, heals and
-// verifies it.
-func TestCustomFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
+// verifies it. This test is not parallel, because it changes plan.Kinds.
+func TestLiveCustomFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	savedKinds := plan.Kinds
 	plan.Kinds = append(slices.Clone(savedKinds), niceKind)
 	defer func() { plan.Kinds = savedKinds }()

@@ -1,12 +1,14 @@
 package faults_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -45,9 +47,9 @@ func (f filteredFault) inject(t *testing.T, bench faults.Bench, site faults.Site
 	}
 }
 
-// verifyTogether injects several faults at one site. It checks that each fault is verified while all are active, and
+// verifyTogether injects several faults at one site. It checks that each fault is accepted while all are active, and
 // that each heals.
-func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...filteredFault) {
+func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, accept criterion, all ...filteredFault) {
 	var meters []faults.Meter
 	var heals []func()
 	for _, f := range all {
@@ -62,7 +64,7 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 		heals = append(heals, f.inject(t, bench, site, meters[i]))
 	}
 	for i, f := range all {
-		awaitMeasureResult(t, meters[i], f.params, 700*time.Millisecond, measureResult.isVerified)
+		awaitMeasureResult(t, meters[i], f.params, 700*time.Millisecond, accept(f.kind))
 	}
 	for i, heal := range heals {
 		heal()
@@ -92,16 +94,25 @@ func subtestsOnSeparateLinks(
 	}, running.Wait
 }
 
-// Each fault must be verified if it is injected, and not otherwise. The nodes listen on port 6379, so the probes of
-// faults that filter on that port have to share the port with the nodes.
-func TestNetworkFaultsOnSelectedTrafficAreVerifiedOnlyIfInjected(t *testing.T) {
+func TestLiveNetworkFaultsOnSelectedTrafficShowOnlyIfInjected(t *testing.T) {
 	t.Parallel()
+	checkFaultsOnSelectedTraffic(t, showsEffect)
+}
+
+func TestAccuracyNetworkFaultsOnSelectedTrafficAreVerified(t *testing.T) {
+	needs.QuietHost(t)
+	checkFaultsOnSelectedTraffic(t, withinTolerance)
+}
+
+// Each fault must be accepted if it is injected, and not verified otherwise. The nodes listen on port 6379, so the
+// probes of faults that filter on that port have to share the port with the nodes.
+func checkFaultsOnSelectedTraffic(t *testing.T, accept criterion) {
 	c := startCluster(t, 4)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	start, wait := subtestsOnSeparateLinks(t, c)
 	defer wait()
 	start("together", func(t *testing.T, site faults.Site) {
-		verifyTogether(t, bench, site,
+		verifyTogether(t, bench, site, accept,
 			filteredFault{kind: "net.delay", provider: "wire", params: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
 			filteredFault{kind: "net.partition", provider: "ebpf", params: faults.Dose{"protocol": "udp"}},
 			filteredFault{kind: "net.delay", provider: "wire", params: faults.Dose{"add_ns": 10 * ms}})
@@ -120,26 +131,64 @@ func TestNetworkFaultsOnSelectedTrafficAreVerifiedOnlyIfInjected(t *testing.T) {
 			t.Run("not injected", func(t *testing.T) {
 				checkNotVerified(t, bench, f.kind, site, f.params, 400*time.Millisecond, f.whyNotVerified)
 			})
-			verifyTogether(t, bench, site, f)
+			verifyTogether(t, bench, site, accept, f)
 		})
 	}
 }
 
-// If the host is busy during a step of the trace, later samples cannot correct that step's measurement. No other test
-// may therefore run at the same time.
-func TestExclusiveTimeVaryingBandwidthLimitIsVerifiedOnlyIfInjected(t *testing.T) {
+func TestLiveIdleConnectionIsDroppedAfterItsTimeout(t *testing.T) {
+	t.Parallel()
+	const idle = 300 * time.Millisecond
+	params := faults.Dose{"idle_ns": int64(idle), "port": fmt.Sprint(appPort)}
+	a := startApp(t)
+
+	t.Run("net.reset", func(t *testing.T) {
+		conn := a.mustDial(t)
+		begun := time.Now()
+		defer injectAt(t, a.Bench, "net.reset", clientToFirstNode, params)()
+
+		_, err := conn.Read(make([]byte, 1))
+		wasReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ECONNABORTED)
+		if took := time.Since(begun); !wasReset || took < idle {
+			t.Errorf("Read = %v after %v, want a reset after at least %v", err, took, idle)
+		}
+	})
+
+	t.Run("net.halfopen", func(t *testing.T) {
+		conn := a.mustDial(t)
+		begun := time.Now()
+		heal := injectAt(t, a.Bench, "net.halfopen", clientToFirstNode, params)
+		waitUntil(t, "the drop", func() bool { return a.cluster.Switch().Flows() > 0 })
+		if took := time.Since(begun); took < idle {
+			t.Errorf("dropped after %v, want at least %v", took, idle)
+		}
+
+		_ = conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+		if got := fetch(conn, "/"); got == usualAddresses {
+			t.Error("the dropped connection carried a reply")
+		}
+
+		heal()
+		_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
+		expectReply(t, conn, "/", usualAddresses)
+	})
+}
+
+// If the host is busy during a step of the trace, later samples cannot correct that step's measurement.
+func TestAccuracyTimeVaryingBandwidthLimitIsVerifiedOnlyIfInjected(t *testing.T) {
+	needs.QuietHost(t)
 	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
 	f := filteredFault{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
 	t.Run("not injected", func(t *testing.T) {
 		checkNotVerified(t, bench, f.kind, site, f.params, 400*time.Millisecond, f.whyNotVerified)
 	})
-	verifyTogether(t, bench, site, f)
+	verifyTogether(t, bench, site, withinTolerance, f)
 }
 
 // A fault must not be verified if its filter matches none of the target's traffic, or if it also affects traffic
 // outside its filter.
-func TestNetworkFaultIsNotVerifiedIfItHitsTheWrongTraffic(t *testing.T) {
+func TestLiveNetworkFaultIsNotVerifiedIfItHitsTheWrongTraffic(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -178,7 +227,7 @@ func TestNetworkFaultIsNotVerifiedIfItHitsTheWrongTraffic(t *testing.T) {
 
 // Unlike the probes, real TCP sends offloaded segments and reduces their size on an ICMP error. The test covers IPv4
 // and IPv6.
-func TestTCPAdaptsToASmallMTUWhenICMPErrorsAreSent(t *testing.T) {
+func TestLiveTCPAdaptsToASmallMTUWhenICMPErrorsAreSent(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -2,35 +2,18 @@ package faults_test
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"brownout/cluster"
 	"brownout/faults"
+	"brownout/internal/dev/needs"
 )
 
 // Each fault is injected twice. With half of the requested intensity, its meter must not verify it. With the full
 // intensity, its meter must not report a heal while the fault is still active.
-func TestFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
-	t.Parallel()
-	t.Run("disk and clock", func(t *testing.T) {
-		t.Parallel()
-		checkHalfIntensityIsNotVerified(t, startCluster(t, 3), "disk", "clock")
-	})
-	t.Run("process and runtime", func(t *testing.T) {
-		t.Parallel()
-		checkHalfIntensityIsNotVerified(t, startCluster(t, 3), "process", "gc", "lock", "codec")
-	})
-}
-
-// These meters measure CPU time, which other tests would distort.
-func TestExclusiveCPUFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
-	checkHalfIntensityIsNotVerified(t, startClusterOnDisk(t, 3), "cpu", "memory", "neighbour")
-}
-
-func checkHalfIntensityIsNotVerified(t *testing.T, c *cluster.Cluster, families ...string) {
+func TestAccuracyFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
+	needs.QuietHost(t)
+	c := startClusterOnDisk(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n1, _ := c.Node("n1")
 	for _, tt := range []struct {
@@ -58,24 +41,18 @@ func checkHalfIntensityIsNotVerified(t *testing.T, c *cluster.Cluster, families 
 		{"process.crashloop", "signal", faults.Dose{"every_ns": 150 * ms}, faults.Dose{"every_ns": 400 * ms}},
 		{"clock.skew", "agent", faults.Dose{"add_ns": 5000 * ms}, faults.Dose{"add_ns": 2500 * ms}},
 		{"clock.skew", "agent", faults.Dose{"rate": 20.0}, faults.Dose{"rate": 10.0}},
+		{"dns.delay", "nameserver", faults.Dose{"add_ns": 200 * ms}, faults.Dose{"add_ns": 100 * ms}},
 		{"clock.offset", "timens", faults.Dose{"add_ns": 60_000 * ms}, faults.Dose{"add_ns": 30_000 * ms}},
 		{"lock.hold", "agent", faults.Dose{"add_ns": 40 * ms, "which": "apply", "share": 100.0}, faults.Dose{"add_ns": 20 * ms, "which": "apply", "share": 100.0}},
 		{"lock.convoy", "agent", faults.Dose{"hold_ns": 40 * ms, "period_ns": 100 * ms}, faults.Dose{"hold_ns": 20 * ms, "period_ns": 100 * ms}},
 		{"codec.switch", "agent", faults.Dose{"bloat_bytes": int64(2 << 10)}, faults.Dose{"bloat_bytes": int64(1 << 10)}},
 		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{"cpu": 60.0}, faults.Dose{"cpu": 30.0}},
 	} {
-		if family, _, _ := strings.Cut(tt.kind, "."); !slices.Contains(families, family) {
-			continue
-		}
 		for _, variant := range []struct {
 			name   string
 			params faults.Dose
 		}{{"half", tt.half}, {"not healed", tt.whole}} {
 			t.Run(tt.kind+" "+variant.name, func(t *testing.T) {
-				bench := bench
-				if tt.kind == "disk.contend" {
-					bench = faults.NewBench(faults.Bed{Cluster: startClusterOnDisk(t, 1)})
-				}
 				hold := 800 * time.Millisecond
 				if tt.kind == "cpu.quota" {
 					hold = 3 * time.Second // the probe needs several periods
@@ -89,14 +66,7 @@ func checkHalfIntensityIsNotVerified(t *testing.T, c *cluster.Cluster, families 
 					site.Nodes = []string{"n1", "n2", "n3"}
 				}
 				p := supportedProvider(t, bench, tt.kind, tt.providers)
-				m, err := bench.Meter(tt.kind, site, tt.whole)
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer m.Close()
-				if _, err := m.Baseline(t.Context()); err != nil {
-					t.Fatal(err)
-				}
+				m := newMeterWithBaseline(t.Context(), t, bench, tt.kind, site, tt.whole)
 				inj, err := p.Inject(t.Context(), site, variant.params)
 				if err != nil {
 					t.Fatal(err)
@@ -118,6 +88,7 @@ func checkHalfIntensityIsNotVerified(t *testing.T, c *cluster.Cluster, families 
 					t.Log(r.Values, a.Why, err)
 					if a.Yes {
 						t.Error("taken for healed")
+						logSamplesOnFailure(t, "during the fault", r)
 					}
 					return
 				}

@@ -6,14 +6,12 @@ import (
 	"io"
 	"os"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/internal/clock"
 	"brownout/internal/dev/needs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -43,55 +41,59 @@ func startForkingCluster(t *testing.T, onTerm ...string) *cluster.Cluster {
 	})
 }
 
-// On SIGTERM, the first node exits at once, the second exits late, and the third does not exit. This test must not run
-// concurrently with others, because the restarts have to be on time to be verified.
-func TestExclusiveSIGTERMFaultLastsUntilTheNodeRestarts(t *testing.T) {
-	const grace, restart = 2 * time.Second, 300 * time.Millisecond
-	c := startForkingCluster(t, "exit", "sleep 0.5; exit", "")
-	var mu sync.Mutex
-	events := map[run.EventType]run.Event{}
-	emit := func(e run.Event) {
-		mu.Lock()
-		defer mu.Unlock()
-		events[e.Type] = e
-	}
-	n, err := faults.NewNemesis(t.Context(),
-		faults.Bed{Cluster: c, Clock: clock.NewWithZero(clock.MonotonicNow()), Emit: emit})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = n.Play(t.Context(), []plan.Fault{{
-		ID: "f1", Kind: "process.term", On: "all", End: restart,
-		Params: plan.Params{"restart_ns": int64(restart), "grace_ns": int64(grace)},
-	}})
-	if err := errors.Join(err, n.Close(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	if e, failed := events[run.FaultFailed]; failed {
-		t.Fatal(e.Text)
-	}
-	if span := time.Duration(events[run.FaultHealed].T - events[run.FaultFired].T); span < grace+restart {
-		t.Errorf("the fault was active for %v, less than the shutdown and the downtime", span)
-	}
-	// A node that waited for n3's shutdown would be down for the grace period.
-	e := events[run.FaultMeasured]
-	waited := plan.Params(e.Measured).Duration("down") >= grace
-	if !tookEffect(e, nil) || waited || !strings.Contains(e.Text, "; n3 did not exit within") {
+func TestLiveSIGTERMFaultLastsUntilTheNodeRestarts(t *testing.T) {
+	t.Parallel()
+	if e := terminateThreeNodes(t); !showsEffect("process.term")(resultOf(e, nil)) {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 }
 
-func TestCrashLoopOfAMultiProcessNodeCountsEachCrashOnce(t *testing.T) {
-	t.Parallel()
-	c := startForkingCluster(t, "exit")
-	loop := plan.Fault{ID: "f1", Kind: "process.crashloop", On: "n1", Start: time.Second, End: 4 * time.Second}
-	loop.Params = plan.Params{"every_ns": 1000 * ms}
-	if problems := runFaults(t, c, []plan.Fault{loop}); problems != nil {
-		t.Error(problems)
+// A node that waited for the shutdown of n3 would be down for too long to be verified.
+func TestAccuracyEachNodeRestartsOnTimeAfterSIGTERM(t *testing.T) {
+	needs.QuietHost(t)
+	if e := terminateThreeNodes(t); e.Bit != run.EffectVerified || !strings.Contains(e.Text, "; n3 did not exit within") {
+		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 }
 
-func TestConnectionsTimeOutOnPowerLossButCloseOnKill(t *testing.T) {
+// terminateThreeNodes sends SIGTERM to a node that exits at once, one that exits late, and one that does not exit. It
+// checks that the fault outlasts the last shutdown, and returns its measurement.
+func terminateThreeNodes(t *testing.T) run.Event {
+	const grace, restart = 2 * time.Second, 300 * time.Millisecond
+	c := startForkingCluster(t, "exit", "sleep 0.5; exit", "")
+	events := playFaults(t, c, []plan.Fault{{
+		ID: "f1", Kind: "process.term", On: "all", End: restart,
+		Params: plan.Params{"restart_ns": int64(restart), "grace_ns": int64(grace)},
+	}})
+	if e, failed := events[eventKey("f1", run.FaultFailed)]; failed {
+		t.Fatal(e.Text)
+	}
+
+	span := time.Duration(events[eventKey("f1", run.FaultHealed)].T - events[eventKey("f1", run.FaultFired)].T)
+	if span < grace+restart {
+		t.Errorf("the fault was active for %v, less than the shutdown and the downtime", span)
+	}
+	return events[eventKey("f1", run.FaultMeasured)]
+}
+
+func TestLiveCrashLoopOfAMultiProcessNodeCountsEachCrashOnce(t *testing.T) {
+	t.Parallel()
+	bench := faults.NewBench(faults.Bed{Cluster: startForkingCluster(t, "exit")})
+	params := faults.Dose{"every_ns": 1000 * ms}
+	m := newMeterWithBaseline(t.Context(), t, bench, "process.crashloop", siteN1, params)
+
+	heal := injectOnN1(t, bench, "process.crashloop", "signal", params)
+	r := awaitMeasureResult(t, m, params, 500*time.Millisecond, showsEffect("process.crashloop"))
+	if starts := bench.Cluster.Nodes()[0].Lives(); int(r.value("n")) > starts {
+		t.Errorf("%v crashes of a node that started %d times", r.value("n"), starts)
+	}
+
+	heal()
+	awaitHealed(t, m)
+}
+
+func TestLiveConnectionsTimeOutOnPowerLossButCloseOnKill(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		kind, provider string
 		silent         bool
@@ -127,7 +129,7 @@ func TestConnectionsTimeOutOnPowerLossButCloseOnKill(t *testing.T) {
 				_, err := io.ReadFull(conn, make([]byte, len("+PONG\r\n")))
 				return err
 			}
-			if err := ping(10 * time.Second); err != nil {
+			if err := ping(waitTimeout); err != nil {
 				t.Fatal(err)
 			}
 			inj, err := p.Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, faults.Dose{})
@@ -144,14 +146,14 @@ func TestConnectionsTimeOutOnPowerLossButCloseOnKill(t *testing.T) {
 			if err := inj.Heal(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if err := ping(10 * time.Second); tt.silent && !errors.Is(err, syscall.ECONNRESET) {
+			if err := ping(waitTimeout); tt.silent && !errors.Is(err, syscall.ECONNRESET) {
 				t.Errorf("request on the old connection after the restart: %v, want a reset", err)
 			}
 		})
 	}
 }
 
-func TestNodePowerLossIsNotVerifiedIfTheNodeStillResponds(t *testing.T) {
+func TestLiveNodePowerLossIsNotVerifiedIfTheNodeStillResponds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
@@ -176,18 +178,29 @@ func TestNodePowerLossIsNotVerifiedIfTheNodeStillResponds(t *testing.T) {
 	}
 }
 
-func TestNetworkDelayIsVerifiedDuringAPowerLoss(t *testing.T) {
+func TestLiveNetworkDelayIsMeasuredDuringAPowerLoss(t *testing.T) {
 	t.Parallel()
+	checkDelayDuringPowerLoss(t, showsEffect)
+}
+
+func TestAccuracyNetworkDelayIsVerifiedDuringAPowerLoss(t *testing.T) {
+	needs.QuietHost(t)
+	checkDelayDuringPowerLoss(t, withinTolerance)
+}
+
+func checkDelayDuringPowerLoss(t *testing.T, accept criterion) {
 	const s = time.Second
 	c := startCluster(t, 2)
-	problems := runFaults(t, c, []plan.Fault{
+	fs := []plan.Fault{
 		{ID: "f1", Kind: "power.loss", On: "n1", Start: s, End: 3 * s, Params: plan.Params{}},
 		{
 			ID: "f2", Kind: "net.delay", From: "n1", To: "n2", Start: 2 * s, End: 5 * s,
 			Params: plan.Params{"add_ns": 50 * ms},
 		},
-	})
-	if problems != nil {
-		t.Error(problems)
+	}
+	for i, e := range runFaults(t, c, fs) {
+		if !accept(fs[i].Kind)(resultOf(e, fs[i].Params)) {
+			t.Errorf("%s: verified: %s: %s", fs[i].Kind, e.Bit, e.Text)
+		}
 	}
 }

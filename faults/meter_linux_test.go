@@ -6,49 +6,15 @@ import (
 	"testing"
 	"time"
 
-	"brownout/cluster"
 	"brownout/faults"
-	"brownout/faults/faultstest"
+	"brownout/faults/internal/fault"
 	"brownout/internal/dev/needs"
+	"brownout/internal/plan"
 	"brownout/internal/wire"
 )
 
-// No fault is injected, so no meter may verify its fault. This is what makes a run inconclusive if its faults had no
-// effect.
-func TestNetworkAndKillFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 3)
-	bench := faults.NewBench(faults.Bed{Cluster: c})
-	for _, tt := range []struct {
-		kind   string
-		params faults.Dose
-		want   string // a substring of the reason that the meter must give
-	}{
-		{"net.delay", faults.Dose{"add_ns": 5 * ms}, "tolerance"},
-		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "tolerance"},
-		{"net.partition", faults.Dose{}, "arrived"},
-		{"net.loss", faults.Dose{"percent": 20.0}, "lost"},
-		{"net.loss", faults.Dose{"first": int64(50)}, "none of"},
-		{"net.duplicate", faults.Dose{"percent": 20.0}, "duplicated"},
-		{"net.reorder", faults.Dose{"percent": 20.0, "add_ns": 5 * ms}, "reordered"},
-		{"net.corrupt", faults.Dose{"percent": 20.0}, "lost"},
-		{"net.reset", faults.Dose{"every_ns": 200 * ms}, "not reset"},
-		{"net.halfopen", faults.Dose{"new": "pass"}, "still delivered"},
-		{"net.flood", faults.Dose{"limit_bits_per_s": int64(20e6)}, "of flood traffic (expected"},
-		{"process.kill", faults.Dose{}, "still alive"},
-	} {
-		t.Run(tt.kind, func(t *testing.T) {
-			site := faults.Site{Nodes: []string{"n3"}}
-			if strings.HasPrefix(tt.kind, "net.") {
-				site = faults.Site{Links: []faults.Link{{From: "n1", To: "n3"}}}
-			}
-			checkNotVerified(t, bench, tt.kind, site, tt.params, time.Second, tt.want)
-		})
-	}
-}
-
 // A link that was dead before the fault makes a link graph another graph than the requested one.
-func TestLinkGraphIsNotVerifiedIfAnotherLinkIsDead(t *testing.T) {
+func TestLiveLinkGraphIsNotVerifiedIfAnotherLinkIsDead(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -67,10 +33,28 @@ func TestLinkGraphIsNotVerifiedIfAnotherLinkIsDead(t *testing.T) {
 	})
 }
 
-// A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a
-// GC pause.
-func TestFaultIsNotVerifiedIfASimilarFaultWasInjectedInstead(t *testing.T) {
+func TestLiveFaultIsNotVerifiedIfASimilarFaultWasInjectedInstead(t *testing.T) {
 	t.Parallel()
+	measureSimilarFaults(t, func(t *testing.T, r measureResult, _ string) {
+		if r.Yes {
+			t.Errorf("verified: %s", r.Why)
+		}
+	})
+}
+
+// If a busy host prolongs a pause, the meter rejects it for its length before it checks the mechanism.
+func TestAccuracySimilarFaultIsRejectedForTheRightReason(t *testing.T) {
+	needs.QuietHost(t)
+	measureSimilarFaults(t, func(t *testing.T, r measureResult, reason string) {
+		if r.Yes || !strings.Contains(r.Why, reason) {
+			t.Errorf("Measure = %v, %q; want no, because of %q", r.Yes, r.Why, reason)
+		}
+	})
+}
+
+// measureSimilarFaults runs meters while another fault with a similar effect is injected, such as a freeze instead of a
+// GC pause. check gets each result, and a part of the reason for which the meter should reject it.
+func measureSimilarFaults(t *testing.T, check func(t *testing.T, r measureResult, reason string)) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	pause := faults.Dose{"length_ns": 200 * ms}
@@ -85,7 +69,7 @@ func TestFaultIsNotVerifiedIfASimilarFaultWasInjectedInstead(t *testing.T) {
 		{"network delay is not a held lock", "net.delay", "wire", "lock.hold", faults.Dose{"add_ns": 60 * ms}, "mean hold time"},
 		{
 			"downtime shorter than requested", "process.restart", "signal", "process.kill",
-			faults.Dose{"down_ns": 100 * ms, "restart_ns": 5000 * ms},
+			faults.Dose{"down_ns": 100 * ms, "restart_ns": 60_000 * ms},
 			": down for",
 		},
 		{"process pauses are not a lock convoy", "process.pause", "freezer2", "lock.convoy", faults.Dose{
@@ -94,20 +78,13 @@ func TestFaultIsNotVerifiedIfASimilarFaultWasInjectedInstead(t *testing.T) {
 		}, "apply lock wait"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if raceEnabled && tt.kind == "gc.pause" {
-				t.Skip("the target is built with the race detector")
+			if tt.kind == "gc.pause" {
+				needs.Host(t, needsNoRaceDetector)
 			}
 			site := faults.Site{Nodes: []string{"n3"}}
 			p := bench.Source(tt.kind, tt.provider)
 			needs.Supported(t, p.Probe(t.Context()))
-			m, err := bench.Meter(tt.meter, site, tt.params)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer m.Close()
-			if _, err := m.Baseline(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			m := newMeterWithBaseline(t.Context(), t, bench, tt.meter, site, tt.params)
 			where := site
 			if strings.HasPrefix(tt.kind, "net.") {
 				where = faults.Site{Links: []faults.Link{{From: "client", To: "n3"}}}
@@ -116,53 +93,20 @@ func TestFaultIsNotVerifiedIfASimilarFaultWasInjectedInstead(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := awaitMeasureResult(t, m, tt.params, time.Second, measureResult.isConclusive)
+			if tt.kind == "process.restart" { // a downtime is too short only once it has ended
+				<-inj.(fault.FiniteInjection).Done()
+			}
+			r := awaitMeasureResult(t, m, tt.params, 500*time.Millisecond, measureResult.isConclusive)
 			if err := inj.Heal(t.Context()); err != nil {
 				t.Error(err)
 			}
-			// If the host prolonged a pause, the meter rejects it for its length before it checks the mechanism.
-			if r.Yes || (!strings.Contains(r.Why, tt.want) && !r.tookEffect()) {
-				t.Errorf("Measure = %v, %q; want no, because of %q", r.Yes, r.Why, tt.want)
-			}
-		})
-	}
-}
-
-// The cache runs in a sandbox that does not count as a node, but faults can address it by name like a node.
-func TestFaultsCanTargetTheCacheServerByName(t *testing.T) {
-	t.Parallel()
-	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Cache = true })
-	if names := len(c.Nodes()); names != 1 || len(c.Boxes()) != 2 {
-		t.Fatalf("%d nodes, %d boxes", names, len(c.Boxes()))
-	}
-	bench := faults.NewBench(faults.Bed{Cluster: c})
-	for _, tt := range []struct {
-		kind, provider string
-		site           faults.Site
-		params         faults.Dose
-	}{
-		{"net.delay", "wire", faults.Site{Links: []faults.Link{{From: "n1", To: "cache"}}}, faults.Dose{"add_ns": 20 * ms}},
-		{"process.pause", "sigstop", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}},
-		{"disk.delay", "fuse", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"op": "fsync", "add_ns": 20 * ms}},
-		{"process.kill", "signal", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"restart_ns": 200 * ms}},
-	} {
-		t.Run(tt.kind, func(t *testing.T) {
-			nowhere := faults.Site{Nodes: []string{"n9"}}
-			if tt.site.Links != nil {
-				nowhere = faults.Site{Links: []faults.Link{{From: "cache", To: "n9"}}}
-			}
-			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(tt.kind, tt.provider), Site: tt.site, Nowhere: nowhere, Dose: tt.params,
-				Hold:    time.Second,
-				Residue: func() string { return "" },
-				Meter:   func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(tt.kind, site, d) },
-			})
+			check(t, r, tt.want)
 		})
 	}
 }
 
 // This test cancels the injection's context in the middle of a pause. The node must resume.
-func TestInterruptedPauseResumesTheNode(t *testing.T) {
+func TestLiveInterruptedPauseResumesTheNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -193,8 +137,8 @@ func TestInterruptedPauseResumesTheNode(t *testing.T) {
 	}
 }
 
-func TestQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
-	t.Parallel()
+func TestAccuracyQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
+	needs.QuietHost(t)
 	needs.Host(t, needs.Root)
 	rows, err := faults.Quick(t.Context(), "/proc/self/exe")
 	if err != nil {
@@ -212,7 +156,8 @@ func TestQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
 }
 
 // This test also checks that Calibrate rejects an unknown family of faults.
-func TestCalibrateMeasuresClockOffset(t *testing.T) {
+func TestLiveCalibrateMeasuresClockOffset(t *testing.T) {
+	t.Parallel()
 	startCluster(t, 1) // skips the test if this host cannot run a cluster
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})
 	if err != nil {
@@ -229,5 +174,22 @@ func TestCalibrateMeasuresClockOffset(t *testing.T) {
 	}
 	if _, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"magic"}); err == nil {
 		t.Error("a family that there is not was calibrated")
+	}
+}
+
+func TestLiveHostSupportIsReportedForEveryKindOfFault(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	began := time.Now()
+	rows := faults.Survey(t.Context())
+	t.Logf("took %v", time.Since(began))
+	if len(rows) != len(plan.Kinds) {
+		t.Fatalf("%d rows, %d kinds", len(rows), len(plan.Kinds))
+	}
+	for i, r := range rows {
+		t.Logf("%+v", r)
+		if r.Kind != plan.Kinds[i].Name {
+			t.Errorf("row %d is %s, want %s", i, r.Kind, plan.Kinds[i].Name)
+		}
 	}
 }

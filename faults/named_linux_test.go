@@ -25,7 +25,7 @@ func awaitProgram(t *testing.T, n *cluster.Node, name string) (pid int) {
 	return pid
 }
 
-func TestKillingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
+func TestLiveKillingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 	t.Parallel()
 	const other = "tail -f /dev/null & "
 	for _, tt := range []struct {
@@ -64,7 +64,7 @@ func TestKillingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 	}
 }
 
-func TestPausingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
+func TestLivePausingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "sleep 600 & wait")
 	paused := awaitProgram(t, n, "sleep")
@@ -81,7 +81,7 @@ func TestPausingOneProcessOfANodeLeavesTheOthersRunning(t *testing.T) {
 		t.Errorf("verified without a pause: %s", r.Why)
 	}
 	heal := injectOnN1(t, bench, "process.pause", "sigstop", params)
-	awaitMeasureResult(t, m, params, 700*time.Millisecond, measureResult.tookEffect)
+	awaitMeasureResult(t, m, params, 700*time.Millisecond, showsEffect("process.pause"))
 	heal()
 
 	heal = injectOnN1(t, bench, "process.pause", "sigstop", faults.Dose{"process": "sleep", "length_ns": 600_000 * ms})

@@ -11,7 +11,7 @@ import (
 
 // This test impairs a link directly on the switch, at another rate or in another way than requested. The meter must not
 // verify its fault.
-func TestPacketFaultIsNotVerifiedIfItDiffersFromTheRequest(t *testing.T) {
+func TestLivePacketFaultIsNotVerifiedIfItDiffersFromTheRequest(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})

@@ -3,14 +3,12 @@ package faults_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"testing"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/faults/faultstest"
 	"brownout/internal/dev/needs"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"
@@ -21,56 +19,31 @@ var needsNetem = needs.Need{Name: "netem", Probe: func() error {
 	return err
 }}
 
-func TestNetemFaultsAreInjectedVerifiedAndHealed(t *testing.T) {
+func TestLiveNetemFaultsOnSelectedTrafficTakeEffect(t *testing.T) {
 	t.Parallel()
+	checkNetemOnSelectedTraffic(t, showsEffect)
+}
+
+func TestAccuracyNetemFaultsOnSelectedTrafficAreVerified(t *testing.T) {
+	needs.QuietHost(t)
+	checkNetemOnSelectedTraffic(t, withinTolerance)
+}
+
+func checkNetemOnSelectedTraffic(t *testing.T, accept criterion) {
 	needs.Host(t, needs.Root, needsNetem)
-	c := startClusterWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })
+	c := startCluster(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	link := faults.Link{From: "n1", To: "n2"}
-	t.Run("filters", func(t *testing.T) {
-		verifyTogether(t, bench, faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}},
-			filteredFault{"net.loss", "netem", faults.Dose{"percent": 30.0, "port": "6379", "protocol": "tcp"}, ""},
-			filteredFault{"net.delay", "netem", faults.Dose{"add_ns": 200 * ms, "port": "6379"}, ""})
-	})
-	// The intensities are large, because this test usually runs in an emulated machine.
-	for _, s := range []struct {
-		kind            string
-		params, changed faults.Dose
-		hold            time.Duration
-	}{
-		{"net.delay", faults.Dose{"add_ns": 200 * ms}, faults.Dose{"add_ns": 400 * ms}, time.Second},
-		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 60 * ms, "dist": "normal"}, nil, time.Second},
-		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 80 * ms, "dist": "uniform"}, nil, time.Second},
-		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 80 * ms, "dist": "pareto"}, nil, time.Second},
-		{"net.rate", faults.Dose{"limit_bits_per_s": int64(500e3), "queue_bytes": int64(64 << 10)}, nil, 3 * time.Second},
-		{"net.loss", faults.Dose{"percent": 10.0}, faults.Dose{"percent": 30.0}, time.Second},
-		{"net.loss", faults.Dose{"percent": 20.0, "burst": 4.0}, nil, time.Second},
-		{"net.duplicate", faults.Dose{"percent": 20.0}, nil, time.Second},
-		{"net.reorder", faults.Dose{"percent": 25.0, "add_ns": 20 * ms}, nil, time.Second},
-		{"net.corrupt", faults.Dose{"percent": 20.0}, nil, time.Second},
-	} {
-		t.Run(fmt.Sprint(s.kind, " ", s.params["dist"], s.params["burst"]), func(t *testing.T) {
-			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(s.kind, "netem"), Site: faults.Site{Links: []faults.Link{link}},
-				Nowhere: faults.Site{Links: []faults.Link{{From: "n1", To: "n9"}}},
-				Dose:    s.params, Changed: s.changed, Hold: s.hold,
-				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
-				Residue: func() string {
-					if imp := bench.NetemImpairment(link); imp != (wire.Impairment{}) {
-						return fmt.Sprintf("%+v", imp)
-					}
-					return ""
-				},
-			})
-		})
-	}
+	verifyTogether(t, bench, clientToFirstNode, accept,
+		filteredFault{"net.loss", "netem", faults.Dose{"percent": 30.0, "port": "6379", "protocol": "tcp"}, ""},
+		filteredFault{"net.delay", "netem", faults.Dose{"add_ns": 200 * ms, "port": "6379"}, ""})
 }
 
 // On one pair of endpoints, a partition takes precedence over netem, and healing the partition leaves netem in place.
 // netem and the userspace link emulator exclude each other.
-func TestNetemCoexistsWithPartitionButNotWithLinkEmulator(t *testing.T) {
+func TestLiveNetemCoexistsWithPartitionButNotWithLinkEmulator(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root, needsNetem)
-	c := startClusterWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })
+	c := startCluster(t, 2)
 	s := c.Switch()
 	ctx := t.Context()
 	must := func(err error) {

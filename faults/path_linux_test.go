@@ -9,7 +9,7 @@ import (
 	"brownout/internal/wire"
 )
 
-func TestNetworkProbeMeasuresEachDirectionOfALinkSeparately(t *testing.T) {
+func TestLiveNetworkProbeMeasuresEachDirectionOfALinkSeparately(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
@@ -40,7 +40,7 @@ func TestNetworkProbeMeasuresEachDirectionOfALinkSeparately(t *testing.T) {
 }
 
 // If a link drops all packets, ProbePath must report that as its result instead of returning an error.
-func TestNetworkProbeReportsTotalPacketLossOnAPartitionedLink(t *testing.T) {
+func TestLiveNetworkProbeReportsTotalPacketLossOnAPartitionedLink(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	n1, _ := c.Node("n1")

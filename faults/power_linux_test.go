@@ -36,7 +36,7 @@ func TestUnsyncedWritesAreTrackedOnlyForPowerLossFaults(t *testing.T) {
 
 // The test syncs a new file in the node's data directory, but not the directory itself. A power loss must lose the
 // file, although the meter's probe keeps syncing its own files next to it.
-func TestVerifyingAPowerLossFaultDoesNotSyncTheNodesFiles(t *testing.T) {
+func TestLiveVerifyingAPowerLossFaultDoesNotSyncTheNodesFiles(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, map[string]string{"log": "memory"}, func(cfg *cluster.Config) {
 		cfg.Keep = &faultfs.Keep{Names: true}

@@ -11,7 +11,6 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/internal/run/runtest"
 	"brownout/kvserver"
 )
 
@@ -34,7 +33,8 @@ func adminGet(t *testing.T, n *cluster.Node, path string, out any) {
 
 // Killing a node must not heal the faults that were injected through its admin socket: they must also apply to the
 // restarted process.
-func TestFaultsInjectedByAdminSocketSurviveAProcessRestart(t *testing.T) {
+func TestLiveFaultsInjectedByAdminSocketSurviveAProcessRestart(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1)
 	n := c.Nodes()[0]
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -61,7 +61,7 @@ func TestFaultsInjectedByAdminSocketSurviveAProcessRestart(t *testing.T) {
 	clock := inject("clock.skew", "agent", faults.Dose{"rate": 900.0})
 	storm := inject("gc.storm", "agent", faults.Dose{"heap_bytes": int64(8 << 20), "gogc": int64(7)})
 	var gained time.Duration
-	for gained < 2*time.Second {
+	for ; gained < 2*time.Second; time.Sleep(10 * time.Millisecond) {
 		gained = clockOffset()
 	}
 	heal(inject("process.kill", "signal", faults.Dose{}))
@@ -84,28 +84,30 @@ func TestFaultsInjectedByAdminSocketSurviveAProcessRestart(t *testing.T) {
 	}
 	heal(storm)
 	heal(clock)
-	if got := clockOffset(); got > time.Second || got < -time.Second {
-		t.Errorf("healed, its clock is off by %v", got)
+	before := time.Now()
+	adminGet(t, n, "/clock", &next)
+	if got := time.Unix(0, next.WallNS); got.Before(before) || got.After(time.Now()) {
+		t.Errorf("healed, its clock is off by %v", got.Sub(before))
 	}
 }
 
 // The meter must verify a very short downtime, even though the restarted node is not yet ready when the meter samples.
-func TestVeryShortDowntimeIsVerified(t *testing.T) {
+func TestLiveVeryShortDowntimeIsVerified(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, kind := range []string{"process.term", "process.kill"} {
-		r, answer := measureOneShotFault(t, bench, kind, bench.Source(kind, "signal"),
+		r := measureOneShotFault(t, bench, kind, bench.Source(kind, "signal"),
 			faults.Site{Nodes: []string{"n1"}}, faults.Dose{"restart_ns": 5 * ms})
-		if !answer.Yes && !runtest.MeasuredAtLeastRequested(nil, r.Values) {
-			t.Errorf("%s: %v, %s", kind, r.Values, answer.Why)
+		if !showsEffect(kind)(r) {
+			t.Errorf("%s: %v, %s", kind, r.Values, r.Why)
 		}
 	}
 }
 
 // The time between two injections, in which the clock runs at its normal rate, must not count towards the measured
 // rate.
-func TestClockDriftIsVerifiedEachTimeItIsInjected(t *testing.T) {
+func TestLiveClockDriftIsVerifiedEachTimeItIsInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -126,7 +128,7 @@ func TestClockDriftIsVerifiedEachTimeItIsInjected(t *testing.T) {
 
 // A second fault changes the same clock just before the measurement ends. The meter must still verify the first fault
 // from its earlier samples.
-func TestClockSkewIsVerifiedWhenASecondSkewOverlapsIt(t *testing.T) {
+func TestLiveClockSkewIsVerifiedWhenASecondSkewOverlapsIt(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -148,8 +150,31 @@ func TestClockSkewIsVerifiedWhenASecondSkewOverlapsIt(t *testing.T) {
 		set(faults.Dose{"add_ns": 7000 * ms})
 	}()
 	for range 2 { // in the second call, ctx has already ended
-		if _, answer, err := m.Measure(ctx, params); err != nil || !answer.Yes {
-			t.Errorf("Measure = %s, %v", answer.Why, err)
+		if r := measureOnce(ctx, t, m, params); !r.isVerified() {
+			t.Errorf("Measure = %s, %v", r.Why, r.err)
 		}
 	}
+}
+
+// measureOneShotFault injects a fault that ends by itself, and measures it until it has ended.
+func measureOneShotFault(
+	t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, params faults.Dose,
+) measureResult {
+	t.Helper()
+	m := newMeterWithBaseline(t.Context(), t, bench, kind, site, params)
+	inj, err := p.Inject(t.Context(), site, params)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	go func() {
+		<-inj.(interface{ Done() <-chan struct{} }).Done()
+		cancel()
+	}()
+	r := measureOnce(ctx, t, m, params)
+	if err := inj.Heal(t.Context()); err != nil {
+		t.Error(err)
+	}
+	return r
 }

@@ -8,13 +8,14 @@ import (
 
 	"brownout/faults"
 	"brownout/faults/internal/fault"
+	"brownout/internal/dev/needs"
 	"brownout/internal/sys/netns"
 )
 
 // Once a store has filled the queue of a slow link, no further probe arrives before a short fault ends. The meter must
 // have sent enough probes by then.
-func TestBandwidthIsMeasuredBeforeTheStoreFillsTheQueue(t *testing.T) {
-	t.Parallel()
+func TestAccuracyBandwidthIsMeasuredBeforeTheStoreFillsTheQueue(t *testing.T) {
+	needs.QuietHost(t)
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Links: []faults.Link{{From: "client", To: "n1"}}}
@@ -37,8 +38,7 @@ func TestBandwidthIsMeasuredBeforeTheStoreFillsTheQueue(t *testing.T) {
 			_, _ = conn.Write(make([]byte, 1000)) // The port is closed, so a write may report an ICMP error.
 		}
 	}()
-	// A busy host may distort the measured rate, so only the number of samples is checked.
-	if _, _, err := meter.Measure(ctx, params); err != nil {
-		t.Error(err)
+	if r := measureOnce(ctx, t, meter, params); !r.isConclusive() {
+		t.Error(r.err)
 	}
 }

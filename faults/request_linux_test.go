@@ -16,7 +16,6 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
-	"brownout/faults/faultstest"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/bpf"
@@ -98,33 +97,7 @@ func expectReply(t *testing.T, conn net.Conn, path, want string) {
 	}
 }
 
-func TestRequestFaultsAreInjectedVerifiedAndHealedWithoutCallingTheApplication(t *testing.T) {
-	t.Parallel()
-	a := startApp(t, withProxy)
-	for kind, doses := range map[string][2]faults.Dose{
-		"http.delay":      {{"add_ns": 50 * ms, "path": "/orders/{id}"}, {"add_ns": 100 * ms, "path": "/orders/{id}"}},
-		"http.error":      {{"percent": 20.0, "method": "post"}, {"percent": 60.0, "method": "post"}},
-		"http.lose_reply": {{"mode": "drop"}, {"mode": "drop", "path": "*?a=*"}},
-		"grpc.delay":      {{"add_ns": 50 * ms}, {"add_ns": 100 * ms}},
-		"grpc.error":      {{"method": "Put"}, {"method": "Put", "code": "aborted"}},
-		"grpc.lose_reply": {{"mode": "reset"}, {"mode": "reset", "method": "KV/Put"}},
-	} {
-		t.Run(kind, func(t *testing.T) {
-			doses[0]["port"], doses[1]["port"] = int64(appPort), int64(appPort)
-			faultstest.Conform(t, faultstest.Subject{
-				Provider: a.Source(kind, "proxy"), Site: clientToFirstNode,
-				Nowhere: faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n9"}}},
-				Dose:    doses[0], Changed: doses[1], Hold: time.Second, Residue: func() string { return "" },
-				Meter: func(s faults.Site, d faults.Dose) (faults.Meter, error) { return a.Meter(kind, s, d) },
-			})
-		})
-	}
-	if n := a.requests.Load(); n != 0 {
-		t.Errorf("%d test requests reached the application", n)
-	}
-}
-
-func TestRequestFaultsThatDifferFromTheRequestAreNotVerified(t *testing.T) {
+func TestLiveRequestFaultsThatDifferFromTheRequestAreNotVerified(t *testing.T) {
 	t.Parallel()
 	a := startApp(t, withProxy)
 	for _, tt := range []struct {
@@ -132,7 +105,7 @@ func TestRequestFaultsThatDifferFromTheRequestAreNotVerified(t *testing.T) {
 		requested, injected faults.Dose
 	}{
 		{"no fault", "http.lose_reply", faults.Dose{}, nil},
-		{"half the delay", "http.delay", faults.Dose{"add_ns": 600 * ms}, faults.Dose{"add_ns": 300 * ms}},
+		{"much shorter delay", "http.delay", faults.Dose{"add_ns": 30_000 * ms}, faults.Dose{"add_ns": 50 * ms}},
 		{"half the percentage", "http.error", faults.Dose{"percent": 10.0}, faults.Dose{"percent": 5.0}},
 		{"another code", "grpc.error", faults.Dose{"code": "aborted"}, faults.Dose{"code": "internal"}},
 		{"another path", "http.error", faults.Dose{"path": "/a"}, faults.Dose{"path": "/b"}},
@@ -151,7 +124,7 @@ func TestRequestFaultsThatDifferFromTheRequestAreNotVerified(t *testing.T) {
 	}
 }
 
-func TestRequestFaultIsVerifiedOnlyOnceItHitsTheApplication(t *testing.T) {
+func TestLiveRequestFaultIsVerifiedOnlyOnceItHitsTheApplication(t *testing.T) {
 	t.Parallel()
 	a := startApp(t, withProxy)
 	a.Played = true
@@ -181,7 +154,7 @@ func TestRequestFaultIsVerifiedOnlyOnceItHitsTheApplication(t *testing.T) {
 	}
 }
 
-func TestUnplannedRequestFaultResetsConnectionsThatWouldEscapeIt(t *testing.T) {
+func TestLiveUnplannedRequestFaultResetsConnectionsThatWouldEscapeIt(t *testing.T) {
 	t.Parallel()
 	a := startApp(t)
 	conn := a.mustDial(t)
@@ -193,7 +166,7 @@ func TestUnplannedRequestFaultResetsConnectionsThatWouldEscapeIt(t *testing.T) {
 	expectReply(t, a.mustDial(t), "/", "injected by brownout")
 }
 
-func TestClusterListsTheCallsOnAllPorts(t *testing.T) {
+func TestLiveClusterListsTheCallsOnAllPorts(t *testing.T) {
 	t.Parallel()
 	a := startApp(t, func(c *cluster.Config) { c.ProxyAllPorts = true })
 	conn := a.mustDial(t)

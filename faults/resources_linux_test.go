@@ -1,6 +1,7 @@
 package faults_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -16,9 +17,52 @@ import (
 	"brownout/internal/run"
 )
 
-// This test also removes one limit directly in the cgroup, which the nemesis must notice. It must not run
-// concurrently with others, because a busy loop has to reach the CPU limit.
-func TestExclusiveNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
+// This test also removes one limit directly in the cgroup, which the nemesis must notice. It watches only verified
+// limits, and the verdict on memory does not depend on speed.
+func TestLiveNodeResourceLimitsSurviveARestartAndAreWatched(t *testing.T) {
+	t.Parallel()
+	n, verdicts := measureLimitsAfterRestart(t)
+	for range len(verdicts) {
+		e := <-verdicts
+		t.Logf("%s: %s: %s", e.Kind, e.Bit, e.Text)
+	}
+	if s := readNodeState(n); s.Quota.Percent() != 20 || s.MemoryLimit != 64<<20 {
+		t.Errorf("after the restart: %+v; want 20 %% of a CPU and 64 MiB", s)
+	}
+
+	dir, version, err := n.Group().Dir("memory")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unlimited := map[int][2]string{1: {"memory.limit_in_bytes", "-1"}, 2: {"memory.max", "max"}}[version]
+	if err := os.WriteFile(filepath.Join(dir, unlimited[0]), []byte(unlimited[1]), 0); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case e := <-verdicts:
+		if e.Kind != "memory" || e.Bit != run.EffectAbsent {
+			t.Errorf("after the memory limit was removed: %+v", e)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the removal of the memory limit was not noticed")
+	}
+}
+
+func TestAccuracyNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
+	needs.QuietHost(t)
+	_, verdicts := measureLimitsAfterRestart(t)
+	for range len(verdicts) {
+		e := <-verdicts
+		below := strings.Contains(e.Text, ", below the ") // a limit guarantees only an upper bound
+		if e.Bit != run.EffectVerified && !below {
+			t.Errorf("%s: %s: %s", e.Kind, e.Bit, e.Text)
+		}
+	}
+}
+
+// measureLimitsAfterRestart restarts a node that has six resource limits and a link delay. The returned channel holds
+// a verdict on each, and receives the later ones.
+func measureLimitsAfterRestart(t *testing.T) (*cluster.Node, <-chan run.Event) {
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) {
 		cfg.Dir = needs.DiskDir(t)
 		cfg.Disk = cluster.DiskPlain
@@ -46,31 +90,9 @@ func TestExclusiveNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer nemesis.Close(t.Context())
+	t.Cleanup(func() { nemesis.Close(context.Background()) })
 	if len(verdicts) != 7 {
 		t.Fatalf("%d verdicts, want 7", len(verdicts))
 	}
-	for range 7 {
-		e := <-verdicts
-		below := strings.Contains(e.Text, ", below the ") // a limit guarantees only an upper bound
-		if !tookEffect(e, e.Requested) && !below {
-			t.Errorf("%s: %s: %s", e.Kind, e.Bit, e.Text)
-		}
-	}
-	dir, version, err := n.Group().Dir("cpu")
-	if err != nil {
-		t.Fatal(err)
-	}
-	unlimited := map[int][2]string{1: {"cpu.cfs_quota_us", "-1"}, 2: {"cpu.max", "max"}}[version]
-	if err := os.WriteFile(filepath.Join(dir, unlimited[0]), []byte(unlimited[1]), 0); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case e := <-verdicts:
-		if e.Kind != "cpu" || e.Bit != run.EffectAbsent {
-			t.Errorf("after the CPU limit was removed: %+v", e)
-		}
-	case <-time.After(time.Minute):
-		t.Error("the removal of the CPU limit was not noticed")
-	}
+	return n, verdicts
 }

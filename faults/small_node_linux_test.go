@@ -13,7 +13,7 @@ import (
 )
 
 // The node uses less memory than the helper process that provokes the OOM kill. The kernel must still kill the node.
-func TestOOMFaultKillsANodeThatUsesLittleMemory(t *testing.T) {
+func TestLiveOOMFaultKillsANodeThatUsesLittleMemory(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "sleep 600 & sleep 600 & wait")
 	awaitProgram(t, n, "sleep")
@@ -23,7 +23,7 @@ func TestOOMFaultKillsANodeThatUsesLittleMemory(t *testing.T) {
 	heal()
 }
 
-func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
+func TestLiveUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "exec sleep 600")
 	for _, tt := range []struct {

@@ -8,12 +8,11 @@ import (
 
 	"brownout/faults"
 	"brownout/internal/dev/needs"
-	"brownout/internal/run/runtest"
 )
 
 // A thread that is blocked on a hung disk cannot be frozen. The pause must still stall the node for the requested time,
 // the meter must name the blocked thread, and the node must resume afterwards.
-func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
+func TestLivePauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 	t.Parallel()
 	for _, providerName := range []string{"freezer2", "sigstop", "freezer1"} {
 		t.Run(providerName, func(t *testing.T) {
@@ -41,7 +40,7 @@ func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 			if err != nil {
 				t.Fatalf("pause a node whose disk hangs: %v", err)
 			}
-			r := awaitMeasureResult(t, m, params, time.Second, measureResult.tookEffect)
+			r := awaitMeasureResult(t, m, params, time.Second, showsEffect("process.pause"))
 			// The cgroup v1 freezer can freeze a thread inside the kernel, so only v2 must name the thread.
 			if r.Yes && providerName == "freezer2" && !strings.Contains(r.Why, "in uninterruptible sleep") {
 				t.Errorf("%q does not name the thread in uninterruptible sleep", r.Why)
@@ -62,7 +61,7 @@ func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 
 // The measurement's context ends while the node is still paused. The meter must wait for the node to resume, and then
 // report the whole pause.
-func TestProcessPauseIsVerifiedEvenIfItOutlastsTheProbesDeadline(t *testing.T) {
+func TestLiveProcessPauseIsVerifiedEvenIfItOutlastsTheProbesDeadline(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -74,27 +73,10 @@ func TestProcessPauseIsVerifiedEvenIfItOutlastsTheProbesDeadline(t *testing.T) {
 	}
 	measureCtx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
-	if r, answer, err := m.Measure(measureCtx, params); err != nil ||
-		(!answer.Yes && !runtest.MeasuredAtLeastRequested(params, r.Values)) {
-		t.Errorf("Measure = %v, %v, %q, %v; want a pause of 800ms", r.Values, answer.Yes, answer.Why, err)
+	if r := measureOnce(measureCtx, t, m, params); !showsEffect("process.pause")(r) {
+		t.Errorf("Measure = %v, %q, %v; want a pause of 800ms", r.Values, r.Why, r.err)
 	}
 	if err := pause.Heal(t.Context()); err != nil {
 		t.Error(err)
 	}
-}
-
-// newMeterWithBaseline returns a meter that has measured its baseline. The meter is closed when the test ends.
-func newMeterWithBaseline(
-	ctx context.Context, t *testing.T, bench faults.Bench, kind string, site faults.Site, params faults.Dose,
-) faults.Meter {
-	t.Helper()
-	m, err := bench.Meter(kind, site, params)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { m.Close() })
-	if _, err := m.Baseline(ctx); err != nil {
-		t.Fatal(err)
-	}
-	return m
 }

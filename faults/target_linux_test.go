@@ -16,6 +16,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/clock"
+	"brownout/internal/dev/needs"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
@@ -66,11 +67,9 @@ func okTargetMain() int {
 	return 1
 }
 
-// Generic faults must work on a target that does not cooperate. A fault that needs an admin socket must be refused with
-// that reason.
-func TestFaultsWorkOnATargetWithoutAdminSocket(t *testing.T) {
+func TestLiveFaultsThatNeedAnAdminSocketAreRefusedWithoutOne(t *testing.T) {
 	t.Parallel()
-	c := startClusterWith(t, 5, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
+	c := startClusterWith(t, 1, nil, withOKTarget)
 	n, err := faults.NewNemesis(t.Context(),
 		faults.Bed{Cluster: c, Clock: clock.NewWithZero(clock.MonotonicNow()), Emit: func(run.Event) {}})
 	if err != nil {
@@ -89,31 +88,36 @@ func TestFaultsWorkOnATargetWithoutAdminSocket(t *testing.T) {
 	if err := n.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestAccuracyScheduledFaultsAreVerifiedWithoutAdminSocket(t *testing.T) {
+	needs.QuietHost(t)
+	c := startClusterWith(t, 5, nil, withOKTarget)
 	const at, end = time.Second, 4 * time.Second
-	for _, problem := range runFaults(t, c, []plan.Fault{
+	checkVerified(t, runFaults(t, c, []plan.Fault{
 		{ID: "f1", Kind: "process.pause", On: "n1", Start: at, End: end, Params: plan.Params{"length_ns": 200 * ms, "every_ns": 500 * ms}},
 		{ID: "f2", Kind: "process.kill", On: "n2", Start: at, End: end, Params: plan.Params{"restart_ns": 300 * ms}},
 		{ID: "f3", Kind: "net.delay", From: "client", To: "n3", Start: at, End: end, Params: plan.Params{"add_ns": 20 * ms}},
 		{ID: "f4", Kind: "gc.pause", On: "n4", Start: at, End: end, Params: plan.Params{"length_ns": 500 * ms}},
 		{ID: "f5", Kind: "process.crashloop", On: "n5", Start: at, End: end, Params: plan.Params{"every_ns": 1000 * ms}},
-	}) {
-		t.Error(problem)
-	}
+	}))
 	t.Run("clock.offset", func(t *testing.T) {
 		supportedProvider(t, faults.NewBench(faults.Bed{Cluster: c}), "clock.offset", "timens")
-		for _, problem := range runFaults(t, c, []plan.Fault{
+		checkVerified(t, runFaults(t, c, []plan.Fault{
 			{ID: "f1", Kind: "clock.offset", On: "n1", Start: at, End: end, Params: plan.Params{"add_ns": 5000 * ms}},
-		}) {
-			t.Error(problem)
-		}
+		}))
 	})
 }
 
 // An idle program is hard to distinguish from a frozen one, and a program without a port from a dead one.
-func TestPauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
+func TestLivePauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
+	waitUntil(t, "the three processes", func() bool {
+		pids, _ := c.Nodes()[0].Pids()
+		return len(pids) >= 3
+	})
 	pause := faults.Dose{"length_ns": 500 * ms}
 	checkNotVerified(t, bench, "process.pause", site, pause, 300*time.Millisecond, "no full stop")
 	checkNotVerified(t, bench, "process.kill", site, faults.Dose{}, 100*time.Millisecond, "still alive")
@@ -136,8 +140,8 @@ func TestPauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
 		time.Sleep(pause.Duration("length"))
 		_ = syscall.Kill(child, syscall.SIGCONT)
 		measureCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		if _, answer, err := m.Measure(measureCtx, pause); answer.Yes || err != nil {
-			t.Errorf("%s of one process: %q, %v", partial.kind, answer.Why, err)
+		if r := measureOnce(measureCtx, t, m, pause); r.Yes || r.err != nil {
+			t.Errorf("%s of one process: %q, %v", partial.kind, r.Why, r.err)
 		}
 		cancel()
 	}
@@ -162,7 +166,7 @@ func TestPauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-inj.(interface{ Done() <-chan struct{} }).Done()
-		r := awaitMeasureResult(t, m, tt.params, 100*time.Millisecond, measureResult.tookEffect)
+		r := awaitMeasureResult(t, m, tt.params, 100*time.Millisecond, showsEffect(tt.kind))
 		if r.Yes && !strings.Contains(r.Why, tt.want) {
 			t.Errorf("%s by %s: %q, want %q", tt.kind, tt.provider, r.Why, tt.want)
 		}

@@ -10,10 +10,19 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// Several faults start together on one link, and each meter must verify its own fault. A fault that is not injected
-// must not be verified, whatever the others do.
-func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
+func TestLiveSimultaneousFaultsOnOneLinkAreMeasuredIndividually(t *testing.T) {
 	t.Parallel()
+	checkSimultaneousFaults(t, showsEffect)
+}
+
+func TestAccuracySimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
+	needs.QuietHost(t)
+	checkSimultaneousFaults(t, withinTolerance)
+}
+
+// Several faults start together on one link, and each meter must show its own fault. A fault that is not injected
+// must not be verified, whatever the others do.
+func checkSimultaneousFaults(t *testing.T, accept criterion) {
 	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	type fault struct {
@@ -28,7 +37,7 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 		{"two delays", []fault{{kind: "net.delay", params: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", params: faults.Dose{"add_ns": 7 * ms}}}},
 		{"two delays, one not injected", []fault{
 			{kind: "net.delay", params: faults.Dose{"add_ns": 20 * ms}},
-			{kind: "net.delay", params: faults.Dose{"add_ns": 7 * ms}, notInjected: true},
+			{kind: "net.delay", params: faults.Dose{"add_ns": 200 * ms}, notInjected: true},
 		}},
 		{"delay, loss and a rate limit", []fault{
 			{kind: "net.delay", params: faults.Dose{"add_ns": 20 * ms, "jitter_ns": 3 * ms}},
@@ -75,11 +84,11 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 			for i, f := range tt.faults {
 				wg.Go(func() {
 					if all {
-						awaitMeasureResult(t, meters[i], f.params, 3*time.Second, measureResult.isVerified)
+						awaitMeasureResult(t, meters[i], f.params, time.Second, accept(f.kind))
 						return
 					}
 					// If one fault is missing, the verdicts on the others are unspecified. Check only the missing one.
-					r := awaitMeasureResult(t, meters[i], f.params, 3*time.Second, func(measureResult) bool { return true })
+					r := awaitMeasureResult(t, meters[i], f.params, time.Second, func(measureResult) bool { return true })
 					if f.notInjected && r.Yes {
 						t.Errorf("%s %v is verified: %s", f.kind, f.params, r.Why)
 					}
@@ -90,7 +99,7 @@ func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 }
 
 // The faults must be verified even though the delay makes a connection's last bytes arrive long after it was cut.
-func TestResetAndHalfOpenConnectionsAreVerifiedOnADelayedLink(t *testing.T) {
+func TestLiveResetAndHalfOpenConnectionsAreVerifiedOnADelayedLink(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))

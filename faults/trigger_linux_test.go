@@ -8,13 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"brownout/cluster"
-	"brownout/faults"
-	"brownout/internal/clock"
 	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
 	"brownout/internal/plan"
@@ -69,12 +66,14 @@ func countCompletedOps(n *cluster.Node, start int) float64 {
 func startStepCluster(t *testing.T) (*cluster.Cluster, *cluster.Node) {
 	t.Helper()
 	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target, cfg.WatchFiles = stepTarget{}, true })
-	return c, c.Nodes()[0]
+	n := c.Nodes()[0]
+	waitUntil(t, "the first step", func() bool { return countCompletedOps(n, 1) >= 3 })
+	return c, n
 }
 
 // This test arms each trigger while the previous one still blocks the program, so that the program's position is known.
 // It then compares the expected position with the files in the backing directory of slowfs.
-func TestFileTriggerBlocksExactlyTheMatchingCall(t *testing.T) {
+func TestLiveFileTriggerBlocksExactlyTheMatchingCall(t *testing.T) {
 	t.Parallel()
 	_, n := startStepCluster(t)
 	filters := []faultfs.Filter{
@@ -108,39 +107,21 @@ func TestFileTriggerBlocksExactlyTheMatchingCall(t *testing.T) {
 	}
 }
 
-// runTriggeredFaults runs faults on n1, and returns each fault's last event of each type. Each key is a fault's ID and
-// an event type, separated by a space.
+// runTriggeredFaults is like [playFaults] for faults on n1, which it names f1, f2 and so on.
 func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string]run.Event {
 	t.Helper()
-	var mu sync.Mutex
-	events := map[string]run.Event{}
-	emit := func(e run.Event) {
-		mu.Lock()
-		defer mu.Unlock()
-		events[e.Fault+" "+string(e.Type)] = e
-	}
-	runClock := clock.NewWithZero(clock.MonotonicNow())
-	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: runClock, Emit: emit})
-	if err != nil {
-		t.Fatal(err)
-	}
-	setupTime := runClock.Now() // this time must not count toward the timeout of a trigger
 	for i := range fs {
-		fs[i].ID, fs[i].On = fmt.Sprint("f", i+1), "n1"
-		fs[i].Start += setupTime
-		fs[i].End += setupTime
+		fs[i].ID = fmt.Sprint("f", i+1)
+		fs[i].On = "n1"
 	}
-	if err := errors.Join(n.Play(t.Context(), fs), n.Close(t.Context())); err != nil {
-		t.Fatal(err)
-	}
-	return events
+	return playFaults(t, c, fs)
 }
 
 // The faults kill the node one after another, each at an exact operation of the restarted process.
 //
 // This test is not parallel. The kernel inserts a uprobe into every process that runs this test binary, and fails if
 // another test has stalled the memory of one of them.
-func TestNodeIsKilledAtTheRequestedCallAfterEachRestart(t *testing.T) {
+func TestLiveNodeIsKilledAtTheRequestedCallAfterEachRestart(t *testing.T) {
 	c, n := startStepCluster(t)
 	needs.Supported(t, uprobe.Probe())
 	const down = 300 * time.Millisecond
@@ -155,7 +136,7 @@ func TestNodeIsKilledAtTheRequestedCallAfterEachRestart(t *testing.T) {
 		kill(plan.Trigger{Function: "publishSteps", Nth: 1}),
 	)
 	for _, id := range []string{"f1", "f2", "f3"} {
-		if e := events[id+" fault.measured"]; !tookEffect(e, nil) {
+		if e := events[id+" fault.measured"]; !showsEffect("process.kill")(resultOf(e, nil)) {
 			t.Errorf("%s is not verified: %s%s", id, e.Text, events[id+" trigger.expired"].Text)
 		}
 	}
@@ -166,7 +147,7 @@ func TestNodeIsKilledAtTheRequestedCallAfterEachRestart(t *testing.T) {
 }
 
 // A file trigger that never fires must list the observed calls that resemble the awaited call.
-func TestFaultTriggerThatNeverFiresListsSimilarFileOperations(t *testing.T) {
+func TestLiveFaultTriggerThatNeverFiresListsSimilarFileOperations(t *testing.T) {
 	t.Parallel()
 	c, _ := startStepCluster(t)
 	events := runTriggeredFaults(t, c, plan.Fault{
@@ -185,7 +166,7 @@ func checkTriggerExpired(t *testing.T, events map[string]run.Event, id, similar 
 	}
 }
 
-func TestTriggeredDiskErrorFailsTheCallThatFiredTheTrigger(t *testing.T) {
+func TestLiveTriggeredDiskErrorFailsTheCallThatFiredTheTrigger(t *testing.T) {
 	t.Parallel()
 	c, n := startStepCluster(t)
 	events := runTriggeredFaults(t, c, plan.Fault{
@@ -202,7 +183,7 @@ func TestTriggeredDiskErrorFailsTheCallThatFiredTheTrigger(t *testing.T) {
 	}
 }
 
-func TestDiskDamageFaultChangesOnlyTheSelectedFile(t *testing.T) {
+func TestLiveDiskDamageFaultChangesOnlyTheSelectedFile(t *testing.T) {
 	t.Parallel()
 	c, n := startStepCluster(t)
 	outside := filepath.Join(n.Dir(), "log")
@@ -215,7 +196,8 @@ func TestDiskDamageFaultChangesOnlyTheSelectedFile(t *testing.T) {
 		Params: plan.Params{"how": "flip", "file": "log", "files": int64(9), "bits": int64(1), "restart_ns": 100 * ms},
 	})
 	e := events["f1 fault.measured"]
-	if !tookEffect(e, nil) || (e.Bit == run.EffectVerified && !strings.Contains(e.Text, "1 bit of 1/log flipped")) {
+	if !showsEffect(plan.DiskDamage)(resultOf(e, nil)) ||
+		(e.Bit == run.EffectVerified && !strings.Contains(e.Text, "1 bit of 1/log flipped")) {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 	log, _ := os.ReadFile(filepath.Join(n.Dir(), "data/1/log"))

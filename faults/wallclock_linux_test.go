@@ -29,8 +29,6 @@ func startScriptNode(t *testing.T, script string) (faults.Bench, *cluster.Node) 
 	return faults.NewBench(faults.Bed{Cluster: c}), c.Nodes()[0]
 }
 
-var siteN1 = faults.Site{Nodes: []string{"n1"}}
-
 // injectOnN1 injects a fault, and returns the function that heals it.
 func injectOnN1(t *testing.T, bench faults.Bench, kind, providers string, d faults.Dose) (heal func()) {
 	t.Helper()
@@ -55,7 +53,7 @@ func waitUntil(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-func TestVDSOClockSkewShiftsTheWallClockOfAnyProgram(t *testing.T) {
+func TestLiveVDSOClockSkewShiftsTheWallClockOfAnyProgram(t *testing.T) {
 	t.Parallel()
 	bench, n := startScriptNode(t, "date +%s >> /data/starts; sleep 600 & wait")
 	supportedProvider(t, bench, "clock.skew", "vdso")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/faults/internal/fault"
 	"brownout/internal/run"
 )
 
@@ -31,7 +32,8 @@ type Subject struct {
 const healTimeout = 20 * time.Second
 
 // Conform checks that a provider injects its fault, changes its intensity, heals it, and leaves nothing behind. The
-// test takes a few times as long as s.Hold.
+// test takes a few times as long as s.Hold. If the meter does not confirm the fault or its heal, the test prints the
+// meter's last samples as JSON.
 func Conform(t *testing.T, s Subject) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*(8*s.Hold+verifyTimeout+healTimeout))
 	defer cancel()
@@ -121,6 +123,7 @@ func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter,
 		cancel()
 		if ctx.Err() != nil {
 			t.Errorf("%s %v: not verified: %s (%v)", stage, d, answer.Why, err)
+			t.Log(fault.FormatSamples(r))
 			return
 		}
 	}
@@ -149,6 +152,7 @@ func awaitHealed(ctx context.Context, t *testing.T, m faults.Meter) {
 		}
 		if ctx.Err() != nil {
 			t.Errorf("not healed: %s (%v)", answer.Why, err)
+			t.Log(fault.FormatSamples(r))
 			return
 		}
 	}

@@ -24,12 +24,13 @@ var kernelSuites = []suite{
 	{pkg: module + "internal/sys/dm", run: "."},
 	{pkg: module + "internal/sys/tracepoint", run: "Verifier"},
 	{pkg: module + "cluster", run: "HasItsOwnNamespaces|KilledNode|GSOSegments|SeesItsOwnCgroup"},
-	// The subtest "cpu" is skipped: CPU burners keep the probe from starting on an emulated CPU, pinning needs two
-	// CPUs, and the freezer-based quota behaves the same on every host. TestGuestScenarios covers the io controller.
+	// The groups "cpu" and "pin" are left out: CPU burners keep the probe from starting on an emulated CPU, pinning
+	// needs two CPUs, and the freezer-based quota behaves the same on every host. TestGuestScenarios covers the io
+	// controller.
 	{
-		pkg:  module + "faults",
-		run:  "^TestNetem|^TestBlockProviders|CPUFaultsConform|MemoryFaultsConform",
-		skip: "CPUFaultsConform/^cpu$",
+		pkg: module + "faults",
+		run: "^TestLiveNetem|^TestLiveBlockProviders|^TestLiveProviders/^netem$|^TestLiveProviders/^dm-|" +
+			"^TestLiveProviders/^quota$|^TestLiveProviders/^memory$",
 	},
 }
 
