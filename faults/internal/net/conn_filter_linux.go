@@ -157,17 +157,15 @@ func (m *connFilterMeter) Fires() {
 	m.meterWrapper.Fires()
 }
 
-// hitByOtherFault reports whether another fault may have stopped the probe connection c.
-func (m *connFilterMeter) hitByOtherFault(c *tcpProbe) bool {
+// impairmentsOf returns the impairments that other faults have applied to the packets of the probe connection c.
+func (m *connFilterMeter) impairmentsOf(c *tcpProbe) (all []wire.Impairment) {
 	probeMeter := linkMeter{b: m.bench, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
 	for _, l := range withReverseLinks([]fault.Link{c.link}) {
 		for _, s := range probeMeter.impairmentHistory(l, m.startTime, time.Now()) {
-			if imp := wire.Compose(s.Requests...); imp.Partition || lossRate(imp) > 0 || imp.RateBitsPerSec > 0 {
-				return true
-			}
+			all = append(all, wire.Compose(s.Requests...))
 		}
 	}
-	return false
+	return all
 }
 
 func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -184,27 +182,19 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
-	name := "probe connections on another port"
-	if m.idleTimeout > 0 {
-		name = "busy probe connections"
+
+	s := connFilterSamples{
+		Selected:    newPassedCheck(r, answer),
+		SelectsIdle: m.idleTimeout > 0,
+		AllDropped:  m.countUnfilteredDrops() > m.dropsAtBaseline,
 	}
-	var bad []string
-	unaffected := 0
-	overlapped := m.countUnfilteredDrops() > m.dropsAtBaseline
 	for _, c := range m.controlConns.probes {
-		switch {
-		case c.isIntact():
-			unaffected++
-		case !overlapped && !m.hitByOtherFault(c):
-			bad = append(bad, fmt.Sprintf("%s: %s should be unaffected, but one was dropped", c.link, name))
-		}
+		control := c.sampleAsControl()
+		control.Impairments = m.impairmentsOf(c)
+		s.Controls = append(s.Controls, control)
 	}
-	r.Values["control_n"] = unaffected
-	if bad == nil && m.maxMatchingConns == 0 && m.bench.Played {
-		return m.reportNoMatch(r, "had no "+describeFilter(m.filter, "TCP connection"))
-	}
-	why := fmt.Sprintf("%s; %d of %d %s were unaffected", answer.Why, unaffected, len(m.controlConns.probes), name)
-	return fault.AnswerFromDeviations(r.Values, why, bad)
+	s.Target = m.sampleTarget(int64(m.maxMatchingConns))
+	return fault.Judge(judgeConnFilter, s, d)
 }
 
 func (m *connFilterMeter) Close() error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"brownout/faults/internal/fault"
@@ -48,22 +47,6 @@ func splitByFilter(imps []wire.Impairment) (unfiltered, filtered []wire.Impairme
 		}
 	}
 	return unfiltered, filtered
-}
-
-// describeFilter describes what a filter selects, as in "TCP packets on port 2380".
-func describeFilter(f wire.Filter, noun string) string {
-	text := map[uint8]string{wire.TCP: "TCP ", wire.UDP: "UDP "}[f.Protocol] + noun
-	if f.Above > 0 {
-		text += fmt.Sprintf(" above %dB", f.Above)
-	}
-	if ports := f.PortList(); len(ports) > 0 {
-		text += " on port " + joinPorts(ports)
-	}
-	return text
-}
-
-func joinPorts(ports []uint16) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ", ")
 }
 
 // plannedFilters holds the packet filters of all faults of a run. A meter chooses probes that do not match the filters

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/run"
 	"brownout/internal/wire"
 )
 
@@ -46,20 +45,17 @@ func (w *meterWrapper) Relapse(ctx context.Context) string {
 	return ""
 }
 
-// reportNoMatch returns the measurement result of a fault whose filter selected none of the traffic of the system under
-// test.
-func (w *meterWrapper) reportNoMatch(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
-	var found fault.Findings
-	found.NoEffect(run.CauseNoAffectedCall, "the target %s on these links%s", what, w.portsInUseHint())
-	return found.Answer(r.Values, "")
+// sampleTarget describes the target's traffic, of which the filter has matched this many packets or connections.
+func (w *meterWrapper) sampleTarget(matched int64) targetTraffic {
+	t := targetTraffic{Filter: w.filter, Matched: matched, InRealRun: w.bench.Played}
+	if t.isMissed() && len(w.filter.PortList()) > 0 {
+		t.PortsInUse = w.portsInUse()
+	}
+	return t
 }
 
-// portsInUseHint returns a hint that lists the server ports of the target's connections on the links. It returns "" if
-// the filter has no ports.
-func (w *meterWrapper) portsInUseHint() string {
-	if len(w.filter.PortList()) == 0 {
-		return ""
-	}
+// portsInUse returns the server ports of the target's connections on the links, as a hint for the user.
+func (w *meterWrapper) portsInUse() []uint16 {
 	watch := newTCPWatcher(w.bench, withReverseLinks(w.links))
 	defer watch.close()
 	var ports []uint16
@@ -75,11 +71,8 @@ func (w *meterWrapper) portsInUseHint() string {
 			}
 		}
 	}
-	if ports == nil {
-		return ""
-	}
 	slices.Sort(ports)
-	return " (its TCP connections use port " + joinPorts(slices.Compact(ports)) + ")"
+	return slices.Compact(ports)
 }
 
 // withReverseLinks returns links together with the opposite direction of each link.
@@ -121,8 +114,8 @@ func withPacketFilter(create meterConstructor) meterConstructor {
 		// a rate limit delays only back-to-back packets, not a single packet
 		if limit, err := rateImpairment(paramsAtPeakRate(d)); err == nil {
 			shape := b.trainShapeFor(float64(limit.RateBitsPerSec), 0, matchingPacket)
-			size = shape.size
-			batch = min(shape.count, maxControlTrainLen)
+			size = shape.Size
+			batch = min(shape.Count, maxControlTrainLen)
 		}
 		add := func(name string, protocol uint8, port uint16, size int) {
 			probes := linkMeter{
@@ -193,48 +186,28 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
+
 	matched := m.matchedPackets() - m.matchedBefore
-	r.Values["matched_packets"] = int64(matched)
-	why := fmt.Sprintf("%s; the target sent %d %s", answer.Why, matched, describeFilter(m.filter, "packets"))
-	var bad []string
-	unaffected := 0
+	s := packetFilterSamples{Selected: newPassedCheck(r, answer)}
 	for _, c := range m.controls {
-		n, wrong := c.check()
-		unaffected += n
-		for _, w := range wrong {
-			bad = append(bad, fmt.Sprintf("probes of %s: %s", c.name, w))
-		}
-		switch {
-		case n == 0:
-			why += fmt.Sprintf("; no probe of %s was free of other faults", c.name)
-		case wrong == nil:
-			why += fmt.Sprintf("; %d probes of %s were unaffected", n, c.name)
-		}
+		s.Controls = append(s.Controls, c.sample())
 	}
-	r.Values["control_n"] = unaffected
-	if bad == nil && matched == 0 && m.bench.Played {
-		return m.reportNoMatch(r, "sent no "+describeFilter(m.filter, "packets"))
-	}
-	return fault.AnswerFromDeviations(r.Values, why, bad)
+	s.Target = m.sampleTarget(int64(matched))
+	return fault.Judge(judgePacketFilter, s, d)
 }
 
-// check returns the number of control probes that were sent while no fault selected them, and describes any effect on
-// those probes.
-func (c *controlProbe) check() (n int, bad []string) {
+func (c *controlProbe) sample() controlPackets {
 	if !c.baselineComplete {
 		c.computeBaseline()
 	}
-	c.checkControlDelays(&bad)
-	for i, l := range c.controlLinks {
-		healthy := c.b.faultFreeImpairment(l)
-		seen := c.faultFreeProbes(i, arrivalTimeout+c.delayDist(healthy)(0.999))
-		n += len(seen)
-		s := countProbes(seen, func(p *probeRecord) bool { return p.copies != 1 })
-		if s.k > minProbes && s.fraction() > hostNoiseFraction && (healthy.RateBitsPerSec == 0 || s.k == s.n) {
-			bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost or duplicated %d of %d", l, s.k, s.n))
-		}
+
+	s := controlPackets{Name: c.name}
+	for i, l := range c.sampleControlDelays() {
+		seen := c.faultFreeProbes(i, arrivalTimeout+c.delayDists.of(l.FaultFree)(0.999))
+		affected := countProbes(seen, func(p *probeRecord) bool { return p.copies != 1 })
+		s.Links = append(s.Links, controlPacketLink{l, affected})
 	}
-	return n, bad
+	return s
 }
 
 // Again discards the control probes' measurements of the previous fault.

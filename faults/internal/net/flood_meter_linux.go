@@ -45,11 +45,6 @@ func newFloodMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	return f, nil
 }
 
-const (
-	floodTolerance      = 0.2 // fraction by which the flood may fall short of the requested rate
-	ampleCapacityFactor = 1.2 // a link's capacity is ignored if it is at least this multiple of the flood's rate
-)
-
 func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	from := time.Now()
 	bits, err := m.receivedBits()
@@ -87,16 +82,16 @@ func (m *floodMeter) measureCapacity(ctx context.Context, i int) (float64, error
 	const tries = 3
 	var got []float64
 	for range tries {
-		first := m.probes.send(i, m.trainShape.size, m.trainShape.count)
+		first := m.probes.send(i, m.trainShape.Size, m.trainShape.Count)
 		for end := time.Now().Add(time.Second); ; {
 			m.probes.read()
 			m.probes.mu.Lock()
 			at := int(first - m.probes.firstSeq[i])
-			run := append([]probeRecord(nil), m.probes.sent[i][at:at+m.trainShape.count]...)
+			run := append([]probeRecord(nil), m.probes.sent[i][at:at+m.trainShape.Count]...)
 			m.probes.mu.Unlock()
 			arrived := len(probeDelays(run))
 			if arrived == len(run) || (arrived > 0 && time.Since(run[0].sentAt) > arrivalTimeout) {
-				if r, ok := arrivalRate(run, m.trainShape.size+frameHeadersLen); ok {
+				if r, ok := arrivalRate(arrivalsOf(run), m.trainShape.frameBytes()); ok {
 					got = append(got, r)
 				}
 				break
@@ -154,71 +149,34 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	took := time.Since(from)
+
 	if len(m.measuredSpans) == 1 { // start over, because this is the first measurement or other faults have changed
 		m.totals = floodTotals{receivedBits: make([]float64, len(m.receivers))}
 	}
 	m.totals.elapsed += took
 	m.totals.sentBits += m.offeredBits() - sent
-	links := map[string]int{}
-	for _, l := range m.links {
-		links[l.To]++
-	}
-	limit := d.Float("limit_bits_per_s")
-	capacity := m.capacity
-	for _, state := range m.impairments { // a rate limit may have been injected since the baseline
-		if r := float64(state.others.RateBitsPerSec); r > 0 {
-			capacity = min(capacity, r)
-		}
-	}
-	ratePerFloodedLink := limit
-	if capacity < ampleCapacityFactor*limit { // the link's capacity limits the flood
-		ratePerFloodedLink = min(capacity, limit)
-	}
-	seconds := m.totals.elapsed.Seconds()
-	var goodput, expected float64
-	var bad []string
-	for i, p := range m.receivers {
+	for i := range m.receivers {
 		m.totals.receivedBits[i] += after[i] - before[i]
-		got, want := m.totals.receivedBits[i]/seconds, ratePerFloodedLink*float64(links[p.name])
-		extra := got - m.baselineRates[i]
-		if ratePerFloodedLink < limit {
-			extra = got // the flood shares the saturated link with the baseline traffic
-		}
-		goodput += extra
-		expected += want
-		if extra < (1-floodTolerance)*want {
-			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name,
-				fault.FormatBitRate(extra),
-				fault.FormatBitRate(want)))
-		}
 	}
-	var addedDelays []time.Duration
-	var lost proportion
+
+	seconds := m.totals.elapsed.Seconds()
+	s := floodSamples{Receivers: m.receiverRates(seconds), Capacity: m.capacity, SentRate: m.totals.sentBits / seconds}
 	for i := range m.links {
 		seen := m.probes.completedIn(i, m.measuredSpans, time.Second/2)
-		s := countProbes(seen, (*probeRecord).lost)
-		lost.k += s.k
-		lost.n += s.n
-		addedDelays = append(addedDelays, subtractDelay(probeDelays(seen), stats.Quantile(m.baselineDelays[i], 0.5))...)
+		s.Links = append(s.Links, linkDelays{m.probedLink(i), arrivalsOf(seen)})
 	}
-	values := map[string]any{
-		"bits_per_s": goodput, "asked_bits_per_s": expected, "sent_bits_per_s": m.totals.sentBits / seconds,
-		"capacity_bits_per_s": capacity,
-		"p50_ns":              int64(stats.Quantile(addedDelays, 0.5)), "p99_ns": int64(stats.Quantile(addedDelays,
-			0.99)), "lost_percent": 100 * lost.fraction(), "n": lost.n,
+	s.TCP = m.tcp.summarize()
+	return fault.Judge(judgeFlood, s, d)
+}
+
+// receiverRates returns each receiver's traffic at the baseline and during a flood that was measured for this long.
+func (m *floodMeter) receiverRates(seconds float64) (all []floodReceiver) {
+	for i, p := range m.receivers {
+		all = append(all, floodReceiver{
+			Name: p.name, BaselineRate: m.baselineRates[i], FloodRate: m.totals.receivedBits[i] / seconds,
+		})
 	}
-	why := fmt.Sprintf("flood %s (requested %s); link capacity %s; probe latency %s (p50), %s (p99), "+
-		"%d of %d probes lost%s",
-		fault.FormatBitRate(goodput), fault.FormatBitRate(limit*float64(len(m.links))), fault.FormatBitRate(capacity),
-		fault.FormatSigned(stats.Quantile(addedDelays, 0.5)), fault.FormatSigned(stats.Quantile(addedDelays, 0.99)),
-		lost.k, lost.n,
-		m.tcp.summarize(values))
-	if ratePerFloodedLink < limit {
-		taken := 100 * goodput / (ratePerFloodedLink * float64(len(m.links)))
-		values["taken_percent"] = taken
-		why += fmt.Sprintf("; the flood uses %.0f%% of the capacity", taken)
-	}
-	return fault.AnswerFromDeviations(values, why, bad)
+	return all
 }
 
 func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -227,7 +185,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	from := time.Now()
-	r, answer, err := m.checkDelayHealed(ctx, 10*time.Millisecond)
+	r, answer, err := m.checkDelayHealed(ctx, maxHealedDelay)
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
@@ -235,13 +193,12 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	if err != nil {
 		return r, answer, err
 	}
-	for i, p := range m.receivers {
-		// After the heal, the target may send more than at the baseline for a while.
-		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.totals.receivedBits[i]/max(m.totals.elapsed.Seconds(), 1e-3); got > max(was, 2*m.baselineRates[i])/2+1e6 {
-			return fault.AnswerNo(r.Values, "%s still receives %s", p.name, fault.FormatBitRate(got))
-		}
+
+	receivers := m.receiverRates(max(m.totals.elapsed.Seconds(), 1e-3))
+	for i := range receivers {
+		receivers[i].HealedRate = (after[i] - before[i]) / time.Since(from).Seconds()
 	}
-	return r, answer, nil
+	return fault.JudgeHeal(judgeFloodHeal, floodHealSamples{Latency: newPassedCheck(r, answer), Receivers: receivers})
 }
 
 // receivedBytes returns how many bytes the devices of a network namespace have received, excluding loopback.

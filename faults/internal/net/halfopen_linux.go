@@ -3,7 +3,6 @@ package net
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
@@ -130,13 +129,7 @@ func newHalfOpenMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 	return &halfOpenMeter{linkMeter: m, params: d}, err
 }
 
-const (
-	dialInterval = 150 * time.Millisecond // time between connection attempts on each link
-	maxLateBytes = 2                      // bytes that may have arrived before the fault and be read only after it began
-	// minHalfOpenPassRate is the fraction of the UDP probes and of the unaffected connection attempts that must
-	// succeed.
-	minHalfOpenPassRate = 0.8
-)
+const dialInterval = 150 * time.Millisecond // time between connection attempts on each link
 
 func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	r, err = m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2,
@@ -179,79 +172,52 @@ func (m *halfOpenMeter) dialLoop(ctx context.Context, l fault.Link) {
 
 func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.observe(ctx, d)
-	var bad []string
-	silent := 0
+
+	s := halfOpenSamples{Duration: m.measuredSpans.Length()}
 	for _, c := range m.establishedConns.probes {
 		// Ignore bytes that were in flight at the injection. On a slow link they take a while to arrive.
 		inFlightTime := m.b.linkDelay(c.link) + m.b.linkDelay(fault.Link{From: c.link.To, To: c.link.From})
-		c.mu.Lock()
-		delivered := m.measuredSpans.TrimStart(inFlightTime).Count(c.deliveryTimes)
-		echoed := m.measuredSpans.TrimStart(inFlightTime).Count(c.echoTimes)
-		switch {
-		case delivered > maxLateBytes:
-			bad = append(bad, fmt.Sprintf("%s: an established connection still delivered %d bytes", c.link, delivered))
-		case echoed > maxLateBytes && !d.Bool("one_way"):
-			bad = append(bad, fmt.Sprintf("%s: an established connection still returned %d bytes", c.link, echoed))
-		case len(c.endings) > 0:
-			bad = append(bad, fmt.Sprintf("%s: an established connection was closed: %v locally, %v remotely", c.link,
-				c.endings[0].nearErr, c.endings[0].farErr))
-		default:
-			silent++
-		}
-		c.mu.Unlock()
+		s.Conns = append(s.Conns, c.sample(m.measuredSpans.TrimStart(inFlightTime)))
 	}
-	tried := 0
-	succeeded := 0
-	m.mu.Lock()
-	for _, at := range m.dials {
-		if m.measuredSpans.Contain(at.from, at.to) {
-			tried++
-			if at.ok {
-				succeeded++
-			}
-		}
-	}
-	m.mu.Unlock()
-	drop := d.String("new") == "drop"
-	switch {
-	case tried == 0:
-		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.FormatDuration(m.measuredSpans.Length())))
-	case drop && succeeded > 0:
-		bad = append(bad, fmt.Sprintf("%d of %d connection attempts succeeded", succeeded, tried))
-	case !drop && float64(succeeded) < minHalfOpenPassRate*float64(tried):
-		bad = append(bad, fmt.Sprintf("only %d of %d connection attempts succeeded", succeeded, tried))
-	}
-	var udp proportion
+	s.Dials = m.countDials()
 	for i := range m.probes.links {
-		s := countProbes(m.faultFreeProbes(i, arrivalTimeout), func(p *probeRecord) bool { return !p.lost() })
-		udp.k += s.k
-		udp.n += s.n
+		s.UDP.add(countProbes(m.faultFreeProbes(i, arrivalTimeout), (*probeRecord).arrived))
 	}
-	if udp.n > 0 && udp.fraction() < minHalfOpenPassRate {
-		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes arrived, so more than TCP is affected", udp.k, udp.n))
+	s.Survivors = m.tcp.countSurvivors()
+	return fault.Judge(judgeHalfOpen, s, d)
+}
+
+// countDials returns how many of the connection attempts during the measurement succeeded.
+func (m *halfOpenMeter) countDials() (succeeded proportion) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, dial := range m.dials {
+		if !m.measuredSpans.Contain(dial.from, dial.to) {
+			continue
+		}
+		succeeded.N++
+		if dial.ok {
+			succeeded.K++
+		}
 	}
-	left := len(m.tcp.survivingConns(m.tcp.conns()))
-	values := map[string]any{
-		"silent": silent, "n": len(m.establishedConns.probes), "connects": succeeded, "connects_n": tried,
-		"udp_passed": udp.k, "udp_n": udp.n, "tcp_conns": len(m.tcp.baselineConns), "tcp_open": left,
-	}
-	why := fmt.Sprintf("%d of %d probe connections are half-open; %d of %d new connections succeeded, %d of %d UDP "+
-		"probes arrived; %d of the target's %d connections are still open", silent, len(m.establishedConns.probes),
-		succeeded, tried,
-		udp.k, udp.n, left, len(m.tcp.baselineConns))
-	return fault.AnswerFromDeviations(values, why, bad)
+	return succeeded
 }
 
 func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	s := echoSamples{Conns: len(m.quietConns)}
 	for _, f := range m.quietConns {
 		if err := f.echo(); err != nil {
-			return fault.AnswerNo(map[string]any{"n": len(m.quietConns)},
-				"%s: a blackholed connection still carries no data: %v",
-				f.probe.link, err)
+			s.FailedLink = f.probe.link
+			s.Failure = err.Error()
+			break
 		}
 	}
-	why := fmt.Sprintf("all %d blackholed probe connections carry data again", len(m.quietConns))
-	return fault.Reading{Values: map[string]any{"n": len(m.quietConns)}}, fault.Answer{Yes: true, Why: why}, ctx.Err()
+
+	r, answer, err := fault.JudgeHeal(judgeHalfOpenHeal, s)
+	if answer.Yes {
+		err = ctx.Err()
+	}
+	return r, answer, err
 }
 
 func (m *halfOpenMeter) Close() error {

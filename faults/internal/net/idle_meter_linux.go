@@ -89,7 +89,7 @@ func (m *idleMeter) runProbeLoop(ctx context.Context, l fault.Link, p *silentPro
 	}
 }
 
-func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *idleMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if m.stop == nil {
 		probeCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 		m.stop = stop
@@ -98,27 +98,17 @@ func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 	}
 	<-ctx.Done()
-	var found fault.Findings
-	var dropped, all int64
+
+	s := idleSamples{SilenceTime: m.silenceTime()}
 	for i, p := range m.silentProbes {
-		gone := p.dropped.Load()
-		n := gone + p.survived.Load()
-		dropped += gone
-		all += n
-		if n == 0 {
-			found.TooFewSamples(m.silenceTime()+time.Second, "%s: no probe connection was silent for long enough",
-				m.links[i])
-		} else if 2*gone <= n {
-			found.Mismatch("%s: %d of %d silent probe connections survived", m.links[i], n-gone, n)
-		}
+		s.Links = append(s.Links, idleLink{Link: m.links[i], Dropped: p.dropped.Load(), Survived: p.survived.Load()})
 	}
-	target := m.b.connDrops.count(m.links, m.filter, m.idleTimeout) - m.droppedBefore
-	return found.Answer(map[string]any{"silent": dropped, "n": all, "tcp_dropped": target},
-		fmt.Sprintf("dropped %d of the target's connections and %d of %d silent probes", target, dropped, all))
+	s.TargetDrops = m.b.connDrops.count(m.links, m.filter, m.idleTimeout) - m.droppedBefore
+	return fault.Judge(judgeIdle, s, d)
 }
 
 func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	values := map[string]any{"n": len(m.silentProbes)}
+	s := echoSamples{Conns: len(m.silentProbes)}
 	for i, p := range m.silentProbes {
 		var err error
 		if p.spare == nil || m.expectReset {
@@ -129,10 +119,12 @@ func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 			err = p.spare.echo()
 		}
 		if err != nil {
-			return fault.AnswerNo(values, "%s: a probe connection carries no data: %v", m.links[i], err)
+			s.FailedLink = m.links[i]
+			s.Failure = err.Error()
+			break
 		}
 	}
-	return fault.AnswerYes(values, "all %d probe connections carry data again", len(m.silentProbes))
+	return fault.JudgeHeal(judgeIdleHeal, s)
 }
 
 // Relapse waits for one more idle timeout, unless that is too long, and checks that the silent connections survive it.

@@ -7,17 +7,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/sys/link"
-	"brownout/internal/wire"
 )
-
-// dropImpairment converts the parameters of net.partition or net.mtu to an impairment that drops the selected packets.
-func dropImpairment(d fault.Dose) (wire.Impairment, error) {
-	imp := wire.Impairment{Partition: true}
-	if d.Bool("icmp") {
-		imp.TooBig = int(d.Float("size_bytes"))
-	}
-	return imp, nil
-}
 
 func (b *Bench) linkMTU() int { return cmp.Or(b.Network.MTU, mtu) }
 
@@ -67,16 +57,13 @@ func (m *mtuMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	if err != nil || !answer.Yes || !d.Bool("icmp") {
 		return r, answer, err
 	}
-	var bad []string
+
+	s := icmpSamples{Drops: newPassedCheck(r, answer)}
 	for _, l := range m.links {
-		if m.probes.sockets[l.From].(craftedSocket).FragmentationNeeded.Load() == 0 {
-			bad = append(bad, fmt.Sprintf("%s: the sender got no ICMP message", l))
-		}
+		sender := m.probes.sockets[l.From].(craftedSocket)
+		s.Links = append(s.Links, icmpLink{l, sender.FragmentationNeeded.Load()})
 	}
-	if bad == nil {
-		answer.Why += "; the senders got ICMP \"fragmentation needed\""
-	}
-	return fault.AnswerFromDeviations(r.Values, answer.Why, bad)
+	return fault.Judge(judgeICMP, s, d)
 }
 
 var mtuCalibrationParams = []fault.Dose{

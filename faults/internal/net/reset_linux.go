@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/quantity"
 	"brownout/internal/sys/tcpdiag"
 )
 
@@ -139,53 +138,13 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			fault.Sleep(context.WithoutCancel(ctx), tcpProbeRedialDelay)
 		}
 	}
-	resets := 0
-	orderlyCloses := 0
-	fewest := -1
-	measuredInterval := m.measuredSpans.Length() // time from one reset to the next
-	var bad []string
+
+	s := resetSamples{Interval: m.interval, Duration: m.measuredSpans.Length()}
 	for _, c := range m.conns.probes {
-		n := 0
-		both := slices.Contains(m.links, fault.Link{From: c.link.To, To: c.link.From})
-		c.mu.Lock()
-		for _, e := range c.endings {
-			if e.isReset(both) {
-				n++
-				continue
-			}
-			orderlyCloses++
-			bad = append(bad, fmt.Sprintf("%s: a connection closed without a reset: %v locally, %v remotely", c.link,
-				e.nearErr, e.farErr))
-		}
-		if last := len(c.endings) - 1; last > 0 {
-			measuredInterval = c.endings[last].at.Sub(c.endings[0].at) / time.Duration(last)
-		}
-		c.mu.Unlock()
-		resets += n
-		if fewest < 0 || n < fewest {
-			fewest = n
-		}
-		if n == 0 {
-			bad = append(bad, fmt.Sprintf("%s: the probe connection was not reset", c.link))
-		}
+		s.Conns = append(s.Conns, c.sample(m.measuredSpans))
 	}
-	if want := int(m.measuredSpans.Length()/max(m.interval, 1)) * 2 / 3; m.interval > 0 && fewest < want {
-		bad = append(bad, fmt.Sprintf("a probe connection had only %d resets in %s (requested every %s)", fewest,
-			fault.FormatDuration(m.measuredSpans.Length()), fault.FormatInterval(d.Interval())))
-	}
-	left := len(m.tcp.survivingConns(m.tcp.conns()))
-	if left > 0 {
-		bad = append(bad, fmt.Sprintf("%d of the target's %d connections survived", left, len(m.tcp.baselineConns)))
-	}
-	values := map[string]any{
-		"resets": resets, "looked_ns": int64(m.measuredSpans.Length()), "every_ns": int64(measuredInterval),
-		"n": len(m.conns.probes), "tcp_conns": len(m.tcp.baselineConns), "tcp_gone": len(m.tcp.baselineConns) - left,
-	}
-	why := fmt.Sprintf("%s on %s; %d of the target's %d connections were closed",
-		quantity.Plural(resets, "reset"), quantity.Plural(len(m.conns.probes), "probe connection"),
-		len(m.tcp.baselineConns)-left,
-		len(m.tcp.baselineConns))
-	return fault.AnswerFromDeviations(values, why, bad)
+	s.Survivors = m.tcp.countSurvivors()
+	return fault.Judge(judgeReset, s, d)
 }
 
 // minClosedConns returns the lowest number of ended connections that any of the probes has recorded.
@@ -211,7 +170,7 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 	fault.Sleep(ctx, min(m.interval, fault.RecurrenceTimeout))
 	for _, c := range m.conns.probes {
 		c.mu.Lock()
-		again := len(c.endings) > 0 && c.endings[len(c.endings)-1].at.After(from)
+		again := len(c.endings) > 0 && c.endings[len(c.endings)-1].At.After(from)
 		c.mu.Unlock()
 		if again {
 			return fmt.Sprintf("%s: the probe connection was reset after the heal", c.link)
@@ -224,22 +183,14 @@ func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	from := time.Now()
 	fault.Sleep(ctx, max(healCheckDuration, min(2*m.interval, time.Second)))
 	w := fault.Spans{{From: from, To: time.Now()}}
-	n := 0
+
+	var conns []connSample
 	for _, c := range m.conns.probes {
-		c.mu.Lock()
-		echoed := w.Count(c.echoTimes)
-		for _, e := range c.endings {
-			if w.Contain(e.at, e.at) {
-				echoed = 0
-			}
-		}
-		c.mu.Unlock()
-		if echoed == 0 {
-			return fault.AnswerNo(map[string]any{"n": n}, "%s: the probe connection does not stay up", c.link)
-		}
-		n += echoed
+		s := c.sample(w)
+		s.Endings = slices.DeleteFunc(s.Endings, func(e connEnding) bool { return !w.Contain(e.At, e.At) })
+		conns = append(conns, s)
 	}
-	return fault.AnswerYes(map[string]any{"n": n}, "new connections stay up (%d bytes echoed)", n)
+	return fault.JudgeHeal(judgeResetHeal, conns)
 }
 
 func (m *resetMeter) Close() error {

@@ -2,11 +2,9 @@ package net
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/stats"
 )
 
 // Resources returns the fault-free delays that the network's topology configures, each with the links that it applies
@@ -43,32 +41,17 @@ func (b *Bench) Resources() (all []fault.Resource) {
 // A topologyMeter compares the absolute one-way latency of fault-free links with their requested delay.
 type topologyMeter struct{ delayMeter }
 
-func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	healthy := m.b.faultFreeImpairment(m.links[0])
-	want := m.delayDist(healthy)
+func (m *topologyMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	s := topologySamples{Requested: m.b.faultFreeImpairment(m.links[0]), TotalLinks: len(m.allFaultLinks)}
+	timeout := m.delayDists.of(s.Requested)(1) + arrivalTimeout
+
 	wakeups := fault.StartWakeupProbe(true)
-	fault.Sleep(ctx, want(1)+arrivalTimeout)
-	host := fault.DoubleWakeupJitter(wakeups.Stop())
+	fault.Sleep(ctx, timeout)
+	s.WakeupLatencies = wakeups.Stop()
+
 	sent := fault.Spans{{From: m.startTime, To: time.Now()}}
-	var found fault.Findings
-	var all []time.Duration
 	for i, l := range m.links {
-		got := probeDelays(m.probes.completedIn(i, sent, want(1)+arrivalTimeout))
-		all = append(all, got...)
-		if len(got) < minProbes {
-			found.TooFewSamples(time.Second, "%s: only %d probes arrived", l, len(got))
-		} else if why, ok := fitsDistribution(want, got, 0, healthy.Ordered, delayRelTolerance, delayAbsTolerance,
-			host); !ok {
-			found.Mismatch("%s: %s (n=%d)", l, why, len(got))
-		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) {
-			// The tolerance alone would accept a link that lacks a short requested delay.
-			found.Mismatch("%s: p50 %s (n=%d)", l, fault.FormatDuration(p50), len(got))
-		}
+		s.Links = append(s.Links, topologyLink{l, probeDelays(m.probes.completedIn(i, sent, timeout))})
 	}
-	p50 := stats.Quantile(all, 0.5)
-	p99 := stats.Quantile(all, 0.99)
-	return found.Answer(map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "n": len(all)},
-		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.FormatDuration(p50),
-			fault.FormatDuration(healthy.Delay), fault.FormatDuration(p99), len(all),
-			m.describeProbed(len(m.links), "link")))
+	return fault.Judge(judgeTopology, s, d)
 }

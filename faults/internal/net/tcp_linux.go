@@ -1,7 +1,6 @@
 package net
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -108,28 +107,24 @@ func (w *tcpWatcher) recordBaseline(values map[string]any) {
 	}
 }
 
-// summarize adds to values the RTT of the connections that existed at the baseline and their retransmits since then,
-// and returns the same as a suffix for a message. If there were no connections at the baseline, it uses the current
-// connections.
-func (w *tcpWatcher) summarize(values map[string]any) string {
-	all := w.conns()
-	cs := w.survivingConns(all)
-	if len(w.baselineConns) == 0 {
-		cs = all
+// summarize returns the RTT of the connections that existed at the baseline, and their retransmits since then. If there
+// were no connections at the baseline, it uses the current connections.
+func (w *tcpWatcher) summarize() tcpSummary {
+	cs := w.conns()
+	if len(w.baselineConns) > 0 {
+		cs = w.survivingConns(cs)
 	}
-	if len(cs) == 0 {
-		return ""
-	}
-	var retransmits uint32
+
+	s := tcpSummary{Conns: len(cs), RTT: stats.Quantile(roundTripTimes(cs), 0.5), BaselineRTT: w.baselineRTT}
 	for _, c := range cs {
-		retransmits += c.Retrans - w.baselineConns[c.Cookie].Retrans
+		s.Retransmits += int(c.Retrans - w.baselineConns[c.Cookie].Retrans)
 	}
-	rtt := stats.Quantile(roundTripTimes(cs), 0.5)
-	values["tcp_rtt_ns"] = int64(rtt)
-	values["tcp_conns"] = len(cs)
-	values["tcp_retrans"] = int(retransmits)
-	return fmt.Sprintf("; %d TCP connections of the target: RTT %s (baseline %s), %d retransmits", len(cs),
-		fault.FormatDuration(rtt), fault.FormatDuration(w.baselineRTT), retransmits)
+	return s
+}
+
+// countSurvivors returns how many of the connections at the baseline are still open.
+func (w *tcpWatcher) countSurvivors() proportion {
+	return proportion{len(w.survivingConns(w.conns())), len(w.baselineConns)}
 }
 
 // survivingConns returns the connections in all that already existed at the baseline.

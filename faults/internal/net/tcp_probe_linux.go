@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -33,18 +34,6 @@ type tcpProbe struct {
 	endings       []connEnding
 
 	unansweredBytes atomic.Int64 // bytes sent since the last echo arrived
-}
-
-// A connEnding records when and how the connection of a tcpProbe ended.
-type connEnding struct {
-	at              time.Time
-	nearErr, farErr error // the errors that the dialing and the listening end received
-}
-
-// isReset reports whether the listening end got an RST rather than an orderly close. If the fault resets both ends, the
-// kernel of the listening end may have aborted the connection first, which also counts.
-func (e connEnding) isReset(both bool) bool {
-	return errors.Is(e.farErr, syscall.ECONNRESET) || (both && errors.Is(e.farErr, syscall.ECONNABORTED))
 }
 
 const (
@@ -150,7 +139,7 @@ func (p *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e conn
 	defer context.AfterFunc(ctx, func() { near.SetDeadline(time.Unix(1, 0)); far.SetDeadline(time.Unix(1, 0)) })()
 	var once sync.Once
 	failed := make(chan struct{})
-	markFailed := func() { once.Do(func() { e.at = time.Now(); close(failed) }) }
+	markFailed := func() { once.Do(func() { e.At = time.Now(); close(failed) }) }
 	// After one end fails, the other may notice a moment later, or never.
 	const otherEndTimeout = 500 * time.Millisecond
 	var wg sync.WaitGroup
@@ -163,7 +152,9 @@ func (p *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e conn
 				_, err = far.Write(buf[:n]) // a reset is reported only once, to the next Read or Write
 			}
 			if err != nil {
-				e.farErr = err
+				e.FarErr = err.Error()
+				e.Reset = errors.Is(err, syscall.ECONNRESET)
+				e.Aborted = errors.Is(err, syscall.ECONNABORTED)
 				break
 			}
 		}
@@ -174,7 +165,7 @@ func (p *tcpProbe) echoLoop(ctx context.Context, near, far *net.TCPConn) (e conn
 		buf := make([]byte, 64)
 		for {
 			if _, err := near.Read(buf); err != nil {
-				e.nearErr = err
+				e.NearErr = err.Error()
 				break
 			}
 			p.recordArrival(&p.echoTimes)
@@ -210,11 +201,28 @@ func (p *tcpProbe) recordArrival(times *[]time.Time) {
 	*times = append(*times, time.Now())
 }
 
-// isIntact reports whether the probe's first connection is still up and still returns echoes.
-func (p *tcpProbe) isIntact() bool {
+// sample returns the bytes that arrived within the time ranges w, and all endings since the probe started.
+func (p *tcpProbe) sample(w fault.Spans) connSample {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.endings) == 0 && time.Duration(p.unansweredBytes.Load())*tcpProbeSendInterval < p.dialTimeout
+	return connSample{
+		Link:      p.link,
+		Delivered: w.Count(p.deliveryTimes),
+		Echoed:    w.Count(p.echoTimes),
+		Endings:   slices.Clone(p.endings),
+	}
+}
+
+// sampleAsControl returns whether the probe's first connection is still up and still returns echoes.
+func (p *tcpProbe) sampleAsControl() controlConn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return controlConn{
+		Link:       p.link,
+		Ended:      len(p.endings) > 0,
+		Unanswered: time.Duration(p.unansweredBytes.Load()) * tcpProbeSendInterval,
+		Timeout:    p.dialTimeout,
+	}
 }
 
 // A quietConn is a probe connection that sends nothing until it is tested, not even keepalives. Its retransmission

@@ -1,23 +1,17 @@
 package net
 
 import (
-	"os"
 	"testing"
 	"time"
 
-	"brownout/internal/dev/needs"
 	"brownout/internal/sys/netns"
+	"brownout/internal/sys/netns/netnstest"
 )
 
 // A reset can abort a dial after its handshake, which leaves a dead connection in the listener's queue. A probe with a
 // fixed port must not take it for the other end of its next connection, which has the same addresses.
 func TestProbeWithAFixedPortSkipsAnEarlierConnectionThatWasReset(t *testing.T) {
-	needs.Host(t, needs.Root)
-	ns, err := os.Open("/proc/self/ns/net") // The test uses only the loopback interface.
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ns.Close()
+	ns := netnstest.Loopback(t)
 	listener, err := netns.ListenProbe(t.Context(), ns, "tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -35,11 +35,6 @@ const (
 	// Back-to-back probes of minSegmentedBytes or more in total are sent with few system calls, since a busy host would
 	// otherwise interrupt them.
 	minSegmentedBytes = 32 << 10
-	// frameHeadersLen is the total size in bytes of a probe's Ethernet, IPv4 and UDP headers.
-	frameHeadersLen = 14 + ipUDPHeadersLen
-	ipUDPHeadersLen = 20 + 8
-	minProbeSize    = 60 - frameHeadersLen // payload of the shortest Ethernet frame
-	mtu             = 1500
 )
 
 // A prober sends UDP probes on links and records their arrival. Each endpoint has one socket for all its links.
@@ -61,19 +56,6 @@ type prober struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
-
-// A probeRecord records one UDP probe: when it was sent, and whether and when it arrived.
-type probeRecord struct {
-	sentAt      time.Time     // send time on the monotonic clock
-	sentWall    time.Duration // send time on CLOCK_REALTIME
-	arrivedWall time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
-	copies      int
-	size        int32 // bytes of payload
-	corrupted   bool  // true if the probe arrived with a changed payload
-}
-
-func (p *probeRecord) lost() bool           { return p.arrivedWall == 0 }
-func (p *probeRecord) delay() time.Duration { return p.arrivedWall - p.sentWall }
 
 // An endpointResolver looks up the ends of links, which are nodes or the client, by name.
 type endpointResolver interface {
@@ -273,25 +255,6 @@ func (p *prober) sentIn(i int, w fault.Spans, timeout time.Duration) (out []prob
 		if !pr.sentAt.After(last) && w.Contain(pr.sentAt, pr.sentAt) {
 			out = append(out, pr)
 		}
-	}
-	return out
-}
-
-// probeDelays returns the one-way delays of the probes that arrived.
-func probeDelays(ps []probeRecord) (ds []time.Duration) {
-	for _, p := range ps {
-		if !p.lost() {
-			ds = append(ds, p.delay())
-		}
-	}
-	return ds
-}
-
-// subtractDelay returns a copy of ds with base subtracted from each element.
-func subtractDelay(ds []time.Duration, base time.Duration) []time.Duration {
-	out := make([]time.Duration, len(ds))
-	for i, d := range ds {
-		out[i] = d - base
 	}
 	return out
 }

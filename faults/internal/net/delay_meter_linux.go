@@ -1,0 +1,62 @@
+package net
+
+import (
+	"context"
+
+	"brownout/faults/internal/fault"
+)
+
+// A delayMeter measures one-way delays and their distribution.
+type delayMeter struct {
+	linkMeter
+	params fault.Dose
+}
+
+func newDelayMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	m, err := newLinkMeter(b, site, d)
+	m.impairmentOf = delayImpairment
+	return &delayMeter{m, d}, err
+}
+
+func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	each := ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate, totalProbeRate)
+	if m.b.Idle {
+		each = idleProbeRate
+	}
+	return m.startProbing(ctx, each, 1, probeSize)
+}
+
+func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	if _, err := delayImpairment(d); err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+
+	wakeups := fault.StartWakeupProbe(true) // sample at real-time priority, which the link emulator also has
+	m.observe(ctx, d)
+	m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...)
+
+	s := delaySamples{
+		TotalLinks:      len(m.allFaultLinks),
+		Duration:        m.measuredSpans.Length(),
+		WakeupLatencies: m.wakeupLatencies,
+	}
+	for i := range m.links {
+		l := m.probedLink(i)
+		seen := m.probes.completedIn(i, m.measuredSpans, l.delayTimeout())
+		s.Links = append(s.Links, linkDelays{l, arrivalsOf(seen)})
+	}
+	s.Controls = m.sampleControlDelays()
+	s.TCP = m.tcp.summarize()
+	return fault.Judge(judgeDelay, s, d)
+}
+
+func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	own, err := delayImpairment(m.params)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	return m.checkDelayHealed(ctx, delayHealTolerance(m.delayDists.of(own)(0.5)))
+}
+
+// Again resets the meter for the next fault on the same links.
+func (m *delayMeter) Again() { m.reset() }

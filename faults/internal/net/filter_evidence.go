@@ -1,0 +1,173 @@
+package net
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/run"
+	"brownout/internal/wire"
+)
+
+// A targetTraffic is the traffic of the system under test that a fault's filter selected.
+type targetTraffic struct {
+	Filter     wire.Filter
+	Matched    int64    // number of packets or connections
+	InRealRun  bool     // only in a real run is the target expected to have traffic
+	PortsInUse []uint16 // server ports of the target's connections; sampled only if a filter with ports missed them
+}
+
+func (t targetTraffic) isMissed() bool { return t.Matched == 0 && t.InRealRun }
+
+// answerMissed returns the results of a fault whose filter selected none of the target's traffic.
+func (t targetTraffic) answerMissed(values map[string]any, what string) (fault.Reading, fault.Answer, error) {
+	hint := ""
+	if len(t.PortsInUse) > 0 {
+		hint = " (its TCP connections use port " + joinPorts(t.PortsInUse) + ")"
+	}
+
+	var f fault.Findings
+	f.NoEffect(run.CauseNoAffectedCall, "the target %s on these links%s", what, hint)
+	return f.Answer(values, "")
+}
+
+// packetFilterSamples are the samples of a fault with a packet filter, once its effect on the selected packets is
+// verified.
+type packetFilterSamples struct {
+	Selected passedCheck
+	Target   targetTraffic
+	Controls []controlPackets
+}
+
+// A controlPackets holds the probes that fail one condition of a filter, from the periods in which no fault selected
+// them.
+type controlPackets struct {
+	Name  string // such as "another port"
+	Links []controlPacketLink
+}
+
+type controlPacketLink struct {
+	controlDelays
+	Affected proportion // the probes that were lost or duplicated
+}
+
+// judgePacketFilter checks that the fault spares the packets that its filter does not select, and that the target sent
+// some that it does select.
+func judgePacketFilter(s packetFilterSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	packets := describeFilter(s.Target.Filter, "packets")
+	why := fmt.Sprintf("%s; the target sent %d %s", s.Selected.Why, s.Target.Matched, packets)
+
+	var f fault.Findings
+	total := 0
+	for _, c := range s.Controls {
+		sent, deviations := c.check()
+		total += sent
+		for _, deviation := range deviations {
+			f.Mismatch("probes of %s: %s", c.Name, deviation)
+		}
+		if sent == 0 {
+			why += fmt.Sprintf("; no probe of %s was free of other faults", c.Name)
+		} else if deviations == nil {
+			why += fmt.Sprintf("; %d probes of %s were unaffected", sent, c.Name)
+		}
+	}
+
+	values := maps.Clone(s.Selected.Values)
+	values["matched_packets"] = s.Target.Matched
+	values["control_n"] = total
+	if f.IsEmpty() && s.Target.isMissed() {
+		return s.Target.answerMissed(values, "sent no "+packets)
+	}
+	return f.Answer(values, why)
+}
+
+// check returns the number of probes, and describes any effect on them.
+func (c controlPackets) check() (sent int, deviations []string) {
+	var delays []controlDelays
+	for _, l := range c.Links {
+		delays = append(delays, l.controlDelays)
+	}
+	_, deviations = checkControlDelays(delays)
+
+	for _, l := range c.Links {
+		got := l.Affected
+		sent += got.N
+		exceedsNoise := got.K > minProbes && got.fraction() > hostNoiseFraction
+		mayBeFullQueue := l.FaultFree.RateBitsPerSec > 0 && got.K < got.N
+		if exceedsNoise && !mayBeFullQueue {
+			deviations = append(deviations,
+				fmt.Sprintf("%s should be unaffected, but lost or duplicated %d of %d", l.Link, got.K, got.N))
+		}
+	}
+	return sent, deviations
+}
+
+// connFilterSamples are the samples of a fault that drops only some TCP connections, once it is verified on those.
+type connFilterSamples struct {
+	Selected    passedCheck
+	Target      targetTraffic
+	Controls    []controlConn
+	SelectsIdle bool // whether the fault spares the controls because they are busy, rather than for their port
+	AllDropped  bool // whether a fault without a filter has dropped all connections on the links since the baseline
+}
+
+// A controlConn is a probe connection that a fault must spare.
+type controlConn struct {
+	Link        fault.Link
+	Ended       bool
+	Unanswered  time.Duration     // for how long the probe has been sending without an echo
+	Timeout     time.Duration     // how long an echo may take on this link
+	Impairments []wire.Impairment // those that other faults have applied to its packets, in either direction
+}
+
+// judgeConnFilter checks that the fault spares the connections that it does not select, and that the target had one
+// that it does select.
+func judgeConnFilter(s connFilterSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	name := "probe connections on another port"
+	if s.SelectsIdle {
+		name = "busy probe connections"
+	}
+
+	var f fault.Findings
+	unaffected := 0
+	for _, c := range s.Controls {
+		isIntact := !c.Ended && c.Unanswered < c.Timeout
+		hitByOtherFault := s.AllDropped || slices.ContainsFunc(c.Impairments, mayDropPackets)
+		if isIntact {
+			unaffected++
+		} else if !hitByOtherFault {
+			f.Mismatch("%s: %s should be unaffected, but one was dropped", c.Link, name)
+		}
+	}
+
+	values := maps.Clone(s.Selected.Values)
+	values["control_n"] = unaffected
+	if f.IsEmpty() && s.Target.isMissed() {
+		return s.Target.answerMissed(values, "had no "+describeFilter(s.Target.Filter, "TCP connection"))
+	}
+	why := fmt.Sprintf("%s; %d of %d %s were unaffected", s.Selected.Why, unaffected, len(s.Controls), name)
+	return f.Answer(values, why)
+}
+
+func mayDropPackets(imp wire.Impairment) bool {
+	return imp.Partition || lossRate(imp) > 0 || imp.RateBitsPerSec > 0
+}
+
+// describeFilter describes what a filter selects, as in "TCP packets on port 2380".
+func describeFilter(f wire.Filter, noun string) string {
+	text := map[uint8]string{wire.TCP: "TCP ", wire.UDP: "UDP "}[f.Protocol] + noun
+	if f.Above > 0 {
+		text += fmt.Sprintf(" above %dB", f.Above)
+	}
+	if ports := f.PortList(); len(ports) > 0 {
+		text += " on port " + joinPorts(ports)
+	}
+	return text
+}
+
+func joinPorts(ports []uint16) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ", ")
+}

@@ -1,0 +1,115 @@
+package net
+
+import (
+	"fmt"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
+)
+
+const (
+	floodTolerance = 0.2 // fraction by which the flood may fall short of the requested rate
+
+	// After the heal, the target may send more than at the baseline for a while. A receiver may therefore get
+	// healedFloodFraction of its rate during the flood, or its baseline rate, and healedFloodMargin on top of either.
+	healedFloodFraction = 0.5
+	healedFloodMargin   = 1e6 // in bits per second
+)
+
+// floodSamples are the samples of net.flood. Rates are in bits per second.
+type floodSamples struct {
+	Receivers []floodReceiver
+	Links     []linkDelays
+	Capacity  float64 // bandwidth of the slowest link at the baseline
+	SentRate  float64 // traffic that the virtual switch forwarded or dropped on the links; 0 if it has no counters
+	TCP       tcpSummary
+}
+
+// A floodReceiver holds the rates of all traffic that arrived at an endpoint, in bits per second.
+type floodReceiver struct {
+	Name                    string
+	BaselineRate, FloodRate float64
+	HealedRate              float64 // set only after the heal
+}
+
+// judgeFlood checks that each receiver gets the requested traffic, or as much as its links carry.
+func judgeFlood(s floodSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	requested, capacity := d.Float("limit_bits_per_s"), s.currentCapacity()
+	isSaturated := capacity < requested
+	perLink := min(requested, capacity)
+	linksTo := map[string]float64{}
+	for _, l := range s.Links {
+		linksTo[l.Link.To]++
+	}
+
+	var f fault.Findings
+	var goodput, expected float64
+	for _, r := range s.Receivers {
+		got, want := r.FloodRate, perLink*linksTo[r.Name]
+		if !isSaturated { // otherwise the flood shares the link's capacity with the baseline traffic
+			got -= r.BaselineRate
+		}
+		goodput += got
+		expected += want
+		if got < (1-floodTolerance)*want {
+			f.Mismatch("%s received %s of flood traffic (expected %s)", r.Name, fault.FormatBitRate(got),
+				fault.FormatBitRate(want))
+		}
+	}
+
+	addedDelays, lost := s.effectOnProbes()
+	p50, p99 := stats.Quantile(addedDelays, 0.5), stats.Quantile(addedDelays, 0.99)
+	values := map[string]any{
+		"bits_per_s": goodput, "asked_bits_per_s": expected,
+		"sent_bits_per_s": s.SentRate, "capacity_bits_per_s": capacity,
+		"p50_ns": int64(p50), "p99_ns": int64(p99), "lost_percent": 100 * lost.fraction(), "n": lost.N,
+	}
+
+	links := float64(len(s.Links))
+	why := fmt.Sprintf(
+		"flood %s (requested %s); link capacity %s; probe latency %s (p50), %s (p99), %d of %d probes lost%s",
+		fault.FormatBitRate(goodput), fault.FormatBitRate(requested*links), fault.FormatBitRate(capacity),
+		fault.FormatSigned(p50), fault.FormatSigned(p99), lost.K, lost.N, s.TCP.report(values))
+	if isSaturated {
+		taken := 100 * goodput / (capacity * links)
+		values["taken_percent"] = taken
+		why += fmt.Sprintf("; the flood uses %.0f%% of the capacity", taken)
+	}
+	return f.Answer(values, why)
+}
+
+// currentCapacity returns the bandwidth of the slowest link, on which a limit may have been set since the baseline.
+func (s floodSamples) currentCapacity() float64 {
+	capacity := s.Capacity
+	for _, l := range s.Links {
+		if limit := float64(l.Others.RateBitsPerSec); limit > 0 {
+			capacity = min(capacity, limit)
+		}
+	}
+	return capacity
+}
+
+func (s floodSamples) effectOnProbes() (addedDelays []time.Duration, lost proportion) {
+	for _, l := range s.Links {
+		addedDelays = append(addedDelays, subtractDelay(l.Delays, stats.Quantile(l.BaselineDelays, 0.5))...)
+		lost.add(l.lost())
+	}
+	return addedDelays, lost
+}
+
+// floodHealSamples are the samples after the heal of net.flood, once the links' latency is back at the baseline.
+type floodHealSamples struct {
+	Latency   passedCheck
+	Receivers []floodReceiver
+}
+
+// judgeFloodHeal checks that the receivers' traffic has dropped.
+func judgeFloodHeal(s floodHealSamples) (fault.Reading, fault.Answer, error) {
+	for _, r := range s.Receivers {
+		if r.HealedRate > max(healedFloodFraction*r.FloodRate, r.BaselineRate)+healedFloodMargin {
+			return fault.AnswerNo(s.Latency.Values, "%s still receives %s", r.Name, fault.FormatBitRate(r.HealedRate))
+		}
+	}
+	return fault.AnswerYes(s.Latency.Values, "%s", s.Latency.Why)
+}

@@ -1,0 +1,53 @@
+package net
+
+import (
+	"testing"
+	"time"
+
+	"brownout/faults/internal/fault"
+)
+
+func TestFloodMustReachItsReceivers(t *testing.T) {
+	// The receiver got 1 Mbit/s at the baseline.
+	receiving := func(rate, capacity float64) floodSamples {
+		link := probedLink{Link: n1n2, BaselineDelays: []time.Duration{ms}}
+		return floodSamples{
+			Receivers: []floodReceiver{{Name: "n2", BaselineRate: 1e6, FloodRate: rate}},
+			Links:     []linkDelays{{link, arrivals{4, []time.Duration{2 * ms, 3 * ms, 4 * ms}}}},
+			Capacity:  capacity,
+			SentRate:  12e6,
+		}
+	}
+	limited := func(s *floodSamples) { s.Links[0].Others.RateBitsPerSec = 5e6 }
+	twoLinks := func(s *floodSamples) { s.Links = repeat(2, s.Links[0]) }
+	stalled := func(s *floodSamples) { s.Links[0].arrivals = arrivals{} }
+
+	checkRows(t, judgeFlood, fault.Dose{"limit_bits_per_s": 10e6}, []row[floodSamples]{
+		{"no effect", receiving(1e6, 1e9), no("n2 received 0 bit/s of flood traffic (expected 10 Mbit/s)")},
+		{"least", receiving(9e6, 1e9), yes("flood 8 Mbit/s (requested 10 Mbit/s)").with(map[string]any{
+			"bits_per_s": 8e6, "asked_bits_per_s": 10e6, "sent_bits_per_s": 12e6, "capacity_bits_per_s": 1e9,
+			"p50_ns": int64(2e6), "p99_ns": int64(3e6), "lost_percent": 25.0, "n": 4, "taken_percent": nil,
+		})},
+		{"too little", receiving(8.99e6, 1e9), no("received 7.99 Mbit/s")},
+		{"too little at the capacity", receiving(8.99e6, 10e6), no("received 7.99 Mbit/s")},
+		{"least if saturated", receiving(4e6, 5e6), yes("uses 80% of").with(map[string]any{"taken_percent": 80.0})},
+		{"too little if saturated", receiving(3.99e6, 5e6), no("(expected 5 Mbit/s)")},
+		{"a limit since the baseline", changed(receiving(4e6, 1e9), limited), yes("link capacity 5 Mbit/s")},
+		{"least on two links", changed(receiving(17e6, 1e9), twoLinks), yes("(requested 20 Mbit/s)")},
+		{"too little on two links", changed(receiving(16.99e6, 1e9), twoLinks), no("(expected 20 Mbit/s)")},
+		{"stalled probe", changed(receiving(11e6, 1e9), stalled), yes("0 of 0 probes lost")},
+	})
+}
+
+func TestFloodIsHealedWhenTrafficDrops(t *testing.T) {
+	rates := func(baseline, flood, healed float64) floodHealSamples {
+		return floodHealSamples{somePassedCheck(), []floodReceiver{{"n2", baseline, flood, healed}}}
+	}
+	checkHealRows(t, judgeFloodHeal, []row[floodHealSamples]{
+		{"the flood outlasts the heal", rates(1e6, 20e6, 20e6), no("n2 still receives 20 Mbit/s")},
+		{"most", rates(1e6, 20e6, 11e6), yes("verified").with(map[string]any{"percent": 5.0})},
+		{"too much", rates(1e6, 20e6, 11.01e6), no("still receives")},
+		{"most for a busy target", rates(15e6, 20e6, 16e6), yes("")},
+		{"too much for a busy target", rates(15e6, 20e6, 16.01e6), no("still receives")},
+	})
+}

@@ -1,0 +1,114 @@
+package net
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+)
+
+func TestBandwidthIsComputedFromPacketArrivalTimesDespiteLoss(t *testing.T) {
+	train := func(lost ...int) (ps []probeRecord) {
+		for i := range 10 {
+			ps = append(ps, probeRecord{arrivedWall: time.Duration(i+1) * ms})
+		}
+		for _, i := range lost {
+			ps[i].arrivedWall = 0
+		}
+		return ps
+	}
+	for _, tt := range []struct {
+		name string
+		ps   []probeRecord
+		want float64
+		ok   bool
+	}{
+		{"all packets arrive", train(), 1e6, true},
+		{"the queue drops the last packets", train(7, 8, 9), 1e6, true},
+		{"too few packets arrive", train(1, 2, 3, 4, 5, 6), 0, false},
+		{"no packet arrives", train(0, 1, 2, 3, 4, 5, 6, 7, 8, 9), 0, false},
+		{"all packets arrive at the same instant", repeat(3, probeRecord{arrivedWall: 1}), 2e9, true},
+	} {
+		if got, ok := arrivalRate(arrivalsOf(tt.ps), 125); ok != tt.ok || math.Abs(got-tt.want) > 1 {
+			t.Errorf("%s: %v, %v; want %v, %v", tt.name, got, ok, tt.want, tt.ok)
+		}
+	}
+}
+
+// A train of probe packets must fit in the link's queue, and use only a small share of its bandwidth.
+func TestBandwidthProbesDoNotOverloadTheLink(t *testing.T) {
+	for _, limit := range []float64{8e3, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10} {
+		for _, queue := range []int{3000, 256 << 10, 64 << 20} {
+			s := trainShapeFor(limit, queue, minProbeSize, mtu-ipUDPHeadersLen)
+			frame := s.Size + frameHeadersLen
+			if s.Count < minTrainPackets || s.Size < 18 || frame > mtu+14 {
+				t.Errorf("%s, queue %d: %+v", fault.FormatBitRate(limit), queue, s)
+			}
+			if bytes := s.Count * frame; bytes > queue && s.Count > minTrainPackets {
+				t.Errorf("%s: a train of %d bytes does not fit into a queue of %d", fault.FormatBitRate(limit),
+					bytes, queue)
+			}
+			if load := s.TrainsPerSecond * float64(s.Count*frame*8) / limit; load > maxTrainLoadSlowLink+1e-9 {
+				t.Errorf("%s, queue %d: trains take %.2f of the link", fault.FormatBitRate(limit), queue, load)
+			}
+			if limit >= 1e6 && limit <= 1e9 && queue >= 256<<10 && s.TrainsPerSecond < 2 {
+				t.Errorf("%s, queue %d: %.2f trains a second", fault.FormatBitRate(limit), queue, s.TrainsPerSecond)
+			}
+		}
+	}
+}
+
+// TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter checks that the mean slope of the arrival times of
+// many packet trains is right, although jitter makes each single train unreliable.
+func TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter(t *testing.T) {
+	rng := rand.New(rand.NewPCG(5, 6))
+	const gap, jitter, trains = 1.2e6, 5e6, 200
+	var mean float64
+	for range trains {
+		var run []probeRecord
+		for i := range 10 {
+			d := probeRecord{arrivedWall: time.Duration(20e6 + gap*float64(i) + jitter*(2*rng.Float64()-1))}
+			if i == 4 { // lost before the rate limit, so the next packet took its place in the queue
+				run = append(run, probeRecord{})
+			}
+			run = append(run, d)
+		}
+		s, ok := fitPacketGap(arrivalsOf(run))
+		if !ok {
+			t.Fatal("no slope")
+		}
+		mean += s / trains
+	}
+	if math.Abs(mean-gap) > 0.1*gap {
+		t.Errorf("%.0f ns from packet to packet, want %.0f", mean, gap)
+	}
+	if _, ok := fitPacketGap(arrivals{Sent: 10}); ok {
+		t.Error("a train that did not arrive has a slope")
+	}
+}
+
+// The probes arrive at a constant 8 Mbit/s, so they match only the first step of the trace.
+func TestDeviationsFromABandwidthScheduleAreDetected(t *testing.T) {
+	trace := plan.RateTrace{{BitsPerSec: 8e6}, {At: time.Second, BitsPerSec: 4e6}, {At: 2 * time.Second}}
+	fired := time.Now()
+	var probes []probeRecord
+	for _, step := range trace {
+		at := step.At + time.Second/2
+		for i := range time.Duration(8) { // a train of 1000 bytes per millisecond, or 8 Mbit/s
+			probes = append(probes,
+				probeRecord{sentAt: fired.Add(at), sentWall: at, arrivedWall: at + i*ms, size: 1000 - frameHeadersLen})
+		}
+	}
+	var wrong []bool
+	link := traceLink{Trains: splitIntoTrains(probes, fired)}
+	for _, s := range link.measureSteps(trace) {
+		wrong = append(wrong, s.isOutsideTolerance())
+	}
+	if want := []bool{false, true, true}; !slices.Equal(wrong, want) {
+		t.Errorf("steps contradicted: %v, want %v", wrong, want)
+	}
+}
