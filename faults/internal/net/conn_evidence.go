@@ -134,7 +134,8 @@ func judgeHalfOpen(s halfOpenSamples, d fault.Dose) (fault.Reading, fault.Answer
 
 	switch dropsNew := d.String("new") == "drop"; {
 	case s.Dials.N == 0:
-		f.Mismatch("no connection attempt in %s", fault.FormatDuration(s.Duration))
+		needed := fault.EstimateSamplingTime(s.Duration, 0, 1)
+		f.TooFewSamples(needed, "no connection attempt in %s", fault.FormatDuration(s.Duration))
 	case dropsNew && s.Dials.K > 0:
 		f.Mismatch("%d of %d connection attempts succeeded", s.Dials.K, s.Dials.N)
 	case !dropsNew && float64(s.Dials.K) < minHalfOpenPassRate*float64(s.Dials.N):

@@ -86,7 +86,7 @@ func TestHalfOpenConnectionsStayOpenAndSilent(t *testing.T) {
 		{"closed", conn(connSample{Endings: []connEnding{{NearErr: "EOF"}}}), no("was closed: EOF locally")},
 		{"fewest new connections", dials(80, 100), yes("")},
 		{"too few new connections", dials(79, 100), no("only 79 of 100 connection attempts")},
-		{"stalled dialer", dials(0, 0), no("no connection attempt in 1s")},
+		{"stalled dialer", dials(0, 0), tooShort(2, "no connection attempt in 1s")},
 		{"fewest UDP probes", udp(80, 100), yes("")},
 		{"too few UDP probes", udp(79, 100), no("more than TCP is affected")},
 		{"no UDP probe was free of other faults", udp(0, 0), yes("")},

@@ -308,6 +308,8 @@ func judgeFirstLoss(s firstLossSamples, _ fault.Dose) (fault.Reading, fault.Answ
 		arrivedSince := sent - l.LastLost
 		arrivalsAreDue := sent-s.Requested > s.Requested // more probes should have arrived than the fault can drop
 		switch {
+		case sent == 0:
+			f.TooFewSamples(time.Second, "%s: no probe had the time to arrive", l.Link)
 		case lost == 0:
 			f.Mismatch("%s: none of %d probes lost", l.Link, sent)
 		case lost > s.Requested:

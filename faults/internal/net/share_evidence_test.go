@@ -182,7 +182,7 @@ func TestLossOfTheFirstPacketsMustStop(t *testing.T) {
 
 	checkRows(t, judgeFirstLoss, nil, []row[firstLossSamples]{
 		{"no effect", losing(0, 0, 100), no("none of 100 probes lost")},
-		{"stalled probe", losing(0, 0, 0), no("none of 0 probes lost")},
+		{"stalled probe", losing(0, 0, 0), tooShort(1, "no probe had the time to arrive")},
 		{"fewest", losing(1, 1, 100), yes("1 of 100 probes lost (requested the first 10 packets); 1 link")},
 		{"most", losing(10, 10, 100), yes("").with(map[string]any{"hits": 10, "n": 100})},
 		{"too many", losing(11, 11, 100), no("more than the requested 10")},
