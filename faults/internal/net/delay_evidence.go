@@ -129,7 +129,19 @@ func (l linkDelays) check(f *fault.Findings, duration time.Duration, host fault.
 	if !ok {
 		return fmt.Sprintf("%s (n=%d)", why, len(l.Delays))
 	}
+	if l.lacksDelay() {
+		added := stats.Quantile(l.addedDelays(), 0.5)
+		return fmt.Sprintf("p50 %s, less than half of the delay (n=%d)", fault.FormatDuration(added), len(l.Delays))
+	}
 	return ""
+}
+
+// lacksDelay reports whether the median probe lacks more than half of the shortest delay that the fault adds. The
+// tolerance alone would accept a link that lacks a short delay. This check does not use the baseline, so host noise
+// cannot trigger it.
+func (l linkDelays) lacksDelay() bool {
+	with, without := l.delayDists.of(l.Combined)(0), l.delayDists.of(l.Others)(0)
+	return with > without && stats.Quantile(l.Delays, 0.5) < (with+without)/2
 }
 
 // addedDelays returns the part of each delay that is due to the meter's fault. It subtracts the host's delay and the

@@ -96,6 +96,25 @@ func TestShortDelayIsVerifiedWithinAFloorPlusNoise(t *testing.T) {
 	})
 }
 
+func TestDelayBelowTheToleranceMustStillShow(t *testing.T) {
+	// The link has a fault-free delay of 5ms.
+	measured := func(own wire.Impairment, added time.Duration) delaySamples {
+		s := delayedBy(own, repeat(3, 5*ms+added))
+		s.Links[0].probedLink = quietLink(own, wire.Impairment{Delay: 5 * ms})
+		return s
+	}
+	short := wire.Impairment{Delay: 200 * us}
+
+	checkRows(t, judgeDelay, fault.Dose{"add_ns": 200 * us}, []row[delaySamples]{
+		{"no effect", measured(short, 0), no("p50 0s, less than half of the delay")},
+		{"shortest", measured(short, 100*us), yes("")},
+		{"too short", measured(short, 100*us-1), no("less than half")},
+	})
+	checkRows(t, judgeDelay, fault.Dose{"jitter_ns": ms}, []row[delaySamples]{
+		{"jitter may shorten a delay", measured(wire.Impairment{Jitter: ms}, -600*us), yes("")},
+	})
+}
+
 func TestJitterIsVerifiedQuantileByQuantile(t *testing.T) {
 	independent := wire.Impairment{Delay: 20 * ms, Jitter: 10 * ms}
 	correlated := wire.Impairment{Delay: 20 * ms, Jitter: 10 * ms, Corr: 0.6}
