@@ -102,7 +102,7 @@ type Event struct {
 	Phase     string         `json:"phase,omitempty"`
 	Node      string         `json:"node,omitempty"`
 	Group     string         `json:"group,omitempty"` // Node's group, if the cluster declares several
-	Nodes     []string       `json:"nodes,omitempty"` // node names; a link is written as "n1>n2"
+	Nodes     []string       `json:"nodes,omitempty"` // names of nodes or links; see [Event.Site]
 	Fault     string         `json:"fault,omitempty"`
 	Fix       string         `json:"fix,omitempty"`
 	Kind      string         `json:"kind,omitempty"`

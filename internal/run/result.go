@@ -177,7 +177,7 @@ type Quantiles struct {
 type Fault struct {
 	ID        string         `json:"id"`
 	Kind      string         `json:"kind"`
-	Nodes     []string       `json:"nodes"`
+	Nodes     []string       `json:"nodes"` // names of nodes or links; see [Fault.Site]
 	Provider  string         `json:"provider"`
 	Requested map[string]any `json:"requested"`
 	Measured  map[string]any `json:"measured"`

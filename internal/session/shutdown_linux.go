@@ -165,7 +165,7 @@ func (s *session) reportLinkEmulatorStats(ctx context.Context) {
 	for _, p := range st.Pairs {
 		lost += p.Overflowed
 		if p.Seen > 0 {
-			name := names[p.Src] + ">" + names[p.Dst]
+			name := run.Link{From: names[p.Src], To: names[p.Dst]}.String()
 			if p.Stage > 0 {
 				name += fmt.Sprintf(" (filter %d)", p.Stage)
 			}

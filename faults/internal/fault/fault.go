@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/plan"
+	"brownout/internal/run"
 	"brownout/internal/sys/unsupported"
 )
 
@@ -16,13 +17,10 @@ import (
 type Dose = plan.Params
 
 // A Link is a directed pair of endpoints.
-type Link struct{ From, To string }
+type Link = run.Link
 
 // A Site is where a fault is applied: nodes, or directed links between endpoints.
-type Site struct {
-	Nodes []string
-	Links []Link
-}
+type Site = run.Site
 
 // A Reading is one measurement of a fault.
 type Reading struct {
@@ -126,28 +124,11 @@ func CheckParamsSupported(kind, provider string, d Dose) error {
 	return nil
 }
 
-func (l Link) String() string { return l.From + ">" + l.To }
-
-// Names returns the site as events and results print it: nodes, or links as "n1>n2".
-func (s Site) Names() []string {
-	names := slices.Clone(s.Nodes)
-	for _, l := range s.Links {
-		names = append(names, l.From+">"+l.To)
-	}
-	return names
-}
-
-// Touches reports whether a node is in the site, or is an end of one of its links.
-func (s Site) Touches(node string) bool {
-	return slices.Contains(s.Nodes, node) ||
-		slices.ContainsFunc(s.Links, func(l Link) bool { return l.From == node || l.To == node })
-}
-
 // AppendLinks appends all links from a to b, except duplicates and links from a node to itself.
 func AppendLinks(links []Link, a, b []string) []Link {
 	for _, from := range a {
 		for _, to := range b {
-			if l := (Link{from, to}); from != to && !slices.Contains(links, l) {
+			if l := (Link{From: from, To: to}); from != to && !slices.Contains(links, l) {
 				links = append(links, l)
 			}
 		}

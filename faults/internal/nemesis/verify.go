@@ -232,7 +232,7 @@ func (n *Nemesis) setActive(l *faultRun, site fault.Site, on bool) {
 	if on {
 		l.state.Nodes = site.Names()
 	} else {
-		for _, node := range nodesAt(site) {
+		for _, node := range site.Endpoints() {
 			n.healedAt.Store(node, time.Now())
 		}
 	}
@@ -251,16 +251,8 @@ func (n *Nemesis) Faulted(node string) bool {
 		return true
 	}
 	return slices.ContainsFunc(n.faultRuns, func(l *faultRun) bool {
-		return l.active && slices.Contains(nodesAt(l.site), node)
+		return l.active && l.site.Touches(node)
 	})
-}
-
-// nodesAt returns the nodes of a site, and both ends of its links.
-func nodesAt(site fault.Site) (nodes []string) {
-	for _, name := range site.Names() {
-		nodes = append(nodes, strings.Split(name, ">")...)
-	}
-	return nodes
 }
 
 // interferingFaults returns the other active faults that affect the measurement of the fault l at site.

@@ -224,7 +224,7 @@ func TestTheTriggerOfAnActionExcusesItsNodeOnlyWhileItBlocksIt(t *testing.T) {
 		{T: 10 * s, Type: run.ActionEnded, Fix: "a2"},
 	}
 	want := run.Span{Start: 5*s - faultTimeSlackNanos, End: 7*s + faultTimeSlackNanos}
-	if holds := rec.findActiveFaults(); len(holds) != 1 || holds[0].Span != want || holds[0].nodes[0] != "n1" {
+	if holds := rec.findActiveFaults(); len(holds) != 1 || holds[0].Span != want || holds[0].site.Nodes[0] != "n1" {
 		t.Errorf("got %+v, want n1 during %+v", holds, want)
 	}
 }

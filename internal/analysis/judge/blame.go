@@ -276,11 +276,9 @@ func matchesKindOrFamily(kind string, names ...string) bool {
 // nodes count.
 func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 	for i, f := range faults {
-		onNodes := len(nodes) == 0 || slices.ContainsFunc(nodes, func(n run.FailedNode) bool {
-			return slices.ContainsFunc(f.Nodes, func(at string) bool { // at is a node, or a link such as "n1>n2"
-				return slices.Contains(strings.Split(at, ">"), n.Node)
-			})
-		})
+		site := f.Site()
+		isTouched := func(n run.FailedNode) bool { return site.Touches(n.Node) }
+		onNodes := len(nodes) == 0 || slices.ContainsFunc(nodes, isTouched)
 		if onNodes && f.End > 0 && (last == nil || f.End >= last.End) {
 			last = &faults[i]
 		}

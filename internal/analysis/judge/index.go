@@ -75,7 +75,7 @@ func (rec *record) hasEvent(fault string, t run.EventType) bool {
 type activeFault struct {
 	run.Span
 	family      string
-	nodes       []string
+	site        run.Site
 	maxEndSoFar int64 // the latest end among this fault and all that start before it
 }
 
@@ -90,14 +90,14 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 		if family, _, _ := strings.Cut(p.Kind, "."); fired {
 			out = append(out, activeFault{
 				run.Span{Start: f.Start - faultTimeSlackNanos, End: f.End + faultTimeSlackNanos},
-				family, f.Nodes,
+				family, f.Site(),
 				f.End + faultTimeSlackNanos,
 			})
 		}
 		// A trigger that fired may keep its node stopped until the fault has been injected.
 		if t := f.Trigger; t != nil && t.At != 0 {
 			held := run.Span{Start: t.At - faultTimeSlackNanos, End: f.Start + faultTimeSlackNanos}
-			out = append(out, activeFault{held, "process", []string{t.Node}, held.End})
+			out = append(out, activeFault{held, "process", run.Site{Nodes: []string{t.Node}}, held.End})
 		}
 	}
 	out = append(out, rec.actionTriggerHolds()...)
@@ -112,14 +112,12 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 // time in s.
 func (rec *record) isFaultActive(node string, s run.Span, families []string) bool {
 	all := rec.index().activeFaults()
-	// at is a node, or a link such as "n1>n2".
-	isOnNode := func(at string) bool { return slices.Contains(strings.Split(at, ">"), node) }
 	for i := sort.Search(len(all), func(i int) bool { return all[i].Start > s.End }) - 1; i >= 0; i-- {
 		switch f := &all[i]; {
 		case f.maxEndSoFar < s.Start:
 			return false
 		case f.End < s.Start || !slices.Contains(families, f.family):
-		case node == "" || slices.ContainsFunc(f.nodes, isOnNode):
+		case node == "" || f.site.Touches(node):
 			return true
 		}
 	}

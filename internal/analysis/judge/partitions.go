@@ -69,10 +69,8 @@ func (rec *record) newPartitionPeriod(s run.Span, partitions []run.Fault) *parti
 		if f.Bit != run.EffectVerified {
 			p.unverified = f.ID
 		}
-		for _, name := range f.Nodes {
-			if l, ok := linkgraph.ParseLink(name); ok {
-				p.graph.Cut = append(p.graph.Cut, l)
-			}
+		for _, l := range f.Site().Links {
+			p.graph.Cut = append(p.graph.Cut, linkgraph.Link(l))
 		}
 	}
 	p.Cut = p.graph.String()

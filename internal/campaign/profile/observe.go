@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/analysis/judge"
@@ -368,8 +367,8 @@ func (v *clientView) servedNewRequest(span run.Span) bool {
 // requestShare returns the share of the requests due in a period that went to the node with the trial's fault.
 func (v *clientView) requestShare(trial sweep.Trial, span run.Span) float64 {
 	var faultyNode string
-	if places := faultOf(v.finished, trial).Nodes; len(places) > 0 {
-		faultyNode, _, _ = strings.Cut(places[0], ">") // A network fault lists the links from its node.
+	if ends := faultOf(v.finished, trial).Site().Endpoints(); len(ends) > 0 {
+		faultyNode = ends[0] // A network fault lists the links from its node.
 	}
 	var toNode, total int
 	for op := range v.finished.Operations(metric.Ops{Kind: metric.AllOps}, span) {

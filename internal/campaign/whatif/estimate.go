@@ -269,7 +269,7 @@ func costName(subject plan.Subject) string {
 func nodesAndLinks(subject plan.Subject) []string {
 	all := slices.Clone(subject.Nodes)
 	for _, l := range subject.Links {
-		all = append(all, l[0]+">"+l[1])
+		all = append(all, run.Link{From: l[0], To: l[1]}.String())
 	}
 	return all
 }

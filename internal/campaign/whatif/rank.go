@@ -282,16 +282,10 @@ func (r *Resource) setNodeAndAdvice(m rankingMetric) {
 	}
 }
 
-// commonNode returns the first node that occurs in every one of places, as a node or as an end of a link. It returns
-// [plan.AllNodes] if there is none.
-func commonNode(places []string) string {
-	if len(places) > 0 {
-		for node := range strings.SplitSeq(places[0], ">") {
-			elsewhere := func(place string) bool { return !slices.Contains(strings.Split(place, ">"), node) }
-			if !slices.ContainsFunc(places, elsewhere) {
-				return node
-			}
-		}
+// commonNode returns the first node that all of a site's nodes and links have in common, or else [plan.AllNodes].
+func commonNode(site run.Site) string {
+	if common := site.CommonEndpoints(); len(common) > 0 {
+		return common[0]
 	}
 	return plan.AllNodes
 }

@@ -37,7 +37,7 @@ type recordedSlice struct {
 	plan.TimeSlice
 	run.SliceData
 	from, to      int64    // the measured period, from [settleTime] after the slice begins until the next slice begins
-	suspendedOn   []string // nodes and links on which faults were suspended
+	suspendedOn   run.Site // nodes and links on which faults were suspended
 	errorText     string
 	value         float64 // the metric's value in this slice, as computed by measureSlice
 	hasValue      bool
@@ -78,7 +78,7 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 			if d.Index != len(r.slices) || d.Index > len(planned) {
 				return fmt.Errorf("%s: slice %d is out of order", run.EventsFile, d.Index)
 			}
-			s := recordedSlice{SliceData: d, from: e.T + int64(settleTime), suspendedOn: e.Nodes, errorText: e.Text}
+			s := recordedSlice{SliceData: d, from: e.T + int64(settleTime), suspendedOn: e.Site(), errorText: e.Text}
 			if d.Index < len(planned) {
 				s.TimeSlice = planned[d.Index]
 			}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/selector"
 )
 
 // An InjectedFault is the ground truth about one injected fault, as recorded in the run's events.
@@ -190,7 +190,7 @@ func injectedFaults(p *plan.Plan, events []run.Event) (out []InjectedFault, excl
 			switch e.Type {
 			case run.FaultFired:
 				t.Start = e.T
-				t.Nodes = nodesToBlame(e.Nodes)
+				t.Nodes = nodesToBlame(e.Site())
 				t.Role = roleOf(t.Nodes, leader(e.T))
 				// the diagnosis may blame a slow cache on the cache or on its caller
 				if w.hostWide || t.Role == "cache" {
@@ -270,27 +270,19 @@ func formatParams(p plan.Params) string {
 	return strings.Join(b, ", ")
 }
 
-// nodesToBlame returns the nodes that a diagnosis may blame for a fault, given the nodes or links ("from>to") that the
-// fault affected. For links, these are the nodes that all links have in common, so either end of a single link is
-// correct.
-func nodesToBlame(places []string) []string {
-	count := map[string]int{}
-	links := 0
-	for _, place := range places {
-		from, to, link := strings.Cut(place, ">")
-		if !link {
-			count[place] = len(places)
-			continue
+// nodesToBlame returns the nodes that a diagnosis may blame for a fault at a site. For links, these are the nodes that
+// all links have in common, so either end of a single link is correct.
+func nodesToBlame(site run.Site) (nodes []string) {
+	if len(site.Links) == 0 {
+		return site.Nodes
+	}
+	for _, name := range site.CommonEndpoints() {
+		if name != selector.Client {
+			nodes = append(nodes, name)
 		}
-		links++
-		count[from]++
-		count[to]++
 	}
-	if links == 0 {
-		return slices.Clone(places)
-	}
-	maps.DeleteFunc(count, func(name string, n int) bool { return n < links || name == "client" })
-	return slices.Sorted(maps.Keys(count))
+	slices.Sort(nodes)
+	return nodes
 }
 
 // roleOf names the role of the nodes to blame.

@@ -19,7 +19,7 @@ func TestFaultOnSeveralLinksIsBlamedOnTheNodeTheyShare(t *testing.T) {
 		{[]string{"n1>client"}, []string{"n1"}},
 		{[]string{"n1>cache"}, []string{"cache", "n1"}},
 	} {
-		if got := nodesToBlame(tt.places); !slices.Equal(got, tt.want) {
+		if got := nodesToBlame(run.ParseSite(tt.places)); !slices.Equal(got, tt.want) {
 			t.Errorf("blamed(%v) = %v, want %v", tt.places, got, tt.want)
 		}
 	}

@@ -9,12 +9,6 @@ import (
 // A Link is the path of packets from one node to another.
 type Link struct{ From, To string }
 
-// ParseLink parses a link as events and results record it, such as "n1>n2".
-func ParseLink(text string) (l Link, ok bool) {
-	l.From, l.To, ok = strings.Cut(text, ">")
-	return l, ok
-}
-
 // A Graph is a set of nodes and the links between them that are cut. All other links deliver.
 type Graph struct {
 	Nodes []string

@@ -202,24 +202,25 @@ func truncateText(s string, n int) string {
 }
 
 // describeLocation names the nodes or links of a fault, or counts them if there are many.
-func describeLocation(nodes []string) string {
-	if len(nodes) == 0 {
-		return ""
-	}
-	from, to, links := strings.Cut(nodes[0], ">")
+func describeLocation(names []string) string {
+	site := run.ParseSite(names)
 	switch {
-	case len(nodes) <= 2 || (len(nodes) <= 4 && !links):
-		return "on " + strings.ReplaceAll(strings.Join(nodes, ", "), ">", "→")
-	case !links:
-		return fmt.Sprintf("on %d nodes", len(nodes))
-	}
-	for _, node := range []string{from, to} {
-		elsewhere := func(link string) bool { return !slices.Contains(strings.Split(link, ">"), node) }
-		if !slices.ContainsFunc(nodes, elsewhere) {
-			return fmt.Sprintf("on %d links of %s", len(nodes), node)
+	case len(names) == 0:
+		return ""
+	case len(site.Nodes) > 4:
+		return fmt.Sprintf("on %d nodes", len(site.Nodes))
+	case len(site.Links) <= 2:
+		labels := site.Nodes
+		for _, l := range site.Links {
+			labels = append(labels, l.From+"→"+l.To)
 		}
+		return "on " + strings.Join(labels, ", ")
 	}
-	return fmt.Sprintf("on %d links", len(nodes))
+
+	if common := site.CommonEndpoints(); len(common) > 0 {
+		return fmt.Sprintf("on %d links of %s", len(site.Links), common[0])
+	}
+	return fmt.Sprintf("on %d links", len(site.Links))
 }
 
 // faultLabel returns a fault's id (as expectations use it), its kind and its location.

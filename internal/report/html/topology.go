@@ -129,11 +129,9 @@ func (r *runData) diagrams() (out []topologyDiagram, omitted int) {
 			continue
 		}
 		f.Nodes = slices.Concat(f.Nodes, moved[f.ID])
-		for _, place := range f.Nodes {
-			for name := range strings.SplitSeq(place, ">") {
-				if !slices.Contains(names, name) {
-					names = append(names, name)
-				}
+		for _, name := range f.Site().Endpoints() {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
 			}
 		}
 		if plan.EntryID(f.ID) == f.ID {
@@ -217,12 +215,14 @@ func layOutTopology(names, backends []string, faults []run.Fault, leaders map[in
 	var d topologyDiagram
 	onNode := make([][]string, len(names))
 	for _, f := range faults {
-		for _, place := range f.Nodes {
-			from, to, isLink := strings.Cut(place, ">")
-			switch i, j := slices.Index(names, from), slices.Index(names, to); {
-			case i >= 0 && !isLink && !slices.Contains(onNode[i], f.ID):
+		site := f.Site()
+		for _, node := range site.Nodes {
+			if i := slices.Index(names, node); i >= 0 && !slices.Contains(onNode[i], f.ID) {
 				onNode[i] = append(onNode[i], f.ID)
-			case i >= 0 && isLink && j >= 0 && i != j:
+			}
+		}
+		for _, l := range site.Links {
+			if i, j := slices.Index(names, l.From), slices.Index(names, l.To); i >= 0 && j >= 0 && i != j {
 				d.addLink(i, j, f.ID)
 			}
 		}

@@ -184,10 +184,9 @@ func minParamValue(p plan.Param) float64 {
 // overlappingFaultID returns the id of another fault that was active at the same time as f on one of f's nodes or
 // links, or "" if there is none.
 func overlappingFaultID(all []run.Fault, f run.Fault) string {
-	endpoints := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
+	site := f.Site()
 	for _, o := range all {
-		shared := slices.ContainsFunc(endpoints(o),
-			func(n string) bool { return n != "" && slices.Contains(endpoints(f), n) })
+		shared := slices.ContainsFunc(o.Site().Endpoints(), site.Touches)
 		if o.ID != f.ID && shared && o.Start < f.End && f.Start < o.End {
 			return o.ID
 		}

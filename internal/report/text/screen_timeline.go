@@ -167,7 +167,7 @@ func requestsHit(f run.Fault) string {
 // links.
 func faultLocation(f run.Fault) string {
 	nodes := strings.Join(f.Nodes, ", ")
-	links := strings.Contains(nodes, ">")
+	links := len(f.Site().Links) > 0
 	if len(f.Nodes) > 3 && links {
 		nodes = quantity.Plural(len(f.Nodes), "link")
 	} else if len(f.Nodes) > 3 {

@@ -42,7 +42,8 @@ type fault struct {
 	plan.Fault
 	state                faultState
 	injectedAt, healedAt time.Duration // when the fault was actually injected and healed
-	nodes                string
+	nodes                string        // the label of site, or the selector until the fault is injected
+	site                 run.Site
 	requestedParams      string
 	verified             run.Bit
 	measurement          string // the probe's measurement, or the reason why the fault failed
@@ -165,6 +166,7 @@ func (f *fault) applyEvent(e run.Event) {
 	at := time.Duration(e.T)
 	if len(e.Nodes) > 0 && e.Type != run.FixApplied {
 		f.nodes = strings.Join(e.Nodes, " ")
+		f.site = e.Site()
 	}
 	switch e.Type {
 	case run.FaultFired:

@@ -531,17 +531,12 @@ func (m *Model) drawNodeTable(s *canvas, lines int) {
 			}
 		}
 		for _, f := range m.faults {
-			if f.state == faultActive && f.affects(n.name) {
+			if f.state == faultActive && f.site.Touches(n.name) {
 				r.add(badStyle, "◄ "+f.ID+" ")
 			}
 		}
 		s.addRow(r)
 	}
-}
-
-// affects reports whether the fault is on the given node or on one of its links.
-func (f *fault) affects(node string) bool {
-	return slices.Contains(strings.FieldsFunc(f.nodes, func(r rune) bool { return r == ' ' || r == '>' }), node)
 }
 
 // keyHints returns the row that lists the keyboard commands.
