@@ -144,7 +144,7 @@ func requiresForField(kind string, args []string) bool {
 			return true
 		}
 	}
-	_, restarts := findParam(k, "restart")
+	_, restarts := k.Param("restart")
 	return restarts && !strings.Contains(strings.Join(args, " "), "restart=")
 }
 

@@ -261,7 +261,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if p.Type == plan.Flag {
 		return boolSpec(p.Doc, func(v bool) { (*params)[p.Name] = v })
 	}
-	jitter, acceptsJitter := findParam(k, deviationParams[p.Name])
+	jitter, acceptsJitter := k.Param(deviationParams[p.Name])
 	sp := &spec{doc: p.Doc, scalar: &scalarSpec{example: paramExample(p), enum: p.Words, pattern: paramPatterns[p.Type]}}
 	if acceptsJitter {
 		sp.scalar.pattern = delayWithJitterPattern
@@ -337,13 +337,4 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		return checkBounds(p, v)
 	}
 	return sp
-}
-
-func findParam(k plan.Kind, name string) (plan.Param, bool) {
-	for _, p := range k.Params {
-		if p.Name == name {
-			return p, true
-		}
-	}
-	return plan.Param{}, false
 }

@@ -29,7 +29,7 @@ func resourcesSpec(m *plan.ResourceMap) *spec {
 func resourceLimitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	faultParam := func(kind, parameter, doc, example string, toResources func(float64) plan.Resources) *spec {
 		k, _ := plan.LookupKind(kind)
-		p, _ := findParam(k, parameter)
+		p, _ := k.Param(parameter)
 		k.Params = nil // Hide the kind's jitter parameter from paramSpec, because a resource limit has no jitter.
 		params := plan.Params{}
 		sp := paramSpec(k, p, &params)

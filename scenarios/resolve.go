@@ -175,7 +175,7 @@ func withDefaultDutyCycle(p *plan.Profile) *plan.Profile {
 // alternative to p is given.
 func defaultApplies(k plan.Kind, p plan.Param, given plan.Params) bool {
 	has := func(name string) bool {
-		other, _ := findParam(k, name)
+		other, _ := k.Param(name)
 		return given.Has(other.Key())
 	}
 	return p.Default != "" && (p.OnlyWith == nil || slices.ContainsFunc(p.OnlyWith, has)) &&

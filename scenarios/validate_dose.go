@@ -111,7 +111,7 @@ func (f *Fault) validateFeasibility() (out []problem) {
 			reject("age", newRemedies("data: older", "no age"), "age requires data: older")
 		case older && !p.Has("age_ns"):
 			kind, _ := plan.LookupKind(f.Kind)
-			age, _ := findParam(kind, "age")
+			age, _ := kind.Param("age")
 			if v, err := quantity.ParseDuration(age.Default); err == nil && f.For > 0 && v >= f.For {
 				reject("data", []remedy{longerDurationRemedy(10 * time.Second)},
 					"the first node restarts with data that is %s old, but the fault ends after %s", age.Default,

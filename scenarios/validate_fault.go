@@ -42,7 +42,7 @@ func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem)
 		path := joinPath(k.Name, r.Param)
 		needs := []string(nil)
 		// If the file does not set the unsupported parameter, the error points at the provider field instead.
-		if p, _ := findParam(k, r.Param); !f.Params.Has(p.Key()) {
+		if p, _ := k.Param(r.Param); !f.Params.Has(p.Key()) {
 			path = joinPath(k.Name, "provider")
 			needs = []string{k.Name}
 		}
@@ -80,7 +80,7 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		}
 	}
 	has := func(name string) bool {
-		p, _ := findParam(k, name)
+		p, _ := k.Param(name)
 		return f.Params.Has(p.Key())
 	}
 	for _, p := range k.Params {
@@ -101,7 +101,7 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	}
 	var given []string
 	for _, name := range k.OneOf {
-		if p, _ := findParam(k, name); f.Params.Has(p.Key()) {
+		if p, _ := k.Param(name); f.Params.Has(p.Key()) {
 			given = append(given, name)
 		}
 	}
@@ -113,7 +113,7 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 			remedies: exampleRemedy(k, k.OneOf),
 		})
 	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf,
-		func(name string) bool { p, _ := findParam(k, name); return f.Params.Has(p.Key()) }):
+		func(name string) bool { p, _ := k.Param(name); return f.Params.Has(p.Key()) }):
 		out = append(out, problem{
 			path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
 				k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", dependsOn: []string{k.Name},
@@ -228,8 +228,8 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	length := f.Params.Duration("length")
 	every := f.Params.Duration("every")
 	restart := f.Params.Duration("restart")
-	_, hasLength := findParam(k, "length")
-	_, hasRestart := findParam(k, "restart")
+	_, hasLength := k.Param("length")
+	_, hasRestart := k.Param("restart")
 	switch {
 	case f.For == 0 && (!k.IsInstantWith(f.Params) || every != 0) && mustEnd:
 		out = append(out, problem{
@@ -281,7 +281,7 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 // validateSpread checks that even the shortest random interval of a periodic fault is a valid interval.
 func (f *Fault) validateSpread(k plan.Kind) []problem {
 	interval := f.Params.Interval()
-	every, _ := findParam(k, "every")
+	every, _ := k.Param("every")
 	shortestAllowed, _ := quantity.ParseDuration(every.Min) // 0 if the kind has no interval
 	if length := f.Params.Duration("length"); f.Params.String("dist") == "pareto" {
 		shortestAllowed = max(shortestAllowed, 2*length)

@@ -110,7 +110,7 @@ func remedyCorrection(i int, f *Fault, edits, hint string) correction {
 // hasField reports whether the fault has a value for its duration, a selector or a parameter with the given name.
 func (f *Fault) hasField(name string) bool {
 	k, _ := plan.LookupKind(f.Kind)
-	if p, ok := findParam(k, name); ok {
+	if p, ok := k.Param(name); ok {
 		return f.Params.Has(p.Key())
 	}
 	return map[string]bool{"for": f.For != 0, "on": f.On != "", "from": f.From != "", "to": f.To != ""}[name]
@@ -118,7 +118,7 @@ func (f *Fault) hasField(name string) bool {
 
 // exampleRemedy returns the remedy that gives the first of the named parameters an example value.
 func exampleRemedy(k plan.Kind, names []string) []remedy {
-	p, _ := findParam(k, names[0])
+	p, _ := k.Param(names[0])
 	return newRemedies(p.Name + ": " + yamldoc.Quote(paramExample(p)))
 }
 
@@ -171,7 +171,7 @@ func (f *Fault) applyEdit(edit string) bool {
 		f.Params = plan.Params{}
 	}
 	remove := func(name string) {
-		p, _ := findParam(k, name)
+		p, _ := k.Param(name)
 		delete(f.Params, p.Key())
 	}
 	if name, ok := strings.CutPrefix(edit, "no "); ok {

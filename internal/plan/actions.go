@@ -55,7 +55,7 @@ var ActionKinds = []FixKind{
 		},
 	},
 	{
-		Name: NodeRestart,
+		Name: NodeRestart, SideEffects: EndsProcess,
 		Doc: "restart nodes gracefully, one at a time, optionally with other settings or another version. " +
 			"Leaders are restarted last. If the store can transfer leadership, brownout first tries to move it " +
 			"to another node",
@@ -82,7 +82,7 @@ var ActionKinds = []FixKind{
 		Example:   "{}",
 	},
 	{
-		Name:      MemberRemove,
+		Name: MemberRemove, SideEffects: EndsProcess | DropsConnections,
 		Doc:       "remove nodes from the cluster's membership, one at a time. The removed nodes keep their data",
 		Mechanism: "the target's own membership change",
 		Probe:     "brownout asks the remaining nodes for the list of members",

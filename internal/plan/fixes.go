@@ -32,6 +32,8 @@ type FixKind struct {
 	Probe           string    // how the fix is verified; shown in the docs
 	Example         string    // example parameters; shown in the docs
 	Effect          FixEffect // the effect of the fix on an active fault
+	Replaces        string    // the kind of fault, if any, that must be healed on the nodes before the fix
+	SideEffects     Effects   // what an action has in common with faults
 	DefaultSelector string    // default node selector; "" if the fix takes no nodes
 	Config          bool      // whether the fix accepts target settings
 	AdminPath       string    // URL path that the target's admin socket must serve for this fix
@@ -75,7 +77,7 @@ var mitigationKinds = []FixKind{
 		Example:   "{fault: f1}", Effect: EndsFault,
 	},
 	{
-		Name: "codec.set", AdminPath: "/codec",
+		Name: "codec.set", AdminPath: "/codec", Replaces: "codec.switch",
 		Doc:       "change the format in which log entries are encoded, without a restart",
 		Mechanism: "codec.switch faults on these nodes are healed, and the target uses the codec for new log entries",
 		Probe:     "brownout asks each node which format it uses",

@@ -67,7 +67,7 @@ const (
 	OnCalls     SelectorForm = "call"    // from: CALLERS, to: CALLEES; the client is one of the default callers
 )
 
-// A Kind describes a fault that a scenario can name: its parameters and documentation. Package faults has the
+// A Kind describes a fault that a scenario can name: its parameters, effects and documentation. Package faults has the
 // implementation, in one table row for each Kind.
 type Kind struct {
 	Name         string
@@ -84,6 +84,20 @@ type Kind struct {
 	Instant      bool     // whether the fault is instantaneous, and so needs no `for` duration
 	OneOf        []string // parameters of which exactly one is required
 	AnyOf        []string // parameters of which at least one is required
+
+	Subsystem Subsystem
+	// Effects returns what a fault with the given parameters may do. It is nil if the kind has none of the [Effects].
+	Effects func(Params) Effects
+}
+
+// Param returns the kind's parameter called name.
+func (k Kind) Param(name string) (Param, bool) {
+	for _, p := range k.Params {
+		if p.Name == name {
+			return p, true
+		}
+	}
+	return Param{}, false
 }
 
 // Kinds lists all kinds of faults. Each family of faults is defined in its own file. The scenario parser, the schema,

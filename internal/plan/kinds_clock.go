@@ -4,6 +4,8 @@ package plan
 var clockKinds = []Kind{
 	{
 		Name: "clock.offset", Doc: "restart a node with its monotonic clocks shifted, as after a reboot",
+		Subsystem: SubsystemMonotonicClock,
+		Effects:   always(EndsProcess | LoadsHostDisk),
 		Providers: []string{"timens"},
 		Mechanism: "brownout runs the node in a time namespace, which needs Linux 6.3. A process gets its " +
 			"clocks when it starts, so brownout kills and restarts the node when the fault begins, and again " +
@@ -28,6 +30,7 @@ var clockKinds = []Kind{
 	},
 	{
 		Name: "clock.skew", Doc: "shift a running node's time of day, or make it drift",
+		Subsystem: SubsystemWallClock,
 		Providers: []string{"agent", "vdso"},
 		AdminPath: "/fault/clock", Alternative: "other programs need the provider vdso", Emulated: true,
 		Mechanism: "In kvserver, the provider `agent` uses a hook in the server. It changes the time that the " +

@@ -4,6 +4,8 @@ package plan
 var cpuKinds = []Kind{
 	{
 		Name: "cpu.quota", Doc: "limit a node's CPU time, as a container's CPU limit does",
+		Subsystem: SubsystemCPU,
+		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1", "freezer2"},
 		Mechanism: "brownout sets a CPU quota on the node's cgroup (cpu.max in cgroup v2, cfs_quota in v1). " +
 			"Once the node has used its quota, it stalls until the next period begins. On a host without that " +
@@ -36,6 +38,8 @@ var cpuKinds = []Kind{
 	},
 	{
 		Name: "cpu.contend", Doc: "make other processes compete for the node's CPUs",
+		Subsystem: SubsystemCPU,
+		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout starts threads that run busy loops, called burners, in a cgroup next to the " +
 			"node's. It pins both cgroups to the same CPUs",
@@ -62,6 +66,8 @@ var cpuKinds = []Kind{
 	},
 	{
 		Name: "cpu.steal", Doc: "take CPU time away from a node, as a busy hypervisor does",
+		Subsystem: SubsystemCPU,
+		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout pins the node to some CPUs, and runs a busy loop with the highest scheduler " +
 			"weight on them. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +
@@ -87,6 +93,8 @@ var cpuKinds = []Kind{
 	},
 	{
 		Name: "cpu.pin", Doc: "restrict a node to some of the host's CPUs",
+		Subsystem: SubsystemCPU,
+		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1", "affinity"},
 		Mechanism: "brownout sets the cpuset of the node's cgroup. On a host without that controller, it sets " +
 			"the CPU affinity of each of the node's threads",

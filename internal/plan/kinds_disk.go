@@ -61,6 +61,8 @@ func FineSelectorParam(kind string, p Params) string {
 var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
+		Subsystem: SubsystemDisk,
+		Effects:   always(LoadsHostDisk),
 		Providers: []string{"fuse", "seccomp", "dm-delay"},
 		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay",
 		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
@@ -98,6 +100,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
+		Subsystem: SubsystemDisk,
+		Effects:   always(LoadsHostDisk),
 		Providers: []string{"fuse", "seccomp"},
 		Mechanism: slowfsNote + "It blocks each matching operation until the hang ends",
 		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
@@ -118,6 +122,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
+		Subsystem: SubsystemDisk,
+		Effects:   always(LoadsHostDisk),
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:     diskLimitProbeNote,
@@ -137,6 +143,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
+		Subsystem: SubsystemDisk,
+		Effects:   always(LoadsHostDisk),
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:     diskLimitProbeNote,
@@ -157,6 +165,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.error", Doc: "make a node's file operations fail",
+		Subsystem: SubsystemDisk,
+		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
 		Mechanism: slowfsNote + "It returns an error instead of performing the operation. A program that reads " +
 			"a file through mmap cannot receive such an error: when a read fails, it gets SIGBUS and crashes. " +
@@ -187,6 +197,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.full", Doc: "fill a node's disk, so that growing a file fails with ENOSPC",
+		Subsystem: SubsystemDisk,
+		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "Once the space in `free` is used up, it fails every operation that would grow " +
 			"a file",
@@ -205,6 +217,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.torn", Doc: "cut a node's power so that only part of a write reaches the disk",
+		Subsystem: SubsystemDisk,
+		Effects:   always(EndsProcess | LosesUnsyncedData | DropsConnections | LoadsHostDisk),
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "It records the writes that have not been fsynced. brownout kills the node, " +
 			"keeps only the beginning of the last such write to each file, and mounts the disk again. Earlier " +
@@ -228,6 +242,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads from its disk",
+		Subsystem: SubsystemDisk,
+		Effects:   always(DamagesData | LoadsHostDisk),
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "It flips bits in the data that a read returns, and leaves the stored data " +
 			"intact. brownout drops the node's files from the page cache, so that the node has to read them " +
@@ -250,6 +266,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: DiskDamage, Doc: "kill a node, damage its files on disk, and start it again",
+		Subsystem: SubsystemDisk,
+		Effects:   always(EndsProcess | DamagesData | LoadsHostDisk),
 		Providers: []string{"files"},
 		Mechanism: "brownout kills the node with SIGKILL, and then changes files in its data directory. The " +
 			"scenario's seed decides which files and which 4 KiB blocks are damaged. Blocks that hold only " +
@@ -298,6 +316,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "power.loss", Doc: "cut a node's power, so that it loses the data that is not yet durable",
+		Subsystem: SubsystemDisk,
+		Effects:   always(EndsProcess | LosesUnsyncedData | DropsConnections | LoadsHostDisk),
 		Providers: []string{"fuse", "ext4"},
 		Mechanism: "brownout kills the node, discards the changes that were not yet durable, and mounts the " +
 			"disk again. With the provider `fuse`, brownout's file system slowfs records such changes from the " +
@@ -358,6 +378,8 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.contend", Doc: "run another process that writes and fsyncs on a node's disk",
+		Subsystem: SubsystemDisk,
+		Effects:   always(LoadsHostDisk),
 		Providers: []string{"tenant"},
 		Mechanism: "A process outside the node's cgroup writes and fsyncs its own files, on the file system " +
 			"that holds the node's data",

@@ -1,9 +1,6 @@
 package plan
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // These are the kinds of DNS faults.
 const (
@@ -30,6 +27,7 @@ var dnsNameParam = Param{
 var dnsKinds = []Kind{
 	{
 		Name: DNSDelay, Doc: "delay the answers to a node's DNS queries",
+		Subsystem: SubsystemDNS,
 		Providers: []string{"nameserver"},
 		Mechanism: dnsServerNote + "waits before it sends each answer",
 		Probe: dnsProbeNote + "It measures their median latency, both for an affected name and for a name that " +
@@ -45,6 +43,7 @@ var dnsKinds = []Kind{
 	},
 	{
 		Name: DNSError, Doc: "fail a node's DNS queries",
+		Subsystem: SubsystemDNS,
 		Providers: []string{"nameserver"},
 		Mechanism: dnsServerNote + "returns an error or drops the query",
 		Probe: dnsProbeNote + "It measures the percentage that fails with the requested error. Queries for a " +
@@ -66,6 +65,7 @@ var dnsKinds = []Kind{
 	},
 	{
 		Name: DNSStale, Doc: "keep a node's DNS answers as they were when the fault began",
+		Subsystem:    SubsystemDNS,
 		Providers:    []string{"nameserver"},
 		Mechanism:    dnsServerNote + "answers from a copy of its records that it made when the fault began",
 		Probe:        dnsProbeNote + "A name whose address has changed must still resolve to the old address",
@@ -100,6 +100,6 @@ func (p *Plan) ChangesAddresses() bool {
 
 // NeedsDNS reports whether the nodes must resolve names by DNS instead of /etc/hosts.
 func (p *Plan) NeedsDNS() bool {
-	isDNS := func(f Fault) bool { return strings.HasPrefix(f.Kind, "dns.") }
+	isDNS := func(f Fault) bool { return SubsystemOf(f.Kind) == SubsystemDNS }
 	return p.ChangesAddresses() || slices.ContainsFunc(p.Faults, isDNS)
 }

@@ -4,6 +4,8 @@ package plan
 var memoryKinds = []Kind{
 	{
 		Name: "memory.limit", Doc: "limit a node's memory, including its page cache",
+		Subsystem: SubsystemMemory,
+		Effects:   always(StallsProcess | StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout sets a memory limit on the node's cgroup (memory.max in cgroup v2, limit_in_bytes " +
 			"in v1). The node cannot use swap",
@@ -19,6 +21,8 @@ var memoryKinds = []Kind{
 	},
 	{
 		Name: "memory.pressure", Doc: "make the kernel reclaim a node's memory constantly",
+		Subsystem: SubsystemMemory,
+		Effects:   always(StallsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node uses without its page cache, " +
 			"plus some headroom. A helper process in the same cgroup keeps writing to a file that is twice as " +
@@ -43,6 +47,8 @@ var memoryKinds = []Kind{
 	},
 	{
 		Name: "memory.oom", Doc: "make the kernel's out-of-memory (OOM) killer kill a node",
+		Subsystem: SubsystemMemory,
+		Effects:   always(EndsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node uses, or to 64 MiB if that " +
 			"is more. A helper process in the cgroup then allocates more memory. The kernel kills the node's " +
@@ -55,6 +61,8 @@ var memoryKinds = []Kind{
 	},
 	{
 		Name: "memory.stall", Doc: "stall a node whenever it allocates memory",
+		Subsystem: SubsystemMemory,
+		Effects:   always(StallsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup1", "cgroup2"},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node already uses, so that further " +
 			"allocations block. With cgroup v1 (memory.oom_control), they block exactly until the stall ends. " +

@@ -4,6 +4,8 @@ package plan
 var neighbourKinds = []Kind{
 	{
 		Name: "neighbour.noisy", Doc: "run processes that compete for the host's CPU, disk, network and memory",
+		Subsystem: SubsystemHost,
+		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout starts processes in cgroups of their own, with the default scheduler weight, and " +
 			"connects them to the nodes' network. Depending on the parameters, they run busy loops, write and " +

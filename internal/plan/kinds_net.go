@@ -4,6 +4,8 @@ package plan
 var netKinds = []Kind{
 	{
 		Name: "net.delay", Doc: "add latency to every packet in one direction of a link",
+		Subsystem: SubsystemNetwork,
+		Effects:   always(AltersPackets),
 		Providers: []string{"wire", "netem"},
 		Mechanism: "An eBPF program redirects the link's packets to brownout's link emulator, which holds each " +
 			"packet for the length of the delay",
@@ -44,6 +46,8 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.loss", Doc: "drop packets in one direction of a link",
+		Subsystem: SubsystemNetwork,
+		Effects:   packetLossEffects,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator decides for each packet whether to drop it. The random choices of " +
 			"one link are independent of those of other links",
@@ -94,6 +98,8 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.duplicate", Doc: "duplicate packets in one direction of a link",
+		Subsystem: SubsystemNetwork,
+		Effects:   always(AltersPackets),
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator sends a copy of a packet directly after the original",
 		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
@@ -107,6 +113,8 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.reorder", Doc: "reorder packets in one direction of a link",
+		Subsystem: SubsystemNetwork,
+		Effects:   always(AltersPackets),
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator delays packets by `add`, but lets some of them pass at once. " +
 			"Those packets overtake the delayed ones",
@@ -126,6 +134,8 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.corrupt", Doc: "corrupt packets in one direction of a link",
+		Subsystem: SubsystemNetwork,
+		Effects:   packetLossEffects,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator flips one bit of a packet after its checksums have been computed. " +
 			"The receiver's kernel notices the wrong checksum and discards the packet",
@@ -140,6 +150,8 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.rate", Doc: "limit the bandwidth in one direction of a link",
+		Subsystem: SubsystemNetwork,
+		Effects:   always(AltersPackets),
 		Providers: []string{"wire", "netem"},
 		Mechanism: "Packets wait in a queue of brownout's link emulator, which sends them on at the limited " +
 			"rate. When the queue is full, new packets are dropped. With `provider: netem`, the size of the " +
@@ -174,6 +186,8 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.mtu", Doc: "drop large packets in one direction of a link (an MTU black hole)",
+		Subsystem: SubsystemNetwork,
+		Effects:   blackHoleEffects,
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops packets that are larger than " +
 			"`size`. The nodes' interfaces keep their MTU. The kernel may send several packets as one large " +
@@ -196,6 +210,8 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.partition", Doc: "partition the network by dropping all packets on some links",
+		Subsystem: SubsystemNetwork,
+		Effects:   blackHoleEffects,
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
 			"partitioned links",
@@ -241,4 +257,27 @@ var netKinds = []Kind{
 			},
 		},
 	},
+}
+
+// blackHoleEffects returns the effects of a fault that drops all the packets that it selects. TCP keeps working if the
+// fault selects only UDP, or tells the sender to use smaller packets.
+func blackHoleEffects(p Params) Effects {
+	if p.String("protocol") == "udp" || p.Bool("icmp") {
+		return AltersPackets
+	}
+	return AltersPackets | DropsConnections
+}
+
+// minDisconnectingLossPercent is the lowest packet loss, in percent, at which TCP's retransmission backoff can last
+// longer than the timeout after which a watch counts as stalled.
+const minDisconnectingLossPercent = 20
+
+// packetLossEffects returns the effects of a fault that loses some packets. A run's events record a fault's [Profile]
+// as the parameter "profile".
+func packetLossEffects(p Params) Effects {
+	isSteady := p.Has("percent") && !p.Has("burst") && !p.Has("profile")
+	if isSteady && p.Float("percent") < minDisconnectingLossPercent {
+		return AltersPackets
+	}
+	return blackHoleEffects(p)
 }

@@ -12,6 +12,8 @@ var idleParam = Param{
 var netTCPKinds = []Kind{
 	{
 		Name: "net.reset", Doc: "reset the established TCP connections of a link",
+		Subsystem: SubsystemNetwork,
+		Effects:   always(AltersPackets),
 		Providers: []string{"sock_diag"},
 		Mechanism: "brownout has the kernel destroy the sockets on the `from` side of the link (SOCK_DESTROY). " +
 			"The program on that side gets an error, and the other side gets a TCP reset (RST)",
@@ -28,6 +30,8 @@ var netTCPKinds = []Kind{
 	},
 	{
 		Name: "net.halfopen", Doc: "silently drop all packets of established TCP connections",
+		Subsystem: SubsystemNetwork,
+		Effects:   blackHoleEffects,
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops the packets of the connections " +
 			"that were open when the fault began. It drops them in both directions unless you set `one_way`, and " +
@@ -50,6 +54,7 @@ var netTCPKinds = []Kind{
 	},
 	{
 		Name: "net.flood", Doc: "flood a link with TCP and UDP traffic that competes with the target's",
+		Subsystem: SubsystemNetwork,
 		Providers: []string{"flows"},
 		Mechanism: "A separate process sends real TCP and UDP traffic over the link at a steady rate. It uses " +
 			"the nodes' network interfaces, but runs outside their cgroups",

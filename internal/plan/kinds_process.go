@@ -8,6 +8,8 @@ const exitProbeNote = "brownout checks that the processes have exited. It then m
 var processKinds = []Kind{
 	{
 		Name: "gc.pause", Doc: "cause a stop-the-world pause of the garbage collector (GC)",
+		Subsystem: SubsystemProcess,
+		Effects:   always(StallsProcess | LoadsHostCPU),
 		Providers: []string{"agent", "emulated"},
 		AdminPath: "/fault/gcpause", Alternative: "process.pause stops any program", Emulated: true,
 		Mechanism: "In kvserver, the provider `agent` causes a real pause. One goroutine computes without " +
@@ -40,6 +42,8 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "process.pause", Doc: "freeze a node's processes",
+		Subsystem: SubsystemProcess,
+		Effects:   always(StallsProcess | LoadsHostDisk),
 		Providers: []string{"freezer2", "sigstop", "freezer1"},
 		Mechanism: "brownout freezes the node with the cgroup v2 freezer. If the host lacks that, it uses " +
 			"SIGSTOP, or else the cgroup v1 freezer. A thread in uninterruptible sleep, as on a hung disk, " +
@@ -74,6 +78,8 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "gc.storm", Doc: "keep a target's garbage collector (GC) constantly busy",
+		Subsystem: SubsystemProcess,
+		Effects:   always(StarvesProcess | LoadsHostCPU),
 		Providers: []string{"agent"},
 		AdminPath: "/fault/gcstorm", Alternative: "cpu.quota has most of the effect of a GC storm",
 		Mechanism: "A hook in the target allocates a large structure full of pointers, which the GC has to " +
@@ -108,6 +114,8 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "process.kill", Doc: "kill a node's processes with SIGKILL (kill -9)",
+		Subsystem:    SubsystemProcess,
+		Effects:      always(EndsProcess | LoadsHostDisk),
 		Providers:    []string{"signal"},
 		Mechanism:    "brownout sends SIGKILL to the node's processes, and later restarts the node with the same data",
 		Probe:        exitProbeNote,
@@ -118,6 +126,8 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "process.term", Doc: "shut a node down gracefully, with SIGTERM",
+		Subsystem: SubsystemProcess,
+		Effects:   always(EndsProcess | StallsProcess | LoadsHostDisk),
 		Providers: []string{"signal"},
 		Mechanism: "brownout sends SIGTERM to the node's first process, or the stop signal that a compose " +
 			"service or its image sets. When that process exits or the `grace` time is over, brownout kills all " +
@@ -136,6 +146,8 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "process.restart", Doc: "kill nodes with SIGKILL and restart them, one after another",
+		Subsystem: SubsystemProcess,
+		Effects:   restartEffects,
 		Providers: []string{"signal"},
 		Mechanism: "brownout kills a node with SIGKILL and starts it again. As soon as that node is ready, it " +
 			"continues with the next selected node. The parameter `data` decides whether a node keeps its " +
@@ -163,6 +175,8 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "process.crashloop", Doc: "kill a node with SIGKILL and restart it, again and again",
+		Subsystem: SubsystemProcess,
+		Effects:   always(EndsProcess | LoadsHostDisk),
 		Providers: []string{"signal"},
 		Mechanism: "brownout kills the node with SIGKILL at regular intervals, even if the node is not ready " +
 			"yet. After each kill, it restarts the node at once",
@@ -184,4 +198,15 @@ var processParam = Param{
 		"keep running, and may start a replacement. When the time of the restart comes, brownout runs the node's " +
 		"command again if that command has exited. If no process has the name a second later, brownout kills and " +
 		"restarts the whole node",
+}
+
+func restartEffects(p Params) Effects {
+	effects := EndsProcess | LoadsHostDisk
+	switch p.String("data") {
+	case "lost":
+		effects |= LosesSyncedData
+	case "older":
+		effects |= LosesSyncedData | StallsProcess // the node is frozen while its data is copied
+	}
+	return effects
 }

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"brownout/internal/selector"
 )
@@ -68,6 +67,8 @@ func newRequestKinds(family, requests string, status Param, filters ...Param) []
 	newKind := func(name, doc, mechanism, probe string, own Param) Kind {
 		return Kind{
 			Name: family + "." + name, Doc: doc, Providers: []string{"proxy"}, SelectorForm: OnCalls,
+			Subsystem: SubsystemRequests,
+			Effects:   always(AltersRequests),
 			Mechanism: "An eBPF program hands the callee's incoming connections to a proxy, which " + mechanism,
 			Probe: "brownout sends test requests from each caller through the proxy to a server of its own. " +
 				probe + ". A request that does not match must be served as usual",
@@ -98,9 +99,7 @@ func newRequestKinds(family, requests string, status Param, filters ...Param) []
 }
 
 // IsRequestFault reports whether a kind of fault acts on HTTP requests or gRPC calls.
-func IsRequestFault(kind string) bool {
-	return strings.HasPrefix(kind, "http.") || strings.HasPrefix(kind, "grpc.")
-}
+func IsRequestFault(kind string) bool { return SubsystemOf(kind) == SubsystemRequests }
 
 // ProxyPorts maps the name of each node that a request fault may select as a callee to the ports of those faults. Port
 // 0 is the node's client port.

@@ -4,6 +4,7 @@ package plan
 var serverKinds = []Kind{
 	{
 		Name: "lock.hold", Doc: "make a target hold the lock on its data longer, as slow code would",
+		Subsystem: SubsystemLock,
 		Providers: []string{"agent"},
 		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
 		Mechanism: "The target locks its data once for each batch of log entries that it applies, and for each " +
@@ -33,6 +34,7 @@ var serverKinds = []Kind{
 	},
 	{
 		Name: "lock.convoy", Doc: "make requests queue behind background tasks that hold the target's lock",
+		Subsystem: SubsystemLock,
 		Providers: []string{"agent"},
 		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
 		Mechanism: "At regular intervals, a hook in the target starts background tasks that take the lock on its " +
@@ -63,6 +65,8 @@ var serverKinds = []Kind{
 	},
 	{
 		Name: "codec.switch", Doc: "change how the leader encodes its log entries, or make them larger",
+		Subsystem: SubsystemProcess,
+		Effects:   always(LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"agent"},
 		AdminPath: "/fault/codec", Alternative: "cpu.quota and net.rate slow down any program",
 		Mechanism: "A codec is a serialization format, such as JSON. From the next log entry on, a hook in the " +

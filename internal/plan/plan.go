@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"brownout/internal/selector"
@@ -168,7 +167,7 @@ const ExecKind = "exec"
 // disk.
 func (p *Plan) HurtsDisks() bool {
 	return p.Target.Resources.LimitsDisk() || slices.ContainsFunc(p.Faults, func(f Fault) bool {
-		return strings.HasPrefix(f.Kind, "disk.") || f.Kind == "power.loss"
+		return SubsystemOf(f.Kind) == SubsystemDisk
 	})
 }
 
