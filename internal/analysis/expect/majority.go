@@ -1,6 +1,11 @@
 package expect
 
-import "brownout/internal/analysis/metric"
+import (
+	"cmp"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
+)
 
 // These are the expectations on a connected majority during a partition.
 const (
@@ -13,6 +18,15 @@ const (
 // IsAboutMajority reports whether the expectation is [MajorityProgresses] or [MajorityStalls].
 func (e Expression) IsAboutMajority() bool {
 	return e.Kind == MajorityProgresses || e.Kind == MajorityStalls
+}
+
+// PartitionName returns the name of the partitions that an expectation on the majority is about.
+func (e Expression) PartitionName() string { return cmp.Or(e.Period.Name, plan.Partition) }
+
+// CoversPartition reports whether an expectation on the majority is about the partition with the given fault id.
+func (e Expression) CoversPartition(id string) bool {
+	name := e.PartitionName()
+	return name == plan.Partition || name == plan.EntryID(id)
 }
 
 // parseMajority parses this rule:

@@ -83,7 +83,7 @@ func (rec *record) actionTriggerHolds() (holds []activeFault) {
 		case e.Type == run.TriggerFired && e.Fix != "":
 			byAction[e.Fix] = len(holds)
 			span := run.Span{Start: e.T - faultTimeSlackNanos, End: math.MaxInt64}
-			holds = append(holds, activeFault{span, "process", run.Site{Nodes: []string{e.Node}}, span.End})
+			holds = append(holds, activeFault{span, triggerHoldEffects, run.Site{Nodes: []string{e.Node}}, span.End})
 		case e.Type == run.ActionEnded && held:
 			length := int64(plan.Params(e.Measured).Float(run.HeldKey))
 			holds[i].End = holds[i].Start + length + 2*faultTimeSlackNanos

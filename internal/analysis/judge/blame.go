@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -203,8 +202,9 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 // Otherwise it returns the zero finding.
 func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
 	for _, f := range j.res.Faults {
+		damagedAtRest := effectsOf(f).All(plan.DamagesData | plan.EndsProcess)
 		for _, n := range failure.Nodes {
-			if f.Kind == plan.DiskDamage && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.StageReady {
+			if damagedAtRest && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.StageReady {
 				return finding{run.FaultNotHealed, fmt.Sprintf(
 					"%s damaged the files of %s, and a store may refuse to run on damaged data", f.ID, n.Node)}
 			}
@@ -242,9 +242,7 @@ func hostExcuse(f *run.FailureData) finding {
 	)
 }
 
-// findUnhealedFault returns a finding for the first fault that may still be active. If a fault ends a process, its
-// probe waits for the node to reply, and so cannot verify the heal while the node stays broken. For such a fault, the
-// start of a new process proves that the fault was healed.
+// findUnhealedFault returns a finding for the first fault that may still be active.
 func (j *judgement) findUnhealedFault() finding {
 	for _, f := range j.res.Faults {
 		if !j.rec.faultFired(f.ID) || f.Healed == run.HealedYes {
@@ -254,9 +252,7 @@ func (j *judgement) findUnhealedFault() finding {
 			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlackNanos && slices.Contains(f.Nodes, e.Node)
 		})
 		probed := j.rec.hasEvent(f.ID, run.FaultHealVerified)
-		endsProcess := matchesKindOrFamily(f.Kind, "process", "power", "disk.torn", diskErrorFaultKind, plan.DiskDamage,
-			"memory.oom")
-		if !restarted || (probed && !endsProcess) {
+		if !restarted || (probed && !restartProvesHeal(f)) {
 			return finding{
 				run.FaultNotHealed,
 				fmt.Sprintf("fault %s %s was not verified as healed%s", f.ID, f.Kind, explanationSuffix(f)),
@@ -266,10 +262,17 @@ func (j *judgement) findUnhealedFault() finding {
 	return finding{}
 }
 
-// matchesKindOrFamily reports whether names contains a fault's kind (disk.delay) or its family (disk).
-func matchesKindOrFamily(kind string, names ...string) bool {
-	family, _, _ := strings.Cut(kind, ".")
-	return slices.Contains(names, kind) || slices.Contains(names, family)
+// restartProvesHeal reports whether the start of a new process proves that a fault was healed. If a fault ends, crashes
+// or pauses a process, its probe waits for the node, and so cannot verify the heal while the node stays broken.
+func restartProvesHeal(f run.Fault) bool {
+	switch plan.SubsystemOf(f.Kind) {
+	case plan.SubsystemMonotonicClock:
+		return false // the injection starts a process too, with the wrong clock
+	case plan.SubsystemProcess:
+		return effectsOf(f).Any(plan.EndsProcess | plan.StallsProcess)
+	default:
+		return effectsOf(f).Any(plan.EndsProcess | plan.FailsFileOps)
+	}
 }
 
 // lastFault returns the fault that ended last, or nil if there is none. If nodes is not empty, only faults on those

@@ -348,3 +348,12 @@ func TestOnlyAWriteThatTookEffectCountsAsAcknowledged(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartProvesHealOnlyIfTheFaultStoppedTheOldProcess(t *testing.T) {
+	for kind, want := range map[string]bool{
+		"process.kill": true, "gc.pause": true, "disk.torn": true, "disk.error": true,
+		"clock.offset": false, "memory.limit": false, "gc.storm": false, "disk.hang": false,
+	} {
+		assertEqual(t, kind, restartProvesHeal(run.Fault{Kind: kind}), want)
+	}
+}

@@ -72,7 +72,8 @@ func (rec *record) judgeCallTimeouts(faults []run.Fault, limit time.Duration) ru
 // mayHideGivingUp reports whether a fault may have stalled a waiting caller, or kept the end of its connection from
 // reaching the callee. The kernel closes the connections of a killed process.
 func mayHideGivingUp(f run.Fault, w run.Wait) bool {
-	return f.End >= w.Since && f.Start <= w.Until && !plan.IsRequestFault(f.Kind) && f.Kind != "process.kill"
+	overlaps := f.End >= w.Since && f.Start <= w.Until
+	return overlaps && !plan.IsRequestFault(f.Kind) && !plan.OnlyKills(f.Kind, f.Requested)
 }
 
 // judgeRetryRates compares the rate of the matching requests during each request fault with their rate before it.

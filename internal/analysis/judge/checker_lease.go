@@ -7,6 +7,7 @@ import (
 
 	"brownout/checker"
 	"brownout/checker/lease"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -16,13 +17,14 @@ func newLeaseChecker(r CheckerInput) checker.Checker {
 	opt := lease.Options{Monitored: true}
 	addDisturbance := func(start run.Event, end int64) {
 		s := checker.Span{Start: start.T, End: end}
+		subsystem := plan.SubsystemOf(start.Kind)
 		// A skewed wall clock does not excuse a violation. Whether the store is to blame depends on its documented
 		// guarantees.
-		if start.Kind == "clock.skew" {
+		if subsystem == plan.SubsystemWallClock {
 			return
 		}
 		opt.Disturbed = append(opt.Disturbed, s)
-		if start.Kind == "clock.offset" {
+		if subsystem == plan.SubsystemMonotonicClock {
 			opt.ClockFaults = append(opt.ClockFaults, s)
 		}
 	}

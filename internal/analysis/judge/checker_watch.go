@@ -49,11 +49,10 @@ func findSilentDisconnects(r CheckerInput) (all []watch.Cut) {
 			if e.Type != run.FaultChanged {
 				started[id] = e
 			}
-			for _, site := range e.Nodes {
-				node, ok := silentlyDisconnectedNode(started[id], site)
-				if !ok {
-					continue
-				}
+			if !effectsOfEvent(started[id]).Any(plan.DropsConnections) {
+				continue
+			}
+			for _, node := range clientFacingNodes(e.Site()) {
 				if r.Plan.Load.Endpoints == "client" {
 					node = "" // the client program may use any node
 				}
@@ -72,35 +71,18 @@ func findSilentDisconnects(r CheckerInput) (all []watch.Cut) {
 	return all
 }
 
-// minDisconnectingLossPercent is the lowest packet loss, in percent, at which TCP's retransmission backoff can last
-// longer than the timeout after which a watch counts as stalled.
-const minDisconnectingLossPercent = 20
-
-// silentlyDisconnectedNode returns the node whose client connections a fault can break without the clients receiving an
-// error. start is the event that started the fault, and site is the node or link that the fault acts on. ok is false
-// for a process kill or a connection reset, for example, because the client receives an error.
-func silentlyDisconnectedNode(start run.Event, site string) (node string, ok bool) {
-	// These faults do not break TCP connections.
-	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true {
-		return "", false
-	}
-	switch start.Kind {
-	case "power.loss", "disk.torn", plan.MemberRemove:
-		return site, true
-	case "net.loss", "net.corrupt":
-		p := plan.Params(start.Requested)
-		if p.Has("percent") && p.Float("percent") < minDisconnectingLossPercent && !p.Has("burst") &&
-			!p.Has("profile") {
-			return "", false
+// clientFacingNodes returns the nodes whose client connections pass through a site.
+func clientFacingNodes(site run.Site) []string {
+	nodes := slices.Clone(site.Nodes)
+	for _, l := range site.Links {
+		switch selector.Client {
+		case l.From:
+			nodes = append(nodes, l.To)
+		case l.To:
+			nodes = append(nodes, l.From)
 		}
-	case "net.partition", "net.halfopen", "net.mtu":
-	default:
-		return "", false
 	}
-	if node, ok := strings.CutPrefix(site, selector.Client+">"); ok {
-		return node, true
-	}
-	return strings.CutSuffix(site, ">"+selector.Client)
+	return nodes
 }
 
 // loadIsSoleWriter reports whether the load is the only writer, so that the history contains all writes to the store.

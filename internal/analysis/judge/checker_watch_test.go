@@ -41,32 +41,6 @@ func TestClientPartitionOrPowerLossDisconnectsClientsSilentlyButKillDoesNot(t *t
 	}
 }
 
-func TestFaultThatLeavesTCPWorkingDoesNotDisconnectClients(t *testing.T) {
-	for kind, requested := range map[string]plan.Params{
-		"net.partition": {"protocol": "udp"}, "net.mtu": {"icmp": true},
-	} {
-		if _, cuts := silentlyDisconnectedNode(run.Event{Kind: kind, Requested: requested}, "client>n2"); cuts {
-			t.Errorf("%s with %v excuses a stalled watch", kind, requested)
-		}
-	}
-}
-
-func TestLightPacketLossDisconnectsClientsOnlyIfItComesInBursts(t *testing.T) {
-	for _, tt := range []struct {
-		requested plan.Params
-		want      bool
-	}{
-		{plan.Params{"percent": minDisconnectingLossPercent}, true},
-		{plan.Params{"percent": minDisconnectingLossPercent - 1}, false},
-		{plan.Params{"percent": 1, "burst": 10}, true},
-		{plan.Params{"percent": 1, "profile": "ramp"}, true},
-		{plan.Params{}, true},
-	} {
-		_, got := silentlyDisconnectedNode(run.Event{Kind: "net.loss", Requested: tt.requested}, "client>n2")
-		assertEqual(t, fmt.Sprint(tt.requested), got, tt.want)
-	}
-}
-
 // The clients of both nodes count as disconnected until the fault's first heal event.
 func TestFaultMovedToAnotherNodeDisconnectsClientsOfBothNodes(t *testing.T) {
 	events := []run.Event{

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -47,12 +48,14 @@ func newStallDisturbance(source disturbanceSource, s run.Span, why string) distu
 // faultTimeSlackNanos is how long, in ns, a fault may act before its start event or after its end event.
 const faultTimeSlackNanos = int64(300e6)
 
-// These are the families of faults that can explain why a node was stopped, throttled or unreachable.
-var (
-	stoppingFaultFamilies     = []string{"process", "memory", "power"}
-	throttlingFaultFamilies   = []string{"cpu", "memory", "neighbour"}
-	partitioningFaultFamilies = []string{"net", "process", "power"}
-)
+// stallCauses holds, for each kind of stall, the effects of a fault that can explain it.
+var stallCauses = map[run.StallKind]plan.Effects{
+	run.NodeStopped:       plan.EndsProcess | plan.StallsProcess,
+	run.NodeFrozen:        plan.EndsProcess | plan.StallsProcess,
+	run.NodeThrottled:     plan.StarvesProcess,
+	run.NodeUnreachable:   plan.EndsProcess | plan.AltersPackets,
+	run.SupervisorStalled: plan.LoadsHostCPU,
+}
 
 // findDisturbances returns the recorded stalls and slowdowns of the testbed, the host and the nodes that no planned
 // fault explains, sorted by start.
@@ -74,7 +77,7 @@ func (rec *record) findDisturbances() []disturbance {
 	out = slices.Concat(out, rec.cpuDisturbances(), rec.quotaStalls())
 	for _, h := range rec.testbed.hostPhases {
 		for _, s := range h.DiskStalls {
-			if !rec.isFaultActive("", s, diskStallingFaultFamilies) {
+			if !rec.isFaultActive("", s, plan.LoadsHostDisk) {
 				d := newStallDisturbance(sourceHostDisk, s, "the host's disk stalled "+durationAndStartText(s))
 				d.cause = newNoiseMeasurement(diskStalledMetric, spanText(d.Span), d.Span, 1, 0).NoiseCause
 				out = append(out, d)
@@ -102,7 +105,7 @@ func (rec *record) cpuDisturbances() (out []disturbance) {
 			switch {
 			case p.ForeignCPU > maxOtherProgramsCPUShare:
 				n = newNoiseMeasurement(otherProgramsCPUMetric, spanText(s), s, p.ForeignCPU, maxOtherProgramsCPUShare)
-			case p.StolenCPU > maxStolenCPUShare && !rec.isFaultActive("", p.Span, cpuHeavyFaultFamilies):
+			case p.StolenCPU > maxStolenCPUShare && !rec.isFaultActive("", p.Span, plan.LoadsHostCPU):
 				n = newNoiseMeasurement(stolenCPUMetric, spanText(s), s, p.StolenCPU, maxStolenCPUShare)
 			default:
 				continue
@@ -142,12 +145,7 @@ func (rec *record) nodeStalls() (out []disturbance) {
 		if n.Kind == run.NodeDown {
 			continue // an unexpected exit is judged separately
 		}
-		families := map[run.StallKind][]string{
-			run.NodeStopped: stoppingFaultFamilies, run.NodeFrozen: stoppingFaultFamilies,
-			run.NodeThrottled:   throttlingFaultFamilies,
-			run.NodeUnreachable: partitioningFaultFamilies, run.SupervisorStalled: cpuHeavyFaultFamilies,
-		}[n.Kind]
-		if rec.isFaultActive(n.node, n.Span, families) {
+		if rec.isFaultActive(n.node, n.Span, stallCauses[n.Kind]) {
 			continue
 		}
 		if n.Kind == run.SupervisorStalled {

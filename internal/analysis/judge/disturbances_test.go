@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -343,5 +344,28 @@ func TestNodesStoppedWithoutAFaultAreNotReportedAsHang(t *testing.T) {
 	st.stallNodes(run.NodeStopped, 8500*ms, 15*s, "n1", "n2", "n3")
 	if p := mustJudge(t, st.files(t)).Progress; p.Verdict == progressHang {
 		t.Errorf("progress = %+v", p)
+	}
+}
+
+func TestStallIsPlannedOnlyIfTheActiveFaultCanCauseIt(t *testing.T) {
+	for _, tt := range []struct {
+		kind    string
+		stall   run.StallKind
+		planned bool
+	}{
+		{"process.pause", run.NodeFrozen, true},
+		{"gc.pause", run.NodeFrozen, true},
+		{"disk.delay", run.NodeFrozen, false},
+		{"disk.torn", run.NodeStopped, true},
+		{"disk.torn", run.NodeUnreachable, true},
+		{"process.pause", run.NodeUnreachable, false},
+		{"cpu.quota", run.NodeThrottled, true},
+		{"process.kill", run.NodeThrottled, false},
+	} {
+		rec := &record{events: []run.Event{{T: s, Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1"}}}}
+		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.kind}}
+		stall := run.StallData{Span: run.Span{Start: 2 * s, End: 3 * s}, Kind: tt.stall}
+		rec.testbed.nodeStalls = []nodeStall{{node: "n1", StallData: stall}}
+		assertEqual(t, fmt.Sprint(tt.stall, " during ", tt.kind), len(rec.nodeStalls()) == 0, tt.planned)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"brownout/checker"
 	"brownout/internal/plan"
@@ -139,7 +140,7 @@ func (j *judgement) assessAgainstGuarantee(c run.Claim, at int64) run.Breach {
 }
 
 func emptiesDisk(e run.Event) bool {
-	return e.Kind == "process.restart" && e.Requested["data"] == "lost"
+	return e.Requested["data"] == "lost" && effectsOfEvent(e).Any(plan.LosesSyncedData)
 }
 
 // isWipeBeforeLoad reports whether t precedes the first request, and all nodes exited and lost their data before that
@@ -175,15 +176,20 @@ func (rec *record) describeGuaranteeVoidingEvent(c run.Claim, at int64) string {
 		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
 			return fmt.Sprintf("the exit of %s: %s", e.Node, c.Text)
 		case e.Type != run.FaultFired && e.Type != run.FixApplied && e.Type != run.ActionStarted:
-		case matchesKindOrFamily(e.Kind, c.Except...):
+		case isExcepted(c, e.Kind):
 			return name + ": " + c.Text
 		case emptiesDisk(e) && rec.isWipeBeforeLoad(e.T):
-		case e.Kind == "disk.corrupt", e.Kind == "disk.damage", emptiesDisk(e),
-			e.Kind == "process.restart" && e.Requested["data"] == "older":
+		case effectsOfEvent(e).Any(plan.DamagesData | plan.LosesSyncedData):
 			return name + ": its guarantees assume that a disk returns what was synced to it"
-		case e.Kind == "node.restart" && e.Requested["reads"] != nil:
+		case e.Kind == plan.NodeRestart && e.Requested["reads"] != nil:
 			return name + ": the guarantees apply to the earlier settings"
 		}
 	}
 	return ""
+}
+
+// isExcepted reports whether a guarantee excludes a kind of fault (disk.delay) or its family (disk).
+func isExcepted(c run.Claim, kind string) bool {
+	family, _, _ := strings.Cut(kind, ".")
+	return slices.Contains(c.Except, kind) || slices.Contains(c.Except, family)
 }

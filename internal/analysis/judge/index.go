@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 	"sort"
-	"strings"
 	"sync"
 
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -71,10 +71,18 @@ func (rec *record) hasEvent(fault string, t run.EventType) bool {
 	return slices.ContainsFunc(rec.index().byFault[fault], func(e run.Event) bool { return e.Type == t })
 }
 
+func effectsOf(f run.Fault) plan.Effects { return plan.EffectsOf(f.Kind, f.Requested) }
+
+// effectsOfEvent returns the effects of the fault or action that an event is about.
+func effectsOfEvent(e run.Event) plan.Effects { return plan.EffectsOf(e.Kind, e.Requested) }
+
+// triggerHoldEffects are the effects of a trigger that keeps a node blocked, which is like a pause.
+const triggerHoldEffects = plan.StallsProcess | plan.LoadsHostDisk
+
 // An activeFault is the period in which a fault may have had an effect.
 type activeFault struct {
 	run.Span
-	family      string
+	effects     plan.Effects
 	site        run.Site
 	maxEndSoFar int64 // the latest end among this fault and all that start before it
 }
@@ -87,17 +95,18 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 		if !healed {
 			f.End = math.MaxInt64 - faultTimeSlackNanos
 		}
-		if family, _, _ := strings.Cut(p.Kind, "."); fired {
+		if fired {
 			out = append(out, activeFault{
 				run.Span{Start: f.Start - faultTimeSlackNanos, End: f.End + faultTimeSlackNanos},
-				family, f.Site(),
+				p.Effects(), f.Site(),
 				f.End + faultTimeSlackNanos,
 			})
 		}
 		// A trigger that fired may keep its node stopped until the fault has been injected.
 		if t := f.Trigger; t != nil && t.At != 0 {
 			held := run.Span{Start: t.At - faultTimeSlackNanos, End: f.Start + faultTimeSlackNanos}
-			out = append(out, activeFault{held, "process", run.Site{Nodes: []string{t.Node}}, held.End})
+			effects := triggerHoldEffects | p.Effects()&plan.EndsProcess // a crash is recorded only once it is complete
+			out = append(out, activeFault{held, effects, run.Site{Nodes: []string{t.Node}}, held.End})
 		}
 	}
 	out = append(out, rec.actionTriggerHolds()...)
@@ -108,15 +117,15 @@ func (rec *record) findActiveFaults() (out []activeFault) {
 	return out
 }
 
-// isFaultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some
+// isFaultActive reports whether a fault with one of the effects was active on a node ("" for any node) at some
 // time in s.
-func (rec *record) isFaultActive(node string, s run.Span, families []string) bool {
+func (rec *record) isFaultActive(node string, s run.Span, effects plan.Effects) bool {
 	all := rec.index().activeFaults()
 	for i := sort.Search(len(all), func(i int) bool { return all[i].Start > s.End }) - 1; i >= 0; i-- {
 		switch f := &all[i]; {
 		case f.maxEndSoFar < s.Start:
 			return false
-		case f.End < s.Start || !slices.Contains(families, f.family):
+		case f.End < s.Start || !f.effects.Any(effects):
 		case node == "" || f.site.Touches(node):
 			return true
 		}

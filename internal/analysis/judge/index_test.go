@@ -34,30 +34,31 @@ func TestFaultCountsAsActiveOnItsNodesFromInjectionUntilHealed(t *testing.T) {
 	}}
 	rec.plan.Faults = []plan.Fault{
 		{ID: "unhealed", Kind: "disk.delay"},
-		{ID: "short", Kind: "cpu.limit"},
+		{ID: "short", Kind: "cpu.quota"},
 		{ID: "long", Kind: "net.loss"},
 		{ID: "expired", Kind: "memory.limit"},
 	}
 	for _, tt := range []struct {
-		name, node, family string
-		at                 int64
-		want               bool
+		name, node string
+		effects    plan.Effects
+		at         int64
+		want       bool
 	}{
-		{"at the earliest time", "n1", "net", 10*s - slack, true},
-		{"before that", "n1", "net", 10*s - slack - 1, false},
-		{"at the latest time", "n1", "net", 20*s + slack, true},
-		{"after that", "n1", "net", 20*s + slack + 1, false},
-		{"at the other end of the link", "n2", "net", 15 * s, true},
-		{"on another node", "n3", "net", 15 * s, false},
-		{"on any node", "", "net", 15 * s, true},
-		{"a short fault that ended during a long one", "n3", "cpu", 15 * s, false},
-		{"a fault that was never healed", "n1", "disk", 99 * s, true},
-		{"a trigger holds its node", "n2", "process", 31 * s, true},
-		{"the trigger has released its node", "n2", "process", 33 * s, false},
-		{"a fault that was never injected", "", "memory", 15 * s, false},
-		{"a trigger that never fired", "", "process", 0, false},
+		{"at the earliest time", "n1", plan.AltersPackets, 10*s - slack, true},
+		{"before that", "n1", plan.AltersPackets, 10*s - slack - 1, false},
+		{"at the latest time", "n1", plan.AltersPackets, 20*s + slack, true},
+		{"after that", "n1", plan.AltersPackets, 20*s + slack + 1, false},
+		{"at the other end of the link", "n2", plan.AltersPackets, 15 * s, true},
+		{"on another node", "n3", plan.AltersPackets, 15 * s, false},
+		{"on any node", "", plan.AltersPackets, 15 * s, true},
+		{"a short fault that ended during a long one", "n3", plan.StarvesProcess, 15 * s, false},
+		{"a fault that was never healed", "n1", plan.LoadsHostDisk, 99 * s, true},
+		{"a trigger holds its node", "n2", plan.StallsProcess, 31 * s, true},
+		{"the trigger has released its node", "n2", plan.StallsProcess, 33 * s, false},
+		{"a fault that was never injected", "", plan.StarvesProcess, 15 * s, false},
+		{"a trigger that never fired", "", plan.StallsProcess, 0, false},
 	} {
-		got := rec.isFaultActive(tt.node, run.Span{Start: tt.at, End: tt.at}, []string{tt.family})
+		got := rec.isFaultActive(tt.node, run.Span{Start: tt.at, End: tt.at}, tt.effects)
 		assertEqual(t, tt.name, got, tt.want)
 	}
 }

@@ -119,7 +119,7 @@ func (rec *record) diskStallExcuse(p expectation) finding {
 	}
 	for _, h := range rec.testbed.hostPhases {
 		if f := valueOrZero(h.DiskStalled); f > maxDiskStalledShare &&
-			rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) &&
+			rec.isJudgedPhaseWithoutFaults(h.phase, plan.LoadsHostDisk) &&
 			isHarderIfPhaseIsSlow(p.Expression, h.phase) {
 			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
 				"%.0f %%): a probe fsync took %s",
@@ -151,20 +151,11 @@ func isHarderIfSlow(s expect.Expression) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
-// These are the families of faults that can themselves cause CPU steal, or stall the host's disk.
-var (
-	cpuHeavyFaultFamilies     = []string{"cpu", "memory", "gc", "codec", "neighbour"}
-	diskStallingFaultFamilies = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
-)
-
-// isJudgedPhaseWithoutFaults reports whether a phase affects the verdict, and no fault of the given families can
+// isJudgedPhaseWithoutFaults reports whether a phase affects the verdict, and no fault with one of the effects can
 // explain why the host was slow in that phase.
-func (rec *record) isJudgedPhaseWithoutFaults(phase string, families []string) bool {
-	return phase == "baseline" ||
-		(isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
-			family, _, _ := strings.Cut(f.Kind, ".")
-			return slices.Contains(families, family)
-		}))
+func (rec *record) isJudgedPhaseWithoutFaults(phase string, effects plan.Effects) bool {
+	explains := func(f plan.Fault) bool { return f.Effects().Any(effects) }
+	return phase == "baseline" || (isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, explains))
 }
 
 // isJudgedPhase reports whether measurements from a phase affect the verdict.

@@ -189,13 +189,13 @@ func TestHostIsNotBlamedForNoiseDuringWarmupOrCPUFaults(t *testing.T) {
 	}{
 		{"before", "net.delay", false},
 		{"warmup", "net.delay", false},
-		{"baseline", "cpu.limit", true},
+		{"baseline", "cpu.quota", true},
 		{"fault", "net.delay", true},
-		{"fault", "cpu.limit", false},
+		{"fault", "cpu.quota", false},
 	} {
 		rec := &record{plan: plan.Plan{Faults: []plan.Fault{{Kind: tt.fault}}}}
 		assertEqual(t, tt.phase+" with "+tt.fault,
-			rec.isJudgedPhaseWithoutFaults(tt.phase, cpuHeavyFaultFamilies), tt.want)
+			rec.isJudgedPhaseWithoutFaults(tt.phase, plan.LoadsHostCPU), tt.want)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -184,7 +185,7 @@ func (rec *record) countLeaderChanges(shard string, spans []run.Span) int {
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
 			return rec.isFaultActive("", run.Span{Start: c.at - int64(hangThreshold), End: c.at},
-				slices.Concat(stoppingFaultFamilies, partitioningFaultFamilies))
+				plan.EndsProcess|plan.StallsProcess|plan.AltersPackets)
 		}
 		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) &&
 			(shard == "" || shard == c.shard) {

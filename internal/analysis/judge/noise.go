@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -96,13 +97,13 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 			keepWorst(&foreign, otherProgramsCPUMetric, valueOrZero(h.ForeignCPU), maxOtherProgramsCPUShare)
 			keepWorst(&testbed, testbedCPUMetric, meanCPUUsage(rec.cpuUsages(h)).host.Testbed, maxTestbedCPUShare)
 		}
-		if rec.isJudgedPhaseWithoutFaults(h.phase, cpuHeavyFaultFamilies) {
+		if rec.isJudgedPhaseWithoutFaults(h.phase, plan.LoadsHostCPU) {
 			keepWorst(&stolen, stolenCPUMetric, valueOrZero(h.StolenCPU), maxStolenCPUShare)
 		}
 		if f := valueOrZero(h.FsyncP50); f > 0 && out.FsyncP50 == 0 {
 			out.FsyncP50 = f
 		}
-		if rec.isJudgedPhaseWithoutFaults(h.phase, diskStallingFaultFamilies) {
+		if rec.isJudgedPhaseWithoutFaults(h.phase, plan.LoadsHostDisk) {
 			out.DiskStalled = max(out.DiskStalled, valueOrZero(h.DiskStalled))
 			out.FsyncMax = max(out.FsyncMax, valueOrZero(h.FsyncMax))
 		}
@@ -158,7 +159,7 @@ func (rec *record) busyHostExcuse() finding {
 		if f := valueOrZero(h.ForeignCPU); f > busyOtherProgramsCPUShare && isJudgedPhase(h.phase) {
 			n = newNoiseMeasurement(otherProgramsCPUMetric, h.phase, run.Span{}, f, busyOtherProgramsCPUShare)
 		} else if f := valueOrZero(h.StolenCPU); f > busyStolenCPUShare &&
-			rec.isJudgedPhaseWithoutFaults(h.phase, cpuHeavyFaultFamilies) {
+			rec.isJudgedPhaseWithoutFaults(h.phase, plan.LoadsHostCPU) {
 			n = newNoiseMeasurement(stolenCPUMetric, h.phase, run.Span{}, f, busyStolenCPUShare)
 		} else {
 			continue
@@ -185,7 +186,7 @@ func (rec *record) measureCPUContention(spans []run.Span) (noiseMeasurement, boo
 			}
 			all += d
 			foreign += d * p.ForeignCPU
-			if !rec.isFaultActive("", p.Span, cpuHeavyFaultFamilies) {
+			if !rec.isFaultActive("", p.Span, plan.LoadsHostCPU) {
 				stolen += d * p.StolenCPU
 			}
 		}

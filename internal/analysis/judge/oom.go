@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -13,14 +14,17 @@ import (
 // which fails the run. outside is the first kill caused from outside the run, which makes the run inconclusive. A kill
 // during a fault that itself consumes the memory is ignored.
 func (j *judgement) findOOMKills() (declared, outside finding) {
+	exhaustsMemory := func(f run.Fault) bool { return effectsOf(f).Any(plan.ExhaustsMemory) }
+	limitsMemory := func(f run.Fault) bool { return plan.SubsystemOf(f.Kind) == plan.SubsystemMemory }
+
 	for _, e := range j.rec.events {
 		if e.Type != run.NodeOOM {
 			continue
 		}
 		d, _ := run.Unpack[run.OOMData](e) // the event was validated when it was read
-		active := func(kinds ...string) int {
+		active := func(matches func(run.Fault) bool) int {
 			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
-				return matchesKindOrFamily(f.Kind, kinds...) && slices.Contains(f.Nodes, e.Node) &&
+				return matches(f) && slices.Contains(f.Nodes, e.Node) &&
 					f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
 			})
 		}
@@ -29,15 +33,15 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 			when = "before the load"
 		}
 		switch {
-		case active("memory.oom", "memory.pressure", "memory.stall") >= 0:
+		case active(exhaustsMemory) >= 0:
 		case d.Limit > 0 && j.rec.restartedAfterOOMKill(e):
 		case d.Limit == 0:
 			outside = cmp.Or(outside, finding{run.NodeEnded, fmt.Sprintf("a process of %s was OOM-killed %s because "+
 				"the host, or a cgroup around brownout, ran out of memory", e.Node, when)})
 		default:
 			source := "target.resources.memory"
-			if i := active("memory.limit"); i >= 0 {
-				source = j.res.Faults[i].ID + " memory.limit"
+			if i := active(limitsMemory); i >= 0 {
+				source = j.res.Faults[i].ID + " " + j.res.Faults[i].Kind
 			} else if j.rec.plan.Target.Kind == "compose" {
 				source = "the compose file or " + source
 			}

@@ -1,7 +1,6 @@
 package judge
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -280,15 +279,14 @@ func (j *judgement) evaluateMajority(x expectation) run.Expectation {
 	if x.Kind == expect.MajorityStalls {
 		withProgress, withStall = run.Fail, run.Pass
 	}
-	name := cmp.Or(x.Period.Name, plan.Partition)
-	isNamed := func(id string) bool { return name == plan.Partition || name == plan.EntryID(id) }
+	name := x.PartitionName()
 	e := lacksEvidence("no majority was connected during " + name + ", or no link between replicas was cut")
 	rank := 0
 	outcomes := []run.PartitionOutcome{
 		run.NoMajority, run.MajorityProgressed, run.ProgressNotChecked, run.ProgressUnknown, run.MajorityStalled,
 	}
 	for _, p := range j.res.Partitions {
-		if r := slices.Index(outcomes, p.Outcome); r > rank && slices.ContainsFunc(p.Faults, isNamed) {
+		if r := slices.Index(outcomes, p.Outcome); r > rank && slices.ContainsFunc(p.Faults, x.CoversPartition) {
 			rank = r
 			e = run.Expectation{Verdict: run.Inconclusive, Reason: p.Reason, Why: p.Why}
 		}

@@ -328,7 +328,7 @@ func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 // restartTime returns the longest time that one of a fault's nodes took from a start during the fault until it was
 // ready.
 func (rec *record) restartTime(f *run.Fault) (longest int64) {
-	if !strings.HasPrefix(f.Kind, "process.") && f.Kind != "power.loss" {
+	if !effectsOf(*f).Any(plan.EndsProcess) {
 		return 0
 	}
 	events := rec.index().sortedEvents

@@ -391,6 +391,9 @@ func TestRestartTimeComesFromTheSlowestNode(t *testing.T) {
 	}{
 		{"a kill", "process.kill", restart, s},
 		{"a power loss", "power.loss", restart, s},
+		{"a torn write", "disk.torn", restart, s},
+		{"an OOM kill", "memory.oom", restart, s},
+		{"a pause during another fault's restart", "process.pause", restart, 0},
 		{"a fault that restarts nothing", "disk.delay", restart, 0},
 		{"two nodes", "process.kill", append(restart, started("n2", 2*s), ready("n2", 3500*ms)), 1500 * ms},
 		{"another node", "process.kill", []run.Event{started("n3", 3*s), ready("n3", 4*s)}, 0},

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -53,7 +54,8 @@ func describePowerLossModel(faults []run.Fault) string {
 	var measured, strict, unmeasured, defaultModelLoses bool
 	var names, files string
 	for _, f := range faults {
-		if f.Kind != "power.loss" || f.Provider == "" { // A fault without a provider was never injected.
+		wasInjected := f.Provider != ""
+		if !wasInjected || !effectsOf(f).Any(plan.LosesUnsyncedData) {
 			continue
 		}
 		synced := f.Requested["names"] == "synced"

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -88,7 +89,7 @@ func (rec *record) refusedWritesWarning() string {
 // failedDuringRequestFault reports whether a fault on requests may have failed an operation that the store never saw.
 func (rec *record) failedDuringRequestFault(o *history.Op) bool {
 	return o.Outcome != history.OK &&
-		rec.isFaultActive("", run.Span{Start: o.Call, End: o.Return}, []string{"http", "grpc"})
+		rec.isFaultActive("", run.Span{Start: o.Call, End: o.Return}, plan.AltersRequests)
 }
 
 // storeFullPattern matches the error messages with which stores report that they are out of space or memory.

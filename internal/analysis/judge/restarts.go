@@ -51,15 +51,20 @@ func (rec *record) restartedAfterOOMKill(kill run.Event) bool {
 func (j *judgement) restartHint(e run.Event) string {
 	t := j.rec.plan.Target
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
-		family, _, _ := strings.Cut(f.Kind, ".")
-		return (family == "disk" || family == "memory") && f.Kind != plan.DiskDamage &&
-			slices.Contains(f.Nodes, e.Node) && f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
+		wasActive := f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
+		return wasActive && slices.Contains(f.Nodes, e.Node) && mayCrashWithoutRestart(f)
 	})
 	if i < 0 || t.Restart != nil || isPolicyRestart(e) {
 		return ""
 	}
 	return fmt.Sprintf("; if a supervisor would restart it under %s, write target.restart: on-failure",
 		j.res.Faults[i].Kind)
+}
+
+// mayCrashWithoutRestart reports whether a fault may make a process exit, and does not start it again.
+func mayCrashWithoutRestart(f run.Fault) bool {
+	subsystem := plan.SubsystemOf(f.Kind)
+	return (subsystem == plan.SubsystemDisk || subsystem == plan.SubsystemMemory) && !effectsOf(f).Any(plan.EndsProcess)
 }
 
 // nodesLeftDownExcuse returns a reason not to blame a store that did not recover, if the policy "restart: never" left

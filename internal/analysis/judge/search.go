@@ -13,15 +13,11 @@ import (
 // This file applies the limits in [plan.Search]. The commands that search for failures, hunt and crashtest, set these
 // limits for their runs.
 
-const (
-	// diskErrorFaultKind is the kind of the fault that makes a system call fail.
-	diskErrorFaultKind = "disk.error"
-	// maxOtherCPUShareInSearch is the share of the host's CPU time that other programs may use while a store has to
-	// recover.
-	maxOtherCPUShareInSearch = 0.75
-)
+// maxOtherCPUShareInSearch is the share of the host's CPU time that other programs may use while a store has to
+// recover.
+const maxOtherCPUShareInSearch = 0.75
 
-// markDiskErrorExitsExpected marks each node exit during a disk.error fault as expected. A store that exits after a
+// markDiskErrorExitsExpected marks each node exit during injected disk errors as expected. A store that exits after a
 // failed system call is correct, provided that it starts again and has kept all acknowledged writes.
 func markDiskErrorExitsExpected(events []run.Event) {
 	for i, e := range events {
@@ -34,11 +30,11 @@ func markDiskErrorExitsExpected(events []run.Event) {
 	}
 }
 
-// exitedDuringDiskError reports whether a disk.error fault may have affected the process that exited.
+// exitedDuringDiskError reports whether injected disk errors may have affected the process that exited.
 func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
-	affectsNode := map[string]bool{} // ids of the disk.error faults on the exited node
+	affectsNode := map[string]bool{} // ids of the faults that fail file operations on the exited node
 	for _, e := range events {
-		if e.Kind == diskErrorFaultKind && (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) {
+		if (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) && effectsOfEvent(e).Any(plan.FailsFileOps) {
 			affectsNode[e.Fault] = true
 		}
 	}
@@ -48,7 +44,7 @@ func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 		case e.T > exit.T:
 		case e.Type == run.NodeStarted && e.Node == exit.Node:
 			started = max(started, e.T)
-		case e.Kind != diskErrorFaultKind || !affectsNode[e.Fault]:
+		case !affectsNode[e.Fault]:
 		// The trigger's event counts too, because the failed system call can end the process before FaultFired is
 		// recorded.
 		case e.Type == run.TriggerFired, e.Type == run.FaultFired:

@@ -135,9 +135,9 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 			st := newHealthyRun()
 			st.plan.Expect = st.plan.Expect[:2]
 			st.plan.Search = &plan.Search{Recover: time.Minute, MaxStall: time.Minute}
-			st.plan.Faults[0].Kind = diskErrorFaultKind
-			st.event(run.FaultFired).Kind = diskErrorFaultKind
-			st.event(run.FaultHealed).Kind = diskErrorFaultKind
+			st.plan.Faults[0].Kind = "disk.error"
+			st.event(run.FaultFired).Kind = "disk.error"
+			st.event(run.FaultHealed).Kind = "disk.error"
 			tt.change(st)
 			if res := mustJudge(t, st.files(t)); res.Reason != tt.want {
 				t.Errorf("reason = %s (%s), want %s", res.Reason, res.Why, tt.want)
@@ -149,13 +149,13 @@ func TestBugSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 // The fault must have affected the very process that exited.
 func TestInjectedDiskErrorExplainsOnlyTheExitOfTheProcessItHit(t *testing.T) {
 	diskError := func(at int64, kind run.EventType) run.Event {
-		return run.Event{T: at, Type: kind, Fault: "f1", Kind: diskErrorFaultKind, Nodes: []string{"n2"}}
+		return run.Event{T: at, Type: kind, Fault: "f1", Kind: "disk.error", Nodes: []string{"n2"}}
 	}
 	start := func(at int64, node string) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }
 	fired := diskError(2*s, run.FaultFired)
 	healed := diskError(4*s, run.FaultHealed)
-	trigger := run.Event{T: 2 * s, Type: run.TriggerFired, Fault: "f1", Kind: diskErrorFaultKind, Node: "n2"}
-	elsewhere := run.Event{T: 2 * s, Type: run.FaultFired, Fault: "f2", Kind: diskErrorFaultKind, Nodes: []string{"n1"}}
+	trigger := run.Event{T: 2 * s, Type: run.TriggerFired, Fault: "f1", Kind: "disk.error", Node: "n2"}
+	elsewhere := run.Event{T: 2 * s, Type: run.FaultFired, Fault: "f2", Kind: "disk.error", Nodes: []string{"n1"}}
 	delay := run.Event{T: 2 * s, Type: run.FaultFired, Fault: "f3", Kind: "disk.delay", Nodes: []string{"n2"}}
 	for _, tt := range []struct {
 		name   string

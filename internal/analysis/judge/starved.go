@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -73,7 +74,7 @@ func (rec *record) cpuUsages(h hostPhaseData) (out []cpuUsage) {
 				p.Use), confined: p.ConfinedCPUUse != nil,
 			host: *p.Use, otherPrograms: p.ForeignCPU,
 		}
-		if u.Stolen > 0 && rec.isFaultActive("", p.Span, cpuHeavyFaultFamilies) {
+		if u.Stolen > 0 && rec.isFaultActive("", p.Span, plan.LoadsHostCPU) {
 			u.Stolen = 0 // the fault may have caused the steal
 		}
 		out = append(out, u)
