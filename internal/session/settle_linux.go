@@ -110,7 +110,7 @@ func recoveryTimeout(p *plan.Plan) time.Duration {
 		wait = max(wait, k.FailoverTime(k.WithDefaults(p.Target.Config)))
 	}
 	for _, f := range p.Faults {
-		if family, _, _ := strings.Cut(f.Kind, "."); family == "net" || family == "process" || family == "power" {
+		if plan.SubsystemOf(f.Kind) == plan.SubsystemNetwork || f.Effects().Any(plan.EndsProcess|plan.StallsProcess) {
 			wait = max(wait, min(f.End-f.Start, maxCountedOutage))
 		}
 	}

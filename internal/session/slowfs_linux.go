@@ -2,7 +2,6 @@ package session
 
 import (
 	"slices"
-	"strings"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
@@ -20,13 +19,17 @@ func (s *session) needsSlowFSMetrics() bool {
 		return false
 	}
 	return s.Pair != nil || p.Target.Config["log"] == "bolt" || len(p.Target.Resources) > 0 ||
-		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, mayStallProcess) || expectsSlowFSMetric(p)
+		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, maySlowProcess) || expectsSlowFSMetric(p)
 }
 
-// mayStallProcess reports whether a fault can prevent a running node from getting CPU time.
-func mayStallProcess(f plan.Fault) bool {
-	family, _, _ := strings.Cut(f.Kind, ".")
-	return family != "net" && family != "dns" && !plan.IsRequestFault(f.Kind) && f.Kind != "process.kill"
+// maySlowProcess reports whether a fault can slow down a node's running process, rather than only its messages.
+func maySlowProcess(f plan.Fault) bool {
+	switch plan.SubsystemOf(f.Kind) {
+	case plan.SubsystemNetwork, plan.SubsystemDNS, plan.SubsystemRequests:
+		return false
+	default:
+		return !plan.OnlyKills(f.Kind, f.Params)
+	}
 }
 
 // expectsSlowFSMetric reports whether one of the plan's expectations refers to a disk metric that slowfs measures.

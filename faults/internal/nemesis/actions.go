@@ -138,11 +138,11 @@ func (n *Nemesis) runAction(ctx context.Context, a plan.Action, nodes []string) 
 		go n.cancelOnCrash(ctx, cancel, began, x.nodes)
 	}
 	if applier, ok := n.env.(fixApplier); err == nil && ok {
-		// These actions end a process, which would distort the measurements of some active faults.
-		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove {
+		// The end of a process would distort the measurements of some active faults.
+		if plan.EffectsOf(a.Kind, a.Params).Any(plan.EndsProcess) {
 			site := fault.Site{Nodes: x.nodes}
-			n.stopMeasuring(ctx, func(l *faultRun) bool { return meterIsAffectedBy(l.Kind, l.site, "process.restart", site) },
-				true)
+			isAffected := func(l *faultRun) bool { return meterIsAffectedBy(l.Kind, l.site, a.Kind, site) }
+			n.stopMeasuring(ctx, isAffected, true)
 		}
 		verify, err = applier.ApplyFix(ctx, a, x.nodes)
 	} else if err == nil {

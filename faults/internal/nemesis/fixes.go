@@ -122,8 +122,8 @@ func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.VerifyFunc, er
 		// The fix changes the nodes' processes, which may also revert the faults on those nodes.
 		n.stopMeasuring(ctx, func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
 	}
-	if x.Kind == "codec.set" {
-		if err := n.healFaultsOfKind(ctx, "codec.switch", x.nodes); err != nil {
+	if kind.Replaces != "" {
+		if err := n.healFaultsOfKind(ctx, kind.Replaces, x.nodes); err != nil {
 			return nil, err
 		}
 	}

@@ -257,9 +257,11 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	wrongDuration := false
 	if end, planned := activeCtx.Deadline(); planned && errors.Is(context.Cause(activeCtx), context.DeadlineExceeded) {
 		late := l.startDelay
+		// A process gets its monotonic clock when it starts.
+		beginsWithRestart := plan.SubsystemOf(l.Kind) == plan.SubsystemMonotonicClock
 		if keepsDurationIfLate(ctx, l, inj) {
 			late = 0
-		} else if restartsNodes(l.Fault) || (l.Kind == "clock.offset" && late < l.End-l.Start) {
+		} else if restartsNodes(l.Fault) || (beginsWithRestart && late < l.End-l.Start) {
 			late -= l.injectDuration // the time of the shutdown or the restart counts as part of the fault
 		}
 		timingNote, wrongDuration = checkTiming(l.End-l.Start, late, time.Since(end))
@@ -386,7 +388,8 @@ func endsItself(f plan.Fault) bool {
 // restartsNodes reports whether a fault takes nodes down once and starts them again.
 func restartsNodes(f plan.Fault) bool {
 	kind, _ := plan.LookupKind(f.Kind)
-	return slices.ContainsFunc(kind.Params, func(p plan.Param) bool { return p.Name == "restart" })
+	_, ok := kind.Param("restart")
+	return ok
 }
 
 // tooLateError returns the error for a fault that was ready only after its planned end, because selecting its nodes and

@@ -227,7 +227,7 @@ func linksFromTo(f plan.Fault, pick nodePicker) ([]fault.Link, error) {
 			links = fault.AppendLinks(links, client, to)
 		}
 	}
-	if f.Kind == "net.partition" && !f.Params.Bool("one_way") {
+	if kind, _ := plan.LookupKind(f.Kind); kind.SelectorForm == plan.OnPartition && !f.Params.Bool("one_way") {
 		for _, l := range slices.Clone(links) {
 			links = fault.AppendLinks(links, []string{l.To}, []string{l.From})
 		}
@@ -388,54 +388,55 @@ func highestTerm(st []cluster.Status) (term uint64) {
 	return term
 }
 
-// meterIsAffectedBy reports whether a fault of kind b at siteB affects the measurement of a fault of kind a at siteA.
-// If so, the measurement is valid only while the interfering fault is in the same state as during the baseline.
+// meterIsAffectedBy reports whether a fault or action of kind b at siteB affects the measurement of a fault of kind a
+// at siteA. If so, the measurement is valid only while b is in the same state as during the baseline.
 func meterIsAffectedBy(a string, siteA fault.Site, b string, siteB fault.Site) bool {
-	family := func(kind string) string {
-		f, _, _ := strings.Cut(kind, ".")
-		if f == "power" {
-			f = "disk"
-		}
-		return f
-	}
-	shareLink := func(client bool) bool {
-		return slices.ContainsFunc(siteB.Links, func(l fault.Link) bool {
-			if client { // pauses and crashes are probed from the client's namespace
-				return (l.From == cluster.ClientName && siteA.Touches(l.To)) ||
-					(l.To == cluster.ClientName && siteA.Touches(l.From))
-			}
-			return slices.Contains(siteA.Links, l)
-		})
-	}
+	measured, other := plan.SubsystemOf(a), plan.SubsystemOf(b)
 	shareNode := slices.ContainsFunc(siteB.Nodes, func(n string) bool { return slices.Contains(siteA.Nodes, n) })
-	if family(a) == "dns" || family(b) == "dns" { // the DNS probe and server run outside the nodes' processes
-		return family(a) == family(b) && shareNode
-	}
-	if plan.IsRequestFault(b) { // no other probe sends HTTP requests from outside a node
+
+	switch other {
+	case plan.SubsystemDNS: // the DNS probe and server run outside the nodes' processes
+		return measured == plan.SubsystemDNS && shareNode
+	case plan.SubsystemRequests: // no other probe sends HTTP requests from outside a node
 		return false
+	case plan.SubsystemNetwork:
+		return slices.ContainsFunc(siteB.Links, func(l fault.Link) bool { return probeUsesLink(measured, siteA, l) })
 	}
-	if plan.IsRequestFault(a) { // the probe needs both directions of its links, and a callee that listens
-		touches := func(l fault.Link) bool { return siteA.Touches(l.From) && siteA.Touches(l.To) }
-		return (family(b) == "net" && slices.ContainsFunc(siteB.Links, touches)) ||
-			((family(b) == "process" || killsNode(b)) && slices.ContainsFunc(siteB.Nodes, siteA.Touches))
-	}
-	switch family(a) {
-	case "net": // network probes have their own sockets, so only network faults affect them
-		return family(b) == "net" && shareLink(false)
-	case "disk":
-		return (family(b) == "disk" && shareNode) || family(b) == "neighbour"
-	case "cpu":
-		return family(b) == "neighbour" || (family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode)
-	case "lock":
+
+	effects := plan.EffectsOf(b, nil)
+	kills := effects.Any(plan.EndsProcess)
+	disturbsProcess := shareNode && (other != plan.SubsystemDisk || kills)
+
+	switch measured {
+	case plan.SubsystemNetwork, plan.SubsystemDNS: // these probes have their own sockets
+		return false
+	case plan.SubsystemRequests: // the probe needs a callee that listens
+		pauses := other == plan.SubsystemProcess && effects.Any(plan.StallsProcess)
+		return (kills || pauses) && slices.ContainsFunc(siteB.Nodes, siteA.Touches)
+	case plan.SubsystemDisk:
+		return other == plan.SubsystemHost || (other == plan.SubsystemDisk && shareNode)
+	case plan.SubsystemCPU:
+		return other == plan.SubsystemHost || disturbsProcess
+	case plan.SubsystemLock:
 		// The probe's writes pass through the leader, a quorum and their disks, so a fault on any node affects them.
-		return family(b) != "clock"
-	default: // gc and process faults are probed by pings that the node itself answers
-		return (family(b) == "net" && shareLink(true)) ||
-			(family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode)
+		return other != plan.SubsystemWallClock
+	default: // the node itself answers the probe's pings
+		return disturbsProcess
 	}
 }
 
-// killsNode reports whether a kind of disk fault also kills the node.
-func killsNode(kind string) bool {
-	return kind == "power.loss" || kind == "disk.torn" || kind == plan.DiskDamage
+// probeUsesLink reports whether the probe of a subsystem at site may send packets over the link l.
+func probeUsesLink(measured plan.Subsystem, site fault.Site, l fault.Link) bool {
+	switch measured {
+	case plan.SubsystemDNS, plan.SubsystemDisk, plan.SubsystemCPU:
+		return false
+	case plan.SubsystemNetwork:
+		return slices.Contains(site.Links, l)
+	case plan.SubsystemRequests: // a request needs both directions of its link
+		return site.Touches(l.From) && site.Touches(l.To)
+	case plan.SubsystemLock: // the probe's writes are replicated
+		return true
+	default: // pauses and crashes are probed from the client's namespace
+		return l.Touches(cluster.ClientName) && slices.ContainsFunc(site.Nodes, l.Touches)
+	}
 }

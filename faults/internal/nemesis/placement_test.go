@@ -279,6 +279,9 @@ func TestInterferenceBetweenConcurrentFaultsIsDetected(t *testing.T) {
 		{"a slow disk on any node affects lock probes", "lock.hold", nodes("n1"), "disk.delay", nodes("n2"), true},
 		{"clock skew does not affect lock probes", "lock.hold", nodes("n1"), "clock.skew", nodes("n1"), false},
 		{"a lock on another node does not affect pings", "process.pause", nodes("n1"), "lock.hold", nodes("n2"), false},
+		{"a clock offset restarts a lock's replica", "lock.hold", nodes("n1"), "clock.offset", nodes("n2"), true},
+		{"an OOM-killed callee does not listen", "http.delay", links("n1", "n2"), "memory.oom", nodes("n2"), true},
+		{"an action ends the probed process", "cpu.quota", nodes("n1"), "node.restart", nodes("n1"), true},
 		{"a frozen node cannot be throttled", "cpu.quota", nodes("n1"), "process.pause", nodes("n1"), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

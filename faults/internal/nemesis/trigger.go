@@ -214,7 +214,7 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	}
 	go w.release(outcome.Node)
 	n.mu.Lock()
-	crashes := restartsNodes(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
+	crashes := l.Effects().Any(plan.EndsProcess)
 	l.progress.event = outcome
 	l.progress.crashesNode = crashes && slices.Contains(a.site.Nodes, outcome.Node)
 	n.mu.Unlock()
@@ -233,12 +233,15 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 		defer time.AfterFunc(l.End-l.Start, l.progress.markFinished).Stop()
 	}
 	kind, _ := plan.LookupKind(l.Kind)
-	if l.Kind == "process.term" || (kind.AdminPath != "" && l.provider.Name != "emulated") {
+	_, shutsDownGracefully := kind.Param("grace")
+	injectsItself := kind.AdminPath != "" && l.provider.Name != "emulated"
+	if shutsDownGracefully || injectsItself {
 		defer time.AfterFunc(briefNodeBlockTime, func() { w.release("") }).Stop()
 	}
 	go func() {
 		<-l.injectionDone
-		if l.Kind == "process.restart" && l.progress.crashesNode {
+		// A rolling restart has no common time of restart, and kills its nodes after the injection has returned.
+		if l.progress.crashesNode && kind.Instant && !restartsNodes(l.Fault) {
 			fault.Sleep(ctx, killNodeBlockTime)
 		}
 		w.release("")

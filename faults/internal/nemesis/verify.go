@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -190,7 +191,7 @@ func overlapNote(kind string, base, now []activeFault) string {
 // or ended since its baseline. Network meters can do so for other network faults, except for net.flood, which sends
 // real traffic.
 func canSubtractOtherFaults(kind string, base, now []activeFault) bool {
-	predictable := func(kind string) bool { return strings.HasPrefix(kind, "net.") && kind != "net.flood" }
+	predictable := func(kind string) bool { return plan.EffectsOf(kind, nil).Any(plan.AltersPackets) }
 	for _, f := range slices.Concat(base, now) {
 		unchanged := slices.Contains(base, f) && slices.Contains(now, f)
 		if !unchanged && !predictable(f.kind) {
@@ -470,6 +471,5 @@ func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) str
 // takesEffectGradually reports whether faults of a kind take effect slowly, so that even many samples from a short time
 // prove little.
 func takesEffectGradually(kind string) bool {
-	family, _, _ := strings.Cut(kind, ".")
-	return family == "cpu" || family == "memory" || family == "neighbour" || kind == "gc.storm"
+	return plan.EffectsOf(kind, nil).Any(plan.StarvesProcess)
 }
