@@ -8,12 +8,11 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Default values for key distributions, fault intensity profiles and parameter sweeps.
+// Default values for key distributions and parameter sweeps.
 const (
 	defaultZipfExponent  = 0.99
-	defaultHotKeyPercent = 90  // percent of the operations that use the hot key
-	defaultDutyCycle     = 0.5 // fraction of each on/off period during which the fault is on
-	defaultMinRepeats    = 3   // minimum number of runs for each combination of values in a sweep
+	defaultHotKeyPercent = 90 // percent of the operations that use the hot key
+	defaultMinRepeats    = 3  // minimum number of runs for each combination of values in a sweep
 	defaultMaxRepeats    = 10
 	defaultSweepRetries  = 2 // how often a sweep retries an inconclusive run
 )

@@ -145,9 +145,9 @@ func validateNetwork(n plan.Network) (out []problem) {
 	if n.Jitter > n.Delay && n.Delay >= 0 {
 		add("jitter", "%s is more than the delay of %s, which would mean negative delays", quantity.Duration(n.Jitter),
 			quantity.Duration(n.Delay))
-		out[len(out)-1].hint = "write " + formatDurationField("jitter", n.Delay)
+		out[len(out)-1].hint = "write " + plan.DurationField("jitter", n.Delay)
 		if n.Jitter <= time.Minute {
-			out[len(out)-1].hint += ", or " + formatDurationField("delay", n.Jitter)
+			out[len(out)-1].hint += ", or " + plan.DurationField("delay", n.Jitter)
 		}
 	}
 	if n.Rate != 0 && (n.Rate < minLinkBitsPerSec || n.Rate > maxLinkBitsPerSec) {

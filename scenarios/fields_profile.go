@@ -149,11 +149,11 @@ func validateProfileSettings(p *plan.Profile, length time.Duration) (out []probl
 	if length > 0 {
 		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > length {
 			reject("", fmt.Sprintf("for %s is shorter than the profile's %s, so full intensity could not be verified",
-				quantity.Duration(length), quantity.Duration(longest)), longerDurationRemedy(longest))
+				quantity.Duration(length), quantity.Duration(longest)), plan.LongerDuration(longest))
 		}
 		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= length {
 			reject("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(length),
-				quantity.Duration(p.Trace[n-1].At)), longerDurationRemedy(p.Trace[n-1].At+time.Second))
+				quantity.Duration(p.Trace[n-1].At)), plan.LongerDuration(p.Trace[n-1].At+time.Second))
 		}
 	}
 	return out

@@ -165,7 +165,7 @@ func withDefaultDutyCycle(p *plan.Profile) *plan.Profile {
 	}
 	profile := *p
 	if profile.Flap > 0 && profile.Duty == 0 {
-		profile.Duty = defaultDutyCycle
+		profile.Duty = plan.DefaultDuty
 	}
 	return &profile
 }

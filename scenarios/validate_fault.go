@@ -29,7 +29,8 @@ func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem)
 	out = append(out, f.validateProfile(k)...)
 	out = append(out, f.validateNetworkParams()...)
 	out = append(out, f.validateCPUQuota()...)
-	out = append(out, f.validateFeasibility()...)
+	out = append(out, f.validateNewAddress()...)
+	out = append(out, f.validateFeasibility(k)...)
 	out = append(out, f.validateFileParams()...)
 	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
 		out = append(out, problem{
@@ -169,7 +170,7 @@ func (f *Fault) validateNetworkParams() (out []problem) {
 	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
 		reject("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could "+
 			"not be verified", quantity.Duration(add), quantity.Duration(f.For))
-		suggest(longerDurationRemedy(add + time.Second))
+		suggest(plan.LongerDuration(add + time.Second))
 	}
 	switch idle := p.Duration("idle"); {
 	case idle == 0:
@@ -182,7 +183,7 @@ func (f *Fault) validateNetworkParams() (out []problem) {
 	case f.For > 0 && f.For < idle+time.Second:
 		reject("idle", "the fault ends too soon (for: %s) to verify that it drops a connection after %s",
 			quantity.Duration(f.For), quantity.Duration(idle))
-		suggest(longerDurationRemedy(idle + 2*time.Second))
+		suggest(plan.LongerDuration(idle + 2*time.Second))
 	}
 	switch f.Kind {
 	case "net.loss":
@@ -203,7 +204,7 @@ func (f *Fault) validateNetworkParams() (out []problem) {
 			if queueBytes := p.Duration("queue_time").Seconds() * limit / 8; queueBytes < 1514 {
 				reject("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514",
 					quantity.Duration(p.Duration("queue_time")), queueBytes)
-				suggest(remedy{formatDurationField("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
+				suggest(remedy{plan.DurationField("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
 			}
 		}
 	}
@@ -234,7 +235,7 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	case f.For == 0 && (!k.IsInstantWith(f.Params) || every != 0) && mustEnd:
 		out = append(out, problem{
 			path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name),
-			remedies: []remedy{longerDurationRemedy(10 * time.Second)}, dependsOn: []string{
+			remedies: []remedy{plan.LongerDuration(10 * time.Second)}, dependsOn: []string{
 				"for",
 				joinPath(k.Name, "every"),
 			},
@@ -247,12 +248,12 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 		})
 	case hasLength && f.For != 0 && f.For < length:
 		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s is shorter than the pause of %s",
-			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{longerDurationRemedy(length)}})
+			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{plan.LongerDuration(length)}})
 	case hasLength && every != 0 && every <= length:
 		out = append(out, problem{
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length),
-				quantity.Duration(every)), remedies: newRemedies(formatDurationField("every", 2*length), "no every"),
+				quantity.Duration(every)), remedies: newRemedies(plan.DurationField("every", 2*length), "no every"),
 		})
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length:
 		// Pauses with a Pareto distribution last 1.9 times their median on average.
@@ -260,20 +261,20 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to "+
 				"repeat every %s", quantity.Duration(length), quantity.Duration(every)),
-			remedies: newRemedies(formatDurationField("every", 2*length)),
+			remedies: newRemedies(plan.DurationField("every", 2*length)),
 		})
 	case f.For != 0 && every >= f.For:
 		out = append(out, problem{
 			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)",
 				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{
-				longerDurationRemedy(2 * every),
+				plan.LongerDuration(2 * every),
 				{"no every"},
 			},
 		})
 	case restart != 0 && f.For != 0 && f.For < restart:
 		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s",
-			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{longerDurationRemedy(restart)}})
+			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{plan.LongerDuration(restart)}})
 	}
 	return out
 }

@@ -4,17 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"brownout/internal/plan"
-	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A remedy is one way to correct an invalid fault. It lists candidate edits in order of preference, and the first edit
-// that makes the fault valid is suggested to the user. An edit either sets fields, in YAML syntax ("from: n1, to: n2"),
-// or removes a field ("no FIELD").
-type remedy []string
+// A remedy is one way to correct an invalid fault.
+type remedy = plan.Remedy
 
 // newRemedies returns a separate remedy for each of the candidate edits.
 func newRemedies(candidates ...string) (out []remedy) {
@@ -22,23 +18,6 @@ func newRemedies(candidates ...string) (out []remedy) {
 		out = append(out, remedy{c})
 	}
 	return out
-}
-
-// longerDurationRemedy returns a remedy that sets the fault's "for" field to at least minLength, preferably to a round
-// duration.
-func longerDurationRemedy(minLength time.Duration) (out remedy) {
-	const s, m = time.Second, time.Minute
-	for _, d := range []time.Duration{2 * s, 5 * s, 10 * s, 20 * s, 30 * s, m, 2 * m, 5 * m, 15 * m, 30 * m, 60 * m} {
-		if d >= minLength {
-			out = append(out, "for: "+quantity.Duration(d))
-		}
-	}
-	return append(out, formatDurationField("for", 2*minLength))
-}
-
-// formatDurationField formats a duration field in YAML syntax, such as "for: 2s".
-func formatDurationField(field string, d time.Duration) string {
-	return field + ": " + quantity.Duration(d)
 }
 
 // maxCombinedEdits is the maximum number of edits of a fault that one hint may combine.

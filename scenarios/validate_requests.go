@@ -2,12 +2,9 @@ package scenarios
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
-	"time"
 
 	"brownout/internal/plan"
-	"brownout/internal/quantity"
 	"brownout/internal/selector"
 )
 
@@ -45,38 +42,6 @@ func (f *Fault) validateCallers(cluster selector.Cluster) (out []problem) {
 	}
 	return out
 }
-
-// validateRequestParams checks the parameters of a fault on requests.
-func (f *Fault) validateRequestParams() (out []problem) {
-	if !plan.IsRequestFault(f.Kind) {
-		return nil
-	}
-	for _, rule := range []struct{ family, param, pattern, example string }{
-		{"http.", "method", `^(?i:[-A-Z]{3,20}|[-A-Z*]{0,5}\*[-A-Z]{0,5})$`, "POST"},
-		{"http.", "path", `^[/*][^\x00- #\x7f]*$`, `"/orders/*"`},
-		{"grpc.", "method", `^[\w.*/]+$`, "/package.Service/Method"},
-	} {
-		text := f.Params.String(rule.param)
-		if strings.HasPrefix(f.Kind, rule.family) && f.Params.Has(rule.param) &&
-			!regexp.MustCompile(rule.pattern).MatchString(text) {
-			out = append(out, problem{
-				path: joinPath(f.Kind, rule.param), msg: fmt.Sprintf("%q is not one %s", text, rule.param),
-				hint: fmt.Sprintf("write %s: %s, in which * stands for any text", rule.param, rule.example),
-			})
-		}
-	}
-	if add := f.Params.Duration("add"); add > 0 && f.For > 0 && add+requestVerifyMargin > f.For {
-		out = append(out, problem{
-			path: joinPath(f.Kind, "add"), remedies: []remedy{longerDurationRemedy(add + time.Second)},
-			msg: fmt.Sprintf("the fault is too short to verify: a request takes %s and the fault ends after %s",
-				quantity.Duration(add), quantity.Duration(f.For)),
-		})
-	}
-	return out
-}
-
-// requestVerifyMargin is the time that the meter of a request fault needs to send its test requests.
-const requestVerifyMargin = 400 * time.Millisecond
 
 // validateCallees rejects a fault on requests whose callee has no known port, or serves that port with TLS.
 func (s *Scenario) validateCallees() (out []problem) {

@@ -122,7 +122,7 @@ func (s *Scenario) validateTopology() (out []problem) {
 			out = append(out, problem{path: path, msg: "set either between, or from and to", dependsOn: []string{path}})
 		case d.Jitter < 0 || d.Jitter > max(d.Delay, 0):
 			out = append(out, problem{
-				path: path + ".jitter", hint: "write " + formatDurationField("jitter", d.Delay),
+				path: path + ".jitter", hint: "write " + plan.DurationField("jitter", d.Delay),
 				dependsOn: []string{path},
 				msg:       fmt.Sprintf("%s is out of range (0s to the one-way delay)", quantity.Duration(d.Jitter)),
 			})

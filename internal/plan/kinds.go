@@ -88,6 +88,18 @@ type Kind struct {
 	Subsystem Subsystem
 	// Effects returns what a fault with the given parameters may do. It is nil if the kind has none of the [Effects].
 	Effects func(Params) Effects
+	// Check returns the reasons why no mechanism could inject a fault, or no probe could verify it. It may be nil. The
+	// fault has only the parameters that the scenario sets, and its length is 0 if the scenario sets none.
+	Check  func(Fault) []Problem
+	Advice Advice
+}
+
+// Advice holds a kind's own remedies for a fault that could not be verified. Where a field is empty, the report gives
+// general advice.
+type Advice struct {
+	TooShort        string // what else to try, besides a longer fault
+	NoAffectedCall  string // how to make the store do something that the fault affects
+	LimitNotReached string // how to make the store reach the fault's limit
 }
 
 // Param returns the kind's parameter called name.

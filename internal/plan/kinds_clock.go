@@ -31,6 +31,7 @@ var clockKinds = []Kind{
 	{
 		Name: "clock.skew", Doc: "shift a running node's time of day, or make it drift",
 		Subsystem: SubsystemWallClock,
+		Check:     checkClockSkew,
 		Providers: []string{"agent", "vdso"},
 		AdminPath: "/fault/clock", Alternative: "other programs need the provider vdso", Emulated: true,
 		Mechanism: "In kvserver, the provider `agent` uses a hook in the server. It changes the time that the " +

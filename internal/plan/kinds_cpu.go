@@ -68,6 +68,7 @@ var cpuKinds = []Kind{
 		Name: "cpu.steal", Doc: "take CPU time away from a node, as a busy hypervisor does",
 		Subsystem: SubsystemCPU,
 		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
+		Check:     checkCPUSteal,
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout pins the node to some CPUs, and runs a busy loop with the highest scheduler " +
 			"weight on them. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +

@@ -57,12 +57,16 @@ func FineSelectorParam(kind string, p Params) string {
 	return ""
 }
 
+var diskAdvice = Advice{NoAffectedCall: "see the verdict for how to trigger it"}
+
 // diskKinds are the storage faults.
 var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
 		Subsystem: SubsystemDisk,
 		Effects:   always(LoadsHostDisk),
+		Check:     checkDiskDelay,
+		Advice:    diskAdvice,
 		Providers: []string{"fuse", "seccomp", "dm-delay"},
 		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay",
 		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
@@ -102,6 +106,8 @@ var diskKinds = []Kind{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
 		Subsystem: SubsystemDisk,
 		Effects:   always(LoadsHostDisk),
+		Check:     checkDiskHang,
+		Advice:    diskAdvice,
 		Providers: []string{"fuse", "seccomp"},
 		Mechanism: slowfsNote + "It blocks each matching operation until the hang ends",
 		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
@@ -124,6 +130,7 @@ var diskKinds = []Kind{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
 		Subsystem: SubsystemDisk,
 		Effects:   always(LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:     diskLimitProbeNote,
@@ -145,6 +152,7 @@ var diskKinds = []Kind{
 		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
 		Subsystem: SubsystemDisk,
 		Effects:   always(LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:     diskLimitProbeNote,
@@ -167,6 +175,7 @@ var diskKinds = []Kind{
 		Name: "disk.error", Doc: "make a node's file operations fail",
 		Subsystem: SubsystemDisk,
 		Effects:   always(FailsFileOps | LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
 		Mechanism: slowfsNote + "It returns an error instead of performing the operation. A program that reads " +
 			"a file through mmap cannot receive such an error: when a read fails, it gets SIGBUS and crashes. " +
@@ -199,6 +208,7 @@ var diskKinds = []Kind{
 		Name: "disk.full", Doc: "fill a node's disk, so that growing a file fails with ENOSPC",
 		Subsystem: SubsystemDisk,
 		Effects:   always(FailsFileOps | LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "Once the space in `free` is used up, it fails every operation that would grow " +
 			"a file",
@@ -219,6 +229,7 @@ var diskKinds = []Kind{
 		Name: "disk.torn", Doc: "cut a node's power so that only part of a write reaches the disk",
 		Subsystem: SubsystemDisk,
 		Effects:   always(EndsProcess | LosesUnsyncedData | DropsConnections | LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "It records the writes that have not been fsynced. brownout kills the node, " +
 			"keeps only the beginning of the last such write to each file, and mounts the disk again. Earlier " +
@@ -244,6 +255,7 @@ var diskKinds = []Kind{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads from its disk",
 		Subsystem: SubsystemDisk,
 		Effects:   always(DamagesData | LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "It flips bits in the data that a read returns, and leaves the stored data " +
 			"intact. brownout drops the node's files from the page cache, so that the node has to read them " +
@@ -268,6 +280,7 @@ var diskKinds = []Kind{
 		Name: DiskDamage, Doc: "kill a node, damage its files on disk, and start it again",
 		Subsystem: SubsystemDisk,
 		Effects:   always(EndsProcess | DamagesData | LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"files"},
 		Mechanism: "brownout kills the node with SIGKILL, and then changes files in its data directory. The " +
 			"scenario's seed decides which files and which 4 KiB blocks are damaged. Blocks that hold only " +
@@ -380,6 +393,7 @@ var diskKinds = []Kind{
 		Name: "disk.contend", Doc: "run another process that writes and fsyncs on a node's disk",
 		Subsystem: SubsystemDisk,
 		Effects:   always(LoadsHostDisk),
+		Advice:    diskAdvice,
 		Providers: []string{"tenant"},
 		Mechanism: "A process outside the node's cgroup writes and fsyncs its own files, on the file system " +
 			"that holds the node's data",

@@ -23,11 +23,17 @@ var dnsNameParam = Param{
 		"names are affected",
 }
 
+var dnsAdvice = Advice{
+	NoAffectedCall: "configure the nodes by name, and make them reconnect during the fault, as net.reset does",
+}
+
 // dnsKinds are the name resolution faults. They apply to the nodes that send the queries.
 var dnsKinds = []Kind{
 	{
 		Name: DNSDelay, Doc: "delay the answers to a node's DNS queries",
 		Subsystem: SubsystemDNS,
+		Check:     checkDNSDelay,
+		Advice:    dnsAdvice,
 		Providers: []string{"nameserver"},
 		Mechanism: dnsServerNote + "waits before it sends each answer",
 		Probe: dnsProbeNote + "It measures their median latency, both for an affected name and for a name that " +
@@ -44,6 +50,8 @@ var dnsKinds = []Kind{
 	{
 		Name: DNSError, Doc: "fail a node's DNS queries",
 		Subsystem: SubsystemDNS,
+		Check:     checkHostName,
+		Advice:    dnsAdvice,
 		Providers: []string{"nameserver"},
 		Mechanism: dnsServerNote + "returns an error or drops the query",
 		Probe: dnsProbeNote + "It measures the percentage that fails with the requested error. Queries for a " +
@@ -65,7 +73,11 @@ var dnsKinds = []Kind{
 	},
 	{
 		Name: DNSStale, Doc: "keep a node's DNS answers as they were when the fault began",
-		Subsystem:    SubsystemDNS,
+		Subsystem: SubsystemDNS,
+		Check:     checkHostName,
+		Advice: Advice{
+			NoAffectedCall: "restart another node with address: new during the fault, and configure the nodes by name",
+		},
 		Providers:    []string{"nameserver"},
 		Mechanism:    dnsServerNote + "answers from a copy of its records that it made when the fault began",
 		Probe:        dnsProbeNote + "A name whose address has changed must still resolve to the old address",

@@ -6,6 +6,11 @@ var memoryKinds = []Kind{
 		Name: "memory.limit", Doc: "limit a node's memory, including its page cache",
 		Subsystem: SubsystemMemory,
 		Effects:   always(StallsProcess | StarvesProcess | LoadsHostCPU | LoadsHostDisk),
+		Advice: Advice{
+			// A memory limit usually either has no effect or causes an OOM kill, unless the store uses the page cache.
+			LimitNotReached: "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
+				"or use memory.pressure, which needs no limit",
+		},
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout sets a memory limit on the node's cgroup (memory.max in cgroup v2, limit_in_bytes " +
 			"in v1). The node cannot use swap",

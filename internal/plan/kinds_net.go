@@ -1,11 +1,15 @@
 package plan
 
+var netAdvice = Advice{NoAffectedCall: "select links, a port and a protocol that the target uses"}
+
 // netKinds are the network faults that act on packets.
 var netKinds = []Kind{
 	{
 		Name: "net.delay", Doc: "add latency to every packet in one direction of a link",
 		Subsystem: SubsystemNetwork,
 		Effects:   always(AltersPackets),
+		Check:     checkNetDelay,
+		Advice:    netAdvice,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "An eBPF program redirects the link's packets to brownout's link emulator, which holds each " +
 			"packet for the length of the delay",
@@ -48,6 +52,7 @@ var netKinds = []Kind{
 		Name: "net.loss", Doc: "drop packets in one direction of a link",
 		Subsystem: SubsystemNetwork,
 		Effects:   packetLossEffects,
+		Advice:    netAdvice,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator decides for each packet whether to drop it. The random choices of " +
 			"one link are independent of those of other links",
@@ -100,6 +105,7 @@ var netKinds = []Kind{
 		Name: "net.duplicate", Doc: "duplicate packets in one direction of a link",
 		Subsystem: SubsystemNetwork,
 		Effects:   always(AltersPackets),
+		Advice:    netAdvice,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator sends a copy of a packet directly after the original",
 		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
@@ -115,6 +121,7 @@ var netKinds = []Kind{
 		Name: "net.reorder", Doc: "reorder packets in one direction of a link",
 		Subsystem: SubsystemNetwork,
 		Effects:   always(AltersPackets),
+		Advice:    netAdvice,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator delays packets by `add`, but lets some of them pass at once. " +
 			"Those packets overtake the delayed ones",
@@ -136,6 +143,7 @@ var netKinds = []Kind{
 		Name: "net.corrupt", Doc: "corrupt packets in one direction of a link",
 		Subsystem: SubsystemNetwork,
 		Effects:   packetLossEffects,
+		Advice:    netAdvice,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator flips one bit of a packet after its checksums have been computed. " +
 			"The receiver's kernel notices the wrong checksum and discards the packet",
@@ -152,6 +160,11 @@ var netKinds = []Kind{
 		Name: "net.rate", Doc: "limit the bandwidth in one direction of a link",
 		Subsystem: SubsystemNetwork,
 		Effects:   always(AltersPackets),
+		Advice: Advice{
+			NoAffectedCall: netAdvice.NoAffectedCall,
+			TooShort: "The probe waits in the link's queue: if the store keeps that full, reduce the load or " +
+				"raise the limit",
+		},
 		Providers: []string{"wire", "netem"},
 		Mechanism: "Packets wait in a queue of brownout's link emulator, which sends them on at the limited " +
 			"rate. When the queue is full, new packets are dropped. With `provider: netem`, the size of the " +
@@ -188,6 +201,7 @@ var netKinds = []Kind{
 		Name: "net.mtu", Doc: "drop large packets in one direction of a link (an MTU black hole)",
 		Subsystem: SubsystemNetwork,
 		Effects:   blackHoleEffects,
+		Advice:    Advice{NoAffectedCall: "lower size, or raise workload.value"},
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops packets that are larger than " +
 			"`size`. The nodes' interfaces keep their MTU. The kernel may send several packets as one large " +
@@ -212,6 +226,7 @@ var netKinds = []Kind{
 		Name: "net.partition", Doc: "partition the network by dropping all packets on some links",
 		Subsystem: SubsystemNetwork,
 		Effects:   blackHoleEffects,
+		Advice:    netAdvice,
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
 			"partitioned links",

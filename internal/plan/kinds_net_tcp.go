@@ -14,6 +14,7 @@ var netTCPKinds = []Kind{
 		Name: "net.reset", Doc: "reset the established TCP connections of a link",
 		Subsystem: SubsystemNetwork,
 		Effects:   always(AltersPackets),
+		Advice:    netAdvice,
 		Providers: []string{"sock_diag"},
 		Mechanism: "brownout has the kernel destroy the sockets on the `from` side of the link (SOCK_DESTROY). " +
 			"The program on that side gets an error, and the other side gets a TCP reset (RST)",
@@ -32,6 +33,7 @@ var netTCPKinds = []Kind{
 		Name: "net.halfopen", Doc: "silently drop all packets of established TCP connections",
 		Subsystem: SubsystemNetwork,
 		Effects:   blackHoleEffects,
+		Advice:    netAdvice,
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops the packets of the connections " +
 			"that were open when the fault began. It drops them in both directions unless you set `one_way`, and " +
@@ -55,6 +57,7 @@ var netTCPKinds = []Kind{
 	{
 		Name: "net.flood", Doc: "flood a link with TCP and UDP traffic that competes with the target's",
 		Subsystem: SubsystemNetwork,
+		Advice:    netAdvice,
 		Providers: []string{"flows"},
 		Mechanism: "A separate process sends real TCP and UDP traffic over the link at a steady rate. It uses " +
 			"the nodes' network interfaces, but runs outside their cgroups",

@@ -44,6 +44,7 @@ var processKinds = []Kind{
 		Name: "process.pause", Doc: "freeze a node's processes",
 		Subsystem: SubsystemProcess,
 		Effects:   always(StallsProcess | LoadsHostDisk),
+		Check:     checkProcessName,
 		Providers: []string{"freezer2", "sigstop", "freezer1"},
 		Mechanism: "brownout freezes the node with the cgroup v2 freezer. If the host lacks that, it uses " +
 			"SIGSTOP, or else the cgroup v1 freezer. A thread in uninterruptible sleep, as on a hung disk, " +
@@ -116,6 +117,7 @@ var processKinds = []Kind{
 		Name: "process.kill", Doc: "kill a node's processes with SIGKILL (kill -9)",
 		Subsystem:    SubsystemProcess,
 		Effects:      always(EndsProcess | LoadsHostDisk),
+		Check:        checkProcessName,
 		Providers:    []string{"signal"},
 		Mechanism:    "brownout sends SIGKILL to the node's processes, and later restarts the node with the same data",
 		Probe:        exitProbeNote,
@@ -128,6 +130,7 @@ var processKinds = []Kind{
 		Name: "process.term", Doc: "shut a node down gracefully, with SIGTERM",
 		Subsystem: SubsystemProcess,
 		Effects:   always(EndsProcess | StallsProcess | LoadsHostDisk),
+		Check:     checkProcessName,
 		Providers: []string{"signal"},
 		Mechanism: "brownout sends SIGTERM to the node's first process, or the stop signal that a compose " +
 			"service or its image sets. When that process exits or the `grace` time is over, brownout kills all " +
@@ -148,6 +151,7 @@ var processKinds = []Kind{
 		Name: "process.restart", Doc: "kill nodes with SIGKILL and restart them, one after another",
 		Subsystem: SubsystemProcess,
 		Effects:   restartEffects,
+		Check:     checkRestart,
 		Providers: []string{"signal"},
 		Mechanism: "brownout kills a node with SIGKILL and starts it again. As soon as that node is ready, it " +
 			"continues with the next selected node. The parameter `data` decides whether a node keeps its " +
@@ -167,7 +171,7 @@ var processKinds = []Kind{
 				Doc: "how long each node stays down. By default, it is restarted at once",
 			},
 			{
-				Name: "age", Type: Duration, Default: "2s", Min: "10ms", Max: "10m",
+				Name: "age", Type: Duration, Default: defaultDataAge.String(), Min: "10ms", Max: "10m",
 				Doc: "the age of the copy that `data: older` restores. brownout takes the copy when the fault " +
 					"begins, and restarts the first node this much later",
 			},

@@ -32,7 +32,7 @@ var GRPCCodes = []string{
 
 // requestKinds are the faults on single HTTP requests and gRPC calls.
 var requestKinds = slices.Concat(
-	newRequestKinds("http", "HTTP requests",
+	newRequestKinds("http", "HTTP requests", checkHTTPRequests,
 		Param{
 			Name: "status", Type: Count, Default: "503", Min: "400", Max: "599",
 			Doc: "the status code of the reply",
@@ -46,7 +46,7 @@ var requestKinds = slices.Concat(
 			Doc: "limits the fault to requests for this path, in which `*` stands for any text, as in " +
 				"`/orders/*`. The query is ignored unless the path has a `?`",
 		}),
-	newRequestKinds("grpc", "gRPC calls",
+	newRequestKinds("grpc", "gRPC calls", checkGRPCCalls,
 		Param{Name: "code", Type: Word, Default: "unavailable", Words: GRPCCodes, Doc: "the status code of the reply"},
 		Param{
 			Name: "method", Type: Text,
@@ -56,7 +56,7 @@ var requestKinds = slices.Concat(
 )
 
 // newRequestKinds returns the three kinds of faults on the requests of one protocol.
-func newRequestKinds(family, requests string, status Param, filters ...Param) []Kind {
+func newRequestKinds(family, requests string, check func(Fault) []Problem, status Param, filters ...Param) []Kind {
 	common := append([]Param{{
 		Name: "port", Type: Count, Min: "1", Max: "65535",
 		Doc: "the callee's TCP port. The default is its client port",
@@ -69,6 +69,8 @@ func newRequestKinds(family, requests string, status Param, filters ...Param) []
 			Name: family + "." + name, Doc: doc, Providers: []string{"proxy"}, SelectorForm: OnCalls,
 			Subsystem: SubsystemRequests,
 			Effects:   always(AltersRequests),
+			Check:     check,
+			Advice:    Advice{NoAffectedCall: "select a caller, port, method and path that the application uses"},
 			Mechanism: "An eBPF program hands the callee's incoming connections to a proxy, which " + mechanism,
 			Probe: "brownout sends test requests from each caller through the proxy to a server of its own. " +
 				probe + ". A request that does not match must be served as usual",

@@ -35,6 +35,7 @@ var serverKinds = []Kind{
 	{
 		Name: "lock.convoy", Doc: "make requests queue behind background tasks that hold the target's lock",
 		Subsystem: SubsystemLock,
+		Check:     checkLockConvoy,
 		Providers: []string{"agent"},
 		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
 		Mechanism: "At regular intervals, a hook in the target starts background tasks that take the lock on its " +
@@ -49,7 +50,7 @@ var serverKinds = []Kind{
 				Doc: "how long each background task holds the lock",
 			},
 			{
-				Name: "period", Type: Duration, Default: "100ms", Min: "5ms", Max: "1m",
+				Name: "period", Type: Duration, Default: defaultConvoyPeriod.String(), Min: "5ms", Max: "1m",
 				Doc: "the time from one round of the background tasks to the next. Together they may hold the " +
 					"lock for at most 90% of this time",
 			},
@@ -67,6 +68,7 @@ var serverKinds = []Kind{
 		Name: "codec.switch", Doc: "change how the leader encodes its log entries, or make them larger",
 		Subsystem: SubsystemProcess,
 		Effects:   always(LoadsHostCPU | LoadsHostDisk),
+		Check:     checkCodecSwitch,
 		Providers: []string{"agent"},
 		AdminPath: "/fault/codec", Alternative: "cpu.quota and net.rate slow down any program",
 		Mechanism: "A codec is a serialization format, such as JSON. From the next log entry on, a hook in the " +

@@ -18,6 +18,9 @@ type Profile struct {
 	Trace []Point       `json:"trace,omitempty"`    // recorded severities; the last one lasts until the fault ends
 }
 
+// DefaultDuty is the default value of [Profile.Duty].
+const DefaultDuty = 0.5
+
 // A Point is one entry of [Profile.Trace]. It sets the severity from the time At onwards, relative to the fault's
 // start.
 type Point struct {

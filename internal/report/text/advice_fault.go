@@ -1,6 +1,7 @@
 package text
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,6 +106,7 @@ func adviseLongerFault(f run.Fault) string {
 	if needed <= lasted { // the fault lasted as long as its probe asked for, so that estimate was too low
 		needed = (2*lasted + time.Second).Truncate(time.Second)
 	}
+	k, _ := plan.LookupKind(f.Kind)
 	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
 	switch {
 	case needed > maxFaultDuration:
@@ -112,9 +114,8 @@ func adviseLongerFault(f run.Fault) string {
 	case f.Requested["profile"] != nil:
 		return head + fmt.Sprintf("use a profile and a duration (for) that hold the full intensity for %s at a time",
 			quantity.Duration(needed))
-	case f.Kind == "net.rate":
-		return head + fmt.Sprintf("set for: %s. The probe waits in the link's queue: if the store keeps that full, "+
-			"reduce the load or raise the limit", quantity.Duration(needed))
+	case k.Advice.TooShort != "":
+		return head + fmt.Sprintf("set for: %s. %s", quantity.Duration(needed), k.Advice.TooShort)
 	}
 	return head + "set for: " + quantity.Duration(needed)
 }
@@ -126,35 +127,17 @@ func adviseUsingAffectedOperations(f run.Fault, t run.Target) string {
 			return "set target.config." + setting + ": always"
 		}
 	}
-	if f.Kind == plan.DNSStale {
-		return "restart another node with address: new during the fault, and configure the nodes by name"
-	}
-	if strings.HasPrefix(f.Kind, "dns.") {
-		return "configure the nodes by name, and make them reconnect during the fault, as net.reset does"
-	}
-	if plan.IsRequestFault(f.Kind) {
-		return "select a caller, port, method and path that the application uses"
-	}
-	if f.Kind == "net.mtu" {
-		return "lower size, or raise workload.value"
-	}
-	if strings.HasPrefix(f.Kind, "net.") {
-		return "select links, a port and a protocol that the target uses"
-	}
-	if strings.HasPrefix(f.Kind, "disk.") {
-		return "see the verdict for how to trigger it"
-	}
-	return "increase the share of writes or the fault's duration (for)"
+	k, _ := plan.LookupKind(f.Kind)
+	return cmp.Or(k.Advice.NoAffectedCall, "increase the share of writes or the fault's duration (for)")
 }
 
 // adviseReachingLimit returns advice on how to make the store reach the resource limit that fault f sets.
 func adviseReachingLimit(f run.Fault) string {
-	// A memory limit usually either has no effect or causes an OOM kill, unless the store uses the page cache.
-	if f.Kind == "memory.limit" {
-		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
-			"or use memory.pressure, which needs no limit"
-	}
 	k, _ := plan.LookupKind(f.Kind)
+	if k.Advice.LimitNotReached != "" {
+		return k.Advice.LimitNotReached
+	}
+
 	for _, p := range k.Params {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.LowerIsWorse {
 			if current := plan.Params(f.Requested).Float(p.Key()); current > minParamValue(p) {
@@ -214,11 +197,14 @@ func compareIntensity(f run.Fault) int {
 	if measured.Has("n") && measured.Float("n") == 0 {
 		return 0
 	}
+
+	k, _ := plan.LookupKind(f.Kind)
+	percent, _ := k.Param("percent")
 	for _, pair := range []struct {
 		requested, measured string
 		limit               bool // whether the value is a limit, so that a lower value is a stronger fault
 	}{
-		{"asked_percent", "percent", f.Kind == "cpu.quota"},
+		{"asked_percent", "percent", percent.Worse == plan.LowerIsWorse},
 		{"percent", "percent", false},
 		{"add_ns", "p50_ns", false},
 		{"each_ns", "p50_ns", false},
@@ -238,12 +224,17 @@ func compareIntensity(f run.Fault) int {
 		if strings.HasPrefix(pair.requested, "asked_") {
 			want = measured.Float(pair.requested)
 		}
+
+		stronger := got > want
+		if pair.limit {
+			stronger = got < want
+		}
 		switch {
 		case want <= 0 || !measured.Has(pair.measured):
 			continue
 		case got >= (1-tolerance)*want && got <= (1+tolerance)*want:
 			return 0
-		case got > want != pair.limit:
+		case stronger:
 			return 1
 		}
 		return -1
