@@ -111,7 +111,7 @@ func (s *faultSearch) operatorActions() (all []search.Fault, err error) {
 	for i, a := range s.baseScenario.Timeline.Actions {
 		all = append(all, search.Fault{
 			At: a.At, For: cmp.Or(a.For, plan.DefaultActionDuration), Kind: a.Kind,
-			Params: params[i],
+			Params: search.Params(params[i]),
 		})
 	}
 	slices.SortStableFunc(all, func(a, b search.Fault) int { return cmp.Compare(a.At, b.At) })

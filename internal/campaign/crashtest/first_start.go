@@ -1,7 +1,6 @@
 package crashtest
 
 import (
-	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -35,7 +34,7 @@ func wipeFaults(nodes plan.Layout) (faults []search.Fault) {
 	for _, n := range nodes {
 		faults = append(faults, search.Fault{
 			Kind: "process.restart", For: wipeTime + 200*time.Millisecond,
-			Params: fmt.Sprintf("on: %s, data: lost, down: {for}", n.Name),
+			Params: search.Params("on: " + n.Name + ", data: lost, down: {for}"),
 		})
 	}
 	return faults

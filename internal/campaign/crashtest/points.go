@@ -89,7 +89,7 @@ func (p crashPoint) newSlot(campaignSeed uint64, busiestWrite *Kind) slot {
 		f.Wait *= 2
 	}
 	if p.isTorn() && c.Passed > 0 {
-		f.Params += fmt.Sprintf(", prefix: %d%%", 1+r.IntN(99))
+		f.Params.Set("prefix", fmt.Sprintf("%d%%", 1+r.IntN(99)))
 	}
 	entries := slices.Clone(k.Setup)
 	main := len(entries)

@@ -20,7 +20,7 @@ func TestFaultTargetsTheNodesThatPerformTheFileOperation(t *testing.T) {
 			r.addKind(Kind{Key: Key{PhaseLoad, "write", "log", "none"}, Nodes: []string{n}, Calls: 1, NonReplica: n != "db"})
 		}
 		entries := crashPoint{r.Kinds[0], failedCall}.newSlot(1, nil).entries
-		for _, params := range []string{entries[0].When, entries[0].Params, entries[1].Params} {
+		for _, params := range []string{entries[0].When, string(entries[0].Params), string(entries[1].Params)} {
 			if !strings.HasPrefix(params, want) {
 				t.Errorf("performed by %s: %s, want %s", nodes, params, want)
 			}

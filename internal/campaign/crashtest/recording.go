@@ -47,7 +47,7 @@ func (t *Tester) newRecordingBatch() batch {
 	slots := []slot{{entries: append(slices.Clone(t.Actions), crash)}}
 	if !slots[0].changesMembership() {
 		if t.strictNames {
-			crash.Params += ", names: synced"
+			crash.Params.Set("names", "synced")
 		}
 		slots = append(slots, slot{entries: append(slices.Clone(t.Actions), crash)})
 	}
@@ -156,7 +156,7 @@ func actionsToRepeatLast(actions []search.Fault) []search.Fault {
 func restrictActionToNode(setup []search.Fault, node string) []search.Fault {
 	setup = slices.Clone(setup)
 	if last := &setup[len(setup)-1]; slices.Contains(maintenanceActions, last.Kind) {
-		last.Params = "on: " + node
+		last.Params = search.Params("on: " + node)
 	}
 	return setup
 }

@@ -1,7 +1,6 @@
 package crashtest
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -142,18 +141,17 @@ func (v faultVariant) hasHitStore(e run.Event) bool {
 
 // newFault returns the variant as a fault without a trigger. on selects the nodes.
 func (v faultVariant) newFault(k Key, on string) search.Fault {
-	f := search.Fault{Kind: v.kind, For: crashDowntime, Params: "on: " + on}
-	if v.params != "" {
-		f.Params += ", " + v.params
-	}
+	f := search.Fault{Kind: v.kind, For: crashDowntime, Params: search.Params(v.params)}
+	f.Params.SetAfter("", "on", on) // the selector comes first
 	if v.singleNode {
 		f.For = singleNodeDowntime
 	}
 	if v.isCrash() {
-		f.Params += ", restart: {for}"
+		f.Params.Set("restart", search.LengthPlaceholder)
 	} else {
 		f.For = faultLengths[v.kind]
-		f.Params += fmt.Sprintf(", op: %s, file: %s", k.Op, strconv.Quote(k.File))
+		f.Params.Set("op", k.Op)
+		f.Params.Set("file", strconv.Quote(k.File))
 	}
 	return f
 }
@@ -163,5 +161,6 @@ func (v faultVariant) newFault(k Key, on string) search.Fault {
 var powerLoss = powerLossOn("all")
 
 func powerLossOn(nodes string) search.Fault {
-	return search.Fault{Kind: "power.loss", For: crashDowntime, Params: "on: " + nodes + ", restart: {for}"}
+	params := search.Params("on: " + nodes + ", restart: {for}")
+	return search.Fault{Kind: "power.loss", For: crashDowntime, Params: params}
 }

@@ -106,7 +106,8 @@ func (t callTemplate) faultOn(c LearnedCall, loadTimeout time.Duration) search.F
 		params = append(params, fmt.Sprintf("percent: %d%%", t.percent))
 	}
 	return search.Fault{
-		For: length, Kind: c.Protocol + "." + t.action, Params: strings.Join(params, ", "), Call: c.String(),
+		For: length, Kind: c.Protocol + "." + t.action, Call: c.String(),
+		Params: search.Params(strings.Join(params, ", ")),
 	}
 }
 
@@ -141,7 +142,8 @@ func (s sampler) randomCallPlan(calls []LearnedCall, loadTimeout time.Duration, 
 	}
 	second := s.randomCallTemplate().faultOn(calls[s.IntN(len(calls))], loadTimeout)
 	if victim := s.pickNode([]string{c.From, c.To}); victim != selector.Client && s.IntN(2) == 0 {
-		second = search.Fault{For: minFaultLength, Kind: "process.kill", Params: "on: " + victim + ", restart: {for}"}
+		params := search.Params("on: " + victim + ", restart: {for}")
+		second = search.Fault{For: minFaultLength, Kind: "process.kill", Params: params}
 	}
 	second.At = s.randomDuration(100*time.Millisecond, first.For)
 	p := Plan{Cell: callCell, Faults: []search.Fault{first}, Survivable: true}

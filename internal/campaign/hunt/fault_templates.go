@@ -126,8 +126,8 @@ var placeholderPattern = regexp.MustCompile(`\{[^{}]+\}`)
 
 // fillPlaceholders replaces each placeholder in params: {who} with nodes, and a choice or a range with a random value.
 // It leaves {for} unchanged.
-func (s sampler) fillPlaceholders(params, nodes string) string {
-	return placeholderPattern.ReplaceAllStringFunc(params, func(b string) string {
+func (s sampler) fillPlaceholders(params, nodes string) search.Params {
+	return search.Params(placeholderPattern.ReplaceAllStringFunc(params, func(b string) string {
 		if b == search.LengthPlaceholder {
 			return b
 		}
@@ -140,7 +140,7 @@ func (s sampler) fillPlaceholders(params, nodes string) string {
 		}
 		choices := strings.Split(b, "|")
 		return choices[s.IntN(len(choices))]
-	})
+	}))
 }
 
 // pickNode returns a random element of nodes.

@@ -126,7 +126,7 @@ func maxAffectedNodes(p Plan, nodes int) (peak int) {
 	for _, at := range p.Faults {
 		var targets []string
 		for _, f := range p.Faults {
-			_, on, _ := strings.Cut(f.Params, ": ")
+			_, on, _ := strings.Cut(string(f.Params), ": ")
 			if on, _, _ = strings.Cut(on, ","); f.At <= at.At && at.At < f.End() && !slices.Contains(targets, on) {
 				targets = append(targets, on)
 			}

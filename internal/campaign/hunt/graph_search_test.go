@@ -30,7 +30,7 @@ func storeWithStall(r search.Round) (run.Result, []run.Event, error) {
 			Faults: []string{fmt.Sprint("f", i+1)}, Span: run.Span{Start: start, End: start + int64(f.For)},
 			Outcome: run.MajorityProgressed, Majority: []string{"n2", "n3"}, Leaders: run.Reigns{{Node: "n1", Term: 7}},
 		}
-		name := strings.NewReplacer(": [", " ", "]", "").Replace(f.Params)
+		name := strings.NewReplacer(": [", " ", "]", "").Replace(string(f.Params))
 		if name == stallingGraph || (name == slowGraph && f.For < 10*time.Second) {
 			p.Outcome = run.MajorityStalled
 			p.FinalGap = p.Length()

@@ -124,11 +124,11 @@ func namedGraphs(terms []string, hasLeader bool) []Graph {
 
 // Plan returns the plan that injects the graph for the given time.
 func (g Graph) Plan(length time.Duration) Plan {
-	main := search.Fault{For: length, Kind: plan.Partition, Params: g.params}
+	main := search.Fault{For: length, Kind: plan.Partition, Params: search.Params(g.params)}
 	if g.headStart == "" {
 		return Plan{Cell: graphCell, Faults: []search.Fault{main}}
 	}
 	main.At = headStartTime
-	early := search.Fault{For: main.End(), Kind: plan.Partition, Params: g.headStart}
+	early := search.Fault{For: main.End(), Kind: plan.Partition, Params: search.Params(g.headStart)}
 	return Plan{Cell: graphCell, Faults: []search.Fault{early, main}, Main: 1}
 }

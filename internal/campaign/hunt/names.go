@@ -40,7 +40,7 @@ func (d *Generator) withForcedLookups(r sampler, f search.Fault, target string) 
 	case plan.DNSStale:
 		// Restart a different node: a node that resolves its own name to a lost address may legitimately exit.
 		resolver := r.IntN(len(d.replicas))
-		f.Params = "on: " + d.replicas[resolver]
+		f.Params = search.Params("on: " + d.replicas[resolver])
 		target = d.replicas[(resolver+1)%len(d.replicas)]
 		cause = addressTemplates[0]
 	default:

@@ -17,7 +17,7 @@ func TestDNSFaultPlansForceNameLookups(t *testing.T) {
 			for _, p := range d.Draw(run, plansPerRun, Coverage{}) {
 				f := p.Faults[0]
 				drawn[f.Kind] = true
-				drawn["address"] = drawn["address"] || strings.Contains(f.Params, "address: new")
+				drawn["address"] = drawn["address"] || f.Params.Get("address") == "new"
 				if strings.HasPrefix(f.Kind, "dns.") && (len(p.Faults) != 2 || p.length() != f.For) {
 					t.Errorf("no fault during %v", p.Faults)
 				}

@@ -13,7 +13,7 @@ import (
 )
 
 func TestFailureUnderStrictPowerLossModelIsRetriedUnderTheDefaultModel(t *testing.T) {
-	lossOnAllNodes := func(f search.Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
+	lossOnAllNodes := func(f search.Fault) bool { return f.Kind == "power.loss" && f.Params.Get("on") == "all" }
 	for _, tt := range []struct {
 		name     string
 		loses    func(search.Fault) bool

@@ -2,9 +2,7 @@ package hunt
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/campaign/search"
@@ -28,9 +26,6 @@ func (s Session) TruncateAt(events []run.Event, until int64) Session {
 	return s
 }
 
-// nodeParamPattern matches a fault parameter that may name a node.
-var nodeParamPattern = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
-
 // lastPlans returns a case with only the session's last n plans.
 //
 // A new cluster is likely to elect the session's first leader again, but another node may have been the leader when
@@ -48,13 +43,17 @@ func (s Session) lastPlans(n int) search.Case {
 		return c
 	}
 	swap := map[string]string{s.leaders[0]: s.leaders[from], s.leaders[from]: s.leaders[0]}
-	swapped := func(param string) string {
-		key, name, _ := strings.Cut(param, ": ")
-		return key + ": " + cmp.Or(swap[name], name)
+	swapped := func(p search.Params) search.Params {
+		for _, name := range []string{"on", "from", "to"} {
+			if node := p.Get(name); node != "" && swap[node] != "" {
+				p.Set(name, swap[node])
+			}
+		}
+		return p
 	}
 	for i, f := range c.Faults {
-		c.Faults[i].Params = nodeParamPattern.ReplaceAllStringFunc(f.Params, swapped)
-		c.Faults[i].When = nodeParamPattern.ReplaceAllStringFunc(f.When, swapped)
+		c.Faults[i].Params = swapped(f.Params)
+		c.Faults[i].When = string(swapped(search.Params(f.When)))
 	}
 	return c
 }

@@ -15,7 +15,8 @@ import (
 func TestReplayedPlanKeepsNodeRolesAndDropsLaterFaults(t *testing.T) {
 	on := func(nodes ...string) (p Plan) {
 		for i, n := range nodes {
-			p.Faults = append(p.Faults, search.Fault{At: time.Duration(i) * time.Second, Params: "on: " + n})
+			params := search.Params("on: " + n)
+			p.Faults = append(p.Faults, search.Fault{At: time.Duration(i) * time.Second, Params: params})
 		}
 		return p
 	}

@@ -28,12 +28,12 @@ func TestProxyNodesGetTheirOwnFaultPlans(t *testing.T) {
 	var replicas []Plan
 	others := 0
 	for _, p := range NewGenerator(1, serviceTarget.Layout(), supportsAll).Draw(0, plansPerRun, Coverage{}) {
-		if p.Cell.Role == "group proxy" && strings.Contains(p.Faults[0].Params, ": proxy") && !p.Survivable {
+		if p.Cell.Role == "group proxy" && strings.Contains(string(p.Faults[0].Params), ": proxy") && !p.Survivable {
 			others++
 			continue
 		}
 		for i, f := range p.Faults {
-			p.Faults[i].Params = numbers.Replace(f.Params)
+			p.Faults[i].Params = search.Params(numbers.Replace(string(f.Params)))
 		}
 		replicas = append(replicas, p)
 	}

@@ -2,8 +2,6 @@ package hunt
 
 import (
 	"cmp"
-	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -18,11 +16,12 @@ type FileOp struct {
 	File string `json:"file"` // glob pattern; "" matches any file
 }
 
-func (o FileOp) params() string {
-	if o.File == "" {
-		return "op: " + o.Op
+// applyTo limits a fault or a trigger to the operation.
+func (o FileOp) applyTo(p *search.Params) {
+	p.Set("op", o.Op)
+	if o.File != "" {
+		p.SetAfter("op", "file", strconv.Quote(o.File))
 	}
-	return fmt.Sprintf("op: %s, file: %s", o.Op, strconv.Quote(o.File))
 }
 
 // defaultFileOps holds the operations that any store performs. A hunt can target them before its first run has ended.
@@ -41,15 +40,10 @@ const (
 func (d *Generator) UseTriggers() {
 	on := "on: " + d.replicas[0]
 	d.useTriggers = d.supports(search.Fault{
-		For: minFaultLength, Kind: "process.pause", Params: on + ", length: {for}",
+		For: minFaultLength, Kind: "process.pause", Params: search.Params(on + ", length: {for}"),
 		When: on + ", op: fsync", Wait: triggerWait,
 	})
 }
-
-var (
-	opParamPattern = regexp.MustCompile(`op: \w+`)
-	onParamPattern = regexp.MustCompile(`^on: [^,]+`)
-)
 
 // withTrigger returns the plan p, after randomly limiting its main fault to certain calls or giving that fault a
 // trigger.
@@ -68,18 +62,18 @@ func (d *Generator) withTrigger(r sampler, p Plan) Plan {
 		}
 	}
 	if search.CanFilterCalls(main.Kind) && r.IntN(2) == 0 {
-		change(func(f *search.Fault) {
-			f.Params = opParamPattern.ReplaceAllLiteralString(f.Params, ops[r.IntN(len(ops))].params())
-		})
+		change(func(f *search.Fault) { ops[r.IntN(len(ops))].applyTo(&f.Params) })
 	}
 	if search.CanFilterCalls(main.Kind) && r.IntN(3) == 0 {
-		change(func(f *search.Fault) { f.Params += r.fillPlaceholders(", percent: {5..50}%", "") })
+		change(func(f *search.Fault) { f.Params.Set("percent", r.randomInRange("5", "50")+"%") })
 	}
 	if r.IntN(3) == 0 {
 		change(func(f *search.Fault) {
-			f.When = fmt.Sprint(cmp.Or(onParamPattern.FindString(f.Params), "on: all"), ", ",
-				ops[r.IntN(len(ops))].params(),
-				r.fillPlaceholders(", hold: {before|after}", ""))
+			var when search.Params
+			when.Set("on", cmp.Or(f.Params.Get("on"), "all"))
+			ops[r.IntN(len(ops))].applyTo(&when)
+			when.Set("hold", string(r.fillPlaceholders("{before|after}", "")))
+			f.When = string(when)
 			f.Wait = triggerWait
 		})
 	}

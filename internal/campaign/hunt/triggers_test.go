@@ -28,8 +28,9 @@ func TestEnablingEventTriggeredFaultsChangesOnlyOneFaultPerPlan(t *testing.T) {
 			for _, simpler := range search.FaultSimplifications {
 				main = simpler(main)
 			}
-			main.Params = opParamPattern.ReplaceAllString(main.Params,
-				opParamPattern.FindString(p.Faults[p.Main].Params))
+			if op := p.Faults[p.Main].Params.Get("op"); op != "" {
+				main.Params.Set("op", op)
+			}
 			if plans[i].Faults[p.Main] = main; !slices.Equal(plans[i].Faults, p.Faults) {
 				t.Errorf("%v, want %v", plans[i].Faults, p.Faults)
 			}

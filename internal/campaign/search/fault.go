@@ -16,7 +16,7 @@ type Fault struct {
 	For  time.Duration `json:"for_ns"`
 	Kind string        `json:"kind"`
 	// the fault's parameters in YAML, in which {for} is a placeholder for the fault's duration
-	Params string `json:"words"`
+	Params Params `json:"words"`
 	// Call names the call into which a request fault is injected; see the method String of hunt.Call.
 	Call string `json:"call,omitempty"`
 	// CrashPoint names the crash point that the fault tests, in a crashtest.
@@ -44,14 +44,14 @@ const (
 func (f Fault) String() string {
 	length := quantity.Duration(f.For)
 	ends := fmt.Sprintf("for: %s, ", length)
-	if strings.Contains(f.Params, LengthPlaceholder) {
+	if strings.Contains(string(f.Params), LengthPlaceholder) {
 		ends = ""
 	}
 	if f.When != "" {
 		ends = fmt.Sprintf("when: {%s, within: %s}, %s", f.When, quantity.Duration(f.Wait), ends)
 	}
 	return fmt.Sprintf("{at: %s, %s%s: {%s}}",
-		quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(f.Params, LengthPlaceholder, length))
+		quantity.Duration(f.At), ends, f.Kind, strings.ReplaceAll(string(f.Params), LengthPlaceholder, length))
 }
 
 // End returns the latest time at which the fault can end.
@@ -66,12 +66,12 @@ func LatestEnd(entries []Fault) (end time.Duration) {
 }
 
 // WipesDisk reports whether the fault empties a node's disk.
-func (f Fault) WipesDisk() bool { return strings.Contains(f.Params, "data: lost") }
+func (f Fault) WipesDisk() bool { return f.Params.Get("data") == "lost" }
 
 // RestartsNode reports whether the fault makes a node restart from the data on its disk.
 func (f Fault) RestartsNode() bool {
-	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset" ||
-		f.Kind == "node.restart"
+	staysDown := f.Kind == plan.MemberRemove || f.Params.Get("restart") == plan.RestartNever
+	return plan.EffectsOf(f.Kind, nil).Any(plan.EndsProcess) && !staysDown && !f.WipesDisk()
 }
 
 // IsAction reports whether the timeline entry is an operator action, which belongs in timeline.actions.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 )
 
 // The two models of a power loss. The strict model keeps a file name only if its directory was synced, which is all
@@ -45,13 +44,15 @@ func (m *ModelCheck) String() string {
 }
 
 // UsesStrictModel reports whether the fault is a power loss with the strict model, which keeps only synced file names.
-func (f Fault) UsesStrictModel() bool { return strings.Contains(f.Params, StrictModelParam) }
+func (f Fault) UsesStrictModel() bool { return f.Params.Get("names") == "synced" }
 
 // WithDefaultPowerLossModel returns the faults with the default power-loss model in place of the strict one.
 func WithDefaultPowerLossModel(faults []Fault) []Fault {
 	faults = slices.Clone(faults)
 	for i := range faults {
-		faults[i].Params = strings.ReplaceAll(faults[i].Params, StrictModelParam, defaultModelParam)
+		if faults[i].UsesStrictModel() {
+			faults[i].Params.Set("names", "ordered")
+		}
 	}
 	return faults
 }

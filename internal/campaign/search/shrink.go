@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"time"
 
@@ -204,9 +203,6 @@ func FindingHeaderComment(command, kind string, r FailureRate, curve []PrefixFai
 	return text
 }
 
-// callFilterPattern matches the parameters with which a hunt limits a disk fault to certain calls.
-var callFilterPattern = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
-
 // FaultSimplifications are shrinking steps for one fault. The first removes its trigger, and the second widens it to
 // all files and calls. Either may leave the fault unchanged.
 var FaultSimplifications = []func(Fault) Fault{
@@ -218,7 +214,8 @@ var FaultSimplifications = []func(Fault) Fault{
 	},
 	func(f Fault) Fault {
 		if CanFilterCalls(f.Kind) {
-			f.Params = callFilterPattern.ReplaceAllString(f.Params, "")
+			f.Params.Delete("file")
+			f.Params.Delete("percent")
 		}
 		return f
 	},
