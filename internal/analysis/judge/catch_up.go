@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
@@ -26,12 +27,12 @@ type catchUpTracker struct {
 // fault was healed. For each node it considers the faults on that node, or all faults if none was on the node.
 func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric.SeriesValue {
 	if s.Nodes == "" {
+		// A fault on links adds no node, because any replica may fall behind. An empty selector selects them all.
+		var faulted []string
 		for _, f := range faults {
-			for _, node := range f.Nodes {
-				s.Nodes += "," + node
-			}
+			faulted = append(faulted, f.Site().Nodes...)
 		}
-		s.Nodes = s.Nodes[min(len(s.Nodes), 1):]
+		s.Nodes = strings.Join(faulted, ",")
 	}
 	selected := selector.Parse(s.Nodes)
 	nodes := map[string]*catchUpTracker{}

@@ -107,3 +107,10 @@ func TestNodeCatchUpIsTimedFromTheEndOfItsOwnFaultsIfAny(t *testing.T) {
 		assertEqual(t, node, healTimesOf(node, faults), want)
 	}
 }
+
+func TestCatchUpAfterAFaultOnLinksIsThatOfTheSlowestReplica(t *testing.T) {
+	rec := &record{fsys: telemetryOf(t, positionSample("n1", 3*s, 10, 10), positionSample("n2", 4*s, 10, 10))}
+	partition := run.Fault{Nodes: []string{"n1>n2", "n2>n1", "n2>client"}, Start: s, End: 2 * s}
+	got := rec.measureCatchUp(metric.Series{}, []metric.Fault{{Fault: partition}})
+	assertEqual(t, "reading", got, caughtUpResult("n2", 2*s))
+}
