@@ -12,10 +12,10 @@ export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC
 # Recipes run with a Go that is new enough first on the PATH, and leave no files of root's in a user's clone.
 SHELL       := .ci/with-go
 .SHELLFLAGS := /bin/sh -c
-help clean: SHELL := /bin/sh
-help clean: .SHELLFLAGS := -c
+help clean demo: SHELL := /bin/sh
+help clean demo: .SHELLFLAGS := -c
 
-.PHONY: help build dev install package demo test test-stores test-examples unit race vmtest bench bench-kv bugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
+.PHONY: help build dev install package demo test test-live accuracy record test-stores test-examples unit race vmtest bench bench-kv bugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 15
@@ -33,11 +33,24 @@ install: build ## the binary, manual pages and completions below PREFIX (default
 package: ## .deb, .rpm, .tar.gz and checksums in dist/; ARCHES="amd64 arm64" cross-builds
 	@GO="$(GO)" .ci/package
 
-demo: build ## build, run the quickstart scenario and print the verdict (root)
+demo: ## build, run the quickstart scenario and print the verdict (root)
+	@.ci/check-privileges $@
+	@$(MAKE) --no-print-directory build
 	@$(BIN) demo
 
-test: ## the tests that need only Go; without root, kernel tests are skipped and listed
+test: ## logic, recorded runs, kernel state and one real cluster; skips what the host lacks; PACKAGES selects
 	@GO="$(GO)" .ci/test
+
+test-live: ## every provider and command on real clusters (root)
+	@GO="$(GO)" .ci/test -live
+
+accuracy: ## measured intensities and latencies against their tolerances (root, a quiet host, a real disk)
+	@.ci/check-privileges $@
+	@GO="$(GO)" .ci/test -accuracy
+
+record: ## renew the recorded runs that make test judges (root, a quiet host)
+	@.ci/check-privileges $@
+	@BROWNOUT_RECORD=1 BROWNOUT_ACCURACY=1 $(GO) test -count=1 -p 1 -timeout 1h -run '^TestAccuracyRecord' ./internal/dev/brokenstore ./cmd/brownout
 
 test-stores: ## the tests that need third-party programs: stores, client libraries, a browser, C compilers (root)
 	@GO="$(GO)" .ci/test -stores
@@ -46,7 +59,7 @@ test-examples: build ## every example on Debian's and conda-forge's builds; SOUR
 	@.ci/test-examples
 
 unit: ## the quick tests, without root
-	@$(GO) test -short -skip '^TestExternal' ./...
+	@$(GO) test -short -skip '^Test(Live|Exclusive|External|Accuracy)' ./...
 
 race: ## the quick tests of concurrent packages under the race detector (needs a C compiler)
 	@GO="$(GO)" CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 BROWNOUT_REQUIRE= .ci/test -race
@@ -94,19 +107,19 @@ generate: ## regenerate every part of the manual that comes from the code
 screenshots: build ## record the tutorial's run again, for the manual's results and screenshot (root, chromium, a quiet host)
 	@.ci/screenshots && $(MAKE) --no-print-directory generate
 
-mutants: ## mutation test of verdicts and diagnoses: SAMPLE (300) mutants from SEED, only in the lines changed SINCE a commit, or in PATHS
+mutants: ## mutation test of probes, verdicts and diagnoses: SAMPLE (300) mutants from SEED, only in the lines changed SINCE a commit, or in PATHS
 	@GO="$(GO)" $(GO) run ./internal/dev/mutants $(if $(SAMPLE),-sample $(SAMPLE)) $(if $(SEED),-seed $(SEED)) $(if $(SINCE),-since $(SINCE)) $(PATHS)
 
 fuzz: ## every fuzz target for FUZZTIME each (default 20s), and a million random histories
 	@GO="$(GO)" .ci/fuzz
 
-container: build ## the demo in a privileged container, exit 5 with the reason in others (root, podman)
+container: build ## a run in a privileged container, exit 5 with the reason in others (root, podman)
 	@.ci/container
 
 installtest: ## the README's install command, from a local git URL into an empty directory
 	@.ci/install
 
-lint: ## gofumpt, go vet, staticcheck, tidy modules, workflows, BPF objects; compiles for arm64 Linux and macOS
+lint: ## gofumpt, go vet, staticcheck, tidy modules, workflows, BPF objects; types on arm64 Linux and macOS
 	@GO="$(GO)" .ci/lint
 	@GO="$(GO)" .ci/bpf -check
 

@@ -1,11 +1,14 @@
-// Command testgate runs each test once, and prints failures, slow tests and the reason of every skip.
+// Command testgate runs each test of a suite once, and prints failures, slow tests and the reasons for skips.
 //
-//	testgate PACKAGES          run the tests that need no third-party program
-//	testgate -stores PACKAGES  run the tests that need one
-//	testgate -race PACKAGES    run the short tests under the race detector
-//	testgate -summary          print a summary of the stream of `go test -json` on standard input
+//	testgate PACKAGES            run the tests of logic, recorded runs and kernel state
+//	testgate -live PACKAGES      run the tests on real clusters
+//	testgate -stores PACKAGES    run the tests that need a third-party program
+//	testgate -race PACKAGES      run the short tests under the race detector
+//	testgate -accuracy PACKAGES  run the tests of tolerances, while the host is quiet
+//	testgate -summary            print a summary of the stream of `go test -json` on standard input
 //
-// The exit code is 1 if a test failed, a package did not build, or no test ran.
+// The exit code is 1 if a test failed, a package did not build, or no test ran. It is 4 if the host was too noisy for
+// -accuracy.
 package main
 
 import (
@@ -21,18 +24,22 @@ import (
 
 // These are testgate's exit codes, which match brownout's.
 const (
-	exitPassed = 0
-	exitFailed = 1
+	exitPassed      = 0
+	exitFailed      = 1
+	exitNotMeasured = 4
 )
 
 func main() {
 	race := flag.Bool("race", false, "run go test -race -short")
 	stores := flag.Bool("stores", false, "run the tests that need third-party programs")
+	live := flag.Bool("live", false, "run the tests on real clusters")
+	accuracy := flag.Bool("accuracy", false, "run the tests of tolerances")
 	only := flag.Bool("summary", false, "summarize standard input")
 	flag.Parse()
 	if *only {
 		os.Exit(exitCode(summarize(os.Stdin, os.Stdout)))
 	}
+
 	flags := []string{"test", "-count=1", "-vet=off", "-timeout", "20m", "-json"} // make lint runs vet
 	selected := defaultSuite
 	switch {
@@ -40,13 +47,22 @@ func main() {
 		selected = raceSuite
 	case *stores:
 		selected = storesSuite
+	case *live:
+		selected = liveSuite
+	case *accuracy:
+		selected = accuracySuite
 	}
 	packages, err := listTestedPackages(flag.Args())
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testgate:", err)
 		os.Exit(exitFailed)
 	}
-	os.Exit(exitCode(runGoTests(os.Stdout, flags, scheduleTests(packages, selected))))
+
+	calls := scheduleTests(packages, selected)
+	if selected == accuracySuite {
+		os.Exit(runAccuracyTests(os.Stdout, flags, calls, realHost{}))
+	}
+	os.Exit(exitCode(runGoTests(os.Stdout, flags, calls)))
 }
 
 func goCommand(args []string) *exec.Cmd {

@@ -14,11 +14,18 @@ import (
 
 // A testedPackage is a package that has tests.
 type testedPackage struct {
-	path         string
-	concurrent   bool // the package uses goroutines or locks, so the race detector is useful
-	hasExternal  bool // a test's name has [needs.ExternalPrefix]
-	hasExclusive bool // a test's name has [needs.ExclusivePrefix]
+	path       string
+	concurrent bool     // the package uses goroutines or locks, so the race detector is useful
+	tests      []string // the names of its tests, examples and fuzz targets
 }
+
+// testsWithPrefix returns the tests whose names have one of [needs.Prefixes], or none of them if prefix is "".
+func (p testedPackage) testsWithPrefix(prefix string) []string {
+	return slices.DeleteFunc(slices.Clone(p.tests), func(name string) bool { return needs.PrefixOf(name) != prefix })
+}
+
+// testFuncPattern matches the declaration of a function that `go test` runs, and captures its name.
+var testFuncPattern = regexp.MustCompile(`(?m)^func ((?:Test|Example|Fuzz)\w*)\(`)
 
 // concurrencyPattern matches Go source that starts goroutines, or uses mutexes or atomics.
 var concurrencyPattern = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|sync\.(RW)?Mutex|"sync/atomic"`)
@@ -52,13 +59,21 @@ func listTestedPackages(patterns []string) ([]testedPackage, error) {
 			return nil, err
 		}
 		tested = append(tested, testedPackage{
-			path:         p.ImportPath,
-			concurrent:   concurrencyPattern.Match(source),
-			hasExternal:  bytes.Contains(tests, []byte("\nfunc "+needs.ExternalPrefix)),
-			hasExclusive: bytes.Contains(tests, []byte("\nfunc "+needs.ExclusivePrefix)),
+			path:       p.ImportPath,
+			concurrent: concurrencyPattern.Match(source),
+			tests:      testNames(tests),
 		})
 	}
 	return tested, nil
+}
+
+func testNames(source []byte) (names []string) {
+	for _, match := range testFuncPattern.FindAllSubmatch(source, -1) {
+		if name := string(match[1]); name != "TestMain" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // readFiles returns the contents of some files in a directory, concatenated.

@@ -2,9 +2,11 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -30,11 +32,11 @@ type summary struct {
 	failedOutsideTests bool     // a package, a build or the go command itself failed
 }
 
-// summarize reads a `go test -json` stream. It prints the full output of each failure, a line per package, and every
-// skip with its reason, so that skipped tests do not go unnoticed.
+// summarize reads a `go test -json` stream. It prints the full output of each failure, a line per package, and a line
+// for each reason to skip, so that skipped tests do not go unnoticed.
 func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 	output := map[testKey][]string{}
-	var skips []string
+	skipsByReason := map[string][]testKey{}
 	sc := bufio.NewScanner(in)
 	sc.Buffer(nil, 16<<20)
 	for sc.Scan() {
@@ -80,7 +82,8 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 		case "skip":
 			if e.Test != "" {
 				sum.skipped++
-				skips = append(skips, fmt.Sprintf("%s %s: %s", e.Package, e.Test, skipReason(output[k])))
+				reason := skipReason(output[k])
+				skipsByReason[reason] = append(skipsByReason[reason], k)
 			}
 			delete(output, k)
 		}
@@ -88,15 +91,36 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 	if err := sc.Err(); err != nil {
 		return sum, err
 	}
-	if len(skips) > 0 {
-		slices.Sort(skips)
-		fmt.Fprintf(out, "\n=== SKIPPED %d tests on this host ===\n%s\n", sum.skipped, strings.Join(skips, "\n"))
+
+	if sum.skipped > 0 {
+		fmt.Fprintf(out, "\n=== SKIPPED %d tests on this host ===\n", sum.skipped)
+		printSkips(out, skipsByReason)
 	}
 	if len(sum.failures) > 0 {
 		fmt.Fprintf(out, "\n=== FAILED ===\n%s\n", strings.Join(sum.failures, "\n"))
 	}
 	fmt.Fprintf(out, "\n%d passed, %d failed, %d skipped\n", sum.passed, len(sum.failures), sum.skipped)
 	return sum, nil
+}
+
+// printSkips prints a line for each reason, the most frequent first.
+func printSkips(out io.Writer, skipsByReason map[string][]testKey) {
+	reasons := slices.SortedFunc(maps.Keys(skipsByReason), func(a, b string) int {
+		return cmp.Or(cmp.Compare(len(skipsByReason[b]), len(skipsByReason[a])), cmp.Compare(a, b))
+	})
+	for _, reason := range reasons {
+		skips := skipsByReason[reason]
+		packages := map[string]bool{}
+		for _, skip := range skips {
+			packages[skip.pkg] = true
+		}
+
+		where := strings.TrimPrefix(skips[0].pkg, "brownout/")
+		if len(packages) > 1 {
+			where = fmt.Sprintf("%d packages", len(packages))
+		}
+		fmt.Fprintf(out, "%4d in %s: %s\n", len(skips), where, reason)
+	}
 }
 
 // skipReason returns the message from the line that t.Skip wrote, such as "file.go:12: needs root: ...".

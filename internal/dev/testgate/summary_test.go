@@ -46,3 +46,23 @@ func TestExitCodeIsZeroOnlyIfTestsRanAndNoneFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestSkipsAreGroupedByReason(t *testing.T) {
+	skip := func(pkg, test, reason string) string {
+		event := `{"Package":"` + pkg + `","Test":"` + test + `","Action":`
+		return event + `"output","Output":"    a_test.go:7: ` + reason + `"}` + "\n" + event + `"skip"}` + "\n"
+	}
+	events := skip("brownout/q", "TestA", "needs netem") + skip("brownout/q", "TestB", "needs root") +
+		skip("brownout/p", "TestC", "needs root") + skip("brownout/p", "TestD", "needs root")
+	const want = `
+=== SKIPPED 4 tests on this host ===
+   3 in 2 packages: needs root
+   1 in q: needs netem
+
+0 passed, 0 failed, 4 skipped
+`
+	var out strings.Builder
+	if _, err := summarize(strings.NewReader(events), &out); err != nil || out.String() != want {
+		t.Errorf("printed%s(error %v), want%s", &out, err, want)
+	}
+}
