@@ -174,6 +174,10 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 			return &usageError{err}
 		}
 	}
+	// The runs still end as unsupported, for the JUnit file, but their lines have no room for the remedy.
+	if err := runner.RequireClusterPrivileges(); err != nil {
+		printError(err.Error())
+	}
 	runs := suite.Runner{
 		OutDir: opt.outDir, Subdirs: true, Retries: opt.retries, FailFast: opt.failfast, OptionsFor: t.beginRun,
 		OnRunEnd: t.reportProgress,

@@ -8,7 +8,8 @@
 //
 // [RegisterServer] and [RegisterClient] let a scenario use a store and a client that are written in Go.
 //
-// A run needs Linux and root. Without them the test is skipped, and the skip message gives the reason.
+// A run needs Linux and root, and in a container --privileged. Without them the test is skipped, and the skip message
+// gives the reason. With BROWNOUT_REQUIRE=root, the test fails instead.
 package scenariotest
 
 import (

@@ -6,18 +6,16 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
+
+	"brownout/internal/dev/needs"
 )
 
 var goCodeBlockRegexp = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
-// TestDocumentationExampleRunsInASeparateGoModule builds the example of docs/automate/go-api.md in a separate module,
-// and runs it as root and as an unprivileged user.
-func TestDocumentationExampleRunsInASeparateGoModule(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds all of brownout for another module, and makes a run")
-	}
+// This test builds the example of docs/automate/go-api.md in a separate module, and runs it with and without privileges.
+func TestLiveDocumentationExampleRunsInASeparateGoModule(t *testing.T) {
+	needs.Host(t, needs.Root, needs.Program("setpriv"))
 	page, err := os.ReadFile("../../docs/automate/go-api.md")
 	if err != nil {
 		t.Fatal(err)
@@ -70,25 +68,34 @@ func TestDocumentationExampleRunsInASeparateGoModule(t *testing.T) {
 	// replaced module again, which takes minutes.
 	command("go", "-C", repoRoot, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "store.test"),
 		filepath.Join(dir, "store.go"), filepath.Join(dir, "store_test.go"), filepath.Join(dir, "twins_test.go"))
-	if os.Geteuid() != 0 {
-		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestPowerLoss") ||
-			!strings.Contains(out, "needs root") {
-			t.Errorf("without root:\n%s", out)
-		}
-		return
-	}
+
 	checkWithAndWithoutFsync(t, dir)
+	checkWithoutPrivileges(t, dir)
+}
+
+// checkWithoutPrivileges expects the example to name the privilege that it lacks. It must skip, unless BROWNOUT_REQUIRE
+// makes it fail.
+func checkWithoutPrivileges(t *testing.T, dir string) {
 	// Let the unprivileged user enter the test's directories, which by default only their owner can access.
 	for _, path := range []string{dir, filepath.Dir(dir)} {
 		if err := os.Chmod(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	unprivileged := exec.CommandContext(t.Context(), "./store.test", "-test.v")
-	unprivileged.Dir, unprivileged.Env = dir, append(os.Environ(), "BROWNOUT_REQUIRE=")
-	unprivileged.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
-	if b, err := unprivileged.CombinedOutput(); err != nil || !strings.Contains(string(b), "needs root") {
-		t.Errorf("as nobody: %v\n%s", err, b)
+
+	for dropFlag, reason := range map[string]string{
+		"--reuid=65534":                        "not running as root",
+		"--bounding-set=-sys_admin,-net_admin": "without CAP_SYS_ADMIN, CAP_NET_ADMIN",
+	} {
+		for required, outcome := range map[string]string{"": "SKIP", "root": "FAIL"} {
+			cmd := exec.CommandContext(t.Context(), "setpriv", dropFlag, "./store.test", "-test.v")
+			cmd.Dir = dir
+			cmd.Env = append(os.Environ(), "BROWNOUT_REQUIRE="+required)
+			out, _ := cmd.CombinedOutput() // the output has the outcome
+			if !strings.Contains(string(out), outcome+": TestPowerLoss") || !strings.Contains(string(out), reason) {
+				t.Errorf("%s with BROWNOUT_REQUIRE=%s: want %s and %q in:\n%s", dropFlag, required, outcome, reason, out)
+			}
+		}
 	}
 }
 
@@ -101,7 +108,7 @@ func checkWithAndWithoutFsync(t *testing.T, dir string) {
 		t.Errorf("a store without fsync passed:\n%s", out)
 	}
 	for _, want := range []string{
-		`--- (PASS|SKIP): TestTwinCorrect`, // SKIP is allowed, because a busy host makes the run inconclusive
+		`--- PASS: TestTwinCorrect`,
 		`--- FAIL: TestTwinBroken`,
 		`the verdict is violation, want pass: .*lost`,
 		`go test -artifacts keeps it`,

@@ -1,6 +1,7 @@
 package citest
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -113,5 +114,34 @@ func TestInstallWarnsIfBinaryIsNotOnSudoPath(t *testing.T) {
 		if !ok || got != want {
 			t.Errorf("%s: success %v, remedy %v, want %v:\n%s", args, ok, got, want, output)
 		}
+	}
+}
+
+func TestMakeDemoNamesAMissingPrivilegeBeforeItCompiles(t *testing.T) {
+	needs.Host(t, needs.Root, needs.Program("setpriv"))
+	t.Parallel()
+	dockerLine := regexp.MustCompile(`docker run .* make demo`).FindString(readRepoFile(t, "README.md"))
+	if dockerLine == "" {
+		t.Fatal("README.md has no docker run line for the demo")
+	}
+	h := newFakeHost(t)
+	h.copyBuildFiles("clone")
+	h.installFakeGo("usr/local/bin", requiredGoVersion)
+	h.chownToUser()
+
+	for _, tt := range []struct{ dropFlags, why, command string }{
+		{"--reuid=65534", "not running as root", "sudo make demo"},
+		{"--bounding-set=-sys_admin,-sys_ptrace", "without CAP_SYS_ADMIN, CAP_SYS_PTRACE", dockerLine},
+		{"--reuid=65534 --bounding-set=-net_admin", "not running as root", dockerLine},
+	} {
+		output, ok := h.run("setpriv " + tt.dropFlags + " make -C clone demo")
+		checkOutputContains(t, output, tt.why+"\n", " "+tt.command+"\n")
+		if ok || h.read("clone/bin/brownout") != "" {
+			t.Errorf("%s: make succeeded or compiled:\n%s", tt.dropFlags, output)
+		}
+	}
+
+	if output, ok := h.run("make -C clone demo"); !ok || h.read("clone/bin/brownout") == "" {
+		t.Errorf("with all privileges, make failed or compiled nothing:\n%s", output)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestVMOutputIsConvertedToGoTestJSONEvents(t *testing.T) {
+func TestLiveVMOutputIsConvertedToGoTestJSONEvents(t *testing.T) {
 	needs.Host(t, needs.Program("go"))
 	pass := "\x16=== RUN   TestA\r\n\x16--- PASS: TestA (0.00s)\r\n\x16PASS\r\n"
 	for _, tt := range []struct {
@@ -70,7 +70,7 @@ func TestHungVMFailsWithItsConsoleOutput(t *testing.T) {
 	}
 }
 
-func TestVMThatPrintsNothingIsKilledBeforeTheTimeout(t *testing.T) {
+func TestLiveVMThatPrintsNothingIsKilledBeforeTheTimeout(t *testing.T) {
 	dir := t.TempDir()
 	script := "#!/bin/sh\necho booted\nexec sleep 60\n"
 	if err := os.WriteFile(filepath.Join(dir, "qemu-system-x86_64"), []byte(script), 0o700); err != nil {
