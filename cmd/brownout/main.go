@@ -2,6 +2,7 @@
 package main
 
 import (
+	"context"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -32,12 +33,11 @@ func main() {
 		os.Exit(code)
 	}
 	runner.HandleCrashes()
-	os.Exit(runCLI(os.Args[1:]))
+	os.Exit(runCLI(interruptibleContext(), os.Args[1:]))
 }
 
 // runCLI executes a command line and returns its exit code.
-func runCLI(args []string) int {
-	ctx := interruptibleContext()
+func runCLI(ctx context.Context, args []string) int {
 	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
 	root := newRootCommand()
 	args = expandSingleDashFlags(root, args)

@@ -179,7 +179,7 @@ func (c matrixCommand) expectedError(t *testing.T, stat metric.Statistic) string
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := scenarios.Resolve(sc, 1, "")
+	p, err := scenarios.ResolveBrief(sc, 1, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,11 +241,26 @@ func (c matrixCell) parameterPairs() (all [][2]string) {
 	return all
 }
 
-// pairwiseSample greedily selects a small set of cells in which every pair of parameter values occurs at least once.
-func pairwiseSample(cells []matrixCell) (sample []matrixCell) {
+// parameterValues returns each of the cell's parameter values in a pair of its own.
+func (c matrixCell) parameterValues() (all [][2]string) {
+	if c.expectedError() != "" {
+		return [][2]string{{"refused", fmt.Sprint(c.commandIndex)}}
+	}
+	for _, pair := range c.parameterPairs() {
+		for _, value := range pair {
+			if !slices.Contains(all, [2]string{value}) {
+				all = append(all, [2]string{value})
+			}
+		}
+	}
+	return all
+}
+
+// coveringSample greedily selects a small set of cells in which every pair that pairsOf returns occurs at least once.
+func coveringSample(cells []matrixCell, pairsOf func(matrixCell) [][2]string) (sample []matrixCell) {
 	pairs := make([][][2]string, len(cells))
 	for i, c := range cells {
-		pairs[i] = c.parameterPairs()
+		pairs[i] = pairsOf(c)
 	}
 	covered := map[[2]string]bool{}
 	for _, gain := range []int{15, 10, 7, 5, 4, 3, 2, 1} {
@@ -285,12 +300,31 @@ func (c matrixCell) check(t *testing.T) (measured bool) {
 	return want == "" && command.usesStatistic
 }
 
-// By default, the test validates a sample of combinations in which every pair of features occurs. "make bugs" validates
-// every combination.
+// The test validates a sample of combinations in which every command and feature occurs. "make bugs" validates every
+// combination.
 func TestEveryCommandSupportsOrRejectsEachScenarioFeature(t *testing.T) {
 	if testing.Short() {
-		t.Skip("validates hundreds of cells: left out by -short")
+		t.Skip("takes seconds")
 	}
+	cells := allMatrixCells()
+	if os.Getenv("BROWNOUT_BUGS") == "" {
+		cells = coveringSample(cells, matrixCell.parameterValues)
+	}
+	checkMatrixCells(t, cells)
+}
+
+// The test starts no cluster, but its 500 dry runs take too long for "make test".
+func TestLiveEveryPairOfCommandsAndFeaturesIsSupportedOrRejected(t *testing.T) {
+	measured := checkMatrixCells(t, coveringSample(allMatrixCells(), matrixCell.parameterPairs))
+	for _, stat := range metric.Statistics {
+		if !measured[stat.Name] {
+			t.Errorf("no cell measures %s", stat.Name)
+		}
+	}
+}
+
+// checkMatrixCells checks each cell, and returns the names of the statistics that a command accepted.
+func checkMatrixCells(t *testing.T, cells []matrixCell) map[string]bool {
 	t.Chdir(t.TempDir())
 	t.Setenv(dryRunUnlimitedEnv, "1") // the dry-run limits apply to the whole process, which here makes many dry runs
 	t.Setenv(image.DirEnv, t.TempDir())
@@ -302,20 +336,10 @@ func TestEveryCommandSupportsOrRejectsEachScenarioFeature(t *testing.T) {
   west: {image: "store:1", command: /serve}
 `)
 	measured := map[string]bool{}
-	cells := allMatrixCells()
-	total := len(cells)
-	if os.Getenv("BROWNOUT_BUGS") == "" {
-		cells = pairwiseSample(cells)
-	}
-	t.Logf("validating %d of %d cells", len(cells), total)
 	for _, c := range cells {
 		if c.check(t) {
 			measured[c.stat.Name] = true
 		}
 	}
-	for _, stat := range metric.Statistics {
-		if !measured[stat.Name] {
-			t.Errorf("no cell measures %s", stat.Name)
-		}
-	}
+	return measured
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"log"
@@ -10,10 +11,13 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
+	"sync"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"brownout/internal/escape"
 	"brownout/internal/runner"
 )
 
@@ -41,14 +45,60 @@ func serveHTTP() {
 	log.Fatal(http.Serve(listener, http.NotFoundHandler()))
 }
 
+// A script runs brownout with "call brownout", which saves the start of a process. A command that needs the script's
+// stdin or environment variables uses "exec brownout".
 func TestCommandLineSessionsInTestdataGiveTheExpectedOutput(t *testing.T) {
-	t.Parallel()
+	scripts, err := filepath.Abs("testdata/script")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// A call changes this process's directory and output, so this test must not run in parallel with others.
+	t.Chdir(t.TempDir())
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); name != "PATH" && name != "TMPDIR" {
+			t.Setenv(name, "")
+		}
+	}
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("COLUMNS", "0")
+	t.Setenv(dryRunUnlimitedEnv, "1") // the dry-run limits apply to the whole process
+
+	var oneCall sync.Mutex
+	call := func(script *testscript.TestScript, mustFail bool, argv []string) {
+		oneCall.Lock()
+		defer oneCall.Unlock()
+		if code := callBrownout(t.Context(), script, argv); (code != 0) != mustFail {
+			script.Fatalf("unexpected exit code %d", code)
+		}
+	}
 	testscript.Run(t, testscript.Params{
-		Dir:                "testdata/script",
+		Dir:                scripts,
 		RequireUniqueNames: true,
+		Cmds:               map[string]func(*testscript.TestScript, bool, []string){"call": call},
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("COLUMNS", "0")
 			return nil
 		},
 	})
+}
+
+// callBrownout runs a command line in this process and in the script's directory, and returns its exit code.
+func callBrownout(ctx context.Context, script *testscript.TestScript, argv []string) int {
+	script.Check(os.Chdir(script.MkAbs(".")))
+	printedWarnings.Clear()
+
+	defer func(args []string) { os.Args = args }(os.Args)
+	os.Args = argv
+	defer func(out, errOut *escape.Writer) { stdout, stderr = out, errOut }(stdout, stderr)
+	stdout, stderr = escape.NewWriter(script.Stdout()), escape.NewWriter(script.Stderr())
+
+	// Commands choose their format by whether these files are terminals.
+	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	script.Check(err)
+	defer null.Close()
+	defer func(out, errOut *os.File) { os.Stdout, os.Stderr = out, errOut }(os.Stdout, os.Stderr)
+	os.Stdout, os.Stderr = null, null
+
+	return runCLI(ctx, argv[1:])
 }

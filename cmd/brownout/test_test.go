@@ -29,9 +29,6 @@ func TestTestCommandAcceptsSingleDashFlags(t *testing.T) {
 }
 
 func TestSelectScenariosAppliesRunSkipAndCountFlags(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
 	for _, tt := range []struct {
 		name string
 		opt  testOptions
@@ -51,7 +48,7 @@ func TestSelectScenariosAppliesRunSkipAndCountFlags(t *testing.T) {
 			if tt.opt.repeat == 0 {
 				tt.opt.repeat = 1
 			}
-			all, err := tt.opt.selectScenarios([]string{"kill-*"})
+			all, err := tt.opt.selectScenarios([]string{"kill-follower", "kill-leader"})
 			if got := strings.Join(scenarioNames(all), " "); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
