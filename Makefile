@@ -77,7 +77,7 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 
 bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills, 55 crashtests (root, 2 h)
 	@BROWNOUT_BUGS=1 $(GO) test ./internal/dev/brokenstore -count=1 -v -timeout 5h
-	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestEveryCommandSupportsOrRejectsEachScenarioFeature|TestPlantedBugs|TestExternalSQLVerdict|TestFaultRevertedByAnotherProcess|TestKillingBrownout' -count=1 -v -timeout 5h
+	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestEveryCommandSupportsOrRejectsEachScenarioFeature|TestLivePlantedBugs|TestExternalSQLVerdict|TestLiveFaultRevertedByAnotherProcess|TestLiveKillingBrownout' -count=1 -v -timeout 5h
 
 blindtest: dev ## accuracy of the diagnosis on CASES (120) random faults and CAUSES (60) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 45 min)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
@@ -92,7 +92,7 @@ comparetest: dev ## error rate of compare on TIMES (1200) pairs of a target with
 	@$(DEV) comparetest --times $(or $(TIMES),1200) --set timeline.baseline=2s
 
 slurmtest: ## a sweep as a Slurm job array on two local workers (root, Debian's munge, slurmctld, slurmd, slurm-client; 2 min)
-	@BROWNOUT_SLURM=1 $(GO) test ./cmd/brownout -run TestSlurm -v -count=1
+	@BROWNOUT_SLURM=1 $(GO) test ./cmd/brownout -run TestExternalSlurm -v -count=1
 
 lessons: build dev ## run each lesson, or LESSONS="lesson-disk-leader …", and print its measurements (root, 6 min)
 	@dir=runs/lessons-$$(date +%s); $(BIN) run $(or $(LESSONS),$$($(BIN) list | grep -o '^lesson-[a-z-]*')) --out $$dir; $(DEV) lessons $$dir

@@ -12,7 +12,7 @@ import (
 
 // The scenario's six operator actions are all due at the same time, so they run in sequence. The last action exits with
 // an error, which makes the run inconclusive.
-func TestOperatorActionsRunInSequenceAndAreVerified(t *testing.T) {
+func TestLiveOperatorActionsRunInSequenceAndAreVerified(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
@@ -30,7 +30,7 @@ timeline:
     - {at: 0s, exec: {on: n4, command: "echo {name} refuses; exit 3"}}
   recovery: 500ms
 `)
-	stdout, stderr, _ := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
+	stdout, stderr, _ := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json", "--no-stacks")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil || len(res.Actions) != 6 {
 		t.Fatalf("stdout is not a result with 6 actions: %v\n%s\n%s", err, stdout, stderr)

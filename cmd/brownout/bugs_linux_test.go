@@ -69,7 +69,7 @@ func reportedFailureLabels(res run.Result) (out []string) {
 
 // The scenario of each planted bug must detect the bug, and must pass without it. With BROWNOUT_BUGS=N, each scenario
 // runs once with its bug and N times without. By default, only the fastest scenario runs, once and with its bug.
-func TestPlantedBugsAreDetectedByTheirScenarios(t *testing.T) {
+func TestLivePlantedBugsAreDetectedByTheirScenarios(t *testing.T) {
 	needs.Host(t, needs.Root)
 	runsWithoutBug, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
 	bugs := plantedBugs
@@ -121,7 +121,7 @@ func runBugScenario(t *testing.T, name string, args ...string) (run.Result, time
 	t.Helper()
 	began := time.Now()
 	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(),
-		append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"},
+		append([]string{"run", "bug-" + name, "--out", "r", "-o", "json", "--no-stacks"},
 			args...)...)
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {

@@ -54,8 +54,18 @@ func brownoutWithImageCache(t *testing.T, dir string, args ...string) (stdout, s
 	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
 }
 
-func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
+func TestExternalDockerComposeExampleRunsOnEtcd(t *testing.T) {
 	t.Parallel()
+	runComposeExample(t)
+}
+
+func TestAccuracyDockerComposeExamplePassesOnEtcd(t *testing.T) {
+	needs.QuietHost(t)
+	checkPassed(t, runComposeExample(t))
+}
+
+// runComposeExample runs the example on an image of the installed etcd, and checks what holds at any speed.
+func runComposeExample(t *testing.T) run.Result {
 	var binary string
 	needs.Host(t, needs.Root, needs.Need{Name: "etcd", External: true, Probe: func() error {
 		path, version, err := etcd.Recipe.Find("")
@@ -75,26 +85,22 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 	}
 	dir := copyComposeExample(t, files)
 	stdout, stderr, _ := brownoutWithImageCache(t, dir, "run", "scenario.yaml", "-o", "json", "--out", "out",
-		"--set", "workload.load.rate=100/s")
+		"--set", "workload.load.rate=50/s", "--set", "timeline.baseline=1s", "--no-stacks")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("%v\n%s", err, stderr)
 	}
-	expectPass(t, res)
+	checkRunOfCorrectStore(t, res)
+	checkHistoryIsCorrect(t, res)
 	if len(res.Faults) != 2 {
 		t.Fatalf("%s: %s\n%s", res.Verdict, res.Why, stderr)
 	}
 	for _, f := range res.Faults {
-		if len(f.Nodes) == 0 && res.Verdict == run.Inconclusive {
-			continue // on a starved host, no node may answer as the leader
-		}
-		named := len(f.Nodes) == 1 && slices.Contains([]string{"etcd1", "etcd2", "etcd3"}, f.Nodes[0])
-		// A late restart is only a warning here, because no expectation of the example depends on timing.
-		tookEffect := f.Bit == run.EffectVerified || f.Measured[run.OnlyRestartLateKey] == true
-		if !named || (!tookEffect && res.Verdict == run.Pass) {
-			t.Errorf("%s on %v: verified %s: %s", f.Kind, f.Nodes, f.Bit, f.Why)
+		if len(f.Nodes) != 1 || !slices.Contains([]string{"etcd1", "etcd2", "etcd3"}, f.Nodes[0]) {
+			t.Errorf("%s was on %v, want one of the services", f.Kind, f.Nodes)
 		}
 	}
+	checkMeasuredAtLeast(t, res.Faults[0], "node_hits", 1)
 	if n := strings.Count(stderr, "ports is ignored"); n != 1 {
 		t.Errorf("%d warnings about ports:\n%s", n, stderr)
 	}
@@ -108,6 +114,7 @@ func TestExternalDockerComposeExamplePassesOnEtcd(t *testing.T) {
 	if _, stderr, code := brownoutWithImageCache(t, dir, "check", filepath.Dir(runs[0])); code != res.ExitCode {
 		t.Errorf("without the compose file, check exits with %d, want %d\n%s", code, res.ExitCode, stderr)
 	}
+	return res
 }
 
 func TestInitGeneratesValidScenarioFromComposeFile(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 )
 
 // The test crashes one of brownout's own processes with SIGABRT. A panic in the main process ends in the same signal.
-func TestBrownoutCrashMakesRunInconclusive(t *testing.T) {
+func TestLiveBrownoutCrashMakesRunInconclusive(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	for role, want := range map[string]string{"run": "aborted", "_load": "goroutine"} {
@@ -27,7 +27,7 @@ func TestBrownoutCrashMakesRunInconclusive(t *testing.T) {
 				t.Fatal(err)
 			}
 			before := listHostResources(t)
-			cmd := newCLICommand(t.Context(), dir, "run", file, "--out", out)
+			cmd := newCLICommand(t.Context(), dir, "run", file, "--out", out, "--nodes", "1", "--no-stacks")
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}

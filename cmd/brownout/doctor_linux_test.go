@@ -13,7 +13,8 @@ import (
 )
 
 // Every row must have every field, whatever this host supports, so that consumers need not handle missing fields.
-func TestDoctorCommandPrintsAllJSONFields(t *testing.T) {
+func TestLiveDoctorCommandPrintsAllJSONFields(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	out, err := newCLICommand(t.Context(), t.TempDir(), "doctor", "-o", "json", "--measure=false").Output()
 	if err != nil {

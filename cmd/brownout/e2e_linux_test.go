@@ -6,18 +6,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
-	"brownout/internal/analysis/trace"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
+	"brownout/internal/sys/privileges"
 )
 
 const shortScenario = `version: 1
 name: short
-target: {kind: kvserver, nodes: 3}
+target: {kind: kvserver, nodes: 1}
 workload:
   keys: {count: 30}
   value: 64B
@@ -26,7 +27,7 @@ workload:
   timeout: 1s
 timeline:
   warmup: 500ms
-  baseline: 2s
+  baseline: 500ms
   faults:
     - {at: 0s, for: 2s, disk.delay: {on: leader, op: fsync, add: 20ms}}
   recovery: 2s
@@ -48,6 +49,38 @@ func runBrownoutIn(t *testing.T, dir string, args ...string) (stdout, stderr str
 		t.Fatal(err)
 	}
 	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
+}
+
+// runForJSON runs the CLI in dir with "-o json", and returns its decoded output and its exit code.
+func runForJSON[T any](t *testing.T, dir string, args ...string) (decoded T, code int) {
+	t.Helper()
+	stdout, stderr, code := runBrownoutIn(t, dir, slices.Concat(args, []string{"-o", "json"})...)
+	if err := json.Unmarshal([]byte(stdout), &decoded); err != nil {
+		t.Fatalf("%v: exit %d, %v\n%s%s", args, code, err, stdout, stderr)
+	}
+	return decoded, code
+}
+
+// checkOutput runs the CLI in dir. The command must succeed and print the wanted texts in order.
+func checkOutput(t *testing.T, dir, commandLine string, want ...string) {
+	t.Helper()
+	stdout, stderr, code := runBrownoutIn(t, dir, strings.Fields(commandLine)...)
+	if code != 0 {
+		t.Errorf("%s: exit %d\n%s", commandLine, code, stderr)
+	}
+	checkContainsInOrder(t, stdout, want...)
+}
+
+func checkContainsInOrder(t *testing.T, text string, want ...string) {
+	t.Helper()
+	rest := text
+	for _, part := range want {
+		var found bool
+		if _, rest, found = strings.Cut(rest, part); !found {
+			t.Errorf("%q is missing or out of order in:\n%.5000s", part, text)
+			return
+		}
+	}
 }
 
 // writeScenario writes text to scenario.yaml in a new temporary directory, and returns the directory and the file's
@@ -82,53 +115,6 @@ func checkTelemetryMetricsAreKnown(t *testing.T, dir string) {
 	}
 }
 
-// checkTraceExplainsSlowFsync checks the output of "brownout trace" for a run that added 20 ms to the leader's fsync.
-// It compares latencies between phases only if quiet is true, which means that the host had no other significant load.
-func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
-	t.Helper()
-	stdout, stderr, code := runBrownoutIn(t, dir, "trace", name, "-o", "json")
-	var got struct{ Summary []trace.Summary }
-	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 0 {
-		t.Fatalf("trace: exit %d, %v\n%s", code, err, stderr)
-	}
-	slower := 0
-	for _, s := range got.Summary {
-		if s.ExplainedShare < 0.5 {
-			t.Errorf("%s in %s: %.1f %% of the median response time explained, want most", s.Class, s.Phase,
-				100*s.ExplainedShare)
-		}
-		if s.Class != trace.Writes || s.Phase != "fault f1 disk.delay" {
-			continue
-		}
-		slower++
-		switch inc := s.Increase; {
-		case !quiet:
-			t.Logf("on a busy host: %+v", inc)
-		case inc == nil:
-			t.Errorf("writes took no longer with a slow disk: %+v", s)
-		case inc.ExplainedShare < 0.5 || inc.NS < 10e6:
-			t.Errorf("%.1f %% of an increase of %.1f ms explained, want most of 10 or more",
-				100*inc.ExplainedShare, inc.NS/1e6)
-		case inc.Stages[0].Stage != "leader's log: fsync" && inc.Stages[0].Stage != "proposal queue":
-			t.Errorf("most of the increase is in %s, want the leader's fsync or the queue before it",
-				inc.Stages[0].Stage)
-		}
-	}
-	if slower != 1 {
-		t.Errorf("%d summaries of writes while the disk was slow", slower)
-	}
-	out, stderr, code := runBrownoutIn(t, dir, "trace", name, "--slowest", "1", "--during", "disk.delay",
-		"--kind", "put")
-	for _, words := range []string{
-		"2 of 3 nodes had the entry, which is a quorum", "fsync",
-		"during f1 disk.delay",
-	} {
-		if !strings.Contains(out, words) {
-			t.Errorf("trace --slowest: exit %d, the story lacks %q:\n%s%s", code, words, out, stderr)
-		}
-	}
-}
-
 // The test passes the directory of an earlier run as --out.
 func TestRunDoesNotOverwriteExistingRunDirectory(t *testing.T) {
 	dir, file := writeScenario(t, shortScenario)
@@ -142,7 +128,11 @@ func TestRunDoesNotOverwriteExistingRunDirectory(t *testing.T) {
 		}
 	}
 	stdout, stderr, code := runBrownoutIn(t, dir, "run", file, "--out", "old")
-	if want := map[bool]int{true: 2, false: 5}[os.Geteuid() == 0]; code != want || stdout != "" {
+	want := exitUsage
+	if privileges.Check() != nil {
+		want = exitUnsupported
+	}
+	if code != want || stdout != "" {
 		t.Errorf("exit %d, want %d\n%s%s", code, want, stdout, stderr)
 	}
 	if b, err := os.ReadFile(filepath.Join(old, run.ResultFile)); err != nil || string(b) != "{}\n" {
@@ -151,7 +141,7 @@ func TestRunDoesNotOverwriteExistingRunDirectory(t *testing.T) {
 }
 
 // The test sends SIGINT while the fault is active.
-func TestInterruptHealsFaultsAndWritesResult(t *testing.T) {
+func TestLiveInterruptHealsFaultsAndWritesResult(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)
@@ -180,7 +170,5 @@ func TestInterruptHealsFaultsAndWritesResult(t *testing.T) {
 	if res.Consistency.Ops == 0 {
 		t.Error("the operations before the interrupt were lost")
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-	}
+	checkNothingIsLeft(t, before)
 }

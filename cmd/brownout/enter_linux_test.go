@@ -13,7 +13,7 @@ import (
 )
 
 // The test also checks that "brownout down", which changes a cluster, cannot stop the cluster of a run in progress.
-func TestEnterCommandRunsProgramsOnNodesDuringARun(t *testing.T) {
+func TestLiveEnterCommandRunsProgramsOnNodesDuringARun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, "version: 1\nname: visited\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")

@@ -1,22 +1,17 @@
 package main
 
 import (
-	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
 
-// A CPU quota slows the leader. The scenario then applies two mitigations, which it calls fixes: the first raises the
-// quota, and the second moves the leadership. The fault stays active through both, and is healed at its planned end.
-func TestExclusiveMitigationsTakeEffectDuringCPUFault(t *testing.T) {
-	t.Parallel()
-	needs.Host(t, needs.Root)
-	before := listHostResources(t)
-	dir, file := writeScenario(t, `version: 1
+// In mitigationsScenario, a CPU quota slows the leader. Two fixes follow: the first raises the quota, and the second
+// moves the leadership. The fault stays active through both, and is healed at its planned end.
+const mitigationsScenario = `version: 1
 name: fixes
 target: {kind: kvserver, nodes: 3}
 workload: {keys: {count: 30}, load: {rate: 300/s, clients: 64}}
@@ -31,32 +26,64 @@ timeline:
   recovery: 500ms
 expect:
   - p50(put) in fixed < 80% of fault
-`)
-	stdout, stderr, _ := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
-	var res run.Result
-	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
-		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
+`
+
+func TestLiveMitigationsAreAppliedDuringCPUFault(t *testing.T) {
+	t.Parallel()
+	runMitigations(t)
+}
+
+func TestAccuracyRaisingACPUQuotaRestoresPerformance(t *testing.T) {
+	needs.QuietHost(t)
+	checkMitigationsHelped(t, runMitigations(t))
+}
+
+func TestRecordedMitigationsRestorePerformance(t *testing.T) {
+	t.Parallel()
+	_, res := mitigationsRecording.judge(t)
+	checkMitigationsHelped(t, res)
+}
+
+// runMitigations runs [mitigationsScenario], and checks what holds at any speed.
+func runMitigations(t *testing.T) run.Result {
+	needs.Host(t, needs.Root)
+	before := listHostResources(t)
+	_, file := writeScenario(t, mitigationsScenario)
+	res, _ := runForResult(t, file)
+	checkRunOfCorrectStore(t, res)
+	checkNothingIsLeft(t, before)
+
+	fault, raised, moved := res.Faults[0], res.Fixes[0], res.Fixes[1]
+	if raised.Done <= fault.Start || moved.Done <= fault.Start {
+		t.Errorf("want both fixes applied after the fault began at %d ns: %+v", fault.Start, res.Fixes)
 	}
-	if len(res.Fixes) != 2 || len(res.Faults) != 1 {
-		t.Fatalf("%d fixes of %d faults, want 2 of 1\n%s", len(res.Fixes), len(res.Faults), stderr)
+	if was := strings.Join(moved.Nodes, ","); moved.TookHold != run.EffectVerified || moved.Measured["leader"] == was {
+		t.Errorf("the leadership went from %s to %v: %s", was, moved.Measured["leader"], moved.Why)
 	}
+	if fault.Healed != run.HealedYes {
+		t.Errorf("the quota was not healed: %s", fault.Why)
+	}
+	return res
+}
+
+// checkMitigationsHelped checks the measured effects of the fault and the fixes of [mitigationsScenario].
+func checkMitigationsHelped(t *testing.T, res run.Result) {
+	t.Helper()
 	for _, f := range res.Fixes {
-		if f.TookHold != run.EffectVerified || f.Before == nil || f.Slow == nil || f.Fixed == nil {
-			t.Errorf("%s %s took hold: %s (%s), %+v", f.ID, f.Kind, f.TookHold, f.Why, f)
+		hasAllPeriods := f.Before != nil && f.Slow != nil && f.Fixed != nil
+		if f.TookHold != run.EffectVerified || !hasAllPeriods {
+			t.Errorf("%s %s was not verified and measured: %+v", f.ID, f.Kind, f)
 		}
 	}
-	quota, moved := res.Fixes[0], res.Fixes[1]
-	if !hostWasBusy(res) && (quota.Regained == nil || *quota.Regained <= 0) {
-		t.Errorf("a quota of 100 %% in place of 5 %% regained nothing: %+v", quota)
+
+	fault, raised, moved := res.Faults[0], res.Fixes[0], res.Fixes[1]
+	if raised.Regained == nil || *raised.Regained <= 0 {
+		t.Errorf("a quota of 100 %% in place of 5 %% regained nothing: %+v", raised)
 	}
-	if was := strings.Join(moved.Nodes, ","); was != res.Faults[0].Nodes[0] || moved.Measured["leader"] == was {
-		t.Errorf("the leadership went from %s to %v", was, moved.Measured["leader"])
+	if !slices.Equal(moved.Nodes, fault.Nodes) {
+		t.Errorf("the leadership left %v, but the quota was on %v", moved.Nodes, fault.Nodes)
 	}
-	f := res.Faults[0]
-	if (f.Bit != run.EffectVerified && !hostWasBusy(res)) || f.Healed != run.HealedYes || f.End < moved.At {
-		t.Errorf("the fault bit: %s, healed: %s, lasted %v: %s", f.Bit, f.Healed, time.Duration(f.End-f.Start), f.Why)
-	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
+	if fault.Bit != run.EffectVerified || fault.End < moved.At {
+		t.Errorf("want a verified fault that outlasts the fix at %d ns: %+v", moved.At, fault)
 	}
 }

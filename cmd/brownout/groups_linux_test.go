@@ -12,46 +12,6 @@ import (
 	"brownout/internal/run"
 )
 
-// runForResult runs a scenario, and returns its result and its run directory.
-func runForResult(t *testing.T, file string, set ...string) (res run.Result, dir string) {
-	t.Helper()
-	dir = filepath.Join(t.TempDir(), "run")
-	args := []string{"run", file, "-o", "json", "--out", dir}
-	for _, s := range set {
-		args = append(args, "--set", s)
-	}
-	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), args...)
-	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
-		t.Fatalf("%v\n%s", err, stderr)
-	}
-	return res, dir
-}
-
-func TestExternalPostgreSQLExamplesLoseWritesOnlyWithAsyncCommit(t *testing.T) {
-	t.Parallel()
-	needs.Host(t, needs.Root, needsPostgres, needs.Python)
-	for name, durability := range map[string]string{"pgbench": "", "kv": "ok", "kv-async-commit": "lost"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			file, err := filepath.Abs("../../docs/examples/postgresql/" + name + ".yaml")
-			if err != nil {
-				t.Fatal(err)
-			}
-			res, _ := runForResult(t, file, "timeline.baseline=2s", "timeline.recovery=3s")
-			if durability != "lost" {
-				expectPass(t, res)
-			}
-			if (res.Verdict == run.Violation) != (durability == "lost") ||
-				(durability != "" && string(res.Durability.Verdict) != durability) {
-				t.Errorf("%s, durability %s: %s", res.Verdict, res.Durability.Verdict, res.Why)
-			}
-			if lines := strings.Count(readFileText(t, file), "\n"); name == "pgbench" && lines > 25 {
-				t.Errorf("the scenario has %d lines; the docs promise at most 25", lines)
-			}
-		})
-	}
-}
-
 // setupStepsScenario has a cluster that gets a leader only through its setup steps. The node of the group "late" starts
 // only after the group "early" is ready.
 const setupStepsScenario = `version: 1
@@ -74,7 +34,7 @@ workload: {mix: {get: 100%}, load: {rate: 20/s, clients: 1}}
 timeline: {baseline: 1s}
 `
 
-func TestNodeGroupsStartInOrderAndRunSetupSteps(t *testing.T) {
+func TestLiveNodeGroupsStartInOrderAndRunSetupSteps(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("bash"))
 	_, file := writeScenario(t, setupStepsScenario)
@@ -98,7 +58,7 @@ func TestNodeGroupsStartInOrderAndRunSetupSteps(t *testing.T) {
 	}
 }
 
-func TestFailedSetupStepIsReportedAsSetupFailure(t *testing.T) {
+func TestLiveFailedSetupStepIsReportedAsSetupFailure(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("bash"))
 	_, file := writeScenario(t, setupStepsScenario)

@@ -18,7 +18,7 @@ import (
 
 // The test enables a bug in kvserver that appears immediately. "brownout hunt" must reproduce the bug, write a valid
 // scenario for it, and leave no other files.
-func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
+func TestLiveRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before, dir := listHostResources(t), t.TempDir()
@@ -51,17 +51,15 @@ func TestRandomFaultInjectionFindsAndReproducesPlantedBug(t *testing.T) {
 	if err != nil || len(left) != 5 { // want only the scenario, the run, the report, the page and the lock file
 		t.Errorf("%v, %v", left, err)
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
-	}
+	checkNothingIsLeft(t, before)
 }
 
 // The test injects faults with which "brownout hunt" once found a bug. The slow disk gives reads time to arrive while
 // the leader shuts down.
-func TestLeaderExitsOnSIGTERMUnderLoad(t *testing.T) {
+func TestLiveLeaderExitsOnSIGTERMUnderLoad(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set",
+	stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--no-stacks", "--set",
 		"workload.load.clients=128", "--set", "timeline={baseline: 1s, recovery: 2s, faults: ["+
 			"{at: 0s, for: 2s, disk.delay: {on: followers, op: fsync, add: 50ms}}, {at: 1s, process.term: {on: leader, restart: 420ms}}]}")
 	var res run.Result

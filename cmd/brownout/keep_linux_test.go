@@ -19,7 +19,7 @@ import (
 )
 
 // Without a terminal, the nodes must stop when the run ends, even if --keep asks to leave them running.
-func TestConsistencyViolationStopsRunAndNodes(t *testing.T) {
+func TestLiveConsistencyViolationStopsRunAndNodes(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -51,12 +51,12 @@ func TestConsistencyViolationStopsRunAndNodes(t *testing.T) {
 }
 
 // At a terminal, --keep must leave the nodes running until "brownout down".
-func TestKeepFlagLeavesNodesRunningUntilDownCommand(t *testing.T) {
+func TestLiveKeepFlagLeavesNodesRunningUntilDownCommand(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)
 	dir := t.TempDir()
-	cmd := newCLICommand(t.Context(), dir, "run", "bug-stale-follower-read", "--out", "r", "--keep")
+	cmd := newCLICommand(t.Context(), dir, "run", "bug-stale-follower-read", "--out", "r", "--keep", "--no-stacks")
 	cmd.Env = append(cmd.Environ(), "CI=")
 	cmd.Stdin, _ = openPTY(t)
 	var out bytes.Buffer
@@ -93,9 +93,7 @@ func TestKeepFlagLeavesNodesRunningUntilDownCommand(t *testing.T) {
 	if err != nil || res.Verdict != run.Violation || len(res.Cleanup.Residue) > 0 {
 		t.Errorf("result %s, residue %v, %v", res.Verdict, res.Cleanup.Residue, err)
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-	}
+	checkNothingIsLeft(t, before)
 }
 
 // openPTY returns both ends of a new pseudo-terminal. Programs use slave, and the test acts as the user on master.

@@ -15,6 +15,16 @@ import (
 // lost writes, and the run after the fix must find none.
 func TestExternalFollowingTheCustomStoreGuideRevealsAMissingFsync(t *testing.T) {
 	t.Parallel()
+	followCustomStoreGuide(t)
+}
+
+func TestAccuracyCustomStoreOfTheGuidePassesAfterItsFix(t *testing.T) {
+	needs.QuietHost(t)
+	checkPassed(t, followCustomStoreGuide(t))
+}
+
+// followCustomStoreGuide checks what holds at any speed, and returns the result of the run after the fix.
+func followCustomStoreGuide(t *testing.T) run.Result {
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Python)
 	const doc = "docs/targets/your-own-system.md"
 	dir := t.TempDir()
@@ -26,7 +36,7 @@ func TestExternalFollowingTheCustomStoreGuideRevealsAMissingFsync(t *testing.T) 
 		for line := range strings.Lines(script) {
 			line = strings.TrimSpace(line)
 			if args, ok := strings.CutPrefix(line, "sudo brownout "); ok {
-				stdout, stderr, _ := runBrownoutIn(t, dir, append(strings.Fields(args), "-o", "json")...)
+				stdout, stderr, _ := runBrownoutIn(t, dir, append(strings.Fields(args), "-o=json", "--no-stacks")...)
 				var res run.Result
 				if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 					t.Fatalf("%s: %v\n%s", line, err, stderr)
@@ -48,8 +58,9 @@ func TestExternalFollowingTheCustomStoreGuideRevealsAMissingFsync(t *testing.T) 
 		t.Errorf("without file.Sync: %s, durability %s: %s", first.Verdict, first.Durability.Verdict, first.Why)
 	}
 	second := results[1]
-	expectPass(t, second)
+	checkRunOfCorrectStore(t, second)
 	if second.Durability.Verdict != "ok" {
 		t.Errorf("with file.Sync: %s, durability %s: %s", second.Verdict, second.Durability.Verdict, second.Why)
 	}
+	return second
 }

@@ -1,19 +1,32 @@
 package main
 
 import (
-	"encoding/json"
 	"path/filepath"
-	"strings"
 	"testing"
+	"time"
 
 	"brownout/internal/campaign/profile"
 	"brownout/internal/dev/needs"
 )
 
-// A single node must wait for its own disk, so the longest fsync delay must harm its clients. The test then uses the
-// stored profile with each command that reads one.
-func TestProfileOfOneNodeFindsThatItsDiskMatters(t *testing.T) {
+func TestLiveProfileMeasuresTheCapacityAndResumesWithTrials(t *testing.T) {
 	t.Parallel()
+	profileOneNode(t)
+}
+
+func TestAccuracyProfileOfOneNodeFindsThatItsDiskMatters(t *testing.T) {
+	needs.QuietHost(t)
+	checkProfileShowsThatDiskMatters(t, profileOneNode(t))
+}
+
+func TestRecordedProfileIsShownMergedReportedAndCompared(t *testing.T) {
+	t.Parallel()
+	checkProfileShowsThatDiskMatters(t, profileRecording.unpack(t))
+}
+
+// profileOneNode profiles the fsync latency of one node, checks what holds at any speed, and returns the profile's
+// directory.
+func profileOneNode(t *testing.T) string {
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
 name: single
@@ -23,43 +36,50 @@ workload: {mix: {put: 100%}, load: {clients: 1}}
 	// The heal releases the waiting requests, so only the slowest one is certain to exceed the limit.
 	args := []string{
 		"profile", file, "--fault", "fsync", "--hold", "1s", "--limit", "max < 400ms", "--load", "5%", "--busy-host",
-		"--out", "p", "-o", "json", "--for",
+		"--out", "p", "--for",
 	}
 	var results profile.Results
-	// Each command continues the previous one. The first only measures the capacity, and a slow host needs a later one.
-	for _, timeLimit := range []string{"1s", "14s", "30s", "90s"} {
-		stdout, stderr, code := runBrownoutIn(t, dir, append(args, timeLimit)...)
-		results = profile.Results{}
-		if err := json.Unmarshal([]byte(stdout), &results); err != nil || code != results.Verdict().ExitCode() {
-			t.Fatalf("exit %d, %v\n%s\n%s", code, err, stdout, stderr)
-		}
-		if results.ValidTrials > 0 {
-			break
+	// Each command continues the previous one, and starts only the trials that fit into its time limit. The first
+	// only measures the capacity.
+	for timeLimit := time.Second; results.Trials == 0; timeLimit += 13 * time.Second {
+		var code int
+		results, code = runForJSON[profile.Results](t, dir, append(args, timeLimit.String())...)
+		if code != results.Verdict().ExitCode() || timeLimit > 2*waitTimeout {
+			t.Fatalf("--for %v: exit %d, %+v", timeLimit, code, results)
 		}
 	}
+
+	if cell := results.Cells[0]; cell.Role != profile.AnyNode || cell.Consistency == profile.Violated {
+		t.Errorf("unexpected result: %+v", cell)
+	}
+	if !isFile(filepath.Join(dir, "p", "trials.parquet")) {
+		t.Error("the profile has no table of its trials")
+	}
+
+	// An export reads whole runs, which a recording of a profile lacks.
+	runBrownoutIn(t, dir, "merge", "p", "--out", "copy")
+	checkOutput(t, dir, "export copy --out tables", "tables")
+	return filepath.Join(dir, "p")
+}
+
+// checkProfileShowsThatDiskMatters uses a profile from [profileOneNode] with the commands that read one. A single node
+// must wait for its own disk, so the longest fsync delay must harm its clients.
+func checkProfileShowsThatDiskMatters(t *testing.T, profileDir string) {
+	dir, name := filepath.Split(profileDir)
+	checkOutput(t, dir, "show "+name, "Fsync latency of")
+	checkOutput(t, dir, "merge "+name+" --out merged", "Fsync latency of")
+	checkOutput(t, dir, "report merged", "profile.html")
+	checkOutput(t, dir, "compare "+name+" merged", "3 of 3 thresholds agree")
+	for _, file := range []string{"thresholds.csv", "trials.parquet", "figures/node-fsync-goodput.pdf"} {
+		if !isFile(filepath.Join(dir, "merged", file)) {
+			t.Errorf("the profile has no %s", file)
+		}
+	}
+
+	results, _ := runForJSON[profile.Results](t, dir, "show", name)
 	cell := results.Cells[0]
-	if cell.Role != profile.AnyNode || !cell.Tolerated.HasEffect() || cell.Rescue.HasEffect() ||
-		cell.Consistency == profile.Violated || cell.Rate >= cell.Capacity {
+	if !cell.Tolerated.HasEffect() || cell.Rescue.HasEffect() || cell.Rate >= cell.Capacity {
 		t.Fatalf("unexpected result: %+v", cell)
 	}
-	for _, tt := range []struct {
-		args []string
-		want string
-	}{
-		{[]string{"show", "p"}, "Fsync latency of"},
-		{[]string{"merge", "p", "--out", "merged"}, "Fsync latency of"},
-		{[]string{"report", "merged"}, "profile.html"},
-		{[]string{"export", "merged", "--out", "tables"}, "tables"},
-		{[]string{"compare", "p", "merged"}, "3 of 3 thresholds agree"},
-		{[]string{"run", cell.Scenario, "--dry-run", "-o", "text"}, "disk.delay"},
-	} {
-		if stdout, stderr, code := runBrownoutIn(t, dir, tt.args...); code != 0 || !strings.Contains(stdout, tt.want) {
-			t.Errorf("%v: exit %d, want %q in:\n%s%s", tt.args, code, tt.want, stdout, stderr)
-		}
-	}
-	for _, name := range []string{"thresholds.csv", "trials.parquet", "figures/node-fsync-goodput.pdf"} {
-		if !isFile(filepath.Join(dir, "p", name)) {
-			t.Errorf("the profile has no %s", name)
-		}
-	}
+	checkOutput(t, dir, "run "+cell.Scenario+" --dry-run -o text", "disk.delay")
 }

@@ -44,8 +44,20 @@ timeline:
   recovery: 500ms
 `
 
-func TestRunFailsIfNodeNeverBecomesReadyAgain(t *testing.T) {
+func TestLiveRunReportsANodeThatNeverBecomesReadyAgain(t *testing.T) {
 	t.Parallel()
+	runNodeThatNeverRecovers(t)
+}
+
+func TestAccuracyRunFailsIfNodeNeverBecomesReadyAgain(t *testing.T) {
+	needs.QuietHost(t)
+	if res := runNodeThatNeverRecovers(t); res.Verdict != run.Fail || res.Reason != run.NotRecovered {
+		t.Errorf("verdict %s (%s), want a failure to recover: %s", res.Verdict, res.Reason, res.Why)
+	}
+}
+
+// runNodeThatNeverRecovers runs [neverRecoversScenario], and checks what holds at any speed.
+func runNodeThatNeverRecovers(t *testing.T) run.Result {
 	needs.Host(t, needs.Root, needs.File("/dev/fuse"))
 	dir := t.TempDir()
 	for name, text := range map[string]string{"node.sh": neverRecoversScript, "scenario.yaml": neverRecoversScenario} {
@@ -53,17 +65,18 @@ func TestRunFailsIfNodeNeverBecomesReadyAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stdout, stderr, code := runBrownoutIn(t, dir, "run", "scenario.yaml", "-o", "json")
+	stdout, stderr, code := runBrownoutIn(t, dir, "run", "scenario.yaml", "-o", "json", "--no-stacks")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("%v\n%s", err, stderr)
 	}
-	starved := res.Reason == run.HostBusy || res.Reason == run.TestbedLate
-	if (!starved && (code != 1 || res.Reason != run.NotRecovered)) ||
-		!strings.Contains(res.Why, "n1 is not ready") || !strings.Contains(res.Why, "ERROR storage disabled") {
+	namesTheFailure := strings.Contains(res.Why, "n1 is not ready") &&
+		strings.Contains(res.Why, "ERROR storage disabled")
+	if code == 0 || code != res.ExitCode || !namesTheFailure {
 		t.Fatalf("exit %d, %s: %s\n%s", code, res.Reason, res.Why, stderr)
 	}
 	if f := res.Faults[0]; !f.NotBack || f.Recovery != -1 {
 		t.Errorf("fault %+v", f)
 	}
+	return res
 }

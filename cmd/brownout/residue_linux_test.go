@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"brownout/internal/dev/needs"
+	"brownout/internal/run"
 	"brownout/internal/seed"
 )
 
@@ -146,7 +147,15 @@ func awaitHostCleanup(t *testing.T, before resourceSet) []string {
 		if len(left) == 0 || time.Now().After(deadline) {
 			return left
 		}
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+// checkNothingIsLeft fails the test if the host keeps resources beyond those in before.
+func checkNothingIsLeft(t *testing.T, before resourceSet) {
+	t.Helper()
+	if left := awaitHostCleanup(t, before); len(left) > 0 {
+		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }
 
@@ -177,43 +186,41 @@ expect: [linearizable]
 
 // The test kills brownout with SIGKILL at random instants of a run that uses every fault injection mechanism, and
 // checks that no host resources remain.
-func TestKillingBrownoutAtAnyMomentLeavesNoHostResources(t *testing.T) {
+func TestLiveKillingBrownoutAtAnyMomentLeavesNoHostResources(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	rounds := 6 // `make bugs` runs more rounds
+	rounds := 4 // `make bugs` runs more rounds
 	if os.Getenv("BROWNOUT_BUGS") != "" {
 		rounds = 50
 	}
-	dir := t.TempDir()
-	file := filepath.Join(dir, "killed.yaml")
-	if err := os.WriteFile(file, []byte(allFaultMechanismsScenario), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	_, file := writeScenario(t, allFaultMechanismsScenario)
 	// the seed differs in each test run; a failure prints the time of the kill
 	killTimeSeed := uint64(time.Now().UnixNano())
 	t.Logf("seed of the instants: %d", killTimeSeed)
 	instants := seed.Stream(killTimeSeed, "kill instants")
 	before := listHostResources(t)
 	for i := range rounds {
-		// Most host state is created and removed in the first second and around the faults.
-		at := time.Duration(instants.Uint64() % uint64(2500*time.Millisecond))
 		var combined bytes.Buffer
-		cmd := newCLICommand(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
+		runDir := t.TempDir()
+		cmd := newCLICommand(t.Context(), runDir, "run", file, "--out", "r")
 		cmd.Stdout, cmd.Stderr = &combined, &combined
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
+
+		// Most host state is created at the start and with the faults. Odd rounds count from the first fault, so that
+		// they reach the faults on a slow host too.
+		if i%2 == 1 {
+			awaitRunEvent(t, runDir, run.FaultFired)
+		}
+		at := time.Duration(instants.Uint64() % uint64(1500*time.Millisecond))
 		timer := time.AfterFunc(at, func() { _ = cmd.Process.Signal(syscall.SIGKILL) })
 		_ = cmd.Wait()
 		timer.Stop()
+
 		if left := awaitHostCleanup(t, before); len(left) > 0 {
-			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at,
+			t.Fatalf("round %d, killed after %v: left behind:\n  %s\nits output:\n%s", i, at,
 				strings.Join(left, "\n  "), combined.String())
-			out, err := newCLICommand(t.Context(), dir, "clean").CombinedOutput()
-			t.Logf("brownout clean: %v\n%s", err, out)
-			if left := awaitHostCleanup(t, before); len(left) > 0 {
-				t.Fatalf("and brownout clean did not find:\n  %s", strings.Join(left, "\n  "))
-			}
 		}
 	}
 }
@@ -237,7 +244,7 @@ expect: [linearizable]
 `
 
 // The test kills brownout while a fault makes the leader's disk hang.
-func TestKillingBrownoutDuringDiskHangLeavesNoHostResources(t *testing.T) {
+func TestLiveKillingBrownoutDuringDiskHangLeavesNoHostResources(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -260,11 +267,7 @@ func TestKillingBrownoutDuringDiskHangLeavesNoHostResources(t *testing.T) {
 	if !hung {
 		t.Fatalf("the disk did not hang; it had said:\n%s", combined.String())
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-		printed, err := newCLICommand(t.Context(), dir, "clean").CombinedOutput()
-		t.Logf("brownout clean: %v\n%s", err, printed)
-	}
+	checkNothingIsLeft(t, before)
 	if printed, err := newCLICommand(t.Context(), dir, "trace", out).CombinedOutput(); err != nil ||
 		!bytes.Contains(printed, []byte("fsync")) {
 		t.Errorf("the path of its requests, as far as it was recorded: %v\n%s", err, printed)

@@ -67,7 +67,7 @@ var (
 // The test reverts an active fault from outside brownout, as another program on the host might, with at least one case
 // for each fault family. Each run must be inconclusive, name the fault, and give the fault as the reason. Each run
 // takes 8 s, so only two cases run by default; `make bugs` runs all of them.
-func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
+func TestLiveFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 	sampled := os.Getenv("BROWNOUT_BUGS") == ""
 	if sampled { // the two default cases use little CPU time
 		t.Parallel()
@@ -230,65 +230,75 @@ func TestFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 	}
 }
 
-// The test stops, overloads or kills the link emulator during a run. The run must report that and be inconclusive,
-// although the fault itself takes effect.
-func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
+// The test overloads or kills the link emulator during a run. The run must report that and be inconclusive, although
+// the fault itself takes effect.
+func TestLiveOverloadedOrKilledLinkEmulatorMakesRunInconclusive(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	const fault = "net.delay: {from: n1, to: n2, add: 30ms}"
 	target := netip.AddrPortFrom(cluster.IP4(1), 9) // a port of n2 without a listener
 	for _, tt := range []struct {
-		name   string
-		fault  string
-		expect string
-		do     func(saboteur) error
-		late   time.Duration // minimum p99 delivery lag that the link emulator must report
-		why    string        // regular expression that the verdict's reason must match
+		name  string
+		fault string
+		do    func(saboteur) error
+		why   string // regular expression that the verdict's reason must match
 	}{
-		// In this case all writes pass through the emulator, because its delivery lag matters only if it can change the
-		// result of an expectation.
-		//
-		// The expected reason has two alternatives for a busy host. The verdict may name a longer disturbance by the
-		// host. Or the emulator may stay stopped for so long that the measured delay does not match the requested
-		// delay.
-		{
-			"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}",
-			"expect:\n  - p99 during net.delay < 120ms\n", func(p saboteur) error {
-				return p.pauseLinkEmulator(func() error { time.Sleep(200 * time.Millisecond); return nil })
-			}, 100 * time.Millisecond,
-			`the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`,
-		},
-		{"queue overflows", fault, "expect:\n", func(p saboteur) error {
+		{"queue overflows", fault, func(p saboteur) error {
 			return p.pauseLinkEmulator(func() error { return p.floodUDP(target, 30_000) })
-		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
+		}, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
 		{
 			"killed while two other nodes are partitioned",
 			fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}",
-			"expect:\n", func(p saboteur) error {
-				return p.killByArg("_wire")
-			}, 0, "the testbed failed: the wire ended",
+			func(p saboteur) error { return p.killByArg("_wire") }, "the testbed failed: the wire ended",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			scenario := strings.Replace(fmt.Sprintf(sabotageScenario, "64B", 60, "4s", tt.fault), "expect:\n",
-				tt.expect, 1)
-			res := runAndSabotage(t, scenario, earlyInFault, tt.do)
+			res := runAndSabotage(t, fmt.Sprintf(sabotageScenario, "64B", 60, "4s", tt.fault), earlyInFault, tt.do)
 			if !regexp.MustCompile(tt.why).MatchString(res.Why) {
 				t.Errorf("why = %q, want %q", res.Why, tt.why)
 			}
-			if late := time.Duration(res.Wire.LatenessP99); late < tt.late {
-				t.Errorf("the wire says that it was %v late at p99, not %v", late, tt.late)
-			}
 		})
 	}
+}
+
+func TestLiveStalledLinkEmulatorMakesRunInconclusive(t *testing.T) {
+	t.Parallel()
+	stallLinkEmulator(t)
+}
+
+func TestAccuracyStalledLinkEmulatorIsNamedAsTheLongestDisturbance(t *testing.T) {
+	needs.QuietHost(t)
+	res := stallLinkEmulator(t)
+	checkContainsInOrder(t, res.Why, "the link emulator stalled for")
+	if late := time.Duration(res.Wire.LatenessP99); late < 100*time.Millisecond {
+		t.Errorf("the link emulator reports a p99 delivery lag of %v, want at least 100ms", late)
+	}
+}
+
+// stallLinkEmulator stops the link emulator for 200 ms, and checks what holds at any speed. All writes pass through the
+// emulator, because its delivery lag matters only if it can change the result of an expectation.
+func stallLinkEmulator(t *testing.T) run.Result {
+	needs.Host(t, needs.Root)
+	scenario := fmt.Sprintf(sabotageScenario, "64B", 60, "4s", "net.delay: {from: leader, to: followers, add: 30ms}")
+	scenario = strings.Replace(scenario, "expect:\n", "expect:\n  - p99 during net.delay < 120ms\n", 1)
+	res := runAndSabotage(t, scenario, earlyInFault, func(p saboteur) error {
+		return p.pauseLinkEmulator(func() error {
+			time.Sleep(200 * time.Millisecond)
+			return nil
+		})
+	})
+	if late := time.Duration(res.Wire.LatenessMax); late < 100*time.Millisecond {
+		t.Errorf("the link emulator reports a longest delivery lag of %v, want at least 100ms", late)
+	}
+	return res
 }
 
 // runAndSabotage runs a scenario, calls do at the given time, and returns the result, which must be inconclusive.
 func runAndSabotage(t *testing.T, scenario string, when sabotageTime, do func(saboteur) error) (res run.Result) {
 	t.Helper()
 	dir, file := writeScenario(t, scenario)
-	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r")
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
 	var errOut bytes.Buffer
 	cmd.Stderr = &errOut
 	if err := cmd.Start(); err != nil {

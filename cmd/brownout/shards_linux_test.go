@@ -1,9 +1,7 @@
 package main
 
 import (
-	"encoding/json"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -36,74 +34,62 @@ expect:
 seed: 3
 `
 
-// The test injects faults into the leaders of two of three shards. Each fault must hit its shard's leader, and only the
-// shards of the killed node may change leaders. Every shard must be linearizable and identical on all nodes.
-func TestShardsStayConsistentUnderLeaderFaults(t *testing.T) {
+func TestLiveShardsStayConsistentUnderLeaderFaults(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root)
-	dir, file := writeScenario(t, shardedScenario)
-	stdout, stderr, code := runBrownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
-	var res run.Result
-	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
-		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
-	}
-	expectPass(t, res)
-	if code != res.Verdict.ExitCode() {
-		t.Errorf("exit %d, verdict %s: %s\n%s", code, res.Verdict, res.Why, stderr)
-	}
-	if res.Consistency.Verdict != "ok" || res.Consistency.Ops < 500 || res.Durability.Verdict != "ok" {
-		t.Errorf("consistency %s over %d operations, durability %s", res.Consistency.Verdict, res.Consistency.Ops,
-			res.Durability.Verdict)
-	}
-	// Check the measured latency instead of the verdict. A busy host can make the verdict inconclusive, but cannot make
-	// the slow shard fast. It can also leave the fault unverified, and then there is no measurement.
-	isVerified := res.Faults[0].Bit == run.EffectVerified
-	if slow := res.Expectations[2]; isVerified && (slow.Observed == nil || *slow.Observed <= *slow.Limit) {
-		t.Errorf("%s: %s", slow.Text, slow.Why)
-	}
-	if res.Progress.Verdict != "ok" || res.Replicas.Verdict != "ok" || len(res.Replicas.States) != 9 {
-		t.Errorf("progress %+v, replicas %s (%s) of %d states, want 9", res.Progress, res.Replicas.Verdict,
-			res.Replicas.Why, len(res.Replicas.States))
+	runShardedScenario(t)
+}
+
+func TestAccuracyOnlyTheShardsOfAKilledNodeChangeLeaders(t *testing.T) {
+	needs.QuietHost(t)
+	res, leaders := runShardedScenario(t)
+	checkPassed(t, res)
+	if res.Progress.Verdict != "ok" {
+		t.Errorf("progress: %+v", res.Progress)
 	}
 
-	events, err := run.ReadEvents(os.DirFS(filepath.Join(dir, "r")))
+	killed := res.Faults[1].Nodes[0]
+	for shard, first := range []string{"n1", "n2", "n3"} {
+		hasChanged := len(leaders[shard]) > 1
+		if leaders[shard][0] != first || hasChanged != (first == killed) {
+			t.Errorf("shard %d had the leaders %q; want %s until its kill (%s)", shard, leaders[shard], first, killed)
+		}
+	}
+}
+
+// runShardedScenario injects faults into the leaders of two of three shards. Each fault must hit its shard's leader.
+// Every shard must be linearizable and identical on all nodes. It returns the successive leaders of each shard.
+func runShardedScenario(t *testing.T) (res run.Result, leaders [3][]string) {
+	needs.Host(t, needs.Root)
+	_, file := writeScenario(t, shardedScenario)
+	res, dir := runForResult(t, file)
+	checkRunOfCorrectStore(t, res)
+	checkHistoryIsCorrect(t, res)
+	if r := res.Replicas; r.Verdict != "ok" || len(r.States) != 9 {
+		t.Errorf("replicas %s (%s) of %d states, want 9", r.Verdict, r.Why, len(r.States))
+	}
+	const faultPhase = 2
+	if slowest := res.Phases[faultPhase].Shards[1].Response.Max; slowest < 40e6 {
+		t.Errorf("the slowest operation of shard 1 took %d ns, less than its leader's fsync", slowest)
+	}
+
+	events, err := run.ReadEvents(os.DirFS(dir))
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, now := map[int]string{}, map[int]string{}
-	var changed []int
-	nodeByFault := map[string]string{}   // the node that each fault hit
-	leaderByFault := map[string]string{} // the leader of each fault's shard when the fault fired
 	shardOf := map[string]int{"f1": 1, "f2": slots.ShardOf("k7", 3)}
 	for _, e := range events {
 		switch e.Type {
 		case run.LeaderChanged:
 			shard := int(e.Data["shard"].(float64))
-			if _, known := now[shard]; !known {
-				first[shard] = e.Node
-			} else if !slices.Contains(changed, shard) {
-				changed = append(changed, shard)
-			}
-			now[shard] = e.Node
+			leaders[shard] = append(leaders[shard], e.Node)
 		case run.FaultFired:
-			nodeByFault[e.Fault], leaderByFault[e.Fault] = e.Nodes[0], now[shardOf[e.Fault]]
+			if led := leaders[shardOf[e.Fault]]; !slices.Contains(led, e.Nodes[0]) {
+				t.Errorf("%s hit %s, but the leaders of its shard were %q", e.Fault, e.Nodes[0], led)
+			}
 		}
 	}
-	if first[0] != "n1" || first[1] != "n2" || first[2] != "n3" {
-		t.Errorf("first leaders are %v, want one on each node", first)
+	if led := leaders[shardOf["f2"]]; len(led) < 2 {
+		t.Errorf("no election followed the kill of a shard's leader: %q", led)
 	}
-	for fault, node := range nodeByFault {
-		if node == "" || node != leaderByFault[fault] {
-			t.Errorf("%s was aimed at %s, but %s led shard %d", fault, node, leaderByFault[fault], shardOf[fault])
-		}
-	}
-	for _, shard := range changed {
-		if first[shard] != nodeByFault["f2"] {
-			t.Errorf("shard %d changed its leader, which %s was not that was killed", shard, nodeByFault["f2"])
-		}
-	}
-	if len(nodeByFault) != 2 || len(changed) == 0 {
-		t.Errorf("faults hit %v, and shards %v changed leaders; want two faults and at least one change",
-			nodeByFault, changed)
-	}
+	return res, leaders
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // The test sends signals as timeout(1) does: one to the process, and one to its process group.
-func TestRunSavesResultsAfterDuplicateSignals(t *testing.T) {
+func TestLiveRunSavesResultsAfterDuplicateSignals(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
 name: under-timeout

@@ -55,7 +55,7 @@ repeats: 4
 
 // The test runs "brownout sweep" as a job array on a real Slurm cluster, using docs/sweep/slurm.sh. Run it with "make
 // slurmtest".
-func TestSlurmJobArrayRunsAParameterSweep(t *testing.T) {
+func TestExternalSlurmJobArrayRunsAParameterSweep(t *testing.T) {
 	if os.Getenv("BROWNOUT_SLURM") == "" {
 		t.Skip("takes a minute or two: make slurmtest")
 	}

@@ -3,6 +3,8 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"brownout/internal/dev/needs"
@@ -26,7 +28,7 @@ type sqlTestCase struct {
 	want          run.Verdict
 }
 
-func (s sqlTestCase) test(t *testing.T) {
+func (s sqlTestCase) test(t *testing.T) run.Result {
 	needs.Host(t, append(s.needs, needs.Root)...)
 	file, err := filepath.Abs("../../docs/examples/" + s.example + ".yaml")
 	if err != nil {
@@ -34,25 +36,31 @@ func (s sqlTestCase) test(t *testing.T) {
 	}
 	res, _ := runForResult(t, file, s.overrides...)
 	if s.want == run.Pass {
-		expectPass(t, res)
+		checkRunOfCorrectStore(t, res)
 	}
 	for _, c := range res.Checks {
 		if c.Name == s.checkName && c.Verdict == s.want {
-			return
+			return res
 		}
 	}
 	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", s.want, s.checkName, res.Verdict,
 		res.Why, res.Checks)
+	return res
 }
 
-// The scenarios have no expectations, so each database is checked against the isolation level that it documents.
-func TestExternalSQLDatabasesSatisfyTheirDocumentedIsolationLevels(t *testing.T) {
-	t.Parallel()
+// documentedIsolationCases returns scenarios without expectations, so that each database is checked against the
+// isolation level that it documents.
+func documentedIsolationCases() []sqlTestCase {
 	short := []string{"timeline.baseline=2s", "timeline.recovery=3s", "workload.load.rate=100/s", "expect=[]"}
-	for _, r := range []sqlTestCase{
+	return []sqlTestCase{
 		{"postgres", "postgresql/txn", []needs.Need{needsPostgres}, short, "snapshot isolation", run.Pass},
 		{"mariadb", "mariadb/txn", needsMariaDB, short, "serializable", run.Pass},
-	} {
+	}
+}
+
+func TestExternalSQLDatabasesSatisfyTheirDocumentedIsolationLevels(t *testing.T) {
+	t.Parallel()
+	for _, r := range documentedIsolationCases() {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			r.test(t)
@@ -82,6 +90,58 @@ func TestExternalSQLVerdictMatchesEachDocumentedIsolationLevel(t *testing.T) {
 		{"asynchronous commit", single, postgres, []string{asyncCommit}, "durable", run.Violation},
 		{"InnoDB serializable", innoDB, needsMariaDB, levels(serializable, snapshot), snapshot, run.Pass},
 	} {
-		t.Run(r.name, r.test)
+		t.Run(r.name, func(t *testing.T) { r.test(t) })
 	}
+}
+
+func TestExternalPostgreSQLExamplesLoseWritesOnlyWithAsyncCommit(t *testing.T) {
+	t.Parallel()
+	t.Run("kv", func(t *testing.T) {
+		t.Parallel()
+		res := runPostgreSQLExample(t, "kv")
+		checkRunOfCorrectStore(t, res)
+		if d := res.Durability; d.Verdict != "ok" || d.Evidence.N == 0 {
+			t.Errorf("durability is %s, with the evidence %+v: %s", d.Verdict, d.Evidence, res.Why)
+		}
+	})
+	t.Run("kv-async-commit", func(t *testing.T) {
+		t.Parallel()
+		res := runPostgreSQLExample(t, "kv-async-commit")
+		if res.Verdict != run.Violation || res.Durability.Verdict != "lost" {
+			t.Errorf("%s, durability %s: %s", res.Verdict, res.Durability.Verdict, res.Why)
+		}
+	})
+}
+
+func TestExternalPgbenchExampleMeasuresTheToolsRequests(t *testing.T) {
+	t.Parallel()
+	res := runPostgreSQLExample(t, "pgbench")
+	checkRunOfCorrectStore(t, res)
+	if !slices.ContainsFunc(res.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 }) {
+		t.Errorf("no request of pgbench was measured: %+v", res.Load.Tool)
+	}
+	if lines := strings.Count(readRepoFile(t, "docs/examples/postgresql/pgbench.yaml"), "\n"); lines > 25 {
+		t.Errorf("the scenario has %d lines; the docs promise at most 25", lines)
+	}
+}
+
+func TestAccuracySQLExamplesPass(t *testing.T) {
+	needs.QuietHost(t)
+	for _, name := range []string{"kv", "pgbench"} {
+		t.Run(name, func(t *testing.T) { checkPassed(t, runPostgreSQLExample(t, name)) })
+	}
+	for _, c := range documentedIsolationCases() {
+		t.Run(c.name, func(t *testing.T) { checkPassed(t, c.test(t)) })
+	}
+}
+
+// runPostgreSQLExample runs an example of a replicated PostgreSQL, with a shorter timeline and only one standby.
+func runPostgreSQLExample(t *testing.T, name string) run.Result {
+	needs.Host(t, needs.Root, needsPostgres)
+	file, err := filepath.Abs("../../docs/examples/postgresql/" + name + ".yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, _ := runForResult(t, file, "timeline.baseline=2s", "timeline.recovery=3s", "target.groups.standby.nodes=1")
+	return res
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,11 +54,21 @@ func kvserverPIDs(t *testing.T, pid int) (found []int) {
 
 // The test briefly stops all nodes with SIGSTOP while a negligible fault is active. The resulting latency must not be
 // attributed to the fault.
-func TestLatencyCausedByAnExternalSIGSTOPIsNotBlamedOnTheFault(t *testing.T) {
+func TestLiveLatencyCausedByAnExternalSIGSTOPIsNotBlamedOnTheFault(t *testing.T) {
 	t.Parallel()
+	stopNodesDuringMildFault(t)
+}
+
+func TestAccuracyExternalSIGSTOPIsNamedAsTheLongestDisturbance(t *testing.T) {
+	needs.QuietHost(t)
+	checkContainsInOrder(t, stopNodesDuringMildFault(t).Why, "were stopped for")
+}
+
+// stopNodesDuringMildFault checks what holds at any speed, and returns the result of the latency expectation.
+func stopNodesDuringMildFault(t *testing.T) run.Expectation {
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, mildFaultScenario)
-	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "-o", "json")
+	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "-o", "json", "--no-stacks")
 	var out bytes.Buffer
 	cmd.Stdout = &out
 	errPipe, err := cmd.StderrPipe()
@@ -88,11 +99,19 @@ func TestLatencyCausedByAnExternalSIGSTOPIsNotBlamedOnTheFault(t *testing.T) {
 	if err := json.Unmarshal(out.Bytes(), &res); err != nil || stopped != 3 {
 		t.Fatalf("%d nodes were stopped, %v", stopped, err)
 	}
-	// The verdict's reason names the longest disturbance, so on a busy host it may name the host instead of the stopped
-	// nodes.
-	const want = "were stopped for"
-	if e := res.Expectations[0]; e.Verdict != run.Inconclusive ||
-		(!strings.Contains(e.Why, want) && !hostWasBusy(res)) {
-		t.Errorf("%s: %s, want inconclusive: %s", e.Verdict, e.Why, want)
+	if e := res.Expectations[0]; e.Verdict != run.Inconclusive {
+		t.Errorf("%s: %s, want inconclusive", e.Verdict, e.Why)
 	}
+
+	events, err := run.ReadEvents(os.DirFS(filepath.Join(dir, "r")))
+	seenStopped := map[string]bool{}
+	for _, e := range events {
+		if stall, _ := run.Unpack[run.StallData](e); e.Type == run.NodeStalled && stall.Kind == run.NodeStopped {
+			seenStopped[e.Node] = true
+		}
+	}
+	if err != nil || len(seenStopped) != 3 {
+		t.Errorf("the run recorded a stop of %v, %v; want all nodes", seenStopped, err)
+	}
+	return res.Expectations[0]
 }

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestOutputFilesBelongToSudoUser(t *testing.T) {
+func TestLiveOutputFilesBelongToSudoUser(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1

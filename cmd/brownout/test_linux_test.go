@@ -10,27 +10,34 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/campaign/suite"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
 
-// The test runs two scenarios. One of them expects a higher latency than the store has, so a busy host cannot explain
-// its failure.
-func TestScenarioSuiteFailsIfOneScenarioFails(t *testing.T) {
+func TestLiveScenarioSuiteFailsIfOneScenarioFails(t *testing.T) {
 	t.Parallel()
+	checkSuiteWithOneFailure(t, "checks: [exit 3]", "::error file=missed.yaml,")
+}
+
+func TestAccuracyScenarioSuiteAnnotatesTheLineOfAMissedLatency(t *testing.T) {
+	needs.QuietHost(t)
+	checkSuiteWithOneFailure(t, "expect: [p50(put) in baseline > 10s]", "::error file=missed.yaml,line=6,title=")
+}
+
+// checkSuiteWithOneFailure runs "brownout test" on two scenarios. One has no fault and no expectation on timing, and so
+// must pass. The other ends with failingLine, and must fail with the given annotation for GitHub.
+func checkSuiteWithOneFailure(t *testing.T, failingLine, annotation string) {
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)
 	dir := t.TempDir()
-	for name, minLatency := range map[string]string{"held": "1us", "missed": "10s"} {
+	for name, lastLine := range map[string]string{"held": "expect: [linearizable]", "missed": failingLine} {
 		text := fmt.Sprintf(`version: 1
 name: %s
-workload: {keys: {count: 30}, load: {rate: 100/s}}
-timeline: {warmup: 500ms, baseline: 1s, recovery: 500ms}
-expect:
-  - linearizable
-  - p50(put) in recovery > %s
-`, name, minLatency)
+target: {nodes: 1}
+workload: {keys: {count: 5}, load: {rate: 100/s}, timeout: 30s}
+timeline: {baseline: 1s}
+%s
+`, name, lastLine)
 		if err := os.WriteFile(filepath.Join(dir, name+".yaml"), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -44,20 +51,16 @@ expect:
 	if len(lines) < 4 {
 		t.Fatalf("%d lines:\n%s%s", len(lines), out.String(), errOut.String())
 	}
-	var codes []int
+
 	for _, name := range []string{"held", "missed"} {
 		res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "out", name+"-1")))
 		if err != nil {
 			t.Fatalf("%v\n%s%s", err, out.String(), errOut.String())
 		}
 		if want := map[string]run.Verdict{"held": run.Pass, "missed": run.Fail}[name]; res.Verdict != want {
-			if res.Verdict != run.Inconclusive { // a busy host can cause this; both reports must then agree on it
-				t.Errorf("%s is a %s, want %s: %s", name, res.Verdict, want, res.Why)
-			}
-			t.Logf("%s is inconclusive: %s", name, res.Why)
+			t.Errorf("%s is a %s, want %s: %s", name, res.Verdict, want, res.Why)
 		}
 		checkReproduceLineRepeatsPlan(t, dir, filepath.Join("out", name+"-1"))
-		codes = append(codes, res.ExitCode)
 		if !slices.ContainsFunc(lines, func(l string) bool {
 			return strings.HasPrefix(l, statusWord(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") &&
 				strings.Contains(l, res.Why)
@@ -65,15 +68,14 @@ expect:
 			t.Errorf("no line says that %s is a %s:\n%s", name, res.Verdict, out.String())
 		}
 	}
-	worst := suite.WorstCode(codes...)
+
+	worst := run.Fail.ExitCode()
 	if code := cmd.ProcessState.ExitCode(); code != worst || lines[0] != lines[len(lines)-1] ||
 		!strings.HasPrefix(lines[len(lines)-1], statusWord(worst)+" ") {
 		t.Errorf("exit %d, want %d, and the last line is %s\n%s", code, worst, lines[len(lines)-1], errOut.String())
 	}
-	if want := map[int]string{1: "error", 4: "warning"}[codes[1]] +
-		" file=missed.yaml,line=7,title="; !strings.Contains(out.String(), "\n::"+want) {
-		t.Errorf("no annotation %q in\n%s", want, out.String())
-	}
+	checkContainsInOrder(t, out.String(), "\n"+annotation)
+
 	if !isFile(filepath.Join(dir, "out", "test.html")) {
 		t.Error("the suite has no page")
 	}
@@ -90,7 +92,5 @@ expect:
 			t.Errorf("%s has %d suites, want 2; %v", file, len(all.Suites), err)
 		}
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-	}
+	checkNothingIsLeft(t, before)
 }

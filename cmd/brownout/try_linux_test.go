@@ -22,7 +22,7 @@ while read -r line; do
 done
 `
 
-func TestTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
+func TestLiveTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	hostNet, err := os.Readlink("/proc/self/ns/net")

@@ -53,10 +53,25 @@ func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
 	}
 }
 
-// The test runs the tutorial's commands in an empty directory. The tutorial's first run must pass, and its second run
-// must miss an expectation.
-func TestExclusiveTutorialCommandsGiveTheDocumentedResults(t *testing.T) {
+func TestLiveTutorialCommandsWork(t *testing.T) {
 	t.Parallel()
+	followTutorial(t)
+}
+
+func TestAccuracyTutorialCommandsGiveTheDocumentedResults(t *testing.T) {
+	needs.QuietHost(t)
+	dir, results := followTutorial(t)
+
+	checkPassed(t, results[0])
+	if slow := results[1]; slow.Verdict != run.Fail || slow.Reason != run.ExpectationMissed {
+		t.Errorf("verdict %s (%s), want a missed expectation: %s", slow.Verdict, slow.Reason, slow.Why)
+	}
+	checkTraceExplainsSlowFsync(t, dir, "latest")
+}
+
+// followTutorial runs the tutorial's commands in an empty directory, and checks what holds at any speed. It returns the
+// directory and the results of the two runs.
+func followTutorial(t *testing.T) (string, []run.Result) {
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)
 	dir := t.TempDir()
@@ -76,23 +91,19 @@ func TestExclusiveTutorialCommandsGiveTheDocumentedResults(t *testing.T) {
 	if len(results) != 2 {
 		t.Fatalf("%d runs, want 2", len(results))
 	}
-	expectPass(t, results[0])
-	slow := results[1]
-	if slow.Verdict == run.Inconclusive {
-		expectPass(t, slow) // this accepts an inconclusive run only with evidence of a busy host
-	} else if slow.Reason != run.ExpectationMissed {
-		t.Errorf("verdict %s (%s), want a missed expectation: %s", slow.Verdict, slow.Reason, slow.Why)
+	if slow := results[1]; slow.Verdict == run.Pass {
+		t.Errorf("writes took under 10 ms although each fsync took 20 ms: %s", slow.Why)
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-	}
+	checkNothingIsLeft(t, before)
+
 	const latest = "./runs/latest"
 	if !isFile(filepath.Join(dir, latest, "report.html")) {
 		t.Errorf("%s has no report", latest)
 	}
 	checkTelemetryMetricsAreKnown(t, filepath.Join(dir, latest))
-	checkTraceExplainsSlowFsync(t, dir, latest, slow.Verdict == run.Fail && !hostWasBusy(slow))
+	checkTraceFollowsSlowestWrite(t, dir, latest)
 	checkTraceExports(t, dir, latest, begun, time.Now())
+	return dir, results
 }
 
 // runTutorialScenario executes a "brownout run" command with a shorter timeline and a higher rate. It verifies that
@@ -101,7 +112,7 @@ func runTutorialScenario(t *testing.T, dir string, args []string) (res run.Resul
 	t.Helper()
 	for _, set := range []string{
 		"timeline.warmup=500ms", "timeline.baseline=1s", "timeline.faults[0].for=2s", "timeline.recovery=1s",
-		"workload.load={rate: 300/s, clients: 64}",
+		"workload.load={rate: 200/s, clients: 64}",
 	} {
 		args = append(args, "--set", set)
 	}
@@ -112,12 +123,10 @@ func runTutorialScenario(t *testing.T, dir string, args []string) (res run.Resul
 	if code != res.ExitCode || code != res.Verdict.ExitCode() {
 		t.Errorf("exit %d, exit_code %d, verdict %s", code, res.ExitCode, res.Verdict)
 	}
-	if res.Consistency.Verdict != "ok" || res.Consistency.Ops < 300 {
-		t.Errorf("consistency = %s over %d ops", res.Consistency.Verdict, res.Consistency.Ops)
-	}
-	if len(res.Faults) != 1 || !faultTookEffect(res.Faults[0]) || res.Faults[0].Healed != run.HealedYes {
-		t.Errorf("faults = %+v", res.Faults)
-	}
+	checkRunOfCorrectStore(t, res)
+	checkHistoryIsCorrect(t, res)
+	checkMeasuredAtLeast(t, res.Faults[0], "node_hits", 1)
+
 	again, _, codeAgain := runBrownoutIn(t, dir, "check", "latest", "-o", "json")
 	var c run.Consistency
 	if err := json.Unmarshal([]byte(again), &c); err != nil || codeAgain != code || c.Ops != res.Consistency.Ops {

@@ -45,7 +45,7 @@ func (c runningCluster) runBrownout(t *testing.T, args ...string) (stdout, stder
 	return runBrownoutIn(t, c.dir, slices.Insert(args, endOfFlags, "-c", c.ID)...)
 }
 
-func TestBackgroundClusterAcceptsCommandsUntilItIsStopped(t *testing.T) {
+func TestLiveBackgroundClusterAcceptsCommandsUntilItIsStopped(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)
@@ -86,14 +86,25 @@ func TestBackgroundClusterAcceptsCommandsUntilItIsStopped(t *testing.T) {
 	if _, stderr, code := c.runBrownout(t, "down"); code != 0 {
 		t.Errorf("down: exit %d %s", code, stderr)
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
+	checkNothingIsLeft(t, before)
+}
+
+// Which answer is correct depends on the host's other load.
+func TestLiveDiagnoseCommandObservesARunningCluster(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	c := startCluster(t, "--nodes", "1")
+	checkOutput(t, c.dir, "ls", c.ID)
+
+	d, code := runForJSON[run.Diagnosis](t, c.dir, "diagnose", "-c", c.ID, "--live", "--once")
+	if code != 0 || d.Answer == "" {
+		t.Errorf("diagnose --live: exit %d, %+v", code, d)
 	}
 }
 
-// This test runs alone. Beside other tests, the nodes wait longer for a CPU than for the disk, and the diagnosis
-// correctly names the CPU.
-func TestExclusiveLiveDiagnosisNamesTheSlowDiskOfTheLeader(t *testing.T) {
+// On a busy host, the nodes wait longer for a CPU than for the disk, and the diagnosis correctly names the CPU.
+func TestAccuracyLiveDiagnosisNamesTheSlowDiskOfTheLeader(t *testing.T) {
+	needs.QuietHost(t)
 	needs.Host(t, needs.Root)
 	c := startCluster(t)
 	cmd := newCLICommand(t.Context(), c.dir, "diagnose", "-c", c.ID, "--live", "-o", "json", "--for", "2m")
@@ -137,7 +148,7 @@ func TestExclusiveLiveDiagnosisNamesTheSlowDiskOfTheLeader(t *testing.T) {
 
 // The commands enter, probe and pcap must accept the name "cache", the cache server that the store writes through to,
 // in place of a node.
-func TestCommandsAcceptTheCacheServerInPlaceOfANodeName(t *testing.T) {
+func TestLiveCommandsAcceptTheCacheServerInPlaceOfANodeName(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)
@@ -193,7 +204,5 @@ func TestCommandsAcceptTheCacheServerInPlaceOfANodeName(t *testing.T) {
 	if _, stderr, code := c.runBrownout(t, "down"); code != 0 {
 		t.Errorf("down: exit %d %s", code, stderr)
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-	}
+	checkNothingIsLeft(t, before)
 }

@@ -199,12 +199,12 @@ func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 }
 
 // At a terminal, the key h must heal the active faults, and the key q must interrupt the run.
-func TestKeyboardShortcutsHealFaultsAndInterruptRun(t *testing.T) {
+func TestLiveKeyboardShortcutsHealFaultsAndInterruptRun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := listHostResources(t)
 	dir, file := writeScenario(t, shortScenario)
-	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r", "--set",
+	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r", "--no-stacks", "--set",
 		"timeline.faults[0].for=60s")
 	awaitRunEvent(t, dir, run.FaultFired)
 	fmt.Fprint(person, "h")
@@ -220,9 +220,7 @@ func TestKeyboardShortcutsHealFaultsAndInterruptRun(t *testing.T) {
 			t.Errorf("%q is not in what stays on the terminal:\n%s", want, after)
 		}
 	}
-	if left := awaitHostCleanup(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-	}
+	checkNothingIsLeft(t, before)
 }
 
 // awaitRunEvent waits until the run in the directory dir/r has recorded an event of the given type.
@@ -241,11 +239,11 @@ func awaitRunEvent(t *testing.T, dir string, what run.EventType) {
 
 // The test presses the space key to make the fault phase last longer than planned. The fault must stay active, the next
 // phase must start later, and the metrics must cover the actual phases.
-func TestSpaceKeyExtendsCurrentPhaseOfRun(t *testing.T) {
+func TestLiveSpaceKeyExtendsCurrentPhaseOfRun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shortScenario)
-	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r")
+	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r", "--no-stacks")
 	awaitRunEvent(t, dir, run.FaultFired)
 	fmt.Fprint(person, " ")
 	awaitRunEvent(t, dir, run.PhaseHeld)
@@ -281,12 +279,12 @@ func TestSpaceKeyExtendsCurrentPhaseOfRun(t *testing.T) {
 }
 
 // A run must print plain lines on a dumb terminal, and with --plain.
-func TestPlainOutputHasNoEscapeSequences(t *testing.T) {
+func TestLivePlainOutputHasNoEscapeSequences(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ env, flag string }{{"TERM=dumb", "--plain=false"}, {"TERM=xterm", "--plain"}} {
 		dir, file := writeScenario(t, shortScenario)
-		person, end := startOnTerminal(t, dir, tt.env, "run", file, "--out", "r", tt.flag, "--set",
+		person, end := startOnTerminal(t, dir, tt.env, "run", file, "--out", "r", "--no-stacks", tt.flag, "--set",
 			"timeline.baseline=5m")
 		person.awaitText(t, 0, "── warmup\r\n")
 		fmt.Fprint(person, "\x03") // Ctrl-C

@@ -26,11 +26,11 @@ const (
 
 // The test runs the quickstart scenario and records its full-screen display as an animated SVG:
 //
-//	BROWNOUT_RECORD=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestRecordFullScreenDisplayAsSVG
-func TestRecordFullScreenDisplayAsSVG(t *testing.T) {
-	file := os.Getenv("BROWNOUT_RECORD")
+//	BROWNOUT_SVG=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestLiveRecordFullScreenDisplayAsSVG
+func TestLiveRecordFullScreenDisplayAsSVG(t *testing.T) {
+	file := os.Getenv("BROWNOUT_SVG")
 	if file == "" {
-		t.Skip("BROWNOUT_RECORD names no file to write")
+		t.Skip("BROWNOUT_SVG names no file to write")
 	}
 	needs.Host(t, needs.Root)
 	l, err := loadScenario("quickstart", runOptions{}, 0)

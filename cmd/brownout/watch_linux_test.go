@@ -22,7 +22,7 @@ func TestExternalWatchExampleDetectsDroppedEvents(t *testing.T) {
 		t.Run(string(want), func(t *testing.T) {
 			t.Parallel()
 			bug := "target.env.SKIP=" + skip
-			stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), "run", scenario, "--set", bug, "-o", "json")
+			stdout, stderr, _ := runBrownoutIn(t, t.TempDir(), "run", scenario, "--set", bug, "-o=json", "--no-stacks")
 			var res run.Result
 			if err := json.Unmarshal([]byte(stdout), &res); err != nil || len(res.Checks) != 2 {
 				t.Fatalf("checks %+v, error %v\n%s", res.Checks, err, stderr)

@@ -53,7 +53,7 @@ var outputCases = map[string][]outputCase{
 	},
 	"test": {
 		{args: "-n quickstart", begins: `valid +quickstart`},
-		{print: printExampleSuite, begins: `\?\?\? +2 runs: .*\n\n\?\?\? +slow-leader-disk`},
+		{print: printExampleSuite, begins: `INCONCLUSIVE +2 runs: .*\n\nINCONCLUSIVE +slow-leader-disk`},
 		{args: "traced/nodes", begins: `brownout: `, isMistake: true},
 		{args: "-shuffle in-an-order-that-is-different-every-time quickstart -n", begins: `brownout: `, isMistake: true},
 	},

@@ -21,7 +21,7 @@ func serveHTTP(addr string) error {
 	return http.ListenAndServe(addr, mux)
 }
 
-func TestHTTPLoadCountsSuccessesAndFailuresPerNamedRequest(t *testing.T) {
+func TestLiveHTTPLoadCountsSuccessesAndFailuresPerNamedRequest(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "s.yaml")

@@ -41,8 +41,8 @@ func exists(path ...string) bool {
 
 func TestRunIntoAnOccupiedDirectoryFailsAndLeavesItUnchanged(t *testing.T) {
 	dir := copyRecordedRun(t, "pass")
-	want := ExitUsage // as root, the run gets far enough to find another run in the directory
-	if os.Geteuid() != 0 {
+	want := ExitUsage // with privileges, the run gets far enough to find another run in the directory
+	if RequireClusterPrivileges() != nil {
 		want = ExitUnsupported
 	}
 	got := Run(t.Context(), Options{

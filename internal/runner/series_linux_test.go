@@ -49,7 +49,7 @@ target:
 workload: {keys: {count: 2}, load: {rate: 100/s, clients: 1}}
 `
 
-func TestRepeatedRunsStartFromCopiesOfAlreadyInitializedDisks(t *testing.T) {
+func TestLiveRepeatedRunsStartFromCopiesOfAlreadyInitializedDisks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, tt := range []struct {
@@ -93,7 +93,7 @@ func TestRepeatedRunsStartFromCopiesOfAlreadyInitializedDisks(t *testing.T) {
 	}
 }
 
-func TestRepeatedRunsMeasureMaximumThroughputOnce(t *testing.T) {
+func TestLiveRepeatedRunsMeasureMaximumThroughputOnce(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	s := &runner.Series{Dir: t.TempDir(), Logf: t.Logf}
@@ -116,7 +116,7 @@ func TestRepeatedRunsMeasureMaximumThroughputOnce(t *testing.T) {
 	}
 }
 
-func TestReportsAreSkippedForARunThatWillBeDiscarded(t *testing.T) {
+func TestLiveReportsAreSkippedForARunThatWillBeDiscarded(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, kept := range []bool{true, false} {

@@ -64,7 +64,7 @@ func runLoadToolScenario(t *testing.T, text string) (res run.Result, dir string)
 	return scenariotest.Run(t, file), dir
 }
 
-func TestLoadToolLatencyIsMeasuredFromNetworkTraffic(t *testing.T) {
+func TestLiveLoadToolLatencyIsMeasuredFromNetworkTraffic(t *testing.T) {
 	res, dir := runLoadToolScenario(t, `
 workload:
   command: setsid sh -c 'while echo . >> child; do sleep 0.05; done' & EXE pinger n1:{port}
@@ -102,7 +102,7 @@ checks:
 }
 
 // The command uses sed because sed, like most C programs, buffers its output unless it writes to a terminal.
-func TestLoadToolLatencyIsParsedFromItsOutput(t *testing.T) {
+func TestLiveLoadToolLatencyIsParsedFromItsOutput(t *testing.T) {
 	res, _ := runLoadToolScenario(t, `
 workload:
   command: while echo X; do sleep 0.02; done | sed 's/X/took 7 ms/'
@@ -115,7 +115,7 @@ timeline: {baseline: 1s}
 	}
 }
 
-func TestFailingLoadToolMakesRunInconclusive(t *testing.T) {
+func TestLiveFailingLoadToolMakesRunInconclusive(t *testing.T) {
 	res, _ := runLoadToolScenario(t, "workload: {command: 'echo bad option; exit 2'}\ntimeline: {baseline: 1m}\n")
 	if res.Verdict != run.Inconclusive || res.Reason != run.ToolBroken || !strings.Contains(res.Why, "bad option") {
 		t.Errorf("%s, %s: %s", res.Verdict, res.Reason, res.Why)
