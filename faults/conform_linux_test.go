@@ -140,7 +140,7 @@ func (m anySpeedMeter) Measure(ctx context.Context, d faults.Dose) (faults.Readi
 	r.Reading, r.Answer, r.err = m.Meter.Measure(ctx, d)
 	r.Yes = showsEffect(m.kind)(r)
 	if r.Yes && r.Samples == nil {
-		m.t.Log("the meter attached no samples to its reading")
+		m.t.Error("the meter attached no samples to its reading")
 	}
 
 	if state := readClusterState(m.bench); !state.hasSetting(m.kind, m.provider, d) {

@@ -84,7 +84,11 @@ func TestLiveDiskFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 		{"disk.full", faults.Dose{"free_bytes": int64(20e6)}, "more space is free"},
 		{"disk.torn", faults.Dose{"prefix": 50.0, "restart_ns": 100 * ms}, "still alive"},
 		{"disk.corrupt", faults.Dose{"percent": 30.0, "bits": int64(3)}, "none of"},
-		{"disk.contend", faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)}, "not running"},
+		{
+			"disk.contend",
+			faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)},
+			"the load process is not running",
+		},
 		{"power.loss", faults.Dose{"restart_ns": 100 * ms}, "still alive"},
 	})
 }
