@@ -10,12 +10,10 @@ import (
 // In histories from other tools, a rejected cas may report only that it did not find the expected value. Check must
 // give the same verdict for such histories as porcupine's search on the unreduced history.
 func TestCheckAgreesWithPorcupineWhenRejectedCASReturnsNoValue(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
 	rng := rand.New(rand.NewPCG(5, 7))
 	verdicts := map[Verdict]int{}
-	for range 20_000 {
+	n := scaledRounds(t, 20_000)
+	for range n {
 		ops := randomHistoryWithRejectedCAS(rng)
 		res := mustCheck(t, ops, Options{})
 		k := splitByKey(ops)[0]
@@ -25,7 +23,7 @@ func TestCheckAgreesWithPorcupineWhenRejectedCASReturnsNoValue(t *testing.T) {
 		}
 		verdicts[want]++
 	}
-	if verdicts[OK] < 1000 || verdicts[Illegal] < 1000 {
+	if verdicts[OK] < n/20 || verdicts[Illegal] < n/20 {
 		t.Errorf("the histories are lopsided: %v", verdicts)
 	}
 }

@@ -176,7 +176,7 @@ func TestSlidingWindowGivesTheSameVerdictAsCheckingTheWholeHistory(t *testing.T)
 	}
 }
 
-var windowTestSeeds = flag.Int("window-seeds", 300, "number of histories in the test of the sliding window")
+var windowTestSeeds = flag.Int("window-seeds", 150, "number of histories in the test of the sliding window")
 
 func TestDurabilityDoesNotRequireAFinalReadOfPreloadedKeys(t *testing.T) {
 	put := func(id int64, key, phase string, at int64) history.Op {

@@ -74,8 +74,8 @@ func TestBuiltInScenariosAreValidShortAndDocumented(t *testing.T) {
 // whose name ends in -leader or -follower selects nodes with that role.
 func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 	covered := map[string]bool{}
-	for _, e := range List() {
-		s, _, err := Load(e.Name, nil)
+	for _, name := range builtinNames() {
+		s, _, err := Load(name, nil)
 		if err != nil || len(s.Timeline.Faults) == 0 ||
 			slices.ContainsFunc(s.Timeline.Faults[1:], func(f Fault) bool { return f.Kind != "process.restart" }) {
 			continue
@@ -83,9 +83,9 @@ func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 		f := s.Timeline.Faults[0]
 		covered[f.Kind] = true
 		for _, role := range []string{"leader", "follower"} {
-			if strings.HasSuffix(e.Name, "-"+role) &&
+			if strings.HasSuffix(name, "-"+role) &&
 				!strings.Contains(f.On+f.From+f.To+f.Split+f.Params.String("isolate"), role) {
-				t.Errorf("%s does not hit a %s", e.Name, role)
+				t.Errorf("%s does not hit a %s", name, role)
 			}
 		}
 	}

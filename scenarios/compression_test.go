@@ -24,7 +24,7 @@ func TestCompressionRatioMustBeBetween1xAnd100x(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", text, err)
 		}
-		if p, err := Resolve(s, 1, "test"); err != nil || p.Load.Compression != want {
+		if p, err := ResolveBrief(s, 1, "test"); err != nil || p.Load.Compression != want {
 			t.Errorf("%q: %v, want a plan with the ratio %v", text, err, want)
 		}
 	}

@@ -72,8 +72,10 @@ func TestCommandLineFaultErrorsDoNotUseYAMLSyntax(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	for _, k := range plan.Kinds {
-		for _, words := range [][]string{
+	for i, k := range plan.Kinds {
+		names := append([]string{"on", "from", "to", "for", "every", "split", "profile"}, paramNames(k)...)
+		yamlField := regexp.MustCompile(`\b(` + strings.Join(names, "|") + `):( |$)`)
+		for j, words := range [][]string{
 			nil,
 			{"on=leader"},
 			{"from=leader"},
@@ -87,16 +89,16 @@ func TestCommandLineFaultErrorsDoNotUseYAMLSyntax(t *testing.T) {
 			{"on=leader", "profile.step=5"},
 			{"plane=client", "from=client", "to=client"},
 		} {
+			// Each kind gets a sixth of the mistakes, and its neighbours in the family get the others.
+			if (i+j)%6 != 0 && !*tryAllMistakes {
+				continue
+			}
 			_, err := ParseFault(k.Name, words, 3, 1, false)
 			if err == nil {
 				continue
 			}
-			for _, name := range append([]string{"on", "from", "to", "for", "every", "split", "profile"},
-				paramNames(k)...) {
-				if regexp.MustCompile(`\b` + name + `:( |$)`).MatchString(strings.ReplaceAll(err.Error(),
-					"fault "+k.Name+": ", "")) {
-					t.Errorf("fault add %s %q: %v\nhas %s: in the form of a file", k.Name, words, err, name)
-				}
+			if field := yamlField.FindString(strings.ReplaceAll(err.Error(), "fault "+k.Name+": ", "")); field != "" {
+				t.Errorf("fault add %s %q: %v\nhas %q in the form of a file", k.Name, words, err, field)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func TestNetworkSettingsAreParsedAndRangeChecked(t *testing.T) {
 		s, err := Parse([]byte(fmt.Sprintf(file, tt.text)), "x.yaml")
 		if err == nil {
 			var p *plan.Plan
-			if p, err = Resolve(s, 1, ""); err == nil && p.Network != tt.want {
+			if p, err = ResolveBrief(s, 1, ""); err == nil && p.Network != tt.want {
 				t.Errorf("%s: %+v, want %+v", tt.text, p.Network, tt.want)
 			}
 		}

@@ -70,7 +70,7 @@ func TestFaultIntensityProfilesAreParsedAndValidated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p, err := Resolve(s, 1, "")
+			p, err := ResolveBrief(s, 1, "")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -38,7 +38,7 @@ func TestResolveConvertsMitigationsToPlan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := Resolve(s, 1, "v0")
+	p, err := ResolveBrief(s, 1, "v0")
 	if err != nil {
 		t.Fatal(err)
 	}

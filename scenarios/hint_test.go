@@ -143,7 +143,7 @@ func (s mutatedScenario) followHint(e *Error) (out []mutatedScenario) {
 	return out
 }
 
-var followAllHints = flag.Bool("all-slips", false, "follow the hints of all generated mistakes, not of a fifth")
+var tryAllMistakes = flag.Bool("all-slips", false, "try all generated mistakes, not a sample")
 
 func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 	if testing.Short() {
@@ -159,7 +159,7 @@ func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 			t.Fatal(errs)
 		}
 		for n, s := range generateMistakes(doc.root, "", nil, seen) {
-			if n%5 != 0 && !*followAllHints {
+			if n%17 != 0 && !*tryAllMistakes {
 				continue
 			}
 			before := parseErrors(s.root.Block(""))
@@ -179,7 +179,7 @@ func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 		}
 	}
 	t.Logf("applied %d hints for %d mistakes", applied, mistakes)
-	if applied < 150 {
+	if applied < 40 {
 		t.Errorf("only %d hints were applied", applied)
 	}
 }

@@ -29,9 +29,13 @@ func decodedSchema(t testing.TB) jsonObject {
 func TestJSONSchemaAcceptsAllBuiltInScenarios(t *testing.T) {
 	s := decodedSchema(t)
 	sources := map[string]string{"small": smallScenario, "styled": strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)}
-	for _, e := range slices.Concat(List(), ListBugs(), ListLessons()) {
-		src, _ := Get(e.Name)
-		sources[e.Name] = string(src)
+	names := builtinNames()
+	for _, e := range slices.Concat(ListBugs(), ListLessons()) {
+		names = append(names, e.Name)
+	}
+	for _, name := range names {
+		src, _ := Get(name)
+		sources[name] = string(src)
 	}
 	for name, src := range sources {
 		n, err := yamldoc.Parse(src)

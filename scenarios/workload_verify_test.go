@@ -34,7 +34,7 @@ expect: [no acknowledged write is lost, no request takes effect twice]
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := Resolve(s, 1, "test")
+	p, err := ResolveBrief(s, 1, "test")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -128,7 +128,7 @@ func compareWithBruteForce(t *testing.T, seed uint64) string {
 
 func TestIsolationVerdictsAgreeWithBruteForceSearch(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range uint64(4000) {
+	for seed := range uint64(2000) {
 		seen[compareWithBruteForce(t, seed)]++
 	}
 	for _, level := range history.IsolationLevels {

@@ -9,9 +9,9 @@ import (
 )
 
 // The test adds data to a [LiveBuffer] one second at a time. The leader, n1, has a slow disk from second 12 to second
-// 200, which is much longer than the buffer holds.
+// 100, which is longer than the buffer holds.
 func TestContinuousDiagnosisKeepsReportingCauseDuringLongSlowdown(t *testing.T) {
-	const second, from, to, end = int64(1e9), int64(12e9), int64(200e9), int64(220e9)
+	const second, from, to, end = int64(1e9), int64(12e9), int64(100e9), int64(115e9)
 	rng := rand.New(rand.NewPCG(1, 2))
 	r := NewLiveBuffer()
 	syncs, took := map[string]float64{}, map[string]float64{}

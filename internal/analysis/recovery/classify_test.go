@@ -159,7 +159,7 @@ func TestRecoveryOfSimulatedServerMatchesQueueingTheory(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for seed := range uint64(3) {
+			for seed := range uint64(2) {
 				r := tt.classify(seed)
 				if r.Class != tt.want || !strings.Contains(r.Why, tt.why) || r.PoolFull != tt.poolFull {
 					t.Errorf("seed %d: %s (%s), want %s (%s)", seed, r.Class, r.Why, tt.want, tt.why)

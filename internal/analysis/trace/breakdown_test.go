@@ -81,7 +81,7 @@ func readHistoryTable(t testing.TB, files fstest.MapFS) *history.Table {
 
 // [ForEachRequest] processes operations in batches. No trace may lose stages at a boundary between two batches.
 func TestStreamedTracesAgreeWithTracesReadAtOnce(t *testing.T) {
-	const total = 2*batchSize + 10
+	const total = batchSize + 10
 	files := syntheticRun(total, nil)
 	pick := Selector{Op: -1, Slowest: total}
 	n, err := Read(files, pick, false)

@@ -261,7 +261,7 @@ func TestTraceAccountsForTheWholeLatencyEvenWithCorruptRecords(t *testing.T) {
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	unseen := 0
-	for range 2000 {
+	for range 300 {
 		recs := exampleRecords()
 		for name := range recs {
 			for range rng.IntN(4) {

@@ -170,7 +170,11 @@ func (ft *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duratio
 	if c.Report, err = search.ReadForResume(dir, c.Campaign, Read); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	interruptAfter := time.Hour
+	if ft.blocksRun != nil { // only the interrupt ends this crashtest
+		interruptAfter = 3 * time.Minute
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), interruptAfter)
 	defer cancel()
 	r, err := c.Run(ctx)
 	if err != nil {

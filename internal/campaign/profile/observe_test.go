@@ -103,6 +103,7 @@ func (r recordedTrial) events(t *testing.T) (lines []byte) {
 func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	t.Helper()
 	options := defaultOptions()
+	options.Faults = []string{"fsync"}
 	if r.limit != "" {
 		options.Limit = r.limit
 	}
