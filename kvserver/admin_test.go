@@ -11,7 +11,7 @@ import (
 )
 
 func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
-	k := startCluster(t, 3, func(c *Config) { c.Log = "memory" }, nil)
+	k := startCluster(t, 3, configureStableLeader, nil)
 	lead := k.waitForLeader()
 	c := k.dial(lead)
 	for i := range 20 {
@@ -143,7 +143,10 @@ func TestAdminEndpointsReportStateAndChangeLeader(t *testing.T) {
 func TestFollowerRedirectsLeaseReadsAndServesLocalReads(t *testing.T) {
 	for _, mode := range []string{"lease", "local"} {
 		t.Run(mode, func(t *testing.T) {
-			k := startCluster(t, 3, func(c *Config) { c.Log, c.Reads = "memory", mode }, nil)
+			k := startCluster(t, 3, func(c *Config) {
+				disableTimeouts(c)
+				c.Log, c.Reads = "memory", mode
+			}, nil)
 			lead := k.waitForLeader()
 			c := k.dial(lead)
 			c.mustReply("OK", "SET", "k", "v")

@@ -3,10 +3,15 @@ package kvserver
 import (
 	"encoding/json"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestWallClockAppliesOffsetAndDriftUntilReset(t *testing.T) {
+	synctest.Test(t, checkWallClockFaults)
+}
+
+func checkWallClockFaults(t *testing.T) {
 	var c wallClock
 	post := func(body string) error {
 		_, err := c.handleClockFault(t.Context(), json.RawMessage(body))
@@ -38,16 +43,17 @@ func TestWallClockAppliesOffsetAndDriftUntilReset(t *testing.T) {
 	if err := post(`{"rate":-0.5}`); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.skew.Load().offset; got < 5*time.Second || got > 10*time.Second {
-		t.Errorf("what it had gained at another rate became %v, want a little more than 5s", got)
+	if got := c.skew.Load().offset; got != 5*time.Second {
+		t.Errorf("what it had gained at another rate became %v, want 5s", got)
 	}
 	was := c.timeAt(at.Add(time.Hour)).Sub(at)
 	for range 3 { // a fault whose intensity ramps up sets the drift rate repeatedly
+		time.Sleep(time.Second)
 		if err := post(`{"rate":-0.5}`); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := c.timeAt(at.Add(time.Hour)).Sub(at); got < was-time.Second || got > was+time.Second {
+	if got := c.timeAt(at.Add(time.Hour)).Sub(at); got != was {
 		t.Errorf("told the same again, it shows %v after an hour, before %v", got, was)
 	}
 	if err := post(`{}`); err != nil {

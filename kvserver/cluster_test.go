@@ -99,6 +99,24 @@ func newTestConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
 	return conf
 }
 
+// setRaftTimeouts sets how long a follower waits for its leader, a candidate for votes, and a leader for its quorum.
+func setRaftTimeouts(c *Config, timeout time.Duration) {
+	c.Heartbeat, c.Election, c.Lease = Duration(timeout), Duration(timeout), Duration(timeout)
+}
+
+// disableTimeouts makes the timeouts outlast a test. The leader then changes only if the test asks for it, even if the
+// leader is isolated or the host stalls.
+func disableTimeouts(c *Config) {
+	setRaftTimeouts(c, testTimeout)
+	c.Timeout = Duration(testTimeout)
+}
+
+// configureStableLeader is like disableTimeouts, and also keeps the log in memory.
+func configureStableLeader(c *Config) {
+	disableTimeouts(c)
+	c.Log = "memory"
+}
+
 func (tc *testCluster) start(i int, wrapTransport func(id string, l peerTransport) peerTransport) {
 	tc.tb.Helper()
 	c, err := tc.configs[i].withDefaults()
@@ -162,6 +180,16 @@ func (tc *testCluster) waitForLeader(except ...int) int {
 		return found >= 0
 	})
 	return found
+}
+
+// electAfterRestart has a restarted cluster elect a leader without waiting for a timeout, and returns its index. Node i
+// must have the latest log entry.
+func (tc *testCluster) electAfterRestart(i int) int {
+	tc.tb.Helper()
+	if err := tc.nodes[i].srv.groups[0].startElection(); err != nil {
+		tc.tb.Fatal(err)
+	}
+	return tc.waitForLeader()
 }
 
 func (tc *testCluster) dial(i int) *testClient {

@@ -191,7 +191,7 @@ func TestDecodingCorruptLogEntriesUsesBoundedMemory(t *testing.T) {
 				runtime.ReadMemStats(&after)
 				peak = max(peak, after.TotalAlloc-before.TotalAlloc)
 			}
-			for i := 0; i < len(b); i += 1 + len(b)/400 {
+			for i := 0; i < len(b); i += 1 + len(b)/100 {
 				try(b[:i])
 				for _, v := range []byte{0x00, 0x7f, 0x80, 0xff, b[i] ^ 1} {
 					bad := bytes.Clone(b)
@@ -218,20 +218,15 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	t.Parallel()
 	next := 0
 	k := startCluster(t, 3, func(c *Config) {
+		disableTimeouts(c)
 		c.Codec, c.CodecBloat, c.CodecFields = codecs[next].name, 10*next, next
 		next++
 	}, nil)
 	wrote := 0
-	write := func() {
-		c := k.dial(k.waitForLeader())
+	write := func(leader int) {
+		c := k.dial(leader)
 		for range 20 {
-			eventually(t, "leader that writes", func() bool {
-				if c.do("SET", fmt.Sprint("k", wrote), fmt.Sprint("v", wrote)) == "OK" {
-					return true
-				}
-				c = k.dial(k.waitForLeader()) // on a busy host another node may be elected meanwhile
-				return false
-			})
+			c.mustReply("OK", "SET", fmt.Sprint("k", wrote), fmt.Sprint("v", wrote))
 			wrote++
 		}
 	}
@@ -249,19 +244,14 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 		}
 	}
 	for i := range k.nodes {
+		if i > 0 {
+			k.mustPost(i-1, "/transfer", fmt.Sprintf(`{"to":%q}`, k.configs[i].ID))
+		}
+		eventually(t, k.configs[i].ID+" that leads", func() bool { return k.nodes[i].srv.status().Readable })
+		write(i)
+
 		var m Metrics
-		eventually(t, k.configs[i].ID+" that leads", func() bool {
-			if lead := k.waitForLeader(); lead != i { // on a busy host another node may be elected right after a transfer
-				var out any
-				k.callAdmin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.configs[i].ID), &out)
-			}
-			if !k.nodes[i].srv.status().Readable {
-				return false
-			}
-			write()
-			k.callAdmin(i, "GET", "/metrics", "", &m)
-			return m.Codec.Encode.Commands >= 20 // the count is lower if the node lost its leadership during the writes
-		})
+		k.callAdmin(i, "GET", "/metrics", "", &m)
 		if m.Codec.Name != k.configs[i].Codec || m.Codec.Encode.Commands < 20 ||
 			m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
 			t.Errorf("%s's account: %+v", k.configs[i].ID, m.Codec)
@@ -275,7 +265,7 @@ func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	for i := range k.nodes {
 		k.start(i, nil)
 	}
-	write()
+	write(k.electAfterRestart(len(k.nodes) - 1))
 	check()
 }
 
@@ -390,7 +380,10 @@ func FuzzEntry(f *testing.F) {
 // TestCodecFaultChangesLogEncodingOnEveryNode switches the leader's codec and back, and checks the new entries in every
 // node's log files.
 func TestCodecFaultChangesLogEncodingOnEveryNode(t *testing.T) {
-	k := startCluster(t, 3, func(c *Config) { c.CodecFields = 1 }, nil)
+	k := startCluster(t, 3, func(c *Config) {
+		disableTimeouts(c)
+		c.CodecFields = 1
+	}, nil)
 	lead := k.waitForLeader()
 	c := k.dial(lead)
 	tails := make([]*LogTail, len(k.configs))

@@ -13,7 +13,7 @@ import (
 func startClusterWithTestDisks(t *testing.T, tune func(*Config)) *testCluster {
 	conf := newTestConfigs(t, 3, func(c *Config) {
 		configureStableLeader(c) // the long timeouts ensure that only a handover changes the leader
-		c.Reads, c.Timeout = "lease", Duration(testTimeout)
+		c.Reads = "lease"
 		tune(c)
 	})
 	return (&testCluster{tb: t, configs: conf, nodes: make([]*testNode, 3), disks: make([]testDisk, 3)}).startAll(nil)

@@ -140,6 +140,7 @@ func TestWritesReachDownstreamCacheBeforeClientGetsReply(t *testing.T) {
 // TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites checks how long a client waits and which reply it gets, for
 // each behaviour of the cache and each downstream setting.
 func TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites(t *testing.T) {
+	t.Parallel()
 	const slow = 60 * time.Millisecond
 	refuse := func(int) string { return "-ERR out of order\r\n" }
 	never := func(int) string { return "…" }
@@ -161,8 +162,8 @@ func TestSlowOrFailingDownstreamCacheDelaysOrFailsClientWrites(t *testing.T) {
 		failed      uint64
 		replySlowly uint64 // expected number of attempts that time out
 	}{
-		{"slow", replySlowly, Downstream{Timeout: Duration(5 * time.Second)}, nil, "OK", slow, 0, 0, 0},
-		{"slow cache in async mode", replySlowly, Downstream{Timeout: Duration(5 * time.Second), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
+		{"slow", replySlowly, Downstream{}, nil, "OK", slow, 0, 0, 0},
+		{"slow cache in async mode", replySlowly, Downstream{Mode: "async"}, nil, "OK", 0, 0, 0, 0},
 		{"cache returns an error", refuse, Downstream{}, nil, "(error) UNKNOWN downstream 127.0.0.1:", 0, 0, 1, 0},
 		{"cache returns an error that is ignored", refuse, Downstream{OnError: "ignore"}, nil, "OK", 0, 0, 1, 0},
 		{"cache returns an error on every retry", refuse, Downstream{Retries: 3, Backoff: Duration(5 * time.Millisecond)}, nil, "(error) UNKNOWN downstream", 35 * time.Millisecond, 3, 1, 0},

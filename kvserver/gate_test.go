@@ -124,11 +124,10 @@ func (l *faultyLink) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (r
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// configureStableLeader sets long Raft timeouts, so that an isolated leader stays the leader for the length of a test.
-func configureStableLeader(c *Config) {
-	c.Log = "memory"
-	c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
-	c.Timeout = Duration(700 * time.Millisecond)
+// configureCommandTimeout is like configureStableLeader, for a test that waits for a command to time out.
+func configureCommandTimeout(c *Config) {
+	configureStableLeader(c)
+	c.Timeout = Duration(2 * time.Second)
 }
 
 // TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat deposes a leader without its noticing, while responses to its
@@ -136,7 +135,7 @@ func configureStableLeader(c *Config) {
 func TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}
-	k := startCluster(t, 3, configureStableLeader, g.wrap)
+	k := startCluster(t, 3, configureCommandTimeout, g.wrap)
 	old := k.waitForLeader()
 	oldID := k.configs[old].ID
 	k.dial(old).mustReply("OK", "SET", "k", "old")
@@ -231,14 +230,14 @@ func isErrorReply(reply string, words ...string) bool {
 	return false
 }
 
-// TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing checks the errors that an isolated leader returns, and its
-// redirect after the partition heals.
+// TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing checks the errors that an isolated leader returns, and
+// its redirect after the partition heals.
 func TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}
 	k := startCluster(t, 3, func(c *Config) {
-		c.Log = "memory"
-		c.Heartbeat, c.Election, c.Lease = Duration(600*time.Millisecond), Duration(600*time.Millisecond), Duration(300*time.Millisecond)
+		configureStableLeader(c)
+		setRaftTimeouts(c, 2*time.Second)
 	}, g.wrap)
 	old := k.waitForLeader()
 	c := k.dial(old)
@@ -271,7 +270,7 @@ func TestPartitionedLeaderReturnsErrorsAndRedirectsAfterHealing(t *testing.T) {
 func TestTimedOutWriteReportsWhetherItMayApply(t *testing.T) {
 	t.Parallel()
 	g := faultyLinks{}
-	k := startCluster(t, 3, configureStableLeader, g.wrap)
+	k := startCluster(t, 3, configureCommandTimeout, g.wrap)
 	lead := k.waitForLeader()
 	g.isolate(k.configs[lead].ID)
 	first, second := make(chan string, 1), make(chan string, 1)

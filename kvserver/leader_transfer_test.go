@@ -42,7 +42,9 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	lead := k.waitForLeader()
 	leader, down := k.nodes[lead].srv.groups[0], k.configs[lead].Peers[(lead+1)%3]
 	stalled.Store(raft.ServerID(down.ID))
-	k.dial(lead).mustReply("OK", "SET", "k", "old")
+	if !k.leadsAndServes(lead, "old") {
+		t.Fatal("the node serves nothing before the transfers")
+	}
 	for range 2 {
 		transfer(t.Context(), leader, down)
 		time.Sleep(10 * time.Millisecond) // the library cleans up a transfer only after it has returned the result
@@ -58,12 +60,18 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 		}
 		return leader.raft.State() == raft.Leader
 	})
-	c := k.dial(lead)
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if leader.raft.State() == raft.Follower { // on a busy host the node may have lost its leadership again
-			_ = leader.startElection()
+	return k.leadsAndServes(lead, "new")
+}
+
+// leadsAndServes reports whether node i writes and reads value within testTimeout. Whenever the node is a follower, it
+// starts an election.
+func (tc *testCluster) leadsAndServes(i int, value string) bool {
+	c, g := tc.dial(i), tc.nodes[i].srv.groups[0]
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+		if g.raft.State() == raft.Follower {
+			_ = g.startElection() // a failed attempt is repeated at the next poll
 		}
-		if c.do("SET", "k", "new") == "OK" && c.do("GET", "k") == `"new"` {
+		if c.do("SET", "k", value) == "OK" && c.do("GET", "k") == `"`+value+`"` {
 			return true
 		}
 	}

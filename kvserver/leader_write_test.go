@@ -65,10 +65,14 @@ func TestLeaderReplicatesEntryWhileItsOwnDiskWriteIsBlocked(t *testing.T) {
 	}
 }
 
-// TestWriteOutcomeIsUnknownWhenLeaderDiskFails makes the leader's disk fail when its followers already have the entry.
+// TestWriteOutcomeIsUnknownWhenLeaderDiskFails makes the leader's disk fail when its followers already have the
+// entry.
 func TestWriteOutcomeIsUnknownWhenLeaderDiskFails(t *testing.T) {
 	t.Parallel()
-	k := startClusterWithStore(t, 3, func(c *Config) { c.Log = "memory" }, nil, newBlockingStore)
+	k := startClusterWithStore(t, 3, func(c *Config) {
+		c.Log = "memory"
+		setRaftTimeouts(c, 2*time.Second)
+	}, nil, newBlockingStore)
 	lead := k.waitForLeader()
 	c := k.dial(lead)
 	c.mustReply("OK", "SET", "k", "1")

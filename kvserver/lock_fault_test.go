@@ -33,6 +33,7 @@ func (tc *testCluster) setLockFault(r LockRequest) (status int, why string) {
 // TestLockHoldFaultAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and
 // that commands are faster again after the fault ends.
 func TestLockHoldFaultAddsRequestedLatency(t *testing.T) {
+	t.Parallel()
 	const add = 20 * time.Millisecond
 	for _, mode := range lockModes {
 		k := startCluster(t, 1, func(c *Config) { c.Log, c.Lock = "memory", mode }, nil)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"regexp"
 	"runtime"
 	"strconv"
@@ -95,8 +96,8 @@ func TestAllLockModesAgreeOnResultsAndFinalState(t *testing.T) {
 		if first == nil {
 			first, digest = out, f.newView().hash()
 		}
-		if d := cmp.Diff(first, out, cmp.AllowUnexported(result{})); d != "" {
-			t.Errorf("%s answers otherwise: %s", lockConfigName(c), d)
+		if !reflect.DeepEqual(first, out) { // much faster than cmp.Diff
+			t.Errorf("%s answers otherwise: %s", lockConfigName(c), cmp.Diff(first, out, cmp.AllowUnexported(result{})))
 		}
 		if f.newView().hash() != digest {
 			t.Errorf("%s ends in another state", lockConfigName(c))

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -43,12 +44,15 @@ func (l flakyLog) StoreLogs(logs []*raft.Log) error {
 	return l.LogStore.StoreLogs(logs)
 }
 
-// TestMemberCanBeReplacedAndChangeSurvivesRestart adds an empty node after a compaction, removes the first leader, and
-// restarts the other nodes.
+// TestMemberCanBeReplacedAndChangeSurvivesRestart adds an empty node after a compaction, removes the first leader,
+// and restarts the other nodes.
 func TestMemberCanBeReplacedAndChangeSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	const shards = 2
-	conf := newTestConfigs(t, 4, func(c *Config) { c.Shards, c.Log, c.Kick = shards, "bolt", true })
+	conf := newTestConfigs(t, 4, func(c *Config) {
+		c.Shards, c.Log, c.Kick = shards, "bolt", true
+		setRaftTimeouts(c, 2*time.Second)
+	})
 	all := conf[0].Peers
 	for i := range 3 {
 		conf[i].Peers = all[:3]

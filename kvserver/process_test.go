@@ -88,6 +88,7 @@ func (tc *testCluster) waitForLeaderProcess() int {
 	tc.tb.Helper()
 	found := -1
 	eventually(tc.tb, "a leader", func() bool {
+		time.Sleep(20 * time.Millisecond) // each poll costs an HTTP connection to every node
 		for i, cmd := range tc.procs {
 			if cmd == nil {
 				continue

@@ -1,6 +1,7 @@
 package kvserver
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -9,10 +10,10 @@ import (
 	"time"
 )
 
-// TestKillingNodesLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load, and
-// checks that every acknowledged write survives. A killed leader's followers may have entries that were not in its own
-// log.
-func TestKillingNodesLosesNoAcknowledgedWrite(t *testing.T) {
+// TestLiveKillingNodesLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load,
+// and checks that every acknowledged write survives. A killed leader's followers may have entries that were not in its
+// own log.
+func TestLiveKillingNodesLosesNoAcknowledgedWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts processes and waits for elections")
 	}
@@ -29,15 +30,16 @@ func TestKillingNodesLosesNoAcknowledgedWrite(t *testing.T) {
 			k := startProcesses(t, 3, func(c *Config) {
 				c.Log = tt.log
 				c.Heartbeat, c.Election = Duration(300*time.Millisecond), Duration(300*time.Millisecond)
-				c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = 200, Duration(50*time.Millisecond), 50
+				c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = 20, Duration(50*time.Millisecond), 10
 			})
 			rng := rand.New(rand.NewPCG(1, 2))
 			acked := map[string]string{}
 			round := 0
-			// Run extra rounds if few writes were acknowledged, as happens on a busy host.
-			for ; round < 4 || (len(acked) < 100 && round < 16); round++ {
-				for key, value := range k.writeUntilKilled(round, time.Duration(50+rng.IntN(200))*time.Millisecond,
-					tt.leader) {
+			for ; round < 4 || len(acked) < 200; round++ {
+				if round == 50 {
+					t.Fatalf("only %d writes were acknowledged in %d rounds", len(acked), round)
+				}
+				for key, value := range k.writeUntilKilled(round, 50+rng.IntN(50), tt.leader) {
 					acked[key] = value
 				}
 				for i, cmd := range k.procs {
@@ -49,9 +51,6 @@ func TestKillingNodesLosesNoAcknowledgedWrite(t *testing.T) {
 			}
 			for i := range k.procs {
 				k.checkAcked(i, acked)
-			}
-			if len(acked) < 100 {
-				t.Errorf("only %d writes were acknowledged: the test has not tried hard", len(acked))
 			}
 			t.Logf("%d acknowledged writes survived %d kills", len(acked), round)
 		})
@@ -65,7 +64,7 @@ func (tc *testCluster) checkAcked(i int, acked map[string]string) {
 	c := tc.dial(i)
 	for _, key := range sortedKeys(acked) {
 		got, want := "", fmt.Sprintf("%q", acked[key])
-		eventually(tc.tb, "leader that answers, or follower that has caught up", func() bool { // on a busy host the leader may change again
+		eventually(tc.tb, "leader that answers, or follower that has caught up", func() bool {
 			if got = c.do("GET", key); isErrorReply(got, "UNAVAIL", "MOVED") {
 				c.mustReply("OK", "READONLY")
 				return false
@@ -78,32 +77,38 @@ func (tc *testCluster) checkAcked(i int, acked map[string]string) {
 	}
 }
 
-// writeUntilKilled writes from several clients, kills all nodes or only the leader after d, and returns the
-// acknowledged writes.
-func (tc *testCluster) writeUntilKilled(round int, d time.Duration, leaderOnly bool) map[string]string {
+// writeUntilKilled writes from several clients until n writes are acknowledged or the leader refuses one. It then kills
+// all nodes or only the leader while the clients still write, and returns the acknowledged writes.
+func (tc *testCluster) writeUntilKilled(round, n int, leaderOnly bool) map[string]string {
 	lead := tc.waitForLeaderProcess()
 	acked := map[string]string{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
+	writing, requestKill := context.WithCancel(tc.tb.Context())
+	defer requestKill()
 	for w := range 8 {
 		c := tc.dial(lead)
 		wg.Go(func() {
+			defer requestKill()
 			for i := 0; ; i++ {
 				key, value := fmt.Sprintf("r%d-w%d-%d", round, w, i), fmt.Sprint(i)
 				if _, err := c.conn.Write(appendCommand(nil, "SET", key, value)); err != nil {
 					return
 				}
-				if reply, err := c.readReply(); err != nil {
+				if reply, err := c.readReply(); err != nil || reply != "OK" {
 					return
-				} else if reply == "OK" {
-					mu.Lock()
-					acked[key] = value
-					mu.Unlock()
 				}
+				mu.Lock()
+				acked[key] = value
+				if len(acked) == n {
+					requestKill()
+				}
+				mu.Unlock()
 			}
 		})
 	}
-	time.Sleep(d)
+
+	<-writing.Done()
 	tc.kill(lead)
 	for i := 1; i < len(tc.procs) && !leaderOnly; i++ {
 		tc.kill((lead + i) % len(tc.procs))
@@ -120,7 +125,10 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
 			// The WAL deletes only whole segments, so the entries must fill several segments.
-			k := startCluster(t, 3, func(c *Config) { c.Log, c.TrailingLogs, c.SegmentBytes = log, 10, 1<<20 }, nil)
+			k := startCluster(t, 3, func(c *Config) {
+				disableTimeouts(c)
+				c.Log, c.TrailingLogs, c.SegmentBytes = log, 10, 1<<20
+			}, nil)
 			padding := strings.Repeat("x", 40_000)
 			lead := k.waitForLeader()
 			behind := (lead + 1) % 3
@@ -165,8 +173,12 @@ func TestRestartKeepsKeysAndSessions(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
-			k := startCluster(t, 3, func(c *Config) { c.Log, c.Heartbeat = log, Duration(200*time.Millisecond) }, nil)
-			c := k.dial(k.waitForLeader())
+			k := startCluster(t, 3, func(c *Config) {
+				disableTimeouts(c)
+				c.Log = log
+			}, nil)
+			lead := k.waitForLeader()
+			c := k.dial(lead)
 			c.mustReply("OK", "SET", "a", "1")
 			c.mustReply("(integer) 0", "SESSION", "s")
 			c.mustReply("(integer) 2", "ONCE", "s", "7", "APPEND", "a", "2")
@@ -176,17 +188,10 @@ func TestRestartKeepsKeysAndSessions(t *testing.T) {
 			for i := range k.configs {
 				k.start(i, nil)
 			}
-			for words, want := range map[string]string{"ONCE s 7 APPEND a 2": "(integer) 2", "GET a": `"12"`} {
-				got := ""
-				// With such a short heartbeat timeout, the leader may change on a busy host.
-				eventually(t, "leader that answers", func() bool {
-					got = k.dial(k.waitForLeader()).do(strings.Fields(words)...)
-					return !isErrorReply(got, "UNKNOWN", "UNAVAIL", "MOVED")
-				})
-				if got != want {
-					t.Errorf("%s = %s, want %s", words, got, want)
-				}
-			}
+
+			c = k.dial(k.electAfterRestart(lead))
+			c.mustReply("(integer) 2", "ONCE", "s", "7", "APPEND", "a", "2")
+			c.mustReply(`"12"`, "GET", "a")
 		})
 	}
 }

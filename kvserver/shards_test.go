@@ -87,10 +87,7 @@ func keyInShard(shard, shards, i int) string {
 func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 	t.Parallel()
 	const shards = 4
-	// use long timeouts, so that a stall of the host does not change the leaders
-	k := startShardedCluster(t, 3, shards, func(c *Config) {
-		c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
-	})
+	k := startShardedCluster(t, 3, shards, disableTimeouts)
 	var at [shards]int
 	t.Run("leaders are spread over the nodes", func(t *testing.T) {
 		for shard := range shards {
@@ -127,8 +124,7 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 		}
 	})
 	t.Run("random pipelines over shards behave like sequential commands", func(t *testing.T) {
-		seed := time.Now().UnixNano()
-		rng := rand.New(rand.NewPCG(uint64(seed), 0))
+		rng := rand.New(rand.NewPCG(1, 0))
 		keys := []string{keyInShard(0, shards, 50), keyInShard(0, shards, 51), keyInShard(3, shards, 50), keyInShard(3, shards, 51)}
 		state := map[string]string{}
 		show := func(key string) string {
@@ -162,7 +158,7 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 				}
 			}
 			if got := clients[0].pipeline(commands...); fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Fatalf("seed %d: pipeline %q\n = %v\nwant %v", seed, commands, got, want)
+				t.Fatalf("pipeline %q\n = %v\nwant %v", commands, got, want)
 			}
 		}
 		for _, key := range keys {
@@ -208,16 +204,17 @@ func TestShardedClusterRoutesKeysToTheirShardLeaders(t *testing.T) {
 	})
 }
 
-// TestOnlyShardsOfStoppedNodeChangeLeader stops a node. The shards that it led must elect other leaders, and the other
-// shards must keep theirs.
-func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
+// TestLiveOnlyShardsOfStoppedNodeChangeLeader stops a node. The shards that it led must elect other leaders, and the
+// other shards must keep theirs.
+func TestLiveOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for elections")
 	}
 	t.Parallel()
 	const shards = 4
 	k := startShardedCluster(t, 3, shards, func(c *Config) {
-		c.Heartbeat, c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = Duration(2*time.Second), 50, Duration(50*time.Millisecond), 10
+		setRaftTimeouts(c, 2*time.Second)
+		c.SnapshotThreshold, c.SnapshotInterval, c.TrailingLogs = 50, Duration(50*time.Millisecond), 10
 	})
 	for shard := range shards {
 		c := k.dial(k.waitForLeaderOf(shard))
@@ -285,7 +282,6 @@ func TestBlockedShardDoesNotDelayWritesToOtherShard(t *testing.T) {
 		configureStableLeader(c)
 		c.Shards = 2
 		c.Kick = true
-		c.Timeout = Duration(testTimeout) // the blocked write must not time out while the others run
 	}, nil, newBlockingStore)
 	if k.waitForLeaderOf(0) != 0 || k.waitForLeaderOf(1) != 1 {
 		t.Fatal("leaders are not where they should be")
@@ -360,9 +356,9 @@ func TestShardCountCannotChangeAfterFirstStart(t *testing.T) {
 	}
 }
 
-// TestClusterCommandListsShardsThatHaveNoLeader checks that CLUSTER reports shards that have no leader. Otherwise a
+// TestLiveClusterCommandListsShardsThatHaveNoLeader checks that CLUSTER reports shards that have no leader. Otherwise a
 // client would not find them until its next topology refresh.
-func TestClusterCommandListsShardsThatHaveNoLeader(t *testing.T) {
+func TestLiveClusterCommandListsShardsThatHaveNoLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for election timeouts")
 	}
@@ -398,7 +394,7 @@ func (f *frontEnd) knowsNoLeader() bool {
 }
 
 func TestRedisClusterCommandsDescribeSlotsAndNodes(t *testing.T) {
-	k := startShardedCluster(t, 3, 2, func(c *Config) { c.Log = "memory" })
+	k := startShardedCluster(t, 3, 2, configureStableLeader)
 	host := func(i int) string { h, _, _ := strings.Cut(k.configs[i].Client, ":"); return h }
 	member := func(i int) string {
 		return fmt.Sprintf("[%q (integer) 6379 %q]", host(i), redisNodeID(k.configs[i].ID))

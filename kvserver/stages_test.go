@@ -20,7 +20,10 @@ import (
 func TestRequestTraceListsEveryStageOfAWriteAndAReadInOrder(t *testing.T) {
 	dir := t.TempDir()
 	file := func(id string) string { return filepath.Join(dir, id, "stages.bin") }
-	k := startCluster(t, 3, func(c *Config) { c.Stages = file(c.ID) }, nil)
+	k := startCluster(t, 3, func(c *Config) {
+		disableTimeouts(c)
+		c.Stages = file(c.ID)
+	}, nil)
 	lead := k.waitForLeader()
 	c := k.dial(lead)
 	for i := range 20 {

@@ -9,7 +9,10 @@ func TestThreeNodesReplicateWritesAndRedirectClientsToLeader(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("writes are replicated with log "+log, func(t *testing.T) {
-			k := startCluster(t, 3, func(c *Config) { c.Log = log }, nil)
+			k := startCluster(t, 3, func(c *Config) {
+				disableTimeouts(c)
+				c.Log = log
+			}, nil)
 			lead := k.waitForLeader()
 			c := k.dial(lead)
 			for i := range 100 {

@@ -3,9 +3,11 @@ package stages
 import (
 	"bufio"
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,8 +74,11 @@ func TestRecorderRecordsStallWhenProcessGetsSIGSTOP(t *testing.T) {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-	<-time.After(length) // give the child time to start watchStalls
+	awaitStallTimer(t, c.Process.Pid)
 	if err := c.Process.Signal(unix.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := unix.Wait4(c.Process.Pid, nil, unix.WUNTRACED, nil); err != nil {
 		t.Fatal(err)
 	}
 	<-time.After(length)
@@ -101,4 +106,20 @@ func TestRecorderRecordsStallWhenProcessGetsSIGSTOP(t *testing.T) {
 	if stopped < int64(length)/4 {
 		t.Errorf("stopped for %v, noted %v: %+v", length, time.Duration(stopped), recs)
 	}
+}
+
+// awaitStallTimer waits until a process has set a periodic timer, as watchStalls does when it begins.
+func awaitStallTimer(t *testing.T, pid int) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		paths, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fdinfo/*", pid))
+		for _, path := range paths {
+			info, _ := os.ReadFile(path) // fails if the file was closed meanwhile
+			_, interval, isTimer := strings.Cut(string(info), "it_interval: ")
+			if isTimer && !strings.HasPrefix(interval, "(0, 0)") {
+				return
+			}
+		}
+	}
+	t.Fatal("the process has set no periodic timer")
 }

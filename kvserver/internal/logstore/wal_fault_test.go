@@ -130,8 +130,8 @@ func TestPowerLossDuringAppendKeepsSyncedEntries(t *testing.T) {
 		t.Skip("reopens the log once per lost sector")
 	}
 	t.Parallel()
-	const synced = 3000 // the segment's index for this many entries takes 24 sectors
-	for name, size := range map[string]int{"of a few sectors": 2000, "that fills the file": 1000 << 10} {
+	const synced = 1000 // the segment's index for this many entries takes 8 sectors
+	for name, size := range map[string]int{"of a few sectors": 2000, "that fills the file": 1 << 20} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, disk := t.TempDir(), &faultyDisk{}

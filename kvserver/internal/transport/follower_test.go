@@ -180,22 +180,28 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 // hold a lease from a heartbeat that the node accepted before the restart.
 func TestNodeRefusesVotesForLeaseDurationAfterRestart(t *testing.T) {
 	a, b, mem := newTestPeer(t, 0), newTestPeer(t, 0), raft.NewInmemStore()
-	const lease = 200 * time.Millisecond
-	for _, fresh := range []bool{true, false} {
-		began := time.Now()
+	start := func(isFirstStart bool, lease time.Duration) testFollower {
 		f := newTestPeers(t, func(c *Config) { c.Lease = lease })[0]
 		n := startFollower(t, f, a, b, mem, mem)
-		f.SetFirstStart(fresh)
-		term := n.raft.CurrentTerm() + 1
-		granted := n.requestVote("a", a, term).Granted
-		if soon := time.Since(began) < lease; granted != fresh && soon {
-			t.Errorf("first start %v: vote granted %v", fresh, granted)
-		}
-		eventually(t, "vote", func() bool { return n.requestVote("a", a, term).Granted })
-		if took := time.Since(began); !fresh && took < lease {
-			t.Errorf("voted %v after a restart, want no vote within %v", took, lease)
+		f.SetFirstStart(isFirstStart)
+		return n
+	}
+
+	for _, isFirstStart := range []bool{true, false} {
+		n := start(isFirstStart, time.Hour)
+		if granted := n.requestVote("a", a, n.raft.CurrentTerm()+1).Granted; granted != isFirstStart {
+			t.Errorf("first start %v: vote granted %v", isFirstStart, granted)
 		}
 		n.raft.Shutdown().Error()
+	}
+
+	const lease = 200 * time.Millisecond
+	began := time.Now()
+	n := start(false, lease)
+	term := n.raft.CurrentTerm() + 1
+	eventually(t, "vote", func() bool { return n.requestVote("a", a, term).Granted })
+	if took := time.Since(began); took < lease {
+		t.Errorf("voted %v after a restart, want no vote within %v", took, lease)
 	}
 }
 

@@ -178,8 +178,16 @@ func TestUnansweredRequestTimesOutAndClientReconnects(t *testing.T) {
 	if err := a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp); err == nil {
 		t.Error("a request that was never answered had no error")
 	}
-	go b.answerNextRequest(t, successReply, nil) // consumes the request that timed out on the old connection
-	go b.answerNextRequest(t, successReply, nil)
+	go func() { // answers every request, also those that have timed out
+		for {
+			select {
+			case rpc := <-b.Consumer():
+				rpc.Respond(successReply, nil)
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
 	eventually(t, "new connection",
 		func() bool { return a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp) == nil })
 }
