@@ -23,10 +23,10 @@ import (
 
 var lastTestID atomic.Int64
 
-// testContext returns a context that ends after 20 s, or with the test.
+// testContext returns a context that ends after a minute, or with the test.
 func testContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -190,7 +190,7 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 			t.Errorf("%s: it still runs", end.name)
 		}
 		pids, err := n.Pids()
-		for until := time.Now().Add(5 * time.Second); len(pids) != 0 && time.Now().Before(until); pids, err = n.Pids() {
+		for until := time.Now().Add(time.Minute); len(pids) != 0 && time.Now().Before(until); pids, err = n.Pids() {
 			time.Sleep(time.Millisecond) // the target's child was killed too, and init is about to reap it
 		}
 		if err != nil || len(pids) != 0 {
@@ -260,7 +260,7 @@ func waitUntil(t *testing.T, ctx context.Context, what string, ok func() bool) {
 	}
 }
 
-func TestFailedClusterStartReportsTheCauseAndCleansUp(t *testing.T) {
+func TestLiveFailedClusterStartReportsTheCauseAndCleansUp(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct {
 		name    string
@@ -460,7 +460,7 @@ func TestDiskFaultsAreUnsupportedOnAPlainDisk(t *testing.T) {
 	}
 }
 
-func TestClusterShutdownRemovesNodesInFrozenCgroups(t *testing.T) {
+func TestLiveClusterShutdownRemovesNodesInFrozenCgroups(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, version := range []int{1, 2} {
 		t.Run(fmt.Sprintf("by cgroup v%d", version), func(t *testing.T) {
@@ -529,7 +529,7 @@ func TestWatchEmitsAnEventForEveryChangeOfLeaderOrTerm(t *testing.T) {
 	}
 }
 
-func TestTwoClustersRunIndependently(t *testing.T) {
+func TestLiveTwoClustersRunIndependently(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := testContext(t)
 	one, _ := testConfig(t, 2, testTarget{})

@@ -93,7 +93,7 @@ func describeFiles(dir string) (text string) {
 }
 
 // The test checks a container's mounts, user and limits, and that its files survive a restart.
-func TestContainerSettingsAreApplied(t *testing.T) {
+func TestLiveContainerSettingsAreApplied(t *testing.T) {
 	t.Parallel()
 	image, files := buildTestImage(t), t.TempDir()
 	needs.Supported(t, checkContainerSupport())
@@ -204,7 +204,7 @@ func TestContainerSettingsAreApplied(t *testing.T) {
 }
 
 // The container's volume is on an ext4 on a loop device. A power loss must drop its unsynced data and keep the rest.
-func TestSyncedDataInContainerVolumeSurvivesPowerLoss(t *testing.T) {
+func TestLiveSyncedDataInContainerVolumeSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, errors.Join(checkContainerSupport(), ProbeLoop()))
@@ -272,7 +272,7 @@ func TestContainerWritableLayerFallsBackToTmpfsThenToACopy(t *testing.T) {
 	}
 }
 
-func TestClusterStartRejectsInvalidContainerSettings(t *testing.T) {
+func TestLiveClusterStartRejectsInvalidContainerSettings(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, checkContainerSupport())
@@ -333,7 +333,7 @@ func TestCopyOfBindMountSkipsRunDirectoriesAndRejectsOversizedSources(t *testing
 }
 
 // The test covers both the container's writable layer and a shared volume.
-func TestPowerLossDropsUnsyncedContainerFiles(t *testing.T) {
+func TestLivePowerLossDropsUnsyncedContainerFiles(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, checkContainerSupport())

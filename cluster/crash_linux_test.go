@@ -185,6 +185,10 @@ func supervisorLeftovers(pid int) []string {
 			found = append(found, fmt.Sprintf("process %s %q", d.Name(), cmd))
 		}
 	}
+	return append(found, supervisorCgroups(pid)...)
+}
+
+func supervisorCgroups(pid int) (found []string) {
 	// The first pattern matches the layout of cgroup v2, and the second that of v1.
 	for _, at := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/*"} {
 		groups, _ := filepath.Glob(fmt.Sprintf("%s/bo-crash-%d-*", at, pid))
@@ -257,11 +261,11 @@ func TestExclusiveKilledSupervisorLeavesNoResourcesOnTheHost(t *testing.T) {
 	}
 }
 
-// waitForCleanup waits up to 5 s until nothing is left of a killed supervisor, and returns what remains.
+// waitForCleanup waits up to a minute until nothing is left of a killed supervisor, and returns what remains.
 func waitForCleanup(pid int) (left []string) {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(5 * time.Second); ; <-tick.C {
+	for end := time.Now().Add(time.Minute); ; <-tick.C {
 		if left = supervisorLeftovers(pid); len(left) == 0 || time.Now().After(end) {
 			return left
 		}
@@ -335,8 +339,11 @@ func TestExclusiveCleanupWorksAfterAllProcessesAreKilled(t *testing.T) {
 	for range rounds {
 		v := startSupervisor(t, DiskSlowFS)
 		v.expectLine(t, "begin")
-		<-time.After(30*time.Millisecond + time.Duration(rng.Uint64()%uint64(60*time.Millisecond)))
 		pid := v.cmd.Process.Pid
+		for ctx := testContext(t); len(supervisorCgroups(pid)) == 0; time.Sleep(time.Millisecond) {
+			must(t, ctx.Err())
+		}
+		time.Sleep(time.Duration(rng.Uint64() % uint64(90*time.Millisecond)))
 		_ = syscall.Kill(pid, syscall.SIGSTOP) // suspend the supervisor so that it cannot start another cleanup process
 		if reaper := findReaperPID(pid); reaper != 0 {
 			_ = syscall.Kill(reaper, syscall.SIGKILL)

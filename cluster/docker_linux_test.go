@@ -19,7 +19,7 @@ import (
 )
 
 // The test also checks that a container can log by writing to /proc/1/fd, as in Docker.
-func TestContainersShareVolumesAndBindMounts(t *testing.T) {
+func TestLiveContainersShareVolumesAndBindMounts(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, checkContainerSupport())

@@ -38,7 +38,7 @@ func TestSandboxHasStandardSystemFilesAndDirectories(t *testing.T) {
 }
 
 // The test covers Command.Init, and the exit code, output and cgroup of commands that Exec, Poll and Step run.
-func TestCommandsRunInsideANodeAndReturnOutputAndExitCode(t *testing.T) {
+func TestLiveCommandsRunInsideANodeAndReturnOutputAndExitCode(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 1, shellTarget{mainScript: "exec sleep 1000", cmd: Command{
@@ -106,7 +106,7 @@ func TestCommandsRunInsideANodeAndReturnOutputAndExitCode(t *testing.T) {
 	}
 }
 
-func TestRestartPolicyRestartsACrashedNodeButNotAStoppedOne(t *testing.T) {
+func TestLiveRestartPolicyRestartsACrashedNodeButNotAStoppedOne(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	cfg, ev := testConfig(t, 0, nil)

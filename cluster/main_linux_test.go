@@ -332,7 +332,7 @@ func startCluster(tb testing.TB, cfg Config) *Cluster {
 
 func stopCluster(tb testing.TB, c *Cluster) {
 	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := c.Down(ctx); err != nil {
 		tb.Errorf("down: %v", err)

@@ -52,7 +52,7 @@ func connectToNode(t *testing.T, c *Cluster, n *Node, ip netip.Addr) (client, no
 	return client, node
 }
 
-func TestPoweredOffNodeSendsNoPackets(t *testing.T) {
+func TestLivePoweredOffNodeSendsNoPackets(t *testing.T) {
 	delay := wire.Impairment{Delay: 5 * time.Millisecond}
 	for name, prepare := range map[string]func(*testing.T, *Switch){
 		"healthy link": func(*testing.T, *Switch) {},

@@ -9,7 +9,7 @@ import (
 )
 
 // Saving must fail if the container keeps state outside its disk.
-func TestContainerDiskCanBeSavedUnlessItsStateIsStoredElsewhere(t *testing.T) {
+func TestLiveContainerDiskCanBeSavedUnlessItsStateIsStoredElsewhere(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, checkContainerSupport())

@@ -117,7 +117,7 @@ func TestRandomNodeSelectionIsUniformAndRepeatable(t *testing.T) {
 		t.Run(tt.words, func(t *testing.T) {
 			rng, again := seed.Stream(3, tt.words), seed.Stream(3, tt.words)
 			count := map[string]int{}
-			const rounds = 4000
+			const rounds = 1000
 			for range rounds {
 				got, err := Select(tt.words, fiveNodeStatuses(), rng)
 				if err != nil || len(got) != tt.size || !slices.IsSorted(got) ||

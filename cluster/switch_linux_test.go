@@ -126,6 +126,9 @@ func (s *testSwitch) startEcho(tb testing.TB, i int) {
 	}
 }
 
+// eventTimeout limits the wait for a packet or an event that must come.
+const eventTimeout = 30 * time.Second
+
 // roundTripTimes sends n datagrams one after the other, and returns the sorted round-trip times of those that were
 // answered within wait.
 func roundTripTimes(tb testing.TB, c *net.UDPConn, to netip.Addr, n int, wait time.Duration) []time.Duration {
@@ -157,6 +160,15 @@ func roundTripTimes(tb testing.TB, c *net.UDPConn, to netip.Addr, n int, wait ti
 	return all
 }
 
+// readDeadline returns the deadline for the next datagram: a long one while datagrams are missing, and then a short one
+// that catches any surplus.
+func readDeadline(received, want int) time.Time {
+	if received < want {
+		return time.Now().Add(eventTimeout)
+	}
+	return time.Now().Add(100 * time.Millisecond)
+}
+
 func TestNewSwitchPortsReachEachOtherOverIPv4AndIPv6(t *testing.T) {
 	r := newTestSwitch(t, 9)
 	for i := range r.ns {
@@ -169,7 +181,7 @@ func TestNewSwitchPortsReachEachOtherOverIPv4AndIPv6(t *testing.T) {
 				if i == j {
 					continue
 				}
-				if got := roundTripTimes(t, c, ip(j), 1, 5*time.Second); len(got) != 1 {
+				if got := roundTripTimes(t, c, ip(j), 1, eventTimeout); len(got) != 1 {
 					t.Errorf("%s does not reach %s", ip(i), ip(j))
 				}
 			}
@@ -199,24 +211,46 @@ func TestNetworkDelayAppliesInOneDirectionAndCanBeRemoved(t *testing.T) {
 		{"the impaired pair over IPv6", c6, IP6(1), delay},
 		{"another pair", c, IP4(2), 0},
 	} {
-		got := roundTripTimes(t, tt.conn, tt.to, 20, 5*time.Second)
+		got := roundTripTimes(t, tt.conn, tt.to, 20, eventTimeout)
 		if len(got) != 20 {
 			t.Fatalf("%s: %d of 20 answered", tt.name, len(got))
 		}
-		// The upper bound is loose. BenchmarkDelayError measures how far the delay exceeds the request.
-		if got[0] < tt.min || got[0] >= tt.min+delay {
-			t.Errorf("%s: least RTT = %v, want %v and little more", tt.name, got[0], tt.min)
+		// BenchmarkDelayError measures how far the delay exceeds the request.
+		if got[0] < tt.min {
+			t.Errorf("%s: least RTT = %v, want at least %v", tt.name, got[0], tt.min)
 		}
 	}
+	for _, link := range [][2]int{{1, 0}, {0, 2}, {2, 0}} {
+		if c, err := r.Counters(link[0], link[1]); err != nil || c.Seen == 0 || c.Wired != 0 {
+			t.Errorf("link %v: counters = %+v, %v; want packets, and none through the wire", link, c, err)
+		}
+	}
+
 	r.impair(t, 0, 1, wire.Impairment{})
-	if got := roundTripTimes(t, c, IP4(1), 20, 5*time.Second); len(got) != 20 || got[0] >= delay {
-		t.Errorf("round-trip times after the heal: %v, want 20 with a minimum below %v", got, delay)
+	if got := roundTripTimes(t, c, IP4(1), 20, eventTimeout); len(got) != 20 {
+		t.Errorf("round-trip times after the heal: %v, want 20", got)
 	}
 	before, _ := r.Counters(0, 1)
-	roundTripTimes(t, c, IP4(1), 5, 5*time.Second)
+	roundTripTimes(t, c, IP4(1), 5, eventTimeout)
 	if after, _ := r.Counters(0, 1); after.Wired != before.Wired || after.Seen != before.Seen+5 {
 		t.Errorf("after the heal: counters went from %+v to %+v, want 5 more seen and none through the wire",
 			before, after)
+	}
+}
+
+func TestAccuracyNetworkDelayIsAddedOnce(t *testing.T) {
+	needs.QuietHost(t)
+	r := newTestSwitch(t, 2)
+	r.startEcho(t, 1)
+	const delay = 20 * time.Millisecond
+	for _, added := range []time.Duration{delay, 0} {
+		r.impair(t, 0, 1, wire.Impairment{Delay: added})
+		for _, ip := range []func(int) netip.Addr{IP4, IP6} {
+			got := roundTripTimes(t, r.listenUDP(t, 0, ip(0), 0), ip(1), 20, eventTimeout)
+			if len(got) != 20 || got[0] >= added+delay {
+				t.Errorf("round-trip times to %s: %v, want 20 with a minimum below %v", ip(1), got, added+delay)
+			}
+		}
 	}
 }
 
@@ -231,10 +265,10 @@ func TestPartitionDropsAllPacketsInOneDirectionOnly(t *testing.T) {
 			}
 		}
 	}
-	received := func(c *net.UDPConn) (n int) {
+	received := func(c *net.UDPConn, want int) (n int) {
 		buf := make([]byte, 16)
 		for {
-			c.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
+			c.SetReadDeadline(readDeadline(n, want))
 			if _, _, err := c.ReadFromUDPAddrPort(buf); err != nil {
 				return n
 			}
@@ -244,10 +278,10 @@ func TestPartitionDropsAllPacketsInOneDirectionOnly(t *testing.T) {
 	r.impair(t, 0, 1, wire.Impairment{Partition: true})
 	send(a, 1)
 	send(b, 0)
-	if got := received(b); got != 0 {
+	if got := received(b, 0); got != 0 {
 		t.Errorf("%d of %d passed the partition", got, n)
 	}
-	if got := received(a); got != n {
+	if got := received(a, n); got != n {
 		t.Errorf("%d of %d came through the other direction", got, n)
 	}
 	if c, err := r.Counters(0, 1); err != nil || c.Seen != n || c.Dropped != n {
@@ -258,7 +292,7 @@ func TestPartitionDropsAllPacketsInOneDirectionOnly(t *testing.T) {
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
 	send(a, 1)
-	if got := received(b); got != n {
+	if got := received(b, n); got != n {
 		t.Errorf("%d of %d came through after the heal", got, n)
 	}
 }
@@ -290,7 +324,7 @@ func TestRemovingADelayDeliversQueuedFramesInOrder(t *testing.T) {
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
 	buf := make([]byte, 16)
-	b.SetReadDeadline(time.Now().Add(5 * time.Second))
+	b.SetReadDeadline(time.Now().Add(eventTimeout))
 	for i := range n {
 		if _, _, err := b.ReadFromUDPAddrPort(buf); err != nil || buf[0] != byte(i) {
 			t.Fatalf("frame %d: got %d, %v", i, buf[0], err)
@@ -334,7 +368,7 @@ func (s *testSwitch) measureGoodput(
 	var counted int64
 	var measuredSince time.Time
 	for time.Since(start) < length {
-		in.SetReadDeadline(start.Add(length + 10*time.Second))
+		in.SetReadDeadline(start.Add(length + eventTimeout))
 		n, err := in.Read(b)
 		if err != nil {
 			tb.Fatal(err)
@@ -357,27 +391,31 @@ func TestBandwidthLimitAppliesToUDPAndTCP(t *testing.T) {
 	// Without the rate limit, the link is a hundred times as fast. `make bench` measures the limit's accuracy.
 	a, b := r.listenUDP(t, 0, IP4(0), 0), r.listenUDP(t, 1, IP4(1), echoPort)
 	const n, payload = 80, 1400
-	first, last, got := r.sendBackToBack(t, a, b, 1, n, payload)
+	began := time.Now()
+	last, got := r.sendBackToBack(t, a, b, 1, n, payload)
 	if got != n {
 		t.Fatalf("%d of %d received", got, n)
 	}
 	frames := float64(n-1) * (payload + 42) * 8
-	if measured := frames / last.Sub(first).Seconds(); measured > 2*rate {
+	if measured := frames / last.Sub(began).Seconds(); measured > 2*rate {
 		t.Errorf("UDP = %.3f Mbit/s, want 10", measured/1e6)
 	}
 
 	for _, ip := range []func(int) netip.Addr{IP4, IP6} {
-		if got := r.measureGoodput(t, 0, 1, ip, 1500*time.Millisecond); got <= 0 || got > 2*rate {
+		const size = 256 << 10
+		began := time.Now()
+		r.checkTCPTransfer(t, ip, size)
+		if got := size * 8 / time.Since(began).Seconds(); got > 2*rate {
 			t.Errorf("TCP to %s = %.2f Mbit/s, want about 9.5", ip(1), got/1e6)
 		}
 	}
 }
 
-// sendBackToBack sends n datagrams without pauses. It returns the kernel's timestamps of the first and the last one
-// received, and the number received.
+// sendBackToBack sends n datagrams without pauses. It returns the kernel's timestamp of the last one received,
+// and the number received.
 func (s *testSwitch) sendBackToBack(
 	tb testing.TB, a, b *net.UDPConn, to, n, payload int,
-) (first, last time.Time, got int) {
+) (last time.Time, got int) {
 	tb.Helper()
 	buf := make([]byte, payload)
 	for range n {
@@ -386,17 +424,15 @@ func (s *testSwitch) sendBackToBack(
 		}
 	}
 	for got < n {
-		b.SetReadDeadline(time.Now().Add(time.Second))
+		b.SetReadDeadline(time.Now().Add(eventTimeout))
 		at, err := readWithTimestamp(b, buf)
 		if err != nil {
-			return first, last, got
+			return last, got
 		}
-		if got++; got == 1 {
-			first = at
-		}
+		got++
 		last = at
 	}
-	return first, last, got
+	return last, got
 }
 
 // readWithTimestamp reads a datagram and returns when the kernel received it.
@@ -429,13 +465,13 @@ func TestSwitchReportsLinkEmulatorCrash(t *testing.T) {
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
 	r.impair(t, 0, 3, wire.Impairment{Delay: time.Millisecond}) // this delay stays configured during the partition
 	r.impair(t, 0, 3, wire.Impairment{Delay: time.Millisecond, Partition: true})
-	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Fatal("the impaired pair does not work")
 	}
 	r.wire.Kill()
 	select {
 	case <-r.WireDone():
-	case <-time.After(5 * time.Second):
+	case <-time.After(eventTimeout):
 		t.Fatal("the death of the wire goes unnoticed")
 	}
 	if err := r.WireErr(); !errors.Is(err, wire.ErrDead) || !strings.Contains(err.Error(), "killed") {
@@ -447,14 +483,14 @@ func TestSwitchReportsLinkEmulatorCrash(t *testing.T) {
 	if got := roundTripTimes(t, c, IP4(3), 3, 100*time.Millisecond); len(got) != 0 {
 		t.Errorf("%d of 3 passed a partition when the wire was dead", len(got))
 	}
-	if got := roundTripTimes(t, c, IP4(2), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(2), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("only %d of 3 passed on a healthy pair", len(got))
 	}
 	if err := r.Impair(t.Context(), 0, 2, wire.Impairment{Delay: 1}); !errors.Is(err, wire.ErrDead) {
 		t.Errorf("a new delay after death: %v", err)
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
-	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("only %d of 3 passed after the heal", len(got))
 	}
 }
@@ -519,7 +555,7 @@ func TestSwitchIsCleanedUpWhenItsProcessIsKilled(t *testing.T) {
 	links := hostLinks(t)
 	cmd.Process.Kill()
 	cmd.Wait()
-	deadline := time.Now().Add(5 * time.Second)
+	deadline := time.Now().Add(eventTimeout)
 	for unix.Kill(pid, 0) == nil {
 		if b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); strings.Contains(string(b), ") Z ") {
 			break // the process has exited, but its new parent has not reaped it
@@ -582,7 +618,7 @@ func TestPacketLossIsDeterminedByTheSeed(t *testing.T) {
 	}
 	buf := make([]byte, 64)
 	for len(got) < len(want)+1 {
-		b.SetReadDeadline(time.Now().Add(time.Second))
+		b.SetReadDeadline(readDeadline(len(got), len(want)))
 		if _, _, err := b.ReadFromUDPAddrPort(buf); err != nil {
 			break
 		}
@@ -637,7 +673,7 @@ func TestBatchedGSOSegmentsArriveAsSeparateDatagrams(t *testing.T) {
 			}
 		}
 		for i := range uint32(sends * segments) {
-			b.SetReadDeadline(time.Now().Add(5 * time.Second))
+			b.SetReadDeadline(time.Now().Add(eventTimeout))
 			n, _, err := b.ReadFromUDPAddrPort(buf)
 			if err != nil || n != segment || binary.LittleEndian.Uint32(buf) != i {
 				t.Fatalf("over %s datagram %d has %d bytes and number %d, %v", ip(1), i, n,
@@ -668,35 +704,7 @@ func TestTCPStreamIsIntactUnderAllImpairments(t *testing.T) {
 	r.impair(t, 0, 1, imp)
 	r.impair(t, 1, 0, imp)
 	for _, ip := range []func(int) netip.Addr{IP4, IP6} {
-		ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
-		defer cancel()
-		l, err := netns.Listen(ctx, r.ns[1], "tcp", netip.AddrPortFrom(ip(1), 7009).String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		c, err := netns.Dial(ctx, r.ns[0], "tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		in, err := l.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer in.Close()
-		sent := make([]byte, 1<<20)
-		for i := range sent {
-			sent[i] = byte(i * i >> 7)
-		}
-		go func() {
-			c.Write(sent)
-			c.(*net.TCPConn).CloseWrite()
-		}()
-		in.SetReadDeadline(time.Now().Add(50 * time.Second))
-		if got, err := io.ReadAll(in); err != nil || !bytes.Equal(got, sent) {
-			t.Errorf("over %s: received %d bytes, %v; want the %d that were sent", ip(1), len(got), err, len(sent))
-		}
+		r.checkTCPTransfer(t, ip, 1<<20)
 	}
 	st, _, err := r.WireStats(t.Context(), false)
 	if err != nil {
@@ -707,6 +715,40 @@ func TestTCPStreamIsIntactUnderAllImpairments(t *testing.T) {
 			(p.Src == 0 && (c.Corrupted == 0 || c.Dropped == 0 || c.Duplicated == 0)) {
 			t.Errorf("%d to %d: %+v", p.Src, p.Dst, c)
 		}
+	}
+}
+
+// checkTCPTransfer sends size bytes from port 0 to port 1, and checks that they arrive unchanged.
+func (s *testSwitch) checkTCPTransfer(t *testing.T, ip func(int) netip.Addr, size int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
+	defer cancel()
+	l, err := netns.Listen(ctx, s.ns[1], "tcp", netip.AddrPortFrom(ip(1), 7009).String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	c, err := netns.Dial(ctx, s.ns[0], "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	in, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+	sent := make([]byte, size)
+	for i := range sent {
+		sent[i] = byte(i * i >> 7)
+	}
+	go func() {
+		c.Write(sent)
+		c.(*net.TCPConn).CloseWrite()
+	}()
+	in.SetReadDeadline(time.Now().Add(50 * time.Second))
+	if got, err := io.ReadAll(in); err != nil || !bytes.Equal(got, sent) {
+		t.Errorf("over %s: received %d bytes, %v; want the %d that were sent", ip(1), len(got), err, len(sent))
 	}
 }
 
@@ -756,7 +798,7 @@ func (s *testSwitch) suspendWire(tb testing.TB) {
 	unix.Kill(s.wire.Pid(), unix.SIGSTOP)
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.wire.Pid()))
-		if err != nil || time.Since(start) > 5*time.Second {
+		if err != nil || time.Since(start) > eventTimeout {
 			tb.Fatalf("wire does not stop: %s, %v", stat, err)
 		}
 		if strings.Contains(string(stat), ") T ") {
@@ -765,14 +807,14 @@ func (s *testSwitch) suspendWire(tb testing.TB) {
 	}
 }
 
-func TestHungLinkEmulatorIsKilledAndReported(t *testing.T) {
+func TestLiveHungLinkEmulatorIsKilledAndReported(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	r.wireTimeout = 2 * time.Second
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
 	r.suspendWire(t)
 	select { // the periodic ping must detect the hang without any other request
 	case <-r.WireDone():
-	case <-time.After(10 * time.Second):
+	case <-time.After(eventTimeout):
 		t.Fatal("a wire that hangs goes on")
 	}
 	if err := r.WireErr(); !errors.Is(err, wire.ErrHung) || !errors.Is(err, wire.ErrDead) {
@@ -803,7 +845,7 @@ func TestLinkEmulatorSurvivesCancelledRequests(t *testing.T) {
 		t.Errorf("stats after that: %+v, %v", st.Pairs, err)
 	}
 	c := r.listenUDP(t, 0, IP4(0), 0)
-	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("%d of 3 answered", len(got))
 	}
 }
@@ -829,18 +871,18 @@ func TestDroppingTheFirstNPacketsResumesAfterAPartitionHeals(t *testing.T) {
 	if got := roundTripTimes(t, c, IP4(1), 1, 50*time.Millisecond); len(got) != 0 {
 		t.Errorf("the second packet passed")
 	}
-	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("%d of 3 passed afterwards", len(got))
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
-	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("%d of 3 passed after all was healed", len(got))
 	}
 }
 
 // The test gives each of nine ports a different delay to each of the eight others. It checks the delays, and that all
 // links are healthy after the delays are removed.
-func TestEveryLinkBetweenNineNodesCanHaveItsOwnDelay(t *testing.T) {
+func TestLiveEveryLinkBetweenNineNodesCanHaveItsOwnDelay(t *testing.T) {
 	const n = 9
 	r := newTestSwitch(t, n)
 	own := func(src, dst int) time.Duration { return time.Duration(5*((dst-src+n)%n)) * time.Millisecond }
@@ -866,7 +908,7 @@ func TestEveryLinkBetweenNineNodesCanHaveItsOwnDelay(t *testing.T) {
 					want = 0
 				}
 				before, _ := r.Counters(src, dst)
-				got := roundTripTimes(t, c, IP4(dst), 1, 5*time.Second)
+				got := roundTripTimes(t, c, IP4(dst), 1, eventTimeout)
 				if len(got) != 1 {
 					t.Fatalf("%d to %d: no answer", src, dst)
 				}
@@ -902,7 +944,7 @@ func TestSwitchWithoutBPFIsAPlainBridge(t *testing.T) {
 	r.addPort(t, 0)
 	r.addPort(t, 1)
 	r.startEcho(t, 1)
-	if got := roundTripTimes(t, r.listenUDP(t, 0, IP4(0), 0), IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, r.listenUDP(t, 0, IP4(0), 0), IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("%d of 3 answered", len(got))
 	}
 	if err := r.Impair(t.Context(), 0, 1, wire.Impairment{Partition: true}); !errors.Is(err, errors.ErrUnsupported) {
@@ -924,12 +966,12 @@ func TestSwitchRejectsUnavailablePortNumbers(t *testing.T) {
 		t.Error("a port beyond the last was given")
 	}
 	r.startEcho(t, 1)
-	if got := roundTripTimes(t, r.listenUDP(t, 0, IP4(0), 0), IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, r.listenUDP(t, 0, IP4(0), 0), IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("after that, %d of 3 answered", len(got))
 	}
 	last := r.addPort(t, MaxPorts-1)
 	c := r.listenUDP(t, 2, last.IP4, 0)
-	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("the last port reaches another %d of 3 times", len(got))
 	}
 }
@@ -949,14 +991,14 @@ func TestSwitchEnablesIPv6IfItIsDisabled(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.startEcho(t, 1)
-	if got := roundTripTimes(t, r.listenUDP(t, 0, IP6(0), 0), IP6(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, r.listenUDP(t, 0, IP6(0), 0), IP6(1), 3, eventTimeout); len(got) != 3 {
 		t.Errorf("%d of 3 answered", len(got))
 	}
 }
 
 // The test changes the impairments of all links from many goroutines while all ports send. All links must be healthy at
 // the end.
-func TestLinksRecoverAfterConcurrentFaultChanges(t *testing.T) {
+func TestLiveLinksRecoverAfterConcurrentFaultChanges(t *testing.T) {
 	const n = 4
 	r := newTestSwitch(t, n)
 	for i := range n {
@@ -1005,7 +1047,7 @@ func TestLinksRecoverAfterConcurrentFaultChanges(t *testing.T) {
 			if src == dst {
 				continue
 			}
-			if got := roundTripTimes(t, c, IP4(dst), 3, 5*time.Second); len(got) != 3 {
+			if got := roundTripTimes(t, c, IP4(dst), 3, eventTimeout); len(got) != 3 {
 				t.Errorf("%d to %d: %d of 3 answered after all was healed", src, dst, len(got))
 			}
 			if imp := r.Impairment(src, dst); imp != (wire.Impairment{}) {

@@ -73,7 +73,7 @@ func writeAtStart(syncMethod string) error {
 
 // The test checks that a power loss drops what a node wrote during startup, unless the node or brownout synced the file
 // system.
-func TestUnsyncedStartupWritesAreLostAtPowerLoss(t *testing.T) {
+func TestLiveUnsyncedStartupWritesAreLostAtPowerLoss(t *testing.T) {
 	needs.Host(t, needs.Root)
 	want := map[string]string{
 		"syncfs": "written", "sync": "written", "sync in a child": "written", "mmap, syncfs": "mmapped",

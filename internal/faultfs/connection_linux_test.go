@@ -2,6 +2,7 @@ package faultfs
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -11,15 +12,16 @@ import (
 func TestWaitingForFUSERequestsDoesNotBlockGarbageCollection(t *testing.T) {
 	m := newTestMount(t, "")
 	f := createFile(t, m.path("f"))
+	const rawPoll = time.Minute
+	m.send(serverRequest{RawPoll: rawPoll})
+
 	collect := func(int) error {
 		_, err := f.WriteAt([]byte{1}, 0) // after this request, a listener waits in a raw system call
 		m.send(serverRequest{Collect: true})
 		return err
 	}
-	for end := time.Now().Add(time.Minute); timeCalls(t, 1, collect)[0] >= rawPollTimeout; {
-		if time.Now().After(end) {
-			t.Fatal("every collection takes as long as a goroutine listens quietly")
-		}
+	if took := slices.Max(timeCalls(t, 3, collect)); took >= rawPoll/2 {
+		t.Errorf("a collection took %v: it waited for the listener", took)
 	}
 }
 

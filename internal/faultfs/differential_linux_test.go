@@ -21,16 +21,16 @@ import (
 )
 
 var (
-	powerLossSeedsFlag = flag.Uint64("power.seeds", 30, "number of random sequences in TestEmulatedPowerLossKeepsWhatTheKernelKeeps")
+	powerLossSeedsFlag = flag.Uint64("power.seeds", 30, "number of random sequences to compare with the kernel")
 	kernelFSFlag       = flag.String("power.fs", "ext4", "file system to compare slowfs with: ext4 or xfs")
 )
 
-// TestEmulatedPowerLossKeepsWhatTheKernelKeeps makes the same random calls on slowfs, with its default and its strict
-// durability model, and on a kernel file system, and then simulates a power loss on each. On all three, everything that
-// POSIX calls durable must survive. The default model must leave exactly what the manual's fault reference describes.
-// It must roll back no name that the kernel keeps, except after an fsync of an unchanged directory, which does not
-// commit on xfs.
-func TestEmulatedPowerLossKeepsWhatTheKernelKeeps(t *testing.T) {
+// TestLiveEmulatedPowerLossKeepsWhatTheKernelKeeps makes the same random calls on slowfs, with its default and its
+// strict durability model, and on a kernel file system, and then simulates a power loss on each. On all three,
+// everything that POSIX calls durable must survive. The default model must leave exactly what the manual's fault
+// reference describes. It must roll back no name that the kernel keeps, except after an fsync of an unchanged
+// directory, which does not commit on xfs.
+func TestLiveEmulatedPowerLossKeepsWhatTheKernelKeeps(t *testing.T) {
 	kernel := mountKernelFS(t, *kernelFSFlag)
 	// The strict model is tested with Options.Lean, because crash searches, which set that option, are its main users.
 	ordered, strict := newTestMount(t, ""), newTestMount(t, "lean")

@@ -33,7 +33,7 @@ const childEnv = "BROWNOUT_TEST_CHILD"
 func TestMain(m *testing.M) {
 	switch os.Getenv(childEnv) {
 	case "":
-		if os.Geteuid() == 0 {
+		if needs.Root.Check() == "" {
 			os.Exit(rerunInMountNamespace())
 		}
 	case "serve":
@@ -79,7 +79,8 @@ type serverRequest struct {
 	Torn float64
 	// Names selects the strict durability model, in which a power loss also discards names in unsynced directories.
 	Names   bool
-	Collect bool // run a garbage collection
+	Collect bool          // run a garbage collection
+	RawPoll time.Duration // makes a listener wait this long in a raw system call
 	Syncfs  bool
 	Wait    time.Duration // advances the journal's clock by this much
 }
@@ -138,6 +139,8 @@ func runServerProcess(backing, point, mode string) {
 			err = s.SetRules(*o.Rules)
 		case o.Unmount:
 			err = s.Unmount()
+		case o.RawPoll > 0:
+			s.conn.yieldAfterNanos.Store(int64(o.RawPoll))
 		case o.Collect:
 			runtime.GC()
 		}
@@ -631,7 +634,7 @@ func timeWALAppends(t testing.TB, dir string, n int) []time.Duration {
 	return ds
 }
 
-func TestFsyncDelaySlowsDownBoltDBAndRaftWAL(t *testing.T) {
+func TestLiveFsyncDelaySlowsDownBoltDBAndRaftWAL(t *testing.T) {
 	for _, mode := range []string{"", "passthrough"} {
 		t.Run("slowfs "+mode, func(t *testing.T) {
 			m := newTestMount(t, mode)

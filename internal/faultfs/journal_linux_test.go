@@ -63,7 +63,7 @@ func syncDir(t *testing.T, dir string) {
 
 // Several goroutines append to files and sync them while the power fails. Each file must keep exactly the bytes that
 // were synced. An fsync that was in progress may or may not have taken effect.
-func TestPowerLossKeepsOnlySyncedBytesOfConcurrentWriters(t *testing.T) {
+func TestLivePowerLossKeepsOnlySyncedBytesOfConcurrentWriters(t *testing.T) {
 	m := newTestMount(t, "")
 	m.send(serverRequest{Arm: true})
 	const writers, record = 4, 100

@@ -17,8 +17,14 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// The test stops, freezes and kills the only process of a node.
-func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
+// A testStall begins and ends one kind of stall.
+type testStall struct {
+	how         run.StallKind
+	stop, start func() error
+}
+
+// startStallableNode starts a node with one process, and returns the stalls that stop, freeze and kill that process.
+func startStallableNode(t *testing.T) (NodeToWatch, []testStall) {
 	needs.Host(t, needs.Root)
 	h, err := cgroup.Discover()
 	if err != nil {
@@ -45,25 +51,13 @@ func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	ctx, end := context.WithCancel(t.Context())
-	reports := make(chan run.StallData, 100)
-	watched := make(chan error, 1)
-	go func() {
-		watched <- WatchStalls(ctx, clock.NewWithZero(clock.MonotonicNow()),
-			[]NodeToWatch{{Name: "n1", Group: g, PID: cmd.Process.Pid}},
-			func(node string, d run.StallData) {
-				if node == "n1" { // ignore stalls of the watcher itself, which a busy host can cause
-					reports <- d
-				}
-			})
-	}()
-	const long = 600 * time.Millisecond
-	for _, tt := range []struct {
-		how         run.StallKind
-		stop, start func() error
-	}{
-		{run.NodeStopped, func() error { return cmd.Process.Signal(syscall.SIGSTOP) }, func() error { return cmd.Process.Signal(syscall.SIGCONT) }},
-		{run.NodeFrozen, func() error { return g.Freeze(ctx) }, func() error { return g.Thaw(ctx) }},
+	return NodeToWatch{Name: "n1", Group: g, PID: cmd.Process.Pid}, []testStall{
+		{
+			run.NodeStopped,
+			func() error { return cmd.Process.Signal(syscall.SIGSTOP) },
+			func() error { return cmd.Process.Signal(syscall.SIGCONT) },
+		},
+		{run.NodeFrozen, func() error { return g.Freeze(t.Context()) }, func() error { return g.Thaw(t.Context()) }},
 		{run.NodeDown, func() error {
 			err := cmd.Process.Kill()
 			_ = cmd.Wait()
@@ -72,7 +66,75 @@ func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 			cmd = exec.Command("sleep", "60")
 			return errors.Join(cmd.Start(), g.Add(cmd.Process.Pid))
 		}},
-	} {
+	}
+}
+
+func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
+	node, stalls := startStallableNode(t)
+	watched := &watchedNode{NodeToWatch: node, files: proc.NewReader(), pidsStale: true}
+	defer watched.files.Close()
+	var reports []run.StallData
+	report := func(node string, d run.StallData) {
+		if node == "n1" {
+			reports = append(reports, d)
+		}
+	}
+
+	// pollUntil polls until the node is in the wanted state, and returns the number of that round, which serves as time.
+	round := 0
+	pollUntil := func(want run.StallKind) int64 {
+		for end := time.Now().Add(time.Minute); watched.stallKind != want; time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("the node's state is %q, want %q", watched.stallKind, want)
+			}
+			round++
+			watched.recordState(watched.poll(round), time.Duration(round), report)
+		}
+		return int64(round)
+	}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for _, tt := range stalls {
+		reports = nil
+		if err := tt.stop(); err != nil {
+			t.Fatal(err)
+		}
+		began := pollUntil(tt.how)
+
+		// A watcher that ends during a stall reports it too.
+		err := WatchStalls(ended, clock.NewWithZero(clock.MonotonicNow()), []NodeToWatch{node}, report)
+		if err != nil || len(reports) != 1 || reports[0].Kind != tt.how {
+			t.Fatalf("reports %+v, %v; want %s", reports, err, tt.how)
+		}
+
+		if err := tt.start(); err != nil {
+			t.Fatal(err)
+		}
+		want := run.Span{Start: began, End: pollUntil("")}
+		if len(reports) != 2 || reports[1].Kind != tt.how || reports[1].Span != want {
+			t.Errorf("reports %+v, want a second one of %s in %+v", reports, tt.how, want)
+		}
+	}
+}
+
+func TestAccuracyOfStallLengths(t *testing.T) {
+	needs.QuietHost(t)
+	node, stalls := startStallableNode(t)
+	ctx, end := context.WithCancel(t.Context())
+	reports := make(chan run.StallData, 100)
+	watched := make(chan error, 1)
+	go func() {
+		watched <- WatchStalls(ctx, clock.NewWithZero(clock.MonotonicNow()),
+			[]NodeToWatch{node},
+			func(node string, d run.StallData) {
+				if node == "n1" { // ignore stalls of the watcher itself
+					reports <- d
+				}
+			})
+	}()
+	const long = 600 * time.Millisecond
+	for _, tt := range stalls {
 		time.Sleep(long) // let the watcher see the node running
 		began := time.Now()
 		if err := tt.stop(); err != nil {

@@ -198,7 +198,7 @@ func TestOrphanedHelperProcessesAreFound(t *testing.T) {
 		return slices.ContainsFunc(found,
 			func(r Record) bool { return r.Kind == KindProcess && r.Name == strconv.Itoa(pid) })
 	}
-	for end := time.Now().Add(5 * time.Second); !has(orphan) && time.Now().Before(end); {
+	for end := time.Now().Add(time.Minute); !has(orphan) && time.Now().Before(end); {
 	}
 	if !has(orphan) {
 		t.Error("the orphan was not found")

@@ -15,8 +15,33 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// This test must not run concurrently with others: work takes more CPU time while the sibling hyperthread is busy.
-func TestExclusiveCPUSlowdownAffectsOnlyProcessesInTheSelectedCgroup(t *testing.T) {
+func TestCPUSlowdownAttachesToEveryCPUAndListsItsCgroups(t *testing.T) {
+	needs.Host(t, needs.Root)
+	cpus := proc.AllowedCPUs()
+	s, err := NewCPUSlowdown(cpus, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if len(s.timerFDs) != len(cpus) {
+		t.Errorf("%d timers on %d CPUs", len(s.timerFDs), len(cpus))
+	}
+
+	const id = uint64(1) << 62 // no cgroup has this id
+	isListed := func() bool { return s.slowedCgroups.Lookup(id, new(uint32)) == nil }
+	if err := s.Add(id); err != nil || !isListed() {
+		t.Errorf("Add = %v, and the kernel lists the cgroup: %v", err, isListed())
+	}
+	for range 2 { // removing a missing cgroup is not an error
+		if err := s.Remove(id); err != nil || isListed() {
+			t.Errorf("Remove = %v, and the kernel lists the cgroup: %v", err, isListed())
+		}
+	}
+}
+
+// Even CPU time depends on the host's load: work takes more of it while the sibling hyperthread is busy.
+func TestAccuracyCPUSlowdownAffectsOnlyProcessesInTheSelectedCgroup(t *testing.T) {
+	needs.QuietHost(t)
 	needs.Host(t, needs.Root, needs.Program("sh"))
 	host, err := cgroup.Discover()
 	needs.Supported(t, err)

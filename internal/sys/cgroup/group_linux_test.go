@@ -263,48 +263,47 @@ func TestCPUQuotaThrottlesUntilCleared(t *testing.T) {
 		t.Fatal(err)
 	}
 	startHelper(t, n, "spin")
-	share := func(d time.Duration) (percent float64, s Stat) {
-		a, err := n.Stat()
+	stat := func() Stat {
+		s, err := n.Stat()
 		if err != nil {
 			t.Fatal(err)
 		}
-		begin := time.Now()
-		time.Sleep(d)
-		b, err := n.Stat()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return 100 * float64(b.Usage-a.Usage) / float64(time.Since(begin)), b
+		return s
 	}
-	free, before := share(500 * time.Millisecond)
-	const quota = 5 // percent of one CPU; low enough that a process reaches it on a busy host too
+	await := func(what string, holds func(Stat) bool) Stat {
+		for end := time.Now().Add(time.Minute); !holds(stat()); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("no %s within a minute: %+v", what, stat())
+			}
+		}
+		return stat()
+	}
+
+	const quota = 5 // percent of one CPU
 	if err := n.SetCPUQuota(quota, 100*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
 	if q, err := n.CPUQuota(); err != nil || q.Percent() != quota {
 		t.Errorf("quota = %v, %v; want %d%%", q, err, quota)
 	}
-	limited, after := share(2 * time.Second)
+	began := time.Now()
+	before := stat()
+	after := await("throttling in 10 periods", func(s Stat) bool { return s.Throttled >= before.Throttled+10 })
+	if used := 100 * float64(after.Usage-before.Usage) / float64(time.Since(began)); used <= 0 || used > 2*quota {
+		t.Errorf("with the quota it got %.2f%%", used)
+	}
+
 	if err := n.ClearCPUQuota(); err != nil {
 		t.Fatal(err)
 	}
-	lifted, err := n.Stat() // more periods may have been throttled since the last sample
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, end := share(500 * time.Millisecond)
-	t.Logf("free %.1f%%, with the quota %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, limited, again,
-		after.Throttled-before.Throttled, after.Periods-before.Periods)
-	if limited <= 0 || limited > 2*quota { // no tight lower bound, since a busy host can lower the usage
-		t.Errorf("with the quota it got %.2f%%", limited)
-	}
+	lifted := stat() // more periods may have been throttled since the last sample
+	end := await("CPU time of 10 quotas", func(s Stat) bool { return s.Usage >= lifted.Usage+50*time.Millisecond })
 	// Verify that the quota is gone by the kernel's throttle count, since the CPU usage depends on the host's other
 	// load. Allow one more throttled period, which was in progress when the quota was cleared.
 	if end.Throttled > lifted.Throttled+1 {
-		t.Errorf("throttled in %d periods after the quota was taken away (it got %.2f%%, with it %.2f%%)",
-			end.Throttled-lifted.Throttled, again, limited)
+		t.Errorf("throttled in %d periods after the quota was taken away", end.Throttled-lifted.Throttled)
 	}
-	if after.Throttled == before.Throttled || after.ThrottledTime == before.ThrottledTime {
+	if after.ThrottledTime == before.ThrottledTime {
 		t.Errorf("throttled %d times, %v", after.Throttled-before.Throttled, after.ThrottledTime-before.ThrottledTime)
 	}
 	if !after.Has.CPU || !after.Has.Throttling || !after.Has.Memory || after.MemoryBytes == 0 {
@@ -446,7 +445,7 @@ func TestDeleteKillsRunningAndFrozenProcesses(t *testing.T) {
 // awaitPids waits until n processes are in g.
 func awaitPids(t *testing.T, g *Group, n int) {
 	t.Helper()
-	for deadline := time.Now().Add(5 * time.Second); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		ps, err := g.Pids()
 		if err == nil && len(ps) == n {
 			return

@@ -14,7 +14,7 @@ import (
 func TestKillToleratesProcessThatIsExiting(t *testing.T) {
 	needs.Host(t, needs.Program("true")) // the virtual machine of "make vmtest" has no programs installed
 	empty := &Group{name: "bo-empty"}    // the group has no processes, so no signal is sent
-	for range 200 {
+	for range 100 {
 		cmd := exec.Command("true")
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -3,10 +3,13 @@ package httpproxy
 import (
 	"context"
 	"io"
+	"net"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -15,6 +18,7 @@ import (
 	"google.golang.org/grpc/health"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
 )
 
 const checkMethod = healthpb.Health_Check_FullMethodName
@@ -30,7 +34,43 @@ type grpcFixture struct {
 }
 
 func startGRPC(t *testing.T) grpcFixture {
-	f := grpcFixture{fixture: startProxy(t), service: health.NewServer(), served: new(atomic.Int64)}
+	return connectGRPC(t, startProxy(t))
+}
+
+// startInMemoryGRPC is like startGRPC without sockets, for use with synctest.
+func startInMemoryGRPC(t *testing.T) grpcFixture {
+	front, callee := bufconn.Listen(bufferSize), bufconn.Listen(bufferSize)
+	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8080}
+	p := Serve(addressedListener{front, addr}, Config{
+		NameOf: func(netip.Addr) string { return "web" },
+		Dial:   func(ctx context.Context, _, _ netip.AddrPort) (net.Conn, error) { return callee.DialContext(ctx) },
+	})
+	t.Cleanup(func() { p.Close() })
+
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return front.DialContext(ctx) }
+	return connectGRPC(t, fixture{p, addr.String(), callee}, grpc.WithContextDialer(dial))
+}
+
+// An addressedListener gives its connections a local address, which the proxy needs to select rules.
+type addressedListener struct {
+	net.Listener
+	addr net.Addr
+}
+
+func (l addressedListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return addressedConn{conn, l.addr}, err
+}
+
+type addressedConn struct {
+	net.Conn
+	addr net.Addr
+}
+
+func (c addressedConn) LocalAddr() net.Addr { return c.addr }
+
+func connectGRPC(t *testing.T, proxy fixture, options ...grpc.DialOption) grpcFixture {
+	f := grpcFixture{fixture: proxy, service: health.NewServer(), served: new(atomic.Int64)}
 	f.server = grpc.NewServer(grpc.UnaryInterceptor(
 		func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 			f.served.Add(1)
@@ -39,7 +79,9 @@ func startGRPC(t *testing.T) grpcFixture {
 	healthpb.RegisterHealthServer(f.server, f.service)
 	go f.server.Serve(f.callee)
 	t.Cleanup(f.server.Stop)
-	conn, err := grpc.NewClient(f.addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+
+	options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+	conn, err := grpc.NewClient(f.addr, options...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,27 +143,25 @@ func TestGRPCCallReachesTheServerAlthoughItsCallerGetsNoReply(t *testing.T) {
 		want    codes.Code
 	}{{DropReply, 1, codes.Canceled}, {Delay, 0, codes.Canceled}, {ResetReply, 0, codes.Unavailable}} {
 		t.Run(string(tt.action), func(t *testing.T) {
-			f := startGRPC(t)
-			id := f.inject(GRPC, checkMethod, tt.action, Rule{Delay: 200 * time.Millisecond})
-			ctx, giveUp := context.WithCancel(f.ctx)
-			defer giveUp()
-			result := make(chan codes.Code)
-			go func() { result <- f.check(ctx, "") }()
-			f.awaitCounts(t, id, 1, tt.waiting)
-			if tt.want == codes.Canceled {
-				giveUp()
-			}
-			// On a busy host, the delay may end before the caller gives up.
-			if got := <-result; tt.action != Delay {
-				expectCode(t, "the call", got, tt.want)
-			}
-			f.awaitCounts(t, id, 1, 0)
-			for f.served.Load() == 0 && f.ctx.Err() == nil {
-				time.Sleep(time.Millisecond)
-			}
-			if n := f.served.Load(); n != 1 {
-				t.Errorf("the server got %d calls, want 1", n)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				f := startInMemoryGRPC(t)
+				id := f.inject(GRPC, checkMethod, tt.action, Rule{Delay: 200 * time.Millisecond})
+				ctx, giveUp := context.WithCancel(f.ctx)
+				defer giveUp()
+				result := make(chan codes.Code, 1)
+				go func() { result <- f.check(ctx, "") }()
+				f.awaitCounts(t, id, 1, tt.waiting)
+				if tt.want == codes.Canceled {
+					giveUp()
+				}
+				expectCode(t, "the call", <-result, tt.want)
+
+				f.awaitCounts(t, id, 1, 0)
+				time.Sleep(finishTimeout)
+				if n := f.served.Load(); n != 1 {
+					t.Errorf("the server got %d calls, want 1", n)
+				}
+			})
 		})
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
+
+	"golang.org/x/sys/unix"
 
 	"brownout/internal/dev/needs"
 	"brownout/internal/sys/netns"
@@ -57,16 +58,31 @@ func TestFirstTCPConnectionAcrossNewBridgeLosesNoSYN(t *testing.T) {
 		l, err := netns.Listen(t.Context(), ns[1], "tcp", netip.AddrPortFrom(p.Addr().Next(), 80).String())
 		must(err)
 		defer l.Close()
-		t0 := time.Now()
 		c, err := netns.Dial(t.Context(), ns[0], "tcp", l.Addr().String())
 		must(err)
-		c.Close()
-		if took := time.Since(t0); took > 900*time.Millisecond { // a lost SYN costs a second
-			t.Errorf("%v: connected after %v", p, took)
+		if n := retransmissions(t, c); n > 0 {
+			t.Errorf("%v: connected after %d retransmissions", p, n)
 		}
+		c.Close()
 	}
 	must(sw.Delete(11))
 	must(sw.Delete(11)) // deleting a missing device is not an error
+}
+
+// retransmissions returns how many segments a TCP connection has sent again, including its SYN.
+func retransmissions(t *testing.T, c net.Conn) uint32 {
+	t.Helper()
+	f, err := c.(*net.TCPConn).File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+
+	info, err := unix.GetsockoptTCPInfo(int(f.Fd()), unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return info.Total_retrans
 }
 
 func TestTAPDeviceIsVisibleOnlyInItsNamespace(t *testing.T) {

@@ -57,8 +57,8 @@ func runChildChecks() error {
 		select {
 		case <-busy:
 			signalled.Store(true)
-		case <-time.After(3 * time.Second):
-			fmt.Fprintln(os.Stderr, "a thread ran for three seconds, and no signal came")
+		case <-time.After(20 * time.Second):
+			fmt.Fprintln(os.Stderr, "a thread ran for 20 seconds, and no signal came")
 			os.Exit(1)
 		}
 	}()

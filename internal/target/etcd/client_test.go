@@ -146,7 +146,7 @@ func TestExternalKeyValueOperationsReturnExpectedResults(t *testing.T) {
 				{req: history.Request{Kind: get}, found: text("")},
 			} {
 				step.req.Key = key
-				r := doWithTimeout(t, c, 5*time.Second, step.req)
+				r := doWithTimeout(t, c, time.Minute, step.req)
 				same := (r.Found == nil) == (step.found == nil) && (r.Found == nil || *r.Found == *step.found)
 				if r.Outcome != history.OK || r.Node != "n1" || !same || r.Swapped != step.swapped {
 					t.Fatalf("%+v: %+v (%v), want %v and swapped %v", step.req, r, r.Err, step.found, step.swapped)
@@ -212,7 +212,7 @@ func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	r := doWithTimeout(t, newClient(t, "any", nil, members...), 5*time.Second,
+	r := doWithTimeout(t, newClient(t, "any", nil, members...), time.Minute,
 		history.Request{Kind: history.Get, Key: "k"})
 	if r.Found == nil {
 		t.Fatal(r.Err)
@@ -238,7 +238,7 @@ func TestPutFailsDefinitelyWhenConnectionIsRefused(t *testing.T) {
 func TestExternalPutToPausedServerHasUnknownOutcome(t *testing.T) {
 	members := startMembers(t, 1)
 	c := newClient(t, "leader", nil, members...)
-	if r := doWithTimeout(t, c, 5*time.Second,
+	if r := doWithTimeout(t, c, time.Minute,
 		history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
 		t.Fatal(r.Err)
 	}
@@ -253,7 +253,7 @@ func TestExternalClientsFollowTheLeader(t *testing.T) {
 	members := startMembers(t, 3)
 	c := newClient(t, "leader", nil, members...)
 	servingNode := func() string {
-		r := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
+		r := doWithTimeout(t, c, time.Minute, history.Request{Kind: history.Put, Key: "k", Value: "v"})
 		if r.Outcome != history.OK {
 			t.Fatalf("put: %v", r.Err)
 		}

@@ -149,7 +149,7 @@ func newFileProxy(t *testing.T, module, version, source string) string {
 	return "file://" + dir
 }
 
-func TestBuildCompilesFromModuleProxyAndReusesTheResult(t *testing.T) {
+func TestLiveBuildCompilesFromModuleProxyAndReusesTheResult(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs the go command")
 	}

@@ -56,7 +56,7 @@ func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 	spec := workload.Spec{
 		Load: plan.Load{
 			Keys: 4, Dist: "uniform", Mix: []plan.Share{{Kind: "put", P: 1}}, Rate: 500, Clients: 8,
-			Timeout: time.Second,
+			Timeout: 4 * time.Second,
 		},
 		Target: Kind.Name, Endpoints: []workload.Endpoint{{Node: "n1", Addr: s.addr()}}, End: 1200 * time.Millisecond,
 		SpoolPath: filepath.Join(dir, "history.bin"), HistoryPath: filepath.Join(dir, "history.jsonl"),

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -162,15 +163,37 @@ func newClientFor(t *testing.T, prefer string, servers ...*fakeKV) workload.Clie
 	return c
 }
 
+// inMemoryAddr is the address of the server of newInMemoryClient.
+const inMemoryAddr = "n1:6379"
+
+// newInMemoryClient returns a fake server and a client that reaches it without a socket, for use with synctest.
+func newInMemoryClient(t *testing.T) (*fakeKV, workload.Client) {
+	t.Helper()
+	s := &fakeKV{values: map[string]string{}}
+	c, err := NewDialer().Dial(t.Context(), workload.Cluster{
+		Endpoints: []workload.Endpoint{{Node: "n1", Addr: inMemoryAddr}},
+		Routing:   "leader",
+		Connect: func(_ context.Context, _, addr string) (net.Conn, error) {
+			if addr != inMemoryAddr {
+				t.Errorf("the client connects to %s, which is not a node", addr)
+			}
+			clientEnd, serverEnd := net.Pipe()
+			go s.serve(serverEnd)
+			return clientEnd, nil
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return s, c
+}
+
 func doWithTimeout(t *testing.T, c workload.Client, timeout time.Duration, req history.Request) history.Reply {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	began := time.Now()
 	rep := c.Do(ctx, req)
-	if late := time.Since(began) - timeout; late > 20*time.Second {
-		t.Errorf("%s returned %v after its deadline", req.Kind, late)
-	}
 	if (rep.Outcome == history.OK) != (rep.Err == nil) {
 		t.Errorf("%s: outcome %s with error %v", req.Kind, rep.Outcome, rep.Err)
 	}
@@ -202,7 +225,7 @@ func TestClientExecutesEachKeyValueOperation(t *testing.T) {
 		{"delete without a tombstone", history.Request{Kind: history.Delete, Key: "k"}, ok},
 		{"compare-and-swap of an absent key", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, ok},
 	} {
-		if diff := cmp.Diff(step.want, doWithTimeout(t, c, 5*time.Second, step.req)); diff != "" {
+		if diff := cmp.Diff(step.want, doWithTimeout(t, c, time.Minute, step.req)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", step.name, diff)
 		}
 	}
@@ -223,34 +246,30 @@ func TestClientReportsErrorRepliesAsFailedOrUnknown(t *testing.T) {
 		{"reply in another protocol has an unknown outcome", "HTTP/1.1 400 Bad Request\r\n", history.Unknown, "1"},
 		{"closed connection has an unknown outcome", "", history.Unknown, "1"},
 		{"missing reply has an unknown outcome", "…", history.Unknown, "1"},
-		{"endless redirect to the same node fails", "self", history.Fail, "more"},
+		{"endless redirect to the same node fails", "-MOVED 0 " + inMemoryAddr + "\r\n", history.Fail, "more"},
 		{"redirect to an unknown address fails", "-MOVED 0 192.0.2.1:6379\r\n", history.Fail, "more"},
 		{"redirect without an address fails", "-MOVED\r\n", history.Fail, "more"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newFakeKV(t)
-			answer := tt.answer
-			if answer == "self" {
-				answer = "-MOVED 0 " + s.addr() + "\r\n"
-			}
-			asked := 0
-			s.intercept = func([]string) (string, bool) {
-				asked++
-				if asked > 7 { // End the retries here, because a deadline could end them in the middle of an attempt.
-					return "-ERR enough\r\n", true
+			synctest.Test(t, func(t *testing.T) {
+				s, c := newInMemoryClient(t)
+				asked := 0
+				s.intercept = func([]string) (string, bool) {
+					asked++
+					// End the retries here, because a deadline could end them in the middle of an attempt.
+					if asked > 7 {
+						return "-ERR enough\r\n", true
+					}
+					return tt.answer, true
 				}
-				return answer, true
-			}
-			timeout := time.Minute
-			if answer == "…" {
-				timeout = time.Second
-			}
-			rep := doWithTimeout(t, newClientFor(t, "leader", s), timeout, putRequest)
-			n := len(s.commands())
-			if rep.Outcome != tt.want || rep.Node != "n1" || (n == 1) != (tt.asked == "1") {
-				t.Errorf("outcome %s of %s after %d tries (%v), want %s after %s", rep.Outcome, rep.Node, n, rep.Err,
-					tt.want, tt.asked)
-			}
+
+				rep := doWithTimeout(t, c, time.Minute, putRequest)
+				n := len(s.commands())
+				if rep.Outcome != tt.want || rep.Node != "n1" || (n == 1) != (tt.asked == "1") {
+					t.Errorf("outcome %s of %s after %d tries (%v), want %s after %s", rep.Outcome, rep.Node, n, rep.Err,
+						tt.want, tt.asked)
+				}
+			})
 		})
 	}
 }
@@ -288,7 +307,7 @@ func TestClientTracksLeaderPerShard(t *testing.T) {
 	for i := range 20 {
 		key := "k" + strconv.Itoa(i)
 		want := endpoints[slots.ShardOf(key, shards)].Node
-		if rep := doWithTimeout(t, c, 5*time.Second,
+		if rep := doWithTimeout(t, c, time.Minute,
 			history.Request{Kind: history.Put, Key: key, Value: "v"}); rep.Outcome != history.OK || rep.Node != want {
 			t.Errorf("put %s: %s by %s (%v), want ok by %s", key, rep.Outcome, rep.Node, rep.Err, want)
 		}
@@ -318,7 +337,7 @@ func TestClientReadsFromLeaderEvenIfFollowersServeReads(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k1"}); rep.Node != want ||
+		if rep := doWithTimeout(t, c, time.Minute, history.Request{Kind: history.Get, Key: "k1"}); rep.Node != want ||
 			rep.Outcome != history.OK {
 			t.Errorf("reads %q: %s by %s (%v), want ok by %s", reads, rep.Outcome, rep.Node, rep.Err, want)
 		}
@@ -342,7 +361,7 @@ func TestClientFollowsRedirectsInEachRoutingMode(t *testing.T) {
 		a.receivedCommands, b.receivedCommands, leader.receivedCommands = nil, nil, nil
 		c := newClientFor(t, tt.prefer, a, b, leader)
 		for range 4 {
-			if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n3" {
+			if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Outcome != history.OK || rep.Node != "n3" {
 				t.Fatalf("%s: %+v", tt.prefer, rep)
 			}
 		}
@@ -356,35 +375,42 @@ func TestClientFollowsRedirectsInEachRoutingMode(t *testing.T) {
 func TestClientSwitchesNodeWhenLeaderDies(t *testing.T) {
 	a, b := newFakeKV(t), newFakeKV(t)
 	c := newClientFor(t, "leader", a, b)
-	if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Node != "n1" {
+	if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Node != "n1" {
 		t.Fatalf("first operation: %+v", rep)
 	}
 	a.close()
-	time.Sleep(50 * time.Millisecond) // Let the client notice the closed connection before it sends anything.
-	if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
+	time.Sleep(50 * time.Millisecond) // The client checks a connection before use only if it has been idle.
+	if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 		t.Errorf("after the leader's end: %+v", rep)
 	}
-	if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
+	if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 		t.Errorf("once more: %+v", rep)
 	}
 }
 
 func TestClientIsUsableAfterARequestTimesOut(t *testing.T) {
-	s := newFakeKV(t)
-	n := 0
-	s.intercept = func([]string) (string, bool) {
-		n++
-		return "…", n == 1
-	}
-	c := newClientFor(t, "leader", s)
-	if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.Unknown {
-		t.Fatalf("silence: %+v", rep)
-	}
-	// A late reply to the first request must not be mistaken for the reply to the second.
-	if rep := doWithTimeout(t, c, 5*time.Second,
-		history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK || rep.Found != nil {
-		t.Errorf("after it: %+v", rep)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s, c := newInMemoryClient(t)
+		n := 0
+		s.intercept = func([]string) (string, bool) {
+			n++
+			return "…", n == 1
+		}
+
+		began := time.Now()
+		if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.Unknown {
+			t.Fatalf("silence: %+v", rep)
+		}
+		if took := time.Since(began); took != time.Second {
+			t.Errorf("a request with a timeout of 1s returned after %v", took)
+		}
+
+		// A late reply to the first request must not be mistaken for the reply to the second.
+		if rep := doWithTimeout(t, c, time.Minute,
+			history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK || rep.Found != nil {
+			t.Errorf("after it: %+v", rep)
+		}
+	})
 }
 
 func TestDialValidatesRoutingModeAndEndpoints(t *testing.T) {

@@ -60,7 +60,7 @@ func telemetrySources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 }
 
 // This test runs a failover on real nodes, and checks that telemetry is sampled during it.
-func TestTelemetryIsSampledDuringFailover(t *testing.T) {
+func TestLiveTelemetryIsSampledDuringFailover(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	target, err := New(map[string]string{"log_level": "error"})

@@ -17,9 +17,9 @@ import (
 	"brownout/kvserver"
 )
 
-// TestServerIsLinearizableInEveryLockingMode runs concurrent clients against three nodes in each lock mode, with
+// TestLiveServerIsLinearizableInEveryLockingMode runs concurrent clients against three nodes in each lock mode, with
 // frequent snapshots, and checks the history.
-func TestServerIsLinearizableInEveryLockingMode(t *testing.T) {
+func TestLiveServerIsLinearizableInEveryLockingMode(t *testing.T) {
 	t.Parallel()
 	for i, mode := range []string{"global", "rw", "sharded", "lockfree-read"} {
 		t.Run(mode, func(t *testing.T) {

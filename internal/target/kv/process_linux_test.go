@@ -108,7 +108,7 @@ func keyNames(n int) []string {
 	return out
 }
 
-func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
+func TestLiveLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	s, g, spec := startInNamespace(t)

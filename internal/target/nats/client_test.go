@@ -4,47 +4,42 @@ import (
 	"bufio"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"brownout/internal/history"
 	"brownout/internal/workload"
 )
 
-// startFakeServer starts a fake NATS server that replies to each message with answer(subject). Three values are
-// special: "" sends no reply, "hang up" closes the connection, and "nobody" sends the status "no responders".
-func startFakeServer(t *testing.T, answer func(subject string) string) (addr string) {
+// A fakeServer returns a NATS server's reply to a message. Three replies are special: "" sends nothing, "hang up"
+// closes the connection, and "nobody" sends the status "no responders".
+type fakeServer func(subject string) string
+
+// dialFakeServers returns a client that reaches the servers without sockets, so that it works with synctest.
+func dialFakeServers(t *testing.T, to workload.Cluster, servers ...fakeServer) workload.Client {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	var addrs []string
+	for i := range servers {
+		addrs = append(addrs, fmt.Sprintf("n%d:4222", i+1))
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			context.AfterFunc(ctx, func() { conn.Close() })
-			wg.Go(func() { serveFakeConn(conn, answer) })
-		}
-	})
-	t.Cleanup(func() { ln.Close(); cancel(); wg.Wait() })
-	return ln.Addr().String()
+	to.Connect = func(_ context.Context, _, addr string) (net.Conn, error) {
+		clientEnd, serverEnd := net.Pipe()
+		go serveFakeConn(serverEnd, servers[slices.Index(addrs, addr)])
+		return clientEnd, nil
+	}
+	return dial(t, to, addrs...)
 }
 
-func serveFakeConn(conn net.Conn, answer func(subject string) string) {
+func serveFakeConn(conn net.Conn, answer fakeServer) {
 	defer conn.Close()
 	fmt.Fprint(conn, "INFO {}\r\n")
 	in := bufio.NewReader(conn)
@@ -114,6 +109,8 @@ func errorResponse(code int) string {
 // Each server reply must yield the right outcome, and the client may retry only if the request was not applied.
 func TestClientClassifiesServerReplies(t *testing.T) {
 	const found = `{"message":{"seq":4,"data":"dg=="}}` // the data is "v" in base64
+	// No retry begins exactly at this deadline, where it could be either sent or not.
+	const timeout = 2*time.Second + time.Nanosecond
 	for _, tt := range []struct {
 		name      string
 		req       history.Request
@@ -138,55 +135,56 @@ func TestClientClassifiesServerReplies(t *testing.T) {
 		{"append whose initial read fails", appendRequest, "hang up", "", history.Fail, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel()
-			var mu sync.Mutex
-			n := 0
-			addr := startFakeServer(t, func(subject string) string {
+			synctest.Test(t, func(t *testing.T) {
+				var mu sync.Mutex
+				n := 0
+				c := dialFakeServers(t, workload.Cluster{}, func(subject string) string {
+					mu.Lock()
+					defer mu.Unlock()
+					if subject == apiStreamInfo || (subject == apiConsumerInfo+"k" && n < 4) {
+						return "{}"
+					}
+					n++
+					if n > 4 { // End the retries here, because the deadline could end them in the middle of an attempt.
+						return errorResponse(10054)
+					}
+					if subject == apiGet {
+						return tt.got
+					}
+					if first, ok := strings.CutPrefix(tt.done, "once "); ok {
+						if n > 2 {
+							return `{"seq":5}`
+						}
+						return first
+					}
+					return tt.done
+				})
+				rep := doWithTimeout(t, c, timeout, tt.req)
 				mu.Lock()
 				defer mu.Unlock()
-				if subject == apiStreamInfo || (subject == apiConsumerInfo+"k" && n < 4) {
-					return "{}"
+				if rep.Outcome != tt.want || n > 2 != tt.again {
+					t.Errorf("outcome %s after %d requests (%v), want %s", rep.Outcome, n, rep.Err, tt.want)
 				}
-				n++
-				if n > 4 { // End the retries here, because the deadline could end them in the middle of an attempt.
-					return errorResponse(10054)
-				}
-				if subject == apiGet {
-					return tt.got
-				}
-				if first, ok := strings.CutPrefix(tt.done, "once "); ok {
-					if n > 2 {
-						return `{"seq":5}`
-					}
-					return first
-				}
-				return tt.done
 			})
-			rep := doWithTimeout(t, dial(t, workload.Cluster{}, addr), 2*time.Second, tt.req)
-			mu.Lock()
-			defer mu.Unlock()
-			if tt.req.Kind == history.Get && errors.Is(rep.Err, os.ErrDeadlineExceeded) && rep.Outcome != history.Fail {
-				// A read is retried until the deadline, and the deadline passed after the last attempt was sent.
-				tt.want = history.Unknown
-			}
-			if rep.Outcome != tt.want || n > 2 != tt.again {
-				t.Errorf("outcome %s after %d requests (%v), want %s", rep.Outcome, n, rep.Err, tt.want)
-			}
 		})
 	}
 }
 
 func TestClientSendsFirstRequestToLeader(t *testing.T) {
-	addr := startFakeServer(t, func(subject string) string {
-		if subject == apiStreamInfo {
-			return `{"cluster":{"leader":"n2"}}`
+	synctest.Test(t, func(t *testing.T) {
+		follower := func(subject string) string {
+			if subject == apiStreamInfo {
+				return `{"cluster":{"leader":"n2"}}`
+			}
+			return `{"seq":5}`
 		}
-		return `{"seq":5}`
+		leader := func(string) string { return `{"seq":5}` }
+
+		c := dialFakeServers(t, workload.Cluster{Routing: "leader"}, follower, leader)
+		if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Node != "n2" {
+			t.Errorf("%+v", rep)
+		}
 	})
-	if rep := doWithTimeout(t, dial(t, workload.Cluster{Routing: "leader"}, addr,
-		startFakeServer(t, func(string) string { return `{"seq":5}` })), time.Second, putRequest); rep.Node != "n2" {
-		t.Errorf("%+v", rep)
-	}
 }
 
 func TestClientDoesNotRepeatARejectedWriteThatWasApplied(t *testing.T) {
@@ -205,28 +203,30 @@ func TestClientDoesNotRepeatARejectedWriteThatWasApplied(t *testing.T) {
 		{"the next read fails", appendRequest, "", 1, history.Fail},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var writes, reads atomic.Int32
-			addr := startFakeServer(t, func(subject string) string {
-				switch {
-				case subject == apiStreamInfo:
-					return "{}"
-				case subject == apiGet && reads.Add(1) == 2 && tt.afterwards == "":
-					return "nobody"
-				case subject == apiGet && writes.Load() == 0:
-					return `{"message":{"seq":4,"data":"dg=="}}`
-				case subject == apiGet:
-					data := base64.StdEncoding.EncodeToString([]byte(tt.afterwards))
-					return fmt.Sprintf(`{"message":{"seq":5,"data":%q}}`, data)
-				case writes.Add(1) == 1:
-					return errorResponse(10071)
+			synctest.Test(t, func(t *testing.T) {
+				var writes, reads atomic.Int32
+				c := dialFakeServers(t, workload.Cluster{}, func(subject string) string {
+					switch {
+					case subject == apiStreamInfo:
+						return "{}"
+					case subject == apiGet && reads.Add(1) == 2 && tt.afterwards == "":
+						return "nobody"
+					case subject == apiGet && writes.Load() == 0:
+						return `{"message":{"seq":4,"data":"dg=="}}`
+					case subject == apiGet:
+						data := base64.StdEncoding.EncodeToString([]byte(tt.afterwards))
+						return fmt.Sprintf(`{"message":{"seq":5,"data":%q}}`, data)
+					case writes.Add(1) == 1:
+						return errorResponse(10071)
+					}
+					return `{"seq":6}`
+				})
+				got := doWithTimeout(t, c, 2*time.Second, tt.req)
+				if got.Outcome != tt.want || writes.Load() != tt.wantWrites {
+					t.Errorf("%s after %d writes (%v), want %s after %d", got.Outcome, writes.Load(), got.Err, tt.want,
+						tt.wantWrites)
 				}
-				return `{"seq":6}`
 			})
-			got := doWithTimeout(t, dial(t, workload.Cluster{}, addr), 2*time.Second, tt.req)
-			if got.Outcome != tt.want || writes.Load() != tt.wantWrites {
-				t.Errorf("%s after %d writes (%v), want %s after %d", got.Outcome, writes.Load(), got.Err, tt.want,
-					tt.wantWrites)
-			}
 		})
 	}
 }

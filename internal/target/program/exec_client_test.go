@@ -34,6 +34,7 @@ func newShellScriptClient(t *testing.T, script string) workload.Client {
 }
 
 func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
+	t.Parallel()
 	const hello = `read x; echo '{"outcome":"ok"}'; `
 	v7 := "v7"
 	for _, tt := range []struct {
@@ -67,7 +68,11 @@ func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 			if err := c.(workload.Warmer).Warm(t.Context()); err != nil && tt.want.Outcome == history.OK {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			timeout := time.Minute
+			if tt.name == "no reply" {
+				timeout = 2 * time.Second
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			got := c.Do(ctx, history.Request{Kind: history.Get, Key: "k7"})
 			if got.Outcome != tt.want.Outcome || got.Node != tt.want.Node ||
@@ -91,6 +96,7 @@ func TestJSONPayloadIsPassedToAndFromTheClientProgram(t *testing.T) {
 
 // After a request times out, the client must discard its late reply and not return it for the next request.
 func TestLateReplyIsNotReturnedForNextRequest(t *testing.T) {
+	t.Parallel()
 	release := filepath.Join(t.TempDir(), "release")
 	c := newShellScriptClient(t, `n=0; while read x; do n=$((n+1))
 		while [ $n = 2 ] && [ ! -e `+release+` ]; do sleep 0.01; done
@@ -103,13 +109,13 @@ func TestLateReplyIsNotReturnedForNextRequest(t *testing.T) {
 		defer cancel()
 		return c.Do(ctx, history.Request{Kind: history.Get, Key: "k"})
 	}
-	if got := get(500 * time.Millisecond); got.Outcome != history.Unknown {
+	if got := get(2 * time.Second); got.Outcome != history.Unknown {
 		t.Fatalf("a slow answer: %+v", got)
 	}
 	if err := os.WriteFile(release, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if got := get(10 * time.Second); got.Found == nil || *got.Found != "3" {
+	if got := get(time.Minute); got.Found == nil || *got.Found != "3" {
 		t.Errorf("the next one: %+v, want the answer 3", got)
 	}
 }

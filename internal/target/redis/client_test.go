@@ -166,11 +166,11 @@ func TestCompareAndSetRequiresLuaScripting(t *testing.T) {
 	f := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$1\r\nv", "APPEND": ":2", "DEL": ":1"})
 	c := dial(t, workload.Cluster{}, f.addr())
 	for _, req := range []history.Request{putRequest, getRequest, {Kind: history.Append, Key: "k", Value: "+a"}, {Kind: history.Delete, Key: "k"}, {Kind: history.Delete, Key: "k", Value: "x"}} {
-		if rep := doWithTimeout(t, c, time.Second, req); rep.Outcome != history.OK {
+		if rep := doWithTimeout(t, c, time.Minute, req); rep.Outcome != history.OK {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
-	if rep := doWithTimeout(t, c, time.Second, casRequest); rep.Outcome != history.Fail ||
+	if rep := doWithTimeout(t, c, time.Minute, casRequest); rep.Outcome != history.Fail ||
 		!strings.Contains(rep.Err.Error(), "remove cas") {
 		t.Errorf("cas: %+v", rep)
 	}
@@ -193,7 +193,7 @@ func TestWriteAckedByTooFewReplicasHasUnknownOutcome(t *testing.T) {
 	} {
 		f := newFakeServer(t, tt.answers)
 		c := dial(t, workload.Cluster{Options: map[string]string{"wait": "2", "wait_timeout": "10ms"}}, f.addr())
-		if rep := doWithTimeout(t, c, time.Second, tt.req); rep.Outcome != tt.want {
+		if rep := doWithTimeout(t, c, time.Minute, tt.req); rep.Outcome != tt.want {
 			t.Errorf("%s with %v: outcome %s (%v), want %s", tt.req.Kind, tt.answers, rep.Outcome, rep.Err, tt.want)
 		}
 	}
@@ -209,7 +209,7 @@ func TestWriteToReplicaIsRedirectedToPrimary(t *testing.T) {
 	for _, prefer := range []string{"leader", "n1"} {
 		c := dial(t, workload.Cluster{Routing: prefer}, replica.addr(), primary.addr())
 		for range 3 {
-			if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
+			if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 				t.Errorf("%s: %+v", prefer, rep)
 			}
 		}
@@ -228,7 +228,7 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 	c := dial(t, workload.Cluster{Options: options}, old.addr(), primary.addr())
 	const puts = 30
 	for range puts {
-		if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
+		if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 			t.Errorf("put: %+v", rep)
 		}
 	}
@@ -240,12 +240,12 @@ func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
 	// Use a new map, because the first client still reads the old map.
 	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"}
 	c = dial(t, workload.Cluster{Options: options}, old.addr(), primary.addr())
-	doWithTimeout(t, c, time.Second, putRequest)
-	if rep := doWithTimeout(t, c, time.Second, getRequest); rep.Node != "n1" || rep.Found == nil ||
+	doWithTimeout(t, c, time.Minute, putRequest)
+	if rep := doWithTimeout(t, c, time.Minute, getRequest); rep.Node != "n1" || rep.Found == nil ||
 		*rep.Found != "old" {
 		t.Errorf("a read from a replica: %+v", rep)
 	}
-	if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Node != "n2" {
+	if rep := doWithTimeout(t, c, time.Minute, putRequest); rep.Node != "n2" {
 		t.Errorf("a write after it: %+v", rep)
 	}
 }

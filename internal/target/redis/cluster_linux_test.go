@@ -29,7 +29,7 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 			c := targettest.StartCluster(t, target, cluster.Config{})
 			to := targettest.ClientConfig(c)
 			client := dial(t, to)
-			if rep := doWithTimeout(t, client, 5*time.Second, putRequest); rep.Outcome != history.OK ||
+			if rep := doWithTimeout(t, client, time.Minute, putRequest); rep.Outcome != history.OK ||
 				rep.Node != "n1" {
 				t.Fatalf("first write: %+v", rep)
 			}
@@ -54,7 +54,7 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 				return st.Role == cluster.RoleFollower && st.Ready
 			})
 			to.Routing = "n1"
-			if rep := doWithTimeout(t, dial(t, to), 5*time.Second, getRequest); rep.Node != "n1" || rep.Found == nil ||
+			if rep := doWithTimeout(t, dial(t, to), time.Minute, getRequest); rep.Node != "n1" || rep.Found == nil ||
 				*rep.Found != "w" {
 				t.Errorf("a read from it: %+v", rep)
 			}

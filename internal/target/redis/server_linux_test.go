@@ -14,6 +14,7 @@ import (
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/target/client"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/resp"
 	"brownout/internal/workload"
@@ -204,29 +205,29 @@ func TestExternalKeyValueOperationsReturnExpectedResults(t *testing.T) {
 
 			// A replica rejects writes, including a compare-and-set that would not swap. Its primary is unreachable.
 			replica := startServer(t, f, "--replicaof", "127.0.0.1 1")
-			c = dial(t, workload.Cluster{}, replica)
 			for _, req := range []history.Request{putRequest, casRequest} {
-				expectRefused(t, c, req, "READONLY")
+				expectRefused(t, replica, req, "READONLY")
 			}
-			strict := dial(t, workload.Cluster{}, startServer(t, f, "--min-replicas-to-write", "1"))
+			strict := startServer(t, f, "--min-replicas-to-write", "1")
 			expectRefused(t, strict, putRequest, "NOREPLICAS")
 		})
 	}
 }
 
-// expectRefused fails the test unless the server rejects req with an error that contains word. It retries, because on a
-// busy host an attempt may time out without a reply.
-func expectRefused(t *testing.T, c workload.Client, req history.Request, word string) {
+// expectRefused fails the test unless the server at addr rejects req with an error that contains word. It makes a
+// single attempt, because a client would retry until its deadline.
+func expectRefused(t *testing.T, addr string, req history.Request, word string) {
 	t.Helper()
-	var rep history.Reply
-	for range 20 {
-		if rep = doWithTimeout(t, c, 200*time.Millisecond, req); rep.Err == nil ||
-			strings.Contains(rep.Err.Error(), word) {
-			break
-		}
+	c, err := newCaller(workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}})
+	if err != nil {
+		t.Fatal(err)
 	}
-	if rep.Outcome != history.Fail || !strings.Contains(rep.Err.Error(), word) {
-		t.Errorf("%s: %+v, want %s", req.Kind, rep, word)
+	defer c.Close()
+
+	got := c.Call(t.Context(), addr, time.Now().Add(time.Minute), req)
+	isNotApplied := got.Result == client.NotApplied || got.Result == client.Redirected
+	if !isNotApplied || !strings.Contains(got.Err.Error(), word) {
+		t.Errorf("%s: %+v, want %s", req.Kind, got, word)
 	}
 }
 

@@ -32,7 +32,7 @@ func newCaller(t *testing.T, to workload.Cluster) client.Caller {
 
 func call(t *testing.T, c client.Caller, addr string, req history.Request) client.Attempt {
 	t.Helper()
-	return c.Call(t.Context(), addr, time.Now().Add(5*time.Second), req)
+	return c.Call(t.Context(), addr, time.Now().Add(time.Minute), req)
 }
 
 func stringPtr(s string) *string { return &s }

@@ -36,8 +36,22 @@ func burn(d time.Duration) (n uint32) {
 	return n
 }
 
-// The sampler must find the test process on the CPU in the function burn, and off the CPU in fsync.
 func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
+	if on, off := sampleBurnAndFsync(t); on <= 0 || off <= 0 {
+		t.Errorf("seen on a CPU for %v and in fsync for %v, want both", time.Duration(on), time.Duration(off))
+	}
+}
+
+func TestAccuracyOfSampledCPUTime(t *testing.T) {
+	needs.QuietHost(t)
+	if on, _ := sampleBurnAndFsync(t); on < 50e6 || on > 400e6 {
+		t.Errorf("burnt 200 ms, seen on a CPU for %v", time.Duration(on))
+	}
+}
+
+// sampleBurnAndFsync samples this process while it burns 200 ms of CPU time and then syncs a file. It returns the
+// nanoseconds that the sampler saw on the CPU in the function burn, and off the CPU in fsync.
+func sampleBurnAndFsync(t *testing.T) (on, off int64) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}
 	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), []Node{self}, LoadSymbols([]Node{self}), TestbedRate)
@@ -60,7 +74,7 @@ func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 			_ = f.Sync()
 		}
 	}()
-	var on, off int64
+
 	if err := s.Run(ctx, func(sm run.StackSample) error {
 		for _, st := range sm.OnCPU {
 			if strings.Contains(st.Frames, "stacks.burn") {
@@ -78,10 +92,5 @@ func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if on < 50e6 || on > 400e6 {
-		t.Errorf("burnt 200 ms, seen on a CPU for %v", time.Duration(on))
-	}
-	if off <= 0 {
-		t.Error("no wait for an fsync was seen")
-	}
+	return on, off
 }
