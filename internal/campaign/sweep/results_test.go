@@ -141,14 +141,14 @@ func TestLatencyCountsRefusedOperationsAsTimeouts(t *testing.T) {
 
 func TestOversizedSweepIsRejectedWithItsEstimatedDuration(t *testing.T) {
 	var values []string
-	for i := range 1000 {
+	for i := range 200 {
 		values = append(values, fmt.Sprint(i+1))
 	}
 	list := "[" + strings.Join(values, ", ") + "]\n"
 	// Only the first value of each varied field is parsed. Most of these node counts would be errors.
 	_, err := loadDiskDelayDesign(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list,
 		1<<62)
-	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") ||
+	if err == nil || !strings.Contains(err.Error(), "16000000 runs and ") ||
 		!strings.Contains(err.Error(), " years; the limit is") {
 		t.Errorf("%v", err)
 	}

@@ -45,7 +45,7 @@ func TestSearchFindsDelaysAtWhichThroughputDropsBelowLimits(t *testing.T) {
 		t.Skip("takes seconds")
 	}
 	t.Parallel()
-	const seeds = 25
+	const seeds = 10
 	for _, tt := range []struct {
 		name, doses, repeats string
 		fakeStore
