@@ -31,6 +31,7 @@ type KillMeter struct {
 	cancel           context.CancelFunc
 	wg               sync.WaitGroup
 	watchStart       time.Time
+	watchErr         error // why Fires could not watch all nodes
 }
 
 // NewKillMeter returns the meter of process.kill, which is a [*KillMeter].
@@ -73,9 +74,10 @@ func (m *KillMeter) Fires() {
 		return
 	}
 	_ = m.stopWatching()
-	if m.startWatching() != nil { // a process may have just exited, so try once more
+	m.watchErr = m.startWatching()
+	if m.watchErr != nil { // a process may have just exited, so try once more
 		_ = m.stopWatching()
-		_ = m.startWatching()
+		m.watchErr = m.startWatching()
 	}
 }
 
@@ -131,6 +133,10 @@ func (m *KillMeter) stopWatching() error {
 
 func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
+	if m.watchErr != nil {
+		return fault.Reading{}, fault.Answer{}, m.watchErr
+	}
+
 	end := time.Now()
 	s := killSamples{RestartDelay: m.restartDelay, GracePeriod: m.gracePeriod, MustBeSilent: m.mustBeSilent}
 	for i := range m.Nodes {
@@ -171,6 +177,10 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	if m.StaysDown {
 		return m.VerifyStillDown()
 	}
+	if m.watchErr != nil {
+		return fault.Reading{}, fault.Answer{}, m.watchErr
+	}
+
 	r, a, err := m.CheckAlive(ctx, liveness.MaxHealthyGap)
 	if err != nil {
 		return r, a, err
@@ -210,9 +220,6 @@ func (m *KillMeter) sampleRestarted(ctx context.Context, i int) (restartedNode, 
 	n.AliveOldPIDs = w.oldProcs.alivePids()
 	return n, nil
 }
-
-// Int64OrZero returns v if it is an int64, and 0 otherwise.
-func Int64OrZero(v any) int64 { n, _ := v.(int64); return n }
 
 func (m *KillMeter) Close() error {
 	err := error(nil)
