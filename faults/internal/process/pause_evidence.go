@@ -71,8 +71,8 @@ func (p pauseSchedule) describeOverduePause(n liveness.NodeSample, from, now tim
 // pauseSamples are the observations of process.pause or gc.pause.
 type pauseSamples struct {
 	pauseSchedule
-	// RandomLengths are the requested lengths in order, at least as many as all nodes together had pauses. It is nil if
-	// all pauses have the same length.
+	// RandomLengths are the requested lengths in order, at least as many as any node had pauses. It is nil if all
+	// pauses have the same length.
 	RandomLengths []time.Duration
 
 	RealGC   bool   // true for real GC pauses, which the runtime must report
@@ -95,10 +95,12 @@ type pausedNode struct {
 
 // judgePauses checks that each node had pauses of the requested length and kind.
 func judgePauses(s pauseSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	var pauses, gcPauses []time.Duration
+	var pauses, requested, gcPauses []time.Duration
 	var problems []string
 	for _, n := range s.Nodes {
-		pauses = append(pauses, s.pausesOf(n)...)
+		measured := s.pausesOf(n)
+		pauses = append(pauses, measured...)
+		requested = append(requested, s.requestedLengths(len(measured))...)
 		gcPauses = append(gcPauses, n.GCPauses...)
 		if why := cmp.Or(s.checkLengths(n), s.checkShortPauses(n), s.checkGCStats(n)); why != "" {
 			problems = append(problems, n.Name+": "+why)
@@ -123,11 +125,11 @@ func judgePauses(s pauseSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 		return fault.AnswerNo(values, "%s%s", why, strings.Join(problems, "; "))
 	}
 
-	wantMedian := s.requestedQuantile(0.5, len(pauses))
+	wantMedian := stats.Quantile(requested, 0.5)
 	why += fmt.Sprintf("paused for %s (requested %s); p50 of %s", fault.FormatDuration(median),
 		fault.FormatDuration(wantMedian), quantity.Plural(len(pauses), s.GapNoun))
 	if s.RandomLengths != nil {
-		wantMax := s.requestedQuantile(1, len(pauses))
+		wantMax := stats.Quantile(requested, 1)
 		why += fmt.Sprintf("; longest %s (requested %s)", fault.FormatDuration(longest), fault.FormatDuration(wantMax))
 		values["asked_p50_ns"] = int64(wantMedian)
 		values["asked_max_ns"] = int64(wantMax)
@@ -166,7 +168,7 @@ func (s pauseSamples) checkLengths(n pausedNode) string {
 	}
 
 	for _, q := range s.quantilesToCompare() {
-		got, want := stats.Quantile(pauses, q), s.requestedQuantile(q, len(pauses))
+		got, want := stats.Quantile(pauses, q), stats.Quantile(s.requestedLengths(len(pauses)), q)
 		early, late := s.tolerances(want, n.TypicalGap)
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("paused for %s (requested %s); %s of %s, tolerance -%s +%s", fault.FormatDuration(got),
@@ -238,7 +240,7 @@ func (s pauseSamples) checkGCStats(n pausedNode) string {
 	}
 
 	for _, q := range s.quantilesToCompare() {
-		got, want := stats.Quantile(n.GCPauses, q), s.requestedQuantile(q, len(n.GCPauses))
+		got, want := stats.Quantile(n.GCPauses, q), stats.Quantile(s.requestedLengths(len(n.GCPauses)), q)
 		early := fault.Tolerance(want, gcStatsEarlyFraction, minGCStatsEarlyTolerance)
 		_, late := liveness.PauseTolerances(want)
 		if got < want-early || got > want+late {
@@ -250,12 +252,12 @@ func (s pauseSamples) checkGCStats(n pausedNode) string {
 	return ""
 }
 
-// requestedQuantile returns the q-quantile of the lengths of the first n requested pauses.
-func (s pauseSamples) requestedQuantile(q float64, n int) time.Duration {
+// requestedLengths returns the lengths of a node's first n requested pauses.
+func (s pauseSamples) requestedLengths(n int) []time.Duration {
 	if s.RandomLengths == nil {
-		return s.Length
+		return slices.Repeat([]time.Duration{s.Length}, n)
 	}
-	return stats.Quantile(s.RandomLengths[:n], q)
+	return s.RandomLengths[:n]
 }
 
 // quantilesToCompare returns the quantiles of the pause lengths to check: the median, and for heavy-tailed lengths also

@@ -107,7 +107,7 @@ func (m *pauseMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	for i := range m.Nodes {
 		n := m.samplePauses(ctx, i, end)
 		s.Nodes = append(s.Nodes, n)
-		maxPauses += max(len(n.Gaps), len(n.GCPauses))
+		maxPauses = max(maxPauses, len(n.Gaps), len(n.GCPauses))
 	}
 
 	for m.nextLength != nil && len(m.requestedLengths) < maxPauses {
