@@ -7,6 +7,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // pinUsageTolerancePoints is by how many percentage points of one CPU a cgroup's usage may exceed its CPUs' capacity.
@@ -49,7 +50,7 @@ func (s pinSample) check(found *fault.Findings, requested []int) {
 		found.Mismatch("%s", s.UnpinnedReason)
 	}
 	if len(s.ProbeCPUs) == 0 {
-		found.Mismatch("%s: the probe's threads never ran", s.Node)
+		found.Unknown(run.CauseProbeStarved, "%s: the probe's threads never ran", s.Node)
 	}
 }
 
@@ -91,12 +92,14 @@ func judgePinHeal(nodes []pinHealSample) (fault.Reading, fault.Answer, error) {
 	for _, s := range nodes {
 		values["cpus"] = s.ProbeCPUs
 		switch {
-		case s.ProbeCPUs != s.UsualCPUs:
+		case s.ProbeCPUs != "" && s.ProbeCPUs != s.UsualCPUs:
 			return fault.AnswerNo(values, "%s: the probe's threads ran only on CPUs %s", s.Node, s.ProbeCPUs)
 		case s.AffinityError != "":
 			return fault.AnswerNo(values, "%s is still pinned to CPUs %s (%s)", s.Node, s.Affinity, s.AffinityError)
 		case s.Affinity != s.UsualCPUs:
 			return fault.AnswerNo(values, "%s is still pinned to CPUs %s", s.Node, s.Affinity)
+		case s.ProbeCPUs == "":
+			return fault.AnswerUnknown(run.CauseProbeStarved, values, "%s: the probe's threads never ran", s.Node)
 		}
 	}
 	return fault.AnswerYes(values, "the probe's threads ran on CPUs %s", values["cpus"])

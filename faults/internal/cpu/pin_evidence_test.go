@@ -4,7 +4,10 @@ import (
 	"testing"
 
 	"brownout/faults/internal/fault/evidencetest"
+	"brownout/internal/run"
 )
+
+var neverRan = evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseProbeStarved, Why: "never ran"}
 
 func TestPinIsVerifiedIfThreadsStayOnItsCPUs(t *testing.T) {
 	inside := map[int]int{2: 50, 3: 50}
@@ -21,7 +24,8 @@ func TestPinIsVerifiedIfThreadsStayOnItsCPUs(t *testing.T) {
 		{"5 points above capacity", pinSample{ProbeCPUs: inside, Percent: 205}, yes},
 		{"over 5 points above capacity", pinSample{ProbeCPUs: inside, Percent: 205.1}, no("more than 2 CPUs")},
 		{"there by chance", pinSample{ProbeCPUs: inside, UnpinnedReason: "may run on 0-3"}, no("may run on 0-3")},
-		{"a stalled probe", pinSample{NodeCPUs: inside}, no("the probe's threads never ran")},
+		{"a stalled probe", pinSample{NodeCPUs: inside}, neverRan},
+		{"a stalled probe excuses nothing", pinSample{NodeCPUs: outside}, no("on CPU 0")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			reading, answer, err := judgePin(pinSamples{[]int{2, 3}, []pinSample{tt.node}}, nil)
@@ -54,6 +58,8 @@ func TestPinIsHealedIfThreadsRunOnAllCPUs(t *testing.T) {
 		{"healed", pinHealSample{ProbeCPUs: "0-3", Affinity: "0-3"}, yes},
 		{"the probe missed a CPU", pinHealSample{ProbeCPUs: "0-2", Affinity: "0-3"}, no("ran only on CPUs 0-2")},
 		{"still pinned", pinHealSample{ProbeCPUs: "0-3", Affinity: "2"}, no("still pinned to CPUs 2")},
+		{"a stalled probe", pinHealSample{Affinity: "0-3"}, neverRan},
+		{"a stalled probe excuses nothing", pinHealSample{Affinity: "2"}, no("still pinned to CPUs 2")},
 		{"unknown affinity", pinHealSample{ProbeCPUs: "0-3", AffinityError: "no process"}, no("(no process)")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -34,10 +34,15 @@ func judgePressure(nodes []pressureSample, d fault.Dose) (fault.Reading, fault.A
 	requested := d.Float("limit_bytes")
 	tolerance := max(headroomToleranceFraction*requested, minHeadroomToleranceBytes)
 
-	values := map[string]any{}
+	values := map[string]any{"n": 0}
 	var found fault.Findings
 	var summaries []string
 	for _, s := range nodes {
+		if s.Polls == 0 {
+			found.TooFewSamples(fault.EstimateSamplingTime(s.Elapsed, 0, 1), "%s: the headroom was never read", s.Node)
+			continue
+		}
+
 		hitRate := float64(s.Hits) / s.Elapsed.Seconds()
 		if hitRate < minPressureHitRate {
 			found.Mismatch("%s: too few limit hits for memory pressure", s.Node)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault/evidencetest"
+	"brownout/internal/run"
 )
 
 func TestPressureIsVerifiedWithinItsTolerance(t *testing.T) {
@@ -28,11 +29,18 @@ func TestPressureIsVerifiedWithinItsTolerance(t *testing.T) {
 		{"over 2 MiB below", 8 * mib, 6*mib - 1, 99, no("tolerance of 2.0 MiB")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			node := pressureSample{Elapsed: 10 * time.Second, Hits: tt.hitsIn10s, PeakHeadroom: tt.headroom}
+			node := pressureSample{Elapsed: 10 * time.Second, Hits: tt.hitsIn10s, PeakHeadroom: tt.headroom, Polls: 1}
 			reading, answer, err := judgePressure([]pressureSample{node}, limitOf(tt.requested))
 			tt.want.Check(t, reading, answer, err)
 		})
 	}
+}
+
+func TestPressureWithoutPollsIsInconclusive(t *testing.T) {
+	want := evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseTooShort, Why: "never read"}
+
+	reading, answer, err := judgePressure([]pressureSample{{Elapsed: 40 * ms}}, limitOf(8*mib))
+	want.Check(t, reading, answer, err)
 }
 
 func TestPressureReadingHasRates(t *testing.T) {

@@ -13,9 +13,6 @@ import (
 	"brownout/internal/stats"
 )
 
-// minStallAfterHeal is the shortest wait for memory that contradicts a heal.
-const minStallAfterHeal = 5 * liveness.MinShortPauseTolerance
-
 // minProbeStall returns the shortest wait of the probe that counts as an injected stall of this length.
 func minProbeStall(length time.Duration) time.Duration { return length / 2 }
 
@@ -43,29 +40,31 @@ type stallSample struct {
 func judgeStall(s stallSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	early, late := liveness.PauseTolerances(s.Length)
 
-	var deviations, summaries []string
-	idleNodes := 0
+	var found fault.Findings
+	var summaries []string
+	var idleNodes, stalledNodes int
 	for _, node := range s.Nodes {
 		summaries = append(summaries, s.describe(node))
 		stalls := s.injectedStalls(node)
 		median := stats.Quantile(stalls, 0.5)
 		switch {
 		case node.ProbeExited:
-			deviations = append(deviations, node.Node+": the probe process exited")
+			found.Unknown(run.CauseProbeStarved, "%s: the probe process exited", node.Node)
 		case len(stalls) == 0 || median < s.Length-early || median > s.Length+late:
-			deviations = append(deviations, fmt.Sprintf("%s: tolerance -%s +%s",
-				node.Node, fault.FormatDuration(early), fault.FormatDuration(late)))
+			found.Mismatch("%s: tolerance -%s +%s", node.Node, fault.FormatDuration(early), fault.FormatDuration(late))
 		case node.LongestGap < minNodeStall(s.Length):
 			idleNodes++
-			deviations = append(deviations, node.Node+": the node never stalled, because it allocated no memory")
+			found.Mismatch("%s: the node never stalled, because it allocated no memory", node.Node)
+		default:
+			stalledNodes++
 		}
 	}
 
 	values := s.values()
-	if idleNodes > 0 && idleNodes == len(deviations) {
+	if idleNodes > 0 && idleNodes+stalledNodes == len(s.Nodes) {
 		values = run.CauseNoAffectedCall.Mark(values)
 	}
-	return fault.AnswerFromDeviations(values, strings.Join(summaries, "; "), deviations)
+	return found.Answer(values, strings.Join(summaries, "; "))
 }
 
 // injectedStalls returns the waits of a node's probe that are too long to be host noise.
@@ -122,7 +121,7 @@ func judgeStallHeal(s stallHealSamples) (fault.Reading, fault.Answer, error) {
 	values := s.Alive.Values
 	for _, node := range s.Nodes {
 		for _, wait := range node.ProbeStalls {
-			if wait >= minStallAfterHeal {
+			if wait >= liveness.MaxHealthyGap {
 				return fault.AnswerNo(values, "%s: a process waited %s for memory",
 					node.Node, fault.FormatDuration(wait))
 			}

@@ -60,8 +60,12 @@ func TestStallMustAffectEachNodeItself(t *testing.T) {
 		{
 			"the probe exited",
 			[]stallSample{{Node: "n1", ProbeExited: true}},
-			no("n1: stalls not measured (requested 100ms): n1: the probe process exited"),
+			evidencetest.Want{
+				Verdict: evidencetest.Unknown, Cause: run.CauseProbeStarved,
+				Why: "n1: stalls not measured (requested 100ms): n1: the probe process exited",
+			},
 		},
+		{"an exit excuses no other node", []stallSample{{ProbeExited: true}, stalledNode(0)}, no("tolerance")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			reading, answer, err := judgeStall(stallSamples{Length: 100 * ms, Nodes: tt.nodes}, nil)

@@ -180,7 +180,7 @@ func (m *stallMeter) Spared() bool { return m.nodeDidNotAllocate }
 
 func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := fault.Monotonic()
-	r, a, err := m.CheckAlive(ctx, max(minNodeStall(m.length), minStallAfterHeal))
+	r, a, err := m.CheckAlive(ctx, liveness.MaxGapAfterPause(m.length))
 	if err != nil || !a.Yes {
 		return r, a, err
 	}

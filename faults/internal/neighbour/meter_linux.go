@@ -163,7 +163,7 @@ func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 	if m.b.active.find(m.Nodes) != nil {
 		return fault.AnswerNo(map[string]any{}, "the neighbour's processes are still running")
 	}
-	return m.CheckAlive(ctx, 25*liveness.DefaultSampleInterval)
+	return m.CheckAlive(ctx, liveness.MaxHealthyGap)
 }
 
 func (m *neighbourMeter) Close() error { m.Stop(); return nil }
