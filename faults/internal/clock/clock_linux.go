@@ -133,11 +133,12 @@ type offsetMeter struct {
 	nodes []*cluster.Node
 	// maps each node to the number of other clock.offset faults that were active on it at baseline
 	otherFaultCounts map[string]int
+	requested        time.Duration
 }
 
 func newOffsetMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
-	return &offsetMeter{b: b, nodes: nodes}, err
+	return &offsetMeter{b: b, nodes: nodes, requested: RequestedOffset(d)}, err
 }
 
 // readOffsets measures the offsets of a node's monotonic and boot clocks.
@@ -224,7 +225,9 @@ func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 		}
 
 		hasOtherFaults := m.b.offsets.HasOtherFaults(n.Name(), m.otherFaultCounts[n.Name()])
-		samples = append(samples, offsetHealSample{Node: n.Name(), Monotonic: mono, HasOtherFaults: hasOtherFaults})
+		samples = append(samples, offsetHealSample{
+			Node: n.Name(), Monotonic: mono, HasOtherFaults: hasOtherFaults, Requested: m.requested,
+		})
 		if _, answer, _ := judgeOffsetHeal(samples); !answer.Yes {
 			break
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/run"
 	"brownout/internal/sys/wallclock"
 )
 
@@ -37,6 +38,25 @@ type Sample struct {
 	Err time.Duration // the uncertainty of Off, such as half of the round-trip time of the request
 
 	Processes int // the number of processes that agree on Off; set only by [Bench.ReadWallClockOffset]
+}
+
+// CheckEffect records a finding if the sample is nearer to no offset than to the requested one. The finding is
+// inconclusive if the sample's uncertainty explains that.
+func (s Sample) CheckEffect(found *fault.Findings, node string, want time.Duration) {
+	if fault.ShowsEffect(s.Off, want) {
+		return
+	}
+
+	if (s.Off - want).Abs() <= s.Err {
+		found.Unknown(run.CauseProbeStarved, "%s: the reading is uncertain by %s", node, fault.FormatDuration(s.Err))
+	} else {
+		found.Mismatch("%s: clock offset %s, less than half of the request", node, fault.FormatDuration(s.Off))
+	}
+}
+
+// StillShows reports whether the sample shows the offset of a healed fault, beyond its own uncertainty.
+func (s Sample) StillShows(healed time.Duration) bool {
+	return healed != 0 && fault.ShowsEffect(s.Off, healed) && s.Off.Abs() > s.Err
 }
 
 // ReadsPerSample is the number of times that [ReadOffset] reads a clock.

@@ -54,20 +54,32 @@ func judgeOffset(s offsetSamples, d fault.Dose) (fault.Reading, fault.Answer, er
 
 	got := offsets[len(offsets)/2]
 	summary := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.FormatDuration(got), want, source, n)
-	return fault.AnswerFromDeviations(map[string]any{"off_ns": int64(got), "n": n}, summary, deviations)
+	values := map[string]any{"off_ns": int64(got), "n": n}
+	if deviations != nil {
+		return fault.AnswerFromDeviations(values, summary, deviations)
+	}
+
+	var found fault.Findings
+	for _, node := range s.Nodes {
+		node.Monotonic.CheckEffect(&found, node.Node+" (monotonic)", want)
+		node.Boot.CheckEffect(&found, node.Node+" (boot)", want)
+	}
+	return found.Answer(values, summary)
 }
 
 // An offsetHealSample is the observation of one node after clock.offset was healed.
 type offsetHealSample struct {
 	Node           string
 	Monotonic      Sample
-	HasOtherFaults bool // whether another clock.offset is active on the node
+	HasOtherFaults bool          // whether another clock.offset is active on the node
+	Requested      time.Duration // the offset that was healed
 }
 
 // judgeOffsetHeal checks that no node has an offset, unless another fault explains it.
 func judgeOffsetHeal(nodes []offsetHealSample) (fault.Reading, fault.Answer, error) {
 	for _, s := range nodes {
-		if !showsOffset(s.Monotonic, 0) && !s.HasOtherFaults {
+		hasOffset := !showsOffset(s.Monotonic, 0) || s.Monotonic.StillShows(s.Requested)
+		if hasOffset && !s.HasOtherFaults {
 			return fault.AnswerNo(map[string]any{"off_ns": int64(s.Monotonic.Off)},
 				"%s: clock offset is still %s", s.Node, fault.FormatDuration(s.Monotonic.Off))
 		}

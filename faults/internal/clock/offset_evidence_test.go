@@ -6,6 +6,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/fault/evidencetest"
+	"brownout/internal/run"
 )
 
 const ms = time.Millisecond
@@ -76,9 +77,39 @@ func TestOffsetIsHealedWithinItsTolerance(t *testing.T) {
 		{"another fault's offset", Sample{Off: time.Hour}, true, yes},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			nodes := []offsetHealSample{{Node: "n1"}, {"n2", tt.clock, tt.hasOtherFaults}}
+			nodes := []offsetHealSample{{Node: "n1"}, {"n2", tt.clock, tt.hasOtherFaults, 100 * ms}}
 			reading, answer, err := judgeOffsetHeal(nodes)
 			tt.want.Check(t, reading, answer, err)
+		})
+	}
+}
+
+func TestOffsetBelowTheToleranceMustShowAndDisappear(t *testing.T) {
+	absent, remains := no("less than half"), no("is still")
+	uncertain := evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseProbeStarved, Why: "by 2ms"}
+
+	for _, tt := range []struct {
+		name, direction  string
+		clock            Sample
+		injected, healed evidencetest.Want
+	}{
+		{"no offset", "", Sample{}, absent, yes},
+		{"under half", "", Sample{Off: ms - 1}, absent, yes},
+		{"half", "", Sample{Off: ms}, yes, remains},
+		{"under half, backwards", "back", Sample{Off: -ms + 1}, absent, yes},
+		{"half, backwards", "back", Sample{Off: -ms}, yes, remains},
+		{"a slow probe may have missed it", "", Sample{Err: 2 * ms}, uncertain, yes},
+		{"a slow probe cannot have missed it", "", Sample{Err: 2*ms - 1}, absent, yes},
+		{"a slow probe explains it", "", Sample{Off: 2 * ms, Err: 2 * ms}, yes, yes},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			d := fault.Dose{"add_ns": 2 * ms, "direction": tt.direction}
+			reading, answer, err := judgeOffset(offsetSamples{Nodes: []offsetSample{{"n1", tt.clock, tt.clock}}}, d)
+			tt.injected.Check(t, reading, answer, err)
+
+			healed := offsetHealSample{Monotonic: tt.clock, Requested: RequestedOffset(d)}
+			reading, answer, err = judgeOffsetHeal([]offsetHealSample{healed})
+			tt.healed.Check(t, reading, answer, err)
 		})
 	}
 }

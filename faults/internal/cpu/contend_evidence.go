@@ -67,6 +67,10 @@ func (s contendSample) describeLoss(lost, requested float64) string {
 		s.Node, lost, requested, s.tolerance(requested))
 }
 
+func (s contendSample) describeNoEffect(taken float64) string {
+	return fmt.Sprintf("%s: the burners took %.1f%% of a CPU, less than half of the request", s.Node, taken)
+}
+
 // judgeContend checks that each node and the burners divided their CPU time as their weights imply.
 func judgeContend(s contendSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	var got, want float64
@@ -83,6 +87,8 @@ func judgeContend(s contendSamples, _ fault.Dose) (fault.Reading, fault.Answer, 
 
 		if math.Abs(lost-requested) > node.tolerance(requested) {
 			deviations = append(deviations, node.describeLoss(lost, requested))
+		} else if !fault.ShowsEffect(lost, requested) {
+			deviations = append(deviations, node.describeNoEffect(lost))
 		}
 	}
 
@@ -110,6 +116,8 @@ func judgeSteal(s contendSamples, _ fault.Dose) (fault.Reading, fault.Answer, er
 		} else if math.Abs(used-requested) > tolerance {
 			deviations = append(deviations, fmt.Sprintf(
 				"%s: other processes on the host took the CPU time: the burners used %.1f%% of a CPU", node.Node, used))
+		} else if taken := min(lost, used); !fault.ShowsEffect(taken, requested) {
+			deviations = append(deviations, node.describeNoEffect(taken))
 		}
 	}
 

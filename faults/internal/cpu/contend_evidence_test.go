@@ -50,6 +50,10 @@ func TestContentionIsVerifiedWithinItsTolerance(t *testing.T) {
 		want                   evidencetest.Want
 	}{
 		{"no effect", 20, 0, 0, no("n1: a busy loop lost 0.0% of a CPU (requested 20%, tolerance 3.0)")},
+		{"no effect of a small request", 3, 0, 0, no("took 0.0% of a CPU, less than half")},
+		{"half of a small request", 2, 1, 0, yes},
+		{"under half of a small request", 2, 0.99, 0, no("less than half")},
+		{"a small request and noise", 2, 5, 0, yes},
 		{"a stalled probe", 20, 100, 0, no("lost 100.0%")},
 		{"3 points above", 20, 23, 0, yes},
 		{"over 3 points above", 20, 23.01, 0, no("tolerance 3.0")},
@@ -107,6 +111,11 @@ func TestStealIsVerifiedWithinItsTolerance(t *testing.T) {
 		want                                   evidencetest.Want
 	}{
 		{"no effect", 20, 100, 0, 0, no("lost 0.0% of a CPU (requested 20%, tolerance 3.0)")},
+		{"no effect of a small request", 3, 100, 0, 0, no("less than half")},
+		{"half of a small request", 2, 99, 1, 0, yes},
+		{"lost under half of a small request", 2, 99.01, 2, 0, no("less than half")},
+		{"a small request on a busy host", 2, 50, 2, 0, yes},
+		{"burners under half of a small request", 2, 50, 0.99, 0, no("less than half")},
 		{"lost 3 points less", 20, 83, 20, 0, yes},
 		{"lost over 3 points less", 20, 83.01, 20, 0, no("tolerance 3.0")},
 		{"lost a tenth less", 80, 28, 80, 0, yes},

@@ -69,3 +69,16 @@ func TestFastestBurstOfTheSlowestNodeShowsThatALimitIsGone(t *testing.T) {
 		t.Errorf("peak rate %v, want 300", got)
 	}
 }
+
+func TestRateNearTheBaselineDoesNotVerifyALimit(t *testing.T) {
+	at := func(rate float64) burstSamples {
+		return burstSamples{
+			rateLimit: rateLimit{Limit: 100, BaselineRate: 110, Unit: "ops"},
+			Nodes:     []burstNode{{Node: "n1", ProbeRates: []float64{rate}}},
+		}
+	}
+	checkFault(t, judgeBursts, nil, []row[burstSamples]{
+		{"halfway", at(105), yes("")},
+		{"nearer to the baseline", at(105.1), noEffect(run.CauseLimitNotReached, "nearer to the baseline")},
+	})
+}

@@ -45,6 +45,8 @@ func judgeContend(s contendSamples, _ fault.Dose) (fault.Reading, fault.Answer, 
 		found.Mismatch("the load process is not running")
 	case math.Abs(rate-s.WantRate) > contendToleranceFraction*s.WantRate+maxCutOffWrites/s.Measured.Seconds():
 		found.Mismatch("tolerance %.0f%%", 100*contendToleranceFraction)
+	case !fault.ShowsEffect(rate, s.WantRate): // the missing writes may have been cut off
+		found.TooFewSamples(3*s.Measured, "too few writes")
 	case len(fsyncs) < minDelaySamples:
 		found.TooFewSamples(fault.EstimateSamplingTime(s.Measured, float64(len(fsyncs)), minDelaySamples),
 			"too few fsyncs")

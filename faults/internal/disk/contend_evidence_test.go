@@ -15,6 +15,11 @@ func TestContendingWritesHaveTheRequestedRate(t *testing.T) {
 			BaselineP50: ms, Probes: []probeSamples{probe(succeeded(fsyncs, 5*ms)), blockedFor(sec)},
 		}
 	}
+	oncePerSecond := func(writes float64) contendSamples {
+		s := wrote(2, writes, 3)
+		s.WantRate = 1
+		return s
+	}
 	checkFault(t, judgeContend, nil, []row[contendSamples]{
 		{
 			"as requested", wrote(2, 400, 3),
@@ -25,6 +30,8 @@ func TestContendingWritesHaveTheRequestedRate(t *testing.T) {
 		{"further below", wrote(2, 355, 3), no("tolerance 10%")},
 		{"10 % and two writes above", wrote(2, 444, 3), yes("")},
 		{"further above", wrote(2, 445, 3), no("tolerance 10%")},
+		{"no effect of a low rate", oncePerSecond(0), tooShort("too few writes").needing(6 * sec)},
+		{"half of a low rate", oncePerSecond(2), yes("")},
 		{"two fsyncs", wrote(2, 400, 2), tooShort("too few fsyncs").needing(5 * sec)},
 		{"stalled probes", wrote(2, 400, 0), tooShort("too few fsyncs")},
 	})

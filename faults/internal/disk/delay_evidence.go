@@ -306,7 +306,7 @@ func judgeDelayHeal(s delaySamples) (fault.Reading, fault.Answer, error) {
 			return fault.AnswerNo(values, "%s: no probe %s completed (one has been blocked for %s)", n.Node,
 				opName(s.Op), fault.FormatDuration(n.InFlight))
 		}
-		if limit := maxHealedLatency(n.Baseline.P10, s.delayP10()); n.p10() > limit {
+		if limit := maxHealedLatency(n.Baseline.P10, s.Delay); n.p10() > limit {
 			return fault.AnswerNo(values, "%s: %s latency is still %s (p10, n=%d), above %s", n.Node, opName(s.Op),
 				fault.FormatDuration(n.p10()), len(n.Latencies), fault.FormatDuration(limit))
 		}
@@ -317,9 +317,12 @@ func judgeDelayHeal(s delaySamples) (fault.Reading, fault.Answer, error) {
 		fault.FormatDuration(last.p10()), len(last.Latencies), fault.FormatDuration(last.Baseline.P10))
 }
 
-// maxHealedLatency returns the highest latency at which a delay of add counts as healed, given the baseline latency.
+// maxHealedLatency returns the highest latency at which a delay counts as healed, given the baseline latency.
 // The disk may be slower than at baseline while the node catches up, but the margin must stay below the delay itself.
-func maxHealedLatency(baseline, add time.Duration) time.Duration {
+// The exception is a short delay that is also below the baseline, which the probe cannot distinguish from noise.
+func maxHealedLatency(baseline time.Duration, delay faultfs.Delay) time.Duration {
+	add := delay.Quantile(comparedQuantile)
 	catchUp := min(baseline, scale(add, maxHealMarginFraction))
-	return baseline + max(minDelayTolerance, scale(add, minHealMarginFraction), catchUp)
+	noise := min(minDelayTolerance, max(baseline, scale(delay.Quantile(0.9), maxHealMarginFraction)))
+	return baseline + max(noise, scale(add, minHealMarginFraction), catchUp)
 }

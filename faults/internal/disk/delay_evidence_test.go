@@ -191,11 +191,18 @@ func TestDiskDelayTraceIsVerifiedEvenIfCutShort(t *testing.T) {
 }
 
 func TestDiskIsNotHealedWhileItsDelayPersists(t *testing.T) {
+	jittery := steady(ms, 500*us).onDisk(0, 0)
+	jittery.Delay.Jitter = 2 * ms
+
 	checkRows(t, judgeDelayHeal, []row[delaySamples]{
 		{"a quarter of the delay", steady(40*ms, 11*ms), yes("").with(values{"p10_ns": int64(10 * ms), "n": 3})},
 		{"more than a quarter", steady(40*ms, 11*ms+1), no("above 11ms")},
 		{"the floor", steady(ms, 500*us).onDisk(0, 0), yes("")},
 		{"more than the floor", steady(ms, 501*us).onDisk(0, 0), no("above 500µs")},
+		{"a short delay remains", steady(400*us, 500*us).onDisk(100*us, 100*us), no("above 400µs")},
+		{"three quarters of a short delay", steady(400*us, 400*us).onDisk(100*us, 100*us), yes("")},
+		{"noise on a slower disk", steady(400*us, 1500*us), yes("")},
+		{"no delay at p10", jittery, yes("")},
 		{"twice the baseline", steady(40*ms, 40*ms).onDisk(20*ms, 20*ms), yes("baseline 20ms")},
 		{"more than twice the baseline", steady(40*ms, 40*ms+1).onDisk(20*ms, 20*ms), no("above 40ms")},
 		{"three quarters on a slow disk", steady(40*ms, 230*ms).onDisk(200*ms, 200*ms), yes("")},

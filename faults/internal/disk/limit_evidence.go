@@ -35,6 +35,9 @@ func (l rateLimit) judgeRate(found *fault.Findings, node string, probe, combined
 	if probe > l.maxRate() {
 		found.Mismatch("%s got %s, above the limit of %s (tolerance %.0f%%)", node, l.formatRate(probe),
 			l.formatRate(l.Limit), 100*limitToleranceFraction)
+	} else if l.BaselineRate >= l.maxRate() && probe > (l.Limit+l.BaselineRate)/2 {
+		found.NoEffect(run.CauseLimitNotReached, "%s got %s, nearer to the baseline than to the limit", node,
+			l.formatRate(probe))
 	}
 	if probe >= l.minRate() {
 		return false

@@ -49,6 +49,7 @@ func (s partialSamples) countOps() (hits, n, running int) {
 // judgePartial compares the fraction of slow operations with the requested one.
 func judgePartial(s partialSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	hits, n, running := s.countOps()
+	got := float64(hits) / float64(max(n, 1))
 	expected := s.Want + (1-s.Want)*s.BaselineSlowFraction
 	minMeasured := minMeasuredThresholds * s.SlowThreshold
 	mayYetHit := hits == 0 && running > 0 && s.Measured < minMeasured
@@ -62,9 +63,10 @@ func judgePartial(s partialSamples, _ fault.Dose) (fault.Reading, fault.Answer, 
 			100*s.BaselineSlowFraction)
 	case mismatch != "":
 		found.Mismatch("%s", mismatch)
+	case s.BaselineSlowFraction > 0 && !fault.ShowsEffect(got-s.BaselineSlowFraction, expected-s.BaselineSlowFraction):
+		found.TooFewSamples(3*s.Measured, "%d slow operations are too few to distinguish from the baseline", hits)
 	}
 
-	got := float64(hits) / float64(max(n, 1))
 	values := map[string]any{"n": n, "hits": hits, "percent": 100 * got}
 	effect := "took " + fault.FormatDuration(s.SlowThreshold) + " or longer"
 	return found.Answer(values, describeRate(got, s.Want, n, s.Op, effect))

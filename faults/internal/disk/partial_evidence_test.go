@@ -56,3 +56,16 @@ func TestPartialDelayIsHealedAtHalfOfItsFraction(t *testing.T) {
 		{"too few operations", after(31, 81), unknown(run.CauseProbeStarved, "completed 80")},
 	})
 }
+
+func TestSlowBaselineDoesNotVerifyAPartialDelay(t *testing.T) {
+	slow := func(n int) partialSamples {
+		return partialSamples{
+			Want: 0.1, SlowThreshold: 10 * ms, BaselineSlowFraction: 0.04, Measured: sec,
+			Probes: []probeSamples{probe(succeeded(n, 10*ms), succeeded(100-n, ms))},
+		}
+	}
+	checkFault(t, judgePartial, nil, []row[partialSamples]{
+		{"nearer to the baseline", slow(8), tooShort("distinguish from the baseline").needing(3 * sec)},
+		{"nearer to the request", slow(9), yes("")},
+	})
+}

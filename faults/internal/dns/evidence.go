@@ -203,6 +203,8 @@ func (s nodeSamples) judgeDelay(f *fault.Findings, want time.Duration) (map[stri
 	tolerance := fault.Tolerance(want, delayToleranceFraction, minDelayTolerance)
 	if got < want-tolerance || slices.Min(all) > want+tolerance {
 		f.Mismatch("%s: %s, tolerance ±%s", s.Node, fault.FormatSigned(got), fault.FormatDuration(tolerance))
+	} else if !fault.ShowsEffect(got, want) {
+		f.Mismatch("%s: %s, less than half of the delay", s.Node, fault.FormatSigned(got))
 	}
 
 	values := map[string]any{"n": len(all), "p50_ns": int64(got), "p99_ns": int64(stats.Quantile(all, 0.99))}
@@ -221,7 +223,7 @@ func (s nodeSamples) judgeFailures(
 	f *fault.Findings, want nameserver.Rule, queryInterval time.Duration,
 ) (map[string]any, string) {
 	var n, failed int
-	var expected float64
+	var expected, byOthers float64
 	for _, l := range s.Lookups {
 		if !l.NameExists && want.Error == nameserver.NXDomain {
 			f.NoEffect(run.CauseNoAffectedCall, "%s does not resolve without the fault either", l.Name)
@@ -232,6 +234,7 @@ func (s nodeSamples) judgeFailures(
 		}
 		n++
 		expected += 1 - (1-want.Share)*(1-l.OtherFailureProb)
+		byOthers += l.OtherFailureProb
 		if l.failure() == want.Error || l.mayHaveOtherFailure() {
 			failed++
 		}
@@ -244,9 +247,12 @@ func (s nodeSamples) judgeFailures(
 
 	got := float64(failed) / float64(n)
 	expected /= float64(n)
+	byOthers /= float64(n)
 	sigma := fault.ProportionStdErr(expected, n)
 	if failed == 0 || math.Abs(got-expected) > rateToleranceStdErrs*sigma+rateToleranceFraction*expected {
 		f.Mismatch("%s: %d of %d probe queries failed, expected %.3g%%", s.Node, failed, n, 100*expected)
+	} else if byOthers > 0 && !fault.ShowsEffect(got-byOthers, expected-byOthers) {
+		f.Unknown(run.CauseOtherFault, "%s: another fault explains the %d failed probe queries", s.Node, failed)
 	}
 
 	values := map[string]any{

@@ -145,6 +145,9 @@ func TestDNSDelayIsVerifiedWithinItsTolerance(t *testing.T) {
 		{"over 15 % below", underDelay(100*ms, answered(3, 85*ms-1)), no("±15ms")},
 		{"15 % above", underDelay(100*ms, answered(3, 115*ms)), yes("")},
 		{"over 15 % above", underDelay(100*ms, answered(3, 115*ms+1)), no("±15ms")},
+		{"no effect of a short delay", underDelay(3*ms, fresh(3)), no("less than half")},
+		{"half of a short delay", underDelay(2*ms, answered(3, ms)), yes("")},
+		{"under half of a short delay", underDelay(2*ms, answered(3, ms-1)), no("less than half")},
 		{"3 ms below", underDelay(10*ms, answered(3, 7*ms)), yes("")},
 		{"over 3 ms below", underDelay(10*ms, answered(3, 7*ms-1)), no("±3ms")},
 		{"3 ms above", underDelay(10*ms, answered(3, 13*ms)), yes("")},
@@ -152,6 +155,16 @@ func TestDNSDelayIsVerifiedWithinItsTolerance(t *testing.T) {
 		{"only another fault's delay", underDelay(50*ms, answered(3, 50*ms).otherDelays(50*ms)), no("+0s")},
 		{"two lookups", underDelay(10*ms, answered(2, 10*ms)), tooShort("only 2").needing(2 * time.Second)},
 		{"stalled probe", underDelay(10*ms, unanswered(9, time.Minute)), tooShort("only 0")},
+	})
+}
+
+func TestAnotherFaultsErrorsDoNotVerifyDNSErrors(t *testing.T) {
+	failing := func(n int) samples {
+		return underError("servfail", 0.2, failed(n, "servfail").otherFails(0.5), fresh(200-n).otherFails(0.5))
+	}
+	checkFault(t, []row{
+		{"nearer to the other fault alone", failing(109), unknown(run.CauseOtherFault, "explains the 109")},
+		{"nearer to both faults", failing(111), yes("")},
 	})
 }
 

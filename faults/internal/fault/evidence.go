@@ -18,6 +18,12 @@ func Tolerance(want time.Duration, fraction float64, minTolerance time.Duration)
 	return max(time.Duration(fraction*float64(want)), minTolerance)
 }
 
+// ShowsEffect reports whether a measured change is at least as near to the requested change as to none. A tolerance
+// alone cannot verify a request that is smaller than that tolerance, because it also accepts no change at all.
+func ShowsEffect[T time.Duration | float64](got, want T) bool {
+	return math.Abs(float64(got-want)) <= math.Abs(float64(got))
+}
+
 // LongestStalls subtracts the typical wait from each of waits, and returns the results that are at least half of
 // length, longest first. It returns at most maxCount of them. maxCount is the number of stalls that were scheduled, so
 // any further stalls are host noise.

@@ -88,6 +88,8 @@ func judgeUsage(s usageSamples, d fault.Dose) (fault.Reading, fault.Answer, erro
 			c.name, c.got/c.unitSize, c.unit, c.want/c.unitSize, c.unit))
 		if tolerance := max(c.toleranceFraction*c.want, c.minTolerance); math.Abs(c.got-c.want) > tolerance {
 			found.Mismatch("%s: tolerance %.3g%s", c.name, tolerance/c.unitSize, c.unit)
+		} else if !fault.ShowsEffect(c.got, c.want) {
+			found.Mismatch("%s: less than half of the request", c.name)
 		}
 	}
 

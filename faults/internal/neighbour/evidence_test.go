@@ -32,6 +32,11 @@ func TestUsageIsVerifiedWithinItsTolerance(t *testing.T) {
 		step                        float64 // from just inside to just outside
 		why                         string
 	}{
+		{"cpu", 2, 1.001, 4.999, 0.002, "cpu: "},
+		{"memory_bytes", 4 * mib, 2 * mib, 8 * mib, 1, "memory: "},
+		{"disk_bytes_per_s", mib, mib / 2, 2 * mib, 1, "disk: "},
+		{"net_bits_per_s", 1e5, 5e4, 2e5, 1, "net: "},
+
 		{"cpu", 20, 17.001, 22.999, 0.002, "cpu: tolerance 3%"},
 		{"cpu", 80, 72.001, 87.999, 0.002, "cpu: tolerance 8%"},
 		{"memory_bytes", 16 * mib, 12 * mib, 20 * mib, 1, "memory: tolerance 4 MiB"},

@@ -133,6 +133,9 @@ func (l linkDelays) check(f *fault.Findings, duration time.Duration, host fault.
 		added := stats.Quantile(l.addedDelays(), 0.5)
 		return fmt.Sprintf("p50 %s, less than half of the delay (n=%d)", fault.FormatDuration(added), len(l.Delays))
 	}
+	if l.lacksJitter() {
+		return fmt.Sprintf("less than half of the jitter (n=%d)", len(l.Delays))
+	}
 	return ""
 }
 
@@ -142,6 +145,25 @@ func (l linkDelays) check(f *fault.Findings, duration time.Duration, host fault.
 func (l linkDelays) lacksDelay() bool {
 	with, without := l.delayDists.of(l.Combined)(0), l.delayDists.of(l.Others)(0)
 	return with > without && stats.Quantile(l.Delays, 0.5) < (with+without)/2
+}
+
+// lacksJitter is like [linkDelays.lacksDelay] for the spread from p10 to p90, which host noise only widens. It expects
+// the narrowest spread that the random delays of this many probes may have.
+func (l linkDelays) lacksJitter() bool {
+	if l.Combined.Jitter <= l.Others.Jitter {
+		return false
+	}
+
+	combined, others := l.delayDists.of(l.Combined), l.delayDists.of(l.Others)
+	tail := min(0.1+rankTolerance(0.1, len(l.Delays), delayCorrelation(l.Combined)), 0.5)
+	with, without := combined(1-tail)-combined(tail), others(0.9)-others(0.1)
+
+	low, high := stats.Quantile(l.Delays, 0.1), stats.Quantile(l.Delays, 0.9)
+	if l.Combined.Ordered { // the fastest probes may have queued behind slower packets
+		low = combined(tail)
+		without = max(others(0.9)-low, 0)
+	}
+	return with > without && !fault.ShowsEffect(high-low-without, with-without)
 }
 
 // addedDelays returns the part of each delay that is due to the meter's fault. It subtracts the host's delay and the
@@ -216,6 +238,12 @@ func delayCorrelation(imp wire.Impairment) float64 {
 	return imp.Corr
 }
 
+// rankTolerance returns how far the rank of the q-quantile of n delays with the correlation corr may be off.
+func rankTolerance(q float64, n int, corr float64) float64 {
+	independent := float64(n) * (1 - corr) / (1 + corr)
+	return delayStdErrs * math.Sqrt(q*(1-q)/independent)
+}
+
 // fitsDistribution compares measured delays with the distribution want, quantile by quantile, and describes the first
 // mismatch. The tolerance of each quantile is the sum of:
 //
@@ -233,9 +261,8 @@ func fitsDistribution(
 	}
 
 	sorted := slices.Sorted(slices.Values(got))
-	independent := float64(len(got)) * (1 - corr) / (1 + corr)
 	for _, q := range quantiles {
-		rankError := delayStdErrs * math.Sqrt(q*(1-q)/independent)
+		rankError := rankTolerance(q, len(got), corr)
 		lowRank, highRank := max(q-rankError, 0), min(q+rankError, 1)
 		if ordered { // packets may queue behind slower ones of other traffic
 			highRank = 1

@@ -115,6 +115,23 @@ func TestDelayBelowTheToleranceMustStillShow(t *testing.T) {
 	})
 }
 
+func TestJitterBelowTheToleranceMustStillShow(t *testing.T) {
+	// Half of the packets get no delay. Of 400 probes, a tenth should get at least 139µs.
+	jitter := wire.Impairment{Jitter: 200 * us}
+	ordered := wire.Impairment{Jitter: 200 * us, Ordered: true}
+	spread := func(by time.Duration) []time.Duration { return append(repeat(300, 90*us), repeat(100, 90*us+by)...) }
+	absent := no("less than half of the jitter")
+
+	checkRows(t, judgeDelay, fault.Dose{"jitter_ns": 200 * us}, []row[delaySamples]{
+		{"no effect", delayedBy(jitter, spread(0)), absent},
+		{"narrowest", delayedBy(jitter, spread(70*us)), yes("")},
+		{"too narrow", delayedBy(jitter, spread(69*us)), absent},
+		{"widened by noise", delayedBy(jitter, spread(400*us)), yes("")},
+		{"queued behind slower packets", delayedBy(ordered, repeat(400, 70*us)), yes("")},
+		{"too fast to have queued", delayedBy(ordered, repeat(400, 69*us)), absent},
+	})
+}
+
 func TestJitterIsVerifiedQuantileByQuantile(t *testing.T) {
 	independent := wire.Impairment{Delay: 20 * ms, Jitter: 10 * ms}
 	correlated := wire.Impairment{Delay: 20 * ms, Jitter: 10 * ms, Corr: 0.6}

@@ -98,6 +98,8 @@ func (e holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, 
 	case addedHold < want-lowTol || addedHold > want+highTol:
 		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.FormatSigned(addedHold),
 			fault.FormatDuration(want), fault.FormatDuration(lowTol), fault.FormatDuration(highTol))
+	case !fault.ShowsEffect(addedHold, want):
+		return fmt.Sprintf("mean hold time %s, less than half of the request", fault.FormatSigned(addedHold))
 	case addedLatency < add-wait || (addedLatency > maxLatency && !saturated):
 		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.FormatSigned(addedLatency),
 			fault.FormatDuration(add),

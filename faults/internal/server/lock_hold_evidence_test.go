@@ -58,6 +58,9 @@ func TestLockHoldMustShowInBothLatencyAndLockMetrics(t *testing.T) {
 		{"hold over 25% long", held(10*ms, 12500*us+1, 10*ms), wrongHold},
 		{"hold 60 µs short", held(400*us, 340*us, ms), yes("")},
 		{"hold over 60 µs short", held(400*us, 340*us-1, ms), wrongHold},
+		{"no effect of a short hold", held(60*us, 0, 0), wrongHold},
+		{"half of a short hold", held(60*us, 30*us, 0), yes("")},
+		{"under half of a short hold", held(60*us, 30*us-1, 0), wrongHold},
 		{"hold 1 ms long", held(400*us, 1400*us, ms), yes("")},
 		{"hold over 1 ms long", held(400*us, 1400*us+1, ms), wrongHold},
 

@@ -38,6 +38,8 @@ type skewedNode struct {
 	Baseline clock.Sample
 	First    clock.Sample // the first sample since the fault became active
 	Last     clock.Sample
+
+	HealedOffset time.Duration // the offset that the fault requested; set only after the heal
 }
 
 func (n skewedNode) elapsed() time.Duration { return n.Last.When.Sub(n.First.When) }
@@ -46,23 +48,24 @@ func (n skewedNode) elapsed() time.Duration { return n.Last.When.Sub(n.First.Whe
 func (n skewedNode) isReadInProcess() bool { return n.Last.Processes > 0 }
 
 // offset returns the clock's offset from its baseline, and the tolerance of that offset.
-func (n skewedNode) offset() (offset, tolerance time.Duration) {
+func (n skewedNode) offset() (offset clock.Sample, tolerance time.Duration) {
 	tolerance = clock.OffsetTolerance
 	if n.isReadInProcess() {
 		tolerance = clock.InProcessOffsetTolerance
 	}
-	return n.Last.Off - n.Baseline.Off, tolerance + n.Last.Err + n.Baseline.Err
+	offset = clock.Sample{Off: n.Last.Off - n.Baseline.Off, Err: n.Last.Err + n.Baseline.Err}
+	return offset, tolerance + offset.Err
 }
 
-// drift returns the clock's drift in percent, and its tolerance in percentage points.
-func (n skewedNode) drift(requestedRate float64) (percent, tolerance float64) {
+// drift returns the clock's drift in percent, and its uncertainty and tolerance in percentage points.
+func (n skewedNode) drift(requestedRate float64) (percent, uncertainty, tolerance float64) {
 	elapsed := float64(max(n.elapsed(), 1))
-	uncertainty := 100 * float64(n.Last.Err+n.First.Err) / elapsed
+	uncertainty = 100 * float64(n.Last.Err+n.First.Err) / elapsed
 	tolerance = max(100*clock.DriftToleranceFraction*math.Abs(requestedRate), uncertainty)
 	if !n.isReadInProcess() {
 		tolerance = max(tolerance, minDriftTolerance)
 	}
-	return 100 * float64(n.Last.Off-n.First.Off) / elapsed, tolerance
+	return 100 * float64(n.Last.Off-n.First.Off) / elapsed, uncertainty, tolerance
 }
 
 // judgeSkew checks that each node's clock has the requested offset or drift.
@@ -85,7 +88,8 @@ func judgeSkew(s skewSamples, _ fault.Dose) (fault.Reading, fault.Answer, error)
 
 func judgeOffset(s skewSamples, values map[string]any) (fault.Reading, fault.Answer, error) {
 	want := time.Duration(s.Request.OffsetNS)
-	var summaries, deviations []string
+	var found fault.Findings
+	var summaries []string
 	for _, n := range s.Nodes {
 		source := fmt.Sprintf("n=%d TIME replies", clock.ReadsPerSample)
 		if n.isReadInProcess() {
@@ -93,21 +97,24 @@ func judgeOffset(s skewSamples, values map[string]any) (fault.Reading, fault.Ans
 		}
 
 		got, tolerance := n.offset()
-		values["off_ns"] = int64(got)
+		values["off_ns"] = int64(got.Off)
 		summaries = append(summaries, fmt.Sprintf("%s: clock offset %s (requested %s); %s", n.Name,
-			fault.FormatDuration(got), want, source))
-		if (got - want).Abs() > tolerance {
-			deviations = append(deviations, fmt.Sprintf("%s: tolerance %s", n.Name, fault.FormatDuration(tolerance)))
+			fault.FormatDuration(got.Off), want, source))
+		if (got.Off - want).Abs() > tolerance {
+			found.Mismatch("%s: tolerance %s", n.Name, fault.FormatDuration(tolerance))
+		} else {
+			got.CheckEffect(&found, n.Name, want)
 		}
 	}
-	return answerSkew(values, summaries, deviations)
+	return found.Answer(values, strings.Join(summaries, "; "))
 }
 
 func judgeDrift(s skewSamples, values map[string]any) (fault.Reading, fault.Answer, error) {
 	want := 100 * s.Request.Rate
-	var summaries, deviations []string
+	var found fault.Findings
+	var summaries []string
 	for _, n := range s.Nodes {
-		got, tolerance := n.drift(s.Request.Rate)
+		got, uncertainty, tolerance := n.drift(s.Request.Rate)
 		if n.isReadInProcess() && tolerance > maxDriftUncertainty*math.Abs(want) {
 			return fault.AnswerTooShort(4*n.elapsed(), "the drift is within the uncertainty of its samples")
 		}
@@ -115,27 +122,28 @@ func judgeDrift(s skewSamples, values map[string]any) (fault.Reading, fault.Answ
 		values["percent"] = got
 		summaries = append(summaries, fmt.Sprintf("%s: clock drift %+.4g%% (requested %+.4g%%) over %s", n.Name, got,
 			want, fault.FormatDuration(n.elapsed())))
-		if math.Abs(got-want) > tolerance {
-			deviations = append(deviations, fmt.Sprintf("%s: tolerance %.3g percentage points", n.Name, tolerance))
+		switch isAbsent := !fault.ShowsEffect(got, want); {
+		case math.Abs(got-want) > tolerance:
+			found.Mismatch("%s: tolerance %.3g percentage points", n.Name, tolerance)
+		case isAbsent && math.Abs(got-want) <= uncertainty:
+			found.TooFewSamples(4*n.elapsed(), "%s: the drift is within the uncertainty of its samples", n.Name)
+		case isAbsent:
+			found.Mismatch("%s: less than half of the request", n.Name)
 		}
 	}
-	return answerSkew(values, summaries, deviations)
-}
-
-func answerSkew(values map[string]any, summaries, deviations []string) (fault.Reading, fault.Answer, error) {
-	summary := strings.Join(summaries, "; ")
-	if deviations != nil {
-		return fault.AnswerNo(values, "%s: %s", summary, strings.Join(deviations, "; "))
-	}
-	return fault.AnswerYes(values, "%s", summary)
+	return found.Answer(values, strings.Join(summaries, "; "))
 }
 
 // judgeSkewHeal checks that a node's clock is back at its baseline.
 func judgeSkewHeal(n skewedNode) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{"off_ns": int64(n.Last.Off)}
-	if offset, tolerance := n.offset(); offset.Abs() > tolerance {
+	offset, tolerance := n.offset()
+	if offset.Off.Abs() > tolerance {
 		return fault.AnswerNo(values, "%s: clock offset is still %s, tolerance %s", n.Name,
 			fault.FormatDuration(n.Last.Off), fault.FormatDuration(tolerance))
+	}
+	if offset.StillShows(n.HealedOffset) {
+		return fault.AnswerNo(values, "%s: clock offset is still %s", n.Name, fault.FormatDuration(n.Last.Off))
 	}
 	return fault.AnswerYes(values, "no clock offset")
 }

@@ -58,6 +58,10 @@ func TestClockMustDriftAtTheRequestedRate(t *testing.T) {
 		{"the wrong direction", drift(-0.5, 500*ms, 0, inProcess), no("")},
 		{"within 0.05 points", drift(0.002, 2499*us, 0, byTIME), yes("")},
 		{"over 0.05 points", drift(0.002, 2501*us, 0, byTIME), no("tolerance 0.05 ")},
+		{"no effect of a slow drift", drift(0.0004, 0, 0, byTIME), no("less than half")},
+		{"under half of a slow drift", drift(0.0004, 199*us, 0, byTIME), no("less than half")},
+		{"over half of a slow drift", drift(0.0004, 201*us, 0, byTIME), yes("")},
+		{"slow replies may hide it", drift(0.5, 0, 250*ms, byTIME), unknown(run.CauseTooShort, "uncertainty")},
 		{"no floor inside processes", drift(0.002, 2101*us, 0, inProcess), no("tolerance 0.01 ")},
 		{"slow replies", drift(0.5, 800*ms, 150*ms, byTIME), yes("")},
 		{"more than they explain", drift(0.5, 800*ms+1, 150*ms, byTIME), no("tolerance 30 ")},
@@ -76,5 +80,28 @@ func TestHealedClockIsBackAtItsBaseline(t *testing.T) {
 		{"over 2 ms ahead", clockThatGained(2*ms+1, 0, byTIME), no("n1: clock offset is still 9ms")},
 		{"100 µs behind", clockThatGained(-100*us, 0, inProcess), yes("")},
 		{"over 100 µs behind", clockThatGained(-100*us-1, 0, inProcess), no("tolerance 100µs")},
+	})
+}
+
+func TestSkewBelowTheToleranceMustShowAndDisappear(t *testing.T) {
+	injected := func(got, uncertainty time.Duration) skewSamples {
+		n := clockThatGained(got, uncertainty, byTIME)
+		return skewSamples{kvserver.ClockRequest{OffsetNS: int64(2 * ms)}, []skewedNode{n}}
+	}
+	checkFault(t, judgeSkew, nil, []row[skewSamples]{
+		{"no effect", injected(0, 0), no("less than half")},
+		{"half", injected(ms, 0), yes("")},
+		{"slow replies may hide it", injected(0, ms), unknown(run.CauseProbeStarved, "uncertain by 2ms")},
+	})
+
+	healed := func(got, uncertainty time.Duration) skewedNode {
+		n := clockThatGained(got, uncertainty, byTIME)
+		n.HealedOffset = 2 * ms
+		return n
+	}
+	checkRows(t, judgeSkewHeal, []row[skewedNode]{
+		{"half remains", healed(ms, 0), no("is still")},
+		{"less remains", healed(ms-1, 0), yes("")},
+		{"slow replies explain it", healed(2*ms, ms), yes("")},
 	})
 }

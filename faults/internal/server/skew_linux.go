@@ -110,6 +110,8 @@ type skewMeter struct {
 	lastMeasured time.Time      // when the latest Measure ended
 	lastValues   fault.Reading  // the values that the latest Measure returned
 	lastVerdict  fault.Answer   // the verdict that the latest Measure returned
+
+	requestedOffset time.Duration // of the latest measurement; 0 for a drift
 }
 
 func newSkewMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -201,6 +203,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
+	m.requestedOffset = time.Duration(request.OffsetNS)
 	if ctx.Err() != nil && m.lastVerdict.Yes { // another fault on this clock left no time for a new sample
 		return m.lastValues, m.lastVerdict, nil
 	}
@@ -248,7 +251,7 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 
 func (m *skewMeter) Healed(ctx context.Context) (r fault.Reading, a fault.Answer, err error) {
 	for i, n := range m.nodes {
-		s := skewedNode{Name: n.Name(), Baseline: m.baseline[i]}
+		s := skewedNode{Name: n.Name(), Baseline: m.baseline[i], HealedOffset: m.requestedOffset}
 		if s.Last, err = m.readClock(ctx, i); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
