@@ -15,6 +15,8 @@ const (
 	// healedFloodFraction of its rate during the flood, or its baseline rate, and healedFloodMargin on top of either.
 	healedFloodFraction = 0.5
 	healedFloodMargin   = 1e6 // in bits per second
+
+	baselineTrafficNoise = 0.25 // fraction by which the target's own traffic may vary
 )
 
 // floodSamples are the samples of net.flood. Rates are in bits per second.
@@ -102,14 +104,25 @@ func (s floodSamples) effectOnProbes() (addedDelays []time.Duration, lost propor
 type floodHealSamples struct {
 	Latency   passedCheck
 	Receivers []floodReceiver
+	Requested float64 // the flood's rate on each link; 0 if it was never measured
 }
 
 // judgeFloodHeal checks that the receivers' traffic has dropped.
 func judgeFloodHeal(s floodHealSamples) (fault.Reading, fault.Answer, error) {
 	for _, r := range s.Receivers {
-		if r.HealedRate > max(healedFloodFraction*r.FloodRate, r.BaselineRate)+healedFloodMargin {
+		maxRate := max(healedFloodFraction*r.FloodRate, r.BaselineRate) + healedFloodMargin
+		if r.HealedRate > maxRate || r.stillReceives(s.Requested) {
 			return fault.AnswerNo(s.Latency.Values, "%s still receives %s", r.Name, fault.FormatBitRate(r.HealedRate))
 		}
 	}
 	return fault.AnswerYes(s.Latency.Values, "%s", s.Latency.Why)
+}
+
+// stillReceives reports whether a flood of the requested rate clearly remains, even if it is below healedFloodMargin:
+// the traffic is still that far above the baseline, and the heal has not lowered it.
+func (r floodReceiver) stillReceives(requested float64) bool {
+	excess := r.HealedRate - r.BaselineRate
+	isElevated := fault.ShowsEffect(excess, requested) && excess > baselineTrafficNoise*r.BaselineRate
+	hasDropped := fault.ShowsEffect(r.FloodRate-r.HealedRate, requested)
+	return isElevated && !hasDropped
 }

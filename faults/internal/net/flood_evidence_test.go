@@ -40,13 +40,21 @@ func TestFloodMustReachItsReceivers(t *testing.T) {
 }
 
 func TestFloodIsHealedWhenTrafficDrops(t *testing.T) {
+	// The request was 1 Mbit/s on each link.
 	rates := func(baseline, flood, healed float64) floodHealSamples {
-		return floodHealSamples{somePassedCheck(), []floodReceiver{{"n2", baseline, flood, healed}}}
+		return floodHealSamples{somePassedCheck(), []floodReceiver{{"n2", baseline, flood, healed}}, 1e6}
 	}
 	checkHealRows(t, judgeFloodHeal, []row[floodHealSamples]{
 		{"the flood outlasts the heal", rates(1e6, 20e6, 20e6), no("n2 still receives 20 Mbit/s")},
 		{"most", rates(1e6, 20e6, 11e6), yes("verified").with(map[string]any{"percent": 5.0})},
 		{"too much", rates(1e6, 20e6, 11.01e6), no("still receives")},
+		{"a small flood outlasts the heal", rates(0, 1e6, 1e6), no("still receives 1 Mbit/s")},
+		{"half of a small flood", rates(1e6, 2e6, 1.5e6), yes("")},
+		{"over half of a small flood", rates(1e6, 2e6, 1.51e6), no("still receives")},
+		{"the target has sent more since the baseline", rates(0, 2e6, 1e6), yes("")},
+		{"the flood never arrived", rates(1e6, 1e6, 1.49e6), yes("")},
+		{"within the target's noise", rates(3e6, 4e6, 3.75e6), yes("")},
+		{"beyond the target's noise", rates(3e6, 4e6, 3.76e6), no("still receives")},
 		{"most for a busy target", rates(15e6, 20e6, 16e6), yes("")},
 		{"too much for a busy target", rates(15e6, 20e6, 16.01e6), no("still receives")},
 	})

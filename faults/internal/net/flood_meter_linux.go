@@ -23,6 +23,7 @@ type floodMeter struct {
 	receivers     []receiver
 	baselineRates []float64 // each receiver's traffic at the baseline, in bits per second
 	totals        floodTotals
+	requested     float64 // the rate on each link in the latest measurement, in bits per second
 }
 
 // floodTotals are the counts summed over all measurements of a flood.
@@ -153,6 +154,7 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if len(m.measuredSpans) == 1 { // start over, because this is the first measurement or other faults have changed
 		m.totals = floodTotals{receivedBits: make([]float64, len(m.receivers))}
 	}
+	m.requested = d.Float("limit_bits_per_s")
 	m.totals.elapsed += took
 	m.totals.sentBits += m.offeredBits() - sent
 	for i := range m.receivers {
@@ -198,7 +200,8 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for i := range receivers {
 		receivers[i].HealedRate = (after[i] - before[i]) / time.Since(from).Seconds()
 	}
-	return fault.JudgeHeal(judgeFloodHeal, floodHealSamples{Latency: newPassedCheck(r, answer), Receivers: receivers})
+	s := floodHealSamples{Latency: newPassedCheck(r, answer), Receivers: receivers, Requested: m.requested}
+	return fault.JudgeHeal(judgeFloodHeal, s)
 }
 
 // receivedBytes returns how many bytes the devices of a network namespace have received, excluding loopback.
