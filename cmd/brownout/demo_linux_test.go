@@ -17,7 +17,7 @@ func TestLiveDemoIntroducesItsRunAndEndsWithAVerdict(t *testing.T) {
 	stdout, stderr, code := runBrownoutIn(t, dir, "demo", "--out", "r", "--set", "workload.load.rate=50/s",
 		"--set", "expect=[linearizable]", "--set", "timeline.warmup=0s", "--set", "timeline.baseline=500ms",
 		"--set", "timeline.faults[0].for=1s", "--set", "timeline.faults[1].at=1s", "--set", "timeline.faults[1].for=1s",
-		"--set", "timeline.recovery=500ms", "--no-stacks")
+		"--set", "timeline.recovery=500ms")
 	res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "r")))
 	if err != nil || code != res.ExitCode {
 		t.Fatalf("exit %d, %v\n%s", code, err, stderr)

@@ -70,20 +70,21 @@ func TestClusterStaysCorrectUnderFiveKindsOfSlowness(t *testing.T) {
 	if rate, _ := bandwidthLimit.Measured["bits_per_s"].(float64); rate <= 0 || rate > 2e6 {
 		t.Errorf("a link limited to 1 Mbit/s carried %.0f bit/s: %s", rate, bandwidthLimit.Why)
 	}
-	if !wasThrottled(t, files, "n2") {
-		t.Errorf("the kernel never throttled the node with the CPU quota: %s", res.Faults[4].Why)
+	if !wasQuotaEnforced(t, files, "n2") {
+		t.Errorf("the kernel never enforced the CPU quota: %s", res.Faults[4].Why)
 	}
 }
 
-// wasThrottled reports whether a run's telemetry shows that the kernel stopped a node's cgroup. Without the CPU
-// controller, the freezer enforces a quota.
-func wasThrottled(t *testing.T, files fs.FS, node string) bool {
+// wasQuotaEnforced reports whether a run's telemetry shows that the kernel enforced a CPU quota on a node. The CPU
+// controller counts periods only under a quota. It may throttle none of them, because a busy host can give the node
+// less than its quota. Without that controller, the freezer enforces the quota.
+func wasQuotaEnforced(t *testing.T, files fs.FS, node string) bool {
 	for sample, err := range run.Samples(files) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stops := sample.Values["throttled"] + sample.Values["frozen"] + sample.Values["frozen_ns"]
-		if sample.Node == node && sample.Source == run.CgroupSource && stops > 0 {
+		enforcement := sample.Values["periods"] + sample.Values["frozen"] + sample.Values["frozen_ns"]
+		if sample.Node == node && sample.Source == run.CgroupSource && enforcement > 0 {
 			return true
 		}
 	}
