@@ -56,7 +56,7 @@ func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 			details = append(details, s.formatRate(combined)+" including the node's I/O")
 		}
 
-		if rate < s.minRate() {
+		if rate < s.minRate() && len(n.CombinedRates) > 0 {
 			rate = combined
 		}
 		slowest = min(slowest, rate)

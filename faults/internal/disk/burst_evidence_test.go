@@ -36,7 +36,7 @@ func TestBurstsReachTheLimitButDoNotExceedIt(t *testing.T) {
 		{"8 % above", bursts(108), yes("rate 108 ops/s (requested limit 100 ops/s)")},
 		{"over 8 % above", bursts(108.1), no("tolerance 8%")},
 		{"8 % below", bursts(92, 50).and(bursts(100)), yes("").with(values{"ops_per_s": 92.0, "n": 3})},
-		{"over 8 % below", bursts(91.9), no("rate not measured")},
+		{"over 8 % below", bursts(91.9), no("below the limit").with(values{"ops_per_s": 91.9})},
 		{"one fast burst in eleven", bursts(append(times(10, 100.0), 500)...), yes("p90 of 11 bursts, max 500")},
 		{"one fast burst in ten", bursts(append(times(9, 100.0), 500)...), no("above the limit")},
 
