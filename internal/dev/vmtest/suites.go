@@ -10,9 +10,9 @@ const module = "brownout/"
 
 // A suite selects the tests of one package that run in the virtual machine.
 type suite struct {
-	pkg       string // import path
-	run, skip string // patterns of test names
-	asUser    bool   // true if the tests run as the ordinary user and call sudo themselves
+	pkg    string // import path
+	run    string // pattern of test names
+	asUser bool   // true if the tests run as the ordinary user and call sudo themselves
 }
 
 // kernelSuites are the tests that need kernel features that developers' hosts often lack: netem, the device mapper and
@@ -26,11 +26,12 @@ var kernelSuites = []suite{
 	{pkg: module + "cluster", run: "HasItsOwnNamespaces|KilledNode|GSOSegments|SeesItsOwnCgroup"},
 	// The groups "cpu" and "pin" are left out: CPU burners keep the probe from starting on an emulated CPU, pinning
 	// needs two CPUs, and the freezer-based quota behaves the same on every host. TestGuestScenarios covers the io
-	// controller.
+	// controller. The machine has its own clock, so tolerances hold in it even on a busy host.
 	{
 		pkg: module + "faults",
-		run: "^TestLiveNetem|^TestLiveBlockProviders|^TestLiveProviders/^netem$|^TestLiveProviders/^dm-|" +
-			"^TestLiveProviders/^quota$|^TestLiveProviders/^memory$",
+		run: "^TestLiveNetemCoexists|^TestLiveBlockProviders|^TestAccuracyNetem|" +
+			"^TestAccuracyProviders/^netem$|^TestAccuracyProviders/^dm-|" +
+			"^TestAccuracyProviders/^quota$|^TestAccuracyProviders/^memory$",
 	},
 }
 
@@ -54,7 +55,6 @@ func (sel selection) suites() []suite {
 	for _, s := range append([]suite{guest}, kernelSuites...) {
 		if sel.run != "" {
 			s.run = sel.run
-			s.skip = ""
 		}
 		if strings.Contains(s.pkg, sel.pkgFilter) {
 			chosen = append(chosen, s)
@@ -69,12 +69,13 @@ func (s suite) dir() string { return "tests/" + path.Base(s.pkg) }
 // command returns the shell command that runs the suite. BROWNOUT_REQUIRE makes a test fail instead of skip if a
 // capability that the machine should provide is missing.
 func (s suite) command() string {
-	env := "env TMPDIR=/home/tmp BROWNOUT_VMTEST=1 BROWNOUT_REQUIRE=root,netem,dm,cgroup2,vmtest"
+	env := "env TMPDIR=/home/tmp BROWNOUT_VMTEST=1 BROWNOUT_ACCURACY=1 " +
+		"BROWNOUT_REQUIRE=root,netem,dm,cgroup2,vmtest"
 	if !s.asUser {
 		env = "sudo " + env
 	}
-	return fmt.Sprintf("cd %s && %s ./test -test.v=test2json -test.paniconexit0 -test.timeout=30m -test.short %s %s",
-		s.dir(), env, shellQuote("-test.run="+s.run), shellQuote("-test.skip="+s.skip))
+	return fmt.Sprintf("cd %s && %s ./test -test.v=test2json -test.paniconexit0 -test.timeout=30m -test.short %s",
+		s.dir(), env, shellQuote("-test.run="+s.run))
 }
 
 // testScript returns the shell script that runs suites in the machine.

@@ -14,7 +14,7 @@ func TestVMTestPatternsMatchExistingTests(t *testing.T) {
 	all := slices.Concat(selection{}.suites(), selection{fullRuns: true, quick: true}.suites()[:1])
 	for _, s := range all {
 		names := testNames(t, filepath.Join("../../..", strings.TrimPrefix(s.pkg, module)))
-		for pattern := range strings.SplitSeq(s.run+"|"+s.skip, "|") {
+		for pattern := range strings.SplitSeq(s.run, "|") {
 			top, _, _ := strings.Cut(pattern, "/")
 			if !slices.ContainsFunc(names, regexp.MustCompile(top).MatchString) {
 				t.Errorf("%s has no test that matches %q", s.pkg, top)
