@@ -75,7 +75,7 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 	@$(GO) -C internal/dev/bench build -mod=mod -modfile=../../../bin/kvbench.mod -o ../../../bin/kvbench .
 	@bin/kvbench -brownout $(BIN) $(KVBENCH)
 
-bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills, 55 crashtests (root, 2 h)
+bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills, 55 crashtests (root, a quiet host, 2 h)
 	@BROWNOUT_BUGS=1 $(GO) test ./internal/dev/brokenstore -count=1 -v -timeout 5h
 	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestEveryCommandSupportsOrRejectsEachScenarioFeature|TestLivePlantedBugs|TestExternalSQLVerdict|TestLiveFaultRevertedByAnotherProcess|TestLiveKillingBrownout' -count=1 -v -timeout 5h
 

@@ -35,6 +35,7 @@ var verdictCodePaths = []string{
 	"internal/analysis/recovery",
 	"internal/campaign/crashtest/batch.go",
 	"internal/campaign/search/outcome.go",
+	"internal/plan/effects.go",
 }
 
 // probeCodePattern matches the files that decide whether a probe's samples verify a fault.
