@@ -164,7 +164,7 @@ func (b engineBug) run(t *testing.T, enabled string) engineResult {
 }
 
 // This test shows, without a search, that each bug is real and that the correct engine survives the same faults.
-func TestEachEngineBugFailsAtItsCrashPoint(t *testing.T) {
+func TestLiveEachEngineBugFailsAtItsCrashPoint(t *testing.T) {
 	skipUnlessAllBugs(t)
 	for _, bug := range engineBugs {
 		t.Run(bug.name+"/broken", func(t *testing.T) {
@@ -186,7 +186,7 @@ func TestEachEngineBugFailsAtItsCrashPoint(t *testing.T) {
 }
 
 // The searches run one at a time, because a crashtest uses all CPUs and has a time limit.
-func TestCrashtestFindsEachEngineBugAndNoOther(t *testing.T) {
+func TestLiveCrashtestFindsEachEngineBugAndNoOther(t *testing.T) {
 	skipUnlessAllBugs(t)
 	for _, bug := range append(slices.Clone(engineBugs), engineBug{name: "none"}) {
 		for seed := 1; seed <= 5; seed++ {

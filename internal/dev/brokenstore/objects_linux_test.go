@@ -1,13 +1,8 @@
 package main
 
 import (
-	"fmt"
-	"os"
+	"maps"
 	"slices"
-	"sync"
-	"testing"
-
-	"brownout/internal/dev/needs"
 )
 
 // objectClients holds the value of target.client for each client that can load the object store.
@@ -55,34 +50,20 @@ var objectVariants = map[string][]storeVariant{
 	},
 }
 
-// This test runs a sample of the object store's variants. With BROWNOUT_BUGS set, it runs all of them with three seeds.
-func TestBrokenObjectStoresAreCaughtAndCorrectOnesPass(t *testing.T) {
-	needs.Host(t, needs.Root)
-	all := os.Getenv("BROWNOUT_BUGS") != ""
-	t.Parallel()
-	bin := builtBinariesDir(t)
-	var runs sync.WaitGroup
-	defer runs.Wait()
-	for client, settings := range objectClients {
+// objectStoreVariants returns the test cases of the object store with each of its clients.
+func objectStoreVariants() (all []storeVariant) {
+	for _, client := range slices.Sorted(maps.Keys(objectClients)) {
 		for _, v := range slices.Concat(objectVariants["both"], objectVariants[client]) {
+			v.group, v.workload = "objects-"+client, "kv"
 			v.overrides = slices.Concat([]string{
 				"target.command=./brokenstore objects {ip}:7000 {data} " + v.switches,
-				"target.client=" + settings,
+				"target.client=" + objectClients[client],
 				"workload.mix={get: 40%, put: 20%, cas: 30%, delete: 10%}",
 				"workload.keys.count=20",
 				"workload.load.rate=200/s",
 			}, v.overrides)
-			for seed := 1; seed <= 3; seed++ {
-				if !all && (!v.runByDefault || seed > 1) {
-					continue
-				}
-				name := fmt.Sprintf("%s/%s/%s/seed%d", client, v.verdict, v.switches, seed)
-				runs.Go(func() {
-					clusterSlots <- struct{}{}
-					defer func() { <-clusterSlots }()
-					t.Run(name, func(t *testing.T) { v.run(t, bin, "kv", seed) })
-				})
-			}
+			all = append(all, v)
 		}
 	}
+	return all
 }

@@ -3,9 +3,9 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"brownout/internal/dev/needs"
+	"brownout/internal/run"
 )
 
 const scenarioTemplate = `version: 1
@@ -33,13 +34,6 @@ timeline:
   faults: [{at: 0s, %s}]
   recovery: 5s
 `
-
-// busyHostReasons are the reasons for which a busy host makes a run inconclusive. None of them indicates a defect of
-// the store, and a violation takes precedence over each.
-var busyHostReasons = []string{
-	"host_busy", "testbed_starved", "nodes_stood_still",
-	"fault_not_fired", "fault_not_seen", "fault_not_measured", "fault_not_healed",
-}
 
 // binDir holds the programs that the tests run.
 var binDir string
@@ -67,74 +61,97 @@ func builtBinariesDir(t *testing.T) string {
 
 // clusterSlots is a semaphore that limits how many clusters all tests run at once. A run mostly waits, so more clusters
 // fit on a host than t.Parallel would start.
-var clusterSlots = make(chan struct{}, 4)
+var clusterSlots = make(chan struct{}, 3)
 
-// This test runs a sample of the store's variants. With BROWNOUT_BUGS set, it runs all of them with three seeds.
-func TestBrokenStoresAreCaughtAndCorrectStoresPass(t *testing.T) {
+// allVariants returns the test cases of all workloads and clients.
+func allVariants() []storeVariant {
+	all := objectStoreVariants()
+	for _, workload := range slices.Sorted(maps.Keys(storeVariants)) {
+		for _, v := range storeVariants[workload] {
+			v.group, v.workload = workload, workload
+			all = append(all, v)
+		}
+	}
+	return all
+}
+
+// This test runs a sample of the variants whose verdicts hold at any speed. With BROWNOUT_BUGS set, it runs all
+// variants with three seeds, which needs a quiet host.
+func TestLiveBrokenStoresAreCaughtAndCorrectStoresPass(t *testing.T) {
 	needs.Host(t, needs.Root)
-	all := os.Getenv("BROWNOUT_BUGS") != ""
 	t.Parallel()
-	bin := builtBinariesDir(t)
+	variants, seeds := allVariants(), 3
+	if os.Getenv("BROWNOUT_BUGS") == "" {
+		variants = slices.DeleteFunc(variants, func(v storeVariant) bool { return !v.runByDefault })
+		seeds = 1
+	}
+
 	var runs sync.WaitGroup
 	defer runs.Wait()
-	for workload, list := range storeVariants {
-		for _, v := range list {
-			for seed := 1; seed <= 3; seed++ {
-				if !all && (!v.runByDefault || seed > 1) {
-					continue
-				}
-				name := fmt.Sprintf("%s/%s/%s/seed%d", workload, v.verdict, cmp.Or(v.switches, "plain"), seed)
-				runs.Go(func() {
-					clusterSlots <- struct{}{}
-					defer func() { <-clusterSlots }()
-					t.Run(name, func(t *testing.T) { v.run(t, bin, workload, seed) })
-				})
-			}
+	for _, v := range variants {
+		for seed := 1; seed <= seeds; seed++ {
+			runs.Go(func() {
+				clusterSlots <- struct{}{}
+				defer func() { <-clusterSlots }()
+				t.Run(fmt.Sprintf("%s/seed%d", v.name(), seed), func(t *testing.T) { v.run(t, seed) })
+			})
 		}
 	}
 }
 
-func (v storeVariant) run(t *testing.T, bin, workload string, seed int) {
-	if workload == "watch" {
+func (v storeVariant) name() string {
+	return fmt.Sprintf("%s/%s/%s", v.group, v.verdict, cmp.Or(v.switches, "plain"))
+}
+
+func (v storeVariant) checkVerdict(t *testing.T, result run.Result) {
+	t.Helper()
+	if result.Verdict != v.verdict || !regexp.MustCompile(v.reason).MatchString(result.Why) {
+		t.Errorf("%s: %s\nwant %s with a reason that matches %q", result.Verdict, result.Why, v.verdict, v.reason)
+	}
+}
+
+// run runs the variant on a cluster. It checks the verdict, and that the variant's switches took effect.
+func (v storeVariant) run(t *testing.T, seed int) (runDir string) {
+	if v.workload == "watch" {
 		v.switches += " revisions"
 	}
-	dir := t.TempDir()
-	if err := os.Link(filepath.Join(bin, "brokenstore"), filepath.Join(dir, "brokenstore")); err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "scenario.yaml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, scenarioTemplate, v.switches, workload, v.fault), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	out := filepath.Join(t.ArtifactDir(), "run")
-	args := []string{"run", file, "--seed", fmt.Sprint(seed), "--out", out}
+	bin, dir := builtBinariesDir(t), t.TempDir()
+	failOnError(t, os.Link(filepath.Join(bin, "brokenstore"), filepath.Join(dir, "brokenstore")))
+	scenario := fmt.Appendf(nil, scenarioTemplate, v.switches, v.workload, v.fault)
+	failOnError(t, os.WriteFile(filepath.Join(dir, "scenario.yaml"), scenario, 0o644))
+
+	runDir = filepath.Join(t.ArtifactDir(), "run")
+	args := []string{"run", "scenario.yaml", "--seed", fmt.Sprint(seed), "--out", runDir, "--no-stacks"}
 	for _, set := range v.overrides {
 		args = append(args, "--set", set)
 	}
 	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "brownout"), args...)
-	cmd.Dir = dir // brownout links each run from runs/ in its working directory
+	cmd.Dir = dir
 	printed, exit := cmd.CombinedOutput()
-	read := func(name string) []byte {
-		data, err := os.ReadFile(filepath.Join(out, name))
-		if err != nil {
-			t.Fatalf("%v; brownout ended with %v:\n%s", err, exit, printed)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("brownout ended with %v:\n%s", exit, printed)
 		}
-		return data
-	}
-	var result struct{ Verdict, Reason, Why string }
-	if err := json.Unmarshal(read("result.json"), &result); err != nil {
-		t.Fatal(err)
-	}
+	})
+
+	var result run.Result
+	failOnError(t, run.ReadJSON(os.DirFS(runDir), run.ResultFile, &result))
 	t.Logf("%s: %s", result.Verdict, result.Why)
-	switch {
-	case v.verdict == "pass" && slices.Contains(busyHostReasons, result.Reason):
-	case result.Verdict != v.verdict || !regexp.MustCompile(v.reason).MatchString(result.Why):
-		t.Errorf("want %s with a reason that matches %q:\n%s", v.verdict, v.reason, printed)
-	}
-	output := read("nodes/n1/stdout.log")
+	v.checkVerdict(t, result)
+
+	output, err := os.ReadFile(filepath.Join(runDir, "nodes/n1/stdout.log"))
+	failOnError(t, err)
 	for name := range strings.FieldsSeq(v.switches) {
 		if !bytes.Contains(output, fmt.Appendf(nil, tookEffectFormat, name)) {
 			t.Errorf("the load never made the switch %s take effect", name)
 		}
+	}
+	return runDir
+}
+
+func failOnError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,5 +1,7 @@
 package main
 
+import "brownout/internal/run"
+
 // These are the faults that the test scenarios inject.
 const (
 	delayFault     = "for: 1s, net.delay: {from: client, to: n1, add: 5ms}"
@@ -21,10 +23,14 @@ var (
 type storeVariant struct {
 	switches     string
 	fault        string
-	verdict      string
+	verdict      run.Verdict
 	reason       string // a regular expression for the verdict's reason
 	overrides    []string
-	runByDefault bool // true if make test runs this case; the others need BROWNOUT_BUGS
+	runByDefault bool // true if make test-live runs this case; the others need BROWNOUT_BUGS
+
+	// [allVariants] sets these.
+	workload string
+	group    string // the workload, or the client of the object store
 }
 
 // storeVariants lists the test cases for each workload. The defects come from the workloads' guarantees and from public

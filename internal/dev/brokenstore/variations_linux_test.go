@@ -214,7 +214,7 @@ func (s testSetup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 }
 
 // This test runs one setup. With BROWNOUT_BUGS set, it runs enough setups to cover every pair of parameter values.
-func TestBrokenStoreIsCaughtAcrossSubcommandsWorkloadsAndTopologies(t *testing.T) {
+func TestLiveBrokenStoreIsCaughtAcrossSubcommandsWorkloadsAndTopologies(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	bin := builtBinariesDir(t)
