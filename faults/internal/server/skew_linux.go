@@ -255,7 +255,8 @@ func (m *skewMeter) Healed(ctx context.Context) (r fault.Reading, a fault.Answer
 		if s.Last, err = m.readClock(ctx, i); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if r, a, err = fault.JudgeHeal(judgeSkewHeal, s); !a.Yes {
+		r, a, err = fault.JudgeHeal(judgeSkewHeal, s)
+		if !a.Yes {
 			break
 		}
 	}

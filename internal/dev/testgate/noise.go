@@ -24,8 +24,9 @@ type realHost struct{}
 
 func (realHost) awaitQuiet() error {
 	deadline := time.Now().Add(quietTimeout)
+	polls := time.Tick(time.Second)
 	for {
-		used, err := cpusUsedDuring(func() { time.Sleep(time.Second) })
+		used, err := cpusUsedDuring(func() { <-polls })
 		if err != nil || used.busy <= maxNoiseCPUs {
 			return err
 		}
