@@ -7,8 +7,8 @@ DEV      = bin/brownout-dev
 PREFIX  ?= /usr/local
 export CGO_ENABLED = 0
 # These flags cut compile time: no debug information, one thread for each package, and less GC in the
-# compiler. For a debugger, build with plain `go build ./cmd/brownout`.
-export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=400' $(GOFLAGS)
+# compiler and linker. For a debugger, build with plain `go build ./cmd/brownout`.
+export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=400 GOMAXPROCS=1' $(GOFLAGS)
 # Recipes run with a Go that is new enough first on the PATH, and leave no files of root's in a user's clone.
 SHELL       := .ci/with-go
 .SHELLFLAGS := /bin/sh -c
@@ -126,12 +126,8 @@ lint: ## gofumpt, go vet, staticcheck, tidy modules, workflows, BPF objects; typ
 fmt: ## format all files
 	@$(GO) tool gofumpt -w $$(git ls-files '*.go')
 
-ci: ## what .ci/run calls: lint, both test suites, the race detector, the install, containers and a virtual machine
-	@# The virtual machine uses one core and has its own clock, so it runs beside lint.
-	@for step in '-j2 -O lint vmtest VMTEST=-quick' test test-stores race installtest container; do \
-		start=$$(date +%s); $(MAKE) --no-print-directory $$step || exit; \
-		echo "=== ci: make $$step took $$(($$(date +%s) - start)) s ==="; \
-	done
+ci: ## what .ci/run calls: lint, the tests, the race detector, the install, containers and a virtual machine
+	@.ci/steps
 
 clean: ## remove build output; `brownout clean` removes what a killed run left on the host
 	@rm -rf bin dist

@@ -39,7 +39,8 @@ func scheduleTests(packages []testedPackage, s suite) []goTestCall {
 		return callFor(packages, needs.ExternalPrefix, "-p", "3")
 	case raceSuite:
 		concurrent := slices.DeleteFunc(packages, func(p testedPackage) bool { return !p.concurrent })
-		return callFor(concurrent, "", "-race", "-short")
+		// Optimizing the code would take longer than it saves in these tests.
+		return callFor(concurrent, "", "-race", "-short", "-gcflags=all=-N -l -dwarf=false -c=1")
 	case accuracySuite:
 		return callForEachTest(packages, needs.AccuracyPrefix)
 	}

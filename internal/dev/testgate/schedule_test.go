@@ -23,7 +23,7 @@ func TestEachTestRunsInTheSuiteOfItsPrefix(t *testing.T) {
 			{"-p", "1", "-run", "^TestExclusive", "cluster"},
 		},
 		storesSuite:   {{"-p", "3", "-run", "^TestExternal", "store"}},
-		raceSuite:     {{"-race", "-short", "-skip", prefixed, "faults"}},
+		raceSuite:     {{"-race", "-short", "-gcflags=all=-N -l -dwarf=false -c=1", "-skip", prefixed, "faults"}},
 		accuracySuite: {{"-run", "^TestAccuracyA$", "faults"}, {"-run", "^TestAccuracyB$", "faults"}},
 	} {
 		if diff := cmp.Diff(want, scheduleTests(packages, s)); diff != "" {
