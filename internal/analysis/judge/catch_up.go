@@ -24,17 +24,25 @@ type catchUpTracker struct {
 }
 
 // measureCatchUp returns the longest time that any of the nodes selected by s took to catch up with the leader after a
-// fault was healed. For each node it considers the faults on that node, or all faults if none was on the node.
+// fault was healed. By default, it selects the nodes of the faults. After a fault on links it selects all nodes,
+// because any replica may have fallen behind.
 func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric.SeriesValue {
+	selectsAll := false
 	if s.Nodes == "" {
-		// A fault on links adds no node, because any replica may fall behind. An empty selector selects them all.
 		var faulted []string
 		for _, f := range faults {
-			faulted = append(faulted, f.Site().Nodes...)
+			site := f.Site()
+			faulted = append(faulted, site.Nodes...)
+			selectsAll = selectsAll || len(site.Links) > 0
 		}
 		s.Nodes = strings.Join(faulted, ",")
 	}
-	selected := selector.Parse(s.Nodes)
+	required := selector.Parse(s.Nodes)
+	selected := required
+	if selectsAll {
+		selected = selector.Parse("")
+	}
+
 	nodes := map[string]*catchUpTracker{}
 	err := run.ReadSeries(rec.fsys, func(series run.Series) run.Sink {
 		if series.Source != run.ReplicationSource {
@@ -68,7 +76,7 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 	if err != nil {
 		return metric.SeriesValue{Problem: oneLine(err.Error())}
 	}
-	for _, w := range selected.Words {
+	for _, w := range required.Words {
 		if w.Kind == selector.Node && nodes[w.Name] == nil {
 			return metric.SeriesValue{Problem: "telemetry has no replication position of " + w.Name}
 		}
@@ -105,17 +113,21 @@ func (rec *record) undisturbedTime(from, to int64) int64 {
 	return to - from - rec.correction.lostTime(from, to)
 }
 
-// healTimesOf returns the sorted times at which the faults on a node were healed, or those of all faults if none was on
-// the node. Overlapping faults count as one.
+// healTimesOf returns the sorted times at which the faults on a node and on its links were healed, or those of all
+// faults if none was on the node itself. Overlapping faults count as one.
 func healTimesOf(node string, faults []metric.Fault) (heals []int64) {
 	var all, own []run.Span
+	wasFaulted := false
 	for _, f := range faults {
-		all = append(all, run.Span{Start: f.Start, End: f.End})
-		if slices.Contains(f.Nodes, node) {
-			own = append(own, all[len(all)-1])
+		site, span := f.Site(), run.Span{Start: f.Start, End: f.End}
+		all = append(all, span)
+		if site.Touches(node) {
+			own = append(own, span)
 		}
+		wasFaulted = wasFaulted || slices.Contains(site.Nodes, node)
 	}
-	if own == nil {
+
+	if !wasFaulted {
 		own = all
 	}
 	for _, s := range metric.Union(own) {

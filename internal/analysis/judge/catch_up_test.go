@@ -114,3 +114,35 @@ func TestCatchUpAfterAFaultOnLinksIsThatOfTheSlowestReplica(t *testing.T) {
 	got := rec.measureCatchUp(metric.Series{}, []metric.Fault{{Fault: partition}})
 	assertEqual(t, "reading", got, caughtUpResult("n2", 2*s))
 }
+
+func TestCatchUpAfterAKillAndAPartitionCoversBoth(t *testing.T) {
+	faults := []metric.Fault{
+		{Fault: run.Fault{Nodes: []string{"n1"}, Start: s, End: 2 * s}},
+		{Fault: run.Fault{Nodes: []string{"n1>n3", "n3>n1"}, Start: 4 * s, End: 5 * s}},
+	}
+	level := func(node string, at int64) run.Sample { return positionSample(node, at, 10, 10) }
+	for _, tt := range []struct {
+		name    string
+		samples []run.Sample
+		want    metric.SeriesValue
+	}{
+		{
+			"the partitioned node is slow",
+			[]run.Sample{level("n1", 3*s), level("n3", 3*s), level("n1", 6*s), level("n3", 8*s)},
+			caughtUpResult("n3", 3*s),
+		},
+		{
+			"the killed node is slow after the partition",
+			[]run.Sample{level("n1", 3*s), level("n3", 3*s), level("n3", 6*s), level("n1", 8*s)},
+			caughtUpResult("n1", 3*s),
+		},
+		{
+			"the killed node has no samples",
+			[]run.Sample{level("n3", 3*s), level("n3", 6*s)},
+			metric.SeriesValue{Problem: "telemetry has no replication position of n1"},
+		},
+	} {
+		rec := &record{fsys: telemetryOf(t, tt.samples...)}
+		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{}, faults), tt.want)
+	}
+}
