@@ -204,7 +204,7 @@ func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
 	for _, f := range j.res.Faults {
 		damagedAtRest := effectsOf(f).All(plan.DamagesData | plan.EndsProcess)
 		for _, n := range failure.Nodes {
-			if damagedAtRest && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.StageReady {
+			if damagedAtRest && slices.Contains(f.Site().Nodes, n.Node) && failure.Stage == run.StageReady {
 				return finding{run.FaultNotHealed, fmt.Sprintf(
 					"%s damaged the files of %s, and a store may refuse to run on damaged data", f.ID, n.Node)}
 			}
@@ -249,7 +249,8 @@ func (j *judgement) findUnhealedFault() finding {
 			continue
 		}
 		restarted := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
-			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlackNanos && slices.Contains(f.Nodes, e.Node)
+			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlackNanos &&
+				slices.Contains(f.Site().Nodes, e.Node)
 		})
 		probed := j.rec.hasEvent(f.ID, run.FaultHealVerified)
 		if !restarted || (probed && !restartProvesHeal(f)) {

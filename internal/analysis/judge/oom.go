@@ -24,7 +24,7 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 		d, _ := run.Unpack[run.OOMData](e) // the event was validated when it was read
 		active := func(matches func(run.Fault) bool) int {
 			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
-				return matches(f) && slices.Contains(f.Nodes, e.Node) &&
+				return matches(f) && slices.Contains(f.Site().Nodes, e.Node) &&
 					f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
 			})
 		}

@@ -338,7 +338,7 @@ func (rec *record) restartTime(f *run.Fault) (longest int64) {
 		switch at, starting := started[e.Node]; {
 		case e.T > f.End+faultTimeSlackNanos:
 			return longest
-		case e.Type == run.NodeStarted && slices.Contains(f.Nodes, e.Node):
+		case e.Type == run.NodeStarted && slices.Contains(f.Site().Nodes, e.Node):
 			started[e.Node] = e.T
 		case e.Type == run.NodeReady && starting:
 			longest = max(longest, e.T-at)

@@ -52,7 +52,7 @@ func (j *judgement) restartHint(e run.Event) string {
 	t := j.rec.plan.Target
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
 		wasActive := f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
-		return wasActive && slices.Contains(f.Nodes, e.Node) && mayCrashWithoutRestart(f)
+		return wasActive && slices.Contains(f.Site().Nodes, e.Node) && mayCrashWithoutRestart(f)
 	})
 	if i < 0 || t.Restart != nil || isPolicyRestart(e) {
 		return ""

@@ -34,7 +34,8 @@ func markDiskErrorExitsExpected(events []run.Event) {
 func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 	affectsNode := map[string]bool{} // ids of the faults that fail file operations on the exited node
 	for _, e := range events {
-		if (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) && effectsOfEvent(e).Any(plan.FailsFileOps) {
+		isOnNode := e.Node == exit.Node || slices.Contains(e.Site().Nodes, exit.Node)
+		if isOnNode && effectsOfEvent(e).Any(plan.FailsFileOps) {
 			affectsNode[e.Fault] = true
 		}
 	}

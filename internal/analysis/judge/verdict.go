@@ -224,7 +224,7 @@ func (j *judgement) findNodeCrash() finding {
 	}
 	d, err := run.Unpack[run.ExitData](*e)
 	tampered := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool {
-		return run.CauseOf(f.Measured) == run.CauseRemovedExternally && slices.Contains(f.Nodes, e.Node) &&
+		return run.CauseOf(f.Measured) == run.CauseRemovedExternally && slices.Contains(f.Site().Nodes, e.Node) &&
 			f.Start <= e.T
 	})
 	if err != nil || !d.Crashed() || tampered {

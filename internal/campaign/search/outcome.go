@@ -273,7 +273,8 @@ func findMemoryPressureKill(events []run.Event) int {
 	}
 	// Compare times, not event order: the kill can be recorded before the fault fired or after it was healed.
 	pressure := func(e run.Event) bool {
-		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
+		return e.Type == run.FaultFired && e.Kind == "memory.pressure" &&
+			slices.Contains(e.Site().Nodes, events[i].Node) &&
 			time.Duration(events[i].T-e.T).Abs() < MaxFaultLength+MinRecoveryTimeout+NodeCheckTime
 	}
 	if !slices.ContainsFunc(events, pressure) {

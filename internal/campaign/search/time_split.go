@@ -107,7 +107,7 @@ func (r *runState) apply(e run.Event) {
 		r.starting[e.Node] = true
 		// A crash is reported as healed only after the recovery.
 		maps.DeleteFunc(r.faults, func(_ string, f run.Event) bool {
-			return f.Requested["restart_ns"] != nil && slices.Contains(f.Nodes, e.Node)
+			return f.Requested["restart_ns"] != nil && slices.Contains(f.Site().Nodes, e.Node)
 		})
 	case run.NodeReady, run.NodeExited:
 		delete(r.starting, e.Node)
