@@ -192,7 +192,7 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	defer func() { err = errors.Join(err, shutdown()) }()
 	var rows []fault.Row
 	for _, kind := range quickCalibrationKinds {
-		if time.Since(began) > quickStartDeadline {
+		if len(rows) > 0 && time.Since(began) > quickStartDeadline { // even a slow host measures one fault
 			break
 		}
 		i := slices.IndexFunc(mechanismTable, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })

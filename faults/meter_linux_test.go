@@ -3,6 +3,7 @@ package faults_test
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -137,6 +138,29 @@ func TestLiveInterruptedPauseResumesTheNode(t *testing.T) {
 	}
 }
 
+// calibrationMu keeps calibrations apart, because they name their cluster after the process.
+var calibrationMu sync.Mutex
+
+// A slow host gets through fewer kinds of fault, and may miss their tolerances.
+func TestLiveQuickCalibrationBeginsWithNetworkDelayAndSupportsEachVerdict(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	calibrationMu.Lock()
+	defer calibrationMu.Unlock()
+
+	rows, err := faults.Quick(t.Context(), "/proc/self/exe")
+	if err != nil || len(rows) == 0 || rows[0].Kind != "net.delay" {
+		t.Fatalf("%+v, %v; want net.delay first", rows, err)
+	}
+	for _, r := range rows {
+		isMeasured := r.Verdict == faults.RowOK && r.Requested != ""
+		isExplained := r.Verdict == faults.RowOff && r.Why != ""
+		if r.Provider == "" || (!isMeasured && !isExplained) {
+			t.Errorf("want a provider, and a measurement or a reason: %+v", r)
+		}
+	}
+}
+
 func TestAccuracyQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
 	needs.QuietHost(t)
 	needs.Host(t, needs.Root)
@@ -145,12 +169,12 @@ func TestAccuracyQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
 		t.Fatal(err)
 	}
 	measured := map[string]bool{}
-	for _, r := range rows { // ignore the verdict, since a busy host may make a row inaccurate
-		measured[r.Kind] = r.Provider != "" && r.Requested != "" && r.N > 0
+	for _, r := range rows {
+		measured[r.Kind] = r.Verdict == faults.RowOK && r.Provider != "" && r.Requested != "" && r.N > 0
 	}
 	for _, kind := range []string{"net.delay", "disk.delay"} {
 		if !measured[kind] {
-			t.Errorf("%s was not measured: %+v", kind, rows)
+			t.Errorf("%s was not measured within its tolerance: %+v", kind, rows)
 		}
 	}
 }
@@ -159,6 +183,9 @@ func TestAccuracyQuickCalibrationMeasuresNetworkAndDiskDelay(t *testing.T) {
 func TestLiveCalibrateMeasuresClockOffset(t *testing.T) {
 	t.Parallel()
 	startCluster(t, 1) // skips the test if this host cannot run a cluster
+	calibrationMu.Lock()
+	defer calibrationMu.Unlock()
+
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})
 	if err != nil {
 		t.Fatal(err)
