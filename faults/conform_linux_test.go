@@ -14,7 +14,6 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// vmtest selects subtests of this test by the names of their groups.
 func TestLiveProvidersInjectChangeAndHeal(t *testing.T) {
 	t.Parallel()
 	for _, g := range providerGroups {
@@ -25,6 +24,7 @@ func TestLiveProvidersInjectChangeAndHeal(t *testing.T) {
 	}
 }
 
+// vmtest selects subtests of this test by the names of their groups.
 func TestAccuracyProvidersAreVerifiedWithinTolerance(t *testing.T) {
 	needs.QuietHost(t)
 	for _, g := range providerGroups {

@@ -279,6 +279,33 @@ func TestAccuracyCPUStealMeasurementExcludesAnEarlierFault(t *testing.T) {
 	}
 }
 
+// Kernel threads compete with the cgroup of the whole run, so its weight bounds what the busy loops take from them.
+func TestLiveCPUContentionAtMaximumWeightKeepsTheWeightOfTheRunBounded(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	provider := faults.NewBench(faults.Bed{Cluster: c}).Source("cpu.contend", cpuCgroupProvider(t))
+	before, err := c.Group().CPUShares()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	params := faults.Dose{"burners": int64(1), "weight": int64(cgroup.MaxShares)}
+	contention, err := provider.Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, params)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := c.Group().CPUShares(); err != nil || got != 8192 {
+		t.Errorf("the run has %d CPU shares, %v; want 8192", got, err)
+	}
+
+	if err := contention.Heal(t.Context()); err != nil {
+		t.Error(err)
+	}
+	if got, err := c.Group().CPUShares(); err != nil || got != before {
+		t.Errorf("after the heal, the run has %d CPU shares, %v; want %d", got, err, before)
+	}
+}
+
 // The busy loops of cpu.contend must not starve kernel threads that the whole host depends on, such as those that write
 // file system journals.
 func TestAccuracyCPUContentionDoesNotStarveKernelThreads(t *testing.T) {

@@ -3,9 +3,12 @@ package faults_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -29,6 +32,8 @@ func TestLiveNodeResourceLimitsSurviveARestartAndAreWatched(t *testing.T) {
 	if s := readNodeState(n); s.Quota.Percent() != 20 || s.MemoryLimit != 64<<20 {
 		t.Errorf("after the restart: %+v; want 20 %% of a CPU and 64 MiB", s)
 	}
+	checkFileLimit(t, n, 200)
+	checkDiskIsLimited(t, n)
 
 	dir, version, err := n.Group().Dir("memory")
 	if err != nil {
@@ -46,6 +51,75 @@ func TestLiveNodeResourceLimitsSurviveARestartAndAreWatched(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Error("the removal of the memory limit was not noticed")
 	}
+}
+
+// checkFileLimit checks that a process of the node has the given hard limit of open files.
+func checkFileLimit(t *testing.T, n *cluster.Node, want int) {
+	t.Helper()
+	pids, err := n.Pids()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var limits []byte
+	for _, pid := range pids {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid)) // a probe may have exited
+		limits = append(limits, text...)
+	}
+	if !regexp.MustCompile(fmt.Sprintf(`Max open files +\d+ +%d `, want)).Match(limits) {
+		t.Errorf("no process of the node is limited to %d open files:\n%s", want, limits)
+	}
+}
+
+// checkDiskIsLimited checks lower bounds on the duration of writes. Under a rate limit, each write or
+// fsync waits only for those before it, so the last one is free.
+func checkDiskIsLimited(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	for _, tt := range []struct {
+		limit                  string
+		writers, writes, bytes int
+		atLeast                time.Duration
+	}{
+		{"a latency of 10 ms", 1, 1, 1, 10 * time.Millisecond},
+		{"200 IOPS", 20, 5, 1, 900 * time.Millisecond},
+		{"1 MiB/s", 1, 4, 256 << 10, 700 * time.Millisecond},
+	} {
+		began := time.Now()
+		var writers sync.WaitGroup
+		for range tt.writers {
+			writers.Go(func() {
+				if err := writeSyncedFile(n.Data(), tt.writes, tt.bytes); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		writers.Wait()
+
+		took := time.Since(began)
+		t.Logf("%s: %v", tt.limit, took)
+		if took < tt.atLeast {
+			t.Errorf("with %s, the writes took %v, want at least %v", tt.limit, took, tt.atLeast)
+		}
+	}
+}
+
+// writeSyncedFile writes to a new file in dir, with an fsync after each write.
+func writeSyncedFile(dir string, writes, bytes int) error {
+	f, err := os.CreateTemp(dir, "limits")
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	for range writes {
+		if _, err := f.Write(make([]byte, bytes)); err != nil {
+			return err
+		}
+		if err := f.Sync(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func TestAccuracyNodeResourceLimitsAreVerifiedAfterARestart(t *testing.T) {

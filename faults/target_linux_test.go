@@ -153,8 +153,8 @@ func TestLivePauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
 		{"process.pause", "freezer2", "paused for", pause},
 		{"process.pause", "sigstop", "paused for", pause},
 		{"process.pause", "freezer1", "paused for", pause},
-		{"gc.pause", "emulated", "emulated by stopping the process: paused for", pause},
-		{"process.kill", "signal", "exited", faults.Dose{"restart_ns": 100 * ms}},
+		{"gc.pause", "emulated", "emulated by stopping the process", pause},
+		{"process.kill", "signal", "down for", faults.Dose{"restart_ns": 100 * ms}},
 	} {
 		p := bench.Source(tt.kind, tt.provider)
 		if errors.Is(p.Probe(t.Context()), errors.ErrUnsupported) { // a host may lack one of the freezers
@@ -167,7 +167,7 @@ func TestLivePauseAndKillAreVerifiedOnAnIdleProcess(t *testing.T) {
 		}
 		<-inj.(interface{ Done() <-chan struct{} }).Done()
 		r := awaitMeasureResult(t, m, tt.params, 100*time.Millisecond, showsEffect(tt.kind))
-		if r.Yes && !strings.Contains(r.Why, tt.want) {
+		if !strings.Contains(r.Why, tt.want) {
 			t.Errorf("%s by %s: %q, want %q", tt.kind, tt.provider, r.Why, tt.want)
 		}
 		if err := inj.Heal(t.Context()); err != nil {

@@ -46,6 +46,7 @@ func TestNarrationOfRecordedLessonShowsTheFaultAndItsFix(t *testing.T) {
 	}
 	narrator.End(res)
 
+	checkPassed(t, res)
 	checkNarrationShowsSlowNetwork(t, narration.String())
 	checkHistoryIsCorrect(t, res)
 	if fix := res.Fixes[0]; fix.Slow.P50 < 20e6 || fix.Fixed.P50 > fix.Slow.P50/2 {

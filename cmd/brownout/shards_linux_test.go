@@ -41,10 +41,16 @@ func TestLiveShardsStayConsistentUnderLeaderFaults(t *testing.T) {
 
 func TestAccuracyOnlyTheShardsOfAKilledNodeChangeLeaders(t *testing.T) {
 	needs.QuietHost(t)
-	res, leaders := runShardedScenario(t)
+	res, leaders, leaderAtFault := runShardedScenario(t)
 	checkPassed(t, res)
 	if res.Progress.Verdict != "ok" {
 		t.Errorf("progress: %+v", res.Progress)
+	}
+
+	for _, f := range res.Faults {
+		if f.Nodes[0] != leaderAtFault[f.ID] {
+			t.Errorf("%s hit %s, but the leader of its shard was %s", f.ID, f.Nodes[0], leaderAtFault[f.ID])
+		}
 	}
 
 	killed := res.Faults[1].Nodes[0]
@@ -57,8 +63,9 @@ func TestAccuracyOnlyTheShardsOfAKilledNodeChangeLeaders(t *testing.T) {
 }
 
 // runShardedScenario injects faults into the leaders of two of three shards. Each fault must hit its shard's leader.
-// Every shard must be linearizable and identical on all nodes. It returns the successive leaders of each shard.
-func runShardedScenario(t *testing.T) (res run.Result, leaders [3][]string) {
+// Every shard must be linearizable and identical on all nodes. It returns the successive leaders of each shard,
+// and for each fault the last recorded leader of its shard. On a slow host, that record can lag behind an election.
+func runShardedScenario(t *testing.T) (res run.Result, leaders [3][]string, leaderAtFault map[string]string) {
 	needs.Host(t, needs.Root)
 	_, file := writeScenario(t, shardedScenario)
 	res, dir := runForResult(t, file)
@@ -77,19 +84,22 @@ func runShardedScenario(t *testing.T) (res run.Result, leaders [3][]string) {
 		t.Fatal(err)
 	}
 	shardOf := map[string]int{"f1": 1, "f2": slots.ShardOf("k7", 3)}
+	leaderAtFault = map[string]string{}
 	for _, e := range events {
 		switch e.Type {
 		case run.LeaderChanged:
 			shard := int(e.Data["shard"].(float64))
 			leaders[shard] = append(leaders[shard], e.Node)
 		case run.FaultFired:
-			if led := leaders[shardOf[e.Fault]]; !slices.Contains(led, e.Nodes[0]) {
-				t.Errorf("%s hit %s, but the leaders of its shard were %q", e.Fault, e.Nodes[0], led)
+			led := leaders[shardOf[e.Fault]]
+			if !slices.Contains(led, e.Nodes[0]) {
+				t.Fatalf("%s hit %s, but the leaders of its shard were %q", e.Fault, e.Nodes[0], led)
 			}
+			leaderAtFault[e.Fault] = led[len(led)-1]
 		}
 	}
 	if led := leaders[shardOf["f2"]]; len(led) < 2 {
 		t.Errorf("no election followed the kill of a shard's leader: %q", led)
 	}
-	return res, leaders
+	return res, leaders, leaderAtFault
 }

@@ -16,7 +16,7 @@ func TestRecordedSlowFsyncIsVerifiedAndExceedsTheExpectedLatency(t *testing.T) {
 	t.Parallel()
 	dir, res := slowFsyncRecording.judge(t)
 	stored, err := run.ReadResult(os.DirFS(dir))
-	if err != nil || res.Verdict != stored.Verdict || res.Verdict == run.Pass {
+	if err != nil || res.Verdict != stored.Verdict || res.Verdict != run.Fail {
 		t.Errorf("the verdict is %s, and was %s when recorded, %v: %s", res.Verdict, stored.Verdict, err, res.Why)
 	}
 

@@ -189,11 +189,17 @@ func (b *Bench) baselineUsageOf(_ context.Context, nodes []string, d fault.Dose)
 	if l := b.Started.Load(); l != nil && b.Baseline.End > b.Baseline.Start {
 		from, to = l.Time(b.Baseline.Start), l.Time(b.Baseline.End)
 	}
-	b.usageHistory.mu.Lock()
-	defer b.usageHistory.mu.Unlock()
+	return b.usageHistory.measureBaseline(nodes, from, to)
+}
+
+// measureBaseline returns each node's CPU usage between two times, in percent of one CPU, and remembers it.
+func (h *usageHistory) measureBaseline(nodes []string, from, to time.Time) (map[string]float64, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
 	var first, last *usageSample
-	for i := range b.usageHistory.samples {
-		m := &b.usageHistory.samples[i]
+	for i := range h.samples {
+		m := &h.samples[i]
 		if m.when.Before(from) || m.when.After(to) {
 			continue
 		}
@@ -206,13 +212,14 @@ func (b *Bench) baselineUsageOf(_ context.Context, nodes []string, d fault.Dose)
 		return nil, errors.New("of_demand: the baseline is too short to measure CPU usage; " +
 			"use a baseline of 1s or more")
 	}
+
 	used := map[string]float64{}
-	if b.usageHistory.lastBaselineUsage == nil {
-		b.usageHistory.lastBaselineUsage = map[string]float64{}
+	if h.lastBaselineUsage == nil {
+		h.lastBaselineUsage = map[string]float64{}
 	}
 	for _, n := range nodes {
 		used[n] = 100 * float64(last.cpuTimeByNode[n]-first.cpuTimeByNode[n]) / float64(last.when.Sub(first.when))
-		b.usageHistory.lastBaselineUsage[n] = used[n]
+		h.lastBaselineUsage[n] = used[n]
 	}
 	return used, nil
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"brownout/internal/dev/needs"
+	"brownout/internal/run"
 )
 
 // A defect describes a broken store and its correct counterpart, which differ in one switch.
@@ -195,7 +196,7 @@ const (
 )
 
 // run returns the exit code and the output of the setup's command.
-func (s testSetup) run(t *testing.T, bin string, broken bool) (int, []byte) {
+func (s testSetup) run(t *testing.T, bin, outDir string, broken bool) (int, []byte) {
 	dir := t.TempDir()
 	if err := os.Link(filepath.Join(bin, "brokenstore"), filepath.Join(dir, "brokenstore")); err != nil {
 		t.Fatal(err)
@@ -203,7 +204,7 @@ func (s testSetup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 	if err := os.WriteFile(filepath.Join(dir, "scenario.yaml"), []byte(s.scenario(broken)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{s.command, "scenario.yaml", "--seed", "1", "--out", filepath.Join(t.ArtifactDir(), "out")}
+	args := []string{s.command, "scenario.yaml", "--seed", "1", "--out", outDir}
 	if s.command != "run" {
 		args = append(args, "--for", "15s", "--jobs", "1", "--shrink", "0", "--tries", "1")
 	}
@@ -211,6 +212,19 @@ func (s testSetup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 	cmd.Dir = dir
 	printed, _ := cmd.CombinedOutput() // the exit code is the result
 	return cmd.ProcessState.ExitCode(), printed
+}
+
+// checkHistoryIsCorrect requires that a run checked its history, even if a slow host made it inconclusive.
+func checkHistoryIsCorrect(t *testing.T, runDir string) {
+	t.Helper()
+	result, err := run.ReadResult(os.DirFS(runDir))
+	failOnError(t, err)
+	if c := result.Consistency; c.Verdict != "ok" || c.Evidence.N == 0 {
+		t.Errorf("consistency is %s, with the evidence %+v: %s", c.Verdict, c.Evidence, c.Why)
+	}
+	if d := result.Durability; d.Verdict != "ok" || d.Evidence.N == 0 {
+		t.Errorf("durability is %s, with the evidence %+v: %s", d.Verdict, d.Evidence, d.Why)
+	}
 }
 
 // This test runs one setup. With BROWNOUT_BUGS set, it runs enough setups to cover every pair of parameter values.
@@ -232,12 +246,16 @@ func TestLiveBrokenStoreIsCaughtAcrossSubcommandsWorkloadsAndTopologies(t *testi
 				clusterSlots <- struct{}{}
 				defer func() { <-clusterSlots }()
 				t.Run(strings.Join(append(s.parameters(), kind), "/"), func(t *testing.T) {
-					code, printed := s.run(t, bin, want == exitViolation)
+					outDir := filepath.Join(t.ArtifactDir(), "out")
+					code, printed := s.run(t, bin, outDir, want == exitViolation)
 					if code == exitInconclusive && want == exitPass {
 						inconclusive.Add(1)
 						t.Logf("inconclusive:\n%s", printed)
 					} else if code != want {
 						t.Errorf("exit %d, want %d:\n%s", code, want, printed)
+					}
+					if want == exitPass && s.command == "run" {
+						checkHistoryIsCorrect(t, outDir)
 					}
 				})
 			})
