@@ -24,10 +24,12 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 		return err
 	}
 
-	// Without privileges, every other check would fail for the same reason.
-	if err := runner.RequireClusterPrivileges(); err != nil && !o.json {
-		fmt.Fprintln(o.out, wrapMessage("brownout "+err.Error(), o.term.Width))
-		return &silentError{exitUnsupported}
+	if err := runner.RequireClusterPrivileges(); err != nil {
+		if !o.json { // every other check would fail for the same reason
+			fmt.Fprintln(o.out, wrapMessage("brownout "+err.Error(), o.term.Width))
+			return &silentError{exitUnsupported}
+		}
+		o.printError(err.Error())
 	}
 
 	rows := faults.Survey(ctx)

@@ -23,7 +23,7 @@ type privilegeError struct {
 func (e *privilegeError) Error() string {
 	advice := "Run:"
 	if e.lack.IsConfined {
-		advice = "A container needs root and --privileged. On its host, in this directory, run:"
+		advice = "Start this container as root with --privileged, or run this on its host:"
 	}
 	return fmt.Sprintf("cannot %s: %s\n%s\n  %s", e.action, e.lack.Why, advice, e.command)
 }
