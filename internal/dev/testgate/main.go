@@ -34,6 +34,7 @@ func main() {
 	stores := flag.Bool("stores", false, "run the tests that need third-party programs")
 	live := flag.Bool("live", false, "run the tests on real clusters")
 	accuracy := flag.Bool("accuracy", false, "run the tests of tolerances")
+	wrapper := flag.String("toolexec", "", "path of a program through which go test runs the compiler and the linker")
 	only := flag.Bool("summary", false, "summarize standard input")
 	flag.Parse()
 	if *only {
@@ -41,6 +42,9 @@ func main() {
 	}
 
 	flags := []string{"test", "-count=1", "-vet=off", "-timeout", "20m", "-json"} // make lint runs vet
+	if *wrapper != "" {
+		flags = append(flags, "-toolexec", `"`+*wrapper+`"`)
+	}
 	selected := defaultSuite
 	switch {
 	case *race:
