@@ -24,7 +24,7 @@ func TestLiveProvidersInjectChangeAndHeal(t *testing.T) {
 	}
 }
 
-// vmtest selects subtests of this test by the names of their groups.
+// vmtest selects subtests of this test and the live one by the names of their groups.
 func TestAccuracyProvidersAreVerifiedWithinTolerance(t *testing.T) {
 	needs.QuietHost(t)
 	for _, g := range providerGroups {

@@ -37,6 +37,9 @@ func TestOperationStreamMatchesGoldenDigest(t *testing.T) {
 
 // The digest must be the SHA-256 of the operations as encoding/json writes them.
 func TestOperationDigestIsHashOfJSONEncoding(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
 	for _, tt := range []struct {
 		name   string
 		change func(*plan.Load)

@@ -7,7 +7,6 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-
 func TestNodeRestartsWithTheRequestedData(t *testing.T) {
 	all, old, none := nodeData{"n1", true, true}, nodeData{"n1", true, false}, nodeData{"n1", false, false}
 	restart := func(mode string, n nodeData) restartSamples {

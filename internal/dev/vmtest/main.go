@@ -37,7 +37,7 @@ func main() {
 	flag.StringVar(&opt.pkgFilter, "only", "", "part of the import paths of the packages to test")
 	flag.StringVar(&opt.run, "run", "", "pattern of the tests to run, in place of each package's own")
 	flag.BoolVar(&opt.fullRuns, "runs", true, "include whole runs of brownout, which take minutes")
-	flag.BoolVar(&opt.quick, "quick", false, "the gate's subset: the first kernel, and one whole run")
+	flag.BoolVar(&opt.quick, "quick", false, "the gate's subset: the first kernel, one whole run, and no tolerances")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := testKernels(ctx, opt)

@@ -3,7 +3,10 @@ package main
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
+
+	"brownout/internal/dev/needs"
 )
 
 const module = "brownout/"
@@ -24,15 +27,23 @@ var kernelSuites = []suite{
 	{pkg: module + "internal/sys/dm", run: "."},
 	{pkg: module + "internal/sys/tracepoint", run: "Verifier"},
 	{pkg: module + "cluster", run: "HasItsOwnNamespaces|KilledNode|GSOSegments|SeesItsOwnCgroup"},
-	// The groups "cpu" and "pin" are left out: CPU burners keep the probe from starting on an emulated CPU, pinning
-	// needs two CPUs, and the freezer-based quota behaves the same on every host. TestGuestScenarios covers the io
-	// controller. The machine has its own clock, so tolerances hold in it even on a busy host.
-	{
-		pkg: module + "faults",
-		run: "^TestLiveNetemCoexists|^TestLiveBlockProviders|^TestAccuracyNetem|" +
-			"^TestAccuracyProviders/^netem$|^TestAccuracyProviders/^dm-|" +
-			"^TestAccuracyProviders/^quota$|^TestAccuracyProviders/^memory$",
-	},
+}
+
+// providerGroups are the groups of fault providers to test. "cpu" and "pin" are left out: CPU burners keep the probe
+// from starting on an emulated CPU, pinning needs two CPUs, and the freezer-based quota behaves the same on every host.
+// TestGuestScenarios covers the io controller.
+var providerGroups = []string{"netem", "dm-delay", "dm-flakey", "quota", "memory"}
+
+// faultsSuite returns the tests of providers in the tiers with the given prefixes.
+func faultsSuite(prefixes ...string) suite {
+	patterns := []string{"^TestLiveBlockProviders"}
+	for _, prefix := range prefixes {
+		patterns = append(patterns, "^"+prefix+"Netem")
+		for _, group := range providerGroups {
+			patterns = append(patterns, "^"+prefix+"Providers/^"+group+"$")
+		}
+	}
+	return suite{pkg: module + "faults", run: strings.Join(patterns, "|")}
 }
 
 // A selection holds the command-line flags that choose the tests to run.
@@ -51,8 +62,15 @@ func (sel selection) suites() []suite {
 	case sel.quick:
 		guest.run = "^TestGuestDoctor|^TestGuestScenarios$/^readme$"
 	}
+
+	// The machine has its own clock, so tolerances hold in it even on a busy host.
+	faults := faultsSuite(needs.LivePrefix, needs.AccuracyPrefix)
+	if sel.quick {
+		faults = faultsSuite(needs.LivePrefix)
+	}
+
 	var chosen []suite
-	for _, s := range append([]suite{guest}, kernelSuites...) {
+	for _, s := range slices.Concat([]suite{guest}, kernelSuites, []suite{faults}) {
 		if sel.run != "" {
 			s.run = sel.run
 		}
@@ -74,8 +92,8 @@ func (s suite) command() string {
 	if !s.asUser {
 		env = "sudo " + env
 	}
-	return fmt.Sprintf("cd %s && %s ./test -test.v=test2json -test.paniconexit0 -test.timeout=30m -test.short %s",
-		s.dir(), env, shellQuote("-test.run="+s.run))
+	const flags = "-test.v=test2json -test.paniconexit0 -test.timeout=30m -test.short -test.parallel=1"
+	return fmt.Sprintf("cd %s && %s ./test %s %s", s.dir(), env, flags, shellQuote("-test.run="+s.run))
 }
 
 // testScript returns the shell script that runs suites in the machine.
