@@ -80,8 +80,11 @@ func TestOpeningWALSegmentSyncsItsDirtyPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	var pages unix.Cachestat_t
-	// cachestat needs Linux 6.5 or later
-	needs.Supported(t, unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0))
+	err = unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0)
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
+		t.Skip("needs cachestat(2): Linux 6.5, and no seccomp filter that blocks it")
+	}
+	needs.Supported(t, err)
 	if pages.Dirty == 0 {
 		t.Skip("needs a file system with writeback")
 	}
