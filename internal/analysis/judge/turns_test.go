@@ -148,3 +148,16 @@ func TestRecoveryTimeOfInterleavedRunsIncludesEachOthersTimeSlices(t *testing.T)
 	rec.setRecoveryTimes(heals, []run.Phase{{Name: "baseline", End: 8 * s}})
 	assertEqual(t, "recovery times", got, []int64{3500 * ms, 0, -1})
 }
+
+func TestBaselineOfOneSecondWithoutWarmupCanBeSteady(t *testing.T) {
+	rec := &record{measuredOps: &history.Table{}}
+	for id := int64(1); id < 100; id++ {
+		due := id * 10e6
+		rec.measuredOps.Add(&history.Op{
+			ID: id, Key: "k1", Kind: history.Put, Outcome: history.OK, Due: due, Call: due, Return: due + 1e6,
+		})
+	}
+
+	j := &judgement{rec: rec, res: &run.Result{Phases: []run.Phase{{Name: "baseline", Start: 1, End: 1e9}}}}
+	assertEqual(t, "reason", j.unsteadyBaselineReason(), "")
+}

@@ -444,6 +444,11 @@ func (j *judgement) unsteadyBaselineReason() string {
 	if !ok {
 		return "the run has no baseline phase"
 	}
+
+	// The event log records the time 0 as 1 ns, which would make a baseline of the minimum length too short.
+	if b.Start == 1 {
+		b.Start = 0
+	}
 	_, why := stats.CheckSteadyState(j.rec.latencySamples, j.rec.offeredTime(b.Start), j.rec.offeredTime(b.End))
 	return why
 }
