@@ -64,6 +64,7 @@ func TestNoiseExcludesWhatTheTestsCause(t *testing.T) {
 		"9 (a b) c) S 1 9 9 0 -1 4194304 0 0 0 0 1 2 30 40 20":   73,
 		"7 (testgate) S 1 7 7 0 -1 4194304 0 0 0 0 1 2 30 40 20": 0,
 		"5 (kworker) I 2 0 0 0 -1 69238880 0 0 0 0 1 2 0 0 20":   0,
+		"8 (daemon) Z 1 8 8 0 -1 4194304 0 0 0 0 1 2 30 40 20":   0,
 		"1 (init) S 0 1 1 0 -1 4194560 0 0 0 0 1 2 30 40 20":     3,
 	} {
 		if got := ticksOfOtherProgram(stat, 7); got != want {

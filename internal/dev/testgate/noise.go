@@ -104,9 +104,10 @@ func ticksOfOtherProgram(stat string, ownPID int) float64 {
 	}
 	pid, _, _ := strings.Cut(stat, " ")
 	own, children := field(14)+field(15), field(16)+field(17)
+	isZombie := afterName[0] == "Z" // such as a test's daemon, until init reaps it
 
 	switch {
-	case pid == strconv.Itoa(ownPID) || field(9)&kernelThreadFlag != 0:
+	case pid == strconv.Itoa(ownPID) || isZombie || field(9)&kernelThreadFlag != 0:
 		return 0
 	case pid == "1":
 		return float64(own)
