@@ -9,6 +9,8 @@ export CGO_ENABLED = 0
 # These flags cut compile time: no debug information, one thread for each package, and less GC in the
 # compiler and linker. For a debugger, build with plain `go build ./cmd/brownout`.
 export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=400 GOMAXPROCS=1' $(GOFLAGS)
+# Only tests import these large libraries, and they do not depend on their speed.
+GOFLAGS += $(foreach library,parquet-go andybalholm,'-gcflags=github.com/$(library)/...=-dwarf=false -c=1 -N -l')
 # Recipes run with a Go that is new enough first on the PATH, and leave no files of root's in a user's clone.
 SHELL       := .ci/with-go
 .SHELLFLAGS := /bin/sh -c

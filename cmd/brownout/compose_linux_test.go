@@ -169,7 +169,7 @@ func TestCheckedWriteThatInitSuggestsIsValid(t *testing.T) {
 	}
 }
 
-func TestInitFromComposeFileDetectsDatabasePorts(t *testing.T) {
+func TestLiveInitFromComposeFileDetectsDatabasePorts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

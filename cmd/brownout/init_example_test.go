@@ -20,7 +20,7 @@ var (
 )
 
 // Each example is written into an empty directory, and the dry run that init suggests must accept it.
-func TestInitWritesEveryExampleWithTheFilesThatItUses(t *testing.T) {
+func TestLiveInitWritesEveryExampleWithTheFilesThatItUses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

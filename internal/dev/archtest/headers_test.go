@@ -2,9 +2,10 @@ package archtest
 
 import (
 	"go/ast"
+	"go/printer"
 	"go/token"
-	"go/types"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -21,12 +22,18 @@ func hasHiddenSideEffect(n *ast.IfStmt) bool {
 	if assign.Tok == token.DEFINE {
 		return false
 	}
-	last := types.ExprString(assign.Lhs[len(assign.Lhs)-1])
+	last := sourceOf(assign.Lhs[len(assign.Lhs)-1])
 	tested := containsNode(n.Cond, func(n ast.Node) bool {
 		e, ok := n.(ast.Expr)
-		return ok && types.ExprString(e) == last
+		return ok && sourceOf(e) == last
 	})
 	return !tested || !errorVarName.MatchString(last)
+}
+
+func sourceOf(e ast.Expr) string {
+	var source strings.Builder
+	_ = printer.Fprint(&source, token.NewFileSet(), e) // a Builder takes every write
+	return source.String()
 }
 
 func TestLintRejectsSideEffectsInIfInitStatements(t *testing.T) {
