@@ -1,5 +1,36 @@
 package run
 
+// A ClientLimit is the reason why the load generator could not raise its concurrency. The empty string means none.
+type ClientLimit string
+
+// The limits on the load generator's concurrency.
+const (
+	LimitFixedPool   ClientLimit = "fixed_pool"  // the scenario sets workload.load.clients
+	LimitConnections ClientLimit = "connections" // the store did not accept more connections
+	LimitHost        ClientLimit = "host"        // the load generator lacked CPU time or had its maximum of clients
+)
+
+// Describe returns a noun phrase that completes "limited by", or "" if there is no limit.
+func (l ClientLimit) Describe() string {
+	switch l {
+	case LimitFixedPool:
+		return "the fixed pool of workload.load.clients"
+	case LimitConnections:
+		return "the store's connection limit"
+	case LimitHost:
+		return "the load generator on this host"
+	}
+	return string(l)
+}
+
+// A Capacity is the throughput at which more concurrency stops raising a store's throughput.
+type Capacity struct {
+	PerS    float64 `json:"per_s"`
+	Clients int     `json:"clients"` // the number of concurrent clients that reached PerS
+	// Bound is set if the search ended before the throughput flattened. PerS is then a lower bound.
+	Bound ClientLimit `json:"bound,omitempty"`
+}
+
 // PoolData records the utilization of the load generator's pool of clients. A client is busy from an operation's first
 // attempt to the end of its last attempt, backoff included. Each slice has one value per interval of length
 // [PoolData.IntervalNS], starting at time 0.
@@ -13,6 +44,10 @@ type PoolData struct {
 	Queued                   []int64 `json:"queued"`      // peak number of operations waiting for a client in each interval
 	AllBusyNSPerInterval     []int64 `json:"full_for_ns"` // for each interval, the time in which every client was busy
 	RetriesDeniedPerInterval []int64 `json:"denied"`      // for each interval, the retries that the retry budget denied
+
+	// Bound is set if the pool could not grow while operations waited. Clients is its size at that time.
+	Bound   ClientLimit `json:"bound,omitempty"`
+	Clients int         `json:"clients,omitempty"`
 }
 
 // AllBusyFraction returns the fraction of the time from start to end in which every client was busy, or 0 if p is nil.

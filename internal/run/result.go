@@ -593,6 +593,14 @@ type Load struct {
 
 	Retries       int64 `json:"retries,omitempty"`        // number of retries sent
 	RetriesDenied int64 `json:"retries_denied,omitempty"` // retries that the retry budget denied
+
+	// CapacityClients is the number of concurrent clients that reached MaxPerS.
+	CapacityClients int `json:"capacity_clients,omitempty"`
+	// CapacityBound is set if the capacity search ended before the throughput flattened. MaxPerS is then a lower bound.
+	CapacityBound ClientLimit `json:"capacity_bound,omitempty"`
+	// PoolBound is set if the client pool could not grow while requests waited. PoolClients is its size at that time.
+	PoolBound   ClientLimit `json:"pool_bound,omitempty"`
+	PoolClients int         `json:"pool_clients,omitempty"`
 }
 
 // Waited describes a phase in which operations waited for a free client.

@@ -21,6 +21,14 @@ type LoadStartData struct {
 	// StaleReads is set if stale reads do not count as violations. The final reads then wait until their results
 	// converge.
 	StaleReads bool `json:"stale_reads,omitempty"`
+
+	CapacityClients int         `json:"capacity_clients,omitempty"` // see [Capacity.Clients]
+	CapacityBound   ClientLimit `json:"capacity_bound,omitempty"`   // see [Capacity.Bound]
+}
+
+// Capacity returns the result of the capacity search, or the zero value if the run had none.
+func (d LoadStartData) Capacity() Capacity {
+	return Capacity{PerS: d.MaxPerS, Clients: d.CapacityClients, Bound: d.CapacityBound}
 }
 
 // TrialData is the data of a [TrialStarted] event.
