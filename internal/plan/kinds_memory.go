@@ -14,8 +14,8 @@ var memoryKinds = []Kind{
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout sets a memory limit on the node's cgroup (memory.max in cgroup v2, limit_in_bytes " +
 			"in v1). The node cannot use swap",
-		Probe: "A process in the node's cgroup reads a file that is larger than the limit, and brownout checks " +
-			"the cgroup's peak memory usage. brownout also counts how often the node itself hit the limit",
+		Probe: "brownout reads the limit back from the kernel, checks the cgroup's peak memory usage, and counts " +
+			"how often the node hit the limit",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: LowerIsWorse,
@@ -78,7 +78,7 @@ var memoryKinds = []Kind{
 			"With cgroup v1, memory that the kernel itself allocates for the node is refused during a stall. A " +
 			"program that starts a thread at that moment may therefore crash, and the result reports its exit. " +
 			"kvserver avoids this by starting its threads in advance",
-		Probe: "A process in the node's cgroup allocates memory continuously, and reports how long it had to " +
+		Probe: "A process in the node's cgroup allocates memory during each stall, and reports how long it had to " +
 			"wait. To see whether the node itself stalled, brownout pings it or inspects its threads",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{

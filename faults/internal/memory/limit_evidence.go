@@ -46,22 +46,35 @@ type limitSample struct {
 	Node          string
 	OwnLimit      int64 // the node's permanent limit; 0 if it has none
 	BaselineUsage int64
-	ProbePeak     int64  // the highest usage while the probe filled the cgroup
+	KernelLimit   int64  // the limit that the kernel reports; negative if there is none
+	Peak          int64  // the highest usage that was polled
 	Usage         int64  // at the end of the measurement
-	Hits          uint64 // how often the node reached the limit after the probe
+	Hits          uint64 // how often the node reached the limit since the baseline
 	OOMKills      int64  // since the baseline
 }
 
-func (s limitSample) peak() int64 { return max(s.ProbePeak, s.Usage) }
+// wasLimited reports whether the node needed more memory than the kernel's limit.
+func (s limitSample) wasLimited() bool { return s.Hits > 0 || s.BaselineUsage > s.KernelLimit }
+
+// peak returns the highest usage. A hit shows that the usage reached the limit, even if that was between two polls.
+func (s limitSample) peak() int64 {
+	if s.wasLimited() {
+		return max(s.Peak, s.KernelLimit)
+	}
+	return s.Peak
+}
 
 // check records why the sample does not verify the limit.
 func (s limitSample) check(found *fault.Findings, limit int64) {
 	switch {
 	case s.OwnLimit > 0 && s.OwnLimit <= limit:
 		found.NoEffect(run.CauseLimitNotReached, "%s: its own limit of %s is not higher", s.Node, formatMiB(s.OwnLimit))
-	case !isNearLimit(s.peak(), limit):
+	case isUnlimited(s.KernelLimit) || !isNearLimit(s.KernelLimit, limit):
+		found.Mismatch("%s: the kernel's limit is %s, tolerance %s", s.Node, formatLimit(s.KernelLimit),
+			formatMiB(limitTolerance(limit)))
+	case s.Peak > limit+limitTolerance(limit):
 		found.Mismatch("%s: tolerance %s", s.Node, formatMiB(limitTolerance(limit)))
-	case s.Hits == 0 && s.BaselineUsage <= limit:
+	case !s.wasLimited():
 		found.NoEffect(run.CauseLimitNotReached, "%s: the node itself never reached the limit", s.Node)
 	}
 }
@@ -96,16 +109,22 @@ type fillSample struct {
 	Peak  int64
 }
 
-// judgeLimitHeal checks that each node's usage exceeded the old limit.
-func judgeLimitHeal(nodes []fillSample) (fault.Reading, fault.Answer, error) {
-	values := map[string]any{}
-	for _, s := range nodes {
-		values["bytes"] = s.Peak
-		if s.Peak <= s.Limit+limitTolerance(s.Limit) {
-			return fault.AnswerNo(values, "%s: memory still peaks at %s", s.Node, formatMiB(s.Peak))
+// limitHealSamples hold the nodes' limits after memory.limit was healed.
+type limitHealSamples struct {
+	OldLimit int64
+	Nodes    []kernelLimit
+	Usage    int64 // of the last node
+}
+
+// judgeLimitHeal checks that the kernel allows each node more than the old limit.
+func judgeLimitHeal(s limitHealSamples) (fault.Reading, fault.Answer, error) {
+	values := map[string]any{"bytes": s.Usage}
+	for _, now := range s.Nodes {
+		if !isUnlimited(now.Bytes) && now.Bytes <= s.OldLimit {
+			return fault.AnswerNo(values, "%s's memory limit is still %s", now.Node, formatMiB(now.Bytes))
 		}
 	}
-	return fault.AnswerYes(values, "the probe filled the cgroup with page cache beyond the old limit")
+	return fault.AnswerYes(values, "the kernel reports that the limit of %s is lifted", formatMiB(s.OldLimit))
 }
 
 // judgeResourceLimit checks that a node's usage peaked at its permanent limit.

@@ -20,36 +20,32 @@ func notReached(why string) evidencetest.Want {
 
 func limitOf(bytes int64) fault.Dose { return fault.Dose{"limit_bytes": bytes} }
 
-func TestPeakUsageVerifiesALimitOrItsHeal(t *testing.T) {
+func TestPeakUsageVerifiesALimit(t *testing.T) {
 	const yes, no = evidencetest.Yes, evidencetest.No
 
 	for _, tt := range []struct {
-		name           string
-		limit, peak    int64
-		active, healed evidencetest.Verdict
+		name        string
+		limit, peak int64
+		active      evidencetest.Verdict
 	}{
-		{"no effect", 100 * mib, 141 * mib, no, yes},
-		{"a stalled probe", 100 * mib, 0, no, no},
-		{"5% above", 100 * mib, 105 * mib, yes, no},
-		{"over 5% above", 100 * mib, 105*mib + 1, no, yes},
-		{"5% below", 100 * mib, 95 * mib, yes, no},
-		{"over 5% below", 100 * mib, 95*mib - 1, no, no},
-		{"1 MiB above", 10 * mib, 11 * mib, yes, no},
-		{"over 1 MiB above", 10 * mib, 11*mib + 1, no, yes},
-		{"1 MiB below", 10 * mib, 9 * mib, yes, no},
-		{"over 1 MiB below", 10 * mib, 9*mib - 1, no, no},
+		{"no effect", 100 * mib, 141 * mib, no},
+		{"a stalled probe", 100 * mib, 0, no},
+		{"5% above", 100 * mib, 105 * mib, yes},
+		{"over 5% above", 100 * mib, 105*mib + 1, no},
+		{"5% below", 100 * mib, 95 * mib, yes},
+		{"over 5% below", 100 * mib, 95*mib - 1, no},
+		{"1 MiB above", 10 * mib, 11 * mib, yes},
+		{"over 1 MiB above", 10 * mib, 11*mib + 1, no},
+		{"1 MiB below", 10 * mib, 9 * mib, yes},
+		{"over 1 MiB below", 10 * mib, 9*mib - 1, no},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			want := evidencetest.Want{Verdict: tt.active, Values: map[string]any{"bytes": tt.peak}}
-			reading, answer, err := judgeLimit([]limitSample{{ProbePeak: tt.peak, Hits: 1}}, limitOf(tt.limit))
+			reading, answer, err := judgeLimit([]limitSample{{KernelLimit: tt.peak, Hits: 1}}, limitOf(tt.limit))
 			want.Check(t, reading, answer, err)
 
 			fill := fillSample{Limit: tt.limit, Peak: tt.peak}
 			reading, answer, err = judgeResourceLimit(fill, nil)
-			want.Check(t, reading, answer, err)
-
-			want.Verdict = tt.healed
-			reading, answer, err = judgeLimitHeal([]fillSample{fill})
 			want.Check(t, reading, answer, err)
 		})
 	}
@@ -63,12 +59,13 @@ func TestLimitMustAffectTheNodeItself(t *testing.T) {
 	}{
 		{"never reached", limitSample{BaselineUsage: 100 * mib}, notReached("the node itself never reached")},
 		{"the node used more before", limitSample{BaselineUsage: 100*mib + 1}, yes},
-		{"the node exceeded it later", limitSample{Hits: 1, Usage: 106 * mib}, no("tolerance 5.0 MiB")},
+		{"the node exceeded it later", limitSample{Hits: 1, Peak: 105*mib + 1}, no("tolerance 5.0 MiB")},
+		{"the node exceeded it by 5%", limitSample{Hits: 1, Peak: 105 * mib}, yes},
 		{"its own limit is the same", limitSample{Hits: 1, OwnLimit: 100 * mib}, notReached("limit of 100.0 MiB")},
 		{"its own limit is higher", limitSample{Hits: 1, OwnLimit: 100*mib + 1}, yes},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			tt.node.ProbePeak = 100 * mib
+			tt.node.KernelLimit = 100 * mib
 			reading, answer, err := judgeLimit([]limitSample{tt.node}, limitOf(100*mib))
 			tt.want.Check(t, reading, answer, err)
 		})
@@ -77,8 +74,8 @@ func TestLimitMustAffectTheNodeItself(t *testing.T) {
 
 func TestLimitReadingDescribesEachNode(t *testing.T) {
 	nodes := []limitSample{
-		{Node: "n1", ProbePeak: 100 * mib, Hits: 3},
-		{Node: "n2", BaselineUsage: 20 * mib, ProbePeak: 99 * mib, Usage: 80 * mib, Hits: 7, OOMKills: 1},
+		{Node: "n1", KernelLimit: 100 * mib, Hits: 3},
+		{Node: "n2", BaselineUsage: 20 * mib, KernelLimit: 99 * mib, Usage: 80 * mib, Hits: 7, OOMKills: 1},
 	}
 	want := evidencetest.Want{
 		Verdict: evidencetest.Yes,
@@ -127,5 +124,12 @@ func TestRaisedLimitIsVerifiedWithinItsTolerance(t *testing.T) {
 			reading, answer, err := judgeRaisedLimit([]kernelLimit{{"n1", tt.now}}, limitOf(tt.requested))
 			tt.want.Check(t, reading, answer, err)
 		})
+	}
+}
+
+func TestLimitIsHealedOnceTheKernelAllowsMore(t *testing.T) {
+	for now, want := range map[int64]evidencetest.Want{-1: yes, 64*mib + 1: yes, 64 * mib: no("still 64.0 MiB")} {
+		reading, answer, err := judgeLimitHeal(limitHealSamples{OldLimit: 64 * mib, Nodes: []kernelLimit{{"n1", now}}})
+		want.Check(t, reading, answer, err)
 	}
 }

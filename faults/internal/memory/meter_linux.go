@@ -1,7 +1,6 @@
 package memory
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"brownout/faults/internal/liveness"
 	"brownout/faults/internal/membership"
 	"brownout/faults/internal/process"
-	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/cgroup"
 )
 
@@ -64,13 +62,12 @@ func (m *memoryMeter) Baseline(context.Context) (fault.Reading, error) {
 
 func (m *memoryMeter) Close() error { return nil }
 
-// A limitMeter verifies memory.limit. A probe process fills the node's cgroup with page cache, and the meter records
-// the peak usage.
+// A limitMeter verifies memory.limit by the counters of the nodes' cgroups. It has no probe, which would evict the
+// nodes' page cache.
 type limitMeter struct {
 	memoryMeter
-	limit     int64
-	peaks     []int64        // for each node: peak usage in bytes; nil until the probes have run
-	afterFill []memorySample // for each node: its counters right after the probe
+	limit   int64
+	samples []limitSample // for each node; nil until the first measurement
 
 	settings membership.SettingsTracker // used by Undone to detect changes to the limit
 }
@@ -84,117 +81,85 @@ func newLimitMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	return &limitMeter{memoryMeter: m, limit: request.limitBytes}, err
 }
 
-const (
-	fillPollInterval = time.Millisecond
-	fillSettleTime   = 50 * time.Millisecond // a cgroup near its limit counts as full after this long without growth
-	fillTimeout      = 3 * time.Second
-)
-
-// fillTimeoutFor returns the timeout for filling a node's cgroup with page cache. It is longer for a node with a CPU
-// limit, which the probe shares. While the usage is below the memory limit, the timeout restarts whenever the usage
-// grows, so that a slow probe is not mistaken for a low limit.
-func fillTimeoutFor(n *cluster.Node) time.Duration {
-	return time.Duration(float64(fillTimeout) / min(cmp.Or(n.Limits().CPUs, 1), 1))
+// Fires renews the baseline, because a node may have grown or hit another limit since.
+func (m *limitMeter) Fires() {
+	for i := range m.baseline {
+		if now, err := sampleMemory(m.nodes[i]); err == nil {
+			m.baseline[i] = now
+		}
+	}
 }
 
-// fillPageCache reads a file that is larger than the limit in a node's cgroup, and returns the cgroup's peak usage. It
-// allows for a slow disk.
-func (m *limitMeter) fillPageCache(ctx context.Context, n *cluster.Node) (peak int64, err error) {
-	size := m.limit + m.limit/4 + 16<<20
-	minPeak := m.limit - limitTolerance(m.limit)
-	f, err := tenant.NewScratchFile(m.b.Bench, n, size)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	defer n.AllowProbeKill()()
-	t, err := tenant.StartLoadProcess(m.b.Bench, n.Group(), tenant.Load{FileLoopBytes: size}, nil, f)
-	if err != nil {
-		return 0, err
-	}
-	defer t.End()
-	if err := t.Begin(); err != nil {
-		return 0, err
-	}
-	last := time.Now()
-	end := time.Now().Add(fillTimeoutFor(n))
-	for (peak < minPeak || time.Since(last) < fillSettleTime) && time.Now().Before(end) {
-		if !fault.Sleep(ctx, fillPollInterval) {
-			return peak, ctx.Err()
-		}
-		now, err := n.Group().Memory()
-		if err != nil {
-			return peak, err
-		}
-		if now.Usage > peak {
-			peak = now.Usage
-			last = time.Now()
-			if peak < minPeak {
-				end = last.Add(fillTimeoutFor(n))
-			}
-		}
-	}
-	return peak, nil
-}
+const usagePollInterval = 50 * time.Millisecond
 
 func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limit = requestedLimit(d)
-	if len(m.peaks) < len(m.nodes) {
-		// Discard what an interrupted measurement left.
-		m.peaks = nil
-		m.afterFill = nil
-		for _, n := range m.nodes {
-			peak, err := m.fillPageCache(ctx, n)
-			if err != nil {
-				if ctx.Err() != nil {
-					return fault.AnswerTooShort(2*time.Duration(len(m.nodes))*fillTimeout,
-						"the probe had not filled the cgroup yet")
-				}
-				return fault.Reading{}, fault.Answer{}, err
-			}
-			l, err := sampleMemory(n)
-			if err != nil {
-				return fault.Reading{}, fault.Answer{}, err
-			}
-			m.peaks = append(m.peaks, peak)
-			m.afterFill = append(m.afterFill, l)
-		}
-	}
-
-	<-ctx.Done()
-	var samples []limitSample
-	for i, n := range m.nodes {
-		now, err := sampleMemory(n)
+	for isActive := true; isActive; isActive = fault.Sleep(ctx, usagePollInterval) {
+		samples, err := m.poll()
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		samples = append(samples, limitSample{
-			Node:          n.Name(),
-			OwnLimit:      n.Limits().MemoryBytes,
-			BaselineUsage: m.baseline[i].Usage,
-			ProbePeak:     m.peaks[i],
-			Usage:         now.Usage,
-			Hits:          now.Hits - m.afterFill[i].Hits,
-			OOMKills:      int64(now.OOMKills - m.baseline[i].OOMKills),
-		})
+		if ctx.Err() == nil || m.samples == nil { // once ctx has ended, the limit may have been lifted
+			m.samples = samples
+		}
 	}
-	return fault.Judge(judgeLimit, samples, d)
+	return fault.Judge(judgeLimit, m.samples, d)
 }
 
-// Healed fills one cgroup after another again, until one of them does not confirm the heal.
-func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	var samples []fillSample
-	for _, n := range m.nodes {
-		peak, err := m.fillPageCache(ctx, n)
+// poll returns m.samples, updated with the current counters.
+func (m *limitMeter) poll() (samples []limitSample, err error) {
+	for i, n := range m.nodes {
+		now, err := n.Group().Memory()
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
+			return nil, err
 		}
-		samples = append(samples, fillSample{Node: n.Name(), Limit: m.limit, Peak: peak})
-		if _, answer, _ := judgeLimitHeal(samples); !answer.Yes {
-			break
+		limit, err := n.Group().MemoryLimit()
+		if err != nil {
+			return nil, err
 		}
+
+		s := limitSample{
+			Node:          n.Name(),
+			OwnLimit:      n.Limits().MemoryBytes,
+			KernelLimit:   limit,
+			BaselineUsage: m.baseline[i].Usage,
+			Peak:          now.Usage,
+			Usage:         now.Usage,
+			Hits:          now.Hits - m.baseline[i].Hits,
+			OOMKills:      int64(now.OOMKills - m.baseline[i].OOMKills),
+		}
+		if m.samples != nil {
+			s.Peak = max(s.Peak, m.samples[i].Peak)
+			if earlier := m.samples[i].KernelLimit; isNearLimit(earlier, m.limit) {
+				s.KernelLimit = earlier // a memory.stall lowers the limit at times, and Undone detects other changes
+			}
+		}
+		samples = append(samples, s)
 	}
-	return fault.JudgeHeal(judgeLimitHeal, samples)
+	return samples, nil
+}
+
+func (m *limitMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
+	samples, err := m.readLimits()
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	last, err := m.nodes[len(m.nodes)-1].Group().Memory()
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	return fault.JudgeHeal(judgeLimitHeal, limitHealSamples{OldLimit: m.limit, Nodes: samples, Usage: last.Usage})
+}
+
+func (m *limitMeter) readLimits() (limits []kernelLimit, err error) {
+	for _, n := range m.nodes {
+		now, err := n.Group().MemoryLimit()
+		if err != nil {
+			return nil, err
+		}
+		limits = append(limits, kernelLimit{n.Name(), now})
+	}
+	return limits, nil
 }
 
 // A pressureMeter verifies memory.pressure. It measures how often the nodes hit their limits, how long their processes
@@ -382,13 +347,9 @@ func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 
 // Raised reads the memory limit back from the kernel.
 func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	var limits []kernelLimit
-	for _, n := range m.nodes {
-		now, err := n.Group().MemoryLimit()
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		limits = append(limits, kernelLimit{n.Name(), now})
+	limits, err := m.readLimits()
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
 	}
 	return fault.Judge(judgeRaisedLimit, limits, d)
 }

@@ -3,6 +3,8 @@ package memory
 import (
 	"context"
 	"encoding/binary"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -53,8 +55,26 @@ func newStallMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	return m, err
 }
 
+// openStallSetting opens the file of a node's cgroup that shows whether allocations block.
+func openStallSetting(n *cluster.Node) (*os.File, error) {
+	dir, version, err := n.Group().Dir("memory")
+	if err != nil {
+		return nil, err
+	}
+	if version == 1 {
+		return os.Open(filepath.Join(dir, "memory.oom_control"))
+	}
+	return os.Open(filepath.Join(dir, "memory.high"))
+}
+
 func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
-	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{ReportMemoryStalls: true}, nil)
+	setting, err := openStallSetting(n)
+	if err != nil {
+		return nil, err
+	}
+	defer setting.Close()
+
+	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{ReportMemoryStalls: true}, nil, setting)
 	if err != nil {
 		return nil, err
 	}

@@ -264,7 +264,7 @@ type MemoryStall struct{ From, To int64 }
 
 const (
 	probePages         = 8192 // pages that the memory probe touches before it releases them all
-	probePagesPerRound = 32   // pages that the memory probe touches each millisecond
+	probePagesPerRound = 32   // pages that the memory probe touches each millisecond of a stall
 	minReportedStall   = 5 * time.Millisecond
 
 	probeWarmupRounds = 30 // rounds after which all of the probe's code has run once
@@ -296,11 +296,17 @@ func reportMemoryStalls() error {
 		gaps     [64]MemoryStall
 		n        int
 		ts       = new(unix.Timespec)
+		setting  = new(stallSetting)
 		interval = &unix.Timespec{Nsec: int64(time.Millisecond)}
 	)
 	for at, rounds := 0, 0; ; rounds++ {
 		from := monotonicNanos(ts)
-		for range probePagesPerRound {
+		pages := 1
+		isStalling := setting.blocksAllocations()
+		if isStalling {
+			pages = probePagesPerRound
+		}
+		for range pages {
 			b[at*pageSize]++
 			at++
 		}
@@ -320,11 +326,13 @@ func reportMemoryStalls() error {
 				return errno
 			}
 		}
-		if at == probePages {
-			at = 0
-			if err := unix.Madvise(b, unix.MADV_DONTNEED); err != nil {
-				return err
+		if at == probePages || !isStalling { // between stalls, the memory belongs to the node
+			_, _, errno := unix.RawSyscall(unix.SYS_MADVISE, uintptr(unsafe.Pointer(&b[0])), uintptr(at*pageSize),
+				unix.MADV_DONTNEED)
+			if errno != 0 {
+				return errno
 			}
+			at = 0
 		}
 		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(interval)), 0, 0)
 	}
