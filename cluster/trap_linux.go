@@ -115,7 +115,11 @@ func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 			l.Continue(c.ID)
 			return
 		}
-		d := e.Decide(op, 0, time.Since(t.createdAt))
+		decide := e.Decide
+		if isProbeFile(where) {
+			decide = e.DecideForProbe
+		}
+		d := decide(op, 0, time.Since(t.createdAt))
 		if c.Number == syscall.SYS_SYNC || !isProbeFile(where) {
 			t.counts[op].Begin(faultfs.Call{}, d)
 			defer t.counts[op].End(d, d.Errno)

@@ -71,8 +71,8 @@ func checkFileLimit(t *testing.T, n *cluster.Node, want int) {
 	}
 }
 
-// checkDiskIsLimited checks lower bounds on the duration of writes. Under a rate limit, each write or
-// fsync waits only for those before it, so the last one is free.
+// checkDiskIsLimited checks lower bounds on the duration of writes. Under a rate limit, the first write
+// may be free.
 func checkDiskIsLimited(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for _, tt := range []struct {

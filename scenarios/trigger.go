@@ -53,7 +53,7 @@ func triggerSpec(when **plan.Trigger, noun string) *spec {
 			{"op", false, textSpec("the file operation that is the event. By default, any operation counts. "+
 				"`open` includes `create`", "rename", &t.Op, ops...)},
 			{"file", false, textSpec("a pattern for the name of the file whose operation is the event, such as "+
-				"`*.snap`. A pattern with a slash is matched against the path in the data directory",
+				"`*.snap`. A directory, such as `wal/`, selects everything below it",
 				`"*.snap"`, &t.File)},
 			{"previous", false, textSpec("the operation that must come directly before the event on the same "+
 				"file. For example, `op: fsync` with `previous: write` waits for an fsync that follows a write. "+

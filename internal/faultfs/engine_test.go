@@ -25,7 +25,7 @@ func TestRateLimitSpacesOperationsEvenly(t *testing.T) {
 		want  time.Duration // time between two consecutive operations
 	}{
 		{"limit on operations per second", Limit{Op: All, Ops: 100}, Fsync, 0, 10 * time.Millisecond},
-		{"bytes", Limit{Op: All, Bytes: 1 << 20}, Write, 1 << 18, 250 * time.Millisecond},
+		{"bytes", Limit{Op: All, Bytes: 1 << 20}, Write, 1 << 16, 62500 * time.Microsecond},
 		{"read limit does not slow writes", Limit{Op: Read, Ops: 100}, Write, 10, 0},
 		{"bandwidth limit does not slow fsyncs", Limit{Op: All, Bytes: 1}, Fsync, 0, 0},
 	} {

@@ -177,7 +177,8 @@ func (s *Server) reserveSpace(call Call, fd int, size int64) syscall.Errno {
 	if err := unix.Fstat(fd, &st); err != nil {
 		return fs.ToErrno(err)
 	}
-	if more := size - st.Size; more > 0 && e.anyEngineFor(call, func(e *Engine) bool { return !e.ReserveSpace(more) }) {
+	more := size - st.Size
+	if more > 0 && e.anyEngineFor(call, func(e *Engine) bool { return !e.reserveSpaceFor(call, more) }) {
 		return syscall.ENOSPC
 	}
 	return 0

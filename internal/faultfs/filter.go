@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -19,20 +18,38 @@ type Filter struct {
 	File string `json:"file,omitempty"` // a glob for [MatchGlob]; a rename matches by its old or its new name
 }
 
-func (f Filter) matches(c Call) bool {
-	return (f.Name == "" || f.Name == c.Name || (f.Name == "open" && c.Name == "create")) &&
-		(f.File == "" || MatchGlob(f.File, pathForFilter(c.File)) ||
-			(c.To != "" && MatchGlob(f.File, pathForFilter(c.To))))
+func (f Filter) matches(c Call) bool { return f.matchesWith(c, selectsFile) }
+
+func (f Filter) matchesWith(c Call, selects func(glob, file string) bool) bool {
+	opensByCreating := f.Name == "open" && c.Name == "create"
+	if f.Name != "" && f.Name != c.Name && !opensByCreating {
+		return false
+	}
+	if f.File == "" || selects(f.File, c.File) {
+		return true
+	}
+	return c.To != "" && selects(f.File, c.To)
 }
 
-// MatchGlob reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the
-// root.
-func MatchGlob(glob, file string) bool {
-	if !strings.Contains(glob, "/") {
-		file = path.Base(file)
+// selectsFile is [MatchGlob] for a file of the node. A probe's file is selected by its [ProbeGlobMarker].
+func selectsFile(glob, file string) bool {
+	if isNodeFile(file) {
+		return MatchGlob(glob, file)
 	}
-	ok, _ := path.Match(path.Clean(glob), file)
-	return ok
+	return strings.Contains(file, ProbeGlobMarker(glob))
+}
+
+// contentCalls are the names of the calls that a directory never receives.
+var contentCalls = []string{"read", "write", "truncate", "fallocate"}
+
+// matches reports whether the trigger's filter selects a call. If Previous and Name describe a sequence of calls that
+// a directory can receive, such as the fsync that commits a rename, a directory's name selects only that directory.
+func (t Trigger) matches(c Call) bool {
+	needsRegularFile := slices.Contains(contentCalls, t.Name) || slices.Contains(contentCalls, t.Previous)
+	if t.Previous == "" || needsRegularFile {
+		return t.Filter.matches(c)
+	}
+	return t.matchesWith(c, func(glob, file string) bool { return matchGlob(glob, file, false) })
 }
 
 // ClassOf returns the class of operations for a call name such as "unlink" (see [Call.Name]). The name of a class is
@@ -49,38 +66,7 @@ func ClassOf(name string) Op {
 
 // ProbeGlobMarker returns a marker to append to the name of a probe's file. Filters treat a file with that marker as if
 // its name matched glob, so that the probe experiences a fault that is limited to such files.
-func ProbeGlobMarker(glob string) string {
-	var name []byte
-	glob = path.Clean(glob)
-	for i := 0; i < len(glob); i++ {
-		switch c := glob[i]; {
-		case c == '\\' && i+1 < len(glob):
-			i++
-			name = append(name, glob[i])
-		case c == '*' || c == '?':
-			name = append(name, '0')
-		case c == '[':
-			class, _, _ := strings.Cut(glob[i:], "]")
-			i += len(class)
-			for c = '~'; c > ' ' && !MatchGlob(class+"]", string(c)); c-- {
-			}
-			fallthrough
-		default:
-			name = append(name, c)
-		}
-	}
-	return "@" + hex.EncodeToString(name) + "@"
-}
-
-// pathForFilter returns the path that filters match for a file: its own path, or for a probe file the one encoded by
-// [ProbeGlobMarker].
-func pathForFilter(file string) string {
-	if parts := strings.Split(file, "@"); !isNodeFile(file) && len(parts) == 3 {
-		name, _ := hex.DecodeString(parts[1])
-		return string(name)
-	}
-	return file
-}
+func ProbeGlobMarker(glob string) string { return "@" + hex.EncodeToString([]byte(glob)) + "@" }
 
 // Scoped is a set of fault rules that applies only to the calls that a filter selects.
 type Scoped struct {
@@ -95,29 +81,41 @@ type scopedEngine struct {
 	Scoped
 	engine *Engine
 	rng    *rand.Rand // guarded by engine.mu
+	misses *missLog
 }
 
 func newScopedEngine(s Scoped, runSeed uint64, before []*scopedEngine) (_ *scopedEngine, err error) {
 	previous := &scopedEngine{rng: seed.Stream(runSeed, fmt.Sprint("slowfs share ", s.ID))}
+	misses := &missLog{}
 	if i := slices.IndexFunc(before, func(o *scopedEngine) bool { return o.ID == s.ID }); i >= 0 {
+		misses = before[i].misses
 		previous = before[i]
 		previous.engine.mu.Lock()
 		previous = &scopedEngine{engine: previous.engine, rng: seed.Stream(previous.rng.Uint64(), "slowfs share")}
 		previous.engine.mu.Unlock()
 	}
 	s.Rules.Seed = runSeed
-	x := &scopedEngine{Scoped: s, rng: previous.rng}
+	x := &scopedEngine{Scoped: s, rng: previous.rng, misses: misses}
 	x.engine, err = NewEngine(s.Rules, previous.engine)
 	return x, err
 }
 
 // decide adds the effects of the scoped rules on a call to d, if the filter selects the call.
 func (e *scopedEngine) decide(call Call, now time.Duration, d *Decision) {
-	if !e.Filter.matches(call) || !e.engine.HasRulesFor(call.Op) || (e.Share > 0 && (call.Part || !e.sampleShare())) {
+	isSelected := e.Filter.matches(call)
+	hasRules := e.engine.HasRulesFor(call.Op)
+	if call.Own && e.Filter.File != "" {
+		e.misses.record(call, isSelected && e.engine.actsOn(call))
+	}
+	if !isSelected || !hasRules {
 		return
 	}
+	if e.Share > 0 && (call.Part || !e.sampleShare()) {
+		return
+	}
+
 	own := e.engine.decide(call, now)
-	d.hasScopedLimit = d.hasScopedLimit || e.engine.HasRateLimit(call.Op)
+	d.limits = append(d.limits, own.limits...)
 	d.Hang = d.Hang || own.Hang
 	d.Throttled = d.Throttled || own.Throttled
 	d.QueuedUntil = max(d.QueuedUntil, own.QueuedUntil)

@@ -31,9 +31,10 @@ func TestFilterMatchesCallsByNameAndPathGlob(t *testing.T) {
 			t.Errorf("%+v matches %+v = %t", tt.Filter, tt.call, got)
 		}
 	}
-	for _, glob := range []string{"*.wal", "db", "a/*/b?", "log.[a-f]*", "[^a-z]x", `a\*b`, "x+y@z", "./db"} {
+	globs := []string{"*.wal", "db", "a/*/b?", "log.[a-f]*", "[^a-z]x", `a\*b`, "x+y@z", "./db", "a/", "a/**/b"}
+	for _, glob := range globs {
 		if probe := (Call{File: ProbeFilePrefix + "-1/file" + ProbeGlobMarker(glob) + "+7"}); !(Filter{File: glob}).matches(probe) {
-			t.Errorf("%s does not match its stand-in %s", glob, pathForFilter(probe.File))
+			t.Errorf("%s does not match its stand-in %s", glob, probe.File)
 		}
 	}
 }

@@ -112,6 +112,7 @@ func (s *Server) performCall(
 		c.delays.add(now.Sub(begin))
 		begin = now
 	}
+	d.countPassed(call)
 	if d.Errno != 0 {
 		c.errors.Add(1)
 		return d.Errno
@@ -121,12 +122,6 @@ func (s *Server) performCall(
 	}
 	n, errno := s.runIfPowered(func() (int, syscall.Errno) { return f(d) })
 	c.backingTimes.add(time.Since(begin))
-	if d.hasScopedLimit {
-		s.filteredBytes.Add(uint64(max(n, 0)))
-		if !call.Part {
-			s.filteredOps.Add(1)
-		}
-	}
 	if n > 0 {
 		c.bytes.Add(uint64(n))
 	}
@@ -150,10 +145,10 @@ func (s *Server) runIfPowered(f func() (int, syscall.Errno)) (int, syscall.Errno
 // childPath returns the path, relative to the root, of a name in this directory.
 func (n *fuseNode) childPath(name string) string { return filepath.Join(n.Path(n.Root()), name) }
 
-// pathOf returns the path of n below the root, or "" if no [Filter] or [Watcher] needs it. For an unlinked file it
-// returns the path under which the file was opened.
+// pathOf returns the path of n below the root, or "" if no [Filter], [Limit] or [Watcher] needs it. For an unlinked
+// file it returns the path under which the file was opened.
 func (s *Server) pathOf(n *fuseNode) string {
-	if s.opt.Watcher == nil && s.engine.Load().scopes == nil {
+	if e := s.engine.Load(); s.opt.Watcher == nil && e.scopes == nil && e.limits == nil {
 		return ""
 	}
 	if h, nameless := n.effectiveHandle(nil).(*fileHandle); nameless {

@@ -184,13 +184,13 @@ func (d Delay) validate() error {
 type Decision struct {
 	Hang        bool          // the operation blocks for as long as a hang rule is active
 	QueuedUntil time.Duration // time at which the rate limits let the operation begin, on the caller's clock; 0 for no wait
-	Throttled   bool          // a rate limit throttles the operation, even if probes' operations are not counted
+	Throttled   bool          // the rate limit of a fault delays an operation of the node
 	Delay       time.Duration // how long to wait before the operation
 	Errno       syscall.Errno // error to return instead of performing the operation
 	FakeSync    bool          // report success without performing the operation
 	FlipBits    []uint64      // offsets of bits to flip, modulo the length read
 
-	hasScopedLimit bool // a rate limit in [Scoped] rules applies to the operation
+	limits []*limitState // the rate limits of faults that apply to an operation of the node
 }
 
 // An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
@@ -199,7 +199,7 @@ type Engine struct {
 	rules          Rules
 	classes        [6]classRules // indexed by opIndex
 	spaceLimits    []*freeSpaceState
-	mu             sync.Mutex // guards the state in limits, errors and corruptions
+	mu             sync.Mutex // guards the state in errors and corruptions
 	limits         []*limitState
 	errors         []*errorState
 	corruptions    []*corruptState
@@ -220,15 +220,9 @@ type delayState struct {
 	traceIndex int        // number of Trace entries used so far
 }
 
-type limitState struct {
-	Limit
-	nextAllowed              time.Duration // the earliest time for the next operation
-	nextAllowedWithoutProbes time.Duration // like nextAllowed, but counting only the store's operations, not those of probes
-}
-
 type errorState struct {
 	Error
-	opCount int64
+	opCount opCounts
 	rng     *rand.Rand
 }
 
@@ -239,7 +233,8 @@ type corruptState struct {
 
 type freeSpaceState struct {
 	Full
-	freeBytes atomic.Int64
+	freeBytes  atomic.Int64
+	probeBytes atomic.Int64 // by how much the files of probes have grown
 }
 
 // NewEngine returns an engine for valid rules. Faults that were active in the previous engine, which may be nil, keep
@@ -289,12 +284,7 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 	before.mu.Lock()
 	defer before.mu.Unlock()
 	for _, l := range r.Limit {
-		x := &limitState{Limit: l}
-		if i := slices.IndexFunc(before.limits, func(o *limitState) bool { return o.ID == l.ID }); i >= 0 {
-			x.nextAllowed = before.limits[i].nextAllowed
-			x.nextAllowedWithoutProbes = before.limits[i].nextAllowedWithoutProbes
-		}
-		e.limits = append(e.limits, x)
+		e.limits = append(e.limits, newLimitState(l, before.limits))
 	}
 	for _, f := range r.Error {
 		x := &errorState{Error: f, rng: seed.Stream(r.Seed, fmt.Sprint("slowfs error ", f.ID))}
@@ -373,8 +363,13 @@ type Call struct {
 	tearable, appends bool
 }
 
-// Decide returns what happens to the next operation.
+// Decide returns what happens to the next operation of the node.
 func (e *Engine) Decide(op Op, bytes int, now time.Duration) Decision {
+	return e.decide(Call{Op: op, Bytes: bytes, Own: true}, now)
+}
+
+// DecideForProbe returns what happens to the next operation of a probe, which does not spend the node's budgets.
+func (e *Engine) DecideForProbe(op Op, bytes int, now time.Duration) Decision {
 	return e.decide(Call{Op: op, Bytes: bytes}, now)
 }
 
@@ -418,24 +413,7 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.limits {
-		if !x.Op.covers(op) || x.Part&call.exemptParts != 0 {
-			continue
-		}
-		if (x.Bytes > 0 && op != Read && op != Write) || (x.Ops > 0 && call.Part) {
-			continue
-		}
-		begin := max(x.nextAllowed, now)
-		d.QueuedUntil = max(d.QueuedUntil, begin)
-		takes := float64(call.Bytes) / x.Bytes
-		if x.Ops > 0 {
-			takes = 1 / x.Ops
-		}
-		took := time.Duration(takes * float64(time.Second))
-		x.nextAllowed = begin + took
-		if call.Own && x.Part == 0 {
-			d.Throttled = d.Throttled || x.nextAllowedWithoutProbes > now
-			x.nextAllowedWithoutProbes = max(x.nextAllowedWithoutProbes, now) + took
-		}
+		x.enqueue(call, now, d)
 	}
 	if d.QueuedUntil <= now {
 		d.QueuedUntil = 0
@@ -444,8 +422,8 @@ func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 		if !x.Op.covers(op) || call.Part {
 			continue
 		}
-		x.opCount++
-		if (x.Share > 0 && randomUnitFloat(x.rng) < x.Share) || (x.Share == 0 && x.opCount > x.After) {
+		number := x.opCount.add(call)
+		if (x.Share > 0 && randomUnitFloat(x.rng) < x.Share) || (x.Share == 0 && number > x.After) {
 			d.Errno = x.Errno
 		}
 	}

@@ -74,8 +74,6 @@ type Server struct {
 	killedWaits, releasedWaits atomic.Uint64
 	panics                     atomic.Uint64
 	passthroughFiles           atomic.Int64
-
-	filteredOps, filteredBytes atomic.Uint64
 }
 
 // CheckSupport returns nil if this process can mount slowfs. Otherwise the error names what is missing, and matches
@@ -284,7 +282,7 @@ func (s *Server) Stats() Stats {
 		Ops:     make(map[Op]OpStats, len(Ops)),
 		Waiting: s.counters.waitingOps.Load(), Killed: s.killedWaits.Load(), Released: s.releasedWaits.Load(),
 		Passthrough: s.passthroughFiles.Load(), Panics: s.panics.Load(),
-		FilteredOps: s.filteredOps.Load(), FilteredBytes: s.filteredBytes.Load(),
+		Limits: s.engine.Load().limitStats(""), Misses: s.engine.Load().Misses(),
 	}
 	for i, op := range Ops {
 		o := s.counters.classes[i].stats(time.Since(s.epoch))

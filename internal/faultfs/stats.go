@@ -20,9 +20,8 @@ type Stats struct {
 	// files of the store whose last write is unsynced, and so could be torn
 	Unsynced int `json:"unsynced"`
 
-	// FilteredOps and FilteredBytes count the operations and bytes that have passed through a limit in [Scoped] rules.
-	FilteredOps   uint64 `json:"filtered_ops,omitempty"`
-	FilteredBytes uint64 `json:"filtered_bytes,omitempty"`
+	Limits []LimitStats      `json:"limits,omitempty"`
+	Misses map[string][]Miss `json:"misses,omitempty"` // see [Engine.Misses]
 }
 
 // OpStats are the counters of one operation class.
@@ -54,7 +53,7 @@ type OpStats struct {
 type Own struct {
 	N    uint64 `json:"n"`
 	Held uint64 `json:"held,omitempty"` // operations that hung or were delayed
-	// Bound counts the operations that a rate limit delayed, if the store reached that limit without the probes' I/O.
+	// Bound counts the operations that the rate limit of a fault delayed.
 	Bound   uint64 `json:"bound,omitempty"`
 	Failed  uint64 `json:"failed,omitempty"`   // operations that failed, for any reason
 	NoSpace uint64 `json:"no_space,omitempty"` // failed operations whose cause was a full disk

@@ -26,8 +26,8 @@ const (
 )
 
 // Suffix returns a suffix for the name of a probe's file. Only the [Volume] limits in p apply to a file with that
-// suffix. To a probe's file without any suffix, only the latency applies, so the probe uses none of the node's IOPS and
-// bandwidth.
+// suffix. To a probe's file without any suffix, only the latency applies. A probe that is exempt from the volume's IOPS
+// or bandwidth is also exempt from a fault's limit of that kind.
 func (p Parts) Suffix() string { return "+" + string(rune('0'+p)) }
 
 // isNodeFile reports whether a path below the root belongs to the store under test, not to one of brownout's probes.

@@ -13,10 +13,11 @@ const (
 		"connections, as a rebooted machine does"
 	nodeSilentProbeNote = "While the node is down, brownout's attempts to connect to it must get no reply. " +
 		"brownout also measures the time until the node has a new process"
-	diskLimitProbeNote = "A separate process performs bursts of operations on a small file in the node's data " +
-		"directory, and measures their rate. With the providers `io.max` and `blkio.throttle`, that process runs " +
-		"in the node's cgroup and bypasses the page cache"
-	restartDoc = "how long the node stays down, counted from the exit of its last process. By default, it " +
+	diskLimitProbeNote = "brownout counts the node's own I/O. If the node does not saturate the limit, a probe " +
+		"measures the rate with bursts of operations on a small file in the node's data directory. The probe has a " +
+		"separate budget of the same size: its own queue in slowfs, or its own cgroup with a copy of the node's limits"
+	nodeFailuresNote = ". If the target itself performs enough operations, their percentage is judged too"
+	restartDoc       = "how long the node stays down, counted from the exit of its last process. By default, it " +
 		"restarts at the end of the fault's duration (`for`)"
 	restartOrNeverDoc = restartDoc + ". With `never`, it stays down for the rest of the run, and brownout checks " +
 		"only the remaining nodes"
@@ -31,9 +32,9 @@ const DiskDamage = "disk.damage"
 var (
 	fileParam = Param{
 		Name: "file", Type: Text,
-		Doc: "limits the fault to files whose name matches this pattern, such as `*.wal`. A pattern with a slash " +
-			"is matched against the path in the data directory. brownout also verifies that other files are " +
-			"unaffected",
+		Doc: "limits the fault to the files that match this pattern, such as `*.wal`. A directory, such as " +
+			"`drive1/`, selects everything below it, and `**` matches any number of directories. A pattern with a " +
+			"slash before its end starts at the data directory. brownout also verifies that other files are unaffected",
 	}
 	percentParam = Param{
 		Name: "percent", Type: Percent, Min: "1%", Max: "100%",
@@ -181,7 +182,7 @@ var diskKinds = []Kind{
 			"a file through mmap cannot receive such an error: when a read fails, it gets SIGBUS and crashes. " +
 			"kvserver reads its log in this way",
 		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
-			"and measures the percentage of calls that fail with the requested error",
+			"and measures the percentage of calls that fail with the requested error" + nodeFailuresNote,
 		Met:          "at least one of the target's own operations fails",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
 			{
@@ -199,7 +200,7 @@ var diskKinds = []Kind{
 			{
 				Name: "after", Type: Count, Min: "0", Max: "1M",
 				Doc: "lets this many operations succeed, and fails all later ones. The operations with which " +
-					"brownout verifies the fault count too. Use it instead of `percent`",
+					"brownout verifies the fault do not count. Use it instead of `percent`",
 			},
 			fileParam,
 		},
@@ -220,7 +221,7 @@ var diskKinds = []Kind{
 			{
 				Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB",
 				Doc: "the free space that is left when the fault begins. The bytes that brownout writes to " +
-					"verify the fault use up this space too",
+					"verify the fault do not count",
 			},
 			fileParam,
 		},
@@ -261,7 +262,7 @@ var diskKinds = []Kind{
 			"intact. brownout drops the node's files from the page cache, so that the node has to read them " +
 			"again",
 		Probe: "brownout repeatedly reads a test file in the node's data directory, bypassing the cache, and " +
-			"counts the corrupted reads",
+			"counts the corrupted reads" + nodeFailuresNote,
 		Met: "the target reads from its disk. kvserver does so when it starts, so combine the fault with " +
 			"`process.restart`",
 		SelectorForm: OnNodes, Params: []Param{
@@ -299,8 +300,8 @@ var diskKinds = []Kind{
 			},
 			{
 				Name: "file", Type: Text, Default: "*",
-				Doc: "a pattern for the names of the files that may be damaged. A pattern with a slash is " +
-					"matched against the file's path",
+				Doc: "a pattern for the files that may be damaged, such as `*.wal`. A directory, such as `drive1/`, " +
+					"selects everything below it",
 			},
 			{
 				Name: "files", Type: Count, Default: "1", Min: "1", Max: "10k",

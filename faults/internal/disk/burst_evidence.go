@@ -23,13 +23,12 @@ type burstSamples struct {
 
 // A burstNode holds the bursts of one node's probe.
 type burstNode struct {
-	Node              string
-	BurstOps          int
-	BurstDuration     time.Duration // how long a burst takes at the limit
-	HasPermanentLimit bool          // whether the disk is limited even without the fault
-	ProbeRates        []float64     // the probe's rate in each burst
-	CombinedRates     []float64     // the rate of the probe and the node, in each burst whose counters could be read
-	InFlight          time.Duration // how long the current burst has been running
+	Node          string
+	BurstOps      int
+	BurstDuration time.Duration // how long a burst takes at the limit
+	ProbeRates    []float64     // the probe's rate in each burst
+	Own           nodeIO
+	InFlight      time.Duration // how long the current burst has been running
 }
 
 // judgeBursts compares each node's rate with the limit.
@@ -39,9 +38,8 @@ func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 	bursts := 0
 	slowest := math.Inf(1)
 	for _, n := range s.Nodes {
-		if len(n.ProbeRates) == 0 {
-			// Ask for extra time: a burst takes longer when it competes with the node's operations, and the first burst
-			// may begin before the measurement and so not count.
+		if len(n.ProbeRates) == 0 && !s.saturates(n.Own) {
+			// Ask for extra time, because the first burst may begin before the measurement and so not count.
 			found.TooFewSamples(max(3*n.BurstDuration+s.MaxPause, 2*s.Measured),
 				"%s: no burst of %d operations completed (one has been running for %s)", n.Node, n.BurstOps,
 				fault.FormatDuration(n.InFlight))
@@ -49,23 +47,15 @@ func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 		}
 
 		rate := upperQuantile(n.ProbeRates, burstQuantile)
-		combined := upperQuantile(n.CombinedRates, 0.5)
-		details = append(details, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", n.Node, s.formatRate(rate),
-			len(n.ProbeRates), s.formatRate(slices.Max(n.ProbeRates)), s.formatRate(upperQuantile(n.ProbeRates, 0.5))))
-		if isShared := s.judgeRate(&found, n.Node, rate, combined, 0); isShared {
-			details = append(details, s.formatRate(combined)+" including the node's I/O")
-		}
-
-		if rate < s.minRate() && len(n.CombinedRates) > 0 {
-			rate = combined
-		}
-		slowest = min(slowest, rate)
+		probeText := fmt.Sprintf("%s at p90 of %d bursts, max %s, p50 %s", s.formatRate(rate), len(n.ProbeRates),
+			s.formatRate(upperQuantile(n.ProbeRates, 1)), s.formatRate(upperQuantile(n.ProbeRates, 0.5)))
+		details = append(details, s.describeNode(n.Node, n.Own, probeText))
+		slowest = min(slowest, s.judgeRate(&found, n.Node, n.Own, rate))
 		bursts += len(n.ProbeRates)
 	}
-	s.judgeBaseline(&found)
 
 	values := map[string]any{"n": bursts}
-	if bursts > 0 {
+	if !math.IsInf(slowest, 1) {
 		values[s.Unit+"_per_s"] = slowest
 	}
 	return found.Answer(values, s.summary(slowest, details))
@@ -82,17 +72,11 @@ func judgeBurstsHeal(s burstSamples) (fault.Reading, fault.Answer, error) {
 	return judgeLimitHeal(rateSample{rateLimit: s.rateLimit, Rate: s.availableRate(1)})
 }
 
-// availableRate estimates the rate that the slowest disk allows, as the q-quantile of its probe's rates. If a disk has
-// a permanent limit, the probe shares that limit with the node. The estimate is then their combined rate.
+// availableRate estimates the rate that the slowest disk allows, as the q-quantile of its probe's rates.
 func (s burstSamples) availableRate(q float64) float64 {
 	slowest := math.Inf(1)
 	for _, n := range s.Nodes {
-		rate := upperQuantile(n.ProbeRates, q)
-		if n.HasPermanentLimit && len(n.CombinedRates) > 0 {
-			// Use the median, because the counters are sometimes read late, which inflates single values.
-			rate = upperQuantile(n.CombinedRates, 0.5)
-		}
-		slowest = min(slowest, rate)
+		slowest = min(slowest, upperQuantile(n.ProbeRates, q))
 	}
 	return slowest
 }

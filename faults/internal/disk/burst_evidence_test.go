@@ -15,8 +15,8 @@ func bursts(rates ...float64) burstSamples {
 	}
 }
 
-func (s burstSamples) combined(rates ...float64) burstSamples {
-	s.Nodes[0].CombinedRates = rates
+func (s burstSamples) own(amount, minAmount float64) burstSamples {
+	s.Nodes[0].Own = nodeIO{Amount: amount, MinAmount: minAmount, Time: sec}
 	return s
 }
 
@@ -40,10 +40,14 @@ func TestBurstsReachTheLimitButDoNotExceedIt(t *testing.T) {
 		{"one fast burst in eleven", bursts(append(times(10, 100.0), 500)...), yes("p90 of 11 bursts, max 500")},
 		{"one fast burst in ten", bursts(append(times(9, 100.0), 500)...), no("above the limit")},
 
-		{"with the node 8 % below", bursts(50).combined(92), yes("").with(values{"ops_per_s": 92.0})},
-		{"with the node over 8 % below", bursts(50).combined(91.9), no("below the limit")},
-		{"with the node 8 % above", bursts(50).combined(500, 50, 108), yes("108 ops/s including the node's I/O")},
-		{"with the node over 8 % above", bursts(50).combined(108.1), no("below the limit")},
+		{"the node 8 % below", bursts(50).own(92, 0), yes("").with(values{"ops_per_s": 92.0})},
+		{"the node over 8 % below", bursts(50).own(91.9, 0), no("below the limit")},
+		{"the node 8 % above", bursts().own(108, 108), yes("n1: the node's own I/O ran at 108 ops/s")},
+		{"the node over 8 % above", bursts(100).own(110, 108.1), no("got 110 ops/s, above the limit")},
+		{"the node may be above", bursts(100).own(108.1, 108), yes("rate 100 ops/s")},
+		{"the node needs less", bursts(100).own(30, 29), yes("p50 100 ops/s, and the node's own I/O ran at 30")},
+		{"the node needs just the limit", bursts(200).own(100, 99), no("above the limit")},
+		{"the node is faster than a probe", withBaseline(50).own(100, 99), yes("")},
 
 		{"baseline 8 % above", withBaseline(108), yes("")},
 		{"lower baseline", withBaseline(107.9), noEffect(run.CauseLimitNotReached, "the limit has no effect")},
@@ -53,16 +57,10 @@ func TestBurstsReachTheLimitButDoNotExceedIt(t *testing.T) {
 }
 
 func TestFastestBurstOfTheSlowestNodeShowsThatALimitIsGone(t *testing.T) {
-	onLimitedDisk := func(s burstSamples) burstSamples {
-		s.Nodes[0].HasPermanentLimit = true
-		return s
-	}
 	checkRows(t, judgeBurstsHeal, []row[burstSamples]{
-		{"one fast burst", bursts(100, 200, 100).combined(100), yes("rate 200")},
+		{"one fast burst", bursts(100, 200, 100), yes("rate 200")},
 		{"one node is still limited", bursts(100).and(bursts(900)), no("rate 100")},
 		{"stalled probe", bursts(900).and(bursts()), no("no probe burst completed")},
-		{"a shared permanent limit", onLimitedDisk(bursts(100).combined(900, 100, 300)), yes("rate 300")},
-		{"a permanent limit without counters", onLimitedDisk(bursts(100)), no("rate 100")},
 	})
 
 	if got := bursts(100, 300).and(bursts(400)).peakRate(); got != 300 {

@@ -191,6 +191,7 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 	}
 	var all []time.Duration
 	for _, p := range m.probers {
+		p.slowDown()
 		took, _, _ := p.latencies(w)
 		m.baselineP50 = max(m.baselineP50, stats.Quantile(took, 0.5))
 		all = append(all, took...)

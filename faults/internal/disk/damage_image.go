@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"math/rand/v2"
+	"path"
 	"slices"
 	"strings"
 
@@ -36,7 +37,7 @@ func readSnapshot(data fs.FS, glob string) (fileSnapshot, error) {
 	total := 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
 		// Skip the writable layer of a container, which mostly holds files of the container image.
-		if name == faultfs.ContainerLayerDir && !strings.HasPrefix(glob, name+"/") {
+		if name == faultfs.ContainerLayerDir && !strings.HasPrefix(path.Clean(glob)+"/", name+"/") {
 			return fs.SkipDir
 		}
 		selected := !strings.HasPrefix(name, faultfs.ProbeFilePrefix) && faultfs.MatchGlob(glob, name)
@@ -72,6 +73,23 @@ func readSnapshot(data fs.FS, glob string) (fileSnapshot, error) {
 		return err
 	})
 	return im, err
+}
+
+// listDataFiles returns the paths of a node's files that are not empty, without a container's writable layer.
+func listDataFiles(data fs.FS) (paths []string) {
+	_ = fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error { // the list only adds to a message
+		if err != nil || name == faultfs.ContainerLayerDir {
+			return fs.SkipDir
+		}
+
+		info, err := e.Info()
+		hasData := err == nil && info.Mode().IsRegular() && info.Size() > 0
+		if hasData && !strings.HasPrefix(name, faultfs.ProbeFilePrefix) {
+			paths = append(paths, name)
+		}
+		return nil
+	})
+	return paths
 }
 
 // ignoreMissing drops the error for a file that a running node has just removed.

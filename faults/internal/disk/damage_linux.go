@@ -74,15 +74,20 @@ func (b *Bench) applyDamage(ctx context.Context, n *cluster.Node, older fileSnap
 	if err != nil {
 		return err
 	}
-	edits, err := chooseEdits(before, older, d, seed.Stream(b.Seed, fmt.Sprint("damage/", n.Name(), "/", n.Lives())))
-	if err != nil {
-		return err
-	}
 	root, err := os.OpenRoot(n.Data())
 	if err != nil {
 		return err
 	}
 	defer root.Close()
+
+	edits, err := chooseEdits(before, older, d, seed.Stream(b.Seed, fmt.Sprint("damage/", n.Name(), "/", n.Lives())))
+	if err != nil && len(before) == 0 {
+		return fmt.Errorf("%w; the node has %s", err, cmp.Or(joinFirstFew(listDataFiles(root.FS())), "no data"))
+	}
+	if err != nil {
+		return err
+	}
+
 	n.AllowExit(true) // a store that refuses to start on damaged data behaves correctly
 	for _, e := range edits {
 		f, err := root.OpenFile(e.file, os.O_WRONLY, 0)

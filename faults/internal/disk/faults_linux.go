@@ -105,7 +105,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.error", Meter: withDiskChecks("disk.error", newDiskErrorMeter),
+		Kind: "disk.error", Meter: withDiskChecks("disk.error", withNodeFailures("disk.error", newDiskErrorMeter)),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.error")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.error")).WithDisk(needsSeccomp),
@@ -135,7 +135,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.corrupt", Data: true, Meter: withDiskChecks("disk.corrupt", newBitFlipMeter),
+		Kind: "disk.corrupt", Data: true,
+		Meter:     withDiskChecks("disk.corrupt", withNodeFailures("disk.corrupt", newBitFlipMeter)),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newSlowfsProvider("disk.corrupt")).WithDisk(needsSlowFS)},
 		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.PercentParamSets(5, 10, 25, 50,
 			100), Share: operationSampling, Print: fault.PrintPercent},

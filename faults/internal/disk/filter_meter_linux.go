@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
 	"brownout/internal/stats"
@@ -72,6 +73,14 @@ func (b *Bench) withFilter(m fault.Meter, site fault.Site, d fault.Dose) (fault.
 		f.controls = append(f.controls, p)
 	}
 	return f, err
+}
+
+// readMisses returns a node's calls during the fault, if glob has selected none of them.
+func readMisses(ctx context.Context, n *cluster.Node, glob string) []faultfs.Miss {
+	if glob == "" {
+		return nil
+	}
+	return readSlowfsCounts(ctx, n).Misses[glob]
 }
 
 // minDelayOf returns the latency that a fault with the parameters d adds to nearly all operations that it affects, or 0

@@ -23,7 +23,8 @@ type impactSamples struct {
 type impactNode struct {
 	Node        string
 	Before, Now nodeOpCounts
-	HasDevice   bool // whether the node has its own block device
+	HasDevice   bool           // whether the node has its own block device
+	Misses      []faultfs.Miss // the node's calls, if the fault's file pattern selected none
 }
 
 // A nodeOpCounts holds the counters of the operations that a node's own processes did on its disk, by class of
@@ -50,6 +51,7 @@ func judgeImpact(s impactSamples, d fault.Dose) (fault.Reading, fault.Answer, er
 		why := explainUnaffected(s.Kind, s.Op, ops, n.Now.classesSince(n.Before))
 		if file := d.String("file"); file != "" {
 			why = fmt.Sprintf("the fault reached no %s of a file like %s", opName(faultfs.Op(d.String("op"))), file)
+			why += describeMisses(n.Misses, s.Op)
 		}
 		unaffected = append(unaffected, n.Node+" was not affected: "+why)
 	}

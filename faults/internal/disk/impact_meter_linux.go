@@ -81,6 +81,7 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	for _, n := range m.nodes {
 		s.Nodes = append(s.Nodes, impactNode{
 			Node: n.Name(), Before: m.baselineOps[n.Name()], Now: now[n.Name()], HasDevice: n.Block() != "",
+			Misses: readMisses(ctx, n, d.String("file")),
 		})
 	}
 	m.allAffected = s.allAffected()
@@ -103,7 +104,7 @@ func (b *Bench) withImpactCheck(kind string, d fault.Dose, m *mountMeter) fault.
 		if d.String("op") == "" {
 			op = faultfs.All
 		}
-		if len(m.nodes) > 0 && m.nodes[0].OwnDisk() { // the kernel's counters include the probe's operations
+		if len(m.nodes) > 0 && m.nodes[0].OwnDisk() { // the kernel does not count throttled operations
 			return m
 		}
 	default:

@@ -5,8 +5,10 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/faultfs"
 	"brownout/internal/run"
 )
 
@@ -29,34 +31,78 @@ type rateLimit struct {
 func (l rateLimit) minRate() float64 { return l.Limit * (1 - limitToleranceFraction) }
 func (l rateLimit) maxRate() float64 { return l.Limit * (1 + limitToleranceFraction) }
 
-// judgeRate compares the rate of a node's probe with the limit. A node that uses much of the limit leaves less for the
-// probe, so their combined rate may match instead, with extraTolerance. The result reports whether that is the case.
-func (l rateLimit) judgeRate(found *fault.Findings, node string, probe, combined, extraTolerance float64) bool {
-	if probe > l.maxRate() {
-		found.Mismatch("%s got %s, above the limit of %s (tolerance %.0f%%)", node, l.formatRate(probe),
-			l.formatRate(l.Limit), 100*limitToleranceFraction)
-	} else if l.BaselineRate >= l.maxRate() && probe > (l.Limit+l.BaselineRate)/2 {
-		found.NoEffect(run.CauseLimitNotReached, "%s got %s, nearer to the baseline than to the limit", node,
-			l.formatRate(probe))
-	}
-	if probe >= l.minRate() {
-		return false
-	}
-
-	isShared := combined >= l.minRate()-extraTolerance && combined <= l.maxRate()+extraTolerance
-	if !isShared {
-		found.Mismatch("%s got %s, below the limit of %s, and %s including the node's I/O", node,
-			l.formatRate(probe), l.formatRate(l.Limit), l.formatRate(combined))
-	}
-	return isShared
+// A nodeIO holds the bytes or operations of a node's own processes under a limit.
+type nodeIO struct {
+	Amount float64
+	// MinAmount leaves out what a correct limit may let through early or late, at the ends of each measurement. It is
+	// 0 if that is unknown.
+	MinAmount float64
+	Time      time.Duration
 }
 
-// judgeBaseline records a finding if the disk does not clearly exceed the limit even without the fault.
-func (l rateLimit) judgeBaseline(found *fault.Findings) {
-	if l.BaselineRate < l.maxRate() {
-		found.NoEffect(run.CauseLimitNotReached, "the baseline rate of %s is not clearly above the limit of %s: "+
-			"the limit has no effect", l.formatRate(l.BaselineRate), l.formatRate(l.Limit))
+// addSlowfsCounts adds the I/O between two readings of a limit's counters, unless the limit has changed.
+func (io *nodeIO) addSlowfsCounts(before, after faultfs.LimitStats, elapsed time.Duration) {
+	isSameLimit := before.Limit == after.Limit && after.Limit != faultfs.Limit{}
+	if !isSameLimit || after.Passed < before.Passed { // a power loss resets the counters
+		return
 	}
+
+	credit := max(after.Limit.Bytes*faultfs.BandwidthCredit.Seconds(), 1)
+	io.Amount += float64(after.Passed - before.Passed)
+	io.MinAmount += max(float64(after.Passed-before.Arrived)-credit, 0)
+	io.Time += elapsed
+}
+
+// rate returns the node's mean rate, or 0 if it was not measured.
+func (io nodeIO) rate() float64 {
+	if io.Time <= 0 {
+		return 0
+	}
+	return io.Amount / io.Time.Seconds()
+}
+
+// saturates reports whether a node's own I/O ran at the limit, which verifies the limit without a probe.
+func (l rateLimit) saturates(io nodeIO) bool {
+	return l.minRate() <= io.rate() && io.rate() <= l.maxRate()
+}
+
+// judgeRate compares a node's rate with the limit, and returns that rate. If the node did not saturate the limit, the
+// rate is that of its probe, which has a separate budget of the same size.
+func (l rateLimit) judgeRate(found *fault.Findings, node string, own nodeIO, probe float64) float64 {
+	exceedsLimit := own.MinAmount > l.maxRate()*own.Time.Seconds()
+	rate := probe
+	if exceedsLimit {
+		rate = own.rate()
+	}
+
+	switch {
+	case rate > l.maxRate():
+		found.Mismatch("%s got %s, above the limit of %s (tolerance %.0f%%)", node, l.formatRate(rate),
+			l.formatRate(l.Limit), 100*limitToleranceFraction)
+	case l.saturates(own):
+		return own.rate()
+	case l.BaselineRate < l.maxRate():
+		found.NoEffect(run.CauseLimitNotReached, "%s: the baseline rate of %s is not clearly above the limit of %s: "+
+			"the limit has no effect", node, l.formatRate(l.BaselineRate), l.formatRate(l.Limit))
+	case rate < l.minRate():
+		found.Mismatch("%s got %s, below the limit of %s", node, l.formatRate(rate), l.formatRate(l.Limit))
+	case rate > (l.Limit+l.BaselineRate)/2:
+		found.NoEffect(run.CauseLimitNotReached, "%s got %s, nearer to the baseline than to the limit", node,
+			l.formatRate(rate))
+	}
+	return rate
+}
+
+// describeNode describes a node's own I/O. It adds probeText unless that I/O verifies the limit.
+func (l rateLimit) describeNode(node string, own nodeIO, probeText string) string {
+	ownText := "the node's own I/O ran at " + l.formatRate(own.rate())
+	switch {
+	case l.saturates(own):
+		return node + ": " + ownText
+	case own.Time > 0:
+		return node + ": " + probeText + ", and " + ownText
+	}
+	return node + ": " + probeText
 }
 
 // minHealedRate returns the lowest rate that shows that the limit is gone. It is far below the baseline, which varies

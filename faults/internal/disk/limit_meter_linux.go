@@ -11,12 +11,11 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// A limitMeter verifies a limit on bytes or operations per second, with bursts of back-to-back operations. The rate is
-// taken from the end of a burst's first operation to the end of its last. The probe uses a fifth of the limit, and less
-// once it has enough samples.
+// A limitMeter verifies a limit of slowfs on bytes or operations per second. A node that saturates the limit verifies
+// it with its own I/O. Otherwise a probe does, which slowfs limits in a separate queue.
 //
-// A node that uses much of the limit leaves less for the probe. The file system's own counters during the bursts then
-// show whether the node and the probe together reached the limit.
+// The probe runs bursts of back-to-back operations. Its rate is taken from the end of a burst's first operation to the
+// end of its last.
 type limitMeter struct {
 	limitMeterState
 	opSize float64 // the size of one operation: its bytes, or 1 if unit is "ops"
@@ -29,12 +28,15 @@ type limitMeterState struct {
 	probers diskProbers
 	op      faultfs.Op
 	windows fault.Spans
+	ownIO   []nodeIO // for each node, within windows
 }
 
 const (
 	targetBurstDuration = 120 * time.Millisecond
 	enoughBursts        = 12              // the number of bursts after which the probe runs less often
 	maxBurstPause       = 2 * time.Second // the longest pause between two bursts
+	// unlimitedBurstPause separates the bursts before and after the fault, which run at the speed of the host.
+	unlimitedBurstPause = 30 * time.Millisecond
 )
 
 func newDiskRateMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -64,6 +66,7 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int)
 	if m.nodes, err = b.Nodes(site.Nodes); err != nil {
 		return nil, err
 	}
+	m.ownIO = make([]nodeIO, len(m.nodes))
 	for _, n := range m.nodes {
 		op := m.op
 		if op == faultfs.All || op == "" {
@@ -74,37 +77,40 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int)
 		p.opBytes = size
 		p.burstOps = burstOps
 		p.selectVolumeParts(faultfs.AllVolumeParts)
-		p.readCounter = func() float64 { return m.readCounter(n) }
+		p.interval = unlimitedBurstPause
 		m.probers = append(m.probers, p)
 	}
 	return m, nil
 }
 
-// readCounter returns the file system's cumulative count for the limited operations, in m.Unit, or NaN on an error.
-func (m *limitMeter) readCounter(n *cluster.Node) float64 {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+// readSlowfsCounts reads the counters of a node's slowfs, even if ctx has ended. They are empty after an error, which
+// leaves the verdict to the probe.
+func readSlowfsCounts(ctx context.Context, n *cluster.Node) faultfs.Stats {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	st, err := n.DiskStats(ctx)
-	if err != nil {
-		return math.NaN()
-	}
-	if filtered := m.probers[0].dir != ""; filtered && m.Unit == "bytes" {
-		return float64(st.FilteredBytes)
-	} else if filtered {
-		return float64(st.FilteredOps)
-	}
-	sum := 0.0
-	for op, s := range st.Ops {
-		if m.op != op && m.op != faultfs.All && m.op != "" {
-			continue
+	st, _ := n.DiskCounts(ctx)
+	return st
+}
+
+// readLimits returns, for each node, the counters of the lowest limit on the operations that d selects.
+func (m *limitMeter) readLimits(ctx context.Context, d fault.Dose) []faultfs.LimitStats {
+	lowest := make([]faultfs.LimitStats, len(m.nodes))
+	for i, n := range m.nodes {
+		lowestRate := math.Inf(1)
+		for _, l := range readSlowfsCounts(ctx, n).Limits {
+			rate := l.Limit.Ops
+			if m.Unit == "bytes" {
+				rate = l.Limit.Bytes
+			}
+
+			selectsSameCalls := l.Limit.Op == m.op && l.File == d.String("file")
+			if selectsSameCalls && rate > 0 && rate < lowestRate {
+				lowestRate = rate
+				lowest[i] = l
+			}
 		}
-		if m.Unit == "bytes" {
-			sum += float64(s.Bytes)
-		} else {
-			sum += float64(s.N) - float64(st.Waiting)
-		}
 	}
-	return sum
+	return lowest
 }
 
 // samplesIn returns the rates of the bursts within w.
@@ -116,17 +122,13 @@ func (m *limitMeter) samplesIn(w fault.Spans) (burstSamples, error) {
 			return s, err
 		}
 
-		r := m.nodes[i].Resources()
 		n := burstNode{
 			Node: p.node, BurstOps: p.burstOps, BurstDuration: m.burstDuration(p), InFlight: inFlight,
-			HasPermanentLimit: r.IOPS+r.Bandwidth > 0,
+			Own: m.ownIO[i],
 		}
 		for _, x := range seen {
 			if t := x.to.Sub(x.from).Seconds(); t > 0 {
 				n.ProbeRates = append(n.ProbeRates, m.opSize*float64(p.burstOps-1)/t)
-				if counted, _ := x.outcome.(float64); !math.IsNaN(counted) {
-					n.CombinedRates = append(n.CombinedRates, counted/t)
-				}
 			}
 		}
 		s.Nodes = append(s.Nodes, n)
@@ -146,26 +148,35 @@ func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 	m.BaselineRate = s.availableRate(0.5)
 	for _, p := range m.probers {
-		p.setInterval(min(max(4*m.burstDuration(p), fastProbeInterval), maxBurstPause))
+		p.setInterval(m.burstPause(p))
 	}
 	return fault.Reading{Values: map[string]any{m.Unit + "_per_s": m.BaselineRate}}, nil
 }
 
 func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
+	before := m.readLimits(ctx, d)
 	<-ctx.Done()
 	m.windows.Extend(from, time.Now(), min(maxMeasurementGap, m.burstDuration(m.probers[0])/8))
+	for i, after := range m.readLimits(ctx, d) {
+		m.ownIO[i].addSlowfsCounts(before[i], after, time.Since(from))
+	}
 
 	s, err := m.samplesIn(m.windows)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	for i, n := range s.Nodes {
-		if len(n.ProbeRates) >= enoughBursts {
+		if len(n.ProbeRates) >= enoughBursts || m.saturates(n.Own) {
 			m.probers[i].setInterval(time.Second)
 		}
 	}
 	return fault.Judge(judgeBursts, s, d)
+}
+
+// burstPause returns the pause between two bursts while the probe needs more samples.
+func (m *limitMeter) burstPause(p *diskProber) time.Duration {
+	return min(max(4*m.burstDuration(p), fastProbeInterval), maxBurstPause)
 }
 
 // burstDuration returns how long a burst takes at the limit.
@@ -175,7 +186,8 @@ func (m *limitMeter) burstDuration(p *diskProber) time.Duration {
 
 func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
-		p.setInterval(fastProbeInterval)
+		p.setInterval(unlimitedBurstPause)
+		defer p.setInterval(m.burstPause(p))
 	}
 	from := time.Now()
 	fault.Sleep(ctx, baselineDuration)
@@ -186,11 +198,14 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return fault.JudgeHeal(judgeBurstsHeal, s)
 }
 
-func (m *limitMeterState) Close() error { m.probers.close(); return nil }
+func (m *limitMeter) Close() error { m.probers.close(); return nil }
 
 // Again prepares the meter for a repetition of its fault. It discards the earlier measurements, so that only later
 // bursts count.
-func (m *limitMeter) Again() { m.windows = nil }
+func (m *limitMeter) Again() {
+	m.windows = nil
+	clear(m.ownIO)
+}
 
 // raisedPollInterval is how often the rate is checked after a limit was raised.
 const raisedPollInterval = 100 * time.Millisecond
@@ -198,17 +213,13 @@ const raisedPollInterval = 100 * time.Millisecond
 // Raised waits until the probes' bursts are faster than the old limit allows.
 func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
-		p.setInterval(fastProbeInterval)
+		p.setInterval(unlimitedBurstPause)
+		defer p.setInterval(maxBurstPause)
 	}
 	return m.waitForRaise(ctx, func(w fault.Spans) (float64, error) {
 		s, err := m.samplesIn(w)
 		return s.peakRate(), err
 	})
-}
-
-// Raised waits until the probes are faster than the old limit of the nodes' block devices allows.
-func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	return m.waitForRaise(ctx, m.peakRateIn)
 }
 
 // waitForRaise polls until the rate that peakRateIn returns is clearly above the old limit, or ctx ends.

@@ -49,10 +49,6 @@ type diskProber struct {
 	// with the operation. An error then does not stop the prober.
 	classify func(data []byte, err error) (note any)
 
-	// readCounter, if not nil, is called at the start and the end of a burst. The difference is stored as the burst's
-	// outcome.
-	readCounter func() float64
-
 	beforeOp       func()       // called before each operation, if not nil
 	remounts       func() int64 // [cluster.Node.Remounts]; nil unless the prober uses the node's disk
 	remountsAtOpen int64        // the value of remounts when the file was opened
@@ -61,20 +57,18 @@ type diskProber struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	mu        sync.Mutex
-	interval  time.Duration
-	results   []probeResult
-	ioSamples []ioSample // the cgroup's I/O counters, as reported by a helper that probes a throttle
-	opStart   time.Time  // when the operation in progress started; zero if there is none
-	err       error
+	mu       sync.Mutex
+	interval time.Duration
+	results  []probeResult
+	opStart  time.Time // when the operation in progress started; zero if there is none
+	err      error
 }
 
 // A probeResult is the timing of one operation, or of a burst from the end of its first operation to the end of its
 // last.
 type probeResult struct {
 	from, to time.Time
-	// outcome is the result of the prober's classify function, or the change of its readCounter. It is nil if the
-	// prober has neither.
+	// outcome is the result of the prober's classify function, or nil if it has none.
 	outcome any
 }
 
@@ -394,22 +388,15 @@ func (p *diskProber) probeOnce(op func() error, got []byte) (err error) {
 	p.opStart = time.Now()
 	x := probeResult{from: p.opStart}
 	p.mu.Unlock()
-	counted := 0.0
 	for i := range p.burstOps {
 		if err = op(); err != nil && p.classify == nil {
 			break
 		}
 		if i == 0 && p.burstOps > 1 {
 			x.from = time.Now()
-			if p.readCounter != nil {
-				counted = p.readCounter()
-			}
 		}
 	}
 	x.to = time.Now()
-	if p.readCounter != nil {
-		x.outcome = p.readCounter() - counted
-	}
 	keep := err == nil
 	if p.classify != nil && (err == nil || !p.wasRemounted()) {
 		x.outcome = p.classify(got, err)

@@ -16,18 +16,17 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
+	"brownout/internal/sys/cgroup"
 )
 
-// A fileEvent is one record in the log of a probe's helper process. It records the start of an operation, the result of
-// an operation, or the cgroup's I/O counter for the device. What is the type of the event, and At is its time in
-// nanoseconds of CLOCK_MONOTONIC.
+// A fileEvent is one record in the log of a probe's helper process. It records the start or the result of an
+// operation. What is the type of the event, and At is its time in nanoseconds of CLOCK_MONOTONIC.
 type fileEvent struct{ What, At, Value int64 }
 
 // These are the values of fileEvent.What, followed by the encoded size of an event.
 const (
 	eventOpStarted  = iota
 	eventOpFinished // the event's Value is the errno, or 0
-	eventIOCounter  // the event's Value is a count of operations or bytes
 
 	fileEventBytes = 24
 )
@@ -43,19 +42,9 @@ func FileProbeMain(args []string) int {
 	bare := fs.Bool("bare", false, "no preparatory I/O between operations")
 	size := fs.Int("size", 64, "bytes of each operation")
 	busy := fs.Duration("busy", 0, "duration of each burst of direct I/O")
-	counterFile := fs.String("account", "", "the cgroup's I/O statistics file")
-	dev := fs.Uint64("device", 0, "device number in the statistics file")
-	bytes := fs.Bool("bytes", false, "count bytes, not operations")
-	submitted := fs.Bool("asked", false, "the statistics count submitted I/O, not completed I/O")
-	waitForStart := fs.Bool("told", false, "wait for a line on stdin before starting")
-	rest := fs.Duration("rest", 0, "pause between bursts")
+	maxOps := fs.Int64("ops", 0, "maximum number of operations in each burst")
 	if err := fs.Parse(args); err != nil {
 		return 2
-	}
-	if *waitForStart { // wait until the parent has moved this process into a cgroup
-		if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
-			return 1
-		}
 	}
 	log, err := os.OpenFile(*out, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -67,8 +56,7 @@ func FileProbeMain(args []string) int {
 		_, _ = log.Write(b)                                // on failure, the meter just lacks this event
 	}
 	if *busy > 0 {
-		return runThrottleProbe(faultfs.Op(*op), *file,
-			ioCounter{*counterFile, *dev, faultfs.Op(*op), *bytes, *submitted}, *size, *busy, *rest, emit)
+		return runThrottleProbe(faultfs.Op(*op), *file, *size, busyPhase{*busy, *maxOps}, emit)
 	}
 	p := &diskProber{
 		node: "this", path: *file, op: faultfs.Op(*op), opBytes: 64, burstOps: 1, interval: *pace,
@@ -88,18 +76,17 @@ func FileProbeMain(args []string) int {
 }
 
 // A remoteProbe runs a disk probe in a helper process: either in the node's sandbox, under the target's seccomp filter,
-// or in the node's cgroup.
+// or in a cgroup with an I/O limit.
 type remoteProbe struct {
 	node      *cluster.Node
 	name      string
 	pid       int
 	logOffset int64 // the number of bytes of the helper's log that have been read
-	// set only if the helper runs in the node's cgroup, where it alternates between phases of direct I/O and idle
-	// phases
-	cgroupBench  *fault.Bench
-	counter      ioCounter // the I/O counter that a helper in the node's cgroup reports
-	busyDuration time.Duration
-	helper       *tenant.LoadProcess
+	// set only if the helper runs in a cgroup of its own, where it does direct I/O on request
+	cgroupBench *fault.Bench
+	group       *cgroup.Group
+	phase       busyPhase
+	helper      *tenant.LoadProcess
 }
 
 func (r *remoteProbe) logPath() string {
@@ -111,12 +98,10 @@ func (r *remoteProbe) logPath() string {
 
 func (r *remoteProbe) start(p *diskProber) (err error) {
 	if r.cgroupBench != nil {
-		r.helper, err = tenant.StartHelper(r.cgroupBench, r.node.Group(), []string{
+		r.helper, err = tenant.StartHelper(r.cgroupBench, r.group, []string{
 			"_fileprobe", "-op", string(p.op), "-file", p.path, "-out", r.logPath(), "-pace", "0s", "-bare",
-			"-size", strconv.Itoa(p.opBytes), "-busy", r.busyDuration.String(), "-rest",
-			(idleToBusyRatio * r.busyDuration).String(), "-told",
-			"-account", r.counter.file, "-device", strconv.FormatUint(r.counter.dev, 10), fmt.Sprintf("-bytes=%v",
-				r.counter.countsBytes), fmt.Sprintf("-asked=%v", r.counter.countsSubmitted),
+			"-size", strconv.Itoa(p.opBytes), "-busy", r.phase.maxDuration.String(),
+			"-ops", strconv.FormatInt(r.phase.maxOps, 10),
 		}, nil)
 		if err == nil {
 			err = r.helper.Begin()
@@ -157,12 +142,8 @@ func (r *remoteProbe) readEvents(p *diskProber) error {
 				return err
 			}
 			at := epoch.Add(time.Duration(e.At))
-			switch e.What {
-			case eventOpStarted:
+			if e.What == eventOpStarted {
 				p.opStart = at
-				continue
-			case eventIOCounter:
-				p.ioSamples = append(p.ioSamples, ioSample{at, e.Value})
 				continue
 			}
 			x := probeResult{from: p.opStart, to: at}

@@ -64,7 +64,6 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	p.skipSetup = exempt.skipSetup
 	p.opBytes = exempt.opBytes
 	p.burstOps = exempt.burstOps
-	p.readCounter = exempt.readCounter
 	p.selectVolumeParts(m.property)
 	probers[0] = p
 	p.start()

@@ -19,26 +19,21 @@ const (
 type throttleSamples struct {
 	rateLimit
 	OpSize     float64       // the size of one operation: its bytes, or 1 if the unit is "ops"
-	QueueDepth int           // the number of concurrent operations of a probe
 	Busy, Idle time.Duration // the lengths of the phases
 	Measured   time.Duration // the total length of the measurements
 	Nodes      []throttleNode
 }
 
-// A throttleNode holds the I/O of one node's probe, and of its whole cgroup.
+// A throttleNode holds the I/O of one node and of its probe.
 type throttleNode struct {
 	Node        string
 	Completions []time.Duration // when each operation of the probe ended, counted from the first
 	InFlight    time.Duration   // how long the current operation has been running
-	CgroupIO    int64           // the bytes or operations of the probe and the node during CgroupTime
-	CgroupTime  time.Duration   // the part of the busy phases that the kernel's counters cover
+	Own         nodeIO
 }
 
 // judgeThrottle compares each node's rate with the limit.
 func judgeThrottle(s throttleSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	// The combined rate has a wider tolerance, because each concurrent operation may be counted in the next batch.
-	extraTolerance := float64(s.QueueDepth) * s.OpSize / s.Busy.Seconds()
-
 	var found fault.Findings
 	var details []string
 	totalOps := 0
@@ -47,7 +42,7 @@ func judgeThrottle(s throttleSamples, _ fault.Dose) (fault.Reading, fault.Answer
 		ops := len(n.Completions)
 		totalOps += ops
 		rates := s.phaseRates(n)
-		if len(rates) == 0 {
+		if len(rates) == 0 && !s.saturates(n.Own) {
 			found.TooFewSamples(2*max(s.Busy+s.Idle, s.Measured),
 				"%s: only %d probe operations completed (one has been running for %s)", n.Node, ops,
 				fault.FormatDuration(n.InFlight))
@@ -57,15 +52,10 @@ func judgeThrottle(s throttleSamples, _ fault.Dose) (fault.Reading, fault.Answer
 		// Use the lower median, because some rates are too high: when a limit changes, the kernel immediately grants
 		// the budget that the idle probe left unused under the old limit.
 		rate := stats.Quantile(rates, 0.5)
-		combined := float64(n.CgroupIO) / n.CgroupTime.Seconds() // NaN if there were no batches
-		details = append(details, fmt.Sprintf("%s: %s over %d probe operations", n.Node, s.formatRate(rate), ops))
-		if isShared := s.judgeRate(&found, n.Node, rate, combined, extraTolerance); isShared {
-			rate = combined
-			details = append(details, s.formatRate(combined)+" including the node's I/O")
-		}
-		slowest = min(slowest, rate)
+		probeText := fmt.Sprintf("%s over %d probe operations", s.formatRate(rate), ops)
+		details = append(details, s.describeNode(n.Node, n.Own, probeText))
+		slowest = min(slowest, s.judgeRate(&found, n.Node, n.Own, rate))
 	}
-	s.judgeBaseline(&found)
 
 	values := map[string]any{"n": totalOps}
 	if !math.IsInf(slowest, 1) {

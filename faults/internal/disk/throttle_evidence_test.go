@@ -16,15 +16,13 @@ func throttled(rates ...int) throttleSamples {
 		n.Completions = slices.Concat(n.Completions, times(rate, start), times(1, start+sec))
 	}
 	return throttleSamples{
-		rateLimit: iops100, OpSize: 1, QueueDepth: 4, Busy: sec, Idle: 2 * sec, Measured: sec, Nodes: []throttleNode{n},
+		rateLimit: iops100, OpSize: 1, Busy: sec, Idle: 2 * sec, Measured: sec, Nodes: []throttleNode{n},
 	}
 }
 
 func TestThrottledProbeReachesTheLimitButDoesNotExceedIt(t *testing.T) {
-	shared := func(opsIn10s int64) throttleSamples {
-		s := throttled(50)
-		s.Nodes[0].CgroupIO = opsIn10s
-		s.Nodes[0].CgroupTime = 10 * sec
+	withNode := func(s throttleSamples, ops float64) throttleSamples {
+		s.Nodes[0].Own = nodeIO{Amount: ops, Time: sec}
 		return s
 	}
 	slowDisk := throttled(100)
@@ -37,10 +35,9 @@ func TestThrottledProbeReachesTheLimitButDoesNotExceedIt(t *testing.T) {
 		{"9 % below", throttled(91), no("below the limit").with(values{"ops_per_s": 91.0})},
 		{"unused budget in the first phase", throttled(300, 100), yes("rate 100")},
 
-		{"with the node 8 % and a queue below", shared(880), yes("").with(values{"ops_per_s": 88.0})},
-		{"with the node further below", shared(879), no("below the limit")},
-		{"with the node 8 % and a queue above", shared(1120), yes("112 ops/s including the node's I/O")},
-		{"with the node further above", shared(1121), no("below the limit")},
+		{"the node saturates the limit", withNode(throttled(), 92), yes("").with(values{"ops_per_s": 92.0})},
+		{"the node needs less", withNode(throttled(100), 91), yes("").with(values{"ops_per_s": 100.0})},
+		{"the node has submitted more", withNode(throttled(100), 300), yes("rate 100")},
 
 		{"the disk is as slow as the limit", slowDisk, noEffect(run.CauseLimitNotReached, "no effect")},
 		{"two operations", throttled(1), tooShort("only 2").needing(6 * sec)},

@@ -2,23 +2,29 @@ package disk
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"time"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/membership"
+	"brownout/faults/internal/tenant"
 	"brownout/internal/faultfs"
+	"brownout/internal/sys/cgroup"
 )
 
-// A throttleMeter verifies a cgroup I/O limit. A process in the node's cgroup does direct I/O on the node's device as
-// fast as it can, in busy phases that take a third of the time. The kernel releases throttled I/O in batches of up to
-// 100 ms, so the rate is measured from the start of one batch to the start of a later one.
+// A throttleMeter verifies a cgroup I/O limit. A node that saturates the limit verifies it by its cgroup's counters.
 //
-// A node that uses much of the limit leaves less for the probe. The cgroup's I/O counters, read from batch to batch,
-// then show whether both together reached the limit.
+// Otherwise a probe does. It runs in a cgroup of its own, with a copy of the node's limits, and does direct I/O on the
+// node's device in busy phases. The kernel releases throttled I/O in batches of up to 100 ms, so the rate is measured
+// from the start of one batch to the start of a later one.
 type throttleMeter struct {
 	limitMeterState
+	disks        []*throttledDisk
+	nextPhase    time.Time // the earliest start of the next busy phase during the fault
 	busyDuration time.Duration
 	opSize       float64                  // the size of one operation: its bytes, or 1 if unit is "ops"
 	confinement  membership.CgroupWatcher // used by Undone to detect changes to the cgroup
@@ -29,6 +35,9 @@ const (
 	minBusyDuration    = time.Second
 	idleToBusyRatio    = 2 // an idle phase is this many times as long as a busy phase
 	minOpsPerBusyPhase = 5 // a busy phase lasts for at least this many operations at the limit
+	// A busy phase ends after phaseOpsFactor times the operations that the limit allows, plus phaseExtraOps.
+	phaseOpsFactor = 1.5
+	phaseExtraOps  = 64
 	// throttleQueueDepth is the number of concurrent operations of the probe. There are several, so that one is queued
 	// whenever the kernel allows the next.
 	throttleQueueDepth = 4
@@ -50,33 +59,39 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 	if err != nil {
 		return nil, err
 	}
+
 	m.nodes = nodes
+	m.ownIO = make([]nodeIO, len(nodes))
 	for _, n := range nodes {
-		dev, err := DeviceOf(n)
-		if err != nil {
-			return nil, err
+		if err := m.addProbe(b, n, size); err != nil {
+			return nil, errors.Join(err, m.Close())
 		}
-		files, err := n.Group().IOAccount()
-		if err != nil {
-			return nil, err
-		}
-		counter := ioCounter{
-			file: files.Ops, dev: dev, op: m.op, countsBytes: m.Unit == "bytes",
-			countsSubmitted: files.Asked,
-		}
-		if counter.countsBytes {
-			counter.file = files.Bytes
-		}
-		p := newDiskProber(n, m.op)
-		p.skipSetup = true
-		p.opBytes = size
-		p.remote = &remoteProbe{
-			node: n, name: filepath.Base(p.path), cgroupBench: b.Bench, busyDuration: m.busyDuration,
-			counter: counter,
-		}
-		m.probers = append(m.probers, p)
 	}
 	return m, nil
+}
+
+func (m *throttleMeter) addProbe(b *Bench, n *cluster.Node, opBytes int) error {
+	device, err := DeviceOf(n)
+	if err != nil {
+		return err
+	}
+	group, err := b.Cluster.Group().Child(fmt.Sprint("ioprobe", tenant.UniqueIDs.Add(1)))
+	if err != nil {
+		return err
+	}
+
+	opsAtLimit := m.Limit / m.opSize * m.busyDuration.Seconds()
+	p := newDiskProber(n, m.op)
+	p.skipSetup = true
+	p.opBytes = opBytes
+	p.remote = &remoteProbe{
+		node: n, name: filepath.Base(p.path), cgroupBench: b.Bench, group: group,
+		phase: busyPhase{maxDuration: m.busyDuration, maxOps: int64(phaseOpsFactor*opsAtLimit) + phaseExtraOps},
+	}
+
+	m.probers = append(m.probers, p)
+	m.disks = append(m.disks, &throttledDisk{node: n, device: device, op: m.op, unit: m.Unit, probe: p.remote})
+	return nil
 }
 
 func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -94,14 +109,15 @@ func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 			return fault.Reading{}, fmt.Errorf("%s: only %d probe operations completed", n.Node, len(n.Completions))
 		}
 	}
-	m.BaselineRate = s.peakRate()
-	return fault.Reading{Values: map[string]any{m.Unit + "_per_s": m.BaselineRate}}, nil
+	lowest, err := m.lowestLimit() // another fault may limit the nodes already
+	m.BaselineRate = min(s.peakRate(), lowest)
+	return fault.Reading{Values: map[string]any{m.Unit + "_per_s": m.BaselineRate}}, err
 }
 
 func (m *throttleMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	from := time.Now()
-	<-ctx.Done()
-	m.windows.Add(from, time.Now())
+	if err := m.observe(ctx); err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
 
 	s, err := m.samplesIn(m.windows)
 	if err != nil {
@@ -110,10 +126,54 @@ func (m *throttleMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	return fault.Judge(judgeThrottle, s, d)
 }
 
+// observe counts the nodes' own I/O until ctx ends. Meanwhile it probes the nodes that have not saturated the limit.
+func (m *throttleMeter) observe(ctx context.Context) (err error) {
+	from := time.Now()
+	before := make([]int64, len(m.disks))
+	var unsaturated []*throttledDisk
+	for i, disk := range m.disks {
+		if before[i], err = disk.readCounter(); err != nil {
+			return err
+		}
+		if !m.saturates(m.ownIO[i]) {
+			unsaturated = append(unsaturated, disk)
+		}
+	}
+
+	for fault.Sleep(ctx, time.Until(m.nextPhase)) {
+		m.nextPhase = time.Now().Add((idleToBusyRatio + 1) * m.busyDuration)
+		if err := startProbes(unsaturated); err != nil {
+			return err
+		}
+	}
+	m.windows.Add(from, time.Now())
+
+	for i, disk := range m.disks {
+		after, err := disk.readCounter()
+		if err != nil {
+			return err
+		}
+		m.ownIO[i].Amount += float64(after - before[i])
+		m.ownIO[i].Time += time.Since(from)
+	}
+	return nil
+}
+
+func startProbes(disks []*throttledDisk) (err error) {
+	for _, disk := range disks {
+		err = errors.Join(err, disk.startProbe())
+	}
+	return err
+}
+
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	from := time.Now()
+	if err := startProbes(m.disks); err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+
 	s := rateSample{rateLimit: m.rateLimit}
-	cycle := (idleToBusyRatio + 1) * m.busyDuration // long enough for the probe's next busy phase to begin
-	for from := time.Now(); time.Since(from) < cycle && fault.Sleep(ctx, baselineDuration); {
+	for time.Since(from) < m.busyDuration && fault.Sleep(ctx, raisedPollInterval) {
 		var err error
 		if s.Rate, err = m.peakRateIn(fault.Spans{{From: from, To: time.Now()}}); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -125,49 +185,88 @@ func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 	return fault.JudgeHeal(judgeLimitHeal, s)
 }
 
-// samplesIn returns the probes' operations and the cgroups' I/O within w.
+// Raised waits until the probes are faster than the old limit of the nodes' block devices allows.
+func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	return m.waitForRaise(ctx, func(w fault.Spans) (float64, error) {
+		if err := startProbes(m.disks); err != nil {
+			return 0, err
+		}
+		return m.peakRateIn(w)
+	})
+}
+
+// samplesIn returns the probes' operations within w, and the nodes' own I/O.
 func (m *throttleMeter) samplesIn(w fault.Spans) (throttleSamples, error) {
 	s := throttleSamples{
-		rateLimit: m.rateLimit, OpSize: m.opSize, QueueDepth: throttleQueueDepth,
+		rateLimit: m.rateLimit, OpSize: m.opSize,
 		Busy: m.busyDuration, Idle: idleToBusyRatio * m.busyDuration, Measured: w.Length(),
 	}
-	for _, p := range m.probers {
+	for i, p := range m.probers {
 		seen, inFlight, err := p.resultsIn(w)
 		if err != nil {
 			return s, err
 		}
 
-		n := throttleNode{Node: p.node, InFlight: inFlight}
+		n := throttleNode{Node: p.node, InFlight: inFlight, Own: m.ownIO[i]}
 		for _, x := range seen {
 			n.Completions = append(n.Completions, x.to.Sub(seen[0].to))
 		}
-		n.CgroupIO, n.CgroupTime = p.cgroupIOIn(w)
 		s.Nodes = append(s.Nodes, n)
 	}
 	return s, nil
 }
 
+// peakRateIn returns the rate that every probe has reached within w. The kernel's limit caps it, because the first
+// batch of a busy phase runs at the speed of the device.
 func (m *throttleMeter) peakRateIn(w fault.Spans) (float64, error) {
 	s, err := m.samplesIn(w)
-	return s.peakRate(), err
+	if err != nil {
+		return 0, err
+	}
+	lowest, err := m.lowestLimit()
+	return min(s.peakRate(), lowest), err
 }
 
-// cgroupIOIn returns the I/O of the whole cgroup during the probe's busy phases within w, from the kernel's counters,
-// and the time that these counters cover.
-func (p *diskProber) cgroupIOIn(w fault.Spans) (sum int64, length time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := 1; i < len(p.ioSamples); i++ {
-		from, to := p.ioSamples[i-1], p.ioSamples[i]
-		if from.n != idlePhaseMarker && to.n != idlePhaseMarker && w.Contain(from.at, to.at) {
-			length += to.at.Sub(from.at)
-			sum += to.n - from.n
+// lowestLimit returns the lowest limit that the kernel reports for any node.
+func (m *throttleMeter) lowestLimit() (float64, error) {
+	lowest := math.Inf(1)
+	for _, disk := range m.disks {
+		limit, err := disk.readLimit()
+		if err != nil {
+			return 0, err
+		}
+		lowest = min(lowest, limit)
+	}
+	return lowest, nil
+}
+
+// Undone returns a reason if a cgroup's I/O limit has changed or is higher than requested, or if a process has left its
+// node's cgroup.
+func (m *throttleMeter) Undone(_ context.Context, d fault.Dose) string {
+	if why := m.confinement.Lost(m.nodes, "io"); why != "" {
+		return why
+	}
+
+	requested := max(d.Float("limit"), d.Float("limit_bytes_per_s"))
+	for _, disk := range m.disks {
+		if limit, err := disk.readLimit(); err == nil && limit > requested {
+			return fmt.Sprintf("%s's cgroup is not limited to %s", disk.node.Name(), m.formatRate(requested))
 		}
 	}
-	return sum, length
+	return ""
 }
 
-// Undone returns a reason if the cgroups' I/O limits have changed, or if a process has left its node's cgroup.
-func (m *throttleMeter) Undone(context.Context, fault.Dose) string {
-	return m.confinement.Lost(m.nodes, "io")
+func (m *throttleMeter) Close() (err error) {
+	for _, disk := range m.disks { // a process cannot exit while its I/O is queued
+		err = errors.Join(err, disk.probe.group.SetIOLimit(disk.device, cgroup.IOLimit{}))
+	}
+	m.probers.close()
+
+	ctx, cancel := context.WithTimeout(context.Background(), fault.DefaultHealTimeout)
+	defer cancel()
+	for _, disk := range m.disks {
+		err = errors.Join(err, disk.probe.group.Delete(ctx))
+	}
+	m.disks = nil
+	return err
 }

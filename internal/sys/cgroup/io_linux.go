@@ -118,12 +118,10 @@ func (g *Group) IOLimit(dev uint64) (IOLimit, error) {
 	return IOLimit{v[0], v[1], v[2], v[3]}, nil
 }
 
-// An IOAccount holds the paths of a group's block I/O accounting files.
+// An IOAccount holds the paths of a group's block I/O accounting files. v1 counts a request when it is submitted, and
+// v2 when it is dispatched to the device.
 type IOAccount struct {
 	Ops, Bytes string // paths of the files that count operations and bytes; the same file on v2
-	// Asked is true if the kernel counts a request as soon as it is submitted (v1), and false if it counts the request
-	// only when it is dispatched to the device (v2).
-	Asked bool
 }
 
 // IOAccount returns the paths of the files that hold the group's block I/O counters.
@@ -138,7 +136,7 @@ func (g *Group) IOAccount() (IOAccount, error) {
 	}
 	return IOAccount{
 		filepath.Join(dir, "blkio.throttle.io_serviced"),
-		filepath.Join(dir, "blkio.throttle.io_service_bytes"), true,
+		filepath.Join(dir, "blkio.throttle.io_service_bytes"),
 	}, nil
 }
 
