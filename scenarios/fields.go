@@ -209,8 +209,8 @@ func workloadSpec(w *Workload) *spec {
 			})},
 		{"clients", false, intSpec("the number of clients, each of which has one request in flight at a time. A "+
 			"number that you set is fixed. By default, a closed loop has 16 clients. An open loop starts with at "+
-			"least 16, and adds more when all are busy: up to 256 for kvserver, etcd, NATS and the Redis "+
-			"protocol, and up to 48 otherwise", "16",
+			"least 16, and adds more when all are busy, until the store accepts no more connections. It can "+
+			"have up to 10000 clients, or 128 client programs", "16",
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
 		{"closed", false, boolSpec("if true, each client waits for a reply before it sends its next request, "+
 			"instead of sending at a set rate",

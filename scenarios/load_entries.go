@@ -24,7 +24,7 @@ const (
 	// 100 to allow overload.
 	maxPercentOfPeak = 10_000
 	defaultClients   = 16
-	maxBurstClients  = 256 // upper limit for the default number of clients
+	maxBurstClients  = 256 // upper limit for the number of clients with which a growing pool starts
 )
 
 // A LoadEntry is a temporary change of the client load, such as a burst or a ramp. A zero field leaves that property of
@@ -169,20 +169,13 @@ func (s *Scenario) defaultClientCount() int {
 	return int(min(defaultClients*factor, maxBurstClients))
 }
 
-// conservativeMaxClients is a number of clients that is below the default connection limits of ZooKeeper (60) and
-// PostgreSQL (100).
-const conservativeMaxClients = 48
-
 // maxClientPoolSize returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the
-// pool does not grow.
+// pool does not grow. The pool adds clients only for waiting requests, so it stays near rate × latency.
 func (s *Scenario) maxClientPoolSize() int {
-	switch {
-	case s.Workload.Load.Closed || !s.Workload.Source().Adjustable:
+	if s.Workload.Load.Closed || !s.Workload.Source().Adjustable {
 		return 0
-	case slices.Contains([]string{"kvserver", "redis", "valkey", "etcd", "nats"}, s.Target.clientProtocol()):
-		return maxBurstClients // these stores accept thousands of connections
 	}
-	return max(conservativeMaxClients, s.Workload.Load.Clients)
+	return maxClients
 }
 
 // entryNameRegexp matches a valid name of a load entry or of an HTTP request.

@@ -109,7 +109,7 @@ func TestParseFillsInDefaultsForOmittedFields(t *testing.T) {
 		Workload: Workload{
 			Keys: Keys{Count: 100, Dist: "uniform"}, Value: 256,
 			Mix:  []plan.Share{{Kind: "get", P: .5}, {Kind: "put", P: .5}},
-			Load: Offer{Rate: 500, Clients: 16, MaxClients: 256}, Endpoints: "leader", Timeout: time.Second,
+			Load: Offer{Rate: 500, Clients: 16, MaxClients: 10000}, Endpoints: "leader", Timeout: time.Second,
 		},
 		File: "x.yaml", Hash: got.Hash,
 	}

@@ -40,7 +40,7 @@ func (a *activeRun) execute(ctx context.Context) error {
 		Reserve:    &a.resultReserve, FileOps: a.RecordFileOps,
 	}
 	o.DisksFrom = a.disksFrom
-	o.Calibrated = a.calibratedMaxRate
+	o.Calibrated = a.capacity
 	if a.KeepRunning != nil {
 		o.Keep = func(info livecluster.Info) bool { return a.judgeAndDecideToKeep(ctx, info) }
 	}

@@ -82,10 +82,10 @@ type Options struct {
 	// end to detect leftover resources.
 	KeepRunning func(livecluster.Info) bool
 
-	// disksFrom is the directory of the saved disks to start from, and calibratedMaxRate is the maximum load rate that
+	// disksFrom is the directory of the saved disks to start from, and capacity is the capacity of the store that
 	// an earlier run measured. A [Series] sets them; see [session.Options].
-	disksFrom         string
-	calibratedMaxRate float64
+	disksFrom string
+	capacity  run.Capacity
 }
 
 // A NothingToJudgeError reports a run that started but recorded nothing from which to compute a verdict.

@@ -41,7 +41,7 @@ type Series struct {
 	Dir  string                        // directory in which the series saves disks
 	Logf func(format string, a ...any) // logs whether saved disks are used
 
-	maxRates sync.Map // calibrated maximum rates (float64), keyed by [calibrationKey]
+	maxRates sync.Map // [run.Capacity] values, keyed by [calibrationKey]
 	disks    sync.Map // *savedDisks values, keyed by [savedDisksKey]
 }
 
@@ -56,8 +56,8 @@ type savedDisks struct {
 
 // Run is like the function [Run], but reuses the series' saved disks and measured maximum rates.
 func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
-	if maxRate, ok := s.maxRates.Load(calibrationKey(o.Plan)); ok {
-		o.calibratedMaxRate = maxRate.(float64)
+	if capacity, ok := s.maxRates.Load(calibrationKey(o.Plan)); ok {
+		o.capacity = capacity.(run.Capacity)
 	}
 	entry, _ := s.disks.Load(savedDisksKey(o))
 	if saved, ok := entry.(*savedDisks); ok && saved.awaitUsable(ctx) {
@@ -89,7 +89,7 @@ func (s *Series) runOnce(ctx context.Context, o Options) (out text.Outcome, load
 		case run.LoadStarted:
 			loadStarted = true
 			if d, err := run.Unpack[run.LoadStartData](e); err == nil && d.MaxPerS > 0 {
-				s.maxRates.LoadOrStore(calibrationKey(o.Plan), d.MaxPerS)
+				s.maxRates.LoadOrStore(calibrationKey(o.Plan), d.Capacity())
 			}
 			if ready >= slowStartThreshold {
 				s.startSavingDisks(ctx, o, ready)

@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/escape/secret"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
@@ -68,7 +69,10 @@ func (g *generatedLoad) Prepare(ctx context.Context) error {
 	if err := g.preload(ctx); err != nil {
 		return err
 	}
-	return g.calibrateRate(ctx)
+	if err := g.calibrateRate(ctx); err != nil {
+		return err
+	}
+	return g.connectSpares(ctx)
 }
 
 func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
@@ -159,18 +163,41 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 func (g *generatedLoad) calibrateRate(ctx context.Context) error {
 	s := g.s
 	l := s.Plan.Load
-	s.maxRate = s.Calibrated
-	s.rate = cmp.Or(l.Rate, s.maxRate*l.OfMax)
-	if !l.NeedsMax() || s.maxRate > 0 {
+	s.capacity = s.Calibrated
+	if l.NeedsMax() && s.capacity.PerS == 0 {
+		s.emitNote("calibrate  measuring the store's capacity")
+		var err error
+		if s.capacity, err = g.Calibrate(ctx, s.loadSpec()); err != nil {
+			return fmt.Errorf("calibrate load: %w", err)
+		}
+		if s.awaitReplicasCaughtUp(ctx) != nil {
+			s.emitNote("calibrate  some nodes have not caught up; the baseline may include their catch-up")
+		}
+	}
+
+	s.rate = cmp.Or(l.Rate, s.capacity.PerS*l.OfMax)
+	return context.Cause(ctx)
+}
+
+// connectSpares connects the clients that a planned delay on the clients' links will keep busy.
+func (g *generatedLoad) connectSpares(ctx context.Context) error {
+	// A request may meet the delay on its way in, on its way out, and during replication.
+	const delaysPerRequest = 3
+
+	var delay time.Duration
+	for _, f := range g.s.Plan.Faults {
+		if f.Effects().Any(plan.AltersPackets) && f.Plane != "peer" {
+			delay = max(delay, f.Params.Duration("add"))
+		}
+	}
+
+	spec := g.s.loadSpec()
+	if delay == 0 || spec.SkipSomeOps {
 		return nil
 	}
-	s.emitNote("calibrate  closed loop for %v", calibrationDuration)
-	max, err := g.Calibrate(ctx, s.loadSpec(), calibrationDuration)
-	if err != nil {
-		return fmt.Errorf("calibrate load: %w", err)
+	if err := g.ConnectSpares(ctx, spec, min(delaysPerRequest*delay, spec.Load.Timeout)); err != nil {
+		return fmt.Errorf("connect spare clients: %w", err)
 	}
-	s.maxRate = max
-	s.rate = cmp.Or(l.Rate, max*l.OfMax)
 	return nil
 }
 

@@ -66,9 +66,8 @@ type Options struct {
 	// empty disks.
 	DisksFrom string
 
-	// Calibrated is the store's maximum rate for this load in operations per second, if an earlier run has measured it,
-	// and 0 otherwise.
-	Calibrated float64
+	// Calibrated is the store's capacity for this load, if an earlier run has measured it.
+	Calibrated run.Capacity
 
 	// NoStacks disables stack sampling and request tracing.
 	NoStacks bool
@@ -96,8 +95,7 @@ type Options struct {
 
 // These are the durations and timeouts of the steps of a run.
 const (
-	calibrationDuration = 3 * time.Second  // duration of the closed-loop load that measures the store's maximum rate
-	finalReadTimeout    = 20 * time.Second // time limit of the final reads
+	finalReadTimeout = 20 * time.Second // time limit of the final reads
 	// time limit of the final reads if the nodes did not become ready or catch up
 	unhealthyReadTimeout = 5 * time.Second
 	allDownReadTimeout   = time.Second / 5 // time limit of the final reads if no node is running
@@ -198,7 +196,7 @@ type session struct {
 	symbols       *symbols.Symbolizer // resolves the symbols in the nodes' stack samples
 	tracer        *requests.Tracer    // nil if requests are not traced
 	rate          float64             // operations per second offered; 0 for a closed loop
-	maxRate       float64             // calibrated maximum rate in operations per second; 0 without calibration
+	capacity      run.Capacity        // zero unless the load is a share of it
 	earlyEndErr   error               // the failure of the store or the load that ended the run early, or nil
 	holdMu        sync.Mutex          // locked while the timeline is paused to extend a phase
 	// lastDisturbance is the CLOCK_MONOTONIC time in ns of the latest event that may have delayed a node's start.
@@ -433,7 +431,7 @@ func (s *session) baselinePhase() plan.Phase {
 // loadSpec returns the load generator's configuration.
 func (s *session) loadSpec() workload.Spec {
 	sp := workload.Spec{
-		ClockZero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.maxRate), Seed: s.Plan.Seed, Rate: s.rate,
+		ClockZero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.capacity.PerS), Seed: s.Plan.Seed, Rate: s.rate,
 		CheckOnline: s.Watch, Audit: s.auditSpec, Nodes: testbed.WorkloadNodes(s.cluster),
 		AddressesMayChange: s.Plan.ChangesAddresses(),
 		Shards:             testbed.NumShards(s.target), SpoolPath: s.path(run.SpoolFile),
@@ -450,7 +448,7 @@ func (s *session) loadSpec() workload.Spec {
 	if s.readsReplicas {
 		sp.Replicas = entry.DirectRoute
 	}
-	sp.Load.MaxClients = min(sp.Load.MaxClients, testbed.MaxClients(s.Plan))
+	sp.Load.MaxClients = min(sp.Load.MaxClients, max(1, testbed.MaxClients(s.Plan)))
 	if n := len(s.Plan.Phases); n > 0 {
 		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
 	}
@@ -462,10 +460,10 @@ func (s *session) runTimeline(ctx context.Context) error {
 	s.clock = clock.NewWithZero(clock.MonotonicNow() + int64(startDelay))
 	if s.Pair != nil {
 		var err error
-		if s.clock, s.maxRate, err = s.Pair.rendezvous(ctx, s.Plan, s.maxRate, s.childCPU); err != nil {
+		if s.clock, s.capacity.PerS, err = s.Pair.rendezvous(ctx, s.Plan, s.capacity.PerS, s.childCPU); err != nil {
 			return err
 		}
-		s.rate = cmp.Or(s.Plan.Load.Rate, s.maxRate*s.Plan.Load.OfMax)
+		s.rate = cmp.Or(s.Plan.Load.Rate, s.capacity.PerS*s.Plan.Load.OfMax)
 	}
 	s.faultInjector.Start(s.clock)
 	s.timeline = s.faultInjector.Line()
@@ -475,7 +473,8 @@ func (s *session) runTimeline(ctx context.Context) error {
 	defer s.eventHook.Store(nil)
 	s.cluster.ForgetCalls()
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
-		RatePerS: s.rate, MaxPerS: s.maxRate, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
+		RatePerS: s.rate, MaxPerS: s.capacity.PerS, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
+		CapacityClients: s.capacity.Clients, CapacityBound: s.capacity.Bound,
 		Compression: s.Plan.Load.Compression, ReadsBeforeOverwrite: s.Plan.Load.Source().Keyed,
 		StaleReads:      s.auditSpec.AwaitConvergence,
 		ZeroMonotonicNS: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),

@@ -63,9 +63,10 @@ type lossAudit struct {
 	lastOpFailed  atomic.Bool // the latest operation did not succeed
 	slots         []auditSlot // indexed by client slot; only the goroutine that has the client uses its entry
 
-	mu         sync.Mutex
-	ackedNodes map[string]bool // the nodes that acknowledged a write in this epoch
-	epochStart time.Time       // when the current epoch began
+	mu            sync.Mutex
+	ackedNodes    map[string]bool // the nodes that acknowledged a write in this epoch
+	lastWriteNode string          // the node that most recently became a client's writeNode
+	epochStart    time.Time       // when the current epoch began
 	// faulty is [AuditNotice.Faulty] of the latest notice.
 	faulty     bool
 	lastNotice time.Time
@@ -168,6 +169,18 @@ func (a *lossAudit) noteWrite(key string, epoch uint32) {
 	}
 }
 
+// resetSlot prepares a slot for a new client. That client may be the first to reach a new leader, while all others are
+// waiting for the old one, so it starts as if it had written to the old one too.
+func (a *lossAudit) resetSlot(slot int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	s := &a.slots[slot]
+	*s = auditSlot{reader: s.reader}
+	if a.writesToLeader {
+		s.writeNode = a.lastWriteNode
+	}
+}
+
 // leaveNode records that a client has stopped writing to its node, which may indicate a failover. If that node has
 // acknowledged a write in the current epoch, leaveNode starts a new epoch. The supervisor's notices are not enough for
 // this: clients see a failover first, and a deposed leader may acknowledge writes long afterwards. leaveNode does
@@ -210,6 +223,7 @@ func (a *lossAudit) noteOutcome(at *attempt, op *history.Op) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.ackedNodes[node] = true
+		a.lastWriteNode = node
 		s.writeNode = node
 		s.writeEpoch = a.epoch.Load()
 	}

@@ -53,24 +53,35 @@ func (l *load) runJobs(ctx context.Context, first job) {
 	for j, more := first, true; more; j, more = <-l.jobs {
 		for it, queued := j.plannedOp, true; queued; it, queued = l.dispatcher.release(j.slot, l.clock.Now()) {
 			a.slot = j.slot
-			c.do(ctx, a, it)
+			if retired := c.do(ctx, a, it); retired {
+				break
+			}
 		}
 	}
 }
 
-func (c *caller) do(ctx context.Context, a *attempt, it plannedOp) {
+// do performs an operation of an open loop, and reports whether its client has left the pool.
+func (c *caller) do(ctx context.Context, a *attempt, it plannedOp) (retired bool) {
 	if it.resumed != nil {
 		*a = *it.resumed
 	} else {
 		c.prepare(a, it)
 		if ctx.Err() != nil {
 			c.recordUnsent(a)
-			return
+			return false
 		}
 		c.begin(a)
 	}
-	c.recordLateness(a.plannedOp, a.call)
-	c.sendWithRetries(ctx, a)
+	c.countOperation(a)
+	return c.sendWithRetries(ctx, a)
+}
+
+// countOperation adds an operation of an open loop to the generator's lateness and to the retry budget, only once.
+func (c *caller) countOperation(a *attempt) {
+	if !a.handedBack {
+		c.recordLateness(a.plannedOp, a.call)
+		c.retry.depositForOp()
+	}
 }
 
 // runClosedLoopClient runs one client of a closed loop until the load ends.
@@ -89,6 +100,7 @@ func (l *load) runClosedLoopClient(ctx context.Context, slot int) {
 		c.prepare(a, plannedOp{row: row})
 		c.begin(a)
 		a.due = a.call
+		c.retry.depositForOp()
 		c.sendWithRetries(ctx, a)
 	}
 }
@@ -146,23 +158,28 @@ func (c *caller) end(a *attempt, rep history.Reply) {
 }
 
 // sendWithRetries sends and records an attempt after [caller.begin], and retries as far as the retry policy allows.
-func (c *caller) sendWithRetries(ctx context.Context, a *attempt) {
-	c.retry.depositForOp()
-	for retries := 0; ; retries++ {
+// It reports whether the store refused the client, which has then left the pool.
+func (c *caller) sendWithRetries(ctx context.Context, a *attempt) (retired bool) {
+	for retries := int(a.row.Op / history.RetryIDStep); ; retries++ {
 		c.send(a)
+		if c.wasRefused(ctx, a) {
+			c.handBack(a)
+			return true
+		}
+
 		c.record(a)
 		if c.op.Outcome == history.OK || retries == c.spec.Load.Retries {
-			return
+			return false
 		}
 		if !c.retry.takeToken() {
 			c.dispatcher.countDeniedRetry(a.ret)
-			return
+			return false
 		}
 		if sleepUntil(ctx, c.clock.Time(a.ret+c.retry.backoffAfter(a.row.Op, retries))) != nil {
-			return
+			return false
 		}
 		if c.spec.Load.Closed && !c.isRunningAt(c.clock.Now()) {
-			return
+			return false
 		}
 		c.retries.Add(1)
 		c.prepare(a, plannedOp{row: c.stream.retryRow(a.row, a.row.Op+history.RetryIDStep), due: a.due})
@@ -219,6 +236,7 @@ func (c *caller) record(a *attempt) {
 		c.noteWrite(a.req, op.Outcome)
 	}
 	c.audit.noteOutcome(a, op)
+	c.refusals.noteOutcome(a, op.Served())
 	c.streak.end(a.streakNumber, a.call, !a.req.Kind.IsRead(), op.Served())
 	switch {
 	case op.Aborted():

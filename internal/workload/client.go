@@ -103,6 +103,9 @@ type Cluster struct {
 	// OutsideLoad is set for clients outside the measured load, such as the clients that read the keys back at the end.
 	// These clients ignore settings that send reads to replicas.
 	OutsideLoad bool
+	// Extra is set for a client that the pool adds to its initial ones. Such a client does not retry after
+	// [ErrConnectionLimit], and reports [ErrNoResponse].
+	Extra bool
 
 	Workload string            // the workload's kind; "" for kv
 	Settings map[string]string // the workload's settings
@@ -128,6 +131,8 @@ type Dialers func(protocol string) (Dialer, error)
 type CostlyDialer interface {
 	// MostClients returns the maximum number of clients for the preload and the final reads, or 0 if there is no limit.
 	MostClients() int
+	// StartsPrograms reports whether Dial starts a process on this host.
+	StartsPrograms() bool
 }
 
 // A Warmer is a client that can connect before its first operation, so that no latency includes its start-up.

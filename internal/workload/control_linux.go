@@ -3,6 +3,8 @@ package workload
 import (
 	"errors"
 	"time"
+
+	"brownout/internal/run"
 )
 
 // fdControl is the file descriptor of the load generator's end of the socket pair that connects it to its supervisor.
@@ -17,6 +19,7 @@ type controlCall struct {
 	Keys      []string      `json:"keys,omitempty"`
 	TimeLimit time.Duration `json:"within_ns,omitempty"`
 	Recovery  time.Duration `json:"recovery_ns,omitempty"` // see [Generator.ReadBackRequests]
+	Latency   time.Duration `json:"latency_ns,omitempty"`  // see [Generator.ConnectSpares]
 	End       time.Duration `json:"end_ns,omitempty"`
 	Since     time.Duration `json:"since_ns,omitempty"`
 	Probe     *Probe        `json:"probe,omitempty"`
@@ -33,7 +36,7 @@ type controlReply struct {
 	ID         int64            `json:"id"`
 	Error      string           `json:"error,omitempty"`
 	Code       string           `json:"code,omitempty"` // the code that sentinelCodes gives to Error, or "" if it has none
-	MaxPerS    float64          `json:"max_per_s,omitempty"`
+	Capacity   run.Capacity     `json:"capacity,omitzero"`
 	Report     *Report          `json:"report,omitempty"`
 	FinalReads *FinalReadResult `json:"back,omitempty"`
 	Health     Health           `json:"health,omitzero"`

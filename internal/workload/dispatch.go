@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,29 +20,42 @@ type plannedOp struct {
 	due           time.Duration
 	dispatchDelay time.Duration // how long after its due time the operation was dispatched
 	clientWasFree bool          // a client was free when the operation was dispatched
+	handedBack    bool          // the store refused the connection of the first client that had the operation
 	paddedValue   string        // the value as it is sent; "" if it is not padded yet
 	resumed       *attempt      // if set, an attempt to continue; the other fields are unused
 }
 
-// A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it. If the
-// client pool can grow, each shard may use at most maxPerShard clients, so that a dead shard does not delay the others.
+// A dispatcher gives each due operation of an open loop to a free client, or queues it. The pool's base clients take
+// turns. If all are busy, the extra client that worked last is next, so that the others become idle and can be closed.
+// If the pool can grow, each shard may use at most maxPerShard clients, so that a dead shard does not delay the others.
 //
 // mu guards the fields below it. No operation waits while a client is idle, unless its shard has reached that limit.
-// busyClients is the number of clients that are not in freeSlots, and can be read without the lock.
+// busyClients is the number of clients that are not free, and can be read without the lock.
 type dispatcher struct {
 	busyClients  atomic.Int64  // number of busy clients
 	clientNeeded chan struct{} // signals that an operation was queued for lack of a client
+	sizes        poolSizes
 
-	mu          sync.Mutex
-	freeSlots   []int
-	size        int // current number of clients
-	maxPerShard int // maximum number of clients that one shard may occupy
-	shards      []shardQueue
-	shardOf     []int // the shard of each client's operation, indexed by slot
-	queuedOps   int   // number of operations in all queues
+	mu           sync.Mutex
+	freeSlots    []int        // the free base clients, longest idle first
+	freeExtras   []idleClient // the free extra clients, longest idle first
+	retiredSlots []int        // clients that have left the pool and are not closed yet
+	vacantSlots  []int        // slots without a client
+	limit        sizeLimit
+	lastQueuedAt time.Duration
+	size         int // current number of clients
+	maxPerShard  int // maximum number of clients that one shard may occupy
+	shards       []shardQueue
+	shardOf      []int // the shard of each client's operation, indexed by slot
+	queuedOps    int   // number of operations in all queues
 	// dropped counts the operations that found their queue full. maxQueued is the highest value of queuedOps.
 	dropped, maxQueued int64
 	usage              poolUsage
+}
+
+type idleClient struct {
+	slot  int
+	since time.Duration
 }
 
 // A shardQueue is the state of one shard in a [dispatcher].
@@ -50,17 +64,20 @@ type shardQueue struct {
 	queue       []plannedOp
 }
 
-// newDispatcher returns a dispatcher with the given number of free clients. [dispatcher.add] can add more, up to a
-// total of limit.
-func newDispatcher(clients, limit, shards int) *dispatcher {
+// newDispatcher returns a dispatcher with sizes.start free clients.
+func newDispatcher(sizes poolSizes, shards int) *dispatcher {
 	d := &dispatcher{
-		clientNeeded: make(chan struct{}, 1), size: clients, maxPerShard: max(limit/shards, 1),
-		shards: make([]shardQueue, shards), shardOf: make([]int, limit),
-		usage: poolUsage{clients: int64(limit), PoolData: run.PoolData{IntervalNS: int64(initialUsageInterval)}},
+		clientNeeded: make(chan struct{}, 1), sizes: sizes, size: sizes.start,
+		shards: make([]shardQueue, shards), shardOf: make([]int, sizes.max),
+		usage: poolUsage{PoolData: run.PoolData{IntervalNS: int64(initialUsageInterval)}},
 	}
-	for slot := range clients {
-		d.freeSlots = append(d.freeSlots, slot)
+	for slot := range sizes.start {
+		d.markFree(slot, 0)
 	}
+	for slot := sizes.max - 1; slot >= sizes.start; slot-- {
+		d.vacantSlots = append(d.vacantSlots, slot)
+	}
+	d.setLimit(sizes.max, sizes.maxReason, 0)
 	return d
 }
 
@@ -70,10 +87,16 @@ func (d *dispatcher) offer(it plannedOp, shard int, now time.Duration) (slot int
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := &d.shards[shard]
-	free = len(d.freeSlots) > 0 && s.busyClients < d.maxPerShard
+	shardIsFull := s.busyClients >= d.maxPerShard
+	free = d.freeClients() > 0 && !shardIsFull
+	if !free && (shardIsFull || d.size >= d.limit.clients) {
+		d.noteBound()
+	}
+
 	switch {
 	case free:
-		slot = d.takeFree(shard)
+		slot = d.takeFree()
+		d.assign(slot, shard)
 	case len(s.queue) < maxQueueSize/len(d.shards):
 		it.paddedValue = "" // saves memory: a full queue of padded values would be large
 		s.queue = append(s.queue, it)
@@ -90,12 +113,31 @@ func (d *dispatcher) offer(it plannedOp, shard int, now time.Duration) (slot int
 	return slot, free
 }
 
-func (d *dispatcher) takeFree(shard int) (slot int) {
-	slot = d.freeSlots[0]
-	d.freeSlots = d.freeSlots[1:]
+func (d *dispatcher) freeClients() int { return len(d.freeSlots) + len(d.freeExtras) }
+
+func (d *dispatcher) takeFree() (slot int) {
+	if len(d.freeSlots) > 0 {
+		slot = d.freeSlots[0]
+		d.freeSlots = d.freeSlots[1:]
+		return slot
+	}
+	last := len(d.freeExtras) - 1
+	slot = d.freeExtras[last].slot
+	d.freeExtras = d.freeExtras[:last]
+	return slot
+}
+
+func (d *dispatcher) markFree(slot int, now time.Duration) {
+	if slot < d.sizes.base {
+		d.freeSlots = append(d.freeSlots, slot)
+	} else {
+		d.freeExtras = append(d.freeExtras, idleClient{slot, now})
+	}
+}
+
+func (d *dispatcher) assign(slot, shard int) {
 	d.shards[shard].busyClients++
 	d.shardOf[slot] = shard
-	return slot
 }
 
 // release is called when a client has finished an operation. It returns the client's next operation from the queue, or
@@ -107,27 +149,47 @@ func (d *dispatcher) release(slot int, now time.Duration) (it plannedOp, queued 
 	return d.dequeueFor(slot, now)
 }
 
-// add registers a new client, and then behaves like [dispatcher.release].
-func (d *dispatcher) add(slot int, now time.Duration) (it plannedOp, queued bool) {
+// takeJob pairs a queued operation with a free client. There are both only after [dispatcher.retireRefused], or after
+// the limit was raised.
+func (d *dispatcher) takeJob(now time.Duration) (j job, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.size++
-	return d.dequeueFor(slot, now)
+	for !ok && d.freeClients() > 0 && d.nextShard() >= 0 {
+		j.slot = d.takeFree()
+		j.plannedOp, ok = d.dequeueFor(j.slot, now)
+	}
+	return j, ok
+}
+
+// startableJobs yields the results of [dispatcher.takeJob] until there are no more.
+func (d *dispatcher) startableJobs(now time.Duration) iter.Seq[job] {
+	return func(yield func(job) bool) {
+		for {
+			if j, ok := d.takeJob(now); !ok || !yield(j) {
+				return
+			}
+		}
+	}
 }
 
 // dequeueFor takes the next queued operation for a client, or marks the client as free. The caller must hold d.mu.
 func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it plannedOp, queued bool) {
 	defer d.recordUsage(now)
-	shard := d.nextShard()
-	if shard < 0 {
-		d.freeSlots = append(d.freeSlots, slot)
+	if slot >= d.sizes.base && d.size > d.limit.clients {
+		d.retire(slot)
 		return it, false
 	}
+
+	shard := d.nextShard()
+	if shard < 0 {
+		d.markFree(slot, now)
+		return it, false
+	}
+
 	s := &d.shards[shard]
 	it = s.queue[0]
 	s.queue = s.queue[1:]
-	s.busyClients++
-	d.shardOf[slot] = shard
+	d.assign(slot, shard)
 	d.queuedOps--
 	return it, true
 }
@@ -146,15 +208,11 @@ func (d *dispatcher) nextShard() int {
 	return next
 }
 
-// needsClient reports whether a queued operation could be sent if the pool had one more client.
-func (d *dispatcher) needsClient() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.nextShard() >= 0
-}
-
 func (d *dispatcher) recordUsage(now time.Duration) {
-	busy := int64(d.size - len(d.freeSlots))
+	if d.queuedOps > 0 {
+		d.lastQueuedAt = now
+	}
+	busy := int64(d.size - d.freeClients())
 	d.busyClients.Store(busy)
 	d.usage.set(now, busy, int64(d.queuedOps))
 }
@@ -217,7 +275,7 @@ func (u *poolUsage) advance(now time.Duration) int {
 			return i
 		}
 		until := min(int64(now), int64(i+1)*u.IntervalNS)
-		if u.busy == u.clients {
+		if u.busy >= u.clients {
 			u.AllBusyNS += until - u.recordedUntil
 			u.AllBusyNSPerInterval[i] += until - u.recordedUntil
 		}

@@ -95,7 +95,7 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 		replica = <-readers.idle
 		// Put the reader back at once. The load has not started, so no other goroutine can take it.
 		readers.idle <- replica
-		if !p.clientsAreProcesses() { // a client program was already warmed up when it was dialed
+		if !p.clientsAreCostly() { // a client program was already warmed up when it was dialed
 			_ = warmUp(ctx, []Client{replica.Client}) // if the client is not ready, its read fails
 		}
 	}

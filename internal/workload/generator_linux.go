@@ -290,12 +290,19 @@ func (g *Generator) FirstWrite(ctx context.Context, s Spec, timeout time.Duratio
 // dialTimeout limits the time that all clients may take to start.
 const dialTimeout = time.Minute
 
-// Calibrate runs the load as an unrecorded closed loop on separate keys for d, and returns the sustained operations per
-// second.
-func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
-	replyTimeout := d + 2*s.Load.Timeout + 30*time.Second
-	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "calibrate", Spec: &s, TimeLimit: d})
-	return a.MaxPerS, err
+// Calibrate measures the store's capacity. It runs the load as an unrecorded closed loop on separate keys, with more
+// and more clients.
+func (g *Generator) Calibrate(ctx context.Context, s Spec) (run.Capacity, error) {
+	replyTimeout := calibrationTimeLimit + 4*s.Load.Timeout + 2*dialTimeout
+	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "calibrate", Spec: &s})
+	return a.Capacity, err
+}
+
+// ConnectSpares connects the clients that the load will need at the given latency, as far as the pool can grow.
+func (g *Generator) ConnectSpares(ctx context.Context, s Spec, latency time.Duration) error {
+	replyTimeout := spareTimeLimit + s.Load.Timeout + 2*dialTimeout
+	_, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "spares", Spec: &s, Latency: latency})
+	return err
 }
 
 // OnKeyProgress sets the function that receives progress updates during the preload and the final reads.

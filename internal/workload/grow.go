@@ -3,20 +3,58 @@ package workload
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
+
+	"brownout/internal/run"
 )
 
-// startPauseFactor sets the pause between the starts of two client programs: the pause is this many times as long as
-// the previous start took.
-const startPauseFactor = 3
+// A pool starts with plan.Load.Clients clients, which it keeps. The clients that it adds later are called extra.
 
-// poolLimit returns the number of clients to which the pool may grow. The pool does not grow in a closed loop. Nor does
-// it grow with [Spec.SkipSomeOps], because such a run does not measure latency.
-func (s Spec) poolLimit() int {
-	if s.Load.Closed || s.SkipSomeOps {
-		return s.Load.Clients
+const (
+	// maxPrograms limits a growing pool of client programs, because each is a process with its own runtime.
+	maxPrograms = 128
+	// startPauseFactor sets the pause between the starts of two client programs: the pause is this many times as long
+	// as the previous start took.
+	startPauseFactor = 3
+	// maxGrowthBatch limits the clients that a running load adds at the same instant.
+	maxGrowthBatch = 32
+	// busyGrowthInterval is the pause after each new client while the generator is short of CPU time. Otherwise the
+	// handshakes would slow the nodes, which would call for still more clients.
+	busyGrowthInterval = 10 * time.Millisecond
+	// hostBoundWait is the wait for a client from which such slow growth is reported as a limit of the host.
+	hostBoundWait = 100 * time.Millisecond
+)
+
+// A connectPace spreads new connections over time, so that they overflow neither a listen backlog nor the CPUs.
+type connectPace struct {
+	batch    int
+	interval time.Duration
+}
+
+func (p *pool) connectPace() connectPace {
+	if p.clientsAreCostly() {
+		return connectPace{batch: 1, interval: 10 * time.Millisecond}
 	}
-	return s.Load.PoolSize()
+	return connectPace{batch: 4, interval: time.Millisecond}
+}
+
+// batchAfter returns how many clients to add if an operation has waited for the given time. A brief stall of the store
+// thus opens few connections, and a lasting one opens them as fast as operations become due.
+func (c connectPace) batchAfter(wait time.Duration) int {
+	return min(c.batch+int(wait/(2*c.interval)), maxGrowthBatch)
+}
+
+// maxSize returns the number of clients to which the pool may grow, and the reason for that limit.
+func (p *pool) maxSize() (int, run.ClientLimit) {
+	l := p.spec.Load
+	switch {
+	case l.Closed || l.MaxClients == 0:
+		return l.Clients, run.LimitFixedPool
+	case p.clientsArePrograms():
+		return max(l.Clients, min(len(p.clients), maxPrograms)), run.LimitHost
+	}
+	return len(p.clients), run.LimitHost
 }
 
 // shardOf returns the index of the dispatcher's queue for a key's operations.
@@ -27,46 +65,129 @@ func (l *load) shardOf(key string) int {
 	return l.sharder.ShardOf(key)
 }
 
-// growPool adds clients to the pool, one at a time, while operations wait for a client. It returns when ctx ends or the
-// pool has reached limit. A client program gets work only after it has started, and a pause follows each start, so that
-// the starts do not starve the nodes of CPU time.
-func (l *load) growPool(ctx context.Context, limit int) {
-	programs := l.clientsAreProcesses()
-	for l.size < limit && ctx.Err() == nil {
-		if !l.dispatcher.needsClient() {
+// growPool adds clients to the pool while operations wait for one, until ctx ends.
+func (l *load) growPool(ctx context.Context) {
+	for ctx.Err() == nil {
+		wait, needed := l.dispatcher.needsClient(l.clock.Now())
+		if !needed {
 			select {
 			case <-ctx.Done():
-				return
 			case <-l.dispatcher.clientNeeded:
-				continue
 			}
+			continue
 		}
-		began := time.Now()
-		c, err := l.dialer.Dial(ctx, l.spec.cluster(l.spec.Load.Endpoints))
-		if err != nil {
-			warn(fmt.Errorf("add client %d: %w", l.size, err))
-			return
+
+		pause, err := l.addBatch(ctx, wait)
+		if err != nil && ctx.Err() == nil {
+			warn(fmt.Errorf("add a client: %w", err))
+			l.dispatcher.stopGrowth(l.clock.Now())
 		}
-		if programs && warmUp(ctx, []Client{c}) != nil {
-			_ = c.Close() // the load continues with the clients that it has
-			return
-		}
-		slot := l.addClient(c, l.newClientNumber())
-		if it, queued := l.dispatcher.add(slot, l.clock.Now()); queued {
-			l.spawnWorker(job{slot, it})
-		}
-		if programs && sleepUntil(ctx, time.Now().Add(startPauseFactor*time.Since(began))) != nil {
-			return
-		}
+		_ = sleepUntil(ctx, time.Now().Add(pause)) // the loop checks ctx
 	}
 }
 
-// addClient puts a client into the next slot of the pool.
-func (p *pool) addClient(c Client, number int) (slot int) {
-	slot = p.size
-	p.size++
+// addBatch adds the next few clients, and returns the pause before the next batch. wait is the age of the oldest
+// queued operation.
+func (l *load) addBatch(ctx context.Context, wait time.Duration) (pause time.Duration, err error) {
+	pace := l.connectPace()
+	for range pace.batchAfter(wait) {
+		if _, needed := l.dispatcher.needsClient(l.clock.Now()); !needed || l.refusals.isDeciding() {
+			break
+		}
+
+		began := time.Now()
+		if err := l.addExtraClient(ctx); err != nil {
+			return 0, err
+		}
+		if pause := l.pauseForCPUs(time.Since(began)); pause > 0 {
+			if wait >= hostBoundWait {
+				l.dispatcher.noteSlowGrowth()
+			}
+			return pause, nil
+		}
+	}
+	return pace.interval, nil
+}
+
+// pauseForCPUs returns the pause that keeps new clients from starving the nodes of CPU time, or 0 if none is needed.
+// startTime is how long the last client took to start.
+func (l *load) pauseForCPUs(startTime time.Duration) time.Duration {
+	switch {
+	case l.clientsArePrograms():
+		return startPauseFactor * startTime
+	case globalScaler.isBusy.Load():
+		return busyGrowthInterval
+	}
+	return 0
+}
+
+// addExtraClient adds one client and gives it the oldest queued operation. A built-in client connects as part of that
+// operation, so a slow link does not slow the pool's growth. A client program gets work only after it has started.
+func (l *load) addExtraClient(ctx context.Context) error {
+	c, err := l.dialExtra(ctx, l.clientsArePrograms())
+	if err != nil {
+		return err
+	}
+
+	slot := l.dispatcher.takeVacantSlot()
+	l.setClient(slot, c, l.newClientNumber())
+	if it, queued := l.dispatcher.add(slot, l.clock.Now()); queued {
+		l.spawnWorker(job{slot, it})
+	}
+	return nil
+}
+
+// dialExtra creates an extra client. If warm is set, it waits until the client is ready.
+func (p *pool) dialExtra(ctx context.Context, warm bool) (Client, error) {
+	to := p.spec.cluster(p.spec.Load.Endpoints)
+	to.Extra = true
+	c, err := p.dialer.Dial(ctx, to)
+	if err != nil || !warm {
+		return c, err
+	}
+
+	if err := warmUp(ctx, []Client{c}); err != nil {
+		_ = c.Close() // the client has not written anything
+		return nil, err
+	}
+	return c, nil
+}
+
+// setClient puts a client into a vacant slot of the pool.
+func (p *pool) setClient(slot int, c Client, number int) {
 	p.clients[slot] = c
-	p.logs[slot] = p.rec.Log()
 	p.clientNumbers[slot] = number
-	return slot
+	p.refusals.established[slot] = false
+	p.audit.resetSlot(slot)
+	if p.logs[slot] == nil {
+		p.logs[slot] = p.rec.Log()
+	}
+}
+
+// maintainPool closes the clients that the pool no longer wants, and starts the operations that refused clients have
+// handed back. It runs on the dispatching goroutine, because the driver may be watching an idle client's sockets.
+func (l *load) maintainPool(d *readAhead, now time.Duration) {
+	for _, slot := range l.dispatcher.takeSurplus(now) {
+		d.forget(slot)
+		d.spawn(func() {
+			_ = l.clients[slot].Close() // the client is discarded even if Close fails
+			l.clients[slot] = nil
+			l.dispatcher.vacate(slot)
+		})
+	}
+	for j := range l.dispatcher.startableJobs(now) {
+		d.start(j.slot, j.plannedOp)
+	}
+}
+
+// closeAll closes clients concurrently, because each may wait for its server, and sets the entries to nil.
+func closeAll(clients []Client) {
+	var closing sync.WaitGroup
+	for _, c := range clients {
+		if c != nil {
+			closing.Go(func() { _ = c.Close() }) // the client is discarded even if Close fails
+		}
+	}
+	closing.Wait()
+	clear(clients)
 }

@@ -38,8 +38,9 @@ type pool struct {
 	workload         catalog.Workload
 	clock            clock.Clock
 	dialer           Dialer
-	clients          []Client // indexed by slot; entries from size onwards are nil
-	size             int      // the number of clients; during a load, only [load.growPool] uses it
+	clients          []Client // indexed by slot; nil for a vacant slot
+	size             int      // the number of clients before and after a load; they occupy the first slots
+	refusals         refusalDetector
 	readers          *readerPool
 	nextClientNumber atomic.Int64 // the next unused client number
 	maxOpID          atomic.Int64 // highest operation number so far
@@ -96,6 +97,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p.clients = make([]Client, spec.Load.PoolSize())
 	p.logs = make([]*history.Log, len(p.clients))
 	p.clientNumbers = make([]int, len(p.clients))
+	p.refusals = refusalDetector{established: make([]bool, len(p.clients)), nodes: map[string]nodeService{}}
 	// Leave room for the spare keys, which get the writes of keys whose reads are stale; see [versionTracker].
 	p.writtenBitmap = newKeyBitmap(2 * spec.Load.Keys)
 	p.audit = newLossAudit(spec, w.FinalRead)
@@ -109,7 +111,8 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 			p.close()
 			return nil, fmt.Errorf("create client %d: %w", i, err)
 		}
-		p.addClient(c, i)
+		p.setClient(i, c, i)
+		p.size++
 	}
 	if err := warmUp(ctx, p.clients[:p.size]); err != nil {
 		p.close()
@@ -143,10 +146,7 @@ func (p *pool) close() {
 // closeClients closes the clients of the scheduled operations and the audit readers, because they may use up all
 // connections that the store accepts.
 func (p *pool) closeClients() {
-	for _, c := range p.clients[:p.size] {
-		_ = c.Close() // the client is discarded even if Close fails
-	}
-	p.size = 0
+	p.shrinkTo(0)
 	p.readers.close()
 }
 
@@ -185,13 +185,17 @@ func (p *pool) run(
 		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), sleepFunc: sleep,
 		retry: newRetryPolicy(p.spec.Load, p.spec.Seed),
 	}
-	limit := max(p.size, min(p.spec.poolLimit(), len(p.clients)))
+	sizes := poolSizes{base: p.spec.Load.Clients, start: p.size, max: p.size}
+	if !p.spec.SkipSomeOps { // such a run does not measure latency, so it needs no more clients
+		sizes.max, sizes.maxReason = p.maxSize()
+	}
 	shards := 1
-	if s, ok := p.clients[0].(Sharder); ok && p.spec.Shards > 1 && limit > p.spec.Load.Clients {
+	if s, ok := p.clients[0].(Sharder); ok && p.spec.Shards > 1 && sizes.max > sizes.base {
 		l.sharder = s
 		shards = p.spec.Shards
 	}
-	l.dispatcher = newDispatcher(p.size, limit, shards)
+	l.dispatcher = newDispatcher(sizes, shards)
+	defer p.shrinkTo(sizes.base) // the final reads may need the connections
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if p.spec.CheckOnline && !p.audit.AwaitConvergence && p.workload.NewOnlineChecker != nil {
@@ -230,7 +234,7 @@ func (p *pool) run(
 		l.jobs, l.spawnWorker = make(chan job), func(j job) { workers.Go(func() { l.runJobs(sendCtx, j) }) }
 		driver := newDriver(l)
 		growing, stopGrowing := context.WithCancel(ctx)
-		workers.Go(func() { l.growPool(growing, limit) })
+		workers.Go(func() { l.growPool(growing) })
 		l.dispatchOnSchedule(growing, &readAhead{driver: driver, load: l, spawn: workers.Go})
 		stopGrowing()
 		close(l.jobs)
@@ -240,6 +244,9 @@ func (p *pool) run(
 		defer grace.Stop()
 	}
 	workers.Wait()
+	for j := range l.dispatcher.startableJobs(l.clock.Now()) { // handed back after the dispatching ended
+		l.runJobs(sendCtx, j)
+	}
 	l.endTime.Store(0)
 	close(ended)
 	stop()
@@ -325,6 +332,7 @@ type driver interface {
 	next() plannedOp // returns the next planned operation
 	sleep(ctx context.Context, until time.Duration) error
 	start(slot int, it plannedOp) // sends an operation with the free client in slot
+	forget(slot int)              // lets go of the idle client in slot, which is about to be closed
 	stop()
 }
 
@@ -341,12 +349,14 @@ func (g goroutineDriver) sleep(ctx context.Context, until time.Duration) error {
 }
 
 func (g goroutineDriver) start(slot int, it plannedOp) { g.assignToWorker(slot, it) }
+func (goroutineDriver) forget(int)                     {}
 func (goroutineDriver) stop()                          {}
 
 // dispatchOnSchedule dispatches each operation when it is due, or immediately if it is late, until the load ends.
 func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 	defer d.stop()
 	now := l.clock.Now()
+	maintainedAt := now
 	for it := d.next(); l.isRunningAt(it.due); {
 		// Wake up at least once per interval, so that the generator detects its own stalls even at a low rate.
 		wake := min(it.due, now+stallCheckInterval)
@@ -355,6 +365,11 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 		}
 		now = l.clock.Now()
 		l.noteStall(wake, now)
+		if now-maintainedAt >= stallCheckInterval {
+			l.maintainPool(d, now)
+			maintainedAt = now
+		}
+
 		offered := l.offeredOps
 		for ; it.due <= now && l.isRunningAt(it.due); it = d.next() {
 			if l.shouldSkip(it.row, now) {

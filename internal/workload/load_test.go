@@ -468,9 +468,9 @@ func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := p.calibrate(t.Context(), 3*time.Second)
-		if err != nil || got < 950 || got > 1050 {
-			t.Errorf("calibrated %v/s, %v; want 1000/s", got, err)
+		got, err := p.calibrate(t.Context())
+		if err != nil || got != (run.Capacity{PerS: 1000, Clients: 10, Bound: run.LimitFixedPool}) {
+			t.Errorf("calibrated %+v, %v; want at least 1000/s", got, err)
 		}
 		for key := range s.values {
 			if !strings.HasPrefix(key, "cal") {
@@ -481,7 +481,7 @@ func TestCalibrateMeasuresSustainedThroughput(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			return history.Reply{Outcome: history.Fail, Err: errors.New("no leader")}, true
 		}
-		if _, err := p.calibrate(t.Context(), time.Second); err == nil || !strings.Contains(err.Error(), "no leader") {
+		if _, err := p.calibrate(t.Context()); err == nil || !strings.Contains(err.Error(), "no leader") {
 			t.Errorf("error = %v, want the reason", err)
 		}
 	})

@@ -35,8 +35,8 @@ const (
 type eventLoop struct {
 	caller
 	poller              *epoll.Poller
-	loopClients         []loopClient // indexed by client slot
-	plannedOps          []plannedOp  // a batch of planned operations; the next one is at index nextIndex
+	loopClients         []*loopClient // indexed by client slot; nil until the client's first operation
+	plannedOps          []plannedOp   // a batch of planned operations; the next one is at index nextIndex
 	nextIndex           int
 	sentAttempts        []sentAttempt // sent attempts in call order; some may have ended
 	activeAttempts      int           // number of attempts in flight
@@ -49,10 +49,10 @@ type eventLoop struct {
 
 // A loopClient is the event loop's state for one client.
 type loopClient struct {
-	direct          Direct // nil until the client's first operation
-	watchedFDs      []int  // the client's sockets in the poller; empty while a goroutine has the client
-	fallbackOpsLeft int    // how many more of the client's operations a worker goroutine performs
-	fd              int    // the socket of the attempt in flight, or -1
+	direct          Direct
+	watchedFDs      []int // the client's sockets in the poller; empty while a goroutine has the client
+	fallbackOpsLeft int   // how many more of the client's operations a worker goroutine performs
+	fd              int   // the socket of the attempt in flight, or -1
 	attempt         attempt
 }
 
@@ -64,12 +64,11 @@ type sentAttempt struct {
 
 // newDriver returns an event loop if the load's clients support one, and a [goroutineDriver] otherwise.
 func newDriver(l *load) driver {
-	e := &eventLoop{caller: caller{load: l}, loopClients: make([]loopClient, len(l.clients)), receiveBuf: make([]byte, 64<<10)}
+	e := &eventLoop{
+		caller: caller{load: l}, loopClients: make([]*loopClient, len(l.clients)), receiveBuf: make([]byte, 64<<10),
+	}
 	if d, ok := l.clients[0].(DirectProvider); !ok || d.Direct() == nil {
 		return goroutineDriver{l}
-	}
-	for slot := range e.loopClients {
-		e.loopClients[slot] = loopClient{fd: -1, attempt: attempt{slot: slot}}
 	}
 	var err error
 	if e.poller, err = epoll.New(); err != nil {
@@ -107,15 +106,16 @@ func (e *eventLoop) start(slot int, it plannedOp) {
 	if e.needsPoll {
 		e.handleEvents(e.poller.Poll()) // a node may have closed the connection
 	}
-	lc := &e.loopClients[slot]
+	if e.loopClients[slot] == nil {
+		direct := e.clients[slot].(DirectProvider).Direct() // all clients of a pool have the same type
+		e.loopClients[slot] = &loopClient{direct: direct, fd: -1, attempt: attempt{slot: slot}}
+	}
+	lc := e.loopClients[slot]
 	epoch := e.audit.epoch.Load()
 	if lc.fallbackOpsLeft > 0 || globalScaler.multiProc.Load() || e.audit.mayNeedRead(slot, it.row) {
 		lc.fallbackOpsLeft = max(lc.fallbackOpsLeft-1, 0)
 		e.handOver(slot, it)
 		return
-	}
-	if lc.direct == nil {
-		lc.direct = e.clients[slot].(DirectProvider).Direct() // all clients of a pool have the same type
 	}
 	a := &lc.attempt
 	e.prepare(a, it)
@@ -135,9 +135,17 @@ func (e *eventLoop) start(slot int, it plannedOp) {
 	}
 }
 
+func (e *eventLoop) forget(slot int) {
+	if lc := e.loopClients[slot]; lc != nil {
+		e.unwatchSockets(lc)
+		e.recordEnded()
+		e.loopClients[slot] = nil
+	}
+}
+
 // watchSocket adds a socket to the poller, and reports whether it is open and has nothing to read.
 func (e *eventLoop) watchSocket(slot, fd int) bool {
-	lc := &e.loopClients[slot]
+	lc := e.loopClients[slot]
 	if slices.Contains(lc.watchedFDs, fd) {
 		return true
 	}
@@ -158,7 +166,7 @@ func (e *eventLoop) unwatchSockets(lc *loopClient) {
 // handOver passes a client and its operation to a worker goroutine. It first stops watching the client's sockets and
 // records the ended attempts, because the goroutine may close the sockets and appends to the client's log.
 func (e *eventLoop) handOver(slot int, it plannedOp) {
-	e.unwatchSockets(&e.loopClients[slot])
+	e.unwatchSockets(e.loopClients[slot])
 	e.recordEnded()
 	e.assignToWorker(slot, it)
 }
@@ -166,7 +174,7 @@ func (e *eventLoop) handOver(slot int, it plannedOp) {
 // resumeOnGoroutine hands the attempt in flight over to a goroutine, which continues it. written is the number of bytes
 // already sent, or wholeRequest.
 func (e *eventLoop) resumeOnGoroutine(slot, written int, received []byte) {
-	lc := &e.loopClients[slot]
+	lc := e.loopClients[slot]
 	if written > 0 {
 		lc.attempt.alreadySent = true
 		lc.direct.Resume(e.clock.Time(lc.attempt.call), written, slices.Clone(received))
@@ -186,7 +194,7 @@ func (e *eventLoop) handleEvents(events []epoll.Event) {
 	// No request is sent until all events are handled, so each event belongs to the attempt that is in flight.
 	var freed []int
 	for _, ev := range events {
-		lc := &e.loopClients[ev.ID]
+		lc := e.loopClients[ev.ID]
 		switch {
 		case !slices.Contains(lc.watchedFDs, ev.FD): // an earlier event has removed the socket from the poller
 		case lc.fd < 0:
@@ -207,7 +215,7 @@ func (e *eventLoop) handleEvents(events []epoll.Event) {
 
 // receive reads a client's reply and reports whether the attempt succeeded. If not, a goroutine continues the attempt.
 func (e *eventLoop) receive(slot int) bool {
-	lc := &e.loopClients[slot]
+	lc := e.loopClients[slot]
 	received := e.receiveBuf[:epoll.Receive(lc.fd, e.receiveBuf)]
 	rep, ok := lc.direct.Parse(lc.attempt.req, received)
 	if !ok {
@@ -230,8 +238,7 @@ func (e *eventLoop) receive(slot int) bool {
 func (e *eventLoop) recordEnded() {
 	for i := range e.endedAttempts {
 		a := &e.endedAttempts[i]
-		e.retry.depositForOp()
-		e.recordLateness(a.plannedOp, a.call)
+		e.countOperation(a)
 		e.record(a)
 	}
 	globalScaler.loopOps.Add(int64(len(e.endedAttempts)))
@@ -243,7 +250,7 @@ func (e *eventLoop) recordEnded() {
 func (e *eventLoop) handOverTimedOut(now time.Duration) time.Duration {
 	for ; len(e.sentAttempts) > 0; e.sentAttempts = e.sentAttempts[1:] {
 		f := e.sentAttempts[0]
-		if lc := &e.loopClients[f.slot]; lc.fd < 0 || lc.attempt.call != f.call {
+		if lc := e.loopClients[f.slot]; lc == nil || lc.fd < 0 || lc.attempt.call != f.call {
 			continue
 		}
 		if at := f.call + e.spec.Load.Timeout; at > now {

@@ -16,6 +16,7 @@ type procScaler struct {
 	// respectively, have performed since the last call of adjustProcs.
 	loopOps, goroutineOps atomic.Int64
 	multiProc             atomic.Bool // GOMAXPROCS is above 1, so all operations run on worker goroutines
+	isBusy                atomic.Bool // the process used more than busyCPUShare of the CPUs in the last interval
 
 	availableCPUs, procs int
 	underusedIntervals   int // consecutive intervals in which fewer processors would have sufficed
@@ -32,6 +33,9 @@ const (
 	// lightLoadInterval. Otherwise the sampling would add a tenth to the load's CPU use.
 	lightLoadInterval = 250 * time.Millisecond
 	lightLoadCPUs     = 0.05
+
+	// busyCPUShare is the share of all CPUs above which the generator competes with the nodes for them.
+	busyCPUShare = 0.3
 )
 
 // run adjusts GOMAXPROCS until ctx ends.
@@ -49,6 +53,7 @@ func (s *procScaler) run(ctx context.Context) {
 		if s.procs == 1 && cpus < lightLoadCPUs && s.loopOps.Load()+s.goroutineOps.Load() > 0 {
 			interval = lightLoadInterval
 		}
+		s.isBusy.Store(cpus > busyCPUShare*float64(s.availableCPUs))
 		s.adjustProcs(cpus)
 		if s.procs != before {
 			runtime.GOMAXPROCS(s.procs)

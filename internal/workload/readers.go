@@ -10,7 +10,7 @@ import (
 
 // Limits on the number of clients for audit reads, which read a key before a write can hide the loss of its value.
 const (
-	minReaders = 8 // low enough that the default pool stays below ZooKeeper's connection limit per address
+	minReaders = 8
 	maxReaders = 32
 	// clientsPerReader sizes the reader pool: it has one reader for this many clients of the load.
 	clientsPerReader  = 8
@@ -39,7 +39,7 @@ type readerPool struct {
 // newReaderPool returns an empty pool whose clients connect to a cluster.
 func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 	limit := min(max(len(p.clients)/clientsPerReader, minReaders), maxReaders)
-	if p.clientsAreProcesses() {
+	if p.clientsAreCostly() {
 		limit = min(limit, maxProgramReaders)
 	}
 	dial := func(ctx context.Context) (Client, error) {
@@ -48,7 +48,7 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 			return nil, fmt.Errorf("create a client for audit reads: %w", err)
 		}
 		// A built-in client connects with its first read, so that a slow link does not delay the next reader.
-		if !p.clientsAreProcesses() {
+		if !p.clientsAreCostly() {
 			return c, nil
 		}
 		if err := warmUp(ctx, []Client{c}); err != nil {
@@ -60,10 +60,16 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 	return &readerPool{dial: dial, idle: make(chan *reader, limit)}
 }
 
-// clientsAreProcesses reports whether each client is a separate process that runs a client program.
-func (p *pool) clientsAreProcesses() bool {
+// clientsAreCostly reports whether each client takes a process: a client program, or a backend of a SQL server.
+func (p *pool) clientsAreCostly() bool {
 	costly, ok := p.dialer.(CostlyDialer)
 	return ok && costly.MostClients() > 0
+}
+
+// clientsArePrograms reports whether each client is a process that runs the user's client program.
+func (p *pool) clientsArePrograms() bool {
+	costly, ok := p.dialer.(CostlyDialer)
+	return ok && costly.StartsPrograms()
 }
 
 // tryAcquire returns an idle reader. If there is none, it returns false and uses start to connect one more reader in

@@ -68,7 +68,7 @@ func TestUnusedRetryBudgetAccumulatesOnlyUpToALimit(t *testing.T) {
 
 func TestDispatcherRecordsHowLongAllClientsWereBusy(t *testing.T) {
 	for _, start := range []time.Duration{time.Second, time.Hour} {
-		d := newDispatcher(2, 2, 1)
+		d := newDispatcher(poolSizes{base: 2, start: 2, max: 2}, 1)
 		for range 5 {
 			d.offer(plannedOp{}, 0, start)
 		}

@@ -236,7 +236,9 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 	case "preload":
 		err = s.pool.preload(ctx, d, notify)
 	case "calibrate":
-		a.MaxPerS, err = s.pool.calibrate(ctx, c.TimeLimit)
+		a.Capacity, err = s.pool.calibrate(ctx)
+	case "spares":
+		s.pool.connectSpares(ctx, c.Latency)
 	case "run":
 		if err := c.Spec.validateForRun(); err != nil {
 			return err

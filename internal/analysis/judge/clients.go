@@ -107,7 +107,7 @@ func (rec *record) explainClientLimit(all []run.Waited, phases []run.Phase) stri
 	for _, w := range all {
 		p, _ := findPhase(phases, w.Phase)
 		spans = append(spans, run.Span{Start: p.Start, End: p.End})
-		awaited := fmt.Sprintf("one of the %d clients", rec.plan.Load.PoolSize())
+		awaited := fmt.Sprintf("one of the %d clients", rec.poolSize())
 		if rec.poolWasNeverFull(spans[len(spans)-1:]) {
 			awaited = internalWaitsText + ","
 		}
@@ -190,8 +190,12 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 			if p.Metric.Service {
 				what = "service times were measured at a lower concurrency than requested"
 			}
-			return fmt.Sprintf("all %d clients were busy for %.0f %% of the time from %s to %s: %s; %s",
-				j.rec.plan.Load.PoolSize(), share*100, quantity.TimeOffset(periods[0].Start),
+			busy := fmt.Sprintf("all %d clients were busy", j.rec.poolSize())
+			if j.rec.poolWasNeverFull(periods) {
+				busy = "requests waited for " + internalWaitsText + ","
+			}
+			return fmt.Sprintf("%s for %.0f %% of the time from %s to %s: %s; %s",
+				busy, share*100, quantity.TimeOffset(periods[0].Start),
 				quantity.TimeOffset(periods[len(periods)-1].End), what, j.rec.clientWaitAdvice(periods))
 		}
 	}
@@ -243,4 +247,25 @@ func (rec *record) poolWasNeverFull(periods []run.Span) bool {
 	}
 	return !slices.ContainsFunc(periods,
 		func(s run.Span) bool { return rec.testbed.load.Pool.AllBusyFraction(s.Start, s.End) > 0 })
+}
+
+// poolBound returns what kept the client pool from growing while requests waited, or "".
+func (rec *record) poolBound() run.ClientLimit {
+	if rec.testbed.load == nil || rec.testbed.load.Pool == nil {
+		return ""
+	}
+	return rec.testbed.load.Pool.Bound
+}
+
+// poolSize returns the number of clients of the full pool.
+func (rec *record) poolSize() int {
+	if rec.poolBound() == "" {
+		return rec.plan.Load.PoolSize()
+	}
+	return rec.testbed.load.Pool.Clients
+}
+
+// poolCouldNotGrow reports whether the store or the host limited the pool, so that more clients are no remedy.
+func (rec *record) poolCouldNotGrow() bool {
+	return rec.poolBound() == run.LimitConnections || rec.poolBound() == run.LimitHost
 }

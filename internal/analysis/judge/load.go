@@ -63,6 +63,8 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	if b := rec.testbed.loadStart; b != nil {
 		out.OfferedPerS = b.RatePerS
 		out.MaxPerS = b.MaxPerS
+		out.CapacityClients = b.CapacityClients
+		out.CapacityBound = b.CapacityBound
 	}
 	b, hasBaseline := findPhase(phases, "baseline")
 	if l := rec.testbed.load; l != nil {
@@ -71,6 +73,8 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 		if l.Pool != nil {
 			out.Retries = l.Pool.Retries
 			out.RetriesDenied = l.Pool.RetriesDenied
+			out.PoolBound = l.Pool.Bound
+			out.PoolClients = l.Pool.Clients
 		}
 	}
 	if out.Lateness.N == 0 {

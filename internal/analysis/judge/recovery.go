@@ -32,7 +32,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	r := recovery.RunInfo{
 		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
-		ClosedLoop: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: newStoreQueueLengthFunc(rec.fsys, after),
+		ClosedLoop: !load.Source().Scheduled, Clients: rec.poolSize(), Queue: newStoreQueueLengthFunc(rec.fsys, after),
 		Busy: rec.timeToFirstFinalRead(),
 	}
 	var beforeFix *run.Recovery

@@ -344,6 +344,9 @@ func newStarvationMeasurement(parts []cpuUsage) noiseMeasurement {
 // clientWaitAdvice returns the remedy for operations that waited for a client in spans. More clients help only if there
 // is CPU time for them.
 func (rec *record) clientWaitAdvice(spans []run.Span) string {
+	if rec.poolCouldNotGrow() {
+		return "use a lower rate, as the pool was limited by " + rec.poolBound().Describe()
+	}
 	if m, spare := rec.cpuHeadroom(spans); !spare {
 		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpuLabel(), (1-m.Idle)*100)
 	}
@@ -357,7 +360,7 @@ func (rec *record) moreClientsWouldHelp() bool {
 		return false
 	}
 	_, spare := rec.cpuHeadroom(waiting)
-	return spare
+	return spare && !rec.poolCouldNotGrow()
 }
 
 // cpuHeadroom returns the CPU usage in spans, either of the testbed's CPUs or of all CPUs, whichever are busier. spare

@@ -168,7 +168,12 @@ func (s *shortReport) printLatencyNotes() {
 	if origin := s.result.Load.Origin(); origin != "" {
 		s.printLine("  ", "source: "+origin, rows)
 	}
-	if s.result.Load.Verdict == "waited" {
+	if s.result.Load.CapacityClients > 0 {
+		s.printLine("  ", "capacity: "+describeCapacity(s.result.Load), rows)
+	}
+	if bound := describePoolBound(s.result.Load); bound != "" {
+		s.printLine("  ", bound, rows)
+	} else if s.result.Load.Verdict == "waited" {
 		s.printLine("  ", "latency includes time queued in brownout, waiting for a free client "+
 			"(workload.load.clients) or for an audit read", rows)
 	}

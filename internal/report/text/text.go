@@ -469,12 +469,35 @@ func describeLoad(l run.Load) string {
 		words += fmt.Sprintf("; offered %.0f/s", l.OfferedPerS)
 	}
 	if l.MaxPerS > 0 {
-		words += fmt.Sprintf(" of a maximum of %.0f/s", l.MaxPerS)
+		words += " of a maximum of " + describeCapacity(l)
+	}
+	if bound := describePoolBound(l); bound != "" {
+		words += "; " + bound
 	}
 	if l.Retries+l.RetriesDenied > 0 {
 		words += fmt.Sprintf("; %d retries, %d denied by the retry budget", l.Retries, l.RetriesDenied)
 	}
 	return words
+}
+
+// describeCapacity returns the measured capacity, as a lower bound if the throughput had not flattened.
+func describeCapacity(l run.Load) string {
+	words := fmt.Sprintf("%.0f/s", l.MaxPerS)
+	if l.CapacityClients > 0 {
+		words += " with " + quantity.Plural(l.CapacityClients, "client")
+	}
+	if l.CapacityBound != "" {
+		words = "at least " + words + ", limited by " + l.CapacityBound.Describe()
+	}
+	return words
+}
+
+// describePoolBound returns what stopped a growing client pool, or "".
+func describePoolBound(l run.Load) string {
+	if l.PoolBound == "" || l.PoolBound == run.LimitFixedPool {
+		return ""
+	}
+	return fmt.Sprintf("requests waited for one of %d clients, limited by %s", l.PoolClients, l.PoolBound.Describe())
 }
 
 func describeHost(h run.Noise) string {

@@ -21,6 +21,9 @@ func EventLine(e run.Event) string {
 		return "── " + e.Phase + " resumed: " + e.Text
 	case run.LoadStarted:
 		d := eventData[run.LoadStartData](e)
+		if d.CapacityBound != "" {
+			return fmt.Sprintf("load       %.0f op/s (maximum at least %.0f)", d.RatePerS, d.MaxPerS)
+		}
 		if d.MaxPerS > 0 {
 			return fmt.Sprintf("load       %.0f op/s (maximum %.0f)", d.RatePerS, d.MaxPerS)
 		}

@@ -110,6 +110,7 @@ type Client struct {
 	membership    membership
 	direct        directClient
 	shardOf       func(key string) int
+	isExtra       bool // see [workload.Cluster.Extra]
 
 	homeIndex         int  // index of the endpoint to try first
 	roundRobin        bool // set for "endpoints: round_robin"
@@ -179,7 +180,8 @@ func (c *Client) Warm(ctx context.Context) error {
 			addrs = append(addrs, c.guessLeader(shard, history.Request{Kind: history.Get}))
 		}
 	}
-	if s, ok := c.caller.(Starter); ok && len(addrs) > 0 {
+	onlyConnects := c.isExtra && c.opener != nil // the first clients have prepared the store
+	if s, ok := c.caller.(Starter); ok && len(addrs) > 0 && !onlyConnects {
 		return s.Start(ctx, addrs[0])
 	}
 	for _, addr := range addrs {
@@ -222,7 +224,9 @@ func (c *Client) sendWithRetries(
 		nearDeadline := last.Err != nil && time.Until(deadline) < pause
 		a, err := c.routeAndSend(ctx, deadline, shard, req)
 		if err != nil { // Prefer the error of an earlier attempt, which is more informative than the lack of a leader.
-			return failureReply(NotApplied, c.nodeName(last.From), cmp.Or(last.Err, err))
+			last.Result = NotApplied
+			last.Err = cmp.Or(last.Err, err)
+			return c.replyToFailed(last)
 		}
 		retryStats.SendCount++
 		if a.Result == Answered {
@@ -234,8 +238,9 @@ func (c *Client) sendWithRetries(
 		}
 		last = a
 		answered := time.Now()
-		if a.Result != NotApplied || !backOff(ctx, deadline, &pause) {
-			return failureReply(a.Result, c.nodeName(a.From), a.Err)
+		isOneTooMany := c.isExtra && errors.Is(a.Err, workload.ErrConnectionLimit)
+		if a.Result != NotApplied || isOneTooMany || !backOff(ctx, deadline, &pause) {
+			return c.replyToFailed(a)
 		}
 		if retryStats.Refusal == nil {
 			retryStats.Refusal = a.Err
@@ -316,6 +321,15 @@ func (c *Client) open(ctx context.Context, addr string, deadline time.Time) erro
 		return nil
 	}
 	return c.shared.open(ctx, c.opener, addr, deadline)
+}
+
+// replyToFailed returns the reply for an operation whose last attempt has failed.
+func (c *Client) replyToFailed(a Attempt) history.Reply {
+	reply := failureReply(a.Result, c.nodeName(a.From), a.Err)
+	if c.isExtra && a.Broken && reply.Err != nil {
+		reply.Err = workload.MarkError(reply.Err, workload.ErrNoResponse)
+	}
+	return reply
 }
 
 func failureReply(r Result, node string, err error) history.Reply {

@@ -27,6 +27,8 @@ type Dialer struct {
 
 	// Most is the maximum number of clients that perform the final reads, or 0 for no limit.
 	Most int
+	// Programs is set if New starts a process.
+	Programs bool
 
 	// These count the clients created so far: those with "any" or "round_robin" routing, and those with "leader"
 	// routing.
@@ -55,7 +57,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	c := &Client{
 		endpoints: to.Endpoints, leaders: make([]string, shards), suspectLeaders: make([]suspectLeader, shards),
 		shardOf: func(string) int { return 0 }, followersRedirect: d.Redirects != nil && d.Redirects(to),
-		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1},
+		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1}, isExtra: to.Extra,
 	}
 	switch to.Routing {
 	case "leader", "":
@@ -142,6 +144,9 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 // MostClients implements [workload.CostlyDialer]. It returns the maximum number of clients that perform the final
 // reads.
 func (d *Dialer) MostClients() int { return d.Most }
+
+// StartsPrograms implements [workload.CostlyDialer].
+func (d *Dialer) StartsPrograms() bool { return d.Programs }
 
 // findNearest connects to every node and returns the index of the endpoint with the fastest TCP handshake.
 func findNearest(ctx context.Context, endpoints []workload.Endpoint) int {

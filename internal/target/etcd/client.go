@@ -28,9 +28,14 @@ const optionReads = "reads"
 
 // NewDialer returns the dialer for etcd. Its nodes forward requests to the leader instead of redirecting clients.
 func NewDialer() *client.Dialer {
+	amongExtras := new(sharedConns)
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
 		c := &caller{connect: to.Connect, access: to.Access, staleReads: stale, conns: map[string]*conn{}}
+		c.shared = new(sharedConns)
+		if to.Extra {
+			c.shared = amongExtras
+		}
 		c.locker.electionTimeout = kind.DurationSetting(to.Options, optionElection)
 		if to.Workload == "watch" {
 			c.options = watchDialOptions
@@ -45,8 +50,9 @@ type caller struct {
 	access       *access.Access
 	staleReads   bool // reads are serializable: any node serves them from its local state
 	conns        map[string]*conn
-	maxRaftTerm  uint64 // the highest Raft term seen in a response
-	lastRevision int64  // the highest revision seen in a response
+	shared       *sharedConns // the source of conns; only extra clients have it in common
+	maxRaftTerm  uint64       // the highest Raft term seen in a response
+	lastRevision int64        // the highest revision seen in a response
 	options      []grpc.DialOption
 	watch        *watchStream // nil if no watch is open
 	locker       locker
@@ -57,7 +63,7 @@ func (c *caller) Close() error {
 	c.closeWatch()
 	var errs []error
 	for addr, conn := range c.conns {
-		errs = append(errs, conn.Close())
+		errs = append(errs, c.shared.release(addr, conn))
 		delete(c.conns, addr)
 	}
 	return errors.Join(errs...)
@@ -76,7 +82,7 @@ func (c *caller) IsOpen(addr string) bool {
 	if conn == nil || conn.GetState() != connectivity.Ready {
 		return false
 	}
-	if conn.timedOut && client.IsRetransmitting(*conn.socket.Load()) {
+	if conn.timedOut.Load() && client.IsRetransmitting(*conn.socket.Load()) {
 		c.drop(addr)
 		return false
 	}
@@ -92,7 +98,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	if conn == nil || !conn.isHandshaking() {
 		c.drop(addr)
 		var err error
-		if conn, err = newConn(loginFor(c.access, addr, ""), c.connect, time.Second, c.options...); err != nil {
+		if conn, err = c.acquire(addr); err != nil {
 			return err
 		}
 		c.conns[addr] = conn
@@ -105,6 +111,12 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		c.drop(addr)
 	}
 	return err
+}
+
+func (c *caller) acquire(addr string) (*conn, error) {
+	return c.shared.acquire(addr, func() (*conn, error) {
+		return newConn(loginFor(c.access, addr, ""), c.connect, time.Second, c.options...)
+	})
 }
 
 // Leaders implements [client.LeaderQuerier]. It returns addr if that node is the leader, and no address otherwise.
@@ -129,7 +141,7 @@ func (c *caller) drop(addr string) {
 		c.closeWatch()
 	}
 	if conn := c.conns[addr]; conn != nil {
-		_ = conn.Close()
+		_ = c.shared.release(addr, conn)
 		delete(c.conns, addr)
 	}
 }
@@ -158,7 +170,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	conn := c.conns[addr]
 	var answer catalog.Answer
 	reply, h, err := c.do(ctx, addr, req, &answer)
-	conn.timedOut = status.Code(err) == codes.DeadlineExceeded
+	timedOut := status.Code(err) == codes.DeadlineExceeded
+	conn.timedOut.Store(timedOut)
 	if err == nil {
 		answer.Revision = h.GetRevision()
 		c.lastRevision = max(c.lastRevision, answer.Revision)
@@ -173,7 +186,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	a.Result, a.Broken = classifyError(err, req.Kind.IsRead())
 	if a.Broken {
 		a.Err = &client.NoAnswerError{Err: err}
-		if !conn.timedOut {
+		if !timedOut {
 			c.drop(addr)
 		}
 	}

@@ -26,7 +26,8 @@ type conn struct {
 	pb.KVClient
 	dialErr  atomic.Pointer[error]    // the error of the latest dial; nil if it succeeded
 	socket   atomic.Pointer[net.Conn] // the most recently dialed connection, or nil before the first successful dial
-	timedOut bool                     // whether the latest request timed out
+	timedOut atomic.Bool              // whether the latest request timed out
+	callers  int                      // the number of callers that use it; guarded by [sharedConns]
 }
 
 // flowWindowBytes is a fixed flow-control window, as large as gRPC would let a dynamic window grow. With a dynamic

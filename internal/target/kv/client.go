@@ -107,6 +107,10 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	if err == nil {
 		return client.Attempt{Reply: rep}
 	}
+	if r.IsConnectionLimit() {
+		c.Drop(addr)
+		return client.ConnectionLimitAttempt(err)
+	}
 	a := client.Attempt{Result: classifyFailure(r), Err: err}
 	// The reply belongs to another request, so all later replies on this connection would be mismatched too.
 	if a.Result == client.OutcomeUnknown && r.Kind != '-' {

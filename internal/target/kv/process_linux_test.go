@@ -112,7 +112,8 @@ func TestLiveLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	s, g, spec := startInNamespace(t)
-	maxRate, err := g.Calibrate(ctx, spec, 500*time.Millisecond)
+	capacity, err := g.Calibrate(ctx, spec)
+	maxRate := capacity.PerS
 	if err != nil || maxRate <= 0 {
 		t.Fatalf("calibrated %v/s, %v", maxRate, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
+	"brownout/internal/workload"
 )
 
 // connectLine returns the CONNECT command for a login. It enables headers, without which a server would not report "no
@@ -77,6 +78,9 @@ func (c *conn) handshake(to *client.Conn) error {
 func serverError(from, line string) error {
 	if strings.HasPrefix(line, "-ERR 'Permissions Violation") {
 		return access.NewForbiddenError(from, line)
+	}
+	if strings.Contains(strings.ToLower(line), "connections exceeded") {
+		return workload.MarkError(errors.New(line), workload.ErrConnectionLimit)
 	}
 	return errors.New(line)
 }

@@ -78,7 +78,8 @@ func NewDialer() *client.Dialer {
 			}
 			return l, l.start() // Start the process early, because an interpreter is slow to start.
 		},
-		Most: maxFinalReadClients,
+		Most:     maxFinalReadClients,
+		Programs: true,
 	}
 }
 

@@ -275,6 +275,10 @@ func (c *caller) failedAttempt(
 		a.Result = client.OutcomeUnknown
 		return a
 	}
+	if r.IsConnectionLimit() {
+		c.conns.Drop(addr)
+		return client.ConnectionLimitAttempt(err)
+	}
 	a.Result, a.To = classifyError(r.Text)
 	if req.Kind == history.CAS && isUnknownCommand(r.Text) {
 		a.Err = errors.New("compare-and-set is not possible: the server does not support EVAL; remove cas " +

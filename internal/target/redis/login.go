@@ -12,6 +12,7 @@ import (
 	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
 	"brownout/internal/target/resp"
+	"brownout/internal/workload"
 )
 
 // newAuthenticatedConns returns a set of connections that use the TLS settings and the credentials in a.
@@ -34,6 +35,9 @@ func logIn(a *access.Access, conn *client.Conn) error {
 		return err
 	}
 	r, err := resp.Read(conn.In)
+	if r.IsConnectionLimit() {
+		return workload.MarkError(errors.New(r.Text), workload.ErrConnectionLimit)
+	}
 	if err != nil || r.Kind != '-' || !a.HasLogin() {
 		return err
 	}

@@ -32,8 +32,7 @@ var errorResults = map[string]client.Result{
 // refusalPrefixes lists the generic ERR errors that Redis returns before it executes a command. Any other ERR may mean
 // that the command failed partway.
 var refusalPrefixes = []string{
-	"ERR unknown command", "ERR wrong number of arguments", "ERR syntax error", "ERR max number of clients reached",
-	"ERR Protocol error",
+	"ERR unknown command", "ERR wrong number of arguments", "ERR syntax error", "ERR Protocol error",
 	"ERR string exceeds maximum allowed size", "ERR operation not permitted",
 }
 

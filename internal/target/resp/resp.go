@@ -206,3 +206,8 @@ func Decode(req history.Request, r Reply) (history.Reply, error) {
 	}
 	return rep, nil
 }
+
+// IsConnectionLimit reports whether r is the error with which a server closes a connection that exceeds maxclients.
+func (r Reply) IsConnectionLimit() bool {
+	return r.Kind == '-' && strings.HasPrefix(r.Text, "ERR max number of clients")
+}

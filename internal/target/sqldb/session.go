@@ -75,7 +75,8 @@ const (
 
 // errTooManyConnections is added to the error of a server that has reached its connection limit. Its text is the
 // remedy.
-var errTooManyConnections = errors.New("lower workload.load.clients, or raise the server's max_connections")
+var errTooManyConnections = workload.MarkError(
+	errors.New("lower workload.load.clients, or raise the server's max_connections"), workload.ErrConnectionLimit)
 
 // A session is a driver with its socket.
 type session struct {
