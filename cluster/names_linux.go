@@ -42,7 +42,7 @@ func (n *Node) NameServer(ctx context.Context) (*nameserver.Server, error) {
 	if s := c.nameService.servers[n]; s != nil {
 		return s, nil
 	}
-	conn, err := netns.ListenPacket(ctx, n.NetNS(), "udp4", nameserver.Addr, nil)
+	conn, err := netns.ListenPacket(ctx, n.NetNS(), "udp4", nameserver.Addr, enlargeQueryBuffer)
 	if err != nil {
 		return nil, fmt.Errorf("start the DNS server of %s: %w", n.name, err)
 	}
@@ -58,6 +58,16 @@ func (n *Node) NameServer(ctx context.Context) (*nameserver.Server, error) {
 	}
 	c.nameService.servers[n] = s
 	return s, nil
+}
+
+// enlargeQueryBuffer lets the socket of a DNS server hold a burst of about 20,000 queries. By default it drops all but
+// about 250.
+func enlargeQueryBuffer(_, _ string, c syscall.RawConn) error {
+	var setErr error
+	err := c.Control(func(fd uintptr) {
+		setErr = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUFFORCE, 8<<20)
+	})
+	return errors.Join(err, setErr)
 }
 
 // configureResolver removes all node names, including the node's own, from the node's /etc/hosts, and points its

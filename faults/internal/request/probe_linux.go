@@ -60,7 +60,10 @@ func (p *linkProbe) newRound(sampled bool) *probeRound {
 	r := &probeRound{linkProbe: p, idle: make(chan *testConn, httpproxy.SampleBlock+minRequests+1)}
 	r.probe.Rule = p.rule
 	r.probe.Always = !sampled
-	r.probe.Connect = func(from httpproxy.Source) net.Conn {
+	r.probe.Connect = func(from httpproxy.Source, accepted net.Conn) net.Conn {
+		// The replies are probes too. This fails only if the connection is closed already.
+		_ = netns.SetTOS(accepted.(*net.TCPConn), netns.ProbeTOS)
+
 		proxyEnd, serverEnd := net.Pipe()
 		go httpproxy.ServeConn(serverEnd, r)
 		signal(&r.accepted, from)

@@ -3,9 +3,11 @@ package httpproxy
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"time"
 )
@@ -81,7 +83,7 @@ func (c *connection) serve() {
 
 func (c *connection) dial() (net.Conn, error) {
 	if c.probe != nil {
-		return c.probe.Connect(c.source), nil
+		return c.probe.Connect(c.source, c.caller), nil
 	}
 	return c.proxy.cfg.Dial(c.ctx, c.from, c.to)
 }
@@ -105,7 +107,7 @@ func resetConn(conn net.Conn) {
 
 // sleep waits for d, and returns false if the connection is reset first.
 func (c *connection) sleep(d time.Duration) bool {
-	if d == 0 {
+	if d <= 0 {
 		return true
 	}
 	select {
@@ -178,15 +180,21 @@ func (s *side) Read(b []byte) (int, error) {
 	return s.in.Read(b)
 }
 
-// A stickyReader repeats its first error. A socket reports a reset only once, and an ordinary end from then on.
+// A stickyReader repeats its first error, unless a deadline caused it. A socket reports a reset only once, and an
+// ordinary end from then on.
 type stickyReader struct {
 	src io.Reader
 	err error
 }
 
-func (r *stickyReader) Read(b []byte) (n int, _ error) {
-	if r.err == nil {
-		n, r.err = r.src.Read(b)
+func (r *stickyReader) Read(b []byte) (int, error) {
+	if r.err != nil {
+		return 0, r.err
 	}
-	return n, r.err
+
+	n, err := r.src.Read(b)
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		r.err = err
+	}
+	return n, err
 }

@@ -22,6 +22,7 @@ const maxPipelined = 64
 type http1Relay struct {
 	*connection
 	toCaller, toCallee  *side
+	incoming            *readAhead // the source of requests
 	requests, responses *tap
 	pending             chan *exchange // the forwarded requests that have no reply yet, in order
 	requestsEnded       chan struct{}
@@ -36,8 +37,10 @@ type exchange struct {
 }
 
 func (c *connection) serveHTTP1(caller, callee *side) {
+	incoming := &readAhead{src: caller}
 	r := &http1Relay{
-		connection: c, toCaller: caller, toCallee: callee, requests: newTap(caller), responses: newTap(callee),
+		connection: c, toCaller: caller, toCallee: callee,
+		incoming: incoming, requests: newTap(incoming), responses: newTap(callee),
 		pending:       make(chan *exchange, maxPipelined),
 		requestsEnded: make(chan struct{}), responsesEnded: make(chan struct{}),
 	}
@@ -72,7 +75,7 @@ func (r *http1Relay) forwardRequests() (copyRest bool) {
 		call.Path = request.URL.Path
 		call.Query = request.URL.RawQuery
 		t := r.proxy.decide(r.connection, call)
-		if !r.sleep(t.delay) {
+		if t.delay > 0 && !r.holdRequest(t.delay) {
 			return false
 		}
 		if t.final.Action == Fail {
@@ -103,6 +106,14 @@ func (r *http1Relay) forwardRequests() (copyRest bool) {
 			}
 		}
 	}
+}
+
+// holdRequest waits until delay has passed since the latest request arrived. It returns false if the connection is
+// reset first.
+func (r *http1Relay) holdRequest(delay time.Duration) bool {
+	due := r.incoming.arrival.Add(delay)
+	r.incoming.fillUntil(due)
+	return r.sleep(time.Until(due))
 }
 
 // readRequest parses the header of the next request. It returns nil if no request follows.

@@ -18,6 +18,10 @@ import (
 // maxStreams is the proxy's own limit on the concurrent requests of one connection. The callee's limit applies too.
 const maxStreams = 1 << 16
 
+// maxHeldBodyBytes is the flow-control window of a caller's connection. The unread bodies of delayed requests count
+// against it, and a full window would block the connection's other requests.
+const maxHeldBodyBytes = 256 << 20
+
 // lastFramesTime is how long the caller's connection outlasts the last handler. net/http writes the end of a reply
 // after the handler has returned, and does not report when that is done.
 const lastFramesTime = 20 * time.Millisecond
@@ -215,7 +219,8 @@ func ServeConn(conn net.Conn, handler http.Handler) {
 	protocols.SetUnencryptedHTTP2(true)
 	l := &singleListener{conn: conn, closed: make(chan struct{})}
 	server := &http.Server{
-		Handler: handler, Protocols: &protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams},
+		Handler: handler, Protocols: &protocols,
+		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxStreams, MaxReceiveBufferPerConnection: maxHeldBodyBytes},
 		ErrorLog: log.New(io.Discard, "", 0), // a peer's protocol errors are not brownout's
 		ConnState: func(_ net.Conn, state http.ConnState) {
 			if state == http.StateClosed {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -39,16 +40,22 @@ func startGRPC(t *testing.T) grpcFixture {
 
 // startInMemoryGRPC is like startGRPC without sockets, for use with synctest.
 func startInMemoryGRPC(t *testing.T) grpcFixture {
-	front, callee := bufconn.Listen(bufferSize), bufconn.Listen(bufferSize)
+	f, front := startInMemoryProxy(t)
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return front.DialContext(ctx) }
+	return connectGRPC(t, f, grpc.WithContextDialer(dial))
+}
+
+// startInMemoryProxy is like startProxy without sockets. It also returns the listener that callers dial.
+func startInMemoryProxy(t *testing.T) (fixture, *bufconn.Listener) {
+	const socketBuffer = 4 << 20 // synctest cannot wait for a writer that blocks while it holds a mutex
+	front, callee := bufconn.Listen(socketBuffer), bufconn.Listen(socketBuffer)
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8080}
 	p := Serve(addressedListener{front, addr}, Config{
 		NameOf: func(netip.Addr) string { return "web" },
 		Dial:   func(ctx context.Context, _, _ netip.AddrPort) (net.Conn, error) { return callee.DialContext(ctx) },
 	})
 	t.Cleanup(func() { p.Close() })
-
-	dial := func(ctx context.Context, _ string) (net.Conn, error) { return front.DialContext(ctx) }
-	return connectGRPC(t, fixture{p, addr.String(), callee}, grpc.WithContextDialer(dial))
+	return fixture{p, addr.String(), callee}, front
 }
 
 // An addressedListener gives its connections a local address, which the proxy needs to select rules.
@@ -68,6 +75,15 @@ type addressedConn struct {
 }
 
 func (c addressedConn) LocalAddr() net.Addr { return c.addr }
+
+// Read reports a passed deadline as a socket does.
+func (c addressedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if os.IsTimeout(err) {
+		err = os.ErrDeadlineExceeded
+	}
+	return n, err
+}
 
 func connectGRPC(t *testing.T, proxy fixture, options ...grpc.DialOption) grpcFixture {
 	f := grpcFixture{fixture: proxy, service: health.NewServer(), served: new(atomic.Int64)}

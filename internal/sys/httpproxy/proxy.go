@@ -74,8 +74,8 @@ type Probe struct {
 	Rule RuleID
 	// Always makes that rule hit every matching request, whatever its percentage.
 	Always bool
-	// Connect returns a connection to the probe's server.
-	Connect func(from Source) net.Conn
+	// Connect returns a connection to the probe's server. accepted is the proxy's end of the probe's connection.
+	Connect func(from Source, accepted net.Conn) net.Conn
 
 	ledger ledger
 }

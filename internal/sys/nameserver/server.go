@@ -31,8 +31,8 @@ const (
 )
 
 const (
-	maxDelayedReplies = 10_000 // maximum number of replies being delayed at once; further ones are dropped
-	maxCountedNames   = 64     // maximum number of distinct names in [Counts.Names]
+	maxDelayedReplies = 1 << 20 // maximum number of replies being delayed at once; further ones are dropped
+	maxCountedNames   = 64      // maximum number of distinct names in [Counts.Names]
 )
 
 // A Match identifies a [Rule] by its kind and by the names to which it applies. It is the key of the per-rule counters
@@ -71,7 +71,6 @@ type Counts struct {
 // A Server answers the queries of one node, over UDP. It is safe for concurrent use.
 type Server struct {
 	dns        dns.Server
-	closing    chan struct{}
 	delaySlots chan struct{} // semaphore with a token for each reply that is being delayed
 
 	mu       sync.Mutex // guards the fields below; never held during a delay
@@ -86,7 +85,7 @@ type Server struct {
 // random choice of the queries that fail.
 func Serve(conn net.PacketConn, zone Zone, runSeed uint64, node string) (*Server, error) {
 	s := &Server{
-		closing: make(chan struct{}), delaySlots: make(chan struct{}, maxDelayedReplies), zone: zone,
+		delaySlots: make(chan struct{}, maxDelayedReplies), zone: zone,
 		counts:  Counts{Names: map[string]int{}, Matched: map[Match]int{}, Affected: map[Match]int{}},
 		nodeRNG: seed.Stream(runSeed, "dns "+node), probeRNG: seed.Stream(runSeed, "dns probe "+node),
 	}
@@ -103,10 +102,7 @@ func Serve(conn net.PacketConn, zone Zone, runSeed uint64, node string) (*Server
 }
 
 // Close drops the replies that are being delayed, and closes the socket.
-func (s *Server) Close() error {
-	close(s.closing)
-	return s.dns.Shutdown()
-}
+func (s *Server) Close() error { return s.dns.Shutdown() }
 
 // SetZone replaces the records.
 func (s *Server) SetZone(z Zone) {
@@ -142,25 +138,29 @@ func (s *Server) handleQuery(w dns.ResponseWriter, query *dns.Msg) {
 	}
 	from, _ := netip.ParseAddrPort(w.RemoteAddr().String())
 	reply, delay := s.buildReply(query, from.Addr().String() == ProbeIP)
-	if reply != nil && (delay == 0 || s.delayReply(delay)) {
-		_ = w.WriteMsg(reply) // ignore the error, since the client may have stopped waiting
+	if reply == nil {
+		return
+	}
+	if packet, err := reply.Pack(); err == nil {
+		s.sendAfter(delay, packet, w.RemoteAddr())
 	}
 }
 
-// delayReply sleeps for d and reports whether the reply should then be sent. It returns false if too many replies are
-// being delayed, or if the server is closed.
-func (s *Server) delayReply(d time.Duration) bool {
+// sendAfter sends a reply after a delay, without waiting for that.
+func (s *Server) sendAfter(delay time.Duration, packet []byte, to net.Addr) {
+	send := func() { _, _ = s.dns.PacketConn.WriteTo(packet, to) } // fails if the server has been closed
+	if delay == 0 {
+		send()
+		return
+	}
+
 	select {
 	case s.delaySlots <- struct{}{}:
-		defer func() { <-s.delaySlots }()
-	default:
-		return false
-	}
-	select {
-	case <-time.After(d):
-		return true
-	case <-s.closing:
-		return false
+		time.AfterFunc(delay, func() {
+			send()
+			<-s.delaySlots
+		})
+	default: // maxDelayedReplies is reached
 	}
 }
 

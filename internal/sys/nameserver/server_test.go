@@ -4,7 +4,9 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/miekg/dns"
@@ -64,4 +66,33 @@ func TestDNSServerAnswersFromZoneAndAppliesFaultRules(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A countingConn counts the packets that are written to it.
+type countingConn struct {
+	net.PacketConn
+	written atomic.Int64
+}
+
+func (c *countingConn) WriteTo(b []byte, _ net.Addr) (int, error) {
+	c.written.Add(1)
+	return len(b), nil
+}
+
+func TestManyRepliesAreDelayedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const replies = 20_000
+		conn := new(countingConn)
+		s := &Server{dns: dns.Server{PacketConn: conn}, delaySlots: make(chan struct{}, maxDelayedReplies)}
+		for range replies {
+			s.sendAfter(time.Second, nil, nil)
+		}
+
+		time.Sleep(time.Second - 1)
+		early := conn.written.Load()
+		time.Sleep(2)
+		if sent := conn.written.Load(); early != 0 || sent != replies {
+			t.Errorf("%d replies just before the delay ends and %d just after, want 0 and %d", early, sent, replies)
+		}
+	})
 }

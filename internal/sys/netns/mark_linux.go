@@ -31,12 +31,27 @@ const CraftedProbeTTL = 1
 // hands their connections to it.
 var ProxyAddr = netip.MustParseAddrPort("127.0.0.12:1")
 
-// MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It can be used as the Control function of a [net.Dialer]
-// or [net.ListenConfig].
+// MarkProbe gives a socket the [ProbeMark], the [ProbeTTL] and the [ProbeTOS]. It can be used as the Control function
+// of a [net.Dialer] or [net.ListenConfig].
 func MarkProbe(_, _ string, c syscall.RawConn) error {
 	var setErr error
 	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ProbeTTL) })
-	return cmp.Or(err, setErr, setMark(c, ProbeMark))
+	return cmp.Or(err, setErr, setMark(c, ProbeMark), setTOS(c, ProbeTOS))
+}
+
+// SetTOS sets the TOS of the packets that a connection sends from now on.
+func SetTOS(conn syscall.Conn, tos TOS) error {
+	c, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return setTOS(c, tos)
+}
+
+func setTOS(c syscall.RawConn, tos TOS) error {
+	var setErr error
+	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TOS, int(tos)) })
+	return cmp.Or(err, setErr)
 }
 
 func setDialMark(_, _ string, c syscall.RawConn) error { return setMark(c, DialMark) }
@@ -86,7 +101,8 @@ func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string
 	})
 }
 
-// DialAnnounced is like [Dial] for TCP over IPv4, but passes the local port to announce before it connects.
+// DialAnnounced is like [Dial] for TCP over IPv4, but passes the local port to announce before it connects. The
+// connection has the [ProbeTOS].
 func DialAnnounced(ctx context.Context, ns *os.File, address string, announce func(port uint16)) (net.Conn, error) {
 	return dialWith(ctx, ns, "tcp4", address, func(_, _ string, c syscall.RawConn) error {
 		var bindErr error
@@ -99,7 +115,7 @@ func DialAnnounced(ctx context.Context, ns *os.File, address string, announce fu
 				announce(uint16(local.(*unix.SockaddrInet4).Port))
 			}
 		})
-		return cmp.Or(err, bindErr, setMark(c, DialMark))
+		return cmp.Or(err, bindErr, setMark(c, DialMark), setTOS(c, ProbeTOS))
 	})
 }
 
