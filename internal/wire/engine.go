@@ -34,6 +34,7 @@ type Frame struct {
 	Data     []byte
 	Delayed  bool // whether the frame was delayed
 
+	class          trafficClass
 	stage          uint8         // index of the link stage (see linkStage) in which the frame waits
 	pendingFilters uint8         // bit mask of the matched filters whose stages the frame has yet to pass
 	dequeueTime    time.Duration // when the frame leaves the rate limit's queue
@@ -64,18 +65,10 @@ type linkStage struct {
 	stage    uint8
 	filters  [MaxFilters]*linkStage // the stages of the link's filters; set only in stage 0
 
-	impairment       Impairment
-	rng              *rand.Rand
-	trace            []time.Duration
-	traceIndex       int     // index of the next delay in trace, modulo its length
-	packetsSinceLoss int64   // number of packets since Impairment.LossEvery last dropped a packet
-	initialLosses    int64   // number of packets that Impairment.LossFirst has dropped
-	inBadState       bool    // whether the Gilbert-Elliott model is in its bad state
-	lastNormalValue  float64 // the normally distributed value behind the previous jitter, kept for autocorrelation
-	// when the rate limit finishes sending the frames that it has queued
-	rateLimitBusyUntil time.Duration
-	// the latest due time of a frame that must not be overtaken
-	lastDue time.Duration
+	impairment Impairment
+	rng        *rand.Rand
+	trace      []time.Duration
+	lanes      [trafficClasses]lane
 	Counters
 }
 
@@ -128,15 +121,11 @@ func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 // and stage i+1 to the frames that match filter i.
 func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration) {
 	p := e.stage(src, dst, stage)
-	if imp.LossEvery != p.impairment.LossEvery {
-		p.packetsSinceLoss = 0
-	}
-	if imp.LossFirst != p.impairment.LossFirst {
-		p.initialLosses = 0
+	for i := range p.lanes {
+		p.lanes[i].restartCounts(p.impairment, imp)
 	}
 	if imp.Trace != p.impairment.Trace {
 		p.trace, _ = imp.parseTrace() // Validate has already checked the trace
-		p.traceIndex = 0
 	}
 	oldRate := p.impairment.RateBitsPerSec
 	p.impairment = imp
@@ -153,8 +142,10 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 	}
 	if imp.Partition {
 		p.Dropped += uint64(e.dropQueuedFrames(p))
-		p.rateLimitBusyUntil = 0
-		p.lastDue = 0
+		for i := range p.lanes {
+			p.lanes[i].busyUntil = 0
+			p.lanes[i].lastDue = 0
+		}
 		return
 	}
 	// rescale converts the time at which a frame would leave the rate limit's queue to the time at the new rate.
@@ -168,8 +159,10 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		}
 	}
 	constantDelay := imp.Jitter == 0 && imp.Trace == ""
-	p.rateLimitBusyUntil = rescale(p.rateLimitBusyUntil)
-	p.lastDue = 0
+	for i := range p.lanes {
+		p.lanes[i].busyUntil = rescale(p.lanes[i].busyUntil)
+		p.lanes[i].lastDue = 0
+	}
 	e.queuedFrames.updateStage(p, func(f *Frame) {
 		dequeueTime := rescale(f.dequeueTime)
 		f.Due += dequeueTime - f.dequeueTime
@@ -177,7 +170,7 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		if constantDelay {
 			f.Due = min(f.Due, max(dequeueTime, now)+imp.Delay)
 		}
-		p.lastDue = max(p.lastDue, f.Due)
+		p.lanes[f.class].lastDue = max(p.lanes[f.class].lastDue, f.Due)
 	})
 }
 
@@ -270,7 +263,7 @@ func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arri
 	size := segmentedSize(b)
 	p.Seen++
 	p.Bytes += uint64(size)
-	if p.dropsNextPacket() {
+	if p.dropsNextPacket(&p.lanes[classOf(b)]) {
 		p.Dropped++
 		e.pool.put(b)
 		return
@@ -287,27 +280,34 @@ func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arri
 // forward applies the rate limit, delay, reordering and corruption to one copy of a packet, and queues it.
 func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int64, arrival time.Duration) {
 	imp := &p.impairment
+	class := classOf(b)
+	own, ordinary := &p.lanes[class], &p.lanes[ordinaryClass]
+
 	due := arrival
 	if imp.RateBitsPerSec > 0 {
-		start := max(arrival, p.rateLimitBusyUntil)
+		start := max(arrival, ordinary.busyUntil, own.busyUntil)
 		backlog := int64(float64(start-arrival) * float64(imp.RateBitsPerSec) / 8e9)
 		if backlog+size > imp.queueCapacity() {
 			p.QueueDropped++
 			e.pool.put(b)
 			return
 		}
-		p.rateLimitBusyUntil = start + transmitTime(size, imp.RateBitsPerSec)
-		due = p.rateLimitBusyUntil
+		due = start + transmitTime(size, imp.RateBitsPerSec)
+		if class != probeClass {
+			own.busyUntil = due
+		}
 	}
+
 	dequeueTime := due
-	due += p.nextDelay()
+	due += p.nextDelay(own)
 	if p.trueWithProbability(imp.Reorder) {
 		p.Reordered++
 		due = max(dequeueTime, due-imp.skippedDelay())
 	} else if (imp.Jitter == 0 && imp.Trace == "") || imp.Ordered {
-		due = max(due, p.lastDue)
-		p.lastDue = due
+		due = max(due, ordinary.lastDue, own.lastDue)
+		own.lastDue = due
 	}
+
 	if p.trueWithProbability(imp.Corrupt) {
 		p.Corrupted++
 		finishChecksum(b)
@@ -327,7 +327,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 	e.seq++
 	e.queuedFrames.push(Frame{
 		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Delayed: held,
-		stage: p.stage, pendingFilters: pendingFilters, dequeueTime: dequeueTime, seq: e.seq,
+		class: class, stage: p.stage, pendingFilters: pendingFilters, dequeueTime: dequeueTime, seq: e.seq,
 	})
 }
 
@@ -337,26 +337,26 @@ func transmitTime(size, bitsPerSec int64) time.Duration {
 }
 
 // dropsNextPacket advances all loss models by one packet, and reports whether any of them drops that packet.
-func (s *linkStage) dropsNextPacket() bool {
+func (s *linkStage) dropsNextPacket(l *lane) bool {
 	lost := false
-	if s.initialLosses < s.impairment.LossFirst {
-		s.initialLosses++
+	if l.initialLosses < s.impairment.LossFirst {
+		l.initialLosses++
 		lost = true
 	}
 	if s.impairment.LossEvery > 0 {
-		s.packetsSinceLoss++
-		if s.packetsSinceLoss >= s.impairment.LossEvery {
-			s.packetsSinceLoss = 0
+		l.packetsSinceLoss++
+		if l.packetsSinceLoss >= s.impairment.LossEvery {
+			l.packetsSinceLoss = 0
 			lost = true
 		}
 	}
 	if g := s.impairment.GE; g != (GE{}) {
-		if s.inBadState {
-			s.inBadState = !s.trueWithProbability(g.ToGood)
+		if l.inBadState {
+			l.inBadState = !s.trueWithProbability(g.ToGood)
 		} else {
-			s.inBadState = s.trueWithProbability(g.ToBad)
+			l.inBadState = s.trueWithProbability(g.ToBad)
 		}
-		if s.inBadState {
+		if l.inBadState {
 			lost = s.trueWithProbability(g.LossBad) || lost
 		} else {
 			lost = s.trueWithProbability(g.LossGood) || lost
@@ -366,20 +366,20 @@ func (s *linkStage) dropsNextPacket() bool {
 }
 
 // nextDelay returns the delay of the next packet, including its jitter and its delay from the trace.
-func (s *linkStage) nextDelay() time.Duration {
+func (s *linkStage) nextDelay(l *lane) time.Duration {
 	imp := &s.impairment
 	recorded := time.Duration(0)
 	if len(s.trace) > 0 {
-		recorded = s.trace[s.traceIndex%len(s.trace)]
-		s.traceIndex++
+		recorded = s.trace[l.traceIndex%len(s.trace)]
+		l.traceIndex++
 	}
 	if imp.Jitter == 0 {
 		return imp.Delay + recorded
 	}
 	z := math.Sqrt2 * math.Erfinv(2*s.randomFraction()-1)
 	if imp.Corr > 0 {
-		z = imp.Corr*s.lastNormalValue + math.Sqrt(1-imp.Corr*imp.Corr)*z
-		s.lastNormalValue = z
+		z = imp.Corr*l.lastNormalValue + math.Sqrt(1-imp.Corr*imp.Corr)*z
+		l.lastNormalValue = z
 	}
 	var spread float64
 	switch imp.Dist {

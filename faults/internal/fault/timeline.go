@@ -31,8 +31,8 @@ func (t *Timeline[V]) add(c Change[V]) {
 	t.Changes = append(t.Changes, c)
 }
 
-// clone returns a snapshot of t that later changes do not affect.
-func (t *Timeline[V]) clone() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.knownSince} }
+// clone returns a snapshot of t that later changes do not affect. It copies nothing, since add only appends.
+func (t *Timeline[V]) clone() Timeline[V] { return Timeline[V]{slices.Clip(t.Changes), t.knownSince} }
 
 // A StablePeriod is a time range in which the fault requests for a node or link did not change.
 type StablePeriod[V any] struct {

@@ -2,6 +2,7 @@ package net
 
 import (
 	"context"
+	"time"
 
 	"brownout/faults/internal/fault"
 )
@@ -31,23 +32,38 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 
-	wakeups := fault.StartWakeupProbe(true) // sample at real-time priority, which the link emulator also has
+	sampleTime := time.Second / time.Duration(m.probes.stride)
+	wakeups := make(chan []time.Duration)
+	go func() {
+		probe := fault.StartWakeupProbe(true) // sample at real-time priority, which the link emulator also has
+		fault.Sleep(ctx, sampleTime)
+		wakeups <- probe.Stop()
+	}()
 	m.observe(ctx, d)
-	m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...)
+	m.wakeupLatencies = append(m.wakeupLatencies, <-wakeups...)
 
 	s := delaySamples{
 		TotalLinks:      len(m.allFaultLinks),
 		Duration:        m.measuredSpans.Length(),
 		WakeupLatencies: m.wakeupLatencies,
 	}
+	enough := 0
 	for i := range m.links {
 		l := m.probedLink(i)
 		seen := m.probes.completedIn(i, m.measuredSpans, l.delayTimeout())
 		s.Links = append(s.Links, linkDelays{l, arrivalsOf(seen)})
+		if delayVaries(l.Combined) {
+			enough += enoughVaryingDelays
+		} else {
+			enough += enoughProbes
+		}
 	}
 	s.Controls = m.sampleControlDelays()
 	s.TCP = m.tcp.summarize()
-	return fault.Judge(judgeDelay, s, d)
+
+	reading, answer, err := fault.Judge(judgeDelay, s, d)
+	m.slowDown(answer, fault.Dose(reading.Values).Float("n"), enough)
+	return reading, answer, err
 }
 
 func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

@@ -260,7 +260,7 @@ func printPacketEffect(r *fault.Row, d, v fault.Dose) {
 	if d.Float("first") > 0 {
 		r.Requested = fmt.Sprintf("first %.0f packets", d.Float("first"))
 		r.MeasuredP50 = fmt.Sprintf("%.0f probes lost", v.Float("hits"))
-		return // leave the row's measurement error unset, because some of the dropped packets were not probes
+		return // leave the row's measurement error unset, because some of the dropped packets were other probes
 	}
 	percent := func(name string) string { return fmt.Sprintf("%.4g%%", v.Float(name)) }
 	r.Requested, r.MeasuredP50, r.Sigma = percent("expected_percent"), percent("percent"), percent("sigma_percent")

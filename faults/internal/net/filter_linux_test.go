@@ -21,12 +21,27 @@ func TestOnlyConnectionsWithoutTrafficReachTheIdleTimeout(t *testing.T) {
 		table := idleTable{}
 		var got []int
 		for i, n := range tt.packets {
-			if table.expire([]linkConn{{Conn: tcpdiag.Conn{Packets: n}}}, time.Second, 2*time.Second) != nil {
+			at := time.Duration(i) * time.Second
+			if table.expire([]linkConn{{Conn: tcpdiag.Conn{Packets: n}}}, at, at, 2*time.Second) != nil {
 				got = append(got, i)
 			}
 		}
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: expires at polls %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// Each poll takes 900ms, so the connection is known to be silent only from the end of the first one.
+func TestSlowPollsCountAsIdleTime(t *testing.T) {
+	for timeout, want := range map[time.Duration]time.Duration{2100 * ms: 3000 * ms, 2101 * ms: 4000 * ms} {
+		table := idleTable{}
+		var at time.Duration
+		for at < time.Minute && table.expire([]linkConn{{}}, at, at+900*ms, timeout) == nil {
+			at += time.Second
+		}
+		if at != want {
+			t.Errorf("a timeout of %v expires at %v, want %v", timeout, at, want)
 		}
 	}
 }

@@ -119,10 +119,8 @@ func withPacketFilter(create meterConstructor) meterConstructor {
 		}
 		add := func(name string, protocol uint8, port uint16, size int) {
 			probes := linkMeter{
-				b: b, controlLinks: sampleLinks(site.Links), filter: f, packet: wire.Packet{
-					Protocol: protocol,
-					Port:     port,
-				},
+				b: b, controlLinks: sampleLinks(site.Links), filter: f, sendsTrains: batch > 1,
+				packet: wire.Packet{Protocol: protocol, Port: port},
 			}
 			m.controls = append(m.controls, &controlProbe{probes, name, size, batch})
 		}

@@ -91,12 +91,21 @@ func (i *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 	return i.startSender(ctx, string(plan), files)
 }
 
+type floodSocket interface {
+	syscall.Conn
+	File() (*os.File, error)
+}
+
 // openSockets opens the UDP flow and the TCP flows of one link. The kernel paces each TCP flow to flowRate bits per
 // second.
 func (i *floodInjection) openSockets(
 	ctx context.Context, l fault.Link, flows int, flowRate float64,
 ) (files []*os.File, err error) {
-	keep := func(c interface{ File() (*os.File, error) }) error {
+	keep := func(c floodSocket) error {
+		// Unlike a probe, the flood must compete for the bandwidth.
+		if err := netns.SetTOS(c, netns.DefaultTOS); err != nil {
+			return err
+		}
 		f, err := c.File()
 		if err == nil {
 			files = append(files, f)

@@ -64,9 +64,18 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for i := range after {
 		m.baselineRates = append(m.baselineRates, (after[i]-bits[i])/time.Since(from).Seconds())
 	}
+
 	// Measure the capacity last, so that the packets of that measurement do not count as baseline traffic.
+	trains, err := newProber(m.b, m.links, m.probeFlow())
+	if err != nil {
+		return r, err
+	}
+	defer trains.close()
+	if err := trains.markTrains(); err != nil {
+		return r, err
+	}
 	for i, l := range m.links {
-		c, err := m.measureCapacity(ctx, i)
+		c, err := m.measureCapacity(ctx, trains, i)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", l, err)
 		}
@@ -79,17 +88,17 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 // measureCapacity measures the capacity of link i in bits per second, before the flood.
-func (m *floodMeter) measureCapacity(ctx context.Context, i int) (float64, error) {
+func (m *floodMeter) measureCapacity(ctx context.Context, trains *prober, i int) (float64, error) {
 	const tries = 3
 	var got []float64
 	for range tries {
-		first := m.probes.send(i, m.trainShape.Size, m.trainShape.Count)
+		first := trains.send(i, m.trainShape.Size, m.trainShape.Count)
 		for end := time.Now().Add(time.Second); ; {
-			m.probes.read()
-			m.probes.mu.Lock()
-			at := int(first - m.probes.firstSeq[i])
-			run := append([]probeRecord(nil), m.probes.sent[i][at:at+m.trainShape.Count]...)
-			m.probes.mu.Unlock()
+			trains.read()
+			trains.mu.Lock()
+			at := int(first - trains.firstSeq[i])
+			run := append([]probeRecord(nil), trains.sent[i][at:at+m.trainShape.Count]...)
+			trains.mu.Unlock()
 			arrived := len(probeDelays(run))
 			if arrived == len(run) || (arrived > 0 && time.Since(run[0].sentAt) > arrivalTimeout) {
 				if r, ok := arrivalRate(arrivalsOf(run), m.trainShape.frameBytes()); ok {

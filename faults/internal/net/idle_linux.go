@@ -20,27 +20,30 @@ func idlePollInterval(idle time.Duration) time.Duration {
 type idleTable map[uint64]*idleConn // keyed by socket cookie
 
 type idleConn struct {
-	packets uint32
-	idleFor time.Duration
+	packets     uint32
+	silentSince time.Duration
+	expired     bool
 }
 
-// expire updates the table with the current connections; elapsed is the time since the previous call. It returns the
-// connections that have just reached the idle timeout.
-func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (expired []linkConn) {
+// expire updates the table with connections that were read at some time between from and to. It returns the connections
+// that have just reached the idle timeout.
+func (t idleTable) expire(conns []linkConn, from, to, timeout time.Duration) (expired []linkConn) {
 	alive := map[uint64]bool{}
 	for _, c := range conns {
 		alive[c.Cookie] = true
-		switch was := t[c.Cookie]; {
-		case was != nil && was.idleFor >= timeout: // the connection has already been dropped
-		case was == nil || was.packets != c.Packets:
-			t[c.Cookie] = &idleConn{packets: c.Packets}
-		default:
-			was.idleFor += elapsed
-			if was.idleFor >= timeout {
-				expired = append(expired, c)
-			}
+		was := t[c.Cookie]
+		if was != nil && was.expired {
+			continue
+		}
+
+		if was == nil || was.packets != c.Packets {
+			t[c.Cookie] = &idleConn{packets: c.Packets, silentSince: to}
+		} else if from-was.silentSince >= timeout {
+			was.expired = true
+			expired = append(expired, c)
 		}
 	}
+
 	maps.DeleteFunc(t, func(socket uint64, _ *idleConn) bool { return !alive[socket] })
 	return expired
 }
@@ -74,9 +77,22 @@ func (d *idleConnDropper) run(ctx context.Context) {
 	defer d.watcher.close()
 	idle := d.params.Duration("idle")
 	table := idleTable{}
-	for elapsed := time.Duration(0); ; {
+
+	// This clock skips a stall of the whole host, during which no keepalive can be sent.
+	var elapsed time.Duration
+	lastRead := time.Now()
+	readClock := func() time.Duration {
+		now := time.Now()
+		elapsed += min(now.Sub(lastRead), 4*idlePollInterval(idle))
+		lastRead = now
+		return elapsed
+	}
+
+	for {
+		from := readClock()
 		conns := d.watcher.linkConns()
-		polled := time.Now()
+		to := readClock()
+
 		for _, c := range conns {
 			hole, ok := d.blackholes[flowOf(c)]
 			// A new connection has reused the ports of a blackholed connection.
@@ -84,7 +100,7 @@ func (d *idleConnDropper) run(ctx context.Context) {
 				delete(d.blackholes, flowOf(c))
 			}
 		}
-		for _, c := range table.expire(conns, elapsed, idle) {
+		for _, c := range table.expire(conns, from, to, idle) {
 			if d.drop(ctx, c) != nil {
 				delete(table, c.Cookie) // either the connection has closed, or the meter will report that it survived
 			}
@@ -92,8 +108,6 @@ func (d *idleConnDropper) run(ctx context.Context) {
 		if !fault.Sleep(ctx, idlePollInterval(idle)) {
 			return
 		}
-		// Do not count a stall of the whole host as idle time, since no keepalive can be sent during it.
-		elapsed = min(time.Since(polled), 4*idlePollInterval(idle))
 	}
 }
 

@@ -41,7 +41,9 @@ type linkMeter struct {
 	nextLinkToCheck  int          // index in allFaultLinks of the next link that Undone checks
 	delayDists       distributionCache
 	// probesAllLinks is set for a link graph, in which a single wrong link may connect a majority or disconnect it.
-	probesAllLinks bool
+	probesAllLinks  bool
+	sendsTrains     bool    // whether the probes measure a bandwidth
+	roundsPerSecond float64 // how often each link is probed until slowDown is called
 }
 
 // newLinkMeter returns a meter for the site's links, with their reverse directions as control links.
@@ -71,7 +73,7 @@ const (
 
 	// read interval under load, when only a few hundred probes are sent in this time
 	sparseReadInterval = 100 * time.Millisecond
-	linksPerTick       = 4
+	linksPerTick       = 8
 )
 
 // startProbing opens the probes and takes the baseline. It sends perLink probes per second on each link, in batches of
@@ -82,6 +84,7 @@ func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, si
 		return fault.Reading{}, err
 	}
 	all := len(m.probes.links)
+	m.roundsPerSecond = perLink / float64(batch)
 	m.probes.maxCatchUpTicks = m.maxCatchUpTicks
 	m.probes.maxKeptProbes = cmp.Or(m.maxKeptProbes, maxProbes)
 	if !m.b.Idle {
@@ -90,9 +93,13 @@ func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, si
 	// Send on the links in rotation, to avoid bursts. Each tick serves a few links, since waking up for a tick takes
 	// more CPU time than sending a probe.
 	tickLinks := min(all, linksPerTick)
+	pacers := make([]pacer, all)
 	m.probes.start(perLink*float64(all)/float64(batch*tickLinks), func(n int) {
 		for i := range tickLinks {
-			m.probes.send((n*tickLinks+i)%all, size, batch)
+			link := (n*tickLinks + i) % all
+			if pacers[link].isDue(m.allowedProbeRate(perLink, m.probes.links[link]) / perLink) {
+				m.probes.send(link, size, batch)
+			}
 		}
 	})
 	if !fault.Sleep(ctx, baselineDuration) {
@@ -107,6 +114,33 @@ func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, si
 	values := map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)}
 	m.tcp.recordBaseline(values)
 	return fault.Reading{Values: values}, nil
+}
+
+// slowDown saves the host's CPU time once a fault is verified with more than enough samples. The probes then only have
+// to notice if it ends early.
+func (m *linkMeter) slowDown(answer fault.Answer, samples float64, enough int) {
+	if answer.Yes && !m.b.Idle {
+		m.probes.setStride(widenStride(m.probes.stride, samples/float64(enough), m.roundsPerSecond))
+	}
+}
+
+// resumeFullRate undoes slowDown.
+func (m *linkMeter) resumeFullRate() {
+	if m.probes != nil {
+		m.probes.setStride(1)
+	}
+}
+
+// allowedProbeRate lowers a planned number of probes per second if netem limits the bandwidth of any of the links.
+func (m *linkMeter) allowedProbeRate(perSecond float64, links ...fault.Link) float64 {
+	for _, l := range links {
+		for _, imp := range m.b.netemFaults.Timeline(l).At(time.Now()) {
+			if imp.RateBitsPerSec > 0 && imp.Match.Matches(m.packet) {
+				perSecond = probeRateUnderNetem(perSecond, float64(imp.RateBitsPerSec), etherHeaderLen+m.packet.Size)
+			}
+		}
+	}
+	return perSecond
 }
 
 // computeBaseline derives each link's baseline from the probes that were sent before the fault and have had the time to
@@ -170,6 +204,12 @@ func (m *linkMeter) openProbes() (err error) {
 	if m.probes, err = newProber(m.b, slices.Concat(m.links, m.controlLinks), m.probeFlow()); err != nil {
 		return err
 	}
+	if m.sendsTrains {
+		if err := m.probes.markTrains(); err != nil {
+			return err
+		}
+	}
+
 	watched := m.links
 	// Watch only a few links, because reading a sender's connections walks the host's whole connection table.
 	if m.impairmentOf != nil && len(m.allFaultLinks) > maxFullyProbedLinks {
@@ -239,6 +279,7 @@ func (m *linkMeter) observe(ctx context.Context, d fault.Dose) {
 		same = same && m.impairments[i] == was
 	}
 	if !same {
+		m.resumeFullRate()
 		m.measuredSpans = nil
 		m.wakeupLatencies = nil
 	}
@@ -280,7 +321,6 @@ func (m *linkMeter) sampleControlDelays() (controls []controlDelays) {
 const (
 	probeRate      = 200  // probes per second on one link
 	idleProbeRate  = 1000 // probes per second on one link if the cluster has no load
-	minProbeRate   = 10
 	totalProbeRate = 1000 // probes per second on all links of a fault together
 )
 
@@ -305,10 +345,12 @@ func (m *linkMeter) maxDelay() (d time.Duration) {
 func (m *linkMeter) checkDelayHealed(
 	ctx context.Context, tolerance time.Duration,
 ) (fault.Reading, fault.Answer, error) {
+	m.resumeFullRate()
 	from := time.Now()
 	timeout := min(arrivalTimeout, tolerance+healCheckDuration/4) + m.maxDelay()
 	// With many links each gets few probes, so wait long enough for about four.
 	per := ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate, totalProbeRate)
+	per = m.allowedProbeRate(per, m.links...)
 	fault.Sleep(ctx, max(healCheckDuration, time.Duration(4/per*float64(time.Second)))+timeout)
 	to := time.Now()
 
@@ -327,6 +369,7 @@ func (m *linkMeter) checkDelayHealed(
 
 // reset discards the measurements of the previous fault, but keeps the baseline.
 func (m *linkMeter) reset() {
+	m.resumeFullRate()
 	m.measuredSpans = nil
 	m.wakeupLatencies = nil
 	if m.tcp != nil {

@@ -59,7 +59,10 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	}
 
 	s.TCP = m.tcp.summarize()
-	return fault.Judge(judgePartition, s, d)
+
+	reading, answer, err := fault.Judge(judgePartition, s, d)
+	m.slowDown(answer, float64(s.Links[0].Arrived.N), enoughProbes)
+	return reading, answer, err
 }
 
 func (m *partitionMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {

@@ -11,6 +11,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/stats"
+	"brownout/internal/sys/netns"
 	"brownout/internal/sys/stamp"
 )
 
@@ -183,6 +184,12 @@ func (path *Path) measureGoodput(ctx context.Context, at endpointResolver, l fau
 	}
 	defer near.Close()
 	defer far.Close()
+
+	// A rate limit applies only to ordinary traffic.
+	if err := errors.Join(netns.SetTOS(near, netns.DefaultTOS), netns.SetTOS(far, netns.DefaultTOS)); err != nil {
+		return err
+	}
+
 	end := time.Now().Add(length)
 	if err := errors.Join(near.SetDeadline(end), far.SetDeadline(end)); err != nil {
 		return err

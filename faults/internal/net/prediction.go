@@ -80,6 +80,10 @@ func duplicateRate(imp wire.Impairment) float64 {
 	return p * (1 - c) / (1 + p*c)
 }
 
+func delayVaries(imp wire.Impairment) bool {
+	return imp.Jitter > 0 || imp.Trace != "" || imp.Reorder > 0
+}
+
 // jitterReorders reports whether the jitter or the delay trace of an impairment reorders packets.
 func jitterReorders(imp wire.Impairment) bool {
 	return !imp.Ordered && (imp.Jitter > 0 || imp.Trace != "")

@@ -4,7 +4,8 @@ import "time"
 
 const (
 	// frameHeadersLen is the total size in bytes of a probe's Ethernet, IPv4 and UDP headers.
-	frameHeadersLen = 14 + ipUDPHeadersLen
+	frameHeadersLen = etherHeaderLen + ipUDPHeadersLen
+	etherHeaderLen  = 14
 	ipUDPHeadersLen = 20 + 8
 	minProbeSize    = 60 - frameHeadersLen // payload of the shortest Ethernet frame
 	mtu             = 1500
@@ -16,6 +17,7 @@ type probeRecord struct {
 	sentWall    time.Duration // send time on CLOCK_REALTIME
 	arrivedWall time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
 	copies      int
+	round       int   // number of the send on its link, counting the sends that a stride skipped
 	size        int32 // bytes of payload
 	corrupted   bool  // true if the probe arrived with a changed payload
 }

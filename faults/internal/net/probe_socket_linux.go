@@ -13,6 +13,7 @@ type probeSocket interface {
 	// send sends frames to the socket named by the parameter to. The frames are consecutive slices of the buffer all.
 	send(to probeSocket, all []byte, frames [][]byte)
 	Receive(func(datagram []byte, at time.Duration))
+	MarkTrains() error
 	Close() error
 }
 

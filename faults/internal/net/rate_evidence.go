@@ -26,6 +26,12 @@ const (
 	minScatterTrains  = 4   // smallest number of packet trains whose scatter can be estimated
 	minTimedPackets   = 3   // number of a train's packets that must arrive for it to be timed
 	minTimedTrainPart = 0.5 // fraction of a train's packets that must arrive for it to be timed
+
+	minThroughputTime = 500 * time.Millisecond // shortest time over which the target's throughput verifies a limit
+	// maxThroughputFactor is the multiple of the limit that the target may seem to receive. The size of its packets'
+	// headers is an estimate.
+	maxThroughputFactor = 1.25
+	unlimitedTrains     = 2 // number of final trains that show the end of a limit, if all outran it
 )
 
 // rateSamples are the packet trains that passed the links of net.rate. Rates are in bits per second.
@@ -47,7 +53,27 @@ type linkTrains struct {
 	Link fault.Link
 	linkImpairments
 	Trains   []arrivals
+	Received throughput
 	CutShort bool // whether a change of other faults ended the sampling after a heal early
+}
+
+// A throughput is the target's own traffic that arrived over a link, including headers.
+type throughput struct {
+	Bytes    int64
+	Duration time.Duration
+}
+
+func (t throughput) bitsPerSec() float64 { return float64(8*t.Bytes) / max(t.Duration, 1).Seconds() }
+
+func (t throughput) saturates(limit float64) bool {
+	return t.Duration >= minThroughputTime && !rateDeviates(t.bitsPerSec(), limit, rateTolerance)
+}
+
+// exceeds reports whether more arrived than a limit lets through. A queue's worth may have arrived earlier, out of
+// order.
+func (t throughput) exceeds(limit float64, queueBytes int) bool {
+	t.Bytes -= int64(queueBytes)
+	return t.Duration >= minThroughputTime && t.bitsPerSec() > maxThroughputFactor*limit
 }
 
 // judgeRate compares the bandwidth of each link with the limit.
@@ -59,15 +85,16 @@ func judgeRate(s rateSamples, d fault.Dose) (fault.Reading, fault.Answer, error)
 	}
 
 	var rates, stdDevs []float64
+	var busiest float64
 	trains := 0
 	for _, l := range s.Links {
 		if l.Others.Partition {
 			continue
 		}
 		got := s.estimate(l)
-		s.checkLink(&f, l, got, queueBytesOf(d))
 		trains += got.trains
-		rates = append(rates, got.bitsPerSec)
+		rates = append(rates, s.checkLink(&f, l, got, queueBytesOf(d)))
+		busiest = max(busiest, l.Received.bitsPerSec())
 		stdDevs = append(stdDevs, got.stdDev)
 	}
 	noteIfAllMasked(&f, len(rates))
@@ -79,14 +106,28 @@ func judgeRate(s rateSamples, d fault.Dose) (fault.Reading, fault.Answer, error)
 	why := fmt.Sprintf("bandwidth %s (requested %s); %d probe trains of %d packets, sd %s, %d bytes sent%s",
 		fault.FormatBitRate(rate), fault.FormatBitRate(s.Limit), trains, s.Shape.Count, fault.FormatBitRate(stdDev),
 		s.SentBytes, s.TCP.report(values))
+	if busiest > 0 {
+		values["tcp_bits_per_s"] = busiest
+		why += fmt.Sprintf("; the target's busiest link carried %s", fault.FormatBitRate(busiest))
+	}
 	return f.Answer(values, why)
 }
 
-func (s rateSamples) checkLink(f *fault.Findings, l linkTrains, got rateEstimate, queueBytes int) {
+// checkLink records what is wrong with a link, and returns its bandwidth.
+func (s rateSamples) checkLink(f *fault.Findings, l linkTrains, got rateEstimate, queueBytes int) float64 {
+	// If the trains are faster, the target only happens to send at the rate of the limit.
+	isSaturated := l.Received.saturates(s.Limit) && got.bitsPerSec <= s.Limit*(1+maxRateTolerance)
+
 	switch otherLimit := float64(l.Others.RateBitsPerSec); {
 	case otherLimit > 0 && otherLimit <= s.Limit:
 		f.Unknown(run.CauseOtherFault, "%s: another limit of %s masks this one", l.Link,
 			fault.FormatBitRate(otherLimit))
+	case l.Received.exceeds(s.Limit, queueBytes):
+		f.Mismatch("%s: the target received %s, beyond the tolerance", l.Link,
+			fault.FormatBitRate(l.Received.bitsPerSec()))
+		return l.Received.bitsPerSec()
+	case isSaturated:
+		return l.Received.bitsPerSec()
 	case got.trains < minTrains:
 		f.TooFewSamples(max(s.timeForTrains(queueBytes), 2*s.Duration), "%s: only %d probe trains arrived in %s",
 			l.Link, got.trains, fault.FormatDuration(max(s.Duration, 0)))
@@ -97,7 +138,30 @@ func (s rateSamples) checkLink(f *fault.Findings, l linkTrains, got rateEstimate
 	case rateDeviates(got.bitsPerSec, s.Limit, got.relError):
 		f.Mismatch("%s: %s (p50, n=%d), tolerance %.2g%%", l.Link, fault.FormatBitRate(got.bitsPerSec), got.trains,
 			100*got.relError)
+	case s.endsUnlimited(l):
+		f.Mismatch("%s: the last %d probe trains were not limited", l.Link, unlimitedTrains)
 	}
+	return got.bitsPerSec
+}
+
+// endsUnlimited reports whether the last trains arrived much sooner than the limit allows, which a busy host cannot
+// cause. The median would miss that, because most trains are sent when the fault begins.
+func (s rateSamples) endsUnlimited(l linkTrains) bool {
+	shortestDelay := delayDistribution(l.Others)(0)
+	inRow := 0
+	for _, train := range l.Trains {
+		if !canBeTimed(train) {
+			continue
+		}
+		bits := float64(8 * len(train.Delays) * s.Shape.frameBytes())
+		took := slices.Max(train.Delays) - shortestDelay
+		if bits > healedRateFactor*s.Limit*took.Seconds() {
+			inRow++
+		} else {
+			inRow = 0
+		}
+	}
+	return inRow >= unlimitedTrains
 }
 
 // rateDeviates reports whether got differs from want by more than the fraction tolerance.

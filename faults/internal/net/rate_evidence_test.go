@@ -83,6 +83,45 @@ func TestRateLimitIsVerifiedFromPacketTrains(t *testing.T) {
 	})
 }
 
+func TestRateLimitIsVerifiedFromTheTargetsThroughput(t *testing.T) {
+	received := func(s rateSamples, bytes int64, d time.Duration) rateSamples {
+		s.Links[0].Received = throughput{bytes, d}
+		return s
+	}
+	fullQueue := func(bytes int64) rateSamples { return received(limitedLink(), bytes, time.Second) }
+	withTrains := func(rate float64, bytes int64) rateSamples { return received(steadyRate(rate), bytes, time.Second) }
+	noTrains := unknown(run.CauseTooShort, "only 0 probe trains")
+
+	checkRows(t, judgeRate, fault.Dose{"limit_bits_per_s": 10e6, "queue_bytes": 100e3}, []row[rateSamples]{
+		{"slowest", fullQueue(1_188_000), yes("").with(map[string]any{"bits_per_s": 9.504e6})},
+		{"too slow", fullQueue(1_187_000), noTrains},
+		{"fastest", fullQueue(1_312_000), yes("")},
+		{"too fast", fullQueue(1_313_000), noTrains},
+		{"shortest time", received(limitedLink(), 625_000, 500*ms), yes("")},
+		{"too short a time", received(limitedLink(), 625_000, 499*ms), noTrains},
+		{"a busy host spreads the trains", withTrains(5e6, 1_250_000), yes("bandwidth 10 Mbit/s")},
+		{"fastest trains", withTrains(10.99e6, 1_250_000), yes("")},
+		{"demand equals a missing limit", withTrains(11.01e6, 1_250_000), no("tolerance 6%")},
+		{"limit not reached", withTrains(10e6, 125_000), yes("").with(map[string]any{"tcp_bits_per_s": 1e6})},
+		{"most traffic", withTrains(10e6, 1_662_000), yes("")},
+		{"only the probes are limited", withTrains(10e6, 1_663_000), no("the target received 13.3 Mbit/s")},
+		{"a short burst", received(steadyRate(10e6), 1_663_000, 499*ms), yes("")},
+	})
+}
+
+func TestRateLimitThatEndsEarlyIsNotVerified(t *testing.T) {
+	limited := trainAt(10e6)
+	after := func(d time.Duration) arrivals { return arrivals{11, repeat(11, d)} }
+	endingWith := func(last ...arrivals) rateSamples { return limitedLink(append(repeat(9, limited), last...)...) }
+
+	checkRows(t, judgeRate, fault.Dose{"limit_bits_per_s": 10e6}, []row[rateSamples]{
+		{"two early trains", endingWith(after(5499*us), after(5499*us)), no("were not limited")},
+		{"two trains that a stall compressed", endingWith(after(5501*us), after(5501*us)), yes("")},
+		{"one early train", endingWith(after(ms)), yes("")},
+		{"early trains that are not the last", endingWith(after(ms), after(ms), limited), yes("")},
+	})
+}
+
 func TestToleranceOfShortTrainsIsLimited(t *testing.T) {
 	measured := func(rate float64) rateSamples {
 		return changed(steadyRate(rate), func(s *rateSamples) { s.Limit = 100e6 })
@@ -104,7 +143,7 @@ func TestRateToleranceIncludesItsBounds(t *testing.T) {
 }
 
 func TestRateLimitIsVerifiedDespiteReordering(t *testing.T) {
-	jitter := wire.Impairment{Delay: 5 * ms, Jitter: ms}
+	jitter := wire.Impairment{Delay: ms, Jitter: ms}
 	gaps := func(mean, stdDev time.Duration) rateSamples {
 		return limitedLink(trainWithGap(mean-stdDev), trainWithGap(mean), trainWithGap(mean+stdDev)).beside(jitter)
 	}

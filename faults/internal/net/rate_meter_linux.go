@@ -12,14 +12,18 @@ import (
 	"brownout/internal/wire"
 )
 
-// A rateMeter measures the bandwidth of a link by the dispersion of packet trains. A train is a series of packets that
-// are sent back to back. They leave a queue at its rate, whatever else is in it (C. Dovrolis et al., IEEE/ACM Trans.
-// Networking 12(6), 2004).
+// A rateMeter verifies a bandwidth limit by the target's own throughput. Since the target may not reach the limit, it
+// also measures the dispersion of packet trains. A train is a series of packets that are sent back to back. They leave
+// a queue at its rate, whatever else is in it (C. Dovrolis et al., IEEE/ACM Trans. Networking 12(6), 2004).
 type rateMeter struct {
 	linkMeter
 	limitBitsPerSec float64 // requested rate limit, in bits per second
 	baselineRate    float64 // bandwidth of the slowest link at the baseline, in bits per second
+	received        *throughputCounter
+	verified        bool // whether the latest measurement verified the limit
+
 	trainShape
+	pacers            []pacer        // select the ticks at which each link gets a periodic train
 	sendPeriodicTrain func(link int) // sends the periodic packet train on a link; called from one goroutine
 	trains            [][]packetTrain
 	mu                sync.Mutex // guards trains
@@ -39,25 +43,55 @@ func newRateMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 		return nil, err
 	}
 	m.controlLinks = nil
+	m.sendsTrains = true
 	m.impairmentOf = rateImpairment
 	d = paramsAtPeakRate(d)
 	r := &rateMeter{
 		linkMeter: m, limitBitsPerSec: d.Float("limit_bits_per_s"),
-		trains: make([][]packetTrain, len(m.links)),
+		trains: make([][]packetTrain, len(m.links)), pacers: make([]pacer, len(m.links)),
 	}
 	r.trainShape = b.trainShapeFor(r.limitBitsPerSec, queueBytesOf(d), m.packet)
 	r.packet.Size = r.Size + ipUDPHeadersLen
-	r.sendPeriodicTrain = r.sendTrain
+	r.sendPeriodicTrain = func(i int) {
+		if r.pacers[i].isDue(r.periodicTrainRate(i, d.Float("limit_bits_per_s")) / r.TrainsPerSecond) {
+			r.sendTrain(i)
+		}
+	}
 	if d.Has("trace") {
 		return newRateTraceMeter(r, d)
 	}
 	return r, nil
 }
 
+// periodicTrainRate returns the trains per second on link i. A link whose delay varies needs many, and only the link
+// emulator can limit such a link.
+func (m *rateMeter) periodicTrainRate(i int, limit float64) float64 {
+	if m.b.Idle {
+		return m.TrainsPerSecond
+	}
+
+	now := time.Now()
+	_, _, requests := m.longestStablePeriod(m.links[i], now, now)
+	imp, _ := m.b.composeImpairments(m.links[i], requests, wire.Impairment{})
+	if delayVaries(imp) {
+		return m.denseRate(len(m.links))
+	}
+	return m.sparseRate(limit, len(m.links))
+}
+
+func (m *rateMeter) Close() error {
+	if m.received != nil {
+		m.received.receivers.close()
+	}
+	return m.linkMeter.Close()
+}
+
 func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err := m.openProbes(); err != nil {
 		return fault.Reading{}, err
 	}
+	m.received = newThroughputCounter(m.b, m.tcp.links, m.filter)
+
 	m.sendTrains()
 	m.sendTrains() // send twice, so that there is a baseline even if periodic trains are rare
 	perSecond := m.TrainsPerSecond * float64(len(m.links))
@@ -145,30 +179,68 @@ func (m *rateMeter) sampleLink(i int, w fault.Spans) linkTrains {
 
 func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limitBitsPerSec = d.Float("limit_bits_per_s")
-	var early sync.WaitGroup
-	fullQueueSeconds := float64(8*queueBytesOf(d)) / m.limitBitsPerSec
-	if len(m.measuredSpans) == 0 && (m.TrainsPerSecond < minTrainRate || fullQueueSeconds > 1) {
-		// Send some packet trains at once. On such a slow link, the system under test soon fills the queue, and later
-		// trains are dropped or arrive after the fault.
-		early.Go(func() {
-			for i := 0; i <= minTrains && fault.Sleep(ctx, trainDuration); i++ {
-				m.sendTrains()
-			}
-		})
+	var sampling sync.WaitGroup
+	if !m.verified {
+		sampling.Go(func() { m.sendOpeningTrains(ctx, queueBytesOf(d)) })
 	}
+	linkDelay := m.maxDelay()
+	sampling.Go(func() { m.countThroughput(ctx, linkDelay) })
 	m.observe(ctx, d)
-	early.Wait()
+	sampling.Wait()
 
 	s := m.newSamples()
 	s.Duration = m.measuredSpans.Length()
 	m.probes.mu.Lock()
 	s.SentBytes = m.probes.sentBytes
 	m.probes.mu.Unlock()
-	for i := range m.links {
-		s.Links = append(s.Links, m.sampleLink(i, m.measuredSpans))
+	for i, link := range m.links {
+		l := m.sampleLink(i, m.measuredSpans)
+		l.Received = m.received.total(link)
+		s.Links = append(s.Links, l)
 	}
 	s.TCP = m.tcp.summarize()
-	return fault.Judge(judgeRate, s, d)
+
+	reading, answer, err := fault.Judge(judgeRate, s, d)
+	m.verified = answer.Yes
+	return reading, answer, err
+}
+
+// sendOpeningTrains sends enough trains for a verdict, for which the periodic ones would take seconds.
+func (m *rateMeter) sendOpeningTrains(ctx context.Context, queueBytes int) {
+	// One stall of the host must not distort all trains, and the emulator cannot time fast trains on all links at once.
+	pause := max(40*time.Millisecond/time.Duration(len(m.links)), trainDuration)
+	if fullQueueSeconds := float64(8*queueBytes) / m.limitBitsPerSec; fullQueueSeconds > 1 {
+		// The target soon fills this queue, and later trains would arrive after the fault.
+		pause = trainDuration / time.Duration(len(m.links))
+	}
+
+	for i := 0; i < (minTrains+1)*len(m.links) && fault.Sleep(ctx, pause); i++ {
+		m.sendTrain(i % len(m.links))
+	}
+}
+
+// countThroughput counts the target's traffic until shortly before the deadline of ctx, at which the limit may end.
+func (m *rateMeter) countThroughput(ctx context.Context, linkDelay time.Duration) {
+	const snapshotTime = 50 * time.Millisecond
+
+	since := m.received.since
+	if since.IsZero() || !m.impairmentsUnchanged(since, time.Now()) {
+		m.received.reset()
+		if !fault.Sleep(ctx, linkDelay) { // packets from before the limit are still in flight
+			return
+		}
+		m.received.add(m.received.snapshot())
+	}
+
+	deadline, ok := ctx.Deadline()
+	if !ok || !fault.Sleep(ctx, time.Until(deadline)-snapshotTime) {
+		return
+	}
+	s := m.received.snapshot()
+	isInTime := ctx.Err() == nil && s.to.Before(deadline)
+	if isInTime && m.impairmentsUnchanged(m.received.since, s.to) {
+		m.received.add(s)
+	}
 }
 
 func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -200,7 +272,10 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 }
 
 // Again resets the meter for the next fault on the same links.
-func (m *rateMeter) Again() { m.reset() }
+func (m *rateMeter) Again() {
+	m.reset()
+	m.verified = false
+}
 
 // Raised verifies that the rate limit was raised. It sends packet trains until every link is clearly faster than the
 // old limit, or until ctx ends.

@@ -34,16 +34,13 @@ func newRateTraceMeter(m *rateMeter, d fault.Dose) (fault.Meter, error) {
 	t := &rateTraceMeter{Meter: m, rate: m, trace: trace, peakParams: d}
 	usual := m.trainShape
 	m.TrainsPerSecond = maxTraceTrainRate
-	due := make([]float64, len(m.links)) // number of packet trains that are due on each link, including fractions
 	m.sendPeriodicTrain = func(i int) {
 		shape := usual
 		if fired := t.replayStart.Load(); fired != nil {
 			step, _ := trace.At(time.Since(*fired))
 			shape = m.b.trainShapeFor(cmp.Or(float64(step.BitsPerSec), outageTrainRate), queueBytesOf(d), m.packet)
 		}
-		due[i] += min(shape.TrainsPerSecond/maxTraceTrainRate, 1)
-		if due[i] >= 1 {
-			due[i]--
+		if m.pacers[i].isDue(shape.denseRate(len(m.links)) / maxTraceTrainRate) {
 			m.probes.send(i, shape.Size, shape.Count)
 		}
 	}

@@ -292,8 +292,8 @@ type firstLossLink struct {
 	LastLost int // position of the last lost probe, counted from 1
 }
 
-// judgeFirstLoss allows for dropped packets that were other traffic than probes. Therefore at least one probe and at
-// most the requested number must be lost, and the losses must stop early.
+// judgeFirstLoss allows for dropped probes of telemetry and of other meters. Therefore at least one probe and at most
+// the requested number must be lost, and the losses must stop early.
 func judgeFirstLoss(s firstLossSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	var f fault.Findings
 	var all proportion

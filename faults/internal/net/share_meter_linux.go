@@ -122,13 +122,20 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 	if m.checksums != nil {
 		s.Checksums = m.checksums.sample()
 	}
-	return fault.Judge(judgePacketEffect, s, d)
+
+	reading, answer, err := fault.Judge(judgePacketEffect, s, d)
+	// Loss in bursts, or beside other loss, has the standard error of fewer hits.
+	sigmas := 100 * requested / max(fault.Dose(reading.Values).Float("sigma_percent"), 1e-9)
+	m.slowDown(answer, min(sigmas*sigmas, fault.Dose(reading.Values).Float("hits")), enoughHits)
+	return reading, answer, err
 }
 
 func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	m.resumeFullRate()
 	from := time.Now()
 	// Measure long enough to detect the effect if the fault were still active.
 	links := float64(len(m.links))
+	perSecond := m.allowedProbeRate(m.probeRate, m.links...) * links
 	var with, without float64
 	for i, l := range m.links {
 		_, _, asked := m.longestStablePeriod(l, from, from)
@@ -138,14 +145,14 @@ func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.An
 		with += e.withFault / links
 		without += e.withoutFault / links
 	}
-	need := time.Duration(2 * minExpectedHits / (max(with-without, 1e-4) * m.probeRate * links) * float64(time.Second))
+	need := time.Duration(2 * minExpectedHits / (max(with-without, 1e-4) * perSecond) * float64(time.Second))
 	timeout := arrivalTimeout + m.maxDelay()
 	fault.Sleep(ctx, min(max(need, healCheckDuration), 4*time.Second)+timeout)
 	to := time.Now()
 
 	s := packetEffectHealSamples{
 		Effect:      m.effect,
-		PlannedHits: (with - without) * m.probeRate * links * to.Sub(from).Seconds(),
+		PlannedHits: (with - without) * perSecond * to.Sub(from).Seconds(),
 	}
 	for i := range m.links {
 		for _, p := range m.impairmentPeriods(i, from, to) {
@@ -210,8 +217,11 @@ type firstLossMeter struct {
 }
 
 func (m *firstLossMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate,
-		totalBurstProbeRate), 1, probeSize)
+	each := ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate, totalProbeRate)
+	if m.b.Idle {
+		each = idleProbeRate
+	}
+	r, err := m.startProbing(ctx, each, 1, probeSize)
 	m.probesCountFrom = time.Now()
 	return r, err
 }

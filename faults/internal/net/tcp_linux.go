@@ -11,9 +11,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// A tcpWatcher reads the kernel's statistics of the real TCP connections on links. The statistics add to the evidence
-// of the probes, but cannot verify an impairment, because the system under test may not use a link. A nil tcpWatcher
-// can be closed.
+// A tcpWatcher reads the kernel's statistics of the real TCP connections on links. A nil tcpWatcher can be closed.
 type tcpWatcher struct {
 	links         []tcpLink
 	filter        wire.Filter // selects connections by port
@@ -62,15 +60,21 @@ type linkConn struct {
 func (w *tcpWatcher) linkConns() (out []linkConn) {
 	for from, s := range w.diagSockets {
 		all, _ := s.Conns() // an error only means that this evidence is missing
-		for _, c := range all {
-			if w.filter.Protocol == wire.UDP ||
-				(!w.filter.HasPort(c.Local.Port()) && !w.filter.HasPort(c.Remote.Port())) {
-				continue
-			}
-			for _, l := range w.links {
-				if l.From == from && slices.Contains(l.peers, c.Remote.Addr().Unmap()) {
-					out = append(out, linkConn{c, l.Link})
-				}
+		out = append(out, w.selectConns(from, all)...)
+	}
+	return out
+}
+
+// selectConns returns those connections of the endpoint from that are on the links and match the filter.
+func (w *tcpWatcher) selectConns(from string, all []tcpdiag.Conn) (out []linkConn) {
+	for _, c := range all {
+		hasPort := w.filter.HasPort(c.Local.Port()) || w.filter.HasPort(c.Remote.Port())
+		if w.filter.Protocol == wire.UDP || !hasPort {
+			continue
+		}
+		for _, l := range w.links {
+			if l.From == from && slices.Contains(l.peers, c.Remote.Addr().Unmap()) {
+				out = append(out, linkConn{c, l.Link})
 			}
 		}
 	}

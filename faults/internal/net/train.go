@@ -3,7 +3,8 @@ package net
 import "time"
 
 // The parameters of packet trains, which are series of back-to-back probes. A train lasts long enough to be timed to
-// within 1 %, if the queue can hold it. Trains use at most 5 % of a link's rate, or 10 % on a slow link.
+// within 1 %, if the queue can hold it. At their densest, trains amount to 5 % of a link's rate, or 10 % on a slow
+// link; probe_budget.go has the usual rate.
 const (
 	trainDuration        = 5 * time.Millisecond
 	minTrainPackets      = 4 // smallest number of packets in a train
@@ -16,7 +17,7 @@ const (
 // A trainShape describes the packet trains (series of back-to-back probes) that measure one bandwidth.
 type trainShape struct {
 	Size, Count     int     // payload bytes per packet, and packets per train
-	TrainsPerSecond float64 // trains per second on each link
+	TrainsPerSecond float64 // highest number of trains per second on each link
 }
 
 // trainShapeFor returns the shape of the packet trains for a link with a rate of limit bits per second and a queue of

@@ -48,6 +48,13 @@ type prober struct {
 	firstSeq      []uint32        // sequence number of the oldest probe in sent, per link
 	sentBytes     int64           // total bytes sent, including Ethernet headers
 
+	// With a stride of n, the prober sends only every nth round of probes. Only the meter sets it, with mu held.
+	stride int
+	rounds []int // the latest round of each link
+
+	ticker       *time.Ticker
+	tickInterval time.Duration // at a stride of 1
+
 	// maxCatchUpTicks is how many missed ticks are sent at once after this process was delayed.
 	maxCatchUpTicks int
 
@@ -70,7 +77,7 @@ func newProber(at endpointResolver, links []fault.Link, flow stamp.Flow) (_ *pro
 	p := &prober{
 		links: links, sockets: map[string]probeSocket{},
 		sent: make([][]probeRecord, len(links)), firstSeq: make([]uint32, len(links)), maxKeptProbes: maxProbes,
-		readInterval: probeReadInterval,
+		readInterval: probeReadInterval, stride: 1, rounds: make([]int, len(links)),
 	}
 	defer func() {
 		if err != nil {
@@ -99,6 +106,16 @@ func newProber(at endpointResolver, links []fault.Link, flow stamp.Flow) (_ *pro
 	return p, err
 }
 
+// markTrains makes a rate limit spread out the prober's back-to-back packets. Call it before the first is sent.
+func (p *prober) markTrains() error {
+	for name, s := range p.sockets {
+		if err := s.MarkTrains(); err != nil {
+			return fmt.Errorf("mark the probes of %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
 // start starts two goroutines. One reads the probes that arrive. The other calls tick perSecond times per second, to
 // send the probes of all links.
 func (p *prober) start(perSecond float64, tick func(n int)) {
@@ -116,18 +133,20 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 			}
 		}
 	})
+
+	// Use a plain ticker rather than beat.New, whose ticks are aligned. With aligned ticks, the probes of two meters on
+	// one link would always collide.
+	every := time.Duration(float64(time.Second) / perSecond)
+	p.tickInterval = every
+	p.ticker = time.NewTicker(every)
 	p.wg.Go(func() {
-		every := time.Duration(float64(time.Second) / perSecond)
-		// Use a plain ticker rather than beat.New, whose ticks are aligned. With aligned ticks, the probes of two
-		// meters on one link would always collide.
-		t := time.NewTicker(every)
-		defer t.Stop()
+		defer p.ticker.Stop()
 		due := time.Now().Add(every)
 		for n := 0; ; {
 			select {
 			case <-ctx.Done():
 				return
-			case <-t.C:
+			case <-p.ticker.C:
 			}
 			now := time.Now()
 			for made := 0; made == 0 || (made <= p.maxCatchUpTicks && !due.After(now)); made++ {
@@ -140,6 +159,17 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 			}
 		}
 	})
+}
+
+// setStride divides the rate of the probes by stride. [prober.completedIn] thins the earlier probes to the same rate,
+// so that the beginning of a fault does not outweigh its end.
+func (p *prober) setStride(stride int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if stride != p.stride {
+		p.stride = stride
+		p.ticker.Reset(time.Duration(stride) * p.tickInterval)
+	}
 }
 
 func (p *prober) close() {
@@ -181,10 +211,11 @@ func (p *prober) send(i, size, count int) uint32 {
 		frames[k] = b
 	}
 	p.sentBytes += int64(count * (size + frameHeadersLen))
+	p.rounds[i] += p.stride - p.rounds[i]%p.stride
 	now := time.Now()
 	for range count {
 		p.sent[i] = append(p.sent[i],
-			probeRecord{sentAt: now, sentWall: time.Duration(now.UnixNano()), size: int32(size)})
+			probeRecord{sentAt: now, sentWall: time.Duration(now.UnixNano()), size: int32(size), round: p.rounds[i]})
 	}
 	p.mu.Unlock()
 	p.sockets[l.From].send(p.sockets[l.To], all, frames)
@@ -238,7 +269,7 @@ func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out [
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pr := range p.sent[i] {
-		if w.Contain(pr.sentAt, pr.sentAt.Add(timeout)) {
+		if pr.round%p.stride == 0 && w.Contain(pr.sentAt, pr.sentAt.Add(timeout)) {
 			out = append(out, pr)
 		}
 	}

@@ -35,6 +35,7 @@ type RawSocket struct {
 
 	socket   *Socket
 	flow     Flow
+	tos      netns.TOS
 	mac      net.HardwareAddr
 	numSends atomic.Uint32
 }
@@ -47,7 +48,7 @@ const TCPExtraHeaderBytes = tcpHeaderLen - udpHeaderLen
 
 // OpenRawSocket opens a socket on a device inside ns. buffer is the size of its send and receive buffers in bytes.
 func OpenRawSocket(ns *os.File, device string, f Flow, buffer int) (*RawSocket, error) {
-	c := &RawSocket{socket: newSocket(), flow: f}
+	c := &RawSocket{socket: newSocket(), flow: f, tos: netns.ProbeTOS}
 	if err := netns.Do(ns, func() error { return c.open(device, buffer) }); err != nil {
 		return nil, fmt.Errorf("open packet socket on %s: %w", device, err)
 	}
@@ -85,6 +86,12 @@ func (s *RawSocket) open(device string, buffer int) error {
 	return nil
 }
 
+// MarkTrains is like [Socket.MarkTrains]. The socket must not be in use.
+func (s *RawSocket) MarkTrains() error {
+	s.tos = netns.TrainTOS
+	return nil
+}
+
 // Close closes the socket. It must not be in use.
 func (s *RawSocket) Close() error { return s.socket.Close() }
 
@@ -94,7 +101,7 @@ func (s *RawSocket) Send(to *RawSocket, datagrams [][]byte) {
 	sourceIndex := s.numSends.Add(1) % 2
 	frames := make([][]byte, len(datagrams))
 	for i, d := range datagrams {
-		frames[i] = slices.Concat(to.mac, s.mac, []byte{8, 0}, s.flow.buildPacket(sourceIndex, d))
+		frames[i] = slices.Concat(to.mac, s.mac, []byte{8, 0}, s.flow.buildPacket(sourceIndex, s.tos, d))
 	}
 	for _, f := range frames {
 		_, _ = unix.Write(s.socket.fd, f)
@@ -102,11 +109,11 @@ func (s *RawSocket) Send(to *RawSocket, datagrams [][]byte) {
 }
 
 // buildPacket returns an IPv4 packet that carries datagram from f.Ports[source] to the other port.
-func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
+func (f Flow) buildPacket(source uint32, tos netns.TOS, datagram []byte) []byte {
 	const dontFragment, ack = 0x40, 0x10
 	be := binary.BigEndian
 	p := make([]byte, ipHeaderLen+udpHeaderLen+len(datagram))
-	copy(p, []byte{0x45, 0, 0, 0, 0, 0, dontFragment, 0, netns.CraftedProbeTTL, f.Protocol})
+	copy(p, []byte{0x45, byte(tos), 0, 0, 0, 0, dontFragment, 0, netns.CraftedProbeTTL, f.Protocol})
 	be.PutUint16(p[2:], uint16(len(p)))
 	be.PutUint32(p[12:], f.address())
 	be.PutUint32(p[16:], f.address())

@@ -84,6 +84,7 @@ func (s *Socket) open(ip netip.Addr, buffer int) error {
 	err = errors.Join(
 		setSocketOptions(fd, buffer),
 		unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, netns.ProbeTTL),
+		unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, int(netns.ProbeTOS)),
 		unix.Bind(fd, &unix.SockaddrInet4{Addr: ip.As4()}),
 	)
 	var at unix.Sockaddr
@@ -102,6 +103,11 @@ func (s *Socket) open(ip netip.Addr, buffer int) error {
 // MarkProbe gives the socket the [netns.ProbeMark].
 func (s *Socket) MarkProbe() error {
 	return unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_MARK, netns.ProbeMark)
+}
+
+// MarkTrains gives the socket's packets the [netns.TrainTOS] in place of the [netns.ProbeTOS].
+func (s *Socket) MarkTrains() error {
+	return unix.SetsockoptInt(s.fd, unix.IPPROTO_IP, unix.IP_TOS, int(netns.TrainTOS))
 }
 
 // Addr returns the socket's local address.

@@ -23,6 +23,7 @@ type Conn struct {
 	Retrans         uint32 // total retransmitted segments
 	Segments        uint32 // number of data segments sent, including retransmissions
 	Packets         uint32 // number of segments sent and received, including ACKs and keepalives
+	PacketsIn       uint32 // the part of Packets that was received
 	Mark            uint32 // the socket's SO_MARK; 0 if this process lacks CAP_NET_ADMIN
 	Timeouts        uint8  // consecutive retransmission timeouts
 	SpuriousRetrans uint32 // retransmissions that the peer reported as duplicates
@@ -99,7 +100,8 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 			c.Timeouts, c.Retrans = body[2], n.Uint32(body[100:])
 			c.BytesSent = n.Uint64(body[120:])
 			c.BytesReceived = n.Uint64(body[128:])
-			c.Packets = n.Uint32(body[136:]) + n.Uint32(body[140:])
+			c.PacketsIn = n.Uint32(body[140:])
+			c.Packets = n.Uint32(body[136:]) + c.PacketsIn
 			c.NotSent = n.Uint32(body[144:])
 			c.Segments = n.Uint32(body[156:])
 			c.SegmentsIn = n.Uint32(body[152:])
