@@ -169,7 +169,16 @@ func (l linkDelays) lacksJitter() bool {
 // addedDelays returns the part of each delay that is due to the meter's fault. It subtracts the host's delay and the
 // median delay of the other impairments.
 func (l linkDelays) addedDelays() []time.Duration {
-	return subtractDelay(l.Delays, l.hostDelay()+l.delayDists.of(l.Others)(0.5))
+	sinceBaseline := probeTransmitTime(l.Others) - probeTransmitTime(l.AtBaseline)
+	return subtractDelay(l.Delays, l.hostDelay()+l.delayDists.of(l.Others)(0.5)+sinceBaseline)
+}
+
+// probeTransmitTime returns how long a rate limit takes to send one probe.
+func probeTransmitTime(imp wire.Impairment) time.Duration {
+	if imp.RateBitsPerSec == 0 {
+		return 0
+	}
+	return 8 * (probeSize + frameHeadersLen) * time.Second / time.Duration(imp.RateBitsPerSec)
 }
 
 // expectedAddedDelay returns the distribution that the results of [linkDelays.addedDelays] should have.

@@ -47,6 +47,7 @@ func TestLongDelayIsVerifiedWithinAFraction(t *testing.T) {
 		{"the host's delay is subtracted", afterBaseline(repeat(10, 5*ms), 25*ms), yes("latency +20ms")},
 		{"no baseline", afterBaseline(nil, 20*ms), no("no probe arrived at baseline")},
 		{"another delay is subtracted", beside(wire.Impairment{Delay: 7 * ms}, 27*ms), yes("latency +20ms")},
+		{"a limit's delay is subtracted", beside(wire.Impairment{RateBitsPerSec: 106e3}, 28*ms), yes("latency +20ms")},
 		{"only the other delay", beside(wire.Impairment{Delay: 20 * ms}, 20*ms), no("p50 0s")},
 		{"partitioned", beside(wire.Impairment{Partition: true}, 0), masked("partitions all of its links")},
 		{"too few probes", delayedBy(own, repeat(2, 20*ms)), tooShort(2, "only 2 probes in 1s, and each needs 120ms")},

@@ -8,6 +8,7 @@ const (
 	etherHeaderLen  = 14
 	ipUDPHeadersLen = 20 + 8
 	minProbeSize    = 60 - frameHeadersLen // payload of the shortest Ethernet frame
+	probeSize       = 64                   // default payload size in bytes
 	mtu             = 1500
 )
 

@@ -26,6 +26,9 @@ const (
 	minScatterTrains  = 4   // smallest number of packet trains whose scatter can be estimated
 	minTimedPackets   = 3   // number of a train's packets that must arrive for it to be timed
 	minTimedTrainPart = 0.5 // fraction of a train's packets that must arrive for it to be timed
+	minLongTrain      = 64  // number of packets from which a train is timed by its median gap
+	// maxGapCorrection is the fraction by which that median may differ from the mean. Beyond it, a train was not paced.
+	maxGapCorrection = 0.5
 
 	minThroughputTime = 500 * time.Millisecond // shortest time over which the target's throughput verifies a limit
 	// maxThroughputFactor is the multiple of the limit that the target may seem to receive. The size of its packets'
@@ -322,7 +325,30 @@ func arrivalRate(train arrivals, frameBytes int) (bitsPerSec float64, ok bool) {
 	}
 	const minSpread = time.Microsecond // the kernel may deliver all packets of a train at the same instant
 	spread := max(slices.Max(train.Delays)-slices.Min(train.Delays), minSpread)
-	return float64((len(train.Delays)-1)*frameBytes*8) / spread.Seconds(), true
+	gap := float64(spread) / float64(len(train.Delays)-1)
+
+	if len(train.Delays) >= minLongTrain {
+		if steady := medianGap(train.Delays); !rateDeviates(steady, gap, maxGapCorrection) {
+			gap = steady
+		}
+	}
+	return float64(frameBytes*8) * 1e9 / gap, true
+}
+
+// medianGap returns the typical time between the packets of a long train, in nanoseconds. Unlike the mean, it ignores
+// that the first packets are late while an idle CPU wakes up, and that the sender pauses between system calls. It times
+// sections of various lengths, because packets may arrive in small batches.
+func medianGap(delays []time.Duration) float64 {
+	sorted := slices.Sorted(slices.Values(delays))
+	shortest := len(sorted) / 8
+
+	var gaps []float64
+	for i := range sorted {
+		if length := shortest + i%shortest; i+length < len(sorted) {
+			gaps = append(gaps, float64(sorted[i+length]-sorted[i])/float64(length))
+		}
+	}
+	return stats.Quantile(gaps, 0.5)
 }
 
 // fitPacketGap returns the time between consecutive packets of a train in nanoseconds, by a least-squares fit. Like

@@ -112,3 +112,24 @@ func TestDeviationsFromABandwidthScheduleAreDetected(t *testing.T) {
 		t.Errorf("steps contradicted: %v, want %v", wrong, want)
 	}
 }
+
+func TestLongTrainIsTimedDespiteALateStart(t *testing.T) {
+	for _, tt := range []struct {
+		packets  int
+		firstAt  time.Duration // all packets that are due earlier arrive at this time
+		wantMbit float64
+	}{
+		{64, 130 * us, 1000},
+		{63, 120 * us, 1240},
+		{101, 330 * us, 1000},
+		{101, 340 * us, 1515},
+	} {
+		train := arrivals{Sent: tt.packets}
+		for i := range time.Duration(tt.packets) {
+			train.Delays = append(train.Delays, max(i*10*us, tt.firstAt))
+		}
+		if got, _ := arrivalRate(train, 1250); math.Round(got/1e6) != tt.wantMbit {
+			t.Errorf("%+v: %s", tt, fault.FormatBitRate(got))
+		}
+	}
+}

@@ -26,7 +26,6 @@ import (
 const (
 	probeMagic      = 0xb0b0_0001
 	probeHeaderSize = 12      // bytes of payload that identify the probe; the rest is a fixed pattern
-	probeSize       = 64      // default payload size in bytes
 	maxProbes       = 1 << 16 // default number of probes kept per link; older probes are discarded
 	// time at the end of a measurement that is ignored, since probes are in flight
 	inFlightMargin    = time.Millisecond
