@@ -100,6 +100,9 @@ type Target struct {
 	// FailoverTime is how long a built-in store may need to replace its leader, with these settings. Only the manifest
 	// records it, and only for a store whose timeouts brownout knows.
 	FailoverTime int64 `json:"failover_ns,omitempty"`
+
+	// Stores has the failure detector and the changed settings of each store in the target. Older runs lack it.
+	Stores []StoreSettings `json:"stores,omitempty"`
 }
 
 // Phase holds the metrics of one interval of the run.

@@ -160,6 +160,7 @@ func describeTarget(t plan.Target, l plan.Load, running cluster.Target) (run.Tar
 		path, out.Version = i.Program()
 		out.Program = filepath.Base(path)
 	}
+	out.Stores = systems.StoreSettings(t, out.Version)
 	s, ok := running.(cluster.Configured)
 	if !ok {
 		return out, nil

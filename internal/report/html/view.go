@@ -164,6 +164,7 @@ func (v *pageView) During(t run.SlowTime) string {
 var templateFuncs = template.FuncMap{
 	"mark":       verdictMark,
 	"word":       text.VerdictLabel,
+	"stores":     text.StoreSentences,
 	"injected":   text.WasInjected,
 	"where":      text.ExpectationPosition,
 	"time":       quantity.Time,

@@ -16,6 +16,7 @@ var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status",
 	Doc:      "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
 	Settings: settings, Check: checkSettings, Guarantees: guarantees, FailoverTime: failoverTime,
+	Detector: detector, Overrides: overrides,
 	Actions: []string{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},

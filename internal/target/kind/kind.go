@@ -56,6 +56,12 @@ type Kind struct {
 	// FailoverTime returns how long the store's own timeouts may delay its recovery. It is nil if no setting affects
 	// that delay.
 	FailoverTime func(config map[string]string) time.Duration
+	// Detector returns the store's failure detector for config, which includes the defaults. It may be nil.
+	Detector func(config map[string]string) run.FailureDetector
+	// Overrides lists each setting that brownout takes away from the store's own default, be it in Settings, on the
+	// command line or in a file. Addresses, paths, logins and logging are left out. config includes the defaults. The
+	// field may be nil.
+	Overrides func(config map[string]string, nodes int) []run.ChangedSetting
 }
 
 // The forms of credentials that target.auth can hold, for [Kind.AuthForms].

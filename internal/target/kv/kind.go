@@ -16,7 +16,7 @@ var Kind = kind.Kind{
 	Name: "kvserver", Client: "redis-cli -h NODE INFO",
 	Doc:      "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, CacheSettings: cacheSettings, Check: checkSettings, AdminPaths: adminPaths,
-	Guarantees: guarantees, FailoverTime: failoverTime, WhyUnsupported: refusalReason,
+	Guarantees: guarantees, FailoverTime: failoverTime, Detector: detector, WhyUnsupported: refusalReason,
 	Actions: []string{
 		"leader.move", "member.add", "member.remove", "store.snapshot", "store.compact", "store.defragment",
 	},

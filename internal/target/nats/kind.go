@@ -15,7 +15,7 @@ import (
 // Kind describes the NATS JetStream target.
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
-	Settings: settings, Check: checkSettings, Guarantees: guarantees,
+	Settings: settings, Check: checkSettings, Guarantees: guarantees, Detector: detector, Overrides: overrides,
 	AuthForms:      []string{kind.AuthUserPassword, kind.AuthToken},
 	Actions:        []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot},
 	WhyUnsupported: whyActionUnsupported,

@@ -16,6 +16,7 @@ var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas and Sentinel, or with shards a cluster",
 	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Redis"), FailoverTime: failoverTime,
+	Detector: detector, Overrides: overrides,
 	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms,
 	WhyUnsupported: whyActionUnsupported,
 }
@@ -25,6 +26,7 @@ var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Valkey 8 or later: a primary with replicas and Sentinel, or with shards a cluster",
 	Settings: settings, Check: checkSettings, Guarantees: newGuaranteesFunc("Valkey"), FailoverTime: failoverTime,
+	Detector: detector, Overrides: overrides,
 	Actions: actions, FixedSettings: fixedSettings, Workloads: workloads, AuthForms: authForms,
 	WhyUnsupported: whyActionUnsupported,
 }

@@ -98,12 +98,11 @@ func (s *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	line(listenDirectives(a, serverPort))
 	line("bind * -::*")
-	line("protected-mode no")
 	line("dir /data")
-	line("appendonly yes")
+	for _, directive := range fixedDirectives {
+		line(directive.Name, directive.Value)
+	}
 	line("appendfsync", config[settingFsync])
-	line(`save ""`)                    // Disable snapshots, because the append-only file has all data.
-	line("repl-diskless-sync-delay 0") // Start a replica's sync at once, without waiting for more replicas.
 	line("min-replicas-to-write", config[settingMinReplicas])
 	line("min-replicas-max-lag", int(kind.DurationSetting(config, settingReplicaLag)/time.Second))
 	if s.Shards() > 1 {

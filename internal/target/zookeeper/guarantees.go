@@ -44,6 +44,5 @@ const (
 // and its leader disconnect, an election with an unreachable peer, and one failed attempt to join a leader. A cut of
 // the link from a follower to the leader has delayed a failover by 13 s with the default settings.
 func failoverTime(config map[string]string) time.Duration {
-	disconnect := time.Duration(settingInt(config, "sync_limit")) * kind.DurationSetting(config, "tick_time")
-	return 2*disconnect + electionConnectTimeout + joinTimeout
+	return 2*detector(config).Timeout + electionConnectTimeout + joinTimeout
 }

@@ -18,9 +18,9 @@ import (
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
 	Settings: settings, Check: checkSettings, AdminPaths: adminPaths, Guarantees: guarantees,
-	FailoverTime: failoverTime,
-	AuthForms:    []string{kind.AuthUserPassword},
-	Actions:      []string{plan.MemberAdd, plan.MemberRemove}, FixedSettings: []string{"reads"},
+	FailoverTime: failoverTime, Detector: detector, Overrides: overrides,
+	AuthForms: []string{kind.AuthUserPassword},
+	Actions:   []string{plan.MemberAdd, plan.MemberRemove}, FixedSettings: []string{"reads"},
 	Workloads: []string{catalog.Lease},
 }
 

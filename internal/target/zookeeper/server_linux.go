@@ -190,17 +190,15 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 		value any
 	}{
 		{"tickTime", tick.Milliseconds()},
-		{"initLimit", max(2, int64(joinTimeout/tick))},
 		{"syncLimit", settingValue(config, "sync_limit")},
 		{"snapCount", settingValue(config, "snap_count")},
 		{"dataDir", "/data"},
 		{"clientPort", clientPort},
-		{"maxClientCnxns", 0}, // Set no limit, because all clients connect from one address.
-		{"maxSessionTimeout", sessionTimeout.Milliseconds()},
-		{"admin.enableServer", false},
-		{"4lw.commands.whitelist", "srvr,mntr,ruok,conf"},
 	} {
 		fmt.Fprintf(&b, "%s=%v\n", l.name, l.value)
+	}
+	for _, field := range fixedFields(config) {
+		fmt.Fprintf(&b, "%s=%s\n", field.Name, field.Value)
 	}
 	for _, n := range peers {
 		b.WriteString(serverLine(n))

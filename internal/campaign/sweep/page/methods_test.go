@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/run"
+	"brownout/internal/target"
 	"brownout/scenarios"
 )
 
@@ -22,6 +23,12 @@ func methodsOfStoredJob(t *testing.T, d *sweep.Design, job sweep.Job) string {
 	if err := errors.Join(err, os.MkdirAll(runDir, 0o755),
 		os.WriteFile(filepath.Join(runDir, sweep.TrialsFile), stored, 0o644),
 		os.WriteFile(filepath.Join(runDir, run.PlanFile), scenarios.Encode(job.Plan), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	manifest, err := json.Marshal(run.Manifest{
+		Schema: run.ManifestSchema, Target: run.Target{Stores: target.StoreSettings(job.Plan.Target, "")},
+	})
+	if err := errors.Join(err, os.WriteFile(filepath.Join(runDir, run.ManifestFile), manifest, 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	trials, err := sweep.ReadTrials(dir)
@@ -48,6 +55,7 @@ func TestMethodsParagraphDescribesClusterLoadAndFault(t *testing.T) {
 	for _, want := range []string{
 		"5 nodes of kvserver", "open loop at 120/s", "put 70%", "100 keys", "baseline 4s, fault 4s",
 		"disk.delay (on leader, add 10ms, op fsync) at the start of the fault phase, for 4s", "in all combinations",
+		"Failure detector's timeout: 1s to 3s",
 		"The limit “leader_changes > 0” refers to the leader changes in the fault phase.",
 	} {
 		if !strings.Contains(got, want) {

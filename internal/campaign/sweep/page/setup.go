@@ -61,7 +61,11 @@ func describeSetup(d *sweep.Design, trials []sweep.Trial) string {
 			quantity.Time(baseline.End-baseline.Start), quantity.Time(faultPhase.End-faultPhase.Start))
 	}
 	timeline := text.TimelineSentences(p, faultPhaseStart)
-	sentences := []string{intro, text.ClusterSentences(p), text.LoadSentences(p), phases, timeline}
+	sentences := []string{intro, text.ClusterSentences(p)}
+	if manifest, err := run.ReadManifest(run.FS(trial.Dir())); err == nil {
+		sentences = append(sentences, text.StoreSentences(manifest.Target.Stores)...)
+	}
+	sentences = append(sentences, text.LoadSentences(p), phases, timeline)
 	return strings.TrimSpace(strings.Join(sentences, " ")) + " "
 }
 

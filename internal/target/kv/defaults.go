@@ -1,0 +1,15 @@
+package kv
+
+import (
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/target/kind"
+)
+
+// detector implements [kind.Kind.Detector]. A follower checks its last contact with the leader at random intervals of
+// up to twice the setting, so it may notice the silence only after three times the setting.
+func detector(config map[string]string) run.FailureDetector {
+	timeout := kind.DurationSetting(config, "heartbeat")
+	return run.FailureDetector{Setting: "heartbeat", Timeout: timeout, MaxTimeout: 3 * timeout, Default: time.Second}
+}
