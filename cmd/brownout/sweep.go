@@ -139,6 +139,10 @@ func measureJob(
 	if _, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
 	}
+	if endedOnFullDisk(done.Result, dir) {
+		o.printError("the disk of " + dir + " is full; free some space, or choose another directory with --out")
+		return nil, &silentError{run.Inconclusive.ExitCode()}
+	}
 	trials, err := j.Measure(run.FS(dir), done.Result, done.Err, time.Since(began))
 	if err != nil {
 		return nil, err
@@ -147,6 +151,12 @@ func measureJob(
 		fmt.Fprintln(o.wrappedErrOut(), escape.SingleLine(progressLine(v)))
 	}
 	return trials, nil
+}
+
+// endedOnFullDisk reports whether the run in dir has no verdict on the store because the host's disk is full. Every
+// further run would end in the same way.
+func endedOnFullDisk(res run.Result, dir string) bool {
+	return res.Reason == run.DiskFull || (res.Verdict == "" && isDiskFull(dir))
 }
 
 // concludeSweep writes the tables and the HTML page of a parameter sweep into dir, and prints a summary. It returns a
