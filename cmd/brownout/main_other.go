@@ -39,3 +39,5 @@ func diagnoseLive(context.Context, string, diagnoseOptions) error     { return e
 func maxClusters(*plan.Plan) int { return 0 }
 
 func isDiskFull(string) bool { return false }
+
+func canDelayFsyncOnPlainDisk(context.Context) bool { return false }

@@ -122,6 +122,7 @@ func (opt *profileOptions) newDesign(ctx context.Context) (_ *profile.Design, er
 	if opt.HostSupports, err = newFaultSupportCheck(ctx); err != nil {
 		return nil, err
 	}
+	opt.FsyncNeedsSlowFS = !canDelayFsyncOnPlainDisk(ctx)
 	return profile.New(opt.Options)
 }
 
@@ -139,7 +140,7 @@ func runProfile(ctx context.Context, o *output, opt profileOptions) error {
 	if opt.dryRun {
 		return printProfileOutline(o, d, state, dir)
 	}
-	store, err := profile.DirFormat.Open(dir, state, d.Source)
+	store, err := profile.Open(dir, state, d.Source)
 	if err != nil {
 		return &usageError{err}
 	}

@@ -34,8 +34,7 @@ type Trials struct {
 	Begin func(trial int) bool
 
 	// MinLength is the part of each trial in which latency is measured; see [Trials.MeasureLatency]. The store's
-	// recovery is not checked before it has passed. If a fault lasts longer, its probe starts only then, so that a
-	// probe that competes with the store does not change the latency.
+	// recovery is not checked before it has passed.
 	MinLength time.Duration
 }
 

@@ -40,7 +40,6 @@ func (n *Nemesis) StartStep(
 	if trials.Hurry {
 		ctx = fault.WithFastMode(ctx, fault.FastModeSettings{HealWithin: trials.Heal, AwaitServing: awaitServing})
 	}
-	ctx = context.WithValue(ctx, measuredLengthKey{}, trials.MinLength)
 	runs := n.startFaults(ctx, fs)
 	triggered, ended, verified := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	step := &Step{Triggered: triggered, Ended: ended, Verified: verified}
@@ -85,17 +84,6 @@ func (n *Nemesis) StartStep(
 		close(verified)
 	}()
 	return step
-}
-
-// measuredLengthKey is the context key of a step's [plan.Trials.MinLength].
-type measuredLengthKey struct{}
-
-// probeDelay returns how long the fault's probe waits after the injection, so that it does not disturb a trial.
-func (r *faultRun) probeDelay(ctx context.Context) time.Duration {
-	if measured, _ := ctx.Value(measuredLengthKey{}).(time.Duration); r.End-r.Start > measured {
-		return measured
-	}
-	return 0
 }
 
 // awaitDependentTriggers waits until the triggered faults that have r as their prerequisite have taken their baselines

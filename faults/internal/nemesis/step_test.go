@@ -11,46 +11,6 @@ import (
 	"brownout/internal/plan"
 )
 
-// A startTimeMeter records when it first measured.
-type startTimeMeter struct {
-	fakeMeter
-	firstMeasuredAt *time.Time
-}
-
-func (m *startTimeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if m.firstMeasuredAt.IsZero() {
-		*m.firstMeasuredAt = time.Now()
-	}
-	return m.fakeMeter.Measure(ctx, d)
-}
-
-func TestAFaultThatOutlastsALatencyTrialIsProbedOnlyAfterIt(t *testing.T) {
-	const start, length = second, 4 * second
-	for _, tt := range []struct{ minLength, wantDelay time.Duration }{{0, 0}, {length, 0}, {3 * second, 3 * second}} {
-		synctest.Test(t, func(t *testing.T) {
-			env, recorder := newFakeEnv(), &eventRecorder{}
-			var firstMeasuredAt time.Time
-			env.newMeter = func(string) fault.Meter {
-				return &startTimeMeter{fakeMeter{env, fault.Site{Nodes: []string{"n1"}}}, &firstMeasuredAt}
-			}
-			injectedAt := time.Now().Add(start)
-			n := New(t.Context(), env, clock.NewWithZero(clock.MonotonicNow()), 1, recorder.emit)
-			quota := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "n1", Start: start, End: start + length}
-			if _, err := n.Prepare(t.Context(), []plan.Fault{quota}); err != nil {
-				t.Fatal(err)
-			}
-			step := n.StartStep(t.Context(), &plan.Trials{MinLength: tt.minLength},
-				plan.TrialStep{Start: start, Faults: []plan.Fault{quota}}, nil)
-			if err := step.Err(); err != nil {
-				t.Fatal(err)
-			}
-			if delay := firstMeasuredAt.Sub(injectedAt).Truncate(second); delay != tt.wantDelay {
-				t.Errorf("in a trial of %v, the probe began after %v, want %v", tt.minLength, delay, tt.wantDelay)
-			}
-		})
-	}
-}
-
 // A stuckInjection is a fault whose heal waits for a node that never becomes ready.
 type stuckInjection struct{ fault.Injection }
 

@@ -54,10 +54,6 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		return obs
 	}
 	length := firstMeasureTime
-	if delay := l.probeDelay(ctx); delay > 0 {
-		fault.Sleep(ctx, delay)
-		length = l.End - l.Start // Little time is left, so a second measurement would be too short.
-	}
 	if at, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, at.Add(-min(healMargin, time.Until(at)/4)))

@@ -49,6 +49,9 @@ func pairThresholds(a, b Results) (pairs []ThresholdPair) {
 			pair := ThresholdPair{
 				CellID: cellA.CellID, Threshold: name, A: cellA.Thresholds()[i], B: cellB.Thresholds()[i],
 			}
+			if pair.A.IsWithheld() || pair.B.IsWithheld() {
+				continue
+			}
 			ratio := max(pair.A.Value/pair.B.Value, pair.B.Value/pair.A.Value)
 			pair.Agree = pair.A.State == pair.B.State && (pair.A.State != Found || ratio <= AgreementFactor)
 			pairs = append(pairs, pair)

@@ -52,6 +52,8 @@ type Options struct {
 	AllowBusyHost bool // whether trials stay valid even if other processes or CPU steal may have slowed them
 	// HostSupports reports whether this host can inject a kind of fault.
 	HostSupports func(kind string) bool
+	// FsyncNeedsSlowFS is set if this host cannot delay an fsync on a plain disk.
+	FsyncNeedsSlowFS bool
 }
 
 // A Design is the plan of a profile. It chooses the next trials from the finished ones.
@@ -65,6 +67,8 @@ type Design struct {
 	options   Options
 	basePlan  *plan.Plan // the plan of Scenario
 	condition metric.Condition
+	// fixedClients is the number of clients that the scenario sets, or 0 if the pool may grow.
+	fixedClients int
 }
 
 // New validates the options and the scenario, and returns the design of their profile.
@@ -82,12 +86,33 @@ func New(options Options) (*Design, error) {
 		d.Name = d.basePlan.Target.Kind
 	}
 	d.Timeout = d.basePlan.Load.Timeout
+	d.Method = CurrentMethod
+	d.Stores = target.StoreSettings(d.basePlan.Target, "")
+	d.Disk = d.chooseDisk()
 	for _, choose := range []func() error{d.chooseTimes, d.chooseLoad, d.chooseCells, d.parseLimit} {
 		if err := choose(); err != nil {
 			return nil, err
 		}
 	}
 	return d, nil
+}
+
+// chooseDisk returns the kind of disk for all runs. Each run would otherwise choose one for its own faults, and
+// capacity and latency differ between the kinds.
+func (d *Design) chooseDisk() string {
+	if disk := d.basePlan.Target.Disk; disk != "" {
+		return disk
+	}
+
+	delaysFsync := len(d.options.Faults) == 0 || slices.Contains(d.options.Faults, "fsync")
+	// A user's program may sync without a call of fsync, as with O_DSYNC. Only slowfs delays that.
+	hasProgram := slices.ContainsFunc(d.Stores, func(s run.StoreSettings) bool { return !s.BuiltIn })
+	fsyncNeedsSlowFS := delaysFsync && (hasProgram || d.options.FsyncNeedsSlowFS)
+	needsSlowFS := fsyncNeedsSlowFS || d.basePlan.Target.Resources.LimitsDisk()
+	if needsSlowFS && d.options.HostSupports("power.loss") {
+		return plan.DiskSlowFS
+	}
+	return plan.DiskPlain
 }
 
 // chooseTimes sets the length of a trial and the time limit.
@@ -108,7 +133,7 @@ func (d *Design) chooseTimes() error {
 }
 
 // chooseLoad sets the load that is offered, unless a load tool sets its own pace.
-func (d *Design) chooseLoad() error {
+func (d *Design) chooseLoad() (err error) {
 	load := d.options.Load
 	if !d.basePlan.Load.Source().Adjustable {
 		if load != DefaultLoad {
@@ -127,7 +152,11 @@ func (d *Design) chooseLoad() error {
 	default:
 		return fmt.Errorf("--load %s: want 1%% to 100%% of the store's capacity, or a rate such as 500/s", load)
 	}
-	open, err := d.resolve(d.openLoad(max(d.FixedRate, 1)), d.timeline(nil))
+
+	if d.fixedClients, err = d.findFixedClients(); err != nil {
+		return err
+	}
+	open, err := d.resolve(d.openLoad(quantity.Rate{PerS: max(d.FixedRate, 1)}), d.timeline(nil))
 	if err != nil {
 		return fmt.Errorf("profile replaces the timeline and the rate, which this scenario needs: %w", err)
 	}
@@ -214,7 +243,8 @@ func (d *Design) whyUnsupported(id CellID) string {
 	if !d.options.HostSupports(fault.Kind) {
 		return "this host cannot inject " + fault.Kind + "; see brownout doctor"
 	}
-	_, err := d.resolve(d.openLoad(1), d.timeline([]plannedTrial{{CellID: id, intensity: fault.strongest(d.Hold)}}))
+	timeline := d.timeline([]plannedTrial{{CellID: id, intensity: fault.strongest(d.Hold)}})
+	_, err := d.resolve(d.openLoad(quantity.Rate{PerS: 1}), timeline)
 	if problems, ok := errors.AsType[scenarios.Errors](err); ok {
 		return problems[0].Msg
 	}
@@ -267,13 +297,9 @@ func (d *Design) resolve(load, timeline string) (*plan.Plan, error) {
 // load returns the user's scenario with another load and timeline, both in YAML. It keeps only the expectations that
 // choose an isolation level, and adds the given ones.
 func (d *Design) load(load, timeline string, expectations ...string) (*scenarios.Scenario, []byte, error) {
-	overrides := append(slices.Clone(d.options.Overrides), "timeline="+timeline)
+	overrides := append(slices.Clone(d.options.Overrides), "timeline="+timeline, "target.disk="+d.Disk)
 	if d.basePlan.Load.Source().Adjustable {
 		overrides = append(overrides, "workload.load="+load)
-	}
-	// Every run uses slowfs if the host has it, because capacity and latency differ without it.
-	if d.basePlan.Target.Disk == "" && d.options.HostSupports("power.loss") {
-		overrides = append(overrides, "target.disk="+plan.DiskSlowFS)
 	}
 	for _, level := range expect.IsolationLevels(d.basePlan) {
 		expectations = append(expectations, string(level))
@@ -282,20 +308,12 @@ func (d *Design) load(load, timeline string, expectations ...string) (*scenarios
 	return scenarios.LoadForSearch(d.options.Scenario, overrides)
 }
 
-// closedLoad returns the load that measures the capacity, in YAML.
-func (d *Design) closedLoad() string {
-	if clients := d.fixedClients(); clients > 0 {
-		return fmt.Sprintf("{closed: true, clients: %d}", clients)
-	}
-	return "{closed: true}"
-}
-
 // openLoad returns the scenario's load at the given rate, in YAML.
-func (d *Design) openLoad(rate float64) string {
+func (d *Design) openLoad(rate quantity.Rate) string {
 	offer := d.Scenario.Workload.Load
-	fields := []string{"rate: " + quantity.PerSecond(rate)}
-	if clients := d.fixedClients(); clients > 0 {
-		fields = append(fields, fmt.Sprint("clients: ", clients))
+	fields := []string{"rate: " + rate.String()}
+	if d.fixedClients > 0 {
+		fields = append(fields, fmt.Sprint("clients: ", d.fixedClients))
 	}
 	if offer.Jitter > 0 {
 		fields = append(fields, "jitter: "+quantity.Percent(offer.Jitter))
@@ -306,12 +324,23 @@ func (d *Design) openLoad(rate float64) string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// fixedClients returns the number of clients that the scenario sets, or 0 if brownout chooses it.
-func (d *Design) fixedClients() int {
-	if offer := d.Scenario.Workload.Load; offer.MaxClients == 0 {
-		return offer.Clients
+// findFixedClients returns the number of clients that the scenario sets, or 0 if brownout chooses it.
+func (d *Design) findFixedClients() (int, error) {
+	offer := d.Scenario.Workload.Load
+	if offer.Closed { // A closed loop has a fixed pool even if the scenario sets none.
+		overrides := append(slices.Clone(d.options.Overrides),
+			"workload.load.closed=false", "timeline="+d.timeline(nil), "expect=[]")
+		open, _, err := scenarios.LoadForSearch(d.options.Scenario, overrides)
+		if err != nil {
+			return 0, err
+		}
+		offer = open.Workload.Load
 	}
-	return 0
+
+	if offer.MaxClients > 0 {
+		return 0, nil
+	}
+	return offer.Clients, nil
 }
 
 // warmup returns how long a new cluster is under load before its first measurement.
@@ -338,6 +367,6 @@ func (d *Design) timeline(trials []plannedTrial) string {
 // profile's limit. Its relative paths are those of the user's scenario.
 func (d *Design) ScenarioOf(cell Cell) ([]byte, error) {
 	timeline := d.timeline([]plannedTrial{{CellID: cell.CellID, intensity: cell.Example}})
-	_, source, err := d.load(d.openLoad(cell.Rate), timeline, fmt.Sprintf("%q", d.Limit))
+	_, source, err := d.load(d.openLoad(quantity.Rate{PerS: cell.Rate}), timeline, fmt.Sprintf("%q", d.Limit))
 	return source, err
 }

@@ -15,6 +15,8 @@ import (
 
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
@@ -45,7 +47,7 @@ func runSimulated(t testing.TB, dir string, options Options, cells map[CellID]si
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := DirFormat.Open(dir, state, d.Source)
+	store, err := Open(dir, state, d.Source)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,6 +169,76 @@ func TestDirectoryOfAnotherProfileIsRefused(t *testing.T) {
 	}
 }
 
+func TestProfileOfAnOlderMethodIsReadButNotContinued(t *testing.T) {
+	dir := t.TempDir()
+	d := mustDesign(t, defaultOptions())
+	d.Method = 0
+	state, err := d.State("old")
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, err := DirFormat.Open(dir, state, d.Source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	store.Close()
+
+	if _, err := Open(dir, state, d.Source); err == nil || !strings.Contains(err.Error(), "another method") {
+		t.Errorf("continuing: %v", err)
+	}
+	if r := mustRead(t, dir); r.Method != 0 || len(r.Cells) != 12 {
+		t.Errorf("method %d with %d cells", r.Method, len(r.Cells))
+	}
+}
+
+func TestAllRunsShareOneKindOfDisk(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		overrides   []string
+		fault       string
+		needsSlowFS bool
+		want        string
+	}{
+		{"by default", nil, "fsync", false, plan.DiskPlain},
+		{"only slowfs can delay an fsync", nil, "fsync", true, plan.DiskSlowFS},
+		{"no fsync is delayed", nil, "cpu", true, plan.DiskPlain},
+		{
+			"a user's program",
+			[]string{"target={kind: exec, nodes: 1, port: 7000, command: sleep 9, client: cat}"},
+			"fsync", false, plan.DiskSlowFS,
+		},
+		{"the scenario's choice", []string{"target.disk=slowfs"}, "cpu", false, plan.DiskSlowFS},
+	} {
+		options := defaultOptions(tt.overrides...)
+		options.Faults = []string{tt.fault}
+		options.FsyncNeedsSlowFS = tt.needsSlowFS
+		d := mustDesign(t, options)
+
+		var done []sweep.Trial
+		for range 2 {
+			job, _, err := d.NextJob(done, "test")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := job.Plan.Target.Disk; got != tt.want {
+				t.Errorf("%s: %s has the disk %q, want %q", tt.name, job.Name, got, tt.want)
+			}
+			done = newSimulatedStore(1, nil).run(job.Name, job.Trials)
+		}
+	}
+}
+
+func TestDefaultHoldOutlastsEachStoresFailureDetector(t *testing.T) {
+	for _, kind := range []string{"kvserver", "etcd", "redis", "valkey", "nats", "zookeeper"} {
+		options := defaultOptions("target.kind=" + kind)
+		options.Hold = 0
+		options.Faults = []string{"pause"}
+		if d := mustDesign(t, options); d.MinHold() == 0 || d.Hold < d.MinHold() {
+			t.Errorf("%s: the hold is %v, and the detector needs %v", kind, d.Hold, d.MinHold())
+		}
+	}
+}
+
 func TestRolesFollowTheTarget(t *testing.T) {
 	const program = "target={kind: exec, nodes: 3, port: 7000, command: sleep 9, client: cat%s}"
 	for _, tt := range []struct {
@@ -203,7 +275,7 @@ func TestEveryIntensityIsAValidFault(t *testing.T) {
 					t.Errorf("%s: %v follows %v", fault.Name, intensity, scale[step-1])
 				}
 			}
-			if _, _, err := d.load(d.openLoad(100), d.timeline(trials)); err != nil {
+			if _, _, err := d.load(d.openLoad(quantity.Rate{PerS: 100}), d.timeline(trials)); err != nil {
 				t.Errorf("%s for %v: %v", fault.Name, hold, err)
 			}
 		}

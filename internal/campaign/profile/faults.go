@@ -21,10 +21,17 @@ type Fault struct {
 	mildest float64
 	// strongest returns the strongest intensity that a probe can verify within hold.
 	strongest func(hold time.Duration) float64
-	// probeTime is set if the fault's probe would slow down the node. The fault then lasts this much longer than the
-	// trial, and is verified in that time.
-	probeTime time.Duration
+	// follows is [FollowsHold] or [FollowsLoad] if that condition sets the fault's tolerated intensity and collapse.
+	follows string
 }
+
+// The conditions of a profile from which a threshold may follow, whatever the store.
+const (
+	// FollowsHold: one pause delays the requests that are due during it, and their share is the pause ÷ the hold.
+	FollowsHold = "hold"
+	// FollowsLoad: a quota or a bandwidth harms once it is below what the node needs for the offered load.
+	FollowsLoad = "load"
+)
 
 // Faults lists the faults of a profile. The network faults act on every packet that the node sends, as a bad network
 // card would.
@@ -40,6 +47,7 @@ var Faults = []Fault{
 	{
 		Name: "bandwidth", Title: "bandwidth", Kind: "net.rate", Unit: "Mbit/s",
 		params: "from: %s, plane: both, limit: %s", mildest: 1000, strongest: fixedIntensity(0.1),
+		follows: FollowsLoad,
 	},
 	{
 		Name: "fsync", Title: "fsync latency", Kind: "disk.delay", Unit: "ms",
@@ -48,11 +56,12 @@ var Faults = []Fault{
 	{
 		Name: "cpu", Title: "CPU quota", Kind: "cpu.quota", Unit: "%",
 		params: "on: %s, percent: %s", mildest: 400, strongest: fixedIntensity(1),
-		probeTime: 1500 * time.Millisecond, // The probe is a busy loop that uses the node's quota.
+		follows: FollowsLoad,
 	},
 	{
 		Name: "pause", Title: "pause", Kind: "process.pause", Unit: "ms",
 		params: "on: %s, length: %s", mildest: 5, strongest: milliseconds,
+		follows: FollowsHold,
 	},
 }
 
@@ -87,7 +96,7 @@ func (f Fault) Format(intensity float64) string {
 // entry returns the fault as an entry of a scenario's timeline.
 func (f Fault) entry(selector string, intensity float64, at, hold time.Duration) string {
 	params := fmt.Sprintf(f.params, selector, f.Format(intensity))
-	length := quantity.Duration(hold + f.probeTime)
+	length := quantity.Duration(hold)
 	return fmt.Sprintf("{at: %s, for: %s, %s: {%s}}", quantity.Duration(at), length, f.Kind, params)
 }
 

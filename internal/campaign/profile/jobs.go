@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// capacityDuration is how long the closed loop that measures the capacity runs, after its warm-up.
+	// capacityDuration is how long the first run is under load, after the capacity search and the warm-up. It shows the
+	// pace of a load tool, and whether the host is busy.
 	capacityDuration = 4 * time.Second
 	// pauseBetweenTrials estimates the time that a trial adds to its fault: the recovery, the next baseline, and a
 	// share of starting and judging the run.
@@ -75,7 +76,9 @@ func chooseRun(wanted []plannedTrial, limit int) (chosen []plannedTrial) {
 	preferred := min(preferredTrialsPerRun, limit/minRunsLeft)
 	slices.SortStableFunc(wanted, func(a, b plannedTrial) int { return cmp.Compare(b.urgency, a.urgency) })
 	for _, t := range wanted {
-		isFull := len(chosen) >= max(preferred, minTrialsPerRun) && t.urgency < wanted[0].urgency/3
+		delaysOpenThreshold := t.urgency <= openWidth && wanted[0].urgency > openWidth
+		canWait := delaysOpenThreshold || t.urgency < wanted[0].urgency/3
+		isFull := canWait && len(chosen) >= max(preferred, minTrialsPerRun)
 		if isFull || len(chosen) >= min(limit, maxTrialsPerRun) {
 			break
 		}
@@ -90,7 +93,8 @@ func chooseRun(wanted []plannedTrial, limit int) (chosen []plannedTrial) {
 func (d *Design) capacityJob(state progress, version string) (sweep.Job, error) {
 	timeline := fmt.Sprintf("{warmup: %s, baseline: %s}", quantity.Duration(d.warmup()),
 		quantity.Duration(capacityDuration))
-	job, err := d.newJob(state, "capacity", d.closedLoad(), timeline, version)
+	load := d.openLoad(quantity.Rate{OfMax: 25}) // Any share of the maximum makes the run search for the capacity.
+	job, err := d.newJob(state, "capacity", load, timeline, version)
 	job.Trials = []sweep.Trial{{Setting: sweep.Setting{Control: true}, Block: state.runs, Attempt: 1}}
 	job.Evaluate = d.evaluateCapacity
 	return job, err
@@ -105,7 +109,7 @@ func (d *Design) trialsJob(state progress, trials []plannedTrial, version string
 	if slices.ContainsFunc(trials, func(t plannedTrial) bool { return t.CellID != trials[0].CellID }) {
 		label = "mixed"
 	}
-	job, err := d.newJob(state, label, d.openLoad(state.load.Rate), d.timeline(trials), version)
+	job, err := d.newJob(state, label, d.openLoad(quantity.Rate{PerS: state.load.Rate}), d.timeline(trials), version)
 	for _, t := range trials {
 		job.Trials = append(job.Trials, sweep.Trial{Setting: t.setting(), Block: state.runs, Attempt: 1})
 	}

@@ -2,6 +2,7 @@ package profile
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -20,7 +21,7 @@ func TestRateOfTheTrialsFollowsFromTheLoadFlag(t *testing.T) {
 			t.Fatal(err)
 		}
 		baseline := run.Phase{
-			Name: "baseline", End: int64(loadEnd), Ops: map[string]run.Ops{metric.AllOps: {Rate: 203}},
+			Name: "baseline", End: int64(loadEnd), Ops: map[string]run.Ops{metric.AllOps: {Rate: 50}},
 		}
 		recorded := recordedTrial{latency: slowBetween(0, 0, 0)}
 		files := fstest.MapFS{
@@ -28,12 +29,17 @@ func TestRateOfTheTrialsFollowsFromTheLoadFlag(t *testing.T) {
 			run.HistoryFile: {Data: recorded.history()},
 		}
 		res := run.Result{Verdict: run.Pass, Phases: []run.Phase{baseline}}
+		res.Load = run.Load{MaxPerS: 203, CapacityClients: 64, CapacityBound: run.LimitConnections}
 		trials, err := job.Measure(files, res, nil, time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got, err := observationOf(trials[0]); err != nil || got.Capacity != 203 || got.Rate != want {
 			t.Errorf("--load %s: %+v, %v; want the rate %v", load, got, err, want)
+		}
+		const wantLine = "at least 203/s with 64 clients, limited by the store's connection limit"
+		if got := (Settings{}).Line(trials[0]); !strings.HasSuffix(got, wantLine) || job.Plan.Load.OfMax == 0 {
+			t.Errorf("--load %s: %q from the load %+v", load, got, job.Plan.Load)
 		}
 	}
 }
@@ -55,5 +61,12 @@ func TestARunTakesTheMostUrgentTrialsOfOneGroup(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("with time for %d trials: %v, want %v", limit, got, want)
 		}
+	}
+}
+
+func TestFinishedThresholdsDoNotDelayOpenOnes(t *testing.T) {
+	wanted := slices.Repeat([]plannedTrial{{urgency: 4.1}, {urgency: 3.9}}, 7)
+	if got := chooseRun(wanted, 30); len(got) != 7 {
+		t.Errorf("chose %v, want only the 7 open thresholds", got)
 	}
 }

@@ -45,11 +45,14 @@ const (
 
 // An Observation is what a profile measured in one trial. It is stored in [sweep.Trial.Details].
 type Observation struct {
-	// Capacity is the throughput of a closed loop, and Rate is the load that all further trials offer. Both are in
-	// requests per second. They and Steal, the share of CPU steal, are set only for a run that measures the capacity.
+	// Capacity is the highest throughput at any concurrency, and Rate is the load that all further trials offer. Both
+	// are per second. They and Steal, the share of CPU steal, are set only for a run that measures the capacity.
 	Capacity float64 `json:"capacity_per_s,omitempty"`
 	Rate     float64 `json:"rate_per_s,omitempty"`
 	Steal    float64 `json:"steal,omitempty"`
+	// CapacityClients is the concurrency that reached Capacity. If CapacityBound is set, Capacity is a lower bound.
+	CapacityClients int             `json:"capacity_clients,omitempty"`
+	CapacityBound   run.ClientLimit `json:"capacity_bound,omitempty"`
 
 	// Metric is the value of the limit's metric during the fault, and Limit is the value that it was compared with.
 	Metric    float64 `json:"metric"`
@@ -65,6 +68,10 @@ type Observation struct {
 	// NeededLess is set if the fault was a quota or a bandwidth that the node never reached, and the clients were
 	// within the limit. The fault then had no effect, and the trial is excluded; see [cellState.admitUnreachedLimits].
 	NeededLess bool `json:"needed_less,omitempty"`
+	// OverLimitBy and CollapsedBy are set if the trial might not have had that effect with more clients. They say what
+	// limited the pool.
+	OverLimitBy run.ClientLimit `json:"over_limit_by,omitempty"`
+	CollapsedBy run.ClientLimit `json:"collapsed_by,omitempty"`
 
 	Consistency Consistency `json:"consistency"`       // the verdict of the trial's whole run
 	Finding     *Finding    `json:"finding,omitempty"` // set if the store violated a guarantee or failed in that run
@@ -125,7 +132,7 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	res := finished.Result
 	baseline, _ := trial.Phase("baseline")
 	all := baseline.Ops[metric.AllOps]
-	if all.Rate == 0 || res.Verdict == run.Fail {
+	if cmp.Or(res.Load.MaxPerS, all.Rate) == 0 || res.Verdict == run.Fail {
 		return &StoreError{Verdict: res.Verdict, Run: trial.Run, Why: run.FirstLine(res.Why)}
 	}
 	span := spanOf(*trial, "baseline")
@@ -136,7 +143,9 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	trial.Excluded = cmp.Or(trial.Excluded, d.describeSteal(finished, span))
 	observation := observeRun(trial.Run, res)
 	aborts := float64(all.Aborts) / span.Seconds()
-	observation.Capacity = all.Rate + aborts
+	observation.Capacity = cmp.Or(res.Load.MaxPerS, all.Rate+aborts) // A load tool has only its own pace.
+	observation.CapacityClients = res.Load.CapacityClients
+	observation.CapacityBound = res.Load.CapacityBound
 	observation.Rate = cmp.Or(d.FixedRate, observation.Capacity)
 	if !d.options.AllowBusyHost {
 		observation.Steal = finished.Host.MeanSteal(span.Start, span.End)
@@ -175,6 +184,7 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 				nextStart = spanOf(trials[i+1], "fault").Start
 			}
 			clients.observe(*trial, nextStart, &observation)
+			clients.observePool(*trial, d.poolLimit(finished.Result), &observation)
 			observation.NeededLess = isUnreached && !observation.OverLimit
 		}
 		// CPU steal cannot explain that the clients were within the limit, or very far beyond it.
@@ -247,7 +257,10 @@ func (v *clientView) calibrate(trials []sweep.Trial) {
 
 // measure returns the value of the limit's metric in a period.
 func (v *clientView) measure(span run.Span) metric.Measurement {
-	source := v.finished.Source
+	return v.measureIn(v.finished.Source, span)
+}
+
+func (v *clientView) measureIn(source metric.Source, span run.Span) metric.Measurement {
 	source.Faults = nil
 	source.Phases = []run.Phase{{Name: "fault", Start: span.Start, End: span.End}}
 	m := v.condition.Measure(source, metric.SamplePolicy{})
@@ -318,14 +331,6 @@ func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Ob
 	observation.Goodput = v.goodputShare(span)
 	observation.RescuedBy = v.findRescue(trial, span, healed)
 	observation.Recovery, observation.NotRecovered = v.findRecovery(healed, nextStart)
-}
-
-// waitedForClients reports whether waiting for a free client caused most of a trial's errors, or more than half of its
-// median latency.
-func waitedForClients(trial sweep.Trial) bool {
-	phase, _ := trial.Phase("fault")
-	all := phase.Ops[metric.AllOps]
-	return 2*all.Queued > all.Errors() || all.Response.P50 > 2*all.Service.P50
 }
 
 // findRescue returns how the service was restored before the end of a trial, or "" if it was not. It judges the

@@ -32,6 +32,8 @@ type recordedTrial struct {
 	latency func(sinceStart time.Duration) time.Duration
 	// waitsForClients makes the latency a wait for a client, so that a request does not time out.
 	waitsForClients bool
+	serviceTime     time.Duration // the part of such a latency that is not a wait; 0 for healthyLatency
+	poolBound       run.ClientLimit
 	healedAfter     time.Duration // 0 for the whole hold
 	failoverAfter   time.Duration // 0 for none
 	// movesAfter is when the clients turn from the faulty node to another one, or 0 if they never do.
@@ -69,7 +71,7 @@ func (r recordedTrial) history() (lines []byte) {
 			op.Node = "n2"
 		}
 		if r.waitsForClients {
-			op.Call = int64(end - healthyLatency)
+			op.Call = int64(max(due, end-cmp.Or(r.serviceTime, healthyLatency)))
 		} else if end > due+time.Second {
 			op.Outcome = history.Unknown
 			op.Return = int64(due + time.Second)
@@ -135,6 +137,7 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	res := run.Result{
 		Verdict: run.Pass, Faults: []run.Fault{fault}, Phases: []run.Phase{{Name: "fault", End: int64(loadEnd)}},
 	}
+	res.Load.PoolBound = r.poolBound
 	files := fstest.MapFS{
 		run.PlanFile: {Data: plan.Encode(job.Plan)}, run.EventsFile: {Data: r.events(t)},
 		run.HistoryFile: {Data: r.history()},
@@ -143,7 +146,7 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	if err != nil || len(trials) != 1 || trials[0].FaultUnverified != r.isUnverified {
 		t.Fatalf("trials %+v, error %v", trials, err)
 	}
-	if got := waitedForClients(trials[0]); got != r.waitsForClients {
+	if got := waitedForClients(trials[0]); r.serviceTime == 0 && got != r.waitsForClients {
 		t.Errorf("waited for clients: %v, want %v", got, r.waitsForClients)
 	}
 	observation, err := observationOf(trials[0])
@@ -200,7 +203,7 @@ func TestObservationOfATrial(t *testing.T) {
 				role: Leader, latency: slowBetween(0, testHold, 1500*ms), waitsForClients: true,
 				failoverAfter: 1500 * ms,
 			},
-			Observation{OverLimit: true, RescuedBy: ByFailover},
+			Observation{OverLimit: true, RescuedBy: ByFailover, OverLimitBy: run.LimitHost, CollapsedBy: run.LimitHost},
 		},
 		{
 			"a late failover is judged from its own time on",
@@ -252,7 +255,7 @@ func TestObservationOfATrial(t *testing.T) {
 		{
 			"late replies are no goodput",
 			recordedTrial{role: Leader, latency: stalledUntil(2900 * ms), waitsForClients: true},
-			Observation{OverLimit: true, Goodput: 0.37},
+			Observation{OverLimit: true, Goodput: 0.37, OverLimitBy: run.LimitHost, CollapsedBy: run.LimitHost},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 // A progress is the state of one shard of a profile, computed from its stored trials.
 type progress struct {
+	method       int          // see [Settings.Method]
 	load         *Observation // the highest measured capacity, and its rate; nil until a run has measured them
 	capacityRuns int          // the number of valid runs that measured the capacity
 	cells        []*cellState
@@ -68,6 +69,7 @@ func observationOf(trial sweep.Trial) (observation Observation, err error) {
 }
 
 func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial) (p progress, err error) {
+	p.method = settings.Method
 	for i, id := range settings.Cells {
 		fault, ok := LookupFault(id.Fault)
 		if !ok || !slices.Contains([]string{Leader, Follower, AnyNode}, id.Role) {

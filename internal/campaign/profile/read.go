@@ -113,6 +113,9 @@ func (r *Results) describeSetup(trials []sweep.Trial) {
 			continue
 		}
 		r.Target = text.DescribeCluster(manifest.Target)
+		if stores := manifest.Target.Stores; stores != nil { // Only a run knows the installed version's defaults.
+			r.Stores = stores
+		}
 		r.Setup = text.ClusterSentences(&p) + " " + text.LoadSentences(&p)
 		if host := text.DescribeHardware(manifest.Host); !slices.Contains(r.Hosts, host) {
 			r.Hosts = append(r.Hosts, host)

@@ -46,6 +46,9 @@ type Cell struct {
 	// Capacity and Rate are the measured capacity and the offered load of the shard that has the cell, per second.
 	Capacity float64 `json:"capacity_per_s"`
 	Rate     float64 `json:"rate_per_s"`
+	// CapacityClients is the concurrency that reached Capacity. If CapacityBound is set, Capacity is a lower bound.
+	CapacityClients int             `json:"capacity_clients,omitempty"`
+	CapacityBound   run.ClientLimit `json:"capacity_bound,omitempty"`
 
 	Tolerated Threshold `json:"tolerated"` // from here on, clients miss the limit
 	Collapse  Threshold `json:"collapse"`  // from here on, goodput is below [CollapseGoodput]
@@ -82,20 +85,26 @@ const (
 type Threshold struct {
 	State ThresholdState `json:"state"`
 	// Value is the estimate. If the state is [NotReached], it is the strongest tested intensity, and if the state is
-	// [BelowTested], the mildest.
+	// [BelowTested], the mildest. A [Bounded] threshold is at least this strong. For [LeftOut], it is 0.
 	Value float64 `json:"value"`
 	// Low and High are the ends of the 95 % confidence interval. They are set only if the state is [Found].
 	Low  float64 `json:"low,omitempty"`
 	High float64 `json:"high,omitempty"`
 	// Open is set if the interval spans more than a factor of 2.5 or the state is in doubt. It gives the reason.
 	Open string `json:"open,omitempty"`
-	// ClientLimited is set if requests mostly waited for a free client at the threshold, so that it may be higher
-	// with more clients.
+	// ClientLimited is set if the threshold describes a fixed pool of clients, so that it may be higher with more.
 	ClientLimited bool `json:"client_limited,omitempty"`
+	// BoundedBy is what kept the pool of clients from growing, if the state is [Bounded].
+	BoundedBy run.ClientLimit `json:"bounded_by,omitempty"`
+	// Follows is [FollowsHold] or [FollowsLoad] if that condition of the profile sets the threshold.
+	Follows string `json:"follows,omitempty"`
 }
 
-// HasEffect reports whether some tested intensity had the threshold's effect.
+// HasEffect reports whether the store shows the threshold's effect from Value on.
 func (t Threshold) HasEffect() bool { return t.State == Found || t.State == BelowTested }
+
+// IsWithheld reports whether the clients were harmed, but from an intensity that says nothing about the store.
+func (t Threshold) IsWithheld() bool { return t.State == Bounded || t.State == LeftOut }
 
 // A DangerZone is the range of intensities that harm the clients and from which the store does not rescue itself.
 type DangerZone struct {
@@ -195,18 +204,19 @@ func (p progress) summarize(c *cellState) Cell {
 	}
 	cell.Capacity = p.load.Capacity
 	cell.Rate = p.load.Rate
+	cell.CapacityClients = p.load.CapacityClients
+	cell.CapacityBound = p.load.CapacityBound
+
 	locations := c.locateThresholds()
-	cell.Tolerated = c.newThreshold(locations.tolerated)
-	cell.Collapse = c.newThreshold(locations.collapse)
+	cell.Tolerated, cell.Collapse = p.harmThresholds(c, locations)
 	cell.Rescue = c.newThreshold(locations.rescue)
-	cell.Tolerated.ClientLimited = c.isClientLimited(locations.tolerated)
-	cell.Collapse.ClientLimited = c.isClientLimited(locations.collapse)
 	if cell.Rescue.HasEffect() || (cell.Tolerated.State == NotReached && c.Role == Follower) {
 		cell.RescuedBy = locations.rescuedBy
 	}
 	if cell.Collapse.State == NotReached && cell.Tolerated.HasEffect() { // Goodput may collapse just below the rescue.
 		cell.Collapse.Open = cmp.Or(cell.Collapse.Open, cell.Rescue.Open)
 	}
+
 	cell.Points = c.points(locations)
 	cell.DangerZone = newDangerZone(cell, locations)
 	longest := slices.MaxFunc(c.validTrials(), func(a, b *cellTrial) int {
@@ -243,30 +253,49 @@ func (c *cellState) newThreshold(l location) Threshold {
 		t.High = max(intensityAt(l.low), intensityAt(l.high))
 	}
 	if l.isDoubtful || l.width() > openWidth || (l.state == BelowTested && l.at > 0) {
-		_, _, stop := c.nextStepFor(l)
+		_, _, stop := c.nextStepsFor(l)
 		t.Open = cmp.Or(string(stop), OpenByTimeLimit)
 	}
 	return t
 }
 
-// isClientLimited reports whether requests waited for clients in most trials just beyond a threshold, within a factor
-// of two.
-func (c *cellState) isClientLimited(l location) bool {
-	if l.state != Found {
-		return false
+// harmThresholds returns the tolerated intensity and the collapse of a cell.
+func (p progress) harmThresholds(c *cellState, l cellLocations) (tolerated, collapse Threshold) {
+	tolerated = c.newThreshold(l.tolerated)
+	collapse = c.newThreshold(l.collapse)
+	if p.method == 0 {
+		tolerated.ClientLimited = c.isClientLimited(l.tolerated)
+		collapse.ClientLimited = c.isClientLimited(l.collapse)
+		return tolerated, collapse
 	}
-	const nearSteps = 3
-	surplus := 0
-	for _, t := range c.validTrials() {
-		switch {
-		case float64(t.step) < l.at || float64(t.step) > l.at+nearSteps:
-		case waitedForClients(t.Trial):
-			surplus++
-		default:
-			surplus--
-		}
+
+	if c.leavesOutHarm(l) {
+		leftOut := Threshold{State: LeftOut, Follows: FollowsHold}
+		return leftOut, leftOut
 	}
-	return surplus > 0
+	return c.qualify(tolerated, c.poolLimitAt(l.tolerated, Observation.overLimit)),
+		c.qualify(collapse, c.poolLimitAt(l.collapse, Observation.collapsed))
+}
+
+// qualify marks a threshold that the load or a fixed pool sets. If another limit of the pool may have set it, it
+// returns the mild end of its interval as a bound.
+func (c *cellState) qualify(t Threshold, poolLimit run.ClientLimit) Threshold {
+	if !t.HasEffect() {
+		return t
+	}
+	t.Follows = c.fault.follows
+	t.ClientLimited = poolLimit == run.LimitFixedPool
+	if poolLimit == "" || t.ClientLimited {
+		return t
+	}
+
+	mildEnd := t.Low
+	if c.fault.IsLimit() {
+		mildEnd = t.High
+	}
+	return Threshold{
+		State: Bounded, Value: cmp.Or(mildEnd, c.scale[0]), Open: t.Open, BoundedBy: poolLimit, Follows: t.Follows,
+	}
 }
 
 // newDangerZone returns the cell's danger zone, or nil if it has none.

@@ -18,6 +18,7 @@ const (
 	// all.
 	minTrialsAtStrongest = 2
 	// The search gives up on a noisy threshold after this many trials within its interval, or at one doubtful step.
+	// An open threshold gets twice as many within its interval, once the other thresholds are no longer open.
 	maxTrialsInInterval = 14
 	maxTrialsAtOneStep  = 6
 	// maxExcessUnverified is by how many the unverified trials of a cell may outnumber its valid ones.
@@ -119,9 +120,13 @@ func (c *cellState) wantedSteps() map[int]float64 {
 		want(strongest, confirmationUrgency)
 	}
 	locations := c.locateThresholds()
-	for _, l := range []location{locations.tolerated, locations.collapse, locations.rescue} {
-		if step, urgency, stop := c.nextStepFor(l); stop == "" {
-			want(step, urgency)
+	for _, l := range c.searchedThresholds(locations) {
+		steps, urgency, _ := c.nextStepsFor(l)
+		if len(steps) > 0 {
+			want(steps[0], urgency)
+		}
+		if len(steps) > 1 && l.width() > openWidth { // It fills a short run better than a finished threshold does.
+			want(steps[1], openWidth)
 		}
 	}
 	if locations.tolerated.state == NotReached {
@@ -135,6 +140,20 @@ func (c *cellState) wantedSteps() map[int]float64 {
 	return urgencies
 }
 
+// searchedThresholds returns those of the cell's thresholds that deserve trials. If the harm follows from the hold, it
+// matters only whether there is any.
+func (c *cellState) searchedThresholds(l cellLocations) []location {
+	if c.leavesOutHarm(l) {
+		return []location{l.rescue}
+	}
+	return []location{l.tolerated, l.collapse, l.rescue}
+}
+
+// leavesOutHarm reports whether the cell's tolerated intensity and collapse are [LeftOut].
+func (c *cellState) leavesOutHarm(l cellLocations) bool {
+	return c.fault.follows == FollowsHold && l.tolerated.state != NotReached && !l.tolerated.isDoubtful
+}
+
 // A stopReason says why the search for a threshold has ended.
 type stopReason string
 
@@ -144,44 +163,83 @@ const (
 	stoppedUnverified stopReason = OpenByVerification
 )
 
-// nextStepFor returns the step at which to test a threshold next, or why the search for it has ended.
-func (c *cellState) nextStepFor(l location) (step int, urgency float64, stop stopReason) {
-	urgency = l.width()
-	switch {
-	case l.isDoubtful:
-		urgency = doubtUrgency
-	case l.state == BelowTested && l.at > 0:
-		urgency = max(urgency, confirmationUrgency)
-	case l.state != Found || l.width() <= targetWidth:
-		return 0, 0, stoppedPrecise
-	case c.countValid(l.low, l.high) >= maxTrialsInInterval:
-		return 0, 0, stoppedNoisy
+// nextStepsFor returns the steps at which to test a threshold next, the best first, or why the search for it has ended.
+func (c *cellState) nextStepsFor(l location) (steps []int, urgency float64, stop stopReason) {
+	if urgency, stop = c.urgencyOf(l); stop != "" {
+		return nil, 0, stop
 	}
-	step, ok := c.nearestVerifiable(c.lessTestedNeighbour(l.nextTest))
-	isInformative := l.isDoubtful || (float64(step) > l.low-1 && float64(step) < l.high+1)
-	if l.state == BelowTested && !l.isDoubtful {
-		isInformative = float64(step) < l.at
+
+	stop = stoppedUnverified
+	for _, position := range l.testPositions() {
+		step, ok := c.nearestVerifiable(position)
+		if !ok || !l.learnsFrom(step) || slices.Contains(steps, step) {
+			continue
+		}
+		if c.countValid(float64(step), float64(step)) >= maxTrialsAtOneStep {
+			stop = stoppedNoisy
+			continue
+		}
+		steps = append(steps, step)
 	}
-	switch {
-	case !ok || !isInformative:
-		return 0, 0, stoppedUnverified
-	case c.countValid(float64(step), float64(step)) >= maxTrialsAtOneStep:
-		return 0, 0, stoppedNoisy
+	if steps == nil {
+		return nil, 0, stop
 	}
-	return step, urgency, ""
+	return steps, urgency, ""
 }
 
-// lessTestedNeighbour returns that of the two steps around position which has fewer trials, or else the nearer one.
-// Testing both sides in turn narrows both ends of an interval.
-func (c *cellState) lessTestedNeighbour(position float64) float64 {
-	below, above := math.Floor(position), math.Ceil(position)
-	switch trialsBelow, trialsAbove := c.countValid(below, below), c.countValid(above, above); {
-	case trialsBelow < trialsAbove:
-		return below
-	case trialsAbove < trialsBelow:
-		return above
+// urgencyOf returns how much a threshold needs another trial, or why it gets none.
+func (c *cellState) urgencyOf(l location) (float64, stopReason) {
+	switch trials := c.countValid(l.low, min(l.high, float64(l.vanishesAt-1))); {
+	case l.isDoubtful:
+		return doubtUrgency, ""
+	case l.state == BelowTested && l.at > 0:
+		return max(l.width(), confirmationUrgency), ""
+	case l.state != Found || l.width() <= targetWidth:
+		return 0, stoppedPrecise
+	case trials < maxTrialsInInterval:
+		return l.width(), ""
+	case trials < 2*maxTrialsInInterval && l.width() > openWidth:
+		return openWidth, ""
 	}
-	return math.Round(position)
+	return 0, stoppedNoisy
+}
+
+// testPositions returns where trials would tell most about a threshold, the best first.
+//
+// A wide interval is bisected. A narrower one is tested beside its estimate, first on its longer side. At the estimate
+// itself both outcomes are expected, so neither would rule out a shallow curve with a distant midpoint.
+func (l location) testPositions() []float64 {
+	const maxBracketedWidth, maxOffset = 12, 1.5
+	if l.isDoubtful {
+		return []float64{l.nextTest}
+	}
+	if l.state == BelowTested {
+		return []float64{min(l.nextTest, l.at-1)}
+	}
+
+	last := float64(l.vanishesAt - 1)
+	center := min(l.nextTest, last)
+	if l.width() > maxBracketedWidth {
+		return []float64{center}
+	}
+
+	offset := min(l.width()/3, maxOffset)
+	below, above := center-offset, min(center+offset, last)
+	if center-l.low > l.high-center {
+		return []float64{below, above, center}
+	}
+	return []float64{above, below, center}
+}
+
+// learnsFrom reports whether a trial at a step can improve the threshold.
+func (l location) learnsFrom(step int) bool {
+	switch {
+	case l.isDoubtful:
+		return true
+	case l.state == BelowTested:
+		return float64(step) < l.at
+	}
+	return float64(step) > l.low-1 && float64(step) < l.high+1
 }
 
 // nearestVerifiable returns the step nearest to position around which the probes can verify the fault. ok is false if

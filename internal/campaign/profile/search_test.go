@@ -232,3 +232,41 @@ func TestAViolationInASharedRunLeavesItsCellsUnknownUntilItIsAttributed(t *testi
 		}
 	}
 }
+
+func TestAPauseIsSearchedOnlyForItsRescue(t *testing.T) {
+	cell := searchOne(t, leaderPause, simulatedCell{tolerated: 20, failover: 1400})
+	isLeftOut := cell.Tolerated.State == LeftOut && cell.Collapse.State == LeftOut
+	if !isLeftOut || !isWithinFactor(cell.Rescue.Value, 1400, 1.2) {
+		t.Errorf("thresholds %+v", cell.Thresholds())
+	}
+	if mildest := cell.Points[0].Intensity; mildest < 50 {
+		t.Errorf("a trial was spent on %v ms", mildest)
+	}
+	if harmless := searchOne(t, leaderPause, simulatedCell{}); harmless.Tolerated.State != NotReached {
+		t.Errorf("a harmless pause: %+v", harmless.Tolerated)
+	}
+}
+
+func TestAtMostAFifthOfTheLeadersThresholdsStayOpenAfter130Trials(t *testing.T) {
+	store := newSimulatedStore(1, map[CellID]simulatedCell{
+		leaderDelay:       {tolerated: 16, collapse: 310, failover: 1200, relativeNoise: 0.15},
+		{"loss", Leader}:  {tolerated: 3.9, collapse: 40, failover: 82, relativeNoise: 0.2},
+		leaderBandwidth:   {tolerated: 2.5, collapse: 1.4, relativeNoise: 0.15},
+		{"fsync", Leader}: {tolerated: 11, collapse: 260, failover: 1400, relativeNoise: 0.15},
+		{"cpu", Leader}:   {tolerated: 27, collapse: 9, relativeNoise: 0.15},
+		leaderPause:       {tolerated: 160, failover: 1300, relativeNoise: 0.2},
+	})
+	r, _ := store.search(t, 130, mustDesign(t, defaultOptions()).Cells...)
+
+	open := 0
+	for _, cell := range r.Cells {
+		for _, threshold := range cell.Thresholds() {
+			if threshold.Open != "" {
+				open++
+			}
+		}
+	}
+	if open > 2 {
+		t.Errorf("%d thresholds are open, want at most 2 of 14", open)
+	}
+}

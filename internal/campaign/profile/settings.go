@@ -1,9 +1,12 @@
 package profile
 
 import (
+	"encoding/json"
+	"fmt"
 	"time"
 
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/run"
 )
 
 // Names of the files in a profile's directory that identify it.
@@ -53,6 +56,45 @@ type Settings struct {
 	MaxClients  int           `json:"max_clients"` // the largest number of requests in flight; 0 for a load tool
 	Timeout     time.Duration `json:"timeout_ns"`  // a request that takes longer does not count as goodput
 	Hold        time.Duration `json:"hold_ns"`     // the length of each trial
+	// Disk is the kind of disk that the nodes have in every run, as in target.disk.
+	Disk string `json:"disk,omitempty"`
+	// Stores has the failure detectors, and the settings that differ from the stores' own defaults.
+	Stores []run.StoreSettings `json:"stores,omitempty"`
+	// Method is the version of the method of measurement. Trials of different methods must not be mixed.
+	Method int `json:"method"`
+}
+
+// CurrentMethod is the [Settings.Method] of new profiles. Method 0 took the throughput of 16 clients as the capacity,
+// and had a small pool of clients.
+const CurrentMethod = 1
+
+// Detector returns the failure detector of the store that serves the clients. It is zero if that is unknown.
+func (s Settings) Detector() run.FailureDetector {
+	if len(s.Stores) == 0 {
+		return run.FailureDetector{}
+	}
+	return s.Stores[0].Detector
+}
+
+// MinHold returns the shortest hold in which the failure detector can show a failover, or 0 if that is unknown. The
+// longest delay, two thirds of the hold, must clearly exceed the detector's timeout, and a failover itself takes time.
+func (s Settings) MinHold() time.Duration {
+	detector := s.Detector()
+	if detector.Timeout == 0 {
+		return 0
+	}
+	return max(2*detector.Timeout, detector.MaxTimeout+time.Second)
+}
+
+// Open creates or resumes a profile's directory and locks it. It refuses the directory of another profile or method.
+func Open(dir string, want sweep.State, source []byte) (*sweep.Store, error) {
+	var stored Settings
+	have, err := DirFormat.ReadState(dir)
+	if err == nil && json.Unmarshal(have.Settings, &stored) == nil && stored.Method != CurrentMethod {
+		return nil, fmt.Errorf("%s cannot be continued, because brownout %s measured it with another method; "+
+			"choose another directory with --out, or remove this one", dir, have.Version)
+	}
+	return DirFormat.Open(dir, want, source)
 }
 
 // storedSettings is the part of a profile's state file that package sweep does not interpret.

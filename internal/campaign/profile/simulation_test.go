@@ -25,7 +25,8 @@ type simulatedCell struct {
 	violatesFrom  float64
 	demand        float64 // a higher quota has no effect
 	unverifiedAt  func(intensity float64) bool
-	relativeNoise float64 // the standard deviation of the logarithm of the effective intensity
+	relativeNoise float64         // the standard deviation of the logarithm of the effective intensity
+	collapsedBy   run.ClientLimit // set if the pool of clients causes the collapse
 }
 
 // A simulatedStore produces the trials of a store whose thresholds are known. Cells that it does not list are harmless.
@@ -87,6 +88,9 @@ func (s *simulatedStore) observe(trial sweep.Trial) (o Observation, violates boo
 	case !o.OverLimit:
 		o.RescuedBy = ByLeavingBehind
 	}
+	if o.Goodput < CollapseGoodput {
+		o.CollapsedBy = cell.collapsedBy
+	}
 	return o, severity(cell.violatesFrom) >= 1
 }
 
@@ -122,7 +126,7 @@ func (s *simulatedStore) run(name string, trials []sweep.Trial) []sweep.Trial {
 // search runs the search for the given cells until it is complete or has had maxTrials trials.
 func (s *simulatedStore) search(t *testing.T, maxTrials int, cells ...CellID) (Results, []sweep.Trial) {
 	t.Helper()
-	settings := storedSettings{Settings: Settings{Hold: testHold}, Cells: cells}
+	settings := storedSettings{Settings: Settings{Hold: testHold, Method: CurrentMethod}, Cells: cells}
 	done := s.run("capacity", []sweep.Trial{{Setting: sweep.Setting{Control: true}}})
 	for {
 		p, err := newProgress(settings, shard.Shard{}, done)

@@ -7,6 +7,7 @@ import (
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/quantity"
 	"brownout/internal/report/export"
+	"brownout/internal/run"
 )
 
 // The names of a profile's tables, without the extension .csv or .parquet.
@@ -18,7 +19,7 @@ const (
 // ThresholdNames holds the names of [Cell.Thresholds].
 var ThresholdNames = []string{"tolerated", "collapse", "rescue"}
 
-// A thresholdRow is one threshold of one cell. The columns from rescued_by on describe the whole cell.
+// A thresholdRow is one threshold of one cell. The columns from rescued_by to capacity_bound describe the whole cell.
 type thresholdRow struct {
 	Profile       string   `parquet:"profile"`
 	Role          string   `parquet:"role"`
@@ -39,6 +40,10 @@ type thresholdRow struct {
 	NotMeasured          string  `parquet:"not_measured"`
 	Capacity             float64 `parquet:"capacity_per_s"`
 	Rate                 float64 `parquet:"rate_per_s"`
+	CapacityBound        string  `parquet:"capacity_bound"`
+
+	BoundedBy string `parquet:"bounded_by"`
+	Follows   string `parquet:"follows"`
 }
 
 // A trialRow is one trial. An excluded trial has no measurements.
@@ -64,6 +69,9 @@ type trialRow struct {
 	FaultID     string `parquet:"fault_id"`
 	Consistency string `parquet:"run_consistency"`
 	Host        string `parquet:"machine"`
+
+	OverLimitBy string `parquet:"over_limit_by"`
+	CollapsedBy string `parquet:"collapsed_by"`
 }
 
 func newTrialRows(cell *cellState) (rows []trialRow) {
@@ -77,6 +85,7 @@ func newTrialRows(cell *cellState) (rows []trialRow) {
 			Recovery: optional(float64(t.Observation.Recovery), isValid), NotRecovered: t.NotRecovered,
 			WaitedForClients: waitedForClients(t.Trial), NeededLess: t.NeededLess,
 			Run: t.Run, FaultID: t.FaultID, Consistency: string(t.Consistency), Host: t.Host,
+			OverLimitBy: string(t.OverLimitBy), CollapsedBy: string(t.CollapsedBy),
 		})
 	}
 	return rows
@@ -103,12 +112,13 @@ func WriteThresholds(dir string, profiles ...Results) error {
 			for i, t := range cell.Thresholds() {
 				rows = append(rows, thresholdRow{
 					Profile: r.Name, Role: cell.Role, Fault: cell.Fault, Threshold: ThresholdNames[i],
-					State: string(t.State), Value: optional(t.Value, t.State != NotMeasured),
+					State: string(t.State), Value: optional(t.Value, t.State != NotMeasured && t.State != LeftOut),
 					Low: optional(t.Low, t.State == Found), High: optional(t.High, t.State == Found),
 					Unit: cell.Unit, Open: t.Open, ClientLimited: t.ClientLimited,
 					RescuedBy: cell.RescuedBy, Recovery: int64(cell.Recovery),
 					RecoveryIsLowerBound: cell.RecoveryIsLowerBound, Consistency: string(cell.Consistency),
 					NotMeasured: cell.NotMeasured, Capacity: cell.Capacity, Rate: cell.Rate,
+					CapacityBound: string(cell.CapacityBound), BoundedBy: string(t.BoundedBy), Follows: t.Follows,
 				})
 			}
 		}
@@ -132,7 +142,7 @@ func (s Settings) Line(trial sweep.Trial) string {
 	case trial.Excluded != "":
 		facts = []string{"excluded: " + trial.Excluded}
 	case trial.Control:
-		facts = []string{quantity.ThreeDigits(observation.Capacity) + "/s"}
+		facts = []string{DescribeCapacity(observation.Capacity, observation.CapacityClients, observation.CapacityBound)}
 	default:
 		facts = []string{
 			sweep.Format(observation.Metric, s.MetricUnit),
@@ -144,6 +154,21 @@ func (s Settings) Line(trial sweep.Trial) string {
 		if observation.RescuedBy == ByFailover {
 			facts = append(facts, "failover")
 		}
+		if observation.OverLimitBy != "" || observation.CollapsedBy != "" {
+			facts = append(facts, "too few clients")
+		}
 	}
 	return "  " + label + strings.Repeat(" ", max(32-len(label), 2)) + strings.Join(facts, ", ")
+}
+
+// DescribeCapacity returns a capacity with the concurrency that reached it, and with the reason if it is only a bound.
+func DescribeCapacity(perSecond float64, clients int, bound run.ClientLimit) string {
+	capacity := quantity.ThreeDigits(perSecond) + "/s"
+	if clients > 0 {
+		capacity += " with " + quantity.Plural(clients, "client")
+	}
+	if bound != "" {
+		return "at least " + capacity + ", limited by " + bound.Describe()
+	}
+	return capacity
 }

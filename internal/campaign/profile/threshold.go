@@ -16,6 +16,10 @@ const (
 	NotReached  ThresholdState = "not_reached"  // no tested intensity had the effect
 	BelowTested ThresholdState = "below_tested" // even the mildest tested intensity had the effect
 	NotMeasured ThresholdState = "not_measured" // the cell has no valid trial
+	// Bounded means that brownout's clients may have caused the effect, so the threshold is at a stronger intensity.
+	Bounded ThresholdState = "bounded"
+	// LeftOut means that the fault harms the clients, but the threshold would describe the hold; see [FollowsHold].
+	LeftOut ThresholdState = "left_out"
 )
 
 // confidence is the probability that a threshold lies within its interval.
@@ -58,6 +62,9 @@ type location struct {
 	nextTest float64
 	// isDoubtful is set if one more trial at nextTest could change the state.
 	isDoubtful bool
+	// vanishesAt is the step from which the effect is known to be gone again, so that trials tell nothing. It lies
+	// beyond the scale if the effect lasts.
+	vanishesAt int
 }
 
 func (l location) width() float64 { return l.high - l.low }
@@ -87,8 +94,10 @@ func locate(samples []sample, steps int, mustLast bool) location {
 		isTied := end >= 0 // As many trials of some steps had the effect as had not.
 		return location{state: NotReached, at: at, low: at, high: at, nextTest: float64(end), isDoubtful: isTied}
 	}
+	vanishesAt := findVanishingStep(counts, end)
 	clear(counts[end+1:])
 	l := fitLocation(counts, slices.DeleteFunc(slices.Clone(samples), func(s sample) bool { return s.step > end }))
+	l.vanishesAt = vanishesAt
 	if l.at < float64(mildest) {
 		l.state = BelowTested
 		l.at = float64(mildest)
@@ -119,6 +128,19 @@ func findEffectRange(counts []stats.StepCount, mustLast bool) (end, surplus int)
 		}
 	}
 	return end, surplus
+}
+
+// findVanishingStep returns the step of the second trial beyond end that lacks the effect, or len(counts) if there is
+// none. A single such trial may be noise.
+func findVanishingStep(counts []stats.StepCount, end int) int {
+	without := 0
+	for step := end + 1; step < len(counts); step++ {
+		without += counts[step].Without
+		if without >= 2 {
+			return step
+		}
+	}
+	return len(counts)
 }
 
 // fitLocation estimates the threshold of an effect that lasts from some step on.

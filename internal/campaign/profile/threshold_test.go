@@ -24,3 +24,16 @@ func TestARescueSurvivesOneStrongerTrialWithoutIt(t *testing.T) {
 		t.Errorf("one rescue and two misses: %+v", got)
 	}
 }
+
+func TestNoTrialIsSpentWhereTheEffectHasVanished(t *testing.T) {
+	samples := []sample{
+		newSample(17, false, 1), newSample(18, false, 1), newSample(19, false, 1),
+		newSample(20, true, 1), newSample(20, true, 1),
+		newSample(21, false, 1), newSample(21, false, 1),
+	}
+	for _, position := range locate(samples, 24, false).testPositions() {
+		if position > 20 {
+			t.Errorf("wants a trial at step %v", position)
+		}
+	}
+}

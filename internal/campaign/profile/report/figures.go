@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,6 +16,7 @@ const (
 	overLimitClass
 	collapsedClass
 	rescuedClass
+	withheldClass
 )
 
 var overviewClasses = []plot.BandClass{
@@ -22,6 +24,7 @@ var overviewClasses = []plot.BandClass{
 	{Name: "Over the limit", Colour: "#f2b45c"},
 	{Name: "Goodput halved", Colour: "#c2450c"},
 	{Name: "Rescued", Colour: "#5aa9dc"},
+	{Name: "Set by the testbed", Colour: "#c9ccd1"},
 }
 
 // newOverview returns the figure of all cells: a panel for each fault, and a row for each role of each profile.
@@ -80,6 +83,10 @@ func newOverviewRow(cell profile.Cell, mildest float64) (row plot.BandRow) {
 	}
 	classes := []int{overLimitClass, collapsedClass, rescuedClass}
 	for i, t := range cell.Thresholds() {
+		if t.IsWithheld() {
+			from := cmp.Or(t.Value, mildest)
+			row.Ranges = append(row.Ranges, plot.BandRange{From: from, To: strongest, Class: withheldClass})
+		}
 		if t.HasEffect() {
 			row.Ranges = append(row.Ranges, plot.BandRange{From: t.Value, To: strongest, Class: classes[i]})
 		}

@@ -51,7 +51,7 @@ type page struct {
 // A pageProfile holds the facts about one profile.
 type pageProfile struct {
 	Name, Facts, Methods string
-	Notes                []string
+	Notes, Setup         []string
 	Findings             []pageLink
 }
 
@@ -137,7 +137,7 @@ func (p page) write(dir string, c profile.Comparison) (err error) {
 
 func newPageProfile(dir string, r profile.Results) pageProfile {
 	p := pageProfile{
-		Name: r.Name, Methods: methods(r), Notes: Notes(r),
+		Name: r.Name, Methods: methods(r), Notes: Notes(r), Setup: setupSentences(r),
 		Facts: strings.Join([]string{r.Target, describeConditions(r), describeEffort(r)}, " · "),
 	}
 	for _, finding := range r.Findings {
@@ -187,12 +187,12 @@ func newPageCell(dir string, c profile.Comparison, id profile.CellID) (pageCell,
 }
 
 func newPageRow(dir string, r profile.Results, cell profile.Cell, pairs []profile.ThresholdPair) pageRow {
-	row := pageRow{tableRow: newTableRow(cell), Profile: r.Name, Sentence: describeCell(r, cell), Zone: "none"}
+	row := pageRow{tableRow: newTableRow(r, cell), Profile: r.Name, Sentence: describeCell(r, cell), Zone: "none"}
 	if cell.Rescue.HasEffect() {
 		row.RescueName = rescueName(cell.RescuedBy)
 	}
 	switch zone := cell.DangerZone; {
-	case cell.NotMeasured != "":
+	case cell.NotMeasured != "" || cell.Tolerated.IsWithheld():
 		row.Zone = "–"
 	case zone != nil && zone.EndsWithRescue:
 		row.Zone = formatNumber(zone.From) + " to " + formatNumber(zone.To)

@@ -49,7 +49,7 @@ func exampleProfile() profile.Results {
 		Name: "etcd", Target: "3 nodes of etcd 3.7.4", ValidTrials: 180, Duration: 17 * time.Minute,
 		Settings: profile.Settings{
 			Limit: "p95 < 50ms", Metric: "p95 latency", MetricUnit: "ns", LoadPercent: 25, MaxClients: 256,
-			Hold: 3 * time.Second, Timeout: time.Second,
+			Hold: 3 * time.Second, Timeout: time.Second, Method: profile.CurrentMethod,
 		},
 	}
 	for _, role := range []string{profile.Leader, profile.Follower} {
@@ -76,7 +76,7 @@ func exampleProfile() profile.Results {
 func TestScreenFitsOneTerminal(t *testing.T) {
 	got := Screen(exampleProfile(), 80)
 	const want = `PROFILE  etcd  3 nodes of etcd 3.7.4, 180 trials in 17 min
-Load 400/s (25% of capacity), limit p95 < 50ms, faults of 3s
+Load 400/s (25% of capacity), limit p95 < 50ms, timeout 1s, faults of 3s
 LEADER           tolerated     collapse         failover         recovery data
 delay ms         21 (18–26)    1100 (1000–1400) 1300 (1000–1600) 0s       ok
 loss %           2.1 (1.5–2.7) 25 (20–32)       71 (63–80)       0s       ok
@@ -126,8 +126,47 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 		},
 		{
 			"too few clients", func(r *profile.Results) { r.Cells[1].Collapse.ClientLimited = true },
-			[]string{"25* (20–32)", "* All 256 clients were busy"},
+			[]string{"25* (20–32)", "* Set by the fixed pool of 256 clients"},
 		},
+		{
+			"a bound",
+			func(r *profile.Results) {
+				r.Cells[1].Collapse = profile.Threshold{
+					State: profile.Bounded, Value: 20, BoundedBy: run.LimitConnections,
+				}
+			},
+			[]string{"≥20! ", "limited by the store's connection limit", "2.1% on the leader breaks the limit. "},
+		},
+		{
+			"a capacity that is a bound",
+			func(r *profile.Results) {
+				r.Cells[0].Capacity = 800
+				r.Cells[0].CapacityClients = 64
+				r.Cells[0].CapacityBound = run.LimitHost
+			},
+			[]string{"(≤25% of capacity)", "Capacity: at least 800/s with 64 clients, limited by"},
+		},
+		{
+			"thresholds that follow from the load and the hold",
+			func(r *profile.Results) {
+				r.Cells = r.Cells[2:]
+				r.Cells[0].Tolerated.Follows = profile.FollowsLoad
+				r.Cells[3].Tolerated = profile.Threshold{State: profile.LeftOut}
+			},
+			[]string{"4.1† (3.2–5)", "moves with --load", "Pause on the leader stalls the clients", "share of --hold"},
+		},
+		{
+			"a hold that is too short for the detector",
+			func(r *profile.Results) {
+				r.Stores = []run.StoreSettings{{Detector: run.FailureDetector{Timeout: 2 * time.Second}}}
+			},
+			[]string{"not in 3s", "too short for the failure detector; use --hold 4s"},
+		},
+		{
+			"a user's program", func(r *profile.Results) { r.Stores = []run.StoreSettings{{Kind: "exec"}} },
+			[]string{"changes none of the program's settings, and does not know"},
+		},
+		{"an older method", func(r *profile.Results) { r.Method = 0 }, []string{"An older brownout measured"}},
 		{
 			"harm at the mildest quota",
 			func(r *profile.Results) {
@@ -196,6 +235,32 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestEveryOutputStatesTheDetectorAndTheChangedSettings(t *testing.T) {
+	r := exampleProfile()
+	r.Stores = []run.StoreSettings{{
+		BuiltIn: true, Detector: run.FailureDetector{Setting: "wait", Timeout: time.Second, Default: 30 * time.Second},
+		Changed: []run.ChangedSetting{
+			{Name: "wait", Value: "1s", Default: "30s"}, {Name: "conf", Value: "a 1\nb 2\n", ByScenario: true},
+		},
+	}}
+	for name, got := range map[string]string{
+		"screen":     Screen(r, 0),
+		"comparison": ComparisonScreen(profile.Compare([]profile.Results{exampleProfile(), r}), 0),
+		"methods":    methods(r),
+		"page":       strings.Join(newPageProfile("", r).Setup, " "),
+	} {
+		for _, want := range []string{
+			"timeout: 1s (wait; the store's default is 30s).",
+			"Changed by brownout: wait=1s (default 30s).",
+			"Changed by the scenario: conf=a 1; b 2.",
+		} {
+			if !strings.Contains(got, want) {
+				t.Errorf("the %s lacks %q:\n%s", name, want, got)
+			}
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ func Screen(r profile.Results, width int) string {
 	if len(weaknesses) == 0 {
 		lines = append(lines, wrap(Headline(r), width, 0))
 	}
-	for _, note := range Notes(r) {
+	for _, note := range slices.Concat(Notes(r), setupSentences(r)) {
 		lines = append(lines, wrap(note, width, 2))
 	}
 	return strings.Join(lines, "\n") + "\n"
@@ -36,6 +36,9 @@ func ComparisonScreen(c profile.Comparison, width int) string {
 	var lines []string
 	for _, r := range c.Profiles {
 		lines = append(lines, summaryLines(r, width)...)
+		for _, note := range slices.Concat(Notes(r), setupSentences(r)) {
+			lines = append(lines, wrap(note, width, 2))
+		}
 		lines = append(lines, "")
 	}
 	for _, sentence := range append([]string{comparisonHeadline(c)}, comparisonNotes(c)...) {
@@ -95,7 +98,7 @@ func (l tableLayout) cells(r profile.Results) (table [][]string) {
 		if i == 0 || cell.Role != r.Cells[i-1].Role {
 			table = append(table, l.headings(r, cell.Role))
 		}
-		row := newTableRow(cell)
+		row := newTableRow(r, cell)
 		columns := []string{row.Label}
 		if l.isBrief {
 			columns[0] = cell.Fault + " " + cell.Unit
@@ -169,6 +172,15 @@ func OutlineText(o profile.Outline, width int) string {
 	lines := []string{wrap(RemainingWork(o), width, 2), wrap(conditions, width, 2), ""}
 	for _, line := range alignColumns(table, 2) {
 		lines = append(lines, wrap(line, width, 4))
+	}
+
+	lines = append(lines, "")
+	notes := text.StoreSentences(o.Stores)
+	if slices.ContainsFunc(o.Cells, func(c profile.PlannedCell) bool { return c.Role == profile.Leader }) {
+		notes = append(notes, shortHoldNotes(o.Settings)...)
+	}
+	for _, note := range notes {
+		lines = append(lines, wrap(note, width, 2))
 	}
 	return strings.Join(lines, "\n") + "\n"
 }

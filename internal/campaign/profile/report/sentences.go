@@ -20,7 +20,7 @@ const maxWeaknesses = 3
 // with the widest danger zones.
 func Weaknesses(r profile.Results) (sentences []string) {
 	cells := slices.DeleteFunc(slices.Clone(r.Cells), func(c profile.Cell) bool {
-		return c.Finding == nil && !c.Tolerated.HasEffect() && !c.Collapse.HasEffect()
+		return c.Finding == nil && !showsHarm(c.Tolerated) && !showsHarm(c.Collapse)
 	})
 	slices.SortStableFunc(cells, func(a, b profile.Cell) int {
 		return cmp.Or(cmp.Compare(findingRank(b), findingRank(a)), cmp.Compare(dangerRatio(b), dangerRatio(a)))
@@ -30,6 +30,9 @@ func Weaknesses(r profile.Results) (sentences []string) {
 	}
 	return sentences
 }
+
+// showsHarm reports whether some trials had the threshold's effect, whatever its cause.
+func showsHarm(t profile.Threshold) bool { return t.HasEffect() || t.IsWithheld() }
 
 func findingRank(cell profile.Cell) int {
 	switch {
@@ -41,9 +44,13 @@ func findingRank(cell profile.Cell) int {
 	return 1
 }
 
+// dangerRatio returns the width of a cell's danger zone. A zone that grows with the load counts as the narrowest.
 func dangerRatio(cell profile.Cell) float64 {
-	if cell.DangerZone == nil {
+	switch {
+	case cell.DangerZone == nil:
 		return 0
+	case cell.Tolerated.Follows == profile.FollowsLoad:
+		return 1
 	}
 	return cell.DangerZone.Ratio
 }
@@ -85,41 +92,61 @@ var rescueClauses = map[string]string{
 
 // describeCell returns a cell's result in one or two sentences.
 func describeCell(r profile.Results, cell profile.Cell) string {
-	fault := faultOf(cell.CellID)
-	intensity := func(t profile.Threshold) string {
-		if t.Open != "" && t.State == profile.Found {
-			return "roughly " + formatIntensity(fault, t.Value)
-		}
-		return formatIntensity(fault, t.Value)
-	}
 	switch {
 	case cell.Finding != nil:
 		return cellTitle(cell.CellID) + ": " + describeFinding(*cell.Finding) + "."
 	case cell.NotMeasured != "":
 		return cellTitle(cell.CellID) + " was not measured: " + cell.NotMeasured + "."
-	case !cell.Tolerated.HasEffect() && cell.Collapse.HasEffect():
-		return describeFault(cell, intensity(cell.Collapse)) + " halves goodput, although the limit is met."
-	case !cell.Tolerated.HasEffect():
-		return describeFault(cell, intensity(cell.Tolerated)) + " still leaves the clients within the limit."
+	case !showsHarm(cell.Tolerated) && cell.Collapse.HasEffect():
+		return describeFault(cell, intensityOf(cell, cell.Collapse)) + " halves goodput, although the limit is met."
+	case !showsHarm(cell.Tolerated):
+		return describeFault(cell, intensityOf(cell, cell.Tolerated)) + " still leaves the clients within the limit."
 	}
-	harm := describeFault(cell, intensity(cell.Tolerated)) + " breaks the limit"
-	if cell.Collapse.HasEffect() {
-		harm += ", and " + intensity(cell.Collapse) + " halves goodput"
-	}
+
+	harm := describeHarm(cell)
 	rescue := rescueClauses[cell.RescuedBy]
 	switch {
 	case !cell.Rescue.HasEffect():
 		return harm + ". The store does not rescue itself within " + quantity.Duration(r.Hold) + "."
 	case cell.DangerZone == nil:
-		return fmt.Sprintf("%s. %s from %s on.", harm, rescue, intensity(cell.Rescue))
+		return fmt.Sprintf("%s. %s from %s on.", harm, rescue, intensityOf(cell, cell.Rescue))
 	}
-	return fmt.Sprintf("%s. %s only at %s.", harm, rescue, intensity(cell.Rescue))
+	return fmt.Sprintf("%s. %s only at %s.", harm, rescue, intensityOf(cell, cell.Rescue))
+}
+
+// describeHarm returns a sentence, without its full stop, on a cell in which the clients missed the limit.
+func describeHarm(cell profile.Cell) string {
+	if cell.Tolerated.State == profile.LeftOut {
+		return cellTitle(cell.CellID) + " stalls the clients"
+	}
+
+	harm := describeFault(cell, intensityOf(cell, cell.Tolerated))
+	if cell.Tolerated.State == profile.Bounded {
+		return harm + " is as far as brownout's clients could test the limit"
+	}
+	harm += " breaks the limit"
+	if cell.Tolerated.Follows == profile.FollowsLoad {
+		harm += " at this load"
+	}
+	if cell.Collapse.HasEffect() {
+		harm += ", and " + intensityOf(cell, cell.Collapse) + " halves goodput"
+	}
+	return harm
+}
+
+// intensityOf formats one of a cell's thresholds for a sentence.
+func intensityOf(cell profile.Cell, t profile.Threshold) string {
+	intensity := formatIntensity(faultOf(cell.CellID), t.Value)
+	if t.Open != "" && t.State == profile.Found {
+		return "roughly " + intensity
+	}
+	return intensity
 }
 
 // DescribeExample returns a sentence on what to expect from the scenario that repeats a cell.
 func DescribeExample(r profile.Results, cell profile.Cell) string {
 	outcome := "stays within"
-	if cell.Tolerated.HasEffect() {
+	if showsHarm(cell.Tolerated) {
 		outcome = "breaks"
 	}
 	fault := describeFault(cell, faultOf(cell.CellID).Format(cell.Example))
@@ -145,9 +172,10 @@ func describeFinding(f profile.Finding) string {
 	return clause
 }
 
-// describeConditions returns the load, the limit and the length of a fault, on which all thresholds depend.
+// describeConditions returns the load, the limit, the timeout and the hold, on which all thresholds depend.
 func describeConditions(r profile.Results) string {
-	return fmt.Sprintf("Load %s, limit %s, faults of %s", describeLoad(r), r.Limit, quantity.Duration(r.Hold))
+	return fmt.Sprintf("Load %s, limit %s, timeout %s, faults of %s", describeLoad(r), r.Limit,
+		quantity.Duration(r.Timeout), quantity.Duration(r.Hold))
 }
 
 // describeLoad returns the offered rate and its share of the capacity. They are ranges if the shards differ.
@@ -168,89 +196,10 @@ func describeLoad(r profile.Results) string {
 		return "not measured"
 	case r.LoadPercent == 0 && r.FixedRate == 0:
 		return formatRange(rates) + "/s (the load tool's own pace)"
+	case slices.ContainsFunc(r.Cells, func(c profile.Cell) bool { return c.CapacityBound != "" }):
+		return formatRange(rates) + "/s (≤" + formatRange(percents) + "% of capacity)"
 	}
 	return formatRange(rates) + "/s (" + formatRange(percents) + "% of capacity)"
-}
-
-// Notes explains the marks in a profile's table, and says what is missing and how to get it.
-func Notes(r profile.Results) (notes []string) {
-	openBy := map[string]int{}
-	isClientLimited := false
-	for _, cell := range r.Cells {
-		for _, t := range cell.Thresholds() {
-			openBy[t.Open]++
-			isClientLimited = isClientLimited || t.ClientLimited
-		}
-	}
-	var reasons []string
-	for _, open := range []struct{ reason, text string }{
-		{profile.OpenByNoise, "by noise"},
-		{profile.OpenByVerification, "because the fault cannot be verified there"},
-		{profile.OpenByTimeLimit, "by the time limit; a longer --for continues"},
-	} {
-		if n := openBy[open.reason]; n > 0 {
-			reasons = append(reasons, fmt.Sprint(n, " ", open.text))
-		}
-	}
-	if reasons != nil {
-		notes = append(notes, openMark+" Left open: "+strings.Join(reasons, ", ")+".")
-	}
-	if isClientLimited {
-		notes = append(notes, fmt.Sprintf("%s All %d clients were busy; a higher workload.load.clients may move it.",
-			clientLimitedMark, r.MaxClients))
-	}
-	if r.Shard.Count > 1 {
-		notes = append(notes, "This is shard "+r.Shard.String()+"; brownout merge joins it with the others.")
-	}
-	return slices.Concat(notes, unmeasuredNotes(r), findingNotes(r), failoverNotes(r))
-}
-
-// unmeasuredNotes lists the cells without a valid trial, by reason.
-func unmeasuredNotes(r profile.Results) (notes []string) {
-	const maxListedCells = 4
-	var reasons []string
-	cellsByReason := map[string][]string{}
-	for _, cell := range r.Cells {
-		if why := cell.NotMeasured; why != "" {
-			if cellsByReason[why] == nil {
-				reasons = append(reasons, why)
-			}
-			cellsByReason[why] = append(cellsByReason[why], cell.Role+" "+cell.Fault)
-		}
-	}
-	for _, why := range reasons {
-		cells := strings.Join(cellsByReason[why], ", ")
-		if n := len(cellsByReason[why]); n > maxListedCells {
-			cells = quantity.Plural(n, "cell")
-		}
-		notes = append(notes, fmt.Sprintf("Not measured (%s): %s.", cells, why))
-	}
-	return notes
-}
-
-// findingNotes describes the findings that no cell has repeated in a run of its own.
-func findingNotes(r profile.Results) (notes []string) {
-	for _, finding := range r.Findings {
-		note := "In a run that no single cell accounts for, " + describeFinding(finding) + "."
-		isAttributed := slices.ContainsFunc(r.Cells, func(c profile.Cell) bool {
-			return c.Finding != nil && c.Finding.Verdict == finding.Verdict
-		})
-		if !isAttributed && !slices.Contains(notes, note) {
-			notes = append(notes, note)
-		}
-	}
-	return notes
-}
-
-// failoverNotes warns if the trials may be too short for the store's failover.
-func failoverNotes(r profile.Results) []string {
-	frozen, ok := r.Cell(profile.CellID{Fault: "pause", Role: profile.Leader})
-	hasFailover := slices.ContainsFunc(r.Cells, func(c profile.Cell) bool { return c.RescuedBy == profile.ByFailover })
-	if !ok || frozen.Rescue.State != profile.NotReached || hasFailover {
-		return nil
-	}
-	return []string{fmt.Sprintf("No failover helped within %s, even with the leader frozen. If yours takes "+
-		"longer, raise --hold.", quantity.Duration(r.Hold))}
 }
 
 // comparisonHeadline returns how well two profiles agree, or the number of profiles if there are more.
@@ -287,6 +236,9 @@ func comparisonNotes(c profile.Comparison) (notes []string) {
 		return r.Limit != first.Limit || r.Hold != first.Hold
 	}) {
 		notes = append(notes, "The profiles differ in --limit or --hold, which also moves thresholds.")
+	}
+	if slices.ContainsFunc(c.Profiles, func(r profile.Results) bool { return r.Method != first.Method }) {
+		notes = append(notes, "The profiles were measured with different methods, which also moves thresholds.")
 	}
 	const maxLoadRatio = 1.2
 	if len(c.Profiles) == 2 {
@@ -325,9 +277,9 @@ func methods(r profile.Results) string {
 		fmt.Sprintf("We profiled %s with brownout %s on %s.", r.Target, r.Version, strings.Join(r.Hosts, " and on ")),
 		r.Setup,
 		describeConditions(r) + ".",
-		"Capacity is the throughput of the same requests in a closed loop.",
-		"Each trial injected one fault into one node, once the store had recovered from the previous trial, and a " +
-			"probe verified its intensity.",
+		strings.Join(slices.Concat(capacityDefinition(r), setupSentences(r), failoverNotes(r)), " "),
+		"Each trial injected one fault into one node, once the store had recovered from the previous trial, and " +
+			"its intensity was verified.",
 		"Goodput counts the requests that succeeded within " + quantity.Duration(r.Timeout) + " of their due time.",
 		"A threshold is the intensity at which half of the trials show an effect. Its 95 % interval comes from the " +
 			"posterior of a logistic dose-response curve of unknown steepness, which also chose the next intensity.",
@@ -337,4 +289,12 @@ func methods(r profile.Results) string {
 		sentences = append(sentences, fmt.Sprintf("We excluded %d for the reason “%s”.", exclusion.N, exclusion.Why))
 	}
 	return strings.Join(sentences, " ")
+}
+
+// capacityDefinition returns a sentence on how the capacity was searched for, or none if it was not.
+func capacityDefinition(r profile.Results) []string {
+	if !slices.ContainsFunc(r.Cells, func(c profile.Cell) bool { return c.CapacityClients > 0 }) {
+		return nil
+	}
+	return []string{"Capacity is the throughput of a closed loop at which more clients no longer raised it."}
 }

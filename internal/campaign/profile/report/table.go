@@ -15,6 +15,8 @@ import (
 const (
 	openMark          = "?"
 	clientLimitedMark = "*"
+	boundMark         = "!"
+	loadMark          = "†"
 )
 
 // A tableEntry is the text of one threshold, in the unit of its cell.
@@ -37,12 +39,12 @@ func faultOf(id profile.CellID) profile.Fault {
 	return fault
 }
 
-func newTableRow(cell profile.Cell) tableRow {
+func newTableRow(r profile.Results, cell profile.Cell) tableRow {
 	fault := faultOf(cell.CellID)
 	row := tableRow{
 		Cell: cell, Label: fault.Title + " " + fault.Unit, RecoveryText: recoveryText(cell), Checks: checksText(cell),
 	}
-	notReached := []string{beyondSign(fault) + formatNumber(cell.Tolerated.Value), "none", noRescueText(cell)}
+	notReached := []string{beyondSign(fault) + formatNumber(cell.Tolerated.Value), "none", noRescueText(r, cell)}
 	for i, threshold := range cell.Thresholds() {
 		row.Entries = append(row.Entries, newTableEntry(fault, threshold, notReached[i]))
 	}
@@ -59,6 +61,11 @@ func newTableEntry(fault profile.Fault, t profile.Threshold, notReached string) 
 		entry.Value = beforeSign(fault) + formatNumber(t.Value)
 	case profile.NotReached:
 		entry.Value = notReached
+	case profile.Bounded:
+		entry.Value = beyondSign(fault) + formatNumber(t.Value)
+		entry.Marks = boundMark
+	case profile.LeftOut:
+		entry.Value = "stalls"
 	case profile.NotMeasured:
 		entry.Value = "–"
 	}
@@ -67,6 +74,9 @@ func newTableEntry(fault profile.Fault, t profile.Threshold, notReached string) 
 	}
 	if t.ClientLimited {
 		entry.Marks += clientLimitedMark
+	}
+	if t.Follows == profile.FollowsLoad {
+		entry.Marks += loadMark
 	}
 	return entry
 }
@@ -87,12 +97,14 @@ func beforeSign(fault profile.Fault) string {
 }
 
 // noRescueText returns the entry for a cell in which no intensity triggered a rescue.
-func noRescueText(cell profile.Cell) string {
+func noRescueText(r profile.Results, cell profile.Cell) string {
 	switch {
 	case cell.RescuedBy != "":
 		return rescueName(cell.RescuedBy)
 	case cell.Tolerated.State == profile.NotReached:
 		return "not needed"
+	case !outlastsDetector(r):
+		return "not in " + quantity.Duration(r.Hold)
 	}
 	return "never"
 }

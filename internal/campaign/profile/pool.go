@@ -1,0 +1,145 @@
+package profile
+
+// This file finds the effects that come from brownout's pool of clients, and not from the store.
+
+import (
+	"cmp"
+	"iter"
+	"math"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/campaign/sweep"
+	"brownout/internal/run"
+)
+
+// maxPoolFactor is the factor by which waiting for clients may move a trial's metric before it counts as the cause of
+// an effect. Right at a threshold, any wait would otherwise count.
+const maxPoolFactor = 1.15
+
+// poolLimit returns the reason why requests of a run waited for a client, if any did.
+func (d *Design) poolLimit(res run.Result) run.ClientLimit {
+	if d.fixedClients > 0 {
+		return run.LimitFixedPool
+	}
+	return cmp.Or(res.Load.PoolBound, run.LimitHost) // Without a bound, the generator did not keep up.
+}
+
+// observePool records which effects of an observed trial might vanish if no request had waited for a client.
+func (v *clientView) observePool(trial sweep.Trial, limit run.ClientLimit, observation *Observation) {
+	if !v.finished.Load.Adjustable { // A load tool has its own clients.
+		return
+	}
+	span := spanOf(trial, "fault")
+	differ := func(a, b float64) bool { return logDistance(a, b) > math.Log(maxPoolFactor) }
+
+	if observation.OverLimit {
+		best := v.measureIn(v.withoutClientWaits(), span)
+		isWithinLimit := best.Problem == "" && metric.ComparisonHolds(best.Value, v.condition.Cmp, v.limit)
+		if isWithinLimit && differ(best.Value, observation.Metric) {
+			observation.OverLimitBy = limit
+		}
+	}
+
+	if observation.Goodput < CollapseGoodput {
+		queued := v.finished.Count(metric.Ops{Kind: metric.AllOps}, []run.Span{span}).Queued
+		best := observation.Goodput + float64(queued)/span.Seconds()/v.baselineGoodput
+		if best >= CollapseGoodput && differ(best, observation.Goodput) {
+			observation.CollapsedBy = limit
+		}
+	}
+}
+
+// withoutClientWaits returns the best that the clients could have seen with an unlimited pool. Each request takes only
+// its service time, and those that failed only by waiting for a client succeed.
+func (v *clientView) withoutClientWaits() metric.Source {
+	actual := v.finished.Source
+	best := actual
+	best.Latencies = v.serviceTimes
+	best.Means = v.serviceTimes
+	best.Count = func(ops metric.Ops, spans []run.Span) metric.Counts {
+		counts := actual.Count(ops, spans)
+		failed := counts.Errors() - counts.Queued
+		return metric.Counts{OK: counts.All() - counts.Aborts - failed, Fail: failed, Aborts: counts.Aborts}
+	}
+	best.Completed = func(ops metric.Ops, spans []run.Span) int64 {
+		return actual.Completed(ops, spans) + actual.Count(ops, spans).Queued
+	}
+	return best
+}
+
+// serviceTimes yields the service times of the requests that were due in spans, except for those that failed only by
+// waiting for a client.
+func (v *clientView) serviceTimes(ops metric.Ops, _ bool, spans []run.Span) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		for _, span := range spans {
+			for op := range v.finished.Operations(ops, span) {
+				wasNotSent := v.deadline.FailedOnlyByClientWait(op) && !v.deadline.Late(op)
+				if !span.Contains(op.Due) || wasNotSent {
+					continue
+				}
+				if _, ns := v.finished.Latency(op, true); !yield(ns) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// trialsJustBeyond returns the valid trials from a threshold up to twice its intensity, or up to the end of its
+// interval.
+func (c *cellState) trialsJustBeyond(at, high float64) (trials []*cellTrial) {
+	const nearSteps = 3
+	for _, t := range c.validTrials() {
+		if step := float64(t.step); step >= at && step <= max(at+nearSteps, math.Ceil(high)) {
+			trials = append(trials, t)
+		}
+	}
+	return trials
+}
+
+// poolLimitAt returns what limited the pool, if that may have caused the effect in at least half of the trials that
+// have it just beyond a threshold. Otherwise it returns "".
+func (c *cellState) poolLimitAt(l location, effect func(Observation) (bool, run.ClientLimit)) (limit run.ClientLimit) {
+	var byPool, byStore int
+	for _, t := range c.trialsJustBeyond(l.at, l.high) {
+		switch hasEffect, by := effect(t.Observation); {
+		case by != "":
+			byPool++
+			limit = by
+		case hasEffect:
+			byStore++
+		}
+	}
+	if byPool < byStore {
+		return ""
+	}
+	return limit
+}
+
+func (o Observation) overLimit() (bool, run.ClientLimit) { return o.OverLimit, o.OverLimitBy }
+
+func (o Observation) collapsed() (bool, run.ClientLimit) {
+	return o.Goodput < CollapseGoodput, o.CollapsedBy
+}
+
+// isClientLimited reports whether requests waited for clients in most trials just beyond a threshold. It replaces
+// [cellState.poolLimitAt] for the trials of method 0, which recorded no more than that.
+func (c *cellState) isClientLimited(l location) bool {
+	surplus := 0
+	for _, t := range c.trialsJustBeyond(l.at, l.at) {
+		if waitedForClients(t.Trial) {
+			surplus++
+		} else {
+			surplus--
+		}
+	}
+	return l.state == Found && surplus > 0
+}
+
+// waitedForClients reports whether waiting for a free client caused most of a trial's errors, or more than half of its
+// median latency.
+func waitedForClients(trial sweep.Trial) bool {
+	phase, _ := trial.Phase("fault")
+	all := phase.Ops[metric.AllOps]
+	return 2*all.Queued > all.Errors() || all.Response.P50 > 2*all.Service.P50
+}
