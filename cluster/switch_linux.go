@@ -98,7 +98,7 @@ const (
 	wireName                = "bo-wire"
 	firstPortIndex          = 100
 	eth0Name                = "eth0"
-	tapQueueLength          = 10_000 // number of frames that can wait for the link emulator to read them
+	tapQueueLength          = 30_000 // number of frames that can wait for the link emulator to read them
 )
 
 // NewSwitch makes a switch without ports.
@@ -418,6 +418,10 @@ func (s *Switch) startWire(ctx context.Context) error {
 		return err
 	}
 	if err := s.conn.SetMTUAndQueueLength(s.tapIndex, s.cfg.MTU, tapQueueLength); err != nil {
+		return err
+	}
+	// A qdisc costs time for each frame, and its drops would not count as overruns.
+	if err := s.conn.DisableQdisc(s.tapIndex); err != nil {
 		return err
 	}
 	if err := s.conn.DisableLinkLocal(s.tapIndex); err != nil {

@@ -807,6 +807,34 @@ func (s *testSwitch) suspendWire(tb testing.TB) {
 	}
 }
 
+// Thousands of connections can send at the same moment. The link emulator must count every frame that it cannot take.
+func TestLinkEmulatorDeliversALargeBurstAndCountsTheExcess(t *testing.T) {
+	r := newTestSwitch(t, 2)
+	r.wireTimeout = time.Minute
+	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
+	r.listenUDP(t, 1, IP4(1), echoPort)
+	sender := r.listenUDP(t, 0, IP4(0), 0)
+
+	const queued, excess = 30_000, 100
+	r.suspendWire(t)
+	for range queued + excess {
+		_, err := sender.WriteToUDPAddrPort([]byte{1}, netip.AddrPortFrom(IP4(1), echoPort))
+		must(t, err)
+	}
+	must(t, unix.Kill(r.wire.Pid(), unix.SIGCONT))
+
+	for start := time.Now(); ; time.Sleep(time.Millisecond) {
+		st, _, err := r.WireStats(t.Context(), false)
+		must(t, err)
+		if st.Writes == queued && st.Overruns == excess {
+			return
+		}
+		if time.Since(start) > eventTimeout {
+			t.Fatalf("%d frames written and %d overruns, want %d and %d", st.Writes, st.Overruns, queued, excess)
+		}
+	}
+}
+
 func TestLiveHungLinkEmulatorIsKilledAndReported(t *testing.T) {
 	r := newTestSwitch(t, 2)
 	r.wireTimeout = 2 * time.Second

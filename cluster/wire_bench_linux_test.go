@@ -41,6 +41,7 @@ func (s *testSwitch) startTAPEchoThread(tb testing.TB) *tapEchoThread {
 	for _, step := range []func() error{
 		func() error { return err },
 		func() error { return s.conn.SetMTUAndQueueLength(index, s.cfg.MTU, tapQueueLength) },
+		func() error { return s.conn.DisableQdisc(index) },
 		func() error { return s.conn.DisableLinkLocal(index) },
 		func() error { return s.steering.AttachLinkEmulator(s.conn, index) },
 		func() error { return s.conn.SetUp(index) },
@@ -188,7 +189,7 @@ func (s *testSwitch) dropIncoming(tb testing.TB, i int) {
 	defer c.Close()
 	index, err := c.Index("eth0")
 	if err == nil {
-		err = errors.Join(c.AddClsact(index), c.Program(index, p.FD(), "bo_sink"))
+		err = c.Program(index, p.FD(), "bo_sink")
 	}
 	if err != nil {
 		tb.Fatal(err)

@@ -197,6 +197,18 @@ func (c *Conn) SetMTUAndQueueLength(index, mtu, queue int) error {
 	return nil
 }
 
+// DisableQdisc makes a device transmit frames directly, without the host's default queueing discipline.
+func (c *Conn) DisableQdisc(index int) error {
+	err := c.handle.QdiscReplace(&netlink.GenericQdisc{
+		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: index, Parent: netlink.HANDLE_ROOT},
+		QdiscType:  "noqueue",
+	})
+	if err != nil {
+		return fmt.Errorf("disable the qdisc of link %d: %w", index, err)
+	}
+	return nil
+}
+
 // DisableLinkLocal stops the kernel from generating a link-local IPv6 address for a device, and thus from sending
 // router solicitations and multicast reports. Call it before Up. It does nothing on a kernel without IPv6.
 func (c *Conn) DisableLinkLocal(index int) error {

@@ -1,11 +1,13 @@
 package link
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -100,6 +102,9 @@ func TestTAPDeviceIsVisibleOnlyInItsNamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer tap.Close()
+	if err := tap.SetDeadline(time.Time{}); !errors.Is(err, os.ErrNoDeadline) {
+		t.Errorf("SetDeadline = %v: the TAP is in Go's poller, so every frame wakes this process", err)
+	}
 	if _, err := net.InterfaceByName("bo-test-tap"); err == nil {
 		t.Error("the TAP shows on the host")
 	}

@@ -14,10 +14,13 @@ import (
 
 const tunPath = "/dev/net/tun"
 
-// CreateTap creates a TAP device inside ns and returns its non-blocking file. Each frame starts with a 10-byte
+// CreateTap creates a TAP device inside ns and returns its file. Each frame starts with a 10-byte
 // virtio-net header in native byte order. As that header indicates, the kernel may deliver unfinished checksums and
 // whole TCP super-packets (and UDP ones, since Linux 6.2). The device lives as long as ns. Frames sent to it are
 // dropped while it has no reader.
+//
+// The file is blocking, which keeps it out of Go's network poller. Otherwise every frame would wake this process, even
+// if another process reads the frames.
 //
 // The error matches [errors.ErrUnsupported] if the host has no TUN driver.
 func CreateTap(ns *os.File, name string) (*os.File, error) {
@@ -47,10 +50,9 @@ func ProbeTap() error {
 	return err
 }
 
-// openTun opens the TUN device as a raw file descriptor, not through [os.Open]. The device cannot be polled until it is
-// configured as a TAP, so os.Open would mark the file as permanently unpollable.
+// openTun opens the TUN device as a raw file descriptor, not through [os.Open], which would add it to the poller.
 func openTun() (int, error) {
-	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	switch {
 	case err == nil:
 		return fd, nil
