@@ -213,6 +213,14 @@ type WireData struct {
 	Stalls []Span `json:"still,omitempty"`
 	// MinStallNS is the minimum length of a recorded stall. It is 0 in older runs, which recorded no stalls.
 	MinStallNS int64 `json:"still_least_ns,omitempty"`
+	// Saturations lists the periods in which the link emulator's own speed limited the traffic.
+	Saturations []WireSaturation `json:"saturations,omitempty"`
+}
+
+// A WireSaturation is a period in which the link emulator was saturated.
+type WireSaturation struct {
+	Span
+	LateShare float64 `json:"late_share"` // fraction of the packets' time in flight that no fault requested
 }
 
 // StallData is the data of a [NodeStalled] event: the interval and the kind of a stall.

@@ -182,6 +182,10 @@ func (s *session) reportLinkEmulatorStats(ctx context.Context) {
 		d.Stalls = append(d.Stalls,
 			run.Span{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()})
 	}
+	for _, w := range st.Saturations {
+		span := run.Span{Start: int64(w.Start) - s.clock.Zero(), End: int64(w.End) - s.clock.Zero()}
+		d.Saturations = append(d.Saturations, run.WireSaturation{Span: span, LateShare: w.LateShare})
+	}
 	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
 }
 

@@ -435,46 +435,6 @@ func (e *Engine) Alloc(n int) []byte { return e.pool.get(n) }
 // Free releases a buffer.
 func (e *Engine) Free(b []byte) { e.pool.put(b) }
 
-const (
-	tinyBufferSize  = 256  // buffer size for frames with little or no payload
-	smallBufferSize = 2048 // buffer size for frames with an MTU of up to 1978 bytes
-)
-
-// A bufferPool reuses buffers of three sizes and never releases them, because the link emulator runs without garbage
-// collection. Tiny frames have their own size so that they lie close together in memory. Thousands of them in 2 KiB
-// buffers would compete for a few CPU cache lines.
-type bufferPool struct{ tiny, small, large [][]byte }
-
-func (p *bufferPool) get(n int) []byte {
-	free := &p.tiny
-	size := tinyBufferSize
-	switch {
-	case n > smallBufferSize:
-		free = &p.large
-		size = maxFrameSize
-	case n > tinyBufferSize:
-		free = &p.small
-		size = smallBufferSize
-	}
-	if k := len(*free); k > 0 {
-		b := (*free)[k-1]
-		*free = (*free)[:k-1]
-		return b[:n]
-	}
-	return make([]byte, n, size)
-}
-
-func (p *bufferPool) put(b []byte) {
-	switch cap(b) {
-	case tinyBufferSize:
-		p.tiny = append(p.tiny, b)
-	case smallBufferSize:
-		p.small = append(p.small, b)
-	case maxFrameSize:
-		p.large = append(p.large, b)
-	}
-}
-
 // A frameHeap is a min-heap of frames, ordered by due time and then by arrival order.
 type frameHeap []Frame
 

@@ -429,7 +429,7 @@ func TestPacketOutcomesDependOnSeedButNotOnTrafficOfOtherLinks(t *testing.T) {
 }
 
 func TestEngineDropsFramesBeyondItsBufferLimit(t *testing.T) {
-	for _, tt := range []struct{ room, packet int }{{tinyBufferSize, 60}, {smallBufferSize, 1000}} {
+	for _, tt := range []struct{ room, packet int }{{256, 60}, {1024, 1000}} {
 		e := New(1, int64(10*tt.room))
 		e.Set(0, 1, Impairment{Delay: time.Hour}, 0)
 		for i := range 25 {

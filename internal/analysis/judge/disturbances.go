@@ -73,6 +73,13 @@ func (rec *record) findDisturbances() []disturbance {
 			out = append(out, newStallDisturbance(sourceLinkEmulator, s,
 				"the link emulator stalled "+durationAndStartText(s)))
 		}
+		// An operation that spent all its time on the network lost the same share of its time as the packets.
+		for _, s := range w.Saturations {
+			out = append(out, disturbance{
+				Span: s.Span, source: sourceLinkEmulator, lostCPUShare: s.LateShare,
+				why: "the link emulator was saturated " + durationAndStartText(s.Span),
+			})
+		}
 	}
 	out = slices.Concat(out, rec.cpuDisturbances(), rec.quotaStalls())
 	for _, h := range rec.testbed.hostPhases {
@@ -221,6 +228,8 @@ type correction struct {
 	// slowdowns holds the periods of partial CPU loss, sorted and disjoint. Only the lost fraction of their length is
 	// subtracted from latencies.
 	slowdowns []disturbance
+	// saturations holds the slowdowns of the link emulator, which may overlap those of the host.
+	saturations []disturbance
 	// throttledPeriods holds the periods in which a CPU quota throttled brownout. Throttling comes in bursts, so one
 	// operation may have been delayed by all the time that such a period lost.
 	throttledPeriods []disturbance
@@ -253,6 +262,9 @@ func newCorrection(ds []disturbance, closedLoop bool) *correction {
 		switch {
 		case d.source == sourceQuota:
 			c.throttledPeriods = append(c.throttledPeriods, d)
+		case d.source == sourceLinkEmulator && d.lostCPUShare > 0:
+			c.saturations = append(c.saturations, d)
+			continue // packets that are late enough to cause an election are also recorded as a stall
 		case d.lostCPUShare > 0:
 			c.slowdowns = append(c.slowdowns, d)
 		default:
@@ -293,19 +305,24 @@ func overlapWith(spans []run.Span, start, end int64) (sum int64) {
 // lostTime returns how much of [start, end) may have been lost to the disturbances.
 func (c *correction) lostTime(start, end int64) int64 {
 	sum := float64(overlapWith(c.stalls, start, end))
-	i, _ := slices.BinarySearchFunc(c.slowdowns, start,
-		func(d disturbance, t int64) int { return cmp.Compare(d.End, t) })
-	for ; i < len(c.slowdowns) && c.slowdowns[i].Start < end; i++ {
-		sum += c.slowdowns[i].lostCPUShare * float64(max(0,
-			min(c.slowdowns[i].End, end)-max(c.slowdowns[i].Start, start)))
-	}
-	i, _ = slices.BinarySearchFunc(c.throttledPeriods, start,
+	sum += timeLostTo(c.slowdowns, start, end) + timeLostTo(c.saturations, start, end)
+	i, _ := slices.BinarySearchFunc(c.throttledPeriods, start,
 		func(d disturbance, t int64) int { return cmp.Compare(d.End, t) })
 	for ; i < len(c.throttledPeriods) && c.throttledPeriods[i].Start < end; i++ {
 		d := &c.throttledPeriods[i]
 		sum += min(d.lostCPUShare*float64(d.End-d.Start), float64(min(d.End, end)-max(d.Start, start)))
 	}
 	return min(int64(sum), end-start)
+}
+
+// timeLostTo returns how much of [start, end) was lost to slowdowns, which must be sorted and disjoint.
+func timeLostTo(slowdowns []disturbance, start, end int64) (sum float64) {
+	i, _ := slices.BinarySearchFunc(slowdowns, start, func(d disturbance, t int64) int { return cmp.Compare(d.End, t) })
+	for ; i < len(slowdowns) && slowdowns[i].Start < end; i++ {
+		d := &slowdowns[i]
+		sum += d.lostCPUShare * float64(max(0, min(d.End, end)-max(d.Start, start)))
+	}
+	return sum
 }
 
 // returnTime returns the corrected return time of an operation. A nil correction changes nothing.

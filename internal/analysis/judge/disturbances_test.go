@@ -53,6 +53,11 @@ func (r *fakeRun) stallNodes(how run.StallKind, from, to int64, nodes ...string)
 	}
 }
 
+func (r *fakeRun) saturateLinkEmulator(from, to int64, lateShare float64) {
+	period := run.WireSaturation{Span: run.Span{Start: from, End: to}, LateShare: lateShare}
+	r.event(run.WireReport).Data = run.Pack(run.WireData{MinStallNS: 5 * ms, Saturations: []run.WireSaturation{period}})
+}
+
 func (r *fakeRun) addHostData(phase string, d run.HostData) {
 	r.addEvent(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: run.Pack(d)})
 }
@@ -119,6 +124,12 @@ func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *t
 			st.delayReplies(6*s, 6300*ms)
 			st.event(run.WireReport).Data = run.Pack(run.WireData{MinStallNS: 5 * ms, Stalls: []run.Span{{Start: 6 * s, End: 6300 * ms}}})
 		}, run.Inconclusive, "but the link emulator stalled for 300ms at 6s"},
+		{"a saturated link emulator may cause a miss", "p50(put) in baseline < 1ms", func(st *fakeRun) {
+			st.saturateLinkEmulator(0, 5*s, 0.65)
+		}, run.Inconclusive, "but the link emulator was saturated for 5s"},
+		{"a saturated link emulator explains too little of a miss", "p50(put) in baseline < 1ms", func(st *fakeRun) {
+			st.saturateLinkEmulator(0, 5*s, 0.55)
+		}, run.Fail, ""},
 		{"all nodes were stopped", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
 			st.removeFaultEffect()
 			st.stallNodes(run.NodeStopped, 6*s, 6300*ms, "n3", "n1", "n2")
