@@ -256,7 +256,7 @@ func measureSleepOvershoot(priority uint32) (late func() []time.Duration) {
 // receive timestamp.
 func BenchmarkDelayError(b *testing.B) {
 	r := newTestSwitch(b, 2)
-	for _, delay := range []time.Duration{0, 1e6, 5e6, 10e6, 50e6, 100e6} {
+	for _, delay := range []time.Duration{0, 50e3, 100e3, 1e6, 5e6, 10e6, 50e6, 100e6} {
 		b.Run(fmt.Sprint(delay), func(b *testing.B) {
 			r.impair(b, 0, 1, wire.Impairment{Delay: delay})
 			r.WireStats(b.Context(), true)

@@ -100,7 +100,7 @@ func benchmarkName(name string) string { return strings.ReplaceAll(name, " ", "_
 
 // networkGoals returns the goals for the network faults.
 func networkGoals() (all []goal) {
-	for _, d := range []string{"1ms", "5ms", "10ms", "50ms", "100ms"} {
+	for _, d := range []string{"50µs", "100µs", "1ms", "5ms", "10ms", "50ms", "100ms"} {
 		for _, g := range []struct {
 			q     string
 			limit float64
@@ -145,6 +145,7 @@ func networkGoals() (all []goal) {
 			"wire, small frames of super-packets it splits", "WireFrames/split", "frames/s", atLeast, 300_000,
 			"echo-frames/s",
 		},
+		goal{"wire, requests a second at 10 µs ÷ the bare link's", "Path/requests", "emulator-ratio", atLeast, 0.5, ""},
 		goal{"wire, pure delay, one TCP flow", "TCP/delay-100µs", "Mbit/s", atLeast, 5000, ""},
 		goal{"wire, per-packet faults, one TCP flow", "TCP/split-duplicate", "Mbit/s", atLeast, 1000, ""},
 		goal{
