@@ -16,15 +16,17 @@ const (
 	// not wake the loop. They carry their arrival time, so they can wait for up to readBatchInterval.
 	readBatchInterval = time.Millisecond
 
-	// A wakeup preempts a node, and costs more than forwarding a frame. Under heavy traffic the loop therefore wakes up
-	// only once per coalesceInterval, as a network card coalesces its interrupts. Coalescing starts when
-	// heavyTrafficFrames arrive within heavyTrafficWindow. It ends as soon as the wakeups average fewer than
-	// minCoalescedFrames, which also happens if a few senders only wait for their replies.
+	// A wakeup preempts a sender, and costs more than forwarding a frame. Under heavy traffic the loop therefore tries
+	// to wake up only once per coalesceInterval, as a network card coalesces its interrupts. It keeps doing so while
+	// that raises the rate of frames by minCoalesceGain, or the rate exceeds alwaysCoalesceRate. Senders that only wait
+	// for their replies get slower instead, which ends the attempt.
 	coalesceInterval   = 100 * time.Microsecond
-	heavyTrafficFrames = 400
-	heavyTrafficWindow = 10 * time.Millisecond
-	minCoalescedFrames = 6
-	maxCoalesceCredit  = 64 // limits for how long earlier traffic keeps up that average
+	heavyTrafficRate   = 8_000  // frames a second
+	alwaysCoalesceRate = 60_000 // frames a second
+	minCoalesceGain    = 1.25
+	rateWindowFrames   = 400                    // number of frames over which the rate is measured before each attempt
+	maxCoalesceCredit  = 3 * time.Millisecond   // longest lull that coalescing outlasts
+	maxCoalesceTime    = 500 * time.Millisecond // the rate is then measured again, because the load may have changed
 )
 
 // A pacer decides how the forwarding loop waits, which trades the accuracy of delays against CPU time.
@@ -38,8 +40,10 @@ type pacer struct {
 
 	windowStart  time.Duration
 	windowFrames int // frames read since windowStart
-	// coalesceCredit is positive while wakeups are coalesced. A frame adds 1, and a wakeup costs minCoalescedFrames.
-	coalesceCredit int
+	// coalesceCredit is positive while wakeups are coalesced. A frame adds frameCredit, which is the time between two
+	// frames at the rate that justifies coalescing. A wakeup costs coalesceInterval.
+	coalesceCredit, frameCredit time.Duration
+	coalesceStart               time.Duration
 }
 
 // A pause is one wait of the forwarding loop.
@@ -55,7 +59,7 @@ func (p *pacer) nextPause(now, due, minDelay time.Duration) pause {
 	p.spinBudget = min(maxSpinBudget, p.spinBudget+(now-p.lastSpinRefill)/spinBudgetDivisor)
 	p.lastSpinRefill = now
 
-	if p.coalesceCredit > 0 {
+	if p.isCoalescing() {
 		return pause{until: max(p.lastWake+coalesceInterval, now+minSleep), ignoreTAP: true}
 	}
 	if due == 0 {
@@ -76,19 +80,27 @@ func (p *pacer) nextPause(now, due, minDelay time.Duration) pause {
 	return pause{until: wake}
 }
 
+func (p *pacer) isCoalescing() bool { return p.coalesceCredit > 0 }
+
 // recordFrame records that the loop has read a frame.
 func (p *pacer) recordFrame(now time.Duration) {
 	p.readSinceSleep = true
-	if p.coalesceCredit > 0 {
-		p.coalesceCredit = min(maxCoalesceCredit, p.coalesceCredit+1)
+	if p.isCoalescing() {
+		p.coalesceCredit = min(maxCoalesceCredit, p.coalesceCredit+p.frameCredit)
+		p.windowStart = now
+		return
 	}
 
 	p.windowFrames++
-	if p.windowFrames < heavyTrafficFrames {
+	if p.windowFrames < rateWindowFrames {
 		return
 	}
-	if now-p.windowStart <= heavyTrafficWindow {
-		p.coalesceCredit = max(p.coalesceCredit, 2*minCoalescedFrames)
+	if rate := rateWindowFrames / (now - p.windowStart).Seconds(); rate >= heavyTrafficRate {
+		// One sender that waits for each reply reaches one frame per wakeup, which saves nothing.
+		rateToBeat := max(rate, 1/coalesceInterval.Seconds())
+		p.frameCredit = time.Second / time.Duration(min(minCoalesceGain*rateToBeat, alwaysCoalesceRate))
+		p.coalesceCredit = 2 * coalesceInterval
+		p.coalesceStart = now
 	}
 	p.windowStart = now
 	p.windowFrames = 0
@@ -101,7 +113,10 @@ func (p *pacer) recordSpin(length time.Duration) { p.spinBudget = max(0, p.spinB
 func (p *pacer) recordWakeup(now time.Duration) {
 	p.lastWake = now
 	p.readSinceSleep = false
-	p.coalesceCredit = max(0, p.coalesceCredit-minCoalescedFrames)
+	p.coalesceCredit = max(0, p.coalesceCredit-coalesceInterval)
+	if now-p.coalesceStart > maxCoalesceTime {
+		p.coalesceCredit = 0
+	}
 }
 
 // recordTimerLateness tracks the 80th percentile of how late sleeps end. It raises the estimate by one step if this

@@ -29,16 +29,20 @@ func TestLoopSpinsOnlyShortlyBeforeAFrameIsDue(t *testing.T) {
 	}
 }
 
-func TestWakeupsAreCoalescedOnlyUnderHeavyTraffic(t *testing.T) {
+func TestWakeupsAreCoalescedOnlyWhileHeavyTrafficGainsFromIt(t *testing.T) {
 	for _, tt := range []struct {
 		name            string
 		gap             time.Duration // between the first 400 frames
 		framesPerWakeup int
-		want            int // coalesced wakeups, at most 100
+		want            int // coalesced wakeups
 	}{
-		{"38 000 frames a second", 26 * us, 6, 0},
-		{"42 000 frames a second", 24 * us, 6, 100},
-		{"too few frames for each wakeup", 24 * us, 5, 7},
+		{"7900 frames a second", 126 * us, 6, 0},
+		{"8100 frames a second, then 20 000", 124 * us, 2, 5001},
+		{"the rate rises by 29 %", 43 * us, 3, 5001},
+		{"the rate rises by 20 %", 40 * us, 3, 26},
+		{"a steady 70 000 frames a second", 14 * us, 7, 5001},
+		{"a steady 50 000 frames a second", 20 * us, 5, 7},
+		{"one slow connection", 124 * us, 1, 6},
 		{"one fast connection", 10 * us, 1, 3},
 	} {
 		var p pacer
@@ -50,7 +54,7 @@ func TestWakeupsAreCoalescedOnlyUnderHeavyTraffic(t *testing.T) {
 		}
 
 		got := 0
-		for ; got < 100 && p.nextPause(now, 0, 0) == (pause{until: now + 100*us, ignoreTAP: true}); got++ {
+		for ; got < 10_000 && p.nextPause(now, 0, 0) == (pause{until: now + 100*us, ignoreTAP: true}); got++ {
 			now += 100 * us
 			p.recordWakeup(now)
 			for range tt.framesPerWakeup {

@@ -2,9 +2,9 @@ package wire
 
 import "time"
 
-// The link emulator is saturated during a saturationWindow if it works for more than maxUtilization of that time, and
-// causes more than maxLateShare of the frames' time in flight. A closed loop can saturate it without any stall, because
-// the senders slow down before the backlog reaches [MinStallDuration].
+// The link emulator is saturated during a saturationWindow if it has work for more than maxUtilization of that time,
+// and causes more than maxLateShare of the frames' time in flight. A closed loop can saturate it without any stall,
+// because the senders slow down before the backlog reaches [MinStallDuration].
 const (
 	saturationWindow = 100 * time.Millisecond
 	maxUtilization   = 0.8

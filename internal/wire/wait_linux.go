@@ -28,7 +28,9 @@ func (l *forwardingLoop) wait(now time.Duration) error {
 	if hasFrames && due <= now {
 		return nil
 	}
-	defer func() { l.saturation.recordWait(l.clock.Now() - now) }()
+	if !l.pacer.isCoalescing() { // otherwise the loop postpones work
+		defer func() { l.saturation.recordWait(l.clock.Now() - now) }()
+	}
 
 	p := l.pacer.nextPause(now, due, l.engine.MinDelay())
 	if p.spin {
