@@ -25,6 +25,7 @@ type diskServer struct {
 	options                faultfs.Options
 	rules                  faultfs.Rules // the active fault rules
 	trackedChanges         faultfs.Keep  // the kinds of unsynced changes that the server tracks
+	holds                  faultfs.HoldLog
 	// exitErr receives the server's error if the server exits for a reason other than a power loss.
 	exitErr chan error
 }
@@ -131,6 +132,16 @@ func (n *Node) DiskStats(ctx context.Context) (faultfs.Stats, error) {
 // second.
 func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
 	return n.diskStats(ctx, request{Verb: verbDiskStats, OmitHistograms: true})
+}
+
+// DiskHolds returns how long slowfs delayed the node's latest file operations. On a plain disk, it returns those that
+// the rules of [Node.SetTrap] delayed.
+func (n *Node) DiskHolds(ctx context.Context, q faultfs.HoldQuery) ([]faultfs.Hold, error) {
+	r, err := n.sandbox.call(ctx, request{Verb: verbDiskHolds, HoldQuery: &q})
+	if err != nil {
+		return nil, fmt.Errorf("read the delays of %s's disk: %w", n.name, err)
+	}
+	return r.Holds, nil
 }
 
 // mountCounters are the counters of one mount of a node's disk.

@@ -13,6 +13,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
+	"brownout/internal/sys/sysmon"
 	"brownout/internal/sys/wallclock"
 )
 
@@ -251,6 +252,8 @@ func (in *initProcess) handle(req request) (response, error) {
 		return response{MatchedCalls: in.watcher.Release(int(req.JobID))}, nil
 	case verbFileOps:
 		return response{FileOps: in.watcher.Tallies()}, nil
+	case verbDiskHolds:
+		return response{Holds: in.disk.holds.Recent(*req.HoldQuery)}, nil
 	case verbDiskStats:
 		server := in.disk.server.Load()
 		st := server.Stats()
@@ -275,11 +278,7 @@ func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 	if s.Container != nil {
 		in.disk.paths = s.Container.diskPaths()
 	}
-	if s.Disk == DiskSlowFS || s.UseLoopDevice {
-		in.trap = newSyscallTrap(s.TrappedOps, in.disk.paths, in.disk.syncfs)
-	} else if len(s.TrappedOps) > 0 {
-		in.trap = newSyscallTrap(s.TrappedOps, in.disk.paths, nil)
-	}
+	in.trap = newSyscallTrap(s, &in.disk)
 	if err := buildRoot(s); err != nil {
 		return fmt.Errorf("build sandbox: %w", err)
 	}
@@ -299,9 +298,13 @@ func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 		}
 	}
 	if s.Disk != DiskSlowFS {
+		if len(s.TrappedOps) > 0 { // the runtime's monitor thread would cost more than the intercepted calls
+			sysmon.Relax()
+			sysmon.Doze()
+		}
 		return nil
 	}
-	options := faultfs.Options{Passthrough: s.Pass, Volume: s.DiskLimits, Lean: s.SkipHostSync}
+	options := faultfs.Options{Passthrough: s.Pass, Volume: s.DiskLimits, Lean: s.SkipHostSync, Holds: &in.disk.holds}
 	if s.WatchFiles {
 		options.Watcher = &in.watcher
 	}

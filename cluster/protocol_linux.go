@@ -43,6 +43,8 @@ type request struct {
 
 	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // for verbArmTrigger: selects the file operation to pause
 	Clock   *wallclock.Request `json:"clock,omitempty"`
+
+	HoldQuery *faultfs.HoldQuery `json:"holds,omitempty"` // for verbDiskHolds
 }
 
 // A verb is the kind of a request to a sandbox's init process.
@@ -54,6 +56,7 @@ const (
 	verbSignal            verb = "signal"  // send the target a signal
 	verbDiskRules         verb = "rules"   // replace the disk's fault rules
 	verbDiskStats         verb = "stats"   // return the disk's statistics
+	verbDiskHolds         verb = "holds"   // return how long the latest file operations were delayed
 	verbTrapRules         verb = "trap"    // replace the fault rules for intercepted system calls
 	verbTrapStats         verb = "trapped" // return how many intercepted calls the fault rules affected
 	verbStartSidecar      verb = "beside"  // start another program outside the node's cgroup
@@ -128,7 +131,8 @@ type response struct {
 	PID   int            `json:"pid,omitempty"` // PID of the started program inside the sandbox
 	Stats *faultfs.Stats `json:"stats,omitempty"`
 	// CountersFD is set for verbDiskStats: init's descriptor of the counters of the current mount.
-	CountersFD int `json:"counters_fd,omitempty"`
+	CountersFD int            `json:"counters_fd,omitempty"`
+	Holds      []faultfs.Hold `json:"holds,omitempty"` // the result of verbDiskHolds
 	// TrapStats is the result of verbTrapStats: how many of the node's calls of each class the fault rules affected.
 	TrapStats map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss      *faultfs.Loss              `json:"loss,omitempty"`

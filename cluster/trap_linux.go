@@ -10,36 +10,48 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/seccomp"
+	"brownout/internal/sys/sysmon"
 )
 
 // A syscallTrap intercepts the target's file system calls with seccomp and applies disk fault rules to them, on any
 // kind of disk. It cannot be removed while the target runs; without rules, an intercepted call costs a few
-// microseconds. It also implements syncfs(2) and sync(2) on disks that can lose power.
+// microseconds. It also implements syncfs(2) and sync(2) on disks that can lose power, and passes fsyncs to slowfs.
 type syscallTrap struct {
 	classes      []faultfs.Op
-	disk         diskPaths
+	disk         *diskServer
+	holds        *faultfs.HoldLog // nil on slowfs, which logs the calls itself
 	opBySyscall  map[int]faultfs.Op
 	createdAt    time.Time
 	engine       atomic.Pointer[faultfs.Engine]
 	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
 	counts       map[faultfs.Op]*faultfs.StoreOpCounter
-	syncfs       func(tid int) syscall.Errno // implements syncfs(2) and sync(2); nil if those calls go to the kernel
-	// installErr is the reason why the seccomp filter could not be installed. It is set only for a filter that
-	// intercepts nothing but syncfs(2) and sync(2).
+	servesSyncfs bool // syncfs(2) and sync(2) go to the disk server instead of the kernel
+	servesFsync  bool // likewise fsync(2) and fdatasync(2); see [faultfs.Server.Fsync]
+	// installErr is the reason why the seccomp filter could not be installed. It is set only if there are no classes.
 	installErr error
 }
 
-// newSyscallTrap returns a trap that intercepts the given classes of file operations, such as writes or fsyncs.
-// [faultfs.All] selects every class that can be intercepted.
-func newSyscallTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *syscallTrap {
+// newSyscallTrap returns the trap of a sandbox, or nil if the sandbox needs none.
+func newSyscallTrap(s *sandboxSpec, disk *diskServer) *syscallTrap {
+	classes := s.TrappedOps
+	onSlowFS := s.Disk == DiskSlowFS
 	t := &syscallTrap{
-		classes: classes, disk: disk, syncfs: syncfs, createdAt: time.Now(),
+		classes: classes, disk: disk, createdAt: time.Now(),
+		servesSyncfs: onSlowFS || s.UseLoopDevice, servesFsync: onSlowFS && !s.SkipHostSync,
 		opBySyscall: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.StoreOpCounter{},
 	}
-	if syncfs != nil {
-		for _, nr := range seccomp.SyncfsCalls {
+	if len(classes) == 0 && !t.servesSyncfs {
+		return nil
+	}
+	if !onSlowFS {
+		t.holds = &disk.holds
+	}
+
+	for _, nr := range slices.Concat(seccomp.SyncfsCalls, seccomp.FsyncCalls) {
+		if t.serves(nr) {
 			t.opBySyscall[nr] = faultfs.Fsync
 		}
 	}
@@ -64,6 +76,12 @@ func newSyscallTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) s
 	return t
 }
 
+// serves reports whether the disk server performs the system call nr.
+func (t *syscallTrap) serves(nr int) bool {
+	return (t.servesSyncfs && slices.Contains(seccomp.SyncfsCalls, nr)) ||
+		(t.servesFsync && slices.Contains(seccomp.FsyncCalls, nr))
+}
+
 func (t *syscallTrap) setRules(r faultfs.Rules) error {
 	if len(r.Limit)+len(r.Corrupt)+len(r.Full)+len(r.Scoped) > 0 {
 		return fmt.Errorf("seccomp supports only delays, hangs and errors of all files")
@@ -83,8 +101,8 @@ func (t *syscallTrap) setRules(r faultfs.Rules) error {
 func (t *syscallTrap) install() error {
 	nrs := slices.Sorted(maps.Keys(t.opBySyscall))
 	l, err := seccomp.Install(nrs)
-	// If no classes were requested, the filter intercepts only syncfs(2) and sync(2), which matter only for a power
-	// loss. Report the error later, when the tracking of unsynced data is requested.
+	// If no classes were requested, only a power loss cannot do without the filter. Report the error later, when the
+	// tracking of unsynced data is requested.
 	if err != nil && len(t.classes) == 0 {
 		t.installErr = err
 		return nil
@@ -92,58 +110,111 @@ func (t *syscallTrap) install() error {
 	if err != nil {
 		return err
 	}
-	go func() {
-		defer l.Close()
-		_ = l.Serve(func(c seccomp.Call) { t.handleCall(l, c) }) // Serve returns when the target has exited
-	}()
+	go t.serve(l)
 	return nil
 }
 
-// handleCall applies the fault rules to one intercepted call. It does not block.
-func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
-	op := t.opBySyscall[c.Number]
-	e := t.engine.Load()
-	serves := t.syncfs != nil && slices.Contains(seccomp.SyncfsCalls, c.Number)
-	if !e.HasRulesFor(op) && !serves {
-		l.Continue(c.ID)
+// serve answers a listener's calls until its processes have exited.
+func (t *syscallTrap) serve(l *seccomp.Listener) {
+	defer l.Close()
+	if t.servesFsync {
+		_ = l.ServeConcurrently(func(c seccomp.Call) { t.handleCall(l, c) })
 		return
 	}
-	go func() {
-		// Let calls on files outside the node's disk, such as sockets, pipes and logs, continue unaffected.
-		where, err := c.FilePath()
-		if c.Number != syscall.SYS_SYNC && (err != nil || (!t.disk.contains(where) && !isProbeFile(where))) {
+
+	// Most calls continue at once, for which a single goroutine is fastest.
+	_ = l.Serve(func(c seccomp.Call) {
+		if !t.engine.Load().HasRulesFor(t.opBySyscall[c.Number]) && !t.serves(c.Number) {
 			l.Continue(c.ID)
 			return
 		}
-		decide := e.Decide
-		if isProbeFile(where) {
-			decide = e.DecideForProbe
-		}
-		d := decide(op, 0, time.Since(t.createdAt))
-		if c.Number == syscall.SYS_SYNC || !isProbeFile(where) {
-			t.counts[op].Begin(faultfs.Call{}, d)
-			defer t.counts[op].End(d, d.Errno)
-		}
-		begin := time.Now()
-		switch {
-		case d.Hang:
-			t.delayCall(l, c.ID, begin.Add(100*365*24*time.Hour), func(e *faultfs.Engine) bool { return e.Hangs(op) })
-		case d.Delay > 0:
-			t.delayCall(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.HasRulesFor(op) })
-		}
-		errno := d.Errno
-		switch {
-		case errno == 0 && !serves:
-			l.Continue(c.ID)
-			return
-		case errno == 0 && l.IsPending(c.ID):
-			errno = t.syncfs(c.TID)
-		}
-		if c.Number == syscall.SYS_SYNC { // sync(2) never returns an error
-			errno = 0
-		}
+		sysmon.ReserveProc()
+		go func() {
+			defer sysmon.ReleaseProc()
+			t.handleCall(l, c)
+		}()
+	})
+}
+
+// handleCall applies the fault rules to one intercepted call, and answers it.
+func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
+	errno := t.applyRules(l, c)
+	done := errno != 0
+	if !done && t.serves(c.Number) {
+		errno, done = t.perform(l, c)
+	}
+
+	switch {
+	case !done:
+		l.Continue(c.ID)
+	case c.Number == syscall.SYS_SYNC: // sync(2) never returns an error
+		l.Fail(c.ID, 0)
+	default:
 		l.Fail(c.ID, errno)
-	}()
+	}
+}
+
+// locate reports whether a call acts on the node's disk, unlike one on a socket, a pipe or a log, and whether it acts
+// on a probe's file.
+func (t *syscallTrap) locate(c seccomp.Call) (onDisk, byProbe bool) {
+	if c.Number == syscall.SYS_SYNC {
+		return true, false
+	}
+	path, err := c.FilePath()
+	return err == nil && (t.disk.paths.contains(path) || isProbeFile(path)), isProbeFile(path)
+}
+
+// applyRules holds a call for as long as the fault rules demand, and returns the error that they inject, if any.
+func (t *syscallTrap) applyRules(l *seccomp.Listener, c seccomp.Call) syscall.Errno {
+	op := t.opBySyscall[c.Number]
+	e := t.engine.Load()
+	if !e.HasRulesFor(op) {
+		return 0
+	}
+	begin := time.Now()
+	onDisk, byProbe := t.locate(c)
+	if !onDisk {
+		return 0
+	}
+
+	call := faultfs.Call{Op: op, Own: !byProbe}
+	decide := e.Decide
+	if byProbe {
+		decide = e.DecideForProbe
+	}
+	d := decide(op, 0, begin.Sub(t.createdAt))
+	if call.Own {
+		t.counts[op].Begin(call, d)
+		defer t.counts[op].End(d, d.Errno)
+	}
+	switch {
+	case d.Hang:
+		t.delayCall(l, c.ID, begin.Add(100*365*24*time.Hour), func(e *faultfs.Engine) bool { return e.Hangs(op) })
+	case d.Delay > 0:
+		t.delayCall(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.HasRulesFor(op) })
+		if held := time.Since(begin); l.IsPending(c.ID) {
+			t.holds.Add(call, clock.MonotonicNow()-int64(held), held)
+		}
+	}
+	return d.Errno
+}
+
+// perform has the disk server perform a call. If done is false, the call must continue into the kernel.
+func (t *syscallTrap) perform(l *seccomp.Listener, c seccomp.Call) (errno syscall.Errno, done bool) {
+	if slices.Contains(seccomp.SyncfsCalls, c.Number) {
+		if onDisk, _ := t.locate(c); !onDisk || !l.IsPending(c.ID) {
+			return 0, false
+		}
+		return t.disk.syncfs(c.TID), true
+	}
+
+	if l.IsInterruptible() { // each signal would begin the fsync and its delay again
+		return 0, false
+	}
+	return t.disk.server.Load().Fsync(faultfs.InterceptedFsync{
+		TID: c.TID, FD: int(int32(c.Args[0])), DataOnly: c.Number == syscall.SYS_FDATASYNC,
+		IsPending: func() bool { return l.IsPending(c.ID) },
+	})
 }
 
 // delayCall blocks until the time end. It returns early if stillApplies is false for the current fault rules, or if the

@@ -50,8 +50,7 @@ func (r measureResult) meetsBoundOf(kind string) bool {
 			return r.atLeast("percent", requested("percent"))
 		}
 		if delay := requestedDelay(r.params); delay > 0 {
-			// Each quantile has its own baseline, and a busy host may have raised either.
-			return r.atLeast("p10_ns", delay) || r.atLeast("p50_ns", delay)
+			return r.atLeast("p50_ns", delay)
 		}
 	case "disk.rate":
 		return r.atMost("bytes_per_s", requested("limit_bytes_per_s"))

@@ -83,7 +83,7 @@ func startClusterOnDisk(t *testing.T, nodes int) *cluster.Cluster {
 // startClusterWith is like startCluster, with settings for kvserver and with functions that modify the cluster's
 // configuration.
 func startClusterWith(
-	t *testing.T, nodes int, settings map[string]string, change ...func(*cluster.Config),
+	t testing.TB, nodes int, settings map[string]string, change ...func(*cluster.Config),
 ) *cluster.Cluster {
 	t.Helper()
 	needs.Host(t, needs.Root)

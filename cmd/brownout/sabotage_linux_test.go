@@ -129,17 +129,20 @@ func TestLiveFaultRevertedByAnotherProcessIsNotVerified(t *testing.T) {
 			"undone .*n1's data changed to ",
 		},
 		{
-			"disk: tmpfs mounted over the data directory", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s",
+			"disk: tmpfs mounted over the data directory", "disk.delay: {on: n1, add: 5ms, provider: fuse}", "4s",
 			onceVerified,
 			func(p saboteur) error { return p.mountTmpfs("/data") }, "undone .*n1's data changed to tmpfs",
 		},
 		{
-			"disk: tmpfs mounted over the WAL before the fault", "disk.delay: {on: n1, op: fsync, add: 5ms}", "",
+			"disk: tmpfs mounted over the WAL before the fault", "disk.delay: {on: n1, add: 5ms, provider: fuse}", "",
 			beforeFault,
 			func(p saboteur) error { return p.mountTmpfs("/data/wal") },
 			"undone .*another mount: tmpfs .* at /data/wal",
 		},
-		{"disk: FUSE connection aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified, saboteur.abortFUSE, "fault f1"},
+		{
+			"disk: FUSE connection aborted", "disk.delay: {on: n1, add: 5ms, provider: fuse}", "4s",
+			onceVerified, saboteur.abortFUSE, "fault f1",
+		},
 		{
 			"disk: competing process killed", "disk.contend: {on: n1, rate: 100}", "4s", onceVerified,
 			func(p saboteur) error { return p.killByArg("_tenant") }, "undone .*helper process [0-9]+ has exited",

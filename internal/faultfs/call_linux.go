@@ -36,6 +36,18 @@ func (h *fileHandle) newCall(ctx context.Context, op Op, bytes int) Call {
 	if !ok || caller.Pid == 0 || (!hasRule && s.opt.Watcher == nil) {
 		return c
 	}
+
+	// A thread can have many asynchronous direct calls in flight. The kernel splits such a call only after a request of
+	// the largest size, less a page for an unaligned buffer.
+	direct := s.requestFlags.of(ctx)&unix.O_DIRECT != 0
+	endsCall := direct && bytes < maxWriteBytes-os.Getpagesize()
+	h.mu.Lock()
+	_, mayContinue := h.lastSyscalls[caller.Pid]
+	h.mu.Unlock()
+	if endsCall && !mayContinue {
+		return c
+	}
+
 	done, ok := threadIO.completedCalls(caller.Pid) // caller.Pid is a thread ID
 	ok = ok && (!hasRule || mayBeInReadOrWrite(int(caller.Pid)))
 	h.mu.Lock()
@@ -46,7 +58,8 @@ func (h *fileHandle) newCall(ctx context.Context, op Op, bytes int) Call {
 	}
 	id := syscallID{op, done}
 	c.Part = h.lastSyscalls[caller.Pid] == id
-	if c.Part {
+	if endsCall {
+		delete(h.lastSyscalls, caller.Pid)
 		return c
 	}
 	if h.lastSyscalls == nil {

@@ -150,7 +150,9 @@ func (c *connection) tryMarkIdle() bool {
 func (c *connection) startListener() {
 	c.idleListeners.Add(1)
 	c.updateAndTuneSysmon(func() { c.listenerCount++ })
+	sysmon.ReserveProc()
 	c.goroutines.Go(func() {
+		defer sysmon.ReleaseProc()
 		defer c.updateAndTuneSysmon(func() { c.listenerCount-- })
 		l := listener{connection: c, requestBuffer: requestBufferPool.Get().(*requestBuffer), lastYield: time.Now()}
 		defer requestBufferPool.Put(l.requestBuffer)

@@ -21,6 +21,7 @@ import (
 type sharedCounters struct {
 	epochNanos int64            // [Server.epoch] on CLOCK_MONOTONIC; set before the file is shared
 	waitingOps atomic.Int64     // operations that are being delayed now
+	lockingOps atomic.Int64     // see [Stats.Locking]
 	classes    [6]classCounters // indexed by opIndex
 }
 
@@ -81,12 +82,12 @@ func OpenCounters(pid, fd int) (*CounterReader, error) {
 	return r, nil
 }
 
-// Read returns [Stats.Waiting], and [Stats.Ops] without the fields Delays, Backings and Total. ok is false if the
-// server is in the middle of an update.
+// Read returns [Stats.Waiting], [Stats.Locking], and [Stats.Ops] without the fields Delays, Backings and Total. ok is
+// false if the server is in the middle of an update.
 func (r *CounterReader) Read() (st Stats, ok bool) {
 	defer runtime.KeepAlive(r)
 	c := r.counters
-	st = Stats{Ops: make(map[Op]OpStats, len(Ops)), Waiting: c.waitingOps.Load()}
+	st = Stats{Ops: make(map[Op]OpStats, len(Ops)), Waiting: c.waitingOps.Load(), Locking: c.lockingOps.Load()}
 	now := r.clock.Now()
 	for i, op := range Ops {
 		o := c.classes[i].counts()

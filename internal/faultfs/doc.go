@@ -7,6 +7,9 @@
 // Data, durability and errors are those of the backing file system: fsync and fdatasync are passed on, also for
 // directories, except with [Options.Lean].
 //
+// Operations that overlap on a local file system wait at the same time: fsyncs (fsync_linux.go), and direct and
+// asynchronous I/O (direct_linux.go). Buffered and appending writes of one file wait in turn, under the kernel's lock.
+//
 // The wait precedes the operation, so an fsync interrupted by kill -9 has not happened. A wait continues when the rules
 // change, as on a slow disk, unless they set [Rules.Release]. It ends at once if its caller is killed.
 //

@@ -18,9 +18,9 @@ type fileHandle struct {
 	node             *fuseNode
 	fd               int // valid until Release, which the kernel sends after the last operation
 	passthrough      bool
-	direct           bool // opened with O_DIRECT, which bypasses the kernel's page cache
-	nodeOwned        bool // the file belongs to the store under test, not to a probe that verifies a fault
-	openedByShell    bool // a shell opened the file for writing while the node started; see isShellWrite
+	flags, fuseFlags uint32 // the flags of the open(2), and of the reply to it
+	nodeOwned        bool   // the file belongs to the store under test, not to a probe that verifies a fault
+	openedByShell    bool   // a shell opened the file for writing while the node started; see isShellWrite
 	// exemptParts are the baseline speed limits of the [Volume] that do not apply to this file.
 	exemptParts Parts
 	openedPath  string // the file's path when it was opened
@@ -71,16 +71,18 @@ var (
 
 // newFileHandle returns a FUSE handle for f. The name of f must be its path below the root, because a file that is
 // being created is not yet in go-fuse's tree, which would otherwise give the path.
-func (n *fuseNode) newFileHandle(f *os.File) *fileHandle {
+func (n *fuseNode) newFileHandle(ctx context.Context, f *os.File, flags uint32) *fileHandle {
 	h := &fileHandle{
 		LoopbackFile: fs.NewLoopbackFileFromOS(f), node: n, fd: int(f.Fd()),
-		nodeOwned: isNodeFile(f.Name()),
+		nodeOwned: isNodeFile(f.Name()), openedByShell: n.server.isShellWrite(ctx, flags),
+		flags: flags, fuseFlags: n.server.fuseOpenFlags(flags),
 	}
 	h.exemptParts = exemptVolumeParts(f.Name())
 	h.openedPath = f.Name()
 	n.mu.Lock()
 	n.openFiles = append(n.openFiles, h)
 	n.mu.Unlock()
+	n.server.openNodes.countHandles(n, +1)
 	return h
 }
 
@@ -111,7 +113,8 @@ func (h *fileHandle) Read(ctx context.Context, buf []byte, off int64) (res fuse.
 		res = fuse.ReadResultData(flipBits(buf[:n], d.FlipBits))
 		return n, 0
 	})
-	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR means that the caller was killed
+	failedByRule := errno != 0 && errno != syscall.EINTR && !begun // EINTR means that the caller was killed
+	if failedByRule && h.flags&unix.O_DIRECT == 0 {
 		h.recordFailedRead(failedRead{e, off, off + int64(len(buf)), errno})
 	}
 	return res, errno
@@ -155,6 +158,12 @@ func (h *fileHandle) write(
 		n = uint32(max(w, 0))
 		return w, errnoOf(err)
 	})
+	if h.node.server.requestFlags.of(ctx) == writebackFlag {
+		h.node.writebacks.Add(1)
+	}
+	if errno == 0 {
+		errno = h.syncAfterWrite(ctx, call)
+	}
 	return n, errno
 }
 
@@ -182,32 +191,6 @@ func (s *Server) reserveSpace(call Call, fd int, size int64) syscall.Errno {
 		return syscall.ENOSPC
 	}
 	return 0
-}
-
-func (h *fileHandle) Fsync(ctx context.Context, flags uint32) syscall.Errno {
-	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
-	h.node.endCall(ctx)
-	return h.node.sync(ctx, h.nodeOwned, h.exemptParts, dataOnly, func() syscall.Errno {
-		if dataOnly {
-			return fs.ToErrno(unix.Fdatasync(h.fd))
-		}
-		return fs.ToErrno(unix.Fsync(h.fd))
-	})
-}
-
-// sync handles an fsync of this file or directory: it applies the fault rules, and updates the journal of unsynced
-// changes. f syncs the backing file.
-func (n *fuseNode) sync(
-	ctx context.Context, nodeOwned bool, exempt Parts, dataOnly bool, f func() syscall.Errno,
-) syscall.Errno {
-	call := Call{Op: Fsync, Name: "fsync", File: n.server.pathOf(n), Own: nodeOwned, exemptParts: exempt}
-	return n.server.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
-		if j := n.server.journal; j != nil {
-			return 0, j.sync(n.ino(), nodeOwned, dataOnly,
-				func(dirty bool) syscall.Errno { return n.server.syncOrSimulate(dirty, f) })
-		}
-		return 0, n.server.syncOrSimulate(true, f)
-	})
 }
 
 // Flush returns ENOSYS, after which the kernel stops sending the request. It would come with every close(2), and has
@@ -249,6 +232,7 @@ func (h *fileHandle) Release(ctx context.Context) syscall.Errno {
 	h.node.mu.Lock()
 	h.node.openFiles = slices.DeleteFunc(h.node.openFiles, func(o *fileHandle) bool { return o == h })
 	h.node.mu.Unlock()
+	h.node.server.openNodes.countHandles(h.node, -1)
 	if h.passthrough {
 		h.node.server.passthroughFiles.Add(-1)
 	}
@@ -269,11 +253,9 @@ type dirHandle struct {
 	node *fuseNode
 }
 
-func (d *dirHandle) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
-	path := d.node.childPath("")
-	return d.node.sync(ctx, isNodeFile(path), exemptVolumeParts(path), false, func() syscall.Errno {
-		return d.dirStream.Fsyncdir(ctx, flags)
-	})
+func (d *dirHandle) Releasedir(ctx context.Context, flags uint32) {
+	d.node.server.openNodes.countHandles(d.node, -1)
+	d.dirStream.Releasedir(ctx, flags)
 }
 
 // Readdirent returns the next directory entry, but omits the [TrashDir] directory. It also omits the files of

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -24,6 +25,13 @@ type fuseNode struct {
 
 	mu        sync.Mutex
 	openFiles []*fileHandle
+
+	numHandles int // guarded by the mutex of [openNodes]
+	// syncedThreads holds the IDs of the threads whose next fsync request belongs to a call that was served already.
+	// The value is true if that call is an [InterceptedFsync], and false if it is a synchronous write.
+	syncedThreads sync.Map
+	// These count the writes of dirty pages from a mapping: all of them, and those that are known to be synced.
+	writebacks, syncedWritebacks atomic.Uint64
 }
 
 var (
@@ -108,9 +116,15 @@ func (s *Server) performCall(
 		if errno := s.waitBeforeCall(ctx, call, d); errno != 0 {
 			return errno
 		}
+		if isAbandoned(ctx) {
+			return syscall.EINTR
+		}
 		now := time.Now()
 		c.delays.add(now.Sub(begin))
 		begin = now
+	}
+	if d.Delay == 0 {
+		s.logHold(call, begin, 0)
 	}
 	d.countPassed(call)
 	if d.Errno != 0 {
@@ -177,20 +191,23 @@ func (n *fuseNode) journalOf(name string) *journal {
 func (n *fuseNode) backingPath() string { return filepath.Join(n.RootData.Path, n.Path(n.Root())) }
 
 func (n *fuseNode) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	direct := flags&unix.O_DIRECT != 0
 	errno = n.server.handleMetadataCall(ctx, newPathCall("open", n.Path(n.Root())), func() (int, syscall.Errno) {
 		flags &^= unix.O_APPEND | fuse.FMODE_EXEC // the kernel supplies the offset of each write
 		path := n.Path(n.Root())                  // the path may have changed during a delay
-		fd, err := n.server.openBackingFile(path, int(n.server.backingFlags(flags)))
+		fd, err := n.server.openBackingFile(path, int(backingFlags(flags)))
 		if err != nil {
 			return 0, fs.ToErrno(err)
 		}
-		h := n.newFileHandle(os.NewFile(uintptr(fd), path))
-		h.direct, h.openedByShell, fh = direct, n.server.isShellWrite(ctx, flags), h
+		h := n.newFileHandle(ctx, os.NewFile(uintptr(fd), path), flags)
+		fh, fuseFlags = h, h.fuseFlags
 		return 0, 0
 	})
-	return fh, 0, errno
+	return fh, fuseFlags, errno
 }
+
+// backingFlags returns the flags with which to open a backing file. It removes O_DIRECT, which would need buffers that
+// are aligned for the backing device. It also removes O_SYNC and O_DSYNC, because an fsync follows each such write.
+func backingFlags(flags uint32) uint32 { return flags &^ (unix.O_DIRECT | unix.O_SYNC | unix.O_DSYNC) }
 
 // openBackingFile opens a path below the backing directory. It follows no symbolic links, because the user that runs
 // the store can create links and the server opens files as root.
@@ -222,7 +239,7 @@ func (n *fuseNode) Create(
 		var errno syscall.Errno
 		owner, _ := n.ownerContext(ctx)
 		create := func() (uint64, syscall.Errno) {
-			child, h, fuseFlags, errno = n.LoopbackNode.Create(owner, name, n.server.backingFlags(flags), mode, out)
+			child, h, fuseFlags, errno = n.LoopbackNode.Create(owner, name, backingFlags(flags), mode, out)
 			if errno != 0 {
 				return 0, errno
 			}
@@ -239,6 +256,9 @@ func (n *fuseNode) Create(
 		fh, errno = child.Operations().(*fuseNode).adoptHandle(ctx, h, n.childPath(name), flags, mode, out)
 		return 0, errno
 	})
+	if h, ok := fh.(*fileHandle); ok {
+		fuseFlags = h.fuseFlags
+	}
 	return child, fh, fuseFlags, errno
 }
 
@@ -248,7 +268,7 @@ func (n *fuseNode) Tmpfile(
 ) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	errno = n.server.handleMetadataCall(ctx, newPathCall("create", n.childPath("")), func() (int, syscall.Errno) {
 		var errno syscall.Errno
-		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, n.server.backingFlags(flags), mode,
+		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, backingFlags(flags), mode,
 			out); errno != 0 {
 			return 0, errno
 		}
@@ -259,6 +279,9 @@ func (n *fuseNode) Tmpfile(
 		fh, errno = child.Operations().(*fuseNode).adoptHandle(ctx, fh, n.childPath(""), flags, mode, out)
 		return 0, errno
 	})
+	if h, ok := fh.(*fileHandle); ok {
+		fuseFlags = h.fuseFlags
+	}
 	return child, fh, fuseFlags, errno
 }
 
@@ -281,9 +304,7 @@ func (n *fuseNode) adoptHandle(
 	if err != nil {
 		return nil, fs.ToErrno(err)
 	}
-	f := n.newFileHandle(os.NewFile(uintptr(duplicate), path))
-	f.direct, f.openedByShell = flags&unix.O_DIRECT != 0, n.server.isShellWrite(ctx, flags)
-	return f, 0
+	return n.newFileHandle(ctx, os.NewFile(uintptr(duplicate), path), flags), 0
 }
 
 // ownerContext returns the context to pass to go-fuse when it creates an entry in this directory. go-fuse makes the
@@ -327,6 +348,7 @@ func (n *fuseNode) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHand
 		ff |= fuse.FOPEN_CACHE_DIR
 	}
 	if h, ok := fh.(dirStream); ok {
+		n.server.openNodes.countHandles(n, +1)
 		return &dirHandle{h, n}, ff, 0
 	}
 	return fh, ff, 0

@@ -33,13 +33,3 @@ func (s *Server) syncOrSimulate(dirty bool, fsync func() syscall.Errno) syscall.
 	}
 	return 0
 }
-
-// backingFlags returns the flags with which to open a backing file. It removes O_DIRECT, which would need buffers that
-// are aligned for the backing device. With [Options.Lean] it also removes O_SYNC and O_DSYNC, for which the kernel
-// sends an fsync request after each write anyway.
-func (s *Server) backingFlags(flags uint32) uint32 {
-	if s.opt.Lean {
-		flags &^= unix.O_SYNC | unix.O_DSYNC
-	}
-	return flags &^ unix.O_DIRECT
-}

@@ -31,6 +31,7 @@ type Options struct {
 	Log           io.Writer     // destination of warnings; default os.Stderr
 	CacheTTL      time.Duration // lifetime of the kernel's name and attribute cache; default 1s
 	Watcher       *Watcher      // counts the store's calls, and blocks those that triggers select; may be nil
+	Holds         *HoldLog      // records how long each call was delayed; may be nil
 	PreviousStats Stats         // the last statistics of the previous mount, if a power loss ended it
 
 	// Lean selects low-overhead mode, which saves CPU time and disk I/O in runs that measure no latency. Nothing is
@@ -58,6 +59,11 @@ type Server struct {
 	root                   *os.File                      // backing directory
 	rootIno                uint64                        // inode number of the backing directory
 	tree                   fs.InodeEmbedder              // root of the FUSE node tree
+
+	device             uint64 // the device number of the mount
+	kernelCapabilities uint64 // the FUSE features that the kernel offers
+	openNodes          openNodes
+	requestFlags       flagRecorder
 
 	powerMu       sync.RWMutex                  // held for reading while the backing files are used
 	powerOff      bool                          // power was lost; guarded by powerMu
@@ -124,7 +130,7 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 		opt.Log = os.Stderr
 	}
 	opt.Passthrough = opt.Passthrough && opt.Volume == Volume{}
-	s := &Server{opt: opt, done: make(chan struct{})}
+	s := &Server{opt: opt, done: make(chan struct{}), openNodes: openNodes{byIno: map[uint64]*fuseNode{}}}
 	s.log = log.New(s, "slowfs: ", log.LstdFlags|log.Lmicroseconds)
 	release := make(chan struct{})
 	change := make(chan struct{})
@@ -161,7 +167,8 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	if err != nil {
 		return nil, errors.Join(err, CheckSupport())
 	}
-	tree := fs.NewNodeFS(root, s.nodeOptions())
+	s.requestFlags.RawFileSystem = fs.NewNodeFS(root, s.nodeOptions())
+	tree := &s.requestFlags
 	s.fuse, err = fuse.NewServer(tree, fmt.Sprintf("/dev/fd/%d", fd), s.mountOptions())
 	if err != nil {
 		// NewServer has closed fd
@@ -171,6 +178,8 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
 	s.conn.preferSingleListener = opt.Lean
+	s.kernelCapabilities = s.fuse.KernelSettings().Flags64()
+	s.device, _, _ = identifyFile(s.mountPoint) // without the device, fsyncs arrive as FUSE requests
 	if err := s.SetRules(Rules{}); err != nil {
 		return nil, errors.Join(err, unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
@@ -205,8 +214,9 @@ func mountFUSE(point string) (fd int, err error) {
 
 func (s *Server) mountOptions() *fuse.MountOptions {
 	return &fuse.MountOptions{
-		MaxWrite:      maxWriteBytes,
-		MaxBackground: 64,
+		MaxWrite:          maxWriteBytes,
+		MaxBackground:     256, // the limit on asynchronous reads and writes in flight
+		ExtraCapabilities: directIOCapabilities,
 		// With extended attributes, the kernel would query security.capability before every write.
 		DisableXAttrs: true,
 		// Only this server changes the backing files, so the kernel need not drop its cached pages whenever their times
@@ -282,7 +292,8 @@ func (s *Server) Stats() Stats {
 		Ops:     make(map[Op]OpStats, len(Ops)),
 		Waiting: s.counters.waitingOps.Load(), Killed: s.killedWaits.Load(), Released: s.releasedWaits.Load(),
 		Passthrough: s.passthroughFiles.Load(), Panics: s.panics.Load(),
-		Limits: s.engine.Load().limitStats(""), Misses: s.engine.Load().Misses(),
+		Locking: s.counters.lockingOps.Load(),
+		Limits:  s.engine.Load().limitStats(""), Misses: s.engine.Load().Misses(),
 	}
 	for i, op := range Ops {
 		o := s.counters.classes[i].stats(time.Since(s.epoch))

@@ -19,6 +19,8 @@ type Stats struct {
 	Panics      uint64         `json:"panics"`      // request handlers that panicked after a power loss
 	// files of the store whose last write is unsynced, and so could be torn
 	Unsynced int `json:"unsynced"`
+	// Locking counts the store's operations that are being delayed now, while the kernel may hold their file's lock.
+	Locking int64 `json:"locking,omitempty"`
 
 	Limits []LimitStats      `json:"limits,omitempty"`
 	Misses map[string][]Miss `json:"misses,omitempty"` // see [Engine.Misses]

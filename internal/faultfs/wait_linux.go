@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 	busyWaitTime = 70 * time.Microsecond
 	// killPollInterval is how often a wait checks whether its interrupted caller has been killed.
 	killPollInterval = 5 * time.Millisecond
+	// abandonPollInterval is the same for an intercepted call, whose caller can exit before the wait ends.
+	abandonPollInterval = 100 * time.Millisecond
 )
 
 // waitBeforeCall blocks until an operation may begin. It waits for a hang to end, for the operations queued ahead at a
@@ -47,9 +50,13 @@ func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) sysc
 		}
 	}
 	if d.Delay > 0 {
-		return w.waitUntil(time.Now().Add(d.Delay), nil)
+		return w.delay(call, d.Delay)
 	}
 	return 0
+}
+
+func (s *Server) logHold(call Call, began time.Time, held time.Duration) {
+	s.opt.Holds.Add(call, s.counters.epochNanos+int64(began.Sub(s.epoch)), held)
 }
 
 func farFuture() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) }
@@ -60,6 +67,21 @@ type waiter struct {
 	ctx      context.Context
 	release  chan struct{}
 	released bool
+}
+
+// delay holds a call for the given time, and records how long that took.
+func (w *waiter) delay(call Call, length time.Duration) syscall.Errno {
+	if call.Own && call.Op != Read && !isIntercepted(w.ctx) {
+		w.server.counters.lockingOps.Add(1)
+		defer w.server.counters.lockingOps.Add(-1)
+	}
+
+	began := time.Now()
+	errno := w.waitUntil(began.Add(length), nil)
+	if errno == 0 && !w.released {
+		w.server.logHold(call, began, time.Since(began))
+	}
+	return errno
 }
 
 // waitUntil waits until end. If stillApplies is not nil, the wait also ends when it returns false for the active rules.
@@ -85,6 +107,13 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 			interrupted = nil
 			pause = min(pause, killPollInterval)
 		}
+		if isAbandoned(w.ctx) {
+			w.server.killedWaits.Add(1)
+			return syscall.EINTR
+		}
+		if isIntercepted(w.ctx) {
+			pause = min(pause, abandonPollInterval)
+		}
 		t := time.NewTimer(pause)
 		select {
 		case <-t.C:
@@ -106,12 +135,21 @@ func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) sysca
 	return 0
 }
 
+var preciseSleepers atomic.Int32 // the number of goroutines in [SleepPreciselyUntil]
+
 // SleepPreciselyUntil sleeps until end with high precision, and blocks its thread meanwhile. end must be at most
 // [PreciseSleepWindow] away.
 func SleepPreciselyUntil(end time.Time) {
 	// Reduce the timer slack from 50 µs to 1 ns. The thread keeps this setting, which is harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
-	for left := time.Until(end) - busyWaitTime; left > 0; left = time.Until(end) - busyWaitTime {
+
+	// Concurrent busy loops would take the CPUs from the node.
+	busyWait := busyWaitTime
+	defer preciseSleepers.Add(-1)
+	if preciseSleepers.Add(1) > 1 {
+		busyWait = 0
+	}
+	for left := time.Until(end) - busyWait; left > 0; left = time.Until(end) - busyWait {
 		ts := unix.NsecToTimespec(int64(left))
 		_ = unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) // after EINTR the loop sleeps again
 	}

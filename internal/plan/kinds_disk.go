@@ -69,9 +69,14 @@ var diskKinds = []Kind{
 		Check:     checkDiskDelay,
 		Advice:    diskAdvice,
 		Providers: []string{"fuse", "seccomp", "dm-delay"},
-		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay",
-		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
-			"and measures how long it takes",
+		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay. Concurrent fsyncs, " +
+			"reads and direct writes wait at the same time, and a file can be written during its fsync. The " +
+			"provider `seccomp` holds the system call instead, on any disk. It is the default for etcd and " +
+			"kvserver if nothing else in the run needs slowfs",
+		Probe: "brownout times how long the node's own operations are held, and samples whether they also queue for " +
+			"a file's lock. A separate process performs the same operation on a small file in the node's data " +
+			"directory. Its latency decides if the node performs too few operations. For an fsync, it is compared " +
+			"with the latency of the host's disk at the same time",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
 		SelectorForm: OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
 			{

@@ -171,6 +171,19 @@ func (p *Plan) HurtsDisks() bool {
 	})
 }
 
+// OnlyDelaysFsyncs reports whether the plan affects disks, but only by delaying all fsyncs of a node, with a provider
+// that brownout may choose. Such a plan can run without slowfs.
+func (p *Plan) OnlyDelaysFsyncs() bool {
+	for _, f := range p.Faults {
+		delaysAllFsyncs := f.Kind == "disk.delay" && f.Params.String("op") == "fsync" &&
+			FineSelectorParam(f.Kind, f.Params) == ""
+		if SubsystemOf(f.Kind) == SubsystemDisk && (!delaysAllFsyncs || f.Provider != "") {
+			return false
+		}
+	}
+	return p.HurtsDisks() && !p.Target.Resources.LimitsDisk() && !p.HasFileTriggers()
+}
+
 // Values of [Target.Disk].
 const (
 	DiskSlowFS = "slowfs" // brownout's FUSE file system, which most disk faults need

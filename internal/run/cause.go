@@ -22,6 +22,15 @@ const (
 // deviation from the request was that the node restarted too late.
 const OnlyRestartLateKey = "only_restart_late"
 
+// Keys in [Fault.Measured] of a disk delay, which are set only if the node's operations queued for the lock of a file
+// that a delayed operation held. That wait was not requested.
+const (
+	LockWaitKey      = "lock_wait_ns"      // the mean wait for each delayed operation
+	MaxLockWaitKey   = "max_lock_wait_ns"  // the wait at the end of the longest queue
+	LockWaitShareKey = "lock_wait_percent" // the wait as a share of all latency that the fault added
+	LockBusyKey      = "lock_busy_percent" // the share of the time in which there was a queue
+)
+
 // Keys in [Fault.Measured] of a power loss, for the numbers of the store's files that kept a part of a write, and that
 // end in zeros.
 const (

@@ -27,6 +27,8 @@ const (
 	FileLimit      Reason = "host_file_limit" // a process reached the limit of open files that brownout inherited
 	HostPolicy     Reason = "host_policy"     // the host's security policy denied access to a process of the run
 	NodeEnded      Reason = "node_ended"      // a node exited unexpectedly
+	// DelayExceeded means that a node got more than the requested delay, and that the excess may explain a failure.
+	DelayExceeded Reason = "delay_exceeded"
 	// EndedEarly means that the run ended before its planned end.
 	EndedEarly Reason = "ended_early"
 	// TestbedLate means that brownout itself was starved of CPU time or stalled.
@@ -74,7 +76,7 @@ func Reasons() []Reason {
 		ExpectationUnsupported,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
-		LoginRefused, FileLimit, HostPolicy,
+		LoginRefused, FileLimit, HostPolicy, DelayExceeded,
 		RequestFailing,
 	}
 }

@@ -69,6 +69,7 @@ var (
 	kernelFsyncPatterns = stackPatterns{StackFsync, []string{
 		";do_fsync", ";vfs_fsync", "_sys_fsync;", "_sys_fdatasync;", "_sys_sync;", "_sys_syncfs;", "_sys_msync;",
 		"_sys_sync_file_range", ";ksys_sync", ";generic_write_sync",
+		";seccomp_do_user_notification", // brownout intercepts fsyncs before the kernel begins them
 	}}
 	kernelFilePatterns = stackPatterns{StackFile, []string{
 		";vfs_", ";do_sys_open", ";do_filp_open", ";path_openat", ";do_unlinkat", ";do_renameat", ";do_mkdirat",

@@ -362,7 +362,7 @@ func (s *session) newClusterServer() *livecluster.Server {
 }
 
 // diskConfig returns the disk setup for the nodes. slowfs, the FUSE file system that injects disk faults, adds latency.
-// By default it is therefore skipped if the store reports its own fsync latency and no disk fault is possible. On a
+// By default it is therefore skipped if the store reports its own fsync latency and no disk fault needs it. On a
 // cluster that may be kept running, a user can still inject a disk fault by hand.
 func (s *session) diskConfig() cluster.Disk {
 	reportsFsync := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
@@ -373,7 +373,7 @@ func (s *session) diskConfig() cluster.Disk {
 	if s.FileOps || s.Plan.HasFileTriggers() {
 		needs = needs.Watched()
 	}
-	slowfs := !reportsFsync || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles || s.needsSlowFSMetrics()
+	slowfs := !reportsFsync || s.Keep != nil || s.faultsNeedSlowFS() || needs.WatchFiles || s.needsSlowFSMetrics()
 	if d := s.Plan.Target.Disk; d == plan.DiskPlain || (d == "" && !slowfs) {
 		return faults.NeedsOnPlain(s.Plan.Faults)
 	}

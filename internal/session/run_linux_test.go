@@ -34,7 +34,7 @@ func TestDiskConfigUsesFaultInjectingFileSystemOnlyWhenNeeded(t *testing.T) {
 	}{
 		{name: "store reports its fsync latency", target: syncingTarget{}, fault: "net.delay", want: cluster.DiskPlain},
 		{name: "store does not report its fsync latency", target: plainTarget{}, fault: "net.delay", want: cluster.DiskAny},
-		{name: "plan has a disk fault", target: syncingTarget{}, fault: "disk.delay", want: slowFS},
+		{name: "plan has a disk fault", target: syncingTarget{}, fault: "disk.hang", want: slowFS},
 		{name: "cluster is kept running, so a user may add a disk fault", target: syncingTarget{}, fault: "net.delay", kept: true, want: cluster.DiskAny},
 		{name: "scenario requests slowfs", target: syncingTarget{}, fault: "net.delay", disk: plan.DiskSlowFS, want: cluster.DiskAny},
 		{name: "scenario requests the plain disk", target: plainTarget{}, fault: "net.delay", disk: plan.DiskPlain, want: cluster.DiskPlain},

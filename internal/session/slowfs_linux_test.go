@@ -5,6 +5,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/plan"
+	"brownout/internal/sys/seccomp"
 )
 
 // kvserver must run on slowfs whenever its own fsync metrics could mislead or do not cover what the run needs.
@@ -16,6 +17,9 @@ func TestKVServerUsesFUSEDiskOnlyWhenNeeded(t *testing.T) {
 	}{
 		{name: "a network fault", fault: "net.delay", expect: "p99(fsync) < 1s", plain: true},
 		{name: "a kill", fault: "process.kill", plain: true},
+		{name: "an fsync delay", fault: "disk.delay", plain: seccomp.Probe() == nil},
+		{name: "an fsync delay and an expectation on fsyncs", fault: "disk.delay", expect: "p99(fsync) < 1s"},
+		{name: "an fsync that hangs", fault: "disk.hang"},
 		{name: "a pause", fault: "process.pause"},
 		{name: "no WAL", fault: "net.delay", log: "bolt"},
 		{name: "an expectation on a slowfs metric", fault: "net.delay", expect: "max(disk.waiting) < 1"},
@@ -25,7 +29,7 @@ func TestKVServerUsesFUSEDiskOnlyWhenNeeded(t *testing.T) {
 			config: cluster.Config{Groups: []cluster.Group{{Target: syncingTarget{}}}},
 			Options: Options{Pair: tt.pair, Plan: &plan.Plan{
 				Target: plan.Target{Kind: "kvserver", Config: map[string]string{"log": tt.log}},
-				Faults: []plan.Fault{{Kind: tt.fault}},
+				Faults: []plan.Fault{{Kind: tt.fault, Params: plan.Params{"op": "fsync"}}},
 				Expect: []plan.Expectation{{Text: tt.expect}},
 			}},
 		}

@@ -60,17 +60,40 @@ type delaySamples struct {
 	Nodes           []delayNode
 }
 
-// A delayNode holds the latencies of one node's probe.
+// A delayNode holds the latencies of one node's probe, and the delays of the node's own operations.
 type delayNode struct {
 	Node         string
 	Baseline     latencyBaseline
 	Latencies    []time.Duration // of the operations that began and ended during a measurement
 	BeganEarlier []time.Duration // of the operations that only ended during a measurement
 	InFlight     time.Duration   // how long the current operation has been running
+
+	// Control holds the latencies of a concurrent probe on the host's disk, which no fault affects.
+	Control         []time.Duration
+	ControlBaseline latencyBaseline
+
+	Held         []time.Duration // how long the node's own operations were held
+	HeldBaseline latencyBaseline // the delay that other faults and the disk's latency had added before the fault
+	Queue        lockQueue
 }
 
 // A latencyBaseline is the latency of a probe before the fault.
 type latencyBaseline struct{ P10, P50 time.Duration }
+
+func baselineOf(latencies []time.Duration) latencyBaseline {
+	return latencyBaseline{P10: stats.Quantile(latencies, comparedQuantile), P50: stats.Quantile(latencies, 0.5)}
+}
+
+// currentBaseline returns the latency that the probe would have now without the fault: that of the control, plus what
+// the probe took longer than the control before the fault. A change of the host's disk thus cancels out.
+func (n delayNode) currentBaseline() latencyBaseline {
+	if len(n.Control) < minDelaySamples {
+		return n.Baseline
+	}
+	offset := max(n.Baseline.P10-n.ControlBaseline.P10, 0)
+	control := baselineOf(n.Control)
+	return latencyBaseline{P10: control.P10 + offset, P50: control.P50 + offset}
+}
 
 // noiseAt returns how much the disk's own latency may differ from one of its baseline quantiles.
 func (b latencyBaseline) noiseAt(quantile time.Duration) time.Duration {
@@ -92,15 +115,57 @@ func isVarying(d faultfs.Delay) bool { return d.Jitter > 0 || d.Trace != nil }
 // judgeDelay compares the latency that the fault added on each node with the requested delay.
 func judgeDelay(s delaySamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
-	var added, addedP10s []time.Duration
-	var baseline time.Duration
+	var judged []delayNode
+	allOwn := true
 	for _, n := range s.Nodes {
-		n.Latencies = s.latenciesDuringFault(n)
+		n, own := s.chooseEvidence(n)
 		if !s.matchesTracePrefix(n) {
 			s.judgeNode(&found, n)
 		}
+		judged = append(judged, n)
+		allOwn = allOwn && own
+	}
+	return found.Answer(s.summarize(judged, allOwn))
+}
 
+// chooseEvidence returns the latencies by which to judge a node. own reports whether they are the delays of the node's
+// own operations, which contain no noise of the disk. Otherwise they are the probe's.
+func (s delaySamples) chooseEvidence(n delayNode) (_ delayNode, own bool) {
+	n.Baseline = n.currentBaseline()
+	n.Latencies = s.latenciesDuringFault(n)
+	held := delayNode{Node: n.Node, Baseline: n.HeldBaseline, Latencies: n.Held, Queue: n.Queue}
+
+	// The provider times the node's operations itself, so the probe must not contradict it.
+	if len(n.Latencies) == 0 || s.isFasterThanDelay(n.Latencies, comparedQuantile) {
+		return n, false
+	}
+	// A longer delay than requested proves nothing, because another fault may select some of the node's files.
+	var found fault.Findings
+	s.judgeNode(&found, held)
+	tooShort := len(n.Held) >= minDelaySamples && !isVarying(s.Delay) && s.isFasterThanDelay(n.Held, 0.5)
+	if found.IsEmpty() || tooShort {
+		return held, true
+	}
+	return n, false
+}
+
+// isFasterThanDelay reports whether the q-quantile of total latencies is below that of the delay alone, which no noise
+// can explain.
+func (s delaySamples) isFasterThanDelay(latencies []time.Duration, q float64) bool {
+	shortest := scale(s.Delay.Quantile(q), 1-delayToleranceFraction) - s.samplingError(q, len(latencies))
+	return stats.Quantile(latencies, q) < shortest
+}
+
+// ownOpsKey is the key of a measured value that is true if the nodes' own operations decided, and not the probes.
+const ownOpsKey = "own_operations"
+
+// summarize returns the measured values and the message for the latencies that were judged.
+func (s delaySamples) summarize(nodes []delayNode, own bool) (map[string]any, string) {
+	var added, addedP10s []time.Duration
+	var baseline, tolerance time.Duration
+	for _, n := range nodes {
 		baseline = max(baseline, n.Baseline.P50)
+		tolerance = max(tolerance, s.tolerance(n.Baseline))
 		for _, latency := range n.Latencies {
 			added = append(added, latency-n.Baseline.P50)
 		}
@@ -109,17 +174,34 @@ func judgeDelay(s delaySamples, _ fault.Dose) (fault.Reading, fault.Answer, erro
 		}
 	}
 	if len(added) == 0 {
-		return found.Answer(map[string]any{"n": 0},
-			fmt.Sprintf("%s latency not measured (requested %s)", opName(s.Op), s.describeRequest()))
+		return map[string]any{"n": 0},
+			fmt.Sprintf("%s latency not measured (requested %s)", opName(s.Op), s.describeRequest())
 	}
 
+	// The baseline's median can exceed its p10 by more than the latencies during the fault vary.
 	p10 := slices.Min(addedP10s)
-	p50 := stats.Quantile(added, 0.5)
-	p99 := stats.Quantile(added, 0.99)
-	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(added)}
-	return found.Answer(values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s",
-		opName(s.Op), fault.FormatSigned(p50), s.describeRequest(), fault.FormatSigned(p10),
-		fault.FormatSigned(p99), len(added), fault.FormatDuration(baseline)))
+	p50 := max(stats.Quantile(added, 0.5), p10)
+	p99 := max(stats.Quantile(added, 0.99), p10)
+	values := map[string]any{"p10_ns": int64(p10), "n": len(added), ownOpsKey: own}
+
+	headline := fault.FormatSigned(p50)
+	if queue := longestQueue(nodes); queue.isEvident() {
+		wait := queue.addValues(values, s.Delay)
+		p50 += wait
+		p99 += queue.maxWait(s.Delay)
+		headline = fmt.Sprintf("%s with %s of lock wait", fault.FormatSigned(p50), fault.FormatDuration(wait))
+	} else if !isVarying(s.Delay) && p50 > max(p10, s.Delay.Add+tolerance) { // the median is mostly noise
+		headline = fault.FormatSigned(p10) + " at p10"
+	}
+	values["p50_ns"] = int64(p50)
+	values["p99_ns"] = int64(p99)
+
+	source := ", baseline " + fault.FormatDuration(baseline)
+	if own {
+		source = " of the node's own"
+	}
+	return values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d%s", opName(s.Op), headline,
+		s.describeRequest(), fault.FormatSigned(p10), fault.FormatSigned(p99), len(added), source)
 }
 
 // latenciesDuringFault returns the latencies of a node's operations during the fault. An operation that began before
@@ -189,7 +271,7 @@ func (s delaySamples) judgeLowerBound(found *fault.Findings, n delayNode) {
 	scatter := fromP10[minDelaySamples-1] - fromP10[0]
 
 	switch {
-	case n.p10() < scale(s.Delay.Add, 1-delayToleranceFraction): // no noise makes an operation faster than its delay
+	case s.isFasterThanDelay(n.Latencies, comparedQuantile):
 		found.Mismatch("%s: total latency is %s at p10, less than the delay alone (n=%d)", n.Node,
 			fault.FormatDuration(n.p10()), count)
 	case shortfall > maxShortfall:
@@ -301,6 +383,7 @@ func judgeDelayHeal(s delaySamples) (fault.Reading, fault.Answer, error) {
 
 	var values map[string]any
 	for _, n := range s.Nodes {
+		n.Baseline = n.currentBaseline()
 		values = map[string]any{"p10_ns": int64(n.addedP10()), "n": len(n.Latencies)}
 		if len(n.Latencies) == 0 {
 			return fault.AnswerNo(values, "%s: no probe %s completed (one has been blocked for %s)", n.Node,
@@ -314,7 +397,7 @@ func judgeDelayHeal(s delaySamples) (fault.Reading, fault.Answer, error) {
 
 	last := s.Nodes[len(s.Nodes)-1]
 	return fault.AnswerYes(values, "%s latency %s (p10, n=%d, baseline %s)", opName(s.Op),
-		fault.FormatDuration(last.p10()), len(last.Latencies), fault.FormatDuration(last.Baseline.P10))
+		fault.FormatDuration(last.p10()), len(last.Latencies), fault.FormatDuration(last.currentBaseline().P10))
 }
 
 // maxHealedLatency returns the highest latency at which a delay counts as healed, given the baseline latency.

@@ -2,6 +2,8 @@ package disk
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -9,13 +11,22 @@ import (
 	"brownout/internal/stats"
 )
 
-// A delayMeter verifies a disk delay by timing file operations on the node's own file system. It causes up to 20 small
-// writes and fsyncs per second, and five times as many during its baseline of a third of a second.
+// checkProbeInterval is the time between two probes while the nodes' own operations verify a fixed delay.
+const checkProbeInterval = 200 * time.Millisecond
+
+// A delayMeter verifies a disk delay by how long the node's own operations were held. A probe on the node's file system
+// checks that, and decides if the node performs too few operations.
 type delayMeter struct {
-	op        faultfs.Op
-	delay     faultfs.Delay
+	op    faultfs.Op
+	delay faultfs.Delay
+
+	// Each of these slices is empty, or has one element for each node.
 	probers   diskProbers
-	baselines []latencyBaseline // one for each prober
+	controls  diskProbers // probe the host's disk
+	observers []*delayObserver
+
+	baselines        []latencyBaseline // of the probers, and then of the controls
+	verifiedByOwnOps bool              // the result of the latest Measure
 	// windows are the time ranges in which Measure ran. Only operations in these ranges count.
 	windows         fault.Spans
 	wakeupLatencies []time.Duration // the host's wake-up latencies during the measurement
@@ -26,55 +37,110 @@ func newDiskDelayMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, er
 	if err != nil {
 		return nil, err
 	}
-	return newDelayMeter(b, site, diskOp(d), delay)
+	return newDelayMeter(b, site, d, delay)
 }
 
-func newDelayMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay) (fault.Meter, error) {
+func newDelayMeter(b *Bench, site fault.Site, d fault.Dose, delay faultfs.Delay) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
+
+	op := diskOp(d)
 	m := &delayMeter{op: op, delay: delay}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
 		// the preparatory write before each fsync would be delayed too, which would halve the number of samples
 		p.skipSetup = op == faultfs.All && isLong(delay)
 		m.probers = append(m.probers, p)
+
+		syncsData := (op == faultfs.Fsync || op == faultfs.All) && !p.skipSetup
+		if syncsData && n.Block() == "" && !n.OwnDisk() {
+			m.controls = append(m.controls, newProberAt(n, n.Dir(), faultfs.Fsync))
+		}
+		if !b.Idle {
+			m.observers = append(m.observers, &delayObserver{node: n, query: holdQueryOf(d)})
+		}
 	}
 	return m, nil
 }
 
+func (m *delayMeter) allProbers() diskProbers { return slices.Concat(m.probers, m.controls) }
+
 func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := m.probers.measureBaseline(ctx)
+	if fault.IsFastMode(ctx) { // a search syncs nothing to the host's disk
+		m.controls = nil
+	}
+	w, err := m.allProbers().measureBaseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	var all []time.Duration
-	for _, p := range m.probers {
-		took, _, _ := p.latencies(w)
-		if !isVarying(m.delay) { // a varying delay needs many samples, so its probers keep their short interval
-			p.slowDown()
-		}
-		m.baselines = append(m.baselines,
-			latencyBaseline{P10: stats.Quantile(took, comparedQuantile), P50: stats.Quantile(took, 0.5)})
-		all = append(all, took...)
+	for _, o := range m.observers {
+		o.takeBaseline(ctx, w.Length())
 	}
+
+	var all []time.Duration
+	for i, p := range m.allProbers() {
+		took, _, _ := p.latencies(w)
+		m.baselines = append(m.baselines, baselineOf(took))
+		if i < len(m.probers) {
+			all = append(all, took...)
+		}
+	}
+	m.paceProbes(false)
 	return fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(all, 0.5)), "n": len(all)}}, ctx.Err()
 }
 
-func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	from := time.Now()
-	wakeups := fault.StartWakeupProbe(false)
-	<-ctx.Done()
-	m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...)
-	m.windows.Extend(from, time.Now(), min(maxMeasurementGap, m.delay.Quantile(0.5)/4))
+// paceProbes makes the probes as rare as their role allows.
+func (m *delayMeter) paceProbes(verifiedByOwnOps bool) {
+	m.verifiedByOwnOps = verifiedByOwnOps
+	interval := slowProbeInterval
+	if verifiedByOwnOps {
+		interval = checkProbeInterval
+	}
+	for _, p := range m.controls {
+		p.setInterval(interval)
+	}
 
+	if isVarying(m.delay) { // a distribution needs more samples
+		interval /= slowProbeInterval / fastProbeInterval
+	}
+	for _, p := range m.probers {
+		p.setInterval(interval)
+	}
+}
+
+func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	m.observe(ctx)
 	s, err := m.samplesIn(m.windows)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	s.WakeupLatencies = m.wakeupLatencies
-	return fault.Judge(judgeDelay, s, d)
+
+	r, answer, err := fault.Judge(judgeDelay, s, d)
+	if verified := answer.Yes && r.Values[ownOpsKey] == true; verified != m.verifiedByOwnOps {
+		m.paceProbes(verified)
+	}
+	return r, answer, err
+}
+
+// observe collects samples until ctx ends, and adds that time to the meter's windows.
+func (m *delayMeter) observe(ctx context.Context) {
+	from := time.Now()
+	var observing sync.WaitGroup
+	defer observing.Wait()
+	for _, o := range m.observers {
+		observing.Go(func() { o.collectHolds(ctx) })
+		observing.Go(func() { o.sampleQueue(ctx) })
+	}
+	if !m.verifiedByOwnOps {
+		wakeups := fault.StartWakeupProbe(false)
+		defer func() { m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...) }()
+	}
+
+	<-ctx.Done()
+	m.windows.Extend(from, time.Now(), min(maxMeasurementGap, m.delay.Quantile(0.5)/4))
 }
 
 // samplesIn returns the latencies of the operations that ended within w.
@@ -94,12 +160,24 @@ func (m *delayMeter) samplesIn(w fault.Spans) (delaySamples, error) {
 				n.BeganEarlier = append(n.BeganEarlier, x.to.Sub(x.from))
 			}
 		}
+		if m.controls != nil {
+			n.Control, _, _ = m.controls[i].latencies(w) // without a control, the earlier baseline counts
+			n.ControlBaseline = m.baselines[len(m.probers)+i]
+		}
+		if m.observers != nil {
+			n.Held = m.observers[i].heldIn(w)
+			n.HeldBaseline = m.observers[i].baseline
+			n.Queue = m.observers[i].queue
+		}
 		s.Nodes = append(s.Nodes, n)
 	}
 	return s, nil
 }
 
 func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	if m.verifiedByOwnOps {
+		m.paceProbes(false)
+	}
 	from := time.Now()
 	fault.Sleep(ctx, baselineDuration)
 	s, err := m.samplesIn(fault.Spans{{From: from, To: time.Now()}})
@@ -109,14 +187,18 @@ func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return fault.JudgeHeal(judgeDelayHeal, s)
 }
 
-func (m *delayMeter) Close() error { m.probers.close(); return nil }
+func (m *delayMeter) Close() error { m.allProbers().close(); return nil }
 
 // Again prepares the meter for a repetition of its fault. It discards the earlier measurements, and shortens the probe
 // interval to repeatedFaultProbeInterval.
 func (m *delayMeter) Again() {
 	m.windows = nil
 	m.wakeupLatencies = nil
-	for _, p := range m.probers {
+	m.verifiedByOwnOps = false
+	for _, o := range m.observers {
+		o.queue = lockQueue{}
+	}
+	for _, p := range m.allProbers() {
 		p.setInterval(repeatedFaultProbeInterval)
 	}
 }

@@ -28,7 +28,7 @@ type hangMeter struct {
 func newHangMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	op := diskOp(d)
 	if each := d.Duration("each"); each > 0 {
-		return newDelayMeter(b, site, op, faultfs.Delay{Add: each})
+		return newDelayMeter(b, site, d, faultfs.Delay{Add: each})
 	}
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {

@@ -425,6 +425,9 @@ func (p *diskProber) setInterval(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.interval = d
+	if p.remote != nil {
+		p.remote.setInterval(d)
+	}
 }
 
 // latencies returns the durations of the operations that began and ended within w, and how long the current operation

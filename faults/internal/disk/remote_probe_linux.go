@@ -31,6 +31,9 @@ const (
 	fileEventBytes = 24
 )
 
+// intervalSuffix turns the name of a helper's log into that of the file with its current pause between operations.
+const intervalSuffix = ".interval"
+
 // FileProbeMain is the main function of "brownout _fileprobe". That is a disk probe in a separate process, for faults
 // that apply to processes (seccomp, cgroups) instead of a file system. The process exits with its sandbox.
 func FileProbeMain(args []string) int {
@@ -43,6 +46,7 @@ func FileProbeMain(args []string) int {
 	size := fs.Int("size", 64, "bytes of each operation")
 	busy := fs.Duration("busy", 0, "duration of each burst of direct I/O")
 	maxOps := fs.Int64("ops", 0, "maximum number of operations in each burst")
+	cost := fs.Bool("cost", false, "report the latency of appends with fdatasync, and exit")
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
@@ -50,6 +54,9 @@ func FileProbeMain(args []string) int {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "_fileprobe:", err)
 		return 1
+	}
+	if *cost {
+		return reportSyncCost(*file, log)
 	}
 	emit := func(e fileEvent) {
 		b, _ := binary.Append(nil, binary.NativeEndian, e) // cannot fail for a value of fixed size
@@ -62,10 +69,15 @@ func FileProbeMain(args []string) int {
 		node: "this", path: *file, op: faultfs.Op(*op), opBytes: 64, burstOps: 1, interval: *pace,
 		skipSetup: *bare,
 	}
+	intervalFile, _ := os.Open(*out + intervalSuffix) // without it, the pause stays the same
 	p.beforeOp = func() { emit(fileEvent{At: fault.Monotonic()}) }
 	p.classify = func(_ []byte, err error) any {
 		errno, _ := errors.AsType[syscall.Errno](err)
 		emit(fileEvent{eventOpFinished, fault.Monotonic(), int64(errno)})
+		var interval [8]byte
+		if _, err := intervalFile.ReadAt(interval[:], 0); err == nil {
+			p.setInterval(time.Duration(binary.NativeEndian.Uint64(interval[:])))
+		}
 		return nil
 	}
 	if err := p.run(context.Background()); err != nil {
@@ -78,10 +90,11 @@ func FileProbeMain(args []string) int {
 // A remoteProbe runs a disk probe in a helper process: either in the node's sandbox, under the target's seccomp filter,
 // or in a cgroup with an I/O limit.
 type remoteProbe struct {
-	node      *cluster.Node
-	name      string
-	pid       int
-	logOffset int64 // the number of bytes of the helper's log that have been read
+	node         *cluster.Node
+	name         string
+	pid          int
+	logOffset    int64 // the number of bytes of the helper's log that have been read
+	intervalFile *os.File
 	// set only if the helper runs in a cgroup of its own, where it does direct I/O on request
 	cgroupBench *fault.Bench
 	group       *cgroup.Group
@@ -108,6 +121,11 @@ func (r *remoteProbe) start(p *diskProber) (err error) {
 		}
 		return err
 	}
+
+	r.intervalFile, err = os.OpenFile(r.logPath()+intervalSuffix, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), fault.BaselineTimeout)
 	defer cancel()
 	r.pid, err = r.node.StartBeside(ctx, cluster.Command{Argv: []string{
@@ -115,6 +133,14 @@ func (r *remoteProbe) start(p *diskProber) (err error) {
 		"-pace", p.interval.String(), fmt.Sprintf("-bare=%v", p.skipSetup),
 	}})
 	return err
+}
+
+// setInterval changes the pause between the operations of a helper in the node's sandbox, from its next operation on.
+func (r *remoteProbe) setInterval(d time.Duration) {
+	if r.intervalFile != nil {
+		d = max(d, fastProbeInterval) // the helper's log has no other bound
+		_, _ = r.intervalFile.WriteAt(binary.NativeEndian.AppendUint64(nil, uint64(d)), 0)
+	}
 }
 
 // readEvents adds the helper's new log events to the prober.
@@ -169,6 +195,10 @@ func (r *remoteProbe) readEvents(p *diskProber) error {
 }
 
 func (r *remoteProbe) stop() {
+	if r.intervalFile != nil {
+		r.intervalFile.Close()
+		_ = os.Remove(r.intervalFile.Name())
+	}
 	switch {
 	case r.helper != nil:
 		r.helper.End()

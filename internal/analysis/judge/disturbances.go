@@ -474,6 +474,10 @@ func (j *judgement) markInconclusiveIfDisturbed(p expectation, e *run.Expectatio
 			return true
 		}
 	}
+	if f := j.lockWaitExcuse(p, e.Verdict); f.why != "" {
+		markInconclusive(e, f)
+		return true
+	}
 	if n, ok := j.starvationExcuse(p, e.Verdict); ok {
 		markHost(n)
 		markLoad(n.why)

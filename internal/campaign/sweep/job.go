@@ -93,8 +93,8 @@ func (d *Design) planJob(next []Trial, version string) (Job, error) {
 	if err != nil || !v.Control {
 		return j, err
 	}
-	hasDiskFaults := j.Plan.HurtsDisks()
-	if j.Plan, err = planWithoutFaults(sc, runSeed, version); err == nil && hasDiskFaults {
+	needsSlowFS := j.Plan.HurtsDisks() && !j.Plan.OnlyDelaysFsyncs()
+	if j.Plan, err = planWithoutFaults(sc, runSeed, version); err == nil && needsSlowFS {
 		// A fault-free control uses the same type of disk as the runs that it is compared with.
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}

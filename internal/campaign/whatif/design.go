@@ -73,7 +73,7 @@ func Design(original *plan.Plan, opt Options) (*plan.Plan, error) {
 	}
 	w.Metric = m.String()
 	w.Notes = append(timelineNotes(original, p.Faults), w.Notes...)
-	if !p.HurtsDisks() {
+	if !p.HurtsDisks() || p.OnlyDelaysFsyncs() {
 		p.Target.Disk = cmp.Or(p.Target.Disk, plan.DiskSlowFS)
 	}
 	w.Resources = resourcesToMeasure(&p)

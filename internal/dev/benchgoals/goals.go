@@ -24,6 +24,7 @@ var sideBySideGoals = []goal{
 	{"the same, PostgreSQL under sysbench", "TestbedCPU/sysbench_100", "ratio", atMost, 1, ""},
 	{"testbed ÷ nodes at 3000 operations/s", "TestbedCPU/kvserver_3000", "testbed/nodes", atMost, 0.4, ""},
 	{"the same, on slowfs", "TestbedCPU/kvserver_3000_slowfs", "testbed/nodes", atMost, 0.4, ""},
+	{"the same, with a disk.delay", "TestbedCPU/kvserver_3000_delay", "testbed/nodes", atMost, 0.4, ""},
 }
 
 // overheadGoals limit the CPU time, memory and throughput that brownout itself costs during a run.
@@ -31,7 +32,9 @@ var overheadGoals = []goal{
 	{"the testbed's CPU time ÷ the nodes'", "Overhead", "testbed/nodes", atMost, 0.4, ""},
 	{"throughput of a saturated Redis lost to request tracing", "Tracing/redis-server", "%lost", atMost, 3, ""},
 	{"the same, PostgreSQL", "Tracing/postgres", "%lost", atMost, 3, ""},
-	{"etcd's throughput on slowfs without a fault ÷ on the host's disk", "SlowFS", "fsync-ratio", atLeast, 0.95, ""},
+	{"saturated etcd before a planned disk.delay ÷ on a plain disk", "SlowFS", "delay-ratio", atLeast, 0.95, ""},
+	{"eight threads that write and sync one file, likewise", "SharedLog", "fuse-ratio", atLeast, 0.8, ""},
+	{"the same, with provider: seccomp", "SharedLog", "seccomp-ratio", atLeast, 0.8, ""},
 	{"peak memory of a run ten times as long", "LongRun/ten_times", "memory-ratio", atMost, 1.5, ""},
 	{"check of a whole run, for each operation", "LongRun/ten_times", "check-us/op", atMost, 5, ""},
 	{"ten minutes at 3000 operations/s, peak memory", "LongRun/ten_minutes", "peak-MB", atMost, 500, ""},

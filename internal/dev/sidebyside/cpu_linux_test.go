@@ -22,6 +22,7 @@ func BenchmarkTestbedCPU(b *testing.B) {
 		{"kvserver_100", nil},
 		{"sysbench_100", []needs.Need{needsPostgres, needs.Program("sysbench")}},
 		{"kvserver_3000", nil},
+		{"kvserver_3000_delay", nil},
 		{"kvserver_100_slowfs", nil},
 		{"kvserver_3000_slowfs", nil},
 	} {

@@ -63,6 +63,7 @@ var reasonTexts = map[run.Reason]string{
 	run.NodeEnded:              "a node exited, and no fault explains it",
 	run.FileLimit:              "a process ran out of open files",
 	run.DiskFull:               "the host's disk ran out of space",
+	run.DelayExceeded:          "a disk delay was longer than requested",
 	run.HostPolicy:             "the host's security policy denied an access",
 	run.EndedEarly:             "it ended early",
 	run.TestbedLate:            "brownout fell behind its schedule",

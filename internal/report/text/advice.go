@@ -29,6 +29,7 @@ var adviceByReason = map[run.Reason]string{
 	run.FileLimit: "raise the hard limit: ulimit -n 65536 in a root shell, or --ulimit nofile=65536 for a container",
 	run.DiskFull: "free space on the disk of the run directory, or use --out on a larger one; " +
 		"--dry-run shows the estimate",
+	run.DelayExceeded:        "use provider: seccomp, without file; for O_SYNC or io_uring, use fewer clients",
 	run.HostPolicy:           "allow the access that the verdict names, and run it again",
 	run.FaultUnmeasured:      "see the verdict for why the probe could not measure; run it again with no overlapping fault",
 	run.FaultOverlappedNoOps: "increase the fault's duration (for) or the load",

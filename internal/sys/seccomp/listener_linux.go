@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/sys/sysmon"
 	"brownout/internal/sys/unsupported"
 )
 
@@ -56,7 +57,10 @@ type response struct {
 }
 
 // A Listener receives the intercepted calls of all threads that have its filter.
-type Listener struct{ fd int }
+type Listener struct {
+	fd            int
+	interruptible bool
+}
 
 func seccomp(op, flags uintptr, arg unsafe.Pointer) (uintptr, error) {
 	r, _, errno := unix.Syscall(unix.SYS_SECCOMP, op, flags, uintptr(arg))
@@ -117,7 +121,8 @@ func Install(calls []int) (*Listener, error) {
 	prog := buildFilter(calls)
 	f := unix.SockFprog{Len: uint16(len(prog)), Filter: &prog[0]}
 	fd, err := seccomp(setModeFilter, flagNewListener|flagWaitKillable, unsafe.Pointer(&f))
-	if errors.Is(err, unix.EINVAL) {
+	interruptible := errors.Is(err, unix.EINVAL)
+	if interruptible {
 		fd, err = seccomp(setModeFilter, flagNewListener, unsafe.Pointer(&f))
 	}
 	if err != nil {
@@ -127,8 +132,11 @@ func Install(calls []int) (*Listener, error) {
 	// With this flag, the kernel runs the blocked thread on the listener's CPU immediately after a reply, which halves
 	// the cost of an interception.
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, fd, notifSetFlags, flagSyncWakeUp)
-	return &Listener{int(fd)}, nil
+	return &Listener{fd: int(fd), interruptible: interruptible}, nil
 }
+
+// IsInterruptible reports whether any signal interrupts a call that the listener has received, as before Linux 5.19.
+func (l *Listener) IsInterruptible() bool { return l.interruptible }
 
 // buildFilter returns a BPF program that sends the given system calls to the listener and allows all others.
 func buildFilter(calls []int) []unix.SockFilter {
@@ -148,8 +156,9 @@ func buildFilter(calls []int) []unix.SockFilter {
 // Serve passes every intercepted call to f, until no filtered thread is left or the listener is closed while idle. f
 // must answer each call with [Listener.Continue] or [Listener.Fail], immediately or later.
 func (l *Listener) Serve(f func(Call)) error {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	sysmon.ReserveProc()
+	defer sysmon.ReleaseProc()
+
 	// Poll first: on some kernels, a blocking receive does not return when the last filtered thread exits.
 	fds := []unix.PollFd{{Fd: int32(l.fd), Events: unix.POLLIN}}
 	for {
@@ -159,19 +168,29 @@ func (l *Listener) Serve(f func(Call)) error {
 			continue
 		case err != nil:
 			return fmt.Errorf("wait for system calls: %w", err)
+		case fds[0].Revents == unix.POLLERR: // a signal interrupted the kernel's check for calls
+			continue
 		case fds[0].Revents&unix.POLLIN == 0:
 			return nil
 		}
-		var n notification
-		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifRecv, uintptr(unsafe.Pointer(&n)))
-		switch errno {
-		case 0:
-			f(Call{ID: n.id, TID: int(n.pid), Number: int(n.nr), Args: n.args})
-		case unix.EINTR, unix.ENOENT: // interrupted, or the caller was killed meanwhile
-		default:
-			return fmt.Errorf("receive a system call: %w", errno)
+		c, ok, err := l.receive()
+		if err != nil {
+			return err
+		}
+		if ok {
+			f(c)
 		}
 	}
+}
+
+// receive returns the next call. ok is false if it was interrupted, or if its caller was killed.
+func (l *Listener) receive() (c Call, ok bool, err error) {
+	var n notification
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifRecv, uintptr(unsafe.Pointer(&n)))
+	if errno != 0 && errno != unix.EINTR && errno != unix.ENOENT {
+		return Call{}, false, fmt.Errorf("receive a system call: %w", errno)
+	}
+	return Call{ID: n.id, TID: int(n.pid), Number: int(n.nr), Args: n.args}, errno == 0, nil
 }
 
 // Continue lets the kernel execute a call.

@@ -20,6 +20,9 @@ var (
 	ReadCalls  = []int{unix.SYS_PREAD64, unix.SYS_READ, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2}
 )
 
+// FsyncCalls lists the calls that make one file durable.
+var FsyncCalls = []int{unix.SYS_FSYNC, unix.SYS_FDATASYNC}
+
 // SyncfsCalls lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.FilePath] does not apply
 // to it.
 var SyncfsCalls = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}

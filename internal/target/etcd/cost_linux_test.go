@@ -89,8 +89,9 @@ func BenchmarkCost(b *testing.B) {
 }
 
 // BenchmarkSlowFS measures etcd's put throughput on slowfs with no fault active, as a ratio to the throughput on the
-// host's disk. The clusters are loaded in rotation. "fsync" is slowfs as configured for a plan with no disk faults or
-// only fsync faults. "data" is slowfs as configured for a power.loss, for which it must see every write.
+// host's disk. The clusters are loaded in rotation. "fsync" is slowfs as configured for faults on fsyncs. "data" is
+// slowfs as configured for a power.loss, for which it must see every write. "delay" is the seccomp filter that replaces
+// slowfs if a plan only delays fsyncs.
 func BenchmarkSlowFS(b *testing.B) {
 	needs.Host(b, needs.Root, etcdBinary)
 	ctx := b.Context()
@@ -98,10 +99,11 @@ func BenchmarkSlowFS(b *testing.B) {
 		startSandboxed(b, ctx, "host", cluster.Config{Disk: cluster.DiskPlain}),
 		startSandboxed(b, ctx, "fsync", cluster.Config{Disk: cluster.DiskSlowFS, Passthrough: true}),
 		startSandboxed(b, ctx, "data", cluster.Config{Disk: cluster.DiskSlowFS, Keep: &faultfs.Keep{}}),
+		startSandboxed(b, ctx, "delay", cluster.Config{Disk: cluster.DiskPlain, Trap: []faultfs.Op{faultfs.Fsync}}),
 	}
 	ratios := map[string][]float64{}
 	for round := 0; b.Loop(); round++ {
-		var rates, costs [3]float64
+		var rates, costs [4]float64
 		for k := range clusters {
 			i := (k + round) % len(clusters)
 			rates[i], costs[i] = clusters[i].runLoad(b, ctx, []history.Kind{history.Put})

@@ -7,7 +7,7 @@ timeline:
   warmup: 1s
   baseline: 3s
   faults:
-    - {at: 0s, for: 4s, disk.delay: {on: n1, op: fsync, add: 50ms}}
+    - {at: 0s, for: 4s, disk.delay: {on: n1, op: fsync, add: 50ms, provider: fuse}}
     - {at: 5s, for: 8s, cpu.quota: {on: n1, of_demand: 70%, period: 200ms, provider: cgroup2}}
   recovery: 3s
 expect: [linearizable, no acknowledged write is lost]

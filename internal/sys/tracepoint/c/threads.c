@@ -3,6 +3,7 @@
 
 enum { RUNNING, RUNNABLE, THROTTLED, ASLEEP, DISK, LOCK, FAULT, RECLAIM, SYNC, READ, WRITE, FILE,
        RUNS, DISKS, LOCKS, SYNCS, READS, WRITES, FILES, BEHIND_OWN, BEHIND_GROUPS, BEHIND_OTHERS, BEHIND_IDLE };
+enum { TASK_INTERRUPTIBLE = 1, TASK_KILLABLE = 0x102 };
 enum { COUNTERS = 32, WAITER_BITS = 16 };
 enum { IDLE_GROUP = -1, NO_GROUP }; // other groups are stored as their number plus 1
 
@@ -118,11 +119,19 @@ INLINE u32 sleep_of(struct task_struct *task, struct thread *t, u32 state)
 		return ASLEEP;
 	if (in_memstall(task))
 		return FAULT;
+
+	// seccomp holds an intercepted fsync before sys_enter, and skips sys_enter if another process performs the call.
+	struct call call = call_in(task_pt_regs(task));
+	bool blocked = state == TASK_INTERRUPTIBLE || state == TASK_KILLABLE;
+	if (!t->call && blocked && class_of(call.number) == CALL_SYNC) {
+		change(t, &t->call, SYNC, ktime_get_ns());
+		t->sleep = DISK;
+	}
 	if (t->sleep) {
 		add(t, t->sleep + DISKS - DISK, 1);
 		return t->sleep;
 	}
-	return state & TASK_UNINTERRUPTIBLE && call_in(task_pt_regs(task)).number == -1 ? FAULT : ASLEEP;
+	return state & TASK_UNINTERRUPTIBLE && call.number == -1 ? FAULT : ASLEEP;
 }
 
 // blame charges a wait for the CPU to the group that had it.

@@ -1,0 +1,43 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestLockWaitExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
+	queue := func(maxWait int64, share, busy float64) map[string]any {
+		return map[string]any{
+			run.LockWaitKey: ms, run.MaxLockWaitKey: maxWait, run.LockWaitShareKey: share, run.LockBusyKey: busy,
+		}
+	}
+	const limit = "p50 in recovery < 5ms" // the puts take 10 ms
+	for _, tt := range []struct {
+		name, expect string
+		measured     map[string]any
+		closed       bool
+		want         run.Reason
+	}{
+		{"no queue", limit, nil, false, run.ExpectationMissed},
+		{"one long wait", limit, queue(6*ms, 10, 10), false, run.DelayExceeded},
+		{"many short waits", limit, queue(ms, 55, 10), false, run.DelayExceeded},
+		{"too little of either", limit, queue(4*ms, 45, 79), false, run.ExpectationMissed},
+		{"the backlog of an open loop", limit, queue(4*ms, 45, 80), false, run.DelayExceeded},
+		{"a closed loop has none", limit, queue(4*ms, 45, 100), true, run.ExpectationMissed},
+		{"another period", "p50 in baseline < 500us", queue(9*ms, 90, 100), false, run.ExpectationMissed},
+		{"met despite the queue", "p50 in recovery < 11ms", queue(9*ms, 90, 100), false, run.AllChecksPassed},
+	} {
+		j := newPassingJudgement(t, withParsedExpectation(t, tt.expect),
+			withRecordedEvent(run.Event{T: 4 * s, Type: run.FaultFired, Fault: "f1"}),
+			withHealedFault("disk.delay", run.EffectVerified, tt.measured))
+		j.res.Faults[0].Start = 4 * s
+		j.res.Faults[0].End = 8 * s
+		j.rec.plan.Load.Closed = tt.closed
+
+		j.decideVerdict()
+		if j.res.Reason != tt.want {
+			t.Errorf("%s: %s (%s), want %s", tt.name, j.res.Reason, j.res.Why, tt.want)
+		}
+	}
+}
