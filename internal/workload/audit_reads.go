@@ -58,7 +58,11 @@ func (c *caller) auditKey(a *attempt, until time.Duration) (history.Reply, bool)
 	key := a.req.Key
 	v := c.audit.versions
 	if v.rereadDue(key, c.clock.Now()) {
-		if rep := c.readBeforeWrite(a.slot, key, until); rep.Outcome != history.OK && !v.isStale(key) {
+		rep := c.readBeforeWrite(a.slot, key, until)
+		if errors.Is(rep.Err, ErrNotConnected) {
+			return rep, false
+		}
+		if rep.Outcome != history.OK && !v.isStale(key) {
 			if c.audit.recentlyFaulty() {
 				return rep, false
 			}

@@ -125,11 +125,11 @@ func (c *calibration) sample(ctx context.Context, n int) (throughputSample, []cl
 	for i, client := range c.clients[:n] {
 		workers.Go(func() {
 			// Spread the first requests over the warm-up, since they may have to open connections.
-			time.Sleep(sampleWarmUp * time.Duration(i) / time.Duration(n))
+			sleepFor(ctx, sampleWarmUp * time.Duration(i) / time.Duration(n))
 			tallies[i] = c.timeClient(ctx, client, began.Add(sampleWarmUp))
 			finished.Add(1)
 			for tallies[i].ok > 0 && finished.Load() < int64(n) {
-				c.send(client)
+				c.send(ctx, client)
 			}
 		})
 	}
@@ -152,18 +152,18 @@ func (c *calibration) sample(ctx context.Context, n int) (throughputSample, []cl
 // timeClient sends operations with one client. It counts those that start within a window, which opens with the first
 // reply after warmAt.
 func (c *calibration) timeClient(ctx context.Context, client Client, warmAt time.Time) (t clientTally) {
-	first := c.send(client)
+	first := c.send(ctx, client)
 	if errors.Is(first.Err, ErrConnectionLimit) {
 		return clientTally{explicitlyRefused: true}
 	}
 	t.mayBeRefused = c.pool.mayBeRefusal(first)
 	for time.Now().Before(warmAt) {
-		c.send(client)
+		c.send(ctx, client)
 	}
 
 	for began := time.Now(); t.elapsed < sampleWindow && ctx.Err() == nil; t.elapsed = time.Since(began) {
 		t.ops++
-		if c.send(client).Outcome == history.OK {
+		if c.send(ctx, client).Outcome == history.OK {
 			t.ok++
 		}
 	}
@@ -171,7 +171,7 @@ func (c *calibration) timeClient(ctx context.Context, client Client, warmAt time
 }
 
 // send sends the next operation of the mix.
-func (c *calibration) send(client Client) history.Reply {
+func (c *calibration) send(ctx context.Context, client Client) history.Reply {
 	c.mu.Lock()
 	row := c.stream.Next()
 	c.mu.Unlock()
@@ -181,7 +181,7 @@ func (c *calibration) send(client Client) history.Reply {
 		c.lastErr.Store(new(rep.Err))
 	}
 	if errors.Is(rep.Err, ErrNoResponse) {
-		time.Sleep(sampleWarmUp) // do not reconnect in a tight loop
+		sleepFor(ctx, sampleWarmUp) // do not reconnect in a tight loop
 	}
 	return rep
 }

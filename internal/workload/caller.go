@@ -158,12 +158,11 @@ func (c *caller) end(a *attempt, rep history.Reply) {
 }
 
 // sendWithRetries sends and records an attempt after [caller.begin], and retries as far as the retry policy allows.
-// It reports whether the store refused the client, which has then left the pool.
+// It reports whether the client has left the pool.
 func (c *caller) sendWithRetries(ctx context.Context, a *attempt) (retired bool) {
 	for retries := int(a.row.Op / history.RetryIDStep); ; retries++ {
 		c.send(a)
-		if c.wasRefused(ctx, a) {
-			c.handBack(a)
+		if c.retireIfUnusable(ctx, a) {
 			return true
 		}
 

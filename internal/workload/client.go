@@ -50,6 +50,12 @@ type Direct interface {
 	Resume(sent time.Time, written int, received []byte)
 }
 
+// A ConnectionChecker is a client that knows whether it has a connection.
+type ConnectionChecker interface {
+	// IsConnected returns false if the client would have to connect for its next operation. It does not block.
+	IsConnected() bool
+}
+
 // A Pinner is a client that can be bound to a node.
 type Pinner interface {
 	// Pin sends all further operations to the given node. The client still follows that node's redirects.
@@ -106,6 +112,8 @@ type Cluster struct {
 	// Extra is set for a client that the pool adds to its initial ones. Such a client does not retry after
 	// [ErrConnectionLimit], and reports [ErrNoResponse].
 	Extra bool
+	// DefersConnects is set for the extra clients of a large pool, which return [ErrNotConnected] after an outage.
+	DefersConnects bool
 
 	Workload string            // the workload's kind; "" for kv
 	Settings map[string]string // the workload's settings

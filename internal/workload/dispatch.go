@@ -20,7 +20,7 @@ type plannedOp struct {
 	due           time.Duration
 	dispatchDelay time.Duration // how long after its due time the operation was dispatched
 	clientWasFree bool          // a client was free when the operation was dispatched
-	handedBack    bool          // the store refused the connection of the first client that had the operation
+	handedBack    bool          // an earlier client had the operation, but no connection
 	paddedValue   string        // the value as it is sent; "" if it is not padded yet
 	resumed       *attempt      // if set, an attempt to continue; the other fields are unused
 }
@@ -40,7 +40,7 @@ type dispatcher struct {
 	freeSlots    []int        // the free base clients, longest idle first
 	freeExtras   []idleClient // the free extra clients, longest idle first
 	retiredSlots []int        // clients that have left the pool and are not closed yet
-	vacantSlots  []int        // slots without a client
+	vacantSlots  []int        // slots without a client, in descending order
 	limit        sizeLimit
 	lastQueuedAt time.Duration
 	size         int // current number of clients
@@ -102,15 +102,19 @@ func (d *dispatcher) offer(it plannedOp, shard int, now time.Duration) (slot int
 		s.queue = append(s.queue, it)
 		d.queuedOps++
 		d.maxQueued = max(d.maxQueued, int64(d.queuedOps))
-		select {
-		case d.clientNeeded <- struct{}{}:
-		default:
-		}
+		d.signalClientNeeded()
 	default:
 		d.dropped++
 	}
 	d.recordUsage(now)
 	return slot, free
+}
+
+func (d *dispatcher) signalClientNeeded() {
+	select {
+	case d.clientNeeded <- struct{}{}:
+	default:
+	}
 }
 
 func (d *dispatcher) freeClients() int { return len(d.freeSlots) + len(d.freeExtras) }
@@ -149,7 +153,7 @@ func (d *dispatcher) release(slot int, now time.Duration) (it plannedOp, queued 
 	return d.dequeueFor(slot, now)
 }
 
-// takeJob pairs a queued operation with a free client. There are both only after [dispatcher.retireRefused], or after
+// takeJob pairs a queued operation with a free client. There are both only after [dispatcher.retireBusy], or after
 // the limit was raised.
 func (d *dispatcher) takeJob(now time.Duration) (j job, ok bool) {
 	d.mu.Lock()
@@ -254,6 +258,15 @@ func (u *poolUsage) set(now time.Duration, busy, queued int64) {
 	u.queued = queued
 	u.Busy[i] = max(u.Busy[i], busy)
 	u.Queued[i] = max(u.Queued[i], queued)
+}
+
+// markAllBusy records that no client was available in the intervals that ended between since and now.
+func (u *poolUsage) markAllBusy(since, now time.Duration) {
+	current := u.advance(now)
+	for i := int(max(int64(since), 0) / u.IntervalNS); i < current; i++ {
+		u.AllBusyNS += u.IntervalNS - u.AllBusyNSPerInterval[i]
+		u.AllBusyNSPerInterval[i] = u.IntervalNS
+	}
 }
 
 // advance records the latest numbers of busy clients and queued operations up to the time now. It returns the index of

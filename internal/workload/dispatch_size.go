@@ -43,7 +43,7 @@ func (d *dispatcher) needsClient(now time.Duration) (wait time.Duration, needed 
 	defer d.mu.Unlock()
 	shard := d.nextShard()
 	canGrow := d.size < d.limit.clients && len(d.vacantSlots) > 0
-	if shard < 0 || !canGrow {
+	if shard < 0 || !canGrow || d.freeClients() > 0 {
 		return 0, false
 	}
 	return now - d.shards[shard].queue[0].due, true
@@ -84,9 +84,9 @@ func (d *dispatcher) noteSlowGrowth() {
 	}
 }
 
-// retireRefused takes the place of [dispatcher.release] for a client that the store has refused. It limits the pool to
-// the remaining clients. The client's operation, if one is given, returns to its queue.
-func (d *dispatcher) retireRefused(slot int, it *plannedOp, now time.Duration) {
+// retireBusy takes the place of [dispatcher.release] for a client that leaves the pool. The client's operation, if one
+// is given, returns to its queue.
+func (d *dispatcher) retireBusy(slot int, it *plannedOp, now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s := &d.shards[d.shardOf[slot]]
@@ -97,14 +97,22 @@ func (d *dispatcher) retireRefused(slot int, it *plannedOp, now time.Duration) {
 		})
 		s.queue = slices.Insert(s.queue, at, *it)
 		d.queuedOps++
+		d.usage.markAllBusy(it.due, now) // the store, not the pool's growth, caused this wait
+		d.signalClientNeeded()
 	}
-
-	// Idle clients may have no connection, and would then make the store's limit appear higher than it is.
 	d.retire(slot)
+	d.recordUsage(now)
+}
+
+// noteRefusal limits the pool to its other clients, because the store has refused one that is about to be retired.
+func (d *dispatcher) noteRefusal(now time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	// Idle clients may have no connection, and would then make the store's limit appear higher than it is.
 	for len(d.freeExtras) > 0 {
 		d.retireLongestIdle()
 	}
-	d.setLimit(min(d.size, d.limit.clients), run.LimitConnections, now)
+	d.setLimit(min(d.size-1, d.limit.clients), run.LimitConnections, now)
 	d.limit.needsHeadroom = true
 	d.noteBound()
 }
@@ -132,7 +140,8 @@ func (d *dispatcher) takeSurplus(now time.Duration) (slots []int) {
 func (d *dispatcher) vacate(slot int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.vacantSlots = append(d.vacantSlots, slot)
+	at, _ := slices.BinarySearchFunc(d.vacantSlots, slot, func(a, b int) int { return b - a })
+	d.vacantSlots = slices.Insert(d.vacantSlots, at, slot)
 }
 
 // reviseLimit applies the changes to a lowered limit that become due with time.

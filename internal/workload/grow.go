@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -19,10 +20,12 @@ const (
 	startPauseFactor = 3
 	// maxGrowthBatch limits the clients that a running load adds at the same instant.
 	maxGrowthBatch = 32
+	// maxReconnectingClients is the number of clients that may reconnect at once after an outage.
+	maxReconnectingClients = 256
 	// busyGrowthInterval is the pause after each new client while the generator is short of CPU time. Otherwise the
 	// handshakes would slow the nodes, which would call for still more clients.
 	busyGrowthInterval = 10 * time.Millisecond
-	// hostBoundWait is the wait for a client from which such slow growth is reported as a limit of the host.
+	// hostBoundWait is the rise of the wait for a client from which slow growth is reported as a limit of the host.
 	hostBoundWait = 100 * time.Millisecond
 )
 
@@ -39,10 +42,10 @@ func (p *pool) connectPace() connectPace {
 	return connectPace{batch: 4, interval: time.Millisecond}
 }
 
-// batchAfter returns how many clients to add if an operation has waited for the given time. A brief stall of the store
-// thus opens few connections, and a lasting one opens them as fast as operations become due.
-func (c connectPace) batchAfter(wait time.Duration) int {
-	return min(c.batch+int(wait/(2*c.interval)), maxGrowthBatch)
+// batchFor returns how many clients a running load adds at once, if the wait for a client has risen by the given time.
+// A brief stall or a draining backlog thus opens few connections, and a lasting slowdown as many as it needs.
+func (c connectPace) batchFor(rise time.Duration) int {
+	return min(1+int(rise/c.interval), maxGrowthBatch)
 }
 
 // maxSize returns the number of clients to which the pool may grow, and the reason for that limit.
@@ -51,6 +54,8 @@ func (p *pool) maxSize() (int, run.ClientLimit) {
 	switch {
 	case l.Closed || l.MaxClients == 0:
 		return l.Clients, run.LimitFixedPool
+	case p.connectionLimit > 0:
+		return p.connectionLimit, run.LimitConnections
 	case p.clientsArePrograms():
 		return max(l.Clients, min(len(p.clients), maxPrograms)), run.LimitHost
 	}
@@ -67,9 +72,12 @@ func (l *load) shardOf(key string) int {
 
 // growPool adds clients to the pool while operations wait for one, until ctx ends.
 func (l *load) growPool(ctx context.Context) {
+	const none = time.Duration(math.MaxInt64)
+	shortestWait := none // since the queue was last empty
 	for ctx.Err() == nil {
 		wait, needed := l.dispatcher.needsClient(l.clock.Now())
 		if !needed {
+			shortestWait = none
 			select {
 			case <-ctx.Done():
 			case <-l.dispatcher.clientNeeded:
@@ -77,20 +85,21 @@ func (l *load) growPool(ctx context.Context) {
 			continue
 		}
 
-		pause, err := l.addBatch(ctx, wait)
+		shortestWait = min(shortestWait, wait)
+		pause, err := l.addBatch(ctx, wait-shortestWait)
 		if err != nil && ctx.Err() == nil {
 			warn(fmt.Errorf("add a client: %w", err))
 			l.dispatcher.stopGrowth(l.clock.Now())
 		}
-		_ = sleepUntil(ctx, time.Now().Add(pause)) // the loop checks ctx
+		sleepFor(ctx, pause)
 	}
 }
 
-// addBatch adds the next few clients, and returns the pause before the next batch. wait is the age of the oldest
-// queued operation.
-func (l *load) addBatch(ctx context.Context, wait time.Duration) (pause time.Duration, err error) {
+// addBatch adds the next few clients, and returns the pause before the next batch. rise is how much the wait for
+// a client has grown.
+func (l *load) addBatch(ctx context.Context, rise time.Duration) (pause time.Duration, err error) {
 	pace := l.connectPace()
-	for range pace.batchAfter(wait) {
+	for range pace.batchFor(rise) {
 		if _, needed := l.dispatcher.needsClient(l.clock.Now()); !needed || l.refusals.isDeciding() {
 			break
 		}
@@ -100,7 +109,7 @@ func (l *load) addBatch(ctx context.Context, wait time.Duration) (pause time.Dur
 			return 0, err
 		}
 		if pause := l.pauseForCPUs(time.Since(began)); pause > 0 {
-			if wait >= hostBoundWait {
+			if rise >= hostBoundWait {
 				l.dispatcher.noteSlowGrowth()
 			}
 			return pause, nil
@@ -124,12 +133,13 @@ func (l *load) pauseForCPUs(startTime time.Duration) time.Duration {
 // addExtraClient adds one client and gives it the oldest queued operation. A built-in client connects as part of that
 // operation, so a slow link does not slow the pool's growth. A client program gets work only after it has started.
 func (l *load) addExtraClient(ctx context.Context) error {
-	c, err := l.dialExtra(ctx, l.clientsArePrograms())
+	slot := l.dispatcher.takeVacantSlot()
+	c, err := l.dialExtra(ctx, slot, l.clientsArePrograms())
 	if err != nil {
+		l.dispatcher.vacate(slot)
 		return err
 	}
 
-	slot := l.dispatcher.takeVacantSlot()
 	l.setClient(slot, c, l.newClientNumber())
 	if it, queued := l.dispatcher.add(slot, l.clock.Now()); queued {
 		l.spawnWorker(job{slot, it})
@@ -137,10 +147,11 @@ func (l *load) addExtraClient(ctx context.Context) error {
 	return nil
 }
 
-// dialExtra creates an extra client. If warm is set, it waits until the client is ready.
-func (p *pool) dialExtra(ctx context.Context, warm bool) (Client, error) {
+// dialExtra creates the extra client for a slot. If warm is set, it waits until the client is ready.
+func (p *pool) dialExtra(ctx context.Context, slot int, warm bool) (Client, error) {
 	to := p.spec.cluster(p.spec.Load.Endpoints)
 	to.Extra = true
+	to.DefersConnects = slot >= maxReconnectingClients
 	c, err := p.dialer.Dial(ctx, to)
 	if err != nil || !warm {
 		return c, err
@@ -164,7 +175,7 @@ func (p *pool) setClient(slot int, c Client, number int) {
 	}
 }
 
-// maintainPool closes the clients that the pool no longer wants, and starts the operations that refused clients have
+// maintainPool closes the clients that the pool no longer wants, and starts the operations that retired clients have
 // handed back. It runs on the dispatching goroutine, because the driver may be watching an idle client's sockets.
 func (l *load) maintainPool(d *readAhead, now time.Duration) {
 	for _, slot := range l.dispatcher.takeSurplus(now) {

@@ -157,13 +157,13 @@ func TestOutageIsNoConnectionLimitAndIdleClientsCloseAfterIt(t *testing.T) {
 }
 
 func TestSpareClientsConnectBeforeTheLoadAndLeaveHeadroom(t *testing.T) {
-	for maxConns, want := range map[int64]int{0: 300, 80: 84} {
+	for maxConns, want := range map[int64]int{0: 300, 80: 70} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &limitedServer{maxConns: maxConns, refuse: rejectConnection}
 			p := newGrowingPool(t, s, 1000)
 			p.connectSpares(t.Context(), 300*time.Millisecond)
-			if spares := int(s.conns.Load()); p.size != want || spares != want-16 {
-				t.Errorf("limit %d: %d clients with %d spare connections, want %d clients", maxConns, p.size, spares, want)
+			if conns := int(s.conns.Load()); p.size != want || conns != want {
+				t.Errorf("limit %d: %d clients with %d connections, want %d", maxConns, p.size, conns, want)
 			}
 		})
 	}

@@ -40,6 +40,7 @@ type pool struct {
 	dialer           Dialer
 	clients          []Client // indexed by slot; nil for a vacant slot
 	size             int      // the number of clients before and after a load; they occupy the first slots
+	connectionLimit  int      // the most clients that the store can take, if [pool.connectSpares] found that out
 	refusals         refusalDetector
 	readers          *readerPool
 	nextClientNumber atomic.Int64 // the next unused client number

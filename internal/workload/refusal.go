@@ -19,6 +19,10 @@ var (
 	ErrNoResponse = errors.New("no response")
 )
 
+// ErrNotConnected is the error with which an extra client gives up an unsent operation instead of connecting. After an
+// outage, thousands of clients would otherwise connect at once. The pool replaces the client at its own pace.
+var ErrNotConnected = errors.New("not sent: the client has no connection")
+
 // MarkError returns an error that has the text of err, and matches both err and mark.
 func MarkError(err, mark error) error { return markedError{err, mark} }
 
@@ -49,19 +53,34 @@ func (c *caller) wasRefused(ctx context.Context, a *attempt) bool {
 	return errors.Is(a.rep.Err, ErrConnectionLimit) || c.refusals.confirm(ctx, a, c.spec.Load.Timeout)
 }
 
-// handBack retires the client of a refused attempt, and queues the operation for another client. If the operation may
-// have had an effect, it is recorded instead.
+// retireIfUnusable removes the client of an attempt from the pool if it has no connection and should not open one.
+// It reports whether it did.
+func (c *caller) retireIfUnusable(ctx context.Context, a *attempt) bool {
+	switch {
+	case errors.Is(a.rep.Err, ErrNotConnected):
+		c.handBack(a)
+	case c.wasRefused(ctx, a):
+		c.dispatcher.noteRefusal(c.clock.Now())
+		c.handBack(a)
+	default:
+		return false
+	}
+	return true
+}
+
+// handBack retires the client of an attempt, and queues the operation for another client. If the operation may have had
+// an effect, it is recorded instead.
 func (c *caller) handBack(a *attempt) {
 	if a.rep.Outcome != history.Fail && !c.isRead(a.req.Kind) {
 		c.record(a)
-		c.dispatcher.retireRefused(a.slot, nil, c.clock.Now())
+		c.dispatcher.retireBusy(a.slot, nil, c.clock.Now())
 		return
 	}
 
 	c.audit.versions.noteOutcome(
 		&history.Op{Key: a.req.Key, Kind: a.req.Kind, Value: &a.row.Value, Outcome: history.Fail})
 	c.streak.end(a.streakNumber, a.call, !a.req.Kind.IsRead(), false)
-	c.dispatcher.retireRefused(a.slot, &plannedOp{row: a.row, due: a.due, handedBack: true}, c.clock.Now())
+	c.dispatcher.retireBusy(a.slot, &plannedOp{row: a.row, due: a.due, handedBack: true}, c.clock.Now())
 }
 
 // isRead reports whether operations of a kind have no side effects.

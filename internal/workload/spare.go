@@ -17,6 +17,8 @@ const (
 	spareTimeLimit = 10 * time.Second
 	// maxConcurrentStarts limits the client programs that start at the same time before the load.
 	maxConcurrentStarts = 4
+	// evictionDelay is how long it takes a client to notice that the server has closed its idle connection.
+	evictionDelay = 25 * time.Millisecond
 )
 
 // connectSpares grows the pool before the load starts, to the size that the load needs at the given latency. Under a
@@ -32,21 +34,61 @@ func (p *pool) connectSpares(ctx context.Context, latency time.Duration) {
 	want := min(limit, int(p.spec.Rate*latency.Seconds()))
 	for end := time.Now().Add(spareTimeLimit); p.size < want && time.Now().Before(end); {
 		batch, err := p.connectExtras(ctx, min(p.size, want-p.size))
-		connected := len(batch)
-		if canRead {
-			batch = p.keepServed(batch, read)
-		}
 		for _, c := range batch {
 			p.setClient(p.size, c, p.newClientNumber())
-			p.refusals.established[p.size] = canRead
 			p.size++
 		}
 
-		if err != nil || len(batch) < connected {
-			p.shrinkTo(max(p.spec.Load.Clients, withHeadroom(p.size)))
+		if canRead {
+			p.sendWithAll(ctx, read)
+		}
+		if !p.keepConnected(ctx, canRead) || err != nil {
 			return
 		}
 	}
+}
+
+// sendWithAll sends a request with each client, and notes which of them the store serves.
+func (p *pool) sendWithAll(ctx context.Context, req history.Request) {
+	var sending sync.WaitGroup
+	for slot, c := range p.clients[:p.size] {
+		sending.Go(func() { p.refusals.established[slot] = !p.mayBeRefusal(p.doWithTimeout(c, p.clock.Now(), req)) })
+		p.pauseAfter(ctx, slot)
+	}
+	sending.Wait()
+}
+
+// keepConnected reports whether the store holds a connection for every client. If not, it shrinks the pool. Some
+// servers, such as nginx, admit a client beyond their limit by closing the connection of another. wereTested is set
+// after [pool.sendWithAll].
+func (p *pool) keepConnected(ctx context.Context, wereTested bool) bool {
+	sleepFor(ctx, evictionDelay)
+	base := p.spec.Load.Clients
+	lost := 0
+	for slot, c := range p.clients[:p.size] {
+		checker, canCheck := c.(ConnectionChecker)
+		wasRefused := wereTested && !p.refusals.established[slot]
+		if wasRefused || (canCheck && !checker.IsConnected()) {
+			lost++
+			if slot >= base {
+				closeAll(p.clients[slot : slot+1])
+			}
+		}
+	}
+	if lost == 0 {
+		return true
+	}
+
+	// A few losses may be chance, and a server that keeps no connections open shows no limit.
+	connected := p.size - lost
+	foundLimit := lost > p.size/16 && connected > base
+	withoutClosed(p.clients[:p.size])
+	clear(p.refusals.established)
+	p.shrinkTo(max(base, withHeadroom(connected)))
+	if foundLimit {
+		p.connectionLimit = p.size
+	}
+	return false
 }
 
 // shrinkTo closes all but the first size clients. No load may be running.
@@ -68,21 +110,6 @@ func (p *pool) harmlessRead() (_ history.Request, ok bool) {
 	return history.Request{}, false
 }
 
-// keepServed sends a request with each client. It returns the clients that the store serves, and closes the others.
-func (p *pool) keepServed(clients []Client, req history.Request) []Client {
-	var sending sync.WaitGroup
-	for i, c := range clients {
-		sending.Go(func() {
-			if p.mayBeRefusal(p.doWithTimeout(c, p.clock.Now(), req)) {
-				closeAll(clients[i : i+1])
-			}
-		})
-		p.pauseAfter(i)
-	}
-	sending.Wait()
-	return withoutClosed(clients)
-}
-
 // connectExtras creates n extra clients and waits until they are ready. With an error, it returns fewer.
 func (p *pool) connectExtras(ctx context.Context, n int) ([]Client, error) {
 	var connecting errgroup.Group
@@ -94,23 +121,24 @@ func (p *pool) connectExtras(ctx context.Context, n int) ([]Client, error) {
 	for i := range clients {
 		connecting.Go(func() (err error) {
 			if err = ctx.Err(); err == nil {
-				clients[i], err = p.dialExtra(ctx, true)
+				clients[i], err = p.dialExtra(ctx, p.size+i, true)
 			}
 			return err
 		})
-		p.pauseAfter(i)
+		p.pauseAfter(ctx, i)
 	}
 	err := connecting.Wait()
 	return withoutClosed(clients), err
 }
 
 // pauseAfter keeps a loop over clients at the pool's [connectPace]. i is the loop's index.
-func (p *pool) pauseAfter(i int) {
+func (p *pool) pauseAfter(ctx context.Context, i int) {
 	if pace := p.connectPace(); (i+1)%pace.batch == 0 {
-		time.Sleep(pace.interval)
+		sleepFor(ctx, pace.interval)
 	}
 }
 
+// withoutClosed moves the open clients to the front of the slice, and returns that part.
 func withoutClosed(clients []Client) []Client {
 	return slices.DeleteFunc(clients, func(c Client) bool { return c == nil })
 }

@@ -148,3 +148,8 @@ func sleepUntil(ctx context.Context, t time.Time) error {
 		return nil
 	}
 }
+
+// sleepFor waits for d, or until ctx ends.
+func sleepFor(ctx context.Context, d time.Duration) {
+	_ = sleepUntil(ctx, time.Now().Add(d)) // the caller's loop checks ctx
+}

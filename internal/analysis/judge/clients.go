@@ -259,10 +259,14 @@ func (rec *record) poolBound() run.ClientLimit {
 
 // poolSize returns the number of clients of the full pool.
 func (rec *record) poolSize() int {
-	if rec.poolBound() == "" {
-		return rec.plan.Load.PoolSize()
+	load := rec.testbed.load
+	if rec.poolBound() != "" {
+		return load.Pool.Clients
 	}
-	return rec.testbed.load.Pool.Clients
+	if grows := rec.plan.Load.MaxClients > 0; grows && load != nil && load.MaxInFlight > 0 {
+		return max(int(load.MaxInFlight), rec.plan.Load.Clients)
+	}
+	return rec.plan.Load.PoolSize()
 }
 
 // poolCouldNotGrow reports whether the store or the host limited the pool, so that more clients are no remedy.

@@ -96,21 +96,26 @@ const (
 	maxBackoff = 100 * time.Millisecond
 )
 
+// maxWaitBeforeConnect is how long an extra client may have waited for a node, and still connect to it. After a longer
+// wait, many others are about to do the same.
+const maxWaitBeforeConnect = 100 * time.Millisecond
+
 // warmupStepTimeout limits each leader lookup and each connection attempt before the load starts.
 const warmupStepTimeout = 2 * time.Second
 
 // A Client implements [workload.Client] for any target.
 type Client struct {
-	caller        Caller
-	opener        Opener // the same value as caller if it implements [Opener], and otherwise nil
-	shared        *sharedState
-	releaseShared func()           // drops this client's reference to shared
-	discovery     *leaderDiscovery // nil if the leader cannot be queried and must be guessed
-	endpoints     []workload.Endpoint
-	membership    membership
-	direct        directClient
-	shardOf       func(key string) int
-	isExtra       bool // see [workload.Cluster.Extra]
+	caller         Caller
+	opener         Opener // the same value as caller if it implements [Opener], and otherwise nil
+	shared         *sharedState
+	releaseShared  func()           // drops this client's reference to shared
+	discovery      *leaderDiscovery // nil if the leader cannot be queried and must be guessed
+	endpoints      []workload.Endpoint
+	membership     membership
+	direct         directClient
+	shardOf        func(key string) int
+	isExtra        bool // see [workload.Cluster.Extra]
+	defersConnects bool // see [workload.Cluster.DefersConnects]
 
 	homeIndex         int  // index of the endpoint to try first
 	roundRobin        bool // set for "endpoints: round_robin"
@@ -123,6 +128,11 @@ type Client struct {
 	// timed out. This applies only while the old leader still claims to lead.
 	mayStayWithOldLeader bool
 	stayingWithOldLeader bool // the client still uses the old leader after a failover
+
+	// connectBy is the time until which an extra client may connect for its current operation. It may not connect at
+	// all after an operation that got no response.
+	connectBy     time.Time
+	gotNoResponse bool
 
 	redirected bool        // the latest attempt ended in a redirect; used only for round-robin routing
 	failedAt   []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
@@ -203,8 +213,12 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	if c.callerRoutes {
 		return c.sendUnrouted(ctx, deadline, req)
 	}
+	if c.defersConnects {
+		c.connectBy = time.Now().Add(maxWaitBeforeConnect)
+	}
 	var retryStats history.Reply
 	reply := c.sendWithRetries(ctx, deadline, req, &retryStats)
+	c.gotNoResponse = errors.Is(reply.Err, workload.ErrNoResponse)
 	if retryStats.Refusal != nil {
 		reply.SendCount = retryStats.SendCount
 		reply.Refusal = retryStats.Refusal
@@ -288,6 +302,9 @@ func (c *Client) routeAndSend(
 		if addr, err = c.route(ctx, deadline, shard, routed); err != nil {
 			return Attempt{}, err
 		}
+		if c.wouldJoinConnectionStorm(addr) {
+			return Attempt{Result: Refused, Err: workload.ErrNotConnected, From: addr}, nil
+		}
 	}
 	for redirects := 0; ; redirects++ {
 		var err error
@@ -313,6 +330,22 @@ func (c *Client) routeAndSend(
 		}
 		addr = a.To
 	}
+}
+
+// wouldJoinConnectionStorm reports whether an extra client must leave it to the pool to connect to a node. Attempts to
+// reach a node that is down are already rate limited.
+func (c *Client) wouldJoinConnectionStorm(addr string) bool {
+	if !c.defersConnects || c.opener == nil {
+		return false
+	}
+	followsOutage := c.gotNoResponse || time.Now().After(c.connectBy)
+	return followsOutage && !c.opener.IsOpen(addr) && !c.shared.isDown(addr)
+}
+
+// IsConnected implements [workload.ConnectionChecker]. A client program counts as connected.
+func (c *Client) IsConnected() bool {
+	isOpen := func(e workload.Endpoint) bool { return c.opener.IsOpen(e.Addr) }
+	return c.opener == nil || slices.ContainsFunc(c.endpoints, isOpen)
 }
 
 // open connects to a node unless the client is already connected to it.

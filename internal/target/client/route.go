@@ -19,12 +19,13 @@ const recheckInterval = 250 * time.Millisecond
 func (c *Client) knownRoute(shard int, req history.Request, opener Opener) string {
 	addr := c.leaders[shard]
 	d := c.discovery
+	knowsNoLeader := addr == "" && c.suspectLeaders[shard].addr == ""
 	switch {
 	case !c.followsLeader:
 		return c.endpoints[c.nextEndpoint()].Addr
 	case d == nil:
 		return c.guessLeader(shard, req)
-	case c.followersRedirect && addr == "" && c.suspectLeaders[shard].addr == "":
+	case c.followersRedirect && knowsNoLeader && !c.isExtra: // an extra client may start while its home node is down
 		return c.endpoints[c.homeIndex].Addr
 	}
 	// Keep using the leader only while the connection is open, because a new connection may reach a node that has
@@ -49,6 +50,9 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 	d := c.discovery
 	if c.recheckRoles {
 		d.refresh(recheckInterval)
+	}
+	if c.isExtra { // keep the claims fresh, so that the next new clients need not wait for a reply
+		d.refresh(maxClaimAge / 4)
 	}
 	addr, err := d.findLeader(ctx, deadline, shard, c.suspectLeaders[shard])
 	if errors.Is(err, ErrNoRoles) {

@@ -70,6 +70,13 @@ func (s *sharedState) open(ctx context.Context, c Opener, addr string, deadline 
 	return err
 }
 
+func (s *sharedState) isDown(addr string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, down := s.downNodes[addr]
+	return down
+}
+
 // newPooledLeaderQuery returns a function that queries nodes for the leader through dedicated callers. The callers are
 // pooled, so that their connections are reused.
 func (s *sharedState) newPooledLeaderQuery(newAsker func() (LeaderQuerier, error)) leaderQueryFunc {
