@@ -158,6 +158,13 @@ type Ops struct {
 
 	// Aborts counts the transactions that were rolled back after a conflict. They count neither as OK nor as errors.
 	Aborts int64 `json:"aborts,omitempty"`
+
+	// Dropped counts the operations in Fail that a load tool never sent. In Response, they are slower than the timeout
+	// and than all other operations, so a percentile that equals Response.Max is only a lower bound.
+	Dropped int64 `json:"dropped,omitempty"`
+	// NotMeasured is set if no summary of the load tool lies wholly in the interval. The counts, the rate and the mean
+	// are then unknown.
+	NotMeasured bool `json:"not_measured,omitempty"`
 }
 
 // All returns the number of operations.

@@ -28,7 +28,12 @@ const (
 	maxMedianCV = 0.60
 	maxDrift    = 0.50 // limit on the change of the buckets' trend line from start to end, relative to their mean
 	minBuckets  = 4
+
+	minBucketWidth = int64(250 * time.Millisecond)
 )
+
+// MinSteadyTime is the length in ns of the shortest period that [CheckSteadyState] can assess.
+const MinSteadyTime = minBuckets * minBucketWidth
 
 // CheckSteadyState reports whether the throughput and median latency of the load due in [start, end) neither vary nor
 // drift. If ok is false, why gives the measurement that exceeded its limit. Too few operations or too short an interval
@@ -37,7 +42,7 @@ const (
 // Variation is the coefficient of variation over windows (Georges, Buytaert and Eeckhout 2007), less the counting noise
 // of random arrivals. A trend test detects drift.
 func CheckSteadyState(samples Samples, start, end int64) (ok bool, why string) {
-	width := min(max((end-start)/8, int64(250*time.Millisecond)), int64(time.Second))
+	width := min(max((end-start)/8, minBucketWidth), int64(time.Second))
 	n := int((end - start) / width)
 	if n < minBuckets {
 		return false, fmt.Sprintf("%v is too short to assess (at least %v)", time.Duration(end-start),

@@ -20,6 +20,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -43,20 +44,30 @@ func Run(fsys fs.FS, opt Options) (run.Diagnosis, error) {
 func RunWithTable(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 	fsys = OperatorView(fsys)
 	load := run.Span{Start: math.MaxInt64, End: math.MinInt64}
+	needsSamples := false
 	for op := range table.All() {
-		load = run.Span{Start: min(load.Start, op.Due), End: max(load.End, op.Due)}
+		at := opstats.TimeOf(op)
+		load = run.Span{Start: min(load.Start, at), End: max(load.End, at)}
+		needsSamples = needsSamples || op.Kind == history.IntervalMean || op.DroppedByTool()
 	}
 	if table.Len() == 0 {
 		load = run.Span{}
 	}
-	if timed := readTimedRoundTrips(fsys, table, load); timed != nil {
-		defer timed.Close()
-		table = timed
+
+	var tool *toolLoad
+	if needsSamples {
+		tool = readToolLoad(fsys, table)
+		defer tool.roundTrips.Close()
+		table = tool.samples(load)
+		defer table.Close()
 	}
+
 	if load.Length() > longRunThreshold {
-		return diagnoseLongRun(fsys, table, load, opt)
+		return diagnoseLongRun(fsys, table, tool, load, opt)
 	}
-	return readRun(fsys, table, load).Diagnose(opt)
+	o := readRun(fsys, table, load)
+	o.tool = tool
+	return o.Diagnose(opt)
 }
 
 // Diagnose returns the bottleneck of a run, its slowdowns and their causes.
@@ -161,10 +172,12 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 	d := run.Diagnosis{BlackBox: o.blackbox, Suspects: []run.Suspect{}, Answer: run.AnswerNoSlowdown}
 	d.Text = "no operations to diagnose"
 	o.addStages(slow, whole)
+	o.useToolMetrics(whole)
 	var worst *finding
 	var worstRank float64
 	distortion := ""
 	for _, f := range slow {
+		o.useToolMetrics(f)
 		t := o.explainFinding(f)
 		if why := o.externalDistortion(f, t.Suspects); why != "" {
 			distortion = why

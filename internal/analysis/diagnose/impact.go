@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sort"
 
+	"brownout/internal/analysis/opstats"
+	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -57,23 +59,17 @@ func (o *Observations) className(class int) string {
 // offeredAndServedRates returns the number of operations per second that were scheduled to start in s, and the number
 // per second that succeeded in s.
 func (o *Observations) offeredAndServedRates(s run.Span) (offered, served float64) {
-	if o.maxLatency == 0 {
-		for _, op := range o.ops {
-			o.maxLatency = max(o.maxLatency, op.latency())
-		}
-	}
-	for _, op := range o.opsDue(run.Span{Start: s.Start - o.maxLatency, End: s.End}) {
-		at := op.due + op.latency()
-		served += float64(btoi(op.hasFlag(flagOK) && s.Start <= at && at < s.End))
-	}
-	seconds := float64(s.Length()) / 1e9
-	return float64(len(o.opsDue(s))) / seconds, served / seconds
+	m := o.clientStatsIn(s)
+	return m.offered, m.throughput
 }
 
 // clientStats holds the clients' latency quantiles, in ns, and their throughput in one span.
 type clientStats struct {
 	p50, p99   [2]float64 // indexed by class (reads, writes); NaN if there were too few operations
-	throughput float64    // successful operations per second
+	mean       float64    // of the operations that were sent; NaN if there were too few
+	offered    float64    // operations that were due, per second
+	throughput float64    // successful operations per second; NaN if a load tool has no whole summary in the span
+	anyDropped bool       // a load tool dropped requests
 }
 
 // minQuantileOps is the smallest number of operations for which quantiles are reported.
@@ -83,17 +79,53 @@ func (o *Observations) clientStatsIn(s run.Span) clientStats {
 	if m, ok := o.statsCache[s]; ok {
 		return m
 	}
-	var m clientStats
-	_, m.throughput = o.offeredAndServedRates(s)
-	for c, v := range o.latencies(o.opsDue(s)) {
-		m.p50[c] = nthSmallest(v, len(v)/2)
-		m.p99[c] = nthSmallest(v, len(v)*99/100)
-	}
+	m := o.measureClients(opstats.Load{Ops: o.scanOps}, s)
 	if o.statsCache == nil {
 		o.statsCache = map[run.Span]clientStats{}
 	}
 	o.statsCache[s] = m
 	return m
+}
+
+// measureClients returns the metrics of a load in s. Only a get counts as a read; see [packedOp.unpack].
+func (o *Observations) measureClients(load opstats.Load, s run.Span) clientStats {
+	latencies := [2][]int64{o.latencyBuffers[0][:0], o.latencyBuffers[1][:0]}
+	var sum, dropped int64
+	all := []*opstats.Tally{{Observe: func(op *history.Op) {
+		if op.DroppedByTool() {
+			dropped++
+			return
+		}
+		class := btoi(op.Kind != history.Get)
+		latencies[class] = append(latencies[class], op.Return-op.Due)
+		sum += op.Return - op.Due
+	}}}
+	covered := load.Measure([]run.Span{s}, func(*history.Op) []*opstats.Tally { return all })
+	o.latencyBuffers = latencies
+
+	m := clientStats{mean: math.NaN(), throughput: math.NaN(), anyDropped: dropped > 0}
+	if len(covered) > 0 {
+		m.offered = opstats.PerSecond(all[0].Counts.All(), covered[0].Length())
+		m.throughput = opstats.PerSecond(all[0].Completed, covered[0].Length())
+	}
+	if n := len(latencies[0]) + len(latencies[1]); n >= minQuantileOps {
+		m.mean = float64(sum) / float64(n)
+	}
+	for class, sent := range latencies {
+		m.p50[class] = quantileWithDropped(sent, int(dropped), 0.5)
+		m.p99[class] = quantileWithDropped(sent, int(dropped), 0.99)
+	}
+	return m
+}
+
+// quantileWithDropped returns the q-quantile of the latencies of the requests that were sent, and of the slower ones
+// that a load tool dropped. It returns NaN if the quantile falls on a dropped request.
+func quantileWithDropped(sent []int64, dropped int, q float64) float64 {
+	rank := stats.Rank(q, len(sent)+dropped)
+	if rank >= len(sent) {
+		return math.NaN()
+	}
+	return nthSmallest(sent, rank)
 }
 
 // A clientMetric is one value of [clientStats], such as the median latency of reads.
@@ -108,26 +140,31 @@ var impactMetrics = []clientMetric{
 	{"p99(get)", "ns", func(m clientStats) float64 { return m.p99[0] }, 1},
 	{"p50(put)", "ns", func(m clientStats) float64 { return m.p50[1] }, 1},
 	{"p99(put)", "ns", func(m clientStats) float64 { return m.p99[1] }, 1},
-	{"throughput", "per_s", func(m clientStats) float64 { return m.throughput }, -1},
+	throughputMetric,
+}
+
+var (
+	throughputMetric = clientMetric{"throughput", "per_s", func(m clientStats) float64 { return m.throughput }, -1}
+	meanMetric       = clientMetric{"mean", "ns", func(m clientStats) float64 { return m.mean }, 1}
+)
+
+// requestMetrics are the metrics of a load whose requests are not known to be reads or writes.
+var requestMetrics = []clientMetric{
+	{"p50", "ns", func(m clientStats) float64 { return m.p50[1] }, 1},
+	{"p99", "ns", func(m clientStats) float64 { return m.p99[1] }, 1},
+	throughputMetric,
 }
 
 // clientMetricsFor returns the client metrics to report, which depend on the workload. It takes the workload from the
 // first non-empty list of operations.
 func clientMetricsFor(opLists ...[]packedOp) []clientMetric {
-	p50 := impactMetrics[2]
-	p99 := impactMetrics[3]
-	rate := impactMetrics[4]
 	for _, ops := range opLists {
 		switch {
 		case len(ops) == 0:
 		case ops[0].hasFlag(flagToolRequest):
-			p50.name = "p50"
-			p99.name = "p99"
-			return []clientMetric{p50, p99, rate}
+			return requestMetrics
 		case ops[0].hasFlag(flagIntervalMean):
-			// each operation is the mean of a load tool's reporting interval, so this is the median of those means
-			p50.name = "mean"
-			return []clientMetric{p50, rate}
+			return []clientMetric{meanMetric, throughputMetric}
 		default:
 			named := slices.Clone(impactMetrics)
 			for class, kind := range ops[0].classNames() {

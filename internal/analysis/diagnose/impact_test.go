@@ -64,8 +64,10 @@ func TestOfferedLoadCountsScheduledOperationsAndThroughputSuccessfulOnes(t *test
 }
 
 func TestClientLatencyStatisticsAreCachedPerTimeRange(t *testing.T) {
-	o := observedOps(opsTaking(history.Put, 99, 0, 5), opsTaking(history.Put, 1, 0, 8))
-	want := clientStats{p50: [2]float64{math.NaN(), 5}, p99: [2]float64{math.NaN(), 8}, throughput: 100}
+	o := observedOps(opsTaking(history.Put, 98, 0, 5), opsTaking(history.Put, 2, 0, 8))
+	want := clientStats{
+		p50: [2]float64{math.NaN(), 5}, p99: [2]float64{math.NaN(), 8}, mean: 5.06, offered: 100, throughput: 100,
+	}
 	assertEqual(t, "first call", o.clientStatsIn(secs(0, 1)), want)
 	o.ops = nil
 	assertEqual(t, "another span", o.clientStatsIn(secs(0, 2)).throughput, 0)

@@ -40,10 +40,11 @@ type chunkedDiagnosis struct {
 }
 
 // diagnoseLongRun diagnoses a run in chunks of time. load is the span in which the run's operations were scheduled.
-func diagnoseLongRun(fsys fs.FS, table *history.Table, load run.Span, opt Options) run.Diagnosis {
+// tool may be nil.
+func diagnoseLongRun(fsys fs.FS, table *history.Table, tool *toolLoad, load run.Span, opt Options) run.Diagnosis {
 	s := &chunkedDiagnosis{
 		LiveBuffer: NewLiveBuffer(), table: table, opt: opt, loadSpan: load,
-		wholeRun: &Observations{fsys: fsys},
+		wholeRun: &Observations{fsys: fsys, tool: tool},
 	}
 	s.stackCache = map[stackKey]codeLocation{}
 	s.observed.start = load.Start + warmUpTime

@@ -190,7 +190,7 @@ func TestSlowdownInLongRunIsReportedWithCorrectStartAndEnd(t *testing.T) {
 		run.TelemetryFile: asJSONLines(t, append(r.samples(), late)...),
 		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 2), 0)...),
 	}
-	d := diagnoseLongRun(files, tableWithOps(t, r.ops()...), secs(0, 50), Options{BlackBox: true})
+	d := diagnoseLongRun(files, tableWithOps(t, r.ops()...), nil, secs(0, 50), Options{BlackBox: true})
 	if len(d.Slow) != 1 {
 		t.Fatalf("%d slowdowns, want 1: %s", len(d.Slow), d.Text)
 	}
@@ -204,7 +204,7 @@ func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
 	for i := range ops {
 		ops[i].Kind = history.ToolRequest
 	}
-	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), secs(100, 130), Options{})
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), nil, secs(100, 130), Options{})
 	assertEqual(t, "answer", d.Answer, run.AnswerNoSlowdown)
 	// The first chunk ends after 20 s, and its last 5 s are left to the second chunk.
 	assertEqual(t, "last step", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(115, 130))
@@ -216,7 +216,7 @@ func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
 func TestHotKeyIsBlamedForBothSlowdownsOfALongRun(t *testing.T) {
 	hot := []run.Span{secs(8, 30), secs(37, 50)}
 	r := scriptedRun{seconds: 50, hotKeySpans: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
-	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 50), Options{})
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), nil, secs(0, 50), Options{})
 	assertEqual(t, "suspects", len(d.Suspects), 2)
 	for _, s := range d.Suspects {
 		if s.Culprit != run.CulpritHotKey || s.Signals[0].Before > 0.01 {
@@ -227,6 +227,6 @@ func TestHotKeyIsBlamedForBothSlowdownsOfALongRun(t *testing.T) {
 
 func TestLongRunIsNotDiagnosedIfClientProcessCrashed(t *testing.T) {
 	r := scriptedRun{seconds: 30, failureSpan: secs(8, 12), failure: string(history.ClientExited)}
-	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), secs(0, 30), Options{})
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), nil, secs(0, 30), Options{})
 	assertEqual(t, "answer", d.Answer, run.NotChecked)
 }

@@ -91,7 +91,7 @@ func TestLongRunKeepsTheLeaderRemedyAndTheNotesOfStackSamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	files[run.StacksFile] = &fstest.MapFile{Data: append(sample, '\n')}
-	d := diagnoseLongRun(files, table, load, Options{})
+	d := diagnoseLongRun(files, table, nil, load, Options{})
 	if !slices.Contains(d.Missing, "function names") {
 		t.Errorf("missing %q, want the note of the stack sample", d.Missing)
 	}

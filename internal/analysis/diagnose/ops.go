@@ -2,16 +2,18 @@ package diagnose
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // A packedOp is an operation packed into 16 bytes, with only the fields that a diagnosis needs.
 type packedOp struct {
-	due int64
+	due int64 // see [opstats.TimeOf]
 	// bits holds, from the highest bit down: the latency in ns, the operation's kind, the share of the latency spent in
 	// the client queue, and the flags.
 	bits int64
@@ -21,6 +23,7 @@ type packedOp struct {
 const (
 	flagWrite = 1 << iota
 	flagOK
+	flagAborted
 	flagToolRequest  // the operation is a request of a load tool or of an HTTP load
 	flagIntervalMean // the operation stands for the mean of one reporting interval of a load tool
 	// queueShift is the bit offset of the fraction of the latency that passed before the call was sent. That fraction
@@ -53,7 +56,48 @@ func (p *opPacker) pack(o *history.Op) packedOp {
 	}
 	took := o.Return - o.Due
 	queued := min(max(255*(o.Call-o.Due)/max(took, 1), 0), 255)
-	return packedOp{o.Due, took<<latencyShift | queued<<queueShift | p.flags[i] | int64(flagOK*btoi(o.Outcome == history.OK))}
+	outcome := int64(flagOK*btoi(o.Outcome == history.OK) | flagAborted*btoi(o.Aborted()))
+	return packedOp{opstats.TimeOf(o), took<<latencyShift | queued<<queueShift | p.flags[i] | outcome}
+}
+
+// unpack sets the fields of op that decide its period and its metrics. Every read becomes a get, and every write a put.
+func (o packedOp) unpack(op *history.Op) {
+	op.Kind = history.Get
+	if o.hasFlag(flagIntervalMean) {
+		op.Kind = history.IntervalMean
+	} else if o.hasFlag(flagWrite) {
+		op.Kind = history.Put
+	}
+
+	op.Outcome = history.Fail
+	if o.hasFlag(flagOK) && !o.hasFlag(flagAborted) {
+		op.Outcome = history.OK
+	}
+
+	op.Due, op.Return = o.due, o.due
+	opstats.SetLatency(op, o.latency())
+}
+
+// scanOps is the [opstats.Scan] of the observed operations.
+func (o *Observations) scanOps(from, to int64) iter.Seq[*history.Op] {
+	if o.maxLatency == 0 {
+		for _, op := range o.ops {
+			o.maxLatency = max(o.maxLatency, op.latency())
+		}
+	}
+
+	return func(yield func(*history.Op) bool) {
+		var op history.Op
+		for _, packed := range o.opsDue(run.Span{Start: from - o.maxLatency, End: to + 1}) {
+			if packed.due+packed.latency() < from {
+				continue
+			}
+			packed.unpack(&op)
+			if !yield(&op) {
+				return
+			}
+		}
+	}
 }
 
 func (o packedOp) latency() int64          { return o.bits >> latencyShift }

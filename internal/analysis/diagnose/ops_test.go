@@ -25,7 +25,11 @@ func TestBitPackedOperationKeepsItsLatencyOutcomeAndKind(t *testing.T) {
 	} {
 		op := packer.pack(&history.Op{Kind: tt.kind, Outcome: tt.outcome, Due: 100, Call: 100, Return: 130})
 		got := []int64{op.due, op.latency(), op.bits & (1<<queueShift - 1)}
-		assertEqual(t, string(tt.kind), got, []int64{100, 30, tt.flags})
+		at := int64(100)
+		if tt.kind == history.IntervalMean { // only its return lies in its summary's interval
+			at = 130
+		}
+		assertEqual(t, string(tt.kind), got, []int64{at, 30, tt.flags})
 	}
 	assertEqual(t, "cached kinds", len(packer.kinds), 4)
 }

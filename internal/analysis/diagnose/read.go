@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/causes"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -29,6 +30,7 @@ type Observations struct {
 	fsys             fs.FS          // the run's files, for reading trace records; nil in a live diagnosis
 	// input for detecting causes in the load or in the store's own work; nil in a live diagnosis
 	causes *causes.Evidence
+	tool   *toolLoad // nil unless a load tool printed summaries or dropped requests
 
 	start, end  int64 // the time range of the load that is diagnosed
 	loadEndTime int64 // time of the LoadEnded event, or of the last event if there is none
@@ -123,7 +125,7 @@ func (o *Observations) addOps(table *history.Table, s run.Span) {
 	n := len(o.ops)
 	var packer opPacker
 	for op := range table.During(s.Start, s.End) {
-		if s.Start <= op.Due && op.Due < s.End {
+		if s.Contains(opstats.TimeOf(op)) {
 			o.ops = append(o.ops, packer.pack(op))
 		}
 	}

@@ -10,75 +10,88 @@ import (
 	"brownout/internal/run"
 )
 
-func TestSlowdownIsFoundEvenIfLoadGeneratorsAveragesHideIt(t *testing.T) {
+// filesWithToolOps returns a run directory whose history holds ops, which must be sorted by call time.
+func filesWithToolOps(t *testing.T, ops []history.Op) fstest.MapFS {
 	var spool bytes.Buffer
 	rec := history.NewRecorder(&spool)
 	log := rec.Log()
-	for at := int64(0); at < runEnd; at += 1e7 {
-		op := history.Op{
-			ID: at + 1, Kind: history.IntervalMean, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5,
-			Data: history.Payload(history.ToolRequest, "", ""),
-		}
-		log.Add(&op)
-		op.ID++
-		op.Kind = history.ToolRequest
-		op.Phase = history.Background
-		op.Return += 5e6 * int64(btoi(faultStart <= at && at < faultEnd))
+	for i, op := range ops {
+		op.ID = int64(i + 1)
+		op.Data = history.Payload(history.ToolRequest, "", "")
 		log.Add(&op)
 	}
 	if err := rec.End(); err != nil {
 		t.Fatal(err)
 	}
-	d, err := Run(fstest.MapFS{run.SpoolFile: {Data: spool.Bytes()}}, Options{})
-	if err != nil || len(d.Slow) != 1 {
-		t.Errorf("%s, %v; want one slowdown", d.Text, err)
+	return fstest.MapFS{run.SpoolFile: {Data: spool.Bytes()}}
+}
+
+// Each of the tool's 100 transactions a second takes two round trips.
+func TestSlowdownIsFoundOnTheLinkAndReportedWithTheToolsThroughput(t *testing.T) {
+	var ops []history.Op
+	for at := int64(0); at < runEnd; at += 1e7 {
+		transaction := history.Op{
+			Client: int(at / 1e9), Kind: history.IntervalMean, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5,
+		}
+		trip := transaction
+		trip.Kind = history.ToolRequest
+		trip.Phase = history.Background
+		trip.Return += 5e6 * int64(btoi(faultStart <= at && at < faultEnd))
+		ops = append(ops, transaction, trip, trip)
 	}
+
+	d, err := Run(filesWithToolOps(t, ops), Options{})
+	if err != nil || len(d.Slow) != 1 {
+		t.Fatalf("%s, %v; want one slowdown", d.Text, err)
+	}
+	assertEqual(t, "client impact", d.Slow[0].Felt, []run.Felt{
+		{What: "p50", Before: 5e5, Now: 55e5, Unit: "ns"},
+		{What: "p99", Before: 5e5, Now: 55e5, Unit: "ns"},
+		{What: "throughput", Before: 100, Now: 100, Unit: "per_s"},
+	})
 }
 
 // The summaries are kept if they have many errors, or if too few round trips were measured.
 func TestMeasuredRequestLatenciesReplaceLoadGeneratorsAverages(t *testing.T) {
-	var spool bytes.Buffer
-	rec := history.NewRecorder(&spool)
-	log := rec.Log()
-	for at := range int64(30) { // only the first of the three operations is a timed request
-		for i, op := range []history.Op{
-			{Kind: history.ToolRequest, Phase: history.Background},
-			{Kind: history.ToolRequest},
-			{Kind: history.IntervalMean, Phase: history.Background},
-		} {
-			op.ID = 3*at + int64(i) + 1
-			op.Outcome = history.OK
-			op.Data = history.Payload(history.ToolRequest, "", "")
-			op.Due, op.Call, op.Return = at, at, at+1
-			log.Add(&op)
-		}
-	}
-	if err := rec.End(); err != nil {
-		t.Fatal(err)
-	}
-	files := fstest.MapFS{run.SpoolFile: {Data: spool.Bytes()}}
 	for _, tt := range []struct {
-		name      string
-		kind      history.Kind
-		summaries int // number of summary operations, of which the first failed
-		load      run.Span
-		want      int // number of timed requests; 0 if the summaries are kept
+		name                  string
+		summaries, roundTrips int // the first of the summaries' requests failed
+		want                  history.Kind
 	}{
-		{"just enough requests", history.IntervalMean, 21, run.Span{Start: 5, End: 24}, 20},
-		{"too few requests", history.IntervalMean, 21, run.Span{Start: 5, End: 23}, 0},
-		{"5 % of the summaries failed", history.IntervalMean, 20, run.Span{Start: 5, End: 24}, 0},
-		{"the history has single operations", history.Get, 21, run.Span{Start: 5, End: 24}, 0},
+		{"just enough round trips", 21, 20, history.ToolRequest},
+		{"too few round trips", 21, 19, history.IntervalMean},
+		{"5 % of the requests failed", 20, 20, history.IntervalMean},
 	} {
-		ops := slices.Repeat([]history.Op{{Kind: tt.kind, Outcome: history.OK}}, tt.summaries)
-		ops[0].Outcome = history.Fail
-		timed := readTimedRoundTrips(files, tableWithOps(t, ops...), tt.load)
-		measured := 0
-		if timed != nil {
-			for op := range timed.All() {
-				measured += btoi(op.Phase == "")
-			}
-			timed.Close()
+		trip := history.Op{Kind: history.ToolRequest, Outcome: history.OK, Phase: history.Background}
+		files := filesWithToolOps(t, slices.Repeat([]history.Op{trip}, tt.roundTrips))
+		ops := slices.Repeat([]history.Op{{Kind: history.IntervalMean, Outcome: history.OK}}, tt.summaries)
+		ops[0].Outcome = history.Unknown
+
+		kinds := map[history.Kind]bool{}
+		for op := range readToolLoad(files, tableWithOps(t, ops...)).samples(secs(0, 1)).All() {
+			kinds[op.Kind] = true
 		}
-		assertEqual(t, tt.name, measured, tt.want)
+		assertEqual(t, tt.name, kinds, map[history.Kind]bool{tt.want: true})
+	}
+}
+
+func TestDroppedRequestsAreASlowdownOnlyIfTheStoreStalled(t *testing.T) {
+	for stalled, want := range map[bool]int{true: 1, false: 0} {
+		var ops []history.Op
+		for at := int64(0); at < runEnd; at += 1e7 {
+			op := history.Op{Kind: history.ToolRequest, Outcome: history.OK, Due: at, Call: at, Return: at + 1e6}
+			if at == faultStart && stalled {
+				op.Return = faultEnd
+			}
+			if faultStart < at && at < faultEnd && (stalled || at%4e7 != 0) {
+				op.Outcome = history.Fail
+				op.Error = history.DroppedByToolText
+				op.Return = at
+			}
+			ops = append(ops, op)
+		}
+		if d, err := Run(filesWithToolOps(t, ops), Options{}); err != nil || len(d.Slow) != want {
+			t.Errorf("stalled %v: %s, %v; want %d slowdowns", stalled, d.Text, err, want)
+		}
 	}
 }

@@ -67,7 +67,7 @@ func (e *evaluation) referencePhase() string { return cmp.Or(e.expr.Reference(),
 func (e *evaluation) compareRatio(m metric.Measurement) {
 	base := e.measureReference()
 	if base.Problem != "" {
-		e.setInconclusive(run.TooLittleData, "%s", base.Problem)
+		e.setInconclusive(cmp.Or(base.Reason, run.TooLittleData), "%s", base.Problem)
 		return
 	}
 	scale := 1.0
@@ -94,6 +94,9 @@ func (e *evaluation) measureReference() metric.Measurement {
 	lenient := samplePolicy
 	lenient.MinDueOps = 0 // The reference may be a fault phase, in which few operations may have been scheduled.
 	m := e.expr.MeasureOver(e.source, lenient, []run.Span{span}, "in "+phase)
+	if m.Reason == run.NoPercentiles {
+		return m
+	}
 	switch {
 	case e.expr.Metric.Name == metric.Throughput && phase == "baseline" && m.N < minOpsPerMeasurement:
 		m.Problem = "only " + e.expr.FormatOpCount(m.N) + " in baseline"

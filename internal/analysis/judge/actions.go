@@ -165,12 +165,14 @@ func (rec *record) unavailablePeriods(end int64) (busy []run.Span) {
 	return slices.DeleteFunc(busy, func(s run.Span) bool { return s.Start >= end })
 }
 
-// performanceIn returns the latency and throughput in [start, end), or nil if that period is empty.
+// performanceIn returns the latency and throughput in [start, end), or nil if that period was not measured.
 func (rec *record) performanceIn(start, end int64) *run.Pace {
 	if end <= start {
 		return nil
 	}
-	kinds, _ := rec.opMetrics(start, end)
-	o := kinds[allKinds]
+	o := rec.tabulate([]run.Span{{Start: start, End: end}}).Ops[allKinds]
+	if o.NotMeasured {
+		return nil
+	}
 	return &run.Pace{P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Rate, N: o.Response.N}
 }

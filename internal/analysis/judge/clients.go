@@ -78,7 +78,7 @@ func (rec *record) clientLimitedPhases(phases []run.Phase) (out []run.Waited) {
 		}
 		due := 0
 		sent := 0
-		for o := range rec.withUnsentMode(unsentAsSlowest).opsWithDropped(run.Span{Start: p.Start, End: p.End}) {
+		for o := range rec.opsWithDropped(p.Start, p.End) {
 			if o.Due >= p.Start && o.Due < p.End {
 				due++
 				if isUnsent(o) {

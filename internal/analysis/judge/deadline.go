@@ -5,6 +5,7 @@ import (
 	"sort"
 	"sync"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -43,7 +44,7 @@ func NewDeadline(ops *history.Table, p *plan.Plan) Deadline {
 
 // Late reports whether an operation succeeded, but not within the timeout of its due time.
 func (d Deadline) Late(o *history.Op) bool {
-	return d.timeout > 0 && o.Return-o.Due > d.timeout && o.Outcome == history.OK && o.Kind != history.IntervalMean
+	return opstats.IsLate(o, d.timeout)
 }
 
 // FailedOnlyByClientWait reports whether an operation is an error only because it waited for one of brownout's clients.

@@ -490,7 +490,7 @@ func (j *judgement) markInconclusiveIfDisturbed(p expectation, e *run.Expectatio
 		markInconclusive(e, finding{run.LoadNotSent, queued})
 		return true
 	}
-	if why := j.toolDownExcuse(p, e.Verdict); why != "" {
+	if why := cmp.Or(j.toolDownExcuse(p, e.Verdict), j.edgeErrorsExcuse(p, e.Verdict)); why != "" {
 		markInconclusive(e, finding{run.NoPercentiles, why})
 		return true
 	}

@@ -7,6 +7,7 @@ import (
 	"sort"
 	"sync"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -27,7 +28,8 @@ type recordIndex struct {
 	queuedSpans      func() []run.Span
 	disturbances     func() []disturbance
 	starvedIntervals func() []cpuUsage
-	summaryIntervals func() map[int]run.Span
+	summaries        func() opstats.Summaries
+	dropModel        func() opstats.DropModel
 }
 
 // index returns the record's index, and builds it on the first call. Copies of the record that are made after that call
@@ -42,7 +44,8 @@ func (rec *record) index() *recordIndex {
 		loadEnd:       sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
 		queuedSpans: sync.OnceValue(rec.findQueuedSpans), disturbances: sync.OnceValue(rec.findDisturbances),
 		starvedIntervals: sync.OnceValue(rec.findStarvedIntervals),
-		summaryIntervals: sync.OnceValue(rec.findSummaryIntervals),
+		summaries:        sync.OnceValue(func() opstats.Summaries { return opstats.FindSummaries(rec.measuredOps) }),
+		dropModel:        sync.OnceValue(rec.newDropModel),
 	}
 	x.deadline = NewDeadline(rec.measuredOps, &rec.plan)
 	slices.SortStableFunc(x.sortedEvents, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })

@@ -68,6 +68,8 @@ type record struct {
 	dropped            *history.Table
 	assumeSuccessSpans []run.Span // periods whose operations count as having succeeded instantly
 	unsentMode         unsentMode // how operations that were never sent are counted
+	countEdgeErrors    bool       // see [opstats.Load.CountEdgeErrors]
+	forCampaign        bool       // queries are measured as [Recording] describes
 }
 
 // Judge returns the result of the run in fsys. If a file is missing or corrupt, there is no verdict, and the error
@@ -190,6 +192,7 @@ func explainMissingFile(err error) error {
 }
 
 func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosis func() run.Diagnosis) run.Result {
+	rec.estimateDroppedOps()
 	res := run.Result{
 		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number,
 		Seed:       rec.plan.Seed,
@@ -201,7 +204,6 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 		Calls:      rec.testbed.calls,
 		Downstream: rec.downstreamMetrics(),
 	}
-	rec.estimateDroppedOps()
 	res.Load = rec.assessLoad(res.Phases)
 	res.Host = rec.assessHost(res.Phases)
 	res.Faults = rec.faultResults(res.Phases)

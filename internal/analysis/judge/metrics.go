@@ -2,11 +2,11 @@ package judge
 
 import (
 	"iter"
-	"math"
 	"slices"
 	"strconv"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -17,18 +17,19 @@ import (
 func (j *judgement) metricSource() metric.Source {
 	source := metric.Source{
 		Latencies: j.rec.latencies, Count: j.rec.countOutcomes, Completed: j.rec.countCompleted,
-		MeasurableTime: j.rec.measurableTime, LeaderChanges: j.rec.countLeaderChanges,
+		MeasurableTime: j.rec.coveredTime, LeaderChanges: j.rec.countLeaderChanges,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability,
 		Diagnosis: j.res.Diagnosis,
 	}
 	source.Recovery = j.res.Recovery
 	source.Load = j.rec.plan.Load.Source()
 	source.Load.PerRequest = j.res.Load.PerRequest()
-	if t := j.res.Load.Tool; t != nil && t.Source == run.FromIntervals {
-		source.SummaryInterval = t.Interval
-		j.rec.useOnlyWholeSummaries(&source)
-		j.rec.useCapturedLatencies(&source)
+	source.ToolDropped = j.rec.history.anyDroppedByTool
+	if summaries := j.rec.index().summaries(); summaries != nil {
+		source.Means = j.rec.meanLatencies
+		source.LacksSummary = summaries.NoneWithin
 	}
+
 	faults := slices.Clone(j.res.Faults)
 	// Mark the faults again, because they may have been recomputed, for example to correct for disturbances.
 	j.rec.markNotRecovered(faults)
@@ -41,111 +42,171 @@ func (j *judgement) metricSource() metric.Source {
 
 func (rec *record) faultFired(id string) bool { return rec.hasEvent(id, run.FaultFired) }
 
-// opFilter returns a function that reports whether ops selects an operation.
-func (rec *record) opFilter(ops metric.Ops) func(o *history.Op) bool {
-	if ops.Kind == capturedRequestsKind {
-		ops.Kind = allKinds
+// countedLoad returns the load that holds the operations that ops selects.
+func (rec *record) countedLoad(ops metric.Ops) opstats.Load {
+	if rec.isBackgroundKind(ops.Kind) {
+		return opstats.Load{Ops: rec.corrected(rec.backgroundOps.During)}
 	}
-	shard, err := strconv.Atoi(ops.Shard)
-	return func(o *history.Op) bool {
-		if o.Kind == "" { // a dropped operation has no kind, so it matches every filter
-			return true
-		}
-		kind := ops.Kind == allKinds || ops.Kind == string(history.ToolRequest) || ops.Kind == string(o.Kind)
-		return kind && (err != nil || shardOf(&rec.plan.Target, o.Key) == shard)
+	return opstats.Load{
+		Ops:                rec.corrected(rec.scheduledOps),
+		Timeout:            int64(rec.plan.Load.Timeout),
+		Summaries:          rec.index().summaries(),
+		CountEdgeErrors:    rec.countEdgeErrors,
+		FailedByClientWait: rec.failedByClientWait,
 	}
 }
 
-// latencies yields the latency, or the service time, of the selected operations that were due in spans. math.MaxInt64
-// stands for an operation that was never sent.
-func (rec *record) latencies(ops metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
-	return func(yield func(int64) bool) {
-		selected := rec.opFilter(ops)
-		for o := range rec.dueOpsOfKind(ops, spans) {
-			if !selected(o) {
-				continue
-			}
-			from := o.Due
-			if service {
-				from = rec.moreClients.serviceStart(o, rec.correction.callTime(o))
-			}
-			until := rec.correction.returnTime(o)
-			if ops.FirstReply {
-				from = rec.correction.callTime(o) // more clients would not change the time to the first reply
-				until = min(until, o.FirstAnswer())
-			}
-			ns := max(until-from, 0)
-			if rec.unsentMode == unsentAsSlowest && isUnsent(o) {
-				ns = math.MaxInt64
-			}
-			if !yield(ns) {
+// timedLoad is like countedLoad, but takes the latencies from the clients' link if a load tool printed only summaries.
+func (rec *record) timedLoad(ops metric.Ops) opstats.Load {
+	load := rec.countedLoad(ops)
+	if t := rec.testbed.tool; t != nil && t.LinkLatency {
+		load.RoundTrips = rec.corrected(rec.backgroundOps.During)
+	}
+	return load
+}
+
+// corrected applies rec.correction to the operations of a scan.
+func (rec *record) corrected(scan opstats.Scan) opstats.Scan {
+	c := rec.correction
+	if c == nil {
+		return scan
+	}
+	return func(from, to int64) iter.Seq[*history.Op] {
+		return editedCopies(scan(from, to), func(o *history.Op) {
+			outcome, call, returned := c.outcome(o), c.callTime(o), c.returnTime(o)
+			wait := call - o.Due
+			opstats.SetLatency(o, returned-o.Due)
+			o.Call += wait
+			o.Outcome = outcome
+		})
+	}
+}
+
+// editedCopies yields a copy of each operation after edit has changed it.
+func editedCopies(ops iter.Seq[*history.Op], edit func(*history.Op)) iter.Seq[*history.Op] {
+	return func(yield func(*history.Op) bool) {
+		var edited history.Op
+		for o := range ops {
+			edited = *o
+			edit(&edited)
+			if !yield(&edited) {
 				return
 			}
 		}
 	}
 }
 
-func (rec *record) countOutcomes(ops metric.Ops, spans []run.Span) metric.Counts {
-	var c metric.Counts
-	deadline := rec.index().deadline
-	scheduled := !rec.isBackgroundKind(ops.Kind)
-	due := rec
-	if ops == (metric.Ops{Kind: allKinds}) { // the kind and key of a dropped operation are not known
-		due = rec.withUnsentMode(unsentAsSlowest)
+// opFilter returns a function that reports whether ops selects an operation.
+func (rec *record) opFilter(ops metric.Ops) func(o *history.Op) bool {
+	anyKind := ops.Kind == allKinds || ops.Kind == string(history.ToolRequest)
+	shard, err := strconv.Atoi(ops.Shard)
+	anyShard := err != nil
+
+	// An operation that the load generator dropped has no kind or key. A bound assumes that it is a selected one.
+	isBound := rec.unsentMode == unsentAsSlowest || rec.assumeSuccessSpans != nil
+	return func(o *history.Op) bool {
+		if o.Kind == "" {
+			return isBound || (anyKind && anyShard)
+		}
+		kindMatches := anyKind || ops.Kind == string(o.Kind)
+		return kindMatches && (anyShard || shardOf(&rec.plan.Target, o.Key) == shard)
 	}
-	selected := rec.opFilter(ops)
-	for o := range due.dueOpsOfKind(ops, spans) {
-		if !selected(o) {
-			continue
-		}
-		if scheduled && deadline.FailedOnlyByClientWait(o) {
-			c.Queued++
-		}
-		outcome := rec.correction.outcome(o)
-		switch {
-		case !scheduled:
-		case rec.unsentMode == unsentAsSentOnTime && deadline.wasSentLateOrNever(o):
-			outcome = deadline.outcomeIfSentOnTime(o)
-		case deadline.Late(o) && rec.correction.returnTime(o)-o.Due > deadline.timeout:
-			c.Late++
-		}
-		switch {
-		case o.Aborted():
-			c.Aborts++
-		case outcome == history.OK:
-			c.OK++
-		case outcome == history.Fail:
-			c.Fail++
-		default:
-			c.Unknown++
-		}
-	}
-	return c
 }
 
-func (rec *record) countCompleted(ops metric.Ops, spans []run.Span) int64 {
-	n := int64(0)
-	clientLimited := int64(0)
+// measure returns the tally of the selected operations in a period. observe may be nil; see [opstats.Tally].
+func (rec *record) measure(
+	load opstats.Load, ops metric.Ops, period []run.Span, observe func(*history.Op),
+) *opstats.Tally {
 	selected := rec.opFilter(ops)
-	during := rec.opsDuring
-	if rec.isBackgroundKind(ops.Kind) {
-		during = rec.backgroundOps.During
+	group := []*opstats.Tally{{Observe: observe}}
+	load.Measure(rec.measuredSpans(period), func(o *history.Op) []*opstats.Tally {
+		if !selected(o) {
+			return nil
+		}
+		return group
+	})
+	return group[0]
+}
+
+// measuredSpans returns the parts of a period that a query measures, sorted and disjoint.
+func (rec *record) measuredSpans(period []run.Span) []run.Span {
+	if rec.forCampaign {
+		period = rec.ownTimeSlices(period)
 	}
-	for s, has := range groupNearbySpans(spans) {
-		for o := range during(s.Start, s.End) {
-			switch at := rec.correction.returnTime(o); {
-			case rec.correction.outcome(o) != history.OK || o.Aborted() || !selected(o) || !has(at):
-			case rec.moreClients.covers(at):
-				clientLimited++
-			default:
-				n++
+	return mergeSpans(period)
+}
+
+// coveredTime returns the time by which a count in a period is divided to give a rate.
+func (rec *record) coveredTime(period []run.Span) int64 {
+	return rec.measurableTime(rec.index().summaries().Trim(rec.measuredSpans(period)))
+}
+
+func (rec *record) countOutcomes(ops metric.Ops, period []run.Span) metric.Counts {
+	return rec.measure(rec.countedLoad(ops), ops, period, nil).Counts
+}
+
+func (rec *record) countCompleted(ops metric.Ops, period []run.Span) int64 {
+	load := rec.countedLoad(ops)
+	completed := rec.measure(load, ops, period, nil).Completed
+	if more := rec.moreClients; more != nil {
+		limited := rec.measure(load, ops, intersectSpans(period, more.spans), nil).Completed
+		completed += int64(more.replyFactor*float64(limited)) - limited
+	}
+	return completed
+}
+
+// intersectSpans returns the spans that lie in both a and b.
+func intersectSpans(a, b []run.Span) (both []run.Span) {
+	for _, x := range a {
+		for _, y := range b {
+			if x.Overlap(y) > 0 {
+				both = append(both, run.Span{Start: max(x.Start, y.Start), End: min(x.End, y.End)})
 			}
 		}
 	}
-	if clientLimited > 0 {
-		n += int64(rec.moreClients.replyFactor * float64(clientLimited))
+	return both
+}
+
+// latencies yields the latency, or the service time, of the selected operations of a period.
+func (rec *record) latencies(ops metric.Ops, service bool, period []run.Span) iter.Seq[int64] {
+	return rec.latenciesIn(rec.timedLoad(ops), ops, service, period)
+}
+
+// meanLatencies is like latencies, but prefers the means in a load tool's summaries to the round trips on the link.
+func (rec *record) meanLatencies(ops metric.Ops, service bool, period []run.Span) iter.Seq[int64] {
+	if t := rec.testbed.tool; t != nil && t.LinkMean {
+		return rec.latencies(ops, service, period)
 	}
-	return n
+	return rec.latenciesIn(rec.countedLoad(ops), ops, service, period)
+}
+
+func (rec *record) latenciesIn(load opstats.Load, ops metric.Ops, service bool, period []run.Span) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		wanted := true
+		rec.measure(load, ops, period, func(o *history.Op) {
+			if service && o.DroppedByTool() {
+				return
+			}
+			wanted = wanted && yield(rec.timedSpan(o, service, ops.FirstReply).Length())
+		})
+	}
+}
+
+// timedSpan returns the span whose length is an operation's latency, its service time or its time to the first reply.
+func (rec *record) timedSpan(o *history.Op, service, firstReply bool) run.Span {
+	span := run.Span{Start: o.Due, End: o.Return}
+	switch {
+	case firstReply: // more clients would not change this time
+		span = run.Span{Start: o.Call, End: min(o.Return, o.FirstAnswer())}
+	case service:
+		span.Start = rec.moreClients.serviceStart(o, o.Call)
+	}
+
+	if rec.forCampaign && o.Outcome != history.OK {
+		span.End = max(span.End, o.Call+int64(rec.plan.Load.Timeout))
+	}
+	span.End = max(span.End, span.Start)
+	return span
 }
 
 // leaderChanges returns the changes of each shard's leader node or term since the start of the load. The first election

@@ -1,7 +1,6 @@
 package judge
 
 import (
-	"math"
 	"slices"
 	"testing"
 	"time"
@@ -24,7 +23,6 @@ func TestMetricsFilterOperationsByKindAndShard(t *testing.T) {
 		{"its kind", metric.Ops{Kind: "put"}, put, true},
 		{"another kind", metric.Ops{Kind: "get"}, put, false},
 		{"all kinds", metric.Ops{Kind: allKinds}, put, true},
-		{"captured requests", metric.Ops{Kind: capturedRequestsKind}, history.Op{Kind: history.ToolRequest}, true},
 		{
 			"a tool's summaries",
 			metric.Ops{Kind: string(history.ToolRequest)},
@@ -33,7 +31,8 @@ func TestMetricsFilterOperationsByKindAndShard(t *testing.T) {
 		},
 		{"its shard", metric.Ops{Kind: "put", Shard: "1"}, put, true},
 		{"another shard", metric.Ops{Kind: "put", Shard: "0"}, put, false},
-		{"a dropped operation", metric.Ops{Kind: "get", Shard: "1"}, history.Op{}, true},
+		{"a dropped operation", metric.Ops{Kind: "get", Shard: "1"}, history.Op{}, false},
+		{"a dropped operation among all", metric.Ops{Kind: allKinds}, history.Op{}, true},
 	} {
 		assertEqual(t, tt.name, rec.opFilter(tt.ops)(&tt.op), tt.want)
 	}
@@ -60,8 +59,8 @@ func TestLatencyStartsWhenScheduledAndServiceTimeStartsWhenSent(t *testing.T) {
 
 	rec = recordEndingAt(s, resent, unsentPutOp(20, 50))
 	assertEqual(t, "unsent as recorded", slices.Collect(rec.latencies(puts, false, all)), []int64{90, 30})
-	assertEqual(t, "unsent as slowest",
-		slices.Collect(rec.withUnsentMode(unsentAsSlowest).latencies(puts, false, all)), []int64{90, math.MaxInt64})
+	rec.unsentMode = unsentAsSlowest
+	assertEqual(t, "unsent as slowest", slices.Collect(rec.latencies(puts, false, all)), []int64{90, infiniteLatency})
 	for ns := range rec.latencies(puts, false, all) {
 		assertEqual(t, "stopping after the first", ns, 90)
 		break
@@ -95,12 +94,12 @@ func TestOperationsAreCountedAsSucceededFailedUnknownAbortedOrLate(t *testing.T)
 		{name: "queued", op: queued, want: metric.Counts{OK: 1, Late: 1, Queued: 1}},
 		{
 			name: "queued, as if sent on time", op: queued, mode: unsentAsSentOnTime,
-			want: metric.Counts{OK: 1, Queued: 1},
+			want: metric.Counts{OK: 1},
 		},
 		{name: "unsent", op: unsentPutOp(0, s), want: metric.Counts{Fail: 1, Queued: 1}},
 		{
 			name: "unsent, as if sent on time", op: unsentPutOp(0, s), mode: unsentAsSentOnTime,
-			want: metric.Counts{OK: 1, Queued: 1},
+			want: metric.Counts{OK: 1},
 		},
 		{
 			name: "slow in the store although sent on time", op: ackedPutOp(0, 2*s), mode: unsentAsSentOnTime,
@@ -195,40 +194,6 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 	assertEqual(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
 	rec.correction = &correction{afterNodeStalls: []run.Span{{Start: s, End: 2 * s}}}
 	assertEqual(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
-}
-
-// If the tool prints interval summaries, only those that lie wholly within the period count.
-func TestPerRequestMetricsAreUnavailableFromLoadToolSummariesAlone(t *testing.T) {
-	type outcome struct {
-		interval, completed int64
-		latencies           []int64
-		load                plan.Source
-	}
-	for _, tt := range []struct {
-		name string
-		tool run.Tool
-		want outcome
-	}{
-		{"single requests", run.Tool{Interval: s}, outcome{0, 1, []int64{ms}, plan.Source{PerRequest: true}}},
-		{"summaries", run.Tool{Source: run.FromIntervals, Interval: s}, outcome{s, 0, []int64{ms}, plan.Source{}}},
-		{
-			"summaries and a packet capture",
-			run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true},
-			outcome{s, 0, []int64{7 * ms}, plan.Source{PerRequest: true}},
-		},
-	} {
-		// Both operations belong to one summary, which extends past the period.
-		rec := recordEndingAt(10*s, ackedPutOp(0, ms), ackedPutOp(s, s+ms))
-		rec.backgroundOps.Add(new(onTimeOp(history.ToolRequest, history.OK, 0, 7*ms)))
-		rec.plan.Load.Tool = &plan.Tool{}
-		rec.testbed.tool = &tt.tool
-		src := (&judgement{rec: rec, res: &run.Result{Load: run.Load{Tool: &tt.tool}}}).metricSource()
-		all := metric.Ops{Kind: allKinds}
-		period := []run.Span{{End: s}}
-		latencies := slices.Collect(src.Latencies(all, false, period))
-		got := outcome{src.SummaryInterval, src.Completed(all, period), latencies, src.Load}
-		assertEqual(t, tt.name, got, tt.want)
-	}
 }
 
 func TestFailedRecoveryIsPassedOnToMetricEvaluation(t *testing.T) {

@@ -1,7 +1,6 @@
 package judge
 
 import (
-	"math"
 	"testing"
 
 	"brownout/internal/analysis/metric"
@@ -29,10 +28,11 @@ func TestMeanLatencyCoversOnlySelectedOperationsInPeriod(t *testing.T) {
 		{"put", true, unsentAsRecorded, 17, 2},
 		{"all", false, unsentAsRecorded, 14, 3},
 		{"cas", false, unsentAsRecorded, 0, 0},
-		{"put", false, unsentAsSlowest, math.MaxInt64, 3},
+		{"put", false, unsentAsSlowest, infiniteLatency / 3, 3},
 	} {
 		q := metric.Query{Metric: metric.Metric{Name: metric.Mean, Op: tt.kind, Service: tt.service}}
-		src := metric.Source{Latencies: rec.withUnsentMode(tt.never).latencies}
+		rec.unsentMode = tt.never
+		src := metric.Source{Latencies: rec.latencies}
 		if m := q.MeasureOver(src, metric.SamplePolicy{}, []run.Span{{End: 100}}, ""); m.Value != float64(tt.ns) ||
 			m.N != tt.n {
 			t.Errorf("%+v: mean %v of %d operations", tt, m.Value, m.N)

@@ -3,7 +3,6 @@ package judge
 import (
 	"cmp"
 
-	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -12,8 +11,9 @@ import (
 func (rec *record) timelineEntryMetrics(res *run.Result) []run.Period {
 	periods, spans := timelinePeriods(res)
 	for i, p := range periods {
-		periods[i].Ops = rec.opMetricsIn(spans[p.ID])
-		periods[i].ReadWriteLatency = rec.readWriteLatency(spans[p.ID])
+		measured := rec.tabulate(spans[p.ID])
+		periods[i].Ops = measured.Ops[allKinds]
+		periods[i].ReadWriteLatency = measured.ReadWriteLatency
 	}
 	return periods
 }
@@ -42,23 +42,6 @@ func timelinePeriods(res *run.Result) (out []run.Period, spans map[string][]run.
 		add(a.ID, a.Kind, a.Start, a.End)
 	}
 	return out, spans
-}
-
-// opMetricsIn returns the counts and latencies of the operations of all kinds in several spans. See also [OpMetrics].
-func (rec *record) opMetricsIn(spans []run.Span) run.Ops {
-	var t opTally
-	deadline := rec.index().deadline
-	for s, has := range groupNearbySpans(spans) {
-		for o := range rec.measuredOps.During(s.Start, s.End) {
-			if has(o.Due) {
-				t.add(o, deadline)
-			}
-			if o.Outcome == history.OK && !o.Aborted() && has(o.Return) {
-				t.completed++
-			}
-		}
-	}
-	return rec.withCapturedLatencies(t.metrics(float64(rec.measurableTime(spans))/1e9), spans)
 }
 
 // addPlannedDetails adds the scenario's selector and planned time to faults, which must be in the plan's order.

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // phaseResults returns the run's phases with their actual times and their metrics. Each phase lasts until the next
@@ -35,8 +33,7 @@ func (rec *record) phaseResults() []run.Phase {
 	}
 	out = rec.extendBaselineToTrigger(withFaultPhase(out, rec.index().sortedEvents))
 	for i := range out {
-		out[i].Ops, out[i].Shards = rec.opMetrics(out[i].Start, out[i].End)
-		out[i].ReadWriteLatency = rec.readWriteLatency([]run.Span{{Start: out[i].Start, End: out[i].End}})
+		out[i] = rec.withMetrics(out[i])
 	}
 	return out
 }
@@ -166,125 +163,6 @@ func (rec *record) lastRecordedTime() (last int64) {
 		}
 	}
 	return last
-}
-
-// An opTally accumulates the counts and latencies of operations in an interval.
-type opTally struct {
-	ok, fail, unknown, completed int64
-	late, queued, aborts         int64
-	// resent counts the requests that a client sent more than once, and resentSends is the total number of their sends.
-	resent, resentSends int64
-	response, service   stats.Hist
-	// summarized counts the requests that were derived from a load tool's interval summaries, and summarizedLatency is
-	// the sum of their latencies in ns.
-	summarized, summarizedLatency int64
-}
-
-func (t *opTally) add(o *history.Op, d Deadline) {
-	if d.Late(o) {
-		t.late++
-	}
-	if d.FailedOnlyByClientWait(o) {
-		t.queued++
-	}
-	if o.Resent != nil {
-		t.resent++
-		t.resentSends += int64(o.Resent.Sends)
-	}
-	switch {
-	case o.Aborted():
-		t.aborts++
-	case o.Outcome == history.OK:
-		t.ok++
-	case o.Outcome == history.Fail:
-		t.fail++
-	default:
-		t.unknown++
-	}
-	if o.Kind == history.IntervalMean {
-		t.summarized++
-		t.summarizedLatency = t.summarizedLatency + o.Return - o.Due
-		return
-	}
-	t.response.Record(o.Return - o.Due)
-	t.service.Record(o.Return - o.Call)
-}
-
-func (t *opTally) metrics(seconds float64) run.Ops {
-	out := run.Ops{
-		OK: t.ok, Fail: t.fail, Unknown: t.unknown, Response: quantiles(&t.response),
-		Service: quantiles(&t.service),
-	}
-	out.Late = t.late
-	out.Aborts = t.aborts
-	out.Queued = t.queued
-	out.Resent = t.resent
-	out.ResentSends = t.resentSends
-	out.Mean = t.summarizedLatency / max(t.summarized, 1)
-	if seconds > 0 {
-		out.Rate = float64(t.completed) / seconds
-	}
-	return out
-}
-
-func quantiles(h *stats.Hist) run.Quantiles {
-	return run.Quantiles{
-		P50: h.Quantile(0.5), P90: h.Quantile(0.9), P99: h.Quantile(0.99), P999: h.Quantile(0.999),
-		Max: h.Max(), N: h.N(),
-	}
-}
-
-// allKinds is the name under which operations of every kind are counted together.
-const allKinds = "all"
-
-// OpMetrics returns the counts and latencies of the operations that were due in [start, end): by kind, in total, and by
-// shard if there are several shards. The rate counts the operations that completed in the interval, whenever they were
-// due, so operations that were delayed by a stall do not count as throughput during that stall.
-func OpMetrics(
-	ops *history.Table, d Deadline, numShards int, start, end int64,
-) (kinds map[string]run.Ops, shards []run.Ops) {
-	return opMetricsForTarget(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(numShards)}}, start,
-		end)
-}
-
-// opMetricsForTarget is like [OpMetrics], but takes the shards from a target.
-func opMetricsForTarget(
-	ops *history.Table, d Deadline, target *plan.Target, start, end int64,
-) (kinds map[string]run.Ops, shards []run.Ops) {
-	numShards := target.Shards()
-	tallies := map[string]*opTally{allKinds: {}}
-	all := tallies[allKinds]
-	byShard := make([]opTally, numShards)
-	for o := range ops.During(start, end) {
-		due := o.Due >= start && o.Due < end
-		done := o.Outcome == history.OK && !o.Aborted() && o.Return >= start && o.Return < end
-		if !due && !done {
-			continue
-		}
-		if tallies[string(o.Kind)] == nil {
-			tallies[string(o.Kind)] = &opTally{}
-		}
-		into := []*opTally{tallies[string(o.Kind)], all, &byShard[shardOf(target, o.Key)]}
-		for _, t := range into[:min(numShards+1, len(into))] { // skip the per-shard tally if there is only one shard
-			if due {
-				t.add(o, d)
-			}
-			if done {
-				t.completed++
-			}
-		}
-	}
-	seconds := float64(end-start) / 1e9
-	kinds = map[string]run.Ops{}
-	for kind, t := range tallies {
-		kinds[kind] = t.metrics(seconds)
-	}
-	if len(byShard) > 1 {
-		for i := range byShard {
-			shards = append(shards, byShard[i].metrics(seconds))
-		}
-	}
-	return kinds, shards
 }
 
 // findPhase returns the phase called name.

@@ -212,27 +212,21 @@ func TestPeriodLatencyUsesScheduledTimeAndThroughputUsesCompletionTime(t *testin
 		if tt.want != (run.Ops{}) {
 			want[string(tt.op.Kind)] = tt.want
 		}
-		kinds, shards := OpMetrics(rec.measuredOps, rec.index().deadline, 1, s, 3*s)
-		assertEqual(t, tt.name, kinds, want)
-		assertEqual(t, tt.name+": shards", shards, nil)
+		got := rec.withMetrics(run.Phase{Start: s, End: 3 * s})
+		assertEqual(t, tt.name, got.Ops, want)
+		assertEqual(t, tt.name+": shards", got.Shards, nil)
 	}
-}
-
-func TestLoadToolSummariesGiveOnlyAMeanLatency(t *testing.T) {
-	var tally opTally
-	for _, latency := range []int64{2 * ms, 6 * ms} {
-		tally.add(new(onTimeOp(history.IntervalMean, history.OK, s, s+latency)), Deadline{})
-	}
-	assertEqual(t, "metrics of an empty interval", tally.metrics(0), run.Ops{OK: 2, Mean: 4 * ms})
 }
 
 func TestMetricsAreSplitByShard(t *testing.T) {
 	ops := slices.Concat(
 		opsOnKey(keyOfFirstShard, ackedPutOp(0, ms)),
 		opsOnKey(keyOfSecondShard, ackedPutOp(0, ms), ackedPutOp(ms, 2*ms)))
-	kinds, shards := OpMetrics(history.NewTable(ops), Deadline{}, 2, 0, s)
-	rates := []float64{kinds[allKinds].Rate}
-	for _, shard := range shards {
+	rec := recordEndingAt(s, ops...)
+	rec.plan.Target.Config = map[string]string{"shards": "2"}
+	got := rec.withMetrics(run.Phase{End: s})
+	rates := []float64{got.Ops[allKinds].Rate}
+	for _, shard := range got.Shards {
 		rates = append(rates, shard.Rate)
 	}
 	assertEqual(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})

@@ -7,24 +7,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
-
-// readWriteLatency returns the latency of the reads and of the writes that were due in spans.
-func (rec *record) readWriteLatency(spans []run.Span) run.ReadWriteLatency {
-	if !rec.plan.Load.Source().Keyed {
-		return run.ReadWriteLatency{}
-	}
-	var reads, writes stats.Hist
-	for o := range rec.opsDueIn(spans) {
-		if o.Kind.IsRead() {
-			reads.Record(o.Return - o.Due)
-		} else {
-			writes.Record(o.Return - o.Due)
-		}
-	}
-	return run.ReadWriteLatency{Reads: quantiles(&reads), Writes: quantiles(&writes)}
-}
 
 // AddReadWriteLatency measures the latency of reads and of writes for res, the stored result of the run in fsys, if an
 // older version left it out. It reads the run's history only in that case.
@@ -37,11 +20,11 @@ func AddReadWriteLatency(ctx context.Context, fsys fs.FS, res *run.Result) error
 		return err
 	}
 	for i, p := range res.Phases {
-		res.Phases[i].ReadWriteLatency = recording.rec.readWriteLatency([]run.Span{{Start: p.Start, End: p.End}})
+		res.Phases[i].ReadWriteLatency = recording.rec.withMetrics(p).ReadWriteLatency
 	}
 	_, spans := timelinePeriods(res)
 	for i, p := range res.Periods {
-		res.Periods[i].ReadWriteLatency = recording.rec.readWriteLatency(spans[p.ID])
+		res.Periods[i].ReadWriteLatency = recording.rec.tabulate(spans[p.ID]).ReadWriteLatency
 	}
 	return recording.Close()
 }

@@ -34,13 +34,13 @@ func TestReadAndWriteLatencyCountFromTheDueTimeAndOnlyForAKeyValueLoad(t *testin
 	read.Due = s
 	ops := []history.Op{read, ackedPut(2*s, 2*s+5, 2*s+20), ackedPut(4*s, 4*s, 5*s)}
 	spans := []run.Span{{Start: s, End: 3 * s}}
-	got := newBareRecord(t, ops...).readWriteLatency(spans)
+	got := newBareRecord(t, ops...).tabulate(spans).ReadWriteLatency
 	assertEqual(t, "number and latency of reads", []int64{got.Reads.N, got.Reads.P50}, []int64{1, 10})
 	assertEqual(t, "number and latency of writes", []int64{got.Writes.N, got.Writes.P50}, []int64{1, 20})
 
 	rec := newBareRecord(t, ops...)
 	rec.plan.Load.Kind = plan.HTTPKind
-	assertEqual(t, "latency of an HTTP load", rec.readWriteLatency(spans), run.ReadWriteLatency{})
+	assertEqual(t, "latency of an HTTP load", rec.tabulate(spans).ReadWriteLatency, run.ReadWriteLatency{})
 }
 
 func TestAddReadWriteLatencyOpensTheRecordingOnlyIfTheResultLacksReadLatency(t *testing.T) {

@@ -31,7 +31,7 @@ type Recording struct {
 func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Query) (*Recording, error) {
 	rec := &record{
 		fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{},
-		dropped: &history.Table{},
+		dropped: &history.Table{}, forCampaign: true,
 	}
 	r := &Recording{rec: rec}
 	if err := rec.readForQueries(ctx, queries); err != nil {
@@ -40,22 +40,12 @@ func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...m
 	rec.estimateDroppedOps()
 	rec.loadEntries = res.LoadEntries
 	r.Source = (&judgement{rec: rec, res: &res}).metricSource()
-	// Accept partial summaries of a load tool, because time slices and trials do not align with the tool's intervals.
-	r.SummaryInterval = 0
 	r.RecoveryConfirmTime = stats.RecoveryDetectionTime
 	// Only the load's own time slices count toward the time that is needed to confirm a recovery.
 	if turns := rec.plan.Load.Turns; turns != nil {
 		from := max(rec.offeredTime(rec.loadEnd())-stats.RecoveryDetectionTime, 0)
 		r.RecoveryConfirmTime = rec.loadEnd() - int64(turns.When(time.Duration(from)))
 	}
-	r.Latencies = r.latencies
-	r.Means = r.latencies
-	rec.useCapturedLatencies(&r.Source)
-	r.Count = func(ops metric.Ops, s []run.Span) metric.Counts {
-		return rec.countOutcomes(ops, rec.ownTimeSlices(s))
-	}
-	r.Completed = func(ops metric.Ops, s []run.Span) int64 { return rec.countCompleted(ops, rec.ownTimeSlices(s)) }
-	r.MeasurableTime = func(s []run.Span) int64 { return metric.TotalLength(rec.ownTimeSlices(s)) }
 	return r, nil
 }
 
@@ -123,27 +113,12 @@ func (r *Recording) Operations(ops metric.Ops, s run.Span) iter.Seq[*history.Op]
 // Latency returns the time from which an operation's latency counts, and the latency in ns. If service is true, it
 // counts from the call instead of the due time.
 func (r *Recording) Latency(o *history.Op, service bool) (start, ns int64) {
-	start = o.Due
-	if service {
-		start = o.Call
-	}
-	end := o.Return
-	if o.Outcome != history.OK {
-		end = max(end, o.Call+int64(r.rec.plan.Load.Timeout))
-	}
-	return start, max(end-start, 0)
+	span := r.rec.timedSpan(o, service, false)
+	return span.Start, span.Length()
 }
 
-func (r *Recording) latencies(ops metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
-	return func(yield func(int64) bool) {
-		selected := r.rec.opFilter(ops)
-		for o := range r.rec.dueOpsOfKind(ops, r.rec.ownTimeSlices(spans)) {
-			if _, ns := r.Latency(o, service); selected(o) && !yield(ns) {
-				return
-			}
-		}
-	}
-}
+// WithMetrics returns a phase with the metrics of its period, as a result holds them.
+func (r *Recording) WithMetrics(p run.Phase) run.Phase { return r.rec.withMetrics(p) }
 
 // timeSliceHandoverNanos is the time, in ns, that is not measured at the start of a time slice when two clusters take
 // turns. The other cluster's last operations may still be in flight then.

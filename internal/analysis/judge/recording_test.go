@@ -27,19 +27,19 @@ func mustOpenRecording(t *testing.T, st *fakeRun, res run.Result, queries ...met
 }
 
 func TestMetricsOfInterleavedRunsExcludeEachOthersTimeSlices(t *testing.T) {
-	type outcome struct{ ok, completed, latencies, means, length, recoveryShown int64 }
+	type outcome struct{ ok, completed, latencies, length, recoveryShown int64 }
 	// The run has 50 operations per second and ends at 12 s.
 	for _, tt := range []struct {
 		name  string
 		turns *plan.Turns
 		want  outcome
 	}{
-		{"a continuous load", nil, outcome{200, 200, 200, 200, 4 * s, stats.RecoveryDetectionTime}},
+		{"a continuous load", nil, outcome{200, 200, 200, 4 * s, stats.RecoveryDetectionTime}},
 		{
 			// The unmeasured first 50 ms of each slice hold three operations. The load's last 1.1 s begin at 8.9 s on
 			// the run's clock.
 			"the first and the last of four seconds", &plan.Turns{Slice: time.Second},
-			outcome{94, 94, 94, 94, 1900 * ms, 3100 * ms},
+			outcome{94, 94, 94, 1900 * ms, 3100 * ms},
 		},
 	} {
 		st := newHealthyRun()
@@ -50,7 +50,6 @@ func TestMetricsOfInterleavedRunsExcludeEachOthersTimeSlices(t *testing.T) {
 		assertEqual(t, tt.name, outcome{
 			r.Count(all, period).OK, r.Completed(all, period),
 			int64(len(slices.Collect(r.Latencies(all, false, period)))),
-			int64(len(slices.Collect(r.Means(all, false, period)))),
 			r.MeasurableTime(period), r.RecoveryConfirmTime,
 		}, tt.want)
 	}
@@ -79,7 +78,6 @@ func TestCapturedLatenciesAreNotRestrictedToWholeLoadToolReportingIntervals(t *t
 		ID: 9000, Kind: history.ToolRequest, Outcome: history.OK, Return: 7 * ms, Phase: history.Background, Data: "{}",
 	})
 	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
-	assertEqual(t, "interval", r.SummaryInterval, 0)
 	assertEqual(t, "latencies",
 		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{End: s}})), []int64{7 * ms})
 }
@@ -129,7 +127,7 @@ func TestOperationsOfARecordedRunCanBeFilteredByKind(t *testing.T) {
 	assertEqual(t, "the first put", calls(history.Put, 1), []int64{1})
 	assertEqual(t, "watches", calls(history.Watch, 9), []int64{4})
 
-	latencies := r.latencies(metric.Ops{Kind: "put"}, false, []run.Span{period})
+	latencies := rec.latencies(metric.Ops{Kind: "put"}, false, []run.Span{period})
 	assertEqual(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
 	for ns := range latencies {
 		assertEqual(t, "latency of the first put", ns, 1)
@@ -138,7 +136,7 @@ func TestOperationsOfARecordedRunCanBeFilteredByKind(t *testing.T) {
 }
 
 func TestLatencyOfAFailedOperationCountsAsAtLeastTheTimeout(t *testing.T) {
-	r := &Recording{rec: &record{plan: plan.Plan{Load: plan.Load{Timeout: 100}}}}
+	r := &Recording{rec: &record{forCampaign: true, plan: plan.Plan{Load: plan.Load{Timeout: 100}}}}
 	for _, tt := range []struct {
 		name    string
 		outcome history.Outcome

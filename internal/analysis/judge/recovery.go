@@ -28,10 +28,13 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	load := rec.plan.Load
 	meter := recovery.NewTrafficCounter(load.Timeout, after.End)
 	for o := range rec.measuredOps.All() {
-		meter.Add(o)
+		if !o.DroppedByTool() {
+			meter.Add(o)
+		}
 	}
+	covered := rec.coveredSpan(run.Span{Start: base.Start, End: base.End})
 	r := recovery.RunInfo{
-		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
+		Baseline: [2]int64{covered.Start, covered.End}, Start: after.Start, End: after.End,
 		ClosedLoop: !load.Source().Scheduled, Clients: rec.poolSize(), Queue: newStoreQueueLengthFunc(rec.fsys, after),
 		Busy: rec.timeToFirstFinalRead(),
 	}

@@ -6,9 +6,7 @@ import (
 	"iter"
 	"math"
 	"slices"
-	"time"
 
-	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -29,6 +27,7 @@ type historySummary struct {
 	errors         errorTally // errors of the measured operations
 	unknownKindErr error      // error for the first operation whose kind the workload does not have
 
+	anyDroppedByTool bool // a load tool dropped some requests
 	clientCrashes    clientCrashes
 	firstFinalReadAt int64 // when the first final read succeeded; 0 if none did
 }
@@ -57,6 +56,7 @@ func (rec *record) addOp(o *history.Op) {
 		h.unsorted = h.unsorted || o.Call < h.lastCall
 		h.lastCall = o.Call
 		h.anyUnsent = h.anyUnsent || isUnsent(o)
+		h.anyDroppedByTool = h.anyDroppedByTool || o.DroppedByTool()
 		h.errors.add(o)
 		rec.measuredOps.Add(o)
 	} else if o.Phase == history.Background {
@@ -66,24 +66,7 @@ func (rec *record) addOp(o *history.Op) {
 
 // isBackgroundKind reports whether operations of a kind run in the background instead of being scheduled by the load.
 func (rec *record) isBackgroundKind(kind string) bool {
-	return kind == capturedRequestsKind || history.Kind(kind).Row().Background
-}
-
-// dueOpsOfKind yields the operations that were due in spans. It reads the table of measured operations or that of
-// background operations, whichever holds the kind that ops selects. It does not filter by kind.
-func (rec *record) dueOpsOfKind(ops metric.Ops, spans []run.Span) iter.Seq[*history.Op] {
-	if !rec.isBackgroundKind(ops.Kind) {
-		return rec.opsDueIn(spans)
-	}
-	return func(yield func(*history.Op) bool) {
-		for s, has := range groupNearbySpans(spans) {
-			for o := range rec.backgroundOps.During(s.Start, s.End) {
-				if has(o.Due) && !yield(o) {
-					return
-				}
-			}
-		}
-	}
+	return history.Kind(kind).Row().Background
 }
 
 // opsDuring yields the measured operations that were due or in flight at some time in [from, to], without their values.
@@ -107,27 +90,6 @@ func (rec *record) findOp(s run.Span, match func(*history.Op) bool) *history.Op 
 // firstMeasuredOp returns the first measured operation, or nil.
 func (rec *record) firstMeasuredOp() *history.Op {
 	return rec.findOp(allTime, func(*history.Op) bool { return true })
-}
-
-// groupNearbySpans groups spans that are close enough to be read in one pass, such as those of a repeated fault. It
-// yields the period of each group, and a function that reports whether a time is in one of the group's spans.
-func groupNearbySpans(spans []run.Span) iter.Seq2[run.Span, func(int64) bool] {
-	const gap = int64(time.Second)
-	return func(yield func(run.Span, func(int64) bool) bool) {
-		for rest := mergeSpans(spans); len(rest) > 0; {
-			n := 1
-			for n < len(rest) && rest[n].Start-rest[n-1].End < gap {
-				n++
-			}
-			group := rest[:n]
-			period := run.Span{Start: rest[0].Start, End: rest[n-1].End}
-			has := func(t int64) bool { return period.Contains(t) && (len(group) == 1 || overlapWith(group, t, t+1) > 0) }
-			rest = rest[n:]
-			if !yield(period, has) {
-				return
-			}
-		}
-	}
 }
 
 // splitForSorting divides a period into parts whose operations are few enough to sort in memory.

@@ -67,37 +67,11 @@ func TestHistoryErrorNamesTheFirstOperationOfAnUnknownKind(t *testing.T) {
 }
 
 func TestBackgroundOperationsAreKeptSeparateFromScheduledOperations(t *testing.T) {
-	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
-	rec.backgroundOps = history.NewTable([]history.Op{okPutAt(6, 10), okPutAt(13, 1), okPutAt(14, 1)})
-	for kind, want := range map[string][]int64{
-		"put":                      {11, 12},
-		capturedRequestsKind:       {13, 14},
-		string(history.Redelivery): {13, 14},
-	} {
-		ops := rec.dueOpsOfKind(metric.Ops{Kind: kind}, []run.Span{{Start: 10, End: 20}})
-		assertEqual(t, kind, collectDueTimes(ops), want)
-		checkStopsAfterFirst(t, ops)
+	rec := newSmallRecord(t, okPutAt(11, 1), okPutAt(12, 1))
+	rec.backgroundOps = history.NewTable([]history.Op{okPutAt(13, 1), okPutAt(14, 1)})
+	for kind, want := range map[string][]int64{"put": {11, 12}, string(history.Redelivery): {13, 14}} {
+		assertEqual(t, kind, collectDueTimes(rec.countedLoad(metric.Ops{Kind: kind}).Ops(10, 20)), want)
 	}
-}
-
-// Spans are grouped if they are less than one second apart.
-func TestTimeRangesUnderASecondApartShareOneScanOfTheHistory(t *testing.T) {
-	groups := groupNearbySpans([]run.Span{
-		{Start: s, End: 2 * s}, {Start: 3*s - 1, End: 4 * s}, {Start: 5 * s, End: 6 * s},
-	})
-	got := map[run.Span][]int64{}
-	for period, has := range groups {
-		for _, at := range []int64{s - 1, s, 2*s - 1, 2 * s, 3 * s, 4 * s, 5 * s, 6 * s} {
-			if has(at) {
-				got[period] = append(got[period], at)
-			}
-		}
-	}
-	want := map[run.Span][]int64{{Start: s, End: 4 * s}: {s, 2*s - 1, 3 * s}, {Start: 5 * s, End: 6 * s}: {5 * s}}
-	assertEqual(t, "times in each group", got, want)
-	checkStopsAfterFirst(t, func(yield func(run.Span) bool) {
-		groups(func(period run.Span, _ func(int64) bool) bool { return yield(period) })
-	})
 }
 
 func TestLargeHistoryIsSplitIntoAdjacentTimeRangesForSorting(t *testing.T) {

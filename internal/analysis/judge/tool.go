@@ -2,7 +2,6 @@ package judge
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -100,94 +99,6 @@ func (j *judgement) firstCommandWithVerdict(v run.Verdict, runProblem finding) f
 	return finding{j.commandChecks[i].Reason, j.commandChecks[i].Why}
 }
 
-// hasIntervalSummaries reports whether the history was derived from a load tool's interval summaries.
-func (rec *record) hasIntervalSummaries() bool {
-	o := rec.firstMeasuredOp()
-	return o != nil && o.Kind == history.IntervalMean
-}
-
-// useOnlyWholeSummaries makes source ignore a load tool's summary for means and rates unless the summary's interval
-// lies wholly within the measured period. Any other summary mixes two periods. Errors are always counted.
-func (rec *record) useOnlyWholeSummaries(source *metric.Source) {
-	intervals := rec.index().summaryIntervals()
-	trimToIntervals := func(spans []run.Span) (out []run.Span) {
-		for _, s := range spans {
-			cut := s
-			for _, i := range intervals {
-				if i.Start < s.Start && s.Start <= i.End {
-					cut.Start = max(cut.Start, i.End+1)
-				}
-				if i.Start < s.End && s.End <= i.End {
-					cut.End = min(cut.End, i.Start)
-				}
-			}
-			if cut.Start < cut.End {
-				out = append(out, cut)
-			}
-		}
-		return out
-	}
-	source.Means = func(ops metric.Ops, service bool, s []run.Span) iter.Seq[int64] {
-		return rec.latencies(ops, service, trimToIntervals(s))
-	}
-	source.Completed = func(ops metric.Ops, s []run.Span) int64 { return rec.countCompleted(ops, trimToIntervals(s)) }
-	source.MeasurableTime = func(s []run.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
-}
-
-// capturedRequestsKind is a pseudo kind of operation. It selects the requests that were timed by a packet capture on
-// the clients' link. A history holds these requests in addition to a load tool's interval summaries.
-const capturedRequestsKind = "round trips"
-
-// useCapturedLatencies makes source use the latencies from the packet capture on the clients' link, because a load
-// tool's summaries have no latencies of single requests.
-func (rec *record) useCapturedLatencies(source *metric.Source) {
-	t := rec.testbed.tool
-	if t == nil || !t.LinkLatency {
-		return
-	}
-	latencies := source.Latencies
-	source.Latencies = func(_ metric.Ops, service bool, s []run.Span) iter.Seq[int64] {
-		return latencies(metric.Ops{Kind: capturedRequestsKind}, service, s)
-	}
-	if t.LinkMean {
-		source.Means = source.Latencies
-	}
-}
-
-// withCapturedLatencies replaces the latencies in all with those that the packet capture on the clients' link measured
-// in period. It returns all unchanged if the run has no captured latencies. See also [record.useCapturedLatencies].
-func (rec *record) withCapturedLatencies(all run.Ops, period []run.Span) run.Ops {
-	t := rec.testbed.tool
-	if t == nil || !t.LinkLatency {
-		return all
-	}
-	var trips opTally
-	var sum int64
-	for o := range rec.dueOpsOfKind(metric.Ops{Kind: capturedRequestsKind}, period) {
-		trips.add(o, Deadline{})
-		sum += o.Return - o.Due
-	}
-	all.Response = quantiles(&trips.response)
-	all.Service = quantiles(&trips.service)
-	if t.LinkMean {
-		all.Mean = sum / max(all.Response.N, 1)
-	}
-	return all
-}
-
-// findSummaryIntervals returns the span that each interval summary covers, keyed by the summary's number.
-func (rec *record) findSummaryIntervals() map[int]run.Span {
-	all := map[int]run.Span{}
-	for o := range rec.measuredOps.All() {
-		s, seen := all[o.Client]
-		if !seen {
-			s = run.Span{Start: o.Return, End: o.Return}
-		}
-		all[o.Client] = run.Span{Start: min(s.Start, o.Return), End: max(s.End, o.Return)}
-	}
-	return all
-}
-
 // firstFaultTime returns the time at which the first fault was injected, or the end of the load if there was none.
 func (rec *record) firstFaultTime() int64 {
 	first := rec.loadEnd()
@@ -213,7 +124,7 @@ func (j *judgement) assessTool() {
 	t := rec.testbed.tool
 	if t == nil { // There is no report if the run was killed or the tool never worked.
 		t = &run.Tool{Command: strings.Join(planned.Command, " "), Source: run.FromLink}
-		if rec.hasIntervalSummaries() {
+		if rec.index().summaries() != nil {
 			t.Source = run.FromIntervals
 		} else if o := rec.firstMeasuredOp(); o != nil && o.Node == "" {
 			t.Source = run.FromRequestLines
@@ -286,6 +197,26 @@ func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 		}
 	}
 	return ""
+}
+
+// edgeErrorsExcuse returns a message if an expectation's verdict depends on the errors in a load tool's
+// summary that spans the period's edge. Otherwise it returns "". The baseline and the recovery need no such check,
+// because the adjacent fault explains those errors.
+func (j *judgement) edgeErrorsExcuse(p expectation, v run.Verdict) string {
+	if p.err != nil || j.rec.index().summaries() == nil {
+		return ""
+	}
+	_, isPercentile := p.Metric.Quantile()
+	dependsOnErrors := p.countsErrors() || isPercentile
+	isFaultFree := p.Period.BeforeFaults() || p.Period == metric.Phase("recovery")
+	if !dependsOnErrors || isFaultFree {
+		return ""
+	}
+
+	if j.verdictWithChange(p, func(rec *record) { rec.countEdgeErrors = true }) == v {
+		return ""
+	}
+	return "the load tool reported errors in a summary that lies only partly in that period"
 }
 
 // toolProgress judges whether a load tool's requests kept succeeding until the end of the load. The verdict is never a

@@ -59,34 +59,6 @@ func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
 	})
 }
 
-func TestLoadToolSummaryPartlyOutsideTheMeasuredPeriodIsIgnored(t *testing.T) {
-	var ops []history.Op
-	// Summary 0 covers 100 to 200, summary 1 covers 300 to 400, and summary 2 covers 500 to 600.
-	for i, at := range []int64{200, 100, 300, 400, 500, 600} {
-		ops = append(ops, history.Op{
-			Kind: history.IntervalMean, Outcome: history.OK, Client: i / 2, Due: at, Call: at, Return: at,
-		})
-	}
-	var source metric.Source
-	newSmallRecord(t, ops...).useOnlyWholeSummaries(&source)
-	all := metric.Ops{Kind: allKinds}
-	for _, tt := range []struct {
-		name                    string
-		start, end, length, ops int64
-	}{
-		{"from the start of a summary", 100, 700, 600, 6},
-		{"from the last request of a summary", 200, 700, 499, 4},
-		{"between summaries", 250, 450, 200, 2},
-		{"until the last request of a summary", 0, 400, 300, 2},
-		{"within one summary", 320, 380, 0, 0},
-	} {
-		period := []run.Span{{Start: tt.start, End: tt.end}}
-		means := slices.Collect(source.Means(all, false, period))
-		got := []int64{source.MeasurableTime(period), source.Completed(all, period), int64(len(means))}
-		assertEqual(t, tt.name, got, []int64{tt.length, tt.ops, tt.ops})
-	}
-}
-
 // The tool's report states whether the capture also replaces the mean.
 func TestPacketCaptureReplacesLoadToolLatencies(t *testing.T) {
 	type latencies struct {
@@ -105,24 +77,19 @@ func TestPacketCaptureReplacesLoadToolLatencies(t *testing.T) {
 		{"captured latencies", &run.Tool{LinkLatency: true}, latencies{captured, own, 50, 45, 900}},
 		{"a captured mean", &run.Tool{LinkLatency: true, LinkMean: true}, latencies{captured, captured, 50, 45, 40}},
 	} {
-		rec := newSmallRecord(t, okPutAt(0, 900))
+		rec := newSmallRecord(t, onTimeOp(history.IntervalMean, history.OK, 0, 900))
 		rec.testbed.tool = tt.tool
 		rec.backgroundOps = history.NewTable([]history.Op{
 			{Kind: history.ToolRequest, Outcome: history.OK, Call: 5, Return: 30},
 			{Kind: history.ToolRequest, Outcome: history.OK, Call: 5, Return: 50},
 		})
-		source := metric.Source{Latencies: rec.latencies, Means: rec.latencies}
-		rec.useCapturedLatencies(&source)
 		all := metric.Ops{Kind: allKinds}
 		period := []run.Span{{End: s}}
-		ops := rec.withCapturedLatencies(run.Ops{Mean: 900}, period)
+		ops := rec.tabulate(period).Ops[allKinds]
 		assertEqual(t, tt.name, latencies{
-			slices.Collect(source.Latencies(all, false, period)), slices.Collect(source.Means(all, false, period)),
+			slices.Collect(rec.latencies(all, false, period)), slices.Collect(rec.meanLatencies(all, false, period)),
 			ops.Response.Max, ops.Service.Max, ops.Mean,
 		}, tt.want)
-		kinds, _ := rec.opMetrics(0, s)
-		assertEqual(t, tt.name+": slowest in the period",
-			kinds[allKinds].Response.Max, slices.Max(tt.want.single))
 	}
 }
 

@@ -28,7 +28,7 @@ func newLoadToolRun(report run.Tool, expect ...string) *fakeRun {
 	for i, o := range st.ops {
 		st.ops[i] = history.Op{
 			ID: o.ID, Kind: kind, Outcome: o.Outcome, Due: o.Due, Call: o.Due, Return: o.Return, Data: "{}",
-			Client: int((o.Due + s/2) / s),
+			Client: int((o.Return + s/2) / max(report.Interval, s)),
 		}
 	}
 	st.addEvent(run.Event{T: 12 * s, Type: run.ToolReport, Data: run.Pack(report)})
@@ -72,7 +72,7 @@ func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 		{"the mean from summaries", newLoadToolRun(summaries, "mean > 10ms"), run.AllChecksPassed, ""},
 		{"no percentiles from summaries", newLoadToolRun(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
 		{"a summary that spans two phases", mixed, run.AllChecksPassed, ""},
-		{"summary intervals longer than the period", newLoadToolRun(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
+		{"summaries longer than the period", newLoadToolRun(coarse, "mean < 1s"), run.NoPercentiles, "not measured"},
 		{"a stall", newLoadToolRun(summaries, "throughput > 10/s").removeRequests(5*s, 8*s+3*ms), run.ExpectationMissed, "0/s"},
 		{"dropped packets", newLoadToolRun(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
 		{"restarts during a fault", newLoadToolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.AllChecksPassed, ""},
@@ -101,7 +101,7 @@ func TestRunWithExternalLoadToolIsJudgedFromItsOutputAndExits(t *testing.T) {
 			t.Errorf("%s: consistency %s, durability %s", tt.name, res.Consistency.Verdict, res.Durability.Verdict)
 		}
 		all := res.Phases[1].Ops["all"]
-		if res.Load.Tool.Source == run.FromIntervals && (all.Response.N > 0 || all.Mean == 0) {
+		if res.Load.Tool.Source == run.FromIntervals && (all.Response.N > 0 || (all.Mean == 0) != all.NotMeasured) {
 			t.Errorf("%s: summaries give %+v", tt.name, all)
 		}
 	}
@@ -120,7 +120,7 @@ func TestPercentilesComeFromPacketCaptureIfLoadToolPrintsOnlyMeans(t *testing.T)
 		}
 		res := mustJudge(t, st.files(t))
 		if all := res.Phases[1].Ops["all"]; res.Reason != run.AllChecksPassed || all.Response.P50 != 100 ||
-			all.OK != all.Response.N {
+			all.OK != 150 {
 			t.Errorf("%s: %s: %s; %+v", mean, res.Reason, res.Why, all)
 		}
 	}

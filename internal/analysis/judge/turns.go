@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -19,25 +20,6 @@ func (rec *record) offeredTime(t int64) int64 {
 		return int64(turns.Offered(time.Duration(t)))
 	}
 	return t
-}
-
-// opMetrics is like [OpMetrics] for this run, with rates relative to the time in which its load was offered.
-func (rec *record) opMetrics(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
-	kinds, shards = opMetricsForTarget(rec.measuredOps, rec.index().deadline, &rec.plan.Target, start, end)
-	kinds[allKinds] = rec.withCapturedLatencies(kinds[allKinds], []run.Span{{Start: start, End: end}})
-	offered := rec.offeredTime(end) - rec.offeredTime(start)
-	if offered == end-start || offered == 0 {
-		return kinds, shards
-	}
-	scale := float64(end-start) / float64(offered)
-	for kind, n := range kinds {
-		n.Rate *= scale
-		kinds[kind] = n
-	}
-	for i := range shards {
-		shards[i].Rate *= scale
-	}
-	return kinds, shards
 }
 
 // measurableTime returns the time by which a count in spans is divided to give a rate. It excludes the time slices of
@@ -67,17 +49,26 @@ func (rec *record) latencySamples(from, to int64) iter.Seq[stats.Sample] {
 		}
 	}
 	return func(yield func(stats.Sample) bool) {
-		for o := range rec.opsDuring(from, to) {
-			done := rec.correction.returnTime(o)
-			ok := rec.correction.outcome(o) == history.OK
+		for o := range rec.corrected(rec.opsDuring)(from, to) {
+			if o.DroppedByTool() { // it has no latency, and shows as missing throughput
+				continue
+			}
 			if !yield(stats.Sample{
-				Due: rec.offeredTime(o.Due), Done: rec.offeredTime(done),
-				Latency: done - o.Due, OK: ok,
+				Due: rec.offeredTime(opstats.TimeOf(o)), Done: rec.offeredTime(o.Return),
+				Latency: o.Return - o.Due, OK: o.Outcome == history.OK,
 			}) {
 				return
 			}
 		}
 	}
+}
+
+// coveredSpan returns s without the summaries of a load tool that span its edges. The result may be empty.
+func (rec *record) coveredSpan(s run.Span) run.Span {
+	if covered := rec.index().summaries().Trim([]run.Span{s}); len(covered) > 0 {
+		return covered[0]
+	}
+	return run.Span{Start: s.Start, End: s.Start}
 }
 
 // baselineBand returns the range of latency and throughput that counts as normal, as measured in the baseline. The
@@ -86,7 +77,8 @@ func (rec *record) baselineBand(base run.Span) stats.BaselineBand {
 	measured := rec.correction == nil && rec.assumeSuccessSpans == nil
 	band, known := rec.index().baselineBands[base]
 	if !known || !measured {
-		band = stats.NewBaselineBand(rec.latencySamples, rec.offeredTime(base.Start), rec.offeredTime(base.End))
+		covered := rec.coveredSpan(base)
+		band = stats.NewBaselineBand(rec.latencySamples, rec.offeredTime(covered.Start), rec.offeredTime(covered.End))
 	}
 	if measured {
 		rec.index().baselineBands[base] = band

@@ -26,7 +26,7 @@ func TestPausesOfAnInterleavedRunDoNotAffectItsBaselineOrThroughput(t *testing.T
 	if why := j.unsteadyBaselineReason(); why != "" {
 		t.Errorf("not steady: %s", why)
 	}
-	if ops, _ := rec.opMetrics(0, 8e9); ops["put"].Rate < 99 || ops["put"].Rate > 101 {
+	if ops := rec.withMetrics(base).Ops; ops["put"].Rate < 99 || ops["put"].Rate > 101 {
 		t.Errorf("%v/s, want 100/s", ops["put"].Rate)
 	}
 	if got := rec.measurableTime([]run.Span{{Start: 0, End: 1e9}, {Start: 2e9, End: 3e9}}); got != 1e9 {
@@ -56,10 +56,10 @@ func TestThroughputOfInterleavedRunsExcludesEachOthersTimeSlices(t *testing.T) {
 	}{
 		{"half of the period is the load's", 0, 4 * s, 100},
 		{"all of the period is the load's", 3 * s, 4 * s, 100},
-		{"one reply in the other load's slices", s, 3 * s, 0.5},
+		{"one reply in the other load's slices", s, 3 * s, 0},
 	} {
-		kinds, shards := rec.opMetrics(tt.start, tt.end)
-		got := []float64{kinds[allKinds].Rate, kinds["put"].Rate, shards[0].Rate + shards[1].Rate}
+		p := rec.withMetrics(run.Phase{Start: tt.start, End: tt.end})
+		got := []float64{p.Ops[allKinds].Rate, p.Ops["put"].Rate, p.Shards[0].Rate + p.Shards[1].Rate}
 		assertEqual(t, tt.name, got, []float64{tt.want, tt.want, tt.want})
 	}
 	assertEqual(t, "measurable time of no period", rec.measurableTime(nil), 0)

@@ -7,13 +7,15 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
-// An operation that was due can remain unsent in two ways. If it was still waiting for a client when the load ended,
-// the history records it as failed. If the queue was full, it was dropped and is not in the history. Both kinds count
-// as errors. A verdict is therefore certain only if it would be the same with enough clients.
+// An operation that was due can remain unsent in three ways. If it was still waiting for a client when the load ended,
+// the history records it as failed. So it does if a load tool dropped it. If the load generator's queue was full, it is
+// not in the history. All count as errors. A verdict is therefore certain only if it would be the same with enough
+// clients.
 
 // An unsentMode selects how the metrics count operations that were never sent.
 type unsentMode int
@@ -23,7 +25,7 @@ const (
 	unsentAsRecorded unsentMode = iota
 	unsentAsSlowest             // every unsent operation counts as failed, with infinite latency
 	// unsentAsSentOnTime counts unsent and late operations as if they had been sent when they were due; see
-	// [Deadline.outcomeIfSentOnTime].
+	// [Deadline.outcomeIfSentOnTime] and [opstats.DropModel].
 	unsentAsSentOnTime
 )
 
@@ -32,32 +34,69 @@ func isUnsent(o *history.Op) bool {
 	return o.Kind == "" || (o.Outcome == history.Fail && o.Return <= o.Call && o.Error != "")
 }
 
-// opsWithDropped yields the operations that were due or in flight in s. It includes the dropped operations if
-// rec.unsentMode is unsentAsSlowest.
-func (rec *record) opsWithDropped(s run.Span) iter.Seq[*history.Op] {
+// opsWithDropped is like [record.opsDuring], but includes the operations that the load generator dropped.
+func (rec *record) opsWithDropped(from, to int64) iter.Seq[*history.Op] {
+	recorded := rec.opsDuring(from, to)
+	alreadyIncluded := rec.assumeSuccessSpans != nil
+	if alreadyIncluded || rec.dropped == nil || rec.dropped.Len() == 0 {
+		return recorded
+	}
 	return func(yield func(*history.Op) bool) {
-		for o := range rec.opsDuring(s.Start, s.End) {
+		for o := range recorded {
 			if !yield(o) {
 				return
 			}
 		}
-		if rec.unsentMode == unsentAsSlowest && rec.dropped != nil {
-			rec.dropped.During(s.Start, s.End)(yield)
-		}
+		rec.dropped.During(from, to)(yield)
 	}
 }
 
-// opsDueIn is like opsWithDropped, but yields only the operations that were due in spans.
-func (rec *record) opsDueIn(spans []run.Span) iter.Seq[*history.Op] {
-	return func(yield func(*history.Op) bool) {
-		for s, has := range groupNearbySpans(spans) {
-			for o := range rec.opsWithDropped(s) {
-				if has(o.Due) && !yield(o) {
-					return
-				}
-			}
-		}
+// scheduledOps is like opsWithDropped, but changes the unsent operations according to rec.unsentMode.
+func (rec *record) scheduledOps(from, to int64) iter.Seq[*history.Op] {
+	switch rec.unsentMode {
+	case unsentAsSlowest:
+		return editedCopies(rec.opsWithDropped(from, to), assumeNeverAnswered)
+	case unsentAsSentOnTime:
+		return editedCopies(rec.opsWithDropped(from, to), rec.assumeSentOnTime)
 	}
+	return rec.opsWithDropped(from, to)
+}
+
+// infiniteLatency is a latency in ns that exceeds any limit, even as a part of a mean.
+const infiniteLatency = 1 << 62
+
+func assumeNeverAnswered(o *history.Op) {
+	if isUnsent(o) {
+		opstats.SetLatency(o, infiniteLatency)
+	}
+}
+
+func (rec *record) assumeSentOnTime(o *history.Op) {
+	if o.DroppedByTool() {
+		outcome, latency := rec.index().dropModel().IfSent(o.Due)
+		o.Outcome = outcome
+		opstats.SetLatency(o, latency)
+	} else if deadline := rec.index().deadline; deadline.wasSentLateOrNever(o) {
+		o.Outcome = deadline.outcomeIfSentOnTime(o)
+		opstats.SetLatency(o, 0)
+	}
+}
+
+func (rec *record) newDropModel() opstats.DropModel {
+	recorded := opstats.Load{Ops: rec.measuredOps.During, Timeout: int64(rec.plan.Load.Timeout)}
+	if t := rec.testbed.tool; t != nil && t.LinkLatency {
+		recorded.RoundTrips = rec.backgroundOps.During
+	}
+	return opstats.NewDropModel(recorded)
+}
+
+// failedByClientWait reports whether an operation is an error only because the load had no free client for it.
+func (rec *record) failedByClientWait(o *history.Op) bool {
+	if o.DroppedByTool() {
+		outcome, _ := rec.index().dropModel().IfSent(o.Due)
+		return outcome == history.OK
+	}
+	return rec.index().deadline.FailedOnlyByClientWait(o)
 }
 
 // estimateDroppedOps estimates the due times of the operations that the load generator dropped, and adds those
@@ -98,6 +137,9 @@ func (rec *record) estimateDroppedOps() {
 // unsentOpsExcuse returns a message if the expectation's verdict may be due to operations that were sent too late or
 // never. Otherwise it returns "".
 func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
+	if p.err == nil && j.rec.history.anyDroppedByTool {
+		return j.droppedByToolExcuse(p, v)
+	}
 	if p.err != nil || !j.rec.testbed.hasStallTimes() {
 		return ""
 	}
@@ -106,35 +148,50 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 		(!countsErrors || j.findDecisiveDisturbance(p, v).source == sourceLoadGenerator) {
 		return ""
 	}
+
+	// The latency of a late operation includes its wait for a client, so only its outcome is in doubt.
 	what := "never sent"
+	modes := []unsentMode{unsentAsSlowest}
 	if countsErrors {
 		what = "sent too late or never"
+		modes = append(modes, unsentAsSentOnTime)
 	}
+
 	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	spans := slices.Concat(own, base)
-	n := 0
-	for o := range j.rec.withUnsentMode(unsentAsSlowest).opsDueIn(spans) {
+	spans := mergeSpans(slices.Concat(own, base))
+	unsent := []*opstats.Tally{{}}
+	opstats.Load{Ops: j.rec.opsWithDropped}.Measure(spans, func(o *history.Op) []*opstats.Tally {
 		if isUnsent(o) || (countsErrors && j.rec.index().deadline.wasSentLateOrNever(o)) {
-			n++
+			return unsent
 		}
-	}
-	if n == 0 {
+		return nil
+	})
+
+	n := unsent[0].Counts.All()
+	if n == 0 || !j.dependsOnUnsentOps(p, v, modes) {
 		return ""
 	}
-	for _, mode := range []unsentMode{unsentAsSlowest, unsentAsSentOnTime} {
-		if j.verdictWithChange(p, func(rec *record) { rec.unsentMode = mode }) != v {
-			return fmt.Sprintf("%d operations scheduled in that period were %s "+
-				"because all clients were busy: %s", n, what, j.rec.clientWaitAdvice(mergeSpans(spans)))
-		}
-	}
-	return ""
+	return fmt.Sprintf("%d operations scheduled in that period were %s because all clients were busy: %s",
+		n, what, j.rec.clientWaitAdvice(spans))
 }
 
-// withUnsentMode returns a shallow copy of the record that counts unsent operations according to mode.
-func (rec *record) withUnsentMode(mode unsentMode) *record {
-	out := *rec
-	out.unsentMode = mode
-	return &out
+// droppedByToolExcuse is [judgement.unsentOpsExcuse] for the requests that a load tool dropped.
+func (j *judgement) droppedByToolExcuse(p expectation, v run.Verdict) string {
+	modes := []unsentMode{unsentAsSentOnTime}
+	if _, isPercentile := p.Metric.Quantile(); isPercentile && v == run.Pass {
+		modes = append(modes, unsentAsSlowest)
+	}
+	if !j.dependsOnUnsentOps(p, v, modes) {
+		return ""
+	}
+	return "the result depends on requests that the load tool dropped, and may differ if the tool has more clients"
+}
+
+// dependsOnUnsentOps reports whether one of the modes changes the verdict v of an expectation.
+func (j *judgement) dependsOnUnsentOps(p expectation, v run.Verdict, modes []unsentMode) bool {
+	return slices.ContainsFunc(modes, func(mode unsentMode) bool {
+		return j.verdictWithChange(p, func(rec *record) { rec.unsentMode = mode }) != v
+	})
 }
 
 func (e expectation) countsErrors() bool {

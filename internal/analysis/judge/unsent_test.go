@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -25,17 +26,15 @@ func TestDroppedOrInstantlyFailedOperationCountsAsNeverSent(t *testing.T) {
 	}
 }
 
-// They are included only in the mode unsentAsSlowest.
-func TestOperationsDroppedByLoadGeneratorAreExcludedFromLatencyByDefault(t *testing.T) {
-	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 1))
+func TestOperationsDroppedByLoadGeneratorHaveALatencyOnlyInTheUpperBound(t *testing.T) {
+	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 2))
 	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
-	period := []run.Span{{Start: 10, End: 20}}
-	slowest := rec.withUnsentMode(unsentAsSlowest)
-	assertEqual(t, "as recorded", collectDueTimes(rec.opsDueIn(period)), []int64{11, 12})
-	assertEqual(t, "as slowest", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12, 13})
-	checkStopsAfterFirst(t, slowest.opsDueIn(period))
-	slowest.dropped = nil
-	assertEqual(t, "no table", collectDueTimes(slowest.opsDueIn(period)), []int64{11, 12})
+	for mode, want := range map[unsentMode][]int64{unsentAsRecorded: {1, 2}, unsentAsSlowest: {1, 2, infiniteLatency}} {
+		rec.unsentMode = mode
+		latencies := rec.latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{Start: 10, End: 20}})
+		assertEqual(t, "latencies", slices.Collect(latencies), want)
+		checkStopsAfterFirst(t, rec.scheduledOps(10, 20))
+	}
 }
 
 func TestDroppedOperationsAreInferredFromMissingIDs(t *testing.T) {

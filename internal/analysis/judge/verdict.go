@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // A judgement decides the verdict of a result and writes its reasons. The first verdict that applies wins:
@@ -407,48 +406,4 @@ func markInconclusive(e *run.Expectation, f finding) {
 	e.Verdict = run.Inconclusive
 	e.Reason = f.reason
 	e.AddCaveat(f.why)
-}
-
-// sameVerdictForBaselineThirds reports whether an expectation has the verdict v with each third of the baseline as its
-// reference. If so, the verdict is reliable even though the baseline was not steady.
-func (j *judgement) sameVerdictForBaselineThirds(p expectation, v run.Verdict) bool {
-	b, ok := findPhase(j.res.Phases, "baseline")
-	if !ok {
-		return false
-	}
-	const parts = 3
-	width := (b.End - b.Start) / parts
-	for i := range int64(parts) {
-		phases := slices.Clone(j.res.Phases)
-		for k := range phases {
-			if phases[k].Name == "baseline" {
-				phases[k].Start = b.Start + i*width
-				phases[k].End = phases[k].Start + width
-			}
-		}
-		part := *j.res
-		part.Phases = phases
-		if p.Metric.Name == "time_to_recover" {
-			part.Faults = j.rec.faultResults(phases)
-		}
-		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
-			return false
-		}
-	}
-	return true
-}
-
-// unsteadyBaselineReason returns the reason why the baseline is too unsteady to compare with, or "" if it is steady.
-func (j *judgement) unsteadyBaselineReason() string {
-	b, ok := findPhase(j.res.Phases, "baseline")
-	if !ok {
-		return "the run has no baseline phase"
-	}
-
-	// The event log records the time 0 as 1 ns, which would make a baseline of the minimum length too short.
-	if b.Start == 1 {
-		b.Start = 0
-	}
-	_, why := stats.CheckSteadyState(j.rec.latencySamples, j.rec.offeredTime(b.Start), j.rec.offeredTime(b.End))
-	return why
 }

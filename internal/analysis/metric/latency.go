@@ -21,9 +21,9 @@ func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []run.Span
 	case m.Name == TrimmedMean:
 		v, n = trimmedMean(latencies)
 	case src.Means != nil:
-		v, n = mean(src.Means(m.Ops(), m.Service, spans))
+		v, n = MeanOf(src.Means(m.Ops(), m.Service, spans))
 	default:
-		v, n = mean(latencies)
+		v, n = MeanOf(latencies)
 	}
 	if n < need {
 		return m.tooFewOpsMeasurement(n, need, periodText)
@@ -31,7 +31,27 @@ func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []run.Span
 	if !policy.Exact {
 		v = math.Round(v)
 	}
-	return Measurement{Value: v, N: n, Text: fmt.Sprintf("%s %s (n=%d)", FormatValue(v, "ns"), periodText, n)}
+
+	out := Measurement{Value: v, N: n}
+	value := FormatValue(v, "ns")
+	sampleSize := fmt.Sprintf("n=%d", n)
+	if dropped := m.countDropped(src, spans); dropped > 0 {
+		sampleSize += fmt.Sprintf(", %d dropped by the load tool", dropped)
+		if slowest, _ := quantile(latencies, 1, false); v == slowest {
+			out.SetByDropped = true
+			value = "more than " + value
+		}
+	}
+	out.Text = fmt.Sprintf("%s %s (%s)", value, periodText, sampleSize)
+	return out
+}
+
+// countDropped returns the number of requests that a load tool dropped, and that count in the latency metric.
+func (m Metric) countDropped(src Source, spans []run.Span) int64 {
+	if !src.ToolDropped || m.Service {
+		return 0
+	}
+	return src.Count(m.Ops(), spans).Dropped
 }
 
 // quantile returns the q-quantile and the number of the latencies. Unless exact is set, it estimates the quantile from
@@ -51,17 +71,11 @@ func quantile(latencies iter.Seq[int64], q float64, exact bool) (v float64, n in
 	return float64(h.Quantile(q)), h.N()
 }
 
-// mean returns the arithmetic mean and the number of latencies. If any latency is math.MaxInt64, which marks an
-// operation that was never sent, the mean is math.MaxInt64 too.
-func mean(latencies iter.Seq[int64]) (v float64, n int64) {
-	infinite := false
+// MeanOf returns the arithmetic mean and the number of latencies.
+func MeanOf(latencies iter.Seq[int64]) (v float64, n int64) {
 	for ns := range latencies {
 		v += float64(ns)
 		n++
-		infinite = infinite || ns == math.MaxInt64
-	}
-	if infinite {
-		return math.MaxInt64, n
 	}
 	return v / float64(max(n, 1)), n
 }
@@ -72,6 +86,6 @@ func trimmedMean(latencies iter.Seq[int64]) (v float64, n int64) {
 	if len(all) == 0 {
 		return 0, 0
 	}
-	v, _ = mean(slices.Values(all[:max(1, len(all)*95/100)]))
+	v, _ = MeanOf(slices.Values(all[:max(1, len(all)*95/100)]))
 	return v, int64(len(all))
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -40,6 +41,9 @@ type Measurement struct {
 	Low          float64 `json:"low,omitempty"`
 	High         float64 `json:"high,omitempty"`
 	IsLowerBound bool    `json:"at_least,omitempty"`
+
+	// SetByDropped is set if a percentile falls on the requests that a load tool dropped; see [run.Ops.Dropped].
+	SetByDropped bool `json:"set_by_dropped,omitempty"`
 
 	Reason run.Reason `json:"-"` // the reason code for Problem
 	Text   string     `json:"-"` // the formatted value with its period and sample size
@@ -84,19 +88,23 @@ func (q Query) Measure(src Source, policy SamplePolicy) Measurement {
 		return q.measureCatchUp(src)
 	}
 	spans, periodText := q.Spans(src)
-	switch {
-	case q.Op == "" || spans == nil:
-	case q.IsLatency() && q.Name != Mean:
-		if !src.Load.PerRequest {
-			return newMeasurementWithoutValue(run.NoPercentiles,
-				"%s is unknown: the load tool prints only the mean latency of each interval", q.Name)
-		}
-	case TotalLength(spans) < src.SummaryInterval*19/10:
+	if spans != nil && q.needsEachLatency() && !src.Load.PerRequest {
 		return newMeasurementWithoutValue(run.NoPercentiles,
-			"the load tool prints a summary every %s, too seldom for the %s %s",
-			quantity.Time(src.SummaryInterval), quantity.Time(TotalLength(spans)), periodText)
+			"%s is unknown: the load tool prints only the mean latency of each interval", q.Name)
 	}
 	return q.MeasureOver(src, policy, spans, periodText)
+}
+
+// needsEachLatency reports whether the metric needs the latencies of single requests, which summaries do not have.
+func (m Metric) needsEachLatency() bool { return m.Op != "" && m.IsLatency() && m.Name != Mean }
+
+func (src Source) lacksSummary(spans ...run.Span) bool {
+	return src.LacksSummary != nil && src.LacksSummary(spans)
+}
+
+func newMeasurementWithoutSummary(periodText string) Measurement {
+	return newMeasurementWithoutValue(run.NoPercentiles,
+		"not measured %s: no summary of the load tool lies wholly in that period", periodText)
 }
 
 // MeasureOver computes the statistic over spans instead of the query's period. periodText describes the spans in
@@ -107,6 +115,8 @@ func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []run.Span, pe
 		return newMeasurementWithoutValue(run.TooLittleData, "the run has no such period (%s)", periodText)
 	case q.IsSeries():
 		return q.measureSeries(src, spans, periodText)
+	case q.Op != "" && !q.needsEachLatency() && src.lacksSummary(spans...):
+		return newMeasurementWithoutSummary(periodText)
 	case q.IsLatency():
 		return q.measureLatency(src, policy, spans, periodText)
 	case q.Name == Throughput:
@@ -142,7 +152,7 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.S
 		}
 	}
 	n := src.Completed(m.Ops(), spans)
-	rate := float64(n) / (float64(length) / 1e9)
+	rate := opstats.PerSecond(n, length)
 	return Measurement{
 		Value: rate, N: n,
 		Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.ThreeDigits(rate), periodText, n),
@@ -184,15 +194,23 @@ func (m Metric) countOutcomes(src Source, policy SamplePolicy, spans []run.Span,
 	if m.Name == Errors && c.Late > 0 {
 		out.Text += fmt.Sprintf(" (%d answered after the timeout)", c.Late)
 	}
+	if c.Dropped > 0 && (m.Name == Errors || m.Name == Fails) {
+		out.Text += fmt.Sprintf(" (%d dropped by the load tool)", c.Dropped)
+	}
 	return out
 }
 
 // measureRecovery returns the longest recovery time after the query's faults, or a lower bound if the run ended before
 // the clients recovered.
 func (q Query) measureRecovery(src Source) Measurement {
-	if _, ok := src.Phase("baseline"); !ok {
+	baseline, ok := src.Phase("baseline")
+	if !ok {
 		return newMeasurementWithoutValue(run.TooLittleData, "the run has no baseline to measure recovery against")
 	}
+	if src.lacksSummary(baseline) {
+		return newMeasurementWithoutSummary("in baseline")
+	}
+
 	whole, _ := src.Phase("run")
 	// faults is not empty, because Measure has already rejected a query whose fault does not exist.
 	faults := q.Faults(src)

@@ -189,30 +189,29 @@ func TestMetricHasNoValueIfTheInjectedFaultHadNoEffect(t *testing.T) {
 	})
 }
 
-// Summaries give only means and counts, and only over a period that is long compared with their interval.
+// Summaries give only means and counts, and only over a period that has a whole summary.
 func TestPercentilesAreUnavailableIfLoadToolPrintsOnlyPeriodicMeans(t *testing.T) {
-	summaries := func(interval int64) func(*Source) {
+	summaries := func(lacking bool) func(*Source) {
 		return func(s *Source) {
 			s.Load.PerRequest = false
-			s.SummaryInterval = interval
-			s.Faults[0].End = 49e8 // f1 lasts 1.9 s
+			s.LacksSummary = func([]run.Span) bool { return lacking }
 		}
 	}
 	unknown := func(problem string) Measurement { return Measurement{Reason: run.NoPercentiles, Problem: problem} }
-	tooSeldom := unknown("the load tool prints a summary every 1s, too seldom for the 1.9s during f1")
+	tooSeldom := unknown("not measured during f1: no summary of the load tool lies wholly in that period")
 	checkMeasurements(t, []measureCase{
 		{
-			query: "p99", change: summaries(1e9),
+			query: "p99", change: summaries(false),
 			want: unknown("p99 is unknown: the load tool prints only the mean latency of each interval"),
 		},
 		{
-			name: "1.9 intervals", query: "mean during f1", change: summaries(1e9),
+			name: "a whole summary", query: "mean during f1", change: summaries(false),
 			want: Measurement{Value: 3e6, N: 3, Text: "3ms during f1 (n=3)"},
 		},
-		{name: "under 1.9 intervals", query: "mean during f1", change: summaries(1e9 + 1), want: tooSeldom},
-		{name: "under 1.9 intervals", query: "errors during f1", change: summaries(1e9 + 1), want: tooSeldom},
+		{name: "no whole summary", query: "mean during f1", change: summaries(true), want: tooSeldom},
+		{name: "no whole summary", query: "errors during f1", change: summaries(true), want: tooSeldom},
 		{
-			name: "events do not come from summaries", query: "leader_changes during f1", change: summaries(5e9),
+			name: "events do not come from summaries", query: "leader_changes during f1", change: summaries(true),
 			want: Measurement{Value: 2, Text: "2 leader changes during f1"},
 		},
 		{
@@ -252,10 +251,6 @@ func TestMeanAndPercentileLatenciesAreComputedFromEnoughOperations(t *testing.T)
 		{
 			name: "no operation", query: "trimmed_mean", change: latencies(),
 			want: tooFewOpsResult(0, "only 0 operations during faults; trimmed_mean needs 1"),
-		},
-		{
-			name: "an operation was never sent", query: "mean", change: latencies(1, math.MaxInt64, 1),
-			want: value(math.MaxInt64, 3, "9223372037s during faults (n=3)"),
 		},
 		{query: "p75", policy: SamplePolicy{MinTailOps: 2}, want: tooFewOpsResult(3, "only 3 operations during faults; p75 needs 8")},
 		{query: "p25", policy: SamplePolicy{MinTailOps: 2}, want: tooFewOpsResult(3, "only 3 operations during faults; p25 needs 8")},

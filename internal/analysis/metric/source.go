@@ -17,11 +17,10 @@ type Ops struct {
 }
 
 // A Source supplies the data that a run recorded, so that queries and expectations can be evaluated. Times are in ns
-// since the start of the run. The functions select operations by their due time and exclude the final reads. The spans
-// that are passed to them do not overlap.
+// since the start of the run. Package opstats decides which operations the functions count. The spans that are passed
+// to them do not overlap.
 type Source struct {
 	// Latencies yields the latencies in spans, from the send time if service is set, else from the due time.
-	// math.MaxInt64 stands for an operation that was never sent.
 	Latencies func(ops Ops, service bool, spans []run.Span) iter.Seq[int64]
 
 	// Means, if set, replaces Latencies for computing the mean. It is needed because a load tool's summaries give a
@@ -49,9 +48,11 @@ type Source struct {
 
 	// Load describes the load. If its PerRequest field is false, only the mean latency and the counts are known.
 	Load plan.Source
-	// SummaryInterval is the time between two summaries of a load tool. It is 0 unless the means and counts come from
-	// such summaries.
-	SummaryInterval int64
+	// LacksSummary reports whether spans contain no whole summary of a load tool. It is nil unless the means and counts
+	// come from such summaries.
+	LacksSummary func(spans []run.Span) bool
+	// ToolDropped is set if a load tool dropped any request of the run.
+	ToolDropped bool
 
 	// RecoveryConfirmTime is how long the clients must perform normally before a recovery is confirmed. A recovery
 	// within this time of the run's end is not detected.
@@ -66,17 +67,8 @@ type Source struct {
 	Diagnosis   run.Diagnosis // its Answer is "" or not_checked if no diagnosis was made
 }
 
-// Counts holds the numbers of operations by outcome.
-type Counts struct {
-	OK, Fail, Unknown    int64
-	Late, Queued, Aborts int64 // These count the late, queued and aborted operations, as defined in [run.Ops].
-}
-
-// Errors returns the number of operations that did not succeed within the timeout.
-func (c Counts) Errors() int64 { return c.Fail + c.Unknown + c.Late }
-
-// All returns the total number of operations.
-func (c Counts) All() int64 { return c.OK + c.Aborts + c.Fail + c.Unknown }
+// Counts holds the numbers of operations by outcome. Its rate and its latencies are not set.
+type Counts = run.Ops
 
 // A Fault is the recorded state of one planned fault. Load entries are represented as faults too; see
 // [LoadEntriesAsFaults].

@@ -30,10 +30,15 @@ func failedPercent(f Metric, s Setting, trials []Trial) float64 {
 }
 
 // whyTooFewClients returns a reason to exclude a trial if most errors in one of the metrics are operations that waited
-// for a free brownout client. Otherwise it returns "".
+// for a free client, or if such operations set a percentile. Otherwise it returns "".
 func whyTooFewClients(v Trial, metrics []Metric) string {
 	for _, f := range metrics {
-		if m := v.Values[f.Query.String()]; f.Name == metric.Errors && 2*m.Queued > m.Value {
+		m := v.Values[f.Query.String()]
+		if errs := v.Values[f.errorsQuery().String()]; m.SetByDropped && 2*errs.Queued > errs.Value {
+			return fmt.Sprintf("the load tool dropped %.0f requests that the store could have answered in time: "+
+				"give the tool more clients", errs.Queued)
+		}
+		if f.Name == metric.Errors && 2*m.Queued > m.Value {
 			return fmt.Sprintf("%.0f of %.0f errors are operations that waited for a free client: "+
 				"raise workload.load.clients", m.Queued, m.Value)
 		}

@@ -160,8 +160,6 @@ const maxBaselineRatio = 1.5
 
 // measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
 func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.ExternalCPUUsage, trials []Trial) {
-	ops := rec.ScheduledOps()
-	deadline := judge.NewDeadline(ops, j.Plan)
 	for i := range trials {
 		v := &trials[i]
 		start, end, why := j.timeSlices[i].activeSpan(res)
@@ -177,7 +175,7 @@ func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Ex
 			{Name: "baseline", Start: before[0], End: before[1]},
 			{Name: "fault", Start: start, End: end},
 		} {
-			p.Ops, _ = judge.OpMetrics(ops, deadline, 1, p.Start, p.End)
+			p.Ops = rec.WithMetrics(p).Ops
 			v.Phases = append(v.Phases, p)
 		}
 		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) &&

@@ -141,7 +141,7 @@ func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64
 	}
 	if m.Name == throughput {
 		n := over(s.to).N
-		return float64(s.to-s.from) / float64(max(n, 1)), int(n) >= m.requiredOps()
+		return float64(src.MeasurableTime(spans(s.to))) / float64(max(n, 1)), int(n) >= m.requiredOps()
 	}
 	// Omit operations that begin so late that they would end in the next slice. Filtering by each operation's own end
 	// would favour fast ones.

@@ -432,6 +432,9 @@ func limitValue(s expect.Expression, phases []run.Phase, t *timeline) (float64, 
 		"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99),
 		"p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate,
 	}
+	if ops.Mean > 0 {
+		storedValues[metric.Mean] = float64(ops.Mean)
+	}
 	value, stored := storedValues[s.Metric.Name]
 	if !stored { // A result stores only the common percentiles, so compute other percentiles from the timeline.
 		value = t.sumOverPhase(phases[i]).latencies(latencyCurve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]

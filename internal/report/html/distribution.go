@@ -17,7 +17,7 @@ func newPhaseLatencies(phases []run.Phase) *phaseLatencies {
 	return &phaseLatencies{phases, make([]opCounts, 2*len(phases))}
 }
 
-func (l *phaseLatencies) add(op *history.Op) {
+func (l *phaseLatencies) add(op *history.Op, timeout int64) {
 	for i, p := range l.phases {
 		if op.Due < p.Start || op.Due >= p.End || op.Kind == history.IntervalMean {
 			continue
@@ -26,7 +26,7 @@ func (l *phaseLatencies) add(op *history.Op) {
 		if !op.Kind.IsRead() {
 			t = &l.counts[2*i+1]
 		}
-		t.record(max(op.Return-op.Due, 0))
+		t.recordOp(op, timeout)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -82,24 +83,28 @@ func (t *timeline) sliceAt(ns int64) *timeSlice {
 
 func (t *timeline) add(op *history.Op) {
 	k := t.kindIndex(op.Kind)
-	due := &t.sliceAt(op.Due)[k]
-	due.record(max(op.Return-op.Due, 0))
+	due := &t.sliceAt(opstats.TimeOf(op))[k]
+	due.recordOp(op, t.timeout)
 	switch op.Outcome {
 	case history.Fail:
 		due.fail++
 	case history.Unknown:
 		due.unknown++
 	case history.OK:
-		if t.isLate(op) {
+		if opstats.IsLate(op, t.timeout) {
 			due.late++
 		}
 		t.sliceAt(op.Return)[k].completed++
 	}
 }
 
-// isLate reports whether an operation took longer than its timeout.
-func (t *timeline) isLate(op *history.Op) bool {
-	return t.timeout > 0 && op.Return-op.Due > t.timeout && op.Kind != history.IntervalMean
+// recordOp counts an operation with its latency. Operations must arrive in the order of their calls.
+func (c *opCounts) recordOp(op *history.Op, timeout int64) {
+	if op.DroppedByTool() {
+		c.record(opstats.MissedLatency(c.maxLatency, timeout))
+	} else {
+		c.record(max(op.Return-op.Due, 0))
+	}
 }
 
 // record counts an operation with a latency of ns nanoseconds.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/diagnose"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -168,6 +169,10 @@ var templateFuncs = template.FuncMap{
 	"injected":   text.WasInjected,
 	"where":      text.ExpectationPosition,
 	"time":       quantity.Time,
+	"opsRate":    text.FormatIfMeasured[float64],
+	"opsCount":   text.FormatIfMeasured[int64],
+	"percentile": text.FormatPercentile,
+	"toolNotes":  text.LoadToolNotes,
 	"at":         text.FormatRunTime,
 	"planned":    text.FormatPlannedStart,
 	"rounded":    text.RoundMeasurements,
@@ -248,13 +253,15 @@ type clientStats struct {
 	reads, writes outageDetector
 	medians       periodLatencies
 	hasErrors     bool
+	hasDropped    bool // a load tool dropped requests
 }
 
 func (c *clientStats) add(op *history.Op) {
 	c.timeline.add(op)
-	c.distribution.add(op)
+	c.distribution.add(op, c.timeline.timeout)
 	c.medians.add(op)
-	c.hasErrors = c.hasErrors || op.Outcome != history.OK || c.timeline.isLate(op)
+	c.hasDropped = c.hasDropped || op.DroppedByTool()
+	c.hasErrors = c.hasErrors || op.Outcome != history.OK || opstats.IsLate(op, c.timeline.timeout)
 	if op.Kind.IsRead() {
 		c.reads.add(op)
 	} else {
@@ -414,7 +421,9 @@ func (r *runData) buildView() (*pageView, Charts) {
 			data.Charts = append(data.Charts, chart)
 		}
 	}
-	v.Medians = c.medians.table(slices.Sorted(slices.Values(c.timeline.kinds)))
+	if !v.Summarized && !c.hasDropped { // otherwise the history lacks latencies, and only the result has the medians
+		v.Medians = c.medians.table(slices.Sorted(slices.Values(c.timeline.kinds)))
+	}
 	v.Events, v.Omitted.Events = eventRows(r.events)
 	if v.logs != nil {
 		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events),

@@ -105,6 +105,9 @@ func NextStepAdvice(r run.Result) string {
 		if r.Reason == run.TooLittleData && r.Recovery != nil && r.Recovery.Abandoned > 0 {
 			return "a backlog may still have been draining; lengthen timeline.recovery"
 		}
+		if r.Reason == run.LoadNotSent && r.Load.Tool != nil {
+			return "give the load tool more clients (k6: preAllocatedVUs, pgbench: -c) or a lower rate"
+		}
 		if r.Reason == run.LoadNotSent && r.Load.MoreClients {
 			return "use more clients (workload.load.clients) or a lower rate (workload.load.rate)"
 		}

@@ -47,7 +47,7 @@ func HealLabel(h run.Healed) string {
 func HasOperations(r run.Result) bool {
 	return slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
 		all := p.Ops["all"]
-		return all.All() > 0
+		return all.All() > 0 || all.NotMeasured
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	hist "brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -29,6 +30,13 @@ func (r intervalRow) readsAndWritesDiffer() bool {
 		(n >= 100 && differ(r.Reads.P99, r.Writes.P99, 3, 20*time.Millisecond))
 }
 
+func (r intervalRow) formatRate() string {
+	if r.NotMeasured {
+		return "–"
+	}
+	return quantity.ThreeDigits(r.Rate)
+}
+
 // A latencyColumn is a right-aligned column of the latency table.
 type latencyColumn struct {
 	heading  string
@@ -46,19 +54,14 @@ func formatLatency(ns, n int64) string {
 
 // latencyColumns returns the columns that follow the name of each row.
 func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
-	columns := []latencyColumn{{"ok/s", 6, func(r intervalRow) string { return quantity.ThreeDigits(r.Rate) }}}
+	columns := []latencyColumn{{"ok/s", 6, intervalRow.formatRate}}
 	add := func(heading string, minWidth int, cell func(intervalRow) string) {
 		columns = append(columns, latencyColumn{heading, minWidth, cell})
 	}
-	count := func(r intervalRow) string { return fmt.Sprint(r.All()) }
+	count := func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.All()) }
 	switch {
 	case !s.result.Load.PerRequest():
-		add("mean", 8, func(r intervalRow) string {
-			if r.All() == 0 {
-				return "–"
-			}
-			return formatMeanLatency(r.Ops)
-		})
+		add("mean", 8, func(r intervalRow) string { return formatLatency(r.Mean, r.All()) })
 		add("n", 8, count)
 	case slices.ContainsFunc(rows, intervalRow.readsAndWritesDiffer):
 		add("read p50", 9, func(r intervalRow) string { return formatLatency(r.Reads.P50, r.Reads.N) })
@@ -66,12 +69,12 @@ func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
 		add("write p50", 10, func(r intervalRow) string { return formatLatency(r.Writes.P50, r.Writes.N) })
 		add("write p99", 10, func(r intervalRow) string { return formatLatency(r.Writes.P99, r.Writes.N) })
 	default:
-		add("p50", 8, func(r intervalRow) string { return formatLatency(r.Response.P50, r.All()) })
-		add("p99", 8, func(r intervalRow) string { return formatLatency(r.Response.P99, r.All()) })
-		add("max", 8, func(r intervalRow) string { return formatLatency(r.Response.Max, r.All()) })
+		add("p50", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P50) })
+		add("p99", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P99) })
+		add("max", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.Max) })
 		add("n", 8, count)
 	}
-	add("errors", 7, func(r intervalRow) string { return fmt.Sprint(r.Errors()) })
+	add("errors", 7, func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.Errors()) })
 	if slices.ContainsFunc(rows, func(r intervalRow) bool { return r.Aborts > 0 }) {
 		add("aborts", 7, func(r intervalRow) string { return fmt.Sprint(r.Aborts) })
 	}
@@ -108,6 +111,9 @@ func (s *shortReport) printLatency() {
 		}
 		s.printf("%-*s%s\n", nameWidth, escapedText(name), numbers[i])
 	}
+	for _, note := range LoadToolNotes(s.result) {
+		s.printLine("  ", note, 2)
+	}
 	if s.density < densityEssentialsOnly {
 		s.printLatencyNotes()
 	}
@@ -143,7 +149,7 @@ func (s *shortReport) latencyRows() (rows []intervalRow) {
 // printLatencyNotes prints the most frequent client error, and caveats on how to read the latency table.
 func (s *shortReport) printLatencyNotes() {
 	rows := s.rowLimit(densityClippedNotes, 2)
-	if all := s.result.ClientErrors; len(all) > 0 {
+	if all := s.result.ClientErrors; len(all) > 0 && all[0].Text != hist.DroppedByToolText {
 		s.printLine("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
 	}
 	if t := s.result.Load.Tool; t != nil && t.Restarts > 0 {

@@ -145,7 +145,7 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 	if origin := r.Load.Origin(); origin != "" {
 		note = "Source: " + origin
 	}
-	defer b.printf("\n%s.\n", note)
+	defer b.printf("\n%s.\n", strings.Join(append([]string{note}, LoadToolNotes(r)...), "; "))
 	if !r.Load.PerRequest() {
 		printMeanLatenciesMarkdown(b, r.Phases)
 		return
@@ -157,14 +157,16 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 		for _, row := range phaseRows(p) {
 			o := row.Ops
 			q := row.Response
-			fails := fmt.Sprint(o.Fail)
+			fails := FormatIfMeasured(o, o.Fail)
 			if o.Aborts > 0 {
 				fails += fmt.Sprintf(" (and %d aborted)", o.Aborts)
 			}
-			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %s | %d | %d |\n", p.Name, row.name, o.Rate,
-				FormatDuration(q.P50), FormatDuration(q.P90), FormatDuration(q.P99), FormatDuration(q.P999),
-				FormatDuration(q.Max),
-				q.N, fails, o.Unknown, o.Late)
+			b.printf("| %s | %s | %s |", p.Name, row.name, FormatIfMeasured(o, o.Rate))
+			for _, ns := range []int64{q.P50, q.P90, q.P99, q.P999, q.Max} {
+				b.printf(" %s |", FormatPercentile(o, ns))
+			}
+			b.printf(" %s | %s | %s | %d |\n",
+				FormatIfMeasured(o, o.All()), fails, FormatIfMeasured(o, o.Unknown), o.Late)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	_ "embed"
 	"fmt"
 	"maps"
-	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -401,6 +400,9 @@ func printPhases(b *printer, r run.Result) {
 	if origin := r.Load.Origin(); origin != "" {
 		defer b.printf("  source: %s\n", origin)
 	}
+	for _, note := range LoadToolNotes(r) {
+		defer b.printf("  %s\n", note)
+	}
 	if !r.Load.PerRequest() {
 		printMeanLatencies(b, r.Phases)
 		return
@@ -424,9 +426,10 @@ func printPhases(b *printer, r run.Result) {
 	b.printf("\n"+format, nameWidth, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, row := range rows {
 		q := row.Response
-		b.printf(format, nameWidth, row.name, int64(math.Round(row.Rate)), FormatDuration(q.P50), FormatDuration(q.P99),
-			FormatDuration(q.Max),
-			q.N, row.Fail, row.Unknown)
+		o := row.Ops
+		b.printf(format, nameWidth, row.name, FormatIfMeasured(o, o.Rate),
+			FormatPercentile(o, q.P50), FormatPercentile(o, q.P99), FormatPercentile(o, q.Max),
+			FormatIfMeasured(o, o.All()), FormatIfMeasured(o, o.Fail), FormatIfMeasured(o, o.Unknown))
 	}
 	for _, p := range r.Phases {
 		if n := p.Ops["all"].Late; n > 0 {

@@ -2,6 +2,7 @@ package text
 
 import (
 	"fmt"
+	"math"
 	"strings"
 
 	"brownout/internal/escape"
@@ -42,11 +43,53 @@ func printOutputMarkdown(b *printer, lines []string) {
 	}
 }
 
-func formatMeanLatency(o run.Ops) string {
-	if o.OK+o.Unknown == 0 {
-		return "unknown"
+// FormatIfMeasured formats a rate or a count of o as an integer. It returns a dash if o was not measured.
+func FormatIfMeasured[T int64 | float64](o run.Ops, value T) string {
+	if o.NotMeasured {
+		return "–"
 	}
-	return FormatDuration(o.Mean)
+	return fmt.Sprint(int64(math.Round(float64(value))))
+}
+
+// FormatPercentile formats one of the percentiles in o.Response. One that falls on the requests that a load tool
+// dropped is a lower bound.
+func FormatPercentile(o run.Ops, ns int64) string {
+	if o.Dropped > 0 && ns == o.Response.Max {
+		return ">" + FormatDuration(ns)
+	}
+	return formatLatency(ns, o.Response.N)
+}
+
+// LoadToolNotes returns the notes on a latency table that name the periods without a whole summary of the load tool,
+// and count the requests that the tool dropped.
+func LoadToolNotes(r run.Result) (notes []string) {
+	var unmeasured, dropped []string
+	for _, row := range (&shortReport{result: r}).latencyRows() {
+		if row.NotMeasured {
+			unmeasured = append(unmeasured, row.name)
+		}
+		if row.Dropped > 0 {
+			dropped = append(dropped, fmt.Sprintf("%d in %s", row.Dropped, row.name))
+		}
+	}
+
+	if unmeasured != nil {
+		notes = append(notes, "not measured (no whole summary of the load tool): "+strings.Join(unmeasured, ", "))
+	}
+	if dropped != nil {
+		notes = append(notes, "dropped by the load tool, and counted as errors and as slowest: "+
+			strings.Join(dropped, ", "))
+	}
+	return notes
+}
+
+// meanLatencyCells returns the name, the rate, the mean latency, the number of requests and the errors of a phase.
+func meanLatencyCells(name string, p run.Phase) []any {
+	o := p.Ops["all"]
+	return []any{
+		name, FormatIfMeasured(o, o.Rate), formatLatency(o.Mean, o.All()), FormatIfMeasured(o, o.All()),
+		FormatIfMeasured(o, o.Errors()),
+	}
 }
 
 // printMeanLatencies prints the latency table for a load that reports only mean latencies.
@@ -54,16 +97,14 @@ func printMeanLatencies(b *printer, phases []run.Phase) {
 	const format = "%-19s %7v %8s %8v %7v\n"
 	b.printf("\n"+format, "Latency", "rate/s", "mean", "n", "errors")
 	for _, p := range phases {
-		o := p.Ops["all"]
-		b.printf(format, "  "+p.Name, int64(o.Rate+0.5), formatMeanLatency(o), o.OK+o.Unknown, o.Unknown)
+		b.printf(format, meanLatencyCells("  "+p.Name, p)...)
 	}
 }
 
 func printMeanLatenciesMarkdown(b *printer, phases []run.Phase) {
 	b.WriteString("\n## Phases\n\n| phase | rate/s | mean | n | errors |\n|---|---|---|---|---|\n")
 	for _, p := range phases {
-		o := p.Ops["all"]
-		b.printf("| %s | %.0f | %s | %d | %d |\n", p.Name, o.Rate, formatMeanLatency(o), o.OK+o.Unknown, o.Unknown)
+		b.printf("| %s | %s | %s | %s | %s |\n", meanLatencyCells(p.Name, p)...)
 	}
 }
 

@@ -24,6 +24,8 @@ type requestRecorder struct {
 	spool     *spool
 	err       error
 	source    run.Source
+	// printedSource is the kind of measurement that the tool printed last, also before the timeline, or "" if none.
+	printedSource run.Source
 	// timelineStart and timelineEnd bound the period whose requests are recorded. Both equal [never] until the timeline
 	// starts.
 	timelineStart, timelineEnd time.Duration
@@ -51,6 +53,8 @@ func (rr *requestRecorder) add(source run.Source, r request) {
 	if source == run.FromLink {
 		rr.roundTrips++
 		rr.roundTripTime += r.done - r.due
+	} else {
+		rr.printedSource = source
 	}
 	if r.outcome != history.OK {
 		rr.lastError = r.err
@@ -77,7 +81,9 @@ func (rr *requestRecorder) add(source run.Source, r request) {
 	if r.supplementary {
 		return
 	}
-	rr.liveMetrics.Add(r.outcome == history.OK, int64(r.done-r.due))
+	if r.err != history.DroppedByToolText {
+		rr.liveMetrics.Add(r.outcome == history.OK, int64(r.done-r.due))
+	}
 	rr.counts.Sent++
 	switch r.outcome {
 	case history.OK:
@@ -120,6 +126,11 @@ func (rr *requestRecorder) addLine(p *outputParser, text []byte, at time.Duratio
 	}
 	interval := p.parseLine(text, at, time.Now(), func(r request) {
 		switch {
+		case !r.fromSummary && r.err == history.DroppedByToolText:
+			// Dropped requests alone must not replace the measurements from the link.
+			if rr.printedSource != "" {
+				rr.add(rr.printedSource, r)
+			}
 		case !r.fromSummary:
 			rr.add(run.FromRequestLines, r)
 		case final:

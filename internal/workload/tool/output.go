@@ -22,7 +22,7 @@ import (
 )
 
 // MeasurementNames returns the names of the fields that can be extracted from a line of the tool's output. A line with
-// rate or count summarizes an interval; any other line is one request.
+// rate or count summarizes an interval; any other line is one request, or reports requests that the tool dropped.
 func MeasurementNames() []string {
 	return []string{
 		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",
@@ -62,7 +62,8 @@ type outputParser struct {
 	elapsed       float64       // the elapsed_s field of the previous summary
 	// summaryNumber counts the summaries so far. The requests of a summary get its number as their client number.
 	summaryNumber int
-	carry         float64 // fraction of a request that rounding left over
+	carry         float64   // fraction of a request that rounding left over
+	recent        []summary // the latest summaries of the current process
 }
 
 // CheckOutput returns an error if a description of a tool's output cannot yield measurements.
@@ -128,6 +129,7 @@ func (p *outputParser) reset(at time.Duration) {
 	p.intervalStart = at
 	p.elapsed = 0
 	p.carry = 0
+	p.recent = nil
 }
 
 // extractFields returns the measurements in a line by name.
@@ -146,16 +148,23 @@ func (p *outputParser) extractFields(line []byte) map[string]string {
 		}
 		return out
 	}
-	line = bytes.TrimSpace(line)
+	line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff")))
 	if len(line) == 0 || line[0] != '{' {
 		return nil
 	}
 	var object map[string]any
 	dec := json.NewDecoder(bytes.NewReader(line))
 	dec.UseNumber()
-	if dec.Decode(&object) != nil || !p.hasMeasurements(object) {
+	if dec.Decode(&object) != nil {
 		return nil
 	}
+	if dropped := p.droppedIterationFields(object); dropped != nil {
+		return dropped
+	}
+	if !p.hasMeasurements(object) {
+		return nil
+	}
+
 	for name, path := range p.jsonPaths {
 		if v := valueAt(object, path); v != nil {
 			out[name] = fmt.Sprint(v)
@@ -209,7 +218,12 @@ func parseLatency(f map[string]string) (time.Duration, bool) {
 func parseTimestamp(text string) (time.Time, bool) {
 	v, ok := parseNonNegative(text)
 	if !ok {
+		// Also accept a space before the time and an offset without a colon, as Python and strftime print them.
+		text = strings.Replace(text, " ", "T", 1)
 		t, err := time.Parse(time.RFC3339Nano, text)
+		if err != nil {
+			t, err = time.Parse("2006-01-02T15:04:05Z0700", text)
+		}
 		return t, err == nil
 	}
 	for range 3 {
@@ -249,11 +263,6 @@ func (p *outputParser) parseLine(line []byte, at time.Duration, now time.Time, e
 		delete(f, "status")
 	}
 	r := request{done: at, outcome: history.OK, err: failureReason(f), node: strings.ToValidUTF8(f["node"], "")}
-	// An ordinary JSON log line may also have an error field, so a line with only that field does not count as a
-	// request.
-	if !hasLatency && (r.err == "" || (f["ok"] == "" && p.regex == nil)) {
-		return 0
-	}
 	if t, ok := parseTimestamp(f["end"]); ok {
 		r.done = at - max(now.Sub(t), 0)
 	} else if t, ok := parseTimestamp(f["start"]); ok {
@@ -264,54 +273,16 @@ func (p *outputParser) parseLine(line []byte, at time.Duration, now time.Time, e
 	}
 	r.due = r.done - latency
 	r.call = r.done - latency
-	emit(r)
-	return 0
-}
 
-// parseSummary emits the requests of a summary line, spread evenly over its interval and each with the mean latency. It
-// returns the interval's length, or 0 if the line is invalid.
-func (p *outputParser) parseSummary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
-	mean, hasLatency := parseLatency(f)
-	noLatency := p.countsOnly || nonMeanLabelPattern().MatchString(f[labelField])
-	if noLatency {
-		mean = 0
+	// An ordinary JSON log line may also have an error field, so that field alone does not make a line a request.
+	isRequest := hasLatency || (r.err != "" && (f["ok"] != "" || p.regex != nil))
+	if dropped, isFlag := parseSkipped(f["skipped"]); dropped > 0 {
+		// If the line also has a request that was sent, the others were dropped while the tool waited for that one.
+		isRequest = latency > 0 && !isFlag
+		spreadEvenly(droppedRequest, dropped, r.due, r.done, emit)
 	}
-	length := at - p.intervalStart
-	elapsed, hasElapsed := parseNonNegative(f["elapsed_s"])
-	if hasElapsed && elapsed > p.elapsed && elapsed-p.elapsed < maxLatency.Seconds() {
-		length = time.Duration((elapsed - p.elapsed) * float64(time.Second))
+	if isRequest {
+		emit(r)
 	}
-	count, ok := parseNonNegative(f["count"])
-	if rate, hasRate := parseNonNegative(f["rate"]); hasRate && !ok {
-		count = rate * length.Seconds()
-		ok = true
-	}
-	var failed float64
-	for name, times := range map[string]float64{"errors": 1, "skipped": 1, "error_rate": length.Seconds()} {
-		if n, ok := parseNonNegative(f[name]); ok {
-			failed += n * times
-		}
-	}
-	if !ok || (!hasLatency && !noLatency && count > 0) ||
-		count+failed > maxRate*max(min(length, at-p.intervalStart).Seconds(), 1) {
-		return 0
-	}
-	whole, fraction := math.Modf(count + p.carry)
-	p.intervalStart = at
-	p.elapsed = elapsed
-	p.carry = fraction
-	p.summaryNumber++
-	spread := func(n float64, r request) {
-		r.client = p.summaryNumber
-		r.noLatency = noLatency
-		for i := 0.5; i < n; i++ {
-			r.done = at - length + time.Duration(i/n*float64(length))
-			r.due = r.done - mean
-			r.call = r.done - mean
-			emit(r)
-		}
-	}
-	spread(whole, request{outcome: history.OK, fromSummary: true})
-	spread(failed, request{outcome: history.Unknown, err: "the tool reported a failure", fromSummary: true})
-	return max(length, 1)
+	return 0
 }

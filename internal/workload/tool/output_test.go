@@ -41,6 +41,19 @@ func TestRequestTimesAndOutcomesAreParsedFromLoadToolOutput(t *testing.T) {
 		{progress, "progress: 1.0 s, 2.0 tps, lat 5.0 ms", "9245 9250 ok;9745 9750 ok;"},
 		{progress, "progress: 1.0 s, 0.0 tps, lat 0.0 ms", ""},
 		{progress, "starting vacuum", ""},
+		{line: `{"count":0,"skipped":2}`, want: "2500 2500 fail;7500 7500 fail;"},
+		{line: `{"skipped":2,"end":"2030-01-01T00:00:04Z"}`, want: "4000 4000 fail;4000 4000 fail;"},
+		{line: `{"skipped":1,"ok":false,"latency_ms":0}`, want: "10000 10000 fail;"},
+		{line: `{"skipped":true,"latency_ms":2}`, want: "9999 9999 fail;"},
+		{line: `{"skipped":false,"latency_ms":2}`, want: "9998 10000 ok;"},
+		{line: `{"skipped":2,"latency_s":4}`, want: "7000 7000 fail;9000 9000 fail;6000 10000 ok;"},
+		{line: `{"skipped":-1}`},
+		{line: `{"skipped":1,"end":"2030-01-01 01:00:04.5+0100"}`, want: "4500 4500 fail;"},
+		{line: "\ufeff" + `{"latency_ms":2}`, want: "9998 10000 ok;"},
+		{plan.Output{Regex: `(?P<latency_us>\d+)|(?P<skipped>skipped)`}, "skipped", "10000 10000 fail;"},
+		{plan.Output{Format: "k6"}, k6Dropped, "4000 4000 fail;"},
+		{plan.Output{Format: "k6"}, `{"type":"Metric","data":{"type":"counter"},"metric":"dropped_iterations"}`, ""},
+		{plan.Output{Where: map[string]string{"data.tags.scenario": "other"}}, k6Dropped, ""},
 	} {
 		p, err := newOutputParser(tt.output)
 		if err != nil {

@@ -1,0 +1,67 @@
+package judge
+
+import (
+	"slices"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// unsteadyBaselineReason returns the reason why the baseline is too unsteady to compare with, or "" if it is steady.
+func (j *judgement) unsteadyBaselineReason() string {
+	b, ok := findPhase(j.res.Phases, "baseline")
+	if !ok {
+		return "the run has no baseline phase"
+	}
+
+	// The event log records the time 0 as 1 ns, which would make a baseline of the minimum length too short.
+	if b.Start == 1 {
+		b.Start = 0
+	}
+
+	// If only the summaries at its edges make the baseline too short, what remains of it cannot show any variation.
+	covered := j.rec.coveredSpan(run.Span{Start: b.Start, End: b.End})
+	if covered.Length() < stats.MinSteadyTime && b.End-b.Start >= stats.MinSteadyTime {
+		return ""
+	}
+
+	start, end := j.rec.offeredTime(covered.Start), j.rec.offeredTime(covered.End)
+	_, why := stats.CheckSteadyState(j.rec.latencySamples, start, end)
+	return why
+}
+
+// sameVerdictForBaselineThirds reports whether an expectation has the verdict v with each third of the baseline as its
+// reference. If so, the verdict is reliable even though the baseline was not steady.
+func (j *judgement) sameVerdictForBaselineThirds(p expectation, v run.Verdict) bool {
+	i := slices.IndexFunc(j.res.Phases, func(p run.Phase) bool { return p.Name == "baseline" })
+	if i < 0 {
+		return false
+	}
+
+	for _, third := range j.rec.thirdsOf(j.res.Phases[i]) {
+		part := *j.res
+		part.Phases = slices.Clone(j.res.Phases)
+		part.Phases[i].Start, part.Phases[i].End = third.Start, third.End
+		if p.Metric.Name == metric.TimeToRecover {
+			part.Faults = j.rec.faultResults(part.Phases)
+		}
+		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
+			return false
+		}
+	}
+	return true
+}
+
+// thirdsOf divides a phase into three parts. If a load tool printed summaries, each part has at least a whole one.
+func (rec *record) thirdsOf(p run.Phase) (thirds [3]run.Span) {
+	covered := rec.coveredSpan(run.Span{Start: p.Start, End: p.End})
+	width := covered.Length() / 3
+	for i := range thirds {
+		start := covered.Start + int64(i)*width
+		middle := run.Span{Start: start + width/2, End: start + width/2 + 1}
+		summary := rec.index().summaries().Widen([]run.Span{middle})[0]
+		thirds[i] = run.Span{Start: min(start, summary.Start), End: max(start+width, summary.End)}
+	}
+	return thirds
+}
