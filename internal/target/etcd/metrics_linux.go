@@ -13,6 +13,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
 	"brownout/internal/target/inside"
 	"brownout/internal/telemetry/scrape"
 )
@@ -50,6 +51,17 @@ var scrapedSeries = map[string]metricMapping{
 // of CPU time, so ten per second would affect clients.
 const scrapeInterval = time.Second
 
+// These constants keep scrapes from throttling a node that has a CPU quota.
+const (
+	scrapeCPUTime          = 7 * time.Millisecond
+	maxScrapeQuotaFraction = 0.02
+
+	// A scrape comes in one period, and its garbage may start a collection. If the node leaves less than
+	// minScrapeHeadroom of a period's quota unused, it is scraped only every tightQuotaScrapeInterval.
+	minScrapeHeadroom        = 3 * scrapeCPUTime
+	tightQuotaScrapeInterval = 10 * time.Second
+)
+
 // scrapeSlack makes a scrape due slightly early, so that it does not slip to the sampler's next tick.
 const scrapeSlack = 50 * time.Millisecond
 
@@ -65,7 +77,9 @@ type scraper struct {
 type scrapedNode struct {
 	sync.Mutex
 	*scrape.Endpoint
-	nextScrape time.Time
+	nextScrape      time.Time
+	lastScrape      time.Time
+	cpuAtLastScrape time.Duration
 }
 
 // scrapeIfDue adds a node's metrics to v if its next scrape is due.
@@ -76,6 +90,15 @@ func (s *scraper) scrapeIfDue(ctx context.Context, n *cluster.Node, v map[string
 	if time.Now().Before(node.nextScrape) {
 		return nil
 	}
+
+	quota, _ := n.Group().CPUQuota() // after an error, the zero value means no limit
+	cpuTime, _ := n.Group().CPUUsage()
+	if !canAffordScrape(quota, time.Since(node.lastScrape), cpuTime-node.cpuAtLastScrape) {
+		return nil
+	}
+	node.lastScrape = time.Now()
+	node.cpuAtLastScrape = cpuTime
+
 	node.nextScrape = time.Now().Add(scrapeInterval - scrapeSlack)
 	if len(n.Peers()) > 9 { // A response has histograms for each peer, so scrape large clusters less often.
 		node.nextScrape = node.nextScrape.Add(scrapeInterval)
@@ -87,6 +110,19 @@ func (s *scraper) scrapeIfDue(ctx context.Context, n *cluster.Node, v map[string
 		return fmt.Errorf("scrape %s: %w", n.Name(), err)
 	}
 	return parseMetrics(text, v)
+}
+
+// canAffordScrape reports whether a node's CPU quota allows a scrape, given the time that has elapsed since the last
+// one and the CPU time that the node has used meanwhile.
+func canAffordScrape(q cgroup.Quota, elapsed, used time.Duration) bool {
+	if q.Quota <= 0 {
+		return true
+	}
+
+	periods := float64(elapsed) / float64(q.Period)
+	isWithinBudget := float64(scrapeCPUTime) <= maxScrapeQuotaFraction*periods*float64(q.Quota)
+	hasHeadroom := q.Quota-time.Duration(float64(used)/periods) >= minScrapeHeadroom
+	return isWithinBudget && (hasHeadroom || elapsed >= tightQuotaScrapeInterval)
 }
 
 func (s *scraper) nodeFor(n *cluster.Node) *scrapedNode {
@@ -129,7 +165,7 @@ func parseMetrics(text []byte, v map[string]float64) error {
 	return err
 }
 
-// Metrics implements [cluster.Metered]. It reads Raft's state on every call, and the other metrics once a second.
+// Metrics implements [cluster.Metered]. It reads Raft's state on every call, and the other metrics when they are due.
 func (s *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
 	st, _, err := s.queryStatus(ctx, n)
 	if err != nil {
