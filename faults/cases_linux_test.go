@@ -338,7 +338,7 @@ var cpuCases = []providerCase{
 		changed: faults.Dose{"burners": int64(2), "weight": int64(2048)},
 	},
 	{
-		// The quota is low, because a busy loop must exceed it once to show the heal.
+		// The quota is low, so that a busy loop reaches it on a busy host.
 		kind: "cpu.quota", providers: "freezer2", hold: 2 * time.Second, demand: demandCPU,
 		dose:    faults.Dose{"percent": 10.0, "period_ns": 50 * ms},
 		changed: faults.Dose{"percent": 5.0, "period_ns": 50 * ms},

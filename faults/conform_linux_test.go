@@ -151,10 +151,9 @@ func (m anySpeedMeter) Measure(ctx context.Context, d faults.Dose) (faults.Readi
 
 func (m anySpeedMeter) Healed(ctx context.Context) (faults.Reading, faults.Answer, error) {
 	r, answer, err := m.Meter.Healed(ctx)
-	switch m.kind {
-	case "cpu.contend", "cpu.steal", "cpu.pin", "disk.contend":
-		// To these meters, other load on the host looks like the fault. The cluster's state shows whether the node is
-		// still pinned or a load process is left, and Conform checks it next.
+	if m.kind == "disk.contend" {
+		// To this meter, other load on the host looks like the fault. The cluster's state shows whether a load process
+		// is left, and Conform checks it next.
 		answer.Yes = true
 	}
 

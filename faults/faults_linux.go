@@ -99,7 +99,7 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 // The functions below are the entry points of helper processes, for which brownout re-executes itself with a hidden
 // subcommand.
 
-// SpinMain is the main function of "brownout _spin", a busy loop that probes the available CPU time.
+// SpinMain is the main function of "brownout _spin", a busy loop that stands in for a node's load.
 func SpinMain(args []string) int { return cpu.SpinMain(args) }
 
 // TenantMain is the main function of "brownout _tenant", which generates CPU, memory, disk or network load.

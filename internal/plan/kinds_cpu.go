@@ -10,9 +10,10 @@ var cpuKinds = []Kind{
 		Mechanism: "brownout sets a CPU quota on the node's cgroup (cpu.max in cgroup v2, cfs_quota in v1). " +
 			"Once the node has used its quota, it stalls until the next period begins. On a host without that " +
 			"controller, brownout freezes the node for the rest of the period instead",
-		Probe: "brownout runs a busy loop in the node's cgroup for a few periods, and measures how much CPU " +
-			"time the loop gets. It also reads from the kernel in how many periods the node itself was " +
-			"throttled",
+		Probe: "brownout reads the quota back from the kernel. The CPU time and the throttled periods of the " +
+			"node's cgroup must agree with it. A quota that never throttles the node counts only if the kernel " +
+			"enforces it and the node uses at least half of it in some 100 ms. The result then says that the " +
+			"node was never throttled",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "of_demand"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Min: "1%", Max: "6400%", Worse: LowerIsWorse,
@@ -43,8 +44,9 @@ var cpuKinds = []Kind{
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "brownout starts threads that run busy loops, called burners, in a cgroup next to the " +
 			"node's. It pins both cgroups to the same CPUs",
-		Probe: "brownout runs a busy loop in the node's cgroup. The loop must get the share of CPU time that " +
-			"follows from `weight`, and must not be throttled by a quota",
+		Probe: "brownout reads the weights, the CPUs and the CPU time of the node and the burners from the kernel. " +
+			"The burners must get at least the share that follows from `weight`. The result also shows how long " +
+			"the node waited for a CPU",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "burners", Type: Count, Default: "4", Min: "1", Max: "256", Worse: HigherIsWorse,
@@ -73,8 +75,8 @@ var cpuKinds = []Kind{
 		Mechanism: "brownout pins the node to some CPUs, and runs a busy loop with the highest scheduler " +
 			"weight on them. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +
 			"is not throttled",
-		Probe: "brownout runs a busy loop in the node's cgroup, and measures how much CPU time the loop loses. " +
-			"The kernel must report that the node was not throttled",
+		Probe: "brownout reads from the kernel how much time the loop used on the node's CPUs, and how long the " +
+			"node waited for a CPU. The loop's weight must give it priority over the node",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "1%", Max: "95%",
@@ -99,8 +101,8 @@ var cpuKinds = []Kind{
 		Providers: []string{"cgroup2", "cgroup1", "affinity"},
 		Mechanism: "brownout sets the cpuset of the node's cgroup. On a host without that controller, it sets " +
 			"the CPU affinity of each of the node's threads",
-		Probe: "brownout starts busy loops in the node's cgroup. It checks on which CPUs these loops and the " +
-			"node's threads run, and how much CPU time they get",
+		Probe: "brownout reads from the kernel on which CPUs the node's threads may run, on which they ran, and " +
+			"how much CPU time they got",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "cpus", Type: CPUs, Required: true,

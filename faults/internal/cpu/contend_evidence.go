@@ -1,9 +1,8 @@
 package cpu
 
 import (
-	"cmp"
 	"fmt"
-	"math"
+	"time"
 
 	"brownout/faults/internal/fault"
 )
@@ -18,9 +17,12 @@ const (
 	stealErrorFraction = 0.2
 )
 
+// minStealWeightPercent is the share of a CPU to which their weight must entitle the burners of cpu.steal. With less,
+// they would use idle time instead of preempting the node.
+const minStealWeightPercent = 95
+
 const (
 	minReportedStealPercent = 1    // less hypervisor steal is left out of the summary
-	minHealedFraction       = 0.9  // of the CPU time that a busy loop can expect without the fault
 	minActiveBurnerFraction = 0.25 // of the requested CPU time; below it, the fault counts as reverted
 )
 
@@ -31,185 +33,153 @@ func weightedLossPercent(burners, cpus, burnerShares, nodeShares int) float64 {
 	return contendedFraction * 100 * float64(burnerShares) / float64(burnerShares+nodeShares)
 }
 
-// contendSamples are the observations of cpu.contend or cpu.steal, whose busy loops (burners) compete with the nodes.
-type contendSamples struct {
-	BaselinePercent float64 // the percentage of a CPU that a busy loop got at baseline, plus hypervisor steal
-	Nodes           []contendSample
-}
-
-// A contendSample is the observation of one node that competes with burners.
+// A contendSample is the observation of one node that competes with the busy loops (burners) of cpu.contend or
+// cpu.steal. Percentages are of each of the node's CPUs.
 type contendSample struct {
 	Node             string
-	CPUs             int     // the number of CPUs that the node runs on
-	OwnLimitCPUs     float64 // the node's permanent limit; 0 if it has none
-	RequestedPercent float64 // how much of each CPU the burners should take
-	Probe            spinSample
-	ThrottledPeriods uint64  // since the start of the probe
-	WaitPercent      float64 // the node's run-queue wait since the end of the probe
+	CPUs             int           // the number of CPUs that the node shares with the burners
+	RequestedPercent float64       // how much the burners should take from a node that is always busy
+	Burst            time.Duration // the CPU time that cpu.steal takes in one piece
+	Interval         time.Duration // the time between two readings of the counters
+	HasBusyLoop      bool          // whether a busy loop ran in the node's cgroup
+	HasQuota         bool          // whether a permanent limit or another fault may throttle the node
 
-	// the run's usage outside its nodes at baseline, in percent of one CPU
-	BaselineNonNodePercent float64
+	WeightPercent  float64 // the burners' share according to the weights that were read back
+	SeparateReason string  // "" if the burners run, and the node cannot avoid their CPUs
+
+	Activity    cpuActivity   // of the node
+	BurnerUsage time.Duration // in the same time
+	HostSteal   time.Duration // what the hypervisor took from the CPUs in that time
+	Wait        time.Duration // the run-queue wait of the node's threads in that time
+	Windows     int           // the number of separate intervals that these times add up
 }
 
-// burnerPercent returns the burners' usage of each CPU, given the run's usage outside its nodes now and at baseline.
-// The usage at baseline does not come from the burners.
-func burnerPercent(nonNodePercent, baselineNonNodePercent float64, cpus int) float64 {
-	return (nonNodePercent - baselineNonNodePercent) / float64(cpus)
+func (s contendSample) percentOfCPUs(used time.Duration) float64 {
+	return percentOf(used, s.Activity.Elapsed) / float64(s.CPUs)
 }
 
 // tolerance returns how many percentage points a measurement may differ from the requested percentage.
-func (s contendSample) tolerance(requested float64) float64 {
-	return max(contendTolerancePoints, contendToleranceFraction*requested) + stealErrorFraction*s.Probe.StealPercent
+func (s contendSample) tolerance() float64 {
+	return max(contendTolerancePoints, contendToleranceFraction*s.RequestedPercent) +
+		stealErrorFraction*s.percentOfCPUs(s.HostSteal)
 }
 
-func (s contendSample) describeLoss(lost, requested float64) string {
-	return fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
-		s.Node, lost, requested, s.tolerance(requested))
+// check records why the sample does not verify the fault, given the percentage that the burners took. That may exceed
+// the tolerance by maxExcess points.
+func (s contendSample) check(found *fault.Findings, taken, maxExcess float64) {
+	deviation := taken - s.RequestedPercent
+	switch {
+	case s.SeparateReason != "":
+		found.Mismatch("%s: %s", s.Node, s.SeparateReason)
+	case s.Windows == 0:
+		found.TooFewSamples(2*(time.Second+s.Interval), "%s: the counters were not read twice", s.Node)
+	case deviation < -s.tolerance() || deviation > s.tolerance()+maxExcess:
+		found.Mismatch("%s: the burners took %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
+			s.Node, taken, s.RequestedPercent, s.tolerance())
+	case !fault.ShowsEffect(taken, s.RequestedPercent):
+		found.Mismatch("%s: the burners took %.1f%% of a CPU, less than half of the request", s.Node, taken)
+	case s.Activity.ThrottledPeriods > 0 && !s.HasQuota:
+		found.Mismatch("%s: %d periods were throttled, which indicates a quota", s.Node, s.Activity.ThrottledPeriods)
+	}
 }
 
-func (s contendSample) describeNoEffect(taken float64) string {
-	return fmt.Sprintf("%s: the burners took %.1f%% of a CPU, less than half of the request", s.Node, taken)
-}
-
-// judgeContend checks that each node and the burners divided their CPU time as their weights imply.
-func judgeContend(s contendSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	var got, want float64
-	var deviations []string
-	count := float64(len(s.Nodes))
-	for _, node := range s.Nodes {
-		requested := node.RequestedPercent
-		if node.OwnLimitCPUs > 0 { // the burners also get the CPU time that the node's own limit leaves unused
-			requested = max(requested, 100-100*node.OwnLimitCPUs/float64(node.CPUs))
+// judgeContend checks that each node and the burners divided their CPU time as the requested weights imply.
+func judgeContend(nodes []contendSample, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	var found fault.Findings
+	var got float64
+	for _, s := range nodes {
+		taken := percentOf(s.BurnerUsage, s.BurnerUsage+s.Activity.Usage)
+		if !s.HasBusyLoop || s.HasQuota {
+			// The burners also get the CPU time that the node leaves unused, which is not taken from the node.
+			taken = min(taken, s.WeightPercent)
 		}
-		lost := percentOf(node.Probe.CompetitorUsage, node.Probe.CompetitorUsage+node.Probe.Usage)
-		got += lost / count
-		want += requested / count
+		s.check(&found, taken, 0)
+		got += taken / float64(len(nodes))
+	}
+	return found.Answer(summarizeContention(nodes, got))
+}
 
-		if math.Abs(lost-requested) > node.tolerance(requested) {
-			deviations = append(deviations, node.describeLoss(lost, requested))
-		} else if !fault.ShowsEffect(lost, requested) {
-			deviations = append(deviations, node.describeNoEffect(lost))
+// judgeSteal checks that the burners used the requested time of each node's CPUs, with priority over the node.
+func judgeSteal(nodes []contendSample, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	var found fault.Findings
+	var got, missing float64
+	for _, s := range nodes {
+		taken := s.percentOfCPUs(s.BurnerUsage)
+		// The first period after an injection is short, but has a whole burst.
+		s.check(&found, taken, percentOf(time.Duration(s.Windows)*s.Burst, s.Activity.Elapsed))
+		if s.Windows > 0 && s.WeightPercent < minStealWeightPercent {
+			found.Mismatch("%s: the burners' weight is too low to preempt the node", s.Node)
 		}
+
+		got += taken / float64(len(nodes))
+		missing += percentOf(s.Wait, s.Wait+s.Activity.Usage) / float64(len(nodes))
 	}
 
-	values, summary := s.summarize(got, want)
-	return s.answer(values, summary, deviations)
+	values, summary := summarizeContention(nodes, got)
+	values["missing_percent"] = fault.Round1(missing) // of the time in which the node's threads were runnable
+	return found.Answer(values, summary)
 }
 
-// judgeSteal checks that the burners used the requested CPU time, and that each node lost it. It reports the burners'
-// usage, because the node's loss includes host noise.
-func judgeSteal(s contendSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	var got, want, missing float64
-	var deviations []string
-	count := float64(len(s.Nodes))
-	for _, node := range s.Nodes {
-		requested, probe := node.RequestedPercent, node.Probe
-		lost := 100 - probe.StealPercent - probe.Percent/float64(node.CPUs)
-		used := burnerPercent(percentOf(probe.CompetitorUsage, probe.WallTime), node.BaselineNonNodePercent, node.CPUs)
-		got += used / count
-		want += requested / count
-		missing += lost / count
-
-		// A larger loss is accepted, because other nodes and clients use that CPU too.
-		if tolerance := node.tolerance(requested); requested-lost > tolerance {
-			deviations = append(deviations, node.describeLoss(lost, requested))
-		} else if math.Abs(used-requested) > tolerance {
-			deviations = append(deviations, fmt.Sprintf(
-				"%s: other processes on the host took the CPU time: the burners used %.1f%% of a CPU", node.Node, used))
-		} else if taken := min(lost, used); !fault.ShowsEffect(taken, requested) {
-			deviations = append(deviations, node.describeNoEffect(taken))
-		}
+// summarizeContention reports the percentage that the burners took, and the means of the nodes' counters.
+func summarizeContention(nodes []contendSample, got float64) (values map[string]any, summary string) {
+	var want, stolen float64
+	var total cpuActivity
+	var wait, burnerUsage time.Duration
+	for _, s := range nodes {
+		want += s.RequestedPercent / float64(len(nodes))
+		stolen = max(stolen, s.percentOfCPUs(s.HostSteal))
+		total.add(s.Activity)
+		wait += s.Wait
+		burnerUsage += s.BurnerUsage
 	}
 
-	values, summary := s.summarize(got, want)
-	values["missing_percent"] = fault.Round1(missing)
-	summary += fmt.Sprintf("; the busy loop lost %.1f%%", missing)
-	return s.answer(values, summary, deviations)
-}
-
-// summarize reports the mean percentages of a CPU that the burners took and should have taken, and the nodes' wait.
-func (s contendSamples) summarize(got, want float64) (values map[string]any, summary string) {
-	var waited float64
-	for _, node := range s.Nodes {
-		waited += node.WaitPercent / float64(len(s.Nodes))
-	}
-	waited = max(waited, 0)
-
+	waited := percentOf(wait, total.Elapsed)
 	values = map[string]any{
 		"percent":           fault.Round1(got),
 		"asked_percent":     fault.Round1(want),
+		"node_percent":      fault.Round1(total.percent()),
 		"node_wait_percent": fault.Round1(waited),
-		"n":                 len(s.Nodes),
+		"throttled_periods": int64(total.ThrottledPeriods),
+		"n":                 len(nodes),
 	}
-	return values, fmt.Sprintf("%.1f%% of a CPU taken (requested %.4g%%); a busy loop got %.1f%% at baseline; "+
-		"the node's run-queue wait was %.1f%%", got, want, s.BaselinePercent, waited)
-}
-
-// answer completes a verdict with the other causes of lost CPU time: it rejects throttling, and mentions the
-// hypervisor's steal.
-func (s contendSamples) answer(
-	values map[string]any, summary string, deviations []string,
-) (fault.Reading, fault.Answer, error) {
-	var throttled uint64
-	var stolen float64
-	for _, node := range s.Nodes {
-		stolen = max(stolen, node.Probe.StealPercent)
-		if node.OwnLimitCPUs == 0 {
-			throttled += node.ThrottledPeriods
-		}
-	}
-
-	values["throttled_periods"] = int64(throttled)
-	if throttled > 0 {
-		deviations = append(deviations, fmt.Sprintf("%d periods were throttled, which indicates a quota", throttled))
-	}
+	summary = fmt.Sprintf("%.1f%% of a CPU taken (requested %.4g%%), run-queue wait %.1f%%; "+
+		"the node used %.1f%% of a CPU, and the burners %.1f%%",
+		got, want, waited, total.percent(), percentOf(burnerUsage, total.Elapsed))
 	if stolen >= minReportedStealPercent {
 		summary += fmt.Sprintf("; hypervisor steal was another %.0f%%", stolen)
 	}
-	return fault.AnswerFromDeviations(values, summary, deviations)
-}
-
-// contendHealSamples are the observations after the burners were stopped.
-type contendHealSamples struct {
-	BaselinePercent float64 // as in [contendSamples]
-	Nodes           []contendHealSample
+	return values, summary
 }
 
 // A contendHealSample is the observation of one node after the burners were stopped.
 type contendHealSample struct {
 	Node         string
-	OwnLimitCPUs float64 // the node's permanent limit; 0 if it has none
-	Probe        spinSample
+	Activity     cpuActivity
+	HasBurners   bool   // whether the burners' cgroup still has a process
 	PinnedTo     string // the node's CPUs, if they differ from its usual ones
 	HasOtherPins bool   // whether another fault pins the node
 }
 
-// judgeContendHeal checks that a busy loop gets about as much CPU time as at baseline, or nearly a whole CPU, and that
-// the nodes are no longer pinned.
-func judgeContendHeal(s contendHealSamples) (fault.Reading, fault.Answer, error) {
+// judgeContendHeal checks that the burners have exited, and that the nodes are no longer pinned.
+func judgeContendHeal(nodes []contendHealSample) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
-	for _, node := range s.Nodes {
-		got := node.Probe.Percent + node.Probe.StealPercent
-		values["percent"] = fault.Round1(got)
-
-		expected := min(s.BaselinePercent, 100, cmp.Or(100*node.OwnLimitCPUs, 100))
-		if got < minHealedFraction*expected {
-			return fault.AnswerNo(values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)",
-				node.Node, got, s.BaselinePercent)
+	for _, s := range nodes {
+		values["percent"] = fault.Round1(s.Activity.percent())
+		if s.HasBurners {
+			return fault.AnswerNo(values, "%s: the burners are still running", s.Node)
 		}
-		if node.PinnedTo != "" && !node.HasOtherPins {
-			return fault.AnswerNo(values, "%s is still pinned to CPUs %s", node.Node, node.PinnedTo)
+		if s.PinnedTo != "" && !s.HasOtherPins {
+			return fault.AnswerNo(values, "%s is still pinned to CPUs %s", s.Node, s.PinnedTo)
 		}
 	}
-	return fault.AnswerYes(values, "a busy loop got %v%% of a CPU (baseline %.1f%%)",
-		values["percent"], s.BaselinePercent)
+	return fault.AnswerYes(values, "the burners have exited; CPU usage %.1f%%", values["percent"])
 }
 
 // idleBurnersReason returns a reason if the burners of a node use far less of each CPU than requested.
 func idleBurnersReason(node string, usedPercent, requestedPercent float64) string {
 	if usedPercent < minActiveBurnerFraction*requestedPercent {
 		return fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)",
-			node, max(usedPercent, 0), requestedPercent)
+			node, usedPercent, requestedPercent)
 	}
 	return ""
 }

@@ -7,22 +7,20 @@ import (
 	"brownout/faults/internal/fault/evidencetest"
 )
 
-// contendedNode returns a node on two CPUs. The arguments are percentages of each CPU.
-func contendedNode(requested, probeGot, burnersGot float64) contendSample {
-	return contendSample{
-		Node: "n1", CPUs: 2, RequestedPercent: requested,
-		Probe: spinSample{
-			WallTime:        time.Second,
-			Percent:         2 * probeGot,
-			Usage:           2 * cpuTime(probeGot),
-			CompetitorUsage: 2 * cpuTime(burnersGot),
-		},
+// contendedNode returns one second of a node on two CPUs. The arguments are percentages of each CPU.
+func contendedNode(requested, byWeight, nodeGot, burnersGot float64, changes ...func(*contendSample)) contendSample {
+	s := contendSample{
+		Node: "n1", CPUs: 2, RequestedPercent: requested, WeightPercent: byWeight, Windows: 1,
+		Activity:    cpuActivity{Elapsed: time.Second, Usage: 2 * cpuTime(nodeGot)},
+		BurnerUsage: 2 * cpuTime(burnersGot),
 	}
+	for _, change := range changes {
+		change(&s)
+	}
+	return s
 }
 
-func withBurners(nodes ...contendSample) contendSamples {
-	return contendSamples{BaselinePercent: 98, Nodes: nodes}
-}
+func busyLoop(s *contendSample) { s.HasBusyLoop = true }
 
 func TestExpectedLossFollowsTheWeights(t *testing.T) {
 	for _, tt := range []struct {
@@ -49,12 +47,12 @@ func TestContentionIsVerifiedWithinItsTolerance(t *testing.T) {
 		requested, lost, steal float64
 		want                   evidencetest.Want
 	}{
-		{"no effect", 20, 0, 0, no("n1: a busy loop lost 0.0% of a CPU (requested 20%, tolerance 3.0)")},
+		{"no effect", 20, 0, 0, no("n1: the burners took 0.0% of a CPU (requested 20%, tolerance 3.0)")},
 		{"no effect of a small request", 3, 0, 0, no("took 0.0% of a CPU, less than half")},
 		{"half of a small request", 2, 1, 0, yes},
 		{"under half of a small request", 2, 0.99, 0, no("less than half")},
 		{"a small request and noise", 2, 5, 0, yes},
-		{"a stalled probe", 20, 100, 0, no("lost 100.0%")},
+		{"a stalled node", 20, 100, 0, no("took 100.0%")},
 		{"3 points above", 20, 23, 0, yes},
 		{"over 3 points above", 20, 23.01, 0, no("tolerance 3.0")},
 		{"3 points below", 20, 17, 0, yes},
@@ -67,38 +65,42 @@ func TestContentionIsVerifiedWithinItsTolerance(t *testing.T) {
 		{"above, beyond a fifth of the steal", 20, 25.01, 10, no("tolerance 5.0")},
 		{"below, within a fifth of the steal", 20, 15.01, 10, yes},
 		{"below, beyond a fifth of the steal", 20, 14.99, 10, no("tolerance 5.0")},
-		{"steal of 1% is mentioned", 20, 0, 1, no("wait was 0.0%; hypervisor steal was another 1%: n1")},
-		{"less steal is not mentioned", 20, 0, 0.99, no("wait was 0.0%: n1")},
+		{"steal of 1% is mentioned", 20, 0, 1, no("burners 0.0%; hypervisor steal was another 1%: n1")},
+		{"less steal is not mentioned", 20, 0, 0.99, no("burners 0.0%: n1")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			// Other processes take half of the CPU time, which must not matter.
-			node := contendedNode(tt.requested, (100-tt.lost)/2, tt.lost/2)
-			node.Probe.StealPercent = tt.steal
+			node := contendedNode(tt.requested, tt.requested, (100-tt.lost)/2, tt.lost/2, busyLoop)
+			node.HostSteal = 2 * cpuTime(tt.steal)
 
-			reading, answer, err := judgeContend(withBurners(node), nil)
+			reading, answer, err := judgeContend([]contendSample{node}, nil)
 			tt.want.Check(t, reading, answer, err)
 		})
 	}
 }
 
-func TestContentionAllowsOnlyForTheNodesOwnQuota(t *testing.T) {
+func TestContentionIsVerifiedWithoutABusyLoop(t *testing.T) {
+	throttled := func(s *contendSample) { s.Activity.ThrottledPeriods = 1 }
+	limited := func(s *contendSample) { s.HasQuota = true }
+	separate := func(s *contendSample) { s.SeparateReason = "elsewhere" }
+
 	for _, tt := range []struct {
-		name          string
-		ownCPUs, lost float64
-		throttled     uint64
-		want          evidencetest.Want
+		name string
+		node contendSample
+		want evidencetest.Want
 	}{
-		{"throttled without a limit", 0, 50, 1, no("1 periods were throttled, which indicates a quota")},
-		{"throttled by its own limit", 1.5, 50, 1, yes},
-		{"the burners get what a low limit leaves", 0.5, 75, 1, yes},
-		{"the burners get less than that", 0.5, 50, 1, no("requested 75%")},
+		{"the node needs little", contendedNode(50, 50, 10, 90), yes},
+		{"half of the weight", contendedNode(50, 33, 10, 90), no("took 33.0%")},
+		{"twice the weight", contendedNode(50, 67, 10, 90), no("took 67.0%")},
+		{"the weight is not enforced", contendedNode(50, 50, 56, 44), no("took 44.0%")},
+		{"the burners are stopped", contendedNode(50, 50, 0, 0), no("took 0.0%")},
+		{"on other CPUs", contendedNode(50, 50, 10, 90, separate), no("n1: elsewhere")},
+		{"an unknown quota", contendedNode(50, 50, 10, 90, throttled), no("1 periods were throttled")},
+		{"a known quota", contendedNode(50, 50, 10, 90, throttled, limited, busyLoop), yes},
+		{"no reading", contendSample{CPUs: 1, RequestedPercent: 50}, tooShort},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			node := contendedNode(50, 100-tt.lost, tt.lost)
-			node.OwnLimitCPUs = tt.ownCPUs
-			node.ThrottledPeriods = tt.throttled
-
-			reading, answer, err := judgeContend(withBurners(node), nil)
+			reading, answer, err := judgeContend([]contendSample{tt.node}, nil)
 			tt.want.Check(t, reading, answer, err)
 		})
 	}
@@ -106,97 +108,62 @@ func TestContentionAllowsOnlyForTheNodesOwnQuota(t *testing.T) {
 
 func TestStealIsVerifiedWithinItsTolerance(t *testing.T) {
 	for _, tt := range []struct {
-		name                                   string
-		requested, probeGot, burnersGot, steal float64
-		want                                   evidencetest.Want
+		name                            string
+		requested, byWeight, burnersGot float64
+		want                            evidencetest.Want
 	}{
-		{"no effect", 20, 100, 0, 0, no("lost 0.0% of a CPU (requested 20%, tolerance 3.0)")},
-		{"no effect of a small request", 3, 100, 0, 0, no("less than half")},
-		{"half of a small request", 2, 99, 1, 0, yes},
-		{"lost under half of a small request", 2, 99.01, 2, 0, no("less than half")},
-		{"a small request on a busy host", 2, 50, 2, 0, yes},
-		{"burners under half of a small request", 2, 50, 0.99, 0, no("less than half")},
-		{"lost 3 points less", 20, 83, 20, 0, yes},
-		{"lost over 3 points less", 20, 83.01, 20, 0, no("tolerance 3.0")},
-		{"lost a tenth less", 80, 28, 80, 0, yes},
-		{"lost over a tenth less", 80, 28.01, 80, 0, no("tolerance 8.0")},
-		{"lost far more on a busy host", 20, 10, 20, 0, yes},
-		{"lost only to a busy host", 20, 80, 0, 0, no("other processes on the host took the CPU time")},
-		{"lost only to the hypervisor", 20, 80, 20, 20, no("lost 0.0% of a CPU (requested 20%, tolerance 7.0)")},
-		{"burners 3 points above", 20, 70, 23, 0, yes},
-		{"burners over 3 points above", 20, 70, 23.1, 0, no("the burners used 23.1%")},
-		{"burners 3 points below", 20, 70, 17, 0, yes},
-		{"burners over 3 points below", 20, 70, 16.9, 0, no("the burners used 16.9%")},
-		{"burners a tenth above", 80, 10, 88, 0, yes},
-		{"burners over a tenth above", 80, 10, 88.1, 0, no("the burners used 88.1%")},
-		{"burners a tenth below", 80, 10, 72, 0, yes},
-		{"burners over a tenth below", 80, 10, 71.9, 0, no("the burners used 71.9%")},
+		{"no effect", 20, 99, 0, no("took 0.0% of a CPU (requested 20%, tolerance 3.0)")},
+		{"half of a small request", 2, 99, 1, yes},
+		{"under half of a small request", 2, 99, 0.99, no("less than half")},
+		{"3 points and a burst above", 20, 99, 24, yes},
+		{"further above", 20, 99, 24.1, no("took 24.1%")},
+		{"3 points below", 20, 99, 17, yes},
+		{"over 3 points below", 20, 99, 16.9, no("took 16.9%")},
+		{"a tenth below", 80, 99, 72, yes},
+		{"over a tenth below", 80, 99, 71.9, no("took 71.9%")},
+		{"enough weight", 20, 95, 20, yes},
+		{"too little weight", 20, 94.9, 20, no("too low to preempt")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			node := contendedNode(tt.requested, tt.probeGot, tt.burnersGot)
-			node.Probe.StealPercent = tt.steal
+			node := contendedNode(tt.requested, tt.byWeight, 10, tt.burnersGot)
+			node.Burst = 10 * ms
 
-			reading, answer, err := judgeSteal(withBurners(node), nil)
+			reading, answer, err := judgeSteal([]contendSample{node}, nil)
 			tt.want.Check(t, reading, answer, err)
 		})
 	}
 }
 
-func TestContentionReadingAveragesTheNodes(t *testing.T) {
-	samples := withBurners(contendedNode(20, 79, 21), contendedNode(40, 58, 42))
-	samples.Nodes[0].WaitPercent = -30 // a thread has exited
+func TestStealReadingAveragesTheNodes(t *testing.T) {
+	nodes := []contendSample{contendedNode(20, 99, 15, 21), contendedNode(40, 99, 5, 42)}
+	nodes[0].Wait = 300 * ms
 	want := evidencetest.Want{
 		Verdict: evidencetest.Yes,
-		Why:     "31.5% of a CPU taken (requested 30%); a busy loop got 98.0% at baseline",
+		Why: "31.5% of a CPU taken (requested 30%), run-queue wait 15.0%; " +
+			"the node used 20.0% of a CPU, and the burners 63.0%",
 		Values: map[string]any{
-			"percent": 31.5, "asked_percent": 30.0, "node_wait_percent": 0.0, "n": 2,
-			"throttled_periods": int64(0), "missing_percent": nil,
+			"percent": 31.5, "asked_percent": 30.0, "node_percent": 20.0, "node_wait_percent": 15.0,
+			"missing_percent": 25.0, "throttled_periods": int64(0), "n": 2,
 		},
 	}
 
-	reading, answer, err := judgeContend(samples, nil)
+	reading, answer, err := judgeSteal(nodes, nil)
 	want.Check(t, reading, answer, err)
 }
 
-func TestStealReadingHasTheBurnersUsageWithoutTheBaseline(t *testing.T) {
-	samples := withBurners(contendedNode(20, 60, 31), contendedNode(40, 50, 42))
-	samples.Nodes[0].BaselineNonNodePercent = 20
-	samples.Nodes[0].WaitPercent = 30
-	want := evidencetest.Want{
-		Verdict: evidencetest.Yes,
-		Why:     "the node's run-queue wait was 15.0%; the busy loop lost 45.0%",
-		Values: map[string]any{
-			"percent": 31.5, "asked_percent": 30.0, "node_wait_percent": 15.0, "missing_percent": 45.0,
-		},
-	}
-
-	reading, answer, err := judgeSteal(samples, nil)
-	want.Check(t, reading, answer, err)
-}
-
-func TestContentionIsHealedIfABusyLoopGetsItsCPUBack(t *testing.T) {
+func TestContentionIsHealedIfTheBurnersAndThePinAreGone(t *testing.T) {
 	for _, tt := range []struct {
-		name          string
-		baseline, got float64
-		node          contendHealSample
-		want          evidencetest.Want
+		name string
+		node contendHealSample
+		want evidencetest.Want
 	}{
-		{"the burners still run", 100, 50, contendHealSample{}, no("got only 50.0% of a CPU (baseline 100.0%)")},
-		{"90% of the baseline", 80, 72, contendHealSample{}, yes},
-		{"under 90% of the baseline", 80, 71.9, contendHealSample{}, no("got only")},
-		{"90% of one CPU", 150, 90, contendHealSample{OwnLimitCPUs: 2}, yes},
-		{"under 90% of one CPU", 150, 89.9, contendHealSample{OwnLimitCPUs: 2}, no("got only")},
-		{"90% of the node's own limit", 80, 45, contendHealSample{OwnLimitCPUs: 0.5}, yes},
-		{"under 90% of the node's own limit", 80, 44.9, contendHealSample{OwnLimitCPUs: 0.5}, no("got only")},
-		{"the hypervisor took the rest", 100, 50, contendHealSample{Probe: spinSample{StealPercent: 40}}, yes},
-		{"still pinned", 100, 100, contendHealSample{PinnedTo: "1"}, no("still pinned to CPUs 1")},
-		{"pinned by another fault", 100, 100, contendHealSample{PinnedTo: "1", HasOtherPins: true}, yes},
+		{"gone", contendHealSample{}, yes},
+		{"the burners still run", contendHealSample{HasBurners: true}, no("still running")},
+		{"still pinned", contendHealSample{PinnedTo: "1"}, no("still pinned to CPUs 1")},
+		{"pinned by another fault", contendHealSample{PinnedTo: "1", HasOtherPins: true}, yes},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			tt.node.Probe.Percent = tt.got
-			tt.want.Values = map[string]any{"percent": tt.got + tt.node.Probe.StealPercent}
-
-			reading, answer, err := judgeContendHeal(contendHealSamples{tt.baseline, []contendHealSample{tt.node}})
+			reading, answer, err := judgeContendHeal([]contendHealSample{tt.node})
 			tt.want.Check(t, reading, answer, err)
 		})
 	}
@@ -210,7 +177,6 @@ func TestBurnersAreIdleBelowAQuarterOfTheRequest(t *testing.T) {
 	}{
 		{"a quarter", 10, ""},
 		{"under a quarter", 9.9, "n1: the burners used 9.9% of a CPU (requested 40%)"},
-		{"less than at baseline", -2, "n1: the burners used 0.0% of a CPU (requested 40%)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := idleBurnersReason("n1", tt.used, 40); got != tt.want {

@@ -72,6 +72,16 @@ func (s burnerSettings) quota(cpus int) (percent float64, period time.Duration) 
 	return s.percent * float64(cpus), time.Duration(float64(s.burst) * 100 / s.percent)
 }
 
+// roundUpToPeriods rounds d up to whole periods of the burners' quota, if they have one. Their CPU usage in a part of a
+// period is not representative.
+func (s burnerSettings) roundUpToPeriods(d time.Duration) time.Duration {
+	if s.percent == 0 {
+		return d
+	}
+	_, period := s.quota(1)
+	return (d + period - 1).Truncate(period)
+}
+
 func (p *contendProvider) Probe(context.Context) error {
 	return tenant.ProbeController(p.b.Bench, p.kind, "cpu", p.cgroupVersion, func(g *cgroup.Group) error {
 		return errors.Join(g.SetCPUShares(cgroup.MaxShares), g.SetCPUQuota(50, 20*time.Millisecond))
@@ -118,22 +128,21 @@ func (p *contendProvider) Inject(ctx context.Context, site fault.Site, d fault.D
 			}
 			inj.pins = append(inj.pins, hold)
 		}
-		if inj.burners[cpusByNode[n]] != nil {
-			continue
+		if inj.burners[cpusByNode[n]] == nil {
+			started, err := p.b.startBurners(cpusByNode[n], w)
+			if err != nil {
+				return nil, err
+			}
+			inj.burners[cpusByNode[n]] = started
 		}
-		b, err := p.b.startBurners(cpusByNode[n], w)
-		if err != nil {
-			return nil, err
-		}
-		inj.burners[cpusByNode[n]] = b
+		p.b.burners.add(p.kind, n, inj.burners[cpusByNode[n]])
 	}
 	return inj, nil
 }
 
 // A burnerProcess is a load process whose threads spin on a list of CPUs, in a cgroup of its own.
 type burnerProcess struct {
-	b        *Bench
-	cpuCount int
+	cpus     []int
 	group    *cgroup.Group
 	process  *tenant.LoadProcess
 	settings burnerSettings
@@ -145,8 +154,8 @@ func (b *Bench) startBurners(list string, w burnerSettings) (_ *burnerProcess, e
 	if err != nil {
 		return nil, err
 	}
-	f := &burnerProcess{b: b, cpuCount: len(cpus)}
-	if f.group, err = tenant.LoadGroupsOf(b.Bench).NewGroup(b.Bench, list); err != nil {
+	f := &burnerProcess{cpus: cpus}
+	if f.group, err = tenant.NewLoadGroup(b.Bench); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -211,7 +220,7 @@ func (p *burnerProcess) applySettings(w burnerSettings) error {
 	if w.percent == 0 {
 		return nil
 	}
-	percent, period := w.quota(p.cpuCount)
+	percent, period := w.quota(len(p.cpus))
 	return p.group.SetCPUQuota(percent, period)
 }
 
@@ -225,7 +234,7 @@ func (p *burnerProcess) stop(ctx context.Context) error {
 	if p.process != nil {
 		p.process.End()
 	}
-	return errors.Join(err, tenant.LoadGroupsOf(p.b.Bench).Delete(ctx, p.group))
+	return errors.Join(err, tenant.DeleteLoadGroup(ctx, p.group))
 }
 
 // A contendInjection is an active cpu.contend or cpu.steal fault. It holds the processes that run the busy loops

@@ -1,16 +1,15 @@
 // Package cpu implements CPU faults (quota, contention, steal, pinning) and their meters.
+//
+// The meters read the kernel's settings and counters, and take no CPU time from a node. Only where there is no load,
+// as in a calibration, they add a busy loop to the node, so that the counters show the fault's full intensity.
 package cpu
 
 import (
-	"context"
 	"strconv"
-	"sync"
 	"time"
 
-	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
-	"brownout/internal/sys/netns"
 )
 
 // A Bench holds the state of CPU faults on one cluster.
@@ -23,6 +22,7 @@ type Bench struct {
 	// the original CPU weight of the run's cgroup while it is raised; otherwise 0
 	originalWeight int
 	usageHistory   usageHistory
+	burners        burnerRegistry
 }
 
 // BenchOf returns the state of the CPU faults on the cluster of b, and creates that state on first use.
@@ -44,7 +44,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			fault.NewProviderSpec("freezer2", newFreezerQuotaProvider("freezer2"))),
 		Calibration: fault.Calibration[Bench]{
 			Hold: 3 * time.Second, Doses: fault.PercentParamSets(5, 10, 20, 50, 80),
-			Busy: startPingLoad, Print: fault.PrintPercent,
+			Print: fault.PrintPercent,
 		},
 	},
 	{
@@ -104,33 +104,4 @@ func printCPULossRow(r *fault.Row, _, v fault.Dose) {
 func printPinRow(r *fault.Row, d, v fault.Dose) {
 	r.Requested = "on " + d.String("cpus")
 	r.MeasuredP50 = "on " + v.String("cpus")
-}
-
-// startPingLoad starts clients that ping a node as fast as they can until stop is called.
-func startPingLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
-	target, ok := n.Target().(cluster.Pinger)
-	if !ok {
-		return func() {} // the node stays idle, and the meter reports that it never reached the quota
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	for range 4 {
-		wg.Go(func() {
-			conn, err := netns.Dial(ctx, b.Cluster.ClientNetNS(), "tcp", b.ClientAddr(n))
-			if err != nil {
-				return // the node stays idle, and the meter reports that it never reached the quota
-			}
-			defer conn.Close()
-			defer context.AfterFunc(ctx, func() { conn.Close() })()
-			for buf := make([]byte, 64); ; {
-				if _, err := conn.Write([]byte(target.Ping().Request)); err != nil {
-					return
-				}
-				if _, err := conn.Read(buf); err != nil {
-					return
-				}
-			}
-		})
-	}
-	return func() { cancel(); wg.Wait() }
 }

@@ -7,7 +7,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
-	"brownout/internal/run"
+	"brownout/internal/quantity"
 )
 
 // pinUsageTolerancePoints is by how many percentage points of one CPU a cgroup's usage may exceed its CPUs' capacity.
@@ -19,25 +19,19 @@ type pinSamples struct {
 	Nodes         []pinSample
 }
 
-// A pinSample records on which CPUs the probe's threads and the node's threads were seen running.
+// A pinSample records on which CPUs a node's threads ran.
 type pinSample struct {
-	Node                string
-	ProbeCPUs, NodeCPUs map[int]int // map each CPU to the number of times that a running thread was seen on it
-	Percent             float64     // the CPU usage of the whole cgroup, in percent of one CPU
-	UnpinnedReason      string      // "" unless the kernel lets the node run outside the requested CPUs
-}
-
-func (s pinSample) probeCPUList() string {
-	return plan.FormatCPUs(slices.Sorted(maps.Keys(s.ProbeCPUs)))
+	Node           string
+	ThreadsByCPU   map[int]int // counts the threads that ran during the sample, by the CPU on which they ran last
+	Percent        float64     // the CPU usage of the whole cgroup, in percent of one CPU
+	UnpinnedReason string      // "" unless the kernel lets the node run outside the requested CPUs
 }
 
 // check records why the sample does not show a node that is pinned to the requested CPUs.
 func (s pinSample) check(found *fault.Findings, requested []int) {
-	for _, counts := range []map[int]int{s.ProbeCPUs, s.NodeCPUs} {
-		for _, cpu := range slices.Sorted(maps.Keys(counts)) {
-			if !slices.Contains(requested, cpu) {
-				found.Mismatch("%s: threads ran on CPU %d in %d samples", s.Node, cpu, counts[cpu])
-			}
+	for _, cpu := range slices.Sorted(maps.Keys(s.ThreadsByCPU)) {
+		if !slices.Contains(requested, cpu) {
+			found.Mismatch("%s: %s ran on CPU %d", s.Node, quantity.Plural(s.ThreadsByCPU[cpu], "thread"), cpu)
 		}
 	}
 
@@ -48,9 +42,6 @@ func (s pinSample) check(found *fault.Findings, requested []int) {
 	// On a busy host, the scheduler may keep all threads on the requested CPUs without any pin.
 	if s.UnpinnedReason != "" {
 		found.Mismatch("%s", s.UnpinnedReason)
-	}
-	if len(s.ProbeCPUs) == 0 {
-		found.Unknown(run.CauseProbeStarved, "%s: the probe's threads never ran", s.Node)
 	}
 }
 
@@ -63,17 +54,19 @@ func judgePin(s pinSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	for _, node := range s.Nodes {
 		node.check(&found, s.RequestedCPUs)
 		percent = fault.Round1(node.Percent)
-		for _, counts := range []map[int]int{node.ProbeCPUs, node.NodeCPUs} {
-			for cpu, count := range counts {
-				seen[cpu] = true
-				n += count
-			}
+		for cpu, count := range node.ThreadsByCPU {
+			seen[cpu] = true
+			n += count
 		}
 	}
 
 	cpus := plan.FormatCPUs(slices.Sorted(maps.Keys(seen)))
 	summary := fmt.Sprintf("threads ran on CPUs %s (requested %s); n=%d, CPU usage %v%%",
 		cpus, plan.FormatCPUs(s.RequestedCPUs), n, percent)
+	if n == 0 && found.IsEmpty() {
+		cpus = plan.FormatCPUs(s.RequestedCPUs)
+		summary = fmt.Sprintf("threads may run only on CPUs %s, but the node was idle", cpus)
+	}
 	return found.Answer(map[string]any{"cpus": cpus, "n": n, "percent": percent}, summary)
 }
 
@@ -81,26 +74,21 @@ func judgePin(s pinSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 type pinHealSample struct {
 	Node          string
 	UsualCPUs     string // the node's CPUs without any fault
-	ProbeCPUs     string // where the probe's threads ran
 	Affinity      string
 	AffinityError string // "" if Affinity could be read
 }
 
-// judgePinHeal checks that threads run on all of each node's CPUs again.
+// judgePinHeal checks that each node may run on all of its CPUs again.
 func judgePinHeal(nodes []pinHealSample) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, s := range nodes {
-		values["cpus"] = s.ProbeCPUs
+		values["cpus"] = s.Affinity
 		switch {
-		case s.ProbeCPUs != "" && s.ProbeCPUs != s.UsualCPUs:
-			return fault.AnswerNo(values, "%s: the probe's threads ran only on CPUs %s", s.Node, s.ProbeCPUs)
 		case s.AffinityError != "":
 			return fault.AnswerNo(values, "%s is still pinned to CPUs %s (%s)", s.Node, s.Affinity, s.AffinityError)
 		case s.Affinity != s.UsualCPUs:
 			return fault.AnswerNo(values, "%s is still pinned to CPUs %s", s.Node, s.Affinity)
-		case s.ProbeCPUs == "":
-			return fault.AnswerUnknown(run.CauseProbeStarved, values, "%s: the probe's threads never ran", s.Node)
 		}
 	}
-	return fault.AnswerYes(values, "the probe's threads ran on CPUs %s", values["cpus"])
+	return fault.AnswerYes(values, "the node may run on CPUs %s", values["cpus"])
 }

@@ -4,10 +4,7 @@ import (
 	"testing"
 
 	"brownout/faults/internal/fault/evidencetest"
-	"brownout/internal/run"
 )
-
-var neverRan = evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseProbeStarved, Why: "never ran"}
 
 func TestPinIsVerifiedIfThreadsStayOnItsCPUs(t *testing.T) {
 	inside := map[int]int{2: 50, 3: 50}
@@ -18,14 +15,13 @@ func TestPinIsVerifiedIfThreadsStayOnItsCPUs(t *testing.T) {
 		node pinSample
 		want evidencetest.Want
 	}{
-		{"pinned", pinSample{ProbeCPUs: inside, NodeCPUs: inside, Percent: 200}, yes},
-		{"the probe ran elsewhere", pinSample{ProbeCPUs: outside}, no("threads ran on CPU 0 in 1 samples")},
-		{"the node ran elsewhere", pinSample{ProbeCPUs: inside, NodeCPUs: outside}, no("on CPU 0 in 1 samples")},
-		{"5 points above capacity", pinSample{ProbeCPUs: inside, Percent: 205}, yes},
-		{"over 5 points above capacity", pinSample{ProbeCPUs: inside, Percent: 205.1}, no("more than 2 CPUs")},
-		{"there by chance", pinSample{ProbeCPUs: inside, UnpinnedReason: "may run on 0-3"}, no("may run on 0-3")},
-		{"a stalled probe", pinSample{NodeCPUs: inside}, neverRan},
-		{"a stalled probe excuses nothing", pinSample{NodeCPUs: outside}, no("on CPU 0")},
+		{"pinned", pinSample{ThreadsByCPU: inside, Percent: 200}, yes},
+		{"the node ran elsewhere", pinSample{ThreadsByCPU: outside}, no("1 thread ran on CPU 0")},
+		{"5 points above capacity", pinSample{ThreadsByCPU: inside, Percent: 205}, yes},
+		{"over 5 points above capacity", pinSample{ThreadsByCPU: inside, Percent: 205.1}, no("more than 2 CPUs")},
+		{"idle", pinSample{}, evidencetest.Want{Verdict: evidencetest.Yes, Why: "CPUs 2-3, but the node was idle"}},
+		{"idle and unpinned", pinSample{UnpinnedReason: "may run on 0-3"}, no("may run on 0-3")},
+		{"there by chance", pinSample{ThreadsByCPU: inside, UnpinnedReason: "may run on 0-3"}, no("may run on 0-3")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			reading, answer, err := judgePin(pinSamples{[]int{2, 3}, []pinSample{tt.node}}, nil)
@@ -36,8 +32,8 @@ func TestPinIsVerifiedIfThreadsStayOnItsCPUs(t *testing.T) {
 
 func TestPinReadingCountsTheThreadsOfAllNodes(t *testing.T) {
 	nodes := []pinSample{
-		{ProbeCPUs: map[int]int{3: 10}, NodeCPUs: map[int]int{1: 2}},
-		{ProbeCPUs: map[int]int{2: 5, 3: 4}, Percent: 150.04},
+		{ThreadsByCPU: map[int]int{1: 2, 3: 10}},
+		{ThreadsByCPU: map[int]int{2: 5, 3: 4}, Percent: 150.04},
 	}
 	want := evidencetest.Want{
 		Verdict: evidencetest.Yes,
@@ -49,22 +45,19 @@ func TestPinReadingCountsTheThreadsOfAllNodes(t *testing.T) {
 	want.Check(t, reading, answer, err)
 }
 
-func TestPinIsHealedIfThreadsRunOnAllCPUs(t *testing.T) {
+func TestPinIsHealedIfTheNodeMayRunOnAllCPUs(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		node pinHealSample
 		want evidencetest.Want
 	}{
-		{"healed", pinHealSample{ProbeCPUs: "0-3", Affinity: "0-3"}, yes},
-		{"the probe missed a CPU", pinHealSample{ProbeCPUs: "0-2", Affinity: "0-3"}, no("ran only on CPUs 0-2")},
-		{"still pinned", pinHealSample{ProbeCPUs: "0-3", Affinity: "2"}, no("still pinned to CPUs 2")},
-		{"a stalled probe", pinHealSample{Affinity: "0-3"}, neverRan},
-		{"a stalled probe excuses nothing", pinHealSample{Affinity: "2"}, no("still pinned to CPUs 2")},
-		{"unknown affinity", pinHealSample{ProbeCPUs: "0-3", AffinityError: "no process"}, no("(no process)")},
+		{"healed", pinHealSample{Affinity: "0-3"}, yes},
+		{"still pinned", pinHealSample{Affinity: "2"}, no("still pinned to CPUs 2")},
+		{"unknown affinity", pinHealSample{AffinityError: "no process"}, no("(no process)")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.node.UsualCPUs = "0-3"
-			tt.want.Values = map[string]any{"cpus": tt.node.ProbeCPUs}
+			tt.want.Values = map[string]any{"cpus": tt.node.Affinity}
 
 			reading, answer, err := judgePinHeal([]pinHealSample{tt.node})
 			tt.want.Check(t, reading, answer, err)

@@ -1,10 +1,10 @@
 package cpu
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"brownout/cluster"
@@ -14,13 +14,13 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A pinMeter verifies cpu.pin by sampling which CPUs threads run on. It samples the node's own threads, and one busy
-// probe thread per CPU that it starts in the node's cgroup.
+// A pinMeter verifies cpu.pin by reading on which CPUs the node's threads may run, and on which they have run.
 type pinMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 
 	confinement membership.CgroupWatcher // used by Undone to detect processes that left the cgroup
+	escapeCheck pacedCheck
 }
 
 func newPinMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -31,68 +31,53 @@ func newPinMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &pinMeter{b: b, nodes: nodes}, err
 }
 
-const (
-	pinProbeDuration  = 300 * time.Millisecond
-	pinSampleInterval = 2 * time.Millisecond
-)
+// pinSampleDuration is how long the node's threads get to run before their CPUs are read.
+const pinSampleDuration = 300 * time.Millisecond
 
-// sampleCPUs starts one busy thread per usable CPU in the node's cgroup. For the duration length, it then samples on
-// which CPUs threads run.
-func (m *pinMeter) sampleCPUs(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
-	sample := pinSample{Node: n.Name(), ProbeCPUs: map[int]int{}, NodeCPUs: map[int]int{}}
-	g := n.Group()
-	nodePids, err := n.Pids()
-	if err != nil {
-		return sample, err
+// samplePin reports where a node's threads run.
+func (m *pinMeter) samplePin(ctx context.Context, n *cluster.Node, want []int) (pinSample, error) {
+	s := pinSample{Node: n.Name(), ThreadsByCPU: map[int]int{}, UnpinnedReason: m.unpinnedReason(n, want)}
+	if _, err := AllowedCPUs(n); err != nil { // a node without a process would seem idle
+		return s, err
 	}
-	t, err := tenant.StartLoadProcess(m.b.Bench, g, tenant.Load{BusyThreads: NumUsableCPUs()}, nil)
-	if err != nil {
-		return sample, err
-	}
-	defer t.End()
-	if err := copyNodeAffinity(t.Pid(), n); err != nil {
-		return sample, err
-	}
-	if err := t.Begin(); err != nil {
-		return sample, err
-	}
-	fault.Sleep(ctx, 10*time.Millisecond) // give the scheduler time to move the threads to their CPUs
-	begun := time.Now()
-	from := time.Duration(0)
-	if from, err = g.CPUUsage(); err != nil {
-		return sample, err
-	}
-	for time.Since(begun) < length && fault.Sleep(ctx, pinSampleInterval) {
-		if err := countRunningThreads([]int{t.Pid()}, sample.ProbeCPUs); err != nil {
-			return sample, err
+	if !m.b.Played {
+		stop, err := startBusyLoop(m.b.Exe, n, NumUsableCPUs())
+		if err != nil {
+			return s, err
 		}
-		if err := countRunningThreads(nodePids, sample.NodeCPUs); err != nil {
-			return sample, err
+		defer stop()
+	}
+
+	before := readThreadRunTimes(n)
+	activity, err := watchActivity(ctx, n, limitToHalfOfDeadline(ctx, pinSampleDuration))
+	// The kernel accounts CPU time in ticks, which would inflate the usage of a shorter time.
+	s.Percent = percentOf(activity.Usage, max(activity.Elapsed, counterInterval))
+
+	for tid, runTime := range readThreadRunTimes(n) {
+		if runTime == before[tid] {
+			continue // a thread that has slept since the injection still reports its old CPU
+		}
+		if st, err := proc.ReadStat(tid); err == nil && st.CPU >= 0 && !fault.HasEnded(ctx) {
+			s.ThreadsByCPU[st.CPU]++
 		}
 	}
-	to, err := g.CPUUsage()
-	sample.Percent = 100 * float64(to-from) / float64(time.Since(begun))
-	return sample, err
+	return s, err
 }
 
-// countRunningThreads increments countByCPU for the CPU of each running thread of the processes.
-func countRunningThreads(pids []int, countByCPU map[int]int) error {
+// readThreadRunTimes returns the CPU time of each thread in a node's cgroup. It skips threads that exit meanwhile.
+func readThreadRunTimes(n *cluster.Node) map[int]time.Duration {
+	runTimes := map[int]time.Duration{}
+	pids, _ := n.Pids()
 	for _, pid := range pids {
-		tids, err := proc.Threads(pid)
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
+		tids, _ := proc.Threads(pid)
 		for _, tid := range tids {
-			st, err := proc.ReadStat(tid)
-			if err == nil && st.State == 'R' && st.CPU >= 0 {
-				countByCPU[st.CPU]++
+			text, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/task/%d/schedstat", pid, tid))
+			if st, err := proc.ParseSchedStat(text); err == nil {
+				runTimes[tid] = st.Run
 			}
 		}
 	}
-	return nil
+	return runTimes
 }
 
 // AllowedCPUs returns the CPU affinity of a node's first thread. It considers only children of the node's init, since
@@ -124,8 +109,12 @@ func copyNodeAffinity(pid int, n *cluster.Node) error {
 }
 
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	l, err := m.sampleCPUs(ctx, m.nodes[0], pinProbeDuration/3)
-	return fault.Reading{Values: map[string]any{"cpus": l.probeCPUList(), "percent": fault.Round1(l.Percent)}}, err
+	reading, err := readMeanUsage(ctx, m.nodes)
+	if err != nil {
+		return reading, err
+	}
+	reading.Values["cpus"], err = AllowedCPUs(m.nodes[0])
+	return reading, err
 }
 
 func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -133,41 +122,28 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	length := pinProbeDuration
-	if at, ok := ctx.Deadline(); ok {
-		length = min(length, time.Until(at)*2/3/time.Duration(len(m.nodes)))
+	if ctx.Err() != nil { // the fault may be healed by now
+		return fault.AnswerTooShort(2*pinSampleDuration, "the node's threads were not read")
 	}
 
-	samples := pinSamples{RequestedCPUs: want}
-	for _, n := range m.nodes {
-		s, err := m.sampleCPUs(ctx, n, length)
-		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-		s.UnpinnedReason = m.unpinnedReason(n, want)
-		samples.Nodes = append(samples.Nodes, s)
+	nodes, err := sampleNodes(m.nodes, func(_ int, n *cluster.Node) (pinSample, error) {
+		return m.samplePin(ctx, n, want)
+	})
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
 	}
-	return fault.Judge(judgePin, samples, d)
+	return fault.Judge(judgePin, pinSamples{want, nodes}, d)
 }
 
-// Healed probes one node after another, until one of them does not confirm the heal.
-func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *pinMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
 	var samples []pinHealSample
 	for _, n := range m.nodes {
-		probe, err := m.sampleCPUs(ctx, n, pinProbeDuration/3)
+		affinity, err := AllowedCPUs(n)
+		s := pinHealSample{Node: n.Name(), UsualCPUs: tenant.FormatCPUs(n.CPUs()), Affinity: affinity}
 		if err != nil {
-			return fault.Reading{}, fault.Answer{}, err
-		}
-
-		s := pinHealSample{Node: n.Name(), UsualCPUs: tenant.FormatCPUs(n.CPUs()), ProbeCPUs: probe.probeCPUList()}
-		if s.Affinity, err = AllowedCPUs(n); err != nil {
 			s.AffinityError = err.Error()
 		}
-
 		samples = append(samples, s)
-		if _, answer, _ := judgePinHeal(samples); !answer.Yes {
-			break
-		}
 	}
 	return fault.JudgeHeal(judgePinHeal, samples)
 }
@@ -180,15 +156,13 @@ func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 	if err != nil {
 		return ""
 	}
-	if why := m.confinement.Members.DescribeEscape(m.nodes, "cpuset"); why != "" {
-		return why
-	}
-	for _, n := range m.nodes {
-		if why := m.unpinnedReason(n, want); why != "" {
-			return why
+	return m.escapeCheck.run(func() string {
+		why := m.confinement.Members.DescribeEscape(m.nodes, "cpuset")
+		for _, n := range m.nodes {
+			why = cmp.Or(why, m.unpinnedReason(n, want))
 		}
-	}
-	return ""
+		return why
+	})
 }
 
 // unpinnedReason returns a reason if the kernel lets a thread of the node run outside the wanted CPUs, and no other

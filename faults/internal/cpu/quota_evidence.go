@@ -16,17 +16,26 @@ const (
 	quotaTolerancePoints   = 3.0
 	quotaToleranceFraction = 0.1
 
-	// A node counts as always busy if it is throttled in this fraction of at least minBusyPeriods periods. Its own CPU
-	// usage then extends the probe's measurement. That improves accuracy, because the probe covers only a few periods,
-	// each of which may overrun the quota at the expense of the next.
-	minBusyThrottledFraction = 0.9
-	minBusyPeriods           = 10
+	// maxOverrunPerCPU is the longest timer tick. The kernel subtracts an overrun from the following periods.
+	maxOverrunPerCPU = 10 * time.Millisecond
+
+	// The kernel stores a quota in microseconds, so the value that is read back may be off by this fraction.
+	readBackToleranceFraction = 0.01
+
+	// A node is saturated if it is throttled in this fraction of the periods, and in at least minSaturatedPeriods. Its
+	// CPU usage then equals the quota.
+	minSaturatedFraction = 0.9
+	minSaturatedPeriods  = 4
+
+	// A quota that never throttles a node still tests its headroom, if the node's peak usage is this fraction of it.
+	minPeakFraction = 0.5
+
+	// The number of periods that a verdict needs. A freezer's quota cannot be read back, so it needs more.
+	minKernelPeriods  = 1
+	minFreezerPeriods = 5
 
 	// A quota that a freezer enforces counts as reverted if the node exceeds it by this multiple of the tolerance.
 	freezerToleranceFactor = 2
-
-	// A quota of at least this percentage of a node's permanent limit is that limit, rounded.
-	minOwnLimitPercent = 99
 )
 
 // quotaTolerance returns how many percentage points the measured usage may differ from a quota of percent.
@@ -34,162 +43,182 @@ func quotaTolerance(percent float64) float64 {
 	return max(min(quotaTolerancePoints, percent), quotaToleranceFraction*percent)
 }
 
-// quotaSamples are the observations of a CPU quota.
-type quotaSamples struct {
-	Period time.Duration
-	// whether the quota is a permanent resource limit instead of a fault; the nodes then need not reach it
-	IsBaselineLimit bool
-	Nodes           []quotaSample
-}
-
-// A quotaSample is the observation of one node under a quota.
+// A quotaSample is the observation of one node under a quota. Percentages are of one CPU.
 type quotaSample struct {
 	Node             string
-	RequestedPercent float64 // the quota, in percent of one CPU
+	CPUs             int // the number of CPUs that the node may run on
+	RequestedPercent float64
+	Period, Burst    time.Duration
 	OwnLimitCPUs     float64 // the node's permanent limit; 0 if it has none
-	Probe            spinSample
-	AfterProbe       cpuActivity // the activity of the node itself
+	IsBaselineLimit  bool    // whether the quota is that permanent limit instead of a fault
+	HasOtherQuota    bool    // whether another fault also limits the node
+	HasBusyLoop      bool    // whether a busy loop ran in the node's cgroup
+
+	// KernelQuota is the quota that was read back. If it is nil, only a freezer can enforce the quota, and Activity
+	// counts a period as throttled if the node was seen frozen in it.
+	KernelQuota *cgroup.Quota
+	Activity    cpuActivity
+	PeakPercent float64 // the highest usage between two readings of the counters
+	Windows     int     // the number of separate intervals that Activity adds up
 }
 
-func (s quotaSample) wasAlwaysBusy() bool {
-	periods, throttled := float64(s.AfterProbe.Periods), float64(s.AfterProbe.ThrottledPeriods)
-	return periods >= minBusyPeriods && throttled >= minBusyThrottledFraction*periods
-}
-
-// measuredQuota returns the best estimate of the quota in percent of one CPU, and the time on which it is based.
-func (s quotaSample) measuredQuota() (percent float64, elapsed time.Duration) {
-	if !s.wasAlwaysBusy() {
-		return s.Probe.Percent, s.Probe.WallTime
-	}
-	elapsed = s.Probe.WallTime + s.AfterProbe.Elapsed
-	return percentOf(s.Probe.Usage+s.AfterProbe.Usage, elapsed), elapsed
-}
-
-// check records why the sample does not verify the quota.
-func (s quotaSample) check(found *fault.Findings, isBaselineLimit bool) {
-	requested := s.RequestedPercent
-	if own := 100 * s.OwnLimitCPUs; !isBaselineLimit && own > 0 && own <= requested {
-		found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
-			s.Node, requested, own)
-		return
-	}
-
-	tolerance := quotaTolerance(requested)
-	if measured, _ := s.measuredQuota(); s.wasAlwaysBusy() && math.Abs(measured-requested) <= tolerance {
-		return
-	}
-
-	gotTooLittle := s.Probe.Percent < requested-tolerance
-	nodeWasThrottled := s.AfterProbe.ThrottledPeriods > 0
-	switch {
-	case s.Probe.Percent > requested+tolerance:
-		found.Mismatch("%s: a busy loop got %.1f%% of a CPU, above the quota of %.4g%% (tolerance %.1f)",
-			s.Node, s.Probe.Percent, requested, tolerance)
-	case gotTooLittle && s.Probe.ThrottledPeriods == 0 && !nodeWasThrottled:
-		found.NoEffect(run.CauseLimitNotReached,
-			"%s: this host gave a busy loop only %.1f%% of a CPU, so a quota of %.4g%% had no effect",
-			s.Node, s.Probe.Percent, requested)
-	case gotTooLittle:
-		found.Mismatch("%s: a busy loop got %.1f%% of a CPU, below the quota of %.4g%% (tolerance %.1f)",
-			s.Node, s.Probe.Percent, requested, tolerance)
-	case !nodeWasThrottled && !isBaselineLimit:
-		found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
-			s.Node, requested, s.AfterProbe.percent())
-	}
-}
-
-// judgeQuota checks that a busy loop got exactly the quota on each node, and that the node itself was throttled.
-func judgeQuota(s quotaSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
+// judgeQuota checks that each node has the requested quota, and that its CPU usage and throttling agree with it.
+func judgeQuota(nodes []quotaSample, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
-	for _, node := range s.Nodes {
-		node.check(&found, s.IsBaselineLimit)
+	for _, node := range nodes {
+		node.check(&found)
 	}
 
-	values, summary := s.summarize()
+	values, summary := summarizeQuota(nodes)
 	if d.Has("of_demand") {
-		summary = fmt.Sprintf("%.4g%% of baseline CPU usage: %s", d.Float("of_demand"), summary)
+		summary += fmt.Sprintf("; the quota is %.4g%% of baseline CPU usage", d.Float("of_demand"))
 	}
 	return found.Answer(values, summary)
 }
 
-// summarize averages the nodes' percentages and adds up their counters.
-func (s quotaSamples) summarize() (values map[string]any, summary string) {
-	var want, got, used float64
-	var total cpuActivity
-	count := float64(len(s.Nodes))
-	for _, node := range s.Nodes {
-		measured, _ := node.measuredQuota()
-		got += measured / count
-		want += node.RequestedPercent / count
-		used += node.AfterProbe.percent() / count
-		total.Periods += node.AfterProbe.Periods
-		total.ThrottledPeriods += node.AfterProbe.ThrottledPeriods
-		total.ThrottledTime += node.AfterProbe.ThrottledTime
+// check records why the sample does not verify the quota.
+func (s quotaSample) check(found *fault.Findings) {
+	requested, used := s.RequestedPercent, s.Activity.percent()
+	own := 100 * s.OwnLimitCPUs
+	isAboveOwnLimit := !s.IsBaselineLimit && own > 0 && own <= requested
+	minUsage, maxUsage := s.usageBounds()
+
+	switch {
+	case isAboveOwnLimit:
+		found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
+			s.Node, requested, own)
+	case s.hasWrongSetting() && s.HasOtherQuota:
+		found.Unknown(run.CauseOtherFault, "%s: another fault has set the quota to %s", s.Node, s.KernelQuota)
+	case s.hasWrongSetting():
+		found.Mismatch("%s: the kernel's quota is %s", s.Node, s.KernelQuota)
+	case s.Activity.Elapsed < s.minElapsed():
+		found.TooFewSamples(time.Second+2*s.minElapsed(), "%s: measured for only %s",
+			s.Node, fault.FormatDuration(s.Activity.Elapsed))
+	case s.Activity.Usage > maxUsage:
+		found.Mismatch("%s: used %s of CPU time in %d periods, above the quota of %.4g%%",
+			s.Node, fault.FormatDuration(s.Activity.Usage), s.Activity.Periods, requested)
+	case s.isSaturated() && s.Activity.Usage < minUsage:
+		found.Mismatch("%s: throttled at %.1f%% of a CPU, below the quota of %.4g%%", s.Node, used, requested)
+	case s.Activity.ThrottledPeriods == 0:
+		s.checkUnthrottled(found)
+	}
+}
+
+// checkUnthrottled records that a quota had no effect, unless the kernel enforces it and the node came near it.
+func (s quotaSample) checkUnthrottled(found *fault.Findings) {
+	requested, used := s.RequestedPercent, s.Activity.percent()
+	if s.HasBusyLoop {
+		if s.KernelQuota == nil || used < requested-quotaTolerance(requested) {
+			found.NoEffect(run.CauseLimitNotReached,
+				"%s: this host gave a busy loop only %.1f%% of a CPU, so a quota of %.4g%% had no effect",
+				s.Node, used, requested)
+		}
+		return
 	}
 
-	_, elapsed := s.Nodes[0].measuredQuota()
-	n := int(elapsed / s.Period)
+	canThrottle := s.KernelQuota != nil && requested < 100*float64(s.CPUs)
+	if !canThrottle || s.PeakPercent < minPeakFraction*requested {
+		found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
+			s.Node, requested, used)
+	}
+}
+
+func (s quotaSample) hasWrongSetting() bool {
+	if s.KernelQuota == nil {
+		return false
+	}
+	deviation := math.Abs(s.KernelQuota.Percent() - s.RequestedPercent)
+	return deviation > readBackToleranceFraction*s.RequestedPercent ||
+		s.KernelQuota.Period != s.Period.Round(time.Microsecond)
+}
+
+func (s quotaSample) minElapsed() time.Duration {
+	if s.KernelQuota == nil {
+		return minFreezerPeriods * s.Period
+	}
+	return minKernelPeriods * s.Period
+}
+
+// usageBounds returns the least CPU time that explains the throttled periods, and the most that all periods allow. The
+// kernel counts only periods in which it charged the quota, so work that escapes the controller exceeds the bound.
+func (s quotaSample) usageBounds() (low, high time.Duration) {
+	cpuTimeOf := func(periods int, percent float64) time.Duration {
+		return time.Duration(float64(periods) * float64(s.Period) * percent / 100)
+	}
+	tolerance := quotaTolerance(s.RequestedPercent)
+	overrun := time.Duration(s.CPUs) * maxOverrunPerCPU
+
+	// Each window begins and ends inside a period.
+	low = cpuTimeOf(int(s.Activity.ThrottledPeriods)-s.Windows, s.RequestedPercent-tolerance)
+	high = cpuTimeOf(int(s.Activity.Periods)+s.Windows, s.RequestedPercent+tolerance)
+	return low - overrun, high + overrun + time.Duration(s.Windows)*s.Burst
+}
+
+func (s quotaSample) isSaturated() bool {
+	periods := float64(s.Activity.Elapsed) / float64(s.Period)
+	throttled := float64(s.Activity.ThrottledPeriods)
+	return throttled >= minSaturatedPeriods && throttled >= minSaturatedFraction*periods
+}
+
+// measuredQuota returns the CPU usage of a node that needed its whole quota, and otherwise the kernel's quota.
+func (s quotaSample) measuredQuota() float64 {
+	if s.KernelQuota == nil || s.HasBusyLoop || s.isSaturated() {
+		return s.Activity.percent()
+	}
+	return max(s.KernelQuota.Percent(), s.Activity.percent())
+}
+
+// summarizeQuota averages the nodes' percentages and adds up their counters.
+func summarizeQuota(nodes []quotaSample) (values map[string]any, summary string) {
+	var want, got, peak float64
+	var total cpuActivity
+	for _, node := range nodes {
+		got += node.measuredQuota() / float64(len(nodes))
+		want += node.RequestedPercent / float64(len(nodes))
+		peak = max(peak, node.PeakPercent)
+		total.add(node.Activity)
+	}
+
+	period := nodes[0].Period
+	n := int(nodes[0].Activity.Elapsed.Round(period) / period)
 	values = map[string]any{"percent": fault.Round1(got), "n": n}
-	if s.IsBaselineLimit {
+	if nodes[0].IsBaselineLimit {
 		return values, fmt.Sprintf("a busy loop got %.1f%% of a CPU (limit %.4g%%); n=%d periods of %s",
-			got, want, n, s.Period)
+			got, want, n, period)
 	}
 
 	values["asked_percent"] = fault.Round1(want)
-	values["node_percent"] = fault.Round1(used)
+	values["node_percent"] = fault.Round1(total.percent())
 	values["periods"] = int64(total.Periods)
 	values["throttled_periods"] = int64(total.ThrottledPeriods)
 	values["throttled_ns"] = int64(total.ThrottledTime)
-	return values, fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%); n=%d periods of %s; "+
-		"the node was throttled in %d of %d periods and used %.1f%%",
-		got, want, n, s.Period, total.ThrottledPeriods, total.Periods, used)
+
+	effect := fmt.Sprintf("throttled in %d of %d periods", total.ThrottledPeriods, total.Periods)
+	if total.ThrottledPeriods == 0 {
+		effect = fmt.Sprintf("never throttled, peak %.1f%%", peak)
+	}
+	return values, fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%), %s; n=%d periods of %s",
+		total.percent(), want, effect, n, period)
 }
 
-// A quotaHealSample is the observation of one node after its quota was healed.
-type quotaHealSample struct {
-	Node             string
-	RequestedPercent float64 // the healed quota, in percent of one CPU
-	OwnLimitCPUs     float64 // the node's permanent limit; 0 if it has none
-	WasKernelQuota   bool    // whether the bandwidth controller enforced the quota, and not a freezer
-	Probe            spinSample
-	KernelQuota      *cgroup.Quota // nil if it cannot be read
-	FrozenReason     string        // "" unless the node is frozen
-}
-
-// canReadBack reports whether KernelQuota would show the fault's quota if that were still active.
-func (s quotaHealSample) canReadBack() bool { return s.WasKernelQuota && s.KernelQuota != nil }
-
-func (s quotaHealSample) hasOnlyOwnLimit() bool {
-	return s.OwnLimitCPUs > 0 && s.canReadBack() && s.KernelQuota.Percent() >= minOwnLimitPercent*s.OwnLimitCPUs
-}
-
-// judgeQuotaHeal checks that a busy loop is no longer throttled. That alone is not enough, because on a busy host the
-// loop may never reach the quota. So the quota must also be gone from the controller, or the loop must exceed it.
-func judgeQuotaHeal(nodes []quotaHealSample) (fault.Reading, fault.Answer, error) {
+// judgeQuotaHeal checks that the kernel no longer has the fault's quota, and that no freezer stops the nodes.
+func judgeQuotaHeal(nodes []quotaSample) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, s := range nodes {
-		values["percent"] = fault.Round1(s.Probe.Percent)
-		values["throttled_periods"] = int64(s.Probe.ThrottledPeriods)
-		if s.FrozenReason != "" {
-			return fault.AnswerNo(values, "%s: %s", s.Node, s.FrozenReason)
-		}
-		if s.hasOnlyOwnLimit() {
-			continue // that limit may throttle the busy loop
-		}
+		values["percent"] = fault.Round1(s.Activity.percent())
+		values["throttled_periods"] = int64(s.Activity.ThrottledPeriods)
 
-		maxPercent := s.RequestedPercent + quotaTolerance(s.RequestedPercent)
 		switch {
-		case s.Probe.ThrottledPeriods > 0 && s.OwnLimitCPUs == 0:
-			return fault.AnswerNo(values, "%s: a busy loop is still throttled in %d of %d periods",
-				s.Node, s.Probe.ThrottledPeriods, s.Probe.Periods)
-		case s.KernelQuota != nil && s.KernelQuota.Percent() <= maxPercent:
+		case s.Windows == 0:
+			return fault.AnswerUnknown(run.CauseProbeStarved, values, "%s: its counters were not read in time", s.Node)
+		case s.KernelQuota != nil && !s.HasOtherQuota:
 			return fault.AnswerNo(values, "%s's cgroup still has a CPU quota of %s", s.Node, s.KernelQuota)
-		case !s.canReadBack() && s.Probe.Percent <= maxPercent:
-			return fault.AnswerUnknown(run.CauseProbeStarved, values,
-				"%s: a busy loop got %.1f%% of a CPU, which is within the quota", s.Node, s.Probe.Percent)
+		case s.KernelQuota == nil && s.Activity.ThrottledPeriods > 0:
+			return fault.AnswerNo(values, "%s is still frozen in %d of %d periods",
+				s.Node, s.Activity.ThrottledPeriods, s.Activity.Periods)
 		}
 	}
-	return fault.AnswerYes(values, "a busy loop got %.1f%% of a CPU, and the fault's quota is gone", values["percent"])
+	return fault.AnswerYes(values, "the fault's quota is gone; CPU usage %.1f%%", values["percent"])
 }
 
 // kernelQuotaRevertedReason returns a reason if the kernel's quota for a node is higher than the requested one.
@@ -215,17 +244,18 @@ type raisedQuotaSample struct {
 	OldPercent       float64
 	RequestedPercent float64
 	IsKernelQuota    bool
-	Percent          float64 // the kernel's quota if IsKernelQuota, and otherwise the usage of a busy loop
+	Percent          float64 // the kernel's quota if IsKernelQuota, and otherwise the node's usage
 	Activity         cpuActivity
 }
 
-// isRaised reports whether the kernel has the new quota. If a freezer enforces the quota, a busy loop must get more
-// than the old quota instead.
+// isRaised reports whether the kernel has the new quota. If a freezer enforces the quota, the node must use more
+// than the old quota instead, or no longer be throttled.
 func (s raisedQuotaSample) isRaised() bool {
 	if s.IsKernelQuota {
 		return s.Percent >= s.RequestedPercent*(1-quotaToleranceFraction)
 	}
-	return s.Percent >= s.OldPercent+quotaTolerance(s.OldPercent)
+	isUnthrottled := s.Activity.Periods > 0 && s.Activity.ThrottledPeriods == 0
+	return isUnthrottled || s.Percent >= s.OldPercent+quotaTolerance(s.OldPercent)
 }
 
 // judgeRaisedQuota checks that each node's quota was raised, and reports how often it still throttles the nodes.
@@ -243,6 +273,10 @@ func judgeRaisedQuota(nodes []raisedQuotaSample, _ fault.Dose) (fault.Reading, f
 	}
 
 	values := map[string]any{"percent": fault.Round1(lowest), "throttled_periods": throttled, "periods": periods}
-	return fault.AnswerYes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since",
-		lowest, throttled, periods)
+	measured := "usage"
+	if nodes[0].IsKernelQuota {
+		measured = "quota"
+	}
+	return fault.AnswerYes(values, "CPU %s is now %.4g%%; throttled in %d of %d periods since",
+		measured, lowest, throttled, periods)
 }

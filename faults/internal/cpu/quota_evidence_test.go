@@ -30,175 +30,143 @@ func quotaOfPercent(percent float64) *cgroup.Quota {
 
 var noQuota = &cgroup.Quota{Quota: -1, Period: time.Second}
 
-// throttledNode returns a node whose probe got a percentage of a CPU, and that was then throttled now and then.
-func throttledNode(requested, got float64) quotaSample {
-	return quotaSample{
-		Node: "n1", RequestedPercent: requested,
-		Probe: spinSample{Percent: got, Usage: cpuTime(got), WallTime: time.Second, ThrottledPeriods: 10},
-		AfterProbe: cpuActivity{
-			Elapsed: time.Second, Usage: cpuTime(requested / 2),
-			Periods: 10, ThrottledPeriods: 2, ThrottledTime: 30 * ms,
-		},
+var tooShort = evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseTooShort}
+
+// underQuota returns 100 periods of a node on two CPUs, whose kernel has the requested quota.
+func underQuota(requested float64, usage time.Duration, throttled uint64, changes ...func(*quotaSample)) quotaSample {
+	s := quotaSample{
+		Node: "n1", CPUs: 2, RequestedPercent: requested, Period: 100 * ms, Windows: 1,
+		Activity: cpuActivity{10 * time.Second, usage, 100, throttled, 30 * ms},
 	}
+	readBack(cpuTime(requested)/10, 100*ms)(&s)
+	for _, change := range changes {
+		change(&s)
+	}
+	return s
 }
 
-func underQuota(nodes ...quotaSample) quotaSamples {
-	return quotaSamples{Period: 100 * ms, Nodes: nodes}
+func readBack(quota, period time.Duration) func(*quotaSample) {
+	return func(s *quotaSample) { s.KernelQuota = &cgroup.Quota{Quota: quota, Period: period} }
 }
 
-func TestQuotaIsVerifiedWithinItsTolerance(t *testing.T) {
+func peak(percent float64) func(*quotaSample) {
+	return func(s *quotaSample) { s.PeakPercent = percent }
+}
+
+func ownLimit(cpus float64) func(*quotaSample) { return func(s *quotaSample) { s.OwnLimitCPUs = cpus } }
+
+func lasting(d time.Duration) func(*quotaSample) {
+	return func(s *quotaSample) { s.Activity.Elapsed = d }
+}
+func byFreezer(s *quotaSample)  { s.KernelQuota = nil }
+func otherQuota(s *quotaSample) { s.HasOtherQuota = true }
+
+func TestQuotaIsVerifiedByTheKernelsCounters(t *testing.T) {
+	const us = time.Microsecond
+	above, below, wrong := no("above the quota"), no("below the quota"), no("the kernel's quota is")
+	noEffect := notReached("had no effect: the node used only")
+	hasHeadroom := evidencetest.Want{Verdict: evidencetest.Yes, Why: "quota 20%), never throttled, peak 10.0%"}
+	hidden := evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseOtherFault}
+
+	burst := func(s *quotaSample) { s.Burst = 20 * ms }
+	escaped := func(s *quotaSample) { s.Activity.Periods = 2 }
+	asResource := func(s *quotaSample) {
+		s.IsBaselineLimit = true
+		s.HasBusyLoop = true
+		s.OwnLimitCPUs = s.RequestedPercent / 100
+	}
+
 	for _, tt := range []struct {
-		name           string
-		requested, got float64
-		want           evidencetest.Want
+		name string
+		node quotaSample
+		want evidencetest.Want
 	}{
-		{"no effect", 20, 100, no("n1: a busy loop got 100.0% of a CPU, above the quota of 20% (tolerance 3.0)")},
-		{"a stalled probe", 20, 0, no("n1: a busy loop got 0.0% of a CPU, below the quota of 20% (tolerance 3.0)")},
-		{"3 points above", 20, 23, yes},
-		{"over 3 points above", 20, 23.01, no("above")},
-		{"3 points below", 20, 17, yes},
-		{"over 3 points below", 20, 16.99, no("below")},
-		{"a tenth above", 80, 88, yes},
-		{"over a tenth above", 80, 88.01, no("above")},
-		{"a tenth below", 80, 72, yes},
-		{"over a tenth below", 80, 71.99, no("below")},
-		{"twice a tiny quota", 1, 2, yes},
-		{"over twice a tiny quota", 1, 2.01, no("above")},
+		// The bounds allow for one period and two timer ticks.
+		{"3 points above", underQuota(20, 2343*ms, 100), yes},
+		{"over 3 points above", underQuota(20, 2344*ms, 100), above},
+		{"3 points below", underQuota(20, 1663*ms, 100), yes},
+		{"over 3 points below", underQuota(20, 1662*ms, 100), below},
+		{"a tenth above", underQuota(80, 8908*ms, 100), yes},
+		{"over a tenth above", underQuota(80, 8909*ms, 100), above},
+		{"a tenth below", underQuota(80, 7108*ms, 100), yes},
+		{"over a tenth below", underQuota(80, 7107*ms, 100), below},
+		{"twice a tiny quota", underQuota(1, 222*ms, 100), yes},
+		{"over twice a tiny quota", underQuota(1, 223*ms, 100), above},
+		{"a burst", underQuota(20, 2363*ms, 100, burst), yes},
+		{"over a burst", underQuota(20, 2364*ms, 100, burst), above},
+		{"saturated", underQuota(20, 1000*ms, 90), below},
+		{"not saturated", underQuota(20, 1000*ms, 89), yes},
+		{"saturated for four periods", underQuota(20, ms, 4, lasting(400*ms)), below},
+		{"too few periods for saturation", underQuota(20, ms, 3, lasting(300*ms)), yes},
+
+		{"set 1% higher", underQuota(20, 1000*ms, 1, readBack(20199*us, 100*ms)), yes},
+		{"set over 1% higher", underQuota(20, 1000*ms, 1, readBack(20201*us, 100*ms)), wrong},
+		{"set over 1% lower", underQuota(20, 1000*ms, 1, readBack(19799*us, 100*ms)), wrong},
+		{"set with another period", underQuota(20, 1000*ms, 1, readBack(10*ms, 50*ms)), wrong},
+		{"set by another fault", underQuota(20, 1000*ms, 1, readBack(10*ms, 100*ms), otherQuota), hidden},
+		{"not set", underQuota(20, 5000*ms, 0, byFreezer), above},
+		{"not set and not needed", underQuota(20, 1400*ms, 0, byFreezer, peak(19)), noEffect},
+		{"the processes left the controller", underQuota(20, 1400*ms, 0, peak(19), escaped), above},
+
+		{"a peak of half the quota", underQuota(20, 500*ms, 0, peak(10)), hasHeadroom},
+		{"a lower peak", underQuota(20, 500*ms, 0, peak(9.9)), noEffect},
+		{"nearly all CPUs", underQuota(199, 500*ms, 0, peak(150)), yes},
+		{"all CPUs", underQuota(200, 500*ms, 0, peak(150)), noEffect},
+		{"the same own limit", underQuota(50, 500*ms, 1, ownLimit(0.5)), notReached("own limit is 50%")},
+		{"a higher own limit", underQuota(50, 500*ms, 1, ownLimit(0.51)), yes},
+
+		{"one period", underQuota(20, 20*ms, 1, lasting(100*ms)), yes},
+		{"under one period", underQuota(20, 20*ms, 1, lasting(99*ms)), tooShort},
+		{"five periods of a freezer", underQuota(20, 20*ms, 1, byFreezer, lasting(500*ms)), yes},
+		{"fewer periods of a freezer", underQuota(20, 20*ms, 1, byFreezer, lasting(499*ms)), tooShort},
+
+		{"a resource limit", underQuota(50, 4500*ms, 0, asResource), yes},
+		{"a resource limit is out of reach", underQuota(50, 4499*ms, 0, asResource), notReached("this host gave")},
+		{"a resource limit is not set", underQuota(50, 5000*ms, 0, asResource, byFreezer), notReached("this host")},
+		{"a resource limit is exceeded", underQuota(50, 6000*ms, 0, asResource), no("60.0% of a CPU (limit 50%)")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			reading, answer, err := judgeQuota(underQuota(throttledNode(tt.requested, tt.got)), nil)
-			tt.want.Check(t, reading, answer, err)
-		})
-	}
-}
-
-func TestUsageOfAnAlwaysBusyNodeExtendsTheQuotaProbe(t *testing.T) {
-	for _, tt := range []struct {
-		name                      string
-		probePercent, nodePercent float64
-		throttled, periods        uint64
-		want                      evidencetest.Want
-	}{
-		{"the mean is 3 points above", 26, 20, 9, 10, yes},
-		{"the mean is over 3 points above", 26, 20.1, 9, 10, no("above")},
-		{"the mean is 3 points below", 14, 20, 9, 10, yes},
-		{"the mean is over 3 points below", 14, 19.9, 9, 10, no("below")},
-		{"too few periods", 26, 20, 9, 9, no("above")},
-		{"throttled too rarely", 26, 20, 899, 1000, no("above")},
-		{"the probe alone suffices", 20, 10, 10, 10, yes},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			node := throttledNode(20, tt.probePercent)
-			node.AfterProbe.Usage = cpuTime(tt.nodePercent)
-			node.AfterProbe.ThrottledPeriods = tt.throttled
-			node.AfterProbe.Periods = tt.periods
-
-			reading, answer, err := judgeQuota(underQuota(node), nil)
-			tt.want.Check(t, reading, answer, err)
-		})
-	}
-}
-
-func TestOnlyAFaultsQuotaMustThrottleTheNode(t *testing.T) {
-	for _, tt := range []struct {
-		name                          string
-		isBaselineLimit               bool
-		got, ownCPUs                  float64
-		probeThrottled, nodeThrottled uint64
-		want                          evidencetest.Want
-	}{
-		{"an idle node", false, 50, 0, 5, 0, notReached("a quota of 50% had no effect: the node used only 25.0%")},
-		{"nothing was throttled", false, 50, 0, 0, 0, notReached("the node used only")},
-		{"a busy host", false, 30, 0, 0, 0, notReached("this host gave a busy loop only 30.0%")},
-		{"a lower quota throttled the probe", false, 30, 0, 1, 0, no("below")},
-		{"a lower quota throttled the node", false, 30, 0, 0, 1, no("below")},
-		{"the node's own limit is the same", false, 50, 0.5, 5, 1, notReached("own limit is 50%")},
-		{"the node's own limit is higher", false, 50, 0.51, 5, 1, yes},
-		{"a permanent limit on an idle node", true, 50, 0.5, 5, 0, yes},
-		{"a permanent limit is exceeded", true, 55.1, 0.5, 5, 0, no("got 55.1% of a CPU (limit 50%); n=10")},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			node := throttledNode(50, tt.got)
-			node.OwnLimitCPUs = tt.ownCPUs
-			node.Probe.ThrottledPeriods = tt.probeThrottled
-			node.AfterProbe.ThrottledPeriods = tt.nodeThrottled
-			samples := underQuota(node)
-			samples.IsBaselineLimit = tt.isBaselineLimit
-
-			reading, answer, err := judgeQuota(samples, nil)
+			reading, answer, err := judgeQuota([]quotaSample{tt.node}, nil)
 			tt.want.Check(t, reading, answer, err)
 		})
 	}
 }
 
 func TestQuotaReadingCombinesTheNodes(t *testing.T) {
-	busy := throttledNode(20, 32)
-	busy.AfterProbe.ThrottledPeriods = 10
+	nodes := []quotaSample{underQuota(20, 2100*ms, 100), underQuota(40, 900*ms, 2)}
 	want := evidencetest.Want{
 		Verdict: evidencetest.Yes,
-		Why: "50% of baseline CPU usage: CPU usage 31.5% (requested quota 30%); n=20 periods of 100ms; " +
-			"the node was throttled in 12 of 20 periods and used 15.0%",
+		Why: "CPU usage 15.0% (requested quota 30%), throttled in 102 of 200 periods; n=100 periods of 100ms; " +
+			"the quota is 50% of baseline CPU usage",
 		Values: map[string]any{
-			"percent": 31.5, "asked_percent": 30.0, "node_percent": 15.0, "n": 20,
-			"periods": int64(20), "throttled_periods": int64(12), "throttled_ns": int64(60 * ms),
+			"percent": 30.5, "asked_percent": 30.0, "node_percent": 15.0, "n": 100,
+			"periods": int64(200), "throttled_periods": int64(102), "throttled_ns": int64(60 * ms),
 		},
 	}
 
-	reading, answer, err := judgeQuota(underQuota(busy, throttledNode(40, 42)), fault.Dose{"of_demand": 50.0})
+	reading, answer, err := judgeQuota(nodes, fault.Dose{"of_demand": 50.0})
 	want.Check(t, reading, answer, err)
 }
 
-func TestQuotaIsHealedIfTheKernelOrABusyLoopShowsIt(t *testing.T) {
-	const kernel, freezer = true, false
-	starved := evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseProbeStarved}
-
+func TestQuotaIsHealedIfNeitherTheKernelNorAFreezerEnforcesIt(t *testing.T) {
+	healed := underQuota(20, ms, 0, byFreezer)
 	for _, tt := range []struct {
-		name           string
-		wasKernelQuota bool
-		now            *cgroup.Quota
-		ownCPUs, got   float64
-		throttled      uint64
-		want           evidencetest.Want
+		name string
+		node quotaSample
+		want evidencetest.Want
 	}{
-		{"gone", kernel, noQuota, 0, 100, 0, yes},
-		{"gone on a busy host", kernel, noQuota, 0, 10, 0, yes},
-		{"still throttled", kernel, noQuota, 0, 100, 1, no("still throttled in 1 of 2 periods")},
-		{"still set", kernel, quotaOfPercent(23), 0, 10, 0, no("still has a CPU quota of 230ms in each 1s")},
-		{"a higher quota is set", kernel, quotaOfPercent(23.01), 0, 10, 0, yes},
-		{"unreadable", kernel, nil, 0.5, 23, 0, starved},
-		{"unreadable but exceeded", kernel, nil, 0, 23.01, 0, yes},
-		{"a freezer's quota is not exceeded", freezer, noQuota, 0, 23, 0, starved},
-		{"a freezer's quota is exceeded", freezer, noQuota, 0, 23.01, 0, yes},
-		{"the node's own limit throttles", freezer, quotaOfPercent(50), 0.5, 50, 2, yes},
-		{"99% of the node's own limit", kernel, quotaOfPercent(12.375), 0.125, 12, 2, yes},
-		{"under 99% of the node's own limit", kernel, quotaOfPercent(12.37), 0.125, 12, 2, no("still has")},
+		{"gone", healed, yes},
+		{"still set", underQuota(20, ms, 0), no("still has a CPU quota of 20ms")},
+		{"only raised", underQuota(20, ms, 0, readBack(90*ms, 100*ms)), no("still has a CPU quota of 90ms")},
+		{"another fault's quota", underQuota(20, ms, 5, otherQuota), yes},
+		{"still frozen", underQuota(20, ms, 1, byFreezer), no("still frozen in 1 of 100 periods")},
+		{"not read", quotaSample{}, evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseProbeStarved}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			node := quotaHealSample{
-				RequestedPercent: 20, OwnLimitCPUs: tt.ownCPUs, WasKernelQuota: tt.wasKernelQuota, KernelQuota: tt.now,
-				Probe: spinSample{Percent: tt.got, Periods: 2, ThrottledPeriods: tt.throttled},
-			}
-			tt.want.Values = map[string]any{"percent": fault.Round1(tt.got), "throttled_periods": int64(tt.throttled)}
-
-			reading, answer, err := judgeQuotaHeal([]quotaHealSample{node})
+			reading, answer, err := judgeQuotaHeal([]quotaSample{healed, tt.node})
 			tt.want.Check(t, reading, answer, err)
 		})
 	}
-}
-
-func TestQuotaIsNotHealedWhileAnyNodeIsFrozen(t *testing.T) {
-	nodes := []quotaHealSample{
-		{Node: "n1", RequestedPercent: 20, Probe: spinSample{Percent: 100}},
-		{Node: "n2", RequestedPercent: 20, Probe: spinSample{Percent: 90}, FrozenReason: "still frozen"},
-	}
-	want := evidencetest.Want{
-		Verdict: evidencetest.No,
-		Why:     "n2: still frozen",
-		Values:  map[string]any{"percent": 90.0},
-	}
-
-	reading, answer, err := judgeQuotaHeal(nodes)
-	want.Check(t, reading, answer, err)
 }
 
 func TestKernelQuotaIsRevertedIfItIsHigherThanRequested(t *testing.T) {
@@ -272,13 +240,13 @@ func TestRaisedQuotaIsVerifiedWithinItsTolerance(t *testing.T) {
 
 func TestRaisedQuotaReadingHasTheLowestQuota(t *testing.T) {
 	nodes := []raisedQuotaSample{
-		{OldPercent: 20, Percent: 50, Activity: cpuActivity{Periods: 5, ThrottledPeriods: 1}},
+		{OldPercent: 60, Percent: 50, Activity: cpuActivity{Periods: 5}}, // needs less now, and is not throttled
 		{OldPercent: 20, Percent: 48, Activity: cpuActivity{Periods: 4, ThrottledPeriods: 2}},
 	}
 	want := evidencetest.Want{
 		Verdict: evidencetest.Yes,
-		Why:     "CPU quota is now 48%; throttled in 3 of 9 periods since",
-		Values:  map[string]any{"percent": 48.0, "periods": int64(9), "throttled_periods": int64(3)},
+		Why:     "CPU usage is now 48%; throttled in 2 of 9 periods since",
+		Values:  map[string]any{"percent": 48.0, "periods": int64(9), "throttled_periods": int64(2)},
 	}
 
 	reading, answer, err := judgeRaisedQuota(nodes, nil)

@@ -19,13 +19,14 @@ func TestLowestOfSeveralCPUQuotasIsChosen(t *testing.T) {
 	}
 }
 
-func TestDurationIsRoundedDownToWholeCPUQuotaPeriodsButNotToZero(t *testing.T) {
-	const ms = time.Millisecond
-	for _, tt := range []struct{ d, period, want time.Duration }{
-		{1000 * ms, 300 * ms, 900 * ms}, {100 * ms, 300 * ms, 300 * ms}, {100 * ms, 0, 100 * ms},
-	} {
-		if got := roundToPeriods(tt.d, tt.period); got != tt.want {
-			t.Errorf("%s in periods of %s: %s, want %s", tt.d, tt.period, got, tt.want)
+func TestDurationIsRoundedUpToWholePeriodsOfTheBurners(t *testing.T) {
+	for _, tt := range []struct {
+		percent float64
+		want    time.Duration
+	}{{0, 100 * ms}, {20, 100 * ms}, {25, 120 * ms}, {2, 500 * ms}} {
+		settings := burnerSettings{percent: tt.percent, burst: 10 * ms}
+		if got := settings.roundUpToPeriods(100 * ms); got != tt.want {
+			t.Errorf("100ms at %v%%: %s, want %s", tt.percent, got, tt.want)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package cpu
 import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
-	"brownout/internal/sys/cgroup"
 )
 
 // Resources returns the CPU limit that a node has even without a fault, with the meter that verifies it.
@@ -14,8 +13,8 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 	d := fault.Dose{"percent": 100 * n.Limits().CPUs}
 	return []fault.Resource{{Name: "cpu", Dose: d, NewMeter: func() (fault.Meter, error) {
 		return &quotaMeter{
-			b: b, nodes: []*cluster.Node{n}, params: d, period: cgroup.DefaultPeriod, isBaselineLimit: true,
-			sawKernelQuota: true,
+			b: b, nodes: []*cluster.Node{n}, params: d, isBaselineLimit: true,
+			hasBusyLoop: true, sawKernelQuota: true,
 		}, nil
 	}}}
 }

@@ -2,26 +2,21 @@ package cpu
 
 import "time"
 
-// A spinSample is the CPU time that a node's cgroup got while a busy loop ran in it.
-type spinSample struct {
-	Percent          float64 // the CPU usage of the whole cgroup, in percent of one CPU
-	WallTime         time.Duration
-	Periods          uint64
-	ThrottledPeriods uint64
-	CompetitorUsage  time.Duration // the CPU time of the competing processes in the same interval, if requested
-	Usage            time.Duration // the CPU time of the cgroup
-	StealPercent     float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
-}
-
-// A cpuActivity is the change of a cgroup's CPU counters in an interval. If a freezer enforces the quota, the kernel
-// counts no throttling. Then Periods counts how often the freezer was polled, and ThrottledPeriods counts the polls
-// that found the cgroup frozen.
+// A cpuActivity is the change of a cgroup's CPU counters in an interval.
 type cpuActivity struct {
 	Elapsed          time.Duration
 	Usage            time.Duration
 	Periods          uint64
 	ThrottledPeriods uint64
 	ThrottledTime    time.Duration
+}
+
+func (a *cpuActivity) add(more cpuActivity) {
+	a.Elapsed += more.Elapsed
+	a.Usage += more.Usage
+	a.Periods += more.Periods
+	a.ThrottledPeriods += more.ThrottledPeriods
+	a.ThrottledTime += more.ThrottledTime
 }
 
 // percent returns the cgroup's usage in percent of one CPU.

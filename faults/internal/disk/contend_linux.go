@@ -61,7 +61,7 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.group == nil {
-		if c.group, err = tenant.LoadGroupsOf(c.b.Bench).NewGroup(c.b.Bench, ""); err != nil {
+		if c.group, err = tenant.NewLoadGroup(c.b.Bench); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (c *contendInjection) deleteGroup(ctx context.Context) error {
 	if c.group == nil {
 		return nil
 	}
-	err := tenant.LoadGroupsOf(c.b.Bench).Delete(ctx, c.group)
+	err := tenant.DeleteLoadGroup(ctx, c.group)
 	if err == nil {
 		c.group = nil
 	}

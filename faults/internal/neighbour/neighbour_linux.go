@@ -118,7 +118,7 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if w.cpuPercent > 0 {
-		if n.cpuGroup, err = tenant.LoadGroupsOf(n.b.Bench).NewGroup(n.b.Bench, ""); err != nil {
+		if n.cpuGroup, err = tenant.NewLoadGroup(n.b.Bench); err != nil {
 			return err
 		}
 		if err := n.cpuGroup.SetCPUQuota(w.cpuPercent, cpuQuotaPeriod); err != nil {
@@ -183,7 +183,7 @@ func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 // newMemoryLimitedGroup creates a cgroup for load processes with a memory limit, so that the load cannot take more than
 // that from other processes.
 func (n *neighbour) newMemoryLimitedGroup(bytes int64) (*cgroup.Group, error) {
-	g, err := tenant.LoadGroupsOf(n.b.Bench).NewGroup(n.b.Bench, "")
+	g, err := tenant.NewLoadGroup(n.b.Bench)
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +247,7 @@ func (n *neighbour) Heal(ctx context.Context) error {
 			continue
 		}
 		wg.Go(func() {
-			failed[i] = tenant.LoadGroupsOf(n.b.Bench).Delete(ctx, *g)
+			failed[i] = tenant.DeleteLoadGroup(ctx, *g)
 			if failed[i] == nil {
 				*g = nil
 			}

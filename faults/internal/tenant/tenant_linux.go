@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -458,86 +457,16 @@ func (p *LoadProcess) Alive() bool {
 	}
 }
 
-// loadGroups tracks the cgroups of all load processes of a run. A meter of CPU contention uses it to exclude the CPU
-// time of unrelated load: load that is not meant to take CPU time, load on other CPUs than the node's, and load that
-// started before the measured fault.
-type loadGroups struct {
-	mu     sync.Mutex
-	groups []*loadGroup // includes deleted cgroups, whose CPU time stays in the run's total
+// NewLoadGroup creates a cgroup for a load process. It is removed together with the run's cgroup at the latest.
+func NewLoadGroup(b *fault.Bench) (*cgroup.Group, error) {
+	return b.Cluster.Group().Child("t" + strconv.FormatInt(UniqueIDs.Add(1), 10))
 }
 
-// LoadGroupsOf returns the registry of the load processes' cgroups that is stored in b, and creates it on first use.
-func LoadGroupsOf(b *fault.Bench) *loadGroups {
-	return fault.FamilyState(b, func(*fault.Bench) *loadGroups { return &loadGroups{} })
-}
-
-// A loadGroup records the CPUs and the CPU time of one load cgroup.
-type loadGroup struct {
-	group        *cgroup.Group // nil after the cgroup has been deleted
-	cpuList      string        // list of the CPUs that the load competes for; "" if it is not CPU load
-	finalCPUTime time.Duration // total CPU time, recorded when the cgroup is deleted
-}
-
-// NewGroup creates a cgroup for a load process. cpuList names the CPUs that the load competes for, and is "" if the
-// load is not CPU load.
-func (l *loadGroups) NewGroup(b *fault.Bench, cpuList string) (*cgroup.Group, error) {
-	// The cgroup is removed together with the run's cgroup at the latest.
-	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(UniqueIDs.Add(1), 10))
-	if err != nil {
-		return nil, err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.groups = append(l.groups, &loadGroup{group: g, cpuList: cpuList})
-	return g, nil
-}
-
-// Delete records the final CPU time of a load cgroup, kills the processes in it, and removes it.
-func (l *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
-	l.mu.Lock()
-	i := slices.IndexFunc(l.groups, func(t *loadGroup) bool { return t.group == g })
-	if i >= 0 {
-		l.groups[i].finalCPUTime, _ = g.CPUUsage() // the load processes have exited, so this value is final
-		l.groups[i].group = nil
-	}
-	l.mu.Unlock()
+// DeleteLoadGroup kills the processes in a load process's cgroup and removes it, even if ctx has ended.
+func DeleteLoadGroup(ctx context.Context, g *cgroup.Group) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.DefaultHealTimeout)
 	defer cancel()
-	err := g.Delete(ctx)
-	if err != nil && i >= 0 { // the cgroup still exists
-		l.mu.Lock()
-		l.groups[i].group = g
-		l.mu.Unlock()
-	}
-	return err
-}
-
-// Count returns the number of load cgroups created so far, including deleted ones.
-func (l *loadGroups) Count() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return len(l.groups)
-}
-
-// UnrelatedCPUTime returns the total CPU time of the load processes that are unrelated to a fault. It sums the first
-// earlierGroups cgroups, which predate the fault, and every later cgroup whose load competes for none of the given
-// CPUs.
-func (l *loadGroups) UnrelatedCPUTime(cpus []int, earlierGroups int) (sum time.Duration) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for i, t := range l.groups {
-		loadCPUs, err := ParseCPUs(t.cpuList)
-		if i >= earlierGroups && t.cpuList != "" &&
-			(err != nil || slices.ContainsFunc(loadCPUs, func(c int) bool { return slices.Contains(cpus, c) })) {
-			continue
-		}
-		used := t.finalCPUTime
-		if t.group != nil {
-			used, _ = t.group.CPUUsage()
-		}
-		sum += used
-	}
-	return sum
+	return g.Delete(ctx)
 }
 
 // NewScratchFile creates an unlinked sparse file of this size on the file system that holds the nodes' data.

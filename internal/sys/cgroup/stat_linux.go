@@ -56,6 +56,15 @@ func (g *Group) StatBy(files *proc.Reader) (Stat, error) {
 	return s, nil
 }
 
+// CPUStat is like [Group.Stat], but reads only the counters of CPU time and throttling.
+func (g *Group) CPUStat() (Stat, error) {
+	var s Stat
+	if err := g.statCPU(nil, &s); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return Stat{}, fmt.Errorf("read group %s: %w", g.name, err)
+	}
+	return s, nil
+}
+
 func readFlatFile(files *proc.Reader, file string) (map[string]uint64, error) {
 	b, err := files.Read(file)
 	if err != nil {
