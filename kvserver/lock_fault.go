@@ -261,6 +261,9 @@ func (f *fsm) runConvoy(ctx context.Context, c LockConvoy) {
 // holds each lock in turn for an equal part of d. It calls onAcquired, if not nil, when it has taken the first lock.
 func (f *fsm) holdApplyLock(ctx context.Context, d time.Duration, busy bool, onAcquired func()) {
 	l := f.locks
+	var heldNS int64
+	defer func() { l.timings.taskHold.record(time.Duration(heldNS)) }()
+
 	begin := func() int64 {
 		if onAcquired != nil {
 			onAcquired()
@@ -286,9 +289,13 @@ func (f *fsm) holdApplyLock(ctx context.Context, d time.Duration, busy bool, onA
 				now = begin()
 			}
 			pass(ctx, now+int64(d)/int64(len(l.shards)), busy)
+			heldNS += monotonicNS() - now
 			m.Unlock()
 		}
 		return
 	}
-	pass(ctx, begin()+int64(d), busy)
+
+	began := begin()
+	pass(ctx, began+int64(d), busy)
+	heldNS = monotonicNS() - began
 }

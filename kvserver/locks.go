@@ -39,7 +39,7 @@ type locks struct {
 }
 
 // lockTimings records how long critical sections waited for locks and how long they held them.
-type lockTimings struct{ applyWait, applyHold, readWait, readHold histogram }
+type lockTimings struct{ applyWait, applyHold, readWait, readHold, taskHold histogram }
 
 // A shardLock is padded to a cache line, to avoid false sharing between neighbouring locks.
 type shardLock struct {

@@ -74,6 +74,7 @@ type Locks struct {
 	ApplyHold Latency `json:"apply_hold"` // lock hold time when applying
 	ReadWait  Latency `json:"read_wait"`
 	ReadHold  Latency `json:"read_hold"`
+	TaskHold  Latency `json:"task_hold"` // lock hold time of each background task of a LockConvoy
 }
 
 // Codec holds the cost of serializing entries. The leader encodes, and every node decodes.
@@ -142,6 +143,7 @@ func (s *server) metrics() Metrics {
 			Mode: s.cfg.Lock, Shards: s.cfg.LockShards, ApplyWait: s.lockTimings.applyWait.summary(),
 			ApplyHold: s.lockTimings.applyHold.summary(),
 			ReadWait:  s.lockTimings.readWait.summary(), ReadHold: s.lockTimings.readHold.summary(),
+			TaskHold: s.lockTimings.taskHold.summary(),
 		},
 		Raft: s.groups[0].raftStats(), Runtime: runtimeMetrics(),
 	}

@@ -9,8 +9,9 @@ var serverKinds = []Kind{
 		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
 		Mechanism: "The target locks its data once for each batch of log entries that it applies, and for each " +
 			"batch of reads. A hook in the target waits for the added time before it releases the lock",
-		Probe: "A test client measures the latency of its reads, and the time until its writes can be read at " +
-			"the node. These times must agree with the lock hold time that the target reports",
+		Probe: "The target reports how long its requests held the lock. brownout sends a few requests of its own " +
+			"only if the nodes are idle. `brownout calibrate` compares the target's metrics with the latency of " +
+			"a test client",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "add", Type: Duration, Required: true, Min: "200us", Max: "10s", Worse: HigherIsWorse,
@@ -42,8 +43,8 @@ var serverKinds = []Kind{
 			"data one after another. Each holds the lock for a while, as a scan of all keys would. With " +
 			"kvserver's setting `lock: sharded`, the data has several locks, and each task divides its time " +
 			"among them. With `lock: lockfree-read`, reads need no lock, so only writes are delayed",
-		Probe: "A test client measures the time until its blocked writes can be read at the node. That time " +
-			"must agree with the lock wait that the target reports",
+		Probe: "The target reports how long and how often the tasks held the lock, and how long its requests " +
+			"waited for it. `brownout calibrate` compares that wait with the latency of a test client",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "hold", Type: Duration, Required: true, Min: "1ms", Max: "10s", Worse: HigherIsWorse,

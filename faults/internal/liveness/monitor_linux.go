@@ -26,6 +26,7 @@ type Signal struct {
 type Monitor struct {
 	interval time.Duration
 	minGap   time.Duration // gaps shorter than this are only counted in the histogram normalGaps
+	isInRun  bool          // whether timings are judged, so that pings must spare the node
 
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -122,7 +123,7 @@ func (m *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 	}
 	for _, n := range m.Nodes {
 		watchCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		p := &Monitor{interval: interval, minGap: minGap, cancel: cancel, done: make(chan struct{})}
+		p := &Monitor{interval: interval, minGap: minGap, isInRun: b.Played, cancel: cancel, done: make(chan struct{})}
 		m.NodeMonitors = append(m.NodeMonitors, p)
 		go func() {
 			defer close(p.done)
@@ -217,4 +218,5 @@ func (m *Monitors) Sample(i int, since time.Time) NodeSample {
 const (
 	WatchTimeAfterHeal    = 200 * time.Millisecond // how long the nodes are watched after a heal
 	DefaultSampleInterval = 2 * time.Millisecond   // the default time between two samples
+	CoarseSampleInterval  = 10 * time.Millisecond  // suffices if only gaps above MaxHealthyGap matter
 )

@@ -47,20 +47,42 @@ func watchPings(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Mon
 			conn, err = g.Admit(ctx, n, conn)
 		}
 		if err == nil {
-			pingUntilClosed(ctx, conn, request, m)
+			pingUntilClosed(ctx, conn, n, request, m)
 			conn.Close()
 		}
 		fault.Sleep(ctx, m.interval)
 	}
 }
 
+const (
+	pingCPUTime       = 400 * time.Microsecond // about what an idle node spends on waking up and replying to one ping
+	maxPingCPUPercent = 2                      // of the node's CPU quota, or of one CPU
+	maxPingInterval   = WatchTimeAfterHeal / 2
+	quotaPollInterval = 250 * time.Millisecond
+)
+
+// pingInterval lengthens the wanted interval so that pings spare a node whose quota is quotaPercent of one CPU. They
+// stay frequent enough to show a gap of minGap.
+func pingInterval(wanted, minGap time.Duration, quotaPercent float64) time.Duration {
+	sparing := time.Duration(float64(pingCPUTime*100/maxPingCPUPercent) * 100 / min(quotaPercent, 100))
+	return max(wanted, min(sparing, minGap/3, maxPingInterval))
+}
+
 // pingUntilClosed pings on one connection until the connection breaks or ctx ends.
-func pingUntilClosed(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
+func pingUntilClosed(ctx context.Context, c net.Conn, n *cluster.Node, request cluster.Ping, m *Monitor) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	in := bufio.NewReader(c)
 	tick := time.NewTicker(m.interval)
 	defer tick.Stop()
+
+	var pacedAt time.Time
 	for {
+		if m.isInRun && time.Since(pacedAt) >= quotaPollInterval {
+			quota, _ := n.Group().CPUQuota() // after an error, the zero value means no limit
+			tick.Reset(pingInterval(m.interval, m.minGap, quota.Percent()))
+			pacedAt = time.Now()
+		}
+
 		sent := time.Now()
 		if _, err := c.Write([]byte(request.Request)); err != nil {
 			return

@@ -2,8 +2,10 @@ package liveness
 
 import (
 	"bufio"
+	"math"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestReadPingReplySkipsLinesThatAreNotReplies(t *testing.T) {
@@ -24,6 +26,26 @@ func TestReadPingReplySkipsLinesThatAreNotReplies(t *testing.T) {
 		}
 		if n != tt.answers {
 			t.Errorf("%s: %d answers, want %d", tt.name, n, tt.answers)
+		}
+	}
+}
+
+func TestPingsSlowDownUnderACPUQuota(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tt := range []struct {
+		name           string
+		wanted, minGap time.Duration
+		quota          float64
+		want           time.Duration
+	}{
+		{"no quota", ms, 100 * ms, math.Inf(1), 20 * ms},
+		{"half a CPU", ms, 500 * ms, 50, 40 * ms},
+		{"a tiny quota", ms, 500 * ms, 1, 100 * ms},
+		{"short gaps must show", ms, 12 * ms, 50, 4 * ms},
+		{"slow enough", 25 * ms, 100 * ms, 100, 25 * ms},
+	} {
+		if got := pingInterval(tt.wanted, tt.minGap, tt.quota); got != tt.want {
+			t.Errorf("%s: every %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }

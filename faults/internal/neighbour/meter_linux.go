@@ -47,8 +47,8 @@ func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	m.Signal = liveness.ThreadSignal
-	if err := m.Start(ctx, m.b.Bench, m.nodeNames, liveness.DefaultSampleInterval,
-		10*liveness.DefaultSampleInterval); err != nil {
+	if err := m.Start(ctx, m.b.Bench, m.nodeNames, liveness.CoarseSampleInterval,
+		liveness.MaxHealthyGap); err != nil {
 		return fault.Reading{}, err
 	}
 	after, err := readRunQueueWaits(nodes)

@@ -79,6 +79,9 @@ type pauseSamples struct {
 	Emulated bool   // true if freezes stand in for GC pauses
 	GapNoun  string // the noun that messages use for a gap
 	Nodes    []pausedNode
+
+	// HasSparsePings is set if the pings spare the node. They then confirm a GC pause, and the runtime gives its length.
+	HasSparsePings bool
 }
 
 type pausedNode struct {
@@ -107,6 +110,12 @@ func judgePauses(s pauseSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 		}
 	}
 
+	noun := s.GapNoun
+	if s.HasSparsePings && problems == nil {
+		pauses = gcPauses
+		noun = "GC pause"
+	}
+
 	median := stats.Quantile(pauses, 0.5)
 	longest := stats.Quantile(pauses, 1)
 	values := map[string]any{
@@ -127,7 +136,7 @@ func judgePauses(s pauseSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 
 	wantMedian := stats.Quantile(requested, 0.5)
 	why += fmt.Sprintf("paused for %s (requested %s); p50 of %s", fault.FormatDuration(median),
-		fault.FormatDuration(wantMedian), quantity.Plural(len(pauses), s.GapNoun))
+		fault.FormatDuration(wantMedian), quantity.Plural(len(pauses), noun))
 	if s.RandomLengths != nil {
 		wantMax := stats.Quantile(requested, 1)
 		why += fmt.Sprintf("; longest %s (requested %s)", fault.FormatDuration(longest), fault.FormatDuration(wantMax))

@@ -194,3 +194,14 @@ func TestHealedPauseLeavesNoProcessStopped(t *testing.T) {
 		{"stopped by another fault", pauseHealSamples{alive, []stoppedProcess{{"n1", 7, true}}}, yes("")},
 	})
 }
+
+func TestRuntimeGivesTheLengthOfAGCPauseIfPingsAreSparse(t *testing.T) {
+	node := pausedNode{Gaps: []time.Duration{203 * ms}, TypicalGap: 15 * ms, GCPauses: []time.Duration{201 * ms}}
+	for isSparse, want := range map[bool]time.Duration{false: 188 * ms, true: 201 * ms} {
+		s := pauseSamples{RealGC: true, HasSparsePings: isSparse, Nodes: []pausedNode{node}}
+		s.Length = 200 * ms
+		if r, a, _ := judgePauses(s, nil); !a.Yes || r.Values["p50_ns"] != int64(want) {
+			t.Errorf("sparse pings %t: %+v, want a pause of %v", isSparse, a, want)
+		}
+	}
+}

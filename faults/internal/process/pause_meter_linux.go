@@ -18,8 +18,8 @@ const (
 )
 
 // A pauseMeter measures pauses by sampling the scheduler state of the nodes' threads. A GC pause is invisible to the
-// scheduler, so it is measured by 200 to 1000 pings per second. If the target reports its Go runtime's GC statistics, a
-// GC pause must appear in them, and a freeze must not.
+// scheduler, so it is measured by pings. If the target reports its Go runtime's GC statistics, a GC pause must appear
+// in them, and a freeze must not.
 type pauseMeter struct {
 	bench     *Bench
 	nodes     []string
@@ -103,6 +103,7 @@ func (m *pauseMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	s := pauseSamples{pauseSchedule: m.pauseSchedule, RealGC: m.realGC, Emulated: emulated, GapNoun: m.Signal.GapNoun}
+	s.HasSparsePings = m.realGC && m.bench.Played
 	maxPauses := 0
 	for i := range m.Nodes {
 		n := m.samplePauses(ctx, i, end)

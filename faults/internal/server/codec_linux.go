@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"brownout/cluster"
@@ -57,13 +58,13 @@ func (b *Bench) setCodec(ctx context.Context, node string, requests []kvserver.C
 }
 
 // A codecMeter reads the nodes' write-ahead logs from their disks, and checks the encoding of the log entries and their
-// size per command. It sends a few writes itself, so that there are entries to read.
+// size per command. It sends a few writes itself only if the load leaves too few entries to read.
 type codecMeter struct {
 	bench     *Bench
 	nodeNames []string
 	request   kvserver.CodecRequest
 
-	probe     *lockProbe
+	probe     *lockProbe // nil unless entries are missing
 	nodes     []*codecNode
 	measuring bool
 }
@@ -79,8 +80,8 @@ type codecNode struct {
 
 // The sampling settings of a codecMeter.
 const (
-	codecBaselineInterval = 200 * time.Millisecond
-	codecPollInterval     = 100 * time.Millisecond
+	codecProbeInterval = 20 * time.Millisecond
+	codecPollInterval  = 100 * time.Millisecond
 	// bytes of log entries that are decoded per poll; at least one entry always is
 	maxSampledBytes     = 16 << 10
 	codecEntriesTimeout = 5 * time.Second // how long to wait for minCodecEntries entries
@@ -96,7 +97,6 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.probe = startLockProbe(m.bench, nodes[0], m.bench.Cluster.Nodes(), probeIntervals{writes: 25 * time.Millisecond})
 	for _, n := range nodes {
 		c := &codecNode{Node: n}
 		if c.configured, err = readCodecMetrics(ctx, n); err != nil {
@@ -114,7 +114,7 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 		}
 		m.nodes = append(m.nodes, c)
 	}
-	if err := m.collectEntries(ctx, codecBaselineInterval, codecEntriesTimeout); err != nil {
+	if err := m.collectEntries(ctx); err != nil {
 		return fault.Reading{}, err
 	}
 	values := map[string]any{}
@@ -138,9 +138,9 @@ func readCodecMetrics(ctx context.Context, n *cluster.Node) (kvserver.Codec, err
 	return got.Codec, nil
 }
 
-// collectEntries resets the nodes' stats, and samples their new log entries every interval until each node has enough.
-// It fails after the timeout.
-func (m *codecMeter) collectEntries(ctx context.Context, interval, timeout time.Duration) error {
+// collectEntries resets the nodes' stats, and samples their new log entries until each node has enough.
+func (m *codecMeter) collectEntries(ctx context.Context) error {
+	defer m.stopProbe()
 	for _, c := range m.nodes {
 		if err := c.tail.Next(func([]byte) {}); err != nil {
 			return err
@@ -148,7 +148,7 @@ func (m *codecMeter) collectEntries(ctx context.Context, interval, timeout time.
 		c.stats = codecStats{}
 	}
 	for begun := time.Now(); ; {
-		if !fault.Sleep(ctx, interval) {
+		if !fault.Sleep(ctx, codecPollInterval) {
 			return ctx.Err()
 		}
 		tooFew := ""
@@ -164,9 +164,29 @@ func (m *codecMeter) collectEntries(ctx context.Context, interval, timeout time.
 		if tooFew == "" {
 			return nil
 		}
-		if time.Since(begun) > timeout {
+		if time.Since(begun) > codecEntriesTimeout {
 			return errors.New(tooFew)
 		}
+		m.probeIfEntriesAreMissing(begun)
+	}
+}
+
+// probeIfEntriesAreMissing sends writes while a node has too few entries for a verdict. The load gets two polls from
+// since to provide them.
+func (m *codecMeter) probeIfEntriesAreMissing(since time.Time) {
+	areMissing := slices.ContainsFunc(m.nodes, func(c *codecNode) bool { return c.stats.Entries < minCodecEntries })
+	if !areMissing {
+		m.stopProbe()
+	} else if m.probe == nil && time.Since(since) >= 2*codecPollInterval {
+		intervals := probeIntervals{writes: codecProbeInterval}
+		m.probe = startLockProbe(m.bench, m.nodes[0].Node, m.bench.Cluster.Nodes(), intervals)
+	}
+}
+
+func (m *codecMeter) stopProbe() {
+	if m.probe != nil {
+		m.probe.close()
+		m.probe = nil
 	}
 }
 
@@ -226,13 +246,18 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			c.stats = codecStats{}
 		}
 	}
+
+	defer m.stopProbe()
+	began := time.Now()
 	for fault.Sleep(ctx, codecPollInterval) { // do not sample after ctx has ended, since the fault may be healed by then
 		for _, c := range m.nodes {
 			if err := m.sampleEntries(c); err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
 		}
+		m.probeIfEntriesAreMissing(began)
 	}
+
 	readCtx, cancel = metricsContext(ctx)
 	defer cancel()
 	var samples []codecSample
@@ -247,7 +272,7 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 }
 
 func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	if err := m.collectEntries(ctx, codecBaselineInterval, codecEntriesTimeout); err != nil {
+	if err := m.collectEntries(ctx); err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 
@@ -258,10 +283,4 @@ func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return fault.JudgeHeal(judgeCodecHeal, samples)
 }
 
-func (m *codecMeter) Close() error {
-	if m.probe != nil {
-		m.probe.close()
-		m.probe = nil
-	}
-	return nil
-}
+func (m *codecMeter) Close() error { return nil }

@@ -29,7 +29,7 @@ const (
 	healedConvoyWaitDivisor  = 8
 )
 
-// maxUnseenConvoys is how many periods of lock.convoy may pass without a blocked write before the fault counts as
+// maxUnseenConvoys is how many periods of lock.convoy may pass without a round before the fault counts as
 // reverted. [fault.MaxPauseLateness] is added to that time.
 const maxUnseenConvoys = 5
 
@@ -142,16 +142,7 @@ func (e convoyEvaluator) checkHealed(baseline, current lockSample) string {
 	return ""
 }
 
-// watchWindow returns the time within which an active fault blocks at least one write.
+// watchWindow returns the time within which an active fault runs at least one round.
 func (e convoyEvaluator) watchWindow() time.Duration {
 	return maxUnseenConvoys*e.cycleTime() + fault.MaxPauseLateness
-}
-
-// describeAbsence returns a reason if the writes of one watchWindow show that the convoys have stopped, or else "".
-func (e convoyEvaluator) describeAbsence(baseline lockSample, writes []time.Duration) string {
-	blocked := fault.LongestStalls(writes, stats.Quantile(baseline.Writes, 0.5), e.blockTime(baseline.Locks), 1)
-	if len(writes) < minLockRequests || len(blocked) > 0 {
-		return ""
-	}
-	return fmt.Sprintf("none of %d writes was blocked in %s", len(writes), fault.FormatDuration(e.watchWindow()))
 }

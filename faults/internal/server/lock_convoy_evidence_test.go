@@ -106,19 +106,3 @@ func TestLockConvoyIsHealedOnceTheLockWaitIsLow(t *testing.T) {
 		{"over 200 µs", lockFault(convoy(ms), blocking(0, 0, 199*us+1)), no("wait 200µs per period")},
 	})
 }
-
-func TestLockConvoyThatBlocksNoWriteWasReverted(t *testing.T) {
-	for _, tt := range []struct {
-		name   string
-		writes []time.Duration
-		want   string
-	}{
-		{"blocked for half of a convoy", append(repeat(4, 2*ms), 42*ms), ""},
-		{"blocked for less", repeat(5, 42*ms-1), "none of 5 writes was blocked in 2s"},
-		{"too few writes", repeat(4, 2*ms), ""},
-	} {
-		if got := convoy(80*ms).describeAbsence(lockSample{Writes: repeat(5, 2*ms)}, tt.writes); got != tt.want {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
-		}
-	}
-}

@@ -88,22 +88,33 @@ func (e holdEvaluator) describeDeviation(addedLatency, addedHold time.Duration, 
 	add := time.Duration(e.Request.AddNS)
 	wait := fault.Tolerance(add, waitLowRelTolerance, waitLowAbsTolerance)
 	maxLatency := maxWaitHoldTimes*add + maxWaitSlack
-	want := e.meanAddedHold()
-	lowTol := fault.Tolerance(want, holdLowRelTolerance, holdLowAbsTolerance)
-	highTol := fault.Tolerance(want, holdHighRelTolerance, holdHighAbsTolerance)
+	wrongHold := e.describeWrongHold(addedHold, 0)
 
 	switch {
 	case n == 0:
 		return fmt.Sprintf("no request completed (requested +%s)", fault.FormatDuration(add))
+	case wrongHold != "":
+		return wrongHold
+	case addedLatency < add-wait || (addedLatency > maxLatency && !saturated):
+		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.FormatSigned(addedLatency),
+			fault.FormatDuration(add),
+			fault.FormatDuration(add-wait), fault.FormatDuration(maxLatency))
+	}
+	return ""
+}
+
+// describeWrongHold describes how the mean added hold time deviates from the requested one, or returns "".
+func (e holdEvaluator) describeWrongHold(addedHold, samplingError time.Duration) string {
+	want := e.meanAddedHold()
+	lowTol := fault.Tolerance(want, holdLowRelTolerance, holdLowAbsTolerance) + samplingError
+	highTol := fault.Tolerance(want, holdHighRelTolerance, holdHighAbsTolerance) + samplingError
+
+	switch {
 	case addedHold < want-lowTol || addedHold > want+highTol:
 		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.FormatSigned(addedHold),
 			fault.FormatDuration(want), fault.FormatDuration(lowTol), fault.FormatDuration(highTol))
 	case !fault.ShowsEffect(addedHold, want):
 		return fmt.Sprintf("mean hold time %s, less than half of the request", fault.FormatSigned(addedHold))
-	case addedLatency < add-wait || (addedLatency > maxLatency && !saturated):
-		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.FormatSigned(addedLatency),
-			fault.FormatDuration(add),
-			fault.FormatDuration(add-wait), fault.FormatDuration(maxLatency))
 	}
 	return ""
 }

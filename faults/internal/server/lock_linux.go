@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
@@ -16,6 +17,39 @@ func (b *Bench) injectLockHold(ctx context.Context, site fault.Site, d fault.Dos
 
 func (b *Bench) injectLockConvoy(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	return b.locks.Inject(ctx, site.Nodes, d, convoyRequestOf)
+}
+
+func newLockHoldMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	r, err := holdRequestOf(d)
+	if err != nil {
+		return nil, err
+	}
+
+	e := holdEvaluator{r.Holds[0]}
+	if b.Played {
+		return &lockUsageMeter{
+			bench: b, nodeNames: site.Nodes, evaluator: e,
+			addedHold: e.meanAddedHold(), healCheckTime: lockHealCheckDuration,
+		}, nil
+	}
+	intervals := probeIntervals{writes: 15 * time.Millisecond, reads: 15 * time.Millisecond}
+	return &lockLatencyMeter{bench: b, nodeNames: site.Nodes, evaluator: e, intervals: intervals}, nil
+}
+
+func newLockConvoyMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	r, err := convoyRequestOf(d)
+	if err != nil {
+		return nil, err
+	}
+
+	e := convoyEvaluator{r.Convoys[0]}
+	if b.Played {
+		// With a long period, a short check could fall between two rounds.
+		healCheckTime := max(min(e.cycleTime(), fault.RecurrenceTimeout), lockHealCheckDuration)
+		return &lockUsageMeter{bench: b, nodeNames: site.Nodes, evaluator: e, healCheckTime: healCheckTime}, nil
+	}
+	intervals := probeIntervals{writes: e.probeInterval(), reads: 20 * time.Millisecond}
+	return &lockLatencyMeter{bench: b, nodeNames: site.Nodes, evaluator: e, intervals: intervals}, nil
 }
 
 // holdRequestOf converts the parameters of lock.hold to a request for the target.

@@ -111,8 +111,8 @@ func residentBytes(n *cluster.Node) (sum int64, err error) {
 
 func (m *gcStormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.Signal = liveness.PingSignal
-	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.DefaultSampleInterval,
-		10*liveness.DefaultSampleInterval); err != nil {
+	if err := m.Start(ctx, m.bench.Bench, m.nodeNames, liveness.CoarseSampleInterval,
+		liveness.MaxHealthyGap); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -15,9 +14,9 @@ import (
 	"brownout/kvserver"
 )
 
-// A lockMeter measures lock contention by a probe client's latency and by the target's lock metrics. Both must agree,
-// because latency has many causes and metrics can be wrong. For the load that the meter adds, see [probeIntervals].
-type lockMeter struct {
+// A lockLatencyMeter calibrates a lock fault: a probe client's latency must agree with the target's lock metrics. The
+// probe keeps the lock busy, so a run uses a [lockUsageMeter] instead.
+type lockLatencyMeter struct {
 	bench     *Bench
 	nodeNames []string
 	intervals probeIntervals
@@ -29,39 +28,15 @@ type lockMeter struct {
 	startMetrics []kvserver.Locks // each node's lock metrics when Measure began
 	measureStart time.Time
 	startCounts  []int // how often each node had been started when Measure began
-
-	watchPeriod fault.WatchPeriod // tracks since when Undone has been called regularly
 }
 
-// These constants set how long a lockMeter observes before a fault and after it.
+// These constants set how long a lock meter observes before a fault and after it.
 const (
 	lockBaselineDuration  = 400 * time.Millisecond
 	lockHealCheckDuration = 300 * time.Millisecond
 )
 
-func newLockHoldMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	r, err := holdRequestOf(d)
-	if err != nil {
-		return nil, err
-	}
-	return newLockMeter(b, site, probeIntervals{15 * time.Millisecond, 15 * time.Millisecond},
-		holdEvaluator{r.Holds[0]})
-}
-
-func newLockConvoyMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	r, err := convoyRequestOf(d)
-	if err != nil {
-		return nil, err
-	}
-	j := convoyEvaluator{r.Convoys[0]}
-	return newLockMeter(b, site, probeIntervals{j.probeInterval(), 20 * time.Millisecond}, j)
-}
-
-func newLockMeter(b *Bench, site fault.Site, intervals probeIntervals, j lockEvaluator) (fault.Meter, error) {
-	return &lockMeter{bench: b, nodeNames: site.Nodes, intervals: intervals, evaluator: j}, nil
-}
-
-func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
+func (m *lockLatencyMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 	if m.nodes, err = m.bench.Nodes(m.nodeNames); err != nil {
 		return fault.Reading{}, err
 	}
@@ -92,21 +67,19 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 }
 
 // readLockMetrics returns the current time and the lock metrics of all nodes.
-func (m *lockMeter) readLockMetrics(ctx context.Context) (at time.Time, all []kvserver.Locks, err error) {
+func (m *lockLatencyMeter) readLockMetrics(ctx context.Context) (at time.Time, all []kvserver.Locks, err error) {
 	at = time.Now()
-	for _, n := range m.nodes {
-		var got kvserver.Metrics
-		err := admin.NewClient(n).Call(ctx, http.MethodGet, "/metrics", nil, &got)
-		if err != nil {
-			return at, nil, fmt.Errorf("read the lock metrics of %s: %w", n.Name(), err)
-		}
-		all = append(all, got.Locks)
+	metrics, err := readMetrics(ctx, m.nodes)
+	for _, node := range metrics {
+		all = append(all, node.Locks)
 	}
-	return at, all, nil
+	return at, all, err
 }
 
 // sampleSince returns each node's sample for the time since from. was holds the lock metrics at that time.
-func (m *lockMeter) sampleSince(ctx context.Context, from time.Time, was []kvserver.Locks) ([]lockSample, error) {
+func (m *lockLatencyMeter) sampleSince(
+	ctx context.Context, from time.Time, was []kvserver.Locks,
+) ([]lockSample, error) {
 	to, locks, err := m.readLockMetrics(ctx)
 	if err != nil {
 		return nil, err
@@ -132,7 +105,7 @@ func metricsContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 }
 
-func (m *lockMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *lockLatencyMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	readCtx, cancel := metricsContext(ctx)
 	defer cancel()
 	// Start over after a restart, which resets the node's metrics.
@@ -159,7 +132,7 @@ func (m *lockMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 }
 
 // withBaseline pairs each node's sample with its baseline.
-func (m *lockMeter) withBaseline(current []lockSample) lockSamples {
+func (m *lockLatencyMeter) withBaseline(current []lockSample) lockSamples {
 	s := lockSamples{Evaluator: m.evaluator}
 	for i, n := range m.nodes {
 		s.Nodes = append(s.Nodes, lockNode{Name: n.Name(), Baseline: m.baseline[i], Current: current[i]})
@@ -167,7 +140,7 @@ func (m *lockMeter) withBaseline(current []lockSample) lockSamples {
 	return s
 }
 
-func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *lockLatencyMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from, locks, err := m.readLockMetrics(ctx)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
@@ -191,31 +164,10 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	return fault.JudgeHeal(judgeLockHeal, m.withBaseline(all))
 }
 
-func (m *lockMeter) Close() error {
+func (m *lockLatencyMeter) Close() error {
 	for _, p := range m.probes {
 		p.close()
 	}
 	m.probes = nil
 	return nil
-}
-
-// Undone returns a reason if a lock.convoy no longer blocks writes periodically, and "" otherwise.
-func (m *lockMeter) Undone(context.Context, fault.Dose) string {
-	j, ok := m.evaluator.(convoyEvaluator)
-	if !ok {
-		return "" // for lock.hold, the mean hold time shows whether the fault was reverted
-	}
-	now := time.Now()
-	began := m.watchPeriod.Since(now)
-	from := now.Add(-j.watchWindow())
-	if from.Before(began) {
-		return ""
-	}
-	for i, p := range m.probes {
-		writes, _ := p.latencies(&p.writes, from, now)
-		if why := j.describeAbsence(m.baseline[i], writes); why != "" {
-			return m.nodes[i].Name() + ": " + why
-		}
-	}
-	return ""
 }
