@@ -5,7 +5,7 @@ var cpuKinds = []Kind{
 	{
 		Name: "cpu.quota", Doc: "limit a node's CPU time, as a container's CPU limit does",
 		Subsystem: SubsystemCPU,
-		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
+		Effects:   always(StarvesProcess | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1", "freezer2"},
 		Mechanism: "brownout sets a CPU quota on the node's cgroup (cpu.max in cgroup v2, cfs_quota in v1). " +
 			"Once the node has used its quota, it stalls until the next period begins. On a host without that " +
@@ -97,7 +97,7 @@ var cpuKinds = []Kind{
 	{
 		Name: "cpu.pin", Doc: "restrict a node to some of the host's CPUs",
 		Subsystem: SubsystemCPU,
-		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
+		Effects:   always(StarvesProcess | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1", "affinity"},
 		Mechanism: "brownout sets the cpuset of the node's cgroup. On a host without that controller, it sets " +
 			"the CPU affinity of each of the node's threads",

@@ -54,14 +54,14 @@ func TestHostCPUContentionCountsAsInterferenceOnlyAboveAThreshold(t *testing.T) 
 	}{
 		{"both at their limits", maxOtherProgramsCPUShare, maxStolenCPUShare, "net.loss", nil},
 		{
-			"other programs", 0.4, 0, "cpu.quota",
+			"other programs", 0.4, 0, "cpu.steal",
 			[]string{"other programs used 40 % of the host's CPU time for 2s at 1s (limit 30 %)"},
 		},
 		{
-			"CPU steal", 0, 0.6, "net.loss",
+			"CPU steal", 0, 0.6, "cpu.quota",
 			[]string{"CPU steal was 60 % of the demanded CPU time for 2s at 1s (limit 50 %)"},
 		},
-		{"CPU steal that a fault may have caused", 0, 0.6, "cpu.quota", nil},
+		{"CPU steal that a fault may have caused", 0, 0.6, "cpu.steal", nil},
 	} {
 		rec := &record{events: []run.Event{{Type: run.FaultFired, Fault: "f1"}}}
 		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.fault}}

@@ -189,9 +189,9 @@ func TestHostIsNotBlamedForNoiseDuringWarmupOrCPUFaults(t *testing.T) {
 	}{
 		{"before", "net.delay", false},
 		{"warmup", "net.delay", false},
-		{"baseline", "cpu.quota", true},
+		{"baseline", "cpu.steal", true},
 		{"fault", "net.delay", true},
-		{"fault", "cpu.quota", false},
+		{"fault", "cpu.steal", false},
 	} {
 		rec := &record{plan: plan.Plan{Faults: []plan.Fault{{Kind: tt.fault}}}}
 		assertEqual(t, tt.phase+" with "+tt.fault,

@@ -68,7 +68,7 @@ func TestReportedHostNoiseIsThatOfTheNoisiestPhase(t *testing.T) {
 			},
 		},
 		{
-			name: "a fault may have caused the steal", host: host{hostCPUInPhase("fault", 0, 0.6)}, fault: "cpu.quota",
+			name: "a fault may have caused the steal", host: host{hostCPUInPhase("fault", 0, 0.6)}, fault: "cpu.steal",
 			want: run.Noise{Noise: hostQuiet},
 		},
 		{
@@ -161,7 +161,7 @@ func TestMissedExpectationIsBlamedOnHostOnlyAboveACPUContentionThreshold(t *test
 			"CPU steal in an unnamed phase", hostCPUInPhase("", 0, 0.2), "",
 			"CPU steal was 20 % of the demanded CPU time during the run (more than 15 %)",
 		},
-		{"CPU steal that a fault may have caused", hostCPUInPhase("fault", 0, 0.2), "cpu.quota", ""},
+		{"CPU steal that a fault may have caused", hostCPUInPhase("fault", 0, 0.2), "cpu.steal", ""},
 	} {
 		rec := &record{plan: plan.Plan{Faults: []plan.Fault{{Kind: tt.fault}}}}
 		rec.testbed.hostPhases = []hostPhaseData{hostCPUInPhase("baseline", 0, 0), tt.host}
@@ -202,7 +202,7 @@ func TestHostCPUContentionIsAveragedOverTheMeasuredPeriod(t *testing.T) {
 		},
 	} {
 		rec := &record{events: []run.Event{{T: 3 * s, Type: run.FaultFired, Fault: "f1"}}}
-		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "cpu.quota"}}
+		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "cpu.steal"}}
 		rec.testbed.hostPhases = hostPhaseWithIntervals("fault", tt.parts...)
 		n, contended := rec.measureCPUContention([]run.Span{{Start: 0, End: 4 * s}})
 		if contended != tt.contended || (contended && n.why != tt.why) {
