@@ -126,13 +126,13 @@ func TestAccuracyServerMetersTakeLittleOfTheLockAndTheCPU(t *testing.T) {
 		"lock.hold":    {"add_ns": 5 * ms},
 		"lock.convoy":  {"hold_ns": 10 * ms, "period_ns": 500 * ms},
 		"codec.switch": {"codec": "xml"},
-		"gc.pause":     {"length_ns": 240 * ms},
+		"gc.pause":     {"length_ns": 500 * ms}, // shorter pauses need more frequent pings
 		"clock.skew":   {"add_ns": 1000 * ms},
 	} {
 		t.Run(kind, func(t *testing.T) {
 			f := prepareFaultAsInARun(t, c, kind, "agent", params)
 			defer f.inject(t, params)()
-			time.Sleep(300 * time.Millisecond) // a GC pause itself uses CPU time
+			time.Sleep(550 * time.Millisecond) // a GC pause itself uses CPU time
 
 			var r measureResult
 			cpu, lock := percentsDuring(t, func() { r = f.measureFor(t, 1500*time.Millisecond) })

@@ -56,7 +56,7 @@ func watchPings(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Mon
 
 const (
 	pingCPUTime       = 400 * time.Microsecond // about what an idle node spends on waking up and replying to one ping
-	maxPingCPUPercent = 2                      // of the node's CPU quota, or of one CPU
+	maxPingCPUPercent = 1                      // of the node's CPU quota, or of one CPU; a meter also reads metrics
 	maxPingInterval   = WatchTimeAfterHeal / 2
 	quotaPollInterval = 250 * time.Millisecond
 )

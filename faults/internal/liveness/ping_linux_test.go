@@ -38,11 +38,11 @@ func TestPingsSlowDownUnderACPUQuota(t *testing.T) {
 		quota          float64
 		want           time.Duration
 	}{
-		{"no quota", ms, 100 * ms, math.Inf(1), 20 * ms},
-		{"half a CPU", ms, 500 * ms, 50, 40 * ms},
+		{"no quota", ms, 500 * ms, math.Inf(1), 40 * ms},
+		{"half a CPU", ms, 500 * ms, 50, 80 * ms},
 		{"a tiny quota", ms, 500 * ms, 1, 100 * ms},
 		{"short gaps must show", ms, 12 * ms, 50, 4 * ms},
-		{"slow enough", 25 * ms, 100 * ms, 100, 25 * ms},
+		{"slow enough", 45 * ms, 500 * ms, 100, 45 * ms},
 	} {
 		if got := pingInterval(tt.wanted, tt.minGap, tt.quota); got != tt.want {
 			t.Errorf("%s: every %v, want %v", tt.name, got, tt.want)
