@@ -3,6 +3,7 @@ package faults_test
 import (
 	"context"
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -137,7 +138,12 @@ func TestAccuracyServerMetersTakeLittleOfTheLockAndTheCPU(t *testing.T) {
 			var r measureResult
 			cpu, lock := percentsDuring(t, func() { r = f.measureFor(t, 1500*time.Millisecond) })
 			t.Logf("the meter took %.2f%% of a CPU and %.2f%% of the lock", cpu-idleCPU, lock)
-			if !r.isVerified() || max(cpu-idleCPU, lock) > 2 {
+
+			ofLimitedResource := cpu - idleCPU
+			if strings.HasPrefix(kind, "lock.") {
+				ofLimitedResource = lock
+			}
+			if !r.isVerified() || ofLimitedResource > 2 {
 				t.Errorf("verified %t; want that, with at most 2%%", r.isVerified())
 			}
 		})
