@@ -14,8 +14,9 @@ import (
 
 // A disconnectedCaller loses its connection in every call, and counts the connections that it opens.
 type disconnectedCaller struct {
-	result Attempt
-	opened int
+	result  Attempt
+	openErr error
+	opened  int
 }
 
 func (*disconnectedCaller) Close() error       { return nil }
@@ -23,7 +24,7 @@ func (*disconnectedCaller) IsOpen(string) bool { return false }
 
 func (c *disconnectedCaller) Open(context.Context, string, time.Time) error {
 	c.opened++
-	return nil
+	return c.openErr
 }
 
 func (c *disconnectedCaller) Call(context.Context, string, time.Time, history.Request) Attempt {
@@ -57,5 +58,15 @@ func TestExtraClientLeavesReconnectingToThePool(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestConnectionLimitDoesNotMarkNodeAsDown(t *testing.T) {
+	for err, wantDown := range map[error]bool{io.EOF: true, workload.ErrConnectionLimit: false} {
+		s := &sharedState{downNodes: map[string]outage{}}
+		got := s.open(t.Context(), &disconnectedCaller{openErr: err}, "a", time.Time{})
+		if !errors.Is(got, err) || s.isDown("a") != wantDown {
+			t.Errorf("after %q: error %v, down %t", err, got, s.isDown("a"))
+		}
 	}
 }

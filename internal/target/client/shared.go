@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -59,6 +60,10 @@ func (s *sharedState) open(ctx context.Context, c Opener, addr string, deadline 
 	s.mu.Unlock()
 	began := time.Now()
 	err := c.Open(ctx, addr, deadline)
+	if errors.Is(err, workload.ErrConnectionLimit) {
+		return err // the node is up, and may have room for the next client
+	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
