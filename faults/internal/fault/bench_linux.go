@@ -112,8 +112,16 @@ func (b *Bench) Candidates(kind string) []Candidate {
 	return nil
 }
 
+// probesVariable is the environment variable that turns the faults' meters off, so that a user can check whether they
+// change a figure. No fault is verified then.
+const probesVariable = "BROWNOUT_PROBES"
+
 // Meter creates the meter that verifies a fault of the given kind and intensity at site.
 func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
+	if os.Getenv(probesVariable) == "off" {
+		return nil, fmt.Errorf("%s=off is set", probesVariable)
+	}
+
 	for _, m := range b.mechanisms {
 		if m.Kind == kind {
 			return m.Meter(b, site, d)
