@@ -36,8 +36,9 @@ type nodeIO struct {
 	Amount float64
 	// MinAmount leaves out what a correct limit may let through early or late, at the ends of each measurement. It is
 	// 0 if that is unknown.
-	MinAmount float64
-	Time      time.Duration
+	MinAmount    float64
+	BusiestSlice float64 // the largest amount in one [throttleSlice]; measured only under a cgroup's limit
+	Time         time.Duration
 }
 
 // addSlowfsCounts adds the I/O between two readings of a limit's counters, unless the limit has changed.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
@@ -13,6 +14,11 @@ const (
 	minGapBetweenBatches = 10 * time.Millisecond // a longer gap between two completions starts a new batch
 	minBatchStarts       = 3                     // with fewer such gaps in a busy phase, the I/O flows evenly
 	minOpsForRate        = 3                     // the fewest operations from which a rate is computed
+
+	// throttleSlice is the shortest period for which the kernel grants a budget. The meter polls a node's I/O as often.
+	throttleSlice = 20 * time.Millisecond
+	// A node that exhausts a slice's budget uses at least this part of it in one of the two polls that overlap it.
+	minSliceUse = 0.5
 )
 
 // A throttleSamples value holds the probes of a cgroup I/O limit, which alternate between busy and idle phases.
@@ -21,6 +27,7 @@ type throttleSamples struct {
 	OpSize     float64       // the size of one operation: its bytes, or 1 if the unit is "ops"
 	Busy, Idle time.Duration // the lengths of the phases
 	Measured   time.Duration // the total length of the measurements
+	InRealRun  bool          // whether the nodes have a load, with which they must reach the limit
 	Nodes      []throttleNode
 }
 
@@ -55,6 +62,11 @@ func judgeThrottle(s throttleSamples, _ fault.Dose) (fault.Reading, fault.Answer
 		probeText := fmt.Sprintf("%s over %d probe operations", s.formatRate(rate), ops)
 		details = append(details, s.describeNode(n.Node, n.Own, probeText))
 		slowest = min(slowest, s.judgeRate(&found, n.Node, n.Own, rate))
+
+		mayHaveWaited := n.Own.BusiestSlice >= minSliceUse*s.Limit*throttleSlice.Seconds()
+		if s.InRealRun && !mayHaveWaited && found.IsEmpty() {
+			found.NoEffect(run.CauseLimitNotReached, "%s: the node itself never reached the limit", n.Node)
+		}
 	}
 
 	values := map[string]any{"n": totalOps}

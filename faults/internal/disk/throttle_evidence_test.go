@@ -67,3 +67,17 @@ func TestThrottledRateIsMeasuredFromBatchToBatch(t *testing.T) {
 		}
 	}
 }
+
+func TestCgroupLimitThatTheNodeNeverReachesHasNoEffect(t *testing.T) {
+	underLoad := func(probeRate int, busiestSlice float64) throttleSamples {
+		s := throttled(probeRate)
+		s.InRealRun = true
+		s.Nodes[0].Own = nodeIO{Amount: 10, Time: sec, BusiestSlice: busiestSlice}
+		return s
+	}
+	checkFault(t, judgeThrottle, nil, []row[throttleSamples]{
+		{"half of a slice's budget", underLoad(100, 1), yes("")},
+		{"less", underLoad(100, 0.99), noEffect(run.CauseLimitNotReached, "never reached the limit")},
+		{"a wrong limit comes first", underLoad(200, 0), no("above the limit")},
+	})
+}

@@ -26,6 +26,7 @@ type throttleMeter struct {
 	disks        []*throttledDisk
 	nextPhase    time.Time // the earliest start of the next busy phase during the fault
 	busyDuration time.Duration
+	inRealRun    bool
 	opSize       float64                  // the size of one operation: its bytes, or 1 if unit is "ops"
 	confinement  membership.CgroupWatcher // used by Undone to detect changes to the cgroup
 }
@@ -61,6 +62,7 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 	}
 
 	m.nodes = nodes
+	m.inRealRun = b.Played
 	m.ownIO = make([]nodeIO, len(nodes))
 	for _, n := range nodes {
 		if err := m.addProbe(b, n, size); err != nil {
@@ -129,10 +131,10 @@ func (m *throttleMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 // observe counts the nodes' own I/O until ctx ends. Meanwhile it probes the nodes that have not saturated the limit.
 func (m *throttleMeter) observe(ctx context.Context) (err error) {
 	from := time.Now()
-	before := make([]int64, len(m.disks))
+	counters := make([]int64, len(m.disks))
 	var unsaturated []*throttledDisk
 	for i, disk := range m.disks {
-		if before[i], err = disk.readCounter(); err != nil {
+		if counters[i], err = disk.readCounter(); err != nil {
 			return err
 		}
 		if !m.saturates(m.ownIO[i]) {
@@ -140,21 +142,38 @@ func (m *throttleMeter) observe(ctx context.Context) (err error) {
 		}
 	}
 
-	for fault.Sleep(ctx, time.Until(m.nextPhase)) {
-		m.nextPhase = time.Now().Add((idleToBusyRatio + 1) * m.busyDuration)
-		if err := startProbes(unsaturated); err != nil {
+	for isActive := true; isActive; {
+		if time.Now().After(m.nextPhase) {
+			m.nextPhase = time.Now().Add((idleToBusyRatio + 1) * m.busyDuration)
+			if err := startProbes(unsaturated); err != nil {
+				return err
+			}
+		}
+
+		isActive = fault.Sleep(ctx, throttleSlice)
+		if err := m.addOwnIO(counters); err != nil {
 			return err
 		}
 	}
-	m.windows.Add(from, time.Now())
 
+	m.windows.Add(from, time.Now())
+	for i := range m.ownIO {
+		m.ownIO[i].Time += time.Since(from)
+	}
+	return nil
+}
+
+// addOwnIO adds each node's I/O since the given readings of its counter, and renews those readings.
+func (m *throttleMeter) addOwnIO(counters []int64) error {
 	for i, disk := range m.disks {
-		after, err := disk.readCounter()
+		now, err := disk.readCounter()
 		if err != nil {
 			return err
 		}
-		m.ownIO[i].Amount += float64(after - before[i])
-		m.ownIO[i].Time += time.Since(from)
+		amount := float64(now - counters[i])
+		m.ownIO[i].Amount += amount
+		m.ownIO[i].BusiestSlice = max(m.ownIO[i].BusiestSlice, amount)
+		counters[i] = now
 	}
 	return nil
 }
@@ -199,7 +218,7 @@ func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading
 func (m *throttleMeter) samplesIn(w fault.Spans) (throttleSamples, error) {
 	s := throttleSamples{
 		rateLimit: m.rateLimit, OpSize: m.opSize,
-		Busy: m.busyDuration, Idle: idleToBusyRatio * m.busyDuration, Measured: w.Length(),
+		Busy: m.busyDuration, Idle: idleToBusyRatio * m.busyDuration, Measured: w.Length(), InRealRun: m.inRealRun,
 	}
 	for i, p := range m.probers {
 		seen, inFlight, err := p.resultsIn(w)
