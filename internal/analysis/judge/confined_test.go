@@ -63,3 +63,35 @@ func TestMissedExpectationIsInconclusiveIfTestbedCPUsAreSaturated(t *testing.T) 
 		})
 	}
 }
+
+// A fault can make each request more expensive for the testbed, as the link emulator does.
+func TestClosedLoopDoesNotFailForTheSpeedOfASaturatedTestbed(t *testing.T) {
+	saturated, halfIdle := &run.CPUUse{Testbed: 1}, &run.CPUUse{Testbed: 0.5, Idle: 0.5}
+	for _, tt := range []struct {
+		name        string
+		duringFault *run.CPUUse
+		want        run.Reason
+	}{
+		{"the testbed is the bottleneck throughout", saturated, run.TestbedLate},
+		{"the store is the bottleneck during the fault", halfIdle, run.ExpectationMissed},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			st := newHealthyRun()
+			st.enableStallRecording()
+			st.plan.Load.Closed = true
+			st.setExpectations("p99(put) during disk.delay < 5x baseline")
+			addUse := func(phase string, start, end int64, confined *run.CPUUse) {
+				st.addHostData(phase, run.HostData{CPUIntervals: []run.HostCPUInterval{{
+					Span: run.Span{Start: start, End: end},
+					Use:  &run.CPUUse{Testbed: 0.25, Idle: 0.7}, ConfinedCPUUse: confined,
+				}}})
+			}
+			addUse("baseline", 1*s, 5*s, saturated)
+			addUse("fault", 5*s, 9*s, tt.duringFault)
+
+			if res := mustJudge(t, st.files(t)); res.Reason != tt.want {
+				t.Errorf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
+			}
+		})
+	}
+}

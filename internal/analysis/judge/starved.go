@@ -256,19 +256,8 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noiseMeasure
 	if p.err != nil || v != run.Fail {
 		return noiseMeasurement{}, false
 	}
-	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	closed := j.rec.plan.Load.Closed
-	periods := own
-	if closed { // A closed loop saturates the CPUs in every period, so the reference period counts too.
-		periods = slices.Concat(own, base)
-	} else if !isHarderIfSlow(p.Expression) {
-		periods = base
-	}
-	spans := mergeSpans(periods)
-	if spans == nil {
-		return noiseMeasurement{}, false
-	}
-	parts := j.rec.starvedIntervalsIn(spans)
+	parts := j.starvedIntervalsBehind(p)
 	if parts == nil {
 		return noiseMeasurement{}, false
 	}
@@ -290,6 +279,27 @@ func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noiseMeasure
 	// Without starvation, an open loop's throughput would equal the rate of its due operations.
 	return newStarvationMeasurement(parts), !closed && p.Metric.Name == "throughput" &&
 		j.verdictWithChange(p, func(rec *record) { rec.assumeSuccessSpans = starved }) != v
+}
+
+// starvedIntervalsBehind returns the starved intervals for which a missed expectation is corrected.
+func (j *judgement) starvedIntervalsBehind(p expectation) []cpuUsage {
+	starvedIn := func(periods []run.Span) []cpuUsage {
+		if spans := mergeSpans(periods); spans != nil {
+			return j.rec.starvedIntervalsIn(spans)
+		}
+		return nil
+	}
+	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
+
+	// On shared CPUs, a closed loop loses a known share of each period, so the losses partly cancel out. If the testbed
+	// saturates CPUs of its own, the store's speed is unknown, and the loss in one period says nothing about another.
+	if both := starvedIn(slices.Concat(own, base)); j.rec.plan.Load.Closed && !meanCPUUsage(both).confined {
+		return both
+	}
+	if isHarderIfSlow(p.Expression) {
+		return starvedIn(own)
+	}
+	return starvedIn(base)
 }
 
 // extendByBacklogDrainTime extends each span by the time needed to drain its backlog; see [disturbance.backlogEnd].
