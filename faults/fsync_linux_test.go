@@ -25,6 +25,12 @@ func runInDataDir(t *testing.T, n *cluster.Node, script string) {
 
 func TestHeldFsyncDoesNotLockItsFileOrDirectory(t *testing.T) {
 	needs.Supported(t, seccomp.Probe())
+	release, err := os.ReadFile("/proc/sys/kernel/osrelease")
+	if err != nil {
+		t.Fatal(err)
+	}
+	needs.Supported(t, needs.CheckMinVersion("Linux", string(bytes.TrimSpace(release)), "5.19"))
+
 	bench, n := startScriptNode(t, "exec sleep 600")
 	runInDataDir(t, n, "mkdir dir; echo a >dir/log")
 

@@ -47,7 +47,7 @@ func newDelayMeter(b *Bench, site fault.Site, d fault.Dose, delay faultfs.Delay)
 	}
 
 	op := diskOp(d)
-	m := &delayMeter{op: op, delay: delay}
+	m := &delayMeter{op: op, delay: delay, observers: newDelayObservers(b, nodes, d)}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
 		// the preparatory write before each fsync would be delayed too, which would halve the number of samples
@@ -57,9 +57,6 @@ func newDelayMeter(b *Bench, site fault.Site, d fault.Dose, delay faultfs.Delay)
 		syncsData := (op == faultfs.Fsync || op == faultfs.All) && !p.skipSetup
 		if syncsData && n.Block() == "" && !n.OwnDisk() {
 			m.controls = append(m.controls, newProberAt(n, n.Dir(), faultfs.Fsync))
-		}
-		if !b.Idle {
-			m.observers = append(m.observers, &delayObserver{node: n, query: holdQueryOf(d)})
 		}
 	}
 	return m, nil

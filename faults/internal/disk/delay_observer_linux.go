@@ -30,6 +30,19 @@ type delayObserver struct {
 	lastPoll []faultfs.Hold
 	holds    []probeResult
 	queue    lockQueue
+
+	faultedNodes int // the number of nodes that have this delay
+}
+
+// newDelayObservers returns an observer for each node, or nil if the nodes have no load.
+func newDelayObservers(b *Bench, nodes []*cluster.Node, d fault.Dose) (observers []*delayObserver) {
+	if b.Idle {
+		return nil
+	}
+	for _, n := range nodes {
+		observers = append(observers, &delayObserver{node: n, query: holdQueryOf(d), faultedNodes: len(nodes)})
+	}
+	return observers
 }
 
 // holdQueryOf returns the query for the operations that a fault with the parameters d selects.
@@ -103,7 +116,7 @@ func (o *delayObserver) sampleQueue(ctx context.Context) {
 		}
 
 		began := time.Now()
-		o.queue.add(int(st.Locking), o.countLockWaiters())
+		o.queue.add(int(st.Locking), o.countLockWaiters()+o.countQueuedAsyncFsyncs())
 		if took := time.Since(began); fastestScan == 0 || took < fastestScan {
 			fastestScan = took
 		}
@@ -133,6 +146,29 @@ func (o *delayObserver) countLockWaiters() (waiters int) {
 		}
 	}
 	return waiters
+}
+
+// kernelThreadsFile lists the children of kthreadd. In a container's PID namespace, it lists no kernel thread.
+const kernelThreadsFile = "/proc/2/task/2/children"
+
+// countQueuedAsyncFsyncs returns how many of the node's fsyncs through libaio wait for a file's lock. Kernel threads
+// perform them and do not show for which node, so each node gets an equal share.
+func (o *delayObserver) countQueuedAsyncFsyncs() (waiters int) {
+	if o.query.Op != faultfs.Fsync && o.query.Op != faultfs.All {
+		return 0
+	}
+
+	pids, _ := proc.ReadFile(kernelThreadsFile)
+	for pid := range strings.FieldsSeq(string(pids)) {
+		channel, _ := proc.ReadFile("/proc/" + pid + "/wchan")
+		if !o.isLockWait(string(channel)) {
+			continue
+		}
+		if stack, _ := proc.ReadFile("/proc/" + pid + "/stack"); strings.Contains(string(stack), "fuse_fsync") {
+			waiters++
+		}
+	}
+	return (waiters + o.faultedNodes - 1) / o.faultedNodes
 }
 
 func (o *delayObserver) isLockWait(channel string) bool {

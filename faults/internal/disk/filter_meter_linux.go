@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"brownout/cluster"
@@ -149,6 +150,9 @@ type partialMeter struct {
 	slowThreshold        time.Duration // an operation with at least this latency counts as affected
 	baselineSlowFraction float64       // the fraction of operations that reached slowThreshold at baseline
 	startTime            time.Time
+
+	delay     faultfs.Delay    // what an affected operation gets
+	observers []*delayObserver // one for each node; nil if affected operations hang until the heal
 }
 
 // withPartialMeter wraps a meter constructor. The result returns a partialMeter if the fault has a percentage below
@@ -159,9 +163,17 @@ func withPartialMeter(fullMeter meterConstructor) meterConstructor {
 			return fullMeter(b, site, d)
 		}
 		nodes, err := b.Nodes(site.Nodes)
+		if err != nil {
+			return nil, err
+		}
+
 		m := &partialMeter{wantFraction: d.Float("percent") / 100, slowThreshold: longDelay}
 		if d.Has("add_ns") || d.Has("trace") || d.Has("each_ns") {
 			m.slowThreshold = minDelayOf(d)
+			m.observers = newDelayObservers(b, nodes, d)
+			if m.delay.Add = d.Duration("each"); m.delay.Add == 0 {
+				m.delay, err = diskDelayOf(d)
+			}
 		}
 		for _, n := range nodes {
 			for range partialProbersPerNode {
@@ -205,10 +217,20 @@ func (m *partialMeter) samples() (partialSamples, error) {
 }
 
 func (m *partialMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	var observing sync.WaitGroup
+	for _, o := range m.observers {
+		observing.Go(func() { o.sampleQueue(ctx) })
+	}
 	<-ctx.Done()
 	s, err := m.samples()
+	observing.Wait()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
+	}
+
+	s.Delay = m.delay
+	for _, o := range m.observers {
+		s.Queue = s.Queue.orLonger(o.queue)
 	}
 	return fault.Judge(judgePartial, s, d)
 }

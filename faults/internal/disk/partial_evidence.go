@@ -23,6 +23,9 @@ type partialSamples struct {
 	BaselineSlowFraction float64       // the fraction of operations that reached SlowThreshold at baseline
 	Measured             time.Duration
 	Probes               []probeSamples
+
+	Delay faultfs.Delay // what an affected operation gets
+	Queue lockQueue     // the longest of the nodes' queues
 }
 
 // countOps counts the operations. hits is the number of slow operations. n is the number of operations that have
@@ -69,7 +72,11 @@ func judgePartial(s partialSamples, _ fault.Dose) (fault.Reading, fault.Answer, 
 
 	values := map[string]any{"n": n, "hits": hits, "percent": 100 * got}
 	effect := "took " + fault.FormatDuration(s.SlowThreshold) + " or longer"
-	return found.Answer(values, describeRate(got, s.Want, n, s.Op, effect))
+	summary := describeRate(got, s.Want, n, s.Op, effect)
+	if s.Queue.isEvident() {
+		summary += "; each caused " + fault.FormatDuration(s.Queue.addValues(values, s.Delay)) + " of lock wait"
+	}
+	return found.Answer(values, summary)
 }
 
 // A partialHealSamples value holds the probes after the heal of a partial delay or hang.

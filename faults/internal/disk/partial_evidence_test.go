@@ -45,6 +45,17 @@ func TestPartialDelaySlowsTheRequestedFraction(t *testing.T) {
 	})
 }
 
+func TestPartialDelayReportsTheLockWaitThatItCaused(t *testing.T) {
+	s := halfSlow(0, 128, 256)
+	s.Delay.Add = 100 * ms
+	s.Queue = lockQueue{Samples: 20, Sightings: 10, Delayed: 10, Queued: 70, Longest: 7}
+
+	checkFault(t, judgePartial, nil, []row[partialSamples]{{
+		"seven threads wait behind each delayed write", s,
+		yes("each caused 700ms of lock wait").with(values{run.LockWaitKey: int64(700 * ms)}),
+	}})
+}
+
 func TestPartialDelayIsHealedAtHalfOfItsFraction(t *testing.T) {
 	after := func(hits, minOps int) partialHealSamples {
 		s := halfSlow(0.125, hits, 80)
