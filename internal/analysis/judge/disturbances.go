@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	"brownout/internal/analysis/expect"
@@ -295,7 +296,7 @@ func mergeSpans(spans []run.Span) (out []run.Span) {
 
 // overlapWith returns how much of [start, end) lies in spans, which must be sorted and disjoint.
 func overlapWith(spans []run.Span, start, end int64) (sum int64) {
-	i, _ := slices.BinarySearchFunc(spans, start, func(s run.Span, t int64) int { return cmp.Compare(s.End, t) })
+	i := sort.Search(len(spans), func(i int) bool { return spans[i].End >= start })
 	for ; i < len(spans) && spans[i].Start < end; i++ {
 		sum += max(0, min(spans[i].End, end)-max(spans[i].Start, start))
 	}
@@ -306,8 +307,7 @@ func overlapWith(spans []run.Span, start, end int64) (sum int64) {
 func (c *correction) lostTime(start, end int64) int64 {
 	sum := float64(overlapWith(c.stalls, start, end))
 	sum += timeLostTo(c.slowdowns, start, end) + timeLostTo(c.saturations, start, end)
-	i, _ := slices.BinarySearchFunc(c.throttledPeriods, start,
-		func(d disturbance, t int64) int { return cmp.Compare(d.End, t) })
+	i := sort.Search(len(c.throttledPeriods), func(i int) bool { return c.throttledPeriods[i].End >= start })
 	for ; i < len(c.throttledPeriods) && c.throttledPeriods[i].Start < end; i++ {
 		d := &c.throttledPeriods[i]
 		sum += min(d.lostCPUShare*float64(d.End-d.Start), float64(min(d.End, end)-max(d.Start, start)))
@@ -317,7 +317,7 @@ func (c *correction) lostTime(start, end int64) int64 {
 
 // timeLostTo returns how much of [start, end) was lost to slowdowns, which must be sorted and disjoint.
 func timeLostTo(slowdowns []disturbance, start, end int64) (sum float64) {
-	i, _ := slices.BinarySearchFunc(slowdowns, start, func(d disturbance, t int64) int { return cmp.Compare(d.End, t) })
+	i := sort.Search(len(slowdowns), func(i int) bool { return slowdowns[i].End >= start })
 	for ; i < len(slowdowns) && slowdowns[i].Start < end; i++ {
 		d := &slowdowns[i]
 		sum += d.lostCPUShare * float64(max(0, min(d.End, end)-max(d.Start, start)))
@@ -385,9 +385,20 @@ func (j *judgement) findDecisiveDisturbance(p expectation, v run.Verdict) distur
 		return slices.DeleteFunc(slices.Clone(all),
 			func(d disturbance) bool { return overlapWith(merged, d.Start, d.backlogEnd()) == 0 })
 	}
+
+	// The sets of candidates are often equal, and each evaluation reads the period's operations again.
+	var tried [][]disturbance
+	var changed []bool
 	changesVerdict := func(ds []disturbance) bool {
-		return len(ds) > 0 && j.verdictWithCorrection(p, newCorrection(ds, j.rec.plan.Load.Closed)) != v
+		if i := slices.IndexFunc(tried, func(other []disturbance) bool { return slices.Equal(other, ds) }); i >= 0 {
+			return changed[i]
+		}
+		changes := len(ds) > 0 && j.verdictWithCorrection(p, newCorrection(ds, j.rec.plan.Load.Closed)) != v
+		tried = append(tried, ds)
+		changed = append(changed, changes)
+		return changes
 	}
+
 	inOwn := overlapping(own)
 	inBase := overlapping(base)
 	for _, candidates := range [][]disturbance{inOwn, inBase, overlapping(slices.Concat(own, base))} {

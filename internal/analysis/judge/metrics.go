@@ -72,28 +72,25 @@ func (rec *record) corrected(scan opstats.Scan) opstats.Scan {
 		return scan
 	}
 	return func(from, to int64) iter.Seq[*history.Op] {
-		return editedCopies(scan(from, to), func(o *history.Op) {
-			outcome, call, returned := c.outcome(o), c.callTime(o), c.returnTime(o)
-			wait := call - o.Due
-			opstats.SetLatency(o, returned-o.Due)
-			o.Call += wait
-			o.Outcome = outcome
-		})
+		return func(yield func(*history.Op) bool) {
+			var buffer history.Op
+			scan(from, to)(func(o *history.Op) bool { return yield(c.apply(o, &buffer)) })
+		}
 	}
 }
 
-// editedCopies yields a copy of each operation after edit has changed it.
-func editedCopies(ops iter.Seq[*history.Op], edit func(*history.Op)) iter.Seq[*history.Op] {
-	return func(yield func(*history.Op) bool) {
-		var edited history.Op
-		for o := range ops {
-			edited = *o
-			edit(&edited)
-			if !yield(&edited) {
-				return
-			}
-		}
+// apply returns the corrected operation. That is o itself if nothing changes, and otherwise a copy in buffer.
+func (c *correction) apply(o, buffer *history.Op) *history.Op {
+	outcome, returned := c.outcome(o), c.returnTime(o)
+	if returned == o.Return && outcome == o.Outcome {
+		return o
 	}
+
+	*buffer = *o
+	buffer.Outcome = outcome
+	opstats.SetLatency(buffer, returned-o.Due)
+	buffer.Call += c.callTime(o) - o.Due
+	return buffer
 }
 
 // opFilter returns a function that reports whether ops selects an operation.
@@ -141,15 +138,19 @@ func (rec *record) coveredTime(period []run.Span) int64 {
 	return rec.measurableTime(rec.index().summaries().Trim(rec.measuredSpans(period)))
 }
 
+// count returns the tally of the selected operations in a period, without their latencies.
+func (rec *record) count(ops metric.Ops, period []run.Span) *opstats.Tally {
+	return rec.measure(rec.countedLoad(ops), ops, period, nil)
+}
+
 func (rec *record) countOutcomes(ops metric.Ops, period []run.Span) metric.Counts {
-	return rec.measure(rec.countedLoad(ops), ops, period, nil).Counts
+	return rec.count(ops, period).Counts
 }
 
 func (rec *record) countCompleted(ops metric.Ops, period []run.Span) int64 {
-	load := rec.countedLoad(ops)
-	completed := rec.measure(load, ops, period, nil).Completed
+	completed := rec.count(ops, period).Completed
 	if more := rec.moreClients; more != nil {
-		limited := rec.measure(load, ops, intersectSpans(period, more.spans), nil).Completed
+		limited := rec.count(ops, intersectSpans(period, more.spans)).Completed
 		completed += int64(more.replyFactor*float64(limited)) - limited
 	}
 	return completed

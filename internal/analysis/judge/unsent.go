@@ -62,6 +62,20 @@ func (rec *record) scheduledOps(from, to int64) iter.Seq[*history.Op] {
 	return rec.opsWithDropped(from, to)
 }
 
+// editedCopies yields a copy of each operation after edit has changed it.
+func editedCopies(ops iter.Seq[*history.Op], edit func(*history.Op)) iter.Seq[*history.Op] {
+	return func(yield func(*history.Op) bool) {
+		var edited history.Op
+		for o := range ops {
+			edited = *o
+			edit(&edited)
+			if !yield(&edited) {
+				return
+			}
+		}
+	}
+}
+
 // infiniteLatency is a latency in ns that exceeds any limit, even as a part of a mean.
 const infiniteLatency = 1 << 62
 

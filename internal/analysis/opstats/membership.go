@@ -44,13 +44,14 @@ func (l *Load) visit(scan Scan, period []run.Span, f func(o *history.Op, due, co
 		}
 		scanned := run.Span{Start: reach[0].Start, End: reach[n-1].End}
 		reach = reach[n:]
+		allBelong := n == 1 && l.Summaries == nil
 
 		// A slow operation may appear in several scans, so each scan counts only its own times.
 		for o := range scan(scanned.Start, scanned.End) {
 			at := TimeOf(o)
-			due := scanned.Contains(at) && l.belongs(o, at, period)
+			due := scanned.Contains(at) && (allBelong || l.belongs(o, at, period))
 			succeeded := o.Outcome == history.OK && !o.Aborted()
-			completed := succeeded && scanned.Contains(o.Return) && l.belongs(o, o.Return, period)
+			completed := succeeded && scanned.Contains(o.Return) && (allBelong || l.belongs(o, o.Return, period))
 			if due || completed {
 				f(o, due, completed)
 			}
