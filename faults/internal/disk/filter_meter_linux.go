@@ -171,7 +171,8 @@ func withPartialMeter(fullMeter meterConstructor) meterConstructor {
 		if d.Has("add_ns") || d.Has("trace") || d.Has("each_ns") {
 			m.slowThreshold = minDelayOf(d)
 			m.observers = newDelayObservers(b, nodes, d)
-			if m.delay.Add = d.Duration("each"); m.delay.Add == 0 {
+			m.delay.Add = d.Duration("each")
+			if m.delay.Add == 0 {
 				m.delay, err = diskDelayOf(d)
 			}
 		}

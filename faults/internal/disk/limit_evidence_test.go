@@ -42,9 +42,9 @@ func TestNodesIOIsCountedOnlyUnderOneLimit(t *testing.T) {
 		passed        int64
 		want          nodeIO
 	}{
-		{"operations", ops, ops, 110, nodeIO{100, 94, sec}},
-		{"bytes", bytes, bytes, 110, nodeIO{100, 85, sec}},
-		{"idle", ops, ops, 10, nodeIO{0, 0, sec}},
+		{"operations", ops, ops, 110, nodeIO{Amount: 100, MinAmount: 94, Time: sec}},
+		{"bytes", bytes, bytes, 110, nodeIO{Amount: 100, MinAmount: 85, Time: sec}},
+		{"idle", ops, ops, 10, nodeIO{Time: sec}},
 		{"reset", ops, ops, 9, nodeIO{}},
 		{"raised", ops, faultfs.Limit{Ops: 200}, 110, nodeIO{}},
 		{"no limit", faultfs.Limit{}, faultfs.Limit{}, 10, nodeIO{}},

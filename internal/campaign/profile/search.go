@@ -165,7 +165,8 @@ const (
 
 // nextStepsFor returns the steps at which to test a threshold next, the best first, or why the search for it has ended.
 func (c *cellState) nextStepsFor(l location) (steps []int, urgency float64, stop stopReason) {
-	if urgency, stop = c.urgencyOf(l); stop != "" {
+	urgency, stop = c.urgencyOf(l)
+	if stop != "" {
 		return nil, 0, stop
 	}
 

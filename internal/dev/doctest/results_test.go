@@ -17,6 +17,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.TestbedBroken:          "a component of brownout failed",
 	run.FileLimit:              "a process ran out of open files",
 	run.DiskFull:               "the host's disk filled up",
+	run.DelayExceeded:          "delayed operations also queued for a file's lock",
 	run.HostPolicy:             "AppArmor, SELinux or permissions denied an access",
 	run.NodeEnded:              "something other than a fault killed a node",
 	run.EndedEarly:             "the run stopped early, or calibration failed",

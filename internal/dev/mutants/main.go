@@ -31,6 +31,7 @@ var verdictCodePaths = []string{
 	"internal/analysis/expect",
 	"internal/analysis/judge",
 	"internal/analysis/metric",
+	"internal/analysis/opstats",
 	"internal/analysis/readback",
 	"internal/analysis/recovery",
 	"internal/campaign/crashtest/batch.go",
