@@ -125,7 +125,7 @@ func (c *calibration) sample(ctx context.Context, n int) (throughputSample, []cl
 	for i, client := range c.clients[:n] {
 		workers.Go(func() {
 			// Spread the first requests over the warm-up, since they may have to open connections.
-			sleepFor(ctx, sampleWarmUp * time.Duration(i) / time.Duration(n))
+			sleepFor(ctx, sampleWarmUp*time.Duration(i)/time.Duration(n))
 			tallies[i] = c.timeClient(ctx, client, began.Add(sampleWarmUp))
 			finished.Add(1)
 			for tallies[i].ok > 0 && finished.Load() < int64(n) {

@@ -32,10 +32,28 @@ func parseSkipped(text string) (n float64, isFlag bool) {
 	return 0, false
 }
 
+// iterationCounts counts the iterations of a k6 script, and the requests that they sent.
+type iterationCounts struct {
+	requests        float64
+	ended           float64
+	requestsOfEnded float64 // the value of requests when the latest iteration ended
+	carry           float64 // fraction of a dropped request that rounding left over
+}
+
+// requestsIn returns how many requests the given number of iterations would have sent.
+func (c *iterationCounts) requestsIn(iterations float64) float64 {
+	if c.ended == 0 {
+		return iterations
+	}
+	exact := iterations*max(c.requestsOfEnded/c.ended, 1) + c.carry
+	c.carry = exact - math.Round(exact)
+	return math.Round(exact)
+}
+
 // droppedIterationFields returns the measurements of a line in which k6 reports dropped iterations, or nil for any
 // other line. A filter on the metric does not apply, because it only chooses the latency.
 func (p *outputParser) droppedIterationFields(object map[string]any) map[string]string {
-	if object["metric"] != "dropped_iterations" || object["type"] != "Point" {
+	if object["type"] != "Point" {
 		return nil
 	}
 	for path, want := range p.requiredValues {
@@ -43,10 +61,22 @@ func (p *outputParser) droppedIterationFields(object map[string]any) map[string]
 			return nil
 		}
 	}
-	return map[string]string{
-		"skipped": fmt.Sprint(valueAt(object, "data.value")),
-		"end":     fmt.Sprint(valueAt(object, "data.time")),
+
+	if object["metric"] == p.requiredValues["metric"] {
+		p.iterations.requests++
 	}
+	switch object["metric"] {
+	case "iterations":
+		p.iterations.ended++
+		p.iterations.requestsOfEnded = p.iterations.requests
+	case "dropped_iterations":
+		dropped, _ := parseSkipped(fmt.Sprint(valueAt(object, "data.value")))
+		return map[string]string{
+			"skipped": fmt.Sprint(p.iterations.requestsIn(dropped)),
+			"end":     fmt.Sprint(valueAt(object, "data.time")),
+		}
+	}
+	return nil
 }
 
 // maxRecentSummaries limits how many summaries back a dropped request can be moved.

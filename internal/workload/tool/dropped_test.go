@@ -54,3 +54,21 @@ func TestSkippedInALogLineCountsOnlyIfTheToolPrintsMeasurements(t *testing.T) {
 		t.Errorf("%+v, %v; want 1 success and 2 dropped requests", rr.counts, err)
 	}
 }
+
+func TestDroppedIterationCountsAsAllOfItsRequests(t *testing.T) {
+	const sent = `{"metric":"http_req_duration","type":"Point","data":{"value":2}}`
+	const ended = `{"metric":"iterations","type":"Point","data":{"value":1}}`
+	p, _ := newOutputParser(plan.Output{Format: "k6"})
+
+	dropped := 0
+	for _, line := range []string{sent, sent, ended, sent, sent, sent, ended, sent, k6Dropped, k6Dropped} {
+		p.parseLine([]byte(line), time.Second, time.Now(), func(r request) {
+			if r.err == history.DroppedByToolText {
+				dropped++
+			}
+		})
+	}
+	if dropped != 5 {
+		t.Errorf("two iterations of 2.5 requests each count as %d requests, want 5", dropped)
+	}
+}

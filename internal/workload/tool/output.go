@@ -64,6 +64,7 @@ type outputParser struct {
 	summaryNumber int
 	carry         float64   // fraction of a request that rounding left over
 	recent        []summary // the latest summaries of the current process
+	iterations    iterationCounts
 }
 
 // CheckOutput returns an error if a description of a tool's output cannot yield measurements.
