@@ -45,6 +45,7 @@ func phaseRows(res *run.Result) (rows []runRow, err error) {
 			Rate:        all.Rate,
 			Aborted:     all.Aborts,
 			Late:        all.Late,
+			NotMeasured: all.NotMeasured,
 			ResponseP50: nullUnless(all.Response.P50, timed), ResponseP90: nullUnless(all.Response.P90, timed),
 			ResponseP99: nullUnless(all.Response.P99, timed), ResponseMax: nullUnless(all.Response.Max, timed),
 			GetP50: nullUnless(get.P50, get.N > 0), GetP99: nullUnless(get.P99, get.N > 0), PutP50: nullUnless(put.P50,

@@ -38,6 +38,7 @@ type runRow struct {
 	Overhead      *float64 `parquet:"overhead_ratio" doc:"brownout's CPU time divided by the nodes'"`
 	Late          int64    `parquet:"late_ops" doc:"successful operations that took longer than the timeout"`
 	Aborted       int64    `parquet:"aborted_ops" doc:"transactions that were rolled back after a conflict"`
+	NotMeasured   bool     `parquet:"not_measured" doc:"the load tool printed no whole summary, so the counts are unknown"`
 }
 
 // An operationRow is one operation of a client.
