@@ -94,7 +94,7 @@ func (tc *TrafficCounter) Classify(r RunInfo) run.Recovery {
 	}
 	if c.result.PoolFull && c.result.Class != run.Stuck && c.result.Class != run.Unavailable {
 		c.result.Why += fmt.Sprintf("; brownout's own client pool was full: requests waited for one of its %d clients "+
-			"and not in the store (raise workload.load.clients to pass the whole load on)", r.Clients)
+			"and not in the store (raise workload.load.clients, or the store's connection limit)", r.Clients)
 	}
 	return c.result
 }

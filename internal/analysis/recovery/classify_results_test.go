@@ -381,7 +381,7 @@ func TestRecoveryIsUnknownIfTheLoadGeneratorMayExplainTheLowGoodput(t *testing.T
 	withFullPool := func(r run.Recovery) run.Recovery {
 		r.PoolFull = true
 		r.Why += "; brownout's own client pool was full: requests waited for one of its 8 clients and not in the " +
-			"store (raise workload.load.clients to pass the whole load on)"
+			"store (raise workload.load.clients, or the store's connection limit)"
 		return withBacklog(r, 4000)
 	}
 	checkRecoveryCases(t, []recoveryCase{

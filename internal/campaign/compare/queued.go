@@ -25,5 +25,6 @@ func (e *Experiment) whyClientsBusy(i int) string {
 		return ""
 	}
 	return fmt.Sprintf("%s %% of the operations in a and %s %% in b are errors only because all clients were busy: "+
-		"raise workload.load.clients", quantity.ThreeDigits(queuedA), quantity.ThreeDigits(queuedB))
+		"raise workload.load.clients, or the store's connection limit",
+		quantity.ThreeDigits(queuedA), quantity.ThreeDigits(queuedB))
 }

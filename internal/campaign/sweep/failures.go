@@ -40,7 +40,7 @@ func whyTooFewClients(v Trial, metrics []Metric) string {
 		}
 		if f.Name == metric.Errors && 2*m.Queued > m.Value {
 			return fmt.Sprintf("%.0f of %.0f errors are operations that waited for a free client: "+
-				"raise workload.load.clients", m.Queued, m.Value)
+				"raise workload.load.clients, or the store's connection limit", m.Queued, m.Value)
 		}
 	}
 	return ""
