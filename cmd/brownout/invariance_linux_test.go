@@ -49,7 +49,7 @@ func TestAccuracyThroughputUnderCPUQuotaDoesNotDependOnTheTestbed(t *testing.T) 
 func TestAccuracyLatencyUnderFsyncDelayDoesNotDependOnTheTestbed(t *testing.T) {
 	needs.QuietHost(t)
 	checkInvariance(t, experiment{
-		kind: "disk.delay", params: "on: n1, op: fsync, add: 20ms", providers: []string{"fuse"},
+		kind: "disk.delay", params: "on: n1, op: fsync, add: 20ms", providers: []string{"seccomp"},
 		resource: "target.resources={disk: {latency: 20ms}}", syncsEachWrite: true,
 		load: "rate: 400/s", clients: 64, figure: p90Latency,
 	})
@@ -70,6 +70,7 @@ func TestAccuracyThroughputUnderDiskRateLimitDoesNotDependOnTheTestbed(t *testin
 		kind: "disk.rate", params: "on: n1, limit: 256KiB/s",
 		resource: "target.resources={disk: {bandwidth: 256KiB/s}}", syncsEachWrite: true,
 		load: "closed: true", clients: 16, figure: throughput,
+		runs: 3, // a closed loop does not make up for a stall of the host's disk
 	})
 }
 
