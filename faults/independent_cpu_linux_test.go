@@ -136,7 +136,8 @@ func TestAccuracyPausesAgreeWithTheLatencyOfIndependentClients(t *testing.T) {
 					t.Error("not verified")
 				}
 				for _, stall := range stalls {
-					if math.Abs(float64(stall)/r.value("p50_ns")-1) > 0.05 {
+					// A client also waits while the node resumes, and finishes its collection after a GC pause.
+					if ratio := float64(stall) / r.value("p50_ns"); ratio < 0.95 || ratio > 1.15 {
 						t.Errorf("a client stalled for %v, the meter for %v", stall, time.Duration(r.value("p50_ns")))
 					}
 				}
