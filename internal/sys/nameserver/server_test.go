@@ -90,7 +90,7 @@ func TestManyRepliesAreDelayedAtOnce(t *testing.T) {
 
 		time.Sleep(time.Second - 1)
 		early := conn.written.Load()
-		time.Sleep(2)
+		time.Sleep(2 * time.Nanosecond)
 		if sent := conn.written.Load(); early != 0 || sent != replies {
 			t.Errorf("%d replies just before the delay ends and %d just after, want 0 and %d", early, sent, replies)
 		}
