@@ -19,6 +19,10 @@ func (j *judgement) unsteadyBaselineReason() string {
 	if b.Start == 1 {
 		b.Start = 0
 	}
+	// So would a load that ends with its last reply, just before its planned end.
+	if missing := stats.MinSteadyTime - (b.End - b.Start); missing > 0 && missing < stats.MinSteadyTime/10 {
+		b.Start -= missing
+	}
 
 	// If only the summaries at its edges make the baseline too short, what remains of it cannot show any variation.
 	covered := j.rec.coveredSpan(run.Span{Start: b.Start, End: b.End})

@@ -1,0 +1,23 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestBaselineThatEndsWithItsLastReplyIsLongEnough(t *testing.T) {
+	var ops []history.Op
+	for due := int64(0); due < s; due += 10 * ms {
+		ops = append(ops, history.Op{Kind: history.Put, Outcome: history.OK, Due: due, Call: due, Return: due + ms})
+	}
+
+	for end, wantSteady := range map[int64]bool{1000 * ms: true, 991 * ms: true, 900 * ms: false} {
+		res := &run.Result{Phases: []run.Phase{{Name: "baseline", Start: 1, End: end}}}
+		j := &judgement{rec: newSmallRecord(t, ops...), res: res}
+		if why := j.unsteadyBaselineReason(); (why == "") != wantSteady {
+			t.Errorf("a baseline of %d ms: reason %q, want steady = %t", end/ms, why, wantSteady)
+		}
+	}
+}
