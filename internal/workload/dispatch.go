@@ -62,7 +62,21 @@ type idleClient struct {
 type shardQueue struct {
 	busyClients int // number of clients that are busy with this shard's operations
 	queue       []plannedOp
+
+	// handedBack holds the operations that retired clients have returned, by due time. They are older than those in
+	// queue, and inserting each of them there would move the whole backlog.
+	handedBack []plannedOp
 }
+
+// front returns the list that begins with the oldest waiting operation. It is empty if none is waiting.
+func (s *shardQueue) front() *[]plannedOp {
+	if len(s.handedBack) > 0 {
+		return &s.handedBack
+	}
+	return &s.queue
+}
+
+func (s *shardQueue) oldestDue() time.Duration { return (*s.front())[0].due }
 
 // newDispatcher returns a dispatcher with sizes.start free clients.
 func newDispatcher(sizes poolSizes, shards int) *dispatcher {
@@ -191,8 +205,9 @@ func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it plannedOp, queu
 	}
 
 	s := &d.shards[shard]
-	it = s.queue[0]
-	s.queue = s.queue[1:]
+	waiting := s.front()
+	it = (*waiting)[0]
+	*waiting = (*waiting)[1:]
 	d.assign(slot, shard)
 	d.queuedOps--
 	return it, true
@@ -204,8 +219,8 @@ func (d *dispatcher) nextShard() int {
 	next := -1
 	for i := 0; i < len(d.shards) && d.queuedOps > 0; i++ {
 		s := &d.shards[i]
-		if len(s.queue) > 0 && s.busyClients < d.maxPerShard &&
-			(next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
+		if len(*s.front()) > 0 && s.busyClients < d.maxPerShard &&
+			(next < 0 || s.oldestDue() < d.shards[next].oldestDue()) {
 			next = i
 		}
 	}

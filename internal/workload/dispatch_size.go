@@ -46,7 +46,7 @@ func (d *dispatcher) needsClient(now time.Duration) (wait time.Duration, needed 
 	if shard < 0 || !canGrow || d.freeClients() > 0 {
 		return 0, false
 	}
-	return now - d.shards[shard].queue[0].due, true
+	return now - d.shards[shard].oldestDue(), true
 }
 
 // takeVacantSlot returns the slot for a new client. There is one if [dispatcher.needsClient] has returned true.
@@ -92,10 +92,10 @@ func (d *dispatcher) retireBusy(slot int, it *plannedOp, now time.Duration) {
 	s := &d.shards[d.shardOf[slot]]
 	s.busyClients--
 	if it != nil {
-		at, _ := slices.BinarySearchFunc(s.queue, it.due, func(q plannedOp, due time.Duration) int {
+		at, _ := slices.BinarySearchFunc(s.handedBack, it.due, func(q plannedOp, due time.Duration) int {
 			return cmp.Compare(q.due, due)
 		})
-		s.queue = slices.Insert(s.queue, at, *it)
+		s.handedBack = slices.Insert(s.handedBack, at, *it)
 		d.queuedOps++
 		d.usage.markAllBusy(it.due, now) // the store, not the pool's growth, caused this wait
 		d.signalClientNeeded()
