@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/target/targettest"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
 )
@@ -39,17 +39,6 @@ type etcdProcess struct {
 	log  bytes.Buffer
 }
 
-// freeAddr returns a loopback address with an unused port.
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // startMembers starts a cluster and waits until it serves.
 func startMembers(t *testing.T, count int) []*etcdProcess {
 	t.Helper()
@@ -62,7 +51,10 @@ func startMembers(t *testing.T, count int) []*etcdProcess {
 	all := make([]*etcdProcess, count)
 	var cluster []string
 	for i := range all {
-		all[i] = &etcdProcess{Endpoint: workload.Endpoint{Node: fmt.Sprint("n", i+1), Addr: freeAddr(t)}, peer: "http://" + freeAddr(t)}
+		all[i] = &etcdProcess{
+			Endpoint: workload.Endpoint{Node: fmt.Sprint("n", i+1), Addr: targettest.ReserveAddr(t)},
+			peer:     "http://" + targettest.ReserveAddr(t),
+		}
 		cluster = append(cluster, all[i].Node+"="+all[i].peer)
 	}
 	for _, m := range all {
@@ -227,7 +219,8 @@ func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 }
 
 func TestPutFailsDefinitelyWhenConnectionIsRefused(t *testing.T) {
-	c := newClient(t, "leader", nil, &etcdProcess{Endpoint: workload.Endpoint{Node: "n1", Addr: freeAddr(t)}})
+	down := workload.Endpoint{Node: "n1", Addr: targettest.ReserveAddr(t)}
+	c := newClient(t, "leader", nil, &etcdProcess{Endpoint: down})
 	r := doWithTimeout(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
 	if r.Outcome != history.Fail || r.Err == nil || !strings.Contains(r.Err.Error(), "refused") {
 		t.Errorf("a put to nobody: %s, %v; want that it certainly failed", r.Outcome, r.Err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/run/runtest"
 	"brownout/internal/target/client"
+	"brownout/internal/target/targettest"
 	"brownout/internal/workload"
 	"brownout/kvserver"
 )
@@ -112,18 +112,10 @@ func TestConstructorReportsAllInvalidSettings(t *testing.T) {
 // startSingleNodeServer runs a single-node kvserver in this process.
 func startSingleNodeServer(t testing.TB) (addr, admin string) {
 	t.Helper()
-	free := func() string {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ln.Close()
-		return ln.Addr().String()
-	}
 	dir := t.TempDir()
 	c := kvserver.Config{
-		ID: "n1", Dir: filepath.Join(dir, "data"), Client: free(), Raft: free(), Admin: filepath.Join(dir,
-			"admin.sock"), Kick: true, LogLevel: "off",
+		ID: "n1", Dir: filepath.Join(dir, "data"), Admin: filepath.Join(dir, "admin.sock"),
+		Client: targettest.ReserveAddr(t), Raft: targettest.ReserveAddr(t), Kick: true, LogLevel: "off",
 	}
 	c.Peers = []kvserver.Peer{{ID: "n1", Raft: c.Raft, Client: c.Client}}
 	ctx, cancel := context.WithCancel(context.Background())

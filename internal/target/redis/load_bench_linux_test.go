@@ -16,6 +16,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
+	"brownout/internal/target/targettest"
 	"brownout/internal/workload"
 )
 
@@ -89,13 +90,8 @@ func runRedisBenchmark(b *testing.B, port string) (int64, error) {
 
 // serveOnLoopback runs a server without persistence until the benchmark ends.
 func serveOnLoopback(b *testing.B) (port string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	addr := l.Addr().String()
+	addr := targettest.ReserveAddr(b)
 	_, port, _ = net.SplitHostPort(addr)
-	l.Close()
 	server := exec.CommandContext(b.Context(), "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "",
 		"--dir", b.TempDir())
 	if err := server.Start(); err != nil {

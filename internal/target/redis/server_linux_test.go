@@ -17,6 +17,7 @@ import (
 	"brownout/internal/target/client"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/resp"
+	"brownout/internal/target/targettest"
 	"brownout/internal/workload"
 )
 
@@ -141,12 +142,7 @@ func TestStatusCombinesServerAndSentinelReplies(t *testing.T) {
 // startServer starts a server of the variant f on this host and returns its address.
 func startServer(t *testing.T, f serverVariant, args ...string) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := ln.Addr().String()
-	ln.Close()
+	addr := targettest.ReserveAddr(t)
 	_, port, _ := net.SplitHostPort(addr)
 	cmd := exec.Command(f.program,
 		append([]string{"--port", port, "--bind", "127.0.0.1", "--dir", t.TempDir(), "--save", ""}, args...)...)

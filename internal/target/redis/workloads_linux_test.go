@@ -23,12 +23,7 @@ func TestExternalLeaseStreamAndQueueOperationsWork(t *testing.T) {
 	for name, dialer := range dialers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			free, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			addr := free.Addr().String()
-			free.Close()
+			addr := targettest.ReserveAddr(t)
 			host, port, _ := net.SplitHostPort(addr)
 			server := exec.CommandContext(t.Context(), "redis-server", "--bind", host, "--port", port)
 			server.Dir = t.TempDir()
@@ -38,6 +33,7 @@ func TestExternalLeaseStreamAndQueueOperationsWork(t *testing.T) {
 			t.Cleanup(func() { _ = server.Wait() })
 			var clients [2]workload.Client
 			for i := range clients {
+				var err error
 				if clients[i], err = dialer.Dial(t.Context(), workload.Cluster{
 					Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Routing: "n1",
 					Options: map[string]string{"argv": `["python3","../../../docs/examples/redis/client.py"]`},
