@@ -18,7 +18,7 @@ type expectationCategory int
 const (
 	categoryHistory        expectationCategory = iota // linearizability or durability, which do not depend on timing
 	categoryMetric                                    // a latency or a count, compared with a fixed limit
-	categoryRelativeMetric                            // a latency or a count that needs the baseline
+	categoryRelativeMetric                            // a latency or a count, compared with the baseline
 )
 
 // An expectation is one line of the plan's expect section, together with its parsed form.
@@ -64,7 +64,7 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationCategor
 	switch {
 	case p.Kind == expect.Linearizable || p.Kind == expect.Durable:
 		return e, categoryHistory
-	case p.NeedsBaseline():
+	case p.Reference() == "baseline" || p.Metric.Name == metric.TimeToRecover:
 		return e, categoryRelativeMetric
 	}
 	return e, categoryMetric

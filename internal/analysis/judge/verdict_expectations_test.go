@@ -53,6 +53,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		{"a violation on a busy host", "linearizable", violation, run.Fail, "", ""},
 		{"a steady baseline", "p50 in recovery < 20x baseline", unchanged, run.Pass, "", ""},
 		{"drift and a fixed limit", missed, drift, run.Fail, "", ""},
+		{"drift and a fixed limit on the baseline itself", "p50 in baseline > 10s", drift, run.Fail, "", ""},
 		{"drift and no data", "p50(get) in recovery < 2x baseline", drift, run.Inconclusive, run.TooLittleData, ""},
 		{
 			"met with each third",
