@@ -281,11 +281,14 @@ func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arri
 func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int64, arrival time.Duration) {
 	imp := &p.impairment
 	class := classOf(b)
-	own, ordinary := &p.lanes[class], &p.lanes[ordinaryClass]
+	own, ahead := &p.lanes[class], &p.lanes[ordinaryClass]
+	if continuesTrain := class == trainClass && own.busyUntil > arrival; continuesTrain {
+		ahead = own // A node's packet within a train would make the link seem slower than it is.
+	}
 
 	due := arrival
 	if imp.RateBitsPerSec > 0 {
-		start := max(arrival, ordinary.busyUntil, own.busyUntil)
+		start := max(arrival, ahead.busyUntil, own.busyUntil)
 		backlog := int64(float64(start-arrival) * float64(imp.RateBitsPerSec) / 8e9)
 		if backlog+size > imp.queueCapacity() {
 			p.QueueDropped++
@@ -304,7 +307,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 		p.Reordered++
 		due = max(dequeueTime, due-imp.skippedDelay())
 	} else if (imp.Jitter == 0 && imp.Trace == "") || imp.Ordered {
-		due = max(due, ordinary.lastDue, own.lastDue)
+		due = max(due, ahead.lastDue, own.lastDue)
 		own.lastDue = due
 	}
 

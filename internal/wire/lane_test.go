@@ -31,6 +31,7 @@ func TestProbesGetTheImpairmentWithoutUsingItUp(t *testing.T) {
 		{"probes take no bandwidth", limit, []netns.TOS{probe, probe, probe, node}, []int{1, 1, 1, 1}},
 		{"a train delays only itself", limit, []netns.TOS{train, train, train, probe, node}, []int{1, 2, 3, 1, 1}},
 		{"probes measure the queue", limit, []netns.TOS{node, probe, train, train, node}, []int{1, 2, 2, 3, 2}},
+		{"no packet splits a train", limit, []netns.TOS{train, node, node, train}, []int{1, 1, 2, 2}},
 		{"a full queue drops probes", limit, []netns.TOS{node, node, node, probe}, []int{1, 2, 3, lost}},
 		{"first losses", Impairment{LossFirst: 1}, []netns.TOS{probe, probe, node, node}, []int{lost, 0, lost, 0}},
 		{"periodic losses", Impairment{LossEvery: 2}, []netns.TOS{node, probe, node, probe}, []int{0, 0, lost, lost}},
