@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/internal/clock"
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/seccomp"
@@ -30,6 +32,8 @@ type syscallTrap struct {
 	counts       map[faultfs.Op]*faultfs.StoreOpCounter
 	servesSyncfs bool // syncfs(2) and sync(2) go to the disk server instead of the kernel
 	servesFsync  bool // likewise fsync(2) and fdatasync(2); see [faultfs.Server.Fsync]
+	// seesFlaggedSyncs is set if the filter intercepts [seccomp.FlaggedSyncCalls].
+	seesFlaggedSyncs bool
 	// installErr is the reason why the seccomp filter could not be installed. It is set only if there are no classes.
 	installErr error
 }
@@ -58,8 +62,10 @@ func newSyscallTrap(s *sandboxSpec, disk *diskServer) *syscallTrap {
 	for _, op := range faultfs.Ops {
 		t.counts[op] = new(faultfs.StoreOpCounter)
 	}
+	traps := func(op faultfs.Op) bool { return slices.Contains(classes, op) || slices.Contains(classes, faultfs.All) }
+	t.seesFlaggedSyncs = traps(faultfs.Fsync) || (t.servesFsync && s.Pass)
 	add := func(op faultfs.Op, nrs []int) {
-		if slices.Contains(classes, op) || slices.Contains(classes, faultfs.All) {
+		if traps(op) {
 			for _, nr := range nrs {
 				t.opBySyscall[nr] = op
 			}
@@ -82,6 +88,17 @@ func (t *syscallTrap) serves(nr int) bool {
 		(t.servesFsync && slices.Contains(seccomp.FsyncCalls, nr))
 }
 
+// opsOf returns the file operations that a call performs. A write with RWF_DSYNC has two.
+func (t *syscallTrap) opsOf(c seccomp.Call) (ops []faultfs.Op) {
+	if op, ok := t.opBySyscall[c.Number]; ok {
+		ops = append(ops, op)
+	}
+	if c.HasSyncFlag() {
+		ops = append(ops, faultfs.Fsync)
+	}
+	return ops
+}
+
 func (t *syscallTrap) setRules(r faultfs.Rules) error {
 	if len(r.Limit)+len(r.Corrupt)+len(r.Full)+len(r.Scoped) > 0 {
 		return fmt.Errorf("seccomp supports only delays, hangs and errors of all files")
@@ -100,6 +117,10 @@ func (t *syscallTrap) setRules(r faultfs.Rules) error {
 // all of them have exited.
 func (t *syscallTrap) install() error {
 	nrs := slices.Sorted(maps.Keys(t.opBySyscall))
+	if t.seesFlaggedSyncs {
+		nrs = append(nrs, seccomp.FlaggedSyncCalls...)
+	}
+
 	l, err := seccomp.Install(nrs)
 	// If no classes were requested, only a power loss cannot do without the filter. Report the error later, when the
 	// tracking of unsynced data is requested.
@@ -124,7 +145,7 @@ func (t *syscallTrap) serve(l *seccomp.Listener) {
 
 	// Most calls continue at once, for which a single goroutine is fastest.
 	_ = l.Serve(func(c seccomp.Call) {
-		if !t.engine.Load().HasRulesFor(t.opBySyscall[c.Number]) && !t.serves(c.Number) {
+		if !slices.ContainsFunc(t.opsOf(c), t.engine.Load().HasRulesFor) && !t.serves(c.Number) {
 			l.Continue(c.ID)
 			return
 		}
@@ -138,9 +159,16 @@ func (t *syscallTrap) serve(l *seccomp.Listener) {
 
 // handleCall applies the fault rules to one intercepted call, and answers it.
 func (t *syscallTrap) handleCall(l *seccomp.Listener, c seccomp.Call) {
-	errno := t.applyRules(l, c)
+	var errno syscall.Errno
+	for _, op := range t.opsOf(c) {
+		if errno = t.applyRules(l, c, op); errno != 0 {
+			break
+		}
+	}
+
 	done := errno != 0
-	if !done && t.serves(c.Number) {
+	isForDiskServer := t.serves(c.Number) || (t.servesFsync && c.HasSyncFlag())
+	if !done && isForDiskServer {
 		errno, done = t.perform(l, c)
 	}
 
@@ -165,8 +193,7 @@ func (t *syscallTrap) locate(c seccomp.Call) (onDisk, byProbe bool) {
 }
 
 // applyRules holds a call for as long as the fault rules demand, and returns the error that they inject, if any.
-func (t *syscallTrap) applyRules(l *seccomp.Listener, c seccomp.Call) syscall.Errno {
-	op := t.opBySyscall[c.Number]
+func (t *syscallTrap) applyRules(l *seccomp.Listener, c seccomp.Call, op faultfs.Op) syscall.Errno {
 	e := t.engine.Load()
 	if !e.HasRulesFor(op) {
 		return 0
@@ -211,10 +238,17 @@ func (t *syscallTrap) perform(l *seccomp.Listener, c seccomp.Call) (errno syscal
 	if l.IsInterruptible() { // each signal would begin the fsync and its delay again
 		return 0, false
 	}
-	return t.disk.server.Load().Fsync(faultfs.InterceptedFsync{
-		TID: c.TID, FD: int(int32(c.Args[0])), DataOnly: c.Number == syscall.SYS_FDATASYNC,
-		IsPending: func() bool { return l.IsPending(c.ID) },
-	})
+
+	server := t.disk.server.Load()
+	call := faultfs.InterceptedFsync{
+		TID: c.TID, FileLink: c.FileLink, IsPending: func() bool { return l.IsPending(c.ID) },
+		DataOnly: c.Number == unix.SYS_FDATASYNC, IsWrite: c.Number == unix.SYS_PWRITEV2,
+	}
+	if c.HasSyncFlag() {
+		errno = server.BeforeFlaggedSync(call)
+		return errno, errno != 0
+	}
+	return server.Fsync(call)
 }
 
 // delayCall blocks until the time end. It returns early if stillApplies is false for the current fault rules, or if the

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"brownout/cluster"
 	"brownout/faults"
@@ -45,6 +47,44 @@ func TestHeldFsyncDoesNotLockItsFileOrDirectory(t *testing.T) {
 		return st.Waiting == 4
 	})
 	runInDataDir(t, n, "echo b >>dir/log; echo c >dir/other; echo d >other")
+}
+
+// flaggedSyncsScript syncs a file once with RWF_DSYNC, and once with msync after it has closed the file. Its other
+// calls sync nothing.
+const flaggedSyncsScript = `
+import mmap, os
+fd = os.open("log", os.O_RDWR | os.O_CREAT)
+os.pwritev(fd, [b"a"], 0, os.RWF_APPEND)
+os.pwritev(fd, [b"b"], 0, os.RWF_DSYNC)
+mapping = mmap.mmap(fd, 1)
+os.closerange(fd, 100)
+mapping[0] = 0
+mapping.flush()
+mmap.mmap(-1, 1).flush()
+`
+
+func TestExternalFsyncDelayHoldsMsyncAndWritesWithASyncFlag(t *testing.T) {
+	needs.Host(t, needs.Python)
+	needs.Supported(t, seccomp.Probe())
+	const delay = 20 * time.Millisecond
+
+	for _, provider := range []string{"fuse", "seccomp"} {
+		t.Run(provider, func(t *testing.T) {
+			c := startNodeWithDisk(t, disksForDelay("fsync", provider), t.TempDir())
+			dose := faults.Dose{"op": "fsync", "add_ns": int64(delay)}
+			heal := injectOnN1(t, faults.NewBench(faults.Bed{Cluster: c}), "disk.delay", provider, dose)
+			defer heal()
+
+			n := c.Nodes()[0]
+			runInDataDir(t, n, "python3 -c '"+flaggedSyncsScript+"'")
+
+			holds, err := n.DiskHolds(t.Context(), faultfs.HoldQuery{Op: faultfs.Fsync})
+			holds = slices.DeleteFunc(holds, func(h faultfs.Hold) bool { return h.Held < delay/2 })
+			if err != nil || len(holds) != 2 {
+				t.Errorf("delayed syncs: %+v (%v), want two", holds, err)
+			}
+		})
+	}
 }
 
 func TestEveryKindOfSyncCountsOnceAndSurvivesPowerLoss(t *testing.T) {

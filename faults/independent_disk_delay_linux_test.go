@@ -19,15 +19,21 @@ import (
 func startDelayNode(tb testing.TB, disk cluster.Disk) *cluster.Cluster {
 	tb.Helper()
 	needs.Host(tb, needs.Program("fio"))
-	c := startClusterWith(tb, 1, nil, withOKTarget, func(cfg *cluster.Config) {
-		cfg.Dir = needs.DiskDir(tb)
+	c := startNodeWithDisk(tb, disk, needs.DiskDir(tb))
+	runDelayFio(tb, c, "--rw=write --bs=1m --end_fsync=1")
+	return c
+}
+
+// startNodeWithDisk starts an idle node whose disk is below dir.
+func startNodeWithDisk(tb testing.TB, disk cluster.Disk, dir string) *cluster.Cluster {
+	tb.Helper()
+	return startClusterWith(tb, 1, nil, withOKTarget, func(cfg *cluster.Config) {
+		cfg.Dir = dir
 		cfg.Disk = disk.Disk
 		cfg.Passthrough = disk.Passthrough
 		cfg.Trap = disk.Trap
 		cfg.Keep = disk.Keep
 	})
-	runDelayFio(tb, c, "--rw=write --bs=1m --end_fsync=1")
-	return c
 }
 
 // runDelayFio runs fio on one file of the node, and returns its reads and writes per second.
@@ -58,6 +64,7 @@ func TestAccuracyDiskDelayAddsOnlyLatencyToFio(t *testing.T) {
 	needs.QuietHost(t)
 	const delay = 25 * time.Millisecond
 	const syncs = "--rw=randwrite --fdatasync=1 --numjobs="
+	const msyncs = "--ioengine=mmap " + syncs
 	withJournal := cluster.Disk{Disk: cluster.DiskSlowFS, Keep: &faultfs.Keep{}}
 	for _, tt := range []struct {
 		name, op, provider string
@@ -65,9 +72,9 @@ func TestAccuracyDiskDelayAddsOnlyLatencyToFio(t *testing.T) {
 		jobs               []string // each ends with the option for the operations in flight
 	}{
 		{"fsync", "fsync", "fuse", disksForDelay("fsync", ""), []string{
-			syncs, "--rw=randwrite --sync=dsync --numjobs=",
+			syncs, msyncs, "--rw=randwrite --sync=dsync --numjobs=",
 		}},
-		{"fsync by seccomp", "fsync", "seccomp", disksForDelay("fsync", "seccomp"), []string{syncs}},
+		{"fsync by seccomp", "fsync", "seccomp", disksForDelay("fsync", "seccomp"), []string{syncs, msyncs}},
 		{"fsync before a power loss", "fsync", "fuse", withJournal, []string{
 			syncs, "--rw=randwrite --direct=1 --sync=dsync --ioengine=libaio --iodepth=",
 		}},

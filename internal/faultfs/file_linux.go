@@ -82,7 +82,7 @@ func (n *fuseNode) newFileHandle(ctx context.Context, f *os.File, flags uint32) 
 	n.mu.Lock()
 	n.openFiles = append(n.openFiles, h)
 	n.mu.Unlock()
-	n.server.openNodes.countHandles(n, +1)
+	n.noteOpened()
 	return h
 }
 
@@ -232,7 +232,6 @@ func (h *fileHandle) Release(ctx context.Context) syscall.Errno {
 	h.node.mu.Lock()
 	h.node.openFiles = slices.DeleteFunc(h.node.openFiles, func(o *fileHandle) bool { return o == h })
 	h.node.mu.Unlock()
-	h.node.server.openNodes.countHandles(h.node, -1)
 	if h.passthrough {
 		h.node.server.passthroughFiles.Add(-1)
 	}
@@ -251,11 +250,6 @@ type dirStream interface {
 type dirHandle struct {
 	dirStream
 	node *fuseNode
-}
-
-func (d *dirHandle) Releasedir(ctx context.Context, flags uint32) {
-	d.node.server.openNodes.countHandles(d.node, -1)
-	d.dirStream.Releasedir(ctx, flags)
 }
 
 // Readdirent returns the next directory entry, but omits the [TrashDir] directory. It also omits the files of

@@ -26,7 +26,6 @@ type fuseNode struct {
 	mu        sync.Mutex
 	openFiles []*fileHandle
 
-	numHandles int // guarded by the mutex of [openNodes]
 	// syncedThreads holds the IDs of the threads whose next fsync request belongs to a call that was served already.
 	// The value is true if that call is an [InterceptedFsync], and false if it is a synchronous write.
 	syncedThreads sync.Map
@@ -348,7 +347,7 @@ func (n *fuseNode) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHand
 		ff |= fuse.FOPEN_CACHE_DIR
 	}
 	if h, ok := fh.(dirStream); ok {
-		n.server.openNodes.countHandles(n, +1)
+		n.noteOpened()
 		return &dirHandle{h, n}, ff, 0
 	}
 	return fh, ff, 0

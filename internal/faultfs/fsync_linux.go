@@ -2,8 +2,7 @@ package faultfs
 
 import (
 	"context"
-	"strconv"
-	"sync"
+	"slices"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fs"
@@ -15,11 +14,17 @@ import (
 // and all writes of the file would queue behind it. So the server also takes fsyncs that were intercepted at the system
 // call, before the kernel takes that lock.
 
-// An InterceptedFsync is a call of fsync(2) or fdatasync(2) that the kernel has not begun.
+// An InterceptedFsync is a system call that syncs one file, and that the kernel has not begun.
 type InterceptedFsync struct {
-	TID, FD   int // the calling thread and its descriptor
+	TID       int           // the calling thread
+	FileLink  func() string // returns a link in /proc to the file
 	DataOnly  bool
+	IsWrite   bool        // set for a write with RWF_DSYNC or RWF_SYNC
 	IsPending func() bool // reports whether the thread still waits for the result
+}
+
+func (c InterceptedFsync) context() context.Context {
+	return &interceptedContext{fuse.NewContext(context.Background(), &fuse.Caller{Pid: uint32(c.TID)}), c.IsPending}
 }
 
 // An interceptedContext is the context of an [InterceptedFsync]. It is not canceled when the caller is killed.
@@ -46,9 +51,8 @@ func (s *Server) Fsync(c InterceptedFsync) (errno syscall.Errno, done bool) {
 	if s.opt.Watcher != nil && !s.engine.Load().HasRulesFor(Fsync) {
 		return 0, false
 	}
-	device, ino, err := identifyFile("/proc/" + strconv.Itoa(c.TID) + "/fd/" + strconv.Itoa(c.FD))
-	n := s.openNodes.find(ino)
-	if err != nil || device != s.device || n == nil {
+	n := s.nodeAt(c.FileLink())
+	if n == nil {
 		return 0, false
 	}
 	fd, path, err := n.openForSync()
@@ -57,15 +61,54 @@ func (s *Server) Fsync(c InterceptedFsync) (errno syscall.Errno, done bool) {
 	}
 	defer unix.Close(fd)
 
-	ctx := &interceptedContext{fuse.NewContext(context.Background(), &fuse.Caller{Pid: uint32(c.TID)}), c.IsPending}
 	dataOnly := c.DataOnly && !n.IsDir()
-	errno = n.sync(ctx, n.newSyncCall(path), dataOnly, func() syscall.Errno { return syncFD(fd, dataOnly) })
+	errno = n.sync(c.context(), n.newSyncCall(path), dataOnly, func() syscall.Errno { return syncFD(fd, dataOnly) })
 	if errno != 0 || !n.mayHaveDirtyPages() {
 		return errno, true
 	}
 	n.syncedThreads.Store(uint32(c.TID), true)
 	return 0, false
 }
+
+// BeforeFlaggedSync applies the rules for fsyncs to an intercepted msync, or to a write with RWF_DSYNC. With
+// passthrough, the kernel performs these without a request to the server. Unless there is an error, the call must
+// continue into the kernel.
+func (s *Server) BeforeFlaggedSync(c InterceptedFsync) syscall.Errno {
+	if !s.passesThrough() || !s.engine.Load().HasRulesFor(Fsync) {
+		return 0
+	}
+	n := s.nodeAt(c.FileLink())
+	if n == nil || (c.IsWrite && n.isOpenForSyncWrites()) {
+		return 0
+	}
+
+	leaveToKernel := func(Decision) (int, syscall.Errno) { return 0, 0 }
+	return s.handleCall(c.context(), n.newSyncCall(n.childPath("")), leaveToKernel)
+}
+
+// isOpenForSyncWrites reports whether the file is open with O_DSYNC. The server then gets its writes, and syncs them.
+func (n *fuseNode) isOpenForSyncWrites() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.ContainsFunc(n.openFiles, func(h *fileHandle) bool { return h.flags&unix.O_DSYNC != 0 })
+}
+
+// nodeAt returns the open or mapped file to which a link points, or nil if that file is not on this mount.
+func (s *Server) nodeAt(link string) *fuseNode {
+	device, ino, err := identifyFile(link)
+	if err != nil || device != s.device {
+		return nil
+	}
+	found, _ := s.openedNodes.Load(ino)
+	n, _ := found.(*fuseNode)
+	return n
+}
+
+// noteOpened lets [Server.nodeAt] find the node. That lasts beyond a close, because a mapping may remain.
+func (n *fuseNode) noteOpened() { n.server.openedNodes.Store(n.StableAttr().Ino, n) }
+
+// OnForget implements [fs.NodeOnForgetter].
+func (n *fuseNode) OnForget() { n.server.openedNodes.CompareAndDelete(n.StableAttr().Ino, n) }
 
 // identifyFile returns the device and the inode number of a file. It sends no FUSE request.
 func identifyFile(path string) (device, ino uint64, err error) {
@@ -178,29 +221,4 @@ func callingThread(ctx context.Context) uint32 {
 		return caller.Pid
 	}
 	return 0
-}
-
-// openNodes finds the open files and directories by the inode numbers that the mount reports.
-type openNodes struct {
-	mu    sync.Mutex
-	byIno map[uint64]*fuseNode
-}
-
-// countHandles adds delta to the number of a node's open handles.
-func (o *openNodes) countHandles(n *fuseNode, delta int) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-
-	n.numHandles += delta
-	if ino := n.StableAttr().Ino; n.numHandles > 0 {
-		o.byIno[ino] = n
-	} else if o.byIno[ino] == n {
-		delete(o.byIno, ino)
-	}
-}
-
-func (o *openNodes) find(ino uint64) *fuseNode {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.byIno[ino]
 }

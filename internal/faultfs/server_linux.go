@@ -60,9 +60,9 @@ type Server struct {
 	rootIno                uint64                        // inode number of the backing directory
 	tree                   fs.InodeEmbedder              // root of the FUSE node tree
 
-	device             uint64 // the device number of the mount
-	kernelCapabilities uint64 // the FUSE features that the kernel offers
-	openNodes          openNodes
+	device             uint64   // the device number of the mount
+	kernelCapabilities uint64   // the FUSE features that the kernel offers
+	openedNodes        sync.Map // from the inode number that the mount reports to the *fuseNode
 	requestFlags       flagRecorder
 
 	powerMu       sync.RWMutex                  // held for reading while the backing files are used
@@ -130,7 +130,7 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 		opt.Log = os.Stderr
 	}
 	opt.Passthrough = opt.Passthrough && opt.Volume == Volume{}
-	s := &Server{opt: opt, done: make(chan struct{}), openNodes: openNodes{byIno: map[uint64]*fuseNode{}}}
+	s := &Server{opt: opt, done: make(chan struct{})}
 	s.log = log.New(s, "slowfs: ", log.LstdFlags|log.Lmicroseconds)
 	release := make(chan struct{})
 	change := make(chan struct{})

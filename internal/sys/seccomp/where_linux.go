@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,9 +24,43 @@ var (
 // FsyncCalls lists the calls that make one file durable.
 var FsyncCalls = []int{unix.SYS_FSYNC, unix.SYS_FDATASYNC}
 
+// FlaggedSyncCalls lists the calls that make a file durable only with a flag; see [Call.HasSyncFlag].
+var FlaggedSyncCalls = []int{unix.SYS_MSYNC, unix.SYS_PWRITEV2}
+
 // SyncfsCalls lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.FilePath] does not apply
 // to it.
 var SyncfsCalls = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
+
+// HasSyncFlag reports whether the call is one of [FlaggedSyncCalls], and waits until its data are durable.
+func (c Call) HasSyncFlag() bool {
+	switch c.Number {
+	case unix.SYS_MSYNC:
+		return c.Args[2]&unix.MS_SYNC != 0
+	case unix.SYS_PWRITEV2:
+		return c.Args[5]&(unix.RWF_DSYNC|unix.RWF_SYNC) != 0
+	}
+	return false
+}
+
+// FileLink returns the link in /proc to the file that the call's first argument names. That argument is a descriptor,
+// or the address of an msync. The result is "" if no shared mapping has that address.
+func (c Call) FileLink() string {
+	if c.Number != unix.SYS_MSYNC {
+		return fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[0]))
+	}
+
+	mappings, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", c.TID)) // the caller may have been killed
+	for line := range strings.Lines(string(mappings)) {
+		var start, end uint64
+		var permissions string
+		_, err := fmt.Sscanf(line, "%x-%x %s", &start, &end, &permissions)
+		isShared := err == nil && strings.HasSuffix(permissions, "s")
+		if isShared && start <= c.Args[0] && c.Args[0] < end {
+			return fmt.Sprintf("/proc/%d/map_files/%x-%x", c.TID, start, end)
+		}
+	}
+	return ""
+}
 
 // FilePath returns the path of the file that the call operates on, as the calling thread sees it, or a name such as
 // "pipe:[7]". The calling process can change its memory at any time, so the result must not be used for security
@@ -36,7 +71,7 @@ func (c Call) FilePath() (string, error) {
 		p, ok = Renames[c.Number]
 	}
 	if !ok {
-		return os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[0])))
+		return os.Readlink(c.FileLink())
 	}
 	path, err := c.readString(c.Args[p.pathArg])
 	if err != nil || filepath.IsAbs(path) {
