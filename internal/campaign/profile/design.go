@@ -31,6 +31,10 @@ const (
 	QuickTimeLimit   = 5 * time.Minute
 )
 
+// maxDefaultInFlight limits the requests that the default load has in flight while the store stalls. Each needs a
+// connection, and with several times as many, the clients' reconnecting would hide the store's failover.
+const maxDefaultInFlight = 2000
+
 // The range of [Options.Hold].
 const (
 	minHold = time.Second
@@ -42,7 +46,7 @@ type Options struct {
 	Scenario  string   // the file or built-in scenario that supplies the target and the workload
 	Overrides []string // PATH=VALUE overrides of the scenario
 	Limit     string
-	Load      string        // a percentage of the capacity, or a rate
+	Load      string        // a percentage of the capacity, or a rate; "" selects the default
 	Hold      time.Duration // 0 selects the target's default
 	TimeLimit time.Duration // 0 selects the default
 	Quick     bool          // whether the default time limit is [QuickTimeLimit]
@@ -134,7 +138,7 @@ func (d *Design) chooseTimes() error {
 
 // chooseLoad sets the load that is offered, unless a load tool sets its own pace.
 func (d *Design) chooseLoad() (err error) {
-	load := d.options.Load
+	load := cmp.Or(d.options.Load, DefaultLoad)
 	if !d.basePlan.Load.Source().Adjustable {
 		if load != DefaultLoad {
 			return errors.New("--load: the scenario's load tool sets its own pace; change workload.command instead")
@@ -156,6 +160,10 @@ func (d *Design) chooseLoad() (err error) {
 	if d.fixedClients, err = d.findFixedClients(); err != nil {
 		return err
 	}
+	if d.options.Load == "" && d.fixedClients == 0 {
+		d.MaxRate = quantity.RoundToDigits(maxDefaultInFlight/min(d.Timeout, d.Hold).Seconds(), 2)
+	}
+
 	open, err := d.resolve(d.openLoad(quantity.Rate{PerS: max(d.FixedRate, 1)}), d.timeline(nil))
 	if err != nil {
 		return fmt.Errorf("profile replaces the timeline and the rate, which this scenario needs: %w", err)

@@ -14,7 +14,6 @@ import (
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -65,6 +64,8 @@ type Observation struct {
 	// is set.
 	Recovery     time.Duration `json:"recovery_ns"`
 	NotRecovered bool          `json:"not_recovered,omitempty"`
+	// RecoveryIncludesBacklog is set if the clients spent most of that time on requests that had waited for a client.
+	RecoveryIncludesBacklog bool `json:"recovery_includes_backlog,omitempty"`
 	// NeededLess is set if the fault was a quota or a bandwidth that the node never reached, and the clients were
 	// within the limit. The fault then had no effect, and the trial is excluded; see [cellState.admitUnreachedLimits].
 	NeededLess bool `json:"needed_less,omitempty"`
@@ -146,12 +147,9 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	observation.Capacity = cmp.Or(res.Load.MaxPerS, all.Rate+aborts) // A load tool has only its own pace.
 	observation.CapacityClients = res.Load.CapacityClients
 	observation.CapacityBound = res.Load.CapacityBound
-	observation.Rate = cmp.Or(d.FixedRate, observation.Capacity)
+	observation.Rate = d.rateFor(observation.Capacity)
 	if !d.options.AllowBusyHost {
 		observation.Steal = finished.Host.MeanSteal(span.Start, span.End)
-	}
-	if d.LoadPercent > 0 {
-		observation.Rate = max(quantity.RoundToDigits(observation.Capacity*d.LoadPercent/100, 2), 1)
 	}
 	trial.Details, err = json.Marshal(observation)
 	return err

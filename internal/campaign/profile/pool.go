@@ -9,6 +9,7 @@ import (
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -47,6 +48,23 @@ func (v *clientView) observePool(trial sweep.Trial, limit run.ClientLimit, obser
 			observation.CollapsedBy = limit
 		}
 	}
+
+	healed := faultOf(v.finished, trial).End
+	observation.RecoveryIncludesBacklog = v.mostlyWaitedForClients(
+		run.Span{Start: healed, End: healed + int64(observation.Recovery)})
+}
+
+// mostlyWaitedForClients reports whether the requests that were due in a period spent more time waiting for a client
+// than for the store.
+func (v *clientView) mostlyWaitedForClients(span run.Span) bool {
+	var forClient, forStore int64
+	for op := range v.finished.Operations(metric.Ops{Kind: metric.AllOps}, span) {
+		if span.Contains(op.Due) && op.ID < history.RetryIDStep {
+			forClient += op.Call - op.Due
+			forStore += op.Return - op.Call
+		}
+	}
+	return forClient > forStore
 }
 
 // withoutClientWaits returns the best that the clients could have seen with an unlimited pool. Each request takes only

@@ -61,6 +61,8 @@ type Cell struct {
 	// Recovery is the longest time from a heal until the clients were within the limit.
 	Recovery             time.Duration `json:"recovery_ns"`
 	RecoveryIsLowerBound bool          `json:"recovery_is_lower_bound,omitempty"`
+	// RecoveryIncludesBacklog is set if the clients spent most of that time on requests that had waited for a client.
+	RecoveryIncludesBacklog bool `json:"recovery_includes_backlog,omitempty"`
 
 	Consistency Consistency `json:"consistency"`
 	Finding     *Finding    `json:"finding,omitempty"` // from a run that had only this cell's faults
@@ -223,6 +225,7 @@ func (p progress) summarize(c *cellState) Cell {
 		return cmp.Compare(a.Observation.Recovery, b.Observation.Recovery)
 	})
 	cell.Recovery = longest.Observation.Recovery
+	cell.RecoveryIncludesBacklog = longest.RecoveryIncludesBacklog
 	cell.RecoveryIsLowerBound = slices.ContainsFunc(c.validTrials(), func(t *cellTrial) bool { return t.NotRecovered })
 	cell.Example = c.scale[c.exampleStep(locations.tolerated)]
 	if hasFinding {

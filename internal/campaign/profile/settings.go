@@ -1,11 +1,13 @@
 package profile
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
 
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -56,6 +58,8 @@ type Settings struct {
 	MaxClients  int           `json:"max_clients"` // the largest number of requests in flight; 0 for a load tool
 	Timeout     time.Duration `json:"timeout_ns"`  // a request that takes longer does not count as goodput
 	Hold        time.Duration `json:"hold_ns"`     // the length of each trial
+	// MaxRate limits the rate that follows from LoadPercent, unless it is 0.
+	MaxRate float64 `json:"max_rate_per_s,omitempty"`
 	// Disk is the kind of disk that the nodes have in every run, as in target.disk.
 	Disk string `json:"disk,omitempty"`
 	// Stores has the failure detectors, and the settings that differ from the stores' own defaults.
@@ -67,6 +71,15 @@ type Settings struct {
 // CurrentMethod is the [Settings.Method] of new profiles. Method 0 took the throughput of 16 clients as the capacity,
 // and had a small pool of clients.
 const CurrentMethod = 1
+
+// rateFor returns the load that the trials offer to a store with the given capacity.
+func (s Settings) rateFor(capacity float64) float64 {
+	if s.LoadPercent == 0 {
+		return cmp.Or(s.FixedRate, capacity) // A load tool has only its own pace.
+	}
+	rate := max(quantity.RoundToDigits(capacity*s.LoadPercent/100, 2), 1)
+	return min(rate, cmp.Or(s.MaxRate, rate))
+}
 
 // Detector returns the failure detector of the store that serves the clients. It is zero if that is unknown.
 func (s Settings) Detector() run.FailureDetector {

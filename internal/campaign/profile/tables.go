@@ -44,6 +44,8 @@ type thresholdRow struct {
 
 	BoundedBy string `parquet:"bounded_by"`
 	Follows   string `parquet:"follows"`
+
+	RecoveryIncludesBacklog bool `parquet:"recovery_includes_backlog"` // of the whole cell
 }
 
 // A trialRow is one trial. An excluded trial has no measurements.
@@ -119,6 +121,7 @@ func WriteThresholds(dir string, profiles ...Results) error {
 					RecoveryIsLowerBound: cell.RecoveryIsLowerBound, Consistency: string(cell.Consistency),
 					NotMeasured: cell.NotMeasured, Capacity: cell.Capacity, Rate: cell.Rate,
 					CapacityBound: string(cell.CapacityBound), BoundedBy: string(t.BoundedBy), Follows: t.Follows,
+					RecoveryIncludesBacklog: cell.RecoveryIncludesBacklog,
 				})
 			}
 		}

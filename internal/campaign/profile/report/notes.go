@@ -79,7 +79,8 @@ func markNotes(r profile.Results) (notes []string) {
 				clientLimitedMark, quantity.Plural(r.MaxClients, "client")))
 		}
 		if t.State == profile.Bounded {
-			notes = append(notes, boundMark+" Only a bound: concurrency was limited by "+t.BoundedBy.Describe()+".")
+			notes = append(notes, boundMark+" Only a bound: concurrency was limited by "+t.BoundedBy.Describe()+
+				". A lower --load needs less.")
 		}
 		if t.State == profile.LeftOut {
 			notes = append(notes, "stalls: no threshold, because a pause's harm follows from its share of --hold.")
@@ -88,6 +89,10 @@ func markNotes(r profile.Results) (notes []string) {
 			notes = append(notes, loadMark+" Follows from what the node needs at this load, so it moves with --load.")
 		}
 	}
+	if slices.ContainsFunc(r.Cells, func(c profile.Cell) bool { return c.RecoveryIncludesBacklog }) {
+		notes = append(notes, backlogMark+" Includes the time to send the requests that had waited for a client.")
+	}
+
 	slices.Sort(notes)
 	return slices.Compact(notes)
 }

@@ -159,6 +159,10 @@ func OutlineText(o profile.Outline, width int) string {
 	} else if o.FixedRate > 0 {
 		load = "The load is " + quantity.PerSecond(o.FixedRate) + "."
 	}
+	if o.MaxRate > 0 {
+		load += " It is at most " + quantity.PerSecond(o.MaxRate) + "."
+	}
+
 	conditions := fmt.Sprintf("%s Limit: %s. Each fault lasts %s.", load, o.Limit, quantity.Duration(o.Hold))
 	var table [][]string
 	for _, cell := range o.Cells {

@@ -182,11 +182,17 @@ func describeConditions(r profile.Results) string {
 func describeLoad(r profile.Results) string {
 	var rates, percents []float64
 	for _, cell := range r.Cells {
-		if cell.Rate > 0 {
-			rates = append(rates, cell.Rate)
-			percents = append(percents, cmp.Or(r.LoadPercent, quantity.RoundToDigits(100*cell.Rate/cell.Capacity, 2)))
+		if cell.Rate == 0 {
+			continue
 		}
+		percent := r.LoadPercent
+		if percent == 0 || cell.Rate == r.MaxRate {
+			percent = quantity.RoundToDigits(100*cell.Rate/cell.Capacity, 2)
+		}
+		rates = append(rates, cell.Rate)
+		percents = append(percents, percent)
 	}
+
 	formatRange := func(values []float64) string {
 		ends := []string{quantity.ThreeDigits(slices.Min(values)), quantity.ThreeDigits(slices.Max(values))}
 		return strings.Join(slices.Compact(ends), " to ")

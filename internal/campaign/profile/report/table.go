@@ -11,12 +11,13 @@ import (
 	"brownout/internal/run"
 )
 
-// Marks that follow a threshold in a table.
+// Marks that follow a figure in a table.
 const (
 	openMark          = "?"
 	clientLimitedMark = "*"
 	boundMark         = "!"
 	loadMark          = "†"
+	backlogMark       = "‡"
 )
 
 // A tableEntry is the text of one threshold, in the unit of its cell.
@@ -115,10 +116,16 @@ func recoveryText(cell profile.Cell) string {
 		return "FAILED"
 	case cell.NotMeasured != "":
 		return "–"
-	case cell.RecoveryIsLowerBound:
-		return "≥" + formatSeconds(cell.Recovery)
 	}
-	return formatSeconds(cell.Recovery)
+
+	text := formatSeconds(cell.Recovery)
+	if cell.RecoveryIsLowerBound {
+		text = "≥" + text
+	}
+	if cell.RecoveryIncludesBacklog {
+		text += backlogMark
+	}
+	return text
 }
 
 func checksText(cell profile.Cell) string {
