@@ -26,6 +26,8 @@ const (
 	sampleWindow = 500 * time.Millisecond
 	// calibrationTimeLimit is the time after which the search begins no further sample.
 	calibrationTimeLimit = time.Minute
+	// closeTimeLimit is the time after which the remaining extra clients are closed without a pause.
+	closeTimeLimit = 3 * time.Second
 )
 
 // A calibration measures the samples that a [capacitySearch] requests. It runs the load's mix as a closed loop.
@@ -56,7 +58,7 @@ func (p *pool) calibrate(ctx context.Context) (run.Capacity, error) {
 	c := &calibration{pool: p, clients: slices.Clone(p.clients[:p.size]), stream: NewStream(mix, p.spec.Seed+1)}
 	c.search = capacitySearch{minClients: p.size, timeout: mix.Timeout}
 	c.search.restrict(p.maxSize())
-	defer func() { closeAll(c.clients[p.size:]) }()
+	defer c.closeExtras(ctx)
 
 	end := time.Now().Add(calibrationTimeLimit)
 	for n := c.search.next(); n > 0 && time.Now().Before(end); n = c.search.next() {
@@ -73,6 +75,19 @@ func (p *pool) calibrate(ctx context.Context) (run.Capacity, error) {
 		return run.Capacity{}, fmt.Errorf("%w: %w", ErrNoneSucceeded, *why)
 	}
 	return run.Capacity{}, ErrNoneSucceeded
+}
+
+// closeExtras closes the search's extra clients in batches. A request after each batch gives the store time for the
+// disconnects, which would otherwise slow the start of the load.
+func (c *calibration) closeExtras(ctx context.Context) {
+	const batchSize = 16
+	end := time.Now().Add(closeTimeLimit)
+	for batch := range slices.Chunk(c.clients[c.pool.size:], batchSize) {
+		closeAll(batch)
+		if ctx.Err() == nil && time.Now().Before(end) {
+			c.send(ctx, c.clients[0])
+		}
+	}
 }
 
 // measureLevel adds a sample with n clients to the search, or restricts the search if it cannot have that many.

@@ -123,11 +123,13 @@ func (d *dispatcher) takeSurplus(now time.Duration) (slots []int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.reviseLimit(now)
-	for len(d.freeExtras) > 0 {
-		isUnused := d.size > d.sizes.start && now-d.freeExtras[0].since >= idleTimeout
-		if !isUnused && d.size <= d.limit.clients {
-			break
-		}
+	for len(d.freeExtras) > 0 && d.size > d.limit.clients {
+		d.retireLongestIdle()
+	}
+
+	// Unused clients leave one at a time, because hundreds of disconnects at once would stall the store.
+	hasUnused := len(d.freeExtras) > 0 && now-d.freeExtras[0].since >= idleTimeout
+	if hasUnused && d.size > d.sizes.start {
 		d.retireLongestIdle()
 	}
 

@@ -22,9 +22,9 @@ const (
 	maxGrowthBatch = 32
 	// maxReconnectingClients is the number of clients that may reconnect at once after an outage.
 	maxReconnectingClients = 256
-	// busyGrowthInterval is the pause after each new client while the generator is short of CPU time. Otherwise the
-	// handshakes would slow the nodes, which would call for still more clients.
-	busyGrowthInterval = 10 * time.Millisecond
+	// slowGrowthInterval is the pause after each new client while handshakes could slow the nodes, which would call
+	// for still more clients.
+	slowGrowthInterval = 10 * time.Millisecond
 	// hostBoundWait is the rise of the wait for a client from which slow growth is reported as a limit of the host.
 	hostBoundWait = 100 * time.Millisecond
 )
@@ -86,7 +86,7 @@ func (l *load) growPool(ctx context.Context) {
 		}
 
 		shortestWait = min(shortestWait, wait)
-		pause, err := l.addBatch(ctx, wait-shortestWait)
+		pause, err := l.addBatch(ctx, wait, wait-shortestWait)
 		if err != nil && ctx.Err() == nil {
 			warn(fmt.Errorf("add a client: %w", err))
 			l.dispatcher.stopGrowth(l.clock.Now())
@@ -95,9 +95,9 @@ func (l *load) growPool(ctx context.Context) {
 	}
 }
 
-// addBatch adds the next few clients, and returns the pause before the next batch. rise is how much the wait for
-// a client has grown.
-func (l *load) addBatch(ctx context.Context, rise time.Duration) (pause time.Duration, err error) {
+// addBatch adds the next few clients, and returns the pause before the next batch. wait is the age of the oldest
+// queued operation, and rise is how much that has grown.
+func (l *load) addBatch(ctx context.Context, wait, rise time.Duration) (pause time.Duration, err error) {
 	pace := l.connectPace()
 	for range pace.batchFor(rise) {
 		if _, needed := l.dispatcher.needsClient(l.clock.Now()); !needed || l.refusals.isDeciding() {
@@ -108,7 +108,7 @@ func (l *load) addBatch(ctx context.Context, rise time.Duration) (pause time.Dur
 		if err := l.addExtraClient(ctx); err != nil {
 			return 0, err
 		}
-		if pause := l.pauseForCPUs(time.Since(began)); pause > 0 {
+		if pause := l.pauseAfterNewClient(time.Since(began), wait); pause > 0 {
 			if rise >= hostBoundWait {
 				l.dispatcher.noteSlowGrowth()
 			}
@@ -118,14 +118,17 @@ func (l *load) addBatch(ctx context.Context, rise time.Duration) (pause time.Dur
 	return pace.interval, nil
 }
 
-// pauseForCPUs returns the pause that keeps new clients from starving the nodes of CPU time, or 0 if none is needed.
-// startTime is how long the last client took to start.
-func (l *load) pauseForCPUs(startTime time.Duration) time.Duration {
+// pauseAfterNewClient returns the pause that keeps new clients from overloading the nodes, or 0 if none is needed.
+// startTime is how long the last client took to start, and wait is the age of the oldest queued operation.
+func (l *load) pauseAfterNewClient(startTime, wait time.Duration) time.Duration {
+	// A client for each operation of an old backlog would hit a recovering store with several times the rate.
+	backlogIsOld := wait > l.spec.Load.Timeout/2
+
 	switch {
 	case l.clientsArePrograms():
 		return startPauseFactor * startTime
-	case globalScaler.isBusy.Load():
-		return busyGrowthInterval
+	case backlogIsOld || globalScaler.isBusy.Load():
+		return slowGrowthInterval
 	}
 	return 0
 }

@@ -147,11 +147,40 @@ func TestOutageIsNoConnectionLimitAndIdleClientsCloseAfterIt(t *testing.T) {
 		time.AfterFunc(time.Second, func() { s.isDown.Store(true) })
 		time.AfterFunc(3*time.Second, func() { s.isDown.Store(false) })
 		var held atomic.Int64
-		time.AfterFunc(9500*time.Millisecond, func() { held.Store(s.conns.Load()) })
+		time.AfterFunc(14500*time.Millisecond, func() { held.Store(s.conns.Load()) })
 
-		rep := runPoolFor(t, p, 10*time.Second)
+		rep := runPoolFor(t, p, 15*time.Second)
 		if rep.Fail < 540 || rep.MaxInFlight < 280 || rep.Pool.Bound != "" || held.Load() != 16 {
 			t.Errorf("report %+v, bound %q, %d connections at the end", rep, rep.Pool.Bound, held.Load())
+		}
+	})
+}
+
+func TestUnusedClientsLeaveOneAtATime(t *testing.T) {
+	d := newDispatcher(poolSizes{base: 1, start: 1, max: 3}, 1)
+	for range 2 {
+		d.add(d.takeVacantSlot(), 0)
+	}
+
+	for _, step := range []struct {
+		now  time.Duration
+		want int
+	}{{4 * time.Second, 0}, {5 * time.Second, 1}, {5 * time.Second, 1}, {time.Minute, 0}} {
+		if got := d.takeSurplus(step.now); len(got) != step.want {
+			t.Errorf("at %v, the clients %v leave, want %d", step.now, got, step.want)
+		}
+	}
+}
+
+func TestPoolDoesNotAddAClientForEachOperationOfAnOldBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newGrowingPool(t, &limitedServer{latency: 100 * time.Millisecond}, 500)
+		time.Sleep(3 * time.Second) // The load begins with 1500 overdue operations.
+		p.spec.End = 8 * time.Second
+
+		rep, err := p.run(t.Context(), sleepUntil, nil)
+		if err != nil || rep.OK != rep.Offered || rep.MaxInFlight > 350 {
+			t.Errorf("report %+v, %v", rep, err)
 		}
 	})
 }
