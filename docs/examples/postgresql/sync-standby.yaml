@@ -9,7 +9,8 @@ target:
   client: postgres
   start_timeout: 2m
   env: {PATH: /usr/lib/postgresql/15/bin, PGDATA: "{data}/pg", PGUSER: postgres}
-  command: postgres -c listen_addresses=* -c recovery_init_sync_method=syncfs -c wal_keep_size=256MB
+  # Each waiting request needs a connection, so the default of 100 would turn most thresholds into bounds.
+  command: postgres -c listen_addresses=* -c recovery_init_sync_method=syncfs -c wal_keep_size=256MB -c max_connections=800
   groups:
     primary:
       init: initdb -U postgres && echo 'host all,replication all all trust' >> {data}/pg/pg_hba.conf

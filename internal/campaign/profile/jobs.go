@@ -93,7 +93,8 @@ func chooseRun(wanted []plannedTrial, limit int) (chosen []plannedTrial) {
 func (d *Design) capacityJob(state progress, version string) (sweep.Job, error) {
 	timeline := fmt.Sprintf("{warmup: %s, baseline: %s}", quantity.Duration(d.warmup()),
 		quantity.Duration(capacityDuration))
-	load := d.openLoad(quantity.Rate{OfMax: 25}) // Any share of the maximum makes the run search for the capacity.
+	// Any share of the maximum makes the run search for the capacity. A small one cannot overload the host.
+	load := d.openLoad(quantity.Rate{OfMax: 5})
 	job, err := d.newJob(state, "capacity", load, timeline, version)
 	job.Trials = []sweep.Trial{{Setting: sweep.Setting{Control: true}, Block: state.runs, Attempt: 1}}
 	job.Evaluate = d.evaluateCapacity

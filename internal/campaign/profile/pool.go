@@ -42,8 +42,7 @@ func (v *clientView) observePool(trial sweep.Trial, limit run.ClientLimit, obser
 	}
 
 	if observation.Goodput < CollapseGoodput {
-		queued := v.finished.Count(metric.Ops{Kind: metric.AllOps}, []run.Span{span}).Queued
-		best := observation.Goodput + float64(queued)/span.Seconds()/v.baselineGoodput
+		best := v.shareServedInTime(span)
 		if best >= CollapseGoodput && differ(best, observation.Goodput) {
 			observation.CollapsedBy = limit
 		}
@@ -85,22 +84,44 @@ func (v *clientView) withoutClientWaits() metric.Source {
 	return best
 }
 
-// serviceTimes yields the service times of the requests that were due in spans, except for those that failed only by
-// waiting for a client.
+// sentDuring yields the requests that the store got in a period. Those that waited for a client until after the heal
+// say nothing about the fault.
+func (v *clientView) sentDuring(ops metric.Ops, span run.Span) iter.Seq[*history.Op] {
+	return func(yield func(*history.Op) bool) {
+		for op := range v.finished.Operations(ops, span) {
+			wasSent := op.Return > op.Call
+			if wasSent && span.Contains(op.Due) && span.Contains(op.Call) && !yield(op) {
+				return
+			}
+		}
+	}
+}
+
+// serviceTimes yields the service times of the requests that the store got in spans.
 func (v *clientView) serviceTimes(ops metric.Ops, _ bool, spans []run.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		for _, span := range spans {
-			for op := range v.finished.Operations(ops, span) {
-				wasNotSent := v.deadline.FailedOnlyByClientWait(op) && !v.deadline.Late(op)
-				if !span.Contains(op.Due) || wasNotSent {
-					continue
-				}
+			for op := range v.sentDuring(ops, span) {
 				if _, ns := v.finished.Latency(op, true); !yield(ns) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// shareServedInTime returns the share of the requests that the store got in a period and served within it, each in less
+// than the timeout. It is the best goodput that more clients could have had.
+func (v *clientView) shareServedInTime(span run.Span) float64 {
+	var served, sent int
+	for op := range v.sentDuring(metric.Ops{Kind: metric.AllOps}, span) {
+		sent++
+		wasSlow := v.deadline.Late(op) && !v.deadline.FailedOnlyByClientWait(op)
+		if op.Outcome == history.OK && !wasSlow && span.Contains(op.Return) {
+			served++
+		}
+	}
+	return float64(served) / float64(max(sent, 1))
 }
 
 // trialsJustBeyond returns the valid trials from a threshold up to twice its intensity, or up to the end of its

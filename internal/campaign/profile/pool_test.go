@@ -31,6 +31,13 @@ func TestThePoolIsBlamedOnlyIfMoreClientsCouldChangeTheOutcome(t *testing.T) {
 	}
 }
 
+func TestRequestsSentAfterTheHealDoNotExcuseTheStore(t *testing.T) {
+	got, _ := recordedTrial{role: Leader, latency: stalledUntil(testHold), waitsForClients: true}.measure(t)
+	if !got.OverLimit || got.Goodput > 0.1 || got.OverLimitBy != "" || got.CollapsedBy != "" {
+		t.Errorf("%+v, want harm that the store has caused", got)
+	}
+}
+
 func TestAThresholdThatThePoolSetsIsABoundUnlessThePoolIsFixed(t *testing.T) {
 	delay := searchOne(t, leaderDelay, simulatedCell{tolerated: 22, collapse: 180, collapsedBy: run.LimitConnections})
 	if got := delay.Collapse; got.State != Bounded || got.BoundedBy != run.LimitConnections || got.Value > 170 {
@@ -83,6 +90,7 @@ func TestOnlyTheDefaultLoadIsLimitedByItsRequestsInFlight(t *testing.T) {
 		{"a fast store", "", "workload.timeout=1s", 40000, 2000},
 		{"a short timeout", "", "workload.timeout=250ms", 40000, 8000},
 		{"a timeout beyond the hold", "", "workload.timeout=30s", 40000, 400},
+		{"costly connections", "", "target.kind=zookeeper", 40000, 400},
 		{"a fixed pool", "", "workload.load.clients=16", 40000, 10000},
 		{"an explicit share", "25%", "workload.timeout=1s", 40000, 10000},
 		{"an explicit rate", "9000/s", "workload.timeout=1s", 40000, 9000},
