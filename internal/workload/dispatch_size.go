@@ -105,16 +105,22 @@ func (d *dispatcher) retireBusy(slot int, it *plannedOp, now time.Duration) {
 }
 
 // noteRefusal limits the pool to its other clients, because the store has refused one that is about to be retired.
-func (d *dispatcher) noteRefusal(now time.Duration) {
+// A timeout is weak evidence, since a store that accepts slowly causes it too. The pool then keeps its idle clients,
+// and names the limit only once an operation waits for it.
+func (d *dispatcher) noteRefusal(now time.Duration, timedOut bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	// Idle clients may have no connection, and would then make the store's limit appear higher than it is.
-	for len(d.freeExtras) > 0 {
+	for len(d.freeExtras) > 0 && !timedOut {
 		d.retireLongestIdle()
 	}
+
 	d.setLimit(min(d.size-1, d.limit.clients), run.LimitConnections, now)
 	d.limit.needsHeadroom = true
-	d.noteBound()
+	if d.freeClients() == 0 || !timedOut {
+		d.noteBound()
+	}
 }
 
 // takeSurplus returns the slots of the clients that have left the pool. The caller closes each client, and then calls

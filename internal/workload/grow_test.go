@@ -156,6 +156,20 @@ func TestOutageIsNoConnectionLimitAndIdleClientsCloseAfterIt(t *testing.T) {
 	})
 }
 
+func TestOneSlowConnectDoesNotCloseTheIdleClients(t *testing.T) {
+	for _, tt := range []struct {
+		timedOut bool
+		limit    int
+		bound    run.ClientLimit
+	}{{true, 199, ""}, {false, 16, run.LimitConnections}} {
+		d := newDispatcher(poolSizes{base: 16, start: 200, max: 1000}, 1)
+		d.noteRefusal(0, tt.timedOut)
+		if d.limit.clients != tt.limit || d.usage.Bound != tt.bound {
+			t.Errorf("a limit of %d clients and the bound %q, want %+v", d.limit.clients, d.usage.Bound, tt)
+		}
+	}
+}
+
 func TestUnusedClientsLeaveOneAtATime(t *testing.T) {
 	d := newDispatcher(poolSizes{base: 1, start: 1, max: 3}, 1)
 	for range 2 {

@@ -60,7 +60,8 @@ func (c *caller) retireIfUnusable(ctx context.Context, a *attempt) bool {
 	case errors.Is(a.rep.Err, ErrNotConnected):
 		c.handBack(a)
 	case c.wasRefused(ctx, a):
-		c.dispatcher.noteRefusal(c.clock.Now())
+		timedOut := a.ret-a.call > c.spec.Load.Timeout/2 && !errors.Is(a.rep.Err, ErrConnectionLimit)
+		c.dispatcher.noteRefusal(c.clock.Now(), timedOut)
 		c.handBack(a)
 	default:
 		return false
