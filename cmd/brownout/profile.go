@@ -82,7 +82,7 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 	f.StringVar(&opt.Limit, "limit", profile.DefaultLimit,
 		"condition that clients must meet during a fault, such as 'p99 < 3x baseline' or 'errors < 1%'")
 	f.StringVar(&opt.Load, "load", "", "offered load: a percentage of the measured capacity, or a rate such as 500/s "+
-		"(default 25%, and at most 2000 requests per timeout; zookeeper 400)")
+		"(default 25%, or less if this host cannot carry that)")
 	f.DurationVar(&opt.Hold, "hold", 0,
 		"length of each fault; it must exceed the store's failover time (default 5s; etcd, zookeeper 3s; nats 10s)")
 	f.BoolVar(&opt.Quick, "quick", false, "stop after 5 minutes instead of 20, with wider confidence intervals")

@@ -47,11 +47,8 @@ type Def struct {
 	RecoveryTimeout time.Duration
 	// ProfileHold is how long a degradation profile holds each fault, which must leave time for a failover. Zero
 	// selects the profile's default.
-	ProfileHold time.Duration
-	// ProfileInFlight limits the requests that a profile's default load has in flight while the store stalls. It is set
-	// if connections are costly for the store.
-	ProfileInFlight int
-	DurableConfig   map[string]string // settings that make writes wait for fsync; nil if the default settings already do
+	ProfileHold   time.Duration
+	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
 	// LowThresholds holds settings that make the store take snapshots and compact its files within seconds. A crashtest
 	// uses them unless the scenario sets one of them.
 	LowThresholds map[string]string
@@ -86,7 +83,6 @@ var Defs = []Def{
 		LowThresholds:   map[string]string{"snap_count": "200"},
 		RecoveryTimeout: 10 * time.Second, // a JVM takes seconds to start
 		ProfileHold:     3 * time.Second,
-		ProfileInFlight: 400, // Each client has a session, which a quorum must commit.
 	},
 	{
 		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe,

@@ -161,9 +161,7 @@ func (d *Design) chooseLoad() (err error) {
 		return err
 	}
 	if d.options.Load == "" && d.fixedClients == 0 {
-		def, _ := target.Lookup(d.basePlan.Target.Kind)
-		inFlight := cmp.Or(def.ProfileInFlight, maxDefaultInFlight)
-		d.MaxRate = quantity.RoundToDigits(float64(inFlight)/min(d.Timeout, d.Hold).Seconds(), 2)
+		d.MaxRate = quantity.RoundToDigits(maxDefaultInFlight/min(d.Timeout, d.Hold).Seconds(), 2)
 	}
 
 	open, err := d.resolve(d.openLoad(quantity.Rate{PerS: max(d.FixedRate, 1)}), d.timeline(nil))

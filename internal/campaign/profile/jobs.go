@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// capacityDuration is how long the first run is under load, after the capacity search and the warm-up. It shows the
-	// pace of a load tool, and whether the host is busy.
-	capacityDuration = 4 * time.Second
+	// controlDuration is how long a run without faults is under load, after the warm-up. It shows the pace of a load
+	// tool, and how busy the host is.
+	controlDuration = 4 * time.Second
 	// pauseBetweenTrials estimates the time that a trial adds to its fault: the recovery, the next baseline, and a
 	// share of starting and judging the run.
 	pauseBetweenTrials = 2 * time.Second
@@ -41,6 +41,11 @@ func (d *Design) NextJob(done []sweep.Trial, version string) (_ sweep.Job, ok bo
 		job, err := d.capacityJob(state, version)
 		return job, true, err
 	}
+	if d.needsLoadCheck(state) {
+		job, err := d.loadCheckJob(state, version)
+		return job, true, err
+	}
+
 	timeLeft := d.timeLeft(state)
 	trials := chooseRun(state.wantedTrials(), int(timeLeft/d.trialDuration(state)))
 	if len(trials) == 0 {
@@ -91,13 +96,18 @@ func chooseRun(wanted []plannedTrial, limit int) (chosen []plannedTrial) {
 
 // capacityJob returns the run that measures the store's capacity, or the throughput of a load tool.
 func (d *Design) capacityJob(state progress, version string) (sweep.Job, error) {
-	timeline := fmt.Sprintf("{warmup: %s, baseline: %s}", quantity.Duration(d.warmup()),
-		quantity.Duration(capacityDuration))
 	// Any share of the maximum makes the run search for the capacity. A small one cannot overload the host.
-	load := d.openLoad(quantity.Rate{OfMax: 5})
-	job, err := d.newJob(state, "capacity", load, timeline, version)
-	job.Trials = []sweep.Trial{{Setting: sweep.Setting{Control: true}, Block: state.runs, Attempt: 1}}
+	job, err := d.controlJob(state, "capacity", quantity.Rate{OfMax: 5}, version)
 	job.Evaluate = d.evaluateCapacity
+	return job, err
+}
+
+// controlJob returns a short run without faults.
+func (d *Design) controlJob(state progress, label string, rate quantity.Rate, version string) (sweep.Job, error) {
+	timeline := fmt.Sprintf("{warmup: %s, baseline: %s}", quantity.Duration(d.warmup()),
+		quantity.Duration(controlDuration))
+	job, err := d.newJob(state, label, d.openLoad(rate), timeline, version)
+	job.Trials = []sweep.Trial{{Setting: sweep.Setting{Control: true}, Block: state.runs, Attempt: 1}}
 	return job, err
 }
 

@@ -52,12 +52,14 @@ type Observation struct {
 	// CapacityClients is the concurrency that reached Capacity. If CapacityBound is set, Capacity is a lower bound.
 	CapacityClients int             `json:"capacity_clients,omitempty"`
 	CapacityBound   run.ClientLimit `json:"capacity_bound,omitempty"`
+	// LoadCheck is set for a run that tests whether the host can carry the rate.
+	LoadCheck *LoadCheck `json:"load_check,omitempty"`
 
 	// Metric is the value of the limit's metric during the fault, and Limit is the value that it was compared with.
 	Metric    float64 `json:"metric"`
 	Limit     float64 `json:"limit"`
 	OverLimit bool    `json:"over_limit"`
-	Goodput   float64 `json:"goodput"` // the goodput during the fault, as a share of that without a fault
+	Goodput   float64 `json:"goodput"` // during the fault; see [clientView.goodputShare]
 	// RescuedBy is set if the clients were served well at the end of the fault.
 	RescuedBy string `json:"rescued_by,omitempty"`
 	// Recovery is the time from the heal until the clients were within the limit. It is a lower bound if NotRecovered
@@ -227,8 +229,9 @@ type clientView struct {
 	condition metric.Condition
 	deadline  judge.Deadline
 
-	limit           float64 // the condition's limit in the metric's unit
-	baselineGoodput float64 // in requests per second
+	limit            float64       // the condition's limit in the metric's unit
+	baselineGoodput  float64       // in requests per second
+	baselineRequests requestCounts // the sum over all baselines
 }
 
 func newClientView(finished sweep.FinishedRun, condition metric.Condition, p *plan.Plan) *clientView {
@@ -246,6 +249,7 @@ func (v *clientView) calibrate(trials []sweep.Trial) {
 		baseline := spanOf(trial, "baseline")
 		goodputs = append(goodputs, v.goodput(baseline))
 		values = append(values, v.measure(baseline).Value)
+		v.countRequests(baseline, &v.baselineRequests)
 	}
 	v.baselineGoodput = stats.Median(goodputs)
 	if v.condition.Reference() != "" {
@@ -276,28 +280,6 @@ func (v *clientView) isWithinLimit(span run.Span) bool {
 		return v.finished.Load.Scheduled
 	}
 	return metric.ComparisonHolds(m.Value, v.condition.Cmp, v.limit)
-}
-
-// goodput returns the rate of the requests that succeeded in a period and within their timeout.
-func (v *clientView) goodput(span run.Span) float64 {
-	all := metric.Ops{Kind: metric.AllOps}
-	inTime := v.finished.Completed(all, []run.Span{span})
-	for op := range v.finished.Operations(all, span) {
-		if span.Contains(op.Return) && v.deadline.Late(op) && !op.Aborted() {
-			inTime--
-		}
-	}
-	return float64(inTime) / span.Seconds()
-}
-
-// goodputShare returns the goodput in a period as a share of the fault-free goodput.
-func (v *clientView) goodputShare(span run.Span) float64 { return v.goodput(span) / v.baselineGoodput }
-
-// throughputShare is like goodputShare, but also counts the requests that were late because they waited for a client.
-// After an outage, the clients first send their backlog, however well the store works.
-func (v *clientView) throughputShare(span run.Span) float64 {
-	succeeded := v.finished.Completed(metric.Ops{Kind: metric.AllOps}, []run.Span{span})
-	return float64(succeeded) / span.Seconds() / v.baselineGoodput
 }
 
 // whyUnfitBaseline returns a reason if the clients were already harmed in the period before a fault, or "".

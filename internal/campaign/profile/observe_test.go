@@ -203,7 +203,7 @@ func TestObservationOfATrial(t *testing.T) {
 				role: Leader, latency: slowBetween(0, testHold, 1500*ms), waitsForClients: true,
 				failoverAfter: 1500 * ms,
 			},
-			Observation{OverLimit: true, RescuedBy: ByFailover, OverLimitBy: run.LimitHost, CollapsedBy: run.LimitHost},
+			Observation{OverLimit: true, RescuedBy: ByFailover, OverLimitBy: run.LimitHost},
 		},
 		{
 			"a late failover is judged from its own time on",

@@ -41,7 +41,7 @@ func (v *clientView) observePool(trial sweep.Trial, limit run.ClientLimit, obser
 		}
 	}
 
-	if observation.Goodput < CollapseGoodput {
+	if observation.Goodput < CollapseGoodput && observation.RescuedBy != ByFailover {
 		best := v.shareServedInTime(span)
 		if best >= CollapseGoodput && differ(best, observation.Goodput) {
 			observation.CollapsedBy = limit
@@ -113,15 +113,19 @@ func (v *clientView) serviceTimes(ops metric.Ops, _ bool, spans []run.Span) iter
 // shareServedInTime returns the share of the requests that the store got in a period and served within it, each in less
 // than the timeout. It is the best goodput that more clients could have had.
 func (v *clientView) shareServedInTime(span run.Span) float64 {
-	var served, sent int
+	var counts requestCounts
 	for op := range v.sentDuring(metric.Ops{Kind: metric.AllOps}, span) {
-		sent++
+		counts.classOf(op).offered++
 		wasSlow := v.deadline.Late(op) && !v.deadline.FailedOnlyByClientWait(op)
 		if op.Outcome == history.OK && !wasSlow && span.Contains(op.Return) {
-			served++
+			counts.classOf(op).inTime++
 		}
 	}
-	return float64(served) / float64(max(sent, 1))
+
+	if share, ok := counts.worstShare(v.baselineRequests); ok {
+		return share
+	}
+	return max(counts.reads.share(), counts.writes.share())
 }
 
 // trialsJustBeyond returns the valid trials from a threshold up to twice its intensity, or up to the end of its

@@ -80,26 +80,3 @@ func TestARecoveryIsMarkedOnlyIfItsRequestsWaitedForClients(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyTheDefaultLoadIsLimitedByItsRequestsInFlight(t *testing.T) {
-	for _, tt := range []struct {
-		name, load, override string
-		capacity, want       float64
-	}{
-		{"a slow store", "", "workload.timeout=1s", 4000, 1000},
-		{"a fast store", "", "workload.timeout=1s", 40000, 2000},
-		{"a short timeout", "", "workload.timeout=250ms", 40000, 8000},
-		{"a timeout beyond the hold", "", "workload.timeout=30s", 40000, 400},
-		{"costly connections", "", "target.kind=zookeeper", 40000, 400},
-		{"a fixed pool", "", "workload.load.clients=16", 40000, 10000},
-		{"an explicit share", "25%", "workload.timeout=1s", 40000, 10000},
-		{"an explicit rate", "9000/s", "workload.timeout=1s", 40000, 9000},
-	} {
-		options := defaultOptions(tt.override)
-		options.Load = tt.load
-		options.Hold = 5 * time.Second
-		if got := mustDesign(t, options).rateFor(tt.capacity); got != tt.want {
-			t.Errorf("%s: %v/s, want %v/s", tt.name, got, tt.want)
-		}
-	}
-}

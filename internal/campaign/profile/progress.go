@@ -13,9 +13,9 @@ import (
 
 // A progress is the state of one shard of a profile, computed from its stored trials.
 type progress struct {
-	method       int          // see [Settings.Method]
 	load         *Observation // the highest measured capacity, and its rate; nil until a run has measured them
 	capacityRuns int          // the number of valid runs that measured the capacity
+	loadChecks   []LoadCheck
 	cells        []*cellState
 	findings     []Finding // one for each run that has a finding
 	runs         int
@@ -26,6 +26,7 @@ type progress struct {
 // A cellState holds the finished trials of one cell.
 type cellState struct {
 	CellID
+	method      int // see [Settings.Method]
 	fault       Fault
 	scale       Scale
 	unsupported string // why the fault cannot be injected, or ""
@@ -69,7 +70,6 @@ func observationOf(trial sweep.Trial) (observation Observation, err error) {
 }
 
 func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial) (p progress, err error) {
-	p.method = settings.Method
 	for i, id := range settings.Cells {
 		fault, ok := LookupFault(id.Fault)
 		if !ok || !slices.Contains([]string{Leader, Follower, AnyNode}, id.Role) {
@@ -77,7 +77,7 @@ func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial
 		}
 		if part.Has(i) {
 			p.cells = append(p.cells, &cellState{
-				CellID: id, fault: fault, scale: fault.Scale(settings.Hold),
+				CellID: id, method: settings.Method, fault: fault, scale: fault.Scale(settings.Hold),
 				unsupported: settings.Unsupported[id.Fault],
 			})
 		}
@@ -125,7 +125,11 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 		}
 	}
 	if trial.Control {
-		if trial.Excluded == "" {
+		switch {
+		case trial.Excluded != "":
+		case observation.LoadCheck != nil:
+			p.addLoadCheck(*observation.LoadCheck)
+		default:
 			p.addCapacity(observation)
 		}
 		return nil
@@ -187,7 +191,7 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 	trials := c.validTrials()
 	for _, t := range trials {
 		overLimit = append(overLimit, newSample(t.step, t.OverLimit, logDistance(t.Metric, t.Limit)))
-		collapsed = append(collapsed, newSample(t.step, t.Goodput < CollapseGoodput, t.Goodput-CollapseGoodput))
+		collapsed = append(collapsed, newSample(t.step, c.isCollapse(t), t.Goodput-CollapseGoodput))
 	}
 	l.tolerated = locate(overLimit, len(c.scale), false)
 	l.collapse = locate(collapsed, len(c.scale), false)
@@ -203,6 +207,13 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 		l.rescue.isDoubtful = true
 	}
 	return l
+}
+
+// isCollapse reports whether a trial lost half of its goodput. One with a failover does not count, because its loss is
+// the failover's duration divided by the hold. Method 0 counted it.
+func (c *cellState) isCollapse(t *cellTrial) bool {
+	followsHold := t.RescuedBy == ByFailover && c.method > 0
+	return t.Goodput < CollapseGoodput && !followsHold
 }
 
 // mainRescue returns [ByFailover] if any trial had one, and otherwise the more frequent way of rescue from the

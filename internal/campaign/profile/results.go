@@ -210,7 +210,7 @@ func (p progress) summarize(c *cellState) Cell {
 	cell.CapacityBound = p.load.CapacityBound
 
 	locations := c.locateThresholds()
-	cell.Tolerated, cell.Collapse = p.harmThresholds(c, locations)
+	cell.Tolerated, cell.Collapse = c.harmThresholds(locations)
 	cell.Rescue = c.newThreshold(locations.rescue)
 	if cell.Rescue.HasEffect() || (cell.Tolerated.State == NotReached && c.Role == Follower) {
 		cell.RescuedBy = locations.rescuedBy
@@ -263,10 +263,10 @@ func (c *cellState) newThreshold(l location) Threshold {
 }
 
 // harmThresholds returns the tolerated intensity and the collapse of a cell.
-func (p progress) harmThresholds(c *cellState, l cellLocations) (tolerated, collapse Threshold) {
+func (c *cellState) harmThresholds(l cellLocations) (tolerated, collapse Threshold) {
 	tolerated = c.newThreshold(l.tolerated)
 	collapse = c.newThreshold(l.collapse)
-	if p.method == 0 {
+	if c.method == 0 {
 		tolerated.ClientLimited = c.isClientLimited(l.tolerated)
 		collapse.ClientLimited = c.isClientLimited(l.collapse)
 		return tolerated, collapse

@@ -58,7 +58,8 @@ type Settings struct {
 	MaxClients  int           `json:"max_clients"` // the largest number of requests in flight; 0 for a load tool
 	Timeout     time.Duration `json:"timeout_ns"`  // a request that takes longer does not count as goodput
 	Hold        time.Duration `json:"hold_ns"`     // the length of each trial
-	// MaxRate limits the rate that follows from LoadPercent, unless it is 0.
+	// MaxRate limits the rate that follows from LoadPercent. It is set only for the default load, which a [LoadCheck]
+	// may lower further.
 	MaxRate float64 `json:"max_rate_per_s,omitempty"`
 	// Disk is the kind of disk that the nodes have in every run, as in target.disk.
 	Disk string `json:"disk,omitempty"`

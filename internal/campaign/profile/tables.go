@@ -2,6 +2,7 @@ package profile
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"brownout/internal/campaign/sweep"
@@ -144,6 +145,9 @@ func (s Settings) Line(trial sweep.Trial) string {
 		facts = []string{"the node needed less"}
 	case trial.Excluded != "":
 		facts = []string{"excluded: " + trial.Excluded}
+	case observation.LoadCheck != nil:
+		label = "load " + quantity.PerSecond(observation.LoadCheck.Rate)
+		facts = []string{fmt.Sprintf("needs %.0f %% of the CPUs", 100*observation.LoadCheck.CPUShare)}
 	case trial.Control:
 		facts = []string{DescribeCapacity(observation.Capacity, observation.CapacityClients, observation.CapacityBound)}
 	default:

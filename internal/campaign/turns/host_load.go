@@ -1,6 +1,8 @@
 package turns
 
 import (
+	"cmp"
+
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -44,6 +46,17 @@ func (c ExternalCPUUsage) MeanShare(start, end int64) float64 {
 // MeanSteal returns the share of the demanded CPU time that the hypervisor took away in an interval, from 0 to 1.
 func (c ExternalCPUUsage) MeanSteal(start, end int64) float64 {
 	return c.mean(start, end, func(p run.HostCPUInterval) float64 { return p.StolenCPU })
+}
+
+// MeanOwnShare returns the share of the available CPU time that the nodes and brownout used from start to end.
+func (c ExternalCPUUsage) MeanOwnShare(start, end int64) float64 {
+	return c.mean(start, end, func(p run.HostCPUInterval) float64 {
+		use := cmp.Or(p.ConfinedCPUUse, p.Use)
+		if use == nil {
+			return 0
+		}
+		return max(1-use.Idle-use.Stolen-p.ForeignCPU, 0)
+	})
 }
 
 func (c ExternalCPUUsage) mean(start, end int64, value func(run.HostCPUInterval) float64) float64 {

@@ -160,7 +160,7 @@ func OutlineText(o profile.Outline, width int) string {
 		load = "The load is " + quantity.PerSecond(o.FixedRate) + "."
 	}
 	if o.MaxRate > 0 {
-		load += " It is at most " + quantity.PerSecond(o.MaxRate) + "."
+		load += " It is at most " + quantity.PerSecond(o.MaxRate) + ", and less if the CPUs are too few."
 	}
 
 	conditions := fmt.Sprintf("%s Limit: %s. Each fault lasts %s.", load, o.Limit, quantity.Duration(o.Hold))

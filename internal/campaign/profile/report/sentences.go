@@ -185,9 +185,10 @@ func describeLoad(r profile.Results) string {
 		if cell.Rate == 0 {
 			continue
 		}
-		percent := r.LoadPercent
-		if percent == 0 || cell.Rate == r.MaxRate {
-			percent = quantity.RoundToDigits(100*cell.Rate/cell.Capacity, 2)
+		percent := quantity.RoundToDigits(100*cell.Rate/cell.Capacity, 2)
+		wasLowered := r.MaxRate > 0 && percent < 0.9*r.LoadPercent // by more than the rate's rounding
+		if r.LoadPercent > 0 && !wasLowered {
+			percent = r.LoadPercent
 		}
 		rates = append(rates, cell.Rate)
 		percents = append(percents, percent)
@@ -286,7 +287,7 @@ func methods(r profile.Results) string {
 		strings.Join(slices.Concat(capacityDefinition(r), setupSentences(r), failoverNotes(r)), " "),
 		"Each trial injected one fault into one node, once the store had recovered from the previous trial, and " +
 			"its intensity was verified.",
-		"Goodput counts the requests that succeeded within " + quantity.Duration(r.Timeout) + " of their due time.",
+		goodputDefinition(r),
 		"A threshold is the intensity at which half of the trials show an effect. Its 95 % interval comes from the " +
 			"posterior of a logistic dose-response curve of unknown steepness, which also chose the next intensity.",
 		fmt.Sprintf("%d of %d trials were valid.", r.ValidTrials, r.Trials),
@@ -295,6 +296,20 @@ func methods(r profile.Results) string {
 		sentences = append(sentences, fmt.Sprintf("We excluded %d for the reason “%s”.", exclusion.N, exclusion.Why))
 	}
 	return strings.Join(sentences, " ")
+}
+
+// goodputDefinition returns sentences on what counts as goodput, and as its collapse.
+func goodputDefinition(r profile.Results) string {
+	definition := "Goodput counts the requests that succeeded within " + quantity.Duration(r.Timeout) +
+		" of their due time."
+	if r.Method == 0 {
+		return definition
+	}
+
+	if isOwnLoad := r.MaxClients > 0; isOwnLoad {
+		definition += " It is that of the reads or of the writes, whichever fell more."
+	}
+	return definition + " A trial with a failover did not count as a collapse."
 }
 
 // capacityDefinition returns a sentence on how the capacity was searched for, or none if it was not.

@@ -1,0 +1,45 @@
+package profile
+
+import "testing"
+
+func TestGoodputIsThatOfTheReadsOrTheWritesWhicheverIsWorse(t *testing.T) {
+	// Half of the writes abort even without a fault.
+	baseline := requestCounts{reads: classCounts{80, 80}, writes: classCounts{80, 40}}
+	for _, tt := range []struct {
+		name          string
+		reads, writes classCounts
+		want          float64
+		ok            bool
+	}{
+		{"fewer requests were due by chance", classCounts{60, 60}, classCounts{60, 30}, 1, true},
+		{"a few writes, which all fail", classCounts{990, 990}, classCounts{10, 0}, 0, true},
+		{"too few writes to tell", classCounts{990, 990}, classCounts{9, 0}, 1, true},
+		{"only the reads suffer", classCounts{100, 25}, classCounts{100, 50}, 0.25, true},
+		{"too few of both", classCounts{9, 9}, classCounts{9, 9}, 0, false},
+	} {
+		counts := requestCounts{tt.reads, tt.writes}
+		if got, ok := counts.worstShare(baseline); got != tt.want || ok != tt.ok {
+			t.Errorf("%s: %v, %v; want %v, %v", tt.name, got, ok, tt.want, tt.ok)
+		}
+	}
+}
+
+func TestTheGoodputThatAFailoverCostsIsNoCollapse(t *testing.T) {
+	for _, tt := range []struct {
+		method    int
+		goodput   float64
+		rescuedBy string
+		want      bool
+	}{
+		{CurrentMethod, 0.49, "", true},
+		{CurrentMethod, 0.5, "", false},
+		{CurrentMethod, 0.3, ByFailover, false},
+		{0, 0.3, ByFailover, true},
+	} {
+		cell := &cellState{method: tt.method}
+		trial := &cellTrial{Observation: Observation{Goodput: tt.goodput, RescuedBy: tt.rescuedBy}}
+		if got := cell.isCollapse(trial); got != tt.want {
+			t.Errorf("got %v for %+v", got, tt)
+		}
+	}
+}
