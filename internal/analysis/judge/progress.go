@@ -99,6 +99,9 @@ func (rec *record) shardProgress(
 		if gapLength < int64(hangThreshold) || p.Tried < minHangAttempts || rec.storeRanOutOfSpace(s) {
 			continue
 		}
+		if rec.wasTimelyElection(p) {
+			continue
+		}
 		if rec.wasDrainingBacklog(p) {
 			drained = p
 			continue
@@ -146,6 +149,19 @@ func (rec *record) shardProgress(
 			quantity.Time(longest.End-longest.Start), quantity.TimeOffset(longest.Start))
 	}
 	return longest
+}
+
+// wasTimelyElection reports whether a gap in the writes ended with a new leader, within the time that the store's own
+// timeouts allow. A follower that rejoins can cause such an election after its fault has healed.
+func (rec *record) wasTimelyElection(gap run.Progress) bool {
+	const margin = int64(time.Second) // for the clients and the observer to find the leader
+	writesResumed := gap.End < rec.loadEnd()
+	isTimely := gap.End-gap.Start <= rec.manifest.Target.FailoverTime
+
+	aroundEnd := run.Span{Start: gap.End - margin, End: gap.End + margin}
+	return writesResumed && isTimely && slices.ContainsFunc(rec.events, func(e run.Event) bool {
+		return e.Type == run.LeaderChanged && e.Node != "" && aroundEnd.Contains(e.T)
+	})
 }
 
 // A writeGapTracker tracks the longest time without an acknowledged write on one shard in a period.

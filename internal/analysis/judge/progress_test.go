@@ -3,8 +3,10 @@ package judge
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/kvserver/slots"
 )
@@ -200,4 +202,25 @@ func (r *fakeRun) extendLoad() {
 func (r *fakeRun) extendFault() {
 	r.event(run.FaultHealed).T = 11 * s
 	r.event(run.FaultHealVerified).T = 11*s + 200*ms
+}
+
+func TestAnElectionWithinTheStoresOwnTimeoutIsNoHang(t *testing.T) {
+	for _, tt := range []struct {
+		name                       string
+		failoverTime, elected, end int64
+		want                       string
+	}{
+		{"a timely election", 7 * s, 8*s - 100*ms, 8 * s, progressStalled},
+		{"a store with short timeouts", 6 * s, 8*s - 100*ms, 8 * s, progressHang},
+		{"a hang after the election", 20 * s, 6 * s, 8 * s, progressHang},
+		{"writes never resume", 20 * s, 10*s - 100*ms, 10 * s, progressHang},
+	} {
+		rec := newPassingJudgement(t).rec
+		rec.plan.Phases = []plan.Phase{{Name: "recovery", End: 10 * time.Second}}
+		rec.manifest.Target.FailoverTime = tt.failoverTime
+		rec.events = []run.Event{{T: tt.elected, Type: run.LeaderChanged, Node: "n2"}}
+
+		gap := writeGapTracker{longest: run.Progress{Start: s, End: tt.end, Tried: 100}, anyAck: true}
+		assertEqual(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write").Verdict, tt.want)
+	}
 }
