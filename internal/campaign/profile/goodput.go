@@ -33,7 +33,8 @@ func (c *requestCounts) worstShare(baseline requestCounts) (share float64, ok bo
 	var shares []float64
 	add := func(now, before classCounts) {
 		if now.offered >= minRequestsOfClass && before.inTime > 0 {
-			shares = append(shares, now.share()/before.share())
+			// A baseline can have more replies than requests, if it follows a backlog.
+			shares = append(shares, now.share()/min(before.share(), 1))
 		}
 	}
 	add(c.reads, baseline.reads)

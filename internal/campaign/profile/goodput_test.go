@@ -3,8 +3,8 @@ package profile
 import "testing"
 
 func TestGoodputIsThatOfTheReadsOrTheWritesWhicheverIsWorse(t *testing.T) {
-	// Half of the writes abort even without a fault.
-	baseline := requestCounts{reads: classCounts{80, 80}, writes: classCounts{80, 40}}
+	// Half of the writes abort even without a fault. Some replies are to earlier reads.
+	baseline := requestCounts{reads: classCounts{80, 88}, writes: classCounts{80, 40}}
 	for _, tt := range []struct {
 		name          string
 		reads, writes classCounts
