@@ -156,6 +156,18 @@ func TestOutageIsNoConnectionLimitAndIdleClientsCloseAfterIt(t *testing.T) {
 	})
 }
 
+func TestTimeoutsOfNewClientsAreNoConnectionLimitIfTheNodeIsSlowForAll(t *testing.T) {
+	for latency, wantLimit := range map[time.Duration]bool{330 * time.Millisecond: true, 340 * time.Millisecond: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &limitedServer{latency: latency, maxConns: 40, refuse: ignoreConnection}
+			rep := runPoolFor(t, newGrowingPool(t, s, 200), 3*time.Second)
+			if foundLimit := rep.Pool.Bound == run.LimitConnections; foundLimit != wantLimit {
+				t.Errorf("at a latency of %v, the bound is %q", latency, rep.Pool.Bound)
+			}
+		})
+	}
+}
+
 func TestOneSlowConnectDoesNotCloseTheIdleClients(t *testing.T) {
 	for _, tt := range []struct {
 		timedOut bool

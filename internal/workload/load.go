@@ -98,7 +98,9 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p.clients = make([]Client, spec.Load.PoolSize())
 	p.logs = make([]*history.Log, len(p.clients))
 	p.clientNumbers = make([]int, len(p.clients))
-	p.refusals = refusalDetector{established: make([]bool, len(p.clients)), nodes: map[string]nodeService{}}
+	p.refusals = refusalDetector{
+		timeout: spec.Load.Timeout, established: make([]bool, len(p.clients)), nodes: map[string]nodeService{},
+	}
 	// Leave room for the spare keys, which get the writes of keys whose reads are stale; see [versionTracker].
 	p.writtenBitmap = newKeyBitmap(2 * spec.Load.Keys)
 	p.audit = newLossAudit(spec, w.FinalRead)

@@ -50,7 +50,7 @@ func (c *caller) wasRefused(ctx context.Context, a *attempt) bool {
 	if a.slot < c.spec.Load.Clients || !c.mayBeRefusal(a.rep) {
 		return false
 	}
-	return errors.Is(a.rep.Err, ErrConnectionLimit) || c.refusals.confirm(ctx, a, c.spec.Load.Timeout)
+	return errors.Is(a.rep.Err, ErrConnectionLimit) || c.refusals.confirm(ctx, a)
 }
 
 // retireIfUnusable removes the client of an attempt from the pool if it has no connection and should not open one.
@@ -60,8 +60,7 @@ func (c *caller) retireIfUnusable(ctx context.Context, a *attempt) bool {
 	case errors.Is(a.rep.Err, ErrNotConnected):
 		c.handBack(a)
 	case c.wasRefused(ctx, a):
-		timedOut := a.ret-a.call > c.spec.Load.Timeout/2 && !errors.Is(a.rep.Err, ErrConnectionLimit)
-		c.dispatcher.noteRefusal(c.clock.Now(), timedOut)
+		c.dispatcher.noteRefusal(c.clock.Now(), c.refusals.timedOut(a))
 		c.handBack(a)
 	default:
 		return false
@@ -97,11 +96,14 @@ const (
 	// confirmingReplies is the number of further successes that show that a node is still serving its other clients.
 	confirmingReplies   = 8
 	confirmPollInterval = 5 * time.Millisecond
+	// roundTripsOfNewClient is what a first operation may need: a connect, a handshake and the request.
+	roundTripsOfNewClient = 3
 )
 
 // A refusalDetector recognizes the connection limit of a server that closes or ignores further connections without
 // saying why. Such a server fails its new clients while it serves all established ones. An outage fails both.
 type refusalDetector struct {
+	timeout time.Duration // of one operation
 	// established is set for the slots whose latest operation succeeded. Only the goroutine that has a client uses
 	// its entry.
 	established []bool
@@ -116,6 +118,8 @@ type nodeService struct {
 	successes    int
 	since        time.Duration // the time of the first success
 	lastAdmitted time.Duration // the latest call time of a success that established a client
+	// lastSlowReply is the time of the latest success that was so slow that a new client might have timed out instead.
+	lastSlowReply time.Duration
 }
 
 // noteOutcome takes the outcome of every recorded attempt.
@@ -139,21 +143,30 @@ func (r *refusalDetector) noteOutcome(a *attempt, served bool) {
 	if !wasEstablished {
 		n.lastAdmitted = max(n.lastAdmitted, a.call)
 	}
+	if roundTripsOfNewClient*(a.ret-a.call) > r.timeout {
+		n.lastSlowReply = a.ret
+	}
 	n.successes++
 	r.nodes[a.rep.Node] = n
 }
 
+// timedOut reports whether a failed attempt waited in vain, instead of being turned away.
+func (r *refusalDetector) timedOut(a *attempt) bool {
+	return a.ret-a.call > r.timeout/2 && !errors.Is(a.rep.Err, ErrConnectionLimit)
+}
+
 // confirm reports whether a connection limit explains a failed attempt. It waits for the replies to other clients, for
-// at most timeout.
-func (r *refusalDetector) confirm(ctx context.Context, a *attempt, timeout time.Duration) bool {
+// at most one timeout.
+func (r *refusalDetector) confirm(ctx context.Context, a *attempt) bool {
 	before := r.serviceOf(a.rep.Node)
-	if r.established[a.slot] || !before.singlesOut(a) {
+	nodeIsMerelySlow := r.timedOut(a) && before.lastSlowReply > a.call
+	if r.established[a.slot] || nodeIsMerelySlow || !before.singlesOut(a) {
 		return false
 	}
 
 	r.deciding.Add(1)
 	defer r.deciding.Add(-1)
-	for end := time.Now().Add(timeout); ; {
+	for end := time.Now().Add(r.timeout); ; {
 		isOver := sleepUntil(ctx, time.Now().Add(confirmPollInterval)) != nil || time.Now().After(end)
 		now := r.serviceOf(a.rep.Node)
 		if !now.singlesOut(a) {
