@@ -154,11 +154,13 @@ func (rec *record) shardProgress(
 // wasTimelyElection reports whether a gap in the writes ended with a new leader, within the time that the store's own
 // timeouts allow. A follower that rejoins can cause such an election after its fault has healed.
 func (rec *record) wasTimelyElection(gap run.Progress) bool {
-	const margin = int64(time.Second) // for the clients and the observer to find the leader
 	writesResumed := gap.End < rec.loadEnd()
 	isTimely := gap.End-gap.Start <= rec.manifest.Target.FailoverTime
 
-	aroundEnd := run.Span{Start: gap.End - margin, End: gap.End + margin}
+	// What remains of the gap after the election must be too short for a hang. The clients may also find the leader
+	// before the observer does.
+	const observerDelay = int64(time.Second)
+	aroundEnd := run.Span{Start: gap.End - int64(hangThreshold), End: gap.End + observerDelay}
 	return writesResumed && isTimely && slices.ContainsFunc(rec.events, func(e run.Event) bool {
 		return e.Type == run.LeaderChanged && e.Node != "" && aroundEnd.Contains(e.T)
 	})

@@ -212,7 +212,10 @@ func TestAnElectionWithinTheStoresOwnTimeoutIsNoHang(t *testing.T) {
 	}{
 		{"a timely election", 7 * s, 8*s - 100*ms, 8 * s, progressStalled},
 		{"a store with short timeouts", 6 * s, 8*s - 100*ms, 8 * s, progressHang},
-		{"a hang after the election", 20 * s, 6 * s, 8 * s, progressHang},
+		{"the clients reconnect slowly", 20 * s, 3100 * ms, 8 * s, progressStalled},
+		{"a hang after the election", 20 * s, 2900 * ms, 8 * s, progressHang},
+		{"the observer is late", 20 * s, 8900 * ms, 8 * s, progressStalled},
+		{"an unrelated election", 20 * s, 9100 * ms, 8 * s, progressHang},
 		{"writes never resume", 20 * s, 10*s - 100*ms, 10 * s, progressHang},
 	} {
 		rec := newPassingJudgement(t).rec
