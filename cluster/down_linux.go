@@ -32,6 +32,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	for _, n := range c.allNodes {
 		n.sandbox.thaw(ctx)
 	}
+	c.flushLogs(ctx)
 	for _, n := range c.allNodes {
 		if n.sandbox.init != nil {
 			_ = n.sandbox.init.Process.Kill() // this kills every process in init's PID namespace

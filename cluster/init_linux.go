@@ -189,6 +189,10 @@ func (in *initProcess) handle(req request) (response, error) {
 		return response{}, in.disk.setRules(req.Rules)
 	case verbTrapRules:
 		return response{}, in.trap.setRules(*req.Rules)
+	case verbFlushLogs:
+		in.stdout.flush()
+		in.stderr.flush()
+		return response{}, nil
 	case verbTrapStats:
 		if len(in.spec.TrappedOps) == 0 {
 			return response{}, errNoSeccompFilter

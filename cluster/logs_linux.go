@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -14,6 +15,22 @@ import (
 func (n *Node) log() nodelog.Log { return nodelog.Log{FS: os.DirFS(n.dir), Dir: "."} }
 
 func (n *Node) logSizes() nodelog.Position { return n.log().End() }
+
+// flushLogs has each sandbox copy its target's pending output to the log files. Killing the sandbox would lose it.
+func (c *Cluster) flushLogs(ctx context.Context) {
+	const timeout = time.Second // a sandbox that hangs must not hold up the teardown
+	ctx, done := context.WithTimeout(ctx, timeout)
+
+	go func() {
+		defer done()
+		for _, n := range c.allNodes {
+			if n.Running() {
+				_ = n.sendRequest(ctx, "flush the logs", request{Verb: verbFlushLogs}) // the sandbox may be gone
+			}
+		}
+	}()
+	<-ctx.Done()
+}
 
 // exitReasonFromLog returns the log line that explains why the process exited, or "" if no line seems to explain it.
 func (n *Node) exitReasonFromLog(t *targetProcess) string {

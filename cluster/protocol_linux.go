@@ -59,6 +59,7 @@ const (
 	verbDiskHolds         verb = "holds"   // return how long the latest file operations were delayed
 	verbTrapRules         verb = "trap"    // replace the fault rules for intercepted system calls
 	verbTrapStats         verb = "trapped" // return how many intercepted calls the fault rules affected
+	verbFlushLogs         verb = "flush"   // copy the target's pending output to its log files
 	verbStartSidecar      verb = "beside"  // start another program outside the node's cgroup
 	verbKillSidecar       verb = "kill"    // kill a program that verbStartSidecar started
 	verbExec              verb = "exec"    // run a one-off command in the node's cgroup; the response is sent when it exits
