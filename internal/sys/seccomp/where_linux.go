@@ -1,10 +1,13 @@
 package seccomp
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -49,17 +52,38 @@ func (c Call) FileLink() string {
 		return fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[0]))
 	}
 
-	mappings, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", c.TID)) // the caller may have been killed
-	for line := range strings.Lines(string(mappings)) {
-		var start, end uint64
-		var permissions string
-		_, err := fmt.Sscanf(line, "%x-%x %s", &start, &end, &permissions)
-		isShared := err == nil && strings.HasSuffix(permissions, "s")
-		if isShared && start <= c.Args[0] && c.Args[0] < end {
-			return fmt.Sprintf("/proc/%d/map_files/%x-%x", c.TID, start, end)
+	maps, err := os.Open(fmt.Sprintf("/proc/%d/maps", c.TID))
+	if err != nil { // the caller has been killed
+		return ""
+	}
+	defer maps.Close()
+
+	start, end, found := sharedMappingAt(maps, c.Args[0])
+	if !found {
+		return ""
+	}
+	return fmt.Sprintf("/proc/%d/map_files/%x-%x", c.TID, start, end)
+}
+
+// sharedMappingAt finds the shared mapping that has an address in the text of /proc/PID/maps. It runs for each msync,
+// and a process can have thousands of mappings, so it reads and parses no more than it must.
+func sharedMappingAt(maps io.Reader, address uint64) (start, end uint64, found bool) {
+	const sharedFlagOffset = 3 // in permissions such as "rw-s"
+	for lines := bufio.NewScanner(maps); lines.Scan(); {
+		addresses, rest, _ := bytes.Cut(lines.Bytes(), []byte(" "))
+		if len(rest) <= sharedFlagOffset || rest[sharedFlagOffset] != 's' {
+			continue
+		}
+
+		startText, endText, _ := strings.Cut(string(addresses), "-")
+		start, startErr := strconv.ParseUint(startText, 16, 64)
+		end, endErr := strconv.ParseUint(endText, 16, 64)
+		isValid := startErr == nil && endErr == nil
+		if isValid && start <= address && address < end {
+			return start, end, true
 		}
 	}
-	return ""
+	return 0, 0, false
 }
 
 // FilePath returns the path of the file that the call operates on, as the calling thread sees it, or a name such as
