@@ -164,6 +164,9 @@ func targetMain(args []string) int {
 			switch words[0] {
 			case "status":
 				fmt.Fprintln(c, state)
+			case "log":
+				_, err := fmt.Fprintln(os.Stderr, words[1])
+				fmt.Fprintln(c, err)
 			case "inspect":
 				b, _ := json.Marshal(inspectSandbox(words[1:]))
 				fmt.Fprintln(c, string(b))
