@@ -17,6 +17,7 @@ func startThreads() {
 	for range spareThreads {
 		done.Go(func() {
 			runtime.LockOSThread() // occupy a thread until every goroutine has its own
+			touchSignalStack()
 			all.Done()
 			all.Wait()
 			runtime.UnlockOSThread()

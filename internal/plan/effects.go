@@ -35,6 +35,8 @@ const (
 	StarvesProcess                     // a process runs short of CPU time or memory
 	ExhaustsMemory                     // the fault itself uses up a node's memory, which can cause an OOM kill
 
+	BlocksAllocations // a node gets no more memory, but is not killed for that
+
 	FailsFileOps      // file operations return errors
 	LosesUnsyncedData // a node loses writes that it had not synced
 	LosesSyncedData   // a node gets an empty or outdated disk

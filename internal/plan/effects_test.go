@@ -28,8 +28,12 @@ func TestEveryKindDeclaresItsSubsystemAndEffects(t *testing.T) {
 		{"disk.torn power.loss", SubsystemDisk, EndsProcess | LosesUnsyncedData | DropsConnections | LoadsHostDisk},
 		{"memory.limit", SubsystemMemory, StallsProcess | StarvesProcess | LoadsHostCPU | LoadsHostDisk},
 		{
-			"memory.pressure memory.stall", SubsystemMemory,
+			"memory.pressure", SubsystemMemory,
 			StallsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk,
+		},
+		{
+			"memory.stall", SubsystemMemory,
+			StallsProcess | StarvesProcess | ExhaustsMemory | BlocksAllocations | LoadsHostCPU | LoadsHostDisk,
 		},
 		{"memory.oom", SubsystemMemory, EndsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk},
 		{"gc.pause", SubsystemProcess, StallsProcess | LoadsHostCPU},

@@ -67,7 +67,8 @@ var memoryKinds = []Kind{
 	{
 		Name: "memory.stall", Doc: "stall a node whenever it allocates memory",
 		Subsystem: SubsystemMemory,
-		Effects:   always(StallsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk),
+		Effects: always(StallsProcess | StarvesProcess | ExhaustsMemory | BlocksAllocations |
+			LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup1", "cgroup2"},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node already uses, so that further " +
 			"allocations block. With cgroup v1 (memory.oom_control), they block exactly until the stall ends. " +
@@ -76,8 +77,8 @@ var memoryKinds = []Kind{
 			"15%.\n" +
 			"\n" +
 			"With cgroup v1, memory that the kernel itself allocates for the node is refused during a stall. A " +
-			"program that starts a thread at that moment may therefore crash, and the result reports its exit. " +
-			"kvserver avoids this by starting its threads in advance",
+			"program that starts a thread, maps memory or gets a signal at that moment may therefore crash, which " +
+			"makes the run inconclusive",
 		Probe: "A process in the node's cgroup allocates memory during each stall, and reports how long it had to " +
 			"wait. To see whether the node itself stalled, brownout pings it or inspects its threads",
 		SelectorForm: OnNodes, Instant: true, Params: []Param{

@@ -10,9 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-// findOOMKills returns findings for two OOM kills. declared is the first kill at a memory limit that the scenario sets,
-// which fails the run. outside is the first kill caused from outside the run, which makes the run inconclusive. A kill
-// during a fault that itself consumes the memory is ignored.
+// findOOMKills returns two findings for processes that ended for lack of memory. declared is the first kill at a memory
+// limit that the scenario sets, which fails the run. outside is one that the host or a fault's provider caused, which
+// makes the run inconclusive. An OOM kill during a fault that itself consumes the memory is ignored.
 func (j *judgement) findOOMKills() (declared, outside finding) {
 	exhaustsMemory := func(f run.Fault) bool { return effectsOf(f).Any(plan.ExhaustsMemory) }
 	limitsMemory := func(f run.Fault) bool { return plan.SubsystemOf(f.Kind) == plan.SubsystemMemory }
@@ -23,10 +23,7 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 		}
 		d, _ := run.Unpack[run.OOMData](e) // the event was validated when it was read
 		active := func(matches func(run.Fault) bool) int {
-			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
-				return matches(f) && slices.Contains(f.Site().Nodes, e.Node) &&
-					f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
-			})
+			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool { return matches(f) && wasActiveAt(f, e) })
 		}
 		when := "at " + quantity.TimeOffset(e.T)
 		if e.T <= 0 {
@@ -54,5 +51,29 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 				e.Node, float64(d.Limit)/(1<<20), source, when, victim) + j.restartHint(e)})
 		}
 	}
-	return declared, outside
+	return declared, cmp.Or(outside, j.findCrashWithoutKernelMemory())
+}
+
+// findCrashWithoutKernelMemory returns a finding if the first node crashed while cgroup v1 blocked its allocations. The
+// kernel's own allocations for the node then fail instead of waiting, so even the delivery of a signal can kill it.
+func (j *judgement) findCrashWithoutKernelMemory() finding {
+	exit := j.rec.testbed.firstFailure
+	if exit == nil || exit.Type != run.NodeExited {
+		return finding{}
+	}
+
+	for _, f := range j.res.Faults {
+		refusesKernelMemory := effectsOf(f).Any(plan.BlocksAllocations) && f.Provider == "cgroup1"
+		if refusesKernelMemory && wasActiveAt(f, *exit) {
+			caveat := fmt.Sprintf("%s %s can crash a correct program on a host with cgroup v1", f.ID, f.Kind)
+			return finding{run.NodeEnded, run.WithCaveat(describeUnexpectedExit(*exit), caveat)}
+		}
+	}
+	return finding{}
+}
+
+// wasActiveAt reports whether a fault was active on an event's node at about the time of the event.
+func wasActiveAt(f run.Fault, e run.Event) bool {
+	isOnNode := slices.Contains(f.Site().Nodes, e.Node)
+	return isOnNode && f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
 }

@@ -97,3 +97,24 @@ func TestOOMKillBelowNodesLimitIsBlamedOnHost(t *testing.T) {
 		assertEqual(t, tt.name, []finding{declared, outside}, []finding{{}, {run.NodeEnded, why}})
 	}
 }
+
+func TestCrashIsNotBlamedOnTheStoreIfTheKernelWasRefusedMemory(t *testing.T) {
+	for _, tt := range []struct {
+		name, kind, provider, node string
+		wantBlame                  bool
+	}{
+		{"a stall by cgroup v1", "memory.stall", "cgroup1", "n1", false},
+		{"a stall by cgroup v2", "memory.stall", "cgroup2", "n1", true},
+		{"a stall of another node", "memory.stall", "cgroup1", "n2", true},
+		{"another memory fault", "memory.pressure", "cgroup1", "n1", true},
+	} {
+		fault := run.Fault{Kind: tt.kind, Provider: tt.provider, Nodes: []string{tt.node}, Start: 4 * s, End: 6 * s}
+		j := &judgement{rec: &record{}, res: &run.Result{Faults: []run.Fault{fault}}}
+		j.rec.testbed.firstFailure = &run.Event{
+			T: 5 * s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Signal: "SIGSEGV"}),
+		}
+
+		assertEqual(t, tt.name, j.findNodeCrash().why != "", tt.wantBlame)
+		assertEqual(t, tt.name+": never a pass", j.findRunProblem().reason, run.NodeEnded)
+	}
+}
