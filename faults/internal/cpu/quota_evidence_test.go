@@ -104,6 +104,7 @@ func TestQuotaIsVerifiedByTheKernelsCounters(t *testing.T) {
 		{"set over 1% lower", underQuota(20, 1000*ms, 1, readBack(19799*us, 100*ms)), wrong},
 		{"set with another period", underQuota(20, 1000*ms, 1, readBack(10*ms, 50*ms)), wrong},
 		{"set by another fault", underQuota(20, 1000*ms, 1, readBack(10*ms, 100*ms), otherQuota), hidden},
+		{"another fault's quota is higher", underQuota(20, 1000*ms, 1, otherQuota), yes},
 		{"not set", underQuota(20, 5000*ms, 0, byFreezer), above},
 		{"not set and not needed", underQuota(20, 1400*ms, 0, byFreezer, peak(19)), noEffect},
 		{"the processes left the controller", underQuota(20, 1400*ms, 0, peak(19), escaped), above},
@@ -132,6 +133,23 @@ func TestQuotaIsVerifiedByTheKernelsCounters(t *testing.T) {
 	}
 }
 
+func TestMeasuredQuotaIsTheUsageOnlyIfTheNodeWantedMore(t *testing.T) {
+	busyLoop := func(s *quotaSample) { s.HasBusyLoop = true }
+	for _, tt := range []struct {
+		name string
+		node quotaSample
+		want float64
+	}{
+		{"rarely throttled", underQuota(20, 1800*ms, 5), 20},
+		{"saturated", underQuota(20, 1800*ms, 100), 18},
+		{"a busy loop", underQuota(20, 1800*ms, 5, busyLoop), 18},
+	} {
+		if got := fault.Round1(tt.node.measuredQuota()); got != tt.want {
+			t.Errorf("%s: %v%%, want %v%%", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestQuotaReadingCombinesTheNodes(t *testing.T) {
 	nodes := []quotaSample{underQuota(20, 2100*ms, 100), underQuota(40, 900*ms, 2)}
 	want := evidencetest.Want{
@@ -155,7 +173,12 @@ func TestQuotaIsHealedIfNeitherTheKernelNorAFreezerEnforcesIt(t *testing.T) {
 		node quotaSample
 		want evidencetest.Want
 	}{
-		{"gone", healed, yes},
+		{
+			"gone", underQuota(20, 3000*ms, 0, byFreezer),
+			evidencetest.Want{
+				Verdict: evidencetest.Yes, Values: map[string]any{"percent": 30.0, "throttled_periods": int64(0)},
+			},
+		},
 		{"still set", underQuota(20, ms, 0), no("still has a CPU quota of 20ms")},
 		{"only raised", underQuota(20, ms, 0, readBack(90*ms, 100*ms)), no("still has a CPU quota of 90ms")},
 		{"another fault's quota", underQuota(20, ms, 5, otherQuota), yes},
@@ -223,7 +246,7 @@ func TestRaisedQuotaIsVerifiedWithinItsTolerance(t *testing.T) {
 		want          evidencetest.Want
 	}{
 		{"no effect", true, 20, no("gets 20% of a CPU (requested 50%)")},
-		{"a tenth below the new quota", true, 45, yes},
+		{"a tenth below the new quota", true, 45, evidencetest.Want{Verdict: evidencetest.Yes, Why: "quota is now 45"}},
 		{"over a tenth below the new quota", true, 44.99, no("gets 44.99%")},
 		{"3 points above a freezer's old quota", false, 23, yes},
 		{"under 3 points above a freezer's old quota", false, 22.99, no("gets 22.99%")},
@@ -251,4 +274,10 @@ func TestRaisedQuotaReadingHasTheLowestQuota(t *testing.T) {
 
 	reading, answer, err := judgeRaisedQuota(nodes, nil)
 	want.Check(t, reading, answer, err)
+}
+
+func TestFreezerQuotaIsNotRaisedWhileItThrottlesAtTheOldUsage(t *testing.T) {
+	node := raisedQuotaSample{OldPercent: 20, Percent: 20, Activity: cpuActivity{Periods: 5, ThrottledPeriods: 1}}
+	reading, answer, err := judgeRaisedQuota([]raisedQuotaSample{node}, nil)
+	no("gets 20%").Check(t, reading, answer, err)
 }

@@ -54,11 +54,14 @@ func TestLockHoldIsVerifiedByTheNodesOwnRequests(t *testing.T) {
 		},
 		{"even shorter", usedLock(writesHeld(20, 1300*us-1)), wrong},
 		{"under four longer holds", usedLock(writesHeld(19, 2*ms)), unknown(run.CauseTooShort, "19 times")},
+		{"another node has too few", append(usedLock(writesHeld(20, 2*ms)), usedLock(writesHeld(4, 0))...), yes("")},
 	})
 }
 
 func TestLockConvoyIsVerifiedByItsTasksAndTheNodesOwnWaits(t *testing.T) {
 	asRequested := tasksHeld(40, 50*ms, 25*ms)
+	onlyTasks := kvserver.Locks{TaskHold: metric(40, 50*ms)}
+	longestWaits := func(u *lockUsage) { u.Locks.ApplyWait.MaxNS, u.Locks.ReadWait.MaxNS = 7, 9 }
 	gap := func(d time.Duration) func(*lockUsage) { return func(u *lockUsage) { u.LongestTaskGap = d } }
 	idle := func(u *lockUsage) { u.Baseline = kvserver.Locks{} }
 
@@ -67,8 +70,24 @@ func TestLockConvoyIsVerifiedByItsTasksAndTheNodesOwnWaits(t *testing.T) {
 			"as requested", usedLock(asRequested),
 			yes("held for 100ms (requested 100ms) in 20 periods").with(values{"wait_ns": int64(1250 * us), "n": 20}),
 		},
+		{
+			"only the first node waited", append(usedLock(asRequested), usedLock(tasksHeld(40, 50*ms, 0))...),
+			yes(""),
+		},
+		{
+			"only the last node is idle", append(usedLock(tasksHeld(40, 50*ms, 0)), usedLock(onlyTasks, idle)...),
+			no("no request").because(run.CauseNoAffectedCall),
+		},
+		{
+			"the longest waits", usedLock(tasksHeld(40, 55*ms, 25*ms), longestWaits),
+			yes("").with(values{
+				"asked_ns": int64(100 * ms), "p50_ns": int64(110 * ms), "max_ns": int64(7), "read_max_ns": int64(9),
+			}),
+		},
+		{"the first rounds", usedLock(tasksHeld(4, 50*ms, 25*ms), elapsed(400*ms)), yes("in 2 periods")},
+		{"another fault without effect", usedLock(asRequested, withOtherFault), yes("")},
 		{"too little wait", usedLock(tasksHeld(40, 50*ms, 25*ms-1)), no("no request").because(run.CauseNoAffectedCall)},
-		{"an idle node", usedLock(kvserver.Locks{TaskHold: metric(40, 50*ms)}, idle), yes("total lock wait 0s")},
+		{"an idle node", usedLock(onlyTasks, idle), yes("total lock wait 0s")},
 		{"10% short", usedLock(tasksHeld(40, 45*ms, 25*ms)), yes("")},
 		{"over 10% short", usedLock(tasksHeld(40, 45*ms-1, 25*ms)), no("tolerance")},
 		{"40% long", usedLock(tasksHeld(40, 70*ms, 25*ms)), yes("")},
@@ -87,11 +106,16 @@ func TestLockConvoyIsVerifiedByItsTasksAndTheNodesOwnWaits(t *testing.T) {
 
 func TestLockFaultIsHealedOnceTheNodesOwnRequestsShowIt(t *testing.T) {
 	type samples = lockUsageHealSamples
+	withWrites := func(u *lockUsage) { u.Writes = metric(3, ms) }
 	checkRows(t, judgeLockUsageHeal, []row[samples]{
 		{"half of the hold", samples{hold(20 * ms), usedLock(writesHeld(5, 10*ms))}, yes("n=5")},
 		{"over half of the hold", samples{hold(20 * ms), usedLock(writesHeld(5, 10*ms+1))}, no("is still 10ms")},
 		{"no request", samples{hold(20 * ms), usedLock(kvserver.Locks{})}, no("no request")},
-		{"no task", samples{convoy(ms), usedLock(tasksHeld(0, 0, 0))}, yes("")},
+		{
+			"no task",
+			samples{convoy(ms), usedLock(tasksHeld(0, 0, 0), withWrites)},
+			yes("").with(values{"write_p50_ns": int64(ms), "hold_ns": int64(us), "wait_ns": int64(100 * us), "n": 1}),
+		},
 		{"a task", samples{convoy(ms), usedLock(tasksHeld(1, ms, 0))}, no("tasks still took")},
 		{"another convoy's task", samples{convoy(ms), usedLock(tasksHeld(1, ms, 0), withOtherFault)}, yes("")},
 	})
@@ -107,5 +131,25 @@ func TestLockUsageSkipsARestartAndTracksGapsBetweenTasks(t *testing.T) {
 	}
 	if u.Elapsed != 40 || u.Locks.TaskHold != metric(3, ms) || u.LongestTaskGap != 20 {
 		t.Errorf("got %+v, want 3 tasks in 40ns with a gap of 20ns", u)
+	}
+}
+
+func TestLockUsageIsTheGrowthOfEachMetric(t *testing.T) {
+	after := func(n int64) kvserver.Metrics {
+		return kvserver.Metrics{
+			UptimeNS: n, Commit: metric(n, 1), ReadWait: metric(n, 2),
+			Locks: kvserver.Locks{
+				Shards: 4, ApplyWait: metric(n, 3), ApplyHold: metric(n, 4), ReadWait: metric(n, 5),
+				ReadHold: metric(n, 6), TaskHold: kvserver.Latency{Count: n, MaxNS: 7},
+			},
+		}
+	}
+	var got lockUsage
+	got.add(after(10), after(13))
+
+	growth := after(3)
+	want := lockUsage{Elapsed: 3, RaftGroups: 1, Locks: growth.Locks, Writes: growth.Commit, Reads: growth.ReadWait}
+	if got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

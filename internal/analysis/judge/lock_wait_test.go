@@ -1,17 +1,21 @@
 package judge
 
 import (
+	"slices"
 	"testing"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
-func TestLockWaitExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
-	queue := func(maxWait int64, share, busy float64) map[string]any {
-		return map[string]any{
-			run.LockWaitKey: ms, run.MaxLockWaitKey: maxWait, run.LockWaitShareKey: share, run.LockBusyKey: busy,
-		}
+func lockQueueValues(maxWait int64, share, busy float64) map[string]any {
+	return map[string]any{
+		run.LockWaitKey: ms, run.MaxLockWaitKey: maxWait, run.LockWaitShareKey: share, run.LockBusyKey: busy,
 	}
+}
+
+func TestLockWaitExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
+	queue := lockQueueValues
 	const limit = "p50 in recovery < 5ms" // the puts take 10 ms
 	for _, tt := range []struct {
 		name, expect string
@@ -39,5 +43,36 @@ func TestLockWaitExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
 		if j.res.Reason != tt.want {
 			t.Errorf("%s: %s (%s), want %s", tt.name, j.res.Reason, j.res.Why, tt.want)
 		}
+	}
+}
+
+func TestLockWaitExcusesLostRequestsOnlyIfTheyTimedOutInItsQueue(t *testing.T) {
+	const noErrors, throughput = "errors in recovery = 0", "throughput in recovery > 80/s"
+	timedOut := func(due int64) history.Op { return onTimeOp(history.Put, history.Unknown, due, due+s) }
+	rejected := func(due int64) history.Op { return onTimeOp(history.Put, history.Fail, due, due+s) }
+
+	for _, tt := range []struct {
+		name, expect string
+		lost         func(due int64) history.Op
+		measured     map[string]any
+		want         run.Reason
+	}{
+		{"timeouts, mostly in the queue", noErrors, timedOut, lockQueueValues(ms, 51, 10), run.DelayExceeded},
+		{"timeouts, half in the queue", noErrors, timedOut, lockQueueValues(ms, 50, 10), ""},
+		{"errors of the store", noErrors, rejected, lockQueueValues(ms, 90, 100), ""},
+		{"throughput at a saturated lock", throughput, timedOut, lockQueueValues(ms, 10, 80), run.DelayExceeded},
+		{"throughput at a lock with idle time", throughput, timedOut, lockQueueValues(ms, 10, 79), ""},
+	} {
+		ops := slices.Concat(okPutsEvery10ms(0, 5*s, ms), okPutsEvery10ms(6500*ms, 8*s, ms))
+		for due := 5 * s; due < 6500*ms; due += 10 * ms {
+			ops = append(ops, tt.lost(due))
+		}
+		j := newSmallJudgement(newSmallRecord(t, ops...))
+		withRecordedEvent(run.Event{T: 4 * s, Type: run.FaultFired, Fault: "f1"})(j)
+		withHealedFault("disk.delay", run.EffectVerified, tt.measured)(j)
+		j.res.Faults[0].Start = 4 * s
+		j.res.Faults[0].End = 8 * s
+
+		assertEqual(t, tt.name, j.lockWaitExcuse(parsedExpectationOf(t, tt.expect), run.Fail).reason, tt.want)
 	}
 }

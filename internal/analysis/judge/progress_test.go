@@ -227,3 +227,21 @@ func TestAnElectionWithinTheStoresOwnTimeoutIsNoHang(t *testing.T) {
 		assertEqual(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write").Verdict, tt.want)
 	}
 }
+
+func TestOnlyANewLeaderEndsAnElection(t *testing.T) {
+	for _, tt := range []struct {
+		event run.Event
+		want  bool
+	}{
+		{run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n2"}, true},
+		{run.Event{T: 7 * s, Type: run.LeaderChanged}, false},
+		{run.Event{T: 7 * s, Type: run.NodeReady, Node: "n2"}, false},
+	} {
+		rec := newSmallRecord(t)
+		rec.manifest.Target.FailoverTime = 20 * s
+		rec.events = []run.Event{tt.event}
+		if got := rec.wasTimelyElection(run.Progress{Start: s, End: 7 * s}); got != tt.want {
+			t.Errorf("%+v: got %v", tt.event, got)
+		}
+	}
+}

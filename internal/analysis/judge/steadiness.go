@@ -15,11 +15,8 @@ func (j *judgement) unsteadyBaselineReason() string {
 		return "the run has no baseline phase"
 	}
 
-	// The event log records the time 0 as 1 ns, which would make a baseline of the minimum length too short.
-	if b.Start == 1 {
-		b.Start = 0
-	}
-	// So would a load that ends with its last reply, just before its planned end.
+	// A baseline of the minimum length is recorded as slightly shorter: the event log has 1 ns for the time 0, and a
+	// load ends with its last reply.
 	if missing := stats.MinSteadyTime - (b.End - b.Start); missing > 0 && missing < stats.MinSteadyTime/10 {
 		b.Start -= missing
 	}

@@ -21,3 +21,15 @@ func TestBaselineThatEndsWithItsLastReplyIsLongEnough(t *testing.T) {
 		}
 	}
 }
+
+func TestBaselineIsNotUnsteadyBecauseSummariesSpanItsEdges(t *testing.T) {
+	var ops []history.Op
+	for number := 1; number <= 4; number++ {
+		ops = append(ops, summaryOps(number, 40, okPutAt(0, ms))...)
+	}
+	rec := newSmallRecord(t, ops...)
+	rec.testbed.tool = &run.Tool{Source: run.FromIntervals}
+
+	j := &judgement{rec: rec, res: &run.Result{Phases: []run.Phase{{Name: "baseline", Start: s, End: 2 * s}}}}
+	assertEqual(t, "reason", j.unsteadyBaselineReason(), "")
+}

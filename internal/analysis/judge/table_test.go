@@ -193,6 +193,7 @@ func TestDroppedRequestsFailAnExpectationOnlyIfTheStoreWouldHaveMissedThem(t *te
 	}{
 		{paused, "p95 in run < 100ms", run.ExpectationMissed, "more than 3s in run (n=550, 147 dropped"},
 		{paused, "mean in run < 100ms", run.ExpectationMissed, "147 dropped"},
+		{paused, "mean in run < 10s", run.AllChecksPassed, ""},
 		{paused, "errors in run < 5%", run.ExpectationMissed, "150 errors of 550"},
 		{paused, "p95 in run < 10s", run.LoadNotSent, "more than 3s"},
 		{paused, "p50 in run < 100ms", run.AllChecksPassed, ""},

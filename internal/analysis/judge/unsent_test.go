@@ -121,3 +121,40 @@ func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T
 		assertEqual(t, tt.name, got, tt.want)
 	}
 }
+
+func TestDroppedRequestIsEstimatedFromTheLinkIfThatWasTimed(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		tool           *run.Tool
+		latency        int64
+		isClientsFault bool
+	}{
+		{"no report", nil, 5 * ms, true},
+		{"the tool's own requests were quick", &run.Tool{}, 5 * ms, true},
+		{"the link shows a stall", &run.Tool{LinkLatency: true}, 3 * s, false},
+	} {
+		drop := toolDropAt(2 * s)
+		rec := newSmallRecord(t, okPutAt(s, 5*ms), drop)
+		rec.backgroundOps.Add(new(okPutAt(s, 3*s)))
+		rec.testbed.tool = tt.tool
+
+		assertEqual(t, tt.name, rec.failedByClientWait(&drop), tt.isClientsFault)
+		rec.assumeSentOnTime(&drop)
+		assertEqual(t, tt.name+": latency", drop.Return-drop.Due, tt.latency)
+	}
+}
+
+func TestDroppedRequestHasNoServiceTime(t *testing.T) {
+	rec := newSmallRecord(t, okPutAt(s, ms), toolDropAt(2*s))
+	times := rec.latencies(metric.Ops{Kind: allKinds}, true, []run.Span{{End: 4 * s}})
+	assertEqual(t, "service times", slices.Collect(times), []int64{ms})
+}
+
+func TestOperationWithoutAKeyBelongsToAShardOnlyInABound(t *testing.T) {
+	rec := newSmallRecord(t)
+	oneShard := metric.Ops{Kind: allKinds, Shard: "1"}
+	assertEqual(t, "as recorded", rec.opFilter(oneShard)(&history.Op{}), false)
+
+	rec.assumeSuccessSpans = []run.Span{{End: s}}
+	assertEqual(t, "in a bound", rec.opFilter(oneShard)(&history.Op{}), true)
+}

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 
 	"brownout/internal/history"
@@ -455,4 +456,38 @@ func TestMetricValueIsPrintedWithAReadableUnit(t *testing.T) {
 	if got := (Metric{Name: LeaderChanges}).FormatOpCount(1); got != "1 operation" {
 		t.Errorf("one operation of no kind is shown as %q", got)
 	}
+}
+
+func TestRequestsThatALoadToolDroppedAreNamedWhereTheyCount(t *testing.T) {
+	src := newRunWithOneFault()
+	src.ToolDropped = true
+	src.Count = countsOf(Counts{OK: 2, Fail: 1, Dropped: 1})
+
+	for _, tt := range []struct {
+		query                 string
+		isNamed, setByDropped bool
+	}{
+		{"errors", true, false},
+		{"fails", true, false},
+		{"unknown", false, false},
+		{"p50", true, false},
+		{"max", true, true},
+	} {
+		got := mustParse(t, tt.query).Measure(src, SamplePolicy{})
+		isNamed := strings.Contains(got.Text, "1 dropped by the load tool")
+		if isNamed != tt.isNamed || got.SetByDropped != tt.setByDropped {
+			t.Errorf("got %+v, want %+v", got, tt)
+		}
+	}
+	if n := (Metric{Service: true}).countDropped(src, nil); n != 0 {
+		t.Errorf("%d dropped requests have a service time", n)
+	}
+}
+
+func TestRecoveryIsNotMeasuredAgainstABaselineWithoutASummary(t *testing.T) {
+	checkMeasurements(t, []measureCase{{
+		query:  "time_to_recover(f1)",
+		change: func(s *Source) { s.LacksSummary = func([]run.Span) bool { return true } },
+		want:   newMeasurementWithoutSummary("in baseline"),
+	}})
 }

@@ -89,6 +89,7 @@ func TestSummaryBelongsOnlyToAPeriodThatContainsIt(t *testing.T) {
 		assertEqual(t, tt.name,
 			[]int64{length, all.Counts.OK, all.Completed, all.Counts.Errors(), bound.Counts.Errors()},
 			[]int64{tt.length, tt.ok, tt.ok, tt.errors, tt.edgeErrors})
+		assertEqual(t, tt.name+": successes in the bound", bound.Counts.OK, tt.ok)
 		assertEqual(t, tt.name+": not measured", load.Summaries.NoneWithin([]run.Span{period}), tt.length == 0)
 	}
 }
@@ -121,9 +122,55 @@ func TestDroppedRequestWouldHaveEndedLikeItsNeighbours(t *testing.T) {
 		{"an outage", []history.Op{sent(unknown, 990, 50), sent(unknown, 1040, 50)}, unknown, 50},
 		{"an outage that has ended", []history.Op{sent(unknown, 990, 50), sent(ok, 1040, 1)}, ok, 41},
 		{"an outage to the end", []history.Op{sent(unknown, 990, 50)}, unknown, 50},
+		{"a request at the same time", []history.Op{sent(unknown, 1000, 50)}, unknown, 50},
+		{"a request before the timeline", []history.Op{sent(ok, -10, 5)}, ok, 5},
+		{"a later drop", []history.Op{dropped(2000), sent(ok, 0, 5), sent(unknown, 1500, 50)}, ok, 5},
 		{"no earlier request", []history.Op{sent(unknown, 1040, 50)}, ok, 0},
 	} {
 		outcome, latency := NewDropModel(loadOf(append(tt.ops, dropped(1000))...)).IfSent(1000)
 		assertEqual(t, tt.name, []any{outcome, latency}, []any{tt.outcome, tt.latency})
 	}
+}
+
+func TestDropModelPrefersRoundTripsAndNeedsNoTimeout(t *testing.T) {
+	load := loadOf(sent(history.OK, 0, 7), dropped(1000))
+	load.RoundTrips = loadOf(sent(history.OK, 0, 300)).Ops
+	load.Timeout = 0
+
+	outcome, latency := NewDropModel(load).IfSent(1000)
+	assertEqual(t, "estimate", []any{outcome, latency}, []any{history.OK, int64(300)})
+}
+
+func TestEachOperationThatWasSentOrDroppedByAToolHasALatency(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		op   history.Op
+		want []int64
+	}{
+		{"an instant failure", sent(history.Fail, 1, 0), []int64{0}},
+		{"a drop and nothing else", dropped(1), []int64{101}},
+		{"dropped by brownout", history.Op{Outcome: history.Fail}, nil},
+		{"the same, assumed to succeed", history.Op{Outcome: history.OK}, []int64{0}},
+	} {
+		_, latencies, _ := measure(loadOf(tt.op), run.Span{End: 10})
+		assertEqual(t, tt.name, latencies, tt.want)
+	}
+}
+
+func TestOnlyErrorsAreBlamedOnALackOfClients(t *testing.T) {
+	load := loadOf(sent(history.OK, 1, 100), sent(history.OK, 2, 101), sent(history.Fail, 3, 1))
+	load.FailedByClientWait = func(*history.Op) bool { return true }
+	all, _, _ := measure(load, run.Span{End: 10})
+	assertEqual(t, "counts", all.Counts, run.Ops{OK: 2, Late: 1, Fail: 1, Queued: 2})
+}
+
+func TestOperationBetweenAdjacentSpansCounts(t *testing.T) {
+	all, _, _ := measure(loadOf(sent(history.OK, 10, 1)), run.Span{End: 10}, run.Span{Start: 10, End: 20})
+	assertEqual(t, "counts", all.Counts, run.Ops{OK: 1})
+}
+
+func TestNewLatencyIsAlsoTheServiceTime(t *testing.T) {
+	op := history.Op{Kind: history.Put, Due: 10, Call: 50, Return: 90}
+	SetLatency(&op, 5)
+	assertEqual(t, "times", []int64{op.Due, op.Call, op.Return}, []int64{10, 10, 15})
 }
