@@ -32,8 +32,9 @@ const (
 )
 
 // maxDefaultInFlight limits the requests that the default load has in flight while the store stalls. Each needs a
-// connection, and with several times as many, the clients' reconnecting would hide the store's failover.
-const maxDefaultInFlight = 2000
+// connection, and a new one after its timeout. With several times as many, the pool falls behind and hides the
+// store's collapse and failover.
+const maxDefaultInFlight = 500
 
 // The range of [Options.Hold].
 const (

@@ -10,10 +10,10 @@ func TestOnlyTheDefaultLoadIsLimitedByItsRequestsInFlight(t *testing.T) {
 		name, load, override string
 		capacity, want       float64
 	}{
-		{"a slow store", "", "workload.timeout=1s", 4000, 1000},
-		{"a fast store", "", "workload.timeout=1s", 40000, 2000},
-		{"a short timeout", "", "workload.timeout=250ms", 40000, 8000},
-		{"a timeout beyond the hold", "", "workload.timeout=30s", 40000, 400},
+		{"a slow store", "", "workload.timeout=1s", 1000, 250},
+		{"a fast store", "", "workload.timeout=1s", 40000, 500},
+		{"a short timeout", "", "workload.timeout=250ms", 40000, 2000},
+		{"a timeout beyond the hold", "", "workload.timeout=30s", 40000, 100},
 		{"a fixed pool", "", "workload.load.clients=16", 40000, 10000},
 		{"an explicit share", "25%", "workload.timeout=1s", 40000, 10000},
 		{"an explicit rate", "9000/s", "workload.timeout=1s", 40000, 9000},
