@@ -8,6 +8,7 @@ const (
 	LimitFixedPool   ClientLimit = "fixed_pool"  // the scenario sets workload.load.clients
 	LimitConnections ClientLimit = "connections" // the store did not accept more connections
 	LimitHost        ClientLimit = "host"        // the load generator lacked CPU time or had its maximum of clients
+	LimitSteal       ClientLimit = "steal"       // the hypervisor took CPU time; only for a [Capacity]
 )
 
 // Describe returns a noun phrase that completes "limited by", or "" if there is no limit.
@@ -19,6 +20,8 @@ func (l ClientLimit) Describe() string {
 		return "the store's connection limit"
 	case LimitHost:
 		return "the load generator on this host"
+	case LimitSteal:
+		return "CPU steal on this host"
 	}
 	return string(l)
 }
@@ -27,8 +30,18 @@ func (l ClientLimit) Describe() string {
 type Capacity struct {
 	PerS    float64 `json:"per_s"`
 	Clients int     `json:"clients"` // the number of concurrent clients that reached PerS
-	// Bound is set if the search ended before the throughput flattened. PerS is then a lower bound.
+	// Bound is set if the search was limited by something other than the store's speed. PerS is then a lower bound.
 	Bound ClientLimit `json:"bound,omitempty"`
+}
+
+// WithSteal returns the capacity as a lower bound if the hypervisor took much CPU time during its search. steal is a
+// fraction of the demanded CPU time.
+func (c Capacity) WithSteal(steal float64) Capacity {
+	const maxSteal = 0.15 // by how much the testbed may move a figure
+	if steal > maxSteal && c.Bound == "" {
+		c.Bound = LimitSteal
+	}
+	return c
 }
 
 // PoolData records the utilization of the load generator's pool of clients. A client is busy from an operation's first

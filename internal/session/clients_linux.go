@@ -13,6 +13,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/sys/proc"
 	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
@@ -167,7 +168,7 @@ func (g *generatedLoad) calibrateRate(ctx context.Context) error {
 	if l.NeedsMax() && s.capacity.PerS == 0 {
 		s.emitNote("calibrate  measuring the store's capacity")
 		var err error
-		if s.capacity, err = g.Calibrate(ctx, s.loadSpec()); err != nil {
+		if s.capacity, err = g.measureCapacity(ctx); err != nil {
 			return fmt.Errorf("calibrate load: %w", err)
 		}
 		if s.awaitReplicasCaughtUp(ctx) != nil {
@@ -177,6 +178,21 @@ func (g *generatedLoad) calibrateRate(ctx context.Context) error {
 
 	s.rate = cmp.Or(l.Rate, s.capacity.PerS*l.OfMax)
 	return context.Cause(ctx)
+}
+
+// measureCapacity searches for the store's capacity, and checks for CPU steal during that search.
+func (g *generatedLoad) measureCapacity(ctx context.Context) (run.Capacity, error) {
+	before, err := proc.ReadHost()
+	if err != nil {
+		return run.Capacity{}, err
+	}
+	capacity, err := g.Calibrate(ctx, g.s.loadSpec())
+	if err != nil {
+		return run.Capacity{}, err
+	}
+
+	after, err := proc.ReadHost()
+	return capacity.WithSteal(after.CPU.Sub(before.CPU).StealFraction()), err
 }
 
 // connectSpares connects the clients that a planned delay on the clients' links will keep busy.

@@ -110,6 +110,7 @@ func TestCapacityIsMeasuredAgainAfterCPUStealAndTheHighestCounts(t *testing.T) {
 	}{
 		{[]Observation{{Capacity: 900, Steal: 0.01}}, false, 900},
 		{[]Observation{{Capacity: 500, Steal: 0.1}}, true, 500},
+		{[]Observation{{Capacity: 2000, Steal: 0.1}}, false, 2000}, // a higher one would give the same load
 		{[]Observation{{Capacity: 500, Steal: 0.1}, {Capacity: 900}}, false, 900},
 		{slices.Repeat([]Observation{{Capacity: 600, Steal: 0.1}, {Capacity: 500, Steal: 0.1}}, 2), false, 600},
 	} {
@@ -117,8 +118,9 @@ func TestCapacityIsMeasuredAgainAfterCPUStealAndTheHighestCounts(t *testing.T) {
 		for _, observation := range tt.runs {
 			p.addCapacity(observation)
 		}
-		if p.needsCapacityRun() != tt.wantAgain || p.load.Capacity != tt.want {
-			t.Errorf("after %+v: again %v, capacity %v", tt.runs, p.needsCapacityRun(), p.load.Capacity)
+		again := p.needsCapacityRun(Settings{LoadPercent: 25, MaxRate: 500})
+		if again != tt.wantAgain || p.load.Capacity != tt.want {
+			t.Errorf("after %+v: again %v, capacity %v", tt.runs, again, p.load.Capacity)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func (d *Design) NextJob(done []sweep.Trial, version string) (_ sweep.Job, ok bo
 	if err != nil {
 		return sweep.Job{}, false, err
 	}
-	if state.needsCapacityRun() {
+	if state.needsCapacityRun(d.Settings) {
 		job, err := d.capacityJob(state, version)
 		return job, true, err
 	}

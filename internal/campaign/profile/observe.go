@@ -143,7 +143,12 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	if limit.Reason == run.NoPercentiles {
 		return fmt.Errorf("--limit %q: %s; use a limit such as 'mean < 50ms'", d.Limit, limit.Problem)
 	}
-	trial.Excluded = cmp.Or(trial.Excluded, d.describeSteal(finished, span))
+
+	// A load tool's pace is measured in the baseline. A capacity search precedes it, and reports CPU steal as a bound.
+	if res.Load.MaxPerS == 0 {
+		trial.Excluded = cmp.Or(trial.Excluded, d.describeSteal(finished, span))
+	}
+
 	observation := observeRun(trial.Run, res)
 	aborts := float64(all.Aborts) / span.Seconds()
 	observation.Capacity = cmp.Or(res.Load.MaxPerS, all.Rate+aborts) // A load tool has only its own pace.

@@ -158,10 +158,15 @@ func (p *progress) addCapacity(observation Observation) {
 }
 
 // needsCapacityRun reports whether to measure the capacity, or to measure it again. A little CPU steal goes with
-// neighbours that slow the host much more, and the capacity sets the load of all trials.
-func (p progress) needsCapacityRun() bool {
+// neighbours that slow the host much more. That matters if the capacity sets the load of the trials.
+func (p progress) needsCapacityRun(settings Settings) bool {
 	const maxQuietSteal, maxRuns = 0.03, 4
-	return p.load == nil || (p.load.Steal > maxQuietSteal && p.capacityRuns < maxRuns)
+	if p.load == nil {
+		return true
+	}
+
+	setsLoad := settings.rateFor(2*p.load.Capacity) > settings.rateFor(p.load.Capacity)
+	return setsLoad && p.load.Steal > maxQuietSteal && p.capacityRuns < maxRuns
 }
 
 // validTrials returns the cell's trials that count.
