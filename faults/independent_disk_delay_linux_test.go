@@ -20,7 +20,8 @@ func startDelayNode(tb testing.TB, disk cluster.Disk) *cluster.Cluster {
 	tb.Helper()
 	needs.Host(tb, needs.Program("fio"))
 	c := startNodeWithDisk(tb, disk, needs.DiskDir(tb))
-	runDelayFio(tb, c, "--rw=write --bs=1m --end_fsync=1")
+	// Larger writes would create huge pages in the cache, and an msync would then write a whole one each time.
+	runDelayFio(tb, c, "--rw=write --bs=4k --end_fsync=1")
 	return c
 }
 
