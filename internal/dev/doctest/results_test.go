@@ -19,7 +19,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.DiskFull:               "the host's disk filled up",
 	run.DelayExceeded:          "delayed operations also queued for a file's lock",
 	run.HostPolicy:             "AppArmor, SELinux or permissions denied an access",
-	run.NodeEnded:              "something other than a fault killed a node",
+	run.NodeEnded:              "another program, or a side effect of `memory.stall`, ended a node",
 	run.EndedEarly:             "the run stopped early, or calibration failed",
 	run.TestbedLate:            "brownout itself lacked CPU time",
 	run.HostBusy:               "other work took the host's CPUs or disk",
