@@ -43,3 +43,22 @@ func TestTheGoodputThatAFailoverCostsIsNoCollapse(t *testing.T) {
 		}
 	}
 }
+
+func TestFailoversAmongCollapsesDoNotRaiseTheThreshold(t *testing.T) {
+	cell := &cellState{method: CurrentMethod}
+	var trials []*cellTrial
+	add := func(goodput float64, rescuedBy string, steps ...int) {
+		for _, step := range steps {
+			trials = append(trials, &cellTrial{
+				step: step, Observation: Observation{Goodput: goodput, RescuedBy: rescuedBy},
+			})
+		}
+	}
+	add(0.9, "", 8, 9, 10)
+	add(0.1, "", 11, 12, 17, 18, 19)
+	add(0.3, ByFailover, 15, 16, 16, 22, 22)
+
+	if got := locate(cell.collapseSamples(trials), 25, false); got.at < 10 || got.at > 11 || got.vanishesAt != 22 {
+		t.Errorf("got %+v, want a collapse from between the steps 10 and 11, which ends at 22", got)
+	}
+}

@@ -192,14 +192,13 @@ type cellLocations struct {
 
 // locateThresholds finds the cell's thresholds from its valid trials.
 func (c *cellState) locateThresholds() (l cellLocations) {
-	var overLimit, collapsed, rescued []sample
+	var overLimit, rescued []sample
 	trials := c.validTrials()
 	for _, t := range trials {
 		overLimit = append(overLimit, newSample(t.step, t.OverLimit, logDistance(t.Metric, t.Limit)))
-		collapsed = append(collapsed, newSample(t.step, c.isCollapse(t), t.Goodput-CollapseGoodput))
 	}
 	l.tolerated = locate(overLimit, len(c.scale), false)
-	l.collapse = locate(collapsed, len(c.scale), false)
+	l.collapse = locate(c.collapseSamples(trials), len(c.scale), false)
 	l.rescuedBy = mainRescue(trials, l.tolerated)
 	for _, t := range trials {
 		rescued = append(rescued, newSample(t.step, l.isRescue(t), 1))
@@ -212,6 +211,26 @@ func (c *cellState) locateThresholds() (l cellLocations) {
 		l.rescue.isDoubtful = true
 	}
 	return l
+}
+
+// collapseSamples returns the trials' evidence on a collapse. A trial that lost its goodput before a failover does not
+// show that the store withstands that intensity. It counts only beyond all collapses, where it shows that they end.
+func (c *cellState) collapseSamples(trials []*cellTrial) (samples []sample) {
+	strongestCollapse := -1
+	for _, t := range trials {
+		if c.isCollapse(t) {
+			strongestCollapse = max(strongestCollapse, t.step)
+		}
+	}
+
+	for _, t := range trials {
+		lostBeforeFailover := t.Goodput < CollapseGoodput && !c.isCollapse(t)
+		if lostBeforeFailover && t.step < strongestCollapse {
+			continue
+		}
+		samples = append(samples, newSample(t.step, c.isCollapse(t), t.Goodput-CollapseGoodput))
+	}
+	return samples
 }
 
 // isCollapse reports whether a trial lost half of its goodput. One with a failover does not count, because its loss is
