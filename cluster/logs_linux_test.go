@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"brownout/internal/dev/needs"
 )
 
 func TestTeardownKeepsTheOutputThatASandboxHasNotCopiedYet(t *testing.T) {
 	needs.Host(t, needs.Root)
-	cfg, _ := testConfig(t, 1, testTarget{})
+	cfg, _ := testConfig(t, 1, targetWithDefaultOptions{}) // only an external program logs through a pipe
 	cfg.Disk = DiskPlain
 	c := startCluster(t, cfg)
 	n := c.Nodes()[0]
@@ -20,6 +22,10 @@ func TestTeardownKeepsTheOutputThatASandboxHasNotCopiedYet(t *testing.T) {
 	if err := sandbox.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
+	if err := unix.Waitid(unix.P_PID, sandbox.Pid, nil, unix.WSTOPPED|unix.WNOWAIT, nil); err != nil {
+		t.Fatal(err)
+	}
+
 	if _, err := sendTestCommand(testContext(t), n, "log goodbye"); err != nil {
 		t.Fatal(err)
 	}
