@@ -1,0 +1,13 @@
+version: 1
+name: fail-etcd-lower-limit
+target: {kind: etcd, nodes: 3}
+workload: {load: {rate: 100/s}}
+timeline:
+  warmup: 500ms
+  baseline: 2s
+  faults:
+    - {at: 0s, for: 2s, net.delay: {from: client, to: all, add: 15ms}}
+  recovery: 1s
+expect:
+  - p50(put) during f1 > 20ms
+seed: 1
