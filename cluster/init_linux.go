@@ -13,6 +13,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
+	"brownout/internal/sys/sched"
 	"brownout/internal/sys/sysmon"
 	"brownout/internal/sys/wallclock"
 )
@@ -124,6 +125,7 @@ func (in *initProcess) run() error {
 					return err // the sandbox could not be built, so init exits
 				}
 				diskExited = in.disk.exitErr
+				sched.KeepUpWithNodes() // it needs the sandbox's own /proc
 			}
 		case <-children:
 			if err := in.reapChildren(); err != nil {

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
 	"sync"
 	"syscall"
 
@@ -109,13 +106,8 @@ func (c *Cluster) makeCgroups() (err error) {
 	if c.runCgroup, err = host.Create(c.owner.String()); err != nil {
 		return err
 	}
-	weight := len(c.allNodes)
-	if c.cfg.Parallel {
-		weight = 1
-	}
-	if err := setCPUWeight(c.runCgroup, weight); err != nil {
-		// The nodes then get less CPU on a busy host, which shows up in the measured host noise.
-		c.setMechanism("cpu weight", err.Error())
+	if !c.cfg.Parallel {
+		c.raisePriority()
 	}
 	for _, n := range c.allNodes {
 		n.sandbox.pendingReplies = map[int]chan response{}
@@ -129,19 +121,18 @@ func (c *Cluster) makeCgroups() (err error) {
 	return nil
 }
 
-// setCPUWeight gives the run's cgroup the CPU weight of the given number of processes. By default, all nodes together
-// would get the share of a single host process.
-func setCPUWeight(g *cgroup.Group, nodes int) error {
-	dir, version, err := g.Dir("cpu")
-	if err != nil {
-		return err
+// priorityWeight is the weight of the run's cgroup, as a multiple of the weight of one host process. A much higher
+// weight would starve brownout itself, and the kernel threads that the nodes' fsyncs wait for.
+const priorityWeight = 8
+
+// raisePriority gives the run's cgroup priority over its siblings for the CPUs and the disks. Faults act inside that
+// cgroup, so their intensities do not change. Without the priority, the run only measures more interference.
+func (c *Cluster) raisePriority() {
+	weight := max(priorityWeight, len(c.allNodes))
+	if err := c.runCgroup.SetCPUShares(weight * cgroup.DefaultShares); err != nil {
+		c.setMechanism("cpu weight", err.Error())
 	}
-	// The default weight of a cgroup is 1024 in v1 and 100 in v2.
-	file := "cpu.shares"
-	defaultWeight := 1024
-	if version == 2 {
-		file = "cpu.weight"
-		defaultWeight = 100
+	if err := c.runCgroup.MultiplyIOWeight(priorityWeight); err != nil {
+		c.setMechanism("io weight", err.Error())
 	}
-	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(defaultWeight*nodes)), 0)
 }

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/sys/proc"
+	"brownout/internal/sys/sched"
 )
 
 // startCommand runs the command of a request as the node's user, and returns its PID inside the sandbox. The verb
@@ -185,6 +186,7 @@ func shiftClocks(offset time.Duration) error {
 func spawn(
 	path string, argv []string, attr *syscall.ProcAttr, numTasksFiles int, cpus []int, trap *syscallTrap,
 ) (pid int, notes []string, err error) {
+	sched.ResetThreadNice()
 	for i := range numTasksFiles {
 		if _, err := syscall.Write(fdFirstTasksFile+i, []byte("0")); err != nil {
 			return 0, nil, fmt.Errorf("join cgroup: %w", err)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -63,6 +64,31 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 	if got, err := g.IOLimit(dev); err != nil || got != l {
 		return errors.Join(err,
 			fmt.Errorf("limit I/O of group %s on device %s: read back %+v, requested %+v", g.name, name, got, l))
+	}
+	return nil
+}
+
+// ioWeightFiles are the files of the I/O cost controller and of the BFQ scheduler. Each has the default weight 100.
+var ioWeightFiles = []string{"io.weight", "io.bfq.weight", "blkio.bfq.weight"}
+
+// MultiplyIOWeight sets the group's share of the disks to a multiple, at most 10, of the default. It does nothing if
+// the kernel has no I/O weights. They affect only disks that use BFQ or the I/O cost controller.
+func (g *Group) MultiplyIOWeight(factor int) error {
+	defer g.beginChange()()
+	weight := strconv.Itoa(100 * factor)
+	for _, dir := range g.Paths() {
+		for _, name := range ioWeightFiles {
+			file := filepath.Join(dir, name)
+			if _, err := os.Stat(file); err != nil {
+				continue
+			}
+			if err := write(file, weight); err != nil {
+				return fmt.Errorf("set I/O weight of group %s: %w", g.name, err)
+			}
+			if got, _ := proc.ReadFile(file); !slices.Contains(strings.Fields(string(got)), weight) {
+				return fmt.Errorf("set I/O weight of group %s to %s: read back %q", g.name, weight, got)
+			}
+		}
 	}
 	return nil
 }

@@ -33,11 +33,8 @@ func SetRealTimePriority(priority uint32, limit time.Duration, kill bool) error 
 // autogroups (sched(7)), the nice value counts only within the session, so a session leader also sets the autogroup's
 // value.
 func SetOwnNice(nice int32) error {
-	if sid, err := unix.Getsid(0); err == nil && sid == os.Getpid() {
-		if err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0); err != nil &&
-			!errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("set nice value of the session: %w", err)
-		}
+	if err := setSessionNice(nice); err != nil {
+		return err
 	}
 	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
 	return forEachThread("favour", func(tid int) error {
@@ -45,6 +42,18 @@ func SetOwnNice(nice int32) error {
 		_ = os.WriteFile(fmt.Sprintf("/proc/%d/timerslack_ns", tid), []byte("1"), 0)
 		return unix.SchedSetAttr(tid, &ordinary, 0)
 	})
+}
+
+// setSessionNice sets the nice value of this process's autogroup, if the process leads its session.
+func setSessionNice(nice int32) error {
+	if sid, _ := unix.Getsid(0); sid != os.Getpid() {
+		return nil
+	}
+	err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("set nice value of the session: %w", err)
+	}
+	return nil
 }
 
 // forEachThread calls f for each current thread of this process. action describes f in error messages.
@@ -73,3 +82,16 @@ func SetNormalScheduling(pid int, nice int32) error {
 	}
 	return nil
 }
+
+// helperNice gives a thread three times the default weight.
+const helperNice = -5
+
+// KeepUpWithNodes raises the CPU weight of this process and its future children. It is for a process that requests pass
+// through, and that runs outside the nodes' prioritized cgroup. Without the permission, the process only waits longer.
+func KeepUpWithNodes() {
+	_ = setSessionNice(helperNice)
+	_ = forEachThread("favour", func(tid int) error { return unix.Setpriority(unix.PRIO_PROCESS, tid, helperNice) })
+}
+
+// ResetThreadNice undoes [KeepUpWithNodes] for the calling thread, so that a process that it starts has the default.
+func ResetThreadNice() { _ = unix.Setpriority(unix.PRIO_PROCESS, 0, 0) }

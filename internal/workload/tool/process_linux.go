@@ -19,6 +19,7 @@ import (
 	"brownout/internal/sys/mount"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/proc"
+	"brownout/internal/sys/sched"
 	"brownout/internal/undo"
 )
 
@@ -216,6 +217,7 @@ func InitMain(args []string) int {
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
 	if err == nil {
+		sched.KeepUpWithNodes()
 		err = cmd.Start()
 	}
 	if err != nil {
