@@ -100,7 +100,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 				return func() { endWindow(); undisturbed() }
 			}(cancel)
 		}
-		limited, stop := context.WithTimeout(window, length)
+		limited, stop := context.WithTimeoutCause(window, length, errInterimMeasurement)
 		r, answer, err := a.meter.Measure(limited, params)
 		unsure, isUnsure := errors.AsType[*fault.InconclusiveError](err)
 		early := limited.Err() == nil // the meter returned early because it has enough samples
@@ -139,7 +139,10 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		} else if early && obs.effect == run.EffectVerified { // the meter failed early: measure again after a pause
 			early = !fault.Sleep(ctx, verifyRetryInterval)
 		}
-		if ctx.Err() != nil || early {
+		// A pause may end while its meter still waits for the node. That measurement has missed the end.
+		missedEnd := errors.Is(context.Cause(limited), errInterimMeasurement) && endsItself(l.Fault) &&
+			obs.effect != run.EffectVerified
+		if (ctx.Err() != nil && !missedEnd) || early {
 			return obs
 		}
 		if obs.effect == run.EffectVerified && !l.reportedEarly {
@@ -469,3 +472,6 @@ func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) str
 func takesEffectGradually(kind string) bool {
 	return plan.EffectsOf(kind, nil).Any(plan.StarvesProcess)
 }
+
+// errInterimMeasurement ends a measurement before the fault's end.
+var errInterimMeasurement = errors.New("the interim measurement is over")
