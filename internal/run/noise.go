@@ -9,6 +9,26 @@ type CPUUse struct {
 	Idle    float64 `json:"idle"`
 }
 
+// ClientThreads is the key of the load's processes in [HostCPUInterval.Threads].
+const ClientThreads = "client"
+
+// ThreadTimes holds how long the threads of some processes ran, and how long they waited for a CPU, each as a sum.
+type ThreadTimes struct {
+	Run  int64 `json:"run_ns"`
+	Wait int64 `json:"wait_ns"`
+}
+
+// DiskUse describes the host's disk in a short interval.
+type DiskUse struct {
+	HostBytes int64 `json:"host_bytes"` // written to all block devices
+	OwnBytes  int64 `json:"own_bytes"`  // written by the run's processes, without the file system's journal
+
+	// These are the latencies of the fsyncs of brownout's probe.
+	FsyncMin  int64 `json:"fsync_min_ns"`
+	FsyncMean int64 `json:"fsync_mean_ns"`
+	FsyncMax  int64 `json:"fsync_max_ns"`
+}
+
 // A NoiseCause records why the host counts as noisy: the measurement, and the threshold that it exceeded.
 type NoiseCause struct {
 	Metric string  `json:"metric"` // foreign_cpu, stolen_cpu, testbed_cpu, disk_stalled or outer_quota

@@ -9,6 +9,7 @@ const (
 	LimitConnections ClientLimit = "connections" // the store did not accept more connections
 	LimitHost        ClientLimit = "host"        // the load generator lacked CPU time or had its maximum of clients
 	LimitSteal       ClientLimit = "steal"       // the hypervisor took CPU time; only for a [Capacity]
+	LimitBusyHost    ClientLimit = "busy_host"   // other programs took CPU time; only for a [Capacity]
 )
 
 // Describe returns a noun phrase that completes "limited by", or "" if there is no limit.
@@ -20,6 +21,8 @@ func (l ClientLimit) Describe() string {
 		return "the store's connection limit"
 	case LimitHost:
 		return "the load generator on this host"
+	case LimitBusyHost:
+		return "other programs on this host"
 	case LimitSteal:
 		return "CPU steal on this host"
 	}
@@ -32,16 +35,6 @@ type Capacity struct {
 	Clients int     `json:"clients"` // the number of concurrent clients that reached PerS
 	// Bound is set if the search was limited by something other than the store's speed. PerS is then a lower bound.
 	Bound ClientLimit `json:"bound,omitempty"`
-}
-
-// WithSteal returns the capacity as a lower bound if the hypervisor took much CPU time during its search. steal is a
-// fraction of the demanded CPU time.
-func (c Capacity) WithSteal(steal float64) Capacity {
-	const maxSteal = 0.15 // by how much the testbed may move a figure
-	if steal > maxSteal && c.Bound == "" {
-		c.Bound = LimitSteal
-	}
-	return c
 }
 
 // PoolData records the utilization of the load generator's pool of clients. A client is busy from an operation's first

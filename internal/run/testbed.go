@@ -193,6 +193,13 @@ type HostCPUInterval struct {
 	// stalled brownout.
 	Throttled float64 `json:"throttled,omitempty"`
 	Quota     string  `json:"quota,omitempty"` // description of the quota that throttled brownout
+
+	// The remaining fields are not set in older runs.
+
+	CPUs int `json:"cpus,omitempty"` // number of CPUs that the run may use
+	// Threads holds the scheduling times of each node by its name, and those of the load under [ClientThreads].
+	Threads map[string]ThreadTimes `json:"threads,omitempty"`
+	Disk    *DiskUse               `json:"disk,omitempty"`
 }
 
 // WireData is the data of a [WireReport] event: the statistics of the userspace link emulator.

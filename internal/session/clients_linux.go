@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/analysis/interference"
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -90,6 +91,13 @@ func (g *generatedLoad) CPUTime() time.Duration {
 		sum += g.ClientProgramsCPUTime()
 	}
 	return sum
+}
+
+func (g *generatedLoad) Processes() []int {
+	if g.usesClientPrograms {
+		return proc.Tree(g.PID())
+	}
+	return []int{g.PID()}
 }
 
 // errNoFirstWrite ends a run before its load starts, because the store did not accept a test write. The store or the
@@ -180,9 +188,9 @@ func (g *generatedLoad) calibrateRate(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// measureCapacity searches for the store's capacity, and checks for CPU steal during that search.
+// measureCapacity searches for the store's capacity, and checks for interference during that search.
 func (g *generatedLoad) measureCapacity(ctx context.Context) (run.Capacity, error) {
-	before, err := proc.ReadHost()
+	host, err := telemetry.NewHostMonitor(g.s.ownCPU)
 	if err != nil {
 		return run.Capacity{}, err
 	}
@@ -191,8 +199,9 @@ func (g *generatedLoad) measureCapacity(ctx context.Context) (run.Capacity, erro
 		return run.Capacity{}, err
 	}
 
-	after, err := proc.ReadHost()
-	return capacity.WithSteal(after.CPU.Sub(before.CPU).StealFraction()), err
+	noise, err := host.Noise()
+	capacity.Bound = cmp.Or(capacity.Bound, interference.CapacityBound(noise))
+	return capacity, err
 }
 
 // connectSpares connects the clients that a planned delay on the clients' links will keep busy.

@@ -22,6 +22,8 @@ type loadSource interface {
 	EndAt(ctx context.Context, end time.Duration) error
 	// CPUTime returns the CPU time of the source's processes.
 	CPUTime() time.Duration
+	// Processes lists the source's processes while the load runs.
+	Processes() []int
 	// Finish writes the history of the load's operations.
 	Finish(ctx context.Context) error
 }

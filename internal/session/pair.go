@@ -29,8 +29,14 @@ type Pair struct {
 	aborted     bool    // whether one of the runs gave up before it was ready
 	startTimeNS int64
 	// lowestRate is the lower of the two runs' load rates, in operations per second.
-	lowestRate   float64
-	cpuTimeFuncs [2]func() time.Duration
+	lowestRate float64
+	runs       [2]pairedRun
+}
+
+// A pairedRun reports the resources of one run, so that its partner does not take them for external load.
+type pairedRun interface {
+	childCPU() time.Duration
+	clusterProcesses() []int
 }
 
 // errPartnerNotReady ends a run whose partner in a comparison did not become ready.
@@ -78,14 +84,13 @@ func (p *Pair) awaitReady(ctx context.Context, index int) error {
 }
 
 // rendezvous marks a run as ready for its load, waits for the other run, and returns their common clock. If the load is
-// a share of the maximum rate, both runs get the lower of their two rates. cpu returns the CPU time that the run has
-// used.
+// a share of the maximum rate, both runs get the lower of their two rates.
 func (p *Pair) rendezvous(
-	ctx context.Context, runPlan *plan.Plan, rate float64, cpu func() time.Duration,
+	ctx context.Context, runPlan *plan.Plan, rate float64, self pairedRun,
 ) (clock.Clock, float64, error) {
 	i := pairIndex(runPlan)
 	p.mu.Lock()
-	p.cpuTimeFuncs[i] = cpu
+	p.runs[i] = self
 	p.arrived[i] = true
 	p.startTimeNS = clock.MonotonicNow() + int64(startDelay) // the run that arrives second overwrites the value of the first
 	if p.lowestRate == 0 || rate < p.lowestRate {
@@ -113,13 +118,12 @@ func (p *Pair) markEnded(runPlan *plan.Plan) {
 	}
 }
 
-// partnerCPU returns the CPU time that the other run has used so far, which must not count as external load.
-func (p *Pair) partnerCPU(runPlan *plan.Plan) time.Duration {
-	p.mu.Lock()
-	cpu := p.cpuTimeFuncs[1-pairIndex(runPlan)]
-	p.mu.Unlock()
-	if cpu == nil {
-		return 0
+// partnerOf returns the other run. It returns nil until that run is ready, and if p is nil.
+func (p *Pair) partnerOf(runPlan *plan.Plan) pairedRun {
+	if p == nil {
+		return nil
 	}
-	return cpu()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.runs[1-pairIndex(runPlan)]
 }

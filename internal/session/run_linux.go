@@ -339,7 +339,11 @@ func (s *session) setup(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.load.Prepare(ctx)
+	if err := s.load.Prepare(ctx); err != nil || s.Lean {
+		return err
+	}
+	telemetry.AwaitWriteback(ctx)
+	return nil
 }
 
 // startEnterServer starts the server for "brownout enter", which lets users run commands in the nodes until the run's
@@ -460,7 +464,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	s.clock = clock.NewWithZero(clock.MonotonicNow() + int64(startDelay))
 	if s.Pair != nil {
 		var err error
-		if s.clock, s.capacity.PerS, err = s.Pair.rendezvous(ctx, s.Plan, s.capacity.PerS, s.childCPU); err != nil {
+		if s.clock, s.capacity.PerS, err = s.Pair.rendezvous(ctx, s.Plan, s.capacity.PerS, s); err != nil {
 			return err
 		}
 		s.rate = cmp.Or(s.Plan.Load.Rate, s.capacity.PerS*s.Plan.Load.OfMax)

@@ -26,10 +26,39 @@ const noiseSampleDuration = 500 * time.Millisecond
 // load.
 func (s *session) ownCPU() time.Duration {
 	sum := telemetry.CPUTime(0) + s.childCPU()
-	if s.Pair != nil {
-		sum += s.Pair.partnerCPU(s.Plan)
+	if partner := s.Pair.partnerOf(s.Plan); partner != nil {
+		sum += partner.childCPU()
 	}
 	return sum
+}
+
+// ownProcesses lists the processes of the nodes, the load and brownout.
+func (s *session) ownProcesses() telemetry.OwnProcesses {
+	clients := s.load.Processes()
+	if usesProxies := s.Plan.RecordCalls || len(s.Plan.ProxyPorts()) > 0; usesProxies {
+		clients = append(clients, os.Getpid())
+	}
+
+	own := telemetry.OwnProcesses{Serving: map[string][]int{run.ClientThreads: clients}}
+	for _, n := range s.cluster.Boxes() {
+		pids, _ := n.Pids() // a node that is down has none
+		own.Serving[n.Name()] = append(pids, n.InitPid())
+	}
+
+	own.All = slices.Concat(s.clusterProcesses(), clients, []int{os.Getpid()})
+	if partner := s.Pair.partnerOf(s.Plan); partner != nil {
+		own.All = append(own.All, partner.clusterProcesses()...)
+	}
+	return own
+}
+
+// clusterProcesses lists the processes of the nodes, their disks and their faults.
+func (s *session) clusterProcesses() []int {
+	pids, _ := s.cluster.Group().Pids() // on error, their writes count as those of other programs
+	for _, n := range s.cluster.Boxes() {
+		pids = append(pids, n.InitPid())
+	}
+	return pids
 }
 
 // childCPU returns the part of ownCPU that this run used outside this process.
@@ -135,6 +164,7 @@ func (s *session) trackPhases(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		host.Probe = s.diskProbe
 		host.TestbedCPUTime = s.testbedCPU
 		// the list is nil if the nodes are not pinned to CPUs
 		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed)
@@ -150,7 +180,7 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.HostMonitor, p 
 	var parts []run.HostCPUInterval
 	var watch errgroup.Group
 	watch.Go(func() (err error) {
-		parts, err = host.MeasureIntervals(ctx, s.clock, p.End-p.Start)
+		parts, err = host.MeasureIntervals(ctx, s.clock, p.End-p.Start, s.ownProcesses)
 		return err
 	})
 	disk, diskErr := s.diskProbe.MeasureDiskStalls(ctx)

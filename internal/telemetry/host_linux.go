@@ -8,9 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"brownout/internal/clock"
 	"brownout/internal/run"
-	"brownout/internal/sys/beat"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
 )
@@ -184,54 +182,6 @@ func (r hostReading) confinedCPUUseSince(first hostReading, pinned []int) *run.C
 }
 
 func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(part)/float64(whole))) }
-
-// minNoiseInterval is the shortest interval at which [HostMonitor.MeasureIntervals] samples the host. The kernel counts
-// CPU time in ticks of 10 ms, so shorter intervals would be imprecise.
-const minNoiseInterval = 500 * time.Millisecond
-
-// MeasureIntervals measures the activity of other programs in consecutive short intervals until ctx ends, and returns
-// one result for each interval. total is the expected duration. The intervals grow with it, so that there are at most a
-// few hundred.
-func (h *HostMonitor) MeasureIntervals(
-	ctx context.Context, c clock.Clock, total time.Duration,
-) (parts []run.HostCPUInterval, err error) {
-	tick := beat.New(max(minNoiseInterval, total/500), 0)
-	defer tick.Stop()
-	last, _, err := h.read()
-	for err == nil {
-		ended := false
-		select {
-		case <-ctx.Done():
-			ended = true
-		case <-tick.C:
-		}
-		var now hostReading
-		if now, _, err = h.read(); err != nil {
-			break
-		}
-		if now.at.Sub(last.at) >= minNoiseInterval/2 {
-			n := now.noiseSince(last)
-			quota, _ := mostThrottledQuota(last.quotas, now.quotas)
-			parts = append(parts, run.HostCPUInterval{
-				Span: run.Span{
-					Start: int64(c.Now() - time.Since(last.at)),
-					End:   int64(c.Now() - time.Since(now.at)),
-				},
-				ForeignCPU: n.ForeignCPU, StolenCPU: n.StolenCPU, Throttled: n.Throttled, Quota: quota,
-			})
-			if h.TestbedCPUTime != nil {
-				part := &parts[len(parts)-1]
-				part.Use = now.cpuUseSince(last, now.allowedCPUs)
-				part.ConfinedCPUUse = now.confinedCPUUseSince(last, h.TestbedCPUs)
-			}
-			last = now
-		}
-		if ended {
-			return parts, nil
-		}
-	}
-	return parts, fmt.Errorf("watch host: %w", err)
-}
 
 func loadAverage() (float64, bool) {
 	b, err := os.ReadFile("/proc/loadavg")

@@ -32,25 +32,36 @@ func StartProbe(ctx context.Context, dir string) *Probe {
 // MeasureDiskStalls waits until ctx ends and returns the disk stalls and the longest fsync in that time. A pending
 // fsync counts with its duration so far.
 func (p *Probe) MeasureDiskStalls(ctx context.Context) (DiskStalls, error) {
-	if p.startErr != nil {
-		return DiskStalls{}, p.startErr
+	end := p.startTally()
+	<-ctx.Done()
+	t, err := end()
+	if err != nil {
+		return DiskStalls{}, err
 	}
+	return t.stalls(time.Since(t.start)), nil
+}
+
+// startTally counts the probe's fsyncs until end is called.
+func (p *Probe) startTally() (end func() (*fsyncTally, error)) {
+	if p.startErr != nil {
+		return func() (*fsyncTally, error) { return &fsyncTally{}, p.startErr }
+	}
+
 	s := p.fsyncLoop
 	t := &fsyncTally{start: time.Now()}
 	s.mu.Lock()
-	s.tallies = append(s.tallies, t)
-	s.mu.Unlock()
-	<-ctx.Done()
-	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tallies = slices.DeleteFunc(s.tallies, func(other *fsyncTally) bool { return other == t })
-	if s.err != nil {
-		return DiskStalls{}, s.err
+	s.tallies = append(s.tallies, t)
+
+	return func() (*fsyncTally, error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.tallies = slices.DeleteFunc(s.tallies, func(other *fsyncTally) bool { return other == t })
+		if !s.pendingSince.IsZero() {
+			t.add(FsyncTiming{s.pendingSince, time.Since(s.pendingSince)})
+		}
+		return t, s.err
 	}
-	if !s.pendingSince.IsZero() {
-		t.add(FsyncTiming{s.pendingSince, time.Since(s.pendingSince)})
-	}
-	return t.stalls(time.Since(t.start)), nil
 }
 
 // addMetrics adds to v the longest fsync and the longest timer delay since the previous call.

@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -64,6 +65,8 @@ type DiskStalls struct {
 type fsyncTally struct {
 	start      time.Time
 	latencies  stats.Hist
+	total      time.Duration
+	fastest    time.Duration // of the fsyncs that began and ended in the tally's time; 0 if none did
 	slowFsyncs []FsyncTiming // fsyncs that took longer than minStallThreshold
 }
 
@@ -73,9 +76,16 @@ func (t *fsyncTally) add(w FsyncTiming) {
 		w = FsyncTiming{t.start, w.Duration - t.start.Sub(w.Start)}
 	}
 	t.latencies.Record(int64(w.Duration))
+	t.total += w.Duration
 	if w.Duration > minStallThreshold {
 		t.slowFsyncs = append(t.slowFsyncs, w)
 	}
+}
+
+// merge adds the latencies of a later tally.
+func (t *fsyncTally) merge(later *fsyncTally) {
+	t.latencies.Merge(&later.latencies)
+	t.total += later.total
 }
 
 // stalls returns the fsyncs that took far longer than usual, and their share of an interval of the given length.
@@ -169,6 +179,9 @@ func (l *fsyncLoop) appendAndSync(f *os.File, block []byte, offset int64) bool {
 	l.longestFsync = max(l.longestFsync, w.Duration)
 	for _, t := range l.tallies {
 		t.add(w)
+		if began.After(t.start) {
+			t.fastest = min(cmp.Or(t.fastest, w.Duration), w.Duration)
+		}
 	}
 	return true
 }

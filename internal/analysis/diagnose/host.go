@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -36,15 +37,13 @@ func (h hostUsage) stolenShare() float64 { return safeDiv(h.stolenCPUs, h.cpus) 
 
 // cpuStretch returns the factor by which other programs and CPU steal lengthened the nodes' work on a CPU.
 func (h hostUsage) cpuStretch() float64 {
-	return (1 + safeDiv(h.runQueueWait, h.nodeCPUs)) / max(1-h.stolenShare(), 0.1)
+	return interference.CPUStretch(safeDiv(h.runQueueWait, h.nodeCPUs), h.stolenShare())
 }
 
 // Thresholds for the influence of the host.
 const (
-	busyHostShare    = 0.5  // fraction of the CPUs that other programs use on a busy host
-	minStolenShare   = 0.05 // fraction of the CPU time from which steal delays requests
-	minHostGrowth    = 1.5  // factor by which a measurement must rise to count as changed
-	minClearGrowth   = 3    // factor by which a suspect's own measurement must rise to stand out on a busy host
+	minHostGrowth    = 1.5 // factor by which a measurement must rise to count as changed
+	minClearGrowth   = 3   // factor by which a suspect's own measurement must rise to stand out on a busy host
 	negligibleCPUs   = 0.02
 	negligibleWrites = 1e-3 // 1 MB/s, in bytes per ns
 )
@@ -158,7 +157,8 @@ func (f *finding) isNoiseProne(s run.Suspect) bool {
 
 func (f *finding) hostWasBusy() bool {
 	h := f.now.host
-	return h.cpus > 0 && (f.now.otherProcessCPUs >= busyHostShare*h.cpus || h.stolenShare() >= minStolenShare)
+	return h.cpus > 0 &&
+		(interference.Dominates(f.now.otherProcessCPUs/h.cpus) || interference.IsMeasurable(h.stolenShare()))
 }
 
 // isWaitForHostCPUs reports whether a delay of traced requests is a wait for CPUs that other programs took from all
@@ -185,7 +185,7 @@ func (f *finding) nodesUsedMoreCPU() bool {
 }
 
 func (f *finding) stealRose() bool {
-	return f.now.host.stolenShare()-f.before.host.stolenShare() >= minStolenShare
+	return interference.IsMeasurable(f.now.host.stolenShare() - f.before.host.stolenShare())
 }
 
 // stretchGrowth returns the factor by which the host slowed the nodes' work down, compared with the baseline.
@@ -203,7 +203,7 @@ func (f *finding) hostShare() float64 {
 // lostCPUToHost reports whether other programs or CPU steal took enough CPU time from the nodes to explain a good part
 // of the slowdown.
 func (f *finding) lostCPUToHost() bool {
-	othersCompete := f.hostWasBusy() || f.now.otherProcessCPUs-f.before.otherProcessCPUs >= minCompetingCPUs
+	othersCompete := f.hostWasBusy() || interference.BeganCompeting(f.before.otherProcessCPUs, f.now.otherProcessCPUs)
 	nodesWaitedLonger := f.stealRose() || (othersCompete && f.stretchGrowth() >= minHostGrowth)
 	return nodesWaitedLonger && !f.nodesUsedMoreCPU() && f.hostShare() >= minShare
 }
@@ -297,7 +297,7 @@ func (f *finding) withHostCPUEvidence(s run.Suspect) run.Suspect {
 func (f *finding) hostCPUText() string {
 	text := fmt.Sprintf("other programs used %.2f CPUs (baseline %.2f)", f.now.otherProcessCPUs,
 		f.before.otherProcessCPUs)
-	if share := f.now.host.stolenShare(); share >= minStolenShare {
+	if share := f.now.host.stolenShare(); interference.IsMeasurable(share) {
 		text += fmt.Sprintf(", CPU steal took %s (baseline %s)", formatPercent(share),
 			formatPercent(f.before.host.stolenShare()))
 	}

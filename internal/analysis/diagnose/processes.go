@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -109,7 +110,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	slices.SortStableFunc(overLimit, func(a, b resourceDelay) int { return cmp.Compare(b.delayNS, a.delayNS) })
 	measured := requests.suspectsBeyondLimits(recent.observed, stolen, overLimit)
 	d.Suspects = append(d.Suspects, mergeSuspects(measured, overLimit)...)
-	if requests != nil && len(d.Suspects) == 0 && stolen > slowWaitersLimit {
+	if requests != nil && len(d.Suspects) == 0 && interference.IsMeasurable(stolen) {
 		d.Missing = append(d.Missing,
 			fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
 				"a CPU and can look like any wait", formatPrecisePercent(stolen)))

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/run"
 )
 
@@ -120,7 +121,8 @@ func (a *timeBreakdown) nodeWaits(name string, base *timeBreakdown) map[run.Stat
 			delete(out, state)
 		}
 	}
-	if base != nil && a.otherProcessCPUs-base.otherProcessCPUs < minCompetingCPUs && a.cpuLimitedNode(base) == "" {
+	if base != nil && !interference.BeganCompeting(base.otherProcessCPUs, a.otherProcessCPUs) &&
+		a.cpuLimitedNode(base) == "" {
 		delete(out, run.Runnable) // no other process began competing, so the store's own work lengthened the run queue
 	}
 	return out
@@ -131,9 +133,6 @@ var noiseFreeStates = []run.State{run.Exited, run.NotRunning, run.Throttled, run
 
 // noiseDrift is the relative amount by which a wait varies without a fault, for states other than noiseFreeStates.
 const noiseDrift = 0.5
-
-// minCompetingCPUs is the rise in other processes' CPU use that counts as competition, in CPUs.
-const minCompetingCPUs = 0.2
 
 // criticalPathWait returns how much of a node's wait delays the clients, in ns. The replication protocol is unknown, so
 // the decision is based on latency: commits can have waited for a replica only if they took about as long as the

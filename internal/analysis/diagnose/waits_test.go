@@ -183,7 +183,7 @@ func TestRunQueueWaitIsBlamedOnlyGivenCompetingProcessOrFewerCPUs(t *testing.T) 
 		wantRise   float64
 	}{
 		{"the store's own work", runQueueMeter, 12e6, 0.1, nil, 0},
-		{"a competing process", runQueueMeter, 12e6, minCompetingCPUs, nil, 8e6},
+		{"a competing process", runQueueMeter, 12e6, 0.2, nil, 8e6},
 		{"drift with a competing process", runQueueMeter, 5e6, 1, nil, 0},
 		{"a small rise on a confined node", runQueueMeter, 5e6, 0, []float64{1, 4, 4}, 1e6},
 		{"a small rise while another node is confined", runQueueMeter, 5e6, 0, []float64{4, 1, 4}, 0},

@@ -137,7 +137,8 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 		why          string
 	}{
 		{"outage", errors, withLatencyDuringFault(9 * s), run.ExpectationMissed, "answered after the timeout"},
-		{"too few clients hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.LoadNotSent, ""},
+		{"busy clients do not hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not answer"},
+		{"nor service times", "service p50 during f1 < 100ms", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not answer"},
 		{"too few clients", errors, withLatencyDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
 		{"requests wait only briefly for a client", errors, withLatencyDuringFault(90 * ms), run.AllChecksPassed, ""},
 		{"refused writes", "errors(put) in recovery < 10%", refusePutsSlowly, run.ExpectationMissed, ""},
@@ -156,8 +157,9 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 		{"client crash in a fault", safe, withClientCrashAtOp(301), run.AllChecksPassed, "KeyError"},
 		{"client crash causes the only error", "errors = 0", withClientCrashAtOp(301), run.ClientBroken, "KeyError"},
 
-		{"CPU quota throttles half of the time", latency, withCPUThrottlingFrom(5*s, 0.5), run.HostBusy, "the quota throttled brownout for 1.5s"},
-		{"short throttling", latency, withCPUThrottlingFrom(5*s, 0.02), run.HostBusy, "the quota"},
+		{"CPU quota throttles half of the time", "p99(put) during f1 < 15ms", withCPUThrottlingFrom(5*s, 0.5), run.HostBusy, "lost up to 1.5s"},
+		{"short throttling explains a tail", "p99(put) during f1 < 22.5ms", withCPUThrottlingFrom(5*s, 0.02), run.HostBusy, "the quota"},
+		{"but not that every request is slow", latency, withCPUThrottlingFrom(5*s, 0.02), run.ExpectationMissed, "the quota"},
 		{"throttling at another time", latency, withCPUThrottlingFrom(9*s, 0.5), run.ExpectationMissed, "the quota"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -202,16 +204,12 @@ func TestDiagnosisTextMentionsCPUQuotaClientCrashOrOOMKill(t *testing.T) {
 func TestRequestErrorsFailRunDespiteCPUStealOnIdleHost(t *testing.T) {
 	for _, tt := range []struct {
 		expect string
-		cpus   int
 		want   run.Verdict
 	}{
-		{"errors during f1 < 20%", 2, run.Fail},
-		// With 8 CPUs, the total CPU use is high enough that one thread may have saturated a CPU.
-		{"errors during f1 < 20%", 8, run.Inconclusive},
-		{"p99(put) during f1 < 10ms", 2, run.Inconclusive},
+		{"errors during f1 < 20%", run.Fail},
+		{"p99(put) during f1 < 80ms", run.Inconclusive},
 	} {
 		st := newHealthyRun()
-		st.manifest.Host.CPUs = tt.cpus
 		st.plan.Expect = st.plan.Expect[:1]
 		st.plan.Expect[0].Text = tt.expect
 		st.setOutcomes(5*s, 7*s, history.Fail, 100*ms, "refused")

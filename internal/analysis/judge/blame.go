@@ -5,24 +5,14 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
-)
-
-// These limits are fractions of the time that brownout waited for a store to start or recover. If a limit is exceeded,
-// the host may have caused the failure. The limits are far higher than those for latencies, because brownout waits many
-// times longer than a correct store needs.
-const (
-	// maxLostShareOfRecoveryWait limits the fraction of the wait in which a node or brownout was stopped, or waited for
-	// a CPU or the disk.
-	maxLostShareOfRecoveryWait = 0.50
-	// maxOtherCPUShareInRecoveryWait limits the share of the host's CPU time that other programs used. It applies only
-	// if the time that the nodes waited for a CPU is unknown.
-	maxOtherCPUShareInRecoveryWait = 0.75
 )
 
 // readStoreAndNodeFailures records in rec whether the store failed to start or recover, and which nodes exited
@@ -125,7 +115,9 @@ func (j *judgement) judgeStoreFailure(runProblem finding) (failed, inconclusive 
 		return finding{}, cmp.Or(crash, finding{reasonForClientFailure(failure), f.RequestError})
 	}
 	failed = j.describeFailure(f)
-	excuse := cmp.Or(j.damagedFilesExcuse(f), hostExcuse(f), j.findUnhealedFault(), j.rec.nodesLeftDownExcuse())
+	var host finding
+	host.reason, host.why = interference.ExplainFailure(f)
+	excuse := cmp.Or(j.findDamagedFiles(f), host, j.findUnhealedFault(), j.rec.findNodesLeftDown())
 	if f.StillCatchingUp {
 		excuse = cmp.Or(excuse, finding{run.TooLittleData, "it was still catching up"})
 	}
@@ -198,9 +190,17 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 	return out
 }
 
-// damagedFilesExcuse returns a reason not to blame the store if a node is not ready after a fault damaged its files.
+// joinWithAnd joins words as "a", "a and b" or "a, b and c".
+func joinWithAnd(words []string) string {
+	if n := len(words); n > 1 {
+		return strings.Join(words[:n-1], ", ") + " and " + words[n-1]
+	}
+	return strings.Join(words, "")
+}
+
+// findDamagedFiles returns a reason not to blame the store if a node is not ready after a fault damaged its files.
 // Otherwise it returns the zero finding.
-func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
+func (j *judgement) findDamagedFiles(failure *run.FailureData) finding {
 	for _, f := range j.res.Faults {
 		damagedAtRest := effectsOf(f).All(plan.DamagesData | plan.EndsProcess)
 		for _, n := range failure.Nodes {
@@ -211,35 +211,6 @@ func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
 		}
 	}
 	return finding{}
-}
-
-// hostExcuse returns a reason not to blame the store if the host kept the store from running while brownout waited for
-// it to start or recover. Otherwise it returns the zero finding.
-func hostExcuse(f *run.FailureData) finding {
-	ifAboveLimit := func(kind run.Reason, what string, share, limit float64) finding {
-		if share <= limit {
-			return finding{}
-		}
-		why := fmt.Sprintf("%s for %.0f %% of that time (limit %.0f %%)", what, 100*min(share, 1), 100*limit)
-		return finding{kind, why}
-	}
-	cpu := ifAboveLimit(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU,
-		maxOtherCPUShareInRecoveryWait)
-	if f.CPUWait != nil {
-		cpu = ifAboveLimit(run.TestbedLate, "a node waited for a CPU", *f.CPUWait, maxLostShareOfRecoveryWait)
-		if cpu.why != "" && f.ForeignCPU > maxOtherProgramsCPUShare {
-			cpu.reason = run.HostBusy
-		}
-	}
-	return cmp.Or(
-		ifAboveLimit(run.NodesWereStalled, "something other than a fault stopped or cut off a node", f.NodeStalled,
-			maxLostShareOfRecoveryWait),
-		ifAboveLimit(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxLostShareOfRecoveryWait),
-		cpu,
-		ifAboveLimit(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxLostShareOfRecoveryWait),
-		ifAboveLimit(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxLostShareOfRecoveryWait),
-		ifAboveLimit(run.TestbedLate, "brownout itself stalled", f.SupervisorStalled, maxLostShareOfRecoveryWait),
-	)
 }
 
 // findUnhealedFault returns a finding for the first fault that may still be active.

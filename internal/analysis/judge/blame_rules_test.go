@@ -226,42 +226,8 @@ func TestNodeMayRefuseToStartOnDamagedFiles(t *testing.T) {
 		{"the node does not catch up", plan.DiskDamage, "n1", run.StageCatchUp, finding{}},
 	} {
 		j := &judgement{res: &run.Result{Faults: []run.Fault{{ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}}}}}
-		got := j.damagedFilesExcuse(&run.FailureData{Stage: tt.stage, Nodes: []run.FailedNode{{Node: tt.node}}})
+		got := j.findDamagedFiles(&run.FailureData{Stage: tt.stage, Nodes: []run.FailedNode{{Node: tt.node}}})
 		assertEqual(t, tt.name, got, tt.want)
-	}
-}
-
-func TestFailedRecoveryIsBlamedOnHostOnlyUnderHeavyCPUOrDiskContention(t *testing.T) {
-	const overHalf = " for 51 % of that time (limit 50 %)"
-	for _, tt := range []struct {
-		name    string
-		failure run.FailureData
-		want    finding
-	}{
-		{
-			"everything at its limit",
-			run.FailureData{ForeignCPU: 0.75, NodeStalled: 0.5, Throttled: 0.5, StolenCPU: 0.5, DiskStalled: 0.5},
-			finding{},
-		},
-		{
-			"busy CPUs and an unknown wait",
-			run.FailureData{ForeignCPU: 0.76},
-			finding{run.HostBusy, "the host's CPUs were busy with other work for 76 % of that time (limit 75 %)"},
-		},
-		{"busy CPUs and a short wait", run.FailureData{ForeignCPU: 0.9, CPUWait: new(0.5)}, finding{}},
-		{
-			"a long wait on a quiet host",
-			run.FailureData{ForeignCPU: maxOtherProgramsCPUShare, CPUWait: new(0.51)},
-			finding{run.TestbedLate, "a node waited for a CPU" + overHalf},
-		},
-		{
-			"a long wait on a busy host",
-			run.FailureData{ForeignCPU: 0.31, CPUWait: new(0.51)},
-			finding{run.HostBusy, "a node waited for a CPU" + overHalf},
-		},
-		{"the disk", run.FailureData{DiskStalled: 0.51}, finding{run.HostBusy, "the host's disk stalled" + overHalf}},
-	} {
-		assertEqual(t, tt.name, hostExcuse(&tt.failure), tt.want)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -61,7 +62,8 @@ func (rec *record) judgeCallTimeouts(faults []run.Fault, limit time.Duration) ru
 		if i := slices.IndexFunc(faults, func(f run.Fault) bool { return mayHideGivingUp(f, w) }); i >= 0 {
 			return lacksEvidence(fmt.Sprintf("%s, but %s %s may be the cause", why, faults[i].ID, faults[i].Kind))
 		}
-		if rec.proxyStallTime(run.Span{Start: w.Until - int64(proxyCatchUpTime), End: w.Until}) > 0 {
+		lastMoments := run.Span{Start: w.Until - int64(proxyCatchUpTime), End: w.Until}
+		if interference.New(rec.proxyStalls(), interference.Load{}).LostTime(lastMoments) > 0 {
 			return lacksEvidence(why + ", but brownout's proxy stalled at the end of that time")
 		}
 		return run.Expectation{Verdict: run.Fail, Why: why, Since: w.Since}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -46,7 +47,7 @@ func TestCallerIsNotBlamedIfAStalledProxyMayHaveMissedItsTimeout(t *testing.T) {
 		rec.plan.RecordCalls = true
 		rec.testbed.waits = &run.WaitsData{Longest: []run.Wait{{Since: 3 * s, Until: 33 * s}}}
 		stall := run.StallData{Span: run.Span{Start: 20 * s, End: stallEnd}, Kind: run.SupervisorStalled}
-		rec.testbed.nodeStalls = []nodeStall{{"", stall}}
+		rec.testbed.nodeStalls = []interference.NodeStall{stallOf("", stall)}
 		if e := rec.judgeCallTimeouts(nil, 30*time.Second); e.Verdict != want {
 			t.Errorf("a stall until %d: %s: %s; want %s", stallEnd, e.Verdict, e.Why, want)
 		}

@@ -107,10 +107,7 @@ func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric
 
 // undisturbedTime returns the time between from and to, minus the time that rec.correction attributes to disturbances.
 func (rec *record) undisturbedTime(from, to int64) int64 {
-	if rec.correction == nil {
-		return to - from
-	}
-	return to - from - rec.correction.lostTime(from, to)
+	return rec.correction.Elapsed(run.Span{Start: from, End: to})
 }
 
 // healTimesOf returns the sorted times at which the faults on a node and on its links were healed, or those of all

@@ -92,7 +92,7 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 
 func TestStallTimeIsSubtractedFromReplicaCatchUpTime(t *testing.T) {
 	rec := &record{fsys: telemetryOf(t, positionSample("n1", 5*s, 10, 10))}
-	rec.correction = &correction{stalls: []run.Span{{Start: 3 * s, End: 4 * s}}}
+	rec.correction = withoutStall(3*s, 4*s)
 	assertEqual(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", 2*s))
 }
 

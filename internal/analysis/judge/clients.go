@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -69,7 +71,7 @@ func (rec *record) clientLimitedPhases(phases []run.Phase) (out []run.Waited) {
 	}
 	waiting := rec.index().queuedSpans()
 	for _, p := range phases {
-		if !isJudgedPhase(p.Name) || p.End <= p.Start {
+		if !interference.IsJudged(p.Name) || p.End <= p.Start {
 			continue
 		}
 		w := run.Waited{Phase: p.Name, Share: float64(overlapWith(waiting, p.Start, p.End)) / float64(p.End-p.Start)}
@@ -81,11 +83,11 @@ func (rec *record) clientLimitedPhases(phases []run.Phase) (out []run.Waited) {
 		for o := range rec.opsWithDropped(p.Start, p.End) {
 			if o.Due >= p.Start && o.Due < p.End {
 				due++
-				if isUnsent(o) {
+				if opstats.IsUnsent(o) {
 					w.NeverSent++
 				}
 			}
-			if !isUnsent(o) && o.Call >= p.Start && o.Call < p.End {
+			if !opstats.IsUnsent(o) && o.Call >= p.Start && o.Call < p.End {
 				sent++
 			}
 		}
@@ -171,11 +173,10 @@ func (c *moreClientsModel) serviceStart(o *history.Op, call int64) int64 {
 	return call
 }
 
-// tooFewClientsExcuse returns a message if the expectation might have had a different verdict with more clients.
-// Otherwise it returns "".
-func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
+// findTooFewClients returns a finding if the expectation might have had a different verdict with more clients.
+func (j *judgement) findTooFewClients(p expectation, v run.Verdict) finding {
 	if p.err != nil || (!p.Metric.Service && p.Metric.Name != "throughput") {
-		return ""
+		return finding{}
 	}
 	waiting := j.rec.index().queuedSpans()
 	own, base := expect.MeasuredPeriods(p.Expression, j.metricSource())
@@ -184,8 +185,8 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 		if share == 0 {
 			continue
 		}
-		if j.verdictWithChange(p,
-			func(rec *record) { rec.moreClients = j.rec.newMoreClientsModel(waiting, periods) }) != v {
+		if j.evaluateWith(p,
+			func(rec *record) { rec.moreClients = j.rec.newMoreClientsModel(waiting, periods) }).Verdict != v {
 			what := "the number of clients limited throughput"
 			if p.Metric.Service {
 				what = "service times were measured at a lower concurrency than requested"
@@ -194,26 +195,27 @@ func (j *judgement) tooFewClientsExcuse(p expectation, v run.Verdict) string {
 			if j.rec.poolWasNeverFull(periods) {
 				busy = "requests waited for " + internalWaitsText + ","
 			}
-			return fmt.Sprintf("%s for %.0f %% of the time from %s to %s: %s; %s",
+			why := fmt.Sprintf("%s for %.0f %% of the time from %s to %s: %s; %s",
 				busy, share*100, quantity.TimeOffset(periods[0].Start),
 				quantity.TimeOffset(periods[len(periods)-1].End), what, j.rec.clientWaitAdvice(periods))
+			return finding{run.LoadNotSent, why}
 		}
 	}
-	return ""
+	return finding{}
 }
 
-// clientQueueExcuse returns a message if a latency limit was missed only because requests waited in brownout's own
+// findClientQueue returns a finding if a latency limit was missed only because requests waited in brownout's own
 // queue, through no fault of the store. That is so if the clients were busy with other shards, or if the client pool
-// was not full. Otherwise it returns "".
-func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
+// was not full.
+func (j *judgement) findClientQueue(p expectation, v run.Verdict) finding {
 	if p.err != nil || v != run.Fail || !p.Metric.IsLatency() || p.Metric.Service {
-		return ""
+		return finding{}
 	}
 	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	periods := mergeSpans(own)
 	waiting := j.rec.index().queuedSpans()
 	if !slices.ContainsFunc(periods, func(s run.Span) bool { return overlapWith(waiting, s.Start, s.End) > 0 }) {
-		return ""
+		return finding{}
 	}
 	var why string
 	switch load := j.rec.plan.Load; {
@@ -226,13 +228,13 @@ func (j *judgement) clientQueueExcuse(p expectation, v run.Verdict) string {
 		why = "the service times meet the limit, and requests waited for " + internalWaitsText +
 			"; expect the service time"
 	default:
-		return ""
+		return finding{}
 	}
 	p.Metric.Service = true
-	if j.verdictWithChange(p, func(*record) {}) != run.Pass {
-		return ""
+	if j.evaluateWith(p, func(*record) {}).Verdict != run.Pass {
+		return finding{}
 	}
-	return why
+	return finding{run.LoadNotSent, why}
 }
 
 // internalWaitsText completes the phrase "requests waited for" in messages. It names what a request can wait for even
@@ -272,4 +274,28 @@ func (rec *record) poolSize() int {
 // poolCouldNotGrow reports whether the store or the host limited the pool, so that more clients are no remedy.
 func (rec *record) poolCouldNotGrow() bool {
 	return rec.poolBound() == run.LimitConnections || rec.poolBound() == run.LimitHost
+}
+
+// clientWaitAdvice returns the remedy for operations that waited for a client in spans. More clients help only if there
+// is CPU time for them.
+func (rec *record) clientWaitAdvice(spans []run.Span) string {
+	if why := rec.whyNoMoreClients(spans); why != "" {
+		return "use a lower rate, as " + why
+	}
+	return "use more clients or a lower rate"
+}
+
+// moreClientsWouldHelp reports whether operations waited for a full pool while the host had CPU time to spare.
+func (rec *record) moreClientsWouldHelp() bool {
+	waiting := rec.index().queuedSpans()
+	poolWasFull := len(waiting) > 0 && !rec.poolWasNeverFull(waiting)
+	anyUnsent := rec.history.anyUnsent || rec.dropped.Len() > 0
+	return (poolWasFull || anyUnsent) && rec.whyNoMoreClients(waiting) == ""
+}
+
+func (rec *record) whyNoMoreClients(spans []run.Span) string {
+	if rec.poolCouldNotGrow() {
+		return "the pool was limited by " + rec.poolBound().Describe()
+	}
+	return rec.hostMeasurements().Intervals().Mean(spans...).WhyNoHeadroom()
 }

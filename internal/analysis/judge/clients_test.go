@@ -225,7 +225,7 @@ func TestTooFewClientsMakeThroughputInconclusive(t *testing.T) {
 	} {
 		j, p := newTwoPhaseJudgement(t, text, sendAtHalfRateFrom10s)
 		e, _ := j.evaluate(p)
-		assertEqual(t, text, j.tooFewClientsExcuse(p, e.Verdict), want)
+		assertEqual(t, text, j.findTooFewClients(p, e.Verdict).why, want)
 	}
 }
 
@@ -263,6 +263,6 @@ func TestQueueingInTheTestbedIsNotBlamedOnTheStore(t *testing.T) {
 		j.rec.testbed.load.Pool = &run.PoolData{IntervalNS: 20 * s, AllBusyNSPerInterval: []int64{0}}
 		tt.edit(j.rec)
 		e, _ := j.evaluate(p)
-		assertEqual(t, tt.name, j.clientQueueExcuse(p, e.Verdict), tt.want)
+		assertEqual(t, tt.name, j.findClientQueue(p, e.Verdict).why, tt.want)
 	}
 }

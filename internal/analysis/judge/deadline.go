@@ -32,6 +32,7 @@ type shardReadsOrWrites struct {
 type outage struct {
 	run.Span
 	outcome history.Outcome
+	took    int64 // the shortest time until that outcome
 }
 
 // NewDeadline returns the Deadline for the measured operations in ops. If the plan's timeout is 0, no operation is
@@ -49,7 +50,7 @@ func (d Deadline) Late(o *history.Op) bool {
 
 // FailedOnlyByClientWait reports whether an operation is an error only because it waited for one of brownout's clients.
 func (d Deadline) FailedOnlyByClientWait(o *history.Op) bool {
-	return d.wasSentLateOrNever(o) && d.outcomeIfSentOnTime(o) == history.OK
+	return d.wasSentLateOrNever(o) && d.outageIfSentOnTime(o).outcome == history.OK
 }
 
 // wasSentLateOrNever reports whether an operation was never sent, or was sent too late to get its reply within the
@@ -58,12 +59,14 @@ func (d Deadline) wasSentLateOrNever(o *history.Op) bool {
 	if o.Kind == history.ToolRequest {
 		return false
 	}
-	return isUnsent(o) || (d.Late(o) && o.ID < history.RetryIDStep && o.Return-o.Call <= d.timeout)
+	return opstats.IsUnsent(o) || (d.Late(o) && o.ID < history.RetryIDStep && o.Return-o.Call <= d.timeout)
 }
 
-// outcomeIfSentOnTime returns the outcome that an operation would have had if it had been sent when it was due.
-func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
-	outcome := history.OK
+// outageIfSentOnTime returns the outage that an operation would have met if it had been sent when it was due. Without
+// one, the outcome is OK.
+func (d Deadline) outageIfSentOnTime(o *history.Op) outage {
+	none := outage{outcome: history.OK}
+	met := none
 	for _, reads := range []bool{true, false} {
 		all, sent := d.outages()[shardReadsOrWrites{d.shardOf(o.Key), reads}]
 		// A dropped operation has no kind, so it may have been a read or a write.
@@ -72,11 +75,11 @@ func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
 		}
 		i := sort.Search(len(all), func(i int) bool { return all[i].End > o.Due })
 		if i == len(all) || !all[i].Contains(o.Due) {
-			return history.OK
+			return none
 		}
-		outcome = all[i].outcome
+		met = all[i]
 	}
-	return outcome
+	return met
 }
 
 // findOutages returns the outages of each shard's reads and writes. It treats the sent operations as samples of the
@@ -89,13 +92,14 @@ func (d Deadline) findOutages(ops *history.Table) map[shardReadsOrWrites][]outag
 		all := out[service]
 		if n := len(all) - 1; n >= 0 && all[n].End == o.Start && all[n].outcome == o.outcome {
 			all[n].End = o.End
+			all[n].took = min(all[n].took, o.took)
 		} else if o.outcome != "" && o.Start < o.End {
 			all = append(all, o)
 		}
 		out[service] = all
 	}
 	for o := range (&record{measuredOps: ops, history: historySummary{unsorted: true}}).opsByCallTime() {
-		if isUnsent(o) {
+		if opstats.IsUnsent(o) {
 			continue
 		}
 		service := shardReadsOrWrites{d.shardOf(o.Key), o.Kind.IsRead()}
@@ -106,7 +110,7 @@ func (d Deadline) findOutages(ops *history.Table) map[shardReadsOrWrites][]outag
 			before.End = max(before.Start, min(o.Call, o.Return-d.timeout))
 			delete(open, service)
 		} else {
-			open[service] = outage{run.Span{Start: o.Call, End: math.MaxInt64}, o.Outcome}
+			open[service] = outage{run.Span{Start: o.Call, End: math.MaxInt64}, o.Outcome, o.Return - o.Call}
 		}
 		addOutage(service, before)
 	}

@@ -44,7 +44,7 @@ func TestUnsentOperationIsAssumedToFailOnlyDuringAStoreOutage(t *testing.T) {
 	type outages = map[shardReadsOrWrites][]outage
 	reads := shardReadsOrWrites{reads: true}
 	writes := shardReadsOrWrites{}
-	down := []outage{{run.Span{Start: 0, End: 10}, history.Unknown}, {run.Span{Start: 10, End: 20}, history.Fail}, {run.Span{Start: 30, End: 40}, history.Fail}}
+	down := []outage{{Span: run.Span{Start: 0, End: 10}, outcome: history.Unknown}, {Span: run.Span{Start: 10, End: 20}, outcome: history.Fail}, {Span: run.Span{Start: 30, End: 40}, outcome: history.Fail}}
 	const dropped = history.Kind("")
 	for _, tt := range []struct {
 		name    string
@@ -65,7 +65,7 @@ func TestUnsentOperationIsAssumedToFailOnlyDuringAStoreOutage(t *testing.T) {
 	} {
 		d := Deadline{shardOf: func(string) int { return 0 }, outages: func() outages { return tt.outages }}
 		o := history.Op{Kind: tt.kind, Outcome: history.Fail, Error: "not sent", Due: tt.due}
-		assertEqual(t, tt.name, d.outcomeIfSentOnTime(&o), tt.want)
+		assertEqual(t, tt.name, d.outageIfSentOnTime(&o).outcome, tt.want)
 		assertEqual(t, tt.name+": queued", d.FailedOnlyByClientWait(&o), tt.want == history.OK)
 	}
 }
@@ -75,7 +75,9 @@ func TestUnsentOperationIsAssumedToFailOnlyDuringAStoreOutage(t *testing.T) {
 func TestOutagesAreDerivedFromFailedOperations(t *testing.T) {
 	failed := func(call int64) history.Op { return opSentWhenDue(history.Put, history.Fail, call, call+1) }
 	served := func(call, ret int64) history.Op { return ackedPut(call, call, ret) }
-	refusing := func(start, end int64) outage { return outage{run.Span{Start: start, End: end}, history.Fail} }
+	refusing := func(start, end int64) outage {
+		return outage{Span: run.Span{Start: start, End: end}, outcome: history.Fail, took: 1}
+	}
 	unsent := history.Op{Key: "k", Kind: history.Put, Outcome: history.Fail, Error: "not sent", Call: 200, Return: 200}
 	const forever = math.MaxInt64
 	for _, tt := range []struct {
@@ -89,7 +91,7 @@ func TestOutagesAreDerivedFromFailedOperations(t *testing.T) {
 		{
 			"two different outcomes",
 			[]history.Op{failed(100), opSentWhenDue(history.Put, history.Unknown, 200, 210)},
-			[]outage{refusing(100, 200), {run.Span{Start: 200, End: forever}, history.Unknown}},
+			[]outage{refusing(100, 200), {Span: run.Span{Start: 200, End: forever}, outcome: history.Unknown, took: 10}},
 		},
 		{"a quick success follows", []history.Op{failed(100), served(105, 106)}, nil},
 		{"a slow success follows", []history.Op{failed(100), served(105, 130)}, []outage{refusing(100, 105)}},

@@ -96,7 +96,7 @@ func TestReplicationLagBelowTheExpectedLimitIsNotCorrectedForHostNoise(t *testin
 	} {
 		j, p := newTwoPhaseJudgement(t, text, nil)
 		j.rec.fsys = telemetryOf(t, samples...)
-		j.rec.correction = &correction{}
+		j.rec.correction = withoutStall(0, 0)
 		assertEqual(t, text, j.adjustedForTelemetry(p).rec.correction != nil, wantCorrected)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"brownout/checker"
+	"brownout/internal/analysis/interference"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -147,7 +148,7 @@ func emptiesDisk(e run.Event) bool {
 // request. The load then runs against a new cluster, to which all guarantees apply.
 func (rec *record) isWipeBeforeLoad(t int64) bool {
 	first := rec.firstMeasuredOp()
-	warmsUp := func(p plan.Phase) bool { return !isJudgedPhase(p.Name) && p.End > p.Start }
+	warmsUp := func(p plan.Phase) bool { return !interference.IsJudged(p.Name) && p.End > p.Start }
 	if first == nil || t >= first.Due || rec.plan.Load.Preload || slices.ContainsFunc(rec.plan.Phases, warmsUp) {
 		return false
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -63,7 +64,7 @@ func (rec *record) tallyRequests(faultFree []run.Span) map[history.Kind]*request
 	first := rec.firstFaultTime()
 	for o := range rec.opsByCallTime() {
 		t := tallies[o.Kind]
-		if t == nil || isUnsent(o) {
+		if t == nil || opstats.IsUnsent(o) {
 			continue
 		}
 		if o.Outcome == history.OK {

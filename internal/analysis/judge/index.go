@@ -7,6 +7,7 @@ import (
 	"sort"
 	"sync"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -14,7 +15,7 @@ import (
 )
 
 // A recordIndex caches data that is derived from a record and needed in many places, so that the time to judge a run
-// stays linear in the number of faults and events. The cached data does not depend on a [correction].
+// stays linear in the number of faults and events. The cached data does not depend on a correction.
 type recordIndex struct {
 	sortedEvents  []run.Event            // events by time; equal times keep the file's order
 	byFault       map[string][]run.Event // events of each fault id, by time
@@ -23,13 +24,12 @@ type recordIndex struct {
 	baselineBands map[run.Span]stats.BaselineBand // cached results of baselineBand, by baseline span
 
 	// Each of these functions computes its result on the first call and caches it.
-	loadEnd          func() int64
-	activeFaults     func() []activeFault
-	queuedSpans      func() []run.Span
-	disturbances     func() []disturbance
-	starvedIntervals func() []cpuUsage
-	summaries        func() opstats.Summaries
-	dropModel        func() opstats.DropModel
+	loadEnd      func() int64
+	activeFaults func() []activeFault
+	queuedSpans  func() []run.Span
+	interference func() *interference.Model
+	summaries    func() opstats.Summaries
+	dropModel    func() opstats.DropModel
 }
 
 // index returns the record's index, and builds it on the first call. Copies of the record that are made after that call
@@ -42,10 +42,10 @@ func (rec *record) index() *recordIndex {
 		sortedEvents: slices.Clone(rec.events), byFault: map[string][]run.Event{}, lastByType: map[run.EventType]int{},
 		baselineBands: map[run.Span]stats.BaselineBand{},
 		loadEnd:       sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
-		queuedSpans: sync.OnceValue(rec.findQueuedSpans), disturbances: sync.OnceValue(rec.findDisturbances),
-		starvedIntervals: sync.OnceValue(rec.findStarvedIntervals),
-		summaries:        sync.OnceValue(func() opstats.Summaries { return opstats.FindSummaries(rec.measuredOps) }),
-		dropModel:        sync.OnceValue(rec.newDropModel),
+		queuedSpans:  sync.OnceValue(rec.findQueuedSpans),
+		interference: sync.OnceValue(func() *interference.Model { return rec.newModel(rec.hostMeasurements().Losses()) }),
+		summaries:    sync.OnceValue(func() opstats.Summaries { return opstats.FindSummaries(rec.measuredOps) }),
+		dropModel:    sync.OnceValue(rec.newDropModel),
 	}
 	x.deadline = NewDeadline(rec.measuredOps, &rec.plan)
 	slices.SortStableFunc(x.sortedEvents, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })

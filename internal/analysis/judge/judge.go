@@ -2,8 +2,8 @@
 //
 // [Judge] is a pure function of the files and does not need root. It combines the workload's checks, the expectations
 // and the measurements of host noise in a fixed order (see verdict.go): a violation takes precedence over a missed
-// expectation, which takes precedence over an inconclusive result. The exception is a testbed that was starved of CPU
-// time, which makes expectations on latency inconclusive regardless of their values.
+// expectation, which takes precedence over an inconclusive result. An expectation is inconclusive if something other
+// than the store could have changed its verdict; see excuses.go.
 //
 // The package does not import the code that records runs.
 package judge
@@ -22,6 +22,7 @@ import (
 	"brownout/checker"
 	"brownout/internal/analysis/diagnose"
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -60,16 +61,15 @@ type record struct {
 	cleanupResidue []string
 	loadEntries    []run.LoadEntry
 	failedNodes    []run.FailedNode
-	correction     *correction       // removes disturbances from the metrics; nil for the measured values
-	moreClients    *moreClientsModel // estimates the metrics with enough clients; nil for the measured values
+	correction     *interference.Correction // removes interference from the metrics; nil for the measured values
+	moreClients    *moreClientsModel        // estimates the metrics with enough clients; nil for the measured values
 
 	// dropped holds the operations that were due, but that the load generator dropped and the history therefore lacks.
 	// They have only estimated times and a failed outcome.
-	dropped            *history.Table
-	assumeSuccessSpans []run.Span // periods whose operations count as having succeeded instantly
-	unsentMode         unsentMode // how operations that were never sent are counted
-	countEdgeErrors    bool       // see [opstats.Load.CountEdgeErrors]
-	forCampaign        bool       // queries are measured as [Recording] describes
+	dropped         *history.Table
+	unsentMode      unsentMode // how operations that were never sent are counted
+	countEdgeErrors bool       // see [opstats.Load.CountEdgeErrors]
+	forCampaign     bool       // queries are measured as [Recording] describes
 }
 
 // Judge returns the result of the run in fsys. If a file is missing or corrupt, there is no verdict, and the error

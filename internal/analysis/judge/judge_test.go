@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -229,7 +228,7 @@ var wantReasons = map[string]run.Reason{
 	"a read of a value that was never written to its key": run.NotLinearizable,
 	"a missed expectation with a late load generator":     run.TestbedLate,
 	"a missed expectation on a noisy host":                run.HostBusy,
-	"a missed expectation on a moderately busy host":      run.HostBusy,
+	"a missed expectation on a host that was busy later":  run.HostBusy,
 	"a testbed process exited":                            run.TestbedBroken,
 	"a node crashed":                                      run.NodeEnded,
 	"an interrupted run":                                  run.WasInterrupted,
@@ -284,7 +283,7 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
 			missed(st)
-		}, run.Inconclusive, "host too noisy: other programs used 41 % of the host's CPU time in baseline (limit 30 %)"},
+		}, run.Inconclusive, "host too noisy: other programs used 41 % of the host's CPU time in baseline"},
 		{"a noisy host with expectations only on the history", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
@@ -303,22 +302,24 @@ func TestJudgeReturnsVerdictAndReasonForEachKindOfRun(t *testing.T) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.2
 			st.event(run.HostNoise).Phase = "recovery"
 			missed(st)
-		}, run.Inconclusive, "p99(put) during disk.delay < 1x baseline: "},
+		}, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{"a disk stall in the baseline may explain a missed lower limit", func(st *fakeRun) {
 			stall(st, "baseline")
-			st.plan.Expect[2].Text = "p99(put) during disk.delay > 1000x baseline"
-		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): a probe " +
-			"fsync took 118ms"},
+			st.plan.Expect[2].Text = "p99(put) during disk.delay > 9x baseline"
+		}, run.Inconclusive, "but the host's disk had stalls of up to 118ms"},
 		{"a disk stall in the baseline does not explain a missed upper limit", func(st *fakeRun) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{
 			"a missed expectation on a host whose CPUs are stolen",
-			func(st *fakeRun) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive,
-			"but CPU steal was 20 % of the demanded CPU time in baseline (more than 15 %)",
+			func(st *fakeRun) {
+				steal(st, 0.2, "fault")
+				st.plan.Expect[2].Text = "p99(put) during disk.delay < 7x baseline"
+			}, run.Inconclusive,
+			"but CPU steal was 20 % of the demanded CPU time",
 		},
 		{"met expectations on a host whose CPUs are stolen", func(st *fakeRun) { steal(st, 0.2, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{
 			"a host whose CPUs are mostly stolen", func(st *fakeRun) { steal(st, 0.6, "recovery") }, run.Inconclusive,
-			"host too noisy: CPU steal was 60 % of the demanded CPU time in recovery (limit 50 %)",
+			"host too noisy: CPU steal was 60 % of the demanded CPU time in recovery",
 		},
 		{"CPU steal during a fault that uses the CPUs", func(st *fakeRun) {
 			steal(st, 0.6, "fault")
@@ -752,34 +753,6 @@ func TestResultIncludesDownstreamCacheMetrics(t *testing.T) {
 	want := run.Downstream{Writes: 900, Failed: 7, Dropped: 2, Retried: 11, Late: 5, WaitMean: 3e6, WaitMax: 9e6}
 	if got := mustJudge(t, st.files(t)).Downstream; got == nil || *got != want {
 		t.Errorf("Downstream = %+v, want %+v", got, want)
-	}
-}
-
-func TestExpectationDeterminesInWhichPhaseASlowdownMakesItHarderToMeet(t *testing.T) {
-	for _, tt := range []struct {
-		text, phase string
-		want        bool
-	}{
-		{"p99(put) during net.delay < 3x baseline", "fault", true},
-		{"p99(put) during net.delay < 3x baseline", "baseline", false},
-		{"p99(put) during net.delay > 3x baseline", "baseline", true},
-		{"p99(put) during net.delay > 3x baseline", "fault", false},
-		{"throughput during net.delay > 80% of baseline", "fault", true},
-		{"throughput during net.delay > 80% of baseline", "baseline", false},
-		{"throughput during net.delay < 50% of baseline", "baseline", true},
-		{"p99(put) in recovery < 20ms", "recovery", true},
-		{"p99(put) in recovery < 20ms", "fault", false},
-		{"p99(put) in run < 20ms", "recovery", true},
-		{"leader_changes in run < 1", "fault", true},
-		{"time_to_recover(net.delay) < 5s", "recovery", true},
-	} {
-		s, err := expect.Parse(tt.text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := isHarderIfPhaseIsSlow(s, tt.phase); got != tt.want {
-			t.Errorf("%s, slow in %s: harder = %v, want %v", tt.text, tt.phase, got, tt.want)
-		}
 	}
 }
 

@@ -2,20 +2,18 @@ package judge
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
-// Limits above which the testbed or the host distorts the measurements too much.
+// Limits above which the testbed distorts the measurements too much.
 const (
 	// maxGeneratorLateness is the maximum p99 of the load generator's own delay in sending operations.
 	maxGeneratorLateness = 10 * time.Millisecond
@@ -24,31 +22,15 @@ const (
 	maxGeneratorLatenessFraction = 0.5
 	// maxDroppedShare is the maximum fraction of the operations that were due but never sent.
 	maxDroppedShare = 0.001
-	// maxOtherProgramsCPUShare is the share of the CPU time that other programs may use in a phase. Above it, no timing
-	// is trusted.
-	maxOtherProgramsCPUShare = 0.30
-	// busyOtherProgramsCPUShare is the share of the CPU time above which other programs may explain a missed
-	// expectation.
-	busyOtherProgramsCPUShare = 0.15
-	// maxStolenCPUShare is the maximum fraction of the demanded CPU time that the hypervisor may steal. At 0.5, work
-	// takes twice as long.
-	maxStolenCPUShare = 0.50
-	// busyStolenCPUShare is the fraction of the demanded CPU time above which CPU steal may explain a missed
-	// expectation.
-	busyStolenCPUShare = 0.15
-	// maxDiskStalledShare is the maximum fraction of a phase in which the host's disk may stall. More can change a p99.
-	maxDiskStalledShare = 0.01
 	// maxLinkEmulatorLateness is the maximum p99 of the link emulator's own delay in delivering packets.
 	maxLinkEmulatorLateness = 5 * time.Millisecond
 )
 
-// Values of run.Load.Verdict and run.Noise.Noise.
+// Values of run.Load.Verdict.
 const (
 	loadOK               = "ok"
 	loadStarved          = "starved"
 	loadWaitedForClients = "waited" // requests waited for free clients, so the load was not an open loop
-	hostQuiet            = "quiet"
-	hostNoisy            = "noisy" // If the host's noise was not measured, the value is verdictUnknown.
 )
 
 // assessLoad judges whether the load generator kept to its schedule, using the lateness that the generator reported. An
@@ -57,7 +39,7 @@ const (
 //
 // If the report is missing because the run was cut short, lateness is estimated from the operations of the baseline,
 // where clients are mostly free. If the generator also recorded when it stalled, each expectation is checked against
-// those stalls instead; see [judgement.findDecisiveDisturbance].
+// those stalls instead; see [judgement.findInterference].
 func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	out := run.Load{Verdict: loadOK}
 	if b := rec.testbed.loadStart; b != nil {
@@ -94,11 +76,11 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	late := time.Duration(out.Lateness.P99)
 	total := int64(rec.measuredOps.Len()) + out.Dropped
 	out.Waited = rec.clientLimitedPhases(phases)
-	starvation, starved := rec.findStarvationInBaseline(phases)
+	_, starvation := rec.findStarvationInBaseline(phases)
 	switch {
-	case starved:
+	case starvation != "":
 		out.Verdict = loadStarved
-		out.Why = starvation.why
+		out.Why = starvation
 	case late > limit && !rec.testbed.hasStallTimes():
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)),
@@ -114,62 +96,10 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	return out
 }
 
-// diskStallExcuse returns a finding if a stall of the host's disk may explain why the expectation on timing was missed.
-// A stall that made the expectation easier to meet does not count. The function applies only to older runs, which
-// record stalls per phase.
-func (rec *record) diskStallExcuse(p expectation) finding {
-	if p.err != nil || p.Kind != expect.Comparison || rec.testbed.hasStallTimes() {
-		return finding{}
-	}
-	for _, h := range rec.testbed.hostPhases {
-		if f := valueOrZero(h.DiskStalled); f > maxDiskStalledShare &&
-			rec.isJudgedPhaseWithoutFaults(h.phase, plan.LoadsHostDisk) &&
-			isHarderIfPhaseIsSlow(p.Expression, h.phase) {
-			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
-				"%.0f %%): a probe fsync took %s",
-				f*100, phaseText(h.phase), maxDiskStalledShare*100, quantity.Time(valueOrZero(h.FsyncMax)))}
-		}
-	}
-	return finding{}
-}
-
-// isHarderIfPhaseIsSlow reports whether a comparison is harder to meet if everything is slower in the given phase.
-func isHarderIfPhaseIsSlow(s expect.Expression, phase string) bool {
-	favorsFast := isHarderIfSlow(s)
-	switch {
-	case phase == "baseline" && s.NeedsBaseline(), phase == s.Reference():
-		return !favorsFast
-	case !favorsFast:
-		return false
-	case s.Metric.Name == "time_to_recover":
-		return phase != "baseline"
-	case s.Period.Place == metric.InPhase:
-		return s.Period.Name == phase || s.Period.Name == "run"
-	}
-	return phase == "fault"
-}
-
 // isHarderIfSlow reports whether slowness in the period that an expectation measures makes the expectation harder to
 // meet, as for an upper limit on latency or a lower limit on throughput.
 func isHarderIfSlow(s expect.Expression) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
-}
-
-// isJudgedPhaseWithoutFaults reports whether a phase affects the verdict, and no fault with one of the effects can
-// explain why the host was slow in that phase.
-func (rec *record) isJudgedPhaseWithoutFaults(phase string, effects plan.Effects) bool {
-	explains := func(f plan.Fault) bool { return f.Effects().Any(effects) }
-	return phase == "baseline" || (isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, explains))
-}
-
-// isJudgedPhase reports whether measurements from a phase affect the verdict.
-func isJudgedPhase(phase string) bool { return phase != "before" && phase != "warmup" }
-
-func phaseText(phase string) string {
-	if phase == "" {
-		return "during the run"
-	}
-	return "in " + phase
 }
 
 func (rec *record) downstreamMetrics() *run.Downstream {
@@ -202,10 +132,10 @@ func (rec *record) linkEmulatorMetrics() run.Wire {
 // findTimingProblem returns a finding if none of the run's timings can be trusted. If the run recorded when the testbed
 // stalled, stalls and host noise are checked for each expectation instead.
 func (rec *record) findTimingProblem(res *run.Result) finding {
-	if n, ok := rec.findStarvationAtUnverifiedFault(res.Faults); ok && res.Load.Verdict != loadStarved {
-		n.markNoisy(&res.Host)
+	if loss, why := rec.findStarvationAtUnverifiedFault(res.Faults); why != "" && res.Load.Verdict != loadStarved {
+		loss.MarkNoisy(&res.Host, "")
 		res.Load.Verdict = loadStarved
-		res.Load.Why = n.why
+		res.Load.Why = why
 	}
 	switch {
 	case res.Load.Verdict == loadStarved:
@@ -214,7 +144,7 @@ func (rec *record) findTimingProblem(res *run.Result) finding {
 		return finding{run.HostNoiseUnmeasured, res.Host.Why}
 	case rec.testbed.hasStallTimes():
 		return finding{}
-	case res.Host.Noise == hostNoisy:
+	case res.Host.Noise == interference.Noisy:
 		return finding{run.HostBusy, "host too noisy: " + res.Host.Why}
 	case res.Wire.LatenessP99 > int64(maxLinkEmulatorLateness):
 		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: "+

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -152,7 +153,7 @@ func (t *loadEntryTally) add(o *history.Op, stalls []run.Span) {
 	if i := t.secondIndex(offered); i >= 0 {
 		t.seconds[i].offered++
 	}
-	if i := t.secondIndex(o.Call); i >= 0 && !isUnsent(o) {
+	if i := t.secondIndex(o.Call); i >= 0 && !opstats.IsUnsent(o) {
 		t.seconds[i].sent++
 	}
 	if t.secondIndex(o.Due) >= 0 {

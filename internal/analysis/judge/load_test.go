@@ -1,19 +1,19 @@
 package judge
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 // starvationMessage describes the run of newStarvedRecord.
-const starvationMessage = "the CPUs were saturated for 4s from 0s to 4s: brownout itself used 75 % of their time " +
-	"and CPU steal was 0 % (limit 30 % together), and 100 % of "
+const (
+	saturationMessage = "the CPUs were saturated, 75 % by brownout itself, for 4s at 0s"
+	starvationMessage = saturationMessage + ", and 100 % of "
+)
 
 // newStarvedRecord returns a run of 4 s in which the testbed saturated the CPUs and the only operation timed out.
 func newStarvedRecord() *record {
@@ -109,94 +109,9 @@ func TestCPUSaturationInTheBaselineIsReported(t *testing.T) {
 	assertEqual(t, "load", newStarvedRecord().assessLoad(phases),
 		run.Load{Verdict: loadStarved, Why: why, Lateness: run.Quantiles{N: 1}})
 	assertEqual(t, "host", newStarvedRecord().assessHost(phases), run.Noise{
-		Noise: hostNoisy, Why: why, TestbedCPU: 0.75,
-		Cause: &run.NoiseCause{Metric: testbedCPUMetric, Period: "from 0s to 4s", End: 4 * s, Share: 0.75, Limit: 0.3},
+		Noise: interference.Noisy, Why: saturationMessage, TestbedCPU: 0.75,
+		Cause: &run.NoiseCause{Metric: "testbed_cpu", Period: "from 0s to 4s", End: 4 * s, Share: 0.75},
 	})
-}
-
-// A stall counts only if it made the limit harder to meet.
-func TestHostDiskStallInTheSamePhaseMayExplainAMissedLatencyLimit(t *testing.T) {
-	const slowRecovery = "p99(put) in recovery < 20ms"
-	excuse := finding{
-		run.HostBusy,
-		"the host's disk stalled for 2.0 % of the time in recovery (more than 1 %): a probe fsync took 80ms",
-	}
-	for _, tt := range []struct {
-		name   string
-		text   string
-		modify func(*record, *expectation)
-		want   finding
-	}{
-		{"a stall in the measured phase", slowRecovery, func(*record, *expectation) {}, excuse},
-		{"a stall in another phase", "p99(put) in fault < 20ms", func(*record, *expectation) {}, finding{}},
-		{
-			"a stall at the limit", slowRecovery,
-			func(rec *record, _ *expectation) { rec.testbed.hostPhases[0].DiskStalled = new(0.01) },
-			finding{},
-		},
-		{
-			"a fault that can stall the disk", slowRecovery,
-			func(rec *record, _ *expectation) { rec.plan.Faults = []plan.Fault{{Kind: "disk.delay"}} },
-			finding{},
-		},
-		{
-			"the run has stall times", slowRecovery,
-			func(rec *record, _ *expectation) { rec.testbed.load = &run.LoadData{MinStallNS: ms} },
-			finding{},
-		},
-		{
-			"an unreadable expectation", slowRecovery,
-			func(_ *record, p *expectation) { p.err = errors.New("bad") },
-			finding{},
-		},
-	} {
-		rec := &record{plan: plan.Plan{Expect: []plan.Expectation{{Text: tt.text}}}}
-		rec.testbed.hostPhases = []hostPhaseData{
-			{"recovery", run.HostData{DiskStalled: new(0.02), FsyncMax: new(80 * ms)}},
-		}
-		p := parseExpectations(&rec.plan)[0]
-		tt.modify(rec, &p)
-		assertEqual(t, tt.name, rec.diskStallExcuse(p), tt.want)
-	}
-}
-
-func TestSlowdownInOnePhaseDoesNotHurtExpectationsAboutOtherPhases(t *testing.T) {
-	for _, tt := range []struct {
-		text, phase string
-		harder      bool
-	}{
-		{"time_to_recover(net.delay) < 5s", "baseline", false},
-		{"time_to_recover(net.delay) > 5s", "baseline", true},
-		{"time_to_recover(net.delay) > 5s", "fault", false},
-		{"p99(put) during net.delay > 20ms", "baseline", false},
-		{"p99(put) during net.delay < 20ms", "recovery", false},
-		{"p99(put) in recovery > 3x fault", "fault", true},
-		{"p99(put) in recovery < 0.5x fault", "fault", false},
-	} {
-		sentence, err := expect.Parse(tt.text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		assertEqual(t, tt.text+", slow in "+tt.phase, isHarderIfPhaseIsSlow(sentence, tt.phase), tt.harder)
-	}
-}
-
-// The phase must affect the verdict, and no planned fault may be able to slow the host in it.
-func TestHostIsNotBlamedForNoiseDuringWarmupOrCPUFaults(t *testing.T) {
-	for _, tt := range []struct {
-		phase, fault string
-		want         bool
-	}{
-		{"before", "net.delay", false},
-		{"warmup", "net.delay", false},
-		{"baseline", "cpu.steal", true},
-		{"fault", "net.delay", true},
-		{"fault", "cpu.steal", false},
-	} {
-		rec := &record{plan: plan.Plan{Faults: []plan.Fault{{Kind: tt.fault}}}}
-		assertEqual(t, tt.phase+" with "+tt.fault,
-			rec.isJudgedPhaseWithoutFaults(tt.phase, plan.LoadsHostCPU), tt.want)
-	}
 }
 
 func TestLinkEmulatorSchedulingPolicyIsReadFromOldFormatRuns(t *testing.T) {
@@ -224,11 +139,11 @@ func TestTimingsAreDistrustedIfTestbedWasLateOrHostNoisy(t *testing.T) {
 		stallTimes bool
 		want       finding
 	}{
-		{"a quiet host", host(hostQuiet), false, finding{}},
+		{"a quiet host", host(interference.Quiet), false, finding{}},
 		{"a starved load", starved, true, finding{run.TestbedLate, "testbed starved: late"}},
 		{"an unmeasured host", host(verdictUnknown), true, finding{run.HostNoiseUnmeasured, "details"}},
-		{"a noisy host", host(hostNoisy), false, finding{run.HostBusy, "host too noisy: details"}},
-		{"a noisy host with stall times", host(hostNoisy), true, finding{}},
+		{"a noisy host", host(interference.Noisy), false, finding{run.HostBusy, "host too noisy: details"}},
+		{"a noisy host with stall times", host(interference.Noisy), true, finding{}},
 		{"packets are late by the limit", linksLate(5 * ms), false, finding{}},
 		{
 			"packets are later", linksLate(6 * ms), false,
@@ -252,7 +167,7 @@ func TestFaultWithoutVisibleEffectIsBlamedOnSaturatedTestbedCPUs(t *testing.T) {
 	res := run.Result{Faults: faults, Load: run.Load{Verdict: loadOK}}
 	assertEqual(t, "finding", newStarvedRecord().findTimingProblem(&res),
 		finding{run.TestbedLate, "testbed starved: " + why})
-	assertEqual(t, "host", res.Host.Noise, hostNoisy)
+	assertEqual(t, "host", res.Host.Noise, interference.Noisy)
 
 	res = run.Result{Faults: faults, Load: run.Load{Verdict: loadStarved, Why: "late"}}
 	assertEqual(t, "an earlier reason is kept", newStarvedRecord().findTimingProblem(&res),

@@ -73,6 +73,6 @@ func TestLockWaitExcusesLostRequestsOnlyIfTheyTimedOutInItsQueue(t *testing.T) {
 		j.res.Faults[0].Start = 4 * s
 		j.res.Faults[0].End = 8 * s
 
-		assertEqual(t, tt.name, j.lockWaitExcuse(parsedExpectationOf(t, tt.expect), run.Fail).reason, tt.want)
+		assertEqual(t, tt.name, j.findInterference(parsedExpectationOf(t, tt.expect), run.Fail).reason, tt.want)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -74,23 +73,9 @@ func (rec *record) corrected(scan opstats.Scan) opstats.Scan {
 	return func(from, to int64) iter.Seq[*history.Op] {
 		return func(yield func(*history.Op) bool) {
 			var buffer history.Op
-			scan(from, to)(func(o *history.Op) bool { return yield(c.apply(o, &buffer)) })
+			scan(from, to)(func(o *history.Op) bool { return yield(c.Apply(o, &buffer)) })
 		}
 	}
-}
-
-// apply returns the corrected operation. That is o itself if nothing changes, and otherwise a copy in buffer.
-func (c *correction) apply(o, buffer *history.Op) *history.Op {
-	outcome, returned := c.outcome(o), c.returnTime(o)
-	if returned == o.Return && outcome == o.Outcome {
-		return o
-	}
-
-	*buffer = *o
-	buffer.Outcome = outcome
-	opstats.SetLatency(buffer, returned-o.Due)
-	buffer.Call += c.callTime(o) - o.Due
-	return buffer
 }
 
 // opFilter returns a function that reports whether ops selects an operation.
@@ -100,9 +85,9 @@ func (rec *record) opFilter(ops metric.Ops) func(o *history.Op) bool {
 	anyShard := err != nil
 
 	// An operation that the load generator dropped has no kind or key. A bound assumes that it is a selected one.
-	isBound := rec.unsentMode == unsentAsSlowest || rec.assumeSuccessSpans != nil
 	return func(o *history.Op) bool {
 		if o.Kind == "" {
+			isBound := rec.unsentMode == unsentAsSlowest || (rec.correction != nil && o.Outcome == history.OK)
 			return isBound || (anyKind && anyShard)
 		}
 		kindMatches := anyKind || ops.Kind == string(o.Kind)
@@ -245,12 +230,8 @@ func (rec *record) countLeaderChanges(shard string, spans []run.Span) int {
 	n := 0
 	periods := mergeSpans(spans)
 	for _, c := range rec.leaderChanges() {
-		byFault := func() bool {
-			return rec.isFaultActive("", run.Span{Start: c.at - int64(hangThreshold), End: c.at},
-				plan.EndsProcess|plan.StallsProcess|plan.AltersPackets)
-		}
-		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) &&
-			(shard == "" || shard == c.shard) {
+		isSelected := overlapWith(periods, c.at, c.at+1) > 0 && (shard == "" || shard == c.shard)
+		if isSelected && !rec.correction.ExplainsElection(c.at) {
 			n++
 		}
 	}

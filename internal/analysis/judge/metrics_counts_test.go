@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -71,12 +72,12 @@ func TestOperationsAreCountedAsSucceededFailedUnknownAbortedOrLate(t *testing.T)
 	// The timeout is 1 s.
 	queued := ackedPutOp(0, 2*s)
 	queued.Call = 2*s - ms
-	stalledFor := func(ns int64) *correction { return &correction{stalls: []run.Span{{Start: 0, End: ns}}} }
+	stalledFor := func(ns int64) *interference.Correction { return withoutStall(0, ns) }
 	for _, tt := range []struct {
 		name       string
 		op         history.Op
 		mode       unsentMode
-		correction *correction
+		correction *interference.Correction
 		want       metric.Counts
 	}{
 		{name: "succeeded", op: ackedPutOp(0, s), want: metric.Counts{OK: 1}},
@@ -192,7 +193,7 @@ func TestLeaderChangesAreCountedByPeriodAndShard(t *testing.T) {
 	assertEqual(t, "all shards", rec.countLeaderChanges("", period), 2)
 	assertEqual(t, "one shard", rec.countLeaderChanges("1", period), 1)
 	assertEqual(t, "a shard without changes", rec.countLeaderChanges("2", period), 0)
-	rec.correction = &correction{afterNodeStalls: []run.Span{{Start: s, End: 2 * s}}}
+	rec.correction = withoutStall(s, 1500*ms)
 	assertEqual(t, "without a change that a stall explains", rec.countLeaderChanges("", period), 1)
 }
 

@@ -43,7 +43,7 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 				source = "the compose file or " + source
 			}
 			victim := "one of its processes was"
-			if x := j.rec.testbed.firstFailure; x != nil && x.Node == e.Node && x.T-e.T < maxCPUBurstNanos {
+			if x := j.rec.testbed.firstFailure; x != nil && x.Node == e.Node && x.T-e.T < lateEffectNanos {
 				victim = "was"
 			}
 			declared = cmp.Or(declared, finding{run.MemoryExceeded, fmt.Sprintf(
@@ -75,5 +75,5 @@ func (j *judgement) findCrashWithoutKernelMemory() finding {
 // wasActiveAt reports whether a fault was active on an event's node at about the time of the event.
 func wasActiveAt(f run.Fault, e run.Event) bool {
 	isOnNode := slices.Contains(f.Site().Nodes, e.Node)
-	return isOnNode && f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
+	return isOnNode && f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+lateEffectNanos
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/plan/linkgraph"
@@ -159,7 +161,7 @@ func (rec *record) decidePartition(p *partitionPeriod, others []run.Fault) {
 	}
 	if why := rec.whyMajorityWasNotTried(p); why != "" {
 		set(run.ProgressNotChecked, finding{run.NothingObserved, gap + ", but " + why})
-	} else if excuse := rec.findStallExcuse(p, others); excuse.why != "" {
+	} else if excuse := rec.findOtherCauseOfStall(p, others); excuse.why != "" {
 		set(run.ProgressUnknown, finding{excuse.reason, gap + ", but " + excuse.why})
 	} else if len(p.Leaders) > 0 {
 		set(run.MajorityStalled, finding{why: gap + "; leaders: " + p.Leaders.String()})
@@ -189,7 +191,7 @@ func (rec *record) whyMajorityWasNotTried(p *partitionPeriod) string {
 	writes := map[string]int{}
 	total := 0
 	for o := range rec.opsDuring(gap.Start, gap.End) {
-		if gap.Contains(o.Call) && rec.isWrite(o) && !isUnsent(o) && !o.ClientFailure().Certain() {
+		if gap.Contains(o.Call) && rec.isWrite(o) && !opstats.IsUnsent(o) && !o.ClientFailure().Certain() {
 			writes[o.Node]++
 			total++
 		}
@@ -229,9 +231,9 @@ func hasLedIn(leaders run.Reigns, node string, s run.Span) bool {
 	return led >= minPartitionLength
 }
 
-// findStallExcuse returns a finding if the period's final gap is too short for a stall, or may have another cause than
+// findOtherCauseOfStall returns a finding if the period's final gap is too short for a stall, or may have another cause than
 // the cut links.
-func (rec *record) findStallExcuse(p *partitionPeriod, others []run.Fault) finding {
+func (rec *record) findOtherCauseOfStall(p *partitionPeriod, others []run.Fault) finding {
 	gap := p.finalGap()
 	limit := rec.failoverTime()
 	if gap.Length() < limit {
@@ -258,18 +260,10 @@ func (rec *record) findStallExcuse(p *partitionPeriod, others []run.Fault) findi
 	if rec.storeRanOutOfSpace(writeGapTracker{longest: writes, anyAck: true, firstAck: gap.Start}) {
 		return finding{run.TooLittleData, "the store was full"}
 	}
-	for _, d := range rec.nodeStalls() {
-		if d.source == sourceNodes && last.Overlap(d.Span) > 0 {
-			return finding{run.NodesWereStalled, d.why}
-		}
+	if stalled := rec.interference().Only(interference.Nodes); stalled.LostTime(last) > 0 {
+		return finding{run.NodesWereStalled, stalled.Describe(last)}
 	}
-	if contention, _ := rec.measureCPUContention([]run.Span{gap}); contention.Share > maxOtherCPUShareInSearch {
-		return finding{run.HostBusy, contention.why}
-	}
-	if lost, excuse := rec.timeLostToTestbed(gap); gap.Length()-lost < limit {
-		return finding{run.TestbedLate, excuse}
-	}
-	return finding{}
+	return rec.explainGap(gap, limit)
 }
 
 // evaluateMajority evaluates an expectation on the connected majority. One stall decides it. Without a stall, every

@@ -54,7 +54,7 @@ func (r *partitionRun) removeOps(node string) {
 // stallNode records a stall that no fault explains.
 func (r *partitionRun) stallNode(node string, kind run.StallKind, from, to int64) {
 	stall := run.StallData{Span: run.Span{Start: from, End: to}, Kind: kind}
-	r.testbed.nodeStalls = append(r.testbed.nodeStalls, nodeStall{node, stall})
+	r.testbed.nodeStalls = append(r.testbed.nodeStalls, stallOf(node, stall))
 }
 
 func (r *partitionRun) assess() []run.Partition {
@@ -124,10 +124,13 @@ func TestStallOfAConnectedMajorityIsBlamedRightly(t *testing.T) {
 		}, unknown, "a node was down"},
 		{"a busy host", func(r *partitionRun) {
 			r.testbed.hostPhases = hostPhaseWithIntervals("fault", contendedCPUInterval(10*s, 30*s, 0.9, 0))
-		}, unknown, "other programs"},
+		}, stall, ""},
+		{"a host that left too little time for a failover", func(r *partitionRun) {
+			r.testbed.hostPhases = hostPhaseWithIntervals("fault", contendedCPUInterval(10*s, 30*s, 0.9, 0.8))
+		}, unknown, "CPU steal"},
 		{"a stalled load generator", func(r *partitionRun) {
 			r.testbed.load = &run.LoadData{Lateness: run.Lateness{Max: 16 * s}}
-		}, unknown, "the load generator itself"},
+		}, unknown, "the load generator stalled"},
 		{"a stopped node", func(r *partitionRun) { r.stallNode("n2", run.NodeStopped, 20*s, 28*s) }, unknown, "planned"},
 		{"a node that stopped earlier", func(r *partitionRun) {
 			r.stallNode("n2", run.NodeStopped, 12*s, 14*s)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -112,11 +113,11 @@ func (rec *record) shardProgress(
 			excused.Why = "the client failed on most writes " + spanText(run.Span{Start: p.Start, End: p.End})
 			continue
 		}
-		lost, excuse := rec.timeLostToTestbed(run.Span{Start: p.Start, End: p.End})
-		if gapLength-lost < int64(hangThreshold) {
+		if cause := rec.explainGap(run.Span{Start: p.Start, End: p.End}, int64(hangThreshold)); cause.why != "" {
 			p.Verdict = verdictUnknown
+			p.Reason = cause.reason
 			p.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s, but %s", noWrite,
-				quantity.Time(gapLength), quantity.TimeOffset(p.Start), excuse)
+				quantity.Time(gapLength), quantity.TimeOffset(p.Start), cause.why)
 			if gapLength > excused.End-excused.Start {
 				excused = p
 			}
@@ -254,10 +255,8 @@ func (rec *record) faultFreeSpans(faults []run.Fault) []run.Span {
 			busy = append(busy, run.Span{Start: f.Start, End: until})
 		}
 	}
-	for _, d := range rec.nodeStalls() {
-		if d.source == sourceNodes {
-			busy = append(busy, d.Span)
-		}
+	for _, stall := range rec.interference().Only(interference.Nodes).Losses {
+		busy = append(busy, stall.Span)
 	}
 	busy = append(busy, rec.unavailablePeriods(end)...)
 	slices.SortFunc(busy, func(a, b run.Span) int { return cmp.Compare(a.Start, b.Start) })

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -81,10 +82,13 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 		return &run.LoadData{Stalls: []run.Span{{Start: 10 * s, End: end}}}
 	}
 	hang := progressWithVerdict(gap, progressHang, hangMessage("no write", "6s", "10s", 6))
-	excused := func(excuse string) run.Progress {
-		return progressWithVerdict(gap, verdictUnknown,
-			"no write was acknowledged for 6s starting at 10s, but "+excuse+" of that time")
+	excused := func(reason run.Reason, excuse string) run.Progress {
+		p := progressWithVerdict(gap, verdictUnknown,
+			"no write was acknowledged for 6s starting at 10s, but "+excuse+"; the margin to the limit is 1s")
+		p.Reason = reason
+		return p
 	}
+	const saturated = "the CPUs were saturated, 75 % by brownout itself, "
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
@@ -95,20 +99,21 @@ func TestWriteOutageCausedByTheTestbedIsNotAHang(t *testing.T) {
 		{name: "a stall leaves 5 s", ops: timeouts, load: stallUntil(11 * s), want: hang},
 		{
 			name: "a stall leaves less", ops: timeouts, load: stallUntil(12 * s),
-			want: excused("the load generator itself stalled for 2s"),
+			want: excused(run.TestbedLate, "the load generator stalled for 2s at 10s"),
 		},
 		{
 			name: "saturated CPUs", ops: timeouts, host: saturatedCPUInterval(10*s, 12*s),
-			want: excused("the testbed starved the nodes of CPU time for 2s"),
+			want: excused(run.TestbedLate, saturated+"for 2s at 10s"),
 		},
 		{
 			name: "a CPU quota", ops: timeouts, host: throttledCPUInterval(10*s, 16*s, 0.25),
-			want: excused("the testbed starved the nodes of CPU time for 1.5s"),
+			want: excused(run.HostBusy,
+				"a quota of 1 CPU throttled brownout (25 % of the time) for 6s at 10s (the run lost up to 1.5s of 6s)"),
 		},
 		{
 			name: "a stall and equally long starvation", ops: timeouts,
 			load: stallUntil(11 * s), host: saturatedCPUInterval(12*s, 13*s),
-			want: excused("the load generator itself stalled for 1s"),
+			want: excused(run.TestbedLate, "the load generator stalled for 1s at 10s (the run lost up to 2s of 6s)"),
 		},
 		{
 			name: "the client crashed", ops: failures(string(history.ClientExited)),
@@ -131,9 +136,10 @@ func TestHangIsReportedInPreferenceToALongerOutageCausedByTestbed(t *testing.T) 
 	rec := recordEndingAt(60 * s)
 	rec.testbed.load = &run.LoadData{Stalls: []run.Span{{Start: 0, End: 40 * s}}}
 	gaps := []writeGapTracker{writeGapOf(0, 5*s, 3), writeGapOf(10*s, 16*s, 3), writeGapOf(20*s, 26*s, 3)}
-	assertEqual(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"),
-		progressWithVerdict(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
-			"but the load generator itself stalled for 6s of that time"))
+	want := progressWithVerdict(gaps[1], verdictUnknown, "no write was acknowledged for 6s starting at 10s, "+
+		"but the load generator stalled for 40s at 0s; the margin to the limit is 1s")
+	want.Reason = run.TestbedLate
+	assertEqual(t, "all gaps are excused", rec.shardProgress(gaps[1], gaps, "no write"), want)
 
 	hang := writeGapOf(50*s, 55*s, 3)
 	assertEqual(t, "a shorter gap is not excused", rec.shardProgress(gaps[1], append(gaps, hang), "no write"),
@@ -272,15 +278,15 @@ func TestTimeOfFirstAcknowledgedWriteIsKeptWhenMoreWritesAreAdded(t *testing.T) 
 
 func TestFaultFreeTimeExcludesInjectedFaultsAndUnplannedNodeStalls(t *testing.T) {
 	healed := func(start, end int64) run.Fault { return run.Fault{Start: start, End: end, Healed: run.HealedYes} }
-	stall := func(how run.StallKind) []nodeStall {
-		return []nodeStall{{"n1", run.StallData{Span: run.Span{Start: 2 * s, End: 4 * s}, Kind: how}}}
+	stall := func(how run.StallKind) []interference.NodeStall {
+		return []interference.NodeStall{stallOf("n1", run.StallData{Span: run.Span{Start: 2 * s, End: 4 * s}, Kind: how})}
 	}
 	whole := []run.Span{{Start: 0, End: 10 * s}}
 	around := []run.Span{{Start: 0, End: 2 * s}, {Start: 4 * s, End: 10 * s}}
 	for _, tt := range []struct {
 		name   string
 		faults []run.Fault
-		stalls []nodeStall
+		stalls []interference.NodeStall
 		want   []run.Span
 	}{
 		{"a fault that was never injected", []run.Fault{{}}, nil, whole},

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -84,4 +85,15 @@ func throttledCPUInterval(start, end int64, share float64) run.HostCPUInterval {
 
 func contendedCPUInterval(start, end int64, otherPrograms, stolen float64) run.HostCPUInterval {
 	return run.HostCPUInterval{Span: run.Span{Start: start, End: end}, ForeignCPU: otherPrograms, StolenCPU: stolen}
+}
+
+func stallOf(node string, stall run.StallData) interference.NodeStall {
+	return interference.NodeStall{Node: node, StallData: stall}
+}
+
+// withoutStall returns the correction of the whole run for a stall of the nodes, which leaves no backlog.
+func withoutStall(start, end int64) *interference.Correction {
+	stall := interference.NewStall(interference.Nodes, run.Span{Start: start, End: end}, "")
+	load := interference.Load{Ops: (&history.Table{}).During}
+	return interference.New([]interference.Loss{stall}, load).Correct([]run.Span{{End: 100 * s}}, 0.5)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -24,7 +25,11 @@ import (
 //   - If the load alternated with the load of another cluster, only operations in its own time slices count.
 type Recording struct {
 	metric.Source
-	rec *record
+	// Interference holds the losses to others. brownout's own CPU use is part of the experiment.
+	Interference *interference.Model
+
+	rec       *record
+	judgement *judgement
 }
 
 // OpenRecording reads as much of the run in fsys as the queries need. res is the run's result.
@@ -39,7 +44,9 @@ func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...m
 	}
 	rec.estimateDroppedOps()
 	rec.loadEntries = res.LoadEntries
-	r.Source = (&judgement{rec: rec, res: &res}).metricSource()
+	r.judgement = &judgement{rec: rec, res: &res}
+	r.Source = r.judgement.metricSource()
+	r.Interference = rec.interference().Except(interference.Starvation)
 	r.RecoveryConfirmTime = stats.RecoveryDetectionTime
 	// Only the load's own time slices count toward the time that is needed to confirm a recovery.
 	if turns := rec.plan.Load.Turns; turns != nil {
@@ -52,6 +59,11 @@ func OpenRecording(ctx context.Context, fsys fs.FS, res run.Result, queries ...m
 // Close removes the temporary files. An error means that measurements may have missed operations.
 func (r *Recording) Close() error {
 	return cmp.Or(r.rec.measuredOps.Close(), r.rec.backgroundOps.Close(), r.rec.dropped.Close())
+}
+
+// WithBound returns m, the measurement of a query in a period, with the bound of what interference did to it.
+func (r *Recording) WithBound(q metric.Query, period []run.Span, m metric.Measurement) metric.Measurement {
+	return r.judgement.withBound(r.Interference, q, period, m)
 }
 
 // ScheduledOps returns the operations that the load scheduled, without the background operations and the final reads.

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/analysis/recovery"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -90,7 +92,7 @@ func (rec *record) explainOutage(r recovery.RunInfo, until int64) (why string) {
 	secondHalf := run.Span{Start: (r.Start + until) / 2, End: until}
 	var tally errorTally
 	for o := range rec.opsDuring(secondHalf.Start, secondHalf.End) {
-		if !isUnsent(o) {
+		if !opstats.IsUnsent(o) {
 			tally.add(o)
 		}
 	}
@@ -149,12 +151,12 @@ func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Re
 	if r.SustainedBy != run.SustainedByLostCapacity {
 		return &r
 	}
-	now, contended := rec.measureCPUContention([]run.Span{{Start: (r.Start + r.End) / 2, End: r.End}})
-	before, contendedBefore := rec.measureCPUContention([]run.Span{{Start: base.Start, End: base.End}})
-	if contended && (!contendedBefore || now.Share > before.Share+busyOtherProgramsCPUShare) {
+	host := rec.interference().Only(interference.OtherPrograms, interference.Steal, interference.Quota, interference.Disk)
+	secondHalf := run.Span{Start: (r.Start + r.End) / 2, End: r.End}
+	if host.IsNoisier([]run.Span{secondHalf}, []run.Span{{Start: base.Start, End: base.End}}) {
 		r.Class = run.RecoveryUnknown
 		r.SustainedBy = ""
-		r.Why = run.WithCaveat(r.Why, now.why)
+		r.Why = run.WithCaveat(r.Why, host.Describe(secondHalf))
 	}
 	return &r
 }

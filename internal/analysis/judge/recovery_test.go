@@ -305,27 +305,25 @@ func TestLostStoreCapacityAfterAFaultIsInconclusiveIfHostBecameBusy(t *testing.T
 	for _, tt := range []struct {
 		name        string
 		sustainedBy string
-		before, now float64 // CPU share of other programs in the baseline and later; before also sets the CPU steal
+		before, now float64 // CPU share of other programs in the baseline and later
 		excused     bool
 	}{
 		{"a quiet host", run.SustainedByLostCapacity, 0, 0, false},
 		{"the host became busy", run.SustainedByLostCapacity, 0, 0.25, true},
-		{"the host was almost busy before", run.SustainedByLostCapacity, 0.125, 0.1875, true},
 		{"the host was as busy before", run.SustainedByLostCapacity, 0.25, 0.25, false},
-		{"the host became busier by exactly the limit", run.SustainedByLostCapacity, 0.25, 0.4, false},
+		{"the host became a little busier", run.SustainedByLostCapacity, 0.25, 0.4, false},
 		{"the host became much busier", run.SustainedByLostCapacity, 0.25, 0.5, true},
 		{"retries sustain the overload", run.SustainedByRetries, 0, 0.5, false},
 	} {
-		rec := &record{}
+		rec := recordEndingAt(12 * s)
 		rec.testbed.hostPhases = hostPhaseWithIntervals("",
-			contendedCPUInterval(0, 4*s, tt.before, tt.before), contendedCPUInterval(8*s, 12*s, tt.now, 0))
+			contendedCPUInterval(0, 4*s, tt.before, 0), contendedCPUInterval(8*s, 12*s, tt.now, 0))
 		r := run.Recovery{Class: run.Metastable, SustainedBy: tt.sustainedBy, Why: "slow", Start: 4 * s, End: 12 * s}
 		want := r
 		if tt.excused {
 			want.Class = run.RecoveryUnknown
 			want.SustainedBy = ""
-			want.Why = fmt.Sprintf("slow; but other programs used %.0f %% of the host's CPU time from 8s to 12s "+
-				"(more than 15 %%)", tt.now*100)
+			want.Why = "slow; but " + rec.interference().Describe(run.Span{Start: 8 * s, End: 12 * s})
 		}
 		assertEqual(t, tt.name, *rec.markUnknownIfHostBusy(r, phaseBetween("baseline", 0, 4*s)), want)
 	}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"sync"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -20,7 +21,7 @@ const minWritesForFailureRate = 10
 func (rec *record) refusedWritesWarning() string {
 	// A compare-and-swap that found a different value counts as a read.
 	isWrite := func(o *history.Op) bool {
-		return (o.Outcome != history.OK || isAcknowledgedWrite(o)) && !o.Kind.IsRead() && !isUnsent(o) &&
+		return (o.Outcome != history.OK || isAcknowledgedWrite(o)) && !o.Kind.IsRead() && !opstats.IsUnsent(o) &&
 			!o.ClientFailure().Certain() && !rec.failedDuringRequestFault(o)
 	}
 	// onset is the write at which the failures began. It is chosen so that, from this write on, failures outnumber

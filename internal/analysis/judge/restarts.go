@@ -42,7 +42,7 @@ func (rec *record) countRestarts(res *run.Result) {
 // the node.
 func (rec *record) restartedAfterOOMKill(kill run.Event) bool {
 	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
-		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < maxCPUBurstNanos && isPolicyRestart(e) &&
+		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < lateEffectNanos && isPolicyRestart(e) &&
 			!isUnexpectedExit(e)
 	})
 }
@@ -51,7 +51,7 @@ func (rec *record) restartedAfterOOMKill(kill run.Event) bool {
 func (j *judgement) restartHint(e run.Event) string {
 	t := j.rec.plan.Target
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
-		wasActive := f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+maxCPUBurstNanos
+		wasActive := f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+lateEffectNanos
 		return wasActive && slices.Contains(f.Site().Nodes, e.Node) && mayCrashWithoutRestart(f)
 	})
 	if i < 0 || t.Restart != nil || isPolicyRestart(e) {
@@ -67,9 +67,9 @@ func mayCrashWithoutRestart(f run.Fault) bool {
 	return (subsystem == plan.SubsystemDisk || subsystem == plan.SubsystemMemory) && !effectsOf(f).Any(plan.EndsProcess)
 }
 
-// nodesLeftDownExcuse returns a reason not to blame a store that did not recover, if the policy "restart: never" left
+// findNodesLeftDown returns a reason not to blame a store that did not recover, if the policy "restart: never" left
 // so many nodes down that the store may have lost its quorum or a whole shard.
-func (rec *record) nodesLeftDownExcuse() finding {
+func (rec *record) findNodesLeftDown() finding {
 	t := rec.plan.Target
 	var down []string
 	for _, e := range rec.events {

@@ -40,7 +40,7 @@ func TestStoreIsNotBlamedForAPlannedLossOfQuorum(t *testing.T) {
 			rec.events = append(rec.events,
 				run.Event{Type: run.MemberChanged, Kind: run.MemberDown, Node: fmt.Sprint(i)})
 		}
-		if got := rec.nodesLeftDownExcuse(); (got.why != "") != tt.excused {
+		if got := rec.findNodesLeftDown(); (got.why != "") != tt.excused {
 			t.Errorf("%d down of %+v: %q, want excused = %v", tt.down, tt.target, got.why, tt.excused)
 		}
 	}
@@ -121,6 +121,6 @@ func TestStoreWithFailoverMustSurviveOneNodeDown(t *testing.T) {
 		{"groups of programs", plan.Target{Kind: "exec", Nodes: 3, Groups: []plan.Group{{Count: 3}}}, excuse},
 	} {
 		rec := &record{plan: plan.Plan{Target: tt.target}, events: events}
-		assertEqual(t, tt.name, rec.nodesLeftDownExcuse(), tt.want)
+		assertEqual(t, tt.name, rec.findNodesLeftDown(), tt.want)
 	}
 }

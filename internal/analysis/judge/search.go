@@ -13,10 +13,6 @@ import (
 // This file applies the limits in [plan.Search]. The commands that search for failures, hunt and crashtest, set these
 // limits for their runs.
 
-// maxOtherCPUShareInSearch is the share of the host's CPU time that other programs may use while a store has to
-// recover.
-const maxOtherCPUShareInSearch = 0.75
-
 // markDiskErrorExitsExpected marks each node exit during injected disk errors as expected. A store that exits after a
 // failed system call is correct, provided that it starts again and has kept all acknowledged writes.
 func markDiskErrorExitsExpected(events []run.Event) {
@@ -60,8 +56,7 @@ func exitedDuringDiskError(events []run.Event, exit run.Event) bool {
 // applySearchLimits adjusts the progress verdict of a run of `brownout hunt` or `brownout crashtest`. A hang that is
 // shorter than the recovery timeout counts only as a stall.
 //
-// A verdict that would fail the run becomes unknown if the testbed explains the stall, or if other programs used most
-// of the CPU time. Such runs share the host, and do not record how long the nodes waited for a CPU.
+// A verdict that would fail the run becomes unknown if interference may explain the stall.
 func (rec *record) applySearchLimits(p *run.Progress) {
 	limits := rec.plan.Search
 	if limits == nil {
@@ -79,17 +74,10 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 	if p.Verdict == progressHang {
 		allowed = limits.Recover
 	}
-	contention, _ := rec.measureCPUContention([]run.Span{{Start: from, End: from + int64(limits.Recover)}})
-	lost, excuse := rec.timeLostToTestbed(run.Span{Start: from, End: p.End})
-	switch {
-	case contention.Share > maxOtherCPUShareInSearch:
+	if cause := rec.explainGap(run.Span{Start: from, End: p.End}, int64(allowed)); cause.why != "" {
 		p.Verdict = verdictUnknown
-		p.Reason = run.HostBusy
-		p.Why = run.WithCaveat(p.Why, contention.why)
-	case lost > 0 && time.Duration(p.End-from-lost) < allowed:
-		p.Verdict = verdictUnknown
-		p.Reason = run.TestbedLate
-		p.Why = run.WithCaveat(p.Why, excuse)
+		p.Reason = cause.reason
+		p.Why = run.WithCaveat(p.Why, cause.why)
 	}
 }
 

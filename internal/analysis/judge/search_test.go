@@ -31,7 +31,7 @@ func TestStallFailsBugSearchRunOnlyIfItExceedsTimeLimits(t *testing.T) {
 	ready := run.Event{T: 15 * s, Type: run.NodeReady, Node: "n2"}
 	laterTrial := run.Event{T: 14 * s, Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	busyHost := run.Event{T: 16 * s, Type: run.HostNoise, Phase: "recovery", Data: run.Pack(run.HostData{
-		CPUIntervals: []run.HostCPUInterval{{Span: run.Span{Start: 8 * s, End: 16 * s}, ForeignCPU: 0.9}},
+		CPUIntervals: []run.HostCPUInterval{{Span: run.Span{Start: 8 * s, End: 16 * s}, ForeignCPU: 1}},
 	})}
 	const short, long = 5 * time.Second, time.Minute
 	for _, tt := range []struct {
@@ -186,12 +186,12 @@ func TestInjectedDiskErrorExplainsOnlyTheExitOfTheProcessItHit(t *testing.T) {
 
 // On a busy host, the verdict on a longer hang becomes unknown.
 func TestBugSearchToleratesShortHangs(t *testing.T) {
-	const busy = "gap; but other programs used 90 % of the host's CPU time from 10s to 16s (more than 15 %)"
+	const busy = "gap; but other programs used 90 % of the host's CPU time for 30s at 0s (the run lost up to "
 	gap := func(verdict string, end int64) run.Progress {
 		return run.Progress{Verdict: verdict, Start: 10 * s, End: end, Why: "gap"}
 	}
-	unknown := func(end int64) run.Progress {
-		return run.Progress{Verdict: verdictUnknown, Reason: run.HostBusy, Start: 10 * s, End: end, Why: busy}
+	unknown := func(end int64, lost string) run.Progress {
+		return run.Progress{Verdict: verdictUnknown, Reason: run.HostBusy, Start: 10 * s, End: end, Why: busy + lost}
 	}
 	short := gap(progressStalled, 15*s)
 	short.Why = "no write was acknowledged from 10s to 15s"
@@ -204,9 +204,9 @@ func TestBugSearchToleratesShortHangs(t *testing.T) {
 		{"a shorter hang", 0, gap(progressHang, 15*s), short},
 		{"a short gap that is no hang", 0, gap(verdictOK, 11*s), gap(verdictOK, 11*s)},
 		{"a hang with the CPU use at its limit", 0.75, gap(progressHang, 16*s), gap(progressHang, 16*s)},
-		{"a hang on a busy host", 0.9, gap(progressHang, 16*s), unknown(16 * s)},
+		{"a hang on a busy host", 0.9, gap(progressHang, 16*s), unknown(16*s, "3.6s of 6s)")},
 		{"the longest allowed stall on a busy host", 0.9, gap(progressStalled, 20*s), gap(progressStalled, 20*s)},
-		{"a longer stall on a busy host", 0.9, gap(progressStalled, 21*s), unknown(21 * s)},
+		{"a longer stall on a busy host", 0.9, gap(progressStalled, 21*s), unknown(21*s, "6.6s of 11s)")},
 	} {
 		rec := newSmallRecord(t)
 		rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
@@ -26,7 +27,7 @@ type seriesScan struct {
 	rec        *record
 	nodes      selector.Selector
 	spans      []run.Span
-	correction *correction // nil for a series that a slow host does not affect
+	correction *interference.Correction // nil for a series that a slow host does not affect
 
 	gauges       map[string]*gauge     // keyed by node and labels
 	hists        map[string]*histogram // keyed by node
@@ -74,7 +75,14 @@ func (rec *record) measureSeries(s metric.Series, spans []run.Span) metric.Serie
 	for _, f := range scan.finishFuncs {
 		f()
 	}
-	return scan.combineNodeStatistics()
+
+	v := scan.combineNodeStatistics()
+	if isDuration := s.Unit == run.Nanoseconds && s.Stat != metric.SeriesRate; isDuration {
+		for _, value := range []*float64{&v.Value, &v.Low, &v.High} {
+			*value -= scan.correction.LostOf(*value)
+		}
+	}
+	return v
 }
 
 // selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
@@ -121,7 +129,7 @@ func (rec *record) isLeaderAt(node string, shard int, t int64) bool {
 // to, and is attributed to the time at. If it is included, its node is marked as having data.
 func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
 	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) ||
-		(s.correction != nil && s.correction.lostTime(from, to) > 0) {
+		s.correction.IsStalled(run.Span{Start: from, End: to}) {
 		return false
 	}
 	s.seenNodes[series.Node] = true

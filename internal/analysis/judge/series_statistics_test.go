@@ -170,7 +170,7 @@ func TestCorrectingForAStallDropsDurationAndLagSamplesButKeepsCounts(t *testing.
 		},
 	} {
 		rec := recordWithSamples(t, runtimeSamplesOf("n1", tt.series.Name, 1, 2, 9)...)
-		rec.correction = &correction{stalls: []run.Span{{Start: 2500 * ms, End: 3 * s}}}
+		rec.correction = withoutStall(2500*ms, 3*s)
 		tt.series.Source = run.RuntimeSource
 		tt.series.Scale = 1
 		assertEqual(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)

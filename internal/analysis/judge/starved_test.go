@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -67,7 +68,7 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 		{"a pass against a starved baseline", latency, timeouts(1*s, 5*s), 1 * s, 5 * s, starved, run.TestbedLate},
 		{"latency on starved CPUs", latency, func(*fakeRun) {}, 5 * s, 8 * s, starved, run.TestbedLate},
 		{"a slow fault after a starved baseline", latency, func(*fakeRun) {}, 1 * s, 5 * s, starved, run.ExpectationMissed},
-		{"a closed loop is corrected only by the lost CPU share", latency, closed, 1 * s, 12 * s, starved, run.ExpectationMissed},
+		{"a closed loop is corrected only by the lost CPU share", "p99(put) during disk.delay < 2x baseline", closed, 1 * s, 12 * s, starved, run.ExpectationMissed},
 		{"a closed loop meets a lower limit on starved CPUs", "p99(put) during disk.delay > 5x baseline", closed, 1 * s, 12 * s, starved, run.AllChecksPassed},
 		{
 			"a fault that is not verified on starved CPUs", errors,
@@ -95,7 +96,7 @@ func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 			if res.Reason != tt.want {
 				t.Fatalf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
 			}
-			blamed := res.Host.Noise == hostNoisy && res.Host.Cause.Metric == testbedCPUMetric &&
+			blamed := res.Host.Noise == interference.Noisy && res.Host.Cause.Metric == "testbed_cpu" &&
 				res.Load.Verdict == loadStarved
 			if tt.expect != "linearizable" && blamed != (tt.want == run.TestbedLate) {
 				t.Errorf("host %+v, load %+v", res.Host, res.Load)
@@ -111,39 +112,6 @@ func (r *fakeRun) removeFault() {
 	}
 }
 
-func TestBusyHostReportNamesPeriodAndCPUThreshold(t *testing.T) {
-	const met, missed = "p99(put) during disk.delay < 20x baseline", "p99(put) during disk.delay < 5x baseline"
-	for _, tt := range []struct {
-		expect string
-		share  float64
-		period string
-		limit  float64 // 0 if the host should count as quiet
-		why    string
-	}{
-		{met, 0.10, "", 0, ""},
-		{met, 0.24, "", 0, "24 % of the host's CPU time in fault (limit 30 % for a phase, 15 % for the period of a"},
-		{
-			missed, 0.22, "from 5.002s to 8.003s", 0.15,
-			`(more than 15 %), which may have changed the result of "` + missed,
-		},
-		{met, 0.302, "fault", 0.30, "30.2 % of the host's CPU time in fault (limit 30 %)"},
-	} {
-		st := newHealthyRun()
-		st.enableStallRecording()
-		st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
-		part := run.HostCPUInterval{Span: run.Span{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
-		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, CPUIntervals: []run.HostCPUInterval{part}})
-		h := mustJudge(t, st.files(t)).Host
-		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) ||
-			(h.Why == "") != (tt.why == "") {
-			t.Errorf("%v: %s: %s; want %s", tt.share, h.Noise, h.Why, tt.why)
-		}
-		if c := h.Cause; (c != nil) != (tt.limit > 0) || (c != nil && (c.Period != tt.period || c.Limit != tt.limit)) {
-			t.Errorf("%v: cause %+v, want %q and %v", tt.share, c, tt.period, tt.limit)
-		}
-	}
-}
-
 func TestMoreClientsAreAdvisedOnlyIfCPUsAreIdle(t *testing.T) {
 	for idle, want := range map[float64]bool{0.6: true, 0.15: false} {
 		st := newHealthyRun()
@@ -156,28 +124,6 @@ func TestMoreClientsAreAdvisedOnlyIfCPUsAreIdle(t *testing.T) {
 			if !strings.Contains(why, "lower rate") || strings.Contains(why, "more clients") != want {
 				t.Errorf("%.0f %% idle: %s", idle*100, why)
 			}
-		}
-	}
-}
-
-func TestOnlyTimeoutsAndOverloadErrorsAreAttributedToCPUStarvation(t *testing.T) {
-	rec := &record{plan: plan.Plan{Load: plan.Load{Timeout: time.Second}}}
-	starved := []run.Span{{Start: 0, End: 2 * s}}
-	for _, tt := range []struct {
-		name string
-		op   history.Op
-		want bool
-	}{
-		{"a success", history.Op{Outcome: history.OK, Return: s}, false},
-		{"a timeout", history.Op{Outcome: history.Unknown, Return: s}, true},
-		{"a timeout mostly after the starvation", history.Op{Outcome: history.Unknown, Call: 1900 * ms, Return: 3 * s}, false},
-		{"a connection reset at once", history.Op{Outcome: history.Unknown, Return: ms, Error: "reset"}, false},
-		{"an election", history.Op{Outcome: history.Fail, Return: ms, Error: "No leader"}, true},
-		{"a slow refusal", history.Op{Outcome: history.Fail, Return: s, Error: "space exceeded"}, false},
-	} {
-		tt.op.Kind = history.Put
-		if got := rec.failedByStarvation(&tt.op, starved); got != tt.want {
-			t.Errorf("%s: excused = %t, want %t", tt.name, got, tt.want)
 		}
 	}
 }

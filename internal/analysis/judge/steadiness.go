@@ -29,6 +29,16 @@ func (j *judgement) unsteadyBaselineReason() string {
 
 	start, end := j.rec.offeredTime(covered.Start), j.rec.offeredTime(covered.End)
 	_, why := stats.CheckSteadyState(j.rec.latencySamples, start, end)
+	if why == "" {
+		return ""
+	}
+
+	// If interference explains the variation, its bound applies instead.
+	baseline := j.modelFor(run.Pass).Correct([]run.Span{covered}, 0.5)
+	corrected := j.with(func(rec *record) { rec.correction = baseline })
+	if _, remains := stats.CheckSteadyState(corrected.rec.latencySamples, start, end); remains == "" {
+		return ""
+	}
 	return why
 }
 

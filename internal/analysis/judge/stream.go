@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -55,7 +56,7 @@ func (rec *record) addOp(o *history.Op) {
 	if o.Phase == "" {
 		h.unsorted = h.unsorted || o.Call < h.lastCall
 		h.lastCall = o.Call
-		h.anyUnsent = h.anyUnsent || isUnsent(o)
+		h.anyUnsent = h.anyUnsent || opstats.IsUnsent(o)
 		h.anyDroppedByTool = h.anyDroppedByTool || o.DroppedByTool()
 		h.errors.add(o)
 		rec.measuredOps.Add(o)
@@ -71,9 +72,6 @@ func (rec *record) isBackgroundKind(kind string) bool {
 
 // opsDuring yields the measured operations that were due or in flight at some time in [from, to], without their values.
 func (rec *record) opsDuring(from, to int64) iter.Seq[*history.Op] {
-	if rec.assumeSuccessSpans != nil {
-		return rec.opsAssumingSuccess(from, to)
-	}
 	return rec.measuredOps.During(from, to)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/run"
 )
 
@@ -19,7 +20,7 @@ type testbedEvents struct {
 	waits        *run.WaitsData // nil unless the plan expects calls to time out
 	linkEmulator *run.WireData  // nil if there was no link emulator or it did not report
 	hostPhases   []hostPhaseData
-	nodeStalls   []nodeStall
+	nodeStalls   []interference.NodeStall
 	finalReads   *run.FinalReadsData
 	leaders      []leaderEvent // sorted by time
 	numShards    int           // number of shards, derived from the leader events
@@ -51,13 +52,6 @@ type replicaState struct {
 type hostPhaseData struct {
 	phase string
 	run.HostData
-}
-
-// A nodeStall is a period in which a node did not run. node is "" for a stall of the supervisor, which monitors all
-// nodes.
-type nodeStall struct {
-	node string
-	run.StallData
 }
 
 // parseTestbedEvents collects the data of the testbed's events. An error names the event whose data could not be
@@ -128,7 +122,7 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 		case run.NodeStalled:
 			var d *run.StallData
 			if d, err = unpackEventData[run.StallData](e); err == nil {
-				t.nodeStalls = append(t.nodeStalls, nodeStall{e.Node, *d})
+				t.nodeStalls = append(t.nodeStalls, interference.NodeStall{Node: e.Node, StallData: *d})
 			}
 		}
 		if err != nil {

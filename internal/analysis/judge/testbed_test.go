@@ -3,6 +3,7 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/run"
 )
 
@@ -19,7 +20,7 @@ func TestTestbedEventsAreDecodedByType(t *testing.T) {
 		overhead:     &run.Overhead{},
 		linkEmulator: &run.WireData{Frames: 4},
 		hostPhases:   []hostPhaseData{{"fault", host}},
-		nodeStalls:   []nodeStall{{"n2", stall}},
+		nodeStalls:   []interference.NodeStall{stallOf("n2", stall)},
 		finalReads:   &run.FinalReadsData{Keys: 2},
 		leaders:      []leaderEvent{{at: 1, node: "n1", term: 1}, {at: 2, node: "n3", shard: 2, term: 4}},
 		numShards:    3,

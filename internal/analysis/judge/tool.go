@@ -171,14 +171,13 @@ func (j *judgement) assessTool() {
 	}
 }
 
-// toolDownExcuse returns a message if an expectation on errors or latency passed in a period in which the load tool was
-// down. Such a pass is unreliable, because the tool's output omits the requests that it could not send. Otherwise it
-// returns "".
-func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
+// findToolDowntime returns a finding if an expectation on errors or latency passed in a period in which the load tool was
+// down. Such a pass is unreliable, because the tool's output omits the requests that it could not send.
+func (j *judgement) findToolDowntime(p expectation, v run.Verdict) finding {
 	t := j.res.Load.Tool
 	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !isHarderIfSlow(p.Expression) ||
 		!(p.countsErrors() || p.Metric.IsLatency()) {
-		return ""
+		return finding{}
 	}
 	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	for _, e := range j.rec.testbed.toolExits {
@@ -191,32 +190,34 @@ func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 			resumedAt = o.Call
 		}
 		if overlapWith(mergeSpans(own), e.at, max(resumedAt, e.at+1)) > 0 {
-			return fmt.Sprintf("the load tool exited with code %d at %s and completed nothing until %s, "+
+			why := fmt.Sprintf("the load tool exited with code %d at %s and completed nothing until %s, "+
 				"which its output does not count as errors", e.ExitCode, quantity.TimeOffset(e.at),
 				quantity.TimeOffset(resumedAt))
+			return finding{run.NoPercentiles, why}
 		}
 	}
-	return ""
+	return finding{}
 }
 
-// edgeErrorsExcuse returns a message if an expectation's verdict depends on the errors in a load tool's
-// summary that spans the period's edge. Otherwise it returns "". The baseline and the recovery need no such check,
+// findEdgeErrors returns a finding if an expectation's verdict depends on the errors in a load tool's
+// summary that spans the period's edge. The baseline and the recovery need no such check,
 // because the adjacent fault explains those errors.
-func (j *judgement) edgeErrorsExcuse(p expectation, v run.Verdict) string {
+func (j *judgement) findEdgeErrors(p expectation, v run.Verdict) finding {
 	if p.err != nil || j.rec.index().summaries() == nil {
-		return ""
+		return finding{}
 	}
 	_, isPercentile := p.Metric.Quantile()
 	dependsOnErrors := p.countsErrors() || isPercentile
 	isFaultFree := p.Period.BeforeFaults() || p.Period == metric.Phase("recovery")
 	if !dependsOnErrors || isFaultFree {
-		return ""
+		return finding{}
 	}
 
-	if j.verdictWithChange(p, func(rec *record) { rec.countEdgeErrors = true }) == v {
-		return ""
+	if j.evaluateWith(p, func(rec *record) { rec.countEdgeErrors = true }).Verdict == v {
+		return finding{}
 	}
-	return "the load tool reported errors in a summary that lies only partly in that period"
+	const why = "the load tool reported errors in a summary that lies only partly in that period"
+	return finding{run.NoPercentiles, why}
 }
 
 // toolProgress judges whether a load tool's requests kept succeeding until the end of the load. The verdict is never a

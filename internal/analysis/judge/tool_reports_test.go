@@ -229,7 +229,7 @@ func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 		j := newToolJudgement(t, nil, ops...)
 		j.res.Load.Tool = &run.Tool{Source: tt.source}
 		j.rec.testbed.toolExits = toolExitsAt(tt.exit)
-		assertEqual(t, tt.name, j.toolDownExcuse(parsedExpectationOf(t, tt.expect), tt.verdict), tt.want)
+		assertEqual(t, tt.name, j.findToolDowntime(parsedExpectationOf(t, tt.expect), tt.verdict).why, tt.want)
 	}
 }
 

@@ -30,7 +30,7 @@ func (rec *record) measurableTime(spans []run.Span) int64 {
 		all += s.End - s.Start
 		offered += rec.offeredTime(s.End) - rec.offeredTime(s.Start)
 	}
-	length := rec.correction.measurableTime(spans)
+	length := rec.correction.MeasurableTime(spans)
 	if offered == all {
 		return length
 	}
@@ -74,7 +74,7 @@ func (rec *record) coveredSpan(s run.Span) run.Span {
 // baselineBand returns the range of latency and throughput that counts as normal, as measured in the baseline. The
 // result is cached, unless the record has been modified to correct for disturbances.
 func (rec *record) baselineBand(base run.Span) stats.BaselineBand {
-	measured := rec.correction == nil && rec.assumeSuccessSpans == nil
+	measured := rec.correction == nil
 	band, known := rec.index().baselineBands[base]
 	if !known || !measured {
 		covered := rec.coveredSpan(base)

@@ -83,8 +83,7 @@ func TestSampleTimestampsOfInterleavedRunsSkipEachOthersTimeSlices(t *testing.T)
 func TestBaselineCorrectedForStallsIsRecomputedInsteadOfReadFromCache(t *testing.T) {
 	base := run.Span{Start: 0, End: 2 * s}
 	for name, correct := range map[string]func(*record){
-		"a stall is subtracted":      func(rec *record) { rec.correction = &correction{stalls: []run.Span{{Start: 0, End: 3 * s}}} },
-		"operations count as served": func(rec *record) { rec.assumeSuccessSpans = []run.Span{{Start: 0, End: 3 * s}} },
+		"a stall is subtracted": func(rec *record) { rec.correction = withoutStall(0, 3*s) },
 	} {
 		rec := newSmallRecord(t, okPutsEvery10ms(0, 2*s, 5*ms)...)
 		measured := rec.baselineBand(base)

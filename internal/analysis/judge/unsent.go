@@ -25,29 +25,27 @@ const (
 	unsentAsRecorded unsentMode = iota
 	unsentAsSlowest             // every unsent operation counts as failed, with infinite latency
 	// unsentAsSentOnTime counts unsent and late operations as if they had been sent when they were due; see
-	// [Deadline.outcomeIfSentOnTime] and [opstats.DropModel].
+	// [Deadline.outageIfSentOnTime] and [opstats.DropModel].
 	unsentAsSentOnTime
 )
-
-// isUnsent reports whether an operation was never sent.
-func isUnsent(o *history.Op) bool {
-	return o.Kind == "" || (o.Outcome == history.Fail && o.Return <= o.Call && o.Error != "")
-}
 
 // opsWithDropped is like [record.opsDuring], but includes the operations that the load generator dropped.
 func (rec *record) opsWithDropped(from, to int64) iter.Seq[*history.Op] {
 	recorded := rec.opsDuring(from, to)
-	alreadyIncluded := rec.assumeSuccessSpans != nil
-	if alreadyIncluded || rec.dropped == nil || rec.dropped.Len() == 0 {
+	if rec.dropped == nil || rec.dropped.Len() == 0 {
 		return recorded
 	}
+	return concatOps(recorded, rec.dropped.During(from, to))
+}
+
+func concatOps(first, second iter.Seq[*history.Op]) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
-		for o := range recorded {
+		for o := range first {
 			if !yield(o) {
 				return
 			}
 		}
-		rec.dropped.During(from, to)(yield)
+		second(yield)
 	}
 }
 
@@ -80,7 +78,7 @@ func editedCopies(ops iter.Seq[*history.Op], edit func(*history.Op)) iter.Seq[*h
 const infiniteLatency = 1 << 62
 
 func assumeNeverAnswered(o *history.Op) {
-	if isUnsent(o) {
+	if opstats.IsUnsent(o) {
 		opstats.SetLatency(o, infiniteLatency)
 	}
 }
@@ -91,8 +89,9 @@ func (rec *record) assumeSentOnTime(o *history.Op) {
 		o.Outcome = outcome
 		opstats.SetLatency(o, latency)
 	} else if deadline := rec.index().deadline; deadline.wasSentLateOrNever(o) {
-		o.Outcome = deadline.outcomeIfSentOnTime(o)
-		opstats.SetLatency(o, 0)
+		met := deadline.outageIfSentOnTime(o)
+		o.Outcome = met.outcome
+		opstats.SetLatency(o, met.took)
 	}
 }
 
@@ -148,19 +147,18 @@ func (rec *record) estimateDroppedOps() {
 	addDropped(left, last.due, max(last.due, rec.loadEnd()))
 }
 
-// unsentOpsExcuse returns a message if the expectation's verdict may be due to operations that were sent too late or
-// never. Otherwise it returns "".
-func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
+// findUnsentOps returns a finding if the expectation's verdict may be due to operations that were sent too late or
+// never.
+func (j *judgement) findUnsentOps(p expectation, v run.Verdict) finding {
 	if p.err == nil && j.rec.history.anyDroppedByTool {
-		return j.droppedByToolExcuse(p, v)
+		return j.findDroppedByTool(p, v)
 	}
 	if p.err != nil || !j.rec.testbed.hasStallTimes() {
-		return ""
+		return finding{}
 	}
 	countsErrors := p.countsErrors()
-	if l := j.rec.testbed.load; l.Dropped+l.Unsent == 0 &&
-		(!countsErrors || j.findDecisiveDisturbance(p, v).source == sourceLoadGenerator) {
-		return ""
+	if l := j.rec.testbed.load; l.Dropped+l.Unsent == 0 && !countsErrors {
+		return finding{}
 	}
 
 	// The latency of a late operation includes its wait for a client, so only its outcome is in doubt.
@@ -175,7 +173,7 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 	spans := mergeSpans(slices.Concat(own, base))
 	unsent := []*opstats.Tally{{}}
 	opstats.Load{Ops: j.rec.opsWithDropped}.Measure(spans, func(o *history.Op) []*opstats.Tally {
-		if isUnsent(o) || (countsErrors && j.rec.index().deadline.wasSentLateOrNever(o)) {
+		if opstats.IsUnsent(o) || (countsErrors && j.rec.index().deadline.wasSentLateOrNever(o)) {
 			return unsent
 		}
 		return nil
@@ -183,28 +181,47 @@ func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
 
 	n := unsent[0].Counts.All()
 	if n == 0 || !j.dependsOnUnsentOps(p, v, modes) {
-		return ""
+		return finding{}
 	}
-	return fmt.Sprintf("%d operations scheduled in that period were %s because all clients were busy: %s",
+	why := fmt.Sprintf("%d operations scheduled in that period were %s because all clients were busy: %s",
 		n, what, j.rec.clientWaitAdvice(spans))
+	return finding{run.LoadNotSent, why}
 }
 
-// droppedByToolExcuse is [judgement.unsentOpsExcuse] for the requests that a load tool dropped.
-func (j *judgement) droppedByToolExcuse(p expectation, v run.Verdict) string {
+// failIfUnanswered reports whether e was met only because the clients were all waiting for a store that did not answer,
+// and if so makes it fail. The requests that they did send show how the others would have ended.
+func (j *judgement) failIfUnanswered(p expectation, e *run.Expectation) bool {
+	if e.Verdict != run.Pass || !isHarderIfSlow(p.Expression) || j.rec.history.anyDroppedByTool {
+		return false
+	}
+	onTime := j.with(func(rec *record) { rec.unsentMode = unsentAsSentOnTime })
+	missed, _ := onTime.evaluate(p)
+	if missed.Verdict != run.Fail || onTime.findInterference(p, run.Fail).why != "" {
+		return false
+	}
+
+	*e = missed
+	e.Why += "; this counts the requests that waited for a client while the store did not answer"
+	return true
+}
+
+// findDroppedByTool is [judgement.findUnsentOps] for the requests that a load tool dropped.
+func (j *judgement) findDroppedByTool(p expectation, v run.Verdict) finding {
 	modes := []unsentMode{unsentAsSentOnTime}
 	if _, isPercentile := p.Metric.Quantile(); isPercentile && v == run.Pass {
 		modes = append(modes, unsentAsSlowest)
 	}
 	if !j.dependsOnUnsentOps(p, v, modes) {
-		return ""
+		return finding{}
 	}
-	return "the result depends on requests that the load tool dropped, and may differ if the tool has more clients"
+	const why = "the result depends on requests that the load tool dropped, and may differ if the tool has more clients"
+	return finding{run.LoadNotSent, why}
 }
 
 // dependsOnUnsentOps reports whether one of the modes changes the verdict v of an expectation.
 func (j *judgement) dependsOnUnsentOps(p expectation, v run.Verdict, modes []unsentMode) bool {
 	return slices.ContainsFunc(modes, func(mode unsentMode) bool {
-		return j.verdictWithChange(p, func(rec *record) { rec.unsentMode = mode }) != v
+		return j.evaluateWith(p, func(rec *record) { rec.unsentMode = mode }).Verdict != v
 	})
 }
 

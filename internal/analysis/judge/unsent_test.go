@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -22,7 +23,7 @@ func TestDroppedOrInstantlyFailedOperationCountsAsNeverSent(t *testing.T) {
 		{"a failure without a message", history.Op{Kind: history.Put, Outcome: history.Fail}, false},
 		{"an unknown outcome", history.Op{Kind: history.Put, Outcome: history.Unknown, Error: "busy"}, false},
 	} {
-		assertEqual(t, tt.name, isUnsent(&tt.op), tt.want)
+		assertEqual(t, tt.name, opstats.IsUnsent(&tt.op), tt.want)
 	}
 }
 
@@ -93,10 +94,6 @@ func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T
 	late := history.Op{Kind: history.Put, Outcome: history.OK, Due: 5 * s, Call: 6500 * ms, Return: 6501 * ms}
 	allSent := run.LoadData{MinStallNS: ms}
 	oneUnsent := run.LoadData{MinStallNS: ms, Unsent: 1}
-	stalled := func(l run.LoadData) run.LoadData {
-		l.Stalls = []run.Span{{Start: 5 * s, End: 6500 * ms}}
-		return l
-	}
 	for _, tt := range []struct {
 		name, expect string
 		verdict      run.Verdict
@@ -112,12 +109,10 @@ func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T
 		{"an older run without stall times", fastest, run.Pass, run.LoadData{Unsent: 1}, []history.Op{unsent}, ""},
 		{"the only error was never sent", noErrors, run.Fail, oneUnsent, []history.Op{unsent}, tooLate},
 		{"the only error was sent late", noErrors, run.Fail, allSent, []history.Op{late}, tooLate},
-		{"late because the generator stalled", noErrors, run.Fail, stalled(allSent), []history.Op{late}, ""},
-		{"unsent while the generator stalled", noErrors, run.Fail, stalled(oneUnsent), []history.Op{unsent}, tooLate},
 	} {
 		rec := newSmallRecord(t, slices.Concat(okPutsEvery10ms(0, 8*s, ms), tt.extra)...)
 		rec.testbed.load = &tt.load
-		got := newSmallJudgement(rec).unsentOpsExcuse(parsedExpectationOf(t, tt.expect), tt.verdict)
+		got := newSmallJudgement(rec).findUnsentOps(parsedExpectationOf(t, tt.expect), tt.verdict).why
 		assertEqual(t, tt.name, got, tt.want)
 	}
 }
@@ -155,6 +150,6 @@ func TestOperationWithoutAKeyBelongsToAShardOnlyInABound(t *testing.T) {
 	oneShard := metric.Ops{Kind: allKinds, Shard: "1"}
 	assertEqual(t, "as recorded", rec.opFilter(oneShard)(&history.Op{}), false)
 
-	rec.assumeSuccessSpans = []run.Span{{End: s}}
+	rec.unsentMode = unsentAsSlowest
 	assertEqual(t, "in a bound", rec.opFilter(oneShard)(&history.Op{}), true)
 }

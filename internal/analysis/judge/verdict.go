@@ -16,8 +16,8 @@ import (
 //
 //  1. violation: the history is not linearizable, an acknowledged write is lost, or replicas differ.
 //  2. fail: the store hung with no fault active, crashed, did not start or did not recover, or an expectation was
-//     missed. A missed expectation on timings or counts is inconclusive instead if the testbed was starved, the host
-//     was too noisy, a part of the testbed failed, or the run was cut short.
+//     missed. A missed expectation on timings or counts is inconclusive instead if one of the excuses holds, a part
+//     of the testbed failed, or the run was cut short.
 //  3. inconclusive: something that the run should have shown is not known. Unreliable timing does not matter if all
 //     expectations are about the history.
 //  4. pass.
@@ -72,7 +72,7 @@ func (j *judgement) decideVerdict() {
 	consider(run.Inconclusive, uncertainty)
 	consider(run.Inconclusive, j.stalledLoadFinding())
 	consider(run.Inconclusive, j.firstCommandWithVerdict(run.Inconclusive, finding{}))
-	consider(run.Inconclusive, j.writeGapExcuse())
+	consider(run.Inconclusive, j.findUnjudgedWriteGap())
 	consider(run.Inconclusive, j.findInconclusiveCheck())
 	consider(run.Inconclusive, finding{run.NothingObserved, j.noReadsReason()})
 	consider(run.Inconclusive, j.rec.findUnverifiedResource())
@@ -137,9 +137,9 @@ func (j *judgement) decideVerdict() {
 	j.markInconclusiveIfAccessDenied()
 }
 
-// writeGapExcuse handles a period without acknowledged writes that was long enough to be a hang. It returns a finding
+// findUnjudgedWriteGap handles a period without acknowledged writes that was long enough to be a hang. It returns a finding
 // if something other than the store may have caused that period, and the zero finding otherwise.
-func (j *judgement) writeGapExcuse() finding {
+func (j *judgement) findUnjudgedWriteGap() finding {
 	p := j.res.Progress
 	switch {
 	case p.Verdict != verdictUnknown || p.End <= p.Start: // an empty period means that no write was attempted
@@ -370,25 +370,20 @@ func (j *judgement) passMessage() string {
 // runProblem, if set, excuses every missed expectation on timings or counts.
 func (j *judgement) evaluateExpectations(runProblem finding) {
 	unsteady := j.unsteadyBaselineReason()
-	excuse := runProblem
 	// The reason TooLittleData means that a backlog explains the gap. The store caused that backlog, so it is no
 	// excuse.
-	if gap := j.writeGapExcuse(); gap.reason != run.TooLittleData {
-		excuse = cmp.Or(excuse, gap)
-	}
-	if !j.rec.testbed.hasStallTimes() {
-		excuse = cmp.Or(excuse, j.rec.busyHostExcuse())
+	if gap := j.findUnjudgedWriteGap(); gap.reason != run.TooLittleData {
+		runProblem = cmp.Or(runProblem, gap)
 	}
 	j.res.Expectations = []run.Expectation{}
 	for _, p := range j.rec.expectations {
 		e, category := j.evaluate(p)
 		j.needsTiming = j.needsTiming || category != categoryHistory
-		why := cmp.Or(excuse, j.rec.diskStallExcuse(p))
 		switch {
 		case category == categoryHistory || e.Verdict == run.Inconclusive:
-		case e.Verdict == run.Fail && why.why != "":
-			markInconclusive(&e, why)
-		case j.markInconclusiveIfDisturbed(p, &e):
+		case e.Verdict == run.Fail && runProblem.why != "":
+			markInconclusive(&e, runProblem)
+		case j.applyExcuses(p, &e):
 		case category == categoryRelativeMetric && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
 			e.Why = joinReasons(e.Why,
 				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))

@@ -24,12 +24,8 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 			okPutsEvery10ms(2*s, 3*s, 4*ms), okPutsEvery10ms(4*s, 8*s, 10*ms)))
 	}
 	busyHost := withRecordedEvent(run.Event{
-		Type: run.HostNoise, Phase: "baseline", Data: run.Pack(run.HostData{ForeignCPU: new(0.2)}),
+		Type: run.HostNoise, Phase: "recovery", Data: run.Pack(run.HostData{ForeignCPU: new(0.2)}),
 	})
-	busyAtKnownTimes := func(j *judgement) {
-		busyHost(j)
-		withRecordedEvent(run.Event{T: 8 * s, Type: run.LoadEnded, Data: run.Pack(run.LoadData{MinStallNS: ms})})(j)
-	}
 	violation := func(j *judgement) {
 		j.checks[0].Verdict = run.Violation
 		busyHost(j)
@@ -47,8 +43,8 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 			"a miss with the store's own backlog",
 			missed, withProgressVerdict(verdictUnknown, run.TooLittleData), run.Fail, "", "",
 		},
-		{"a miss on a busy host", missed, busyHost, run.Inconclusive, run.HostBusy, ""},
-		{"a miss on a host that was busy at another time", missed, busyAtKnownTimes, run.Fail, "", ""},
+		{"a close miss on a busy host", "p50 in recovery < 9ms", busyHost, run.Inconclusive, run.HostBusy, ""},
+		{"a clear miss on a busy host", missed, busyHost, run.Fail, "", ""},
 		{"a pass on a busy host", "p50 in recovery < 1s", busyHost, run.Pass, "", ""},
 		{"a violation on a busy host", "linearizable", violation, run.Fail, "", ""},
 		{"a steady baseline", "p50 in recovery < 20x baseline", unchanged, run.Pass, "", ""},

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -284,7 +285,7 @@ func TestProblemsThatDoNotDecideTheVerdictAreReportedAsWarnings(t *testing.T) {
 	warning := func(text string) details { return details{warnings: []string{text}} }
 	noise := func(metric string) judgementEdit {
 		return func(j *judgement) {
-			j.res.Host = run.Noise{Noise: hostNoisy, Why: "throttled", Cause: &run.NoiseCause{Metric: metric}}
+			j.res.Host = run.Noise{Noise: interference.Noisy, Why: "throttled", Cause: &run.NoiseCause{Metric: metric}}
 		}
 	}
 	lateStart := func(effect run.Bit) judgementEdit {
@@ -330,7 +331,7 @@ func TestProblemsThatDoNotDecideTheVerdictAreReportedAsWarnings(t *testing.T) {
 		},
 		{"a CPU quota is the reason", []judgementEdit{noise(run.BrownoutCPUQuota), timed}, details{}},
 		{"a CPU quota does not matter", []judgementEdit{noise(run.BrownoutCPUQuota)}, warning("throttled")},
-		{"other noise does not matter", []judgementEdit{noise(stolenCPUMetric)}, details{}},
+		{"other noise does not matter", []judgementEdit{noise("stolen_cpu")}, details{}},
 		{
 			"refused writes",
 			[]judgementEdit{refusals},
@@ -489,7 +490,7 @@ func TestWriteOutageMayBeBlamedOnAClientCrash(t *testing.T) {
 			finding{run.ClientBroken, clientCrashMessage},
 		},
 	} {
-		assertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).writeGapExcuse(), tt.want)
+		assertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).findUnjudgedWriteGap(), tt.want)
 	}
 }
 

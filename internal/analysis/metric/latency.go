@@ -25,7 +25,7 @@ func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []run.Span
 	default:
 		v, n = MeanOf(latencies)
 	}
-	if n < need {
+	if n < need && !m.isUnanswered(src, spans) {
 		return m.tooFewOpsMeasurement(n, need, periodText)
 	}
 	if !policy.Exact {
@@ -44,6 +44,15 @@ func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []run.Span
 	}
 	out.Text = fmt.Sprintf("%s %s (%s)", value, periodText, sampleSize)
 	return out
+}
+
+// isUnanswered reports whether a closed loop has few operations because most got no answer.
+func (m Metric) isUnanswered(src Source, spans []run.Span) bool {
+	if src.Load.Scheduled || !src.Load.Adjustable {
+		return false
+	}
+	counts := src.Count(m.Ops(), spans)
+	return 2*counts.Errors() > counts.All()
 }
 
 // countDropped returns the number of requests that a load tool dropped, and that count in the latency metric.

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -45,6 +46,11 @@ type Measurement struct {
 	// SetByDropped is set if a percentile falls on the requests that a load tool dropped; see [run.Ops.Dropped].
 	SetByDropped bool `json:"set_by_dropped,omitempty"`
 
+	// Interference bounds how far others on the host moved Value, which they raise, or lower if it is a rate.
+	// InterferenceLevel is [interference.Figure.Level].
+	Interference      float64 `json:"interference,omitempty"`
+	InterferenceLevel float64 `json:"interference_level_ns,omitempty"`
+
 	Reason run.Reason `json:"-"` // the reason code for Problem
 	Text   string     `json:"-"` // the formatted value with its period and sample size
 }
@@ -60,11 +66,22 @@ func (m Measurement) Bounds() (low, high float64) {
 	return m.Low, m.High
 }
 
+// Figure returns a measurement of the metric together with its undisturbed value.
+func (m Metric) Figure(v Measurement) interference.Figure {
+	f := interference.Figure{Measured: v.Value, Quiet: v.Value - v.Interference, Level: v.InterferenceLevel}
+	if m.Name == Throughput {
+		f.Quiet = v.Value + v.Interference
+		f.IsRate = true
+	}
+	return f
+}
+
 // AsPercentOfOps converts a count of outcomes to a percentage of the operations.
 func (m Measurement) AsPercentOfOps() Measurement {
 	n := float64(max(m.N, 1))
 	m.Value = m.Value / n * 100
 	m.Queued = m.Queued / n * 100
+	m.Interference = m.Interference / n * 100
 	return m
 }
 
@@ -145,8 +162,8 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.S
 	if length <= 0 {
 		return newMeasurementWithoutValue(run.TooLittleData, "no measurable time %s", periodText)
 	}
-	// A load tool is exempt from the minimum, because it schedules no operations while it waits for replies.
-	if policy.MinDueOps > 0 && src.Load.Adjustable {
+	// A closed loop is exempt from the minimum: it has few operations only if the store keeps its clients waiting.
+	if policy.MinDueOps > 0 && src.Load.Scheduled {
 		if due := src.Count(m.Ops(), spans).All(); due < policy.MinDueOps {
 			return newMeasurementWithoutValue(run.TooLittleData, "only %s due %s", m.FormatOpCount(due), periodText)
 		}

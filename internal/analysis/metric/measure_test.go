@@ -168,8 +168,8 @@ func TestThroughputIsSuccessesPerSecond(t *testing.T) {
 			want:   missingDataMeasurement("only 0 operations due during faults"),
 		},
 		{
-			name: "a load tool has no schedule", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
-			change: func(s *Source) { s.Load.Adjustable = false }, want: usual,
+			name: "a closed loop has no schedule", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
+			change: func(s *Source) { s.Load.Scheduled = false }, want: usual,
 		},
 		{name: "no minimum, so no count", query: "throughput", change: func(s *Source) { s.Count = nil }, want: usual},
 	})

@@ -96,6 +96,11 @@ func IsLate(o *history.Op, timeout int64) bool {
 	return timeout > 0 && o.Return-o.Due > timeout && o.Outcome == history.OK && o.Kind != history.IntervalMean
 }
 
+// IsUnsent reports whether an operation was never sent.
+func IsUnsent(o *history.Op) bool {
+	return o.Kind == "" || (o.Outcome == history.Fail && o.Return <= o.Call && o.Error != "")
+}
+
 // MissedLatency returns the latency that stands for a request that a load tool dropped: just above both the timeout and
 // the slowest of the other requests.
 func MissedLatency(slowest, timeout int64) int64 { return max(slowest, timeout) + 1 }

@@ -95,6 +95,7 @@ func compareMetric(q metric.Gate, a, b []metric.Measurement, risk, margin float6
 	out := estimateChange(q, a, b, risk, margin)
 	s.markInconclusiveIfStalled(q, &out)
 	markInconclusiveIfImprecise(q, a, b, margin, &out)
+	markInconclusiveIfDiluted(q, a, b, margin, &out)
 	return out
 }
 

@@ -38,7 +38,8 @@ func measure(fsys fs.FS, res run.Result, metrics []metric.Gate) (all []metric.Me
 		return nil, err
 	}
 	for _, q := range queries {
-		m := q.Measure(rec.Source, measurementPolicy)
+		spans, period := q.Spans(rec.Source)
+		m := rec.WithBound(q, spans, q.Measure(rec.Source, measurementPolicy))
 		switch {
 		case m.TooFew:
 			m.Problem += " per run: use a longer phase or a higher rate"
@@ -48,7 +49,6 @@ func measure(fsys fs.FS, res run.Result, metrics []metric.Gate) (all []metric.Me
 		case q.IsLatency():
 			m.Value = max(m.Value, 1) // Changes are computed from logarithms, so a latency must not be 0.
 		case q.Name == metric.Throughput && m.N == 0:
-			_, period := q.Spans(rec.Source)
 			m = metric.Measurement{Idle: true, Problem: "no operation completed " + period}
 		}
 		all = append(all, m)

@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/sweep"
@@ -25,14 +25,6 @@ const CollapseGoodput = 0.5
 const (
 	recoveryWindow = int64(500 * time.Millisecond)
 	recoveryStep   = int64(100 * time.Millisecond)
-)
-
-const (
-	// maxSteal is the share of CPU steal above which the host may be the cause of a missed limit. An expectation is
-	// excused from the same share on.
-	maxSteal = 0.15
-	// maxFactorBySteal is the largest factor beyond the limit that CPU steal explains.
-	maxFactorBySteal = 5
 )
 
 // The ways in which the clients are rescued from a slow node.
@@ -144,9 +136,10 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 		return fmt.Errorf("--limit %q: %s; use a limit such as 'mean < 50ms'", d.Limit, limit.Problem)
 	}
 
-	// A load tool's pace is measured in the baseline. A capacity search precedes it, and reports CPU steal as a bound.
-	if res.Load.MaxPerS == 0 {
-		trial.Excluded = cmp.Or(trial.Excluded, d.describeSteal(finished, span))
+	// A load tool's pace is measured in the baseline. A capacity search precedes it, and reports its own bound.
+	isDisturbed := interference.Distorts(finished.Interference.LostShare(span)) && !d.options.AllowBusyHost
+	if res.Load.MaxPerS == 0 && isDisturbed {
+		trial.Excluded = cmp.Or(trial.Excluded, finished.Interference.Describe(span))
 	}
 
 	observation := observeRun(trial.Run, res)
@@ -156,7 +149,7 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	observation.CapacityBound = res.Load.CapacityBound
 	observation.Rate = d.rateFor(observation.Capacity)
 	if !d.options.AllowBusyHost {
-		observation.Steal = finished.Host.MeanSteal(span.Start, span.End)
+		observation.Steal = finished.Host.Mean(span).StolenOfDemand
 	}
 	trial.Details, err = json.Marshal(observation)
 	return err
@@ -191,10 +184,9 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 			clients.observe(*trial, nextStart, &observation)
 			clients.observePool(*trial, d.poolLimit(finished.Result), &observation)
 			observation.NeededLess = isUnreached && !observation.OverLimit
-		}
-		// CPU steal cannot explain that the clients were within the limit, or very far beyond it.
-		if observation.OverLimit && logDistance(observation.Metric, observation.Limit) <= math.Log(maxFactorBySteal) {
-			unfit = d.describeSteal(finished, spanOf(*trial, "fault"))
+			if !d.options.AllowBusyHost {
+				unfit = clients.whyInterferenceDecides(*trial)
+			}
 		}
 		trial.Excluded = cmp.Or(trial.Excluded, unfit)
 		details, marshalErr := json.Marshal(observation)
@@ -202,15 +194,6 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 		err = errors.Join(err, marshalErr)
 	}
 	return err
-}
-
-// describeSteal returns a reason to distrust a period in which the hypervisor took much CPU time, or "".
-func (d *Design) describeSteal(finished sweep.FinishedRun, span run.Span) string {
-	steal := finished.Host.MeanSteal(span.Start, span.End)
-	if steal <= maxSteal || d.options.AllowBusyHost {
-		return ""
-	}
-	return fmt.Sprintf("CPU steal was %.0f %% of the demanded CPU time (limit %.0f %%)", 100*steal, 100*maxSteal)
 }
 
 // faultOf returns the result of a trial's fault, or the zero value if the run has none.
@@ -299,6 +282,37 @@ func (v *clientView) whyUnfitBaseline(baseline run.Span) string {
 		return "the limit was not met before the fault: " + v.condition.MetricText() + " was " + value
 	}
 	return ""
+}
+
+// whyInterferenceDecides returns a reason if a trial might have been on the other side of the limit on a quiet host, or
+// "". A value that is known closely counts even near the limit, where the search has to place its trials.
+func (v *clientView) whyInterferenceDecides(trial sweep.Trial) string {
+	periods := []run.Span{spanOf(trial, "fault")}
+	figure := v.figure(periods[0])
+	low, high := figure.Range()
+	if v.condition.Reference() != "" {
+		periods = slices.Insert(periods, 0, spanOf(trial, "baseline"))
+		low, high = figure.RangeRelativeTo(v.figure(periods[0]))
+	}
+
+	holds := func(value float64) bool {
+		return metric.ComparisonHolds(value, v.condition.Cmp, v.condition.Threshold())
+	}
+	if holds(low) == holds(high) || !interference.IsWide(low, high) {
+		return ""
+	}
+	return v.finished.Interference.Describe(periods...) + ", which may have decided whether the limit was met"
+}
+
+// figure returns the limit's metric in a period, with the bound of the interference.
+func (v *clientView) figure(span run.Span) interference.Figure {
+	period := []run.Span{span}
+	m := v.condition.MeasureOver(v.finished.Source, metric.SamplePolicy{}, period, "")
+	m = v.finished.WithBound(v.condition.Query, period, m)
+	if v.condition.IsShare() {
+		m = m.AsPercentOfOps()
+	}
+	return v.condition.Figure(m)
 }
 
 // observe measures a valid trial. nextStart is when the next fault of the run began.

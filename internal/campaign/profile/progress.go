@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
 )
@@ -160,13 +161,13 @@ func (p *progress) addCapacity(observation Observation) {
 // needsCapacityRun reports whether to measure the capacity, or to measure it again. A little CPU steal goes with
 // neighbours that slow the host much more. That matters if the capacity sets the load of the trials.
 func (p progress) needsCapacityRun(settings Settings) bool {
-	const maxQuietSteal, maxRuns = 0.03, 4
+	const maxRuns = 4
 	if p.load == nil {
 		return true
 	}
 
 	setsLoad := settings.rateFor(2*p.load.Capacity) > settings.rateFor(p.load.Capacity)
-	return setsLoad && p.load.Steal > maxQuietSteal && p.capacityRuns < maxRuns
+	return setsLoad && interference.IsMeasurable(p.load.Steal) && p.capacityRuns < maxRuns
 }
 
 // validTrials returns the cell's trials that count.

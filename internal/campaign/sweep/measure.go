@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge"
-	"brownout/internal/campaign/turns"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -20,7 +20,7 @@ type FinishedRun struct {
 	*judge.Recording
 	Result run.Result
 	Events []run.Event
-	Host   turns.ExternalCPUUsage
+	Host   interference.Intervals
 }
 
 // Measure returns the trials of the finished run in fsys. runErr is why the run has no result, or nil.
@@ -36,7 +36,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	others, err := turns.ReadExternalCPUUsage(events)
+	others, err := interference.ReadIntervals(events)
 	if err != nil {
 		return nil, err
 	}
@@ -51,12 +51,13 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 	}
 	out := j.finishedTrials(res.Verdict, took)
 	if j.timeSlices == nil {
-		j.measureWholeRun(rec, res, others, &out[0])
+		j.measureWholeRun(rec, res, &out[0])
 	} else {
-		j.measureSlices(rec, res, others, out)
+		j.measureSlices(rec, res, out)
 	}
 	for i, v := range out {
-		out[i].Excluded = cmp.Or(v.Excluded, whyTooFewClients(v, j.requestedMetrics))
+		out[i].ForeignCPU = v.maxForeignCPU(others)
+		out[i].Excluded = cmp.Or(v.Excluded, j.whyDisturbed(v, rec.Interference), whyTooFewClients(v, j.requestedMetrics))
 	}
 	if j.Evaluate != nil {
 		err = j.Evaluate(FinishedRun{rec, res, events, others}, out)
@@ -77,15 +78,15 @@ func (j Job) finishedTrials(verdict run.Verdict, took time.Duration) []Trial {
 }
 
 // measureWholeRun fills in the phases, values and exclusion reason of a trial that has a run of its own.
-func (j Job) measureWholeRun(rec *judge.Recording, res run.Result, others turns.ExternalCPUUsage, v *Trial) {
+func (j Job) measureWholeRun(rec *judge.Recording, res run.Result, v *Trial) {
 	v.Phases = res.Phases
 	v.LeaderChanges = res.LeaderChanges
-	v.measure(rec.Source, j.queries)
+	v.measure(rec, rec.Source, j.queries)
 	invalid := whyInvalid
 	if j.forStabilityMap {
 		invalid = whyRecoveryUnclassified
 	}
-	v.Excluded = cmp.Or(invalid(res), j.checkHostLoad(v, others))
+	v.Excluded = invalid(res)
 	if res.Recovery != nil {
 		v.Recovery = res.Recovery.Class
 	}
@@ -127,27 +128,6 @@ func whyUnverified(f run.Fault) string {
 	return fmt.Sprintf("%s was not verified: %s (verified: %s)", f.Kind, f.Why, f.Bit)
 }
 
-// maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
-const maxForeignCPU = 0.3
-
-// checkHostLoad sets [Trial.ForeignCPU] of v to the highest CPU share of other processes in the baseline and fault
-// phases. It returns a reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
-func (j Job) checkHostLoad(v *Trial, others turns.ExternalCPUUsage) string {
-	when := ""
-	for _, p := range v.Phases {
-		if share := others.MeanShare(p.Start, p.End); share > v.ForeignCPU &&
-			(p.Name == "baseline" || p.Name == "fault") {
-			v.ForeignCPU = share
-			when = p.Name
-		}
-	}
-	if v.ForeignCPU <= maxForeignCPU || j.Busy {
-		return ""
-	}
-	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
-		100*v.ForeignCPU, when, 100*maxForeignCPU)
-}
-
 // perTrialReasons are the reasons for an inconclusive verdict that may concern only some trials of a run. The run's
 // other trials stay valid.
 var perTrialReasons = []run.Reason{
@@ -159,7 +139,7 @@ var perTrialReasons = []run.Reason{
 const maxBaselineRatio = 1.5
 
 // measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
-func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.ExternalCPUUsage, trials []Trial) {
+func (j Job) measureSlices(rec *judge.Recording, res run.Result, trials []Trial) {
 	for i := range trials {
 		v := &trials[i]
 		start, end, why := j.timeSlices[i].activeSpan(res)
@@ -183,9 +163,9 @@ func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Ex
 			why = res.Why
 			v.FaultUnverified = false
 		}
-		v.Excluded = cmp.Or(why, j.checkHostLoad(v, others))
+		v.Excluded = why
 		v.LeaderChanges = rec.LeaderChanges("", []run.Span{{Start: start, End: end}})
-		v.measure(j.timeSlices[i].withOwnFaults(rec.Source), j.queries)
+		v.measure(rec, j.timeSlices[i].withOwnFaults(rec.Source), j.queries)
 	}
 	if j.Schedule == nil { // A paced trial has waited for the store to recover.
 		excludeUnstableBaselines(trials)

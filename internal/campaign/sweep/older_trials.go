@@ -93,7 +93,7 @@ func (d *Design) remeasureOldTrials(fsys fs.FS, trials []Trial) error {
 		return err
 	}
 	for i := range trials {
-		trials[i].measure(rec.Source, queries)
+		trials[i].measure(rec, rec.Source, queries)
 	}
 	return rec.Close()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
@@ -35,14 +36,16 @@ func (f Metric) errorsQuery() metric.Query {
 	return q
 }
 
-// measure evaluates the queries and stores the results in t.Values. src must contain only the trial's own faults.
-func (t *Trial) measure(src metric.Source, queries []metric.Query) {
+// measure evaluates the queries and stores the results in t.Values. src is the source of rec, with only
+// the trial's own faults.
+func (t *Trial) measure(rec *judge.Recording, src metric.Source, queries []metric.Query) {
 	src.Phases = t.Phases
 	t.Values = map[string]metric.Measurement{}
 	for _, written := range queries {
 		q := t.resolvePeriod(written)
-		m := q.Measure(src, metric.SamplePolicy{})
-		if spans, _ := q.Spans(src); m.Reason == run.TooLittleData && spans != nil && allClientsHung(src, spans) {
+		spans, _ := q.Spans(src)
+		m := rec.WithBound(q, spans, q.Measure(src, metric.SamplePolicy{}))
+		if m.Reason == run.TooLittleData && spans != nil && allClientsHung(src, spans) {
 			if q.IsLatency() {
 				m = metric.Measurement{Value: float64(metric.TotalLength(spans))}
 			} else if q.IsOutcome() {
@@ -112,9 +115,11 @@ func (d *Design) incompleteValueNotes(trials []Trial) (notes []string) {
 	for _, f := range d.requestedMetrics() {
 		add(f.String(), f.whyMissing)
 		add(f.String(), f.whyLowerBound)
+		add(f.String(), f.whyDistorted)
 	}
 	for _, l := range d.Limits {
 		add(l.Text, l.whyUndecided)
+		add(l.Text, l.whyInterferenceDecides)
 	}
 	return notes
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
@@ -82,7 +83,6 @@ type Interval struct {
 
 const (
 	minGroupGain       = 0.1  // A group is ranked only if its share exceeds that of its largest member by this much.
-	stealNoteThreshold = 0.1  // The ranking gets a note if the hypervisor withheld more than this fraction of the CPU time.
 	noiseNoteThreshold = 0.25 // The ranking gets a note if the relative standard deviation of the baseline slices is above this.
 )
 
@@ -121,15 +121,16 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	}
 	out := r.rankResources(m)
 	if r.ops != nil {
+		whole := run.Span{Start: r.slices[0].from, End: r.slices[len(r.slices)-1].to}
+		if interference.Distorts(r.ops.Interference.LostShare(whole)) {
+			out.Notes = append(out.Notes, r.ops.Interference.Describe(whole)+
+				", which inflates every latency; repeat the experiment on a quieter host")
+		}
 		if err := r.ops.Close(); err != nil {
 			return nil, err
 		}
 	}
 	res, _ := run.ReadResult(fsys) // A run that was killed has no result.
-	if r.maxStolenCPU > stealNoteThreshold {
-		out.Notes = append(out.Notes, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time, which inflates "+
-			"every latency; repeat the experiment on a quieter host", 100*r.maxStolenCPU))
-	}
 	switch {
 	case res.Verdict == run.Violation:
 		out.Violation = strings.TrimSpace(res.Why)

@@ -29,7 +29,6 @@ type recordedRun struct {
 	faultMeasurements map[string]run.Event // the result of each fault's probe, by fault ID
 	limitProbes       []run.Event          // the probe results for the scenario's resource limits and delays
 	series            map[seriesKey][]seriesPoint
-	maxStolenCPU      float64 // largest fraction of the demanded CPU time that the hypervisor withheld while the slices ran
 }
 
 // A recordedSlice is one time slice of the experiment, as the run recorded it.
@@ -64,10 +63,6 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 			r.leaderChanges = append(r.leaderChanges, e)
 		case run.FaultMeasured, run.FaultFailed:
 			r.faultMeasurements[e.Fault] = e
-		case run.HostNoise:
-			if d, err := run.Unpack[run.HostData](e); err == nil && d.StolenCPU != nil && len(r.slices) > 0 {
-				r.maxStolenCPU = max(r.maxStolenCPU, *d.StolenCPU)
-			}
 		case run.ResourceMeasured:
 			r.limitProbes = append(r.limitProbes, e)
 		case run.SliceStarted:

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -58,7 +59,7 @@ func adviseOnFault(r run.Result) string {
 	switch {
 	case cause == run.CauseOtherFault || (cause == "" && other != "" && r.Reason == run.FaultUnmeasured):
 		return adviseSeparatingFaults(f, other)
-	case cause == run.CauseProbeStarved || hostWasBusy(r.Host):
+	case cause == run.CauseProbeStarved || interference.MayDistortProbes(r.Host):
 		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
 			"(brownout doctor shows the current noise)", f.ID)
 	case r.Reason != run.FaultHadNoEffect:
@@ -88,12 +89,6 @@ func neverFired(t *run.Trigger) bool { return t != nil && t.At == 0 }
 func adviseOnTrigger(id string) string {
 	return fmt.Sprintf("change the when of %s to one of the similar events, add load or an action that causes "+
 		"the event, or raise when.within", id)
-}
-
-// hostWasBusy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
-func hostWasBusy(host run.Noise) bool {
-	const maxStolenCPU = 0.3
-	return host.Noise == "noisy" || host.StolenCPU > maxStolenCPU
 }
 
 // maxFaultDuration is the longest fault duration (the field `for`) that a scenario accepts.

@@ -105,6 +105,14 @@ func ReadSchedStats(pid int) (SchedStat, error) {
 	return sum, nil
 }
 
+// ReadThreadSchedStat reads the scheduling times of one thread.
+func ReadThreadSchedStat(pid, tid int) (SchedStat, error) {
+	return parseFile(ParseSchedStat, pidPath(pid, "task/"+strconv.Itoa(tid)+"/schedstat"))
+}
+
+// ReadVMStat reads /proc/vmstat.
+func ReadVMStat() (VMStat, error) { return parseFile(ParseVMStat, "/proc/vmstat") }
+
 // A Task is one thread of a process.
 type Task struct {
 	TID         int
@@ -206,6 +214,16 @@ func Children(pid int) ([]int, error) {
 	}
 	slices.Sort(pids)
 	return pids, nil
+}
+
+// Tree returns a process and all its descendants.
+func Tree(root int) []int {
+	pids := []int{root}
+	for i := 0; i < len(pids); i++ {
+		children, _ := Children(pids[i]) // a process that has exited has none
+		pids = append(pids, children...)
+	}
+	return pids
 }
 
 // findChildrenByScanningProc finds the children of pid by reading the parent pid of every process.

@@ -21,6 +21,7 @@ import (
 	"brownout/internal/sys/beat"
 	"brownout/internal/sys/capture"
 	"brownout/internal/sys/netns"
+	"brownout/internal/sys/proc"
 	"brownout/internal/workload"
 )
 
@@ -437,6 +438,17 @@ func (l *Load) CPUTime() time.Duration {
 		used += p.cpuTime()
 	}
 	return used
+}
+
+// Processes lists the tool's processes.
+func (l *Load) Processes() []int {
+	l.mu.Lock()
+	p := l.process
+	l.mu.Unlock()
+	if p == nil {
+		return nil
+	}
+	return proc.Tree(p.cmd.Process.Pid)
 }
 
 // Finish stops the tool and writes the history. It may be called twice.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -105,14 +106,6 @@ func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *t
 	}{
 		{"a generator stall may cause a pass", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
 		{"a generator stall may cause a miss", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
-		{
-			"an older run without stall times keeps its verdict", "p99(put) during disk.delay > 5x baseline",
-			func(st *fakeRun) {
-				st.removeFaultEffect()
-				st.stallLoadGenerator(6*s, 6300*ms)
-				delete(st.event(run.LoadEnded).Data, "still_least_ns")
-			}, run.Pass, "",
-		},
 		{"a stall outside the expectation's period", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Pass, ""},
 		{"a stall inside the expectation's period", "p99(put) in recovery < 10ms", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Inconclusive, "300ms at 9s"},
 		{"a stall in the baseline hides a fault", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(3*s, 3300*ms) }, run.Inconclusive, "300ms at 3s"},
@@ -165,17 +158,25 @@ func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *t
 			}})
 		}, run.Inconclusive, "but other programs used 80 % of the host's CPU time for 500ms at 6s"},
 		{"an expectation is met despite a busy host", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Pass, ""},
-		{"an expectation may be met because of a busy host", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Inconclusive, "other programs used 40 %"},
-		{"a miss on a host that is a little busy", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.2) }, run.Inconclusive, "other programs used 20 % of the host's CPU time from 5.002s to 8.003s (more than 15 %)"},
+		{"an expectation may be met because of a busy host", "p99(put) during disk.delay > 6x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Inconclusive, "other programs used 40 %"},
+		{"a clear miss on a busy host", "p99(put) during disk.delay < 3x baseline", func(st *fakeRun) { st.addForeignCPU(1*s, 8*s, 0.5) }, run.Fail, ""},
+		{"a close miss on a host that is a little busy", "p99(put) during disk.delay < 7x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.2) }, run.Inconclusive, "x, and its margin is 0.544x"},
 		{"a miss that a busy host made less likely", "p99(put) during disk.delay > 50x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.2) }, run.Fail, ""},
-		{"a miss with a busy baseline", "p99(put) during disk.delay > 50x baseline", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.2) }, run.Inconclusive, "other programs used 20 %"},
+		{"a pass with a busy baseline", "p99(put) during disk.delay < 9x baseline", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.2) }, run.Inconclusive, "other programs used 20 %"},
+		{"a miss with a busy baseline", "p99(put) during disk.delay > 9x baseline", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.2) }, run.Inconclusive, "other programs used 20 %"},
 		{"a fault killed the leader on a busy host", "leader_changes during process.kill = 1", func(st *fakeRun) {
 			st.plan.Faults[0].Kind = "process.kill"
 			st.addForeignCPU(5*s, 8*s, 0.4)
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Pass, ""},
-		{"a leader that changed on a busy host", "leader_changes during disk.delay = 1", func(st *fakeRun) {
-			st.addForeignCPU(5*s, 8*s, 0.4)
+		{"a stall in the baseline hides a slow recovery", "time_to_recover(disk.delay) < 500ms", func(st *fakeRun) {
+			st.stallLoadGenerator(3*s, 3500*ms)
+			st.setOutcomes(8*s, 10*s, history.OK, 15*ms, "")
+		}, run.Inconclusive, "500ms at 3s"},
+		{"a quick recovery after a busy baseline", "time_to_recover(disk.delay) < 500ms", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.5) }, run.Pass, ""},
+		{"a leader that changed after a burst of other programs", "leader_changes during disk.delay = 1", func(st *fakeRun) {
+			st.addForeignCPU(5*s, 5500*ms, 0.4)
+			st.addForeignCPU(5500*ms, 8*s, 0)
 			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Inconclusive, "other programs used 40 %"},
 		{
@@ -373,10 +374,11 @@ func TestStallIsPlannedOnlyIfTheActiveFaultCanCauseIt(t *testing.T) {
 		{"cpu.quota", run.NodeThrottled, true},
 		{"process.kill", run.NodeThrottled, false},
 	} {
-		rec := &record{events: []run.Event{{T: s, Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1"}}}}
+		rec := newSmallRecord(t)
+		rec.events = []run.Event{{T: s, Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1"}}}
 		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.kind}}
 		stall := run.StallData{Span: run.Span{Start: 2 * s, End: 3 * s}, Kind: tt.stall}
-		rec.testbed.nodeStalls = []nodeStall{{node: "n1", StallData: stall}}
-		assertEqual(t, fmt.Sprint(tt.stall, " during ", tt.kind), len(rec.nodeStalls()) == 0, tt.planned)
+		rec.testbed.nodeStalls = []interference.NodeStall{{Node: "n1", StallData: stall}}
+		assertEqual(t, fmt.Sprint(tt.stall, " during ", tt.kind), len(rec.interference().Losses) == 0, tt.planned)
 	}
 }

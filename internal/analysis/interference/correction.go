@@ -1,0 +1,211 @@
+package interference
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/analysis/opstats"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+const (
+	// exposure is for how long a typical request competes for a CPU, apart from long computations. Waits for a link, a
+	// disk or a paused node do not get longer on a busy host.
+	exposure = float64(10 * time.Millisecond)
+	// slowestQuantile is the quantile from which a request may have lost all of [Cost.Slowest].
+	slowestQuantile = 0.999
+)
+
+// A Correction removes from the requests of a period the most time that each may have lost. A nil Correction changes
+// nothing.
+type Correction struct {
+	model  *Model
+	period []run.Span
+	tail   float64 // the fraction of [Cost.Slowest] that applies
+
+	interarrival float64 // mean time between two requests, in ns
+	floors       map[history.Kind]floor
+}
+
+// Correct returns the correction for a quantile of the latencies in a period, whose spans must be sorted and disjoint.
+func (m *Model) Correct(period []run.Span, quantile float64) *Correction {
+	c := &Correction{model: m, period: period, floors: map[history.Kind]floor{}}
+
+	// The number of waits that a request meets falls off exponentially beyond the median.
+	c.tail = min(max(math.Log(2*(1-quantile))/math.Log(2*(1-slowestQuantile)), 0), 1)
+
+	c.findFloors()
+	return c
+}
+
+// visit calls f for each request of the period.
+func (c *Correction) visit(f func(*history.Op)) {
+	if len(c.period) == 0 {
+		return
+	}
+	for o := range c.model.load.Ops(c.period[0].Start, c.period[len(c.period)-1].End) {
+		if c.covers(opstats.TimeOf(o)) {
+			f(o)
+		}
+	}
+}
+
+func (c *Correction) covers(t int64) bool {
+	return c != nil && Overlap(c.period, run.Span{Start: t, End: t + 1}) > 0
+}
+
+// Apply returns the corrected operation. That is o itself outside the period, and otherwise a copy in buffer.
+func (c *Correction) Apply(o, buffer *history.Op) *history.Op {
+	if !c.covers(opstats.TimeOf(o)) {
+		return o
+	}
+	lost := c.lostBy(o, c.model.queues().at(o.Kind, o.Due).backlog)
+	excused := o.Outcome != history.OK && c.explainsFailure(o, lost)
+
+	// The time may have been lost before or after the call, so both the latency and the service time lose it.
+	latency := o.Return - o.Due - lost
+	service := max(o.Return-o.Call-lost, min(int64(c.floors[o.Kind].latency), o.Return-o.Call, latency))
+
+	*buffer = *o
+	opstats.SetLatency(buffer, latency)
+	buffer.Call = buffer.Return - service
+	if excused {
+		buffer.Outcome = history.OK
+	}
+	return buffer
+}
+
+// lostBy returns the bound of the time that a request lost, given the backlog that it found.
+func (c *Correction) lostBy(o *history.Op, backlog float64) int64 {
+	inFlight := run.Span{Start: o.Due, End: o.Return}
+	latency := float64(inFlight.Length())
+	cost := c.model.costIn(inFlight)
+	fastest := c.floors[o.Kind]
+
+	// The time by which a request was slower than the fastest may be due to short waits, stalls and their queues.
+	held := max(float64(Overlap(c.model.backlogs, inFlight)), backlog)
+	avoidable := min(max(c.typicalWait(cost, latency), held)+c.tail*cost.Slowest, max(latency-fastest.latency, 0))
+
+	return int64(avoidable + c.unavoidable(cost, latency-avoidable, o.Kind))
+}
+
+// typicalWait returns the bound of a typical request's own waits for the CPUs and the disk. The waits between two
+// requests are all charged to one of them, because the run hardly works without a request.
+func (c *Correction) typicalWait(cost Cost, latency float64) float64 {
+	if c.model.load.ClosedLoop {
+		return cost.Typical // its share is unavoidable
+	}
+	return cost.waitPerWork()*min(exposure, latency+c.interarrival) + cost.Typical
+}
+
+// unavoidable returns the bound of what even the fastest request of a kind lost.
+func (c *Correction) unavoidable(cost Cost, latency float64, kind history.Kind) float64 {
+	if c.model.load.ClosedLoop {
+		cost.Stretch = max(cost.Stretch, cost.Share)
+	}
+
+	// The fewer requests there are, the less likely it is that one escaped all waits.
+	lost := cost.Share * min(latency, exposure) / max(floorQuantile*c.floors[kind].among, 1)
+
+	// None escapes cold caches and slow wake-ups, which lengthen its own work. The run's fastest request shows that work.
+	lost += cost.Share * min(c.model.queues().fastest[kind], timeSlice)
+
+	// A computation that is longer than a time slice is always preempted.
+	if computation := min(cost.Work*c.interarrival, latency); computation > timeSlice {
+		lost += (computation - timeSlice) * cost.Share / min(cost.Work+cost.Share, 1)
+	}
+	return max(cost.Stretch*latency, min(lost+cost.Fastest, maxShare*latency))
+}
+
+// These are parts of the error messages of a store that is short of CPU time, and of one that sheds load.
+var (
+	timeoutErrors  = []string{"timeout", "timed out", "deadline", "no answer", "leader"}
+	sheddingErrors = []string{"too many requests", "overload"}
+)
+
+func hasError(o *history.Op, parts []string) bool {
+	text := strings.ToLower(o.Error)
+	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
+}
+
+// FailedByOverload reports whether a lack of time can explain a failure. A store that refuses a request for a reason of
+// its own is not excused.
+func FailedByOverload(o *history.Op, timeout int64) bool {
+	if o.Outcome == history.OK {
+		return false
+	}
+	timedOut := o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= timeout
+	return timedOut || opstats.IsUnsent(o) || hasError(o, timeoutErrors) || hasError(o, sheddingErrors)
+}
+
+// explainsFailure reports whether a request that lost the given time might otherwise have succeeded.
+func (c *Correction) explainsFailure(o *history.Op, lost int64) bool {
+	m := c.model
+	inFlight := run.Span{Start: o.Due, End: o.Return + 1}
+	if Overlap(m.outages, inFlight) > 0 {
+		return true
+	}
+	if !FailedByOverload(o, m.load.Timeout) {
+		return false
+	}
+
+	queues := m.queues()
+	latency := o.Return - o.Due
+	wasStalled := 2*Overlap(m.backlogs, inFlight) > latency
+	if wasRefused := 2*latency < m.load.Timeout || latency == 0; wasRefused {
+		wasShed := opstats.IsUnsent(o) || hasError(o, sheddingErrors)
+		return wasStalled || (wasShed && queues.isBackedUp(o.Due))
+	}
+
+	// A timeout hides how much more time the request needed. The successes around it show whether that was little.
+	slowest := 0.0
+	for _, due := range []int64{o.Due - queues.step, o.Due, o.Due + queues.step, o.Due + lost} {
+		slowest = max(slowest, queues.at(o.Kind, due).slowestService)
+	}
+	wasClose := lost > 0 && int64(slowest)+lost >= o.Return-o.Call && !opstats.IsUnsent(o)
+	return wasStalled || wasClose || 2*lost > latency
+}
+
+// ExplainsElection reports whether a loss may have caused the leader change at t.
+func (c *Correction) ExplainsElection(t int64) bool {
+	return c != nil && Overlap(c.model.outages, run.Span{Start: t, End: t + 1}) > 0
+}
+
+// IsStalled reports whether a stall or its backlog overlaps s.
+func (c *Correction) IsStalled(s run.Span) bool { return c != nil && Overlap(c.model.backlogs, s) > 0 }
+
+// LostOf returns the bound of what a duration in the period, such as an fsync's, lost to short waits.
+func (c *Correction) LostOf(duration float64) float64 {
+	if c == nil || len(c.period) == 0 || math.IsInf(duration, 0) {
+		return 0
+	}
+	cost := c.model.costIn(hull(c.period[0], c.period[len(c.period)-1]))
+	return min(cost.Stretch*duration+c.typicalWait(cost, duration)+c.tail*cost.Slowest, maxShare*duration)
+}
+
+// Elapsed returns the least time that the run had for its own work in s.
+func (c *Correction) Elapsed(s run.Span) int64 {
+	if c == nil {
+		return s.Length()
+	}
+	return s.Length() - c.model.LostTime(s)
+}
+
+// MeasurableTime returns the time by which a count in spans is divided to give a rate. An open loop keeps its schedule,
+// but a closed loop would have needed less time for the same requests.
+func (c *Correction) MeasurableTime(spans []run.Span) int64 {
+	length := totalLength(spans)
+	if c == nil || !c.model.load.ClosedLoop {
+		return length
+	}
+
+	var measured, lost float64
+	c.visit(func(o *history.Op) {
+		measured += float64(o.Return - o.Due)
+		lost += float64(c.lostBy(o, 0))
+	})
+	return length - max(c.model.LostTime(spans...), int64(float64(length)*lost/max(measured, 1)))
+}

@@ -1,0 +1,72 @@
+package interference
+
+import (
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/stats"
+)
+
+// Contention delays requests by chance, and the fastest of a period have mostly escaped it. Their latency is a floor:
+// if every request took 100 ms, short waits for a CPU are not the reason.
+
+const (
+	// floorQuantile is the share of the requests that may have escaped a fault at the period's edges.
+	floorQuantile = 0.1
+	// edgeError is the error of a floor, as a fraction of its distance to the median.
+	edgeError = 0.15
+	// earlyTime is the start of a period, which has a floor of its own, because a queue may stand for all the rest.
+	earlyTime = int64(2 * time.Second)
+)
+
+// A floor is the latency of the fastest requests of one kind.
+type floor struct {
+	latency float64
+	among   float64 // the number of requests
+}
+
+type floorTally struct{ all, early stats.Hist }
+
+// lowerEdge extrapolates two low quantiles to the quantile 0. That ignores a few fast outliers, and yet finds the start
+// of a queue that kept growing.
+func lowerEdge(latencies *stats.Hist) int64 {
+	edge := 2*latencies.Quantile(floorQuantile) - latencies.Quantile(2*floorQuantile)
+	return edge - int64(edgeError*float64(latencies.Quantile(0.5)-edge))
+}
+
+// findFloors sets c.floors and c.interarrival.
+func (c *Correction) findFloors() {
+	var count int64
+	tallies := map[history.Kind]*floorTally{}
+	c.visit(func(o *history.Op) {
+		count++
+		if o.Outcome != history.OK || o.Kind == history.IntervalMean { // a mean has escaped nothing
+			return
+		}
+		if tallies[o.Kind] == nil {
+			tallies[o.Kind] = &floorTally{}
+		}
+
+		t := tallies[o.Kind]
+		t.all.Record(o.Return - o.Due)
+		if o.Due < c.period[0].Start+earlyTime {
+			t.early.Record(o.Return - o.Due)
+		}
+	})
+	c.interarrival = float64(totalLength(c.period)) / float64(max(count, 1))
+
+	// No request escapes a stall of most of the period, or a queue that stood before it.
+	var stalled int64
+	for _, s := range c.period {
+		stalled += Overlap(c.model.stalls, s)
+	}
+	if 2*stalled >= totalLength(c.period) {
+		return
+	}
+	for kind, t := range tallies {
+		queues := c.model.queues()
+		edge := float64(min(lowerEdge(&t.all), lowerEdge(&t.early)))
+		edge -= queues.standingBacklog(kind, c.period[0].Start)
+		c.floors[kind] = floor{max(edge, queues.fastest[kind]), float64(t.all.N())}
+	}
+}

@@ -1,0 +1,148 @@
+package interference
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// Near saturation, time that is lost once delays every later request until the queue has drained. The latencies show
+// the queue. Interference can have made it grow no faster than it took time, and only while the queue did grow.
+
+const (
+	minQueueStep  = int64(50 * time.Millisecond)
+	maxQueueSteps = 100_000 // bounds the memory for a long run
+	standingSteps = 5       // a queue that lasts for this many steps is no chance event
+)
+
+// queues holds the history of the queue of each kind of request.
+type queues struct {
+	step    int64
+	byKind  map[history.Kind][]queueStep
+	fastest map[history.Kind]float64 // the lowest latency of the run
+}
+
+// A queueStep describes the successful requests that were due in a short time. Times are in ns.
+type queueStep struct {
+	count          float64
+	latencySum     float64
+	fastest        float64
+	slowest        float64
+	slowestService float64
+
+	wait    float64 // by how much the mean latency exceeded the fastest of the run; 0 if there was no queue
+	backlog float64 // the part of wait that interference may have caused
+}
+
+// at returns the step in which a request was due.
+func (q queues) at(kind history.Kind, due int64) queueStep {
+	if steps := q.byKind[kind]; due >= 0 && due/q.step < int64(len(steps)) {
+		return steps[due/q.step]
+	}
+	return queueStep{}
+}
+
+// standingBacklog returns the backlog that had not drained in the last few steps before t.
+func (q queues) standingBacklog(kind history.Kind, t int64) float64 {
+	backlog := math.Inf(1)
+	for i := range int64(standingSteps) {
+		step := q.at(kind, t-(i+1)*q.step)
+		backlog = min(backlog, step.backlog, cmp.Or(step.fastest, backlog))
+	}
+	return backlog
+}
+
+// isBackedUp reports whether requests were being served from a queue that was mostly due to interference.
+func (q queues) isBackedUp(at int64) bool {
+	for kind := range q.byKind {
+		if step := q.at(kind, at); step.count > 0 && 2*step.backlog > step.wait {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Model) findQueues() queues {
+	q := queues{step: max(minQueueStep, m.load.End/maxQueueSteps), byKind: map[history.Kind][]queueStep{}}
+	q.fastest = map[history.Kind]float64{}
+	for o := range m.load.Ops(0, m.load.End) {
+		if o.Outcome != history.OK || o.Due < 0 || o.Due > m.load.End {
+			continue
+		}
+		if q.byKind[o.Kind] == nil {
+			q.byKind[o.Kind] = make([]queueStep, m.load.End/q.step+1)
+		}
+
+		latency := float64(o.Return - o.Due)
+		step := &q.byKind[o.Kind][o.Due/q.step]
+		step.count++
+		step.latencySum += latency
+		step.fastest = min(cmp.Or(step.fastest, latency), latency)
+		step.slowest = max(step.slowest, latency)
+		step.slowestService = max(step.slowestService, float64(o.Return-o.Call))
+		q.fastest[o.Kind] = min(cmp.Or(q.fastest[o.Kind], latency), latency)
+	}
+
+	if m.load.MayQueue {
+		for kind, steps := range q.byKind {
+			m.attributeQueue(steps, q.step, q.fastest[kind])
+		}
+	}
+	return q
+}
+
+// attributeQueue sets the wait and the backlog of each step. A step without successes keeps those of the one before.
+func (m *Model) attributeQueue(steps []queueStep, length int64, fastest float64) {
+	var last queueStep
+	var jumped bool
+	var credit float64 // lost time that has not shown up in the queue yet
+	var since int64    // the end of the last step that had a success
+	for i := range steps {
+		step := &steps[i]
+		step.wait, step.backlog = last.wait, last.backlog
+		if step.count == 0 {
+			continue
+		}
+		elapsed := run.Span{Start: since, End: int64(i+1) * length}
+
+		// A queue grows unevenly, so a loss may show up a few steps later.
+		credit = credit*(1-1.0/standingSteps) + m.maxQueueGrowth(elapsed, step)
+
+		// By Little's law, a shorter sum means that less than one request was waiting on average.
+		waitSum := step.latencySum - step.count*fastest
+		step.wait = waitSum / step.count
+		jumps := m.isJump(last.slowest, step.slowest, elapsed)
+		switch {
+		case waitSum < float64(length):
+			step.wait, step.backlog, credit = 0, 0, 0
+		case step.wait < last.wait:
+			step.backlog *= step.wait / last.wait
+		case !jumps && !jumped: // the mean takes two steps to follow a jump
+			growth := min(step.wait-last.wait, credit)
+			step.backlog += growth
+			credit -= growth
+		}
+		last, jumped, since = *step, jumps, elapsed.End
+	}
+}
+
+// isJump reports whether the slowest latency rose at once, by more than interference explains. Slower service makes a
+// queue grow steadily, so a jump has another cause, such as a pause.
+func (m *Model) isJump(before, now float64, s run.Span) bool {
+	cost := m.costIn(s)
+	stalled := Overlap(m.stalls, run.Span{Start: s.Start, End: s.End + int64(now)})
+	explained := cost.waitPerWork()*float64(s.Length()) + cost.Typical + cost.Slowest + float64(stalled)
+	return now > 2*before+explained
+}
+
+// maxQueueGrowth returns by how much interference can have lengthened the wait of a step's requests in s.
+func (m *Model) maxQueueGrowth(s run.Span, step *queueStep) float64 {
+	cost := m.costIn(s)
+	// Each request may hold up the next with its own wait.
+	slowerService := cost.waitPerWork()*float64(s.Length()) + step.count*cost.Typical
+	stalled := Overlap(m.stalls, run.Span{Start: s.Start, End: s.End + int64(step.wait)})
+	return slowerService + float64(stalled)
+}

@@ -1,0 +1,172 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
+
+// An excuse returns a finding if something other than the store may have given an expectation the verdict v.
+type excuse func(j *judgement, p expectation, v run.Verdict) finding
+
+// excuses is in the order of precedence. Interference comes first, because it also keeps the clients busy.
+var excuses = []excuse{
+	(*judgement).findInterference,
+	(*judgement).findTooFewClients,
+	(*judgement).findUnsentOps,
+	(*judgement).findClientQueue,
+	(*judgement).findToolDowntime,
+	(*judgement).findEdgeErrors,
+}
+
+// applyExcuses applies the first excuse that holds, and reports whether there was one.
+func (j *judgement) applyExcuses(p expectation, e *run.Expectation) bool {
+	for _, find := range excuses {
+		f := find(j, p, e.Verdict)
+		if f.why == "" {
+			continue
+		}
+		if f.reason != run.LoadNotSent || !j.failIfUnanswered(p, e) {
+			markInconclusive(e, f)
+		}
+		return true
+	}
+	return false
+}
+
+// findInterference returns a finding if the time that the run lost could change the verdict. It also marks the host as
+// noisy, or the load as starved.
+func (j *judgement) findInterference(p expectation, v run.Verdict) finding {
+	model := j.modelFor(v)
+	changes, bound := j.boundVerdict(model, p, v)
+	if !changes {
+		return finding{}
+	}
+	for source := range interference.NumSources {
+		only := model.Only(source)
+		if changes, ownBound := j.boundVerdict(only, p, v); changes {
+			model, bound = only, ownBound
+			break
+		}
+	}
+
+	own, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
+	periods := mergeSpans(slices.Concat(own, reference))
+	worst, _ := model.Worst(periods...)
+	worst.MarkNoisy(&j.res.Host, p.Text)
+	why := model.Describe(periods...)
+	if worst.Source == interference.LoadGenerator || worst.Source == interference.Starvation {
+		j.res.Load.Verdict = loadStarved
+		j.res.Load.Why = cmp.Or(j.res.Load.Why, why)
+	}
+
+	measured, _ := j.evaluate(p)
+	return finding{worst.Source.Reason(), why + describeMargin(measured, bound)}
+}
+
+// modelFor returns the losses that count against a verdict. brownout's own CPU use and the side effects of a fault are
+// part of the experiment. They must not get a store accused, but a store may meet an expectation under them.
+func (j *judgement) modelFor(v run.Verdict) *interference.Model {
+	model := j.rec.interference()
+	if v != run.Fail {
+		return model.Except(interference.Starvation)
+	}
+	if lockWaits := j.lockQueueLosses(); lockWaits != nil {
+		return j.rec.newModel(slices.Concat(model.Losses, lockWaits))
+	}
+	return model
+}
+
+// boundVerdict reports whether an expectation might not have had the verdict v without the losses of a model. bound is
+// the value that it might then have observed, if that is known.
+func (j *judgement) boundVerdict(model *interference.Model, p expectation, v run.Verdict) (changes bool, bound *float64) {
+	own, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
+	if _, disturbed := model.Worst(mergeSpans(slices.Concat(own, reference))...); !disturbed {
+		return false, nil
+	}
+	if p.Limit.Form == metric.Ratio {
+		low, high := j.figure(model, p.Query, own).RangeRelativeTo(j.figure(model, p.Query, reference))
+		return boundRatio(p, v, low, high)
+	}
+
+	corrections := []*interference.Correction{correctionFor(model, p.Query, own)}
+	if reference != nil && j.baselineMayHideSlowness(model, own, reference) {
+		untilEnd := []run.Span{{Start: reference[0].Start, End: j.rec.loadEnd()}}
+		corrections = append(corrections, correctionFor(model, p.Query, untilEnd))
+	}
+	for _, c := range corrections {
+		if e := j.evaluateWith(p, func(rec *record) { rec.correction = c }); e.Verdict != v {
+			return true, e.Observed
+		}
+	}
+	return false, nil
+}
+
+// maxRecoveredRatio is how much slower than a corrected baseline a recovered store may seem. A correction also removes
+// the store's own variation, which is up to two thirds of a mean latency.
+const maxRecoveredRatio = 3
+
+// baselineMayHideSlowness reports whether a store may count as recovered only because its baseline was slow too. Each
+// span of recoveries ends with the time that confirmed a recovery.
+func (j *judgement) baselineMayHideSlowness(model *interference.Model, recoveries, baseline []run.Span) bool {
+	var confirmed []run.Span
+	for _, s := range recoveries {
+		confirmed = append(confirmed, run.Span{Start: max(s.Start, s.End-int64(time.Second)), End: s.End})
+	}
+
+	mean := metric.NewQuery(metric.Mean, metric.AllOps, metric.Period{})
+	_, high := j.figure(model, mean, confirmed).RangeRelativeTo(j.figure(model, mean, baseline))
+	return high > maxRecoveredRatio
+}
+
+// boundRatio is [judgement.boundVerdict] for a ratio that lies between low and high.
+func boundRatio(p expectation, v run.Verdict, low, high float64) (changes bool, bound *float64) {
+	for _, ratio := range []float64{low, high} {
+		if p.Limit.Ratio.Percent {
+			ratio *= 100
+		}
+		if metric.ComparisonHolds(ratio, p.Cmp, p.Limit.Ratio.Value) != (v == run.Pass) {
+			return true, &ratio
+		}
+	}
+	return false, nil
+}
+
+// describeMargin returns a clause with the distance of a value to its limit and to its bound, or "".
+func describeMargin(e run.Expectation, bound *float64) string {
+	if e.Observed == nil || e.Limit == nil {
+		return ""
+	}
+	distanceTo := func(v float64) string { return metric.FormatValue(math.Abs(v-*e.Observed), e.Unit) }
+
+	moved := "any amount"
+	if bound != nil && !math.IsInf(*bound, 0) {
+		moved = "up to " + distanceTo(*bound)
+	}
+	return fmt.Sprintf("; that can have moved the value by %s, and its margin is %s", moved, distanceTo(*e.Limit))
+}
+
+// with returns a judgement of a copy of the record that change has modified.
+func (j *judgement) with(change func(*record)) *judgement {
+	j.rec.index() // the copy must share the index of the measured values
+	rec, res := *j.rec, *j.res
+	change(&rec)
+	return &judgement{rec: &rec, res: &res}
+}
+
+// evaluateWith evaluates an expectation on a copy of the record that change has modified.
+func (j *judgement) evaluateWith(p expectation, change func(*record)) run.Expectation {
+	changed := j.with(change)
+	if p.Metric.Name == metric.TimeToRecover {
+		changed.res.Faults = changed.rec.faultResults(changed.res.Phases)
+	}
+	e, _ := changed.evaluate(p)
+	return e
+}
