@@ -30,7 +30,7 @@ var starters = []starter{
 	{"cpu-steal-leader", "CPU: another process takes half of the leader's CPU"},
 	{"slow-leader-disk", "Disk: a slow fsync on the leader delays every write"},
 	{"gc-pause-leader", "GC pauses: the tail latency rises, but not the median"},
-	{"codec-xml-leader", "Serialization: a verbose codec saturates the CPU"},
+	{"codec-xml-leader", "Serialization: a verbose codec keeps the CPU busy"},
 	{"cpu-quota-leader", "Throttling: a CPU limit raises the tail latency"},
 	{"lock-hold-leader", "Lock contention: clients wait while the CPU is idle"},
 	{"kill-leader", "Crash: an election follows, and no write is lost"},

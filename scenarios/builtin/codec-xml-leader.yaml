@@ -1,8 +1,8 @@
-# A verbose codec on the write path saturates the CPU while disks and network are idle
+# A verbose codec on the write path keeps the CPU busy while disks and network are idle
 #
 # The leader temporarily encodes log entries as XML, with 20 named fields and 4 KiB of
 # padding per command, like a service with oversized schemas. Every node parses each entry
-# before applying it. A single client barely notices; under load the CPU is the bottleneck
+# before applying it. A single client barely notices; at 1000/s the CPU is the bottleneck
 # and batching no longer helps. Compare --set target.config.codec=json;
 # kvserver/MEASUREMENTS.md has all codecs.
 version: 1
@@ -12,7 +12,7 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 20%, put: 65%, cas: 5%, append: 5%, delete: 5%}
-  load: {rate: 1000/s, clients: 64}
+  load: {rate: 300/s, clients: 64}
   timeout: 2s
 timeline:
   warmup: 2s

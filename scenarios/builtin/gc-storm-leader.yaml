@@ -10,13 +10,13 @@ workload:
   keys: {count: 100}
   value: 256B
   mix: {get: 50%, put: 36%, cas: 5%, append: 5%, delete: 4%}
-  load: {rate: 400/s, clients: 32}
+  load: {rate: 100/s, clients: 32}
   timeout: 1s
 timeline:
   warmup: 2s
   baseline: 6s
   faults:
-    - {at: 0s, for: 6s, gc.storm: {on: leader, heap: 64MiB, gogc: 10, alloc: 64MiB/s}}
+    - {at: 0s, for: 6s, gc.storm: {on: leader, heap: 64MiB, gogc: 10, alloc: 16MiB/s}}
   recovery: 6s
 expect:
   - linearizable

@@ -1,6 +1,6 @@
 # TCP treats reordered packets as loss
 #
-# One in four packets from the leader passes immediately and the rest 5 ms later. TCP reads
+# One in four packets from the leader passes immediately and the rest 40 ms later. TCP reads
 # the early packets as a gap and retransmits data that is only late.
 version: 1
 name: net-reorder-leader
@@ -15,7 +15,7 @@ timeline:
   warmup: 2s
   baseline: 6s
   faults:
-    - {at: 0s, for: 8s, net.reorder: {from: leader, to: followers, percent: 25%, add: 5ms}}
+    - {at: 0s, for: 8s, net.reorder: {from: leader, to: followers, percent: 25%, add: 40ms}}
   recovery: 6s
 expect:
   - linearizable

@@ -15,7 +15,7 @@ timeline:
   warmup: 2s
   baseline: 6s
   faults:
-    - {at: 0s, for: 6s, net.delay: {from: leader, to: followers, order: keep, trace: "2ms, 2ms, 3ms, 2ms, 2ms, 4ms, 3ms, 2ms, 2ms, 2ms, 30ms, 42ms, 38ms, 21ms, 9ms, 3ms, 2ms, 2ms, 3ms, 2ms"}}
+    - {at: 0s, for: 6s, net.delay: {from: leader, to: followers, order: keep, trace: "2ms, 2ms, 3ms, 2ms, 2ms, 4ms, 3ms, 2ms, 2ms, 2ms, 90ms, 126ms, 114ms, 63ms, 9ms, 3ms, 2ms, 2ms, 3ms, 2ms"}}
   recovery: 6s
 expect:
   - linearizable
