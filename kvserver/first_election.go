@@ -37,8 +37,10 @@ func (s *server) startFirstElections(ctx context.Context) error {
 func (g *group) campaignUntilLeaderKnown(ctx context.Context) error {
 	retry := time.NewTicker(50 * time.Millisecond)
 	defer retry.Stop()
+	initialIndex := g.raft.LastIndex()
 	for {
-		if addr, _ := g.raft.LeaderWithID(); addr != "" {
+		// A longer log shows a leader that has come and gone between two polls.
+		if addr, _ := g.raft.LeaderWithID(); addr != "" || g.raft.LastIndex() > initialIndex {
 			return nil
 		}
 		if g.raft.State() == raft.Follower {
