@@ -94,7 +94,7 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 	f.StringVar(&opt.outDir, "out", "", "output directory; an existing one is resumed (default profiles/NAME)")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the cells and the estimated duration, and exit")
 	f.BoolVar(&opt.AllowBusyHost, "busy-host", false,
-		"keep trials during which other processes or CPU steal took much of the host's CPU time")
+		"keep trials whose result a busy host may have decided")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	addShardFlag(cmd, &opt.shard)
 	return cmd

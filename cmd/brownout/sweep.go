@@ -55,7 +55,7 @@ otherwise.`,
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the planned runs and their estimated duration, and exit")
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
 	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
-		"keep trials during which other processes used more than 30 % of the host's CPUs")
+		"keep trials whose result a busy host may have decided")
 	addShardFlag(cmd, &opt.shard)
 	return cmd
 }

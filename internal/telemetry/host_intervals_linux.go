@@ -30,7 +30,7 @@ func (h *HostMonitor) MeasureIntervals(
 
 	var intervals []run.HostCPUInterval
 	var previous intervalEdge
-	for ctx.Err() == nil {
+	for ended := false; !ended; {
 		isShort := func() bool { return time.Since(start.at) < minNoiseInterval/2 }
 		endTally := h.Probe.startTally()
 		for ctx.Err() == nil && isShort() {
@@ -39,6 +39,7 @@ func (h *HostMonitor) MeasureIntervals(
 			case <-tick.C:
 			}
 		}
+		ended = ctx.Err() != nil
 		start.fsyncs, _ = endTally() // [Probe.MeasureDiskStalls] reports the error
 
 		end, err := h.readEdge(own)

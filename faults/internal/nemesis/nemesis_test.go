@@ -519,6 +519,33 @@ func TestOneShotFaultIsReportedHealedWhenItsEffectEnds(t *testing.T) {
 	})
 }
 
+// A waitingMeter waits for a paused node in its first measurement, and only its second one sees the pause's end.
+type waitingMeter struct {
+	fakeMeter
+	calls int
+}
+
+func (m *waitingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	<-ctx.Done()
+	if m.calls++; m.calls == 1 {
+		time.Sleep(time.Second)
+	}
+	return fault.Reading{}, fault.Answer{Yes: m.calls > 1}, nil
+}
+
+func TestPauseThatEndsDuringAnInterimMeasurementIsMeasuredAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeEnv()
+		s.endsAfter = 2 * time.Second
+		s.newMeter = func(string) fault.Meter { return &waitingMeter{fakeMeter: fakeMeter{env: s}} }
+		recorder, _ := runFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "process.pause", On: "n1", Start: second, End: second})
+		if events := fmt.Sprint(recorder.summaries("")); !strings.Contains(events, "measured yes") {
+			t.Error(events)
+		}
+	})
+}
+
 func TestAllUnsupportedFaultsAreReportedBeforeAnyIsInjected(t *testing.T) {
 	s := newFakeEnv()
 	s.probeErr = &fault.Unsupported{What: "fake", Why: "it is not there", Cure: "none"}

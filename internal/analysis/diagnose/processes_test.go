@@ -227,7 +227,7 @@ func TestProcessDiagnosisStatesItsDataSourceAndWarnsOfCPUSteal(t *testing.T) {
 		method        run.Method
 		mentionsSteal bool
 	}{
-		{"steal at the limit", fast, metricRates{"host.steal_ns": 50e6}, run.MethodRequestTracing, false},
+		{"too little steal", fast, metricRates{"host.steal_ns": 49e6}, run.MethodRequestTracing, false},
 		{"steal may hide a cause", fast, metricRates{"host.steal_ns": 60e6}, run.MethodRequestTracing, true},
 		{"requests were not traced", nil, metricRates{"host.steal_ns": 60e6}, run.MethodNodeMetrics, false},
 		{"requests show the cause", slow, metricRates{"host.steal_ns": 60e6}, run.MethodRequestTracing, false},

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
@@ -14,7 +13,7 @@ import (
 const (
 	// exposure is for how long a typical request competes for a CPU, apart from long computations. Waits for a link, a
 	// disk or a paused node do not get longer on a busy host.
-	exposure = float64(10 * time.Millisecond)
+	exposure = 4 * timeSlice
 	// slowestQuantile is the quantile from which a request may have lost all of [Cost.Slowest].
 	slowestQuantile = 0.999
 )
@@ -84,6 +83,12 @@ func (c *Correction) lostBy(o *history.Op, backlog float64) int64 {
 	latency := float64(inFlight.Length())
 	cost := c.model.costIn(inFlight)
 	fastest := c.floors[o.Kind]
+	if latency < cost.Typical/(2*fsyncsPerRequest) { // it has not waited for even half of one fsync
+		cost.Typical = 0
+	}
+	if latency < cost.Fastest {
+		cost.Fastest = 0
+	}
 
 	// The time by which a request was slower than the fastest may be due to short waits, stalls and their queues.
 	held := max(float64(Overlap(c.model.backlogs, inFlight)), backlog)
@@ -145,7 +150,8 @@ func FailedByOverload(o *history.Op, timeout int64) bool {
 func (c *Correction) explainsFailure(o *history.Op, lost int64) bool {
 	m := c.model
 	inFlight := run.Span{Start: o.Due, End: o.Return + 1}
-	if Overlap(m.outages, inFlight) > 0 {
+	latency := o.Return - o.Due
+	if Overlap(m.outages, inFlight) > 0 || 2*Overlap(m.freezes, inFlight) > latency {
 		return true
 	}
 	if !FailedByOverload(o, m.load.Timeout) {
@@ -153,7 +159,6 @@ func (c *Correction) explainsFailure(o *history.Op, lost int64) bool {
 	}
 
 	queues := m.queues()
-	latency := o.Return - o.Due
 	wasStalled := 2*Overlap(m.backlogs, inFlight) > latency
 	if wasRefused := 2*latency < m.load.Timeout || latency == 0; wasRefused {
 		wasShed := opstats.IsUnsent(o) || hasError(o, sheddingErrors)
@@ -166,7 +171,10 @@ func (c *Correction) explainsFailure(o *history.Op, lost int64) bool {
 		slowest = max(slowest, queues.at(o.Kind, due).slowestService)
 	}
 	wasClose := lost > 0 && int64(slowest)+lost >= o.Return-o.Call && !opstats.IsUnsent(o)
-	return wasStalled || wasClose || 2*lost > latency
+
+	// Short waits make a store slow, but not silent.
+	mayBeSlow := slowest > 0 || queues.at(o.Kind, o.Due).backlog > 0 || m.costIn(inFlight).Stretch > 0
+	return wasStalled || wasClose || (mayBeSlow && 2*lost > latency)
 }
 
 // ExplainsElection reports whether a loss may have caused the leader change at t.
@@ -176,6 +184,9 @@ func (c *Correction) ExplainsElection(t int64) bool {
 
 // IsStalled reports whether a stall or its backlog overlaps s.
 func (c *Correction) IsStalled(s run.Span) bool { return c != nil && Overlap(c.model.backlogs, s) > 0 }
+
+// IsDistorted reports whether so much of s was lost that a sample of an unknown unit, such as a lag, cannot be used.
+func (c *Correction) IsDistorted(s run.Span) bool { return c != nil && Distorts(c.model.LostShare(s)) }
 
 // LostOf returns the bound of what a duration in the period, such as an fsync's, lost to short waits.
 func (c *Correction) LostOf(duration float64) float64 {

@@ -52,7 +52,8 @@ func (r Recorded) cpuLosses() []Loss {
 	addBursts(others)
 	addBursts(steal)
 
-	isWithinError := func(l Loss) bool { return !IsMeasurable(min(l.Share, l.Measured)) }
+	// Even a small loss counts if its source was clearly at work.
+	isWithinError := func(l Loss) bool { return !IsMeasurable(min(l.Share, l.Measured)) && !Distorts(l.Measured) }
 	return append(slices.DeleteFunc(slices.Concat(others, steal), isWithinError), quota...)
 }
 

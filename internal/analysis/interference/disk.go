@@ -2,6 +2,7 @@ package interference
 
 import (
 	"cmp"
+	"math"
 	"time"
 
 	"brownout/internal/quantity"
@@ -18,6 +19,8 @@ const (
 
 	// maxWriteAmplification is by how much a journal multiplies small synced writes.
 	maxWriteAmplification = 3
+	// writebackSeconds is how long written data may stay in the page cache, with a margin.
+	writebackSeconds = 60
 	// heavyWriteRate is the rate in bytes per second from which writes can slow the fsyncs of others.
 	heavyWriteRate = 5 << 20
 
@@ -29,34 +32,54 @@ const (
 
 // diskLosses returns the stalls of the host's disk, and the intervals in which others slowed it.
 func (r Recorded) diskLosses() (losses []Loss) {
-	fastest := fastestFsync(r.Phases...)
+	quietFsync := quietFsyncFactor*fastestFsync(r.Phases...) + quietFsyncSlack
+	var unflushed int64 // the run's own writes that may still be in the page cache
 	for _, p := range r.Phases {
 		var slow []run.Span
-		fastestInPhase := fastestFsync(p)
+		fastest := fastestFsync(p)
 		for _, in := range p.CPUIntervals {
-			if in.Disk != nil && r.othersSlowedDisk(in, fastest) {
-				losses = append(losses, slowDiskLoss(in, fastestInPhase))
-				slow = append(slow, in.Span)
+			if in.Disk == nil {
+				continue
 			}
-		}
+			othersBytes := in.Disk.HostBytes - maxWriteAmplification*in.Disk.OwnBytes - unflushed
+			unflushed = max(int64(float64(unflushed)*math.Exp(-in.Seconds()/writebackSeconds))+
+				in.Disk.OwnBytes-in.Disk.HostBytes, 0)
 
-		for _, s := range p.DiskStalls {
-			// The loss of a slow interval covers its short stalls, which hold only the requests that are syncing.
-			isCovered := Overlap(slow, s) > 0
-			isLong := float64(s.Length()) >= minLongWait
-			if (isCovered && isLong) || (!isCovered && !r.isPlanned(SlowDisk, "", s)) {
-				losses = append(losses, NewStall(Disk, s, "the host's disk stalled"))
+			isHeavy := func(bytes int64) bool { return float64(bytes) > heavyWriteRate*in.Seconds() }
+			hasOwnCause := isHeavy(in.Disk.HostBytes) || r.isPlanned(SlowDisk, "", in.Span)
+			switch {
+			case isHeavy(othersBytes): // the run may never have seen the disk at rest
+				losses = append(losses, slowDiskLoss(in, fastest, min(fastest, restingFsync)))
+			case in.Disk.FsyncMean > quietFsync && !hasOwnCause:
+				losses = append(losses, slowDiskLoss(in, fastest, quietFsync/2))
+			default:
+				continue
 			}
+			slow = append(slow, in.Span)
 		}
+		losses = append(losses, r.diskStalls(p, slow)...)
+	}
+	return losses
+}
 
-		timesUnknown := p.DiskStalls == nil && orZero(p.DiskStalled) > 0 // as in the oldest runs
-		if timesUnknown && (p.Name == "baseline" || !r.isPlanned(SlowDisk, "", p.Span)) {
-			longest := orZero(p.FsyncMax)
-			losses = append(losses, Loss{
-				Span: p.Span, Source: Disk, Cost: Cost{Slowest: float64(longest)}, Measured: *p.DiskStalled,
-				What: "the host's disk had stalls of up to " + quantity.Time(longest),
-			})
+// diskStalls returns the stalls of the host's disk in a phase. slow holds the intervals in which others slowed it.
+func (r Recorded) diskStalls(p Phase, slow []run.Span) (losses []Loss) {
+	for _, s := range p.DiskStalls {
+		// The loss of a slow interval covers its short stalls, which hold only the requests that are syncing.
+		isCovered := Overlap(slow, s) > 0
+		isLong := float64(s.Length()) >= minLongWait
+		if (isCovered && isLong) || (!isCovered && !r.isPlanned(SlowDisk, "", s)) {
+			losses = append(losses, NewStall(Disk, s, "the host's disk stalled"))
 		}
+	}
+
+	timesUnknown := p.DiskStalls == nil && orZero(p.DiskStalled) > 0 // as in the oldest runs
+	if timesUnknown && (p.Name == "baseline" || !r.isPlanned(SlowDisk, "", p.Span)) {
+		longest := orZero(p.FsyncMax)
+		losses = append(losses, Loss{
+			Span: p.Span, Source: Disk, Cost: Cost{Slowest: float64(longest)}, Measured: *p.DiskStalled,
+			What: "the host's disk had stalls of up to " + quantity.Time(longest),
+		})
 	}
 	return losses
 }
@@ -73,23 +96,12 @@ func fastestFsync(phases ...Phase) (fastest int64) {
 	return fastest
 }
 
-// othersSlowedDisk reports whether other programs wrote much, or whether the disk was slow for no reason within the run.
-func (r Recorded) othersSlowedDisk(in run.HostCPUInterval, fastestFsync int64) bool {
-	isHeavy := func(bytes int64) bool { return float64(bytes) > heavyWriteRate*in.Seconds() }
-	if isHeavy(in.Disk.HostBytes - maxWriteAmplification*in.Disk.OwnBytes) {
-		return true
-	}
-
-	isSlow := in.Disk.FsyncMean > quietFsyncFactor*fastestFsync+quietFsyncSlack
-	return isSlow && !isHeavy(in.Disk.HostBytes) && !r.isPlanned(SlowDisk, "", in.Span)
-}
-
-// slowDiskLoss counts nearly all the time of the fsyncs as lost, because the run may never have seen the disk at rest.
-func slowDiskLoss(in run.HostCPUInterval, fastestFsync int64) Loss {
-	mean := float64(max(in.Disk.FsyncMean-min(fastestFsync, restingFsync), 0))
+// slowDiskLoss returns the loss of an interval whose fsyncs would otherwise have had the usual latency.
+func slowDiskLoss(in run.HostCPUInterval, fastest, usual int64) Loss {
+	mean := float64(max(in.Disk.FsyncMean-usual, 0))
 	cost := Cost{
 		Share:   min(mean/(mean+probeInterval), maxShare),
-		Fastest: fsyncsPerRequest * float64(max(fastestFsync-restingFsync, 0)),
+		Fastest: fsyncsPerRequest * float64(max(fastest-usual, 0)),
 		Typical: fsyncsPerRequest * mean,
 		Slowest: fsyncsPerRequest * float64(in.Disk.FsyncMax),
 	}

@@ -6,8 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A Figure is the value of a metric in one period, with the bound of what interference did to it.
-type Figure struct {
+// An Estimate is the value of a metric in one period, with the bound of what interference did to it.
+type Estimate struct {
 	Measured float64
 	Quiet    float64 // the value after the largest possible loss is removed
 	IsRate   bool    // interference lowers the value instead of raising it
@@ -31,27 +31,27 @@ func (c *Correction) Level() (level float64) {
 }
 
 // Range returns the values between which the undisturbed one lies.
-func (f Figure) Range() (low, high float64) {
-	return min(f.Measured, f.Quiet), max(f.Measured, f.Quiet)
+func (e Estimate) Range() (low, high float64) {
+	return min(e.Measured, e.Quiet), max(e.Measured, e.Quiet)
 }
 
 // IsWide reports whether a range is too wide for its measured end to stand for the undisturbed value.
 func IsWide(low, high float64) bool { return low < (1-toleratedShare)*high }
 
-// RangeRelativeTo returns the values between which the undisturbed ratio of f to a reference lies. Interference in the
+// RangeRelativeTo returns the values between which the undisturbed ratio of e to a reference lies. Interference in the
 // reference lowers a ratio of latencies, and so does a delay that is added to both.
-func (f Figure) RangeRelativeTo(reference Figure) (low, high float64) {
-	if f.IsRate {
-		return reference.timePerRequest().RangeRelativeTo(f.timePerRequest())
+func (e Estimate) RangeRelativeTo(reference Estimate) (low, high float64) {
+	if e.IsRate {
+		return reference.timePerRequest().RangeRelativeTo(e.timePerRequest())
 	}
-	measured := divide(f.Measured, reference.Measured)
-	low = divide(f.Quiet, reference.Measured-reference.lossImpliedBy(f))
-	high = divide(f.Measured-f.lossImpliedBy(reference), reference.Quiet)
+	measured := divide(e.Measured, reference.Measured)
+	low = divide(e.Quiet, reference.Measured-reference.lossImpliedBy(e))
+	high = divide(e.Measured-e.lossImpliedBy(reference), reference.Quiet)
 	return min(low, measured), max(high, measured)
 }
 
-// Dilution returns the largest factor by which a delay that two figures share has shrunk their relative difference.
-func Dilution(a, b Figure) float64 {
+// Dilution returns the largest factor by which a delay that two estimates share has shrunk their relative difference.
+func Dilution(a, b Estimate) float64 {
 	if a.IsRate {
 		return Dilution(a.timePerRequest(), b.timePerRequest())
 	}
@@ -60,22 +60,25 @@ func Dilution(a, b Figure) float64 {
 }
 
 // timePerRequest returns the inverse of a rate. It is finite even if nothing completed.
-func (f Figure) timePerRequest() Figure {
+func (e Estimate) timePerRequest() Estimate {
 	const minRate = 1e-9
-	return Figure{Measured: 1 / max(f.Measured, minRate), Quiet: 1 / max(f.Quiet, minRate), Level: f.Level}
+	return Estimate{Measured: 1 / max(e.Measured, minRate), Quiet: 1 / max(e.Quiet, minRate), Level: e.Level}
 }
 
-// lossImpliedBy returns the least that f has lost if the other figure has lost all of its bound. Under the same
-// interference, a request loses at least as much as a similar one, and half as much as a much slower one.
-func (f Figure) lossImpliedBy(other Figure) float64 {
-	if other.Level == 0 {
+// lossImpliedBy returns the least that e has lost if the other estimate has lost all of its bound. Under the same
+// interference, a request loses at least as much as a similar one, and half as much as a much slower one that
+// did not queue.
+func (e Estimate) lossImpliedBy(other Estimate) float64 {
+	isMuchFaster := 2*e.Quiet < other.Quiet
+	otherQueued := other.Measured-other.Quiet > 2*other.Level
+	if other.Level == 0 || (isMuchFaster && otherQueued) {
 		return 0
 	}
-	loss := (other.Measured - other.Quiet) * min(f.Level/other.Level, 1)
-	if 2*f.Quiet < other.Quiet {
+	loss := (other.Measured - other.Quiet) * min(e.Level/other.Level, 1)
+	if isMuchFaster {
 		loss /= 2
 	}
-	return min(loss, f.Measured-f.Quiet)
+	return min(loss, e.Measured-e.Quiet)
 }
 
 func divide(a, b float64) float64 {

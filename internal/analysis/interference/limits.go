@@ -1,6 +1,6 @@
 package interference
 
-// These are the limits on shares of time. All others in this package describe how a loss reaches a request.
+// These are the limits on the share of lost time. usage.go has those on brownout's own CPU use.
 const (
 	// minShare is the resolution of the CPU measurements. The kernel counts in ticks of 10 ms, and its threads do some
 	// of the run's own work.

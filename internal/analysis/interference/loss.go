@@ -69,7 +69,7 @@ type Cost struct {
 	Share float64
 	// Stretch is the fraction of its latency that even the fastest request lost.
 	Stretch float64
-	// Work is the number of CPUs that the busiest node used, if the waits were for a CPU.
+	// Work is the number of CPUs that the busiest node and the clients used, if the waits were for a CPU.
 	Work float64
 
 	// These are what the fastest, a typical and the slowest request lost, in ns, apart from what follows from Share.

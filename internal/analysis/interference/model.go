@@ -21,16 +21,20 @@ type Load struct {
 	MayQueue   bool // the load may keep its schedule; for a load tool, both are possible
 }
 
-// A Model adds up losses on a run's timeline. All its lists of spans are sorted and disjoint.
+// A Model adds up losses on a run's timeline. It is not safe for concurrent use.
 type Model struct {
 	Losses []Loss // sorted by start
 	load   Load
 
+	// These are sorted and disjoint.
 	stalls     []run.Span
 	backlogs   []run.Span // the stalls, and the time in which their backlogs drained
-	outages    []run.Span // the backlogs in which the store may have refused requests
+	outages    []run.Span // the backlogs of stopped nodes and of elections
+	freezes    []run.Span // the backlogs of the long stalls of a disk, a link or a proxy
 	contention []segment
-	queues     func() queues
+
+	queues  func() queues
+	subsets map[[NumSources]bool]*Model // the results of Only and Except
 }
 
 // A segment is a period in which the sum of the losses that are not stalls is constant.
@@ -43,6 +47,7 @@ type segment struct {
 func New(losses []Loss, load Load) *Model {
 	byStart := func(a, b Loss) int { return cmp.Compare(a.Start, b.Start) }
 	m := &Model{Losses: slices.SortedStableFunc(slices.Values(losses), byStart), load: load}
+	m.subsets = map[[NumSources]bool]*Model{}
 	m.queues = sync.OnceValue(m.findQueues)
 
 	var partial []Loss
@@ -55,6 +60,9 @@ func New(losses []Loss, load Load) *Model {
 		m.backlogs = extend(m.backlogs, l.reach(load.MayQueue))
 		if l.Source == Nodes || l.Election {
 			m.outages = extend(m.outages, l.reach(true))
+		}
+		if isOverload := l.Source == Starvation || l.Source == LockQueue; l.maySilenceLeader() && !isOverload {
+			m.freezes = extend(m.freezes, l.reach(true))
 		}
 	}
 	m.contention = segmentsOf(partial)
@@ -92,13 +100,20 @@ func segmentsOf(losses []Loss) (segments []segment) {
 }
 
 // Only returns the model of the losses to some sources.
-func (m *Model) Only(sources ...Source) *Model {
-	return m.without(func(l Loss) bool { return !slices.Contains(sources, l.Source) })
-}
+func (m *Model) Only(sources ...Source) *Model { return m.subset(sources, true) }
 
 // Except returns the model of the losses to all other sources.
-func (m *Model) Except(sources ...Source) *Model {
-	return m.without(func(l Loss) bool { return slices.Contains(sources, l.Source) })
+func (m *Model) Except(sources ...Source) *Model { return m.subset(sources, false) }
+
+func (m *Model) subset(listed []Source, keepListed bool) *Model {
+	var keep [NumSources]bool
+	for source := range NumSources {
+		keep[source] = slices.Contains(listed, source) == keepListed
+	}
+	if m.subsets[keep] == nil {
+		m.subsets[keep] = m.without(func(l Loss) bool { return !keep[l.Source] })
+	}
+	return m.subsets[keep]
 }
 
 // OnlyStalls returns the model of the stalls.

@@ -10,7 +10,7 @@ import (
 )
 
 // Near saturation, time that is lost once delays every later request until the queue has drained. The latencies show
-// the queue. Interference can have made it grow no faster than it took time, and only while the queue did grow.
+// the queue. The part of it that is due to interference is at most the time lost since it was last empty.
 
 const (
 	minQueueStep  = int64(50 * time.Millisecond)
@@ -25,8 +25,9 @@ type queues struct {
 	fastest map[history.Kind]float64 // the lowest latency of the run
 }
 
-// A queueStep describes the successful requests that were due in a short time. Times are in ns.
+// A queueStep describes the requests that were due in a short time. The numbers are those of the successes, in ns.
 type queueStep struct {
+	anyFailed      bool
 	count          float64
 	latencySum     float64
 	fastest        float64
@@ -69,15 +70,20 @@ func (m *Model) findQueues() queues {
 	q := queues{step: max(minQueueStep, m.load.End/maxQueueSteps), byKind: map[history.Kind][]queueStep{}}
 	q.fastest = map[history.Kind]float64{}
 	for o := range m.load.Ops(0, m.load.End) {
-		if o.Outcome != history.OK || o.Due < 0 || o.Due > m.load.End {
+		if o.Due < 0 || o.Due > m.load.End {
 			continue
 		}
 		if q.byKind[o.Kind] == nil {
 			q.byKind[o.Kind] = make([]queueStep, m.load.End/q.step+1)
 		}
 
-		latency := float64(o.Return - o.Due)
 		step := &q.byKind[o.Kind][o.Due/q.step]
+		if o.Outcome != history.OK {
+			step.anyFailed = step.anyFailed || FailedByOverload(o, m.load.Timeout)
+			continue
+		}
+
+		latency := float64(o.Return - o.Due)
 		step.count++
 		step.latencySum += latency
 		step.fastest = min(cmp.Or(step.fastest, latency), latency)
@@ -98,8 +104,8 @@ func (m *Model) findQueues() queues {
 func (m *Model) attributeQueue(steps []queueStep, length int64, fastest float64) {
 	var last queueStep
 	var jumped bool
-	var credit float64 // lost time that has not shown up in the queue yet
-	var since int64    // the end of the last step that had a success
+	var byJumps float64 // the part of the wait that jumps have caused
+	var since int64     // the end of the last step that had a success
 	for i := range steps {
 		step := &steps[i]
 		step.wait, step.backlog = last.wait, last.backlog
@@ -108,23 +114,25 @@ func (m *Model) attributeQueue(steps []queueStep, length int64, fastest float64)
 		}
 		elapsed := run.Span{Start: since, End: int64(i+1) * length}
 
-		// A queue grows unevenly, so a loss may show up a few steps later.
-		credit = credit*(1-1.0/standingSteps) + m.maxQueueGrowth(elapsed, step)
-
 		// By Little's law, a shorter sum means that less than one request was waiting on average.
-		waitSum := step.latencySum - step.count*fastest
-		step.wait = waitSum / step.count
-		jumps := m.isJump(last.slowest, step.slowest, elapsed)
-		switch {
-		case waitSum < float64(length):
-			step.wait, step.backlog, credit = 0, 0, 0
-		case step.wait < last.wait:
-			step.backlog *= step.wait / last.wait
-		case !jumps && !jumped: // the mean takes two steps to follow a jump
-			growth := min(step.wait-last.wait, credit)
-			step.backlog += growth
-			credit -= growth
+		step.wait = 0
+		if sum := step.latencySum - step.count*fastest; sum >= float64(length) {
+			step.wait = sum / step.count
 		}
+		rise := max(step.wait-last.wait, 0)
+
+		jumps := rise > 0 && m.isJump(last.slowest, step.slowest, elapsed)
+		if jumps || jumped { // the mean takes two steps to follow a jump
+			byJumps += rise
+		}
+		byJumps = min(byJumps, step.wait)
+
+		// Once timeouts or shedding cap a queue, its length no longer shows how fast it would have drained.
+		lost := m.lostByQueue(elapsed, step, rise)
+		if step.anyFailed {
+			lost = min(lost, rise)
+		}
+		step.backlog = min(step.backlog+lost, step.wait-byJumps)
 		last, jumped, since = *step, jumps, elapsed.End
 	}
 }
@@ -138,11 +146,17 @@ func (m *Model) isJump(before, now float64, s run.Span) bool {
 	return now > 2*before+explained
 }
 
-// maxQueueGrowth returns by how much interference can have lengthened the wait of a step's requests in s.
-func (m *Model) maxQueueGrowth(s run.Span, step *queueStep) float64 {
-	cost := m.costIn(s)
-	// Each request may hold up the next with its own wait.
-	slowerService := cost.waitPerWork()*float64(s.Length()) + step.count*cost.Typical
-	stalled := Overlap(m.stalls, run.Span{Start: s.Start, End: s.End + int64(step.wait)})
-	return slowerService + float64(stalled)
+// lostByQueue returns the bound of the time that was lost in serving the requests that were due in s. That took longer
+// than s by the rise of their wait.
+func (m *Model) lostByQueue(s run.Span, step *queueStep, rise float64) float64 {
+	end := s.End + int64(step.wait)
+	served := run.Span{Start: end - s.Length() - int64(rise), End: end}
+	cost := m.costIn(served)
+
+	// Each request may also hold up the next with its own wait for the disk.
+	lost := cost.waitPerWork()*float64(s.Length()) + cost.Share*rise + step.count*cost.Typical
+	if Overlap(m.stalls, s) == s.Length() {
+		return max(lost, rise)
+	}
+	return lost + float64(Overlap(m.stalls, served))
 }

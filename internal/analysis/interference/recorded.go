@@ -152,6 +152,8 @@ const (
 	minLongWait = float64(100 * time.Millisecond)
 	// maxElectionTime is how long after that wait the election may end.
 	maxElectionTime = int64(5 * time.Second)
+	// quickElectionTime includes the time until brownout learns of a new leader.
+	quickElectionTime = int64(time.Second)
 )
 
 // electionLosses returns a stall for each election that a loss may have caused. It lasts from the latest such loss
@@ -163,7 +165,9 @@ func (r Recorded) electionLosses(losses []Loss) (elections []Loss) {
 
 		var causes []Loss
 		for _, l := range losses {
-			suspect := l.Source == Nodes || (!planned && l.maySilenceLeader())
+			// A store whose timeout a short wait exceeds also elects quickly.
+			isSoonAfter := at-l.End <= quickElectionTime+2*l.Length()
+			suspect := l.Source == Nodes || (!planned && isSoonAfter && l.maySilenceLeader())
 			if suspect && l.Overlap(before) > 0 {
 				causes = append(causes, l)
 			}

@@ -137,8 +137,8 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 		why          string
 	}{
 		{"outage", errors, withLatencyDuringFault(9 * s), run.ExpectationMissed, "answered after the timeout"},
-		{"busy clients do not hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not answer"},
-		{"nor service times", "service p50 during f1 < 100ms", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not answer"},
+		{"busy clients do not hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not reply"},
+		{"nor service times", "service p50 during f1 < 100ms", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not reply"},
 		{"too few clients", errors, withLatencyDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
 		{"requests wait only briefly for a client", errors, withLatencyDuringFault(90 * ms), run.AllChecksPassed, ""},
 		{"refused writes", "errors(put) in recovery < 10%", refusePutsSlowly, run.ExpectationMissed, ""},

@@ -29,14 +29,10 @@ var excuses = []excuse{
 // applyExcuses applies the first excuse that holds, and reports whether there was one.
 func (j *judgement) applyExcuses(p expectation, e *run.Expectation) bool {
 	for _, find := range excuses {
-		f := find(j, p, e.Verdict)
-		if f.why == "" {
-			continue
-		}
-		if f.reason != run.LoadNotSent || !j.failIfUnanswered(p, e) {
+		if f := find(j, p, e.Verdict); f.why != "" {
 			markInconclusive(e, f)
+			return true
 		}
-		return true
 	}
 	return false
 }
@@ -88,19 +84,29 @@ func (j *judgement) modelFor(v run.Verdict) *interference.Model {
 // the value that it might then have observed, if that is known.
 func (j *judgement) boundVerdict(model *interference.Model, p expectation, v run.Verdict) (changes bool, bound *float64) {
 	own, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	if _, disturbed := model.Worst(mergeSpans(slices.Concat(own, reference))...); !disturbed {
+	if _, anyLoss := model.Worst(mergeSpans(slices.Concat(own, reference))...); !anyLoss {
 		return false, nil
 	}
+
+	var corrections []*interference.Correction
 	if p.Limit.Form == metric.Ratio {
-		low, high := j.figure(model, p.Query, own).RangeRelativeTo(j.figure(model, p.Query, reference))
-		return boundRatio(p, v, low, high)
+		low, high := j.estimate(model, p.Query, own).RangeRelativeTo(j.estimate(model, p.Query, reference))
+		if changes, bound := boundRatio(p, v, low, high); changes {
+			return true, bound
+		}
+	} else {
+		corrections = append(corrections, correctionFor(model, p.Query, own))
 	}
 
-	corrections := []*interference.Correction{correctionFor(model, p.Query, own)}
-	if reference != nil && j.baselineMayHideSlowness(model, own, reference) {
-		untilEnd := []run.Span{{Start: reference[0].Start, End: j.rec.loadEnd()}}
-		corrections = append(corrections, correctionFor(model, p.Query, untilEnd))
+	// These two metrics also depend on the requests of other periods.
+	wholeRun := []run.Span{{End: j.rec.loadEnd()}}
+	switch {
+	case p.Metric.Name == metric.Throughput && !j.rec.plan.Load.Closed: // a stall moves replies into a later period
+		corrections = append(corrections, correctionFor(model.OnlyStalls(), p.Query, wholeRun))
+	case p.Metric.Name == metric.TimeToRecover && j.baselineMayHideSlowness(model, own, reference):
+		corrections = append(corrections, correctionFor(model, p.Query, wholeRun))
 	}
+
 	for _, c := range corrections {
 		if e := j.evaluateWith(p, func(rec *record) { rec.correction = c }); e.Verdict != v {
 			return true, e.Observed
@@ -109,9 +115,12 @@ func (j *judgement) boundVerdict(model *interference.Model, p expectation, v run
 	return false, nil
 }
 
-// maxRecoveredRatio is how much slower than a corrected baseline a recovered store may seem. A correction also removes
-// the store's own variation, which is up to two thirds of a mean latency.
-const maxRecoveredRatio = 3
+// A correction also removes a store's own variation, so a recovered store seems slower than its corrected baseline. It
+// counts as slow only if its mean latency exceeds that baseline by both of these.
+const (
+	maxRecoveredRatio  = 1.5
+	maxRecoveredExcess = float64(2 * time.Millisecond)
+)
 
 // baselineMayHideSlowness reports whether a store may count as recovered only because its baseline was slow too. Each
 // span of recoveries ends with the time that confirmed a recovery.
@@ -122,8 +131,9 @@ func (j *judgement) baselineMayHideSlowness(model *interference.Model, recoverie
 	}
 
 	mean := metric.NewQuery(metric.Mean, metric.AllOps, metric.Period{})
-	_, high := j.figure(model, mean, confirmed).RangeRelativeTo(j.figure(model, mean, baseline))
-	return high > maxRecoveredRatio
+	before := j.estimate(model, mean, baseline)
+	_, high := j.estimate(model, mean, confirmed).RangeRelativeTo(before)
+	return high > max(maxRecoveredRatio, 1+maxRecoveredExcess/max(before.Quiet, 1))
 }
 
 // boundRatio is [judgement.boundVerdict] for a ratio that lies between low and high.

@@ -96,7 +96,8 @@ func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 // series that stayed below the limit despite the disturbances, it returns a copy of j without the disturbance
 // correction. A slow host can only raise durations and lag, so the disturbed samples need not be dropped in that case.
 func (j *judgement) adjustedForTelemetry(p expectation) *judgement {
-	if p.Kind != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
+	isLevel := p.Kind == expect.Telemetry && (p.Series.Unit == run.Nanoseconds || p.Series.Name == run.ReplicationLag)
+	if !isLevel || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
 		return j
 	}
 	rec := *j.rec

@@ -92,7 +92,7 @@ const unboundedRate = 1e12
 func (j *judgement) withBound(
 	model *interference.Model, q metric.Query, period []run.Span, m metric.Measurement,
 ) metric.Measurement {
-	if _, disturbed := model.Worst(mergeSpans(period)...); !disturbed || m.Problem != "" || q.CountsFromHeal() {
+	if _, anyLoss := model.Worst(mergeSpans(period)...); !anyLoss || m.Problem != "" || q.CountsFromHeal() {
 		return m
 	}
 	c := correctionFor(model, q, period)
@@ -111,10 +111,10 @@ func (j *judgement) withBound(
 	return m
 }
 
-// figure measures a query in a period, with and without the losses of a model.
-func (j *judgement) figure(model *interference.Model, q metric.Query, period []run.Span) interference.Figure {
+// estimate measures a query in a period, with and without the losses of a model.
+func (j *judgement) estimate(model *interference.Model, q metric.Query, period []run.Span) interference.Estimate {
 	measured := q.MeasureOver(j.metricSource(), metric.SamplePolicy{}, period, "")
-	return q.Figure(j.withBound(model, q, period, measured))
+	return q.Estimate(j.withBound(model, q, period, measured))
 }
 
 // assessHost describes the host's noise.

@@ -173,6 +173,14 @@ func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *t
 			st.stallLoadGenerator(3*s, 3500*ms)
 			st.setOutcomes(8*s, 10*s, history.OK, 15*ms, "")
 		}, run.Inconclusive, "500ms at 3s"},
+		{"a stall moves replies into the period", "throughput in recovery > 55/s", func(st *fakeRun) { st.stallLoadGenerator(7*s, 8*s) }, run.Inconclusive, "1s at 7s"},
+		{"a frozen store in a closed loop", "p50(put) during disk.delay < 100ms", freezeClosedLoop, run.Fail, "n=5"},
+		{"its throughput", "throughput during disk.delay > 50% of baseline", freezeClosedLoop, run.Fail, ""},
+		{"a closed loop with a few quick refusals", "p50(put) during disk.delay < 100ms", func(st *fakeRun) {
+			freezeClosedLoop(st)
+			st.setOutcomes(5*s, 8*s, history.Fail, ms, "refused")
+		}, run.Inconclusive, "only 5"},
+		{"a stall explains an unsteady baseline", "p50(put) during disk.delay > 3x baseline", func(st *fakeRun) { st.stallLoadGenerator(1*s, 2200*ms) }, run.Pass, ""},
 		{"a quick recovery after a busy baseline", "time_to_recover(disk.delay) < 500ms", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.5) }, run.Pass, ""},
 		{"a leader that changed after a burst of other programs", "leader_changes during disk.delay = 1", func(st *fakeRun) {
 			st.addForeignCPU(5*s, 5500*ms, 0.4)
@@ -240,6 +248,13 @@ func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *t
 			}
 		})
 	}
+}
+
+// freezeClosedLoop leaves the fault only a few operations, which time out.
+func freezeClosedLoop(st *fakeRun) {
+	st.plan.Load.Closed = true
+	st.ops = withoutOpsDueIn(st.ops, 5160*ms, 8010*ms)
+	st.setOutcomes(5*s, 8*s, history.Unknown, 3*s, "timeout")
 }
 
 func withoutOpsDueIn(ops []history.Op, from, to int64) (out []history.Op) {

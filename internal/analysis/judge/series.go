@@ -77,9 +77,15 @@ func (rec *record) measureSeries(s metric.Series, spans []run.Span) metric.Serie
 	}
 
 	v := scan.combineNodeStatistics()
-	if isDuration := s.Unit == run.Nanoseconds && s.Stat != metric.SeriesRate; isDuration {
-		for _, value := range []*float64{&v.Value, &v.Low, &v.High} {
-			*value -= scan.correction.LostOf(*value)
+	speedup := 1.0
+	isTotal := s.Stat == metric.SeriesRate || s.Stat == metric.Increase
+	if isTotal && rec.correction != nil { // a closed loop would have done more in the same time
+		speedup = float64(metric.TotalLength(scan.spans)) / float64(max(rec.correction.MeasurableTime(scan.spans), 1))
+	}
+	for _, value := range []*float64{&v.Value, &v.Low, &v.High} {
+		*value *= speedup
+		if s.Unit == run.Nanoseconds && !isTotal {
+			*value -= rec.correction.LostOf(*value)
 		}
 	}
 	return v
@@ -128,8 +134,9 @@ func (rec *record) isLeaderAt(node string, shard int, t int64) bool {
 // acceptSample reports whether to include an observation in the statistic. The observation was made between from and
 // to, and is attributed to the time at. If it is included, its node is marked as having data.
 func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
-	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) ||
-		s.correction.IsStalled(run.Span{Start: from, End: to}) {
+	sampled := run.Span{Start: from, End: to}
+	isDisturbed := s.correction.IsStalled(sampled) || (s.Unit != run.Nanoseconds && s.correction.IsDistorted(sampled))
+	if isDisturbed || overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) {
 		return false
 	}
 	s.seenNodes[series.Node] = true

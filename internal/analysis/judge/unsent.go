@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -188,21 +189,20 @@ func (j *judgement) findUnsentOps(p expectation, v run.Verdict) finding {
 	return finding{run.LoadNotSent, why}
 }
 
-// failIfUnanswered reports whether e was met only because the clients were all waiting for a store that did not answer,
-// and if so makes it fail. The requests that they did send show how the others would have ended.
-func (j *judgement) failIfUnanswered(p expectation, e *run.Expectation) bool {
-	if e.Verdict != run.Pass || !isHarderIfSlow(p.Expression) || j.rec.history.anyDroppedByTool {
-		return false
-	}
-	onTime := j.with(func(rec *record) { rec.unsentMode = unsentAsSentOnTime })
-	missed, _ := onTime.evaluate(p)
-	if missed.Verdict != run.Fail || onTime.findInterference(p, run.Fail).why != "" {
-		return false
+// failIfUnanswered makes an inconclusive expectation fail if the clients were all waiting for a store that did not
+// reply. The requests that they did send show how the others would have ended.
+func (j *judgement) failIfUnanswered(p expectation, e *run.Expectation) {
+	measured, _ := j.evaluate(p)
+	if measured.Verdict != run.Pass || !isHarderIfSlow(p.Expression) || p.Metric.Name == metric.Throughput {
+		return
 	}
 
-	*e = missed
-	e.Why += "; this counts the requests that waited for a client while the store did not answer"
-	return true
+	onTime := j.with(func(rec *record) { rec.unsentMode = unsentAsSentOnTime })
+	missed, _ := onTime.evaluate(p)
+	if missed.Verdict == run.Fail && !j.rec.history.anyDroppedByTool && onTime.findInterference(p, run.Fail).why == "" {
+		*e = missed
+		e.Why += "; this counts the requests that waited for a client while the store did not reply"
+	}
 }
 
 // findDroppedByTool is [judgement.findUnsentOps] for the requests that a load tool dropped.

@@ -384,6 +384,10 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 		case e.Verdict == run.Fail && runProblem.why != "":
 			markInconclusive(&e, runProblem)
 		case j.applyExcuses(p, &e):
+			canFail := runProblem.why == "" && (category != categoryRelativeMetric || unsteady == "")
+			if canFail && e.Reason == run.LoadNotSent {
+				j.failIfUnanswered(p, &e)
+			}
 		case category == categoryRelativeMetric && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
 			e.Why = joinReasons(e.Why,
 				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))

@@ -46,13 +46,15 @@ func (m Metric) measureLatency(src Source, policy SamplePolicy, spans []run.Span
 	return out
 }
 
-// isUnanswered reports whether a closed loop has few operations because most got no answer.
+// isUnanswered reports whether a closed loop has few operations because they timed out.
 func (m Metric) isUnanswered(src Source, spans []run.Span) bool {
 	if src.Load.Scheduled || !src.Load.Adjustable {
 		return false
 	}
 	counts := src.Count(m.Ops(), spans)
-	return 2*counts.Errors() > counts.All()
+	mean, n := MeanOf(src.Latencies(m.Ops(), false, spans))
+	keptClientWaiting := 2*mean*float64(n) >= float64(TotalLength(spans))
+	return keptClientWaiting && 2*counts.Errors() >= counts.All()
 }
 
 // countDropped returns the number of requests that a load tool dropped, and that count in the latency metric.

@@ -47,7 +47,7 @@ type Measurement struct {
 	SetByDropped bool `json:"set_by_dropped,omitempty"`
 
 	// Interference bounds how far others on the host moved Value, which they raise, or lower if it is a rate.
-	// InterferenceLevel is [interference.Figure.Level].
+	// InterferenceLevel is [interference.Estimate.Level].
 	Interference      float64 `json:"interference,omitempty"`
 	InterferenceLevel float64 `json:"interference_level_ns,omitempty"`
 
@@ -66,9 +66,9 @@ func (m Measurement) Bounds() (low, high float64) {
 	return m.Low, m.High
 }
 
-// Figure returns a measurement of the metric together with its undisturbed value.
-func (m Metric) Figure(v Measurement) interference.Figure {
-	f := interference.Figure{Measured: v.Value, Quiet: v.Value - v.Interference, Level: v.InterferenceLevel}
+// Estimate returns a measurement of the metric together with its undisturbed value.
+func (m Metric) Estimate(v Measurement) interference.Estimate {
+	f := interference.Estimate{Measured: v.Value, Quiet: v.Value - v.Interference, Level: v.InterferenceLevel}
 	if m.Name == Throughput {
 		f.Quiet = v.Value + v.Interference
 		f.IsRate = true
@@ -162,9 +162,11 @@ func (m Metric) measureThroughput(src Source, policy SamplePolicy, spans []run.S
 	if length <= 0 {
 		return newMeasurementWithoutValue(run.TooLittleData, "no measurable time %s", periodText)
 	}
-	// A closed loop is exempt from the minimum: it has few operations only if the store keeps its clients waiting.
-	if policy.MinDueOps > 0 && src.Load.Scheduled {
-		if due := src.Count(m.Ops(), spans).All(); due < policy.MinDueOps {
+	// A load tool is exempt from the minimum, because it schedules no operations while it waits for replies. So is a
+	// closed loop that has few operations of any kind, because the store kept its clients waiting.
+	if policy.MinDueOps > 0 && src.Load.Adjustable {
+		isStuck := !src.Load.Scheduled && src.Count(Ops{Kind: AllOps}, spans).All() < policy.MinDueOps
+		if due := src.Count(m.Ops(), spans).All(); due < policy.MinDueOps && !isStuck && !m.isUnanswered(src, spans) {
 			return newMeasurementWithoutValue(run.TooLittleData, "only %s due %s", m.FormatOpCount(due), periodText)
 		}
 	}

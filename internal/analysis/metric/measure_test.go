@@ -171,6 +171,10 @@ func TestThroughputIsSuccessesPerSecond(t *testing.T) {
 			name: "a closed loop has no schedule", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
 			change: func(s *Source) { s.Load.Scheduled = false }, want: usual,
 		},
+		{
+			name: "nor has a load tool", query: "throughput", policy: SamplePolicy{MinDueOps: 101},
+			change: func(s *Source) { s.Load.Adjustable = false }, want: usual,
+		},
 		{name: "no minimum, so no count", query: "throughput", change: func(s *Source) { s.Count = nil }, want: usual},
 	})
 }

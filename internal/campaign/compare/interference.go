@@ -20,7 +20,7 @@ func markInconclusiveIfDiluted(q metric.Gate, a, b []metric.Measurement, margin 
 	var factors []float64
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
-			factors = append(factors, interference.Dilution(q.Figure(a[i]), q.Figure(b[i])))
+			factors = append(factors, interference.Dilution(q.Estimate(a[i]), q.Estimate(b[i])))
 		}
 	}
 	change := ratioScale.toPercent(ratioScale.fromPercent(*out.Change) * stats.Median(factors))

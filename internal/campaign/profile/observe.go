@@ -185,7 +185,8 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 			clients.observePool(*trial, d.poolLimit(finished.Result), &observation)
 			observation.NeededLess = isUnreached && !observation.OverLimit
 			if !d.options.AllowBusyHost {
-				unfit = clients.whyInterferenceDecides(*trial)
+				unfit = cmp.Or(clients.whyInterferenceDecides(*trial),
+					clients.whyInterferenceCollapses(spanOf(*trial, "fault"), observation.Goodput))
 			}
 		}
 		trial.Excluded = cmp.Or(trial.Excluded, unfit)
@@ -282,37 +283,6 @@ func (v *clientView) whyUnfitBaseline(baseline run.Span) string {
 		return "the limit was not met before the fault: " + v.condition.MetricText() + " was " + value
 	}
 	return ""
-}
-
-// whyInterferenceDecides returns a reason if a trial might have been on the other side of the limit on a quiet host, or
-// "". A value that is known closely counts even near the limit, where the search has to place its trials.
-func (v *clientView) whyInterferenceDecides(trial sweep.Trial) string {
-	periods := []run.Span{spanOf(trial, "fault")}
-	figure := v.figure(periods[0])
-	low, high := figure.Range()
-	if v.condition.Reference() != "" {
-		periods = slices.Insert(periods, 0, spanOf(trial, "baseline"))
-		low, high = figure.RangeRelativeTo(v.figure(periods[0]))
-	}
-
-	holds := func(value float64) bool {
-		return metric.ComparisonHolds(value, v.condition.Cmp, v.condition.Threshold())
-	}
-	if holds(low) == holds(high) || !interference.IsWide(low, high) {
-		return ""
-	}
-	return v.finished.Interference.Describe(periods...) + ", which may have decided whether the limit was met"
-}
-
-// figure returns the limit's metric in a period, with the bound of the interference.
-func (v *clientView) figure(span run.Span) interference.Figure {
-	period := []run.Span{span}
-	m := v.condition.MeasureOver(v.finished.Source, metric.SamplePolicy{}, period, "")
-	m = v.finished.WithBound(v.condition.Query, period, m)
-	if v.condition.IsShare() {
-		m = m.AsPercentOfOps()
-	}
-	return v.condition.Figure(m)
 }
 
 // observe measures a valid trial. nextStart is when the next fault of the run began.

@@ -299,12 +299,22 @@ func TestALimitInPercentIsComparedWithAShareOfTheRequests(t *testing.T) {
 func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
 	slow := slowBetween(0, testHold, 60*ms)
 	for want, trial := range map[string]recordedTrial{
-		"CPU steal was 30 %": {role: Leader, latency: slow, steal: 0.3},
-		"was not verified":   {role: Leader, latency: slow, isUnverified: true},
+		"CPU steal was 30 %":                              {role: Leader, latency: slow, steal: 0.3},
+		"may have caused the collapse":                    {role: Leader, latency: slowBetween(0, testHold, 1100*ms), steal: 0.6},
+		"was not verified":                                {role: Leader, latency: slow, isUnverified: true},
 		"the limit was not met before the fault: p95 was": {role: Leader, latency: slowBetween(-time.Second, 0, 60*ms)},
 	} {
 		if _, excluded := trial.measure(t); !strings.Contains(excluded, want) {
 			t.Errorf("excluded because %q, want %q", excluded, want)
+		}
+	}
+}
+
+func TestClearTrialsCountOnABusyHost(t *testing.T) {
+	for _, latency := range []time.Duration{20 * ms, 150 * ms, time.Minute} {
+		trial := recordedTrial{role: Leader, latency: slowBetween(0, testHold, latency), steal: 0.3}
+		if _, excluded := trial.measure(t); excluded != "" {
+			t.Errorf("a latency of %v is excluded: %s", latency, excluded)
 		}
 	}
 }

@@ -28,15 +28,21 @@ func (t Trial) maxForeignCPU(host interference.Intervals) (share float64) {
 	return share
 }
 
-// whyDisturbed returns a reason to exclude a trial that lost most of a phase to others, unless that cannot have moved
-// its metrics much. Under less interference a trial stays on the curve, and the result gives its bounds.
+// whyDisturbed returns a reason to exclude a trial: a busy host may have put it on the wrong side of a limit, or took
+// most of its time and may have moved its metrics. Any other trial stays on the curve, and a note gives its bounds.
 func (j Job) whyDisturbed(v Trial, model *interference.Model) string {
-	mayHaveMoved := func(f Metric) bool { return f.CountsFromHeal() || f.whyDistorted(v) != "" }
-	if j.Busy || !slices.ContainsFunc(j.requestedMetrics, mayHaveMoved) {
+	if j.Busy {
 		return ""
 	}
+	isMoved := func(f Metric) bool { return f.CountsFromHeal() || f.whyDistorted(v) != "" }
+	isDecided := func(l Limit) bool { return isMoved(l.Metric) && l.whyInterferenceDecides(v) != "" }
+
 	for _, span := range v.measuredSpans() {
-		if interference.Dominates(model.LostShare(span)) {
+		lost := model.LostShare(span)
+		if i := slices.IndexFunc(j.limits, isDecided); i >= 0 && interference.Distorts(lost) {
+			return model.Describe(span) + ", which may have decided " + j.limits[i].Text
+		}
+		if interference.Dominates(lost) && slices.ContainsFunc(j.requestedMetrics, isMoved) {
 			return model.Describe(span)
 		}
 	}
@@ -45,17 +51,17 @@ func (j Job) whyDisturbed(v Trial, model *interference.Model) string {
 
 // undisturbedRange returns the values between which the metric of a trial would have been without interference.
 func (f Metric) undisturbedRange(v Trial) (low, high float64) {
-	figure := func(q metric.Query) interference.Figure {
+	estimate := func(q metric.Query) interference.Estimate {
 		m := v.Values[q.String()]
 		if f.Percent {
 			m = m.AsPercentOfOps()
 		}
-		return q.Figure(m)
+		return q.Estimate(m)
 	}
 	if f.Relative {
-		return figure(f.Query).RangeRelativeTo(figure(f.In(f.Reference())))
+		return estimate(f.Query).RangeRelativeTo(estimate(f.In(f.Reference())))
 	}
-	return figure(f.Query).Range()
+	return estimate(f.Query).Range()
 }
 
 func (f Metric) whyDistorted(v Trial) string {

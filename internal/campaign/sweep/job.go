@@ -31,7 +31,8 @@ type Job struct {
 	forStabilityMap  bool           // whether the run is part of a search for the load above which the store fails metastably
 	queries          []metric.Query // the queries whose values each trial stores
 	requestedMetrics []Metric       // the main metric and the metrics in the sweep's limits
-	timeSlices       []timeSlice    // one for each trial if the trials share a cluster; otherwise nil
+	limits           []Limit
+	timeSlices       []timeSlice // one for each trial if the trials share a cluster; otherwise nil
 }
 
 // A timeSlice is the period of one trial in a run that holds several trials. Times are in nanoseconds.
@@ -72,6 +73,7 @@ func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j.queries = d.queries()
 	j.forStabilityMap = d.FindsStabilityMap
 	j.requestedMetrics = d.requestedMetrics()
+	j.limits = d.Limits
 	return j, err
 }
 

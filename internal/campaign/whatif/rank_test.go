@@ -3,6 +3,7 @@ package whatif
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -217,5 +218,17 @@ func TestTrimmedMeanIgnoresOneOutlier(t *testing.T) {
 	mean, half := trimmedMean([]float64{0.31, 0.29, 7, 0.30, 0.32, 0.28}, 0.02)
 	if math.Abs(mean-0.305) > 1e-9 || half < 0.01 || half > 0.05 {
 		t.Errorf("%v ± %v", mean, half)
+	}
+}
+
+func TestRankingNotesABusyHost(t *testing.T) {
+	dir := latencyModel{latency: func(c func(string) float64) float64 { return c("disk n1") }}.simulateRun(t, "")
+	host := run.HostData{CPUIntervals: []run.HostCPUInterval{{Span: run.Span{End: 100e9}, ForeignCPU: 0.5}}}
+	line, _ := json.Marshal(run.Event{Type: run.HostNoise, Phase: "baseline", Data: run.Pack(host)})
+	dir[run.EventsFile].Data = slices.Concat(dir[run.EventsFile].Data, line, []byte("\n"))
+
+	r, err := Analyze(dir, "")
+	if err != nil || !strings.Contains(fmt.Sprint(r.Notes), "other programs used 50 %") {
+		t.Errorf("%+v, %v", r, err)
 	}
 }

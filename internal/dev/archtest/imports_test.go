@@ -148,7 +148,11 @@ var dependencyOwners = []struct {
 	{"google.golang.org/grpc", splitPaths("internal/target/etcd"), "how etcd is spoken to"},
 	{"go.etcd.io/etcd", splitPaths("internal/target/etcd"), "how etcd is spoken to"},
 	{"github.com/parquet-go/parquet-go", nil, "for tests only: it adds a sixth to the build time"},
-	{"github.com/klauspost/compress", splitPaths("internal/report/export internal/target/compose"), "Parquet and images"},
+	{
+		"github.com/klauspost/compress",
+		splitPaths("internal/report/export internal/target/compose internal/dev/recordtest"),
+		"Parquet, images and recorded runs",
+	},
 	{"github.com/compose-spec/compose-go", splitPaths("internal/target/compose"), "compose files"},
 	{"github.com/google/go-containerregistry", splitPaths("internal/target/compose"), "container images"},
 	{"github.com/HdrHistogram/hdrhistogram-go", splitPaths("internal/stats internal/wire"), "distributions are in internal/stats; the wire keeps its own so that it stays one file's worth of process"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/campaign/turns"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -136,12 +137,12 @@ func ReadGroundTruth(fsys fs.FS, dir string) (GroundTruth, error) {
 			l.Exclusions = append(l.Exclusions, cause.Name+": too little client impact")
 		}
 	}
-	busy, err := turns.ReadExternalCPUUsage(events)
+	busy, err := interference.ReadIntervals(events)
 	if err != nil {
 		return l, err
 	}
 	for _, s := range c.baseline {
-		if busy.Busy(s[0], s[1]) {
+		if busy.HasBurst(run.Span{Start: s[0], End: s[1]}) {
 			l.Busy++
 			continue
 		}
@@ -150,7 +151,7 @@ func ReadGroundTruth(fsys fs.FS, dir string) (GroundTruth, error) {
 		l.FaultFree = append(l.FaultFree, FaultFreeInterval{dir, s[0], s[1], effect})
 	}
 	for _, faultCase := range groupIntoCases(dir, truths, c) {
-		if busy.Busy(faultCase.Start, faultCase.End) {
+		if busy.HasBurst(run.Span{Start: faultCase.Start, End: faultCase.End}) {
 			l.Busy++
 			continue
 		}

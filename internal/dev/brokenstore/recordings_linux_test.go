@@ -1,25 +1,16 @@
 package main
 
 import (
-	"archive/tar"
-	"bytes"
-	"encoding/json"
-	"errors"
-	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
 
-	"github.com/klauspost/compress/zstd"
-
 	"brownout/internal/analysis/judge"
 	"brownout/internal/dev/needs"
-	"brownout/internal/plan"
-	"brownout/internal/run"
+	"brownout/internal/dev/recordtest"
 )
 
 // recordedVariants names the variants that have a recorded run: one for each kind of violation, and correct stores
@@ -86,12 +77,9 @@ const (
 	maxRecordingsBytes = 3_000_000
 )
 
-// hostPathPattern matches the paths that differ between hosts.
-var hostPathPattern = regexp.MustCompile(`["\s=]/(tmp|var/tmp|home|root)/[^"\s]*`)
-
 func TestRecordedRunsGetTheVerdictOfTheirStore(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, v storeVariant, path string) {
-		v.checkRecording(t, readRecording(t, path))
+		v.checkRecording(t, recordtest.Read(t, path))
 	})
 }
 
@@ -125,15 +113,10 @@ func TestAccuracyRecordStoreVariants(t *testing.T) {
 			v.overrides = append(v.overrides, "workload.value=16B")
 		}
 
-		files := filesToRecord(t, v.run(t, 1))
+		files := recordtest.Files(t, v.run(t, 1), binDir)
 		v.checkRecording(t, files)
-		for name, file := range files {
-			if found := hostPathPattern.Find(file.Data); found != nil {
-				t.Errorf("%s has a path of this host: %s", name, found)
-			}
-		}
 		if !t.Failed() {
-			writeRecording(t, path, files)
+			recordtest.Write(t, path, files)
 		}
 	})
 }
@@ -159,68 +142,4 @@ func (v storeVariant) checkRecording(t *testing.T, files fstest.MapFS) {
 	result, err := judge.Judge(t.Context(), files, judge.Options{})
 	failOnError(t, err)
 	v.checkVerdict(t, result)
-}
-
-// filesToRecord returns the files of a run from which its verdict follows, without this host's paths.
-func filesToRecord(t *testing.T, runDir string) fstest.MapFS {
-	manifest, err := run.ReadManifest(os.DirFS(runDir))
-	failOnError(t, err)
-	withoutPaths := strings.NewReplacer(runDir, "/runs/recorded", manifest.WorkDir, "/project", binDir, "/bin")
-	files := fstest.MapFS{}
-	add := func(name string, data []byte) {
-		files[name] = &fstest.MapFile{Data: []byte(withoutPaths.Replace(string(data))), Mode: 0o644}
-	}
-
-	for _, name := range []string{run.EventsFile, run.HistoryFile} {
-		data, err := os.ReadFile(filepath.Join(runDir, name))
-		failOnError(t, err)
-		add(name, data)
-	}
-
-	// The lists of planned operations and of modules are large, and have no effect on a verdict.
-	var p plan.Plan
-	failOnError(t, run.ReadJSON(os.DirFS(runDir), run.PlanFile, &p))
-	p.Ops.Rows = nil
-	add(run.PlanFile, plan.Encode(&p))
-
-	manifest.Modules = nil
-	manifest.Host.Kernel, _, _ = strings.Cut(manifest.Host.Kernel, "-")
-	data, err := json.Marshal(manifest)
-	failOnError(t, err)
-	add(run.ManifestFile, data)
-	return files
-}
-
-func writeRecording(t *testing.T, path string, files fstest.MapFS) {
-	var compressed bytes.Buffer
-	compressor, err := zstd.NewWriter(&compressed, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
-	failOnError(t, err)
-	archive := tar.NewWriter(compressor)
-	failOnError(t, errors.Join(archive.AddFS(files), archive.Close(), compressor.Close()))
-
-	failOnError(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	failOnError(t, os.WriteFile(path, compressed.Bytes(), 0o644))
-}
-
-func readRecording(t *testing.T, path string) fstest.MapFS {
-	compressed, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatalf("%v: run sudo make record", err)
-	}
-	decompressor, err := zstd.NewReader(bytes.NewReader(compressed))
-	failOnError(t, err)
-	defer decompressor.Close()
-
-	files := fstest.MapFS{}
-	archive := tar.NewReader(decompressor)
-	for {
-		header, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			return files
-		}
-		failOnError(t, err)
-		data, err := io.ReadAll(archive)
-		failOnError(t, err)
-		files[header.Name] = &fstest.MapFile{Data: data}
-	}
 }

@@ -29,6 +29,7 @@ var verdictCodePaths = []string{
 	"internal/analysis/causes",
 	"internal/analysis/diagnose",
 	"internal/analysis/expect",
+	"internal/analysis/interference",
 	"internal/analysis/judge",
 	"internal/analysis/metric",
 	"internal/analysis/opstats",

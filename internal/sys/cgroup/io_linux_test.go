@@ -69,3 +69,17 @@ func TestIOLimitParsersSelectTheRequestedDevice(t *testing.T) {
 		t.Errorf("7:11 = %d, %v; want 4096", got, err)
 	}
 }
+
+func TestIOWeightIsWrittenOnlyToTheFilesThatExist(t *testing.T) {
+	dir := t.TempDir()
+	file := filepath.Join(dir, "io.weight")
+	g := &Group{dirs: []groupDir{{path: dir}}}
+	if err := errors.Join(os.WriteFile(file, []byte("100"), 0o644), g.MultiplyIOWeight(8)); err != nil {
+		t.Fatal(err)
+	}
+
+	got, _ := os.ReadFile(file)
+	if files, _ := os.ReadDir(dir); string(got) != "800" || len(files) != 1 {
+		t.Errorf("the weight is %q, and the files are %v", got, files)
+	}
+}
