@@ -91,8 +91,15 @@ func (c *Correction) lostBy(o *history.Op, backlog float64) int64 {
 	}
 
 	// The time by which a request was slower than the fastest may be due to short waits, stalls and their queues.
+	excess := max(latency-fastest.latency, 0)
 	held := max(float64(Overlap(c.model.backlogs, inFlight)), backlog)
-	avoidable := min(max(c.typicalWait(cost, latency), held)+c.tail*cost.Slowest, max(latency-fastest.latency, 0))
+
+	// The typical wait is a mean, of which the slow requests have had more than their part.
+	waited := c.typicalWait(cost, latency)
+	if meanExcess := max(fastest.mean-fastest.latency, 1); c.tail == 0 && excess > meanExcess {
+		waited = min(waited*excess/meanExcess, waited+cost.Slowest)
+	}
+	avoidable := min(max(waited, held)+c.tail*cost.Slowest, excess)
 
 	return int64(avoidable + c.unavoidable(cost, latency-avoidable, o.Kind))
 }
@@ -115,7 +122,8 @@ func (c *Correction) unavoidable(cost Cost, latency float64, kind history.Kind) 
 	// The fewer requests there are, the less likely it is that one escaped all waits.
 	lost := cost.Share * min(latency, exposure) / max(floorQuantile*c.floors[kind].among, 1)
 
-	// None escapes cold caches and slow wake-ups, which lengthen its own work. The run's fastest request shows that work.
+	// None escapes cold caches and slow wake-ups, which lengthen its own work. The run's fastest request shows that
+	// work.
 	lost += cost.Share * min(c.model.queues().fastest[kind], timeSlice)
 
 	// A computation that is longer than a time slice is always preempted.

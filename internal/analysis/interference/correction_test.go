@@ -76,7 +76,8 @@ func TestFloorIsTheLatencyWithoutAnyQueue(t *testing.T) {
 		want float64
 	}{
 		{"a few requests escape a delay", openLoop(baseline, puts(5000, 5100, 1), puts(5100, 10_000, 100)), 100},
-		{"a spread makes it uncertain", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 200)), 85},
+		{"a spread makes it uncertain", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 300)), 70},
+		{"a narrow one does not", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 200)), 100},
 		{"a queue grows and then stands", openLoop(baseline, ramp(5000, 5450), puts(5450, 10_000, 226)), 1},
 		{"a queue stood before", openLoop(puts(0, 3000, 1), ramp(3000, 3400), puts(3400, 5000, 201), puts(5000, 10_000, 250)), 50},
 		{"a queue drained shortly before", openLoop(ramp(3000, 4750), puts(4750, 4800, 1), ramp(4800, 5000), puts(5000, 10_000, 250)), 250},
@@ -140,6 +141,21 @@ func TestOnlyAClosedLoopWouldHaveNeededLessTime(t *testing.T) {
 	assertEqual(t, "an open loop", timeOf(stallOf(Disk, 6000, 7000), openLoop(ops)), 5000)
 	assertEqual(t, "a stall", timeOf(stallOf(Disk, 6000, 7000), closedLoop(ops)), 4000)
 	assertEqual(t, "slower requests", timeOf(steady(Cost{Fastest: 5 * ms}), closedLoop(ops)), 2500)
+}
+
+func TestFewSlowRequestsMayHaveLostAllOfTheMeanWait(t *testing.T) {
+	ops := puts(5000, 10_000, 2)
+	for i := 0; i < len(ops); i += 4 {
+		ops[i].Return += 32 * ms // which raises the mean from 2 ms to 10 ms
+	}
+	for cost, want := range map[Cost]int64{
+		{Typical: 8 * ms, Slowest: 50 * ms}: 1000,
+		{Typical: 4 * ms, Slowest: 50 * ms}: 3000,
+		{Typical: 8 * ms, Slowest: 8 * ms}:  3000,
+	} {
+		c := New([]Loss{steady(cost)}, closedLoop(ops)).Correct(faultPeriod, 0.5)
+		assertEqual(t, fmt.Sprintf("%+v", cost), c.MeasurableTime(faultPeriod)/ms, want)
+	}
 }
 
 func TestTelemetryIsCorrectedWithoutAFloor(t *testing.T) {

@@ -23,15 +23,24 @@ const (
 type floor struct {
 	latency float64
 	among   float64 // the number of requests
+	mean    float64 // their mean latency
 }
 
-type floorTally struct{ all, early stats.Hist }
+type floorTally struct {
+	all, early stats.Hist
+	sum        float64
+}
 
 // lowerEdge extrapolates two low quantiles to the quantile 0. That ignores a few fast outliers, and yet finds the start
 // of a queue that kept growing.
 func lowerEdge(latencies *stats.Hist) int64 {
 	edge := 2*latencies.Quantile(floorQuantile) - latencies.Quantile(2*floorQuantile)
-	return edge - int64(edgeError*float64(latencies.Quantile(0.5)-edge))
+	fastest, median := latencies.Quantile(0.01), latencies.Quantile(0.5)
+	edge -= int64(edgeError * float64(median-edge))
+	if isNarrow := median <= 2*fastest; isNarrow { // no queue has grown, so nothing lies below the fastest
+		return max(edge, fastest)
+	}
+	return edge
 }
 
 // findFloors sets c.floors and c.interarrival.
@@ -48,6 +57,7 @@ func (c *Correction) findFloors() {
 		}
 
 		t := tallies[o.Kind]
+		t.sum += float64(o.Return - o.Due)
 		t.all.Record(o.Return - o.Due)
 		if o.Due < c.period[0].Start+earlyTime {
 			t.early.Record(o.Return - o.Due)
@@ -67,6 +77,7 @@ func (c *Correction) findFloors() {
 		queues := c.model.queues()
 		edge := float64(min(lowerEdge(&t.all), lowerEdge(&t.early)))
 		edge -= queues.standingBacklog(kind, c.period[0].Start)
-		c.floors[kind] = floor{max(edge, queues.fastest[kind]), float64(t.all.N())}
+		n := float64(t.all.N())
+		c.floors[kind] = floor{latency: max(edge, queues.fastest[kind]), among: n, mean: t.sum / n}
 	}
 }

@@ -205,7 +205,8 @@ func (m *Model) Describe(period ...run.Span) string {
 	if lost == 0 || (worst.isStall() && lost <= worst.Length()) {
 		return worst.String()
 	}
-	return fmt.Sprintf("%s (the run lost up to %s of %s)", worst, quantity.Time(lost), quantity.Time(totalLength(period)))
+	return fmt.Sprintf("%s (the run lost up to %s of %s)",
+		worst, quantity.Time(lost), quantity.Time(totalLength(period)))
 }
 
 func totalLength(spans []run.Span) (sum int64) {

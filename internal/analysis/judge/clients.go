@@ -185,8 +185,8 @@ func (j *judgement) findTooFewClients(p expectation, v run.Verdict) finding {
 		if share == 0 {
 			continue
 		}
-		if j.evaluateWith(p,
-			func(rec *record) { rec.moreClients = j.rec.newMoreClientsModel(waiting, periods) }).Verdict != v {
+		withMoreClients := func(rec *record) { rec.moreClients = j.rec.newMoreClientsModel(waiting, periods) }
+		if j.evaluateWith(p, withMoreClients).Verdict != v {
 			what := "the number of clients limited throughput"
 			if p.Metric.Service {
 				what = "service times were measured at a lower concurrency than requested"

@@ -82,7 +82,9 @@ func (j *judgement) modelFor(v run.Verdict) *interference.Model {
 
 // boundVerdict reports whether an expectation might not have had the verdict v without the losses of a model. bound is
 // the value that it might then have observed, if that is known.
-func (j *judgement) boundVerdict(model *interference.Model, p expectation, v run.Verdict) (changes bool, bound *float64) {
+func (j *judgement) boundVerdict(
+	model *interference.Model, p expectation, v run.Verdict,
+) (changes bool, bound *float64) {
 	own, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	if _, anyLoss := model.Worst(mergeSpans(slices.Concat(own, reference))...); !anyLoss {
 		return false, nil

@@ -43,7 +43,7 @@ func (rec *record) index() *recordIndex {
 		baselineBands: map[run.Span]stats.BaselineBand{},
 		loadEnd:       sync.OnceValue(rec.findLoadEnd), activeFaults: sync.OnceValue(rec.findActiveFaults),
 		queuedSpans:  sync.OnceValue(rec.findQueuedSpans),
-		interference: sync.OnceValue(func() *interference.Model { return rec.newModel(rec.hostMeasurements().Losses()) }),
+		interference: sync.OnceValue(rec.findLosses),
 		summaries:    sync.OnceValue(func() opstats.Summaries { return opstats.FindSummaries(rec.measuredOps) }),
 		dropModel:    sync.OnceValue(rec.newDropModel),
 	}

@@ -34,7 +34,8 @@ func (rec *record) hostMeasurements() interference.Recorded {
 		},
 	}
 	for _, h := range rec.testbed.hostPhases {
-		r.Phases = append(r.Phases, interference.Phase{Name: h.phase, Span: rec.plannedSpan(h.phase), HostData: h.HostData})
+		phase := interference.Phase{Name: h.phase, Span: rec.plannedSpan(h.phase), HostData: h.HostData}
+		r.Phases = append(r.Phases, phase)
 	}
 	for _, leader := range rec.testbed.leaders {
 		if leader.node != "" {
@@ -59,6 +60,10 @@ func (rec *record) plannedSpan(phase string) run.Span {
 
 // interference returns the model of the losses that no fault explains.
 func (rec *record) interference() *interference.Model { return rec.index().interference() }
+
+func (rec *record) findLosses() *interference.Model {
+	return rec.newModel(rec.hostMeasurements().Losses())
+}
 
 func (rec *record) newModel(losses []interference.Loss) *interference.Model {
 	allOps := func(from, to int64) iter.Seq[*history.Op] {
@@ -101,7 +106,7 @@ func (j *judgement) withBound(
 
 	m.InterferenceLevel = c.Level()
 	switch {
-	case q.Name != metric.Throughput:
+	case !q.IsRate():
 		m.Interference = max(m.Value-quiet.Value, 0)
 	case quiet.Problem == "":
 		m.Interference = max(quiet.Value-m.Value, 0)

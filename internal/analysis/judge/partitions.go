@@ -231,8 +231,8 @@ func hasLedIn(leaders run.Reigns, node string, s run.Span) bool {
 	return led >= minPartitionLength
 }
 
-// findOtherCauseOfStall returns a finding if the period's final gap is too short for a stall, or may have another cause than
-// the cut links.
+// findOtherCauseOfStall returns a finding if the period's final gap is too short for a stall, or may have another cause
+// than the cut links.
 func (rec *record) findOtherCauseOfStall(p *partitionPeriod, others []run.Fault) finding {
 	gap := p.finalGap()
 	limit := rec.failoverTime()

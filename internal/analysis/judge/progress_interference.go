@@ -47,7 +47,8 @@ func (rec *record) lossesThatBlockWrites(gap run.Span) (losses []interference.Lo
 	// The oldest runs recorded only the length of the generator's longest stall.
 	if load := rec.testbed.load; load != nil && load.Stalls == nil {
 		longest := run.Span{Start: gap.Start, End: gap.Start + load.Max}
-		losses = append(losses, interference.NewStall(interference.LoadGenerator, longest, "the load generator stalled"))
+		losses = append(losses,
+			interference.NewStall(interference.LoadGenerator, longest, "the load generator stalled"))
 	}
 	return losses
 }
@@ -57,7 +58,8 @@ func (rec *record) lossesThatBlockWrites(gap run.Span) (losses []interference.Lo
 func (rec *record) proxyStalls() (losses []interference.Loss) {
 	for _, stall := range rec.testbed.nodeStalls {
 		if stall.Kind == run.SupervisorStalled && (rec.plan.RecordCalls || len(rec.plan.ProxyPorts()) > 0) {
-			losses = append(losses, interference.NewStall(interference.Supervisor, stall.Span, "brownout's proxy stalled"))
+			losses = append(losses,
+				interference.NewStall(interference.Supervisor, stall.Span, "brownout's proxy stalled"))
 		}
 	}
 	return losses

@@ -151,7 +151,8 @@ func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Re
 	if r.SustainedBy != run.SustainedByLostCapacity {
 		return &r
 	}
-	host := rec.interference().Only(interference.OtherPrograms, interference.Steal, interference.Quota, interference.Disk)
+	host := rec.interference().Only(
+		interference.OtherPrograms, interference.Steal, interference.Quota, interference.Disk)
 	secondHalf := run.Span{Start: (r.Start + r.End) / 2, End: r.End}
 	if host.IsNoisier([]run.Span{secondHalf}, []run.Span{{Start: base.Start, End: base.End}}) {
 		r.Class = run.RecoveryUnknown

@@ -75,17 +75,21 @@ func (rec *record) measureSeries(s metric.Series, spans []run.Span) metric.Serie
 	for _, f := range scan.finishFuncs {
 		f()
 	}
+	return scan.withoutContention(scan.combineNodeStatistics())
+}
 
-	v := scan.combineNodeStatistics()
+// withoutContention applies the record's correction to a statistic. Stalls have been left out of its samples already.
+func (s *seriesScan) withoutContention(v metric.SeriesValue) metric.SeriesValue {
+	c := s.rec.correction
 	speedup := 1.0
 	isTotal := s.Stat == metric.SeriesRate || s.Stat == metric.Increase
-	if isTotal && rec.correction != nil { // a closed loop would have done more in the same time
-		speedup = float64(metric.TotalLength(scan.spans)) / float64(max(rec.correction.MeasurableTime(scan.spans), 1))
+	if isTotal && c != nil { // a closed loop would have done more in the same time
+		speedup = float64(metric.TotalLength(s.spans)) / float64(max(c.MeasurableTime(s.spans), 1))
 	}
 	for _, value := range []*float64{&v.Value, &v.Low, &v.High} {
 		*value *= speedup
 		if s.Unit == run.Nanoseconds && !isTotal {
-			*value -= rec.correction.LostOf(*value)
+			*value -= c.LostOf(*value)
 		}
 	}
 	return v

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -174,6 +175,32 @@ func TestCorrectingForAStallDropsDurationAndLagSamplesButKeepsCounts(t *testing.
 		tt.series.Source = run.RuntimeSource
 		tt.series.Scale = 1
 		assertEqual(t, tt.name, rec.measureSeries(tt.series, []run.Span{{End: 6 * s}}), tt.want)
+	}
+}
+
+func TestContentionBoundsDurationsLagAndTheTotalsOfAClosedLoop(t *testing.T) {
+	for _, tt := range []struct {
+		name            string
+		series          metric.Series
+		measured, quiet float64
+	}{
+		{"a duration", metric.Series{Stat: metric.Max, Name: "x", Unit: run.Nanoseconds}, 9, 4.5},
+		{"lag", metric.Series{Stat: metric.Max, Name: run.ReplicationLag}, 9, 0},
+		{"a gauge", metric.Series{Stat: metric.Max, Name: "x"}, 9, 9},
+		{"a counter", metric.Series{Stat: metric.Increase, Name: "x"}, 8, 16},
+		{"its rate", metric.Series{Stat: metric.SeriesRate, Name: "x"}, 4, 8},
+		{"a total time", metric.Series{Stat: metric.Increase, Name: "x", Unit: run.Nanoseconds}, 8, 8},
+	} {
+		rec := newSmallRecord(t)
+		rec.fsys = telemetryOf(t, runtimeSamplesOf("n1", tt.series.Name, 1, 2, 9)...)
+		rec.plan.Load.Closed = true
+		tt.series.Source = run.RuntimeSource
+		tt.series.Scale = 1
+
+		period := run.Span{End: 6 * s}
+		model := rec.newModel([]interference.Loss{{Span: period, Cost: interference.Cost{Stretch: 0.5}}})
+		got := newSmallJudgement(rec).estimate(model, metric.Query{Series: tt.series}, []run.Span{period})
+		assertEqual(t, tt.name, []float64{got.Measured, got.Quiet}, []float64{tt.measured, tt.quiet})
 	}
 }
 

@@ -171,8 +171,8 @@ func (j *judgement) assessTool() {
 	}
 }
 
-// findToolDowntime returns a finding if an expectation on errors or latency passed in a period in which the load tool was
-// down. Such a pass is unreliable, because the tool's output omits the requests that it could not send.
+// findToolDowntime returns a finding if an expectation on errors or latency passed in a period in which the load tool
+// was down. Such a pass is unreliable, because the tool's output omits the requests that it could not send.
 func (j *judgement) findToolDowntime(p expectation, v run.Verdict) finding {
 	t := j.res.Load.Tool
 	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !isHarderIfSlow(p.Expression) ||

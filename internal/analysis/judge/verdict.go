@@ -137,8 +137,8 @@ func (j *judgement) decideVerdict() {
 	j.markInconclusiveIfAccessDenied()
 }
 
-// findUnjudgedWriteGap handles a period without acknowledged writes that was long enough to be a hang. It returns a finding
-// if something other than the store may have caused that period, and the zero finding otherwise.
+// findUnjudgedWriteGap handles a period without acknowledged writes that was long enough to be a hang. It returns a
+// finding if something other than the store may have caused that period, and the zero finding otherwise.
 func (j *judgement) findUnjudgedWriteGap() finding {
 	p := j.res.Progress
 	switch {

@@ -66,14 +66,20 @@ func (m Measurement) Bounds() (low, high float64) {
 	return m.Low, m.High
 }
 
-// Estimate returns a measurement of the metric together with its undisturbed value.
-func (m Metric) Estimate(v Measurement) interference.Estimate {
-	f := interference.Estimate{Measured: v.Value, Quiet: v.Value - v.Interference, Level: v.InterferenceLevel}
-	if m.Name == Throughput {
-		f.Quiet = v.Value + v.Interference
-		f.IsRate = true
+// IsRate reports whether the query measures work done, which interference lowers.
+func (q Query) IsRate() bool {
+	isTotal := q.Series.Stat == SeriesRate || q.Series.Stat == Increase
+	return q.Name == Throughput || (isTotal && q.Series.Unit != run.Nanoseconds)
+}
+
+// Estimate returns a measurement of the query together with its undisturbed value.
+func (q Query) Estimate(m Measurement) interference.Estimate {
+	e := interference.Estimate{Measured: m.Value, Quiet: m.Value - m.Interference, Level: m.InterferenceLevel}
+	if q.IsRate() {
+		e.Quiet = m.Value + m.Interference
+		e.IsRate = true
 	}
-	return f
+	return e
 }
 
 // AsPercentOfOps converts a count of outcomes to a percentage of the operations.

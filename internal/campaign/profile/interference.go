@@ -40,7 +40,8 @@ func (v *clientView) estimate(span run.Span) interference.Estimate {
 	return v.condition.Estimate(m)
 }
 
-// whyInterferenceCollapses returns a reason if a trial with this goodput might not have collapsed on a quiet host, or "".
+// whyInterferenceCollapses returns a reason if a trial with this goodput might not have collapsed on a quiet host, or
+// "".
 func (v *clientView) whyInterferenceCollapses(span run.Span, goodput float64) string {
 	period := []run.Span{span}
 	quiet := goodput / (1 - v.finished.Interference.LostShare(span))

@@ -57,7 +57,8 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 	}
 	for i, v := range out {
 		out[i].ForeignCPU = v.maxForeignCPU(others)
-		out[i].Excluded = cmp.Or(v.Excluded, j.whyDisturbed(v, rec.Interference), whyTooFewClients(v, j.requestedMetrics))
+		out[i].Excluded = cmp.Or(v.Excluded, j.whyDisturbed(v, rec.Interference),
+			whyTooFewClients(v, j.requestedMetrics))
 	}
 	if j.Evaluate != nil {
 		err = j.Evaluate(FinishedRun{rec, res, events, others}, out)
