@@ -52,7 +52,7 @@ accuracy: ## measured intensities and latencies against their tolerances (root, 
 
 record: ## renew the recorded runs that make test judges (root, a quiet host)
 	@.ci/check-privileges $@
-	@BROWNOUT_RECORD=1 BROWNOUT_ACCURACY=1 $(GO) test -count=1 -p 1 -timeout 1h -run '^TestAccuracyRecord' ./internal/dev/brokenstore ./cmd/brownout
+	@BROWNOUT_RECORD=1 BROWNOUT_ACCURACY=1 $(GO) test -count=1 -p 1 -timeout 1h -run '^TestAccuracyRecord' ./internal/dev/brokenstore ./internal/dev/busyhost ./cmd/brownout
 
 test-stores: ## the tests that need third-party programs: stores, client libraries, a browser, C compilers (root)
 	@GO="$(GO)" .ci/test -stores

@@ -87,6 +87,9 @@ func Read(t *testing.T, path string) fstest.MapFS {
 			return files
 		}
 		failOnError(t, err)
+		if header.Typeflag == tar.TypeDir {
+			continue
+		}
 		data, err := io.ReadAll(archive)
 		failOnError(t, err)
 		files[header.Name] = &fstest.MapFile{Data: data}

@@ -9,5 +9,5 @@ timeline:
     - {at: 0s, for: 2s, lock.hold: {on: leader, add: 50ms}}
   recovery: 1s
 expect:
-  - p50(put) during f1 < 40ms
+  - p50(put) during f1 < 35ms
 seed: 1
