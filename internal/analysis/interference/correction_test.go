@@ -69,13 +69,18 @@ func TestFloorIsTheLatencyWithoutAnyQueue(t *testing.T) {
 		}
 		return ops
 	}
-	baseline := puts(0, 5000, 1)
+	baseline := puts(-100, 5000, 1)
+	refused := puts(5000, 11_000, 1)
+	for i := range refused {
+		refused[i].Outcome = history.Fail
+	}
 	for _, tt := range []struct {
 		name string
 		load Load
 		want float64
 	}{
 		{"a few requests escape a delay", openLoop(baseline, puts(5000, 5100, 1), puts(5100, 10_000, 100)), 100},
+		{"refusals do not count", openLoop(baseline, refused, puts(5000, 10_000, 100)), 100},
 		{"a spread makes it uncertain", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 300)), 70},
 		{"a narrow one does not", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 200)), 100},
 		{"a queue grows and then stands", openLoop(baseline, ramp(5000, 5450), puts(5450, 10_000, 226)), 1},
@@ -110,6 +115,9 @@ func TestFailureIsExcusedOnlyIfLostTimeExplainsIt(t *testing.T) {
 		{"a frozen store on a busy host", timeout, busy, openLoop(healthy), false},
 		{"a frozen store in a closed loop", timeout, busy, closedLoop(healthy), false},
 		{"a slow store in a closed loop", timeout, busy, closedLoop(queue), true},
+		{"a timeout behind the host's queue", timeout, steady(Cost{Share: 0.9, Typical: 900 * ms}), openLoop(healthy, puts(6000, 6500, 600)), true},
+		{"a connection reset on starved CPUs", failure(history.Unknown, 499, ""), stallOf(Starvation, 6000, 8000), openLoop(healthy), false},
+		{"no reply for half of the timeout", failure(history.Unknown, 500, ""), stallOf(Starvation, 6000, 8000), openLoop(healthy), true},
 		{"a short stall", timeout, stallOf(LoadGenerator, 7000, 7250), openLoop(healthy), false},
 		{"a stall and its backlog take most of the time", timeout, stallOf(LoadGenerator, 7000, 7251), openLoop(healthy), true},
 		{"a success just before was close", timeout, slow, openLoop(healthy, puts(6950, 6960, 970)), true},
@@ -141,6 +149,18 @@ func TestOnlyAClosedLoopWouldHaveNeededLessTime(t *testing.T) {
 	assertEqual(t, "an open loop", timeOf(stallOf(Disk, 6000, 7000), openLoop(ops)), 5000)
 	assertEqual(t, "a stall", timeOf(stallOf(Disk, 6000, 7000), closedLoop(ops)), 4000)
 	assertEqual(t, "slower requests", timeOf(steady(Cost{Fastest: 5 * ms}), closedLoop(ops)), 2500)
+}
+
+func TestBurstAfterAHealDoesNotCountAsThroughputOfTheFault(t *testing.T) {
+	timeout := put(9000, 1000)
+	timeout.Outcome = history.Unknown
+	load := closedLoop(puts(5000, 6000, 1), []history.Op{put(6000, 4500), timeout})
+	limitOf := func(loss Loss) int64 { return New([]Loss{loss}, load).Correct(faultPeriod, 0.5).MaxCompleted(100) }
+
+	assertEqual(t, "a reply gains a fifth of the period", limitOf(steady(Cost{Fastest: 1001 * ms})), 126)
+	assertEqual(t, "no reply reaches the period", limitOf(steady(Cost{Fastest: 0.5 * ms})), 100)
+	assertEqual(t, "a timeout is excused too", limitOf(stallOf(Disk, 9000, 10_000)), 126)
+	assertEqual(t, "half of the period is lost", limitOf(stallOf(Disk, 6000, 8500)), math.MaxInt64)
 }
 
 func TestFewSlowRequestsMayHaveLostAllOfTheMeanWait(t *testing.T) {

@@ -138,6 +138,11 @@ func TestVerdictReasonDistinguishesStoreClientAndHostProblems(t *testing.T) {
 	}{
 		{"outage", errors, withLatencyDuringFault(9 * s), run.ExpectationMissed, "answered after the timeout"},
 		{"busy clients do not hide timeouts", "unknown during f1 < 20%", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not reply"},
+		{"nor their ratio", "service p50 during f1 < 50x baseline", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not reply"},
+		{"unless the run was cut short", "unknown during f1 < 20%", func(st *fakeRun) {
+			withLatencyDuringFault(9 * s)(st)
+			st.removeEvents(run.RunEnded)
+		}, run.EndedEarly, ""},
 		{"nor service times", "service p50 during f1 < 100ms", withLatencyDuringFault(9 * s), run.ExpectationMissed, "did not reply"},
 		{"too few clients", errors, withLatencyDuringFault(500 * ms), run.LoadNotSent, "all clients were busy"},
 		{"requests wait only briefly for a client", errors, withLatencyDuringFault(90 * ms), run.AllChecksPassed, ""},

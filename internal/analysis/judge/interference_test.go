@@ -181,6 +181,18 @@ func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *t
 			st.setOutcomes(5*s, 8*s, history.Fail, ms, "refused")
 		}, run.Inconclusive, "only 5"},
 		{"a stall explains an unsteady baseline", "p50(put) during disk.delay > 3x baseline", func(st *fakeRun) { st.stallLoadGenerator(1*s, 2200*ms) }, run.Pass, ""},
+		{"steady noise cancels out of a median", "p50(put) in recovery < 1.2x baseline", func(st *fakeRun) { st.addForeignCPU(0, 13*s, 0.6) }, run.Pass, ""},
+		{"but not out of a tail", "p99(put) in recovery < 1.2x baseline", func(st *fakeRun) { st.addForeignCPU(0, 13*s, 0.6) }, run.Inconclusive, "60 %"},
+		{"a baseline that was stalled throughout", "p50(put) in recovery < 2x baseline", func(st *fakeRun) { st.stallLoadGenerator(s, 5*s) }, run.Inconclusive, "any amount"},
+		{"one slow reply on a busy host", "errors in recovery = 0", func(st *fakeRun) {
+			st.plan.Load.Timeout = 20 * time.Millisecond
+			st.setOutcomes(9*s, 9010*ms, history.OK, 30*ms, "")
+			st.addForeignCPU(0, 13*s, 0.1)
+		}, run.Inconclusive, "10 %"},
+		{"a frozen store that drains at the heal", "throughput during disk.delay > 50% of baseline", func(st *fakeRun) {
+			st.delayReplies(5*s, 8010*ms)
+			st.addForeignCPU(0, 13*s, 0.5)
+		}, run.Fail, ""},
 		{"a quick recovery after a busy baseline", "time_to_recover(disk.delay) < 500ms", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.5) }, run.Pass, ""},
 		{"a leader that changed after a burst of other programs", "leader_changes during disk.delay = 1", func(st *fakeRun) {
 			st.addForeignCPU(5*s, 5500*ms, 0.4)

@@ -134,6 +134,11 @@ func (rec *record) countOutcomes(ops metric.Ops, period []run.Span) metric.Count
 
 func (rec *record) countCompleted(ops metric.Ops, period []run.Span) int64 {
 	completed := rec.count(ops, period).Completed
+	if c := rec.correction; c != nil && rec.dropped.Len() == 0 { // the correction does not know the dropped operations
+		measured := *rec
+		measured.correction = nil
+		completed = min(completed, c.MaxCompleted(measured.count(ops, period).Completed))
+	}
 	if more := rec.moreClients; more != nil {
 		limited := rec.count(ops, intersectSpans(period, more.spans)).Completed
 		completed += int64(more.replyFactor*float64(limited)) - limited
