@@ -82,6 +82,7 @@ func TestFloorIsTheLatencyWithoutAnyQueue(t *testing.T) {
 		{"a few requests escape a delay", openLoop(baseline, puts(5000, 5100, 1), puts(5100, 10_000, 100)), 100},
 		{"refusals do not count", openLoop(baseline, refused, puts(5000, 10_000, 100)), 100},
 		{"a spread makes it uncertain", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 300)), 70},
+		{"unless the fastest recur", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 9900, 300), puts(9900, 10_000, 200)), 100},
 		{"a narrow one does not", openLoop(baseline, puts(5000, 6500, 100), puts(6500, 10_000, 200)), 100},
 		{"a queue grows and then stands", openLoop(baseline, ramp(5000, 5450), puts(5450, 10_000, 226)), 1},
 		{"a queue stood before", openLoop(puts(0, 3000, 1), ramp(3000, 3400), puts(3400, 5000, 201), puts(5000, 10_000, 250)), 50},

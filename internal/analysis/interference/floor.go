@@ -27,8 +27,20 @@ type floor struct {
 }
 
 type floorTally struct {
-	all, early stats.Hist
-	sum        float64
+	all, early, late stats.Hist
+	sum              float64
+}
+
+// edge returns the latency of the period's requests without any queue.
+func (t *floorTally) edge() int64 {
+	edge := min(lowerEdge(&t.all), lowerEdge(&t.early))
+
+	// If later requests were about as fast as the first, no queue kept growing, so nothing lies below the fastest.
+	first, later := t.early.Quantile(0), t.late.Quantile(0)
+	if later <= 2*first {
+		return max(edge, min(first, later))
+	}
+	return edge
 }
 
 // lowerEdge extrapolates two low quantiles to the quantile 0. That ignores a few fast outliers, and yet finds the start
@@ -61,6 +73,8 @@ func (c *Correction) findFloors() {
 		t.all.Record(o.Return - o.Due)
 		if o.Due < c.period[0].Start+earlyTime {
 			t.early.Record(o.Return - o.Due)
+		} else {
+			t.late.Record(o.Return - o.Due)
 		}
 	})
 	c.interarrival = float64(totalLength(c.period)) / float64(max(count, 1))
@@ -75,7 +89,7 @@ func (c *Correction) findFloors() {
 	}
 	for kind, t := range tallies {
 		queues := c.model.queues()
-		edge := float64(min(lowerEdge(&t.all), lowerEdge(&t.early)))
+		edge := float64(t.edge())
 		edge -= queues.standingBacklog(kind, c.period[0].Start)
 		n := float64(t.all.N())
 		c.floors[kind] = floor{latency: max(edge, queues.fastest[kind]), among: n, mean: t.sum / n}
