@@ -7,7 +7,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// Contention delays requests by chance, and the fastest of a period have mostly escaped it. Their latency is a floor:
+// Contention delays requests at random, and the fastest of a period have mostly escaped it. Their latency is a floor:
 // if every request took 100 ms, short waits for a CPU are not the reason.
 
 const (

@@ -15,7 +15,7 @@ import (
 const (
 	minQueueStep  = int64(50 * time.Millisecond)
 	maxQueueSteps = 100_000 // bounds the memory for a long run
-	standingSteps = 5       // a queue that lasts for this many steps is no chance event
+	standingSteps = 5       // a queue that lasts for this many steps is not random
 )
 
 // queues holds the history of the queue of each kind of request.
