@@ -33,8 +33,10 @@ type Status struct {
 	Role   string // leader, follower or candidate; "" if the target has no roles
 	Leader string // the node that this node regards as leader; "" for none
 	Term   uint64
-	// Applied is the index of the last log entry that the node has applied.
+	// Applied is the node's position: how much of the replicated log it has applied. Read it with [Status.Position].
 	Applied uint64
+	// Replication describes what Applied means, or why it is missing.
+	Replication Replication
 	// Shards has one entry per Raft group, if there are several. Ready then covers all shards, and the other fields
 	// describe shard 0.
 	Shards []ShardStatus
@@ -53,6 +55,29 @@ type Status struct {
 	Set       string     // name of the node's replica set (see [Group.Set]); set by the cluster
 	Leaders   Leadership // how many leaders each of its shards has (see [Group.Leaders]); set by the cluster
 	Auxiliary bool       // set if the node is not a replica of the store; see [Cluster.AllStatuses]
+}
+
+// Replication describes a node's position in the replicated log. All fields are optional.
+type Replication struct {
+	// Known is set if the node reported a position. Without it, a position of 0 counts as unknown.
+	Known bool
+	// Problem is the reason why the position is unknown, such as a missing privilege.
+	Problem string
+	// Unit is what the position counts, in the plural, such as "bytes". The default is "entries".
+	Unit string
+	// Log identifies the log in which the position counts. Nodes with different logs are not compared.
+	Log string
+	// Delay is how long the node is configured to wait before it applies an entry.
+	Delay time.Duration
+	// Exempt is set if the node is not meant to follow the log, such as an arbiter.
+	Exempt bool
+}
+
+// Position returns how much of the replicated log the node has applied, and whether that is known.
+func (s Status) Position() (position uint64, known bool) {
+	holdsCopy := !s.Absent && !s.Replication.Exempt
+	reported := s.Applied > 0 || s.Replication.Known
+	return s.Applied, s.Err == nil && holdsCopy && reported
 }
 
 // A ShardStatus is a node's state in one Raft group; see [Status].
