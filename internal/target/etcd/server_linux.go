@@ -183,8 +183,20 @@ func (s *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	return cluster.Status{
 		Node: n.Name(), Ready: leader != "", Role: raftRoleOf(st), Leader: leader, Term: st.GetRaftTerm(),
-		Applied: st.GetRaftAppliedIndex(),
+		Applied: st.GetRaftAppliedIndex(), Replication: s.replicationOf(st),
 	}, nil
+}
+
+func (s *Server) replicationOf(st *pb.StatusResponse) cluster.Replication {
+	if st.GetRaftAppliedIndex() == 0 { // A member that responds has applied at least the entry that added it.
+		return cluster.Replication{Problem: "the server reports no applied index; etcd does since version 3.4"}
+	}
+
+	replication := cluster.Replication{Known: true}
+	if isUsersProgram := s.Path == ""; isUsersProgram { // Its nodes may form several clusters.
+		replication.Log = strconv.FormatUint(st.GetHeader().GetClusterId(), 16)
+	}
+	return replication
 }
 
 func raftRoleOf(st *pb.StatusResponse) string {

@@ -285,7 +285,7 @@ func (server *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Stat
 	ready := func(g kvserver.GroupStatus) bool { return g.Leader != "" && (g.Role != "leader" || g.Readable) }
 	out := cluster.Status{
 		Node: n.Name(), Role: st.Role, Leader: st.Leader, Term: st.Term, Applied: st.Applied,
-		Ready: ready(st.GroupStatus),
+		Ready: ready(st.GroupStatus), Replication: cluster.Replication{Known: true},
 	}
 	for _, g := range st.Shards {
 		out.Shards = append(out.Shards,

@@ -83,7 +83,7 @@ func parseBucketGroup(body []byte) (raftGroup, error) {
 func (g raftGroup) status(node string) cluster.Status {
 	st := cluster.Status{
 		Node: node, Role: cluster.RoleFollower, Leader: g.Peers[g.Leader].Name, Term: g.Term,
-		Applied: g.Applied,
+		Applied: g.Applied, Replication: cluster.Replication{Known: true},
 	}
 	switch g.State {
 	case "LEADER":

@@ -9,7 +9,11 @@ import (
 	"brownout/cluster"
 	"brownout/internal/plan"
 	"brownout/internal/sys/access"
+	"brownout/internal/target/redis"
 )
+
+// RedisProbe returns the probe that queries the target's nodes. The probes of other node groups read its results.
+func (t *Target) RedisProbe() *redis.Probe { return &t.redis }
 
 // Slots returns the slot ranges that the nodes reported at their start. It returns nil unless the nodes are a Redis
 // Cluster.

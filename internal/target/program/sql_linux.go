@@ -20,11 +20,12 @@ import (
 // not have been replicated to the node yet.
 const loginGracePeriod = 2 * time.Second
 
-// An sqlProbe asks the nodes of an SQL database for their readiness and roles.
+// An sqlProbe asks the nodes of an SQL database for their readiness, roles and positions.
 type sqlProbe struct {
 	sqldb.Probe
 	lastQueryOK  sync.Map // lastQueryOK records, by node name, whether the latest role query succeeded.
 	refusedSince sync.Map // refusedSince records, by node name, when the current streak of refused logins began.
+	logStates    sync.Map // logStates holds the latest [sqldb.LogState] by node name.
 }
 
 // newSQLProbe returns a probe for the program's database, or nil if the program has no SQL client.
@@ -36,9 +37,12 @@ func newSQLProbe(p plan.Program) *sqlProbe {
 	probe := new(sqlProbe)
 	probe.Protocol = protocol.Name
 	probe.Database = p.Database
-	probe.ManyLeaders = p.Leaders == cluster.ManyLeaders || p.Leader.Node == "all" ||
-		strings.Contains(p.Leader.Node, ",")
+	probe.ManyLeaders = hasManyLeaders(p)
 	return probe
+}
+
+func hasManyLeaders(p plan.Program) bool {
+	return p.Leaders == cluster.ManyLeaders || p.Leader.Node == "all" || strings.Contains(p.Leader.Node, ",")
 }
 
 func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, error) {
@@ -85,3 +89,40 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *ProbeReport)
 	}
 	return st, []byte(role.Text)
 }
+
+// sqlPosition queries a server's replication log, and relates it to what the node's peers last reported.
+func (t *Target) sqlPosition(ctx context.Context, n *cluster.Node, role string) (uint64, cluster.Replication, error) {
+	state, err := t.sql.LogState(ctx, inside.Dialer(n), n.Access(), n.Addr(t.spec.Port))
+	if err != nil {
+		return 0, cluster.Replication{}, err
+	}
+
+	state.Node = n.Name()
+	state.Role = role
+	if previous, ok := latestLogState(n); ok {
+		state.Continue(previous)
+	}
+	t.sql.logStates.Store(n.Name(), state)
+
+	var peers []sqldb.LogState
+	for _, peer := range n.Peers() {
+		if latest, ok := latestLogState(peer); ok && peer != n && peer.Running() {
+			peers = append(peers, latest)
+		}
+	}
+	position, replication := t.sql.Position(state, peers)
+	return position, replication, nil
+}
+
+// latestLogState returns what a node last reported to its group's target.
+func latestLogState(n *cluster.Node) (state sqldb.LogState, ok bool) {
+	owner, ok := n.Target().(interface{ databaseProbe() *sqlProbe })
+	if !ok || owner.databaseProbe() == nil {
+		return state, false
+	}
+	latest, _ := owner.databaseProbe().logStates.Load(n.Name())
+	state, ok = latest.(sqldb.LogState)
+	return state, ok
+}
+
+func (t *Target) databaseProbe() *sqlProbe { return t.sql }

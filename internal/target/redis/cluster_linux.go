@@ -69,7 +69,7 @@ func (p *Probe) Slots() plan.Slots {
 
 // ClusterStatus queries a node of a Redis Cluster. It also returns the reply to CLUSTER NODES.
 func (p *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (cluster.Status, string, error) {
-	r, err := p.query(ctx, n, port, []string{"CLUSTER", "NODES"}, []string{"CLUSTER", "INFO"}, []string{"ROLE"})
+	r, err := p.query(ctx, n, port, []string{"CLUSTER", "NODES"}, []string{"CLUSTER", "INFO"}, infoReplication)
 	nodes := r[0].Text
 	if i := slices.IndexFunc(r, func(r resp.Reply) bool { return r.Kind == '-' }); i >= 0 {
 		err = cmp.Or(err, errors.New(r[i].Text))
@@ -91,23 +91,22 @@ func (p *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (c
 		return cluster.Status{}, nodes, errors.New("some slots of the Redis Cluster have no owner " +
 			"(target.setup can run redis-cli --cluster create)")
 	}
-	st := view.status(n, layout, r[2])
-	st.Ready = st.Ready && strings.Contains(r[1].Text, "cluster_state:ok")
+
+	position, replication := p.positionFromInfo(n, r[2], false)
+	st := view.status(n, layout, position)
+	st.Replication = replication
+	st.Replication.Log = "" // The shards already separate the logs.
+
+	isLinkDown := parseInfo(r[2].Text)["master_link_status"] == "down"
+	st.Ready = !isLinkDown && strings.Contains(r[1].Text, "cluster_state:ok")
 	return st, nodes, nil
 }
 
-// status returns n's role and progress in each shard. role is n's reply to ROLE.
-func (t topology) status(n *cluster.Node, layout plan.Slots, role resp.Reply) cluster.Status {
-	st := cluster.Status{Node: n.Name(), Ready: true}
-	var offset int64
-	if l := role.List; len(l) >= 5 {
-		offset = l[4].N
-		st.Ready = l[3].Text == "connected"
-	} else if len(l) >= 2 {
-		offset = l[1].N
-	}
+// status returns n's role and position in each shard.
+func (t topology) status(n *cluster.Node, layout plan.Slots, position uint64) cluster.Status {
+	st := cluster.Status{Node: n.Name()}
 	for shard := range layout {
-		shardStatus := cluster.ShardStatus{Applied: uint64(max(offset, 0))}
+		shardStatus := cluster.ShardStatus{Applied: position}
 		owner := cmp.Or(t.shardPrimary(layout, shard), &clusterNode{id: "none", failed: true})
 		shardStatus.Term = owner.epoch
 		if !owner.failed {

@@ -45,12 +45,7 @@ func (s *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 
 // parseInfoMetrics returns the metrics in a reply to INFO, which consists of name:value lines.
 func parseInfoMetrics(info string) map[string]float64 {
-	fields := map[string]string{}
-	for line := range strings.Lines(info) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			fields[name] = value
-		}
-	}
+	fields := parseInfo(info)
 	v := map[string]float64{}
 	for _, f := range infoMetrics {
 		if x, err := strconv.ParseFloat(fields[f.field], 64); err == nil {

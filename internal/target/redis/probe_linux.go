@@ -20,6 +20,8 @@ import (
 type Probe struct {
 	hasSentinels bool // hasSentinels is true if brownout runs Sentinels on the nodes. The Sentinels require no login.
 
+	latestInfo sync.Map // latestInfo holds the latest replicationInfo by node name.
+
 	mu sync.Mutex
 	// idle holds the idle connections by address. An entry exists once the address has replied.
 	idle map[string][]*client.Conns

@@ -120,16 +120,16 @@ func TestStatusCombinesServerAndSentinelReplies(t *testing.T) {
 		role, leader resp.Reply
 		want         cluster.Status
 	}{
-		{"a primary", arrayReply("master", "70"), arrayReply("10.77.0.2", "6379"), cluster.Status{Role: "leader", Leader: "n2", Ready: true, Applied: 70}},
-		{"a primary that its Sentinel does not confirm", arrayReply("master", "70"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "candidate", Leader: "n1", Applied: 70}},
-		{"a replica", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1", Ready: true, Applied: 60}},
+		{"a primary", arrayReply("master", "70"), arrayReply("10.77.0.2", "6379"), cluster.Status{Role: "leader", Leader: "n2", Ready: true}},
+		{"a primary that its Sentinel does not confirm", arrayReply("master", "70"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "candidate", Leader: "n1"}},
+		{"a replica", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1", Ready: true}},
 		{"a replica that is still syncing", arrayReply("slave", "10.77.0.1", "6379", "sync", "-1"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1"}},
-		{"a replica of an old primary", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.3", "6379"), cluster.Status{Role: "follower", Leader: "n3", Applied: 60}},
+		{"a replica of an old primary", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.3", "6379"), cluster.Status{Role: "follower", Leader: "n3"}},
 	} {
 		tt.want.Node, tt.want.Term = "n2", 4
 		st, err := statusFromReplies(n, pong, tt.role, tt.leader, epoch)
 		if err != nil || st.Node != tt.want.Node || st.Role != tt.want.Role || st.Leader != tt.want.Leader ||
-			st.Ready != tt.want.Ready || st.Applied != tt.want.Applied || st.Term != 4 {
+			st.Ready != tt.want.Ready || st.Term != 4 {
 			t.Errorf("%s: %+v, %v, want %+v", tt.name, st, err, tt.want)
 		}
 	}

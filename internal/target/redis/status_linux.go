@@ -17,7 +17,7 @@ func (s *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		st, _, err := s.probe.ClusterStatus(ctx, n, serverPort)
 		return st, err
 	}
-	server, err := s.probe.query(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
+	server, err := s.probe.query(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"}, infoReplication)
 	if err != nil {
 		return cluster.Status{}, err
 	}
@@ -27,7 +27,13 @@ func (s *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		return cluster.Status{}, fmt.Errorf("query Sentinel: %w", err)
 	}
 	st, err := statusFromReplies(n, server[0], server[1], sentinel[0], sentinel[1])
-	if err == nil && st.Ready {
+	if err != nil {
+		return st, err
+	}
+
+	st.Applied, st.Replication = s.probe.positionFromInfo(n, server[2], true)
+	st.Replication.Log = "" // The Sentinels make every server follow the same primary.
+	if st.Ready {
 		st.Ready, err = s.setDownAfterOnce(ctx, n, replyToMap(sentinel[1]))
 	}
 	return st, err
@@ -77,14 +83,12 @@ func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) 
 	st := cluster.Status{Node: n.Name(), Leader: nodeNameForHost(n.Replicas(), leader.List[0].Text), Term: epoch}
 	switch l := role.List; {
 	case len(l) >= 2 && l[0].Text == "master":
-		st.Applied = uint64(max(0, l[1].N))
 		st.Role = cluster.RoleCandidate // The server claims to be the primary, but the Sentinel must confirm that.
 		if st.Leader == n.Name() {
 			st.Role = cluster.RoleLeader
 			st.Ready = true
 		}
 	case len(l) >= 5 && l[0].Text == "slave":
-		st.Applied = uint64(max(0, l[4].N))
 		st.Role = cluster.RoleFollower
 		st.Ready = l[3].Text == "connected" && nodeNameForHost(n.Replicas(), l[1].Text) == st.Leader
 	default:

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
 
@@ -22,6 +23,9 @@ type mysqlDriver struct {
 	manyLeaders     bool
 	level           string // the session's isolation level; "" for the server's default
 	loggedErr       error  // the network error behind the driver's "invalid connection"
+
+	logSettings   map[string]string // the variables that show how the server replicates; set by queryLog
+	logSettingsAt time.Time
 }
 
 type mysqlConn interface {
@@ -119,11 +123,25 @@ func (m *mysqlDriver) query(statement string) (all []map[string]string, err erro
 		}
 		row := map[string]string{}
 		for i, name := range rows.Columns() {
-			text, _ := values[i].([]byte)
-			row[name] = string(text)
+			switch value := values[i].(type) {
+			case []byte:
+				row[name] = string(value)
+			case int64, uint64:
+				row[name] = fmt.Sprint(value)
+			}
 		}
 		all = append(all, row)
 	}
+}
+
+// queryAnySyntax runs the first of several equivalent statements that the server's version knows.
+func (m *mysqlDriver) queryAnySyntax(statements ...string) (rows []map[string]string, err error) {
+	for _, statement := range statements {
+		if rows, err = m.query(statement); err == nil || m.classify(err) != classOther {
+			break
+		}
+	}
+	return rows, err
 }
 
 // quote returns a string literal for text that has the same meaning in every sql_mode.
@@ -193,12 +211,16 @@ func (m *mysqlDriver) showGlobal(what, names string) (map[string]string, error) 
 
 func isOn(value string) bool { return value != "" && value != "OFF" && value != "0" }
 
+func isGalera(variables map[string]string) bool {
+	return strings.Contains(variables["wsrep_provider"], "galera") && variables["wsrep_on"] != "OFF"
+}
+
 func (m *mysqlDriver) queryRole() (Role, error) {
 	variables, err := m.showGlobal("VARIABLES", "'read_only', 'wsrep_provider', 'wsrep_on'")
 	switch {
 	case err != nil || isOn(variables["read_only"]):
 		return Role{Text: "read_only is on"}, err
-	case strings.Contains(variables["wsrep_provider"], "galera") && variables["wsrep_on"] != "OFF":
+	case isGalera(variables):
 		return m.galeraRole()
 	case !m.manyLeaders:
 		if follows, err := m.isReplicating(); err != nil || follows {
@@ -226,10 +248,7 @@ func (m *mysqlDriver) galeraRole() (Role, error) {
 // isReplicating reports whether the server applies another server's binary log. It returns false if the user lacks the
 // permission to check.
 func (m *mysqlDriver) isReplicating() (bool, error) {
-	rows, err := m.query("SHOW REPLICA STATUS")
-	if err != nil && m.classify(err) == classOther { // Older servers know only the older syntax.
-		rows, err = m.query("SHOW SLAVE STATUS")
-	}
+	rows, err := m.queryAnySyntax("SHOW REPLICA STATUS", "SHOW SLAVE STATUS")
 	if err != nil && m.classify(err) == classNoResponse {
 		return false, err
 	}

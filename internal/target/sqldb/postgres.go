@@ -17,8 +17,9 @@ import (
 // A postgresDriver is a connection to PostgreSQL. It uses only the simple query protocol, which every connection pooler
 // supports.
 type postgresDriver struct {
-	conn    *pgconn.PgConn
-	warning error // a warning from the current statement that invalidates its acknowledgement
+	conn     *pgconn.PgConn
+	warning  error  // a warning from the current statement that invalidates its acknowledgement
+	systemID string // the system identifier, which a primary shares with its standbys; set by queryLog
 }
 
 // postgresDefaults overrides the PG* environment variables and the password file of the user who runs brownout.

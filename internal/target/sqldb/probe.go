@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -10,13 +11,13 @@ import (
 )
 
 const (
-	probeTimeout = 3 * time.Second // probeTimeout limits a role query if the caller's context has no deadline.
+	probeTimeout = 3 * time.Second // probeTimeout limits a query if the caller's context has no deadline.
 	// probeIdleTimeout is how long an idle connection stays open, so that no connection outlives its cluster.
 	probeIdleTimeout = 2 * time.Second
 )
 
-// A Probe queries nodes for their roles. It reuses its connections, because PostgreSQL starts a process for each
-// connection. It is safe for concurrent use.
+// A Probe queries nodes for their roles and positions. It reuses its connections, because PostgreSQL starts a process
+// for each connection. It is safe for concurrent use.
 type Probe struct {
 	Config
 
@@ -33,6 +34,31 @@ type idleSession struct {
 
 // Role returns the replication role of the node at addr.
 func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access, addr string) (role Role, err error) {
+	err = p.withSession(ctx, dial, a, addr, func(s *session) error {
+		role, err = s.queryRole()
+		return err
+	})
+	return role, err
+}
+
+// LogState returns the state of the replication log of the node at addr.
+func (p *Probe) LogState(
+	ctx context.Context, dial access.DialFunc, a *access.Access, addr string,
+) (state LogState, err error) {
+	sessionErr := p.withSession(ctx, dial, a, addr, func(s *session) error {
+		state, err = s.queryLog()
+		if s.classify(err) != classNoResponse { // The server refused the query, so the session is still usable.
+			return nil
+		}
+		return err
+	})
+	return state, cmp.Or(sessionErr, err)
+}
+
+// withSession calls query with an idle or a new session, and keeps the session if the query succeeds.
+func (p *Probe) withSession(
+	ctx context.Context, dial access.DialFunc, a *access.Access, addr string, query func(*session) error,
+) (err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(probeTimeout)
@@ -40,15 +66,17 @@ func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access
 	s := p.takeIdle(addr)
 	if s == nil {
 		if s, err = p.connect(ctx, dial, a, addr, deadline); err != nil {
-			return Role{}, err
+			return err
 		}
 	}
+
 	stop := s.applyDeadline(ctx, deadline)
-	role, err = s.queryRole()
+	err = query(s)
 	if !stop() || err != nil {
 		s.close()
-		return role, err
+		return err
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.idle == nil {
@@ -58,7 +86,7 @@ func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access
 		old.quit()
 	}
 	p.idle[addr] = idleSession{s, time.AfterFunc(probeIdleTimeout, s.quit)}
-	return role, nil
+	return nil
 }
 
 // takeIdle removes and returns the idle session for addr, or nil if there is no usable one.

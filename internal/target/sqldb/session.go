@@ -1,4 +1,4 @@
-// Package sqldb implements the clients and the role probe for PostgreSQL and MySQL. They use the drivers' connections
+// Package sqldb implements the clients and the probe for PostgreSQL and MySQL. They use the drivers' connections
 // directly, because the pool in database/sql resends statements.
 package sqldb
 
@@ -44,6 +44,7 @@ type driver interface {
 	// prepare sets up a client's session. If fresh is true, reads should see every earlier commit.
 	prepare(fresh bool) error
 	queryRole() (Role, error)
+	queryLog() (LogState, error)
 	// isDemoted reports whether the node has become read-only. A driver whose writes fail in that case need not check,
 	// and returns false.
 	isDemoted() (bool, error)

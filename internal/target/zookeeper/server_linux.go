@@ -230,6 +230,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	s, err := parseSrvr(text)
 	if errors.Is(err, errNotServing) {
 		st.Role = cluster.RoleCandidate
+		st.Replication.Problem = err.Error()
 		return st, nil
 	}
 	if err != nil {
@@ -237,6 +238,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	st.Term = s.zxid >> 32
 	st.Applied = s.zxid
+	st.Replication = cluster.Replication{Known: true, Unit: "transactions"}
 	if !t.roleMatchesTerm(n, s) {
 		st.Role = cluster.RoleCandidate
 		return st, nil
