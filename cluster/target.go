@@ -69,6 +69,10 @@ type Replication struct {
 	Log string
 	// Delay is how long the node is configured to wait before it applies an entry.
 	Delay time.Duration
+	// MaxPause is how long the node may make no progress although it works, such as between two attempts to reconnect.
+	MaxPause time.Duration
+	// ReadAt is when the position was read, if that was before this status.
+	ReadAt time.Time
 	// Exempt is set if the node is not meant to follow the log, such as an arbiter.
 	Exempt bool
 }

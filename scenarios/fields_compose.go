@@ -83,6 +83,7 @@ func serviceOverrideSpec(store func(ServiceOverride)) *spec {
 		{"leader", false, textSpec("the node that is always the primary of this service. By default, "+
 			"`target.leader` decides", "db", &o.Leader)},
 		{"ready", false, readinessProbeSpec(func() *plan.Question { return &o.Ready })},
+		{"position", false, positionSpec(func() *plan.Position { return &o.Position })},
 		{"metrics", false, metricsSpec("the Prometheus endpoint of this service. A service of replicas uses "+
 			"`target.metrics` by default", &o.Metrics)},
 		{"data", false, stringOrListSpec("the directories of this service's container that are stored on the "+
@@ -195,8 +196,8 @@ func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 	return errs
 }
 
-// validateCompose checks the readiness and leader probes of a compose target, and rejects disk faults that would not
-// reach a service's files.
+// validateCompose checks the probes of a compose target, and rejects disk faults that would not reach a
+// service's files.
 func (s *Scenario) validateCompose() (out []problem) {
 	t := &s.Target
 	if t.Compose == nil {
@@ -207,17 +208,19 @@ func (s *Scenario) validateCompose() (out []problem) {
 	}
 	out = mistakesToProblems("target.", program.CheckClientAPI(cmp.Or(t.Program, &plan.Program{})))
 	places := program.PlannedNodeInfos(t.toPlan())
-	check := func(path string, ready, leader plan.Question) {
-		probes := &plan.Program{Command: []string{"unused"}, Port: 1, Ready: ready, Leader: leader}
-		out = append(out, mistakesToProblems(path, program.Check(probes, 0, places))...)
+	check := func(path string, probes plan.Program) {
+		probes.Command = []string{"unused"}
+		probes.Port = 1
+		out = append(out, mistakesToProblems(path, program.Check(&probes, 0, places))...)
 	}
-	check("target.", t.Program.Ready, t.Program.Leader)
+	check("target.", plan.Program{Ready: t.Program.Ready, Leader: t.Program.Leader, Position: t.Program.Position})
 	for _, name := range slices.Sorted(maps.Keys(t.Compose.Services)) {
-		check("target.services."+name+".", t.Compose.Services[name].Ready, plan.Question{})
+		service := t.Compose.Services[name]
+		check("target.services."+name+".", plan.Program{Ready: service.Ready, Position: service.Position})
 	}
 	for _, g := range t.Groups {
 		if isComposeService(g) && g.Program.Leader.Node != t.Program.Leader.Node {
-			check(t.groupFieldPath(g, ""), plan.Question{}, g.Program.Leader)
+			check(t.groupFieldPath(g, ""), plan.Program{Leader: g.Program.Leader})
 		}
 	}
 	for i, f := range s.Timeline.Faults {

@@ -44,6 +44,7 @@ func programFields(t *Target) []field {
 		{"ready", false, readinessProbeSpec(func() *plan.Question { return &p().Ready })},
 		{"leader", false, leaderProbeSpec(func() *plan.Question { return &p().Leader })},
 		{"leaders", false, leaderCountSpec(p)},
+		{"position", false, positionSpec(func() *plan.Position { return &p().Position })},
 		{"guarantees", false, guaranteesSpec(p)},
 		{"show", false, stringListSpec("with `kind: exec`, further files and directories of the host that each "+
 			"node can see. They are mounted read-only", "./certificates",
@@ -158,8 +159,8 @@ func leaderProbeSpec(probe func() *plan.Question) *spec {
 	return sp
 }
 
-// probeSpec returns a spec with the fields that readiness probes and leader probes have in common. The decoded probe
-// replaces an inherited probe as a whole.
+// probeSpec returns a spec with the fields that all probes have in common. The decoded probe replaces an inherited
+// probe as a whole.
 func probeSpec(doc string, probe func() *plan.Question) *spec {
 	var q plan.Question
 	command := func() *[]string { return &probe().Command }

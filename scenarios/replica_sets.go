@@ -62,6 +62,10 @@ func (t *Target) validateReplicaSets() (out []problem) {
 		if p == nil || !g.Serves {
 			continue
 		}
+		if p.Position.Metric != "" && !p.Position.Asked() {
+			reject("position", `add http: ":9100/metrics" to position, or set target.metrics`,
+				"position names a metric, but no endpoint")
+		}
 		fixed := planned.FixedLeaders(g, nodes).Replicas()
 		if primaries[set] == nil {
 			primaries[set] = fixed.Names()

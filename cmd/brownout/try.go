@@ -70,7 +70,7 @@ func printStep(w io.Writer, s livecluster.Step, width int) {
 	if result != "" && len(lines) > 0 {
 		result = "→ " + result
 	}
-	head := fmt.Sprintf("%6.2fs  %-8s %-8s", s.At.Seconds(), cmp.Or(s.Node, "-"), s.Kind)
+	head := fmt.Sprintf("%6.2fs  %-8s %-8s ", s.At.Seconds(), cmp.Or(s.Node, "-"), s.Kind)
 	if result != "" {
 		lines = append(lines, strings.Split(wrapRows(result, max(width-len(head), 0)), "\n")...)
 	}

@@ -13,17 +13,18 @@ import (
 
 // Values of [Step.Kind].
 const (
-	StepInit    = "init"
-	StepCommand = "command"
-	StepSetup   = "setup"
-	StepNode    = "node" // a node started, exited or became ready
-	StepReady   = "ready"
-	StepLeader  = "leader"
-	StepClient  = "client" // a client connected to the store, or a client program started
-	StepWrite   = "write"
-	StepRead    = "read"
-	StepRequest = "request" // a request of an HTTP workload
-	StepLoad    = "load"    // the scenario's external load tool (workload.command) was run
+	StepInit     = "init"
+	StepCommand  = "command"
+	StepSetup    = "setup"
+	StepNode     = "node" // a node started, exited or became ready
+	StepReady    = "ready"
+	StepLeader   = "leader"
+	StepPosition = "position" // a replica's position in the replicated log
+	StepClient   = "client"   // a client connected to the store, or a client program started
+	StepWrite    = "write"
+	StepRead     = "read"
+	StepRequest  = "request" // a request of an HTTP workload
+	StepLoad     = "load"    // the scenario's external load tool (workload.command) was run
 )
 
 // A Step is one action or observation of "brownout try", which starts a scenario's cluster to test its configuration.
@@ -47,6 +48,8 @@ type TryResult struct {
 	Remedy string            `json:"remedy,omitempty"`
 	Logs   map[string]string `json:"logs,omitempty"` // the end of each node's log; set only after a failure
 }
+
+var errNoPosition = errors.New("the position probe works on no node")
 
 // suggestRemedy returns advice on what the user should check after a failure with err, given the steps that preceded
 // it.
@@ -82,6 +85,8 @@ func suggestRemedy(err error, steps []Step) string {
 	case notReady:
 		return "the program has to listen on {ip} or 0.0.0.0 at target.port, and pass target.ready. " +
 			"If it starts slowly, raise target.start_timeout"
+	case errors.Is(err, errNoPosition):
+		return "correct target.position: its answer has to be a number, such as the index of the last applied entry"
 	case failed(StepLoad, ""):
 		return "correct workload.command. To run it by hand: brownout up FILE, then brownout enter client"
 	case failed(StepRequest, ""):

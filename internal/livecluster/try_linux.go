@@ -75,10 +75,14 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
 		stopPolling()
 		t.showStatuses(ctx, c)
+		sendLoad := t.sendOperations
 		if !o.Plan.Load.Source().Adjustable {
-			return t.runLoadTool(ctx, c)
+			sendLoad = t.runLoadTool
 		}
-		return t.sendOperations(ctx, c)
+		if err := sendLoad(ctx, c); err != nil {
+			return err
+		}
+		return t.showPositions(ctx, c)
 	})
 	stopPolling()
 	if err == nil {

@@ -154,6 +154,7 @@ func (t Target) Of(g Group) Target {
 		maps.Copy(resolved.Config, t.Config)
 	}
 	maps.Copy(resolved.Config, g.Config)
+	resolved.Program = resolved.Program.withPositionEndpoint(t.ScrapeOf(g))
 	if !g.Serves {
 		resolved.Nodes = g.Count
 	}
@@ -201,6 +202,8 @@ type Program struct {
 	Ready   Question          `json:"ready,omitzero"`  // readiness probe; default: Port accepts connections
 	// query that finds the leader; the default is the client protocol's own query
 	Leader Question `json:"leader,omitzero"`
+	// query for a replica's position; the default is the client protocol's own query
+	Position Position `json:"position,omitzero"`
 	// extra host files and directories to mount in the node's sandbox
 	Show  []string `json:"show,omitempty"`
 	Image string   `json:"image,omitempty"` // root directory of an unpacked container image

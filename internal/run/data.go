@@ -15,6 +15,7 @@ var eventDataTypes = map[EventType]reflect.Type{
 	DiskSpaceLow: reflect.TypeFor[SpaceData](),
 	PolicyDenied: reflect.TypeFor[DenialData](),
 	LoadStarted:  reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
+	CatchUpEnded: reflect.TypeFor[CatchUpData](),
 	TrialStarted: reflect.TypeFor[TrialData](),
 
 	ViolationFound: reflect.TypeFor[ViolationData](), FaultMeasured: reflect.TypeFor[MeasureData](),

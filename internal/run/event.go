@@ -56,6 +56,8 @@ const (
 	// ReplicaState records the state of Node as a [ReplicaData] in Data. If the state is unknown, Text gives the
 	// reason.
 	ReplicaState EventType = "replica.state"
+	// CatchUpEnded records the end of the wait for the replicas after the load. Data is a [CatchUpData].
+	CatchUpEnded EventType = "catch_up.ended"
 	// TrialStarted records that a search begins its next trial, which is a generated fault plan or a crash point. Data
 	// is a [TrialData].
 	TrialStarted  EventType = "trial.started"

@@ -174,6 +174,7 @@ const (
 	ReplicationPosition       = "position"
 	ReplicationLag            = "lag"
 	ReplicationLeaderPosition = "leader_position"
+	ReplicationUnobserved     = "unobserved_ns"
 )
 
 // Names of the metrics that describe a scrape.

@@ -248,7 +248,7 @@ var commonMetrics = []Metric{
 	{
 		ReplicationSource, ReplicationPosition, Count, Gauge, FromTarget,
 		"how far the node has got in the replicated log, as the number of applied entries in all shards. For " +
-			"Redis, it is in bytes. It is missing while the node does not respond",
+			"Redis and PostgreSQL, it is in bytes. It is missing while it is unknown",
 	},
 	{
 		ReplicationSource, ReplicationLeaderPosition, Count, Gauge, FromTarget,
@@ -258,6 +258,10 @@ var commonMetrics = []Metric{
 		ReplicationSource, ReplicationLag, Count, Gauge, FromTarget,
 		"how far the node is behind the leader. It is `leader_position` minus the node's last known " +
 			"`position`, and never below 0",
+	},
+	{
+		ReplicationSource, ReplicationUnobserved, Nanoseconds, Gauge, FromTarget,
+		"for how long before this sample the node's position was not read, because its probe is slow or failed",
 	},
 
 	{PrometheusSource, ScrapeUp, Count, Gauge, FromTarget, "1 if brownout could read the Prometheus endpoint, " +

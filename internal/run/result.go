@@ -42,6 +42,7 @@ type Result struct {
 	// Checks holds the results of check commands, and of the checks of workloads other than key-value.
 	Checks        []Check       `json:"checks,omitempty"`
 	Replicas      Replicas      `json:"replicas"`
+	Replication   *Replication  `json:"replication,omitempty"` // nil with one replica, and in older results
 	Progress      Progress      `json:"progress"`
 	Partitions    []Partition   `json:"partitions,omitempty"` // the progress of a connected majority in each partition
 	Recovery      *Recovery     `json:"recovery,omitempty"`   // nil without a disturbance and a recovery phase

@@ -1,12 +1,14 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/replication"
 	"brownout/internal/run"
 )
 
@@ -35,18 +37,25 @@ func (s *session) checkRecovery(ctx context.Context, needsStreak bool) error {
 		s.awaitServing(ctx)
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, s.Trials.Recover+recoveryGracePeriod)
+
+	timeout := s.Trials.Recover + recoveryGracePeriod + s.positions.MaxExtraTime()
+	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.load.Health(waiting, began, began)
-	first := s.cluster.Statuses(waiting)
 	s.awaitServingSince(waiting, began)
-	last := first
+
+	// The store has served requests by now, so the replicas must apply writes from after the heal.
+	catchUp := s.positions.StartCatchUp(time.Now(), timeout)
+	var replicas []replication.Result
 	keyed := s.Plan.Load.Source().Keyed
 	recovered := s.pollUntil(waiting, nodePollInterval, func() bool {
-		if now := s.cluster.Statuses(waiting); waiting.Err() == nil {
-			last = now
+		statuses := s.cluster.Statuses(waiting)
+		if waiting.Err() != nil {
+			return false
 		}
-		if !madeProgress(first, last, keyed) {
+		replicas = catchUp.Update(statuses, time.Now())
+		anyUnready := slices.ContainsFunc(statuses, func(st cluster.Status) bool { return !st.Ready })
+		if anyUnready || slices.ContainsFunc(replicas, isPending) {
 			return false
 		}
 		if needsStreak {
@@ -54,6 +63,7 @@ func (s *session) checkRecovery(ctx context.Context, needsStreak bool) error {
 		}
 		return !keyed || s.load.Health(waiting, began, s.clock.Now()).Served
 	})
+
 	switch {
 	case ctx.Err() != nil:
 	case s.replicasDifferUnderLoad(ctx):
@@ -61,7 +71,7 @@ func (s *session) checkRecovery(ctx context.Context, needsStreak bool) error {
 	case !recovered:
 		s.events.Emit(run.Event{
 			T: int64(began), Type: run.NodesNotRecovered,
-			Text: "applied: " + formatAppliedIndexes(last),
+			Text: cmp.Or(describePending(replicas), "a node is not ready, or requests still fail"),
 		})
 		return errNotRecovered
 	}
@@ -99,19 +109,4 @@ func (s *session) pollUntil(ctx context.Context, interval time.Duration, cond fu
 		}
 	}
 	return false
-}
-
-// madeProgress compares two snapshots of the nodes' statuses. It reports whether every node is ready now, and has
-// reached the highest applied index that its replica set had before. If writes is set, every node must have gone beyond
-// that index. If the target reports no index, being ready is enough.
-func madeProgress(before, now []cluster.Status, writes bool) bool {
-	highest := map[string]uint64{} // highest applied index, by replica set
-	for _, st := range before {
-		highest[st.Set] = max(highest[st.Set], st.Applied)
-	}
-	writes = writes && len(highest) == 1 // with several replica sets, the load may not reach every set
-	return !slices.ContainsFunc(now, func(st cluster.Status) bool {
-		behind := st.Applied < highest[st.Set] || (writes && st.Applied > 0 && st.Applied == highest[st.Set])
-		return !st.Ready || (behind && !st.Absent)
-	})
 }

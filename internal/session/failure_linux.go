@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -156,54 +155,4 @@ func (f *storeFailure) addLeaderDisagreement(g cluster.ReplicaGroup) {
 			f.addNode(s.Node, run.ClaimsLeadership)
 		}
 	}
-}
-
-// A catchUpTracker records when the applied index of each replica last changed.
-type catchUpTracker map[replicaID]appliedIndexChange
-
-type replicaID struct {
-	node  string
-	shard int
-}
-
-// An appliedIndexChange holds a replica's applied log index, and the last time at which that index advanced or equalled
-// the leader's.
-type appliedIndexChange struct {
-	appliedIndex uint64
-	changedAt    time.Time
-}
-
-// laggingReplicas returns a failure that lists the replicas whose applied index differs from their leader's, or from
-// the highest index if there is no leader. stuckFor is the longest time for which one of them has not advanced. Call it
-// only if some replica differs or does not respond.
-func (c catchUpTracker) laggingReplicas(st []cluster.Status, now time.Time) (f *storeFailure, stuckFor time.Duration) {
-	f = &storeFailure{run.FailureData{Stage: run.StageCatchUp}}
-	for _, g := range cluster.ReplicaGroups(st) {
-		all := g.Copies()
-		if len(all) == 0 {
-			continue
-		}
-		ahead := slices.MaxFunc(all, func(a, b cluster.Status) int { return cmp.Compare(a.Applied, b.Applied) })
-		if i := slices.IndexFunc(all, func(s cluster.Status) bool { return s.Role == cluster.RoleLeader }); i >= 0 {
-			ahead = all[i]
-		}
-		for _, s := range all {
-			id := replicaID{s.Node, g.Shard}
-			same := s.Err == nil && s.Applied == ahead.Applied
-			if was, seen := c[id]; !seen || same || (s.Err == nil && s.Applied != was.appliedIndex) {
-				c[id] = appliedIndexChange{s.Applied, now}
-			}
-			switch {
-			case same:
-				continue
-			case s.Err != nil:
-				f.addNode(s.Node, "is not ready: "+formatErrorLine(s.Err))
-			default:
-				f.addNode(s.Node, fmt.Sprintf("has not caught up%s: applied index %d, %s has %d",
-					g.In(), s.Applied, ahead.Node, ahead.Applied))
-			}
-			stuckFor = max(stuckFor, now.Sub(c[id].changedAt))
-		}
-	}
-	return f, stuckFor
 }

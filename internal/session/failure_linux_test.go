@@ -53,23 +53,6 @@ func TestFailureExplainsWhyNodeIsNotReady(t *testing.T) {
 	}
 }
 
-func TestReplicaThatIsCatchingUpIsNotReportedAsStuck(t *testing.T) {
-	c, zero := catchUpTracker{}, time.Now()
-	for i, tt := range []struct {
-		leader, follower uint64
-		stuck            time.Duration
-	}{{90, 10, 0}, {91, 10, time.Second}, {92, 20, 0}, {93, 20, time.Second}, {94, 20, 2 * time.Second}, {94, 99, 0}} {
-		st := []cluster.Status{
-			{Node: "n1", Role: cluster.RoleLeader, Applied: tt.leader},
-			{Node: "n2", Applied: tt.follower},
-		}
-		f, stuck := c.laggingReplicas(st, zero.Add(time.Duration(i)*time.Second))
-		if stuck != tt.stuck || len(f.Nodes) != 1 || f.Nodes[0].Node != "n2" {
-			t.Errorf("after %d s: stuck for %v, want %v; %+v", i, stuck, tt.stuck, f.Nodes)
-		}
-	}
-}
-
 func TestRecoveryTimeoutGrowsForSlowFailoversAndLongOutages(t *testing.T) {
 	etcd := plan.Target{Kind: "etcd", StartTimeout: time.Hour}
 	for want, p := range map[time.Duration]plan.Plan{

@@ -20,6 +20,7 @@ import (
 	"brownout/internal/observe"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/internal/replication"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
 	"brownout/internal/sys/symbols"
@@ -76,8 +77,8 @@ type Options struct {
 	Statements bool
 
 	// Lean turns off most telemetry, for a run that measures no latency and needs no diagnosis. It implies NoStacks,
-	// and only the host is monitored. Faults are still verified, and the run still records whether the host starved the
-	// store.
+	// and only the host and the replicas' lag are monitored. Faults are still verified, and the run still records
+	// whether the host starved the store.
 	Lean bool
 
 	// FileOps makes the run write [run.FileOpsFile], which lists the kinds of file operation that the nodes perform.
@@ -207,6 +208,7 @@ type session struct {
 
 	auditSpec   workload.AuditSpec
 	healTracker *healTracker
+	positions   replication.Tracker
 	// trials runs the groups of faults in [Options.Trials]. It is nil without that option.
 	trials    *trialRunner
 	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]

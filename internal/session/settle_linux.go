@@ -21,8 +21,6 @@ import (
 const (
 	minRecoveryTimeout = 15 * time.Second // lower bound of [recoveryTimeout]
 	maxCountedOutage   = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
-	// While replicas are still catching up, they get this many times the recovery timeout.
-	catchUpTimeoutFactor = 4
 	// minCountedStartTime applies only to runs with [Options.Lean]. If a node has already spent at least this long
 	// starting up during the load, that time is subtracted from the recovery timeout.
 	minCountedStartTime = 12 * time.Second
@@ -212,7 +210,6 @@ func (s *session) leadershipContestedSince(st []cluster.Status) int64 {
 // awaitReplicasCaughtUp waits until every node is ready and has applied as much of the log as the others, so that the
 // final reads see the store's final state. It returns a failure if the nodes do not get there in time.
 func (s *session) awaitReplicasCaughtUp(ctx context.Context) *storeFailure {
-	wait := s.servingTimeout()
 	began := time.Now()
 	waited := s.startTimeUnderLoad()
 	if err := s.waitReady(ctx, recoveryTimeout(s.Plan)); err != nil && !isStoreError(err) {
@@ -232,55 +229,7 @@ func (s *session) awaitReplicasCaughtUp(ctx context.Context) *storeFailure {
 			return f
 		}
 	}
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	waiting := cluster.StartWait(s.events.Emit, "the replicas to catch up")
-	defer waiting.End()
-	progress := catchUpTracker{}
-	for ; ctx.Err() == nil; <-tick.C {
-		st := s.cluster.Statuses(ctx)
-		if haveSameAppliedIndex(st) {
-			return nil
-		}
-		f, stuckFor := progress.laggingReplicas(st, time.Now())
-		waiting.For("the replicas to catch up; applied: " + formatAppliedIndexes(st))
-		f.StillCatchingUp = stuckFor < wait
-		if !f.StillCatchingUp || time.Since(began) > catchUpTimeoutFactor*wait {
-			return f
-		}
-	}
-	return nil
-}
-
-// haveSameAppliedIndex reports whether all replicas responded, and those of each group have the same applied index.
-func haveSameAppliedIndex(st []cluster.Status) bool {
-	for _, g := range cluster.ReplicaGroups(st) {
-		all := g.Copies()
-		for _, s := range all {
-			if s.Err != nil || s.Applied != all[0].Applied {
-				return false
-			}
-		}
-	}
-	return true
-}
-
-func formatAppliedIndexes(st []cluster.Status) string {
-	var words []string
-	shards := cluster.Shards(st)
-	for shard := range shards {
-		for _, s := range cluster.Shard(st, shard) {
-			word := fmt.Sprintf("%s %d", s.Node, s.Applied)
-			if s.Err != nil {
-				word = s.Node + " does not answer"
-			}
-			if shards > 1 {
-				word += fmt.Sprintf(" of shard %d", shard)
-			}
-			words = append(words, word)
-		}
-	}
-	return strings.Join(words, ", ")
+	return s.awaitCatchUp(ctx)
 }
 
 // formatLeaders describes the leaders of each replica set, shard by shard.

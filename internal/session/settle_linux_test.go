@@ -1,19 +1,9 @@
 package session
 
 import (
-	"errors"
 	"testing"
 	"time"
-
-	"brownout/cluster"
 )
-
-func TestUnresponsiveNodeHasNoAppliedIndex(t *testing.T) {
-	st := []cluster.Status{{Node: "n1", Applied: 7}, {Node: "n2", Err: errors.New("silence")}}
-	if got, want := formatAppliedIndexes(st), "n1 7, n2 does not answer"; got != want || haveSameAppliedIndex(st) {
-		t.Errorf("%q, agreed %v; want %q", got, haveSameAppliedIndex(st), want)
-	}
-}
 
 func TestNodeStartupTimeCountsTowardRecoveryTimeout(t *testing.T) {
 	for _, tt := range []struct {

@@ -120,11 +120,12 @@ func (s *session) sampleTelemetry(ctx context.Context) (err error) {
 		emit = func(sm run.Sample) error { defer follow(sm); return log.Write(sm) }
 	}
 	sampler := telemetry.Sampler{Clock: s.clock}
+	lags := testbed.ReplicationSources(s.cluster, &s.positions)
 	if s.Lean {
 		sampler.Interval = time.Second
-		return sampler.Run(ctx, []telemetry.Source{host.Source()}, emit)
+		return sampler.Run(ctx, append(lags, host.Source()), emit)
 	}
-	extra, scrapers := append(testbed.ReplicationSources(s.cluster), overhead.telemetrySource()), s.newScrapers()
+	extra, scrapers := append(lags, overhead.telemetrySource()), s.newScrapers()
 	defer s.closeScrapers(scrapers)
 	for _, c := range scrapers {
 		extra = append(extra, c.telemetrySource())

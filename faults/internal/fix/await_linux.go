@@ -80,14 +80,22 @@ func waitCaughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 		}
 		for shard := range cluster.Shards(others) {
 			for _, o := range cluster.Shard(others, shard) {
-				if own := st.Shard(shard); n.Serves() && o.Role == cluster.RoleLeader && own.Applied < o.Applied &&
-					own.Role != cluster.RoleLeader && !own.Absent {
+				if own := st.Shard(shard); n.Serves() && isBehindLeader(own, o) {
 					return fmt.Errorf("applied index %d, %s had %d", own.Applied, o.Node, o.Applied)
 				}
 			}
 		}
 		return nil
 	})
+}
+
+// isBehindLeader reports whether other is a leader, and a replica is known to have less of its log. A delayed replica
+// is behind on purpose.
+func isBehindLeader(replica, other cluster.Status) bool {
+	position, isKnown := replica.Position()
+	follows := other.Role == cluster.RoleLeader && replica.Role != cluster.RoleLeader
+	isComparable := isKnown && replica.Replication.Log == other.Replication.Log && replica.Replication.Delay == 0
+	return follows && isComparable && position < other.Applied
 }
 
 // alreadyVerified returns a [fault.VerifyFunc] that always reports success, for an action that was already verified

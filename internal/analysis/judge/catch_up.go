@@ -1,108 +1,145 @@
 package judge
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
 
-// A catchUpTracker measures how long one node takes to catch up with the leader after a fault is healed. The node has
-// caught up when it has applied everything that the leader had at the previous sample. The previous sample is used
-// because, under load, the node's lag may never be 0 at any instant.
+// A catchUp is one replica's way back to its leader after one heal.
+type catchUp struct {
+	healedAt, nextFaultAt int64
+
+	// last is the sample since which the replica has been level, or else its latest sample.
+	last       lagSample
+	hasSample  bool // last is set
+	isFinished bool
+}
+
+// A catchUpTracker measures how long one replica takes to catch up after each heal.
 type catchUpTracker struct {
-	pendingHeals             []int64 // sorted times of the heals after which the node has not caught up yet
-	leaderPos, prevLeaderPos float64 // the leader's log position in the latest and the previous sample
-	sampledAt                int64   // time of the leader's latest sample
-	// maxCatchUpTime is the longest time, in ns, that the node took to catch up, and numCatchUps is how often it caught
-	// up.
-	maxCatchUpTime, numCatchUps int64
+	catchUps []catchUp
+	previous lagSample
+}
+
+// add records a sample. While the leader is idle, even a disconnected replica is level. A catch-up therefore finishes
+// only when the replica is level and advances, or when the next fault begins.
+func (t *catchUpTracker) add(sample lagSample) {
+	hasAdvanced := sample.position > t.previous.position
+	t.previous = sample
+
+	for i := range t.catchUps {
+		c := &t.catchUps[i]
+		c.isFinished = c.isFinished || (c.last.isLevel && sample.at >= c.nextFaultAt)
+		if c.isFinished || sample.at < c.healedAt {
+			continue
+		}
+		if !c.last.isLevel || !sample.isLevel {
+			c.last = sample
+		}
+		c.hasSample = sample.isLevel || sample.at > c.healedAt
+		c.isFinished = sample.isLevel && hasAdvanced
+	}
 }
 
 // measureCatchUp returns the longest time that any of the nodes selected by s took to catch up with the leader after a
-// fault was healed. By default, it selects the nodes of the faults. After a fault on links it selects all nodes,
-// because any replica may have fallen behind.
+// fault was healed. By default it selects all replicas, because a fault on one node can leave any other behind.
 func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric.SeriesValue {
-	selectsAll := false
-	if s.Nodes == "" {
-		var faulted []string
-		for _, f := range faults {
-			site := f.Site()
-			faulted = append(faulted, site.Nodes...)
-			selectsAll = selectsAll || len(site.Links) > 0
-		}
-		s.Nodes = strings.Join(faulted, ",")
-	}
-	required := selector.Parse(s.Nodes)
-	selected := required
-	if selectsAll {
-		selected = selector.Parse("")
-	}
-
-	nodes := map[string]*catchUpTracker{}
-	err := run.ReadSeries(rec.fsys, func(series run.Series) run.Sink {
-		if series.Source != run.ReplicationSource {
-			return nil
-		}
-		if nodes[series.Node] == nil {
-			c := &catchUpTracker{leaderPos: math.NaN(), pendingHeals: healTimesOf(series.Node, faults)}
-			c.pendingHeals = slices.DeleteFunc(c.pendingHeals,
-				func(t int64) bool { return !rec.selectsNode(selected, series, t) })
-			nodes[series.Node] = c
-		}
-		// Within a telemetry sample, the leader's position comes before the node's position.
-		switch c := nodes[series.Node]; series.Name {
-		case run.ReplicationLeaderPosition:
-			return func(t int64, v float64) {
-				c.prevLeaderPos = c.leaderPos
-				c.leaderPos = v
-				c.sampledAt = t
-			}
-		case run.ReplicationPosition:
-			return func(t int64, v float64) {
-				caught := t == c.sampledAt && (v >= c.prevLeaderPos || v >= c.leaderPos)
-				for ; caught && len(c.pendingHeals) > 0 && c.pendingHeals[0] <= t; c.pendingHeals = c.pendingHeals[1:] {
-					c.maxCatchUpTime = max(c.maxCatchUpTime, rec.undisturbedTime(c.pendingHeals[0], t))
-					c.numCatchUps++
-				}
+	selected := selector.Parse(s.Nodes)
+	trackers := map[string]*catchUpTracker{}
+	err := rec.readLag(func(series run.Series) func(lagSample) {
+		tracker := &catchUpTracker{}
+		for _, heal := range healTimesOf(series.Node, faults) {
+			if rec.selectsNode(selected, series, heal) {
+				tracker.catchUps = append(tracker.catchUps, catchUp{healedAt: heal, nextFaultAt: rec.nextFaultAfter(heal)})
 			}
 		}
-		return nil
+		trackers[series.Node] = tracker
+		return tracker.add
 	})
 	if err != nil {
 		return metric.SeriesValue{Problem: oneLine(err.Error())}
 	}
-	for _, w := range required.Words {
-		if w.Kind == selector.Node && nodes[w.Name] == nil {
-			return metric.SeriesValue{Problem: "telemetry has no replication position of " + w.Name}
+
+	required := rec.nodesThatMustCatchUp(s, faults)
+	for _, node := range required {
+		if trackers[node] == nil {
+			return metric.SeriesValue{Problem: "telemetry has no replication position of " + node}
 		}
 	}
-	out := metric.SeriesValue{Problem: "telemetry has no replication position of these nodes after a heal"}
-	for _, node := range slices.Sorted(maps.Keys(nodes)) {
-		c := nodes[node]
-		high := float64(c.maxCatchUpTime)
-		if len(c.pendingHeals) > 0 {
-			if c.sampledAt <= c.pendingHeals[0] {
-				return metric.SeriesValue{Problem: "telemetry has no position of the leader after the heal"}
+
+	slowest := metric.SeriesValue{Problem: "telemetry has no replication position of these nodes after a heal"}
+	for _, node := range slices.Sorted(maps.Keys(trackers)) {
+		isBystander := s.Nodes == "" && !slices.Contains(required, node)
+		for _, c := range trackers[node].catchUps {
+			if isBystander && (!c.hasSample || rec.hadOtherTrouble(node, faults, c)) {
+				continue
 			}
-			c.maxCatchUpTime = max(c.maxCatchUpTime, rec.undisturbedTime(c.pendingHeals[0], c.sampledAt))
-			high = math.Inf(1)
-		} else if c.numCatchUps == 0 {
-			continue
+			if !c.hasSample {
+				return metric.SeriesValue{Problem: "telemetry has no position of " + node + " and its leader after the heal"}
+			}
+			slowest = slowerCatchUp(slowest, rec.timeOfCatchUp(node, c))
 		}
-		if v := float64(c.maxCatchUpTime); out.Of == "" || high > out.High || (high == out.High && v > out.Value) {
-			out.Value = v
-			out.Of = node
-		}
-		out.Low = max(out.Low, float64(c.maxCatchUpTime))
-		out.High = max(out.High, high)
-		out.Problem = ""
 	}
-	return out
+	return slowest
+}
+
+// nodesThatMustCatchUp returns the nodes without whose positions a catch-up time is unknown: those that s names, or by
+// default the replicas that the faults touched.
+func (rec *record) nodesThatMustCatchUp(s metric.Series, faults []metric.Fault) (nodes []string) {
+	if s.Nodes != "" {
+		for _, word := range selector.Parse(s.Nodes).Words {
+			if word.Kind == selector.Node {
+				nodes = append(nodes, word.Name)
+			}
+		}
+		return nodes
+	}
+
+	for _, node := range rec.nodes.Replicas().Names() {
+		isTouched := slices.ContainsFunc(faults, func(f metric.Fault) bool { return f.Site().Touches(node) })
+		if isTouched && rec.catchUpOf(node).Outcome != run.ReplicaExempt {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// hadOtherTrouble reports whether a fault or an action other than those in faults touched a node before the end of its
+// catch-up. The node's lag may then have that cause.
+func (rec *record) hadOtherTrouble(node string, faults []metric.Fault, c catchUp) bool {
+	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
+		isTrouble := e.Type == run.FaultFired || e.Type == run.ActionStarted || e.Type == run.MemberChanged
+		if !isTrouble || e.T > c.last.at {
+			return false
+		}
+		isMeasured := slices.ContainsFunc(faults, func(f metric.Fault) bool { return f.ID == e.Fault })
+		return !isMeasured && (e.Node == node || e.Site().Touches(node))
+	})
+}
+
+// timeOfCatchUp returns the length of a catch-up. It is only as exact as the interval between two readings.
+func (rec *record) timeOfCatchUp(node string, c catchUp) metric.SeriesValue {
+	took := float64(rec.undisturbedTime(c.healedAt, c.last.at))
+	if !c.last.isLevel {
+		return metric.SeriesValue{Of: node, Value: took, Low: took, High: math.Inf(1)}
+	}
+	return metric.SeriesValue{Of: node, Value: took, Low: max(took-float64(c.last.unobserved), 0), High: took}
+}
+
+// slowerCatchUp returns the longer of two times, with the bounds of their maximum. a may have no value.
+func slowerCatchUp(a, b metric.SeriesValue) metric.SeriesValue {
+	slower := a
+	if a.Of == "" || cmp.Or(cmp.Compare(b.High, a.High), cmp.Compare(b.Value, a.Value)) > 0 {
+		slower = b
+	}
+	slower.Low = max(a.Low, b.Low)
+	return slower
 }
 
 // undisturbedTime returns the time between from and to, minus the time that rec.correction attributes to disturbances.

@@ -1,10 +1,13 @@
 package judge
 
 import (
+	"fmt"
 	"math"
+	"strings"
 	"testing"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -43,12 +46,12 @@ func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
 		{
 			"a node without a fault is behind",
 			[]run.Sample{n1(3*s, 10, 10), positionSample("n2", 3*s, 10, 5)},
-			caughtUpResult("n1", s),
+			stillBehindResult("n2", s),
 		},
 		{
 			"no sample after the heal",
 			[]run.Sample{n1(2*s, 10, 5)},
-			metric.SeriesValue{Problem: "telemetry has no position of the leader after the heal"},
+			metric.SeriesValue{Problem: "telemetry has no position of n1 and its leader after the heal"},
 		},
 		{
 			"only another source",
@@ -56,7 +59,7 @@ func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
 			metric.SeriesValue{Problem: "telemetry has no replication position of n1"},
 		},
 	} {
-		rec := &record{fsys: telemetryOf(t, tt.samples...)}
+		rec := &record{nodes: replicasNamed("n1"), fsys: telemetryOf(t, tt.samples...)}
 		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), tt.want)
 	}
 }
@@ -85,13 +88,13 @@ func TestCatchUpTimeIsThatOfSlowestSelectedNode(t *testing.T) {
 			metric.SeriesValue{Problem: "telemetry has no replication position of these nodes after a heal"},
 		},
 	} {
-		rec := &record{fsys: telemetryOf(t, tt.samples...)}
+		rec := &record{nodes: replicasNamed("n1"), fsys: telemetryOf(t, tt.samples...)}
 		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{Nodes: tt.nodes}, faultOnN1HealedAt2s), tt.want)
 	}
 }
 
 func TestStallTimeIsSubtractedFromReplicaCatchUpTime(t *testing.T) {
-	rec := &record{fsys: telemetryOf(t, positionSample("n1", 5*s, 10, 10))}
+	rec := &record{nodes: replicasNamed("n1"), fsys: telemetryOf(t, positionSample("n1", 5*s, 10, 10))}
 	rec.correction = withoutStall(3*s, 4*s)
 	assertEqual(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", 2*s))
 }
@@ -109,7 +112,7 @@ func TestNodeCatchUpIsTimedFromTheEndOfItsOwnFaultsIfAny(t *testing.T) {
 }
 
 func TestCatchUpAfterAFaultOnLinksIsThatOfTheSlowestReplica(t *testing.T) {
-	rec := &record{fsys: telemetryOf(t, positionSample("n1", 3*s, 10, 10), positionSample("n2", 4*s, 10, 10))}
+	rec := &record{nodes: replicasNamed("n1"), fsys: telemetryOf(t, positionSample("n1", 3*s, 10, 10), positionSample("n2", 4*s, 10, 10))}
 	partition := run.Fault{Nodes: []string{"n1>n2", "n2>n1", "n2>client"}, Start: s, End: 2 * s}
 	got := rec.measureCatchUp(metric.Series{}, []metric.Fault{{Fault: partition}})
 	assertEqual(t, "reading", got, caughtUpResult("n2", 2*s))
@@ -142,7 +145,84 @@ func TestCatchUpAfterAKillAndAPartitionCoversBoth(t *testing.T) {
 			metric.SeriesValue{Problem: "telemetry has no replication position of n1"},
 		},
 	} {
-		rec := &record{fsys: telemetryOf(t, tt.samples...)}
+		rec := &record{nodes: replicasNamed("n1"), fsys: telemetryOf(t, tt.samples...)}
+		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{}, faults), tt.want)
+	}
+}
+
+func replicasNamed(names ...string) (nodes plan.Layout) {
+	for _, name := range names {
+		nodes = append(nodes, plan.Node{Name: name, Serves: true})
+	}
+	return nodes
+}
+
+// positionsEachSecond returns a node's samples from 1 s on. A word is the leader's position, a slash and the node's.
+func positionsEachSecond(node, words string) (samples []run.Sample) {
+	for i, word := range strings.Fields(words) {
+		var leader, position float64
+		_, _ = fmt.Sscanf(word, "%g/%g", &leader, &position)
+		sample := positionSample(node, int64(i+1)*s, leader, position)
+		sample.Values[run.ReplicationLag] = leader - position
+		samples = append(samples, sample)
+	}
+	return samples
+}
+
+func TestReplicaHasCaughtUpWhenItFollowsAsBeforeTheFault(t *testing.T) {
+	faults := []metric.Fault{{Fault: run.Fault{ID: "f1", Nodes: []string{"n1"}, Start: 4 * s, End: 5 * s}}}
+	events := []run.Event{{Type: run.FaultFired, Fault: "f1", T: 4 * s}, {Type: run.FaultFired, Fault: "f2", T: 9 * s}}
+	for _, tt := range []struct {
+		name, positions string
+		delay           int64
+		want            metric.SeriesValue
+	}{
+		{"follows as soon as writes resume", "1/1 2/2 3/3 3/3 3/3 4/4 5/4 6/4", 0, caughtUpResult("n1", 0)},
+		{"level only while the leader is idle", "1/1 2/2 3/3 3/3 3/3 4/3 5/3 6/6", 0, caughtUpResult("n1", 3*s)},
+		{"level until the next fault", "1/1 2/2 3/3 3/3 3/3 3/3 3/3 4/3 5/3 6/3", 0, caughtUpResult("n1", 0)},
+		{"always two entries behind", "1/0 2/0 3/1 4/1 5/1 6/3 7/5", 0, caughtUpResult("n1", 2*s)},
+		{"further behind than before", "1/1 2/2 3/3 4/3 5/3 6/4 7/5", 0, stillBehindResult("n1", 2*s)},
+		{"frozen from the start", "1/0 2/0 3/0 4/0 5/0 6/0", 0, stillBehindResult("n1", s)},
+		{"delayed for longer than the baseline", "1/0 2/0 3/0 4/0 5/0 6/0 7/3", 3 * s, caughtUpResult("n1", 2*s)},
+		{"replays its log", "1/1 2/2 3/3 3/3 3/0 3/2 3/3", 0, caughtUpResult("n1", 2*s)},
+		{"a new leader has less", "1/1 2/2 9/9 9/9 5/4 5/5", 0, caughtUpResult("n1", s)},
+	} {
+		rec := &record{nodes: replicasNamed("n1"), events: events, fsys: telemetryOf(t, positionsEachSecond("n1", tt.positions)...)}
+		rec.testbed.catchUp = &run.CatchUpData{Replicas: []run.ReplicaCatchUp{{Node: "n1", Delay: tt.delay}}}
+		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{}, faults), tt.want)
+	}
+}
+
+func TestCatchUpTimeIsUncertainByTheGapBetweenReadings(t *testing.T) {
+	sample := positionSample("n1", 5*s, 10, 10)
+	sample.Values[run.ReplicationUnobserved] = 2e9
+	rec := &record{fsys: telemetryOf(t, sample)}
+	want := metric.SeriesValue{Of: "n1", Value: 3e9, Low: 1e9, High: 3e9}
+	assertEqual(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), want)
+}
+
+func TestCatchUpCoversOtherReplicasUnlessTheyHadTheirOwnTrouble(t *testing.T) {
+	fsys := telemetryOf(t, positionSample("n1", 3*s, 10, 10), positionSample("n2", 4*s, 10, 10))
+	onN2 := func(typ run.EventType, id string, at int64) run.Event {
+		return run.Event{Type: typ, Fault: id, Nodes: []string{"n2"}, T: at}
+	}
+	ofN1, ofN2 := caughtUpResult("n1", s), caughtUpResult("n2", 2*s)
+	for _, tt := range []struct {
+		name, faulted string
+		other         run.Event
+		want          metric.SeriesValue
+	}{
+		{"a fault on a proxy", "proxy", run.Event{}, ofN2},
+		{"a fault on an arbiter", "n3", run.Event{}, ofN2},
+		{"another fault on n2", "n1", onN2(run.FaultFired, "f2", 4*s), ofN1},
+		{"an action on n2", "n1", onN2(run.ActionStarted, "a1", s), ofN1},
+		{"n2 joined late", "n1", run.Event{Type: run.MemberChanged, Node: "n2", T: 3 * s}, ofN1},
+		{"a later fault on n2", "n1", onN2(run.FaultFired, "f2", 5*s), ofN2},
+		{"both faults on n2", "n2", onN2(run.FaultFired, "f2", s), ofN2},
+	} {
+		rec := &record{nodes: replicasNamed("n1", "n2", "n3"), fsys: fsys, events: []run.Event{tt.other}}
+		rec.testbed.catchUp = &run.CatchUpData{Replicas: []run.ReplicaCatchUp{{Node: "n3", Outcome: run.ReplicaExempt}}}
+		faults := []metric.Fault{{Fault: run.Fault{ID: "f1", Nodes: []string{tt.faulted}, Start: s, End: 2 * s}}}
 		assertEqual(t, tt.name, rec.measureCatchUp(metric.Series{}, faults), tt.want)
 	}
 }

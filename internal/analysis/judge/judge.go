@@ -225,6 +225,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	rec.classifyRecovery(&res)
 	rec.applySearchLimits(&res.Progress)
 	res.Replicas = rec.compareReplicas()
+	res.Replication = rec.assessReplication(res.Faults)
 	for _, e := range rec.events {
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
 	}

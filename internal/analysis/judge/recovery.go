@@ -64,9 +64,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	if res.Recovery.Class == run.Unavailable {
 		res.Recovery.Why += rec.explainOutage(r, r.Start+res.Recovery.Time)
 	}
-	if f := rec.testbed.storeFailure; f != nil && run.CompetingLeaders(f.Nodes) != nil &&
-		res.Recovery.Class == run.Recovered {
-		res.Recovery.Why += ", but " + run.DescribeCompetingLeaders(run.CompetingLeaders(f.Nodes))
+	if failed := rec.describeUnrecoveredNodes(); failed != "" && res.Recovery.Class == run.Recovered {
+		res.Recovery.Why += ", but " + failed
 	}
 	crashed := func(o *history.Op) bool { return o.ClientFailure().Certain() }
 	if res.Recovery.Class != run.Recovered &&
@@ -238,5 +237,27 @@ func newStoreQueueLengthFunc(fsys fs.FS, p run.Phase) func(start, end int64) (fl
 			longest = max(longest, s.total/s.n)
 		}
 		return longest, len(series) > 0
+	}
+}
+
+// describeUnrecoveredNodes says which nodes did not become ready or catch up after the load, or returns "".
+func (rec *record) describeUnrecoveredNodes() string {
+	f := rec.testbed.storeFailure
+	if f == nil || len(f.Nodes) == 0 {
+		return ""
+	}
+	if rivals := run.CompetingLeaders(f.Nodes); rivals != nil {
+		return run.DescribeCompetingLeaders(rivals)
+	}
+	return f.Nodes[0].Node + " " + f.Nodes[0].State
+}
+
+// failRecoveryIfNodeFailed fails a met "recovers" if a node did not recover. The other nodes may serve the clients well.
+func (j *judgement) failRecoveryIfNodeFailed(p expectation, e *run.Expectation) {
+	claimsRecovery := p.RecoveryClaim == expect.RecoveryClaim{Class: run.Recovered}
+	if failed := j.rec.describeUnrecoveredNodes(); claimsRecovery && e.Verdict == run.Pass && failed != "" {
+		e.Verdict = run.Fail
+		e.Reason = run.NotRecovered
+		e.Why = "the clients recovered, but " + failed
 	}
 }

@@ -14,7 +14,8 @@ type testbedEvents struct {
 	cache        *run.CacheData // nil if the target has no cache
 	violation    *run.ViolationData
 	replicas     []replicaState
-	load         *run.LoadData // nil if the load generator did not report
+	catchUp      *run.CatchUpData // nil if the run did not wait for the replicas
+	load         *run.LoadData    // nil if the load generator did not report
 	overhead     *run.Overhead
 	calls        []run.Call     // nil unless the plan records calls
 	waits        *run.WaitsData // nil unless the plan expects calls to time out
@@ -70,6 +71,8 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			if d, err = unpackEventData[run.ReplicaData](e); err == nil {
 				t.replicas = append(t.replicas, replicaState{e.Node, e.Text, *d})
 			}
+		case run.CatchUpEnded:
+			t.catchUp, err = unpackEventData[run.CatchUpData](e)
 		case run.LoadEnded:
 			t.load, err = unpackEventData[run.LoadData](e)
 		case run.ToolReport:
@@ -143,9 +146,9 @@ func unpackEventData[T any](e run.Event) (*T, error) {
 func (t *testbedEvents) hasStallTimes() bool { return t.load != nil && t.load.MinStallNS > 0 }
 
 // valueOrZero returns *v, or 0 if v is nil because the value was not measured.
-func valueOrZero[T int | int64 | float64](v *T) T {
-	if v == nil {
-		return 0
+func valueOrZero[T any](p *T) (value T) {
+	if p != nil {
+		value = *p
 	}
-	return *v
+	return value
 }

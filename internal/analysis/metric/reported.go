@@ -62,9 +62,9 @@ func (v *queryValidator) checkTargetReportsData(q Query) {
 	stores := builtinStoresOf(v.Target)
 	has := func(store string) bool { return mayReportSeries(store, q.Series.Name) }
 	switch source := q.Series.Source; {
-	case source == run.ReplicationSource && stores == nil:
+	case source == run.ReplicationSource && !v.Target.ReportsPositions():
 		v.addProblem("", q.MetricText()+" needs replication positions, which this program does not report",
-			scrape, "target")
+			run.DeclarePositionHint, "target")
 	case source == run.RuntimeSource && !slices.ContainsFunc(stores, has):
 		v.addProblem(q.Series.Text, "this target does not report "+q.Series.Text, scrape, "target")
 	case source == run.DiskSource && v.Target.Disk == plan.DiskPlain:

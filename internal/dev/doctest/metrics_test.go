@@ -27,7 +27,7 @@ var telemetrySources = []struct{ name, about string }{
 	{run.DeviceSource, "These metrics describe the latency of a node's fsyncs, as a total and as a histogram. " +
 		"The upper bound of each bucket is at most 12.5% above its lower bound. They come from slowfs, " +
 		"brownout's fault-injecting file system. Without slowfs, they are available only for etcd and kvserver."},
-	{run.ReplicationSource, "These metrics show how far each node of a built-in store is behind its leader. " +
+	{run.ReplicationSource, "These metrics show how far each replica is behind its leader. " +
 		"While a node does not respond, brownout uses its last known position, so its `lag` grows as the leader " +
 		"moves on."},
 	{run.LinkSource, "These metrics describe the network alone. Ten times a second, brownout sends a small UDP " +

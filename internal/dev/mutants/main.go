@@ -31,6 +31,7 @@ var verdictCodePaths = []string{
 	"internal/analysis/expect",
 	"internal/analysis/interference",
 	"internal/analysis/judge",
+	"internal/replication",
 	"internal/analysis/metric",
 	"internal/analysis/opstats",
 	"internal/analysis/readback",

@@ -73,7 +73,7 @@ var healthSignals = []healthSignal{
 	},
 	{
 		"behind", "Replication lag", "behind the leader, in the store's own unit", "count", run.ReplicationSource,
-		deriveMax, run.ReplicationLag, "", 60,
+		deriveMax, run.ReplicationLag, "", 0,
 	},
 	{
 		"memory", "Memory pressure", "share of time in which some threads stalled on memory", "share", run.CgroupSource,

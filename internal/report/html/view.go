@@ -272,6 +272,7 @@ func (c *clientStats) add(op *history.Op) {
 // buildView reads the remaining files of the run, and returns the template's data and the charts.
 func (r *runData) buildView() (*pageView, Charts) {
 	res := text.MarkSkippedChecks(r.result)
+	res.Replicas.Verdict, res.Replicas.Why = text.DescribeReplicas(res)
 	res.FailedNodes = r.failedNodes()
 	v := &pageView{
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),

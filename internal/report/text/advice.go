@@ -75,6 +75,9 @@ func NextStepAdvice(r run.Result) string {
 		if run.CompetingLeaders(r.FailedNodes) != nil && r.Reason == run.NotRecovered {
 			return "demote or fence the former leader, or keep it down with restart: never"
 		}
+		if verdict, _ := DescribeReplicas(r); verdict == string(run.ReplicaStuck) && r.Reason == run.NotRecovered {
+			return stuckReplicaAdvice(r)
+		}
 		switch r.Reason {
 		case run.NodeEnded:
 			return fmt.Sprintf("see %s for why the process exited", failedNodeLog(r))

@@ -13,7 +13,7 @@ func VerdictSymbol(verdict string) string {
 	switch verdict {
 	case "pass", "ok", "yes", "quiet":
 		return "✓"
-	case "fail", "violation", "illegal", "lost", "no", "diverged", "hang":
+	case "fail", "violation", "illegal", "lost", "no", "diverged", "stuck", "hang":
 		return "✗"
 	case run.NotChecked:
 		return "–"

@@ -79,14 +79,22 @@ func describeProgram(p *plan.Program, replica bool) string {
 	leader := ""
 	if replica {
 		leader = joinNonEmpty("; ", withLabel("leader: ", describeQuery(p.Leader)),
-			withLabel("leaders: ", string(p.Leaders)))
+			withLabel("leaders: ", string(p.Leaders)), withLabel("position: ", describePosition(p.Position)))
 	}
 	return joinNonEmpty("; ", labelIfNonZero("port ", int64(p.Port), func(v int64) string { return fmt.Sprint(v) }),
 		withLabel("ready: ", describeQuery(p.Ready)), leader,
 		labelIfNonZero("/tmp ", p.TmpBytes, quantity.Size), labelIfNonZero("/dev/shm ", p.ShmBytes, quantity.Size))
 }
 
-// describeQuery describes how brownout asks a node whether it is ready or is the leader.
+func describePosition(p plan.Position) string {
+	if p.None {
+		return "none"
+	}
+	return joinNonEmpty(", ", describeQuery(p.Question), withLabel("metric ", p.Metric),
+		labelIfNonZero("delay ", p.Delay, quantity.Duration), labelIfNonZero("max pause ", p.MaxPause, quantity.Duration))
+}
+
+// describeQuery describes how brownout asks a node for its readiness, its role or its position.
 func describeQuery(q plan.Question) string {
 	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), QuoteCommand(q.Command...),
 		withLabel("log line ", q.Log),

@@ -55,12 +55,14 @@ func expectedCheckName(e run.Expectation, r run.Result) string {
 }
 
 // printFoldedChecks prints the passed and skipped checks together on one line, and every other check on a row of its
-// own.
+// own. A replica that fell behind also keeps its row.
 func (s *shortReport) printFoldedChecks(checks []verdictRow) {
 	var passed, skipped []string
 	var rest []verdictRow
 	for _, c := range checks {
 		switch {
+		case c.name == replicasCheckName && anyReplicaFellBehind(s.result):
+			rest = append(rest, c)
 		case VerdictSymbol(c.verdict) == "✓":
 			passed = append(passed, c.name)
 		case c.verdict == run.NotChecked:
@@ -157,8 +159,9 @@ func (s *shortReport) checkRows() (rows []verdictRow) {
 	}
 	for _, c := range otherChecks(r) {
 		i := slices.IndexFunc(r.Checks, func(own run.Check) bool { return own.Name == c.name })
-		if i < 0 && (c.verdict == run.NotChecked || c.verdict == "ok") {
-			continue // the checks for equal replicas and for progress are shown only if they found a problem
+		isAlwaysShown := i >= 0 || (c.name == replicasCheckName && r.Replication != nil)
+		if !isAlwaysShown && (c.verdict == run.NotChecked || c.verdict == "ok") {
+			continue
 		}
 		row := s.checkRow(c.name, c.verdict, c.why)
 		row.output = c.output

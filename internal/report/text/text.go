@@ -160,10 +160,12 @@ type checkResult struct {
 }
 
 // otherChecks returns the checks other than linearizability and durability. These are the workload's own checks, and
-// the checks for equal replicas and for progress if they have something to report.
+// the checks of the replicas and of progress if they have something to report.
 func otherChecks(r run.Result) []checkResult {
+	replicas := checkResult{name: replicasCheckName}
+	replicas.verdict, replicas.why = DescribeReplicas(r)
 	all := []checkResult{
-		{name: "replicas", verdict: r.Replicas.Verdict, why: r.Replicas.Why},
+		replicas,
 		{name: "progress", verdict: r.Progress.Verdict, why: r.Progress.Why},
 	}
 	all = slices.DeleteFunc(all, func(c checkResult) bool { return c.why == "" })

@@ -44,6 +44,18 @@ type Override struct {
 	Leader  string       `json:",omitempty"` // the service's fixed primaries; overrides the target's leader field
 	Data    []string     // directories that become volumes
 	Metrics *plan.Scrape `json:",omitempty"`
+
+	Position plan.Position `json:",omitzero"`
+}
+
+// positionOr returns the service's own position settings, with the target's probe if it has none.
+func (o Override) positionOr(target plan.Position) plan.Position {
+	if o.Position.HasProbe() || o.Position.None {
+		return o.Position
+	}
+	target.Delay = cmp.Or(o.Position.Delay, target.Delay)
+	target.MaxPause = cmp.Or(o.Position.MaxPause, target.MaxPause)
+	return target
 }
 
 // ResolvedProject is a compose project that has been converted to node groups. Groups is nil if there are errors.
@@ -207,6 +219,7 @@ func (p *project) nodeGroups() (groups []plan.Group) {
 			program.API = p.clientAPI()
 			program.Database = p.database()
 			program.Leader = p.targetDefaults.Leader
+			program.Position = o.positionOr(p.targetDefaults.Position)
 			program.Guarantees = p.targetDefaults.Guarantees
 			if p.targetDefaults.Ready.Asked() {
 				program.Ready = p.targetDefaults.Ready

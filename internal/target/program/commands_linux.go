@@ -43,6 +43,7 @@ func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 	resolve("init", &t.spec.Init)
 	resolve("ready.command", &t.spec.Ready.Command)
 	resolve("leader.command", &t.spec.Leader.Command)
+	resolve("position.command", &t.spec.Position.Command)
 	for i, s := range setup {
 		key := fmt.Sprintf("%q", s.Command)
 		resolve(fmt.Sprintf("setup[%d]", i), &s.Command)

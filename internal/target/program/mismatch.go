@@ -10,7 +10,7 @@ import (
 )
 
 // Names of the probes.
-const readyProbe, leaderProbe = "ready", "leader"
+const readyProbe, leaderProbe, positionProbe = "ready", "leader", "position"
 
 // followerWords are the responses with which a node reports that it is not the leader, or knows no leader.
 var followerWords = []string{

@@ -72,6 +72,7 @@ type probeState struct {
 	runStart time.Time     // when the current run started
 	isLeader bool          // whether the latest response reported this node as the leader
 	logScan  logScan
+	position positionState
 }
 
 type probeKey struct{ node, probe string }
@@ -151,29 +152,35 @@ func (ps *prober) run(ctx context.Context, n *cluster.Node, probe string, q plan
 
 // runOnce runs a probe's command once and stores the result in p.
 func (ps *prober) runOnce(ctx context.Context, p *probeState, probe string, q plan.Question) {
-	timeout := cmp.Or(q.Timeout, commandTimeout)
-	timeoutErr := fmt.Errorf("no result within %v (%s.timeout)", timeout, probe)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
-	defer cancel()
-	began := time.Now()
-	argv := ExpandArgsForNode(q.Command, p.node)
-	r, err := p.node.Poll(ctx, argv...)
-	s := probeResult{out: r.Stdout, finishedAt: time.Now(), duration: time.Since(began)}
-	switch {
-	case err != nil && ctx.Err() != nil:
-		err = context.Cause(ctx)
-	case (errors.Is(err, fs.ErrNotExist) && p.node.Running()) || errors.Is(err, exec.ErrNotFound):
-		r.Code = 127 // the exit code that a shell uses for "command not found"
-	}
-	if err != nil || r.Code != 0 {
-		s.err = &cluster.StepError{Step: probe + " probe", Node: p.node.Name(), Argv: argv, Result: r, Err: err}
-	}
+	s := runProbeCommand(ctx, p.node, probe, q)
+
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	close(p.runDone)
 	s.runs = p.last.runs + 1
 	p.last = s
 	p.runDone = nil
+}
+
+func runProbeCommand(ctx context.Context, n *cluster.Node, probe string, q plan.Question) probeResult {
+	timeout := cmp.Or(q.Timeout, commandTimeout)
+	timeoutErr := fmt.Errorf("no result within %v (%s.timeout)", timeout, probe)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
+	defer cancel()
+	began := time.Now()
+	argv := ExpandArgsForNode(q.Command, n)
+	r, err := n.Poll(ctx, argv...)
+	s := probeResult{out: r.Stdout, finishedAt: time.Now(), duration: time.Since(began)}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		err = context.Cause(ctx)
+	case (errors.Is(err, fs.ErrNotExist) && n.Running()) || errors.Is(err, exec.ErrNotFound):
+		r.Code = 127 // the exit code that a shell uses for "command not found"
+	}
+	if err != nil || r.Code != 0 {
+		s.err = &cluster.StepError{Step: probe + " probe", Node: n.Name(), Argv: argv, Result: r, Err: err}
+	}
+	return s
 }
 
 // setIsLeader records whether a node's latest response reported it as the leader.

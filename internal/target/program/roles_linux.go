@@ -16,8 +16,22 @@ import (
 // standbyStatusCodes are the HTTP statuses that a load-balancer health endpoint returns on a follower.
 var standbyStatusCodes = []int{http.StatusTooManyRequests, http.StatusServiceUnavailable}
 
+func isStandbyResponse(err error) bool {
+	e, ok := errors.AsType[*inside.StatusError](err)
+	return ok && slices.Contains(standbyStatusCodes, e.Code)
+}
+
 // Status implements [cluster.Target].
-func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status, err error) {
+func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+	st, err := t.roleStatus(ctx, n)
+	if err == nil && n.Serves() {
+		t.addPosition(ctx, n, &st)
+	}
+	return st, err
+}
+
+// roleStatus returns a node's readiness and role.
+func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.Status, err error) {
 	defer func() { t.prober.setIsLeader(n, st.Role == cluster.RoleLeader) }()
 	if err := t.checkReady(ctx, n, false); err != nil {
 		return cluster.Status{Node: n.Name()}, err
@@ -56,7 +70,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		st.RoleOnly = true
 		return st, nil
 	}
-	if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && slices.Contains(standbyStatusCodes, e.Code) {
+	if isStandbyResponse(a.Err) {
 		st.Role = cluster.RoleFollower
 		st.RoleOnly = true
 		a.Err = nil
@@ -125,7 +139,7 @@ func (t *Target) HasRoles() bool { return t.hasRoles.Load() && t.Slots() == nil 
 
 // LeaderOf returns the node that n names as the leader, or "" if n names none.
 func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) {
-	st, err := t.Status(ctx, n)
+	st, err := t.roleStatus(ctx, n)
 	if st.Role == cluster.RoleLeader {
 		return n.Name(), err
 	}

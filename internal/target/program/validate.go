@@ -62,7 +62,9 @@ func Check(p *plan.Program, self int, nodes []NodeInfo) (out []kind.SettingError
 	if p.Port == 0 && !nodes[self].Auxiliary {
 		addError("port", "write port: 7000", "target exec has no client port")
 	}
-	for field, q := range map[string]plan.Question{"ready": p.Ready, "leader": p.Leader} {
+	out = append(out, checkPosition(p.Position)...)
+	probes := map[string]plan.Question{readyProbe: p.Ready, leaderProbe: p.Leader, positionProbe: p.Position.Question}
+	for field, q := range probes {
 		if q.HTTP != "" {
 			if _, _, err := parsePortPath(q.HTTP); err != nil {
 				addError(field+".http", "write http: :8080/status", "%v", err)

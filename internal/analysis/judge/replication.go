@@ -1,0 +1,215 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// minTimeBehind is for how long a replica must lag to count as having fallen behind.
+const minTimeBehind = int64(500 * time.Millisecond)
+
+// replicationStuck is the verdict of [run.Replication] if a replica made no progress.
+const replicationStuck = string(run.ReplicaStuck)
+
+// A lagPeriod is an unbroken series of samples in which a replica was behind.
+type lagPeriod struct {
+	start  int64
+	end    int64 // when the replica was level again; 0 if it was not
+	maxLag float64
+}
+
+// A lagSummary finds the period in which one replica was furthest behind.
+type lagSummary struct {
+	maxLag         float64
+	current, worst *lagPeriod
+}
+
+func (s *lagSummary) add(sample lagSample) {
+	s.maxLag = max(s.maxLag, sample.lag)
+	if sample.isLevel {
+		if s.current != nil {
+			s.current.end = sample.at
+		}
+		s.current = nil
+		return
+	}
+
+	if s.current == nil {
+		s.current = &lagPeriod{start: sample.at - sample.unobserved}
+	}
+	s.current.maxLag = max(s.current.maxLag, sample.lag)
+	isLong := sample.at-s.current.start >= minTimeBehind
+	if isLong && s.current.maxLag > valueOrZero(s.worst).maxLag {
+		s.worst = s.current
+	}
+}
+
+// catchUpOf returns the result of the final wait for a node, or the zero value if there is none.
+func (rec *record) catchUpOf(node string) run.ReplicaCatchUp {
+	for _, replica := range valueOrZero(rec.testbed.catchUp).Replicas {
+		if replica.Node == node {
+			return replica
+		}
+	}
+	return run.ReplicaCatchUp{}
+}
+
+// assessReplication says whether every replica kept up with its leader. It returns nil if there is only one.
+func (rec *record) assessReplication(faults []run.Fault) *run.Replication {
+	switch {
+	case len(rec.nodes.Replicas()) < 2:
+		return nil
+	case !rec.plan.Target.ReportsPositions():
+		return &run.Replication{Verdict: run.NotChecked, Why: "set target.position to see if one stays behind"}
+	case rec.testbed.catchUp == nil:
+		why := cmp.Or(rec.describeUnrecoveredNodes(), "the run did not record their final positions")
+		return &run.Replication{Verdict: run.NotChecked, Why: why}
+	}
+
+	out := &run.Replication{Replicas: rec.replicaLags()}
+	out.Verdict, out.Why = describeReplicas(out.Replicas, faults)
+	return out
+}
+
+// replicaLags adds to the result of the final wait how far each replica fell behind during the load.
+func (rec *record) replicaLags() (replicas []run.ReplicaLag) {
+	summaries := map[string]*lagSummary{}
+	err := rec.readLag(func(series run.Series) func(lagSample) {
+		summaries[series.Node] = &lagSummary{}
+		return summaries[series.Node].add
+	})
+	if err != nil {
+		clear(summaries) // The outcomes do not depend on telemetry.
+	}
+
+	for _, final := range rec.testbed.catchUp.Replicas {
+		replica := run.ReplicaLag{ReplicaCatchUp: final}
+		if summary := summaries[final.Node]; summary != nil {
+			replica.MaxLag = &summary.maxLag
+			if worst := summary.worst; worst != nil {
+				replica.Behind = &run.Span{Start: worst.start, End: cmp.Or(worst.end, final.ReachedAt)}
+			}
+		}
+		replicas = append(replicas, replica)
+	}
+	return replicas
+}
+
+// describeReplicas returns the verdict on all replicas, and a line about those that did worst.
+func describeReplicas(replicas []run.ReplicaLag, faults []run.Fault) (verdict, why string) {
+	byOutcome := map[run.ReplicaOutcome][]run.ReplicaLag{}
+	for _, replica := range replicas {
+		byOutcome[replica.Outcome] = append(byOutcome[replica.Outcome], replica)
+	}
+	caughtUp := byOutcome[run.ReplicaCaughtUp]
+	unchecked := byOutcome[run.ReplicaNotChecked]
+	undecided := slices.Concat(byOutcome[run.ReplicaCatchingUp], byOutcome[run.ReplicaUnknown])
+
+	switch stuck := byOutcome[run.ReplicaStuck]; {
+	case stuck != nil:
+		return replicationStuck, describeOutcome(stuck)
+	case len(undecided) > 0:
+		return verdictUnknown, describeOutcome(undecided)
+	case unchecked != nil && caughtUp != nil:
+		return run.NotChecked, describeOutcome(unchecked) + "; " + describeCaughtUp(caughtUp, faults)
+	case unchecked != nil:
+		return run.NotChecked, describeOutcome(unchecked)
+	case caughtUp == nil:
+		return run.NotChecked, "no two nodes follow the same log"
+	}
+	return verdictOK, describeCaughtUp(caughtUp, faults)
+}
+
+// describeOutcome explains the outcome of the first replica, and names the others.
+func describeOutcome(replicas []run.ReplicaLag) string {
+	first := replicas[0]
+	text := first.Node + " " + first.Why
+	if first.Outcome == run.ReplicaCatchingUp {
+		text += ", and was still advancing"
+	}
+	return text + alsoSuffix(replicas[1:])
+}
+
+// describeCaughtUp says which of the replicas fell furthest behind, how far, and when it caught up.
+func describeCaughtUp(replicas []run.ReplicaLag, faults []run.Fault) string {
+	slices.SortStableFunc(replicas, func(a, b run.ReplicaLag) int {
+		return cmp.Compare(valueOrZero(b.MaxLag), valueOrZero(a.MaxLag))
+	})
+	behind := slices.DeleteFunc(slices.Clone(replicas), func(r run.ReplicaLag) bool { return r.Behind == nil })
+	switch {
+	case replicas[0].MaxLag == nil:
+		return fmt.Sprintf("%d had caught up at the end", len(replicas))
+	case len(behind) == 0:
+		return fmt.Sprintf("%d kept up, at most %s behind", len(replicas), formatLag(replicas[0]))
+	}
+
+	worst := behind[0]
+	when := "at " + quantity.TimeOffset(worst.Behind.End)
+	if heal := lastHealIn(*worst.Behind, faults); worst.Behind.End == worst.ReachedAt {
+		when = "only after the load, " + when
+	} else if heal > 0 {
+		when = quantity.Time(worst.Behind.End-heal) + " after the heal"
+	}
+	return fmt.Sprintf("%s fell %s behind, caught up %s%s", worst.Node, formatLag(worst), when, alsoSuffix(behind[1:]))
+}
+
+// lastHealIn returns when the last fault was healed within a period, or 0.
+func lastHealIn(period run.Span, faults []run.Fault) (heal int64) {
+	for _, f := range faults {
+		if period.Contains(f.End) {
+			heal = max(heal, f.End)
+		}
+	}
+	return heal
+}
+
+func formatLag(replica run.ReplicaLag) string {
+	lag := *replica.MaxLag
+	switch {
+	case replica.Unit == "bytes":
+		return metric.FormatValue(lag, replica.Unit)
+	case lag == 1:
+		return "1 " + cmp.Or(strings.TrimSuffix(replica.Unit, "s"), "entry")
+	}
+	return fmt.Sprintf("%.0f %s", lag, cmp.Or(replica.Unit, "entries"))
+}
+
+// alsoSuffix names further replicas at the end of a sentence, or counts them if there are many.
+func alsoSuffix(others []run.ReplicaLag) string {
+	const maxNames = 3
+	var names []string
+	for _, replica := range others {
+		names = append(names, replica.Node)
+	}
+	switch {
+	case names == nil:
+		return ""
+	case len(names) > maxNames:
+		return fmt.Sprintf(" (and %d more)", len(names))
+	}
+	return " (also " + joinWithAnd(names) + ")"
+}
+
+// withholdStuckVerdict makes the verdict on stuck replicas unknown unless the run blames the store for them.
+func (j *judgement) withholdStuckVerdict(storeFailure finding) {
+	if r := j.res.Replication; r != nil && r.Verdict == replicationStuck && storeFailure.why == "" {
+		r.Verdict = verdictUnknown
+	}
+}
+
+// findUnknownPosition returns a finding if a replica stopped reporting its position, because it may be stuck.
+func (j *judgement) findUnknownPosition() finding {
+	for _, replica := range valueOrZero(j.res.Replication).Replicas {
+		if replica.Outcome == run.ReplicaUnknown {
+			return finding{run.TooLittleData, replica.Node + " " + replica.Why}
+		}
+	}
+	return finding{}
+}

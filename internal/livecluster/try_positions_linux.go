@@ -1,0 +1,106 @@
+package livecluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/replication"
+	"brownout/internal/run"
+	"brownout/internal/target/jsonfield"
+)
+
+// positionTimeout is how long "brownout try" waits for the replicas to apply its writes.
+const positionTimeout = 8 * time.Second
+
+// showPositions shows each replica's position after the writes, or the line that would declare it. It returns an error
+// if the scenario's own probe works on no node.
+func (t *trySession) showPositions(ctx context.Context, c *cluster.Cluster) error {
+	if len(c.Nodes()) < 2 {
+		return nil
+	}
+	if !t.Plan.Target.ReportsPositions() {
+		t.addStep(Step{Kind: StepPosition, Interpretation: "replicas are not checked; " + t.suggestPosition()}, nil)
+		return nil
+	}
+
+	statuses, results := awaitPositions(ctx, c)
+	for i, status := range statuses {
+		t.addStep(Step{Kind: StepPosition, Node: status.Node, Interpretation: describePosition(status, results[i])}, nil)
+	}
+
+	// Only the scenario's probe sets ReadAt.
+	failed := slices.IndexFunc(statuses, func(s cluster.Status) bool { return !s.Replication.ReadAt.IsZero() })
+	if failed >= 0 && !slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Replication.Known }) {
+		return fmt.Errorf("%w: %s", errNoPosition, statuses[failed].Replication.Problem)
+	}
+	return nil
+}
+
+// awaitPositions polls the replicas until they have caught up, for at most positionTimeout.
+func awaitPositions(ctx context.Context, c *cluster.Cluster) ([]cluster.Status, []replication.Result) {
+	began := time.Now()
+	catchUp := new(replication.Tracker).StartCatchUp(began, positionTimeout)
+	isPending := func(r replication.Result) bool { return r.Pending && r.Details.Delay == 0 }
+	hasProblem := func(s cluster.Status) bool { return s.Replication.Problem != "" }
+	for {
+		statuses := c.Statuses(ctx)
+		results := catchUp.Update(statuses, time.Now())
+		mayChange := slices.ContainsFunc(results, isPending) || slices.ContainsFunc(statuses, hasProblem)
+		if !mayChange || time.Since(began) > positionTimeout || ctx.Err() != nil {
+			return statuses, results
+		}
+		time.Sleep(probeReplyPollInterval)
+	}
+}
+
+// describePosition returns a node's position in each of its shards, or why it has none.
+func describePosition(status cluster.Status, result replication.Result) string {
+	var positions []string
+	for shard := range max(len(status.Shards), 1) {
+		if position, isKnown := status.Shard(shard).Position(); isKnown {
+			positions = append(positions, fmt.Sprint(position))
+		}
+	}
+
+	text := strings.TrimSpace(strings.Join(positions, ", ") + " " + status.Replication.Unit)
+	switch {
+	case positions == nil:
+		return cmp.Or(result.Why, "none")
+	case status.Replication.Delay > 0:
+		return text + ", delayed by " + quantity.Duration(status.Replication.Delay)
+	case result.Outcome == run.ReplicaCatchingUp, result.Outcome == run.ReplicaStuck:
+		return result.Why
+	}
+	return text
+}
+
+// positionField matches a numeric JSON field whose name suggests a position.
+var positionField = regexp.MustCompile(`(?i)"(\w*(?:applied|position|offset|lsn)\w*)"\s*:\s*"?\d`)
+
+// suggestPosition returns the line that would declare the replicas' position. It uses a field of the leader probe's
+// response if one looks like a position.
+func (t *trySession) suggestPosition() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	endpoint := cmp.Or(t.Plan.Target.Program, &plan.Program{}).Leader.HTTP
+	for _, step := range t.steps {
+		match := positionField.FindStringSubmatch(step.RawOutput)
+		if step.Kind != StepLeader || endpoint == "" || match == nil {
+			continue
+		}
+		document, _ := jsonfield.Parse([]byte(step.RawOutput))
+		if _, isTopLevel := document.Lookup(match[1]); isTopLevel {
+			return fmt.Sprintf("add to target: position: {http: %q, field: %s}", endpoint, match[1])
+		}
+	}
+	return run.DeclarePositionHint
+}

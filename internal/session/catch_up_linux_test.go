@@ -1,0 +1,25 @@
+package session
+
+import (
+	"testing"
+
+	"brownout/internal/replication"
+	"brownout/internal/run"
+)
+
+func TestOnlyStuckReplicasAreBlamed(t *testing.T) {
+	level := replication.Result{Node: "n1", Outcome: run.ReplicaCaughtUp}
+	unknown := replication.Result{Node: "n2", Outcome: run.ReplicaUnknown}
+	slow := replication.Result{Node: "n3", Outcome: run.ReplicaCatchingUp}
+	stuck := replication.Result{Node: "n4", Outcome: run.ReplicaStuck}
+
+	if f := newCatchUpFailure([]replication.Result{level, unknown}); f != nil {
+		t.Errorf("no replica is behind: %+v", f)
+	}
+	if f := newCatchUpFailure([]replication.Result{level, slow}); !f.StillCatchingUp || f.Nodes[0].Node != "n3" {
+		t.Errorf("n3 is slow: %+v", f)
+	}
+	if f := newCatchUpFailure([]replication.Result{slow, stuck}); f.StillCatchingUp || f.Nodes[0].Node != "n4" {
+		t.Errorf("n3 is slow and n4 is stuck: %+v", f)
+	}
+}
