@@ -54,6 +54,8 @@ type Observation struct {
 	Goodput   float64 `json:"goodput"` // during the fault; see [clientView.goodputShare]
 	// RescuedBy is set if the clients were served well at the end of the fault.
 	RescuedBy string `json:"rescued_by,omitempty"`
+	// Replicas says whether all replicas caught up after the heal. It has the values of [run.Replication.Verdict].
+	Replicas string `json:"replicas,omitempty"`
 	// Recovery is the time from the heal until the clients were within the limit. It is a lower bound if NotRecovered
 	// is set.
 	Recovery     time.Duration `json:"recovery_ns"`
@@ -173,6 +175,7 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 	for i := range trials {
 		trial := &trials[i]
 		observation := observeRun(trial.Run, finished.Result)
+		observation.Replicas = replicasAfterTrial(finished.Result, i == len(trials)-1)
 		cause := run.CauseOf(faultOf(finished, *trial).Measured)
 		isUnreached := trial.FaultUnverified && cause == run.CauseLimitNotReached
 		unfit := clients.whyUnfitBaseline(spanOf(*trial, "baseline"))

@@ -58,6 +58,8 @@ type Cell struct {
 	RescuedBy  string      `json:"rescued_by,omitempty"`
 	DangerZone *DangerZone `json:"danger_zone,omitempty"`
 
+	// Replicas says whether all replicas caught up after every heal; see [Observation.Replicas].
+	Replicas string `json:"replicas,omitempty"`
 	// Recovery is the longest time from a heal until the clients were within the limit.
 	Recovery             time.Duration `json:"recovery_ns"`
 	RecoveryIsLowerBound bool          `json:"recovery_is_lower_bound,omitempty"`
@@ -224,6 +226,7 @@ func (p progress) summarize(c *cellState) Cell {
 	longest := slices.MaxFunc(c.validTrials(), func(a, b *cellTrial) int {
 		return cmp.Compare(a.Observation.Recovery, b.Observation.Recovery)
 	})
+	cell.Replicas = worstReplicaVerdict(c.validTrials())
 	cell.Recovery = longest.Observation.Recovery
 	cell.RecoveryIncludesBacklog = longest.RecoveryIncludesBacklog
 	cell.RecoveryIsLowerBound = slices.ContainsFunc(c.validTrials(), func(t *cellTrial) bool { return t.NotRecovered })

@@ -8,6 +8,7 @@ import (
 	"brownout/internal/campaign/profile"
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
+	"brownout/internal/run"
 )
 
 // Notes explains the marks in a profile's table, and says what is missing and how to get it.
@@ -16,7 +17,35 @@ func Notes(r profile.Results) []string {
 	if r.Shard.Count > 1 {
 		notes = append(notes, "This is shard "+r.Shard.String()+"; brownout merge joins it with the others.")
 	}
-	return slices.Concat(notes, unmeasuredNotes(r), findingNotes(r), failoverNotes(r))
+	return slices.Concat(notes, unmeasuredNotes(r), findingNotes(r), leftBehindNotes(r), failoverNotes(r))
+}
+
+// leftBehindNotes says whether the nodes that the store left behind came back.
+func leftBehindNotes(r profile.Results) (notes []string) {
+	faultsByVerdict := map[string][]string{}
+	for _, cell := range r.Cells {
+		if cell.RescuedBy == profile.ByLeavingBehind {
+			faultsByVerdict[cell.Replicas] = append(faultsByVerdict[cell.Replicas], cell.Fault)
+		}
+	}
+
+	for _, outcome := range []struct{ verdict, text string }{
+		{"stuck", "the node did not catch up after the heal"},
+		{"unknown", "the node was not seen to catch up after the heal"},
+		{run.NotChecked, "whether the node caught up was not checked; see target.position"},
+		{"ok", "the node caught up after every heal"},
+	} {
+		faults := faultsByVerdict[outcome.verdict]
+		if faults == nil {
+			continue
+		}
+		subject := "left behind"
+		if len(faultsByVerdict) > 1 {
+			subject += " (" + strings.Join(faults, ", ") + ")"
+		}
+		notes = append(notes, subject+": "+outcome.text+".")
+	}
+	return notes
 }
 
 // setupSentences states the capacity, the failure detector, and the settings that are not the store's defaults.

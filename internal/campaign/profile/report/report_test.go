@@ -399,3 +399,19 @@ func TestExternalProfilePagesRenderInABrowser(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestNotesSayWhetherANodeThatWasLeftBehindCameBack(t *testing.T) {
+	cell := func(fault, replicas string) profile.Cell {
+		return profile.Cell{CellID: profile.CellID{Fault: fault}, RescuedBy: profile.ByLeavingBehind, Replicas: replicas}
+	}
+	for want, cells := range map[string][]profile.Cell{
+		"": {cell("delay", "")},
+		"left behind: the node caught up after every heal.": {cell("delay", "ok"), {Replicas: "stuck"}},
+		"left behind (loss): the node did not catch up after the heal. " +
+			"left behind (delay): the node caught up after every heal.": {cell("delay", "ok"), cell("loss", "stuck")},
+	} {
+		if got := strings.Join(leftBehindNotes(profile.Results{Cells: cells}), " "); got != want {
+			t.Errorf("notes %q, want %q", got, want)
+		}
+	}
+}
