@@ -5,6 +5,7 @@
 //	brokenstore serve ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore shop ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...]
+//	brokenstore replica ADDRESS DIRECTORY LEADER [SWITCH...]
 //	brokenstore objects ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore engine ADDRESS DIRECTORY [SWITCH...]
 //	brokenstore client
@@ -36,9 +37,11 @@ func main() {
 		err = serveEngine(args[1], args[2], newSwitchSet(append(args[3:], os.Getenv("BUG"))))
 	case len(args) >= 4 && args[0] == "forward":
 		err = runForwarder(args[1], args[2], strings.Split(args[3], ","), newSwitchSet(args[4:]))
+	case len(args) >= 4 && args[0] == "replica":
+		err = serveReplica(args[1], args[2], args[3], newSwitchSet(args[4:]))
 	default:
 		log.Fatal("usage: brokenstore serve|shop|objects|engine ADDRESS DIRECTORY [SWITCH...] | " +
-			"forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...] | client")
+			"forward|replica ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...] | client")
 	}
 	if err != nil {
 		log.Fatal(err)

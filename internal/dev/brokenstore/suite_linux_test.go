@@ -65,7 +65,7 @@ var clusterSlots = make(chan struct{}, 3)
 
 // allVariants returns the test cases of all workloads and clients.
 func allVariants() []storeVariant {
-	all := objectStoreVariants()
+	all := slices.Concat(objectStoreVariants(), replicaVariants())
 	for _, workload := range slices.Sorted(maps.Keys(storeVariants)) {
 		for _, v := range storeVariants[workload] {
 			v.group, v.workload = workload, workload

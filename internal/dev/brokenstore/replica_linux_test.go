@@ -1,0 +1,42 @@
+package main
+
+import "slices"
+
+const (
+	isolateFault = "for: 3s, net.partition: {isolate: n1}"
+	pauseFault   = "process.pause: {on: n1, length: 3s}"
+)
+
+// withPositionOfN1 returns the override that gives the follower n1 position settings of its own.
+func withPositionOfN1(position string) string { return "target.groups.odd.position=" + position }
+
+// replicaVariants returns the test cases of the replicated store, in which n1 is a follower and has the switches.
+func replicaVariants() []storeVariant {
+	const (
+		stuck     = "n1 has not caught up"
+		catchesUp = "expect=[recovers, time_to_catch_up(f1) < 4s]"
+		byMetric  = `target.position={http: ":7001/metrics", metric: applied}`
+	)
+	variants := []storeVariant{
+		{switches: "freezes", fault: isolateFault, verdict: "fail", reason: stuck},
+		{switches: "freezes delayed", fault: pauseFault, overrides: []string{withPositionOfN1("{delay: 2s}")}, verdict: "fail", reason: stuck},
+		{switches: "snapshot-loop", fault: pauseFault, overrides: []string{byMetric}, verdict: "fail", reason: stuck},
+		{switches: "never-joins", fault: killFault, verdict: "fail", reason: stuck + ": position 0"},
+
+		{fault: isolateFault, overrides: []string{catchesUp, byMetric}, verdict: "pass"},
+		{switches: "slow-catch-up", fault: isolateFault, verdict: "pass"},
+		{switches: "delayed", fault: isolateFault, overrides: []string{catchesUp, withPositionOfN1("{delay: 2s}")}, verdict: "pass"},
+		{switches: "arbiter", fault: isolateFault, overrides: []string{catchesUp, withPositionOfN1("none")}, verdict: "pass"},
+	}
+	for i := range variants {
+		v := &variants[i]
+		v.group, v.workload = "replicas", "kv"
+		v.overrides = slices.Concat([]string{
+			`target={kind: exec, port: 7000, client: ./brokenstore client, leader: n3, groups: {odd: {nodes: 1}, rest: {nodes: 2}}}`,
+			"target.command=./brokenstore replica {ip}:7000 {data} {n3.ip}:7000 " + v.switches,
+			`target.position={http: ":7001/status", field: applied}`,
+			"workload.load.rate=100/s",
+		}, v.overrides)
+	}
+	return variants
+}
