@@ -201,6 +201,16 @@ func TestCatchUpTimeIsUncertainByTheGapBetweenReadings(t *testing.T) {
 	assertEqual(t, "reading", rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s), want)
 }
 
+func TestSlowProbeDoesNotHideLag(t *testing.T) {
+	for position, wantLevel := range map[float64]bool{380: true, 379: false} {
+		late := positionSample("n1", 4*s, 400, position)
+		late.Values[run.ReplicationUnobserved] = 3e9
+		rec := &record{fsys: telemetryOf(t, positionSample("n1", s, 100, 100), late)}
+		got := rec.measureCatchUp(metric.Series{}, faultOnN1HealedAt2s)
+		assertEqual(t, fmt.Sprint("level at ", position), !math.IsInf(got.High, 1), wantLevel)
+	}
+}
+
 func TestCatchUpCoversOtherReplicasUnlessTheyHadTheirOwnTrouble(t *testing.T) {
 	fsys := telemetryOf(t, positionSample("n1", 3*s, 10, 10), positionSample("n2", 4*s, 10, 10))
 	onN2 := func(typ run.EventType, id string, at int64) run.Event {

@@ -25,7 +25,8 @@ type lagSample struct {
 	unobserved       int64 // for how long before at the position was not read
 
 	// isLevel is set if the replica is no further behind than usual. Under load its lag may never be 0.
-	isLevel bool
+	isLevel   bool
+	behindFor int64 // for how long it has been further behind than usual, if its position shows that
 }
 
 // A lagReader turns the telemetry of one replica into samples.
@@ -106,7 +107,8 @@ func (r *lagReader) flush() {
 	if !math.IsNaN(sample.position) {
 		age := r.ageOfMissingEntries(sample)
 		r.recordUsualAge(sample.at, age)
-		sample.isLevel = age <= r.allowedAge()
+		sample.behindFor = max(age-r.allowedAge(), 0)
+		sample.isLevel = sample.behindFor == 0
 	}
 	r.consume(sample)
 }
@@ -114,11 +116,12 @@ func (r *lagReader) flush() {
 func (r *lagReader) recordLeader(sample lagSample) {
 	history := r.leaderHistory
 	i := sort.Search(len(history), func(i int) bool { return history[i].leader >= sample.leader })
-	if i < len(history) {
-		sample.at = history[i].at // The leader is idle, or a new one has less of the log.
-		history = history[:i]
+	if i == len(history) {
+		history = append(history, sample)
+	} else { // The leader is idle, or a new one has less of the log.
+		history = history[:i+1]
+		history[i].leader = sample.leader
 	}
-	history = append(history, sample)
 
 	for len(history) > 1 && history[1].at < sample.at-r.delay-leaderHistoryLength {
 		history = history[1:]
@@ -126,18 +129,23 @@ func (r *lagReader) recordLeader(sample lagSample) {
 	r.leaderHistory = history
 }
 
-// ageOfMissingEntries returns for how long the leader has been seen with entries that the replica lacks. It is 0 if the
-// replica has all that the leader had in the previous sample.
+// ageOfMissingEntries returns for how long the leader has had entries that the replica lacks. Entries from the last
+// sampling interval have the age 0.
 func (r *lagReader) ageOfMissingEntries(sample lagSample) int64 {
 	history := r.leaderHistory
 	i := sort.Search(len(history), func(i int) bool { return history[i].leader > sample.position })
 	switch {
 	case i == len(history):
 		return 0
-	case history[0].at == sample.at: // There is no previous sample.
-		return 1
+	case i == 0: // The entries are older than the first sample.
+		return sample.at - history[0].at + 1
 	}
-	return sample.at - history[i].at
+
+	// Assume that the leader advanced evenly while a slow probe did not read its position.
+	before, after := history[i-1], history[i]
+	missingShare := (after.leader - sample.position) / (after.leader - before.leader)
+	unobservedAge := int64(missingShare * float64(after.unobserved))
+	return sample.at - after.at + max(unobservedAge-lagJitter, 0)
 }
 
 func (r *lagReader) recordUsualAge(at, age int64) {

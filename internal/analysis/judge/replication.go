@@ -42,7 +42,7 @@ func (s *lagSummary) add(sample lagSample) {
 	}
 
 	if s.current == nil {
-		s.current = &lagPeriod{start: sample.at - sample.unobserved}
+		s.current = &lagPeriod{start: sample.at - sample.behindFor}
 	}
 	s.current.maxLag = max(s.current.maxLag, sample.lag)
 	isLong := sample.at-s.current.start >= minTimeBehind

@@ -27,7 +27,7 @@ func TestReplicationLineSaysWhoFellBehindHowFarAndUntilWhen(t *testing.T) {
 		want      string
 	}{
 		{"1/1 2/1 3/3", run.ReplicaCaughtUp, "ok: 2 kept up, at most 1 entry behind"},
-		{"1/1 2/1 3/1 4/4", run.ReplicaCaughtUp, "ok: 2 kept up, at most 2 entries behind"},
+		{"1/1 2/1 3/1 3/3", run.ReplicaCaughtUp, "ok: n2 fell 2 entries behind, caught up at 4s"},
 		{"1/1 2/1 3/1 4/1 5/1 6/6", run.ReplicaCaughtUp, "ok: n2 fell 4 entries behind, caught up 2s after the heal"},
 		{"1/1 2/1 3/1 4/1 5/5 6/5 7/5 20/5 21/21", run.ReplicaCaughtUp, "ok: n2 fell 15 entries behind, caught up at 9s"},
 		{"1/1 2/1 3/1 4/1", run.ReplicaCaughtUp, "ok: n2 fell 3 entries behind, caught up only after the load, at 12s"},
@@ -67,4 +67,35 @@ func TestReplicasWithoutPositionsAreNotChecked(t *testing.T) {
 
 	single := &record{nodes: replicasNamed("n1")}
 	assertEqual(t, "one replica", single.assessReplication(nil), nil)
+}
+
+func TestReplicaDecidesTheRunAlthoughTheClientsRecovered(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		outcome run.ReplicaOutcome
+		failure func(*run.FailureData)
+		want    string // the verdicts of the run, of "recovers" and of the replicas
+	}{
+		{"caught up", run.ReplicaCaughtUp, nil, "pass pass ok"},
+		{"not checked", run.ReplicaNotChecked, nil, "pass pass not_checked"},
+		{"position lost", run.ReplicaUnknown, nil, "inconclusive pass unknown"},
+		{"stuck", run.ReplicaStuck, func(*run.FailureData) {}, "fail fail stuck"},
+		{"starved", run.ReplicaStuck, func(d *run.FailureData) { d.StolenCPU = 0.9 }, "inconclusive inconclusive unknown"},
+		{"slow", run.ReplicaCatchingUp, func(d *run.FailureData) { d.StillCatchingUp = true }, "inconclusive inconclusive unknown"},
+	} {
+		st := newHealthyRun()
+		st.plan.Expect = []plan.Expectation{{Text: "recovers"}}
+		data := run.CatchUpData{Replicas: []run.ReplicaCatchUp{{Node: "n1", Outcome: tt.outcome, Why: "has a reason"}}}
+		st.addEvent(run.Event{T: 27 * s, Type: run.CatchUpEnded, Data: run.Pack(data)})
+		if tt.failure != nil {
+			addUnreadyFollower(st, func(d *run.FailureData) {
+				d.Stage = run.StageCatchUp
+				tt.failure(d)
+			})
+		}
+
+		res := mustJudge(t, st.files(t))
+		got := fmt.Sprint(res.Verdict, " ", res.Expectations[0].Verdict, " ", res.Replication.Verdict)
+		assertEqual(t, tt.name, got, tt.want)
+	}
 }

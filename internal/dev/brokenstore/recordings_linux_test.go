@@ -24,6 +24,9 @@ var recordedVariants = []string{
 	"kv/pass/stale-reads",
 	"kv/pass/late-replies sheds-load",
 
+	"replicas/fail/freezes",
+	"replicas/pass/delayed",
+
 	"objects-s3/violation/keeps-deleted",
 	"objects-s3/pass/fails-after-commit resets-after-commit",
 
