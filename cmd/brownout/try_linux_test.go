@@ -67,3 +67,24 @@ func TestLiveTryCommandShowsEachStepAndLeavesNoFiles(t *testing.T) {
 		})
 	}
 }
+
+func TestLiveTryShowsPositionsOrTheLineThatDeclaresThem(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	const scenario = "target: {kind: exec, nodes: 2, command: 'serve-http :7000', port: 7000, leaders: none}\n" +
+		"workload: {kind: http, requests: [{name: home, path: /}]}\n"
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "s.yaml"), []byte(scenario), 0o644); err != nil {
+		t.Fatal(err)
+	}
+
+	for set, want := range map[string]string{
+		"seed=1":                               "replicas are not checked; add to target",
+		"target.position={command: echo 0x2a}": "n2 position 42",
+	} {
+		stdout, stderr, _ := runBrownoutIn(t, dir, "try", "s.yaml", "--set", set)
+		if !strings.Contains(strings.Join(strings.Fields(stdout+stderr), " "), want) {
+			t.Errorf("want %q in\n%s%s", want, stdout, stderr)
+		}
+	}
+}

@@ -36,6 +36,8 @@ func (t *Target) addPosition(ctx context.Context, n *cluster.Node, st *cluster.S
 		reading := t.latestPosition(ctx, n)
 		st.Applied = reading.position
 		st.Replication = reading.describe()
+	default:
+		t.addProtocolPosition(ctx, n, st)
 	}
 
 	st.Replication.Delay = cmp.Or(declared.Delay, st.Replication.Delay)
