@@ -44,7 +44,8 @@ type Group struct {
 	Access  *access.Access // login and TLS for connections to its nodes; optional
 }
 
-// An After delays a group's start until all nodes of another group are ready (the default) or have started.
+// An After delays a group's start until all nodes of another group are ready (the default), have started or
+// have a leader. It applies only when the cluster starts, not when a node restarts.
 type After = plan.After
 
 // startDependencies returns the conditions for g's start. A group whose After field is empty waits for the start of

@@ -115,7 +115,10 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 		n, _ := c.Node(st[i].Node)
 		return n.notReadyTimeoutError(ctx, st[i])
 	}
-	g, _ := Disagreement(st)
+	g, found := Disagreement(st)
+	if !found { // nodes without roles agree, but have no leader for a group that waits for one
+		g.Statuses = st
+	}
 	e := &NotReadyError{Group: &g}
 	what := "the nodes do not agree on a leader"
 	if g.Leaders() == nil && slices.ContainsFunc(g.Statuses, func(s Status) bool { return s.Unmatched != "" }) {

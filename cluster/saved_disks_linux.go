@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"brownout/internal/plan"
 )
 
 // nodeStopTimeout is how long a node may take to shut down before its disk is saved.
@@ -70,11 +72,14 @@ func withCluster(ctx context.Context, cfg Config, use func(*Cluster) error) (tim
 }
 
 // checkSavable returns an error if the node's first start may change state outside its own files, since restoring a
-// copy of its disk would not reproduce that change. That is the case for one-shot jobs, and for nodes that write to a
-// shared mount.
+// copy of its disk would not reproduce that change. That is the case for one-shot jobs, for nodes that join a
+// leader, and for nodes that write to a shared mount.
 func (n *Node) checkSavable() error {
 	if n.group.Job {
 		return fmt.Errorf("the job %s would run twice", n.name)
+	}
+	if slices.ContainsFunc(n.group.After, func(a After) bool { return a.Until == plan.UntilLeader }) {
+		return fmt.Errorf("%s waits for a leader, which only a first start can elect without it", n.name)
 	}
 	if f, _ := n.sandboxOptions(); f.Container != nil {
 		for _, m := range f.Container.Mounts {

@@ -34,7 +34,13 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 				return err
 			}
 		}
+		if after.Until == plan.UntilLeader {
+			if err := c.awaitLeaderOf(ctx, n, after.Group); err != nil {
+				return err
+			}
+		}
 	}
+
 	limit := n.group.StartTimeout
 	if limit > 0 {
 		var cancel context.CancelFunc
@@ -49,6 +55,42 @@ func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started m
 		return n.waitUntilReady(ctx, n.readinessStatus)
 	}
 	return nil
+}
+
+// awaitLeaderOf delays the start of n until the named group has a leader.
+func (c *Cluster) awaitLeaderOf(ctx context.Context, n *Node, group string) error {
+	wait := StartWait(c.emit, fmt.Sprintf("a leader of %s, before %s starts", group, n.name))
+	defer wait.End()
+
+	members := slices.DeleteFunc(n.Members(group), (*Node).isSpare)
+	var last []Status // the last statuses from before ctx ended; later queries all fail
+	for began := time.Now(); ; {
+		var statuses []Status
+		for _, member := range members {
+			if !member.Running() {
+				return member.notReadyError(member.exitError())
+			}
+			st := member.status(ctx)
+			if isPermanentError(st.Err) {
+				return st.Err
+			}
+			statuses = append(statuses, st)
+		}
+
+		if leader, _ := leaderOf(statuses); leader != "" {
+			return nil
+		}
+		if last == nil || ctx.Err() == nil {
+			last = statuses
+		}
+
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the group %s waits for a leader of %s: %w",
+				n.group.Name, group, c.explainNotReady(ctx, last))
+		case <-time.After(pollDelay(began)):
+		}
+	}
 }
 
 // hasReadinessDependents reports whether another group waits for the named group to be ready. If so, the caller polls

@@ -68,7 +68,12 @@ func serviceOverrideSpec(store func(ServiceOverride)) *spec {
 		}
 		return sp
 	}
-	end := func() (string, error) { store(o); return "", nil }
+	var after []string
+	end := func() (string, error) {
+		o.After = parseAfter(after)
+		store(o)
+		return "", nil
+	}
 	return &spec{doc: "overrides for one service", afterDecode: end, fields: []field{
 		{"replica", false, flag("whether this service's nodes are replicas of the store, to which the clients "+
 			"send requests. By default, brownout infers this from the compose file", &o.Replica)},
@@ -77,6 +82,7 @@ func serviceOverrideSpec(store func(ServiceOverride)) *spec {
 		{"nodes", false, intSpec("the number of nodes that run this service. With 0, the service is not started",
 			"3", "%d nodes", 0, maxNodes,
 			func(v int) { o.Nodes = &v })},
+		{"after", false, afterSpec("service", &after)},
 		{"port", false, intSpec("the port on which this service serves clients",
 			"7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
 		{"set", false, replicaSetSpec(&o.Set)},

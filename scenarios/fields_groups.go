@@ -31,12 +31,6 @@ func groupsSpec() *spec {
 // in groupTarget.
 func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 	var after []string
-	afterSpec := stringListSpec("the groups whose nodes must be ready before this group starts", "primary",
-		func() *[]string { return &after })
-	afterSpec.scalar = &scalarSpec{example: "primary", set: func(t string) error {
-		after = strings.Fields(strings.ReplaceAll(t, ",", " "))
-		return nil
-	}}
 	config := stringMapSpec("the store's settings for this group's nodes. Each one overrides the setting of the "+
 		"same name in `target.config`", func() *map[string]string { return &g.Config })
 	sp := &spec{
@@ -45,7 +39,7 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 			{"nodes", false, intSpec("the number of nodes in this group. The default is `target.nodes`, or 1 "+
 				"if that is not set", "2",
 				"%d nodes", 1, maxNodes, func(v int) { g.Count = v })},
-			{"after", false, afterSpec},
+			{"after", false, afterSpec("group", &after)},
 			{"replica", false, boolSpec("whether this group's nodes hold a copy of the data (default true). "+
 				"Write false for a proxy, for example. Selectors such as `majority` then ignore these nodes, "+
 				"and so do the checks that compare replicas",
@@ -73,9 +67,7 @@ func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 			"setup":      "setup runs once for the whole cluster; write target.setup: [{on: GROUP, command: ...}]",
 		},
 		afterDecode: func() (string, error) {
-			for _, name := range after {
-				g.After = append(g.After, plan.After{Group: name})
-			}
+			g.After = parseAfter(after)
 			return "", nil
 		},
 	}

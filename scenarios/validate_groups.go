@@ -54,16 +54,12 @@ func (t *Target) validateGroups() (out []problem) {
 			out = append(out, t.validateGroup(g, groupTarget, places)...)
 		}
 		for _, after := range g.After {
-			if t.groupIndex(after.Group) < 0 {
-				names := slices.Sorted(slices.Values(planned.Layout().Groups()))
-				out = append(out, problemAt("target.groups."+g.Name+".after", newUnknownWordProblem(
-					fmt.Sprintf("there is no group %q", after.Group), after.Group, names,
-					"groups: "+strings.Join(names, ", "))))
-			}
+			out = append(out, t.validateAfter(g, after)...)
 		}
 		if cycle := t.findStartOrderCycle([]string{g.Name}, map[string]bool{}); cycle != nil &&
 			slices.Min(cycle) == g.Name {
-			reject("after", "remove one dependency", "after forms a cycle: %s", strings.Join(cycle, " → "))
+			msg := "after forms a cycle: " + strings.Join(cycle, " → ")
+			out = append(out, problem{path: t.groupFieldPath(g, "after"), msg: msg, hint: "remove one dependency"})
 		}
 	}
 	if total > maxNodes {

@@ -124,6 +124,7 @@ const (
 	UntilStarted   = "started"
 	UntilReady     = "ready"
 	UntilCompleted = "completed" // the nodes of a job have exited with 0
+	UntilLeader    = "leader"    // the nodes are ready, and have a leader
 )
 
 // StoreGroup and CacheGroup are the names of the implicit groups that [Target.Nodes] and [Target.Downstream] define.

@@ -19,7 +19,11 @@ func printPlanGroups(b *printer, t plan.Target) {
 		}
 		var after []string
 		for _, a := range g.After {
-			after = append(after, a.Group+" is "+cmp.Or(a.Until, plan.UntilReady))
+			state := "is " + cmp.Or(a.Until, plan.UntilReady)
+			if a.Until == plan.UntilLeader {
+				state = "has a leader"
+			}
+			after = append(after, a.Group+" "+state)
 		}
 		role := ""
 		if !g.Serves {

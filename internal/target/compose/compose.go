@@ -35,9 +35,10 @@ type Spec struct {
 
 // An Override replaces settings of one service that come from the compose file or that brownout infers.
 type Override struct {
-	Replica *bool // whether clients send requests to the service's nodes
-	Job     *bool // whether the service runs once and exits
-	Nodes   *int  // number of nodes; 0 omits the service
+	Replica *bool        // whether clients send requests to the service's nodes
+	Job     *bool        // whether the service runs once and exits
+	Nodes   *int         // number of nodes; 0 omits the service
+	After   []plan.After `json:",omitempty"` // the services to wait for, besides those in depends_on
 	Port    int
 	Ready   plan.Question
 	Set     string       `json:",omitempty"` // name of the service's replica set
@@ -241,6 +242,10 @@ func (p *project) nodeGroups() (groups []plan.Group) {
 			if d, ok := s.DependsOn[other.Name]; ok {
 				g.After = append(g.After, plan.After{Group: other.group, Until: untilByCondition[d.Condition]})
 			}
+		}
+		for _, after := range o.After {
+			after.Group = p.replaceServiceNamesWithGroups(after.Group)
+			g.After = append(g.After, after)
 		}
 		groups = append(groups, g)
 	}

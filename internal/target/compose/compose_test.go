@@ -227,3 +227,17 @@ func TestContainerUserIsResolvedFromPasswdAndGroupFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceCanWaitForTheLeaderOfAnother(t *testing.T) {
+	leader := plan.After{Group: "seed", Until: plan.UntilLeader}
+	r := resolveProject(t, `services: {seed: {image: "db:1"}, rest: {image: "db:1", depends_on: [seed]}}`,
+		map[string]Override{"rest": {After: []plan.After{leader}}})
+	if len(r.Groups) != 2 {
+		t.Fatalf("groups %v, errors %v", r.Groups, r.Errors)
+	}
+
+	want := []plan.After{{Group: "seed", Until: plan.UntilStarted}, leader}
+	if diff := cmp.Diff(want, r.Groups[1].After); diff != "" {
+		t.Error(diff)
+	}
+}
