@@ -30,7 +30,8 @@ timeline. Use it to get a new target to work.
 A terminal shows each step as it happens. In a file or a pipe, the result comes
 first, and the steps follow it.
 
-Exit code 0: everything worked. 4: a node, a step or the client failed.`,
+Exit code 0: everything worked. 4: a node, a step or the client failed, or the
+replicas formed no cluster.`,
 		Example: `  brownout try scenario.yaml
   brownout try scenario.yaml --set target.start_timeout=5s
   brownout try scenario.yaml --out logs          # keep the nodes' logs and data`,
@@ -87,6 +88,9 @@ func printTryResult(w io.Writer, t livecluster.TryResult, steps []livecluster.St
 	} else {
 		closingLine = fmt.Sprintf("failed  (exit %d)", run.Inconclusive.ExitCode())
 		fmt.Fprintln(w, wrapMessage("failed: "+quoteLog(t.Error), width))
+	}
+	for _, warning := range t.Warnings {
+		fmt.Fprintln(w, wrapMessage("warning: "+warning, width))
 	}
 	if t.Remedy != "" {
 		fmt.Fprintln(w, wrapMessage("remedy: "+t.Remedy, width))

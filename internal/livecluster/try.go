@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/analysis/traffic"
 	"brownout/internal/sys/access"
 	"brownout/internal/target/kvapi"
 )
@@ -25,6 +26,7 @@ const (
 	StepRead     = "read"
 	StepRequest  = "request" // a request of an HTTP workload
 	StepLoad     = "load"    // the scenario's external load tool (workload.command) was run
+	StepTraffic  = "traffic" // whether the replicas exchange data
 )
 
 // A Step is one action or observation of "brownout try", which starts a scenario's cluster to test its configuration.
@@ -47,6 +49,8 @@ type TryResult struct {
 	Error  string            `json:"error,omitempty"`
 	Remedy string            `json:"remedy,omitempty"`
 	Logs   map[string]string `json:"logs,omitempty"` // the end of each node's log; set only after a failure
+
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 var errNoPosition = errors.New("the position probe works on no node")
@@ -87,6 +91,8 @@ func suggestRemedy(err error, steps []Step) string {
 			"If it starts slowly, raise target.start_timeout"
 	case errors.Is(err, errNoPosition):
 		return "correct target.position: its answer has to be a number, such as the index of the last applied entry"
+	case failed(StepTraffic, ""):
+		return traffic.Remedy
 	case failed(StepLoad, ""):
 		return "correct workload.command. To run it by hand: brownout up FILE, then brownout enter client"
 	case failed(StepRequest, ""):

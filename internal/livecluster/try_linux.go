@@ -43,6 +43,7 @@ type trySession struct {
 	StartOptions
 	startedAt time.Time
 	show      func(Step)
+	warnings  []string
 
 	mu           sync.Mutex
 	steps        []Step
@@ -79,14 +80,14 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 		if !o.Plan.Load.Source().Adjustable {
 			sendLoad = t.runLoadTool
 		}
-		if err := sendLoad(ctx, c); err != nil {
+		if err := t.watchTraffic(ctx, c, func() error { return sendLoad(ctx, c) }); err != nil {
 			return err
 		}
 		return t.showPositions(ctx, c)
 	})
 	stopPolling()
 	if err == nil {
-		return TryResult{OK: true, Steps: t.steps}, nil
+		return TryResult{OK: true, Steps: t.steps, Warnings: t.warnings}, nil
 	}
 	tried := TryResult{
 		Steps: t.steps, Error: err.Error(), Remedy: suggestRemedy(err, t.steps),

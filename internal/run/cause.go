@@ -16,6 +16,7 @@ const (
 	CauseRemovedExternally Cause = "undone"            // something outside the run removed the fault
 	CauseFilesOutsideDisk  Cause = "outside_disk"      // the node writes to files that disk faults cannot affect
 	CauseEncrypted         Cause = "encrypted"         // the port speaks TLS, so its requests cannot be read
+	CauseNoCluster         Cause = "no_cluster"        // the fault is between replicas that exchanged no data
 )
 
 // OnlyRestartLateKey is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only

@@ -31,8 +31,9 @@ var eventDataTypes = map[EventType]reflect.Type{
 	FaultHealed: reflect.TypeFor[HealData](),
 	HostNoise:   reflect.TypeFor[HostData](), CacheReport: reflect.TypeFor[CacheData](),
 	WireReport: reflect.TypeFor[WireData](), CallsReport: reflect.TypeFor[CallsData](),
-	ProxyReport: reflect.TypeFor[ProxyData](),
-	WaitsReport: reflect.TypeFor[WaitsData](),
+	TrafficReport: reflect.TypeFor[TrafficData](),
+	ProxyReport:   reflect.TypeFor[ProxyData](),
+	WaitsReport:   reflect.TypeFor[WaitsData](),
 }
 
 // Pack converts a struct to the map that [Event.Data] holds. It panics if v cannot be encoded as a JSON object.

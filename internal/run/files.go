@@ -119,7 +119,7 @@ var eventTypes = []EventType{
 	LeaderChanged, NodeStarted, NodeReady, NodeExited, NodeStalled, TestbedFailed, ReplicaState, ReplicasEqual,
 	NodesNotRecovered, StoreFailed, CatchUpEnded,
 	ViolationFound, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
-	OverheadReport, CallsReport, ProxyReport, WaitsReport,
+	OverheadReport, CallsReport, ProxyReport, WaitsReport, TrafficReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
 	NodeOOM, DiskSpaceLow, PolicyDenied, ResourceMeasured,
 	ActionStarted, ActionEnded, MemberChanged,

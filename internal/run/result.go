@@ -214,6 +214,10 @@ type Fault struct {
 	// Restart is the longest time that a process restarted by the fault took from its start until it was ready.
 	Restart int64 `json:"restart_ns,omitempty"`
 
+	// IdleLinks are the fault's links between replicas that carried no data in either direction while the load ran,
+	// as in "n2 ↔ n3".
+	IdleLinks []string `json:"idle_links,omitempty"`
+
 	// Selector is the fault's nodes as written in the scenario, such as "leader", "leader → followers" or "n1 | n2,n3".
 	Selector string `json:"selector,omitempty"`
 	// At is the planned start time, relative to the end of the baseline. It is nil if the fault has a trigger.

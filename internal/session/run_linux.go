@@ -463,6 +463,7 @@ func (s *session) loadSpec() workload.Spec {
 
 // runTimeline runs the plan's load, telemetry and faults concurrently. The first error cancels all of them.
 func (s *session) runTimeline(ctx context.Context) error {
+	traffic := testbed.StartTrafficMeter(s.cluster)
 	s.clock = clock.NewWithZero(clock.MonotonicNow() + int64(startDelay))
 	if s.Pair != nil {
 		var err error
@@ -519,6 +520,10 @@ func (s *session) runTimeline(ctx context.Context) error {
 	g.Go(func() error { s.handleHealRequests(groupCtx); return nil })
 	g.Go(func() error { return testbed.WrapStepError("hold a phase", s.handleHoldRequests(groupCtx)) })
 	err := g.Wait()
+
+	if d, ok := traffic.Read(); ok {
+		s.events.Emit(run.Event{Type: run.TrafficReport, Data: run.Pack(d)})
+	}
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
 	}

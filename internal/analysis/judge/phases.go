@@ -200,6 +200,7 @@ func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 		}
 	}
 	rec.setRecoveryTimes(ended, phases)
+	rec.assessLinkTraffic(out)
 	return out
 }
 

@@ -47,7 +47,7 @@ func (rec *record) findStarvationInBaseline(phases []run.Phase) (_ interference.
 // be verified.
 func (rec *record) findStarvationAtUnverifiedFault(faults []run.Fault) (_ interference.Loss, why string) {
 	for _, f := range faults {
-		if f.Bit == run.EffectVerified || f.End <= f.Start {
+		if f.Bit == run.EffectVerified || f.MetNoCluster() || f.End <= f.Start {
 			continue
 		}
 		// A probe also measures before the fault, and waits for its effect to end.

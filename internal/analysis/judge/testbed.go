@@ -17,9 +17,10 @@ type testbedEvents struct {
 	catchUp      *run.CatchUpData // nil if the run did not wait for the replicas
 	load         *run.LoadData    // nil if the load generator did not report
 	overhead     *run.Overhead
-	calls        []run.Call     // nil unless the plan records calls
-	waits        *run.WaitsData // nil unless the plan expects calls to time out
-	linkEmulator *run.WireData  // nil if there was no link emulator or it did not report
+	calls        []run.Call       // nil unless the plan records calls
+	waits        *run.WaitsData   // nil unless the plan expects calls to time out
+	linkEmulator *run.WireData    // nil if there was no link emulator or it did not report
+	traffic      *run.TrafficData // nil if the run did not record it
 	hostPhases   []hostPhaseData
 	nodeStalls   []interference.NodeStall
 	finalReads   *run.FinalReadsData
@@ -91,6 +92,8 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			t.overhead, err = unpackEventData[run.Overhead](e)
 		case run.WireReport:
 			t.linkEmulator, err = unpackEventData[run.WireData](e)
+		case run.TrafficReport:
+			t.traffic, err = unpackEventData[run.TrafficData](e)
 		case run.WaitsReport:
 			t.waits, err = unpackEventData[run.WaitsData](e)
 		case run.CallsReport:

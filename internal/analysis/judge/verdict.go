@@ -117,6 +117,7 @@ func (j *judgement) decideVerdict() {
 			res.Warnings = append(res.Warnings, oneLine(e.Text))
 		}
 	}
+	res.Warnings = append(res.Warnings, j.splitWarnings()...)
 	res.Warnings = append(res.Warnings, j.stallWarnings()...)
 	j.rec.countRestarts(res)
 	if verdict == run.Violation {
@@ -324,6 +325,8 @@ func unverifiedFaultFinding(f *run.Fault) finding {
 	switch {
 	case f.Provider == "" && f.End == 0 && f.Start == 0:
 		return finding{run.FaultNotFired, fmt.Sprintf("fault %s was never injected%s", name, because)}
+	case f.MetNoCluster():
+		return finding{run.FaultHadNoEffect, fmt.Sprintf("fault %s tested no cluster%s", name, because)}
 	case f.Bit == run.EffectAbsent:
 		return finding{run.FaultHadNoEffect, fmt.Sprintf("fault %s did not take effect as requested%s", name, because)}
 	case f.Bit != run.EffectVerified:

@@ -67,7 +67,8 @@ const AtEnd = math.MaxInt64
 // verdicts Fail and Violation.
 //
 // An inconclusive run counts as upholding all guarantees if its checks had enough evidence. An unverified fault does
-// not matter here, because such a fault is already left out of the coverage.
+// not matter here, because such a fault is already left out of the coverage. The exception is a fault between
+// replicas that formed no cluster.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if c.startsWithWipe() && !c.wasWipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
@@ -178,9 +179,12 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 // upheld all guarantees, or whether it may have failed to recover because of a busy host.
 func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run.Event) {
 	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
+	noCluster := slices.IndexFunc(res.Faults, run.Fault.MetNoCluster)
 	switch oomKill := findMemoryPressureKill(events); {
 	case res.Reason == run.TestbedBroken, res.Reason == run.ClientBroken, res.Reason == run.ReplyUnreadable:
 		// The history may be incomplete.
+	case noCluster >= 0:
+		o.Why = res.Faults[noCluster].Why
 	case oomKill >= 0: // The killed node is not restarted, so only the clients' history can be judged.
 		killed := events[oomKill]
 		o.Kept = c.checksPassed(res)

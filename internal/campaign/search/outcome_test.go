@@ -28,6 +28,8 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 	killedFromOutside.Reason = run.NodeEnded
 	longStall := behind
 	longStall.Progress = run.Progress{Verdict: "stalled", Start: 9, End: 30 * second}
+	noCluster := cleanResult
+	noCluster.Faults = []run.Fault{{Measured: run.CauseNoCluster.Mark(nil)}}
 	excusedHang := cleanResult
 	excusedHang.Progress = run.Progress{Verdict: "unknown", Start: 9, End: 6 * second}
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
@@ -39,6 +41,7 @@ func TestRunIsClassifiedAsPassViolationFailedRecoveryOrUnknown(t *testing.T) {
 		want   Outcome
 	}{
 		{"a clean history with an unverified fault", cleanResult, nil, Outcome{Kept: true, At: AtEnd}},
+		{"a clean history of replicas that formed no cluster", noCluster, nil, Outcome{At: AtEnd}},
 		{"an undecided consistency check", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: AtEnd}},
 		{"a history that a broken testbed left incomplete", run.Result{Reason: run.TestbedBroken, Consistency: cleanResult.Consistency, Durability: cleanResult.Durability}, nil, Outcome{At: AtEnd}},
 		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 )
 
 // A forwarder is a follower or a proxy. Unless a switch changes its behaviour, it passes each request on to a store and
@@ -32,7 +33,23 @@ func runForwarder(address, dir string, shards []string, sw *switchSet) error {
 	if err := os.WriteFile(marker, nil, 0o644); err != nil {
 		return err
 	}
+	if f.isOn("heartbeats") {
+		go sendHeartbeats(shards[0])
+	}
 	return listen(address, f.serveConnection)
+}
+
+// sendHeartbeats keeps a follower in contact with its store while no client uses the follower. A heartbeat is an empty
+// line, which the store skips.
+func sendHeartbeats(store string) {
+	const interval = 200 * time.Millisecond
+
+	for range time.Tick(interval) {
+		if conn, err := net.DialTimeout("tcp", store, interval); err == nil {
+			_, _ = conn.Write([]byte("\n"))
+			conn.Close()
+		}
+	}
 }
 
 func (f *forwarder) serveConnection(conn net.Conn) {

@@ -152,7 +152,8 @@ func (s testSetup) execTarget(broken bool) (target, endpoints string) {
 		forward += ",{second.addr},{third.addr}"
 		leader = ""
 	case s.nodes == 3:
-		groups = append(groups, "second: {command: '"+forward+"'}", "third: {command: '"+forward+" "+follower+"'}")
+		follow := forward + " heartbeats"
+		groups = append(groups, "second: {command: '"+follow+"'}", "third: {command: '"+follow+" "+follower+"'}")
 	}
 	endpoints = s.endpoints
 	if front, ok := map[string]string{"proxy": "", "cache": "caches"}[endpoints]; ok {

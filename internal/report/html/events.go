@@ -97,6 +97,7 @@ var eventLabels = map[run.EventType]struct {
 	run.CacheReport:       {"", rankHidden},
 	run.OverheadReport:    {"", rankHidden},
 	run.ProxyReport:       {"", rankHidden},
+	run.TrafficReport:     {"", rankHidden},
 	run.WaitsReport:       {"", rankHidden},
 	run.CallsReport:       {"", rankHidden},
 	run.WireReport:        {"", rankHidden},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/traffic"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -45,6 +46,8 @@ func adviseOnFault(r run.Result) string {
 	case run.CauseNoAffectedCall:
 		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID,
 			adviseUsingAffectedOperations(f, r.Target))
+	case run.CauseNoCluster:
+		return traffic.Remedy
 	case run.CauseEncrypted:
 		return fmt.Sprintf("turn off TLS between the caller and the callee of %s, or use a net fault with port", f.ID)
 	case run.CauseLimitNotReached:

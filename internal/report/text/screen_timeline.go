@@ -145,7 +145,7 @@ func newFaultEntry(f run.Fault) timelineEntry {
 			value := formatParamValue(key, v)
 			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
 		})
-		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), FormatParams(rest))}
+		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), f.DescribeIdleLinks(), FormatParams(rest))}
 	}
 	if t := f.Trigger; t != nil {
 		e.notes = append(e.notes, "triggered "+t.Event)

@@ -47,12 +47,17 @@ type Counters struct {
 	Bytes   uint64
 	Dropped uint64 // packets dropped at the port or on their return from the link emulator
 	Wired   uint64 // packets sent to the link emulator, or to a device by a [RedirectTo] rule
+
+	// These two count frames at the source port, and leave out brownout's probes.
+	Data     uint64 // datagrams, and TCP segments with a payload
+	Connects uint64 // attempts to open a TCP connection
 }
 
 const (
 	// Byte offsets of the fields of Counters.
 	offSeen, offBytes, offDropped, offWired = 0, 8, 16, 24
-	countersSize                            = 32
+	offData, offConnects                    = 32, 40
+	countersSize                            = 48
 	maxPairs                                = 64 * 64
 	emulatorPortNumber                      = 0
 
@@ -280,6 +285,7 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 	}
 	return concatCode(
 		s.lookupPairCode(),
+		countTrafficCode(),
 		classify,
 		asm.Instructions{
 			addToCounter(offSeen, asm.R7),

@@ -1,0 +1,90 @@
+package judge
+
+import (
+	"slices"
+
+	"brownout/internal/analysis/traffic"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// trafficGraph returns the traffic while the load ran. ok is false if the run did not record it.
+func (rec *record) trafficGraph() (_ traffic.Graph, ok bool) {
+	if rec.testbed.traffic == nil {
+		return traffic.Graph{}, false
+	}
+	return traffic.Graph{Target: rec.plan.Target, Nodes: rec.nodes, TrafficData: *rec.testbed.traffic}, true
+}
+
+// assessLinkTraffic marks the network faults between replicas that formed no cluster as having no effect, whatever
+// their probes measured. It names the idle links of the others. The meters of faults on requests and on DNS require
+// the target's traffic themselves.
+func (rec *record) assessLinkTraffic(faults []run.Fault) {
+	g, ok := rec.trafficGraph()
+	if !ok {
+		return
+	}
+
+	splits := g.Splits()
+	for i := range faults {
+		f := &faults[i]
+		if plan.SubsystemOf(f.Kind) != plan.SubsystemNetwork {
+			continue
+		}
+
+		links := f.Site().Links
+		if split, found := findSplitAcross(links, g, splits); found {
+			f.Bit = run.EffectAbsent
+			f.Measured = run.CauseNoCluster.Mark(f.Measured)
+			f.Why = describeSplit(split)
+			continue
+		}
+		f.IdleLinks = idleReplicaLinks(links, g)
+		f.Why = joinReasons(f.Why, f.DescribeIdleLinks())
+	}
+}
+
+// findSplitAcross returns the split that makes a fault on the links meaningless.
+func findSplitAcross(links []run.Link, g traffic.Graph, splits []traffic.Split) (_ traffic.Split, found bool) {
+	// Replicas without a leader may be independent by design. A fault on their clients' traffic still tests them.
+	hitsOtherTraffic := slices.ContainsFunc(links, func(l run.Link) bool {
+		return !g.IsBetweenReplicas(l) && !g.IsIdle(l)
+	})
+	for _, s := range splits {
+		if slices.ContainsFunc(links, s.Separates) && (s.HasLeader || !hitsOtherTraffic) {
+			return s, true
+		}
+	}
+	return traffic.Split{}, false
+}
+
+// idleReplicaLinks returns the value of [run.Fault.IdleLinks] for a fault on the links.
+func idleReplicaLinks(links []run.Link, g traffic.Graph) (idle []string) {
+	for _, l := range links {
+		if g.IsBetweenReplicas(l) && g.IsIdle(l) {
+			idle = append(idle, min(l.From, l.To)+" ↔ "+max(l.From, l.To))
+		}
+	}
+	slices.Sort(idle)
+	return slices.Compact(idle)
+}
+
+// splitWarnings returns a warning for each replica set that formed no cluster, unless a fault reports that already.
+func (j *judgement) splitWarnings() (warnings []string) {
+	g, ok := j.rec.trafficGraph()
+	if !ok || j.res.Interrupted || slices.ContainsFunc(j.res.Faults, run.Fault.MetNoCluster) {
+		return nil
+	}
+
+	for _, s := range g.Splits() {
+		mayBeStateless := !s.HasLeader && !j.rec.plan.Load.Source().Keyed
+		if !mayBeStateless {
+			warnings = append(warnings, describeSplit(s))
+		}
+	}
+	return warnings
+}
+
+func describeSplit(s traffic.Split) string {
+	return s.String() + " while the load ran, so they may never have formed a cluster"
+}
