@@ -44,7 +44,10 @@ func (rec *record) clientProgramWarning() string {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted
 	})
 	program := rec.plan.Target.Program
-	if faulted || program == nil || len(program.Client) == 0 || plan.ProtocolOf(program.Client...).Name != "" {
+	if faulted || program == nil || len(program.Client) == 0 {
+		return ""
+	}
+	if isBuiltIn := program.API != nil || plan.ProtocolOf(program.Client...).Name != ""; isBuiltIn {
 		return ""
 	}
 	return fmt.Sprintf("no fault was injected, so check the outcomes of the client program (%s): "+
