@@ -7,5 +7,5 @@ import "embed"
 // Examples holds the files of the directories examples and sweep. The patterns leave out what a run of an example
 // creates in these directories, such as a binary or an image archive.
 //
-//go:embed examples/*/*.yaml examples/*/*.py examples/*/*.go examples/*/*.sh sweep/*.yaml
+//go:embed examples/*/*.yaml examples/*/*.py examples/*/*.go examples/*/*.sh examples/*/go.*.txt sweep/*.yaml
 var Examples embed.FS

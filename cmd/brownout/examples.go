@@ -8,6 +8,7 @@ type example struct {
 	files    []string // names of the other files, in the scenario's directory
 	debian   []string // the Debian packages that the example needs
 	conda    []string // the conda-forge packages that it needs; the scenario expects them in /opt/NAME
+	needs    string   // what it needs instead of such packages
 	prepare  []string // shell commands to run in the example's directory before the first run
 	command  string   // the brownout command that runs it; the default is "run"
 	note     string   // printed after the commands
@@ -88,5 +89,14 @@ var examples = []example{
 		prepare: []string{"CGO_ENABLED=0 go build -o store store.go"},
 		note: "Expect a violation: store.go acknowledges a write without an fsync. " +
 			"Call file.Sync() before it replies, and the run passes.",
+	},
+	{
+		name: "go-raft", summary: "A service on hashicorp/raft has a partition, then a power loss",
+		scenario: "examples/go-raft/scenario.yaml",
+		files:    []string{"main.go", "api.go", "store.go", "go.mod", "go.sum"},
+		needs:    "Go 1.25 or later",
+		prepare:  []string{"CGO_ENABLED=0 go build -o raftkv ."},
+		note: "The build needs Go 1.25 or later, and downloads hashicorp/raft. The run passes. " +
+			"To see a stale read, add: --set target.env.READS=stale",
 	},
 }

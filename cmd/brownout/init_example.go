@@ -37,7 +37,7 @@ func (e example) requirements() string {
 	case e.conda != nil:
 		return strings.Join(e.conda, ", ") + " (conda-forge)"
 	}
-	return "only brownout"
+	return cmp.Or(e.needs, "only brownout")
 }
 
 // installCommand returns the shell command that installs the example's packages, or "" if it needs none.
@@ -118,7 +118,7 @@ func (e example) write(file string, source []byte, force bool) error {
 		return err
 	}
 	for _, name := range e.files {
-		content, err := docs.Examples.ReadFile(path.Join(path.Dir(e.scenario), name))
+		content, err := e.readFile(name)
 		if err != nil {
 			return err
 		}
@@ -130,9 +130,18 @@ func (e example) write(file string, source []byte, force bool) error {
 		return err
 	}
 	if e.files != nil {
-		fmt.Fprintf(stdout, "The scenario uses %s, written next to it.\n", strings.Join(e.files, " and "))
+		fmt.Fprintf(stdout, "Wrote the files that it uses: %s.\n", strings.Join(e.files, ", "))
 	}
 	return nil
+}
+
+// readFile returns one of the example's other files.
+func (e example) readFile(name string) ([]byte, error) {
+	// Under their own names, these would make the directory a separate module, which cannot be embedded.
+	if name == "go.mod" || name == "go.sum" {
+		name += ".txt"
+	}
+	return docs.Examples.ReadFile(path.Join(path.Dir(e.scenario), name))
 }
 
 // printNextSteps prints the commands that install, prepare and run the example, whose scenario is now in file.

@@ -33,7 +33,7 @@ func TestLiveInitWritesEveryExampleWithTheFilesThatItUses(t *testing.T) {
 	}
 	built := map[string]map[string][]byte{
 		"compose": {"images.tar": imagetest.Save(image)}, "shop": {"images.tar": imagetest.Save(shop)},
-		"mystore": {"store": nil},
+		"mystore": {"store": nil}, "go-raft": {"raftkv": nil},
 	}
 	for _, e := range examples {
 		t.Run(e.name, func(t *testing.T) {
@@ -106,4 +106,27 @@ func TestGeneratedIndexOfExamplesIsUpToDate(t *testing.T) {
 		table += doctest.TableRow(fmt.Sprintf("[%s](%s)", e.name, e.scenario), e.summary, e.requirements())
 	}
 	doctest.CheckGenerated(t, "../../docs/README.md", "examples", table)
+}
+
+// The example is compiled and linted as a part of this module, which proves little unless the versions are the same.
+func TestGoRaftExampleRequiresTheSameRaftAsThisModule(t *testing.T) {
+	e, err := findExample("go-raft")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shipped, err := e.readFile("go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	own, err := os.ReadFile("../../go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, module := range []string{"hashicorp/raft", "hashicorp/raft-boltdb/v2"} {
+		requirement := regexp.MustCompile(module + ` v\S+`)
+		if got, want := requirement.Find(shipped), requirement.Find(own); got == nil || string(got) != string(want) {
+			t.Errorf("the example requires %q, want %q", got, want)
+		}
+	}
 }

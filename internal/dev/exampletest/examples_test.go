@@ -25,7 +25,7 @@ type example struct {
 	reason   run.Reason  // expected reason, if the verdict is not a pass
 }
 
-// kvserver is the value of example.software for the examples that need only brownout.
+// kvserver is the value of example.software for the examples that need only brownout and Go.
 const kvserver = "kvserver"
 
 var (
@@ -37,6 +37,11 @@ var (
 
 var examples = []example{
 	{file: "examples/compose/scenario.yaml", software: "etcd"},
+	{file: "examples/go-raft/scenario.yaml", software: kvserver},
+	{
+		file: "examples/go-raft/scenario.yaml", variant: "stale-reads", software: kvserver,
+		flags: setFlags("target.env.READS=stale"), want: run.Violation, reason: run.NotLinearizable,
+	},
 	{file: "examples/mystore/mystore.yaml", software: "python", want: run.Violation, reason: run.WriteLost},
 	{
 		// The scenario names the Python in /opt/mongodb. Here the installation's Python is the first on the PATH.

@@ -29,15 +29,20 @@ func prepareExample(t *testing.T, e example, b installation) string {
 	case "examples/shop":
 		buildImage(t, dir, filepath.Join(b.dir, "python3"))
 	case "examples/mystore":
-		buildExampleStore(t, dir)
+		buildExampleStore(t, dir, "store", "store.go")
+	case "examples/go-raft":
+		for _, name := range []string{"go.mod", "go.sum"} {
+			writeFile(t, filepath.Join(dir, name), readFile(t, filepath.Join(dir, name+".txt")))
+		}
+		buildExampleStore(t, dir, "raftkv", ".")
 	case "sweep":
 		return shrinkSweep(t, file)
 	}
 	return file
 }
 
-func buildExampleStore(t *testing.T, dir string) {
-	cmd := exec.CommandContext(t.Context(), "go", "build", "-o", "store", "store.go")
+func buildExampleStore(t *testing.T, dir, binary, source string) {
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-o", binary, source)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
