@@ -52,9 +52,24 @@ func (r Recorded) cpuLosses() []Loss {
 	addBursts(others)
 	addBursts(steal)
 
-	// Even a small loss counts if its source was clearly at work.
-	isWithinError := func(l Loss) bool { return !IsMeasurable(min(l.Share, l.Measured)) && !Distorts(l.Measured) }
-	return append(slices.DeleteFunc(slices.Concat(others, steal), isWithinError), quota...)
+	return append(r.significant(slices.Concat(others, steal)), quota...)
+}
+
+// significant returns the CPU losses whose source was clearly at work, and the smaller ones that a queue added up.
+func (r Recorded) significant(losses []Loss) (kept []Loss) {
+	queues := New(nil, r.Requests).queues
+	for _, l := range losses {
+		switch {
+		case IsMeasurable(min(l.Share, l.Measured)) || Distorts(l.Measured):
+			kept = append(kept, l)
+		case l.Share > 0 && r.Requests.MayQueue && queues().saturationAround(l.Span) != notSaturated:
+			share := min(l.Share, minShare) // the threads spent any longer waits behind the run's own work
+			l.Cost = Cost{Share: share, Work: l.Work, Slowest: min(l.Slowest, share*float64(l.Length()))}
+			l.What = "the store was near saturation, and " + l.What
+			kept = append(kept, l)
+		}
+	}
+	return kept
 }
 
 // addBursts allows for long waits in a series of intervals. Steady contention comes in time slices, but the time by
@@ -149,11 +164,18 @@ func quotaLoss(in run.HostCPUInterval) Loss {
 }
 
 func describeOtherPrograms(share float64) string {
-	return fmt.Sprintf("other programs used %.0f %% of the host's CPU time", 100*share)
+	return fmt.Sprintf("other programs used %s of the host's CPU time", percent(share))
 }
 
 func describeSteal(share float64) string {
-	return fmt.Sprintf("CPU steal was %.0f %% of the demanded CPU time", 100*share)
+	return fmt.Sprintf("CPU steal was %s of the demanded CPU time", percent(share))
+}
+
+func percent(share float64) string {
+	if share < 0.01 {
+		return "less than 1 %"
+	}
+	return fmt.Sprintf("%.0f %%", 100*share)
 }
 
 func describeQuota(quota string, share float64) string {

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Load describes the requests of a run. Only a [Correction] needs it.
+// A Load describes the requests of a run. A [Model] needs it only for a [Correction].
 type Load struct {
 	Ops        opstats.Scan
 	End        int64 // when the last request was due

@@ -46,8 +46,14 @@ func (q queues) at(kind history.Kind, due int64) queueStep {
 	return queueStep{}
 }
 
-// standingBacklog returns the backlog that had not drained in the last few steps before t.
+// standingBacklog returns the backlog that had not drained in the last few steps before t. Near saturation, that
+// is the whole queue, because only later losses may have kept it from draining.
 func (q queues) standingBacklog(kind history.Kind, t int64) float64 {
+	before := t - saturationSteps*q.step // the steps around it end at t
+	if q.saturationAround(run.Span{Start: before, End: before}) == followsArrivals {
+		return q.at(kind, t-q.step).wait
+	}
+
 	backlog := math.Inf(1)
 	for i := range int64(standingSteps) {
 		step := q.at(kind, t-(i+1)*q.step)
@@ -94,34 +100,41 @@ func (m *Model) findQueues() queues {
 
 	if m.load.MayQueue {
 		for kind, steps := range q.byKind {
-			m.attributeQueue(steps, q.step, q.fastest[kind])
+			setWaits(steps, q.step, q.fastest[kind])
+		}
+		for _, steps := range q.byKind {
+			m.attributeQueue(q, steps)
 		}
 	}
 	return q
 }
 
-// attributeQueue sets the wait and the backlog of each step. A step without successes keeps those of the one before.
-func (m *Model) attributeQueue(steps []queueStep, length int64, fastest float64) {
+// setWaits sets the wait of each step that has a success.
+func setWaits(steps []queueStep, length int64, fastest float64) {
+	for i, step := range steps {
+		// By Little's law, a shorter sum means that less than one request was waiting on average.
+		if sum := step.latencySum - step.count*fastest; sum >= float64(length) {
+			steps[i].wait = sum / step.count
+		}
+	}
+}
+
+// attributeQueue sets the backlog of each step. A step without successes keeps the queue of the one before.
+func (m *Model) attributeQueue(q queues, steps []queueStep) {
 	var last queueStep
 	var jumped bool
 	var byJumps float64 // the part of the wait that jumps have caused
 	var since int64     // the end of the last step that had a success
 	for i := range steps {
 		step := &steps[i]
-		step.wait, step.backlog = last.wait, last.backlog
 		if step.count == 0 {
+			step.wait, step.backlog = last.wait, last.backlog
 			continue
 		}
-		elapsed := run.Span{Start: since, End: int64(i+1) * length}
-
-		// By Little's law, a shorter sum means that less than one request was waiting on average.
-		step.wait = 0
-		if sum := step.latencySum - step.count*fastest; sum >= float64(length) {
-			step.wait = sum / step.count
-		}
+		elapsed := run.Span{Start: since, End: int64(i+1) * q.step}
 		rise := max(step.wait-last.wait, 0)
 
-		jumps := rise > 0 && m.isJump(last.slowest, step.slowest, elapsed)
+		jumps := rise > 0 && m.isJump(last.slowest, step.slowest, elapsed) && !q.isSurge(last, *step, elapsed)
 		if jumps || jumped { // the mean takes two steps to follow a jump
 			byJumps += rise
 		}
@@ -132,7 +145,7 @@ func (m *Model) attributeQueue(steps []queueStep, length int64, fastest float64)
 		if step.anyFailed {
 			lost = min(lost, rise)
 		}
-		step.backlog = min(step.backlog+lost, step.wait-byJumps)
+		step.backlog = min(last.backlog+lost, step.wait-byJumps)
 		last, jumped, since = *step, jumps, elapsed.End
 	}
 }

@@ -75,7 +75,9 @@ func simulateServer(seed uint64, utilization, share float64) (ops []history.Op, 
 	for i := range intervals {
 		intervals[i].Threads = map[string]run.ThreadTimes{"n1": {}}
 	}
-	return ops, recordedIntervals(intervals...)
+	host = recordedIntervals(intervals...)
+	host.Requests = openLoop(ops)
+	return ops, host
 }
 
 // The truth is the same server on a quiet host. Near saturation, the loss multiplies its latency.
@@ -91,14 +93,20 @@ func TestBoundContainsTheTruthOfASimulatedQueue(t *testing.T) {
 	}
 
 	for seed, utilization := range []float64{0.4, 0.6, 0.8, 0.9, 0.95, 0.99, 1.5} {
-		for _, share := range []float64{0.2, 0.3, 0.5} { // all above the resolution of the measurement
-			quiet, _ := simulateServer(uint64(seed), utilization, 0)
+		quiet, _ := simulateServer(uint64(seed), utilization, 0)
+		for _, share := range []float64{0.01, 0.03, 0.05, 0.2, 0.5} {
 			busy, host := simulateServer(uint64(seed), utilization, share)
-			m := New(host.Losses(), openLoop(busy))
+			m := New(host.Losses(), host.Requests)
+
+			// Without a lasting queue, a small loss is ignored. It then costs a request one time slice.
+			ignored := 0.0
+			if utilization < 0.9 && share <= 0.05 {
+				ignored = 4
+			}
 
 			for _, q := range []float64{0.5, 0.9, 0.99} {
 				truth, bound := quantileOf(quiet, q, nil), quantileOf(busy, q, m.Correct(faultPeriod, q))
-				if bound > 1.05*truth {
+				if bound > 1.05*truth+ignored {
 					t.Errorf("utilization %v, share %v, quantile %v: %.1f ms is corrected to %.1f, but the truth is %.1f",
 						utilization, share, q, quantileOf(busy, q, nil), bound, truth)
 				}

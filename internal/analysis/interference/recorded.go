@@ -16,7 +16,7 @@ type Recorded struct {
 	Load         *run.LoadData // may be nil
 	LinkEmulator *run.WireData // may be nil
 	Elections    []int64       // the times at which a node became a leader
-	ClosedLoop   bool
+	Requests     Load          // only [Recorded.Losses] needs them
 
 	// Planned reports whether a fault explains an observation on a node, or on any node for "". It may be nil.
 	Planned func(what run.StallKind, node string, during run.Span) bool

@@ -167,7 +167,7 @@ func (r Recorded) starvationLoss(s run.Span, u Usage) Loss {
 	what := fmt.Sprintf("%s were saturated, %.0f %% by brownout itself,", u.cpuLabel(), 100*u.Testbed)
 	loss := NewStall(Starvation, s, what)
 	loss.Measured = u.Testbed + u.Stolen
-	if r.ClosedLoop && !u.Confined {
+	if r.Requests.ClosedLoop && !u.Confined {
 		loss.Cost = Cost{Share: min(loss.Measured, maxShare)}
 	}
 	return loss

@@ -27,8 +27,7 @@ var plannedCauses = map[run.StallKind]plan.Effects{
 // hostMeasurements returns what the run measured about its host, its testbed and its nodes.
 func (rec *record) hostMeasurements() interference.Recorded {
 	r := interference.Recorded{
-		Load: rec.testbed.load, LinkEmulator: rec.testbed.linkEmulator, ClosedLoop: rec.plan.Load.Closed,
-		Stalls: rec.testbed.nodeStalls,
+		Load: rec.testbed.load, LinkEmulator: rec.testbed.linkEmulator, Stalls: rec.testbed.nodeStalls,
 		Planned: func(what run.StallKind, node string, during run.Span) bool {
 			return rec.isFaultActive(node, during, plannedCauses[what])
 		},
@@ -62,17 +61,23 @@ func (rec *record) plannedSpan(phase string) run.Span {
 func (rec *record) interference() *interference.Model { return rec.index().interference() }
 
 func (rec *record) findLosses() *interference.Model {
-	return rec.newModel(rec.hostMeasurements().Losses())
+	recorded := rec.hostMeasurements()
+	recorded.Requests = rec.requestLoad()
+	return rec.newModel(recorded.Losses())
 }
 
 func (rec *record) newModel(losses []interference.Loss) *interference.Model {
+	return interference.New(losses, rec.requestLoad())
+}
+
+func (rec *record) requestLoad() interference.Load {
 	allOps := func(from, to int64) iter.Seq[*history.Op] {
 		return concatOps(rec.measuredOps.During(from, to), rec.backgroundOps.During(from, to))
 	}
-	return interference.New(losses, interference.Load{
+	return interference.Load{
 		Ops: allOps, End: rec.loadEnd(), Timeout: int64(rec.plan.Load.Timeout),
 		ClosedLoop: rec.plan.Load.Closed, MayQueue: !rec.plan.Load.Closed || rec.plan.Load.Tool != nil,
-	})
+	}
 }
 
 // correctionFor returns the correction of a metric in a period.
