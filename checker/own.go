@@ -2,7 +2,9 @@ package checker
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"sort"
 	"time"
 
 	"brownout/internal/history"
@@ -20,17 +22,11 @@ import (
 // also precede the second client's call. So the key is checked on as many clocks as there are back-to-back clients at
 // one timestamp, and it must be linearizable on each clock.
 //
-// If values repeat, a violation that needs the order of several clients at one timestamp is left to a search. That
-// search runs only for keys with up to 1000 operations, and for 200 ms. Beyond those limits such a violation is not
-// found, and the key is reported as linearizable by its times alone.
+// If values repeat, a violation that needs the order of several clients at one timestamp is left to a search. If that
+// search exceeds the budget, the key is undecided.
 
-// These constants limit the check of each client's operation order. maxFineClocks limits how often a key is checked
-// again with subdivided timestamps (see [fineClock]). maxOrderSearchOps is the size of the largest key that is searched
-// with the orders of all clients at once.
-const (
-	maxFineClocks     = 32
-	maxOrderSearchOps = 1000
-)
+// maxFineClocks limits how often a key is checked again with subdivided timestamps (see [fineClock]).
+const maxFineClocks = 32
 
 // A fineClock divides each distinct timestamp of a history into several ticks, so that operations with equal timestamps
 // can be ordered.
@@ -169,10 +165,7 @@ func checkKey(k *keyHistory, l *checkBudget, backToBack backToBackClients) keyRe
 	}
 	linearizable, known := decideWithClientOrder(k, all)
 	if !known { // the values are not unique
-		strict, _ := convertToFineClock(k, all)
-		sortOps(strict.ops)
-		v, _, _ := decideSegment(segment{ops: strict.ops}, l, l.shortDeadline())
-		linearizable = v == OK
+		linearizable = l.passesOnOneClock(segment{ops: k.ops}, all)
 	}
 	if linearizable {
 		return checkKeyByTimes(k, l)
@@ -198,13 +191,68 @@ func checkKey(k *keyHistory, l *checkBudget, backToBack backToBackClients) keyRe
 			return a
 		}
 	}
-	if !known && (len(k.ops) > maxOrderSearchOps || !l.violatesClientOrder(k.ops, all, k.ops)) {
-		return a
+
+	if !known {
+		return l.searchClientOrders(k, all, a)
 	}
 	a.verdict = Illegal
-	a.withoutSearch = known
-	a.conflict = l.clientOrderConflict(k, all)
+	a.withoutSearch = true
+	a.conflict = l.clientOrderConflict(k, all, segment{ops: k.ops})
 	return a
+}
+
+// passesOnOneClock reports whether a short search finds a linearization on a clock that orders all runs at once. That
+// clock adds too many constraints, so false proves nothing.
+func (cb *checkBudget) passesOnOneClock(p segment, runs []backToBackRun) bool {
+	strict, _ := convertToFineClock(&keyHistory{ops: p.ops}, runs)
+	sortOps(strict.ops)
+	v, _, _ := decideSegment(segment{p.initialState, strict.ops}, cb, cb.shortDeadline())
+	return v == OK
+}
+
+// searchClientOrders completes the result a of a key with repeated values that is linearizable on each fine clock.
+// Segments end at instants without an operation, so each run lies within one segment.
+func (cb *checkBudget) searchClientOrders(k *keyHistory, all []backToBackRun, a keyResult) keyResult {
+	ops := slices.Clone(k.ops)
+	sortOps(ops)
+	ops, _, _, _ = pruneUnknownWrites(ops)
+
+	for _, p := range splitIntoSegments(ops, minSegmentOps) {
+		n := sort.Search(len(all), func(i int) bool { return all[i].timestamp > p.ops[len(p.ops)-1].Call })
+		runs := all[:n]
+		all = all[n:]
+
+		within := runsWithin(k.ops, runs, p.ops)
+		if !shareTimestamp(runs) || cb.passesOnOneClock(p, within) {
+			continue
+		}
+
+		a.withoutSearch = false
+		switch cb.decideClientOrder(p, within, cb.deadline) {
+		case Illegal:
+			a.verdict = Illegal
+			a.conflict = cb.clientOrderConflict(k, runs, p)
+			return a
+		case Unknown:
+			a.verdict = Unknown
+			a.undecidedReason = fmt.Sprintf("the search for the clients' order at equal timestamps ran out of time "+
+				"or memory at %d operations, up to %d concurrent", len(p.ops), maxConcurrency(p.ops))
+			if cb.exhausted() {
+				return a
+			}
+		}
+	}
+	return a
+}
+
+// shareTimestamp reports whether two of the sorted runs have the same timestamp. If not, one fine clock is exact.
+func shareTimestamp(runs []backToBackRun) bool {
+	for i := 1; i < len(runs); i++ {
+		if runs[i-1].timestamp == runs[i].timestamp {
+			return true
+		}
+	}
+	return false
 }
 
 // shortDeadline returns the deadline for an optional search: 200 ms from now, or the end of the budget if that is
@@ -213,46 +261,68 @@ func (cb *checkBudget) shortDeadline() time.Time {
 	return earlierTime(time.Now().Add(200*time.Millisecond), cb.deadline)
 }
 
-// violatesClientOrder reports whether subset, a part of a key's operations, is proven to have no linearization that
-// keeps the operations of each of the runs in order. The indexes in runs refer to the slice all.
-func (cb *checkBudget) violatesClientOrder(all []op, runs []backToBackRun, subset []op) bool {
+// runsWithin returns the parts of the runs that lie in subset. It converts their indexes from all to subset.
+func runsWithin(all []op, runs []backToBackRun, subset []op) (within []backToBackRun) {
 	at := make(map[*history.Op]int32, len(subset))
-	k := keyHistory{ops: subset}
 	for i := range subset {
 		at[subset[i].Op] = int32(i)
-		if subset[i].mayWrite() {
-			k.numWrites++
-		}
-		k.hasAppends = k.hasAppends || subset[i].Kind == history.Append
-		k.hasCASWithoutResult = k.hasCASWithoutResult || subset[i].Blind
 	}
-	var pairs []backToBackRun
-	before := make([]int32, len(subset))
-	for i := range before {
-		before[i] = -1
-	}
+
 	for _, t := range runs {
-		for n := 1; n < len(t.ops); n++ {
-			a, first := at[all[t.ops[n-1]].Op]
-			b, second := at[all[t.ops[n]].Op]
-			if first && second {
-				pairs = append(pairs, backToBackRun{t.timestamp, []int32{a, b}})
-				before[b] = a
+		part := backToBackRun{timestamp: t.timestamp}
+		for _, i := range t.ops {
+			if index, found := at[all[i].Op]; found {
+				part.ops = append(part.ops, index)
 			}
 		}
+		if len(part.ops) > 1 {
+			within = append(within, part)
+		}
 	}
-	if linearizable, known := decideWithClientOrder(&k, pairs); known {
-		return !linearizable
+	return within
+}
+
+// decideClientOrder decides whether p has a linearization that keeps the operations of each of its runs in order.
+func (cb *checkBudget) decideClientOrder(p segment, runs []backToBackRun, until time.Time) Verdict {
+	k := keyHistory{ops: p.ops}
+	for i := range p.ops {
+		if p.ops[i].mayWrite() {
+			k.numWrites++
+		}
+		k.hasAppends = k.hasAppends || p.ops[i].Kind == history.Append
+		k.hasCASWithoutResult = k.hasCASWithoutResult || p.ops[i].Blind
 	}
-	return searchOrderedLinearization(subset, before, cb, cb.shortDeadline()) == Illegal
+	if p.initialState == nil { // the block engine starts from an absent key
+		if linearizable, known := decideWithClientOrder(&k, runs); linearizable {
+			return OK
+		} else if known {
+			return Illegal
+		}
+	}
+
+	before := slices.Repeat([]int32{-1}, len(p.ops))
+	for _, t := range runs {
+		for n := 1; n < len(t.ops); n++ {
+			before[t.ops[n]] = t.ops[n-1]
+		}
+	}
+	return searchOrderedLinearization(p, before, cb, until)
+}
+
+// violatesClientOrder reports whether a short search proves that p, a part of a key's operations, has no linearization
+// that keeps the runs in order. The indexes in runs refer to the slice all.
+func (cb *checkBudget) violatesClientOrder(all []op, runs []backToBackRun, p segment) bool {
+	return cb.decideClientOrder(p, runsWithin(all, runs, p.ops), cb.shortDeadline()) == Illegal
 }
 
 // clientOrderConflict describes a violation in which operations with equal timestamps cannot be ordered so that every
-// client's own order is kept. It shrinks the counterexample for up to 500 ms.
-func (cb *checkBudget) clientOrderConflict(k *keyHistory, runs []backToBackRun) Conflict {
+// client's own order is kept. It shrinks the counterexample p for up to 500 ms.
+func (cb *checkBudget) clientOrderConflict(k *keyHistory, runs []backToBackRun, p segment) Conflict {
 	stop := earlierTime(time.Now().Add(500*time.Millisecond), cb.deadline)
-	illegal := func(subset []op) bool { return len(subset) > 0 && cb.violatesClientOrder(k.ops, runs, subset) }
-	ops := slices.Clone(k.ops)
+	illegal := func(subset []op) bool {
+		return len(subset) > 0 && cb.violatesClientOrder(k.ops, runs, segment{p.initialState, subset})
+	}
+	ops := slices.Clone(p.ops)
 	sortOps(ops)
 	ops = minimizeOps(ops, newValueIndex(ops), illegal,
 		func() bool { return cb.ctx.Err() != nil || time.Now().After(stop) })
@@ -265,7 +335,7 @@ func (cb *checkBudget) clientOrderConflict(k *keyHistory, runs []backToBackRun) 
 			c.At = max(c.At, ops[i].Return)
 		}
 	}
-	c.Text = cb.describeCounterexample(k.key, k.initialState(nil),
+	c.Text = cb.describeCounterexample(k.key, k.initialState(p.initialState),
 		diagnosis{text: "some operations have equal timestamps, and they conflict if each client's order is kept"}, ops)
 	return c
 }

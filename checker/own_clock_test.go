@@ -129,17 +129,17 @@ func TestClientOrderViolationsAreReportedWithTheRecordedTimes(t *testing.T) {
 		{"two clients", readEachOthersWrite(), "not linearizable [1 3 2 4] at 6", true},
 		{"two clients and repeated values", readEachOthersWrite().withRepeatedValue(), "not linearizable [1 3 2 4] at 6", false},
 		{
-			"longest key that is searched", readEachOthersWrite().withRepeatedValue().paddedTo(maxOrderSearchOps),
+			"long key with repeated values", readEachOthersWrite().withRepeatedValue().paddedTo(1002),
 			"not linearizable [1 3 2 4] at 6", false,
 		},
 		{
-			"longer key with unique values",
-			readEachOthersWrite().paddedTo(maxOrderSearchOps + 1), "not linearizable [1 3 2 4] at 6", true,
+			"long key with unique values",
+			readEachOthersWrite().paddedTo(1002), "not linearizable [1 3 2 4] at 6", true,
 		},
 		{
 			"three clients whose orders are compatible",
 			h().put("a", 1, 5).get("a", 5, 6).bySameClient().get("-", 1, 5).get("-", 5, 6).bySameClient().
-				put("b", 1, 5).put("c", 5, 9).bySameClient().withRepeatedValue(), "", true,
+				put("b", 1, 5).put("c", 5, 9).bySameClient().withRepeatedValue(), "", false,
 		},
 	} {
 		runWithFrozenClock(t, tt.name, func(t *testing.T) {
@@ -187,10 +187,10 @@ func TestPerClientOrderViolationDisappearsWithoutTheClientsSecondOperation(t *te
 			all := keyInCallOrder(hist).ops
 			runs := []backToBackRun{{5e6, []int32{0, 1}}}
 			l := defaultBudget(t)
-			if !l.violatesClientOrder(all, runs, all) {
+			if !l.violatesClientOrder(all, runs, segment{ops: all}) {
 				t.Errorf("%s: no violation although a client missed its own write", name)
 			}
-			if l.violatesClientOrder(all, runs, slices.Delete(slices.Clone(all), 1, 2)) {
+			if l.violatesClientOrder(all, runs, segment{ops: slices.Delete(slices.Clone(all), 1, 2)}) {
 				t.Errorf("%s: a violation without the client's second operation", name)
 			}
 		}
@@ -199,7 +199,8 @@ func TestPerClientOrderViolationDisappearsWithoutTheClientsSecondOperation(t *te
 
 func TestClientOrderViolationIsNotMinimizedAfterTheDeadline(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).get("-", 5, 6).bySameClient().put("u", 7, 8).asUnknown()
-	c := expiredBudget(t).clientOrderConflict(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1}}})
+	k := keyInCallOrder(h)
+	c := expiredBudget(t).clientOrderConflict(k, []backToBackRun{{5e6, []int32{0, 1}}}, segment{ops: k.ops})
 	if got, want := conflictHeading(c), "not linearizable [1 2 3] at 6"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -209,7 +210,7 @@ func TestClientOrderViolationIsNotMinimizedAfterTheDeadline(t *testing.T) {
 }
 
 // The deadline is 200 ms from now, or the end of the time budget if that is earlier.
-func TestSearchForPerClientOrderViolationsIsLimitedTo200Milliseconds(t *testing.T) {
+func TestOptionalSearchIsLimitedTo200Milliseconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
 		for budget, want := range map[time.Duration]time.Duration{199 * ms: 199 * ms, 201 * ms: 200 * ms} {
@@ -225,11 +226,11 @@ func TestClientOrderCheckAcceptsCorrectHistories(t *testing.T) {
 		h := newTestHistory
 		runs := []backToBackRun{{5e6, []int32{1, 2}}}
 		all := keyInCallOrder(h().put("a", 0, 5).get("-", 1, 5).get("-", 5, 6)).ops
-		if defaultBudget(t).violatesClientOrder(all, runs, []op{all[0], all[2]}) {
+		if defaultBudget(t).violatesClientOrder(all, runs, segment{ops: []op{all[0], all[2]}}) {
 			t.Error("a violation without the client's first operation")
 		}
 		all = keyInCallOrder(h().put("a", 0, 1).put("b", 2, 5).rejectedCAS("a", 5, 6).get("b", 7, 8)).ops
-		if defaultBudget(t).violatesClientOrder(all, runs, all) {
+		if defaultBudget(t).violatesClientOrder(all, runs, segment{ops: all}) {
 			t.Error("a violation although the client's cas was rightly rejected")
 		}
 	})
@@ -238,7 +239,7 @@ func TestClientOrderCheckAcceptsCorrectHistories(t *testing.T) {
 // The time budget has expired, so a search could not decide.
 func TestClientOrderCheckNeedsNoSearchIfValuesAreUnique(t *testing.T) {
 	all := keyInCallOrder(newTestHistory().put("a", 0, 5).get("-", 5, 6)).ops
-	if !expiredBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, all) {
+	if !expiredBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, segment{ops: all}) {
 		t.Error("no violation although a client missed its own write")
 	}
 }
@@ -246,7 +247,8 @@ func TestClientOrderCheckNeedsNoSearchIfValuesAreUnique(t *testing.T) {
 // The deadline has passed, so the counterexample cannot be minimized.
 func TestClientOrderViolationListsALimitedNumberOfOperations(t *testing.T) {
 	h := newTestHistory().put("a", 0, 5).get("-", 5, 6).bySameClient().paddedTo(maxCounterexampleOps + 1)
-	c := expiredBudget(t).clientOrderConflict(keyInCallOrder(h), []backToBackRun{{5e6, []int32{0, 1}}})
+	k := keyInCallOrder(h)
+	c := expiredBudget(t).clientOrderConflict(k, []backToBackRun{{5e6, []int32{0, 1}}}, segment{ops: k.ops})
 	if len(c.Ops) != maxCounterexampleOps {
 		t.Errorf("%d operations, want %d", len(c.Ops), maxCounterexampleOps)
 	}
@@ -271,8 +273,42 @@ func TestClientOrderVerdictsAgreeWithPorcupineInAnyInputOrder(t *testing.T) {
 func TestClientOrderCheckDetectsAWronglyRejectedCAS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := keyInCallOrder(newTestHistory().rejectedCAS("-", 0, 5).put("a", 5, 6).get("a", 7, 8)).ops
-		if !defaultBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, all) {
+		if !defaultBudget(t).violatesClientOrder(all, []backToBackRun{{5e6, []int32{0, 1}}}, segment{ops: all}) {
 			t.Error("no violation although the key was absent until the client's own put")
 		}
 	})
+}
+
+func TestClientOrdersAreSearchedFromTheStateOfALateSegment(t *testing.T) {
+	for secondRead, want := range map[string]Verdict{"a": Illegal, "b": OK} {
+		h := newTestHistory()
+		for i := range int64(30 * minSegmentOps) {
+			h.put("z", 2*i, 2*i+1)
+		}
+		h.get("z", 5000, 5001)
+		h.put("a", 5001, 5005).get("b", 5005, 5006).bySameClient()
+		h.put("b", 5001, 5005).get(secondRead, 5005, 5006).bySameClient()
+		h.get("z", 5001, 5005).get("z", 5005, 5006).bySameClient() // this fails on one clock for all clients
+
+		runWithFrozenClock(t, secondRead, func(t *testing.T) {
+			got := checkKey(keyInCallOrder(h), defaultBudget(t), backToBackClients{allClients: true})
+			if got.verdict != want || (want == Illegal && len(got.conflict.Ops) != 4) {
+				t.Errorf("%s with operations %v, want %s", got.verdict, got.conflict.Ops, want)
+			}
+		})
+	}
+}
+
+func TestSearchForClientOrdersThatGivesUpIsUndecided(t *testing.T) {
+	h := newTestHistory().put("a", 1, 5).get("b", 5, 6).bySameClient().put("b", 1, 5).get("a", 5, 6).bySameClient()
+	for range 16 {
+		h.put("z", 0, 9)
+	}
+
+	k := keyInCallOrder(h)
+	runs := findBackToBackRuns(k, backToBackClients{allClients: true})
+	got := expiredBudget(t).searchClientOrders(k, runs, keyResult{verdict: OK})
+	if got.verdict != Unknown || !strings.Contains(got.undecidedReason, "equal timestamps") {
+		t.Errorf("%s (%s), want unknown", got.verdict, got.undecidedReason)
+	}
 }

@@ -293,7 +293,7 @@ func searchLinearizationUntil(p segment, l *checkBudget, until time.Time) (Verdi
 
 // searchOrderedLinearization searches for a linearization in which operation before[i] precedes operation i, for each i
 // with before[i] != -1.
-func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until time.Time) Verdict {
+func searchOrderedLinearization(p segment, before []int32, l *checkBudget, until time.Time) Verdict {
 	type ordered struct {
 		state int32
 		done  string // a bit set of the linearized operations that other operations must follow
@@ -304,7 +304,9 @@ func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until 
 		// sets. Each is -1 if there is none.
 		waitBit, doneBit int
 	}
+	ops := p.ops
 	t := newValueInterner()
+	init := t.id(p.initialState)
 	bits := map[int32]int{}
 	for _, i := range before {
 		if _, known := bits[i]; i >= 0 && !known {
@@ -313,7 +315,7 @@ func searchOrderedLinearization(ops []op, before []int32, l *checkBudget, until 
 	}
 	w := &searchMonitor{budget: l, deadline: until, cacheEntryBytes: uint64(len(ops)/8 + len(bits)/8 + 128)}
 	model := porcupine.Model{
-		Init: func() any { return ordered{done: string(make([]byte, len(bits)/8+1))} },
+		Init: func() any { return ordered{init, string(make([]byte, len(bits)/8+1))} },
 		Step: func(s, in, _ any) (bool, any) {
 			now := s.(ordered)
 			o := in.(input)

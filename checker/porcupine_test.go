@@ -109,7 +109,7 @@ func TestSearchWithOrderingConstraintsAgreesWithBruteForce(t *testing.T) {
 			}
 		}
 		want := bruteForceVerdict(segment{ops: k.ops}, before)
-		if got := searchOrderedLinearization(k.ops, before, budget, budget.deadline); got != want {
+		if got := searchOrderedLinearization(segment{ops: k.ops}, before, budget, budget.deadline); got != want {
 			t.Fatalf("predecessors %v: verdict = %s, want %s\n%s", before, got, want, formatHistory(ops))
 		}
 		counts[want]++
@@ -124,7 +124,7 @@ func TestLinearizationSearchRespectsARequiredOrderOfConcurrentOperations(t *test
 		before []int32
 		want   Verdict
 	}{{[]int32{-1, -1}, OK}, {[]int32{1, -1}, OK}, {[]int32{-1, 0}, Illegal}} {
-		if got := searchOrderedLinearization(ops, tt.before, budget, budget.deadline); got != tt.want {
+		if got := searchOrderedLinearization(segment{ops: ops}, tt.before, budget, budget.deadline); got != tt.want {
 			t.Errorf("predecessors %v: verdict = %s, want %s", tt.before, got, tt.want)
 		}
 	}
@@ -137,7 +137,7 @@ func TestInterruptedSearchIsUndecided(t *testing.T) {
 		t.Errorf("search: verdict = %s %q, want unknown and interrupted", got, why)
 	}
 	unordered := slices.Repeat([]int32{-1}, len(p.ops))
-	if got := searchOrderedLinearization(p.ops, unordered, budget, budget.deadline); got != Unknown {
+	if got := searchOrderedLinearization(segment{ops: p.ops}, unordered, budget, budget.deadline); got != Unknown {
 		t.Errorf("ordered search: verdict = %s, want unknown", got)
 	}
 }
@@ -195,7 +195,7 @@ func TestSearchWithOrderingConstraintsIsUndecidedWhenOutOfMemory(t *testing.T) {
 	budget := newZeroMemoryBudget(t.Context())
 	p := hardIllegalSegment(12)
 	unordered := slices.Repeat([]int32{-1}, len(p.ops))
-	if got := searchOrderedLinearization(p.ops, unordered, budget, budget.deadline); got != Unknown {
+	if got := searchOrderedLinearization(segment{ops: p.ops}, unordered, budget, budget.deadline); got != Unknown {
 		t.Errorf("verdict = %s, want unknown", got)
 	}
 }
