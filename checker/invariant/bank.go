@@ -77,6 +77,10 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 		PassedReason: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total,
 			len(unread.ackedWrites)),
 	}
+	if n := unread.count(); n > 0 {
+		check.PassedReason += "; " + describeUnread(n, len(unread.ackedWrites), "transfers")
+	}
+
 	switch {
 	case !slices.ContainsFunc(reads, func(r BankOp) bool { return len(r.Accounts) > 0 }):
 		check.Missing = "no read returned an account"

@@ -23,7 +23,7 @@ type CounterOp struct {
 // before it began. It may include any other add that was sent before it ended and did not fail.
 func Counter(ops []CounterOp) checker.Finding {
 	var found anomaly.Set
-	reads := 0
+	var reads, ackedAdds, unreadAdds int
 	undecided := ""
 	for _, ops := range groupByKey(ops, func(op CounterOp) string { return op.Key }) {
 		var sent, acknowledged runningSums
@@ -38,6 +38,9 @@ func Counter(ops []CounterOp) checker.Finding {
 			}
 		}
 		undecided = cmp.Or(undecided, unread.undecidedReason("adds", maxUnreadWriteFraction))
+		ackedAdds += len(unread.ackedWrites)
+		unreadAdds += unread.count()
+
 		sent.accumulate()
 		acknowledged.accumulate()
 		for _, op := range ops {
@@ -63,6 +66,9 @@ func Counter(ops []CounterOp) checker.Finding {
 		Name: "counter", Main: true, N: reads, Unit: "reads",
 		PassedReason: fmt.Sprintf("%d reads within their bounds",
 			reads), Missing: "no read followed an acknowledged add",
+	}
+	if unreadAdds > 0 {
+		check.PassedReason += "; " + describeUnread(unreadAdds, ackedAdds, "adds")
 	}
 	if reads > 0 {
 		check.UndecidedReason = undecided

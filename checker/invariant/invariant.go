@@ -52,39 +52,41 @@ const maxUnreadWriteFraction = 0.05
 
 // An unreadWriteTracker finds the acknowledged writes at the end of a key's history that no read could have checked.
 type unreadWriteTracker struct {
-	lastRead       *Op   // the successful read that ended last
-	lastFailedCall int64 // the call time of the last read that did not succeed
-	anyReadFailed  bool
-	ackedWrites    []Op // the acknowledged writes
+	lastRead    *Op  // the successful read that ended last
+	ackedWrites []Op // the acknowledged writes
 }
 
 func (t *unreadWriteTracker) add(op Op, read bool) {
-	switch {
-	case !read && op.succeeded():
+	if !op.succeeded() {
+		return
+	}
+	if !read {
 		t.ackedWrites = append(t.ackedWrites, op)
-	case !read:
-	case !op.succeeded():
-		t.anyReadFailed = true
-		t.lastFailedCall = max(t.lastFailedCall, op.Call)
-	case t.lastRead == nil || op.Return > t.lastRead.Return:
+	} else if t.lastRead == nil || op.Return > t.lastRead.Return {
 		t.lastRead = &op
 	}
 }
 
-// undecidedReason explains why the check is undecided, or returns "" if it is not. The check is undecided if more than
-// the fraction tolerated of the writes follow the last read. If the store stopped replying to reads, a single unread
-// write is enough. noun is the message's word for the writes, such as "adds".
-func (t *unreadWriteTracker) undecidedReason(noun string, tolerated float64) string {
-	unread := 0
+// count returns the number of acknowledged writes that follow the last read.
+func (t *unreadWriteTracker) count() (unread int) {
 	for _, w := range t.ackedWrites {
 		if t.lastRead == nil || t.lastRead.acknowledgedBefore(w) {
 			unread++
 		}
 	}
-	stoppedReplying := t.anyReadFailed && (t.lastRead == nil || t.lastFailedCall > t.lastRead.Return)
-	if unread == 0 || (!stoppedReplying && float64(unread) <= tolerated*float64(len(t.ackedWrites))) {
+	return unread
+}
+
+// undecidedReason explains why the check is undecided, or returns "" if it is not. The check is undecided if more than
+// the fraction tolerated of the writes follow the last read. noun is the message's word for the writes, such as "adds".
+func (t *unreadWriteTracker) undecidedReason(noun string, tolerated float64) string {
+	unread := t.count()
+	if float64(unread) <= tolerated*float64(len(t.ackedWrites)) {
 		return ""
 	}
-	return fmt.Sprintf("the history has no final read: %d of %d acknowledged %s were not read back",
-		unread, len(t.ackedWrites), noun)
+	return "the history has no final read: " + describeUnread(unread, len(t.ackedWrites), noun)
+}
+
+func describeUnread(unread, acknowledged int, noun string) string {
+	return fmt.Sprintf("%d of %d acknowledged %s were not read back", unread, acknowledged, noun)
 }

@@ -65,7 +65,7 @@ func TestBankSetAndCounterChecksDetectInvariantViolations(t *testing.T) {
 		{"counter", "unknown add 1; ok read 0", "not_checked"},
 		{"counter", "ok add 1; ok read 1; ok add 1; ok add 1", "unknown"},
 		{"counter", strings.Repeat("ok add 1; ", 30) + "ok read 30; ok add 1", "ok"},
-		{"counter", strings.Repeat("ok add 1; ", 30) + "ok read 30; ok add 1; fail read", "unknown"},
+		{"counter", strings.Repeat("ok add 1; ", 30) + "ok read 30; ok add 1; fail read", "ok"},
 		{"set", "ok add 1; ok add 2; ok read 1 2; ok add 3", "unknown"},
 		{"bank", "fail transfer; ok read 5 5; fail transfer; ok read 5 5", "not_checked"},
 		{"bank", "ok read 5 5; ok transfer; ok read 1 9; ok transfer; unknown read", "unknown"},

@@ -21,7 +21,7 @@ func assertFinding(t *testing.T, name string, f checker.Finding, want string) {
 	}
 }
 
-// A fraction of the writes may follow the last read, unless the store then stopped replying to reads.
+// A fraction of the writes may follow the last read, even if a later read failed.
 func TestCheckIsUndecidedIfTooManyWritesFollowTheLastRead(t *testing.T) {
 	const oneOfTwo = "the history has no final read: 1 of 2 acknowledged adds were not read back"
 	writes := []Op{okOp(0, 1), okOp(20, 21), failedOp(30, 31), unknownOp(30, 31)}
@@ -35,8 +35,8 @@ func TestCheckIsUndecidedIfTooManyWritesFollowTheLastRead(t *testing.T) {
 		{"read returns as the last write is sent", []Op{okOp(10, 20)}, 0, ""},
 		{"unread share is exactly the tolerated one", []Op{okOp(10, 19)}, 0.5, ""},
 		{"unread share exceeds the tolerated one", []Op{okOp(10, 19)}, 0.49, oneOfTwo},
-		{"failed read is sent as the last one returns", []Op{okOp(10, 19), failedOp(19, 25)}, 0.5, ""},
-		{"failed read is sent after the last one returned", []Op{okOp(10, 19), failedOp(20, 25)}, 0.5, oneOfTwo},
+		{"failed read checks nothing", []Op{okOp(10, 19), failedOp(22, 25)}, 0.49, oneOfTwo},
+		{"failed read is sent after the last one returned", []Op{okOp(10, 19), failedOp(22, 25)}, 0.5, ""},
 		{"read returns before time 0, and none fails", []Op{okOp(-9, -5)}, 1, ""},
 	} {
 		var tracker unreadWriteTracker
@@ -50,4 +50,17 @@ func TestCheckIsUndecidedIfTooManyWritesFollowTheLastRead(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
+}
+
+func TestPassSaysHowManyTransfersWereNotReadBack(t *testing.T) {
+	ops := []BankOp{
+		{Op: okOp(50, 51), Read: true, Accounts: []Account{{Name: "a", Balance: 100}}},
+		{Op: okOp(52, 53)},
+		{Op: unknownOp(54, 55), Read: true},
+	}
+	for i := range int64(19) {
+		ops = append(ops, BankOp{Op: okOp(i, i+1)})
+	}
+	assertFinding(t, "bank", Bank(ops, BankOptions{Total: new(int64(100))}),
+		"ok: 1 reads found the total of 100, with 20 transfers; 1 of 20 acknowledged transfers were not read back")
 }

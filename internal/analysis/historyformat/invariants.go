@@ -101,19 +101,26 @@ func (c *opCollector) checkBank() (f checker.Finding, err error) {
 		opt.Total = &total
 	}
 	var ops []invariant.BankOp
+	reads := 0
 	for _, op := range c.ops {
 		b := invariant.BankOp{Op: op.Op, Read: op.isRead()}
 		if !b.Read && op.function != "transfer" {
 			return f, op.errorf(":f :%s: model bank needs :transfer or :read", op.function)
 		}
 		if b.Read && op.Outcome == history.OK {
+			reads++
 			if b.Accounts, err = op.parseAccounts(); err != nil {
 				return f, err
 			}
 		}
 		ops = append(ops, b)
 	}
-	return invariant.Bank(ops, opt), nil
+
+	f = invariant.Bank(ops, opt)
+	if lacksTotal := reads == 1 && opt.Total == nil; lacksTotal && f.Verdict == checker.Unknown {
+		f.Why += "; set it with --init"
+	}
+	return f, nil
 }
 
 // parseAccounts parses the result of a read, which is a map or a list of balances.

@@ -72,9 +72,6 @@ func checkWithOwnChecker(ctx context.Context, h *historyformat.History) (run.Con
 				c.Output = append(c.Output, "if transfers may overdraw an account, add --assume negative-balances")
 			}
 		}
-		if h.Model == historyformat.Bank && f.Verdict == checker.Unknown {
-			c.Why += "; set it with --init"
-		}
 		checks = append(checks, c)
 	}
 	c := consistencyOfChecks(checks)

@@ -103,7 +103,6 @@ func TestBankCheckSuggestsAFlagForOverdraftOrUnknownTotalBalance(t *testing.T) {
 			"if transfers may overdraw an account, add --assume negative-balances",
 		}},
 		{"another violation", historyformat.Bank, violated("wrong total"), "why", nil},
-		{"an unknown total", historyformat.Bank, undecided, "why; set it with --init", nil},
 		{"an undecided set", historyformat.Set, undecided, "why", nil},
 	} {
 		findings := func(context.Context) ([]checker.Finding, error) { return []checker.Finding{tt.finding}, nil }
