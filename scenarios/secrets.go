@@ -107,7 +107,8 @@ func secretReference(s secret.Span) string { return yamldoc.SecretPrefix + s.Nam
 func treeForStorage(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc.Node, masked bool) {
 	out = n.Clone()
 	forEachSecretCandidate(out, path, path, nil, func(n *yamldoc.Node, path string, f secret.Field) {
-		found := secrets.Find(f, isProgramInput(path) || path == "description")
+		hasLabels := path == "expect" && strings.Contains(n.Text, "{")
+		found := secrets.Find(f, isProgramInput(path) || hasLabels || path == "description")
 		if path == "secrets" {
 			found = nil
 		}

@@ -11,6 +11,7 @@ import (
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/escape/secret"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -306,7 +307,12 @@ func (s *seriesScan) newPrometheusSink(
 ) (_ run.Sink, cumulative bool) {
 	name, labels, _ := run.ParseSeries(series.Name)
 	for label, value := range wanted {
-		if label, negated := strings.CutSuffix(label, "!"); (labels[strings.TrimSpace(label)] == value) == negated {
+		label, negated := strings.CutSuffix(label, "!")
+		label = strings.TrimSpace(label)
+
+		// A stored plan is masked like the series, but a campaign's query is not.
+		matches := labels[label] == value || labels[label] == secret.MaskLabel(label, value)
+		if matches == negated {
 			return nil, false
 		}
 	}

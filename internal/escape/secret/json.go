@@ -60,6 +60,8 @@ func MaskJSON(doc []byte) []byte {
 			return f.Text
 		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // the content of a Compose secret file
 			return Placeholder
+		case slices.Equal(path[1:], []string{"expect", "", "text"}): // the judge parses a plan's expectations
+			return MaskOutput(maskLabels(f.Text))
 		case IsFreeTextField(path):
 			return Replace(f.Text, s.findInFreeText(f), maskSpan)
 		}

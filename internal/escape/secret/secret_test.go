@@ -2,6 +2,7 @@ package secret
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -105,4 +106,30 @@ func FuzzMaskJSON(f *testing.F) {
 			t.Errorf("%s became %q, %v", doc, back, err)
 		}
 	})
+}
+
+func TestLabelIsMaskedAlikeInASeriesAndInAnExpectation(t *testing.T) {
+	setSecrets(t, "swordfish", `made"up/1`, "made-up-2", "postgres", "100000")
+	for _, tt := range []struct{ name, value, want string }{
+		{"app", "swordfish", "***1***"},
+		{"app", "swordfish-db", "***1***-db"},
+		{"app", `made"up/1`, "***2***"},
+		{"app", "made-up-2", "***3***"},
+		{"app", "bWFkZS11cC0y", "***3.1***"},
+		{"app", "postgres", "postgres"},
+		{"le", "100000", "100000"},
+		{"auth", "postgres", "***4***"},
+	} {
+		if got := MaskLabel(tt.name, tt.value); got != tt.want {
+			t.Errorf("%s=%q is masked as %q, want %q", tt.name, tt.value, got, tt.want)
+		}
+
+		plan := func(value string) string {
+			text := fmt.Sprintf(`max(jobs_total{%s=%q, %[1]s != %[2]q}) = 0`, tt.name, value)
+			return fmt.Sprintf(`{"expect": [{"text": %q}]}`, text)
+		}
+		if got := string(MaskJSON([]byte(plan(tt.value)))); got != plan(tt.want) {
+			t.Errorf("got %s, want %s", got, plan(tt.want))
+		}
+	}
 }

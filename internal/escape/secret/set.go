@@ -24,10 +24,11 @@ const (
 
 var (
 	// commonWords are default passwords, and the words by which brownout classifies errors and logs.
-	commonWords = strings.Fields(`baseline brownout cassandra clickhouse client closed cluster connection database deadline
-		default docker elastic example exited failed follower grafana killed kvserver leader localhost mariadb master
-		memory mongodb passwd password postgres postgresql primary rabbitmq recovery refused replica replication
-		replicator secret server signal standby system testing timeout unknown valkey zookeeper 127.0.0.1`)
+	commonWords = strings.Fields(`aborted answer baseline brownout cassandra clickhouse client closed cluster
+		connection database deadline default docker elastic example exceeded exited failed follower grafana killed
+		kvserver leader localhost mariadb master memory mongodb overload overloaded passwd password postgres
+		postgresql primary program rabbitmq recovery refused replica replication replicator requests secret server
+		signal standby storage system testing timeout transaction unknown valkey zookeeper 127.0.0.1`)
 	wordOrNumberPattern = lazyRegexp(`^([A-Za-z][a-z_.]{0,18}|[a-z]{1,8}-[a-z]{1,8}|[0-9.]{1,19})$`)
 	nonAlnumPattern     = lazyRegexp(`[^A-Za-z0-9]+`)
 )

@@ -98,7 +98,7 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 		for _, m := range family.GetMetric() {
 			clear(labels)
 			for _, l := range m.GetLabel() {
-				labels[escapeName(l.GetName())] = secret.MaskOutput(l.GetValue())
+				labels[escapeName(l.GetName())] = secret.MaskLabel(l.GetName(), l.GetValue())
 			}
 			if x := m.GetUntyped().GetValue(); !math.IsNaN(x) && !math.IsInf(x, 0) {
 				values[run.SeriesName(escapeName(name), labels)] = x
