@@ -195,13 +195,14 @@ func (f *conflictFinder) rejectedOps() []op {
 }
 
 // reportAbortedWrite reports that read o, whose parsed value is p, found the value of a failed write or of a rejected
-// cas.
+// cas. A write that was sent after the read had ended cannot be its source.
 func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
 	if f.rejectedWrites == nil {
 		f.rejectedWrites = map[string]*op{}
 		rejected := f.rejectedOps()
 		for i := range rejected {
-			if v := rejected[i].Value; v != nil && f.rejectedWrites[*v] == nil {
+			v := rejected[i].Value
+			if v != nil && (f.rejectedWrites[*v] == nil || rejected[i].Call < f.rejectedWrites[*v].Call) {
 				f.rejectedWrites[*v] = &rejected[i]
 			}
 		}
@@ -214,6 +215,12 @@ func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
 		if f.omitIfFull() {
 			return
 		}
+		if bad.Call > o.Return {
+			f.addConflict("phantom value", fmt.Sprintf("%s found %s, which no operation had written by then",
+				f.opName(o), f.formatFound(o.Result)), o.Return, o)
+			return
+		}
+
 		why := "reported as failed"
 		if bad.completed() {
 			why = "reported as not swapped"

@@ -101,7 +101,8 @@ With several files, the precedence is 2, 3, 4, 0.`,
 		"isolation `level` of list-append transactions: read-uncommitted, read-committed, snapshot-isolation, "+
 			"serializable (default) or strict-serializable")
 	f.StringSliceVar(&opt.assumptions, "assume", nil,
-		"`facts` that a history does not record: no-faults, consecutive-revisions, all-compactions, negative-balances")
+		"`facts` that a history does not record: no-faults, consecutive-revisions, all-compactions, "+
+			"negative-balances, unrecorded-reads, cas-mismatches")
 	f.StringVar(&opt.explainDir, "explain", "",
 		"output `directory` for each conflict's operations and diagrams; one subdirectory per input if "+
 			"there are several")

@@ -304,7 +304,9 @@ type Consistency struct {
 	// Levels holds the results for weaker consistency levels. It is set only if the history is not linearizable.
 	Levels []Level `json:"levels,omitempty"`
 	Counts Counts  `json:"counts"`
-	// reads that returned nil and, as the file's format requires, were ignored
+	// the value with which the register of a Jepsen history was assumed to start, such as "0" or "nil"
+	InitialValue string `json:"initial_value,omitempty"`
+	// reads that returned nil, and were ignored because of --assume unrecorded-reads
 	NilReads int      `json:"nil_reads,omitempty"`
 	OldReads int      `json:"old_reads,omitempty"` // reads of old revisions that were ignored
 	Evidence Evidence `json:"evidence,omitzero"`

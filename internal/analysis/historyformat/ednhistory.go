@@ -210,9 +210,9 @@ func (e *event) parseOperation(h *History, d ednMap) error {
 }
 
 // isCASMismatch reports whether d is a compare-and-swap that failed because the register did not hold the expected
-// value. In a Jepsen log, that is a failed cas without an error.
+// value. See [Options.FailedCASMismatches].
 func (h *History) isCASMismatch(d ednMap) bool {
-	if h.Format != JepsenLog || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
+	if !h.failedCASMismatches || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
 		return false
 	}
 	value := d[":value"]

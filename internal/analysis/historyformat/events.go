@@ -57,17 +57,12 @@ func (b *historyBuilder) addInitialState(init *string) error {
 			map[Model]string{KV: "absent", AppendList: "empty", Mutex: "free"}[b.h.Model])
 	case init != nil:
 		v = *init
-	case b.h.startsAsZero():
-		v = "0"
 	case b.h.Model == Mutex:
 		v = mutexFree
 	default:
 		return nil
 	}
-	b.addOp(history.Op{
-		Client: -1, Kind: history.Put, Value: &v, Outcome: history.OK, Call: -2, Return: -1,
-		Error: "the initial state",
-	}, 0)
+	b.addOp(initialWrite(v), 0)
 	return nil
 }
 

@@ -89,9 +89,7 @@ decoded):
               certainly did not happen; :info, or no completion, is unknown.
   jepsen-json The same events as JSON objects, in a list or one on each line.
   jepsen-log  jepsen.log, a test's console, or history.txt. Lines without an
-              operation are skipped. Text after the value is the error. A failed
-              cas without an error means that the value was not the expected
-              one.
+              operation are skipped. Text after the value is the error.
   kv-log      porcupine's key-value logs: EDN maps with :key and :f :get, :put
               or :append of strings. An absent key reads as "".
   etcd        operations.json of etcd's robustness tests, or the directory of a
@@ -104,11 +102,8 @@ whatever :time says.
 
 Models (--model; by default chosen by the first operations of the file):
 
-  cas-register  :read :write :cas on one register. In edn and jepsen-json it
-                starts as 0, and a read of nil is ignored; the result says how
-                many there were. With --init nil the register starts as nil, and
-                such reads count; in logs this is always so. --init X starts as
-                X.
+  cas-register  :read :write :cas on one register. It starts as --init, or else
+                as nil or 0, whichever the history shows first.
   kv            The same by key, from :key or [key value]; starts absent, which
                 reads as nil. The values of both may be [version value]. :append
                 concatenates strings.
@@ -147,6 +142,10 @@ type Options struct {
 
 	Isolation             history.Isolation // the level at which list-append is checked; the default is serializable
 	AllowNegativeBalances bool              // allows negative balances in model bank
+
+	// These apply to the registers of Jepsen's formats.
+	IgnoreNilReads      bool // a read of nil stands for a result that was not recorded
+	FailedCASMismatches bool // a cas that failed without an error did not find the expected value
 }
 
 // A History is a parsed history.
@@ -160,8 +159,12 @@ type History struct {
 
 	DedicatedCheck *DedicatedCheck // the model's dedicated check; set instead of Ops if the model is not checked for linearizability
 
-	DroppedNilReads         int // the number of dropped reads of nil; --init nil would keep them
+	DroppedNilReads         int // the number of dropped reads of nil; see [Options.IgnoreNilReads]
 	DroppedOldRevisionReads int // the number of dropped reads of old etcd revisions
+
+	InitialValue string // of a cas-register in one of Jepsen's formats, such as "0" or "nil"; otherwise ""
+
+	failedCASMismatches bool // see [Options]
 
 	modelGuessed bool // whether Model was inferred from the events instead of chosen by the user
 	keyedLists   bool // whether the values of an append-list history have the form [key value]
@@ -278,6 +281,7 @@ func ReadStreaming(r io.Reader, opt Options, take func(*history.Op)) (History, e
 	}
 	if h.DedicatedCheck == nil {
 		b.finish()
+		h.chooseInitialValue(opt.InitialValue)
 	}
 	return h, nil
 }

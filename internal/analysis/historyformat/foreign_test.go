@@ -43,7 +43,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			"knossos: a read of nil constrains nothing",
 			`[{:process 1 :type :invoke :f :write :value 1} {:process 1 :type :ok :f :write :value 1}
 			{:process 1 :type :invoke :f :read :value nil} {:process 1 :type :ok :f :read :value nil}]`,
-			Options{},
+			Options{IgnoreNilReads: true},
 			EDN,
 			linearizable,
 		},
@@ -174,8 +174,8 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 		},
 		{"mutex: held twice", `{:process 1 :type :invoke :f :acquire} {:process 1 :type :ok :f :acquire} {:process 2 :type :invoke :f :acquire} {:process 2 :type :ok :f :acquire}`, Options{Model: Mutex}, EDN, notLinearizable},
 		{"jepsen: nil is a value", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, notLinearizable},
-		{"jepsen: a failed cas is a mismatch", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, notLinearizable},
-		{"jepsen: a write with unknown outcome may explain a failed cas", jepsenLogLines("1 :invoke :write 3", "1 :info :write :timed-out", "0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{}, JepsenLog, linearizable},
+		{"jepsen: a failed cas is a mismatch", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{FailedCASMismatches: true}, JepsenLog, notLinearizable},
+		{"jepsen: a write with unknown outcome may explain a failed cas", jepsenLogLines("1 :invoke :write 3", "1 :info :write :timed-out", "0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2]"), Options{FailedCASMismatches: true}, JepsenLog, linearizable},
 		{"jepsen: a read that timed out is dropped", jepsenLogLines("0 :invoke :read nil", "0 :fail :read :timed-out", "0 :invoke :read nil", "0 :ok :read nil"), Options{}, JepsenLog, linearizable},
 		{"jepsen: log with dates, thread names and unrelated lines", "2020-01-01 00:00:00,000{GMT}\tINFO\t[jepsen worker 0] jepsen.util: 0\t:invoke\t:read\tnil\nINFO  jepsen.core - Starting\nINFO  jepsen.util - :nemesis\t:info\t:start\tnil\nINFO  jepsen.util - 0 :ok :read 3\n", Options{}, JepsenLog, notLinearizable},
 		{"kv-log: absent reads as empty", `{:process 0, :type :invoke, :f :get, :key "1", :value nil}` + "\n" + `{:process 0, :type :ok, :f :get, :key "1", :value ""}`, Options{}, KVLog, linearizable},
@@ -229,7 +229,7 @@ func TestLinearizabilityVerdictIsCorrectForEachHistoryFormatAndModel(t *testing.
 			Options{},
 			EDN, notLinearizable,
 		},
-		{"jepsen: a cas that failed with an error has no effect", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2] :conn-refused", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
+		{"jepsen: a cas that failed with an error has no effect", jepsenLogLines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :fail :cas [1 2] :conn-refused", "1 :invoke :read nil", "1 :ok :read 1"), Options{FailedCASMismatches: true}, JepsenLog, linearizable},
 		{"jepsen: a timed-out write may take effect", jepsenLogLines("0 :invoke :write 1", "0 :info :write 1 :timeout", "1 :invoke :read nil", "1 :ok :read 1", "1 :invoke :read nil", "1 :ok :read 1"), Options{}, JepsenLog, linearizable},
 		{"jepsen: many keys", jepsenLogLines("0 :invoke :write [7 3]", "0 :ok :write [7 3]", "1 :invoke :read [8 nil]", "1 :ok :read [8 3]"), Options{}, JepsenLog, notLinearizable},
 		{
@@ -413,7 +413,7 @@ func FuzzRead(f *testing.F) {
 }
 
 func TestReadsOfNilAreDroppedFromTheHistoryAndCounted(t *testing.T) {
-	h, err := Read(strings.NewReader(writeThenRead("1", "nil")), Options{})
+	h, err := Read(strings.NewReader(writeThenRead("1", "nil")), Options{IgnoreNilReads: true})
 	if err != nil || h.DroppedNilReads != 1 || h.DroppedOps != 1 {
 		t.Errorf("%d reads of nil of %d dropped, %v; want 1 of 1", h.DroppedNilReads, h.DroppedOps, err)
 	}

@@ -14,7 +14,7 @@ func (h *History) guessModel(first []rawEvent) {
 		}
 		h.hasVersions = h.hasVersions || hasVersion(d)
 		if h.Model == "" {
-			h.Model = h.modelOf(d)
+			h.Model = modelOf(d)
 		}
 		if h.modelGuessed && h.Model == AppendList && isWrite(d) { // a list has no writes, so :append concatenates strings
 			h.Model = KV
@@ -51,7 +51,7 @@ func isKeyAndString(d ednMap) bool {
 }
 
 // modelOf returns the model that a client's event belongs to, or "" if the event fits several models.
-func (h *History) modelOf(d ednMap) Model {
+func modelOf(d ednMap) Model {
 	switch d[":f"] {
 	case keyword(":acquire"), keyword(":lock"), keyword(":release"), keyword(":unlock"):
 		return Mutex
@@ -67,10 +67,6 @@ func (h *History) modelOf(d ednMap) Model {
 	}
 	// The value is a key followed by one of: the nil of a read, the [from to] pair of a cas, or a [version value] pair.
 	if pair[1] == nil || isList(pair[1]) {
-		return KV
-	}
-	// Assume that the pair is [key value], because a register's values are rarely lists.
-	if h.Format == JepsenLog && d[":f"] == keyword(":write") {
 		return KV
 	}
 	return ""
@@ -95,8 +91,3 @@ func hasVersion(d ednMap) bool {
 }
 
 func isList(v any) bool { _, is := v.([]any); return is }
-
-// startsAsZero reports whether the history is of a Knossos-style register, whose initial value is 0.
-func (h *History) startsAsZero() bool {
-	return (h.Format == EDN || h.Format == JepsenJSON) && h.Model == CASRegister && !h.hasVersions
-}

@@ -60,7 +60,8 @@ func (j *jepsenReader) processFirstEvents(first []rawEvent) {
 		if h.Format != KVLog {
 			h.guessModel(first)
 		}
-		h.ignoreNilReads = h.startsAsZero() && (j.opt.InitialValue == nil || *j.opt.InitialValue != "nil")
+		h.ignoreNilReads = j.opt.IgnoreNilReads
+		h.failedCASMismatches = j.opt.FailedCASMismatches
 		j.modelErr = j.b.addInitialState(j.opt.InitialValue)
 	}
 	for _, r := range first {

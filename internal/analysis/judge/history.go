@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"brownout/checker"
 	"brownout/internal/analysis/historyformat"
@@ -22,6 +23,8 @@ func CheckHistory(
 	file := newHistoryFile(kv, format.Model, opt.Assume)
 	defer file.rangeReads.Close()
 	format.AllowNegativeBalances = opt.Assume.NegativeBalances
+	format.IgnoreNilReads = opt.Assume.UnrecordedReads
+	format.FailedCASMismatches = opt.Assume.CASMismatches
 	transactions := &txnHistoryFile{format: format, addOther: file.add}
 	h, err := historyformat.ReadStreaming(r, format, transactions.add)
 	if err == nil {
@@ -70,23 +73,37 @@ func CheckHistory(
 	c.Model = string(h.Model)
 	c.Format = string(h.Format)
 	c.Untimed = h.Untimed
+	c.InitialValue = h.InitialValue
 	c.NilReads = h.DroppedNilReads
 	c.OldReads = h.DroppedOldRevisionReads
 	c.Ops += len(file.rangePositions)
 	c.Checks = revisions
 	for i := range c.Violations {
-		v := &c.Violations[i]
-		v.Untimed = h.Untimed
-		if h.Model == historyformat.CASRegister && h.Format != historyformat.Brownout && format.InitialValue == nil &&
-			v.Label == "phantom value" {
-			v.Context = append(v.Context, "if that was the initial value, set it with --init")
-		}
+		c.Violations[i].Untimed = h.Untimed
+	}
+	if h.InitialValue != "" && len(c.Violations) > 0 {
+		c.Violations[0].Context = append(c.Violations[0].Context, registerHints(ctx, &h, res.Conflicts[0], limits)...)
 	}
 	if res.Verdict == checker.Illegal && !h.Untimed {
 		c.Levels = convertConsistencyLevels(weaker(ctx, func(*history.Op) string { return "all" }))
 	}
 	addEvidence(&c, checkFromFinding(findings[0]))
 	return c, ctx.Err()
+}
+
+// registerHints returns the facts about a test that its history does not record, and that may explain a conflict.
+func registerHints(ctx context.Context, h *historyformat.History, c checker.Conflict, limits checker.Options) []string {
+	if value, found := h.FirstUnwrittenValue(); found && value != h.InitialValue {
+		if res, err := checker.Check(ctx, h.OpsStartingAs(value), limits); err == nil && res.Verdict == checker.OK {
+			return []string{"the only conflicts are reads of " + value + " before any write; " +
+				"if that was the initial value, set it with --init"}
+		}
+	}
+
+	if slices.ContainsFunc(c.Core, func(o history.Op) bool { return o.Kind == history.Get && o.Result == nil }) {
+		return []string{"if nil stands for a result that was not recorded, add --assume unrecorded-reads"}
+	}
+	return nil
 }
 
 // ConsistencyVerdict returns the verdict for a result of [CheckHistory]. A history without a violation is inconclusive

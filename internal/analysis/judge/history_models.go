@@ -26,6 +26,8 @@ type Assumptions struct {
 	NoFaults      bool // there was no fault, election or restart
 
 	NegativeBalances bool // accounts in a bank history may be overdrawn
+	UnrecordedReads  bool // see [historyformat.Options.IgnoreNilReads]
+	CASMismatches    bool // see [historyformat.Options.FailedCASMismatches]
 }
 
 // ParseAssumptions parses the values of the --assume flag.
@@ -38,11 +40,15 @@ func ParseAssumptions(names []string) (a Assumptions, err error) {
 			a.SoleCompactor = true
 		case "negative-balances":
 			a.NegativeBalances = true
+		case "unrecorded-reads":
+			a.UnrecordedReads = true
+		case "cas-mismatches":
+			a.CASMismatches = true
 		case "no-faults":
 			a.NoFaults = true
 		default:
-			return a, fmt.Errorf("--assume %q: want no-faults, consecutive-revisions, all-compactions or "+
-				"negative-balances", name)
+			return a, fmt.Errorf("--assume %q: want no-faults, consecutive-revisions, all-compactions, "+
+				"negative-balances, unrecorded-reads or cas-mismatches", name)
 		}
 	}
 	return a, nil

@@ -122,10 +122,11 @@ func TestLinearizableHistoryReportsOperationCountsButNoWeakerConsistencyLevels(t
 	assertEqual(t, "levels", c.Levels, nil)
 
 	file = ednOp(0, "read", "nil", "nil") + ednOp(0, "write", "1", "1")
-	assertEqual(t, "reads of nil", mustCheckHistory(t, file, historyformat.Options{}, Assumptions{}).NilReads, 1)
+	c = mustCheckHistory(t, file, historyformat.Options{}, Assumptions{UnrecordedReads: true})
+	assertEqual(t, "reads of nil", c.NilReads, 1)
 }
 
-// The hint applies only to a register history from another tool, and only if its initial value is unknown.
+// The hint applies only to a register history from another tool, and only if that value removes all conflicts.
 func TestReadOfANeverWrittenValueSuggestsSettingTheInitialValue(t *testing.T) {
 	unwritten := ednOp(0, "write", "1", "1") + ednOp(0, "read", "nil", "7")
 	stale := ednOp(0, "write", "1", "1") + ednOp(0, "write", "2", "2") + ednOp(0, "read", "nil", "1")
@@ -136,10 +137,11 @@ func TestReadOfANeverWrittenValueSuggestsSettingTheInitialValue(t *testing.T) {
 		format     historyformat.Options
 		want       []string
 	}{
-		{"an unwritten value", unwritten, historyformat.Options{}, []string{
-			"if that was the initial value, set it with --init",
+		{"before any write", ednOp(0, "read", "nil", "7") + ednOp(0, "write", "7", "7"), historyformat.Options{}, []string{
+			"the only conflicts are reads of 7 before any write; if that was the initial value, set it with --init",
 		}},
-		{"the initial value is known", unwritten, historyformat.Options{InitialValue: new("3")}, nil},
+		{"with another conflict", ednOp(0, "read", "nil", "7") + stale, historyformat.Options{}, nil},
+		{"after a write", unwritten, historyformat.Options{}, nil},
 		{"a stale read", stale, historyformat.Options{}, nil},
 		{"a list", list, historyformat.Options{}, nil},
 		{"brownout's format", own, historyformat.Options{Model: historyformat.CASRegister}, nil},
@@ -191,4 +193,47 @@ func TestReadsOfOldEtcdRevisionsAreCounted(t *testing.T) {
 		`"Output":{"Range":{"KVs":[],"Count":0},"Revision":9},"Return":2}`
 	c := mustCheckHistory(t, file, historyformat.Options{Format: historyformat.Etcd}, Assumptions{})
 	assertEqual(t, "old reads", c.OldReads, 1)
+}
+
+func TestVerdictOfARegisterIsTheSameInAllOfJepsensFormats(t *testing.T) {
+	formats := []string{
+		"{:process 0 :type :%s :f :%s :value %s}\n",
+		`{"process":0,"type":%q,"f":%q,"value":%s}` + "\n",
+		"0\t:%s\t:%s\t%s\n",
+	}
+	for _, tt := range []struct {
+		ops               string
+		assume            Assumptions
+		initial, conflict string
+	}{
+		{"ok read 0; ok write 5; ok read 5; fail write 0", Assumptions{}, "0", ""},
+		{"ok read nil; ok write 0; ok read 0", Assumptions{}, "nil", ""},
+		{"info cas [nil,1]; ok read 1", Assumptions{}, "nil", ""},
+		{"info cas [0,1]; ok read 1", Assumptions{}, "0", ""},
+		{"ok read nil; ok read 0", Assumptions{}, "nil", "phantom value"},
+		{"ok read 7; fail write 7", Assumptions{}, "nil", "phantom value"},
+		{"fail write 7; ok read 7; fail write 7", Assumptions{}, "nil", "aborted write observed"},
+		{"ok write 1; ok read nil; ok read 1", Assumptions{}, "nil", "stale read"},
+		{"ok write 1; ok read nil; ok read 1", Assumptions{UnrecordedReads: true}, "0", ""},
+		{"ok write 1; fail cas [1,2]", Assumptions{}, "0", ""},
+		{"fail cas [0,2]; ok write 1", Assumptions{CASMismatches: true}, "nil", ""},
+	} {
+		for _, format := range formats {
+			file := ""
+			for op := range strings.SplitSeq(tt.ops, "; ") {
+				words := strings.Fields(op)
+				file += fmt.Sprintf(format, "invoke", words[1], words[2]) + fmt.Sprintf(format, words[0], words[1], words[2])
+			}
+			if strings.HasPrefix(file, `{"`) {
+				file = strings.ReplaceAll(file, "nil", "null")
+			}
+
+			c := mustCheckHistory(t, file, historyformat.Options{}, tt.assume)
+			conflict := ""
+			if len(c.Violations) > 0 {
+				conflict = c.Violations[0].Label
+			}
+			assertEqual(t, c.Format+": "+tt.ops, []string{c.InitialValue, conflict}, []string{tt.initial, tt.conflict})
+		}
+	}
 }

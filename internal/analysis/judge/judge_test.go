@@ -731,7 +731,7 @@ func TestViolationMessageShowsValuesAsWrittenInHistoryFile(t *testing.T) {
 		{"nil under a key", opPair(1, "write", "[7 1]", "[7 1]") + opPair(2, "read", "[7 nil]", "[7 nil]"), "found nil "},
 		{"a list", opPair(1, "append", "1", "1") + opPair(1, "append", "2", "2") + opPair(2, "read", "nil", "[2 1]"), "found [2 1], where 2 of "},
 		{"an element", opPair(1, "append", "1", "1") + opPair(2, "read", "nil", "[1 1]"), "found 1 twice"},
-		{"a swap from a value that the register never had", opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
+		{"a swap from a value that the register never had", opPair(1, "read", "nil", "0") + opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
 		{"two swaps of one value", opPair(1, "write", "1", "1") + opPair(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + opPair(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
 	} {
 		c, err := CheckHistory(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})

@@ -214,9 +214,11 @@ func printConsistency(b *printer, c run.Consistency) {
 			quantity.Plural(n.Reads, "read"), quantity.Plural(n.Writes, "acknowledged write"), n.Unknown,
 			n.UnknownShare*100)
 	}
+	if c.InitialValue != "" {
+		b.printf("      assumed initial value: %s (--init sets it)\n", c.InitialValue)
+	}
 	if c.NilReads > 0 {
-		b.printf("      ignored: %s of nil; they constrain nothing in Knossos' histories, and "+
-			"--init nil includes them\n", quantity.Plural(c.NilReads, "read"))
+		b.printf("      ignored: %s of nil\n", quantity.Plural(c.NilReads, "read"))
 	}
 	if c.OldReads > 0 {
 		b.printf("      ignored: %s of old revisions\n", quantity.Plural(c.OldReads, "read"))
