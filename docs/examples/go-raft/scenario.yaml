@@ -27,7 +27,7 @@ timeline:
   baseline: 2s
   faults:
     - {at: 0s, for: 5s, net.partition: {isolate: leader}}
-    - {at: 13s, for: 1s, power.loss: {on: all}}
+    - {at: 13s, for: 3s, power.loss: {on: all}}
   recovery: 8s
 expect:
   - linearizable
