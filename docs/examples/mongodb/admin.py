@@ -1,7 +1,8 @@
-"""The two tasks for which an operator would use mongosh, which is not part of the server's package.
+"""The tasks for which an operator would use mongosh, which is not part of the server's package.
 
 admin.py initiate ADDR,ADDR,...   forms the replica set like rs.initiate(), and waits until all members are ready
 admin.py role ADDR                prints "primary" if that member accepts writes, like db.hello()
+admin.py position ADDR            prints when the last oplog entry that it applied was written, in milliseconds
 """
 
 # The driver need not be installed where the types are checked.
@@ -9,6 +10,7 @@ admin.py role ADDR                prints "primary" if that member accepts writes
 
 import sys
 import time
+from datetime import datetime, timedelta
 from typing import Any
 
 import pymongo
@@ -37,12 +39,19 @@ def is_ready(status: dict[str, Any], size: int) -> bool:
     return states == ["PRIMARY"] + ["SECONDARY"] * (size - 1) and status["votingMembersCount"] == size
 
 
+def position(addr: str) -> int:
+    written: datetime = admin_database(addr).command("replSetGetStatus")["optimes"]["lastAppliedWallTime"]
+    return (written - datetime(1970, 1, 1)) // timedelta(milliseconds=1)
+
+
 def main() -> None:
     match sys.argv[1:]:
         case ["initiate", addrs]:
             initiate(addrs.split(","))
         case ["role", addr]:
             print("primary" if admin_database(addr).command("hello")["isWritablePrimary"] else "secondary")
+        case ["position", addr]:
+            print(position(addr))
         case _:
             sys.exit(__doc__)
 

@@ -23,6 +23,7 @@ type example struct {
 	flags    []string    // more arguments of the command
 	want     run.Verdict // the expected verdict, pass by default; commands other than run must return its exit code
 	reason   run.Reason  // expected reason, if the verdict is not a pass
+	replicas string      // expected verdict on the replicas; "" for any
 }
 
 // kvserver is the value of example.software for the examples that need only brownout and Go.
@@ -36,7 +37,7 @@ var (
 )
 
 var examples = []example{
-	{file: "examples/compose/scenario.yaml", software: "etcd"},
+	{file: "examples/compose/scenario.yaml", software: "etcd", replicas: "ok"},
 	{file: "examples/go-raft/scenario.yaml", software: kvserver},
 	{
 		file: "examples/go-raft/scenario.yaml", variant: "stale-reads", software: kvserver,
@@ -45,16 +46,16 @@ var examples = []example{
 	{file: "examples/mystore/mystore.yaml", software: "python", want: run.Violation, reason: run.WriteLost},
 	{
 		// The scenario names the Python in /opt/mongodb. Here the installation's Python is the first on the PATH.
-		file: "examples/mongodb/replica-set.yaml", software: "mongodb",
+		file: "examples/mongodb/replica-set.yaml", software: "mongodb", replicas: "ok",
 		flags: setFlags("target.client=python3 ./client.py"),
 	},
 	{file: "examples/minio/distributed.yaml", software: "minio"},
 	{file: "examples/minio/failed-overwrite.yaml", software: "minio", want: run.Violation, reason: run.WriteLost},
-	{file: "examples/mysql/group-replication.yaml", software: "mysql"},
+	{file: "examples/mysql/group-replication.yaml", software: "mysql", replicas: "ok"},
 	{file: "examples/rabbitmq/quorum.yaml", software: "rabbitmq"},
 	{file: "examples/watch/scenario.yaml", software: "python"},
 
-	{file: "examples/mariadb/galera.yaml", software: "galera"},
+	{file: "examples/mariadb/galera.yaml", software: "galera", replicas: "ok"},
 	{
 		file: "examples/mariadb/jepsen-repeatable-read.yaml", software: "mariadb",
 		want: run.Violation, reason: run.CheckFailed,
@@ -75,10 +76,18 @@ var examples = []example{
 		),
 	},
 	{file: "examples/postgresql/kv-async-commit.yaml", software: "postgresql", want: run.Violation, reason: run.WriteLost},
-	{file: "examples/postgresql/patroni.yaml", software: "patroni"},
+	{file: "examples/postgresql/patroni.yaml", software: "patroni", replicas: "ok"},
 	{file: "examples/postgresql/pgbench.yaml", software: "postgresql"},
 	{file: "examples/postgresql/search.yaml", software: "postgresql", command: "crashtest", flags: searchBudgetFlags},
-	{file: "examples/postgresql/standby.yaml", software: "postgresql"},
+	{file: "examples/postgresql/standby.yaml", software: "postgresql", replicas: "ok"},
+	{
+		file: "examples/postgresql/standby.yaml", variant: "replay-paused", software: "postgresql",
+		flags: setFlags(
+			"timeline.faults=[{at: 0s, for: 2s, net.partition: {isolate: standby}}]", "workload.endpoints=leader",
+			`timeline.actions=[{at: 0s, exec: {on: standby, command: "psql -c 'select pg_wal_replay_pause()'"}}]`,
+		),
+		want: run.Fail, reason: run.NotRecovered, replicas: "stuck",
+	},
 	{
 		file: "examples/postgresql/sync-standby.yaml", software: "postgresql", command: "profile",
 		flags: []string{"--role", "follower", "--fault", "fsync", "--for", "40s", "--busy-host"},

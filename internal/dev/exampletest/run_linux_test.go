@@ -137,6 +137,9 @@ func checkRun(t *testing.T, e example, b installation, out, output string) {
 	if want := cmp.Or(e.reason, run.AllChecksPassed); reason != want {
 		t.Errorf("reason %s, want %s:\n%s", reason, want, output)
 	}
+	if got := result.Replication; e.replicas != "" && (got == nil || got.Verdict != e.replicas) {
+		t.Errorf("replicas %+v, want %s:\n%s", got, e.replicas, output)
+	}
 	if b.source == condaForge && result.Target.Kind != "compose" {
 		checkProgram(t, out, b, result.Target.Program)
 	}

@@ -5,9 +5,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"brownout/cluster"
 )
+
+// fullSyncPause is the extra time that a replica gets while it copies all data, since its offset moves only afterwards.
+const fullSyncPause = time.Minute
 
 // A replicationInfo is a server's reply to INFO replication. Unlike ROLE, it has a replica's offset while the link to
 // the primary is down.
@@ -16,6 +20,7 @@ type replicationInfo struct {
 	isPrimary bool
 	upstream  string // the node that a replica replicates, or "" if its address belongs to no node
 	linkUp    bool
+	isCopying bool // a full synchronization is in progress
 
 	// An offset counts the bytes of one history. A primary starts a new history when it is promoted or restarted.
 	history string
@@ -47,7 +52,8 @@ func newReplicationInfo(fields map[string]string) (replicationInfo, error) {
 	firstOwnByte, _ := strconv.ParseInt(fields["second_repl_offset"], 10, 64) // It is missing or -1 without a fork.
 	return replicationInfo{
 		isPrimary: fields["role"] == "master", linkUp: fields["master_link_status"] == "up",
-		history: fields["master_replid"], offset: offset,
+		isCopying: fields["master_sync_in_progress"] == "1",
+		history:   fields["master_replid"], offset: offset,
 		previousHistory: fields["master_replid2"], forkOffset: uint64(max(firstOwnByte-1, 0)),
 	}, nil
 }
@@ -60,6 +66,9 @@ func (r replicationInfo) position(primaries []replicationInfo, singlePrimary boo
 	}
 
 	replication := cluster.Replication{Known: true, Unit: "bytes"}
+	if r.isCopying {
+		replication.MaxPause = fullSyncPause
+	}
 	if singlePrimary && len(primaries) == 1 {
 		return r.offsetIn(primaries[0]), replication
 	}

@@ -1,6 +1,9 @@
 package redis
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestPositionCountsOnlyThePrimarysHistory(t *testing.T) {
 	primary, err := newReplicationInfo(parseInfo("role:master\r\nmaster_replid:new\r\nmaster_replid2:old\r\n" +
@@ -46,5 +49,16 @@ func TestIndependentPrimariesHaveTheirOwnLogs(t *testing.T) {
 func TestInfoWithoutAnOffsetIsNoPosition(t *testing.T) {
 	if info, err := newReplicationInfo(parseInfo("role:master\r\nmaster_replid:a\r\n")); err == nil {
 		t.Errorf("got %+v, want an error", info)
+	}
+}
+
+func TestOnlyAFullSynchronizationEarnsExtraTime(t *testing.T) {
+	for inProgress, want := range map[string]time.Duration{"0": 0, "1": time.Minute} {
+		info, err := newReplicationInfo(map[string]string{
+			"role": "slave", "master_replid": "a", "master_repl_offset": "7", "master_sync_in_progress": inProgress,
+		})
+		if _, r := info.position(nil, true); err != nil || r.MaxPause != want {
+			t.Errorf("master_sync_in_progress:%s: %+v, %v; want %v", inProgress, r, err, want)
+		}
 	}
 }
