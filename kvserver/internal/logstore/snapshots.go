@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -49,6 +50,8 @@ type snapshotStore struct {
 	*raft.FileSnapshotStore
 	dir  string
 	sync func(dir string) error
+	// newestIndex is the last index that a snapshot covers. Unlike List, it is also right while the disk fails.
+	newestIndex atomic.Uint64
 }
 
 const tmpSuffix = ".tmp" // Raft's suffix for the directory of an unfinished snapshot
@@ -75,14 +78,26 @@ func (s *snapshotStore) Create(
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{SnapshotSink: sink, dir: filepath.Join(s.dir, sink.ID()+tmpSuffix), sync: s.sync}, nil
+	dir := filepath.Join(s.dir, sink.ID()+tmpSuffix)
+	return &snapshotSink{SnapshotSink: sink, store: s, index: index, dir: dir}, nil
+}
+
+// raiseNewestIndex records a complete snapshot. A node may finish its own snapshot after a newer one from the leader.
+func (s *snapshotStore) raiseNewestIndex(index uint64) {
+	for {
+		old := s.newestIndex.Load()
+		if index <= old || s.newestIndex.CompareAndSwap(old, index) {
+			return
+		}
+	}
 }
 
 // A snapshotSink is a snapshot that is being written.
 type snapshotSink struct {
 	raft.SnapshotSink
-	dir  string // the snapshot's temporary directory, which is renamed when the snapshot is complete
-	sync func(dir string) error
+	dir   string // the snapshot's temporary directory, which is renamed when the snapshot is complete
+	store *snapshotStore
+	index uint64 // the last index that the snapshot covers
 }
 
 // Cancel implements [raft.SnapshotSink]. It also removes the snapshot's directory. The library leaves the files behind
@@ -96,7 +111,7 @@ func (s *snapshotSink) Close() error {
 	if _, err := os.Stat(s.dir); errors.Is(err, os.ErrNotExist) {
 		return s.SnapshotSink.Close() // the sink has already been closed or canceled
 	}
-	err := s.sync(s.dir)
+	err := s.store.sync(s.dir)
 	if err != nil {
 		err = errors.Join(fmt.Errorf("sync snapshot's directory: %w", err), s.Cancel())
 	} else {
@@ -105,5 +120,6 @@ func (s *snapshotSink) Close() error {
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(s.dir))
 	}
+	s.store.raiseNewestIndex(s.index)
 	return nil
 }

@@ -118,14 +118,15 @@ func (w *walLog) invalidateFrom(i uint64) {
 // repair reopens the log, drops its invalid entries, and appends logs. Unless from is 0, it also drops the entries
 // whose index is at least from. The caller must hold w.writeMu.
 func (w *walLog) repair(from uint64, logs []*raft.Log) error {
-	_, last, err := w.indexRange()
+	first, last, err := w.indexRange()
 	if err != nil {
 		return err
 	}
 	if from == 0 || from > last {
 		from = last + 1
 	}
-	if len(logs) > 0 && from > 1 && logs[0].Index != from {
+	keepsEntries := last != 0 && from > first
+	if len(logs) > 0 && keepsEntries && logs[0].Index != from {
 		return fmt.Errorf("entry %d cannot follow entry %d", logs[0].Index, from-1)
 	}
 	if time.Now().Before(w.nextRepairAt) {
@@ -196,7 +197,13 @@ func (w *walLog) LastIndex() (uint64, error) {
 func (w *walLog) GetLog(i uint64, log *raft.Log) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	if w.invalidFrom != 0 && i >= w.invalidFrom {
+
+	// The library still returns the deleted entries at the start of its newest segment.
+	first, err := w.wal.FirstIndex()
+	if err != nil {
+		return err
+	}
+	if i < first || (w.invalidFrom != 0 && i >= w.invalidFrom) {
 		return raft.ErrLogNotFound
 	}
 	return w.wal.GetLog(i, log)
