@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -53,6 +54,8 @@ type fsm struct {
 	sessions     sessions
 	appliedIndex uint64 // index of the last entry that this state machine has applied
 	openViews    int    // number of stateViews that have not been released
+
+	restores atomic.Uint64 // number of snapshots that have replaced the state
 
 	ops       []op  // scratch space of Raft's goroutine: the commands of the current batch
 	entryEnds []int // scratch space: for each entry of the batch, the index in ops at which it ends
@@ -350,6 +353,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	f.keys.Replace(fresh.keys)
 	f.sessions = fresh.sessions
 	f.appliedIndex = fresh.appliedIndex
+	f.restores.Add(1)
 	return nil
 }
 

@@ -23,8 +23,9 @@ type group struct {
 	clock           *wallClock
 	tracer          *stages.Recorder
 	downstreamStats *downstreamStats
-	isFirstStart    bool // whether the group runs on this node for the first time
-	isInitialLeader bool // whether this node should be the group's first leader
+	isFirstStart    bool   // whether the group runs on this node for the first time
+	isInitialLeader bool   // whether this node should be the group's first leader
+	restoresAtStart uint64 // 1 if the state was restored from the node's own snapshot, otherwise 0
 
 	store         *storage
 	trans         *meteredTransport
@@ -145,6 +146,9 @@ func (g *group) startRaft() error {
 		}
 	}
 	g.store.meteredLog.shouldRetry = func(logs []*raft.Log) bool { return shouldRetryMemberChange(running.Load(), logs) }
+	if own, _ := g.store.snaps.List(); len(own) > 0 { // NewRaft reports an error of List
+		g.restoresAtStart = 1
+	}
 	if g.raft, err = raft.NewRaft(conf, g.fsm, g.store.logs, g.store.stable, g.store.snaps, g.trans); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

@@ -101,6 +101,7 @@ func TestMemberCanBeReplacedAndChangeSurvivesRestart(t *testing.T) {
 	}
 
 	for shard, key := range keys {
+		k.mustPost(k.waitForLeaderOf(shard), "/compact", "")
 		for range 2 { // a repeated request succeeds
 			if status, why := k.changeMember("add", shard, all[3]); status != 200 {
 				t.Fatal(status, why)
@@ -116,6 +117,10 @@ func TestMemberCanBeReplacedAndChangeSurvivesRestart(t *testing.T) {
 			c := k.dial(i)
 			eventually(t, "redirect to the new node", func() bool { return c.do("GET", key) == want })
 		}
+	}
+
+	if n := k.nodes[3].srv.metrics().SnapshotsInstalled; n < shards {
+		t.Errorf("the new member installed %d snapshots, want one for each of %d shards", n, shards)
 	}
 
 	k.mustPost(1, "/compact", "") // after this, n2 has the new membership in a snapshot, and n3 has it in its log

@@ -27,6 +27,8 @@ type Metrics struct {
 	StoreEntries uint64  `json:"store_entries"`
 	StoreBytes   uint64  `json:"store_bytes"`
 
+	SnapshotsInstalled uint64 `json:"snapshots_installed"` // snapshots that this process received from a leader
+
 	Fsync        Latency  `json:"fsync"` // latency of the fsyncs of log appends; only for the WAL
 	FsyncBuckets []Bucket `json:"fsync_buckets,omitempty"`
 
@@ -164,6 +166,7 @@ func (s *server) metrics() Metrics {
 		m.Queued += one.Queued
 		m.StoreEntries += g.store.meteredLog.entries.Load()
 		m.StoreBytes += g.store.meteredLog.bytes.Load()
+		m.SnapshotsInstalled += max(g.fsm.restores.Load(), g.restoresAtStart) - g.restoresAtStart
 		m.ReadsConfirmed += g.reads.confirmedReads.Load()
 		m.ReadRounds += g.reads.heartbeatsSent.Load()
 		m.PeerRPCs += g.trans.rpcs.Load()

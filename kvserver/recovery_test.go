@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -119,24 +118,22 @@ func (tc *testCluster) writeUntilKilled(round, n int, leaderOnly bool) map[strin
 
 func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	if testing.Short() {
-		t.Skip("writes megabytes with fsync")
+		t.Skip("waits for hundreds of fsyncs")
 	}
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
-			// The WAL deletes only whole segments, so the entries must fill several segments.
 			k := startCluster(t, 3, func(c *Config) {
 				disableTimeouts(c)
-				c.Log, c.TrailingLogs, c.SegmentBytes = log, 10, 1<<20
+				c.Log, c.TrailingLogs = log, 10
 			}, nil)
-			padding := strings.Repeat("x", 40_000)
 			lead := k.waitForLeader()
 			behind := (lead + 1) % 3
 			k.stop(behind)
 			c := k.dial(lead)
 			c.mustReply("(integer) 0", "SESSION", "s")
 			for i := range 100 {
-				c.mustReply("OK", "SET", fmt.Sprint("k", i%50), fmt.Sprint(i, " ", padding))
+				c.mustReply("OK", "SET", fmt.Sprint("k", i%50), fmt.Sprint(i))
 			}
 			c.mustReply("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
 			var ok struct{ OK bool }
@@ -152,7 +149,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 				defer b.release()
 				return a.appliedIndex == b.appliedIndex && a.hash() == b.hash()
 			})
-			if st := k.nodes[behind].srv.status(); st.Snapshot == 0 {
+			if k.nodes[behind].srv.metrics().SnapshotsInstalled == 0 {
 				t.Errorf("follower caught up without a snapshot, want one installed")
 			}
 			// The sessions restored from the snapshot still deduplicate writes.
@@ -164,7 +161,13 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 			c = k.dial(behind)
 			c.mustReply("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
 			c.mustReply(`"x"`, "GET", "once")
-			c.mustReply(fmt.Sprintf("%q", "99 "+padding), "GET", "k49")
+			c.mustReply(`"99"`, "GET", "k49")
+
+			k.stop(lead)
+			k.start(lead, nil)
+			if n := k.nodes[lead].srv.metrics().SnapshotsInstalled; n != 0 {
+				t.Errorf("a node that started from its own snapshot reports %d installed snapshots", n)
+			}
 		})
 	}
 }

@@ -210,6 +210,7 @@ const (
 	LogFsyncs            = "log_fsyncs"
 	LogFsyncTime         = "log_fsync_ns"
 	KVLogBytesWritten    = "store_bytes"
+	SnapshotsInstalled   = "snapshots_installed"
 	KVReadsConfirmed     = "reads_confirmed"
 	KVFailedPeerRequests = "peer_failed"
 	KVShedAbandoned      = "shed_abandoned"

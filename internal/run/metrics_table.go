@@ -312,6 +312,8 @@ var KVServerMetrics = []Metric{
 	{RuntimeSource, LogFsyncTime, Nanoseconds, Counter, FromTarget, "the total time that fsyncs of the " +
 		"write-ahead log took"},
 	{RuntimeSource, KVLogBytesWritten, Bytes, Counter, FromTarget, "bytes written to the Raft log"},
+	{RuntimeSource, SnapshotsInstalled, Count, Counter, FromTarget, "snapshots that the node has received from a " +
+		"leader since its process started"},
 	{RuntimeSource, KVReadsConfirmed, Count, Counter, FromTarget, "reads for which the node confirmed that it " +
 		"is still the leader"},
 	{RuntimeSource, KVFailedPeerRequests, Count, Counter, FromTarget, "failed requests to other nodes"},

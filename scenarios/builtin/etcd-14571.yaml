@@ -22,4 +22,5 @@ timeline:
 expect:
   - linearizable
   - no acknowledged write is lost
+  - max(snapshots_installed) in run > 0
 seed: 1

@@ -26,4 +26,5 @@ timeline:
 expect:
   - revisions
   - watch
+  - max(snapshots_installed) of n3 in run > 0
 seed: 1

@@ -24,7 +24,7 @@ var reportedMetricsByStore = map[string]reportedMetrics{
 		run.KVTotalAllocBytes, run.KVGCCycles, run.KVGCPause, run.KVGoroutines, run.KVHeap, run.KVMemory,
 		run.KVLogBytesWritten,
 		run.KVRaftAppliedIndex, run.KVRaftCommitIndex, run.KVRaftRole, run.KVRaftTerm,
-		run.LogFsyncs, run.LogFsyncTime,
+		run.LogFsyncs, run.LogFsyncTime, run.SnapshotsInstalled,
 	}},
 	"zookeeper": {run.ZooKeeperMetrics, []string{
 		run.KVTotalAllocBytes, run.KVClients, run.KVGCCPU, run.KVGCCycles, run.KVGCPause,

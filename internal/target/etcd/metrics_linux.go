@@ -31,6 +31,7 @@ var scrapedSeries = map[string]metricMapping{
 	"etcd_disk_backend_commit_duration_seconds_count": {run.EtcdCommits, 1},
 	"etcd_disk_backend_commit_duration_seconds_sum":   {run.EtcdCommitTime, 1e9},
 	"etcd_disk_wal_write_bytes_total":                 {run.KVLogBytesWritten, 1},
+	"etcd_snap_db_save_total_duration_seconds_count":  {run.SnapshotsInstalled, 1},
 	"etcd_server_proposals_pending":                   {run.EtcdProposalsPending, 1},
 	"etcd_server_proposals_failed_total":              {run.EtcdProposalsFailed, 1},
 	"etcd_server_leader_changes_seen_total":           {run.EtcdLeaderChanges, 1},

@@ -348,6 +348,7 @@ func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 		run.KVGCPause:            float64(m.Runtime.GCPauses.SumNS),
 		run.KVRunnableGoroutines: float64(m.Runtime.Runnable),
 	}
+	v[run.SnapshotsInstalled] = float64(m.SnapshotsInstalled)
 	v[run.LogFsyncs] = float64(m.Fsync.Count)
 	v[run.LogFsyncTime] = float64(m.Fsync.SumNS)
 	for _, b := range m.FsyncBuckets {

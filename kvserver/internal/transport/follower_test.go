@@ -254,6 +254,9 @@ func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedSnapshot(t *testing.T) {
 				}
 			}
 			install()
+			if applied := n.raft.AppliedIndex(); applied != 5 {
+				t.Fatalf("entries up to %d are applied, want the snapshot's 5", applied)
+			}
 			req := &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("a", a), Term: 3, PrevLogEntry: 5, PrevLogTerm: 3, Entries: makeLogs(6, 7, 3), LeaderCommitIndex: 7}
 			var resp raft.AppendEntriesResponse
 			if err := a.AppendEntries("f", f.addr, req, &resp); err != nil || !resp.Success {
