@@ -117,15 +117,9 @@ func (g *group) startRaft() error {
 	for _, p := range g.cfg.Peers {
 		peers.Servers = append(peers.Servers, raft.Server{ID: raft.ServerID(p.ID), Address: raft.ServerAddress(p.Raft)})
 	}
-	old, err := raft.HasExistingState(g.store.logs, g.store.stable, g.store.snaps)
+	err := g.bootstrap(conf, peers)
 	if err != nil {
-		return fmt.Errorf("check for existing state: %w", err)
-	}
-	g.isFirstStart = !old
-	if g.isFirstStart && !g.cfg.Join {
-		if err := raft.BootstrapCluster(conf, g.store.logs, g.store.stable, g.store.snaps, g.trans, peers); err != nil {
-			return fmt.Errorf("bootstrap: %w", err)
-		}
+		return fmt.Errorf("bootstrap: %w", err)
 	}
 	g.trans.SetFirstStart(g.isFirstStart)
 	g.trans.onAccepted = func(id raft.ServerID, term uint64, sent time.Time) {
