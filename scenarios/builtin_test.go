@@ -11,7 +11,7 @@ import (
 )
 
 // issueScenarioPattern matches the names of the built-in scenarios that reproduce a known issue of a real store.
-var issueScenarioPattern = regexp.MustCompile(`^sentinel-|^redis-lock-|^(etcd|nats|redis)-\d+(-[a-z]+)?$` +
+var issueScenarioPattern = regexp.MustCompile(`^sentinel-|^redis-lock-|^(consul|etcd|nats|redis)-\d+(-[a-z]+)?$` +
 	`|^(galera|mariadb|postgresql)-|^(etcd|redis|zookeeper)-(directory|first|zeros)-|^nats-(new|endless)-`)
 
 func TestBuiltInScenariosAreValidShortAndDocumented(t *testing.T) {

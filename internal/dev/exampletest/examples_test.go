@@ -94,6 +94,11 @@ var examples = []example{
 	},
 	{file: "examples/postgresql/txn.yaml", software: "postgresql"},
 
+	{file: "examples/raft-bugs/raft-612.yaml", software: kvserver, want: run.Fail, reason: run.NotRecovered},
+	{file: "examples/raft-bugs/raft-612-control.yaml", software: kvserver},
+	{file: "examples/raft-bugs/raft-697.yaml", software: kvserver, want: run.Fail, reason: run.NotRecovered},
+	{file: "examples/raft-bugs/raft-697-control.yaml", software: kvserver},
+
 	{file: "examples/redis/cluster-search.yaml", software: "redis", command: "hunt", flags: searchBudgetFlags},
 	{file: "examples/redis/stream.yaml", software: "redis"},
 

@@ -35,6 +35,8 @@ func prepareExample(t *testing.T, e example, b installation) string {
 			writeFile(t, filepath.Join(dir, name), readFile(t, filepath.Join(dir, name+".txt")))
 		}
 		buildExampleStore(t, dir, "raftkv", ".")
+	case "examples/raft-bugs": // this store uses the repository's go.mod
+		buildExampleStore(t, repoRoot, filepath.Join(dir, "raftd"), "docs/examples/raft-bugs/raftd.go")
 	case "sweep":
 		return shrinkSweep(t, file)
 	}
