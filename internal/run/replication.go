@@ -45,6 +45,8 @@ type ReplicaLag struct {
 	ReplicaCatchUp
 	// MaxLag is its largest distance from the leader, in Unit. It is nil if that was never measured.
 	MaxLag *float64 `json:"max_lag,omitempty"`
+	// MaxUnobserved is the longest time for which a slow or failing probe did not read its position.
+	MaxUnobserved int64 `json:"max_unobserved_ns,omitempty"`
 	// Behind is the period in which it was furthest behind, or nil if it kept up. The end is 0 if it never caught up.
 	Behind *Span `json:"behind,omitempty"`
 }

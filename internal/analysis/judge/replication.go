@@ -28,11 +28,13 @@ type lagPeriod struct {
 // A lagSummary finds the period in which one replica was furthest behind.
 type lagSummary struct {
 	maxLag         float64
+	maxUnobserved  int64
 	current, worst *lagPeriod
 }
 
 func (s *lagSummary) add(sample lagSample) {
 	s.maxLag = max(s.maxLag, sample.lag)
+	s.maxUnobserved = max(s.maxUnobserved, sample.unobserved)
 	if sample.isLevel {
 		if s.current != nil {
 			s.current.end = sample.at
@@ -93,6 +95,7 @@ func (rec *record) replicaLags() (replicas []run.ReplicaLag) {
 		replica := run.ReplicaLag{ReplicaCatchUp: final}
 		if summary := summaries[final.Node]; summary != nil {
 			replica.MaxLag = &summary.maxLag
+			replica.MaxUnobserved = summary.maxUnobserved
 			if worst := summary.worst; worst != nil {
 				replica.Behind = &run.Span{Start: worst.start, End: cmp.Or(worst.end, final.ReachedAt)}
 			}
@@ -124,7 +127,19 @@ func describeReplicas(replicas []run.ReplicaLag, faults []run.Fault) (verdict, w
 	case caughtUp == nil:
 		return run.NotChecked, "no two nodes follow the same log"
 	}
-	return verdictOK, describeCaughtUp(caughtUp, faults)
+	return verdictOK, describeCaughtUp(caughtUp, faults) + precisionSuffix(caughtUp)
+}
+
+// precisionSuffix warns that a lag may have been missed, if positions were read only rarely.
+func precisionSuffix(replicas []run.ReplicaLag) string {
+	var gap int64
+	for _, replica := range replicas {
+		gap = max(gap, replica.MaxUnobserved)
+	}
+	if gap <= int64(time.Second) {
+		return ""
+	}
+	return ", with up to " + quantity.Time(gap) + " between readings"
 }
 
 // describeOutcome explains the outcome of the first replica, and names the others.

@@ -99,3 +99,13 @@ func TestReplicaDecidesTheRunAlthoughTheClientsRecovered(t *testing.T) {
 		assertEqual(t, tt.name, got, tt.want)
 	}
 }
+
+func TestReplicationLineAdmitsRareReadings(t *testing.T) {
+	for gap, want := range map[float64]string{1e9: "", 3e9: ", with up to 3s between readings"} {
+		samples := positionsEachSecond("n2", "1/1 2/2")
+		samples[0].Values[run.ReplicationUnobserved] = gap
+		rec := recordOfTwoReplicas(t, "", run.ReplicaCaughtUp)
+		rec.fsys = telemetryOf(t, samples...)
+		assertEqual(t, "line", rec.assessReplication(nil).Why, "2 kept up, at most 0 entries behind"+want)
+	}
+}

@@ -91,6 +91,9 @@ func NextStepAdvice(r run.Result) string {
 		}
 		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile
 	case run.Inconclusive:
+		if advice := undecidedReplicaAdvice(r); advice != "" {
+			return advice
+		}
 		if r.FailedStep == run.ClientStep && r.Reason == run.SetupFailed {
 			return "make target.client and workload.mix fit the store; brownout try sends each operation once"
 		}

@@ -3,6 +3,7 @@ package text
 import (
 	"slices"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -37,4 +38,29 @@ func stuckReplicaAdvice(r run.Result) string {
 		return advice + "If the node lags on purpose, set its position to {delay: TIME}, {max_pause: TIME} or none"
 	}
 	return advice + "If this store needs longer to recover, lengthen timeline.recovery"
+}
+
+// undecidedReplicaAdvice returns the remedy if a run is inconclusive for lack of data on its replicas, or "".
+func undecidedReplicaAdvice(r run.Result) string {
+	if r.Replication == nil || r.Reason != run.TooLittleData {
+		return ""
+	}
+	needsPositions := slices.ContainsFunc(r.Expectations, func(e run.Expectation) bool {
+		parsed, err := expect.ParseFromResult(e, r)
+		return err == nil && e.Verdict == run.Inconclusive && parsed.Series.Source == run.ReplicationSource
+	})
+	has := func(outcome run.ReplicaOutcome) bool {
+		return slices.ContainsFunc(r.Replication.Replicas, func(lag run.ReplicaLag) bool { return lag.Outcome == outcome })
+	}
+	wasReadRarely := func(lag run.ReplicaLag) bool { return lag.MaxUnobserved > 0 }
+
+	switch {
+	case has(run.ReplicaCatchingUp):
+		return "lower the load or shorten the fault, so that the replica has less to catch up on"
+	case has(run.ReplicaUnknown), needsPositions && has(run.ReplicaNotChecked):
+		return "check the node's log and target.position; brownout try shows each node's position"
+	case needsPositions && slices.ContainsFunc(r.Replication.Replicas, wasReadRarely):
+		return "use a faster probe in target.position, or give its command a shorter interval"
+	}
+	return ""
 }

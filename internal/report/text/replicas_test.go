@@ -29,3 +29,26 @@ func TestScreenHasOneLineOnTheReplicas(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceNamesWhatKeptTheReplicasUndecided(t *testing.T) {
+	const catchUp = "time_to_catch_up(f1) < 1s"
+	for _, tt := range []struct {
+		outcome           run.ReplicaOutcome
+		expectation, want string
+	}{
+		{run.ReplicaCatchingUp, "recovers", "lower"},
+		{run.ReplicaUnknown, "recovers", "check"},
+		{run.ReplicaNotChecked, catchUp, "check"},
+		{run.ReplicaNotChecked, "p99 < 1s", ""},
+		{run.ReplicaCaughtUp, catchUp, "use"},
+	} {
+		lag := run.ReplicaLag{ReplicaCatchUp: run.ReplicaCatchUp{Outcome: tt.outcome}, MaxUnobserved: 3e9}
+		advice := undecidedReplicaAdvice(run.Result{
+			Reason: run.TooLittleData, Replication: &run.Replication{Replicas: []run.ReplicaLag{lag}},
+			Expectations: []run.Expectation{{Text: tt.expectation, Verdict: run.Inconclusive}},
+		})
+		if verb, _, _ := strings.Cut(advice, " "); verb != tt.want {
+			t.Errorf("%+v: %q", tt, advice)
+		}
+	}
+}
