@@ -12,9 +12,9 @@ import (
 	"brownout/cluster"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
-	"brownout/internal/replication"
 	"brownout/internal/run"
 	"brownout/internal/target/jsonfield"
+	"brownout/internal/testbed/replication"
 )
 
 // positionTimeout is how long "brownout try" waits for the replicas to apply its writes.
@@ -50,14 +50,13 @@ func awaitPositions(ctx context.Context, c *cluster.Cluster) ([]cluster.Status, 
 	catchUp := new(replication.Tracker).StartCatchUp(began, positionTimeout)
 	isPending := func(r replication.Result) bool { return r.Pending && r.Details.Delay == 0 }
 	hasProblem := func(s cluster.Status) bool { return s.Replication.Problem != "" }
-	for {
+	for tick := time.Tick(probeReplyPollInterval); ; <-tick {
 		statuses := c.Statuses(ctx)
 		results := catchUp.Update(statuses, time.Now())
 		mayChange := slices.ContainsFunc(results, isPending) || slices.ContainsFunc(statuses, hasProblem)
 		if !mayChange || time.Since(began) > positionTimeout || ctx.Err() != nil {
 			return statuses, results
 		}
-		time.Sleep(probeReplyPollInterval)
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/replication"
 	"brownout/internal/run"
+	"brownout/internal/testbed/replication"
 )
 
 // awaitCatchUp waits until every replica has reached its leader's position or has run out of time, and records the

@@ -3,8 +3,8 @@ package session
 import (
 	"testing"
 
-	"brownout/internal/replication"
 	"brownout/internal/run"
+	"brownout/internal/testbed/replication"
 )
 
 func TestOnlyStuckReplicasAreBlamed(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/replication"
 	"brownout/internal/run"
+	"brownout/internal/testbed/replication"
 )
 
 const (

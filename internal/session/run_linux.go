@@ -20,7 +20,6 @@ import (
 	"brownout/internal/observe"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
-	"brownout/internal/replication"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
 	"brownout/internal/sys/symbols"
@@ -29,6 +28,7 @@ import (
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/requests"
 	"brownout/internal/testbed"
+	"brownout/internal/testbed/replication"
 	"brownout/internal/undo"
 	"brownout/internal/workload"
 )

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/replication"
 	"brownout/internal/run"
 	"brownout/internal/telemetry"
+	"brownout/internal/testbed/replication"
 )
 
 // ReplicationSources returns a telemetry source of replication lag for each serving node. The sources send no requests:

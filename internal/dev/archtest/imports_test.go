@@ -20,7 +20,7 @@ var analysisPackages = splitPaths(`checker internal/analysis internal/campaign/c
 	internal/selector internal/stats internal/workload/catalog`)
 
 // enginePackages are the packages that execute a test plan on a running cluster.
-var enginePackages = splitPaths("internal/observe internal/replication internal/session internal/livecluster internal/testbed")
+var enginePackages = splitPaths("internal/observe internal/session internal/livecluster internal/testbed")
 
 // livePackages are the packages that need Linux and root.
 var livePackages = append(splitPaths(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target

@@ -92,7 +92,7 @@ func extractMetric(response []byte, selector string) (uint64, error) {
 
 func hasLabels(labels, wanted map[string]string) bool {
 	for name, value := range wanted {
-		if labels[name] != value {
+		if labels[name] != secret.MaskLabel(name, value) { // The parser masks labels.
 			return false
 		}
 	}
