@@ -55,7 +55,9 @@ func (s *LogState) Continue(previous LogState) {
 func (c Config) binlogPosition(own LogState, peers []LogState) (uint64, cluster.Replication) {
 	sources := slices.DeleteFunc(append([]LogState{own}, peers...), func(s LogState) bool { return !s.isSource() })
 	source, delay := own.followChannels(peers)
-	replication := cluster.Replication{Known: true, Unit: unitTransactions, Delay: delay, Log: source.Node}
+	replication := cluster.Replication{
+		Known: true, Unit: unitTransactions, Delay: delay, MaxPause: own.reconnectTime, Log: source.Node,
+	}
 	if len(sources) == 1 && !c.ManyLeaders {
 		source = sources[0]
 		replication.Log = "" // The log continues across a failover.

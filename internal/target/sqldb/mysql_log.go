@@ -12,6 +12,12 @@ import (
 // logSettingsLifetime is how long a connection reuses the server's replication settings, which are slow to list.
 const logSettingsLifetime = 2 * time.Second
 
+// These are the servers' defaults. A replica drops a silent connection after the first, and reconnects after the second.
+const (
+	defaultNetTimeout   = time.Minute
+	defaultConnectRetry = time.Minute
+)
+
 func (m *mysqlDriver) queryLog() (LogState, error) {
 	if time.Since(m.logSettingsAt) > logSettingsLifetime {
 		settings, err := m.showGlobal("VARIABLES", "'server_id', 'read_only', 'log_bin', 'gtid_mode', "+
@@ -74,6 +80,9 @@ func (m *mysqlDriver) queryBinlog() (LogState, error) {
 	}
 
 	state := parseChannels(channels)
+	if err != nil { // The user may not list the channels.
+		state.reconnectTime = defaultNetTimeout + defaultConnectRetry
+	}
 	binlog := &state.binlog
 	binlog.serverID = m.logSettings["server_id"]
 	binlog.enabled = isOn(m.logSettings["log_bin"])
@@ -97,6 +106,7 @@ func parseChannels(rows []map[string]string) LogState {
 	for _, row := range rows {
 		seconds, _ := strconv.Atoi(row["SQL_Delay"]) // A server without this column has no delay.
 		state.delay = max(state.delay, time.Duration(seconds)*time.Second)
+		state.reconnectTime = max(state.reconnectTime, reconnectTimeOf(row))
 
 		// A replica that has applied nothing names no file, and gets the zero value.
 		applied, _ := parseCoordinates(
@@ -106,6 +116,17 @@ func parseChannels(rows []map[string]string) LogState {
 			channel{sourceID: cmp.Or(row["Source_Server_Id"], row["Master_Server_Id"]), applied: applied})
 	}
 	return state
+}
+
+// reconnectTimeOf returns how long a channel may take to reconnect, or 0 if one of its threads has stopped.
+func reconnectTimeOf(row map[string]string) time.Duration {
+	receiver := cmp.Or(row["Replica_IO_Running"], row["Slave_IO_Running"])
+	applier := cmp.Or(row["Replica_SQL_Running"], row["Slave_SQL_Running"])
+	if receiver == "No" || applier != "Yes" {
+		return 0
+	}
+	seconds, _ := strconv.Atoi(row["Connect_Retry"])
+	return defaultNetTimeout + time.Duration(seconds)*time.Second
 }
 
 func (m *mysqlDriver) queryMariaDBGTIDs() (executed, replicated gtidSet, err error) {

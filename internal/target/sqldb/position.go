@@ -20,6 +20,8 @@ type LogState struct {
 
 	isReplica bool          // whether the server is set up to apply another server's log
 	delay     time.Duration // how long it waits before it applies a transaction
+	// reconnectTime is how long a MySQL replica may take to notice a broken connection and open a new one.
+	reconnectTime time.Duration
 
 	// log and position are set for PostgreSQL, Galera and Group Replication, whose nodes all count in the same way.
 	log      string

@@ -151,3 +151,14 @@ func TestMySQLServersAreComparedOnlyWithTheirSource(t *testing.T) {
 		t.Errorf("an independent server: %+v", r)
 	}
 }
+
+func TestRunningMySQLReplicaGetsTimeToReconnect(t *testing.T) {
+	for threads, want := range map[[2]string]time.Duration{
+		{"Connecting", "Yes"}: 70 * time.Second, {"Yes", "Yes"}: 70 * time.Second, {"No", "Yes"}: 0, {"Yes", "No"}: 0,
+	} {
+		row := map[string]string{"Slave_IO_Running": threads[0], "Slave_SQL_Running": threads[1], "Connect_Retry": "10"}
+		if got := parseChannels([]map[string]string{row}).reconnectTime; got != want {
+			t.Errorf("threads %v: %v, want %v", threads, got, want)
+		}
+	}
+}
