@@ -49,6 +49,10 @@ func describePending(results []replication.Result) string {
 }
 
 func (s *session) recordCatchUp(results []replication.Result) {
+	if isBeforeLoad := s.clock.Zero() == 0; isBeforeLoad { // A preload also waits for the replicas.
+		return
+	}
+
 	var data run.CatchUpData
 	for _, r := range results {
 		replica := run.ReplicaCatchUp{

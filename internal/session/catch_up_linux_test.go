@@ -1,9 +1,12 @@
 package session
 
 import (
+	"path/filepath"
 	"testing"
 
+	"brownout/internal/clock"
 	"brownout/internal/run"
+	"brownout/internal/testbed"
 	"brownout/internal/testbed/replication"
 )
 
@@ -21,5 +24,21 @@ func TestOnlyStuckReplicasAreBlamed(t *testing.T) {
 	}
 	if f := newCatchUpFailure([]replication.Result{slow, stuck}); f.StillCatchingUp || f.Nodes[0].Node != "n4" {
 		t.Errorf("n3 is slow and n4 is stuck: %+v", f)
+	}
+}
+
+func TestOnlyTheWaitAfterTheLoadIsRecorded(t *testing.T) {
+	recorded := 0
+	events, err := testbed.NewEventLog(filepath.Join(t.TempDir(), run.EventsFile), func(run.Event) { recorded++ })
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &session{events: events}
+
+	s.recordCatchUp(nil)
+	s.clock = clock.NewWithZero(clock.MonotonicNow())
+	s.recordCatchUp(nil)
+	if err := events.Close(); err != nil || recorded != 1 {
+		t.Errorf("%d events, %v; want 1", recorded, err)
 	}
 }
