@@ -115,6 +115,9 @@ func ExplainFailure(f *run.FailureData) (run.Reason, string) {
 	if f.CPUWait != nil {
 		cpu = cause{Starvation, "a node waited for a CPU", *f.CPUWait}
 	}
+	if f.Stage == run.StageCatchUp { // Ready nodes without load that fill the CPUs are in a loop of their own.
+		cpu.share = min(cpu.share, f.ForeignCPU)
+	}
 	if f.ForeignCPU > noisyOtherProgramsShare {
 		cpu.source = OtherPrograms
 	}

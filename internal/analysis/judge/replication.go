@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/analysis/metric"
@@ -149,7 +148,10 @@ func describeOutcome(replicas []run.ReplicaLag) string {
 	if first.Outcome == run.ReplicaCatchingUp {
 		text += ", and was still advancing"
 	}
-	return text + alsoSuffix(replicas[1:])
+	if len(replicas) > 1 {
+		text += " (also " + nameReplicas(replicas[1:]) + ")"
+	}
+	return text
 }
 
 // describeCaughtUp says which of the replicas fell furthest behind, how far, and when it caught up.
@@ -159,7 +161,7 @@ func describeCaughtUp(replicas []run.ReplicaLag, faults []run.Fault) string {
 	})
 	behind := slices.DeleteFunc(slices.Clone(replicas), func(r run.ReplicaLag) bool { return r.Behind == nil })
 	switch {
-	case replicas[0].MaxLag == nil:
+	case len(behind) == 0 && slices.ContainsFunc(replicas, func(r run.ReplicaLag) bool { return r.MaxLag == nil }):
 		return fmt.Sprintf("%d had caught up at the end", len(replicas))
 	case len(behind) == 0:
 		return fmt.Sprintf("%d kept up, at most %s behind", len(replicas), formatLag(replicas[0]))
@@ -172,7 +174,11 @@ func describeCaughtUp(replicas []run.ReplicaLag, faults []run.Fault) string {
 	} else if heal > 0 {
 		when = quantity.Time(worst.Behind.End-heal) + " after the heal"
 	}
-	return fmt.Sprintf("%s fell %s behind, caught up %s%s", worst.Node, formatLag(worst), when, alsoSuffix(behind[1:]))
+	text := fmt.Sprintf("%s fell %s behind, caught up %s", worst.Node, formatLag(worst), when)
+	if len(behind) > 1 {
+		text += " (" + nameReplicas(behind[1:]) + " lagged less)"
+	}
+	return text
 }
 
 // lastHealIn returns when the last fault was healed within a period, or 0.
@@ -190,26 +196,24 @@ func formatLag(replica run.ReplicaLag) string {
 	switch {
 	case replica.Unit == "bytes":
 		return metric.FormatValue(lag, replica.Unit)
-	case lag == 1:
-		return "1 " + cmp.Or(strings.TrimSuffix(replica.Unit, "s"), "entry")
+	case lag == 1 && replica.Unit == "":
+		return "1 entry"
 	}
 	return fmt.Sprintf("%.0f %s", lag, cmp.Or(replica.Unit, "entries"))
 }
 
-// alsoSuffix names further replicas at the end of a sentence, or counts them if there are many.
-func alsoSuffix(others []run.ReplicaLag) string {
+// nameReplicas lists further replicas, or counts them if there are many.
+func nameReplicas(others []run.ReplicaLag) string {
 	const maxNames = 3
+	if len(others) > maxNames {
+		return fmt.Sprint(len(others), " others")
+	}
+
 	var names []string
 	for _, replica := range others {
 		names = append(names, replica.Node)
 	}
-	switch {
-	case names == nil:
-		return ""
-	case len(names) > maxNames:
-		return fmt.Sprintf(" (and %d more)", len(names))
-	}
-	return " (also " + joinWithAnd(names) + ")"
+	return joinWithAnd(names)
 }
 
 // withholdStuckVerdict makes the verdict on stuck replicas unknown unless the run blames the store for them.

@@ -10,7 +10,8 @@ import (
 
 // recordOfTwoReplicas returns a run in which n1 caught up, and n2 has the given positions and outcome.
 func recordOfTwoReplicas(t *testing.T, positions string, outcome run.ReplicaOutcome) *record {
-	rec := &record{nodes: replicasNamed("n1", "n2"), fsys: telemetryOf(t, positionsEachSecond("n2", positions)...)}
+	samples := append(positionsEachSecond("n1", "1/1"), positionsEachSecond("n2", positions)...)
+	rec := &record{nodes: replicasNamed("n1", "n2"), fsys: telemetryOf(t, samples...)}
 	rec.plan.Target = plan.Target{Kind: "kvserver", Nodes: 2}
 	rec.testbed.catchUp = &run.CatchUpData{Replicas: []run.ReplicaCatchUp{
 		{Node: "n1", Outcome: run.ReplicaCaughtUp, ReachedAt: 10 * s},
@@ -35,7 +36,7 @@ func TestReplicationLineSaysWhoFellBehindHowFarAndUntilWhen(t *testing.T) {
 		{"", run.ReplicaStuck, "stuck: n2 has a reason"},
 		{"", run.ReplicaCatchingUp, "unknown: n2 has a reason, and was still advancing"},
 		{"", run.ReplicaUnknown, "unknown: n2 has a reason"},
-		{"", run.ReplicaNotChecked, "not_checked: n2 has a reason; 1 had caught up at the end"},
+		{"", run.ReplicaNotChecked, "not_checked: n2 has a reason; 1 kept up, at most 0 entries behind"},
 	} {
 		got := recordOfTwoReplicas(t, tt.positions, tt.outcome).assessReplication(faults)
 		assertEqual(t, tt.positions+" "+string(tt.outcome), got.Verdict+": "+got.Why, tt.want)
@@ -57,7 +58,7 @@ func TestReplicasWithoutPositionsAreNotChecked(t *testing.T) {
 		"the run did not record their final positions":   func(rec *record) { rec.testbed.catchUp = nil },
 		"no two nodes follow the same log":               all(run.ReplicaExempt, 2),
 		"n1 is silent (also n2, n3 and n4)":              all(run.ReplicaNotChecked, 4),
-		"n1 is silent (and 4 more)":                      all(run.ReplicaNotChecked, 5),
+		"n1 is silent (also 4 others)":                   all(run.ReplicaNotChecked, 5),
 	} {
 		rec := recordOfTwoReplicas(t, "", run.ReplicaCaughtUp)
 		change(rec)
@@ -80,6 +81,11 @@ func TestReplicaDecidesTheRunAlthoughTheClientsRecovered(t *testing.T) {
 		{"not checked", run.ReplicaNotChecked, nil, "pass pass not_checked"},
 		{"position lost", run.ReplicaUnknown, nil, "inconclusive pass unknown"},
 		{"stuck", run.ReplicaStuck, func(*run.FailureData) {}, "fail fail stuck"},
+		{"in a busy loop", run.ReplicaStuck, func(d *run.FailureData) { d.CPUWait = new(1.7) }, "fail fail stuck"},
+		{
+			"on a busy host", run.ReplicaStuck, func(d *run.FailureData) { d.CPUWait, d.ForeignCPU = new(0.9), 0.9 },
+			"inconclusive inconclusive unknown",
+		},
 		{"starved", run.ReplicaStuck, func(d *run.FailureData) { d.StolenCPU = 0.9 }, "inconclusive inconclusive unknown"},
 		{"slow", run.ReplicaCatchingUp, func(d *run.FailureData) { d.StillCatchingUp = true }, "inconclusive inconclusive unknown"},
 	} {
@@ -102,7 +108,7 @@ func TestReplicaDecidesTheRunAlthoughTheClientsRecovered(t *testing.T) {
 
 func TestReplicationLineAdmitsRareReadings(t *testing.T) {
 	for gap, want := range map[float64]string{1e9: "", 3e9: ", with up to 3s between readings"} {
-		samples := positionsEachSecond("n2", "1/1 2/2")
+		samples := append(positionsEachSecond("n1", "1/1"), positionsEachSecond("n2", "1/1 2/2")...)
 		samples[0].Values[run.ReplicationUnobserved] = gap
 		rec := recordOfTwoReplicas(t, "", run.ReplicaCaughtUp)
 		rec.fsys = telemetryOf(t, samples...)

@@ -180,7 +180,7 @@ func (s *shortReport) checkRow(name, verdict, why string) verdictRow {
 	switch {
 	case VerdictSymbol(verdict) == "✓":
 		row.value = RoundMeasurements(FirstClause(why))
-	case why == "" || s.isInVerdictReason(why):
+	case why == "" || (s.isInVerdictReason(why) && verdict != string(run.ReplicaStuck)):
 	default:
 		row.value += ": " + RoundMeasurements(why)
 	}

@@ -148,10 +148,10 @@ func (c *CatchUp) compare(g group, r *replica, p *progress, now time.Time) Resul
 	if p.reachedAt.IsZero() {
 		head := g.headOf(r)
 		if !c.isFresh(r) {
-			return pending(run.ReplicaUnknown, "no longer reports its position%s", r.problemSuffix())
+			return pending(run.ReplicaUnknown, "reports no current position%s", r.problemSuffix())
 		}
 		if missing := c.missingReference(g, r); missing != nil {
-			return pending(run.ReplicaUnknown, "cannot be compared, because %s no longer reports its position%s",
+			return pending(run.ReplicaUnknown, "cannot be compared, because %s reports no current position%s",
 				missing.node, missing.problemSuffix())
 		}
 
@@ -167,7 +167,7 @@ func (c *CatchUp) compare(g group, r *replica, p *progress, now time.Time) Resul
 	}
 
 	if !slices.ContainsFunc(g.peersOf(r), func(peer *replica) bool { return !peer.movedAt.IsZero() }) {
-		return Result{Outcome: run.ReplicaNotChecked, Why: "had the same position throughout the run"}
+		return Result{Outcome: run.ReplicaNotChecked, Why: "had the same position in every reading"}
 	}
 	return Result{Outcome: run.ReplicaCaughtUp, ReachedAt: p.reachedAt}
 }

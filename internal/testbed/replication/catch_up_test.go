@@ -91,7 +91,7 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 		{"frozen in one shard", "*1 1 1", "*9 1 2", inShard1, 3, bothOK + " stuck", "in shard 1: position 2"},
 
 		{"never a position", "*1 1 ?", "*9 9 ?", nil, 0, bothOK + " not_checked", "reports no position: denied"},
-		{"position lost", "*1 1", "*9 ?", nil, 3, "caught_up unknown", "no longer reports its position: denied"},
+		{"position lost", "*1 1", "*9 ?", nil, 3, "caught_up unknown", "reports no current position: denied"},
 		{"leader's position lost", "*5 1 1", "*? 2 2", nil, 3, "unknown unknown unknown", "because n1"},
 		{"peer's position lost", "5 1 1", "? 2 2", nil, 3, "unknown unknown unknown", "because n1"},
 		{"leader's reading is old", "*1 1", "*1 1, *9 1", slowLeaderProbe, 3, stuck, ""},
