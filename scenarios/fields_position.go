@@ -27,6 +27,8 @@ func positionSpec(position func() *plan.Position) *spec {
 		field{"metric", false, lazyTextSpec("the Prometheus series that holds the position, with labels if the "+
 			"metric has several series. It is read from `http`, or else from the node's `metrics`",
 			"raft_applied_index", func() *string { return &position().Metric })},
+		field{"unit", false, lazyTextSpec("what the probe's position counts, for the result (default entries)",
+			"bytes", func() *string { return &position().Unit })},
 		field{"delay", false, timeoutSpec("for a delayed replica, how long it waits before it applies an entry",
 			&delay)},
 		field{"max_pause", false, timeoutSpec("how long a working replica may make no progress, for example while "+

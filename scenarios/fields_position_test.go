@@ -20,6 +20,8 @@ func TestGroupsInheritOrReplaceThePositionProbe(t *testing.T) {
 		{`position: {metric: "a{b", http: ":9/"}`, "is not a series"},
 		{`position: {metric: a, field: b, http: ":9/"}`, "needs neither field nor match"},
 		{`position: {field: applied}`, "has no response"},
+		{`position: {command: lsn, unit: bytes}`, `"unit":"bytes"`},
+		{`position: {unit: bytes}`, "a unit, but no probe"},
 		{`position: {http: status}`, "is not of the form :PORT/PATH"},
 		{`position: applied`, "is neither none nor a probe"},
 		{`nodes: 3`, "a line such as position:"},

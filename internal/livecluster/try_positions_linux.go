@@ -36,24 +36,28 @@ func (t *trySession) showPositions(ctx context.Context, c *cluster.Cluster) erro
 		t.addStep(Step{Kind: StepPosition, Node: status.Node, Interpretation: describePosition(status, results[i])}, nil)
 	}
 
-	// Only the scenario's probe sets ReadAt.
-	failed := slices.IndexFunc(statuses, func(s cluster.Status) bool { return !s.Replication.ReadAt.IsZero() })
-	if failed >= 0 && !slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Replication.Known }) {
+	target := t.Plan.Target
+	hasProbe := slices.ContainsFunc(target.NodeGroups(), func(g plan.Group) bool {
+		return cmp.Or(target.Of(g).Program, &plan.Program{}).Position.HasProbe()
+	})
+	anyKnown := slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Replication.Known })
+	if failed := slices.IndexFunc(statuses, hasPositionProblem); hasProbe && !anyKnown && failed >= 0 {
 		return fmt.Errorf("%w: %s", errNoPosition, statuses[failed].Replication.Problem)
 	}
 	return nil
 }
+
+func hasPositionProblem(s cluster.Status) bool { return s.Replication.Problem != "" }
 
 // awaitPositions polls the replicas until they have caught up, for at most positionTimeout.
 func awaitPositions(ctx context.Context, c *cluster.Cluster) ([]cluster.Status, []replication.Result) {
 	began := time.Now()
 	catchUp := new(replication.Tracker).StartCatchUp(began, positionTimeout)
 	isPending := func(r replication.Result) bool { return r.Pending && r.Details.Delay == 0 }
-	hasProblem := func(s cluster.Status) bool { return s.Replication.Problem != "" }
 	for tick := time.Tick(probeReplyPollInterval); ; <-tick {
 		statuses := c.Statuses(ctx)
 		results := catchUp.Update(statuses, time.Now())
-		mayChange := slices.ContainsFunc(results, isPending) || slices.ContainsFunc(statuses, hasProblem)
+		mayChange := slices.ContainsFunc(results, isPending) || slices.ContainsFunc(statuses, hasPositionProblem)
 		if !mayChange || time.Since(began) > positionTimeout || ctx.Err() != nil {
 			return statuses, results
 		}

@@ -7,6 +7,7 @@ type Position struct {
 	Question
 	// Metric names the Prometheus series that holds the position. HTTP is then the node's metrics endpoint by default.
 	Metric string `json:"metric,omitempty"`
+	Unit   string `json:"unit,omitempty"` // what the position counts; "" for entries
 	// None is set for a node that does not follow the log, such as an arbiter.
 	None bool `json:"none,omitempty"`
 
@@ -19,8 +20,8 @@ func (p Position) HasProbe() bool { return p.Asked() || p.Metric != "" }
 
 // IsZero reports whether the scenario sets nothing of p.
 func (p Position) IsZero() bool {
-	selectsValue := p.Field != "" || p.Match != ""
-	return !p.HasProbe() && !selectsValue && !p.None && p.Delay+p.MaxPause == 0
+	describesValue := p.Field+p.Match+p.Unit != ""
+	return !p.HasProbe() && !describesValue && !p.None && p.Delay+p.MaxPause == 0
 }
 
 // ReportsPositions reports whether brownout can ask any replica of the target for its position.

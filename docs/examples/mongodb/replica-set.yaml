@@ -30,7 +30,7 @@ target:
   setup:
     - {on: n1, command: "python3 ./admin.py initiate {peers <addr>}"}
   leader: {command: "python3 ./admin.py role {addr}"}
-  position: {command: "python3 ./admin.py position {addr}"} # a time, so a lag is in milliseconds
+  position: {command: "python3 ./admin.py position {addr}", unit: ms}
 workload:
   endpoints: client # the driver finds the primary
   keys: {count: 100}

@@ -72,7 +72,7 @@ type probeState struct {
 	runStart time.Time     // when the current run started
 	isLeader bool          // whether the latest response reported this node as the leader
 	logScan  logScan
-	position positionState
+	position positionPoller
 }
 
 type probeKey struct{ node, probe string }

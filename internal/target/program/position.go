@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
@@ -28,6 +27,8 @@ func checkPosition(p plan.Position) []kind.SettingError {
 		return reject("metric", fmt.Sprintf("%q is not a series", p.Metric), `write metric: 'applied{group="data"}'`)
 	case p.Metric != "" && p.Field+p.Match != "":
 		return reject("metric", "a metric needs neither field nor match", "remove them")
+	case p.Unit != "" && !p.HasProbe():
+		return reject("unit", "position has a unit, but no probe", "add http, metric or command")
 	case p.Field != "" && !p.Asked():
 		return reject("field", "position has no response that could hold the field", "add http or command")
 	}
@@ -120,21 +121,4 @@ func parsePosition(text string) (uint64, error) {
 
 func quoteResponse(text string) string {
 	return strconv.Quote(secret.MaskAndTruncate(strings.TrimSpace(text), 100))
-}
-
-// These constants pace a position probe, so that it takes little of the node's time.
-const (
-	positionIntervalPerCost = 20
-	minPositionInterval     = 25 * time.Millisecond
-	maxPositionInterval     = 6400 * time.Millisecond
-)
-
-// positionInterval returns the time between two runs of a probe that takes cost. Each interval divides the longer
-// ones, so nodes with different costs are still read at the same moments.
-func positionInterval(cost time.Duration) time.Duration {
-	interval := minPositionInterval
-	for interval < min(positionIntervalPerCost*cost, maxPositionInterval) {
-		interval *= 2
-	}
-	return interval
 }

@@ -6,104 +6,72 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/run"
+	"brownout/internal/plan"
 )
 
-// positionWait is how long a status waits for the position probe before it uses the previous reading. A slow probe
-// must not make its node look unresponsive.
-const positionWait = 50 * time.Millisecond
+// protocolPositionTimeout is longer than a status query may take, so that a slow server keeps its connection.
+const protocolPositionTimeout = 3 * time.Second
 
-// A positionState is the state of the position probe for one process.
-type positionState struct {
-	last positionReading
-	cost time.Duration // the shortest run that succeeded; a fault may have slowed the others
-}
-
-// A positionReading is the result of one run of the position probe.
-type positionReading struct {
-	startedAt time.Time // zero if the probe has not run yet
-	position  uint64
-	err       error
-}
-
-// addPosition adds a replica's position to its status. The scenario's probe takes precedence over the protocol's.
+// addPosition adds a replica's position to its status. The scenario's probe takes precedence over the protocol's
+// query, which is skipped if the query for the role has read the position too.
 func (t *Target) addPosition(ctx context.Context, n *cluster.Node, st *cluster.Status) {
 	declared := t.spec.Position
+	lacksPosition := st.Replication == cluster.Replication{}
+
+	var query positionQuery
 	switch {
 	case declared.None:
 		st.Replication.Exempt = true
 	case declared.HasProbe():
-		reading := t.latestPosition(ctx, n)
-		st.Applied = reading.position
-		st.Replication = reading.describe()
-	default:
-		t.addProtocolPosition(ctx, n, st)
+		query = t.declaredPositionQuery(n)
+	case lacksPosition && len(n.Replicas()) > 1 && plan.ProtocolOf(t.clientProtocol).Roles:
+		query = t.protocolPositionQuery(n, st.Role)
+	}
+	if query != nil {
+		st.Applied, st.Replication = t.positionPollerOf(n).latest(ctx, query, declared.Interval)
 	}
 
 	st.Replication.Delay = cmp.Or(declared.Delay, st.Replication.Delay)
 	st.Replication.MaxPause = cmp.Or(declared.MaxPause, st.Replication.MaxPause) + declared.Interval
 }
 
-func (r positionReading) describe() cluster.Replication {
-	switch {
-	case r.startedAt.IsZero():
-		return cluster.Replication{Problem: "the position probe has not finished"}
-	case r.err != nil:
-		return cluster.Replication{Problem: run.FirstLine(run.ErrorSummary(r.err)), ReadAt: r.startedAt}
-	}
-	return cluster.Replication{Known: true, ReadAt: r.startedAt}
-}
-
-// latestPosition returns the latest reading of the scenario's probe, and starts a new one if it is due. Readings are
-// due at multiples of the interval, because only positions from the same moment can be compared.
-func (t *Target) latestPosition(ctx context.Context, n *cluster.Node) positionReading {
-	t.prober.mu.Lock()
-	p := t.prober.stateOf(n, positionProbe)
-	interval := cmp.Or(t.spec.Position.Interval, positionInterval(cmp.Or(p.position.cost, p.last.duration)))
-	isDue := p.position.last.startedAt.Before(time.Now().Truncate(interval))
-	if isDue && p.runDone == nil {
-		p.runDone = make(chan struct{})
-		go t.readPosition(context.WithoutCancel(ctx), p) // It ends at the probe's timeout, or with the sandbox.
-	}
-	done := p.runDone
-	t.prober.mu.Unlock()
-
-	if done != nil {
-		select {
-		case <-done:
-		case <-time.After(positionWait):
-		}
-	}
-
+func (t *Target) positionPollerOf(n *cluster.Node) *positionPoller {
 	t.prober.mu.Lock()
 	defer t.prober.mu.Unlock()
-	return p.position.last
+	return &t.prober.stateOf(n, positionProbe).position
 }
 
-// readPosition runs the scenario's probe once and stores the reading in p.
-func (t *Target) readPosition(ctx context.Context, p *probeState) {
+func (t *Target) declaredPositionQuery(n *cluster.Node) positionQuery {
 	probe := t.spec.Position
-	startedAt := time.Now()
-	var result probeResult
-	if probe.Command != nil {
-		result = runProbeCommand(ctx, p.node, positionProbe, probe.Question)
-	} else {
-		_, result.out, result.err = t.httpProbe(ctx, p.node, probe.Question, true)
-	}
+	return func(ctx context.Context) (uint64, cluster.Replication, error) {
+		var result probeResult
+		if probe.Command != nil {
+			result = runProbeCommand(ctx, n, positionProbe, probe.Question)
+		} else {
+			_, result.out, result.err = t.httpProbe(ctx, n, probe.Question, true)
+		}
+		if result.err != nil && !isStandbyResponse(result.err) {
+			return 0, cluster.Replication{}, result.err
+		}
 
-	reading := positionReading{startedAt: startedAt, err: result.err}
-	if result.err == nil || isStandbyResponse(result.err) {
-		reading.position, reading.err = extractPosition(result.out, probe)
+		position, err := extractPosition(result.out, probe)
+		return position, cluster.Replication{Known: true, Unit: probe.Unit}, err
 	}
-	took := time.Since(startedAt)
+}
 
-	t.prober.mu.Lock()
-	defer t.prober.mu.Unlock()
-	p.last = result
-	p.position.last = reading
-	if reading.err == nil {
-		p.position.cost = min(cmp.Or(p.position.cost, took), took)
+func (t *Target) protocolPositionQuery(n *cluster.Node, role string) positionQuery {
+	return func(ctx context.Context) (uint64, cluster.Replication, error) {
+		ctx, cancel := context.WithTimeout(ctx, protocolPositionTimeout)
+		defer cancel()
+
+		switch {
+		case t.sql != nil:
+			return t.sqlPosition(ctx, n, role)
+		case t.etcd != nil:
+			status, err := t.etcd.Status(ctx, n)
+			return status.Applied, status.Replication, err
+		}
+		singlePrimary := !hasManyLeaders(t.spec) && t.spec.Leaders != cluster.NoLeader
+		return t.redis.Position(ctx, n, t.spec.Port, singlePrimary)
 	}
-	close(p.runDone)
-	p.runDone = nil
 }

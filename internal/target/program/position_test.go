@@ -3,7 +3,6 @@ package program
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"brownout/internal/plan"
 )
@@ -60,13 +59,4 @@ func FuzzParsePosition(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestCostlyPositionProbeRunsLessOften(t *testing.T) {
-	const ms = time.Millisecond
-	for cost, want := range map[time.Duration]time.Duration{0: 25 * ms, 10 * ms: 200 * ms, 11 * ms: 400 * ms, time.Minute: 6400 * ms} {
-		if got := positionInterval(cost); got != want {
-			t.Errorf("cost %v: interval %v, want %v", cost, got, want)
-		}
-	}
 }

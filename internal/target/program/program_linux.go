@@ -45,8 +45,6 @@ type Target struct {
 	prober           prober
 
 	wasHealthy sync.Map // the names of the nodes whose scheduled health check has passed
-
-	positionQueries positionQueries
 }
 
 // Open is the target's [kind.Constructor].
