@@ -25,7 +25,7 @@ var recordedVariants = []string{
 	"kv/pass/late-replies sheds-load",
 
 	"replicas/fail/freezes",
-	"replicas/pass/delayed",
+	"replicas/pass/slow-catch-up",
 
 	"objects-s3/violation/keeps-deleted",
 	"objects-s3/pass/fails-after-commit resets-after-commit",
