@@ -1,5 +1,3 @@
-//go:build ignore
-
 // A small store on the unmodified hashicorp/raft, with the library's default settings and its TCP transport. The
 // scenarios in this directory reproduce two of the library's bugs with it.
 package main
