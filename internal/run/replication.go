@@ -43,7 +43,8 @@ type Replication struct {
 // A ReplicaLag describes how far a replica fell behind.
 type ReplicaLag struct {
 	ReplicaCatchUp
-	// MaxLag is its largest distance from the leader, in Unit. It is nil if that was never measured.
+	// MaxLag is its largest distance from the leader, in Unit: during Behind, or else in the whole run. It is nil if
+	// that was never measured.
 	MaxLag *float64 `json:"max_lag,omitempty"`
 	// MaxUnobserved is the longest time for which a slow or failing probe did not read its position.
 	MaxUnobserved int64 `json:"max_unobserved_ns,omitempty"`

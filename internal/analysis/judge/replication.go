@@ -96,6 +96,7 @@ func (rec *record) replicaLags() (replicas []run.ReplicaLag) {
 			replica.MaxLag = &summary.maxLag
 			replica.MaxUnobserved = summary.maxUnobserved
 			if worst := summary.worst; worst != nil {
+				replica.MaxLag = &worst.maxLag
 				replica.Behind = &run.Span{Start: worst.start, End: cmp.Or(worst.end, final.ReachedAt)}
 			}
 		}

@@ -31,6 +31,7 @@ func TestReplicationLineSaysWhoFellBehindHowFarAndUntilWhen(t *testing.T) {
 		{"1/1 2/1 3/1 3/3", run.ReplicaCaughtUp, "ok: n2 fell 2 entries behind, caught up at 4s"},
 		{"1/1 2/1 3/1 4/1 5/1 6/6", run.ReplicaCaughtUp, "ok: n2 fell 4 entries behind, caught up 2s after the heal"},
 		{"1/1 2/1 3/1 4/1 5/5 6/5 7/5 20/5 21/21", run.ReplicaCaughtUp, "ok: n2 fell 15 entries behind, caught up at 9s"},
+		{"1/1 2/1 3/1 3/3 90/3 90/90", run.ReplicaCaughtUp, "ok: n2 fell 2 entries behind, caught up at 4s"},
 		{"1/1 2/1 3/1 4/1", run.ReplicaCaughtUp, "ok: n2 fell 3 entries behind, caught up only after the load, at 12s"},
 		{"", run.ReplicaCaughtUp, "ok: 2 had caught up at the end"},
 		{"", run.ReplicaStuck, "stuck: n2 has a reason"},

@@ -48,6 +48,7 @@ func (g group) sample(r *replica, now time.Time) map[string]float64 {
 	head := g.headOf(r)
 	hasOwnLog := len(g.replicas) > 1 && len(g.peersOf(r)) == 1
 	if head == nil || !r.hadPosition() || hasOwnLog {
+		r.sample = sampleState{} // There is nothing to compare, so no probe has missed anything.
 		return nil
 	}
 

@@ -76,6 +76,9 @@ func TestAgeOfASlowProbesReadingIsNotLag(t *testing.T) {
 		{3200, 3000, 3000, "*300 298", "0? 2?", 0},
 		{3400, 3400, 3400, "*340 340", "0 0", 0},
 		{5000, 5000, 5000, "*500 500", "0 0", 0},
+		{5100, 5000, 5000, "*500 500", "0? 0?", 0},
+		{5200, 5200, 5200, "down down", "- -", 0},
+		{9000, 9000, 9000, "*500 500", "0 0", 0},
 	} {
 		statuses := parseStatuses(round.statuses)
 		statuses[0].Replication.ReadAt = zero.Add(round.leaderRead * time.Millisecond)
