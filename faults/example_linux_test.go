@@ -141,7 +141,7 @@ func TestLiveCustomFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	plan.Kinds = append(slices.Clone(savedKinds), niceKind)
 	defer func() { plan.Kinds = savedKinds }()
 	events := map[run.EventType]run.Event{}
-	bed := faults.Bed{Cluster: startCluster(t, 3), Clock: clock.NewWithZero(clock.MonotonicNow()), Seed: 1, Emit: func(e run.Event) { events[e.Type] = e }}
+	bed := faults.Bed{Cluster: startCluster(t, 3), Clock: clock.StartNow(), Seed: 1, Emit: func(e run.Event) { events[e.Type] = e }}
 	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.MechanismTable), niceMechanism)),
 		bed.Clock,
 		bed.Seed, bed.Emit)

@@ -106,7 +106,7 @@ func playFaults(t *testing.T, c *cluster.Cluster, fs []plan.Fault) map[string]ru
 		t.Logf("%8.3fs %s %s %s%s %v %s", time.Duration(e.T).Seconds(), e.Fault, e.Type, e.Bit, e.Healed,
 			e.Measured, e.Text)
 	}
-	runClock := clock.NewWithZero(clock.MonotonicNow())
+	runClock := clock.StartNow()
 	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: runClock, Seed: 1, Emit: emit})
 	if err != nil {
 		t.Fatal(err)

@@ -71,7 +71,7 @@ func TestLiveFaultsThatNeedAnAdminSocketAreRefusedWithoutOne(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, withOKTarget)
 	n, err := faults.NewNemesis(t.Context(),
-		faults.Bed{Cluster: c, Clock: clock.NewWithZero(clock.MonotonicNow()), Emit: func(run.Event) {}})
+		faults.Bed{Cluster: c, Clock: clock.StartNow(), Emit: func(run.Event) {}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,6 +20,12 @@ func NewWithZero(zero int64) Clock {
 	return Clock{anchor: anchor, offset: time.Duration(raw - zero), rawZero: zero}
 }
 
+// StartNow returns a clock whose time zero is exactly now.
+func StartNow() Clock {
+	anchor, raw := readClocks()
+	return Clock{anchor: anchor, rawZero: raw}
+}
+
 // MonotonicNow reads CLOCK_MONOTONIC in ns.
 func MonotonicNow() int64 { _, raw := readClocks(); return raw }
 

@@ -194,7 +194,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, noTelemetry 
 	}
 	cfg.NewAddresses = true // the user may inject any fault, including an address change
 	events.GroupsByNode = testbed.GroupsByNode(cluster.NewNodes(dir, cfg.Groups))
-	c := clock.NewWithZero(clock.MonotonicNow())
+	c := clock.StartNow()
 	events.Start(c)
 	cfg.Emit = func(e run.Event) {
 		events.Emit(e)

@@ -298,7 +298,7 @@ func (t *trySession) runLoadTool(ctx context.Context, c *cluster.Cluster) (err e
 	load, err := tool.Start(ctx, o)
 	var counts workload.Report
 	if err == nil {
-		counts, err = load.Run(ctx, clock.NewWithZero(clock.MonotonicNow()))
+		counts, err = load.Run(ctx, clock.StartNow())
 	}
 	if load != nil {
 		err = errors.Join(err, load.Finish(ctx))

@@ -36,7 +36,7 @@ type inspection struct {
 // Inspect observes processes until ctx ends or all of them have exited. The Missing field of the result lists the
 // measurements that the host did not allow.
 func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection, err error) {
-	in := &inspection{processes: processes, clock: clock.NewWithZero(clock.MonotonicNow())}
+	in := &inspection{processes: processes, clock: clock.StartNow()}
 	host, err := telemetry.NewHostMonitor(nil)
 	if err != nil {
 		return nil, err

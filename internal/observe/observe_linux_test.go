@@ -48,7 +48,7 @@ func awaitCounterGrowth(t *testing.T, s Node, source, counter string) {
 	}
 	grown := errors.New("the counter has grown")
 	first := math.Inf(1)
-	sampler := telemetry.Sampler{Clock: clock.NewWithZero(clock.MonotonicNow()), Interval: 20 * time.Millisecond}
+	sampler := telemetry.Sampler{Clock: clock.StartNow(), Interval: 20 * time.Millisecond}
 	err = SampleTelemetry(ctx, sampler, []Node{s}, host, func(sm run.Sample) error {
 		if sm.Source == run.LinkSource {
 			t.Errorf("a subject without an address has link probes: %+v", sm)
@@ -77,7 +77,7 @@ func TestStacksAreSampledForProcessWithoutCgroup(t *testing.T) {
 	defer cancel()
 	subjects := []Node{{Name: "busy", Pids: newSinglePidLister(startBusyProcess(t))}}
 	var got run.StackSample
-	_, err := SampleStacks(ctx, clock.NewWithZero(clock.MonotonicNow()), subjects, LoadSymbols(subjects), nil,
+	_, err := SampleStacks(ctx, clock.StartNow(), subjects, LoadSymbols(subjects), nil,
 		stacks.LongRunningRate,
 		func(s run.StackSample) error {
 			if len(s.OnCPU) > 0 {
@@ -131,7 +131,7 @@ func TestTelemetryIsSampledForCgroupCreatedByAnotherProgram(t *testing.T) {
 func TestDiagnosisFailsWithTheErrorThatStoppedMonitoring(t *testing.T) {
 	broken := errors.New("no connection")
 	w := &Watcher{
-		Clock: clock.NewWithZero(clock.MonotonicNow()), OwnCPU: func() time.Duration { return 0 },
+		Clock: clock.StartNow(), OwnCPU: func() time.Duration { return 0 },
 		Clients: func(context.Context, func(history.Op)) error { return broken },
 	}
 	if _, known, err := w.Diagnose(diagnose.Options{}); known || err != nil {

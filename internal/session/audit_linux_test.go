@@ -59,7 +59,7 @@ func TestRecoveryPhaseWaitsForTheLastFaultToHeal(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer events.Close()
-			c, load := clock.NewWithZero(clock.MonotonicNow()), &endRecordingLoad{}
+			c, load := clock.StartNow(), &endRecordingLoad{}
 			s := &session{
 				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewTimeline(c),
 				healTracker: newHealTracker(p),

@@ -36,7 +36,7 @@ func TestOnlyTheWaitAfterTheLoadIsRecorded(t *testing.T) {
 	s := &session{events: events}
 
 	s.recordCatchUp(nil)
-	s.clock = clock.NewWithZero(clock.MonotonicNow())
+	s.clock = clock.StartNow()
 	s.recordCatchUp(nil)
 	if err := events.Close(); err != nil || recorded != 1 {
 		t.Errorf("%d events, %v; want 1", recorded, err)

@@ -44,7 +44,7 @@ func TestIntervalsReachTheEndOfTheMeasurement(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	host.Probe = StartProbe(ctx, t.TempDir())
-	c := clock.NewWithZero(clock.MonotonicNow())
+	c := clock.StartNow()
 
 	// End the measurement right after its first interval. A third reading must cover the rest.
 	readings := 0

@@ -28,7 +28,7 @@ func collectSamples(t *testing.T, d time.Duration, sources ...Source) map[string
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	got := map[string][]run.Sample{}
-	s := Sampler{Clock: clock.NewWithZero(clock.MonotonicNow())}
+	s := Sampler{Clock: clock.StartNow()}
 	if err := s.Run(ctx, sources, func(sm run.Sample) error {
 		got[sm.Node+" "+sm.Source] = append(got[sm.Node+" "+sm.Source], sm)
 		return nil
@@ -101,7 +101,7 @@ func TestOnePollCanEmitSamplesForSeveralGroupsOfMetrics(t *testing.T) {
 func TestSamplerStopsAtFirstEmitError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("no space left on device")
-		s := Sampler{Clock: clock.NewWithZero(clock.MonotonicNow())}
+		s := Sampler{Clock: clock.StartNow()}
 		n := 0
 		err := s.Run(t.Context(), []Source{{Read: constantMetrics(1)}, {MayBlock: true, Read: constantMetrics(1)}},
 			func(run.Sample) error {

@@ -103,7 +103,7 @@ func TestStallWatcherReportsStoppedFrozenAndDownNode(t *testing.T) {
 		began := pollUntil(tt.how)
 
 		// A watcher that ends during a stall reports it too.
-		err := WatchStalls(ended, clock.NewWithZero(clock.MonotonicNow()), []NodeToWatch{node}, report)
+		err := WatchStalls(ended, clock.StartNow(), []NodeToWatch{node}, report)
 		if err != nil || len(reports) != 1 || reports[0].Kind != tt.how {
 			t.Fatalf("reports %+v, %v; want %s", reports, err, tt.how)
 		}
@@ -125,7 +125,7 @@ func TestAccuracyOfStallLengths(t *testing.T) {
 	reports := make(chan run.StallData, 100)
 	watched := make(chan error, 1)
 	go func() {
-		watched <- WatchStalls(ctx, clock.NewWithZero(clock.MonotonicNow()),
+		watched <- WatchStalls(ctx, clock.StartNow(),
 			[]NodeToWatch{node},
 			func(node string, d run.StallData) {
 				if node == "n1" { // ignore stalls of the watcher itself

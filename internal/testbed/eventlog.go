@@ -72,7 +72,7 @@ func (l *EventLog) Emit(e run.Event) {
 
 // Seal stops writing to the file. Later events go only to the callback that was passed to [NewEventLog].
 func (l *EventLog) Seal() {
-	l.Start(clock.NewWithZero(clock.MonotonicNow())) // flush the buffered events, which explain a run that never started
+	l.Start(clock.StartNow()) // flush the buffered events, which explain a run that never started
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sealed = true

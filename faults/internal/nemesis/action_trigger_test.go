@@ -181,7 +181,7 @@ func TestTriggeredActionStartsAtItsEvent(t *testing.T) {
 				}
 				leader := "n1"
 				env.setLeader(leader, 1)
-				n := New(t.Context(), env, clock.NewWithZero(clock.MonotonicNow()), 1, func(e run.Event) {
+				n := New(t.Context(), env, clock.StartNow(), 1, func(e run.Event) {
 					if e.Fix != "" {
 						env.record(strings.Join(slices.Concat([]string{e.Fix, string(e.Type)}, e.Nodes), " "))
 					}

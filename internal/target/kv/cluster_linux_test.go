@@ -75,7 +75,7 @@ func TestLiveTelemetryIsSampledDuringFailover(t *testing.T) {
 	defer stop()
 	all := telemetrySources(t, c)
 	wg.Go(func() {
-		s := telemetry.Sampler{Clock: clock.NewWithZero(clock.MonotonicNow())}
+		s := telemetry.Sampler{Clock: clock.StartNow()}
 		if err := s.Run(watch, all, func(sm run.Sample) error {
 			if len(sm.Values) > 1 {
 				sampled[sm.Node+" "+sm.Source] = sm.Values

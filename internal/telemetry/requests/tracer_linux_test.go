@@ -153,7 +153,7 @@ func TestExternalTracerIdentifiesWhatEachTestServerWaitsFor(t *testing.T) {
 	defer stop()
 	samples := map[string][]run.RequestSample{}
 	joined := false
-	must(0, tracer.Run(ctx, clock.NewWithZero(clock.MonotonicNow()), nodes, nil, func(s run.RequestSample) error {
+	must(0, tracer.Run(ctx, clock.StartNow(), nodes, nil, func(s run.RequestSample) error {
 		samples[s.Node] = append(samples[s.Node], s)
 		for _, slow := range s.Slow {
 			joined = joined || (len(slow.Callees) == 1 && slow.Callees[0].NS >= int64(minServiceTime))
@@ -190,7 +190,7 @@ func TestExternalRequestTracingResumesAfterPausingUnderHeavyLoad(t *testing.T) {
 		go sendRequests(ctx, must(net.Dial("tcp", "127.0.0.1:"+port)))
 	}
 	sampled := 0
-	must(0, tracer.Run(ctx, clock.NewWithZero(clock.MonotonicNow()), []Node{n}, nil, func(s run.RequestSample) error {
+	must(0, tracer.Run(ctx, clock.StartNow(), []Node{n}, nil, func(s run.RequestSample) error {
 		if s.TracedNS > 0 && s.TracedNS < s.IntervalNS && len(s.Served) > 0 {
 			sampled++
 		}

@@ -27,7 +27,7 @@ func TestSleepingThreadIsIdleOnlyIfNotServingRequest(t *testing.T) {
 		missing[frame] = cmd.Process.Pid
 		nodes = append(nodes, Node{frame, func() ([]int, error) { return []int{cmd.Process.Pid}, nil }})
 	}
-	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), nodes, LoadSymbols(nodes), ProductionRate)
+	s, err := Open(clock.StartNow(), nodes, LoadSymbols(nodes), ProductionRate)
 	needs.Supported(t, err)
 	defer s.Close()
 	s.IsServingRequest = func(tid int) (bool, bool) { return tid == missing[run.RequestFrame], true }

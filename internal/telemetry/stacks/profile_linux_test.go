@@ -32,7 +32,7 @@ func TestExternalNodeJSStackHasTheApplicationFunctionAboveNativeCode(t *testing.
 		_ = os.Remove(fmt.Sprintf("/tmp/perf-%d.map", cmd.Process.Pid))
 	})
 	nodes := []Node{{Name: "n1", Pids: func() ([]int, error) { return []int{cmd.Process.Pid}, nil }}}
-	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), nodes, LoadSymbols(nodes), TestbedRate)
+	s, err := Open(clock.StartNow(), nodes, LoadSymbols(nodes), TestbedRate)
 	needs.Supported(t, err)
 	defer s.Close()
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)

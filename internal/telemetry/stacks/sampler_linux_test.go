@@ -54,7 +54,7 @@ func TestAccuracyOfSampledCPUTime(t *testing.T) {
 func sampleBurnAndFsync(t *testing.T) (on, off int64) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}
-	s, err := Open(clock.NewWithZero(clock.MonotonicNow()), []Node{self}, LoadSymbols([]Node{self}), TestbedRate)
+	s, err := Open(clock.StartNow(), []Node{self}, LoadSymbols([]Node{self}), TestbedRate)
 	if err != nil {
 		t.Fatal(err)
 	}
