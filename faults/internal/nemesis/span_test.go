@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -109,7 +108,7 @@ func TestRecordedStartAndEndOfFaultCoverItsWholeEffect(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				tt.env.fakeEnv = newFakeEnv()
 				tt.fault.ID, tt.fault.On, tt.fault.Start = "f1", "n2", 2*second
-				c, recorder := clock.StartNow(), &eventRecorder{}
+				c, recorder := newTestClock(), &eventRecorder{}
 				n := New(t.Context(), tt.env, c, 1, func(e run.Event) {
 					if e.T == 0 {
 						e.T = int64(c.Now())
