@@ -72,7 +72,7 @@ func TestLiveTryShowsPositionsOrTheLineThatDeclaresThem(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	const scenario = "target: {kind: exec, nodes: 2, command: 'serve-http :7000', port: 7000, leaders: none}\n" +
-		"workload: {kind: http, requests: [{name: home, path: /}]}\n"
+		"workload: {kind: http, requests: [{name: home, path: /, status: 404}]}\n"
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "s.yaml"), []byte(scenario), 0o644); err != nil {
 		t.Fatal(err)
