@@ -20,10 +20,12 @@ func NewWithZero(zero int64) Clock {
 	return Clock{anchor: anchor, offset: time.Duration(raw - zero), rawZero: zero}
 }
 
-// StartNow returns a clock whose time zero is exactly now.
+// StartNow returns a clock whose time zero was one microsecond ago, however long the call takes. Under a test's fake
+// time, its timers therefore never tie with the test's own.
 func StartNow() Clock {
+	const lead = time.Microsecond
 	anchor, raw := readClocks()
-	return Clock{anchor: anchor, rawZero: raw}
+	return Clock{anchor: anchor, offset: lead, rawZero: raw - int64(lead)}
 }
 
 // MonotonicNow reads CLOCK_MONOTONIC in ns.

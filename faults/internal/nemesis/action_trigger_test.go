@@ -14,6 +14,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -180,7 +181,7 @@ func TestTriggeredActionStartsAtItsEvent(t *testing.T) {
 				}
 				leader := "n1"
 				env.setLeader(leader, 1)
-				n := New(t.Context(), env, newTestClock(), 1, func(e run.Event) {
+				n := New(t.Context(), env, clock.StartNow(), 1, func(e run.Event) {
 					if e.Fix != "" {
 						env.record(strings.Join(slices.Concat([]string{e.Fix, string(e.Type)}, e.Nodes), " "))
 					}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -56,7 +57,7 @@ func checkFixesOfAnActiveFault(t *testing.T) {
 	g := &raisableMeter{fakeMeter: &fakeMeter{o.fakeEnv, fault.Site{Nodes: []string{leader}}}}
 	o.newMeter = func(string) fault.Meter { return g }
 	recorder := &eventRecorder{}
-	n := New(t.Context(), o, newTestClock(), 1, recorder.emit)
+	n := New(t.Context(), o, clock.StartNow(), 1, recorder.emit)
 	const ms = time.Millisecond
 	faults := []plan.Fault{{ID: "f1", Kind: "cpu.quota", On: leader, Start: 850 * ms, End: 1600 * ms, Params: plan.Params{"of_demand": 50.0, "period_ns": int64(1e8)}}}
 	done := make(chan struct{})

@@ -165,13 +165,6 @@ func (m *fakeMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 }
 func (m *fakeMeter) Close() error { return nil }
 
-// newTestClock returns a clock that has just started. A test's own timers thus never tie with those of the plan.
-func newTestClock() clock.Clock {
-	started := clock.StartNow()
-	time.Sleep(time.Microsecond)
-	return started
-}
-
 // An eventRecorder records the events that a nemesis emits.
 type eventRecorder struct {
 	mu     sync.Mutex
@@ -220,7 +213,7 @@ func (r *eventRecorder) lastText(typ run.EventType) string {
 func runFaults(t *testing.T, s *fakeEnv, ctx context.Context, fs ...plan.Fault) (*eventRecorder, error) {
 	t.Helper()
 	recorder := &eventRecorder{}
-	n := New(t.Context(), s, newTestClock(), 1, recorder.emit)
+	n := New(t.Context(), s, clock.StartNow(), 1, recorder.emit)
 	err := n.Play(ctx, fs)
 	for name, forced := range s.activeCount {
 		if forced != 0 {
@@ -328,7 +321,7 @@ func TestInterruptHealsFaultsImmediately(t *testing.T) {
 func TestHealNowEndsActiveFaultsAndKeepsPendingOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, recorder := newFakeEnv(), &eventRecorder{}
-		n := New(t.Context(), s, newTestClock(), 1, recorder.emit)
+		n := New(t.Context(), s, clock.StartNow(), 1, recorder.emit)
 		time.AfterFunc(3*second, n.HealNow)
 		time.AfterFunc(5*second, n.HealNow) // no fault is active at this time
 		if err := n.Play(t.Context(), []plan.Fault{
@@ -378,7 +371,7 @@ func TestFailedHealIsRetriedThenReported(t *testing.T) {
 				s := newFakeEnv()
 				s.failingHeals = tt.stuck
 				recorder := &eventRecorder{}
-				n := New(t.Context(), s, newTestClock(), 1, recorder.emit)
+				n := New(t.Context(), s, clock.StartNow(), 1, recorder.emit)
 				err := n.Play(t.Context(),
 					[]plan.Fault{{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 2 * second}})
 				if (err != nil) != tt.fails || (n.Close(t.Context()) != nil) != tt.fails {
@@ -469,7 +462,7 @@ func TestRemovingAFaultDoesNotWaitForOtherFaultsToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		recorder := new(eventRecorder)
-		n := New(t.Context(), s, newTestClock(), 1, recorder.emit)
+		n := New(t.Context(), s, clock.StartNow(), 1, recorder.emit)
 		var ids []string
 		for range 2 {
 			id, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
@@ -556,21 +549,21 @@ func TestPauseThatEndsDuringAnInterimMeasurementIsMeasuredAgain(t *testing.T) {
 func TestAllUnsupportedFaultsAreReportedBeforeAnyIsInjected(t *testing.T) {
 	s := newFakeEnv()
 	s.probeErr = &fault.Unsupported{What: "fake", Why: "it is not there", Cure: "none"}
-	n := New(t.Context(), s, newTestClock(), 1, func(run.Event) {})
+	n := New(t.Context(), s, clock.StartNow(), 1, func(run.Event) {})
 	_, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}, {ID: "f2", Kind: "net.delay"}})
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "f1: ") ||
 		!strings.Contains(err.Error(), "f2: ") {
 		t.Errorf("Prepare = %v", err)
 	}
 	s.probeErr = nil
-	n = New(t.Context(), s, newTestClock(), 1, func(run.Event) {})
+	n = New(t.Context(), s, clock.StartNow(), 1, func(run.Event) {})
 	got, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}})
 	if diff := cmp.Diff(map[string]run.Provider{"f1": {Name: "fake", Refused: map[string]string{}}}, got); err != nil ||
 		diff != "" {
 		t.Errorf("Prepare: %v\n%s", err, diff)
 	}
 	s.boundErr = errors.New("this host has 2 CPUs")
-	n = New(t.Context(), s, newTestClock(), 1, func(run.Event) {})
+	n = New(t.Context(), s, clock.StartNow(), 1, func(run.Event) {})
 	_, err = n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "cpu.pin"}})
 	if !errors.Is(err, errors.ErrUnsupported) ||
 		!strings.Contains(err.Error(), "f1: cpu.pin by fake: this host has 2 CPUs") {
@@ -582,7 +575,7 @@ func TestFaultsCanBeAddedListedAndRemovedAtRunTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		recorder := &eventRecorder{}
-		n := New(t.Context(), s, newTestClock(), 1, recorder.emit)
+		n := New(t.Context(), s, clock.StartNow(), 1, recorder.emit)
 		a, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
 		if err != nil {
 			t.Fatal(err)
@@ -697,7 +690,7 @@ func TestVeryShortFaultIsReportedAsUnmeasured(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s, recorder := newFakeEnv(), &eventRecorder{}
 			s.newMeter = func(string) fault.Meter { return &failingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
-			n := New(t.Context(), slowMeterEnv{s}, newTestClock(), 1, recorder.emit)
+			n := New(t.Context(), slowMeterEnv{s}, clock.StartNow(), 1, recorder.emit)
 			if err := n.Play(t.Context(),
 				[]plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: second, End: second + tt.length, Line: 9}}); err != nil {
 				t.Error(err)
@@ -716,7 +709,7 @@ func TestVeryShortFaultIsReportedAsUnmeasured(t *testing.T) {
 func TestExtendingAPhaseShiftsTheFaultSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, recorder := newFakeEnv(), &eventRecorder{}
-		n := New(t.Context(), s, newTestClock(), 1, recorder.emit)
+		n := New(t.Context(), s, clock.StartNow(), 1, recorder.emit)
 		time.AfterFunc(2*second, func() { n.Line().Hold(4 * second) })
 		time.AfterFunc(8*second+second/2, func() { n.Line().Release() })
 		if err := n.Play(t.Context(), []plan.Fault{

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -108,7 +109,7 @@ func TestRecordedStartAndEndOfFaultCoverItsWholeEffect(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				tt.env.fakeEnv = newFakeEnv()
 				tt.fault.ID, tt.fault.On, tt.fault.Start = "f1", "n2", 2*second
-				c, recorder := newTestClock(), &eventRecorder{}
+				c, recorder := clock.StartNow(), &eventRecorder{}
 				n := New(t.Context(), tt.env, c, 1, func(e run.Event) {
 					if e.T == 0 {
 						e.T = int64(c.Now())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 )
 
@@ -35,7 +36,7 @@ func TestOnlyACancelledStepInFastModeStopsWaitingForItsHeal(t *testing.T) {
 			env, recorder := newFakeEnv(), &eventRecorder{}
 			env.wrapInjection = func(i fault.Injection) fault.Injection { return stuckInjection{i} }
 			began := time.Now()
-			n := New(t.Context(), env, newTestClock(), 1, recorder.emit)
+			n := New(t.Context(), env, clock.StartNow(), 1, recorder.emit)
 			faults := []plan.Fault{{ID: "f1", Kind: "cpu.quota", On: "n1", End: second}}
 			if _, err := n.Prepare(t.Context(), faults); err != nil {
 				t.Fatal(err)

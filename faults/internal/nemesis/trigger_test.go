@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/clock"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -22,7 +23,7 @@ func TestNodeContinuesDuringTheDelayOfAFaultsTrigger(t *testing.T) {
 			record("injected")
 			return i
 		}
-		n := New(t.Context(), env, newTestClock(), 1, new(eventRecorder).emit)
+		n := New(t.Context(), env, clock.StartNow(), 1, new(eventRecorder).emit)
 		faults := []plan.Fault{{
 			ID: "f1", Kind: "cpu.quota", On: "n1", End: second,
 			When: &plan.Trigger{On: "n1", Op: "fsync", Delay: 200 * time.Millisecond, Within: time.Hour},
@@ -52,7 +53,7 @@ func TestSlowInjectionDoesNotShortenATriggeredFaultInFastMode(t *testing.T) {
 				return i
 			}
 			events := make(chan run.Event, 100)
-			n := New(t.Context(), env, newTestClock(), 1, func(e run.Event) { events <- e })
+			n := New(t.Context(), env, clock.StartNow(), 1, func(e run.Event) { events <- e })
 			faults := []plan.Fault{{
 				ID: "f1", Kind: "cpu.quota", On: "n1", End: second,
 				When: &plan.Trigger{On: "n1", Op: "fsync", Within: time.Hour},
