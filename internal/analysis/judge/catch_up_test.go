@@ -49,6 +49,11 @@ func TestNodeHasCaughtUpWhenItReachesLeadersPreviousPosition(t *testing.T) {
 			stillBehindResult("n2", s),
 		},
 		{
+			"a node without a fault has left",
+			[]run.Sample{positionSample("n2", s, 10, 5), n1(3*s, 10, 10)},
+			caughtUpResult("n1", s),
+		},
+		{
 			"no sample after the heal",
 			[]run.Sample{n1(2*s, 10, 5)},
 			metric.SeriesValue{Problem: "telemetry has no position of n1 and its leader after the heal"},

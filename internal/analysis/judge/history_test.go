@@ -237,3 +237,10 @@ func TestVerdictOfARegisterIsTheSameInAllOfJepsensFormats(t *testing.T) {
 		}
 	}
 }
+
+func TestConventionsOfRegisterTestsCanBeAssumed(t *testing.T) {
+	got, err := ParseAssumptions([]string{"unrecorded-reads", "cas-mismatches"})
+	if want := (Assumptions{UnrecordedReads: true, CASMismatches: true}); got != want || err != nil {
+		t.Errorf("%+v, %v; want %+v", got, err, want)
+	}
+}

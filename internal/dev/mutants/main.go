@@ -31,15 +31,15 @@ var verdictCodePaths = []string{
 	"internal/analysis/expect",
 	"internal/analysis/interference",
 	"internal/analysis/judge",
-	"internal/analysis/traffic",
-	"internal/testbed/replication",
 	"internal/analysis/metric",
 	"internal/analysis/opstats",
 	"internal/analysis/readback",
 	"internal/analysis/recovery",
+	"internal/analysis/traffic",
 	"internal/campaign/crashtest/batch.go",
 	"internal/campaign/search/outcome.go",
 	"internal/plan/effects.go",
+	"internal/testbed/replication",
 }
 
 // probeCodePattern matches the files that decide whether a probe's samples verify a fault.
@@ -48,7 +48,7 @@ const probeCodePattern = "faults/internal/*/*evidence.go"
 // testedPackages are the packages whose tests may kill a mutant.
 var testedPackages = []string{
 	"./checker/...", "./internal/analysis/...", "./internal/campaign/crashtest", "./internal/campaign/hunt",
-	"./internal/campaign/search", "./faults/internal/...", "./internal/plan",
+	"./internal/campaign/search", "./faults/internal/...", "./internal/plan", "./internal/testbed/replication",
 }
 
 func main() {
