@@ -43,6 +43,7 @@ type killedNode struct {
 	Downtime            time.Duration // how long the node has been without a process so far
 	DowntimeUncertainty time.Duration // how much longer than measured the downtime may have been
 	Restarted           bool          // whether the downtime is over
+	RestartHasBegun     bool          // whether brownout has started the node again, even if no new process was seen yet
 
 	LongestOutage time.Duration // the longest time for which the node's port was closed
 	SincePortOpen time.Duration // how long ago the port was last seen open
@@ -127,7 +128,8 @@ func (f *killFindings) checkExits(nodes []killedNode) {
 }
 
 func (f *killFindings) checkExternalRestart(n killedNode) {
-	if openAfterExit := n.Downtime - n.SincePortOpen; !n.Restarted && openAfterExit > maxPortOpenAfterExit {
+	shouldBeDown := !n.Restarted && !n.RestartHasBegun
+	if openAfterExit := n.Downtime - n.SincePortOpen; shouldBeDown && openAfterExit > maxPortOpenAfterExit {
 		run.CauseRemovedExternally.Mark(f.values)
 		f.addProblem(n, "another program restarted the node: its port was open %s after its exit",
 			fault.FormatDuration(openAfterExit))

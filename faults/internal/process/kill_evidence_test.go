@@ -25,6 +25,10 @@ func TestKillEndsEveryProcessAndClosesThePort(t *testing.T) {
 	}
 	checkFault(t, judgeKill, nil, []row[killSamples]{
 		{
+			"our own restart, whose process was not seen yet",
+			killOf(killedNode{OldProcesses: 1, Downtime: 500 * ms, RestartHasBegun: true}), yes("exited"),
+		},
+		{
 			"as requested", killOf(dead, dead),
 			yes("4 processes of 2 nodes exited; down for 500ms, not serving for 501ms so far").with(values{
 				"n": 2, "processes": 4, "down_ns": int64(500 * ms), "silent_ns": int64(501 * ms),

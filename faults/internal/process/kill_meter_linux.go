@@ -170,6 +170,7 @@ func (m *KillMeter) sampleKilled(i int, end time.Time) killedNode {
 	port := m.Sample(i, m.watchStart)
 	n.LongestOutage = max(end.Sub(port.LastSeen), liveness.LongestGap(port.Gaps))
 	n.SincePortOpen = time.Since(port.LastSeen)
+	n.RestartHasBegun = w.restartHasBegun()
 	return n
 }
 
