@@ -79,6 +79,10 @@ func (g Graph) contactsOf(replica plan.Node) map[string]bool {
 	if replica.Leaders == selector.OneLeader {
 		relays = relays.Where(func(n plan.Node) bool { return !g.isFrontEnd(n) })
 	}
+	// An observer may also be a tool that copies data between replicas. Only their positions can show that.
+	if !g.Target.ReportsPositions() {
+		relays = relays.Where(func(n plan.Node) bool { return !g.isObserver(n) })
+	}
 
 	contacts := map[string]bool{replica.Name: true}
 	for queue := []string{replica.Name}; len(queue) > 0; queue = queue[1:] {
@@ -98,6 +102,16 @@ func (g Graph) isFrontEnd(n plan.Node) bool {
 		return slices.Contains(g.ConnectedTo[replica.Name], n.Name)
 	})
 	return !n.Serves && !isCalledByReplica && slices.Contains(g.SentTo[selector.Client], n.Name)
+}
+
+// isObserver reports whether a node calls others but is never called, as a monitoring agent is.
+func (g Graph) isObserver(n plan.Node) bool {
+	for _, called := range g.ConnectedTo {
+		if slices.Contains(called, n.Name) {
+			return false
+		}
+	}
+	return !n.Serves && len(g.ConnectedTo[n.Name]) > 0
 }
 
 // A Split is a replica set that consists of several parts without contact.
