@@ -130,6 +130,14 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 			return nil, err
 		}
 	}
+
+	for _, split := range r.splits {
+		if split.HasLeader {
+			out.Notes = append(out.Notes, split.String()+", so this ranking does not describe a working cluster")
+			out.ExitCode = run.Inconclusive.ExitCode()
+		}
+	}
+
 	res, _ := run.ReadResult(fsys) // A run that was killed has no result.
 	switch {
 	case res.Verdict == run.Violation:

@@ -232,3 +232,16 @@ func TestRankingNotesABusyHost(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+func TestRankingIsInconclusiveWithoutACluster(t *testing.T) {
+	for receiver, exitCode := range map[string]int{"n2": 0, "client": 4} {
+		dir := latencyModel{latency: func(c func(string) float64) float64 { return c("disk n1") }}.simulateRun(t, "")
+		data := run.TrafficData{SentTo: map[string][]string{"n1": {receiver}}, ConnectedTo: map[string][]string{}}
+		line, _ := json.Marshal(run.Event{Type: run.TrafficReport, Data: run.Pack(data)})
+		dir[run.EventsFile].Data = slices.Concat(dir[run.EventsFile].Data, line, []byte("\n"))
+
+		if r, err := Analyze(dir, ""); err != nil || r.ExitCode != exitCode {
+			t.Errorf("n1 sent to %s: %+v, %v", receiver, r, err)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/traffic"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
@@ -29,6 +30,7 @@ type recordedRun struct {
 	faultMeasurements map[string]run.Event // the result of each fault's probe, by fault ID
 	limitProbes       []run.Event          // the probe results for the scenario's resource limits and delays
 	series            map[seriesKey][]seriesPoint
+	splits            []traffic.Split // the replica sets that formed no cluster
 }
 
 // A recordedSlice is one time slice of the experiment, as the run recorded it.
@@ -65,6 +67,12 @@ func (r *recordedRun) readEvents(fsys fs.FS) error {
 			r.faultMeasurements[e.Fault] = e
 		case run.ResourceMeasured:
 			r.limitProbes = append(r.limitProbes, e)
+		case run.TrafficReport:
+			d, err := run.Unpack[run.TrafficData](e)
+			if err != nil {
+				return err
+			}
+			r.splits = traffic.Graph{Target: r.plan.Target, Nodes: r.plan.Target.Layout(), TrafficData: d}.Splits()
 		case run.SliceStarted:
 			d, err := run.Unpack[run.SliceData](e)
 			if err != nil {
