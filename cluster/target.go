@@ -71,6 +71,9 @@ type Replication struct {
 	Delay time.Duration
 	// MaxPause is how long the node may make no progress although it works, such as between two attempts to reconnect.
 	MaxPause time.Duration
+	// PauseReason is set while the node may make no progress for an unknown time although it works. It explains why, as
+	// in "it is copying all data".
+	PauseReason string
 	// ReadAt is when the position was read, if that was before this status.
 	ReadAt time.Time
 	// Exempt is set if the node is not meant to follow the log, such as an arbiter.

@@ -11,7 +11,7 @@ const (
 	ReplicaCaughtUp   ReplicaOutcome = "caught_up"
 	ReplicaCatchingUp ReplicaOutcome = "catching_up" // it was still advancing when the wait ended
 	ReplicaStuck      ReplicaOutcome = "stuck"
-	ReplicaUnknown    ReplicaOutcome = "unknown"     // it stopped reporting its position
+	ReplicaUnknown    ReplicaOutcome = "unknown"     // it stopped reporting its position, or may only be pausing
 	ReplicaNotChecked ReplicaOutcome = "not_checked" // it never had a position that could be compared
 	ReplicaExempt     ReplicaOutcome = "exempt"      // it is not meant to follow a log, such as an arbiter
 )

@@ -224,7 +224,7 @@ func (j *judgement) withholdStuckVerdict(storeFailure finding) {
 	}
 }
 
-// findUnknownPosition returns a finding if a replica stopped reporting its position, because it may be stuck.
+// findUnknownPosition returns a finding if it is unknown whether a replica is stuck.
 func (j *judgement) findUnknownPosition() finding {
 	for _, replica := range valueOrZero(j.res.Replication).Replicas {
 		if replica.Outcome == run.ReplicaUnknown {

@@ -57,7 +57,9 @@ func undecidedReplicaAdvice(r run.Result) string {
 	switch {
 	case has(run.ReplicaCatchingUp):
 		return "lower the load or shorten the fault, so that the replica has less to catch up on"
-	case has(run.ReplicaUnknown), needsPositions && has(run.ReplicaNotChecked):
+	case has(run.ReplicaUnknown):
+		return "check the node's log; if the node only needs more time, set delay or max_pause in target.position"
+	case needsPositions && has(run.ReplicaNotChecked):
 		return "check the node's log and target.position; brownout try shows each node's position"
 	case needsPositions && slices.ContainsFunc(r.Replication.Replicas, wasReadRarely):
 		return "use a faster probe in target.position, or give its command a shorter interval"

@@ -31,6 +31,9 @@ func (t *Target) addPosition(ctx context.Context, n *cluster.Node, st *cluster.S
 		st.Applied, st.Replication = t.positionPollerOf(n).latest(ctx, query, declared.Interval)
 	}
 
+	if declaresLimit := declared.Delay > 0 || declared.MaxPause > 0; declaresLimit {
+		st.Replication.PauseReason = ""
+	}
 	st.Replication.Delay = cmp.Or(declared.Delay, st.Replication.Delay)
 	st.Replication.MaxPause = cmp.Or(declared.MaxPause, st.Replication.MaxPause) + declared.Interval
 }

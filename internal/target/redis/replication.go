@@ -68,6 +68,7 @@ func (r replicationInfo) position(primaries []replicationInfo, singlePrimary boo
 	replication := cluster.Replication{Known: true, Unit: "bytes"}
 	if r.isCopying {
 		replication.MaxPause = fullSyncPause
+		replication.PauseReason = "its full synchronization is still running"
 	}
 	if singlePrimary && len(primaries) == 1 {
 		return r.offsetIn(primaries[0]), replication

@@ -57,7 +57,7 @@ func TestOnlyAFullSynchronizationEarnsExtraTime(t *testing.T) {
 		info, err := newReplicationInfo(map[string]string{
 			"role": "slave", "master_replid": "a", "master_repl_offset": "7", "master_sync_in_progress": inProgress,
 		})
-		if _, r := info.position(nil, true); err != nil || r.MaxPause != want {
+		if _, r := info.position(nil, true); err != nil || r.MaxPause != want || (r.PauseReason != "") != (want > 0) {
 			t.Errorf("master_sync_in_progress:%s: %+v, %v; want %v", inProgress, r, err, want)
 		}
 	}

@@ -2,6 +2,7 @@ package sqldb
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -16,6 +17,8 @@ type binlogState struct {
 	serverID          string
 	enabled, readOnly bool
 	channels          []channel // empty if the user may not list them
+	isFiltered        bool      // the server passes on only some of its source's transactions
+	hasAdvanced       bool      // replicated has changed between two polls
 
 	// executed is nil without GTIDs. replicated leaves out a MariaDB server's local transactions, which take their
 	// numbers from the same sequence as those of its source.
@@ -44,9 +47,11 @@ func parseCoordinates(file, offset string) (coordinates, error) {
 	return coordinates{number, bytes}, nil
 }
 
-// Continue carries over the sizes of log files from the same server's previous state, so that its position keeps
-// growing when it starts a new file.
+// Continue carries over what the same server's previous states have shown.
 func (s *LogState) Continue(previous LogState) {
+	s.binlog.hasAdvanced = previous.binlog.hasAdvanced || !maps.Equal(s.binlog.replicated, previous.binlog.replicated)
+
+	// The position must keep growing when the server starts a new file.
 	files := append(slices.Clone(previous.binlog.earlierFiles), previous.binlog.written)
 	s.binlog.earlierFiles = slices.DeleteFunc(files, func(c coordinates) bool { return c.file >= s.binlog.written.file })
 }
@@ -71,6 +76,11 @@ func (c Config) binlogPosition(own LogState, peers []LogState) (uint64, cluster.
 		return own.binlog.executed[source.log].count, replication
 	case !source.binlog.enabled:
 		return 0, cluster.Replication{Problem: source.Node + " reports no binary log"}
+	case own.mayFollowFilteredLog(source, peers):
+		return 0, cluster.Replication{Problem: "it may follow a replica that filters transactions"}
+	}
+	if own.hidesDelay && !own.binlog.hasAdvanced {
+		replication.PauseReason = "it may be delayed, and the user lacks the privilege to read SQL_Delay"
 	}
 
 	position, follows := own.transactionsOf(source)
@@ -90,6 +100,15 @@ func (s LogState) isSource() bool {
 		return s.Role == cluster.RoleLeader
 	}
 	return !s.isReplica && !s.binlog.readOnly
+}
+
+// mayFollowFilteredLog reports whether s may get the source's transactions through a replica that drops some. It then
+// never reaches the source's position.
+func (s LogState) mayFollowFilteredLog(source LogState, peers []LogState) bool {
+	isDirect := s.Node == source.Node || s.channelFrom(source.binlog.serverID) >= 0
+	return !isDirect && slices.ContainsFunc(peers, func(peer LogState) bool {
+		return peer.Node != source.Node && peer.binlog.isFiltered
+	})
 }
 
 // followChannels returns the first server of the replication chain that ends at s, and the sum of its delays.

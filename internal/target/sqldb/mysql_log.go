@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,10 +19,18 @@ const (
 	defaultConnectRetry = time.Minute
 )
 
+// filterVariables hold the replication filters of a MariaDB server. MySQL lacks them, and logs an empty transaction in
+// place of a filtered one.
+var filterVariables = []string{
+	"replicate_do_db", "replicate_do_table", "replicate_wild_do_table",
+	"replicate_ignore_db", "replicate_ignore_table", "replicate_wild_ignore_table",
+}
+
 func (m *mysqlDriver) queryLog() (LogState, error) {
 	if time.Since(m.logSettingsAt) > logSettingsLifetime {
 		settings, err := m.showGlobal("VARIABLES", "'server_id', 'read_only', 'log_bin', 'gtid_mode', "+
-			"'gtid_domain_id', 'group_replication_group_name', 'wsrep_provider', 'wsrep_on'")
+			"'gtid_domain_id', 'group_replication_group_name', 'wsrep_provider', 'wsrep_on', "+
+			"'log_slave_updates', '"+strings.Join(filterVariables, "', '")+"'")
 		if err != nil {
 			return LogState{}, fmt.Errorf("read the replication settings: %w", err)
 		}
@@ -82,11 +91,14 @@ func (m *mysqlDriver) queryBinlog() (LogState, error) {
 	state := parseChannels(channels)
 	if err != nil { // The user may not list the channels.
 		state.reconnectTime = defaultNetTimeout + defaultConnectRetry
+		state.hidesDelay = true
 	}
 	binlog := &state.binlog
 	binlog.serverID = m.logSettings["server_id"]
 	binlog.enabled = isOn(m.logSettings["log_bin"])
 	binlog.readOnly = isOn(m.logSettings["read_only"])
+	hasFilter := slices.ContainsFunc(filterVariables, func(name string) bool { return m.logSettings[name] != "" })
+	binlog.isFiltered = hasFilter && isOn(m.logSettings["log_slave_updates"])
 
 	switch {
 	case isMariaDB:

@@ -22,6 +22,7 @@ type LogState struct {
 	delay     time.Duration // how long it waits before it applies a transaction
 	// reconnectTime is how long a MySQL replica may take to notice a broken connection and open a new one.
 	reconnectTime time.Duration
+	hidesDelay    bool // the user may not read a MySQL replica's delay
 
 	// log and position are set for PostgreSQL, Galera and Group Replication, whose nodes all count in the same way.
 	log      string

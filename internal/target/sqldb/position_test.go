@@ -162,3 +162,35 @@ func TestRunningMySQLReplicaGetsTimeToReconnect(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicaBehindAFilterIsNotCompared(t *testing.T) {
+	source := sourceState(binlogState{executed: gtidSet{"0": {last: 9}}})
+	relay := replicaState("2", map[string]string{"Master_Server_Id": "1"})
+	relay.binlog.isFiltered = true
+
+	for upstream, isCompared := range map[string]bool{"1": true, "2": false} {
+		replica := replicaState("3", map[string]string{"Master_Server_Id": upstream})
+		replica.binlog.executed = gtidSet{}
+		if _, r := (Config{}).Position(replica, []LogState{source, relay}); r.Known != isCompared {
+			t.Errorf("a replica of n%s: %+v", upstream, r)
+		}
+	}
+}
+
+func TestUnreadableDelayExplainsAPauseUntilTheReplicaAdvances(t *testing.T) {
+	source := sourceState(binlogState{executed: gtidSet{"0": {last: 9}}})
+	stateAt := func(last uint64) LogState {
+		applied := gtidSet{"0": {last: last}}
+		return LogState{hidesDelay: true, binlog: binlogState{readOnly: true, executed: applied, replicated: applied}}
+	}
+
+	previous := stateAt(1)
+	for _, last := range []uint64{1, 2, 2} {
+		state := stateAt(last)
+		state.Continue(previous)
+		if _, r := (Config{}).Position(state, []LogState{source}); (r.PauseReason != "") != (last == 1) {
+			t.Errorf("at %d: %+v", last, r)
+		}
+		previous = state
+	}
+}

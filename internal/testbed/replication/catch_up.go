@@ -40,6 +40,9 @@ type progress struct {
 	highest     uint64
 	advancedAt  time.Time // when highest last rose
 	startedOver bool      // the position has dropped once
+
+	pauseReason string // from the latest reading
+	pauses      int    // how many explained pauses have begun
 }
 
 // A Result is the state of one node in a wait.
@@ -113,6 +116,7 @@ func (c *CatchUp) assess(g group, r *replica, now time.Time) Result {
 	c.progress[r.replicaID] = p
 	if c.isFresh(r) {
 		p.record(r.position, now)
+		p.recordPause(r.details.PauseReason)
 	}
 
 	result := c.compare(g, r, p, now)
@@ -123,8 +127,16 @@ func (c *CatchUp) assess(g group, r *replica, now time.Time) Result {
 	hasStalled := now.Sub(p.advancedAt) >= c.timeout+r.extraTime()
 	isOverdue := now.Sub(c.began) >= gainingTimeoutFactor*c.timeout+r.extraTime()
 	result.Pending = !hasStalled && !isOverdue
-	if hasStalled && result.Outcome == run.ReplicaCatchingUp {
-		result.Outcome = run.ReplicaStuck
+	if !hasStalled || result.Outcome != run.ReplicaCatchingUp {
+		return result
+	}
+
+	// A replica that pauses again and again is in a loop.
+	mayStillWork := r.isKnown && p.pauseReason != "" && p.pauses == 1
+	result.Outcome = run.ReplicaStuck
+	if mayStillWork {
+		result.Outcome = run.ReplicaUnknown
+		result.Why += "; " + p.pauseReason
 	}
 	return result
 }
@@ -229,4 +241,11 @@ func (p *progress) record(position uint64, now time.Time) {
 		p.startedOver = true
 		p.highest = position
 	}
+}
+
+func (p *progress) recordPause(reason string) {
+	if reason != "" && p.pauseReason == "" {
+		p.pauses++
+	}
+	p.pauseReason = reason
 }

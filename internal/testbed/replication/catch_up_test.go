@@ -53,6 +53,13 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 		return func(s []cluster.Status, _ time.Time) { s[1].Replication.Delay = delay }
 	}
 	pausing := func(s []cluster.Status, _ time.Time) { s[1].Replication.MaxPause = 5 * time.Second }
+	copyingAt := func(seconds ...int) func([]cluster.Status, time.Time) {
+		return func(s []cluster.Status, now time.Time) {
+			if slices.Contains(seconds, int(now.Sub(zero).Seconds())) {
+				s[1].Replication.PauseReason = "it is copying"
+			}
+		}
+	}
 	ownLog := func(s []cluster.Status, _ time.Time) { s[1].Replication.Log = "other" }
 	ownSet := func(s []cluster.Status, _ time.Time) { s[2].Set = "other" }
 	crawling := func(s []cluster.Status, now time.Time) { s[1].Applied = uint64(now.Sub(zero).Seconds()) }
@@ -86,6 +93,10 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 		{"delayed and frozen", "*1 1", "*9 1", delayed(time.Minute), 63, stuck, ""},
 		{"delayed for long", "*1 1", "*9 1", delayed(time.Hour), 0, "caught_up not_checked", "is delayed by 1h"},
 		{"frozen beyond its pause", "*1 1", "*9 1", pausing, 8, stuck, ""},
+		{"one long copy", "*1 1", "*9 1", copyingAt(2, 3, 4), 3, "caught_up unknown", "n1 has 9; it is copying"},
+		{"copying again", "*1 1", "*9 1", copyingAt(2, 4), 3, stuck, ""},
+		{"frozen after a copy", "*1 1", "*9 1", copyingAt(2, 3), 3, stuck, ""},
+		{"down during a copy", "*1 1", "*9 1, *9 down", copyingAt(1), 3, stuck, ""},
 		{"arbiter", "*1 1 arbiter", "*9 9 arbiter", nil, 0, bothOK + " exempt", ""},
 		{"alone in its set", "*1 1 1", "*9 9 2", ownSet, 0, bothOK + " exempt", ""},
 		{"frozen in one shard", "*1 1 1", "*9 1 2", inShard1, 3, bothOK + " stuck", "in shard 1: position 2"},
