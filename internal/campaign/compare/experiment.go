@@ -63,8 +63,7 @@ type TargetRun struct {
 // storeFailed reports whether the run failed because of a crash, a hang or a failed recovery. A missed expectation does
 // not count, since a comparison applies its --gate conditions instead of the scenario's expectations.
 func (a TargetRun) storeFailed() bool {
-	failures := []run.Reason{run.NodeEnded, run.MemoryExceeded, run.Hang, run.NotRecovered, run.NeverReady}
-	return a.Verdict == run.Fail && slices.Contains(failures, a.Reason)
+	return a.Verdict == run.Fail && a.Reason.IsStoreFailure()
 }
 
 // New returns an experiment that evaluates the given gates. Without gates, it compares the plan's default metrics.

@@ -56,6 +56,9 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 		j.measureSlices(rec, res, out)
 	}
 	for i, v := range out {
+		if res.Verdict == run.Fail && res.Reason.IsStoreFailure() {
+			out[i].StoreFailure = run.FirstLine(res.Why)
+		}
 		out[i].ForeignCPU = v.maxForeignCPU(others)
 		out[i].Excluded = cmp.Or(v.Excluded, j.whyDisturbed(v, rec.Interference),
 			whyTooFewClients(v, j.requestedMetrics))

@@ -33,7 +33,7 @@ type Results struct {
 	// Zones holds the threshold of each limit on each curve.
 	Zones        []CurveThreshold `json:"zones"`
 	StabilityMap *StabilityMap    `json:"stability,omitempty"`
-	Notes        []string         `json:"notes,omitempty"` // notes about values that are missing or known only as a bound
+	Notes        []string         `json:"notes,omitempty"` // notes about failed runs and incomplete values
 }
 
 // An ExclusionCount counts the trials that were excluded from the results for the same reason.
@@ -82,7 +82,8 @@ type CurveThreshold struct {
 func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
-		Unit: d.Metric.Unit(), StabilityMap: d.stabilityMap(trials), Notes: d.incompleteValueNotes(trials),
+		Unit: d.Metric.Unit(), StabilityMap: d.stabilityMap(trials),
+		Notes:   append(storeFailureNotes(trials), d.incompleteValueNotes(trials)...),
 		LeftOut: CountExclusions(trials), Violations: []string{}, Missing: []string{}, Settings: []SettingResult{},
 		Zones: []CurveThreshold{},
 	}
@@ -126,6 +127,23 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		measure(s)
 	}
 	return r
+}
+
+// storeFailureNotes returns a note if the store failed in any run. The clients' latencies do not show a stuck replica.
+func storeFailureNotes(trials []Trial) []string {
+	first := slices.IndexFunc(trials, func(v Trial) bool { return v.StoreFailure != "" })
+	if first < 0 {
+		return nil
+	}
+
+	failedRuns := map[string]bool{}
+	for _, v := range trials {
+		if v.StoreFailure != "" {
+			failedRuns[v.Run] = true
+		}
+	}
+	return []string{fmt.Sprintf("the store failed in %s, first in %s: %s",
+		quantity.Plural(len(failedRuns), "run"), trials[first].Run, trials[first].StoreFailure)}
 }
 
 // CountExclusions counts the excluded trials by reason. It groups the reasons that differ only in their numbers or in

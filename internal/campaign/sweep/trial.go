@@ -33,6 +33,8 @@ type Trial struct {
 	Duration      int64   `json:"took_ns"` // duration in nanoseconds, including setup and judging
 
 	Recovery run.RecoveryClass `json:"recovery,omitempty"`
+	// StoreFailure describes the crash, hang or failed recovery of the trial's run, if there was one.
+	StoreFailure string `json:"store_failure,omitempty"`
 
 	// OfferedRates holds the planned operations per second, by operation kind; see [offeredRates].
 	OfferedRates map[string]float64 `json:"offered_per_s,omitempty"`

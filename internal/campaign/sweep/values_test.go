@@ -78,3 +78,25 @@ func TestReportExplainsMissingOrInexactMetricValues(t *testing.T) {
 		t.Errorf("%q, want %q", notes, want)
 	}
 }
+
+func TestResultsNameARunWhoseStoreFailed(t *testing.T) {
+	fsys := os.DirFS("../../analysis/judge/testdata/pass")
+	res, err := run.ReadResult(fsys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := mustDesign(t, varyThreeDelays)
+	job, err := d.Job([]Trial{{Setting: d.settings[0]}}, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for reason, isNamed := range map[run.Reason]bool{run.NotRecovered: true, run.ExpectationMissed: false} {
+		res.Verdict, res.Reason, res.Why = run.Fail, reason, "n2 is stuck"
+		trials, err := job.Measure(fsys, res, nil, 0)
+		notes := d.Results(trials, "").Notes
+		if err != nil || slices.Contains(notes, "the store failed in 1 run, first in block001-1ms: n2 is stuck") != isNamed {
+			t.Errorf("%s: %q, %v", reason, notes, err)
+		}
+	}
+}
