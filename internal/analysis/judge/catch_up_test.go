@@ -177,6 +177,7 @@ func positionsEachSecond(node, words string) (samples []run.Sample) {
 func TestReplicaHasCaughtUpWhenItFollowsAsBeforeTheFault(t *testing.T) {
 	faults := []metric.Fault{{Fault: run.Fault{ID: "f1", Nodes: []string{"n1"}, Start: 4 * s, End: 5 * s}}}
 	events := []run.Event{{Type: run.FaultFired, Fault: "f1", T: 4 * s}, {Type: run.FaultFired, Fault: "f2", T: 9 * s}}
+	events = append(events, run.Event{Type: run.LeaderChanged, T: 6 * s}) // This event is no fault.
 	for _, tt := range []struct {
 		name, positions string
 		delay           int64
@@ -185,6 +186,7 @@ func TestReplicaHasCaughtUpWhenItFollowsAsBeforeTheFault(t *testing.T) {
 		{"follows as soon as writes resume", "1/1 2/2 3/3 3/3 3/3 4/4 5/4 6/4", 0, caughtUpResult("n1", 0)},
 		{"level only while the leader is idle", "1/1 2/2 3/3 3/3 3/3 4/3 5/3 6/6", 0, caughtUpResult("n1", 3*s)},
 		{"level until the next fault", "1/1 2/2 3/3 3/3 3/3 3/3 3/3 4/3 5/3 6/3", 0, caughtUpResult("n1", 0)},
+		{"catches up during the next fault", "1/1 2/2 3/3 4/3 5/3 6/3 7/3 8/3 9/3 9/9", 0, caughtUpResult("n1", 5*s)},
 		{"always two entries behind", "1/0 2/0 3/1 4/1 5/1 6/3 7/5", 0, caughtUpResult("n1", 2*s)},
 		{"further behind than before", "1/1 2/2 3/3 4/3 5/3 6/4 7/5", 0, stillBehindResult("n1", 2*s)},
 		{"frozen from the start", "1/0 2/0 3/0 4/0 5/0 6/0", 0, stillBehindResult("n1", s)},
@@ -232,6 +234,8 @@ func TestCatchUpCoversOtherReplicasUnlessTheyHadTheirOwnTrouble(t *testing.T) {
 		{"another fault on n2", "n1", onN2(run.FaultFired, "f2", 4*s), ofN1},
 		{"an action on n2", "n1", onN2(run.ActionStarted, "a1", s), ofN1},
 		{"n2 joined late", "n1", run.Event{Type: run.MemberChanged, Node: "n2", T: 3 * s}, ofN1},
+		{"n2 was elected", "n1", run.Event{Type: run.LeaderChanged, Node: "n2", T: 3 * s}, ofN2},
+		{"the measured fault reached n2", "n1", onN2(run.FaultFired, "f1", s), ofN2},
 		{"a later fault on n2", "n1", onN2(run.FaultFired, "f2", 5*s), ofN2},
 		{"both faults on n2", "n2", onN2(run.FaultFired, "f2", s), ofN2},
 	} {

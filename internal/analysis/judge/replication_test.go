@@ -104,6 +104,9 @@ func TestReplicaDecidesTheRunAlthoughTheClientsRecovered(t *testing.T) {
 		res := mustJudge(t, st.files(t))
 		got := fmt.Sprint(res.Verdict, " ", res.Expectations[0].Verdict, " ", res.Replication.Verdict)
 		assertEqual(t, tt.name, got, tt.want)
+		if res.Verdict == run.Fail {
+			assertEqual(t, tt.name+": reason", res.Expectations[0].Reason, run.NotRecovered)
+		}
 	}
 }
 

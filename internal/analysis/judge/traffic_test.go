@@ -29,6 +29,9 @@ func TestFaultBetweenReplicasNeedsACluster(t *testing.T) {
 		{"a fault on a node", "disk.delay", "n1", apart, nil, run.AllChecksPassed, "", true},
 		{"the clients' link too", "net.delay", "n1>n2 n1>client", apart, nil, run.FaultHadNoEffect, "", false},
 		{"no leader", "net.reset", "n1>n2", apart, leaderless, run.FaultHadNoEffect, "", false},
+		{"no leader, and one node alone", "net.loss", "n1>n2 n1>n3", pair, leaderless, run.FaultHadNoEffect, "", false},
+		{"no leader, and idle clients", "net.loss", "n1>n3 n1>client", pair, leaderless, run.FaultHadNoEffect, "", false},
+		{"only the clients' links", "net.delay", "client>n1 n1>client", apart, nil, run.AllChecksPassed, "", true},
 		{"no leader, but clients", "net.delay", "n1>n2 n1>client", apart, leaderless, run.AllChecksPassed, "n1 ↔ n2", true},
 		{"two followers", "net.partition", "n2>n3 n3>n2", formed, nil, run.AllChecksPassed, "n2 ↔ n3", false},
 		{"only acknowledgements", "net.delay", "n2>n1", formed, nil, run.AllChecksPassed, "", false},
@@ -52,6 +55,8 @@ func TestFaultBetweenReplicasNeedsACluster(t *testing.T) {
 			res := mustJudge(t, r.files(t))
 			assertEqual(t, "reason", res.Reason, tt.want)
 			assertEqual(t, "idle links", strings.Join(res.Faults[0].IdleLinks, ", "), tt.idle)
+			assertEqual(t, "idle links are named", strings.Contains(res.Faults[0].Why, tt.idle), true)
+			assertEqual(t, "no effect", res.Faults[0].Bit == run.EffectAbsent, res.Faults[0].MetNoCluster())
 			assertEqual(t, "warning", strings.Contains(strings.Join(res.Warnings, " "), "exchanged no data"), tt.warns)
 		})
 	}

@@ -72,12 +72,13 @@ func TestObserverJoinsReplicasOnlyIfTheirPositionsAreChecked(t *testing.T) {
 	}{
 		{"a scraper", scrapes, plan.Position{}, 1},
 		{"a replicator with positions", scrapes, plan.Position{Metric: "m"}, 0},
+		{"positions are turned off", scrapes, plan.Position{None: true}, 1},
 		{"a broker", scrapes + " n1>aux", plan.Position{}, 0},
 		{"a relay without TCP", "", plan.Position{}, 0},
 	} {
 		g := Graph{TrafficData: run.TrafficData{SentTo: receivers(scrapes), ConnectedTo: receivers(tt.connected)}}
 		g.Target.Groups = []plan.Group{{Name: "db", Serves: true, Program: &plan.Program{Position: tt.position}}}
-		g.Nodes = plan.Layout{{Name: "n1", Serves: true}, {Name: "n2", Serves: true}, {Name: "aux"}}
+		g.Nodes = plan.Layout{{Name: "n1", Serves: true}, {Name: "n2", Group: "db", Serves: true}, {Name: "aux"}}
 		if got := g.Splits(); len(got) != tt.splits {
 			t.Errorf("%s: splits = %v, want %d", tt.name, got, tt.splits)
 		}

@@ -62,6 +62,7 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 	}
 	ownLog := func(s []cluster.Status, _ time.Time) { s[1].Replication.Log = "other" }
 	ownSet := func(s []cluster.Status, _ time.Time) { s[2].Set = "other" }
+	absent := func(s []cluster.Status, _ time.Time) { s[2].Absent = true }
 	crawling := func(s []cluster.Status, now time.Time) { s[1].Applied = uint64(now.Sub(zero).Seconds()) }
 	slowLeaderProbe := func(s []cluster.Status, now time.Time) { s[0].Replication.ReadAt = now.Truncate(2 * time.Second) }
 	inShard1 := func(s []cluster.Status, _ time.Time) {
@@ -98,6 +99,7 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 		{"frozen after a copy", "*1 1", "*9 1", copyingAt(2, 3), 3, stuck, ""},
 		{"down during a copy", "*1 1", "*9 1, *9 down", copyingAt(1), 3, stuck, ""},
 		{"arbiter", "*1 1 arbiter", "*9 9 arbiter", nil, 0, bothOK + " exempt", ""},
+		{"holds no copy", "*1 1 0", "*9 9 0", absent, 0, bothOK + " exempt", ""},
 		{"alone in its set", "*1 1 1", "*9 9 2", ownSet, 0, bothOK + " exempt", ""},
 		{"frozen in one shard", "*1 1 1", "*9 1 2", inShard1, 3, bothOK + " stuck", "in shard 1: position 2"},
 
