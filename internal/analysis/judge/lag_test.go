@@ -40,3 +40,8 @@ func TestReplicationLineNamesTheReplicasThatLaggedLess(t *testing.T) {
 	got := describeCaughtUp([]run.ReplicaLag{lagged("n1", 9), lagged("n2", 2048), {}}, nil)
 	assertEqual(t, "line", got, "n2 fell 2KiB behind, caught up at 1s (n1 lagged less)")
 }
+
+func TestActionEndsAFaultFreePeriod(t *testing.T) {
+	rec := &record{events: []run.Event{{Type: run.FaultFired, T: s}, {Type: run.ActionStarted, T: 2 * s}}}
+	assertEqual(t, "end", rec.nextFaultAfter(s), 2*s)
+}

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"brownout/internal/plan"
@@ -106,6 +107,7 @@ func TestReplicaDecidesTheRunAlthoughTheClientsRecovered(t *testing.T) {
 		assertEqual(t, tt.name, got, tt.want)
 		if res.Verdict == run.Fail {
 			assertEqual(t, tt.name+": reason", res.Expectations[0].Reason, run.NotRecovered)
+			assertEqual(t, tt.name+": explained", strings.HasPrefix(res.Expectations[0].Why, "the clients recovered"), true)
 		}
 	}
 }

@@ -32,6 +32,8 @@ func TestFaultBetweenReplicasNeedsACluster(t *testing.T) {
 		{"no leader, and one node alone", "net.loss", "n1>n2 n1>n3", pair, leaderless, run.FaultHadNoEffect, "", false},
 		{"no leader, and idle clients", "net.loss", "n1>n3 n1>client", pair, leaderless, run.FaultHadNoEffect, "", false},
 		{"only the clients' links", "net.delay", "client>n1 n1>client", apart, nil, run.AllChecksPassed, "", true},
+		{"an idle link to the clients", "net.delay", "n1>n2 n3>client", formed, nil, run.AllChecksPassed, "", false},
+		{"a fault on requests", "http.delay", "n1>n2", apart, nil, run.AllChecksPassed, "", true},
 		{"no leader, but clients", "net.delay", "n1>n2 n1>client", apart, leaderless, run.AllChecksPassed, "n1 ↔ n2", true},
 		{"two followers", "net.partition", "n2>n3 n3>n2", formed, nil, run.AllChecksPassed, "n2 ↔ n3", false},
 		{"only acknowledgements", "net.delay", "n2>n1", formed, nil, run.AllChecksPassed, "", false},

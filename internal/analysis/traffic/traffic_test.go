@@ -36,6 +36,7 @@ func TestReplicasAreSplitUnlessAPathOfTrafficJoinsThem(t *testing.T) {
 		{"connections without data", one, "", "n2>n1 n3>n1", apart},
 		{"one never joined", one, "n2>n3", "", "[n1 exchanged no data with the replicas n2, n3]"},
 		{"followers of one leader", one, "n3>n1 n3>n2", "", joined},
+		{"a leader that calls its followers", one, "client>n3 n3>n1 n3>n2", "n3>n1 n3>n2", joined},
 		{"a coordinator", one, "n1>aux n2>aux n3>aux", "", joined},
 		{"a new member leads", one, "new>n1 new>n2 new>n3", "", joined},
 		{"a load balancer", one, proxied, proxied, apart},

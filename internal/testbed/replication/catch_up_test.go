@@ -105,6 +105,7 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 
 		{"never a position", "*1 1 ?", "*9 9 ?", nil, 0, bothOK + " not_checked", "reports no position: denied"},
 		{"position lost", "*1 1", "*9 ?", nil, 3, "caught_up unknown", "reports no current position: denied"},
+		{"position lost during the wait", "*1 1", "*9 2, *9 ?", nil, 3, "caught_up unknown", "no current position"},
 		{"leader's position lost", "*5 1 1", "*? 2 2", nil, 3, "unknown unknown unknown", "because n1"},
 		{"peer's position lost", "5 1 1", "? 2 2", nil, 3, "unknown unknown unknown", "because n1"},
 		{"leader's reading is old", "*1 1", "*1 1, *9 1", slowLeaderProbe, 3, stuck, ""},
@@ -112,6 +113,10 @@ func TestWaitEndsWithTheOutcomeOfEachReplica(t *testing.T) {
 		{"constant positions", "*7 7", "*7 7", nil, 0, "not_checked not_checked", "same position"},
 	} {
 		seconds, results := c.run()
+		if results[1].Node != "n2" {
+			t.Errorf("%s: the second result is for %q", c.name, results[1].Node)
+		}
+
 		var outcomes []string
 		for _, r := range results {
 			outcomes = append(outcomes, string(r.Outcome))
