@@ -11,7 +11,7 @@ target:
   client: {s3: {bucket: example}}
   auth: {user: example, password: example-secret-key} # the access key and the secret key
   guarantees: {consistency: linearizable, durability: always}
-  start_timeout: 1m
+  start_timeout: 3m # a lock of the crashed node can block its key for two minutes
   env:
     PATH: /opt/minio/bin
     MINIO_ROOT_USER: example

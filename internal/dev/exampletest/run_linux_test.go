@@ -156,7 +156,7 @@ func absRepoPath(t *testing.T, elements ...string) string {
 }
 
 func hasExecTarget(t *testing.T, scenario string) bool {
-	s, _, err := scenarios.Load(scenario, nil)
+	s, _, err := scenarios.LoadForSearch(scenario, nil) // An example for a profile has no timeline.
 	if err != nil {
 		t.Fatal(err)
 	}
