@@ -1,6 +1,7 @@
 package scenariotest
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -58,5 +59,16 @@ func TestErrorInAnInlineScenarioReportsItsLineInTheGoFile(t *testing.T) {
 	}
 	if _, _, err := loadScenario(scenario, []string{"timeline.baseline=2s"}); err != nil {
 		t.Errorf("with an override: %v", err)
+	}
+}
+
+func TestUnsupportedScenarioFailsOnlyIfRootIsRequired(t *testing.T) {
+	for required, want := range map[string]string{"": "skipped", "netem": "skipped", "netem, root": "failed"} {
+		t.Setenv("BROWNOUT_REQUIRE", required)
+		r := &recordingTB{TB: t}
+		skipUnlessRequired(r, errors.ErrUnsupported)
+		if r.outcome != want {
+			t.Errorf("BROWNOUT_REQUIRE=%s: the test %s, want %s", required, r.outcome, want)
+		}
 	}
 }

@@ -9,7 +9,8 @@
 // [RegisterServer] and [RegisterClient] let a scenario use a store and a client that are written in Go.
 //
 // A run needs Linux and root, and in a container --privileged. Without them the test is skipped, and the skip message
-// gives the reason. With BROWNOUT_REQUIRE=root, the test fails instead.
+// gives the reason and the remedy. So is a test whose scenario needs something else that the host lacks. With
+// BROWNOUT_REQUIRE=root, these tests fail instead.
 package scenariotest
 
 import (
@@ -59,8 +60,9 @@ var mainCalled bool
 // is YAML text, a file name or the name of a built-in scenario. Each element of set overrides a field, as in "seed=7"
 // or "target.nodes=5".
 //
-// The test is skipped if this host cannot run the scenario, and fails if the scenario is invalid or the run has no
-// verdict. The run directory, with report.html, is a test artifact: go test -artifacts keeps it.
+// The test is skipped if this host cannot run the scenario, unless BROWNOUT_REQUIRE names root. It fails if the
+// scenario is invalid or the run has no verdict. The run directory, with report.html, is a test artifact:
+// go test -artifacts keeps it.
 func Run(t testing.TB, scenario string, set ...string) Result {
 	t.Helper()
 	if !mainCalled {
@@ -77,9 +79,8 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if err := substituteRegisteredCommands(p.Target); err != nil {
 		t.Fatal(err)
 	}
-	// Require root. Use a copy of needs.Root that does not skip the test under -short, so that the caller decides what
-	// -short means.
-	needs.Host(t, needs.Need{Name: needs.Root.Name, Check: needs.Root.Check})
+	requirePrivileges(t)
+
 	id := runner.NewID(p.Scenario)
 	dir := filepath.Join(t.ArtifactDir(), id)
 	out := runner.Run(t.Context(), runner.Options{
@@ -88,9 +89,11 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	})
 	switch {
 	case errors.Is(out.Err, errors.ErrUnsupported):
-		t.Skip(out.Err)
+		skipUnlessRequired(t, out.Err)
 	case out.Err != nil:
 		t.Fatal(out.Err)
+	case out.ExitCode == runner.ExitUnsupported && needs.Root.IsRequired():
+		t.Fatalf("this host could not finish the scenario: %s", out.Result.Why)
 	}
 	var printed strings.Builder
 	if err := text.WriteFullResult(&printed, out.Result, false); err != nil {

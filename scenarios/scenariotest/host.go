@@ -1,0 +1,45 @@
+package scenariotest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/runner"
+	"brownout/internal/sys/privileges"
+)
+
+// requirePrivileges ends the test with a remedy unless this process may start a cluster.
+func requirePrivileges(t testing.TB) {
+	t.Helper()
+	if err := runner.RequireClusterPrivileges(); err != nil {
+		// The remedy in err starts this binary again. That suits ./store.test, but go test deletes the binary that it ran.
+		if lack := privileges.Check(); lack != nil && filepath.IsAbs(os.Args[0]) && runtime.GOOS == "linux" {
+			err = fmt.Errorf("cannot start a cluster: %s\n%s", lack.Why, goTestRemedy(*lack))
+		}
+		skipUnlessRequired(t, err)
+	}
+	needs.Host(t) // logs the CPU steal if the test fails
+}
+
+func goTestRemedy(lack privileges.Lack) string {
+	if !lack.IsConfined {
+		return "Run:\n  go test -exec sudo ./..."
+	}
+	return "Start this container as root with --privileged, or run this on its host, in the module's directory:\n" +
+		`  docker run --rm --privileged -v "$PWD:/work" -w /work -e BROWNOUT_REQUIRE=root golang:1.26 go test ./...`
+}
+
+// skipUnlessRequired ends a test that this host cannot run. With BROWNOUT_REQUIRE=root the test fails, so that CI cannot
+// pass without running anything.
+func skipUnlessRequired(t testing.TB, why error) {
+	t.Helper()
+	if needs.Root.IsRequired() {
+		t.Fatalf("BROWNOUT_REQUIRE=root forbids skipping this test: %v", why)
+	} else {
+		t.Skipf("%v", why)
+	}
+}
