@@ -3,6 +3,7 @@ package text
 import (
 	"io/fs"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"brownout/internal/run"
@@ -15,7 +16,38 @@ func ReproduceArgs(dir string) []string {
 	if !strings.ContainsRune(dir, filepath.Separator) || strings.HasPrefix(dir, "-") {
 		dir = "./" + dir
 	}
-	return []string{"run", dir}
+
+	manifest, _ := run.ReadManifest(run.FS(dir)) // without a manifest, the plan is all that can be repeated
+	return append([]string{"run", dir}, flagsOutsidePlan(manifest.Argv)...)
+}
+
+// flagsOutsidePlan returns those flags of a recorded command line that change a run, but that its plan does not hold.
+func flagsOutsidePlan(argv []string) (flags []string) {
+	values := map[string]string{}
+	for i, arg := range argv {
+		if !strings.HasPrefix(arg, "-") {
+			continue
+		}
+		name, value, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		switch {
+		case hasValue:
+			values[name] = value
+		case name == "on-violation" && i+1 < len(argv):
+			values[name] = argv[i+1]
+		default:
+			values[name] = "true"
+		}
+	}
+
+	for _, name := range []string{"keep", "no-stacks", "statements"} {
+		if isOn, _ := strconv.ParseBool(values[name]); isOn {
+			flags = append(flags, "--"+name)
+		}
+	}
+	if values["on-violation"] == "continue" {
+		flags = append(flags, "--on-violation", "continue")
+	}
+	return flags
 }
 
 // SetReproduceCommand stores the command that repeats the run in dir in its result r, and in each of its violations.

@@ -27,3 +27,20 @@ func TestReproduceCommandNamesTheRunUnambiguously(t *testing.T) {
 		}
 	}
 }
+
+func TestReproduceCommandKeepsTheFlagsThatThePlanLacks(t *testing.T) {
+	for argv, want := range map[string][]string{
+		`"test", "-no-stacks", "--seed", "7", "--keep=true"`:        {"--keep", "--no-stacks"},
+		`"run", "--on-violation", "continue", "--statements"`:       {"--statements", "--on-violation", "continue"},
+		`"run", "keep", "--no-stacks=false", "--on-violation=stop"`: nil,
+	} {
+		dir := t.TempDir()
+		manifest := `{"schema": "brownout.manifest/1", "argv": ["brownout", ` + argv + `]}`
+		if err := os.WriteFile(dir+"/manifest.json", []byte(manifest), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if got := ReproduceArgs(dir)[2:]; !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", argv, got, want)
+		}
+	}
+}
