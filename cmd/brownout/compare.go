@@ -23,15 +23,12 @@ import (
 
 type compareOptions struct {
 	pairs.Options
-	output, outDir, target string
-	nodes                  int
-	seed                   uint64
-	timeLimit              time.Duration
-	github, dryRun         bool
+	runOptions
+	github bool
 }
 
 func newCompareCommand() *cobra.Command {
-	var opt compareOptions
+	opt := compareOptions{runOptions: runOptions{timeLimit: 3 * time.Minute}}
 	cmd := &cobra.Command{
 		Use:   "compare [SCENARIO | RUN RUN | DIR]",
 		Short: "Compare two configurations (root) or stored runs for regressions",
@@ -47,8 +44,9 @@ comparison, show it again.
 
 Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is
 inconclusive, 0 otherwise.`,
-		Example: `  brownout compare --a target.config.codec=json --b target.config.codec=binary
-  brownout compare --b target.config.log=bolt --gate 'p50(put) < +10%' --for 5m
+		Example: `  sudo brownout compare --a target.config.codec=json \
+    --b target.config.codec=binary
+  sudo brownout compare --b target.config.log=bolt --gate 'p50(put) < +10%'
   brownout compare latest~1 latest`,
 		Args: withUsageHint(cobra.MaximumNArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,15 +54,13 @@ inconclusive, 0 otherwise.`,
 			if !cmd.Flags().Changed("github") {
 				opt.github = os.Getenv("GITHUB_ACTIONS") == "true"
 			}
-			if cmd.Flags().Changed("seed") {
+			if opt.seedSet {
 				opt.Seed = &opt.seed
 			}
-			if opt.target != "" {
-				opt.Set = append(opt.Set, "target.kind="+opt.target)
-			}
-			if cmd.Flags().Changed("nodes") {
-				opt.Set = append(opt.Set, fmt.Sprint("target.nodes=", opt.nodes))
-			}
+			opt.Set = opt.allOverrides()
+			opt.KeepData = opt.keep
+			opt.NoStacks = opt.noStacks
+
 			o, err := newOutput(opt.output)
 			if err != nil {
 				return err
@@ -72,9 +68,13 @@ inconclusive, 0 otherwise.`,
 			if err := checkCompareOutputDir(opt.outDir, args); err != nil {
 				return &usageError{err}
 			}
-			if opt.dryRun && (len(args) == 2 || (len(args) == 1 && isComparisonDir(args[0]))) {
-				return &usageError{errors.New("--dry-run needs a scenario; comparing stored results starts nothing")}
+			if len(args) == 2 || (len(args) == 1 && isComparisonDir(args[0])) {
+				const why = "needs a scenario; comparing stored results starts nothing"
+				if err := refuseFlags(cmd, why, "dry-run", "keep", "no-stacks"); err != nil {
+					return err
+				}
 			}
+
 			switch len(args) {
 			case 0:
 				if cmd.Flags().NFlag() == 0 {
@@ -98,25 +98,24 @@ inconclusive, 0 otherwise.`,
 			return compareTargets(cmd.Context(), o, args[0], opt)
 		},
 	}
+	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
+		"for":     "time limit; the comparison ends early once it is conclusive",
+		"set":     "override for both targets as `PATH=VALUE`; repeatable",
+		"seed":    "seed of the first pair; each later pair adds 1",
+		"out":     "directory for the runs, compare.html and junit.xml (default: below runs)",
+		"dry-run": "validate and print the comparison without starting anything",
+	})
 	f := cmd.Flags()
 	f.StringArrayVar(&opt.A, "a", nil, "override for target a: PATH=VALUE, as for run --set; repeatable")
 	f.StringArrayVar(&opt.B, "b", nil, "override for target b: PATH=VALUE; repeatable")
 	f.StringArrayVar(&opt.Gates, "gate", nil,
 		"limit on the change from a to b, such as 'p50(put) < +10%' or 'max(memory) < +50MiB'; repeatable")
-	f.DurationVar(&opt.timeLimit, "for", 3*time.Minute, "time limit; the comparison ends early once it is conclusive")
 	f.IntVar(&opt.Pairs, "pairs", 0, "maximum number of pairs of runs, instead of --for")
 	f.StringVar(&opt.Margin, "within", "10%", "largest change that counts as no difference, for metrics without a gate")
 	f.StringVar(&opt.Risk, "risk", "0.2%", "allowed error rate of a comparison")
 	f.DurationVar(&opt.Slice, "slice", 500*time.Millisecond, "length of the time slices in which a and b alternate")
-	f.StringArrayVar(&opt.Set, "set", nil, "override for both targets: PATH=VALUE")
-	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
-	f.Uint64Var(&opt.seed, "seed", 0, "seed of the first pair; each later pair adds 1")
-	f.StringVar(&opt.outDir, "out", "", "directory for the runs, compare.html and junit.xml (default: below runs)")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "validate and print the comparison without starting anything")
 	f.BoolVar(&opt.github, "github", false,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
-	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	return cmd
 }
 

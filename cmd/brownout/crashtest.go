@@ -38,20 +38,18 @@ continue, 0 otherwise.`,
   sudo brownout crashtest bug-short-snapshot`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.recordChangedFlags(cmd)
+			opt.readFlags(cmd)
 			if opt.TimeLimit <= 0 && cmd.Flags().Changed("for") {
 				return &usageError{fmt.Errorf("--for %v: want more than 0", opt.TimeLimit)}
 			}
 			return runCrashtest(cmd.Context(), append(args, scenarios.Hunted)[0], opt)
 		},
 	}
-	addSearchFlags(cmd, &opt)
-	f := cmd.Flags()
-	f.DurationVar(&opt.TimeLimit, "for", 0,
-		"search time; runs are cancelled at most --confirm plus --shrink later "+
-			"(default: until each crash point was tried once)")
-	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the recording run and exit")
+	addSearchFlags(cmd, &opt, flagHelp{
+		"for": "search time; runs are cancelled at most --confirm plus --shrink later " +
+			"(default: until each crash point was tried once)",
+		"dry-run": "print the scenario of the recording run and exit",
+	})
 	return cmd
 }
 

@@ -57,10 +57,10 @@ It reads the running statements from the server's memory, and removes their
 literals and comments. Without the flag, brownout reads no statement.`,
 		Example: `  brownout diagnose latest
   brownout diagnose latest --blackbox -o json
-  brownout diagnose --live
-  brownout diagnose --pid $(pidof etcd)
-  brownout diagnose --cgroup postgresql@15-main.service --statements
-  brownout diagnose --cgroup system.slice/redis.service --for 5s -o json`,
+  sudo brownout diagnose --live
+  sudo brownout diagnose --pid $(pidof etcd)
+  sudo brownout diagnose --cgroup postgresql@15-main.service --statements
+  sudo brownout diagnose --cgroup system.slice/redis.service --for 5s -o json`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("pid") || cmd.Flags().Changed("cgroup") {
 				return nil

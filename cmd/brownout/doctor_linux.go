@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"time"
@@ -79,7 +78,7 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 		}
 		return err
 	}
-	printFaultSupport(o.wrappedOut(), rows, available)
+	printFaultSupport(o, rows, available)
 	if noiseKnown {
 		fmt.Fprintf(o.wrappedOut(), "\nHost now: %s (in %s)\n", noise, os.TempDir())
 	}
@@ -113,7 +112,13 @@ func runDoctor(ctx context.Context, format string, measure bool) error {
 }
 
 // printFaultSupport prints how many faults are available, and then how this host injects each of them.
-func printFaultSupport(w io.Writer, rows []faults.Row, available int) {
+func printFaultSupport(o *output, rows []faults.Row, available int) {
+	w := o.listOut()
+	beforeRemedy := "  → "
+	if o.onTerminal { // a remedy may be a command, so it starts its own line
+		beforeRemedy = "\n    → "
+	}
+
 	fmt.Fprintf(w, "%d of %d faults available (✓ or ~).\n", available, len(rows))
 	fmt.Fprintf(w, "\n  %-17s  %-9s  %s\n", "FAULT", "PROVIDER", "REQUESTED: MEASURED; ALTERNATIVES; PROBLEM")
 	if all := commonUnavailableRow(rows); all != nil { // print a common reason only once
@@ -123,8 +128,8 @@ func printFaultSupport(w io.Writer, rows []faults.Row, available int) {
 		mark := cmp.Or(map[string]string{faults.RowOK: "✓", faults.RowOff: "~"}[r.Verdict], "✗")
 		row := fmt.Sprintf("%s %-17s  %-9s  %s", mark, r.Kind, r.Provider,
 			joinNotes(formatAccuracy(r), formatDoctorNote(r)))
-		if r.Cure != "" { // a remedy may be a command, so it starts its own line
-			row += "\n    → " + r.Cure
+		if r.Cure != "" {
+			row += beforeRemedy + r.Cure
 		}
 		fmt.Fprintln(w, strings.TrimRight(row, " "))
 	}

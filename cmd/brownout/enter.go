@@ -14,7 +14,7 @@ The command's exit code is passed on.
 It works on a cluster from "brownout up" and, from another terminal, during a
 run. The run records that it was entered, and its end kills the commands on its
 nodes.`,
-		Example: "  brownout enter client -- redis-cli -h n1 set k v\n  brownout enter n2 -- ss -ti",
+		Example: "  sudo brownout enter client -- redis-cli -h n1 set k v\n  sudo brownout enter n2 -- ss -ti",
 		Args:    withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runEnter(cmd.Context(), name, args[0], args[1:])

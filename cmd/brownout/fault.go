@@ -8,8 +8,8 @@ func newFaultCommand() *cobra.Command {
 	add := &cobra.Command{
 		Use:   "add KIND NAME=VALUE...",
 		Short: "Inject a fault until it is removed, or for=TIME",
-		Example: `  brownout fault add net.delay from=leader to=followers add=5ms
-  brownout fault add disk.delay on=n2 op=fsync add=20ms for=30s`,
+		Example: `  sudo brownout fault add net.delay from=leader to=followers add=5ms
+  sudo brownout fault add disk.delay on=n2 op=fsync add=20ms for=30s`,
 		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFaultAdd(cmd.Context(), name, args[0], args[1:])

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"brownout/internal/escape"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
@@ -57,9 +58,9 @@ func runFaultList(ctx context.Context, name, format string) error {
 	for _, f := range list {
 		effect := text.EffectLabel(run.Bit(f.Bit))
 		if f.Why != "" {
-			effect += ": " + f.Why
+			effect += ": " + escape.SingleLine(f.Why)
 		}
-		fmt.Fprintf(o.wrappedOut(), "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
+		fmt.Fprintf(o.listOut(), "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
 			tui.FormatParams(f.Requested), effect)
 	}
 	return nil

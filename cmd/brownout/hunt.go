@@ -53,19 +53,20 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
   sudo brownout hunt my-store.yaml --for 8h --collect`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.recordChangedFlags(cmd)
+			opt.readFlags(cmd)
 			return runHunt(cmd.Context(), append(args, scenarios.Hunted)[0], opt)
 		},
 	}
-	addSearchFlags(cmd, &opt)
+	opt.timeLimit = 30 * time.Minute
+	addSearchFlags(cmd, &opt, flagHelp{
+		"for":     "search time; runs are cancelled at most --confirm plus --shrink later",
+		"seed":    "random seed (default: random, or that of the hunt in --out)",
+		"dry-run": "print the scenario of the first run and exit",
+	})
 	f := cmd.Flags()
-	f.DurationVar(&opt.TimeLimit, "for", 30*time.Minute,
-		"search time; runs are cancelled at most --confirm plus --shrink later")
-	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: random, or that of the hunt in --out)")
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.StringSliceVar(&opt.faults, "fault", nil,
 		"faults or families to inject, such as http,net.delay,graphs (default: all)")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the scenario of the first run and exit")
 	return cmd
 }
 
@@ -152,6 +153,7 @@ type searchTestbed struct {
 	scenarioFile string
 	overrides    []string
 	series       *runner.Series
+	noStacks     bool
 }
 
 // Source returns the text of the scenario for c, with the additional overrides in more.
@@ -178,6 +180,7 @@ func (t searchTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 	}
 	opt.StopOnViolation = !r.RunsToEnd
 	opt.MinimalTelemetry = !r.Again
+	opt.NoStacks = t.noStacks
 	opt.Trials = r.Trials
 	opt.RecordFileOps = r.FileOps
 	opt.WillDiscard = func(res run.Result) bool { return r.Again || isRunDirDisposable(r, res) }

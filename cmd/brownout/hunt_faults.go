@@ -33,12 +33,6 @@ func (s *faultSearch) maySelectFault(f search.Fault) bool {
 	return (len(s.faultFilter) == 0 || filterSelects(s.faultFilter, f.Kind)) && s.supportsFault(f)
 }
 
-// filterSelects reports whether the values of --fault name a kind of fault, or its family.
-func filterSelects(filter []string, kind string) bool {
-	family, _, _ := strings.Cut(kind, ".")
-	return slices.Contains(filter, kind) || slices.Contains(filter, family)
-}
-
 // allGraphsFilter lists the values of --fault that select all link graphs and no other fault.
 var allGraphsFilter = []string{"graphs", "graph"}
 

@@ -22,7 +22,8 @@ func TestRandomFaultsIncludeOnlyKindsThatSuitTheScenario(t *testing.T) {
 		{"target.config.reads=lease", false, false},
 		{"timeline.faults[0].process.kill.process=brownout", true, true},
 	} {
-		opt := searchOptions{Options: validSearchLimits, dryRun: true, overrides: []string{tt.set}}
+		opt := searchOptions{Options: validSearchLimits}
+		opt.runOptions = runOptions{dryRun: true, overrides: []string{tt.set}}
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "kill-leader", opt)
 		if err != nil {
 			t.Fatal(err)
@@ -53,7 +54,8 @@ func TestHuntLearnsCallsOnlyForAnApplicationOrOnRequest(t *testing.T) {
 		{"only gRPC faults", nil, []string{"grpc"}, true, false},
 		{"only kills", httpLoad, []string{"process.kill"}, false, true},
 	} {
-		opt := searchOptions{Options: validSearchLimits, dryRun: true, overrides: tt.set, faults: tt.filter}
+		opt := searchOptions{Options: validSearchLimits, faults: tt.filter}
+		opt.runOptions = runOptions{dryRun: true, overrides: tt.set}
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "kill-leader", opt)
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
@@ -86,7 +88,8 @@ func TestFaultFlagSelectsLinkGraphsThatAreValidScenarios(t *testing.T) {
 		{5, nil, []string{"ring", "hub"}, 4},
 		{8, nil, []string{"graphs"}, 12},
 	} {
-		opt := searchOptions{Options: validSearchLimits, dryRun: true, nodes: tt.nodes, overrides: tt.set}
+		opt := searchOptions{Options: validSearchLimits}
+		opt.runOptions = runOptions{dryRun: true, nodes: tt.nodes, overrides: tt.set}
 		opt.faults = tt.filter
 		s, err := newFaultSearch(t.Context(), &output{}, "hunt", "hunt", opt)
 		if err != nil {

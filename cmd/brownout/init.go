@@ -74,7 +74,7 @@ and prints what to install. FILE may then be a directory. Without a name,
 			for _, other := range []string{"target", "from", "compose", "images"} {
 				if cmd.Flags().Changed(other) {
 					return usageErrorWithHint("an example is a complete scenario, so it takes no --"+other,
-						suggestedCommand("init", "--example", opt.example))
+						initExampleCommand(opt.example, file))
 				}
 			}
 			return initExample(file, opt)
@@ -200,12 +200,14 @@ func missingProgramHint(kind string) string {
 func starterScenario(file string, def target.Def) ([]byte, error) {
 	data := struct {
 		File, Name, Kind, Kinds string
+		Protocols               string
 		Exec                    bool
 		Config                  map[string]string
 		Guarantees              []string
 	}{
 		File: "FILE", Name: scenarioName(file), Kind: def.Name, Kinds: strings.Join(target.Names(), ", "),
 		Exec: def.Name == program.Kind.Name, Config: def.DurableConfig,
+		Protocols: strings.Join(plan.ProtocolNames(), ", "),
 	}
 	if base := unambiguousScenarioPath(filepath.Base(file)); file != "-" && text.QuoteCommand(base) == base {
 		data.File = base

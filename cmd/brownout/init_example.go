@@ -22,6 +22,13 @@ import (
 // printExamples lists the examples, each with the packages that it needs.
 func printExamples(w io.Writer) {
 	const indent = 12
+	if !isTerminal(os.Stdout) {
+		for _, e := range examples {
+			fmt.Fprintf(w, "%-*s%s; needs %s\n", indent, e.name, e.summary, e.requirements())
+		}
+		return
+	}
+
 	for _, e := range examples {
 		printHelpRow(w, indent, e.name, e.summary)
 		printHelpRow(w, indent, "", "needs "+e.requirements())
@@ -51,7 +58,16 @@ func (e example) installCommand() string {
 	return ""
 }
 
-func findExample(name string) (example, error) {
+// initExampleCommand returns the command line that writes an example to file.
+func initExampleCommand(name, file string) string {
+	if file == defaultScenarioFile {
+		return suggestedCommand("init", "--example", name)
+	}
+	return suggestedCommand("init", file, "--example", name)
+}
+
+// findExample returns the named example. Its error suggests a command that writes a similar one to file.
+func findExample(name, file string) (example, error) {
 	var names []string
 	for _, e := range examples {
 		if e.name == name {
@@ -60,8 +76,7 @@ func findExample(name string) (example, error) {
 		names = append(names, e.name)
 	}
 	if match := nearest.BestMatch(name, names); match != "" {
-		return example{}, usageErrorWithHint(fmt.Sprintf("no example %q", name),
-			suggestedCommand("init", "--example", match))
+		return example{}, usageErrorWithHint(fmt.Sprintf("no example %q", name), initExampleCommand(match, file))
 	}
 	return example{}, usageErrorWithHint(fmt.Sprintf("no example %q; want one of %s", name, strings.Join(names, ", ")),
 		suggestedCommand("init", "--example"))
@@ -70,7 +85,7 @@ func findExample(name string) (example, error) {
 // initExample writes the scenario of the example opt.example to file, and the example's other files next to it. If file
 // is a directory or has no extension, the scenario gets the default name in that directory.
 func initExample(file string, opt initOptions) error {
-	e, err := findExample(opt.example)
+	e, err := findExample(opt.example, file)
 	if err != nil {
 		return err
 	}

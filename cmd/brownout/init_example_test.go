@@ -110,7 +110,7 @@ func TestGeneratedIndexOfExamplesIsUpToDate(t *testing.T) {
 
 // The example is compiled and linted as a part of this module, which proves little unless the versions are the same.
 func TestGoRaftExampleRequiresTheSameRaftAsThisModule(t *testing.T) {
-	e, err := findExample("go-raft")
+	e, err := findExample("go-raft", defaultScenarioFile)
 	if err != nil {
 		t.Fatal(err)
 	}

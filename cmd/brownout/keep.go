@@ -14,9 +14,29 @@ import (
 // isInteractive reports whether a user is at a terminal, and can therefore stop nodes that are kept running.
 func isInteractive() bool { return isTerminal(os.Stdin) && os.Getenv("CI") == "" }
 
-// keepNodesAfterFailure changes opt so that the nodes keep running if the run does not pass. The run then prints its
-// result and the commands to inspect the nodes, and calls onKept.
-func keepNodesAfterFailure(o *output, opt *runner.Options, onKept func()) {
+// A nodeKeeper leaves the nodes of a run that did not pass running, for --keep on a terminal.
+type nodeKeeper struct {
+	o         *output
+	isEnabled bool
+	hasKept   bool // whether the nodes of the latest run were kept, in which case its result has been printed
+}
+
+func newNodeKeeper(o *output, keep bool) nodeKeeper {
+	if keep && !isInteractive() {
+		o.printError("--keep: no terminal, so the nodes stop with the run; their data is kept")
+	}
+	return nodeKeeper{o: o, isEnabled: keep && isInteractive()}
+}
+
+// attach changes opt so that the nodes keep running if the run does not pass. The run then prints its result and the
+// commands to inspect the nodes.
+func (k *nodeKeeper) attach(opt *runner.Options) {
+	k.hasKept = false
+	if !k.isEnabled {
+		return
+	}
+
+	o := k.o
 	var first *run.Result
 	onResult := opt.OnResult
 	opt.OnResult = func(res run.Result) error {
@@ -34,7 +54,7 @@ func keepNodesAfterFailure(o *output, opt *runner.Options, onKept func()) {
 		onlyKeepingNodesUp.Store(true)
 		if first != nil {
 			o.printResultAfterProgress(*first, opt.Dir)
-			onKept()
+			k.hasKept = true
 		}
 		printKeptNodesHelp(o, info)
 		return true

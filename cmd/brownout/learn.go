@@ -33,20 +33,30 @@ lesson as a test.`,
 		Args:      withUsageHint(cobra.MaximumNArgs(1)),
 		ValidArgs: lessonNames(),
 	}
-	cmd.Flags().StringVar(&opt.outDir, "out", "", "run directory (default: runs/ID)")
+	addScenarioFlags(cmd, &opt, flagHelp{
+		"output": "output format: text or json (the list, or the run's result)",
+	})
 	addDetailsFlag(cmd, &opt.details)
-	return withOutputFlag(cmd, "(the list, or the run's result)",
-		func(ctx context.Context, o *output, args []string) error {
-			if len(args) == 0 {
-				return listLessons(o)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o, err := newOutput(opt.output)
+		if err != nil {
+			return err
+		}
+		if len(args) == 0 {
+			if err := refuseFlags(cmd, "needs a lesson", "seed", "keep", "no-stacks", "dry-run"); err != nil {
+				return err
 			}
-			l, p, ok := lessons.Get(args[0])
-			if !ok {
-				hint := cmp.Or(nearest.Hint(args[0], lessonNames()), "brownout learn lists them")
-				return &usageError{fmt.Errorf("no lesson %q: %s", args[0], hint)}
-			}
-			return runLesson(ctx, o, l, p, opt)
-		})
+			return listLessons(o)
+		}
+
+		l, p, ok := lessons.Get(args[0])
+		if !ok {
+			hint := cmp.Or(nearest.Hint(args[0], lessonNames()), "brownout learn lists them")
+			return &usageError{fmt.Errorf("no lesson %q: %s", args[0], hint)}
+		}
+		return runLesson(cmd.Context(), o, l, p, opt)
+	}
+	return cmd
 }
 
 // lessonNames returns the names by which "brownout learn" selects one of its guided examples.
@@ -67,7 +77,7 @@ func listLessons(o *output) error {
 		for _, p := range l.Demos {
 			names = append(names, p.Name)
 		}
-		fmt.Fprintf(o.wrappedOut(), "%-14s  %s: %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
+		fmt.Fprintf(o.listOut(), "%-14s  %s: %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
 	}
 	fmt.Fprintln(o.wrappedErrOut(), "\nRun one    sudo brownout learn disk       (20 s)")
 	return nil
@@ -81,6 +91,10 @@ func runLesson(ctx context.Context, o *output, l lessons.Lesson, p lessons.Demo,
 	if err != nil {
 		return err
 	}
+	if opt.dryRun {
+		return printPlans(o, []loadedScenario{loaded}, opt.outputSet)
+	}
+
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := o.out
 	if o.json {

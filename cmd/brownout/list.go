@@ -5,15 +5,14 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
+	"maps"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"brownout/internal/nearest"
-	"brownout/internal/report/text"
+	"brownout/internal/target"
 	"brownout/scenarios"
 )
 
@@ -43,8 +42,12 @@ func newListCommand() *cobra.Command {
 	var bugs, everything bool
 	var tags []string
 	cmd := &cobra.Command{
-		Use:   "list [NAME]",
+		Use:   "list [NAME|TAG]",
 		Short: "List the built-in scenarios, or print one",
+		Long: `List the built-in scenarios, those with a tag, or print the YAML of one.
+
+A terminal shows the first scenarios to try, and the tags that group the others.
+A pipe gets every scenario on one line, which begins with its name.`,
 		Example: `  brownout list
   brownout list --tag disk
   brownout list quickstart           # print its YAML
@@ -55,16 +58,20 @@ func newListCommand() *cobra.Command {
 	cmd.Flags().BoolVarP(&everything, "all", "a", false, "list all scenarios, with their whole summaries and their tags")
 	cmd.Flags().StringSliceVar(&tags, "tag", nil, "`tags` that a scenario must have, such as disk or etcd")
 	return withOutputFlag(cmd, "", func(_ context.Context, o *output, args []string) error {
-		if len(args) == 1 {
-			if args[0] == "faults" && !o.json && printFaultHelp(o.out, args[0]) {
-				return nil
-			}
-			return printBuiltinScenario(o, args[0])
-		}
 		all := append(scenarios.List(), scenarios.ListLessons()...)
 		if bugs {
 			all = scenarios.ListBugs()
 		}
+		if len(args) == 1 {
+			if args[0] == "faults" && !o.json && printFaultHelp(o.out, args[0]) {
+				return nil
+			}
+			if isScenario(args[0]) || countTags(all)[args[0]] == 0 {
+				return printBuiltinScenario(o, args[0])
+			}
+			tags = append(tags, args[0])
+		}
+
 		all, err := filterByTags(all, tags)
 		if err != nil {
 			return err
@@ -72,70 +79,85 @@ func newListCommand() *cobra.Command {
 		if o.json {
 			return o.printJSON(all)
 		}
-		if !everything && !bugs && tags == nil {
-			printOverview(o.out, all, isTerminal(os.Stdout))
+
+		wantsOverview := !everything && !bugs && tags == nil
+		if wantsOverview && o.onTerminal {
+			printOverview(o.wrappedOut(), all)
 			return nil
 		}
-		const nameWidth = 29
-		for _, s := range all {
-			line := fmt.Sprintf("%-*s  %s", nameWidth, s.Name, s.Summary)
-			if len(s.Tags) > 0 {
-				line += "  [" + strings.Join(s.Tags, ", ") + "]"
-			}
-			fmt.Fprintln(o.out, text.Wrap(line, o.term.Width, nameWidth+2))
+		if wantsOverview {
+			slices.SortStableFunc(all, func(a, b scenarios.Entry) int { return starterRank(a) - starterRank(b) })
 		}
+		printScenarioRows(o.listOut(), all)
 		return nil
 	})
+}
+
+// starterRank returns a scenario's position among the starters. All other scenarios come after those.
+func starterRank(e scenarios.Entry) int {
+	if i := slices.IndexFunc(starters, func(s starter) bool { return s.name == e.Name }); i >= 0 {
+		return i
+	}
+	return len(starters)
+}
+
+// countTags returns the number of scenarios that have each tag.
+func countTags(all []scenarios.Entry) map[string]int {
+	counts := map[string]int{}
+	for _, s := range all {
+		for _, tag := range s.Tags {
+			counts[tag]++
+		}
+	}
+	return counts
 }
 
 // filterByTags returns the scenarios that have all of the given tags.
 func filterByTags(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
 	for _, tag := range tags {
-		var known []string
-		for _, s := range all {
-			known = append(known, s.Tags...)
-		}
+		known := slices.Sorted(maps.Keys(countTags(all)))
 		if !slices.Contains(known, tag) {
-			slices.Sort(known)
-			known = slices.Compact(known)
-			problem := fmt.Sprintf("--tag %q matches nothing; want one of %s", tag, strings.Join(known, ", "))
-			return nil, usageErrorWithHint(problem,
-				suggestedCommand("list", "--tag", cmp.Or(nearest.BestMatch(tag, known), "disk")))
+			hint := cmp.Or(nearest.Hint(tag, known), "want one of "+strings.Join(known, ", "))
+			return nil, &usageError{fmt.Errorf("--tag %q matches nothing; %s", tag, hint)}
 		}
 		all = slices.DeleteFunc(all, func(s scenarios.Entry) bool { return !slices.Contains(s.Tags, tag) })
 	}
 	return all, nil
 }
 
-// printOverview prints the starters, and then the other scenarios: their number on a terminal, and otherwise one line
-// for each, so that scripts can read the names. No line is longer than 80 columns.
-func printOverview(w io.Writer, all []scenarios.Entry, onTerminal bool) {
+// printOverview prints the starters, and the tags that group all scenarios. It fits a terminal of 80 by 24.
+func printOverview(w io.Writer, all []scenarios.Entry) {
+	fmt.Fprintln(w, "First scenarios to try, with: sudo brownout run NAME")
 	for _, s := range starters {
-		printOverviewRow(w, s.name, s.summary)
+		fmt.Fprintf(w, "  %-18s%s\n", s.name, s.summary)
 	}
-	others := slices.DeleteFunc(slices.Clone(all), func(e scenarios.Entry) bool {
-		return slices.ContainsFunc(starters, func(s starter) bool { return s.name == e.Name })
-	})
-	if onTerminal {
-		fmt.Fprintf(w, "\nRun one    sudo brownout run NAME\n%-11sbrownout list --all, or --tag disk\n",
-			fmt.Sprint(len(others), " more"))
-		fmt.Fprintln(w, "Examples   brownout init --example, for PostgreSQL, MongoDB and other systems")
-		return
+
+	var faultTags, targetTags []string
+	counts := countTags(all)
+	for _, tag := range slices.Sorted(maps.Keys(counts)) {
+		group := fmt.Sprintf("%s(%d)", tag, counts[tag])
+		if _, isTarget := target.Lookup(tag); isTarget {
+			targetTags = append(targetTags, group)
+		} else {
+			faultTags = append(faultTags, group)
+		}
 	}
-	for _, e := range others {
-		printOverviewRow(w, e.Name, e.Summary)
-	}
+
+	fmt.Fprintf(w, "\nGroups of all %d scenarios; list one with: brownout list --tag disk\n", len(all))
+	fmt.Fprintln(w, "  by fault  ", strings.Join(faultTags, " "))
+	fmt.Fprintln(w, "  by target ", strings.Join(targetTags, " "))
+	fmt.Fprintln(w, "\nAll scenarios: brownout list --all")
+	fmt.Fprintln(w, "PostgreSQL, MongoDB and other systems: brownout init --example")
 }
 
-// printOverviewRow prints a scenario on one line. It shortens a summary that does not fit, at the end of a word.
-func printOverviewRow(w io.Writer, name, summary string) {
-	const width = 80
-	line := fmt.Sprintf("%-23s  %s", name, summary)
-	if utf8.RuneCountInString(line) > width {
-		line, _, _ = strings.Cut(text.Wrap(line, width-1, 0), "\n")
-		line += "…"
+func printScenarioRows(w io.Writer, all []scenarios.Entry) {
+	for _, s := range all {
+		row := fmt.Sprintf("%-29s  %s", s.Name, s.Summary)
+		if len(s.Tags) > 0 {
+			row += "  [" + strings.Join(s.Tags, ", ") + "]"
+		}
+		fmt.Fprintln(w, row)
 	}
-	fmt.Fprintln(w, line)
 }
 
 // printBuiltinScenario prints the YAML of a built-in scenario.

@@ -3,35 +3,26 @@ package main
 import (
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"brownout/scenarios"
 )
 
-func TestListBeginsWithADozenStartersAndFits80Columns(t *testing.T) {
+func TestListFitsOneScreenWithTheStartersAndAllGroups(t *testing.T) {
 	all := append(scenarios.List(), scenarios.ListLessons()...)
-	for _, onTerminal := range []bool{true, false} {
-		var output strings.Builder
-		printOverview(&output, all, onTerminal)
-		lines := strings.Split(strings.TrimSuffix(output.String(), "\n"), "\n")
-		for _, line := range lines {
-			if utf8.RuneCountInString(line) > 80 {
-				t.Errorf("longer than 80 columns: %s", line)
-			}
-		}
-		firstDozen := strings.Join(lines[:12], "\n")
-		for _, cause := range []string{
-			"Network", "CPU", "Disk", "GC pauses", "Serialization", "Throttling", "Lock contention",
-		} {
-			if !strings.Contains(firstDozen, "  "+cause+": ") {
-				t.Errorf("no starter is about %s:\n%s", cause, firstDozen)
-			}
-		}
-		if strings.Contains(firstDozen, "…") {
-			t.Errorf("a starter's summary is shortened:\n%s", firstDozen)
-		}
-		if !onTerminal && len(lines) != len(all) {
-			t.Errorf("a pipe gets %d lines, want one for each of the %d scenarios", len(lines), len(all))
+	var output strings.Builder
+	printOverview(wrappingWriter{&output, 80}, all)
+	screen := output.String()
+
+	if lines := strings.Count(screen, "\n"); lines > 22 { // the command and the next prompt take two more
+		t.Errorf("the list has %d lines:\n%s", lines, screen)
+	}
+	wanted := []string{"Network:", "CPU:", "Disk:", "GC pauses:", "Serialization:", "Throttling:", "Lock contention:"}
+	for tag := range countTags(all) {
+		wanted = append(wanted, tag+"(")
+	}
+	for _, want := range wanted {
+		if !strings.Contains(screen, " "+want) {
+			t.Errorf("the list lacks %q:\n%s", want, screen)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 			elsewhere = "  (in " + r.Dir + ")"
 		}
 		why := strings.Join(append([]string{r.Why}, r.Notes...), "; ")
-		fmt.Fprintln(o.wrappedOut(), escape.SingleLine(fmt.Sprintf("%-12s  %s  %s%s", r.Verdict, r.Run, why, elsewhere)))
+		fmt.Fprintln(o.listOut(), escape.SingleLine(fmt.Sprintf("%-12s  %s  %s%s", r.Verdict, r.Run, why, elsewhere)))
 	}
 	return nil
 }

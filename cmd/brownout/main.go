@@ -40,7 +40,7 @@ func main() {
 func runCLI(ctx context.Context, args []string) int {
 	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
 	root := newRootCommand()
-	args = expandSingleDashFlags(root, args)
+	args = normalizeFlags(root, args)
 	root.SetArgs(args)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return rewordFlagError(cmd, args, err) })
 	cmd, err := root.ExecuteContextC(ctx)
@@ -61,6 +61,7 @@ func newRootCommand() *cobra.Command {
 	}
 	root.PersistentPreRun = limitDryRun
 	addCommands(root)
+	addFlagAliases(root)
 	root.InitDefaultCompletionCmd()
 	for _, group := range root.Commands() { // without this, an unknown subcommand would print help and exit with 0
 		if group.HasSubCommands() && group.RunE == nil {

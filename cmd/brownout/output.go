@@ -23,6 +23,7 @@ type output struct {
 	out, errOut io.Writer
 	errOutWidth int // column at which progress lines wrap; 0 disables wrapping
 	json        bool
+	onTerminal  bool          // whether out is a terminal
 	term        text.Terminal // colour, width and detail settings for the results on out
 	canRedraw   bool          // whether errOut is a terminal on which lines can be redrawn
 	fullScreen  bool          // whether a run may show its progress in a full-screen display
@@ -30,7 +31,7 @@ type output struct {
 
 // newOutput parses the value of --output, and detects terminal and colour support.
 func newOutput(format string) (*output, error) {
-	o := &output{out: stdout, errOut: stderr}
+	o := &output{out: stdout, errOut: stderr, onTerminal: isTerminal(os.Stdout)}
 	switch format {
 	case "text", "":
 	case "json":
@@ -40,7 +41,7 @@ func newOutput(format string) (*output, error) {
 	}
 	dumb := os.Getenv("TERM") == "dumb" || os.Getenv("CI") != ""
 	o.term = text.Terminal{
-		Colour: isTerminal(os.Stdout) && !dumb && os.Getenv("NO_COLOR") == "",
+		Colour: o.onTerminal && !dumb && os.Getenv("NO_COLOR") == "",
 		Width:  outputWidth(os.Stdout),
 	}
 	o.canRedraw = isTerminal(os.Stderr) && !dumb

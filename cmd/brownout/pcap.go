@@ -23,7 +23,7 @@ func newPcapCommand() *cobra.Command {
 The pcapng file has one interface for each end of the link, so comparing the two
 shows delay and loss. The capture ends with Ctrl-C or after --for. Frames longer
 than the MTU are normal: the kernel splits them later (segmentation offload).`,
-		Example: "  brownout pcap n1-n2 -o x.pcapng --for 5s\n  brownout pcap db-1,db-2 -o x.pcapng",
+		Example: "  sudo brownout pcap n1-n2 -o x.pcapng --for 5s\n  sudo brownout pcap db-1,db-2 -o x.pcapng",
 		Args:    withUsageHint(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			a, b, ok := strings.Cut(args[0], ",") // a comma separates names that contain a hyphen

@@ -25,7 +25,7 @@ NODE is n1, n2, ..., client, or cache if the cluster has one.
 UDP probes with kernel timestamps measure one-way delay, loss, duplication and
 reordering. Then one TCP connection measures goodput in each direction, which
 saturates the link for that time.`,
-		Example: "  brownout probe n1 n2\n  brownout probe client n1 --goodput 0s -o json",
+		Example: "  sudo brownout probe n1 n2\n  sudo brownout probe client n1 --goodput 0s -o json",
 		Args:    withUsageHint(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if opt.udpDuration < 0 || opt.tcpDuration < 0 || opt.udpDuration > time.Hour || opt.tcpDuration > time.Hour {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,11 +25,8 @@ import (
 
 type profileOptions struct {
 	profile.Options
-	output, outDir string
-	target         string
-	nodes          int
-	shard          string
-	dryRun         bool
+	runOptions
+	shard string
 }
 
 func newProfileCommand() *cobra.Command {
@@ -62,40 +58,37 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 			if len(args) > 1 || (len(args) == 1 && isProfileDir(args[0])) {
 				return showStoredProfiles(cmd, o, args, opt.outDir)
 			}
+
+			opt.TimeLimit = opt.timeLimit
 			if cmd.Flags().Changed("for") && opt.TimeLimit <= 0 {
 				return &usageError{fmt.Errorf("--for %v: want more than 0", opt.TimeLimit)}
 			}
 			if cmd.Flags().Changed("hold") && opt.Hold <= 0 {
 				return &usageError{fmt.Errorf("--hold %v: want more than 0", opt.Hold)}
 			}
-			if cmd.Flags().Changed("nodes") {
-				opt.Overrides = append(opt.Overrides, fmt.Sprint("target.nodes=", opt.nodes))
-			}
 			opt.Scenario = append(args, scenarios.Profiled)[0]
 			return runProfile(cmd.Context(), o, opt)
 		},
 	}
+	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
+		"for":     "time limit, including the time before a resume (default 20m, and more if --hold is above 5s)",
+		"out":     "output directory; an existing one is resumed (default profiles/NAME)",
+		"dry-run": "print the cells and the estimated duration, and exit",
+	})
 	f := cmd.Flags()
-	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
-	f.StringArrayVar(&opt.Overrides, "set", nil, "override a scenario field: PATH=VALUE")
 	f.StringVar(&opt.Limit, "limit", profile.DefaultLimit,
 		"condition that clients must meet during a fault, such as 'p99 < 3x baseline' or 'errors < 1%'")
 	f.StringVar(&opt.Load, "load", "", "offered load: a percentage of the measured capacity, or a rate such as 500/s "+
 		"(default 25%, or less if this host cannot carry that)")
 	f.DurationVar(&opt.Hold, "hold", 0,
-		"length of each fault; it must exceed the store's failover time (default 5s; etcd, zookeeper 3s; nats 10s)")
+		"length of each fault; a failover that takes longer is not seen "+
+			"(default 5s; etcd, zookeeper 3s; nats 10s)")
 	f.BoolVar(&opt.Quick, "quick", false, "stop after 5 minutes instead of 20, with wider confidence intervals")
-	f.DurationVar(&opt.TimeLimit, "for", 0,
-		"time limit, including the time before a resume (default 20m, and more if --hold is above 5s)")
 	f.StringSliceVar(&opt.Faults, "fault", nil,
-		"faults to vary (default: all of "+strings.Join(profile.FaultNames(), ", ")+")")
+		"faults or families to vary (default: all of "+profileFaultKinds()+")")
 	f.StringSliceVar(&opt.Roles, "role", nil, "roles to degrade: leader or follower (default: both)")
-	f.StringVar(&opt.outDir, "out", "", "output directory; an existing one is resumed (default profiles/NAME)")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the cells and the estimated duration, and exit")
 	f.BoolVar(&opt.AllowBusyHost, "busy-host", false,
 		"keep trials whose result a busy host may have decided")
-	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	addShardFlag(cmd, &opt.shard)
 	return cmd
 }
@@ -105,9 +98,10 @@ func (opt *profileOptions) newDesign(ctx context.Context) (_ *profile.Design, er
 	if opt.Shard, err = resolveShard(opt.shard); err != nil {
 		return nil, err
 	}
-	if opt.target != "" {
-		opt.Overrides = append(opt.Overrides, "target.kind="+opt.target)
+	if opt.Faults, err = selectProfileFaults(opt.Faults); err != nil {
+		return nil, &usageError{err}
 	}
+	opt.Overrides = opt.overridesWithSeed()
 	opt.HostSupports = func(string) bool { return true }
 	d, err := profile.New(opt.Options)
 	if err != nil {
@@ -150,7 +144,7 @@ func runProfile(ctx context.Context, o *output, opt profileOptions) error {
 		return err
 	}
 	fmt.Fprintf(o.wrappedErrOut(), "%s; output in %s\n", profilereport.RemainingWork(outline), dir)
-	measurer := &profileMeasurer{o: o, design: d}
+	measurer := &profileMeasurer{o: o, design: d, flags: opt.runOptions}
 	trials, err := store.Run(ctx, d, measurer.measure, version)
 	if failed, ok := errors.AsType[*profile.StoreError](err); ok {
 		o.printError(failed.Error() + "\n  " + suggestedCommand("show", filepath.Join(dir, sweep.RunsDir, failed.Run)))
@@ -210,6 +204,7 @@ var errNoValidTrials = errors.New("the profile ended early, because its trials k
 type profileMeasurer struct {
 	o      *output
 	design *profile.Design
+	flags  runOptions
 
 	// The runs since the last trial that told the search anything, their duration, and why their last trial is invalid.
 	invalidRuns   int
@@ -226,7 +221,7 @@ func (m *profileMeasurer) measure(ctx context.Context, job sweep.Job, dir string
 	}
 	began := time.Now()
 	fmt.Fprintf(m.o.wrappedErrOut(), "run %s: %s\n", job.Name, quantity.Plural(len(job.Trials), "trial"))
-	trials, err := measureJob(ctx, m.o, job, dir, m.design.Line)
+	trials, err := m.flags.measureJob(ctx, m.o, job, dir, m.design.Line)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 
 // addDetailsFlag adds --details to a command that prints results.
 func addDetailsFlag(cmd *cobra.Command, details *bool) {
-	cmd.Flags().BoolVar(details, "details", false,
+	cmd.Flags().BoolVarP(details, "details", "v", false,
 		"print full output: latency per phase and operation, raw fault measurements, testbed health")
 }
 

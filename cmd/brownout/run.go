@@ -18,38 +18,6 @@ import (
 	"brownout/scenarios"
 )
 
-type runOptions struct {
-	output      string
-	seed        uint64
-	seedSet     bool
-	overrides   []string
-	outDir      string
-	target      string
-	nodes       int
-	nodesSet    bool
-	dryRun      bool
-	repeat      int
-	varySeed    bool
-	keepNodes   bool
-	noStacks    bool
-	statements  bool
-	plainOutput bool // whether to print plain lines instead of the full-screen display
-	fullScreen  bool // whether the command may show the full-screen display
-
-	onViolation string // what a run does when it detects a consistency violation: "stop" or "continue"
-	outputSet   bool
-	details     bool
-	epilogue    string // text to print after the result of a run that completed
-}
-
-// recordChangedFlags records whether the user has set --seed, --output and --nodes, which their values alone do not
-// show.
-func (opt *runOptions) recordChangedFlags(cmd *cobra.Command) {
-	opt.seedSet = cmd.Flags().Changed("seed")
-	opt.outputSet = cmd.Flags().Changed("output")
-	opt.nodesSet = cmd.Flags().Changed("nodes")
-}
-
 func newRunCommand() *cobra.Command {
 	var opt runOptions
 	cmd := &cobra.Command{
@@ -69,56 +37,26 @@ Results go to stdout, progress and errors to stderr.`,
   sudo brownout run runs/latest`,
 		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.recordChangedFlags(cmd)
-			if opt.statements && opt.noStacks {
-				return &usageError{errors.New("--statements are sampled together with the stacks: remove --no-stacks")}
-			}
-			opt.fullScreen = !opt.plainOutput
 			return runScenarios(cmd.Context(), args, opt)
 		},
 	}
 	addRunFlags(cmd, &opt)
-	cmd.Flags().BoolVar(&opt.noStacks, "no-stacks", false,
-		"disable stack sampling and request tracing: less overhead, less diagnostic evidence")
-	cmd.Flags().BoolVar(&opt.statements, "statements", false,
-		"sample PostgreSQL's SQL statements, without their literals, for the diagnosis")
-	cmd.Flags().BoolVar(&opt.plainOutput, "plain", false, "print one line per event instead of the live view")
 	return cmd
 }
 
 func addRunFlags(cmd *cobra.Command, opt *runOptions) {
-	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the result)")
-	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
-	f.StringVar(&opt.outDir, "out", "", "run directory, or the parent directory of several runs (default: runs/ID)")
-	addOverrideFlags(cmd, opt)
-	addDetailsFlag(cmd, &opt.details)
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false,
-		"print the plan and exit (no root): as text on a terminal or with -o text, else as JSON")
-	f.IntVar(&opt.repeat, "repeat", 1, "number of runs per scenario")
-	f.BoolVar(&opt.varySeed, "vary-seed", false, "with --repeat: increment the seed for each run")
-	f.StringVar(&opt.onViolation, "on-violation", "stop",
-		"action on a violation detected during the run: stop or continue")
-	f.BoolVar(&opt.keepNodes, "keep", false, "keep the nodes' data even if the run passes; if it does not, and on a "+
-		"terminal, keep the nodes running until Ctrl-C or brownout down")
+	addScenarioFlags(cmd, opt, flagHelp{
+		"out":    "run directory, or the parent directory of several runs (default: runs/ID)",
+		"output": "output format: text or json (the result)",
+	})
+	addSuiteFlags(cmd, opt)
 }
 
-// addOverrideFlags adds the flags that change fields of a scenario.
-func addOverrideFlags(cmd *cobra.Command, opt *runOptions) {
-	f := cmd.Flags()
-	f.StringArrayVar(&opt.overrides, "set", nil, "field override as `PATH=VALUE`, such as workload.load.rate=500/s")
-	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
-}
-
-// A loadedScenario is the execution plan of a scenario together with the scenario's source text.
+// A loadedScenario is the execution plan of a scenario together with its source text and the user's flags.
 type loadedScenario struct {
-	plan            *plan.Plan
-	source          []byte
-	stopOnViolation bool // whether to stop the run at the first violation
-
-	noStacks   bool
-	statements bool
+	plan   *plan.Plan
+	source []byte
+	flags  runOptions
 }
 
 // loadScenario reads one scenario, applies the overrides from the flags and resolves it into an execution plan.
@@ -129,18 +67,6 @@ func loadScenario(arg string, opt runOptions, seedOffset int) (loadedScenario, e
 		return loadedScenario{}, &usageError{err}
 	}
 	return resolveScenario(sc, source, opt, seedOffset)
-}
-
-// allOverrides returns the overrides from --set, --target and --nodes, each in the form PATH=VALUE.
-func (opt *runOptions) allOverrides() []string {
-	set := opt.overrides
-	if opt.target != "" {
-		set = append(set, "target.kind="+opt.target)
-	}
-	if opt.nodesSet {
-		set = append(set, fmt.Sprintf("target.nodes=%d", opt.nodes))
-	}
-	return set
 }
 
 // loadScenarioOrRun is like [loadScenario], but arg may also be the directory of a run. That run's plan is returned as
@@ -155,7 +81,7 @@ func loadScenarioOrRun(arg string, opt runOptions, seedOffset int) (loadedScenar
 	}
 	set := opt.allOverrides()
 	if len(set) == 0 && !opt.seedSet && seedOffset == 0 {
-		return loadedScenario{recorded.Plan, recorded.Source, opt.onViolation == "stop", opt.noStacks, opt.statements}, nil
+		return loadedScenario{recorded.Plan, recorded.Source, opt}, nil
 	}
 	sc, source, err := recorded.Load(set)
 	if err != nil {
@@ -176,27 +102,16 @@ func resolveScenario(sc *scenarios.Scenario, source []byte, opt runOptions, seed
 		return loadedScenario{}, &usageError{err}
 	}
 	warnOnce(p.Target.Warnings)
-	return loadedScenario{p, source, opt.onViolation == "stop", opt.noStacks, opt.statements}, nil
+	return loadedScenario{p, source, opt}, nil
 }
 
 func runScenarios(ctx context.Context, args []string, opt runOptions) error {
-	o, err := newOutput(opt.output)
+	o, err := opt.newSuiteOutput()
 	if err != nil {
 		return err
 	}
-	o.term.Details = opt.details
-	if opt.plainOutput {
-		o.canRedraw = false
-	}
-	if opt.fullScreen {
-		o.allowFullScreen()
-	}
-	if opt.onViolation != "stop" && opt.onViolation != "continue" {
-		return &usageError{fmt.Errorf("--on-violation %q: want stop or continue", opt.onViolation)}
-	}
-	if opt.repeat < 1 {
-		return &usageError{fmt.Errorf("--repeat %d: want 1 or more", opt.repeat)}
-	}
+	o.allowFullScreen()
+
 	all, err := loadAllScenarios(args, opt) // validate all scenarios before any of them starts
 	if err != nil {
 		return err
@@ -207,11 +122,11 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		}
 		return printPlans(o, all, opt.outputSet)
 	}
-	if opt.keepNodes && !isInteractive() {
-		fmt.Fprintln(o.wrappedErrOut(), "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
-	}
-	runs := suite.Runner{OutDir: opt.outDir, Subdirs: len(all) > 1}
-	nodesWereKept := false
+
+	ctx, cancel := opt.withTimeLimit(ctx)
+	defer cancel()
+	keeper := newNodeKeeper(o, opt.keep)
+	runs := suite.Runner{OutDir: opt.outDir, Subdirs: len(all) > 1, FailFast: opt.failfast}
 	runs.OptionsFor = func(job suite.Job) runner.Options {
 		l := all[job.Index]
 		label := ""
@@ -224,14 +139,11 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 				job.Dir)
 		}
 		runOpt := newRunnerOptions(o, l, job.Dir, job.ID, label)
-		runOpt.KeepData = opt.keepNodes
-		nodesWereKept = false
-		if opt.keepNodes && isInteractive() {
-			keepNodesAfterFailure(o, &runOpt, func() { nodesWereKept = true })
-		}
+		keeper.attach(&runOpt)
 		return runOpt
 	}
-	runs.OnRunEnd = func(outcome text.Outcome) { printRunEnd(o, outcome, nodesWereKept, opt.epilogue) }
+	runs.OnRunEnd = func(outcome text.Outcome) { printRunEnd(o, outcome, keeper.hasKept, opt.epilogue) }
+
 	surviveClosedPipes() // piping the output into "head" must not kill a run
 	done, missing := runs.Run(ctx, plansOf(all))
 	err = overallError(done, missing)
@@ -326,8 +238,9 @@ func loadAllScenarios(args []string, opt runOptions) ([]loadedScenario, error) {
 func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner.Options {
 	lines := newProgressPrinter(o, label)
 	opt := runner.Options{
-		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: l.stopOnViolation,
-		NoStacks: l.noStacks, Statements: l.statements,
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir,
+		StopOnViolation: l.flags.onViolation == "stop",
+		KeepData:        l.flags.keep, NoStacks: l.flags.noStacks, Statements: l.flags.statements,
 		Event: lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
 		OnExecutionEnded: func() {
 			onlyKeepingNodesUp.Store(false)
@@ -342,7 +255,9 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner
 		Warn: func(err error) { o.printError(quoteLog(err.Error())) },
 	}
 	if o.fullScreen {
-		newLiveView(l.plan, label, lines, os.Stdin, os.Stderr).attach(&opt)
+		view := newLiveView(l.plan, label, lines, os.Stdin, os.Stderr)
+		view.caption = l.flags.caption
+		view.attach(&opt)
 	}
 	return opt
 }

@@ -29,15 +29,9 @@ import (
 // searchOptions holds the flags that "brownout hunt" and "brownout crashtest" share.
 type searchOptions struct {
 	search.Options
-	output         string
-	seed           uint64
-	seedSet        bool
+	runOptions
 	jobsSet        bool
-	overrides      []string
-	target         string
-	nodes          int
 	shard          string
-	dryRun         bool
 	recoverTimeout time.Duration
 	faults         []string // the kinds and families of faults that a hunt may inject; empty for all
 
@@ -46,13 +40,12 @@ type searchOptions struct {
 
 // addSearchFlags adds the flags that "brownout hunt" and "brownout crashtest" share. The values in opt are the
 // defaults.
-func addSearchFlags(cmd *cobra.Command, opt *searchOptions) {
+func addSearchFlags(cmd *cobra.Command, opt *searchOptions, help flagHelp) {
+	help["out"] = "output directory; an existing one is resumed (default " + cmd.Name() + "s/TIME)"
+	help["no-stacks"] = "disable stack sampling and request tracing in the runs that reproduce a failure, too"
+	addScenarioFlags(cmd, &opt.runOptions, help)
+
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
-	f.StringArrayVar(&opt.overrides, "set", nil, "override a scenario field: PATH=VALUE")
-	f.StringVar(&opt.target, "target", "", "target kind; overrides target.kind")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
-	f.StringVar(&opt.Dir, "out", "", "output directory; an existing one is resumed (default "+cmd.Name()+"s/TIME)")
 	f.BoolVar(&opt.ContinueAfterFinding, "collect", false, "continue after a violation and report each distinct one")
 	f.DurationVar(&opt.ConfirmTimeout, "confirm", opt.ConfirmTimeout, "time limit for reproducing a failure")
 	f.DurationVar(&opt.ShrinkTimeout, "shrink", opt.ShrinkTimeout,
@@ -72,9 +65,10 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions) {
 	addShardFlag(cmd, &opt.shard)
 }
 
-// recordChangedFlags records whether the user has set --seed and --jobs.
-func (opt *searchOptions) recordChangedFlags(cmd *cobra.Command) {
-	opt.seedSet = cmd.Flags().Changed("seed")
+// readFlags completes the options after the flags have been parsed.
+func (opt *searchOptions) readFlags(cmd *cobra.Command) {
+	opt.Dir = opt.outDir
+	opt.TimeLimit = opt.timeLimit
 	opt.jobsSet = cmd.Flags().Changed("jobs")
 }
 
@@ -109,12 +103,9 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	if err != nil {
 		return nil, err
 	}
-	if opt.target != "" {
-		opt.overrides = append(opt.overrides, "target.kind="+opt.target)
-	}
-	if opt.nodes > 0 {
-		opt.overrides = append(opt.overrides, fmt.Sprint("target.nodes=", opt.nodes))
-	}
+
+	opt.nodesSet = opt.nodes != 0 // in a search, --nodes 0 keeps the scenario's number
+	opt.overrides = opt.allOverrides()
 	base, source, err := scenarios.LoadForSearch(file, opt.overrides)
 	if err != nil && file == scenarios.Hunted { // the default scenario's expectations do not suit every workload
 		base, source, err = scenarios.LoadForSearch(file, append(slices.Clip(opt.overrides), "expect=[]"))
@@ -148,7 +139,7 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 			},
 		},
 	}
-	s.Testbed = searchTestbed{o, file, opt.overrides, &s.series}
+	s.Testbed = searchTestbed{o, file, opt.overrides, &s.series, opt.noStacks}
 	// Hash the Docker Compose files too, so that a search cannot resume with different services.
 	if c := base.Target.Compose; c != nil {
 		for _, name := range c.Files {

@@ -23,10 +23,7 @@ import (
 )
 
 type sweepOptions struct {
-	output        string
-	outDir        string
-	overrides     []string
-	dryRun        bool
+	runOptions
 	maxRuns       int
 	shard         string
 	allowBusyHost bool
@@ -42,17 +39,22 @@ confidence interval is narrow enough, and write a table, an HTML page and a
 chart for each metric. Run the same command again to resume an interrupted
 sweep.
 
-Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0
-otherwise.`,
-		Example: "  brownout sweep disk.yaml --dry-run\n  sudo brownout sweep disk.yaml\n  sudo brownout sweep disk.yaml --shard 2/4",
-		Args:    withUsageHint(cobra.ExactArgs(1)),
-		RunE:    func(cmd *cobra.Command, args []string) error { return runSweep(cmd.Context(), args[0], opt) },
+Exit code: 3 if a run found a violation, 4 if a setting has no valid trial or
+the time limit expired, 0 otherwise.`,
+		Example: `  brownout init disk.yaml --example sweep
+  brownout sweep disk.yaml --dry-run
+  sudo brownout sweep disk.yaml
+  sudo brownout sweep disk.yaml --shard 2/4`,
+		Args: withUsageHint(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error { return runSweep(cmd.Context(), args[0], opt) },
 	}
+	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
+		"out":     "output directory (default sweeps/NAME)",
+		"set":     "override of a field that does not vary, as `PATH=VALUE`; repeatable",
+		"for":     "time limit, after which the same command resumes the sweep",
+		"dry-run": "print the planned runs and their estimated duration, and exit",
+	})
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
-	f.StringVar(&opt.outDir, "out", "", "output directory (default sweeps/NAME)")
-	f.StringArrayVar(&opt.overrides, "set", nil, "override a field that does not vary: PATH=VALUE")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the planned runs and their estimated duration, and exit")
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
 	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
 		"keep trials whose result a busy host may have decided")
@@ -70,7 +72,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return err
 	}
-	sw, err := scenarios.LoadSweepUpTo(file, opt.overrides, opt.maxRuns)
+	sw, err := scenarios.LoadSweepUpTo(file, opt.overridesWithSeed(), opt.maxRuns)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -89,7 +91,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err := runner.RequireClusterPrivileges(); err != nil {
 		return err
 	}
-	state := sweep.State{Name: sw.Name, Hash: sw.Hash, Set: opt.overrides, Version: version, Shard: shard}
+	state := sweep.State{Name: sw.Name, Hash: sw.Hash, Set: opt.overridesWithSeed(), Version: version, Shard: shard}
 	store, err := sweep.Open(dir, state, sw.Source)
 	if err != nil {
 		return &usageError{err}
@@ -100,13 +102,21 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 		return err
 	}
 	fmt.Fprintln(o.wrappedErrOut(), d.RemainingWorkText(before))
+
+	ctx, cancel := opt.withTimeLimit(ctx)
+	defer cancel()
 	began := time.Now()
 	n := 0
 	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
 		n++
 		j.Busy = opt.allowBusyHost
-		return measureJob(ctx, o, j, dir, d.Line)
+		return opt.measureJob(ctx, o, j, dir, d.Line)
 	}, version)
+	if errors.Is(err, errTimeLimit) {
+		o.printError(err.Error())
+		printResumeHint(o, trials, dir)
+		return cmp.Or(reportSweepViolation(o, trials), error(&silentError{run.Inconclusive.ExitCode()}))
+	}
 	if err != nil {
 		printResumeHint(o, trials, dir)
 		return err
@@ -125,14 +135,14 @@ func printResumeHint(o *output, saved []sweep.Trial, dir string) {
 
 // measureJob executes one run of a sweep or a profile, and returns its measurements (trials). It prints each trial's
 // progressLine.
-func measureJob(
+func (opt *runOptions) measureJob(
 	ctx context.Context, o *output, j sweep.Job, dir string, progressLine func(sweep.Trial) string,
 ) ([]sweep.Trial, error) {
 	live := newProgressPrinter(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
 		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
-		Trials: j.Schedule, NoStacks: j.NoStacks,
+		Trials: j.Schedule, NoStacks: j.NoStacks || opt.noStacks, KeepData: opt.keep,
 		Status: live.showLoad, OnExecutionEnded: live.clearStatus,
 		Warn: func(err error) { fmt.Fprintln(o.wrappedErrOut(), "brownout:", err) },
 	})
@@ -189,15 +199,24 @@ func printSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) er
 	}
 	switch {
 	case len(r.Violations) > 0:
-		first := trials[slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })]
-		fmt.Fprintf(o.wrappedErrOut(), "brownout: the store violated a guarantee: brownout show %s\n",
-			escape.SingleLine(first.Dir()))
-		return &silentError{run.Violation.ExitCode()}
+		return reportSweepViolation(o, trials)
 	case len(r.Missing) > 0:
 		fmt.Fprintf(o.wrappedErrOut(), "brownout: no valid trial for: %s\n", escape.SingleLine(strings.Join(r.Missing, "; ")))
 		return &silentError{run.Inconclusive.ExitCode()}
 	}
 	return nil
+}
+
+// reportSweepViolation names the first trial that found a violation, and returns its exit code as an error. It returns
+// nil if there is none.
+func reportSweepViolation(o *output, trials []sweep.Trial) error {
+	first := slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })
+	if first < 0 {
+		return nil
+	}
+	fmt.Fprintf(o.wrappedErrOut(), "brownout: the store violated a guarantee: brownout show %s\n",
+		escape.SingleLine(trials[first].Dir()))
+	return &silentError{run.Violation.ExitCode()}
 }
 
 // printSweepSettings prints a row for each setting, with the mean and the confidence interval of the metric. If the

@@ -93,7 +93,7 @@ func listTargets(o *output) error {
 	for _, r := range rows {
 		fmt.Fprintf(o.out, "%-8s known to work: %s\n", r.Name, strings.Join(r.TestedVersions, ", "))
 		for _, p := range r.BuiltPrograms {
-			fmt.Fprintf(o.out, "%-8s built: %s  %s\n", "", p.Version, p.Path)
+			fmt.Fprintf(o.out, "%-8s built: %s  %s\n", r.Name, p.Version, p.Path)
 		}
 	}
 	return nil

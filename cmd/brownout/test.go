@@ -31,18 +31,15 @@ import (
 type testOptions struct {
 	runOptions
 	runPattern, skipPattern string
-	failfast                bool
 	shuffle                 string
-	timeout                 time.Duration
 	junit                   string
 	retries                 int
-	verbose                 bool
 	github                  bool
 	shard                   string
 }
 
 func newTestCommand() *cobra.Command {
-	opt := testOptions{runOptions: runOptions{onViolation: "stop"}}
+	var opt testOptions
 	cmd := &cobra.Command{
 		Use:   "test [PATTERN...]",
 		Short: "Run a suite of scenarios, like go test (root)",
@@ -57,65 +54,39 @@ line for each run, worst first: VIOLATION (of consistency or durability), FAIL
 (an expectation was missed), INCONCLUSIVE, UNSUPPORTED (on this host), ERROR,
 INTERRUPTED or ok. The exit code is that of the worst run.`,
 		Example: `  brownout test --dry-run
-  sudo brownout test ./... -run 'leader$' -count 3 -failfast
-  sudo brownout test 'net-*' -shuffle on -junit junit.xml
+  sudo brownout test ./... --run 'leader$' --repeat 3 --failfast
+  sudo brownout test 'net-*' --shuffle on --junit junit.xml
   sudo brownout test ./... --shard 2/4 --out shard-2`,
 		Args: withUsageHint(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.recordChangedFlags(cmd)
 			if !cmd.Flags().Changed("github") {
 				opt.github = os.Getenv("GITHUB_ACTIONS") == "true"
 			}
 			return testScenarios(cmd.Context(), args, opt)
 		},
 	}
+	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
+		"output":  "output format: text or json (each run's result)",
+		"out":     "directory for the runs and the combined reports (default: runs)",
+		"dry-run": "validate every scenario of the suite and exit (no root)",
+	})
+	addSuiteFlags(cmd, &opt.runOptions)
+
 	f := cmd.Flags()
+	f.Lookup("details").Usage = "print each run's events and full result"
 	f.StringVar(&opt.runPattern, "run", "", "regular expression for the names of the scenarios to run")
 	f.StringVar(&opt.skipPattern, "skip", "", "regular expression for the names of the scenarios to skip")
-	f.IntVar(&opt.repeat, "count", 1, "number of runs per scenario")
-	f.BoolVar(&opt.failfast, "failfast", false, "stop after the first failure or violation")
 	f.StringVar(&opt.shuffle, "shuffle", "off", "random run order: off, on, or the seed that an earlier run printed")
-	f.DurationVar(&opt.timeout, "timeout", 0, "total time limit; unfinished runs are inconclusive (default: none)")
 	f.StringVar(&opt.junit, "junit", "", "JUnit XML file to write for all runs")
-	f.BoolVarP(&opt.verbose, "v", "v", false, "print each run's events and full result")
-	f.BoolVar(&opt.verbose, "details", false, "same as -v")
 	f.IntVar(&opt.retries, "retry-inconclusive", 0, "maximum number of retries of an inconclusive run")
 	f.BoolVar(&opt.github, "github", false,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
-	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (each run's result)")
-	f.StringVar(&opt.outDir, "out", "", "directory for the runs and the combined reports (default: runs)")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "validate every scenario of the suite and exit (no root)")
 	addShardFlag(cmd, &opt.shard)
-	addOverrideFlags(cmd, &opt.runOptions)
 	return cmd
 }
 
-// expandSingleDashFlags adds a second dash to long flags of "brownout test" that have only one, so that flags work as
-// in go test. It returns the arguments of other commands unchanged.
-func expandSingleDashFlags(root *cobra.Command, args []string) []string {
-	if len(args) == 0 || args[0] != "test" {
-		return args
-	}
-	cmd, _, err := root.Find(args[:1])
-	if err != nil {
-		return args
-	}
-	cmd.InitDefaultHelpFlag()
-	out := append([]string{}, args...)
-	for i, a := range out {
-		if a == "--" {
-			break
-		}
-		name, _, _ := strings.Cut(strings.TrimPrefix(a, "-"), "=")
-		if strings.HasPrefix(a, "-") && len(name) > 1 && cmd.Flags().Lookup(name) != nil {
-			out[i] = "-" + a
-		}
-	}
-	return out
-}
-
 func testScenarios(ctx context.Context, patterns []string, opt testOptions) error {
-	o, err := newOutput(opt.output)
+	o, err := opt.newSuiteOutput()
 	if err != nil {
 		return err
 	}
@@ -145,7 +116,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 			}
 		}
 	}
-	t := &suiteReporter{o: o, opt: opt, out: o.out, scenarios: all, shard: part}
+	t := &suiteReporter{o: o, opt: opt, out: o.out, scenarios: all, shard: part, keeper: newNodeKeeper(o, opt.keep)}
 	if o.json {
 		t.out = o.errOut // keep stdout for the JSON result of each run
 	}
@@ -158,12 +129,9 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		fmt.Fprintln(o.errOut, t.shuffleFlag)
 		shuffleRuns(all, order)
 	}
-	if opt.timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, opt.timeout,
-			fmt.Errorf("the time limit for all runs expired (-timeout %v)", opt.timeout))
-		defer cancel()
-	}
+
+	ctx, cancel := opt.withTimeLimit(ctx)
+	defer cancel()
 	for _, l := range all {
 		t.nameWidth = max(t.nameWidth, len(l.plan.Scenario))
 	}
@@ -205,7 +173,7 @@ func (opt testOptions) printValidScenarios(o *output, all []loadedScenario) erro
 		return printPlans(o, distinct, true)
 	}
 	for _, l := range distinct {
-		fmt.Fprintf(o.wrappedOut(), "valid  %s  %s\n", l.plan.Scenario, escape.SingleLine(l.plan.File))
+		fmt.Fprintf(o.listOut(), "valid  %s  %s\n", l.plan.Scenario, escape.SingleLine(l.plan.File))
 		if err := target.CheckInstalled(l.plan.Target.Kind); err != nil {
 			warnOnce([]string{err.Error()})
 		}
@@ -219,6 +187,9 @@ func suiteIdentity(all []loadedScenario, part shard.Shard) shard.Identity {
 	var inputs []any
 	for _, l := range all {
 		inputs = append(inputs, l.plan.Scenario, string(l.source))
+		if l.flags.seedSet || l.flags.varySeed { // otherwise the source determines the seed
+			inputs = append(inputs, l.plan.Seed)
+		}
 	}
 	return shard.Identity{Name: "test", Hash: shard.Hash(inputs...), Version: version, Shard: part}
 }
@@ -236,9 +207,6 @@ func runsOfShard(all []loadedScenario, part shard.Shard) (own []loadedScenario) 
 // selectScenarios loads the scenarios that match patterns, -run and -skip. It returns one entry for each run, in run
 // order.
 func (opt testOptions) selectScenarios(patterns []string) ([]loadedScenario, error) {
-	if opt.repeat < 1 {
-		return nil, &usageError{fmt.Errorf("-count %d: want 1 or more", opt.repeat)}
-	}
 	only, err := regexp.Compile(opt.runPattern)
 	if err != nil {
 		return nil, &usageError{fmt.Errorf("-run: %w", err)}
@@ -299,6 +267,7 @@ type suiteReporter struct {
 	o         *output
 	opt       testOptions
 	shard     shard.Shard
+	keeper    nodeKeeper
 	out       io.Writer // receives one line per run, and the totals
 	nameWidth int       // length of the longest scenario name
 	saveErr   error     // error from saving the state for "brownout merge"
@@ -311,8 +280,8 @@ type suiteReporter struct {
 func (r *suiteReporter) beginRun(job suite.Job) runner.Options {
 	l := r.scenarios[job.Index]
 	opt := newRunnerOptions(r.o, l, job.Dir, job.ID, l.plan.Scenario)
-	r.o.term.Details = r.opt.verbose
-	if !r.opt.verbose {
+	r.keeper.attach(&opt)
+	if !r.opt.details {
 		opt.Event = nil
 	}
 	return opt
@@ -320,7 +289,7 @@ func (r *suiteReporter) beginRun(job suite.Job) runner.Options {
 
 // reportProgress prints a progress line for a run that has just ended and, with -v, the run's full result.
 func (r *suiteReporter) reportProgress(outcome text.Outcome) {
-	if res := outcome.Result; r.opt.verbose && res.Schema != "" {
+	if res := outcome.Result; r.opt.details && res.Schema != "" && !r.keeper.hasKept {
 		res.ExitCode = outcome.ExitCode
 		r.o.printResultAfterProgress(res, outcome.Dir)
 	}

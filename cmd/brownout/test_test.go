@@ -12,22 +12,6 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTestCommandAcceptsSingleDashFlags(t *testing.T) {
-	for _, tt := range []struct{ given, want string }{
-		{"test -run x -count=2 -failfast ./...", "test --run x --count=2 --failfast ./..."},
-		{"test --run x -v -o json", "test --run x -v -o json"},
-		{"test -out o -nodes 5 -unknown", "test --out o --nodes 5 -unknown"},
-		{"test -help", "test --help"},
-		{"test -- -run", "test -- -run"},
-		{"run -out o", "run -out o"},
-		{"", ""},
-	} {
-		if got := strings.Join(expandSingleDashFlags(newRootCommand(), strings.Fields(tt.given)), " "); got != tt.want {
-			t.Errorf("%s: %s, want %s", tt.given, got, tt.want)
-		}
-	}
-}
-
 func TestSelectScenariosAppliesRunSkipAndCountFlags(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -42,7 +26,6 @@ func TestSelectScenariosAppliesRunSkipAndCountFlags(t *testing.T) {
 		{"invalid regular expression", testOptions{runPattern: "("}, "", "-run: error parsing regexp"},
 		{"override of an unknown field", testOptions{runOptions: runOptions{overrides: []string{"workload.laod=1/s"}}}, "", "laod"},
 		{"-count repeats a scenario", testOptions{runPattern: "leader", runOptions: runOptions{repeat: 3}}, "kill-leader kill-leader kill-leader", ""},
-		{"negative -count", testOptions{runOptions: runOptions{repeat: -1}}, "", "-count -1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.opt.repeat == 0 {

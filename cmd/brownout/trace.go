@@ -41,7 +41,7 @@ was due until its response, so they add up to its latency.
 -o perfetto prints the trace for ui.perfetto.dev, -o otlp for OpenTelemetry.
 --to URL sends the trace to an OpenTelemetry collector: http://localhost:4318.`,
 		Example: `  brownout trace --slowest 3 --during disk.delay
-  brownout trace --live "SET key1 value1"`,
+  sudo brownout trace --live "SET key1 value1"`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("live") {

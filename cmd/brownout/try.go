@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -32,17 +31,23 @@ first, and the steps follow it.
 
 Exit code 0: everything worked. 4: a node, a step or the client failed, or the
 replicas formed no cluster.`,
-		Example: `  brownout try scenario.yaml
-  brownout try scenario.yaml --set target.start_timeout=5s
-  brownout try scenario.yaml --out logs          # keep the nodes' logs and data`,
+		Example: `  sudo brownout try scenario.yaml
+  sudo brownout try scenario.yaml --set target.start_timeout=5s
+  sudo brownout try scenario.yaml --out logs     # keep the nodes' logs and data`,
 		Args: withUsageHint(cobra.ExactArgs(1)),
 	}
-	f := cmd.Flags()
-	f.StringArrayVar(&opt.overrides, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
-	f.StringVar(&opt.outDir, "out", "", "directory in which to keep logs and data (default: they are deleted)")
-	return withOutputFlag(cmd, "", func(ctx context.Context, o *output, args []string) error {
-		return runTry(ctx, o, args[0], opt)
+	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
+		"out":  "directory in which to keep logs and data (default: they are deleted)",
+		"keep": "keep logs and data in runs/ID, unless --out names a directory",
 	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o, err := newOutput(opt.output)
+		if err != nil {
+			return err
+		}
+		return runTry(cmd.Context(), o, args[0], opt)
+	}
+	return cmd
 }
 
 // maxRawLines is the maximum number of lines of raw output that printStep prints.

@@ -27,6 +27,10 @@ func runTry(ctx context.Context, o *output, file string, opt upOptions) (err err
 	}
 	id := runner.NewID("try")
 	dir := opt.outDir
+	if dir == "" && opt.keep {
+		dir = filepath.Join(run.StoreDir, id)
+		defer fmt.Fprintln(o.errOut, "logs and data in", dir)
+	}
 	if dir == "" { // use a directory below ./runs, so that "brownout clean" finds the cleanup journal after kill -9
 		dir = filepath.Join(run.StoreDir, id)
 		if _, err := os.Stat(run.StoreDir); err != nil {

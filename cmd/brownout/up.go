@@ -10,12 +10,7 @@ import (
 )
 
 type upOptions struct {
-	output           string
-	target           string
-	nodes            int
-	nodesSet         bool
-	overrides        []string
-	outDir           string
+	runOptions
 	foreground       bool
 	readyTimeout     time.Duration
 	collectTelemetry bool
@@ -37,29 +32,27 @@ requests per second with the workload's operations, on the keys bo-probe-1 to
 bo-probe-4 (k0 to k3 for workloads other than kv). Without a client, it watches
 your own requests from "brownout enter client" instead. --measure=false turns
 all of this off.`,
-		Example: `  brownout up
-  brownout up --target etcd --nodes 5
-  brownout enter n1                              # a shell on a node
-  brownout enter client -- redis-cli -h n1       # a command as a client
-  brownout fault add disk.delay on=n1 add=20ms   # inject a fault
-  brownout diagnose --live                       # causes of current slowdowns`,
+		Example: `  sudo brownout up
+  sudo brownout up --target etcd --nodes 5
+  sudo brownout enter n1                              # a shell on a node
+  sudo brownout enter client -- redis-cli -h n1       # a command as a client
+  sudo brownout fault add disk.delay on=n1 add=20ms   # inject a fault
+  sudo brownout diagnose --live                       # causes of slowdowns`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			file := ""
-			opt.nodesSet = cmd.Flags().Changed("nodes")
 			if len(args) == 1 {
 				file = args[0]
 			}
 			return runUp(cmd.Context(), file, opt)
 		},
 	}
+	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
+		"target": "target kind: " + strings.Join(target.Names(), ", ") + " (default: the scenario's, or kvserver)",
+		"nodes":  "number of nodes (default 3, or the scenario's)",
+		"out":    "directory for logs and data (default runs/ID)",
+	})
 	f := cmd.Flags()
-	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
-	f.StringVar(&opt.target, "target", "", "target kind: "+strings.Join(target.Names(), ", ")+
-		" (default: the scenario's, or kvserver)")
-	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes (default 3, or the scenario's)")
-	f.StringArrayVar(&opt.overrides, "set", nil, "scenario field override, PATH=VALUE (repeatable)")
-	f.StringVar(&opt.outDir, "out", "", "directory for logs and data (default runs/ID)")
 	f.BoolVar(&opt.foreground, "foreground", false, "stay in the foreground until Ctrl-C")
 	f.DurationVar(&opt.readyTimeout, "wait", 0, "timeout for the nodes to become ready (default: target.start_timeout, or 30s)")
 	f.BoolVar(&opt.collectTelemetry, "measure", true, "collect telemetry and send probe requests, for \"diagnose --live\"")

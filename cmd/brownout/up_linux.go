@@ -56,14 +56,7 @@ func runUp(ctx context.Context, file string, opt upOptions) error {
 // loadClusterPlan returns the plan for the cluster of a scenario, or for the default cluster if file is "", with the
 // overrides from the flags. It also returns the scenario's source text.
 func loadClusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
-	set := opt.overrides
-	if opt.target != "" {
-		set = append(set, "target.kind="+opt.target)
-	}
-	if opt.nodesSet {
-		set = append(set, fmt.Sprintf("target.nodes=%d", opt.nodes))
-	}
-	sc, source, err := scenarios.LoadCluster(file, set)
+	sc, source, err := scenarios.LoadCluster(file, opt.overridesWithSeed())
 	if err == nil && opt.sendsLoad {
 		err = sc.CheckWorkload()
 	}

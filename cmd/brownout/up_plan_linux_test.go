@@ -10,17 +10,17 @@ func TestUpCommandFlagsOverrideTheScenariosStoreAndNodeCount(t *testing.T) {
 	_, bare := writeScenario(t, "version: 1\nname: bare\ntarget: {nodes: 5}\n")
 	for _, tt := range []struct {
 		file string
-		opt  upOptions
+		opt  runOptions
 		want string
 	}{
-		{"", upOptions{}, "3 kvserver"},
-		{"", upOptions{target: "etcd", nodes: 1, nodesSet: true}, "1 etcd"},
-		{"", upOptions{target: "etdc"}, "etcd"},
-		{bare, upOptions{}, "5 kvserver"},
-		{bare, upOptions{target: "nats"}, "5 nats"},
-		{"quickstart", upOptions{overrides: []string{"target.nodes=7"}}, "7 kvserver"},
+		{"", runOptions{}, "3 kvserver"},
+		{"", runOptions{target: "etcd", nodes: 1, nodesSet: true}, "1 etcd"},
+		{"", runOptions{target: "etdc"}, "etcd"},
+		{bare, runOptions{}, "5 kvserver"},
+		{bare, runOptions{target: "nats"}, "5 nats"},
+		{"quickstart", runOptions{overrides: []string{"target.nodes=7"}}, "7 kvserver"},
 	} {
-		p, _, err := loadClusterPlan(tt.file, tt.opt)
+		p, _, err := loadClusterPlan(tt.file, upOptions{runOptions: tt.opt})
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(p.Target.Nodes, " ", p.Target.Kind)

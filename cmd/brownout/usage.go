@@ -11,10 +11,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"brownout/internal/campaign/suite"
-	"brownout/internal/nearest"
-	"brownout/internal/plan"
 	"brownout/internal/runner"
 	"brownout/scenarios"
 )
@@ -102,58 +101,10 @@ func plainErrorMessage(err error) string {
 	})
 }
 
-// commandSuggestions maps command names from other tools to the equivalent brownout commands. FILE stands for a
-// scenario.
-var commandSuggestions = map[string]string{
-	"validate": "run FILE --dry-run", "lint": "run FILE --dry-run", "verify": "run FILE --dry-run",
-	"plan": "run FILE --dry-run", "inspect": "run FILE --dry-run", "dry-run": "run FILE --dry-run",
-	"apply": "run FILE", "execute": "run FILE", "bench": "run FILE",
-	"new": "init", "create": "init", "generate": "init", "scaffold": "init",
-	"start": "up", "stop": "down", "destroy": "down", "kill": "down", "teardown": "down",
-	"status": "ls", "ps": "ls", "runs": "ls", "history": "ls", "result": "show", "results": "show", "logs": "show",
-	"open": "report --open", "view": "report --open", "show-report": "report --open", "ui": "serve",
-	"dashboard": "serve", "scenarios": "list", "examples": "list", "faults": "help faults", "docs": "help all",
-	"exec": "enter n1", "shell": "enter n1", "ssh": "enter n1", "inject": "fault add --help", "heal": "fault ls",
-	"diff": "compare latest~1 latest", "fuzz": "hunt", "cleanup": "clean", "prune": "clean",
-	"install": "target build --list", "build": "target build --list", "targets": "target build --list",
-	"fault delete": "fault rm --help", "fault heal": "fault rm --help",
-	"fault inject": "fault add --help", "target list": "target build --list", "target ls": "target build --list",
-	"target install": "target build --list",
-}
-
-// unknownCommandError returns the error for args, whose first word is not a subcommand of parent. It suggests what the
-// user may have meant.
-func unknownCommandError(parent *cobra.Command, args []string) error {
-	word := args[0]
-	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
-	if strings.HasPrefix(word, "-") && at > 0 {
-		return usageErrorWithHint("flags follow the command", correctedCommand(slices.Concat(args[at:], args[:at])))
-	}
-	path := strings.Fields(parent.CommandPath())[1:]
-	_, builtin := scenarios.Get(word)
-	_, fault := plan.LookupKind(word)
-	other := strings.Fields(commandSuggestions[strings.Join(append(slices.Clip(path), word), " ")])
-	similar := nearest.BestMatch(strings.ToLower(word), commandNames(parent))
-	next := parent.CommandPath() + " --help"
-	switch {
-	case len(other) > 0:
-		if i := slices.Index(other, "FILE"); i >= 0 {
-			other[i] = exampleScenario()
-			if len(args) > 1 && !strings.HasPrefix(args[1], "-") {
-				other[i] = args[1]
-			}
-		}
-		next = suggestedCommand(other...)
-	case fault && len(args) > 1:
-		next = suggestedCommand(append([]string{"fault", "add"}, args...)...)
-	case fault:
-		next = suggestedCommand("help", word)
-	case builtin || isYAML(word):
-		next = correctedCommand(append([]string{"run"}, args...))
-	case similar != "":
-		next = correctedCommand(slices.Concat(path, []string{similar}, args[1:]))
-	}
-	return usageErrorWithHint(fmt.Sprintf("unknown command %q", word), next)
+// isScenario reports whether an argument names a built-in scenario or a YAML file.
+func isScenario(arg string) bool {
+	_, isBuiltin := scenarios.Get(arg)
+	return isBuiltin || isYAML(arg)
 }
 
 func isYAML(name string) bool { return filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml" }
@@ -180,25 +131,70 @@ func withUsageHint(check cobra.PositionalArgs) cobra.PositionalArgs {
 		}
 		path := strings.Fields(cmd.CommandPath())[1:]
 		for n := len(args) - 1; n >= 0; n-- {
-			if check(cmd, args[:n]) != nil {
-				continue
+			if check(cmd, args[:n]) == nil {
+				return extraArgumentsError(cmd, args[:n], args[n:])
 			}
-			kept := slices.Concat(path, args[:n])
-			if n == 0 && cmd.Flag("cluster") != nil {
-				kept = append(kept, "--cluster", args[0])
-			}
-			return usageErrorWithHint(fmt.Sprintf("unexpected argument %q", args[n]), suggestedCommand(kept...))
 		}
+
 		switch cmd.Name() {
 		case "run", "try", "whatif":
-			return usageErrorWithHint("which scenario?", suggestedCommand(cmd.Name(), exampleScenario()))
+			example := exampleScenario()
+			return usageErrorWithHint("which scenario? "+example+" is an example", withUserFlags(cmd, cmd.Name(), example))
 		case "rm":
 			return usageErrorWithHint("which fault? It needs the ID from the list of active faults",
-				suggestedCommand("fault", "ls"))
+				withUserFlags(cmd, "fault", "ls"))
 		}
 		_, wanted, _ := strings.Cut(cmd.Use, " ")
-		return usageErrorWithHint(strings.Join(path, " ")+" needs "+wanted, firstExample(cmd))
+		return usageErrorWithHint(strings.Join(path, " ")+" needs "+wanted+", as in this example", firstExample(cmd))
 	}
+}
+
+// extraArgumentsError returns the error for a command that takes the arguments in accepted, but not those in extra. It
+// never suggests the command without them, which could do more than the user asked for.
+func extraArgumentsError(cmd *cobra.Command, accepted, extra []string) error {
+	problem := fmt.Sprintf("unexpected argument %q", extra[0])
+	line := append(strings.Fields(cmd.CommandPath())[1:], accepted...)
+	isNoOverride := func(arg string) bool { return !strings.Contains(arg, "=") }
+	lacksCluster := cmd.Flag("cluster") != nil && !cmd.Flags().Changed("cluster")
+
+	switch {
+	case cmd.Flag("set") != nil && !slices.ContainsFunc(extra, isNoOverride):
+		for _, override := range extra {
+			line = append(line, "--set", override)
+		}
+		return usageErrorWithHint("each override needs its own --set", withUserFlags(cmd, line...))
+	case cmd.Name() == "demo" && isScenario(extra[0]):
+		return usageErrorWithHint(problem, withUserFlags(cmd, append([]string{"run"}, extra...)...))
+	case lacksCluster && len(accepted) == 0 && len(extra) == 1:
+		return usageErrorWithHint(problem+"; if it is the id of a cluster, it needs --cluster",
+			withUserFlags(cmd, append(line, "--cluster", extra[0])...))
+	}
+
+	_, wanted, _ := strings.Cut(cmd.Use, " ")
+	problem += fmt.Sprintf("; %s takes %s", cmd.Name(), cmp.Or(wanted, "no arguments"))
+	return usageErrorWithHint(problem, cmd.CommandPath()+" --help")
+}
+
+// withUserFlags returns a corrected command line that consists of words and the flags that the user gave to cmd.
+func withUserFlags(cmd *cobra.Command, words ...string) string {
+	cmd.Flags().Visit(func(flag *pflag.Flag) {
+		values := []string{flag.Value.String()}
+		if list, ok := flag.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+
+		for _, value := range values {
+			switch {
+			case takesValue(flag):
+				words = append(words, "--"+flag.Name, value)
+			case value == flag.NoOptDefVal:
+				words = append(words, "--"+flag.Name)
+			default:
+				words = append(words, "--"+flag.Name+"="+value)
+			}
+		}
+	})
+	return correctedCommand(words)
 }
 
 // firstExample returns the first example of a command or, if it has none, the command line that prints its help.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,25 +10,50 @@ import (
 )
 
 func TestSuggestedCommandsExist(t *testing.T) {
-	for word, line := range commandSuggestions {
-		cmd, args, err := newRootCommand().Find(strings.Fields(line))
-		if err == nil {
-			cmd.InitDefaultHelpFlag()
-			err = cmd.ParseFlags(args)
+	for _, related := range relatedCommands {
+		// A line must be valid with one argument or with none.
+		for _, line := range []string{related.line, related.withoutArgs} {
+			_, withOne := parseCommandLine(strings.Fields(line))
+			_, withNone := parseCommandLine(strings.Fields(strings.ReplaceAll(line, "ARGS", "")))
+			if withOne != nil && withNone != nil {
+				t.Errorf("%s suggest %s: %v", related.names, line, withOne)
+			}
 		}
-		if err == nil && !cmd.Flags().Changed("help") {
-			err = cmd.ValidateArgs(cmd.Flags().Args())
+	}
+}
+
+func TestCorrectionsOfFlagsAreValidAndKeepTheirValue(t *testing.T) {
+	names := slices.Collect(maps.Keys(relatedFlags))
+	for _, field := range fieldFlags {
+		names = append(names, strings.Fields(field.names)...)
+	}
+
+	corrections := 0
+	for _, cmd := range newRootCommand().Commands() {
+		for _, name := range names {
+			for _, value := range []string{"37", "37s"} {
+				given := []string{"--" + name + "=" + value}
+				_, corrected := newUnknownFlag(cmd, given, 0).advise()
+				if cmd.Flag(name) != nil || corrected == nil {
+					continue
+				}
+
+				corrections++
+				if err := cmd.ParseFlags(corrected); err != nil || !strings.Contains(strings.Join(corrected, " "), value) {
+					t.Errorf("%s %s is corrected to %s: %v", cmd.Name(), given, corrected, err)
+				}
+			}
 		}
-		if err != nil {
-			t.Errorf("%s suggests %s: %v", word, line, err)
-		}
+	}
+	if corrections < 100 {
+		t.Errorf("only %d corrections were checked", corrections)
 	}
 }
 
 // The --set overrides that error messages suggest must be valid, and so must the scenarios that "brownout list"
 // features.
 func TestSuggestedOverridesAndScenariosAreValid(t *testing.T) {
-	for _, f := range loadToolFlags {
+	for _, f := range fieldFlags {
 		if _, _, err := scenarios.Load("quickstart", []string{f.path + "=" + f.example}); err != nil {
 			t.Error(err)
 		}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"brownout/internal/plan"
+	"brownout/internal/report/text"
 	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/runner"
@@ -32,6 +34,7 @@ var activeView atomic.Pointer[liveView]
 // The run only updates the model, and never blocks on the terminal.
 type liveView struct {
 	model            *tui.Model
+	caption          string // text to show above the run; may be empty
 	progress         *progressPrinter
 	program          *tea.Program
 	healRequests     chan struct{}
@@ -153,13 +156,32 @@ func sendIfNotPending(to chan<- struct{}) {
 }
 
 func (m *teaModel) View() tea.View {
-	text := ""
+	screen := ""
 	if m.showHelp {
-		text = tui.RenderHelp(m.width, m.height)
+		screen = tui.RenderHelp(m.width, m.height)
 	} else {
-		text = m.model.Render(m.width, m.height, time.Now())
+		caption := fitCaption(m.caption, m.width, m.height)
+		screen = caption + m.model.Render(m.width, m.height-strings.Count(caption, "\n"), time.Now())
 	}
-	v := tea.NewView(text)
+
+	v := tea.NewView(screen)
 	v.AltScreen = true
 	return v
+}
+
+// fitCaption returns the lines of a caption and an empty line, or "" if they would crowd out the run's charts.
+func fitCaption(caption string, width, height int) string {
+	const minRunHeight = 15
+	if caption == "" {
+		return ""
+	}
+
+	if width < defaultWidth {
+		caption = text.Wrap(strings.Join(strings.Fields(caption), " "), width, 0) + "\n"
+	}
+	caption += "\n"
+	if height-strings.Count(caption, "\n") < minRunHeight {
+		return ""
+	}
+	return caption
 }

@@ -25,7 +25,7 @@ type whatifOptions struct {
 }
 
 func newWhatifCommand() *cobra.Command {
-	var opt whatifOptions
+	opt := whatifOptions{runOptions: runOptions{timeLimit: whatif.DefaultLength}}
 	cmd := &cobra.Command{
 		Use:   "whatif SCENARIO | whatif RUN",
 		Short: "Rank disks, CPUs and links by their share of the latency (root)",
@@ -45,35 +45,41 @@ above 0, 0 otherwise.`,
   brownout whatif latest --metric 'p50(get)' -o json`,
 		Args: withUsageHint(cobra.ExactArgs(1)),
 	}
+	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
+		"for":     "total length of the slices; there are at least 4 rounds",
+		"dry-run": "print the experiment without starting anything",
+	})
 	f := cmd.Flags()
 	f.StringVar(&opt.Metric, "metric", "",
 		"a latency or throughput, as in expect (default: p50 of the most frequent write; closed loop: throughput)")
 	f.StringVar(&opt.During, "during", "",
 		"id or kind of the fault to examine, or baseline (default: the longest fault)")
-	f.DurationVar(&opt.Length, "for", whatif.DefaultLength, "total length of the slices; there are at least 4 rounds")
 	f.DurationVar(&opt.Slice, "slice", 0, "length of a time slice (default: 400ms, more for a slow or light load)")
-	addOverrideFlags(cmd, &opt.runOptions)
-	f.Uint64Var(&opt.seed, "seed", 0, "random seed (default: the scenario's)")
-	f.StringVar(&opt.outDir, "out", "", "run directory (default: runs/ID)")
-	f.BoolVar(&opt.details, "details", false, "print the measurements that verify each change")
-	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the experiment without starting anything")
-	return withOutputFlag(cmd, "", func(ctx context.Context, o *output, args []string) error {
-		opt.recordChangedFlags(cmd)
+	f.BoolVarP(&opt.details, "details", "v", false, "print the measurements that verify each change")
+
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		o, err := newOutput(opt.output)
+		if err != nil {
+			return err
+		}
+		opt.Length = opt.timeLimit
 		l, err := loadScenario(args[0], opt.runOptions, 0)
 		if err == nil {
-			return opt.runExperiment(ctx, o, l)
+			return opt.runExperiment(cmd.Context(), o, l)
 		}
+
 		dir, findErr := run.Find(run.StoreDir, args[0])
 		if findErr != nil || !run.IsRunDir(run.FS(dir)) {
 			return err
 		}
-		for _, name := range []string{"during", "for", "slice", "set", "target", "nodes", "seed", "out", "dry-run"} {
-			if f.Changed(name) {
-				return &usageError{fmt.Errorf("--%s needs a scenario, and %s is a stored run", name, args[0])}
-			}
+		err = refuseFlags(cmd, "needs a scenario, and "+args[0]+" is a stored run",
+			"during", "for", "slice", "set", "target", "nodes", "seed", "keep", "out", "dry-run")
+		if err != nil {
+			return err
 		}
 		return opt.showRanking(o, dir, false)
-	})
+	}
+	return cmd
 }
 
 // runExperiment runs a scenario while it changes one resource at a time, and prints the resources ranked by their share
@@ -105,7 +111,7 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 	live := newProgressPrinter(o, "")
 	outcome := runner.Run(ctx, runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir, StopOnViolation: true, NoStacks: true,
-		LocateError: scenarios.Locate, Status: live.showLoad,
+		KeepData: opt.keep, LocateError: scenarios.Locate, Status: live.showLoad,
 		OnExecutionEnded: func() { live.startBuffering(); live.stopBuffering() },
 		Warn:             func(err error) { o.printError(quoteLog(err.Error())) },
 		Event:            func(e run.Event) { live.printEvent(whatif.ProgressEvent(w, e)) },

@@ -33,6 +33,7 @@ type outputCase struct {
 	// begins is a regular expression for the beginning of the output, which must be the command's answer.
 	begins    string
 	isMistake bool // whether the command must refuse its arguments
+	isListing bool // whether each line is a whole record, which may have any width
 }
 
 const longSentence = "other programs used 73 % of the host's CPU time for 726ms at 8.03s, and there were 11 shorter " +
@@ -43,7 +44,7 @@ var outputCases = map[string][]outputCase{
 	"demo": {{print: func(o *output) { fmt.Fprint(o.out, demoIntro) }, begins: `This run starts`}},
 	"init": {
 		{args: "new/scenario.yaml", begins: `(?i)wrote`},
-		{args: "--example", begins: `postgresql`},
+		{args: "--example", begins: `postgresql`, isListing: true},
 		{args: "--example postgresql", begins: `Wrote`},
 	},
 	"try": {{print: printExampleTry, begins: `failed: n1 is not ready`}},
@@ -57,10 +58,10 @@ var outputCases = map[string][]outputCase{
 		{args: "traced/nodes", begins: `brownout: `, isMistake: true},
 		{args: "-shuffle in-an-order-that-is-different-every-time quickstart -n", begins: `brownout: `, isMistake: true},
 	},
-	"list":  {{begins: `quickstart`}},
-	"learn": {{begins: `disk +A slow disk`}},
+	"list":  {{begins: `quickstart`, isListing: true}},
+	"learn": {{begins: `disk +A slow disk`, isListing: true}},
 	// ls begins with the running clusters of the whole host, and other tests start some.
-	"ls": {{begins: `(up .*\n( .*\n)*)*fail +2026`}},
+	"ls": {{begins: `(up .*\n)*fail +2026`, isListing: true}},
 	"show": {
 		{args: "pass", begins: `PASS  `},
 		{args: "fail", begins: `FAIL  .*\n  \S`},
@@ -95,13 +96,15 @@ var outputCases = map[string][]outputCase{
 		{args: "-n sweep.yaml", begins: `disk: \d+ runs remaining`},
 		{print: printExampleSettings, begins: ` +disk.delay.add 50ms`},
 	},
-	"profile":      {{args: "-n", begins: `kvserver: 12 cells`}},
-	"merge":        {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
-	"hunt":         {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
-	"crashtest":    {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},
-	"up":           {{print: printExampleCluster, begins: `n1 +leader`}},
-	"probe":        {{print: printExamplePath, begins: `n1 to n2 +one way`}},
-	"doctor":       {{print: func(o *output) { printFaultSupport(o.wrappedOut(), exampleRows, 1) }, begins: `1 of 2 faults`}},
+	"profile":   {{args: "-n", begins: `kvserver: 12 cells`}},
+	"merge":     {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
+	"hunt":      {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
+	"crashtest": {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},
+	"up":        {{print: printExampleCluster, begins: `n1 +leader`}},
+	"probe":     {{print: printExamplePath, begins: `n1 to n2 +one way`}},
+	"doctor": {{
+		print: func(o *output) { printFaultSupport(o, exampleRows, 1) }, begins: `1 of 2 faults`, isListing: true,
+	}},
 	"calibrate":    {{print: func(o *output) { printCalibration(o.wrappedOut(), exampleRows) }, begins: `1 of 2 fault`}},
 	"target build": {{args: "--list", begins: `etcd +known to work`}},
 	"version":      {{begins: `brownout dev`}},
@@ -116,7 +119,7 @@ var outputCases = map[string][]outputCase{
 // commandsWithoutLayout has the commands that need no case, each with what it prints.
 var commandsWithoutLayout = map[string]string{
 	"fault": "its help", "target": "its help", "completion": "its help",
-	"fault add": "an ID", "fault ls": "one wrapped row for each fault", "fault rm": "nothing", "down": "nothing",
+	"fault add": "an ID", "fault ls": "one row for each fault", "fault rm": "nothing", "down": "nothing",
 	"clean": "names of resources", "serve": "a URL", "enter": "the output of the user's command",
 	"pcap": "packets", "schema": "JSON", "man": "roff",
 	"completion bash": "a script", "completion zsh": "a script", "completion fish": "a script",
@@ -144,7 +147,11 @@ func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
 			}
 			for _, c := range outputCases[name] {
 				printed := c.output(t, dir, cmp.Or(c.via, name))
-				checkWidth(t, printed)
+				if !c.isListing {
+					checkWidth(t, printed)
+				} else if strings.Contains(printed, "\n   ") {
+					t.Errorf("%s %s wraps a record:\n%s", name, c.args, printed)
+				}
 				if !regexp.MustCompile(`\A(?:` + c.begins + `)`).MatchString(printed) {
 					t.Errorf("%s %s does not begin with %q:\n%s", name, c.args, c.begins, printed)
 				}

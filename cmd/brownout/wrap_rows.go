@@ -45,6 +45,14 @@ func (w wrappingWriter) Write(b []byte) (int, error) {
 // wrappedOut returns the writer for results that people read. Data, such as JSON or YAML, goes to o.out.
 func (o *output) wrappedOut() io.Writer { return wrappingWriter{o.out, o.term.Width} }
 
+// listOut returns the writer for a listing. Only a terminal gets wrapped rows: in a pipe, each record is one line.
+func (o *output) listOut() io.Writer {
+	if o.onTerminal {
+		return o.wrappedOut()
+	}
+	return wrappingWriter{o.out, 0}
+}
+
 // wrappedErrOut returns the writer for progress messages and warnings.
 func (o *output) wrappedErrOut() io.Writer { return wrappingWriter{o.errOut, o.errOutWidth} }
 

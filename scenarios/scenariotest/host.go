@@ -33,8 +33,8 @@ func goTestRemedy(lack privileges.Lack) string {
 		`  docker run --rm --privileged -v "$PWD:/work" -w /work -e BROWNOUT_REQUIRE=root golang:1.26 go test ./...`
 }
 
-// skipUnlessRequired ends a test that this host cannot run. With BROWNOUT_REQUIRE=root the test fails, so that CI cannot
-// pass without running anything.
+// skipUnlessRequired ends a test that this host cannot run. With BROWNOUT_REQUIRE=root the test fails, so that CI
+// cannot pass without running anything.
 func skipUnlessRequired(t testing.TB, why error) {
 	t.Helper()
 	if needs.Root.IsRequired() {

@@ -36,6 +36,8 @@ type Options struct {
 	Slice   time.Duration
 	Seed    *uint64 // seed of the first pair of runs; nil to use the scenario's seed
 	Version string  // brownout's version
+
+	KeepData, NoStacks bool // as in [runner.Options]
 }
 
 // runnerOptions returns the run options of targets a and b for the pair with the given index. Both use the same seed.
@@ -49,6 +51,8 @@ func (opt Options) runnerOptions(scenario string, pair int) (arms [2]runner.Opti
 			return arms, attributeToFlag(err, set, [...]string{"--a", "--b"}[i])
 		}
 		arms[i].Source = source
+		arms[i].KeepData = opt.KeepData
+		arms[i].NoStacks = opt.NoStacks
 		arms[i].LocateError = scenarios.Locate
 	}
 	// If only one target has a disk fault, run both on the slowfs file system, so that its overhead affects both.

@@ -1,0 +1,126 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+)
+
+// A relatedCommand is brownout's counterpart of other tools' commands.
+type relatedCommand struct {
+	names       []string
+	line        string // ARGS stands for the user's arguments
+	withoutArgs string // the line for a user who gave no arguments, if it differs; FILE stands for some scenario
+}
+
+var relatedCommands = []relatedCommand{
+	{[]string{"validate", "lint", "plan", "dry-run"}, "run ARGS --dry-run", "run FILE --dry-run"},
+	{[]string{"apply", "execute", "bench", "replay", "rerun"}, "run ARGS", "run FILE"},
+	{[]string{"new", "create", "generate", "scaffold"}, "init ARGS", ""},
+	{[]string{"examples"}, "init --example ARGS", ""},
+	{[]string{"start"}, "up ARGS", ""},
+	{[]string{"stop", "destroy", "teardown"}, "down ARGS", ""},
+	{[]string{"kill"}, "help process.kill", "down"},
+	{[]string{"status", "ps", "runs", "history"}, "ls ARGS", ""},
+	{[]string{"result", "results", "logs", "inspect"}, "show ARGS", ""},
+	{[]string{"verify"}, "check ARGS", "check --help"},
+	{[]string{"open", "view", "show-report"}, "report ARGS --open", ""},
+	{[]string{"ui", "dashboard"}, "serve ARGS", ""},
+	{[]string{"scenarios"}, "list ARGS", ""},
+	{[]string{"faults"}, "fault ARGS", "help faults"},
+	{[]string{"docs", "explain"}, "help ARGS", "help all"},
+	{[]string{"exec", "shell", "ssh"}, "enter ARGS", "enter --help"},
+	{[]string{"inject", "fault inject"}, "fault add ARGS", "fault add --help"},
+	{[]string{"heal", "fault heal", "fault delete"}, "fault rm ARGS", "fault rm --help"},
+	{[]string{"diff"}, "compare ARGS", "compare --help"},
+	{[]string{"fuzz"}, "hunt ARGS", ""},
+	{[]string{"cleanup", "prune"}, "clean ARGS", ""},
+	{[]string{"install", "build", "target install"}, "target build ARGS", "target build --list"},
+	{[]string{"targets", "target list", "target ls"}, "target build --list ARGS", ""},
+}
+
+// unknownCommandError returns the error for args, whose first word is not a subcommand of parent. It suggests what the
+// user may have meant.
+func unknownCommandError(parent *cobra.Command, args []string) error {
+	word, rest := args[0], args[1:]
+	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
+	if strings.HasPrefix(word, "-") && at > 0 {
+		return usageErrorWithHint("flags follow the command", correctedCommand(slices.Concat(args[at:], args[:at])))
+	}
+
+	problem := fmt.Sprintf("unknown command %q", word)
+	path := strings.Fields(parent.CommandPath())[1:]
+	name := strings.Join(append(slices.Clip(path), word), " ")
+	if hasWord("verify inspect", name) && slices.ContainsFunc(rest, isScenario) {
+		name = "validate"
+	}
+	for _, related := range relatedCommands {
+		if slices.Contains(related.names, name) {
+			return related.suggest(problem, rest)
+		}
+	}
+
+	_, isFault := plan.LookupKind(word)
+	similar := nearest.BestMatch(strings.ToLower(word), commandNames(parent))
+	next := parent.CommandPath() + " --help"
+	switch {
+	case isFault && len(rest) > 0:
+		next = correctedCommand(append([]string{"fault", "add"}, args...))
+	case isFault:
+		next = suggestedCommand("help", word)
+	case isScenario(word) && !parent.HasParent():
+		next = correctedCommand(append([]string{"run"}, args...))
+	case similar != "":
+		next = correctedCommandOrHelp(slices.Concat(path, []string{similar}, rest))
+	}
+	return usageErrorWithHint(problem, next)
+}
+
+// suggest returns a usage error that suggests the command with the user's arguments.
+func (r relatedCommand) suggest(problem string, args []string) error {
+	line := strings.Fields(r.line)
+	if len(args) == 0 && r.withoutArgs != "" {
+		line = strings.Fields(r.withoutArgs)
+	}
+	if i := slices.Index(line, "FILE"); i >= 0 {
+		line[i] = exampleScenario()
+		problem += fmt.Sprintf(". Name a scenario; %s is an example", line[i])
+	}
+	if i := slices.Index(line, "ARGS"); i >= 0 {
+		line = slices.Replace(line, i, i+1, args...)
+	}
+
+	if len(args) == 0 {
+		return usageErrorWithHint(problem, correctedCommand(line))
+	}
+	return usageErrorWithHint(problem, correctedCommandOrHelp(line))
+}
+
+// correctedCommandOrHelp returns the command line if its command takes these arguments, and otherwise the line that
+// prints the command's help. Leaving arguments out could change the meaning: "stop n1" must not stop all nodes.
+func correctedCommandOrHelp(line []string) string {
+	if cmd, err := parseCommandLine(line); err != nil {
+		return cmd.CommandPath() + " --help"
+	}
+	return correctedCommand(line)
+}
+
+// parseCommandLine returns the command that a line names, and an error if its flags or arguments are wrong.
+func parseCommandLine(line []string) (*cobra.Command, error) {
+	root := newRootCommand()
+	cmd, args, err := root.Find(normalizeFlags(root, line))
+	if err != nil {
+		return root, err
+	}
+
+	cmd.InitDefaultHelpFlag()
+	if err := cmd.ParseFlags(args); err != nil || cmd.Flags().Changed("help") {
+		return cmd, err
+	}
+	return cmd, cmd.ValidateArgs(cmd.Flags().Args())
+}
