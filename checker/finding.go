@@ -41,6 +41,8 @@ type Finding struct {
 	Caveat    string // a kind of violation that the history could not have shown, if the verdict is OK
 	Conflicts []Conflict
 	Strongest string // the strongest isolation level that held, or "none"; only for transactions
+	Tally     string // the part of Why that counts the violations, if the verdict is Illegal; optional
+	Hint      string // the part of Why that follows the first conflict, if the verdict is Illegal; optional
 }
 
 // NeedsMonitoring is the [Finding.Code] of an anomaly that a fault or an election would explain. The check can decide

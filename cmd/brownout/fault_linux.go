@@ -9,7 +9,6 @@ import (
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
-	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
@@ -61,7 +60,7 @@ func runFaultList(ctx context.Context, name, format string) error {
 			effect += ": " + escape.SingleLine(f.Why)
 		}
 		fmt.Fprintf(o.listOut(), "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
-			tui.FormatParams(f.Requested), effect)
+			text.FormatRequested(f.Kind, f.Requested), effect)
 	}
 	return nil
 }

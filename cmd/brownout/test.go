@@ -403,7 +403,7 @@ func (r *suiteReporter) conclude(done []text.Outcome, missing int, took time.Dur
 	if s, ok := errors.AsType[*silentError](err); ok {
 		code = s.code
 	}
-	text := strings.TrimSuffix(text.FormatVerdictCounts(done), ": ") // the count ends in ": " if a shard has no runs
+	text := text.FormatVerdictCounts(done)
 	if missing > 0 {
 		text += fmt.Sprintf("; not started: %d", missing)
 	}

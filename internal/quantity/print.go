@@ -1,6 +1,7 @@
 package quantity
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
@@ -60,14 +61,26 @@ func formatMeasured(v float64, units []unit) string {
 var unitsBySuffix = []struct {
 	suffix string
 	units  []unit
-}{{"_ns", measuredTimeUnits}, {"_bytes_per_s", byteRateUnits}, {"_bits_per_s", bitRateUnits}, {
-	"_bytes",
-	measuredSizeUnits,
-}}
+}{
+	{"_ns", measuredTimeUnits},
+	{"_bytes_per_s", byteRateUnits},
+	{"_bits_per_s", bitRateUnits},
+	{"_per_s", []unit{{"/s", 1}}},
+	{"_bytes", measuredSizeUnits},
+}
 
 // FormatParameter formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with
 // the value 20e6 becomes "add 20ms".
-func FormatParameter(name string, v any) string {
+func FormatParameter(name string, v any) string { return FormatParameterIn(name, v, "") }
+
+// namesForBareUnits gives a subject to each measurement that is named only by its unit.
+var namesForBareUnits = map[string]string{
+	"bytes": "size_bytes", "per_s": "rate_per_s", "bytes_per_s": "bandwidth_bytes_per_s",
+	"bits_per_s": "bandwidth_bits_per_s",
+}
+
+// FormatParameterIn is like [FormatParameter], but appends defaultUnit to a number whose name implies no unit.
+func FormatParameterIn(name string, v any, defaultUnit string) string {
 	if list, ok := v.(string); ok && name == "trace" {
 		return name + " " + summarizeTrace(list)
 	}
@@ -75,6 +88,8 @@ func FormatParameter(name string, v any) string {
 	if !ok {
 		return fmt.Sprintf("%s %v", name, v)
 	}
+
+	name = cmp.Or(namesForBareUnits[name], name)
 	// Print a size such as an MTU exactly, because each byte matters.
 	if name == "size_bytes" && f < 9000 && math.Mod(f, 512) != 0 {
 		return "size " + formatFloat(f) + "B"
@@ -87,7 +102,7 @@ func FormatParameter(name string, v any) string {
 	if strings.HasSuffix(name, "percent") {
 		return name + " " + ThreeDigits(f) + " %"
 	}
-	return name + " " + ThreeDigits(f)
+	return name + " " + ThreeDigits(f) + defaultUnit
 }
 
 // summarizeRates summarizes a recorded bandwidth trace. It returns "" if list is not a list of rates.

@@ -28,6 +28,11 @@ func TestMeasuredValuesAreRoundedAndPrintedWithUnits(t *testing.T) {
 		{FormatParameter("rate_bits_per_s", 10e6), "rate 10Mbit/s"},
 		{FormatParameter("rate_bytes_per_s", int64(1<<20)), "rate 1MiB/s"},
 		{FormatParameter("percent", 30.17), "percent 30.2 %"},
+		{FormatParameter("bytes", 64<<20), "size 64MiB"},
+		{FormatParameter("bits_per_s", 9.5e6), "bandwidth 9.5Mbit/s"},
+		{FormatParameter("bytes_per_s", 1<<20), "bandwidth 1MiB/s"},
+		{FormatParameter("per_s", 49.5), "rate 49.5/s"},
+		{FormatParameter("cycles_per_s", 3), "cycles 3/s"},
 		{FormatParameter("op", "fsync"), "op fsync"},
 		{FormatParameter("n", 61.0), "n 61"},
 	} {

@@ -42,6 +42,7 @@ type Action struct {
 	Measured  map[string]any `json:"measured"`
 	Verified  Bit            `json:"verified"`
 	Why       string         `json:"why,omitempty"`
+	Brief     string         `json:"brief,omitempty"`    // the main measurement, if Why has more
 	Rejected  string         `json:"rejected,omitempty"` // the store's error message, if the store refused the action
 
 	Trigger *Trigger `json:"trigger,omitempty"` // the outcome of the action's `when` clause; nil if it has none

@@ -1,6 +1,6 @@
 package run
 
-import "strings"
+import "cmp"
 
 // caveatSeparator separates a finding from its caveat.
 const caveatSeparator = "; but "
@@ -10,6 +10,7 @@ func WithCaveat(finding, caveat string) string { return finding + caveatSeparato
 
 // AddCaveat appends caveat, a reason why the expectation's result may be wrong, to both Why and Caveat.
 func (e *Expectation) AddCaveat(caveat string) {
+	e.Brief = e.Finding()
 	e.Why = WithCaveat(e.Why, caveat)
 	if e.Caveat != "" {
 		caveat = WithCaveat(e.Caveat, caveat)
@@ -17,5 +18,5 @@ func (e *Expectation) AddCaveat(caveat string) {
 	e.Caveat = caveat
 }
 
-// Finding returns the explanation in e.Why without the caveat at its end.
-func (e Expectation) Finding() string { return strings.TrimSuffix(e.Why, caveatSeparator+e.Caveat) }
+// Finding returns what was observed, without the caveat; see [Expectation.Brief].
+func (e Expectation) Finding() string { return cmp.Or(e.Brief, e.Why) }

@@ -21,6 +21,7 @@ func (r *Result) MarkCrashed(stack string) {
 	r.HiddenReason = ""
 	r.Guarantee = nil
 	r.FailedNodes = nil
+	r.WhyParts = WhyParts{}
 	r.Why = "brownout crashed (" + cmp.Or(first, "fatal error") +
 		"): this is a defect in brownout, not in the store; " +
 		"report it with the stack in " + CrashFile

@@ -17,4 +17,5 @@ type Resource struct {
 	Measured  map[string]any `json:"measured"`
 	Verified  Bit            `json:"verified"`
 	Why       string         `json:"why,omitempty"`
+	Brief     string         `json:"brief,omitempty"` // the main measurement, if Why has more
 }

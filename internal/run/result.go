@@ -19,6 +19,7 @@ type Result struct {
 	ExitCode int      `json:"exit_code"`
 	Reason   Reason   `json:"reason,omitempty"` // machine-readable code for the explanation in Why; "" in older results
 	Why      string   `json:"why"`
+	WhyParts WhyParts `json:"why_parts,omitzero"`
 	Warnings []string `json:"warnings,omitempty"` // sentences shown directly under the verdict
 	// HiddenReason is the code of a second failure, which is not the Reason only because a more severe failure
 	// occurred. Warnings[0] describes the second failure.
@@ -64,6 +65,22 @@ type Result struct {
 	// which brownout was started. Older results lack it.
 	Reproduce string `json:"reproduce,omitempty"`
 }
+
+// WhyParts names what [Result.Why] was built from, so that a report can word the reason differently. It is zero unless
+// the reason is an expectation or a violated check.
+type WhyParts struct {
+	Expectation int `json:"expectation,omitempty"` // position in [Result.Expectations], from 1
+	// Check is the name of the check whose first violation Why quotes: [LinearizableCheck], [DurableCheck] or the name
+	// of an element of [Result.Checks].
+	Check string `json:"check,omitempty"`
+	Note  string `json:"note,omitempty"` // the remarks that follow the expectation or the violation
+}
+
+// Names of the checks whose results are [Result.Consistency] and [Result.Durability].
+const (
+	LinearizableCheck = "linearizable"
+	DurableCheck      = "durable"
+)
 
 // Stopped records how quickly a run was stopped after the online checker found a violation.
 type Stopped struct {
@@ -195,6 +212,7 @@ type Fault struct {
 	// Bit records whether a probe verified that the fault took effect.
 	Bit    Bit    `json:"bit"`
 	Why    string `json:"why,omitempty"`
+	Brief  string `json:"brief,omitempty"`  // the main measurement, if Why has more
 	Remedy string `json:"remedy,omitempty"` // what to change in the scenario, if the fault was refused
 	Start  int64  `json:"start_ns"`
 	End    int64  `json:"end_ns"`
@@ -247,6 +265,8 @@ type Expectation struct {
 	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count, bytes, bytes_per_s
 	Reason   Reason   `json:"reason,omitempty"` // set if the verdict is inconclusive
 	Why      string   `json:"why"`
+	// Brief is Why without the caveat, and without a quoted measurement or lost write. It is "" if Why has none of them.
+	Brief string `json:"brief,omitempty"`
 	// Caveat is the last clause of Why, if that clause names a possible cause of the result other than the store.
 	Caveat string `json:"caveat,omitempty"`
 	// Since is when the wait or the retry storm began that missed an expectation on callers.
@@ -268,6 +288,9 @@ type Check struct {
 	// Violations is set for a workload's check. It holds the first conflict that was found for each [Conflict.Label].
 	Violations []Conflict `json:"violations,omitempty"`
 	Evidence   Evidence   `json:"evidence,omitzero"`
+
+	Tally string `json:"tally,omitempty"` // the part of Why that counts the violations, if it has one
+	Hint  string `json:"hint,omitempty"`  // the part of Why that follows the quoted violation
 
 	Strongest string `json:"strongest_level,omitempty"` // the strongest isolation level that held, or "none"
 }
@@ -477,6 +500,7 @@ type Progress struct {
 type Diagnosis struct {
 	Answer Answer `json:"answer,omitempty"` // outcome for the whole run; "" if no diagnosis was made
 	Text   string `json:"text,omitempty"`   // one-sentence summary
+	Brief  string `json:"brief,omitempty"`  // Text without the client impact, if Text ends with that
 	// Suspects holds the candidate root causes, ordered by the time of their slowdown, and then the strongest first.
 	Suspects []Suspect  `json:"suspects"`
 	Slow     []SlowTime `json:"slow,omitempty"`     // the periods in which clients were slowed

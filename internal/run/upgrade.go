@@ -11,7 +11,7 @@ import (
 )
 
 // This file fills in the fields that runs recorded by older versions lack, by parsing the messages that those runs
-// stored. It is the only code that parses brownout's own messages. The strings here match the stored runs, so they must
+// stored. Only the upgrade files parse brownout's own messages. The strings here match the stored runs, so they must
 // never change.
 
 // upgradeEvent fills in the fields that an event of an older run lacks.
@@ -140,6 +140,7 @@ func (r *Result) Upgrade() {
 	}
 	r.Consistency.upgrade()
 	r.Durability.upgrade()
+	r.upgradeParts()
 }
 
 // inferReasonOfOldResult derives the reason of an older result that has no reason code. It recognizes only the reasons

@@ -191,6 +191,7 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 			worstRank = rank
 			d.Answer = t.Answer
 			d.Text = t.Text
+			d.Brief = briefSummary(t)
 		}
 	}
 	if whole != nil {

@@ -157,10 +157,15 @@ func (a *timeBreakdown) sharedDiskEvidence(base *timeBreakdown) string {
 
 // formatMetric formats a metric's name and value, preceded by its baseline value if base is not nil.
 func formatMetric(s run.Signal, base *timeBreakdown) string {
-	if base == nil {
-		return s.Name + " " + formatValue(s.Now, s.Unit)
+	now := formatValue(s.Now, s.Unit)
+	if s.Place != nil && s.Unit == "count" { // the mean number of threads or goroutines that wait there
+		now += " waiters"
 	}
-	return fmt.Sprintf("%s %s → %s", s.Name, formatValue(s.Before, s.Unit), formatValue(s.Now, s.Unit))
+
+	if base == nil {
+		return s.Name + " " + now
+	}
+	return fmt.Sprintf("%s %s → %s", s.Name, formatValue(s.Before, s.Unit), now)
 }
 
 func formatValue(v float64, unit string) string {
@@ -186,16 +191,27 @@ func (f *finding) summaryText(t run.SlowTime) string {
 	if len(t.Suspects) == 0 {
 		return "unknown: clients were slowed down (" + impact + "), and no measurement explains it"
 	}
+	if t.Answer == run.AnswerNoClientImpact {
+		return joinSuspects(t.Suspects) + ", with no client impact: " + firstEvidence(t.Suspects[0])
+	}
+	return briefSummary(t) + "; " + impact
+}
+
+// briefSummary returns the causes of a slowdown with the strongest evidence. It returns "" if the slowdown has no known
+// cause or no client impact.
+func briefSummary(t run.SlowTime) string {
+	if len(t.Suspects) == 0 || t.Answer == run.AnswerNoClientImpact {
+		return ""
+	}
+	return joinSuspects(t.Suspects) + ": " + firstEvidence(t.Suspects[0])
+}
+
+func joinSuspects(suspects []run.Suspect) string {
 	var names []string
-	for _, s := range t.Suspects {
+	for _, s := range suspects {
 		names = append(names, describeSuspect(s))
 	}
-	suspects := strings.Join(names, " and ")
-	why := firstEvidence(t.Suspects[0])
-	if t.Answer == run.AnswerNoClientImpact {
-		return suspects + ", with no client impact: " + why
-	}
-	return suspects + ": " + why + "; " + impact
+	return strings.Join(names, " and ")
 }
 
 // firstEvidence returns a suspect's first line of evidence without the node prefix and the explanation.

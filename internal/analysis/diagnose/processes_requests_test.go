@@ -210,7 +210,7 @@ func TestWaitOnConditionVariableIsBlamedWithReducedConfidence(t *testing.T) {
 	place, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, r.now.Span, nil)
 	want.Evidence = append(want.Evidence,
 		"long polls that wait on a condition variable look the same",
-		"waiting for a lock in take 4; "+place.Why)
+		"waiting for a lock in take 4 waiters; "+place.Why)
 	want.Signals = append(want.Signals, place)
 	assertEqual(t, "suspects", r.suspectsBeyondLimits(o, 0, nil), []run.Suspect{want})
 }

@@ -24,8 +24,7 @@ var samplePolicy = metric.SamplePolicy{
 
 // evalCondition evaluates a condition on a metric.
 func (e *evaluation) evalCondition() {
-	if r, why := e.expr.UnverifiedReason(e.source); why != "" {
-		e.setInconclusive(r, "%s", why)
+	if e.setInconclusiveIfUnverified() {
 		return
 	}
 	if _, faulty := e.source.Phase("fault"); !faulty && e.expr.Kind == Comparison && e.expr.Period.Name == "" &&

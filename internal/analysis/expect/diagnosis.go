@@ -10,8 +10,7 @@ import (
 
 // evalDiagnosis compares the expected root cause with the one that the diagnosis found in the expectation's period.
 func (e *evaluation) evalDiagnosis() {
-	if r, why := e.expr.UnverifiedReason(e.source); why != "" {
-		e.setInconclusive(r, "%s", why)
+	if e.setInconclusiveIfUnverified() {
 		return
 	}
 	if e.source.Diagnosis.Answer == "" || e.source.Diagnosis.Answer == run.NotChecked {

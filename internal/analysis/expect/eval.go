@@ -48,6 +48,22 @@ func (e *evaluation) setInconclusive(r run.Reason, format string, a ...any) {
 	e.result.Reason = r
 }
 
+// setInconclusiveIfUnverified reports whether the expectation depends on a fault or a fix that was not verified, and
+// makes it inconclusive if so.
+func (e *evaluation) setInconclusiveIfUnverified() bool {
+	reason, problem, measurement := e.expr.UnverifiedParts(e.source)
+	if problem == "" {
+		return false
+	}
+
+	e.setInconclusive(reason, "%s", problem)
+	if measurement != "" {
+		e.result.Brief = problem
+		e.result.Why += ": " + measurement
+	}
+	return true
+}
+
 func (e *evaluation) evalLinearizable() {
 	switch c := e.source.Consistency; {
 	case c.Verdict == "illegal":
@@ -74,8 +90,9 @@ func (e *evaluation) evalDurable() {
 		for _, l := range d.Lost {
 			texts = append(texts, l.Text)
 		}
-		e.setVerdict(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost)+d.Unlisted, d.Acknowledged,
-			summarizeFindings(texts, len(d.Lost)+d.Unlisted, "see durability"))
+		lost := len(d.Lost) + d.Unlisted
+		e.result.Brief = fmt.Sprintf("%d of %d acknowledged writes are lost", lost, d.Acknowledged)
+		e.setVerdict(run.Fail, "%s: %s", e.result.Brief, summarizeFindings(texts, lost, "see durability"))
 	case d.Verdict == run.NotChecked:
 		e.setInconclusive(run.NothingObserved, "%s", d.Why)
 	case d.Verdict != "ok":

@@ -55,8 +55,7 @@ func (p *parser) parseRecovery() (Expression, error) {
 }
 
 func (e *evaluation) evalRecovery() {
-	if reason, why := e.expr.UnverifiedReason(e.source); why != "" {
-		e.setInconclusive(reason, "%s", why)
+	if e.setInconclusiveIfUnverified() {
 		return
 	}
 	r := e.source.Recovery

@@ -138,7 +138,10 @@ func checkFromFinding(f checker.Finding) run.Check { return convertFinding(f, tr
 // history without timestamps, in which line numbers stand in for times.
 func convertFinding(f checker.Finding, timed bool) run.Check {
 	f = f.RequireEvidence("")
-	c := run.Check{Name: f.Name, Why: f.Why, Code: f.Code, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest}
+	c := run.Check{
+		Name: f.Name, Why: f.Why, Code: f.Code, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest,
+		Tally: f.Tally, Hint: f.Hint,
+	}
 	switch f.Verdict {
 	case checker.OK:
 		c.Verdict = run.Pass

@@ -39,7 +39,7 @@ func (rec *record) withIgnoredComposeKeys(found finding) finding {
 		keys = append(keys[:maxListedIgnoredKeys], fmt.Sprintf("%d more", len(keys)-maxListedIgnoredKeys))
 	}
 	if len(keys) > 0 {
-		found.why += "; possible cause: brownout ignores " + strings.Join(keys, ", ")
+		found.why = joinReasons(found.why, "possible cause: brownout ignores "+strings.Join(keys, ", "))
 	}
 	return found
 }

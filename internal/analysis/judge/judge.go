@@ -240,6 +240,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	res.Checks = append(res.Checks, j.commandChecks...)
 	j.assessTool()
 	j.decideVerdict()
+	res.FillProbeBriefs()
 	if stack, err := fs.ReadFile(rec.fsys, run.CrashFile); err == nil {
 		res.MarkCrashed(string(stack))
 	}

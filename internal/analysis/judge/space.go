@@ -88,4 +88,5 @@ func (j *judgement) makeRunInconclusive(cause finding) {
 	res.ExitCode = run.Inconclusive.ExitCode()
 	res.Reason = cause.reason
 	res.Why = cause.why + ", which may explain this: " + res.Why
+	res.WhyParts = run.WhyParts{}
 }

@@ -151,7 +151,7 @@ func TestHostProblemMakesOnlyFailedExpectationsAndChecksInconclusive(t *testing.
 		Why: "full, which may explain this: x",
 		Expectations: []run.Expectation{
 			{Verdict: run.Pass},
-			{Verdict: run.Inconclusive, Reason: run.DiskFull, Why: doubt, Caveat: "full"},
+			{Verdict: run.Inconclusive, Reason: run.DiskFull, Why: doubt, Brief: "x", Caveat: "full"},
 		},
 		Checks: []run.Check{
 			{Verdict: run.Pass},

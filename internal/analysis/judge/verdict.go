@@ -128,9 +128,7 @@ func (j *judgement) decideVerdict() {
 	} else if verdict == run.Pass {
 		res.Warnings = append(res.Warnings, j.rec.unexercisedReplicaWarnings(res.Faults)...)
 	}
-	found = withPowerLossModelNote(verdict, found, faultsBeforeViolation(res))
-	found = j.rec.withIgnoredComposeKeys(found)
-	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.reason, oneLine(found.why)
+	j.setVerdict(verdict, found)
 	if e, _ := j.rec.lastEvent(run.StepFailed); found.reason == run.SetupFailed {
 		res.FailedStep = e.Kind
 	}
@@ -138,6 +136,25 @@ func (j *judgement) decideVerdict() {
 	j.markInconclusiveIfDiskFull()
 	j.markInconclusiveIfOutOfFiles()
 	j.markInconclusiveIfAccessDenied()
+}
+
+// setVerdict stores the verdict and its reason, both as a sentence and in parts.
+func (j *judgement) setVerdict(verdict run.Verdict, found finding) {
+	res := j.res
+	note := withPowerLossModelNote(verdict, finding{reason: found.reason}, faultsBeforeViolation(res))
+	note = j.rec.withIgnoredComposeKeys(note)
+
+	res.Verdict = verdict
+	res.ExitCode = verdict.ExitCode()
+	res.Reason = found.reason
+	res.Why = oneLine(joinReasons(found.why, note.why))
+
+	if i := slices.IndexFunc(j.checks, func(c run.Check) bool { return c.Verdict == run.Violation }); i >= 0 {
+		res.WhyParts = run.WhyParts{Check: j.checks[i].Name, Note: oneLine(joinReasons(j.checks[i].Hint, note.why))}
+	} else if found == j.firstExpectationWithVerdict(verdict) {
+		i := slices.IndexFunc(res.Expectations, func(e run.Expectation) bool { return e.Verdict == verdict })
+		res.WhyParts = run.WhyParts{Expectation: i + 1, Note: oneLine(note.why)}
+	}
 }
 
 // findUnjudgedWriteGap handles a period without acknowledged writes that was long enough to be a hang. It returns a

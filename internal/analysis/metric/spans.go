@@ -24,43 +24,44 @@ func (q Query) Faults(src Source) (out []Fault) {
 // UnverifiedReason returns a reason if the query cannot be judged regardless of its value: a fault or fix that it
 // depends on was not injected, not verified or not healed. Otherwise why is "".
 func (q Query) UnverifiedReason(src Source) (r run.Reason, why string) {
+	r, problem, measurement := q.UnverifiedParts(src)
+	return r, problem + reasonSuffix(measurement)
+}
+
+// UnverifiedParts is like [Query.UnverifiedReason], but returns the problem and the probe's measurement separately.
+func (q Query) UnverifiedParts(src Source) (r run.Reason, problem, measurement string) {
 	faults := q.Faults(src)
 	if name := q.EntryName(); name != "" && len(faults) == 0 {
-		return run.FaultNotFired, fmt.Sprintf("there was no fault %s", name)
+		return run.FaultNotFired, fmt.Sprintf("there was no fault %s", name), ""
 	}
 	for _, f := range faults {
 		switch {
 		case !f.Fired:
-			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind,
-				reasonSuffix(f.Explanation()))
+			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected", f.ID, f.Kind), f.Explanation()
 		case f.Bit == run.EffectAbsent:
-			return run.FaultHadNoEffect, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind,
-				reasonSuffix(f.Explanation()))
+			return run.FaultHadNoEffect, fmt.Sprintf("%s %s had no verified effect", f.ID, f.Kind), f.Explanation()
 		case f.Bit != run.EffectVerified:
-			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind,
-				reasonSuffix(f.Explanation()))
+			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured", f.ID, f.Kind), f.Explanation()
 		case f.Healed == run.HealedNo && (q.CountsFromHeal() || q.Period.Name == "recovery"):
-			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind,
-				reasonSuffix(f.Explanation()))
+			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed", f.ID, f.Kind), f.Explanation()
 		}
 	}
 	if q.Period != Phase("fixed") {
-		return "", ""
+		return "", "", ""
 	}
 	if len(src.Fixes) == 0 {
-		return run.FixUnverified, "there was no fix"
+		return run.FixUnverified, "there was no fix", ""
 	}
 	for _, f := range src.Fixes {
 		switch f.TookHold {
 		case run.EffectVerified:
 		case run.EffectAbsent:
-			return run.FixUnverified, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, reasonSuffix(f.Why))
+			return run.FixUnverified, fmt.Sprintf("%s %s did not take effect", f.ID, f.Kind), f.Why
 		default:
-			return run.FixUnverified, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind,
-				reasonSuffix(f.Why))
+			return run.FixUnverified, fmt.Sprintf("the effect of %s %s was not measured", f.ID, f.Kind), f.Why
 		}
 	}
-	return "", ""
+	return "", "", ""
 }
 
 // Phase returns the span of the named phase, and whether the run has it. The name "run" covers all phases except the

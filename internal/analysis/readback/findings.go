@@ -138,7 +138,8 @@ func (c *Checker) durabilityFinding(lost, unknown tally, inUse int) checker.Find
 		f.Verdict = checker.Illegal
 		f.Why = fmt.Sprintf("of %s, %s: %s", acknowledged, d.Why, lost.first)
 		if d.Kept == 0 {
-			f.Why += "; no write was found, although verify found a test write before the load"
+			f.Hint = "no write was found, although verify found a test write before the load"
+			f.Why += "; " + f.Hint
 		}
 		f.Conflicts = []checker.Conflict{{Label: "lost write", Ops: []int64{d.Lost[0].Op}, Text: lost.first}}
 		return f
@@ -215,10 +216,12 @@ func (c *Checker) checkAtMostOnce(shared map[effectID]sharedPath) checker.Findin
 	switch {
 	case duplicates.n > 0:
 		f.Verdict = checker.Illegal
-		f.Why = fmt.Sprintf("%d of %s took effect more than once: %s", duplicates.n,
-			quantity.Plural(f.Evidence.N, "request"), duplicates.first)
+		requests := quantity.Plural(f.Evidence.N, "request")
+		f.Tally = fmt.Sprintf("%d of %s took effect more than once", duplicates.n, requests)
+		f.Why = f.Tally + ": " + duplicates.first
 		if duplicates.n == f.Evidence.N && duplicates.n > 1 {
-			f.Why += "; all did, so check that count is 1 for a request that took effect once"
+			f.Hint = "all did, so check that count is 1 for a request that took effect once"
+			f.Why += "; " + f.Hint
 		}
 	case unknown.n > 0:
 		f.Verdict = checker.Unknown

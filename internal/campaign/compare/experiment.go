@@ -202,11 +202,13 @@ func (e *Experiment) setVerdict() {
 	const noDifference = "no significant difference"
 	verdict := run.Pass
 	why := noDifference
+	quoted := "" // the reason of the inconclusive result that why describes
 	regressed := false
 	note := func(v run.Verdict, text string) {
 		if run.Worst(verdict, v) != verdict {
 			verdict = v
 			why = text
+			quoted = ""
 		}
 	}
 	for _, a := range e.Results {
@@ -214,7 +216,10 @@ func (e *Experiment) setVerdict() {
 		case GateFailed:
 			note(run.Fail, text)
 		case Inconclusive:
-			note(run.Inconclusive, text)
+			if verdict == run.Pass {
+				note(run.Inconclusive, text)
+				quoted = a.InconclusiveReason
+			}
 		case Increased, Decreased:
 			// Keep a regression as the reason, so that a later improvement does not hide it.
 			if verdict == run.Pass && !regressed {
@@ -229,7 +234,7 @@ func (e *Experiment) setVerdict() {
 	}
 	if text := e.describeHigherErrorRate("b"); text != "" {
 		note(run.Inconclusive, text)
-		if !strings.Contains(why, text) {
+		if why != text && quoted != text {
 			why += "; " + text
 		}
 	} else if text := e.describeHigherErrorRate("a"); text != "" && why == noDifference {

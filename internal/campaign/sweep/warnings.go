@@ -81,7 +81,10 @@ func (d *Design) shortfallWarnings() (warnings []string) {
 	}
 	for i, s := range worst {
 		if s != nil {
-			outcome := strings.TrimSuffix("have too little data at "+d.Label(worstSetting[i]), " at ")
+			outcome := "have too little data"
+			if label := d.Label(worstSetting[i]); label != "" {
+				outcome += " at " + label
+			}
 			warnings = append(warnings, s.Warning(goals[i].Text, outcome))
 		}
 	}

@@ -35,6 +35,10 @@ type Band struct {
 	End       float64 `json:"end"`
 	Text      string  `json:"text"`
 	ShortText string  `json:"short,omitempty"` // shorter label for narrow bands: the fault's id
+
+	// In an overlay of runs, Text is built from the fault's own label and the names of the runs that had the fault.
+	Fault string   `json:"-"`
+	Runs  []string `json:"-"`
 }
 
 // A Mark is a labelled point in time in a chart.
@@ -47,7 +51,7 @@ type Mark struct {
 // A Chart plots lines over time or over percentiles.
 type Chart struct {
 	ID   string `json:"id"`   // the id of the HTML element to draw into
-	Unit string `json:"unit"` // the unit of the y axis: "ns", "per_s", "count" or "share"
+	Unit string `json:"unit"` // the unit of the y axis: "ns", "per_s", "share", "count" or what is counted
 	// XAxis selects the x axis: "time", or "share" for percentiles on a scale of nines (90 %, 99 %, 99.9 %).
 	XAxis      string   `json:"over"`
 	Log        bool     `json:"log,omitempty"`

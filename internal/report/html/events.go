@@ -130,7 +130,8 @@ func newEventRow(e run.Event) eventRow {
 	}
 	switch e.Type {
 	case run.FaultFired, run.FixApplied, run.ActionStarted:
-		detail = joinClauses(strings.TrimSpace(e.Kind+" "+describeLocation(e.Nodes)), text.FormatParams(e.Requested))
+		params := text.FormatRequested(e.Kind, e.Requested)
+		detail = joinClauses(strings.TrimSpace(e.Kind+" "+describeLocation(e.Nodes)), params)
 		if !strings.Contains(detail, e.Text) { // e.Text is the scenario's choice of nodes, such as "on leader".
 			detail += " (" + e.Text + ")"
 		}

@@ -76,17 +76,17 @@ type faultView struct {
 
 func newFaultView(f run.Fault) faultView {
 	b := faultView{Fault: f}
-	measured := text.FirstClause(f.Why)
+	requested := text.FormatRequested(f.Kind, f.Requested)
 	switch {
 	case !text.WasInjected(f):
-		b.Dose = joinClauses(strings.TrimSpace("requested "+text.FormatParams(f.Requested)), "not injected",
+		b.Dose = joinClauses(strings.TrimSpace("requested "+requested), "not injected",
 			f.Explanation())
 		return b
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
-			cmp.Or(text.FormatParams(f.Requested), f.Kind), cmp.Or(text.FormatParams(f.Measured), "nothing"))
-	case measured != f.Why:
-		b.Dose = text.RoundMeasurements(measured)
+			cmp.Or(requested, f.Kind), cmp.Or(text.FormatParams(f.Measured), "nothing"))
+	case f.Brief != "":
+		b.Dose = text.RoundMeasurements(f.Brief)
 		b.Rest = f.Why
 	default:
 		b.Dose = f.Why

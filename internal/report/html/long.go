@@ -56,7 +56,9 @@ func entryBands(res run.Result, end int64) []Band {
 	out := []Band{}
 	add := func(start, end int64, text, id string) {
 		if end > start {
-			out = append(out, Band{seconds(start), seconds(end), text, id})
+			out = append(out, Band{
+				Start: seconds(start), End: seconds(end), Text: text, ShortText: id,
+			})
 		}
 	}
 	for _, f := range res.Faults {

@@ -62,7 +62,10 @@ func Overlay(runs []fs.FS) (Charts, []string, error) {
 		a.timeline.computeTotals()
 		name := runLetter(i)
 		for _, f := range a.result.Faults {
-			b := Band{seconds(f.Start - a.origin), seconds(f.End - a.origin), faultLabel(f), f.ID}
+			b := Band{
+				Start: seconds(f.Start - a.origin), End: seconds(f.End - a.origin),
+				Text: faultLabel(f), ShortText: f.ID,
+			}
 			// With this many bands, simplifyBands will drop all labels, so the labels of equal faults need not be
 			// merged.
 			if f.End > f.Start && len(data.Faults) > maxLabelled {
@@ -94,20 +97,21 @@ func Overlay(runs []fs.FS) (Charts, []string, error) {
 // it adds runName to that band's label instead.
 func (c *Charts) addFault(b Band, runName string) {
 	const tolerance = 0.25 // how far apart, in seconds, two runs' faults may start or end and still share a band
-	for i := range c.Faults {
-		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
-		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < tolerance &&
-			math.Abs(c.Faults[i].End-b.End) < tolerance {
-			if !strings.HasSuffix(names, runName) {
-				c.Faults[i].Text = names + ", " + runName + ": " + text
-				c.Faults[i].ShortText = names + ", " + runName + ": " + b.ShortText
-			}
-			return
-		}
+	i := slices.IndexFunc(c.Faults, func(o Band) bool {
+		return o.Fault == b.Text && math.Abs(o.Start-b.Start) < tolerance && math.Abs(o.End-b.End) < tolerance
+	})
+	if i < 0 {
+		i = len(c.Faults)
+		c.Faults = append(c.Faults, Band{Start: b.Start, End: b.End, Fault: b.Text})
 	}
-	b.Text = runName + ": " + b.Text
-	b.ShortText = runName + ": " + b.ShortText
-	c.Faults = append(c.Faults, b)
+
+	shared := &c.Faults[i]
+	if !slices.Contains(shared.Runs, runName) {
+		shared.Runs = append(shared.Runs, runName)
+	}
+	names := strings.Join(shared.Runs, ", ")
+	shared.Text = names + ": " + b.Text
+	shared.ShortText = names + ": " + b.ShortText
 }
 
 // runLetter returns the name of the i-th overlaid run: A, B and so on.

@@ -33,7 +33,7 @@ const (
 var healthSignals = []healthSignal{
 	{"cpu", "CPU usage", "100 % is one core", "share", run.CgroupSource, deriveRate, run.CgroupCPU, "", 0.02},
 	{
-		"queue", "Run queue", "mean number of threads waiting for a CPU", "count", run.SchedSource, deriveRate,
+		"queue", "Run queue", "mean number of threads waiting for a CPU", "threads", run.SchedSource, deriveRate,
 		run.SchedRunQueueWait,
 		"", 0.15,
 	},
@@ -62,12 +62,12 @@ var healthSignals = []healthSignal{
 		"", 0.01,
 	},
 	{
-		"lock", "Lock contention", "mean number of goroutines blocked on a lock", "count",
+		"lock", "Lock contention", "mean number of goroutines blocked on a lock", "goroutines",
 		run.RuntimeSource, deriveRate,
 		run.KVMutexWait, "", 0.2,
 	},
 	{
-		"lag", "Replication lag", "applied log entries behind the most advanced node", "count",
+		"lag", "Replication lag", "applied log entries behind the most advanced node", "entries",
 		run.RuntimeSource, deriveLag,
 		"raft_applied_index", "raft_applied_index", 60,
 	},

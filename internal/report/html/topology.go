@@ -236,9 +236,10 @@ func layOutTopology(names, backends []string, faults []run.Fault, leaders map[in
 			b.Text = string(runes[:maxNameLength-4]) + "…" + string(runes[len(runes)-3:])
 		}
 		for _, leader := range leaders {
-			if leader == name && !strings.HasPrefix(b.Text, "★") {
+			if leader == name {
 				b.Text = "★" + b.Text
 				d.HasLeader = true
+				break
 			}
 		}
 		if name == clientNode {

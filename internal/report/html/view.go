@@ -193,6 +193,7 @@ var templateFuncs = template.FuncMap{
 	"bottleneck": text.DescribeBottleneck,
 	"remedy":     func(b run.Bottleneck) run.Suspect { return text.BottleneckAsSuspect(b).WithRemedy() },
 	"evidence":   furtherEvidence,
+	"signalUnit": signalUnit,
 	"compared":   text.HasBaseline,
 	"effect":     text.EffectLabel,
 	// Results of older versions store a stage's increase instead of its values before and during the slowdown.
@@ -201,9 +202,18 @@ var templateFuncs = template.FuncMap{
 
 // furtherEvidence returns the evidence for a suspected cause that the table of its metrics does not already show.
 func furtherEvidence(s run.Suspect) []string {
-	return slices.DeleteFunc(slices.Clone(s.Evidence), func(text string) bool {
-		return slices.ContainsFunc(s.Signals, func(sig run.Signal) bool { return strings.HasSuffix(text, sig.Why) })
+	return slices.DeleteFunc(slices.Clone(s.Evidence), func(note string) bool {
+		return slices.ContainsFunc(s.Signals, func(sig run.Signal) bool { return strings.HasSuffix(note, sig.Why) })
 	})
+}
+
+// signalUnit returns the unit in which a signal is shown. A count at a place in the program is the mean number of
+// threads or goroutines that wait there.
+func signalUnit(s run.Signal) string {
+	if s.Place != nil && s.Unit == "count" {
+		return "waiters"
+	}
+	return s.Unit
 }
 
 // formatMetricValue formats a metric value from the diagnosis with its unit.

@@ -89,6 +89,7 @@ func TestLongVerdictReasonIsWrappedAndNotRepeated(t *testing.T) {
 	res := slowUntilFixResult()
 	res.Expectations[0].Why += strings.Repeat(" and more", 20)
 	res.Why = "p99 < 1ms: " + res.Expectations[0].Why
+	res.WhyParts.Expectation = 1
 	l, p, _ := Get("disk")
 	var b strings.Builder
 	StartNarration(&b, l, p).End(res)

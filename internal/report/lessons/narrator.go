@@ -125,9 +125,9 @@ func (n *Narrator) End(res run.Result) {
 	}
 	const indent = "           "
 	verdict := wrapText(fmt.Sprintf("%s: %s", res.Verdict, res.Why), lineWidth, indent)
-	fmt.Fprint(n.w, "Verdict    ", strings.TrimPrefix(verdict, indent))
-	for _, e := range res.Expectations {
-		if e.Verdict != run.Pass && !strings.Contains(res.Why, e.Text+": "+e.Why) {
+	fmt.Fprint(n.w, "Verdict    ", strings.TrimLeft(verdict, " "))
+	for i, e := range res.Expectations {
+		if e.Verdict != run.Pass && res.WhyParts.Expectation != i+1 {
 			fmt.Fprint(n.w, wrapText(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), lineWidth, indent))
 		}
 	}

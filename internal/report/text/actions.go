@@ -42,7 +42,7 @@ func DescribeAction(a run.Action) string {
 		when += ", took " + quantity.Time(a.Done-a.Start)
 	}
 	what := joinNonEmpty(" ", a.Kind, withLabel("on ", strings.Join(a.Nodes, ", ")), when)
-	return joinNonEmpty(": ", what, shorten(FormatParams(a.Requested), 120))
+	return joinNonEmpty(": ", what, shorten(FormatRequested(a.Kind, a.Requested), 120))
 }
 
 // DescribeActionOutcome returns a phrase that states whether an action was verified, followed by the evidence. It
@@ -125,7 +125,7 @@ func describePlannedOperations(all []plan.Fix) (lines []string) {
 			when = fmt.Sprintf("when %s (armed %s, for up to %s), then", f.When, when, quantity.Duration(f.When.Within))
 		}
 		what := fmt.Sprintf("%s  %s  %s", f.ID, when, joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))
-		details := joinNonEmpty(", ", FormatParams(f.Params), formatSettings(f.Config))
+		details := joinNonEmpty(", ", FormatRequested(f.Kind, f.Params), formatSettings(f.Config))
 		if c := f.Commands; c != nil {
 			details = joinNonEmpty(", ", details, QuoteCommand(c.Run...),
 				withLabel("node command ", QuoteCommand(c.Node...)),

@@ -140,7 +140,7 @@ func adviseReachingLimit(f run.Fault) string {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.LowerIsWorse {
 			if current := plan.Params(f.Requested).Float(p.Key()); current > minParamValue(p) {
 				return fmt.Sprintf("lower it (currently %s, minimum %s), or increase the load",
-					quantity.FormatParameter(p.Key(), v),
+					quantity.FormatParameterIn(p.Key(), v, declaredUnit(f.Kind, p.Key())),
 					p.Min)
 			}
 		}

@@ -79,7 +79,7 @@ func MarkSkippedChecks(r run.Result) run.Result {
 	served := slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
 	if d := &r.Diagnosis; d.Answer == run.AnswerNoSlowdown && !served {
 		d.Answer = run.NotChecked
-		d.Text = "no operation succeeded"
+		d.Text = notCheckedLabel + ": no operation succeeded"
 	}
 	return r
 }

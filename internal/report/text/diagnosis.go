@@ -16,9 +16,6 @@ func SummarizeDiagnosis(d run.Diagnosis) string {
 		return ""
 	}
 	text := d.Text
-	if d.Answer == run.NotChecked && !strings.HasPrefix(text, notCheckedLabel) {
-		return strings.TrimSuffix(notCheckedLabel+": "+text, ": ")
-	}
 	slow := 0
 	for _, t := range d.Slow {
 		if t.Answer != run.AnswerNoClientImpact {

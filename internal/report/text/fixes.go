@@ -16,22 +16,22 @@ func printFixes(b *printer, r run.Result) {
 	}
 	b.WriteString("\nFixes\n")
 	for _, f := range r.Fixes {
-		b.printf("  %s  %s\n", b.withVerdictSymbol(string(f.TookHold), f.ID), DescribeFix(r, f))
+		what, effect := describeFix(r, f)
+		b.printf("  %s  %s\n", b.withVerdictSymbol(string(f.TookHold), f.ID), joinNonEmpty(": ", what, effect))
 		if f.TookHold != run.EffectVerified && f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
 	}
 }
 
-// DescribeFix returns one line that describes a mitigation (a fix) and how much of the fault's client impact it
-// removed.
-func DescribeFix(r run.Result, f run.Fix) string {
-	what := f.Kind
+// describeFix returns what a mitigation (a fix) changed, and how much of the fault's client impact it removed.
+func describeFix(r run.Result, f run.Fix) (what, effect string) {
+	what = f.Kind
 	for _, fault := range r.Faults {
 		switch {
 		case fault.ID != f.Fault:
 		case f.Kind == "limit.raise":
-			_, value, _ := strings.Cut(formatParamsOrNothing(f.Requested), " ") // drop the parameter's name
+			_, value, _ := strings.Cut(FormatRequested(fault.Kind, f.Requested), " ") // drop the parameter's name
 			what = fault.Kind + " raised to " + value
 		case f.Kind == "fault.heal":
 			what = fault.Kind + " healed"
@@ -41,22 +41,22 @@ func DescribeFix(r run.Result, f run.Fix) string {
 	case f.Kind == "load.thin":
 		what = fmt.Sprintf("load reduced to %v %%", f.Requested["to"])
 	case f.Fault == "" && len(f.Requested) > 0:
-		what += " " + formatParamsOrNothing(f.Requested)
+		what += " " + FormatRequested(f.Kind, f.Requested)
 	}
 	if len(f.Nodes) > 0 {
 		what += " on " + strings.Join(f.Nodes, ", ")
 	}
 	switch f.TookHold {
 	case run.EffectAbsent:
-		return what + ": did not take effect"
+		return what, "did not take effect"
 	case run.EffectVerified:
 	default:
 		what += " (not verified)"
 	}
 	if f.Before == nil || f.Slow == nil || f.Fixed == nil {
-		return what
+		return what, ""
 	}
-	return what + ": " + formatFixMetric(f) + ", " + formatRestoredShare(f)
+	return what, formatFixMetric(f) + ", " + formatRestoredShare(f)
 }
 
 // formatFixMetric formats the client metric that a fault degraded, with three values: at the baseline, before the
@@ -103,11 +103,12 @@ func printFixesMarkdown(b *printer, r run.Result) {
 			}
 			return strings.Join(words, " → ")
 		}
+		what, _ := describeFix(r, f)
 		about := f.Why
 		if f.TookHold == run.EffectVerified && f.Fixed != nil {
 			about = formatRestoredShare(f)
 		}
-		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(DescribeFix(r, f), ": ", 2)[0],
+		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, what,
 			VerdictSymbol(string(f.TookHold)), f.TookHold,
 			column(func(p *run.Pace) string { return FormatDuration(p.P50) }),
 			column(func(p *run.Pace) string { return FormatDuration(p.P99) }),

@@ -32,9 +32,16 @@ func (r Remark) Place() string {
 // remarks for notes and skipped checks.
 func Remarks(o Outcome) []Remark {
 	all := problemRemarks(o)
-	for _, note := range append(VerdictNotes(o.Result), SkippedChecksNote(o.Result)) {
+
+	var notes []string
+	if g := o.Result.Guarantee; g != nil {
+		notes = append(notes, g.Text)
+	}
+	notes = append(notes, o.Result.Warnings...)
+
+	for _, note := range append(notes, SkippedChecksNote(o.Result)) {
 		if note != "" {
-			all = append(all, Remark{File: o.File, Text: strings.TrimPrefix(note, "warning: ")})
+			all = append(all, Remark{File: o.File, Text: note})
 		}
 	}
 	return all

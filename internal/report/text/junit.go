@@ -51,7 +51,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	s.Output = escape.NonGraphic(strings.Join(out, "\n"))
 	add := func(name string, v run.Verdict, kind, message, details string) {
 		if v == verdictSkipped {
-			message = strings.TrimSuffix(notCheckedLabel+": "+message, ": ")
+			message = joinNonEmpty(": ", notCheckedLabel, message)
 		}
 		s.Add(ci.Case{Name: name, Verdict: v, Message: message, Type: kind, Details: details})
 	}
@@ -85,7 +85,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 			message = joinNonEmpty(". ", "not injected", f.Explanation())
 		}
 		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
-			fmt.Sprintf("requested %s\nmeasured %s", formatParamsOrNothing(f.Requested),
+			fmt.Sprintf("requested %s\nmeasured %s", formatRequestedOrNothing(f),
 				formatParamsOrNothing(f.Measured)))
 	}
 	for _, x := range r.Resources {

@@ -92,7 +92,7 @@ func FormatVerdictCounts(all []Outcome) string {
 	if len(all)-retried == 1 {
 		runs = "run"
 	}
-	text := fmt.Sprintf("%d %s: %s", len(all)-retried, runs, strings.Join(parts, ", "))
+	text := fmt.Sprint(len(all)-retried, " ", runs, withLabel(": ", strings.Join(parts, ", ")))
 	if retried > 0 {
 		text += fmt.Sprintf("; inconclusive and retried: %d", retried)
 	}

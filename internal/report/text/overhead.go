@@ -30,7 +30,7 @@ func DescribeOverheadParts(o run.Overhead) string {
 	var words []string
 	for _, p := range parts {
 		if *p.CPU > 0 {
-			words = append(words, p.Label+" "+formatCPUs(o, *p.CPU))
+			words = append(words, p.Label+" "+formatCPUs(o, *p.CPU)+" CPUs")
 		}
 	}
 	return strings.Join(words, ", ")

@@ -101,7 +101,7 @@ func faultSentence(f plan.Fault, faultPhaseStart time.Duration) string {
 		profile = f.Profile.String()
 	}
 	details := joinNonEmpty(", ", withLabel("on ", f.On), withLabel("from ", f.From), withLabel("to ", f.To),
-		withLabel("split ", f.Split), FormatParams(f.Params), profile, withLabel("plane ", f.Plane),
+		withLabel("split ", f.Split), FormatRequested(f.Kind, f.Params), profile, withLabel("plane ", f.Plane),
 		withLabel("follow ", f.Follow), withLabel("provider ", f.Provider))
 	when := "at the start of the fault phase"
 	if f.When != nil {

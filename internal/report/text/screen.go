@@ -2,8 +2,8 @@ package text
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"brownout/internal/escape"
@@ -143,14 +143,9 @@ func (s *shortReport) printNote(text string) { s.printClippedNote(text, unlimite
 
 // printClippedNote is like [shortReport.printNote], but truncates the note to at most maxRows rows.
 func (s *shortReport) printClippedNote(text string, maxRows int) {
-	if text != "" && s.density < densityEssentialsOnly && !s.isInVerdictReason(text) {
+	if text != "" && s.density < densityEssentialsOnly && !repeatsVerdict(s.result, text) {
 		s.printLine("      ", text, min(maxRows, s.rowLimit(densityClippedNotes, 3)))
 	}
-}
-
-// isInVerdictReason reports whether the reason that is printed with the verdict already contains text.
-func (s *shortReport) isInVerdictReason(text string) bool {
-	return s.result.Verdict != run.Pass && strings.Contains(RoundMeasurements(s.result.Why), RoundMeasurements(text))
 }
 
 // printClippedField writes a label and its text, truncated to maxRows rows. It writes nothing if text is empty.
@@ -167,12 +162,12 @@ func (s *shortReport) printFailedNodes() {
 	}
 	n := s.result.FailedNodes[0]
 	state := n.State
-	if s.isInVerdictReason(state) {
+	if repeatsVerdict(s.result, state) {
 		state = ""
 	}
 	s.printClippedField("Node", joinNonEmpty(" ", n.Node, state)+withLabel(", log ", n.Log),
 		s.rowLimit(densityClippedNotes, 3))
-	if !s.isInVerdictReason(n.FirstError) {
+	if !repeatsVerdict(s.result, n.FirstError) {
 		s.printNote(withLabel("first error: ", n.FirstError))
 	}
 	for _, line := range n.LogTail[max(len(n.LogTail)-s.rowLimit(densityVerifiedOnOneLine, 4), 0):] {
@@ -193,7 +188,7 @@ func (s *shortReport) printExplanation() {
 		text := string(c.Class)
 		if c.BeforeFix != nil {
 			text = string(c.BeforeFix.Class) + " before the fix, " + text + " after it"
-		} else if !s.isInVerdictReason(c.Why) {
+		} else if !repeatsVerdict(s.result, c.Why) {
 			text += ": " + RoundMeasurements(c.Why)
 		}
 		s.printClippedField("Recovery", text, s.rowLimit(densityClippedNotes, 4))
@@ -228,7 +223,7 @@ func briefDiagnosis(d run.Diagnosis) string {
 	case d.Answer == run.NotChecked:
 		return SummarizeDiagnosis(d)
 	}
-	return RoundMeasurements(FirstClause(d.Text))
+	return RoundMeasurements(cmp.Or(d.Brief, d.Text))
 }
 
 // printVerdict prints the verdict, its reason and its notes.
@@ -245,56 +240,4 @@ func (s *shortReport) printVerdict() {
 	for _, w := range r.Warnings {
 		s.printLine("  "+s.withANSIStyle("33", "warning:")+" ", w, unlimitedRows)
 	}
-}
-
-// roundCaveat rounds the measurements in why, the reason for an expectation's verdict. It rounds only from the text of
-// e.Caveat onward, because the text before it quotes the user's limit, which must keep its digits.
-func roundCaveat(why string, e run.Expectation) string {
-	if finding, rest, found := strings.Cut(why, e.Caveat); found && e.Caveat != "" {
-		return finding + RoundMeasurements(e.Caveat+rest)
-	}
-	return why
-}
-
-// briefReason returns the reason for a verdict, shortened to avoid repeating the findings printed below it. It returns
-// "" for a pass.
-func briefReason(r run.Result) string {
-	if r.Verdict == run.Pass {
-		return ""
-	}
-	if r.Verdict != run.Violation {
-		if len(r.FailedNodes) > 0 || slices.Contains(reasonsQuotingOutput, r.Reason) {
-			return r.Why
-		}
-		for _, e := range r.Expectations {
-			if e.Verdict != run.Pass && strings.HasPrefix(r.Why, e.Text) {
-				return roundCaveat(r.Why, e)
-			}
-		}
-		return RoundMeasurements(r.Why)
-	}
-	for _, v := range AllViolations(r) {
-		if _, rest, found := strings.Cut(r.Why, v.Text); found {
-			return v.Label + ": " + DescribeViolation(v) + rest
-		}
-	}
-	if lost := r.Durability.Lost; len(lost) > 0 {
-		if _, rest, found := strings.Cut(r.Why, lost[0].Text); found {
-			return DescribeLostWrite(lost[0]) + RoundMeasurements(rest)
-		}
-	}
-	return RoundMeasurements(r.Why)
-}
-
-// reasonsQuotingOutput are the reasons whose message ends with the output of a user's program. That output is printed
-// without rounding.
-var reasonsQuotingOutput = []run.Reason{
-	run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed,
-	run.CheckNotRun,
-}
-
-// FirstClause returns a message up to its first semicolon, for lines that are too short for the whole message.
-func FirstClause(s string) string {
-	s, _, _ = strings.Cut(s, "; ")
-	return s
 }

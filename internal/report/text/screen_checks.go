@@ -1,6 +1,7 @@
 package text
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -126,24 +127,8 @@ func (s *shortReport) expectationRow(e run.Expectation) verdictRow {
 		return row
 	}
 	row.value = joinNonEmpty("  ", row.value, ExpectationPosition(e))
-	row.notes = []string{roundCaveat(ExpectationReason(e, s.result), e)}
+	row.notes = []string{ExpectationReason(e, s.result)}
 	return row
-}
-
-// ExpectationReason returns the reason why an expectation was not met, without the parts that are already printed with
-// the verdict, a fault or a violation.
-func ExpectationReason(e run.Expectation, r run.Result) string {
-	why := e.Finding()
-	if !strings.Contains(r.Why, e.Caveat) {
-		why = e.Why
-	}
-	for _, f := range r.Faults {
-		why = strings.TrimSuffix(why, ": "+f.Why)
-	}
-	if lost := r.Durability.Lost; len(lost) > 0 && lost[0].Text != "" {
-		why, _, _ = strings.Cut(why, ": "+lost[0].Text)
-	}
-	return why
 }
 
 // checkRows returns a row for each check: first the checks that every run makes, then those of the workload and the
@@ -169,6 +154,8 @@ func (s *shortReport) checkRows() (rows []verdictRow) {
 			row = s.isolationRow(r.Checks[i])
 		} else if i >= 0 && len(r.Checks[i].Violations) > 0 {
 			row = s.anomalyRow(r.Checks[i])
+		} else if i >= 0 && r.Checks[i].Verdict == run.Pass { // leave out the amount of evidence
+			row.value = RoundMeasurements(cmp.Or(r.Checks[i].Brief, r.Checks[i].Why))
 		}
 		rows = append(rows, row)
 	}
@@ -179,8 +166,8 @@ func (s *shortReport) checkRow(name, verdict, why string) verdictRow {
 	row := verdictRow{verdict: verdict, name: name, value: VerdictLabel(verdict)}
 	switch {
 	case VerdictSymbol(verdict) == "✓":
-		row.value = RoundMeasurements(FirstClause(why))
-	case why == "" || (s.isInVerdictReason(why) && verdict != string(run.ReplicaStuck)):
+		row.value = RoundMeasurements(why)
+	case why == "" || (repeatsVerdict(s.result, why) && verdict != string(run.ReplicaStuck)):
 	default:
 		row.value += ": " + RoundMeasurements(why)
 	}
@@ -194,10 +181,7 @@ func (s *shortReport) anomalyRow(c run.Check) verdictRow {
 	for _, v := range c.Violations {
 		labels = append(labels, v.Label)
 	}
-	value := strings.Join(slices.Compact(labels), ", ")
-	if c.Name == expect.AtMostOnce { // its violations are all of one kind, and its summary counts them
-		value, _, _ = strings.Cut(c.Why, ": "+c.Violations[0].Text)
-	}
+	value := cmp.Or(c.Tally, strings.Join(slices.Compact(labels), ", "))
 	return verdictRow{
 		verdict: string(c.Verdict), name: c.Name, value: value,
 		notes: []string{RoundMeasurements(c.Violations[0].Text)},

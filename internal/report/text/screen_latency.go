@@ -62,7 +62,7 @@ func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
 	switch {
 	case !s.result.Load.PerRequest():
 		add("mean", 8, func(r intervalRow) string { return formatLatency(r.Mean, r.All()) })
-		add("n", 8, count)
+		add("ops", 8, count)
 	case slices.ContainsFunc(rows, intervalRow.readsAndWritesDiffer):
 		add("read p50", 9, func(r intervalRow) string { return formatLatency(r.Reads.P50, r.Reads.N) })
 		add("read p99", 9, func(r intervalRow) string { return formatLatency(r.Reads.P99, r.Reads.N) })
@@ -72,7 +72,7 @@ func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
 		add("p50", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P50) })
 		add("p99", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P99) })
 		add("max", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.Max) })
-		add("n", 8, count)
+		add("ops", 8, count)
 	}
 	add("errors", 7, func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.Errors()) })
 	if slices.ContainsFunc(rows, func(r intervalRow) bool { return r.Aborts > 0 }) {

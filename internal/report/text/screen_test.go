@@ -160,7 +160,9 @@ func TestRowOfACheckNamesEachKindOfViolationOnce(t *testing.T) {
 		"authentic":    "duplicate effect",
 	} {
 		check.Name = name
-		if got := new(shortReport).anomalyRow(check).value; got != want {
+		older := run.Result{Checks: []run.Check{check}}
+		older.Upgrade()
+		if got := new(shortReport).anomalyRow(older.Checks[0]).value; got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
@@ -206,8 +208,8 @@ func TestMeasurementsInTextAreRoundedToThreeSignificantDigits(t *testing.T) {
 func TestVerdictRoundsMeasuredValuesButNotTheUsersThreshold(t *testing.T) {
 	r := run.Result{
 		Verdict:      run.Inconclusive,
-		Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
-		Why:          "p99 < 1.125s: 2s; but the host was busy at 2.509s",
+		Expectations: []run.Expectation{{Text: "p99 < 1.125s", Brief: "2s", Caveat: "the host was busy at 2.509s"}},
+		WhyParts:     run.WhyParts{Expectation: 1},
 	}
 	if got := briefReason(r); got != "p99 < 1.125s: 2s; but the host was busy at 2.51s" {
 		t.Error(got)

@@ -137,7 +137,7 @@ func newFaultEntry(f run.Fault) timelineEntry {
 		e.timing += ": " + HealLabel(f.Healed)
 		e.notes = []string{RoundMeasurements(f.Why)}
 	default:
-		measured := cmp.Or(RoundMeasurements(FirstClause(f.Why)), withLabel("measured ", FormatParams(f.Measured)))
+		measured := cmp.Or(RoundMeasurements(cmp.Or(f.Brief, f.Why)), withLabel("measured ", FormatParams(f.Measured)))
 		// Append the requested parameters, except those whose values the measurement already shows.
 		words := strings.FieldsFunc(measured, func(r rune) bool { return strings.ContainsRune(" +,()", r) })
 		rest := NonDefaultParams(f.Kind, f.Requested)
@@ -145,7 +145,8 @@ func newFaultEntry(f run.Fault) timelineEntry {
 			value := formatParamValue(key, v)
 			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
 		})
-		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), f.DescribeIdleLinks(), FormatParams(rest))}
+		requested := FormatRequested(f.Kind, rest)
+		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), f.DescribeIdleLinks(), requested)}
 	}
 	if t := f.Trigger; t != nil {
 		e.notes = append(e.notes, "triggered "+t.Event)
@@ -224,9 +225,9 @@ func formatParamValue(key string, v any) string {
 
 // nonFaultEntries returns the load changes, actions, mitigations and resource limits of a result.
 func nonFaultEntries(r run.Result) (out []timelineEntry) {
-	measured := func(verified run.Bit, why string) []string {
+	measured := func(verified run.Bit, why, brief string) []string {
 		if verified == run.EffectVerified {
-			why = FirstClause(why)
+			why = cmp.Or(brief, why)
 		}
 		return []string{RoundMeasurements(why)}
 	}
@@ -241,7 +242,7 @@ func nonFaultEntries(r run.Result) (out []timelineEntry) {
 	for _, a := range r.Actions {
 		what := joinNonEmpty(" ", a.ID, a.Kind, withLabel("on ", abbreviateNodes(a.Nodes)))
 		when := "at " + FormatRunTime(a.Start)
-		notes := measured(a.Verified, describeActionEffect(a))
+		notes := measured(a.Verified, describeActionEffect(a), withLabel("verified: ", a.Brief))
 		if neverFired(a.Trigger) {
 			when = "did not start"
 		} else if a.Trigger != nil {
@@ -250,7 +251,7 @@ func nonFaultEntries(r run.Result) (out []timelineEntry) {
 		out = append(out, timelineEntry{a.ID, a.Verified, what, when, notes})
 	}
 	for _, f := range r.Fixes {
-		what, effect, _ := strings.Cut(DescribeFix(r, f), ": ")
+		what, effect := describeFix(r, f)
 		if f.TookHold != run.EffectVerified {
 			effect = RoundMeasurements(f.Why)
 		}
@@ -258,7 +259,8 @@ func nonFaultEntries(r run.Result) (out []timelineEntry) {
 	}
 	out = mergeRepetitions(out)
 	for _, x := range mergeVerifiedResources(r.Resources) {
-		out = append(out, timelineEntry{x.Name, x.Verified, ResourceName(x), "throughout", measured(x.Verified, x.Why)})
+		notes := measured(x.Verified, x.Why, x.Brief)
+		out = append(out, timelineEntry{x.Name, x.Verified, ResourceName(x), "throughout", notes})
 	}
 	return out
 }

@@ -125,7 +125,7 @@ func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
 		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider,
-			formatParamsOrNothing(f.Requested))
+			formatRequestedOrNothing(f))
 		if !WasInjected(f) {
 			b.printf("%s | %s not injected | | |\n", f.Explanation(), VerdictSymbol(run.NotChecked))
 			continue
@@ -151,7 +151,8 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 		return
 	}
 	printReadsAndWritesMarkdown(b, r)
-	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown | late |\n")
+	b.WriteString("\n## Phases\n\n")
+	b.WriteString("| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | ops | fail | unknown | late |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Phases {
 		for _, row := range phaseRows(p) {

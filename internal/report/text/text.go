@@ -173,7 +173,7 @@ func otherChecks(r run.Result) []checkResult {
 		why := c.Why
 		if c.Strongest != "" {
 			why = joinNonEmpty("; ", why, strongestLevelNote(c))
-		} else if c.Verdict == run.Pass && !strings.HasPrefix(why, fmt.Sprint(c.Evidence.N, " ")) {
+		} else if c.Verdict == run.Pass {
 			why += c.Evidence.Note()
 		}
 		all = append(all, checkResult{c.Name, string(c.Verdict), cmp.Or(c.Brief, why), c.Output})
@@ -311,13 +311,13 @@ func printFaults(b *printer, r run.Result) {
 		}
 		if !WasInjected(f) {
 			b.printf("  %s %s  not injected\n      requested %s%s\n", f.ID, f.Kind,
-				formatParamsOrNothing(f.Requested), withLabel("; ", f.Explanation()))
+				formatRequestedOrNothing(f), withLabel("; ", f.Explanation()))
 			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
 			joinNonEmpty(" ", formatWithAtPrefix(f.Start), FormatPlannedStart(f)), FormatDuration(f.End-f.Start),
 			withLabel(": ",
-				FormatParams(f.Requested)))
+				FormatRequested(f.Kind, f.Requested)))
 		b.printf("      %s  %s  latency recovery time: %s\n",
 			b.withVerdictSymbol(string(f.Bit), EffectLabel(f.Bit)), b.withVerdictSymbol(string(f.Healed),
 				HealLabel(f.Healed)),
@@ -359,15 +359,6 @@ func formatRecoveryTime(f run.Fault, phases []run.Phase) string {
 
 // formatWithAtPrefix formats a time since the start of the run, with the prefix "at ".
 func formatWithAtPrefix(ns int64) string { return "at " + quantity.TimeOffset(ns) }
-
-// FormatParams formats a fault's parameters or measurements with their units: "add 20ms, op fsync".
-func FormatParams(p map[string]any) string {
-	var words []string
-	for _, k := range slices.Sorted(maps.Keys(p)) {
-		words = append(words, quantity.FormatParameter(k, p[k]))
-	}
-	return strings.Join(words, ", ")
-}
 
 // A latencyRow is one named row of a latency table.
 type latencyRow struct {
@@ -427,7 +418,7 @@ func printPhases(b *printer, r run.Result) {
 		nameWidth = max(nameWidth, visibleWidth(row.name))
 	}
 	const format = "%-*s %7v %8s %8s %8s %8v %6v %7v\n"
-	b.printf("\n"+format, nameWidth, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	b.printf("\n"+format, nameWidth, "Latency", "rate/s", "p50", "p99", "max", "ops", "fail", "unknown")
 	for _, row := range rows {
 		q := row.Response
 		o := row.Ops
@@ -453,9 +444,6 @@ func printClientErrors(b *printer, all []run.ClientError) {
 			shorten(e.Text, 200), e.Outcome)
 	}
 }
-
-// formatParamsOrNothing is [FormatParams], but returns "nothing" for an empty map.
-func formatParamsOrNothing(p map[string]any) string { return cmp.Or(FormatParams(p), "nothing") }
 
 // shorten collapses the white space in s, truncates it to maxRunes characters, and appends "..." if it was longer.
 func shorten(s string, maxRunes int) string {

@@ -95,14 +95,14 @@ func meanLatencyCells(name string, p run.Phase) []any {
 // printMeanLatencies prints the latency table for a load that reports only mean latencies.
 func printMeanLatencies(b *printer, phases []run.Phase) {
 	const format = "%-19s %7v %8s %8v %7v\n"
-	b.printf("\n"+format, "Latency", "rate/s", "mean", "n", "errors")
+	b.printf("\n"+format, "Latency", "rate/s", "mean", "ops", "errors")
 	for _, p := range phases {
 		b.printf(format, meanLatencyCells("  "+p.Name, p)...)
 	}
 }
 
 func printMeanLatenciesMarkdown(b *printer, phases []run.Phase) {
-	b.WriteString("\n## Phases\n\n| phase | rate/s | mean | n | errors |\n|---|---|---|---|---|\n")
+	b.WriteString("\n## Phases\n\n| phase | rate/s | mean | ops | errors |\n|---|---|---|---|---|\n")
 	for _, p := range phases {
 		b.printf("| %s | %s | %s | %s | %s |\n", meanLatencyCells(p.Name, p)...)
 	}

@@ -37,7 +37,7 @@ func EventLine(e run.Event) string {
 		return "! " + e.Text
 	case run.FaultFired:
 		return fmt.Sprintf("▼ %s %s  injected on %s (%s)  %s", e.Fault, e.Kind, nodes, e.Provider,
-			FormatParams(e.Requested))
+			text.FormatRequested(e.Kind, e.Requested))
 	case run.FaultMeasured:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.EffectLabel(e.Bit), e.Text)
 	case run.FaultChanged:
@@ -56,7 +56,7 @@ func EventLine(e run.Event) string {
 	case run.FaultHealVerified:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fault, e.Kind, text.HealLabel(e.Healed), e.Text)
 	case run.FixApplied, run.ActionStarted:
-		return fmt.Sprintf("◆ %s %s  %s  %s", e.Fix, e.Kind, nodes, FormatParams(e.Requested))
+		return fmt.Sprintf("◆ %s %s  %s  %s", e.Fix, e.Kind, nodes, text.FormatRequested(e.Kind, e.Requested))
 	case run.FixMeasured, run.ActionEnded:
 		return fmt.Sprintf("  %s %s  %s: %s", e.Fix, e.Kind, text.EffectLabel(e.Bit), e.Text)
 	case run.TriggerFired:
@@ -105,7 +105,7 @@ func EventLine(e run.Event) string {
 func BriefEventLine(e run.Event) string {
 	switch e.Type {
 	case run.FaultFired:
-		dose := FormatParams(text.NonDefaultParams(e.Kind, e.Requested))
+		dose := text.FormatRequested(e.Kind, text.NonDefaultParams(e.Kind, e.Requested))
 		return strings.TrimSpace(fmt.Sprintf("▼ %s %s  on %s  %s", e.Fault, e.Kind, strings.Join(e.Nodes, " "), dose))
 	case run.FaultMeasured, run.FixMeasured, run.ActionEnded, run.ResourceMeasured:
 		if e.Bit != run.EffectAbsent {
@@ -143,6 +143,3 @@ func eventData[T any](e run.Event) T {
 }
 
 func firstLine(s string) string { s, _, _ = strings.Cut(s, "\n"); return s }
-
-// FormatParams formats a fault's parameters (its intensity), as in "add 20ms, op fsync".
-func FormatParams(m map[string]any) string { return text.FormatParams(m) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/internal/plan"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 	"brownout/internal/workload"
@@ -89,7 +90,8 @@ func New(p *plan.Plan, label string) *Model {
 		m.totalDuration = p.Phases[n-1].End
 	}
 	for _, f := range p.Faults {
-		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requestedParams: FormatParams(f.Params)})
+		params := text.FormatRequested(f.Kind, f.Params)
+		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requestedParams: params})
 	}
 	for _, n := range p.Target.Layout() {
 		if n.Serves || len(p.Target.Groups) > 0 {
@@ -172,7 +174,7 @@ func (f *fault) applyEvent(e run.Event) {
 	case run.FaultFired:
 		f.state = faultActive
 		f.injectedAt = at
-		f.requestedParams = FormatParams(e.Requested)
+		f.requestedParams = text.FormatRequested(e.Kind, e.Requested)
 	case run.FaultMeasured:
 		f.verified = e.Bit
 		f.measurement = e.Text

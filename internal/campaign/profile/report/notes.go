@@ -91,7 +91,7 @@ func openNotes(r profile.Results) []string {
 		{profile.OpenByTimeLimit, unfinished},
 	} {
 		if n := openBy[open.reason]; n > 0 {
-			reasons = append(reasons, fmt.Sprint(n, " ", open.text))
+			reasons = append(reasons, quantity.Plural(n, "threshold")+" "+open.text)
 		}
 	}
 	if reasons == nil {

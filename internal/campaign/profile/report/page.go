@@ -59,9 +59,9 @@ type pageLink struct{ Text, Path string }
 
 // A pageCell is one cell in all profiles.
 type pageCell struct {
-	Anchor, Title, Unit string
-	Rows                []pageRow // one for each profile that has the cell
-	Figures             []figure
+	Anchor, Title string
+	Rows          []pageRow // one for each profile that has the cell
+	Figures       []figure
 }
 
 type pageRow struct {
@@ -163,7 +163,7 @@ func allCellIDs(profiles []profile.Results) (ids []profile.CellID) {
 
 // newPageCell returns the rows of a cell, and writes its charts.
 func newPageCell(dir string, c profile.Comparison, id profile.CellID) (pageCell, error) {
-	section := pageCell{Anchor: id.FileName(), Title: cellTitle(id), Unit: faultOf(id).Unit}
+	section := pageCell{Anchor: id.FileName(), Title: cellTitle(id)}
 	for _, r := range c.Profiles {
 		if cell, ok := r.Cell(id); ok {
 			section.Rows = append(section.Rows, newPageRow(dir, r, cell, c.Pairs))
@@ -187,7 +187,8 @@ func newPageCell(dir string, c profile.Comparison, id profile.CellID) (pageCell,
 }
 
 func newPageRow(dir string, r profile.Results, cell profile.Cell, pairs []profile.ThresholdPair) pageRow {
-	row := pageRow{tableRow: newTableRow(r, cell), Profile: r.Name, Sentence: describeCell(r, cell), Zone: "none"}
+	unit := faultOf(cell.CellID).Unit
+	row := pageRow{tableRow: newTableRow(r, cell, unit), Profile: r.Name, Sentence: describeCell(r, cell), Zone: "none"}
 	if cell.Rescue.HasEffect() {
 		row.RescueName = rescueName(cell.RescuedBy)
 	}
@@ -195,9 +196,9 @@ func newPageRow(dir string, r profile.Results, cell profile.Cell, pairs []profil
 	case cell.NotMeasured != "" || cell.Tolerated.IsWithheld():
 		row.Zone = "–"
 	case zone != nil && zone.EndsWithRescue:
-		row.Zone = formatNumber(zone.From) + " to " + formatNumber(zone.To)
+		row.Zone = formatNumber(zone.From) + " to " + formatNumber(zone.To) + unit
 	case zone != nil:
-		row.Zone = "from " + formatNumber(zone.From) + " on"
+		row.Zone = "from " + formatNumber(zone.From) + unit + " on"
 	}
 	for _, name := range profile.ThresholdNames {
 		row.Differs = append(row.Differs, slices.ContainsFunc(pairs, func(pair profile.ThresholdPair) bool {

@@ -122,7 +122,7 @@ func TestScreenSaysWhatIsUncertainOrWrong(t *testing.T) {
 	}{
 		{
 			"an open threshold", func(r *profile.Results) { r.Cells[0].Tolerated.Open = profile.OpenByNoise },
-			[]string{"21? (18–26)", "delay of roughly 21ms", "? Left open: 1 by noise."},
+			[]string{"21? (18–26)", "delay of roughly 21ms", "? Left open: 1 threshold by noise."},
 		},
 		{
 			"too few clients", func(r *profile.Results) { r.Cells[1].Collapse.ClientLimited = true },
@@ -327,7 +327,7 @@ func TestPageOfOneProfileHasItsWeaknessesZonesAndScenarios(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"<li>Bandwidth of 4.1Mbit/s", "failover from 1300", ">21 to 1300<", ">from 4.1 on<", ">leader<",
+		"<li>Bandwidth of 4.1Mbit/s", "failover from 1300", ">21 to 1300ms<", ">from 4.1Mbit/s on<", ">leader<",
 		`href="scenarios/leader-delay.yaml"`,
 	} {
 		if !bytes.Contains(page, []byte(want)) {

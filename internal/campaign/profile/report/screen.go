@@ -57,7 +57,11 @@ func summaryLines(r profile.Results, width int) []string {
 	if verdict := r.Verdict(); verdict != run.Pass {
 		title = fmt.Sprintf("%s  %s  (exit %d)", strings.ToUpper(string(verdict)), r.Name, verdict.ExitCode())
 	}
-	title += "  " + strings.TrimPrefix(r.Target+", "+describeEffort(r), ", ")
+	title += "  "
+	if r.Target != "" {
+		title += r.Target + ", "
+	}
+	title += describeEffort(r)
 	return append([]string{wrap(title, width, 2), wrap(describeConditions(r), width, 2)}, tableLines(r, width)...)
 }
 
@@ -98,7 +102,7 @@ func (l tableLayout) cells(r profile.Results) (table [][]string) {
 		if i == 0 || cell.Role != r.Cells[i-1].Role {
 			table = append(table, l.headings(r, cell.Role))
 		}
-		row := newTableRow(r, cell)
+		row := newTableRow(r, cell, "")
 		columns := []string{row.Label}
 		if l.isBrief {
 			columns[0] = cell.Fault + " " + cell.Unit

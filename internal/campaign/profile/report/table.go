@@ -40,30 +40,31 @@ func faultOf(id profile.CellID) profile.Fault {
 	return fault
 }
 
-func newTableRow(r profile.Results, cell profile.Cell) tableRow {
+// newTableRow formats a cell. unit follows each intensity; it is "" on the screen, whose rows have it in their label.
+func newTableRow(r profile.Results, cell profile.Cell, unit string) tableRow {
 	fault := faultOf(cell.CellID)
 	row := tableRow{
 		Cell: cell, Label: fault.Title + " " + fault.Unit, RecoveryText: recoveryText(cell), Checks: checksText(cell),
 	}
-	notReached := []string{beyondSign(fault) + formatNumber(cell.Tolerated.Value), "none", noRescueText(r, cell)}
+	notReached := []string{beyondSign(fault) + formatNumber(cell.Tolerated.Value) + unit, "none", noRescueText(r, cell)}
 	for i, threshold := range cell.Thresholds() {
-		row.Entries = append(row.Entries, newTableEntry(fault, threshold, notReached[i]))
+		row.Entries = append(row.Entries, newTableEntry(fault, threshold, unit, notReached[i]))
 	}
 	return row
 }
 
 // newTableEntry formats a threshold. notReached is the text for one that no tested intensity reached.
-func newTableEntry(fault profile.Fault, t profile.Threshold, notReached string) (entry tableEntry) {
+func newTableEntry(fault profile.Fault, t profile.Threshold, unit, notReached string) (entry tableEntry) {
 	switch t.State {
 	case profile.Found:
-		entry.Value = formatNumber(t.Value)
-		entry.Interval = formatNumber(t.Low) + "–" + formatNumber(t.High)
+		entry.Value = formatNumber(t.Value) + unit
+		entry.Interval = formatNumber(t.Low) + "–" + formatNumber(t.High) + unit
 	case profile.BelowTested:
-		entry.Value = beforeSign(fault) + formatNumber(t.Value)
+		entry.Value = beforeSign(fault) + formatNumber(t.Value) + unit
 	case profile.NotReached:
 		entry.Value = notReached
 	case profile.Bounded:
-		entry.Value = beyondSign(fault) + formatNumber(t.Value)
+		entry.Value = beyondSign(fault) + formatNumber(t.Value) + unit
 		entry.Marks = boundMark
 	case profile.LeftOut:
 		entry.Value = "stalls"

@@ -2,7 +2,7 @@
 import { lineColour, colour } from "./colours.js";
 import { labelLimits, labelTimes } from "./labels.js";
 import { drawFaults, drawHeat, drawLimits, drawMarks } from "./marks.js";
-import { clock, show } from "./units.js";
+import { clock, isCounted, show } from "./units.js";
 
 /** @typedef {import("./data.js").Data} Data */
 /** @typedef {import("./data.js").Chart} Chart */
@@ -116,6 +116,11 @@ function axes(chart) {
 	}
 	/** @type {uPlot.Axis} */
 	const y = { ...common, size: 58, space: chart.small ? 22 : 28, values: (_u, at) => at.map((v) => (v === null ? "" : show(v, chart.unit))) };
+	if (isCounted(chart.unit)) {
+		// The unit is too long for each tick, so it labels the axis. The total width stays, so that all charts line up.
+		Object.assign(y, { size: 44, label: chart.unit, labelSize: 14, labelFont: y.font });
+		y.values = (_u, at) => at.map((v) => (v === null ? "" : show(v, "count")));
+	}
 	if (chart.log) {
 		y.splits = (u, _i, low, high) => spaced(ticks(low, high), (v) => ((u.height - 34) * Math.log(v)) / Math.log(high / low), 15);
 		y.filter = (_u, splits) => splits;

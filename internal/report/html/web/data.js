@@ -11,7 +11,7 @@
 /**
  * @typedef {object} Chart
  * @property {string} id of the element that it is drawn into
- * @property {"ns" | "per_s" | "count" | "share"} unit
+ * @property {"ns" | "per_s" | "count" | "share" | "threads" | "goroutines" | "entries"} unit
  * @property {"time" | "share"} over
  * @property {boolean} [log]
  * @property {boolean} [stack]

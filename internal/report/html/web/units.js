@@ -21,6 +21,18 @@ const steps = {
 	share: [[0.01, " %"]],
 };
 
+/** @type {Record<string, string>} */
+const singulars = { threads: "thread", goroutines: "goroutine", entries: "entry" };
+
+/**
+ * Reports whether a unit is the name of what is counted, which is longer than a symbol.
+ * @param {string} unit
+ * @returns {boolean}
+ */
+export function isCounted(unit) {
+	return unit in singulars;
+}
+
 /**
  * @param {number} v
  * @returns {string}
@@ -37,9 +49,11 @@ function digits(v) {
  */
 export function show(v, unit) {
 	if (v === null || v === undefined || Number.isNaN(v)) return "–";
+	if (isCounted(unit)) return `${show(v, "count")} ${v === 1 ? singulars[unit] : unit}`;
+	if (v === 0 && unit === "ns") return "0 s";
 	const known = steps[unit] ?? [[1, ""]];
 	const [size, name] = known.find(([size]) => Math.abs(v) >= size * 0.9995) ?? known[known.length - 1];
-	return v === 0 ? "0" : digits(v / size) + name;
+	return digits(v / size) + name;
 }
 
 /**
