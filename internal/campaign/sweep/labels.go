@@ -27,6 +27,11 @@ var (
 		"disk.rate.limit": "{op} bandwidth limit", "disk.iops.limit": "{op} IOPS limit",
 		"disk.error.percent": "{op} error rate", "disk.hang.each": "{op} hang time",
 		"memory.pressure.limit": "memory headroom",
+
+		// The values of these fields are plain numbers, so their names have the unit.
+		"disk.contend.rate": "competing writes per second", "disk.error.after": "operations before the first error",
+		"net.loss.burst": "packets lost per burst", "net.loss.every": "packets per lost packet",
+		"net.loss.first": "packets lost at the start",
 	}
 	// wordExpansions expands the abbreviations and short words in paths. Words that map to "" add no information and
 	// are dropped.

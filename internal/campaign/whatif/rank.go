@@ -318,7 +318,7 @@ func (r *Resource) forecastText(t trialSet, m rankingMetric) string {
 		verb = "raise"
 		percent = func(share float64) float64 { return 100/(1-min(share*part, 0.999)) - 100 }
 	}
-	return fmt.Sprintf("%s would %s %s by %.0f %% (%.0f to %.0f)", change, verb, m, percent(*r.Share),
+	return fmt.Sprintf("%s would %s %s by %.0f %% (%.0f to %.0f %%)", change, verb, m, percent(*r.Share),
 		percent(r.Interval.Low), percent(r.Interval.High))
 }
 

@@ -86,7 +86,8 @@ func (r Resource) summary() string {
 	if r.Cost != nil {
 		cost = costName(r.subject) + " " + quantity.Time(*r.Cost)
 	}
-	return fmt.Sprintf("%3.0f %%\t(%.0f to %.0f)\t%s", 100**r.Share, 100*r.Interval.Low, 100*r.Interval.High, cost)
+	return fmt.Sprintf("%3.0f %%\t(%.0f–%.0f %%)\t%s", 100**r.Share, 100*r.Interval.Low, 100*r.Interval.High,
+		cost)
 }
 
 // DescribeExperiment returns a one-line description of an experiment that has not run yet.
