@@ -105,8 +105,9 @@ func (r Report) fileRows() []summary.Row {
 	describe := func(ops func(FileCoverage) []string) []string {
 		return append(describeFiles(serving, ops, "under load"), describeFiles(starting, ops, "at a start")...)
 	}
-	return slices.Concat(
-		listFiles("Covered", describe(covered)), listFiles("Not tried", describe(untried)), r.neverSeenRows())
+
+	missed := slices.Concat(listFiles("Not tried", describe(untried)), r.neverSeenRows())
+	return slices.Concat(listFiles("Covered", describe(covered)), summary.Place(summary.InUntried, missed))
 }
 
 // listFiles returns the rows of a list of files. The screen shows its beginning, and says how long it is.
@@ -115,7 +116,8 @@ func listFiles(label string, texts []string) []summary.Row {
 		return summary.List(label, texts, len(texts))
 	}
 	more := fmt.Sprintf("%d more, which the page and --details list", len(texts)-maxListedFiles)
-	return summary.List(label, slices.Insert(texts, maxListedFiles, more), maxListedFiles+1)
+	rows := summary.List(label, texts, maxListedFiles)
+	return slices.Insert(rows, maxListedFiles, summary.Row{Text: more, OnPage: summary.Omitted})
 }
 
 // describeFiles returns a line for each file for which ops returns operations. when names the phase of the kinds.

@@ -82,6 +82,7 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 			filepath.Join(dir, ReportFile))
 	}
 	r.MoveTo(dir)
+	r.RestoreTimelines()
 	return r, r.Campaign, nil
 }
 

@@ -15,7 +15,8 @@ func (r Report) Summary() summary.Summary {
 		Command: "crashtest", Campaign: r.Campaign, Seed: r.Seed, Unit: "crash point", Tested: r.PointsTested,
 		Runs: r.Runs, SearchTime: r.SearchTime, Coverage: r.Coverage.String(),
 	}
-	return r.Summarize(effort, summary.Section{Rows: r.coverageRows(), Table: r.coverageTable()})
+	tried, untried := r.coverageTables()
+	return r.Summarize(effort, summary.Section{Rows: r.coverageRows(), Table: tried, Untried: untried})
 }
 
 // coverageRows returns the coverage of each phase, and the crash points that need an explanation.
@@ -51,23 +52,27 @@ func (r Report) coverageRows() (rows []summary.Row) {
 	return rows
 }
 
-// coverageTable returns the results of each kind of file operation, or nil if no crash point was attempted.
-func (r Report) coverageTable() *summary.Table {
-	if !slices.ContainsFunc(r.Kinds, func(k *Kind) bool { return k.totalCount().attempts() > 0 }) {
-		return nil
-	}
-	table := &summary.Table{
+// coverageTables returns the results of each kind of file operation that was attempted, and the other kinds.
+func (r Report) coverageTables() (tried, untried *summary.Table) {
+	tried = &summary.Table{
 		Caption: "A crash point is one fault, such as a power loss, at one kind of file operation.",
 		Columns: []string{"file operation", "crash points tried"},
 	}
+	untried = &summary.Table{Caption: "The kinds of file operation without any attempt.", Columns: tried.Columns}
+
 	for _, phase := range phases {
 		for _, k := range r.Kinds {
-			if k.Phase == phase && len(k.Points) > 0 {
-				table.Rows = append(table.Rows, []string{fmt.Sprintf("%s: %s", phase, k.Key), k.describeAttempts()})
+			if k.Phase != phase || len(k.Points) == 0 {
+				continue
 			}
+			table := untried
+			if k.totalCount().attempts() > 0 || coverageOf([]*Kind{k}).PointsTried > 0 {
+				table = tried
+			}
+			table.Rows = append(table.Rows, []string{fmt.Sprintf("%s: %s", phase, k.Key), k.describeAttempts()})
 		}
 	}
-	return table
+	return tried, untried
 }
 
 // describeAttempts returns how many of the kind's crash points were tried, and what went wrong.

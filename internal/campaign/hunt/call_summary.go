@@ -59,25 +59,37 @@ func (c *CallCoverage) rows() []summary.Row {
 	case len(c.Calls) == 0:
 		return []summary.Row{{Label: "Calls", Text: "the fault-free run showed no HTTP or gRPC call"}}
 	}
-	var tested, skipped []string
+
+	var tested, skipped []summary.Row
 	byCoverage := func(a, b LearnedCall) int { return len(a.Covered) - len(b.Covered) }
 	for _, call := range slices.SortedStableFunc(slices.Values(c.Calls), byCoverage) {
 		if call.Skipped != "" {
-			skipped = append(skipped, call.String()+": "+skipExplanations[call.Skipped])
-		} else {
-			tested = append(tested, call.String()+": "+call.describeCoverage())
+			text := call.String() + ": " + skipExplanations[call.Skipped]
+			skipped = append(skipped, summary.Row{Text: text, OnPage: summary.InUntried})
+			continue
 		}
+
+		row := summary.Row{Text: call.String() + ": " + call.describeCoverage()}
+		if len(call.Attempts)+len(call.Covered) == 0 {
+			row.OnPage = summary.InUntried
+		}
+		tested = append(tested, row)
 	}
 	return slices.Concat(listWithOverflow("Calls", tested), listWithOverflow("Skipped", skipped))
 }
 
-// listWithOverflow returns a row for each text, and says how many of them the screen leaves out.
-func listWithOverflow(label string, texts []string) []summary.Row {
-	if len(texts) <= search.MaxListed {
-		return summary.List(label, texts, search.MaxListed)
+// listWithOverflow labels a list of rows, and says how many of them the screen leaves out.
+func listWithOverflow(label string, rows []summary.Row) []summary.Row {
+	if len(rows) > 0 {
+		rows[0].Label = label
 	}
-	more := fmt.Sprintf("and %d more, which the page and --details show:", len(texts)-search.MaxListed+1)
-	return summary.List(label, slices.Insert(texts, search.MaxListed-1, more), search.MaxListed)
+	if len(rows) <= search.MaxListed {
+		return rows
+	}
+
+	hidden := summary.AsDetails(rows[search.MaxListed-1:])
+	more := fmt.Sprintf("and %d more, which the page and --details show:", len(hidden))
+	return slices.Insert(rows, search.MaxListed-1, summary.Row{Text: more, OnPage: summary.Omitted})
 }
 
 func (c *LearnedCall) describeCoverage() string {

@@ -49,6 +49,8 @@ type Stall struct {
 	Why      string     `json:"why"`
 	Run      string     `json:"run"`  // the directory of the run that confirmed the stall
 	File     string     `json:"file"` // the scenario that reproduces the stall
+
+	Timeline *search.Timeline `json:"timeline,omitempty"` // of Run; older reports lack it
 }
 
 // outcomesByWeight orders the outcomes of a graph. A later one replaces an earlier one.
@@ -145,6 +147,22 @@ func (c *GraphCoverage) plus(other *GraphCoverage) *GraphCoverage {
 		sum.Suspected = (sum.Suspected || g.Suspected) && sum.Outcome != run.MajorityStalled
 	}
 	return c
+}
+
+// restoreTimeline reads the stall's timeline from its run, unless the stall has one.
+func (s *Stall) restoreTimeline() {
+	if s.Timeline != nil {
+		return
+	}
+
+	s.Timeline = search.ReadTimeline(s.Run, func(res run.Result, _ []run.Event) search.Outcome {
+		for _, p := range res.Partitions {
+			if p.Cut == s.Cut && p.FinalGap == s.Length {
+				return search.Outcome{At: p.End}
+			}
+		}
+		return search.Outcome{At: search.AtEnd}
+	})
 }
 
 // moveTo rewrites the stall's paths as [search.Findings.MoveTo] does.

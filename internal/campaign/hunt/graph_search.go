@@ -235,6 +235,7 @@ func (g *graphSearch) addStall(graph Graph, c search.Case, p run.Partition, r se
 		Graph: graph.Name, Cut: p.Cut, Majority: p.Majority, Length: p.FinalGap,
 		Leaders: append(run.Reigns{}, p.Leaders...), Why: p.Why, Run: r.Dir,
 	}
+	stall.restoreTimeline()
 	for _, f := range c.Faults {
 		stall.Faults = append(stall.Faults, f.String())
 	}

@@ -37,24 +37,26 @@ func (r Report) withStalls(s summary.Summary) summary.Summary {
 	}
 	failures := len(r.Violations) + len(r.FailedRecoveries) + len(r.UnconfirmedOrPending())
 	var sections []summary.Section
-	var unlisted []string
+	var unlisted []summary.Row
 	for i, stall := range r.Stalls {
 		section := summary.Section{Title: "Stall: " + stall.Graph, Rows: stall.rows()}
+		section.Timeline = stall.Timeline.ForPage("the end of " + quantity.Time(stall.Length) + " without progress")
 		if i >= maxStallsOnScreen || failures > 0 {
 			summary.AsDetails(section.Rows)
-			unlisted = append(unlisted, filepath.Base(stall.File)+": "+stall.Graph)
+			unlisted = append(unlisted, summary.Row{Text: filepath.Base(stall.File) + ": " + stall.Graph})
 		}
 		sections = append(sections, section)
 	}
-	if unlisted != nil {
-		sections = append(sections, summary.Section{Title: "Stalls", Rows: listWithOverflow("Stalls", unlisted)})
+	if unlisted != nil { // The page has a section for each of them.
+		names := listWithOverflow("Stalls", unlisted)
+		sections = append(sections, summary.Section{Rows: summary.Place(summary.Omitted, names)})
 	}
 	if len(r.Stalls) > 0 && failures == 0 {
 		s.Headline += "; stalls in " + quantity.Plural(len(r.Stalls), "link graph")
 		s.Reason = "in a stall, a connected majority acknowledges no write; that violates no guarantee"
 	}
 	s.Sections = slices.Insert(s.Sections, failures, sections...)
-	s.Sections = append(s.Sections, summary.Section{Title: "Link graphs", Table: r.Graphs.table()})
+	s.Sections = append(s.Sections, r.Graphs.section())
 	return s
 }
 
@@ -95,8 +97,10 @@ func (c *GraphCoverage) rows() []summary.Row {
 	for i, label := range labels {
 		labels[i] = fmt.Sprint(counts[label], " ", label)
 	}
-	return slices.Concat(summary.List("Graphs", slices.Insert(all, 0, strings.Join(labels, ", ")), 1),
-		summary.List("Undecided", undecided, 1))
+
+	rows := summary.List("Graphs", slices.Insert(all, 0, strings.Join(labels, ", ")), 1)
+	summary.Place(summary.Omitted, rows[1:]) // The page has them as a table.
+	return append(rows, summary.List("Undecided", undecided, 1)...)
 }
 
 // label returns the graph's outcome in words that can follow a number.
@@ -130,15 +134,21 @@ func (g *GraphResult) describe() string {
 	return g.label()
 }
 
-func (c *GraphCoverage) table() *summary.Table {
+func (c *GraphCoverage) section() summary.Section {
 	table := &summary.Table{
 		Caption: "Whether a connected majority acknowledged writes in each link graph.",
 		Columns: []string{"graph", "outcome"},
 	}
+	untried := &summary.Table{Caption: "The link graphs that no run has injected.", Columns: []string{"graph"}}
+
 	for _, g := range c.Graphs {
-		table.Rows = append(table.Rows, []string{g.Name, g.describe()})
+		if g.Outcome == "" && !g.Suspected {
+			untried.Rows = append(untried.Rows, []string{g.Name})
+		} else {
+			table.Rows = append(table.Rows, []string{g.Name, g.describe()})
+		}
 	}
-	return table
+	return summary.Section{Title: "Link graphs", Table: table, Untried: untried}
 }
 
 // DescribeGraphs returns a sentence on the link graphs that the hunt injects in runs other than its first, or "".

@@ -25,8 +25,10 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 		return r, r.Campaign, fmt.Errorf("%s: %w", dir, err)
 	}
 	r.Findings.MoveTo(dir)
+	r.RestoreTimelines()
 	for i := range r.Stalls {
 		r.Stalls[i].moveTo(dir)
+		r.Stalls[i].restoreTimeline()
 	}
 	return r, r.Campaign, nil
 }

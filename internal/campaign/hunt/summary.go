@@ -25,7 +25,8 @@ func (r Report) Summary() summary.Summary {
 	}
 	rows := slices.Concat(r.Calls.rows(), r.Graphs.rows(), states, r.missedCellRows(),
 		r.countRows(), r.unverifiedRows())
-	return r.withStalls(r.Summarize(effort, summary.Section{Rows: rows, Table: r.coverageTable()}))
+	coverage := summary.Section{Rows: rows, Table: r.coverageTable(), Untried: r.untriedTable()}
+	return r.withStalls(r.Summarize(effort, coverage))
 }
 
 // clusterStateRows returns how often the plans reached each cluster state that they targeted.
@@ -43,13 +44,15 @@ func (r Report) clusterStateRows() []summary.Row {
 			texts = append(texts, fmt.Sprintf("%s: %s; unknown whether it was reached", name, plans))
 		}
 	}
+
+	rows := summary.List("States", texts, len(texts))
 	if texts != nil && notRun != nil {
-		texts = append(texts, "not tried: "+strings.Join(notRun, ", "))
+		rows = append(rows, summary.Row{Text: "not tried: " + strings.Join(notRun, ", "), OnPage: summary.InUntried})
 	}
-	return summary.List("States", texts, len(texts))
+	return rows
 }
 
-// missedCellRows lists the uncovered cells if there are only a few.
+// missedCellRows lists the uncovered cells if there are only a few. The page has them as a table.
 func (r Report) missedCellRows() []summary.Row {
 	if len(r.UncoveredCells) > search.MaxListed {
 		return nil
@@ -58,7 +61,7 @@ func (r Report) missedCellRows() []summary.Row {
 	for _, c := range r.UncoveredCells {
 		texts = append(texts, fmt.Sprintf("%s, %s, %s", c.Family, c.Role, displayStateName(c.ClusterState)))
 	}
-	return summary.List("Missed", texts, len(texts))
+	return summary.Place(summary.Omitted, summary.List("Missed", texts, len(texts)))
 }
 
 // countRows returns the numbers of replica comparisons, actions, triggers and workloads.
@@ -103,35 +106,38 @@ func (r Report) unverifiedRows() []summary.Row {
 	return summary.List("Unverified", texts, 2)
 }
 
-// coverageTable returns the covered and the missed cluster states of each fault family and node role. It returns nil if
-// nothing was covered, or if an older version did not store the covered cells.
+// coverageTable lists the covered cells. It has no rows if an older version did not store them.
 func (r Report) coverageTable() *summary.Table {
-	if len(r.CoveredCells) == 0 || r.Cells == len(r.UncoveredCells) {
-		return nil
-	}
-	covered, missed := map[string][]string{}, map[string][]string{}
-	var targets []string
-	add := func(states map[string][]string, c Cell) {
-		target := c.Family + " on " + c.Role
-		targets = append(targets, target)
-		states[target] = append(states[target], displayStateName(c.ClusterState))
-	}
+	var covered []Cell
 	for _, c := range r.CoveredCells {
 		if !slices.Contains(r.UncoveredCells, c.Cell) {
-			add(covered, c.Cell)
+			covered = append(covered, c.Cell)
 		}
 	}
-	for _, c := range r.UncoveredCells {
-		add(missed, c)
-	}
-	table := &summary.Table{
+
+	return &summary.Table{
 		Caption: "The cluster states in which each family of faults was injected and verified.",
-		Columns: []string{"fault", "covered", "not covered"},
+		Columns: []string{"fault", "covered"}, Rows: statesByFault(covered),
 	}
-	slices.Sort(targets)
-	for _, target := range slices.Compact(targets) {
-		table.Rows = append(table.Rows,
-			[]string{target, strings.Join(covered[target], ", "), strings.Join(missed[target], ", ")})
+}
+
+func (r Report) untriedTable() *summary.Table {
+	return &summary.Table{
+		Caption: "The cluster states in which a family of faults was not injected, or was not verified.",
+		Columns: []string{"fault", "not covered"}, Rows: statesByFault(r.UncoveredCells),
 	}
-	return table
+}
+
+// statesByFault returns a table row for each fault family and node role, with the cluster states of its cells.
+func statesByFault(cells []Cell) (rows [][]string) {
+	states := map[string][]string{}
+	for _, c := range cells {
+		fault := c.Family + " on " + c.Role
+		states[fault] = append(states[fault], displayStateName(c.ClusterState))
+	}
+
+	for _, fault := range slices.Sorted(maps.Keys(states)) {
+		rows = append(rows, []string{fault, strings.Join(states[fault], ", ")})
+	}
+	return rows
 }

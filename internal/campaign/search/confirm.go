@@ -84,7 +84,7 @@ func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 }
 
 func (f Failure) toFailedRecovery() FailedRecovery {
-	return FailedRecovery{Run: f.Run, Why: f.Why, CrashPoint: f.CrashPoint, Survivable: true}
+	return FailedRecovery{Run: f.Run, Why: f.Why, CrashPoint: f.CrashPoint, Survivable: true, Timeline: f.Timeline}
 }
 
 // symptomKey returns the key that groups failures of the same kind at the same crash point in Lab.dismissalsBySymptom.

@@ -96,6 +96,8 @@ type Finding struct {
 	// Model is the result of repeating the case with the default power-loss model. It is nil unless the case uses the
 	// strict model.
 	Model *ModelCheck `json:"names,omitempty"`
+
+	Timeline *Timeline `json:"timeline,omitempty"` // of Run; older reports lack it
 }
 
 func (f *Finding) needsStrictModel() bool { return f.Model != nil && f.Model.RequiredModel == "synced" }
@@ -123,6 +125,8 @@ type FailedRecovery struct {
 	// nodes.
 	Survivable bool `json:"survivable"`
 	Reproduced bool `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
+
+	Timeline *Timeline `json:"timeline,omitempty"` // of Run; older reports lack it
 }
 
 // An InconclusiveRun names a run that ended without a verdict, and gives the reason.

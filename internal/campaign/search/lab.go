@@ -134,6 +134,13 @@ type RunResult struct {
 	Partitions []run.Partition
 }
 
+// Finding is like [Outcome.Finding], and adds the timeline of the run.
+func (r RunResult) Finding(dir string, searchTime time.Duration, plans int) Finding {
+	f := r.Outcome.Finding(dir, searchTime, plans)
+	f.Timeline = NewTimeline(r.Events, r.Outcome)
+	return f
+}
+
 // RunRound executes one run. It first removes the run's directory, which a killed search may have left behind.
 func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	if err := os.RemoveAll(r.Dir); err != nil {

@@ -86,7 +86,8 @@ func (l *Lab) keepViolation(all *Findings, dir string, res run.Result, started *
 	if err != nil {
 		return err
 	}
-	found := l.Like.OutcomeOf(res, events).Finding(kept, l.SearchTime(), len(StartedTrials(events)))
+	ended := RunResult{Outcome: l.Like.OutcomeOf(res, events), Events: events}
+	found := ended.Finding(kept, l.SearchTime(), len(StartedTrials(events)))
 	if started != nil {
 		return l.QueueFailure(all, Failure{Finding: found, Cases: []Case{started.Case}, Seed: started.Seed})
 	}

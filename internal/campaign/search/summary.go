@@ -72,7 +72,8 @@ func (f Findings) Summarize(e Effort, coverage summary.Section) summary.Summary 
 	}
 	coverage.Title = "Coverage"
 	coverage.Rows = append(f.effortRows(e), coverage.Rows...)
-	s.Sections = append(s.Sections, summary.Section{Title: "Limits of this result", Rows: f.limitRows()}, coverage)
+	limits := summary.Section{Title: "Limits of this result", Rows: f.limitRows(), IsFootnote: true}
+	s.Sections = append(s.Sections, limits, coverage)
 	return s
 }
 
@@ -139,6 +140,7 @@ func (f *Finding) describe(label, unit string, reproduction []summary.Row) descr
 		rows = append(rows, summary.Row{Label: "Evidence", Text: f.Why, IsDetail: true})
 	}
 	d.section.Rows = append(rows, commandRows(f.File, f.Run)...)
+	d.section.Timeline = f.Timeline.ForPage(d.kind)
 	if len(f.PrefixFailureRates) > 1 {
 		chart := newFailureRateChart(f)
 		chart.Title = "Failure rate by last injected fault"
@@ -190,7 +192,9 @@ func (r FailedRecovery) describe() describedFailure {
 	rows = append(rows, summary.Row{Label: "Logs", Text: filepath.Join(r.Run, run.NodesDir)})
 	return describedFailure{
 		label: "Stuck", kind: "the store did not recover", reason: r.Why,
-		section: summary.Section{Rows: append(rows, commandRows(r.File, r.Run)...)},
+		section: summary.Section{
+			Rows: append(rows, commandRows(r.File, r.Run)...), Timeline: r.Timeline.ForPage(noRecovery),
+		},
 	}
 }
 

@@ -2,6 +2,7 @@ package summary
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ func (s Summary) WritePage(path string) error {
 		"visible":     visibleText,
 		"commandLine": defaultCommandLine,
 		"link":        func(file string) string { return relativeURL(filepath.Dir(path), file) },
+		"layout":      layOutTimeline,
 		"base":        filepath.Base,
 		"svg":         func(c *plot.Chart) template.HTML { return template.HTML(c.SVG()) },
 	}).Parse(pageSource)
@@ -35,11 +37,51 @@ func (s Summary) WritePage(path string) error {
 	header := theme.Header{
 		Command: s.Command, Name: visibleText(s.Name), Verdict: s.Verdict, Headline: visibleText(s.Headline),
 	}
+	sections, untried := s.pageSections()
+	data := map[string]any{"Header": header, "Reason": s.Reason, "Sections": sections, "Untried": untried}
+
 	var b bytes.Buffer
-	if err := page.Execute(&b, map[string]any{"Header": header, "Summary": s}); err != nil {
+	if err := page.Execute(&b, data); err != nil {
 		return fmt.Errorf("render %s: %w", path, err)
 	}
 	return run.WriteFile(path, b.Bytes())
+}
+
+// pageSections returns the sections in the order of the page, and separately their parts on what was not tried.
+func (s Summary) pageSections() (sections, untried []Section) {
+	var footnotes []Section
+	for _, section := range s.Sections {
+		if rows := rowsAt(InUntried, section.Rows); rows != nil || section.Untried.hasRows() {
+			untried = append(untried, Section{Rows: rows, Table: section.Untried})
+		}
+
+		section.Rows = rowsAt(InSection, section.Rows)
+		if section.Rows == nil && !section.Table.hasRows() {
+			continue
+		}
+		if section.IsFootnote {
+			footnotes = append(footnotes, section)
+		} else {
+			sections = append(sections, section)
+		}
+	}
+	return append(sections, footnotes...), untried
+}
+
+func (t *Table) hasRows() bool { return t != nil && len(t.Rows) > 0 }
+
+// rowsAt returns the rows with the placement p. If the first row of a list is elsewhere, the next one gets its label.
+func rowsAt(p Placement, all []Row) (rows []Row) {
+	label := ""
+	for _, row := range all {
+		label = cmp.Or(row.Label, label)
+		if row.OnPage == p {
+			row.Label = label
+			label = ""
+			rows = append(rows, row)
+		}
+	}
+	return rows
 }
 
 // visibleText masks the secrets in text, and spells out its control characters.

@@ -26,12 +26,17 @@ func (s Summary) HasDetails() bool {
 	})
 }
 
-// A Section is a group of rows. Its title, chart and table appear only on the page.
+// A Section is a group of rows. Its title, timeline, chart and tables appear only on the page.
 type Section struct {
 	Title string
 	Rows  []Row
 	Chart *plot.Chart // optional
 	Table *Table      // optional
+
+	Timeline *Timeline // optional; the page shows it above the rows
+	Untried  *Table    // optional; the page folds it away at its end
+	// IsFootnote moves the section behind the others on the page.
+	IsFootnote bool
 }
 
 // A Row is one fact. It has either a text or a command.
@@ -45,7 +50,18 @@ type Row struct {
 	Link string
 	// IsDetail is set for a row that the screen shows only with --details.
 	IsDetail bool
+	OnPage   Placement
 }
+
+// A Placement is where the page shows a row.
+type Placement int
+
+// Values of [Placement].
+const (
+	InSection Placement = iota
+	InUntried           // in the folded list of what was not tried
+	Omitted             // the row is only for the screen, such as a pointer to the page
+)
 
 // A Table is a grid of text below a caption.
 type Table struct {
@@ -68,6 +84,16 @@ func List(label string, texts []string, maxOnScreen int) (rows []Row) {
 func AsDetails(rows []Row) []Row {
 	for i := range rows {
 		rows[i].IsDetail = true
+	}
+	return rows
+}
+
+// Place sets where the page shows rows, and returns them. An omitted row stays omitted.
+func Place(p Placement, rows []Row) []Row {
+	for i := range rows {
+		if rows[i].OnPage != Omitted {
+			rows[i].OnPage = p
+		}
 	}
 	return rows
 }
