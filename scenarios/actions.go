@@ -38,6 +38,7 @@ func actionsSpec(t *Timeline) *spec {
 				"example in an expectation with `during` (default 1s). An action that takes longer counts "+
 				"until it is done. With `when`, it is also the longest time for which the node stays blocked at "+
 				"the event", &a.For)},
+			field{"name", false, entryNameSpec("action", "a1", "upgrade", &a.Name)},
 		)
 		sp.findField("at").spec.optionalWithField = "when"
 		return sp
@@ -115,6 +116,7 @@ func (s *Scenario) resolveActions(baselineEnd time.Duration, repetitionStarts []
 		entry := &s.Timeline.Actions[i]
 		a := s.resolveFix(entry, baselineEnd)
 		a.ID = plan.ActionID(i)
+		a.Name = entry.Name
 		a.For = entry.actionLength()
 		a.When = s.Timeline.resolveTrigger(entry.When, entry.At, a.For, s.Target.toPlan().ShardSlots())
 		out = append(out, a)

@@ -13,6 +13,8 @@ import (
 type correction struct {
 	hint string // the text that suggests this correction to the user
 	note string // an explanation that is printed even if the corrected entry is shown; it replaces hint
+	// caveat states what the correction assumes, or how its meaning may differ from what the user wrote.
+	caveat string
 	// name is the field or value that the correction introduces. If the correction causes an error that cannot be
 	// corrected, the hint becomes "if you mean NAME". An empty name suppresses that hint.
 	name     string
@@ -29,6 +31,9 @@ type correction struct {
 	isGuess      bool   // whether only the value, and not its name, indicates the field
 	isSuggestion bool   // whether the correction comes from a [suggestion]
 }
+
+// exampleMark follows advice with a value that derives from nothing that the user wrote.
+const exampleMark = " (an example value)"
 
 // cost rates how far the correction departs from what the user wrote.
 func (c correction) cost() int {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -23,7 +24,8 @@ type spec struct {
 	oneOfCheckedByValidation []string
 	itemSpec                 func(i int) *spec // returns the spec of item i, if the value may be a list
 	maxItems                 int               // maximum number of items in a list
-	// scalar parses the value if it is a scalar. If fields is also set, a scalar is a shorthand for the mapping.
+	// scalar parses the value if it is a scalar. If fields is also set, a scalar is a shorthand for the mapping. It
+	// stands for the field that has the same scalarSpec, if there is one.
 	scalar       *scalarSpec
 	beforeDecode func(n *yamldoc.Node) // optional hook that is called before the YAML node is decoded
 	// afterDecode is an optional hook that is called after a mapping is decoded, to process values that depend on
@@ -47,6 +49,12 @@ type spec struct {
 	// absenceCheckedByValidation marks a required field whose absence is reported by validation instead of the decoder.
 	// Validation can suggest a value that fits the target.
 	absenceCheckedByValidation bool
+	// mayBeImplied marks a required field that other fields may imply, so the JSON schema allows its absence.
+	mayBeImplied bool
+
+	// splitScalar returns the list items that a scalar stands for. If it is nil, a scalar stands for one item.
+	splitScalar func(text string) ([]string, error)
+	param       *plan.Param // the parameter of a fault, fix or action that the spec decodes; may be nil
 }
 
 // A field is a named member of a mapping.

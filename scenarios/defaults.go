@@ -2,8 +2,11 @@ package scenarios
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/target"
 	"brownout/internal/workload/catalog"
 )
@@ -24,7 +27,7 @@ func (s Scenario) withDefaults() Scenario {
 	s.Target.Kind = cmp.Or(s.Target.Kind, target.DefaultKind)
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withNodeCountFromGroups().withInferredSlots()
-	s.Timeline = s.Timeline.withDefaultDowntimes()
+	s.Timeline = s.Timeline.withDefaultDowntimes().withImpliedLengths()
 	s = s.withGraphsPlaced()
 	s = s.withHTTPDefaults().withClientAPIDefaults()
 	w := &s.Workload
@@ -55,4 +58,19 @@ func (s Scenario) withDefaults() Scenario {
 		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)
 	}
 	return s
+}
+
+// withImpliedLengths returns t with a length for each single pause or stall that has only a for field: it lasts for
+// that time.
+func (t Timeline) withImpliedLengths() Timeline {
+	t.Faults = slices.Clone(t.Faults)
+	for i, f := range t.Faults {
+		k, _ := plan.LookupKind(f.Kind)
+		length, hasLength := k.Param("length")
+		if hasLength && f.For > 0 && !f.Params.Has("every_ns") {
+			t.Faults[i].Params = plan.Params{length.Key(): int64(f.For)}
+			maps.Copy(t.Faults[i].Params, f.Params)
+		}
+	}
+	return t
 }

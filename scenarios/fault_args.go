@@ -35,14 +35,15 @@ func ParseFault(kind string, args []string, nodes, shards int, cache bool) (plan
 // groups and the faults that it supports.
 func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error) {
 	kind = strings.ToLower(kind)
-	if _, ok := plan.LookupKind(kind); !ok {
+	k, ok := plan.LookupKind(kind)
+	if !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
 		if hint := nearest.Hint(kind, faultKindNames()); hint != "" {
 			err = fmt.Errorf("%w — %s", err, hint)
 		}
 		return plan.Fault{}, err
 	}
-	length := ""
+	var length, nameField string
 	var body, profile []string
 	for _, w := range args {
 		name, value, ok := strings.Cut(w, "=")
@@ -56,6 +57,11 @@ func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error
 		case "for":
 			length = value
 			continue
+		case "name":
+			if _, isParam := k.Param(name); !isParam { // In a DNS fault, it is the host name.
+				nameField = "name: " + quoteScalar(value) + ", "
+				continue
+			}
 		case "at":
 			return plan.Fault{}, fmt.Errorf(
 				"fault %s: at is for scenario files only; brownout fault add injects the fault immediately", kind)
@@ -77,6 +83,7 @@ func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error
 	if outerFields != "" {
 		outerFields = "for: " + quoteScalar(outerFields) + ", "
 	}
+	outerFields += nameField
 	if profile != nil {
 		outerFields += "profile: {" + strings.Join(profile, ", ") + "}, "
 	}
@@ -186,7 +193,7 @@ var (
 // toArgSyntax rewrites the YAML fields in a message as command-line arguments. For example, "length: 20ms" becomes
 // "length=20ms".
 func toArgSyntax(kind, msg string) string {
-	known := []string{"on", "from", "to", "split", "plane", "for", "every", "follow", "provider"}
+	known := []string{"on", "from", "to", "split", "plane", "for", "every", "follow", "provider", "name"}
 	if k, ok := plan.LookupKind(kind); ok {
 		for _, p := range k.Params {
 			known = append(known, p.Name)

@@ -169,7 +169,10 @@ func tagsSpec(tags *[]string) *spec {
 		return nil
 	}}
 	item := func(int) *spec { return &spec{doc: "a label", scalar: tag} }
-	return &spec{doc: "labels for the scenario, which reports show", scalar: tag, itemSpec: item, maxItems: maxTags}
+	return &spec{
+		doc: "labels for the scenario, which reports show", scalar: tag, itemSpec: item, maxItems: maxTags,
+		splitScalar: func(t string) ([]string, error) { return strings.Split(t, ","), nil },
+	}
 }
 
 // versionSpec returns a spec that accepts only [Version] as the version of the file format.

@@ -23,6 +23,7 @@ func faultSpec(fault *Fault) *spec {
 		{"when", false, triggerSpec(&fault.When, "fault")},
 		{"for", false, durationSpec("how long the fault lasts", "10s", &fault.For)},
 		{"profile", false, profileSpec(&fault.Profile)},
+		{"name", false, entryNameSpec("fault", "f1", "slow-disk", &fault.Name)},
 	}}
 	for _, guess := range []string{"load", "load.burst", "load.ramp", "load.spike", "burst"} {
 		sp.rejectedKeys[guess] = guess + " is not a fault: write timeline.load: [{at: 3s, for: 1s, rate: 5000/s}]"
@@ -83,6 +84,10 @@ func faultKindSpec(k plan.Kind, f *Fault) *spec {
 		if p.Type == plan.Rates {
 			sp.afterDecode = func() (string, error) { return p.Name, f.readBandwidthTrace(p) }
 		}
+	}
+	if length := sp.findField("length"); length != nil { // see [Timeline.withImpliedLengths]
+		length.spec.mayBeImplied = true
+		length.spec.absenceCheckedByValidation = true
 	}
 	if k.SelectorForm == plan.OnPartition {
 		acceptGraphSpellings(sp, f)
@@ -262,7 +267,8 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		return boolSpec(p.Doc, func(v bool) { (*params)[p.Name] = v })
 	}
 	jitter, acceptsJitter := k.Param(deviationParams[p.Name])
-	sp := &spec{doc: p.Doc, scalar: &scalarSpec{example: paramExample(p), enum: p.Words, pattern: paramPatterns[p.Type]}}
+	sp := &spec{doc: p.Doc, param: &p}
+	sp.scalar = &scalarSpec{example: paramExample(p), enum: p.Words, pattern: paramPatterns[p.Type]}
 	if acceptsJitter {
 		sp.scalar.pattern = delayWithJitterPattern
 	}

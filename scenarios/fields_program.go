@@ -91,6 +91,7 @@ func guaranteesSpec(p func() *plan.Program) *spec {
 // commandSpec returns a spec that decodes a command, which is written as one string or as a list of arguments.
 func commandSpec(doc, example string, dest func() *[]string) *spec {
 	sp := stringListSpec(doc, example, dest)
+	sp.splitScalar = program.SplitCommand
 	sp.scalar = &scalarSpec{example: example, set: func(t string) (err error) {
 		*dest(), err = program.SplitCommand(t)
 		return err
@@ -101,6 +102,7 @@ func commandSpec(doc, example string, dest func() *[]string) *spec {
 // scriptSpec is like [commandSpec], but a command that is written as one string may use shell syntax.
 func scriptSpec(doc, example string, dest func() *[]string) *spec {
 	sp := commandSpec(doc+". If you write it as one string, it can use shell syntax", example, dest)
+	sp.splitScalar = program.ScriptArgv
 	sp.scalar.set = func(t string) (err error) {
 		*dest(), err = program.ScriptArgv(t)
 		return err

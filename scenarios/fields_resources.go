@@ -33,6 +33,7 @@ func resourceLimitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 		k.Params = nil // Hide the kind's jitter parameter from paramSpec, because a resource limit has no jitter.
 		params := plan.Params{}
 		sp := paramSpec(k, p, &params)
+		sp.param = nil // The default of the fault does not apply to a limit.
 		parse := sp.scalar.set
 		sp.doc, sp.scalar.example, sp.scalar.set = doc, example, func(t string) error {
 			if err := parse(t); err != nil {

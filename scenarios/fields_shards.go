@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"brownout/cluster"
@@ -23,6 +24,13 @@ func shardsSpec(v *plan.Slots) *spec {
 		"%d shards", 1, slots.MaxShards, func(n int) { *v = redis.DefaultSlotRanges(n) })
 	sp.maxItems = slots.MaxShards
 	sp.beforeDecode = func(*yamldoc.Node) { *v = nil }
+	sp.splitScalar = func(count string) (firstSlots []string, err error) {
+		err = sp.scalar.parse(count)
+		for _, slot := range *v {
+			firstSlots = append(firstSlots, strconv.Itoa(slot))
+		}
+		return firstSlots, err
+	}
 	sp.itemSpec = func(int) *spec {
 		return intSpec("first slot of a shard", "0", "slot %d", 0, plan.SlotCount-1, func(n int) { *v = append(*v, n) })
 	}

@@ -27,10 +27,10 @@ func fixSpec(fix *Fix) *spec {
 }
 
 // fixOrActionSpec returns a spec that decodes a fix (a mitigation) or an operator action into f. The entry has the
-// given time fields and exactly one of kinds. noun is "fix" or "action", for error messages.
-func fixOrActionSpec(noun string, kinds []plan.FixKind, f *Fix, timeFields ...field) *spec {
+// given common fields and exactly one of kinds. noun is "fix" or "action", for error messages.
+func fixOrActionSpec(noun string, kinds []plan.FixKind, f *Fix, commonFields ...field) *spec {
 	sp := &spec{
-		doc: "one " + noun, oneOfNoun: noun, fields: timeFields, oneOf: kindNames(kinds),
+		doc: "one " + noun, oneOfNoun: noun, fields: commonFields, oneOf: kindNames(kinds),
 		rejectedKeys: map[string]string{},
 	}
 	sp.beforeDecode = func(n *yamldoc.Node) { f.Line = n.At.Line }
@@ -64,7 +64,7 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch {
 	case k.Effect != plan.ChangesNoFault:
-		add("fault", true, withLowerCasing(textSpec("id of the fault to change: f1 is the first in the file",
+		add("fault", true, withLowerCasing(textSpec("id or name of the fault to change: f1 is the first in the file",
 			"f1", &f.Fault)))
 	case k.DefaultSelector != "":
 		add("on", false, selectorSpec("the nodes to act on, such as `n1` or `followers` (default "+
@@ -291,8 +291,9 @@ func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) 
 // isActiveAt reports whether the time at is strictly between the fault's start and its end.
 func (f *Fault) isActiveAt(at time.Duration) bool { return f.At < at && at < f.At+f.length() }
 
-// faultByID returns the fault with the given ID, such as f1, or nil if there is no such fault.
+// faultByID returns the fault with the given name or ID, such as f1, or nil if there is no such fault.
 func (s *Scenario) faultByID(id string) *Fault {
+	id = s.Timeline.entryID(id)
 	for i := range s.Timeline.Faults {
 		if faultID(i) == id {
 			return &s.Timeline.Faults[i]
@@ -320,7 +321,8 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	k, _ := plan.LookupFixKind(f.Kind) // validation has checked the kind
 	on := keysToShards(cmp.Or(f.On, k.DefaultSelector, s.addedNodeNames()[f]), s.Target.toPlan().ShardSlots())
 	r := plan.Fix{
-		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Fault: f.Fault, Params: plan.Params{},
+		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Params: plan.Params{},
+		Fault:  s.Timeline.entryID(f.Fault),
 		Config: maps.Clone(f.Config), Commands: cmp.Or(f.Commands, s.Target.Actions[f.Kind]), Line: f.Line,
 	}
 	maps.Copy(r.Params, f.Params)

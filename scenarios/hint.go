@@ -205,7 +205,11 @@ func (v *hintVerifier) setHint(e *Error, r *repair, works bool) {
 	case works:
 		var hints []string
 		for _, s := range r.steps {
-			if hint := cmp.Or(s.note, s.hint); hint != "" {
+			hint := cmp.Or(s.note, s.hint)
+			if s.caveat != "" {
+				hint += " (" + s.caveat + ")"
+			}
+			if hint != "" {
 				hints = append(hints, hint)
 			}
 		}

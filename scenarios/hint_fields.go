@@ -39,6 +39,23 @@ var fieldSynonyms = map[string][]string{
 	"pass": {"password"}, "run": {"exec"}, "shell": {"exec"}, "compose": {"file"},
 }
 
+// synonymCaveats explains the pairs of [fieldSynonyms] whose meanings differ.
+var synonymCaveats = map[[2]string]string{
+	{"on", "from"}:             "from selects only the traffic that these nodes send",
+	{"duration", "baseline"}:   "the baseline is only the phase before the faults",
+	{"ramp_up", "warmup"}:      warmupCaveat,
+	{"rampup", "warmup"}:       warmupCaveat,
+	{"vus", "clients"}:         clientsCaveat,
+	{"users", "clients"}:       clientsCaveat,
+	{"threads", "clients"}:     clientsCaveat,
+	{"concurrency", "clients"}: clientsCaveat,
+}
+
+const (
+	warmupCaveat  = "the warm-up runs at the full rate; a ramp belongs in timeline.load"
+	clientsCaveat = "the clients share a set rate, unless the load has closed: true"
+)
+
 // selectorFields are the fields that select the nodes of a fault.
 var selectorFields = []string{"on", "from", "isolate"}
 
@@ -93,6 +110,7 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 	for _, name := range fieldSynonyms[key] {
 		if s.findField(name) != nil {
 			c := correction{removeAt: from, addAt: keyLocation{path, name}}
+			c.caveat = synonymCaveats[[2]string{key, name}]
 			c.hint = fmt.Sprintf("write %s: %s instead", name, abbreviateValue(e.Value))
 			if n.Entry(name) == nil {
 				c.name = name
@@ -212,6 +230,7 @@ func (d *decoder) correctionsIntoOtherMappings(e yamldoc.Entry, from keyLocation
 		}
 		c := correction{removeAt: from, addAt: keyLocation{l.path, name}}
 		c.hint = "did you mean " + c.addAt.path() + "?"
+		c.caveat = synonymCaveats[[2]string{strings.ToLower(from.key), name}]
 		below := isDescendantPath(l.path, from.parent) && !strings.Contains(l.path, "[")
 		if below && strings.EqualFold(name, e.Key) && l.spec.findField(name).spec.acceptsShape(e.Value) {
 			c.name = c.addAt.path()
@@ -294,6 +313,7 @@ func (s *spec) correctionsOfList(n *yamldoc.Node, path string) (out []correction
 	}
 	if len(n.Items) > 0 && lastFieldName(path) == "nodes" {
 		replaceBy(scalarNode(strconv.Itoa(len(n.Items))))
+		out[len(out)-1].caveat = "brownout starts the nodes and names them itself"
 	}
 	return out
 }
@@ -343,6 +363,9 @@ func (d *decoder) reportMissingField(n *yamldoc.Node, f field, path string) {
 	}
 	words := f.name + ": " + f.spec.scalar.example
 	hint := "write " + words
+	if to.path() != "version" { // There is only one version.
+		hint += exampleMark
+	}
 	// No single memory limit suits every store and load, so add a caveat to the example value.
 	if lastFieldName(path) == "memory.limit" {
 		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"

@@ -146,7 +146,7 @@ func formatScalar(n *yamldoc.Node, inBlock bool) string {
 // inManualOrder returns the entries with the times and the nodes in front, as the manual writes them.
 func inManualOrder(entries []yamldoc.Entry) []yamldoc.Entry {
 	rank := func(e yamldoc.Entry) int {
-		return slices.Index([]string{"to", "from", "on", "for", "when", "at"}, e.Key)
+		return slices.Index([]string{"to", "from", "on", "for", "when", "at", "name"}, e.Key)
 	}
 	return slices.SortedStableFunc(slices.Values(entries), func(a, b yamldoc.Entry) int { return rank(b) - rank(a) })
 }

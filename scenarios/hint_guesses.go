@@ -69,20 +69,25 @@ func (s *spec) correctionsOfKind(n *yamldoc.Node, path string) (out []correction
 	}
 	var kindValues, keys []string
 	var own, params []yamldoc.Entry
-	isDotted := func(e yamldoc.Entry) bool { return strings.Contains(e.Key, ".") }
+	// The field name is the entry's label, unless no other field can state the kind.
+	nameStatesKind := !slices.ContainsFunc(n.Keys, func(e yamldoc.Entry) bool {
+		key := strings.ToLower(e.Key)
+		isKindWithFields := e.Value.Kind == yamldoc.Mapping && kindsNamedBy([]string{key}, s.oneOf) != nil
+		return isKindWithFields || strings.Contains(key, ".") || (key != "name" && slices.Contains(kindKeys, key))
+	})
 	var classify func(entries []yamldoc.Entry)
 	classify = func(entries []yamldoc.Entry) {
 		for _, e := range entries {
 			key := strings.ToLower(e.Key)
 			isOwn := func(name string) bool { return s.findField(name) != nil }
 			switch {
+			case key == "name" && nameStatesKind:
+				kindValues = append(kindValues, strings.ToLower(e.Value.Text))
 			case isOwn(key) || slices.ContainsFunc(fieldSynonyms[key], isOwn) || key == "until" || key == "end":
 				own = append(own, e)
 			case e.Value.Kind == yamldoc.Mapping:
 				keys = append(keys, key)
 				classify(e.Value.Keys)
-			case key == "name" && slices.ContainsFunc(n.Keys, isDotted):
-				// The name is a label, because another key is a misspelled kind.
 			case slices.Contains(kindKeys, key):
 				kindValues = append(kindValues, strings.TrimSuffix(strings.ToLower(e.Value.Text), "chaos"))
 			default:
@@ -103,6 +108,9 @@ func (s *spec) correctionsOfKind(n *yamldoc.Node, path string) (out []correction
 			hint: "write " + kind + ": {...}", name: "the key " + kind,
 			addAt: keyLocation{parent: path}, value: entry,
 		})
+		if len(kinds) > 1 {
+			out[len(out)-1].caveat = "the kind could be " + strings.Join(kinds, " or ")
+		}
 	}
 	return out, isStated
 }
@@ -206,6 +214,7 @@ func correctionsOfServer(name string) []correction {
 	return []correction{{
 		note: fmt.Sprintf("%s runs as kind: exec with your own command; for complete scenarios, see "+
 			"brownout init --example", name),
+		caveat: "a command or port that the correction adds is an example",
 		edit: func(root *yamldoc.Node) bool {
 			target := root.Find("target")
 			if valueOfKey(target, "kind") == nil {

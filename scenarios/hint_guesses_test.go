@@ -148,3 +148,34 @@ func TestCorrectedEntryMasksSecrets(t *testing.T) {
 		t.Errorf("got\n%s", printed)
 	}
 }
+
+func TestCorrectionSaysWhatItInventsOrAssumes(t *testing.T) {
+	for entry, want := range map[string]string{
+		"{at: 0s, for: 5s, process.pause: {on: n1, every: 1s}}":              "length: 20ms (an example value)",
+		"{at: 0s, for: 5s, disk.delay: {on: n1}}":                            "add: 20ms (an example value)",
+		"{for: 5s, process.kill: {on: n1}}":                                  "at: 5s (an example value)",
+		"{at: 0s, for: 5s, net.delay: {on: n1, add: 5ms}}":                   "only the traffic that these nodes send",
+		"{at: 0s, for: 5s, type: disk.delay, on: n1, add: 100}":              "assumes that 100 means 100ms",
+		"{at: 0s, for: 5s, type: disk.delay, on: n1, amount: 5ms}":           "assumes that amount means add",
+		"{at: 0s, for: 5s, name: slow, type: disk.delay, on: n1, add: 20ms}": "{name: slow, at: 0s",
+		"{at: 0s, for: 1m, gc.pause: {on: n1}}":                              "length of one gc.pause: 1m is more",
+	} {
+		if errs := parseErrors(scenarioWithFault("  - " + entry)); !strings.Contains(errs.Error(), want) {
+			t.Errorf("%s: want %q, got %v", entry, want, errs)
+		}
+	}
+}
+
+func TestSinglePauseWithoutALengthLastsAsLongAsItsFault(t *testing.T) {
+	for _, kind := range []string{"process.pause", "gc.pause", "memory.stall"} {
+		for params, want := range map[string]string{"{on: n1}": "4s", "{on: n1, length: 2s}": "2s"} {
+			s, err := Parse([]byte(scenarioWithFault("  - {at: 0s, for: 4s, "+kind+": "+params+"}")), "x.yaml")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := s.Timeline.Faults[0].Params.Duration("length"); got.String() != want {
+				t.Errorf("%s: %s lasts for %v, want %s", kind, params, got, want)
+			}
+		}
+	}
+}

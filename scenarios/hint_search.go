@@ -198,19 +198,32 @@ func (r *repair) distinctMistakes(group Errors) (out Errors) {
 	return out
 }
 
-// caveats returns what the user should know about the repaired entry: which fields it lacks, and which of its values
-// the user did not write.
+// caveats returns what the user should know about the repaired entry: what it assumes, which fields it lacks, and which
+// of its values the user did not write.
 func (r *repair) caveats() string {
-	var notes, discarded, examples []string
+	var notes, assumed, discarded, examples []string
 	for _, s := range r.steps {
+		if s.caveat != "" {
+			notes = append(notes, s.caveat)
+		}
 		switch {
 		case s.note != "":
 			notes = append(notes, s.note)
-		case s.discards:
+		case s.overwrites:
+			notes = append(notes, s.err.Msg+", so "+s.hint)
+		case s.removeAt.key != "" && s.addAt == keyLocation{}:
 			discarded = append(discarded, s.removeAt.key)
+		case s.isGuess && s.removeAt.key != "":
+			assumed = append(assumed, s.removeAt.key+" means "+s.addAt.key)
+		case s.isSuggestion && s.err.suggestion.msgWithoutChoices != "": // a number without a clear unit
+			assumed = append(assumed, s.err.suggestion.wrongText+" means "+s.name)
 		case s.example != "" && !slices.Contains(examples, s.example):
 			examples = append(examples, s.example)
 		}
+	}
+
+	if assumed != nil {
+		notes = append(notes, "the correction assumes that "+strings.Join(assumed, " and "))
 	}
 	if discarded != nil {
 		notes = append(notes, "the correction leaves out "+strings.Join(discarded, ", "))

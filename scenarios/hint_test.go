@@ -40,7 +40,7 @@ func TestSingleMistakeInAScenarioYieldsOneErrorWithAHint(t *testing.T) {
 		{slow + "target: {command: /bin/store, port: 6379, client: redis}", "", "write kind: exec"},
 		{fault("io.delay: {on: leader, add: 5ms}"), "", `did you mean "disk.delay"?`},
 		{fault("latency: {on: leader, add: 5ms}"), "", `did you mean "disk.delay"?`},
-		{fault("net.delay: {on: leader, add: 5ms}"), "", "write from: leader instead"},
+		{fault("net.delay: {on: leader, add: 5ms}"), "", "write from: leader instead (from selects only the traffic that these nodes send)"},
 		{fault("disk.delay: {on: leader, latency: 5ms}"), "", "write add: 5ms instead"},
 		{"timeline: {baseline: 2s, recovry: 2}", "", "timeline: {baseline: 2s, recovery: 2s}"},
 		{timeline, "timeout=2s", `did you mean "workload.timeout"?`},
@@ -119,7 +119,8 @@ func generateMistakes(root *yamldoc.Node, path string, ancestors []string, seen 
 func (s mutatedScenario) followHint(e *Error) (out []mutatedScenario) {
 	var m []string
 	matches := func(pattern string) bool {
-		m = regexp.MustCompile(pattern).FindStringSubmatch(strings.TrimSuffix(e.Msg+" — "+e.Hint, " — "))
+		hint, _, _ := strings.Cut(e.Hint, " (") // A remark in parentheses is not part of the value.
+		m = regexp.MustCompile(pattern).FindStringSubmatch(strings.TrimSuffix(e.Msg+" — "+hint, " — "))
 		return m != nil
 	}
 	switch {

@@ -71,12 +71,13 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 					set: e.setRate,
 				},
 			}
+			dist := keyDistributionSpec(&e.Keys)
 			keys := &spec{
 				doc:    "the keys that the clients use while this entry is active",
-				scalar: keyDistributionSpec(&e.Keys).scalar, fields: []field{
+				scalar: dist.scalar, fields: []field{
 					{"count", false, keyCountSpec("limits the clients to this many keys, beginning with the workload's "+
 						"first key", "10", &e.Keys.Count)},
-					{"dist", false, keyDistributionSpec(&e.Keys)},
+					{"dist", false, dist},
 					{"hot", false, hotKeySpec(&e.Keys)},
 				},
 			}
@@ -178,7 +179,7 @@ func (s *Scenario) maxClientPoolSize() int {
 	return maxClients
 }
 
-// entryNameRegexp matches a valid name of a load entry or of an HTTP request.
+// entryNameRegexp matches a valid name of a timeline entry or of an HTTP request.
 var entryNameRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
 
 // validateLoadEntries validates timeline.load.

@@ -125,9 +125,9 @@ func TestInvalidCommandLineOverridesAreRejected(t *testing.T) {
 	for _, tt := range []struct{ set, want string }{
 		{"seed", "--set seed  expected PATH=VALUE"},
 		{"=5", "expected PATH=VALUE"},
-		{"workload.laod.rate=5/s", `--set workload.laod.rate=5/s  workload has no field "laod" — if you mean`},
-		{"rate=5/s", `a scenario has no field "rate" — if you mean workload.load.rate:`},
-		{"load.rate=5/s", "if you mean workload.load.rate: workload.load is a value"},
+		{"workload.laod.rate=5/s", `--set workload.laod.rate=5/s  workload has no field "laod" — did you mean "load"?`},
+		{"rate=5/s", `a scenario has no field "rate" — did you mean "workload.load.rate"?`},
+		{"load.rate=5/s", `did you mean "workload.load.rate"?`},
 		{"faults[0].at=5s", `did you mean "timeline.faults[0].at"?`},
 		{"timeline.faults.at=5s", "timeline.faults is a list — add an index, such as timeline.faults[0]"},
 		{"timeline.faults[7].at=5s", "timeline.faults[7] does not exist: timeline.faults has 2 entries"},
@@ -136,14 +136,12 @@ func TestInvalidCommandLineOverridesAreRejected(t *testing.T) {
 		{"timeline.faults[0].net.delay.add=5ms", "timeline.faults[0] is disk.delay, not net.delay"},
 		{"timeline.faults[0].follow=role", `did you mean "timeline.faults[0].disk.delay.follow"?`},
 		{"seed.x=1", "seed is a value and has no fields"},
-		{"workload.load.clients=5", "workload.load is a value in this file and has no clients"},
 		{"target.nodes=many", `--set target.nodes=many  "many" is not an integer`},
 		{"target.nodes=", "not an integer"},
 		{"timeline.faults[0].disk.delay.add=5", "--set timeline.faults[0].disk.delay.add=5  5 has no unit; write 5ms"},
 		{"target.nodes=2", "x.yaml:20:16  there is no n3"},
 		{"workload.mix={put: 90%}", "sum to 90%"},
 		{"workload.mix={put: 90%", "mapping"},
-		{"expect[1]=linearizable", "spans several lines"},
 		{"expect[0]=linearisable", `--set expect[0]=linearisable  unexpected "linearisable"`},
 	} {
 		src := strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)

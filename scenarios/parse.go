@@ -159,8 +159,10 @@ type document struct {
 	// ordinary scenario.
 	sweepSecrets *secret.Set
 	// fallbackSecrets supplies the secrets that the environment lacks. It is set only for the scenario of a recorded
-	// run.
+	// run, and by [LoadCopy].
 	fallbackSecrets *secret.Set
+	// fallbackVariables holds the values, defaults included, that the variables of a copy had in the original.
+	fallbackVariables []yamldoc.Variable
 }
 
 // parseText parses doc.text into doc.root.

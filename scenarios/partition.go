@@ -173,7 +173,7 @@ func (f *Fault) validateNamedGraph(name string, cluster selector.Cluster) []prob
 func (s *Scenario) hasFixedPartition(period string) bool {
 	for i, f := range s.Timeline.Faults {
 		planned := plan.Fault{Kind: f.Kind, Profile: f.Profile, Follow: f.Follow, Params: f.Params}
-		if planned.CutsFixedLinks() && (period == "" || period == f.Kind || period == faultID(i)) {
+		if planned.CutsFixedLinks() && slices.Contains([]string{"", f.Kind, f.Name, faultID(i)}, period) {
 			return true
 		}
 	}

@@ -24,7 +24,7 @@ func (doc *document) storedSource(original []byte) []byte {
 		}
 	case !doc.hasExternalInput && len(doc.overrides) == 0:
 		return original
-	case !doc.treeDiffersFromText:
+	case !doc.treeDiffersFromText && root.Equal(doc.root): // They differ if an override has a literal ${.
 		return []byte(doc.text)
 	}
 	return []byte(flattenedHeader + root.Block(""))

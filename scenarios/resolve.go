@@ -117,7 +117,7 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 	k, _ := plan.LookupKind(f.Kind) // validation has checked the kind
 	withShards := func(words string) string { return keysToShards(words, shards) }
 	r := plan.Fault{
-		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
+		Kind: f.Kind, Name: f.Name, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
 		On: withShards(f.On), From: withShards(f.From), To: withShards(f.To), Split: withShards(f.Split),
 		Plane: f.Plane, Follow: f.Follow,
 		Provider: f.Provider, Profile: withDefaultDutyCycle(f.Profile), Params: plan.Params{}, Line: f.Line,

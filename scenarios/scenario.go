@@ -171,6 +171,8 @@ type Fault struct {
 
 	// When is an event at which to inject the fault. If it is set, At is the time at which the trigger is armed.
 	When *plan.Trigger `json:",omitempty"`
+
+	Name string `json:",omitempty"` // optional name, which may be used in place of an ID such as f1
 }
 
 // A Fix is a mitigation that is applied while faults are active, such as moving the leader or raising a limit.
@@ -178,7 +180,7 @@ type Fix struct {
 	At     time.Duration // start time, counted from the end of the baseline phase
 	Kind   string        // one of the names in [plan.FixKinds]
 	On     string        // node selector; the default depends on Kind
-	Fault  string        // ID of the fault that the fix heals or changes, such as f1
+	Fault  string        // ID or name of the fault that the fix heals or changes, such as f1
 	Params plan.Params
 	Config map[string]string // new settings of the target, for a node.restart; [Schema] lists them
 	Line   int               // line number in the file
@@ -191,6 +193,9 @@ type Fix struct {
 	// When is used only by an [Action]. It is an event at which to start the action. If it is set, At is the time at
 	// which the trigger is armed.
 	When *plan.Trigger `json:",omitempty"`
+
+	// Name is used only by an [Action]. It is optional, and may be used in place of an ID such as a1.
+	Name string `json:",omitempty"`
 }
 
 // An Expectation is one assertion about the run, with its position in the scenario file. Package expect defines the
@@ -224,13 +229,13 @@ var timelineEntryPaths = []string{"timeline.faults", "timeline.load", "timeline.
 // entries returns the faults, load entries and actions, which make up the fault phase.
 func (t Timeline) entries() (out []timelineEntry) {
 	for i, f := range t.Faults {
-		out = append(out, timelineEntry{faultID(i), f.Kind, "", f.At, f.At + f.length()})
+		out = append(out, timelineEntry{faultID(i), f.Kind, f.Name, f.At, f.At + f.length()})
 	}
 	for i, e := range t.Load {
 		out = append(out, timelineEntry{loadEntryID(i), plan.LoadKind, e.Name, e.At, e.At + e.For})
 	}
 	for i, a := range t.Actions {
-		out = append(out, timelineEntry{plan.ActionID(i), a.Kind, "", a.At, a.At + a.actionLength()})
+		out = append(out, timelineEntry{plan.ActionID(i), a.Kind, a.Name, a.At, a.At + a.actionLength()})
 	}
 	return out
 }

@@ -59,15 +59,11 @@ var sharedPatternNames = map[string]string{
 // tables that the parser reads. The parser may reject a file that the schema accepts, because it also knows how fields
 // depend on each other.
 func Schema() ([]byte, error) {
-	whole := scenarioSpec(new(Scenario))
-	sweep := sweepSpec(new(Sweep))
 	needsVary := jsonObject{}
-	for _, f := range sweep.fields {
-		f.spec.doc = "in a sweep, " + f.spec.doc
-		whole.fields = append(whole.fields, field{f.name, false, f.spec})
+	for _, f := range sweepSpec(new(Sweep)).fields {
 		needsVary[f.name] = jsonObject{"anyOf": []any{requiredFieldSchema("vary"), requiredFieldSchema("extends")}}
 	}
-	s := schemaOf(whole, true)
+	s := schemaOf(fileSpec(), true)
 	s["type"] = "object"
 	s["if"], s["else"] = requiredFieldSchema("extends"), jsonObject{"required": s["required"]}
 	delete(s, "required")
@@ -86,6 +82,16 @@ func Schema() ([]byte, error) {
 		return nil, fmt.Errorf("encode schema: %w", err)
 	}
 	return append(b, '\n'), nil
+}
+
+// fileSpec returns a spec with the fields of both scenario and sweep files.
+func fileSpec() *spec {
+	whole := scenarioSpec(new(Scenario))
+	for _, f := range sweepSpec(new(Sweep)).fields {
+		f.spec.doc = "in a sweep, " + f.spec.doc
+		whole.fields = append(whole.fields, field{f.name, false, f.spec})
+	}
+	return whole
 }
 
 // A jsonObject is a JSON object, such as a schema or a part of one.
@@ -149,7 +155,7 @@ func (s *spec) mappingSchema(inheritable bool) jsonObject {
 		}
 		if f.spec.optionalWithField != "" {
 			out["anyOf"] = []any{requiredFieldSchema(f.name), requiredFieldSchema(f.spec.optionalWithField)}
-		} else if f.required {
+		} else if f.required && !f.spec.mayBeImplied {
 			required = append(required, f.name)
 		}
 	}

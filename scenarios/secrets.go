@@ -178,6 +178,12 @@ func namesNeededForVerdict(p *plan.Plan) []string {
 	for _, e := range p.Load.Entries {
 		names = append(names, e.Name)
 	}
+	for _, f := range p.Faults {
+		names = append(names, f.Name)
+	}
+	for _, a := range p.Actions {
+		names = append(names, a.Name)
+	}
 	for _, c := range p.Checks {
 		names = append(names, c.Name)
 	}
@@ -185,5 +191,6 @@ func namesNeededForVerdict(p *plan.Plan) []string {
 		// Omit the quoted values of metric labels in the expectation, because they may be real secrets.
 		names = append(names, quotedTextRegexp().ReplaceAllString(e.Text, ""))
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names) // The repetitions of an entry have the same name.
 }

@@ -20,14 +20,11 @@ func smallScenarioWithField(t *testing.T, path, value string) string {
 		return strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}", value, 1)
 	}
 	doc, _ := openDocument([]byte(smallScenario), "x.yaml")
-	at, err := doc.findOverrideSite(path)
-	if err == nil {
-		err = doc.setInText(at, value)
-	}
+	steps, err := doc.parsePath(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return doc.text
+	return doc.withEditedText(steps, value).text
 }
 
 // TestAlternativeSpellingsParseIdentically checks that each alternative spelling of a value parses to the same scenario

@@ -178,13 +178,27 @@ func newSweep(file *document, src []byte, set []string, maxValidated int) (*Swee
 		// too, so that the original and the stored sweep spell each value in the same way.
 		file.treeDiffersFromText = true
 	}
+	s.Source = file.storedSource(src)
+
+	var scenarioOverrides []string
+	for _, text := range set {
+		if !isSweepPath(text) {
+			scenarioOverrides = append(scenarioOverrides, text)
+			continue
+		}
+		file.treeDiffersFromText = true // The stored sweep then spells each value in the same way.
+		if errs := file.applyOverrides([]string{text}); errs != nil {
+			return nil, errs
+		}
+		s.secrets = file.findSecrets()
+	}
+
 	if errs := s.decode(); len(errs) > 0 {
 		return nil, errs
 	}
-	if errs := s.applyOverrides(set); len(errs) > 0 {
+	if errs := s.applyOverrides(scenarioOverrides); len(errs) > 0 {
 		return nil, errs
 	}
-	s.Source = file.storedSource(src)
 	sum := sha256.Sum256(append([]byte(strings.Join(maskedSet, "\n")), s.Source...))
 	s.Hash = hex.EncodeToString(sum[:])
 	return s, s.validateLevels(s.Settings() <= float64(maxValidated))
@@ -419,15 +433,16 @@ func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
 		return n.FormatInline()
 	}
-	if t, err := s.base.findOverrideSite(normalizePath(path)); err == nil && t.spec.scalar != nil &&
-		t.spec.scalar.normalize != nil {
-		return t.spec.scalar.normalize(n.Text)
+	if steps, err := s.base.parsePath(path); err == nil {
+		if scalar := steps[len(steps)-1].spec.scalar; scalar != nil && scalar.normalize != nil {
+			return scalar.normalize(n.Text)
+		}
 	}
 	return n.Text
 }
 
 // applyOverrides applies the --set arguments to the sweep's base scenario. It rejects an override of a field that
-// varies or that only a sweep has, and a varying field whose path does not exist.
+// varies, and a varying field whose path does not exist.
 func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
@@ -437,18 +452,14 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 			}) {
 			errs = append(errs, &Error{File: "--set " + text, Msg: path + " varies in this sweep"})
 		}
-		if field, _, _ := strings.Cut(path, "."); sweepSpec(new(Sweep)).findField(field) != nil {
-			errs = append(errs, &Error{
-				File: "--set " + text, Msg: "--set changes only the scenario, and " + field + " belongs to the sweep",
-				Hint: "change " + field + " in " + s.File,
-			})
-		}
 	}
 	if errs != nil {
 		return errs
 	}
+
+	errs = s.base.applyOverrides(set)
 	for _, f := range s.Factors {
-		if _, err := s.base.findOverrideSite(normalizePath(f.Path)); err != nil {
+		if err := s.checkFactorPath(f.Path); err != nil {
 			e := &Error{
 				Path: f.Path, Line: f.pos.Line, Col: f.pos.Col, Width: utf8.RuneCountInString(f.Path),
 				Msg: err.Error(),
@@ -460,7 +471,25 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 			errs = append(errs, s.file.locateError(e))
 		}
 	}
-	return append(errs, s.base.applyOverrides(set)...)
+	return errs
+}
+
+// checkFactorPath returns an error if the base scenario cannot have a value at path.
+func (s *Sweep) checkFactorPath(path string) error {
+	if isSweepPath(path) {
+		return fmt.Errorf("%s belongs to the sweep; only the fields of its scenario can vary", path)
+	}
+	steps, err := s.base.parsePath(path)
+	if err != nil {
+		return err
+	}
+	return setInTree(s.base.root.Clone(), steps, scalarNode(""))
+}
+
+// isSweepPath reports whether a path, or an override that begins with it, leads into a field that only a sweep has.
+func isSweepPath(text string) bool {
+	path, _, _ := strings.Cut(text, "=")
+	return sweepSpec(new(Sweep)).matchField(path) != nil
 }
 
 // validateLevels parses the scenario once with each value of each varying field, so that every invalid value is

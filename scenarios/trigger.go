@@ -37,12 +37,12 @@ func triggerSpec(when **plan.Trigger, noun string) *spec {
 	t := &plan.Trigger{}
 	ops := append(slices.Clone(plan.FileOps), "all")
 	starts, while := "fault is injected", "it injects the fault"
-	afterDoc := "the id of an earlier fault: `f1` for the first fault in the list, `f2` for the second, and so on. " +
-		"brownout watches for the event only after that fault has been injected"
+	afterDoc := "the name or id of an earlier fault: `f1` for the first fault in the list, `f2` for the second, " +
+		"and so on. brownout watches for the event only after that fault has been injected"
 	if noun == "action" {
 		starts, while = "action starts", "it runs the action"
-		afterDoc = "the id of a fault, such as `f1`, or of an earlier action, such as `a1`. brownout watches for " +
-			"the event only after that fault has been injected, or that action has ended"
+		afterDoc = "the name or id of a fault, such as `f1`, or of an earlier action, such as `a1`. brownout " +
+			"watches for the event only after that fault has been injected, or that action has ended"
 	}
 	return &spec{
 		doc: "makes the " + noun + " wait for an event in a node, instead of starting at a fixed time. The event " +
@@ -149,7 +149,7 @@ func (s *Scenario) validateTrigger(
 	if err := checkGlob(t.File); err != nil {
 		out = append(out, problemAt(at+".file", err))
 	}
-	if t.After != "" && !slices.Contains(earlier, t.After) {
+	if t.After != "" && !slices.Contains(earlier, s.Timeline.entryID(t.After)) {
 		reject("after", idHint+"; to hold a call after its effect, write hold: after",
 			"%q is not %s", t.After, earlierNoun)
 	}
@@ -219,6 +219,7 @@ func (t Timeline) resolveTrigger(when *plan.Trigger, at, length time.Duration, s
 		timeout = max(t.repeatInterval().Min()-length, time.Second)
 	}
 	w := *when
+	w.After = t.entryID(w.After)
 	w.On = keysToShards(w.On, shards)
 	w.Nth = max(w.Nth, 1)
 	w.Within = cmp.Or(w.Within, timeout)

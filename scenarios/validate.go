@@ -106,6 +106,7 @@ func (s *Scenario) validate() (out []problem) {
 			out = append(out, p)
 		}
 	}
+	out = append(out, s.validateEntryNames()...)
 	out = append(out, s.validateTriggers()...)
 	out = append(out, s.validateLoadEntries()...)
 	out = append(out, s.validateActions()...)

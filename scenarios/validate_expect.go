@@ -59,6 +59,9 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		if texts := expect.Translate(text, lastFault, scope.Ops...); texts != nil {
 			p.corrections = []correction{replaceExpectation(path, texts)}
 			p.corrections[0].hint = "write " + strings.Join(texts, " and, as another expectation, ")
+			if len(s.Timeline.Faults) > 1 && strings.Contains(strings.Join(texts, " "), "("+lastFault+")") {
+				p.corrections[0].caveat = "this assumes that you mean the last fault"
+			}
 			runes := []rune(e.Text)
 			if slices.Contains(runes[min(e.Start, len(runes)):min(e.Start+e.Width, len(runes))], ' ') {
 				p.shortMsg = "these words are not a limit" // The parser has taken all of them for one quantity.
@@ -171,11 +174,11 @@ func (t Timeline) periodsHint() string {
 	return "write " + strings.TrimPrefix(strings.Join(periods, ", ")+" or in run", " or ")
 }
 
-// faultListHint returns a hint that lists the ID and the kind of each fault.
+// faultListHint returns a hint that lists the ID and the name or kind of each fault.
 func (s *Scenario) faultListHint() string {
 	var words []string
 	for i, f := range s.Timeline.Faults {
-		words = append(words, faultID(i)+" "+f.Kind)
+		words = append(words, faultID(i)+" "+cmp.Or(f.Name, f.Kind))
 	}
 	if words == nil {
 		return "the timeline has no faults"

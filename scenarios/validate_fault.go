@@ -68,7 +68,10 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		v, ok := f.Params[p.Key()]
 		switch {
 		case !ok && p.Required:
-			out = append(out, problem{path: path, msg: fmt.Sprintf("%s has no %s", k.Name, p.Name)})
+			out = append(out, problem{
+				path: path, msg: fmt.Sprintf("%s has no %s", k.Name, p.Name),
+				remedies: exampleRemedy(k, []string{p.Name}), dependsOn: []string{"for"},
+			})
 		case ok && len(p.Words) > 0 && !slices.Contains(p.Words, f.Params.String(p.Name)):
 			out = append(out, problem{
 				path: path,
@@ -76,6 +79,9 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 			})
 		case ok && p.Type != plan.Flag && p.Type != plan.Word:
 			if err := checkBounds(p, v); err != nil {
+				if p.Name == "length" && f.Params.Duration("length") == f.For { // the file may have only the for field
+					err = fmt.Errorf("length of one %s: %w", k.Name, err)
+				}
 				out = append(out, problem{path: path, msg: err.Error()})
 			}
 		}

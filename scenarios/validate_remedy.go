@@ -43,6 +43,7 @@ func (s *Scenario) validateWithRemedies() []problem {
 		if offered != nil {
 			p.hint = "write " + strings.Join(offered, ", or ")
 			p.corrections = []correction{remedyCorrection(i, &s.Timeline.Faults[i], offered[0], p.hint)}
+			p.hint = p.corrections[0].hint
 		}
 	}
 	return all
@@ -66,6 +67,9 @@ func remedyCorrection(i int, f *Fault, edits, hint string) correction {
 	c := correction{hint: hint, example: strings.Join(names, ", "), isRemedy: true}
 	c.overwrites = slices.ContainsFunc(changes,
 		func(e yamldoc.Entry) bool { return e.Value == nil || f.hasField(e.Key) })
+	if !c.overwrites && c.example != "provider" {
+		c.hint += exampleMark
+	}
 	c.edit = func(root *yamldoc.Node) bool {
 		entry := root.Find(fmt.Sprintf("timeline.faults[%d]", i))
 		if valueOfKey(entry, kind) == nil {

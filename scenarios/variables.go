@@ -128,6 +128,11 @@ func (doc *document) lookupVariable(name string) (value string, set bool) {
 	if set || doc.fallbackSecrets == nil {
 		return value, set
 	}
+	for _, v := range doc.fallbackVariables {
+		if v.Name == name {
+			return v.Value, true
+		}
+	}
 	return doc.fallbackSecrets.Lookup(name)
 }
 

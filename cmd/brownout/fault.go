@@ -9,7 +9,8 @@ func newFaultCommand() *cobra.Command {
 		Use:   "add KIND NAME=VALUE...",
 		Short: "Inject a fault until it is removed, or for=TIME",
 		Example: `  sudo brownout fault add net.delay from=leader to=followers add=5ms
-  sudo brownout fault add disk.delay on=n2 op=fsync add=20ms for=30s`,
+  sudo brownout fault add disk.delay on=n2 op=fsync add=20ms for=30s
+  sudo brownout fault add cpu.quota on=n1 percent=20% name=slow-cpu`,
 		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runFaultAdd(cmd.Context(), name, args[0], args[1:])
@@ -21,7 +22,8 @@ func newFaultCommand() *cobra.Command {
 	}
 	ls.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")
 	rm := &cobra.Command{
-		Use: "rm ID", Aliases: []string{"remove"}, Short: "Heal a fault", Args: withUsageHint(cobra.ExactArgs(1)),
+		Use: "rm ID", Aliases: []string{"remove"}, Short: "Heal a fault, given its id or name",
+		Args: withUsageHint(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error { return runFaultRemove(cmd.Context(), name, args[0]) },
 	}
 	for _, sub := range []*cobra.Command{add, ls, rm} {

@@ -59,8 +59,8 @@ func runFaultList(ctx context.Context, name, format string) error {
 		if f.Why != "" {
 			effect += ": " + escape.SingleLine(f.Why)
 		}
-		fmt.Fprintf(o.listOut(), "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
-			text.FormatRequested(f.Kind, f.Requested), effect)
+		fmt.Fprintf(o.listOut(), "%-4s %-14s %-24s by %-9s %s  %s\n", strings.TrimSpace(f.ID+" "+f.Name), f.Kind,
+			strings.Join(f.Nodes, " "), f.Provider, text.FormatRequested(f.Kind, f.Requested), effect)
 	}
 	return nil
 }

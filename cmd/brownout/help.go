@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
+	"brownout/scenarios"
 )
 
 // exitCodesHelp is the last section of "help all" and of the top-level manual page.
@@ -31,7 +32,7 @@ const firstStepsHelp = `First steps:
   brownout report --open              open its report in a browser`
 
 const moreHelp = `More help:
-  brownout help COMMAND               flags and examples of a command
+  brownout help COMMAND or FIELD      details, as in help run or help expect
   brownout help all                   all commands, and the exit codes
   brownout help faults                all faults; for one: help disk.delay`
 
@@ -95,9 +96,10 @@ func printShortHelp(root *cobra.Command) {
 
 func newHelpCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:     "help [COMMAND | FAULT | all | faults]",
-		Short:   "Describe a command or a fault, or list all of them",
-		Example: "  brownout help run\n  brownout help all\n  brownout help faults\n  brownout help disk.delay",
+		Use:   "help [COMMAND | FAULT | ACTION | FIELD | all | faults | scenario]",
+		Short: "Describe a command, a fault, an action or a scenario field",
+		Example: "  brownout help run\n  brownout help all\n  brownout help faults\n  brownout help disk.delay\n" +
+			"  brownout help leader.move\n  brownout help expect\n  brownout help target.leader",
 		ValidArgsFunction: func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 			return helpTopics(cmd.Root()), cobra.ShellCompDirectiveNoFileComp
 		},
@@ -106,9 +108,17 @@ func newHelpCommand() *cobra.Command {
 }
 
 func helpTopics(root *cobra.Command) []string {
-	topics := append(commandNames(root), "all", "faults")
+	topics := append(commandNames(root), "all", "faults", scenarioTopic)
 	for _, k := range plan.Kinds {
 		topics = append(topics, k.Name)
+	}
+	for _, k := range plan.FixKinds {
+		topics = append(topics, k.Name)
+	}
+	for _, f := range scenarios.DescribeFields("")[0].Fields {
+		if !slices.Contains(topics, f.Name) {
+			topics = append(topics, f.Name)
+		}
 	}
 	return topics
 }
@@ -119,11 +129,14 @@ func showHelp(root *cobra.Command, args []string) error {
 	}
 	topic := strings.ToLower(args[len(args)-1])
 	if printFaultHelp(stdout, topic) {
+		printFieldPointer(stdout, topic)
 		return nil
 	}
 	if cmd, _, err := root.Find(args); err == nil {
 		cmd.InitDefaultHelpFlag()
-		return cmd.Help()
+		err := cmd.Help()
+		printFieldPointer(stdout, strings.Join(args, "."))
+		return err
 	}
 	if topic == "all" {
 		root.InitDefaultHelpFlag()
@@ -131,15 +144,16 @@ func showHelp(root *cobra.Command, args []string) error {
 		fmt.Fprint(stdout, wrapRows(root.UsageString(), outputWidth(os.Stdout)))
 		return nil
 	}
-	if slices.Contains([]string{"scenario", "scenarios", "yaml", "expect", "workload", "timeline"}, topic) {
-		return usageErrorWithHint(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic),
-			suggestedCommand("init"))
+	path := strings.ToLower(strings.Join(args, "."))
+	if printFieldHelp(stdout, path) {
+		return nil
 	}
+
 	next := "all"
 	if strings.Contains(topic, ".") {
 		next = "faults"
 	}
-	next = cmp.Or(nearest.BestMatch(topic, helpTopics(root)), next)
+	next = cmp.Or(nearest.BestMatch(topic, helpTopics(root)), scenarios.SimilarField(fieldPath(path)), next)
 	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")),
 		suggestedCommand("help", next))
 }

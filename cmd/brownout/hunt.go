@@ -162,9 +162,18 @@ func (t searchTestbed) Source(c search.Case, more ...string) ([]byte, error) {
 	return source, err
 }
 
+// load returns the scenario of a run, and its text.
+func (t searchTestbed) load(r search.Round) (*scenarios.Scenario, []byte, error) {
+	set := append(r.Set(t.overrides), fmt.Sprint("seed=", r.Seed))
+	if r.File != "" {
+		return scenarios.LoadCopy(r.File, t.scenarioFile, set)
+	}
+	return scenarios.LoadForSearch(t.scenarioFile, set)
+}
+
 // Run executes one run of the search and returns its result.
 func (t searchTestbed) Run(ctx context.Context, r search.Round) (run.Result, error) {
-	sc, source, err := scenarios.LoadForSearch(t.scenarioFile, append(r.Set(t.overrides), fmt.Sprint("seed=", r.Seed)))
+	sc, source, err := t.load(r)
 	if err != nil {
 		return run.Result{}, err
 	}

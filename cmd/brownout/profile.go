@@ -13,7 +13,6 @@ import (
 
 	"brownout/internal/campaign/profile"
 	profilereport "brownout/internal/campaign/profile/report"
-	"brownout/internal/campaign/search"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
@@ -255,9 +254,10 @@ func writeProfileScenarios(d *profile.Design, scenarioDir, dir string) error {
 		if err != nil {
 			return err
 		}
-		source = search.RebasePaths(source, scenarioDir, outDir, possibleRelativePaths(d.Scenario)...)
-		comment := "# " + escape.SingleLine(profilereport.DescribeExample(results, cell)) + "\n"
-		source = append([]byte(comment), source...)
+		comment := escape.SingleLine(profilereport.DescribeExample(results, cell))
+		if source, err = scenarios.Copy(source, scenarioDir, outDir, comment); err != nil {
+			return err
+		}
 		if err := run.WriteFile(filepath.Join(dir, cell.ScenarioFile()), source); err != nil {
 			return err
 		}

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -125,7 +124,6 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 			Options: opt.Options, Command: command, From: filepath.Dir(file),
 			Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
 			Like:     search.NewBaseCase(p, opt.recoverTimeout), UncheckedNote: search.DescribeUnchecked(p),
-			Files: possibleRelativePaths(base),
 			Status: func(elapsed time.Duration, line string) {
 				if line != "" {
 					line = formatSearchProgress(elapsed, line)
@@ -183,34 +181,6 @@ func (s *faultSearch) validateTimeline(entries []search.Fault) error {
 	c.Faults = entries
 	_, err := s.Testbed.Source(c)
 	return err
-}
-
-// possibleRelativePaths returns the words in a scenario that may be paths relative to the scenario's directory.
-func possibleRelativePaths(s *scenarios.Scenario) (files []string) {
-	var texts []string
-	if c := s.Target.Compose; c != nil {
-		texts = slices.Concat(c.Files, c.Images, c.EnvFallback)
-	}
-	for _, g := range append([]plan.Group{{Program: s.Target.Program}}, s.Target.Groups...) {
-		if p := g.Program; p != nil {
-			texts = slices.Concat(texts, p.Show, []string{p.Image})
-		}
-	}
-	if t := s.Target.TLS; t != nil {
-		texts = append(texts, t.CA, t.Cert, t.Key)
-	}
-	if t := s.Workload.Tool; t != nil {
-		texts = append(texts, t.Command...)
-	}
-	for _, c := range s.Checks {
-		if c.On == "" {
-			texts = append(texts, c.Command...)
-		}
-	}
-	files = strings.FieldsFunc(strings.Join(texts, " "), func(r rune) bool {
-		return strings.ContainsRune(" \n\"'=<;()", r)
-	})
-	return slices.DeleteFunc(files, func(name string) bool { return filepath.IsAbs(name) || name == "." })
 }
 
 // supportsFault reports whether both the host and the target support a fault.

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/analysis/trace"
+	"brownout/internal/plan"
 	"brownout/internal/report/otlp"
+	"brownout/internal/run"
 	"brownout/internal/runner"
 )
 
@@ -92,6 +94,10 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}
 	}
 	defer done()
+	// Package trace knows faults only by id and kind. Those work even if the plan cannot be read.
+	if p := new(plan.Plan); run.ReadJSON(record, run.PlanFile, p) == nil {
+		opt.selection.Phase = p.FaultID(opt.selection.Phase)
+	}
 	notes, err := trace.Read(record, opt.selection, overview)
 	if errors.Is(err, trace.ErrNoRecords) {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}

@@ -137,4 +137,6 @@ type FaultState struct {
 	Bit string `json:"bit"`
 	// Why is the evidence for the value of Bit.
 	Why string `json:"why,omitempty"`
+
+	Name string `json:"name,omitempty"` // the user's name for the fault
 }

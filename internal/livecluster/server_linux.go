@@ -212,7 +212,7 @@ func (s *Server) activeFaults() []FaultState {
 	out := []FaultState{}
 	for _, st := range s.Nemesis.List() {
 		out = append(out, FaultState{
-			ID: st.ID, Kind: st.Kind, Nodes: st.Nodes, Provider: st.Provider,
+			ID: st.ID, Name: st.Name, Kind: st.Kind, Nodes: st.Nodes, Provider: st.Provider,
 			Requested: st.Requested, Measured: st.Measured, Bit: string(st.Bit), Why: st.Why,
 		})
 	}

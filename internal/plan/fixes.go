@@ -21,6 +21,8 @@ type Fix struct {
 	Commands *Commands     `json:"commands,omitempty"`
 	// When is the event at which an action starts. If it is set, At is the time at which the trigger is armed.
 	When *Trigger `json:"when,omitempty"`
+
+	Name string `json:"name,omitempty"` // the user's name for an action, which may be used in place of ID
 }
 
 // A FixKind describes a kind of fix that a scenario can name. Most kinds are implemented in package faults; the others

@@ -84,7 +84,7 @@ var memoryKinds = []Kind{
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "length", Type: Duration, Required: true, Min: "10ms", Max: "10m", Worse: HigherIsWorse,
-				Doc: "how long each stall lasts",
+				Doc: "how long each stall lasts. For a single stall, you can write the fault's `for` instead",
 			},
 			{
 				Name: "every", Type: Duration, Min: "20ms", Max: "10m",

@@ -25,7 +25,7 @@ var processKinds = []Kind{
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s",
-				Doc: "how long each pause lasts",
+				Doc: "how long each pause lasts. For a single pause, you can write the fault's `for` instead",
 			},
 			{
 				Name: "every", Type: Duration, Min: "2ms", Max: "10m",
@@ -56,7 +56,7 @@ var processKinds = []Kind{
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "10m",
-				Doc: "how long each pause lasts",
+				Doc: "how long each pause lasts. For a single pause, you can write the fault's `for` instead",
 			},
 			{
 				Name: "every", Type: Duration, Min: "2ms", Max: "10m",

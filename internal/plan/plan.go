@@ -368,6 +368,8 @@ type Fault struct {
 	Params   Params   `json:"params"`
 	Line     int      `json:"line"`           // the line in the scenario file
 	When     *Trigger `json:"when,omitempty"` // the event that triggers the fault; nil if it is injected at Start
+
+	Name string `json:"name,omitempty"` // the user's name for the fault, which may be used in place of ID
 }
 
 // Expectation is one entry of the scenario's `expect` list, as text. Package expect parses the text.

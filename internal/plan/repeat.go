@@ -28,3 +28,13 @@ func EntryID(id string) string {
 	entry, _, _ := strings.Cut(id, ".")
 	return entry
 }
+
+// FaultID returns the id of the fault that has the given name. It returns any other word unchanged.
+func (p *Plan) FaultID(word string) string {
+	for _, f := range p.Faults {
+		if f.Name != "" && strings.EqualFold(f.Name, word) {
+			return f.ID
+		}
+	}
+	return word
+}

@@ -52,4 +52,6 @@ type Action struct {
 	Before *Pace `json:"before,omitempty"`
 	During *Pace `json:"during,omitempty"`
 	Errors int64 `json:"errors"` // number of operations from Start to End that failed or have an unknown outcome
+
+	Name string `json:"name,omitempty"` // the name that the scenario gives the action
 }

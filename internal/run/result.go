@@ -240,6 +240,8 @@ type Fault struct {
 	Selector string `json:"selector,omitempty"`
 	// At is the planned start time, relative to the end of the baseline. It is nil if the fault has a trigger.
 	At *int64 `json:"at_ns,omitempty"`
+
+	Name string `json:"name,omitempty"` // the name that the scenario gives the fault
 }
 
 // NeverInjected is the value of [Fault.Why] for a fault that did not start for an unknown reason. Stored results

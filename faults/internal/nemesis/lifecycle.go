@@ -24,7 +24,7 @@ func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, c
 	l := &faultRun{
 		Fault: f, provider: provider, injectionParams: f.Params, baselineAt: f.Start - baselineLeadTime, cancel: cancel,
 		injectionDone: make(chan struct{}), done: make(chan struct{}),
-		state: State{ID: f.ID, Kind: f.Kind, Provider: provider.Name, Bit: run.EffectUnmeasured},
+		state: State{ID: f.ID, Name: f.Name, Kind: f.Kind, Provider: provider.Name, Bit: run.EffectUnmeasured},
 	}
 	l.activeCtx, l.markEnded = context.WithCancel(context.Background())
 	l.timeline = n.timeline

@@ -101,6 +101,8 @@ type State struct {
 	// Bit records whether a measurement verified that the fault took effect, and Why gives the evidence.
 	Bit run.Bit
 	Why string
+
+	Name string // the user's name for the fault; may be empty
 }
 
 // A faultRun is the state of one fault, from its planned start until its heal is verified.
@@ -261,6 +263,10 @@ func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
 	}
 	length := f.End - f.Start
 	n.mu.Lock()
+	if n.indexOfFault(f.Name) >= 0 {
+		n.mu.Unlock()
+		return "", fmt.Errorf("an active fault is already named %s; remove it, or choose another name", f.Name)
+	}
 	for f.ID == "" || slices.ContainsFunc(n.faultRuns, func(l *faultRun) bool { return l.ID == f.ID }) {
 		n.lastManualID++
 		f.ID = fmt.Sprintf("h%d", n.lastManualID)
@@ -301,14 +307,21 @@ func (n *Nemesis) List() []State {
 	return out
 }
 
-// Remove heals a fault early and returns when it is gone.
+// indexOfFault returns the index in n.faultRuns of the fault with this id or name, or -1. The caller holds n.mu.
+func (n *Nemesis) indexOfFault(word string) int {
+	return slices.IndexFunc(n.faultRuns, func(l *faultRun) bool {
+		return l.ID == word || (l.Name != "" && strings.EqualFold(l.Name, word))
+	})
+}
+
+// Remove heals the fault with this id or name early, and returns when it is gone.
 func (n *Nemesis) Remove(ctx context.Context, id string) error {
 	n.mu.Lock()
-	i := slices.IndexFunc(n.faultRuns, func(l *faultRun) bool { return l.ID == id })
+	i := n.indexOfFault(id)
 	if i < 0 {
 		var ids []string
 		for _, l := range n.faultRuns {
-			ids = append(ids, l.ID)
+			ids = append(ids, strings.TrimSpace(l.ID+" "+l.Name))
 		}
 		n.mu.Unlock()
 		return fmt.Errorf("no active fault %q (active: %s)", id, cmp.Or(strings.Join(ids, ", "), "none"))

@@ -735,3 +735,21 @@ func TestExtendingAPhaseShiftsTheFaultSchedule(t *testing.T) {
 		}
 	})
 }
+
+func TestNameIdentifiesOneActiveFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := New(t.Context(), newFakeEnv(), clock.StartNow(), 1, new(eventRecorder).emit)
+		f := plan.Fault{Kind: "disk.delay", On: "n1", Name: "slow"}
+		for range 2 { // The name is free again after the removal.
+			if _, err := n.Add(t.Context(), f); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := n.Add(t.Context(), f); err == nil || n.List()[0].Name != "slow" {
+				t.Errorf("after a second fault of the same name: %v, %+v", err, n.List())
+			}
+			if err := n.Remove(t.Context(), "slow"); err != nil || len(n.List()) > 0 {
+				t.Errorf("after the removal: %v, %+v", err, n.List())
+			}
+		}
+	})
+}

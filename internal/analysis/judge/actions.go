@@ -30,6 +30,7 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 		a := run.Action{
 			ID: p.ID, Kind: p.Kind, Start: int64(p.At), End: int64(p.At), Nodes: []string{}, Requested: p.Requested(),
 			Measured: map[string]any{}, Verified: run.EffectUnmeasured, Why: "the run ended first", Before: baseline,
+			Name: p.Name,
 		}
 		for _, e := range events[p.ID] {
 			if e.Type == run.TriggerFired || e.Type == run.TriggerExpired {

@@ -126,6 +126,7 @@ func (j *judgement) addTelemetryAndEntries(source *metric.Source) {
 	for i, a := range j.res.Actions {
 		f := &source.Faults[len(source.Faults)-len(j.res.Actions)+i]
 		f.Kind = a.Kind
+		f.Name = a.Name
 		f.Nodes = a.Nodes
 	}
 }

@@ -274,6 +274,7 @@ func (j *judgement) evaluateMajority(x expectation) run.Expectation {
 		withProgress, withStall = run.Fail, run.Pass
 	}
 	name := x.PartitionName()
+	x.Period.Name = j.rec.plan.FaultID(x.Period.Name) // a partition lists its faults by id
 	e := lacksEvidence("no majority was connected during " + name + ", or no link between replicas was cut")
 	rank := 0
 	outcomes := []run.PartitionOutcome{

@@ -205,6 +205,7 @@ func TestExpectationsOnAMajorityJudgeTheLinksOfAllActivePartitions(t *testing.T)
 	r.addFault(plan.Partition, 20*s, 35*s, "n2>n3")
 	r.addWrites("n1", history.OK, 30*s, 35*s)
 	r.addFault(plan.Partition, 36*s, 37*s, "n1>n2", "n2>n3", "n3>n1")
+	r.plan.Faults[0].Name = "cut"
 	j := &judgement{rec: r.record, res: &run.Result{Partitions: r.assess()}}
 	var outcomes []string
 	for _, p := range j.res.Partitions {
@@ -216,6 +217,7 @@ func TestExpectationsOnAMajorityJudgeTheLinksOfAllActivePartitions(t *testing.T)
 	assertEqual(t, "warnings about an expected stall", len(j.stallWarnings()), 0)
 	for text, want := range map[string]run.Verdict{
 		"majority makes progress":           run.Fail,
+		"majority stalls during cut":        run.Pass,
 		"majority stalls during f1":         run.Pass,
 		"majority makes progress during f2": run.Pass,
 		"majority stalls during f2":         run.Fail,

@@ -33,13 +33,13 @@ func timelinePeriods(res *run.Result) (out []run.Period, spans map[string][]run.
 		spans[id] = append(spans[id], run.Span{Start: start, End: end})
 	}
 	for _, f := range res.Faults {
-		add(f.ID, f.Kind, f.Start, f.End)
+		add(f.ID, cmp.Or(f.Name, f.Kind), f.Start, f.End)
 	}
 	for _, e := range res.LoadEntries {
 		add(e.ID, cmp.Or(e.Name, plan.LoadKind), e.Start, e.End)
 	}
 	for _, a := range res.Actions {
-		add(a.ID, a.Kind, a.Start, a.End)
+		add(a.ID, cmp.Or(a.Name, a.Kind), a.Start, a.End)
 	}
 	return out, spans
 }

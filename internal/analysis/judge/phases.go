@@ -181,7 +181,7 @@ func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{
 			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOrEmpty(p.Params), Measured: map[string]any{},
-			Bit: run.EffectUnmeasured, Healed: run.HealedNo, Recovery: -1,
+			Bit: run.EffectUnmeasured, Healed: run.HealedNo, Recovery: -1, Name: p.Name,
 		}
 		fired, healed := rec.readFaultEvents(&f)
 		switch {

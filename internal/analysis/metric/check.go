@@ -46,13 +46,13 @@ func ScopeOf(p *plan.Plan) Scope {
 		}
 	}
 	for _, f := range p.Faults {
-		add(f.ID, f.Kind, "")
+		add(f.ID, f.Kind, f.Name)
 	}
 	for _, e := range p.Load.Entries {
 		add(e.ID, plan.LoadKind, e.Name)
 	}
 	for _, a := range p.Actions {
-		add(a.ID, a.Kind, "")
+		add(a.ID, a.Kind, a.Name)
 	}
 	return s
 }
@@ -107,6 +107,10 @@ func (v *queryValidator) requirePhase(phase, word, consequence string) {
 
 // Check returns the reasons why the query cannot be measured in a scope.
 func (q Query) Check(s Scope) []Problem {
+	for _, e := range s.Entries {
+		q = q.withEntryArgument(e.Kind, e.Name)
+	}
+
 	v := queryValidator{Scope: s}
 	v.checkPeriod(q)
 	v.checkOperations(q.Metric)

@@ -76,17 +76,17 @@ func plannedSource(p *plan.Plan) (src Source) {
 		src.Phases = append(src.Phases, run.Phase{Name: phase.Name, Start: int64(phase.Start), End: int64(phase.End)})
 	}
 	add := func(id, kind, name string, start, end time.Duration) {
-		entry := run.Fault{ID: id, Kind: kind, Start: int64(start), End: int64(end)}
-		src.Faults = append(src.Faults, Fault{Fault: entry, Name: name})
+		entry := run.Fault{ID: id, Kind: kind, Name: name, Start: int64(start), End: int64(end)}
+		src.Faults = append(src.Faults, Fault{Fault: entry})
 	}
 	for _, f := range p.Faults {
-		add(f.ID, f.Kind, "", f.Start, f.End)
+		add(f.ID, f.Kind, f.Name, f.Start, f.End)
 	}
 	for _, e := range p.Load.Entries {
 		add(e.ID, plan.LoadKind, e.Name, e.Start, e.End)
 	}
 	for _, a := range p.Actions {
-		add(a.ID, a.Kind, "", a.At, a.At+a.For)
+		add(a.ID, a.Kind, a.Name, a.At, a.At+a.For)
 	}
 	return src
 }

@@ -265,6 +265,7 @@ func (q Query) measureRecovery(src Source) Measurement {
 }
 
 func (q Query) measureCatchUp(src Source) Measurement {
+	q = q.withEntriesOf(src)
 	r := src.CatchUp(q.Series, slices.DeleteFunc(q.Faults(src), func(f Fault) bool { return f.End <= 0 }))
 	if r.Problem != "" {
 		return newMeasurementWithoutValue(run.TooLittleData, "%s", r.Problem)

@@ -11,6 +11,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"brownout/internal/plan"
 )
 
 // A Query is a statistic over a period. Either Metric or Series is set. Equivalent queries compare equal and have the
@@ -63,6 +65,24 @@ func (q Query) EntryName() string {
 		return q.Period.Name
 	}
 	return cmp.Or(q.Fault, q.Series.After)
+}
+
+// withEntryArgument returns q with the argument of time_to_catch_up read as a fault or an action, if it is the name of
+// this entry. The parser cannot distinguish such a name from that of a node.
+func (q Query) withEntryArgument(kind, name string) Query {
+	hasOnlyArgument := q.Series.Stat == TimeToCatchUp && q.Series.After == ""
+	if hasOnlyArgument && q.Series.Nodes == name && kind != plan.LoadKind {
+		q.Series.After, q.Series.Nodes = name, ""
+	}
+	return q
+}
+
+// withEntriesOf applies [Query.withEntryArgument] for all entries of src.
+func (q Query) withEntriesOf(src Source) Query {
+	for _, f := range src.Faults {
+		q = q.withEntryArgument(f.Kind, f.Name)
+	}
+	return q
 }
 
 // Unit returns the unit of the query's values: ns, per_s, count, bytes, bytes_per_s or %.

@@ -110,8 +110,8 @@ func (m Metric) SpellingIn(text string) string {
 
 // isDuringAction reports whether the query's period includes that of an operator action.
 func (q Query) isDuringAction(p *plan.Plan) bool {
-	return q.Period.Place == DuringFault &&
-		slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return a.ID == q.Period.Name || a.Kind == q.Period.Name })
+	isNamed := func(a plan.Action) bool { return slices.Contains([]string{a.ID, a.Kind, a.Name}, q.Period.Name) }
+	return q.Period.Place == DuringFault && slices.ContainsFunc(p.Actions, isNamed)
 }
 
 // describeLongerPeriod returns the change to a scenario that makes the query's period longer by the given factor. f is

@@ -74,15 +74,14 @@ type Counts = run.Ops
 // [LoadEntriesAsFaults].
 type Fault struct {
 	run.Fault
-	Name  string // the name that the scenario gives the entry; may be empty
-	Fired bool   // whether the fault was injected; if so, Start and End are the actual times
+	Fired bool // whether the fault was injected; if so, Start and End are the actual times
 }
 
 // LoadEntriesAsFaults converts load entries to faults, so that queries can name them as periods.
 func LoadEntriesAsFaults(entries []run.LoadEntry) (out []Fault) {
 	for _, e := range entries {
-		out = append(out, Fault{Name: e.Name, Fired: e.End > e.Start, Fault: run.Fault{
-			ID: e.ID, Kind: plan.LoadKind, Bit: e.Verified, Why: e.Why, Start: e.Start, End: e.End,
+		out = append(out, Fault{Fired: e.End > e.Start, Fault: run.Fault{
+			ID: e.ID, Name: e.Name, Kind: plan.LoadKind, Bit: e.Verified, Why: e.Why, Start: e.Start, End: e.End,
 			Healed: run.HealedYes, Recovery: e.Recovery,
 		}})
 	}

@@ -12,7 +12,7 @@ func (q Query) Faults(src Source) (out []Fault) {
 	if q.Period.BeforeFaults() {
 		return nil
 	}
-	name := q.EntryName()
+	name := q.withEntriesOf(src).EntryName()
 	for _, f := range src.Faults {
 		if name == "" || f.Kind == name || plan.EntryID(f.ID) == name || f.Name == name {
 			out = append(out, f)

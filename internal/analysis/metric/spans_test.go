@@ -130,9 +130,9 @@ func TestLoadBurstOfZeroDurationCountsAsNeverStarted(t *testing.T) {
 		{ID: "l2", Start: 5, End: 5, Verified: run.EffectAbsent},
 	})
 	want := []Fault{
-		{Name: "burst", Fired: true, Fault: run.Fault{
+		{Fired: true, Fault: run.Fault{
 			ID: "l1", Kind: plan.LoadKind, Start: 1, End: 2, Bit: run.EffectVerified, Why: "why", Healed: run.HealedYes,
-			Recovery: 3,
+			Recovery: 3, Name: "burst",
 		}},
 		{Fault: run.Fault{ID: "l2", Kind: plan.LoadKind, Start: 5, End: 5, Bit: run.EffectAbsent, Healed: run.HealedYes}},
 	}

@@ -52,10 +52,13 @@ type fakeTestbed struct {
 }
 
 func (*fakeTestbed) Source(c search.Case, _ ...string) ([]byte, error) {
-	return []byte(strings.Replace(strings.Join(c.Set(nil), "\n"), "timeline=", "timeline: ", 1)), nil
+	return []byte("timeline: " + c.Timeline()), nil
 }
 
 func (ft *fakeTestbed) Run(ctx context.Context, r search.Round) (run.Result, error) {
+	if file, err := os.ReadFile(r.File); r.Again && bytes.Count(file, []byte("{at: ")) < len(r.Faults) {
+		return run.Result{}, fmt.Errorf("a reproduction does not have its faults in a file (%v):\n%s", err, file)
+	}
 	began := time.Now()
 	recording := r.Trials != nil && !r.Trials.Hurry
 	ft.mu.Lock()
@@ -380,7 +383,7 @@ func TestSavedScenarioHasOnlyTheFailedCrashPoint(t *testing.T) {
 		file, err := os.ReadFile(r.Violations[0].File)
 		if err != nil || bytes.Count(file, []byte("{at: ")) != 2 || // the torn write and the second crash
 
-			!bytes.Contains(file, []byte(`op: write, file: "wal"`)) {
+			!bytes.Contains(file, []byte("op: write, file: wal")) {
 			t.Errorf("%v:\n%s", err, file)
 		}
 	})

@@ -177,11 +177,10 @@ func (s *Stall) moveTo(dir string) {
 func copyStallFiles(stalls []Stall, dir string) error {
 	for i := range stalls {
 		s := &stalls[i]
-		source, err := fs.ReadFile(run.FS(filepath.Dir(s.File)), filepath.Base(s.File))
+		source, err := search.ScenarioForDir(s.File, dir)
 		if err != nil {
 			continue
 		}
-		source = search.RebasePaths(source, filepath.Dir(s.File), dir)
 		s.File = filepath.Join(dir, fmt.Sprintf("stall-%d.yaml", i+1))
 		if err := run.WriteFile(s.File, source); err != nil {
 			return err

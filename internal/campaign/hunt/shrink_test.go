@@ -89,7 +89,11 @@ func TestSavedScenarioMatchesTheOneThatRan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := s.File(source, search.FindingHeaderComment("hunt", "stale read", search.FailureRate{Hits: 9, N: 10}, nil))
+	comment := search.FindingHeaderComment("hunt", "stale read", search.FailureRate{Hits: 9, N: 10}, nil)
+	file, err := scenarios.Copy(source, ".", ".", comment)
+	if err != nil {
+		t.Fatal(err)
+	}
 	got, err := scenarios.Parse(file, want.File)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, file)
@@ -106,7 +110,7 @@ func TestSavedScenarioMatchesTheOneThatRan(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the file is another scenario:\n%s\n%s", diff, file)
 	}
-	if lines := strings.Count(string(file), "\n"); lines > 30 ||
+	if lines := strings.Count(string(file), "\n"); lines > 35 ||
 		!strings.HasPrefix(string(file), "# Found by brownout hunt: stale read\n#\n# Fails in 9 of 10 runs.") {
 		t.Errorf("%d lines:\n%s", lines, file)
 	}

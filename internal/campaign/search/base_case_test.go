@@ -1,8 +1,6 @@
 package search
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -81,22 +79,5 @@ func TestStalledHTTPLoadIsInconclusive(t *testing.T) {
 	}
 	if o := NewBaseCase(&plan.Plan{Load: plan.Load{Kind: plan.HTTPKind}}, 0).OutcomeOf(res, nil); o.Kept || o.Stuck {
 		t.Errorf("%+v", o)
-	}
-}
-
-func TestBareFileNamesAreAdjustedWhenScenarioIsSavedInAnotherDirectory(t *testing.T) {
-	dir := t.TempDir()
-	files := []string{"compose.yaml", "redis", "db.tar", "load.sql"}
-	for _, name := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	const want = "target: {file: ../compose.yaml, images: [../redis, db=../db.tar], client: redis}\n" +
-		"workload: {command: pgbench -f ../load.sql -l out.log}\n"
-	source := strings.ReplaceAll(want, "../", "")
-	if got := RebasePaths([]byte(source), dir, filepath.Join(dir, "out"),
-		append(files, "out.log")...); string(got) != want {
-		t.Errorf("got %swant %s", got, want)
 	}
 }

@@ -39,6 +39,10 @@ type Round struct {
 	Trials  *plan.Trials // how the run is divided into plans or crash points; nil for an ordinary scenario run
 	FileOps bool         // whether to record the kinds of file operation
 
+	// File is the case as a scenario file, if Again is set. The run uses it, so that a failure rate is that of the file
+	// that the user gets.
+	File string
+
 	RecordCalls bool // whether to record the HTTP and gRPC calls to the nodes
 	RunsToEnd   bool // whether the run continues after a violation
 }
@@ -75,8 +79,7 @@ type Lab struct {
 	// plans of a search.
 	MaxClusters int
 
-	Files         []string // file names in the scenario that are relative paths even without a leading ./
-	UncheckedNote string   // note on the violations that the search cannot detect with its load; see [Findings.UncheckedNote]
+	UncheckedNote string // the violations that the search cannot detect with its load; see [Findings.UncheckedNote]
 
 	startedAt       time.Time
 	pausedAt        time.Time     // when the search paused to reproduce a failure; zero while it is not paused
@@ -182,19 +185,6 @@ func StartedTrials(events []run.Event) (trials []run.TrialData) {
 func (l *Lab) AddInconclusiveRun(all *Findings, r Round, why string) {
 	all.InconclusiveRuns = append(all.InconclusiveRuns, InconclusiveRun{Run: r.Dir, Why: why})
 	l.Logf("%s: inconclusive: %s; saved in %s", r.Label, why, r.Dir)
-}
-
-// Write saves a case as a scenario, and returns its path.
-func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, error) {
-	source, err := l.Testbed.Source(c, "name="+name, fmt.Sprintf("seed=%d", seed))
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(l.Dir, name+".yaml")
-	if err := run.WriteFile(path, c.File(RebasePaths(source, l.From, l.Dir, l.Files...), comment)); err != nil {
-		return "", err
-	}
-	return path, nil
 }
 
 // Save writes a report into the output directory, so that a search that is killed can resume. If the search has not

@@ -60,11 +60,10 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 	all.Resume()
 	all.StopReason = strings.Join(stopped, "; ")
 	copyAs := func(file *string, name string, number int) {
-		source, missing := fs.ReadFile(run.FS(filepath.Dir(*file)), filepath.Base(*file))
+		source, missing := ScenarioForDir(*file, dir)
 		if missing != nil {
 			return // The file cannot be read, so the report keeps the path in the shard's directory.
 		}
-		source = RebasePaths(source, filepath.Dir(*file), dir)
 		*file = filepath.Join(dir, fmt.Sprintf("%s-%d.yaml", name, number))
 		err = cmp.Or(err, run.WriteFile(*file, source))
 	}

@@ -229,7 +229,12 @@ func (l *Lab) runCases(ctx context.Context, cases []Case, f *Finding) ([]bool, e
 	group.SetLimit(l.capClusters(len(cases)))
 	for i, c := range cases {
 		r := Round{Case: c, Seed: findingSeed, Dir: filepath.Join(l.Dir, fmt.Sprint("try-", i+1)), Again: true}
-		group.Go(func() error {
+		group.Go(func() (err error) {
+			if r.File, err = l.Write(c, filepath.Base(r.Dir), r.Seed, ""); err != nil {
+				return err
+			}
+			defer os.Remove(r.File)
+
 			for n := 1; ; n++ { // Repeat an inconclusive run, which gives no information on the case.
 				o, err := l.RunRound(ctx, r)
 				failed[i] = f.isReproducedBy(o.Outcome)

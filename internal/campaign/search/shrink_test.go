@@ -68,14 +68,6 @@ func TestShrinkingStepsShortenGapsBetweenFaults(t *testing.T) {
 	}
 }
 
-func TestSavingAScenarioAdjustsOnlyRelativePathsOfExistingFiles(t *testing.T) {
-	got := RebasePaths([]byte(`{command: ./lab.go --data ./absent, client: [go, "../search/case.go"]}`),
-		".", "hunts/1")
-	if want := `{command: ../../lab.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
-		t.Errorf("%s\nwant %s", got, want)
-	}
-}
-
 func TestShrinkKeepsOnlyTheActionThatCausesTheFailure(t *testing.T) {
 	c := Case{Nodes: NumberedLayout(3), Faults: []Fault{
 		{For: MaxFaultLength, Kind: "process.kill", Params: "on: n1, restart: {for}"},

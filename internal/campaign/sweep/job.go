@@ -206,6 +206,7 @@ func (d *Design) restAfter(kinds []string) (total, baseline time.Duration) {
 func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
 	var j Job
 	var combined scenarios.Scenario
+	var faultNames []string // Each trial repeats the names, which a plan allows but a scenario does not.
 	at := time.Duration(0)
 	_, baseline := d.restAfter(nil)
 	for _, v := range next {
@@ -230,6 +231,8 @@ func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
 		if !v.Control {
 			for _, f := range faults {
 				f.At += at
+				faultNames = append(faultNames, f.Name)
+				f.Name = ""
 				combined.Timeline.Faults = append(combined.Timeline.Faults, f)
 				kinds = append(kinds, f.Kind)
 				t.faults = append(t.faults, fmt.Sprintf("f%d", len(combined.Timeline.Faults)))
@@ -250,5 +253,12 @@ func (d *Design) newLongRunningJob(next []Trial, version string) (Job, error) {
 		time.Duration(j.timeSlices[len(j.timeSlices)-1].end-faultsStart)-combined.Timeline.Faulty())
 	var err error
 	j.Plan, err = scenarios.Resolve(&combined, d.Sweep.Seed+uint64(next[0].Block), version)
-	return j, err
+	if err != nil {
+		return j, err
+	}
+
+	for i, name := range faultNames {
+		j.Plan.Faults[i].Name = name
+	}
+	return j, nil
 }

@@ -94,3 +94,20 @@ func TestReadOnlyWorkloadGivesValidMeasurements(t *testing.T) {
 		}
 	}
 }
+
+func TestTrialsOnOneClusterKeepTheNamesOfTheirFaults(t *testing.T) {
+	d := mustDesign(t, `standing: true
+repeats: 1
+limits: [p50 during slow > 5ms]
+vary:
+  timeline.faults[0].name: [slow]
+  timeline.faults[0].disk.delay.add: [1ms, 10ms]
+`)
+	j, err := d.Job(d.Next(nil), "v")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if faults := j.Plan.Faults; len(faults) != 2 || faults[0].Name != "slow" || faults[1].Name != "slow" {
+		t.Errorf("got the faults %+v", faults)
+	}
+}

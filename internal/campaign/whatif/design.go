@@ -178,8 +178,8 @@ func faultsToKeepActive(all []plan.Fault, during string) ([]plan.Fault, error) {
 		if !hasConstantEffect(f) {
 			continue
 		}
-		choices = append(choices, f.ID)
-		if (during == "" || during == f.ID || during == f.Kind) &&
+		choices = append(choices, cmp.Or(f.Name, f.ID))
+		if slices.Contains([]string{"", f.ID, f.Kind, f.Name}, during) &&
 			(chosen == nil || f.End-f.Start > chosen.End-chosen.Start) {
 			chosen = &f
 		}

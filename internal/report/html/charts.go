@@ -357,7 +357,7 @@ func expectationLimits(r run.Result, t *timeline) (out []metricLimit) {
 		case s.Metric.Name == "time_to_recover":
 			var deadlines []metricLimit
 			for _, f := range n.Faults {
-				if f.Fired && slices.Contains([]string{"", f.ID, plan.EntryID(f.ID), f.Kind}, s.Metric.Fault) {
+				if f.Fired && slices.Contains([]string{"", f.ID, plan.EntryID(f.ID), f.Kind, f.Name}, s.Metric.Fault) {
 					b.Start, b.End = seconds(f.End), seconds(f.End+int64(s.Limit.Time))
 					b.Text = "recovery deadline" + lineSuffix(e)
 					deadlines = append(deadlines, b)
@@ -401,7 +401,7 @@ func metricSource(r run.Result) metric.Source {
 	}
 	n.Faults = append(n.Faults, metric.LoadEntriesAsFaults(r.LoadEntries)...)
 	for _, a := range r.Actions {
-		period := run.Fault{ID: a.ID, Kind: a.Kind, Start: a.Start, End: a.End}
+		period := run.Fault{ID: a.ID, Name: a.Name, Kind: a.Kind, Start: a.Start, End: a.End}
 		n.Faults = append(n.Faults, metric.Fault{Fault: period, Fired: a.Done > 0})
 	}
 	return n

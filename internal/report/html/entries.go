@@ -41,7 +41,7 @@ func entryLists(res run.Result) (out []titledList) {
 	for _, a := range listedActions {
 		actions.Facts = append(actions.Facts,
 			ListItem{
-				verdictMark(a.Verified), a.ID + " " + text.DescribeAction(a),
+				verdictMark(a.Verified), a.Label() + " " + text.DescribeAction(a),
 				joinClauses(text.DescribeActionOutcome(a), text.DescribeActionImpact(a)),
 			})
 	}
@@ -55,7 +55,7 @@ func entryLists(res run.Result) (out []titledList) {
 }
 
 func actionLabel(a run.Action) string {
-	return strings.TrimSpace(a.ID + " " + a.Kind + " " + describeLocation(a.Nodes))
+	return strings.TrimSpace(a.Label() + " " + a.Kind + " " + describeLocation(a.Nodes))
 }
 
 // addPlannedRate adds a line with the planned rate to the throughput chart, for comparison with the offered rate. It

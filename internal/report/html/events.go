@@ -228,5 +228,5 @@ func describeLocation(names []string) string {
 
 // faultLabel returns a fault's id (as expectations use it), its kind and its location.
 func faultLabel(f run.Fault) string {
-	return strings.TrimSpace(f.ID + " " + f.Kind + " " + describeLocation(f.Nodes))
+	return strings.TrimSpace(f.Label() + " " + f.Kind + " " + describeLocation(f.Nodes))
 }

@@ -17,7 +17,7 @@ func printActions(b *printer, r run.Result) {
 	}
 	b.WriteString("\nActions\n")
 	for _, a := range r.Actions {
-		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.ID), DescribeAction(a))
+		b.printf("  %s  %s\n", b.withVerdictSymbol(string(a.Verified), a.Label()), DescribeAction(a))
 		if t := a.Trigger; neverFired(t) {
 			b.printf("      trigger never fired: %s: %s\n", t.When, t.Why)
 			for _, event := range t.Similar {
@@ -103,7 +103,7 @@ func printActionsMarkdown(b *printer, r run.Result) {
 	}
 	b.WriteString("\n## Actions\n\n| action | outcome | client impact |\n|---|---|---|\n")
 	for _, a := range r.Actions {
-		b.printf("| %s %s | %s %s | %s |\n", a.ID, DescribeAction(a), VerdictSymbol(string(a.Verified)),
+		b.printf("| %s %s | %s %s | %s |\n", a.Label(), DescribeAction(a), VerdictSymbol(string(a.Verified)),
 			DescribeActionOutcome(a),
 			DescribeActionImpact(a))
 	}
@@ -124,7 +124,8 @@ func describePlannedOperations(all []plan.Fix) (lines []string) {
 		if f.When != nil {
 			when = fmt.Sprintf("when %s (armed %s, for up to %s), then", f.When, when, quantity.Duration(f.When.Within))
 		}
-		what := fmt.Sprintf("%s  %s  %s", f.ID, when, joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))
+		what := fmt.Sprintf("%s  %s  %s", f.ID, when,
+			joinNonEmpty(" ", f.Name, f.Kind, f.Fault, withLabel("on ", f.On)))
 		details := joinNonEmpty(", ", FormatRequested(f.Kind, f.Params), formatSettings(f.Config))
 		if c := f.Commands; c != nil {
 			details = joinNonEmpty(", ", details, QuoteCommand(c.Run...),

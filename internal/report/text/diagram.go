@@ -80,7 +80,7 @@ func NewDiagram(v run.Conflict, faults []run.Fault, terms historyformat.Terminol
 	}
 	for _, f := range faults {
 		if f.End > f.Start && f.Start <= to && f.End >= from {
-			band := DiagramBar{Text: joinNonEmpty(" ", f.ID, f.Kind, faultLocation(f)), start: f.Start, end: f.End}
+			band := DiagramBar{Text: joinNonEmpty(" ", f.Label(), f.Kind, faultLocation(f)), start: f.Start, end: f.End}
 			band.Time = FormatRunTime(f.Start) + " to " + FormatRunTime(f.End)
 			band.setPosition(from, to)
 			d.Faults = append(d.Faults, band)

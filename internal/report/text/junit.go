@@ -84,7 +84,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 		case !WasInjected(f):
 			message = joinNonEmpty(". ", "not injected", f.Explanation())
 		}
-		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
+		add(fmt.Sprintf("fault: %s %s", f.Label(), f.Kind), v, "dose", message,
 			fmt.Sprintf("requested %s\nmeasured %s", formatRequestedOrNothing(f),
 				formatParamsOrNothing(f.Measured)))
 	}
@@ -96,7 +96,7 @@ func newJUnitSuite(r run.Result) ci.Suite {
 			"requested "+e.Requested+"\nmeasured "+DescribeOfferedLoad(e))
 	}
 	for _, a := range r.Actions {
-		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", DescribeActionOutcome(a),
+		add(fmt.Sprintf("action: %s %s", a.Label(), a.Kind), actionVerdict(a), "action", DescribeActionOutcome(a),
 			DescribeAction(a))
 	}
 	add("verdict", r.Verdict, string(r.Verdict), r.Why, verdictCaseBody(r))

@@ -231,8 +231,8 @@ func describePlannedFault(f plan.Fault, baselineEnd time.Duration) string {
 	if f.Profile != nil {
 		profile = f.Profile.String()
 	}
-	what := joinNonEmpty(" ", f.Kind, withLabel("on ", f.On), withLabel("from ", f.From), withLabel("to ", f.To),
-		withLabel("split ", f.Split))
+	what := joinNonEmpty(" ", f.Name, f.Kind, withLabel("on ", f.On), withLabel("from ", f.From),
+		withLabel("to ", f.To), withLabel("split ", f.Split))
 	return joinNonEmpty(": ", f.ID+"  "+when+"  "+what, joinNonEmpty(", ", FormatRequested(f.Kind, f.Params), profile,
 		withLabel("plane ", f.Plane), withLabel("follow ", f.Follow), withLabel("provider ", f.Provider)))
 }

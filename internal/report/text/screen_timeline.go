@@ -119,7 +119,7 @@ func (s *shortReport) printEntry(e timelineEntry) {
 }
 
 func newFaultEntry(f run.Fault) timelineEntry {
-	e := timelineEntry{id: f.ID, verified: f.Bit, label: joinNonEmpty(" ", f.ID, f.Kind, faultLocation(f))}
+	e := timelineEntry{id: f.ID, verified: f.Bit, label: joinNonEmpty(" ", f.Label(), f.Kind, faultLocation(f))}
 	if !WasInjected(f) {
 		e.verified = run.NotChecked
 		e.timing = "was not injected"
@@ -240,7 +240,7 @@ func nonFaultEntries(r run.Result) (out []timelineEntry) {
 		out = append(out, timelineEntry{e.ID, e.Verified, e.Label() + " " + e.Requested, when, notes})
 	}
 	for _, a := range r.Actions {
-		what := joinNonEmpty(" ", a.ID, a.Kind, withLabel("on ", abbreviateNodes(a.Nodes)))
+		what := joinNonEmpty(" ", a.Label(), a.Kind, withLabel("on ", abbreviateNodes(a.Nodes)))
 		when := "at " + FormatRunTime(a.Start)
 		notes := measured(a.Verified, describeActionEffect(a), withLabel("verified: ", a.Brief))
 		if neverFired(a.Trigger) {

@@ -124,7 +124,7 @@ func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 		"recovery time |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
-		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider,
+		b.printf("| %s %s | %s | %s | %s | ", f.Label(), f.Kind, abbreviateNodes(f.Nodes), f.Provider,
 			formatRequestedOrNothing(f))
 		if !WasInjected(f) {
 			b.printf("%s | %s not injected | | |\n", f.Explanation(), VerdictSymbol(run.NotChecked))

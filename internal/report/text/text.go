@@ -298,23 +298,23 @@ func printFaults(b *printer, r run.Result) {
 	b.WriteString("\nFaults\n")
 	printWithRepetitions(b, r.Faults, func(f run.Fault) repetition {
 		return repetition{
-			f.ID, f.ID + " " + f.Kind, f.Bit == run.EffectVerified && f.Healed == run.HealedYes,
+			f.ID, f.Label() + " " + f.Kind, f.Bit == run.EffectVerified && f.Healed == run.HealedYes,
 			WasInjected(f), f.Recovery,
 		}
 	}, func(f run.Fault) {
 		if t := f.Trigger; t != nil && t.At == 0 {
-			b.printf("  %s %s  not injected\n      trigger never fired: %s: %s\n", f.ID, f.Kind, t.When, t.Why)
+			b.printf("  %s %s  not injected\n      trigger never fired: %s: %s\n", f.Label(), f.Kind, t.When, t.Why)
 			for _, event := range t.Similar {
 				b.printf("      similar: %s\n", event)
 			}
 			return
 		}
 		if !WasInjected(f) {
-			b.printf("  %s %s  not injected\n      requested %s%s\n", f.ID, f.Kind,
+			b.printf("  %s %s  not injected\n      requested %s%s\n", f.Label(), f.Kind,
 				formatRequestedOrNothing(f), withLabel("; ", f.Explanation()))
 			return
 		}
-		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
+		b.printf("  %s %s%s %s for %s%s\n", f.Label(), f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
 			joinNonEmpty(" ", formatWithAtPrefix(f.Start), FormatPlannedStart(f)), FormatDuration(f.End-f.Start),
 			withLabel(": ",
 				FormatRequested(f.Kind, f.Requested)))

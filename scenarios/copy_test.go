@@ -1,0 +1,167 @@
+package scenarios
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"brownout/internal/plan"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+func writeTempFile(t *testing.T, dir, name, content string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// diffPlans compares the plans of two scenarios, without what identifies their files.
+func diffPlans(t *testing.T, a, b *Scenario, opts ...cmp.Option) string {
+	t.Helper()
+	planOf := func(s *Scenario) *plan.Plan {
+		p, err := ResolveBrief(s, s.Seed, "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	isPosition := func(p cmp.Path) bool { return p.Last().String() == ".Line" || p.Last().String() == ".Col" }
+	opts = append(opts, cmpopts.IgnoreFields(plan.Plan{}, "File", "SHA256"), cmp.FilterPath(isPosition, cmp.Ignore()))
+	return cmp.Diff(planOf(a), planOf(b), opts...)
+}
+
+func awkwardText(rng *rand.Rand) string {
+	parts := []string{
+		"\n", "\n", "\n\n", "\r\n", " ", "  ", "\t", "#", " # c", "${", "${X}", "$${", "$", "&a", "*a", "<<", ": ",
+		"- ", "---", "...", "|", ">", `"`, "'", `\`, "[", "}", ",", "null ", "~", "1e3", "é", "\u2028", "\x01",
+		"word", "word", "timeline: x", " ./copy.go",
+	}
+	text := ""
+	for range 1 + rng.IntN(6) {
+		text += parts[rng.IntN(len(parts))]
+	}
+	return text
+}
+
+func TestAnyTextSurvivesBeingWritten(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 1000 {
+		inner := mappingNode(scalarEntry("a", awkwardText(rng)), scalarEntry(awkwardText(rng), "b"))
+		list := &yamldoc.Node{Kind: yamldoc.List, Items: []*yamldoc.Node{inner, scalarNode(awkwardText(rng))}}
+		want := mappingNode(yamldoc.Entry{Key: "list", Value: list}, scalarEntry("last", awkwardText(rng)))
+		text := yamldoc.Comment(awkwardText(rng)) + want.Readable()
+		if got, err := yamldoc.Parse(yamldoc.Normalize([]byte(text))); err != nil || !got.Equal(want) {
+			t.Fatalf("%v: %s was written as\n%s", err, want.FormatInline(), text)
+		}
+	}
+}
+
+func TestStoredAndCopiedScenariosLoadToTheSamePlan(t *testing.T) {
+	const format = `version: 1
+name: x
+description: %s
+target: {kind: exec, port: 80, command: sleep 9}
+workload:
+  requests:
+    - path: /mail
+      body: |
+        Subject: ./copy.go
+
+        # no comment
+          {id}
+timeline: {baseline: 1s, faults: [{at: 0s, for: 1s, name: freeze, process.pause: {on: n1}}]}
+`
+	rng := rand.New(rand.NewPCG(3, 4))
+	for i := range 30 {
+		text := awkwardText(rng)
+		quoted := strconv.Quote(strings.ReplaceAll(text, "${", "$${"))
+		file := fmt.Sprintf(format, quoted)
+		switch i % 3 {
+		case 1:
+			file = strings.ReplaceAll(file, "\n", "\r\n")
+		case 2:
+			file = "x-a: &a " + quoted + "\n" + fmt.Sprintf(format, "*a")
+		}
+
+		set := []string{"seed=7", "description=" + awkwardText(rng), "description=${X}" + text}
+		want, stored, err := parse([]byte(file), "x.yaml", set[:1+rng.IntN(3)])
+		if err != nil {
+			t.Fatal(err)
+		}
+		copied, err := Copy(stored, ".", "out", awkwardText(rng))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for _, written := range [][]byte{stored, copied} {
+			got, err := Parse(written, "y.yaml")
+			if err != nil {
+				t.Fatalf("%v\n%s", err, written)
+			}
+			if diff := diffPlans(t, want, got); diff != "" {
+				t.Fatalf("%s\n%s", diff, written)
+			}
+		}
+	}
+}
+
+func TestCopyRewritesOnlyThePathsOfFiles(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"a.py", "bin/db", "redis", "my dir/b"} {
+		writeTempFile(t, dir, name, "")
+	}
+	// ^ marks a path that starts with ./, and % one that does not.
+	for _, text := range []string{
+		`target: {command: "%bin/db ^a.py ./absent --dir=./bin a.py '^my dir/b'", client: [python, ^my dir/b]}`,
+		`target: {file: %c.yaml, images: [%redis, db=%db.tar], client: redis, env_fallback: %.env=%.env.dist}`,
+		`target: {groups: {a: {init: "cd /\n^a.py --in=^redis | cat", files: {run: sh ./a.py}, env: {A: ./a.py}}}}`,
+		`target: {setup: [^a.py x], actions: {leader.move: ^a.py}, tls: {ca: /ca.crt, cert: %a.crt}}`,
+		`workload: {command: bench -f %a.py --in=^a.py -l out.log redis, requests: [{body: see ./a.py}]}`,
+		`checks: [python %a.py, {on: n1, command: cat a.py}]`,
+		`timeline: {faults: [{net.delay: {trace: "@%t.csv"}}], actions: [{node.restart: {command: ^bin/db}}]}`,
+	} {
+		source := strings.NewReplacer("^", "./", "%", "").Replace(text)
+		want, _ := yamldoc.Parse(strings.NewReplacer("^", "../", "%", "../").Replace(text))
+		got, err := Copy([]byte(source), dir, filepath.Join(dir, "out"), "")
+		if err != nil || string(got) != want.Readable() {
+			t.Errorf("%v: got\n%swant\n%s", err, got, want.Readable())
+		}
+	}
+}
+
+func TestCopyHoldsNoSecretsAndLoadsWithThoseOfTheOriginal(t *testing.T) {
+	for _, password := range []string{"horse-staple-91", "${db_password:-horse-staple-92}"} {
+		dir := t.TempDir()
+		original := writeTempFile(t, dir, "x.yaml",
+			"version: 1\nname: x\ntarget: {kind: redis, auth: {password: "+password+"}}\n")
+		want, source, err := LoadForSearch(original, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		copied, err := Copy(source, dir, dir, "")
+		if err != nil || strings.Contains(string(copied), "horse") {
+			t.Fatalf("%v\n%s", err, copied)
+		}
+
+		got, _, err := LoadCopy(writeTempFile(t, dir, "y.yaml", string(copied)), original, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if diff := diffPlans(t, want, got); diff != "" {
+			t.Error(diff)
+		}
+	}
+}
