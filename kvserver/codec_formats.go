@@ -8,11 +8,10 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
-	"github.com/hamba/avro/v2"
 	msgcodec "github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/twmb/avro"
 )
 
 // An entryForm is a log entry as a plain struct, for the codecs that use reflection (JSON, gob, msgpack and Avro). Text
@@ -157,45 +156,18 @@ var avroSchema = avro.MustParse(`{"type": "record", "name": "entry", "fields": [
 			{"name": "name", "type": "string"}, {"name": "value", "type": "string"}]}}},
 		{"name": "padding", "type": "string"}]}}}]}`)
 
-// avroAPIs holds one Avro configuration for each size class of entries. Each configuration limits the lengths that an
-// entry may claim, since no array or byte string has more items than the entry has bytes. The library caches compiled
-// decoders for each configuration, so there are only a few size classes.
-var avroAPIs = func() (all []avroAPI) {
-	for n := 1 << 10; n <= 1<<26; n <<= 4 {
-		all = append(all, avroAPI{n, avro.Config{MaxByteSliceSize: n, MaxSliceAllocSize: n}.Freeze()})
-	}
-	return all
-}()
-
-type avroAPI struct {
-	maxEntryBytes int // size in bytes of the largest entry that this API decodes
-	avro.API
-}
-
 func encodeAvro(b []byte, ops []op, x *commandExtras) ([]byte, error) {
-	out, err := avroAPIs[0].Marshal(avroSchema, newEntryForm(ops, x))
-	return append(b, out...), err
+	return avroSchema.AppendEncode(b, newEntryForm(ops, x))
 }
 
-func decodeAvro(b []byte, ops []op) (_ []op, err error) {
-	i := slices.IndexFunc(avroAPIs, func(a avroAPI) bool { return len(b) <= a.maxEntryBytes })
-	if i < 0 {
-		return nil, fmt.Errorf("entry has %d bytes, more than %d", len(b), avroAPIs[len(avroAPIs)-1].maxEntryBytes)
-	}
-	defer func() {
-		if p := recover(); p != nil { // the library panics on a negative length
-			err = fmt.Errorf("malformed: %v", p)
-		}
-	}()
+func decodeAvro(b []byte, ops []op) ([]op, error) {
 	var f entryForm
-	r := avro.NewReader(nil, 0, avro.WithReaderConfig(avroAPIs[i].API)).Reset(b)
-	r.ReadVal(avroSchema, &f)
-	if r.Error != nil {
-		return nil, r.Error
+	rest, err := avroSchema.Decode(b, &f)
+	if err != nil {
+		return nil, err
 	}
-	r.Peek()
-	if !errors.Is(r.Error, io.EOF) {
-		return nil, errors.New("entry has trailing bytes")
+	if len(rest) > 0 {
+		return nil, fmt.Errorf("entry has %d trailing bytes", len(rest))
 	}
 	return f.appendOps(ops)
 }

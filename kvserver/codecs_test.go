@@ -1,7 +1,6 @@
 package kvserver
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"flag"
@@ -106,46 +105,33 @@ func TestEveryCodecDecodesWhatItEncodes(t *testing.T) {
 func TestLogEntriesFromEarlierVersionsStillDecode(t *testing.T) {
 	const path = "testdata/entries.golden"
 	golden := []op{makeOp(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, makeOp(opDel, "a", "b")}
-	if *updateGolden {
-		var out []byte
-		for _, name := range codecNames() {
-			for _, n := range []int{0, 2} {
-				out = fmt.Appendf(out, "%s %d %s\n", name, n,
-					strconv.QuoteToASCII(string(encodeWithCodec(t, name, golden, 3*n, n))))
-			}
-		}
-		if err := os.WriteFile(path, out, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	f, err := os.Open(path)
+	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
-	seen := map[string]bool{}
-	for s := bufio.NewScanner(f); s.Scan(); {
-		parts := strings.SplitN(s.Text(), " ", 3)
-		n, _ := strconv.Atoi(parts[1])
+
+	lines := strings.Split(strings.TrimSpace(string(content)), "\n")
+	for _, line := range lines {
+		parts := strings.SplitN(line, " ", 3) // the codec, the number of extra fields, and the entry
 		entry, err := strconv.Unquote(parts[2])
 		if err != nil {
 			t.Fatal(err)
 		}
-		seen[parts[0]] = true
 		got, err := decodeEntry([]byte(entry), nil)
-		if err != nil {
-			t.Errorf("%s, %d fields: %v", parts[0], n, err)
-		} else if diff := cmp.Diff(golden, got, opCmpOptions); diff != "" {
-			t.Errorf("%s, %d fields (-want +got):\n%s", parts[0], n, diff)
-		}
-		// gob is exempt from this comparison, because its type ids depend on the order of first use.
-		if now := encodeWithCodec(t, parts[0], golden, 3*n, n); parts[0] != "gob" && string(now) != entry {
-			t.Errorf("%s, %d fields, is written differently now:\n%q, was\n%q", parts[0], n, now, entry)
+		if diff := cmp.Diff(golden, got, opCmpOptions); err != nil || diff != "" {
+			t.Errorf("%s, %s fields: %v (-want +got):\n%s", parts[0], parts[1], err, diff)
 		}
 	}
+
 	for _, name := range codecNames() {
-		if !seen[name] {
-			t.Errorf("%s has no entry in %s (-update makes one)", name, path)
+		if name == "gob" { // Its type ids depend on the order of first use.
+			continue
+		}
+		for _, fields := range []int{0, 2} {
+			line := fmt.Sprintf("%s %d %+q", name, fields, encodeWithCodec(t, name, golden, 3*fields, fields))
+			if !slices.Contains(lines, line) {
+				t.Errorf("this encoding is new; if earlier versions can read it, add it to %s:\n%s", path, line)
+			}
 		}
 	}
 }

@@ -141,7 +141,7 @@ var dependencyOwners = []struct {
 	{"github.com/hashicorp/raft-wal", splitPaths("kvserver docs/examples/raft-bugs"), "only targets know Raft"},
 	{"github.com/hashicorp/raft-boltdb", splitPaths("docs/examples/go-raft"), "only that example uses it"},
 	{"go.etcd.io/bbolt", splitPaths("kvserver"), "the target's log store"},
-	{"github.com/hamba/avro/v2", splitPaths("kvserver"), "one of the target's codecs"},
+	{"github.com/twmb/avro", splitPaths("kvserver"), "one of the target's codecs"},
 	{"github.com/hashicorp/go-msgpack/v2", splitPaths("kvserver"), "one of the target's codecs"},
 	{"google.golang.org/protobuf", splitPaths("kvserver"), "one of the target's codecs"},
 	{"github.com/jackc/pgx", splitPaths("internal/target/sqldb"), "the driver for PostgreSQL"},
