@@ -36,7 +36,7 @@ runs:
       run: '"$GITHUB_ACTION_PATH/.ci/action/download"'
     - id: cache
       if: steps.download.outputs.cache-key != ''
-      uses: actions/cache/restore@v4
+      uses: actions/cache/restore@v5
       with:
         path: ${{ runner.temp }}/brownout/go-build
         key: ${{ steps.download.outputs.cache-key }}
@@ -50,7 +50,7 @@ runs:
       run: '"$GITHUB_ACTION_PATH/.ci/action/install"'
     # If several jobs of a matrix save the same key, the first one wins and the others continue.
     - if: steps.download.outputs.cache-key != '' && steps.cache.outputs.cache-hit != 'true'
-      uses: actions/cache/save@v4
+      uses: actions/cache/save@v5
       with:
         path: ${{ runner.temp }}/brownout/go-build
         key: ${{ steps.download.outputs.cache-key }}
@@ -70,13 +70,13 @@ runs:
     - id: upload
       if: always() && steps.test.outputs.artifact != ''
       continue-on-error: true
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ steps.test.outputs.artifact }}
         path: ${{ inputs.out }}
     # A job cannot know which names other jobs use.
     - if: always() && steps.upload.outcome == 'failure'
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v7
       with:
         name: ${{ steps.test.outputs.spare-artifact }}
         path: ${{ inputs.out }}

@@ -25,11 +25,11 @@ jobs:
       GOCACHE: /var/cache/go/build
       GOMODCACHE: /var/cache/go/mod
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: {persist-credentials: false}
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with: {node-version: 22}
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         with:
           path: /var/cache/go
           key: gate-${{ hashFiles('go.sum') }}
@@ -43,10 +43,20 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: {persist-credentials: false}
       - uses: ./
         with:
           scenarios: quickstart
           inconclusive: warn
       - run: brownout version && sudo brownout version
+
+  # The Containerfile on its real base images. .ci/container builds it on stand-ins.
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v6
+        with: {persist-credentials: false}
+      - run: docker build -t brownout -f Containerfile .
+      - run: docker run --rm --privileged brownout brownout doctor --measure=false

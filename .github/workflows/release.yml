@@ -9,9 +9,9 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with: {persist-credentials: false}
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true, cache: false}
       - run: make package ARCHES="amd64 arm64" VERSION="$GITHUB_REF_NAME"
       # gh publishes the release only after all files are uploaded, so the action never sees a part of one.

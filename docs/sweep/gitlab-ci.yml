@@ -13,8 +13,10 @@ sweep:
 merge:
   image: golang:1.26
   needs: [sweep]
+  when: always # also after a shard has found a violation
   script:
     - git clone --depth 1 "$BROWNOUT_URL" /tmp/brownout && make -C /tmp/brownout install
     - brownout merge results --out all
   artifacts:
+    when: always
     paths: [all]
