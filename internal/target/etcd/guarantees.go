@@ -1,7 +1,8 @@
 package etcd
 
 import (
-	"slices"
+	"cmp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,9 +24,7 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 		g.Consistency = kind.NotPromised("etcd documents that serializable reads may be stale; " +
 			"reads: linearizable prevents this")
 	}
-	if slices.ContainsFunc(strings.Fields(config["flags"]), func(flag string) bool {
-		return flag == "--unsafe-no-fsync" || flag == "--unsafe-no-fsync=true"
-	}) {
+	if skipsFsync(config["flags"]) {
 		g.Durability = kind.Promised("etcd with --unsafe-no-fsync may lose writes when a node stops", run.AnyExit)
 	}
 	const (
@@ -43,4 +42,15 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 // each election timeout is random, up to twice the setting.
 func failoverTime(config map[string]string) time.Duration {
 	return 4 * kind.DurationSetting(config, "election")
+}
+
+// skipsFsync reports whether etcd's flags turn --unsafe-no-fsync on, in any spelling that Go's flag package accepts.
+func skipsFsync(flags string) (isOn bool) {
+	for flag := range strings.FieldsSeq(flags) {
+		name, value, _ := strings.Cut(strings.TrimLeft(flag, "-"), "=")
+		if name == "unsafe-no-fsync" {
+			isOn, _ = strconv.ParseBool(cmp.Or(value, "true")) // etcd refuses an invalid value.
+		}
+	}
+	return isOn
 }

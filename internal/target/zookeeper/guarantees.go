@@ -9,7 +9,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-var noForceSyncPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`forceSync\s*=\s*no\b`) })
+var noForceSyncPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`forceSync[\s=:]+no\b`) })
 
 // guarantees returns what the section "Consistency Guarantees" of ZooKeeper Internals promises for these settings.
 func guarantees(config map[string]string, nodes int) run.Guarantees {
