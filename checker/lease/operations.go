@@ -5,7 +5,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// These are the kinds of lease operations. docs/write/workloads.md describes them.
+// These are the kinds of lease operations. docs/reference/workloads.md describes them.
 const (
 	Acquire = history.Acquire
 	Renew   = history.Renew

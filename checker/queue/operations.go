@@ -5,7 +5,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// These are the kinds of queue operations. docs/write/workloads.md describes them.
+// These are the kinds of queue operations. docs/reference/workloads.md describes them.
 const (
 	Enqueue = history.Enqueue
 	Dequeue = history.Dequeue

@@ -5,7 +5,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// These are the kinds of stream operations. docs/write/workloads.md describes them.
+// These are the kinds of stream operations. docs/reference/workloads.md describes them.
 const (
 	Publish = history.Publish
 	Consume = history.Consume

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// These are the kinds of transaction operations. docs/write/workloads.md describes them.
+// These are the kinds of transaction operations. docs/reference/workloads.md describes them.
 const (
 	Transact = history.Transact
 	Query    = history.Query

@@ -5,7 +5,7 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// These are the kinds of operations of a store with revisions. docs/write/workloads.md describes them.
+// These are the kinds of operations of a store with revisions. docs/reference/workloads.md describes them.
 const (
 	Range    = history.Range
 	Txn      = history.Txn

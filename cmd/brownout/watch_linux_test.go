@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// The test runs the watch example of docs/write/workloads.md, with and without the planted bug that makes it skip
+// The test runs the watch example of docs/reference/workloads.md, with and without the planted bug that makes it skip
 // events.
 func TestExternalWatchExampleDetectsDroppedEvents(t *testing.T) {
 	t.Parallel()

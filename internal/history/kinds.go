@@ -2,7 +2,7 @@ package history
 
 import "slices"
 
-// These are the operations of stores with revisions, such as etcd. docs/write/workloads.md describes their payloads.
+// These are the operations of stores with revisions, such as etcd. docs/reference/workloads.md lists their payloads.
 const (
 	Range    Kind = "range"    // reads the keys from Op.Key up to payload.Query.End
 	Txn      Kind = "txn"      // writes several keys in one revision

@@ -90,5 +90,5 @@ func TestGeneratedDocsListEveryStatisticForExpectations(t *testing.T) {
 	for _, s := range metric.Statistics {
 		table += TableRow(CodeSpans(s.Name), AsSentence(s.Doc), CodeSpans(s.Example+" "+s.Limit))
 	}
-	CheckGenerated(t, docsDir+"write/expectations.md", "statistics", table)
+	CheckGenerated(t, docsDir+"reference/metrics.md", "statistics", table)
 }
