@@ -193,7 +193,7 @@ const (
 )
 
 // A Program is the program of an exec target. Its command, environment and files may hold placeholders (see
-// docs/targets/your-own-system.md). Relative paths are resolved against the scenario's directory.
+// docs/reference/targets.md). Relative paths are resolved against the scenario's directory.
 type Program struct {
 	Command []string          `json:"command"`
 	Env     map[string]string `json:"env,omitempty"`

@@ -12,7 +12,7 @@ import (
 )
 
 // Fixed limits above which a resource is a suspected cause, for inspections, which have no baseline.
-// docs/diagnose/processes.md lists them.
+// docs/evidence/methods.md lists them.
 const (
 	stallShareLimit = 0.05 // fraction of the time throttled, stopped or stalled on memory
 	// fraction of the time in which the cgroup stalls on memory; applies only if the process stalls too

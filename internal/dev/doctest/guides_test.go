@@ -24,7 +24,7 @@ func TestGeneratedDocsListTheSettingsOfEveryStore(t *testing.T) {
 			meaning := appendValues(s.Doc, allowedValuesIntroduction, choices)
 			table += TableRow(CodeSpans(s.Name), s.Default, AsSentence(meaning))
 		}
-		CheckGenerated(t, docsDir+"targets/stores.md", def.Name, table)
+		CheckGenerated(t, docsDir+"reference/stores.md", def.Name, table)
 	}
 }
 
@@ -38,7 +38,7 @@ func TestGeneratedDocsExplainEveryCauseOfSlowness(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "\n**Remedy.** %s See `brownout learn %s`.\n", line(l.Remedy), l.Culprit)
 	}
-	CheckGenerated(t, docsDir+"diagnose/causes.md", "causes", b.String())
+	CheckGenerated(t, docsDir+"reference/diagnosis.md", "causes", b.String())
 }
 
 func TestGeneratedDocsQuoteTheCurrentExampleScenario(t *testing.T) {

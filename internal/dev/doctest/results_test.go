@@ -74,9 +74,9 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 		{run.ManifestFile, "host, versions, command line, effective settings and providers"},
 		{run.ScenarioFile, "the scenario, with `--set`, `extends` and environment variables applied"},
 		{run.PlanFile, "the plan: the scenario with all defaults and random choices filled in"},
-		{run.HistoryFile, "one [client operation](../automate/histories.md#brownout) per line"},
+		{run.HistoryFile, "one [client operation](histories.md#brownout) per line"},
 		{run.SpoolFile, "the same operations in a compact binary format"},
-		{run.AcknowledgedFile, "the acknowledged requests of an HTTP load, for the scenario's [checks](../targets/load-tools.md#checks)"},
+		{run.AcknowledgedFile, "the acknowledged requests of an HTTP load, for the scenario's [checks](targets.md#checks)"},
 		{run.EventsFile, "phases, faults, leader changes, exits and host noise"},
 		{run.TelemetryFile, "samples of the [metrics](metrics.md)"},
 		{run.StacksFile, "the stacks in which each node's threads ran or waited, for each second; " +

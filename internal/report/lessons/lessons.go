@@ -1,4 +1,4 @@
-// Package lessons holds the text of `brownout learn` and docs/diagnose/causes.md.
+// Package lessons holds the text of `brownout learn` and docs/reference/diagnosis.md.
 package lessons
 
 import (

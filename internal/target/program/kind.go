@@ -1,5 +1,5 @@
 // Package program is the exec target, which runs any program that a scenario describes: its command, files, readiness
-// and leader probes, and client protocol. See docs/targets/your-own-system.md.
+// and leader probes, and client protocol. See docs/reference/targets.md.
 package program
 
 import (
