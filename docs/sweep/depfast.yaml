@@ -1,5 +1,5 @@
 # What one slow follower costs etcd, with the faults of the artifact of DepFast (ATC'22) and as many
-# requests in flight. docs/evidence/track-record.md has the method and the results.
+# requests in flight. docs/evidence/track-record.md has the limits of this comparison.
 version: 1
 name: depfast
 target: {kind: etcd, nodes: 3}

@@ -1,6 +1,6 @@
 # What a slow disk on one node costs etcd, set up as in the artifact of Xinda (NSDI'25): 300 clients use one
 # endpoint. Run it again with --set workload.endpoints=n2.
-# docs/evidence/track-record.md has the method and the results.
+# docs/evidence/track-record.md has the limits of this comparison.
 version: 1
 name: xinda-disk
 target:

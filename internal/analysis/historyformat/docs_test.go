@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// Each example in docs/automate/histories.md must be detected as the format that its section describes.
+// Each example in docs/reference/histories.md must be detected as the format that its section describes.
 func TestDocExamplesParseAsTheirFormat(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/automate/histories.md")
+	page, err := os.ReadFile("../../../docs/reference/histories.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,7 +70,7 @@ var Models = []Model{
 	MessageStream, Queue,
 }
 
-// FormatsHelp documents the formats and models; docs/automate/histories.md has an example of each format.
+// FormatsHelp documents the formats and models; docs/reference/histories.md has an example of each format.
 const FormatsHelp = `Formats (--format; detected from the start of the file; gzip and UTF-16 are
 decoded):
 
