@@ -1,4 +1,4 @@
-# An image with brownout, for CI. docs/automate/ci.md lists what the container needs.
+# An image with brownout, for CI. docs/reference/host.md lists what the container needs.
 #   docker build -t brownout -f Containerfile .
 #   docker run --rm --privileged -v "$PWD:/work" brownout brownout test ./scenarios/...
 FROM golang:1.26 AS build

@@ -3,7 +3,7 @@ package run
 import "slices"
 
 // A Reason is a stable, machine-readable code for the finding that decided a run's verdict.
-// docs/start/troubleshooting.md lists the codes.
+// docs/reference/results.md lists the codes.
 type Reason string
 
 // Values of [Reason], grouped by verdict.

@@ -199,5 +199,5 @@ func TestGeneratedDocsListHostRequirementsOfEveryFault(t *testing.T) {
 	for _, need := range sortedKeys(kinds) {
 		table += TableRow(CodeSpans(kinds[need]...), need)
 	}
-	CheckGenerated(t, docsDir+"start/install.md", "needs", table)
+	CheckGenerated(t, docsDir+"reference/host.md", "needs", table)
 }

@@ -51,17 +51,17 @@ var inconclusiveCauses = map[run.Reason]string{
 }
 
 func TestGeneratedDocsExplainEveryReasonForAVerdict(t *testing.T) {
-	verdicts := readFile(t, docsDir+"start/results.md")
+	verdicts := readFile(t, docsDir+"reference/results.md")
 	table := TableHeader("reason", "cause", "remedy")
 	for _, r := range slices.Sorted(slices.Values(run.Reasons())) {
 		name := CodeSpans(string(r))
 		if cause := inconclusiveCauses[r]; cause != "" {
 			table += TableRow(name, cause, text.NextStepAdvice(run.Result{Verdict: run.Inconclusive, Reason: r}))
 		} else if !strings.Contains(verdicts, name) {
-			t.Errorf("neither docs/start/results.md nor the table inconclusive explains %s", r)
+			t.Errorf("neither docs/reference/results.md nor the table inconclusive explains %s", r)
 		}
 	}
-	CheckGenerated(t, docsDir+"start/troubleshooting.md", "reasons", table)
+	CheckGenerated(t, docsDir+"reference/results.md", "reasons", table)
 }
 
 func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
