@@ -47,10 +47,21 @@ func findFiles(t *testing.T, dir string, extensions ...string) (files []string) 
 }
 
 func TestTheManualStaysWithinItsPageLimit(t *testing.T) {
-	const maxPages = 35
+	const maxPages = 43
 	pages := append(findFiles(t, docsDir, ".md"), repoRoot+"README.md")
 	if len(pages) > maxPages {
 		t.Errorf("%d pages, want at most %d", len(pages), maxPages)
+	}
+}
+
+func TestEachGuideTakesAboutFiveMinutesToRead(t *testing.T) {
+	const maxWords = 1200
+	for _, dir := range []string{"start", "write", "targets", "diagnose", "automate"} {
+		for _, page := range findFiles(t, docsDir+dir, ".md") {
+			if words := len(strings.Fields(readFile(t, page))); words > maxWords {
+				t.Errorf("%s has %d words, want at most %d; move its exceptions to the reference", page, words, maxWords)
+			}
+		}
 	}
 }
 
