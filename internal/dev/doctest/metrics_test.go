@@ -23,23 +23,24 @@ var telemetrySources = []struct{ name, about string }{
 	{run.KernelSource, "These metrics show what a node's threads waited for, summed over all threads. brownout " +
 		"collects them at the kernel's tracepoints, which needs Linux 5.18 with BTF type information."},
 	{run.ThreadsSource, "These metrics count how many of a node's threads are in each state. brownout samples " +
-		"them five to ten times a second. If a node has many threads, it inspects only some of them each time."},
+		"them up to ten times a second. If a node has many threads, it inspects only some of them each time."},
 	{run.DeviceSource, "These metrics describe the latency of a node's fsyncs, as a total and as a histogram. " +
-		"The upper bound of each bucket is at most 12.5% above its lower bound. They come from slowfs, " +
-		"brownout's fault-injecting file system. Without slowfs, they are available only for etcd and kvserver."},
+		"They come from slowfs, brownout's fault-injecting file system. There, the upper bound of a bucket is at " +
+		"most 12.5% above its lower bound. Without slowfs, they are available only for etcd and kvserver, which " +
+		"report the fsyncs of their write-ahead log in their own buckets."},
 	{run.ReplicationSource, "These metrics show how far each replica is behind its leader. " +
 		"While a node does not respond, brownout uses its last known position, so its `lag` grows as the leader " +
 		"moves on."},
 	{run.LinkSource, "These metrics describe the network alone. Ten times a second, brownout sends a small UDP " +
 		"packet, called a probe packet, from the node to each destination. The store's processes do not handle " +
-		"these packets."},
+		"these packets. If there are more than 100 links, brownout probes 100 of them at a time, in rotation."},
 	{run.TCPSource, "These metrics describe the store's TCP connections, and are sampled twice a second, or less " +
 		"often in a cluster of more than nine nodes. The counters include connections that have since been " +
 		"closed."},
 	{run.RuntimeSource, "A built-in store reports these metrics about itself, and their counters start again " +
 		"at 0 when its process restarts. A description that begins with a name, such as etcd, applies only to " +
 		"that store (Java means ZooKeeper). The other metrics are kvserver's, and the other stores report some " +
-		"of them too."},
+		"of them too. NATS reports none."},
 	{run.DiskSource, "These metrics count the file operations that pass through slowfs, brownout's " +
 		"fault-injecting file system. They exist only if the nodes' data is on slowfs, and are sampled once a " +
 		"second. Reads and writes are counted only if a fault needs to intercept them."},

@@ -32,9 +32,9 @@ type runRow struct {
 	PutP50      *int64  `parquet:"put_p50_ns" doc:"p50 latency of put"`
 	PutP99      *int64  `parquet:"put_p99_ns" doc:"p99 latency of put"`
 
-	Recovery      string   `parquet:"recovery" doc:"recovered, draining or metastable; empty if not classified"`
-	RecoveryTime  *int64   `parquet:"recovery_time_ns" doc:"time to recover; an estimate if a backlog was left"`
-	Amplification *float64 `parquet:"amplification" doc:"mean attempts per request, retries included"`
+	Recovery      string   `parquet:"recovery" doc:"recovered, draining, metastable, unavailable, stuck, overloaded or unknown; empty if not classified"`
+	RecoveryTime  *int64   `parquet:"recovery_time_ns" doc:"time to recover if recovered, an estimate if draining, else null"`
+	Amplification *float64 `parquet:"amplification" doc:"mean attempts per request at the end of the recovery"`
 	Overhead      *float64 `parquet:"overhead_ratio" doc:"brownout's CPU time divided by the nodes'"`
 	Late          int64    `parquet:"late_ops" doc:"successful operations that took longer than the timeout"`
 	Aborted       int64    `parquet:"aborted_ops" doc:"transactions that were rolled back after a conflict"`
@@ -84,8 +84,8 @@ type sampleRow struct {
 	Source string  `parquet:"source" doc:"source of the metric"`
 	Metric string  `parquet:"metric" doc:"name of the metric; see [Metrics](metrics.md)"`
 	Value  float64 `parquet:"value" doc:"value of the metric"`
-	Unit   string  `parquet:"unit" doc:"ns, bytes, count or share"`
-	Kind   string  `parquet:"kind" doc:"counter (a running total) or gauge (a current value)"`
+	Unit   string  `parquet:"unit" doc:"ns, bytes, count or share; empty for a scraped metric"`
+	Kind   string  `parquet:"kind" doc:"counter (a running total) or gauge (a current value); empty if scraped"`
 }
 
 // An eventRow is one event of a run.
@@ -116,7 +116,7 @@ type faultRow struct {
 	End       int64  `parquet:"end_ns" doc:"time at which it was healed"`
 	Bit       string `parquet:"bit" doc:"whether a probe verified the fault: yes, no or unmeasured"`
 	Healed    string `parquet:"healed" doc:"whether a probe verified the heal: yes or no"`
-	Recovery  *int64 `parquet:"recovery_ns" doc:"time from the heal until latency returned to the baseline; null if it never did"`
+	Recovery  *int64 `parquet:"recovery_ns" doc:"time from the heal until performance was as in the baseline; null if it never was"`
 	Requested string `parquet:"requested" doc:"requested intensity, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"measured intensity, as a JSON object"`
 }
