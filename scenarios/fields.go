@@ -269,10 +269,10 @@ func workloadSpec(w *Workload) *spec {
 			{"load", false, load},
 			{"endpoints", false, withLowerCasing(textSpec(
 				"the nodes to which the clients send requests. `leader` sends them to the leader. It is the "+
-					"default, except that the `http` workload uses `any` if the target has no `leader`. `any` "+
-					"spreads the clients over all nodes, `round_robin` changes the node with each request, and "+
-					"`nearest` uses the node with the fastest handshake. You can also name a node or group, or "+
-					"write `client` to let your client program choose",
+					"default, except that the `http` workload and the clients `http` and `s3` use `any` if the "+
+					"target has no `leader`. `any` spreads the clients over all replicas, `round_robin` changes "+
+					"the node with each request, and `nearest` uses the node with the fastest handshake. You can "+
+					"also name a node or group, or write `client` to let your client program choose",
 				"leader", &w.Endpoints))},
 			{"timeout", false, parsedSpec("how long a client waits for the reply to an operation (default 1s)",
 				"1s", durationPattern, &w.Timeout,

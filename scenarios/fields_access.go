@@ -14,15 +14,15 @@ import (
 func authSpec(v **plan.Auth) *spec {
 	a := new(plan.Auth)
 	return &spec{
-		doc: "the credentials with which brownout logs in to the nodes for all of its requests. For a built-in " +
-			"store, brownout also configures the nodes to require them",
+		doc: "the credentials with which brownout logs in to the nodes. For a built-in store, brownout also " +
+			"configures the nodes to require them",
 		beforeDecode: func(*yamldoc.Node) { *v = a },
 		fields: []field{
 			{"user", false, lazyTextSpec("the user name for logging in to the nodes. The default is `default` "+
 				"for Redis, `postgres` for PostgreSQL, and `root` for etcd and MySQL", "app",
 				func() *string { return &a.User })},
-			{"password", false, lazyTextSpec("the password for logging in to the nodes. brownout hides it in "+
-				"all output", "example",
+			{"password", false, lazyTextSpec("the password for logging in to the nodes. brownout masks it as a "+
+				"secret", "example",
 				func() *string { return &a.Password })},
 			{"token", false, lazyTextSpec("a token to log in with, instead of a user and password. HTTP "+
 				"requests send it as a Bearer token", "example",
@@ -35,8 +35,8 @@ func authSpec(v **plan.Auth) *spec {
 func tlsSpec(v **plan.TLS) *spec {
 	t := new(plan.TLS)
 	return &spec{
-		doc: "makes brownout use TLS for all of its requests to the nodes. For a built-in store, brownout " +
-			"configures the nodes with the same files",
+		doc: "makes the built-in clients connect to the nodes with TLS. For a built-in store, brownout configures " +
+			"the nodes with the same files",
 		beforeDecode: func(*yamldoc.Node) { *v = t },
 		fields: []field{
 			{"ca", false, lazyTextSpec("the PEM file of the certificate authority that signed the nodes' "+

@@ -17,7 +17,7 @@ import (
 // clientSpec returns the spec of a program's client field. The field holds the name of a built-in client, the command
 // of a client program, or the settings of the client for S3 or for a key-value API.
 func clientSpec(p func() *plan.Program) *spec {
-	sp := commandSpec("with `kind: exec`, the client that sends the load. Name a built-in client ("+
+	sp := commandSpec("with `kind: exec` or `compose`, the client that sends the load. Name a built-in client ("+
 		strings.Join(program.Protocols, ", ")+", s3), give the settings of `s3` or `http`, or give the command of "+
 		"your own client program", "redis", func() *[]string { return &p().Client })
 	sp.beforeDecode = func(*yamldoc.Node) {

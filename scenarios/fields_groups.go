@@ -20,9 +20,9 @@ const maxSetupSteps = 100
 // later in the file, so [Target.readGroups] stores them once the rest of the target is known.
 func groupsSpec() *spec {
 	return &spec{
-		doc: "divides the nodes into named groups, for clusters whose nodes are not all alike. Each group " +
-			"inherits the target's fields and can override them. The groups start in the listed order. A " +
-			"group's name selects its nodes in a fault, as in `on: standby`",
+		doc: "divides the nodes into named groups, for clusters whose nodes are not all alike. Each group inherits " +
+			"the target's fields and can override most of them. Groups without `after` start in the listed order. " +
+			"A group's name selects its nodes in a fault, as in `on: standby`",
 		specForKey: func(string) *spec { return groupSpec(new(plan.Group), new(Target)) },
 	}
 }

@@ -41,7 +41,8 @@ func networkSpec(n *plan.Network) *spec {
 			"`limit`. When the queue is full, new packets are dropped",
 			"256KiB", &n.Queue, quantity.ParseSize)},
 		{"congestion", false, &spec{
-			doc: "the TCP congestion control algorithm on every link (default cubic)",
+			doc: "the TCP congestion control algorithm on every link (default cubic, or reno if the kernel lacks " +
+				"cubic)",
 			scalar: &scalarSpec{
 				example: "cubic", pattern: congestionNamePattern, normalize: strings.ToLower, set: func(t string) error {
 					if !congestionNameRegexp().MatchString(t) {

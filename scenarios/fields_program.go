@@ -29,14 +29,17 @@ func programFields(t *Target) []field {
 		{"init", false, scriptSpec("with `kind: exec`, a command that prepares a node's data. It runs before "+
 			"`command` whenever the node's disk is empty",
 			"initdb -D {data}", func() *[]string { return &p().Init })},
-		{"port", false, intSpec("with `kind: exec`, the port on which each node serves clients", "7000",
+		{"port", false, intSpec("with `kind: exec` or `compose`, the port on which each node serves "+
+			"clients", "7000",
 			"port %d", 1, 65535, func(v int) { p().Port = v })},
 		{"client", false, clientSpec(p)},
-		{"database", false, lazyTextSpec("with `kind: exec`, the database in which the `postgres` or `mysql` "+
-			"client creates its table. The default is `postgres` for PostgreSQL, and a new database `brownout` "+
-			"for MySQL. For the `amqp` client, it is the virtual host (default /)",
+		{"database", false, lazyTextSpec("with `kind: exec` or `compose`, the database in which the `postgres` or "+
+			"`mysql` client creates its table. The default is `postgres` for PostgreSQL, and a new database "+
+			"`brownout` for MySQL. For the `amqp` client, it is the virtual host (default /). With `kind: "+
+			"compose`, the project's own setting replaces these defaults",
 			"app", func() *string { return &p().Database })},
-		{"env", false, stringMapSpec("with `kind: exec`, the environment variables of each node's program",
+		{"env", false, stringMapSpec("with `kind: exec`, the environment variables of each node's program. With "+
+			"`kind: compose`, the values of the variables that the compose file uses",
 			func() *map[string]string { return &p().Env })},
 		{"files", false, stringMapSpec("with `kind: exec`, files that brownout creates on each node, as a "+
 			"mapping from path to content. The content can contain placeholders such as {ip}",
@@ -54,7 +57,8 @@ func programFields(t *Target) []field {
 				"system of each node", scalar: image,
 		}},
 		{"rootfs", false, &spec{doc: "with `kind: exec`, another name for the field `image`", scalar: image}},
-		{"tmp_size", false, tmpfsSizeSpec("with `kind: exec`, the size of each node's /tmp (default 1GiB)",
+		{"tmp_size", false, tmpfsSizeSpec("with `kind: exec`, the size of each node's /tmp, and also of its /var "+
+			"(default 1GiB)",
 			func(v int64) { p().TmpBytes = v })},
 		{"shm_size", false, tmpfsSizeSpec("with `kind: exec`, the size of each node's /dev/shm (default 1GiB)",
 			func(v int64) { p().ShmBytes = v })},
@@ -77,8 +81,8 @@ func tmpfsSizeSpec(doc string, set func(int64)) *spec {
 // provide.
 func guaranteesSpec(p func() *plan.Program) *spec {
 	return &spec{
-		doc: "with `kind: exec`, the guarantees that your program claims to give. When brownout finds a " +
-			"violation, the result says whether it breaks one of them",
+		doc: "with `kind: exec` or `compose`, the guarantees that your program claims to give. When brownout finds " +
+			"a violation, the result says whether it breaks one of them",
 		fields: settingFields(program.GuaranteeSettings, func(name, value string) {
 			if p().Guarantees == nil {
 				p().Guarantees = map[string]string{}
@@ -139,8 +143,9 @@ func stringMapSpec(doc string, dest func() *map[string]string) *spec {
 
 // readinessProbeSpec returns a spec that decodes the probe that determines whether a node is ready.
 func readinessProbeSpec(probe func() *plan.Question) *spec {
-	sp := probeSpec("with `kind: exec`, the check that tells brownout when a node is ready for requests. By "+
-		"default, a node is ready once its `port` accepts a TCP connection", probe)
+	sp := probeSpec("with `kind: exec` or `compose`, the check that tells brownout when a node is ready for "+
+		"requests. By default, a node is ready once its `port` accepts a TCP connection, or the login of an SQL "+
+		"client. A compose service's default check is its health check", probe)
 	sp.fields = append(sp.fields,
 		field{"tcp", false, intSpec("a port that accepts TCP connections once the node is ready", "8080",
 			"port %d", 1, 65535, func(v int) { probe().TCP = v })},
@@ -152,10 +157,10 @@ func readinessProbeSpec(probe func() *plan.Question) *spec {
 
 // leaderProbeSpec returns a spec that decodes either the probe that finds the leader, or the names of fixed leaders.
 func leaderProbeSpec(probe func() *plan.Question) *spec {
-	sp := probeSpec("with `kind: exec`, how brownout finds the leader. If the leader never changes, name its "+
-		"node or group. Otherwise give a probe, which is an HTTP request or a command that brownout runs for "+
-		"each node. A node counts as the leader if it answers with a word such as `leader`, `primary` or `true`. "+
-		"Alternatively, the nodes can answer with the name or address of the current leader", probe)
+	sp := probeSpec("with `kind: exec` or `compose`, how brownout finds the leader. If the leader never changes, "+
+		"name its node or group. Otherwise give a probe, which is an HTTP request or a command that brownout runs "+
+		"for each node. A node counts as the leader if it answers with a word such as `leader`, `primary` or "+
+		"`true`. Alternatively, the nodes can answer with the name or address of the current leader", probe)
 	sp.scalar = lazyTextSpec("", "n1", func() *string { return &probe().Node }).scalar
 	sp.scalar.separators = []string{","}
 	return sp

@@ -22,7 +22,7 @@ func targetSpec(t *Target) *spec {
 	config := &spec{doc: "the settings of a built-in store, such as its timeouts. Each store has its own " +
 		"settings", fields: allTargetSettings(configSettings, store)}
 	downstream := &spec{
-		doc: "adds a cache behind the store. The leader copies each write to this cache, by default before it " +
+		doc: "adds a cache behind kvserver. The leader copies each write to this cache, by default before it " +
 			"replies to the client. Write `downstream: {}` to use the default settings",
 		beforeDecode: func(*yamldoc.Node) { t.Downstream = map[string]string{} },
 		fields:       allTargetSettings(cacheSettings, storeCache),
@@ -59,7 +59,8 @@ func targetSpec(t *Target) *spec {
 		field{"actions", false, targetActionsSpec(t)},
 		field{"setup", false, setupSpec(&t.Setup)},
 		field{"start_timeout", false, timeoutSpec("the time that the cluster may take to start, including the "+
-			"`init` and `setup` commands. The default is 30s, plus 2s for each node beyond the ninth",
+			"`init` and `setup` commands. The default is 30s, plus 2s for each node beyond the ninth. With `kind: "+
+			"compose`, the default is 2m, and health checks can add to the time",
 			&t.StartTimeout)},
 	)
 	sp.fields = append(sp.fields, composeFields(t)...)

@@ -11,17 +11,18 @@ import (
 // replicaSetSpec returns a spec that decodes the name of the replica set to which a node group or a Compose service
 // belongs.
 func replicaSetSpec(v *string) *spec {
-	return textSpec("the name of the replica set that these nodes belong to. A replica set is a set of nodes "+
-		"that hold the same data, with its own leader and quorum. You can use the name in selectors, as in "+
-		"`leader of west`. By default, there is one set for each fixed primary", "east", v)
+	return textSpec("the name of the replica set that these nodes belong to. A replica set is a set of nodes that "+
+		"hold the same data, with its own leader and quorum. You can use the name in selectors, as in `leader of "+
+		"west`. By default, all replicas form one set, unless their groups name different nodes in "+
+		"`leader`", "east", v)
 }
 
 // leaderCountSpec returns a spec that decodes how many leaders a replica set of the user's program has: none, one or
 // many.
 func leaderCountSpec(p func() *plan.Program) *spec {
 	var value string
-	sp := textSpec("with `kind: exec`, how many leaders a set of replicas has at a time. The default is one, "+
-		"or as many as the field `leader` names",
+	sp := textSpec("with `kind: exec` or `compose`, how many leaders a set of replicas has at a time. The default "+
+		"is one, or as many as the field `leader` names",
 		"many", &value,
 		string(selector.NoLeader), string(selector.OneLeader), string(selector.ManyLeaders))
 	parse := sp.scalar.set

@@ -77,8 +77,10 @@ func triggerSpec(when **plan.Trigger, noun string) *spec {
 				" (default 1)", "2", "nth %d", 1, 1<<30,
 				func(n int) { t.Nth = n })},
 			{"after", false, textSpec(afterDoc, "f1", &t.After)},
-			{"within", false, timeoutSpec("how long brownout watches for the event, counted from `at`. By "+
-				"default, it watches until 30s after the last entry of the timeline starts", &t.Within)},
+			{"within", false, timeoutSpec("how long brownout watches for the event, counted from `at`. By default, "+
+				"it watches until 30s after the last entry of the timeline starts. With `timeline.repeat`, the "+
+				"default is the shortest time between two repetitions minus the entry's duration, but at least "+
+				"1s", &t.Within)},
 			{"delay", false, durationSpec("how long to wait after the event. The node is not blocked during that "+
 				"time", "200ms", &t.Delay)},
 		},

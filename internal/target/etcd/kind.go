@@ -65,8 +65,8 @@ var settings = []kind.Setting{
 	{
 		Name: "election", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(50 * time.Second),
 		Default: "1s",
-		Doc: "how long a follower waits without a heartbeat before it starts an election, in whole " +
-			"milliseconds. It must be at least 5 times `heartbeat`",
+		Doc: "how long a follower waits without a heartbeat before it starts an election, in whole milliseconds. " +
+			"It must be at least 5 times `heartbeat`. The actual wait is random, and up to twice as long",
 	},
 	{
 		Name: "snapshot_count", Min: 1, Max: 1 << 40, Default: "10000",

@@ -98,17 +98,18 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "heartbeat", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "1s",
-		Doc: "how long a follower waits without hearing from a leader before it starts an election",
+		Doc: "how long a follower waits without hearing from a leader before it starts an election. The actual " +
+			"wait is random, and up to three times as long",
 	},
 	{
 		Name: "election", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "1s",
 		Doc: "how long a candidate waits for votes before it starts a new election. It must be at least " +
-			"`heartbeat`",
+			"`heartbeat`, and by default equals it",
 	},
 	{
 		Name: "lease", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "500ms",
 		Doc: "how long a leader may be out of contact with a majority before it steps down. It must be at most " +
-			"`heartbeat`",
+			"`heartbeat`, and by default is half of it",
 	},
 	{
 		Name: "commit_timeout", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute),
@@ -122,7 +123,8 @@ var settings = []kind.Setting{
 	{
 		Name: "peer_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
 		Default: "2s",
-		Doc:     "how long data sent to another node may stay unacknowledged before the connection is closed",
+		Doc: "how long data sent to another node may stay unacknowledged before the connection is closed. By " +
+			"default, it is twice `election`",
 	},
 	{
 		Name: "timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),

@@ -69,8 +69,9 @@ var settings = []kind.Setting{
 	{
 		Name: settingReads, Type: kind.Enum, Choices: []string{readsFromLeader, readsFromAnyReplica},
 		Default: readsFromLeader,
-		Doc: "which node serves reads. With `leader`, the bucket's leader does, and a read can be stale only " +
-			"while that leader is partitioned. With `direct`, any replica does, and any read can be stale",
+		Doc: "which node serves reads. With `leader`, the bucket's leader does, and a read can be stale if that " +
+			"node has lost its role without noticing, as in a partition. With `direct`, any replica does, and any " +
+			"read can be stale",
 	},
 	{
 		Name: settingProcs, Min: 0, Max: 1 << 10, Default: "0",

@@ -76,7 +76,7 @@ var settings = []kind.Setting{
 	{Name: "jvm", Type: kind.Text, Doc: "further options for the java command, separated by spaces"},
 	{
 		Name: "home", Type: kind.Text,
-		Doc: "the directory of an unpacked ZooKeeper release, which must be under /opt or /usr. By default, " +
+		Doc: "the directory of an unpacked ZooKeeper release, which must be under /opt, /usr or /nix. By default, " +
 			"brownout uses the host's ZooKeeper package",
 	},
 }
