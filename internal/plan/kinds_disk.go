@@ -72,9 +72,9 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay. Concurrent fsyncs, " +
 			"reads and direct writes wait at the same time, and a file can be written during its fsync. The " +
 			"provider `seccomp` holds the system call instead, on any disk. It is the default for etcd and " +
-			"kvserver if nothing else in the run needs slowfs",
+			"kvserver if the fault delays fsyncs and nothing else in the run needs slowfs",
 		Probe: "brownout times how long the node's own operations are held, and samples whether they also queue for " +
-			"a file's lock. A separate process performs the same operation on a small file in the node's data " +
+			"a file's lock. A probe performs the same operation on a small file in the node's data " +
 			"directory. Its latency decides if the node performs too few operations. For an fsync, it is compared " +
 			"with the latency of the host's disk at the same time",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
@@ -116,7 +116,7 @@ var diskKinds = []Kind{
 		Advice:    diskAdvice,
 		Providers: []string{"fuse", "seccomp"},
 		Mechanism: slowfsNote + "It blocks each matching operation until the hang ends",
-		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
+		Probe: "A probe performs the same operation on a small file in the node's data directory, " +
 			"and that operation must block. Meanwhile a different operation, or one on the underlying disk, " +
 			"must complete",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
@@ -134,14 +134,13 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
-		Subsystem: SubsystemDisk,
-		Effects:   always(LoadsHostDisk),
-		Advice:    diskAdvice,
-		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
-		Probe:     diskLimitProbeNote,
-		Met: "the target's own I/O reaches the limit. brownout checks that it does only with the " +
-			"provider `fuse`",
+		Subsystem:    SubsystemDisk,
+		Effects:      always(LoadsHostDisk),
+		Advice:       diskAdvice,
+		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
+		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe:        diskLimitProbeNote,
+		Met:          "the target's own I/O reaches the limit",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: LowerIsWorse,
@@ -156,14 +155,13 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.iops", Doc: "limit a node's disk operations per second (IOPS)",
-		Subsystem: SubsystemDisk,
-		Effects:   always(LoadsHostDisk),
-		Advice:    diskAdvice,
-		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfsNote + "It queues the operations, and lets them through no faster than the limit",
-		Probe:     diskLimitProbeNote,
-		Met: "the target's own I/O reaches the limit. brownout checks that it does only with the " +
-			"provider `fuse`",
+		Subsystem:    SubsystemDisk,
+		Effects:      always(LoadsHostDisk),
+		Advice:       diskAdvice,
+		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
+		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
+		Probe:        diskLimitProbeNote,
+		Met:          "the target's own I/O reaches the limit",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: LowerIsWorse,
@@ -186,7 +184,7 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + "It returns an error instead of performing the operation. A program that reads " +
 			"a file through mmap cannot receive such an error: when a read fails, it gets SIGBUS and crashes. " +
 			"kvserver reads its log in this way",
-		Probe: "A separate process performs the same operation on a small file in the node's data directory, " +
+		Probe: "A probe performs the same operation on a small file in the node's data directory, " +
 			"and measures the percentage of calls that fail with the requested error" + nodeFailuresNote,
 		Met:          "at least one of the target's own operations fails",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{

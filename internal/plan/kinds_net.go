@@ -169,8 +169,9 @@ var netKinds = []Kind{
 		Mechanism: "Packets wait in a queue of brownout's link emulator, which sends them on at the limited " +
 			"rate. When the queue is full, new packets are dropped. With `provider: netem`, the size of the " +
 			"queue is converted to a number of full-size packets",
-		Probe: "brownout sends UDP packets back to back, and computes the bandwidth from the gaps between " +
-			"their arrivals",
+		Probe: "brownout counts the target's own TCP traffic that arrives over the link. It also sends UDP " +
+			"packets back to back, and computes the bandwidth from the gaps between their arrivals. These " +
+			"packets decide if the target does not reach the limit, or if you set `trace`",
 		SelectorForm: OnLinks, OneOf: []string{"limit", "trace"}, Params: []Param{
 			{
 				Name: "limit", Type: BitRate, Min: "8kbit/s", Max: "10Gbit/s", Worse: LowerIsWorse,
@@ -231,7 +232,7 @@ var netKinds = []Kind{
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
 			"partitioned links",
 		Probe: "brownout sends UDP packets between the nodes. All packets on partitioned links must be lost, " +
-			"and all packets on other links must arrive",
+			"and at least 90% of those on other links must arrive",
 		SelectorForm: OnPartition, Params: []Param{
 			{
 				Name: "one_way", Type: Flag, Default: "false",

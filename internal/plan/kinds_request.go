@@ -72,7 +72,7 @@ func newRequestKinds(family, requests string, check func(Fault) []Problem, statu
 			Check:     check,
 			Advice:    Advice{NoAffectedCall: "select a caller, port, method and path that the application uses"},
 			Mechanism: "An eBPF program hands the callee's incoming connections to a proxy, which " + mechanism,
-			Probe: "brownout sends test requests from each caller through the proxy to a server of its own. " +
+			Probe: "On up to 16 links, brownout sends test requests through the proxy to a server of its own. " +
 				probe + ". A request that does not match must be served as usual",
 			Met:    "it hits at least one request that is not a test request",
 			Params: append([]Param{own}, common...),
