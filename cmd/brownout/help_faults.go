@@ -22,14 +22,23 @@ func printFaultHelp(w io.Writer, topic string) bool {
 	first := ""
 	for _, k := range plan.Kinds {
 		if topic == "faults" || strings.HasPrefix(k.Name, topic+".") {
-			printHelpRow(w, 19, k.Name, k.Doc)
+			printListRow(w, 19, k.Name, k.Doc)
 			first = cmp.Or(first, k.Name)
 		}
 	}
-	if first != "" {
+	if first != "" && isTerminal(os.Stdout) {
 		fmt.Fprintf(w, "\nParameters and an example: brownout help %s\n", first)
 	}
 	return first != ""
+}
+
+// printListRow is like [printHelpRow] for a record of a listing, which stays on one line in a pipe.
+func printListRow(w io.Writer, indent int, name, description string) {
+	if isTerminal(os.Stdout) {
+		printHelpRow(w, indent, name, description)
+		return
+	}
+	fmt.Fprintf(w, "%-*s%s\n", indent, name+" ", strings.ReplaceAll(description, "`", ""))
 }
 
 // printHelpRow prints a name and its description, which is wrapped and starts at column indent.

@@ -111,7 +111,7 @@ var outputCases = map[string][]outputCase{
 	"help": {
 		{begins: `Inject faults`},
 		{args: "all", begins: `Usage`},
-		{args: "faults", begins: `net.delay`},
+		{args: "faults", begins: `net.delay`, isListing: true},
 		{args: "disk.delay", begins: `disk.delay: add latency`},
 	},
 }
