@@ -27,6 +27,11 @@ func Copy(source []byte, from, to, comment string) ([]byte, error) {
 		return nil, fmt.Errorf("copy scenario: %w", err)
 	}
 
+	// A command such as make can depend on its directory without naming any file.
+	hasHostCommands := root.Find("workload.command") != nil || root.Entry("checks") != nil
+	if hasHostCommands && root.Entry("workdir") == nil {
+		root.Keys = append(root.Keys, scalarEntry("workdir", "."))
+	}
 	relocation{from, to}.rewrite(root, "")
 
 	// Overrides add their fields at the top. Restore the usual order.
@@ -68,16 +73,13 @@ func LoadCopy(file, original string, set []string) (*Scenario, []byte, error) {
 // The fields that may name files of the host, as paths without list indexes and groups. Other text, such as the body of
 // a request, is never rewritten.
 var (
-	fileFieldRegexp = regexp.MustCompile(`^target\.(image|rootfs|show|file|tls\.(ca|cert|key))$`)
+	fileFieldRegexp = regexp.MustCompile(`^(workdir|target\.(image|rootfs|show|file|tls\.(ca|cert|key)))$`)
 	// These commands run inside a node.
 	nodeCommandRegexp = regexp.MustCompile(`^(` +
 		`target\.(command|client|init|setup|setup\.command)|` +
 		`target\.(services\..+\.)?(ready|leader|position)\.(command|shell)|` +
 		`target\.actions\.\w+\.\w+(\.(command|node_command|verify))?|` +
 		`timeline\.(actions|fixes)\.(exec|node\.restart)\.(command|verify))$`)
-	// These commands run in the scenario's directory.
-	hostCommandRegexp = regexp.MustCompile(`^(workload\.command|checks|checks\.command)$`)
-	hostEnvRegexp     = regexp.MustCompile(`^(workload|checks)\.env\.`)
 )
 
 // A relocation moves a scenario between two directories, whose paths are absolute.
@@ -94,22 +96,21 @@ func (r relocation) rewrite(n *yamldoc.Node, path string) {
 	}
 
 	field := stripGroupFromPath(path)
-	onHost := hostCommandRegexp.MatchString(field)
-	isCommand := onHost || nodeCommandRegexp.MatchString(field)
-	isArgv := isCommand && field != "checks" && field != "target.setup" // those two are lists of commands
+	isCommand := nodeCommandRegexp.MatchString(field)
+	isArgv := isCommand && field != "target.setup" // which is a list of commands
 	for i, item := range n.Items {
 		switch {
 		case !isArgv:
 			r.rewrite(item, path)
-		case r.namesFile(item.Text, i == 0, onHost):
+		case r.namesFile(item.Text, i == 0):
 			item.Text = r.rebase(item.Text)
 		default: // The argument may be a script, or a flag with a value.
-			item.Text = r.rewriteCommand(item.Text, false, onHost)
+			item.Text = r.rewriteCommand(item.Text, false)
 		}
 	}
 
 	if n.Kind == yamldoc.Scalar && isCommand {
-		n.Text = r.rewriteCommand(n.Text, true, onHost)
+		n.Text = r.rewriteCommand(n.Text, true)
 	} else if n.Kind == yamldoc.Scalar {
 		n.Text = r.rewriteValue(n.Text, field)
 	}
@@ -125,8 +126,6 @@ func (r relocation) rewriteValue(text, field string) string {
 		return before + "=" + r.rebase(after)
 	case field == "target.env_fallback" || field == "target.images" || fileFieldRegexp.MatchString(field):
 		return r.rebase(text)
-	case hostEnvRegexp.MatchString(field) && r.namesFile(text, false, true):
-		return r.rebase(text)
 	}
 
 	isTrace := strings.HasPrefix(field, "timeline.faults.") && strings.HasSuffix(field, ".trace")
@@ -139,9 +138,9 @@ func (r relocation) rewriteValue(text, field string) string {
 var commandWordRegexp = regexp.MustCompile(`[^\s"'=<>;&|()@,]+`)
 
 // rewriteCommand rewrites the words of a command line or script that name files.
-func (r relocation) rewriteCommand(text string, startsWithProgram, onHost bool) string {
-	argv, _ := program.ScriptArgv(text)                                          // invalid text is no script
-	resolvesFlagValues := onHost || (len(argv) > 1 && argv[len(argv)-1] == text) // a script is one argument of sh
+func (r relocation) rewriteCommand(text string, startsWithProgram bool) string {
+	argv, _ := program.ScriptArgv(text)                              // invalid text is no script
+	resolvesFlagValues := len(argv) > 1 && argv[len(argv)-1] == text // a script is one argument of sh
 
 	var out strings.Builder
 	done := 0
@@ -153,13 +152,13 @@ func (r relocation) rewriteCommand(text string, startsWithProgram, onHost bool) 
 		// A path in quotes may contain spaces.
 		if length := strings.IndexAny(text[start:], `"'`); length > 0 {
 			isQuoted := strings.HasSuffix(before, text[start+length:][:1])
-			if isQuoted && r.namesFile(text[start:start+length], isProgram, onHost) {
+			if isQuoted && r.namesFile(text[start:start+length], isProgram) {
 				end = start + length
 			}
 		}
 
 		isInSandbox := !resolvesFlagValues && strings.HasSuffix(before, "=") // as in --data=./data
-		if start < done || isInSandbox || !r.namesFile(text[start:end], isProgram, onHost) {
+		if start < done || isInSandbox || !r.namesFile(text[start:end], isProgram) {
 			continue
 		}
 
@@ -177,12 +176,10 @@ func (r relocation) rewriteCommand(text string, startsWithProgram, onHost bool) 
 const shellSpecials = " '\"$`\\|&;<>()*?[#"
 
 // namesFile reports whether a word of a command is the relative path of an existing file of the host.
-func (r relocation) namesFile(word string, isProgram, onHost bool) bool {
+func (r relocation) namesFile(word string, isProgram bool) bool {
 	looksLikePath := strings.HasPrefix(word, "./") || strings.HasPrefix(word, "../")
 	if isProgram {
 		looksLikePath = strings.Contains(word, "/")
-	} else if onHost {
-		looksLikePath = strings.ContainsAny(word, "./") && !slices.Contains([]string{".", ".."}, word)
 	}
 	if !looksLikePath || filepath.IsAbs(word) {
 		return false
@@ -199,7 +196,7 @@ func (r relocation) rebase(file string) string {
 	if isFixed || err != nil {
 		return file
 	}
-	if strings.HasPrefix(rel, "../") {
+	if rel == ".." || strings.HasPrefix(rel, "../") {
 		return rel
 	}
 	return "./" + rel

@@ -129,8 +129,8 @@ func TestCopyRewritesOnlyThePathsOfFiles(t *testing.T) {
 		`target: {file: %c.yaml, images: [%redis, db=%db.tar], client: redis, env_fallback: %.env=%.env.dist}`,
 		`target: {groups: {a: {init: "cd /\n^a.py --in=^redis | cat", files: {run: sh ./a.py}, env: {A: ./a.py}}}}`,
 		`target: {setup: [^a.py x], actions: {leader.move: ^a.py}, tls: {ca: /ca.crt, cert: %a.crt}}`,
-		`workload: {command: bench -f %a.py --in=^a.py -l out.log redis, requests: [{body: see ./a.py}]}`,
-		`checks: [python %a.py, {on: n1, command: cat a.py}]`,
+		`{workload: {command: bench --in=./a.py, requests: [{body: see ./a.py}]}, workdir: %bin}`,
+		`{checks: [python ./a.py, {on: n1, command: cat a.py ^a.py}], workdir: /srv}`,
 		`timeline: {faults: [{net.delay: {trace: "@%t.csv"}}], actions: [{node.restart: {command: ^bin/db}}]}`,
 	} {
 		source := strings.NewReplacer("^", "./", "%", "").Replace(text)
@@ -138,6 +138,22 @@ func TestCopyRewritesOnlyThePathsOfFiles(t *testing.T) {
 		got, err := Copy([]byte(source), dir, filepath.Join(dir, "out"), "")
 		if err != nil || string(got) != want.Readable() {
 			t.Errorf("%v: got\n%swant\n%s", err, got, want.Readable())
+		}
+	}
+}
+
+func TestCopyRunsItsLoadToolAndChecksInTheOriginalDirectory(t *testing.T) {
+	for _, field := range []string{"workload: {command: make load}", "checks: [make verify]"} {
+		copied, err := Copy([]byte("version: 1\nname: x\ntimeline: {baseline: 1s}\n"+field), ".", "hunts/1", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := Parse(copied, "hunts/1/found-1.yaml")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p, err := Resolve(s, 1, "test"); err != nil || p.WorkDir != "../.." {
+			t.Errorf("%v: want the workdir ../.. for\n%s", err, copied)
 		}
 	}
 }

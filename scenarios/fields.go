@@ -141,6 +141,8 @@ func scenarioSpec(s *Scenario) *spec {
 				},
 			}},
 			{"checks", false, checksSpec(&s.Checks)},
+			{"workdir", false, textSpec("the directory in which the load tool and the checks outside the nodes run, "+
+				"relative to this file. The default is this file's directory", "..", &s.WorkDir)},
 			{"seed", false, &spec{
 				doc: "the number from which brownout derives its random choices. The same seed gives the same " +
 					"plan (default 0)",

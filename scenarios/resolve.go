@@ -58,7 +58,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		Seed: seed, Version: version, Description: strings.TrimSpace(full.Description), Tags: full.Tags,
 		Target:  full.Target.toPlan(),
 		Network: full.Network, Load: full.planLoad(),
-		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checksWithDefaults(),
+		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checksWithDefaults(), WorkDir: full.WorkDir,
 	}
 	p.Target.Warnings = full.Target.Warnings
 	if p.SHA256 == "" {

@@ -26,6 +26,8 @@ type Scenario struct {
 
 	Checks []plan.Check `json:",omitempty"` // commands that run after the recovery phase and must succeed
 
+	WorkDir string `json:",omitempty"` // working directory of the load tool and the checks, relative to the file
+
 	File string // the file name as given, builtin:NAME, or empty for a scenario that was built in Go code
 	Hash string // SHA-256 of the source; if it is empty, Resolve hashes the struct instead
 

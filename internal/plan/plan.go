@@ -39,7 +39,9 @@ type Plan struct {
 	Search  *Search       `json:"search,omitempty"`
 	Expect  []Expectation `json:"expect"`
 	Checks  []Check       `json:"checks,omitempty"`
-	Ops     Ops           `json:"ops"`
+	// WorkDir is where the load tool and the checks outside nodes run. It may be relative to the directory of File.
+	WorkDir string `json:"workdir,omitempty"`
+	Ops     Ops    `json:"ops"`
 
 	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
 	RecordCalls bool `json:"record_calls,omitempty"`

@@ -40,7 +40,7 @@ func CheckCommandsExist(p *plan.Plan) error {
 			return nil
 		}
 		if strings.Contains(name, "/") && !filepath.IsAbs(name) {
-			name = filepath.Join(scenarioDir(p.File), name)
+			name = filepath.Join(workDirOf(p), name)
 			name, _ = filepath.Abs(name) // if Abs fails, LookPath reports the program as missing
 		}
 		_, err := exec.LookPath(name)
@@ -67,10 +67,18 @@ func CheckCommandsExist(p *plan.Plan) error {
 	return nil
 }
 
+// workDirOf returns the working directory of a plan's load tool and checks.
+func workDirOf(p *plan.Plan) string {
+	if filepath.IsAbs(p.WorkDir) {
+		return p.WorkDir
+	}
+	return filepath.Join(scenarioDir(p.File), p.WorkDir)
+}
+
 // newShell writes the hosts file and returns the environment in which the commands run.
 func (u *UserCommands) newShell() (tool.Shell, error) {
 	sh := tool.Shell{
-		Exe: u.Exe, Run: u.Run, Dir: scenarioDir(u.Plan.File), HostsFile: filepath.Join(u.Dir, hostsFileName),
+		Exe: u.Exe, Run: u.Run, Dir: workDirOf(u.Plan), HostsFile: filepath.Join(u.Dir, hostsFileName),
 		NetNS: u.Cluster.ClientNetNS(),
 	}
 	return sh, WriteHosts(sh.HostsFile, u.Cluster)
