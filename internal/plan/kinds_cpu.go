@@ -49,7 +49,7 @@ var cpuKinds = []Kind{
 			"the node waited for a CPU",
 		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "burners", Type: Count, Default: "4", Min: "1", Max: "256", Worse: HigherIsWorse,
+				Name: "burners", Type: Count, Default: "4", Min: "1", Max: "256",
 				Doc: "the number of busy threads that compete with the node",
 			},
 			{
