@@ -44,8 +44,8 @@ With three or more replicas, the hunt also injects partial partitions (link
 graphs), and reports each in which a connected majority stalls. A stall does
 not change the exit code. --fault graphs injects nothing else.
 
-Exit code: 3 if a guarantee was violated or the store hung after faults on a
-minority of its nodes, 1 if a node did not recover after other faults, 4 if a
+Exit code: 3 if a guarantee was violated or the store hung after a plan that it
+must survive, 1 if a node did not recover after another plan, 4 if a
 failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 		Example: `  sudo brownout hunt --for 30m
   sudo brownout hunt --for 5m \

@@ -20,8 +20,9 @@ func newShowCommand() *cobra.Command {
 run id or a prefix of one, a run directory, or a scenario file for its latest
 run. If RUN names a built-in scenario and no run, show prints that scenario.
 
-DIR is the output directory of hunt, crashtest, sweep, compare, whatif or test,
-or any directory of runs. show prints its result again and changes no file.`,
+DIR is the output directory of hunt, crashtest, sweep, compare, whatif, profile,
+merge or test, or any directory of runs. show prints its result again and
+changes no file.`,
 		Example: "  brownout show\n  brownout show latest~1 --details\n  brownout show latest -o json\n" +
 			"  brownout show hunts/nightly",
 		Args: withUsageHint(cobra.MaximumNArgs(1)),

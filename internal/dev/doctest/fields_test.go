@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -95,14 +96,11 @@ func formatFieldList(fields map[string]schema, path, indent string, seen map[str
 			fresh = append(fresh, name)
 		}
 	}
-	// Groups and services repeat the target's fields, so they come last.
-	for _, name := range []string{"groups", "services"} {
-		if i := slices.Index(fresh, name); i >= 0 {
-			fresh = append(slices.Delete(fresh, i, i+1), name)
-		}
-	}
 	for _, name := range fresh {
 		field := fields[name]
+		if isUnderItsHeading := indent == "" && name != "services"; isUnderItsHeading {
+			field.Description = scopePattern.ReplaceAllString(field.Description, "")
+		}
 		list += indent + ListItem(name, AsSentence(field.describe()))
 		if name != "config" && name != "mix" { // the pages on targets and workloads describe their fields
 			list += formatFieldList(field.fields(), path+"."+name, indent+"  ", seen)
@@ -113,6 +111,41 @@ func formatFieldList(fields map[string]schema, path, indent string, seen map[str
 			indent, CodeSpans(repeated[earlier]...), earlier)
 	}
 	return list
+}
+
+// scopePattern matches the opening words of a field that serves only one command, workload or kind of target.
+var scopePattern = regexp.MustCompile("^(in a sweep|in the `\\w+` workload|with `kind: \\w+`(?: or `\\w+`)?), ")
+
+// formatGroupedFields lists the general fields, and then the others under a heading for what they serve.
+func formatGroupedFields(fields map[string]schema, path string, seen map[string]string) (text string) {
+	const groupsHeading = "Groups and services"
+	byHeading := map[string]map[string]schema{}
+	for name, field := range fields {
+		heading := ""
+		if name == "groups" || name == "services" {
+			heading = groupsHeading
+		} else if match := scopePattern.FindStringSubmatch(field.Description); match != nil {
+			heading = strings.TrimSuffix(AsSentence(match[1]), ".")
+		}
+
+		if byHeading[heading] == nil {
+			byHeading[heading] = map[string]schema{}
+		}
+		byHeading[heading][name] = field
+	}
+
+	// Groups and services repeat the target's fields, so they come last.
+	headings := sortedKeys(byHeading)
+	if i := slices.Index(headings, groupsHeading); i >= 0 {
+		headings = append(slices.Delete(headings, i, i+1), groupsHeading)
+	}
+	for _, heading := range headings {
+		if heading != "" {
+			text += "\n### " + heading + "\n\n"
+		}
+		text += formatFieldList(byHeading[heading], path, "", seen)
+	}
+	return text
 }
 
 func TestGeneratedDocsDescribeEveryScenarioField(t *testing.T) {
@@ -130,9 +163,9 @@ func TestGeneratedDocsDescribeEveryScenarioField(t *testing.T) {
 	for _, name := range []string{"target", "network", "workload", "timeline", "checks"} {
 		section := top[name]
 		sections += "\n## " + name + "\n\n" + AsSentence(section.Description) + "\n\n" +
-			formatFieldList(section.fields(), name, "", seen)
+			formatGroupedFields(section.fields(), name, seen)
 		top[name] = schema{Description: section.Description}
 	}
 	CheckGenerated(t, docsDir+"reference/scenario.md", "fields",
-		"## Top level\n\n"+formatFieldList(top, "", "", seen)+sections)
+		"## Top level\n\n"+formatGroupedFields(top, "", seen)+sections)
 }
