@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"brownout/scenarios/internal/yamldoc"
 )
 
 //go:embed builtin
@@ -100,6 +102,29 @@ func Get(name string) ([]byte, bool) {
 	}
 	b, err := builtinFS.ReadFile("builtin/" + name + ".yaml")
 	return b, err == nil
+}
+
+// LoadBuiltin is like [Load] for a built-in scenario that the user wants to edit. The scenario's own passwords are
+// public, so the source keeps them.
+func LoadBuiltin(name string, set []string) (*Scenario, []byte, error) {
+	original, ok := Get(name)
+	if !ok {
+		return nil, nil, notFoundError(name)
+	}
+	doc, errs := openDocument(original, "builtin:"+name)
+	if errs != nil {
+		return nil, nil, errs
+	}
+
+	passwords := doc.findSecrets()
+	s, source, err := doc.load(original, set)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	isSecret := func(reference string) bool { return strings.HasPrefix(reference, yamldoc.SecretPrefix) }
+	text, _, err := expandSelectedVariables(string(source), passwords.Lookup, isSecret)
+	return s, []byte(text), err
 }
 
 // builtinNames returns the names of the scenarios that [List] returns, in the same order.

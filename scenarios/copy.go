@@ -14,7 +14,7 @@ import (
 
 // Copy returns the content of a scenario file for the directory to. The file means the same as source does in the
 // directory from: its relative paths refer to the same files. source is self-contained, as [Load] returns it. comment
-// replaces its comments.
+// replaces its comments, and is followed by the names of the environment variables that the file needs.
 func Copy(source []byte, from, to, comment string) ([]byte, error) {
 	root, err := yamldoc.Parse(yamldoc.Normalize(source))
 	if err == nil {
@@ -39,7 +39,12 @@ func Copy(source []byte, from, to, comment string) ([]byte, error) {
 	slices.SortStableFunc(root.Keys, func(a, b yamldoc.Entry) int {
 		return slices.Index(order, a.Key) - slices.Index(order, b.Key)
 	})
-	return []byte(yamldoc.Comment(comment) + root.Readable()), nil
+
+	header := yamldoc.Comment(comment)
+	if names := referencedVariables(root); names != nil {
+		header += yamldoc.Comment("Secrets are left out. Set these environment variables: " + strings.Join(names, ", "))
+	}
+	return []byte(header + root.Readable()), nil
 }
 
 // LoadCopy loads a file that [Copy] has made from the result of [LoadForSearch] for original and set. The file holds no
@@ -196,8 +201,28 @@ func (r relocation) rebase(file string) string {
 	if isFixed || err != nil {
 		return file
 	}
+
+	// If the directory is below a symlink, ".." depends on the path by which the user names it. The root is its own
+	// parent, so a detour through it works for both paths. An absolute path would not be mounted into the nodes.
+	target, realTo := filepath.Join(r.from, file), resolveSymlinks(r.to)
+	if resolveSymlinks(filepath.Join(realTo, rel)) != resolveSymlinks(target) {
+		depth := max(strings.Count(r.to, "/"), strings.Count(realTo, "/"))
+		return filepath.Join(strings.Repeat("../", depth), target)
+	}
+
 	if rel == ".." || strings.HasPrefix(rel, "../") {
 		return rel
 	}
 	return "./" + rel
+}
+
+// resolveSymlinks resolves the symlinks in the part of an absolute path that exists.
+func resolveSymlinks(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolveSymlinks(parent), filepath.Base(path))
+	}
+	return path
 }

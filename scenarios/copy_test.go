@@ -172,12 +172,50 @@ func TestCopyHoldsNoSecretsAndLoadsWithThoseOfTheOriginal(t *testing.T) {
 			t.Fatalf("%v\n%s", err, copied)
 		}
 
+		if header, _, _ := strings.Cut(string(copied), "\n"); !strings.HasSuffix(strings.ToLower(header), "password") {
+			t.Errorf("the header does not name the variable:\n%s", copied)
+		}
+
 		got, _, err := LoadCopy(writeTempFile(t, dir, "y.yaml", string(copied)), original, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if diff := diffPlans(t, want, got); diff != "" {
 			t.Error(diff)
+		}
+	}
+}
+
+func TestCopyBelowASymlinkWorksByBothPaths(t *testing.T) {
+	dir := t.TempDir()
+	link, resolved := filepath.Join(dir, "link"), filepath.Dir(writeTempFile(t, dir, "a/b/c/file", ""))
+	if err := os.Symlink(resolved, link); err != nil {
+		t.Fatal(err)
+	}
+	copied, err := Copy([]byte("workdir: src"), dir, filepath.Join(link, "out"), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	root, _ := yamldoc.Parse(string(copied))
+	for _, base := range []string{link, resolved} {
+		if got := filepath.Join(base, "out", root.Find("workdir").Text); got != filepath.Join(dir, "src") {
+			t.Errorf("from %s, the workdir is %s", base, got)
+		}
+	}
+}
+
+func TestSourceOfABuiltinLoadsToTheSamePlan(t *testing.T) {
+	// One has a password, one a parent, and one a variable of the shell.
+	for _, name := range []string{"etcd-14571", "etcd-20418", "sentinel-slow-dns"} {
+		want, source, err := LoadBuiltin(name, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := Parse(source, name+".yaml"); err != nil {
+			t.Error(err)
+		} else if diff := diffPlans(t, want, got); diff != "" {
+			t.Errorf("%s: %s", name, diff)
 		}
 	}
 }

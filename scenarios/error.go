@@ -121,7 +121,7 @@ const maxExcerptRunes = 100
 // formatExcerpt returns the given source line, the line before it, and carets under the error. userLine converts a line
 // number to the number that is printed.
 func formatExcerpt(lines []string, userLine func(line int) int, line, col, width int) string {
-	if line < 1 || line > len(lines) || strings.TrimSpace(lines[line-1]) == "" {
+	if line < 1 || line > len(lines) || userLine(line) == 0 || strings.TrimSpace(lines[line-1]) == "" {
 		return ""
 	}
 	from := max(0, col-1-maxExcerptRunes*3/4) // show only the part of a long line that is around the carets

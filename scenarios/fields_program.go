@@ -179,7 +179,8 @@ func probeSpec(doc string, probe func() *plan.Question) *spec {
 				"as `:8080/status`", ":8080/status",
 				func() *string { return &probe().HTTP })},
 			{"field", false, lazyTextSpec("the field of the probe's JSON response that holds the answer, such "+
-				"as `raft.state`. By default, the whole response is the answer",
+				"as `raft.state`. By default, the whole response is the answer. A `ready` probe that runs a "+
+				"command ignores `field` unless it also has `match`",
 				"role", func() *string { return &probe().Field })},
 			{"command", false, commandSpec("the command to run inside the node", "mystore-cli status", command)},
 			{"shell", false, scriptSpec("a command for the probe to run, as an alternative to `command`",

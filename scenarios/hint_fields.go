@@ -36,7 +36,7 @@ var fieldSynonyms = map[string][]string{
 	"ram": {"memory"}, "mem": {"memory"}, "cores": {"cpu"}, "protocol": {"client"}, "username": {"user"},
 	"links": {"cut"}, "edges": {"cut"}, "pairs": {"cut"}, "drop": {"cut"}, "block": {"cut"}, "topology": {"graph"},
 	"star": {"hub"}, "center": {"hub"}, "line": {"chain"},
-	"pass": {"password"}, "run": {"exec"}, "shell": {"exec"}, "compose": {"file"},
+	"pass": {"password"}, "run": {"exec"}, "shell": {"exec"}, "compose": {"file"}, "id": {"name"},
 }
 
 // synonymCaveats explains the pairs of [fieldSynonyms] whose meanings differ.
@@ -55,6 +55,25 @@ const (
 	warmupCaveat  = "the warm-up runs at the full rate; a ramp belongs in timeline.load"
 	clientsCaveat = "the clients share a set rate, unless the load has closed: true"
 )
+
+// meaningAt returns the caveat of a correction that moves a value to path, whose spec is s. It returns "" for a whole
+// section and for a move within a list item, which keep their meaning.
+func (s *spec) meaningAt(path string) string {
+	if s.scalar == nil || strings.Contains(path, "[") {
+		return ""
+	}
+	if path == "workload.timeout" {
+		return "workload.timeout limits each request; a run lasts as long as its timeline, and --for limits a " +
+			"whole command"
+	}
+
+	meaning, _, _ := strings.Cut(s.doc, ". ")
+	meaning, _, _ = strings.Cut(meaning, " (default")
+	return path + ": " + strings.ReplaceAll(meaning, "`", "")
+}
+
+// countKeys are the keys under which other tools state how often something happens.
+var countKeys = []string{"times", "count", "n", "iterations", "repetitions", "repeats", "rounds", "cycles", "loops"}
 
 // selectorFields are the fields that select the nodes of a fault.
 var selectorFields = []string{"on", "from", "isolate"}
@@ -142,6 +161,11 @@ func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, 
 // lacks.
 func (s *spec) correctionsIntoMissingFields(n *yamldoc.Node, e yamldoc.Entry, from keyLocation) (out []correction) {
 	for _, f := range s.mainFields() {
+		isDuration := f.spec.scalar != nil && f.spec.scalar.pattern == durationPattern
+		if isDuration && slices.Contains(countKeys, strings.ToLower(e.Key)) {
+			continue
+		}
+
 		// Any duration is a valid start time, and any word may be a name, so a value says nothing about these fields.
 		if n.Entry(f.name) == nil && f.name != "at" && f.name != "name" && f.spec.acceptsShape(e.Value) {
 			out = append(out, correction{
@@ -192,7 +216,9 @@ func (s *spec) correctionsIntoNestedMappings(n *yamldoc.Node, e yamldoc.Entry, f
 		to := keyLocation{joinPath(from.parent, f.name), e.Key}
 		hint := fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, f.name,
 			abbreviateValue(e.Value))
-		out = append(out, correction{hint: hint, name: to.path(), removeAt: from, addAt: to})
+		out = append(out, correction{
+			hint: hint, name: to.path(), removeAt: from, addAt: to, caveat: inner.spec.meaningAt(to.path()),
+		})
 	}
 	return out
 }
@@ -207,6 +233,7 @@ func (d *decoder) correctionsIntoAncestors(from keyLocation) (out []correction) 
 		c := correction{removeAt: from, addAt: keyLocation{l.path, from.key}}
 		c.hint = fmt.Sprintf("%s is a field of %s, at the same level as %s",
 			from.key, lastFieldName(l.path), firstFieldNameAfter(l.path, from.parent))
+		c.caveat = l.spec.findField(from.key).spec.meaningAt(c.addAt.path())
 		if l.node.Entry(from.key) == nil {
 			// The user wrote the key too deep. Do not also report it as missing from the enclosing mapping.
 			d.failedPaths = append(d.failedPaths, c.addAt.path())
@@ -230,7 +257,8 @@ func (d *decoder) correctionsIntoOtherMappings(e yamldoc.Entry, from keyLocation
 		}
 		c := correction{removeAt: from, addAt: keyLocation{l.path, name}}
 		c.hint = "did you mean " + c.addAt.path() + "?"
-		c.caveat = synonymCaveats[[2]string{strings.ToLower(from.key), name}]
+		c.caveat = cmp.Or(synonymCaveats[[2]string{strings.ToLower(from.key), name}],
+			l.spec.findField(name).spec.meaningAt(c.addAt.path()))
 		below := isDescendantPath(l.path, from.parent) && !strings.Contains(l.path, "[")
 		if below && strings.EqualFold(name, e.Key) && l.spec.findField(name).spec.acceptsShape(e.Value) {
 			c.name = c.addAt.path()

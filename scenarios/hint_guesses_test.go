@@ -179,3 +179,20 @@ func TestSinglePauseWithoutALengthLastsAsLongAsItsFault(t *testing.T) {
 		}
 	}
 }
+
+func TestCorrectionNeverChangesTheMeaningSilently(t *testing.T) {
+	for added, want := range map[string]string{
+		"timeout: 5m":                       "limits each request",
+		"timeout: 5m\nworkload: {kind: kv}": "--for",
+		"clients: 5":                        "(workload.load.clients: ",
+		"  repeat: 3":                       "not a count",
+		"  repeat: {times: 30}":             "not a count",
+		"expect: [errors < 0.5]":            "is a guess; if you mean 0.5%",
+		"  - {id: slow, at: 2s, for: 1s, process.pause: {on: n2}}": "name: slow",
+	} {
+		errs := parseErrors(scenarioWithFault("  - {at: 0s, for: 1s, process.pause: {on: n1}}") + added)
+		if !strings.Contains(errs.Error(), want) {
+			t.Errorf("%s: want %q in\n%v", added, want, errs)
+		}
+	}
+}

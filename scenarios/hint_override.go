@@ -19,7 +19,16 @@ type unknownPathError struct {
 func (u *unknownPathError) Unwrap() error { return &u.hintedError }
 
 // A pathGuess is an override path that the user may have meant. displayText is the part of the path that a hint prints.
-type pathGuess struct{ path, displayText string }
+// caveat states what the field means, if the guess has moved it.
+type pathGuess struct{ path, displayText, caveat string }
+
+func (g pathGuess) hint() string {
+	hint := nearest.DidYouMean([]string{g.displayText})
+	if g.caveat != "" {
+		hint += " (" + g.caveat + ")"
+	}
+	return hint
+}
 
 // newUnknownPathError returns the error for an override path that starts with the valid path prefix and continues with
 // the invalid remainder rest. sp is the spec at prefix. The error suggests fields of the same name elsewhere in the
@@ -31,7 +40,13 @@ func (doc *document) newUnknownPathError(sp *spec, rest, prefix string) *unknown
 	}
 	after := rest[len(name):]
 	u := &unknownPathError{validFields: "valid fields: " + sp.summarizeFields()}
-	add := func(path string) { u.guesses = append(u.guesses, pathGuess{path, path}) }
+	add := func(path string) {
+		guess := pathGuess{path: path, displayText: path}
+		if steps, err := scenarioSpec(new(Scenario)).parsePath(path); err == nil {
+			guess.caveat = steps[len(steps)-1].spec.meaningAt(path)
+		}
+		u.guesses = append(u.guesses, guess)
+	}
 	if n := doc.root.Find(prefix); n != nil && sp.nestedMappingWithField(n, name) != "" {
 		add(joinPath(joinPath(prefix, sp.nestedMappingWithField(n, name)), rest))
 	}
@@ -42,12 +57,12 @@ func (doc *document) newUnknownPathError(sp *spec, rest, prefix string) *unknown
 		}
 	}
 	for _, w := range nearest.Matches(name, sp.fieldNames()) {
-		u.guesses = append(u.guesses, pathGuess{joinPath(prefix, w) + after, w})
+		u.guesses = append(u.guesses, pathGuess{path: joinPath(prefix, w) + after, displayText: w})
 	}
 	u.msg = fmt.Sprintf("%s has no field %q", cmp.Or(prefix, "a scenario"), name)
 	u.hint = u.validFields
 	if len(u.guesses) > 0 {
-		u.hint = nearest.DidYouMean([]string{u.guesses[0].displayText})
+		u.hint = u.guesses[0].hint()
 	}
 	return u
 }
@@ -72,7 +87,7 @@ func (doc *document) hintForUnknownPath(u *unknownPathError, value string) strin
 			return slices.ContainsFunc(known, func(k *Error) bool { return k.Path == e.Path && k.Msg == e.Msg })
 		})
 		if len(newErrs) == 0 {
-			return nearest.DidYouMean([]string{g.displayText})
+			return g.hint()
 		}
 		closest = cmp.Or(closest, closestCorrectionHint(g.path, newErrs[0]))
 	}

@@ -47,8 +47,8 @@ func TestSingleMistakeInAScenarioYieldsOneErrorWithAHint(t *testing.T) {
 		{timeline, "load.rate=5/s", `did you mean "workload.load.rate"?`},
 	} {
 		errs := parseErrors("version: 1\nname: x\n"+tt.text, strings.Fields(tt.set)...)
-		if len(errs) != 1 || (!strings.HasSuffix(errs[0].Msg+errs[0].Hint, tt.want) && errs[0].Corrected != tt.want) {
-			t.Errorf("%s %s: want one error that ends with %q, got:\n%v", tt.text, tt.set, tt.want, errs)
+		if len(errs) != 1 || (!strings.Contains(errs[0].Msg+errs[0].Hint, tt.want) && errs[0].Corrected != tt.want) {
+			t.Errorf("%s %s: want one error that contains %q, got:\n%v", tt.text, tt.set, tt.want, errs)
 		}
 	}
 }

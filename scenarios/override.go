@@ -14,6 +14,8 @@ import (
 type override struct {
 	path string
 	text string // PATH=VALUE as the user wrote it
+	// newParents lists the paths of the mappings and lists that the override had to create around its value.
+	newParents []string
 }
 
 // applyOverrides applies the --set arguments in set to the YAML tree. As long as an edit of doc.text gives the same
@@ -62,13 +64,38 @@ func (doc *document) applyOverride(text string) error {
 		return err
 	}
 
+	applied := override{path: last.path, text: text}
+	for _, step := range steps[:len(steps)-1] {
+		if doc.root.Find(step.path) == nil {
+			applied.newParents = append(applied.newParents, step.path)
+		}
+	}
+
 	if edited := doc.withEditedText(steps, yaml); edited != nil && edited.root.Equal(root) {
 		*doc = *edited
 	} else {
 		doc.root = root
 		doc.treeDiffersFromText = true
 	}
-	doc.overrides = append(doc.overrides, override{last.path, text})
+	doc.overrides = append(doc.overrides, applied)
+	return nil
+}
+
+// overrideToBlame returns the override that has set the value at path, or else the one that has created the mapping in
+// which that value is missing. It returns nil if there is neither.
+func (doc *document) overrideToBlame(path string) *override {
+	for _, o := range doc.overrides {
+		if path == o.path || isDescendantPath(path, o.path) {
+			return &o
+		}
+	}
+
+	parent := strings.TrimSuffix(path, "."+lastFieldName(path))
+	for _, o := range doc.overrides {
+		if slices.Contains(o.newParents, path) || slices.Contains(o.newParents, parent) {
+			return &o
+		}
+	}
 	return nil
 }
 
@@ -86,6 +113,10 @@ func (doc *document) parsePath(path string) ([]pathStep, error) {
 		root = sweepSpec(new(Sweep))
 	}
 
+	path, err := doc.indexedPath(path)
+	if err != nil {
+		return nil, err
+	}
 	steps, err := root.parsePath(path)
 	if e, ok := errors.AsType[*unknownStepError](err); ok {
 		return nil, doc.newUnknownPathError(e.spec, e.rest, e.prefix)

@@ -257,12 +257,10 @@ func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 // and the excerpt. An error in an overridden value is attributed to the --set argument instead.
 func (doc *document) locateError(e *Error) *Error {
 	e.File = doc.name
-	for _, o := range doc.overrides {
-		if e.Path == o.path || isDescendantPath(e.Path, o.path) {
-			return &Error{
-				File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint,
-				suggestion: e.suggestion, corrections: e.corrections, fallbackHint: e.fallbackHint,
-			}
+	if o := doc.overrideToBlame(e.Path); o != nil {
+		return &Error{
+			File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint,
+			suggestion: e.suggestion, corrections: e.corrections, fallbackHint: e.fallbackHint,
 		}
 	}
 	if e.Line == 0 {

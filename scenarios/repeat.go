@@ -2,8 +2,10 @@ package scenarios
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"brownout/internal/plan"
@@ -33,10 +35,25 @@ func repeatSpec(repeat **Repeat) *spec {
 	r := &Repeat{}
 	length := durationSpec("the total time for which the timeline is repeated. A repetition starts only if it "+
 		"can end within this time", "2h", &r.For)
+
+	// Other tools take a number of repetitions, which must not be corrected to as many seconds.
+	const takesNoCount = "repeat takes a total time, not a count: for 3 repetitions of 20s, write " +
+		"repeat: {for: 1m, every: 20s}"
+	rejected := map[string]string{}
+	for _, key := range countKeys {
+		rejected[key] = takesNoCount
+	}
+	beforeDecode := func(n *yamldoc.Node) {
+		*repeat = r
+		if _, err := strconv.Atoi(n.Text); err == nil {
+			length.scalar.set = func(string) error { return errors.New(takesNoCount) }
+		}
+	}
+
 	return &spec{
 		doc: "repeats the timeline's faults, changes of load and actions, as in a soak test. `repeat: 1h` is " +
 			"short for `repeat: {for: 1h}`",
-		scalar: length.scalar, beforeDecode: func(*yamldoc.Node) { *repeat = r }, fields: []field{
+		scalar: length.scalar, beforeDecode: beforeDecode, rejectedKeys: rejected, fields: []field{
 			{"for", true, length},
 			{"every", false, spreadSpec("the time from the start of one repetition to the start of the next. A "+
 				"value such as `1m ± 20s` varies it at random. By default, it is the time until the last entry "+

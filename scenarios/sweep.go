@@ -344,6 +344,13 @@ func parseRepeats(t string) (r Repeats, err error) {
 // readFactors fills s.Factors and s.Listed from the sweep's vary field. That field is either a mapping from each
 // varying field to a list of values, or a list of explicit combinations of values.
 func (s *Sweep) readFactors() (errs Errors) {
+	s.varyNode = s.varyNode.Clone()
+	for _, mapping := range append([]*yamldoc.Node{s.varyNode}, s.varyNode.Items...) {
+		for i, e := range mapping.Keys {
+			mapping.Keys[i].Key, _ = s.base.indexedPath(e.Key) // checkFactorPath reports the error
+		}
+	}
+
 	factor := func(e yamldoc.Entry) *Factor {
 		i := slices.IndexFunc(s.Factors, func(f Factor) bool { return f.Path == e.Key })
 		if i < 0 {
@@ -446,6 +453,7 @@ func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
+		path, _ = s.base.indexedPath(path) // applying the override reports the error
 		if slices.ContainsFunc(s.Factors,
 			func(f Factor) bool {
 				return f.Path == path || isDescendantPath(f.Path, path) || isDescendantPath(path, f.Path)
@@ -458,7 +466,8 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	}
 
 	errs = s.base.applyOverrides(set)
-	for _, f := range s.Factors {
+	for i, f := range s.Factors {
+		s.Factors[i].Path, _ = s.base.indexedPath(f.Path) // An override may have added the name.
 		if err := s.checkFactorPath(f.Path); err != nil {
 			e := &Error{
 				Path: f.Path, Line: f.pos.Line, Col: f.pos.Col, Width: utf8.RuneCountInString(f.Path),

@@ -3,6 +3,7 @@ package scenarios
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,9 +60,11 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		if texts := expect.Translate(text, lastFault, scope.Ops...); texts != nil {
 			p.corrections = []correction{replaceExpectation(path, texts)}
 			p.corrections[0].hint = "write " + strings.Join(texts, " and, as another expectation, ")
+			caveats := guessedUnitCaveats(text, texts[len(texts)-1])
 			if len(s.Timeline.Faults) > 1 && strings.Contains(strings.Join(texts, " "), "("+lastFault+")") {
-				p.corrections[0].caveat = "this assumes that you mean the last fault"
+				caveats = append(caveats, "this assumes that you mean the last fault")
 			}
+			p.corrections[0].caveat = strings.Join(caveats, "; ")
 			runes := []rune(e.Text)
 			if slices.Contains(runes[min(e.Start, len(runes)):min(e.Start+e.Width, len(runes))], ' ') {
 				p.shortMsg = "these words are not a limit" // The parser has taken all of them for one quantity.
@@ -103,6 +106,23 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		out[len(out)-1].suggestion = p.suggestion
 	}
 	return out
+}
+
+// bareLimitRegexp matches a final number without a unit.
+var bareLimitRegexp = regexp.MustCompile(`[<>=:\s]([0-9]*\.?[0-9]+)$`)
+
+// guessedUnitCaveats returns the caveats of a corrected expectation whose limit has a unit that the user did not write.
+func guessedUnitCaveats(written, corrected string) []string {
+	m := bareLimitRegexp.FindStringSubmatch(written)
+	if m == nil || bareLimitRegexp.MatchString(corrected) {
+		return nil
+	}
+
+	caveats := []string{"the unit of " + m[1] + " is a guess"}
+	if percent := m[1] + "%"; strings.HasSuffix(corrected, "%") && !strings.HasSuffix(corrected, " "+percent) {
+		caveats = append(caveats, "if you mean "+percent+", add the percent sign")
+	}
+	return caveats
 }
 
 // checkDiagnosisLocation returns an error unless at is empty, or is a location that a diagnosis can report: a node's

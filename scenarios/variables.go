@@ -159,3 +159,17 @@ func (doc *document) substituteVariables() (errs Errors) {
 	})
 	return errs
 }
+
+// referencedVariables returns the sorted names of the environment variables that loading the tree would read.
+func referencedVariables(root *yamldoc.Node) (names []string) {
+	forEachScalar(root, "", func(n *yamldoc.Node, path string) {
+		for _, m := range variableReferenceRegexp().FindAllStringSubmatch(n.Text, -1) {
+			isSecret, name := m[1] != "", m[2]
+			if name != "" && (isSecret || !isExemptFromExpansion(path, n.Text)) {
+				names = append(names, name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return slices.Compact(names)
+}

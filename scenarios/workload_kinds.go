@@ -97,7 +97,7 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 		return out
 	}
 	if !slices.Contains(workloads, workloadKind.Name) {
-		hint := supportedByHint(func(d target.Def) []string { return d.Workloads }, w.Kind)
+		hint := supportedByHint(w.Kind, "")
 		if !known {
 			hint = "write workload.kind: " + strings.Join(workloads, " or ")
 		}
@@ -110,8 +110,7 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 		if s.sendsOperation(op) && !slices.Contains(k.Operations, op) {
 			out = append(out, problem{
 				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
-				hint: supportedByHint(func(d target.Def) []string { return d.Operations },
-					op), dependsOn: []string{"target"},
+				hint: supportedByHint(workloadKind.Name, op), dependsOn: []string{"target"},
 			})
 		}
 	}
@@ -174,17 +173,18 @@ func validateWorkloadSetting(workloadKind catalog.Workload, name, value string) 
 	return []problem{p}
 }
 
-// supportedByHint returns a hint that names the targets and client protocols that support the workload or operation
-// called name.
-func supportedByHint(list func(target.Def) []string, name string) string {
+// supportedByHint returns a hint that names the targets and client protocols that support a workload, and also its
+// optional operation op unless that is "".
+func supportedByHint(workload, op string) string {
 	var names []string
 	for _, d := range target.Defs {
-		if slices.Contains(list(d), name) {
+		hasWorkload := workload == catalog.Default || slices.Contains(d.Workloads, workload)
+		if hasWorkload && (op == "" || slices.Contains(d.Operations, op)) {
 			names = append(names, d.Name+", ")
 		}
 	}
 	for _, p := range plan.Protocols {
-		if slices.Contains(p.Workloads, name) {
+		if op == "" && slices.Contains(p.Workloads, workload) {
 			names = append(names, "client: "+p.Name+", ")
 		}
 	}

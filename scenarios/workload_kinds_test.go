@@ -16,6 +16,7 @@ func TestUnsupportedOrInvalidWorkloadIsRejectedWithItsLineNumber(t *testing.T) {
 		{"{kind: kvserver}", "{kind: watch}", "kvserver does not support the workload watch"},
 		{"{kind: kvserver}", "{mix: {range: 100%}}", "kvserver does not support the operation range"},
 		{"{kind: nats}", "{kind: watch, mix: {txn: 100%}}", "nats does not support the operation txn"},
+		{"{kind: nats}", "{kind: watch, mix: {txn: 100%}}", "it runs on etcd, exec with"},
 		{"{kind: etcd}", "{watchers: 2}", "the workload kv has no setting watchers"},
 		{"{kind: etcd}", "{kind: watch, distance: 1}", "1 is out of range"},
 		{"{kind: etcd}", "{kind: watch, stall: soon}", "soon"},

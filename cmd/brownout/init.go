@@ -177,7 +177,12 @@ func (opt initOptions) scenarioSource(file string) (source []byte, install strin
 	if opt.target != "" {
 		set = []string{"target.kind=" + opt.target}
 	}
-	sc, source, err := scenarios.Load(opt.fromScenario, set)
+
+	load := scenarios.LoadBuiltin
+	if file == "-" {
+		load = scenarios.Load // Output masks passwords, so a printed scenario takes them from the environment.
+	}
+	sc, source, err := load(opt.fromScenario, set)
 	if err == nil {
 		_, err = scenarios.Resolve(sc, sc.Seed, version)
 	}
