@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
+	"brownout/internal/campaign/profile"
 	"brownout/internal/escape"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
@@ -14,6 +16,11 @@ import (
 )
 
 func runFaultAdd(ctx context.Context, name, kind string, words []string) error {
+	if f, isShortName := profile.LookupFault(strings.ToLower(kind)); isShortName {
+		return usageErrorWithHint(fmt.Sprintf("unknown fault %q; did you mean %s?", kind, f.Kind),
+			suggestedCommand("help", f.Kind))
+	}
+
 	r, err := livecluster.Connect(name)
 	if err != nil {
 		return &usageError{err}
@@ -54,15 +61,25 @@ func runFaultList(ctx context.Context, name, format string) error {
 	if o.json {
 		return o.printJSON(list)
 	}
+	printActiveFaults(o.listOut(), list)
+	return nil
+}
+
+func printActiveFaults(w io.Writer, list []livecluster.FaultState) {
+	label := func(f livecluster.FaultState) string { return strings.TrimSpace(f.ID + " " + f.Name) }
+	width := 4
+	for _, f := range list {
+		width = max(width, len(label(f)))
+	}
+
 	for _, f := range list {
 		effect := text.EffectLabel(run.Bit(f.Bit))
 		if f.Why != "" {
 			effect += ": " + escape.SingleLine(f.Why)
 		}
-		fmt.Fprintf(o.listOut(), "%-4s %-14s %-24s by %-9s %s  %s\n", strings.TrimSpace(f.ID+" "+f.Name), f.Kind,
+		fmt.Fprintf(w, "%-*s %-14s %-24s by %-9s %s  %s\n", width, label(f), f.Kind,
 			strings.Join(f.Nodes, " "), f.Provider, text.FormatRequested(f.Kind, f.Requested), effect)
 	}
-	return nil
 }
 
 func runFaultRemove(ctx context.Context, name, id string) error {

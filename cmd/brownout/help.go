@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/campaign/profile"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/scenarios"
@@ -154,6 +155,9 @@ func showHelp(root *cobra.Command, args []string) error {
 		next = "faults"
 	}
 	next = cmp.Or(nearest.BestMatch(topic, helpTopics(root)), scenarios.SimilarField(fieldPath(path)), next)
+	if f, isShortName := profile.LookupFault(topic); isShortName {
+		next = f.Kind
+	}
 	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")),
 		suggestedCommand("help", next))
 }

@@ -120,8 +120,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	h.UseGraphs(s.selectGraphs(), target.FailoverTime(s.plan.Target))
 	if !h.HasFaults() && len(opt.faults) > 0 {
-		return &usageError{fmt.Errorf("--fault %s: a hunt injects no such fault into this target on this host; "+
-			"add another fault, or remove the flag", strings.Join(opt.faults, ","))}
+		return &usageError{fmt.Errorf("--fault %s: %s", strings.Join(opt.faults, ","), s.whyFilterSelectsNothing())}
 	}
 	if !h.HasFaults() {
 		return fmt.Errorf("this host supports no fault for this target; run brownout doctor to see what "+

@@ -51,10 +51,32 @@ func (s *faultSearch) selectGraphs() []hunt.Graph {
 	return graphs
 }
 
+// whyFilterSelectsNothing explains why --fault leaves a hunt without faults, and what to change.
+func (s *faultSearch) whyFilterSelectsNothing() string {
+	needed := 0
+	if slices.ContainsFunc(s.faultFilter, namesGraphs) {
+		needed = 3
+	}
+	if slices.Contains(s.faultFilter, plan.RingGraph) {
+		needed = 4 // a ring of three cuts no link
+	}
+
+	if replicas := len(s.Like.Nodes.Scope(selector.Word{}).Replicas()); replicas < needed {
+		return fmt.Sprintf("needs at least %d replicas, and the target has %d; add replicas, as with --nodes %[1]d",
+			needed, replicas)
+	}
+	return "a hunt injects no such fault into this target on this host; add another fault, or remove the flag"
+}
+
+// namesGraphs reports whether a value of --fault selects only link graphs.
+func namesGraphs(name string) bool {
+	return slices.Contains(allGraphsFilter, name) || slices.Contains(plan.GraphNames, name)
+}
+
 // validateFaultFilter rejects a value of --fault that is not a kind of fault, a family or a name of link graphs.
 func validateFaultFilter(filter []string) error {
 	for _, name := range filter {
-		if slices.Contains(allGraphsFilter, name) || slices.Contains(plan.GraphNames, name) {
+		if namesGraphs(name) {
 			continue
 		}
 		if !slices.ContainsFunc(plan.Kinds, func(k plan.Kind) bool { return filterSelects([]string{name}, k.Name) }) {

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/campaign/suite"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -241,7 +242,8 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir,
 		StopOnViolation: l.flags.onViolation == "stop",
 		KeepData:        l.flags.keep, NoStacks: l.flags.noStacks, Statements: l.flags.statements,
-		Event: lines.printEvent, Status: lines.showLoad, LocateError: scenarios.Locate,
+		Event:  func(e run.Event) { lines.printEvent(tui.WithNames(e, l.plan)) },
+		Status: lines.showLoad, LocateError: scenarios.Locate,
 		OnExecutionEnded: func() {
 			onlyKeepingNodesUp.Store(false)
 			lines.clearStatus()

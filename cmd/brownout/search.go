@@ -61,6 +61,7 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions, help flagHelp) {
 	f.DurationVar(&opt.recoverTimeout, "recover", 0, "recovery timeout after each plan (default "+defaults+")")
 	f.IntVar(&opt.Tries, "tries", opt.Tries, "number of runs that measure the failure rate of the minimal plan")
 	f.IntVar(&opt.Jobs, "jobs", 0, "number of parallel runs (default: by idle CPU time)")
+	f.BoolVarP(&opt.details, "details", "v", false, "print the full result, as show --details does")
 	addShardFlag(cmd, &opt.shard)
 }
 
@@ -116,6 +117,7 @@ func newFaultSearch(ctx context.Context, o *output, command, file string, opt se
 	if err != nil {
 		return nil, &usageError{err}
 	}
+	o.term.Details = opt.details
 	live := newProgressPrinter(o, "")
 	s := &faultSearch{
 		baseScenario: base, plan: p, source: source, faultFilter: opt.faults,

@@ -46,7 +46,12 @@ the time limit expired, 0 otherwise.`,
   sudo brownout sweep disk.yaml
   sudo brownout sweep disk.yaml --shard 2/4`,
 		Args: withUsageHint(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, args []string) error { return runSweep(cmd.Context(), args[0], opt) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("repeat") {
+				opt.overrides = append(opt.overrides, fmt.Sprint("repeats=", opt.repeat))
+			}
+			return runSweep(cmd.Context(), args[0], opt)
+		},
 	}
 	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
 		"out":     "output directory (default sweeps/NAME)",
@@ -55,6 +60,7 @@ the time limit expired, 0 otherwise.`,
 		"dry-run": "print the planned runs and their estimated duration, and exit",
 	})
 	f := cmd.Flags()
+	f.IntVar(&opt.repeat, "repeat", 0, "number of runs per setting; overrides repeats")
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
 	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
 		"keep trials whose result a busy host may have decided")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -67,7 +68,7 @@ was due until its response, so they add up to its latency.
 	f.BoolVar(&opt.median, "median", false, "trace the operation with the median latency")
 	f.StringVar(&opt.selection.Kind, "kind", "", "operation kind to select: put, get, cas, append or delete")
 	f.StringVar(&opt.selection.Phase, "during", "",
-		"phase or fault to select operations from: baseline, f1, disk.delay")
+		"phase, or a fault's name, id or kind, to select operations from: baseline, f1, disk.delay")
 	return cmd
 }
 
@@ -95,8 +96,10 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 	}
 	defer done()
 	// Package trace knows faults only by id and kind. Those work even if the plan cannot be read.
-	if p := new(plan.Plan); run.ReadJSON(record, run.PlanFile, p) == nil {
-		opt.selection.Phase = p.FaultID(opt.selection.Phase)
+	during := opt.selection.Phase
+	p := new(plan.Plan)
+	if run.ReadJSON(record, run.PlanFile, p) == nil {
+		opt.selection.Phase = p.FaultID(during)
 	}
 	notes, err := trace.Read(record, opt.selection, overview)
 	if errors.Is(err, trace.ErrNoRecords) {
@@ -105,6 +108,11 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
+	if during != "" && !notes.HasPeriod(opt.selection.Phase) {
+		return &usageError{fmt.Errorf("--during %s: the run had no such phase or fault; want one of %s",
+			during, strings.Join(periodNames(notes.Events, p), ", "))}
+	}
+
 	traces := notes.Select(opt.selection)
 	if len(traces) == 0 {
 		return &usageError{fmt.Errorf("%s: the nodes recorded no trace of the selected operations", dir)}
@@ -123,6 +131,28 @@ func traceRun(ctx context.Context, runRef string, opt traceOptions) error {
 		traces[0] = cmp.Or(trace.TypicalRequest(summaries), traces[0])
 	}
 	return opt.printTraces(ctx, o, dir, notes, traces)
+}
+
+// periodNames returns the phases that a run began, and the name or else the id of each fault that it injected.
+func periodNames(events []run.Event, p *plan.Plan) (names []string) {
+	faultNames := map[string]string{}
+	for _, f := range p.Faults {
+		faultNames[f.ID] = f.Name
+	}
+
+	for _, e := range events {
+		name := ""
+		switch e.Type {
+		case run.PhaseStarted:
+			name = e.Phase
+		case run.FaultFired:
+			name = cmp.Or(faultNames[e.Fault], plan.EntryID(e.Fault))
+		}
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // printTraces prints or sends the traces of operations in the requested format.

@@ -19,7 +19,7 @@ var relatedFlags = map[string][]string{
 	"debug": {"details"}, "quiet": {"plain"}, "q": {"plain"},
 	"format": {"output"}, "reporter": {"output"},
 	"dir": {"out"}, "output-dir": {"out"}, "out-dir": {"out"}, "output": {"out"}, "o": {"out"},
-	"iterations": {"repeat"}, "runs": {"repeat"}, "repeat": {"pairs"}, "count": {"pairs"},
+	"iterations": {"repeat"}, "runs": {"repeat"}, "repeat": {"pairs", "tries"}, "count": {"pairs", "tries"},
 	"grep": {"run"}, "filter": {"run"}, "check": {"dry-run"}, "validate": {"dry-run"},
 	"duration": {"for", "budget"}, "time": {"for", "budget"}, "time-limit": {"for", "budget"},
 	"max-time": {"for", "budget"}, "deadline": {"for", "budget"},
@@ -153,7 +153,7 @@ func (u unknownFlag) isFaultParameter() bool {
 		return false
 	}
 	isNamed := func(p plan.Param) bool { return p.Name == u.name }
-	return hasWord("on from to for", u.name) || slices.ContainsFunc(kind.Params, isNamed)
+	return hasWord("on from to for name", u.name) || slices.ContainsFunc(kind.Params, isNamed)
 }
 
 // namesTheScenario reports whether the flag's value is the only scenario of a command that takes one.

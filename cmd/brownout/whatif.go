@@ -14,6 +14,7 @@ import (
 	"brownout/internal/campaign/whatif"
 	"brownout/internal/plan"
 	htmlpage "brownout/internal/report/html"
+	"brownout/internal/report/tui"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -53,7 +54,7 @@ above 0, 0 otherwise.`,
 	f.StringVar(&opt.Metric, "metric", "",
 		"a latency or throughput, as in expect (default: p50 of the most frequent write; closed loop: throughput)")
 	f.StringVar(&opt.During, "during", "",
-		"id or kind of the fault to examine, or baseline (default: the longest fault)")
+		"name, id or kind of the fault to examine, or baseline (default: the longest fault)")
 	f.DurationVar(&opt.Slice, "slice", 0, "length of a time slice (default: 400ms, more for a slow or light load)")
 	f.BoolVarP(&opt.details, "details", "v", false, "print the measurements that verify each change")
 
@@ -114,7 +115,7 @@ func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedS
 		KeepData: opt.keep, LocateError: scenarios.Locate, Status: live.showLoad,
 		OnExecutionEnded: func() { live.startBuffering(); live.stopBuffering() },
 		Warn:             func(err error) { o.printError(quoteLog(err.Error())) },
-		Event:            func(e run.Event) { live.printEvent(whatif.ProgressEvent(w, e)) },
+		Event:            func(e run.Event) { live.printEvent(tui.WithNames(whatif.ProgressEvent(w, e), l.plan)) },
 	})
 	if outcome.Result.Schema == "" {
 		return outcome.Err

@@ -187,6 +187,12 @@ func (n *Records) setPeriods(last int64) {
 	}
 }
 
+// HasPeriod reports whether word, as a [Selector.Phase], selects a phase or a fault of the run.
+func (n *Records) HasPeriod(word string) bool {
+	_, ok := n.spansByName[word]
+	return ok
+}
+
 // isSummarized reports whether summaries include op: it succeeded, and it is part of the regular load.
 func isSummarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
 

@@ -76,3 +76,11 @@ func (d *Generator) withExtraPlans(r sampler, plans []Plan, coverage Coverage) [
 	}
 	return plans
 }
+
+// onlyExtraPlans returns the n plans of a run in which none of [baseTemplates] is possible.
+func (d *Generator) onlyExtraPlans(r sampler, n int, coverage Coverage) (plans []Plan) {
+	for range n {
+		plans = d.withExtraPlans(r, plans, coverage)
+	}
+	return plans[:min(n, len(plans))]
+}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/campaign/search"
 )
 
 func TestEnablingExtraFaultKindsOnlyAddsToTheGeneratedPlans(t *testing.T) {
@@ -32,6 +34,20 @@ func TestEnablingExtraFaultKindsOnlyAddsToTheGeneratedPlans(t *testing.T) {
 	for _, family := range familiesOf(extraTemplates) {
 		if slices.Contains(familiesOf(baseTemplates), family) {
 			t.Errorf("both tables have the family %q", family)
+		}
+	}
+}
+
+func TestAnExtraFaultAloneFillsARun(t *testing.T) {
+	for _, kind := range []string{"net.mtu", "clock.skew"} {
+		d := NewGenerator(7, threeNodes, func(f search.Fault) bool { return f.Kind == kind })
+		d.UseExtraFaults(&Report{})
+		d.UseProcessFaults("worker")
+
+		plans := d.Draw(1, plansPerRun, Coverage{})
+		hasOtherKind := slices.ContainsFunc(plans, func(p Plan) bool { return p.Faults[0].Kind != kind })
+		if d.Empty() || len(plans) != plansPerRun || hasOtherKind {
+			t.Errorf("%s: empty: %t, plans: %v", kind, d.Empty(), plans)
 		}
 	}
 }

@@ -250,3 +250,11 @@ func TestApplicationThatRecoversLateEndsItsRunButPasses(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 }
+
+func TestCoverageExplainsFaultsThatWereInjectedAfterAFailure(t *testing.T) {
+	r := huntShop(t, &fakeShop{isBuggy: func(f search.Fault) bool { return f.Kind == plan.HTTPError }}, nil)
+	rows := fmt.Sprint(r.Summary().Sections)
+	if !strings.Contains(rows, "not covered") || !strings.Contains(rows, "after a failure began") {
+		t.Error(rows)
+	}
+}

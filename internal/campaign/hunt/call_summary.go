@@ -8,6 +8,7 @@ import (
 	"brownout/internal/campaign/search"
 	"brownout/internal/quantity"
 	"brownout/internal/report/summary"
+	"brownout/internal/run"
 )
 
 // count returns the number of calls that get faults, and how many of their faults are covered out of how many.
@@ -47,6 +48,17 @@ func (r Report) withCallCoverage(other string) string {
 		return text
 	}
 	return text + "; " + other
+}
+
+// callRows returns the coverage of the calls. After a failure, it says why an injected fault may be missing from it.
+func (r Report) callRows() []summary.Row {
+	rows := r.Calls.rows()
+	if _, covered, faults := r.Calls.count(); covered < faults && r.Verdict() != run.Pass {
+		rows = append(rows, summary.Row{
+			Label: "Note", Text: "faults injected after a failure began count as not tried",
+		})
+	}
+	return rows
 }
 
 // rows returns a row for each call, with the faults that have not covered it. The least covered calls come first.
@@ -99,9 +111,9 @@ func (c *LearnedCall) describeCoverage() string {
 	case len(missed) == 0:
 		return "all " + quantity.Plural(len(c.Faults), "fault")
 	case len(c.Attempts) == 0:
-		return "not reached"
+		return "not covered"
 	case len(c.Covered) == 0:
 		return "no fault hit it in a run with a verdict"
 	}
-	return fmt.Sprintf("%d of %d faults; not reached: %s", len(c.Covered), len(c.Faults), strings.Join(missed, ", "))
+	return fmt.Sprintf("%d of %d faults; not covered: %s", len(c.Covered), len(c.Faults), strings.Join(missed, ", "))
 }

@@ -99,7 +99,7 @@ func (d *Generator) Cells() []Cell {
 }
 
 // Empty reports whether no fault is possible on the replicas.
-func (d *Generator) Empty() bool { return len(d.templates) == 0 }
+func (d *Generator) Empty() bool { return len(d.templates) == 0 && len(d.extraTemplates) == 0 }
 
 func familiesOf(templates []faultTemplate) (families []string) {
 	for _, w := range templates {
@@ -129,6 +129,10 @@ func (d *Generator) replicaCells() (out []Cell) {
 // number of plans.
 func (d *Generator) Draw(run, plans int, coverage Coverage, unreachableStates ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
+	if len(d.templates) == 0 {
+		return d.onlyExtraPlans(r, plans, coverage)
+	}
+
 	cells := slices.DeleteFunc(d.replicaCells(),
 		func(c Cell) bool { return slices.Contains(unreachableStates, c.ClusterState) })
 	weights := make([]float64, len(cells))

@@ -11,6 +11,10 @@ func (d *Generator) UseProcessFaults(name string) {
 	if strings.ContainsAny(name, "{}") { // Braces in the name would be parsed as a template placeholder.
 		return
 	}
+	if len(d.templates) == 0 { // The hunt may not pause or kill whole nodes either.
+		return
+	}
+
 	const family = "one process"
 	on := fmt.Sprintf("on: {who}, process: %q", name)
 	d.extraTemplates = append(d.extraTemplates,

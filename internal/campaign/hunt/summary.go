@@ -23,7 +23,7 @@ func (r Report) Summary() summary.Summary {
 	if r.Cells == 0 && r.Calls == nil { // link graphs target no cluster state
 		states = nil
 	}
-	rows := slices.Concat(r.Calls.rows(), r.Graphs.rows(), states, r.missedCellRows(),
+	rows := slices.Concat(r.callRows(), r.Graphs.rows(), states, r.missedCellRows(),
 		r.countRows(), r.unverifiedRows())
 	coverage := summary.Section{Rows: rows, Table: r.coverageTable(), Untried: r.untriedTable()}
 	return r.withStalls(r.Summarize(effort, coverage))

@@ -201,7 +201,7 @@ func faultsToKeepActive(all []plan.Fault, during string) ([]plan.Fault, error) {
 func timelineNotes(p *plan.Plan, held []plan.Fault) (notes []string) {
 	var kept, omitted []string
 	for _, f := range p.Faults {
-		name := f.ID + " " + f.Kind
+		name := strings.TrimSpace(f.ID+" "+f.Name) + " " + f.Kind
 		if slices.ContainsFunc(held, func(h plan.Fault) bool { return h.ID == f.ID }) {
 			kept = append(kept, name)
 		} else {

@@ -235,3 +235,15 @@ func TestExternalPromtoolReadsOpenMetrics(t *testing.T) {
 		t.Errorf("promtool: %v\n%s", err, out)
 	}
 }
+
+func TestFaultsTableHasTheNames(t *testing.T) {
+	dir := t.TempDir()
+	r := recordedRun(t)
+	r.Result.Faults[0].Name = "slow"
+	if _, err := Write(dir, Parquet, runsOf(r)); err != nil {
+		t.Fatal(err)
+	}
+	if got := readParquet[faultRow](t, dir, "faults")[0].Name; got != "slow" {
+		t.Errorf("name %q, want slow", got)
+	}
+}

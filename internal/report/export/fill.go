@@ -206,7 +206,7 @@ func (t *tableSet) addFaults(r Run) error {
 		}
 		if err := t.faults.add(faultRow{
 			Run: r.Result.Run, Fault: f.ID, Kind: f.Kind, Nodes: strings.Join(f.Nodes, " "), Provider: f.Provider,
-			Start: f.Start, End: f.End,
+			Start: f.Start, End: f.End, Name: f.Name,
 			Bit: string(f.Bit), Healed: string(f.Healed), Recovery: nullUnless(f.Recovery,
 				f.Recovery >= 0), Requested: requested, Measured: measured,
 		}); err != nil {

@@ -119,4 +119,5 @@ type faultRow struct {
 	Recovery  *int64 `parquet:"recovery_ns" doc:"time from the heal until performance was as in the baseline; null if it never was"`
 	Requested string `parquet:"requested" doc:"requested intensity, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"measured intensity, as a JSON object"`
+	Name      string `parquet:"name" doc:"name of the fault in the scenario; empty if it has none"`
 }

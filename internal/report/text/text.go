@@ -411,7 +411,7 @@ func printPhases(b *printer, r run.Result) {
 		}
 	}
 	for _, p := range r.Periods {
-		rows = append(rows, latencyRow{fmt.Sprintf("  %-8s all", p.ID), p.Ops})
+		rows = append(rows, latencyRow{fmt.Sprintf("  %-8s all", entryLabel(r, p.ID)), p.Ops})
 	}
 	nameWidth := 19
 	for _, row := range rows {
@@ -435,6 +435,21 @@ func printPhases(b *printer, r run.Result) {
 	if r.Load.Tool == nil {
 		b.WriteString("  (from when an operation was due; includes failed and unknown operations)\n")
 	}
+}
+
+// entryLabel returns the id of a timeline entry, followed by its name if it is a fault or an action that has one.
+func entryLabel(r run.Result, id string) string {
+	for _, f := range r.Faults {
+		if f.ID == id {
+			return f.Label()
+		}
+	}
+	for _, a := range r.Actions {
+		if a.ID == id {
+			return a.Label()
+		}
+	}
+	return id
 }
 
 // printClientErrors prints the most frequent client errors.

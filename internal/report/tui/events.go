@@ -5,9 +5,25 @@ import (
 	"fmt"
 	"strings"
 
+	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
+
+// WithNames returns a copy of e for display, in which the id of a fault or an action is followed by its name in p.
+func WithNames(e run.Event, p *plan.Plan) run.Event {
+	for _, f := range p.Faults {
+		if f.ID == e.Fault && f.Name != "" {
+			e.Fault += " " + f.Name
+		}
+	}
+	for _, a := range p.Actions {
+		if a.ID == e.Fix && a.Name != "" {
+			e.Fix += " " + a.Name
+		}
+	}
+	return e
+}
 
 // EventLine returns the progress line for an event, or "" if the event is not shown to users.
 func EventLine(e run.Event) string {

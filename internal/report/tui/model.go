@@ -51,6 +51,9 @@ type fault struct {
 	healedManually       bool
 }
 
+// label returns the fault's id, followed by its name if it has one.
+func (f *fault) label() string { return strings.TrimSpace(f.ID + " " + f.Name) }
+
 type faultState int
 
 const (
@@ -116,7 +119,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	if e.Type == run.LoadStarted {
 		m.startTime = now.Add(-time.Duration(e.T))
 	}
-	if text := EventLine(e); text != "" {
+	if text := EventLine(WithNames(e, m.plan)); text != "" {
 		m.eventLines = append(m.eventLines, eventLine{time.Duration(e.T), !m.startTime.IsZero(), text})
 		m.eventLines = m.eventLines[max(0, len(m.eventLines)-maxEventLines):]
 	}

@@ -125,7 +125,7 @@ func (m *Model) drawCompact(s *canvas) {
 	s.addRow(s.newRow().add(boldStyle, m.title+"  ").add(plainStyle, m.status()+"  "+s.formatElapsed(m.totalDuration)))
 	for _, f := range m.faults {
 		if f.state == faultActive {
-			s.addRow(s.newRow().add(badStyle, "▼ "+f.ID+" "+f.Kind+" "+f.nodes))
+			s.addRow(s.newRow().add(badStyle, "▼ "+f.label()+" "+f.Kind+" "+f.nodes))
 		}
 	}
 	p99, p99Ratio, perS, rateRatio := m.loadMetrics()
@@ -322,7 +322,8 @@ func (m *Model) drawFaultBand(s *canvas, f *fault) {
 		mark = "!"
 	}
 	a, b := m.columnAt(s, from), m.columnAt(s, to)
-	s.addRow(s.newRow().addCell(style, mark+f.ID+" "+f.Kind+" "+f.nodes, s.gutterWidth-1).add(plainStyle, " ").
+	label := f.ID + " " + cmp.Or(f.Name, f.Kind) // the gutter is too narrow for both
+	s.addRow(s.newRow().addCell(style, mark+label+" "+f.nodes, s.gutterWidth-1).add(plainStyle, " ").
 		addGlyphs(plainStyle, strings.Repeat(" ", a)).addGlyphs(style, strings.Repeat(fill, max(b-a, 1))))
 }
 
@@ -450,7 +451,7 @@ func (m *Model) drawActiveFaults(s *canvas, lines int) {
 		if len(s.rows) == end {
 			break
 		}
-		r := s.newRow().add(badStyle, " ▼ "+f.ID+" "+f.Kind).add(plainStyle, " on "+f.nodes+": "+f.requestedParams)
+		r := s.newRow().add(badStyle, " ▼ "+f.label()+" "+f.Kind).add(plainStyle, " on "+f.nodes+": "+f.requestedParams)
 		if 2*len(activeFaults) <= lines {
 			s.addRow(r)
 			r = s.newRow().add(plainStyle, "  ")
@@ -494,7 +495,7 @@ func (m *Model) describeNextFault(s *canvas) string {
 		return ""
 	}
 	return fmt.Sprintf("; next in %.0fs: %s %s on %s: %s",
-		(next.Start - s.now).Seconds(), next.ID, next.Kind, next.nodes, next.requestedParams)
+		(next.Start - s.now).Seconds(), next.label(), next.Kind, next.nodes, next.requestedParams)
 }
 
 // drawNodeTable draws a header and a row for each node, up to the given number of lines.
