@@ -4,13 +4,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"brownout/internal/dev/needs"
 )
 
-func TestPackageVersionsSortInTheOrderOfTheirCommits(t *testing.T) {
+func TestExternalPackageVersionsSortInTheOrderOfTheirCommits(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("dpkg"); err != nil {
-		t.Skip("needs dpkg")
-	}
+	needs.Host(t, needs.Program("dpkg"))
 
 	previous := ""
 	for _, described := range []string{
