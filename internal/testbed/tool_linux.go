@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -32,8 +33,13 @@ type UserCommands struct {
 	lastLeader *cluster.Node
 }
 
-// CheckCommandsExist returns an error if the program of the load tool or of a check is missing on this host.
+// CheckCommandsExist returns an error if the program or the directory of the load tool or of a check is missing.
 func CheckCommandsExist(p *plan.Plan) error {
+	if info, err := os.Stat(workDirOf(p)); p.WorkDir != "" && (err != nil || !info.IsDir()) {
+		err = fmt.Errorf("%s is not a directory; give its path from the scenario's directory", workDirOf(p))
+		return &tool.MissingProgramError{Path: "workdir", Err: err}
+	}
+
 	find := func(field string, argv []string, env map[string]string) error {
 		name := argv[0]
 		if _, ownPath := env["PATH"]; ownPath || strings.Contains(name, "{") {
