@@ -24,7 +24,7 @@ func (j *judgement) markInconclusiveIfOutOfFiles() {
 	if res.Reason == run.WasInterrupted || res.Reason == run.DiskFull {
 		return
 	}
-	setByScenario := res.Reason != run.TestbedBroken && setsOpenFileLimit(j.rec.plan.Target)
+	setByScenario := res.Reason != run.TestbedBroken && j.failedUnderOwnFileLimit()
 	if setByScenario || !ranOutOfFiles(res) {
 		return
 	}
@@ -37,16 +37,23 @@ func (j *judgement) markInconclusiveIfOutOfFiles() {
 	j.makeRunInconclusive(finding{run.FileLimit, why})
 }
 
-// setsOpenFileLimit reports whether a scenario sets a limit of open files for any node.
-func setsOpenFileLimit(t plan.Target) bool {
-	for _, r := range t.Resources {
-		if r.Files > 0 {
-			return true
-		}
-	}
-	return slices.ContainsFunc(t.Groups, func(g plan.Group) bool {
-		return g.Program != nil && g.Program.Container != nil && g.Program.Container.Ulimits["nofile"][0] > 0
+// failedUnderOwnFileLimit reports whether the scenario sets the limit of open files of a node that failed. If no node
+// failed, any node counts.
+func (j *judgement) failedUnderOwnFileLimit() bool {
+	failed := j.res.FailedNodes
+	target := j.rec.plan.Target
+	return slices.ContainsFunc(target.Layout(), func(n plan.Node) bool {
+		hasFailed := slices.ContainsFunc(failed, func(f run.FailedNode) bool { return f.Node == n.Name })
+		return (hasFailed || len(failed) == 0) && setsOpenFileLimit(target, n)
 	})
+}
+
+func setsOpenFileLimit(t plan.Target, n plan.Node) bool {
+	hasUlimit := slices.ContainsFunc(t.Groups, func(g plan.Group) bool {
+		isContainer := g.Program != nil && g.Program.Container != nil
+		return g.Name == n.Group && isContainer && g.Program.Container.Ulimits["nofile"][0] > 0
+	})
+	return hasUlimit || t.Resources.Of(n.Name, n.Group).Files > 0
 }
 
 // ranOutOfFiles reports whether any error that a result quotes contains the system's message for EMFILE.

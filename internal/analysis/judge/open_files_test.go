@@ -49,13 +49,13 @@ func TestStoreFailureCausedByHostOpenFileLimitIsInconclusive(t *testing.T) {
 
 func TestOpenFileLimitIsBlamedOnlyIfAnErrorSaysFileDescriptorsRanOut(t *testing.T) {
 	const emfile = "Too many open files"
-	ownLimit := plan.Target{Resources: plan.ResourceMap{"n1": {Files: 99}}}
+	ownLimit := plan.Target{Nodes: 2, Resources: plan.ResourceMap{"n1": {Files: 99}}}
 	otherLimits := plan.Target{
 		Resources: plan.ResourceMap{"n1": {CPU: 50}},
 		Groups: []plan.Group{
-			{},
-			{Program: &plan.Program{}},
-			{Program: &plan.Program{Container: &plan.Container{}}},
+			{Count: 1},
+			{Count: 1, Program: &plan.Program{}},
+			{Count: 1, Program: &plan.Program{Container: &plan.Container{}}},
 		},
 	}
 	result := func(verdict run.Verdict, reason run.Reason) run.Result {
@@ -79,6 +79,7 @@ func TestOpenFileLimitIsBlamedOnlyIfAnErrorSaysFileDescriptorsRanOut(t *testing.
 		{"an interruption", 1024, plan.Target{}, result(run.Inconclusive, run.WasInterrupted), false},
 		{"a full disk", 1024, plan.Target{}, result(run.Inconclusive, run.DiskFull), false},
 		{"the scenario's own limit", 1024, ownLimit, crash, false},
+		{"that limit is another node's", 1024, ownLimit, failedNode(run.FailedNode{Node: "n2", State: emfile}), true},
 		{"that limit does not apply to brownout", 1024, ownLimit, result(run.Inconclusive, run.TestbedBroken), true},
 		{"the scenario sets other limits", 1024, otherLimits, crash, true},
 		{"a node's log", 1024, plan.Target{}, failedNode(run.FailedNode{LogTail: []string{emfile}}), true},
