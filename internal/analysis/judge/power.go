@@ -78,8 +78,8 @@ func describePowerLossModel(faults []run.Fault) string {
 		return fmt.Sprintf("this requires names: synced, which reverted %s; the default model loses nothing here: %s",
 			names, gap)
 	case names != "":
-		return fmt.Sprintf("only names: synced reverts %s: %s; the default model loses other unsynced changes, "+
-			"so rerun with names: ordered to see whether the finding remains", names, gap)
+		return fmt.Sprintf("only names: synced reverts %s, but the default model loses other unsynced changes; "+
+			"if a run with names: ordered passes, this is %s", names, gap)
 	case unmeasured:
 		return "this may require names: synced: rerun with names: ordered, and if that passes, this is " + gap
 	case strict:

@@ -37,7 +37,7 @@ func TestDataLossReportSaysWhetherItNeedsTheStrictPowerLossModel(t *testing.T) {
 		{
 			"both models lost something", run.Fail, run.NodeEnded,
 			[]run.Fault{loss("synced", 1, 2)},
-			"; only names: synced reverts n1:wal/log: a POSIX compliance gap",
+			"; only names: synced reverts n1:wal/log, but the default model",
 		},
 		{
 			"another power loss discarded unsynced data", run.Violation, run.WriteLost,
@@ -117,8 +117,8 @@ func TestPowerLossesAreDescribedTogether(t *testing.T) {
 	const (
 		gap     = "a POSIX compliance gap, not data loss on common file systems"
 		common  = "the power loss discarded only what common file systems can lose (names: ordered)"
-		mayStay = "only names: synced reverts a: " + gap + "; the default model loses other unsynced changes, " +
-			"so rerun with names: ordered to see whether the finding remains"
+		mayStay = "only names: synced reverts a, but the default model loses other unsynced changes; " +
+			"if a run with names: ordered passes, this is " + gap
 	)
 	loss := func(names string, measured map[string]any) run.Fault {
 		requested := map[string]any{"names": names}
