@@ -48,8 +48,8 @@ var ActionKinds = []FixKind{
 		Example:   "{on: leader, to: n2}", DefaultSelector: "leader", Params: []Param{
 			{
 				Name: "to", Type: Selector,
-				Doc: "the node that becomes the leader. If you select several nodes, brownout takes the first " +
-					"one that responds. The selectors `minority` and `majority` are not allowed here. By " +
+				Doc: "the node that becomes the leader. If you select several nodes, brownout takes a follower " +
+					"among them that responds. The selectors `minority` and `majority` are not allowed here. By " +
 					"default, an up-to-date follower becomes the leader",
 			},
 		},
@@ -57,11 +57,11 @@ var ActionKinds = []FixKind{
 	{
 		Name: NodeRestart, SideEffects: EndsProcess,
 		Doc: "restart nodes gracefully, one at a time, optionally with other settings or another version. " +
-			"Leaders are restarted last. If the store can transfer leadership, brownout first tries to move it " +
-			"to another node",
+			"Leaders are restarted last. If a built-in store can transfer leadership, brownout first tries to move " +
+			"it to another node",
 		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
-		Probe: "brownout checks that each node has a new process that is ready and has caught up, and reads " +
-			"the settings that it reports",
+		Probe: "brownout checks that each node has a new process that is ready. A follower that reports its log " +
+			"position must catch up. The nodes must report the settings that you give in `config`",
 		Example: `{on: all, config: {version: "3.7"}}`, DefaultSelector: "all", Config: true, Params: []Param{
 			gogcParam, goMemLimitParam,
 			{
@@ -78,35 +78,40 @@ var ActionKinds = []FixKind{
 	{
 		Name: MemberAdd, Doc: "add a new node to the cluster, or bring back a removed node with an empty disk",
 		Mechanism: "the target's own membership change",
-		Probe:     "brownout asks the nodes for the list of members, and checks that the new node catches up",
-		Example:   "{}",
+		Probe: "brownout asks the nodes for the list of members, or checks the exit codes of your commands if " +
+			"you give `command`. The new node must become ready, and catch up if it reports its log position",
+		Example: "{}",
 	},
 	{
 		Name: MemberRemove, SideEffects: EndsProcess | DropsConnections,
 		Doc:       "remove nodes from the cluster's membership, one at a time. The removed nodes keep their data",
 		Mechanism: "the target's own membership change",
-		Probe:     "brownout asks the remaining nodes for the list of members",
-		Example:   "{on: follower}", DefaultSelector: "follower",
+		Probe: "brownout asks the remaining nodes for the list of members. With `command`, it checks only the " +
+			"exit codes of your commands",
+		Example: "{on: follower}", DefaultSelector: "follower",
 	},
 	{
 		Name: StoreSnapshot, Doc: "make the store take a snapshot or backup",
 		Mechanism: "the target's own request",
-		Probe:     "brownout compares the node's latest snapshot before and after the action",
-		Example:   "{on: leader}", DefaultSelector: "leader",
+		Probe: "brownout waits until a built-in store reports a new snapshot. With `command`, it checks only " +
+			"the exit codes of your commands",
+		Example: "{on: leader}", DefaultSelector: "leader",
 	},
 	{
 		Name: StoreCompact, Doc: "make the store discard old log entries or revisions",
 		Mechanism: "the target's own request",
-		Probe:     "brownout compares the node's oldest entry or revision before and after the action",
-		Example:   "{on: leader}", DefaultSelector: "leader",
+		Probe: "brownout waits until kvserver's oldest log entry, etcd's compacted revision or Redis's count " +
+			"of AOF rewrites changes. With `command`, it checks only the exit codes of your commands",
+		Example: "{on: leader}", DefaultSelector: "leader",
 	},
 	{
 		Name: StoreDefragment,
 		Doc: "make the store rewrite its data to release free space. It does so on one node at a time, and on " +
 			"the leaders last",
 		Mechanism: "the target's own request",
-		Probe:     "brownout compares the node's data file before and after the action",
-		Example:   "{on: all}", DefaultSelector: "all",
+		Probe: "brownout waits until kvserver has a new data file, or etcd's count of defragmentations " +
+			"changes. With `command`, it checks only the exit codes of your commands",
+		Example: "{on: all}", DefaultSelector: "all",
 	},
 	{
 		Name: Exec, Doc: "run a command inside each selected node, one node at a time",

@@ -80,7 +80,7 @@ var mitigationKinds = []FixKind{
 	},
 	{
 		Name: "codec.set", AdminPath: "/codec", Replaces: "codec.switch",
-		Doc:       "change the format in which log entries are encoded, without a restart",
+		Doc:       "change the format in which kvserver encodes log entries, without a restart",
 		Mechanism: "codec.switch faults on these nodes are healed, and the target uses the codec for new log entries",
 		Probe:     "brownout asks each node which format it uses",
 		Example:   "{codec: binary}", DefaultSelector: "all", Params: []Param{
@@ -93,7 +93,7 @@ var mitigationKinds = []FixKind{
 	},
 	{
 		Name: "collector.set", AdminPath: "/collector",
-		Doc:       "change the settings of the nodes' garbage collector (GC), without a restart",
+		Doc:       "change the settings of kvserver's garbage collector (GC), without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
 		Probe:     "brownout asks each node's runtime for its settings",
 		Example:   "{on: leader, gogc: 400}", DefaultSelector: "all", Params: []Param{gogcParam, goMemLimitParam},
@@ -116,12 +116,12 @@ var mitigationKinds = []FixKind{
 var (
 	gogcParam = Param{
 		Name: "gogc", Type: Count, Min: "1", Max: "10k",
-		Doc: "the value of GOGC for a Go program, which is the percentage by which the heap may grow before the " +
-			"next GC cycle starts",
+		Doc: "the value of GOGC for kvserver, which is the percentage by which the heap may grow before the next " +
+			"GC cycle starts",
 	}
 	goMemLimitParam = Param{
 		Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB",
-		Doc: "the value of GOMEMLIMIT for a Go program, which is the memory use above which the GC runs more often",
+		Doc: "the value of GOMEMLIMIT for kvserver, which is the memory use above which the GC runs more often",
 	}
 )
 

@@ -28,7 +28,7 @@ var cpuKinds = []Kind{
 			},
 			{
 				Name: "period", Type: Duration, Default: "100ms", Min: "1ms", Max: "1s",
-				Doc: "the period after which the node gets a new quota. The longest stall lasts about one period",
+				Doc: "the period after which the node gets a new quota. A stall usually ends within one period",
 			},
 			{
 				Name: "burst", Type: Duration, Max: "1s",

@@ -16,8 +16,9 @@ const (
 	diskLimitProbeNote = "brownout counts the node's own I/O. If the node does not saturate the limit, a probe " +
 		"measures the rate with bursts of operations on a small file in the node's data directory. The probe has a " +
 		"separate budget of the same size: its own queue in slowfs, or its own cgroup with a copy of the node's limits"
-	nodeFailuresNote = ". If the target itself performs enough operations, their percentage is judged too"
-	restartDoc       = "how long the node stays down, counted from the exit of its last process. By default, it " +
+	nodeFailuresNote = ". Without `file`, brownout usually also judges the percentage of the target's own " +
+		"operations, if there are enough of them"
+	restartDoc = "how long the node stays down, counted from the exit of its last process. By default, it " +
 		"restarts at the end of the fault's duration (`for`)"
 	restartOrNeverDoc = restartDoc + ". With `never`, it stays down for the rest of the run, and brownout checks " +
 		"only the remaining nodes"
@@ -76,7 +77,8 @@ var diskKinds = []Kind{
 		Probe: "brownout times how long the node's own operations are held, and samples whether they also queue for " +
 			"a file's lock. A probe performs the same operation on a small file in the node's data " +
 			"directory. Its latency decides if the node performs too few operations. For an fsync, it is compared " +
-			"with the latency of the host's disk at the same time",
+			"with the latency of the host's disk at the same time. With `percent` below 100%, brownout measures " +
+			"the percentage of slow probe operations instead",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
 		SelectorForm: OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
 			{
@@ -117,8 +119,8 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse", "seccomp"},
 		Mechanism: slowfsNote + "It blocks each matching operation until the hang ends",
 		Probe: "A probe performs the same operation on a small file in the node's data directory, " +
-			"and that operation must block. Meanwhile a different operation, or one on the underlying disk, " +
-			"must complete",
+			"and that operation must block. Meanwhile a different operation, or one on the underlying disk, must " +
+			"complete. With `each`, or with `percent` below 100%, the fault is verified like `disk.delay`",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
 		SelectorForm: OnNodes, Params: []Param{
 			{
@@ -217,7 +219,7 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + "Once the space in `free` is used up, it fails every operation that would grow " +
 			"a file",
 		Probe: "brownout appends to a small file in the node's data directory until the disk is full. If " +
-			"`free` is above 32KiB, it reads the free space with statfs instead",
+			"`free` is above 32KiB and you do not set `file`, it reads the free space with statfs instead",
 		Met: "the target allocates new space. kvserver preallocates each log segment " +
 			"(`target.config.segment_bytes`), so it needs new space only when a segment is full",
 		SelectorForm: OnNodes, Params: []Param{
@@ -235,10 +237,10 @@ var diskKinds = []Kind{
 		Effects:   always(EndsProcess | LosesUnsyncedData | DropsConnections | LoadsHostDisk),
 		Advice:    diskAdvice,
 		Providers: []string{"fuse"},
-		Mechanism: slowfsNote + "It records the writes that have not been fsynced. brownout kills the node, " +
-			"keeps only the beginning of the last such write to each file, and mounts the disk again. Earlier " +
-			"writes and all file names survive. A write is not torn if a later truncation of the file has cut " +
-			"off some of its bytes.\n" +
+		Mechanism: slowfsNote + "It records the writes that have not been fsynced. brownout blocks the node's " +
+			"fsyncs for up to 500 ms, until there is such a write. It then kills the node, keeps only the " +
+			"beginning of the last such write to each file, and mounts the disk again. Earlier writes and all file " +
+			"names survive. A write is not torn if a later truncation of the file has cut off some of its bytes.\n" +
 			"\n" + nodeSilentNote,
 		Probe: "brownout writes a test file in the node's data directory, and reads it back afterwards to see " +
 			"that the write was torn. " + nodeSilentProbeNote,
@@ -357,21 +359,22 @@ var diskKinds = []Kind{
 			"and file times are never lost.\n" +
 			"- **Start scripts.** A script that starts a node often writes its configuration by shell " +
 			"redirection, as in `echo x >> conf`. Until the cluster is ready for the first time, slowfs " +
-			"treats those bytes as synced, like configuration that was installed long ago. The exception " +
-			"does not cover later redirections, the names of new files, or what other programs such as cp or " +
-			"sed -i write. To keep those too, end the script with `sync`.\n" +
+			"treats those bytes as synced, like configuration that was installed long ago. In the data directory, " +
+			"the exception does not cover later redirections, the names of new files, or what other programs such " +
+			"as cp or sed -i write. To keep those too, end the script with `sync`.\n" +
 			"- **File names with `names: ordered`.** Creating, linking, renaming and removing a file become " +
 			"durable when the file system commits its journal, as on ext4 and xfs. All such changes since " +
 			"the last commit are lost, in every directory, unless they are older than 30 s. syncfs and sync " +
 			"cause a commit, and so does an fsync or fdatasync of a changed file or directory. An fdatasync " +
-			"causes no commit if the program has only overwritten existing bytes of the file.\n" +
+			"causes no commit if the program has only overwritten existing, non-zero data in the file.\n" +
 			"- **Real file systems can differ from `names: ordered`.** ext4 often keeps more, because it " +
 			"also commits every 5 s and at any fsync of a directory. btrfs can keep less, because there the " +
 			"fsync of one file need not save a change to the name of another.\n" +
 			"- **File names with `names: synced`.** A change to a name survives only after an fsync of a " +
-			"directory that it changed, a syncfs or a sync, however old the change is. In a new directory, " +
-			"the parent directory must have been synced too. A rename survives completely or not at all, " +
-			"together with the earlier changes that it depends on.\n" +
+			"directory that it changed, a syncfs or a sync, however old the change is. slowfs also keeps the " +
+			"oldest committed changes once it has recorded more than 16,384 changes or 1 GiB of removed files. In " +
+			"a new directory, the parent directory must have been synced too. A rename survives completely or not " +
+			"at all, together with the earlier changes that it depends on.\n" +
 			"- **Data loss that occurs only with `names: synced`.** That setting keeps only what POSIX " +
 			"guarantees, which is less than common file systems keep. If a run finds lost data with that " +
 			"setting, its verdict therefore says whether ext4 and xfs would have lost the data too. The " +
@@ -406,8 +409,8 @@ var diskKinds = []Kind{
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: HigherIsWorse,
-				Doc: "the number of writes per second, each followed by an fsync. The actual rate is lower if " +
-					"the disk cannot keep up",
+				Doc: "the number of writes per second, each followed by an fsync. The verification fails if the " +
+					"disk cannot keep up",
 			},
 			{
 				Name: "size", Type: ByteSize, Default: "64KiB", Min: "4KiB", Max: "16MiB",

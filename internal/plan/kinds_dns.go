@@ -36,8 +36,8 @@ var dnsKinds = []Kind{
 		Advice:    dnsAdvice,
 		Providers: []string{"nameserver"},
 		Mechanism: dnsServerNote + "waits before it sends each answer",
-		Probe: dnsProbeNote + "It measures their median latency, both for an affected name and for a name that " +
-			"does not match `name`",
+		Probe: dnsProbeNote + "It measures their median latency. Queries for a name that does not match `name` " +
+			"must not be delayed",
 		Met:          dnsEffectCondition,
 		SelectorForm: OnNodes, Params: []Param{
 			{

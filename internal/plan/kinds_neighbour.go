@@ -7,9 +7,9 @@ var neighbourKinds = []Kind{
 		Subsystem: SubsystemHost,
 		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "brownout starts processes in cgroups of their own, with the default scheduler weight, and " +
-			"connects them to the nodes' network. Depending on the parameters, they run busy loops, write and " +
-			"fsync files, send UDP packets to the node, and keep accessing memory",
+		Mechanism: "brownout starts processes in cgroups of their own, with the default scheduler weight. " +
+			"Depending on the parameters, they run busy loops, write and fsync files, send UDP packets to the " +
+			"node, and keep accessing memory",
 		Probe: "brownout reads how much of each resource the competing processes used, as the kernel and the " +
 			"virtual switch count it. It also measures how long the node's threads waited for a CPU",
 		SelectorForm: OnNodes, AnyOf: []string{"cpu", "disk", "net", "memory"}, Params: []Param{

@@ -13,7 +13,7 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "An eBPF program redirects the link's packets to brownout's link emulator, which holds each " +
 			"packet for the length of the delay",
-		Probe: "brownout sends UDP packets over the link, and compares their one-way latency with the latency " +
+		Probe: "brownout sends test packets over the link, and compares their one-way latency with the latency " +
 			"before the fault",
 		SelectorForm: OnLinks, OneOf: []string{"add", "trace"}, Params: []Param{
 			{
@@ -56,7 +56,8 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator decides for each packet whether to drop it. The random choices of " +
 			"one link are independent of those of other links",
-		Probe:        "brownout sends bursts of UDP packets over the link, and measures the percentage that is lost",
+		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that is " +
+			"lost",
 		SelectorForm: OnLinks, OneOf: []string{"percent", "to_bad", "every", "first"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Min: "0.01%", Max: "100%",
@@ -108,8 +109,8 @@ var netKinds = []Kind{
 		Advice:    netAdvice,
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator sends a copy of a packet directly after the original",
-		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
-			"twice",
+		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that " +
+			"arrives twice",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: HigherIsWorse,
@@ -125,8 +126,8 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator delays packets by `add`, but lets some of them pass at once. " +
 			"Those packets overtake the delayed ones",
-		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that arrives " +
-			"out of order",
+		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that arrives out " +
+			"of order",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.1%", Max: "90%",
@@ -147,8 +148,8 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator flips one bit of a packet after its checksums have been computed. " +
 			"The receiver's kernel notices the wrong checksum and discards the packet",
-		Probe: "brownout sends bursts of UDP packets over the link, and measures the percentage that is lost. " +
-			"It also reads how many checksum errors the receiver's kernel has counted",
+		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that is lost. It " +
+			"also counts the checksum errors at the receiver",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%",
@@ -169,9 +170,9 @@ var netKinds = []Kind{
 		Mechanism: "Packets wait in a queue of brownout's link emulator, which sends them on at the limited " +
 			"rate. When the queue is full, new packets are dropped. With `provider: netem`, the size of the " +
 			"queue is converted to a number of full-size packets",
-		Probe: "brownout counts the target's own TCP traffic that arrives over the link. It also sends UDP " +
-			"packets back to back, and computes the bandwidth from the gaps between their arrivals. These " +
-			"packets decide if the target does not reach the limit, or if you set `trace`",
+		Probe: "brownout counts the target's own TCP traffic that arrives over the link. It also sends test " +
+			"packets back to back, and computes the bandwidth from the gaps between their arrivals. These packets " +
+			"decide if the target does not reach the limit, or if you set `trace`",
 		SelectorForm: OnLinks, OneOf: []string{"limit", "trace"}, Params: []Param{
 			{
 				Name: "limit", Type: BitRate, Min: "8kbit/s", Max: "10Gbit/s", Worse: LowerIsWorse,
@@ -231,8 +232,8 @@ var netKinds = []Kind{
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
 			"partitioned links",
-		Probe: "brownout sends UDP packets between the nodes. All packets on partitioned links must be lost, " +
-			"and at least 90% of those on other links must arrive",
+		Probe: "brownout sends test packets between the nodes. All packets on partitioned links must be lost, and " +
+			"at least 90% of those on other links must arrive",
 		SelectorForm: OnPartition, Params: []Param{
 			{
 				Name: "one_way", Type: Flag, Default: "false",

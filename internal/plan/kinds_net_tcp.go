@@ -20,7 +20,8 @@ var netTCPKinds = []Kind{
 			"The program on that side gets an error, and the other side gets a TCP reset (RST)",
 		Probe: "brownout opens test connections over the link. On the `to` side, they must fail with ECONNRESET. " +
 			"If the fault also selects the opposite direction, that side's own socket is destroyed too, so it " +
-			"may report an aborted connection instead. None of the nodes' old connections may remain open",
+			"may report an aborted connection instead. Without `idle`, none of the nodes' old connections that the " +
+			"fault selects may remain open",
 		SelectorForm: OnLinks, Instant: true, Params: []Param{
 			{
 				Name: "every", Type: Duration, Min: "10ms", Max: "10m",
@@ -39,8 +40,9 @@ var netTCPKinds = []Kind{
 			"that were open when the fault began. It drops them in both directions unless you set `one_way`, and " +
 			"neither end is told that its connection is broken",
 		Probe: "Test connections that brownout opened before the fault must stay open but carry no data. UDP " +
-			"packets must still pass, and new connections must behave as `new` says. brownout also inspects " +
-			"the nodes' own connections",
+			"packets must still pass, and new connections must behave as `new` says. brownout also inspects the " +
+			"nodes' own connections. With `idle`, it checks only that silent test connections break and busy ones " +
+			"do not",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "one_way", Type: Flag, Default: "false",
@@ -61,9 +63,9 @@ var netTCPKinds = []Kind{
 		Providers: []string{"flows"},
 		Mechanism: "A separate process sends real TCP and UDP traffic over the link at a steady rate. It uses " +
 			"the nodes' network interfaces, but runs outside their cgroups",
-		Probe: "brownout compares the bytes that the receiver's interface and the virtual switch count with " +
-			"those before the fault. To show the impact on the target, it also sends UDP test packets and " +
-			"reads the round-trip time of the nodes' connections",
+		Probe: "brownout compares the bytes that the receiver's interface counts with those before the fault. To " +
+			"show the impact on the target, it also sends UDP test packets and reads the round-trip time of the " +
+			"nodes' connections",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "limit", Type: BitRate, Required: true, Min: "64kbit/s", Max: "10Gbit/s", Worse: HigherIsWorse,

@@ -1,8 +1,8 @@
 package plan
 
 // exitProbeNote describes how the faults that stop and restart a node are verified.
-const exitProbeNote = "brownout checks that the processes have exited. It then measures the time until the node " +
-	"has a new process, and until that process listens again"
+const exitProbeNote = "brownout checks that the processes have exited. Unless you set `process`, it then measures " +
+	"the time until the node has a new process, and until that process listens again"
 
 // processKinds are the faults that act on a node's processes or on their garbage collector.
 var processKinds = []Kind{
@@ -108,8 +108,8 @@ var processKinds = []Kind{
 			},
 			{
 				Name: "limit", Type: ByteSize, Min: "1MiB", Max: "64GiB",
-				Doc: "the value of GOMEMLIMIT, the Go runtime's soft memory limit. If it is below the size of " +
-					"the live heap, the GC runs continuously",
+				Doc: "the value of GOMEMLIMIT for kvserver, which is the Go runtime's soft memory limit. If it is " +
+					"below the size of the live heap, the GC runs continuously",
 			},
 		},
 	},
