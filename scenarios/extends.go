@@ -249,7 +249,7 @@ func (doc *document) rebasePaths() {
 		case ok && strings.HasSuffix(path, ".trace") && !filepath.IsAbs(file):
 			n.Text = "@" + filepath.Join(dir, file)
 		case dir == docDir:
-		case path == "target.image" || path == "target.rootfs" || path == "target.show":
+		case slices.Contains([]string{"workdir", "target.image", "target.rootfs", "target.show"}, path):
 			n.Text = rebase(n.Text)
 		case path == "target.command" || path == "target.client":
 			rebaseCommand(n, doc.root.Find(fullPath), dir, rebase)

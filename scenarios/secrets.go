@@ -41,6 +41,7 @@ func forEachSecretCandidate(
 
 // isProgramInput reports whether the value at a path of the scenario may be passed to a user's program.
 func isProgramInput(path string) bool {
+	path = pathIndexRegexp.ReplaceAllString(path, "") // The path of an override may have list indexes.
 	return secret.IsProgramInputField(strings.Split(path, ".")) || strings.HasPrefix(path, "x-") ||
 		strings.HasPrefix(path, "target.actions.")
 }

@@ -100,3 +100,10 @@ func TestSweepMasksStoredSecretsButRunsWithRealValues(t *testing.T) {
 		t.Errorf("the stored sweep does not have the levels %q: %v", levels, err)
 	}
 }
+
+func TestOverrideOfAListItemIsMasked(t *testing.T) {
+	masked := maskOverrides([]string{"workload.requests[0].body=password=horse-staple-77"})
+	if strings.Contains(masked[0], "horse") {
+		t.Errorf("the override is stored as %s", masked[0])
+	}
+}
