@@ -89,6 +89,18 @@ func waitCaughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	})
 }
 
+// caughtUpSuffix returns " and caught up" for nodes that have passed [waitCaughtUp], or "" if that wait had no position
+// or no leader to compare.
+func caughtUpSuffix(ctx context.Context, nodes ...*cluster.Node) string {
+	for _, n := range nodes {
+		status := n.Status(ctx)
+		if _, isKnown := status.Position(); !isKnown || status.Role == "" || status.Replication.Delay > 0 {
+			return ""
+		}
+	}
+	return " and caught up"
+}
+
 // isBehindLeader reports whether other is a leader, and a replica is known to have less of its log. A delayed replica
 // is behind on purpose.
 func isBehindLeader(replica, other cluster.Status) bool {

@@ -129,7 +129,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 	if err != nil {
 		return nil, err
 	}
-	return verifiedMembership(b, members, n.Name()+" joined and caught up")
+	return verifiedMembership(b, members, n.Name()+" joined"+caughtUpSuffix(ctx, n))
 }
 
 // wipeData stops a removed node and deletes its data.

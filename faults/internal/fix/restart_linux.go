@@ -39,7 +39,8 @@ func restartNodes(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f 
 		return nil, err
 	}
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
-		values, why := map[string]any{"restarted": len(nodes)}, joinNames(nodes)+" restarted and caught up"
+		values := map[string]any{"restarted": len(nodes)}
+		why := joinNames(nodes) + " restarted" + caughtUpSuffix(ctx, nodes...)
 		if f.Params.Has("gogc") || f.Params.Has("memory_bytes") {
 			r, answer, err := verifyGCSettings(ctx, nodes, f)
 			if err != nil || !answer.Yes {
