@@ -19,6 +19,7 @@ import (
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/campaign/whatif"
 	"brownout/internal/livecluster"
+	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/kvserver/stages/stagefile"
@@ -275,7 +276,7 @@ var exampleOutcome = text.Outcome{
 }
 
 func printExampleRun(o *output) {
-	callbacks := newRunnerOptions(o, loadedScenario{}, exampleOutcome.Dir, "1", "")
+	callbacks := newRunnerOptions(o, loadedScenario{plan: &plan.Plan{}}, exampleOutcome.Dir, "1", "")
 	callbacks.Event(run.Event{T: 1e9, Type: run.Note, Text: longSentence + "\na line of the log"})
 	callbacks.Warn(errors.New(longSentence))
 	_ = callbacks.OnResult(exampleOutcome.Result)
