@@ -84,8 +84,8 @@ var processKinds = []Kind{
 		Providers: []string{"agent"},
 		AdminPath: "/fault/gcstorm", Alternative: "cpu.quota has most of the effect of a GC storm",
 		Mechanism: "A hook in the target allocates a large structure full of pointers, which the GC has to " +
-			"scan in every cycle. It then keeps allocating garbage. In kvserver, the hook also sets GOGC and " +
-			"GOMEMLIMIT, and goroutines that allocate memory have to help with the GC's work",
+			"scan in every cycle. It then keeps allocating garbage. In kvserver, the hook also sets GOGC, and " +
+			"GOMEMLIMIT if you give `limit`. Goroutines that allocate memory have to help with the GC's work",
 		Probe: "brownout reads the process's resident memory (RSS), and asks the runtime for the number of GC " +
 			"cycles and the size of the heap to scan. It also pings the node and measures the gaps between its " +
 			"replies",

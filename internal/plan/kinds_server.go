@@ -44,7 +44,7 @@ var serverKinds = []Kind{
 			"kvserver's setting `lock: sharded`, the data has several locks, and each task divides its time " +
 			"among them. With `lock: lockfree-read`, reads need no lock, so only writes are delayed",
 		Probe: "The target reports how long and how often the tasks held the lock, and how long its requests " +
-			"waited for it. `brownout calibrate` compares that wait with the latency of a test client",
+			"waited for it. `brownout calibrate` also measures how long a test client's writes are blocked",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "hold", Type: Duration, Required: true, Min: "1ms", Max: "10s", Worse: HigherIsWorse,

@@ -118,7 +118,8 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "rpc_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
-		Default: "10s", Doc: "the time limit for one request from a node to another node",
+		Default: "10s", Doc: "the time limit for one request from a node to another node. A snapshot gets this " +
+			"time for each 256 KiB",
 	},
 	{
 		Name: "peer_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
