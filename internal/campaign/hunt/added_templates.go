@@ -37,15 +37,20 @@ func (d *Generator) UseExtraFaults(r *Report) {
 	if r.FaultSet < extraFaultSet {
 		return
 	}
+	d.extraTemplates = d.supportedTemplates(slices.Concat(extraTemplates, d.dnsAndAddressTemplates))
+}
+
+// supportedTemplates removes the templates of faults that the hunt may not inject.
+func (d *Generator) supportedTemplates(templates []faultTemplate) []faultTemplate {
 	example := sampler{seed.Stream(d.Seed, "hunt added examples")}
-	d.extraTemplates = slices.DeleteFunc(slices.Concat(extraTemplates, d.dnsAndAddressTemplates),
-		func(w faultTemplate) bool {
-			return (len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.")) ||
-				!d.supports(search.Fault{
-					For: maxFaultLength, Kind: w.kind,
-					Params: example.fillPlaceholders(w.params, d.replicas[0]),
-				})
-		})
+	return slices.DeleteFunc(templates, func(w faultTemplate) bool {
+		if len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.") {
+			return true
+		}
+
+		params := example.fillPlaceholders(w.params, d.replicas[0])
+		return !d.supports(search.Fault{For: maxFaultLength, Kind: w.kind, Params: params})
+	})
 }
 
 // extraCells returns the combinations of fault family and node role that the extra fault templates can cover. They omit

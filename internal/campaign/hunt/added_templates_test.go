@@ -51,3 +51,13 @@ func TestAnExtraFaultAloneFillsARun(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultFilterAppliesToFaultsOnOneProcess(t *testing.T) {
+	d := NewGenerator(7, threeNodes, func(f search.Fault) bool { return f.Kind == "process.pause" })
+	d.UseExtraFaults(&Report{})
+	d.UseProcessFaults("worker")
+
+	if len(d.extraTemplates) != 1 || d.extraTemplates[0].kind != "process.pause" {
+		t.Errorf("the templates are %v, want only process.pause", d.extraTemplates)
+	}
+}

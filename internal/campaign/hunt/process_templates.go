@@ -11,15 +11,12 @@ func (d *Generator) UseProcessFaults(name string) {
 	if strings.ContainsAny(name, "{}") { // Braces in the name would be parsed as a template placeholder.
 		return
 	}
-	if len(d.templates) == 0 { // The hunt may not pause or kill whole nodes either.
-		return
-	}
 
 	const family = "one process"
 	on := fmt.Sprintf("on: {who}, process: %q", name)
-	d.extraTemplates = append(d.extraTemplates,
-		faultTemplate{family, "process.pause", on + ", length: {for}", minFaultLength},
-		faultTemplate{family, "process.kill", on + ", restart: {for}", minFaultLength},
-		faultTemplate{family, "process.term", on + ", restart: {for}", minFaultLength},
-	)
+	d.extraTemplates = append(d.extraTemplates, d.supportedTemplates([]faultTemplate{
+		{family, "process.pause", on + ", length: {for}", minFaultLength},
+		{family, "process.kill", on + ", restart: {for}", minFaultLength},
+		{family, "process.term", on + ", restart: {for}", minFaultLength},
+	})...)
 }
