@@ -100,7 +100,7 @@ type execClient struct {
 	stderr         *stderrTail // keeps the end of the program's standard error
 	warmupSent     bool        // whether the warm-up request has been sent
 	pendingReplies int         // the number of requests that have no reply yet
-	lastReply      time.Time   // the time of the last reply, or of the warm-up request
+	silentSince    time.Time   // the time of the last reply, or of the oldest pending request if that is later
 }
 
 // start starts the client program. Its standard error goes to the load generator's log.
@@ -154,7 +154,7 @@ func (c *execClient) sendWarmup(addr string) {
 	}
 	c.warmupSent = true
 	c.pendingReplies = 1
-	c.lastReply = time.Now()
+	c.silentSince = time.Now()
 	// If the program has already exited, the attempt to read its reply reports the exit.
 	_ = c.send(request{
 		Op: history.Get, Key: warmupKey, Node: c.nodeName(addr), Addr: addr, TimeoutMS: warmupTimeout.Milliseconds(),
@@ -189,7 +189,7 @@ func (c *execClient) Start(ctx context.Context, addr string) error {
 			return fmt.Errorf("%w; its first request, in every workload, is a get of %s", c.exitError(), warmupKey)
 		}
 		c.pendingReplies--
-		c.lastReply = time.Now()
+		c.silentSince = time.Now()
 		_, err := c.parseReply(line, history.Request{Kind: history.Get})
 		return err
 	case <-ctx.Done():
@@ -271,7 +271,7 @@ func (c *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 		Addr:      addr,
 		TimeoutMS: max(1, time.Until(deadline).Milliseconds()),
 	}
-	if c.pendingReplies > 0 && time.Since(c.lastReply) > hangTimeout {
+	if c.isHung() {
 		c.stop(0)
 		return client.Attempt{
 			Result: client.NotApplied,
@@ -294,11 +294,21 @@ func (c *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 // hangTimeout is how long a client program may stay silent with a request pending before it is restarted.
 const hangTimeout = 15 * time.Second
 
+func (c *execClient) isHung() bool {
+	owesReply := c.pendingReplies > 0 && len(c.replies) == 0
+	return owesReply && time.Since(c.silentSince) > hangTimeout
+}
+
 // awaitReply waits for the reply to the latest request. It discards late replies to earlier requests.
 func (c *execClient) awaitReply(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
+
+	if c.pendingReplies == 0 {
+		c.silentSince = time.Now()
+	}
 	c.pendingReplies++
+
 	for {
 		select {
 		case line, ok := <-c.replies:
@@ -309,7 +319,7 @@ func (c *execClient) awaitReply(ctx context.Context, deadline time.Time, req his
 				}
 			}
 			c.pendingReplies--
-			c.lastReply = time.Now()
+			c.silentSince = time.Now()
 			a, err := c.parseReply(line, req)
 			if err != nil { // After a garbled line, replies can no longer be matched to requests.
 				c.stop(0)

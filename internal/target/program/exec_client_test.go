@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"brownout/internal/dev/needs"
@@ -155,4 +156,25 @@ func TestClientProgramCanChooseTheNode(t *testing.T) {
 	if got := c.Do(t.Context(), history.Request{Kind: history.Put}); got.Outcome != history.Fail || got.Node != "n1" {
 		t.Errorf("put: %+v, want one failed attempt at n1", got)
 	}
+}
+
+func TestIdleTimeDoesNotMakeAClientProgramHung(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &execClient{replies: make(chan []byte, 1), silentSince: time.Now().Add(-time.Hour)}
+
+		c.awaitReply(t.Context(), time.Now().Add(time.Second), history.Request{})
+		if c.isHung() {
+			t.Error("hung after one timeout")
+		}
+
+		c.awaitReply(t.Context(), time.Now().Add(hangTimeout), history.Request{})
+		if !c.isHung() {
+			t.Errorf("not hung after %v without a reply", hangTimeout)
+		}
+
+		c.replies <- nil
+		if c.isHung() {
+			t.Error("hung although a late reply has arrived")
+		}
+	})
 }
