@@ -39,7 +39,7 @@ var adviceByReason = map[run.Reason]string{
 	run.ActionUnverified: "give the action more time (for), and check that it changes something",
 	run.ActionRejected:   "see the store's message in the verdict; change the action or its time",
 	run.BaselineUnstable: "use a longer warmup and baseline",
-	run.Undecided:        "check it again with more time (--budget), or use more keys or less load",
+	run.Undecided:        "allow more time with brownout check RUN --budget 10m, or use more keys or less load",
 	run.NothingObserved:  "use a mix with reads and writes, and a longer run",
 	run.TooLittleData:    "lengthen the phase or the fault, or increase the load",
 	run.LoginRefused:     "make target.auth and target.tls match the nodes' configuration",
