@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -55,7 +54,8 @@ func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 		}
 		a.During = rec.performanceIn(a.Start, a.End)
 		for o := range rec.opsDuring(a.Start, a.End) {
-			if (o.Outcome != history.OK || rec.index().deadline.Late(o)) && o.Due >= a.Start && o.Due < a.End {
+			isError := !o.Served() || rec.index().deadline.Late(o)
+			if isError && o.Due >= a.Start && o.Due < a.End {
 				a.Errors++
 			}
 		}

@@ -72,10 +72,13 @@ func TestNodeNoLongerCountsAsDownOnceRemovedFromTheCluster(t *testing.T) {
 }
 
 func TestPlannedActionIsReportedWithItsTimesOutcomeAndClientErrors(t *testing.T) {
+	aborted := opSentWhenDue(history.Put, history.Fail, 2*s, 2*s+ms)
+	aborted.Error = history.ErrAborted.Error()
 	rec := newBareRecord(t,
 		ackedPut(0, 0, ms),
 		opSentWhenDue(history.Put, history.Fail, 2*s-1, 2*s+ms), // due before the action
 		opSentWhenDue(history.Put, history.Fail, 2*s, 2*s+ms),
+		aborted,
 		ackedPut(3*s, 3*s, 3*s+ms),
 		ackedPut(3*s, 3*s, 3*s+2*ms),
 		ackedPut(3*s, 3*s, 3500*ms),                           // succeeds, but only after the timeout
