@@ -68,14 +68,19 @@ func sampleWithThreads(
 	sampler.NewTicker = beat.NewTickChannel
 	sources := append([]telemetry.Source{host.Source()}, extra...)
 	sources[0].SkipTicks = 4 // sample the host only twice a second, since the kernel counts its CPU time in ticks
+
+	// The number of peers sets each node's sampling rate, so list them all first.
 	peers := map[netip.Addr]string{}
+	for _, s := range nodes {
+		for _, addr := range s.Peer {
+			peers[addr] = s.Name
+		}
+	}
+
 	groups := map[string]string{}
 	var endpoints []telemetry.LinkEndpoint
 	for i, s := range nodes {
 		groups[s.Name] = s.Group
-		for _, addr := range s.Peer {
-			peers[addr] = s.Name
-		}
 		if s.Addr.IsValid() {
 			endpoints = append(endpoints, telemetry.LinkEndpoint{Name: s.Name, NetNS: s.NetNS, Addr: s.Addr})
 		}
