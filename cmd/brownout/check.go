@@ -91,7 +91,8 @@ With several files, the precedence is 2, 3, 4, 0.`,
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the consistency object)")
 	addDetailsFlag(cmd, &opt.details)
-	f.DurationVar(&opt.judgeOptions.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
+	f.DurationVar(&opt.judgeOptions.Budget, "budget", 0,
+		"time limit of the linearizability check of each run or history (default 2m)")
 	f.StringVar(&opt.format, "format", "",
 		"history format: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: detected)")
 	f.StringVar(&opt.model, "model", "",

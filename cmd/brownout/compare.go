@@ -99,7 +99,7 @@ Exit code: 1 if a gate or only b's store failed, 3 if a run found a violation,
 		},
 	}
 	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
-		"for":     "time limit; the comparison ends early once it is conclusive",
+		"for":     "approximate time limit; the comparison ends early once it is conclusive",
 		"set":     "override for both targets as `PATH=VALUE`; repeatable",
 		"seed":    "seed of the first pair; each later pair adds 1",
 		"out":     "directory for the runs, compare.html and junit.xml (default: below runs)",

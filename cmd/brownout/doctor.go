@@ -7,7 +7,7 @@ func newDoctorCommand() *cobra.Command {
 	measure := true
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Show which faults this host can inject",
+		Short: "Show which faults this host can inject (root)",
 		Long: `Show which faults this host can inject, and how noisy the host is. For each
 fault, doctor prints the provider (mechanism) that a run would use and the
 alternatives. For an unavailable fault it prints the reason and the remedy.

@@ -38,7 +38,7 @@ HdrHistogram), edn (histories, for Jepsen and Knossos), and pprof and folded
 	f := cmd.Flags()
 	f.StringVar(&format, "format", string(export.Parquet),
 		"file format: parquet, csv, openmetrics, hlog, edn, pprof or folded")
-	f.StringVar(&outDir, "out", "", "output directory; an earlier export in it is replaced")
+	f.StringVar(&outDir, "out", "", "output directory (required); an earlier export in it is replaced")
 	return withOutputFlag(cmd, "(the list of files)", func(ctx context.Context, o *output, args []string) error {
 		if outDir == "" {
 			return &usageError{errors.New("--out is required: the output directory")}

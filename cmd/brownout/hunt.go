@@ -66,7 +66,7 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 	f := cmd.Flags()
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.StringSliceVar(&opt.faults, "fault", nil,
-		"faults or families to inject, such as http,net.delay,graphs (default: all)")
+		"faults or families to inject, such as http,net.delay,graphs (default: those that suit the scenario)")
 	return cmd
 }
 

@@ -55,7 +55,8 @@ A pipe gets every scenario on one line, which begins with its name.`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 	}
 	cmd.Flags().BoolVar(&bugs, "bugs", false, "list the scenarios that find bugs planted in kvserver")
-	cmd.Flags().BoolVarP(&everything, "all", "a", false, "list all scenarios, with their whole summaries and their tags")
+	cmd.Flags().BoolVarP(&everything, "all", "a", false,
+		"list all scenarios except those of --bugs, with whole summaries and tags")
 	cmd.Flags().StringSliceVar(&tags, "tag", nil, "`tags` that a scenario must have, such as disk or etcd")
 	return withOutputFlag(cmd, "", func(_ context.Context, o *output, args []string) error {
 		all := append(scenarios.List(), scenarios.ListLessons()...)

@@ -78,14 +78,15 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 	f.StringVar(&opt.Limit, "limit", profile.DefaultLimit,
 		"condition that clients must meet during a fault, such as 'p99 < 3x baseline' or 'errors < 1%'")
 	f.StringVar(&opt.Load, "load", "", "offered load: a percentage of the measured capacity, or a rate such as 500/s "+
-		"(default 25%, or less if this host cannot carry that)")
+		"(default: 25%, capped at a rate that --dry-run prints)")
 	f.DurationVar(&opt.Hold, "hold", 0,
 		"length of each fault; a failover that takes longer is not seen "+
 			"(default 5s; etcd, zookeeper 3s; nats 10s)")
-	f.BoolVar(&opt.Quick, "quick", false, "stop after 5 minutes instead of 20, with wider confidence intervals")
+	f.BoolVar(&opt.Quick, "quick", false, "use a quarter of the default time limit, with wider confidence intervals")
 	f.StringSliceVar(&opt.Faults, "fault", nil,
 		"faults or families to vary (default: all of "+profileFaultKinds()+")")
-	f.StringSliceVar(&opt.Roles, "role", nil, "roles to degrade: leader or follower (default: both)")
+	f.StringSliceVar(&opt.Roles, "role", nil,
+		"roles to degrade in a store with one leader and followers: leader or follower (default: both)")
 	f.BoolVar(&opt.AllowBusyHost, "busy-host", false,
 		"keep trials whose result a busy host may have decided")
 	addShardFlag(cmd, &opt.shard)

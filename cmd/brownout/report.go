@@ -64,7 +64,7 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "output file, for one run (default: in the run directory)")
+	cmd.Flags().StringVar(&out, "out", "", "output file, for one result (default: in the result's directory)")
 	cmd.Flags().BoolVar(&open, "open", false, "open the report in a browser ($BROWSER, or the desktop's default)")
 	return cmd
 }

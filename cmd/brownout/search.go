@@ -60,7 +60,7 @@ func addSearchFlags(cmd *cobra.Command, opt *searchOptions, help flagHelp) {
 	}
 	f.DurationVar(&opt.recoverTimeout, "recover", 0, "recovery timeout after each plan (default "+defaults+")")
 	f.IntVar(&opt.Tries, "tries", opt.Tries, "number of runs that measure the failure rate of the minimal plan")
-	f.IntVar(&opt.Jobs, "jobs", 0, "number of parallel runs (default: by idle CPU time)")
+	f.IntVar(&opt.Jobs, "jobs", 0, "maximum number of parallel runs (default: by idle CPU time)")
 	f.BoolVarP(&opt.details, "details", "v", false, "print the full result, as show --details does")
 	addShardFlag(cmd, &opt.shard)
 }

@@ -67,7 +67,7 @@ INTERRUPTED or ok. The exit code is that of the worst run.`,
 	}
 	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
 		"output":  "output format: text or json (each run's result)",
-		"out":     "directory for the runs and the combined reports (default: runs)",
+		"out":     "directory for the runs and the combined reports (default: runs, without combined reports)",
 		"dry-run": "validate every scenario of the suite and exit (no root)",
 	})
 	addSuiteFlags(cmd, &opt.runOptions)

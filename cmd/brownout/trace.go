@@ -31,7 +31,7 @@ func newTraceCommand() *cobra.Command {
 	opt := traceOptions{selection: trace.Selector{Op: -1}}
 	cmd := &cobra.Command{
 		Use:   "trace [RUN]",
-		Short: "Break down request latency by Raft stage",
+		Short: "Break down kvserver's request latency by Raft stage",
 		Long: `Break down the latency of a run's requests by Raft stage.
 
 Without flags, trace prints the stages that grew over the baseline, the typical

@@ -54,7 +54,7 @@ all of this off.`,
 	})
 	f := cmd.Flags()
 	f.BoolVar(&opt.foreground, "foreground", false, "stay in the foreground until Ctrl-C")
-	f.DurationVar(&opt.readyTimeout, "wait", 0, "timeout for the nodes to become ready (default: target.start_timeout, or 30s)")
+	f.DurationVar(&opt.readyTimeout, "wait", 0, "timeout for the nodes to become ready (default: target.start_timeout)")
 	f.BoolVar(&opt.collectTelemetry, "measure", true, "collect telemetry and send probe requests, for \"diagnose --live\"")
 	return cmd
 }

@@ -47,14 +47,15 @@ above 0, 0 otherwise.`,
 		Args: withUsageHint(cobra.ExactArgs(1)),
 	}
 	addScenarioFlags(cmd, &opt.runOptions, flagHelp{
-		"for":     "total length of the slices; there are at least 4 rounds",
+		"for":     "approximate total length of the slices; there are at least 4 rounds",
 		"dry-run": "print the experiment without starting anything",
 	})
 	f := cmd.Flags()
 	f.StringVar(&opt.Metric, "metric", "",
-		"a latency or throughput, as in expect (default: p50 of the most frequent write; closed loop: throughput)")
+		"a latency or throughput, as in expect (default: p50 of the most frequent write, or else p50; "+
+			"closed loop: throughput)")
 	f.StringVar(&opt.During, "during", "",
-		"name, id or kind of the fault to examine, or baseline (default: the longest fault)")
+		"name, id or kind of the fault to examine, or baseline (default: the longest fault of constant intensity)")
 	f.DurationVar(&opt.Slice, "slice", 0, "length of a time slice (default: 400ms, more for a slow or light load)")
 	f.BoolVarP(&opt.details, "details", "v", false, "print the measurements that verify each change")
 

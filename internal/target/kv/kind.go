@@ -52,8 +52,8 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "reads", Type: kind.Enum, Choices: []string{"readindex", "lease", "local"}, Default: "readindex",
-		Doc: "how reads are served. With `readindex`, they are always linearizable. With `lease`, they are " +
-			"linearizable unless the nodes' clocks run at different speeds or the leader is paused. With " +
+		Doc: "how reads are served. With `readindex`, they are linearizable. With `lease`, they are " +
+			"linearizable unless a clock is faulty or the leader stalls, as in a pause. With " +
 			"`local`, they may return stale values",
 	},
 	{
@@ -85,7 +85,7 @@ var settings = []kind.Setting{
 	{
 		Name: "lock_dump", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute), Default: "500ms",
 		Doc: "if a wait for the lock takes this long, the node writes the stacks of all goroutines to " +
-			"nodes/NODE/notes in the run's directory",
+			"nodes/NODE/notes in the run's directory. It writes at most 8 such files, at least 10s apart",
 	},
 	{
 		Name: "mutex_profile", Min: 0, Max: 1 << 30, Default: "0",
@@ -94,7 +94,7 @@ var settings = []kind.Setting{
 	{
 		Name: "block_profile", Type: kind.Time, Min: 1, Max: int64(time.Minute), Default: "1ms",
 		Doc: "turns on Go's block profile, which then records one event for this much blocked time. The " +
-			"profile is off unless you set this",
+			"profile is off unless you set this, so the default is only a suggested value",
 	},
 	{
 		Name: "heartbeat", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "1s",
@@ -103,7 +103,7 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "election", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Minute), Default: "1s",
-		Doc: "how long a candidate waits for votes before it starts a new election. It must be at least " +
+		Doc: "the minimum time that a candidate waits for votes before it starts a new election. It must be at least " +
 			"`heartbeat`, and by default equals it",
 	},
 	{
@@ -114,7 +114,8 @@ var settings = []kind.Setting{
 	{
 		Name: "commit_timeout", Type: kind.Time, Min: int64(time.Millisecond), Max: int64(time.Minute),
 		Default: "50ms",
-		Doc:     "how often a leader without new writes tells its followers which entries are committed",
+		Doc: "how often a leader without new writes tells its followers which entries are committed. The " +
+			"actual interval is random, and up to twice as long",
 	},
 	{
 		Name: "rpc_timeout", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(10 * time.Minute),
@@ -134,21 +135,24 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "snapshot_threshold", Min: 1, Max: 1 << 40, Default: "8192",
-		Doc: "the number of new log entries after which a node takes a snapshot",
+		Doc: "the number of new log entries after which a node takes a snapshot at its next check (see " +
+			"`snapshot_interval`)",
 	},
 	{
 		Name: "snapshot_interval", Type: kind.Time, Min: int64(5 * time.Millisecond), Max: int64(time.Hour),
-		Default: "30s", Doc: "how often a node checks whether it is time to take a snapshot",
+		Default: "30s",
+		Doc: "the time between two checks of `snapshot_threshold`. The actual time is random, and up to " +
+			"twice as long",
 	},
 	{
 		Name: "trailing_logs", Min: 1, Max: 1 << 40, Default: "4096",
-		Doc: "the number of log entries that a node keeps after it has taken a snapshot",
+		Doc: "the number of log entries that a node keeps after a snapshot, if they fit into `snapshot_bytes`",
 	},
 	{
 		Name: "snapshot_bytes", Type: kind.Bytes, Min: 1 << 10, Max: 1 << 40, Default: "64MiB",
-		Doc: "a node also takes a snapshot when its log has grown by this much, and keeps this much of the log " +
-			"afterwards. If the node's data is larger, that size applies instead. The default is divided among " +
-			"the shards",
+		Doc: "a node also takes a snapshot when its log has grown by this much, and keeps at most this much of the " +
+			"log afterwards. If the latest snapshot is larger, its size applies instead. The default is divided " +
+			"among the shards",
 	},
 	{
 		Name: "segment_bytes", Type: kind.Bytes, Min: 1 << 20, Max: 1 << 30, Default: "64MiB",
@@ -196,8 +200,8 @@ var settings = []kind.Setting{
 	},
 	{
 		Name: "step_down_after", Type: kind.Time, Min: 0, Max: int64(time.Minute), Default: "0s",
-		Doc: "a leader steps down if one append to its log takes this long. 0s turns this off. With `defend: " +
-			"true`, the default is 1s",
+		Doc: "a leader steps down if one append to its log takes this long, provided that a majority of the nodes " +
+			"can still write. 0s turns this off. With `defend: true`, the default is 1s",
 	},
 	{
 		Name: "hand_over", Type: kind.Enum, Choices: boolChoices, Default: "false",

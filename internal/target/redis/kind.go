@@ -120,7 +120,7 @@ var settings = []kind.Setting{
 		Name: settingReads, Type: kind.Enum, Choices: []string{readsFromPrimary, readsFromReplica},
 		Default: readsFromPrimary,
 		Doc: "whether clients send their reads to the `primary` or to a `replica`, when `workload.endpoints` " +
-			"is `leader`. Reads from a replica may be stale",
+			"is `leader`. Reads from a replica may be stale. A Redis Cluster allows only `primary`",
 	},
 	{
 		Name: settingShards, Min: 1, Max: 25,
@@ -130,7 +130,7 @@ var settings = []kind.Setting{
 	{
 		Name: settingAnnounce, Type: kind.Enum, Choices: []string{"ip", announceHostname},
 		Doc: "whether servers and Sentinels know each other by `ip` (the default) or by `hostname`. The latter " +
-			"turns on resolve-hostnames and announce-hostnames, and makes each node announce its name",
+			"turns on resolve-hostnames and announce-hostnames. A Redis Cluster allows only `ip`",
 	},
 	{
 		Name: settingConf, Type: kind.Text,
