@@ -19,8 +19,8 @@ var MetricPlaceholders = []MetricPlaceholder{
 	{
 		"pause",
 		[]string{"gc_pause", "other_pause", "sched"},
-		"a kind of wait in the Go runtime. `gc_pause` is a stop-the-world pause for garbage collection (GC), " +
-			"and `other_pause` is one for another reason. `sched` is the wait of a runnable goroutine until it " +
+		"a kind of wait in the Go runtime or the JVM. `gc_pause` is a stop-the-world pause for garbage collection " +
+			"(GC), and `other_pause` is one for another reason. `sched` is the wait of a runnable goroutine until it " +
 			"runs",
 	},
 	{"step", []string{
@@ -64,7 +64,8 @@ var Metrics = slices.Concat(commonMetrics, KVServerMetrics, EtcdMetrics, RedisMe
 var commonMetrics = []Metric{
 	{HostSource, HostBusyTime, Nanoseconds, Counter, FromHost, "the time in which the host's CPUs were busy, " +
 		"summed over all CPUs"},
-	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "the busy and idle time of the host's CPUs together"},
+	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "the busy, idle and stolen time of the host's CPUs " +
+		"together"},
 	{HostSource, HostIOWait, Nanoseconds, Counter, FromHost, "the time in which a CPU was idle while tasks " +
 		"waited for disk I/O (iowait)"},
 	{HostSource, HostSteal, Nanoseconds, Counter, FromHost, "the CPU time that the hypervisor gave to other " +
@@ -114,7 +115,8 @@ var commonMetrics = []Metric{
 	},
 	{
 		HostSource, HostForeignCPU, Share, Gauge, FromTestbed,
-		"the fraction of the host's CPU time that processes outside this run have used since sampling began",
+		"the fraction of the CPU time available to brownout that processes outside this run have used since sampling " +
+			"began",
 	},
 	{HostSource, FailedSamples, Count, Counter, FromHost, readingsFailedDoc},
 
@@ -144,7 +146,7 @@ var commonMetrics = []Metric{
 	},
 	{
 		CgroupSource, CPUPressureFull, Nanoseconds, Counter, FromNode,
-		"CPU pressure (PSI full): time in which all of the node's tasks waited for a CPU",
+		"CPU pressure (PSI full): time in which all of the node's non-idle tasks waited for a CPU",
 	},
 	{
 		CgroupSource, IOPressureSome, Nanoseconds, Counter, FromNode,
@@ -152,7 +154,7 @@ var commonMetrics = []Metric{
 	},
 	{
 		CgroupSource, IOPressureFull, Nanoseconds, Counter, FromNode,
-		"I/O pressure (PSI full): time in which all of the node's tasks waited for I/O",
+		"I/O pressure (PSI full): time in which all of the node's non-idle tasks waited for I/O",
 	},
 	{
 		CgroupSource, MemoryPressureSome, Nanoseconds, Counter, FromNode,
@@ -160,7 +162,7 @@ var commonMetrics = []Metric{
 	},
 	{
 		CgroupSource, MemoryPressureFull, Nanoseconds, Counter, FromNode,
-		"memory pressure (PSI full): time in which all of the node's tasks waited for memory",
+		"memory pressure (PSI full): time in which all of the node's non-idle tasks waited for memory",
 	},
 	{CgroupSource, CgroupFrozen, Count, Gauge, FromNode, "1 while the cgroup is frozen"},
 	{
@@ -179,9 +181,10 @@ var commonMetrics = []Metric{
 	},
 	{
 		IOSource, IOReadChars, Bytes, Counter, FromNode,
-		"bytes read by system calls, from files, the page cache and sockets",
+		"bytes read from files, pipes and sockets with `read` and similar system calls, but not with `recv`",
 	},
-	{IOSource, IOWriteChars, Bytes, Counter, FromNode, "bytes written by system calls"},
+	{IOSource, IOWriteChars, Bytes, Counter, FromNode, "bytes written with `write` and similar system calls, but not " +
+		"with `send`"},
 	{IOSource, IOReadCalls, Count, Counter, FromNode, "read system calls"},
 	{IOSource, IOWriteCalls, Count, Counter, FromNode, "write system calls"},
 	{IOSource, ReadBytes, Bytes, Counter, FromNode, "bytes read from storage"},
@@ -229,7 +232,8 @@ var commonMetrics = []Metric{
 	},
 	{
 		ThreadsSource, ThreadsStopped, Count, Gauge, FromNode,
-		"threads that are frozen, or stopped by a signal or a debugger. The other thread states do not count them",
+		"the node's threads while all of its processes are frozen or stopped, and otherwise 0. The other thread " +
+			"states do not count them",
 	},
 	{ThreadsSource, FailedSamples, Count, Counter, FromNode, readingsFailedDoc},
 
@@ -247,8 +251,8 @@ var commonMetrics = []Metric{
 
 	{
 		ReplicationSource, ReplicationPosition, Count, Gauge, FromTarget,
-		"how far the node has got in the replicated log, as the number of applied entries in all shards. For " +
-			"Redis and PostgreSQL, it is in bytes. It is missing while it is unknown",
+		"how far the node has got in the replicated log, summed over all shards. The unit depends on the store, such " +
+			"as entries for etcd and bytes for Redis and PostgreSQL. It is missing while it is unknown",
 	},
 	{
 		ReplicationSource, ReplicationLeaderPosition, Count, Gauge, FromTarget,
@@ -268,8 +272,8 @@ var commonMetrics = []Metric{
 		"and 0 if not"},
 	{
 		PrometheusSource, ScrapeHasAllSeries, Count, Gauge, FromTarget,
-		"1 if this sample contains all of the endpoint's series. Other samples contain only the series whose " +
-			"value changed",
+		"1 if this sample contains all of the recorded series. Other samples contain only the series whose value " +
+			"changed",
 	},
 
 	{
@@ -284,7 +288,7 @@ var commonMetrics = []Metric{
 	{TCPSource, TCPMaxRTT, Nanoseconds, Gauge, FromNode, "the highest round-trip time of any of these " +
 		"connections, as the kernel estimates it (smoothed RTT)"},
 	{TCPSource, TCPUnacked, Count, Gauge, FromNode, "TCP segments that have been sent but not yet acknowledged"},
-	{TCPSource, TCPLostSegments, Count, Gauge, FromNode, "segments presumed lost and not yet retransmitted"},
+	{TCPSource, TCPLostSegments, Count, Gauge, FromNode, "unacknowledged segments that the kernel presumes lost"},
 	{TCPSource, TCPNotSent, Bytes, Gauge, FromNode, "send queue: bytes written and not yet sent"},
 	{TCPSource, TCPRecvQueue, Bytes, Gauge, FromNode, "receive queue: bytes received and not yet read"},
 	{TCPSource, TCPRetrans, Count, Counter, FromNode, "retransmitted segments"},
@@ -316,7 +320,8 @@ var KVServerMetrics = []Metric{
 		"leader since its process started"},
 	{RuntimeSource, KVReadsConfirmed, Count, Counter, FromTarget, "reads for which the node confirmed that it " +
 		"is still the leader"},
-	{RuntimeSource, KVFailedPeerRequests, Count, Counter, FromTarget, "failed requests to other nodes"},
+	{RuntimeSource, KVFailedPeerRequests, Count, Counter, FromTarget, "failed heartbeats and other AppendEntries " +
+		"requests to other nodes, without pipelined ones"},
 	{RuntimeSource, KVShedAbandoned, Count, Counter, FromTarget, "queued writes that were dropped because " +
 		"their client had disconnected (the setting `drop_abandoned`)"},
 	{RuntimeSource, KVShedOverdue, Count, Counter, FromTarget, "commands that were refused because they had " +
@@ -344,7 +349,8 @@ var KVServerMetrics = []Metric{
 		"total stop-the-world GC pause time, accurate to a few percent",
 	},
 	{RuntimeSource, KVRunnableGoroutines, Count, Gauge, FromTarget, "runnable goroutines waiting for a CPU"},
-	{RuntimeSource, KVPauseCount, Count, Counter, FromTarget, "the number of waits of this kind"},
+	{RuntimeSource, KVPauseCount, Count, Counter, FromTarget, "the number of waits of this kind. For `sched`, Go " +
+		"counts only one wait in eight"},
 	{RuntimeSource, KVPauseP99, Nanoseconds, Gauge, FromTarget, "the 99th percentile of the length of these " +
 		"waits since the process started"},
 	{RuntimeSource, KVPauseMax, Nanoseconds, Gauge, FromTarget, "the longest such wait since the process started"},
@@ -373,8 +379,8 @@ var KVServerMetrics = []Metric{
 		"`target.downstream` that timed out"},
 	{RuntimeSource, KVRaftCommitIndex, Count, Counter, FromTarget, "the index of the last Raft log entry that " +
 		"the node knows to be committed"},
-	{RuntimeSource, KVRaftAppliedIndex, Count, Counter, FromTarget, "the index of the last Raft log entry that " +
-		"the node has applied to its data"},
+	{RuntimeSource, KVRaftAppliedIndex, Count, Counter, FromTarget, "the index of the last Raft log entry that the " +
+		"node has applied to its data. kvserver includes entries that are queued to be applied"},
 	{RuntimeSource, KVRaftLastLogIndex, Count, Gauge, FromTarget, "the index of the last entry in the node's " +
 		"Raft log. It can fall, because a new leader may truncate the log"},
 	{RuntimeSource, KVRaftTerm, Count, Gauge, FromTarget, "the Raft term, a number that grows with each election"},
@@ -475,11 +481,11 @@ var ZooKeeperMetrics = []Metric{
 		"including ZooKeeper's internal ones"},
 	{
 		RuntimeSource, ZKLatencyAvg, Nanoseconds, Gauge, FromTarget,
-		"ZooKeeper: mean request latency since the process started",
+		"ZooKeeper: mean request latency so far, as its command `srvr` reports it",
 	},
 	{
 		RuntimeSource, ZKLatencyMax, Nanoseconds, Gauge, FromTarget,
-		"ZooKeeper: highest request latency since the process started",
+		"ZooKeeper: highest request latency so far, as its command `srvr` reports it",
 	},
 	{
 		RuntimeSource, ZKEpoch, Count, Gauge, FromTarget,

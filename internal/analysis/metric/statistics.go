@@ -41,10 +41,10 @@ var Statistics = []Statistic{
 	{Redeliveries, "messages that a queue delivered again although no consumer had returned them. A percentage " +
 		"is relative to the enqueued messages", "redeliveries", "< 1%"},
 	{
-		LeaderChanges, "the number of times that the leader changed or a new election term began",
+		LeaderChanges, "the number of times that the leader changed or was elected again in a new term",
 		"leader_changes", "= 0",
 	},
-	{TimeToRecover, "the time from the end of a fault until the clients see the same performance as in the " +
+	{TimeToRecover, "the time from the end of a fault until the clients see about the same performance as in the " +
 		"baseline", "time_to_recover(f1)", "< 1s"},
 	{
 		TimeToCatchUp, "the time from the end of a fault until the replicas have caught up with the leader's log",

@@ -16,8 +16,8 @@ var telemetrySources = []struct{ name, about string }{
 	{run.CgroupSource, "These metrics come from the cgroup that holds a node's processes. A metric that the " +
 		"host's kernel does not provide is left out, and never recorded as 0. PSI is the kernel's pressure " +
 		"stall information."},
-	{run.IOSource, "These metrics count the I/O of a node's running processes. The totals therefore drop when " +
-		"a process exits."},
+	{run.IOSource, "These metrics count the I/O of a node's running processes. The totals can therefore drop when a " +
+		"process exits."},
 	{run.SchedSource, "These metrics come from the kernel's CPU scheduler. They are summed over a node's " +
 		"threads, including threads that have exited."},
 	{run.KernelSource, "These metrics show what a node's threads waited for, summed over all threads. brownout " +
@@ -37,15 +37,15 @@ var telemetrySources = []struct{ name, about string }{
 	{run.TCPSource, "These metrics describe the store's TCP connections, and are sampled twice a second, or less " +
 		"often in a cluster of more than nine nodes. The counters include connections that have since been " +
 		"closed."},
-	{run.RuntimeSource, "A built-in store reports these metrics about itself, and their counters start again " +
-		"at 0 when its process restarts. A description that begins with a name, such as etcd, applies only to " +
-		"that store (Java means ZooKeeper). The other metrics are kvserver's, and the other stores report some " +
-		"of them too. NATS reports none."},
-	{run.DiskSource, "These metrics count the file operations that pass through slowfs, brownout's " +
-		"fault-injecting file system. They exist only if the nodes' data is on slowfs, and are sampled once a " +
-		"second. Reads and writes are counted only if a fault needs to intercept them."},
-	{run.OverheadSource, "These metrics show how much CPU time brownout itself has used since the load began, " +
-		"next to that of the nodes. brownout's total is exact, but its division into parts is approximate."},
+	{run.RuntimeSource, "A built-in store reports these metrics about itself, and their counters, except positions " +
+		"in the log, start again at 0 when its process restarts. A description that begins with a name, such as " +
+		"etcd, applies only to that store (Java means ZooKeeper). The other metrics are kvserver's, and the other " +
+		"stores report some of them too. NATS reports none."},
+	{run.DiskSource, "These metrics count the file operations that pass through slowfs, brownout's fault-injecting " +
+		"file system. They exist only if the nodes' data is on slowfs, and are sampled at most once a second. Reads " +
+		"and writes may bypass slowfs, unless a fault or a disk limit needs to intercept them."},
+	{run.OverheadSource, "These metrics show how much CPU time brownout itself has used since the load began, next " +
+		"to that of the nodes. The division of brownout's total into parts is approximate."},
 	{run.PrometheusSource, "This source has the metrics that brownout reads from the Prometheus endpoint in " +
 		"`target.metrics`. brownout adds the two metrics below."},
 }

@@ -70,7 +70,8 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 		{run.ResultFile, "all verdicts and metrics"},
 		{"report.html", "the [report](../start/results.md#the-report)"},
 		{run.SummaryFile, "the result in Markdown"},
-		{run.JUnitFile, "the result for CI; a check that could not be made appears as a skipped test"},
+		{run.JUnitFile, "the result for CI; an inconclusive check appears as an error, and one that is `not checked` " +
+			"as a skipped test"},
 		{run.ManifestFile, "host, versions, command line, effective settings and providers"},
 		{run.ScenarioFile, "the scenario, with `--set`, `extends` and environment variables applied"},
 		{run.PlanFile, "the plan: the scenario with all defaults and random choices filled in"},
@@ -83,10 +84,10 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 			"with `run --statements`, also its SQL statements"},
 		{run.RequestsFile, "for each node and each 250 ms, where its requests spent their time, and the calls " +
 			"that it made"},
-		{run.FileOpsFile, "the kinds of file operation that the nodes performed, if a fault waits for one " +
-			"(`when`)"},
+		{run.FileOpsFile, "the kinds of file operation that the nodes performed, if brownout watched them, as it " +
+			"does for `crashtest` or for a fault that waits for one"},
 		{run.WhatIfFile, "the ranking of a `whatif` experiment"},
-		{run.LoadLogFile, "output of the load tool or the client programs"},
+		{run.LoadLogFile, "output of the load tool, or of the load generator and its client programs"},
 		{run.ViolationsDir + "/", "the operations and a diagram of each of the first ten violations"},
 		{run.NodesDir + "/", "each node's logs and traces; also its data, with `--keep` or if the run did not " +
 			"pass"},

@@ -22,8 +22,8 @@ var documentedTables = []struct {
 	row       reflect.Type
 }{
 	{"runs", "A row for each phase of a run.", reflect.TypeFor[runRow]()},
-	{"operations", "A row for each operation of a client, each preload write and " +
-		"each final read.", reflect.TypeFor[operationRow]()},
+	{"operations", "A row for each operation in history.jsonl. Each retry of the load has " +
+		"a row of its own.", reflect.TypeFor[operationRow]()},
 	{"stages", "A row for each stage of each operation that was traced (kvserver only); see " +
 		"[traces](../diagnose/diagnosis.md#trace-a-request).", reflect.TypeFor[stageRow]()},
 	{"telemetry", "A row for each metric of each sample.", reflect.TypeFor[sampleRow]()},

@@ -12,7 +12,7 @@ type runRow struct {
 	Why         string  `parquet:"why" doc:"reason for the verdict"`
 	Culprit     string  `parquet:"culprit" doc:"main cause of slowness and node role, as in disk@leader, or empty"`
 	Target      string  `parquet:"target" doc:"kind of target"`
-	Version     string  `parquet:"target_version" doc:"version that the target reports; empty for kvserver"`
+	Version     string  `parquet:"target_version" doc:"version of a built-in store other than kvserver, or empty"`
 	Nodes       int64   `parquet:"nodes" doc:"number of nodes"`
 	Config      string  `parquet:"target_config" doc:"target settings, as a JSON object"`
 	Host        string  `parquet:"host" doc:"host noise from other processes: quiet, noisy or unknown"`
@@ -20,7 +20,7 @@ type runRow struct {
 	Start       int64   `parquet:"start_ns" doc:"start of the phase"`
 	End         int64   `parquet:"end_ns" doc:"end of the phase"`
 	OK          int64   `parquet:"ok_ops" doc:"successful operations that were scheduled in the phase"`
-	Failed      int64   `parquet:"failed_ops" doc:"failed operations, which had no effect"`
+	Failed      int64   `parquet:"failed_ops" doc:"failed operations, which had no effect, without aborts"`
 	Unknown     int64   `parquet:"unknown_ops" doc:"operations with an unknown outcome"`
 	Rate        float64 `parquet:"rate_per_s" doc:"throughput: successful operations per second"`
 	ResponseP50 *int64  `parquet:"response_p50_ns" doc:"p50 latency of all operations"`
@@ -51,14 +51,14 @@ type operationRow struct {
 	Key         string  `parquet:"key" doc:"key"`
 	Value       *string `parquet:"value" doc:"value written, as in history.jsonl"`
 	Expect      *string `parquet:"expect" doc:"value that a cas expected"`
-	Result      *string `parquet:"result" doc:"value that a get or cas found; null if the key was absent"`
+	Result      *string `parquet:"result" doc:"value that a successful get or cas found; null for an absent key"`
 	Swapped     bool    `parquet:"swapped" doc:"whether a cas wrote"`
 	Outcome     string  `parquet:"outcome" doc:"ok, fail (it had no effect) or unknown"`
 	Due         int64   `parquet:"due_ns" doc:"scheduled send time"`
 	Call        int64   `parquet:"call_ns" doc:"actual send time"`
 	Return      int64   `parquet:"return_ns" doc:"time of the response or the timeout"`
 	Response    int64   `parquet:"response_ns" doc:"latency: return_ns - due_ns"`
-	Phase       string  `parquet:"phase" doc:"phase of due_ns; preload for a preload write, final for a final read"`
+	Phase       string  `parquet:"phase" doc:"phase of due_ns, or else preload, audit, background or final"`
 	Faults      string  `parquet:"faults" doc:"ids of the faults, load entries and actions active when it was due, space-separated"`
 	Error       string  `parquet:"error" doc:"error message, if the outcome is not ok"`
 	Sends       int64   `parquet:"sends" doc:"number of sends; above 1 if the request was refused and repeated"`
@@ -93,12 +93,12 @@ type eventRow struct {
 	Run       string `parquet:"run" doc:"id of the run"`
 	T         int64  `parquet:"t_ns" doc:"time of the event"`
 	Type      string `parquet:"type" doc:"event type, as in fault.fired, leader, node.exited"`
-	Phase     string `parquet:"phase" doc:"phase that began"`
+	Phase     string `parquet:"phase" doc:"phase that began, or in which the host's noise was measured"`
 	Node      string `parquet:"node" doc:"affected node"`
 	Nodes     string `parquet:"nodes" doc:"affected nodes, or links as in n1>n2, space-separated"`
 	Fault     string `parquet:"fault" doc:"id of the fault"`
-	Fix       string `parquet:"fix" doc:"id of the fix"`
-	Kind      string `parquet:"kind" doc:"kind of the fault or fix"`
+	Fix       string `parquet:"fix" doc:"id of the fix or action"`
+	Kind      string `parquet:"kind" doc:"kind of the fault, fix, action, resource or note"`
 	Text      string `parquet:"text" doc:"message"`
 	Requested string `parquet:"requested" doc:"requested intensity, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"measured intensity, as a JSON object"`
@@ -112,11 +112,11 @@ type faultRow struct {
 	Kind      string `parquet:"kind" doc:"kind of fault, as in disk.delay"`
 	Nodes     string `parquet:"nodes" doc:"affected nodes, or links as in n1>n2, space-separated"`
 	Provider  string `parquet:"provider" doc:"mechanism that injected it"`
-	Start     int64  `parquet:"start_ns" doc:"time at which it became active"`
-	End       int64  `parquet:"end_ns" doc:"time at which it was healed"`
+	Start     int64  `parquet:"start_ns" doc:"time at which it became active; 0 if it was never injected"`
+	End       int64  `parquet:"end_ns" doc:"time at which it was healed, or the load's end if it stayed active"`
 	Bit       string `parquet:"bit" doc:"whether a probe verified the fault: yes, no or unmeasured"`
 	Healed    string `parquet:"healed" doc:"whether a probe verified the heal: yes or no"`
-	Recovery  *int64 `parquet:"recovery_ns" doc:"time from the heal until performance was as in the baseline; null if it never was"`
+	Recovery  *int64 `parquet:"recovery_ns" doc:"time from the heal to baseline performance; null if not observed"`
 	Requested string `parquet:"requested" doc:"requested intensity, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"measured intensity, as a JSON object"`
 	Name      string `parquet:"name" doc:"name of the fault in the scenario; empty if it has none"`

@@ -106,7 +106,7 @@ type actionRow struct {
 	Done      *int64 `parquet:"done_ns" doc:"time at which it was verified or failed; null if neither"`
 	Verified  string `parquet:"verified" doc:"whether it took effect: yes, no or unmeasured"`
 	Rejected  string `parquet:"rejected" doc:"the store's message, if the store refused it"`
-	Errors    int64  `parquet:"errors" doc:"operations during the action that failed or have an unknown outcome"`
+	Errors    int64  `parquet:"errors" doc:"operations due during the action that did not succeed in time"`
 	Requested string `parquet:"requested" doc:"parameters, as a JSON object"`
 	Measured  string `parquet:"measured" doc:"the verification's measurements, as a JSON object"`
 }
