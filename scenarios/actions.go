@@ -34,10 +34,10 @@ func actionsSpec(t *Timeline) *spec {
 				"required unless the action has `when`. With `when`, brownout begins to watch for the event at "+
 				"this time (default 0s)", "2s", &a.At)},
 			field{"when", false, triggerSpec(&a.When, "action")},
-			field{"for", false, timeoutSpec("the minimum time for which the action counts as running, for "+
-				"example in an expectation with `during` (default 1s). An action that takes longer counts "+
-				"until it is done. With `when`, it is also the longest time for which the node stays blocked at "+
-				"the event", &a.For)},
+			field{"for", false, timeoutSpec("the minimum time for which the action counts as running, for example "+
+				"in an expectation with `during` (default 1s). An action that takes longer counts until it is done. "+
+				"With `when`, the node stays blocked at the event for at most this time, and never for more than "+
+				"10s", &a.For)},
 			field{"name", false, entryNameSpec("action", "a1", "upgrade", &a.Name)},
 		)
 		sp.findField("at").spec.optionalWithField = "when"

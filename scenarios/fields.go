@@ -142,7 +142,7 @@ func scenarioSpec(s *Scenario) *spec {
 			}},
 			{"checks", false, checksSpec(&s.Checks)},
 			{"workdir", false, textSpec("the directory in which the load tool and the checks outside the nodes run, "+
-				"relative to this file. The default is this file's directory", "..", &s.WorkDir)},
+				"relative to this file. The default is the directory of the scenario that you run", "..", &s.WorkDir)},
 			{"seed", false, &spec{
 				doc: "the number from which brownout derives its random choices. The same seed gives the same " +
 					"plan (default 0)",
@@ -199,9 +199,10 @@ func workloadSpec(w *Workload) *spec {
 	load := &spec{doc: "how fast the clients send requests. By default, they send at a set rate with random " +
 		"(Poisson) gaps, however slowly the store replies. This is called an open loop. Write `load: closed` " +
 		"to make each client wait for its reply instead", fields: []field{
-		{"rate", false, parsedSpec("the number of operations per second, for all clients together. The default "+
-			"is 500/s for the `kv` workload, 100/s for `lease` and `http`, and 200/s for the others. With a "+
-			"value such as `50% of max`, brownout first measures the store's maximum throughput",
+		{"rate", false, parsedSpec("the number of operations per second, for all clients together. Watchers, "+
+			"consumers and lease holders do not count. The default is 500/s for the `kv` workload, 100/s for "+
+			"`lease` and `http`, and 200/s for the others. With a value such as `50% of max`, brownout first "+
+			"measures the store's maximum throughput",
 			"2000/s",
 			ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
 				r, err := quantity.ParseRate(t)
@@ -260,10 +261,12 @@ func workloadSpec(w *Workload) *spec {
 					"and `stream`", "1000", &w.Keys.Count)},
 				{"dist", false, keyDistributionSpec(&w.Keys)},
 				{"hot", false, hotKeySpec(&w.Keys)},
-				{"preload", false, boolSpec("if true, brownout writes every key once before the warm-up phase",
+				{"preload", false, boolSpec("if true, brownout writes every key once before the warm-up phase. Only "+
+					"the `kv` and `watch` workloads support this",
 					func(v bool) { w.Keys.Preload = v })},
 			}}},
-			{"value", false, valueSizeSpec("the size of each value that the clients write (default 256B)", &w.Value)},
+			{"value", false, valueSizeSpec("the size of each value that the clients write (default 256B). An "+
+				"`append` adds at most 16B, and the `lease` and `txn` workloads ignore this field", &w.Value)},
 			{"compression", false, parsedSpec("how well the written values compress. For example, `3x` gives "+
 				"values that shrink to about a third. The default, 1x, gives random characters", "3x",
 				ratioPattern, &w.Compression, parseCompression)},
@@ -272,9 +275,10 @@ func workloadSpec(w *Workload) *spec {
 			{"endpoints", false, withLowerCasing(textSpec(
 				"the nodes to which the clients send requests. `leader` sends them to the leader. It is the "+
 					"default, except that the `http` workload and the clients `http` and `s3` use `any` if the "+
-					"target has no `leader`. `any` spreads the clients over all replicas, `round_robin` changes "+
-					"the node with each request, and `nearest` uses the node with the fastest handshake. You can "+
-					"also name a node or group, or write `client` to let your client program choose",
+					"target has no `leader`. `any` spreads the clients over the nodes of the first replica set, "+
+					"`round_robin` changes the node with each request, and `nearest` uses the node with the fastest "+
+					"handshake. You can also name a node or group, or write `client` to let your client program "+
+					"choose",
 				"leader", &w.Endpoints))},
 			{"timeout", false, parsedSpec("how long a client waits for the reply to an operation (default 1s)",
 				"1s", durationPattern, &w.Timeout,
@@ -285,8 +289,8 @@ func workloadSpec(w *Workload) *spec {
 					}
 					return v, err
 				})},
-			{"retries", false, intSpec("how many times a client retries an operation that failed or timed out "+
-				"(default 0, at most 10). Each retry is recorded as an operation of its own",
+			{"retries", false, intSpec("how many times a client retries an operation of the `mix` that failed or "+
+				"timed out (default 0, at most 10). Each retry is recorded as an operation of its own",
 				"3",
 				"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
 			{"backoff", false, parsedSpec("the time that a client waits before its first retry. It doubles with "+
@@ -459,8 +463,8 @@ func timelineSpec(t *Timeline, w *Workload) *spec {
 		{"load", false, loadEntriesSpec(&t.Load, w)},
 		{"actions", false, actionsSpec(t)},
 		{"fixes", false, &spec{
-			doc: "mitigations that brownout applies while a fault is still active, such as raising a limit. " +
-				"The result shows how much they helped", maxItems: maxFixes,
+			doc: "mitigations that brownout applies during or after a fault or a change of load, such as raising a " +
+				"limit. The result shows how much they helped", maxItems: maxFixes,
 			itemSpec: func(int) *spec {
 				t.Fixes = append(t.Fixes, Fix{})
 				return fixSpec(&t.Fixes[len(t.Fixes)-1])

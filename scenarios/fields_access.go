@@ -15,7 +15,7 @@ func authSpec(v **plan.Auth) *spec {
 	a := new(plan.Auth)
 	return &spec{
 		doc: "the credentials with which brownout logs in to the nodes. For a built-in store, brownout also " +
-			"configures the nodes to require them",
+			"configures the nodes to require them. kvserver has no logins",
 		beforeDecode: func(*yamldoc.Node) { *v = a },
 		fields: []field{
 			{"user", false, lazyTextSpec("the user name for logging in to the nodes. The default is `default` "+
@@ -36,7 +36,7 @@ func tlsSpec(v **plan.TLS) *spec {
 	t := new(plan.TLS)
 	return &spec{
 		doc: "makes the built-in clients connect to the nodes with TLS. For a built-in store, brownout configures " +
-			"the nodes with the same files",
+			"the nodes with the same files, so `ca`, `cert` and `key` are required. kvserver has no TLS",
 		beforeDecode: func(*yamldoc.Node) { *v = t },
 		fields: []field{
 			{"ca", false, lazyTextSpec("the PEM file of the certificate authority that signed the nodes' "+

@@ -115,7 +115,8 @@ func apiRequestSpec(doc string, dest **plan.APIRequest, replyFields func(*plan.A
 			{"path", true, path},
 			{"headers", false, stringMapSpec("the headers of this request",
 				func() *map[string]string { return &r.Headers })},
-			{"body", false, textSpec("the body of the request. A write sends {value} by default", "text", &r.Body)},
+			{"body", false, textSpec("the body of the request. For `put`, `cas` and `create`, the default is "+
+				"{value}, unless the path or a header contains it", "text", &r.Body)},
 			{"status", false, statusListSpec("the statuses that mean success", "200", &r.Status)},
 		}, replyFields(r)...),
 	}

@@ -92,8 +92,8 @@ func serviceOverrideSpec(store func(ServiceOverride)) *spec {
 		{"position", false, positionSpec(func() *plan.Position { return &o.Position })},
 		{"metrics", false, metricsSpec("the Prometheus endpoint of this service. A service of replicas uses "+
 			"`target.metrics` by default", &o.Metrics)},
-		{"data", false, stringOrListSpec("the directories of this service's container that are stored on the "+
-			"node's disk, where disk faults affect them", "/var/lib/db",
+		{"data", false, stringOrListSpec("further directories of this service's container to store on the node's "+
+			"disk, as if they were volumes", "/var/lib/db",
 			func() *[]string { return &o.Data })},
 	}}
 }

@@ -41,8 +41,8 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 		}
 		return err
 	}
-	keep := stringOrListSpec("the names of the Prometheus metrics to record, in which * stands for any text. "+
-		"By default, all are recorded", "etcd_disk_*",
+	keep := stringOrListSpec("the names of the Prometheus metrics to record, in which * stands for any text. By "+
+		"default, all are recorded, up to 3000 series for each node", "etcd_disk_*",
 		func() *[]string { return &scrape().Keep })
 	return &spec{
 		doc: doc, scalar: endpoint,

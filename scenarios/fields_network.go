@@ -22,8 +22,8 @@ func networkSpec(n *plan.Network) *spec {
 		docs = append(docs, "`"+p.Name+"` resembles "+p.Doc)
 	}
 	profile := func() *spec {
-		return textSpec("the name of a typical network, which supplies the defaults for the other fields of "+
-			"`network`. "+strings.Join(docs, ". "), names[0], &n.Profile, names...)
+		return textSpec("the name of a typical network, which supplies the defaults for `delay` and "+
+			"`jitter`. "+strings.Join(docs, ". "), names[0], &n.Profile, names...)
 	}
 	sp := profile()
 	sp.doc = "the latency and bandwidth that the links have throughout the run, even without a fault. By " +

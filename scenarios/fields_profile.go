@@ -40,8 +40,8 @@ func profileSpec(profile **plan.Profile) *spec {
 		})
 	}
 	sp.fields = []field{
-		{"ramp", false, period("the time in which the intensity rises to its full value, in 20 equal steps. It "+
-			"then stays at that value", "5s", &p.Ramp)},
+		{"ramp", false, period("the time in which the intensity rises to its full value, where it then stays. A "+
+			"fault's intensity rises in 20 equal steps", "5s", &p.Ramp)},
 		{"step", false, intSpec("the number of equal steps in which the intensity rises to full. Give the "+
 			"length of a step in `every`", "5",
 			"%d steps", 2, maxProfileSteps, func(v int) { p.Step = v })},

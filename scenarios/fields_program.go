@@ -157,10 +157,11 @@ func readinessProbeSpec(probe func() *plan.Question) *spec {
 
 // leaderProbeSpec returns a spec that decodes either the probe that finds the leader, or the names of fixed leaders.
 func leaderProbeSpec(probe func() *plan.Question) *spec {
-	sp := probeSpec("with `kind: exec` or `compose`, how brownout finds the leader. If the leader never changes, "+
-		"name its node or group. Otherwise give a probe, which is an HTTP request or a command that brownout runs "+
-		"for each node. A node counts as the leader if it answers with a word such as `leader`, `primary` or "+
-		"`true`. Alternatively, the nodes can answer with the name or address of the current leader", probe)
+	sp := probeSpec("with `kind: exec` or `compose`, how brownout finds the leader. The clients for PostgreSQL, "+
+		"MySQL, Redis and etcd find it by default. If the leader never changes, name its node or group. Otherwise "+
+		"give a probe, which is an HTTP request or a command that brownout runs for each node. A node counts as the "+
+		"leader if it answers with a word such as `leader`, `primary` or `true`. Alternatively, the nodes can "+
+		"answer with the name or address of the current leader", probe)
 	sp.scalar = lazyTextSpec("", "n1", func() *string { return &probe().Node }).scalar
 	sp.scalar.separators = []string{","}
 	return sp

@@ -31,7 +31,8 @@ func targetSpec(t *Target) *spec {
 		doc: "the system under test: which program runs, on how many nodes, and with which settings",
 		fields: []field{
 			{"kind", false, targetKindSpec(&t.Kind)},
-			{"nodes", false, intSpec("the number of nodes in the cluster (default 3)", "3",
+			{"nodes", false, intSpec("the number of nodes in the cluster (default 3). With `groups` or `kind: "+
+				"compose`, each group or service has its own number", "3",
 				"%d nodes", 1, maxNodes, func(v int) { t.Nodes = v })},
 			{"config", false, config},
 			{"downstream", false, downstream},
@@ -51,9 +52,9 @@ func targetSpec(t *Target) *spec {
 			"records during the run", &t.Metrics)},
 		field{"auth", false, authSpec(&t.Auth)},
 		field{"tls", false, tlsSpec(&t.TLS)},
-		field{"restart", false, restartSpec("whether brownout restarts a node whose process exits by itself. "+
-			"The default is `never`, or the policy in the compose file. Even with a restart, the run fails if "+
-			"a node exits while no fault affects it", &t.Restart)},
+		field{"restart", false, restartSpec("whether brownout restarts a node whose process exits by itself. The "+
+			"default is `never`, or the policy in the compose file. Even with a restart, the run fails if a replica "+
+			"exits under load while no fault affects it", &t.Restart)},
 		field{"shards", false, shardsSpec(&t.Slots)},
 		field{"groups", false, groupsSpec()},
 		field{"actions", false, targetActionsSpec(t)},

@@ -60,8 +60,8 @@ func loadToolFields(w *Workload) []field {
 		{"command", false, scriptSpec("the command of a load tool, such as pgbench, which runs instead of "+
 			"brownout's own clients. It can contain the placeholders {leader}, {port} and {duration}",
 			"pgbench -h {leader} -T {duration}", func() *[]string { return &t().Command })},
-		{"env", false, stringMapSpec("the environment variables of the load tool. The commands in `checks` get "+
-			"them too",
+		{"env", false, stringMapSpec("the environment variables of the load tool. The `checks` that run outside the "+
+			"nodes get them too",
 			func() *map[string]string { return &t().Env })},
 		{"output", false, output},
 	}

@@ -22,8 +22,8 @@ import (
 // fixSpec returns the spec that decodes one entry of timeline.fixes into fix.
 func fixSpec(fix *Fix) *spec {
 	return fixOrActionSpec("fix", plan.FixKinds, fix, field{"at", true, durationSpec(
-		"the time at which the fix is applied, counted from the end of the baseline phase. A fault must have "+
-			"begun by then", "8s", &fix.At)})
+		"the time at which the fix is applied, counted from the end of the baseline phase. It must be later than "+
+			"the start of the first fault, action or change of load", "8s", &fix.At)})
 }
 
 // fixOrActionSpec returns a spec that decodes a fix (a mitigation) or an operator action into f. The entry has the

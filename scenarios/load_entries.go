@@ -97,8 +97,8 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 					{"rate", false, rate},
 					{"mix", false, operationMixSpec("the percentage of each kind of operation while this entry is "+
 						"active. The percentages must add up to 100%", &e.Mix, w)},
-					{"value", false, valueSizeSpec("the size of each value that the clients write while this entry "+
-						"is active", &e.Value)},
+					{"value", false, valueSizeSpec("the size of each value that the `kv` workload writes while this "+
+						"entry is active", &e.Value)},
 					{"keys", false, keys},
 					{"profile", false, profile},
 				},

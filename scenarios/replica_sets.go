@@ -22,7 +22,7 @@ func replicaSetSpec(v *string) *spec {
 func leaderCountSpec(p func() *plan.Program) *spec {
 	var value string
 	sp := textSpec("with `kind: exec` or `compose`, how many leaders a set of replicas has at a time. The default "+
-		"is one, or as many as the field `leader` names",
+		"is one, or as many as the field `leader` names. It is `none` if brownout has no way to find a leader",
 		"many", &value,
 		string(selector.NoLeader), string(selector.OneLeader), string(selector.ManyLeaders))
 	parse := sp.scalar.set

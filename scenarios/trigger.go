@@ -67,8 +67,8 @@ func triggerSpec(when **plan.Trigger, noun string) *spec {
 			{"tearable", false, boolSpec("if true, the event is a write that crosses the boundary of a 512-byte "+
 				"sector. `disk.torn` can keep a part of only such a write. It needs `op: write`",
 				func(b bool) { t.Tearable = b })},
-			{"log", false, textSpec("text or a regular expression. The event occurs when the node prints a "+
-				"matching line to stdout or stderr", `"sending snapshot"`,
+			{"log", false, textSpec("a regular expression. The event occurs when the node prints a matching line to "+
+				"stdout or stderr", `"sending snapshot"`,
 				&t.Log)},
 			{"function", false, textSpec("the function of the node's program whose call is the event. The end of "+
 				"its full name is enough, as in `backend.defragdb`",

@@ -63,7 +63,7 @@ func httpFields(w *Workload) []field {
 	}
 	scheme := &spec{
 		doc: "in the `http` workload, whether requests use `http` or `https`. The default is `https` if " +
-			"`target.tls` is set",
+			"`target.tls` is set, except for a server that is not a replica and has no TLS",
 		scalar: &scalarSpec{
 			example: "http", enum: []string{"http", "https"},
 			set: func(v string) error { h().Scheme = v; return nil },

@@ -250,8 +250,8 @@ var cacheSettings = []kind.Setting{
 	},
 	{
 		Name: "on_error", Type: kind.Enum, Choices: []string{"fail", "ignore"}, Default: "fail",
-		Doc: "what the client is told if all attempts to write to the cache fail. With `fail`, it gets an " +
-			"error, and the outcome of its write is unknown. With `ignore`, its write succeeds",
+		Doc: "what the client is told in `sync` mode if all attempts to write to the cache fail. With `fail`, it " +
+			"gets an error, and the outcome of its write is unknown. With `ignore`, its write succeeds",
 	},
 	{
 		Name: "mode", Type: kind.Enum, Choices: []string{"sync", "async"}, Default: "sync",

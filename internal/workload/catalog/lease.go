@@ -35,7 +35,8 @@ var leaseWorkload = Workload{
 	Settings: []Setting{
 		{
 			Name: "holders", Type: Count, Default: "8", Min: 1, Max: 256,
-			Doc: "the number of clients that acquire and renew leases. Two of them compete for each key",
+			Doc: "the number of clients that acquire and renew leases. They are spread over the keys in competing " +
+				"pairs",
 		},
 		{
 			Name: "ttl", Type: Duration, Default: "2s",
@@ -45,11 +46,13 @@ var leaseWorkload = Workload{
 		},
 		{
 			Name: "hold", Type: Duration, Default: "2s", Min: int64(time.Millisecond), Max: int64(1000 * time.Hour),
-			Doc: "the average time for which a client keeps renewing a lease that it holds",
+			Doc: "the average time for which a client keeps renewing a long lease. The clients also take brief " +
+				"leases, which they hold for at most 50ms",
 		},
 		{
 			Name: "abandon", Type: Percent, Default: "30%",
-			Doc: "the percentage of leases that their holders leave to expire, instead of releasing them",
+			Doc: "the percentage of long leases (see `hold`) that their holders leave to expire, instead of " +
+				"releasing them",
 		},
 	},
 	BuildRequest:   func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },

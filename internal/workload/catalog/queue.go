@@ -26,7 +26,8 @@ var queueWorkload = Workload{
 	Settings: []Setting{
 		{
 			Name: "consumers", Type: Count, Default: "4", Max: 256,
-			Doc: "the number of clients that compete for messages. They are spread evenly over the queues",
+			Doc: "the number of clients that compete for messages. They are spread evenly over the queues that are " +
+				"not `backlogs`",
 		},
 		{
 			Name: "backlogs", Type: Count, Default: "1", Max: 1000,
@@ -46,7 +47,8 @@ var queueWorkload = Workload{
 		{
 			Name: "ack_timeout", Type: Duration, Default: "2s",
 			Min: int64(100 * time.Millisecond), Max: int64(45 * time.Second),
-			Doc: "the time after which the store delivers a message again if no consumer has acknowledged it",
+			Doc: "the time after which the store delivers a message again if no consumer has acknowledged it. The " +
+				"`amqp` client does not pass this time to the broker",
 		},
 	},
 	BuildRequest:  enqueueRequest,
