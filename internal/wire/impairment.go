@@ -233,7 +233,7 @@ func (i Impairment) Validate() error {
 //   - Losses, duplications, reorderings and corruptions are independent: 1-(1-a)(1-b).
 //   - A reordered packet skips only the delay of its own fault, or the longest of several such delays.
 //   - The Gilbert-Elliott model with the highest mean is kept, and the other models add their mean as plain loss.
-//   - The first trace is kept, and other delays add to it.
+//   - Traces add packet by packet, and other delays add to them.
 //   - The smallest LossEvery and the largest LossFirst are kept.
 //   - The lowest rate is kept, with its queue size.
 //   - Packets stay in order only if every jitter and trace keeps them in order.
@@ -259,9 +259,7 @@ func Compose(faults ...Impairment) Impairment {
 			all.Dist = f.Dist
 			all.Corr = f.Corr
 		}
-		if all.Trace == "" {
-			all.Trace = f.Trace
-		}
+		all.Trace = addTraces(all, f)
 		if f.LossEvery > 0 && (all.LossEvery == 0 || f.LossEvery < all.LossEvery) {
 			all.LossEvery = f.LossEvery
 		}
@@ -292,4 +290,19 @@ func Compose(faults ...Impairment) Impairment {
 	all.Ordered = all.Ordered && !mayReorder
 	all.Jitter = time.Duration(math.Round(jitter))
 	return all
+}
+
+// addTraces returns the trace in which each packet gets the recorded delays of both a and b.
+func addTraces(a, b Impairment) string {
+	first, second := a.Recorded(), b.Recorded()
+	if first == nil || second == nil {
+		return cmp.Or(a.Trace, b.Trace)
+	}
+
+	// The sum repeats when both traces end together. The limit on its length slightly favors the start of each trace.
+	sum := []time.Duration{first[0] + second[0]}
+	for i := 1; i < maxTraceLen && i%len(first)+i%len(second) > 0; i++ {
+		sum = append(sum, first[i%len(first)]+second[i%len(second)])
+	}
+	return EncodeTrace(sum)
 }
