@@ -6,7 +6,7 @@ import "brownout/internal/run"
 var All = []Lesson{
 	{
 		Culprit: run.CulpritDisk, Title: "A slow disk",
-		Mechanism: `A Raft node must not acknowledge a log entry before it is on disk, or a crash could undo an acknowledged write. Each write therefore waits for an fsync on the leader and one on a follower. They run in parallel, and the slower one sets the latency. Reads do not wait for a disk.`,
+		Mechanism: `A Raft node must not acknowledge a log entry before it is on disk, or a crash could undo an acknowledged write. With three nodes, each write therefore waits for an fsync on the leader and one on a follower. They run in parallel, and the slower one sets the latency. Reads do not wait for a disk.`,
 		Symptoms:  `Write latency rises by the duration of one to two fsyncs, and reads stay fast. At a fixed request rate, throughput usually does not fall, because all writes that arrive during one fsync are flushed together by the next fsync.`,
 		Tools: []Tool{
 			{
