@@ -70,14 +70,15 @@ func CheckSteadyState(samples Samples, start, end int64) (ok bool, why string) {
 	if total < 30 {
 		return false, fmt.Sprintf("only %.0f completions", total)
 	}
+	window := time.Duration(width).Round(time.Millisecond)
 	mean := total / float64(n)
 	if cv := excessCV(counts, mean); cv > maxRateCV {
-		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width), cv*100,
+		return false, fmt.Sprintf("throughput per %v varies by %.0f %% (limit %.0f %%)", window, cv*100,
 			maxRateCV*100)
 	}
 	meanOfMedians, cv := meanAndCV(medians)
 	if cv > maxMedianCV {
-		return false, fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", time.Duration(width),
+		return false, fmt.Sprintf("median latency per %v varies by %.0f %% (limit %.0f %%)", window,
 			cv*100, maxMedianCV*100)
 	}
 	if d := trendChange(medians); math.Abs(d) > maxDrift*meanOfMedians {
