@@ -43,6 +43,8 @@ type Request struct {
 	Body    string
 	Status  []string // status codes and classes that count as success; default 2xx and 3xx
 	Verify  []Verify `json:",omitempty"` // one read-back for each effect of the request
+
+	Success *ReplyMatch `json:",omitempty"` // what a successful reply looks like; default: like those before the faults
 }
 
 // httpFields returns the YAML fields of a workload that describe an HTTP load.
@@ -115,6 +117,8 @@ func requestSpec(r *Request) *spec {
 			{"status", false, stringOrListSpec("the HTTP status codes that count as success, such as 404 or a "+
 				"whole class like 2xx. The default is 2xx and 3xx", "2xx",
 				func() *[]string { return &r.Status })},
+			{"success", false, replyMatchSpec("what a successful reply looks like, for an application that also refuses "+
+				"with 2xx or 3xx. By default, it must have the form of the replies before the faults", &r.Success)},
 			{"verify", false, verifySpec(r)},
 		},
 	}
@@ -175,6 +179,7 @@ func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 	if p.Status == nil {
 		p.Status = []string{"2xx", "3xx"}
 	}
+	p.Success = r.Success
 	for _, v := range r.Verify {
 		p.Verify = append(p.Verify, v.toPlan())
 	}

@@ -19,7 +19,7 @@ const (
 	maxVerifyWithin = time.Hour
 )
 
-// A Verify describes a read-back: the GET that finds one effect of a [Request] after the faults. Its path and value may
+// A Verify describes a read-back: the read that finds one effect of a [Request] after the faults. Its path and value may
 // hold the request's placeholders, and {reply.FIELD} for a JSON field of the request's reply.
 type Verify struct {
 	Path   string
@@ -30,6 +30,9 @@ type Verify struct {
 	On     string        // the service, group or node to read from; default: the server of the load
 	Port   int           // default: the port of the load, or the client port of On
 	Within time.Duration // how long the effect may take to appear; default: the recovery timeout
+
+	Body   string      `json:",omitempty"` // the body of a read that needs a POST, such as a GraphQL query
+	Absent *ReplyMatch `json:",omitempty"` // what the response looks like if the effect is missing
 
 	inList bool // the file has a list of read-backs
 }
@@ -57,17 +60,19 @@ func verifySpec(r *Request) *spec {
 func readBackSpec(v *Verify) *spec {
 	const compare = `write field: state and value: paid`
 	return &spec{
-		doc: "a GET that finds one effect of the request",
+		doc: "a read that finds one effect of the request",
 		rejectedKeys: map[string]string{
 			"url":     `write path: "/orders/{id}"; on and port select the server`,
-			"method":  "a read-back is always a GET; use checks for another method",
+			"method":  "a read-back is a GET, or a POST if it has a body; remove method",
 			"headers": "a read-back has the headers of its request and those in workload.headers",
 			"timeout": "write within: 30s",
-			"json":    compare, "equals": compare, "expect": compare, "body": compare,
+			"json":    compare, "equals": compare, "expect": compare,
 		},
 		fields: []field{
-			{"path", true, textSpec("the path to read. It must have `{id}` or `{value}`, or `{reply.FIELD}` for a "+
-				"JSON field of the request's reply", `"/orders/{id}"`, &v.Path)},
+			{"path", true, textSpec("the path to read. It or `body` must have `{id}` or `{value}`, or `{reply.FIELD}` "+
+				"for a JSON field of the request's reply", `"/orders/{id}"`, &v.Path)},
+			{"body", false, textSpec("a body to send with POST, such as a GraphQL query. It must not change any data",
+				"text", &v.Body)},
 			{"status", false, stringOrListSpec("the statuses that mean that the effect is present (default 2xx). "+
 				"Otherwise 404, 410 and 2xx mean that it is absent", "200", func() *[]string { return &v.Status })},
 			{"field", false, textSpec("a JSON field that the response must have, such as `order.state` or `items.0.id`",
@@ -76,12 +81,14 @@ func readBackSpec(v *Verify) *spec {
 				"may have placeholders", "paid", &v.Value)},
 			{"count", false, textSpec("the JSON number or array that states how often the request took effect; `.` "+
 				"is the whole response", "payments", &v.Count)},
+			{"absent", false, replyMatchSpec("what the response looks like if the effect is missing. By default, it "+
+				"must have the form of the response for an unsent id before the load", &v.Absent)},
 			{"on", false, textSpec("the service, group or node to read from. By default, it is the server of the load",
 				"ledger", &v.On)},
 			{"port", false, intSpec("the port to read from. By default, it is the port of the load, or the client "+
 				"port of `on`", "8080", "port %d", 1, 65535, func(port int) { v.Port = port })},
 			{"within", false, durationSpec("how long to wait for a missing effect before it counts as lost. The "+
-				"default is at least 15s, and 40s after a reply with the status 202", "30s", &v.Within)},
+				"default is at least 40s. A search takes it from `--recover`", "30s", &v.Within)},
 		},
 	}
 }
@@ -90,6 +97,7 @@ func readBackSpec(v *Verify) *spec {
 func (v Verify) toPlan() plan.HTTPVerify {
 	p := plan.HTTPVerify{
 		Path: v.Path, Field: v.Field, Value: v.Value, Count: v.Count, On: v.On, Port: v.Port, Within: v.Within,
+		Body: v.Body, Absent: v.Absent,
 	}
 	for _, status := range v.Status {
 		p.Status = append(p.Status, strings.ToLower(status))

@@ -29,10 +29,13 @@ type HTTPRequest struct {
 	Body    string            `json:"body,omitempty"`
 	Status  []string          `json:"status"`           // accepted statuses: codes such as 404, or classes such as 2xx
 	Verify  []HTTPVerify      `json:"verify,omitempty"` // one read-back for each effect of the request
+
+	// Success describes the replies that acknowledge the request. If it is nil, the replies before the faults do.
+	Success *ReplyMatch `json:"success,omitempty"`
 }
 
-// An HTTPVerify describes a read-back: the GET that looks for one effect of a request after the faults. Its path and
-// value may hold the request's placeholders, and {reply.FIELD} for a JSON field of the request's reply.
+// An HTTPVerify describes a read-back: the read that looks for one effect of a request after the faults. Its path, body
+// and value may hold the request's placeholders, and {reply.FIELD} for a JSON field of the request's reply.
 type HTTPVerify struct {
 	Path   string   `json:"path"`
 	Status []string `json:"status"`          // the statuses that mean that the effect is present
@@ -43,6 +46,10 @@ type HTTPVerify struct {
 	Port   int      `json:"port,omitempty"`  // 0 means the load's port, or the client port of On
 	// Within is how long a missing effect may take to appear. 0 means the run's recovery timeout.
 	Within time.Duration `json:"within_ns,omitempty"`
+
+	Body string `json:"body,omitempty"` // if set, the read-back is a POST
+	// Absent describes the responses that show that the effect is missing. If it is nil, the preflight's response does.
+	Absent *ReplyMatch `json:"absent,omitempty"`
 }
 
 // Request returns the request with the given name, or nil. h may be nil.
@@ -101,13 +108,21 @@ func (v HTTPVerify) Server() string {
 	return fmt.Sprint(v.On, ":", v.Port)
 }
 
-// AddressesOwnID reports whether the path has a placeholder that the load makes unique. Otherwise the path depends on
-// an id that the application assigns.
-func (v HTTPVerify) AddressesOwnID() bool { return hasOwnID(v.Path) }
+// AddressesOwnID reports whether the path or the body has a placeholder that the load makes unique. Otherwise the
+// read-back depends on an id that the application assigns.
+func (v HTTPVerify) AddressesOwnID() bool { return hasOwnID(v.Path) || hasOwnID(v.Body) }
 
-// ReplyFields returns the FIELD of each {reply.FIELD} in the path and the value.
+// Method returns the HTTP method of the read-back.
+func (v HTTPVerify) Method() string {
+	if v.Body != "" {
+		return "POST"
+	}
+	return "GET"
+}
+
+// ReplyFields returns the FIELD of each {reply.FIELD} in the path, the body and the value.
 func (v HTTPVerify) ReplyFields() (fields []string) {
-	for _, match := range replyPlaceholderPattern().FindAllStringSubmatch(v.Path+" "+v.Value, -1) {
+	for _, match := range replyPlaceholderPattern().FindAllStringSubmatch(v.Path+" "+v.Body+" "+v.Value, -1) {
 		fields = append(fields, match[1])
 	}
 	return fields
@@ -131,4 +146,15 @@ func HasPlaceholder(text, placeholder string) bool {
 
 func hasOwnID(text string) bool {
 	return HasPlaceholder(text, "{id}") || HasPlaceholder(text, "{value}")
+}
+
+// A ReplyMatch describes what a response looks like. All of its conditions must hold.
+type ReplyMatch struct {
+	Status []string `json:"status,omitempty"` // codes such as 404, or classes such as 2xx
+	// Header or Field selects the part of the response that Value and Empty test. The default is the whole body. A
+	// selected part without either test must not be empty.
+	Header string `json:"header,omitempty"`
+	Field  string `json:"field,omitempty"`
+	Value  string `json:"value,omitempty"` // the expected text, in which * stands for any text
+	Empty  bool   `json:"empty,omitempty"` // the part is missing, blank, null, false, 0, or an empty list or object
 }

@@ -43,11 +43,11 @@ func (m Match) Covers(c Call) bool {
 		path += "?" + c.Query
 	}
 	return m.Caller == c.Caller && m.Port == c.Port && m.Protocol == c.Protocol &&
-		(m.Method == "" || matchGlob(m.Method, c.Method)) && (m.Path == "" || matchGlob(m.Path, path))
+		(m.Method == "" || MatchGlob(m.Method, c.Method)) && (m.Path == "" || MatchGlob(m.Path, path))
 }
 
-// matchGlob reports whether text matches pattern, in which * stands for any text.
-func matchGlob(pattern, text string) bool {
+// MatchGlob reports whether text matches pattern, in which * stands for any text.
+func MatchGlob(pattern, text string) bool {
 	prefix, pattern, hasStar := strings.Cut(pattern, "*")
 	text, ok := strings.CutPrefix(text, prefix)
 	if !ok || !hasStar {

@@ -47,8 +47,8 @@ func FuzzGlobAgreesWithRegexp(f *testing.F) {
 		if err != nil || strings.ContainsRune(pattern+text, '\uFFFD') || strings.Contains(pattern, `\`) {
 			return
 		}
-		if got, want := matchGlob(pattern, text), re.MatchString(text); got != want {
-			t.Errorf("matchGlob(%q, %q) = %t, want %t", pattern, text, got, want)
+		if got, want := MatchGlob(pattern, text), re.MatchString(text); got != want {
+			t.Errorf("MatchGlob(%q, %q) = %t, want %t", pattern, text, got, want)
 		}
 	})
 }

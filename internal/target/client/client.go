@@ -28,6 +28,12 @@ type Opener interface {
 	Open(ctx context.Context, addr string, deadline time.Time) error
 }
 
+// An OnDemandOpener is an [Opener] that connects only when it has a request to send. A server that serves one connection
+// at a time would wait for the request of an unused connection.
+type OnDemandOpener interface {
+	ConnectsOnDemand()
+}
+
 // LeaderQuerier is a [Caller] that can ask a node for the leader.
 type LeaderQuerier interface {
 	Caller
@@ -193,6 +199,9 @@ func (c *Client) Warm(ctx context.Context) error {
 	onlyConnects := c.isExtra && c.opener != nil // the first clients have prepared the store
 	if s, ok := c.caller.(Starter); ok && len(addrs) > 0 && !onlyConnects {
 		return s.Start(ctx, addrs[0])
+	}
+	if _, ok := c.caller.(OnDemandOpener); ok {
+		return nil
 	}
 	for _, addr := range addrs {
 		_ = c.open(ctx, addr, time.Now().Add(warmupStepTimeout))
