@@ -75,6 +75,14 @@ func (doc *document) findSecrets() *secret.Set {
 			}
 		}
 	})
+
+	// These come last, because a secret's name depends on the earlier secrets, and stored runs refer to those names.
+	forEachSecretCandidate(doc.root, "", "", nil, func(_ *yamldoc.Node, path string, f secret.Field) {
+		if isProgramInput(path) || strings.Contains(f.Text, "://") {
+			s.AddFromRequest(f)
+		}
+	})
+
 	if e := doc.root.Entry("name"); e != nil && e.Value.Variables == nil {
 		s.Public(e.Value.Text)
 	}
@@ -92,6 +100,7 @@ func maskOverrides(set []string) (masked []string) {
 		f.Secret = secret.IsLoginField(strings.Split(path, "."))
 		if isProgramInput(path) || (f.Name != "key" && secret.IsSecretName(f.Name)) {
 			s.AddFromField(f)
+			s.AddFromRequest(f)
 		}
 		masked = append(masked, path+"="+secret.Replace(value, s.Find(f, true), secretReference))
 	}

@@ -43,6 +43,7 @@ func (s *Set) AddFromPlanJSON(doc []byte) {
 	rewriteStrings(doc, func(path []string, f Field) string {
 		if IsProgramInputField(path) {
 			s.AddFromField(f)
+			s.AddFromRequest(f)
 		}
 		return f.Text
 	})

@@ -94,7 +94,8 @@ func MaskOutput(text string) string {
 // MaskSource masks a line of a scenario file. It works even if the file failed to load and so registered no secrets. It
 // preserves the line's column positions.
 func MaskSource(line string) string {
-	spans := append(findDeclaredSecrets(line), registeredSet().findInFreeText(Field{Text: line})...)
+	f := Field{Text: line}
+	spans := slices.Concat(findDeclaredSecrets(line), f.requestSecrets(), registeredSet().findInFreeText(f))
 	return Replace(line, spans, func(s Span) string {
 		return strings.Repeat("*", utf8.RuneCountInString(line[s.Start:s.End]))
 	})

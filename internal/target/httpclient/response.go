@@ -61,13 +61,27 @@ func (r Response) isRedirect() bool { return r.Status/100 == 3 && r.Header.Get("
 func (r Response) Describe() string {
 	text := fmt.Sprintf("HTTP %d %s", r.Status, http.StatusText(r.Status))
 	if r.isRedirect() {
-		return text + " to " + secret.MaskAndTruncate(r.Header.Get("Location"), maxQuotedLength)
+		return fmt.Sprintf("%s to %.*s", text, maxQuotedLength, secret.MaskReply(r.Header.Get("Location")))
 	}
 
-	if words := strings.Fields(string(r.Body[:min(len(r.Body), ShortBody)])); len(words) > 0 {
-		text += ": " + secret.MaskAndTruncate(strings.Join(words, " "), maxQuotedLength)
+	if start := r.maskedStart(); start != "" {
+		text += fmt.Sprintf(": %.*s", maxQuotedLength, start)
 	}
 	return text
+}
+
+// maskedStart returns the start of the body as one masked line. The line ends far beyond what a message quotes, so that
+// no quoted secret is cut before it is masked. Masking all of each error page would slow the load down.
+func (r Response) maskedStart() string {
+	const minBytes = 10 * maxQuotedLength
+	body := r.Body[:min(len(r.Body), ShortBody)]
+	for n := 2 * minBytes; ; n *= 2 {
+		masked := secret.MaskReply(string(body[:min(len(body), n)]))
+		line := strings.Join(strings.Fields(masked), " ")
+		if len(line) >= minBytes || n >= len(body) {
+			return line
+		}
+	}
 }
 
 // UnfamiliarError returns the error for a response of another form; see [Pattern.Fits].

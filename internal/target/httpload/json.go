@@ -84,8 +84,8 @@ func replyFields(body []byte, paths []string, all bool) map[string]string {
 	if object, _ := valueAt(doc, ".").(map[string]any); all {
 		for _, name := range slices.Sorted(maps.Keys(object)) {
 			text, _ := scalarText(object[name])
-			isSecret := secret.IsSecretName(name) || secret.Mask(text) != text
-			if len(fields) < maxExtraFields && len(name) <= maxFieldBytes && !isSecret {
+			fits := len(fields) < maxExtraFields && max(len(name), len(text)) <= maxFieldBytes
+			if fits && !secret.IsSecretName(name) && !secret.IsSecretReplyField(name, text) {
 				add(name, object[name])
 			}
 		}
