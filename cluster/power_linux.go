@@ -30,6 +30,7 @@ func (n *Node) PowerOff() error {
 	if err := b.cluster.sw.setMuted(n.index, true); err != nil {
 		return fmt.Errorf("power off %s: %w", n.name, err)
 	}
+	b.cluster.proxies.stopAnsweringKeepalives(n.name)
 	b.poweredOff = true
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -159,12 +160,17 @@ func (n *Node) startProxy() (*nodeProxy, error) {
 	c.sw.mu.Lock()
 	p := &nodeProxy{node: n, port: c.sw.ports[n.index], routed: map[uint16]bool{}}
 	c.sw.mu.Unlock()
-	report := func(a httpproxy.Activity) {
-		n.emit(run.Event{Type: run.ProxyReport, Data: run.Pack(run.ProxyData(a))})
-	}
 	p.Proxy = httpproxy.Serve(listener,
-		httpproxy.Config{Dial: p.dial, NameOf: c.endpointAt, Report: report, Seed: c.cfg.Seed, Name: n.name})
+		httpproxy.Config{Dial: p.dial, NameOf: c.endpointAt, Report: p.report, Seed: c.cfg.Seed, Name: n.name})
 	return p, nil
+}
+
+func (p *nodeProxy) report(a httpproxy.Activity) {
+	d := run.ProxyData{Delayed: a.Delayed, Failed: a.Failed, Lost: a.Lost, Errors: a.Errors, FirstError: a.FirstError}
+	if a.Errors > 0 {
+		d.FirstErrorAgeNS = int64(time.Since(a.FirstErrorAt))
+	}
+	p.node.emit(run.Event{Type: run.ProxyReport, Data: run.Pack(d)})
 }
 
 // endpointAt returns the name of the node that has an address, or else [ClientName].
@@ -203,10 +209,10 @@ func (p *nodeProxy) dial(ctx context.Context, caller, callee netip.AddrPort) (co
 			dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(source), KeepAlive: -1, Control: makeTransparent}
 			conn, err = dialer.DialContext(ctx, "tcp4", callee.String())
 			if !errors.Is(err, unix.EADDRINUSE) && !errors.Is(err, unix.EADDRNOTAVAIL) {
-				break
+				return err
 			}
 		}
-		return err
+		return fmt.Errorf("all %d source ports are in use: %w", numPorts, err)
 	})
 	return conn, err
 }

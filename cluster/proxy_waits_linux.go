@@ -19,13 +19,26 @@ func (c *Cluster) LongestWaits(zero time.Time) (waits []run.Wait, anyWaiting boo
 		anyWaiting = anyWaiting || slices.ContainsFunc(waiting, isFromNode)
 		for m, w := range longest {
 			if isFromNode(m) {
-				waits = append(waits, run.Wait{
-					From: m.Caller, To: n.name, Port: m.Port, Method: m.Method, Path: m.Path,
-					Since: int64(w.Since.Sub(zero)), Until: int64(w.Until.Sub(zero)),
-				})
+				waits = append(waits, recordedWait(n.name, m, w, zero))
 			}
 		}
 	}
 	slices.SortFunc(waits, func(a, b run.Wait) int { return cmp.Compare(a.Since, b.Since) })
 	return waits, anyWaiting
+}
+
+// recordedWait converts the waits for one call, of which the first is the longest.
+func recordedWait(callee string, m httpproxy.Match, waits []httpproxy.Wait, zero time.Time) run.Wait {
+	offset := func(t time.Time) int64 { return int64(t.Sub(zero)) }
+	recorded := run.Wait{
+		From: m.Caller, To: callee, Port: m.Port, Method: m.Method, Path: m.Path,
+		Since: offset(waits[0].Since), Until: offset(waits[0].Until), CutShort: !waits[0].GaveUp,
+	}
+
+	for _, w := range waits[1:] {
+		if w.GaveUp {
+			recorded.Shorter = append(recorded.Shorter, run.Span{Start: offset(w.Since), End: offset(w.Until)})
+		}
+	}
+	return recorded
 }

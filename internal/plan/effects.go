@@ -42,9 +42,10 @@ const (
 	LosesSyncedData   // a node gets an empty or outdated disk
 	DamagesData       // a node reads other bytes than it wrote
 
-	AltersPackets    // packets are delayed, changed or dropped, to a known degree
-	DropsConnections // TCP connections stop working silently: the peer gets no error
-	AltersRequests   // a proxy delays or fails requests
+	AltersPackets     // packets are delayed, changed or dropped, to a known degree
+	DropsConnections  // TCP connections stop working silently: the peer gets no error
+	ResetsConnections // TCP connections end with an error
+	AltersRequests    // a proxy delays or fails requests
 
 	LoadsHostCPU  // the fault can itself cause CPU steal, or stall brownout
 	LoadsHostDisk // the fault, or the recovery from it, can itself stall the probe of the host's disk

@@ -13,7 +13,8 @@ func TestEveryKindDeclaresItsSubsystemAndEffects(t *testing.T) {
 		subsystem Subsystem
 		effects   Effects
 	}{
-		{"net.delay net.duplicate net.reorder net.rate net.reset", SubsystemNetwork, AltersPackets},
+		{"net.delay net.duplicate net.reorder net.rate", SubsystemNetwork, AltersPackets},
+		{"net.reset", SubsystemNetwork, AltersPackets | ResetsConnections},
 		{
 			"net.loss net.corrupt net.mtu net.partition net.halfopen", SubsystemNetwork,
 			AltersPackets | DropsConnections,

@@ -13,7 +13,7 @@ var netTCPKinds = []Kind{
 	{
 		Name: "net.reset", Doc: "reset the established TCP connections of a link",
 		Subsystem: SubsystemNetwork,
-		Effects:   always(AltersPackets),
+		Effects:   always(AltersPackets | ResetsConnections),
 		Advice:    netAdvice,
 		Providers: []string{"sock_diag"},
 		Mechanism: "brownout has the kernel destroy the sockets on the `from` side of the link (SOCK_DESTROY). " +

@@ -45,14 +45,19 @@ const (
 // [ProxyData].
 const ProxyReport EventType = "proxy.report"
 
-// ProxyData is the data of a [ProxyReport] event. Each field is a number of requests.
+// ProxyData is the data of a [ProxyReport] event. Its first three fields count requests.
 type ProxyData struct {
 	Delayed int `json:"delayed"`
 	Failed  int `json:"failed"`
 	Lost    int `json:"lost"` // requests whose reply was lost
+
+	// Errors counts how often the proxy broke a connection or could not accept one, although no fault asked for that.
+	Errors          int    `json:"errors,omitempty"`
+	FirstError      string `json:"first_error,omitempty"`
+	FirstErrorAgeNS int64  `json:"first_error_age_ns,omitempty"` // how long before the event it happened
 }
 
-// Plus returns the sum of two reports.
+// Plus returns the sum of the requests in two reports.
 func (d ProxyData) Plus(o ProxyData) ProxyData {
 	return ProxyData{Delayed: d.Delayed + o.Delayed, Failed: d.Failed + o.Failed, Lost: d.Lost + o.Lost}
 }

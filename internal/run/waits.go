@@ -22,7 +22,11 @@ type Wait struct {
 	Method string `json:"method,omitempty"`
 	Path   string `json:"path,omitempty"`
 	Since  int64  `json:"since_ns"`
-	Until  int64  `json:"until_ns"` // when the caller gave up, or when the run stopped waiting for that
+	Until  int64  `json:"until_ns"` // when the wait ended, or when the run stopped waiting for that
+	// CutShort is set unless the caller's side ended the wait, by closing its connection or stream.
+	CutShort bool `json:"cut_short,omitempty"`
+	// Shorter holds the next longest waits for the same call that the caller's side ended.
+	Shorter []Span `json:"shorter,omitempty"`
 }
 
 // Describe names the request, as in "orders:8000 POST /orders/*".

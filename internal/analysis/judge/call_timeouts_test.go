@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -48,6 +49,50 @@ func TestCallerIsNotBlamedIfAStalledProxyMayHaveMissedItsTimeout(t *testing.T) {
 		rec.testbed.nodeStalls = []interference.NodeStall{stallOf("", stall)}
 		if e := rec.judgeCallTimeouts(nil, 30*time.Second); e.Verdict != want {
 			t.Errorf("a stall until %d: %s: %s; want %s", stallEnd, e.Verdict, e.Why, want)
+		}
+	}
+}
+
+func TestWaitIsATimeoutOnlyIfTheCallerChoseToEndIt(t *testing.T) {
+	fault := func(kind, site string) []run.Fault {
+		return []run.Fault{{Kind: kind, Nodes: []string{site}, Start: 12 * s, End: 13 * s}}
+	}
+	exit := func(node string, at int64) run.Event { return run.Event{T: at, Type: run.NodeExited, Node: node} }
+	restart := run.Event{T: 12 * s, Type: run.ActionStarted, Kind: plan.NodeRestart}
+	for _, tt := range []struct {
+		name     string
+		cutShort bool
+		faults   []run.Fault
+		events   []run.Event
+		want     run.Verdict
+	}{
+		{"the callee's restart", true, nil, nil, run.Inconclusive},
+		{"the caller's kill", false, nil, []run.Event{exit("n1", 12100*ms)}, run.Inconclusive},
+		{"the caller's shutdown", false, fault("process.term", "n1"), nil, run.Inconclusive},
+		{"an operator's restart", false, nil, []run.Event{restart, exit("n1", 15*s)}, run.Inconclusive},
+		{"a reset", false, fault("net.reset", "n2>n1"), nil, run.Inconclusive},
+		{"a partition", false, fault("net.partition", "n1>n2"), nil, run.Inconclusive},
+		{"a later kill", false, nil, []run.Event{exit("n1", 13*s)}, run.Pass},
+		{"a callee that stays down", false, fault("process.kill", "n2"), []run.Event{exit("n2", 12*s)}, run.Pass},
+		{"a reset elsewhere", false, fault("net.reset", "n1>n3"), nil, run.Pass},
+		{"a delay", false, fault("net.delay", "n1>n2"), nil, run.Pass},
+	} {
+		// A much shorter timeout belongs to other requests, and a wait that ended at the same time proves no more.
+		for earlier, want := range map[run.Span]run.Verdict{
+			{}: tt.want, {End: s}: tt.want, {End: 1700 * ms}: run.Pass,
+		} {
+			w := run.Wait{From: "n1", To: "n2", Since: 10 * s, Until: 12 * s, CutShort: tt.cutShort}
+			if !tt.cutShort {
+				w.Shorter = append(w.Shorter, run.Span{Start: w.Since + ms, End: w.Until})
+			}
+			if earlier.End > 0 {
+				w.Shorter = append(w.Shorter, earlier)
+			}
+
+			rec := &record{events: tt.events, testbed: testbedEvents{waits: &run.WaitsData{Longest: []run.Wait{w}}}}
+			if e := rec.judgeCallTimeouts(tt.faults, 5*time.Second); e.Verdict != want {
+				t.Errorf("%s, after a timeout of %d ns: %s: %s; want %s", tt.name, earlier.End, e.Verdict, e.Why, want)
+			}
 		}
 	}
 }

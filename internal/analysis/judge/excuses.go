@@ -19,6 +19,7 @@ type excuse func(j *judgement, p expectation, v run.Verdict) finding
 // excuses is in the order of precedence. Interference comes first, because it also keeps the clients busy.
 var excuses = []excuse{
 	(*judgement).findInterference,
+	(*judgement).findProxyErrors,
 	(*judgement).findTooFewClients,
 	(*judgement).findUnsentOps,
 	(*judgement).findClientQueue,

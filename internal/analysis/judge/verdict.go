@@ -136,6 +136,7 @@ func (j *judgement) decideVerdict() {
 	j.markInconclusiveIfDiskFull()
 	j.markInconclusiveIfOutOfFiles()
 	j.markInconclusiveIfAccessDenied()
+	j.markInconclusiveIfProxyFailed()
 }
 
 // setVerdict stores the verdict and its reason, both as a sentence and in parts.
@@ -418,6 +419,7 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 			e.Reason = run.BaselineUnstable
 			e.Why = joinReasons(e.Why, "the baseline was not steady: "+unsteady)
 		}
+		j.excuseReactionToProxyErrors(p, &e)
 		j.res.Expectations = append(j.res.Expectations, e)
 	}
 }

@@ -164,6 +164,7 @@ var dependencyOwners = []struct {
 	{"github.com/aclements/go-moremath", splitPaths("internal/stats"), "distributions are in internal/stats"},
 	{"codeberg.org/go-pdf/fpdf", splitPaths("internal/report/plot"), "charts are drawn in one place"},
 	{"github.com/prometheus", splitPaths("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
+	{"golang.org/x/net", splitPaths("internal/sys/httpproxy"), "the frames of HTTP/2"},
 	{"golang.org/x/tools", splitPaths("internal/dev/typecheck"), "for the linter only"},
 	{"github.com/google/go-cmp", splitPaths("faults/internal/fault/evidencetest"), "for tests only"},
 	{"github.com/charmbracelet/x/ansi", nil, "for tests only"},

@@ -1,24 +1,27 @@
 package httpproxy
 
 import (
-	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
-	"os"
+	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 )
 
 // A connection is a caller's connection together with the proxy's connection to the callee.
 type connection struct {
-	proxy    *Proxy
-	probe    *Probe // nil unless the caller is a probe
-	from, to netip.AddrPort
-	source   Source
-	caller   net.Conn
+	proxy      *Proxy
+	probe      *Probe // nil unless the caller is a probe
+	from, to   netip.AddrPort
+	source     Source
+	caller     net.Conn
+	calleeConn atomic.Pointer[net.TCPConn] // nil until it is connected, and for a probe
 	// ctx ends when the connection is reset.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -43,9 +46,17 @@ func (c *connection) serve() {
 	defer c.cancel()
 	callee, err := c.dial()
 	if err != nil {
-		c.reset()
+		if c.ctx.Err() != nil || isCalleeUnreachable(err) {
+			c.reset()
+		} else {
+			c.fail(fmt.Errorf("connect to the callee: %w", err))
+		}
 		return
 	}
+	if tcp, ok := callee.(*net.TCPConn); ok {
+		c.calleeConn.Store(tcp)
+	}
+
 	stop := context.AfterFunc(c.ctx, func() { resetConn(callee) })
 	defer func() {
 		if c.ctx.Err() == nil && stop() {
@@ -88,6 +99,15 @@ func (c *connection) dial() (net.Conn, error) {
 	return c.proxy.cfg.Dial(c.ctx, c.from, c.to)
 }
 
+// isCalleeUnreachable reports whether the caller could not have connected without the proxy either.
+func isCalleeUnreachable(dialErr error) bool {
+	errno, _ := errors.AsType[syscall.Errno](dialErr)
+	return slices.Contains([]syscall.Errno{
+		syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.ETIMEDOUT, syscall.EHOSTUNREACH, syscall.ENETUNREACH,
+		syscall.ECONNABORTED, // a fault has destroyed the socket
+	}, errno)
+}
+
 func (c *connection) newCall(p Protocol) Call {
 	return Call{Caller: c.source.Caller, Port: int(c.to.Port()), Protocol: p}
 }
@@ -96,6 +116,14 @@ func (c *connection) newCall(p Protocol) Call {
 func (c *connection) reset() {
 	resetConn(c.caller)
 	c.cancel()
+}
+
+// fail resets the connection because of an error of the proxy itself.
+func (c *connection) fail(err error) {
+	if c.probe == nil {
+		c.proxy.countError(err)
+	}
+	c.reset()
 }
 
 func resetConn(conn net.Conn) {
@@ -125,76 +153,32 @@ const finishTimeout = 10 * time.Second
 // streamTime is how long the body of a reply may take before the proxy takes it for an endless stream.
 const streamTime = time.Second
 
-// drain calls discardBody, which reads a lost reply to its end. If the rule resets the connection, a stream cannot
-// postpone that for ever.
-func (c *connection) drain(rule Rule, discardBody func()) {
-	if rule.Action == ResetReply {
-		defer time.AfterFunc(streamTime, c.reset).Stop()
-	}
-	discardBody()
-}
-
 // relay copies the bytes of both directions until both have ended.
 func (c *connection) relay(caller, callee *side) {
 	var wg sync.WaitGroup
-	wg.Go(func() { c.copyToEnd(callee, caller) })
-	c.copyToEnd(caller, callee)
+	wg.Go(func() { c.copyToEnd(callee, caller, caller) })
+	c.copyToEnd(caller, callee, callee)
 	wg.Wait()
 }
 
-// copyToEnd copies all that src still sends, and then passes on how it ended: with a FIN or with a reset.
-func (c *connection) copyToEnd(dst *side, src io.Reader) {
-	_, err := io.Copy(dst, src)
-	switch tcp, isTCP := dst.Conn.(*net.TCPConn); {
-	case err != nil:
-		c.reset()
-	case isTCP:
-		_ = tcp.CloseWrite() // if the peer is gone, the other direction reports it
-	default:
-		dst.Close()
+// copyToEnd copies rest, which is all that src still sends, and then passes on how src ended: with a FIN or a reset.
+func (c *connection) copyToEnd(dst, src *side, rest io.Reader) {
+	_, err := io.Copy(dst, rest)
+	if err == nil {
+		dst.closeWrite()
 	}
-}
-
-// A side is one of the two connections, read through a buffer so that its first bytes can be inspected.
-type side struct {
-	net.Conn
-	// spoke is closed once the peer has sent a byte or has gone. The buffer must not be used before.
-	spoke chan struct{}
-	in    *bufio.Reader
-}
-
-// bufferSize is the size of each read buffer. A connection whose first line is longer is forwarded unread.
-const bufferSize = 16 << 10
-
-func watch(conn net.Conn) *side {
-	s := &side{Conn: conn, spoke: make(chan struct{}), in: bufio.NewReaderSize(&stickyReader{src: conn}, bufferSize)}
-	go func() {
-		_, _ = s.in.Peek(1) // the next read returns the error again
-		close(s.spoke)
-	}()
-	return s
-}
-
-func (s *side) Read(b []byte) (int, error) {
-	<-s.spoke
-	return s.in.Read(b)
-}
-
-// A stickyReader repeats its first error, unless a deadline caused it. A socket reports a reset only once, and an
-// ordinary end from then on.
-type stickyReader struct {
-	src io.Reader
-	err error
-}
-
-func (r *stickyReader) Read(b []byte) (int, error) {
-	if r.err != nil {
-		return 0, r.err
+	src.markDrained()
+	if err == nil {
+		return
 	}
 
-	n, err := r.src.Read(b)
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		r.err = err
+	// A server may refuse an upload and close. Its reply must arrive before the reset.
+	if dst.writeFailed.Load() {
+		select {
+		case <-dst.drained:
+		case <-c.ctx.Done():
+		case <-time.After(streamTime):
+		}
 	}
-	return n, err
+	c.reset()
 }

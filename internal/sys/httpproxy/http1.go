@@ -3,6 +3,7 @@ package httpproxy
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -25,8 +26,10 @@ type http1Relay struct {
 	incoming            *readAhead // the source of requests
 	requests, responses *tap
 	pending             chan *exchange // the forwarded requests that have no reply yet, in order
-	requestsEnded       chan struct{}
-	responsesEnded      chan struct{} // closed when the callee's replies are no longer parsed
+	// callerGone ends, with the error of the last read as its cause, when the caller sends no more.
+	callerGone     context.Context
+	markCallerGone context.CancelCauseFunc
+	responsesEnded chan struct{} // closed when the callee's replies are no longer parsed
 }
 
 // An exchange is a forwarded request.
@@ -41,21 +44,23 @@ func (c *connection) serveHTTP1(caller, callee *side) {
 	r := &http1Relay{
 		connection: c, toCaller: caller, toCallee: callee,
 		incoming: incoming, requests: newTap(incoming), responses: newTap(callee),
-		pending:       make(chan *exchange, maxPipelined),
-		requestsEnded: make(chan struct{}), responsesEnded: make(chan struct{}),
+		pending:        make(chan *exchange, maxPipelined),
+		responsesEnded: make(chan struct{}),
 	}
+	r.callerGone, r.markCallerGone = context.WithCancelCause(context.Background())
+
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		copyRest := r.forwardResponses()
 		close(r.responsesEnded)
 		if copyRest {
-			c.copyToEnd(caller, r.responses.rest())
+			c.copyToEnd(caller, callee, r.responses.rest())
 		}
 	})
 	if r.forwardRequests() {
-		c.copyToEnd(callee, r.requests.rest())
+		c.copyToEnd(callee, caller, r.requests.rest())
 	}
-	close(r.requestsEnded)
+	r.markCallerGone(caller.readErr)
 	wg.Wait()
 }
 
@@ -97,6 +102,7 @@ func (r *http1Relay) forwardRequests() (copyRest bool) {
 		switch {
 		case t.losesReply():
 			_, _ = io.Copy(io.Discard, r.toCaller) // returns when the caller gives up
+			r.markCallerGone(r.toCaller.readErr)
 			r.letCalleeFinish(previous)
 			r.toCallee.Close()
 			return false
@@ -167,7 +173,7 @@ func (r *http1Relay) replyWithError(request *http.Request, rule Rule) (open bool
 		return false
 	}
 	if response.Close {
-		r.copyToEnd(r.toCaller, http.NoBody)
+		r.toCaller.closeWrite()
 		_, _ = io.Copy(io.Discard, r.toCaller) // closing with unread bytes would reset the connection
 		r.toCallee.Close()
 	}
@@ -230,15 +236,19 @@ func switchesProtocol(r *http.Response) bool {
 func (r *http1Relay) loseReply(e *exchange, response *http.Response) {
 	rule := e.treatment.final
 	r.proxy.countHit(r.connection, rule.RuleID)
+
+	if rule.Action == ResetReply {
+		defer r.reset()
+		defer time.AfterFunc(streamTime, r.reset).Stop()
+	} else if r.callerGone.Err() == nil {
+		wait := r.proxy.startWait(r.connection, rule.RuleID)
+		context.AfterFunc(r.callerGone, func() { wait.end(isClosedByPeer(context.Cause(r.callerGone))) })
+	}
+
 	if response != nil {
-		r.drain(rule, func() { _ = r.responses.forward(io.Discard, response.Body) })
+		_ = r.responses.forward(io.Discard, response.Body)
 	}
 	close(e.replied)
-	if rule.Action == ResetReply {
-		r.reset()
-		return
-	}
-	r.proxy.countWait(r.connection, rule.RuleID, r.requestsEnded)
 }
 
 // A tap lets net/http parse a stream, and keeps the bytes that were parsed, so that they can be forwarded unchanged.

@@ -1,251 +1,272 @@
 package httpproxy
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"io"
-	"log"
-	"maps"
-	"net"
-	"net/http"
-	"strconv"
-	"strings"
+	"math"
 	"sync"
-	"time"
 
-	"brownout/internal/plan"
+	"golang.org/x/net/http2"
 )
 
-// maxStreams is the proxy's own limit on the concurrent requests of one connection. The callee's limit applies too.
-const maxStreams = 1 << 16
+const (
+	// maxUnsentBytes is how much may wait for one peer's socket before the relay stops reading from the other peer.
+	maxUnsentBytes = 256 << 10
+	// maxHeldBytes bounds all that the relay holds for a connection, which is mostly the bodies of delayed requests.
+	maxHeldBytes = 256 << 20
+)
 
-// maxHeldBodyBytes is the flow-control window of a caller's connection. The unread bodies of delayed requests count
-// against it, and a full window would block the connection's other requests.
-const maxHeldBodyBytes = 256 << 20
-
-// lastFramesTime is how long the caller's connection outlasts the last handler. net/http writes the end of a reply
-// after the handler has returned, and does not report when that is done.
-const lastFramesTime = 20 * time.Millisecond
-
-// An http2Relay forwards the requests of one HTTP/2 connection. It is an [http.Handler].
+// An http2Relay forwards the frames of one HTTP/2 connection. The peers negotiate with each other: SETTINGS, PING and
+// GOAWAY pass unchanged. Because rules hold, discard and add frames, three things differ between the two sides:
+//
+//   - Header compression. The relay decodes each header, and encodes it again when it is sent.
+//   - Stream ids. The callee's id of a request is never lower than the caller's, and equal until a delay reorders them.
+//   - Flow control. A peer may send as much as the other one accepts. Held DATA does not count against the connection's
+//     window, so it blocks no other request.
 type http2Relay struct {
 	*connection
-	callee *http.ClientConn
 
-	mu       sync.Mutex // guards the fields below
-	inFlight int        // the requests that the callee has yet to get or to finish
-	ending   bool       // whether one side has closed its connection
-	ended    chan struct{}
+	mu             sync.Mutex // guards all state of the relay; is never held during I/O
+	caller, callee *http2Peer
+	streams        map[*stream]bool
+	blocked        []*stream // the streams that wait for a window, or for the callee's limit on streams
+	lastPushID     uint32
+	awaitsPingAck  bool    // the callee has not answered the caller's latest PING
+	goAway         *goAway // the callee's latest GOAWAY, or nil
+	callerGoAway   []byte  // the caller's GOAWAY frame, until the held requests have been sent
+}
+
+func newHTTP2Relay(c *connection, caller, callee *side) *http2Relay {
+	r := &http2Relay{connection: c, streams: map[*stream]bool{}}
+	r.caller = newHTTP2Peer(caller, &r.mu)
+	r.callee = newHTTP2Peer(callee, &r.mu)
+	r.caller.other = r.callee
+	r.callee.other = r.caller
+	return r
 }
 
 func (c *connection) serveHTTP2(caller, callee *side) {
-	var protocols http.Protocols
-	protocols.SetUnencryptedHTTP2(true)
-	transport := &http.Transport{
-		Protocols: &protocols, DisableCompression: true,
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return callee, nil },
-	}
-	client, err := transport.NewClientConn(c.ctx, "http", c.to.String())
-	if err != nil {
-		c.reset()
+	if _, err := io.CopyN(callee, caller, int64(len(http2.ClientPreface))); err != nil {
+		c.relay(caller, callee)
 		return
 	}
-	defer client.Close()
-	r := &http2Relay{connection: c, callee: client, ended: make(chan struct{})}
-	endIfClosed := func(client *http.ClientConn) {
-		if client.Err() != nil {
-			r.update(0, true)
-		}
-	}
-	client.SetStateHook(endIfClosed)
-	endIfClosed(client)
-	go func() {
-		ServeConn(caller, r)
-		r.update(0, true)
-	}()
-	select {
-	case <-r.ended:
-		c.sleep(lastFramesTime)
-	case <-c.ctx.Done():
-	}
-}
 
-// update changes the number of requests in flight. The relay ends once a side has closed and none are left.
-func (r *http2Relay) update(inFlight int, ending bool) {
+	r := newHTTP2Relay(c, caller, callee)
+	defer context.AfterFunc(c.ctx, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.settle()
+	})()
+
+	var wg sync.WaitGroup
+	for _, p := range []*http2Peer{r.caller, r.callee} {
+		wg.Go(func() { r.endInput(p, r.readFrom(p)) })
+		wg.Go(func() { r.writeTo(p) })
+	}
+	wg.Wait()
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.inFlight += inFlight
-	r.ending = r.ending || ending
-	select {
-	case <-r.ended:
-	default:
-		if r.ending && r.inFlight == 0 {
-			close(r.ended)
+	for s := range r.streams {
+		r.removeStream(s)
+	}
+}
+
+// readFrom relays the frames of a peer, and returns why they ended.
+func (r *http2Relay) readFrom(p *http2Peer) error {
+	defer p.conn.markDrained()
+
+	<-p.conn.spoke
+	if first, _ := p.conn.in.Peek(frameHeaderSize); !mayBeSettingsFrame(first) { // such as an error in HTTP/1
+		r.copyToEnd(p.other.conn, p.conn, p.conn)
+		return io.EOF
+	}
+
+	frames := newFrameReader(p.conn)
+	for {
+		f, err := frames.read()
+		if err != nil && p.conn.readErr != nil {
+			return p.conn.readErr
 		}
+		if err == nil {
+			err = r.receive(p, f)
+		}
+		if err != nil {
+			r.fail(fmt.Errorf("relay HTTP/2: %w", err))
+			return err
+		}
+		r.awaitCapacity(p.other)
 	}
 }
 
-func (r *http2Relay) ServeHTTP(w http.ResponseWriter, request *http.Request) {
-	call := r.newCall(GRPC)
-	call.Path = request.URL.Path
-	if !isGRPC(request) {
-		call.Protocol = HTTP
-		call.Method = request.Method
-		call.Query = request.URL.RawQuery
-	}
-	t := r.proxy.decide(r.connection, call)
-	r.apply(t, w, request)
-	switch t.final.Action {
-	case ResetReply:
-		r.reset()
-	case DropReply:
-		r.proxy.countWait(r.connection, t.final.RuleID, request.Context().Done())
+func (r *http2Relay) awaitCapacity(p *http2Peer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for p.out.Len() > maxUnsentBytes && r.ctx.Err() == nil {
+		p.outChanged.Wait()
 	}
 }
 
-func isGRPC(r *http.Request) bool {
-	contentType := r.Header.Get("Content-Type")
-	return strings.HasPrefix(contentType, "application/grpc") && !strings.HasPrefix(contentType, "application/grpc-web")
-}
+// writeTo sends a peer its frames, and then the end of the connection.
+func (r *http2Relay) writeTo(p *http2Peer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 
-// apply delays the request, and then fails or forwards it.
-func (r *http2Relay) apply(t treatment, w http.ResponseWriter, request *http.Request) {
-	r.update(+1, false)
-	defer r.update(-1, false)
-	if !r.sleep(t.delay) {
-		panic(http.ErrAbortHandler)
-	}
-	if t.final.Action == Fail {
-		r.proxy.countHit(r.connection, t.final.RuleID)
-		writeError(w, t.final)
-		return
-	}
-	ctx := request.Context()
-	if t.delay > 0 || t.losesReply() { // the callee does the work even if the fault has made the caller give up
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(r.ctx)
-		defer cancel()
-		defer context.AfterFunc(request.Context(), func() { time.AfterFunc(finishTimeout, cancel) })()
-	}
-	response, err := r.callee.RoundTrip(outgoing(ctx, request))
-	if err != nil {
-		if ctx.Err() == nil && r.callee.Available() == 0 { // the callee has sent GOAWAY, so the caller must reconnect
+	var buf []byte
+	sentFIN := false
+	for r.ctx.Err() == nil {
+		switch {
+		case p.greeted && p.out.Len() > 0:
+			buf = p.takeOutput(buf)
+			if !sentFIN {
+				r.mu.Unlock()
+				_, _ = p.conn.Write(buf) // the side records a failure
+				r.mu.Lock()
+			}
+			r.settle()
+		case p.ending == endsWithReset:
 			r.reset()
+		case p.ending == endsWithFIN && !sentFIN:
+			p.conn.closeWrite()
+			sentFIN = true
+		case sentFIN && p.readErr != nil:
+			return
+		default:
+			p.outChanged.Wait()
 		}
-		r.abort()
-	}
-	defer response.Body.Close()
-	if t.losesReply() {
-		r.proxy.countHit(r.connection, t.final.RuleID)
-		r.drain(t.final, func() { _, _ = io.Copy(io.Discard, response.Body) })
-	} else if copyResponse(w, response) != nil {
-		r.abort()
 	}
 }
 
-// abort ends the handler of a request that the callee did not finish. If the callee's connection is broken, the caller
-// sees a broken connection too. Otherwise only its stream is reset.
-func (r *http2Relay) abort() {
-	if r.callee.Err() != nil {
-		r.reset()
+// receive handles one frame. After an error, the connection cannot continue.
+func (r *http2Relay) receive(from *http2Peer, f frame) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer r.settle()
+
+	if r.caller.queuedBytes+r.callee.queuedBytes+from.out.Len() > maxHeldBytes {
+		return errors.New("a connection has more than 256 MiB of held frames")
 	}
-	panic(http.ErrAbortHandler)
+	if r.callee.lastID > math.MaxInt32-2*maxStreams && r.callee.lastID > r.caller.lastID {
+		return errors.New("delays have used up the stream ids of a connection")
+	}
+
+	switch header := f.Header(); {
+	case header.Type == http2.FramePriority, header.Type == http2.FramePriorityUpdate:
+		return nil // these hints name streams that the callee may know by other ids
+	case header.StreamID == 0:
+		return r.relayConnectionFrame(from, f)
+	default:
+		return r.relayStreamFrame(from, f)
+	}
 }
 
-// outgoing converts a caller's request to the request for the callee.
-func outgoing(ctx context.Context, in *http.Request) *http.Request {
-	out := in.Clone(ctx)
-	out.RequestURI = ""
-	out.URL.Scheme = "http"
-	out.URL.Host = in.Host
-	out.Trailer = in.Trailer // the server fills this map when the body ends
-	if in.ContentLength == 0 {
-		out.Body = nil
-	}
-	if _, ok := out.Header["User-Agent"]; !ok {
-		out.Header["User-Agent"] = nil // keeps net/http from adding its own
-	}
-	return out
-}
-
-func copyResponse(w http.ResponseWriter, response *http.Response) error {
-	for _, name := range []string{"Date", "Content-Type", "Content-Length"} {
-		w.Header()[name] = nil // keeps net/http from adding its own
-	}
-	maps.Copy(w.Header(), response.Header)
-	w.WriteHeader(response.StatusCode)
-	// gRPC sends an immediate error as one frame that also ends the stream. Flushing would split it in two.
-	if response.Header.Get("Grpc-Status") != "" {
-		return nil
-	}
-	out := flushingWriter{w}
-	if _, err := out.Write(nil); err != nil {
-		return err
-	}
-	if _, err := io.Copy(out, response.Body); err != nil {
-		return err
-	}
-	for name, values := range response.Trailer {
-		w.Header()[http.TrailerPrefix+name] = values
+func (r *http2Relay) relayConnectionFrame(from *http2Peer, f frame) error {
+	switch typed := f.Frame.(type) {
+	case *http2.SettingsFrame:
+		return from.relaySettings(typed, f.raw)
+	case *http2.WindowUpdateFrame:
+		from.window += int64(typed.Increment)
+	case *http2.PingFrame:
+		r.relayPing(from, typed, f.raw)
+	case *http2.GoAwayFrame:
+		r.relayGoAway(from, typed, f.raw)
+	default:
+		from.other.out.Write(f.raw)
 	}
 	return nil
 }
 
-type flushingWriter struct{ w http.ResponseWriter }
+func (r *http2Relay) relayPing(from *http2Peer, f *http2.PingFrame, raw []byte) {
+	if from == r.callee && f.IsAck() {
+		r.awaitsPingAck = false
+	}
+	if from == r.caller && !f.IsAck() {
+		// If rules hide all calls from a gRPC server, it would punish their keepalive with too_many_pings.
+		if len(r.caller.streams) > 0 && len(r.callee.streams) == 0 {
+			from.write(http2.FramePing, http2.FlagPingAck, 0, f.Data[:])
+			return
+		}
+		r.awaitsPingAck = true
+	}
+	from.other.out.Write(raw)
+}
 
-func (f flushingWriter) Write(b []byte) (n int, err error) {
-	if len(b) > 0 { // a reply with the status 204 or 304 refuses even an empty write
-		if n, err = f.w.Write(b); err != nil {
-			return n, err
+func (r *http2Relay) relayStreamFrame(from *http2Peer, f frame) error {
+	header := f.Header()
+	switch typed := f.Frame.(type) {
+	case *http2.DataFrame:
+		from.credit -= int64(header.Length)
+	case *http2.PushPromiseFrame:
+		if from == r.caller {
+			return errors.New("a caller has sent PUSH_PROMISE")
+		}
+		return r.relayPush(typed, f.fields)
+	case *http2.HeadersFrame:
+		if from == r.caller && header.StreamID > from.lastID {
+			if err := r.startRequest(f); err != nil {
+				return err
+			}
 		}
 	}
-	return n, http.NewResponseController(f.w).Flush()
+
+	if s := from.streams[header.StreamID]; s != nil { // a frame may cross the end of its stream
+		r.applyToStream(s, from, f)
+		r.advance(s)
+	}
+	return nil
 }
 
-func writeError(w http.ResponseWriter, rule Rule) {
-	w.Header().Set(plan.InjectedHeader, "true")
-	if rule.Protocol == HTTP {
-		http.Error(w, plan.InjectedMessage, rule.Status)
+func (r *http2Relay) applyToStream(s *stream, from *http2Peer, f frame) {
+	source := s.legOf(from)
+	var p part
+	switch typed := f.Frame.(type) {
+	case *http2.WindowUpdateFrame:
+		source.window += int64(typed.Increment)
+		return
+	case *http2.RSTStreamFrame:
+		if from == r.caller {
+			s.wait.end(!r.calleeHasFailed())
+			r.cancelRequest(s, typed.ErrCode)
+			return
+		}
+		source.wasReset = true
+		p = resetPart(typed.ErrCode)
+	case *http2.DataFrame:
+		source.credit -= int64(typed.Length)
+		p = part{kind: typed.Type, flags: typed.Flags & endStream, payload: bytes.Clone(typed.Data())}
+	case *http2.HeadersFrame:
+		p = part{kind: typed.Type, flags: typed.Flags & endStream, fields: f.fields}
+	case *http2.UnknownFrame:
+		p = part{kind: typed.Type, flags: typed.Flags, payload: bytes.Clone(typed.Payload())}
+	default:
 		return
 	}
-	w.Header().Set("Content-Type", "application/grpc")
-	w.Header().Set("Grpc-Status", strconv.Itoa(rule.Status))
-	w.Header().Set("Grpc-Message", plan.InjectedMessage)
-}
 
-// ServeConn serves HTTP/1.1 or unencrypted HTTP/2 on one connection, until that connection ends.
-func ServeConn(conn net.Conn, handler http.Handler) {
-	var protocols http.Protocols
-	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true)
-	l := &singleListener{conn: conn, closed: make(chan struct{})}
-	server := &http.Server{
-		Handler: handler, Protocols: &protocols,
-		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxStreams, MaxReceiveBufferPerConnection: maxHeldBodyBytes},
-		ErrorLog: log.New(io.Discard, "", 0), // a peer's protocol errors are not brownout's
-		ConnState: func(_ net.Conn, state http.ConnState) {
-			if state == http.StateClosed {
-				close(l.closed)
-			}
-		},
+	source.receivedEnd = source.receivedEnd || p.endsStream()
+	if from == r.caller {
+		s.atCallee.enqueue(p)
+	} else {
+		r.relayReply(s, p)
 	}
-	_ = server.Serve(l) // always returns the listener's error
 }
 
-// A singleListener hands out one connection, and fails once that connection is closed.
-type singleListener struct {
-	conn     net.Conn
-	accepted bool
-	closed   chan struct{}
-}
-
-func (l *singleListener) Accept() (net.Conn, error) {
-	if l.accepted {
-		<-l.closed
-		return nil, net.ErrClosed
+// settle sends all that can be sent after a change to the connection.
+func (r *http2Relay) settle() {
+	blocked := r.blocked
+	r.blocked = nil
+	for _, s := range blocked {
+		s.isBlocked = false
+		r.advance(s)
 	}
-	l.accepted = true
-	return l.conn, nil
-}
+	r.relayEndings()
 
-func (l *singleListener) Close() error   { return nil }
-func (l *singleListener) Addr() net.Addr { return l.conn.LocalAddr() }
+	for _, p := range []*http2Peer{r.caller, r.callee} {
+		if p.readErr == nil {
+			p.raiseCredit(0, &p.credit, p.other.window)
+		}
+		p.outChanged.Broadcast()
+	}
+}

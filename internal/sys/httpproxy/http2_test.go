@@ -47,7 +47,7 @@ func startInMemoryGRPC(t *testing.T) grpcFixture {
 
 // startInMemoryProxy is like startProxy without sockets. It also returns the listener that callers dial.
 func startInMemoryProxy(t *testing.T) (fixture, *bufconn.Listener) {
-	const socketBuffer = 4 << 20 // synctest cannot wait for a writer that blocks while it holds a mutex
+	const socketBuffer = 512 << 10 // synctest cannot wait for a writer that blocks while it holds a mutex
 	front, callee := bufconn.Listen(socketBuffer), bufconn.Listen(socketBuffer)
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 8080}
 	p := Serve(addressedListener{front, addr}, Config{

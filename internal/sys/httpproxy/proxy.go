@@ -1,7 +1,7 @@
 // Package httpproxy is a TCP proxy that delays and fails single HTTP and gRPC requests, or loses their replies.
 //
 // Each connection of a caller gets one connection to the callee, which ends when the caller's does, and the other way
-// round. HTTP/1.1 and unknown protocols are forwarded byte for byte. HTTP/2 is forwarded request by request.
+// round. HTTP/1.1 and unknown protocols are forwarded byte for byte. HTTP/2 is forwarded frame by frame.
 package httpproxy
 
 import (
@@ -23,7 +23,7 @@ type Config struct {
 	Dial func(ctx context.Context, caller, callee netip.AddrPort) (net.Conn, error)
 	// NameOf returns the name of the caller that has an address.
 	NameOf func(netip.Addr) string
-	// Report, if not nil, is called after each second in which rules have hit requests.
+	// Report, if not nil, is called after each second in which rules have hit requests, or the proxy has failed.
 	Report func(Activity)
 	// Seed and Name determine which requests a rule with a percentage hits.
 	Seed uint64
@@ -37,24 +37,24 @@ type Proxy struct {
 	running  sync.WaitGroup
 	closing  chan struct{} // closed, with mu held, by Close
 
-	mu       sync.Mutex // guards the fields below, and the ledgers of probes
-	rules    []Rule
-	conns    map[*connection]bool
-	probes   map[Source]*Probe // the probes that are about to connect
-	ledger   ledger            // covers all requests except those of probes
-	calls    callLog
-	activity Activity // the hits that have not been reported yet
+	mu          sync.Mutex // guards the fields below, and the ledgers of probes
+	rules       []Rule
+	conns       map[*connection]bool
+	probes      map[Source]*Probe // the probes that are about to connect
+	ledger      ledger            // covers all requests except those of probes
+	calls       callLog
+	activity    Activity // the hits that have not been reported yet
+	lastErrorAt time.Time
 }
 
 // A ledger holds what the rules have done to one class of requests.
 type ledger map[RuleID]*ruleState
 
 type ruleState struct {
-	sampler sampler
-	counts  Counts
-	waiting map[*time.Time]bool // when each caller that still waits for a dropped reply lost it
-	// longestWait is the longest wait that has ended.
-	longestWait Wait
+	sampler    sampler
+	counts     Counts
+	waiting    map[*openWait]bool
+	endedWaits waitLog
 }
 
 // Counts says what one rule has done since the proxy started.
@@ -121,6 +121,7 @@ func (p *Proxy) accept() {
 		case closed:
 			return
 		case err != nil:
+			p.countError(err)
 			select {
 			case <-time.After(acceptRetryInterval):
 			case <-p.closing:
@@ -159,6 +160,18 @@ func (p *Proxy) ResetConnections() {
 	}
 }
 
+// CalleeConns returns the connections that the proxy has opened in the name of a caller.
+func (p *Proxy) CalleeConns(caller string) (conns []*net.TCPConn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for c := range p.conns {
+		if conn := c.calleeConn.Load(); conn != nil && c.source.Caller == caller {
+			conns = append(conns, conn)
+		}
+	}
+	return conns
+}
+
 // SetRules replaces the rules for the requests of one caller. They apply to open connections too.
 func (p *Proxy) SetRules(caller string, rules []Rule) {
 	p.mu.Lock()
@@ -191,10 +204,10 @@ func (p *Proxy) Counts(id RuleID, after time.Time) Counts {
 		return Counts{}
 	}
 	counts := state.counts
-	for since := range state.waiting {
-		if since.After(after) {
+	for w := range state.waiting {
+		if w.since.After(after) {
 			counts.Waiting++
-			counts.LongestWait = max(counts.LongestWait, time.Since(*since))
+			counts.LongestWait = max(counts.LongestWait, time.Since(w.since))
 		}
 	}
 	return counts
@@ -250,7 +263,7 @@ func (p *Proxy) stateOf(c *connection, id RuleID) *ruleState {
 	if l[id] == nil {
 		l[id] = &ruleState{
 			sampler: sampler{rng: seed.Stream(p.cfg.Seed, fmt.Sprint("requests to ", p.cfg.Name, id))},
-			waiting: map[*time.Time]bool{},
+			waiting: map[*openWait]bool{},
 		}
 	}
 	return l[id]
@@ -261,18 +274,4 @@ func (p *Proxy) countHit(c *connection, id RuleID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.recordHit(c, id)
-}
-
-// countWait records that the caller of c waits for a dropped reply, and returns once gaveUp is closed.
-func (p *Proxy) countWait(c *connection, id RuleID, gaveUp <-chan struct{}) {
-	since := new(time.Now())
-	p.mu.Lock()
-	state := p.stateOf(c, id)
-	state.waiting[since] = true
-	p.mu.Unlock()
-	<-gaveUp
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(state.waiting, since)
-	state.longestWait = state.longestWait.longer(Wait{*since, time.Now()})
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -267,4 +268,28 @@ func TestDroppedReplyLeavesTheCallerWaitingEvenAfterTheHeal(t *testing.T) {
 	_ = caller.CloseWrite()
 	caller.expectEnd(io.EOF)
 	f.awaitCounts(t, id, 1, 0)
+}
+
+func TestReplyToARefusedUploadArrivesBeforeTheReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		caller, accepted := net.Pipe()
+		callee, dialed := net.Pipe()
+		p := &Proxy{calls: callLog{}, cfg: Config{
+			NameOf: func(netip.Addr) string { return "web" },
+			Dial:   func(context.Context, netip.AddrPort, netip.AddrPort) (net.Conn, error) { return dialed, nil },
+		}}
+		go p.newConnection(accepted).serve()
+
+		_, _ = io.WriteString(caller, pay)
+		synctest.Wait()
+		_, _ = io.WriteString(callee, ok)
+		callee.Close()
+		synctest.Wait()
+		go io.WriteString(caller, "more")
+		synctest.Wait()
+
+		if reply, _ := io.ReadAll(caller); string(reply) != ok {
+			t.Errorf("got %q, want the callee's reply", reply)
+		}
+	})
 }
