@@ -150,6 +150,7 @@ func (c *classifier) findRecovery() (since binWindow, recovered bool) {
 	for i := range healthy {
 		healthy[i] = c.isHealthy(c.observed.slice(n-(i+1)*binsPerHalfSecond, n-i*binsPerHalfSecond))
 	}
+
 	since = c.observed
 	unhealthy := 0
 	for i, ok := range healthy {
@@ -159,8 +160,12 @@ func (c *classifier) findRecovery() (since binWindow, recovered bool) {
 		if i == 0 || !ok || !healthy[i-1] {
 			continue
 		}
+
+		if !recovered { // the failure began after this healthy second, or after a later one
+			since = since.last((i - 1) * binsPerHalfSecond)
+		}
 		if !recovered && unhealthy > binsPerSecond/binsPerHalfSecond {
-			return c.observed.last((i - 1) * binsPerHalfSecond), false
+			return since, false
 		}
 		if 4*unhealthy <= i+1 {
 			since = c.observed.last((i + 1) * binsPerHalfSecond)

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"brownout/internal/run"
 )
 
 // usualRates are the rates of a healthy baseline at 1000 requests per second.
@@ -112,6 +114,8 @@ func TestRecoveryToleratesShortRelapses(t *testing.T) {
 		{"a long relapse in a long healthy time", ".HHH...HHHHHH", "HHH...HHHHHH", true},
 		{"the last of four slots is unhealthy", ".HHH.", "HHH.", true},
 		{"the last two of eight slots are unhealthy", ".HHHHHH..", "HHHHHH..", true},
+		{"the last two of seven slots are unhealthy", "HHHHH..", "..", false},
+		{"an unhealthy second before and after a healthy one", "HH..HH..", "..", false},
 		{"the last three slots are unhealthy", "HHHHHHHHHHHH...", "...", false},
 		{"three of the last four slots are unhealthy", "HHHHHHHHHHHH.H..", ".H..", false},
 	} {
@@ -120,6 +124,18 @@ func TestRecoveryToleratesShortRelapses(t *testing.T) {
 		if want := len(tt.since) * binsPerHalfSecond; len(since.bins) != want || recovered != tt.recovered {
 			t.Errorf("%s: recovered = %t for %d bins, want %t for %d", tt.name, recovered, len(since.bins),
 				tt.recovered, want)
+		}
+	}
+}
+
+func TestFailureAtTheEndIsMetastableOnlyIfItLastsThreeSeconds(t *testing.T) {
+	for bad, want := range map[float64]run.RecoveryClass{
+		1: run.RecoveryUnknown, 2.5: run.RecoveryUnknown, 3: run.Metastable,
+	} {
+		observed := append(repeatForSeconds(2.5, healthyBin), repeatForSeconds(bad, binWithRefusals(10, 100))...)
+		counter, info := recoveryCase{observed: observed}.counterAndRunInfo()
+		if got := counter.Classify(info); got.Class != want {
+			t.Errorf("%v bad seconds: %s: %s; want %s", bad, got.Class, got.Why, want)
 		}
 	}
 }
