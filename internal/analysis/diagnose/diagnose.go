@@ -111,6 +111,15 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 		f.failing = true
 		return []*finding{f}
 	}
+
+	// A stall shortly before a slowdown was merged with it above, which may have left no baseline.
+	hasBaseline := len(splitIntoWindows(baselines, minStatsWindow/2)) > 0
+	if fast, ok := fastPeriodAfterStall(severe); ok && !hasBaseline && !o.causes.HasBacklog(fast) {
+		baselines = []run.Span{fast}
+		severe = severe[1:]
+		moderate = excludeSpan(moderate, run.Span{Start: o.start, End: fast.End})
+	}
+
 	found := groupIntoCandidates(episodes, severe, moderate)
 	for _, s := range slices.Concat(failing, o.causes.LeaderHandovers()) {
 		if i := slices.IndexFunc(found,

@@ -101,6 +101,16 @@ func (o *Observations) spansWhere(numWindows int, match func(int) bool) (out []r
 	return unionSpans(out)
 }
 
+// fastPeriodAfterStall returns the gap between the first two slow periods. It reports whether the first is short enough
+// to be noise, the second is not, and the gap is long enough for a baseline.
+func fastPeriodAfterStall(slow []run.Span) (gap run.Span, ok bool) {
+	if len(slow) < 2 || slow[0].Length() > maxNoiseDuration || slow[1].Length() <= maxNoiseDuration {
+		return run.Span{}, false
+	}
+	gap = run.Span{Start: slow[0].End, End: slow[1].Start}
+	return gap, gap.Length() >= minStatsWindow
+}
+
 // mergeAndDropShort merges sorted spans that are less than gap apart, and then drops the short ones.
 func mergeAndDropShort(all []run.Span, gap int64) (out []run.Span) {
 	for _, s := range all {

@@ -169,3 +169,33 @@ func TestTailLatencyIsJudgedOnlyWithTwentyOperationsPerSecond(t *testing.T) {
 	o.end = 1e9
 	assertEqual(t, "thresholds", o.lateThresholds(), [2]float64{math.Inf(1), 21})
 }
+
+// The run lasts from 7 s to 16 s. It stalls in its first second, and is slow from 10 s on.
+func TestStallInAShortBaselineDoesNotHideASlowdown(t *testing.T) {
+	o := syntheticRun{writeDelay: 20e6, readDelay: 20e6}.observations().limitTo(secs(7, 16))
+	for i := range o.opsDue(secs(7, 8)) {
+		o.ops[i].bits += 100e6 << latencyShift
+	}
+
+	found := o.findSlowdowns()
+	if len(found) == 0 || found[len(found)-1].Overlap(secs(10, 16)) < 5e9 {
+		t.Errorf("none of %d slowdowns lasts from 10 s to 16 s", len(found))
+	}
+}
+
+func TestSecondBetweenAStallAndASlowdownCanBeABaseline(t *testing.T) {
+	for _, tt := range []struct {
+		slow []run.Span
+		want bool
+	}{
+		{[]run.Span{secs(0, 2.5), secs(3.5, 6.1)}, true},
+		{[]run.Span{secs(0, 2.6), secs(4, 9)}, false},
+		{[]run.Span{secs(0, 2.5), secs(3.4, 9)}, false},
+		{[]run.Span{secs(0, 2.5), secs(3.5, 6)}, false},
+		{[]run.Span{secs(0, 1)}, false},
+	} {
+		if gap, ok := fastPeriodAfterStall(tt.slow); ok != tt.want || (ok && gap != secs(2.5, 3.5)) {
+			t.Errorf("%v: %v, %t; want %t", tt.slow, gap, ok, tt.want)
+		}
+	}
+}
