@@ -62,6 +62,7 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationCategor
 	e.File = j.rec.plan.File
 	e.Line = p.Line
 	j.failRecoveryIfNodeFailed(p, &e)
+	j.withholdRecoveryIfRequestFails(p, &e)
 	switch {
 	case p.Kind == expect.Linearizable || p.Kind == expect.Durable:
 		return e, categoryHistory

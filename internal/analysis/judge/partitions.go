@@ -2,7 +2,6 @@ package judge
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -23,11 +22,22 @@ import (
 // faults that are planned to start or end together.
 const minPartitionLength = int64(hangThreshold / 20)
 
+// outcomeOrder lists the outcomes of partitions. Where several apply, the last one decides.
+var outcomeOrder = []run.PartitionOutcome{
+	run.NoMajority, run.MajorityProgressed, run.ProgressNotChecked, run.ProgressUnknown, run.MajorityStalled,
+}
+
 // A partitionPeriod is a [run.Partition] with the evidence for its outcome.
 type partitionPeriod struct {
 	run.Partition
 	graph      linkgraph.Graph // the replicas, and all cut links, including those of the clients
 	unverified string          // the id of an active partition fault that was not verified, or ""
+	request    string          // the name of the only HTTP request that counts as a write, or ""
+}
+
+// isCutOff reports whether a node is a replica outside the connected majority.
+func (p *partitionPeriod) isCutOff(node string) bool {
+	return slices.Contains(p.graph.Nodes, node) && !slices.Contains(p.Majority, node)
 }
 
 // finalGap returns the time from the majority's last acknowledged write to the end of the period.
@@ -53,7 +63,7 @@ func (rec *record) assessPartitions(faults []run.Fault) (out []run.Partition) {
 		if p.Cut != "" && p.Length() >= minPartitionLength {
 			rec.measureMajorityWrites(p)
 			rec.decidePartition(p, others)
-			out = append(out, p.Partition)
+			out = append(out, rec.judgeEachRequest(p, others))
 		}
 	}
 	return out
@@ -88,11 +98,14 @@ func (rec *record) newPartitionPeriod(s run.Span, partitions []run.Fault) *parti
 	return p
 }
 
-// isWrite reports whether an operation asks the store to change its data.
-func (rec *record) isWrite(o *history.Op) bool {
+// isWrite reports whether an operation is one of the writes by which a period is judged.
+func (rec *record) isWrite(p *partitionPeriod, o *history.Op) bool {
+	if p.request != "" {
+		return string(o.Kind) == p.request
+	}
 	if h := rec.plan.Load.HTTP; h != nil {
 		return slices.ContainsFunc(h.Requests, func(r plan.HTTPRequest) bool {
-			return r.Name == string(o.Kind) && r.Method != http.MethodGet && r.Method != http.MethodHead
+			return r.Name == string(o.Kind) && mayWrite(r)
 		})
 	}
 	return !o.Kind.IsRead()
@@ -108,8 +121,8 @@ func (rec *record) measureMajorityWrites(p *partitionPeriod) {
 	for part := range rec.splitForSorting(p.Span) {
 		var acks []int64
 		for o := range rec.opsDuring(part.Start, part.End) {
-			isCutOff := slices.Contains(p.graph.Nodes, o.Node) && !slices.Contains(p.Majority, o.Node)
-			if o.Call >= p.Start && part.Contains(o.Return) && isAcknowledgedWrite(o) && rec.isWrite(o) && !isCutOff {
+			isInPeriod := o.Call >= p.Start && part.Contains(o.Return)
+			if isInPeriod && isAcknowledgedWrite(o) && rec.isWrite(p, o) && !p.isCutOff(o.Node) {
 				acks = append(acks, o.Return)
 			}
 		}
@@ -127,6 +140,12 @@ func (rec *record) measureMajorityWrites(p *partitionPeriod) {
 // failoverTime returns how long the store may need to replace its leader.
 func (rec *record) failoverTime() int64 {
 	return max(int64(hangThreshold), rec.manifest.Target.FailoverTime)
+}
+
+// finalGapLimit returns the final gap from which a period does not show progress. A leader that has lost its majority
+// may serve for a moment, so the writes must continue until near the end.
+func (rec *record) finalGapLimit(p *partitionPeriod) int64 {
+	return min(rec.failoverTime(), p.Length()) / 3
 }
 
 // decidePartition sets the outcome of a period. others are the faults that do not cut fixed links.
@@ -149,8 +168,7 @@ func (rec *record) decidePartition(p *partitionPeriod, others []run.Fault) {
 		set(run.ProgressNotChecked, finding{run.NothingObserved, why})
 		return
 	}
-	// A leader that has lost its majority may serve for a moment, so the writes must continue until near the end.
-	if p.FinalGap < min(rec.failoverTime(), p.Length())/3 {
+	if p.FinalGap < rec.finalGapLimit(p) {
 		set(run.MajorityProgressed, finding{why: fmt.Sprintf("%s acknowledged %s; the longest gap was %s", majority,
 			quantity.Plural(p.Writes, "write"), quantity.Time(p.LongestGap))})
 		return
@@ -191,7 +209,7 @@ func (rec *record) whyMajorityWasNotTried(p *partitionPeriod) string {
 	writes := map[string]int{}
 	total := 0
 	for o := range rec.opsDuring(gap.Start, gap.End) {
-		if gap.Contains(o.Call) && rec.isWrite(o) && !opstats.IsUnsent(o) && !o.ClientFailure().Certain() {
+		if gap.Contains(o.Call) && rec.isWrite(p, o) && !opstats.IsUnsent(o) && !o.ClientFailure().Certain() {
 			writes[o.Node]++
 			total++
 		}
@@ -251,7 +269,7 @@ func (rec *record) findOtherCauseOfStall(p *partitionPeriod, others []run.Fault)
 		return finding{run.TooLittleData, "a node was down, or an action was running"}
 	}
 	isEarlierAck := func(o *history.Op) bool {
-		return o.Return <= gap.Start && isAcknowledgedWrite(o) && rec.isWrite(o)
+		return o.Return <= gap.Start && isAcknowledgedWrite(o) && rec.isWrite(p, o)
 	}
 	if rec.findOp(run.Span{Start: allTime.Start, End: gap.Start}, isEarlierAck) == nil {
 		return finding{run.TooLittleData, "the store had acknowledged none before the partition either"}
@@ -277,16 +295,13 @@ func (j *judgement) evaluateMajority(x expectation) run.Expectation {
 	x.Period.Name = j.rec.plan.FaultID(x.Period.Name) // a partition lists its faults by id
 	e := lacksEvidence("no majority was connected during " + name + ", or no link between replicas was cut")
 	rank := 0
-	outcomes := []run.PartitionOutcome{
-		run.NoMajority, run.MajorityProgressed, run.ProgressNotChecked, run.ProgressUnknown, run.MajorityStalled,
-	}
 	for _, p := range j.res.Partitions {
-		if r := slices.Index(outcomes, p.Outcome); r > rank && slices.ContainsFunc(p.Faults, x.CoversPartition) {
+		if r := slices.Index(outcomeOrder, p.Outcome); r > rank && slices.ContainsFunc(p.Faults, x.CoversPartition) {
 			rank = r
 			e = run.Expectation{Verdict: run.Inconclusive, Reason: p.Reason, Why: p.Why}
 		}
 	}
-	switch outcomes[rank] {
+	switch outcomeOrder[rank] {
 	case run.MajorityProgressed:
 		e.Verdict = withProgress
 	case run.MajorityStalled:

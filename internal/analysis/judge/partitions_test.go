@@ -195,7 +195,7 @@ func TestAnHTTPRequestIsAWriteUnlessItsMethodOnlyReads(t *testing.T) {
 		{Name: "list", Method: "GET"}, {Name: "exists", Method: "HEAD"}, {Name: "order", Method: "POST"},
 	}}
 	for name, want := range map[history.Kind]bool{"list": false, "exists": false, "order": true} {
-		assertEqual(t, string(name), rec.isWrite(&history.Op{Kind: name}), want)
+		assertEqual(t, string(name), rec.isWrite(&partitionPeriod{}, &history.Op{Kind: name}), want)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/recovery"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -445,5 +446,26 @@ func TestStoreQueueLengthIsThatOfTheNodeWithTheLongestQueue(t *testing.T) {
 			}
 			delete(fsys, run.TelemetryFile) // the file is read only once
 		}
+	}
+}
+
+func TestRecoversIsNotMetWhileOneHTTPRequestKeepsFailing(t *testing.T) {
+	for _, tt := range []struct {
+		text, progress string
+		class          run.RecoveryClass
+		want           run.Verdict
+	}{
+		{"recovers", verdictOK, run.Recovered, run.Pass},
+		{"recovers", progressStalled, run.Recovered, run.Inconclusive},
+		{"recovers", progressStalled, run.Metastable, run.Fail},
+		{"recovery is metastable", progressStalled, run.Metastable, run.Pass},
+	} {
+		j := newSmallJudgement(newSmallRecord(t))
+		j.rec.plan.Load.Kind = plan.HTTPKind
+		j.rec.plan.Load.HTTP = &plan.HTTPLoad{}
+		j.res.Progress.Verdict = tt.progress
+		j.res.Recovery = &run.Recovery{Class: tt.class}
+		e, _ := j.evaluate(parsedExpectationOf(t, tt.text))
+		assertEqual(t, tt.text+", "+tt.progress, e.Verdict, tt.want)
 	}
 }
