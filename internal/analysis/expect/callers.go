@@ -12,7 +12,7 @@ import (
 const (
 	// CallsTimeOut requires callers to give up on a dropped reply within [Expression.CallTimeout].
 	CallsTimeOut Kind = "every call times out within"
-	// NoRetryStorm requires that no request fault makes callers send many times more requests than before.
+	// NoRetryStorm requires that no request fault makes callers send many times more calls per request.
 	NoRetryStorm Kind = "no retry storm"
 )
 
