@@ -191,10 +191,12 @@ func (c *classifier) classifyUnrecovered(down binWindow) {
 		state = fmt.Sprintf("%s after the trigger ended, goodput is %s (baseline %s)", quantity.Time(c.End-c.Start),
 			formatPerSecond(c.result.GoodputPerS), formatPerSecond(c.baselineRates.goodput))
 	}
+
+	isBriefRelapse := len(down.bins) < min(minTrendBins, len(c.observed.bins))
 	switch left, trend := c.extrapolateRecovery(down); {
 	case c.StuckReason == "" && len(down.bins) >= minTrendBins && c.isOutage(now):
 		c.setUnavailable()
-	case trend != "":
+	case trend != "" && !isBriefRelapse:
 		c.result.Time = c.End - c.Start + int64(left)
 		c.setClass(run.Draining, "%s; %s, so recovery takes about %s more", state, trend, quantity.Time(int64(left)))
 	case c.StuckReason != "":

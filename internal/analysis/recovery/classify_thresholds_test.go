@@ -140,6 +140,19 @@ func TestFailureAtTheEndIsMetastableOnlyIfItLastsThreeSeconds(t *testing.T) {
 	}
 }
 
+func TestImprovementWithinABriefRelapseIsNoTrend(t *testing.T) {
+	for healthy, want := range map[float64]run.RecoveryClass{0: run.Draining, 2: run.RecoveryUnknown} {
+		observed := repeatForSeconds(healthy, healthyBin)
+		for i := range int32(15) {
+			observed = append(observed, binWithRefusals(5*i, 100))
+		}
+		counter, info := recoveryCase{observed: observed}.counterAndRunInfo()
+		if got := counter.Classify(info); got.Class != want {
+			t.Errorf("after %v healthy seconds: %s: %s; want %s", healthy, got.Class, got.Why, want)
+		}
+	}
+}
+
 // At most a quarter of the time after a recovery may be unhealthy.
 func TestFrequentRelapsesDoNotCountAsRecovery(t *testing.T) {
 	for _, slots := range []string{"HH.", ".HHHHH.."} {
