@@ -262,8 +262,8 @@ func (j *judgement) failRecoveryIfNodeFailed(p expectation, e *run.Expectation) 
 	}
 }
 
-// withholdRecoveryIfRequestFails makes a met "recovers" inconclusive if one request of an HTTP load was still failing at
-// the end. A rare request hardly changes the goodput.
+// withholdRecoveryIfRequestFails makes a met "recovers" inconclusive if one request of an HTTP load was still failing
+// at the end. A rare request hardly changes the goodput.
 func (j *judgement) withholdRecoveryIfRequestFails(p expectation, e *run.Expectation) {
 	claimsRecovery := p.RecoveryClaim == expect.RecoveryClaim{Class: run.Recovered}
 	if f := j.stalledLoadFinding(); claimsRecovery && e.Verdict == run.Pass && f.reason == run.RequestFailing {

@@ -9,7 +9,6 @@ import (
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
@@ -101,7 +100,7 @@ func hitsOnlyLoad(f run.Fault) bool {
 
 // failsEveryCall reports whether a fault fails calls at once, and so many that endless retries exceed stormFactor.
 func failsEveryCall(f run.Fault) bool {
-	failsAtOnce := f.Kind != plan.HTTPDelay && f.Kind != plan.GRPCDelay && f.Requested["mode"] != "drop"
+	failsAtOnce := f.Requested["status"] != nil || f.Requested["code"] != nil || f.Requested["mode"] == "reset"
 	percent, _ := f.Requested["percent"].(float64)
 	return failsAtOnce && percent > 100-100/stormFactor
 }
@@ -114,10 +113,10 @@ func (e retryEvidence) expectedCalls() float64 {
 	}
 
 	// The mix may have shifted to the request that makes the calls. The count of a rare request is mostly chance.
-	const minShare = 0.25
+	const minShare, minCount = 0.25, 10
 	growth := e.during.requests / e.before.requests
 	for name, n := range e.during.requestsByName {
-		if before := e.before.requestsByName[name]; before > 0 && n >= minShare*e.during.requests {
+		if before := e.before.requestsByName[name]; before > 0 && n >= max(minCount, minShare*e.during.requests) {
 			growth = max(growth, n/before)
 		}
 	}

@@ -39,7 +39,7 @@ func requestsFor2s(name history.Kind, outcome history.Outcome, from, rate int64)
 func errorFaultFor2s(id string, start int64, before, calls float64) run.Fault {
 	return run.Fault{
 		ID: id, Kind: plan.HTTPError, Nodes: []string{"n1>n2"}, Start: start, End: start + 2*s,
-		Requested: map[string]any{"percent": 100.0},
+		Requested: map[string]any{"percent": 100.0, "status": 503.0},
 		Measured: map[string]any{
 			run.RequestsBeforeKey: before, run.RequestsMatchedKey: calls, run.RequestsHitKey: calls,
 		},
@@ -74,7 +74,7 @@ func TestRetryStormIsJudgedByCallsPerRequest(t *testing.T) {
 	type edit = func(*retryRun)
 	cpu := func(onset, later float64) edit { return func(r *retryRun) { r.onsetCPU, r.laterCPU = onset, later } }
 	param := func(name string, v any) edit { return func(r *retryRun) { r.faults[0].Requested[name] = v } }
-	kind := func(name string) edit { return func(r *retryRun) { r.faults[0].Kind = name } }
+	noStatus := param("status", nil)
 	callsBefore := func(n float64) edit { return func(r *retryRun) { r.faults[0].Measured[run.RequestsBeforeKey] = n } }
 	endAfter := func(first int, outcome history.Outcome, latency int64) edit {
 		return func(r *retryRun) {
@@ -131,7 +131,8 @@ func TestRetryStormIsJudgedByCallsPerRequest(t *testing.T) {
 		{"a storm of a rare call", 50, 5, []edit{callsBefore(1)}, fail},
 		{"a fan-out with retries", 50, 300, []edit{callsBefore(10000)}, pass},
 		{"a burst, or the load's own retries", 5, 900, []edit{burst}, pass},
-		{"a mix that shifts to the calling request", 10, 27, []edit{views(100, 1)}, pass},
+		{"a mix that shifts to the calling request", 5, 27, []edit{views(100, 1)}, pass},
+		{"a mix that varies by chance", 4, 100, []edit{views(1, 4)}, fail},
 		{"a rare request that becomes less rare", 50, 60, []edit{views(1, 5)}, fail},
 		{"a storm in a repetition", 50, 27, []edit{repeat(5000)}, fail},
 		{"bounded retries in a repetition", 50, 27, []edit{repeat(2700)}, pass},
@@ -171,9 +172,10 @@ func TestRetryStormIsJudgedByCallsPerRequest(t *testing.T) {
 		{"errors as without the fault", 50, 2, []edit{half, earlierErrors(3)}, unknown},
 		{"a weak and a full fault", 50, 3, []edit{half, errors(0), repeat(200)}, pass},
 		{"an unclear and a clear fault", 50, 3, []edit{hang, busy, repeat(900)}, unknown},
-		{"a harmless delay", 50, 1, []edit{kind(plan.HTTPDelay), errors(0)}, unknown},
-		{"a harmless gRPC delay", 50, 1, []edit{kind(plan.GRPCDelay), errors(0)}, unknown},
-		{"dropped replies", 50, 9, []edit{param("mode", "drop"), hang, busy}, unknown},
+		{"a harmless delay", 50, 1, []edit{noStatus, errors(0)}, unknown},
+		{"a gRPC error", 50, 1, []edit{noStatus, param("code", "internal"), errors(0)}, pass},
+		{"resets", 50, 1, []edit{noStatus, param("mode", "reset"), errors(0)}, pass},
+		{"dropped replies", 50, 9, []edit{noStatus, param("mode", "drop"), hang, busy}, unknown},
 		{"no earlier call", 50, 99, []edit{callsBefore(0)}, unknown},
 		{"no baseline", 50, 99, []edit{func(r *retryRun) { r.faults[0].Start = 0 }}, unknown},
 		{"no injection", 50, 99, []edit{func(r *retryRun) { r.faults[0].End = 2 * s }}, unknown},
