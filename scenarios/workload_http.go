@@ -190,6 +190,7 @@ func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 // caller converts it to lower case.
 func defaultRequestName(method, path string) string {
 	path, _, _ = strings.Cut(path, "?")
+	path, _, _ = strings.Cut(path, ";jsessionid=") // A name is never masked.
 	words := strings.FieldsFunc(path, func(r rune) bool {
 		return r > unicode.MaxASCII || (!unicode.IsLetter(r) && !unicode.IsDigit(r))
 	})

@@ -210,7 +210,8 @@ func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) err
 		return rep
 	})
 	if err == nil && t.Plan.Load.HTTP.ReadsBack() {
-		return t.testReadBacks(ctx, c, clients, client)
+		_ = client.Close() // The server may serve one connection at a time.
+		return t.runPreflight(ctx, c, clients)
 	}
 	return err
 }

@@ -13,56 +13,60 @@ import (
 	"brownout/internal/workload"
 )
 
-// testReadBacks tests the read-backs of an HTTP load in the same way as a run, and shows each request. client is a
-// client of the load's server.
-func (t *trySession) testReadBacks(
-	ctx context.Context, c *cluster.Cluster, factory *clientFactory, client workload.Client,
-) error {
-	clients := map[string]workload.Client{"": client}
-	for server, route := range testbed.ReadBackRoutes(t.Plan, c) {
+// runPreflight tests the read-backs of an HTTP load in the same way as a run. It shows each request, except those that
+// only repeat an earlier outcome.
+func (t *trySession) runPreflight(ctx context.Context, c *cluster.Cluster, factory *clientFactory) error {
+	routes := testbed.ReadBackRoutes(t.Plan, c)
+	shared := new(workload.SharedState)
+	clusterOf := func(server string) workload.Cluster {
 		to := factory.cluster
-		to.Endpoints = route.Endpoints
-		to.Options = route.Options
-		to.Access = route.Access
-		to.Routing = route.Routing
-		other, err := factory.dialer.Dial(ctx, to)
-		if err != nil {
-			return err
+		to.Shared = shared
+		if route, ok := routes[server]; ok {
+			to.Endpoints = route.Endpoints
+			to.Options = route.Options
+			to.Access = route.Access
+			to.Routing = route.Routing
 		}
-		defer other.Close()
-		clients[server] = other
+		return to
 	}
-	shown := map[string]bool{} // a read-back is repeated until it finds the write, but is shown only if it differs
-	send := func(ctx context.Context, server string, req history.Request) history.Reply {
-		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, probeRequestTimeout))
-		defer cancel()
-		rep := clients[server].Do(once, req)
-		if s := t.readBackStep(req, rep); ctx.Err() == nil && !shown[s.Request+s.Interpretation] {
-			shown[s.Request+s.Interpretation] = true
+
+	shown := map[string]bool{}
+	show := func(req history.Request, rep history.Reply) {
+		var query payload.ReadBack
+		_ = json.Unmarshal([]byte(req.Data), &query) // a test write has none of its fields
+		s := t.readBackStep(req, query, rep)
+
+		outcome := fmt.Sprint(req.Kind, query.Preflight, query.Verify, query.Control, s.Interpretation)
+		if !shown[outcome] {
+			shown[outcome] = true
 			t.addStep(s, rep.Err)
 		}
-		return rep
 	}
-	return workload.TestReadBacks(ctx, t.Plan.Load, operationTimeout, send)
+
+	preflight := workload.Preflight{Load: t.Plan.Load, Dialer: factory.dialer, ClusterOf: clusterOf, Show: show}
+	return preflight.Run(ctx, operationTimeout)
 }
 
 // readBackStep returns the step that describes a test write or one of its read-backs.
-func (t *trySession) readBackStep(req history.Request, rep history.Reply) Step {
-	var query payload.ReadBack
-	if json.Unmarshal([]byte(req.Data), &query) != nil {
+func (t *trySession) readBackStep(req history.Request, query payload.ReadBack, rep history.Reply) Step {
+	if req.Data == "" || req.Data == payload.TestWrite {
+		var reply payload.HTTPReply
+		_ = json.Unmarshal([]byte(rep.Data), &reply) // a write that failed has no payload
 		s := t.stepOf(req)
 		s.Node = rep.Node
-		s.RawOutput = string(rep.Data)
+		s.RawOutput = reply.Quote
 		if rep.Outcome == history.OK {
 			s.Interpretation = "a test write for verify"
 		}
 		return s
 	}
+
 	var seen payload.Effect
 	_ = json.Unmarshal([]byte(rep.Data), &seen) // a read-back that failed has no payload
-	path := cmp.Or(seen.Path, t.Plan.Load.HTTP.Request(string(req.Kind)).Verify[query.Verify].Path)
-	s := Step{Kind: StepRequest, Node: rep.Node, Request: fmt.Sprintf("verify %s: GET %s", req.Kind, path)}
-	s.RawOutput = seen.Seen
+	verify := t.Plan.Load.HTTP.Request(string(req.Kind)).Verify[query.Verify]
+	s := Step{Kind: StepRequest, Node: rep.Node, RawOutput: seen.Seen}
+	s.Request = fmt.Sprintf("verify %s: %s %s", req.Kind, verify.Method(), cmp.Or(seen.Path, verify.Path))
+
 	switch {
 	case rep.Outcome != history.OK:
 	case seen.Count > 0:

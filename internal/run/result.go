@@ -448,6 +448,8 @@ type Durability struct {
 	Brief string `json:"brief,omitempty"`
 	// Caveat can be set if the verdict is ok. It describes a kind of data loss that the reads could not have revealed.
 	Caveat string `json:"caveat,omitempty"`
+
+	Attempts Attempts `json:"attempts,omitzero"` // only for an HTTP load
 }
 
 // A Loss groups the lost writes that one node acknowledged.

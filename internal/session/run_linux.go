@@ -458,7 +458,22 @@ func (s *session) loadSpec() workload.Spec {
 	if n := len(s.Plan.Phases); n > 0 {
 		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
 	}
+	sp.BaselineEnd = firstChange(s.Plan, sp.End)
 	return sp
+}
+
+// firstChange returns the planned start of the first fault, action or change of load, or end if that is earlier.
+func firstChange(p *plan.Plan, end time.Duration) time.Duration {
+	for _, f := range p.Faults {
+		end = min(end, f.Start)
+	}
+	for _, a := range p.Actions {
+		end = min(end, a.At)
+	}
+	for _, e := range p.Load.Entries {
+		end = min(end, e.Start)
+	}
+	return end
 }
 
 // runTimeline runs the plan's load, telemetry and faults concurrently. The first error cancels all of them.

@@ -57,7 +57,7 @@ func (g *generatedLoad) readBackRequests(ctx context.Context, timeout time.Durat
 	case settled && s.Plan.Search != nil:
 		recovery = s.Plan.Search.Recover
 	case settled:
-		recovery = recoveryTimeout(s.Plan)
+		recovery = max(recoveryTimeout(s.Plan), workload.RedeliveryTime)
 	}
 	wait := cluster.StartWait(s.events.Emit, "the read-backs")
 	back, err := g.ReadBackRequests(ctx, s.loadSpec(), timeout, recovery, int(g.sent))

@@ -24,7 +24,7 @@ type FirstWrite struct {
 	// it is false, the proxy may rename keys or use other credentials, so reads from the replicas would wrongly show
 	// lost writes.
 	VisibleAtReplicas bool `json:"at_replicas,omitempty"`
-	// ReadBackError is the error of [TestReadBacks] for an HTTP load, or "".
+	// ReadBackError is the error of [Preflight.Run] for an HTTP load, or "".
 	ReadBackError string `json:"read_back_error,omitempty"`
 }
 
@@ -42,7 +42,7 @@ type firstWriter struct {
 // which is left to the consistency checks.
 func (p *pool) sendFirstWrite(ctx context.Context, timeout time.Duration) (out FirstWrite, err error) {
 	if p.spec.Load.HTTP.ReadsBack() {
-		return p.testReadBacks(ctx, timeout)
+		return p.runPreflight(ctx, timeout)
 	}
 	write, key := p.firstWriteRequest()
 	// Send no test message if the load begins with an idle period. The scenario may erase the disks in that period, and

@@ -57,6 +57,7 @@ type pool struct {
 	ledger           catalog.QueueLedger
 	audit            *lossAudit
 	streak           successStreak
+	preflight        *Preflight  // nil unless the load has read-backs
 	sessions         []*session  // one session for each of the workload's actors
 	actors           *actorGroup // nil until the load starts
 
@@ -94,6 +95,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	if err != nil {
 		return nil, err
 	}
+	spec.shared = new(SharedState)
 	p := &pool{spec: spec, workload: w, clock: clock.NewWithZero(spec.ClockZero), dialer: d, rec: rec}
 	p.clients = make([]Client, spec.Load.PoolSize())
 	p.logs = make([]*history.Log, len(p.clients))
@@ -131,6 +133,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 
 // updateSpec switches to the times and the rate of a later spec. The clients stay the same.
 func (p *pool) updateSpec(spec Spec) {
+	spec.shared = p.spec.shared
 	p.spec = spec
 	p.clock = clock.NewWithZero(spec.ClockZero)
 }
@@ -184,6 +187,7 @@ type load struct {
 func (p *pool) run(
 	ctx context.Context, sleep func(context.Context, time.Time) error, notify func(LoadUpdate),
 ) (Report, error) {
+	p.spec.shared.baselineEnd.Store(new(p.clock.Time(p.spec.BaselineEnd)))
 	l := &load{
 		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), sleepFunc: sleep,
 		retry: newRetryPolicy(p.spec.Load, p.spec.Seed),

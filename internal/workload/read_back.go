@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/history/payload"
 	"brownout/internal/plan"
 )
 
@@ -21,126 +20,74 @@ const (
 	// minReadBackTimeout is the minimum timeout of one read-back. Each timeout costs the application a new connection,
 	// so a short one could keep it overloaded.
 	minReadBackTimeout = 5 * time.Second
-	// minAcceptedTimeout is the minimum time for the effect of a request with the status 202 to appear. It exceeds the
-	// usual 30 s after which a queue delivers a message again.
-	minAcceptedTimeout = 40 * time.Second
 	// maxReadBackTime limits the read-backs of an application that keeps catching up. The waits for missing effects and
 	// finalTimePerKey for each read-back are added to it.
 	maxReadBackTime = 2 * time.Minute
 	// The pause between two rounds of read-backs doubles from minRoundPause to maxRoundPause.
 	minRoundPause = 100 * time.Millisecond
 	maxRoundPause = time.Second
+	// recountPause is how long the counts must stay the same after a load with errors.
+	recountPause = 3 * time.Second
+	maxRecounts  = 5
 )
 
-// An effectState is what the latest read-back of an effect showed.
-type effectState int
+// A lookup is the search for one effect on one node.
+type lookup struct {
+	*effect
+	askedNode string // see [payload.ReadBack.Node]
+	isCopy    bool   // see [payload.ReadBack.Copy]
 
-const (
-	effectUnread effectState = iota // no response has shown whether the effect is present
-	effectAbsent
-	effectPresent
-)
-
-// An effect is one effect of a request that the read-backs look for.
-type effect struct {
-	kind   history.Kind
-	key    string
-	query  payload.ReadBack
-	verify *plan.HTTPVerify
-	node   string // the node that acknowledged the request
-	status int    // the status of the acknowledgement; 0 if the request was not acknowledged
-
-	state    effectState
-	reads    int  // the number of read-backs so far
-	finished bool // no further read-back is needed
+	state effectState
+	count int64 // the highest so far
+	reads int
+	reply history.Reply // the latest
+	// isSettled is set if another read would mislead. The latest reply then stands for it.
+	isSettled bool
 }
 
-// timeout returns how long the effect may stay missing while the application shows no progress. recovery is the time
-// that the application gets to recover.
-func (e *effect) timeout(recovery time.Duration) time.Duration {
-	if e.status == 202 {
-		recovery = max(recovery, minAcceptedTimeout)
-	}
-	return cmp.Or(e.verify.Within, recovery)
+// isPresent reports whether a serving node has the effect.
+func (e *effect) isPresent() bool {
+	return slices.ContainsFunc(e.lookups, func(l *lookup) bool { return !l.isCopy && l.state == effectPresent })
 }
 
-// request returns the request that reads the effect back.
-func (e *effect) request(l plan.Load) history.Request {
-	padding := history.Padding{Size: l.ValueSize, Compression: l.Compression}
-	return history.Request{
-		Kind: e.kind, Key: e.key, Value: padding.PadForKind(e.kind, valueOf(e.query.Of)), Data: payload.Encode(e.query),
-	}
+// isAbsent reports whether all serving nodes lack the effect.
+func (e *effect) isAbsent() bool {
+	return !slices.ContainsFunc(e.lookups, func(l *lookup) bool { return !l.isCopy && l.state != effectAbsent })
 }
 
-// valueOf returns the value of the HTTP load's operation with the given ID, without padding.
-func valueOf(id int64) string { return fmt.Sprint("v", id) }
-
-// missingField returns the first field that the read-back needs from the request's reply but does not have, or "".
-func (e *effect) missingField() string {
-	for _, name := range e.verify.ReplyFields() {
-		if e.query.Fields[name] == "" {
-			return name
-		}
+// isPending reports whether another read could change the result.
+func (l *lookup) isPending() bool {
+	switch {
+	case l.state == effectPresent || l.isOverdue || l.isSettled:
+		return false
+	case l.isPresent():
+		return l.query.Replicated || (l.state == effectUnread && l.verify.Count != "")
 	}
-	return ""
+	return l.state == effectUnread || l.status != 0
 }
 
-// effectsOf returns the effects of one attempt of a request. reply is zero if the attempt was not acknowledged.
-func effectsOf(r *plan.HTTPRequest, id int64, key string, reply payload.HTTPReply) (all []*effect) {
-	for i := range r.Verify {
-		e := &effect{
-			kind: history.Kind(r.Name), key: key, verify: &r.Verify[i], status: reply.Status,
-			query: payload.ReadBack{Of: id, Verify: i, Fields: map[string]string{}},
-		}
-		for _, name := range e.verify.ReplyFields() {
-			if value, ok := reply.Fields[name]; ok {
-				e.query.Fields[name] = value
-			}
-		}
-		all = append(all, e)
-	}
-	return all
-}
-
-// collectEffects returns the effects to read back: those of every acknowledged request, those of the requests with an
-// unknown outcome that can be counted, and one control for each read-back.
-func (p *pool) collectEffects() ([]*effect, error) {
-	if err := p.rec.Flush(); err != nil {
-		return nil, err
-	}
-	byID := map[int64][]*effect{}
-	controls := map[string][]*effect{}
-	for op, err := range history.ReadOpenSpool(p.spec.SpoolPath) {
-		if err != nil {
-			return nil, err
-		}
-		r := p.spec.Load.HTTP.Request(string(op.Kind))
-		if op.Phase != "" || op.Outcome == history.Fail || r == nil || r.Verify == nil {
-			continue
-		}
-		id := op.ID % history.RetryIDStep
-		reply, acknowledged := payload.Acknowledgement(&op)
-		if !acknowledged {
-			isUseless := func(e *effect) bool { return e.verify.Count == "" || e.missingField() != "" }
-			byID[id] = slices.DeleteFunc(effectsOf(r, id, op.Key, payload.HTTPReply{}), isUseless)
-			continue
-		}
-		byID[id] = effectsOf(r, id, op.Key, reply)
-		for _, e := range byID[id] {
-			e.node = op.Node
-			if len(controls[r.Name]) == e.query.Verify && e.missingField() == "" {
-				controls[r.Name] = append(controls[r.Name], e.control())
+// selectLookups returns the lookups of the effects for which keep returns true.
+func selectLookups(effects []*effect, keep func(*lookup) bool) (selected []*lookup) {
+	for _, e := range effects {
+		for _, l := range e.lookups {
+			if keep(l) {
+				selected = append(selected, l)
 			}
 		}
 	}
-	var all []*effect
-	for _, name := range slices.Sorted(maps.Keys(controls)) {
-		all = append(all, controls[name]...)
-	}
-	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		all = append(all, byID[id]...)
-	}
-	return all, nil
+	return selected
+}
+
+// An effectReader reads the effects of a load back, in rounds.
+type effectReader struct {
+	*pool
+	effects     []*effect
+	began       time.Time
+	idleTimeout time.Duration // a node's turn in a round ends if no read-back succeeds for this long
+	recovery    time.Duration // see [effect.timeout]
+	notify      func(LoadUpdate)
+	// overloaded holds the nodes on which all read-backs of a round have failed. Later rounds use one client for them.
+	overloaded map[string]bool
 }
 
 // readBackRequests reads the effects of an HTTP load's requests and records the read-backs in the history's phase
@@ -149,52 +96,33 @@ func (p *pool) collectEffects() ([]*effect, error) {
 // recovery is the time that the application gets to recover. It is 0 if the nodes have not recovered. There is then
 // only one round, and no missing effect is recorded as lost.
 func (p *pool) readBackRequests(
-	ctx context.Context, d Dialer, idleTimeout, recovery time.Duration, notify func(LoadUpdate),
+	ctx context.Context, idleTimeout, recovery time.Duration, notify func(LoadUpdate),
 ) (FinalReadResult, error) {
-	began := time.Now()
-	all, err := p.collectEffects()
+	effects, err := p.collectEffects()
 	if err != nil {
 		return FinalReadResult{}, fmt.Errorf("list the requests: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, readBackTimeLimit(p.spec.Load, recovery, len(all)))
+	r := &effectReader{
+		pool: p, effects: effects, began: time.Now(), idleTimeout: idleTimeout, recovery: recovery, notify: notify,
+		overloaded: map[string]bool{},
+	}
+
+	p.preflight.findCopies(ctx)
+	for _, e := range effects {
+		p.preflight.assignLookups(e)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, readBackTimeLimit(p.spec.Load, recovery, len(effects)))
 	defer cancel()
-	r := &readBackRound{pool: p, dialer: d, idleTimeout: idleTimeout, recovery: recovery, notify: notify}
-	_, err = r.run(ctx, all)
-	r.notify = nil
-	lastProgress := time.Now()
-	isCatchingUp := false
-	for pause := minRoundPause; recovery > 0 && err == nil; pause = min(2*pause, maxRoundPause) {
-		pending := slices.DeleteFunc(slices.Clone(all), func(e *effect) bool { return e.finished })
-		if len(pending) == 0 || sleepUntil(ctx, time.Now().Add(pause)) != nil {
-			break
-		}
-		r.quietFor = time.Since(lastProgress)
-		var progressed bool
-		progressed, err = r.run(ctx, pending)
-		if progressed {
-			lastProgress = time.Now()
-			isCatchingUp = true
-		}
+	if err = r.awaitEffects(ctx); err == nil {
+		err = r.confirmLosses(ctx)
 	}
-	if isCatchingUp && err == nil { // The backlog may have held duplicates of requests that were already read.
-		r.quietFor = 0
-		_, err = r.run(ctx, slices.DeleteFunc(slices.Clone(all), func(e *effect) bool { return e.verify.Count == "" }))
-	}
-	result := FinalReadResult{Elapsed: time.Since(began)}
-	for _, e := range all {
-		if !e.query.Control {
-			result.Keys++
-		}
-		if !e.query.Control && e.state == effectUnread {
-			result.Unread++
-		}
-	}
-	return result, err
+	return r.result(), err
 }
 
 // readBackTimeLimit returns the time limit of n read-backs of a load.
 func readBackTimeLimit(l plan.Load, recovery time.Duration, n int) time.Duration {
-	longest := max(recovery, minAcceptedTimeout)
+	longest := max(recovery, RedeliveryTime)
 	for _, r := range l.HTTP.Requests {
 		for _, v := range r.Verify {
 			longest = max(longest, v.Within)
@@ -203,160 +131,148 @@ func readBackTimeLimit(l plan.Load, recovery time.Duration, n int) time.Duration
 	return maxReadBackTime + 2*longest + time.Duration(n)*finalTimePerKey
 }
 
-// A readBackRound reads each of some effects once.
-type readBackRound struct {
-	*pool
-	dialer      Dialer
-	idleTimeout time.Duration // the round ends if no read-back succeeds for this long
-	recovery    time.Duration // see [effect.timeout]
-	quietFor    time.Duration // how long no round has made progress
-	notify      func(LoadUpdate)
-	// isOverloaded is set once all read-backs of a round have failed. Later rounds then use only one client.
-	isOverloaded bool
+// awaitEffects reads the effects until each is present or overdue.
+func (r *effectReader) awaitEffects(ctx context.Context) error {
+	_, err := r.readRound(ctx, selectLookups(r.effects, (*lookup).isPending))
+	r.notify = nil
+
+	lastProgress := time.Now()
+	isCatchingUp := false
+	for pause := minRoundPause; r.recovery > 0 && err == nil; pause = min(2*pause, maxRoundPause) {
+		pending := selectLookups(r.effects, (*lookup).isPending)
+		if len(pending) == 0 || sleepUntil(ctx, time.Now().Add(pause)) != nil {
+			break
+		}
+
+		var progressed bool
+		quietFor := time.Since(lastProgress)
+		if progressed, err = r.readRound(ctx, pending); progressed {
+			lastProgress = time.Now()
+			isCatchingUp = true
+			continue
+		}
+		for _, l := range pending {
+			l.isOverdue = quietFor >= l.timeout(r.recovery)
+		}
+	}
+
+	if err != nil || r.recovery == 0 {
+		return err
+	}
+	return r.recount(ctx, isCatchingUp)
 }
 
-// run reads the effects, one server after another. It reports whether any effect has come closer to being present.
-func (r *readBackRound) run(ctx context.Context, effects []*effect) (progressed bool, err error) {
-	byServer := map[string][]*effect{}
-	for _, e := range effects {
-		byServer[e.verify.Server()] = append(byServer[e.verify.Server()], e)
+// recount reads the effects again until no count has risen, if the application may still be working. A backlog may hold
+// duplicates, and the application may keep retrying a request on which the client has given up.
+func (r *effectReader) recount(ctx context.Context, hadBacklog bool) (err error) {
+	var pause time.Duration
+	for _, e := range r.effects {
+		if e.hadError && e.verify.Count != "" {
+			pause = max(pause, min(recountPause, e.timeout(r.recovery)))
+		}
 	}
-	for _, server := range slices.Sorted(maps.Keys(byServer)) {
-		some := byServer[server]
-		// An effect whose read-back hangs must not keep the others from being read in the next round.
-		slices.SortStableFunc(some, func(a, b *effect) int { return cmp.Compare(a.reads, b.reads) })
-		before := sumOfStates(some)
-		to := r.spec.ReadBackCluster(server)
+
+	mayChange := selectLookups(r.effects, func(l *lookup) bool {
+		return l.state != effectUnread && (l.verify.Count != "" || l.status == 0)
+	})
+	isWorking := hadBacklog || pause > 0
+	for round := 0; isWorking && err == nil && round < maxRecounts; round++ {
+		sleepFor(ctx, pause)
+		isWorking, err = r.readRound(ctx, mayChange)
+	}
+	return err
+}
+
+// readRound performs the lookups, one node after another. It reports whether any has shown more than before.
+func (r *effectReader) readRound(ctx context.Context, lookups []*lookup) (progressed bool, err error) {
+	byNode := map[string][]*lookup{}
+	for _, l := range lookups {
+		node := l.verify.Server() + " " + l.askedNode
+		byNode[node] = append(byNode[node], l)
+	}
+
+	before := totalProgress(lookups)
+	for _, node := range slices.Sorted(maps.Keys(byNode)) {
+		some := byNode[node]
+		// A lookup that hangs must not keep the others from being read in the next round.
+		slices.SortStableFunc(some, func(a, b *lookup) int { return cmp.Compare(a.reads, b.reads) })
+
+		to := r.spec.ReadBackCluster(some[0].verify.Server())
+		to.Routing = cmp.Or(some[0].askedNode, to.Routing)
 		pass := keyPass{
 			phase: history.Final, keys: len(some), clients: min(r.spec.Load.Clients, maxReadBackClients),
 			idleTimeout: r.idleTimeout, notify: r.notify, to: &to,
 		}
-		if r.isOverloaded {
+		if r.overloaded[node] {
 			pass.clients = 1
 		}
+
 		missed, err := pass.run(ctx, r.pool, r.dialer, func(ctx context.Context, c *passClient, n int) bool {
-			return r.read(ctx, c, to, some[n])
+			return r.read(ctx, c, some[n])
 		})
 		if err != nil {
 			return false, err
 		}
-		r.isOverloaded = r.isOverloaded || len(missed) == len(some)
-		for _, n := range missed {
-			some[n].finished = some[n].finished || r.quietFor >= some[n].timeout(r.recovery)
-		}
-		progressed = progressed || sumOfStates(some) > before
+		r.overloaded[node] = r.overloaded[node] || len(missed) == len(some)
 	}
-	return progressed, nil
+	return totalProgress(lookups) > before, nil
 }
 
-func sumOfStates(effects []*effect) (sum effectState) {
-	for _, e := range effects {
-		sum += e.state
+func totalProgress(lookups []*lookup) (sum int64) {
+	for _, l := range lookups {
+		sum += int64(l.state) + l.count
 	}
 	return sum
 }
 
-// read reads one effect back, and reports whether the response showed its presence or absence. The history gets the
-// first and the last read-back of the effect, and each one that shows something new.
-func (r *readBackRound) read(ctx context.Context, c *passClient, to Cluster, e *effect) bool {
-	isLast := r.quietFor > 0 && r.quietFor >= e.timeout(r.recovery)
-	e.query.Waited = 0
-	if isLast {
-		e.query.Waited = int64(r.quietFor)
-	}
-	req := e.request(r.spec.Load)
+// read performs a lookup once, and reports whether the response showed the presence or the absence of the effect. The
+// history gets the first and the last read-back, and each one that shows something new.
+func (r *effectReader) read(ctx context.Context, c *passClient, l *lookup) bool {
+	l.query.Node, l.query.Copy = l.askedNode, l.isCopy // The lookups of one effect never run at the same time.
+	req := l.request(r.spec.Load)
 	op := history.Op{
-		ID: r.maxOpID.Add(1), Client: c.clientNumber, Key: e.key, Kind: e.kind, Value: new(valueOf(e.query.Of)),
-		Phase: history.Final, Data: history.Payload(e.kind, req.Data, ""), Call: int64(r.clock.Now()),
+		ID: r.maxOpID.Add(1), Client: c.clientNumber, Key: l.key, Kind: l.kind, Value: new(valueOf(l.query.Of)),
+		Phase: history.Final, Data: history.Payload(l.kind, req.Data, ""), Call: int64(r.clock.Now()),
 	}
-	var rep history.Reply
-	if name := e.missingField(); name != "" {
-		rep = history.Reply{Outcome: history.Fail, Err: errors.New("the request's reply has no field " + name)}
-		isLast = true
-	} else {
-		rep = r.askNodes(ctx, c, nodesToAsk(to, e.node), req)
+
+	if name := l.missingField(); name != "" {
+		l.giveUp(errors.New("the request's reply has no field " + name))
+	}
+	if !l.isSettled {
+		l.reply = c.doWithTimeout(ctx, max(minReadBackTimeout, r.spec.Load.Timeout), req)
 	}
 	op.Due = op.Call
 	op.Return = int64(r.clock.Now())
-	r.applyReply(&op, req, &rep, new(string))
-	state := stateOf(rep)
-	if e.reads == 0 || isLast || state > e.state || state == effectPresent {
+	r.applyReply(&op, req, &l.reply, new(string))
+
+	state := stateOf(l.reply)
+	seen, _ := decodeEffect(l.reply)
+	isFirstOrLast := l.reads == 0 || l.query.Waited > 0
+	if isFirstOrLast || state > l.state || seen.Count > l.count {
 		c.record(&op)
 	}
-	e.reads++
-	e.state = max(e.state, state)
-	e.finished = e.finished || isLast || e.state == effectPresent || (e.state == effectAbsent && e.status == 0)
+	l.reads++
+	l.count = max(l.count, seen.Count)
+	l.state = max(l.state, state)
 	return state != effectUnread
 }
 
-// askNodes sends a read-back to each node until one has the effect. The effect is absent only if all nodes lack it. The
-// node "" stands for the client's own choice.
-func (r *readBackRound) askNodes(
-	ctx context.Context, c *passClient, nodes []string, req history.Request,
-) history.Reply {
-	var worst history.Reply
-	for i, node := range nodes {
-		if pinner, ok := c.Client.(Pinner); ok && node != "" {
-			pinner.Pin(node)
-		}
-		rep := c.doWithTimeout(ctx, max(minReadBackTimeout, r.spec.Load.Timeout), req)
-		if stateOf(rep) == effectPresent {
-			return rep
-		}
-		if i == 0 || stateOf(rep) < stateOf(worst) {
-			worst = rep
-		}
-	}
-	return worst
+// giveUp makes the lookup fail from now on, for the given reason.
+func (l *lookup) giveUp(why error) {
+	l.reply = history.Reply{Outcome: history.Fail, Node: l.askedNode, Err: why}
+	l.isSettled = true
 }
 
-// nodesToAsk returns the nodes that may hold the effect of a request, starting with the node that acknowledged it. If
-// the load's requests go to any node, the nodes need not share their data.
-func nodesToAsk(to Cluster, first string) (nodes []string) {
-	if !slices.Contains([]string{plan.RouteAny, plan.RouteRoundRobin, "nearest"}, to.Routing) {
-		return []string{""}
-	}
-	var members []Node
-	if to.Nodes != nil {
-		members = to.Nodes()
-	}
-	for _, e := range to.Endpoints {
-		switch {
-		case members != nil && !slices.ContainsFunc(members, func(n Node) bool { return n.Name == e.Node }):
-		case e.Node == first:
-			nodes = slices.Insert(nodes, 0, e.Node)
-		default:
-			nodes = append(nodes, e.Node)
+func (r *effectReader) result() FinalReadResult {
+	result := FinalReadResult{Elapsed: time.Since(r.began)}
+	for _, e := range r.effects {
+		if e.query.Control {
+			continue
+		}
+		result.Keys++
+		if !e.isPresent() && !e.isAbsent() {
+			result.Unread++
 		}
 	}
-	return nodes
-}
-
-// decodeEffect returns the effect in the reply to a read-back. ok is false if the read-back failed.
-func decodeEffect(rep history.Reply) (seen payload.Effect, ok bool) {
-	ok = rep.Outcome == history.OK && history.Payload("", "", rep.Data).Decode(nil, &seen) == nil
-	return seen, ok
-}
-
-func stateOf(rep history.Reply) effectState {
-	switch seen, ok := decodeEffect(rep); {
-	case !ok:
-		return effectUnread
-	case seen.Count == 0:
-		return effectAbsent
-	}
-	return effectPresent
-}
-
-// ReadBackCluster returns the [Cluster] for the read-backs from a server; see [plan.HTTPVerify.Server].
-func (s Spec) ReadBackCluster(server string) Cluster {
-	if route, ok := s.ReadBackRoutes[server]; ok {
-		s.Endpoints = route.Endpoints
-		s.Options = route.Options
-		s.Access = route.Access
-		s.Load.Endpoints = route.Routing
-	}
-	to := s.cluster(s.Load.Endpoints)
-	to.OutsideLoad = true
-	return to
+	return result
 }

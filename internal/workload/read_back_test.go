@@ -1,10 +1,12 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -40,11 +42,20 @@ type fakeShop struct {
 	otherValue  func(value string) bool // whether a read-back that finds nothing sees another value
 	overloaded  bool                    // after the load, all read-backs hang unless only one client sends them
 	dropsTests  int                     // the number of test writes that are acknowledged and dropped
+	routing     string                  // the load's; default any
+	copyOnN2    func(count int64) int64 // changes the order's count on n2
+	cacheFor    time.Duration           // how long any absence is cached
+	keysOnQuery bool                    // a query parameter bypasses that cache
+	forgetsAll  bool                    // the load's orders disappear after it
+	startsFor   time.Duration           // for this long after the load, all reads find nothing and all writes fail
+	reusesIDs   bool                    // the reply's id is the number of orders, and the read-backs go by it
 
-	mu     sync.Mutex
-	orders map[string][]time.Time // when each effect appears, by the request's value
-	dials  int
-	open   atomic.Int64 // the number of clients that are open
+	servesFrom  time.Time
+	cachedUntil map[string]time.Time
+	mu          sync.Mutex
+	orders      map[string][]time.Time // when each effect appears, by the request's value
+	dials       int
+	open        atomic.Int64 // the number of clients that are open
 }
 
 type fakeShopClient struct {
@@ -52,9 +63,12 @@ type fakeShopClient struct {
 	node string
 }
 
-func (s *fakeShop) Dial(context.Context, Cluster) (Client, error) {
+func (s *fakeShop) Dial(_ context.Context, to Cluster) (Client, error) {
 	s.dials++
 	s.open.Add(1)
+	if strings.HasPrefix(to.Routing, "n") {
+		return &fakeShopClient{s, to.Routing}, nil
+	}
 	return &fakeShopClient{s, fmt.Sprint("n", 1+s.dials%2)}, nil
 }
 
@@ -62,8 +76,6 @@ func (c *fakeShopClient) Close() error {
 	c.open.Add(-1)
 	return nil
 }
-
-func (c *fakeShopClient) Pin(node string) { c.node = node }
 
 func (c *fakeShopClient) Do(ctx context.Context, req history.Request) history.Reply {
 	isOverloaded := c.overloaded && c.open.Load() > fakeShopClients+1
@@ -78,15 +90,18 @@ func (c *fakeShopClient) Do(ctx context.Context, req history.Request) history.Re
 	if c.separate {
 		name += c.node
 	}
-	if req.Data == "" {
+	if req.Data == "" || req.Data == payload.TestWrite {
 		return c.write(name)
 	}
-	seen := payload.Effect{Path: "/" + req.Value, Seen: "this"}
-	for _, at := range c.orders[name] {
-		if !at.After(time.Now()) {
-			seen.Count++
-		}
+
+	var query payload.ReadBack
+	if json.Unmarshal([]byte(req.Data), &query) == nil && c.reusesIDs {
+		name = query.Fields["id"]
 	}
+	if query.BypassCache && c.keysOnQuery {
+		delete(c.cachedUntil, name)
+	}
+	seen := payload.Effect{Path: "/" + req.Value, Seen: "this", Count: c.count(name)}
 	seen.Differs = seen.Count == 0 && c.otherValue != nil && c.otherValue(req.Value)
 	if c.findsAll {
 		seen.Count = 1
@@ -94,7 +109,34 @@ func (c *fakeShopClient) Do(ctx context.Context, req history.Request) history.Re
 	return history.Reply{Outcome: history.OK, Node: c.node, Data: payload.Encode(seen)}
 }
 
+func (c *fakeShopClient) count(name string) (count int64) {
+	now := time.Now()
+	if now.Before(c.servesFrom) || now.Before(c.cachedUntil[name]) {
+		return 0
+	}
+
+	for _, at := range c.orders[name] {
+		if !at.After(now) {
+			count++
+		}
+	}
+	if count == 0 {
+		c.cachedUntil[name] = now.Add(c.cacheFor)
+	}
+	if name == "v5" && c.node == "n2" && c.copyOnN2 != nil {
+		return c.copyOnN2(count)
+	}
+	return count
+}
+
 func (c *fakeShopClient) write(name string) history.Reply {
+	if time.Now().Before(c.servesFrom) {
+		return history.Reply{Outcome: history.Unknown, Err: errors.New("HTTP 404")}
+	}
+	if c.reusesIDs {
+		name = fmt.Sprint(len(c.orders))
+	}
+
 	reply := payload.HTTPReply{Status: max(c.status, 201), Fields: map[string]string{"id": name}}
 	at := time.Now()
 	switch isTest := len(name) > len("v1000n1"); {
@@ -102,7 +144,7 @@ func (c *fakeShopClient) write(name string) history.Reply {
 		c.dropsTests--
 		at = at.Add(time.Hour)
 	case !isTest:
-		at = at.Add(time.Duration(len(c.orders)) * c.backlog)
+		at = at.Add(time.Duration(len(c.orders)-sampleWrites) * c.backlog)
 	}
 	if name == "v5" {
 		at = at.Add(c.lag)
@@ -127,6 +169,7 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 	if shop.orders == nil {
 		shop.orders = map[string][]time.Time{}
 	}
+	shop.cachedUntil = map[string]time.Time{}
 	order := plan.HTTPRequest{Name: "order", Verify: []plan.HTTPVerify{v}}
 	spec := Spec{
 		ClockZero: clock.MonotonicNow() + int64(time.Hour), Seed: 1, End: time.Second,
@@ -135,7 +178,7 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 			Kind: plan.HTTPKind, HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{order}}, Rate: 20,
 			Clients: fakeShopClients,
 			Keys:    10, Dist: "uniform", Mix: []plan.Share{{Kind: "order", P: 1}}, Timeout: time.Second,
-			Endpoints: plan.RouteAny, Retries: retries,
+			Endpoints: cmp.Or(shop.routing, plan.RouteAny), Retries: retries,
 		},
 	}
 	spool, err := os.Create(spec.SpoolPath)
@@ -151,11 +194,17 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 	if first, err := p.sendFirstWrite(t.Context(), 15*time.Second); err != nil || first.ReadBackError != "" {
 		return fmt.Sprint(first.ReadBackError, err)
 	}
+	beforeLoad := maps.Clone(shop.orders)
 	time.Sleep(time.Until(p.clock.Time(0)))
 	if _, err := p.run(t.Context(), sleepUntil, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.readBackRequests(t.Context(), shop, 20*time.Second, recovery, nil); err != nil {
+
+	shop.servesFrom = time.Now().Add(shop.startsFor)
+	if shop.forgetsAll {
+		shop.orders = beforeLoad
+	}
+	if _, err := p.readBackRequests(t.Context(), 20*time.Second, recovery, nil); err != nil {
 		t.Fatal(err)
 	}
 	c := readback.New(readback.Options{Load: spec.Load.HTTP})
@@ -166,13 +215,16 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 		c.Add(&op)
 	}
 	findings, _ := c.Findings(t.Context(), checker.Options{})
-	return fmt.Sprintf("%s %s: %s", findings[0].Verdict, findings[1].Verdict, findings[0].Why)
+	return fmt.Sprintf("%s %s: %s; %s; %s.", findings[0].Verdict, findings[1].Verdict, findings[0].Why,
+		c.Attempts().Describe(), c.DescribeMissingCopies())
 }
 
 func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 	const recovery = 15 * time.Second
 	before := []time.Time{{}}
 	isFirst := func(value string) bool { return value == "v1" }
+	twice := func(count int64) int64 { return 2 * count }
+	none := func(int64) int64 { return 0 }
 	isAny := func(string) bool { return true }
 	for _, tt := range []struct {
 		name        string
@@ -198,6 +250,7 @@ func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 			want: "ok illegal",
 		},
 		{name: "duplicate without a reply", shop: &fakeShop{timesOut: true, secondAfter: 1}, want: "ok illegal"},
+		{name: "late duplicate", shop: &fakeShop{timesOut: true, secondAfter: 3 * time.Second}, want: "ok illegal"},
 		{name: "the load's own retry", shop: &fakeShop{timesOut: true}, retries: 1, want: "ok ok"},
 		{
 			name: "one read-back hangs", shop: &fakeShop{unreadable: true},
@@ -205,7 +258,36 @@ func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 		},
 		{name: "serves only one client", shop: &fakeShop{overloaded: true}, want: "ok ok"},
 		{name: "nodes share no data", shop: &fakeShop{separate: true}, want: "ok ok"},
-		{name: "id from the reply", shop: &fakeShop{timesOut: true}, path: "/{reply.id}", want: "ok ok"},
+		{name: "id from the reply", shop: &fakeShop{}, path: "/{reply.id}", want: "ok ok"},
+		{name: "a lost reply had the id", shop: &fakeShop{timesOut: true}, path: "/{reply.id}", want: "ok unknown"},
+		{name: "replicas agree", shop: &fakeShop{routing: "n1"}, want: "0 refuted, 0 unobserved; ."},
+		{name: "duplicate on one replica", shop: &fakeShop{copyOnN2: twice}, want: "ok illegal"},
+		{name: "duplicate on an unused replica", shop: &fakeShop{copyOnN2: twice, routing: "n1"}, want: "ok illegal"},
+		{name: "missing on one replica", shop: &fakeShop{copyOnN2: none}, want: "order 5 is missing on n2"},
+		{name: "only an unused replica has it", shop: &fakeShop{copyOnN2: none, routing: "n2"}, want: "illegal ok"},
+		{name: "shards lack no copies", shop: &fakeShop{separate: true}, want: "0 refuted, 0 unobserved; ."},
+		{name: "caches absence", shop: &fakeShop{cacheFor: 9 * time.Hour}, want: "0 refuted, 0 unobserved"},
+		{name: "lags behind a cache", shop: &fakeShop{cacheFor: time.Minute, lag: 5 * time.Second}, want: "ok ok"},
+		{name: "loses behind a cache", shop: &fakeShop{cacheFor: time.Minute, lag: time.Hour}, want: "illegal ok"},
+		{
+			name: "lags behind a lasting cache", shop: &fakeShop{cacheFor: time.Hour, lag: 5 * time.Second},
+			want: "a cache may hide it",
+		},
+		{
+			name: "initial data behind a cache",
+			shop: &fakeShop{cacheFor: time.Minute, orders: map[string][]time.Time{"v1": before}}, want: "(1 skipped",
+		},
+		{
+			name: "lags behind a cache that can be bypassed",
+			shop: &fakeShop{cacheFor: time.Hour, keysOnQuery: true, lag: 5 * time.Second}, want: "ok ok",
+		},
+		{name: "starts slowly", shop: &fakeShop{startsFor: 25 * time.Second}, want: "ok ok"},
+		{name: "never starts", shop: &fakeShop{startsFor: time.Hour}, want: "the node does not serve again"},
+		{name: "forgets all", shop: &fakeShop{forgetsAll: true}, want: "illegal not_checked"},
+		{
+			name: "forgets all, and its counter", shop: &fakeShop{forgetsAll: true, reusesIDs: true}, path: "/{reply.id}",
+			want: ": 0 proved",
+		},
 		{
 			name: "reply without an id", shop: &fakeShop{omitsID: true}, path: "/{reply.id}",
 			want: "reply has no field id",
@@ -216,7 +298,7 @@ func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 		},
 		{name: "other initial data", shop: &fakeShop{otherValue: isFirst}, want: "(1 skipped"},
 		{name: "a default value", shop: &fakeShop{otherValue: isAny, lag: time.Hour}, want: "illegal ok"},
-		{name: "drops a test write", shop: &fakeShop{dropsTests: 2}, want: "ok ok"},
+		{name: "drops a test write", shop: &fakeShop{dropsTests: 5}, want: "ok ok"},
 		{name: "finds nothing", shop: &fakeShop{dropsTests: 99}, want: "no test write was found within 15s"},
 		{name: "wrong field", shop: &fakeShop{}, path: "/{reply.number}", want: "reply has no JSON field number"},
 		{name: "finds anything", shop: &fakeShop{findsAll: true}, want: "a request that was never sent"},

@@ -268,7 +268,7 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		a.Refusal, err = c.Probe.send(ctx, d, *c.Spec)
 	case "read_back":
 		a.FinalReads = new(FinalReadResult)
-		*a.FinalReads, err = s.pool.readBackRequests(ctx, d, c.TimeLimit, c.Recovery, notify)
+		*a.FinalReads, err = s.pool.readBackRequests(ctx, c.TimeLimit, c.Recovery, notify)
 	case "final":
 		keys := c.Keys
 		began := time.Now()

@@ -30,6 +30,10 @@ func (p *pool) connectSpares(ctx context.Context, latency time.Duration) {
 		return // a connection without a request would block a simple HTTP server
 	}
 
+	if c, ok := p.clients[p.size-1].(ConnectionChecker); ok && canRead && !c.IsConnected() {
+		p.sendWithAll(ctx, read) // HTTP clients connect only for a request.
+	}
+
 	limit, _ := p.maxSize()
 	want := min(limit, int(p.spec.Rate*latency.Seconds()))
 	for end := time.Now().Add(spareTimeLimit); p.size < want && time.Now().Before(end); {

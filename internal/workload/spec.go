@@ -42,10 +42,13 @@ type Spec struct {
 	// ReadBackRoutes has the other servers that the read-backs of an HTTP load ask, by [plan.HTTPVerify.Server].
 	ReadBackRoutes map[string]Route `json:"read_back_routes,omitempty"`
 
+	BaselineEnd time.Duration `json:"baseline_end_ns,omitempty"` // see [SharedState.InBaseline]
+
 	AddressesMayChange bool `json:"new_addresses,omitempty"` // a node may restart with a different address
 
 	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
 	nodes    func() []Node // see [Cluster.Nodes]; set in the load generator's process
+	shared   *SharedState  // set by the pool
 }
 
 // A Route describes how to reach nodes other than the endpoints of a load.
@@ -84,6 +87,7 @@ func (s Spec) cluster(routing string) Cluster {
 	c := Cluster{
 		Endpoints: s.Endpoints, Shards: s.Shards, Routing: routing, Options: s.Options, LeaderOf: s.leaderOf,
 		Nodes: s.nodes, Workload: s.Load.Kind, Settings: s.Load.Settings, Keys: s.Load.Keys, Access: s.Access,
+		Shared: s.shared,
 	}
 	if s.Replicas != nil {
 		c.LeaderOf = nil // LeaderOf can query only the replicas, not the proxies

@@ -57,6 +57,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}
 		if readBacks, ok := rec.checker.(*readback.Checker); ok {
 			rec.addDurability(res, readBacks.Durability(), checks)
+			res.Durability.Attempts = readBacks.Attempts()
 			res.Checks = slices.DeleteFunc(slices.Clone(checks), func(c run.Check) bool { return c.Name == checker.Durable })
 		}
 		return

@@ -28,9 +28,10 @@ type historySummary struct {
 	errors         errorTally // errors of the measured operations
 	unknownKindErr error      // error for the first operation whose kind the workload does not have
 
-	anyDroppedByTool bool // a load tool dropped some requests
-	clientCrashes    clientCrashes
-	firstFinalReadAt int64 // when the first final read succeeded; 0 if none did
+	anyDroppedByTool  bool // a load tool dropped some requests
+	clientCrashes     clientCrashes
+	unfamiliarReplies unfamiliarReplies
+	firstFinalReadAt  int64 // when the first final read succeeded; 0 if none did
 }
 
 // readHistory parses the history file in a single pass.
@@ -43,6 +44,7 @@ func (rec *record) addOp(o *history.Op) {
 	h := &rec.history
 	h.numOps++
 	h.clientCrashes.add(o)
+	h.unfamiliarReplies.add(o)
 	if o.Phase == history.Final && o.Outcome == history.OK {
 		h.firstFinalReadAt = min(cmp.Or(h.firstFinalReadAt, o.Return), o.Return)
 	}

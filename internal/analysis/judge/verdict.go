@@ -117,6 +117,7 @@ func (j *judgement) decideVerdict() {
 			res.Warnings = append(res.Warnings, oneLine(e.Text))
 		}
 	}
+	res.Warnings = append(res.Warnings, j.httpWarnings()...)
 	res.Warnings = append(res.Warnings, j.splitWarnings()...)
 	res.Warnings = append(res.Warnings, j.stallWarnings()...)
 	j.rec.countRestarts(res)

@@ -1,6 +1,6 @@
 // Package readback checks the history of an HTTP load whose requests are read back after the faults.
 //
-// A read-back is a GET that looks for one effect of an earlier request. It shows that the effect is present, that it is
+// A read-back is a read that looks for one effect of an earlier request. It shows that the effect is present, that it is
 // absent, or nothing at all. Some read-backs also count how often the request took effect. The package checks that the
 // effects of every acknowledged request are present, and that no request took effect twice.
 package readback
@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"brownout/checker"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/history/payload"
 	"brownout/internal/plan"
@@ -37,7 +38,13 @@ type Checker struct {
 	foundControls map[*plan.HTTPVerify]payload.Effect
 	interference  interference
 
-	durability checker.DurabilityResult
+	readers map[string]bool // the nodes that have shown an effect
+
+	// Findings sets these fields.
+	shared         map[effectID]sharedPath
+	hasCopies      map[*plan.HTTPVerify]bool // whether several nodes have shown the effect of one attempt
+	provenWordings map[wordingID]bool
+	durability     checker.DurabilityResult
 }
 
 // An effectID identifies one effect of one request.
@@ -48,13 +55,14 @@ type effectID struct {
 
 // A request is an operation of the load that has read-backs, with all its attempts.
 type request struct {
-	planned  *plan.HTTPRequest
-	id       int64
-	key      string
-	call     int64 // when the first attempt was sent
-	attempts int64
-	last     attempt
-	effects  []effect // one for each of planned.Verify
+	planned   *plan.HTTPRequest
+	id        int64
+	key       string
+	call      int64 // when the first attempt was sent
+	attempts  int64 // those that may have reached the application
+	unreached int64 // the other attempts, such as those that could not connect
+	last      attempt
+	effects   []effect // one for each of planned.Verify
 }
 
 // An attempt is one sending of a request.
@@ -63,24 +71,14 @@ type attempt struct {
 	ret          int64
 	node         string
 	outcome      history.Outcome
-	status       int // 0 if the outcome is not OK
+	reply        payload.HTTPReply // zero if the outcome is not OK
 	acknowledged bool
-}
-
-// An effect holds the most telling read-back of one effect of a request.
-type effect struct {
-	payload.Effect
-	isRead bool   // a read-back showed the presence or the absence of the effect
-	readID int64  // the ID of that read-back
-	readAt int64  // when it returned
-	waited int64  // see [payload.ReadBack.Waited]
-	err    string // the error of the latest read-back that failed
 }
 
 // New returns a checker for one history.
 func New(opt Options) *Checker {
 	return &Checker{
-		opt: opt, requests: map[int64]*request{}, existing: map[effectID]bool{},
+		opt: opt, requests: map[int64]*request{}, existing: map[effectID]bool{}, readers: map[string]bool{},
 		foundControls: map[*plan.HTTPVerify]payload.Effect{},
 		interference:  interference{changed: map[string]string{}, deleted: map[string]string{}},
 	}
@@ -94,10 +92,11 @@ func (c *Checker) Add(op *checker.Operation) {
 	}
 	switch {
 	case planned == nil || planned.Verify == nil:
-	case op.Phase == "":
-		c.addAttempt(planned, op)
-	default:
+		return
+	case op.Phase != "":
 		c.addReadBack(planned, op)
+	case !opstats.IsUnsent(op):
+		c.addAttempt(planned, op)
 	}
 }
 
@@ -112,11 +111,18 @@ func (c *Checker) addAttempt(planned *plan.HTTPRequest, op *checker.Operation) {
 		c.requests[id] = r
 		c.inOrder = append(c.inOrder, r)
 	}
-	r.attempts++
+
+	if op.Outcome == history.Fail {
+		r.unreached++
+	} else {
+		r.attempts++
+	}
+
 	if !r.last.acknowledged {
 		reply, acknowledged := payload.Acknowledgement(op)
+		reply.Fields = nil // The read-backs have those that matter.
 		r.last = attempt{
-			id: op.ID, ret: op.Return, node: strings.Clone(op.Node), outcome: op.Outcome, status: reply.Status,
+			id: op.ID, ret: op.Return, node: strings.Clone(op.Node), outcome: op.Outcome, reply: reply,
 			acknowledged: acknowledged,
 		}
 	}
@@ -135,20 +141,25 @@ func (c *Checker) addReadBack(planned *plan.HTTPRequest, op *checker.Operation) 
 		c.foundControls[verify] = seen
 	case op.Phase == history.Preload && (isPresent || seen.Differs):
 		c.existing[effectID{query.Of, verify}] = true
-	case op.Phase != history.Final || r == nil || r.planned != planned:
-	case op.Outcome != history.OK:
-		r.effects[query.Verify].err = strings.Clone(op.Error)
-	case seen.Count >= r.effects[query.Verify].Count:
-		e := &r.effects[query.Verify]
-		*e = effect{Effect: seen, isRead: true, readID: op.ID, readAt: op.Return, waited: max(e.waited, query.Waited)}
+	case op.Phase == history.Final && r != nil && r.planned == planned:
+		r.effects[query.Verify].add(verify, op, query, seen)
+		if isPresent && !c.readers[op.Node] {
+			c.readers[strings.Clone(op.Node)] = true
+		}
 	}
 }
 
 // Findings implements [checker.Checker].
 func (c *Checker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
-	shared := c.findSharedPaths()
-	return []checker.Finding{c.checkDurable(shared), c.checkAtMostOnce(shared)}, context.Cause(ctx)
+	c.shared = c.findSharedPaths()
+	c.hasCopies = c.findCopies()
+	c.provenWordings = c.findProvenWordings()
+	c.inferExisting()
+	return []checker.Finding{c.checkDurable(), c.checkAtMostOnce()}, context.Cause(ctx)
 }
+
+// WasReadFrom reports whether a node has shown any effect.
+func (c *Checker) WasReadFrom(node string) bool { return c.readers[node] }
 
 // Durability returns the acknowledged requests that are lost. Call Findings first.
 func (c *Checker) Durability() checker.DurabilityResult { return c.durability }

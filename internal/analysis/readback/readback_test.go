@@ -39,6 +39,13 @@ func sent(id int64, status int) history.Op {
 
 func retried(id int64, status int) history.Op { return sent(id+history.RetryIDStep, status) }
 
+// unreached returns an attempt that got no connection.
+func unreached(id int64) history.Op {
+	op := sent(id, 0)
+	op.Outcome = history.Fail
+	return op
+}
+
 func withKey(op history.Op, key string) history.Op {
 	op.Key = key
 	return op
@@ -61,7 +68,7 @@ func foundAt(id int64, path string, count int64) history.Op {
 
 // missing returns the last read-back of an effect that never appeared.
 func missing(id int64, verify int) history.Op {
-	return readBack(payload.ReadBack{Of: id, Verify: verify, Waited: 1}, fmt.Sprint("/orders/", id), 0)
+	return readBack(payload.ReadBack{Of: id, Verify: verify, Waited: 2 * second}, fmt.Sprint("/orders/", id), 0)
 }
 
 func failed(id int64) history.Op {
@@ -85,6 +92,12 @@ type ops = []history.Op
 // check returns the findings for a history of the request "order".
 func check(t *testing.T, order plan.HTTPRequest, opt Options, all ops) ([]checker.Finding, checker.DurabilityResult) {
 	t.Helper()
+	c, findings := runChecker(t, order, opt, all)
+	return findings, c.Durability()
+}
+
+func runChecker(t *testing.T, order plan.HTTPRequest, opt Options, all ops) (*Checker, []checker.Finding) {
+	t.Helper()
 	order.Name = "order"
 	if opt.Load == nil {
 		opt.Load = &plan.HTTPLoad{}
@@ -101,7 +114,7 @@ func check(t *testing.T, order plan.HTTPRequest, opt Options, all ops) ([]checke
 	if err != nil {
 		t.Fatal(err)
 	}
-	return findings, c.Durability()
+	return c, findings
 }
 
 func verifiedBy(all ...plan.HTTPVerify) plan.HTTPRequest { return plan.HTTPRequest{Verify: all} }
@@ -114,7 +127,8 @@ func assertFinding(t *testing.T, name string, f checker.Finding, verdict checker
 }
 
 func TestRequestIsLostOnlyIfAcknowledgedAndStillMissingAfterTheWait(t *testing.T) {
-	const lost = "1 lost: order 2 got HTTP 201 from web at 3s, but GET /orders/2 still returned a count of 0 at 99s"
+	const lost = "1 lost: order 2 got HTTP 201 from web at 3s, but GET /orders/2 still returned a count of 0 at 99s, " +
+		"after a wait of 2s (raise verify.within if the effect may take longer)"
 	const anything = "order 1: verify also finds a request that was never sent (GET /orders/999: a count of 1)"
 	for _, tt := range []struct {
 		name    string
@@ -148,7 +162,8 @@ func TestRequestIsLostOnlyIfAcknowledgedAndStillMissingAfterTheWait(t *testing.T
 		{"read once more", ops{sent(2, 201), missing(2, 0), found(2, 0)}, checker.Illegal, lost},
 		{"acknowledged retry", ops{sent(2, 0), retried(2, 201), missing(2, 0)}, checker.Illegal, lost},
 		{"another is unread", ops{sent(2, 201), sent(3, 201), missing(2, 0)}, checker.Illegal, lost},
-		{"not waited for", ops{sent(2, 201), found(2, 0), failed(2)}, checker.Unknown, "have been catching up"},
+		{"not waited for", ops{sent(2, 201), found(2, 0)}, checker.Unknown, "have been catching up"},
+		{"another node fails at the end", ops{sent(2, 201), failed(2), missing(2, 0)}, checker.Unknown, "HTTP 503"},
 		{"read-back fails", ops{sent(2, 201), failed(2)}, checker.Unknown, "order 2: HTTP 503"},
 		{"not read", ops{sent(2, 201)}, checker.Unknown, "1 of 2 acknowledged writes could not be verified, such as " +
 			"order 2: it was not read back"},
@@ -225,7 +240,7 @@ func TestDuplicateIsBlamedOnTheApplicationOnlyIfTheLoadDidNotCauseIt(t *testing.
 	}{
 		{
 			"once", "",
-			ops{sent(2, 0), found(2, 1), sent(3, 0), found(3, 0), sent(4, 0)},
+			ops{sent(2, 0), found(2, 1), sent(3, 0), found(3, 0), unreached(4)},
 			checker.OK,
 			"2 requests took effect once",
 		},

@@ -23,13 +23,13 @@ type sharedPath struct {
 func (c *Checker) findSharedPaths() map[effectID]sharedPath {
 	type target struct {
 		verify *plan.HTTPVerify
-		path   string
+		id     string
 	}
 	groups := map[target][]*request{}
 	for _, r := range c.inOrder {
 		for i, e := range r.effects {
 			if v := &r.planned.Verify[i]; e.isRead && r.last.acknowledged && !v.AddressesOwnID() {
-				groups[target{v, e.Path}] = append(groups[target{v, e.Path}], r)
+				groups[target{v, e.Path + e.replyFields}] = append(groups[target{v, e.Path + e.replyFields}], r)
 			}
 		}
 	}

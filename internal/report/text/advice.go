@@ -94,6 +94,9 @@ func NextStepAdvice(r run.Result) string {
 		if advice := undecidedReplicaAdvice(r); advice != "" {
 			return advice
 		}
+		if r.Load.ReadsBack && r.Reason == run.Undecided {
+			return "let verify observe every request; brownout help workload.requests.verify lists its fields"
+		}
 		if r.FailedStep == run.ClientStep && r.Reason == run.SetupFailed {
 			return "make target.client and workload.mix fit the store; brownout try sends each operation once"
 		}

@@ -220,5 +220,7 @@ func (s *shortReport) durabilityRow() verdictRow {
 	case d.Why == s.result.Consistency.Why:
 		row.value = VerdictLabel(d.Verdict)
 	}
+
+	row.notes = append(row.notes, d.Attempts.Describe())
 	return row
 }

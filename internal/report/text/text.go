@@ -194,7 +194,8 @@ func formatCheckDetails(verdict, numbers, why string) string {
 }
 
 func describeDurability(d run.Durability) string {
-	return formatCheckDetails(d.Verdict, quantity.Plural(d.Acknowledged, "acknowledged write"), d.Why)
+	details := formatCheckDetails(d.Verdict, quantity.Plural(d.Acknowledged, "acknowledged write"), d.Why)
+	return joinNonEmpty("; ", details, d.Attempts.Describe())
 }
 
 // maxListedViolations is the maximum number of conflicts, and of lost writes, that terminal output lists.

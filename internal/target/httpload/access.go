@@ -43,11 +43,11 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 			harmless.Body = ""
 		}
 		resp, failed := c.send(ctx, addr, deadline, harmless, op, false)
-		if resp.status == http.StatusUnauthorized && !resp.injected && !isRead(r) {
+		if resp.Status == http.StatusUnauthorized && !resp.IsInjected() && !isRead(r) {
 			resp, failed = c.send(ctx, addr, deadline, r, op, false)
 		}
-		switch status := resp.status; {
-		case resp.injected:
+		switch status := resp.Status; {
+		case resp.IsInjected():
 		case access.IsRefused(failed.Err):
 			return failed.Err
 		case failed.Err != nil:
@@ -56,7 +56,7 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 			if err := c.access.MissingTLS(ctx, c.dialPlain, addr); err != nil {
 				return err
 			}
-		case status == http.StatusUnauthorized && !matchesStatus(r.Status, status):
+		case status == http.StatusUnauthorized && !resp.HasStatus(r.Status):
 			return c.loginRefusedError(addr, r)
 		}
 	}

@@ -47,12 +47,12 @@ func CheckVerify(r plan.HTTPRequest, v plan.HTTPVerify) (out []kind.SettingError
 	if out != nil {
 		return out
 	}
-	if !v.AddressesOwnID() && !strings.Contains(v.Path, "{reply.") {
+	if !v.AddressesOwnID() && !strings.Contains(v.Path+v.Body, "{reply.") {
 		addMistake("path", "several requests share this path, so it cannot show the effect of one of them",
 			"put {id} into the request and into this path, or use an id from the reply, as in /orders/{reply.id}")
 	}
 	for _, name := range []string{"{id}", "{value}"} {
-		if plan.HasPlaceholder(v.Path, name) && !r.Sends(name) && !r.Sends("{value}") {
+		if plan.HasPlaceholder(v.Path+" "+v.Body, name) && !r.Sends(name) && !r.Sends("{value}") {
 			addMistake("path", "the request does not send "+name+", so the application cannot know it",
 				"put "+name+" into the request, or use an id from the reply, as in /orders/{reply.id}")
 		}

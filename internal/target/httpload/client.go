@@ -1,17 +1,11 @@
 // Package httpload is the client for HTTP workloads.
-//
-// It writes requests and reads responses with net/http, on the connections of package client. It uses neither
-// http.Transport nor http.Client, so it never resends a request, follows a redirect or uses a proxy.
 package httpload
 
 import (
-	"bufio"
-	"bytes"
-	"compress/gzip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -22,6 +16,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
+	"brownout/internal/target/httpclient"
 	"brownout/internal/workload"
 )
 
@@ -38,11 +33,8 @@ const (
 	OptionAllFields = "http_all_fields"
 )
 
-// Limits of a response. A body may be larger than maxKeptBodyBytes, because the rest is discarded as it arrives.
-const (
-	maxHeaderBytes   = 1 << 20
-	maxKeptBodyBytes = 8 << 20
-)
+// maxKeptBodyBytes limits the body of a response whose fields are needed. The rest is discarded as it arrives.
+const maxKeptBodyBytes = 8 << 20
 
 // Options returns the client options for a load.
 func Options(load plan.HTTPLoad) map[string]string {
@@ -55,7 +47,7 @@ func NewDialer() *client.Dialer { return &client.Dialer{New: newCaller} }
 
 // A caller keeps one HTTP/1.1 connection to each node.
 type caller struct {
-	client.Conns
+	*httpclient.Client
 	requests   map[history.Kind]plan.HTTPRequest
 	hosts      map[string]string // the default Host header, by address
 	isProbe    bool
@@ -63,17 +55,7 @@ type caller struct {
 	replyPaths map[history.Kind][]string // the fields of its reply that each request's read-backs name
 	access     *access.Access
 	dialPlain  access.DialFunc // connects without TLS
-	out        bytes.Buffer
-	in         bufio.Reader
-}
-
-// A response is the part of an HTTP response that the caller uses.
-type response struct {
-	status    int
-	injected  bool   // a fault made the response up; see [plan.InjectedHeader]
-	location  string // the header Location
-	body      []byte // empty unless the body was requested
-	truncated bool   // body holds only the start
+	patterns   *patterns
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
@@ -82,7 +64,8 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 		return nil, fmt.Errorf("read the HTTP requests: %w", err)
 	}
 	c := &caller{
-		Conns:      client.Conns{Connect: dialFuncFor(load, to)},
+		Client:     httpclient.New(dialFuncFor(load, to)),
+		patterns:   patternsOf(to.Shared),
 		access:     to.Access,
 		dialPlain:  to.Connect,
 		requests:   map[history.Kind]plan.HTTPRequest{},
@@ -112,123 +95,89 @@ func (c *caller) Supports(kind history.Kind) bool {
 }
 
 // Call implements [client.Caller]. It returns when the whole body of the response has arrived. A request with a payload
-// is a read-back.
+// is a test write or a read-back.
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, op history.Request) client.Attempt {
-	if op.Data != "" {
+	if op.Data != "" && op.Data != payload.TestWrite {
 		return c.readBack(ctx, addr, deadline, op)
 	}
+
 	planned := c.requests[op.Kind]
-	keepBody := c.replyPaths[op.Kind] != nil || (c.allFields && !isRead(planned))
-	resp, failed := c.send(ctx, addr, deadline, planned, op, keepBody)
+	needsFields := !isRead(planned) || planned.Success != nil
+	resp, failed := c.send(ctx, addr, deadline, planned, op, needsFields)
 	if failed.Err != nil {
 		return failed
 	}
-	return c.attemptFor(planned, resp)
+
+	reply, err := c.interpret(planned, op, resp)
+	if err == nil {
+		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: payload.Encode(reply)}}
+	}
+
+	// An application may do the work and then send any status, so only a read-back refutes a request that has one.
+	// Neither result lets the client send the request again.
+	claimsRefusal := resp.Status/100 == 4 && !resp.IsInjected()
+	if isRead(planned) || (claimsRefusal && planned.Verify == nil) {
+		return client.Attempt{Result: client.Refused, Err: err}
+	}
+	return client.Attempt{Result: client.OutcomeUnknown, Err: err}
 }
 
 // send sends one request and returns the response. If there is no response, it returns a failed attempt instead.
 func (c *caller) send(
 	ctx context.Context, addr string, deadline time.Time, planned plan.HTTPRequest, op history.Request, keepBody bool,
-) (out response, failed client.Attempt) {
+) (resp httpclient.Response, failed client.Attempt) {
 	req, err := newRequest(planned, c.hosts[addr], op)
 	if err != nil {
-		return out, client.Attempt{Result: client.Refused, Err: err}
+		return resp, client.Attempt{Result: client.Refused, Err: err}
 	}
 	c.access.Authorize(req)
-	c.out.Reset()
-	if err := req.Write(&c.out); err != nil {
-		return out, client.Attempt{Result: client.Refused, Err: err}
+
+	maxBody := int64(httpclient.ShortBody)
+	if keepBody {
+		maxBody = maxKeptBodyBytes
 	}
-	var resp *http.Response
-	sent, err := c.RoundTrip(ctx, addr, deadline, c.out.Bytes(), func(in *bufio.Reader) (err error) {
-		if resp, err = c.readHeader(in, req); err == nil {
-			out, err = readBody(resp, keepBody)
-		}
-		return err
-	})
+	resp, sent, err := c.Exchange(ctx, addr, deadline, req, maxBody)
 	if err != nil {
-		return response{}, client.NoReplyAttempt(sent, err)
+		return resp, client.NoReplyAttempt(sent, err)
 	}
-	if req.Close || resp.Close || resp.StatusCode == http.StatusSwitchingProtocols || c.in.Buffered() > 0 {
-		c.Drop(addr)
-	}
-	return out, client.Attempt{}
+	return resp, client.Attempt{}
 }
 
-// readHeader skips interim responses, such as 103 Early Hints, and returns the final one.
-func (c *caller) readHeader(in io.Reader, req *http.Request) (*http.Response, error) {
-	limited := &io.LimitedReader{R: in, N: maxHeaderBytes}
-	c.in.Reset(limited)
-	for {
-		resp, err := http.ReadResponse(&c.in, req)
-		if err != nil {
-			return nil, err
-		}
-		if resp.StatusCode >= http.StatusOK || resp.StatusCode == http.StatusSwitchingProtocols {
-			limited.N = 1 << 62
-			return resp, nil
-		}
-	}
-}
-
-// readBody reads a response to its end. It discards the body unless keep is set.
-func readBody(resp *http.Response, keep bool) (out response, err error) {
-	out = response{
-		status: resp.StatusCode, injected: len(resp.Header.Values(plan.InjectedHeader)) > 0,
-		location: resp.Header.Get("Location"),
-	}
-	if keep {
-		if out.body, err = io.ReadAll(io.LimitReader(resp.Body, maxKeptBodyBytes)); err != nil {
-			return out, err
-		}
-	}
-	discarded, err := io.Copy(io.Discard, resp.Body)
-	out.truncated = discarded > 0
-	if keep && resp.Header.Get("Content-Encoding") == "gzip" {
-		out.decompress()
-	}
-	return out, err
-}
-
-// decompress replaces a gzip body with its content. A damaged body stays as it is.
-func (r *response) decompress() {
-	z, err := gzip.NewReader(bytes.NewReader(r.body))
-	if err != nil {
-		return
-	}
-	if body, err := io.ReadAll(io.LimitReader(z, maxKeptBodyBytes+1)); err == nil {
-		r.body = body
-		r.truncated = len(body) > maxKeptBodyBytes
-	}
-}
-
-// attemptFor converts a response to an Attempt. It never returns [client.NotApplied], because the client would then
-// send the request again.
-func (c *caller) attemptFor(r plan.HTTPRequest, resp response) client.Attempt {
-	status := resp.status
-	a := client.Attempt{Result: client.OutcomeUnknown}
+// interpret returns what the history records of a successful response, or the error for any other.
+func (c *caller) interpret(
+	r plan.HTTPRequest, op history.Request, resp httpclient.Response,
+) (reply payload.HTTPReply, err error) {
+	reply.Status = resp.Status
 	switch {
-	case resp.injected:
-		a.Err = fmt.Errorf("%s: %w", r.Name, injectedError(status))
-	case matchesStatus(r.Status, status) || (c.isProbe && status < http.StatusInternalServerError):
-		reply := payload.HTTPReply{Status: status}
-		paths := c.replyPaths[history.Kind(r.Name)]
-		if len(resp.body) > 0 {
-			reply.Fields = replyFields(resp.body, paths, c.allFields)
-		}
-		if slices.Contains(paths, idField) {
-			reply.Fields = withIDFromLocation(reply.Fields, resp.location)
-		}
-		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: payload.Encode(reply)}}
-	default:
-		a.Err = fmt.Errorf("%s: HTTP %d %s", r.Name, status, http.StatusText(status))
+	case resp.IsInjected():
+		return reply, fmt.Errorf("%s: %w", r.Name, injectedError(resp.Status))
+	case c.isProbe && resp.Status < http.StatusInternalServerError:
+		return reply, nil
+	case !resp.HasStatus(r.Status) && op.Data == payload.TestWrite:
+		return reply, errors.New(resp.Describe())
+	case !resp.HasStatus(r.Status): // The result groups errors by their text, so leave the body out.
+		return reply, fmt.Errorf("%s: HTTP %d %s", r.Name, resp.Status, http.StatusText(resp.Status))
+	case resp.Status >= http.StatusBadRequest: // a refusal that the scenario accepts
+		return reply, nil
 	}
-	// Only reads and the application's own 4xx responses certainly had no effect. After any other status, such as a
-	// proxy's 504, the application may have done the work.
-	if isRead(r) || (status/100 == 4 && !resp.injected) {
-		a.Result = client.Refused
+
+	if r.Success == nil {
+		reply.Wording, err = c.patterns.checkReply(r, op, resp)
+	} else if !resp.Matches(*r.Success, func(text string) string { return Expand(text, op) }) {
+		err = fmt.Errorf("%s: the reply does not match success: %s", r.Name, resp.Describe())
 	}
-	return a
+	if reply.Wording != 0 || op.Data == payload.TestWrite {
+		reply.Quote = resp.Describe()
+	}
+
+	paths := c.replyPaths[op.Kind]
+	if paths != nil || (c.allFields && !isRead(r)) {
+		reply.Fields = replyFields(resp.Body, paths, c.allFields)
+	}
+	if slices.Contains(paths, idField) {
+		reply.Fields = withIDFromLocation(reply.Fields, resp.Header.Get("Location"))
+	}
+	return reply, err
 }
 
 // injectedError returns the error for a response that a fault made up.

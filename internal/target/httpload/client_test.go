@@ -57,7 +57,7 @@ func TestEachOperationSendsExactlyOneHTTPRequest(t *testing.T) {
 		case "/close":
 			w.Header().Set("Connection", "close")
 		case "/large":
-			w.Write(make([]byte, 2*maxHeaderBytes))
+			w.Write(make([]byte, 2<<20))
 		default:
 			status, _ := strconv.Atoi(r.URL.Path[1:])
 			w.Header().Set("Location", "/200")

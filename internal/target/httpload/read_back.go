@@ -5,10 +5,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +19,7 @@ import (
 	"brownout/internal/history/payload"
 	"brownout/internal/plan"
 	"brownout/internal/target/client"
+	"brownout/internal/target/httpclient"
 	"brownout/internal/target/jsonfield"
 )
 
@@ -31,21 +34,78 @@ func (c *caller) readBack(ctx context.Context, addr string, deadline time.Time, 
 	if json.Unmarshal([]byte(op.Data), &query) != nil || query.Verify < 0 || query.Verify >= len(written.Verify) {
 		return client.Attempt{Result: client.Refused, Err: fmt.Errorf("%s has no read-back %s", op.Kind, op.Data)}
 	}
+
 	v := written.Verify[query.Verify]
 	read := plan.HTTPRequest{
-		Method: http.MethodGet, Path: expandReplyInPath(v.Path, query.Fields), Headers: readBackHeaders(written, v),
+		Method: v.Method(), Path: expandReplyInPath(v.Path, query.Fields), Headers: readBackHeaders(written, v),
+		Body: expandReplyInBody(v.Body, query.Fields),
 	}
-	path := secret.Mask(Expand(read.Path, op))
+	path := secret.MaskReply(Expand(read.Path, op))
+	if query.BypassCache {
+		read.Path = withNewParameter(read.Path)
+	}
 	resp, failed := c.send(ctx, addr, deadline, read, op, true)
 	if failed.Err != nil {
 		return failed
 	}
-	effect, err := effectOf(v, plan.ExpandReply(Expand(v.Value, op), query.Fields), resp)
+
+	effect, err := c.interpretReadBack(op, query, resp)
 	if err != nil {
-		return client.Attempt{Result: client.Refused, Err: fmt.Errorf("GET %s: %w", path, err)}
+		return client.Attempt{Result: client.Refused, Err: fmt.Errorf("%s %s: %w", read.Method, path, err)}
 	}
 	effect.Path = path
+	effect.ViaCache = slices.ContainsFunc(cacheHeaders, func(name string) bool { return resp.Header.Get(name) != "" })
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: payload.Encode(effect)}}
+}
+
+var cacheHeaders = []string{"Age", "Cache-Status", "X-Cache", "X-Cache-Status"}
+
+// withNewParameter returns a path that no earlier request had. jQuery uses the same parameter to bypass caches.
+func withNewParameter(path string) string {
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	return fmt.Sprint(path, separator, "_=", time.Now().UnixNano())
+}
+
+// interpretReadBack is [effectOf] for a response that fits the scenario's absent, or else the preflight's responses.
+func (c *caller) interpretReadBack(
+	op history.Request, query payload.ReadBack, resp httpclient.Response,
+) (payload.Effect, error) {
+	request := c.requests[op.Kind]
+	v := request.Verify[query.Verify]
+	expand := func(text string) string { return plan.ExpandReply(Expand(text, op), query.Fields) }
+	if v.Absent != nil && !resp.IsInjected() && resp.Matches(*v.Absent, expand) {
+		return payload.Effect{Seen: resp.Describe()}, nil
+	}
+
+	effect, err := effectOf(v, expand(v.Value), resp)
+	isPresent := effect.Count > 0
+	showsRecord := isPresent || effect.Differs
+	switch {
+	case err != nil:
+		return effect, err
+	case v.Absent != nil && !showsRecord:
+		return effect, fmt.Errorf("the response does not match absent: %s", resp.Describe())
+	case query.Preflight:
+		c.patterns.learn(request.Name, query, resp, isPresent)
+	case !c.patterns.fitsReadBack(readBackID{request.Name, query.Verify}, resp, isPresent):
+		return effect, fmt.Errorf("%w; if that means a missing effect, set verify.absent", resp.UnfamiliarError())
+	}
+	return effect, nil
+}
+
+// expandReplyInBody replaces each {reply.FIELD} in a body. It escapes the values for JSON, or else for a form.
+func expandReplyInBody(body string, fields map[string]string) string {
+	escaped := map[string]string{}
+	for name, value := range fields {
+		escaped[name] = url.QueryEscape(value)
+		if quoted := payload.Encode(value); isJSONBody(body) {
+			escaped[name] = string(quoted[1 : len(quoted)-1])
+		}
+	}
+	return plan.ExpandReply(body, escaped)
 }
 
 // expandReplyInPath replaces each {reply.FIELD} in a path. It escapes the values, so that each stays one segment of the
@@ -76,7 +136,8 @@ func withIDFromLocation(fields map[string]string, location string) map[string]st
 	if err != nil || fields[idField] != "" {
 		return fields
 	}
-	path := strings.TrimRight(u.EscapedPath(), "/")
+	path, _, _ := strings.Cut(u.EscapedPath(), ";jsessionid=")
+	path = strings.TrimRight(path, "/")
 	id, _ := url.PathUnescape(path[strings.LastIndex(path, "/")+1:]) // EscapedPath is always valid
 	if id == "" || len(id) > maxFieldBytes {
 		return fields
@@ -87,36 +148,47 @@ func withIDFromLocation(fields map[string]string, location string) map[string]st
 }
 
 // readBackHeaders returns the headers of a request that its read-back needs too, such as a login or a tenant. It omits
-// those that describe the write itself.
+// those that describe the write itself, and asks caches for a fresh response.
 func readBackHeaders(written plan.HTTPRequest, v plan.HTTPVerify) map[string]string {
-	headers := maps.Clone(written.Headers)
-	maps.DeleteFunc(headers, func(name, _ string) bool {
-		name = strings.ToLower(name)
-		return strings.HasPrefix(name, "content-") || strings.HasPrefix(name, "if-") ||
-			plan.IsIdempotencyHeader(name) || (name == "host" && v.On != "")
-	})
+	headers := map[string]string{"Cache-Control": "no-cache"}
+	hasSameFormat := v.Body != "" && isJSONBody(v.Body) == isJSONBody(written.Body)
+
+	for name, value := range written.Headers {
+		name = http.CanonicalHeaderKey(name)
+		isNeeded := !strings.HasPrefix(name, "Content-") && !strings.HasPrefix(name, "If-") &&
+			!plan.IsIdempotencyHeader(name)
+		switch name {
+		case "Content-Type":
+			isNeeded = hasSameFormat
+		case "Host":
+			isNeeded = v.On == ""
+		}
+		if isNeeded {
+			headers[name] = value
+		}
+	}
 	return headers
 }
 
 // effectOf interprets the response to a read-back. want is v.Value with its placeholders replaced. An error means that
 // the response shows neither the presence nor the absence of the effect.
-func effectOf(v plan.HTTPVerify, want string, resp response) (payload.Effect, error) {
-	status := fmt.Sprint("HTTP ", resp.status)
-	isGone := resp.status == http.StatusNotFound || resp.status == http.StatusGone
+func effectOf(v plan.HTTPVerify, want string, resp httpclient.Response) (payload.Effect, error) {
+	status := fmt.Sprint("HTTP ", resp.Status)
+	isGone := resp.Status == http.StatusNotFound || resp.Status == http.StatusGone
 	readsBody := v.Field != "" || v.Value != "" || v.Count != ""
-	switch found := matchesStatus(v.Status, resp.status); {
-	case resp.injected:
-		return payload.Effect{}, injectedError(resp.status)
-	case !found && !isGone && resp.status/100 != 2:
-		return payload.Effect{}, fmt.Errorf("%s %s", status, http.StatusText(resp.status))
+	switch found := resp.HasStatus(v.Status); {
+	case resp.IsInjected():
+		return payload.Effect{}, injectedError(resp.Status)
+	case !found && !isGone && resp.Status/100 != 2:
+		return payload.Effect{}, errors.New(resp.Describe())
 	case !found, isGone && readsBody:
 		return payload.Effect{Seen: status}, nil
 	case !readsBody:
 		return payload.Effect{Count: 1, Seen: status}, nil
-	case resp.truncated:
-		return payload.Effect{}, fmt.Errorf("the body is larger than %d MiB", maxKeptBodyBytes>>20)
+	case resp.Truncated:
+		return payload.Effect{}, fmt.Errorf("the body is damaged, or larger than %d MiB", maxKeptBodyBytes>>20)
 	}
-	return effectInBody(v, want, bytes.TrimSpace(resp.body))
+	return effectInBody(v, want, bytes.TrimSpace(resp.Body))
 }
 
 // effectInBody applies the field, the value and the count of a read-back to the body of its response.
@@ -139,7 +211,8 @@ func effectInBody(v plan.HTTPVerify, want string, body []byte) (payload.Effect, 
 		case field == nil:
 			return payload.Effect{Seen: describeField(v.Field, nil)}, nil
 		case v.Value != "" && !equalsText(field, want):
-			return payload.Effect{Seen: describeField(v.Field, field) + ", not " + quote(want), Differs: true}, nil
+			seen := describeField(v.Field, field) + ", not " + quoteField(v.Field, want)
+			return payload.Effect{Seen: seen, Differs: true}, nil
 		case v.Value == "" && doc.IsEmpty(v.Field):
 			return payload.Effect{Seen: describeField(v.Field, field), Differs: true}, nil
 		case v.Count == "":
@@ -163,12 +236,20 @@ func describeField(path string, v any) string {
 		return "no field " + path
 	}
 	text, _ := scalarText(v)
-	return path + " = " + quote(cmp.Or(text, string(payload.Encode(v))))
+	return path + " = " + quoteField(path, cmp.Or(text, string(payload.Encode(v))))
+}
+
+// quoteField quotes the value of a JSON field, unless the field's name shows that it is a secret.
+func quoteField(path, text string) string {
+	if len(text) <= maxFieldBytes && secret.IsSecretReplyField(path, text) {
+		return "a secret"
+	}
+	return quote(text)
 }
 
 // quote quotes the start of a text from a response.
 func quote(text string) string {
-	text = secret.Mask(text)
+	text = secret.MaskReply(fmt.Sprintf("%.*s", 20*maxQuotedLength, text)) // Masking a whole page takes long.
 	if short := fmt.Sprintf("%.*s", maxQuotedLength, text); short != text {
 		text = short + "…"
 	}

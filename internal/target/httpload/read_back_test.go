@@ -17,6 +17,7 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/history/payload"
 	"brownout/internal/plan"
+	"brownout/internal/target/httpclient"
 	"brownout/internal/workload"
 )
 
@@ -65,12 +66,12 @@ func TestResponseShowsPresenceAbsenceOrNothing(t *testing.T) {
 		if tt.verify.Status == nil {
 			tt.verify.Status = []string{"2xx"}
 		}
-		resp := response{status: tt.status, body: []byte(tt.body)}
+		resp := httpclient.Response{Status: tt.status, Header: http.Header{}, Body: []byte(tt.body)}
 		effect, err := effectOf(tt.verify, tt.verify.Value, resp)
 		if (err != nil) != (tt.want == unknown) || effect.Count != max(tt.want, 0) {
 			t.Errorf("%+v: %+v, error %v", tt, effect, err)
 		}
-		resp.injected = true
+		resp.Header.Set(plan.InjectedHeader, "f1")
 		if _, err := effectOf(tt.verify, tt.verify.Value, resp); !errors.Is(err, workload.ErrInjected) {
 			t.Errorf("%+v, injected: error %v", tt, err)
 		}
@@ -130,6 +131,7 @@ func TestIDComesFromTheBodyOrElseFromLocation(t *testing.T) {
 		{`{"id":5}`, "/orders/17", `{"id":"5"}`},
 		{``, "/orders/17", `{"id":"17"}`},
 		{`{"state":"new"}`, "https://shop.example/orders/a%2Fb/?created=1", `{"id":"a/b"}`},
+		{``, "/orders/17;jsessionid=A1", `{"id":"17"}`},
 		{`<html>`, "17", `{"id":"17"}`},
 		{``, "/", `null`},
 		{``, "", `null`},

@@ -67,12 +67,6 @@ func isRead(r plan.HTTPRequest) bool {
 	return isSafe && r.Verify == nil
 }
 
-// matchesStatus reports whether a list of codes and classes, such as 404 and 2xx, includes a status.
-func matchesStatus(list []string, status int) bool {
-	code := strconv.Itoa(status)
-	return slices.Contains(list, code) || slices.Contains(list, code[:1]+"xx")
-}
-
 // unknownPlaceholder returns the first name in braces that is not a placeholder, or "".
 func unknownPlaceholder(text string) string {
 	return bracedNamePattern().FindString(placeholderPattern().ReplaceAllString(text, "0"))
@@ -87,8 +81,7 @@ func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Requ
 	} else if err != nil {
 		return nil, err
 	}
-	req.Header.Set("User-Agent", "brownout")
-	if strings.IndexAny(strings.TrimSpace(body), "{[") == 0 {
+	if isJSONBody(body) {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	for name, value := range r.Headers {
@@ -98,6 +91,8 @@ func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Requ
 	req.Close = strings.EqualFold(req.Header.Get("Connection"), "close")
 	return req, nil
 }
+
+func isJSONBody(body string) bool { return strings.IndexAny(strings.TrimSpace(body), "{[") == 0 }
 
 // Check validates every field of a request except its name. In each returned [kind.SettingError], Setting names a field
 // of the request.
