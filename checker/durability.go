@@ -6,8 +6,10 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/history/payload"
 )
 
 // Lost is the verdict of [Durability] when an acknowledged write is gone.
@@ -317,6 +319,10 @@ func describeLoss(x, r *op, p parsedValue) LostWrite {
 	} else if p.hasBase {
 		why = fmt.Sprintf("which starts with the earlier write %s", quoteValue(&p.parts[0]))
 	}
+	if waited := payload.WaitOf(r.Op); waited > 0 {
+		why += fmt.Sprintf("; brownout waited %v for the write", waited.Round(100*time.Millisecond))
+	}
+
 	known := "acknowledged"
 	if !x.completed() {
 		known = "returned by a read"

@@ -123,11 +123,28 @@ func apiRequestSpec(doc string, dest **plan.APIRequest, replyFields func(*plan.A
 }
 
 func readReplyFields(r *plan.APIRequest) []field {
+	versionField := stringListSpec("the JSON field that holds the version, or a list of fields, each of which a "+
+		"write sends as {version.FIELD}", "_rev", func() *[]string { return &r.VersionFields })
+	versionField.scalar = textSpec("", "_rev", &r.VersionField).scalar
+
+	// A status alone, or a list of statuses, goes to the same field of the plan as it does for a write.
+	absent := replyMatchSpec("what the reply looks like if the key does not exist. By default, it has the status 404 "+
+		"and the form that it had before the load", &r.AbsentReply)
+	statuses := statusListSpec("", "404", &r.Absent)
+	absent.scalar = statuses.scalar
+	absent.itemSpec = statuses.itemSpec
+	useMatch := absent.beforeDecode
+	absent.beforeDecode = func(n *yamldoc.Node) {
+		if n.Kind == yamldoc.Mapping {
+			useMatch(n)
+		}
+	}
+
 	version := &spec{
 		doc: "where the reply has the key's version. The default is the header ETag",
 		fields: []field{
 			{"header", false, textSpec("the header that holds the version", "ETag", &r.VersionHeader)},
-			{"field", false, textSpec("the JSON field that holds the version", "_rev", &r.VersionField)},
+			{"field", false, versionField},
 		},
 		oneOf: []string{"header", "field"}, oneOfNoun: "version",
 	}
@@ -136,12 +153,11 @@ func readReplyFields(r *plan.APIRequest) []field {
 		set: func(v string) error { r.Base64 = v == "base64"; return nil },
 	}}
 	return []field{
-		{"absent", false, statusListSpec("the statuses that mean that the key does not exist (default 404)", "404",
-			&r.Absent)},
+		{"absent", false, absent},
 		{"found", false, textSpec("a JSON field that is missing, false, 0 or an empty list if the key does not exist",
 			"kvs", &r.Found)},
-		{"field", false, textSpec("the JSON field that holds the value. By default, the whole body is the value",
-			"data.value", &r.Field)},
+		{"field", false, textSpec("the JSON field that holds the value, which may contain {key}. By default, the "+
+			"whole body is the value", "data.value", &r.Field)},
 		{"encoding", false, encoding},
 		{"version", false, version},
 	}
@@ -156,6 +172,8 @@ func writeReplyFields(r *plan.APIRequest) []field {
 			&r.Rejected)},
 		{"applied", false, textSpec("a JSON field that is true if the write took effect; `.` is the whole reply",
 			"succeeded", &r.Applied)},
+		{"success", false, replyMatchSpec("what the reply looks like if the write took effect. By default, it must "+
+			"have the form that it had before the load", &r.Success)},
 	}
 }
 

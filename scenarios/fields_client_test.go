@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -86,28 +87,45 @@ func TestProbesDoNotSendTheSecretKeyOfS3(t *testing.T) {
 func TestInvalidClientAPIIsRejected(t *testing.T) {
 	const mapping = "  client:\n    http:\n      get: /{key}\n      put: /{key}\n"
 	for text, want := range map[string]string{ // each case has its error on the last line
-		"  client: {s3: {bucket: My_Bucket}}":                                "not a valid name of a bucket",
-		"  client: {s3: {access_key: a}}":                                    "target.auth",
-		"  client: {s3: {}}\n  auth: {token: abc}":                           "needs an access key",
-		"  client: {s3: {}}\nworkload: {mix: {append: 100%}}":                "does not support the operation append",
-		"  client: {s3: {}}\nworkload: {kind: queue}":                        "does not support the workload queue",
-		"  client: {s3: {}}\nworkload: {endpoints: client}":                  "needs a client program",
-		`  client: {http: {get: "/{key}"}}`:                                  "put",
-		mapping + "workload: {mix: {cas: 100%}}":                             "describe its request in target.client.http.cas",
-		mapping + "      cas: /{key}":                                        "neither {version} nor {expect}",
-		mapping + "      create: /{key}":                                     "create is a part of cas",
-		mapping + "      delete: /all":                                       "does not contain {key}",
-		mapping + "      delete: DELETE /{key}":                              "does not start with /",
-		mapping + "      delete: /{key}/{rev}":                               "unknown placeholder {rev}",
-		mapping + "      delete: /{key}/{value}":                             "{value} has no value in delete",
-		mapping + "      delete: {path: '/{key}', status: ok}":               "is not a status",
-		mapping + "      delete: {path: '/{key}', status: 404, absent: 404}": "404 is in both",
-		mapping + "      headers: {Content-Length: 1}":                       "derives Content-Length",
+		"  client: {s3: {bucket: My_Bucket}}":                                 "not a valid name of a bucket",
+		"  client: {s3: {access_key: a}}":                                     "target.auth",
+		"  client: {s3: {}}\n  auth: {token: abc}":                            "needs an access key",
+		"  client: {s3: {}}\nworkload: {mix: {append: 100%}}":                 "does not support the operation append",
+		"  client: {s3: {}}\nworkload: {kind: queue}":                         "does not support the workload queue",
+		"  client: {s3: {}}\nworkload: {endpoints: client}":                   "needs a client program",
+		`  client: {http: {get: "/{key}"}}`:                                   "put",
+		mapping + "workload: {mix: {cas: 100%}}":                              "describe its request in target.client.http.cas",
+		mapping + "      cas: /{key}":                                         "neither {version} nor {expect}",
+		mapping + "      create: /{key}":                                      "create is a part of cas",
+		mapping + "      delete: /all":                                        "does not contain {key}",
+		mapping + "      delete: DELETE /{key}":                               "does not start with /",
+		mapping + "      delete: /{key}/{rev}":                                "unknown placeholder {rev}",
+		mapping + "      delete: /{key}/{value}":                              "{value} has no value in delete",
+		mapping + "      delete: {path: '/{key}', status: ok}":                "is not a status",
+		mapping + "      delete: {path: '/{key}', status: 404, absent: 404}":  "404 is in both",
+		mapping + "      delete: /{key}/{version.term}":                       "does not fit the version of get",
+		mapping + "      delete: {path: '/{key}', status: 200, success: 204}": "both list statuses",
+		mapping + "      headers: {Content-Length: 1}":                        "derives Content-Length",
 	} {
 		_, err := Parse([]byte(clientScenario+text), "x.yaml")
 		e, ok := errors.AsType[*Error](err)
 		if !ok || !strings.Contains(e.Msg+e.Hint, want) || e.Line != strings.Count(clientScenario+text, "\n")+1 {
 			t.Errorf("%s\n%v\nwant %q on the last line", text, err, want)
+		}
+	}
+}
+
+func TestReplyOfGetHasShortAndLongForms(t *testing.T) {
+	for fields, want := range map[string]string{
+		"absent: 410":              `"absent":["410"]`,
+		"absent: [404, 410]":       `"absent":["404","410"]`,
+		"absent: {empty: true}":    `"absent_reply":{"empty":true}`,
+		"version: {field: rev}":    `"version_field":"rev"`,
+		"version: {field: [a, b]}": `"version_fields":["a","b"]`,
+	} {
+		p := resolveClientScenario(t, `  client: {http: {put: "/{key}", get: {path: "/{key}", `+fields+"}}}")
+		if got, _ := json.Marshal(p.Target.Program.API.HTTP.Get); string(got) != `{"path":"/{key}",`+want+"}" {
+			t.Errorf("%s: %s", fields, got)
 		}
 	}
 }

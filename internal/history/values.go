@@ -1,6 +1,8 @@
 package history
 
 import (
+	"fmt"
+	"hash/crc32"
 	"math"
 	"strings"
 )
@@ -16,6 +18,9 @@ const paddingAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz012
 // maxAppendedBytes bounds the padded size of one appended element. Appends grow a value, so padding each element to the
 // full size would test the network, not the store.
 const maxAppendedBytes = 16
+
+// maxDamagedBytes bounds the part of a corrupt value that a history records.
+const maxDamagedBytes = 1024
 
 // A Padding converts between the short tokens that a history records, such as v17, and the padded values that are sent
 // to the store.
@@ -59,7 +64,7 @@ func (p Padding) PadForKind(kind Kind, token string) string {
 
 // Strip strips the padding from a value that was read from the store, and returns its tokens. The value may be a base
 // value followed by appended elements. Strip is the inverse of [Padding.PadForKind]. A value that does not match its
-// own padding exactly is corrupt: it is returned whole, with a prefix if it could be mistaken for a token.
+// own padding exactly is corrupt: its start is returned, with a prefix if it could be mistaken for a token.
 func (p Padding) Strip(raw string) string {
 	base := raw
 	rest := ""
@@ -140,6 +145,10 @@ func writeRandomPadding(b *strings.Builder, token string, n int) {
 
 // markDamaged returns a corrupt value in a form that cannot be mistaken for an intact token such as v17.
 func markDamaged(raw string) string {
+	if len(raw) > maxDamagedBytes {
+		start := strings.ToValidUTF8(raw[:maxDamagedBytes], "?")
+		raw = fmt.Sprintf("%s… (%d bytes, CRC %08x)", start, len(raw), crc32.ChecksumIEEE([]byte(raw)))
+	}
 	if strings.IndexByte(raw, fillerChar) >= 0 {
 		return raw
 	}

@@ -73,3 +73,12 @@ func FuzzStripPadding(f *testing.F) {
 		}
 	})
 }
+
+func TestLongCorruptValuesAreShortenedButStayDistinct(t *testing.T) {
+	long := strings.Repeat("z", 1<<20)
+	a := Padding{Size: 32}.Strip(long + "a")
+	b := Padding{Size: 32}.Strip(long + "b")
+	if len(a) > 1100 || a == b {
+		t.Errorf("%d bytes; equal: %v", len(a), a == b)
+	}
+}

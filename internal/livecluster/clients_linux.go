@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -17,6 +16,7 @@ import (
 	"brownout/internal/sys/enter"
 	"brownout/internal/sys/netns"
 	"brownout/internal/target"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
@@ -26,11 +26,10 @@ var errNoClient = errors.New("the scenario has no target.client")
 
 // A clientFactory creates clients of a cluster in this process, which runs outside the clients' network namespace.
 type clientFactory struct {
-	dialer      workload.Dialer
-	cluster     workload.Cluster
-	load        plan.Load // defines the operations and keys to send
-	workload    catalog.Workload
-	prepareOnce func() error // calls [testbed.PrepareClients], and caches the result
+	dialer   workload.Dialer
+	cluster  workload.Cluster
+	load     plan.Load // defines the operations and keys to send
+	workload catalog.Workload
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
@@ -53,7 +52,6 @@ func newClientFactory(p *plan.Plan, c *cluster.Cluster, dir string) (*clientFact
 		return nil, err
 	}
 	cl := &clientFactory{dialer: dialer, load: p.Load}
-	cl.prepareOnce = sync.OnceValue(func() error { return testbed.PrepareClients(context.Background(), p, c) })
 	if !p.Load.Source().Adjustable { // the operations of an external load tool are unknown, so use the default workload
 		kv, _ := catalog.ByName(catalog.Default)
 		cl.load = plan.Load{Keys: numProbeKeys, Mix: kv.Mix}
@@ -103,11 +101,15 @@ func startClient(info Info, cmd *exec.Cmd) error {
 	return <-started
 }
 
+// prepare calls [testbed.PrepareClients]. It must precede the first dial.
+func (c *clientFactory) prepare(ctx context.Context, p *plan.Plan, on *cluster.Cluster, opt kvapi.PrepareOptions) error {
+	profile, err := testbed.PrepareClients(ctx, p, on, opt)
+	c.cluster.Options = profile.AddTo(c.cluster.Options)
+	return err
+}
+
 // dial returns a client that is ready for its first request.
 func (c *clientFactory) dial(ctx context.Context) (workload.Client, error) {
-	if err := c.prepareOnce(); err != nil {
-		return nil, err
-	}
 	client, err := c.dialer.Dial(ctx, c.cluster)
 	if w, ok := client.(workload.Warmer); ok && err == nil {
 		if err := w.Warm(ctx); err != nil {

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
@@ -74,6 +75,11 @@ func (p *latencyProber) run(ctx context.Context, record func(history.Op)) error 
 	if err != nil {
 		return err
 	}
+	// No check reads the probes, and a fault may already be active.
+	if err := clients.prepare(ctx, p.plan, p.cluster, kvapi.PrepareOptions{SkipPreflight: true}); err != nil {
+		return err
+	}
+
 	var all []workload.Client
 	for range numProbeClients {
 		c, err := clients.dial(ctx)

@@ -18,6 +18,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/target/httpload"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/target/program"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
@@ -197,6 +198,15 @@ func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) err
 	} else if err != nil {
 		return err
 	}
+
+	showProof := func(node, claim string) {
+		t.addStep(Step{Kind: StepClient, Node: node, Interpretation: claim}, nil)
+	}
+	if err := clients.prepare(ctx, t.Plan, c, kvapi.PrepareOptions{OnProof: showProof}); err != nil {
+		t.addStep(Step{Kind: StepClient}, err)
+		return err
+	}
+
 	client, err := clients.dial(ctx)
 	if err != nil {
 		t.addStep(Step{Kind: StepClient}, err)

@@ -55,6 +55,11 @@ type APIRequest struct {
 	// A read returns the key's version in the JSON field VersionField, or else in the header VersionHeader.
 	VersionField  string `json:"version_field,omitempty"`
 	VersionHeader string `json:"version_header,omitempty"`
+	// VersionFields replaces VersionField for a version with several parts, which a write names as {version.FIELD}.
+	VersionFields []string `json:"version_fields,omitempty"`
+
+	Success     *ReplyMatch `json:"success,omitempty"`      // the replies that acknowledge a write
+	AbsentReply *ReplyMatch `json:"absent_reply,omitempty"` // replaces Absent for a read, if a status is not enough
 }
 
 // Name returns [S3Client] or [HTTPClient].

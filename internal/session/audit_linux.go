@@ -36,6 +36,12 @@ func newAuditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.Audi
 	// If reads may be stale, the final reads can retry until they see the latest value. For a built-in target, they do
 	// so only if the scenario expects durability but not linearizability; otherwise the stale reads are reported.
 	a.AwaitConvergence = stale && !linearizable && (durable || p.Target.Program != nil)
+
+	// A key-value API over HTTP may have a cache, even on a single node.
+	if isHTTPAPI := p.Load.RemovesKeys; isHTTPAPI && g.Consistency.Promised != run.PromisedYes {
+		a.StaleReads = true
+		a.RereadOldValues = true
+	}
 	return a
 }
 

@@ -15,6 +15,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
@@ -106,6 +107,16 @@ var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 
 // errReadBackUnusable ends a run before its load starts, because the read-backs of an HTTP load failed their test.
 var errReadBackUnusable = errors.New("verify failed its test")
+
+// prepareClients tests the clients' login, and runs the preflight of a key-value API.
+func (s *session) prepareClients(ctx context.Context) (err error) {
+	s.apiProfile, err = testbed.PrepareClients(ctx, s.Plan, s.cluster, kvapi.PrepareOptions{})
+	if e, ok := errors.AsType[*kvapi.UnavailableError](err); ok {
+		return fmt.Errorf("%w within %v (target.start_timeout): %v%s", errNoFirstWrite, e.Timeout, e.Err,
+			s.lastLogLineSuffix(s.firstServingNode()))
+	}
+	return err
+}
 
 // verifyFirstWrite verifies that the store acknowledges a write and returns it in a read. For a load that uses a proxy,
 // it also decides whether durability is checked through the proxy or at the replicas.

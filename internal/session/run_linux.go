@@ -24,6 +24,7 @@ import (
 	"brownout/internal/run/nodelog"
 	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/sysmon"
+	"brownout/internal/target/kvapi"
 	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/requests"
@@ -207,6 +208,7 @@ type session struct {
 	readsReplicas bool // whether durability is checked directly at the replicas, bypassing the load's proxy
 
 	auditSpec   workload.AuditSpec
+	apiProfile  *kvapi.Profile // nil unless the clients use a key-value API over HTTP
 	healTracker *healTracker
 	positions   replication.Tracker
 	// trials runs the groups of faults in [Options.Trials]. It is nil without that option.
@@ -312,7 +314,7 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.startCluster(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
-	if err := testbed.PrepareClients(ctx, s.Plan, s.cluster); err != nil {
+	if err := s.prepareClients(ctx); err != nil {
 		return err
 	}
 	if err := s.recordRedisSlots(); err != nil {
@@ -448,11 +450,11 @@ func (s *session) loadSpec() workload.Spec {
 	sp.Endpoints = entry.Endpoints
 	sp.Load.Endpoints = entry.Routing
 	sp.Target = entry.Protocol
-	sp.Options = entry.Options
+	sp.Options = s.apiProfile.AddTo(entry.Options)
 	sp.Access = entry.Access
 	sp.ReadBackRoutes = testbed.ReadBackRoutes(s.Plan, s.cluster)
 	if s.readsReplicas {
-		sp.Replicas = entry.DirectRoute
+		sp.Replicas = s.apiProfile.AddToDirectRoute(entry.DirectRoute)
 	}
 	sp.Load.MaxClients = min(sp.Load.MaxClients, max(1, testbed.MaxClients(s.Plan)))
 	if n := len(s.Plan.Phases); n > 0 {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/access"
@@ -52,15 +51,23 @@ func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	return cmp.Or(errs...)
 }
 
-// PrepareClients runs once before the first client starts. It calls [CheckAccess], and prepares a store that has a
-// key-value API for the load, for example by creating a bucket.
-func PrepareClients(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
+// PrepareClients runs once before the first client starts. It calls [CheckAccess]. If the store has a key-value API, it
+// also runs [kvapi.Prepare], and returns the profile that the clients need. Otherwise the profile is nil.
+func PrepareClients(
+	ctx context.Context, p *plan.Plan, c *cluster.Cluster, opt kvapi.PrepareOptions,
+) (*kvapi.Profile, error) {
 	entry := ResolveClientTarget(p, c)
 	if err := CheckAccess(ctx, p, c); err != nil || entry.Protocol != kvapi.Protocol {
-		return err
+		return nil, err
 	}
-	usesCAS := slices.Contains(p.Load.Kinds(), string(history.CAS))
-	return kvapi.Prepare(ctx, clusterForSupervisor(p, c, entry), usesCAS)
+
+	to := clusterForSupervisor(p, c, entry)
+	leaders := c.Leaders()
+	isLeader := func(e workload.Endpoint) bool { return slices.Contains(leaders, e.Node) }
+	if i := slices.IndexFunc(to.Endpoints, isLeader); i > 0 { // A follower may refuse writes.
+		to.Endpoints = slices.Concat(to.Endpoints[i:], to.Endpoints[:i])
+	}
+	return kvapi.Prepare(ctx, to, p, opt)
 }
 
 // clusterForSupervisor describes the cluster to a client that runs outside the clients' network namespace.

@@ -25,6 +25,9 @@ type AuditSpec struct {
 	// AwaitConvergence makes the final reads retry until they return the latest value. It requires
 	// [AuditSpec.StaleReads].
 	AwaitConvergence bool `json:"converge,omitempty"`
+	// RereadOldValues is like AwaitConvergence, but the history keeps the stale read, which remains a violation. The
+	// wait only distinguishes it from a lost write.
+	RereadOldValues bool `json:"reread,omitempty"`
 }
 
 // An AuditNotice is a message from the supervisor to the load generator about the state of the store. The load

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -245,4 +246,24 @@ func TestReadThatChecksForDataLossDoesNotShortenTheNextWritesTimeout(t *testing.
 			}
 		}
 	})
+}
+
+func TestFinalReadsTellAStaleReadFromALoss(t *testing.T) {
+	for staleFor, wantLoss := range map[time.Duration]bool{3 * time.Second: false, time.Hour: true} {
+		synctest.Test(t, func(t *testing.T) {
+			spec := AuditSpec{StaleReads: true, RereadOldValues: true}
+			ops := runAuditedLoad(t, writeOnlyLoad, spec, func(s *crashingStore, _ *lossAudit) {
+				s.runAfter(3*time.Second, func() { s.staleCopy = maps.Clone(s.values) })
+				s.runAfter(3*time.Second+staleFor, func() { s.staleCopy = nil })
+			})
+
+			lost := checker.Durability(ops).Lost
+			if (len(lost) > 0) != wantLoss || (wantLoss && !strings.Contains(lost[0].Text, "brownout waited 5")) {
+				t.Errorf("stale for %v: lost %v", staleFor, lost)
+			}
+			if res, err := checker.Check(t.Context(), ops, checker.Options{}); err != nil || res.Verdict != checker.Illegal {
+				t.Errorf("stale for %v: %s, %v; want the stale read in the history", staleFor, res.Verdict, err)
+			}
+		})
+	}
 }

@@ -110,6 +110,10 @@ func (l *load) runClosedLoopClient(ctx context.Context, slot int) {
 // store that never compares would otherwise pass.
 const mismatchInterval = 16
 
+// apiMismatchInterval replaces mismatchInterval for a key-value API over HTTP. Such a run is inconclusive unless the
+// store has refused a condition, so even a short one needs some mismatches.
+const apiMismatchInterval = 4
+
 // prepare builds the request of a planned operation in a.
 func (c *caller) prepare(a *attempt, it plannedOp) {
 	kind := history.Kind(it.row.Kind)
@@ -124,7 +128,8 @@ func (c *caller) prepare(a *attempt, it plannedOp) {
 		if !found && !c.spec.Load.CreatesKeys { // an empty Expect stands for the absent key
 			a.req.Expect = c.spec.padding().Pad(c.initialValue(it.row.Key))
 		}
-		if it.row.Op%mismatchInterval == 0 {
+		isHTTPAPI := c.spec.Load.RemovesKeys
+		if it.row.Op%mismatchInterval == 0 || (isHTTPAPI && it.row.Op%apiMismatchInterval == 0) {
 			a.req.Expect = c.spec.padding().Pad(neverWritten)
 		}
 	}

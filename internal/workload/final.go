@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/history/payload"
 )
 
 // Limits of the final reads, which read the written keys once more after a load.
@@ -25,6 +26,8 @@ const (
 	// convergeTimeout is how long the final reads keep rereading a key that returns an old value, on a store whose
 	// reads may be stale.
 	convergeTimeout = 10 * time.Second
+	// oldValueTimeout replaces convergeTimeout for [AuditSpec.RereadOldValues], where the wait decides no verdict.
+	oldValueTimeout = 5 * time.Second
 	// maxRereads limits the extra rounds of reads for the keys of transactions with an unknown outcome.
 	maxRereads = 5
 )
@@ -129,12 +132,16 @@ func (p *pool) readKeys(
 	if p.singleFinalReader {
 		pass.clients = 1
 	}
-	convergeDeadline := p.clock.Now() + min(convergeTimeout, timeout/2)
+
+	began := p.clock.Now()
+	maxWait := min(p.audit.maxWaitForLatestValue(), timeout/2)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
 		req := p.workload.FinalRead(keys[n])
 		op := history.Op{ID: p.maxOpID.Add(1), Client: c.clientNumber, Key: keys[n], Kind: req.Kind, Phase: pass.phase}
 		op.Data = history.Payload(req.Kind, req.Data, "")
 		defer c.record(&op)
+
+		mustRecordOldValue := !p.audit.AwaitConvergence
 		return retryUntilOK(ctx, func() bool {
 			op.Call = int64(p.clock.Now())
 			op.Error = ""
@@ -151,7 +158,23 @@ func (p *pool) readKeys(
 					differs.Store(true)
 				}
 			}
-			return !p.audit.AwaitConvergence || op.Call >= int64(convergeDeadline) || p.audit.versions.isCurrent(&op)
+			if maxWait == 0 || p.audit.versions.isCurrent(&op) {
+				return true
+			}
+
+			if waited := time.Duration(op.Call) - began; waited >= maxWait {
+				req.Data = payload.Waited(waited)
+				p.applyReply(&op, req, &rep, new(string))
+				return true
+			}
+			if mustRecordOldValue { // The read violates linearizability, even if the latest value turns up.
+				mustRecordOldValue = false
+				stale := op
+				stale.ID = p.maxOpID.Add(1)
+				stale.Phase = history.Background
+				c.record(&stale)
+			}
+			return false
 		})
 	})
 	for _, n := range missed {
@@ -159,4 +182,15 @@ func (p *pool) readKeys(
 	}
 	slices.Sort(missing)
 	return missing, differs.Load(), err
+}
+
+// maxWaitForLatestValue returns how long the final reads reread a key that has an old value.
+func (a AuditSpec) maxWaitForLatestValue() time.Duration {
+	switch {
+	case a.AwaitConvergence:
+		return convergeTimeout
+	case a.RereadOldValues:
+		return oldValueTimeout
+	}
+	return 0
 }

@@ -514,6 +514,9 @@ func (p *pool) applyReply(op *history.Op, req history.Request, rep *history.Repl
 		op.Swapped = rep.Swapped
 		op.Data = history.Payload(op.Kind, req.Data, rep.Data)
 	case history.Fail, history.Unknown:
+		if op.Kind == history.CAS { // The payload says whether the store was asked.
+			op.Data = history.Payload(op.Kind, req.Data, rep.Data)
+		}
 	default: // the client set no valid outcome
 		op.Outcome = history.Unknown
 	}

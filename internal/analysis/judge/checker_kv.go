@@ -24,6 +24,7 @@ func newKeyValueChecker(r CheckerInput) checker.Checker {
 	}
 	k.SetCrashes(crashesDuringLoad(r))
 	k.Unaudited = !load.ReadsBeforeOverwrite
+	k.conditions = &conditionTally{events: r.Events, staleReads: load.StaleReads}
 	return k
 }
 

@@ -79,11 +79,14 @@ func (noopChecker) Close() {}
 type registerChecker struct {
 	*checker.KeyValue
 	revisions  checker.Checker
+	conditions *conditionTally
 	hasWatches bool // whether the workload is watch; the revisions checker then also checks the watches
 }
 
 func newRegisterChecker(opt watch.Options) registerChecker {
-	return registerChecker{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
+	return registerChecker{
+		KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt), conditions: new(conditionTally),
+	}
 }
 
 // newWatchAndKeysChecker returns the checker for the watch workload. If linearizability or durability is expected, the
@@ -101,6 +104,7 @@ func newWatchAndKeysChecker(r CheckerInput) checker.Checker {
 
 func (c registerChecker) Add(op *history.Op) {
 	c.revisions.Add(op)
+	c.conditions.add(op)
 	switch {
 	case !c.hasWatches, op.Kind == history.Get:
 		c.KeyValue.Add(op)
@@ -127,7 +131,7 @@ func (c registerChecker) Findings(ctx context.Context, opt checker.Options) ([]c
 		return nil, err
 	}
 	more, err := c.revisions.Findings(ctx, opt)
-	return append(found, more...), err
+	return slices.Concat(found, more, c.conditions.findings()), err
 }
 
 // checkFromFinding converts a checker's finding to the form that a run's result stores. A check that had no operations

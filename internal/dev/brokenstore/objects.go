@@ -111,7 +111,7 @@ func (s objectStore) writeObject(r *http.Request, key, value string) objectReply
 		s.sleepUnlocked(50 * time.Millisecond)
 	}
 	switch {
-	case r.Method == http.MethodDelete && s.isOnEveryNth(3, "keeps-deleted"):
+	case r.Method == http.MethodDelete && s.isPastDefectOnset() && s.isOnEveryNth(3, "keeps-deleted"):
 	case r.Method == http.MethodDelete:
 		s.commit(record{Op: "delete", Key: key})
 	default:

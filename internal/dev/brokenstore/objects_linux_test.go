@@ -45,8 +45,8 @@ var objectVariants = map[string][]storeVariant{
 		{switches: "finds-bucket-late", fault: killFault, verdict: "pass"},
 	},
 	"http": {
-		// The scenario declares that the store has conditional writes.
-		{switches: "has-no-conditions", fault: delayFault, verdict: "violation", reason: "not linearizable"},
+		{switches: "has-no-conditions", fault: delayFault, verdict: "inconclusive", reason: "target.client.http.cas"},
+		{switches: "finds-bucket-late", fault: killFault, verdict: "pass"},
 	},
 }
 

@@ -70,7 +70,7 @@ type ExtendedCaller interface {
 // An Attempt is the result of sending an operation once.
 type Attempt struct {
 	Result Result
-	Reply  history.Reply // set if Result is Answered; the Client fills in Reply.Node
+	Reply  history.Reply // only its Data is used unless Result is Answered; the Client fills in Reply.Node
 	Err    error         // set unless Result is Answered
 	To     string        // the address to try next if Result is [Redirected], or "" if that address is unknown
 	// From is the address of the node that replied, if that is not the requested node, as in a read from a replica.
@@ -368,6 +368,7 @@ func (c *Client) open(ctx context.Context, addr string, deadline time.Time) erro
 // replyToFailed returns the reply for an operation whose last attempt has failed.
 func (c *Client) replyToFailed(a Attempt) history.Reply {
 	reply := failureReply(a.Result, c.nodeName(a.From), a.Err)
+	reply.Data = a.Reply.Data
 	if c.isExtra && a.Broken && reply.Err != nil {
 		reply.Err = workload.MarkError(reply.Err, workload.ErrNoResponse)
 	}

@@ -3,6 +3,8 @@
 //
 // A dialect turns one step, such as a read or a conditional write, into a request and classifies the response. The
 // caller builds each operation from such steps. It sends each write at most once, and follows no redirect.
+//
+// Before a load, the preflight tests the dialect against the store, and records the form of its replies in a [Profile].
 package kvapi
 
 import (
@@ -16,7 +18,9 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
+	"brownout/internal/target/httpclient"
 	"brownout/internal/workload"
 )
 
@@ -26,10 +30,12 @@ const Protocol = "kvapi"
 const (
 	optionAPI        = "api"
 	optionStaleReads = "stale_reads"
+	optionProfile    = "profile"
 )
 
-// maxReplacedVersions limits the number of keys for which a client remembers a version that it has replaced.
-const maxReplacedVersions = 1024
+// lostSetupDelay is how long a store must lack its bucket or database before a client creates it again. A node that has
+// just started may not know the bucket yet, and a second bucket of the same name could hide the first.
+const lostSetupDelay = 2 * time.Second
 
 // Options returns the client options for an API. staleReads is true if the store may return old values.
 func Options(api plan.ClientAPI, staleReads bool) map[string]string {
@@ -39,34 +45,55 @@ func Options(api plan.ClientAPI, staleReads bool) map[string]string {
 
 // NewDialer returns the dialer of the clients.
 func NewDialer() *client.Dialer {
-	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) { return newCaller(to) }}
+	seen := newObservations()
+	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) { return newCaller(to, seen) }}
 }
 
 // A caller sends operations over one HTTP/1.1 connection to each node.
 type caller struct {
-	*transport
-	api        plan.ClientAPI
-	dialect    dialect
-	staleReads bool
-	// replacedVersions holds, for some keys, the version that this client's last compare-and-swap has replaced.
-	replacedVersions map[string]string
+	sender
+	dialPlain access.DialFunc // connects without TLS
+	api       plan.ClientAPI
+	dialect   dialect
+	profile   Profile
+	seen      *observations
+
+	staleReads  bool
+	outsideLoad bool // see [workload.Cluster.OutsideLoad]
+	// setupMissingSince is the time of the first response since the last success that asked for the step setup.
+	setupMissingSince time.Time
 }
 
-func newCaller(to workload.Cluster) (*caller, error) {
-	c := &caller{transport: newTransport(to), replacedVersions: map[string]string{}}
+func newCaller(to workload.Cluster, seen *observations) (*caller, error) {
+	c := &caller{dialPlain: to.Connect, seen: seen, outsideLoad: to.OutsideLoad}
 	c.staleReads = to.Options[optionStaleReads] == "true"
-	if err := json.Unmarshal([]byte(to.Options[optionAPI]), &c.api); err != nil {
+	err := errors.Join(
+		json.Unmarshal([]byte(to.Options[optionAPI]), &c.api),
+		json.Unmarshal([]byte(cmp.Or(to.Options[optionProfile], "{}")), &c.profile),
+	)
+	if err != nil {
 		return nil, fmt.Errorf("read the client's settings: %w", err)
 	}
+
+	c.sender = sender{httpclient.New(to.Access.Dial(to.Connect)), to.Access, c.profile.maxBody()}
 	switch {
 	case c.api.S3 != nil:
-		c.dialect = newS3(*c.api.S3, c.transport)
+		c.dialect = newS3(*c.api.S3, c.sender)
 	case c.api.HTTP != nil:
-		c.dialect = newMapping(*c.api.HTTP, c.transport, to.Endpoints)
+		c.dialect = newMapping(*c.api.HTTP, c.sender, to.Endpoints)
 	default:
 		return nil, errors.New("read the client's settings: they name no API")
 	}
 	return c, nil
+}
+
+// Open implements [client.Opener].
+func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
+	err := c.sender.Open(ctx, addr, deadline)
+	if err != nil {
+		c.seen.noteOutage(addr)
+	}
+	return err
 }
 
 // Call implements [client.Caller].
@@ -74,16 +101,21 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	if !c.api.Supports(string(req.Kind)) {
 		return client.Attempt{Result: client.Refused, Err: fmt.Errorf("the client has no request for %s", req.Kind)}
 	}
+
 	to := destination{addr, deadline}
-	switch req.Kind {
-	case history.Get:
-		return attemptForRead(c.dialect.send(ctx, to, step{name: stepGet, key: req.Key}))
-	case history.CAS:
-		return c.compareAndSwap(ctx, to, req)
-	case history.Delete:
-		if req.Value == "" {
-			return c.write(ctx, to, step{name: stepDelete, key: req.Key})
+	switch {
+	case req.Kind == history.Get:
+		a := attemptForRead(c.sendAndConfirm(ctx, to, step{name: stepGet, key: req.Key}))
+		if c.outsideLoad && errors.Is(a.Err, errNotServing) {
+			a.Result = client.NotApplied // Another node may accept writes.
 		}
+		return a
+	case req.Kind == history.CAS:
+		a, condition := c.compareAndSwap(ctx, to, req)
+		a.Reply.Data = condition.Data()
+		return a
+	case req.Kind == history.Delete && req.Value == "":
+		return c.write(ctx, to, step{name: stepDelete, key: req.Key})
 	}
 	return c.write(ctx, to, step{name: stepPut, key: req.Key, value: req.Value}) // a put, or a delete's tombstone
 }
@@ -92,20 +124,19 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 // another client overtakes in between is aborted.
 func (c *caller) write(ctx context.Context, to destination, s step) client.Attempt {
 	if c.dialect.needsVersion(s.name) {
-		current := c.readVersion(ctx, to, s.key)
-		switch {
-		case current.class == classAbsent && s.name == stepDelete:
-			// The read may be stale, so it does not stand for an acknowledged delete.
-			return abortedAttempt("the key is absent, so it has no version to delete")
-		case current.class == classAbsent && c.api.CanCreate():
-			s.name = stepCreate
-		case !current.isRead():
+		current := c.sendAndConfirm(ctx, to, versionRead(s.key))
+		if !current.isRead() {
 			return attemptBeforeWrite(current)
 		}
-		s.version = current.version
+		if current.class == classAbsent && s.name == stepDelete {
+			// The read may be stale, so it does not stand for an acknowledged delete.
+			return abortedAttempt("the key is absent, so it has no version to delete")
+		}
+		s = c.withVersion(s, current.version)
 	}
-	switch r := c.dialect.send(ctx, to, s); {
-	case r.class == classOK, r.class == classAbsent && s.name == stepDelete:
+
+	switch r := c.sendAndConfirm(ctx, to, s); {
+	case r.isAcknowledgement(s):
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK}}
 	case r.class == classConflict:
 		return abortedAttempt("the key changed after it was read")
@@ -114,87 +145,45 @@ func (c *caller) write(ctx context.Context, to destination, s step) client.Attem
 	}
 }
 
-// compareAndSwap writes req.Value if the key holds req.Expect, or if it is absent and req.Expect is "".
-//
-// A refused condition proves only that the write had no effect: the key may have a new version with the same value, or
-// the store may refuse concurrent writes. The operation therefore reports a mismatch only with a value that it has
-// read.
-func (c *caller) compareAndSwap(ctx context.Context, to destination, req history.Request) client.Attempt {
-	s := step{name: stepCAS, key: req.Key, value: req.Value, expect: req.Expect}
-	if req.Expect == "" && c.api.CanCreate() {
+// versionRead returns the step that reads a key for a write that needs its version.
+func versionRead(key string) step { return step{name: stepGet, key: key, wantsVersion: true} }
+
+// withVersion returns the step for a write that needs the key's version, which is "" for an absent key.
+func (c *caller) withVersion(s step, version string) step {
+	s.version = version
+	if version == "" && s.name == stepPut && c.api.CanCreate() {
 		s.name = stepCreate
-	} else if c.dialect.needsVersion(stepCAS) {
-		current := c.readVersion(ctx, to, s.key)
-		if !current.isRead() {
-			return attemptBeforeWrite(current)
-		}
-		if !current.holds(req.Expect) {
-			return c.writeOutdated(ctx, to, s, current)
-		}
-		s.version = current.version
 	}
-	written := c.dialect.send(ctx, to, s)
-	if written.class == classOK {
-		c.rememberReplaced(s.key, s.version)
-		return swappedAttempt(s.expect)
-	}
-	if !written.isConditionRefused() {
-		return attemptForFailedWrite(written)
-	}
-	switch current := c.dialect.send(ctx, to, step{name: stepGet, key: s.key}); {
-	case written.class == classUnconfirmed && current.holds(s.value):
-		// The scenario may have misspelled the field, so do not report that the store applied a refused write.
-		return client.Attempt{Result: client.OutcomeUnknown, Err: fmt.Errorf("%w: %w, but the write took effect",
-			history.ErrUnreadable, written.err)}
-	case !current.isRead() && written.class == classUnconfirmed:
-		return attemptForFailedWrite(written)
-	case !current.isRead() || current.holds(s.expect):
-		return abortedAttempt("the store refused the conditional write")
-	default:
-		return c.mismatchAttempt(current)
-	}
+	return s
 }
 
-// writeOutdated finishes a compare-and-swap whose read did not find the expected value. If the client has replaced an
-// earlier version of the key, it sends the write with that version, which the store must refuse. Without this, only a
-// race between two clients could expose a store that ignores the condition.
-func (c *caller) writeOutdated(ctx context.Context, to destination, s step, current result) client.Attempt {
-	s.version = c.replacedVersions[s.key]
-	delete(c.replacedVersions, s.key)
-	// A version that is a counter may start again after a delete, so use one only if the key has passed it.
-	order := cmp.Or(cmp.Compare(len(s.version), len(current.version)), cmp.Compare(s.version, current.version))
-	if s.version == "" || order >= 0 {
-		return c.mismatchAttempt(current)
+// send sends a step, and compares the response with those of the preflight.
+func (c *caller) send(ctx context.Context, to destination, s step) result {
+	r := c.dialect.send(ctx, to, s)
+	c.repeatLostSetup(ctx, to, s, r)
+	if !c.isFamiliar(ctx, to, s, r) {
+		r = r.asUnfamiliar()
 	}
-	switch written := c.dialect.send(ctx, to, s); {
-	case written.class == classOK:
-		return swappedAttempt(s.expect)
-	case written.isConditionRefused():
-		return c.mismatchAttempt(current)
-	default:
-		return attemptForFailedWrite(written)
-	}
+	c.seen.noteNode(to.addr, s, r)
+	return r
 }
 
-// mismatchAttempt returns the attempt of a compare-and-swap whose read found another value than the expected one. The
-// checks hold a compare-and-swap to be linearizable even if reads may be stale, so such a read proves no mismatch.
-func (c *caller) mismatchAttempt(current result) client.Attempt {
-	if c.staleReads {
-		return abortedAttempt("a read, which may be stale, found another value")
+// repeatLostSetup creates the bucket or the database again if the store has lost it. Later reads then reveal the lost
+// writes.
+func (c *caller) repeatLostSetup(ctx context.Context, to destination, s step, r result) {
+	if r.class == classOK || r.class == classConflict {
+		c.setupMissingSince = time.Time{}
 	}
-	return attemptForRead(current)
-}
-
-func (c *caller) rememberReplaced(key, version string) {
-	if len(c.replacedVersions) == maxReplacedVersions {
-		clear(c.replacedVersions)
+	if !c.dialect.needsSetup(s, r) {
+		return
 	}
-	c.replacedVersions[key] = version
-}
 
-// readVersion reads a key for a write that needs its version.
-func (c *caller) readVersion(ctx context.Context, to destination, key string) result {
-	return c.dialect.send(ctx, to, step{name: stepGet, key: key, wantsVersion: true})
+	if c.setupMissingSince.IsZero() {
+		c.setupMissingSince = time.Now()
+	} else if time.Since(c.setupMissingSince) >= lostSetupDelay {
+		c.setupMissingSince = time.Time{}
+		c.dialect.send(ctx, to, step{name: stepSetup}) // If this fails, the next requests start the delay again.
+	}
 }
 
 // attemptForRead returns the attempt that reports what a get found.
@@ -206,6 +195,9 @@ func attemptForRead(r result) client.Attempt {
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK}}
 	case classUnsent, classNoResponse:
 		return client.NoReplyAttempt(r.class == classNoResponse, r.err)
+	}
+	if errors.Is(r.err, history.ErrUnfamiliarReply) {
+		return client.Attempt{Result: client.OutcomeUnknown, Err: r.err}
 	}
 	return client.Attempt{Result: client.Refused, Err: r.err}
 }
@@ -228,14 +220,6 @@ func attemptForFailedWrite(r result) client.Attempt {
 		return client.Attempt{Result: client.Refused, Err: r.err}
 	}
 	return client.Attempt{Result: client.OutcomeUnknown, Err: r.err}
-}
-
-func swappedAttempt(expected string) client.Attempt {
-	reply := history.Reply{Outcome: history.OK, Swapped: true}
-	if expected != "" {
-		reply.Found = &expected
-	}
-	return client.Attempt{Reply: reply}
 }
 
 func abortedAttempt(why string) client.Attempt {

@@ -79,12 +79,18 @@ func (s *scriptedStore) do(t *testing.T, api plan.ClientAPI, pause time.Duration
 		rep = c.Do(t.Context(), op)
 		time.Sleep(pause)
 	}
+	return summarize(rep)
+}
+
+func summarize(rep history.Reply) string {
 	summary := string(rep.Outcome)
 	switch {
 	case errors.Is(rep.Err, history.ErrAborted):
 		summary += " aborted"
 	case errors.Is(rep.Err, history.ErrUnreadable):
 		summary += " unreadable"
+	case errors.Is(rep.Err, history.ErrUnfamiliarReply):
+		summary += " unfamiliar"
 	case rep.Swapped:
 		summary += " swapped"
 	}
@@ -152,7 +158,6 @@ func TestOperationsReportOnlyWhatTheRepliesProve(t *testing.T) {
 		{both, get, []string{"404" + injected}, "fail", ""},
 		{both, get, []string{"200" + injected}, "fail", ""},
 		{both, get, []string{"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nv1"}, "unknown", ""},
-		{both, get, []string{"HTTP/1.0 200 OK\r\n\r\n"}, "unknown", ""},
 		{both, get, []string{"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.0 200 OK\r\n\r\nv1"}, "ok v1", ""},
 		{both, put, []string{"200"}, "ok", "PUT /b/k1 v2"},
 		{both, put, []string{"202"}, "unknown", ""},
@@ -185,6 +190,7 @@ func TestOperationsReportOnlyWhatTheRepliesProve(t *testing.T) {
 		{both[:1], get, []string{noBucket}, "fail", ""},
 		{both[:1], get, []string{"404||404 page not found"}, "fail", ""},
 		{both[:1], remove, []string{noBucket}, "unknown", ""},
+		{both[:1], put, []string{"200||<Error><Code>InternalError</Code></Error>"}, "unknown", ""},
 		{both[1:], put, []string{"429"}, "fail", ""},
 
 		{couch, put, []string{"404", "201"}, "ok", `PUT /k1 {"v":"v2"}`},
@@ -241,7 +247,7 @@ func TestCASReportsNoMismatchFromAReadThatMayBeStale(t *testing.T) {
 func TestS3CreatesALostBucketAgainOnlyAfterADelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &scriptedStore{replies: []string{noBucket, foundV1, noBucket}}
-		store.do(t, s3API, lostBucketDelay/2, get, get, get, get, get)
+		store.do(t, s3API, lostSetupDelay/2, get, get, get, get, get)
 		if i := slices.Index(store.requests, "PUT /b"); i != 5 {
 			t.Errorf("requests %q; want the bucket's creation after the fifth read", store.requests)
 		}
@@ -259,11 +265,7 @@ func TestPrepareNamesWhatTheScenarioMustChange(t *testing.T) {
 		replies []string
 		want    string // a part of the error, or else the last request
 	}{
-		{s3API, []string{"503", "503", noBucket, "200", noSuchKey, "200|ETag: a", "200", "412"}, "-probe * 3"},
-		{s3API, []string{noSuchKey, "200"}, "accepted a PUT whose If-Match did not hold; remove cas"},
-		{s3API, []string{noSuchKey, "200", "200", "412", "200"}, "accepted a PUT whose If-None-Match"},
-		{s3API, []string{noSuchKey, "200", "501"}, "refused a PUT with If-Match"},
-		{s3API, []string{noSuchKey, "200", "412"}, "refused a PUT with If-Match"},
+		{s3API, []string{"503", "503", noBucket, "200", noSuchKey}, "GET /b/" + unwrittenKey},
 		{s3API, []string{"403||<Error><Code>SignatureDoesNotMatch</Code></Error>"}, "correct target.auth.user"},
 		{s3API, []string{"403||<Error><Code>AccessDenied</Code></Error>"}, "may create and write the bucket b"},
 		{
@@ -271,13 +273,13 @@ func TestPrepareNamesWhatTheScenarioMustChange(t *testing.T) {
 			[]string{"400||<Error><Code>AuthorizationHeaderMalformed</Code><Region>garage</Region></Error>"},
 			"write client: {s3: {region: garage}}",
 		},
-		{s3API, []string{"503"}, "/b"}, // The load's first write reports a store that does not serve.
+		{s3API, []string{"503"}, "/b"}, // The preflight reports a store that does not serve.
 		{withSetup, []string{"500", "412"}, "PUT /db"},
 		{withSetup, []string{"405"}, "client.http.setup: HTTP 405"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := &scriptedStore{replies: c.replies}
-			err := Prepare(t.Context(), store.cluster(c.api), true)
+			_, err := Prepare(t.Context(), store.cluster(c.api), &plan.Plan{}, PrepareOptions{SkipPreflight: true})
 			got := store.requests[len(store.requests)-1]
 			if err != nil {
 				got = err.Error()
@@ -298,7 +300,8 @@ func TestLoginMayReachTheOtherNodesLate(t *testing.T) {
 			store := &scriptedStore{replies: slices.Concat([]string{absent}, refusals, []string{absent})}
 			to := store.cluster(s3API)
 			to.Endpoints = append(to.Endpoints, to.Endpoints[0])
-			if err := Prepare(t.Context(), to, false); (err != nil) != wantRefusal {
+			_, err := Prepare(t.Context(), to, &plan.Plan{}, PrepareOptions{SkipPreflight: true})
+			if (err != nil) != wantRefusal {
 				t.Errorf("refused for %v: %v", refusedFor, err)
 			}
 		})

@@ -2,7 +2,12 @@ package kvapi
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 	"time"
+
+	"brownout/internal/sys/access"
+	"brownout/internal/target/httpclient"
 )
 
 // A dialect is one key-value API.
@@ -11,9 +16,39 @@ type dialect interface {
 	send(ctx context.Context, to destination, s step) result
 	// needsVersion reports whether the request of a step contains the key's version.
 	needsVersion(name stepName) bool
-	// prepare makes the store ready for a load. usesCAS is true if the load has compare-and-swaps. The caller repeats
-	// it after any error except a [SetupError] or a refused login.
-	prepare(ctx context.Context, to destination, usesCAS bool) error
+	// prepare makes the store ready for a load. The caller repeats it after any error except a [SetupError] or a refused
+	// login.
+	prepare(ctx context.Context, to destination) error
+	// needsSetup reports whether a result suggests that the store lacks what the step setup creates.
+	needsSetup(s step, r result) bool
+}
+
+// A sender sends the requests of a dialect.
+type sender struct {
+	*httpclient.Client
+	access  *access.Access
+	maxBody int64
+}
+
+// exchange sends a request once. It calls classify only for a complete response from the store.
+func (s sender) exchange(
+	ctx context.Context, to destination, req *http.Request, classify func(httpclient.Response) result,
+) result {
+	resp, sent, err := s.Exchange(ctx, to.addr, to.deadline, req, s.maxBody)
+	switch {
+	case err != nil && sent:
+		return result{class: classNoResponse, err: err}
+	case err != nil:
+		return result{class: classUnsent, err: err}
+	case resp.IsInjected():
+		return result{err: fmt.Errorf("HTTP %d, injected by a fault", resp.Status)}
+	case resp.Truncated && int64(len(resp.Body)) < s.maxBody:
+		return result{err: fmt.Errorf("HTTP %d, with a body that cannot be decompressed", resp.Status)}
+	}
+
+	r := classify(resp)
+	r.Response = resp
+	return r
 }
 
 // A destination is the node that gets the requests of an operation, and the time at which the operation times out.
@@ -42,6 +77,9 @@ type step struct {
 	wantsVersion       bool   // a get fails if its response has no version
 }
 
+// expand replaces the placeholders in the path or the expected value of a reply's field.
+func (s step) expand(text string) string { return expand(text, s, unescaped) }
+
 // A class is what the response to a step proves.
 type class int
 
@@ -58,9 +96,10 @@ const (
 
 // A result is the classified response to a step.
 type result struct {
+	httpclient.Response // zero without a response from the store
+
 	class          class
-	status         int    // the response's HTTP status; 0 without a response from the store
-	value, version string // what a get found; S3 also returns the version that a write created
+	value, version string // what a get found
 	err            error  // describes the response; set unless class is classOK
 }
 
@@ -79,3 +118,11 @@ func (r result) holds(value string) bool {
 func (r result) isConditionRefused() bool {
 	return r.class == classConflict || r.class == classAbsent || r.class == classUnconfirmed
 }
+
+// isAcknowledgement reports whether the result says that the write s has taken effect.
+func (r result) isAcknowledgement(s step) bool {
+	return r.class == classOK || (r.class == classAbsent && s.name == stepDelete)
+}
+
+// asUnfamiliar returns the result for the same response if its form proves nothing.
+func (r result) asUnfamiliar() result { return result{Response: r.Response, err: r.UnfamiliarError()} }

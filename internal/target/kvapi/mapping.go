@@ -8,24 +8,27 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/target/httpclient"
 	"brownout/internal/target/jsonfield"
 	"brownout/internal/workload"
 )
 
 // A mapping is the dialect that a scenario describes.
 type mapping struct {
-	transport *transport
-	requests  map[stepName]plan.APIRequest // with defaults
-	hosts     map[string]string            // the default Host header, by address
+	sender
+	requests map[stepName]plan.APIRequest // with defaults
+	hosts    map[string]string            // the default Host header, by address
 }
 
-func newMapping(api plan.KeyValueAPI, t *transport, endpoints []workload.Endpoint) *mapping {
-	m := &mapping{transport: t, requests: requestsWithDefaults(api), hosts: map[string]string{}}
+func newMapping(api plan.KeyValueAPI, via sender, endpoints []workload.Endpoint) *mapping {
+	m := &mapping{sender: via, requests: requestsWithDefaults(api), hosts: map[string]string{}}
 	for _, e := range endpoints {
 		_, port, _ := net.SplitHostPort(e.Addr)
 		m.hosts[e.Addr] = net.JoinHostPort(e.Node, port)
@@ -43,21 +46,21 @@ func (m *mapping) send(ctx context.Context, to destination, s step) result {
 	if err != nil {
 		return result{class: classRejected, err: err}
 	}
-	m.transport.access.Authorize(req)
-	resp, failed := m.transport.exchange(ctx, to, req)
-	if resp == nil {
-		return failed
-	}
-	r := classify(planned, s, resp)
-	r.status = resp.status
+	m.access.Authorize(req)
+	r := m.exchange(ctx, to, req, func(resp httpclient.Response) result { return classify(planned, s, resp) })
 	if r.class != classOK && r.err == nil {
-		r.err = fmt.Errorf("%s: %s", s.name, resp.describe())
+		r.err = fmt.Errorf("%s: %s", s.name, r.Describe())
 	}
 	return r
 }
 
+func (m *mapping) needsSetup(s step, r result) bool {
+	_, hasSetup := m.requests[stepSetup]
+	return hasSetup && r.Status == http.StatusNotFound && (s.name == stepPut || s.name == stepCreate)
+}
+
 // prepare sends the setup request, if there is one.
-func (m *mapping) prepare(ctx context.Context, to destination, _ bool) error {
+func (m *mapping) prepare(ctx context.Context, to destination) error {
 	if _, ok := m.requests[stepSetup]; !ok {
 		return nil
 	}
@@ -65,9 +68,9 @@ func (m *mapping) prepare(ctx context.Context, to destination, _ bool) error {
 	switch {
 	case r.class == classOK:
 		return nil
-	case r.status == http.StatusUnauthorized:
-		return m.transport.access.LoginRefused(to.addr, r.err.Error())
-	case r.status != 0 && r.status < http.StatusInternalServerError:
+	case r.Status == http.StatusUnauthorized:
+		return m.access.LoginRefused(to.addr, r.err.Error())
+	case r.Status != 0 && r.Status < http.StatusInternalServerError:
 		return &SetupError{
 			What:   "the request client.http." + r.err.Error(),
 			Remedy: "correct the request, or add this status to its status",
@@ -78,8 +81,12 @@ func (m *mapping) prepare(ctx context.Context, to destination, _ bool) error {
 
 // classify interprets a response by the rules of its request. A listed code takes precedence over a listed class, such
 // as 4xx.
-func classify(planned plan.APIRequest, s step, resp *response) result {
-	code := strconv.Itoa(resp.status)
+func classify(planned plan.APIRequest, s step, resp httpclient.Response) result {
+	if planned.AbsentReply != nil && resp.Matches(*planned.AbsentReply, s.expand) {
+		return result{class: classAbsent}
+	}
+
+	code := strconv.Itoa(resp.Status)
 	for _, listed := range []string{code, code[:1] + "xx"} {
 		switch {
 		case slices.Contains(planned.Status, listed) && s.name == stepGet:
@@ -98,15 +105,19 @@ func classify(planned plan.APIRequest, s step, resp *response) result {
 }
 
 // decodeWrite classifies the response to a write whose status means success.
-func decodeWrite(planned plan.APIRequest, s step, resp *response) result {
+func decodeWrite(planned plan.APIRequest, s step, resp httpclient.Response) result {
+	if planned.Success != nil && !resp.Matches(*planned.Success, s.expand) {
+		err := fmt.Errorf("the reply to %s does not match success (%s)", s.name, resp.Describe())
+		return result{class: classUnconfirmed, err: err}
+	}
 	if planned.Applied == "" {
 		return result{class: classOK}
 	}
-	doc, err := jsonfield.Parse(resp.body)
+	doc, err := jsonfield.Parse(resp.Body)
 	if err != nil {
 		return unreadable(s, resp, "is not JSON")
 	}
-	switch applied, ok := doc.Text(planned.Applied); {
+	switch applied, ok := doc.Text(s.expand(planned.Applied)); {
 	case !ok: // JSON that is generated from protobuf omits a field that is false.
 		err := fmt.Errorf("the reply to %s has no field %s", s.name, planned.Applied)
 		return result{class: classUnconfirmed, err: err}
@@ -119,20 +130,20 @@ func decodeWrite(planned plan.APIRequest, s step, resp *response) result {
 }
 
 // decodeRead extracts the value and the version from the response to a get whose status means success.
-func decodeRead(planned plan.APIRequest, s step, resp *response) result {
-	r := result{class: classOK, value: string(resp.body), version: resp.header.Get(planned.VersionHeader)}
+func decodeRead(planned plan.APIRequest, s step, resp httpclient.Response) result {
+	r := result{class: classOK, value: string(resp.Body), version: resp.Header.Get(planned.VersionHeader)}
 	var doc jsonfield.Document
-	if planned.Field+planned.Found+planned.VersionField != "" {
+	if planned.Field+planned.Found+planned.VersionField != "" || planned.VersionFields != nil {
 		var err error
-		if doc, err = jsonfield.Parse(resp.body); err != nil {
+		if doc, err = jsonfield.Parse(resp.Body); err != nil {
 			return unreadable(s, resp, "is not JSON")
 		}
 	}
 	hasValue := false
 	if planned.Field != "" {
-		r.value, hasValue = doc.Text(planned.Field)
+		r.value, hasValue = doc.Text(s.expand(planned.Field))
 	}
-	switch isAbsent := planned.Found != "" && doc.IsEmpty(planned.Found); {
+	switch isAbsent := planned.Found != "" && doc.IsEmpty(s.expand(planned.Found)); {
 	case isAbsent && hasValue && r.value != "": // The scenario may have misspelled the field.
 		return unreadable(s, resp, "has a value, but lacks the field "+planned.Found)
 	case isAbsent:
@@ -141,23 +152,45 @@ func decodeRead(planned plan.APIRequest, s step, resp *response) result {
 		return unreadable(s, resp, "has no field "+planned.Field)
 	}
 	if planned.Base64 {
-		value, err := base64.StdEncoding.DecodeString(r.value)
-		if err != nil {
-			return unreadable(s, resp, "has a value that is not base64")
+		// A value that cannot be decoded is corrupt, since the preflight has tested the encoding.
+		if value, err := base64.StdEncoding.DecodeString(r.value); err == nil {
+			r.value = string(value)
+		} else {
+			r.value = "not base64: " + r.value
 		}
-		r.value = string(value)
 	}
-	if planned.VersionField != "" {
-		r.version, _ = doc.Text(planned.VersionField)
+
+	if planned.VersionHeader == "" {
+		r.version = versionInBody(planned, s, doc)
 	}
 	if s.wantsVersion && r.version == "" {
-		return unreadable(s, resp, "has no version in "+cmp.Or(planned.VersionField, planned.VersionHeader))
+		where := cmp.Or(planned.VersionHeader, planned.VersionField, strings.Join(planned.VersionFields, " and "))
+		return unreadable(s, resp, "has no version in "+where)
 	}
 	return r
 }
 
+// versionInBody returns the version in the reply to a get, or "" if a part is missing. A version with several fields is
+// encoded like the query of a URL.
+func versionInBody(planned plan.APIRequest, s step, doc jsonfield.Document) string {
+	if planned.VersionField != "" {
+		version, _ := doc.Text(s.expand(planned.VersionField))
+		return version
+	}
+
+	parts := url.Values{}
+	for _, field := range planned.VersionFields {
+		part, ok := doc.Text(field)
+		if !ok {
+			return ""
+		}
+		parts.Set(field, part)
+	}
+	return parts.Encode()
+}
+
 // unreadable returns the result for a response that does not fit the scenario's description. The description may be
 // wrong, so such a response is no evidence against the store.
-func unreadable(s step, resp *response, what string) result {
-	return result{err: fmt.Errorf("%w: the reply to %s %s (%s)", history.ErrUnreadable, s.name, what, resp.describe())}
+func unreadable(s step, resp httpclient.Response, what string) result {
+	return result{err: fmt.Errorf("%w: the reply to %s %s (%s)", history.ErrUnreadable, s.name, what, resp.Describe())}
 }

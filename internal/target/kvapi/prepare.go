@@ -1,18 +1,17 @@
 package kvapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/sys/access"
 	"brownout/internal/workload"
-	"brownout/internal/workload/catalog"
 )
-
-// probeKey is the key of the requests that prepare a store. No load uses it.
-const probeKey = "brownout-probe"
 
 const (
 	prepareTimeout        = 30 * time.Second // for all attempts to prepare a store
@@ -32,25 +31,63 @@ type SetupError struct {
 
 func (e *SetupError) Error() string { return e.What + "; " + e.Remedy }
 
-// Prepare makes a store ready for a load, before any client starts. It creates the bucket or sends the setup request,
-// and waits until every endpoint serves reads. usesCAS is true if the load has compare-and-swaps.
+// An UnavailableError reports that no node served the first request of the preflight in time.
+type UnavailableError struct {
+	Timeout time.Duration
+	Err     error
+}
+
+func (e *UnavailableError) Error() string {
+	return fmt.Sprintf("the store served no request within %v (target.start_timeout): %v", e.Timeout, e.Err)
+}
+
+// PrepareOptions are the options of [Prepare].
+type PrepareOptions struct {
+	SkipPreflight bool                     // for clients whose operations no check reads
+	OnProof       func(node, claim string) // if set, it is called for each test that the preflight passes
+}
+
+// Prepare makes a store ready for a plan's load, before any client starts. It creates the bucket or sends the setup
+// request, and runs the preflight. It prefers the first endpoint.
 //
-// It returns only a [SetupError] or an [access.RefusedError]. If the store does not serve requests in time, the load's
-// first write reports that.
-func Prepare(ctx context.Context, to workload.Cluster, usesCAS bool) error {
-	c, err := newCaller(to)
+// Unless ctx ends, an error is a [SetupError], an [UnavailableError] or an [access.RefusedError].
+func Prepare(ctx context.Context, to workload.Cluster, p *plan.Plan, opt PrepareOptions) (*Profile, error) {
+	profile := newProfile(p.Load)
+	to.Options = profile.AddTo(to.Options)
+	c, err := newCaller(to, newObservations())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
+
+	timeout := max(prepareTimeout, p.Target.StartTimeout)
+	if err := c.setUp(ctx, to.Endpoints, timeout); err != nil {
+		return nil, err
+	}
+	if opt.SkipPreflight || !p.Load.Source().Keyed {
+		return profile, nil
+	}
+
+	tests := &preflight{
+		caller: c, load: p.Load, endpoints: to.Endpoints, learned: profile, onProof: opt.OnProof,
+		startTimeout: cmp.Or(p.Target.StartTimeout, defaultStartTimeout),
+	}
+	err = tests.run(ctx)
+	return profile, cmp.Or(context.Cause(ctx), err)
+}
+
+// setUp creates the bucket or sends the setup request. It leaves it to later requests to report a store that does not
+// reply in time.
+func (c *caller) setUp(ctx context.Context, endpoints []workload.Endpoint, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	// Use only one node, because concurrent requests to several nodes may create several buckets of the same name.
-	err = retryPreparation(ctx, to.Endpoints[0].Addr, loginGracePeriod, func(at destination) error {
-		return c.dialect.prepare(ctx, at, usesCAS)
+	err := retryPreparation(ctx, endpoints[0].Addr, loginGracePeriod, func(at destination) error {
+		return c.dialect.prepare(ctx, at)
 	})
 	if bucket, ok := c.dialect.(*s3); ok && err == nil {
-		err = bucket.awaitBucket(ctx, to.Endpoints[1:])
+		err = bucket.awaitBucket(ctx, endpoints[1:])
 	}
 	return err
 }
@@ -59,7 +96,7 @@ func Prepare(ctx context.Context, to workload.Cluster, usesCAS bool) error {
 func (d *s3) awaitBucket(ctx context.Context, endpoints []workload.Endpoint) error {
 	for _, e := range endpoints {
 		err := retryPreparation(ctx, e.Addr, acceptedLoginGracePeriod, func(at destination) error {
-			r := d.sendOnce(ctx, at, step{name: stepGet, key: probeKey})
+			r := d.send(ctx, at, step{name: stepGet, key: unwrittenKey})
 			if errorCode(r) == "NoSuchBucket" {
 				return r.err
 			}
@@ -81,10 +118,7 @@ func retryPreparation(ctx context.Context, addr string, grace time.Duration, att
 		if err == nil || isSetupError || (access.IsRefused(err) && time.Since(began) >= grace) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(prepareInterval):
-		}
+		pause(ctx, prepareInterval)
 	}
 	return nil
 }
@@ -95,14 +129,14 @@ func retryPreparation(ctx context.Context, addr string, grace time.Duration, att
 // login only for the status 401, and leaves the login of S3 to [Prepare].
 func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	deadline, _ := ctx.Deadline()
-	get := step{name: stepGet, key: catalog.FirstKey}
+	get := step{name: stepGet, key: unwrittenKey}
 	switch r := c.dialect.send(ctx, destination{addr, deadline}, get); {
 	case access.IsRefused(r.err):
 		return r.err
 	case r.isRead():
-	case r.status == http.StatusUnauthorized:
+	case r.Status == http.StatusUnauthorized:
 		return c.access.LoginRefused(addr, r.err.Error())
-	case r.status == http.StatusBadRequest, r.class == classNoResponse:
+	case r.Status == http.StatusBadRequest, r.class == classNoResponse:
 		return c.access.MissingTLS(ctx, c.dialPlain, addr)
 	}
 	return nil

@@ -17,9 +17,10 @@ import (
 )
 
 // Placeholders lists the placeholders that a request may contain, for use in messages.
-const Placeholders = "{key}, {value}, {expect} and {version}, each also as in {key.base64}, and {key.number}"
+const Placeholders = "{key}, {value}, {expect} and {version}, each also as in {key.base64}, and {key.number} " +
+	"and {version.FIELD}"
 
-const placeholderNames = `(?:(?:key|value|expect|version)(?:\.base64)?|key\.number)`
+const placeholderNames = `(?:(?:key|value|expect|version)(?:\.base64)?|key\.number|version\.[\w.@-]+)`
 
 // placeholderPattern matches a placeholder such as {key}, and the escaped form {{key}}.
 var placeholderPattern = sync.OnceValue(func() *regexp.Regexp {
@@ -51,7 +52,7 @@ func requestsWithDefaults(api plan.KeyValueAPI) map[stepName]plan.APIRequest {
 		if name.writesValue() && r.Body == "" && !usesPlaceholder(r, "value") {
 			r.Body = "{value}"
 		}
-		if r.VersionField == "" {
+		if r.VersionField == "" && r.VersionFields == nil {
 			r.VersionHeader = cmp.Or(r.VersionHeader, "ETag")
 		}
 		all[name] = withDefaultStatuses(name, r)
@@ -76,6 +77,13 @@ func defaultMethod(name stepName, r plan.APIRequest) string {
 // withDefaultStatuses fills the empty lists of statuses with the codes whose meaning HTTP defines. It leaves out the
 // codes that the scenario lists elsewhere. 202 Accepted is no success, because it does not say that a write happened.
 func withDefaultStatuses(name stepName, r plan.APIRequest) plan.APIRequest {
+	if r.Success != nil && r.Success.Status != nil {
+		r.Status = r.Success.Status
+	}
+	if r.AbsentReply != nil {
+		r.Absent = []string{}
+	}
+
 	listed := slices.Concat(r.Status, r.Absent, r.Conflict, r.Rejected)
 	setDefault := func(list *[]string, codes ...string) {
 		if *list == nil {
@@ -88,6 +96,9 @@ func withDefaultStatuses(name stepName, r plan.APIRequest) plan.APIRequest {
 	case stepGet:
 		setDefault(&r.Status, "200")
 	default:
+		if r.Success != nil && strings.EqualFold(r.Success.Header, "Location") {
+			setDefault(&r.Status, "200", "201", "204", "302", "303")
+		}
 		setDefault(&r.Status, "200", "201", "204")
 	}
 	if name == stepGet || name == stepDelete || name == stepCAS {
@@ -158,13 +169,24 @@ func expand(text string, s step, escape func(string) string) string {
 			return placeholder[1 : len(placeholder)-1]
 		}
 		switch encoding {
+		case "":
+			return escape(value)
 		case "base64":
 			value = base64.StdEncoding.EncodeToString([]byte(value))
-		case "number":
-			value = keyNumber(value)
+		default:
+			value = partOf(name, value, encoding)
 		}
 		return escape(value)
 	})
+}
+
+// partOf returns the value of {key.number} or {version.FIELD}; see [versionInBody].
+func partOf(name, value, part string) string {
+	if name == "key" {
+		return keyNumber(value)
+	}
+	fields, _ := url.ParseQuery(value) // This package has encoded it.
+	return fields.Get(part)
 }
 
 // keyNumber returns the number of a key such as k17. The keys that calibration writes, such as cal17, get numbers that

@@ -1,6 +1,7 @@
 package kvapi
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -8,9 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/aws/smithy-go/aws-http-auth/credentials"
 	"github.com/aws/smithy-go/aws-http-auth/sigv4"
@@ -19,25 +18,20 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/sys/access"
+	"brownout/internal/target/httpclient"
 )
 
 const (
 	defaultBucket = "brownout"
 	defaultRegion = "us-east-1"
-
-	// lostBucketDelay is how long a store must deny that the bucket exists before a client creates it again. A node
-	// that has just started may not know the bucket yet, and a second bucket of the same name could hide the first.
-	lostBucketDelay = 2 * time.Second
 )
 
 // An s3 is the dialect of Amazon S3 and of compatible stores. It names the bucket in the path, and takes its
 // credentials only from target.auth.
 type s3 struct {
-	transport      *transport
+	sender
 	bucket, region string
 	signer         *sigv4.Signer
-	// bucketMissingSince is the time of the first NoSuchBucket since the last response that showed the bucket.
-	bucketMissingSince time.Time
 }
 
 // An s3Error is an error response.
@@ -51,49 +45,28 @@ func (e *s3Error) Error() string {
 	return strings.TrimSuffix(fmt.Sprintf("HTTP %d %s: %.150s", e.status, e.Code, e.Message), ": ")
 }
 
-func newS3(api plan.S3API, t *transport) *s3 {
+func newS3(api plan.S3API, via sender) *s3 {
 	signer := sigv4.New(func(o *v4.SignerOptions) {
 		o.DisableDoublePathEscape = true
 		o.AddPayloadHashHeader = true
 	})
 	return &s3{
-		transport: t, bucket: cmp.Or(api.Bucket, defaultBucket), region: cmp.Or(api.Region, defaultRegion),
+		sender: via, bucket: cmp.Or(api.Bucket, defaultBucket), region: cmp.Or(api.Region, defaultRegion),
 		signer: signer,
 	}
 }
 
 func (*s3) needsVersion(name stepName) bool { return name == stepCAS }
 
-// send never treats a missing bucket as an absent key. If the store has lost the bucket, send creates it again, and
-// later reads reveal the lost writes.
-func (d *s3) send(ctx context.Context, to destination, s step) result {
-	r := d.sendOnce(ctx, to, s)
-	switch {
-	case r.class == classOK, r.class == classAbsent, r.class == classConflict:
-		d.bucketMissingSince = time.Time{}
-	case errorCode(r) != "NoSuchBucket":
-	case d.bucketMissingSince.IsZero():
-		d.bucketMissingSince = time.Now()
-	case time.Since(d.bucketMissingSince) >= lostBucketDelay:
-		d.bucketMissingSince = time.Time{}
-		d.sendOnce(ctx, to, step{name: stepSetup}) // If this fails, the next requests find the bucket missing again.
-	}
-	return r
-}
+func (*s3) needsSetup(_ step, r result) bool { return errorCode(r) == "NoSuchBucket" }
 
-// sendOnce sends the request of a step. The step setup creates the bucket.
-func (d *s3) sendOnce(ctx context.Context, to destination, s step) result {
+// send sends the request of a step. The step setup creates the bucket.
+func (d *s3) send(ctx context.Context, to destination, s step) result {
 	req, err := d.newRequest(to.addr, s)
 	if err != nil {
 		return result{class: classRejected, err: err}
 	}
-	resp, failed := d.transport.exchange(ctx, to, req)
-	if resp == nil {
-		return failed
-	}
-	r := classifyS3(s, resp)
-	r.status = resp.status
-	return r
+	return d.exchange(ctx, to, req, func(resp httpclient.Response) result { return classifyS3(s, resp) })
 }
 
 // newRequest returns the request of a step. It is signed unless the target has no login. Its host is the node's
@@ -124,7 +97,7 @@ func (d *s3) newRequest(addr string, s step) (*http.Request, error) {
 	case stepCreate:
 		req.Header.Set("If-None-Match", "*")
 	}
-	login := d.transport.access.Login()
+	login := d.access.Login()
 	if login.User == "" {
 		return req, nil
 	}
@@ -136,30 +109,39 @@ func (d *s3) newRequest(addr string, s step) (*http.Request, error) {
 }
 
 // classifyS3 interprets the response to a step.
-func classifyS3(s step, resp *response) result {
-	if resp.status == http.StatusOK || (s.name != stepGet && isWriteSuccess(resp.status)) {
-		r := result{class: classOK, value: string(resp.body), version: resp.header.Get("ETag")}
+func classifyS3(s step, resp httpclient.Response) result {
+	isSuccess := resp.Status == http.StatusOK || (s.name != stepGet && isWriteSuccess(resp.Status))
+	if isSuccess && !isErrorDocument(resp.Body) {
+		r := result{class: classOK, value: string(resp.Body), version: resp.Header.Get("ETag")}
 		if s.wantsVersion && r.version == "" {
 			return result{err: fmt.Errorf("%w: the reply to get has no ETag", history.ErrUnreadable)}
 		}
 		return r
 	}
-	e := &s3Error{status: resp.status}
-	r := result{err: fmt.Errorf("%s: %s", s.name, resp.describe())}
-	if xml.Unmarshal(resp.body, e) == nil && e.Code != "" {
+	e := &s3Error{status: resp.Status}
+	r := result{err: fmt.Errorf("%s: %s", s.name, resp.Describe())}
+	if xml.Unmarshal(resp.Body, e) == nil && e.Code != "" {
 		r.err = fmt.Errorf("%s: %w", s.name, e)
 	}
 	isConditional := s.name == stepCAS || s.name == stepCreate
 	switch {
 	// A proxy without a backend may also reply 404, but with a text of its own.
-	case resp.status == http.StatusNotFound && (e.Code == "NoSuchKey" || len(resp.body) == 0):
+	case resp.Status == http.StatusNotFound && (e.Code == "NoSuchKey" || len(resp.Body) == 0):
 		if s.name == stepGet || s.name == stepDelete || s.name == stepCAS {
 			r.class = classAbsent
 		}
-	case isConditional && (resp.status == http.StatusPreconditionFailed || e.Code == "ConditionalRequestConflict"):
+	case isConditional && (resp.Status == http.StatusPreconditionFailed || e.Code == "ConditionalRequestConflict"):
 		r.class = classConflict
 	}
 	return r
+}
+
+// isErrorDocument reports whether a body describes an error. S3 may send one after it has sent the status 200.
+func isErrorDocument(body []byte) bool {
+	var root struct {
+		XMLName xml.Name `xml:"Error"`
+	}
+	return bytes.HasPrefix(bytes.TrimSpace(body), []byte("<")) && xml.Unmarshal(body, &root) == nil
 }
 
 func isWriteSuccess(status int) bool {
@@ -186,7 +168,7 @@ func (d *s3) refusal(addr string, r result) error {
 			Remedy: "write client: {s3: {region: " + cmp.Or(e.Region, "NAME") + "}}",
 		}
 	case e.Code == "InvalidAccessKeyId", e.Code == "SignatureDoesNotMatch":
-		return d.transport.access.LoginRefused(addr, e.Error())
+		return d.access.LoginRefused(addr, e.Error())
 	case e.status != http.StatusForbidden:
 		return nil
 	}
@@ -197,60 +179,18 @@ func (d *s3) refusal(addr string, r result) error {
 	}
 }
 
-// prepare creates the bucket unless it exists, and tests conditional writes if the load needs them.
-func (d *s3) prepare(ctx context.Context, to destination, usesCAS bool) error {
-	r := d.sendOnce(ctx, to, step{name: stepGet, key: probeKey})
-	if r.status != 0 && errorCode(r) != "NoSuchKey" && r.class != classOK {
-		created := d.sendOnce(ctx, to, step{name: stepSetup})
+// prepare creates the bucket unless it exists.
+func (d *s3) prepare(ctx context.Context, to destination) error {
+	r := d.send(ctx, to, step{name: stepGet, key: unwrittenKey})
+	if r.Status != 0 && errorCode(r) != "NoSuchKey" && r.class != classOK {
+		created := d.send(ctx, to, step{name: stepSetup})
 		if created.class != classOK && !strings.HasPrefix(errorCode(created), "BucketAlready") {
 			return cmp.Or(d.refusal(to.addr, created), created.err)
 		}
-		r = d.sendOnce(ctx, to, step{name: stepGet, key: probeKey})
+		r = d.send(ctx, to, step{name: stepGet, key: unwrittenKey})
 	}
 	if !r.isRead() {
 		return cmp.Or(d.refusal(to.addr, r), r.err)
-	}
-	if usesCAS {
-		return d.testConditionalWrites(ctx, to)
-	}
-	return nil
-}
-
-// testConditionalWrites returns a [SetupError] if the store ignores or rejects the conditions of writes. Many
-// S3-compatible stores do not offer them, and a compare-and-swap would then report a violation of a guarantee that the
-// store does not give.
-func (d *s3) testConditionalWrites(ctx context.Context, to destination) error {
-	written := d.sendOnce(ctx, to, step{name: stepPut, key: probeKey, value: "0"})
-	if written.class != classOK {
-		return cmp.Or(d.refusal(to.addr, written), written.err)
-	}
-	for i, test := range []struct {
-		header string
-		step   step
-		want   class
-	}{
-		{"If-Match", step{name: stepCAS, version: cmp.Or(written.version, "*")}, classOK},
-		{"If-Match", step{name: stepCAS, version: `"` + strings.Repeat("0", 32) + `"`}, classConflict},
-		{"If-None-Match", step{name: stepCreate}, classConflict},
-	} {
-		test.step.key = probeKey
-		test.step.value = strconv.Itoa(i + 1)
-		r := d.sendOnce(ctx, to, test.step)
-		what := fmt.Sprintf("it refused a PUT with %s (%v)", test.header, r.err)
-		switch {
-		case r.class == test.want:
-			continue
-		case r.class == classOK:
-			what = "it accepted a PUT whose " + test.header + " did not hold"
-		case r.status == 0, r.class == classAbsent:
-			return r.err
-		case r.status >= http.StatusInternalServerError && r.status != http.StatusNotImplemented:
-			return r.err
-		}
-		return &SetupError{
-			What:   "the store does not support conditional writes: " + what,
-			Remedy: "remove cas from workload.mix",
-		}
 	}
 	return nil
 }

@@ -53,6 +53,7 @@ func (m *mistakes) checkMapping(api plan.KeyValueAPI) {
 		m.checkSyntax(prefix, *declared[name])
 		m.checkStatuses(prefix, *declared[name])
 		m.checkPlaceholders(name, complete[name])
+		m.checkVersionFields(name, complete[name], complete[stepGet].VersionFields)
 	}
 }
 
@@ -88,6 +89,14 @@ func (m *mistakes) checkSyntax(prefix string, r plan.APIRequest) {
 // checkStatuses checks that each status is valid and has one meaning.
 func (m *mistakes) checkStatuses(prefix string, r plan.APIRequest) {
 	lists := map[string][]string{"status": r.Status, "absent": r.Absent, "conflict": r.Conflict, "rejected": r.Rejected}
+	if r.Success != nil && r.Success.Status != nil {
+		if r.Status != nil {
+			m.add(prefix+"success", "remove one", "status and success both list statuses")
+			return
+		}
+		lists["success"] = r.Success.Status
+	}
+
 	valid := regexp.MustCompile(`^[2-5](\d\d|xx)$`)
 	listedIn := map[string]string{}
 	for _, field := range slices.Sorted(maps.Keys(lists)) {
@@ -96,7 +105,7 @@ func (m *mistakes) checkStatuses(prefix string, r plan.APIRequest) {
 			case !valid.MatchString(status):
 				m.add(prefix+field, "write a code such as 404, or a class such as 2xx", "%q is not a status", status)
 			case other != "" && other != field:
-				m.add(prefix+field, "remove one; found and applied tell replies apart by a JSON field",
+				m.add(prefix+field, "remove one; absent and success can also test a header, a field or the body",
 					"%s is in both %s and %s", status, other, field)
 			}
 			listedIn[status] = field
@@ -127,6 +136,26 @@ func (m *mistakes) checkPlaceholders(name stepName, r plan.APIRequest) {
 	} {
 		if !p.hasValue && usesPlaceholder(r, p.name) {
 			m.add(field, "remove it from this request", "{%s} has no value in %s", p.name, name)
+		}
+	}
+}
+
+// checkVersionFields checks that a request names the parts of a version if, and only if, get lists them.
+func (m *mistakes) checkVersionFields(name stepName, r plan.APIRequest, fields []string) {
+	valid := []string{"{version}", "{version.base64}"}
+	hint := "write {version}, or list the fields in get, as in version: {field: [_seq_no, _primary_term]}"
+	if fields != nil {
+		valid = nil
+		for _, field := range fields {
+			valid = append(valid, "{version."+field+"}")
+		}
+		hint = "write " + strings.Join(valid, " and ")
+	}
+
+	text := fmt.Sprintln(r.Path, r.Body, r.Headers)
+	for _, found := range placeholderPattern().FindAllString(text, -1) {
+		if strings.HasPrefix(found, "{version") && !slices.Contains(valid, found) {
+			m.add("http."+string(name), hint, "%s does not fit the version of get", found)
 		}
 	}
 }
