@@ -89,6 +89,7 @@ type durabilityCheck struct {
 	lostAfterCrash     map[int64]bool
 	hasDurabilityReads bool            // set if the history has final reads, or reads of the phase "audit"
 	lostKeys           map[string]bool // the keys with a lost write
+	longestWait        time.Duration   // of the final reads that prove a loss
 }
 
 // addCounts adds one key's write counts to the result. It reports whether the key has reads that can prove a loss,
@@ -231,6 +232,7 @@ func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reporte
 			d.lostAfterCrash[x.ID] = true
 		}
 		reported[x.ID] = true
+		d.longestWait = max(d.longestWait, payload.WaitOf(r.Op))
 		if !x.completed() { // the write counts as acknowledged because a read returned it
 			d.res.Acknowledged++
 		}
@@ -320,7 +322,7 @@ func describeLoss(x, r *op, p parsedValue) LostWrite {
 		why = fmt.Sprintf("which starts with the earlier write %s", quoteValue(&p.parts[0]))
 	}
 	if waited := payload.WaitOf(r.Op); waited > 0 {
-		why += fmt.Sprintf("; brownout waited %v for the write", waited.Round(100*time.Millisecond))
+		why += "; " + describeWait(waited)
 	}
 
 	known := "acknowledged"
@@ -336,6 +338,10 @@ func describeLoss(x, r *op, p parsedValue) LostWrite {
 			quoteValue(r.Result), why)
 	}
 	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(messageFormatter{}), Brief: describe(messageFormatter{shortNames: true})}
+}
+
+func describeWait(d time.Duration) string {
+	return fmt.Sprintf("brownout waited %v for missing writes to appear", d.Round(100*time.Millisecond))
 }
 
 // A keyList counts keys, and keeps the few that sort first for a message.

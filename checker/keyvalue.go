@@ -49,7 +49,13 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 			return []Finding{allowed, k.durabilityFinding(d)}, nil
 		}
 	}
-	return []Finding{k.evidence.linearizableFinding(k.result, d), k.durabilityFinding(d)}, nil
+
+	linearizable := k.evidence.linearizableFinding(k.result, d)
+	if waited := k.durability.longestWait; waited > 0 && linearizable.Verdict == Illegal {
+		linearizable.Hint = describeWait(waited)
+		linearizable.Why += "; " + linearizable.Hint
+	}
+	return []Finding{linearizable, k.durabilityFinding(d)}, nil
 }
 
 // isExplainedByStaleRead reports whether a stale read can cause conflict c. That includes conflicts that are labeled as

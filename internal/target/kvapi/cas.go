@@ -31,7 +31,7 @@ func (c *caller) compareAndSwap(
 	if written.isConditionRefused() {
 		return c.explainRefusal(ctx, to, s, written)
 	}
-	return attemptForSwap(s, written), conditionOf(written)
+	return attemptForSwap(s.expect, written), conditionOf(written)
 }
 
 // explainRefusal reads a key whose conditional write was refused.
@@ -74,7 +74,7 @@ func (c *caller) writeOutdated(
 	if written.isConditionRefused() {
 		return c.mismatchAttempt(current), payload.ConditionRefused
 	}
-	return attemptForSwap(s, written), conditionOf(written)
+	return attemptForSwap(current.value, written), conditionOf(written)
 }
 
 // writeOutdatedToPreflightKey tests the condition in place of a key that has no outdated version yet. That is true of
@@ -107,15 +107,16 @@ func (c *caller) mismatchAttempt(current result) client.Attempt {
 	return attemptForRead(current)
 }
 
-// attemptForSwap returns the attempt of a conditional write that the store did not refuse.
-func attemptForSwap(s step, written result) client.Attempt {
+// attemptForSwap returns the attempt of a conditional write that the store did not refuse. found is the key's value
+// before the write, or "" if it was absent.
+func attemptForSwap(found string, written result) client.Attempt {
 	if written.class != classOK {
 		return attemptForFailedWrite(written)
 	}
 
 	reply := history.Reply{Outcome: history.OK, Swapped: true}
-	if s.expect != "" {
-		reply.Found = &s.expect
+	if found != "" {
+		reply.Found = &found
 	}
 	return client.Attempt{Reply: reply}
 }

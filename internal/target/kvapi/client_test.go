@@ -225,7 +225,7 @@ func TestOperationsReportOnlyWhatTheRepliesProve(t *testing.T) {
 func TestCASExposesAStoreThatAcceptsAReplacedVersion(t *testing.T) {
 	for _, c := range [][3]string{
 		{foundV3, "412", "ok v3"},
-		{foundV3, "200", "ok swapped v1"},
+		{foundV3, "200", "ok swapped v3"},
 		{`200|ETag: "1"|v3`, "200", "ok v3"}, // The store's versions have started again, so none is outdated.
 	} {
 		store := &scriptedStore{replies: []string{foundV1, "200", c[0], c[1]}}

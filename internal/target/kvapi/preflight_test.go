@@ -169,8 +169,8 @@ func TestEveryMismatchSendsAnOutdatedVersion(t *testing.T) {
 		condition payload.Condition
 	}{
 		{"", []history.Request{putV1, get, put}, "ok v2", payload.ConditionRefused},
-		{"ignores", []history.Request{putV1, get, put}, "ok swapped v1", payload.ConditionAccepted},
-		{"ignores", []history.Request{putV1, get, remove}, "ok swapped v1", payload.ConditionAccepted},
+		{"ignores", []history.Request{putV1, get, put}, "ok swapped v2", payload.ConditionAccepted},
+		{"ignores", []history.Request{putV1, get, remove}, "ok swapped", payload.ConditionAccepted},
 		{"", nil, "ok", payload.ConditionRefused},
 		{"ignores", nil, "ok", payload.ConditionIgnored},
 		{"refuses", []history.Request{putV1}, "fail aborted", payload.ConditionRefusedMatch},
