@@ -102,7 +102,9 @@ func startClient(info Info, cmd *exec.Cmd) error {
 }
 
 // prepare calls [testbed.PrepareClients]. It must precede the first dial.
-func (c *clientFactory) prepare(ctx context.Context, p *plan.Plan, on *cluster.Cluster, opt kvapi.PrepareOptions) error {
+func (c *clientFactory) prepare(
+	ctx context.Context, p *plan.Plan, on *cluster.Cluster, opt kvapi.PrepareOptions,
+) error {
 	profile, err := testbed.PrepareClients(ctx, p, on, opt)
 	c.cluster.Options = profile.AddTo(c.cluster.Options)
 	return err

@@ -24,7 +24,7 @@ func newKeyValueChecker(r CheckerInput) checker.Checker {
 	}
 	k.SetCrashes(crashesDuringLoad(r))
 	k.Unaudited = !load.ReadsBeforeOverwrite
-	k.conditions = &conditionTally{events: r.Events, staleReads: load.StaleReads}
+	k.conditions = &conditionTally{events: r.Events, staleReads: load.StaleReads, isSearch: r.Plan.Search != nil}
 	return k
 }
 

@@ -23,6 +23,7 @@ const (
 type conditionTally struct {
 	events     []run.Event
 	staleReads bool // a version that was just read may be outdated
+	isSearch   bool // the run is one of many, and may be too short for a swap and a refusal
 
 	isRecorded                 bool
 	accepted, refused, unknown int
@@ -92,6 +93,7 @@ func (t *conditionTally) findings() []checker.Finding {
 	if missing := t.missingEvidence(); missing != "" {
 		f.Verdict = checker.NotChecked
 		f.Why += "; " + missing
+		f.Main = !t.isSearch || t.ignored > 0 || t.haveSwapsStopped()
 	}
 	return []checker.Finding{f}
 }

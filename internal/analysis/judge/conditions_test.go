@@ -64,3 +64,13 @@ func TestHistoryWithoutConditionsHasNoSuchCheck(t *testing.T) {
 		t.Errorf("findings %v", found)
 	}
 }
+
+func TestShortRunOfASearchNeedsNoSwap(t *testing.T) {
+	for script, want := range map[string]run.Verdict{"rr": run.NotChecked, "arFmmm": run.Inconclusive} {
+		tally := tallyOf(script)
+		tally.isSearch = true
+		if got := checkFromFinding(tally.findings()[0]).Verdict; got != want {
+			t.Errorf("%s: %s; want %s", script, got, want)
+		}
+	}
+}

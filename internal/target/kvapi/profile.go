@@ -79,8 +79,8 @@ func formOf(s step, r result) httpclient.Form {
 	return r.Form(httpclient.Outline)
 }
 
-// needsPattern reports whether the scenario leaves open what a reply of this kind looks like. A description by a missing
-// field does, because an error lacks that field too. The replies of S3 are specified, but a proxy's page is none.
+// needsPattern reports whether the scenario leaves open what a reply of this kind looks like. A description by a
+// missing field does, because an error lacks that field too. For S3, the pattern tells success from a proxy's page.
 func (c *caller) needsPattern(s step, r result) bool {
 	if c.api.HTTP == nil {
 		return r.class == classOK
