@@ -33,12 +33,13 @@ type conditionTally struct {
 	swaps, mismatches int
 	lastSwapAt        int64
 	failedSwaps       int // the swaps since then that should have succeeded
+	unknownSwaps      int // those with an unknown outcome since the last put
 	putsFail          bool
 }
 
 func (t *conditionTally) add(op *history.Op) {
 	if op.Kind == history.Put {
-		t.putsFail = !op.Served()
+		t.addPut(op.Served())
 	}
 	if op.Kind != history.CAS {
 		return
@@ -66,6 +67,7 @@ func (t *conditionTally) addSwap(condition payload.Condition, at int64) {
 		t.swaps++
 		t.lastSwapAt = at
 		t.failedSwaps = 0
+		t.unknownSwaps = 0
 	case payload.ConditionIgnored:
 		t.ignored++
 	case payload.ConditionRefused:
@@ -73,10 +75,18 @@ func (t *conditionTally) addSwap(condition payload.Condition, at int64) {
 	case payload.ConditionRefusedMatch:
 		t.failedSwaps++
 	case payload.ConditionUnknown:
-		if !t.putsFail { // An outage of all writes says nothing about conditions.
-			t.failedSwaps++
-		}
+		t.unknownSwaps++
 	}
+}
+
+// addPut counts the swaps with an unknown outcome as failed if the puts before and after them were served. An outage of
+// all writes says nothing about conditions.
+func (t *conditionTally) addPut(isServed bool) {
+	if isServed && !t.putsFail {
+		t.failedSwaps += t.unknownSwaps
+	}
+	t.unknownSwaps = 0
+	t.putsFail = !isServed
 }
 
 // findings returns the check of the conditional writes, or nothing if the client has recorded none.

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// tallyOf returns the tally of a run with one letter for each cas. F is a fault, and P a put that fails.
+// tallyOf returns the tally of a run with one letter for each cas. F is a fault, p a put, and P a put that fails.
 func tallyOf(script string) *conditionTally {
 	conditions := map[rune]payload.Condition{
 		'a': payload.ConditionAccepted, 'r': payload.ConditionRefused, 'm': payload.ConditionRefusedMatch,
@@ -21,6 +21,8 @@ func tallyOf(script string) *conditionTally {
 		switch letter {
 		case 'F':
 			tally.events = append(tally.events, run.Event{Type: run.FaultFired, T: int64(at)})
+		case 'p':
+			tally.add(&history.Op{Kind: history.Put, Outcome: history.OK})
 		case 'P':
 			tally.add(&history.Op{Kind: history.Put, Outcome: history.Unknown})
 		default:
@@ -44,8 +46,8 @@ func TestConditionsPassOnlyIfTheStoreAcceptedAndRefusedSome(t *testing.T) {
 		{"ari", false, "had an outdated version"},
 		{"arFmm", true, ""},
 		{"arFmmm", false, "in 3 attempts"},
-		{"arFuuu", false, "in 3 attempts"},
-		{"arFPuuu", true, ""},
+		{"arFuuup", false, "in 3 attempts"},
+		{"arFuuuPuuup", true, ""},
 		{"arFmmma", true, ""},
 		{"rFa" + strings.Repeat("m", 19), true, ""},
 		{"rFa" + strings.Repeat("m", 20), false, "in 20 attempts"},
