@@ -273,6 +273,8 @@ type Expectation struct {
 	Caveat string `json:"caveat,omitempty"`
 	// Since is when the wait or the retry storm began that missed an expectation on callers.
 	Since int64 `json:"since_ns,omitempty"`
+	// MayHideStorm is set if a slow caller or a busy host left `no retry storm` inconclusive.
+	MayHideStorm bool `json:"may_hide_storm,omitempty"`
 }
 
 // A Check is the result of one of a workload's correctness checks, or of a check command.

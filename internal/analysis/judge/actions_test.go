@@ -81,7 +81,7 @@ func TestPlannedActionIsReportedWithItsTimesOutcomeAndClientErrors(t *testing.T)
 		aborted,
 		ackedPut(3*s, 3*s, 3*s+ms),
 		ackedPut(3*s, 3*s, 3*s+2*ms),
-		ackedPut(3*s, 3*s, 3500*ms),                           // succeeds, but only after the timeout
+		ackedPut(3*s, 3*s, 3500*ms), // succeeds, but only after the timeout
 		opSentWhenDue(history.Put, history.Fail, 4*s, 4*s+ms), // due after the action
 	)
 	rec.plan.Load.Timeout = 100 * time.Millisecond

@@ -65,6 +65,8 @@ func judgeRetries(all []retryEvidence) run.Expectation {
 	switch outcome {
 	case retriesStormed:
 		e = run.Expectation{Verdict: run.Fail, Why: why, Since: worst.fault.Start}
+	case retriesUnclear:
+		e.MayHideStorm = true
 	case retriesBounded:
 		e = run.Expectation{Verdict: run.Pass, Why: why}
 	}

@@ -280,6 +280,9 @@ func (c *callSearch) countRun(number int, o search.RunResult) {
 	c.Report.Calls.Runs += added
 	c.Report.Runs += added
 	c.Report.Time = c.Report.Time.Plus(o.Time)
+	if o.MayHideStorm {
+		c.Report.Calls.UnclearStormRuns++
+	}
 }
 
 // recordCallRun adds a finished run to the report. The plans after a failure do not count as tried.

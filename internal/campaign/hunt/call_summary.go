@@ -58,6 +58,12 @@ func (r Report) callRows() []summary.Row {
 			Label: "Note", Text: "faults injected after a failure began count as not tried",
 		})
 	}
+
+	if r.Calls != nil && r.Calls.UnclearStormRuns > 0 {
+		text := "not checked in " + quantity.Plural(r.Calls.UnclearStormRuns, "run") +
+			", where a busy caller or host may have limited the retries; use fewer --jobs"
+		rows = append(rows, summary.Row{Label: "Storms", Text: text})
+	}
 	return rows
 }
 

@@ -37,6 +37,8 @@ type CallCoverage struct {
 	Runs       int           `json:"runs"`
 	RandomRuns int           `json:"random_runs,omitempty"` // how many of them had random plans
 	Calls      []LearnedCall `json:"calls"`
+	// UnclearStormRuns is the number of runs in which a limit on the speed of retries may have hidden a retry storm.
+	UnclearStormRuns int `json:"unclear_storm_runs,omitempty"`
 }
 
 // A LearnedCall is a call with its coverage. Faults are identified by the names in callTemplates.
@@ -142,6 +144,7 @@ func (c *CallCoverage) plus(other *CallCoverage) *CallCoverage {
 	}
 	sum := &CallCoverage{
 		Learned: c.Learned || other.Learned, Runs: c.Runs + other.Runs, RandomRuns: c.RandomRuns + other.RandomRuns,
+		UnclearStormRuns: c.UnclearStormRuns + other.UnclearStormRuns,
 	}
 	for _, part := range slices.Concat(c.Calls, other.Calls) {
 		if sum.find(part.Call) == nil {

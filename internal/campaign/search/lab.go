@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -134,7 +135,8 @@ type RunResult struct {
 	// Requests is the number of requests that succeeded, and Writes the number of writes whose durability was checked.
 	Requests, Writes int
 
-	Partitions []run.Partition
+	Partitions   []run.Partition
+	MayHideStorm bool // see [run.Expectation.MayHideStorm]
 }
 
 // Finding is like [Outcome.Finding], and adds the timeline of the run.
@@ -162,6 +164,7 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	out := RunResult{
 		Outcome: outcome, Events: events, Time: splitTime(events, began, clock.MonotonicNow()), Calls: res.Calls,
 		Writes: res.Durability.Acknowledged, Partitions: res.Partitions,
+		MayHideStorm: slices.ContainsFunc(res.Expectations, func(e run.Expectation) bool { return e.MayHideStorm }),
 	}
 	for _, phase := range res.Phases {
 		out.Requests += int(phase.Ops["all"].OK)
