@@ -112,10 +112,14 @@ func (p *pool) readBackRequests(
 		p.preflight.assignLookups(e)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, readBackTimeLimit(p.spec.Load, recovery, len(effects)))
-	defer cancel()
-	if err = r.awaitEffects(ctx); err == nil {
-		err = r.confirmLosses(ctx)
+	limit := readBackTimeLimit(p.spec.Load, recovery, len(effects))
+	waiting, stopWaiting := context.WithTimeout(ctx, limit)
+	defer stopWaiting()
+	confirming, stopConfirming := context.WithTimeout(ctx, 2*limit) // the supervisor waits a little longer
+	defer stopConfirming()
+
+	if err = r.awaitEffects(waiting); err == nil {
+		err = r.confirmLosses(confirming)
 	}
 	return r.result(), err
 }

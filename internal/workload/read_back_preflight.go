@@ -28,6 +28,8 @@ const (
 	maxTestWrites     = 10
 	// minStragglerWait is the least time that the other test writes get to appear after the first.
 	minStragglerWait = time.Second
+	// maxWorkerInterval is the further time that they get if a periodic worker may apply them.
+	maxWorkerInterval = 10 * time.Second
 )
 
 // A Preflight proves what the checks of an HTTP load rely on, with requests whose IDs the load never uses.
@@ -100,38 +102,16 @@ func (t *Preflight) testRequest(ctx context.Context, r *plan.HTTPRequest, timeou
 		}
 	}
 
-	// One more write follows a read of its ID. If it stays invisible, a cache has kept the response to that read.
-	t.readNextID(ctx, r)
-	readBefore, _ := t.write(ctx, r, "", "") // A failed write shows no cache.
-	for _, e := range readBefore {
-		pending = append(pending, pendingEffect{effect: e})
-	}
+	t.testCaches(ctx, r, pending, stragglerWait)
 
-	limited, cancel := context.WithTimeout(ctx, stragglerWait)
-	defer cancel()
-	retryUntilOK(limited, func() bool {
-		pending, _ = t.findPending(limited, pending)
-		return len(pending) == 0
-	})
-	for _, e := range readBefore {
-		t.testCache(ctx, e)
+	if t.Load.Retries > 0 && r.HasIdempotencyKey() { // The reply to a retry may have a form of its own.
+		for _, e := range facts[0].found {
+			retry := e.request(t.Load)
+			retry.Data = payload.TestWrite
+			t.send(ctx, "", "", retry)
+		}
 	}
 	return nil
-}
-
-// testCache looks for a cache in front of the read-back of e, which was read before it was written. It then tries to
-// bypass that cache. An application may reject an unknown parameter, so it gets none without need.
-func (t *Preflight) testCache(ctx context.Context, e *effect) {
-	facts := t.facts[e.verifyID()]
-	isHidden := e.verify.AddressesOwnID() && !slices.Contains(facts.found, e)
-	if seen, _ := decodeEffect(t.readFrom(ctx, "", e)); !isHidden && !seen.ViaCache {
-		return
-	}
-
-	facts.bypassesCache = true
-	works := t.find(ctx, e) == nil && stateOf(t.readFrom(ctx, "", e.control())) != effectPresent
-	facts.bypassesCache = works
-	facts.cachesAbsence = isHidden && !works
 }
 
 // findFirstWrite sends test writes until each read-back has found one. It returns the effects that are still missing.

@@ -30,25 +30,26 @@ const fakeShopClients = 4
 // A fakeShop is an application with the nodes n1 and n2. Its fields other than orders make it deviate from a correct
 // application; each applies to the order with the ID 5 unless it says otherwise.
 type fakeShop struct {
-	status      int                     // the status of all acknowledgements; default 201
-	lag         time.Duration           // how late the order appears
-	backlog     time.Duration           // how much later than the previous one each order of the load appears
-	secondAfter time.Duration           // if set, the order takes effect again after this time
-	timesOut    bool                    // the first attempt takes effect, but gets no reply
-	unreadable  bool                    // the order's read-back hangs
-	omitsID     bool                    // the reply has no field id
-	separate    bool                    // each node has only its own orders
-	findsAll    bool                    // every read-back finds one effect
-	otherValue  func(value string) bool // whether a read-back that finds nothing sees another value
-	overloaded  bool                    // after the load, all read-backs hang unless only one client sends them
-	dropsTests  int                     // the number of test writes that are acknowledged and dropped
-	routing     string                  // the load's; default any
-	copyOnN2    func(count int64) int64 // changes the order's count on n2
-	cacheFor    time.Duration           // how long any absence is cached
-	keysOnQuery bool                    // a query parameter bypasses that cache
-	forgetsAll  bool                    // the load's orders disappear after it
-	startsFor   time.Duration           // for this long after the load, all reads find nothing and all writes fail
-	reusesIDs   bool                    // the reply's id is the number of orders, and the read-backs go by it
+	status       int                     // the status of all acknowledgements; default 201
+	lag          time.Duration           // how late the order appears
+	backlog      time.Duration           // how much later than the previous one each order of the load appears
+	secondAfter  time.Duration           // if set, the order takes effect again after this time
+	timesOut     bool                    // the first attempt takes effect, but gets no reply
+	unreadable   bool                    // the order's read-back hangs
+	omitsID      bool                    // the reply has no field id
+	separate     bool                    // each node has only its own orders
+	findsAll     bool                    // every read-back finds one effect
+	otherValue   func(value string) bool // whether a read-back that finds nothing sees another value
+	overloaded   bool                    // after the load, all read-backs hang unless only one client sends them
+	dropsTests   int                     // the number of test writes that are acknowledged and dropped
+	routing      string                  // the load's; default any
+	copyOnN2     func(count int64) int64 // changes the order's count on n2
+	cacheFor     time.Duration           // how long any absence is cached
+	keysOnQuery  bool                    // a query parameter bypasses that cache
+	flushesEvery time.Duration           // all orders appear only at multiples of this time
+	forgetsAll   bool                    // the load's orders disappear after it
+	startsFor    time.Duration           // for this long after the load, all reads find nothing and all writes fail
+	reusesIDs    bool                    // the reply's id is the number of orders, and the read-backs go by it
 
 	servesFrom  time.Time
 	cachedUntil map[string]time.Time
@@ -138,13 +139,13 @@ func (c *fakeShopClient) write(name string) history.Reply {
 	}
 
 	reply := payload.HTTPReply{Status: max(c.status, 201), Fields: map[string]string{"id": name}}
-	at := time.Now()
+	at := time.Now().Truncate(c.flushesEvery).Add(c.flushesEvery)
 	switch isTest := len(name) > len("v1000n1"); {
 	case isTest && c.dropsTests > 0:
 		c.dropsTests--
 		at = at.Add(time.Hour)
 	case !isTest:
-		at = at.Add(time.Duration(len(c.orders)-sampleWrites) * c.backlog)
+		at = at.Add(time.Duration(len(c.orders)-sampleWrites-1) * c.backlog)
 	}
 	if name == "v5" {
 		at = at.Add(c.lag)
@@ -191,6 +192,7 @@ func runAndReadBack(t *testing.T, shop *fakeShop, v plan.HTTPVerify, retries int
 		t.Fatal(err)
 	}
 	defer p.close()
+	time.Sleep(shop.flushesEvery * 9 / 10) // The first test writes then appear soon.
 	if first, err := p.sendFirstWrite(t.Context(), 15*time.Second); err != nil || first.ReadBackError != "" {
 		return fmt.Sprint(first.ReadBackError, err)
 	}
@@ -297,6 +299,7 @@ func TestReadBacksWaitForLateEffectsAndBlameOnlyTheApplication(t *testing.T) {
 			want: "(2 skipped",
 		},
 		{name: "other initial data", shop: &fakeShop{otherValue: isFirst}, want: "(1 skipped"},
+		{name: "a periodic worker", shop: &fakeShop{flushesEvery: 5 * time.Second, otherValue: isFirst}, want: "(1 skipped"},
 		{name: "a default value", shop: &fakeShop{otherValue: isAny, lag: time.Hour}, want: "illegal ok"},
 		{name: "drops a test write", shop: &fakeShop{dropsTests: 5}, want: "ok ok"},
 		{name: "finds nothing", shop: &fakeShop{dropsTests: 99}, want: "no test write was found within 15s"},

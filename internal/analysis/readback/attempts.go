@@ -8,7 +8,10 @@ func (c *Checker) Attempts() (all run.Attempts) {
 		proved, refuted := c.accountFor(r)
 		all.Sent += int(r.attempts + r.unreached)
 		all.Proved += int(proved)
-		all.Refuted += int(refuted + r.unreached)
+		all.Refuted += int(refuted)
+		if !c.hasOldOutcomes {
+			all.Refuted += int(r.unreached)
+		}
 	}
 
 	all.Unobserved = all.Sent - all.Proved - all.Refuted

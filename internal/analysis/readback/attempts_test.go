@@ -30,6 +30,7 @@ func TestEveryAttemptIsProvedRefutedOrUnobserved(t *testing.T) {
 	}{
 		{"never sent", byID, ops{neverSent}, "{0 0 0 0}"},
 		{"no connection", byID, ops{unreached(1)}, "{1 0 1 0}"},
+		{"a failure in an old history", byID, ops{unreached(1), sent(2, 201), found(2, 1)}, "{2 1 0 1}"},
 		{"an error with an effect", byID, ops{sent(1, 0), found(1, 1)}, "{1 1 0 0}"},
 		{"an error without", byID, ops{sent(1, 0), found(1, 0)}, "{1 0 1 0}"},
 		{"one node is silent", byID, ops{sent(1, 0), foundOn("n1", 1, 0)}, "{1 0 0 1}"},
@@ -78,6 +79,11 @@ func TestDuplicatesAreCountedOnEveryNodeAndForEveryAttempt(t *testing.T) {
 		{"then one again", byCount, append(once(1, 2), foundOn("n2", 1, 1)), checker.Illegal, "2 on n2"},
 		{"the leader is asked twice", byCount, append(once(1, 0), found(1, 1)), checker.OK, "once"},
 		{"a retry on another shard", byCount, append(once(1, 0), retry...), checker.Illegal, "2 on n1 and n2 together"},
+		{
+			"a gateway's retry on another shard", byCount,
+			ops{sent(50, 201), foundOn("n1", 50, 1), foundOn("n2", 50, 1)},
+			checker.Illegal, "together",
+		},
 		{"one is silent", byCount, append(once(1, 1)[:2], failedOn(1)), checker.Unknown, "2 nodes answered (HTTP 503)"},
 		{"the other has two", byCount, once(2, 1)[:2], checker.Illegal, "a count of 2"},
 		{"an error is not read", byCount, append(once(1, 1), sent(2, 0)), checker.Unknown, "it was not read back"},
@@ -90,7 +96,7 @@ func TestDuplicatesAreCountedOnEveryNodeAndForEveryAttempt(t *testing.T) {
 	} {
 		order := verifiedBy(tt.verify)
 		order.Headers = map[string]string{"Idempotency-Key": "{id}"}
-		findings, _ := check(t, order, Options{}, tt.ops)
+		findings, _ := check(t, order, Options{Disruptions: []checker.Span{{Start: 50 * second, End: 60 * second}}}, tt.ops)
 		assertFinding(t, tt.name, findings[1], tt.verdict, tt.why)
 	}
 }
@@ -132,6 +138,13 @@ func TestReplyWithOtherWordsIsLostOnlyIfThoseWordsAcknowledge(t *testing.T) {
 		return op
 	}
 	const doubt = "may be a refusal (later); set the request's success"
+	foundBefore := func(id, laterRequests int64) ops {
+		all := ops{worded(id, 1), found(id, 1)}
+		for i := range laterRequests {
+			all = append(all, sent(20+i, 0))
+		}
+		return all
+	}
 
 	for _, tt := range []struct {
 		name    string
@@ -140,11 +153,13 @@ func TestReplyWithOtherWordsIsLostOnlyIfThoseWordsAcknowledge(t *testing.T) {
 		why     string
 	}{
 		{"never found", ops{worded(9, 1), missing(9, 0)}, checker.Unknown, doubt},
-		{"found during the fault", ops{worded(2, 1), found(2, 1)}, checker.Unknown, doubt},
+		{"found during the fault", foundBefore(4, 0), checker.Unknown, doubt},
 		{"found with yet other words", ops{worded(9, 2), found(9, 1)}, checker.Unknown, doubt},
-		{"found after the fault", ops{worded(9, 1), found(9, 1)}, checker.Illegal, "longer)"},
+		{"found before the fault", foundBefore(2, 10), checker.Illegal, "longer)"},
+		{"found soon after it", foundBefore(9, 10), checker.Unknown, doubt},
+		{"found at the end", foundBefore(9, 9), checker.Illegal, "longer)"},
 	} {
-		opt := Options{Disruptions: []checker.Span{{End: 5 * second}}}
+		opt := Options{Disruptions: []checker.Span{{}, {Start: 4 * second, End: 5 * second}}}
 		findings, _ := check(t, verifiedBy(byID), opt, append(ops{worded(1, 1), missing(1, 0)}, tt.ops...))
 		assertFinding(t, tt.name, findings[0], tt.verdict, tt.why)
 	}

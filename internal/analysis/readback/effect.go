@@ -74,12 +74,14 @@ func (e *effect) nodesWhere(present bool) (names []string) {
 	return names
 }
 
-// findCopies returns the read-backs for which several nodes have shown a request that was sent once, or a test write.
+// findCopies returns the read-backs for which several nodes have shown a test write, or a request that nothing had
+// a reason to retry.
 func (c *Checker) findCopies() map[*plan.HTTPVerify]bool {
 	hasCopies := map[*plan.HTTPVerify]bool{}
 	for _, r := range c.inOrder {
+		wasSentOnce := r.attempts == 1 && !c.isDisrupted(r.call, r.last.ret)
 		for i, e := range r.effects {
-			if e.isReplicated || (r.attempts == 1 && len(e.nodesWhere(true)) > 1) {
+			if e.isReplicated || (wasSentOnce && len(e.nodesWhere(true)) > 1) {
 				hasCopies[&r.planned.Verify[i]] = true
 			}
 		}

@@ -95,7 +95,7 @@ func (c *Checker) inferExisting() {
 	for _, r := range c.inOrder {
 		for i, e := range r.effects {
 			verify := &r.planned.Verify[i]
-			metRecord := e.isUntested && (e.Count > r.attempts || e.Differs)
+			metRecord := e.isUntested && e.Count > r.attempts
 			if isPastExisting[verify] || !metRecord {
 				isPastExisting[verify] = true
 			} else {
@@ -111,13 +111,21 @@ type wordingID struct {
 	wording uint32
 }
 
-// findProvenWordings returns the wordings that are acknowledgements: the last request that got one met no disruption,
-// and took effect. During a disruption, a request may also take effect and then be refused.
+// findProvenWordings returns the wordings that are acknowledgements, because a request that got one took effect while
+// the application was healthy. During a disruption and soon after it, a request may take effect and still be refused.
 func (c *Checker) findProvenWordings() map[wordingID]bool {
+	const finalRequests = 10
 	proven := map[wordingID]bool{}
-	for _, r := range c.inOrder {
+	for i, r := range c.inOrder {
+		healthySince := int64(1) // the first election precedes the load
+		if i >= len(c.inOrder)-finalRequests {
+			healthySince = r.call
+		}
+
 		tookEffect := !slices.ContainsFunc(r.effects, func(e effect) bool { return e.Count == 0 })
-		proven[wordingID{r.planned, r.last.reply.Wording}] = tookEffect && !c.isDisrupted(r.call, r.last.ret)
+		if tookEffect && !c.isDisrupted(healthySince, r.last.ret) {
+			proven[wordingID{r.planned, r.last.reply.Wording}] = true
+		}
 	}
 	return proven
 }

@@ -40,6 +40,9 @@ type Checker struct {
 
 	readers map[string]bool // the nodes that have shown an effect
 
+	// hasOldOutcomes is set for a history in which a request with a 4xx status failed, and was not read back.
+	hasOldOutcomes bool
+
 	// Findings sets these fields.
 	shared         map[effectID]sharedPath
 	hasCopies      map[*plan.HTTPVerify]bool // whether several nodes have shown the effect of one attempt
@@ -143,6 +146,7 @@ func (c *Checker) addReadBack(planned *plan.HTTPRequest, op *checker.Operation) 
 		c.existing[effectID{query.Of, verify}] = true
 	case op.Phase == history.Final && r != nil && r.planned == planned:
 		r.effects[query.Verify].add(verify, op, query, seen)
+		c.hasOldOutcomes = query.Nodes == 0
 		if isPresent && !c.readers[op.Node] {
 			c.readers[strings.Clone(op.Node)] = true
 		}

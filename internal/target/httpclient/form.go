@@ -125,16 +125,18 @@ func (f *Form) addValue(path string, value any, levels Detail) {
 			f.addValue(path+".0", v[0], levels-1)
 			word = "items"
 		}
-	case json.Number:
-		if v == "0" || v == "200" { // the usual codes of success
-			word = v.String()
-		}
 	default:
-		if text := fmt.Sprint(v); !hasDigit(text) {
+		if text := fmt.Sprint(v); !hasDigit(text) || text == "0" || isCodeField(path) {
 			word = text
 		}
 	}
 	f.Words = append(f.Words, path+"="+word)
+}
+
+// isCodeField reports whether a field's digits state an outcome, and not an id, a time or a count.
+func isCodeField(path string) bool {
+	path = strings.ToLower(path)
+	return strings.HasSuffix(path, "code") || strings.HasSuffix(path, "status")
 }
 
 func (f *Form) addText(text string) {

@@ -50,6 +50,32 @@ func (p Pattern) Deviations(f Form) []string {
 	return slices.Concat(missing(v.Parts, f.Parts), missing(v.Words, f.Words))
 }
 
+// FitsExactly reports whether there are samples, and a response has their form and their words.
+func (p Pattern) FitsExactly(f Form) bool { return p.variantFor(f) != nil && p.Deviations(f) == nil }
+
+// FitsPartly reports whether a response could be one of the samples with some fields emptied, but not all of several.
+func (p Pattern) FitsPartly(f Form) bool {
+	v := p.variantFor(f)
+	if v == nil {
+		return p.Fits(f)
+	}
+
+	fields := missing(v.Parts, []string{""}) // "" is the whole body
+	return len(fields) <= 1 || len(common(fields, f.Parts)) > 0
+}
+
+// IsRare reports whether fewer than 5 % of the samples had the outline of a response.
+func (p Pattern) IsRare(f Form) bool {
+	var alike, all int
+	for _, v := range p {
+		all += v.Samples
+		if v.hasOutlineOf(f) {
+			alike = v.Samples
+		}
+	}
+	return 20*alike < all
+}
+
 // HasStatus reports whether a variant has the given status.
 func (p Pattern) HasStatus(status int) bool {
 	return slices.ContainsFunc(p, func(v Variant) bool { return v.Status == status })

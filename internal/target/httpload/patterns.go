@@ -25,6 +25,8 @@ type patterns struct {
 	mu              sync.Mutex
 	replies         map[string]httpclient.Pattern // by the request's name
 	testReplies     map[int64]httpclient.Form     // by the ID of a test write that has not been found yet
+	foundWrites     map[int64]bool                // the IDs of the other test writes
+	replays         map[string]httpclient.Pattern // the replies to repeated test writes, by the request's name
 	present, absent map[readBackID]httpclient.Pattern
 }
 
@@ -43,6 +45,8 @@ func patternsOf(shared *workload.SharedState) *patterns {
 		inBaseline:  shared.InBaseline,
 		replies:     map[string]httpclient.Pattern{},
 		testReplies: map[int64]httpclient.Form{},
+		foundWrites: map[int64]bool{},
+		replays:     map[string]httpclient.Pattern{},
 		present:     map[readBackID]httpclient.Pattern{},
 		absent:      map[readBackID]httpclient.Pattern{},
 	})
@@ -63,15 +67,19 @@ func (p *patterns) checkReply(
 	defer p.mu.Unlock()
 	pattern := p.replies[r.Name]
 	isListedAlternative := slices.Contains(r.Status, strconv.Itoa(resp.Status)) && !pattern.HasStatus(resp.Status)
+	isReplay := !form.HasErrors && p.replays[r.Name].FitsExactly(form)
+	isRareError := form.HasErrors && pattern.IsRare(form) // A baseline may have a few errors too.
 
 	switch {
+	case op.Data == payload.TestWrite && p.foundWrites[operationID(op)]:
+		p.replays[r.Name] = p.replays[r.Name].With(form)
 	case op.Data == payload.TestWrite:
 		p.testReplies[operationID(op)] = form
 	case r.Verify == nil && p.inBaseline():
 		p.replies[r.Name] = pattern.With(form)
-	case isListedAlternative:
+	case isListedAlternative, isReplay:
 		return 0, nil
-	case !pattern.Fits(form):
+	case !pattern.Fits(form), isRareError:
 		return 0, resp.UnfamiliarError()
 	case r.Verify != nil: // The checksum of no deviations is 0.
 		return crc32.ChecksumIEEE([]byte(strings.Join(pattern.Deviations(form), "\n"))), nil
@@ -102,33 +110,40 @@ func (p *patterns) learn(request string, query payload.ReadBack, resp httpclient
 	if query.Control {
 		p.absent[id] = p.absent[id].With(resp.Form(httpclient.AllLevels))
 	} else if isPresent {
-		p.present[id] = p.present[id].With(resp.Form(httpclient.Outline))
+		p.present[id] = p.present[id].With(resp.Form(httpclient.TopLevel))
 	}
 
 	if reply, ok := p.testReplies[query.Of]; ok && isPresent {
 		p.replies[request] = p.replies[request].With(reply)
+		p.foundWrites[query.Of] = true
 		delete(p.testReplies, query.Of)
 	}
 }
 
-// fitsReadBack reports whether the response to a read-back has the form of one in the preflight. A record that exists
-// may still lack the effect, so its form also fits an absent effect.
-func (p *patterns) fitsReadBack(id readBackID, resp httpclient.Response, isPresent bool) bool {
+// ofReadBack returns what the preflight's responses to a read-back looked like.
+func (p *patterns) ofReadBack(id readBackID) (present, absent httpclient.Pattern) {
 	if p == nil {
-		return true
+		return nil, nil
 	}
 	p.mu.Lock()
-	present, absent := p.present[id], p.absent[id]
-	p.mu.Unlock()
+	defer p.mu.Unlock()
+	return p.present[id], p.absent[id]
+}
 
-	if fitsRecord := present.Fits(resp.Form(httpclient.Outline)); fitsRecord || isPresent {
-		return fitsRecord
+// fitsReadBack reports whether a response that seems to show an effect, or its absence, can be trusted.
+func (p *patterns) fitsReadBack(id readBackID, v plan.HTTPVerify, resp httpclient.Response, seen payload.Effect) bool {
+	present, absent := p.ofReadBack(id)
+	if seen.Count > 0 { // A status alone may be that of a login page.
+		return readsBody(v) || present.FitsPartly(resp.Form(httpclient.TopLevel))
 	}
 
 	// With the status 200, only its words tell the error "not found" from the error "unavailable".
 	form := resp.Form(httpclient.AllLevels)
+	namesValue := (v.Absent != nil && v.Absent.Value != "") || (seen.Differs && v.Field != "" && v.Value != "")
 	if form.HasErrors && resp.Status/100 == 2 {
-		return absent != nil && absent.Fits(form) && absent.Deviations(form) == nil
+		return namesValue || absent.FitsExactly(form)
 	}
-	return absent.Fits(form)
+
+	// A record that exists may still lack the effect.
+	return v.Absent != nil || absent.Fits(form) || present.FitsPartly(form)
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,7 +27,7 @@ import (
 // A scriptedShop stores the orders that it gets. Each of its replies is a status, and then a body or the target of a
 // redirect.
 type scriptedShop struct {
-	saved, present, absent string
+	saved, replayed, absent string
 
 	orders   sync.Map
 	override atomic.Pointer[string] // replaces every reply
@@ -36,10 +37,12 @@ func (s *scriptedShop) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	reply := cmp.Or(s.absent, "404")
 	if r.URL.Path == "/order" {
-		s.orders.Store(string(body), true)
 		reply = cmp.Or(s.saved, "201")
+		if _, isKnown := s.orders.Swap(string(body), true); isKnown {
+			reply = s.replayed
+		}
 	} else if _, ok := s.orders.Load(string(body)); ok {
-		reply = cmp.Or(s.present, `200 {"order":1}`)
+		reply = `200 {"ok":true,"order":1}`
 	}
 
 	code, text, _ := strings.Cut(*cmp.Or(s.override.Load(), &reply), " ")
@@ -58,13 +61,17 @@ func (s *scriptedShop) sendAfterPreflight(t *testing.T, r plan.HTTPRequest, data
 	defer server.Close()
 	r.Name, r.Method, r.Path, r.Body = "op", "POST", "/order", "{id}"
 	r.Status = append(r.Status, "3xx")
+	if s.replayed != "" {
+		r.Headers = map[string]string{"Idempotency-Key": "{id}"}
+	}
 	v := &r.Verify[0]
 	v.Path, v.Body, v.Status = "/find", "{id}", []string{"2xx"}
 	to := newTestCluster(server, r)
 	to.Shared = new(workload.SharedState)
 
 	load := plan.Load{
-		HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{r}}, Mix: []plan.Share{{Kind: "op", P: 1}}, Timeout: time.Minute,
+		HTTP: &plan.HTTPLoad{Requests: []plan.HTTPRequest{r}}, Mix: []plan.Share{{Kind: "op", P: 1}},
+		Timeout: time.Minute, Retries: 1,
 	}
 	preflight := workload.Preflight{Load: load, Dialer: NewDialer(), ClusterOf: func(string) workload.Cluster { return to }}
 	if err := preflight.Run(t.Context(), time.Minute); err != nil {
@@ -89,7 +96,7 @@ func TestOnlyAReplyLikeThePreflightsAcknowledges(t *testing.T) {
 	const graphQL = `200 {"data":{"save":{"id":ID,"ok":true}}}`
 	for _, tt := range []struct {
 		saved, reply, want string
-		listed             string
+		listed, replayed   string
 		success            *plan.ReplyMatch
 	}{
 		{saved: graphQL, reply: graphQL, want: same},
@@ -112,13 +119,16 @@ func TestOnlyAReplyLikeThePreflightsAcknowledges(t *testing.T) {
 		{saved: "303 /orders/ID", reply: "303 /orders/new", want: otherForm},
 		{saved: "303 /cart", reply: "303 /cart?error=1", want: otherForm},
 		{saved: "303 /thanks", reply: "303 /login", listed: "303", want: otherForm + ".* to /login"},
+		{saved: `200 {"code":"0000"}`, reply: `200 {"code":"9999"}`, want: otherWords},
+		{saved: graphQL, replayed: `200 {"known":ID}`, reply: `200 {"known":ID}`, want: same},
+		{saved: graphQL, replayed: `200 {"errors":[1]}`, reply: `200 {"errors":[1]}`, want: otherForm},
 		{saved: "201", reply: "302 /login", want: otherForm},
 		{saved: "201", reply: "302 /thanks", listed: "302", want: same},
 		{saved: graphQL, reply: `200 {"data":1}`, success: &plan.ReplyMatch{Field: "data"}, want: same},
 		{saved: "200 ID ok", reply: "200 8 ok", success: &plan.ReplyMatch{Value: "{id} *"}, want: "^unknown.*success"},
 	} {
 		r := plan.HTTPRequest{Status: []string{tt.listed}, Success: tt.success, Verify: []plan.HTTPVerify{{}}}
-		got := (&scriptedShop{saved: tt.saved}).sendAfterPreflight(t, r, "", tt.reply)
+		got := (&scriptedShop{saved: tt.saved, replayed: tt.replayed}).sendAfterPreflight(t, r, "", tt.reply)
 		if !regexp.MustCompile(tt.want).MatchString(got) {
 			t.Errorf("%s after %s: %s\nwant %s", tt.reply, tt.saved, got, tt.want)
 		}
@@ -136,7 +146,10 @@ func TestOnlyAResponseLikeThePreflightsShowsAbsence(t *testing.T) {
 	}{
 		{byField, `404 {"error":"no ID"}`, `404 {"error":"deleted"}`, absent},
 		{byField, `404 {"error":"no ID"}`, "404 <html>nothing is deployed", otherForm},
-		{byField, "404", `200 {"order":null}`, absent},
+		{byField, "404", `200 {"ok":true,"order":null}`, absent},
+		{byField, "404", `200 {"ok":false}`, otherForm},
+		{byField, "404", `200 {"order":1,"error":"the first attempt failed"}`, `"count":1`},
+		{plan.HTTPVerify{Absent: &plan.ReplyMatch{Field: "order", Empty: true}}, "200 {}", unavailable, otherForm},
 		{byField, `200 {"order":null}`, "404", otherForm},
 		{byField, `200 {"order":null}`, unavailable, otherForm},
 		{byField, notFound, notFound, absent},
@@ -171,7 +184,8 @@ func TestBaselineIsThePatternOfARequestWithoutReadBack(t *testing.T) {
 	} {
 		p := patternsOf(new(workload.SharedState))
 		r := plan.HTTPRequest{Method: tt.method}
-		for _, text := range []string{`{"ok":true,"data":{"item":1},"sale":1}`, `{"ok":true,"data":{"item":2}}`} {
+		usual := []string{`{"ok":true,"data":{"item":1},"sale":1}`, `{"ok":true,"data":{"item":2}}`}
+		for _, text := range append(slices.Repeat(usual, 10), `{"errors":["starting"]}`) {
 			if _, err := p.checkReply(r, history.Request{}, body(text)); err != nil {
 				t.Fatal(err)
 			}

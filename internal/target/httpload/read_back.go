@@ -76,21 +76,23 @@ func (c *caller) interpretReadBack(
 	request := c.requests[op.Kind]
 	v := request.Verify[query.Verify]
 	expand := func(text string) string { return plan.ExpandReply(Expand(text, op), query.Fields) }
-	if v.Absent != nil && !resp.IsInjected() && resp.Matches(*v.Absent, expand) {
-		return payload.Effect{Seen: resp.Describe()}, nil
-	}
 
 	effect, err := effectOf(v, expand(v.Value), resp)
-	isPresent := effect.Count > 0
-	showsRecord := isPresent || effect.Differs
+	showsRecord := effect.Count > 0 || effect.Differs
+	if v.Absent != nil && !resp.IsInjected() {
+		if resp.Matches(*v.Absent, expand) {
+			effect, err = payload.Effect{Seen: resp.Describe()}, nil
+		} else if !showsRecord {
+			err = fmt.Errorf("the response does not match absent: %s", resp.Describe())
+		}
+	}
+
 	switch {
 	case err != nil:
 		return effect, err
-	case v.Absent != nil && !showsRecord:
-		return effect, fmt.Errorf("the response does not match absent: %s", resp.Describe())
 	case query.Preflight:
-		c.patterns.learn(request.Name, query, resp, isPresent)
-	case !c.patterns.fitsReadBack(readBackID{request.Name, query.Verify}, resp, isPresent):
+		c.patterns.learn(request.Name, query, resp, effect.Count > 0)
+	case !c.patterns.fitsReadBack(readBackID{request.Name, query.Verify}, v, resp, effect):
 		return effect, fmt.Errorf("%w; if that means a missing effect, set verify.absent", resp.UnfamiliarError())
 	}
 	return effect, nil
@@ -175,21 +177,22 @@ func readBackHeaders(written plan.HTTPRequest, v plan.HTTPVerify) map[string]str
 func effectOf(v plan.HTTPVerify, want string, resp httpclient.Response) (payload.Effect, error) {
 	status := fmt.Sprint("HTTP ", resp.Status)
 	isGone := resp.Status == http.StatusNotFound || resp.Status == http.StatusGone
-	readsBody := v.Field != "" || v.Value != "" || v.Count != ""
 	switch found := resp.HasStatus(v.Status); {
 	case resp.IsInjected():
 		return payload.Effect{}, injectedError(resp.Status)
 	case !found && !isGone && resp.Status/100 != 2:
 		return payload.Effect{}, errors.New(resp.Describe())
-	case !found, isGone && readsBody:
+	case !found, isGone && readsBody(v):
 		return payload.Effect{Seen: status}, nil
-	case !readsBody:
+	case !readsBody(v):
 		return payload.Effect{Count: 1, Seen: status}, nil
 	case resp.Truncated:
 		return payload.Effect{}, fmt.Errorf("the body is damaged, or larger than %d MiB", maxKeptBodyBytes>>20)
 	}
 	return effectInBody(v, want, bytes.TrimSpace(resp.Body))
 }
+
+func readsBody(v plan.HTTPVerify) bool { return v.Field != "" || v.Value != "" || v.Count != "" }
 
 // effectInBody applies the field, the value and the count of a read-back to the body of its response.
 func effectInBody(v plan.HTTPVerify, want string, body []byte) (payload.Effect, error) {
