@@ -27,7 +27,8 @@ func replyMatchSpec(doc string, dest **ReplyMatch) *spec {
 	}}
 	status := &spec{
 		doc:    "the statuses that the response may have (default 2xx and 3xx)",
-		scalar: oneStatus, maxItems: 50, itemSpec: func(int) *spec { return &spec{scalar: oneStatus} },
+		scalar: oneStatus, maxItems: 50,
+		itemSpec: func(int) *spec { return &spec{doc: "a status code, or a class such as 2xx", scalar: oneStatus} },
 	}
 
 	const testBody = `write value: "*TEXT*", or empty: true`

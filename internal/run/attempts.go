@@ -1,10 +1,6 @@
 package run
 
-import (
-	"fmt"
-
-	"brownout/internal/quantity"
-)
+import "fmt"
 
 // Attempts accounts for the attempts of an HTTP load's requests that have read-backs, whatever their status was. The
 // last three counts add up to Sent.
@@ -20,6 +16,10 @@ func (a Attempts) Describe() string {
 	if a.Sent == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s: %d proved, %d refuted, %d unobserved",
-		quantity.Plural(a.Sent, "attempt"), a.Proved, a.Refuted, a.Unobserved)
+
+	noun := "attempts"
+	if a.Sent == 1 {
+		noun = "attempt"
+	}
+	return fmt.Sprintf("%d %s: %d proved, %d refuted, %d unobserved", a.Sent, noun, a.Proved, a.Refuted, a.Unobserved)
 }

@@ -150,7 +150,8 @@ func (r *effectReader) awaitEffects(ctx context.Context) error {
 
 		var progressed bool
 		quietFor := time.Since(lastProgress)
-		if progressed, err = r.readRound(ctx, pending); progressed {
+		progressed, err = r.readRound(ctx, pending)
+		if progressed {
 			lastProgress = time.Now()
 			isCatchingUp = true
 			continue

@@ -132,7 +132,8 @@ func (t *Preflight) findFirstWrite(
 	ok := retryUntilOK(ctx, func() bool {
 		for acknowledged < sampleWrites || (acknowledged < maxTestWrites && time.Since(lastWrite) >= testWriteInterval) {
 			effects, err := t.write(ctx, r, "", payload.TestWrite)
-			if note(err); err != nil {
+			if err != nil {
+				note(err)
 				break
 			}
 			acknowledged++

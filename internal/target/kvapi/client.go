@@ -57,6 +57,7 @@ type caller struct {
 	dialect   dialect
 	profile   Profile
 	seen      *observations
+	shared    *workload.SharedState // may be nil
 
 	staleReads  bool
 	outsideLoad bool // see [workload.Cluster.OutsideLoad]
@@ -65,7 +66,7 @@ type caller struct {
 }
 
 func newCaller(to workload.Cluster, seen *observations) (*caller, error) {
-	c := &caller{dialPlain: to.Connect, seen: seen, outsideLoad: to.OutsideLoad}
+	c := &caller{dialPlain: to.Connect, seen: seen, shared: to.Shared, outsideLoad: to.OutsideLoad}
 	c.staleReads = to.Options[optionStaleReads] == "true"
 	err := errors.Join(
 		json.Unmarshal([]byte(to.Options[optionAPI]), &c.api),

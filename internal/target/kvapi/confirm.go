@@ -47,16 +47,17 @@ func startsLikeValue(text string) bool {
 
 // confirm returns the result that stands for a suspect reply.
 func (c *caller) confirm(ctx context.Context, to destination, s step, suspect result, sentAt time.Time) result {
+	mayBeCutShort := suspect.EndsAtClose && suspect.Status == http.StatusOK
 	switch isServing := c.isServing(ctx, to, suspect); {
 	case !isServing && !suspect.isRead():
 		return suspect
 	case !isServing:
 		return result{err: fmt.Errorf("%s: %w (%s)", s.name, errNotServing, suspect.Describe())}
-	case c.seen.wasServingAt(to.addr, sentAt):
+	case c.seen.wasServingAt(to.addr, sentAt) && !mayBeCutShort:
 		return suspect
 	}
 
-	// The node may have started just after its reply.
+	// The node may have started just after its reply, or one of its workers may have crashed during it.
 	again := c.send(ctx, to, step{name: stepGet, key: s.key, wantsVersion: s.wantsVersion})
 	if s.name == stepGet || again.class == classAbsent {
 		return again

@@ -131,7 +131,8 @@ func (c *caller) meansSuccess(ctx context.Context, to destination, s step, form 
 	}
 
 	isApplied := c.send(ctx, to, step{name: stepGet, key: s.key}).holds(s.value)
-	if isApplied && s.name != stepDelete { // The key may have been absent before the delete.
+	isHealthy := c.shared == nil || c.shared.InBaseline() // Under a fault, a write may take effect and be refused.
+	if isApplied && isHealthy && s.name != stepDelete {   // The key may have been absent before the delete.
 		c.seen.addWording(wording)
 	}
 	return isApplied
