@@ -72,6 +72,10 @@ func (s shop) placeOrder(r *http.Request, body []byte) (int, jsonObject) {
 	switch {
 	case s.isOnEveryNth(50, "sheds-load"):
 		return http.StatusServiceUnavailable, nil
+	case s.isOnEveryNth(20, "refuses-with-200"):
+		return http.StatusOK, jsonObject{"errors": []string{"not saved"}}
+	case s.isOnEveryNth(20, "drops-with-200"):
+		return http.StatusOK, jsonObject{"receipt": 1}
 	case s.isOnEveryNth(20, "swallows-errors"), isRetry && !s.isOn("ignores-idempotency-key"):
 		return http.StatusCreated, nil
 	case s.isOn("queues-in-memory"):
@@ -89,6 +93,12 @@ func (s shop) placeOrder(r *http.Request, body []byte) (int, jsonObject) {
 		s.pay(ref, item)
 		s.pay(ref, item)
 		return http.StatusBadGateway, nil
+	case s.isOnEveryNth(20, "pays-twice-and-declines"):
+		s.pay(ref, item)
+		s.pay(ref, item)
+		return http.StatusPaymentRequired, nil
+	case s.isOnEveryNth(20, "declines"):
+		return http.StatusPaymentRequired, nil
 	}
 	receipt := s.pay(ref, item)
 	if s.isOnEveryNth(50, "late-replies") {

@@ -13,7 +13,7 @@ const (
 	byReceipt      = `verify: {path: "/receipts/{reply.receipt}"}`
 	byWrongPath    = `verify: {path: "/order/{id}"}`
 	byCountWithKey = byCount + `, headers: {Idempotency-Key: "{id}"}`
-	// byRefSoon shortens the wait for the queue that lost its orders.
+	// byRefSoon shortens the wait for lost orders.
 	byRefSoon = `verify: {path: "/orders/{id}", within: 10s}`
 )
 
@@ -28,7 +28,7 @@ func shopVariants() []storeVariant {
 		{byRef, storeVariant{switches: "no-fsync", fault: powerLossFault, verdict: "violation", reason: "lost"}},
 		{byRef, storeVariant{fault: powerLossFault, verdict: "pass"}},
 
-		{byRef, storeVariant{switches: "forgets-all", fault: killFault, verdict: "violation", reason: "lost"}},
+		{byRefSoon, storeVariant{switches: "forgets-all", fault: killFault, verdict: "violation", reason: "lost"}},
 		{byRef, storeVariant{switches: "slow-restart", fault: killFault, verdict: "pass"}},
 
 		{byReceipt, storeVariant{
@@ -36,8 +36,16 @@ func shopVariants() []storeVariant {
 		}},
 		{byReceipt, storeVariant{switches: "late-replies", fault: killFault, verdict: "pass"}},
 
-		{byRef, storeVariant{switches: "swallows-errors", fault: delayFault, verdict: "violation", reason: "lost"}},
+		{byRefSoon, storeVariant{switches: "swallows-errors", fault: delayFault, verdict: "violation", reason: "lost"}},
 		{byRef, storeVariant{switches: "sheds-load limits-reads", fault: delayFault, verdict: "pass"}},
+
+		{byRefSoon, storeVariant{switches: "drops-with-200", fault: delayFault, verdict: "violation", reason: "lost"}},
+		{byRef, storeVariant{switches: "refuses-with-200", fault: delayFault, verdict: "pass"}},
+
+		{byCount, storeVariant{
+			switches: "pays-twice-and-declines", fault: delayFault, verdict: "violation", reason: "count of 2",
+		}},
+		{byCount, storeVariant{switches: "declines", fault: delayFault, verdict: "pass"}},
 
 		{byRefSoon, storeVariant{
 			switches: "queues-in-memory", fault: killFault, verdict: "violation", reason: "HTTP 202",

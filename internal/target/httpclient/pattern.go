@@ -36,8 +36,12 @@ func (p Pattern) Fits(f Form) bool {
 	if v == nil {
 		return false
 	}
-	// One sample does not show which parts vary.
-	return v.Samples == 1 || len(missing(v.Parts, f.Parts)) == 0
+
+	lacking := missing(v.Parts, f.Parts)
+	if f.hasTellingStatus() { // Only an explicit denial outweighs that status.
+		return !slices.ContainsFunc(lacking, func(field string) bool { return slices.Contains(f.Words, field+"=false") })
+	}
+	return lacking == nil || v.Samples == 1 // One sample does not show which parts vary.
 }
 
 // Deviations returns what all samples had, but a response that fits the pattern lacks. Such a response may mean the
@@ -47,11 +51,19 @@ func (p Pattern) Deviations(f Form) []string {
 	if v == nil || p.isSettledByStatus(f) {
 		return nil
 	}
-	return slices.Concat(missing(v.Parts, f.Parts), missing(v.Words, f.Words))
+
+	lacking := missing(v.Parts, f.Parts)
+	onlyOmitsFields := lacking != nil && missing(f.Parts, v.Parts) == nil
+	if f.hasTellingStatus() && onlyOmitsFields {
+		return nil
+	}
+	return slices.Concat(lacking, missing(v.Words, f.Words))
 }
 
 // FitsExactly reports whether there are samples, and a response has their form and their words.
-func (p Pattern) FitsExactly(f Form) bool { return p.variantFor(f) != nil && p.Deviations(f) == nil }
+func (p Pattern) FitsExactly(f Form) bool {
+	return p.variantFor(f) != nil && p.Fits(f) && p.Deviations(f) == nil
+}
 
 // FitsPartly reports whether a response could be one of the samples with some fields emptied, but not all of several.
 func (p Pattern) FitsPartly(f Form) bool {

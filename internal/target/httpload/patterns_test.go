@@ -109,6 +109,8 @@ func TestOnlyAReplyLikeThePreflightsAcknowledges(t *testing.T) {
 		{saved: graphQL, reply: "402", want: "^unknown: op: HTTP 402"},
 		{saved: `201 {"id":ID}`, reply: `200 {"id":ID}`, want: same},
 		{saved: `201 {"id":ID}`, reply: `200 {"id":ID,"replayed":true}`, want: otherWords},
+		{saved: `201 {"id":ID}`, reply: "201", want: same},
+		{saved: `201 {"id":ID}`, reply: `201 {"message":"failed"}`, want: otherWords},
 		{saved: `201 {"ok":true}`, reply: `201 {"ok":false}`, want: otherForm},
 		{saved: `200 {"by":"n1","took":3}`, reply: `200 {"by":"n2","took":90}`, want: same},
 		{saved: `200 {"state":"saved"}`, reply: `200 {"state":"failed"}`, want: otherWords + ".*failed"},
