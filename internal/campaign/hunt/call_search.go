@@ -246,13 +246,18 @@ func (c *callSearch) newRandomJob() *search.Job {
 // newJob returns the job that runs the plans under a load of the given rate, or nil if no time is left. When the run
 // has ended, record learns for each plan that counts as tried whether it has covered its call.
 func (c *callSearch) newJob(plans []Plan, rate int, record func(covered []bool)) *search.Job {
-	if len(plans) == 0 || !c.CanStartTrial(warmupTime+plans[0].length()+search.NodeCheckTime) {
+	warmup := warmupTime
+	if rate < c.Like.Rate {
+		warmup = lightLoadWarmup
+	}
+	if len(plans) == 0 || !c.CanStartTrial(warmup+plans[0].length()+search.NodeCheckTime) {
 		return nil
 	}
+
 	like := c.Like
 	like.Rate = rate
 	like.Expect = slices.Concat(like.Expect, slices.Sorted(maps.Values(like.CallExpectations())))
-	s := NewSession(like, plans)
+	s := newSessionAfter(warmup, like, plans)
 	r := c.newRound(s.Case)
 	r.Trials = s.Trials(s.planStarts)
 	begun := c.limitTrials(s, r.Trials)

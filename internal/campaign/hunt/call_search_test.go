@@ -142,7 +142,8 @@ func TestHuntTriesEachFaultOnEachCallBeforeOtherPlans(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the first faults on calls:\n%s", diff)
 	}
-	if !slices.ContainsFunc(shop.rounds, func(r search.Round) bool { return r.Rate == 3 }) {
+	isLight := func(r search.Round) bool { return r.Rate == 2 && r.Before == lightLoadWarmup }
+	if !slices.ContainsFunc(shop.rounds, isLight) {
 		t.Error("no run has a light load")
 	}
 	screen := strings.Join(strings.Fields(screenOf(t, r)), " ")

@@ -25,11 +25,11 @@ func (s Session) callSuspects(at int64) []search.Case {
 	nearest := s.planNearest(at)
 	for _, i := range []int{nearest, nearest + 1, nearest - 1} {
 		if i >= 0 && i < len(s.Plans) {
-			cases = append(cases, NewSession(s.Case, s.Plans[i:i+1]).Case)
+			cases = append(cases, newSessionAfter(s.Before, s.Case, s.Plans[i:i+1]).Case)
 		}
 	}
 	if len(s.Plans) > 1 {
-		cases = append(cases, NewSession(s.Case, s.Plans[:min(nearest+2, len(s.Plans))]).Case)
+		cases = append(cases, newSessionAfter(s.Before, s.Case, s.Plans[:min(nearest+2, len(s.Plans))]).Case)
 	}
 	return cases
 }

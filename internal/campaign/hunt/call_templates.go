@@ -68,7 +68,9 @@ const (
 	minLongDelay = 3500 * time.Millisecond
 	maxLongDelay = 10500 * time.Millisecond
 	// lightCallRate is the rate of a call, in requests per second, under a light load.
-	lightCallRate = 2
+	lightCallRate = 1
+	// lightLoadWarmup is long enough to count some calls before the first fault under that load.
+	lightLoadWarmup = 6 * time.Second
 )
 
 // callCell is the coverage cell of every plan for calls. It is not one of [Generator.Cells], because [CallCoverage]

@@ -22,13 +22,17 @@ type Session struct {
 
 // NewSession schedules plans with a fault-free period after each. base supplies the other fields of the case.
 func NewSession(base search.Case, plans []Plan) Session {
+	return newSessionAfter(warmupTime, base, plans)
+}
+
+func newSessionAfter(warmup time.Duration, base search.Case, plans []Plan) Session {
 	s := Session{Case: base, Plans: plans}
 	s.Faults = nil
-	s.Before = warmupTime
+	s.Before = warmup
 	s.After = base.QuietPeriod()
 	at := time.Duration(0)
 	for _, p := range plans {
-		s.planStarts = append(s.planStarts, warmupTime+at)
+		s.planStarts = append(s.planStarts, warmup+at)
 		earlier, _ := search.SplitFaultsAndActions(s.Faults)
 		s.mainFaultIDs = append(s.mainFaultIDs, fmt.Sprint("f", len(earlier)+p.Main+1))
 		for _, f := range p.Faults {
