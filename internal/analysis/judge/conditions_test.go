@@ -49,6 +49,10 @@ func TestConditionsPassOnlyIfTheStoreAcceptedAndRefusedSome(t *testing.T) {
 		{"arFuuup", false, "in 3 attempts"},
 		{"arFuuuPuuup", true, ""},
 		{"arFmmma", true, ""},
+		{"rmmaFm", true, ""},
+		{"ruuuaFp", true, ""},
+		{"arFuupp", true, ""},
+		{"ar?", true, "1 accepted"},
 		{"rFa" + strings.Repeat("m", 19), true, ""},
 		{"rFa" + strings.Repeat("m", 20), false, "in 20 attempts"},
 	} {
@@ -68,7 +72,8 @@ func TestHistoryWithoutConditionsHasNoSuchCheck(t *testing.T) {
 }
 
 func TestShortRunOfASearchNeedsNoSwap(t *testing.T) {
-	for script, want := range map[string]run.Verdict{"rr": run.NotChecked, "arFmmm": run.Inconclusive} {
+	verdicts := map[string]run.Verdict{"rr": run.NotChecked, "arFmmm": run.Inconclusive, "ari": run.Inconclusive}
+	for script, want := range verdicts {
 		tally := tallyOf(script)
 		tally.isSearch = true
 		if got := checkFromFinding(tally.findings()[0]).Verdict; got != want {

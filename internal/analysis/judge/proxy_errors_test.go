@@ -1,9 +1,11 @@
 package judge
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -43,5 +45,53 @@ func TestFailureIsInconclusiveIfAnErrorOfTheProxyMayExplainIt(t *testing.T) {
 		if !strings.Contains(message, "no ports") {
 			t.Errorf("%s: the proxy's error is missing from %q", tt.name, message)
 		}
+	}
+}
+
+// judgementWithProxyError returns the judgement of a load that ends at 40 s, with a fault from 20 s to 30 s.
+func judgementWithProxyError(t *testing.T, at int64) *judgement {
+	rec := newBareRecord(t)
+	rec.events = []run.Event{
+		{T: at, Type: run.ProxyReport, Data: run.Pack(run.ProxyData{Errors: 1})},
+		{T: 40 * s, Type: run.LoadEnded},
+	}
+	return &judgement{rec: rec, res: &run.Result{Faults: []run.Fault{{Start: 20 * s, End: 30 * s}}}}
+}
+
+func TestProxyErrorDuringAFaultExcusesAStormButNoMissingTimeout(t *testing.T) {
+	for _, tt := range []struct {
+		kind          expect.Kind
+		errorAt       int64
+		verdict, want run.Verdict
+	}{
+		{expect.NoRetryStorm, 25 * s, run.Fail, run.Inconclusive},
+		{expect.NoRetryStorm, s, run.Fail, run.Fail},
+		{expect.NoRetryStorm, 25 * s, run.Pass, run.Pass},
+		{expect.CallsTimeOut, 25 * s, run.Fail, run.Fail},
+	} {
+		e := run.Expectation{Verdict: tt.verdict}
+		planned := expectation{Expression: expect.Expression{Kind: tt.kind}}
+		judgementWithProxyError(t, tt.errorAt).excuseReactionToProxyErrors(planned, &e)
+		assertEqual(t, fmt.Sprint(tt), e.Verdict, tt.want)
+	}
+}
+
+func TestProxyErrorExcusesOnlyAFailureAtItsTime(t *testing.T) {
+	for _, tt := range []struct {
+		reason        run.Reason
+		errorAt       int64
+		verdict, want run.Verdict
+	}{
+		{run.Hang, 25 * s, run.Fail, run.Inconclusive},
+		{run.Hang, s, run.Fail, run.Fail},
+		{run.CheckFailed, 39 * s, run.Fail, run.Inconclusive},
+		{run.CheckFailed, s, run.Fail, run.Fail},
+		{run.CheckFailed, 39 * s, run.Violation, run.Violation},
+	} {
+		j := judgementWithProxyError(t, tt.errorAt)
+		j.res.Verdict, j.res.Reason = tt.verdict, tt.reason
+		j.res.Progress = run.Progress{Start: 20 * s, End: 30 * s}
+		j.markInconclusiveIfProxyFailed()
+		assertEqual(t, fmt.Sprint(tt), j.res.Verdict, tt.want)
 	}
 }

@@ -62,6 +62,9 @@ func TestDuplicatesAreCountedOnEveryNodeAndForEveryAttempt(t *testing.T) {
 	retry := ops{sent(2, 0), retried(2, 201), foundOn("n1", 2, 1), foundOn("n2", 2, 1)}
 	once := func(n1, n2 int64) ops { return ops{sent(1, 201), foundOn("n1", 1, n1), foundOn("n2", 1, n2)} }
 	replicated := readBack(payload.ReadBack{Of: 2, Node: "n2", Replicated: true}, "/orders", 1)
+	copies := func(count int64) history.Op {
+		return readBack(payload.ReadBack{Of: 1, Node: "n3", Copy: true}, "/orders", count)
+	}
 	untested := func(id, count int64) ops {
 		return ops{sent(id, 201), readBack(payload.ReadBack{Of: id, Untested: true}, "/orders", count)}
 	}
@@ -76,6 +79,8 @@ func TestDuplicatesAreCountedOnEveryNodeAndForEveryAttempt(t *testing.T) {
 		{"replicas agree", byCount, append(once(1, 1), retry...), checker.OK, "2 requests took effect once"},
 		{"only test writes show that", byCount, append(retry, replicated), checker.OK, "once"},
 		{"one has two", byCount, once(1, 2), checker.Illegal, "a count of 2 on n2"},
+		{"a copy gets a second", byCount, append(once(1, 1), copies(1), copies(2)), checker.Illegal, "2 on n3"},
+		{"the leader has two", byCount, append(once(1, 1), found(1, 2)), checker.Illegal, "a count of 2"},
 		{"then one again", byCount, append(once(1, 2), foundOn("n2", 1, 1)), checker.Illegal, "2 on n2"},
 		{"the leader is asked twice", byCount, append(once(1, 0), found(1, 1)), checker.OK, "once"},
 		{"a retry on another shard", byCount, append(once(1, 0), retry...), checker.Illegal, "2 on n1 and n2 together"},
@@ -176,5 +181,15 @@ func TestWritesToThePathOfAQueryDoNotHideALoss(t *testing.T) {
 	_, d := check(t, order, Options{}, ops{sent(1, 200), sent(2, 200), query(1, 1), query(2, 0)})
 	if d.Kept != 1 || len(d.Lost) != 1 || !strings.Contains(d.Lost[0].Text, "POST /graphql") {
 		t.Errorf("%+v", d)
+	}
+}
+
+func TestOnlyANodeThatShowsAnEffectWasReadFrom(t *testing.T) {
+	empty, full := found(1, 0), found(1, 1)
+	empty.Node, full.Node = "n1", "n2"
+
+	c, _ := runChecker(t, verifiedBy(byID), Options{}, ops{sent(1, 201), empty, full})
+	if c.WasReadFrom("n1") || !c.WasReadFrom("n2") {
+		t.Errorf("read from %v", c.readers)
 	}
 }
