@@ -21,6 +21,7 @@ type faultyLink struct {
 	blockedPeers     map[raft.ServerID]bool
 	releaseResponses chan struct{} // if not nil, responses are delayed until it is closed
 	heldResponses    int
+	inFlight         int // messages that the peer has not answered yet
 }
 
 // faultyLinks holds the faultyLink of each node, by node id.
@@ -75,21 +76,36 @@ func (l *faultyLink) heldCount() int {
 	return l.heldResponses
 }
 
+// isIdle reports whether the peers have answered all messages. The responses may still be held.
+func (l *faultyLink) isIdle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.inFlight == 0
+}
+
 var errPartitioned = errors.New("cut")
 
 // forward calls send unless the peer is blocked, and delays the response while holdResponses is in effect.
 func (l *faultyLink) forward(to raft.ServerID, send func() error) error {
 	l.mu.Lock()
-	cut, hold := l.blockedPeers[to], l.releaseResponses
-	l.mu.Unlock()
-	if cut {
+	if l.blockedPeers[to] {
+		l.mu.Unlock()
 		return errPartitioned
 	}
+	hold := l.releaseResponses
+	l.inFlight++
+	l.mu.Unlock()
+
 	err := send()
+
+	l.mu.Lock()
+	l.inFlight--
 	if hold != nil {
-		l.mu.Lock()
 		l.heldResponses++
-		l.mu.Unlock()
+	}
+	l.mu.Unlock()
+
+	if hold != nil {
 		<-hold
 	}
 	return err
@@ -140,6 +156,12 @@ func TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat(t *testing.T) {
 	oldID := k.configs[old].ID
 	k.dial(old).mustReply("OK", "SET", "k", "old")
 
+	// The write needed only one follower. The successor gets no vote unless it has that entry too.
+	successor := (old + 1) % 3
+	eventually(t, "complete log on the successor", func() bool {
+		return k.nodes[successor].srv.groups[0].raft.LastIndex() == k.nodes[old].srv.groups[0].raft.LastIndex()
+	})
+
 	// A read begins while the node is still the leader. Its heartbeats are accepted, but the responses are delayed.
 	release := g[oldID].holdResponses()
 	defer release()
@@ -151,7 +173,7 @@ func TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat(t *testing.T) {
 
 	// Then the others elect a new leader, which acknowledges a write.
 	g.isolate(oldID)
-	successor := (old + 1) % 3
+	eventually(t, "delivery of the old leader's messages, which would end an election", g[oldID].isIdle)
 	if err := k.nodes[successor].srv.groups[0].startElection(); err != nil {
 		t.Fatal(err)
 	}
@@ -164,16 +186,18 @@ func TestDeposedLeaderDoesNotConfirmReadWithOldHeartbeat(t *testing.T) {
 	}
 
 	// A read that begins now must not see the old value.
+	arrivedReads := func() uint64 {
+		reads := k.nodes[old].srv.groups[0].reads
+		reads.mu.Lock()
+		defer reads.mu.Unlock()
+		return reads.lastSeq
+	}
+	readsBefore := arrivedReads()
 	late := make(chan string, 1)
 	lateClient := k.dial(old)
 	go func() { late <- lateClient.do("GET", "k") }()
 	naive := k.nodes[old].srv.groups[0].raft.VerifyLeader()
-	eventually(t, "waiting read", func() bool {
-		f := k.nodes[old].srv.groups[0].reads
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		return len(f.waiting) == 2
-	})
+	eventually(t, "waiting read", func() bool { return arrivedReads() > readsBefore })
 	time.Sleep(20 * time.Millisecond) // give Raft's main loop time to register the VerifyLeader call
 	release()
 
