@@ -15,7 +15,7 @@ import (
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/sched"
 	"brownout/internal/sys/sysmon"
-	"brownout/internal/sys/wallclock"
+	"brownout/internal/sys/tracer"
 )
 
 // InitMain is the main function of a sandbox's PID 1 ("brownout _init"). It builds the sandbox, serves its disk, starts
@@ -29,8 +29,8 @@ func InitMain(args []string) int {
 			return fsyncMain(args[1:])
 		case launchFlag:
 			return launchMain()
-		case clockFlag:
-			return wallclock.Main()
+		case tracerFlag:
+			return tracer.Main()
 		case enterFlag:
 			return enterMain(args[1:])
 		}
@@ -44,7 +44,7 @@ func InitMain(args []string) int {
 	}
 	in := initProcess{
 		conn: os.NewFile(fdControl, "control"), heldCalls: make(chan heldCall),
-		clockReplies: make(chan response),
+		traceReplies: make(chan response),
 	}
 	if err := in.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "init:", err)
@@ -81,8 +81,8 @@ type initProcess struct {
 	watcher   faultfs.Watcher
 	heldCalls chan heldCall // receives each file operation that a trigger has paused; see [Node.HoldFileOp]
 
-	clock        nodeClock
-	clockReplies chan response // receives the responses to wall clock requests, which complete asynchronously
+	tracer       nodeTracer
+	traceReplies chan response // receives the responses of the tracer, which come asynchronously
 
 	stdout, stderr *outputPipe // pipes for the target's output; nil if the target writes directly to its log files
 	cgroupNS       *os.File    // the cgroup namespace of the node's processes; nil if they need none
@@ -135,7 +135,7 @@ func (in *initProcess) run() error {
 			if err := in.encoder.Encode(response{HeldCall: &c}); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
-		case r := <-in.clockReplies:
+		case r := <-in.traceReplies:
 			if err := in.encoder.Encode(r); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
@@ -178,8 +178,8 @@ func (in *initProcess) handle(req request) (response, error) {
 		fallthrough
 	case verbExec, verbExecOutsideCgroup:
 		return response{}, in.startJob(req)
-	case verbWallClock:
-		return response{}, in.sendClockRequest(req)
+	case verbTrace:
+		return response{}, in.sendTraceRequest(req)
 	case verbCancelJob:
 		return response{Result: in.cancelJob(req.JobID)}, nil
 	case verbSignal:
@@ -336,8 +336,8 @@ func (in *initProcess) reapChildren() error {
 			continue
 		case err != nil || pid == 0:
 			return nil
-		case pid == in.clock.pid: // the node's processes cannot run without the ptrace helper that skews their clock
-			return fmt.Errorf("the clock tracer ended: %s", e)
+		case pid == in.tracer.pid: // the kernel has killed the processes that it traced
+			return fmt.Errorf("brownout's tracer ended: %s", e)
 		case j != nil:
 			delete(in.jobs, pid)
 			resp = response{Seq: j.seq, Result: j.result(e.shellExitCode())}

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/faultfs"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/dm"
-	"brownout/internal/sys/wallclock"
+	"brownout/internal/sys/tracer"
 )
 
 // This file defines the protocol between the supervisor and a sandbox's init: a stream of JSON objects over a socket
@@ -41,8 +41,8 @@ type request struct {
 	// ZeroFillLostData makes verbLosePower keep the size of a file that has grown. The lost part then reads as zeros.
 	ZeroFillLostData bool `json:"zeros,omitempty"`
 
-	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // for verbArmTrigger: selects the file operation to pause
-	Clock   *wallclock.Request `json:"clock,omitempty"`
+	Trigger *faultfs.Trigger `json:"trigger,omitempty"` // for verbArmTrigger: selects the file operation to pause
+	Trace   *tracer.Request  `json:"trace,omitempty"`
 
 	HoldQuery *faultfs.HoldQuery `json:"holds,omitempty"` // for verbDiskHolds
 }
@@ -71,7 +71,7 @@ const (
 	verbLosePower         verb = "lose"    // drop the unsynced changes and remount the disk
 	verbArmTrigger        verb = "hold"    // arm a trigger that pauses a file operation
 	verbReleaseTrigger    verb = "release" // disarm a trigger and let its paused operation continue
-	verbWallClock         verb = "clock"   // skew or read the wall clock
+	verbTrace             verb = "trace"   // pass a request to the tracer
 	verbRunInitCommand    verb = "init"    // run [Command.Init] like verbExec, and suspend the triggers until the next start
 	verbFileOps           verb = "fileops" // list the kinds of file operation that the node has performed
 )
@@ -153,7 +153,7 @@ type response struct {
 	MatchedCalls int             `json:"matched,omitempty"`
 	FileOps      []faultfs.Tally `json:"file_ops,omitempty"`
 
-	ClockReadings []wallclock.Reading `json:"clocks,omitempty"`
+	Trace tracer.Reply `json:"trace,omitzero"`
 }
 
 // An exitInfo describes how a process exited.

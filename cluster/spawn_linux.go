@@ -63,7 +63,8 @@ func (in *initProcess) startCommand(req request, stdout, stderr uintptr) (pid in
 		// The launcher process sets the limit on open files, because in init the limit would also apply to slowfs.
 		l.Files = s.Files
 	}
-	useLauncher := l.Container != nil || l.Files > 0 || req.Verb == verbExec || mayUseDisk(l) || in.clock.skewed
+	needsSetup := l.Container != nil || l.Files > 0 || in.tracer.mustTrace(req.Verb)
+	useLauncher := needsSetup || req.Verb == verbExec || mayUseDisk(l)
 	if useLauncher {
 		r, w, err := os.Pipe()
 		if err != nil {

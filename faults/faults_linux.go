@@ -52,7 +52,7 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 		*fault.Bench
 		*trigger.Triggers
 		disk.ReachChecker
-	}{b, trigger.New(bed.Cluster), disk.ReachChecker{Bench: b}}
+	}{b, trigger.New(b), disk.ReachChecker{Bench: b}}
 	n := nemesis.New(ctx, env, bed.Clock, bed.Seed, bed.Emit, cpu.BenchOf(b).RecordUsage, watch)
 	bed.Cluster.SetRestartHooks(cluster.RestartHooks{Faulted: n.Faulted, Restarted: b.RunStartHooks})
 	return n, nil

@@ -169,6 +169,19 @@ func DidYouMean(words []string) string {
 	return `did you mean "` + strings.Join(words, `" or "`) + `"?`
 }
 
+// Similarity returns the fraction of the two-character substrings of want that also occur in text, ignoring case.
+func Similarity(want, text string) float64 {
+	want = strings.ToLower(want)
+	text = strings.ToLower(text)
+	found := 0
+	for i := range len(want) - 1 {
+		if strings.Contains(text, want[i:i+2]) {
+			found++
+		}
+	}
+	return float64(found) / float64(max(len(want)-1, 1))
+}
+
 // editDistance is the restricted Damerau-Levenshtein distance of two byte strings.
 func editDistance(a, b string) int {
 	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}

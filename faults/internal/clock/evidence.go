@@ -9,7 +9,7 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/run"
-	"brownout/internal/sys/wallclock"
+	"brownout/internal/sys/tracer"
 )
 
 // DriftToleranceFraction is the relative tolerance of a measured drift rate.
@@ -63,21 +63,21 @@ func (s Sample) StillShows(healed time.Duration) bool {
 const ReadsPerSample = 15
 
 // consistentSample returns the most precise reading, or an error if another reading contradicts it.
-func consistentSample(all []wallclock.Reading, rate float64) (Sample, error) {
+func consistentSample(all []tracer.Reading, rate float64) (Sample, error) {
 	for _, r := range all {
 		if r.Problem != "" {
 			return Sample{}, fmt.Errorf("cannot skew the clock of %s (process %d): %s", r.Name, r.PID, r.Problem)
 		}
 	}
-	all = slices.DeleteFunc(all, func(r wallclock.Reading) bool { return r.Host == 0 })
+	all = slices.DeleteFunc(all, func(r tracer.Reading) bool { return r.Host == 0 })
 	if len(all) == 0 {
 		return Sample{}, nil
 	}
-	uncertainty := func(r wallclock.Reading) time.Duration {
+	uncertainty := func(r tracer.Reading) time.Duration {
 		return time.Duration(float64(r.Within) * (1 + math.Abs(rate)))
 	}
-	best := slices.MinFunc(all, func(a, b wallclock.Reading) int { return cmp.Compare(a.Within, b.Within) })
-	seen := wallclock.Skew{Offset: best.Offset, Rate: rate, Since: best.Host}
+	best := slices.MinFunc(all, func(a, b tracer.Reading) int { return cmp.Compare(a.Within, b.Within) })
+	seen := tracer.Skew{Offset: best.Offset, Rate: rate, Since: best.Host}
 	for _, r := range all {
 		if (r.Offset - seen.At(r.Host)).Abs() > 2*uncertainty(r)+InProcessOffsetTolerance {
 			return Sample{}, fmt.Errorf("%s has the clock offset %s, but %s has %s", best.Name,

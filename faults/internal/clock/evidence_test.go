@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/sys/wallclock"
+	"brownout/internal/sys/tracer"
 )
 
 const us = time.Microsecond
@@ -26,7 +26,7 @@ func TestProcessesMustAgreeOnTheWallClockOffset(t *testing.T) {
 		{"beyond it", -0.5, -500*ms + 160*us + 1, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			readings := []wallclock.Reading{
+			readings := []tracer.Reading{
 				{Host: 2e9, Offset: time.Hour + tt.difference, Within: 20 * us},
 				{Host: 1e9, Offset: time.Hour, Within: 10 * us},
 			}
@@ -38,24 +38,24 @@ func TestProcessesMustAgreeOnTheWallClockOffset(t *testing.T) {
 }
 
 func TestWallClockSampleIsTheMostPreciseReading(t *testing.T) {
-	asleep := wallclock.Reading{}
-	rough := wallclock.Reading{Host: 2e9, Offset: 1010 * us, Within: 20 * us}
-	precise := wallclock.Reading{Host: 1e9, Offset: ms, Within: 10 * us}
+	asleep := tracer.Reading{}
+	rough := tracer.Reading{Host: 2e9, Offset: 1010 * us, Within: 20 * us}
+	precise := tracer.Reading{Host: 1e9, Offset: ms, Within: 10 * us}
 
 	for _, tt := range []struct {
 		name     string
-		readings []wallclock.Reading
+		readings []tracer.Reading
 		want     Sample
 		wantErr  bool
 	}{
-		{"no process ran", []wallclock.Reading{asleep}, Sample{}, false},
+		{"no process ran", []tracer.Reading{asleep}, Sample{}, false},
 		{
 			"two of three ran",
-			[]wallclock.Reading{asleep, rough, precise},
+			[]tracer.Reading{asleep, rough, precise},
 			Sample{When: time.Unix(1, 0), Off: ms, Err: 10 * us, Processes: 2},
 			false,
 		},
-		{"one cannot be skewed", []wallclock.Reading{precise, {Problem: "no vDSO"}}, Sample{}, true},
+		{"one cannot be skewed", []tracer.Reading{precise, {Problem: "no vDSO"}}, Sample{}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := consistentSample(tt.readings, 0)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/sys/wallclock"
+	"brownout/internal/sys/tracer"
 )
 
 // A Bench holds the state of clock faults on one cluster.
@@ -15,8 +15,8 @@ type Bench struct {
 	*fault.Bench
 	offsets fault.RequestLedger[string, time.Duration]
 	// Walls holds the active clock.skew faults that change the wall clocks of nodes through the vDSO.
-	Walls  fault.RequestLedger[string, wallclock.Skew]
-	drifts sync.Map // maps each *cluster.Node to the part of its wallclock.Skew that is caused by drift rates
+	Walls  fault.RequestLedger[string, tracer.Skew]
+	drifts sync.Map // maps each *cluster.Node to the part of its tracer.Skew that is caused by drift rates
 }
 
 // BenchOf returns the state of the clock faults on the cluster of b, and creates that state on first use.

@@ -8,18 +8,18 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
-	"brownout/internal/sys/wallclock"
+	"brownout/internal/sys/tracer"
 )
 
 // applyWallClockSkew applies the sum of the requested skews to a node's wall clock. The offset that drift has
 // accumulated is kept until the total drift rate is zero.
-func (b *Bench) applyWallClockSkew(ctx context.Context, n *cluster.Node, requested []wallclock.Skew) error {
-	sum := wallclock.Skew{Since: time.Now().UnixNano()}
+func (b *Bench) applyWallClockSkew(ctx context.Context, n *cluster.Node, requested []tracer.Skew) error {
+	sum := tracer.Skew{Since: time.Now().UnixNano()}
 	for _, s := range requested {
 		sum.Offset += s.Offset
 		sum.Rate += s.Rate
 	}
-	drift := wallclock.Skew{Rate: sum.Rate, Since: sum.Since}
+	drift := tracer.Skew{Rate: sum.Rate, Since: sum.Since}
 	if sum.Rate != 0 {
 		drift.Offset = b.currentDrift(n).At(sum.Since)
 	}
@@ -35,14 +35,14 @@ func (b *Bench) applyWallClockSkew(ctx context.Context, n *cluster.Node, request
 }
 
 // currentDrift returns the part of a node's current skew that is caused by drift rates.
-func (b *Bench) currentDrift(n *cluster.Node) wallclock.Skew {
+func (b *Bench) currentDrift(n *cluster.Node) tracer.Skew {
 	stored, _ := b.drifts.Load(n)
-	drift, _ := stored.(wallclock.Skew)
+	drift, _ := stored.(tracer.Skew)
 	return drift
 }
 
 // ValidateSkew returns an error if a Linux clock cannot have the skew s.
-func ValidateSkew(s wallclock.Skew) error {
+func ValidateSkew(s tracer.Skew) error {
 	if t := time.Now().Add(s.Offset).UTC(); t.Year() < 1970 || t.Year() > 2200 {
 		return fmt.Errorf("the clock would show the year %d, outside 1970 to 2200", t.Year())
 	}

@@ -53,6 +53,8 @@ type Bench struct {
 	Played bool
 	Idle   bool // true if the cluster has no load, so that meters may probe at any rate
 
+	Programs NodePrograms
+
 	mu         sync.Mutex
 	startHooks []func(context.Context, string) error // functions registered with [Bench.OnStart]
 }

@@ -15,7 +15,7 @@ import (
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/clock"
 	"brownout/faults/internal/fault"
-	"brownout/internal/sys/wallclock"
+	"brownout/internal/sys/tracer"
 	"brownout/kvserver"
 )
 
@@ -57,9 +57,9 @@ func (b *Bench) injectExternalSkew(ctx context.Context, site fault.Site, d fault
 	return clock.BenchOf(b.Bench).Walls.Inject(ctx, site.Nodes, d, externalSkewOf)
 }
 
-func externalSkewOf(d fault.Dose) (wallclock.Skew, error) {
+func externalSkewOf(d fault.Dose) (tracer.Skew, error) {
 	r, err := skewRequestOf(d)
-	s := wallclock.Skew{Offset: time.Duration(r.OffsetNS), Rate: r.Rate}
+	s := tracer.Skew{Offset: time.Duration(r.OffsetNS), Rate: r.Rate}
 	return s, errors.Join(err, clock.ValidateSkew(s))
 }
 

@@ -10,6 +10,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 )
@@ -80,7 +81,7 @@ func describeSimilarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out 
 	}
 	name := strings.Trim(path.Base(want.File), "*")
 	sortByScore(kinds, func(k faultfs.Kind) float64 {
-		score := 1.5 * max(similarity(name, path.Base(k.File)), similarity(name, path.Base(k.To)))
+		score := 1.5 * max(nearest.Similarity(name, path.Base(k.File)), nearest.Similarity(name, path.Base(k.To)))
 		if slices.Contains([]string{"", k.Name}, want.Op) {
 			score++
 		}

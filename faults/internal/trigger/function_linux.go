@@ -3,7 +3,6 @@ package trigger
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"syscall"
 
@@ -22,7 +21,7 @@ const maxFunctions = 16
 type functionTrigger struct {
 	node          *cluster.Node
 	spec          *plan.Trigger
-	programs      []*symbols.Program
+	programs      symbols.Programs
 	functionNames []string
 	trap          *uprobe.Trap
 	faultPauses   bool // true if the fault sends SIGSTOP itself, so that healing the fault resumes the process
@@ -36,35 +35,20 @@ func (ts *Triggers) prepareFunctions() error {
 		return err
 	}
 	for _, n := range ts.cluster.Boxes() {
-		ts.programsOf(n)
+		ts.programs.Of(n)
 	}
 	return nil
-}
-
-// programsOf returns the executables and libraries that a node has been seen to run.
-func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	pids, _ := n.Pids() // there are no pids while the node is down
-	for _, pid := range pids {
-		for _, p := range ts.programs.MappedBy(pid) {
-			if !slices.Contains(ts.programsByNode[n.Name()], p) {
-				ts.programsByNode[n.Name()] = append(ts.programsByNode[n.Name()], p)
-			}
-		}
-	}
-	return slices.Clone(ts.programsByNode[n.Name()])
 }
 
 func (ts *Triggers) armFunctionTrigger(
 	n *cluster.Node, f plan.Fault, fire func(string),
 ) (_ fault.ArmedTrigger, err error) {
-	t := &functionTrigger{node: n, spec: f.When, programs: ts.programsOf(n), faultPauses: f.Provider == "sigstop"}
+	t := &functionTrigger{node: n, spec: f.When, programs: ts.programs.Of(n), faultPauses: f.Provider == "sigstop"}
 	var sites []uprobe.Site
 	for _, p := range t.programs {
 		entries, err := p.Entries(f.When.Function)
 		if err != nil {
-			return nil, &fault.NoEventError{Why: n.Name() + ": " + err.Error()}
+			return nil, &fault.NoEventError{Why: n.Name() + ": " + err.Error() + "; a trigger on a file or a log line needs no symbols"}
 		}
 		for _, e := range entries {
 			t.functionNames = append(t.functionNames, e.Name)
@@ -111,22 +95,10 @@ func (t *functionTrigger) Similar(context.Context) []string {
 // similarFunctions describes the other functions whose names are similar to the requested name, with the most similar
 // first.
 func (t *functionTrigger) similarFunctions() (out []string) {
-	type scored struct {
-		name  string
-		score float64
-	}
-	var all []scored
-	for _, p := range t.programs {
-		for name := range p.Names() {
-			short := path.Base(name)
-			if s := similarity(t.spec.Function, short); s >= 0.5 && !slices.Contains(t.functionNames, name) {
-				all = append(all, scored{name, s + similarity(short, t.spec.Function)/2})
-			}
+	for _, name := range t.programs.Similar(t.spec.Function) {
+		if !slices.Contains(t.functionNames, name) {
+			out = append(out, "function "+name)
 		}
-	}
-	sortByScore(all, func(s scored) float64 { return s.score })
-	for _, s := range all {
-		out = append(out, "function "+s.name)
 	}
 	return out
 }

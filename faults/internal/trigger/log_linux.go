@@ -14,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/escape/secret"
+	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 )
@@ -160,11 +161,11 @@ func (t *logTrigger) Similar(context.Context) []string {
 	return out
 }
 
-// bestMatch returns the highest [similarity] between want and a short part of line, and the end offset of that part.
+// bestMatch returns the highest [nearest.Similarity] between want and a short part of line, and the end offset of that part.
 func bestMatch(want, line string) (score float64, end int) {
 	for from := 0; from < len(line); from += len(want) {
 		to := min(from+2*len(want), len(line))
-		if s := similarity(want, line[from:to]); s > score {
+		if s := nearest.Similarity(want, line[from:to]); s > score {
 			score = s
 			end = to
 		}

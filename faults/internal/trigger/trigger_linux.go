@@ -7,29 +7,21 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
-	"sync"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
-	"brownout/internal/sys/symbols"
 )
 
 // Triggers arms triggers on the nodes of one cluster. It is safe for concurrent use.
 type Triggers struct {
-	cluster *cluster.Cluster
-
-	mu             sync.Mutex
-	programs       symbols.ProgramCache
-	programsByNode map[string][]*symbols.Program // for each node name, the programs that the node has been seen to run
+	cluster  *cluster.Cluster
+	programs *fault.NodePrograms
 }
 
-// New returns a Triggers for the nodes of cluster c.
-func New(c *cluster.Cluster) *Triggers {
-	return &Triggers{cluster: c, programsByNode: map[string][]*symbols.Program{}}
-}
+// New returns a Triggers for the nodes of a bench.
+func New(b *fault.Bench) *Triggers { return &Triggers{cluster: b.Cluster, programs: &b.Programs} }
 
 // PrepareTrigger returns an error if a trigger cannot work on this host or cluster. For a function trigger, it also
 // reads the symbols of the nodes' programs.
@@ -63,19 +55,6 @@ func (ts *Triggers) Arm(ctx context.Context, f plan.Fault, node string, fire fun
 // sortByScore sorts events by their score, highest first.
 func sortByScore[T any](events []T, score func(T) float64) {
 	slices.SortStableFunc(events, func(a, b T) int { return cmp.Compare(score(b), score(a)) })
-}
-
-// similarity returns the fraction of the two-character substrings of want that also occur in text, ignoring case.
-func similarity(want, text string) float64 {
-	want = strings.ToLower(want)
-	text = strings.ToLower(text)
-	found := 0
-	for i := range len(want) - 1 {
-		if strings.Contains(text, want[i:i+2]) {
-			found++
-		}
-	}
-	return float64(found) / float64(max(len(want)-1, 1))
 }
 
 // describeTooFew describes an event that occurred fewer times than a trigger requires. It returns nil if the event

@@ -162,6 +162,7 @@ type Status struct {
 	State               byte
 	TGID                int
 	PPID                int
+	TracerPID           int    // 0 unless the thread is traced
 	UID, GID            [4]int // real, effective, saved and file system IDs
 	Groups              []int
 	NSPID               []int  // pid in each PID namespace, from the reader's to the innermost
@@ -194,6 +195,8 @@ func ParseStatus(b []byte) (Status, error) {
 			s.TGID = int(p.int(value))
 		case "PPid":
 			s.PPID = int(p.int(value))
+		case "TracerPid":
+			s.TracerPID = int(p.int(value))
 		case "Uid":
 			s.UID = p.fourInts(value)
 		case "Gid":

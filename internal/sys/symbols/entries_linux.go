@@ -6,7 +6,9 @@ import (
 	"iter"
 	"os"
 	"slices"
+	"sort"
 	"strings"
+	"sync"
 )
 
 // ProgramCache finds the executables and libraries that processes have mapped, and reads each file once. The zero value
@@ -19,10 +21,13 @@ type ProgramCache struct {
 // have exited.
 type Program struct {
 	*elfImage
-	file *os.File
+	file    *os.File
+	id      string // see [Site.File]
+	machine elf.Machine
 
 	goFunctions []goFunction
-	goErr       error // the error from reading goFunctions, if any
+	goErr       error                     // the error from reading goFunctions, if any
+	goRuntime   func() (GoRuntime, error) // returns link-time addresses
 }
 
 // An Entry is a place at which a uprobe can count a function's calls. Offset is the file offset of an instruction that
@@ -57,7 +62,9 @@ func loadGoFunctions(p *Program) *Program {
 	}
 	f, err := elf.NewFile(p.file)
 	if err == nil {
+		p.machine = f.Machine
 		p.goFunctions, err = readGoFunctions(f)
+		p.goRuntime = sync.OnceValues(func() (GoRuntime, error) { return readGoRuntime(f, p.goFunctions) })
 	}
 	p.goErr = err
 	return p
@@ -88,31 +95,44 @@ func (p *Program) nameOf(e tableEntry) string {
 // Entries returns an [Entry] for each function whose name ends with suffix. The suffix must be the whole name, or
 // follow a ".", "/" or ":". The parentheses and the star of a Go method's receiver are optional, and type arguments are
 // ignored. Entries returns an error if probes at those entries would miss some calls.
-func (p *Program) Entries(suffix string) (out []Entry, err error) {
+func (p *Program) Entries(suffix string) ([]Entry, error) { return p.entries(newNamePattern(suffix)) }
+
+// A namePattern selects functions by the end of their name.
+type namePattern struct {
+	suffix   string // see [simplifyGoName]
+	lastWord string // also occurs in a mangled name
+	isWhole  bool   // the suffix must be the whole name
+}
+
+func newNamePattern(suffix string) namePattern {
 	suffix = simplifyGoName(suffix)
-	word := suffix[strings.LastIndexAny(suffix, ".:")+1:]
-	matches := func(name string) bool {
-		if !strings.Contains(name, word) {
-			return false
-		}
-		rest, ok := strings.CutSuffix(simplifyGoName(name), suffix)
-		return ok && (rest == "" || strings.ContainsAny(rest[len(rest)-1:], "./:"))
+	return namePattern{suffix: suffix, lastWord: lastWordOf(suffix)}
+}
+
+// lastWordOf returns the name of a function without its package, namespace or type.
+func lastWordOf(name string) string { return name[strings.LastIndexAny(name, ".:")+1:] }
+
+func (n namePattern) matches(name string) bool {
+	if !strings.Contains(name, n.lastWord) {
+		return false
 	}
-	found, err := goProbePoints(p.goFunctions, matches)
+	rest, ok := strings.CutSuffix(simplifyGoName(name), n.suffix)
+	if !ok || rest == "" {
+		return ok
+	}
+	return !n.isWhole && strings.ContainsAny(rest[len(rest)-1:], "./:")
+}
+
+func (p *Program) entries(pattern namePattern) (out []Entry, err error) {
+	found, err := goProbePoints(p.goFunctions, pattern.matches)
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range p.functions.entries {
-		raw := p.functions.names[e.nameStart:e.nameEnd]
-		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
-		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) &&
-			!p.isGoFunctionStart(e.start) {
-			found = append(found, function{start: e.start, name: p.nameOf(e)})
-		}
-	}
+	found = append(found, p.nativeFunctions(pattern)...)
 	if p.goErr != nil && (found != nil || len(p.functions.entries) == 0) {
-		return nil, fmt.Errorf("the program is not supported: %w; use a trigger on a file or a log line", p.goErr)
+		return nil, fmt.Errorf("the program is not supported: %w", p.goErr)
 	}
+
 	for _, fn := range found {
 		for _, l := range p.execSegments {
 			at := fn.start - l.Vaddr + l.Off
@@ -124,8 +144,28 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 	return out, nil
 }
 
-func (p *Program) isGoFunctionStart(addr uint64) bool {
-	return slices.ContainsFunc(p.goFunctions, func(fn goFunction) bool { return fn.start == addr })
+// nativeFunctions returns the matching functions that are not written in Go.
+func (p *Program) nativeFunctions(pattern namePattern) (found []function) {
+	for _, e := range p.functions.entries {
+		raw := p.functions.names[e.nameStart:e.nameEnd]
+		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
+		if !strings.Contains(raw, pattern.lastWord) || strings.Contains(raw, ".cold") {
+			continue
+		}
+		if pattern.matches(p.nameOf(e)) && p.goFunctionAt(e.start) == nil {
+			found = append(found, function{start: e.start, name: p.nameOf(e)})
+		}
+	}
+	return found
+}
+
+// goFunctionAt returns the Go function that contains a link-time address, or nil.
+func (p *Program) goFunctionAt(addr uint64) *goFunction {
+	i := sort.Search(len(p.goFunctions), func(i int) bool { return p.goFunctions[i].end > addr })
+	if i == len(p.goFunctions) || addr < p.goFunctions[i].start {
+		return nil
+	}
+	return &p.goFunctions[i]
 }
 
 // simplifyGoName removes the type arguments and the receiver's punctuation from a Go function name. For example, it

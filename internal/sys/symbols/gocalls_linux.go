@@ -13,6 +13,7 @@ type goFunction struct {
 	// isWrapper is true if the compiler generated the function to adapt an ABI, a receiver or type arguments, or for a
 	// go or defer statement.
 	isWrapper    bool
+	isAssembly   bool     // known since Go 1.18
 	inlinedNames []string // names of the functions inlined into this one; callers come before their callees
 }
 
@@ -52,6 +53,14 @@ func (t *goTable) findFuncdata(f *elf.File, first []goFunction) (byteView, error
 
 func (t *goTable) funcID(i uint64) uint64 { return t.funcInfo(i).uint(t.funcBytes-4, 1) }
 
+func (t *goTable) isAssembly(i uint64) bool {
+	const flagAsm = 4 // abi.FuncFlagAsm
+	return t.funcInfo(i).uint(t.funcBytes-3, 1)&flagAsm != 0
+}
+
+// frameSizes returns the offset of the pc-value table with the ith function's frame sizes, which is _func.pcsp.
+func (t *goTable) frameSizes(i uint64) uint64 { return t.funcInfo(i).uint(12, 4) }
+
 // wrapperID returns the funcID that marks wrapper functions, which is the highest funcID in every Go version.
 func (t *goTable) wrapperID() (id uint64) {
 	for i := range t.numFuncs {
@@ -66,7 +75,7 @@ func (t *goTable) functions() []goFunction {
 	for i := range t.numFuncs {
 		all[i] = goFunction{
 			function: t.function(i), probeAddr: t.addrAfterStackCheck(i),
-			isWrapper: t.funcID(i) == wrapper,
+			isWrapper: t.funcID(i) == wrapper, isAssembly: t.isAssembly(i),
 		}
 	}
 	return all
@@ -76,10 +85,9 @@ func (t *goTable) functions() []goFunction {
 // function restarts from its entry after its stack has grown or its goroutine was preempted, but never after it has
 // moved the stack pointer.
 func (t *goTable) addrAfterStackCheck(i uint64) uint64 {
-	// pcspOffset is the offset of the pcsp field in runtime._func. maxCheckBytes limits the search to the start of the
-	// function, because an assembly function may first move the stack pointer anywhere in its body.
-	const pcspOffset, maxCheckBytes = 12, 96
-	for pc, size := range t.pcValues(t.funcInfo(i).uint(pcspOffset, 4)) {
+	// Search only the start of the function, because assembly may first move the stack pointer anywhere in its body.
+	const maxCheckBytes = 96
+	for pc, size := range t.pcValues(t.frameSizes(i)) {
 		if pc > maxCheckBytes || t.entry(i)+pc >= t.entry(i+1) {
 			break
 		}

@@ -310,7 +310,7 @@ func (p *Process) openMappedFile(m *mapping) *Program {
 			continue
 		}
 		if b, err := readBinary(file); err == nil {
-			return &Program{elfImage: b, file: file}
+			return &Program{elfImage: b, file: file, id: m.id}
 		}
 		file.Close()
 	}

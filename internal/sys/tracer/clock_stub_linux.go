@@ -1,4 +1,4 @@
-package wallclock
+package tracer
 
 // Offsets of the routines in the stub, which is the code that the tracer adds to each process's vDSO. Three 64-bit
 // words precede the code: base, rate, and the address of the vDSO's clock_gettime. For a host time t, the skewed time

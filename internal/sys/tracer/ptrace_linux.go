@@ -1,4 +1,4 @@
-package wallclock
+package tracer
 
 import (
 	"encoding/binary"
@@ -12,27 +12,31 @@ import (
 )
 
 // Constants of x86-64. They are defined here instead of imported, so that the package also compiles on the
-// architectures that [Probe] rejects.
+// architectures that [ProbeSkew] and [ProbeDelay] reject.
 const (
-	ptraceGetRegs = 12
-	ptraceSetRegs = 13
-	sysTime       = 201
-	codeSegment64 = 0x33
-	redZone       = 128 // bytes below the stack pointer that a function may use
+	ptraceGetRegs   = 12
+	ptraceSetRegs   = 13
+	ptraceGetFPRegs = 14
+	ptraceSetFPRegs = 15
+	sysTime         = 201
+	codeSegment64   = 0x33
+	redZone         = 128 // bytes below the stack pointer that a function may use
 )
 
 // registers is struct user_regs_struct.
 type registers struct {
-	_                  [4]uint64
-	rbp                uint64
-	_                  [2]uint64
-	r10, r9, r8        uint64
-	result             int64 // rax: the result of a system call
-	_, rdx, rsi, rdi   uint64
-	syscallNr          int64 // orig_rax: the number of the system call, or -1
-	pc, segment, _, sp uint64
-	_                  [7]uint64
+	_, r14, _, _           uint64
+	rbp, rbx               uint64
+	r11, r10, r9, r8       uint64
+	result                 int64 // rax: the result of a system call
+	rcx, rdx, rsi, rdi     uint64
+	syscallNr              int64 // orig_rax: the number of the system call, or -1
+	pc, segment, flags, sp uint64
+	threadLocal            [7]uint64 // the other segment registers, and the address of thread-local storage
 }
+
+// floatRegisters is struct user_fpregs_struct.
+type floatRegisters [512]byte
 
 // arg returns the register that holds an argument of a system call.
 func (r *registers) arg(i int) *uint64 {
@@ -55,7 +59,12 @@ func (r *registers) rewoundToRepeatSyscall() *registers {
 // getOrSet gets or sets the registers of a stopped thread, depending on the ptrace request, and reports whether it
 // succeeded.
 func (r *registers) getOrSet(request, tid int) bool {
-	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(tid), 0, uintptr(unsafe.Pointer(r)), 0, 0)
+	return ptraceStruct(request, tid, r)
+}
+
+// ptraceStruct makes a request that reads or fills a struct, and reports whether it succeeded.
+func ptraceStruct[T any](request, tid int, data *T) bool {
+	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(tid), 0, uintptr(unsafe.Pointer(data)), 0, 0)
 	return errno == 0
 }
 
@@ -67,13 +76,14 @@ func ptrace(request, tid, data int) error {
 	return nil
 }
 
-// isStillStopped reports whether the thread is still in the stop that the event reported. If another thread has called
-// exec since then, the thread ID belongs to that other thread.
-func (e ptraceEvent) isStillStopped() bool {
+// signalCode returns the si_code of the stop that the event reported. ok is false if the thread is no longer in that
+// stop. If another thread has called exec since then, the thread ID belongs to that other thread.
+func (e ptraceEvent) signalCode() (code int32, ok bool) {
 	var info unix.Siginfo
-	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_GETSIGINFO, uintptr(e.tid), 0,
-		uintptr(unsafe.Pointer(&info)), 0, 0)
-	return errno == 0 && (info.Code>>8 != unix.PTRACE_EVENT_EXEC || e.status>>16 == unix.PTRACE_EVENT_EXEC)
+	if !ptraceStruct(unix.PTRACE_GETSIGINFO, e.tid, &info) {
+		return 0, false
+	}
+	return info.Code, info.Code>>8 != unix.PTRACE_EVENT_EXEC || e.status>>16 == unix.PTRACE_EVENT_EXEC
 }
 
 // peekWords reads n words of a stopped thread's memory, or returns nil.

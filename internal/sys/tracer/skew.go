@@ -1,14 +1,4 @@
-// Package wallclock changes the time of day that a tree of running processes sees. The host's clock never changes.
-//
-// Linux has no namespace for CLOCK_REALTIME, so a tracer process does three things with ptrace:
-//
-//   - It redirects the clock functions in each process's private copy of the vDSO, where C, Go and Java read the time.
-//   - It follows forks and execs, so a new program has the skew from its first instruction.
-//   - It installs a seccomp filter that stops only the system calls that return a time of day or take one as a
-//     deadline, and converts that time. Otherwise a wait until "now + 1s" would be wrong by the whole skew.
-//
-// A seccomp filter cannot be removed, and needs its tracer. So the kernel kills the processes if the tracer exits.
-package wallclock
+package tracer
 
 import "time"
 

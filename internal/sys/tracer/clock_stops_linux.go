@@ -1,4 +1,4 @@
-package wallclock
+package tracer
 
 import (
 	"fmt"
@@ -7,67 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A ptraceEvent reports that a traced thread has stopped or exited.
-type ptraceEvent struct {
-	tid    int
-	status unix.WaitStatus
-}
-
-// syscallStopSignal is the signal of a stop at the entry or the exit of a system call.
-const syscallStopSignal = unix.SIGTRAP | 0x80
-
-// handleEvent processes an event and lets the thread continue. It ignores ptrace errors: a request fails only if the
-// thread was killed, and the thread's next event reports that.
-func (t *tracer) handleEvent(e ptraceEvent) {
-	if !e.status.Stopped() {
-		delete(t.threads, e.tid)
-		delete(t.processes, e.tid) // a process's main thread is the last to report its exit
-		return
-	}
-	t.reapMu.Lock()
-	defer t.reapMu.Unlock()
-	var r registers
-	if !e.isStillStopped() || !r.getOrSet(ptraceGetRegs, e.tid) {
-		return
-	}
-	before := r
-	th := t.threads[e.tid]
-	if th == nil {
-		th = t.registerNewThread(e.tid)
-	}
-	request := unix.PTRACE_CONT
-	deliver := 0
-	switch kind, sig := int(e.status>>16), e.status.StopSignal(); {
-	case sig == syscallStopSignal:
-		t.onSyscallStop(th, &r)
-	case kind == unix.PTRACE_EVENT_SECCOMP:
-		t.onSeccompStop(th, &r)
-	case kind == unix.PTRACE_EVENT_EXEC: // exec has changed the thread's ID to the process ID
-		former, _ := unix.PtraceGetEventMsg(e.tid)
-		delete(t.threads, int(former))
-		th = t.addThread(e.tid, e.tid)
-		th.process.problem = ""
-		th.process.installingFilter = false
-		t.patchVDSO(th)
-	case kind == unix.PTRACE_EVENT_STOP && sig != unix.SIGTRAP: // a group-stop: stay stopped until SIGCONT
-		request = unix.PTRACE_LISTEN
-	case kind == 0:
-		deliver = int(sig)
-		th.endClockRead(&r) // restore the program's own registers, which a signal handler must see
-	}
+// keepClockConsistent corrects the registers of a stopped thread after a possible change of the skew.
+func (t *server) keepClockConsistent(th *tracedThread, r *registers) {
 	if r.segment != codeSegment64 {
 		th.process.problem = "it is a 32-bit program"
-	} else {
-		restartThroughFilter(e.tid, &r)
-		t.rewindToEntry(th, &r)
+		return
 	}
-	if r != before {
-		r.getOrSet(ptraceSetRegs, e.tid)
-	}
-	if request == unix.PTRACE_CONT && (th.onSyscallExit != nil || th.hasTracerWork()) {
-		request = unix.PTRACE_SYSCALL
-	}
-	_ = ptrace(request, e.tid, deliver)
+	restartThroughFilter(th.tid, r)
+	t.rewindToEntry(th, r)
 }
 
 // undoablePrologues holds the function prologues that rewindToEntry can undo, as machine code. The value is true if the
@@ -81,7 +28,7 @@ var undoablePrologues = map[string]bool{
 // rewindToEntry moves a thread back to the entry of a vDSO function, if the thread stopped within the function's first
 // bytes. The tracer has overwritten those bytes with a jump, so the thread would otherwise continue in the middle of an
 // instruction.
-func (t *tracer) rewindToEntry(th *tracedThread, r *registers) {
+func (t *server) rewindToEntry(th *tracedThread, r *registers) {
 	executed := t.vdso.executedPrologue(r.pc - th.process.vdsoAddr)
 	pushed, known := undoablePrologues[executed]
 	if !known {
@@ -94,18 +41,6 @@ func (t *tracer) rewindToEntry(th *tracedThread, r *registers) {
 	}
 }
 
-// registerNewThread records a thread that a traced thread has created, before the new thread's first instruction.
-func (t *tracer) registerNewThread(tid int) *tracedThread {
-	th := t.addThread(readProcInt(tid, "status", "Tgid:"), tid)
-	if p := th.process; p.pid == tid {
-		parent := t.processes[readProcInt(tid, "status", "PPid:")]
-		// if hasFilter is wrongly false, the tracer installs a second filter, which is harmless
-		p.hasFilter = parent != nil && parent.hasFilter
-		t.patchVDSO(th) // the skew may have changed since the fork
-	}
-	return th
-}
-
 // hasTracerWork reports whether the thread must install the filter or read its clock for the tracer before its next
 // system call.
 func (th *tracedThread) hasTracerWork() bool {
@@ -115,7 +50,7 @@ func (th *tracedThread) hasTracerWork() bool {
 
 // onSyscallStop handles the entry and the exit of a system call. If the tracer needs the thread to install the filter
 // or to read its clock, the thread does that first and then repeats its original call.
-func (t *tracer) onSyscallStop(th *tracedThread, r *registers) {
+func (t *server) onSyscallStop(th *tracedThread, r *registers) {
 	atExit := th.onSyscallExit
 	th.onSyscallExit = nil
 	p := th.process
@@ -140,7 +75,7 @@ func (t *tracer) onSyscallStop(th *tracedThread, r *registers) {
 }
 
 // installFilter has a thread install the filter for its whole process.
-func (t *tracer) installFilter(th *tracedThread, r *registers) {
+func (t *server) installFilter(th *tracedThread, r *registers) {
 	p := th.process
 	again := r.rewoundToRepeatSyscall()
 	r.syscallNr = unix.SYS_SECCOMP
@@ -163,7 +98,7 @@ func (t *tracer) installFilter(th *tracedThread, r *registers) {
 }
 
 // onSeccompStop handles a system call that the filter has stopped.
-func (t *tracer) onSeccompStop(th *tracedThread, r *registers) {
+func (t *server) onSeccompStop(th *tracedThread, r *registers) {
 	p := th.process
 	switch {
 	case th.savedRegs != nil && r.pc == p.vdsoAddr+t.vdso.stubOffset+stubEndOffset:

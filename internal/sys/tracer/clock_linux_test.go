@@ -1,4 +1,4 @@
-package wallclock
+package tracer
 
 import (
 	"context"
@@ -60,7 +60,7 @@ func startTraced(t *testing.T, argv ...string) *tracedProgram {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
-	needs.Supported(t, Probe(ctx, os.Args[0], "_tracer"))
+	needs.Supported(t, ProbeSkew(ctx, os.Args[0], "_tracer"))
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stderr = os.Stderr
 	in, _ := cmd.StdinPipe()
@@ -87,11 +87,11 @@ func startTraced(t *testing.T, argv ...string) *tracedProgram {
 func (p *tracedProgram) do(req Request) []Reading {
 	req.Roots = []int{p.pid}
 	req.Restore = true
-	all, err := p.tracer.Do(req)
+	reply, err := p.tracer.Do(req)
 	if err != nil {
 		p.Fatal(err)
 	}
-	return all
+	return reply.Readings
 }
 
 // checkTime checks that the times that the program prints for the commands, and the tracer's own reading, match the
@@ -123,7 +123,7 @@ func compileClocksProgram(t *testing.T, compiler string) string {
 	argv := strings.Fields(compiler)
 	needs.Host(t, needs.Root, needs.Program(argv[0]))
 	// skip before compiling, since the source is only for x86-64
-	needs.Supported(t, Probe(t.Context(), os.Args[0], "_tracer"))
+	needs.Supported(t, ProbeSkew(t.Context(), os.Args[0], "_tracer"))
 	program := filepath.Join(t.TempDir(), "clocks")
 	out, err := exec.Command(argv[0], append(argv[1:], "-o", program, "testdata/clocks.c")...).CombinedOutput()
 	if err != nil {

@@ -1,0 +1,224 @@
+package symbols
+
+import (
+	"cmp"
+	"debug/elf"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"brownout/internal/nearest"
+)
+
+// Programs are the executables and libraries of a set of processes.
+type Programs []*Program
+
+// A NameError explains why a function cannot have a breakpoint.
+type NameError struct {
+	Why     string
+	Nearest []string // other functions that can have one, the most likely first
+	Remedy  string   // what to do if none of them is meant; may be ""
+}
+
+func (e *NameError) Error() string { return e.Why }
+
+// maxNearest is the number of names that a [NameError] suggests.
+const maxNearest = 5
+
+// Resolve returns the sites of the one function whose name ends with suffix; see [Program.Entries]. There are several if
+// the function is generic or overloaded, or exists in several files. The error is a [*NameError].
+func (ps Programs) Resolve(suffix string) ([]Site, error) {
+	names := ps.matchingNames(suffix)
+	switch len(names) {
+	case 0:
+		return nil, ps.explainUnknown(suffix)
+	case 1:
+		return ps.sitesOrCallers(names[0])
+	}
+	return nil, &NameError{
+		Why:     fmt.Sprintf("%q is ambiguous: the names of %d functions end with it", suffix, len(names)),
+		Nearest: ps.suggest(names), Remedy: "write more of the name",
+	}
+}
+
+// Lookup is like [Programs.Resolve] for a whole name, but returns nil instead of searching for an explanation.
+func (ps Programs) Lookup(name string) []Site {
+	sites, _ := ps.sites(name)
+	return sites
+}
+
+// matchingNames returns the different functions that a suffix may mean. A function's whole name means only that one.
+func (ps Programs) matchingNames(suffix string) []string {
+	pattern := newNamePattern(suffix)
+	written, generated := map[string]string{}, map[string]string{} // by simplified name
+	add := func(to map[string]string, name string) {
+		if pattern.matches(name) {
+			to[simplifyGoName(name)] = name
+		}
+	}
+
+	for _, p := range ps {
+		for _, fn := range p.nativeFunctions(pattern) {
+			add(written, fn.name)
+		}
+		for _, fn := range p.goFunctions {
+			if fn.isWrapper {
+				add(generated, fn.name)
+			} else {
+				add(written, fn.name)
+			}
+			for _, name := range fn.inlinedNames {
+				add(written, name)
+			}
+		}
+	}
+
+	if written[pattern.suffix] != "" {
+		return []string{written[pattern.suffix]}
+	}
+	if len(written) == 0 {
+		written = generated
+	}
+	return slices.Sorted(maps.Values(written))
+}
+
+// sitesOrCallers returns the sites of a function, or suggests the functions into which it is inlined.
+func (ps Programs) sitesOrCallers(name string) ([]Site, error) {
+	sites, err := ps.sites(name)
+	if err == nil {
+		return sites, nil
+	}
+
+	var callers []string
+	for _, p := range ps {
+		for _, fn := range p.goFunctions {
+			if !fn.isWrapper && slices.Contains(fn.inlinedNames, name) {
+				callers = append(callers, fn.name)
+			}
+		}
+	}
+	if callers == nil {
+		return nil, &NameError{Why: err.Error()}
+	}
+	return nil, &NameError{
+		Why: name + " is inlined into its callers, so it has no entry", Nearest: ps.suggest(callers),
+		Remedy: "name a caller, mark the function //go:noinline, or build with -gcflags=all=-l",
+	}
+}
+
+// sites returns the sites of the function with a whole name.
+func (ps Programs) sites(name string) (all []Site, err error) {
+	pattern := newNamePattern(name)
+	pattern.isWhole = true
+	for _, p := range ps {
+		entries, err := p.entries(pattern)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			site, err := p.siteOf(e)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, site)
+		}
+	}
+	return all, nil
+}
+
+func (p *Program) siteOf(e Entry) (Site, error) {
+	if p.machine != elf.EM_X86_64 {
+		return Site{}, p.architectureError()
+	}
+	site := Site{Function: e.Name, File: p.id, Offset: e.Offset}
+	addr, _ := p.linkAddress(e.Offset)
+	fn := p.goFunctionAt(addr)
+	if fn == nil || !fn.mayBlock() {
+		return site, nil
+	}
+
+	runtime, err := p.goRuntime()
+	if err != nil {
+		return Site{}, fmt.Errorf("the program was built with %s, whose goroutines cannot be delayed (Go 1.18 to 1.27 are "+
+			"supported)", cmp.Or(p.goBuild.GoVersion, "an unknown version of Go"))
+	}
+	runtime.EnterSyscall -= int64(addr)
+	runtime.ExitSyscall -= int64(addr)
+	runtime.Trap -= int64(addr)
+	site.Go = runtime
+	return site, nil
+}
+
+func (p *Program) architectureError() error {
+	return fmt.Errorf("the program was built for the architecture %s, and only x86-64 is supported",
+		strings.ToLower(strings.TrimPrefix(p.machine.String(), "EM_")))
+}
+
+// explainUnknown returns the error for a name that no function has.
+func (ps Programs) explainUnknown(suffix string) error {
+	err := &NameError{
+		Why:    fmt.Sprintf("no function is named %q", suffix),
+		Remedy: "a function that is inlined or stripped, or whose library is not loaded yet, has no address: name its caller",
+	}
+	for _, p := range ps {
+		switch {
+		case p.machine != elf.EM_X86_64:
+			return &NameError{Why: p.architectureError().Error()}
+		case p.goErr != nil:
+			err.Why = fmt.Sprintf("no function is named %q, and a Go program is not supported: %v", suffix, p.goErr)
+		case p.runtime != "":
+			err.Why = fmt.Sprintf("no native function is named %q, and a JIT-compiled or interpreted method (%s) has "+
+				"no fixed address", suffix, p.runtime)
+			err.Remedy = "name a function of the runtime or of a native library"
+		}
+	}
+	err.Nearest = ps.suggest(ps.Similar(suffix))
+	return err
+}
+
+// Similar returns the names of the functions that resemble a name, the most similar first.
+func (ps Programs) Similar(want string) []string {
+	const minSimilarity = 0.5
+	want = path.Base(simplifyGoName(want))
+	scores := map[string]float64{}
+	for _, p := range ps {
+		for name := range p.Names() {
+			short := path.Base(simplifyGoName(name))
+			score := nearest.Similarity(want, short)
+			if score >= minSimilarity {
+				scores[name] = score + nearest.Similarity(short, want)/2
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(scores), func(a, b string) int {
+		return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b))
+	})
+}
+
+// suggest returns the short names of the first few functions that can have a breakpoint.
+func (ps Programs) suggest(names []string) (usable []string) {
+	const maxTried = 4 * maxNearest // each takes a pass over all symbols
+	for _, name := range names[:min(len(names), maxTried)] {
+		if len(usable) == maxNearest || ps.Lookup(name) == nil {
+			continue
+		}
+		short := ps.ShortName(name)
+		if !slices.Contains(usable, short) {
+			usable = append(usable, short)
+		}
+	}
+	return usable
+}
+
+// ShortName returns a function's name without the directory of its Go package, unless that would be ambiguous.
+func (ps Programs) ShortName(name string) string {
+	if strings.Contains(name, "[") {
+		name = simplifyGoName(name)
+	}
+	if len(ps.matchingNames(path.Base(name))) == 1 {
+		return path.Base(name)
+	}
+	return name
+}
