@@ -8,6 +8,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/clock"
+	"brownout/faults/internal/code"
 	"brownout/faults/internal/cpu"
 	"brownout/faults/internal/disk"
 	"brownout/faults/internal/dns"
@@ -26,7 +27,7 @@ import (
 // table of its family. The commands doctor and calibrate, and the nemesis, iterate over mechanismTable.
 var mechanismTable = sortByKind(slices.Concat(
 	net.Mechanisms, disk.Mechanisms, cpu.Mechanisms, memory.Mechanisms, process.Mechanisms, clock.Mechanisms,
-	server.Mechanisms, neighbour.Mechanisms,
+	code.Mechanisms, server.Mechanisms, neighbour.Mechanisms,
 	dns.Mechanisms, request.Mechanisms,
 ))
 

@@ -47,6 +47,8 @@ const (
 	ResetsConnections // TCP connections end with an error
 	AltersRequests    // a proxy delays or fails requests
 
+	DelaysCode // single calls of a function wait, while the rest of their process runs
+
 	LoadsHostCPU  // the fault can itself cause CPU steal, or stall brownout
 	LoadsHostDisk // the fault, or the recovery from it, can itself stall the probe of the host's disk
 )

@@ -116,7 +116,7 @@ func (k Kind) Param(name string) (Param, bool) {
 // the docs and `brownout doctor` are derived from this list.
 var Kinds = withAddressParam(withSpreadParam(withTraceOptions(slices.Concat(
 	withPacketFilterParams(netKinds, "tcp", "udp"), withPacketFilterParams(netTCPKinds, "tcp"),
-	cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds,
+	cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, codeKinds, serverKinds, neighbourKinds,
 	dnsKinds, requestKinds,
 ))))
 

@@ -39,6 +39,16 @@ const (
 	ZeroedFilesKey   = "zeroed_n"
 )
 
+// Keys in [Fault.Measured] of a fault that delays a function.
+const (
+	FunctionKey       = "function"           // the whole name
+	FunctionCallsKey  = "calls_n"            // all calls during the fault
+	FunctionHitsKey   = "hits_n"             // the delayed calls
+	BreakpointCostKey = "breakpoint_cost_ns" // the time that each of the other calls lost
+	// BreakpointShareKey is that loss as a share of all time that the fault added. It is set only if it matters.
+	BreakpointShareKey = "breakpoint_percent"
+)
+
 // Keys in [Fault.Measured] for the [Cause], and for the minimum fault duration that the probe needs.
 const (
 	causeKey            = "cause"

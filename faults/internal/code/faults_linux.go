@@ -1,0 +1,198 @@
+package code
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/seed"
+	"brownout/internal/sys/symbols"
+	"brownout/internal/sys/tracer"
+)
+
+// A Bench holds the state of the delayed functions on one cluster.
+type Bench struct {
+	*fault.Bench
+	delays fault.RequestLedger[string, delayRequest]
+	sites  sync.Map // maps a sitesKey to its []symbols.Site, since a fault with a profile is applied many times
+}
+
+// A delayRequest is a delay whose sites depend on the programs of each node.
+type delayRequest struct {
+	tracer.Delay
+	findSites func(symbols.Programs) ([]symbols.Site, error)
+}
+
+// A sitesKey identifies a search for sites. The list of a node's programs only grows.
+type sitesKey struct {
+	node, counter string
+	numPrograms   int
+}
+
+// BenchOf returns the state of this package's faults that is stored in b, and creates it on first use.
+func BenchOf(b *fault.Bench) *Bench { return fault.FamilyState(b, newBench) }
+
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base}
+	b.delays.Apply = fault.ApplyPerNode(base, b.apply)
+	b.OnStart(b.followUpgrade)
+	return b
+}
+
+// followUpgrade finds a restarted node's delayed functions again, because it may now run other files. It searches a few
+// times, since a script may run first. In the files that are already known, the tracer keeps the delays by itself.
+func (b *Bench) followUpgrade(ctx context.Context, node string) error {
+	const firstSearch, lastSearch = 50 * time.Millisecond, 15 * time.Second
+	if !b.delays.HasFault(node) {
+		return nil
+	}
+	for wait := firstSearch; wait <= lastSearch; wait *= 4 {
+		time.AfterFunc(wait, func() {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyTimeout)
+			defer cancel()
+			_ = b.delays.Again(ctx, node) // on error, the earlier sites stay; after the heal, it does nothing
+		})
+	}
+	return nil
+}
+
+// isCounting reports whether an active fault on a node uses a counter.
+func (b *Bench) isCounting(node, counter string) bool {
+	active := b.delays.Timeline(node).At(time.Now())
+	return slices.ContainsFunc(active, func(r delayRequest) bool { return r.Counter == counter })
+}
+
+// Mechanisms is the table of the faults that act on a function.
+var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{{
+	Kind: plan.CodeDelay, Meter: newMeter,
+	Providers: []fault.ProviderSpec[Bench]{
+		fault.NewProviderSpec("ptrace", func(b *Bench) fault.Provider { return provider{b} }),
+	},
+	Calibration: fault.Calibration[Bench]{Hold: time.Second, Doses: calibrationParams(2, 5, 10, 20, 50)},
+}})
+
+// calibrationParams delay a function that every node of an idle kvserver calls many times a second.
+func calibrationParams(millis ...int64) []fault.Dose {
+	all := fault.DurationParamSets("add", millis...)
+	for _, d := range all {
+		d["function"] = "(*readConfirmer).failTimedOut"
+	}
+	return all
+}
+
+// A provider injects code.delay.
+type provider struct{ bench *Bench }
+
+func (provider) Probe(ctx context.Context) error { return cluster.ProbeCodeDelays(ctx) }
+
+// Prepare reads the nodes' symbols before the run is timed, and while all nodes are up.
+func (p provider) Prepare(context.Context, fault.Dose) error {
+	for _, n := range p.bench.Cluster.Boxes() {
+		p.bench.Programs.Of(n)
+	}
+	return nil
+}
+
+func (p provider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	id := p.bench.delays.ID()
+	return p.bench.delays.Inject(ctx, site.Nodes, d, func(d fault.Dose) (delayRequest, error) {
+		r := requestOf(d)
+		r.ID = id
+		return r, nil
+	})
+}
+
+func requestOf(d fault.Dose) delayRequest {
+	function, percent := d.String("function"), percentOf(d)
+	return delayRequest{
+		Delay:     tracer.Delay{Counter: fmt.Sprint(function, " ", percent), Add: d.Duration("add"), Percent: percent},
+		findSites: func(programs symbols.Programs) ([]symbols.Site, error) { return resolve(programs, function) },
+	}
+}
+
+// resolve returns the sites of a function, or an error whose remedy has the nearest names.
+func resolve(programs symbols.Programs, function string) ([]symbols.Site, error) {
+	sites, err := programs.Resolve(function)
+	wrong, isWrong := errors.AsType[*symbols.NameError](err)
+	if !isWrong {
+		return sites, err
+	}
+
+	remedy := cmp.Or(wrong.Remedy, "use process.pause or cpu.quota, which slow down any program")
+	if wrong.Nearest != nil {
+		remedy = nearest.DidYouMean(wrong.Nearest) + " Otherwise, " + remedy
+	}
+	return nil, fault.ErrorWithRemedy(remedy, "%s", wrong.Why)
+}
+
+// loaderHooks finds the function that the dynamic linkers of glibc and musl call for debuggers.
+var loaderHooks = delayRequest{
+	findSites: func(programs symbols.Programs) ([]symbols.Site, error) {
+		return programs.Lookup("_dl_debug_state"), nil
+	},
+}
+
+// apply gives a node's tracer all of its active delays.
+func (b *Bench) apply(ctx context.Context, n *cluster.Node, requested []delayRequest) error {
+	if len(requested) == 0 {
+		return n.SetCodeDelays(ctx, tracer.Delays{})
+	}
+
+	programs := b.Programs.Of(n)
+	var delays tracer.Delays
+	delays.LoaderHooks, _ = b.sitesOf(n, programs, loaderHooks) // a static program has none
+	for _, r := range requested {
+		sites, err := b.sitesOf(n, programs, r)
+		if err != nil {
+			return fmt.Errorf("%s: %w", n.Name(), err)
+		}
+		r.Sites = sites
+		r.Seed = seed.Stream(b.Seed, fmt.Sprint(plan.CodeDelay, n.Name(), r.Counter)).Uint64()
+		delays.Active = append(delays.Active, r.Delay)
+	}
+
+	if err := checkBreakpointCount(delays.Active); err != nil {
+		return fmt.Errorf("%s: %w", n.Name(), err)
+	}
+	return n.SetCodeDelays(ctx, delays)
+}
+
+func (b *Bench) sitesOf(n *cluster.Node, programs symbols.Programs, r delayRequest) ([]symbols.Site, error) {
+	key := sitesKey{n.Name(), r.Counter, len(programs)}
+	cached, isCached := b.sites.Load(key)
+	if isCached {
+		return cached.([]symbols.Site), nil
+	}
+
+	sites, err := r.findSites(programs)
+	if err == nil {
+		b.sites.Store(key, sites)
+	}
+	return sites, err
+}
+
+func checkBreakpointCount(delays []tracer.Delay) error {
+	distinct := map[symbols.Site]bool{}
+	var needs []string
+	for _, d := range delays {
+		for _, site := range d.Sites {
+			distinct[site] = true
+		}
+		needs = append(needs, fmt.Sprintf("%d for %s", len(d.Sites), d.Sites[0].Function))
+	}
+
+	if len(distinct) <= tracer.MaxBreakpoints {
+		return nil
+	}
+	return fault.ErrorWithRemedy("delay fewer functions at a time, or the caller of a function that has many versions",
+		"a CPU has %d breakpoints, but the active faults need %s", tracer.MaxBreakpoints, strings.Join(needs, ", and "))
+}

@@ -1,0 +1,144 @@
+package code
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/tracer"
+)
+
+// healObservation is how long the tracer's counters must stay unchanged after a heal.
+const healObservation = 50 * time.Millisecond
+
+// A meter verifies a delay by the node's own calls of the function. It sends no requests.
+type meter struct {
+	bench   *Bench
+	request delayRequest
+	nodes   []*meteredNode
+	firedAt time.Time
+
+	isUnverified bool
+}
+
+type meteredNode struct {
+	*cluster.Node
+	calls callLog
+}
+
+func newMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	nodes, err := b.Nodes(site.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	m := &meter{bench: b, request: requestOf(d)}
+	for _, n := range nodes {
+		m.nodes = append(m.nodes, &meteredNode{Node: n})
+	}
+	return m, nil
+}
+
+// Baseline starts the tracers and finds the function, so that the injection is quick.
+func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
+	for _, n := range m.nodes {
+		stats, err := m.read(ctx, n)
+		if err != nil {
+			return fault.Reading{}, err
+		}
+		programs := m.bench.Programs.Of(n.Node)
+		n.calls = callLog{Node: n.Name(), Before: stats}
+
+		sites, _ := m.bench.sitesOf(n.Node, programs, m.request) // the injection reports the error
+		if len(sites) > 0 {
+			n.calls.Function = sites[0].Function
+		}
+	}
+	m.firedAt = time.Now()
+	return fault.Reading{}, nil
+}
+
+// Fires excludes the calls of an earlier fault on the same function. It implements [fault.PreInjectionHook].
+func (m *meter) Fires() {
+	m.firedAt = time.Now()
+	for _, n := range m.nodes {
+		stats, err := m.read(context.Background(), n)
+		if err == nil { // otherwise the injection fails too
+			n.calls = callLog{Node: n.Name(), Function: n.calls.Function, Before: stats}
+		}
+	}
+}
+
+// read returns a node's counters, even if ctx has ended.
+func (m *meter) read(ctx context.Context, n *meteredNode) (tracer.Stats, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyTimeout)
+	defer cancel()
+	stats, err := n.CodeDelayStats(ctx, m.request.Counter)
+	if err != nil {
+		return stats, fmt.Errorf("read the delayed calls of %s: %w", n.Name(), err)
+	}
+	return stats, nil
+}
+
+func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	<-ctx.Done()
+
+	s := samples{Elapsed: time.Since(m.firedAt)}
+	for _, n := range m.nodes {
+		stats, err := m.read(ctx, n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		n.calls.update(stats)
+		s.Nodes = append(s.Nodes, n.calls)
+	}
+
+	reading, answer, err := fault.Judge(judgeDelay, s, d)
+	m.isUnverified = !answer.Yes
+	return reading, answer, err
+}
+
+// UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
+func (m *meter) UnmetYet() bool { return m.isUnverified }
+
+func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	s := make([]healSample, len(m.nodes))
+	for i, n := range m.nodes {
+		stats, err := m.read(ctx, n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		s[i] = healSample{Node: n.Name(), Before: stats}
+	}
+
+	fault.Sleep(ctx, healObservation)
+	for i, n := range m.nodes {
+		stats, err := m.read(ctx, n)
+		if err != nil {
+			return fault.Reading{}, fault.Answer{}, err
+		}
+		s[i].After = stats
+		s[i].HasTwin = m.bench.isCounting(n.Name(), m.request.Counter)
+		s[i].TracedThreads = countTracedThreads(n.Node)
+	}
+	return fault.JudgeHeal(judgeHeal, s)
+}
+
+func (*meter) Close() error { return nil }
+
+// countTracedThreads returns the number of a node's threads for which the kernel reports a tracer.
+func countTracedThreads(n *cluster.Node) (count int) {
+	pids, _ := n.Pids() // there are none while the node is down
+	for _, pid := range pids {
+		tids, _ := proc.Threads(pid) // the process may have exited
+		for _, tid := range tids {
+			status, err := proc.ReadStatus(tid)
+			if err == nil && status.TracerPID != 0 {
+				count++
+			}
+		}
+	}
+	return count
+}
