@@ -74,6 +74,7 @@ var providerGroups = []providerGroup{
 	// Only the leader encodes commands, so the fault is on all nodes.
 	{name: "codec", start: clusterOf(3), site: faults.Site{Nodes: []string{"n1", "n2", "n3"}}, cases: codecCases},
 	{name: "clock", start: clusterOf(1), site: siteN1, cases: clockCases},
+	{name: "code", start: clusterOf(1), site: siteN1, cases: codeCases},
 	{name: "no-admin-socket", start: clusterOf(1, withOKTarget), site: siteN1, cases: anyProgramCases},
 
 	// The cache runs in a sandbox that does not count as a node, but faults can address it by name like a node.
@@ -461,6 +462,17 @@ var clockCases = []providerCase{
 		kind: "clock.skew", providers: "agent",
 		dose:    faults.Dose{"rate": 10.0},
 		changed: faults.Dose{"rate": 10.0, "direction": "back"},
+	},
+}
+
+// tickingFunction is a function that an idle kvserver calls many times a second.
+const tickingFunction = "(*readConfirmer).failTimedOut"
+
+var codeCases = []providerCase{
+	{
+		kind: "code.delay", providers: "ptrace",
+		dose:    faults.Dose{"function": tickingFunction, "add_ns": 10 * ms},
+		changed: faults.Dose{"function": tickingFunction, "add_ns": 20 * ms},
 	},
 }
 

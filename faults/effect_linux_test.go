@@ -18,6 +18,9 @@ func withinTolerance(string) func(measureResult) bool { return measureResult.isV
 // showsEffect requires only what a busy host cannot prevent. Such a host lengthens delays and lowers rates, so a delay
 // has only a lower bound, and a rate only an upper one.
 func showsEffect(kind string) func(measureResult) bool {
+	if kind == "code.delay" { // its meter calls a longer delay inconclusive
+		return func(r measureResult) bool { return r.atLeast("p50_ns", requestedDelay(r.params)) }
+	}
 	return func(r measureResult) bool { return r.isConclusive() && r.meetsBoundOf(kind) }
 }
 

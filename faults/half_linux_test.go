@@ -41,6 +41,11 @@ func TestAccuracyFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
 		{"process.crashloop", "signal", faults.Dose{"every_ns": 150 * ms}, faults.Dose{"every_ns": 400 * ms}},
 		{"clock.skew", "agent", faults.Dose{"add_ns": 5000 * ms}, faults.Dose{"add_ns": 2500 * ms}},
 		{"clock.skew", "agent", faults.Dose{"rate": 20.0}, faults.Dose{"rate": 10.0}},
+		{
+			"code.delay", "ptrace",
+			faults.Dose{"function": tickingFunction, "add_ns": 20 * ms},
+			faults.Dose{"function": tickingFunction, "add_ns": 10 * ms},
+		},
 		{"dns.delay", "nameserver", faults.Dose{"add_ns": 200 * ms}, faults.Dose{"add_ns": 100 * ms}},
 		{"clock.offset", "timens", faults.Dose{"add_ns": 60_000 * ms}, faults.Dose{"add_ns": 30_000 * ms}},
 		{"lock.hold", "agent", faults.Dose{"add_ns": 40 * ms, "which": "apply", "share": 100.0}, faults.Dose{"add_ns": 20 * ms, "which": "apply", "share": 100.0}},

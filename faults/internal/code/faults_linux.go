@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -65,10 +64,14 @@ func (b *Bench) followUpgrade(ctx context.Context, node string) error {
 	return nil
 }
 
-// isCounting reports whether an active fault on a node uses a counter.
-func (b *Bench) isCounting(node, counter string) bool {
-	active := b.delays.Timeline(node).At(time.Now())
-	return slices.ContainsFunc(active, func(r delayRequest) bool { return r.Counter == counter })
+// activeIDs returns the IDs of the active delays on a node that use a counter, oldest first.
+func (b *Bench) activeIDs(node, counter string) (ids []int) {
+	for _, r := range b.delays.Timeline(node).At(time.Now()) {
+		if r.Counter == counter {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
 }
 
 // Mechanisms is the table of the faults that act on a function.

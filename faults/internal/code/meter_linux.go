@@ -3,6 +3,7 @@ package code
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"brownout/cluster"
@@ -27,6 +28,8 @@ type meter struct {
 type meteredNode struct {
 	*cluster.Node
 	calls callLog
+	// activeIDs are the delays of the function that were active at the first measurement. One is the meter's own.
+	activeIDs []int
 }
 
 func newMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -83,6 +86,11 @@ func (m *meter) read(ctx context.Context, n *meteredNode) (tracer.Stats, error) 
 }
 
 func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	for _, n := range m.nodes {
+		if n.activeIDs == nil {
+			n.activeIDs = m.bench.activeIDs(n.Name(), m.request.Counter)
+		}
+	}
 	<-ctx.Done()
 
 	s := samples{Elapsed: time.Since(m.firedAt)}
@@ -120,10 +128,17 @@ func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error)
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		s[i].After = stats
-		s[i].HasTwin = m.bench.isCounting(n.Name(), m.request.Counter)
+		s[i].HasTwin = m.hasOnlyTwins(n)
 		s[i].TracedThreads = countTracedThreads(n.Node)
 	}
 	return fault.JudgeHeal(judgeHeal, s)
+}
+
+// hasOnlyTwins reports whether the meter's fault has ended on a node, while another one still delays the function.
+func (m *meter) hasOnlyTwins(n *meteredNode) bool {
+	active := m.bench.activeIDs(n.Name(), m.request.Counter)
+	hasEnded := func(id int) bool { return !slices.Contains(active, id) }
+	return active != nil && slices.ContainsFunc(n.activeIDs, hasEnded)
 }
 
 func (*meter) Close() error { return nil }

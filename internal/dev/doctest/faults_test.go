@@ -166,6 +166,7 @@ var providerNeeds = map[string]string{
 	"freezer2":   "the cgroup v2 freezer",
 	"timens":     "time namespaces",
 	"agent":      "a hook in the target, as kvserver has",
+	"ptrace":     "an x86-64 host with ptrace and hardware breakpoints",
 	"proxy":      "eBPF, Linux 5.7 and `CONFIG_IP_MULTIPLE_TABLES`",
 	"nameserver": needsNothingSpecial,
 	"flows":      needsNothingSpecial,

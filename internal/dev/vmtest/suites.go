@@ -26,6 +26,7 @@ var kernelSuites = []suite{
 	{pkg: module + "internal/sys/qdisc", run: "."},
 	{pkg: module + "internal/sys/dm", run: "."},
 	{pkg: module + "internal/sys/tracepoint", run: "Verifier"},
+	{pkg: module + "internal/sys/tracer", run: "HeldGoroutinesSurvive"},
 	{pkg: module + "cluster", run: "HasItsOwnNamespaces|KilledNode|GSOSegments|SeesItsOwnCgroup"},
 }
 

@@ -1,7 +1,6 @@
 package tracer
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,17 +14,6 @@ import (
 
 	"brownout/internal/dev/needs"
 )
-
-func TestMain(m *testing.M) {
-	switch os.Args[len(os.Args)-1] {
-	case "_tracer":
-		os.Exit(Main())
-	case "_busy":
-		busyMain()
-	default:
-		os.Exit(m.Run())
-	}
-}
 
 // busyMain is the main function of a test program. It prints the time in reply to each command, while another thread
 // reads the clock continuously.
@@ -48,52 +36,6 @@ func busyMain() {
 	}
 }
 
-// A tracedProgram is a running test program and its tracer.
-type tracedProgram struct {
-	*testing.T
-	tracer     *Tracer
-	pid        int
-	runCommand func(command string) int64
-}
-
-func startTraced(t *testing.T, argv ...string) *tracedProgram {
-	needs.Host(t, needs.Root)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	t.Cleanup(cancel)
-	needs.Supported(t, ProbeSkew(ctx, os.Args[0], "_tracer"))
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Stderr = os.Stderr
-	in, _ := cmd.StdinPipe()
-	out, _ := cmd.StdoutPipe()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Wait() })
-	helper := exec.CommandContext(ctx, os.Args[0], "_tracer")
-	tracer, err := Start(helper)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = helper.Wait() })
-	return &tracedProgram{t, tracer, cmd.Process.Pid, func(command string) (n int64) {
-		fmt.Fprintln(in, command)
-		if _, err := fmt.Fscan(out, &n); err != nil {
-			t.Fatalf("%s: %v", command, err)
-		}
-		return n
-	}}
-}
-
-func (p *tracedProgram) do(req Request) []Reading {
-	req.Roots = []int{p.pid}
-	req.Restore = true
-	reply, err := p.tracer.Do(req)
-	if err != nil {
-		p.Fatal(err)
-	}
-	return reply.Readings
-}
-
 // checkTime checks that the times that the program prints for the commands, and the tracer's own reading, match the
 // skew.
 func (p *tracedProgram) checkTime(skew Skew, commands string) {
@@ -107,7 +49,7 @@ func (p *tracedProgram) checkTime(skew Skew, commands string) {
 	}
 	var r Reading
 	for r.Host == 0 && r.Problem == "" {
-		r = p.do(Request{Read: true})[0]
+		r = p.do(Request{Read: true}).Readings[0]
 	}
 	if r.Problem != "" || (r.Offset-skew.At(r.Host)).Abs() > 11*r.Within+time.Millisecond {
 		p.Errorf("%+v: read %+v", skew, r)
@@ -185,7 +127,7 @@ func TestStoppedProcessStaysStoppedWhenItsClockIsSkewed(t *testing.T) {
 	for unix.Waitid(unix.P_PID, s.pid, nil, unix.WSTOPPED, nil) == unix.EINTR {
 	}
 	skew := Skew{Offset: time.Hour}
-	if r := s.do(Request{Skew: &skew, Read: true})[0]; r.Host != 0 {
+	if r := s.do(Request{Skew: &skew, Read: true}).Readings[0]; r.Host != 0 {
 		t.Errorf("a stopped process ran: %+v", r)
 	}
 	_ = unix.Kill(s.pid, unix.SIGCONT)
