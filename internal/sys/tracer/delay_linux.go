@@ -43,6 +43,8 @@ func (c *delayedCall) requested() (sum time.Duration) {
 	return sum
 }
 
+func (c *delayedCall) wasHeldInFull() bool { return !c.released.IsZero() && !c.isCutShort }
+
 // setDelays replaces the active delays, and releases the calls of those that have ended.
 func (t *server) setDelays(requested Delays) {
 	previous := t.delays
@@ -108,7 +110,7 @@ func (t *server) onBreakpoint(th *tracedThread, r *registers, now, costProbeBega
 		return false
 	}
 	c := &delayedCall{thread: th, parts: parts, began: began, goroutine: blockGoroutine(th.tid, r, site.Go)}
-	c.due = began.Add(c.requested() - t.unobservedTime(c))
+	c.due = t.dueTime(c)
 	t.calls[c] = true
 
 	if c.goroutine != nil { // it is held at its next stop

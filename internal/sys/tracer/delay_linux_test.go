@@ -84,7 +84,7 @@ func (p *delayedProgram) joinRound() {
 // wantDelay checks the time of a call, as the program itself has measured it.
 func (p *delayedProgram) wantDelay(command string, want time.Duration) {
 	p.Helper()
-	if got := time.Duration(p.runCommand(command)); got < want-2*maxStopCredit {
+	if got := time.Duration(p.runCommand(command)); got < want-maxStopCredit-maxReleaseCredit {
 		p.Errorf("%s took %v, want at least %v", command, got, want)
 	}
 }

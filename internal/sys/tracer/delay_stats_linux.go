@@ -8,43 +8,61 @@ import (
 // maxRecentHits bounds the hits of each kind in [Stats.Recent]. No call is released while they are encoded.
 const maxRecentHits = 256
 
-// A stopCost measures the time that a stop takes from a thread: the trap, and the wake-ups of the tracer and of the
-// thread. The tracer sees none of them directly. So it sometimes resumes a thread into the same breakpoint, and takes
-// the time between the two stops.
-type stopCost struct {
-	samples   []time.Duration
-	median    time.Duration
-	sampledAt time.Time
+// A movingMedian is the median of the latest samples, or 0.
+type movingMedian struct {
+	samples []time.Duration
+	median  time.Duration
 }
 
-const (
-	stopCostSamples  = 15
-	stopCostInterval = 20 * time.Millisecond
-)
+const movingMedianSamples = 15
 
-func (s *stopCost) needsSample(now time.Time) bool {
-	return len(s.samples) < stopCostSamples || now.Sub(s.sampledAt) >= stopCostInterval
-}
-
-func (s *stopCost) record(now time.Time, cost time.Duration) {
-	s.sampledAt = now
-	s.samples = keepLast(append(s.samples, cost), stopCostSamples)
-	s.median = slices.Sorted(slices.Values(s.samples))[(len(s.samples)-1)/2]
+func (m *movingMedian) add(sample time.Duration) {
+	m.samples = keepLast(append(m.samples, sample), movingMedianSamples)
+	m.median = slices.Sorted(slices.Values(m.samples))[(len(m.samples)-1)/2]
 }
 
 func keepLast[T any](all []T, n int) []T { return all[max(len(all)-n, 0):] }
 
-// maxStopCredit bounds the part of a delay that a stop is assumed to supply. A stop takes longer only if its thread
-// waits for a CPU, which the next call may not have to.
-const maxStopCredit = 150 * time.Microsecond
+// A stopCost measures the time that a stop takes from a thread: the trap, and the wake-ups of the tracer and of the
+// thread. The tracer sees none of them directly. So it sometimes resumes a thread into the same breakpoint, and takes
+// the time between the two stops.
+type stopCost struct {
+	movingMedian
+	sampledAt time.Time
+}
 
-// unobservedTime returns the time that a call loses before the tracer sees it, and after the tracer has released it.
-func (t *server) unobservedTime(c *delayedCall) time.Duration {
-	credit := min(t.stopCost.median, maxStopCredit)
+func (s *stopCost) needsSample(now time.Time) bool {
+	const interval = 20 * time.Millisecond
+	return len(s.samples) < movingMedianSamples || now.Sub(s.sampledAt) >= interval
+}
+
+func (s *stopCost) record(now time.Time, cost time.Duration) {
+	s.sampledAt = now
+	s.add(cost)
+}
+
+// These bound the parts of a delay that a stop and a release are assumed to supply. They take longer only if a thread
+// waits for a CPU, which the next call may not have to.
+const (
+	maxStopCredit    = 150 * time.Microsecond
+	maxReleaseCredit = 300 * time.Microsecond
+)
+
+// unobservedTime returns the time that a call loses before the tracer sees it, and after it has last resumed it.
+func (t *server) unobservedTime() time.Duration { return min(t.stopCost.median, maxStopCredit) }
+
+// dueTime returns when to begin the release of a call, so that it continues after the requested time.
+func (t *server) dueTime(c *delayedCall) time.Time {
+	release := min(t.releaseTimeOf(c).median, maxReleaseCredit)
+	return c.began.Add(c.requested() - t.unobservedTime() - release)
+}
+
+// releaseTimeOf returns the time that calls like c have taken from being due until they continued.
+func (t *server) releaseTimeOf(c *delayedCall) *movingMedian {
 	if c.goroutine != nil {
-		return 2 * credit
+		return &t.goroutineRelease
 	}
-	return credit
+	return &t.threadRelease
 }
 
 func (t *server) statsOf(counter string) *Stats {
@@ -57,6 +75,9 @@ func (t *server) statsOf(counter string) *Stats {
 // finishCall records the length of a call's delay, and forgets the call.
 func (t *server) finishCall(c *delayedCall, now time.Time) {
 	delete(t.calls, c)
+	if c.wasHeldInFull() {
+		t.releaseTimeOf(c).add(now.Sub(c.due))
+	}
 	for _, part := range c.parts {
 		stats := t.statsOf(part.delay.Counter)
 		stats.Recent = keepLast(append(stats.Recent, t.measure(c, part, now)), maxRecentHits)
@@ -67,16 +88,14 @@ func (t *server) finishCall(c *delayedCall, now time.Time) {
 func (t *server) measure(c *delayedCall, part delayPart, now time.Time) Hit {
 	hit := Hit{
 		Number: part.number, Requested: part.add, IsGoroutine: c.goroutine != nil,
-		Unfinished: c.isCutShort || c.released.IsZero(),
+		Unfinished: !c.wasHeldInFull(),
 	}
-	end := now
 	if !c.released.IsZero() {
-		end = c.released
-		hit.SchedulerWait = max(now.Sub(end)-t.stopCost.median, 0)
+		hit.SchedulerWait = max(now.Sub(c.released)-maxReleaseCredit, 0)
 	}
 
 	ofOtherDelays := c.requested() - part.add
-	hit.Length = max(end.Sub(c.began)+t.unobservedTime(c)-ofOtherDelays, 0)
+	hit.Length = max(now.Sub(c.began)+t.unobservedTime()-hit.SchedulerWait-ofOtherDelays, 0)
 	return hit
 }
 

@@ -33,6 +33,8 @@ type server struct {
 	held              []*delayedCall        // the calls whose thread is kept stopped, in the order in which they are due
 	stats             map[string]*Stats     // by [Delay.Counter]
 	stopCost          stopCost
+	threadRelease     movingMedian // see [server.releaseTimeOf]
+	goroutineRelease  movingMedian
 	breakpointProblem string // the latest failure to set a debug register
 }
 
