@@ -18,7 +18,16 @@ func ProbeCodeDelays(ctx context.Context) error {
 // SetCodeDelays replaces the delays of functions in the node's program. They also apply after a restart, but not to
 // one-off commands.
 func (n *Node) SetCodeDelays(ctx context.Context, delays tracer.Delays) error {
-	return n.sendRequest(ctx, "delay the functions", request{Verb: verbTrace, Trace: &tracer.Request{Delays: &delays}})
+	attaches := len(delays.Active) > 0
+	if attaches {
+		n.sandbox.setTraced(true)
+	}
+
+	err := n.sendRequest(ctx, "delay the functions", request{Verb: verbTrace, Trace: &tracer.Request{Delays: &delays}})
+	if err == nil && !attaches {
+		n.sandbox.setTraced(false)
+	}
+	return err
 }
 
 // CodeDelayStats returns what the node's delays with the given counter have done so far.

@@ -31,6 +31,7 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 	faulted := b.cluster.hasActiveFault(n)
 	n.checkOOM()
 	t.outOfMemory = false
+	t.exitedTraced = false
 	if e.Signal == syscall.SIGKILL {
 		if ooms, err := b.cgroup.OOMKills(); err == nil && ooms > oomsBefore {
 			cause += " (out of memory)"
@@ -40,6 +41,10 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 	if n.handleExitWithSurvivors(t, e, cause) {
 		return
 	}
+	isCompletion := t.cmd.OneShot && e.shellExitCode() == 0
+	isExplained := expect || isCompletion || t.outOfMemory
+	t.exitedTraced = !isExplained && n.tracerMayExplain(t, e)
+
 	// Kill the target's remaining processes, so that they cannot interfere with a restart.
 	n.killLeftoverProcesses()
 	b.mu.Lock()
@@ -56,8 +61,8 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 	if !b.cluster.isGoingDown() {
 		// During startup, an exit that the restart policy will follow with a restart is expected: services that start
 		// together crash until their dependencies are up.
-		n.emitExit(t, cause, expect || t.hasCompleted() || (willRestart && (faulted || !b.clusterUp.Load())),
-			willRestart)
+		isTolerated := willRestart && (faulted || !b.clusterUp.Load())
+		n.emitExit(t, cause, expect || isCompletion || (isTolerated && !t.exitedTraced), willRestart)
 	}
 	if willRestart && n.restart(t, wait) {
 		return
@@ -74,6 +79,7 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 func (n *Node) emitExit(t *targetProcess, cause string, expected, restarted bool) {
 	d := run.ExitData{
 		Expected: expected, ExitCode: t.exit.Code, Restarted: restarted, Cause: cause, OutOfMemory: t.outOfMemory,
+		Traced: t.exitedTraced,
 	}
 	if t.exit.Signal != 0 {
 		d.Signal = signalName(t.exit.Signal)

@@ -153,7 +153,8 @@ type response struct {
 	MatchedCalls int             `json:"matched,omitempty"`
 	FileOps      []faultfs.Tally `json:"file_ops,omitempty"`
 
-	Trace tracer.Reply `json:"trace,omitzero"`
+	Trace     tracer.Reply `json:"trace,omitzero"`
+	TracerPID int          `json:"tracer_pid,omitempty"` // for verbTrace: the tracer's PID inside the sandbox
 }
 
 // An exitInfo describes how a process exited.

@@ -49,6 +49,7 @@ type sandbox struct {
 	triggers       sync.Map     // maps the ID of each armed trigger to its func(faultfs.Call); see [Node.HoldFileOp]
 	clusterUp      atomic.Bool  // set once the cluster's startup has ended; see markStartupDone
 	probeCPUNanos  atomic.Int64 // CPU time in ns of the finished commands that ran outside the node's cgroup
+	tracerPID      atomic.Int64 // the host PID of the tracer; 0 until it has replied
 
 	oom          oomWatcher
 	diskCounters atomic.Pointer[mountCounters] // nil until [Node.SampleDisk] has opened them
@@ -67,6 +68,7 @@ type sandbox struct {
 	startCount     int
 	startupPeriods []startupPeriod
 	clockOffset    time.Duration // offset of the monotonic and boot clocks for the next start
+	traced         tracedPeriod
 }
 
 // A targetProcess is a node's program from a [Node.Start] until its final exit, including restarts by its
@@ -78,6 +80,8 @@ type targetProcess struct {
 
 	// outOfMemory is set if the OOM killer caused the latest exit. Only the handler of that exit uses it.
 	outOfMemory bool
+	// exitedTraced is like outOfMemory, for an exit that the tracer may have caused.
+	exitedTraced bool
 
 	// The following fields change only while sandbox.mu is held.
 	exit                 exitInfo // the latest exit
@@ -304,6 +308,7 @@ func (n *Node) readResponses() {
 			return
 		}
 		b.probeCPUNanos.Add(int64(r.ProbeCPU))
+		n.findTracer(r.TracerPID)
 		switch {
 		case r.Exit != nil:
 			// Do not block this loop: handleTargetExit waits for processes, which may in turn wait for a request to

@@ -45,7 +45,7 @@ func (in *initProcess) sendTraceRequest(msg request) error {
 		t.delaysCode = len(req.Delays.Active) > 0
 	}
 	t.enqueue(req, func(reply tracer.Reply, err error) {
-		r := response{Seq: msg.Seq, Trace: reply}
+		r := response{Seq: msg.Seq, Trace: reply, TracerPID: t.pid}
 		if err != nil {
 			r.Error = err.Error()
 		}
@@ -121,4 +121,22 @@ func (in *initProcess) releaseLauncher(pid int, v verb, l launchSpec, pipe *os.F
 		}
 		l.send(pipe)
 	})
+}
+
+// TracerPid returns the host PID of the process that skews the node's clock and delays its functions, or 0 if the node
+// has not needed one.
+func (n *Node) TracerPid() int { return int(n.sandbox.tracerPID.Load()) }
+
+// findTracer records the tracer's host PID, given its PID inside the sandbox or 0.
+func (n *Node) findTracer(innerPID int) {
+	if innerPID == 0 || n.TracerPid() != 0 {
+		return
+	}
+	children, _ := proc.Children(n.InitPid()) // the sandbox may have exited
+	for _, pid := range children {
+		status, _ := proc.ReadStatus(pid)
+		if len(status.NSPID) > 0 && status.NSPID[len(status.NSPID)-1] == innerPID {
+			n.sandbox.tracerPID.Store(int64(pid))
+		}
+	}
 }

@@ -14,6 +14,8 @@ type FailedNode struct {
 	Log     string   `json:"log,omitempty"`
 	LogTail []string `json:"log_tail,omitempty"`  // the last lines of the node's log
 	Exited  int64    `json:"exited_ns,omitempty"` // time when the process exited unexpectedly; 0 if it did not
+
+	Traced bool `json:"traced,omitempty"` // see [ExitData.Traced]
 }
 
 // Guarantees are the properties that a store's documentation promises under the settings of a run.
@@ -79,3 +81,9 @@ const (
 	GuaranteeUndeclared  = string(Undeclared)
 	GuaranteeUnknown     = "unknown" // the history does not show whether the violated property is guaranteed
 )
+
+// EndedInTracedCrash reports whether the run is inconclusive because of a crash that brownout's tracer may have caused.
+func (r Result) EndedInTracedCrash() bool {
+	isExcusedExit := r.Verdict == Inconclusive && r.Reason == NodeEnded
+	return isExcusedExit && len(r.FailedNodes) > 0 && r.FailedNodes[0].Traced
+}

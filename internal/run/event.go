@@ -90,6 +90,8 @@ const (
 const (
 	ClusterNote = "cluster" // the cluster is up, and its setup has run
 	DetailNote  = "detail"  // a detail about the testbed, which the live display does not show
+	// TracedCrashNote records that a process of Node, such as a forked worker, crashed while it was traced for a delay.
+	TracedCrashNote = "traced_crash"
 )
 
 // LegacyUnsettledKind is a Kind of [TestbedFailed] event that only older runs have, in place of [StoreFailed]. It means

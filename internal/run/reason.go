@@ -31,6 +31,8 @@ const (
 	NodeEnded      Reason = "node_ended"      // a node exited unexpectedly
 	// DelayExceeded means that a node got more than the requested delay, and that the excess may explain a failure.
 	DelayExceeded Reason = "delay_exceeded"
+	// FunctionTooHot means that a breakpoint slowed the calls that were not to be delayed, which may explain a failure.
+	FunctionTooHot Reason = "function_too_hot"
 	// EndedEarly means that the run ended before its planned end.
 	EndedEarly Reason = "ended_early"
 	// TestbedLate means that brownout itself was starved of CPU time or stalled.
@@ -84,6 +86,6 @@ func Reasons() []Reason {
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy, DelayExceeded,
-		RequestFailing,
+		RequestFailing, FunctionTooHot,
 	}
 }

@@ -242,6 +242,9 @@ type Fault struct {
 	At *int64 `json:"at_ns,omitempty"`
 
 	Name string `json:"name,omitempty"` // the name that the scenario gives the fault
+	// Position is the fault's place in the scenario, as in "slow.yaml:12". It is set only if the fault was refused, or
+	// found no call to affect.
+	Position string `json:"position,omitempty"`
 }
 
 // NeverInjected is the value of [Fault.Why] for a fault that did not start for an unknown reason. Stored results

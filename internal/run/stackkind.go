@@ -15,6 +15,9 @@ const (
 	StackOther         = "other"
 )
 
+// BreakpointFrame is a synthetic innermost frame. It marks an off-CPU [Stack] that waits at the entry of a function.
+const BreakpointFrame = "[breakpoint]"
+
 // StackKind returns the category of a stack in a [StackSample]; onCPU is true if the thread was on a CPU.
 //
 // The innermost function that matches a known pattern decides the category. For example, an encoder that writes to a
@@ -25,6 +28,8 @@ func StackKind(frames string, onCPU bool) string {
 	tiers := offCPUPatternTiers
 	if onCPU {
 		tiers = onCPUPatternTiers
+	} else if strings.HasSuffix(frames, BreakpointFrame) {
+		tiers = breakpointPatternTiers
 	}
 	// The profiler merges the stacks that have too little time to be listed. Their category is part of the merged name,
 	// as in "[other];[lock]".
@@ -215,4 +220,10 @@ var offCPUPatternTiers = [][]stackPatterns{
 		"Unsafe_Park", "Unsafe.park", "LockSupport.park", "PlatformEvent::park", "Parker::park",
 	}}},
 	{{StackLock, []string{";futex_", ";do_futex", ";__futex_", "_sys_futex"}}, pageFaultPatterns},
+}
+
+// breakpointPatternTiers classify a wait at a breakpoint by the work that it lengthens.
+var breakpointPatternTiers = [][]stackPatterns{
+	{{StackGC, gcFrames}, {StackGC, gcWaitFrames}, {StackSerialization, codecFrames}, {StackLock, lockFrames}},
+	{{StackSerialization, genericCodecFrames}, {StackSerialization, []string{".Encode", ".Decode", "::Encode", "::Decode"}}},
 }

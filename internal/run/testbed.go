@@ -80,6 +80,9 @@ type ExitData struct {
 	Cause       string `json:"cause,omitempty"`     // such as "exit code 1" or "killed by SIGKILL"
 	LogError    string `json:"log_error,omitempty"` // the log line that most likely explains an unexpected exit
 	OutOfMemory bool   `json:"out_of_memory,omitempty"`
+	// Traced is set if brownout's tracer, which delays functions, may have caused the exit. Such an exit is unexpected
+	// under any restart policy, and is not the store's failure.
+	Traced bool `json:"traced,omitempty"`
 }
 
 // Crashed reports whether the process ended unexpectedly and by itself: with an exit code, or by a signal such as

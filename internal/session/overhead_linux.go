@@ -65,6 +65,11 @@ func (t *overheadTracker) readCPUTimes() run.Overhead {
 	if all, err := c.Group().CPUUsage(); err == nil {
 		o.Faults = int64(all) - o.Nodes
 	}
+	for _, n := range c.Boxes() {
+		if n.TracerPid() > 0 {
+			o.Faults += int64(telemetry.CPUTime(n.TracerPid()))
+		}
+	}
 	if pid := c.Switch().WirePID(); pid > 0 {
 		o.Parts.Wire = int64(telemetry.CPUTime(pid))
 	}

@@ -88,11 +88,15 @@ func diskMetrics(st faultfs.Stats) map[string]float64 {
 	return v
 }
 
-// HelperCPUTime returns the CPU time of the nodes' init processes, which serve slowfs, and of the link emulator.
+// HelperCPUTime returns the CPU time of the nodes' init processes, which serve slowfs, of their tracers, and of the
+// link emulator.
 func HelperCPUTime(c *cluster.Cluster) time.Duration {
 	var pids []int
 	for _, n := range c.Boxes() {
 		pids = append(pids, n.InitPid())
+		if n.TracerPid() > 0 {
+			pids = append(pids, n.TracerPid())
+		}
 	}
 	if pid := c.Switch().WirePID(); pid > 0 {
 		pids = append(pids, pid)

@@ -23,6 +23,7 @@ const (
 	Nodes      Source = iota // something other than a fault stopped a node
 	Quota                    // a CPU quota on brownout itself
 	LockQueue                // operations queued for a lock that a delayed one held
+	Breakpoint               // a breakpoint stopped the calls that were not to be delayed
 	Starvation               // brownout's own work saturated the CPUs
 	LoadGenerator
 	LinkEmulator
@@ -40,6 +41,7 @@ var sources = [NumSources]struct {
 	Nodes:         {run.NodesWereStalled, ""},
 	Quota:         {run.HostBusy, run.BrownoutCPUQuota},
 	LockQueue:     {run.DelayExceeded, ""},
+	Breakpoint:    {run.FunctionTooHot, ""},
 	Starvation:    {run.TestbedLate, "testbed_cpu"},
 	LoadGenerator: {run.TestbedLate, ""},
 	LinkEmulator:  {run.TestbedLate, ""},

@@ -18,17 +18,29 @@ import (
 // readStoreAndNodeFailures records in rec whether the store failed to start or recover, and which nodes exited
 // unexpectedly.
 func (rec *record) readStoreAndNodeFailures(fsys fs.FS) {
+	var exits, tracedExits []run.Event
 	for _, e := range rec.events {
 		switch {
-		case e.Type == run.NodeExited && isUnexpectedExit(e) && !rec.isFailedNode(e.Node):
-			d, _ := run.Unpack[run.ExitData](e) // isUnexpectedExit has validated the data
-			node := nodelog.NewLog(fsys, e.Node).DescribeExitedNode(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
-			node.Exited = e.T
-			rec.failedNodes = append(rec.failedNodes, node)
+		case e.Type == run.NodeExited && isTracedCrash(e):
+			tracedExits = append(tracedExits, e)
+		case e.Type == run.NodeExited && isUnexpectedExit(e):
+			exits = append(exits, e)
 		case e.Type == run.TestbedFailed && e.Kind == run.LegacyUnsettledKind:
 			rec.testbed.storeFailure = rec.convertLegacyFailure(fsys, e)
 		}
 	}
+
+	for _, e := range slices.Concat(exits, tracedExits) { // the verdict names the first node
+		if rec.isFailedNode(e.Node) {
+			continue
+		}
+		d, _ := run.Unpack[run.ExitData](e) // the data was validated above
+		node := nodelog.NewLog(fsys, e.Node).DescribeExitedNode(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
+		node.Exited = e.T
+		node.Traced = d.Traced
+		rec.failedNodes = append(rec.failedNodes, node)
+	}
+	rec.addNodeOfTracedCrash(fsys)
 }
 
 // confirmStoreFailure discards the recorded store failure unless it is a failure to start or recover; see

@@ -75,8 +75,9 @@ func (j *judgement) modelFor(v run.Verdict) *interference.Model {
 	if v != run.Fail {
 		return model.Except(interference.Starvation)
 	}
-	if lockWaits := j.lockQueueLosses(); lockWaits != nil {
-		return j.rec.newModel(slices.Concat(model.Losses, lockWaits))
+	sideEffects := slices.Concat(j.lockQueueLosses(), j.breakpointLosses())
+	if len(sideEffects) > 0 {
+		return j.rec.newModel(slices.Concat(model.Losses, sideEffects))
 	}
 	return model
 }

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"cmp"
+	"fmt"
 
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -62,6 +63,11 @@ func (rec *record) addPlannedDetails(faults []run.Fault) {
 		}
 		if p.When == nil {
 			f.At = new(int64(p.Start) - origin)
+		}
+
+		needsEdit := f.Remedy != "" || run.CauseOf(f.Measured) == run.CauseNoAffectedCall
+		if needsEdit && rec.plan.File != "" && p.Line > 0 {
+			f.Position = fmt.Sprintf("%s:%d", rec.plan.File, p.Line)
 		}
 	}
 }

@@ -26,7 +26,8 @@ type testbedEvents struct {
 	finalReads   *run.FinalReadsData
 	leaders      []leaderEvent // sorted by time
 	numShards    int           // number of shards, derived from the leader events
-	firstFailure *run.Event    // the first testbed failure or unexpected node exit
+	firstFailure *run.Event    // the first testbed failure or unexpected node exit, apart from traced crashes
+	tracedCrash  *run.Event    // the first exit or crash that brownout's tracer may have caused
 
 	tool      *run.Tool // the load tool's report; nil if no load tool ran to its end
 	toolExits []toolExit
@@ -60,6 +61,11 @@ type hostPhaseData struct {
 // decoded.
 func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 	for _, e := range events {
+		if isTracedCrash(e) {
+			t.tracedCrash = cmp.Or(t.tracedCrash, &e)
+			continue
+		}
+
 		switch e.Type {
 		case run.LoadStarted:
 			t.loadStart, err = unpackEventData[run.LoadStartData](e)

@@ -38,6 +38,7 @@ type finding struct {
 
 func (j *judgement) decideVerdict() {
 	res := j.res
+	j.withholdHangAfterTracedCrash()
 	runProblem := j.findRunProblem()
 	timingProblem := j.rec.findTimingProblem(res)
 	failed, excused := j.judgeStoreFailure(runProblem)
@@ -120,6 +121,8 @@ func (j *judgement) decideVerdict() {
 	res.Warnings = append(res.Warnings, j.httpWarnings()...)
 	res.Warnings = append(res.Warnings, j.splitWarnings()...)
 	res.Warnings = append(res.Warnings, j.stallWarnings()...)
+	res.Warnings = append(res.Warnings, j.tracedCrashWarnings(verdict, found)...)
+	res.Warnings = append(res.Warnings, hotFunctionWarnings(res.Faults)...)
 	j.rec.countRestarts(res)
 	if verdict == run.Violation {
 		res.Guarantee = j.assessGuarantees()
@@ -197,6 +200,9 @@ func (j *judgement) findRunProblem() finding {
 			run.ChangedByHand,
 			fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.TimeOffset(e.T)),
 		}
+	}
+	if j.rec.testbed.tracedCrash != nil && j.rec.testbed.firstFailure == nil {
+		return j.rec.findTracedCrash()
 	}
 	if e, ok := j.rec.lastEvent(run.ToolFailed); ok && j.rec.testbed.firstFailure == nil {
 		return finding{run.ToolBroken, e.Text + outputTail(e.Tail)}
@@ -421,6 +427,7 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 			e.Why = joinReasons(e.Why, "the baseline was not steady: "+unsteady)
 		}
 		j.excuseReactionToProxyErrors(p, &e)
+		j.excuseReactionToTracedCrash(&e)
 		j.res.Expectations = append(j.res.Expectations, e)
 	}
 }

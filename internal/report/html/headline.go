@@ -64,6 +64,7 @@ var reasonTexts = map[run.Reason]string{
 	run.FileLimit:              "a process ran out of open files",
 	run.DiskFull:               "the host's disk ran out of space",
 	run.DelayExceeded:          "a disk delay was longer than requested",
+	run.FunctionTooHot:         "a breakpoint slowed calls that were not to be delayed",
 	run.HostPolicy:             "the host's security policy denied an access",
 	run.EndedEarly:             "it ended early",
 	run.TestbedLate:            "brownout fell behind its schedule",
@@ -129,6 +130,9 @@ func headline(r run.Result) string {
 			return failedExpectationsText(missed)
 		}
 	case run.Inconclusive:
+		if r.EndedInTracedCrash() {
+			return "The run is inconclusive: brownout's tracer may have caused a crash."
+		}
 		if words, ok := reasonTexts[r.Reason]; ok {
 			return "The run is inconclusive: " + words + "."
 		}

@@ -30,6 +30,7 @@ var adviceByReason = map[run.Reason]string{
 	run.DiskFull: "free space on the disk of the run directory, or use --out on a larger one; " +
 		"--dry-run shows the estimate",
 	run.DelayExceeded:        "use provider: seccomp, without file; for O_SYNC or io_uring, use fewer clients",
+	run.FunctionTooHot:       "delay a function that is called less often, such as a caller of this one, or reduce the load",
 	run.HostPolicy:           "allow the access that the verdict names, and run it again",
 	run.FaultUnmeasured:      "see the verdict for why the probe could not measure; run it again with no overlapping fault",
 	run.FaultOverlappedNoOps: "increase the fault's duration (for) or the load",
@@ -91,6 +92,10 @@ func NextStepAdvice(r run.Result) string {
 		}
 		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile
 	case run.Inconclusive:
+		if r.EndedInTracedCrash() {
+			return fmt.Sprintf("read %s. Then run it again with the shortest delay, and with process.pause instead: "+
+				"a crash without the tracer is the store's, and one at any delay points to brownout", failedNodeLog(r))
+		}
 		if advice := undecidedReplicaAdvice(r); advice != "" {
 			return advice
 		}

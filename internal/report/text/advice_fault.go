@@ -36,7 +36,7 @@ func adviseOnFault(r run.Result) string {
 	f, cause := r.Faults[i], run.CauseOf(r.Faults[i].Measured)
 	if r.Reason == run.FaultNotFired {
 		if !wasNeverTriggered(f) {
-			return fmt.Sprintf("change %s: %s", f.ID, f.Remedy)
+			return fmt.Sprintf("change %s: %s", idWithPosition(f), f.Remedy)
 		}
 		return adviseOnTrigger(f.ID)
 	}
@@ -44,7 +44,7 @@ func adviseOnFault(r run.Result) string {
 	case run.CauseTooShort:
 		return adviseLongerFault(f)
 	case run.CauseNoAffectedCall:
-		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID,
+		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", idWithPosition(f),
 			adviseUsingAffectedOperations(f, r.Target))
 	case run.CauseNoCluster:
 		return traffic.Remedy
@@ -81,6 +81,8 @@ func adviseOnFault(r run.Result) string {
 	}
 	return ""
 }
+
+func idWithPosition(f run.Fault) string { return f.ID + withLabel(" at ", f.Position) }
 
 // wasNeverTriggered reports whether a fault waited for a triggering event that never occurred.
 func wasNeverTriggered(f run.Fault) bool { return neverFired(f.Trigger) }

@@ -82,8 +82,7 @@ func (l Log) DescribeExitedNode(node, state, reason string) run.FailedNode {
 // process started. exitedWithError is true if the process exited with an error code and was not killed.
 func (l Log) ExitReason(started Position, exitedWithError bool) string {
 	const maxRecentLines = 100 // an error further from the end of the log probably did not cause the exit
-	end := l.End()
-	lines := l.readLines(Position{max(end[0]-maxReadBytes, started[0]), max(end[1]-maxReadBytes, started[1])}, end)
+	lines := l.readLinesSince(started)
 	if found := findMostSevere(lines, rankFatal); found.rank == rankFatal {
 		return found.displayText()
 	}
@@ -104,6 +103,18 @@ func (l Log) ExitReason(started Position, exitedWithError bool) string {
 		return ""
 	}
 	return stderr[len(stderr)-1].displayText()
+}
+
+// ShowsGoCrash reports whether Go's runtime has logged a fatal error or signal since a position.
+func (l Log) ShowsGoCrash(started Position) bool {
+	isCrash := func(line logLine) bool { return goCrashPattern().MatchString(line.text) }
+	return slices.ContainsFunc(l.readLinesSince(started), isCrash)
+}
+
+// readLinesSince returns the lines after a position, or the last of them if there are too many.
+func (l Log) readLinesSince(from Position) []logLine {
+	end := l.End()
+	return l.readLines(Position{max(end[0]-maxReadBytes, from[0]), max(end[1]-maxReadBytes, from[1])}, end)
 }
 
 // describe returns a [run.FailedNode] whose first error is the log line found. It also holds the tail of the file that

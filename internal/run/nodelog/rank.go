@@ -50,6 +50,8 @@ var (
 		`|^\d+:[MSCX] \d+ \w+ \d+ [\d:.]+ ([-.*#]) `)
 	crashPattern = lazyRegexp(`^(fatal error: |Exception in thread|Traceback|Segmentation fault)|OutOfMemoryError` +
 		`|BUG REPORT START|\bpanicked at\b`)
+	// goCrashPattern matches what Go's runtime prints for a fatal error or signal, before it exits with code 2.
+	goCrashPattern = lazyRegexp(`^(fatal error: |(\[signal )?SIG(TRAP|SEGV|BUS|ILL|ABRT): )`)
 	// sessionFatalPattern matches PostgreSQL's FATAL, which ends one session and not the server.
 	sessionFatalPattern = lazyRegexp(`\bFATAL:  `)
 	rootCausePattern    = lazyRegexp(`(?i)no space left|disk (is )?full|space exceeded|quota exceeded|input/output error` +
@@ -105,7 +107,7 @@ func rankLine(text string) rank {
 		}
 	}
 	switch {
-	case crashPattern().MatchString(text):
+	case crashPattern().MatchString(text), goCrashPattern().MatchString(text):
 		return rankFatal
 	case (r > rankHarmless || level != "") && rootCausePattern().MatchString(text):
 		return rankRootCause

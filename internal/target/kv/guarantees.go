@@ -17,7 +17,7 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 	switch config["reads"] {
 	case "lease":
 		g.Consistency = kind.Promised("kvserver with reads: lease is linearizable while clocks run at the same rate "+
-			"and the leader is not paused", "clock", "process.pause", "gc.pause", "memory.stall")
+			"and the leader is not paused", "clock", "process.pause", "gc.pause", "memory.stall", "code.delay")
 	case "local":
 		g.Consistency = kind.NotPromised("kvserver with reads: local may return stale reads; reads: readindex does not")
 	}

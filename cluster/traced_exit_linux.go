@@ -1,0 +1,55 @@
+package cluster
+
+import (
+	"slices"
+	"syscall"
+	"time"
+)
+
+// detachGracePeriod is how long after the detach any exit may still be due to the tracer. The detach interrupts system
+// calls, which a program may take for an error.
+const detachGracePeriod = time.Second
+
+// crashSignals end a process whose registers or memory are damaged, or that reaches a breakpoint without a tracer.
+var crashSignals = []syscall.Signal{syscall.SIGTRAP, syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGILL, syscall.SIGABRT}
+
+// A tracedPeriod is the latest period in which a node was traced for a delay.
+type tracedPeriod struct {
+	isActive bool
+	end      time.Time
+}
+
+// mayExplain reports whether the tracer may have ended a process. Damage can show long after the detach, as a crash.
+func (p tracedPeriod) mayExplain(started, exited time.Time, isCrash func() bool) bool {
+	if p.isActive {
+		return true
+	}
+	wasTraced := started.Before(p.end)
+	return wasTraced && (exited.Sub(p.end) <= detachGracePeriod || isCrash())
+}
+
+// setTraced records that the tracer is about to attach for a delay, or that the last delay has ended.
+func (b *sandbox) setTraced(isActive bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.traced.isActive {
+		b.traced.end = time.Now()
+	}
+	b.traced.isActive = isActive
+}
+
+// tracerMayExplain reports whether the tracer may have caused e, an exit of t that has just happened.
+func (n *Node) tracerMayExplain(t *targetProcess, e exitInfo) bool {
+	b := &n.sandbox
+	b.mu.Lock()
+	period, started, logOffsets := b.traced, t.startedAt, t.logOffsets
+	b.mu.Unlock()
+
+	isCrash := func() bool { return e.isByCrashSignal() || n.log().ShowsGoCrash(logOffsets) }
+	return period.mayExplain(started, time.Now(), isCrash)
+}
+
+// isByCrashSignal reports whether one of crashSignals ended the process or, if that is a shell, its command.
+func (e exitInfo) isByCrashSignal() bool {
+	return slices.Contains(crashSignals, syscall.Signal(e.shellExitCode()-128))
+}

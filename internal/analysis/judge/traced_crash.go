@@ -1,0 +1,83 @@
+package judge
+
+import (
+	"fmt"
+	"io/fs"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
+)
+
+// To delay a function, brownout's tracer changes a program's registers and interrupts its system calls. So neither a
+// crash of that program nor the outage that follows is the store's failure. A violation still is.
+
+// isTracedCrash reports whether an event is the end of a process that the tracer may have caused.
+func isTracedCrash(e run.Event) bool {
+	if e.Type != run.NodeExited {
+		return e.Type == run.Note && e.Kind == run.TracedCrashNote
+	}
+	d, err := run.Unpack[run.ExitData](e)
+	return err == nil && d.Traced && !d.Expected
+}
+
+// addNodeOfTracedCrash lists a node as failed if it outlived the crash of one of its processes.
+func (rec *record) addNodeOfTracedCrash(fsys fs.FS) {
+	e := rec.testbed.tracedCrash
+	if e == nil || rec.isFailedNode(e.Node) {
+		return
+	}
+	node := nodelog.NewLog(fsys, e.Node).DescribeExitedNode(e.Node, "lost a process", "")
+	node.Traced = true
+	rec.failedNodes = append(rec.failedNodes, node)
+}
+
+// findTracedCrash returns a finding for the first crash that the tracer may have caused.
+func (rec *record) findTracedCrash() finding {
+	e := rec.testbed.tracedCrash
+	if e == nil {
+		return finding{}
+	}
+
+	what := describeUnexpectedExit(*e)
+	if e.Type != run.NodeExited {
+		what = fmt.Sprintf("%s at %s", e.Text, quantity.TimeOffset(e.T))
+	}
+	return finding{run.NodeEnded, run.WithCaveat(what, "brownout had traced that process, and may have caused this")}
+}
+
+// withholdHangAfterTracedCrash makes the progress unknown, unless the store already hung before the crash.
+func (j *judgement) withholdHangAfterTracedCrash() {
+	crash, p := j.rec.testbed.tracedCrash, &j.res.Progress
+	if crash == nil || p.Verdict != progressHang {
+		return
+	}
+
+	limit := hangThreshold
+	if j.rec.plan.Search != nil {
+		limit = max(limit, j.rec.plan.Search.Recover)
+	}
+	if p.Start+int64(limit) < crash.T {
+		return
+	}
+	p.Verdict = verdictUnknown
+	p.Reason = run.NodeEnded
+	p.Why = run.WithCaveat(p.Why, "brownout's tracer may have crashed "+crash.Node)
+}
+
+// excuseReactionToTracedCrash covers the expectations that no other excuse applies to, such as those on a majority.
+func (j *judgement) excuseReactionToTracedCrash(e *run.Expectation) {
+	isViolated := j.firstViolation().why != ""
+	if e.Verdict == run.Fail && j.rec.testbed.tracedCrash != nil && !isViolated {
+		markInconclusive(e, j.rec.findTracedCrash())
+	}
+}
+
+// tracedCrashWarnings reports the crash if the verdict has another reason.
+func (j *judgement) tracedCrashWarnings(verdict run.Verdict, found finding) []string {
+	isReason := verdict == run.Inconclusive && found.reason == run.NodeEnded
+	if j.rec.testbed.tracedCrash == nil || isReason {
+		return nil
+	}
+	return []string{oneLine(j.rec.findTracedCrash().why)}
+}
