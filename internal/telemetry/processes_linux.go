@@ -144,7 +144,7 @@ func (p *processPoller) readCounters() (err error) {
 		alive++
 		names[pid] = st.Comm
 		threads += st.Threads
-		if st.State == 'T' || st.State == 't' {
+		if isStopped(pid, st.State) {
 			stopped++
 		}
 		faults += st.MajFlt

@@ -140,7 +140,7 @@ func (n *watchedNode) checkProcesses() run.StallKind {
 		switch state, err := n.files.State(pid); {
 		case err != nil:
 			n.pidsStale = true
-		case state == 'T' || (state == 't' && n.isHeldByTracer(pid)):
+		case isStopped(pid, state) && (state == 'T' || n.isHeldByTracer(pid)):
 			return run.NodeStopped
 		}
 	}

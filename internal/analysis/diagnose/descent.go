@@ -117,6 +117,9 @@ func (gw *callGraphWalk) visit(path []string, requests requestTotals, scale floa
 			callWaits = append(callWaits, w)
 		case state == run.OnCPU:
 			gw.divideCPUTime(path, w)
+		case state == run.AsleepInProgram:
+			profile := gw.node(node).profile
+			gw.divideTime(path, state, w, profile.gcSleepShare, profile.codecSleepShare)
 		case state == run.Runnable:
 			// To wait for a CPU that the node's own threads occupy is to queue behind their work.
 			behindOwnWork := w.take(gw.node(node).profile.ownRunQueueShare)
@@ -135,9 +138,14 @@ func (gw *callGraphWalk) visit(path []string, requests requestTotals, scale floa
 // samples divide its CPU time.
 func (gw *callGraphWalk) divideCPUTime(path []string, w measuredWait) {
 	gcShare, codecShare := gw.node(path[len(path)-1]).cpuShares()
+	gw.divideTime(path, run.OnCPU, w, gcShare, codecShare)
+}
+
+// divideTime adds the given shares of w to garbage collection and to codecs, and the remainder to the state rest.
+func (gw *callGraphWalk) divideTime(path []string, rest run.State, w measuredWait, gcShare, codecShare float64) {
 	gw.addDelay(path, run.InGC, "", w.take(gcShare))
 	gw.addDelay(path, run.InCodec, "", w.take(safeDiv(codecShare, 1-gcShare)))
-	gw.addDelay(path, run.OnCPU, "", w)
+	gw.addDelay(path, rest, "", w)
 }
 
 // addDelay adds w to the time spent in the given state at the last node of path.

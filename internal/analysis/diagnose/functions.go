@@ -30,20 +30,21 @@ var (
 	awaitingDisk  = activity{"waiting for the disk", []string{"off.fsync", "off.file"}}
 	awaitingReply = activity{"waiting for a reply", []string{"goroutines.network", kindReplyWait}}
 	sleeping      = activity{"sleeping", []string{"goroutines.sleep", kindSleep}}
+	held          = activity{"waiting", []string{kindHeld, kindHeldInGC, kindHeldInCodec}}
 )
 
 // activitiesByState lists, for each state, the activities that show where in the program that time is spent. They are
 // grouped in order of preference. If no function is seen waiting for a lock, the function on the CPU is its holder.
 var activitiesByState = map[run.State][][]activity{
-	run.InGC:    {{allocating}},
-	run.InCodec: {{serializing}},
+	run.InGC:    {{allocating, held}},
+	run.InCodec: {{serializing, held}},
 	run.OnCPU:   {{computing}, {serializing}},
 	run.InDisk:  {{awaitingDisk}},
 	run.OnLocks: {
-		{awaitingLock, awaitingMutex, awaitingPool, awaitingOther}, {awaitingChan}, {computing, serializing},
+		{held}, {awaitingLock, awaitingMutex, awaitingPool, awaitingOther}, {awaitingChan}, {computing, serializing},
 	},
 	run.Queued:          {{awaitingLock, awaitingMutex, awaitingPool, awaitingChan, awaitingOther}},
-	run.AsleepInProgram: {{sleeping}, {awaitingOther, awaitingChan}},
+	run.AsleepInProgram: {{sleeping, held}, {awaitingOther, awaitingChan}},
 	run.OnDownstream:    {{awaitingReply}},
 }
 

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -35,7 +36,14 @@ const (
 	// kindRuntimeWait is a wait for the GIL or at a JVM's safepoint. The waiting function is arbitrary, and is never
 	// reported.
 	kindRuntimeWait = "off.runtime"
+
+	// These are waits at a breakpoint: in the garbage collector, in a codec, and in any other function.
+	kindHeldInGC    = "off.held_gc"
+	kindHeldInCodec = "off.held_serialization"
+	kindHeld        = "off.held"
 )
+
+var breakpointKinds = map[string]string{run.StackGC: kindHeldInGC, run.StackSerialization: kindHeldInCodec}
 
 // specificWaitKinds are the kinds of off-CPU stack that name a specific wait.
 var specificWaitKinds = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
@@ -62,6 +70,8 @@ func stackKind(frames string, onCPU bool) string {
 		return kindAllocation
 	case onCPU:
 		return "on." + kind
+	case strings.HasSuffix(frames, run.BreakpointFrame):
+		return cmp.Or(breakpointKinds[kind], kindHeld)
 	case !strings.HasPrefix(frames, run.RequestFrame), slices.Contains(specificWaitKinds, "off."+kind):
 		return "off." + kind
 	case hasAnyFrame(frames, runtimeWaitFrames):

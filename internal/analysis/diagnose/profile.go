@@ -15,6 +15,8 @@ type nodeProfile struct {
 	cpus, gcCPUs, codecCPUs float64
 	ownRunQueueShare        float64 // fraction of the run-queue wait that was spent behind the node's own threads
 	longestGCPause          float64 // in ns
+	// gcSleepShare and codecSleepShare are the fractions of the waits at breakpoints that were in such code.
+	gcSleepShare, codecSleepShare float64
 
 	// parked holds the mean number of goroutines that serve a request and wait, by what they wait for.
 	parked map[run.GoroutineWait]float64
@@ -58,6 +60,12 @@ func (p nodePeriod) readProfile() nodeProfile {
 		profile.gcCPUs = average(samples("on.gc"))
 		profile.codecCPUs = average(samples("on.serialization"))
 	}
+
+	inGC, inCodec := sumOf(samples(kindHeldInGC)), sumOf(samples(kindHeldInCodec))
+	allHeld := inGC + inCodec + sumOf(samples(kindHeld))
+	profile.gcSleepShare = safeDiv(inGC, allHeld)
+	profile.codecSleepShare = safeDiv(inCodec, allHeld)
+
 	for _, wait := range goroutineWaits {
 		if v := samples("goroutines." + string(wait)); sumOf(v) > 0 {
 			profile.parked[wait] = average(v)

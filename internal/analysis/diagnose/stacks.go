@@ -69,6 +69,7 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 	o.recordMissingNames(s)
 	kinds := map[string]float64{
 		"on.all": 0, "on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0,
+		kindHeld: 0, kindHeldInGC: 0, kindHeldInCodec: 0,
 	}
 	for _, wait := range goroutineWaits {
 		kinds["goroutines."+string(wait)] = 0

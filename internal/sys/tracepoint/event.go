@@ -85,7 +85,7 @@ const (
 	InEpoll
 	// InPoll is a wait in poll, select or a similar call.
 	InPoll
-	// InSleep is a wait for a timer.
+	// InSleep is a wait for a timer, or at a breakpoint.
 	InSleep
 	// InChildWait is a wait for a child process.
 	InChildWait
@@ -100,7 +100,7 @@ const (
 	InSync
 	// InMemoryStall is a wait in a page fault or a memory stall.
 	InMemoryStall
-	// InStoppedState means that the thread is stopped by a signal or a tracer, or is frozen.
+	// InStoppedState means that the thread is stopped by a signal, or is frozen.
 	InStoppedState
 )
 

@@ -313,6 +313,12 @@ func (s *Sampler) pollThreads(elapsed int64) {
 			if fn == "" || fn == "0" {
 				continue
 			}
+			held, isHeld := s.findBreakpointWait(p, t, tid, fn)
+			if isHeld {
+				held.servingRequest = holds
+				t.waits[held] += elapsed
+				continue
+			}
 			if holds {
 				t.waits[s.unwindRequestWait(p, t, fn)] += elapsed
 				continue
@@ -443,7 +449,9 @@ func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 	var names []string
 	innermost := true
 	addrs.Each(func(a uint64, kernel bool) {
-		if !innermost {
+		// A hardware breakpoint enters the kernel before its instruction, which may be the first of its function.
+		isBreakpoint := len(names) > 0 && names[len(names)-1] == "asm_exc_debug"
+		if !innermost && !isBreakpoint {
 			a--
 		}
 		innermost = false

@@ -109,6 +109,9 @@ func isStopTheWorldSleep(frames string) bool {
 	return strings.Contains(frames, ";runtime.stopTheWorldWithSema;")
 }
 
+// goTrapFunction is the frame that brownout's tracer pushes onto the stack of a goroutine that it holds.
+const goTrapFunction = "runtime.debugCallV2"
+
 // commonFrames are the entry and scheduler functions that appear in nearly every stack, and are left out.
 var commonFrames = map[string]bool{
 	"entry_SYSCALL_64_after_hwframe": true, "do_syscall_64": true, "x64_sys_call": true, "schedule": true,
@@ -116,7 +119,7 @@ var commonFrames = map[string]bool{
 	"el0t_64_sync": true, "el0t_64_sync_handler": true, "el0_svc": true, "do_el0_svc": true, "el0_svc_common": true,
 	"invoke_syscall":     true,
 	"finish_task_switch": true, "pvm_irq_enable": true, "__raw_callee_save_pvm_irq_enable": true,
-	"runtime.goexit": true, "ret_from_fork_asm": true, "ret_from_fork": true,
+	"runtime.goexit": true, "ret_from_fork_asm": true, "ret_from_fork": true, goTrapFunction: true,
 }
 
 // joinFrames joins function names, given innermost first, into a semicolon-separated stack with the outermost first.

@@ -148,8 +148,20 @@ INLINE struct thread *thread_of(struct task_struct *task)
 
 #define EVENT(what, t) {.kind = what, .tid = (t)->tid, .pid = (t)->pid, .group = (t)->group}
 
+// at_breakpoint reports whether a tracer holds the thread after a trap, and not because its process was stopped.
+INLINE int at_breakpoint(struct task_struct *task)
+{
+	int signal = 0;
+	void *stop = task->last_siginfo; // set only during a ptrace stop; it begins with the signal's number
+	if (stop)
+		probe_read_kernel(&signal, sizeof(signal), stop);
+	return signal == SIGTRAP;
+}
+
 INLINE u8 sleeps_in(struct task_struct *task, u32 state, u64 *futex)
 {
+	if (at_breakpoint(task))
+		return IN_SLEEP;
 	if (state & (TASK_STOPPED | TASK_TRACED | TASK_FROZEN) || (EXISTS(task->frozen) && BITS(task, frozen)))
 		return IN_STOP;
 	struct call call = call_in(task_pt_regs(task));

@@ -57,7 +57,7 @@ struct task_struct {
 	struct pid *thread_pid;
 	struct files_struct *files;
 	struct sched_entity se;
-	void *bpf_storage;
+	void *bpf_storage, *last_siginfo;
 	u32 in_iowait : 1, in_memstall : 1, frozen : 1;
 };
 
@@ -101,6 +101,7 @@ struct unix_sock { struct unix_address *addr; struct sock *peer; };
 enum { MAP_ARRAY = 2, MAP_PERCPU_ARRAY = 6, MAP_LRU_HASH = 9 };
 enum { MAP_SK_STORAGE = 24, MAP_RINGBUF = 27, MAP_TASK_STORAGE = 29 };
 enum { NO_PREALLOC = 1, MMAPABLE = 1 << 10, CREATE = 1, NO_EXIST = 1, NO_WAKEUP = 1 };
+enum { SIGTRAP = 5 };
 enum { TASK_UNINTERRUPTIBLE = 2, TASK_STOPPED = 4, TASK_TRACED = 8, TASK_DEAD = 0x80, TASK_FROZEN = 0x8000 };
 enum { S_IFMT = 0170000, S_IFSOCK = 0140000, S_IFREG = 0100000, S_IFBLK = 060000, S_PRIVATE = 1 << 9 };
 enum { O_DSYNC = 010000, EAGAIN = 11, MSG_PEEK = 2, MSG_ERRQUEUE = 0x2000 };
