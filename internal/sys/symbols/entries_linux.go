@@ -97,32 +97,6 @@ func (p *Program) nameOf(e tableEntry) string {
 // ignored. Entries returns an error if probes at those entries would miss some calls.
 func (p *Program) Entries(suffix string) ([]Entry, error) { return p.entries(newNamePattern(suffix)) }
 
-// A namePattern selects functions by the end of their name.
-type namePattern struct {
-	suffix   string // see [simplifyGoName]
-	lastWord string // also occurs in a mangled name
-	isWhole  bool   // the suffix must be the whole name
-}
-
-func newNamePattern(suffix string) namePattern {
-	suffix = simplifyGoName(suffix)
-	return namePattern{suffix: suffix, lastWord: lastWordOf(suffix)}
-}
-
-// lastWordOf returns the name of a function without its package, namespace or type.
-func lastWordOf(name string) string { return name[strings.LastIndexAny(name, ".:")+1:] }
-
-func (n namePattern) matches(name string) bool {
-	if !strings.Contains(name, n.lastWord) {
-		return false
-	}
-	rest, ok := strings.CutSuffix(simplifyGoName(name), n.suffix)
-	if !ok || rest == "" {
-		return ok
-	}
-	return !n.isWhole && strings.ContainsAny(rest[len(rest)-1:], "./:")
-}
-
 func (p *Program) entries(pattern namePattern) (out []Entry, err error) {
 	found, err := goProbePoints(p.goFunctions, pattern.matches)
 	if err != nil {
@@ -145,18 +119,31 @@ func (p *Program) entries(pattern namePattern) (out []Entry, err error) {
 }
 
 // nativeFunctions returns the matching functions that are not written in Go.
-func (p *Program) nativeFunctions(pattern namePattern) (found []function) {
+func (p *Program) nativeFunctions(pattern namePattern) []function {
+	var whole, parts []function
 	for _, e := range p.functions.entries {
 		raw := p.functions.names[e.nameStart:e.nameEnd]
 		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
 		if !strings.Contains(raw, pattern.lastWord) || strings.Contains(raw, ".cold") {
 			continue
 		}
-		if pattern.matches(p.nameOf(e)) && p.goFunctionAt(e.start) == nil {
-			found = append(found, function{start: e.start, name: p.nameOf(e)})
+		fn := function{start: e.start, name: p.nameOf(e)}
+		if !pattern.matches(fn.name) || p.goFunctionAt(e.start) != nil {
+			continue
+		}
+
+		// NAME.part.0 is the rest of a function, so a call of that function may pass both.
+		if strings.Contains(raw, ".part.") {
+			parts = append(parts, fn)
+		} else {
+			whole = append(whole, fn)
 		}
 	}
-	return found
+
+	if whole == nil {
+		return parts
+	}
+	return whole
 }
 
 // goFunctionAt returns the Go function that contains a link-time address, or nil.
@@ -168,13 +155,3 @@ func (p *Program) goFunctionAt(addr uint64) *goFunction {
 	return &p.goFunctions[i]
 }
 
-// simplifyGoName removes the type arguments and the receiver's punctuation from a Go function name. For example, it
-// turns pkg.(*T[int]).M into pkg.T.M.
-func simplifyGoName(name string) string {
-	if from, to := strings.Index(name, "["), strings.LastIndex(name, "]"); from >= 0 && to > from+1 {
-		name = name[:from] + name[to+1:]
-	}
-	return receiverPunctuation.Replace(name)
-}
-
-var receiverPunctuation = strings.NewReplacer("(", "", "*", "", ")", "")

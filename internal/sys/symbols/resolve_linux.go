@@ -55,7 +55,7 @@ func (ps Programs) matchingNames(suffix string) []string {
 	written, generated := map[string]string{}, map[string]string{} // by simplified name
 	add := func(to map[string]string, name string) {
 		if pattern.matches(name) {
-			to[simplifyGoName(name)] = name
+			to[simplifyName(name)] = name
 		}
 	}
 
@@ -181,11 +181,11 @@ func (ps Programs) explainUnknown(suffix string) error {
 // Similar returns the names of the functions that resemble a name, the most similar first.
 func (ps Programs) Similar(want string) []string {
 	const minSimilarity = 0.5
-	want = path.Base(simplifyGoName(want))
+	want = path.Base(simplifyName(want))
 	scores := map[string]float64{}
 	for _, p := range ps {
 		for name := range p.Names() {
-			short := path.Base(simplifyGoName(name))
+			short := path.Base(simplifyName(name))
 			score := nearest.Similarity(want, short)
 			if score >= minSimilarity {
 				scores[name] = score + nearest.Similarity(short, want)/2
@@ -215,7 +215,7 @@ func (ps Programs) suggest(names []string) (usable []string) {
 // ShortName returns a function's name without the directory of its Go package, unless that would be ambiguous.
 func (ps Programs) ShortName(name string) string {
 	if strings.Contains(name, "[") {
-		name = simplifyGoName(name)
+		name = simplifyName(name)
 	}
 	if len(ps.matchingNames(path.Base(name))) == 1 {
 		return path.Base(name)

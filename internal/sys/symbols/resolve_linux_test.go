@@ -40,7 +40,9 @@ func fakeStore() *Program {
 	return fakeProgram(
 		[]string{
 			"setCommand", "setCommand.cold", "write", "_ZN2db4File5writeEv", "_ZN2db3Log6AppendEi", "_ZN2db3Log6AppendEl",
-			"_ZN5store6encode17h0123456789abcdefE",
+			"_ZN5store6encode17h0123456789abcdefE", "_ZN1s14Store$LT$T$GT$3get17h568f05cdab30bff3E",
+			"_ZN36_$LT$s..Json$u20$as$u20$s..Codec$GT$6decode17h7f9eb37ce323a5dcE",
+			"lookup", "lookup.constprop.0.isra.0", "_ZN2db3Log6AppendEi.part.0",
 		},
 		goFunc("example.com/mvcc.(*txn).put", "example.com/mvcc.tiny"), goFunc("example.com/bolt.(*node).put"),
 		goFunc("example.com/a/log.Sync"), goFunc("example.com/b/log.Sync"),
@@ -62,6 +64,9 @@ func TestResolveFindsEveryVersionOfOneFunction(t *testing.T) {
 		{"File::write", "db::File::write", 1, false},
 		{"Append", "db::Log::Append", 2, false},
 		{"store::encode", "store::encode", 1, false},
+		{"Store::get", "s::Store<T>::get", 1, false},
+		{"Json::decode", "<s::Json as s::Codec>::decode", 1, false},
+		{"lookup", "lookup", 2, false},
 		{"(*txn).put", "example.com/mvcc.(*txn).put", 1, true},
 		{"txn.put", "example.com/mvcc.(*txn).put", 1, true},
 		{"sum", "main.sum[go.shape.int]", 2, true},
