@@ -4,24 +4,54 @@ package plan
 const exitProbeNote = "brownout checks that the processes have exited. Unless you set `process`, it then measures " +
 	"the time until the node has a new process, and until that process listens again"
 
+// RuntimeProvider is the provider of gc.pause that lengthens the collections which a program starts by itself. It is
+// used only if a fault names it.
+const RuntimeProvider = "runtime"
+
+// WaitsForCollection reports whether the pauses of a provider begin with the node's next garbage collection, instead of
+// at a planned time.
+func WaitsForCollection(provider string) bool { return provider == RuntimeProvider }
+
 // processKinds are the faults that act on a node's processes or on their garbage collector.
 var processKinds = []Kind{
 	{
 		Name: "gc.pause", Doc: "cause a stop-the-world pause of the garbage collector (GC)",
 		Subsystem: SubsystemProcess,
 		Effects:   always(StallsProcess | LoadsHostCPU),
-		Providers: []string{"agent", "emulated"},
-		AdminPath: "/fault/gcpause", Alternative: "process.pause stops any program", Emulated: true,
+		Providers: []string{"agent", "emulated", RuntimeProvider},
+		AdminPath: "/fault/gcpause", Emulated: true,
+		Alternative: "the provider runtime lengthens real GC pauses in Go, the JVM and Node.js, and " +
+			"process.pause stops any program",
 		Mechanism: "In kvserver, the provider `agent` causes a real pause. One goroutine computes without " +
 			"letting the Go runtime interrupt it, while another starts a GC cycle. The runtime has to wait for " +
 			"the first goroutine, and counts that wait as a GC pause.\n" +
 			"\n" +
 			"In any other program, the provider `emulated` freezes all of the node's processes, as " +
 			"`process.pause` does. The program's GC log and metrics then show no pause, and the result says " +
-			"that the pause was emulated",
+			"that the pause was emulated.\n" +
+			"\n" +
+			"The provider `runtime` is used only if you name it. It adds `length` to real pauses of an unmodified " +
+			"Go, Java or Node.js program, so the runtime's own GC log and metrics show them. It holds the " +
+			"collector's thread at a breakpoint, as `code.delay` does, and has the same limits. Also note:\n" +
+			"\n" +
+			"- **It starts no collection.** With `every`, it lengthens the node's first collection in each " +
+			"interval. Without `every`, it lengthens the first one within the fault's `for`, so set both `for` and " +
+			"`length`.\n" +
+			"- **The heal waits** up to 3 s for a pause that has begun.\n" +
+			"- **The JVM must be HotSpot with its symbol table.** With Serial, Parallel and G1, young and full " +
+			"collections count, and so do G1's remark pauses. With ZGC and Shenandoah, as in Go, the pause at the " +
+			"end of marking is lengthened. A JVM may resize its heap in response.\n" +
+			"- **A pause stops one heap.** Other processes of the node, and other worker threads of Node.js, keep " +
+			"running",
 		Probe: "With `agent`, brownout pings the node and measures the gaps between its replies. They must " +
 			"agree with the GC pauses that the Go runtime reports. With `emulated`, brownout checks that none " +
-			"of the node's threads can run during a pause",
+			"of the node's threads can run during a pause. With `runtime`, it counts each node's collections, " +
+			"and measures how long they were held. The median must be within 10% of `length`",
+		Met: "with the provider `runtime`, each selected node collects garbage during the fault",
+		Advice: Advice{
+			NoAffectedCall: "raise the fault's duration (for) or the load, or make the program collect more often: " +
+				"GOGC=10 in Go, -Xmn8m in Java, --max-semi-space-size=1 in Node.js",
+		},
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{
 				Name: "length", Type: Duration, Required: true, Min: "1ms", Max: "30s",

@@ -1,12 +1,15 @@
 package plan
 
+const slowLockAlternative = "cpu.quota or process.pause slow down any program, and code.delay slows down a function " +
+	"that runs under a lock"
+
 // serverKinds are the faults that a target injects into its own locks and codecs.
 var serverKinds = []Kind{
 	{
 		Name: "lock.hold", Doc: "make a target hold the lock on its data longer, as slow code would",
 		Subsystem: SubsystemLock,
 		Providers: []string{"agent"},
-		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
+		AdminPath: "/fault/lock", Alternative: slowLockAlternative,
 		Mechanism: "The target locks its data once for each batch of log entries that it applies, and for each " +
 			"batch of reads. A hook in the target waits for the added time before it releases the lock",
 		Probe: "The target reports how long its requests held the lock. brownout sends a few requests of its own " +
@@ -38,7 +41,7 @@ var serverKinds = []Kind{
 		Subsystem: SubsystemLock,
 		Check:     checkLockConvoy,
 		Providers: []string{"agent"},
-		AdminPath: "/fault/lock", Alternative: "cpu.quota or process.pause slow down any program",
+		AdminPath: "/fault/lock", Alternative: slowLockAlternative,
 		Mechanism: "At regular intervals, a hook in the target starts background tasks that take the lock on its " +
 			"data one after another. Each holds the lock for a while, as a scan of all keys would. With " +
 			"kvserver's setting `lock: sharded`, the data has several locks, and each task divides its time " +
@@ -67,11 +70,12 @@ var serverKinds = []Kind{
 	},
 	{
 		Name: "codec.switch", Doc: "change how the leader encodes its log entries, or make them larger",
-		Subsystem: SubsystemProcess,
-		Effects:   always(LoadsHostCPU | LoadsHostDisk),
-		Check:     checkCodecSwitch,
-		Providers: []string{"agent"},
-		AdminPath: "/fault/codec", Alternative: "cpu.quota and net.rate slow down any program",
+		Subsystem:   SubsystemProcess,
+		Effects:     always(LoadsHostCPU | LoadsHostDisk),
+		Check:       checkCodecSwitch,
+		Providers:   []string{"agent"},
+		AdminPath:   "/fault/codec",
+		Alternative: "cpu.quota and net.rate slow down any program, and code.delay slows down an encoding function",
 		Mechanism: "A codec is a serialization format, such as JSON. From the next log entry on, a hook in the " +
 			"target uses another codec, and adds padding and unused fields to each command. Every node has to " +
 			"decode these when it applies the entry. This imitates the cost of a new API or schema",
