@@ -67,7 +67,8 @@ func (t Timeline) withImpliedLengths() Timeline {
 	for i, f := range t.Faults {
 		k, _ := plan.LookupKind(f.Kind)
 		length, hasLength := k.Param("length")
-		if hasLength && f.For > 0 && !f.Params.Has("every_ns") {
+		isOneImmediatePause := hasLength && !f.Params.Has("every_ns") && !plan.WaitsForCollection(f.Provider)
+		if isOneImmediatePause && f.For > 0 {
 			t.Faults[i].Params = plan.Params{length.Key(): int64(f.For)}
 			maps.Copy(t.Faults[i].Params, f.Params)
 		}

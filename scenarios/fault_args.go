@@ -147,7 +147,7 @@ func requiresForField(kind string, args []string) bool {
 		return true
 	}
 	for _, w := range args {
-		if strings.HasPrefix(w, "every=") || strings.HasPrefix(w, "idle=") {
+		if strings.HasPrefix(w, "every=") || strings.HasPrefix(w, "idle=") || w == "provider="+plan.RuntimeProvider {
 			return true
 		}
 	}
@@ -188,6 +188,8 @@ var (
 	yamlFieldRegexp = regexp.MustCompile(`\b([a-z_]+):( "[^"]*"| [^\s,"{}]+( pair\b| of (shard|key) [^\s,]+)?)?`)
 	// yamlProfileRegexp matches a profile field in YAML flow syntax, and captures the text between its braces.
 	yamlProfileRegexp = regexp.MustCompile(`\bprofile: \{([^}]*)\}`)
+	// yamlCodeDelayRegexp matches the fault that [Target.alternativeTo] suggests, and captures its values.
+	yamlCodeDelayRegexp = regexp.MustCompile(`code\.delay: \{on: (.+), function: (.+), add: (\w+)\}`)
 )
 
 // toArgSyntax rewrites the YAML fields in a message as command-line arguments. For example, "length: 20ms" becomes
@@ -199,6 +201,7 @@ func toArgSyntax(kind, msg string) string {
 			known = append(known, p.Name)
 		}
 	}
+	msg = yamlCodeDelayRegexp.ReplaceAllString(msg, "code.delay on=$1 function=$2 add=$3")
 	msg = yamlProfileRegexp.ReplaceAllStringFunc(msg, func(whole string) string {
 		var words []string
 		for field := range strings.SplitSeq(yamlProfileRegexp.FindStringSubmatch(whole)[1], ", ") {

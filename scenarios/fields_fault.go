@@ -206,6 +206,8 @@ func paramExample(p plan.Param) string {
 	switch {
 	case p.Default != "":
 		return p.Default
+	case p.Name == "function":
+		return "(*Server).Put"
 	case p.Name == "restart":
 		return "3s"
 	case p.Type == plan.Duration && (p.Name == "every" || p.Name == "down" || p.Name == "idle"):

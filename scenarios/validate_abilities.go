@@ -18,7 +18,7 @@ func (s *Scenario) validateTargetSupport() (out []problem) {
 		path := fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind)
 		k, _ := plan.LookupKind(f.Kind)
 		if !k.Emulated || f.Provider == "agent" {
-			out = append(out, t.validateAdminSupport(path, k.Name, f.On, k.AdminPath, k.Alternative)...)
+			out = append(out, t.validateAdminSupport(path, k.Name, f.On, k.AdminPath, t.alternativeTo(k, f.On))...)
 		}
 		for _, g := range t.selectableGroups(f.On) {
 			if g.Job && f.On != "" {
@@ -36,6 +36,34 @@ func (s *Scenario) validateTargetSupport() (out []problem) {
 			"fault.heal, limit.raise and load.thin work with every target")...)
 	}
 	return out
+}
+
+// exampleFunctions holds, for each kind of target, a function that runs under a lock and one that encodes. Redis has no
+// lock on its data, but runs one command at a time.
+var exampleFunctions = map[string]struct{ locked, encoder string }{
+	"etcd":   {"(*txWriteBuffer).writeback", "wal.(*encoder).encode"},
+	"nats":   {"(*fileStore).storeRawMsg", "(*appendEntry).encode"},
+	"redis":  {"setCommand", "addReplyBulk"},
+	"valkey": {"setCommand", "addReplyBulk"},
+}
+
+// alternativeTo returns what to use instead of a kind of fault that the target cannot inject into itself.
+func (t *Target) alternativeTo(k plan.Kind, on string) string {
+	var function string
+	switch k.Name {
+	case "lock.hold", "lock.convoy":
+		function = exampleFunctions[t.Kind].locked
+	case "codec.switch":
+		function = exampleFunctions[t.Kind].encoder
+	default:
+		return k.Alternative
+	}
+
+	if function == "" {
+		return fmt.Sprintf("%s: in Go, C, C++ or Rust, name yours in code.delay: {on: %s, function: NAME, add: 5ms}",
+			k.Alternative, quoteScalar(on))
+	}
+	return fmt.Sprintf("%s, as in code.delay: {on: %s, function: %q, add: 5ms}", k.Alternative, quoteScalar(on), function)
 }
 
 // validateAdminSupport returns a problem for the fault or fix at path if its node selector, on, can pick a node whose

@@ -246,6 +246,12 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 				joinPath(k.Name, "every"),
 			},
 		})
+	case f.For == 0 && mustEnd && plan.WaitsForCollection(f.Provider):
+		out = append(out, problem{
+			path: "for", msg: fmt.Sprintf("the provider %s waits for a garbage collection: for is missing", f.Provider),
+			remedies:  []remedy{plan.LongerDuration((length + 10*time.Second).Truncate(time.Second))},
+			dependsOn: []string{"for"},
+		})
 	case f.length() == 0 && mustEnd && hasRestart:
 		out = append(out, problem{
 			path:     k.Name,

@@ -118,10 +118,18 @@ func (b *Bench) Candidates(kind string) []Candidate {
 // change a figure. No fault is verified then.
 const probesVariable = "BROWNOUT_PROBES"
 
+// CheckProbesEnabled returns an error if the user has turned the meters off.
+func CheckProbesEnabled() error {
+	if os.Getenv(probesVariable) == "off" {
+		return fmt.Errorf("%s=off is set", probesVariable)
+	}
+	return nil
+}
+
 // Meter creates the meter that verifies a fault of the given kind and intensity at site.
 func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
-	if os.Getenv(probesVariable) == "off" {
-		return nil, fmt.Errorf("%s=off is set", probesVariable)
+	if err := CheckProbesEnabled(); err != nil {
+		return nil, err
 	}
 
 	for _, m := range b.mechanisms {

@@ -53,6 +53,11 @@ type Preparer interface {
 	Prepare(ctx context.Context, d Dose) error
 }
 
+// A MeteredProvider is a provider whose faults need another meter than the one of their kind.
+type MeteredProvider interface {
+	NewMeter(site Site, d Dose) (Meter, error)
+}
+
 // An Injection is an active fault. An injection that ends by itself, such as a single pause, also implements
 // [FiniteInjection].
 type Injection interface {

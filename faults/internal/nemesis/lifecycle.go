@@ -141,7 +141,7 @@ func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadl
 		if err != nil {
 			return nil, err
 		}
-		a.meter, err = n.env.Meter(l.Kind, a.site, l.injectionParams)
+		a.meter, err = n.newMeter(l, a.site)
 		if err != nil {
 			a.noMeterReason = "no probe: " + err.Error()
 		} else {
@@ -168,6 +168,14 @@ func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadl
 		}
 		a.close()
 	}
+}
+
+func (n *Nemesis) newMeter(l *faultRun, site fault.Site) (fault.Meter, error) {
+	provider, hasOwnMeter := l.provider.Provider.(fault.MeteredProvider)
+	if hasOwnMeter {
+		return provider.NewMeter(site, l.injectionParams)
+	}
+	return n.env.Meter(l.Kind, site, l.injectionParams)
 }
 
 // resolvePlacement reads the nodes' statuses and applies the fault's selectors. If the selectors match no node, an

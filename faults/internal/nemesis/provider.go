@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -38,6 +39,8 @@ func ChooseProvider(
 			}
 		}
 		cands = pinned
+	} else {
+		cands = slices.DeleteFunc(slices.Clone(cands), mustBeNamed)
 	}
 	refused := map[string]string{}
 	var reasons, remedies []string
@@ -70,6 +73,9 @@ func ChooseProvider(
 		Cure: joinRemedies(remedies),
 	}
 }
+
+// mustBeNamed reports whether a provider cannot stand in for the others, because its faults begin at other times.
+func mustBeNamed(c fault.Candidate) bool { return plan.WaitsForCollection(c.Name) }
 
 // checkIntensitySupported returns a [*fault.Unsupported] if the provider reports that this host cannot inject the
 // intensity d.
@@ -114,7 +120,7 @@ func SurveyProviders(ctx context.Context, kind string, cands []fault.Candidate) 
 		err := probeProvider(ctx, c)
 		u, _ := errors.AsType[*fault.Unsupported](err)
 		switch {
-		case err == nil && row.Provider == "":
+		case err == nil && row.Provider == "" && !mustBeNamed(c):
 			row.Provider = c.Name
 			row.Verdict = fault.RowOK
 		case err == nil:
@@ -185,6 +191,7 @@ func (n *Nemesis) chooseProvider(ctx context.Context, f plan.Fault) (providerCho
 	if err != nil {
 		return providerChoice{}, err
 	}
+	c.Provider = uncached[c.Name] // the wrapper would hide its optional methods
 	n.providerChoices[f.ID] = providerChoice{c, run.Provider{Name: c.Name, Refused: refused}}
 	return n.providerChoices[f.ID], nil
 }

@@ -30,8 +30,13 @@ const placementTime = 500 * time.Millisecond
 // selected nodes. That needs enough time between two rounds to select the nodes. A fault that repeats too often for
 // that stays on the same nodes until the selected role moves; see [faultRun.periodTimes].
 //
-// A fault with a severity profile never runs in rounds, since the profile has its own schedule.
+// A fault with a severity profile never runs in rounds, since the profile has its own schedule. Nor does one that
+// waits for garbage collections, since a round may have none.
 func runsInRounds(f plan.Fault) bool {
+	if plan.WaitsForCollection(f.Provider) {
+		return false
+	}
+
 	kind, ok := plan.LookupKind(f.Kind)
 	pauseLength := f.Params.Duration("length")
 	if f.Params.String("dist") == "pareto" {

@@ -234,7 +234,7 @@ func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
 	}
 	kind, _ := plan.LookupKind(l.Kind)
 	_, shutsDownGracefully := kind.Param("grace")
-	injectsItself := kind.AdminPath != "" && l.provider.Name != "emulated"
+	injectsItself := kind.AdminPath != "" && l.provider.Name != "emulated" && !plan.WaitsForCollection(l.provider.Name)
 	if shutsDownGracefully || injectsItself {
 		defer time.AfterFunc(briefNodeBlockTime, func() { w.release("") }).Stop()
 	}

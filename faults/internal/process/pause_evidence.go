@@ -162,6 +162,9 @@ func (s pauseSamples) describeKind(gcPauses []time.Duration) string {
 			why += fmt.Sprintf("; the freeze is pending for %s, which runs no user code until then", n.StuckThreads)
 		}
 	}
+	if s.Emulated {
+		why += "; for real GC pauses in Go, the JVM or Node.js, set provider: runtime"
+	}
 	return why
 }
 

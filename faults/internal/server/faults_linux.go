@@ -7,6 +7,7 @@ import (
 
 	"brownout/faults/internal/clock"
 	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
 	"brownout/kvserver"
 )
 
@@ -105,7 +106,8 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
 		Kind: "gc.pause", Meter: newGCPauseMeter,
 		Providers: append(agentProviders("gc.pause", (*Bench).injectGCPause, nil),
-			fault.NewProviderSpec("emulated", newEmulatedGCPauseProvider)),
+			fault.NewProviderSpec("emulated", newEmulatedGCPauseProvider),
+			fault.NewProviderSpec(plan.RuntimeProvider, newRuntimeGCPauseProvider)),
 		Calibration: fault.Calibration[Bench]{
 			Hold:  2 * time.Second,
 			Doses: fault.DurationParamSets("length", 20, 50, 100, 200, 500),

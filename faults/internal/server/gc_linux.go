@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
+	"brownout/faults/internal/code"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
 	"brownout/internal/plan"
@@ -91,6 +92,10 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 
 func newEmulatedGCPauseProvider(b *Bench) fault.Provider {
 	return process.NewGCEmulation(process.BenchOf(b.Bench))
+}
+
+func newRuntimeGCPauseProvider(b *Bench) fault.Provider {
+	return code.NewGCProvider(code.BenchOf(b.Bench))
 }
 
 func newGCPauseMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {

@@ -177,7 +177,8 @@ var providerNeeds = map[string]string{
 
 // emulationNeeds maps each fault that prefers a hook in the target, but also works without one, to what it requires.
 var emulationNeeds = map[string]string{
-	"gc.pause":   "a hook in the target for a real pause, which kvserver has. Any other program is frozen instead",
+	"gc.pause": "a hook in the target for a real pause, which kvserver has. Any other program is frozen instead. " +
+		"The provider `runtime` needs what `code.delay` needs",
 	"clock.skew": "an x86-64 host with ptrace, on which it works with any program. kvserver uses its own hook instead",
 }
 
