@@ -70,6 +70,7 @@ var providerGroups = []providerGroup{
 
 	{name: "process", start: clusterOf(3), site: siteN1, cases: processCases},
 	{name: "gc", start: clusterOf(1), site: siteN1, cases: gcCases, needs: []needs.Need{needsNoRaceDetector}},
+	{name: "collection", start: startCollectingGoCluster, site: siteN1, cases: collectionCases},
 	{name: "lock", start: clusterOf(3), site: siteN1, cases: lockCases},
 	// Only the leader encodes commands, so the fault is on all nodes.
 	{name: "codec", start: clusterOf(3), site: faults.Site{Nodes: []string{"n1", "n2", "n3"}}, cases: codecCases},
@@ -408,6 +409,10 @@ var processCases = []providerCase{
 	{kind: "process.restart", providers: "signal", dose: faults.Dose{"data": "lost"}},
 	{kind: "process.restart", providers: "signal", dose: faults.Dose{"data": "older", "age_ns": 1500 * ms}},
 	{kind: "process.crashloop", providers: "signal", dose: faults.Dose{"every_ns": 250 * ms}},
+}
+
+var collectionCases = []providerCase{
+	{kind: "gc.pause", providers: "runtime", dose: faults.Dose{"length_ns": 100 * ms, "every_ns": 200 * ms}},
 }
 
 var gcCases = []providerCase{

@@ -77,6 +77,12 @@ func (g providerGroup) newSubject(t *testing.T, bench faults.Bench, c providerCa
 		provider = supportedProvider(t, bench, c.kind, c.providers)
 	}
 
+	newMeter := func(s faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(c.kind, s, d) }
+	metered, hasOwnMeter := provider.(fault.MeteredProvider)
+	if hasOwnMeter {
+		newMeter = metered.NewMeter
+	}
+
 	nowhere := faults.Site{Nodes: []string{"n9"}}
 	if g.site.Links != nil {
 		nowhere = linkSite(g.site.Links[0].From, "n9")
@@ -87,7 +93,7 @@ func (g providerGroup) newSubject(t *testing.T, bench faults.Bench, c providerCa
 
 	return faultstest.Subject{
 		Provider: provider,
-		Meter:    func(s faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(c.kind, s, d) },
+		Meter:    newMeter,
 		Site:     g.site,
 		Nowhere:  nowhere,
 		Dose:     c.dose,
@@ -119,8 +125,9 @@ func conformWithinTolerance(t *testing.T, bench faults.Bench, c providerCase, s 
 }
 
 func conformAtAnySpeed(t *testing.T, bench faults.Bench, c providerCase, s faultstest.Subject) {
+	newMeter := s.Meter
 	s.Meter = func(site faults.Site, d faults.Dose) (faults.Meter, error) {
-		m, err := bench.Meter(c.kind, site, d)
+		m, err := newMeter(site, d)
 		return anySpeedMeter{Meter: m, t: t, bench: bench, kind: c.kind, provider: c.providers}, err
 	}
 	faultstest.Conform(t, s)

@@ -81,7 +81,7 @@ func (r measureResult) meetsBoundOf(kind string) bool {
 	case "process.pause", "memory.stall":
 		return r.atLeast("max_ns", requested("length_ns"))
 	case "gc.pause":
-		hasRightCause := r.Values["emulated"] == true || r.value("runtime_n") > 0
+		hasRightCause := r.Values["emulated"] == true || r.value("runtime_n") > 0 || r.value("lengthened_n") > 0
 		return hasRightCause && r.atLeast("max_ns", requested("length_ns"))
 	case "gc.storm":
 		return r.atLeast("heap_bytes", requested("heap_bytes")) && r.value("n") > 0

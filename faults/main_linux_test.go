@@ -45,6 +45,8 @@ func TestMain(m *testing.M) {
 			os.Exit(faults.FloodMain(args))
 		case "_ok":
 			os.Exit(okTargetMain())
+		case "_garbage":
+			garbageMain()
 		case "_steps":
 			os.Exit(stepTargetMain(args[0]))
 		case "kvserver":

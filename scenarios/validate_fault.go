@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
@@ -31,6 +32,7 @@ func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem)
 	out = append(out, f.validateCPUQuota()...)
 	out = append(out, f.validateNewAddress()...)
 	out = append(out, f.validateFeasibility(k)...)
+	out = append(out, f.validateFunctionName()...)
 	out = append(out, f.validateFileParams()...)
 	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
 		out = append(out, problem{
@@ -138,6 +140,18 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		}
 	}
 	return out
+}
+
+// validateFunctionName rejects a name that no program has. Other names are looked up when the nodes run.
+func (f *Fault) validateFunctionName() []problem {
+	name := f.Params.String("function")
+	if !f.Params.Has("function") || strings.ContainsFunc(name, unicode.IsLetter) {
+		return nil
+	}
+	return []problem{{
+		path: joinPath(f.Kind, "function"), msg: fmt.Sprintf("%q is not the name of a function", name),
+		hint: "name one function of the node's program, such as (*Server).Put, setCommand or DBImpl::Write",
+	}}
 }
 
 // validateCPUQuota checks that the kernel accepts the quota of a cpu.quota fault.

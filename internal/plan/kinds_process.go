@@ -49,8 +49,8 @@ var processKinds = []Kind{
 			"and measures how long they were held. The median must be within 10% of `length`",
 		Met: "with the provider `runtime`, each selected node collects garbage during the fault",
 		Advice: Advice{
-			NoAffectedCall: "raise the fault's duration (for) or the load, or make the program collect more often: " +
-				"GOGC=10 in Go, -Xmn8m in Java, --max-semi-space-size=1 in Node.js",
+			NoAffectedCall: "raise the fault's duration (for), the load or workload.value. A program of your own " +
+				"collects more often with GOGC=10 (Go), -Xmn8m (Java) or --max-semi-space-size=1 (Node.js)",
 		},
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
 			{

@@ -8,7 +8,7 @@ name: etcd-gc-pause
 target: {kind: etcd, nodes: 3}
 workload:
   keys: {count: 100}
-  value: 4KiB
+  value: 8KiB
   mix: {get: 50%, put: 50%}
   load: {rate: 200/s, clients: 64}
   timeout: 2s

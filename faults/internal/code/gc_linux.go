@@ -11,7 +11,6 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/process"
-	"brownout/internal/plan"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/tracer"
@@ -45,11 +44,10 @@ func (p *gcProvider) Prepare(context.Context, fault.Dose) error {
 		refusals = append(refusals, err)
 	}
 
-	first := cmp.Or(refusals...)
-	if first == nil || slices.Contains(refusals, nil) {
+	if slices.Contains(refusals, nil) {
 		return nil
 	}
-	return &fault.Unsupported{What: "gc.pause by " + plan.RuntimeProvider, Why: first.Error(), Cure: fault.RemedyOf(first)}
+	return cmp.Or(refusals...)
 }
 
 // requestFor returns a request that counts the collections of some nodes, and delays none.

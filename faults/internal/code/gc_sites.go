@@ -53,7 +53,10 @@ func jvmCollectorOf(threads []string) collector {
 	return defaultJVMCollector
 }
 
-const emulationRemedy = "set provider: emulated, which freezes any program"
+const (
+	refusedFault    = "gc.pause by runtime"
+	emulationRemedy = "set provider: emulated, which freezes any program"
+)
 
 // collectionSites returns the sites of those collectors that a node's programs contain. lookup returns the sites of a
 // function in these programs.
@@ -62,16 +65,20 @@ func collectionSites(collectors []collector, lookup func(name string) []symbols.
 	for _, c := range collectors {
 		sites := lookup(c.function)
 		if sites == nil && lookup(c.marker) != nil {
-			return nil, fault.ErrorWithRemedy(
-				"use a current build with its symbol table, as from Temurin or nodejs.org, or "+emulationRemedy,
-				"this build of %s is stripped or not supported: it has no symbol %s", c.name, c.function)
+			return nil, &fault.Unsupported{
+				What: refusedFault,
+				Why:  "this build of " + c.name + " is stripped or not supported: it has no symbol " + c.function,
+				Cure: "use a current build that has its symbol table, or " + emulationRemedy,
+			}
 		}
 		all = append(all, sites...)
 	}
 
 	if all == nil {
-		return nil, fault.ErrorWithRemedy(emulationRemedy,
-			"the program has no garbage collector of Go (1.18 or later), the JVM or Node.js")
+		return nil, &fault.Unsupported{
+			What: refusedFault, Cure: emulationRemedy,
+			Why: "the program has no garbage collector of Go (1.18 or later), the JVM or Node.js",
+		}
 	}
 	return all, nil
 }

@@ -39,6 +39,8 @@ func TestFirstWorkingFaultImplementationIsUsedUnlessOneIsRequested(t *testing.T)
 		},
 		{"a requested provider overrides preferred ones", "b", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "b", Provider: probeOnlyProvider{}}}, "b", map[string]string{}, false},
 		{"a requested provider has no fallback", "a", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}}, "", nil, true},
+		{"runtime is no fallback", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "runtime", Provider: probeOnlyProvider{}}}, "", nil, true},
+		{"runtime is used on request", "runtime", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "runtime", Provider: probeOnlyProvider{}}}, "runtime", map[string]string{}, false},
 		{"an unknown requested provider is unsupported", "z", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}}, "", nil, true},
 		{"no provider works", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, true},
 		{"an unexplained failure is not reported as unsupported", "", []fault.Candidate{{Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, false},
