@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"brownout/internal/analysis/judge"
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/search"
+	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
@@ -44,12 +47,18 @@ With three or more replicas, the hunt also injects partial partitions (link
 graphs), and reports each in which a connected majority stalls. A stall does
 not change the exit code. --fault graphs injects nothing else.
 
+--fault code takes functions from the stacks of a fault-free run, and holds
+each on the leader and on a follower. It reports a stall where requests keep
+failing for longer than a failover may take. It needs a program in Go, C, C++
+or Rust.
+
 Exit code: 3 if a guarantee was violated or the store hung after a plan that it
 must survive, 1 if a node did not recover after another plan, 4 if a
 failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 		Example: `  sudo brownout hunt --for 30m
   sudo brownout hunt --for 5m \
     --set target.config.bug=dirty-read --set target.config.allow_bugs=true
+  sudo brownout hunt --target etcd --fault code --for 20m
   sudo brownout hunt my-store.yaml --for 8h --collect`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,7 +75,7 @@ failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 	f := cmd.Flags()
 	f.BoolVar(&opt.noTriggers, "no-triggers", false, "inject faults at fixed times only, and on all files and calls")
 	f.StringSliceVar(&opt.faults, "fault", nil,
-		"faults or families to inject, such as http,net.delay,graphs (default: those that suit the scenario)")
+		"faults or families to inject, such as http,net.delay,graphs,code (default: those that suit the scenario)")
 	return cmd
 }
 
@@ -119,6 +128,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		h.UseCalls(s.plan.Load, s.maySelectFault)
 	}
 	h.UseGraphs(s.selectGraphs(), target.FailoverTime(s.plan.Target))
+	if filterSelects(opt.faults, plan.CodeDelay) {
+		h.UseCode(s.codeOptions(file, opt.overrides))
+	}
 	if !h.HasFaults() && len(opt.faults) > 0 {
 		return &usageError{fmt.Errorf("--fault %s: %s", strings.Join(opt.faults, ","), s.whyFilterSelectsNothing())}
 	}
@@ -127,8 +139,10 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 			"is missing: %w", errors.ErrUnsupported)
 	}
 	if opt.dryRun {
-		if note := h.DescribeGraphs(); note != "" {
-			fmt.Fprintln(o.wrappedErrOut(), note)
+		for _, note := range []string{h.DescribeGraphs(), h.DescribeCode()} {
+			if note != "" {
+				fmt.Fprintln(o.wrappedErrOut(), note)
+			}
 		}
 		return s.printScenario(o, h.FirstCase())
 	}
@@ -137,6 +151,20 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		r, err := h.Run(ctx)
 		return r, r.Runs, err
 	})
+}
+
+// writeHoldsAsJUnit writes the JUnit file of a hunt that holds functions. Other searches have none.
+func writeHoldsAsJUnit(r searchReport, dir string) error {
+	report, isHunt := r.(hunt.Report)
+	if !isHunt || report.Code == nil {
+		return nil
+	}
+
+	var xml bytes.Buffer
+	if err := report.WriteJUnit(&xml); err != nil {
+		return err
+	}
+	return run.WriteFile(filepath.Join(dir, run.JUnitFile), xml.Bytes())
 }
 
 // overridesWorkloadOps reports whether a --set override determines the workload's operations.
@@ -187,8 +215,9 @@ func (t searchTestbed) Run(ctx context.Context, r search.Round) (run.Result, err
 		ID: runner.NewID(p.Scenario),
 	}
 	opt.StopOnViolation = !r.RunsToEnd
-	opt.MinimalTelemetry = !r.Again
-	opt.NoStacks = t.noStacks
+	opt.MinimalTelemetry = !r.Again && !r.RecordStacks
+	opt.NoStacks = t.noStacks && !r.RecordStacks
+	opt.InspectProcesses = r.InspectProcesses
 	opt.Trials = r.Trials
 	opt.RecordFileOps = r.FileOps
 	opt.WillDiscard = func(res run.Result) bool { return r.Again || isRunDirDisposable(r, res) }
@@ -230,5 +259,6 @@ func isRunDirDisposable(r search.Round, res run.Result) bool {
 	hasStall := slices.ContainsFunc(res.Partitions, func(p run.Partition) bool {
 		return p.Outcome == run.MajorityStalled
 	})
-	return err == nil && !hasStall && (o.Kept || (res.Interrupted && o.Broken == ""))
+	mayBeEvidence := hasStall || r.NeedsReport
+	return err == nil && !mayBeEvidence && (o.Kept || (res.Interrupted && o.Broken == ""))
 }

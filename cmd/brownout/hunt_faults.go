@@ -11,6 +11,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/target"
+	"brownout/scenarios"
 )
 
 // newFaultGenerator returns the generator of the random faults that "brownout hunt" injects.
@@ -49,6 +50,21 @@ func (s *faultSearch) selectGraphs() []hunt.Graph {
 		return nil
 	}
 	return graphs
+}
+
+// defaultHoldRate is the default scenario's rate while functions are held. It lets more clusters share the host.
+const defaultHoldRate = 100
+
+// codeOptions returns the options for holding the functions of the scenario in file.
+func (s *faultSearch) codeOptions(file string, overrides []string) hunt.CodeOptions {
+	opt := hunt.CodeOptions{
+		FailoverTime: target.FailoverTime(s.plan.Target), Timeout: s.plan.Load.Timeout, Supports: s.supportsFault,
+	}
+	changesWorkload := slices.ContainsFunc(overrides, func(set string) bool { return strings.HasPrefix(set, "workload") })
+	if file == scenarios.Hunted && !changesWorkload {
+		opt.Rate = defaultHoldRate
+	}
+	return opt
 }
 
 // whyFilterSelectsNothing explains why --fault leaves a hunt without faults, and what to change.

@@ -265,7 +265,7 @@ func (s *faultSearch) checkOutputDir() error {
 	return err
 }
 
-var searchOutputNamePattern = regexp.MustCompile(`^(run|calls|graphs|try|found|stuck|stall)-\d+`)
+var searchOutputNamePattern = regexp.MustCompile(`^(run|calls|graphs|code|try|found|stuck|stall)-\d+`)
 
 // concludeSearch writes the page of the search in dir, and prints its report. It returns a nonzero exit code as an
 // error.
@@ -274,6 +274,9 @@ func (o *output) concludeSearch(r searchReport, dir string) error {
 	if isFile(filepath.Join(dir, s.Command+".json")) { // a search that could not start leaves no files
 		if err := s.WritePage(filepath.Join(dir, summaryPageFile(s.Command))); err != nil {
 			o.warn("page not written: " + err.Error())
+		}
+		if err := writeHoldsAsJUnit(r, dir); err != nil {
+			o.warn("JUnit XML not written: " + err.Error())
 		}
 	}
 	if err := o.printSearchReport(r, dir); err != nil {

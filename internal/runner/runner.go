@@ -68,6 +68,8 @@ type Options struct {
 	// ExtendPhase lets the user extend the current phase. The first value received keeps the phase from ending, and the
 	// next value lets it end. An extension makes the run inconclusive.
 	ExtendPhase <-chan struct{}
+	// InspectProcesses receives the processes of each node when the load has ended.
+	InspectProcesses func(node string, pids []int)
 	// OnExecutionEnded is called when execution has ended and before the run is judged, which may take minutes.
 	OnExecutionEnded func()
 	OnResult         func(run.Result) error // called after the reports are written; an error fails the run

@@ -74,6 +74,9 @@ type Options struct {
 	// NoStacks disables stack sampling and request tracing.
 	NoStacks bool
 
+	// InspectProcesses receives the processes of each node when the load has ended. It may be nil.
+	InspectProcesses func(node string, pids []int)
+
 	// Statements adds the SQL statements of PostgreSQL nodes to the stack samples.
 	Statements bool
 
@@ -541,10 +544,21 @@ func (s *session) runTimeline(ctx context.Context) error {
 	if d, ok := traffic.Read(); ok {
 		s.events.Emit(run.Event{Type: run.TrafficReport, Data: run.Pack(d)})
 	}
+	s.inspectProcesses()
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
 	}
 	return err
+}
+
+func (s *session) inspectProcesses() {
+	if s.InspectProcesses == nil {
+		return
+	}
+	for _, n := range s.cluster.Boxes() {
+		pids, _ := n.ProgramPids() // there are none while the node is down
+		s.InspectProcesses(n.Name(), pids)
+	}
 }
 
 // injectFaults injects the plan's faults at their planned times.

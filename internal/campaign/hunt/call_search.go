@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -21,11 +20,10 @@ import (
 //
 // Its runs have their own numbers and random stream, so they do not change the plans of the other runs.
 type callSearch struct {
-	*Hunter
+	runSeries
 	load     plan.Load
 	supports func(search.Fault) bool
 
-	started        int // number of runs started, including those of earlier invocations
 	learningRuns   int // number of fault-free runs of this invocation
 	isLearning     bool
 	claimed        map[callTrial]bool // the trials of the runs in progress
@@ -57,8 +55,8 @@ func (h *Hunter) UseCalls(load plan.Load, supports func(search.Fault) bool) {
 	}
 	if h.Report.Calls != nil {
 		h.calls = &callSearch{
-			Hunter: h, load: load, supports: supports, claimed: map[callTrial]bool{},
-			started: h.Report.Calls.Runs, runsAtLastTurn: h.Report.Runs - h.Report.runsWithOwnNumbers(),
+			runSeries: h.newRunSeries("calls", &h.Report.Calls.Runs), load: load, supports: supports,
+			claimed: map[callTrial]bool{}, runsAtLastTurn: h.Report.Runs - h.Report.runsWithOwnNumbers(),
 		}
 	}
 }
@@ -98,31 +96,20 @@ func (c *callSearch) hasUntriedFaults() bool {
 	return c.isLearning || (!c.Report.Calls.Learned && c.learningRuns < maxLearningRuns) || len(c.nextTrials()) > 0
 }
 
-// learningCase returns the case of the fault-free run.
-func (c *callSearch) learningCase() search.Case {
-	learning := c.Like
-	learning.Before = min(max(c.TimeLimit/4, minLearningTime), maxLearningTime).Truncate(time.Second)
-	learning.After = time.Second
-	return learning
-}
-
 func (c *callSearch) newLearningJob() *search.Job {
 	c.isLearning = true
 	c.learningRuns++
-	r := c.newRound(c.learningCase())
-	r.RecordCalls = true
-	r.Trials = r.Case.Trials([]time.Duration{r.Before})
-	r.Trials.Begin = func(int) bool { return false }
-	number := c.started
-	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
+	job := c.newFaultFreeJob(c.faultFreeCase(maxLearningTime), func(r search.Round, o search.RunResult) (bool, error) {
 		c.isLearning = false
-		c.countRun(number, o)
+		c.countUnclearStorm(o)
 		if o.HasVerdict() || len(o.Calls) > 0 {
 			c.learn(o.Calls, r.Before)
 			c.Logf("%s: %s", r.Label, c.Report.Calls.describeLearned())
 		}
 		return o.HasVerdict(), c.recordRun(Session{Case: c.Like}, r, o)
-	}}
+	})
+	job.RecordCalls = true
+	return job
 }
 
 // learn stores the calls that a fault-free run of the given length has recorded, and chooses their faults.
@@ -258,33 +245,13 @@ func (c *callSearch) newJob(plans []Plan, rate int, record func(covered []bool))
 	like.Rate = rate
 	like.Expect = slices.Concat(like.Expect, slices.Sorted(maps.Values(like.CallExpectations())))
 	s := newSessionAfter(warmup, like, plans)
-	r := c.newRound(s.Case)
-	r.Trials = s.Trials(s.planStarts)
-	begun := c.limitTrials(s, r.Trials)
-	number := c.started
-	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
-		c.plansInProgress.Add(-int64(*begun))
-		c.countRun(number, o)
+	return c.newSessionJob(s, func(r search.Round, o search.RunResult) (bool, error) {
+		c.countUnclearStorm(o)
 		return o.HasVerdict() || o.Excused, c.recordCallRun(s.withStartedPlans(o.Events), r, o, record)
-	}}
+	})
 }
 
-// newRound returns the next run for calls.
-func (c *callSearch) newRound(of search.Case) search.Round {
-	number := c.Campaign.Shard.GlobalIndex(c.started)
-	c.started++
-	r := c.Round(of, c.Generator.Seed, number)
-	r.Dir = filepath.Join(c.Dir, fmt.Sprint("calls-", number+1))
-	r.Label = fmt.Sprint("calls ", number+1)
-	return r
-}
-
-// countRun adds the ended run with the given number, counted from 1, to the report's totals.
-func (c *callSearch) countRun(number int, o search.RunResult) {
-	added := max(number-c.Report.Calls.Runs, 0)
-	c.Report.Calls.Runs += added
-	c.Report.Runs += added
-	c.Report.Time = c.Report.Time.Plus(o.Time)
+func (c *callSearch) countUnclearStorm(o search.RunResult) {
 	if o.MayHideStorm {
 		c.Report.Calls.UnclearStormRuns++
 	}

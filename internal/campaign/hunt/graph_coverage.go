@@ -37,8 +37,8 @@ type GraphResult struct {
 	Suspected bool `json:"suspected,omitempty"`
 }
 
-// A Stall is a link graph in which a connected majority made no progress. It is not a violation, and does not change a
-// hunt's verdict.
+// A Stall is a link graph in which a connected majority made no progress, or a function at which clients stalled. It is
+// not a violation, and does not change a hunt's verdict.
 type Stall struct {
 	Graph    string     `json:"graph"`  // the graph's name
 	Faults   []string   `json:"faults"` // the faults of the scenario File, each as a YAML mapping
@@ -49,6 +49,16 @@ type Stall struct {
 	Why      string     `json:"why"`
 	Run      string     `json:"run"`  // the directory of the run that confirmed the stall
 	File     string     `json:"file"` // the scenario that reproduces the stall
+
+	// These are set for a function, in place of Graph, Cut and Majority; see [Hold]. Length is then the time for which
+	// the operations failed.
+	Function     string   `json:"function,omitempty"`
+	Role         string   `json:"role,omitempty"`
+	Loop         string   `json:"loop,omitempty"`
+	Node         string   `json:"node,omitempty"` // the node that was held in Run
+	Operations   []string `json:"operations,omitempty"`
+	Clients      string   `json:"clients,omitempty"`     // whose operations stalled: all, or those of the leader
+	FailoverTime int64    `json:"failover_ns,omitempty"` // the time that the store was allowed
 
 	Timeline *search.Timeline `json:"timeline,omitempty"` // of Run; older reports lack it
 }

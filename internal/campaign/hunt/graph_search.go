@@ -2,7 +2,6 @@ package hunt
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -18,13 +17,11 @@ import (
 //
 // Its runs have their own numbers and use no random numbers, so they do not change the plans of the other runs.
 type graphSearch struct {
-	*Hunter
+	runSeries
 	graphs []Graph // the graphs of this shard
 	// failoverTime is the time without a write that a long run must show for a stall.
 	failoverTime time.Duration
 
-	started    int             // number of runs started, including those of earlier invocations
-	running    int             // number of runs in progress
 	claimed    map[string]bool // the names of the graphs in the runs in progress
 	longTries  map[string]int  // the number of long runs that this invocation has started, by graph
 	isRetrying bool            // whether a graph's second or third long run is in progress
@@ -55,8 +52,9 @@ func (h *Hunter) UseGraphs(graphs []Graph, failoverTime time.Duration) {
 		h.Report.Graphs = &GraphCoverage{}
 	}
 	g := &graphSearch{
-		Hunter: h, failoverTime: max(failoverTime, h.Like.Recover, search.MinRecoveryTimeout),
-		started: h.Report.Graphs.Runs, claimed: map[string]bool{}, longTries: map[string]int{},
+		runSeries:    h.newRunSeries("graphs", &h.Report.Graphs.Runs),
+		failoverTime: max(failoverTime, h.Like.Recover, search.MinRecoveryTimeout),
+		claimed:      map[string]bool{}, longTries: map[string]int{},
 	}
 	for i, graph := range graphs {
 		h.Report.Graphs.find(graph.Name) // A shard lists all graphs, so that a merge shows those of a missing shard.
@@ -96,7 +94,7 @@ func (g *graphSearch) next() *search.Job {
 		}
 	}
 	graphs := g.unclaimed(func(r *GraphResult) bool { return !r.isCovered() && r.Tries < maxGraphTries })
-	if len(graphs) == 0 && (g.injectsOnlyGraphs() || g.runsStarted >= g.nextRepeat) {
+	if len(graphs) == 0 && (!g.hasRandomPlans() || g.runsStarted >= g.nextRepeat) {
 		graphs = g.unclaimed(func(*GraphResult) bool { return true })
 		if len(graphs) < min(graphsPerRun, len(g.graphs)) { // too few to be worth a cluster
 			return nil
@@ -148,37 +146,24 @@ func (g *graphSearch) newJob(graphs []Graph, isLong bool) *search.Job {
 		return nil
 	}
 	s := g.session(graphs, isLong)
-	isRequired := g.injectsOnlyGraphs() && g.started == 0
-	if !isRequired && !g.CanStartTrial(s.Before+s.Plans[0].length()+search.NodeCheckTime) {
+	isRequired := !g.hasRandomPlans() && g.started == 0
+	if !isRequired && !g.hasTimeFor(s) {
 		return nil
 	}
 	for _, graph := range graphs {
 		g.claimed[graph.Name] = true
 	}
-	number := g.Campaign.Shard.GlobalIndex(g.started)
-	r := g.Round(s.Case, g.Generator.Seed, number)
-	r.Dir = filepath.Join(g.Dir, fmt.Sprint("graphs-", number+1))
-	r.Label = fmt.Sprint("graphs ", number+1)
-	r.RunsToEnd = g.ContinueAfterFinding // A store that is not linearizable can still stall.
-	r.Trials = s.Trials(s.planStarts)
-	begun := g.limitTrials(s, r.Trials)
-	g.started++
-	g.running++
 	g.nextRepeat = g.runsStarted + runsBetweenRepeats
-	started := g.started
-	return &search.Job{Round: r, RecordResult: func(o search.RunResult) (bool, error) {
-		g.plansInProgress.Add(-int64(*begun))
-		g.running--
+
+	job := g.newSessionJob(s, func(r search.Round, o search.RunResult) (bool, error) {
 		g.isRetrying = g.isRetrying && !isLong
 		for _, graph := range graphs {
 			delete(g.claimed, graph.Name)
 		}
-		added := max(started-g.Report.Graphs.Runs, 0)
-		g.Report.Graphs.Runs += added
-		g.Report.Runs += added
-		g.Report.Time = g.Report.Time.Plus(o.Time)
 		return o.HasVerdict() || o.Excused, g.recordGraphRun(s, graphs, isLong, r, o)
-	}}
+	})
+	job.RunsToEnd = g.ContinueAfterFinding // A store that is not linearizable can still stall.
+	return job
 }
 
 // recordGraphRun adds the outcome of each graph that a run has begun to the report, and then the run itself.
@@ -197,16 +182,12 @@ func (g *graphSearch) recordGraphRun(s Session, graphs []Graph, isLong bool, r s
 		g.Report.Graphs.find(graph.Name).addTry(p, isLong)
 		if isLong && p.Outcome == run.MajorityStalled {
 			hasStall = true
-			if err := g.addStall(graph, s.Case, p, r); err != nil {
+			if err := g.addStall(graph, p, r); err != nil {
 				return err
 			}
 		}
 	}
-	s = s.withStartedPlans(o.Events)
-	if hasStall && o.Kept { // Keep the run's directory as evidence.
-		return g.addCoverage(s, r, o)
-	}
-	return g.recordRun(s, r, o)
+	return g.recordRunWithStall(s, r, o, hasStall)
 }
 
 // partitionOf returns the longest period of a run's partition fault. Its outcome is unknown if the run has no verdict,
@@ -230,21 +211,17 @@ func partitionOf(fault string, r search.Round, o search.RunResult) run.Partition
 }
 
 // addStall reports a confirmed stall, and writes the case of its run as a scenario that expects progress.
-func (g *graphSearch) addStall(graph Graph, c search.Case, p run.Partition, r search.Round) (err error) {
+func (g *graphSearch) addStall(graph Graph, p run.Partition, r search.Round) error {
 	stall := Stall{
 		Graph: graph.Name, Cut: p.Cut, Majority: p.Majority, Length: p.FinalGap,
 		Leaders: append(run.Reigns{}, p.Leaders...), Why: p.Why, Run: r.Dir,
 	}
 	stall.restoreTimeline()
-	for _, f := range c.Faults {
-		stall.Faults = append(stall.Faults, f.String())
-	}
-	c.After = graphMargin
-	c.Expect = append(slices.Clone(c.Expect), fmt.Sprintf("%s during f%d", expect.MajorityProgresses, len(c.Faults)))
+
+	expectation := fmt.Sprintf("%s during f%d", expect.MajorityProgresses, len(r.Faults))
 	comment := fmt.Sprintf("Found by brownout hunt: a connected majority stalls. This is not a violation.\nGraph: %s",
 		graph.Name)
-	stall.File, err = g.Write(c, fmt.Sprint("stall-", len(g.Report.Stalls)+1), r.Seed, comment)
-	g.Report.Stalls = append(g.Report.Stalls, stall)
-	g.Logf("%s: stall: %s: no write for %s; saved in %s", r.Label, graph.Name, quantity.Time(p.FinalGap), stall.File)
+	file, err := g.saveStall(stall, r, expectation, comment)
+	g.Logf("%s: stall: %s: no write for %s; saved in %s", r.Label, graph.Name, quantity.Time(p.FinalGap), file)
 	return err
 }

@@ -35,22 +35,19 @@ func (r Report) withStalls(s summary.Summary) summary.Summary {
 	if r.Graphs == nil {
 		return s
 	}
-	failures := len(r.Violations) + len(r.FailedRecoveries) + len(r.UnconfirmedOrPending())
+	r.Stalls = slices.DeleteFunc(slices.Clone(r.Stalls), func(s Stall) bool { return s.Function != "" })
+	failures := r.numFailures()
 	var sections []summary.Section
 	var unlisted []summary.Row
 	for i, stall := range r.Stalls {
-		section := summary.Section{Title: "Stall: " + stall.Graph, Rows: stall.rows()}
-		section.Timeline = stall.Timeline.ForPage("the end of " + quantity.Time(stall.Length) + " without progress")
+		section := summary.Section{Title: "Stall: " + stall.Graph, Rows: stall.rows(), Timeline: stall.timelineForPage()}
 		if i >= maxStallsOnScreen || failures > 0 {
 			summary.AsDetails(section.Rows)
 			unlisted = append(unlisted, summary.Row{Text: filepath.Base(stall.File) + ": " + stall.Graph})
 		}
 		sections = append(sections, section)
 	}
-	if unlisted != nil { // The page has a section for each of them.
-		names := listWithOverflow("Stalls", unlisted)
-		sections = append(sections, summary.Section{Rows: summary.Place(summary.Omitted, names)})
-	}
+	sections = append(sections, unlistedStalls(unlisted)...)
 	if len(r.Stalls) > 0 && failures == 0 {
 		s.Headline += "; stalls in " + quantity.Plural(len(r.Stalls), "link graph")
 		s.Reason = "in a stall, a connected majority acknowledges no write; that violates no guarantee"
@@ -60,21 +57,37 @@ func (r Report) withStalls(s summary.Summary) summary.Summary {
 	return s
 }
 
+func (r Report) numFailures() int {
+	return len(r.Violations) + len(r.FailedRecoveries) + len(r.UnconfirmedOrPending())
+}
+
+// unlistedStalls returns a section that names stalls on the screen, if there are any. The page describes each of them.
+func unlistedStalls(names []summary.Row) []summary.Section {
+	if names == nil {
+		return nil
+	}
+	return []summary.Section{{Rows: summary.Place(summary.Omitted, listWithOverflow("Stalls", names))}}
+}
+
+func (s Stall) timelineForPage() *summary.Timeline {
+	return s.Timeline.ForPage("the end of " + quantity.Time(s.Length) + " without progress")
+}
+
 func (s Stall) rows() []summary.Row {
 	gap := strings.Join(s.Majority, ",") + " acknowledged no write for " + quantity.Time(s.Length)
+	return append([]summary.Row{
+		{Label: "Stall", Text: s.Graph},
+		{Text: gap},
+		{Label: "Leaders", Text: cmp.Or(s.Leaders.String(), "unknown")},
+		{Label: "Cut links", Text: s.Cut, IsDetail: true},
+	}, s.reproductionRows()...)
+}
+
+func (s Stall) reproductionRows() []summary.Row {
 	page := filepath.Join(s.Run, htmlpage.FileName)
-	return slices.Concat(
-		[]summary.Row{
-			{Label: "Stall", Text: s.Graph},
-			{Text: gap},
-			{Label: "Leaders", Text: cmp.Or(s.Leaders.String(), "unknown")},
-			{Label: "Cut links", Text: s.Cut, IsDetail: true},
-		},
-		summary.List("Faults", s.Faults, 0),
-		[]summary.Row{
-			{Label: "Reproduce", Command: []string{"run", s.File}, NeedsRoot: true, Link: s.File},
-			{Label: "Its run", Command: []string{"show", s.Run}, Link: page, IsDetail: true},
-		})
+	return append(summary.List("Faults", s.Faults, 0),
+		summary.Row{Label: "Reproduce", Command: []string{"run", s.File}, NeedsRoot: true, Link: s.File},
+		summary.Row{Label: "Its run", Command: []string{"show", s.Run}, Link: page, IsDetail: true})
 }
 
 // rows returns the number of graphs with each outcome, the graphs that lack one, and as details all results.

@@ -25,6 +25,7 @@ type Hunter struct {
 
 	calls           *callSearch  // nil unless the hunt injects faults into calls; see [Hunter.UseCalls]
 	graphSearch     *graphSearch // nil unless the hunt injects link graphs; see [Hunter.UseGraphs]
+	code            *codeSearch  // nil unless the hunt holds functions; see [Hunter.UseCode]
 	tally           *CoverageTally
 	queuedSessions  []Session    // sessions that have been generated but not started
 	runsStarted     int          // number of runs of random plans started, including those of earlier invocations
@@ -37,19 +38,22 @@ const plansPerRun = 11
 
 // HasFaults reports whether the hunt can inject any fault.
 func (h *Hunter) HasFaults() bool {
-	return !h.Generator.Empty() || h.calls != nil || h.graphSearch != nil
+	return h.hasRandomPlans() || h.graphSearch != nil || h.code != nil
 }
 
-func (h *Hunter) injectsOnlyGraphs() bool { return h.Generator.Empty() && h.calls == nil }
+func (h *Hunter) hasRandomPlans() bool { return !h.Generator.Empty() || h.calls != nil }
 
 // FirstCase returns the case of the first run whose plans do not depend on the application's calls. If there is no such
-// run, it returns the case of the run that learns the calls, or of the first run for link graphs.
+// run, it returns the case of the run that learns the calls or functions, or of the first run for link graphs.
 func (h *Hunter) FirstCase() search.Case {
-	if g := h.graphSearch; h.injectsOnlyGraphs() {
+	if h.code != nil && !h.hasRandomPlans() {
+		return h.code.faultFreeCase(maxStackSamplingTime)
+	}
+	if g := h.graphSearch; !h.hasRandomPlans() {
 		return g.session(g.graphs[:min(len(g.graphs), graphsPerRun)], false).Case
 	}
 	if h.Generator.Empty() {
-		return h.calls.learningCase()
+		return h.calls.faultFreeCase(maxLearningTime)
 	}
 	return h.generateSession(h.Campaign.Shard.GlobalIndex(0), h.TimeLimit, Coverage{}).Case
 }
@@ -109,6 +113,9 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	if h.graphSearch != nil && h.Jobs == 0 {
 		limit += extraGraphJobs
 	}
+	if h.code != nil && h.Jobs == 0 {
+		limit += extraCodeJobs
+	}
 	err := h.RunSearch(ctx, h, &h.Report.Findings, limit)
 	if err != nil {
 		h.Report.StopReason = err.Error()
@@ -119,15 +126,21 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 
 // Next returns the next run to start, or nil if there is none. It implements [search.Search].
 func (h *Hunter) Next(running int) (job *search.Job) {
-	others := running - h.graphSearch.numRunning()
-	if h.graphSearch.hasTurn(others) {
+	others := running - h.graphSearch.numRunning() - h.code.numRunning()
+	if h.code.hasTurn() {
+		job = h.code.next()
+	}
+	if job == nil && h.graphSearch.hasTurn(others) {
 		job = h.graphSearch.next()
 	}
-	if job == nil && others < h.ParallelRuns() && !h.injectsOnlyGraphs() {
+	if job == nil && others < h.ParallelRuns() && h.hasRandomPlans() {
 		job = h.nextWithoutGraphs(others)
 	}
 	if job == nil {
 		job = h.graphSearch.next()
+	}
+	if job == nil {
+		job = h.code.next()
 	}
 	return job
 }
@@ -204,9 +217,10 @@ func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	_, coveredOnCalls, faultsOnCalls := r.Calls.count()
 	coveredGraphs, graphs := r.Graphs.count()
+	triedFunctions, functions := r.Code.count()
 	return fmt.Sprintf("%s (+%d running), coverage %d of %d", quantity.Plural(r.Plans, "plan"),
-		h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells)+coveredOnCalls+coveredGraphs,
-		r.Cells+faultsOnCalls+graphs), 0
+		h.plansInProgress.Load(), r.Cells-len(r.UncoveredCells)+coveredOnCalls+coveredGraphs+triedFunctions,
+		r.Cells+faultsOnCalls+graphs+functions), 0
 }
 
 // MoveFailure implements [search.Search]. It does nothing, because a hunt has no crash points.

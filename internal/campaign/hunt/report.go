@@ -47,15 +47,24 @@ type Report struct {
 	Calls *CallCoverage `json:"calls,omitempty"`
 	// Graphs is nil unless the hunt injects link graphs; see [Hunter.UseGraphs].
 	Graphs *GraphCoverage `json:"graphs,omitempty"`
-	Stalls []Stall        `json:"stalls,omitempty"`
+	// Code is nil unless the hunt holds functions; see [Hunter.UseCode].
+	Code   *CodeCoverage `json:"code,omitempty"`
+	Stalls []Stall       `json:"stalls,omitempty"`
 }
 
-// runsWithOwnNumbers returns the number of runs for calls and for link graphs.
-func (r Report) runsWithOwnNumbers() int { return r.Calls.numRuns() + r.Graphs.numRuns() }
+// runsWithOwnNumbers returns the number of runs for calls, link graphs and functions.
+func (r Report) runsWithOwnNumbers() int {
+	return r.Calls.numRuns() + r.Graphs.numRuns() + r.Code.numRuns()
+}
 
 // Verdict returns the overall verdict. It is a pass only if some run had no violation and the store recovered from
 // every plan.
-func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Plans) }
+func (r Report) Verdict() run.Verdict {
+	if r.reachedNoFunction() {
+		return r.VerdictOf(r.Runs, 0)
+	}
+	return r.VerdictOf(r.Runs, r.Plans)
+}
 
 // coverageSummary returns a short description of the coverage for progress messages.
 func (r Report) coverageSummary() string {
@@ -63,7 +72,7 @@ func (r Report) coverageSummary() string {
 	if _, covered, faults := r.Calls.count(); faults > 0 && (covered < faults || r.Cells == 0) {
 		return r.withCallCoverage(text)
 	}
-	text = r.withGraphCoverage(text)
+	text = r.withCodeCoverage(r.withGraphCoverage(text))
 	if r.Cells == 0 {
 		return text
 	}

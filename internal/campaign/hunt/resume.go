@@ -115,6 +115,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 		all.FaultSet = max(all.FaultSet, r.FaultSet)
 		all.Calls = all.Calls.plus(r.Calls)
 		all.Graphs = all.Graphs.plus(r.Graphs)
+		all.Code = all.Code.plus(r.Code)
 		all.Stalls = append(all.Stalls, r.Stalls...)
 		parts = append(parts, r.Findings)
 		own := slices.Clone(r.UncoveredCells)

@@ -19,14 +19,15 @@ func (r Report) Summary() summary.Summary {
 	}
 	effort.Coverage = r.withGraphCoverage(r.withCallCoverage(fmt.Sprintf(
 		"%d of %d combinations of fault, node role and cluster state", r.Cells-len(r.UncoveredCells), r.Cells)))
+	effort.Coverage = r.withCodeCoverage(effort.Coverage)
 	states := r.clusterStateRows()
-	if r.Cells == 0 && r.Calls == nil { // link graphs target no cluster state
+	if r.Cells == 0 && r.Calls == nil { // link graphs and holds target no cluster state
 		states = nil
 	}
-	rows := slices.Concat(r.callRows(), r.Graphs.rows(), states, r.missedCellRows(),
+	rows := slices.Concat(r.callRows(), r.Graphs.rows(), r.Code.rows(), states, r.missedCellRows(),
 		r.countRows(), r.unverifiedRows())
 	coverage := summary.Section{Rows: rows, Table: r.coverageTable(), Untried: r.untriedTable()}
-	return r.withStalls(r.Summarize(effort, coverage))
+	return r.withCodeStalls(r.withStalls(r.Summarize(effort, coverage)))
 }
 
 // clusterStateRows returns how often the plans reached each cluster state that they targeted.

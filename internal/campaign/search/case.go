@@ -83,7 +83,7 @@ func (c Case) QuietPeriod() time.Duration { return c.recoveryTimeout() + NodeChe
 func (c Case) Limits() *plan.Search {
 	longestPlan := 2 * MaxFaultLength
 	for _, f := range c.Faults {
-		if f.Kind == plan.Partition { // a link graph lasts longer than other faults
+		if f.Kind == plan.Partition || f.tracesNode() { // a link graph or a hold lasts longer than other faults
 			longestPlan = max(longestPlan, f.For)
 		}
 	}

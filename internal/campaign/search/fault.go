@@ -74,6 +74,9 @@ func (f Fault) RestartsNode() bool {
 	return plan.EffectsOf(f.Kind, nil).Any(plan.EndsProcess) && !staysDown && !f.WipesDisk()
 }
 
+// tracesNode reports whether the fault sets a breakpoint in a node's program.
+func (f Fault) tracesNode() bool { return plan.EffectsOf(f.Kind, nil).Any(plan.DelaysCode) }
+
 // IsAction reports whether the timeline entry is an operator action, which belongs in timeline.actions.
 func (f Fault) IsAction() bool {
 	_, ok := plan.LookupActionKind(f.Kind)

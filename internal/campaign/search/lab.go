@@ -46,6 +46,11 @@ type Round struct {
 
 	RecordCalls bool // whether to record the HTTP and gRPC calls to the nodes
 	RunsToEnd   bool // whether the run continues after a violation
+
+	RecordStacks bool // whether to record the stacks, and all other telemetry
+	NeedsReport  bool // whether the search may keep the run even if it passes
+	// InspectProcesses, if not nil, receives the processes of each node when the load has ended.
+	InspectProcesses func(node string, pids []int)
 }
 
 // Options holds a search's limits and output directory.

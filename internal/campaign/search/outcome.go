@@ -42,6 +42,9 @@ type Outcome struct {
 	// LostUntil is when the last lost request of an HTTP load was acknowledged, in ns of run time; otherwise it is 0.
 	LostUntil int64
 
+	// ExitedUnderTracer is set if a node exited, and brownout's tracer may be the cause. The outcome is then unknown.
+	ExitedUnderTracer bool
+
 	EndedEarly string // why a run without a violation stopped injecting plans
 }
 
@@ -180,6 +183,7 @@ func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event)
 func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run.Event) {
 	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
 	noCluster := slices.IndexFunc(res.Faults, run.Fault.MetNoCluster)
+	exitedUnderTracer := slices.ContainsFunc(c.Faults, Fault.tracesNode) && FirstUnexpectedExit(events) != nil
 	switch oomKill := findMemoryPressureKill(events); {
 	case res.Reason == run.TestbedBroken, res.Reason == run.ClientBroken, res.Reason == run.ReplyUnreadable:
 		// The history may be incomplete.
@@ -194,6 +198,8 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 		if o.Kept {
 			o.EndedEarly = o.Why
 		}
+	case res.Verdict == run.Inconclusive && exitedUnderTracer:
+		o.ExitedUnderTracer = true
 	case res.Reason == run.NodeEnded: // Something outside the run killed a node.
 	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, isStoreFailure)):
 		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
@@ -255,6 +261,15 @@ func (c Case) checksPassed(res run.Result) bool {
 }
 
 func isStoreFailure(e run.Event) bool { return e.Type == run.StoreFailed }
+
+// FirstUnexpectedExit returns the first exit of a node that brownout did not request, or nil.
+func FirstUnexpectedExit(events []run.Event) *run.Event {
+	i := slices.IndexFunc(events, isUnexpectedExit)
+	if i < 0 {
+		return nil
+	}
+	return &events[i]
+}
 
 func isUnexpectedExit(e run.Event) bool {
 	if e.Type != run.NodeExited {
