@@ -53,7 +53,7 @@ func (s *faultSearch) selectGraphs() []hunt.Graph {
 }
 
 // defaultHoldRate is the default scenario's rate while functions are held. It lets more clusters share the host.
-const defaultHoldRate = 100
+const defaultHoldRate = 60
 
 // codeOptions returns the options for holding the functions of the scenario in file.
 func (s *faultSearch) codeOptions(file string, overrides []string) hunt.CodeOptions {

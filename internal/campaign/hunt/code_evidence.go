@@ -39,7 +39,7 @@ func (c *codeSearch) judgeRecordedHolds(r search.Round, events []run.Event) (map
 // judgeFault returns the result of a hold that was to last for length.
 func (c *codeSearch) judgeFault(f run.Fault, length time.Duration, rec *judge.Recording, events []run.Event) holdResult {
 	switch {
-	case f.End-f.Start < int64(length)*3/4:
+	case f.End-f.Start < int64(length)/2:
 		return holdResult{outcome: HoldUnknown, why: "it was refused or cut short: " + run.FirstLine(f.Why)}
 	case run.CauseOf(f.Measured) == run.CauseNoAffectedCall:
 		return holdResult{outcome: HoldNotReached}
@@ -64,12 +64,12 @@ func (c *codeSearch) judgeFault(f run.Fault, length time.Duration, rec *judge.Re
 	return result
 }
 
-// readRequests returns the requests that were sent during a hold, and the nodes that served any before it. It leaves
-// out the kinds of request that never succeeded before it.
+// readRequests returns the requests that were sent during a hold or just after it, and the nodes that served any before
+// it. It leaves out the kinds of request that never succeeded before it.
 func readRequests(ops *history.Table, hold run.Span) (requests []request, servers map[string]bool) {
 	servers = map[string]bool{}
 	served := map[string]bool{}
-	for o := range ops.During(0, hold.End) {
+	for o := range ops.During(0, hold.End+healWindow) {
 		if opstats.IsUnsent(o) || o.ClientFailure().Certain() {
 			continue
 		}
@@ -77,7 +77,7 @@ func readRequests(ops *history.Table, hold run.Span) (requests []request, server
 			Span: run.Span{Start: o.Call, End: o.Return}, isOK: o.Outcome == history.OK || o.Aborted(),
 			kind: strings.Clone(string(o.Kind)), node: strings.Clone(o.Node),
 		}
-		if hold.Contains(r.Start) {
+		if r.Start >= hold.Start {
 			requests = append(requests, r)
 		} else if r.isOK && r.End < hold.Start {
 			served[r.kind] = true

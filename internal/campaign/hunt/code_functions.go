@@ -20,9 +20,11 @@ type candidate struct {
 	name          string
 	node          string // a node that ran it
 	isApplication bool
-	stacks        int            // number of stacks that contain it
-	asLoop        int            // number of those in which it seems never to return
-	loops         map[string]int // number of its stacks, by the loop of their thread or goroutine
+	stacks        int             // number of stacks that contain it
+	asLoop        int             // number of those in which it seems never to return
+	loops         map[string]int  // number of its stacks, by the loop of their thread or goroutine
+	callees       map[string]bool // only the direct ones
+	starter       *candidate      // its caller, if a stack has only closures above it
 	callers       map[string]bool
 
 	// These count the functions that rank before it.
@@ -34,6 +36,7 @@ var (
 	loopName       = regexp.MustCompile(`(^|[.:_])(?i:run|serve|main|start)$|\.(run|serve)[A-Z][a-zA-Z]*$|(?i:loop)$|Main$`)
 	storageName    = regexp.MustCompile(`(?i)raft|paxos|bolt|\bwal\b|pebble|badger|leveldb|rocksdb|sql|mdb_|stor(e|age)`)
 	monitoringName = regexp.MustCompile(`(?i)prometheus|metric|telemetry|histogram|stat(s|us)\b|pprof|zap\b|logger`)
+	majorVersion   = regexp.MustCompile(`^v\d+\.`)
 	closureName    = regexp.MustCompile(`\.(func|gowrap|deferwrap)\d`)
 )
 
@@ -70,7 +73,7 @@ func (all candidates) addStack(node string, stack run.Stack) {
 		if all[name] == nil {
 			all[name] = &candidate{
 				name: name, node: node, isApplication: stack.Origins[i] == run.OriginApplication,
-				loops: map[string]int{}, callers: map[string]bool{},
+				loops: map[string]int{}, callers: map[string]bool{}, callees: map[string]bool{},
 			}
 		}
 		if len(frames) < maxLoopDepth && loopName.MatchString(name) {
@@ -85,10 +88,31 @@ func (all candidates) addStack(node string, stack run.Stack) {
 		if i <= loop {
 			c.asLoop++
 		}
-		for _, caller := range frames[:i] {
-			c.callers[caller.name] = true
-		}
+		c.addCallers(frames[:i])
 	}
+}
+
+func (c *candidate) addCallers(callers []*candidate) {
+	if len(callers) == 0 {
+		return
+	}
+	areClosures := true
+	for _, caller := range callers {
+		c.callers[caller.name] = true
+		areClosures = areClosures && closureName.MatchString(caller.name)
+	}
+
+	direct := callers[len(callers)-1]
+	direct.callees[c.name] = true
+	if areClosures {
+		c.starter = direct
+	}
+}
+
+// seemsEndless reports whether the function is probably entered only once, as the body of a thread or goroutine.
+func (c *candidate) seemsEndless() bool {
+	isGoroutineBody := c.starter != nil && len(c.starter.callees) == 1
+	return isGoroutineBody || 2*c.asLoop > c.stacks
 }
 
 // ranked yields the functions, the most promising first. Each one lowers the rank of its callers, its callees and its
@@ -118,7 +142,7 @@ func (all candidates) ranked() iter.Seq[*candidate] {
 // weight returns how much a function of this kind promises, from 0 to 1.
 func (c *candidate) weight() float64 {
 	switch {
-	case 2*c.asLoop > c.stacks:
+	case c.seemsEndless():
 		return 0.001
 	case monitoringName.MatchString(c.name): // mostly called for brownout's own queries
 		return 0.01
@@ -146,7 +170,17 @@ func (c *candidate) rankAfter(earlier *candidate) {
 // usualLoop returns the short name of the loop below which the function mostly runs.
 func (c *candidate) usualLoop() string {
 	names := slices.Sorted(maps.Keys(c.loops))
-	return path.Base(slices.MaxFunc(names, func(a, b string) int { return c.loops[a] - c.loops[b] }))
+	return withoutDirectory(slices.MaxFunc(names, func(a, b string) int { return c.loops[a] - c.loops[b] }))
+}
+
+// withoutDirectory shortens the name of a Go function, to "wal.Open" or "raft/v3.StartNode".
+func withoutDirectory(name string) string {
+	name, _, _ = strings.Cut(name, "[")
+	dir, short := path.Split(name)
+	if dir != "" && majorVersion.MatchString(short) {
+		return path.Base(dir) + "/" + short
+	}
+	return short
 }
 
 // packageOf returns the Go package of a function, its class or module in C++ and Rust, or "" in C.

@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,7 +15,7 @@ import (
 const (
 	maxStackSamplingTime = 20 * time.Second
 	// maxFunctions limits the functions of one node pool. Finding each takes a pass over all symbols.
-	maxFunctions = 300
+	maxFunctions = 200
 )
 
 var (
@@ -32,7 +33,7 @@ func (c *codeSearch) newLearningJob() *search.Job {
 			return false, c.recordRun(Session{Case: c.Like}, r, o)
 		}
 
-		err := c.learn(r, programs.holdableName)
+		err := c.learn(r, o.Events, programs.holdableName)
 		return true, errors.Join(err, c.recordRun(Session{Case: c.Like}, r, o))
 	})
 	job.RecordStacks = true
@@ -41,7 +42,7 @@ func (c *codeSearch) newLearningJob() *search.Job {
 }
 
 // learn stores the holds for the functions on a run's stacks.
-func (c *codeSearch) learn(r search.Round, holdableName func(node, function string) string) error {
+func (c *codeSearch) learn(r search.Round, events []run.Event, holdableName func(node, function string) string) error {
 	var samples []run.StackSample
 	for sample, err := range run.Stacks(run.FS(r.Dir)) {
 		if err != nil {
@@ -54,7 +55,7 @@ func (c *codeSearch) learn(r search.Round, holdableName func(node, function stri
 	}
 
 	coverage := c.Report.Code
-	coverage.choose(samples, c.pools, holdableName)
+	coverage.choose(samples, events, c.pools, holdableName)
 	_, functions := coverage.count()
 	if functions == 0 {
 		return errNoFunctions
@@ -64,11 +65,28 @@ func (c *codeSearch) learn(r search.Round, holdableName func(node, function stri
 	return nil
 }
 
+// nodesIn returns the nodes that had one of the pool's roles at the end of a run.
+func (p nodePool) nodesIn(role string, events []run.Event) []string {
+	if len(p.roles) == 1 {
+		return p.nodes
+	}
+	return slices.DeleteFunc(slices.Clone(p.nodes), func(node string) bool {
+		return isLatestLeader(events, node, search.AtEnd) != (role == roleLeader)
+	})
+}
+
 // choose lists a hold for each function and role. The pools take turns, each in the order of its ranking.
-func (c *CodeCoverage) choose(samples []run.StackSample, pools []nodePool, holdableName func(_, _ string) string) {
+func (c *CodeCoverage) choose(
+	samples []run.StackSample, events []run.Event, pools []nodePool, holdableName func(node, function string) string,
+) {
 	c.Unholdable, c.SkippedNodes = nil, nil
 	byRank := make([][]Hold, maxFunctions)
 	for _, pool := range pools {
+		inRole := map[string]candidates{}
+		for _, role := range pool.roles {
+			inRole[role] = findCandidates(samples, pool.nodesIn(role, events))
+		}
+
 		var names []string
 		for f := range findCandidates(samples, pool.nodes).ranked() {
 			name := holdableName(f.node, f.name)
@@ -81,7 +99,8 @@ func (c *CodeCoverage) choose(samples []run.StackSample, pools []nodePool, holda
 			}
 
 			for _, role := range pool.roles {
-				byRank[len(names)] = append(byRank[len(names)], Hold{Function: name, Role: role, Loop: f.usualLoop()})
+				loop := cmp.Or(inRole[role][f.name], f).usualLoop()
+				byRank[len(names)] = append(byRank[len(names)], Hold{Function: name, Role: role, Loop: loop})
 			}
 			names = append(names, name)
 			if len(names) == maxFunctions {

@@ -18,6 +18,8 @@ const (
 	// minWait is how long a request must have waited at the end of a hold to count as failed. Requests that have failed
 	// for as long make a stall suspected.
 	minWait = int64(time.Second)
+	// healWindow is the time on each side of the heal in which successes show that the host let the store work.
+	healWindow = int64(2 * time.Second)
 	// minFailures is the number of failed requests that a stall needs.
 	minFailures = 3
 	// maxFailedShare is the share of the requests that may fail in the second half of a tolerated hold.
@@ -41,7 +43,7 @@ type request struct {
 type holdEvidence struct {
 	run.Span
 	node         string
-	requests     []request // those that were sent during the hold
+	requests     []request // those that were sent during the hold, or within healWindow after it
 	failoverTime int64
 
 	// wasLeader and isLeader apply to the hold's start and end. A leader whose status probe is blocked remains the
@@ -49,7 +51,7 @@ type holdEvidence struct {
 	wasLeader, isLeader bool
 	isAlone             bool // no other node could serve its clients
 	// otherCause describes what else may explain a gap that is longer than limit, or returns "".
-	otherCause func(gap run.Span, limit int64) string
+	otherCause func(gap run.Span, limit int64, ignoresHostLoad bool) string
 }
 
 // A holdResult is the outcome of one try of a [Hold].
@@ -89,7 +91,7 @@ func (e holdEvidence) requestsTo(isHeld bool) []request {
 func (e holdEvidence) decide() holdResult {
 	stall, hasStall := e.findStall(e.failoverTime, minFailures)
 	if hasStall {
-		cause := e.otherCause(stall.outage.Span, e.failoverTime)
+		cause := e.otherCause(stall.outage.Span, e.failoverTime, e.servedAroundHeal())
 		if cause != "" {
 			return holdResult{outcome: HoldSuspected, why: stall.why + ", but " + cause}
 		}
@@ -102,6 +104,13 @@ func (e holdEvidence) decide() holdResult {
 			suspect.why, minFailures, quantity.Time(e.failoverTime))}
 	}
 	return e.decideWithoutStall()
+}
+
+// servedAroundHeal reports whether the store served other requests at the end of the hold, or any just after it. A busy
+// host, which is normal while several clusters run, then does not explain an outage.
+func (e holdEvidence) servedAroundHeal() bool {
+	window := run.Span{Start: e.End - healWindow, End: e.End + healWindow}
+	return slices.ContainsFunc(e.requests, func(r request) bool { return r.isOK && window.Contains(r.End) })
 }
 
 // findStall looks for an outage of all clients, or of the leader's. The clients of another held node prove nothing,

@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"path"
 	"slices"
 
 	"brownout/internal/sys/symbols"
@@ -33,5 +34,10 @@ func (p *nodePrograms) holdableName(node, function string) string {
 	if len(sites) == 0 || len(sites) > tracer.MaxBreakpoints {
 		return ""
 	}
-	return programs.ShortName(function)
+
+	short := programs.ShortName(function)
+	if majorVersion.MatchString(short) { // "v3" does not say which package it is
+		return path.Base(path.Dir(packageOf(function))) + "/" + short
+	}
+	return short
 }

@@ -226,6 +226,9 @@ func (c *codeSearch) recordHolds(s Session, holds []*Hold, isLong bool, r search
 
 		h := holds[trial.Trial]
 		h.addTry(result, int64(r.Faults[0].For), isLong)
+		if result.outcome == HoldUnknown && isJudged {
+			c.Logf("%s: %s: %s", r.Label, h, result.why)
+		}
 		if h.Outcome == HoldStalled {
 			hasStall = true
 			if err := c.addStall(h, result, r, o); err != nil {

@@ -68,6 +68,11 @@ func (r Report) Verdict() run.Verdict {
 
 // coverageSummary returns a short description of the coverage for progress messages.
 func (r Report) coverageSummary() string {
+	if r.holdsOnlyFunctions() {
+		tried, functions := r.Code.count()
+		return fmt.Sprintf("%d of %d functions", tried, functions)
+	}
+
 	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.UncoveredCells), r.Cells)
 	if _, covered, faults := r.Calls.count(); faults > 0 && (covered < faults || r.Cells == 0) {
 		return r.withCallCoverage(text)
