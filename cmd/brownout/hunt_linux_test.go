@@ -68,3 +68,24 @@ func TestLiveLeaderExitsOnSIGTERMUnderLoad(t *testing.T) {
 		t.Errorf("%v: %s\n%s", err, res.Why, stderr)
 	}
 }
+
+// The time limit leaves no time for a hold, so the hunt must not pass.
+func TestLiveHuntLearnsFunctionsThatItCanHold(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	dir := t.TempDir()
+	stdout, stderr, code := runBrownoutIn(t, dir, "hunt", "--fault", "code", "--for", "5s", "--out", "h", "-o", "json")
+	var got hunt.Report
+	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 4 || len(got.Code.Holds) == 0 {
+		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
+	}
+
+	for i, h := range got.Code.Holds {
+		if strings.HasPrefix(h.Function, "runtime.") || h.Role != []string{"leader", "follower"}[i%2] {
+			t.Errorf("hold %d: %+v", i, h)
+		}
+	}
+	if !isFile(filepath.Join(dir, "h", run.JUnitFile)) {
+		t.Error("no JUnit file")
+	}
+}

@@ -37,6 +37,7 @@ var (
 	storageName    = regexp.MustCompile(`(?i)raft|paxos|bolt|\bwal\b|pebble|badger|leveldb|rocksdb|sql|mdb_|stor(e|age)`)
 	monitoringName = regexp.MustCompile(`(?i)prometheus|metric|telemetry|histogram|stat(s|us)\b|pprof|zap\b|logger`)
 	majorVersion   = regexp.MustCompile(`^v\d+\.`)
+	typeArguments  = regexp.MustCompile(`\[.+]`)
 	closureName    = regexp.MustCompile(`\.(func|gowrap|deferwrap)\d`)
 )
 
@@ -175,8 +176,7 @@ func (c *candidate) usualLoop() string {
 
 // withoutDirectory shortens the name of a Go function, to "wal.Open" or "raft/v3.StartNode".
 func withoutDirectory(name string) string {
-	name, _, _ = strings.Cut(name, "[")
-	dir, short := path.Split(name)
+	dir, short := path.Split(typeArguments.ReplaceAllString(name, ""))
 	if dir != "" && majorVersion.MatchString(short) {
 		return path.Base(dir) + "/" + short
 	}

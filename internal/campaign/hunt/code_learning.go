@@ -91,7 +91,7 @@ func (c *CodeCoverage) choose(
 		for f := range findCandidates(samples, pool.nodes).ranked() {
 			name := holdableName(f.node, f.name)
 			if name == "" {
-				c.Unholdable = append(c.Unholdable, f.name)
+				c.Unholdable = append(c.Unholdable, typeArguments.ReplaceAllString(f.name, ""))
 				continue
 			}
 			if slices.Contains(names, name) { // another version of a generic function

@@ -32,12 +32,17 @@ var holdLabels = []struct {
 }
 
 func (h *Hold) describe() string {
+	label := "not tried"
 	for _, l := range holdLabels {
 		if l.outcome == h.Outcome {
-			return strings.TrimSuffix(l.label+": "+h.Why, ": ")
+			label = l.label
 		}
 	}
-	return "not tried"
+
+	if h.Why == "" {
+		return label
+	}
+	return label + ": " + h.Why
 }
 
 // withCodeCoverage puts the coverage of the functions, if the hunt has any, after the coverage of its other plans.
@@ -195,7 +200,7 @@ func (c *CodeCoverage) countOutcomes(role string) string {
 func (c *CodeCoverage) section() summary.Section {
 	table := &summary.Table{
 		Caption: "What the clients saw at the end of each hold.",
-		Columns: []string{"function", "on", "for", "outcome"},
+		Columns: []string{"function", "outcome"},
 	}
 	untried := &summary.Table{Caption: "The functions that no run has held.", Columns: []string{"function", "on"}}
 
@@ -203,7 +208,8 @@ func (c *CodeCoverage) section() summary.Section {
 		if h.Outcome == "" {
 			untried.Rows = append(untried.Rows, []string{h.Function, h.Role})
 		} else {
-			table.Rows = append(table.Rows, []string{h.Function, h.Role, search.FormatSeconds(h.Length), h.describe()})
+			outcome := fmt.Sprintf("%s, %s: %s", h.Role, search.FormatSeconds(h.Length), h.describe())
+			table.Rows = append(table.Rows, []string{h.Function, outcome})
 		}
 	}
 	for _, name := range c.Unholdable {
