@@ -223,7 +223,10 @@ func checkLoggedPauses(t *testing.T, script string, logPattern *regexp.Regexp) {
 			long, short := pausesIn(c.read()[start:], pattern, length)
 			added := stats.Quantile(long, 0.5) - stats.Quantile(short, 0.5)
 			t.Logf("%s: %d of %d pauses were %v longer", pattern, len(long), len(slices.Concat(long, short)), added)
-			if len(long) != int(r.value("lengthened_n")) || (added-length).Abs() > length/10 {
+
+			// A full collection's own work varies by several milliseconds.
+			ownSpread := stats.Quantile(short, 0.9) - stats.Quantile(short, 0.1)
+			if len(long) != int(r.value("lengthened_n")) || (added-length).Abs() > length/10+ownSpread {
 				t.Errorf("the program reports %v, but the meter %s", long, r.Why)
 			}
 		}
