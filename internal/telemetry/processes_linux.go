@@ -38,6 +38,7 @@ type processPoller struct {
 	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
 	roundsUntilCounters int // rounds left until the counters are read again
 
+	stops      stopDetector
 	allStopped bool // whether all processes were stopped or frozen when the counters were last read
 
 	pids          []int
@@ -144,7 +145,7 @@ func (p *processPoller) readCounters() (err error) {
 		alive++
 		names[pid] = st.Comm
 		threads += st.Threads
-		if isStopped(pid, st.State) {
+		if p.stops.isStopped(pid, st.State) {
 			stopped++
 		}
 		faults += st.MajFlt

@@ -47,7 +47,7 @@ type watchedNode struct {
 	slowCheckResult run.StallKind
 	stallKind       run.StallKind // kind of the current stall; "" if the node is running
 	stallStart      time.Duration
-	contextSwitches map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
+	stops           stopDetector
 }
 
 // WatchStalls watches nodes until ctx ends, and reports each interval in which a node was stopped, frozen, throttled,
@@ -58,10 +58,7 @@ func WatchStalls(
 ) error {
 	all := make([]*watchedNode, len(nodes))
 	for i, n := range nodes {
-		all[i] = &watchedNode{
-			NodeToWatch: n, files: proc.NewReader(), pidsStale: true,
-			contextSwitches: map[int]uint64{},
-		}
+		all[i] = &watchedNode{NodeToWatch: n, files: proc.NewReader(), pidsStale: true}
 		defer all[i].files.Close()
 		all[i].initialRoutes = all[i].countRoutes()
 		all[i].throttledTime, _ = n.Group.Throttling() // on a host without CPU quotas, the time stays 0
@@ -140,20 +137,11 @@ func (n *watchedNode) checkProcesses() run.StallKind {
 		switch state, err := n.files.State(pid); {
 		case err != nil:
 			n.pidsStale = true
-		case isStopped(pid, state) && (state == 'T' || n.isHeldByTracer(pid)):
+		case n.stops.isStopped(pid, state):
 			return run.NodeStopped
 		}
 	}
 	return n.slowCheckResult
-}
-
-// isHeldByTracer reports whether a process is still in the same ptrace stop as at an earlier poll. The tracer that
-// implements the clock.skew fault causes many stops of a few microseconds, which are not stalls.
-func (n *watchedNode) isHeldByTracer(pid int) bool {
-	st, err := proc.ReadStatus(pid)
-	before, seen := n.contextSwitches[pid]
-	n.contextSwitches[pid] = st.VoluntarySwitches
-	return err == nil && seen && st.VoluntarySwitches == before
 }
 
 // checkRoutesAndQuota makes the more expensive checks: whether the node is unreachable or throttled.

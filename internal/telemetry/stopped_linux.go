@@ -10,22 +10,39 @@ import (
 // ownTracerArgs ends the command line of the tracer with which brownout delays a node's functions.
 const ownTracerArgs = "_init\x00--tracer\x00"
 
-// isStopped reports whether a process whose main thread has the given state is stopped as a whole. A debugger stops all
-// threads. brownout's tracer holds only the thread at a breakpoint, which then merely waits in its function.
-func isStopped(pid int, state byte) bool {
+// A stopDetector finds the processes that are stopped as a whole. Its zero value is ready for use.
+type stopDetector struct {
+	contextSwitches map[int]uint64 // by PID: the count when the process was last seen in a ptrace stop
+}
+
+// isStopped reports whether a process is stopped, given the state of its main thread.
+//
+// A ptrace stop counts only if it has lasted since an earlier poll, because a tracer causes many stops of a few
+// microseconds. At a breakpoint, a debugger stops all threads. brownout's tracer holds only one, which then merely waits
+// in its function.
+func (d *stopDetector) isStopped(pid int, state byte) bool {
 	if state != 't' {
+		delete(d.contextSwitches, pid)
 		return state == 'T'
+	}
+	if d.contextSwitches == nil {
+		d.contextSwitches = map[int]uint64{}
 	}
 	read := func(pid int, name string) []byte {
 		b, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, name)) // empty after an exit, or without permission
 		return b
 	}
 
+	// Read the status last. It then shows whether the other files describe the same stop.
 	stack, syscall := read(pid, "stack"), read(pid, "syscall")
 	status, err := proc.ReadStatus(pid)
-	if err != nil || status.State != 't' {
-		return false // the stop has ended
+	before, wasSeen := d.contextSwitches[pid]
+	d.contextSwitches[pid] = status.VoluntarySwitches
+	isSameStop := wasSeen && status.State == 't' && status.VoluntarySwitches == before
+	if err != nil || !isSameStop {
+		return false
 	}
+
 	hasOwnTracer := bytes.HasSuffix(read(status.TracerPID, "cmdline"), []byte(ownTracerArgs))
 	return !hasOwnTracer || isGroupStop(stack, syscall)
 }

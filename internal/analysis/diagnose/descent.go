@@ -117,7 +117,7 @@ func (gw *callGraphWalk) visit(path []string, requests requestTotals, scale floa
 			callWaits = append(callWaits, w)
 		case state == run.OnCPU:
 			gw.divideCPUTime(path, w)
-		case state == run.AsleepInProgram:
+		case state == run.AsleepInProgram, state == run.OnLocks && p.WakerWhy == run.WhyTimer:
 			profile := gw.node(node).profile
 			gw.divideTime(path, state, w, profile.gcSleepShare, profile.codecSleepShare)
 		case state == run.Runnable:

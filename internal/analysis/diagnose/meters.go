@@ -64,7 +64,8 @@ var stateMeters = []stateMeter{
 	{
 		state: run.InGC, name: "GC pause time", unit: "share", explanation: "GC stopped the world",
 		read: func(w nodePeriod) measurement {
-			return firstKnown(w.readStall("runtime.gc_pause_ns"), w.readStacks("off.gc", stallWait))
+			sampled := largestWait(w.readStacks("off.gc", stallWait), w.readStacks(kindHeldInGC, stallWait))
+			return firstKnown(w.readStall("runtime.gc_pause_ns"), sampled)
 		},
 	},
 	{
