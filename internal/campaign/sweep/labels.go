@@ -26,7 +26,8 @@ var (
 		"lock.hold.add": "added lock hold time", "net.loss.percent": "packet loss", "net.rate.limit": "bandwidth limit",
 		"disk.rate.limit": "{op} bandwidth limit", "disk.iops.limit": "{op} IOPS limit",
 		"disk.error.percent": "{op} error rate", "disk.hang.each": "{op} hang time",
-		"memory.pressure.limit": "memory headroom",
+		"memory.pressure.limit": "memory headroom", "code.delay.add": "added function latency",
+		"code.delay.percent": "share of delayed calls", "code.delay.function": "delayed function",
 
 		// The values of these fields are plain numbers, so their names have the unit.
 		"disk.contend.rate": "competing writes per second", "disk.error.after": "operations before the first error",

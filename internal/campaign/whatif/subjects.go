@@ -24,7 +24,7 @@ var (
 // It maps each to the type of that resource.
 var standaloneResourceTypes = map[string]string{
 	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
-	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause,
+	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause, "code": run.CulpritBlocked,
 }
 
 // resourcesToMeasure returns the resources of a plan that the experiment measures.
