@@ -108,7 +108,8 @@ func recoveryTimeout(p *plan.Plan) time.Duration {
 		wait = max(wait, k.FailoverTime(k.WithDefaults(p.Target.Config)))
 	}
 	for _, f := range p.Faults {
-		if plan.SubsystemOf(f.Kind) == plan.SubsystemNetwork || f.Effects().Any(plan.EndsProcess|plan.StallsProcess) {
+		stopsServing := f.Effects().Any(plan.EndsProcess | plan.StallsProcess | plan.DelaysCode)
+		if stopsServing || plan.SubsystemOf(f.Kind) == plan.SubsystemNetwork {
 			wait = max(wait, min(f.End-f.Start, maxCountedOutage))
 		}
 	}

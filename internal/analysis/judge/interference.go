@@ -21,7 +21,7 @@ var plannedCauses = map[run.StallKind]plan.Effects{
 	run.NodeUnreachable:   plan.EndsProcess | plan.AltersPackets,
 	run.SupervisorStalled: plan.LoadsHostCPU,
 	interference.SlowDisk: plan.LoadsHostDisk,
-	interference.Election: plan.EndsProcess | plan.StallsProcess | plan.AltersPackets,
+	interference.Election: plan.EndsProcess | plan.StallsProcess | plan.DelaysCode | plan.AltersPackets,
 }
 
 // hostMeasurements returns what the run measured about its host, its testbed and its nodes.

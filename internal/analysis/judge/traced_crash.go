@@ -41,7 +41,7 @@ func (rec *record) findTracedCrash() finding {
 
 	what := describeUnexpectedExit(*e)
 	if e.Type != run.NodeExited {
-		what = fmt.Sprintf("%s at %s", e.Text, quantity.TimeOffset(e.T))
+		what = fmt.Sprintf("%s before %s", e.Text, quantity.TimeOffset(e.T))
 	}
 	return finding{run.NodeEnded, run.WithCaveat(what, "brownout had traced that process, and may have caused this")}
 }
@@ -63,6 +63,16 @@ func (j *judgement) withholdHangAfterTracedCrash() {
 	p.Verdict = verdictUnknown
 	p.Reason = run.NodeEnded
 	p.Why = run.WithCaveat(p.Why, "brownout's tracer may have crashed "+crash.Node)
+}
+
+// withholdRecoveryAfterTracedCrash makes any class of recovery unknown that would accuse the store.
+func (j *judgement) withholdRecoveryAfterTracedCrash() {
+	crash, r := j.rec.testbed.tracedCrash, j.res.Recovery
+	if crash == nil || r == nil || r.Class == run.Recovered {
+		return
+	}
+	why := "brownout's tracer may have crashed " + crash.Node
+	j.res.Recovery = &run.Recovery{Class: run.RecoveryUnknown, Why: why, Start: r.Start, End: r.End}
 }
 
 // excuseReactionToTracedCrash covers the expectations that no other excuse applies to, such as those on a majority.

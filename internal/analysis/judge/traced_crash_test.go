@@ -41,7 +41,9 @@ func TestTracedCrashIsNotTheStoresFailure(t *testing.T) {
 		{"a violation", edits{crash, addViolation}, run.Violation, run.WriteLost},
 	} {
 		j := newPassingJudgement(t, tt.edits...)
+		j.res.Recovery = &run.Recovery{Class: run.Unavailable}
 		j.decideVerdict()
+		assertEqual(t, tt.name+": recovery", j.res.Recovery.Class, run.RecoveryUnknown)
 
 		res := j.res
 		if res.Verdict != tt.verdict || res.Reason != tt.reason {

@@ -39,6 +39,7 @@ type finding struct {
 func (j *judgement) decideVerdict() {
 	res := j.res
 	j.withholdHangAfterTracedCrash()
+	j.withholdRecoveryAfterTracedCrash()
 	runProblem := j.findRunProblem()
 	timingProblem := j.rec.findTimingProblem(res)
 	failed, excused := j.judgeStoreFailure(runProblem)

@@ -34,12 +34,13 @@ func adviseOnFault(r run.Result) string {
 		return ""
 	}
 	f, cause := r.Faults[i], run.CauseOf(r.Faults[i].Measured)
-	if r.Reason == run.FaultNotFired {
-		if !wasNeverTriggered(f) {
-			return fmt.Sprintf("change %s: %s", idWithPosition(f), f.Remedy)
-		}
+	if r.Reason == run.FaultNotFired && wasNeverTriggered(f) {
 		return adviseOnTrigger(f.ID)
 	}
+	if f.Remedy != "" && r.Reason != run.FaultNotHealed { // a refusal that takes long is recorded as an injection
+		return fmt.Sprintf("change %s: %s", idWithPosition(f), f.Remedy)
+	}
+
 	switch cause {
 	case run.CauseTooShort:
 		return adviseLongerFault(f)
