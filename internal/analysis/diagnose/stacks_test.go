@@ -60,6 +60,7 @@ func TestStackSamplesAreConvertedToTimeSeries(t *testing.T) {
 	assertEqual(t, "kinds", o.nodes, metricsByNode{"n1": {
 		"on.gc": twice(0.5), "off.lock": twice(2), "on.serialization": twice(0), "on.lock": twice(0),
 		"off.gc": twice(0), "on.all": twice(1.25), "gc.longest_pause_ns": twice(150e6),
+		kindHeld: twice(0), kindHeldInGC: twice(0), kindHeldInCodec: twice(0),
 		"goroutines.pool": twice(3), "goroutines.mutex": twice(0), "goroutines.channel": twice(0),
 		"goroutines.sleep": twice(0), "goroutines.network": twice(0), "goroutines.gc": twice(0),
 		"goroutines.other": twice(0), "stacks.hz": twice(49),

@@ -39,6 +39,9 @@ func TestBlindTestScenariosAreValidAndCoverEveryFault(t *testing.T) {
 		if plan.IsRequestFault(k.Name) { // the proxy reports these faults itself, so the test would not be blind
 			continue
 		}
+		if k.Name == plan.CodeDelay { // its root cause depends on the function, and each store has other functions
+			continue
+		}
 		if !drawn[k.Name] {
 			t.Errorf("the fault %s was never drawn; add it to templates", k.Name)
 		}
