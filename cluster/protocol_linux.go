@@ -153,8 +153,9 @@ type response struct {
 	MatchedCalls int             `json:"matched,omitempty"`
 	FileOps      []faultfs.Tally `json:"file_ops,omitempty"`
 
-	Trace     tracer.Reply `json:"trace,omitzero"`
-	TracerPID int          `json:"tracer_pid,omitempty"` // for verbTrace: the tracer's PID inside the sandbox
+	Trace       tracer.Reply   `json:"trace,omitzero"`
+	WorkerCrash syscall.Signal `json:"crash,omitempty"`      // notification that a traced child process has crashed
+	TracerPID   int            `json:"tracer_pid,omitempty"` // for verbTrace: the tracer's PID inside the sandbox
 }
 
 // An exitInfo describes how a process exited.

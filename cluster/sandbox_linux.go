@@ -310,6 +310,8 @@ func (n *Node) readResponses() {
 		b.probeCPUNanos.Add(int64(r.ProbeCPU))
 		n.findTracer(r.TracerPID)
 		switch {
+		case r.WorkerCrash != 0:
+			n.recordWorkerCrash(r.WorkerCrash)
 		case r.Exit != nil:
 			// Do not block this loop: handleTargetExit waits for processes, which may in turn wait for a request to
 			// init.

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/tracer"
 )
 
 // detachGracePeriod is how long after the detach any exit may still be due to the tracer. The detach interrupts system
 // calls, which a program may take for an error.
 const detachGracePeriod = time.Second
-
-// crashSignals end a process whose registers or memory are damaged, or that reaches a breakpoint without a tracer.
-var crashSignals = []syscall.Signal{syscall.SIGTRAP, syscall.SIGSEGV, syscall.SIGBUS, syscall.SIGILL, syscall.SIGABRT}
 
 // A tracedPeriod is the latest period in which a node was traced for a delay.
 type tracedPeriod struct {
@@ -49,7 +49,13 @@ func (n *Node) tracerMayExplain(t *targetProcess, e exitInfo) bool {
 	return period.mayExplain(started, time.Now(), isCrash)
 }
 
-// isByCrashSignal reports whether one of crashSignals ended the process or, if that is a shell, its command.
+// isByCrashSignal reports whether a crash signal ended the process or, if that is a shell, its command.
 func (e exitInfo) isByCrashSignal() bool {
-	return slices.Contains(crashSignals, syscall.Signal(e.shellExitCode()-128))
+	return slices.Contains(tracer.CrashSignals, syscall.Signal(e.shellExitCode()-128))
+}
+
+// recordWorkerCrash records that a traced process other than the node's first one has crashed.
+func (n *Node) recordWorkerCrash(sig syscall.Signal) {
+	text := "a process of " + n.name + " was killed by " + signalName(sig)
+	n.emit(run.Event{Type: run.Note, Kind: run.TracedCrashNote, Text: text})
 }

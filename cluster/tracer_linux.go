@@ -28,7 +28,8 @@ type nodeTracer struct {
 // reply. Requests keep their order.
 func (in *initProcess) sendTraceRequest(msg request) error {
 	t := &in.tracer
-	if err := t.start(); err != nil {
+	reportCrash := func(sig syscall.Signal) { in.traceReplies <- response{WorkerCrash: sig} }
+	if err := t.start(reportCrash); err != nil {
 		return err
 	}
 	req := *msg.Trace
@@ -68,7 +69,7 @@ func (in *initProcess) addProcesses(req *tracer.Request) error {
 }
 
 // start starts the tracer, unless it is running.
-func (t *nodeTracer) start() (err error) {
+func (t *nodeTracer) start(onCrash func(syscall.Signal)) (err error) {
 	if t.conn != nil {
 		return nil
 	}
@@ -76,7 +77,7 @@ func (t *nodeTracer) start() (err error) {
 		Path: selfPath, Args: []string{"brownout", "_init", tracerFlag}, Dir: "/", Stderr: os.Stderr,
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
-	t.conn, err = tracer.Start(cmd)
+	t.conn, err = tracer.Start(cmd, onCrash)
 	if err == nil {
 		t.pid = cmd.Process.Pid
 	}

@@ -28,13 +28,9 @@ func (d *stopDetector) isStopped(pid int, state byte) bool {
 	if d.contextSwitches == nil {
 		d.contextSwitches = map[int]uint64{}
 	}
-	read := func(pid int, name string) []byte {
-		b, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, name)) // empty after an exit, or without permission
-		return b
-	}
 
 	// Read the status last. It then shows whether the other files describe the same stop.
-	stack, syscall := read(pid, "stack"), read(pid, "syscall")
+	isGroupStop := proc.IsInGroupStop(pid)
 	status, err := proc.ReadStatus(pid)
 	before, wasSeen := d.contextSwitches[pid]
 	d.contextSwitches[pid] = status.VoluntarySwitches
@@ -43,13 +39,6 @@ func (d *stopDetector) isStopped(pid int, state byte) bool {
 		return false
 	}
 
-	hasOwnTracer := bytes.HasSuffix(read(status.TracerPID, "cmdline"), []byte(ownTracerArgs))
-	return !hasOwnTracer || isGroupStop(stack, syscall)
-}
-
-// isGroupStop reports whether a signal such as SIGSTOP caused a ptrace stop, given the thread's files in /proc. If the
-// kernel's stack does not show that, an interrupted system call does, because a breakpoint interrupts none.
-func isGroupStop(stack, syscall []byte) bool {
-	isInSyscall := len(syscall) > 0 && '0' <= syscall[0] && syscall[0] <= '9'
-	return isInSyscall || bytes.Contains(stack, []byte("do_jobctl_trap"))
+	tracerArgs, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", status.TracerPID)) // empty after its exit
+	return isGroupStop || !bytes.HasSuffix(tracerArgs, []byte(ownTracerArgs))
 }

@@ -20,8 +20,9 @@ import (
 const (
 	lengthTolerance    = 0.1
 	minLengthTolerance = 300 * time.Microsecond
-	// A call whose delay was cut short verifies the fault if it was held for this share of that delay, or of the fault.
-	minHeldShare = 0.25
+	// A call whose delay was cut short verifies the fault if it was held for half of that delay or of the fault, or for
+	// minUnfinishedLength.
+	minUnfinishedLength = 250 * time.Millisecond
 	// maxShareSigmas is the number of standard errors by which the share of delayed calls may miss the requested one.
 	maxShareSigmas = 5
 	// The breakpoint's own cost matters if it exceeds both of these shares: of the time that the fault added, and of the
@@ -40,16 +41,16 @@ type samples struct {
 type callLog struct {
 	Node, Function string
 	Before, Now    tracer.Stats
-	Sampled        map[int]tracer.Hit // by [tracer.Hit.Number]
+	Sampled        map[string]tracer.Hit // by number and requested length, since two faults may delay one call
 }
 
 func (l *callLog) update(now tracer.Stats) {
 	if l.Sampled == nil {
-		l.Sampled = map[int]tracer.Hit{}
+		l.Sampled = map[string]tracer.Hit{}
 	}
 	for _, hit := range now.Recent {
 		if hit.Number > l.Before.Hits {
-			l.Sampled[hit.Number] = hit
+			l.Sampled[fmt.Sprint(hit.Number, hit.Requested)] = hit
 		}
 	}
 	l.Now = now
@@ -67,7 +68,7 @@ func (l callLog) hitsOf(add time.Duration) []tracer.Hit {
 	})
 }
 
-// hitLengths holds the sorted times of some hits.
+// hitLengths holds the times of some hits. Those of the finished hits are sorted.
 type hitLengths struct{ finished, unfinished, schedulerWaits []time.Duration }
 
 func lengthsOf(hits []tracer.Hit) (l hitLengths) {
@@ -80,7 +81,6 @@ func lengthsOf(hits []tracer.Hit) (l hitLengths) {
 		l.schedulerWaits = append(l.schedulerWaits, h.SchedulerWait)
 	}
 	slices.Sort(l.finished)
-	slices.Sort(l.unfinished)
 	slices.Sort(l.schedulerWaits)
 	return l
 }
@@ -122,7 +122,7 @@ func judgeDelay(s samples, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	}
 
 	hadEffect := func(h tracer.Hit) bool {
-		return !h.Unfinished || float64(h.Length) >= minHeldShare*float64(min(add, s.Elapsed))
+		return !h.Unfinished || h.Length >= min(add/2, s.Elapsed/2, minUnfinishedLength)
 	}
 	if !slices.ContainsFunc(sampled, hadEffect) {
 		const wantedHits = 5
@@ -171,16 +171,13 @@ func judgeCalls(f *fault.Findings, l callLog, d fault.Dose) {
 	judgeLengths(f, l.Node, lengthsOf(l.hitsOf(add)), add)
 }
 
-// judgeLengths records a finding if a node's calls were not held for add. A call that is still held, or was held until
-// the heal, can only be too long.
+// judgeLengths records a finding if a node's finished calls were not held for add.
 func judgeLengths(f *fault.Findings, node string, lengths hitLengths, add time.Duration) {
-	typical := add
-	if lengths.finished != nil {
-		typical = median(lengths.finished)
-	} else if lengths.unfinished != nil {
-		typical = max(add, median(lengths.unfinished))
+	if lengths.finished == nil {
+		return
 	}
 
+	typical := median(lengths.finished)
 	const message = "%s: the calls were held for %s, requested %s"
 	switch {
 	case typical < add-toleranceOf(add):

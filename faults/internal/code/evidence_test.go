@@ -64,11 +64,12 @@ func TestCallsMustBeHeldForTheRequestedTime(t *testing.T) {
 		"small, too long":        {ms, tracer.Hit{Length: 1301 * us}, late},
 		"near a profile's peak":  {10 * ms, tracer.Hit{Requested: 9500 * us, Length: 9500 * us}, yes},
 		"below a profile's peak": {10 * ms, tracer.Hit{Requested: 9499 * us, Length: 9499 * us}, tooShort},
-		"held until the heal": {time.Hour, tracer.Hit{Length: time.Second, Unfinished: true}, wanted{
-			Verdict: evidencetest.Yes, Why: "until the end, for up to 1s", Values: map[string]any{"p50_ns": nil},
+		"held until the heal": {time.Hour, tracer.Hit{Length: 250 * ms, Unfinished: true}, wanted{
+			Verdict: evidencetest.Yes, Why: "until the end, for up to 250ms", Values: map[string]any{"p50_ns": nil},
 		}},
-		"called just before the heal": {time.Hour, tracer.Hit{Length: time.Second - 1, Unfinished: true}, tooShort},
-		"never released":              {10 * ms, tracer.Hit{Length: time.Second, Unfinished: true}, late},
+		"called just before the heal": {time.Hour, tracer.Hit{Length: 250*ms - 1, Unfinished: true}, tooShort},
+		"cut in half":                 {10 * ms, tracer.Hit{Length: 5 * ms, Unfinished: true}, yes},
+		"cut shorter":                 {10 * ms, tracer.Hit{Length: 5*ms - 1, Unfinished: true}, tooShort},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if tt.hit.Requested == 0 {

@@ -1,17 +1,13 @@
 package code
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
-	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/seed"
 	"brownout/internal/sys/symbols"
@@ -21,20 +17,15 @@ import (
 // A Bench holds the state of the delayed functions on one cluster.
 type Bench struct {
 	*fault.Bench
-	delays fault.RequestLedger[string, delayRequest]
-	sites  sync.Map // maps a sitesKey to its []symbols.Site, since a fault with a profile is applied many times
+	delays      fault.RequestLedger[string, delayRequest]
+	searches    sync.Map // maps a searchKey to its searchResult, since a fault with a profile is applied many times
+	latestSites sync.Map // maps a nodeCounter to the []symbols.Site that were last found in its running programs
 }
 
 // A delayRequest is a delay whose sites depend on the programs of each node.
 type delayRequest struct {
 	tracer.Delay
 	findSites func(symbols.Programs) ([]symbols.Site, error)
-}
-
-// A sitesKey identifies a search for sites. The list of a node's programs only grows.
-type sitesKey struct {
-	node, counter string
-	numPrograms   int
 }
 
 // BenchOf returns the state of this package's faults that is stored in b, and creates it on first use.
@@ -122,39 +113,16 @@ func requestOf(d fault.Dose) delayRequest {
 	}
 }
 
-// resolve returns the sites of a function, or an error whose remedy has the nearest names.
-func resolve(programs symbols.Programs, function string) ([]symbols.Site, error) {
-	sites, err := programs.Resolve(function)
-	wrong, isWrong := errors.AsType[*symbols.NameError](err)
-	if !isWrong {
-		return sites, err
-	}
-
-	remedy := cmp.Or(wrong.Remedy, "use process.pause or cpu.quota, which slow down any program")
-	if wrong.Nearest != nil {
-		remedy = nearest.DidYouMean(wrong.Nearest) + " Otherwise, " + remedy
-	}
-	return nil, fault.ErrorWithRemedy(remedy, "%s", wrong.Why)
-}
-
-// loaderHooks finds the function that the dynamic linkers of glibc and musl call for debuggers.
-var loaderHooks = delayRequest{
-	findSites: func(programs symbols.Programs) ([]symbols.Site, error) {
-		return programs.Lookup("_dl_debug_state"), nil
-	},
-}
-
 // apply gives a node's tracer all of its active delays.
 func (b *Bench) apply(ctx context.Context, n *cluster.Node, requested []delayRequest) error {
 	if len(requested) == 0 {
 		return n.SetCodeDelays(ctx, tracer.Delays{})
 	}
 
-	programs := b.Programs.Of(n)
 	var delays tracer.Delays
-	delays.LoaderHooks, _ = b.sitesOf(n, programs, loaderHooks) // a static program has none
+	delays.LoaderHooks, _ = b.search(b.Programs.Of(n), loaderHooks) // a static program has none
 	for _, r := range requested {
-		sites, err := b.sitesOf(n, programs, r)
+		sites, err := b.sitesOf(n, r)
 		if err != nil {
 			return fmt.Errorf("%s: %w", n.Name(), err)
 		}
@@ -167,35 +135,4 @@ func (b *Bench) apply(ctx context.Context, n *cluster.Node, requested []delayReq
 		return fmt.Errorf("%s: %w", n.Name(), err)
 	}
 	return n.SetCodeDelays(ctx, delays)
-}
-
-func (b *Bench) sitesOf(n *cluster.Node, programs symbols.Programs, r delayRequest) ([]symbols.Site, error) {
-	key := sitesKey{n.Name(), r.Counter, len(programs)}
-	cached, isCached := b.sites.Load(key)
-	if isCached {
-		return cached.([]symbols.Site), nil
-	}
-
-	sites, err := r.findSites(programs)
-	if err == nil {
-		b.sites.Store(key, sites)
-	}
-	return sites, err
-}
-
-func checkBreakpointCount(delays []tracer.Delay) error {
-	distinct := map[symbols.Site]bool{}
-	var needs []string
-	for _, d := range delays {
-		for _, site := range d.Sites {
-			distinct[site] = true
-		}
-		needs = append(needs, fmt.Sprintf("%d for %s", len(d.Sites), d.Sites[0].Function))
-	}
-
-	if len(distinct) <= tracer.MaxBreakpoints {
-		return nil
-	}
-	return fault.ErrorWithRemedy("delay fewer functions at a time, or the caller of a function that has many versions",
-		"a CPU has %d breakpoints, but the active faults need %s", tracer.MaxBreakpoints, strings.Join(needs, ", and "))
 }

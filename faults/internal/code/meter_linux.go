@@ -51,10 +51,9 @@ func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 		if err != nil {
 			return fault.Reading{}, err
 		}
-		programs := m.bench.Programs.Of(n.Node)
 		n.calls = callLog{Node: n.Name(), Before: stats}
 
-		sites, _ := m.bench.sitesOf(n.Node, programs, m.request) // the injection reports the error
+		sites, _ := m.bench.sitesOf(n.Node, m.request) // the injection reports the error
 		if len(sites) > 0 {
 			n.calls.Function = sites[0].Function
 		}
@@ -150,7 +149,8 @@ func countTracedThreads(n *cluster.Node) (count int) {
 		tids, _ := proc.Threads(pid) // the process may have exited
 		for _, tid := range tids {
 			status, err := proc.ReadStatus(tid)
-			if err == nil && status.TracerPID != 0 {
+			canStop := status.State != 'Z' && status.State != 'D' // the tracer detaches when a thread next stops
+			if err == nil && canStop && status.TracerPID != 0 {
 				count++
 			}
 		}

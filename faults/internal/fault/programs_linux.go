@@ -18,19 +18,33 @@ type NodePrograms struct {
 
 // Of returns the executables and libraries that a node runs, or ran at an earlier call.
 func (p *NodePrograms) Of(n *cluster.Node) symbols.Programs {
+	p.Running(n)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return slices.Clone(p.byNode[n.Name()])
+}
+
+// Running returns the executables and libraries that a node runs now.
+func (p *NodePrograms) Running(n *cluster.Node) (running symbols.Programs) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	pids, _ := n.ProgramPids() // there are none while the node is down
+	for _, pid := range pids {
+		running = appendNew(running, p.cache.MappedBy(pid))
+	}
+
 	if p.byNode == nil {
 		p.byNode = map[string]symbols.Programs{}
 	}
+	p.byNode[n.Name()] = appendNew(p.byNode[n.Name()], running)
+	return running
+}
 
-	pids, _ := n.ProgramPids() // there are none while the node is down
-	for _, pid := range pids {
-		for _, program := range p.cache.MappedBy(pid) {
-			if !slices.Contains(p.byNode[n.Name()], program) {
-				p.byNode[n.Name()] = append(p.byNode[n.Name()], program)
-			}
+func appendNew(list, more symbols.Programs) symbols.Programs {
+	for _, program := range more {
+		if !slices.Contains(list, program) {
+			list = append(list, program)
 		}
 	}
-	return slices.Clone(p.byNode[n.Name()])
+	return list
 }

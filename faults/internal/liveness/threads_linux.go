@@ -37,6 +37,8 @@ func isSuspended(t proc.Task) bool {
 	return t.State == 'T' || t.State == 't' || (t.State == 'S' && inFreezer)
 }
 
+func isAtBreakpoint(t proc.Task) bool { return t.State == 't' && !proc.IsInGroupStop(t.TID) }
+
 // readThreadState classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that
 // state, and no freezer can freeze a thread that is already in it.
 func readThreadState(pid, tid int) threadState {
@@ -70,7 +72,8 @@ var CanDetectFreezer = sync.OnceValue(func() bool {
 func FindSuspendedProcess(n *cluster.Node) (pid int, ok bool) {
 	pids, _ := n.Pids()
 	for _, pid := range pids {
-		if tasks, _ := proc.Tasks(pid); slices.ContainsFunc(tasks, isSuspended) {
+		tasks, _ := proc.Tasks(pid)
+		if slices.ContainsFunc(slices.DeleteFunc(tasks, isAtBreakpoint), isSuspended) {
 			return pid, true
 		}
 	}

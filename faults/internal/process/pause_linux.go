@@ -202,7 +202,8 @@ func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough fun
 	for _, pid := range pids {
 		for {
 			st, err := proc.ReadStat(pid)
-			halted := st.State == 'T' || st.State == 't' // the state 't' is a stop under ptrace, which clock.skew uses
+			// The state 't' is a stop under ptrace. It outlasts SIGCONT if code.delay holds the thread.
+			halted := st.State == 'T' || (stopped && st.State == 't')
 			if errors.Is(err, os.ErrNotExist) || (err == nil && halted == stopped) || (stopped && stoppedEnough()) {
 				break
 			}

@@ -10,12 +10,14 @@ import (
 	"fmt"
 	"go/version"
 	"strings"
+
+	"brownout/internal/sys/symbols"
 )
 
 // The range of Go releases whose runtime this package is known to read correctly.
 const (
 	OldestRelease = "go1.19"
-	NewestRelease = "go1.27"
+	NewestRelease = symbols.NewestGoRelease
 )
 
 // ErrNotGo means that a process does not run a Go program.

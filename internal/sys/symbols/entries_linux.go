@@ -154,4 +154,3 @@ func (p *Program) goFunctionAt(addr uint64) *goFunction {
 	}
 	return &p.goFunctions[i]
 }
-

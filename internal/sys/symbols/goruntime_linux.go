@@ -11,6 +11,7 @@ import (
 var nonBlockingPrefixes = []string{
 	"runtime.", "runtime/internal/", "internal/runtime/", "internal/abi.", "internal/bytealg.", "internal/chacha8rand.",
 	"sync.(*Pool).", "sync.(*pool", "sync.pool", "sync/atomic.", "type:", "type..",
+	"syscall.RawSyscall", "syscall.rawSyscall", // also run between a fork and its exec
 }
 
 // mayBlock reports whether a goroutine may block at the start of the function.

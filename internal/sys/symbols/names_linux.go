@@ -2,6 +2,7 @@ package symbols
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -17,8 +18,15 @@ func newNamePattern(suffix string) namePattern {
 	return namePattern{suffix: suffix, lastWord: lastWordOf(suffix)}
 }
 
-// lastWordOf returns the name of a function without its package, namespace or type.
-func lastWordOf(name string) string { return name[strings.LastIndexAny(name, ".:")+1:] }
+// lastWordOf returns the last identifier in a function's name that a mangled name also spells out, or "".
+func lastWordOf(name string) string {
+	for _, word := range slices.Backward(identifier.FindAllString(rustSourceName(name), -1)) {
+		if !slices.Contains([]string{"operator", "new", "delete", "closure", "lambda"}, word) {
+			return word
+		}
+	}
+	return ""
+}
 
 func (n namePattern) matches(name string) bool {
 	if !strings.Contains(name, n.lastWord) {
@@ -48,16 +56,17 @@ func simplifyName(name string) string {
 	if endsInDigit {
 		name = cloneSuffix.ReplaceAllString(name, "")
 	}
-	return receiverPunctuation.Replace(name)
+	return optionalPunctuation.Replace(name)
 }
 
 var (
-	receiverPunctuation = strings.NewReplacer("(", "", "*", "", ")", "")
-	// cloneSuffix marks the copies of a whole function that a C compiler has specialized or renamed.
-	cloneSuffix = regexp.MustCompile(`(\.(isra|constprop|lto_priv|llvm)\.\d+)+$`)
+	optionalPunctuation = strings.NewReplacer("(", "", "*", "", ")", "", "::<>", "")
+	identifier          = regexp.MustCompile(`[A-Za-z_]\w*`)
+	// cloneSuffix marks the copies of a function that a C compiler has specialized, split or renamed.
+	cloneSuffix = regexp.MustCompile(`(\.(isra|constprop|lto_priv|llvm|part)\.\d+)+$`)
 
 	rustTypeArguments = regexp.MustCompile(`(\w)<[^<>]*>`)
-	rustSelfType      = regexp.MustCompile(`^<([\w:]+)(?: as [\w:]+)?>`)
+	rustSelfType      = regexp.MustCompile(`^(?:[\w:]*<impl (?:[\w:]+ for )?|<)([\w:]+)(?: as [\w:]+)?>`)
 )
 
 // rustSourceName returns a method's name without type arguments and trait. For example, it turns

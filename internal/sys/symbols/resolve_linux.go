@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"debug/elf"
 	"fmt"
+	"go/version"
 	"maps"
 	"path"
 	"slices"
@@ -14,6 +15,15 @@ import (
 
 // Programs are the executables and libraries of a set of processes.
 type Programs []*Program
+
+// ID returns a text that is the same for equal lists.
+func (ps Programs) ID() string {
+	var ids []string
+	for _, p := range ps {
+		ids = append(ids, p.id)
+	}
+	return strings.Join(ids, ",")
+}
 
 // A NameError explains why a function cannot have a breakpoint.
 type NameError struct {
@@ -125,6 +135,9 @@ func (ps Programs) sites(name string) (all []Site, err error) {
 			all = append(all, site)
 		}
 	}
+	if all == nil {
+		return nil, fmt.Errorf("%s has no entry in the program's code", name)
+	}
 	return all, nil
 }
 
@@ -134,15 +147,19 @@ func (p *Program) siteOf(e Entry) (Site, error) {
 	}
 	site := Site{Function: e.Name, File: p.id, Offset: e.Offset}
 	addr, _ := p.linkAddress(e.Offset)
+	if slices.Contains(p.indirectFunctions, addr) {
+		return Site{}, fmt.Errorf("%s is an indirect function (IFUNC), whose code the dynamic linker chooses", e.Name)
+	}
 	fn := p.goFunctionAt(addr)
 	if fn == nil || !fn.mayBlock() {
 		return site, nil
 	}
 
+	built, _, _ := strings.Cut(p.goBuild.GoVersion, " ") // experiments may follow
 	runtime, err := p.goRuntime()
-	if err != nil {
-		return Site{}, fmt.Errorf("the program was built with %s, whose goroutines cannot be delayed (Go 1.18 to 1.27 are "+
-			"supported)", cmp.Or(p.goBuild.GoVersion, "an unknown version of Go"))
+	if err != nil || version.Compare(version.Lang(built), NewestGoRelease) > 0 {
+		return Site{}, fmt.Errorf("the program was built with %s, and a goroutine can be delayed only in go1.18 to %s",
+			cmp.Or(built, "an unknown version of Go"), NewestGoRelease)
 	}
 	runtime.EnterSyscall -= int64(addr)
 	runtime.ExitSyscall -= int64(addr)

@@ -26,8 +26,11 @@ func fakeProgram(native []string, inGo ...goFunction) *Program {
 	}
 
 	return &Program{
-		elfImage: &elfImage{functions: newSymbolTable(all), execSegments: []elf.ProgHeader{{Filesz: 1 << 20}}},
-		machine:  elf.EM_X86_64, goFunctions: inGo,
+		elfImage: &elfImage{
+			functions: newSymbolTable(all), execSegments: []elf.ProgHeader{{Filesz: 1 << 20}},
+			goBuild: &debug.BuildInfo{GoVersion: NewestGoRelease + ".2"},
+		},
+		machine: elf.EM_X86_64, goFunctions: inGo,
 		goRuntime: func() (GoRuntime, error) { return GoRuntime{TrapFrameBytes: 160}, nil },
 	}
 }
@@ -42,6 +45,7 @@ func fakeStore() *Program {
 			"setCommand", "setCommand.cold", "write", "_ZN2db4File5writeEv", "_ZN2db3Log6AppendEi", "_ZN2db3Log6AppendEl",
 			"_ZN5store6encode17h0123456789abcdefE", "_ZN1s14Store$LT$T$GT$3get17h568f05cdab30bff3E",
 			"_ZN36_$LT$s..Json$u20$as$u20$s..Codec$GT$6decode17h7f9eb37ce323a5dcE",
+			"_ZN2db3LogD2Ev", "_ZN2db3CmpclEv", "rest.part.0", "io::<impl db::Table>::scan",
 			"lookup", "lookup.constprop.0.isra.0", "_ZN2db3Log6AppendEi.part.0",
 		},
 		goFunc("example.com/mvcc.(*txn).put", "example.com/mvcc.tiny"), goFunc("example.com/bolt.(*node).put"),
@@ -66,6 +70,10 @@ func TestResolveFindsEveryVersionOfOneFunction(t *testing.T) {
 		{"store::encode", "store::encode", 1, false},
 		{"Store::get", "s::Store<T>::get", 1, false},
 		{"Json::decode", "<s::Json as s::Codec>::decode", 1, false},
+		{"Table::scan", "io::<impl db::Table>::scan", 1, false},
+		{"Log::~Log", "db::Log::~Log", 1, false},
+		{"Cmp::operator()", "db::Cmp::operator()", 1, false},
+		{"rest", "rest.part.0", 1, false},
 		{"lookup", "lookup", 2, false},
 		{"(*txn).put", "example.com/mvcc.(*txn).put", 1, true},
 		{"txn.put", "example.com/mvcc.(*txn).put", 1, true},
@@ -85,6 +93,9 @@ func TestResolveFindsEveryVersionOfOneFunction(t *testing.T) {
 
 func TestResolveExplainsARefusalAndSuggestsNamesThatWork(t *testing.T) {
 	jvm, arm, oldGo := fakeStore(), fakeStore(), fakeStore()
+	newGo, libc := fakeStore(), fakeProgram([]string{"memcpy"})
+	newGo.goBuild.GoVersion = "go1.99.0 X:fast"
+	libc.indirectFunctions = []uint64{0x100}
 	jvm.runtime = JVM
 	arm.machine = elf.EM_AARCH64
 	oldGo.goBuild = &debug.BuildInfo{GoVersion: "go1.16.3"}
@@ -103,6 +114,8 @@ func TestResolveExplainsARefusalAndSuggestsNamesThatWork(t *testing.T) {
 		{jvm, "DataTree.processTxn", "JIT-compiled or interpreted method (JVM)", nil},
 		{arm, "setCommand", "aarch64", nil},
 		{arm, "missing", "aarch64", nil},
+		{libc, "memcpy", "indirect", nil},
+		{newGo, "txn.put", "go1.99.0", nil},
 		{oldGo, "txn.put", "go1.16.3", nil},
 	} {
 		_, err := Programs{tt.program}.Resolve(tt.name)

@@ -14,6 +14,9 @@ type Site struct {
 	Go GoRuntime
 }
 
+// NewestGoRelease is the latest release whose runtime brownout is known to read and to delay correctly.
+const NewestGoRelease = "go1.27"
+
 // A GoRuntime locates the code with which a tracer blocks a goroutine. Its addresses are relative to a [Site].
 type GoRuntime struct {
 	EnterSyscall, ExitSyscall int64

@@ -79,6 +79,8 @@ type elfImage struct {
 	isStripped bool             // whether only exported functions have names
 	goBuild    *debug.BuildInfo // nil unless the file is a Go program
 
+	indirectFunctions []uint64 // the addresses of the resolvers of IFUNC symbols
+
 	vmStructs, vmTypes uint64 // in libjvm.so, the addresses of the variables that [readHotSpot] reads
 }
 
@@ -123,6 +125,9 @@ func readBinary(r io.ReaderAt) (*elfImage, error) {
 				fn := function{s.Value, s.Value + s.Size, normalizeName(s.Name)}
 				if s.Size == 0 { // an assembly function may have no size
 					fn.end = 0
+				}
+				if t == elf.STT_GNU_IFUNC {
+					b.indirectFunctions = append(b.indirectFunctions, s.Value)
 				}
 				functions = append(functions, fn)
 				b.runtime = cmp.Or(b.runtime, runtimeBySymbol[s.Name])

@@ -46,6 +46,7 @@ func (t *server) placeBreakpoints(th *tracedThread) {
 		}
 	}
 	addrs := slices.Sorted(maps.Keys(p.sites))
+	p.holdsOnlyThreads = addrs != nil && stopsWorldForGC(th.tid)
 
 	// The dynamic linker's hook gets the register of a site that is not loaded yet.
 	for _, hook := range t.loaderHooks {

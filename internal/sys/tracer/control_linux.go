@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"brownout/internal/sys/sysmon"
@@ -49,21 +50,23 @@ type Reply struct {
 	Stats    Stats
 }
 
+// A tracerReply answers a request or, if Crash is set, reports an event.
 type tracerReply struct {
 	Reply
 	Error string
+	Crash syscall.Signal
 }
 
 // A Tracer is the connection to a tracer process. It is safe for concurrent use.
 type Tracer struct {
-	mu  sync.Mutex // held from a request to its reply
-	in  *json.Encoder
-	out *json.Decoder
+	mu      sync.Mutex // held from a request to its reply
+	in      *json.Encoder
+	replies chan tracerReply // closed when the tracer has exited
 }
 
 // Start starts a tracer process with cmd, which must call [Main]. The caller must reap the process. The tracer exits
-// when the calling process does.
-func Start(cmd *exec.Cmd) (*Tracer, error) {
+// when the calling process does. onCrash gets the signal of each descendant of a root that crashes during a delay.
+func Start(cmd *exec.Cmd, onCrash func(syscall.Signal)) (*Tracer, error) {
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -75,16 +78,38 @@ func Start(cmd *exec.Cmd) (*Tracer, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start the tracer: %w", err)
 	}
-	return &Tracer{in: json.NewEncoder(in), out: json.NewDecoder(out)}, nil
+
+	t := &Tracer{in: json.NewEncoder(in), replies: make(chan tracerReply)}
+	go t.decodeReplies(json.NewDecoder(out), onCrash)
+	return t, nil
+}
+
+func (t *Tracer) decodeReplies(from *json.Decoder, onCrash func(syscall.Signal)) {
+	defer close(t.replies)
+	for {
+		var r tracerReply
+		if from.Decode(&r) != nil {
+			return
+		}
+		if r.Crash != 0 {
+			onCrash(r.Crash)
+		} else {
+			t.replies <- r
+		}
+	}
 }
 
 // Do sends a request to the tracer and returns when it is in effect.
 func (t *Tracer) Do(req Request) (Reply, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var r tracerReply
-	if err := errors.Join(t.in.Encode(req), t.out.Decode(&r)); err != nil {
-		return Reply{}, fmt.Errorf("the tracer has exited: %w", err)
+	if err := t.in.Encode(req); err != nil {
+		return Reply{}, fmt.Errorf("send a request to the tracer: %w", err)
+	}
+
+	r, isRunning := <-t.replies
+	if !isRunning {
+		return Reply{}, errors.New("the tracer has exited")
 	}
 	if r.Error != "" {
 		return Reply{}, errors.New(r.Error)
@@ -104,7 +129,7 @@ func Main() int {
 
 	t := &server{
 		threads: map[int]*tracedThread{}, processes: map[int]*tracedProcess{},
-		calls: map[*delayedCall]bool{}, stats: map[string]*Stats{},
+		calls: map[*delayedCall]bool{}, counters: map[string]*counter{}, replies: json.NewEncoder(os.Stdout),
 	}
 	requests := make(chan *Request, 1)
 	go decodeRequests(os.Stdin, requests, wake)
@@ -117,7 +142,7 @@ func Main() int {
 		if req == nil {
 			return 0
 		}
-		if json.NewEncoder(os.Stdout).Encode(t.serve(*req)) != nil {
+		if t.replies.Encode(t.serve(*req)) != nil {
 			return 1
 		}
 	}

@@ -53,7 +53,7 @@ type Hit struct {
 	Number    int // the value of [Stats.Hits] with this call
 	Requested time.Duration
 	Length    time.Duration // the measured delay, without SchedulerWait and the other delays of the call
-	// SchedulerWait is how long the goroutine then waited for its turn, as it would after any blocking call.
+	// SchedulerWait is how long the call also waited for a CPU or for the Go scheduler, as after any blocking call.
 	SchedulerWait time.Duration `json:",omitempty"`
 	// Unfinished is true if the call is still held, or if a heal or the exit of its process cut the delay short.
 	Unfinished  bool `json:",omitempty"`

@@ -1,7 +1,6 @@
 package tracer
 
 import (
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 // An activeDelay is a [Delay] with the state of its choice of calls.
 type activeDelay struct {
 	Delay
-	random   *rand.Rand
 	usedTurn int // the value of Turn at the latest hit
 }
 
@@ -25,7 +23,7 @@ type delayedCall struct {
 
 	began, due time.Time
 	released   time.Time // zero until the call is due
-	isCutShort bool
+	isCutShort bool      // a heal has removed some of the parts
 }
 
 // A delayPart is what one delay adds to a call.
@@ -49,8 +47,13 @@ func (c *delayedCall) wasHeldInFull() bool { return !c.released.IsZero() && !c.i
 func (t *server) setDelays(requested Delays) {
 	previous := t.delays
 	t.delays, t.loaderHooks = nil, requested.LoaderHooks
+	if previous == nil {
+		t.breakpointProblem = ""
+	}
+	setRealTimePriority(requested.Active != nil)
+
 	for _, d := range requested.Active {
-		active := &activeDelay{random: rand.New(rand.NewPCG(d.Seed, 0))}
+		active := &activeDelay{}
 		i := slices.IndexFunc(previous, func(old *activeDelay) bool { return old.ID == d.ID })
 		if i >= 0 {
 			active = previous[i]
@@ -68,14 +71,28 @@ func (t *server) setDelays(requested Delays) {
 		}
 	}
 
-	hasEnded := func(part delayPart) bool { return !slices.Contains(t.delays, part.delay) }
 	for c := range t.calls {
-		if c.released.IsZero() && slices.ContainsFunc(c.parts, hasEnded) {
-			c.due, c.isCutShort = c.began, true
-		}
+		t.removeHealedParts(c)
 	}
 	slices.SortFunc(t.held, compareDue)
 	t.interruptOutdatedThreads()
+}
+
+// removeHealedParts shortens a held call by the delays that are no longer active.
+func (t *server) removeHealedParts(c *delayedCall) {
+	if !c.released.IsZero() {
+		return
+	}
+	var remaining []delayPart
+	for _, part := range c.parts {
+		if slices.Contains(t.delays, part.delay) {
+			remaining = append(remaining, part)
+			continue
+		}
+		t.recordHit(c, part, time.Now())
+		c.due, c.isCutShort = c.due.Add(-part.add), true
+	}
+	c.parts = remaining
 }
 
 func compareDue(a, b *delayedCall) int { return a.due.Compare(b.due) }
@@ -109,7 +126,10 @@ func (t *server) onBreakpoint(th *tracedThread, r *registers, now, costProbeBega
 	if parts == nil {
 		return false
 	}
-	c := &delayedCall{thread: th, parts: parts, began: began, goroutine: blockGoroutine(th.tid, r, site.Go)}
+	c := &delayedCall{thread: th, parts: parts, began: began}
+	if !p.holdsOnlyThreads {
+		c.goroutine = blockGoroutine(th.tid, r, site.Go)
+	}
 	c.due = t.dueTime(c)
 	t.calls[c] = true
 
@@ -123,25 +143,21 @@ func (t *server) onBreakpoint(th *tracedThread, r *registers, now, costProbeBega
 
 // countCall counts a call of a function, and returns what the active delays add to it.
 func (t *server) countCall(site symbols.Site) (parts []delayPart) {
+	isChosen := map[*counter]bool{} // delays with the same counter choose the same calls
 	for _, d := range t.delays {
 		if !slices.Contains(d.Sites, site) {
 			continue
 		}
-		stats := t.statsOf(d.Counter)
-		stats.Calls++
-
-		hasUsedTurn := d.Turn != 0 && d.Turn == d.usedTurn
-		if hasUsedTurn || 100*d.random.Float64() >= d.Percent {
-			continue
-		}
-		if len(t.calls) >= MaxHeldCalls {
-			stats.Overflow++
-			continue
+		c := t.counterOf(d.Counter)
+		_, isCounted := isChosen[c]
+		if !isCounted {
+			isChosen[c] = c.countCall(d, len(t.calls))
 		}
 
-		d.usedTurn = d.Turn
-		stats.Hits++
-		parts = append(parts, delayPart{delay: d, add: d.Add, number: stats.Hits})
+		if isChosen[c] {
+			d.usedTurn = d.Turn
+			parts = append(parts, delayPart{delay: d, add: d.Add, number: c.Hits})
+		}
 	}
 	return parts
 }

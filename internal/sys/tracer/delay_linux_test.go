@@ -161,6 +161,34 @@ func TestDelaysOfOneFunctionAddUp(t *testing.T) {
 	}
 }
 
+func TestHealOfOneDelayLeavesACallHeldByAnother(t *testing.T) {
+	p := startDelayed(t, os.Args[0], "_callers")
+	long := p.delayOf("leafFunction", time.Hour)
+	p.set(long, p.delayOf("leafFunction", time.Millisecond))
+	p.runCommand("start")
+	p.await("held calls", func() bool { return p.stats(long.Counter).Hits == callsPerRound })
+
+	p.set(long)
+	p.runCommand("gc")
+	if s := p.stats(long.Counter); s.Held != callsPerRound || s.Calls != callsPerRound {
+		t.Errorf("%d of %d calls are held, want all %d", s.Held, s.Calls, callsPerRound)
+	}
+}
+
+func TestCrashOfAWorkerIsReported(t *testing.T) {
+	needs.Host(t, needs.Program("sh"))
+	const script = `ulimit -c 0; while read signal; do sh -c "kill -s $signal \$\$"; echo 0; done 2>/dev/null`
+	p := startDelayed(t, "sh", "-c", script)
+	p.set(Delay{})
+	p.runCommand("TERM")
+	p.runCommand("SEGV")
+
+	p.await("the report", func() bool { return len(p.crashes) > 0 })
+	if got := <-p.crashes; got != unix.SIGSEGV {
+		t.Errorf("reported %v", got)
+	}
+}
+
 func TestEachTurnDelaysOneCall(t *testing.T) {
 	p := startDelayed(t, os.Args[0], "_callers")
 	d := p.delayOf("leafFunction", time.Millisecond)

@@ -1,6 +1,7 @@
 package tracer
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 )
@@ -65,11 +66,36 @@ func (t *server) releaseTimeOf(c *delayedCall) *movingMedian {
 	return &t.threadRelease
 }
 
-func (t *server) statsOf(counter string) *Stats {
-	if t.stats[counter] == nil {
-		t.stats[counter] = &Stats{}
+// A counter chooses and counts calls. It outlives its delays, so that a flapping fault does not repeat its choices.
+type counter struct {
+	Stats
+	random *rand.Rand
+}
+
+func (t *server) counterOf(name string) *counter {
+	if t.counters[name] == nil {
+		t.counters[name] = &counter{}
 	}
-	return t.stats[counter]
+	return t.counters[name]
+}
+
+// countCall counts a call, and reports whether d is to delay it.
+func (c *counter) countCall(d *activeDelay, numHeld int) bool {
+	if c.random == nil {
+		c.random = rand.New(rand.NewPCG(d.Seed, 0))
+	}
+	c.Calls++
+
+	hasUsedTurn := d.Turn != 0 && d.Turn == d.usedTurn
+	if hasUsedTurn || 100*c.random.Float64() >= d.Percent {
+		return false
+	}
+	if numHeld >= MaxHeldCalls {
+		c.Overflow++
+		return false
+	}
+	c.Hits++
+	return true
 }
 
 // finishCall records the length of a call's delay, and forgets the call.
@@ -79,23 +105,28 @@ func (t *server) finishCall(c *delayedCall, now time.Time) {
 		t.releaseTimeOf(c).add(now.Sub(c.due))
 	}
 	for _, part := range c.parts {
-		stats := t.statsOf(part.delay.Counter)
-		stats.Recent = keepLast(append(stats.Recent, t.measure(c, part, now)), maxRecentHits)
+		t.recordHit(c, part, now)
 	}
+}
+
+func (t *server) recordHit(c *delayedCall, part delayPart, now time.Time) {
+	stats := t.counterOf(part.delay.Counter)
+	stats.Recent = keepLast(append(stats.Recent, t.measure(c, part, now)), maxRecentHits)
 }
 
 // measure returns what one delay has added to a call so far.
 func (t *server) measure(c *delayedCall, part delayPart, now time.Time) Hit {
-	hit := Hit{
-		Number: part.number, Requested: part.add, IsGoroutine: c.goroutine != nil,
-		Unfinished: !c.wasHeldInFull(),
-	}
-	if !c.released.IsZero() {
-		hit.SchedulerWait = max(now.Sub(c.released)-maxReleaseCredit, 0)
+	hit := Hit{Number: part.number, Requested: part.add, IsGoroutine: c.goroutine != nil, Unfinished: !c.wasHeldInFull()}
+	elapsed := now.Sub(c.began) + t.unobservedTime()
+	if hit.Unfinished {
+		hit.Length = min(elapsed, part.add)
+		return hit
 	}
 
+	afterRelease := max(now.Sub(c.released)-maxReleaseCredit, 0)
 	ofOtherDelays := c.requested() - part.add
-	hit.Length = max(now.Sub(c.began)+t.unobservedTime()-hit.SchedulerWait-ofOtherDelays, 0)
+	hit.Length = elapsed - afterRelease - ofOtherDelays
+	hit.SchedulerWait = afterRelease + t.stopCost.median - t.unobservedTime()
 	return hit
 }
 
@@ -112,7 +143,7 @@ func (t *server) readStats(counter string) Stats {
 	}
 	slices.SortFunc(inProgress, func(a, b Hit) int { return a.Number - b.Number })
 
-	stats := *t.statsOf(counter)
+	stats := t.counterOf(counter).Stats
 	stats.Recent = slices.Concat(stats.Recent, inProgress[:min(len(inProgress), maxRecentHits)])
 	stats.Held = len(inProgress)
 	stats.StaysAttached = t.staysAttached()

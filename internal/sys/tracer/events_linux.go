@@ -16,6 +16,7 @@ import (
 type ptraceEvent struct {
 	tid    int
 	status unix.WaitStatus
+	at     time.Time // when the tracer collected it
 }
 
 // prepareForEvents makes the calling thread the one that waits for events. wake ends its current or next wait.
@@ -32,12 +33,18 @@ func prepareForEvents() (wake func()) {
 		}
 	}()
 	_ = unix.PthreadSigmask(unix.SIG_BLOCK, onlySIGCHLD(), nil) // fails only for invalid arguments
-
-	// Without these settings, a busy host only makes the delays less exact, which their measured lengths show.
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
-	realTime := unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}
-	_ = unix.SchedSetAttr(0, &realTime, 0)
 	return wake
+}
+
+// setRealTimePriority sets whether the calling thread preempts the traced ones. If the kernel refuses, a busy host only
+// makes the delays less exact, which their measured lengths show.
+func setRealTimePriority(on bool) {
+	policy, priority := unix.SCHED_NORMAL, int32(0)
+	if on {
+		policy, priority = unix.SCHED_FIFO|unix.SCHED_RESET_ON_FORK, 1
+	}
+	// Unlike sched_setattr, this call keeps the nice value.
+	_, _, _ = unix.Syscall(unix.SYS_SCHED_SETSCHEDULER, 0, uintptr(policy), uintptr(unsafe.Pointer(&priority)))
 }
 
 func onlySIGCHLD() *unix.Sigset_t {
@@ -86,7 +93,7 @@ func (t *server) collectEvents() {
 		if tid <= 0 {
 			return
 		}
-		t.events = append(t.events, ptraceEvent{tid, status})
+		t.events = append(t.events, ptraceEvent{tid, status, time.Now()})
 	}
 }
 

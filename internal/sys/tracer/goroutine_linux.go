@@ -1,9 +1,12 @@
 package tracer
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
 	"time"
 
+	"brownout/internal/sys/proc"
 	"brownout/internal/sys/symbols"
 )
 
@@ -60,12 +63,8 @@ func blockGoroutine(tid int, r *registers, runtime symbols.GoRuntime) *savedGoro
 // mayBlock reports whether g is a goroutine that can enter a system call with its stack pointer at sp.
 func mayBlock(tid int, g, sp uint64) bool {
 	// These are indexes of words in runtime.g. Go 1.25 moved syscallsp down by one.
-	const stackLow, stackHigh, stackGuard, machine, savedSP, firstSyscallSP, numWords = 0, 1, 2, 6, 7, 13, 15
-	const (
-		guardToPreempt = -1314 // runtime.stackPreempt, which is also set during a system call
-		guardInFork    = -1234 // runtime.stackFork
-		neededBytes    = 448   // by the runtime's two functions, which cannot grow the stack
-	)
+	const stackLow, stackHigh, machine, savedSP, firstSyscallSP, numWords = 0, 1, 6, 7, 13, 15
+	const neededBytes = 448 // by the runtime's two functions, which cannot grow the stack
 	words := peekWords(tid, g, numWords)
 	if words == nil {
 		return false
@@ -73,9 +72,15 @@ func mayBlock(tid int, g, sp uint64) bool {
 
 	hasRoom := int64(sp)-neededBytes >= words[stackLow] && int64(sp) < words[stackHigh]
 	isScheduler := slices.Contains(peekWords(tid, uint64(words[machine]), 1), int64(g)) // runtime.m begins with g0
-	hasSyscallSP := words[savedSP] != 0 && slices.Contains(words[firstSyscallSP:], words[savedSP])
-	isInSyscall := words[stackGuard] == guardInFork || (words[stackGuard] == guardToPreempt && hasSyscallSP)
+	isInSyscall := words[savedSP] != 0 && slices.Contains(words[firstSyscallSP:], words[savedSP])
 	return hasRoom && !isScheduler && !isInSyscall
+}
+
+// stopsWorldForGC reports whether a Go process has turned concurrent collection off. Its runtime.exitsyscall may then
+// yield when the stack can move again, which the tracer's frame does not allow.
+func stopsWorldForGC(tid int) bool {
+	environment, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/environ", tid)) // the process may have exited
+	return bytes.Contains(environment, []byte("gcstoptheworld="))
 }
 
 // framePointerAtEntry returns the frame pointer that lets a profiler find the function's callers. The function may have

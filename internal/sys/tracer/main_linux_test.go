@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,6 +29,7 @@ func TestMain(m *testing.M) {
 type tracedProgram struct {
 	*testing.T
 	tracer     *Tracer
+	crashes    chan syscall.Signal
 	pid        int
 	runCommand func(command string) int64
 }
@@ -47,12 +49,13 @@ func startTraced(t *testing.T, argv ...string) *tracedProgram {
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
 	helper := exec.CommandContext(ctx, os.Args[0], "_tracer")
-	tracer, err := Start(helper)
+	crashes := make(chan syscall.Signal, 1)
+	tracer, err := Start(helper, func(s syscall.Signal) { crashes <- s })
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = helper.Wait() })
-	return &tracedProgram{t, tracer, cmd.Process.Pid, func(command string) (n int64) {
+	return &tracedProgram{t, tracer, crashes, cmd.Process.Pid, func(command string) (n int64) {
 		fmt.Fprintln(in, command)
 		if _, err := fmt.Fscan(out, &n); err != nil {
 			t.Fatalf("%s: %v", command, err)

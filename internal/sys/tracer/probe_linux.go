@@ -48,7 +48,7 @@ func probe(
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 		// Use a separate process group, so that Ctrl-C does not kill the process and look like a missing feature.
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-		tracer, err := Start(cmd)
+		tracer, err := Start(cmd, func(syscall.Signal) {})
 		if err != nil {
 			return err
 		}

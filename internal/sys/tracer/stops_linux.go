@@ -19,10 +19,10 @@ var cloneSyscalls = []int64{56, 57, 58, 435}
 // request fails only if the thread was killed, and the thread's next event reports that.
 func (t *server) handleEvent(e ptraceEvent) {
 	if !e.status.Stopped() {
+		t.reportCrash(e)
 		t.removeThread(e.tid)
 		return
 	}
-	now := time.Now()
 	var r registers
 	code, isStopped := e.signalCode()
 	if !isStopped || !r.getOrSet(ptraceGetRegs, e.tid) {
@@ -38,9 +38,9 @@ func (t *server) handleEvent(e ptraceEvent) {
 	isTrap := kind == 0 && sig == unix.SIGTRAP
 	switch {
 	case isTrap && code == hardwareBreakpointCode:
-		isHeld = t.onBreakpoint(th, &r, now, costProbeBegan)
+		isHeld = t.onBreakpoint(th, &r, e.at, costProbeBegan)
 	case isTrap && th.process.hasReturnedToTracer(&r):
-		isHeld = t.onGoroutineTrap(th, &r, now)
+		isHeld = t.onGoroutineTrap(th, &r, time.Now())
 	case sig == syscallStopSignal:
 		t.onSyscallStop(th, &r)
 	case kind == unix.PTRACE_EVENT_SECCOMP:
@@ -63,6 +63,18 @@ func (t *server) handleEvent(e ptraceEvent) {
 	}
 	if !isHeld {
 		t.resume(th, request, deliver)
+	}
+}
+
+// CrashSignals end a process whose registers or memory are damaged, or that reaches a breakpoint without a tracer.
+var CrashSignals = []unix.Signal{unix.SIGTRAP, unix.SIGSEGV, unix.SIGBUS, unix.SIGILL, unix.SIGABRT}
+
+// reportCrash reports an exit if it is the crash of a child process, such as a forked worker, during a delay.
+func (t *server) reportCrash(exit ptraceEvent) {
+	p := t.processes[exit.tid]
+	isWorker := p != nil && p.isChild && !p.isCommand
+	if isWorker && t.delays != nil && slices.Contains(CrashSignals, exit.status.Signal()) {
+		_ = t.replies.Encode(tracerReply{Crash: exit.status.Signal()}) // on error, the tracer's input has ended too
 	}
 }
 

@@ -1,6 +1,7 @@
 package tracer
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -17,6 +18,7 @@ const traceOptions = unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_TRACESECCOMP | u
 // A server is the state of the tracer process. One locked OS thread owns it, as ptrace requires. A thread that has
 // stopped stays stopped until its event is handled.
 type server struct {
+	replies   *json.Encoder
 	threads   map[int]*tracedThread
 	processes map[int]*tracedProcess
 	commands  []int         // [Request.Commands] of the latest request
@@ -31,7 +33,7 @@ type server struct {
 	loaderHooks       []symbols.Site
 	calls             map[*delayedCall]bool // the calls from their breakpoint until they continue
 	held              []*delayedCall        // the calls whose thread is kept stopped, in the order in which they are due
-	stats             map[string]*Stats     // by [Delay.Counter]
+	counters          map[string]*counter   // by [Delay.Counter]
 	stopCost          stopCost
 	threadRelease     movingMedian // see [server.releaseTimeOf]
 	goroutineRelease  movingMedian
@@ -42,6 +44,7 @@ type server struct {
 type tracedProcess struct {
 	pid        int
 	numThreads int
+	isChild    bool // its parent is traced too
 	isCommand  bool // the process descends from one of [Request.Commands]
 
 	vdsoAddr         uint64 // address of the process's vDSO; 0 until the stub is written to it
@@ -52,8 +55,9 @@ type tracedProcess struct {
 	readRequested bool // the tracer is waiting for the process to read its clock
 	reading       Reading
 
-	breakpoints breakpointSet           // what every thread should have
-	sites       map[uint64]symbols.Site // the delayed functions, by address
+	breakpoints      breakpointSet           // what every thread should have
+	sites            map[uint64]symbols.Site // the delayed functions, by address
+	holdsOnlyThreads bool
 	// The keys of these maps are the addresses of goroutines.
 	goroutineCalls    map[uint64]*delayedCall // the goroutines that are delayed
 	repeatsBreakpoint map[uint64]bool         // the goroutines whose next stop belongs to a call that is already counted
@@ -80,7 +84,8 @@ func (t *server) addThread(pid, tid int) *tracedThread {
 	if !isKnown {
 		parent := t.parentOf(tid)
 		p = &tracedProcess{
-			pid: pid, isCommand: slices.Contains(t.commands, pid) || (parent != nil && parent.isCommand),
+			pid: pid, isChild: parent != nil,
+			isCommand:      slices.Contains(t.commands, pid) || (parent != nil && parent.isCommand),
 			goroutineCalls: map[uint64]*delayedCall{}, repeatsBreakpoint: map[uint64]bool{},
 		}
 		t.processes[pid] = p
@@ -116,9 +121,12 @@ func (t *server) removeThread(tid int) {
 	}
 }
 
-// attach attaches to the roots and their descendants. It does not wait for the threads to stop, because they run no
-// more of their program until then.
+// attach attaches to the roots and their descendants. A delay need not wait for the threads to stop, because they run
+// no more of their program until then.
 func (t *server) attach(roots []int) error {
+	if t.usesClock() {
+		return t.attachAndApplySkew(roots, nil)
+	}
 	for {
 		// Search again, because a thread may have started another one before it was attached.
 		found, err := t.seizeNewThreads(roots)
