@@ -38,7 +38,7 @@ func TestEveryKindDeclaresItsSubsystemAndEffects(t *testing.T) {
 		},
 		{"memory.oom", SubsystemMemory, EndsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk},
 		{"gc.pause", SubsystemProcess, StallsProcess | LoadsHostCPU},
-		{"code.delay", SubsystemProcess, DelaysCode | StallsProcess | LoadsHostCPU},
+		{"code.delay", SubsystemProcess, DelaysCode | LoadsHostCPU},
 		{"gc.storm", SubsystemProcess, StarvesProcess | LoadsHostCPU},
 		{"process.pause", SubsystemProcess, StallsProcess | LoadsHostDisk},
 		{"process.kill process.restart process.crashloop", SubsystemProcess, EndsProcess | LoadsHostDisk},

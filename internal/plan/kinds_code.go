@@ -8,7 +8,7 @@ var codeKinds = []Kind{
 	{
 		Name: CodeDelay, Doc: "delay the calls of one function in a Go, C, C++ or Rust program",
 		Subsystem: SubsystemProcess,
-		Effects:   always(DelaysCode | StallsProcess | LoadsHostCPU),
+		Effects:   always(DelaysCode | LoadsHostCPU),
 		Providers: []string{"ptrace"},
 		Mechanism: "brownout sets a hardware breakpoint at the function's entry, and holds the thread that " +
 			"reaches it. In Go it holds only the goroutine, as a blocking system call would. A function that " +
@@ -19,11 +19,12 @@ var codeKinds = []Kind{
 			"- **The function needs an address.** A JIT-compiled or interpreted method has none, nor has an " +
 			"inlined call. A stripped Go program keeps all names, but other stripped programs keep only the " +
 			"exported ones. The node must have loaded the function's file before the fault begins.\n" +
-			"- **It needs x86-64, and Go 1.18 or later.** In Go's runtime and in assembly, the whole thread is " +
-			"held.\n" +
+			"- **It needs x86-64, and Go 1.18 to 1.27.** The whole thread is held in Go's runtime, in assembly, " +
+			"and under `GODEBUG=gcstoptheworld`.\n" +
 			"- **Every call stops briefly**, even if `percent` spares it. The result reports that cost.\n" +
 			"- **A node has four breakpoints.** A generic or overloaded function takes one for each version. At " +
-			"most 4000 calls wait at one time.\n" +
+			"most 4000 calls wait at one time, and each takes a thread.\n" +
+			"- **A trigger on the same function lets its own call pass.** Put the trigger on a caller instead.\n" +
 			"- **The node is traced.** Signals and forks take longer, and no debugger can attach. The injection " +
 			"and the heal interrupt epoll_wait, as SIGSTOP does",
 		Probe: "brownout counts the node's own calls of the function, and measures how long each was held. The " +

@@ -88,10 +88,13 @@ type provider struct{ bench *Bench }
 
 func (provider) Probe(ctx context.Context) error { return cluster.ProbeCodeDelays(ctx) }
 
-// Prepare reads the nodes' symbols before the run is timed, and while all nodes are up.
-func (p provider) Prepare(context.Context, fault.Dose) error {
+// Prepare searches for the function before the run is timed, and while all nodes are up. Only the injection reports a
+// failure, because a node may load the function later.
+func (p provider) Prepare(_ context.Context, d fault.Dose) error {
 	for _, n := range p.bench.Cluster.Boxes() {
-		p.bench.Programs.Of(n)
+		programs := p.bench.Programs.Running(n)
+		_, _ = p.bench.search(programs, requestOf(d))
+		_, _ = p.bench.search(programs, loaderHooks)
 	}
 	return nil
 }

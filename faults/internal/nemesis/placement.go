@@ -411,7 +411,7 @@ func meterIsAffectedBy(a string, siteA fault.Site, b string, siteB fault.Site) b
 	case plan.SubsystemNetwork, plan.SubsystemDNS: // these probes have their own sockets
 		return false
 	case plan.SubsystemRequests: // the probe needs a callee that listens
-		pauses := other == plan.SubsystemProcess && effects.Any(plan.StallsProcess)
+		pauses := other == plan.SubsystemProcess && effects.Any(plan.StallsProcess|plan.DelaysCode)
 		return (kills || pauses) && slices.ContainsFunc(siteB.Nodes, siteA.Touches)
 	case plan.SubsystemDisk:
 		return other == plan.SubsystemHost || (other == plan.SubsystemDisk && shareNode)

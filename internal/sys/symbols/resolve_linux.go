@@ -197,13 +197,16 @@ func (ps Programs) explainUnknown(suffix string) error {
 
 // Similar returns the names of the functions that resemble a name, the most similar first.
 func (ps Programs) Similar(want string) []string {
-	const minSimilarity = 0.5
+	const minSimilarity, misspellingSimilarity = 0.5, 0.9
 	want = path.Base(simplifyName(want))
 	scores := map[string]float64{}
 	for _, p := range ps {
 		for name := range p.Names() {
 			short := path.Base(simplifyName(name))
 			score := nearest.Similarity(want, short)
+			if isMisspelling(want, short) {
+				score = max(score, misspellingSimilarity)
+			}
 			if score >= minSimilarity {
 				scores[name] = score + nearest.Similarity(short, want)/2
 			}
@@ -212,6 +215,14 @@ func (ps Programs) Similar(want string) []string {
 	return slices.SortedFunc(maps.Keys(scores), func(a, b string) int {
 		return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b))
 	})
+}
+
+// isMisspelling reports whether a name ends with about the letters of want. Two swapped letters leave a short name
+// little [nearest.Similarity].
+func isMisspelling(want, name string) bool {
+	start := len(name) - len(want)
+	isWholeWord := start == 0 || (start > 0 && strings.ContainsAny(name[start-1:start], ".:"))
+	return isWholeWord && nearest.BestMatch(want, []string{name[start:]}) != ""
 }
 
 // suggest returns the short names of the first few functions that can have a breakpoint.

@@ -108,6 +108,7 @@ func TestResolveExplainsARefusalAndSuggestsNamesThatWork(t *testing.T) {
 	}{
 		{fakeStore(), "setComand", "no function", []string{"setCommand"}},
 		{fakeStore(), "(*txn).Put", "no function", []string{"mvcc.(*txn).put", "bolt.(*node).put"}},
+		{fakeStore(), "wirte", "no function", []string{"write", "db::File::write"}},
 		{fakeStore(), "put", "ambiguous", []string{"bolt.(*node).put", "mvcc.(*txn).put"}},
 		{fakeStore(), "log.Sync", "ambiguous", []string{"example.com/a/log.Sync", "example.com/b/log.Sync"}},
 		{fakeStore(), "tiny", "inlined", []string{"mvcc.(*txn).put"}},
