@@ -169,8 +169,9 @@ func (c *caller) readModifyWrite(at callParams, req history.Request) client.Atte
 			return *failed
 		}
 		// A deposed leader can reject a write that the new leader applies. Writing again would apply it twice, and
-		// the history would blame NATS for this client's retry. So retry only if a read shows that it is safe.
+		// the history would blame NATS for this client's retry. So retry only if a read does not show the write.
 		if failed != nil {
+			failed.Err = fmt.Errorf("NATS rejected the write, and the next read failed: %w", failed.Err)
 			failed.Result = client.Refused
 			return *failed
 		}
