@@ -103,6 +103,9 @@ func startEcho(t *testing.T, front *bufconn.Listener, callee net.Listener, optio
 	}
 	t.Cleanup(func() {
 		conn.Close()
+		// A graceful stop holds the server's mutex until the handlers return. The fake clock would stand still while Stop
+		// waits for that mutex.
+		time.Sleep(time.Minute)
 		server.Stop()
 		time.Sleep(time.Minute) // lets the handlers return
 	})
