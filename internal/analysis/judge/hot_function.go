@@ -46,10 +46,22 @@ func hotFunctionWarnings(faults []run.Fault) (warnings []string) {
 	return warnings
 }
 
-// breakpointLosses returns the time that breakpoints took from the calls that were not to be delayed.
+// unrequestedWaits is like unrequestedStops, but includes the delayed calls if they were slow to continue. That happens
+// when the tracer's own work saturates the CPUs.
+func unrequestedWaits(f run.Fault) (count, cost float64) {
+	count, cost = unrequestedStops(f)
+	measured := plan.Params(f.Measured)
+	hits, wait := measured.Float(run.FunctionHitsKey), measured.Float("scheduler_wait_ns")
+	if hits*wait == 0 {
+		return count, cost
+	}
+	return count + hits, (count*cost + hits*wait) / (count + hits)
+}
+
+// breakpointLosses returns the time that breakpoints added to the requested delays.
 func (j *judgement) breakpointLosses() (losses []interference.Loss) {
 	for _, f := range j.res.Faults {
-		count, cost := unrequestedStops(f)
+		count, cost := unrequestedWaits(f)
 		if count*cost <= 0 || f.End <= f.Start {
 			continue
 		}

@@ -40,6 +40,22 @@ func TestBreakpointCostExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
 	}
 }
 
+func TestLateReleaseOfDelayedCallsExcusesAFailure(t *testing.T) {
+	for wait, want := range map[int64]run.Reason{0: run.ExpectationMissed, 2 * ms: run.FunctionTooHot} {
+		measured := map[string]any{run.FunctionCallsKey: 400, run.FunctionHitsKey: 400, "scheduler_wait_ns": wait}
+		j := newPassingJudgement(t, withParsedExpectation(t, "p50 in recovery < 9ms"),
+			withRecordedEvent(run.Event{T: 4 * s, Type: run.FaultFired, Fault: "f1"}),
+			withHealedFault("code.delay", run.EffectVerified, measured))
+		j.res.Faults[0].Start = 4 * s
+		j.res.Faults[0].End = 8 * s
+
+		j.decideVerdict()
+		if j.res.Reason != want {
+			t.Errorf("a wait of %d ns: %s (%s), want %s", wait, j.res.Reason, j.res.Why, want)
+		}
+	}
+}
+
 func TestOnlyAHotFunctionGetsAWarning(t *testing.T) {
 	measured := map[string]any{
 		run.FunctionKey: "a.org/b.f", run.FunctionCallsKey: 905, run.FunctionHitsKey: 5, run.BreakpointCostKey: ms / 10,

@@ -18,7 +18,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.FileLimit:              "a process ran out of open files",
 	run.DiskFull:               "the host's disk filled up",
 	run.DelayExceeded:          "delayed operations also queued for a file's lock",
-	run.FunctionTooHot:         "a breakpoint also slowed the calls that `percent` spares",
+	run.FunctionTooHot:         "a breakpoint slowed calls more than requested",
 	run.HostPolicy:             "AppArmor, SELinux or permissions denied an access",
 	run.NodeEnded:              "another program, the host's lack of memory, `memory.stall` or brownout's tracer may have ended a node",
 	run.EndedEarly:             "the run stopped early, or calibration failed",

@@ -64,7 +64,7 @@ var reasonTexts = map[run.Reason]string{
 	run.FileLimit:              "a process ran out of open files",
 	run.DiskFull:               "the host's disk ran out of space",
 	run.DelayExceeded:          "a disk delay was longer than requested",
-	run.FunctionTooHot:         "a breakpoint slowed calls that were not to be delayed",
+	run.FunctionTooHot:         "a breakpoint slowed calls more than requested",
 	run.HostPolicy:             "the host's security policy denied an access",
 	run.EndedEarly:             "it ended early",
 	run.TestbedLate:            "brownout fell behind its schedule",
