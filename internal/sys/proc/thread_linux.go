@@ -20,14 +20,27 @@ func ResetTimerSlack() {
 
 // RunOnDisposableThread runs f on a thread that exits afterwards, so that permanent changes to the thread (cgroups, a
 // time namespace for children) affect nothing else. That thread is never the main thread, and has the default timer
-// slack.
+// slack. The call waits for its exit, because a v1 cgroup lists the whole process while it holds one of its threads.
 func RunOnDisposableThread(f func()) {
+	const pollInterval, exitTimeout = 50 * time.Microsecond, 5 * time.Second
+	tid := runOnLockedThread(f)
+
+	pause := unix.NsecToTimespec(int64(pollInterval))
+	deadline := time.Now().Add(exitTimeout)
+	for unix.Tgkill(os.Getpid(), tid, 0) == nil && time.Now().Before(deadline) {
+		_ = unix.Nanosleep(&pause, nil) // a signal only shortens the pause
+	}
+}
+
+// runOnLockedThread runs f, and returns the id of its thread, which is about to exit.
+func runOnLockedThread(f func()) (tid int) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		runtime.LockOSThread() // never unlocked: the thread ends with this goroutine
-		if unix.Gettid() == os.Getpid() {
-			RunOnDisposableThread(f) // the nested call gets another thread, since this goroutine occupies the main thread
+		tid = unix.Gettid()
+		if tid == os.Getpid() {
+			tid = runOnLockedThread(f) // the nested call gets another thread, since this goroutine occupies the main thread
 			runtime.UnlockOSThread()
 			return
 		}
@@ -35,4 +48,5 @@ func RunOnDisposableThread(f func()) {
 		f()
 	}()
 	<-done
+	return tid
 }

@@ -25,3 +25,13 @@ func TestChildProcessGetsDefaultTimerSlackAfterReset(t *testing.T) {
 		t.Errorf("a process that this thread started has a timer slack of %s ns, want 50000", got)
 	}
 }
+
+func TestDisposableThreadHasExitedOnReturn(t *testing.T) {
+	for range 200 {
+		var tid int
+		RunOnDisposableThread(func() { tid = unix.Gettid() })
+		if unix.Tgkill(unix.Getpid(), tid, 0) == nil {
+			t.Fatalf("thread %d still exists", tid)
+		}
+	}
+}
