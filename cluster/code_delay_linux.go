@@ -22,6 +22,7 @@ func (n *Node) SetCodeDelays(ctx context.Context, delays tracer.Delays) error {
 	if attaches {
 		n.sandbox.setTraced(true)
 	}
+	n.watchTracedWorkers()
 
 	err := n.sendRequest(ctx, "delay the functions", request{Verb: verbTrace, Trace: &tracer.Request{Delays: &delays}})
 	if err == nil && !attaches {

@@ -50,6 +50,7 @@ type sandbox struct {
 	clusterUp      atomic.Bool  // set once the cluster's startup has ended; see markStartupDone
 	probeCPUNanos  atomic.Int64 // CPU time in ns of the finished commands that ran outside the node's cgroup
 	tracerPID      atomic.Int64 // the host PID of the tracer; 0 until it has replied
+	tracedWorkers  sync.Map     // its keys are the PIDs that [Node.watchTracedWorkers] waits for
 
 	oom          oomWatcher
 	diskCounters atomic.Pointer[mountCounters] // nil until [Node.SampleDisk] has opened them

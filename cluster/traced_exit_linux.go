@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"syscall"
 	"time"
 
 	"brownout/internal/run"
+	"brownout/internal/run/nodelog"
+	"brownout/internal/sys/proc"
 	"brownout/internal/sys/tracer"
 )
 
@@ -58,4 +61,40 @@ func (e exitInfo) isByCrashSignal() bool {
 func (n *Node) recordWorkerCrash(sig syscall.Signal) {
 	text := "a process of " + n.name + " was killed by " + signalName(sig)
 	n.emit(run.Event{Type: run.Note, Kind: run.TracedCrashNote, Text: text})
+}
+
+// watchTracedWorkers records it if one of the node's present child processes ends in a crash of the Go runtime. The
+// tracer cannot report that: Go exits with an ordinary code, and perhaps long after the detach. In other languages, the
+// tracer changes neither registers nor memory, so nothing outlasts it.
+func (n *Node) watchTracedWorkers() {
+	pids, _ := n.ProgramPids() // there are none while the node is down
+	logEnd := n.logSizes()
+	for _, pid := range pids {
+		status, err := proc.ReadStatus(pid)
+		if err != nil || status.PPID == n.InitPid() {
+			continue
+		}
+
+		_, isWatched := n.sandbox.tracedWorkers.LoadOrStore(pid, nil)
+		if !isWatched {
+			go n.awaitWorkerExit(pid, logEnd) // it ends with the worker, and so at the latest with the sandbox
+		}
+	}
+}
+
+func (n *Node) awaitWorkerExit(pid int, logSince nodelog.Position) {
+	defer n.sandbox.tracedWorkers.Delete(pid)
+	worker, err := proc.OpenPidfd(pid)
+	if err == nil { // otherwise it has exited already
+		_ = worker.Wait(context.Background())
+		worker.Close()
+	}
+
+	if n.sandbox.cluster.isGoingDown() {
+		return
+	}
+	n.sandbox.cluster.flushLogs(context.Background())
+	if n.log().ShowsGoCrash(logSince) {
+		n.emit(run.Event{Type: run.Note, Kind: run.TracedCrashNote, Text: "a Go process of " + n.name + " crashed"})
+	}
 }

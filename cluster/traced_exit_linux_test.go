@@ -3,9 +3,14 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+	"brownout/internal/sys/tracer"
 )
 
 func TestTracerExplainsAnyExitUntilJustAfterTheDetach(t *testing.T) {
@@ -56,4 +61,23 @@ func TestTracerExplainsOnlyCrashesLongAfterTheDetach(t *testing.T) {
 			t.Errorf("%s with log %q: got %v, want %v", tt.exit, tt.log, got, tt.want)
 		}
 	}
+}
+
+func TestLiveGoCrashOfASupervisedWorkerIsRecordedAfterTheDetach(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	needs.Supported(t, ProbeCodeDelays(t.Context()))
+	const worker = `touch /tmp/started; until [ -e /tmp/crash ]; do sleep 0.02; done; echo 'fatal error: bad pointer' >&2`
+	cfg, events := testConfig(t, 1, shellTarget{mainScript: "(" + worker + "); exec sleep 1000"})
+	n := startCluster(t, cfg).Nodes()[0]
+	waitUntil(t, t.Context(), "the worker runs", func() bool {
+		_, err := os.Stat(n.Root() + "/tmp/started")
+		return err == nil
+	})
+
+	must(t, n.SetCodeDelays(t.Context(), tracer.Delays{}))
+	must(t, os.WriteFile(n.Root()+"/tmp/crash", nil, 0o644))
+
+	isCrash := func(e run.Event) bool { return e.Kind == run.TracedCrashNote }
+	waitUntil(t, t.Context(), "the crash is recorded", func() bool { return slices.ContainsFunc(events.ofType(run.Note), isCrash) })
 }
