@@ -47,6 +47,8 @@ const (
 	BreakpointCostKey = "breakpoint_cost_ns" // the time that each of the other calls lost
 	// BreakpointShareKey is that loss as a share of all time that the fault added. It is set only if it matters.
 	BreakpointShareKey = "breakpoint_percent"
+	// SchedulerWaitKey is how long a typical delayed call then waited to run again. It is set only if it matters.
+	SchedulerWaitKey = "scheduler_wait_ns"
 )
 
 // Keys in [Fault.Measured] for the [Cause], and for the minimum fault duration that the probe needs.

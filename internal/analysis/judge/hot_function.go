@@ -27,8 +27,26 @@ func unrequestedStops(f run.Fault) (count, cost float64) {
 	return count, measured.Float(run.BreakpointCostKey)
 }
 
-// hotFunctionWarnings returns a warning for the fault whose breakpoint mattered most, if any did.
-func hotFunctionWarnings(faults []run.Fault) (warnings []string) {
+// hotFunctionWarnings reports the time that delayed functions lost beyond what the scenario requested.
+func hotFunctionWarnings(faults []run.Fault) []string {
+	return append(breakpointWarning(faults), lateReleaseWarning(faults)...)
+}
+
+// lateReleaseWarning returns a warning for the first fault whose delayed calls were slow to continue, if any were.
+func lateReleaseWarning(faults []run.Fault) []string {
+	for _, f := range faults {
+		measured := plan.Params(f.Measured)
+		wait := measured.Float(run.SchedulerWaitKey)
+		if wait > 0 {
+			return []string{fmt.Sprintf("the calls that %s delayed waited another %s for a CPU; lower the load or percent",
+				f.ID, quantity.Time(int64(wait)))}
+		}
+	}
+	return nil
+}
+
+// breakpointWarning returns a warning for the fault whose breakpoint mattered most, if any did.
+func breakpointWarning(faults []run.Fault) (warnings []string) {
 	largestShare := 0.0
 	for _, f := range faults {
 		measured := plan.Params(f.Measured)
@@ -51,7 +69,7 @@ func hotFunctionWarnings(faults []run.Fault) (warnings []string) {
 func unrequestedWaits(f run.Fault) (count, cost float64) {
 	count, cost = unrequestedStops(f)
 	measured := plan.Params(f.Measured)
-	hits, wait := measured.Float(run.FunctionHitsKey), measured.Float("scheduler_wait_ns")
+	hits, wait := measured.Float(run.FunctionHitsKey), measured.Float(run.SchedulerWaitKey)
 	if hits*wait == 0 {
 		return count, cost
 	}

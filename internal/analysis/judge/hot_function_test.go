@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/interference"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -42,7 +44,7 @@ func TestBreakpointCostExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
 
 func TestLateReleaseOfDelayedCallsExcusesAFailure(t *testing.T) {
 	for wait, want := range map[int64]run.Reason{0: run.ExpectationMissed, 2 * ms: run.FunctionTooHot} {
-		measured := map[string]any{run.FunctionCallsKey: 400, run.FunctionHitsKey: 400, "scheduler_wait_ns": wait}
+		measured := map[string]any{run.FunctionCallsKey: 400, run.FunctionHitsKey: 400, run.SchedulerWaitKey: wait}
 		j := newPassingJudgement(t, withParsedExpectation(t, "p50 in recovery < 9ms"),
 			withRecordedEvent(run.Event{T: 4 * s, Type: run.FaultFired, Fault: "f1"}),
 			withHealedFault("code.delay", run.EffectVerified, measured))
@@ -70,4 +72,74 @@ func TestOnlyAHotFunctionGetsAWarning(t *testing.T) {
 	measured[run.BreakpointShareKey] = 60.0
 	assertEqual(t, "hot", warnings(),
 		"b.f is hot: the breakpoint of f1 also cost 900 other calls 100µs each, which is 60% of the added time")
+
+	measured = map[string]any{run.SchedulerWaitKey: 2 * ms}
+	assertEqual(t, "busy CPUs", warnings(), "the calls that f1 delayed waited another 2ms for a CPU; lower the load or percent")
+}
+
+func TestUnrequestedWaitIsTheMeanOfStopsAndLateReleases(t *testing.T) {
+	for _, tt := range []struct{ calls, hits, wait, wantCount, wantCost float64 }{
+		{40, 10, 0, 30, 100},
+		{40, 0, 500, 40, 100},
+		{40, 10, 500, 40, 200},
+	} {
+		count, cost := unrequestedWaits(run.Fault{Measured: map[string]any{
+			run.FunctionCallsKey: tt.calls, run.FunctionHitsKey: tt.hits,
+			run.BreakpointCostKey: 100, run.SchedulerWaitKey: tt.wait,
+		}})
+		if count != tt.wantCount || cost != tt.wantCost {
+			t.Errorf("%+v: got %v calls of %v ns", tt, count, cost)
+		}
+	}
+}
+
+func TestBreakpointCostIsSharedAmongTheRequestsOfTheBusiestKind(t *testing.T) {
+	const milli = float64(ms)
+	puts := []history.Op{ackedPutOp(s, s+120*ms), ackedPutOp(4*s-30*ms, 4*s)}
+	cost := func(share, fastest, typical, stretch float64) []interference.Cost {
+		return []interference.Cost{
+			{Share: share, Fastest: fastest * milli, Typical: typical * milli, Slowest: typical * milli, Stretch: stretch},
+		}
+	}
+
+	for _, tt := range []struct {
+		name  string
+		stops int // each counts as 1.5 ms
+		end   int64
+		ops   []history.Op
+		want  []interference.Cost
+	}{
+		{"no stop", 0, 4 * s, puts, nil},
+		{"never injected", 20, s, puts, nil},
+		{"a part of the latency", 20, 4 * s, puts, cost(0.01, 15, 15, 0)},
+		{"more than the fastest request", 78, 4 * s, puts, cost(0.039, 30, 58.5, 0)},
+		{"most of the latency", 80, 4 * s, puts, cost(0.04, 30, 60, 0.8)},
+		{"more than the latency", 1598, 4 * s, puts, cost(0.799, 30, 1198.5, 1)},
+		{"most of the time", 1600, 4 * s, puts, []interference.Cost{{Share: 1}}},
+		{"one request", 160, 4 * s, puts[:1], cost(0.08, 120, 240, 1)},
+		{"no request", 20, 4 * s, nil, cost(0.01, 0, 30, 0)},
+	} {
+		j := newSmallJudgement(newSmallRecord(t, tt.ops...))
+		measured := map[string]any{run.FunctionCallsKey: tt.stops, run.BreakpointCostKey: ms}
+		j.res.Faults = []run.Fault{{Start: s, End: tt.end, Measured: measured}}
+
+		var got []interference.Cost
+		for _, loss := range j.breakpointLosses() {
+			got = append(got, loss.Cost)
+		}
+		assertEqual(t, tt.name, got, tt.want)
+	}
+}
+
+func TestBusiestKindCountsOnlySuccessesWithinTheFault(t *testing.T) {
+	get := ackedPutOp(1500*ms, 1505*ms)
+	get.Kind = history.Get
+	rec := newSmallRecord(t,
+		ackedPutOp(s-1, s+9*ms), ackedPutOp(s, s+2*ms), ackedPutOp(s+ms, s+5*ms), failedOpAt(history.Put, s+2*ms, "refused"),
+		get, ackedPutOp(2*s-ms, 2*s+1))
+
+	got := rec.busiestKindDuring(run.Span{Start: s, End: 2 * s})
+	if got != (opTotals{count: 2, totalLatency: float64(6 * ms), minLatency: float64(2 * ms)}) {
+		t.Errorf("got %+v, want the two puts of 2 and 4 ms", got)
+	}
 }

@@ -79,3 +79,23 @@ func TestFaultIsReportedWithItsPlannedNodesAndStartTime(t *testing.T) {
 		assertEqual(t, tt.name, got[0], tt.want)
 	}
 }
+
+func TestFaultHasAPositionOnlyIfTheScenarioNeedsAnEdit(t *testing.T) {
+	for _, tt := range []struct {
+		name, file string
+		line       int
+		fault      run.Fault
+		want       string
+	}{
+		{"verified", "a.yaml", 1, run.Fault{}, ""},
+		{"a remedy", "a.yaml", 1, run.Fault{Remedy: "rename it"}, "a.yaml:1"},
+		{"not called", "a.yaml", 7, run.Fault{Measured: run.CauseNoAffectedCall.Mark(nil)}, "a.yaml:7"},
+		{"no file", "", 1, run.Fault{Remedy: "rename it"}, ""},
+		{"no line", "a.yaml", 0, run.Fault{Remedy: "rename it"}, ""},
+	} {
+		rec := &record{plan: plan.Plan{File: tt.file, Faults: []plan.Fault{{Line: tt.line}}}}
+		faults := []run.Fault{tt.fault}
+		rec.addPlannedDetails(faults)
+		assertEqual(t, tt.name, faults[0].Position, tt.want)
+	}
+}

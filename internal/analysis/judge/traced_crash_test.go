@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -23,6 +24,7 @@ func TestTracedCrashIsNotTheStoresFailure(t *testing.T) {
 			Type: run.StoreFailed, Data: run.Pack(run.FailureData{Stage: run.StageReady}),
 		})
 		hang   = withProgressVerdict(progressHang, "")
+		search = func(j *judgement) { j.rec.plan.Search = &plan.Search{Recover: hangThreshold + 1} }
 		hungAt = s + int64(hangThreshold)
 	)
 	for _, tt := range []struct {
@@ -37,6 +39,7 @@ func TestTracedCrashIsNotTheStoresFailure(t *testing.T) {
 		{"no recovery", edits{crash, noRecovery}, run.Inconclusive, run.NodeEnded},
 		{"a stall that it turns into a hang", edits{crashAt(hungAt), hang}, run.Inconclusive, run.NodeEnded},
 		{"an earlier hang", edits{crashAt(hungAt + 1), hang}, run.Fail, run.Hang},
+		{"a search's longer limit", edits{crashAt(hungAt + 1), hang, search}, run.Inconclusive, run.NodeEnded},
 		{"a later untraced crash", edits{crash, addNodeCrash}, run.Fail, run.NodeEnded},
 		{"a violation", edits{crash, addViolation}, run.Violation, run.WriteLost},
 	} {
@@ -62,4 +65,35 @@ func TestResultListsAnUntracedCrashBeforeATracedOne(t *testing.T) {
 	st.events = append(st.events,
 		run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{ExitCode: 1})})
 	assertEqual(t, "first failed node", mustJudge(t, st.files(t)).FailedNodes[0].Node, "n2")
+}
+
+func TestResultNamesTheNodeOfATracedCrashOnce(t *testing.T) {
+	worker := run.Event{T: 5 * s, Type: run.Note, Kind: run.TracedCrashNote, Node: "n1", Text: "a worker crashed"}
+	for want, crash := range map[string]run.Event{"a worker crashed before": worker, "n1": tracedExitAt(5 * s)} {
+		st := newHealthyRun()
+		st.events = append(st.events, crash)
+
+		res := mustJudge(t, st.files(t))
+		if len(res.FailedNodes) != 1 || !res.FailedNodes[0].Traced || !strings.Contains(res.Why, want) {
+			t.Errorf("got %q and the nodes %+v, want %q and one traced node", res.Why, res.FailedNodes, want)
+		}
+	}
+}
+
+func TestTracedCrashExcusesOnlyAFailedExpectationWithoutAViolation(t *testing.T) {
+	crash := withRecordedEvent(tracedExitAt(s))
+	for _, tt := range []struct {
+		name      string
+		edits     []judgementEdit
+		was, want run.Verdict
+	}{
+		{"failed", []judgementEdit{crash}, run.Fail, run.Inconclusive},
+		{"met", []judgementEdit{crash}, run.Pass, run.Pass},
+		{"no crash", nil, run.Fail, run.Fail},
+		{"a violation", []judgementEdit{crash, addViolation}, run.Fail, run.Fail},
+	} {
+		e := run.Expectation{Verdict: tt.was}
+		newPassingJudgement(t, tt.edits...).excuseReactionToTracedCrash(&e)
+		assertEqual(t, tt.name, e.Verdict, tt.want)
+	}
 }
