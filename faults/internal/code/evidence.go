@@ -42,6 +42,7 @@ type callLog struct {
 	Node, Function string
 	Before, Now    tracer.Stats
 	Sampled        map[string]tracer.Hit // by number and requested length, since two faults may delay one call
+	WasRemoved     bool                  // the node restarted with another program, which lacks the function
 }
 
 func (l *callLog) update(now tracer.Stats) {
@@ -154,6 +155,9 @@ func judgeCalls(f *fault.Findings, l callLog, d fault.Dose) {
 	if l.Now.Problem != "" {
 		f.Mismatch("%s: %s", l.Node, l.Now.Problem)
 	}
+	if l.WasRemoved {
+		f.Mismatch("%s restarted with a program that lacks the function; end the fault before the upgrade", l.Node)
+	}
 
 	share := percentOf(d) / 100
 	calls := float64(l.calls())
@@ -205,7 +209,7 @@ func describeLengths(values map[string]any, lengths hitLengths, add time.Duratio
 
 	wait := median(lengths.schedulerWaits)
 	if wait > toleranceOf(add) {
-		values["scheduler_wait_ns"] = int64(wait)
+		values[run.SchedulerWaitKey] = int64(wait)
 		text += ", after which they waited " + fault.FormatDuration(wait) + " to run again"
 	}
 	return text

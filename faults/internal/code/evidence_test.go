@@ -142,3 +142,10 @@ func TestHealNeedsReleasedCallsAndNoTracer(t *testing.T) {
 		wanted{Verdict: tt.want, Why: why}.Check(t, reading, answer, err)
 	}
 }
+
+func TestDelayIsNotVerifiedIfAnUpgradeRemovesItsFunction(t *testing.T) {
+	const add = 10 * time.Millisecond
+	calls := callsOf("n1", tracer.Stats{Calls: 1, Hits: 1}, tracer.Hit{Requested: add, Length: add})
+	calls.WasRemoved = true
+	checkDelay(t, wanted{Verdict: evidencetest.No, Why: "n1 restarted with a program that lacks"}, add, 100, calls)
+}

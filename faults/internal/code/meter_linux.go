@@ -9,6 +9,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/sys/proc"
+	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/tracer"
 )
 
@@ -30,6 +31,9 @@ type meteredNode struct {
 	calls callLog
 	// activeIDs are the delays of the function that were active at the first measurement. One is the meter's own.
 	activeIDs []int
+
+	livesAtBaseline    int
+	programsAtBaseline symbols.Programs
 }
 
 func newMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -52,6 +56,8 @@ func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 			return fault.Reading{}, err
 		}
 		n.calls = callLog{Node: n.Name(), Before: stats}
+		n.livesAtBaseline = n.Lives()
+		n.programsAtBaseline = m.bench.Programs.Of(n.Node)
 
 		sites, _ := m.bench.sitesOf(n.Node, m.request) // the injection reports the error
 		if len(sites) > 0 {
@@ -98,6 +104,8 @@ func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
+		wasCalled := stats.Calls > n.calls.Now.Calls
+		n.calls.WasRemoved = m.isRemovedByUpgrade(n) || (n.calls.WasRemoved && !wasCalled)
 		n.calls.update(stats)
 		s.Nodes = append(s.Nodes, n.calls)
 	}
@@ -105,6 +113,18 @@ func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 	reading, answer, err := fault.Judge(judgeDelay, s, d)
 	m.isUnverified = !answer.Yes
 	return reading, answer, err
+}
+
+// isRemovedByUpgrade reports whether a node has restarted with new files, and runs without the function.
+func (m *meter) isRemovedByUpgrade(n *meteredNode) bool {
+	if n.Lives() == n.livesAtBaseline || n.Starting() {
+		return false
+	}
+
+	running := m.bench.Programs.Running(n.Node)
+	isNew := func(p *symbols.Program) bool { return !slices.Contains(n.programsAtBaseline, p) }
+	_, err := m.bench.search(running, m.request)
+	return err != nil && slices.ContainsFunc(running, isNew)
 }
 
 // UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
