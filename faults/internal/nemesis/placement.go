@@ -406,6 +406,9 @@ func meterIsAffectedBy(a string, siteA fault.Site, b string, siteB fault.Site) b
 	effects := plan.EffectsOf(b, nil)
 	kills := effects.Any(plan.EndsProcess)
 	disturbsProcess := shareNode && (other != plan.SubsystemDisk || kills)
+	if kills && plan.EffectsOf(a, nil).Any(plan.DelaysCode) {
+		return false // the tracer's counters outlive the process
+	}
 
 	switch measured {
 	case plan.SubsystemNetwork, plan.SubsystemDNS: // these probes have their own sockets

@@ -282,6 +282,7 @@ func TestInterferenceBetweenConcurrentFaultsIsDetected(t *testing.T) {
 		{"a clock offset restarts a lock's replica", "lock.hold", nodes("n1"), "clock.offset", nodes("n2"), true},
 		{"an OOM-killed callee does not listen", "http.delay", links("n1", "n2"), "memory.oom", nodes("n2"), true},
 		{"an action ends the probed process", "cpu.quota", nodes("n1"), "node.restart", nodes("n1"), true},
+		{"delayed calls are counted across a restart", "code.delay", nodes("n1"), "node.restart", nodes("n1"), false},
 		{"a frozen node cannot be throttled", "cpu.quota", nodes("n1"), "process.pause", nodes("n1"), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
