@@ -43,6 +43,7 @@ type keyVersions struct {
 type version struct {
 	value     string // "" for the absent key
 	appliedBy int64  // a time by which the write had taken effect; MaxInt64 if unknown
+	sentAfter int64  // the write overwrites the versions that were applied by this time; unused for the absent key
 }
 
 // versionsOf returns the state of a key, and creates it if necessary. The caller must hold v.mu.
@@ -73,7 +74,14 @@ func (v *versionTracker) begin(key, value string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	k := v.versionsOf(key)
-	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], version{value, math.MaxInt64})
+
+	write := version{value: value, appliedBy: math.MaxInt64, sentAfter: math.MinInt64}
+	for _, earlier := range k.latest {
+		if earlier.appliedBy != math.MaxInt64 {
+			write.sentAfter = max(write.sentAfter, earlier.appliedBy)
+		}
+	}
+	k.latest = append(k.latest[max(0, len(k.latest)-maxVersions):], write)
 }
 
 // noteOutcome updates the versions of a key with the outcome of an operation.
@@ -124,10 +132,17 @@ func (v *versionTracker) noteRemoval(op *history.Op) {
 // key's latest.
 func (k *keyVersions) observe(value *string, seenAt int64) bool {
 	i := k.indexOfValue(value)
-	if i >= 0 {
-		k.latest[i].appliedBy = min(k.latest[i].appliedBy, seenAt)
+	if i < 0 {
+		return false
 	}
-	return i >= 0
+	k.latest[i].appliedBy = min(k.latest[i].appliedBy, seenAt)
+
+	// Even if the write was never acknowledged, the values before it are now outdated.
+	seen := k.latest[i]
+	if seen.value != "" {
+		k.latest = slices.DeleteFunc(k.latest, func(x version) bool { return x != seen && x.appliedBy <= seen.sentAfter })
+	}
+	return true
 }
 
 // isCurrent reports whether a completed read returned a value that may be the key's latest. It also updates whether the

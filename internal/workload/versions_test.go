@@ -21,3 +21,19 @@ func TestAbsentKeyIsCurrentAfterADeleteThatMayHaveRemovedIt(t *testing.T) {
 		}
 	}
 }
+
+func TestReadOfAnUnacknowledgedWriteOutdatesOnlyTheValuesBeforeIt(t *testing.T) {
+	v := &versionTracker{keys: map[string]*keyVersions{}}
+	read := func(value string, at int64) bool {
+		return v.isCurrent(&history.Op{Key: "k", Kind: history.Get, Result: &value, Call: at, Return: at + 1})
+	}
+	v.begin("k", "old")
+	v.noteOutcome(&history.Op{Key: "k", Kind: history.Put, Value: new("old"), Outcome: history.OK, Call: 1, Return: 2})
+	v.begin("k", "timed-out")
+	v.begin("k", "concurrent")
+
+	got := [...]bool{read("old", 10), read("timed-out", 20), read("old", 30), read("concurrent", 40)}
+	if got != [...]bool{true, true, false, true} {
+		t.Errorf("current: %v, want all but the second read of the old value", got)
+	}
+}
