@@ -55,6 +55,7 @@ func TestCallsMustBeHeldForTheRequestedTime(t *testing.T) {
 		}},
 		"busy scheduler": {10 * ms, tracer.Hit{Length: 10 * ms, SchedulerWait: 1010 * us}, wanted{
 			Verdict: evidencetest.Yes, Why: "waited 1.01ms to run again; threads waited",
+			Values: map[string]any{run.SchedulerWaitKey: int64(1010 * us), "p99_ns": int64(10 * ms), "max_ns": int64(10 * ms)},
 		}},
 		"shortest":               {10 * ms, tracer.Hit{Length: 9 * ms}, yes},
 		"too short":              {10 * ms, tracer.Hit{Length: 9*ms - 1}, no},
