@@ -7,16 +7,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/target"
-	"brownout/scenarios/internal/yamldoc"
 )
-
-// placeholderFaultLength is the duration that validation assumes for a command-line fault that has no "for" argument.
-const placeholderFaultLength = time.Hour
 
 // ParseFault parses a fault from command-line arguments such as "on=leader", "add=20ms", "for=30s" and
 // "profile.flap=2s". It applies the validation of scenario files, for a cluster with the given numbers of nodes and
@@ -34,21 +29,51 @@ func ParseFault(kind string, args []string, nodes, shards int, cache bool) (plan
 // ParseFaultFor is like [ParseFault], but validates the fault against the target of a running cluster, including its
 // groups and the faults that it supports.
 func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error) {
+	f, _, err := Entries{}.ParseArgs(kind, args, &plan.Plan{Target: t})
+	return f, err
+}
+
+// ParseArgs is like [ParseFaultFor] for the cluster of a plan. It also returns the fault as an entry for
+// [Entries.ParseFault], with the values of a trace in place of its file.
+func (Entries) ParseArgs(kind string, args []string, p *plan.Plan) (f plan.Fault, entry string, err error) {
 	kind = strings.ToLower(kind)
+	text, err := argsToEntry(kind, args)
+	if err != nil {
+		return f, "", err
+	}
+
+	node, err := parseEntry(text, "fault")
+	if err == nil {
+		f, err = decodeFault(node, scenarioOfCluster(p))
+	}
+	if err != nil {
+		return plan.Fault{}, "", commandLineError(kind, err)
+	}
+
+	if f.Params.Has("trace") {
+		fields := node.Entry(kind).Value
+		removeKeys(fields, "trace", "unit", "column", "decimal")
+		fields.Keys = append(fields.Keys, scalarEntry("trace", f.Params.String("trace")))
+	}
+	return f, node.FormatInline(), nil
+}
+
+// argsToEntry converts command-line arguments to the YAML of an entry of timeline.faults.
+func argsToEntry(kind string, args []string) (string, error) {
 	k, ok := plan.LookupKind(kind)
 	if !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
 		if hint := nearest.Hint(kind, faultKindNames()); hint != "" {
 			err = fmt.Errorf("%w — %s", err, hint)
 		}
-		return plan.Fault{}, err
+		return "", err
 	}
 	var length, nameField string
 	var body, profile []string
 	for _, w := range args {
 		name, value, ok := strings.Cut(w, "=")
 		if !ok || name == "" || value == "" {
-			return plan.Fault{}, fmt.Errorf("fault %s: %q is not NAME=VALUE, such as on=leader or add=20ms", kind, w)
+			return "", fmt.Errorf("fault %s: %q is not NAME=VALUE, such as on=leader or add=20ms", kind, w)
 		}
 		if strings.HasPrefix(name, "when.") {
 			name = "when"
@@ -63,12 +88,12 @@ func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error
 				continue
 			}
 		case "at":
-			return plan.Fault{}, fmt.Errorf(
+			return "", fmt.Errorf(
 				"fault %s: at is for scenario files only; brownout fault add injects the fault immediately", kind)
 		case "when":
-			return plan.Fault{}, fmt.Errorf("fault %s: when is for scenario files only; use brownout run", kind)
+			return "", fmt.Errorf("fault %s: when is for scenario files only; use brownout run", kind)
 		case "profile":
-			return plan.Fault{}, fmt.Errorf("fault %s: set a profile by its fields, such as profile.flap=2s", kind)
+			return "", fmt.Errorf("fault %s: set a profile by its fields, such as profile.flap=2s", kind)
 		}
 		if field, ok := strings.CutPrefix(name, "profile."); ok {
 			profile = append(profile, fmt.Sprintf("%s: %s", field, quoteScalar(value)))
@@ -76,83 +101,15 @@ func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error
 		}
 		body = append(body, fmt.Sprintf("%s: %s", name, quoteScalar(value)))
 	}
-	outerFields := length
-	if outerFields == "" && requiresForField(kind, args) {
-		outerFields = placeholderFaultLength.String()
+
+	outerFields := nameField
+	if length != "" {
+		outerFields += "for: " + quoteScalar(length) + ", "
 	}
-	if outerFields != "" {
-		outerFields = "for: " + quoteScalar(outerFields) + ", "
-	}
-	outerFields += nameField
 	if profile != nil {
 		outerFields += "profile: {" + strings.Join(profile, ", ") + "}, "
 	}
-	src := fmt.Sprintf("version: 1\nname: by-hand\nworkload: {keys: {count: 1}, load: {rate: 1/s}}\n"+
-		"timeline: {baseline: 1s, faults: [{at: 0s, %s%s: {%s}}]}\n", outerFields, kind, strings.Join(body, ", "))
-	s, err := parseTimeline(src, t)
-	if err != nil {
-		return plan.Fault{}, commandLineError(kind, err)
-	}
-	f := s.Timeline.Faults[0].resolve(0, t.ShardSlots())
-	f.Line = 0
-	if length == "" {
-		f.End = 0
-	}
-	return f, nil
-}
-
-// parseTimeline parses a scenario without a target, and validates its timeline for t.
-func parseTimeline(src string, t plan.Target) (*Scenario, error) {
-	doc, errs := openDocument([]byte(src), "fault")
-	if errs != nil {
-		return nil, errs
-	}
-	d := &decoder{spans: map[string]sourceSpan{}}
-	s, errs := d.decodeTimeline(doc.root, t)
-	if errs == nil {
-		return s, nil
-	}
-	return nil, verifyHints(doc.root, errs, func(root *yamldoc.Node) Errors {
-		_, errs := (&decoder{spans: map[string]sourceSpan{}}).decodeTimeline(root, t)
-		return errs
-	})
-}
-
-// decodeTimeline decodes root and returns the errors of decoding it and of validating its timeline for the target t.
-func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors) {
-	s := &Scenario{ClusterOnly: true}
-	d.decode(root, scenarioSpec(s), "")
-	s.Target = Target{
-		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
-		Groups: t.Groups, Slots: t.Slots,
-	}
-	full := s.withDefaults()
-	for _, p := range full.validateWithRemedies() {
-		if strings.HasPrefix(p.path, "timeline") && !d.decodeFailed(p.path) &&
-			!slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
-			d.errs = append(d.errs, p.toError())
-		}
-	}
-	for _, e := range d.errs {
-		e.Line = 0 // The position is in a generated file, whose corrected entry would not help the user.
-	}
-	return &full, d.errs
-}
-
-// requiresForField reports whether a scenario file would require a "for" field for a fault with this kind and these
-// arguments.
-func requiresForField(kind string, args []string) bool {
-	k, ok := plan.LookupKind(kind)
-	if !ok || !k.Instant {
-		return true
-	}
-	for _, w := range args {
-		if strings.HasPrefix(w, "every=") || strings.HasPrefix(w, "idle=") || w == "provider="+plan.RuntimeProvider {
-			return true
-		}
-	}
-	_, restarts := k.Param("restart")
-	return restarts && !strings.Contains(strings.Join(args, " "), "restart=")
+	return fmt.Sprintf("{%s%s: {%s}}", outerFields, kind, strings.Join(body, ", ")), nil
 }
 
 // quoteScalar returns v as a single YAML scalar. It leaves plain words unquoted, so that numbers and booleans keep

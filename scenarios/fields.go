@@ -456,7 +456,7 @@ func timelineSpec(t *Timeline, w *Workload) *spec {
 		{"faults", false, &spec{
 			doc:      "the faults to inject, each with its time, kind and parameters",
 			maxItems: maxFaults, itemSpec: func(int) *spec {
-				t.Faults = append(t.Faults, Fault{})
+				t.Faults = append(t.Faults, Fault{forbidsFiles: t.forbidsFiles})
 				return faultSpec(&t.Faults[len(t.Faults)-1])
 			},
 		}},
@@ -471,6 +471,11 @@ func timelineSpec(t *Timeline, w *Workload) *spec {
 			},
 		}},
 		{"repeat", false, repeatSpec(&t.Repeat)},
+		{"steered", false, boolSpec("lets the load tool in `workload.command`, such as your own test, request the "+
+			"faults and actions at the URL in BROWNOUT_CONTROL. The tool runs once, and the run ends with it. An "+
+			"exit code other than 0 fails the run", func(v bool) { t.Steered = v })},
+		{"time_limit", false, timeoutSpec("the time after which brownout stops the load tool of a steered run, "+
+			"which is then inconclusive (default 10m)", &t.TimeLimit)},
 		{"recovery", false, durationSpec("the length of the recovery phase, in which the load continues after "+
 			"the last fault has ended. By default, there is no recovery phase", "6s", &t.Recovery)},
 	}}

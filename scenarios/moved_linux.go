@@ -25,6 +25,7 @@ type (
 // that matches [errors.ErrUnsupported] means that this host cannot run the plan.
 func Run(ctx context.Context, o Options) error {
 	o.Locate = Locate
+	o.Entries = Entries{}
 	return session.Run(ctx, o)
 }
 
@@ -38,7 +39,7 @@ func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
 }
 
 // ServeMain is the main function of the background process that runs a long-running cluster.
-func ServeMain(args []string) int { return livecluster.ServeMain(args) }
+func ServeMain(args []string) int { return livecluster.ServeMain(args, Entries{}) }
 
 // Running returns the ids of the clusters that are up on this host.
 func Running() ([]string, error) { return livecluster.RunningClusterIDs() }

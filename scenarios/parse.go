@@ -43,7 +43,12 @@ func LoadForSearch(arg string, set []string) (*Scenario, []byte, error) {
 	if doc.root.Kind == yamldoc.Mapping && doc.root.Entry("timeline") == nil {
 		set = append([]string{"timeline={baseline: 1s}"}, set...)
 	}
-	return doc.load(src, set)
+
+	s, source, err := doc.load(src, set)
+	if err == nil && s.Timeline.Steered {
+		return nil, nil, fmt.Errorf("%s: %w", name, plan.ErrSteered)
+	}
+	return s, source, err
 }
 
 // LoadCluster is like [Load] for a long-running cluster, whose file needs no timeline, name or version. If arg is

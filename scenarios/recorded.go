@@ -51,6 +51,9 @@ func OpenRecorded(dir, version string) (*Recorded, error) {
 	if err != nil {
 		return nil, err
 	}
+	if resolved.Load.IsSteered() { // the load tool requests the steps again
+		r.Plan = resolved
+	}
 	if r.Plan, err = restoreSecrets(r.Plan, resolved); err != nil {
 		return nil, fmt.Errorf("repeat the run in %s: %w", dir, err)
 	}

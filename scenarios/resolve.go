@@ -85,6 +85,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	p.Load.Entries = full.resolveLoadEntries(baselineEnd)
 	full.Timeline.addRepetitions(p, repetitionStarts)
 	p.Phases = phasesFromEndTimes(full.Timeline.Warmup, baselineEnd, firstFix, end, end+full.Timeline.Recovery)
+	full.resolveSteering(p)
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})
 	}

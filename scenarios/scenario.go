@@ -148,6 +148,13 @@ type Timeline struct {
 
 	Load   []LoadEntry `json:",omitempty"` // temporary changes of the client load, such as bursts
 	Repeat *Repeat     `json:",omitempty"` // how to repeat the faults, load entries and actions; nil to run them once
+
+	// Steered lets the load tool request the faults and actions while it runs, for at most TimeLimit. The other fields
+	// must then be empty.
+	Steered   bool          `json:",omitempty"`
+	TimeLimit time.Duration `json:",omitempty"`
+
+	forbidsFiles bool // set if the faults come from a control URL, which must not read the host's files
 }
 
 // A Fault is a fault to inject, as one entry of the timeline.
@@ -175,6 +182,8 @@ type Fault struct {
 	When *plan.Trigger `json:",omitempty"`
 
 	Name string `json:",omitempty"` // optional name, which may be used in place of an ID such as f1
+
+	forbidsFiles bool // as in its [Timeline]
 }
 
 // A Fix is a mitigation that is applied while faults are active, such as moving the leader or raising a limit.

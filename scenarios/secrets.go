@@ -158,7 +158,7 @@ func registerSecrets(p *plan.Plan, names []string) {
 	// Actions beyond the first maxActions are repetitions, which hold no new secrets.
 	actions := p.Actions[:min(len(p.Actions), maxActions)]
 	// Ignore the error, because plain data always encodes.
-	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions})
+	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions, p.ActionCommands})
 	s.AddFromPlanJSON(doc)
 	for _, name := range namesNeededForVerdict(p) {
 		s.Public(name)

@@ -112,6 +112,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.validateActions()...)
 	out = append(out, s.validateFixes()...)
 	out = append(out, s.validateLoadTool()...)
+	out = append(out, s.validateSteering()...)
 	out = append(out, s.validateChecks()...)
 	for i, e := range s.Expect {
 		out = append(out, s.validateExpectation(fmt.Sprintf("expect[%d]", i), e.Text)...)
@@ -233,7 +234,8 @@ func (t *Timeline) validate(cluster selector.Cluster) (out []problem) {
 	}{{"warmup", t.Warmup}, {"baseline", t.Baseline}, {"recovery", t.Recovery}} {
 		out = append(out, checkTimeRange("timeline."+p.name, p.d, maxRunDuration)...)
 	}
-	if t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.entries()) == 0 {
+	isEmpty := t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.entries()) == 0
+	if isEmpty && !t.Steered {
 		out = append(out, problem{
 			path: "timeline",
 			msg:  "the timeline is empty, so nothing would be measured: set timeline.baseline or add faults",

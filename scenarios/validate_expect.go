@@ -30,6 +30,10 @@ func MetricScope(s *Scenario) metric.Scope {
 		Cluster: s.selectorCluster(),
 		Target:  s.Target.toPlan(),
 	}
+	if t.Steered {
+		return scope.WithUnknownEntries()
+	}
+
 	for _, e := range t.entries() {
 		scope.Entries = append(scope.Entries, metric.Entry{ID: e.id, Kind: e.kind, Name: e.name})
 	}
@@ -83,8 +87,8 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		at = utf8.RuneCountInString(text[:at])
 		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, dependsOn: needs})
 	}
-	if expectation.NeedsFault() && scope.Entries == nil && expectation.Period.Name == "" && !expectation.IsSeries() &&
-		!expectation.CountsFromHeal() {
+	isAboutFaultPhase := expectation.NeedsFault() && expectation.Period.Name == "" && !expectation.IsSeries()
+	if isAboutFaultPhase && !expectation.CountsFromHeal() && !slices.Contains(scope.Phases, "fault") {
 		report("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), timelineEntryPaths...)
 	}
@@ -93,11 +97,12 @@ func (s *Scenario) validateExpectation(path, text string) []problem {
 		report(p.Word, p.Msg, p.Hint, p.Fields...)
 		out[len(out)-1].suggestion = newSpellingSuggestion(p.Suggestion)
 	}
-	if expectation.IsAboutMajority() && out == nil && !s.hasFixedPartition(expectation.Period.Name) {
+	mayHavePartition := s.Timeline.Steered || s.hasFixedPartition(expectation.Period.Name)
+	if expectation.IsAboutMajority() && out == nil && !mayHavePartition {
 		report(expectation.Period.Name, "this expectation needs a net.partition without profile, follow, port or "+
 			"protocol", s.faultListHint(), timelineEntryPaths...)
 	}
-	if expectation.Kind == expect.Recovery && s.Timeline.Recovery == 0 {
+	if expectation.Kind == expect.Recovery && !slices.Contains(scope.Phases, "recovery") {
 		report("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
 	if err := checkDiagnosisLocation(expectation.At, scope.Cluster); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/escape"
 	"brownout/internal/runner"
+	"brownout/scenarios"
 )
 
 // version is set by the Makefile.
@@ -20,7 +21,7 @@ var version = "dev"
 var stdout, stderr = escape.NewWriter(os.Stdout), escape.NewWriter(os.Stderr)
 
 func main() {
-	if code, ok := runner.RunHelperProcess(os.Args); ok {
+	if code, ok := runner.RunHelperProcess(os.Args, scenarios.Entries{}); ok {
 		os.Exit(code)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

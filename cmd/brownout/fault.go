@@ -5,6 +5,7 @@ import "github.com/spf13/cobra"
 func newFaultCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "fault", Short: "Add, list and remove faults of a running cluster (root)"}
 	var name, format string
+	var wait bool
 	add := &cobra.Command{
 		Use:   "add KIND NAME=VALUE...",
 		Short: "Inject a fault until it is removed, or for=TIME",
@@ -13,9 +14,10 @@ func newFaultCommand() *cobra.Command {
   sudo brownout fault add cpu.quota on=n1 percent=20% name=slow-cpu`,
 		Args: withUsageHint(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return runFaultAdd(cmd.Context(), name, args[0], args[1:])
+			return runFaultAdd(cmd.Context(), name, args[0], args[1:], wait)
 		},
 	}
+	add.Flags().BoolVar(&wait, "wait", false, "wait until the fault is verified, and exit with 4 if it is not")
 	ls := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List the active faults", Args: withUsageHint(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return runFaultList(cmd.Context(), name, format) },

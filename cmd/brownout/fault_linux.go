@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -15,13 +16,13 @@ import (
 	"brownout/scenarios"
 )
 
-func runFaultAdd(ctx context.Context, name, kind string, words []string) error {
+func runFaultAdd(ctx context.Context, name, kind string, words []string, wait bool) error {
 	if f, isShortName := profile.LookupFault(strings.ToLower(kind)); isShortName {
 		return usageErrorWithHint(fmt.Sprintf("unknown fault %q; did you mean %s?", kind, f.Kind),
 			suggestedCommand("help", f.Kind))
 	}
 
-	r, err := livecluster.Connect(name)
+	r, err := livecluster.ConnectForFaults(ctx, name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -33,16 +34,25 @@ func runFaultAdd(ctx context.Context, name, kind string, words []string) error {
 	if err := run.ReadJSON(run.FS(info.Dir), run.PlanFile, &p); err != nil {
 		return err
 	}
-	f, err := scenarios.ParseFaultFor(kind, words, p.Target)
+	f, entry, err := scenarios.Entries{}.ParseArgs(kind, words, &p)
 	if err != nil {
 		return &usageError{err}
 	}
-	id, err := r.Add(ctx, f)
+	id, err := r.AddEntry(ctx, f, entry)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(stdout, id)
-	return nil
+	if !wait {
+		return nil
+	}
+
+	err = r.Wait(ctx, id)
+	if _, ok := errors.AsType[livecluster.UnverifiedError](err); ok {
+		fmt.Fprintln(stderr, "brownout:", escape.SingleLine(err.Error()))
+		return &silentError{run.Inconclusive.ExitCode()}
+	}
+	return err
 }
 
 func runFaultList(ctx context.Context, name, format string) error {
@@ -50,7 +60,7 @@ func runFaultList(ctx context.Context, name, format string) error {
 	if err != nil {
 		return err
 	}
-	r, err := livecluster.Connect(name)
+	r, err := livecluster.ConnectForFaults(ctx, name)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -83,7 +93,7 @@ func printActiveFaults(w io.Writer, list []livecluster.FaultState) {
 }
 
 func runFaultRemove(ctx context.Context, name, id string) error {
-	r, err := livecluster.Connect(name)
+	r, err := livecluster.ConnectForFaults(ctx, name)
 	if err != nil {
 		return &usageError{err}
 	}

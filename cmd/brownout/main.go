@@ -29,7 +29,7 @@ const (
 )
 
 func main() {
-	if code, ok := runner.RunHelperProcess(os.Args); ok { // helper processes re-execute this binary
+	if code, ok := runner.RunHelperProcess(os.Args, scenarios.Entries{}); ok { // helper processes re-execute this binary
 		os.Exit(code)
 	}
 	runner.HandleCrashes()

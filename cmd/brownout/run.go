@@ -243,7 +243,7 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner
 		StopOnViolation: l.flags.onViolation == "stop",
 		KeepData:        l.flags.keep, NoStacks: l.flags.noStacks, Statements: l.flags.statements,
 		Event:  func(e run.Event) { lines.printEvent(tui.WithNames(e, l.plan)) },
-		Status: lines.showLoad, LocateError: scenarios.Locate,
+		Status: lines.showLoad, LocateError: scenarios.Locate, Entries: scenarios.Entries{},
 		OnExecutionEnded: func() {
 			onlyKeepingNodesUp.Store(false)
 			lines.clearStatus()

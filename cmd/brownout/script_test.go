@@ -19,12 +19,13 @@ import (
 
 	"brownout/internal/escape"
 	"brownout/internal/runner"
+	"brownout/scenarios"
 )
 
 // TestMain lets the test binary act as brownout when it is invoked under that name, and as a helper process when
 // brownout re-executes itself.
 func TestMain(m *testing.M) {
-	if code, ok := runner.RunHelperProcess(os.Args); ok {
+	if code, ok := runner.RunHelperProcess(os.Args, scenarios.Entries{}); ok {
 		os.Exit(code)
 	}
 	if filepath.Base(os.Args[0]) != "brownout" {

@@ -147,7 +147,8 @@ func (opt *runOptions) measureJob(
 	live := newProgressPrinter(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
-		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
+		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Entries: scenarios.Entries{},
+		Dir: dir, ID: runner.NewID(j.Plan.Scenario),
 		Trials: j.Schedule, NoStacks: j.NoStacks || opt.noStacks, KeepData: opt.keep,
 		Status: live.showLoad, OnExecutionEnded: live.clearStatus,
 		Warn: func(err error) { fmt.Fprintln(o.wrappedErrOut(), "brownout:", err) },

@@ -15,6 +15,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/sys/proc"
+	"brownout/internal/undo"
 )
 
 // clusterSocketPrefix is the prefix of the abstract Unix socket names of long-running clusters.
@@ -47,7 +48,34 @@ func listeningIDs(prefix string) ([]string, error) {
 }
 
 // A Remote is a client for a cluster that runs in another process.
-type Remote struct{ id, socket string }
+type Remote struct {
+	id, socket string
+	controlURL string // if it is set, it replaces the socket
+}
+
+// ConnectForFaults is like [Connect], but prefers the control URL in the environment. Only that reaches a cluster from
+// the clients' network namespace.
+func ConnectForFaults(ctx context.Context, id string) (*Remote, error) {
+	controlURL := os.Getenv(ControlVariable)
+	if controlURL == "" {
+		r, err := Connect(id)
+		if err != nil && (os.Getenv(nodeVariable) != "" || os.Getenv(undo.RunEnvVar) != "") {
+			err = errors.New("faults cannot be controlled from here: use enter client on a cluster from brownout up, " +
+				"or the load tool of a scenario with timeline: {steered: true}")
+		}
+		return r, err
+	}
+
+	r := &Remote{controlURL: controlURL}
+	if id == "" {
+		return r, nil
+	}
+	info, err := r.Info(ctx)
+	if err == nil && len(matchingIDs([]string{info.ID}, id)) == 0 {
+		err = fmt.Errorf("only cluster %s can be controlled from here, not %q; omit --cluster", info.ID, id)
+	}
+	return r, err
+}
 
 // Connect finds the running cluster called id, or the only one if id is "".
 func Connect(id string) (*Remote, error) {
@@ -58,7 +86,7 @@ func Connect(id string) (*Remote, error) {
 	hits := matchingIDs(ids, id)
 	switch {
 	case len(hits) == 1:
-		return &Remote{hits[0], clusterSocketPrefix + hits[0]}, nil
+		return &Remote{id: hits[0], socket: clusterSocketPrefix + hits[0]}, nil
 	case len(ids) == 0:
 		return nil, errors.New("no cluster is up on this host (sudo brownout up starts one)")
 	case len(hits) == 0:
@@ -80,6 +108,10 @@ const callTimeout = 60 * time.Second
 func (r *Remote) call(ctx context.Context, req request) (reply, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, fmt.Errorf("no answer within %v", callTimeout))
 	defer cancel()
+	if r.controlURL != "" {
+		return post(ctx, r.controlURL, req)
+	}
+
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unix", r.socket)
 	if err != nil {
@@ -98,13 +130,7 @@ func (r *Remote) call(ctx context.Context, req request) (reply, error) {
 		}
 		return reply{}, fmt.Errorf("cluster %s: %w", r.id, err)
 	}
-	switch {
-	case rep.Unsupported:
-		return rep, unsupportedError(rep.Error)
-	case rep.Error != "":
-		return rep, errors.New(rep.Error)
-	}
-	return rep, nil
+	return rep, rep.err()
 }
 
 // Info returns the cluster's nodes and their roles.
@@ -118,8 +144,30 @@ func (r *Remote) Info(ctx context.Context) (Info, error) {
 
 // Add injects a fault and returns its id.
 func (r *Remote) Add(ctx context.Context, f plan.Fault) (string, error) {
-	rep, err := r.call(ctx, request{Verb: "add", Fault: &f})
+	return r.add(ctx, f)
+}
+
+// AddEntry is like [Remote.Add], but also works at a control URL. entry is f as an entry of a timeline.
+func (r *Remote) AddEntry(ctx context.Context, f plan.Fault, entry string) (string, error) {
+	if r.controlURL != "" {
+		return r.add(ctx, entry)
+	}
+	return r.add(ctx, f)
+}
+
+func (r *Remote) add(ctx context.Context, fault any) (string, error) {
+	encoded, err := json.Marshal(fault)
+	if err != nil {
+		return "", err
+	}
+	rep, err := r.call(ctx, request{Verb: "add", Fault: encoded})
 	return rep.ID, err
+}
+
+// Wait waits until the fault called id is verified. If it is not, the error is an [UnverifiedError].
+func (r *Remote) Wait(ctx context.Context, id string) error {
+	_, err := r.call(ctx, request{Verb: "wait", ID: id})
+	return err
 }
 
 // Faults lists the active faults.

@@ -16,6 +16,9 @@ import (
 	"brownout/internal/sys/mount"
 )
 
+// nodeVariable is the environment variable that names the node which a command has entered.
+const nodeVariable = "BROWNOUT_NODE"
+
 // Enter runs argv (a shell if empty) inside the namespaces of a running
 // cluster's node, or in the clients' network namespace if node is "client".
 // It returns the command's exit code.
@@ -41,7 +44,7 @@ func Enter(ctx context.Context, info Info, node string, argv []string) (int, err
 				return err
 			}
 		}
-		code, err = runInside(ctx, node, argv)
+		code, err = runInside(ctx, node, argv, info.controlURL)
 		return err
 	})
 	if err != nil && code == 0 {
@@ -63,7 +66,7 @@ func mountHostsFile(info Info) error {
 }
 
 // runInside runs argv in the namespaces of the calling thread and returns its exit code, as a shell would report it.
-func runInside(ctx context.Context, node string, argv []string) (int, error) {
+func runInside(ctx context.Context, node string, argv []string, controlURL string) (int, error) {
 	// The terminal also sends these signals to the command, which decides how to handle them. Catch them instead of
 	// ignoring them, because an ignored signal stays ignored across execve(2).
 	signal.Reset(os.Interrupt, syscall.SIGQUIT)
@@ -77,9 +80,11 @@ func runInside(ctx context.Context, node string, argv []string) (int, error) {
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
-	cmd.Env = append(os.Environ(), "BROWNOUT_NODE="+node)
+	cmd.Env = append(os.Environ(), nodeVariable+"="+node)
 	if node != "client" {
 		cmd.Dir = "/"
+	} else if controlURL != "" {
+		cmd.Env = append(cmd.Env, ControlVariable+"="+controlURL)
 	}
 	err := cmd.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {

@@ -32,7 +32,7 @@ func (s *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 		if _, err := info.findNode(req.ID); err == nil || req.ID == cluster.ClientName {
 			entered(req.ID)
 		}
-		return reply{Info: &info}, s.writeHosts()
+		return reply{Info: &info, Control: s.controlURL}, s.writeHosts()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup
@@ -64,6 +64,7 @@ func FindClusterToEnter(ctx context.Context, id, node string) (info Info, inRun 
 	if err != nil || rep.Info == nil {
 		return Info{}, false, err
 	}
+	rep.Info.controlURL = rep.Control
 	return *rep.Info, inRun, nil
 }
 
@@ -79,7 +80,7 @@ func selectCluster(clusters, runs []string, id string) (r *Remote, inRun bool, e
 	}
 	switch all := slices.Concat(clusters, runs); {
 	case len(hits) == 1:
-		return &Remote{hits[0], prefix + hits[0]}, inRun, nil
+		return &Remote{id: hits[0], socket: prefix + hits[0]}, inRun, nil
 	case len(all) == 0:
 		err = errors.New("no cluster is up on this host (sudo brownout up starts one), and no run is in progress")
 	case len(hits) == 0:

@@ -23,11 +23,11 @@ import (
 	"brownout/faults"
 	"brownout/internal/clock"
 	"brownout/internal/escape/secret"
-	"brownout/internal/faultfs"
 	"brownout/internal/observe"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
+	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
 	"brownout/internal/undo"
@@ -46,6 +46,8 @@ type StartOptions struct {
 	Blind bool          // turns off telemetry and latency measurements, which [Remote.Diagnose] needs
 
 	Progress io.Writer // receives a line for each long wait during startup; may be nil
+
+	parser EntryParser // set only in the server's process
 }
 
 // StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
@@ -102,10 +104,7 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	if rep.Unsupported {
-		return nil, unsupportedError(rep.Error)
-	}
-	return nil, errors.New(rep.Error)
+	return nil, rep.err()
 }
 
 // awaitStart returns the server's final startup reply. It prints the progress messages that precede that reply.
@@ -151,7 +150,7 @@ func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 }
 
 // ServeMain is the main function of the server process of a long-running cluster.
-func ServeMain(args []string) int {
+func ServeMain(args []string, parser EntryParser) int {
 	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
 	dir := fl.String("dir", "", "run directory")
 	id := fl.String("id", "", "short id")
@@ -164,9 +163,10 @@ func ServeMain(args []string) int {
 	defer stop()
 	ready := os.NewFile(3, "ready")
 	unix.CloseOnExec(3)
-	if err := serve(ctx, *dir, *id, *wait, *noTelemetry, ready); err != nil {
+	o := StartOptions{Dir: *dir, Short: *id, Exe: "/proc/self/exe", Wait: *wait, Blind: *noTelemetry, parser: parser}
+	if err := serve(ctx, o, ready); err != nil {
 		// If the cluster had already become ready, the pipe is closed, and the error reaches only the log.
-		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
+		_ = json.NewEncoder(ready).Encode(reply{}.withError(err))
 		fmt.Fprintln(os.Stderr, "brownout:", secret.Mask(err.Error()))
 		return 1
 	}
@@ -174,7 +174,8 @@ func ServeMain(args []string) int {
 }
 
 // serve reads a plan from stdin and runs its cluster until the cluster is stopped. It reports the startup on ready.
-func serve(ctx context.Context, dir, id string, wait time.Duration, noTelemetry bool, ready *os.File) (err error) {
+func serve(ctx context.Context, o StartOptions, ready *os.File) (err error) {
+	dir := o.Dir
 	if err := owner.RegisterOutputDir(dir); err != nil {
 		return err
 	}
@@ -192,7 +193,9 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, noTelemetry 
 	if err != nil {
 		return err
 	}
-	cfg.NewAddresses = true // the user may inject any fault, including an address change
+	if err := testbed.AllowAnyStep(&cfg, p); err != nil {
+		return err
+	}
 	events.GroupsByNode = testbed.GroupsByNode(cluster.NewNodes(dir, cfg.Groups))
 	c := clock.StartNow()
 	events.Start(c)
@@ -203,7 +206,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, noTelemetry 
 			_ = json.NewEncoder(ready).Encode(reply{Note: e.Text})
 		}
 	}
-	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: noTelemetry}
+	o.Plan = p
 	return withCluster(ctx, o, cfg,
 		func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
 }
@@ -230,11 +233,9 @@ func withCluster(
 	cfg.Exe = o.Exe
 	cfg.Journal = journal
 	cfg.Ready = cmp.Or(o.Wait, cfg.Ready)
-	cfg.Disk = cluster.DiskAny
-	cfg.Keep = &faultfs.Keep{Torn: true, Names: true}
-	if o.Plan.Target.Disk == plan.DiskPlain {
-		cfg.Disk = cluster.DiskPlain
-	}
+	disk := testbed.DiskForAnyFault(o.Plan)
+	cfg.Disk = disk.Disk
+	cfg.Keep = disk.Keep
 	cl, err := cluster.Up(ctx, cfg)
 	if err != nil {
 		return fmt.Errorf("start cluster: %w", err)
@@ -244,11 +245,7 @@ func withCluster(
 		defer cancel()
 		err = errors.Join(err, cl.Down(ctx))
 	}()
-	for _, n := range cl.Boxes() {
-		// Start tracking unsynced data for a power loss. Ignore the error: if a disk cannot simulate a power loss, the
-		// fault that needs it reports that.
-		_ = n.ArmDisk(ctx, true)
-	}
+	testbed.ArmDisks(ctx, cl)
 	return use(cl)
 }
 
@@ -258,12 +255,14 @@ func serveCluster(
 ) error {
 	p := o.Plan
 	nemesis, err := faults.NewNemesis(ctx, faults.Bed{
-		Cluster: cl, Clock: c, Seed: p.Seed, Emit: emit, Network: p.Network, Exe: o.Exe,
+		Cluster: cl, Clock: c, Seed: p.Seed, Emit: emit, Network: p.Network, Exe: o.Exe, Expand: program.ActionArgv,
 	})
 	if err != nil {
 		return err
 	}
 	h := &Server{ID: o.Short, Kind: p.Target.Kind, Dir: o.Dir, Cluster: cl, Nemesis: nemesis}
+	h.Steps = &Steps{Parser: o.parser, Plan: p}
+	nemesis.PrepareForRequests(ctx)
 	if !o.Blind {
 		h.prober = &latencyProber{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
 		h.watcher = &observe.Watcher{

@@ -3,6 +3,7 @@
 package livecluster
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,16 +14,27 @@ import (
 	"brownout/internal/run"
 )
 
-// This file defines the protocol between a cluster's server (see ServeMain) and the commands that control it. Each
-// connection carries one JSON request and one JSON reply. The Unix socket is abstract, so it leaves no file behind.
+// This file defines the protocol with which commands and tests control a cluster: one JSON request gets one JSON reply.
+// On the host, they travel over an abstract Unix socket, which leaves no file behind. In the clients' network namespace,
+// they travel as an HTTP POST to the control URL.
 
-// A request is a message from a command to a cluster's server.
+// ControlVariable is the environment variable that holds the control URL.
+const ControlVariable = "BROWNOUT_CONTROL"
+
+// A request is a message to a cluster's server.
 type request struct {
-	// Verb is the kind of request: info, add, list, remove, diagnose or down. A run in progress accepts only enter.
-	Verb  string      `json:"verb"`
-	Fault *plan.Fault `json:"fault,omitempty"`
-	// ID is the id of the fault to remove, or the name of the node to enter.
+	// Verb is the kind of request: one of controlVerbs, or on the Unix socket also enter, diagnose or down.
+	Verb string `json:"verb"`
+	// Fault and Action each hold an entry of a timeline, as an object or as YAML text. On the Unix socket, Fault is a
+	// [plan.Fault] instead.
+	Fault  json.RawMessage `json:"fault,omitempty"`
+	Action json.RawMessage `json:"action,omitempty"`
+	// ID is the id or name of a fault, or the name of the node to enter.
 	ID string `json:"id,omitempty"`
+	// Wait makes an add request also wait for the fault's verification.
+	Wait bool `json:"wait,omitempty"`
+	// Timeout limits the wait for a verification, as in "30s".
+	Timeout string `json:"timeout,omitempty"`
 	// BlackBox makes a diagnosis ignore the target's own metrics and traces.
 	BlackBox bool `json:"blackbox,omitempty"`
 }
@@ -32,10 +44,52 @@ type reply struct {
 	Error       string       `json:"error,omitempty"`
 	Unsupported bool         `json:"unsupported,omitempty"`
 	Info        *Info        `json:"info,omitempty"`
-	Faults      []FaultState `json:"faults,omitempty"`
+	Faults      []FaultState `json:"faults,omitzero"`
 	ID          string       `json:"id,omitempty"`
 	Now         *Now         `json:"now,omitempty"`
 	Note        string       `json:"note,omitempty"` // a progress message during startup; more replies follow
+
+	// State describes the fault or action that the request added or waited for.
+	State *FaultState `json:"state,omitempty"`
+	// Unverified is set if Error only says that the fault or action was not verified.
+	Unverified bool `json:"unverified,omitempty"`
+	// Control is the control URL, in the reply to info and enter on the Unix socket.
+	Control string `json:"control,omitempty"`
+}
+
+// withError returns r with the fields that describe err, which may be nil.
+func (r reply) withError(err error) reply {
+	if err != nil {
+		r.Error = err.Error()
+		r.Unsupported = errors.Is(err, errors.ErrUnsupported)
+		_, r.Unverified = errors.AsType[UnverifiedError](err)
+	}
+	return r
+}
+
+// err is the inverse of withError.
+func (r reply) err() error {
+	switch {
+	case r.Unsupported:
+		return unsupportedError(r.Error)
+	case r.Unverified:
+		return UnverifiedError(r.Error)
+	case r.Error != "":
+		return errors.New(r.Error)
+	}
+	return nil
+}
+
+// An UnverifiedError reports a fault or action that began, but whose effect was not verified.
+type UnverifiedError string
+
+func (e UnverifiedError) Error() string { return string(e) }
+
+// An EntryParser validates one entry of a timeline for the cluster of a plan. It reads no file and no environment
+// variable, and accepts no command.
+type EntryParser interface {
+	ParseFault(entry string, p *plan.Plan) (plan.Fault, error)
+	ParseAction(entry string, p *plan.Plan) (plan.Action, error)
 }
 
 // Now is the diagnosis of a running cluster at the present moment. Its times are relative to the cluster's start.
@@ -67,6 +121,10 @@ type Info struct {
 	Shards int        `json:"shards"`       // number of shards
 	Nodes  []NodeInfo `json:"nodes"`
 	Cache  *NodeInfo  `json:"cache,omitempty"` // the downstream cache, if any
+
+	Leader string `json:"leader"` // the leader of shard 0, or "" if none is known
+
+	controlURL string // set only by [FindClusterToEnter]
 }
 
 // allNodes returns the nodes of all groups.

@@ -18,6 +18,9 @@ import (
 	"brownout/faults"
 	"brownout/internal/analysis/diagnose"
 	"brownout/internal/observe"
+	"brownout/internal/plan"
+	"brownout/internal/seed"
+	"brownout/internal/selector"
 	"brownout/internal/testbed"
 )
 
@@ -31,9 +34,14 @@ type Server struct {
 	Cluster *cluster.Cluster
 	// Nemesis injects and heals the cluster's faults.
 	Nemesis *faults.Nemesis
-	watcher *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
-	prober  *latencyProber   // prober measures the request latency that watcher needs for its diagnosis.
-	stop    context.CancelFunc
+	// Steps validates and records the requested faults and actions.
+	Steps *Steps
+
+	controlURL string
+	lifetime   context.Context  // the context of [Server.ServeControl], which outlasts a request
+	watcher    *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
+	prober     *latencyProber   // prober measures the request latency that watcher needs for its diagnosis.
+	stop       context.CancelFunc
 }
 
 // Listen opens the socket through which other commands find the cluster. Their requests wait until [Server.Serve] is
@@ -57,6 +65,12 @@ func (s *Server) writeHosts() error {
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	ctx, s.stop = context.WithCancel(ctx)
 	defer s.stop()
+	_, stopControl, err := s.ServeControl(ctx)
+	if err != nil {
+		return errors.Join(err, l.Close())
+	}
+	defer stopControl()
+
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return testbed.WrapStepError("watch roles", s.Cluster.Watch(ctx)) })
 	if s.watcher != nil {
@@ -107,28 +121,21 @@ func serveConn(ctx context.Context, conn net.Conn, do requestHandler) {
 		return
 	}
 	rep, err := do(ctx, req)
-	if err != nil {
-		rep.Error = err.Error()
-		rep.Unsupported = errors.Is(err, errors.ErrUnsupported)
-	}
-	_ = json.NewEncoder(conn).Encode(rep) // fails only if the caller has disconnected
+	_ = json.NewEncoder(conn).Encode(rep.withError(err)) // fails only if the caller has disconnected
 }
 
+// handle answers a request on the Unix socket, whose sender has brownout's own privileges.
 func (s *Server) handle(ctx context.Context, req request) (reply, error) {
 	switch req.Verb {
 	case "info":
-		info := s.Info(ctx)
-		return reply{Info: &info}, nil
+		return reply{Info: new(s.Info(ctx)), Control: s.controlURL}, nil
 	case "add":
-		if req.Fault == nil {
-			return reply{}, errors.New("add: no fault given")
+		var f plan.Fault
+		if err := json.Unmarshal(req.Fault, &f); err != nil {
+			return reply{}, fmt.Errorf("add: read the fault: %w", err)
 		}
-		id, err := s.Nemesis.Add(ctx, *req.Fault)
+		id, err := s.Nemesis.Add(ctx, f)
 		return reply{ID: id}, err
-	case "list":
-		return reply{Faults: s.activeFaults()}, nil
-	case "remove":
-		return reply{}, s.Nemesis.Remove(ctx, req.ID)
 	case "diagnose":
 		if s.watcher == nil {
 			return reply{}, errors.New("this cluster is not monitored: it was started with --measure=false, " +
@@ -142,7 +149,7 @@ func (s *Server) handle(ctx context.Context, req request) (reply, error) {
 		s.stop()
 		return reply{}, nil
 	}
-	return reply{}, fmt.Errorf("unknown request %q", req.Verb)
+	return s.handleControl(ctx, req)
 }
 
 // Info describes the cluster and the current roles of its nodes.
@@ -157,6 +164,10 @@ func (s *Server) describe(statuses []cluster.Status) Info {
 	status := map[string]cluster.Status{}
 	groups := testbed.GroupsByNode(s.Cluster.Boxes())
 	info.Shards = cluster.Shards(statuses)
+	leader, _ := cluster.Select(selector.Leader, statuses, seed.Stream(0, "info")) // there may be none
+	if len(leader) > 0 {
+		info.Leader = leader[0]
+	}
 	for _, st := range statuses {
 		status[st.Node] = st
 	}
@@ -206,15 +217,4 @@ func peerUID(conn net.Conn) (uint32, error) {
 		return 0, credErr
 	}
 	return cred.Uid, nil
-}
-
-func (s *Server) activeFaults() []FaultState {
-	out := []FaultState{}
-	for _, st := range s.Nemesis.List() {
-		out = append(out, FaultState{
-			ID: st.ID, Name: st.Name, Kind: st.Kind, Nodes: st.Nodes, Provider: st.Provider,
-			Requested: st.Requested, Measured: st.Measured, Bit: string(st.Bit), Why: st.Why,
-		})
-	}
-	return out
 }

@@ -45,6 +45,9 @@ type Plan struct {
 
 	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
 	RecordCalls bool `json:"record_calls,omitempty"`
+
+	// ActionCommands holds the scenario's target.actions, if actions can be requested while the cluster runs.
+	ActionCommands map[string]*Commands `json:"action_commands,omitempty"`
 }
 
 // Target describes the system under test.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,18 @@ type Tool struct {
 	Command []string          `json:"command"` // the command line, which may hold placeholders
 	Env     map[string]string `json:"env,omitempty"`
 	Output  Output            `json:"output,omitzero"`
+
+	// TimeLimit is set only if the tool steers the run; see [Load.IsSteered].
+	TimeLimit time.Duration `json:"time_limit_ns,omitempty"`
 }
+
+// IsSteered reports whether the load tool steers the run: it runs once, and requests the faults and actions. The plan
+// begins with one phase that lasts for the time limit, and the run stores it again with what happened.
+func (l Load) IsSteered() bool { return l.Tool != nil && l.Tool.TimeLimit > 0 }
+
+// ErrSteered is the error of a command that needs to know or to choose the timeline.
+var ErrSteered = errors.New("timeline.steered: this command needs a fixed timeline, but the load tool steers this " +
+	"scenario; run it once with brownout run, and use the timeline.yaml of that run")
 
 // Output describes how to parse the measurements in a load tool's output. The zero value accepts JSON lines with the
 // standard keys.

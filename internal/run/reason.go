@@ -21,6 +21,7 @@ const (
 	NeverReady        Reason = "never_ready"   // the store did not start
 
 	MemoryExceeded Reason = "out_of_memory" // a node was OOM-killed at the scenario's memory limit
+	DataRace       Reason = "data_race"     // a node's race detector reported a data race
 
 	WasInterrupted Reason = "interrupted"
 	ChangedByHand  Reason = "changed_by_hand" // the user healed a fault early or paused the timeline
@@ -86,6 +87,6 @@ func Reasons() []Reason {
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy, DelayExceeded,
-		RequestFailing, FunctionTooHot,
+		RequestFailing, FunctionTooHot, DataRace,
 	}
 }

@@ -4,6 +4,15 @@ package run
 // programs.
 const LoadLogFile = "load.log"
 
+// TimelineFile is the name of the scenario that repeats the faults and actions of a steered run at fixed times.
+const TimelineFile = "timeline.yaml"
+
+// RefusedStepNote is the [Event.Kind] of a [Note] about a fault or action that a steered run refused.
+const RefusedStepNote = "refused_step"
+
+// SteeringCheck is the name of the check that holds the exit of the load tool in a steered run.
+const SteeringCheck = "test"
+
 // Event types of load tools and check commands.
 const (
 	// ToolExited records that the load tool exited early and is restarted. It sets Text, and Data is a [ToolExitData].
@@ -59,6 +68,9 @@ type Tool struct {
 	LinkLatency bool `json:"link_latency,omitempty"`
 	// LinkMean is set if the mean latency also comes from the capture, because the tool's summaries had no mean.
 	LinkMean bool `json:"link_mean,omitempty"`
+
+	// Exit says how a tool ended that steered the run. It is nil for other tools, and after an interrupt.
+	Exit *CheckData `json:"exit,omitempty"`
 }
 
 // CheckData is the data of a [CheckRan] event.

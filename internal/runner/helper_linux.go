@@ -24,7 +24,7 @@ import (
 // RunHelperProcess runs the helper process that argv names, such as a node's init process, and returns its exit code. A
 // helper process is this program executed again, so every program that starts runs must call RunHelperProcess before
 // parsing its command line. ok is false if argv names no helper.
-func RunHelperProcess(argv []string) (code int, ok bool) {
+func RunHelperProcess(argv []string, parser livecluster.EntryParser) (code int, ok bool) {
 	if len(argv) < 2 {
 		return 0, false
 	}
@@ -59,7 +59,7 @@ func RunHelperProcess(argv []string) (code int, ok bool) {
 	case "_flood":
 		return faults.FloodMain(args), true
 	case "_up":
-		return livecluster.ServeMain(args), true
+		return livecluster.ServeMain(args, parser), true
 	case "kvserver":
 		return kvserverMain(args), true
 	}

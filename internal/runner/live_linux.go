@@ -39,6 +39,7 @@ func (a *activeRun) execute(ctx context.Context) error {
 		Locate:     a.LocateError,
 		Reserve:    &a.resultReserve, FileOps: a.RecordFileOps,
 	}
+	o.Entries = a.Entries
 	o.InspectProcesses = a.InspectProcesses
 	o.DisksFrom = a.disksFrom
 	o.Calibrated = a.capacity

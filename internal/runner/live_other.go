@@ -9,6 +9,8 @@ import (
 	"os"
 	"runtime"
 	"time"
+
+	"brownout/internal/livecluster"
 )
 
 // ErrNeedsLinux is the error of every operation that needs a cluster.
@@ -24,7 +26,7 @@ func Abort() { os.Exit(ExitInterrupted) }
 func RequireClusterPrivileges() error { return ErrNeedsLinux }
 
 // RunHelperProcess always returns false, because helper processes exist only on Linux.
-func RunHelperProcess([]string) (int, bool) { return 0, false }
+func RunHelperProcess([]string, livecluster.EntryParser) (int, bool) { return 0, false }
 
 // HandleCrashes does nothing, because runs start only on Linux.
 func HandleCrashes() {}

@@ -51,6 +51,8 @@ type Options struct {
 	MinimalTelemetry bool // record no stacks, request traces or node telemetry; for runs that do not measure latency
 	RecordFileOps    bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
+	Entries session.Entries // must be set for a steered run, and with KeepRunning
+
 	Pair *session.Pair // links the two runs of an A/B comparison; nil for a single run
 	// Trials, if set, replaces the plan's fixed schedule: each group of faults starts as soon as the store has
 	// recovered from the previous group.

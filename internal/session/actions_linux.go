@@ -12,6 +12,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	systems "brownout/internal/target"
+	"brownout/internal/testbed"
 )
 
 // phaseHoldLeadTime is how long before its planned end a phase is extended to wait for an operator action. The load
@@ -21,6 +22,10 @@ const phaseHoldLeadTime = 100 * time.Millisecond
 // prepareActions adds to the cluster's configuration the spare nodes and the programs that the plan's operator actions
 // and mitigations (fixes) need.
 func (s *session) prepareActions() error {
+	if s.Plan.Load.IsSteered() {
+		return testbed.AllowAnyStep(&s.config, s.Plan)
+	}
+
 	systems.AddSpares(s.config.Groups, s.Plan)
 	all := s.Plan.Operations()
 	slices.SortStableFunc(all, func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })

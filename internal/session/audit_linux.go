@@ -99,6 +99,9 @@ func (s *session) forwardEvents() {
 	a, audits := s.load.(onlineChecker)
 	s.eventHook.Store(new(func(e run.Event) {
 		s.healTracker.onEvent(e)
+		if s.steering != nil {
+			s.steering.onEvent(e)
+		}
 		if n, ok := w.noticeFor(e); ok && audits {
 			a.Notify(n)
 		}

@@ -52,6 +52,8 @@ func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration
 	switch {
 	case i < 0:
 		return "", 0, errors.New("no phase is running")
+	case s.steering != nil:
+		return "", 0, errors.New("the load tool steers this run")
 	case s.Pair != nil:
 		return "", 0, errors.New("this run alternates with another in a comparison")
 	case len(s.Plan.Load.Thin) > 0:

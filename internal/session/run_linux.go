@@ -60,6 +60,9 @@ type Options struct {
 	// Locate adds the position in Source to an error about the target, a fault or a mitigation. It may be nil.
 	Locate func(err error, p *plan.Plan, source []byte) error
 
+	// Entries must be set for a steered run, and with Keep.
+	Entries Entries
+
 	// Reserve holds disk space for the results that the caller writes after the run. The run enlarges it once Dir
 	// exists. It may be nil.
 	Reserve *testbed.Reserve
@@ -216,6 +219,7 @@ type session struct {
 	positions   replication.Tracker
 	// trials runs the groups of faults in [Options.Trials]. It is nil without that option.
 	trials    *trialRunner
+	steering  *steering                       // nil unless the load tool steers the run
 	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 
 	stopEnterServer func()                        // stops the server that [session.startEnterServer] started; may be nil
@@ -324,10 +328,16 @@ func (s *session) setup(ctx context.Context) error {
 		return err
 	}
 	s.commands = &testbed.UserCommands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
-	s.startEnterServer(ctx)
 	if err := s.prepareFaults(ctx); err != nil {
 		return err
 	}
+	server := s.newClusterServer()
+	if s.Plan.Load.IsSteered() {
+		if err := s.startSteering(ctx, server); err != nil {
+			return err
+		}
+	}
+	s.startEnterServer(ctx, server)
 	nodes := fmt.Sprint(s.Plan.Target.Nodes, " nodes")
 	if s.Plan.Target.Nodes == 1 {
 		nodes = "1 node"
@@ -355,9 +365,9 @@ func (s *session) setup(ctx context.Context) error {
 
 // startEnterServer starts the server for "brownout enter", which lets users run commands in the nodes until the run's
 // event log is sealed. The run continues if the server cannot start.
-func (s *session) startEnterServer(ctx context.Context) {
+func (s *session) startEnterServer(ctx context.Context, server *livecluster.Server) {
 	var err error
-	s.stopEnterServer, err = s.newClusterServer().Admit(ctx, func(node string) {
+	s.stopEnterServer, err = server.Admit(ctx, func(node string) {
 		s.emitNote("enter      a user entered %s; commands there can affect the result", node)
 	})
 	if err != nil {
@@ -368,7 +378,7 @@ func (s *session) startEnterServer(ctx context.Context) {
 func (s *session) newClusterServer() *livecluster.Server {
 	return &livecluster.Server{
 		ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster,
-		Nemesis: s.faultInjector,
+		Nemesis: s.faultInjector, Steps: &livecluster.Steps{Parser: s.Entries, Plan: s.Plan},
 	}
 }
 
@@ -376,6 +386,10 @@ func (s *session) newClusterServer() *livecluster.Server {
 // By default it is therefore skipped if the store reports its own fsync latency and no disk fault needs it. On a
 // cluster that may be kept running, a user can still inject a disk fault by hand.
 func (s *session) diskConfig() cluster.Disk {
+	if s.Plan.Load.IsSteered() {
+		return testbed.DiskForAnyFault(s.Plan)
+	}
+
 	reportsFsync := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
 		_, ok := g.Target.(cluster.Syncing)
 		return !ok
@@ -429,10 +443,10 @@ func (s *session) measureDiskCost(ctx context.Context) {
 	}
 }
 
-// baselinePhase returns the phase against which faults are compared, or the zero value if there is none.
+// baselinePhase returns the phase against which faults are compared, or the zero value if none is planned.
 func (s *session) baselinePhase() plan.Phase {
 	for _, p := range s.Plan.Phases {
-		if p.Name == "baseline" {
+		if p.Name == "baseline" && !s.Plan.Load.IsSteered() {
 			return p
 		}
 	}
@@ -517,15 +531,19 @@ func (s *session) runTimeline(ctx context.Context) error {
 		g.Go(func() error { defer drivers.Done(); return testbed.WrapStepError(name, f()) })
 	}
 	s.diskProbe = telemetry.StartProbe(timelineCtx, s.Dir)
-	startDriver("load", func() error { return s.runLoad(groupCtx) })
-	if s.Trials != nil {
+	runLoad, trackPhases := s.runLoad, s.trackPhases
+	switch {
+	case s.steering != nil:
+		runLoad, trackPhases = s.steering.run, s.watchHostWithoutPhases
+	case s.Trials != nil:
 		s.trials = newTrialRunner(s)
 		startDriver("trials", func() error { return s.trials.run(groupCtx) })
-	} else {
+	default:
 		startDriver("faults", func() error { return s.injectFaults(groupCtx) })
 		startDriver("actions", func() error { return s.runActions(groupCtx) })
 		g.Go(func() error { s.markLogsBeforeFaults(groupCtx); return nil })
 	}
+	startDriver("load", func() error { return runLoad(groupCtx) })
 	startDriver("whatif", func() error { return faults.PlayWhatIf(groupCtx, s.faultInjector, s.Plan.WhatIf) })
 	startDriver("fixes", func() error { s.faultInjector.PlayFixes(groupCtx, s.Plan.Fixes); return nil })
 	g.Go(func() error { drivers.Wait(); stop(); return nil })
@@ -535,11 +553,14 @@ func (s *session) runTimeline(ctx context.Context) error {
 	g.Go(func() error { return testbed.WrapStepError("watch roles", s.cluster.Watch(groupCtx)) })
 	g.Go(func() error { return s.watchAccess(groupCtx) })
 	g.Go(func() error { return s.watchStalls(groupCtx) })
-	g.Go(func() error { return testbed.WrapStepError("phases", s.trackPhases(groupCtx)) })
+	g.Go(func() error { return testbed.WrapStepError("phases", trackPhases(groupCtx)) })
 	g.Go(func() error { return s.awaitViolation(groupCtx) })
 	g.Go(func() error { s.handleHealRequests(groupCtx); return nil })
 	g.Go(func() error { return testbed.WrapStepError("hold a phase", s.handleHoldRequests(groupCtx)) })
 	err := g.Wait()
+	if s.steering != nil {
+		s.Plan = s.actualPlan // the time that the nodes get to recover depends on the faults
+	}
 
 	if d, ok := traffic.Read(); ok {
 		s.events.Emit(run.Event{Type: run.TrafficReport, Data: run.Pack(d)})

@@ -37,6 +37,9 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 		errs = append(errs, err)
 		return err
 	}
+	if s.steering != nil {
+		s.steering.stopServing()
+	}
 	if s.faultInjector != nil {
 		failed(step("heal", func(ctx context.Context) error {
 			if err := s.faultInjector.Close(ctx); !isStoreError(err) { // the verdict reports a node that did not recover

@@ -161,19 +161,36 @@ func (s *session) trackPhases(ctx context.Context) error {
 			return err
 		}
 		s.events.Emit(run.Event{T: max(int64(start), 1), Type: run.PhaseStarted, Phase: p.Name})
-		host, err := telemetry.NewHostMonitor(s.ownCPU)
+		host, err := s.newHostMonitor()
 		if err != nil {
 			return err
 		}
-		host.Probe = s.diskProbe
-		host.TestbedCPUTime = s.testbedCPU
-		// the list is nil if the nodes are not pinned to CPUs
-		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed)
 		during, cancel := context.WithCancel(ctx)
 		end = cancel
 		watch.Go(func() error { return s.watchHost(during, host, p) })
 	}
 	return nil
+}
+
+// watchHostWithoutPhases records the host's external load until ctx ends, for a run whose phases are known only later.
+func (s *session) watchHostWithoutPhases(ctx context.Context) error {
+	host, err := s.newHostMonitor()
+	if err != nil {
+		return err
+	}
+	likelyLength := s.Plan.Load.Tool.TimeLimit / 10 // it sets the resolution
+	return s.watchHost(ctx, host, plan.Phase{End: likelyLength})
+}
+
+func (s *session) newHostMonitor() (*telemetry.HostMonitor, error) {
+	host, err := telemetry.NewHostMonitor(s.ownCPU)
+	if err != nil {
+		return nil, err
+	}
+	host.Probe = s.diskProbe
+	host.TestbedCPUTime = s.testbedCPU
+	host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed) // nil if the nodes are not pinned to CPUs
+	return host, nil
 }
 
 // watchHost records the host's external load during a phase. The phase ends when ctx ends.

@@ -34,7 +34,7 @@ func newOpenFileDemand(p *plan.Plan) openFileDemand {
 	host, _ := proc.ReadHost() // ignore the error: without /proc, the run cannot start anyway
 	d := openFileDemand{
 		clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU),
-		hasFaults: len(p.Faults) > 0,
+		hasFaults: len(p.Faults) > 0 || p.Load.IsSteered(),
 	}
 	if p.Load.Tool == nil {
 		d.clients = p.Load.Clients

@@ -26,9 +26,10 @@ const hostsFileName = "hosts"
 type UserCommands struct {
 	Plan    *plan.Plan
 	Cluster *cluster.Cluster
-	Exe     string // path of the brownout binary
-	Run     string // the run's short id
-	Dir     string // run directory
+	Exe     string   // path of the brownout binary
+	Run     string   // the run's short id
+	Dir     string   // run directory
+	ToolEnv []string // further environment variables of the load tool, which the checks do not get
 
 	lastLeader *cluster.Node
 }
@@ -153,7 +154,11 @@ func (u *UserCommands) ToolOptions() (tool.Options, error) {
 	t := u.Plan.Load.Tool
 	o := tool.Options{
 		Load: u.Plan.Load, Dir: u.Dir, Shell: sh, Nodes: NodesByAddr(u.Cluster),
-		Command: func(left time.Duration) tool.Command { return u.command(t.Command, t.Env, left) },
+		Command: func(left time.Duration) tool.Command {
+			c := u.command(t.Command, t.Env, left)
+			c.Env = append(c.Env, u.ToolEnv...)
+			return c
+		},
 	}
 	if n := len(u.Plan.Phases); n > 0 {
 		o.TimelineLength = u.Plan.Phases[n-1].End

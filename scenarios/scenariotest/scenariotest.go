@@ -43,7 +43,7 @@ const (
 // Main runs a package's tests. TestMain must call it, since a run executes the test binary again for its nodes and
 // helper processes.
 func Main(m *testing.M) {
-	if code, ok := runner.RunHelperProcess(os.Args); ok {
+	if code, ok := runner.RunHelperProcess(os.Args, scenarios.Entries{}); ok {
 		os.Exit(code)
 	}
 	if code, ok := runRegisteredProgram(os.Args); ok {
@@ -84,7 +84,8 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	id := runner.NewID(p.Scenario)
 	dir := filepath.Join(t.ArtifactDir(), id)
 	out := runner.Run(t.Context(), runner.Options{
-		Plan: p, Source: source, LocateError: scenarios.Locate, Dir: dir, ID: id, StopOnViolation: true,
+		Plan: p, Source: source, LocateError: scenarios.Locate, Entries: scenarios.Entries{},
+		Dir: dir, ID: id, StopOnViolation: true,
 		Warn: func(err error) { t.Log(err) },
 	})
 	switch {

@@ -44,7 +44,7 @@ func (rec *record) hostMeasurements() interference.Recorded {
 	return r
 }
 
-// plannedSpan returns the span of a phase. The oldest runs measured the whole load as one phase without a name.
+// plannedSpan returns the span of a phase. Steered runs and the oldest runs measure the load as one phase without a name.
 func (rec *record) plannedSpan(phase string) run.Span {
 	if phase == "" {
 		return run.Span{End: rec.loadEnd()}
@@ -139,7 +139,8 @@ func (rec *record) assessHost(phases []run.Phase) run.Noise {
 
 	for _, p := range phases {
 		known := slices.ContainsFunc(rec.testbed.hostPhases, func(h hostPhaseData) bool {
-			return h.phase == p.Name && h.ForeignCPU != nil && h.StolenCPU != nil
+			covers := h.phase == p.Name || rec.plan.Load.IsSteered()
+			return covers && h.ForeignCPU != nil && h.StolenCPU != nil
 		})
 		if !known && interference.IsJudged(p.Name) && p.End > p.Start {
 			host.Noise = verdictUnknown

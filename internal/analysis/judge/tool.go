@@ -46,6 +46,7 @@ func outputTail(lines []string) string {
 
 // commandChecks judges the recorded outcomes of the plan's check commands.
 func (rec *record) commandChecks() (out []run.Check) {
+	out = rec.steeringChecks()
 	for i, p := range rec.plan.Checks {
 		before := len(out)
 		for _, r := range rec.testbed.checks {
@@ -145,7 +146,7 @@ func (j *judgement) assessTool() {
 		j.toolProblem = finding{run.ToolBroken, fmt.Sprintf(
 			"the load tool failed %d times before any fault, with exit code %d%s",
 			n, early[n-1].ExitCode, outputTail(run.Lines(early[n-1].Output)))}
-	case first == rec.loadEnd() && rec.findOp(allTime, isAcknowledgedWrite) == nil:
+	case first == rec.loadEnd() && !rec.plan.Load.IsSteered() && rec.findOp(allTime, isAcknowledgedWrite) == nil:
 		j.toolProblem = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
 	case n > 0:
 		warn("the load tool exited with code %d at %s, before any fault%s", early[0].ExitCode,
@@ -223,6 +224,10 @@ func (j *judgement) findEdgeErrors(p expectation, v run.Verdict) finding {
 // toolProgress judges whether a load tool's requests kept succeeding until the end of the load. The verdict is never a
 // hang of the store, because the tool may be stuck on a dead connection or connected to a former leader.
 func (rec *record) toolProgress(faults []run.Fault) run.Progress {
+	if rec.plan.Load.IsSteered() {
+		return run.Progress{Verdict: run.NotChecked, Why: "the test decides when it sends requests"}
+	}
+
 	faultFree := rec.faultFreeSpans(faults)
 	end := rec.loadEnd()
 	first := rec.firstFaultTime()

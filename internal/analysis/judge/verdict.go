@@ -75,6 +75,7 @@ func (j *judgement) decideVerdict() {
 	consider(run.Inconclusive, uncertainty)
 	consider(run.Inconclusive, j.stalledLoadFinding())
 	consider(run.Inconclusive, j.firstCommandWithVerdict(run.Inconclusive, finding{}))
+	consider(run.Inconclusive, j.findUntestedCluster())
 	consider(run.Inconclusive, j.findUnjudgedWriteGap())
 	consider(run.Inconclusive, j.findUnknownPosition())
 	consider(run.Inconclusive, j.findInconclusiveCheck())
@@ -89,7 +90,7 @@ func (j *judgement) decideVerdict() {
 			res.Warnings = append(res.Warnings, oneLine(warning))
 			f.Bit = run.EffectVerified
 		}
-		consider(run.Inconclusive, unverifiedFaultFinding(&f))
+		consider(run.Inconclusive, j.findUnverifiedFault(f))
 	}
 	consider(run.Inconclusive, findUnverifiedLoadEntry(j.rec.loadEntries))
 	consider(run.Inconclusive, findUnverifiedAction(res.Actions))
@@ -124,6 +125,7 @@ func (j *judgement) decideVerdict() {
 	res.Warnings = append(res.Warnings, j.stallWarnings()...)
 	res.Warnings = append(res.Warnings, j.tracedCrashWarnings(verdict, found)...)
 	res.Warnings = append(res.Warnings, hotFunctionWarnings(res.Faults)...)
+	res.Warnings = append(res.Warnings, j.steeringWarnings()...)
 	j.rec.countRestarts(res)
 	if verdict == run.Violation {
 		res.Guarantee = j.assessGuarantees()
@@ -336,7 +338,7 @@ func (j *judgement) withUnverifiedFault(cause finding) finding {
 		return cause // an interrupt already explains unfinished faults
 	}
 	for i := range j.res.Faults {
-		if f := unverifiedFaultFinding(&j.res.Faults[i]); f.why != "" {
+		if f := j.findUnverifiedFault(j.res.Faults[i]); f.why != "" {
 			return finding{cause.reason, cause.why + "; " + f.why}
 		}
 	}

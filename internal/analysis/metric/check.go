@@ -23,7 +23,18 @@ type Scope struct {
 	Load    plan.Source
 	Cluster selector.Cluster
 	Target  plan.Target
+
+	hasUnknownEntries bool
 }
+
+// WithUnknownEntries returns the scope of a steered run, whose load tool may request any fault or action.
+func (s Scope) WithUnknownEntries() Scope {
+	s.hasUnknownEntries = true
+	s.Phases = []string{"baseline", "fault", "recovery"}
+	return s
+}
+
+func (s Scope) mayHaveEntries() bool { return len(s.Entries) > 0 || s.hasUnknownEntries }
 
 // An Entry identifies one entry of a scenario's timeline: a fault, a change of the load or an action.
 type Entry struct{ ID, Kind, Name string }
@@ -53,6 +64,9 @@ func ScopeOf(p *plan.Plan) Scope {
 	}
 	for _, a := range p.Actions {
 		add(a.ID, a.Kind, a.Name)
+	}
+	if p.Load.IsSteered() {
+		return s.WithUnknownEntries()
 	}
 	return s
 }
@@ -130,7 +144,7 @@ func (q Query) CheckRatio(phase string, s Scope) []Problem {
 		v.requirePhase(phase, "", ", but this compares with the baseline")
 	case phase == "fault" && q.Period == Phase(phase):
 		v.addProblem("", "this compares the fault phase with itself", "")
-	case phase == "fault" && len(s.Entries) == 0:
+	case phase == "fault" && !s.mayHaveEntries():
 		v.addProblem("", "this compares with the fault phase, but the timeline has no fault", "",
 			entryScenarioFields...)
 	}
@@ -166,7 +180,7 @@ func (c Condition) constantOutcomeReason() string {
 func (v *queryValidator) checkPeriod(q Query) {
 	name := q.EntryName()
 	named := func(e Entry) bool { return name == e.ID || name == e.Kind || name == e.Name }
-	if name != "" && !slices.ContainsFunc(v.Entries, named) {
+	if name != "" && !v.hasUnknownEntries && !slices.ContainsFunc(v.Entries, named) {
 		v.addProblem(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name),
 			entryScenarioFields...)
 	}
@@ -174,7 +188,7 @@ func (v *queryValidator) checkPeriod(q Query) {
 	case q.Name == TimeToRecover:
 		v.requirePhase("baseline", "", ", but this compares with the baseline")
 		v.requirePhase("recovery", "", ", so recovery cannot be measured")
-	case q.CountsFromHeal() && name == "" && len(v.Entries) == 0:
+	case q.CountsFromHeal() && name == "" && !v.mayHaveEntries():
 		v.addProblem("", TimeToCatchUp+" counts from a heal, but the timeline has no fault", "", entryScenarioFields...)
 	case q.CountsFromHeal() && !v.Repeats:
 		v.requirePhase("recovery", "", ", so catching up cannot be measured")

@@ -50,6 +50,9 @@ func (opt Options) runnerOptions(scenario string, pair int) (arms [2]runner.Opti
 		if err != nil {
 			return arms, attributeToFlag(err, set, [...]string{"--a", "--b"}[i])
 		}
+		if sc.Timeline.Steered {
+			return arms, plan.ErrSteered
+		}
 		arms[i].Source = source
 		arms[i].KeepData = opt.KeepData
 		arms[i].NoStacks = opt.NoStacks

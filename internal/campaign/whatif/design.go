@@ -44,6 +44,10 @@ const (
 
 // Design derives the plan of a what-if experiment from a scenario's plan. It is a pure function.
 func Design(original *plan.Plan, opt Options) (*plan.Plan, error) {
+	if original.Load.IsSteered() {
+		return nil, plan.ErrSteered
+	}
+
 	p := *original
 	w := &plan.WhatIf{}
 	p.WhatIf = w

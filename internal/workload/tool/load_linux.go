@@ -137,6 +137,9 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 	var running context.Context
 	running, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go l.supervise(running)
+	if o.Load.IsSteered() { // such a tool starts with the timeline
+		return l, nil
+	}
 	select {
 	case <-l.ready:
 		return l, nil
@@ -196,7 +199,9 @@ func (l *Load) supervise(ctx context.Context) {
 			tick = slowTicker.C
 		}
 		l.mu.Unlock()
-		if err == nil && !over {
+		if err == nil && l.Load.IsSteered() {
+			over, err = l.runOnce(now)
+		} else if err == nil && !over {
 			err = l.keepRunning(now)
 		}
 	}
@@ -209,6 +214,9 @@ func (l *Load) supervise(ctx context.Context) {
 	if p != nil {
 		p.stop(stopGracePeriod)
 		l.lines.flush()
+	}
+	if l.report.Exit != nil {
+		l.report.Exit.Output = l.tail.String()
 	}
 	if e, ok := errors.AsType[*StartupError](err); ok {
 		e.Output = l.tail.String()

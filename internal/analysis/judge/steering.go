@@ -1,0 +1,83 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// The load tool of a steered run is a test. It decides when to send requests, so a pause in them proves nothing.
+
+// steeringChecks returns the check that holds the exit of a steered run's test, or nil for another run.
+func (rec *record) steeringChecks() []run.Check {
+	if !rec.plan.Load.IsSteered() {
+		return nil
+	}
+
+	exit := run.CheckData{Error: "the run ended first"}
+	if rec.testbed.tool != nil && rec.testbed.tool.Exit != nil {
+		exit = *rec.testbed.tool.Exit
+	}
+	c := checkCommandRun{CheckData: exit}.judge(run.SteeringCheck)
+	if c.Verdict != run.Pass {
+		c.Why = "the test " + c.Brief + outputTail(c.Output)
+	}
+	return []run.Check{c}
+}
+
+// findUntestedCluster returns a finding if the test of a steered run could not have failed because of the cluster or its
+// faults.
+func (j *judgement) findUntestedCluster() finding {
+	rec := j.rec
+	if !rec.plan.Load.IsSteered() {
+		return finding{}
+	}
+
+	refusals := rec.refusedSteps()
+	if refusals != nil && len(rec.plan.Faults)+len(rec.plan.Actions) == 0 {
+		return finding{run.FaultNotFired, "the run had no fault, because " + refusals[0]}
+	}
+	if rec.findOp(allTime, func(*history.Op) bool { return true }) == nil {
+		return finding{run.ToolBroken, "the test sent no request to a node, so it says nothing about the cluster"}
+	}
+	return finding{}
+}
+
+func (rec *record) refusedSteps() (texts []string) {
+	for _, e := range rec.events {
+		if e.Type == run.Note && e.Kind == run.RefusedStepNote {
+			texts = append(texts, oneLine(e.Text))
+		}
+	}
+	return slices.Compact(texts)
+}
+
+// steeringWarnings reports the refused requests of a steered run, and the faults that none of its requests met.
+func (j *judgement) steeringWarnings() []string {
+	const maxRefusals = 3
+	warnings := j.rec.refusedSteps()
+	warnings = warnings[:min(len(warnings), maxRefusals)]
+
+	var unmet []string
+	for _, f := range j.res.Faults {
+		if j.rec.plan.Load.IsSteered() && f.Overlap == 0 && f.Bit == run.EffectVerified {
+			unmet = append(unmet, f.ID)
+		}
+	}
+	if unmet != nil {
+		warnings = append(warnings, fmt.Sprintf(
+			"the test sent no request during %s, so the client impact is not checked", strings.Join(unmet, ", ")))
+	}
+	return warnings
+}
+
+// findUnverifiedFault is like unverifiedFaultFinding, but a test may send its requests only after a fault.
+func (j *judgement) findUnverifiedFault(f run.Fault) finding {
+	if j.rec.plan.Load.IsSteered() {
+		f.Overlap = max(f.Overlap, 1)
+	}
+	return unverifiedFaultFinding(&f)
+}
