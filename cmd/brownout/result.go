@@ -27,10 +27,10 @@ func (o *output) printResult(res run.Result, dir string) error {
 	if o.json {
 		return o.printJSON(res)
 	}
-	if res.Reproduce != "" {
+	if res.Reproduce != "" && text.CustomReproduceCommand(dir) == "" {
 		res.Reproduce = sudoCommandLine(text.ReproduceArgs(dir)...)
 	}
-	term := o.term
+	term := o.term.ForRun(dir)
 	term.ReportLocation = filepath.Join(dir, htmlpage.FileName)
 	if !isFile(term.ReportLocation) {
 		term.ReportLocation = "create it with: " + commandLine("report", dir)

@@ -2,11 +2,17 @@ package runner
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"path/filepath"
+	"sync"
 	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
 	"brownout/internal/session"
 	"brownout/internal/testbed"
 )
@@ -39,6 +45,9 @@ func (a *activeRun) execute(ctx context.Context) error {
 		Locate:     a.LocateError,
 		Reserve:    &a.resultReserve, FileOps: a.RecordFileOps,
 	}
+	if a.Reproduce != "" {
+		o.Event = a.storeCommandAtFirstEvent()
+	}
 	o.Entries = a.Entries
 	o.InspectProcesses = a.InspectProcesses
 	o.DisksFrom = a.disksFrom
@@ -47,6 +56,24 @@ func (a *activeRun) execute(ctx context.Context) error {
 		o.Keep = func(info livecluster.Info) bool { return a.judgeAndDecideToKeep(ctx, info) }
 	}
 	return session.Run(ctx, o)
+}
+
+// storeCommandAtFirstEvent wraps [Options.Event] so that it stores [Options.Reproduce]. The run has accepted its
+// directory by the first event, and then keeps the command even if it is killed.
+func (a *activeRun) storeCommandAtFirstEvent() func(run.Event) {
+	store := sync.OnceFunc(func() {
+		command := secret.Mask(a.Reproduce) + "\n"
+		if err := run.WriteFile(filepath.Join(a.Dir, text.ReproduceFile), []byte(command)); err != nil {
+			a.warn(fmt.Errorf("store the command that repeats the run: %w", err))
+		}
+	})
+
+	return func(e run.Event) {
+		store()
+		if a.Event != nil {
+			a.Event(e)
+		}
+	}
 }
 
 // savedDisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if this run cannot

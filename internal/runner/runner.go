@@ -51,6 +51,9 @@ type Options struct {
 	MinimalTelemetry bool // record no stacks, request traces or node telemetry; for runs that do not measure latency
 	RecordFileOps    bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
+	// Reproduce is the shell command that repeats the run, if that is not "brownout run". It is stored with the run.
+	Reproduce string
+
 	Entries session.Entries // must be set for a steered run, and with KeepRunning
 
 	Pair *session.Pair // links the two runs of an A/B comparison; nil for a single run

@@ -1,6 +1,8 @@
 package text
 
 import (
+	"cmp"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"strconv"
@@ -8,6 +10,24 @@ import (
 
 	"brownout/internal/run"
 )
+
+// ReproduceFile is the file in a run's directory that holds its [CustomReproduceCommand].
+const ReproduceFile = "reproduce.txt"
+
+// CustomReproduceCommand returns the command that the run in dir was given to repeat it, such as "go test -run X". It
+// returns "" if "brownout run" repeats the run.
+func CustomReproduceCommand(dir string) string {
+	const maxBytes = 16 << 10
+
+	f, err := run.FS(dir).Open(ReproduceFile)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+
+	command, _ := io.ReadAll(io.LimitReader(f, maxBytes)) // an unreadable file counts as empty
+	return strings.TrimSpace(string(command))
+}
 
 // ReproduceArgs returns the arguments with which brownout repeats the plan of the run in dir.
 func ReproduceArgs(dir string) []string {
@@ -59,6 +79,8 @@ func SetReproduceCommand(r *run.Result, dir string) {
 			r.Reproduce = ""
 		}
 	}
+	r.Reproduce = cmp.Or(CustomReproduceCommand(dir), r.Reproduce)
+
 	for i := range r.Consistency.Violations {
 		r.Consistency.Violations[i].Again = r.Reproduce
 	}

@@ -3,8 +3,12 @@ package text
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+
+	"brownout/internal/run"
 )
 
 func TestReproduceCommandNamesTheRunUnambiguously(t *testing.T) {
@@ -41,6 +45,26 @@ func TestReproduceCommandKeepsTheFlagsThatThePlanLacks(t *testing.T) {
 		}
 		if got := ReproduceArgs(dir)[2:]; !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", argv, got, want)
+		}
+	}
+}
+
+func TestCustomCommandReplacesBrownoutRunAndItsFlags(t *testing.T) {
+	const command = "go test -run '^TestX$' ."
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, ReproduceFile), []byte(command+"\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	r := run.Result{Verdict: run.Violation, Stopped: &run.Stopped{}}
+	SetReproduceCommand(&r, dir)
+
+	for _, term := range []Terminal{{}, {Details: true}} {
+		var out strings.Builder
+		if err := term.ForRun(dir).PrintResult(&out, r); err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(out.String(), command) || strings.Contains(out.String(), "--on-violation") {
+			t.Errorf("want the command, and no flag of brownout run:\n%s", &out)
 		}
 	}
 }

@@ -196,11 +196,11 @@ func (s *shortReport) printExplanation() {
 	s.printClippedField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityVerifiedOnOneLine, 2))
 	if st := r.Stopped; st != nil {
 		s.printClippedField("Run",
-			"stopped at "+FormatRunTime(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it",
+			"stopped at "+FormatRunTime(st.Returned+st.StoppedIn)+s.runFlagHint("; --on-violation continue finishes it"),
 			unlimitedRows)
 	}
 	s.printClippedField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
-	s.printClippedField("Next", NextStepAdvice(r), unlimitedRows)
+	s.printClippedField("Next", s.nextStep(r), unlimitedRows)
 	if r.Verdict != run.Pass || s.density < densityEssentialsOnly {
 		s.printVerbatimField("Reproduce", r.Reproduce)
 	}

@@ -24,6 +24,30 @@ type Terminal struct {
 
 	ReportLocation string // location of the HTML report, printed after the findings; optional
 	DetailsCommand string // the command that prints the result with details; optional
+
+	omitsRunFlags bool // set if the user did not type "brownout run", and so cannot add a flag to it
+}
+
+// ForRun returns the terminal with which to print the result of the run in dir.
+func (t Terminal) ForRun(dir string) Terminal {
+	t.omitsRunFlags = CustomReproduceCommand(dir) != ""
+	return t
+}
+
+// runFlagHint returns hint, which recommends a flag of "brownout run", if the user can follow it.
+func (t Terminal) runFlagHint(hint string) string {
+	if t.omitsRunFlags {
+		return ""
+	}
+	return hint
+}
+
+// nextStep is like [NextStepAdvice], without the flags that the user cannot add.
+func (t Terminal) nextStep(r run.Result) string {
+	if t.omitsRunFlags && r.Reason == run.DiskFull {
+		return "free space on the disk of the run directory"
+	}
+	return NextStepAdvice(r)
 }
 
 func (t Terminal) newPrinter() *printer { return &printer{escape: escape.SingleLine, Terminal: t} }
@@ -71,9 +95,9 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	}
 	b.printList("Bottleneck", BottleneckLines(r.Diagnosis))
 	if st := r.Stopped; st != nil {
-		b.printField("Run", "%s (use --on-violation continue to finish the run)", describeStop(st))
+		b.printField("Run", "%s%s", describeStop(st), t.runFlagHint(" (use --on-violation continue to finish the run)"))
 	}
-	if next := NextStepAdvice(r); next != "" {
+	if next := t.nextStep(r); next != "" {
 		b.printField("Next", "%s", next)
 	}
 	if err := b.writeWrapped(w); err != nil {
