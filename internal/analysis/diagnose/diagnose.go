@@ -92,7 +92,7 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 	failing := o.causes.RefusalPeriods()
 	severe = unionSpans(slices.Concat(severe, failing))
 	episodes := o.findEpisodes(mergeAndDropShort(severe, mergeGap))
-	busy := mergeAndDropShort(severe, mergeGap)
+	busy := append(mergeAndDropShort(severe, mergeGap), o.idlePeriods()...)
 	for _, e := range episodes {
 		if e.ns >= significantWait/2 {
 			busy = append(busy, e.Span)

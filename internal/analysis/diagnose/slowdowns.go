@@ -32,7 +32,8 @@ func (o *Observations) slowPeriods() (severe, moderate []run.Span) {
 			}
 		}
 	}
-	usual := min(stats.UpperQuantile(mean, 0.35), 2*lowestSustainedLatency(mean))
+	withRequests := slices.DeleteFunc(slices.Clone(mean), func(latency float64) bool { return latency == 0 })
+	usual := min(stats.UpperQuantile(withRequests, 0.35), 2*lowestSustainedLatency(mean))
 	lateNearby := make([]float64, numWindows) // number of late requests in and around each scan window
 	for i := range late {
 		for j := max(0, i-lateCountRadius); j <= min(numWindows-1, i+lateCountRadius); j += 2 {
@@ -47,6 +48,19 @@ func (o *Observations) slowPeriods() (severe, moderate []run.Span) {
 		return mild[i] || (late[i] > 0 && lateNearby[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2)
 	})
 	return o.extendWhileMildlySlow(severe, mild), moderate
+}
+
+// idlePeriods returns the long pauses between requests, as when a test waits. They cannot serve as a baseline.
+func (o *Observations) idlePeriods() (idle []run.Span) {
+	const minPause, minMissingRequests = int64(1e9), 20
+	meanGap := (o.end - o.start) / int64(max(len(o.ops), 1))
+	for i := 1; i < len(o.ops); i++ {
+		pause := run.Span{Start: o.ops[i-1].due, End: o.ops[i].due}
+		if pause.Length() >= max(minPause, minMissingRequests*meanGap) {
+			idle = append(idle, pause)
+		}
+	}
+	return idle
 }
 
 // lowestSustainedLatency returns the latency of the fastest two seconds, given the mean latency of each scan window. It

@@ -199,3 +199,23 @@ func TestSecondBetweenAStallAndASlowdownCanBeABaseline(t *testing.T) {
 		}
 	}
 }
+
+func TestPauseIsIdleIfItIsLongForTheRateOfRequests(t *testing.T) {
+	for _, tt := range []struct {
+		gap, pause int64
+		isIdle     bool
+	}{{1e6, 1e9 - 1, false}, {1e6, 1e9, true}, {1e9, 19e9, false}, {1e9, 21e9, true}} {
+		const start, requests = 900e9, 1000
+		o := &Observations{start: start, ops: []packedOp{{due: start}}}
+		for i := range int64(requests) {
+			o.end = start + tt.pause + i*tt.gap
+			o.ops = append(o.ops, packedOp{due: o.end})
+		}
+
+		var want []run.Span
+		if tt.isIdle {
+			want = []run.Span{{Start: start, End: start + tt.pause}}
+		}
+		assertEqual(t, formatNS(float64(tt.pause)), o.idlePeriods(), want)
+	}
+}
