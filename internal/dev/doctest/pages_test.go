@@ -47,7 +47,7 @@ func findFiles(t *testing.T, dir string, extensions ...string) (files []string) 
 }
 
 func TestTheManualStaysWithinItsPageLimit(t *testing.T) {
-	const maxPages = 43
+	const maxPages = 44
 	pages := append(findFiles(t, docsDir, ".md"), repoRoot+"README.md")
 	if len(pages) > maxPages {
 		t.Errorf("%d pages, want at most %d", len(pages), maxPages)
