@@ -51,7 +51,7 @@ func acceptsDefaultLoad(p *plan.Plan) bool {
 	s := scenarioOfCluster(p)
 	s.ClusterOnly = false
 	s = s.withDefaults()
-	return len(s.validateTargetSupport())+len(s.validateWorkloadKind()) == 0
+	return slices.Concat(s.validateEndpoints(), s.validateTargetSupport(), s.validateWorkloadKind()) == nil
 }
 
 func fixedTimelineOf(p *plan.Plan, entries map[string]string) (*yamldoc.Node, error) {

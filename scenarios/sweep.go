@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -564,6 +565,9 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	doc := s.base.clone()
 	doc.sweepSecrets = s.secrets
 	sc, src, err := doc.load(nil, given)
+	if err == nil && sc.Timeline.Steered {
+		return nil, nil, Errors{doc.errorAt(doc.root.Find("timeline"), plan.ErrSteered)}
+	}
 	if err == nil {
 		return sc, src, nil
 	}

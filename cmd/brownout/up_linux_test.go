@@ -53,7 +53,8 @@ func TestLiveBackgroundClusterAcceptsCommandsUntilItIsStopped(t *testing.T) {
 	if len(c.Nodes) != 3 {
 		t.Fatalf("nodes %v, want 3", c.Nodes)
 	}
-	id, stderr, code := c.runBrownout(t, "fault", "add", "net.delay", "from=leader", "to=followers", "add=5ms")
+	id, stderr, code := c.runBrownout(t, "enter", "client", "--",
+		"brownout", "fault", "add", "net.delay", "from=leader", "to=followers", "add=5ms")
 	if code != 0 {
 		t.Errorf("fault add: exit %d %s", code, stderr)
 	}

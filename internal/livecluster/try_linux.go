@@ -299,6 +299,12 @@ func (t *trySession) runLoadTool(ctx context.Context, c *cluster.Cluster) (err e
 		return err
 	}
 	s := Step{Kind: StepLoad, Argv: o.Command(loadToolDuration).Argv}
+	if t.Plan.Load.IsSteered() {
+		s.Interpretation = "not started, because it injects faults; brownout run starts it"
+		t.addStep(s, nil)
+		return nil
+	}
+
 	var report run.Tool
 	o.TimelineLength = loadToolDuration
 	o.Emit = func(e run.Event) {

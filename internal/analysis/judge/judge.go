@@ -109,6 +109,7 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 	if !skip && res.Diagnosis.Answer == "" {
 		res.Diagnosis = diagnosis()
 	}
+	rec.withholdUnfoundedNoSlowdown(&res)
 	return res, ctx.Err()
 }
 

@@ -61,6 +61,10 @@ var adviceByReason = map[run.Reason]string{
 // NextStepAdvice returns advice on what to do after a run that did not pass, chosen by the verdict's reason. It returns
 // "" for a pass.
 func NextStepAdvice(r run.Result) string {
+	if advice := adviseOnSteeredRun(r); advice != "" {
+		return advice
+	}
+
 	switch r.Verdict {
 	case run.Violation:
 		where := run.HistoryFile

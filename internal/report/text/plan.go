@@ -49,8 +49,15 @@ func (t Terminal) PrintPlan(w io.Writer, p *plan.Plan, commands []NodeCommand) e
 			phases = append(phases, ph.Name+" "+quantity.Duration(ph.End-ph.Start))
 		}
 	}
-	b.printField("Phases", "%s", strings.Join(phases, " → "))
+
 	var faults, expect []string
+	duration := quantity.Duration(total)
+	if p.Load.IsSteered() {
+		faults = []string{"those that the load tool requests"}
+		duration = "at most " + duration
+	} else {
+		b.printField("Phases", "%s", strings.Join(phases, " → "))
+	}
 	for _, f := range p.Faults {
 		if f.ID == plan.EntryID(f.ID) {
 			faults = append(faults, describePlannedFault(f, baselineEnd)+networkIsolationNote(f, p.Target))
@@ -75,7 +82,7 @@ func (t Terminal) PrintPlan(w io.Writer, p *plan.Plan, commands []NodeCommand) e
 	if p.HasTriggers() {
 		plus = "the wait for triggers, " + plus
 	}
-	b.printField("Duration", "%s, plus %s", quantity.Duration(total), plus)
+	b.printField("Duration", "%s, plus %s", duration, plus)
 	b.printField("Disk", "%s", p.Space())
 	return b.writeWrapped(w)
 }

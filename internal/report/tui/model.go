@@ -119,6 +119,9 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	if e.Type == run.LoadStarted {
 		m.startTime = now.Add(-time.Duration(e.T))
 	}
+	if m.plan.Load.IsSteered() {
+		m.addSteeredStep(e)
+	}
 	if text := EventLine(WithNames(e, m.plan)); text != "" {
 		m.eventLines = append(m.eventLines, eventLine{time.Duration(e.T), !m.startTime.IsZero(), text})
 		m.eventLines = m.eventLines[max(0, len(m.eventLines)-maxEventLines):]
@@ -126,7 +129,7 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	switch e.Type {
 	case run.PhaseStarted:
 		// The recovery phase may start late, because it waits for the last fault to heal.
-		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" {
+		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" && !m.plan.Load.IsSteered() {
 			planned := m.plan.Phases[n-1].Start
 			m.plan = m.plan.PutOff(planned, max(time.Duration(e.T)-planned, 0))
 			m.totalDuration = m.plan.Phases[n-1].End

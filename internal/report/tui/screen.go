@@ -265,7 +265,7 @@ func (m *Model) columnAt(s *canvas, t time.Duration) int {
 	if m.totalDuration <= 0 {
 		return 0
 	}
-	return min(max(int(float64(t)/float64(m.totalDuration)*float64(s.plotWidth())), 0), s.plotWidth()-1)
+	return min(max(int(float64(t)/float64(m.axisLength(s.now))*float64(s.plotWidth())), 0), s.plotWidth()-1)
 }
 
 // drawTimeline draws the phases and the progress bar. maxFaults is the number of faults that fit on the screen. It

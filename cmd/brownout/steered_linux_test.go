@@ -1,0 +1,103 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+const ownTestGuide = "docs/automate/own-test.md"
+
+// runSteered runs the guide's scenario with some files and overrides. It returns the result and the run's directory.
+func runSteered(t *testing.T, files map[string]string, overrides ...string) (run.Result, string) {
+	t.Helper()
+	dir := t.TempDir()
+	writeMatrixFile(t, filepath.Join(dir, "failover.yaml"), codeBlocks(t, ownTestGuide, "yaml")[0])
+	for name, text := range files {
+		writeMatrixFile(t, filepath.Join(dir, name), text)
+	}
+
+	args := []string{"run", "failover.yaml", "--no-stacks"}
+	for _, override := range overrides {
+		args = append(args, "--set", override)
+	}
+	res, _ := runForJSON[run.Result](t, dir, args...)
+	return res, filepath.Join(dir, "runs", "latest")
+}
+
+func TestLiveSteeredRunHealsAndSavesAfterItsToolDies(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	const script = `echo "$BROWNOUT_CONTROL"; brownout fault add net.partition from=client to=n1 && kill -9 $$`
+	res, dir := runSteered(t, map[string]string{"test.sh": script}, "target={nodes: 1}", "workload.command=sh test.sh")
+
+	if res.Reason != run.CheckFailed || len(res.Faults) != 1 || res.Faults[0].End <= res.Faults[0].Start {
+		t.Fatalf("got %s (%s) and the faults %+v, want a failed test and one healed fault", res.Reason, res.Why, res.Faults)
+	}
+	checkOutput(t, dir, "run --dry-run -o text "+run.TimelineFile, "net.partition")
+	checkOutput(t, dir, "run --dry-run -o text .", "those that the load tool requests")
+
+	log, err := os.ReadFile(filepath.Join(dir, run.LoadLogFile))
+	if !strings.Contains(string(log), "/***") {
+		t.Errorf("the control URL is not masked: %s (%v)", log, err)
+	}
+}
+
+func TestLiveSteeredRunStopsItsToolAtTheTimeLimit(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	res, _ := runSteered(t, nil, "target={nodes: 1}", "workload.command=sleep 1000", "timeline.time_limit=200ms")
+	if res.Verdict != run.Inconclusive || !strings.Contains(res.Why, "exceeded timeline.time_limit") {
+		t.Errorf("got %s (%s), want an exceeded time limit", res.Verdict, res.Why)
+	}
+}
+
+func TestExternalGuideToOwnTestsWorksInEachLanguage(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root, needs.Node, needs.Program("redis-server"), needs.Program("curl"),
+		needs.File("/usr/lib/python3/dist-packages/redis"))
+
+	for _, tt := range []struct {
+		language, file string
+		overrides      []string
+	}{
+		{"python", "failover.py", nil},
+		{"js", "slow.mjs", []string{"workload.command=node slow.mjs", "target.nodes=1"}},
+		{"sh", "cut.sh", []string{"workload.command=sh cut.sh", "target.nodes=1"}},
+	} {
+		t.Run(tt.language, func(t *testing.T) {
+			t.Parallel()
+			files := map[string]string{tt.file: codeBlocks(t, ownTestGuide, tt.language)[0]}
+			res, _ := runSteered(t, files, tt.overrides...)
+
+			// The example asserts that its fault is verified. A busy host may still make the run inconclusive.
+			exit := res.Load.Tool.Exit
+			hasPassed := exit != nil && exit.ExitCode == 0 && exit.Error == ""
+			if !hasPassed || len(res.Faults) != 1 {
+				t.Errorf("the test ended with %+v after %d faults: %s", exit, len(res.Faults), res.Why)
+			}
+		})
+	}
+}
+
+func TestCommandsThatNeedAFixedTimelineRefuseASteeredScenario(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const scenario = "version: 1\nname: s\nworkload: {command: sh}\ntimeline: {steered: true}\n"
+	writeMatrixFile(t, filepath.Join(dir, "s.yaml"), scenario)
+	writeMatrixFile(t, filepath.Join(dir, "sweep.yaml"), scenario+"vary: {target.nodes: [1, 3]}\n")
+
+	for _, command := range []string{
+		"hunt s.yaml", "crashtest s.yaml", "profile s.yaml", "whatif s.yaml", "sweep sweep.yaml",
+		"compare s.yaml --b target.nodes=5",
+	} {
+		_, stderr, code := runBrownoutIn(t, dir, strings.Fields(command+" --dry-run")...)
+		if code != exitUsage || !strings.Contains(stderr, "timeline.steered") {
+			t.Errorf("%s: exit %d\n%s", command, code, stderr)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestExitOfASteeringTestJoinsTheVerdict(t *testing.T) {
+	type edits = []judgementEdit
+	var (
+		passed     = &run.CheckData{}
+		refusal    = withRecordedEvent(run.Event{Type: run.Note, Kind: run.RefusedStepNote, Text: "refused"})
+		otherNote  = withRecordedEvent(run.Event{Type: run.Note, Text: "note"})
+		planned    = func(j *judgement) { j.rec.plan.Faults = []plan.Fault{{ID: "f1"}} }
+		acted      = func(j *judgement) { j.rec.plan.Actions = []plan.Action{{ID: "a1"}} }
+		verified   = withHealedFault("net.delay", run.EffectVerified, nil)
+		unverified = withHealedFault("net.delay", run.EffectAbsent, nil)
+		unmet      = func(j *judgement) { j.res.Faults[0].Overlap = 0 }
+		noRequest  = func(j *judgement) { j.rec.measuredOps = history.NewTable(nil) }
+	)
+	for _, tt := range []struct {
+		name         string
+		exit         *run.CheckData
+		edits        edits
+		want         run.Reason
+		why, warning string
+	}{
+		{"passed", passed, edits{verified, otherNote}, run.AllChecksPassed, "1 of 1 checks", ""},
+		{"failed", &run.CheckData{ExitCode: 1}, nil, run.CheckFailed, "the test failed with exit code 1", ""},
+		{"too slow", &run.CheckData{Error: "late"}, nil, run.CheckNotRun, "the test did not finish: late", ""},
+		{"no exit", nil, nil, run.CheckNotRun, "the run ended first", ""},
+		{"no effect", passed, edits{unverified, unmet}, run.FaultHadNoEffect, "", ""},
+		{"no request", passed, edits{noRequest}, run.ToolBroken, "sent no request", ""},
+		{"only refusals", passed, edits{refusal, refusal}, run.FaultNotFired, "had no fault", "refused"},
+		{"a refusal and a fault", passed, edits{refusal, planned}, run.AllChecksPassed, "", "refused"},
+		{"a refusal and an action", passed, edits{refusal, acted}, run.AllChecksPassed, "", "refused"},
+		{"a refusal and both", passed, edits{refusal, planned, acted}, run.AllChecksPassed, "", "refused"},
+		{
+			"no request during the fault", passed,
+			edits{verified, unmet},
+			run.AllChecksPassed, "",
+			"the test sent no request during f1, so the client impact is not checked",
+		},
+	} {
+		j := newPassingJudgement(t, tt.edits...)
+		j.rec.plan.Load.Tool = &plan.Tool{TimeLimit: time.Minute}
+		j.rec.testbed.tool = &run.Tool{Exit: tt.exit}
+		j.commandChecks = j.rec.commandChecks()
+		j.assessTool()
+		j.res.Progress = j.rec.toolProgress(nil)
+		j.decideVerdict()
+
+		if j.res.Reason != tt.want || !strings.Contains(j.res.Why, tt.why) {
+			t.Errorf("%s: %s (%s), want %s (%s)", tt.name, j.res.Reason, j.res.Why, tt.want, tt.why)
+		}
+		assertEqual(t, tt.name+": warnings", strings.Join(j.res.Warnings, "\n"), tt.warning)
+		assertEqual(t, tt.name+": progress", j.res.Progress.Verdict, run.NotChecked)
+	}
+}
+
+func TestSteeredRunHasNoSlowdownOnlyIfItsLatenciesAgree(t *testing.T) {
+	median := func(latency int64) run.Ops { return run.Ops{OK: 1, Response: run.Quantiles{P50: latency}} }
+	for _, tt := range []struct {
+		name       string
+		timeLimit  time.Duration
+		during     run.Ops
+		diagnosis  run.Diagnosis
+		isWithheld bool
+	}{
+		{"as fast", 1, median(2 * ms), run.Diagnosis{Answer: run.AnswerNoSlowdown}, false},
+		{"slower", 1, median(2*ms + 1), run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
+		{"no reply", 1, run.Ops{}, run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
+		{"a timeout", 1, run.Ops{OK: 9, Unknown: 1}, run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
+		{"a cause", 1, median(s), run.Diagnosis{Answer: run.AnswerSingleCause}, false},
+		{"not steered", 0, median(s), run.Diagnosis{Answer: run.AnswerNoSlowdown}, false},
+	} {
+		rec := &record{plan: plan.Plan{Load: plan.Load{Tool: &plan.Tool{TimeLimit: tt.timeLimit}}}}
+		res := &run.Result{
+			Phases:  []run.Phase{{Ops: map[string]run.Ops{allKinds: median(ms)}}},
+			Periods: []run.Period{{Ops: tt.during}}, Diagnosis: tt.diagnosis,
+		}
+		rec.withholdUnfoundedNoSlowdown(res)
+		assertEqual(t, tt.name, res.Diagnosis.Answer == run.NotChecked, tt.isWithheld)
+	}
+}
