@@ -384,6 +384,14 @@ func (c *Cluster) AllStatuses(ctx context.Context) []Status {
 	return append(c.Statuses(ctx), c.auxiliaryStatuses()...)
 }
 
+// Layout is like [Cluster.AllStatuses], but queries no node. It suffices for selectors that name no role.
+func (c *Cluster) Layout() (sts []Status) {
+	for _, n := range c.Nodes() {
+		sts = append(sts, n.withGroupInfo(Status{Node: n.name}))
+	}
+	return append(sts, c.auxiliaryStatuses()...)
+}
+
 // auxiliaryStatuses returns a status for each node that is not a member of the store, without querying the node.
 func (c *Cluster) auxiliaryStatuses() (sts []Status) {
 	for _, n := range c.allNodes {

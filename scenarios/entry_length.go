@@ -14,9 +14,14 @@ const placeholderFaultLength = time.Hour
 // Start: the fault lasts until it is removed, or ends by itself.
 func decodeFault(entry *yamldoc.Node, cluster Scenario) (plan.Fault, error) {
 	hasFor := entry.Entry("for") != nil
+	isOpenPause := !hasFor && isPauseWithoutLength(entry)
 	if !hasFor && !endsByItself(entry) {
+		length := placeholderFaultLength
+		if isOpenPause {
+			length = time.Minute // a scenario limits the length of a pause
+		}
 		entry = entry.Clone()
-		entry.Keys = append(entry.Keys, scalarEntry("for", placeholderFaultLength.String()))
+		entry.Keys = append(entry.Keys, scalarEntry("for", length.String()))
 	}
 
 	s, err := decodeEntry(entry, "faults", cluster)
@@ -28,13 +33,22 @@ func decodeFault(entry *yamldoc.Node, cluster Scenario) (plan.Fault, error) {
 	if !hasFor {
 		f.End = 0
 	}
+	if isOpenPause {
+		delete(f.Params, "length_ns")
+	}
 	return f, nil
+}
+
+// isPauseWithoutLength reports whether an entry of timeline.faults freezes nodes once, and has no field "length".
+func isPauseWithoutLength(entry *yamldoc.Node) bool {
+	kind, fields := faultKindOf(entry)
+	return kind.Name == "process.pause" && fields.Entry("length") == nil && fields.Entry("every") == nil
 }
 
 // endsByItself reports whether a scenario accepts an entry of timeline.faults without "for".
 func endsByItself(entry *yamldoc.Node) bool {
 	kind, fields := faultKindOf(entry)
-	if !kind.Instant {
+	if !kind.Instant || isPauseWithoutLength(entry) {
 		return false
 	}
 

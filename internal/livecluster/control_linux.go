@@ -105,10 +105,11 @@ func (s *Server) runAction(entry string) (reply, error) {
 	return verificationReply(state)
 }
 
-// verificationReply returns the state of a fault or action, and an [UnverifiedError] unless it is verified.
+// verificationReply returns the state of a fault or action, and an [UnverifiedError] unless it is verified or
+// awaits only load.
 func verificationReply(state faults.State) (reply, error) {
 	rep := reply{ID: state.ID, State: new(newFaultState(state))}
-	if state.Bit == run.EffectVerified {
+	if state.Bit == run.EffectVerified || state.AwaitsLoad {
 		return rep, nil
 	}
 	why := cmp.Or(state.Why, "it has not been measured yet")
@@ -126,6 +127,6 @@ func (s *Server) activeFaults() []FaultState {
 func newFaultState(s faults.State) FaultState {
 	return FaultState{
 		ID: s.ID, Name: s.Name, Kind: s.Kind, Nodes: s.Nodes, Provider: s.Provider,
-		Requested: s.Requested, Measured: s.Measured, Bit: string(s.Bit), Why: s.Why,
+		Requested: s.Requested, Measured: s.Measured, Bit: string(s.Bit), Why: s.Why, AwaitsLoad: s.AwaitsLoad,
 	}
 }

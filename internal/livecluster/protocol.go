@@ -195,6 +195,8 @@ type FaultState struct {
 	Bit string `json:"bit"`
 	// Why is the evidence for the value of Bit.
 	Why string `json:"why,omitempty"`
+	// AwaitsLoad is set if the fault is proved to be in place, but the nodes have done nothing yet that it affects.
+	AwaitsLoad bool `json:"awaits_load,omitempty"`
 
 	Name string `json:"name,omitempty"` // the user's name for the fault
 }

@@ -118,7 +118,7 @@ func (s quotaSample) checkUnthrottled(found *fault.Findings) {
 
 	canThrottle := s.KernelQuota != nil && requested < 100*float64(s.CPUs)
 	if !canThrottle || s.PeakPercent < minPeakFraction*requested {
-		found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
+		found.BelowLimit("%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
 			s.Node, requested, used)
 	}
 }

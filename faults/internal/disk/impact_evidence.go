@@ -65,8 +65,8 @@ func judgeImpact(s impactSamples, d fault.Dose) (fault.Reading, fault.Answer, er
 	case s.allAffected():
 		return fault.AnswerYes(values, "%s; %s", s.Probe.Answer.Why, strings.Join(affected, ", "))
 	}
-	return fault.AnswerNo(cause.Mark(values), "the fault was active (%s), but %s", s.Probe.Answer.Why,
-		strings.Join(unaffected, "; "))
+	why := fmt.Sprintf("the fault was active (%s), but %s", s.Probe.Answer.Why, strings.Join(unaffected, "; "))
+	return fault.Reading{Values: cause.Mark(values), LacksOnlyLoad: true}, fault.Answer{Why: why}, nil
 }
 
 // allAffected reports whether the fault has affected an operation of every node.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
@@ -65,7 +64,7 @@ func judgeThrottle(s throttleSamples, _ fault.Dose) (fault.Reading, fault.Answer
 
 		mayHaveWaited := n.Own.BusiestSlice >= minSliceUse*s.Limit*throttleSlice.Seconds()
 		if s.InRealRun && !mayHaveWaited && found.IsEmpty() {
-			found.NoEffect(run.CauseLimitNotReached, "%s: the node itself never reached the limit", n.Node)
+			found.BelowLimit("%s: the node itself never reached the limit", n.Node)
 		}
 	}
 

@@ -104,6 +104,32 @@ func (b *Bench) RunStartHooks(ctx context.Context, node string) {
 // Statuses returns the status of the nodes of all groups.
 func (b *Bench) Statuses(ctx context.Context) []cluster.Status { return b.Cluster.AllStatuses(ctx) }
 
+// Layout is like [Bench.Statuses], but queries no node. Its result has no roles.
+func (b *Bench) Layout() []cluster.Status { return b.Cluster.Layout() }
+
+// StatusesDespite is like [Bench.Statuses], but waits only briefly for the nodes that are expected to be silent.
+func (b *Bench) StatusesDespite(ctx context.Context, silent []string) []cluster.Status {
+	const silentNodeTimeout = 10 * time.Millisecond
+	brief, cancel := context.WithTimeout(ctx, silentNodeTimeout)
+	defer cancel()
+
+	all := b.Layout()
+	var queries sync.WaitGroup
+	for i, s := range all {
+		n, ok := b.Cluster.Node(s.Node)
+		if !ok || s.Auxiliary {
+			continue
+		}
+		queryCtx := ctx
+		if slices.Contains(silent, s.Node) {
+			queryCtx = brief
+		}
+		queries.Go(func() { all[i] = n.Status(queryCtx) })
+	}
+	queries.Wait()
+	return all
+}
+
 // Candidates returns the providers of a kind of fault, in order of preference, or nil for an unknown kind.
 func (b *Bench) Candidates(kind string) []Candidate {
 	for _, m := range b.mechanisms {

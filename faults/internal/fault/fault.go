@@ -30,6 +30,8 @@ type Reading struct {
 	// Samples holds what the meter observed, or nil. It is not stored, and its type may change. A failing test prints
 	// it as JSON, so that the failure can be repeated without a cluster.
 	Samples any `json:"-"`
+	// LacksOnlyLoad is set if the fault is in place, and is unverified only because the nodes did nothing that it affects.
+	LacksOnlyLoad bool `json:"-"`
 }
 
 // A Provider is one mechanism that can inject faults of one kind.

@@ -14,7 +14,8 @@ import (
 type Findings struct {
 	counterEvidence, inconclusive findingList
 	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFewSamples].
-	minDuration time.Duration
+	minDuration  time.Duration
+	idleFindings int // how much of the counter-evidence more load would remove
 }
 
 // A findingList holds the messages recorded so far, and the cause of the first message that had one.
@@ -36,6 +37,15 @@ func (f *Findings) Mismatch(format string, args ...any) { f.counterEvidence.add(
 // NoEffect records that the fault had no effect, for a known cause.
 func (f *Findings) NoEffect(c run.Cause, format string, args ...any) {
 	f.counterEvidence.add(c, format, args)
+	if c == run.CauseNoAffectedCall {
+		f.idleFindings++
+	}
+}
+
+// BelowLimit records that a limit is in place, but that the node's load has not reached it.
+func (f *Findings) BelowLimit(format string, args ...any) {
+	f.NoEffect(run.CauseLimitNotReached, format, args...)
+	f.idleFindings++
 }
 
 // Unknown records that the measurement is inconclusive, and that a longer fault would not have helped.
@@ -64,13 +74,14 @@ func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answe
 	if f.IsEmpty() {
 		return Reading{Values: values}, Answer{Yes: true, Why: summary}, nil
 	}
+	lacksOnlyLoad := f.idleFindings == len(messages)
 	if len(messages) > maxMessages {
 		messages = append(messages[:maxMessages], fmt.Sprintf("and %d more", len(messages)-maxMessages))
 	}
 	why := strings.TrimPrefix(summary+": "+strings.Join(messages, "; "), ": ")
 	switch {
 	case f.counterEvidence.cause != "":
-		return Reading{Values: f.counterEvidence.cause.Mark(values)}, Answer{Why: why}, nil
+		return Reading{Values: f.counterEvidence.cause.Mark(values), LacksOnlyLoad: lacksOnlyLoad}, Answer{Why: why}, nil
 	case f.counterEvidence.messages != nil:
 		return Reading{Values: values}, Answer{Why: why}, nil
 	case f.inconclusive.cause == run.CauseTooShort:

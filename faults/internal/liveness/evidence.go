@@ -55,6 +55,13 @@ type NodeSample struct {
 	LastSeen   time.Time
 }
 
+// An Absence is an unbroken series of samples that lacked a node's liveness signal.
+type Absence struct {
+	SeenBefore  time.Time // the last sample with the signal before the series
+	First, Last time.Time
+	SeenAfter   time.Time // the first sample with the signal after the series, or zero
+}
+
 // signalSamples describe the liveness signal of all nodes in a period after a heal.
 type signalSamples struct {
 	AbsencePhrase, GapNoun string // see [Signal]

@@ -36,6 +36,7 @@ type Monitor struct {
 	lastLag    time.Duration // how long before lastSeen that signal may have been sent
 	normalGaps stats.Hist
 	gaps       []Gap
+	absence    Absence // the latest one, if the signal is polled
 }
 
 // maxGaps bounds the memory of a monitor. When it is reached, the older half of the gaps is dropped.
@@ -52,12 +53,33 @@ func (m *Monitor) poll(ctx context.Context, isAlive func() bool) {
 		} else if present {
 			m.record(began, 0, false)
 		}
+		m.trackAbsence(absent, !present)
 		absent = !present
 		// back off when sampling is slow, as with many threads
 		if !fault.Sleep(ctx, max(m.interval, min(time.Since(began), 4*m.interval))) {
 			return
 		}
 	}
+}
+
+func (m *Monitor) trackAbsence(wasAbsent, isAbsent bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch now := time.Now(); {
+	case wasAbsent && isAbsent:
+		m.absence.Last = now
+	case wasAbsent:
+		m.absence.SeenAfter = now
+	case isAbsent:
+		m.absence = Absence{SeenBefore: m.lastSeen, First: now, Last: now}
+	}
+}
+
+// LatestAbsence returns the latest absence of a polled signal, which may continue. It is zero if there was none.
+func (m *Monitor) LatestAbsence() Absence {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.absence
 }
 
 // record notes that the signal was seen at now. missed is true if the signal may have been absent since the previous
@@ -106,9 +128,10 @@ func (m *Monitor) AwaitSignalAfter(ctx context.Context, end time.Time) {
 
 // Monitors watches the same kind of liveness signal on several nodes.
 type Monitors struct {
-	Signal       Signal
-	Nodes        []*cluster.Node
-	NodeMonitors []*Monitor // one monitor for each of Nodes, in the same order
+	Signal        Signal
+	Nodes         []*cluster.Node
+	NodeMonitors  []*Monitor // one monitor for each of Nodes, in the same order
+	QuickBaseline bool       // makes Start return as soon as it has seen the signal of each node
 }
 
 // baselineDuration is how long a node is watched before a fault, to learn how often it normally shows that it is alive.
@@ -129,6 +152,9 @@ func (m *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, in
 			defer close(p.done)
 			m.Signal.watch(watchCtx, b.Cluster, n, p)
 		}()
+	}
+	if m.QuickBaseline {
+		ctx = fault.WithFastMode(ctx, fault.FastModeSettings{})
 	}
 	if !fault.WaitForSamples(ctx, baselineDuration, func() bool { return m.allSeenSince(time.Time{}) }) {
 		return ctx.Err()

@@ -75,7 +75,7 @@ func (s limitSample) check(found *fault.Findings, limit int64) {
 	case s.Peak > limit+limitTolerance(limit):
 		found.Mismatch("%s: tolerance %s", s.Node, formatMiB(limitTolerance(limit)))
 	case !s.wasLimited():
-		found.NoEffect(run.CauseLimitNotReached, "%s: the node itself never reached the limit", s.Node)
+		found.BelowLimit("%s: the node itself never reached the limit", s.Node)
 	}
 }
 

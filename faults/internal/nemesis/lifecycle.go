@@ -17,7 +17,14 @@ import (
 // registerFault creates the state of a fault and adds it to n.faultRuns. The returned context ends when the fault is
 // cancelled.
 func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, context.Context) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, cancelContext := context.WithCancelCause(ctx)
+	cancel := func(cause error) {
+		if errors.Is(cause, errRemoved) {
+			fault.MarkRemoved(ctx)
+		}
+		cancelContext(cause)
+	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	provider := n.providerChoices[f.ID].Candidate
@@ -28,6 +35,7 @@ func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, c
 	}
 	l.activeCtx, l.markEnded = context.WithCancel(context.Background())
 	l.timeline = n.timeline
+	l.onRequest = fault.IsOnRequest(ctx)
 	l.progress = n.triggerProgress[f.ID]
 	l.state.Requested = l.requestedParams()
 	n.faultRuns = append(n.faultRuns, l)
@@ -57,6 +65,7 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		n.faultRuns = slices.DeleteFunc(n.faultRuns, func(o *faultRun) bool { return o == l })
+		n.rememberOutcome(l)
 		select {
 		case <-l.injectionDone:
 		default:
@@ -95,6 +104,11 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 		// This is the first of a series of faults that share a meter. Each later fault resets the meter before it
 		// starts, so do the same here.
 		resetMeter()
+	}
+	if l.onRequest { // its duration does not include the baseline
+		delay := n.clock.Now() - l.Start
+		l.Start += delay
+		l.End += delay
 	}
 	l.awaitDependentTriggers(ctx)
 	n.injectUntilEnd(ctx, l, a)
@@ -141,6 +155,7 @@ func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadl
 		if err != nil {
 			return nil, err
 		}
+		selectedAt := n.clock.Now()
 		a.meter, err = n.newMeter(l, a.site)
 		if err != nil {
 			a.noMeterReason = "no probe: " + err.Error()
@@ -156,6 +171,9 @@ func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadl
 		}
 		if !n.sleepUntil(ctx, due) || !dependsOnRoles(l.Fault) || try == maxBaselineAttempts {
 			return a, ctx.Err()
+		}
+		if l.onRequest && n.clock.Now()-selectedAt < rolePollInterval/2 {
+			return a, nil
 		}
 		current, err := n.resolvePlacement(ctx, l, deadline)
 		if err != nil {
@@ -182,7 +200,7 @@ func (n *Nemesis) newMeter(l *faultRun, site fault.Site) (fault.Meter, error) {
 // election may be in progress, so it retries until the deadline.
 func (n *Nemesis) resolvePlacement(ctx context.Context, l *faultRun, deadline dueTimeFunc) (*placement, error) {
 	for {
-		st := n.env.Statuses(ctx)
+		st := n.statusesFor(ctx, l)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -256,10 +274,14 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	<-activeCtx.Done()
 
 	// Healing the fault has priority: it ignores cancellation, and does not wait for a slow meter.
+	gracePeriod := meterGracePeriod
+	if fault.WasRemoved(ctx) {
+		gracePeriod = removalGracePeriod
+	}
 	var obs *observation
 	select {
 	case obs = <-observations:
-	case <-time.After(meterGracePeriod):
+	case <-time.After(gracePeriod):
 	}
 	timingNote := ""
 	wrongDuration := false
@@ -277,7 +299,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		wrongDuration = wrongDuration && !(fault.IsFastMode(ctx) && restartsNodes(l.Fault))
 	}
 	n.revokeHandle(l)
-	err := n.heal(ctx, inj)
+	err := n.healBesideOthers(ctx, l, inj)
 	healed := n.now()
 	if err == nil {
 		healed = n.effectEndTime(inj)
@@ -302,6 +324,8 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		} else {
 			obs.values = run.CauseProbeStarved.Mark(maps.Clone(obs.values))
 		}
+	} else if fault.WasRemoved(ctx) {
+		n.excuseEarlyRemoval(l, a, obs)
 	} else {
 		if why := n.checkTooShort(l, a, obs); why != "" {
 			obs.effect = run.EffectUnmeasured
@@ -325,9 +349,10 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 			n.recordFailure(l, fmt.Errorf("%w: follow %s: %w", errNotApplied, l.Follow, err))
 		}
 	}
+	n.updateState(l, l.result)
 	n.emit(run.Event{
 		T: int64(l.result.endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind,
-		Measured: l.result.values, Bit: l.result.effect, Text: l.result.why,
+		Measured: l.result.values, Bit: l.result.effect, Text: l.result.why, Remedy: l.result.remedy,
 	})
 	if errors.Is(err, errAbandoned) {
 		return nil

@@ -3,11 +3,9 @@
 package nemesis
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -66,6 +64,7 @@ type Nemesis struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup // tracks the goroutines of the faults started by Add and of the watchers
 
+	addMu    sync.Mutex // held from the check of a new fault's name until its registration
 	actionMu sync.Mutex // held during an action without a trigger, so that only one of them runs at a time
 	// membersMu is held during an action that restarts, adds or removes nodes. It is locked after actionMu.
 	membersMu        sync.Mutex
@@ -82,6 +81,7 @@ type Nemesis struct {
 	activeChanged   chan struct{}               // closed and replaced when the active faults change
 	healErrs        []error                     // errors of failed heals, which Close returns
 	lastManualID    int                         // the number in the last fault id that Add generated
+	endedFaults     []*faultRun                 // the latest requested faults that have ended, oldest first
 }
 
 // A providerChoice is the provider that was chosen for a fault, with the report of that choice.
@@ -103,6 +103,8 @@ type State struct {
 	Why string
 
 	Name string // the user's name for the fault; may be empty
+	// AwaitsLoad is set if the fault is proved to be in place, but the nodes have done nothing yet that it affects.
+	AwaitsLoad bool
 }
 
 // A faultRun is the state of one fault, from its planned start until its heal is verified.
@@ -129,6 +131,8 @@ type faultRun struct {
 	baselineAt     time.Duration // planned time at which the nodes are selected and the baseline is taken
 	changeMu       sync.Mutex    // held while a fix changes the active fault; see fixes.go
 
+	onRequest bool // true if [Nemesis.Add] started the fault
+
 	successor *faultRun      // the fault that takes over this fault's meter, or nil; see meterSuccessors
 	handover  *meterHandover // delivers the meter of the preceding fault; nil if there is none
 
@@ -151,6 +155,9 @@ type faultRun struct {
 	site     fault.Site
 	state    State
 	failure  error
+
+	isJudged       bool // true if a longer measurement is not expected to change state
+	isHealDeferred bool // true once the heal or its verification has had to wait for other faults
 }
 
 // New returns a nemesis. The watchers run in the background until it is closed.
@@ -255,88 +262,18 @@ var (
 	errClosed  = errors.New("all faults are healed")
 )
 
-// Add injects a fault now and returns its id once it is active. The fault lasts for its planned length, or until it is
-// removed or the nemesis is closed.
-func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
-	if f.When != nil {
-		return "", errors.New("a fault with a trigger must be part of a timeline")
-	}
-	length := f.End - f.Start
-	n.mu.Lock()
-	if n.indexOfFault(f.Name) >= 0 {
-		n.mu.Unlock()
-		return "", fmt.Errorf("an active fault is already named %s; remove it, or choose another name", f.Name)
-	}
-	for f.ID == "" || slices.ContainsFunc(n.faultRuns, func(l *faultRun) bool { return l.ID == f.ID }) {
-		n.lastManualID++
-		f.ID = fmt.Sprintf("h%d", n.lastManualID)
-	}
-	delete(n.providerChoices, f.ID)
-	n.mu.Unlock()
-	if _, err := n.chooseProvider(ctx, f); err != nil {
-		return "", err
-	}
-	f.Start = n.clock.Now()
-	f.End = f.Start + max(length, 0)
-	l, faultCtx := n.registerFault(n.ctx, f)
-	l.hasNoPlannedEnd = length <= 0
-	n.wg.Go(func() { n.runFault(faultCtx, l) })
-	select {
-	case <-l.injectionDone:
-	case <-ctx.Done():
-		l.cancel(errRemoved)
-		<-l.done
-		return "", ctx.Err()
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return l.ID, l.failure
-}
-
 // List returns the active and pending faults, oldest first.
 func (n *Nemesis) List() []State {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var out []State
 	for _, l := range n.faultRuns {
-		s := l.state
-		s.Requested = maps.Clone(s.Requested)
-		s.Measured = maps.Clone(s.Measured)
-		out = append(out, s)
+		if l.isOverForUser() {
+			continue
+		}
+		out = append(out, l.state.clone())
 	}
 	return out
-}
-
-// indexOfFault returns the index in n.faultRuns of the fault with this id or name, or -1. The caller holds n.mu.
-func (n *Nemesis) indexOfFault(word string) int {
-	return slices.IndexFunc(n.faultRuns, func(l *faultRun) bool {
-		return l.ID == word || (l.Name != "" && strings.EqualFold(l.Name, word))
-	})
-}
-
-// Remove heals the fault with this id or name early, and returns when it is gone.
-func (n *Nemesis) Remove(ctx context.Context, id string) error {
-	n.mu.Lock()
-	i := n.indexOfFault(id)
-	if i < 0 {
-		var ids []string
-		for _, l := range n.faultRuns {
-			ids = append(ids, strings.TrimSpace(l.ID+" "+l.Name))
-		}
-		n.mu.Unlock()
-		return fmt.Errorf("no active fault %q (active: %s)", id, cmp.Or(strings.Join(ids, ", "), "none"))
-	}
-	l := n.faultRuns[i]
-	n.mu.Unlock()
-	l.cancel(errRemoved)
-	select {
-	case <-l.done:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return l.failure
 }
 
 // HealNow heals all active faults early, at a user's request, and verifies each heal. Pending faults stay planned.

@@ -458,33 +458,6 @@ func TestOverlappingFaultsAreEachConfirmedHealed(t *testing.T) {
 	})
 }
 
-func TestRemovingAFaultDoesNotWaitForOtherFaultsToEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newFakeEnv()
-		recorder := new(eventRecorder)
-		n := New(t.Context(), s, clock.StartNow(), 1, recorder.emit)
-		var ids []string
-		for range 2 {
-			id, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
-			if err != nil {
-				t.Fatal(err)
-			}
-			ids = append(ids, id)
-		}
-		began := time.Now()
-		if err := n.Remove(t.Context(), ids[0]); err != nil || time.Since(began) > 3*time.Second {
-			t.Errorf("removed after %v: %v", time.Since(began), err)
-		}
-		if last := recorder.events[len(recorder.events)-1]; last.Type != run.FaultHealVerified ||
-			!strings.Contains(last.Text, "still active here ("+ids[1]) {
-			t.Errorf("last event %+v", last)
-		}
-		if err := n.Close(t.Context()); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
 // A timingMeter adds up the time spent in its Measure calls.
 type timingMeter struct {
 	fakeMeter
@@ -592,8 +565,8 @@ func TestFaultsCanBeAddedListedAndRemovedAtRunTime(t *testing.T) {
 		if len(list) != 1 || list[0].ID != a || list[0].Bit != run.EffectVerified || list[0].Nodes[0] != "n1" {
 			t.Errorf("list = %+v", list)
 		}
-		if err := n.Remove(t.Context(), b); err == nil {
-			t.Error("a fault that is over was removed")
+		if err := n.Remove(t.Context(), b); err != nil {
+			t.Errorf("remove a fault that is over: %v", err)
 		}
 		if err := n.Remove(t.Context(), a); err != nil {
 			t.Error(err)

@@ -63,7 +63,8 @@ func (n *Nemesis) markHealed(l *faultRun, at int64, nodes []string) {
 	l.healed = true
 	n.mu.Unlock()
 	e := run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.provider.Name}
-	if time.Duration(at) > l.timeline.At(l.End)+minEndDeviation {
+	isOpenEnded := l.onRequest && l.hasNoPlannedEnd
+	if !isOpenEnded && time.Duration(at) > l.timeline.At(l.End)+minEndDeviation {
 		e.Data = run.Pack(run.HealData{Overran: true})
 	}
 	n.emit(e)

@@ -25,6 +25,10 @@ type observation struct {
 	endedAt  time.Duration // when the measurement ended
 	duration time.Duration
 	reverted bool // true if another program reverted the fault
+
+	lacksOnlyLoad bool // see [fault.Reading]
+	isJudged      bool // true if a longer measurement is not expected to change the result
+	remedy        string
 }
 
 // outweighs reports whether s should be reported instead of o, when a fault moved between nodes and has one observation
@@ -50,17 +54,18 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 	obs := &observation{effect: run.EffectUnmeasured, why: a.noMeterReason}
 	defer func() { obs.endedAt = n.clock.Now(); obs.duration = obs.endedAt - began }()
 	if a.meter == nil {
+		obs.isJudged = true
 		n.updateState(l, obs)
 		return obs
 	}
-	length := firstMeasureTime
+	settle, length := l.firstMeasurement()
 	if at, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, at.Add(-min(healMargin, time.Until(at)/4)))
 		defer cancel()
-		fault.Sleep(ctx, min(settleTime, time.Until(at)/4))
+		fault.Sleep(ctx, min(settle, time.Until(at)/4))
 	} else {
-		fault.Sleep(ctx, settleTime)
+		fault.Sleep(ctx, settle)
 	}
 	var others []activeFault
 	var note string
@@ -101,12 +106,27 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 			}(cancel)
 		}
 		limited, stop := context.WithTimeoutCause(window, length, errInterimMeasurement)
+		windowStart := time.Now()
 		r, answer, err := a.meter.Measure(limited, params)
 		unsure, isUnsure := errors.AsType[*fault.InconclusiveError](err)
 		early := limited.Err() == nil // the meter returned early because it has enough samples
 		early = early && (c == nil || !l.Profile.OnOff() || offChecks.inactive+offChecks.stillActive > 0)
 		stop()
 		cancel()
+
+		elapsed := n.clock.Now() - began
+		if l.onRequest && err == nil && !answer.Yes {
+			if obs.effect == run.EffectVerified && !l.canRefute(ctx, r, windowStart) {
+				r, answer = fault.Reading{Values: obs.values}, fault.Answer{Yes: true, Why: strings.TrimSuffix(obs.why, note)}
+			} else if r.LacksOnlyLoad && early { // the user may send load later
+				fault.Sleep(ctx, verifyRetryInterval)
+				early = false
+			}
+		}
+		if l.onRequest && obs.effect == run.EffectAbsent && lastMeasuredAt.Sub(n.clock.Time(began)) < firstMeasureTime {
+			obs.effect = run.EffectUnmeasured // so short a measurement does not outweigh a later one
+		}
+
 		switch {
 		case isUnsure && (obs.effect == run.EffectUnmeasured ||
 			(obs.effect == run.EffectAbsent && run.CauseOf(obs.values) != "")):
@@ -133,6 +153,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 			obs.effect = run.EffectAbsent
 			obs.why = answer.Why + note
 		}
+		obs.lacksOnlyLoad = r.LacksOnlyLoad
+		obs.isJudged = early || n.hasFailedForGood(l, obs, elapsed)
 		n.updateState(l, obs)
 		if err == nil {
 			lastMeasuredAt = time.Now()
@@ -154,7 +176,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		}
 		// Double the length of the next measurement. Keep it short while the fault has not yet affected a node, so that
 		// the first effect is reported promptly.
-		if m, ok := a.meter.(interface{ UnmetYet() bool }); !ok || !m.UnmetYet() {
+		if m, ok := a.meter.(interface{ UnmetYet() bool }); !ok || !m.UnmetYet() || length < firstMeasureTime {
 			length *= 2
 		}
 	}
@@ -167,6 +189,8 @@ func (n *Nemesis) updateState(l *faultRun, obs *observation) {
 	l.state.Measured = maps.Clone(obs.values)
 	l.state.Bit = obs.effect
 	l.state.Why = obs.why
+	l.state.AwaitsLoad = obs.lacksOnlyLoad && l.active
+	l.isJudged = obs.isJudged
 }
 
 // overlapNote returns a suffix for a meter's message that names the other faults that were active at the baseline and
@@ -356,6 +380,9 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 		e.Text = a.noMeterReason
 		return
 	}
+	if l.onRequest {
+		ctx = n.ctx // a removal does not hurry the check
+	}
 	waitCtx := ctx
 	// If a user removed the fault, the other faults may have no planned end either, so wait for them only briefly.
 	if errors.Is(context.Cause(ctx), errRemoved) {
@@ -364,11 +391,17 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 		waitCtx, stop = context.WithTimeout(ctx, shortVerifyTimeout)
 		defer stop()
 	}
-	allInBaseline := func(now []activeFault) bool {
+	canCheckBeside := func(now []activeFault) bool {
+		if l.onRequest && canSubtractOtherFaults(l.Kind, a.baselineFaults, now) {
+			return true
+		}
 		return !slices.ContainsFunc(now, func(o activeFault) bool { return !slices.Contains(a.baselineFaults, o) })
 	}
-	others := n.awaitInterferingFaults(waitCtx, l, a.site, allInBaseline)
-	if ctx.Err() == nil && !allInBaseline(others) {
+	if l.onRequest && !canCheckBeside(n.interferingFaults(l, a.site)) {
+		n.markHealDeferred(l)
+	}
+	others := n.awaitInterferingFaults(waitCtx, l, a.site, canCheckBeside)
+	if ctx.Err() == nil && !canCheckBeside(others) {
 		e.T = n.now()
 		e.Text = "not checked: other faults are still active here (" + listFaults(others) + ")"
 		e.Measured = run.CauseOtherFault.Mark(nil)
@@ -390,12 +423,17 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	recurrence := ""
 	for {
 		unchangedCtx, stop := n.contextWhileFaultsUnchanged(verifyCtx, l, a.site, n.interferingFaults(l, a.site))
+		mayBeHindered := l.onRequest && n.hasStandingFaults()
 		r, answer, err := a.meter.Healed(verifyCtx)
 		_, isFinal := errors.AsType[*fault.FinalError](err)
 		changed := unchangedCtx.Err() != nil && verifyCtx.Err() == nil
 		stop()
-		if changed && !isFinal && (err != nil || !answer.Yes) && ctx.Err() == nil {
+		mayRetry := !isFinal && (err != nil || !answer.Yes) && ctx.Err() == nil
+		if mayRetry && (changed || mayBeHindered) {
 			cancel()
+			if mayBeHindered {
+				n.deferHealCheck(ctx, l)
+			}
 			n.verifyHeal(ctx, l, a)
 			return
 		}

@@ -51,6 +51,13 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	for i := range m.links {
 		l := m.probedLink(i)
 		seen := m.probes.completedIn(i, m.measuredSpans, l.delayTimeout())
+		if fault.IsOnRequest(ctx) {
+			// The latest probes need no time to count as lost if none of them is missing.
+			due := m.probes.completedIn(i, m.measuredSpans, l.delayTimeout()-arrivalTimeout+inFlightMargin)
+			if allArrived(due) {
+				seen = due
+			}
+		}
 		s.Links = append(s.Links, linkDelays{l, arrivalsOf(seen)})
 		if delayVaries(l.Combined) {
 			enough += enoughVaryingDelays

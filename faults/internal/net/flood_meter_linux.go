@@ -47,6 +47,7 @@ func newFloodMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	ctx = fault.WithRequest(ctx, nil) // the rate of the other traffic needs a full baseline
 	from := time.Now()
 	bits, err := m.receivedBits()
 	if err != nil {

@@ -102,11 +102,17 @@ func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, si
 			}
 		}
 	})
-	if !fault.Sleep(ctx, baselineDuration) {
+
+	if fault.IsOnRequest(ctx) {
+		m.takeQuickBaseline(ctx, batch, size)
+	} else if fault.Sleep(ctx, baselineDuration) {
+		m.baselineEnd = time.Now()
+		m.computeBaseline()
+	}
+	if ctx.Err() != nil {
 		return fault.Reading{}, ctx.Err()
 	}
-	m.baselineEnd = time.Now()
-	m.computeBaseline()
+
 	var sum []time.Duration
 	for _, ds := range m.baselineDelays {
 		sum = append(sum, ds...)
@@ -256,7 +262,10 @@ func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 func (m *linkMeter) observe(ctx context.Context, d fault.Dose) {
 	from := time.Now()
 	<-ctx.Done()
-	to := time.Now().Add(-inFlightMargin)
+	to := fault.MeasurementEnd(ctx).Add(-inFlightMargin)
+	if fault.WasRemoved(ctx) && to.Before(from) && m.measuredSpans != nil {
+		return // the links may be healed already
+	}
 	if !m.baselineComplete && m.baselineDelays != nil {
 		m.computeBaseline()
 		m.baselineComplete = true

@@ -97,13 +97,14 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	perSecond := m.TrainsPerSecond * float64(len(m.links))
 	// Before the limit applies, packet trains of this size are a negligible load, so the baseline sends extra trains.
 	m.probes.start(perSecond, func(n int) { m.sendPeriodicTrain(n % len(m.links)) })
+	pause, lastPause := m.baselinePauses(ctx)
 	for range 3 {
-		if !fault.Sleep(ctx, baselineDuration/4) {
+		if !fault.Sleep(ctx, pause) {
 			return fault.Reading{}, ctx.Err()
 		}
 		m.sendTrains()
 	}
-	if !fault.Sleep(ctx, baselineDuration/4) {
+	if !fault.Sleep(ctx, lastPause) {
 		return fault.Reading{}, ctx.Err()
 	}
 	w := fault.Spans{{From: m.startTime, To: time.Now()}}
@@ -124,6 +125,27 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	values := map[string]any{"bits_per_s": m.baselineRate, "n": n}
 	m.tcp.recordBaseline(values)
 	return fault.Reading{Values: values}, nil
+}
+
+// baselinePauses returns the time between the trains of the baseline, and the time for the last train to arrive.
+func (m *rateMeter) baselinePauses(ctx context.Context) (between, last time.Duration) {
+	const usual, emulatorLatency = baselineDuration / 4, 10 * time.Millisecond
+	if !fault.IsOnRequest(ctx) {
+		return usual, usual
+	}
+
+	now := time.Now()
+	for _, l := range m.links {
+		_, _, requests := m.longestStablePeriod(l, now, now)
+		imp, _ := m.b.composeImpairments(l, requests, wire.Impairment{})
+		if imp.RateBitsPerSec > 0 || delayVaries(imp) {
+			return usual, usual + m.maxDelay()
+		}
+		if imp != (wire.Impairment{}) && !imp.Partition {
+			last = max(last, imp.Delay+emulatorLatency)
+		}
+	}
+	return 0, max(last, time.Millisecond)
 }
 
 // sendTrains sends one train of back-to-back probes on every link.

@@ -55,6 +55,7 @@ func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if fault.IsFastMode(ctx) { // a run that is optimized for speed does not need the exact length of the outage
 		interval = minGap
 	}
+	m.QuickBaseline = fault.IsOnRequest(ctx)
 	if err := m.Start(ctx, m.B.Bench, m.nodeNames, interval, minGap); err != nil {
 		return fault.Reading{}, err
 	}
@@ -139,6 +140,9 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 
 	end := time.Now()
 	s := killSamples{RestartDelay: m.restartDelay, GracePeriod: m.gracePeriod, MustBeSilent: m.mustBeSilent}
+	if fault.WasRemoved(ctx) && fault.MeasurementEnd(ctx).Sub(m.watchStart) < m.restartDelay {
+		s.RestartDelay = 0 // the user has asked for an earlier restart
+	}
 	for i := range m.Nodes {
 		s.Nodes = append(s.Nodes, m.sampleKilled(i, end))
 	}

@@ -22,6 +22,9 @@ func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (
 			return nil, err
 		}
 	}
+	if !d.Has("length_ns") {
+		return pauseUntilHealed(ctx, hold, d)
+	}
 	return StartPauseLoop(ctx, d, nil, b.PauseLengthGenerator(site.Nodes),
 		fault.NewIntervalGenerator(b.Seed, site.Nodes), hold.Heal, hold.Pulse)
 }

@@ -101,8 +101,19 @@ func (p *pauseProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 	}
 	l := p.bench.Frozen[p.name]
 	hold := l.NewInjection(site.Nodes, func(fault.Dose) (bool, error) { return true, nil })
+	if !d.Has("length_ns") {
+		return pauseUntilHealed(ctx, hold, d)
+	}
 	return StartPauseLoop(ctx, d, nil, p.bench.PauseLengthGenerator(site.Nodes),
 		fault.NewIntervalGenerator(p.bench.Seed, site.Nodes), hold.Heal, hold.Pulse)
+}
+
+// pauseUntilHealed begins a pause that has no length.
+func pauseUntilHealed(ctx context.Context, hold fault.Injection, d fault.Dose) (fault.Injection, error) {
+	if err := hold.Set(ctx, d); err != nil {
+		return nil, fault.HealAfterError(ctx, err, hold)
+	}
+	return hold, nil
 }
 
 // firstPauseProvider returns the first provider of process.pause that this host supports.

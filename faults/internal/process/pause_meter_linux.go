@@ -35,7 +35,8 @@ type pauseMeter struct {
 	baselineGC  []admin.GCStats // the GC statistics of each node at the baseline; zero if the node reports none
 	baselineEnd time.Time       // when the baseline ended
 
-	watchPeriod fault.WatchPeriod // tracks since when Undone has been called regularly
+	measureStart time.Time         // when Measure was first called
+	watchPeriod  fault.WatchPeriod // tracks since when Undone has been called regularly
 }
 
 func newProcessPauseMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -69,12 +70,16 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 
 func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	interval := min(max(m.Length/50, time.Millisecond), 5*time.Millisecond)
+	if m.Length == 0 {
+		interval = 5 * time.Millisecond
+	}
+	m.QuickBaseline = fault.IsOnRequest(ctx) && !m.realGC
 	if err := m.Start(ctx, m.bench.Bench, m.nodes, interval, max(m.Length/4, 2*interval)); err != nil {
 		return fault.Reading{}, err
 	}
 	m.baselineGC = make([]admin.GCStats, len(m.Nodes))
 	for i, n := range m.Nodes {
-		gcStats, err := GCStatsOf(ctx, n)
+		gcStats, err := m.readGCStats(ctx, n)
 		if err != nil && m.realGC {
 			return fault.Reading{}, fmt.Errorf("read the GC pause statistics of %s: %w", n.Name(), err)
 		}
@@ -83,6 +88,14 @@ func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.baselineEnd = time.Now()
 	_, usual, _ := m.NodeMonitors[0].State(m.baselineEnd)
 	return fault.Reading{Values: map[string]any{"gap_p50_ns": int64(usual)}}, nil
+}
+
+// readGCStats calls [GCStatsOf], unless the baseline has no time for that. The threads' states alone prove a freeze.
+func (m *pauseMeter) readGCStats(ctx context.Context, n *cluster.Node) (admin.GCStats, error) {
+	if m.QuickBaseline {
+		return admin.GCStats{}, admin.ErrNoSocket
+	}
+	return GCStatsOf(ctx, n)
 }
 
 // GCStatsOf reads the GC statistics of a node's Go runtime, or returns [admin.ErrNoSocket] if the target has none.
@@ -94,8 +107,15 @@ func GCStatsOf(ctx context.Context, n *cluster.Node) (admin.GCStats, error) {
 }
 
 func (m *pauseMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	if m.measureStart.IsZero() {
+		m.measureStart = time.Now()
+	}
 	<-ctx.Done()
-	end := time.Now()
+	end := fault.MeasurementEnd(ctx)
+	if m.QuickBaseline && m.isInFirstPause(end) {
+		return fault.Judge(judgeOngoingPause, m.sampleOngoingPause(end), d)
+	}
+
 	emulated := m.isGCPause && (!m.realGC || m.bench.isEmulated(m.nodes))
 	m.realGC = m.isGCPause && !emulated
 
@@ -118,10 +138,37 @@ func (m *pauseMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(judgePauses, s, d)
 }
 
+// isInFirstPause reports whether the first pause should, or within its tolerance does, still last at the time end.
+func (m *pauseMeter) isInFirstPause(end time.Time) bool {
+	if m.nextLength != nil {
+		return false
+	}
+	if m.Length == 0 || end.Sub(m.baselineEnd) < m.Length {
+		return true
+	}
+
+	_, late := liveness.PauseTolerances(m.Length)
+	for _, monitor := range m.NodeMonitors {
+		if !monitor.LatestAbsence().SeenAfter.IsZero() {
+			return false
+		}
+	}
+	return m.Interval.Mean == 0 && end.Sub(m.measureStart) < m.Length+late
+}
+
+func (m *pauseMeter) sampleOngoingPause(end time.Time) ongoingPauseSamples {
+	s := ongoingPauseSamples{From: m.measureStart, To: end, Emulated: m.isGCPause}
+	for i, monitor := range m.NodeMonitors {
+		signal := m.Sample(i, m.baselineEnd)
+		s.Nodes = append(s.Nodes, stoppedNode{signal.Name, signal.LastSeen, monitor.LatestAbsence()})
+	}
+	return s
+}
+
 // samplePauses samples node i, for a measurement that ended at end.
 func (m *pauseMeter) samplePauses(ctx context.Context, i int, end time.Time) pausedNode {
 	m.NodeMonitors[i].AwaitSignalAfter(ctx, end)
-	gcStats, err := GCStatsOf(ctx, m.Nodes[i])
+	gcStats, err := m.readGCStats(ctx, m.Nodes[i])
 	// If the node was paused until a moment ago, extend the measurement to include that pause.
 	if err == nil && m.Sample(i, m.baselineEnd).LastSeen.Before(end) {
 		end = time.Now()

@@ -243,6 +243,7 @@ func (rec *record) readFaultEvents(f *run.Fault) (fired, healed bool) {
 			f.Measured = cloneOrEmpty(e.Measured)
 			f.Bit = cmp.Or(e.Bit, run.EffectUnmeasured)
 			f.Why = e.Text
+			f.Remedy = cmp.Or(f.Remedy, e.Remedy)
 		case run.FaultHealed:
 			healed = true
 			f.End = e.T

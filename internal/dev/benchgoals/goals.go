@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-var goals = slices.Concat(networkGoals(), diskGoals(), checkerGoals(), overheadGoals, sideBySideGoals)
+var goals = slices.Concat(networkGoals(), diskGoals(), requestGoals(), checkerGoals(), overheadGoals, sideBySideGoals)
 
 // sideBySideGoals compare this build with the earlier build that package sidebyside uses as its baseline. A
 // limit of 1 on a ratio guards against a regression.
@@ -41,6 +41,16 @@ var overheadGoals = []goal{
 	{"idle CPU time for each node, 25 nodes ÷ 9", "ClusterSize", "cpu-growth", atMost, 1.25, ""},
 	{"telemetry for each node, 25 nodes ÷ 9", "ClusterSize", "size-growth", atMost, 1.25, ""},
 	{"load generator's CPU time for each operation ÷ redis-benchmark's", "LoadGenerator", "cpu-ratio", atMost, 1.5, ""},
+}
+
+// requestGoals returns the goals for faults that a test adds at run time.
+func requestGoals() (all []goal) {
+	for _, name := range []string{
+		"net.delay", "net.loss", "net.rate", "net.partition", "process.pause", "net.delay during a pause",
+	} {
+		all = append(all, goal{"slowest call that adds " + name, benchmarkName("Add/" + name), "active-max-ms", atMost, 50, ""})
+	}
+	return all
 }
 
 // diskGoals returns the goals for the overhead and the accuracy of disk fault injection.
