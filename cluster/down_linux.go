@@ -15,7 +15,7 @@ import (
 const downTimeout = cgroup.DeleteTimeout + 5*time.Second
 
 // Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is
-// idempotent.
+// idempotent. Go programs that were built with -cover or -race first get 5 s to exit.
 func (c *Cluster) Down(ctx context.Context) error {
 	c.downOnce.Do(func() { c.downErr = c.takeDown(ctx) })
 	return c.downErr
@@ -32,6 +32,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	for _, n := range c.allNodes {
 		n.sandbox.thaw(ctx)
 	}
+	errs = append(errs, c.stopInstrumented(ctx))
 	c.flushLogs(ctx)
 	for _, n := range c.allNodes {
 		if n.sandbox.init != nil {

@@ -126,6 +126,10 @@ func (in *initProcess) prepareLaunch(req request) (launchSpec, error) {
 	if len(c.Argv) == 0 {
 		return launchSpec{}, errors.New("no program given")
 	}
+	if req.Verb == verbStart {
+		c.Env = s.withCoverDir(c.Env)
+	}
+
 	if s.Container == nil || req.Verb == verbStartSidecar {
 		for name, content := range c.Files {
 			if err := writeCommandFile(name, content, s.UID, s.Disk == DiskSlowFS); err != nil {

@@ -241,6 +241,8 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	res.Checks = append(res.Checks, j.commandChecks...)
 	j.assessTool()
 	j.decideVerdict()
+	j.failOnDataRace()
+	j.warnOfMissingCoverage()
 	res.FillProbeBriefs()
 	if stack, err := fs.ReadFile(rec.fsys, run.CrashFile); err == nil {
 		res.MarkCrashed(string(stack))

@@ -143,6 +143,8 @@ func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 	case run.MemoryExceeded:
 		o.Broken = Uptime
 		o.At = firstEventTime(events, run.NodeOOM)
+	case run.DataRace: // A report has no time.
+		o.Broken = Safety
 	case run.NotRecovered:
 		c.describeNoRecovery(o, res, events)
 	case run.ExpectationMissed:

@@ -89,6 +89,7 @@ var reasonTexts = map[run.Reason]string{
 	run.SetupFailed:            "a step of the scenario failed",
 	run.ClientBroken:           "the client program crashed",
 	run.ReplyUnreadable:        "brownout cannot represent a reply",
+	run.DataRace:               "a node reported a data race",
 	run.MemoryExceeded:         "a node exceeded its memory limit",
 	run.ToolBroken:             "the load tool did not work, or did not resume",
 	run.RequestFailing:         "a request of the load did not succeed",
@@ -126,6 +127,9 @@ func headline(r run.Result) string {
 		}
 		return "The store violated a guarantee: " + withFullStop(r.Why)
 	case run.Fail:
+		if r.Reason == run.DataRace {
+			return "A node reported a data race."
+		}
 		if (r.Reason == run.ExpectationMissed || r.Reason == "") && len(missed) > 0 {
 			return failedExpectationsText(missed)
 		}

@@ -86,6 +86,8 @@ func NextStepAdvice(r run.Result) string {
 		switch r.Reason {
 		case run.NodeEnded:
 			return fmt.Sprintf("see %s for why the process exited", failedNodeLog(r))
+		case run.DataRace:
+			return "synchronize the two accesses; the node's log has their stacks, and any further races"
 		case run.MemoryExceeded:
 			return "raise the memory limit, or bound the store's memory use"
 		case run.NeverReady:

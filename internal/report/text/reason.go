@@ -11,7 +11,7 @@ import (
 // without rounding.
 var reasonsQuotingOutput = []run.Reason{
 	run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed,
-	run.CheckNotRun,
+	run.CheckNotRun, run.DataRace,
 }
 
 // briefReason returns the reason for a verdict, shortened to avoid repeating the findings printed below it. It returns

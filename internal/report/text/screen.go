@@ -204,6 +204,7 @@ func (s *shortReport) printExplanation() {
 	if r.Verdict != run.Pass || s.density < densityEssentialsOnly {
 		s.printVerbatimField("Reproduce", r.Reproduce)
 	}
+	s.printVerbatimField("Coverage", s.coverageCommand)
 	s.printVerbatimField("Report", s.ReportLocation)
 	if s.density < densityNoHints {
 		s.printVerbatimField("Details", s.DetailsCommand)

@@ -150,6 +150,9 @@ func (s *shortReport) checkRows() (rows []verdictRow) {
 		}
 		row := s.checkRow(c.name, c.verdict, c.why)
 		row.output = c.output
+		if i >= 0 && r.Checks[i].Reason == run.DataRace {
+			row.output = nil // the verdict or a warning has the first race
+		}
 		if i >= 0 && r.Checks[i].Strongest != "" {
 			row = s.isolationRow(r.Checks[i])
 		} else if i >= 0 && len(r.Checks[i].Violations) > 0 {

@@ -11,13 +11,14 @@ import (
 
 	"brownout/internal/escape"
 	"brownout/internal/run"
+	"brownout/internal/run/gocover"
 )
 
 // maxSummaryBytes is the maximum size of summary.md. CI systems truncate longer summaries.
 const maxSummaryBytes = 900 << 10
 
 // WriteMarkdownSummary writes a result as Markdown.
-func WriteMarkdownSummary(w io.Writer, _ fs.FS, r run.Result) error {
+func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 	r = MarkSkippedChecks(r)
 	b := newMarkdownPrinter()
 	b.printf("# %s %s: %s\n\n%s\n\n", VerdictSymbol(string(r.Verdict)), strings.ToUpper(string(r.Verdict)),
@@ -43,6 +44,9 @@ func WriteMarkdownSummary(w io.Writer, _ fs.FS, r run.Result) error {
 	}
 	if r.Reproduce != "" {
 		b.WriteString("\nReproduce:\n\n" + escape.MarkdownBlock(r.Reproduce))
+	}
+	if hasCoverage(runDir) {
+		b.printf("\nThe coverage of the nodes is in %s/.\n", gocover.Dir)
 	}
 	printFailedNodesMarkdown(b, r.FailedNodes)
 	if len(r.Expectations) > 0 {

@@ -3,13 +3,16 @@ package text
 import (
 	"cmp"
 	"io"
+	"io/fs"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
+	"brownout/internal/run/gocover"
 )
 
 // A Terminal prints results and plans as text. The zero value prints the short form without colour.
@@ -25,13 +28,25 @@ type Terminal struct {
 	ReportLocation string // location of the HTML report, printed after the findings; optional
 	DetailsCommand string // the command that prints the result with details; optional
 
-	omitsRunFlags bool // set if the user did not type "brownout run", and so cannot add a flag to it
+	coverageCommand string // the command that prints the nodes' coverage, if they wrote any
+	omitsRunFlags   bool   // set if the user did not type "brownout run", and so cannot add a flag to it
 }
 
 // ForRun returns the terminal with which to print the result of the run in dir.
 func (t Terminal) ForRun(dir string) Terminal {
 	t.omitsRunFlags = CustomReproduceCommand(dir) != ""
+	if hasCoverage(run.FS(dir)) {
+		t.coverageCommand = QuoteCommand("go", "tool", "covdata", "percent", "-i", filepath.Join(dir, gocover.Dir))
+	}
 	return t
+}
+
+func hasCoverage(runDir fs.FS) bool {
+	if runDir == nil {
+		return false
+	}
+	dir, err := fs.Sub(runDir, gocover.Dir)
+	return err == nil && gocover.CountExits(dir) > 0
 }
 
 // runFlagHint returns hint, which recommends a flag of "brownout run", if the user can follow it.
@@ -105,6 +120,7 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	}
 	b.Reset()
 	b.printVerbatimField("Reproduce", r.Reproduce)
+	b.printVerbatimField("Coverage", t.coverageCommand)
 	b.printVerbatimField("Report", t.ReportLocation)
 	if err := b.write(w); err != nil {
 		return err

@@ -89,6 +89,10 @@ func (l Log) ExitReason(started Position, exitedWithError bool) string {
 	if !exitedWithError {
 		return ""
 	}
+	if endsWithRace(lines) {
+		return raceHeader
+	}
+
 	var recent []logLine
 	for _, name := range logFileNames {
 		fileLines := slices.DeleteFunc(slices.Clone(lines),

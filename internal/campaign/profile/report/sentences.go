@@ -161,6 +161,7 @@ var findingClauses = map[run.Reason]string{
 	run.CheckFailed:     "a check of the data failed",
 	run.Hang:            "the store hung after the heal",
 	run.NotRecovered:    "the store did not recover after the heal",
+	run.DataRace:        "a node reported a data race",
 	run.NodeEnded:       "a node crashed",
 }
 

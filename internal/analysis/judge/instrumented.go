@@ -1,0 +1,78 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+	"brownout/internal/run/gocover"
+	"brownout/internal/run/nodelog"
+)
+
+// raceCheck is the name of the check that a result has if a node reported a data race.
+const raceCheck = "no data race"
+
+// failOnDataRace fails a run in which a node reported a data race, unless the verdict is a violation. It follows every
+// other decision, because no problem of the host or of a fault can excuse a race.
+func (j *judgement) failOnDataRace() {
+	check, found := j.rec.findDataRaces()
+	if !found {
+		return
+	}
+
+	res := j.res
+	res.Checks = append(res.Checks, check)
+	if res.Verdict == run.Violation {
+		res.Warnings = append(res.Warnings, check.Why)
+		return
+	}
+
+	if res.Verdict == run.Fail {
+		res.Warnings = slices.Insert(res.Warnings, 0, res.Why)
+		res.HiddenReason = res.Reason
+	} else if res.Verdict == run.Inconclusive {
+		res.Warnings = append(res.Warnings, res.Why)
+	}
+	res.Verdict = run.Fail
+	res.ExitCode = run.Fail.ExitCode()
+	res.Reason = run.DataRace
+	res.Why = check.Why
+	res.WhyParts = run.WhyParts{}
+	res.FailedStep = ""
+}
+
+// findDataRaces returns a failed check with the first race of each node, if there is any.
+func (rec *record) findDataRaces() (check run.Check, found bool) {
+	var nodes []string
+	dirs, _ := fs.ReadDir(rec.fsys, run.NodesDir) // a copy of a run may lack the logs
+	for _, dir := range dirs {
+		race, ok := nodelog.NewLog(rec.fsys, dir.Name()).FirstRace()
+		if !ok {
+			continue
+		}
+		report := fmt.Sprintf("%s:%d: %s", race.File, race.Line, strings.Join(race.Accesses, ", "))
+		check.Why = cmp.Or(check.Why, dir.Name()+" reported a data race at "+report)
+		check.Output = append(check.Output, report)
+		nodes = append(nodes, dir.Name())
+	}
+
+	check.Name = raceCheck
+	check.Verdict = run.Fail
+	check.Reason = run.DataRace
+	check.Brief = "DATA RACE on " + strings.Join(nodes, ", ")
+	return check, nodes != nil
+}
+
+// warnOfMissingCoverage names the nodes that were built with -cover, but wrote no counters.
+func (j *judgement) warnOfMissingCoverage() {
+	nodes := gocover.ReadMissing(j.rec.fsys)
+	if len(nodes) == 0 {
+		return
+	}
+	j.res.Warnings = append(j.res.Warnings, strings.Join(nodes, ", ")+" wrote no coverage at the end of the run: "+
+		"a node must be up, handle SIGTERM (signal.NotifyContext) and return from main within 5 s. "+
+		"If you set GOCOVERDIR, it must be a writable directory in the node")
+}
