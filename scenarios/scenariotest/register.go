@@ -3,10 +3,12 @@ package scenariotest
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 
 	"brownout/internal/plan"
+	"brownout/internal/run/gocover"
 )
 
 // Values of the test binary's first argument that make it run as a registered client or server instead of running
@@ -57,6 +59,9 @@ func runRegisteredProgram(argv []string) (code int, ok bool) {
 		os.Stdout = os.Stderr
 		err = serveClient(registeredClients[name], os.Stdin, replies)
 	case argv[1] == serverModeArg && registeredServers[name] != nil:
+		if isInstrumented() {
+			exitOnRequest()
+		}
 		err = registeredServers[name](argv[3:])
 	default:
 		err = fmt.Errorf("%q is not registered in this process: TestMain must register it unconditionally", name)
@@ -86,6 +91,11 @@ func substituteRegisteredCommands(t plan.Target) error {
 		}
 		if len(p.Command) > 0 && p.Container == nil && registeredServers[p.Command[0]] != nil {
 			p.Command = slices.Concat([]string{self, serverModeArg}, p.Command)
+			if isInstrumented() {
+				env := map[string]string{gocover.ExitVariable: "1"}
+				maps.Copy(env, p.Env)
+				p.Env = env
+			}
 		}
 	}
 	return nil

@@ -22,8 +22,10 @@ import (
 	"testing"
 
 	"brownout/internal/dev/needs"
+	"brownout/internal/report/html"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/run/gocover"
 	"brownout/internal/runner"
 	"brownout/scenarios"
 )
@@ -44,13 +46,33 @@ const (
 // helper processes.
 func Main(m *testing.M) {
 	if code, ok := runner.RunHelperProcess(os.Args, scenarios.Entries{}); ok {
-		os.Exit(code)
+		exitChild(code)
 	}
 	if code, ok := runRegisteredProgram(os.Args); ok {
-		os.Exit(code)
+		exitChild(code)
 	}
+
+	if !flag.Parsed() {
+		flag.Parse()
+	}
+	if testFlag("artifacts") == "true" {
+		artifacts = newArtifactTree(testFlag("outputdir"))
+	}
+	if dir := testFlag("gocoverdir"); dir != "" {
+		// Runs copy their nodes' coverage there, and go test counts it. sudo has removed the variable.
+		_ = os.Setenv(gocover.DirVariable, dir)
+	}
+
 	mainCalled = true
 	os.Exit(m.Run())
+}
+
+// testFlag returns the value of a flag of package testing.
+func testFlag(name string) string {
+	if f := flag.Lookup("test." + name); f != nil {
+		return f.Value.String()
+	}
+	return ""
 }
 
 // mainCalled is true once Main has started the tests.
@@ -61,8 +83,8 @@ var mainCalled bool
 // or "target.nodes=5".
 //
 // The test is skipped if this host cannot run the scenario, unless BROWNOUT_REQUIRE names root. It fails if the
-// scenario is invalid or the run has no verdict. The run directory, with report.html, is a test artifact:
-// go test -artifacts keeps it.
+// scenario is invalid or the run has no verdict. The run directory, with report.html, is kept if the test fails.
+// go test -artifacts keeps every run.
 func Run(t testing.TB, scenario string, set ...string) Result {
 	t.Helper()
 	if !mainCalled {
@@ -82,27 +104,35 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	requirePrivileges(t)
 
 	id := runner.NewID(p.Scenario)
-	dir := filepath.Join(t.ArtifactDir(), id)
+	dir := filepath.Join(artifacts.dirFor(t), id)
 	out := runner.Run(t.Context(), runner.Options{
 		Plan: p, Source: source, LocateError: scenarios.Locate, Entries: scenarios.Entries{},
-		Dir: dir, ID: id, StopOnViolation: true,
+		Dir: dir, ID: id, StopOnViolation: true, Reproduce: reproduceCommand(t),
 		Warn: func(err error) { t.Log(err) },
 	})
+	if out.Result.Verdict != "" {
+		logResult(t, out.Result, dir)
+	}
+
 	switch {
 	case errors.Is(out.Err, errors.ErrUnsupported):
 		skipUnlessRequired(t, out.Err)
 	case out.Err != nil:
-		t.Fatal(out.Err)
+		t.Fatalf("%v\nReproduce  %s", out.Err, reproduceCommand(t))
 	case out.ExitCode == runner.ExitUnsupported && needs.Root.IsRequired():
 		t.Fatalf("this host could not finish the scenario: %s", out.Result.Why)
 	}
+	return out.Result
+}
+
+// logResult logs the short form of a result, with the path of its report.
+func logResult(t testing.TB, result Result, dir string) {
+	t.Helper()
+	term := text.Terminal{ReportLocation: filepath.Join(dir, html.FileName)}.ForRun(dir)
+
 	var printed strings.Builder
-	if err := text.WriteFullResult(&printed, out.Result, false); err != nil {
+	if err := term.PrintResult(&printed, result); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%s\nRun        %s", printed.String(), dir)
-	if keep := flag.Lookup("test.artifacts"); keep != nil && keep.Value.String() == "false" {
-		t.Log("the run directory is deleted when the test ends; go test -artifacts keeps it")
-	}
-	return out.Result
+	t.Log("\n" + printed.String())
 }

@@ -102,12 +102,21 @@ func checkWithoutPrivileges(t *testing.T, dir string) {
 // checkWithAndWithoutFsync runs the example's store with and without fsync, and expects the run without fsync to fail.
 func checkWithAndWithoutFsync(t *testing.T, dir string) {
 	cmd := exec.CommandContext(t.Context(), "./store.test", "-test.v", "-test.run", "TestTwin")
+	tempDir := t.TempDir()
+	cmd.Env = append(os.Environ(), "GOTMPDIR="+tempDir)
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()
 	if err == nil {
 		t.Errorf("a store without fsync passed:\n%s", out)
 	}
+	reports, _ := filepath.Glob(filepath.Join(tempDir, "*", "*", "report.html"))
+	if len(reports) != 1 {
+		t.Fatalf("found the reports %q, want only that of the failed test:\n%s", reports, out)
+	}
+
 	for _, want := range []string{
+		`Report +` + regexp.QuoteMeta(reports[0]),
+		`Reproduce +go test .*-run '\^TestTwinBroken\$'`,
 		`--- PASS: TestTwinCorrect`,
 		`--- FAIL: TestTwinBroken`,
 		`the verdict is violation, want pass: .*lost`,
