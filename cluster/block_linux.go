@@ -134,7 +134,7 @@ func (b *blockDevice) table(f BlockFault) dm.Table {
 
 var errNoBlockDevice = &unsupported.Error{
 	What: "block device faults", Why: "the nodes' data is on the host's file system, not on block devices",
-	Cure: "set the provider in the scenario, so that the nodes get block devices",
+	Cure: "omit provider, or set it in timeline.faults, so that the nodes get block devices",
 }
 
 // SetBlock replaces the active fault of the node's block device and verifies it; the zero BlockFault heals. It returns

@@ -24,7 +24,20 @@ func (Entries) ParseFault(text string, p *plan.Plan) (plan.Fault, error) {
 	cluster := scenarioOfCluster(p)
 	cluster.Timeline.forbidsFiles = true
 	f, err := decodeFault(entry, cluster)
+	if err == nil && f.Params.NewAddress() && p.Load.IsSteered() && hasBuiltInStore(p.Target) {
+		return plan.Fault{}, errors.New("fault: in a steered run, a built-in store finds its peers at fixed addresses — " +
+			"remove address: new, or use a scenario with timeline.faults")
+	}
 	return f, entryError("fault", err)
+}
+
+func hasBuiltInStore(t plan.Target) bool {
+	for _, g := range t.NodeGroups() {
+		if t.Of(g).Program == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // ParseAction parses an entry of timeline.actions, which follows the actions of p. It refuses an action that brings its

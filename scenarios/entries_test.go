@@ -106,6 +106,7 @@ func TestFixedTimelineRepeatsTheStepsAsTheyHappened(t *testing.T) {
 		{`{"name":"slow","net.delay":{"from":"n1","add":"5ms"}}`, 1234 * ms, 1234 * ms},
 		{`{name: slow, for: 1m, net.loss: {from: n1, percent: 5%}}`, 900 * ms, 900 * ms},
 		{`process.pause: {on: n1, length: 1s}`, 1030 * ms, 1000 * ms},
+		{`process.pause: {on: n1}`, 700 * ms, 700 * ms},
 		{`process.pause: {on: n1, length: 9s}`, 500 * ms, 500 * ms},
 		{`process.kill: {on: n1}`, 700 * ms, 700 * ms},
 		{`code.delay: {on: n1, function: "${unset}", add: 5ms}`, 700 * ms, 700 * ms},

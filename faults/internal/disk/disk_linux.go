@@ -169,7 +169,7 @@ func (p *seccompProvider) Probe(ctx context.Context) error {
 			return &fault.Unsupported{
 				What: p.kind + " by seccomp",
 				Why:  "the nodes were started without the seccomp filter that intercepts their system calls",
-				Cure: "write provider: seccomp in the scenario; the filter is installed when the nodes start",
+				Cure: "omit provider, or write provider: seccomp in timeline.faults, which installs the filter at the start",
 			}
 		}
 	}

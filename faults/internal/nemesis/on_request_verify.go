@@ -18,7 +18,7 @@ import (
 // be the only source of load, and may remove faults at any time and in any order.
 
 const (
-	removalGracePeriod = 50 * time.Millisecond  // how long the heal of a removed fault waits for the meter
+	removalGracePeriod = 250 * time.Millisecond // how long the heal of a removed fault waits for the meter
 	minRefutingWindow  = 100 * time.Millisecond // a removal may cut a measurement too short to undo a verification
 	// maxHinderedRestart is how long Remove waits for a restarted node that other faults may keep from becoming ready.
 	maxHinderedRestart = 3 * time.Second
@@ -101,7 +101,9 @@ func (r *faultRun) canRefute(ctx context.Context, reading fault.Reading, start t
 		return true
 	}
 	cutsPeriodShort := r.Params.Has("every_ns") && r.Params.Has("length_ns")
-	return !cutsPeriodShort && fault.MeasurementEnd(ctx).Sub(start) >= minRefutingWindow
+	removedAt := fault.MeasurementEnd(ctx)
+	mayHaveSeenHeal := time.Since(removedAt) >= removalGracePeriod
+	return !cutsPeriodShort && !mayHaveSeenHeal && removedAt.Sub(start) >= minRefutingWindow
 }
 
 // timeToJudge returns how long a fault must be measured before a mismatch is certain. It allows for every duration

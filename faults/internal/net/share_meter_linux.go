@@ -23,6 +23,7 @@ type packetEffectMeter struct {
 	ownImpairment wire.Impairment  // the fault's impairment, from the latest call of requestedFraction
 	probeRate     float64          // probes per second on each link
 	checksums     *checksumCounter // nil unless the meter measures corruption
+	wasVerified   bool             // whether the latest measurement verified the fault
 }
 
 // The probe rates and limits of a packetEffectMeter. The meter aims at targetHitsPerSecond affected probes, within a
@@ -94,6 +95,23 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	m.observe(ctx, d)
+	reading, answer, err := fault.Judge(judgePacketEffect, m.sample(requested, 0), d)
+	if fault.WasRemoved(ctx) && !m.wasVerified && !answer.Yes {
+		// The fault gets no more probes, so wait until its last ones count too.
+		const wait = arrivalTimeout * 9 / 10
+		fault.Sleep(context.WithoutCancel(ctx), wait)
+		reading, answer, err = fault.Judge(judgePacketEffect, m.sample(requested, wait), d)
+	}
+	m.wasVerified = answer.Yes
+
+	// Loss in bursts, or beside other loss, has the standard error of fewer hits.
+	sigmas := 100 * requested / max(fault.Dose(reading.Values).Float("sigma_percent"), 1e-9)
+	m.slowDown(answer, min(sigmas*sigmas, fault.Dose(reading.Values).Float("hits")), enoughHits)
+	return reading, answer, err
+}
+
+// sample counts the affected probes. waited is how long they have had to arrive since the measurement ended.
+func (m *packetEffectMeter) sample(requested float64, waited time.Duration) packetEffectSamples {
 	s := packetEffectSamples{
 		Effect: m.effect, Requested: requested, ProbeRate: m.probeRate, Duration: m.measuredSpans.Length(),
 	}
@@ -102,7 +120,7 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 	for i := range m.links {
 		l := linkEffect{probedLink: m.probedLink(i)}
 		if !l.Others.Partition {
-			seen := m.probes.completedIn(i, m.measuredSpans, l.lossTimeout())
+			seen := m.probes.completedIn(i, m.measuredSpans, l.lossTimeout()-waited)
 			l.Affected = m.effect.count(seen)
 			l.Corrupted = countProbes(seen, func(p *probeRecord) bool { return p.corrupted }).K
 			delays = append(delays, probeDelays(seen)...)
@@ -122,12 +140,7 @@ func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Re
 	if m.checksums != nil {
 		s.Checksums = m.checksums.sample()
 	}
-
-	reading, answer, err := fault.Judge(judgePacketEffect, s, d)
-	// Loss in bursts, or beside other loss, has the standard error of fewer hits.
-	sigmas := 100 * requested / max(fault.Dose(reading.Values).Float("sigma_percent"), 1e-9)
-	m.slowDown(answer, min(sigmas*sigmas, fault.Dose(reading.Values).Float("hits")), enoughHits)
-	return reading, answer, err
+	return s
 }
 
 func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
