@@ -269,10 +269,15 @@ func fitsDistribution(
 		quantiles = []float64{0.5, 0.02, 0.1, 0.25, 0.75, 0.9}
 	}
 
+	// A few delays may all miss a tail of this size, which the standard error of an extreme rank does not cover.
+	const falseAlarmRate = 1e-4
+	emptyTail := 1 - math.Pow(falseAlarmRate, 1/float64(len(got)))
+
 	sorted := slices.Sorted(slices.Values(got))
 	for _, q := range quantiles {
 		rankError := rankTolerance(q, len(got), corr)
 		lowRank, highRank := max(q-rankError, 0), min(q+rankError, 1)
+		lowRank, highRank = min(lowRank, 1-emptyTail), max(highRank, emptyTail)
 		if ordered { // packets may queue behind slower ones of other traffic
 			highRank = 1
 		}

@@ -1,6 +1,7 @@
 package net
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -233,4 +234,15 @@ func TestTopologyDelayIsComparedWithoutABaseline(t *testing.T) {
 		{"too few probes", measured(20*ms, 2, 20*ms), tooShort(1, "only 2 probes arrived")},
 		{"stalled probe", measured(20*ms, 0, 0), tooShort(1, "only 0 probes arrived")},
 	})
+}
+
+func TestFewDelaysMayMissATail(t *testing.T) {
+	const ms = time.Millisecond
+	want := delayDistribution(wire.Impairment{Delay: 20 * ms, Jitter: 5 * ms})
+	for repeats, fits := range map[int]bool{1: true, 5: false} {
+		got := slices.Repeat([]time.Duration{19 * ms, 19 * ms, 20 * ms, 21 * ms, 23 * ms, 24 * ms}, repeats)
+		if why, ok := fitsDistribution(want, got, 0, false, 0, 0, fault.WakeupJitter(nil)); ok != fits {
+			t.Errorf("%d delays: fits = %v: %s", len(got), ok, why)
+		}
+	}
 }
