@@ -8,4 +8,5 @@ import "embed"
 // creates in these directories, such as a binary or an image archive.
 //
 //go:embed examples/*/*.yaml examples/*/*.py examples/*/*.go examples/*/*.sh examples/*/go.*.txt sweep/*.yaml
+//go:embed examples/go-raft/*.go.txt examples/go-raft/*.yml
 var Examples embed.FS

@@ -12,6 +12,8 @@ type example struct {
 	prepare  []string // shell commands to run in the example's directory before the first run
 	command  string   // the brownout command that runs it; the default is "run"
 	note     string   // printed after the commands
+
+	hasGoTests bool // whether it needs package brownouttest
 }
 
 // examples is the table behind "brownout init --example" and the index in docs/README.md.
@@ -92,10 +94,11 @@ var examples = []example{
 	},
 	{
 		name: "go-raft", summary: "A service on hashicorp/raft has a partition, then a power loss",
-		scenario: "examples/go-raft/scenario.yaml",
-		files:    []string{"main.go", "api.go", "store.go", "go.mod", "go.sum"},
-		needs:    "Go 1.25 or later",
-		prepare:  []string{"CGO_ENABLED=0 go build -o raftkv ."},
+		scenario:   "examples/go-raft/scenario.yaml",
+		files:      []string{"main.go", "api.go", "store.go", "go.mod", "go.sum", "raftkv_test.go", "github-workflow.yml"},
+		hasGoTests: true,
+		needs:      "Go 1.25 or later",
+		prepare:    []string{"CGO_ENABLED=0 go build -o raftkv ."},
 		note: "The build needs Go 1.25 or later, and downloads hashicorp/raft. The run passes. " +
 			"To see a stale read, add: --set target.env.READS=stale",
 	},

@@ -39,6 +39,7 @@ var initTemplate string
 type initOptions struct {
 	target, fromScenario string
 	example              string
+	goPackage            bool
 	force                bool
 	composeFiles         []string
 	images               []string
@@ -57,16 +58,31 @@ refers to it, so editors with YAML support complete and validate its fields.
 
 With --example NAME, init writes a complete example with the files that it uses,
 and prints what to install. FILE may then be a directory. Without a name,
---example lists the examples.`,
+--example lists the examples.
+
+With --go-package, init writes or updates brownouttest, a package for Go tests
+that needs no change to go.mod. FILE is then its directory, by default
+` + defaultGoPackageDir + `.`,
 		Example: `  brownout init
   brownout init --example                    # list the examples
   brownout init --example postgresql
   brownout init etcd.yaml --target etcd
   brownout init mine.yaml --target exec      # your own program
   brownout init --compose compose.yaml       # the services of a compose file
+  brownout init --go-package                 # for go test
   brownout init --from partition-leader      # copy a built-in scenario`,
 		Args: withUsageHint(cobra.MaximumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if opt.goPackage {
+				for _, other := range []string{"target", "from", "compose", "images", "example"} {
+					if cmd.Flags().Changed(other) {
+						return usageErrorWithHint("--go-package writes no scenario, so it takes no --"+other,
+							suggestedCommand("init", "--go-package"))
+					}
+				}
+				return initGoPackage(append(args, defaultGoPackageDir)[0], opt.force)
+			}
+
 			file := append(args, defaultScenarioFile)[0]
 			if !cmd.Flags().Changed("example") {
 				return initScenario(file, opt)
@@ -97,6 +113,7 @@ and prints what to install. FILE may then be a directory. Without a name,
 		"compose `file` whose services are the nodes, or its directory; repeat it for override files")
 	f.StringArrayVar(&opt.images, "images", nil,
 		"docker save `archive` or OCI layout, for --compose (default: images.tar next to the compose file)")
+	f.BoolVar(&opt.goPackage, "go-package", false, "write the package brownouttest into your Go module, or update it")
 	f.BoolVar(&opt.force, "force", false, "overwrite existing files")
 	return cmd
 }

@@ -132,6 +132,11 @@ func (e example) write(file string, source []byte, force bool) error {
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
+	if e.hasGoTests {
+		if err := writeGoPackage(filepath.Join(dir, defaultGoPackageDir), force); err != nil {
+			return err
+		}
+	}
 	for _, name := range e.files {
 		content, err := e.readFile(name)
 		if err != nil {
@@ -147,13 +152,17 @@ func (e example) write(file string, source []byte, force bool) error {
 	if e.files != nil {
 		fmt.Fprintf(stdout, "Wrote the files that it uses: %s.\n", strings.Join(e.files, ", "))
 	}
+	if e.hasGoTests {
+		fmt.Fprintf(stdout, "Wrote the package that its tests use: %s.\n", defaultGoPackageDir)
+	}
 	return nil
 }
 
 // readFile returns one of the example's other files.
 func (e example) readFile(name string) ([]byte, error) {
-	// Under their own names, these would make the directory a separate module, which cannot be embedded.
-	if name == "go.mod" || name == "go.sum" {
+	// Under their own names, these would make the directory a separate module, which cannot be embedded. A test
+	// imports a package of that module.
+	if name == "go.mod" || name == "go.sum" || strings.HasSuffix(name, "_test.go") {
 		name += ".txt"
 	}
 	return docs.Examples.ReadFile(path.Join(path.Dir(e.scenario), name))
@@ -168,17 +177,19 @@ func (e example) printNextSteps(w io.Writer, file string, source []byte) {
 	}
 	fmt.Fprintln(w)
 	step("Install", e.installCommand())
-	prepare := slices.Clone(e.prepare)
-	if dir := filepath.Dir(file); dir != "." {
-		for i, command := range prepare {
-			prepare[i] = fmt.Sprintf("(%s && %s)", text.QuoteCommand("cd", unambiguousScenarioPath(dir)), command)
-		}
+	var prepare []string
+	for _, command := range e.prepare {
+		prepare = append(prepare, commandInDir(filepath.Dir(file), command))
 	}
 	step("Build", strings.Join(prepare, "\n"))
 	command := cmp.Or(e.command, "run")
 	file = unambiguousScenarioPath(file)
 	step("Preview", commandLine(command, file, "--dry-run"))
 	step("Run", sudoCommandLine(command, file))
+	if e.hasGoTests {
+		step("Test", commandInDir(filepath.Dir(file), "go test -exec sudo ."))
+	}
+
 	note := e.note
 	if bytes.Contains(source, []byte(examplePostgreSQLDir)) && !isFile(examplePostgreSQLDir+"/postgres") {
 		note = "The scenario looks for PostgreSQL in " + examplePostgreSQLDir +
@@ -187,6 +198,14 @@ func (e example) printNextSteps(w io.Writer, file string, source []byte) {
 	if note != "" {
 		fmt.Fprintf(w, "\n%s\n", text.Wrap(note, 80, 0))
 	}
+}
+
+// commandInDir returns a shell command that runs command in dir.
+func commandInDir(dir, command string) string {
+	if dir == "." {
+		return command
+	}
+	return fmt.Sprintf("(%s && %s)", text.QuoteCommand("cd", unambiguousScenarioPath(dir)), command)
 }
 
 // examplePostgreSQLDir is the directory in which the examples look for PostgreSQL's programs. Each release of Debian

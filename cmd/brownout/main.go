@@ -38,6 +38,10 @@ func main() {
 
 // runCLI executes a command line and returns its exit code.
 func runCLI(ctx context.Context, args []string) int {
+	if len(args) == 1 && args[0] == goTestSubcommand {
+		return exitCode(runGoTestJob(ctx, os.Stdin))
+	}
+
 	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
 	root := newRootCommand()
 	args = normalizeFlags(root, args)

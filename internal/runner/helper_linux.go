@@ -13,6 +13,7 @@ import (
 	"brownout/faults"
 	"brownout/internal/escape/secret"
 	"brownout/internal/livecluster"
+	"brownout/internal/runner/testagent"
 	"brownout/internal/sys/crash"
 	"brownout/internal/target"
 	"brownout/internal/wire"
@@ -50,6 +51,8 @@ func RunHelperProcess(argv []string, parser livecluster.EntryParser) (code int, 
 		return workload.Serve(target.LookupDialer), true
 	case tool.InitSubcommand:
 		return tool.InitMain(args), true
+	case testagent.Subcommand:
+		return testagent.Main(), true
 	case "_tenant":
 		return faults.TenantMain(args), true
 	case "_fileprobe":
