@@ -94,7 +94,6 @@ func (job goTestJob) run(ctx context.Context, l loadedScenario) error {
 	if err != nil {
 		return err
 	}
-	os.Setenv("BROWNOUT_REPRODUCE", job.Reproduce)
 	os.Setenv(testagent.SocketVariable, job.Socket)
 
 	// A test's log needs no progress messages, and its package needs no directory "runs".
@@ -102,6 +101,7 @@ func (job goTestJob) run(ctx context.Context, l loadedScenario) error {
 	opt.Event = nil
 	opt.Status = nil
 	opt.StoreDir = ""
+	opt.Reproduce = job.Reproduce
 
 	outcome := runner.Run(ctx, opt)
 	printRunEnd(o, outcome, false, "")

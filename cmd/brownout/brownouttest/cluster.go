@@ -28,6 +28,7 @@ type Node struct {
 	Name  string `json:"name"`  // such as n1
 	Group string `json:"group"` // set only if the cluster has several groups
 	IP    string `json:"ip4"`
+	IP6   string `json:"ip6"`
 	Addr  string `json:"client_addr"` // the IP address and port for clients
 	Role  string `json:"role"`        // such as leader or follower
 }

@@ -146,7 +146,7 @@ var examples = []example{
 // nonScenarioFiles are the YAML files below docs that other programs read.
 var nonScenarioFiles = []string{
 	"examples/compose/compose.yaml", "examples/shop/compose.yaml",
-	"sweep/github.yml", "sweep/gitlab-ci.yml", "sweep/kubernetes.yaml",
+	"sweep/github.yml", "sweep/gitlab-ci.yml", "sweep/kubernetes.yaml", "examples/go-raft/github-workflow.yml",
 }
 
 // setFlags returns a --set flag for each override.
