@@ -11,7 +11,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-var goCodeBlockRegexp = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
+var goCodeBlockRegexp = regexp.MustCompile("(?ms)^```go\n(package .*?)^```$")
 
 // This test builds the example of docs/automate/go-api.md in a separate module, and runs it with and without privileges.
 func TestLiveDocumentationExampleRunsInASeparateGoModule(t *testing.T) {
