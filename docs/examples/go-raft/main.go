@@ -12,8 +12,10 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -63,7 +65,12 @@ func main() {
 
 	api := &api{raft: node, store: store, staleReads: os.Getenv("READS") == "stale"}
 	server := &http.Server{Addr: *httpAddr, Handler: api.routes(), ReadHeaderTimeout: timeout}
-	log.Fatal(server.ListenAndServe())
+
+	// Return on SIGTERM, because a build with -cover writes its coverage only then.
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	go func() { log.Fatal(server.ListenAndServe()) }()
+	<-stop
 }
 
 // startRaft starts a Raft node, with the log and the snapshots that dir holds from earlier starts.
