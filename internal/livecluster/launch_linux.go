@@ -193,9 +193,7 @@ func serve(ctx context.Context, o StartOptions, ready *os.File) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := testbed.AllowAnyStep(&cfg, p); err != nil {
-		return err
-	}
+	_ = testbed.AllowAnyStep(&cfg, p) // an action whose program is missing fails when it is requested
 	events.GroupsByNode = testbed.GroupsByNode(cluster.NewNodes(dir, cfg.Groups))
 	c := clock.StartNow()
 	events.Start(c)

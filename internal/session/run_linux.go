@@ -560,6 +560,7 @@ func (s *session) runTimeline(ctx context.Context) error {
 	err := g.Wait()
 	if s.steering != nil {
 		s.Plan = s.actualPlan // the time that the nodes get to recover depends on the faults
+		s.steering.awaitReplicaTraffic(ctx, traffic)
 	}
 
 	if d, ok := traffic.Read(); ok {

@@ -14,8 +14,14 @@ import (
 // AllowAnyStep configures a cluster for faults and actions that are not known at its start.
 func AllowAnyStep(cfg *cluster.Config, p *plan.Plan) error {
 	cfg.NewAddresses = true
+
+	// For a change of members, a store may need an account that conflicts with the user's own login or configuration.
+	mayReconfigure := p.Target.Auth == nil && p.Target.Config["conf"] == ""
 	for _, kind := range plan.ActionKinds {
 		action := plan.Action{Kind: kind.Name, On: selector.All, Commands: p.ActionCommands[kind.Name]}
+		if action.Commands == nil && !mayReconfigure {
+			continue
+		}
 		if err := systems.PrepareAction(cfg.Groups, p, action); err != nil {
 			return fmt.Errorf("target.actions: %s: %w", kind.Name, err)
 		}
