@@ -140,7 +140,6 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 				job.Dir)
 		}
 		runOpt := newRunnerOptions(o, l, job.Dir, job.ID, label)
-		runOpt.Reproduce = os.Getenv("BROWNOUT_REPRODUCE")
 		keeper.attach(&runOpt)
 		return runOpt
 	}

@@ -22,7 +22,8 @@ import (
 const SelfExePath = "/proc/self/exe"
 
 // maxSearchRunDuration caps the run duration that the disk space check assumes for a run with
-// [Options.MinimalTelemetry]. Such a run is part of a search for bugs, and skips most of its timeline.
+// [Options.MinimalTelemetry]. Such a run is part of a search for bugs, and skips most of its timeline. The cap
+// also applies to a steered run, which usually ends long before its time limit.
 const maxSearchRunDuration = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.
@@ -31,7 +32,8 @@ func (a *activeRun) execute(ctx context.Context) error {
 		return err
 	}
 	sized := *a.Plan
-	if n := len(sized.Phases); a.MinimalTelemetry && n > 0 {
+	endsEarly := a.MinimalTelemetry || a.Plan.Load.IsSteered()
+	if n := len(sized.Phases); endsEarly && n > 0 {
 		sized.Phases = []plan.Phase{{End: min(sized.Phases[n-1].End, maxSearchRunDuration)}}
 	}
 	if err := testbed.CheckSpace(a.Dir, &sized); err != nil {

@@ -178,7 +178,7 @@ func (s *session) watchHostWithoutPhases(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	likelyLength := s.Plan.Load.Tool.TimeLimit / 10 // it sets the resolution
+	likelyLength := min(s.Plan.Load.Tool.TimeLimit/10, 10*time.Minute) // it sets the resolution
 	return s.watchHost(ctx, host, plan.Phase{End: likelyLength})
 }
 

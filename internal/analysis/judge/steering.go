@@ -85,16 +85,18 @@ func (j *judgement) findUnverifiedFault(f run.Fault) finding {
 // withholdUnfoundedNoSlowdown replaces the diagnosis "no slowdown" unless the test's latencies confirm it. The diagnosis
 // needs seconds of steady requests, and a test may send only a few.
 func (rec *record) withholdUnfoundedNoSlowdown(res *run.Result) {
-	const maxRatio = 2
+	const maxRatio, minRequests = 2, 20
 	if !rec.plan.Load.IsSteered() || res.Diagnosis.Answer != run.AnswerNoSlowdown || len(res.Phases) == 0 {
 		return
 	}
 
-	baseline := res.Phases[0].Ops[allKinds].Response.P50
+	baseline := res.Phases[0].Ops[allKinds].Response
 	mayBeSlow := func(p run.Period) bool {
-		return p.Ops.Response.P50 > maxRatio*baseline || p.Ops.OK == 0 || p.Ops.Unknown > 0
+		during := p.Ops.Response
+		isSlower := during.P50 > maxRatio*baseline.P50 || during.Max > maxRatio*baseline.Max
+		return isSlower || p.Ops.OK == 0 || p.Ops.Unknown+p.Ops.Fail > 0
 	}
-	if slices.ContainsFunc(res.Periods, mayBeSlow) {
+	if baseline.N < minRequests || slices.ContainsFunc(res.Periods, mayBeSlow) {
 		res.Diagnosis = run.Diagnosis{
 			Answer: run.NotChecked, Suspects: []run.Suspect{},
 			Text: "not checked: it needs a few seconds of steady requests before and during a fault",

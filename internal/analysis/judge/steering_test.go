@@ -64,7 +64,7 @@ func TestExitOfASteeringTestJoinsTheVerdict(t *testing.T) {
 }
 
 func TestSteeredRunHasNoSlowdownOnlyIfItsLatenciesAgree(t *testing.T) {
-	median := func(latency int64) run.Ops { return run.Ops{OK: 1, Response: run.Quantiles{P50: latency}} }
+	median := func(latency int64) run.Ops { return run.Ops{OK: 1, Response: run.Quantiles{P50: latency, N: 20}} }
 	for _, tt := range []struct {
 		name       string
 		timeLimit  time.Duration
@@ -76,6 +76,8 @@ func TestSteeredRunHasNoSlowdownOnlyIfItsLatenciesAgree(t *testing.T) {
 		{"slower", 1, median(2*ms + 1), run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
 		{"no reply", 1, run.Ops{}, run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
 		{"a timeout", 1, run.Ops{OK: 9, Unknown: 1}, run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
+		{"an error", 1, run.Ops{OK: 9, Fail: 1}, run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
+		{"one stall", 1, run.Ops{OK: 9, Response: run.Quantiles{Max: s}}, run.Diagnosis{Answer: run.AnswerNoSlowdown}, true},
 		{"a cause", 1, median(s), run.Diagnosis{Answer: run.AnswerSingleCause}, false},
 		{"not steered", 0, median(s), run.Diagnosis{Answer: run.AnswerNoSlowdown}, false},
 	} {

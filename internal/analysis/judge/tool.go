@@ -158,7 +158,9 @@ func (j *judgement) assessTool() {
 		res.Load.Why = fmt.Sprintf("the capture on the clients' link dropped %d of %d packets, so requests are missing",
 			t.Dropped, t.Packets+t.Dropped)
 	}
-	if t.Multiplexed {
+	if t.Multiplexed && rec.plan.Load.IsSteered() {
+		warn("the test speaks HTTP/2, so the counts and latencies below are not those of its calls; time them in the test")
+	} else if t.Multiplexed {
 		warn("the load tool speaks HTTP/2, whose replies cannot be matched to requests on the link; " +
 			"take latency from its output (workload.output)")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/run/gocover"
 )
 
 // inconclusiveCauses describes the cause behind each reason for an inconclusive run. The manual's table adds the remedy
@@ -89,6 +90,9 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 			"does for `crashtest` or for a fault that waits for one"},
 		{run.WhatIfFile, "the ranking of a `whatif` experiment"},
 		{run.LoadLogFile, "output of the load tool, or of the load generator and its client programs"},
+		{run.TimelineFile, "the faults and actions of a steered run, as a scenario"},
+		{text.ReproduceFile, "the command that repeats the run, if a Go test started it"},
+		{gocover.Dir + "/", "the coverage of nodes built with `-cover`; `missing.txt` names those that wrote none"},
 		{run.ViolationsDir + "/", "the operations and a diagram of each of the first ten violations"},
 		{run.NodesDir + "/", "each node's logs and traces; also its data, with `--keep` or if the run did not " +
 			"pass"},
