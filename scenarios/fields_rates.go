@@ -19,7 +19,7 @@ func (f *Fault) readBandwidthTrace(p plan.Param) error {
 		return nil
 	case isFile:
 		var err error
-		if data, err = f.readTraceFile(name); err != nil {
+		if data, err = readTraceFile(name); err != nil {
 			return err
 		}
 	case f.traceOptions() == delaytrace.Options{}:

@@ -30,7 +30,7 @@ func (f *Fault) readDelayTrace(p plan.Param) error {
 		return nil
 	case isFile:
 		var err error
-		if data, err = f.readTraceFile(name); err != nil {
+		if data, err = readTraceFile(name); err != nil {
 			return err
 		}
 	case o == delaytrace.Options{}:
@@ -86,11 +86,7 @@ func (f *Fault) setTrace(p plan.Param, list, source string) {
 	}
 }
 
-func (f *Fault) readTraceFile(name string) ([]byte, error) {
-	if f.forbidsFiles {
-		return nil, &hintedError{"a request cannot make brownout read a file", "send the trace's values instead"}
-	}
-
+func readTraceFile(name string) ([]byte, error) {
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, err

@@ -23,6 +23,7 @@ var excuses = []excuse{
 	(*judgement).findTooFewClients,
 	(*judgement).findUnsentOps,
 	(*judgement).findClientQueue,
+	(*judgement).findPauseOfTest,
 	(*judgement).findToolDowntime,
 	(*judgement).findEdgeErrors,
 }

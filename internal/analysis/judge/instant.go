@@ -15,6 +15,9 @@ func (rec *record) countInstantFaultOverlaps(faults []run.Fault) {
 		if kind, _ := plan.LookupKind(f.Kind); !kind.Instant || f.Overlap > 0 || f.Provider == "" {
 			continue
 		}
+		if rec.plan.Load.IsSteered() && f.End-f.Start > minTestPause {
+			continue // the test had time for a request, and gets a warning
+		}
 		next := rec.findOp(run.Span{Start: f.End, End: allTime.End},
 			func(o *history.Op) bool { return o.Call >= f.End })
 		if next == nil {

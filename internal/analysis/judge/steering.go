@@ -57,13 +57,20 @@ func (rec *record) refusedSteps() (texts []string) {
 
 // steeringWarnings reports the refused requests of a steered run, and the faults that none of its requests met.
 func (j *judgement) steeringWarnings() []string {
+	if !j.rec.plan.Load.IsSteered() {
+		return nil
+	}
+
 	const maxRefusals = 3
 	warnings := j.rec.refusedSteps()
 	warnings = warnings[:min(len(warnings), maxRefusals)]
+	if warnings == nil && len(j.res.Faults)+len(j.res.Actions) == 0 {
+		return []string{"the test requested no fault and no action"}
+	}
 
 	var unmet []string
 	for _, f := range j.res.Faults {
-		if j.rec.plan.Load.IsSteered() && f.Overlap == 0 && f.Bit == run.EffectVerified {
+		if f.Overlap == 0 && f.Bit == run.EffectVerified {
 			unmet = append(unmet, f.ID)
 		}
 	}

@@ -31,11 +31,12 @@ func TestExitOfASteeringTestJoinsTheVerdict(t *testing.T) {
 		why, warning string
 	}{
 		{"passed", passed, edits{verified, otherNote}, run.AllChecksPassed, "1 of 1 checks", ""},
-		{"failed", &run.CheckData{ExitCode: 1}, nil, run.CheckFailed, "the test failed with exit code 1", ""},
-		{"too slow", &run.CheckData{Error: "late"}, nil, run.CheckNotRun, "the test did not finish: late", ""},
-		{"no exit", nil, nil, run.CheckNotRun, "the run ended first", ""},
+		{"failed", &run.CheckData{ExitCode: 1}, edits{verified}, run.CheckFailed, "the test failed with exit code 1", ""},
+		{"too slow", &run.CheckData{Error: "late"}, edits{verified}, run.CheckNotRun, "the test did not finish: late", ""},
+		{"no exit", nil, edits{verified}, run.CheckNotRun, "the run ended first", ""},
+		{"no fault", passed, nil, run.AllChecksPassed, "", "the test requested no fault and no action"},
 		{"no effect", passed, edits{unverified, unmet}, run.FaultHadNoEffect, "", ""},
-		{"no request", passed, edits{noRequest}, run.ToolBroken, "sent no request", ""},
+		{"no request", passed, edits{verified, noRequest}, run.ToolBroken, "sent no request", ""},
 		{"only refusals", passed, edits{refusal, refusal}, run.FaultNotFired, "had no fault", "refused"},
 		{"a refusal and a fault", passed, edits{refusal, planned}, run.AllChecksPassed, "", "refused"},
 		{"a refusal and an action", passed, edits{refusal, acted}, run.AllChecksPassed, "", "refused"},

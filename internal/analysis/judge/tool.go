@@ -306,7 +306,7 @@ func (j *judgement) stalledLoadFinding() finding {
 // flight overlapped the fault, even though its output does not show them.
 func (rec *record) wasToolActiveJustBefore(f *run.Fault) bool {
 	t := rec.testbed.tool
-	if t == nil {
+	if t == nil || rec.plan.Load.IsSteered() {
 		return false
 	}
 	before := run.Span{Start: f.Start - t.Interval - int64(100*time.Millisecond), End: f.Start + 1}

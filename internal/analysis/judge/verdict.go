@@ -40,6 +40,7 @@ func (j *judgement) decideVerdict() {
 	res := j.res
 	j.withholdHangAfterTracedCrash()
 	j.withholdRecoveryAfterTracedCrash()
+	j.withholdRecoveryOfIdleTest()
 	runProblem := j.findRunProblem()
 	timingProblem := j.rec.findTimingProblem(res)
 	failed, excused := j.judgeStoreFailure(runProblem)

@@ -13,7 +13,11 @@ func adviseOnSteeredRun(r run.Result) string {
 	}
 
 	exit := r.Load.Tool.Exit
-	wasTooShort := func(f run.Fault) bool { return run.CauseOf(f.Measured) == run.CauseTooShort }
+	isUnverifiedFor := func(cause run.Cause) bool {
+		hasCause := func(f run.Fault) bool { return run.CauseOf(f.Measured) == cause }
+		isUnverified := r.Reason == run.FaultUnmeasured || r.Reason == run.FaultHadNoEffect
+		return isUnverified && slices.ContainsFunc(r.Faults, hasCause)
+	}
 	hasRemedy := func(f run.Fault) bool { return f.Remedy != "" }
 	switch {
 	case r.Reason == run.CheckFailed && exit.ExitCode != 0:
@@ -26,8 +30,14 @@ func adviseOnSteeredRun(r run.Result) string {
 		return "let the test connect to the nodes, such as n1, over TCP"
 	case r.Reason == run.FaultNotFired && !slices.ContainsFunc(r.Faults, hasRemedy):
 		return "correct the test's request, and let the test check brownout's replies"
-	case r.Reason == run.FaultUnmeasured && slices.ContainsFunc(r.Faults, wasTooShort):
+	case isUnverifiedFor(run.CauseTooShort):
 		return "let the test wait for each fault's verification before it removes the fault"
+	case isUnverifiedFor(run.CauseNoAffectedCall):
+		return "let the test send requests that the fault affects, before it removes the fault"
+	case isUnverifiedFor(run.CauseOtherFault):
+		return "let the test remove one fault before it adds the other, or select different nodes"
+	case r.Reason == run.BaselineUnstable || r.Reason == run.TooLittleData:
+		return "let the test send steady requests for longer, also before and after its faults; or assert in the test"
 	case r.Reason == run.NotRecovered && run.CompetingLeaders(r.FailedNodes) == nil:
 		return "read " + failedNodeLog(r) + ". If this store needs longer to recover, let the test wait for that"
 	}

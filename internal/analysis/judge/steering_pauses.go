@@ -1,0 +1,77 @@
+package judge
+
+import (
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// The test of a steered run may sleep, or wait for brownout. That lowers the throughput, and looks like a late recovery.
+
+// minTestPause is the shortest time without a request in flight that counts as a pause of the test.
+const minTestPause = int64(200 * time.Millisecond)
+
+// findPauseOfTest returns a finding if the pace of a steered run's test may have decided an expectation.
+func (j *judgement) findPauseOfTest(p expectation, v run.Verdict) finding {
+	if !j.rec.plan.Load.IsSteered() || p.err != nil {
+		return finding{}
+	}
+
+	pauseFavoursVerdict := isHarderIfSlow(p.Expression) == (v == run.Fail)
+	periods, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
+	if !pauseFavoursVerdict {
+		periods = reference
+	}
+
+	switch {
+	case p.Metric.Name == "throughput" && slices.ContainsFunc(periods, j.rec.hasPause):
+		return finding{run.TooLittleData, "the test paused its requests, which lowers the throughput"}
+	case p.Metric.Name == metric.TimeToRecover && pauseFavoursVerdict:
+		isLate := func(afterHeal run.Span) bool {
+			afterHeal.Start += int64(p.Threshold())
+			return j.hasTroubledRequest(afterHeal)
+		}
+		if !slices.ContainsFunc(periods, isLate) {
+			return finding{run.TooLittleData, "no request failed or was slow after that limit; the test may only have sent fewer"}
+		}
+	}
+	return finding{}
+}
+
+// withholdRecoveryOfIdleTest makes a bad recovery unknown, unless a request or a node confirms it.
+func (j *judgement) withholdRecoveryOfIdleTest() {
+	r := j.res.Recovery
+	if !j.rec.plan.Load.IsSteered() || r == nil || r.Class == run.Recovered {
+		return
+	}
+
+	secondHalf := run.Span{Start: (r.Start + r.End) / 2, End: r.End}
+	if j.rec.failedNodes == nil && !j.hasTroubledRequest(secondHalf) {
+		const why = "the test sent too few requests after its last fault"
+		j.res.Recovery = &run.Recovery{Class: run.RecoveryUnknown, Why: why, Start: r.Start, End: r.End}
+	}
+}
+
+// hasTroubledRequest reports whether a request in s failed, or took over twice as long as the baseline's p99.
+func (j *judgement) hasTroubledRequest(s run.Span) bool {
+	baseline, _ := findPhase(j.res.Phases, "baseline")
+	limit := 2 * baseline.Ops[allKinds].Response.P99
+	isTroubled := func(o *history.Op) bool {
+		isDuring := o.Return > s.Start && o.Call < s.End
+		return isDuring && (o.Outcome != history.OK || o.Return-o.Call > limit)
+	}
+	return j.rec.findOp(s, isTroubled) != nil
+}
+
+// hasPause reports whether the test paused its requests during s.
+func (rec *record) hasPause(s run.Span) bool {
+	var busy []run.Span
+	for o := range rec.opsDuring(s.Start, s.End) {
+		busy = append(busy, run.Span{Start: o.Call - minTestPause/2, End: o.Return + minTestPause/2})
+	}
+	return overlapWith(mergeSpans(busy), s.Start, s.End) < s.Length()
+}

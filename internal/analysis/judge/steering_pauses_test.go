@@ -1,0 +1,61 @@
+package judge
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// steeredJudgement returns a steered run with a steady baseline until 4 s, a heal at that time, and then these requests.
+func steeredJudgement(t *testing.T, afterHeal ...history.Op) *judgement {
+	j := newSmallJudgement(newSmallRecord(t, slices.Concat(okPutsEvery10ms(0, 4*s, ms), afterHeal)...))
+	j.rec.plan.Load.Tool = &plan.Tool{TimeLimit: time.Minute}
+	j.res.Phases[0] = j.rec.withMetrics(j.res.Phases[0])
+	j.res.Faults = []run.Fault{{ID: "f1", Start: 3 * s, End: 4 * s, Recovery: -1}}
+	return j
+}
+
+func TestPauseOfATestIsNotBlamedOnTheStore(t *testing.T) {
+	type ops = []history.Op
+	const recovers, keepsUp = "time_to_recover(f1) < 2s", "throughput in recovery > 90% of baseline"
+	pausing := func(pause int64) ops {
+		return append(okPutsEvery10ms(4*s, 5*s, 10*ms), okPutsEvery10ms(5*s+pause, 8*s, ms)...)
+	}
+
+	for _, tt := range []struct {
+		name, expect string
+		verdict      run.Verdict
+		afterHeal    ops
+		isExcused    bool
+	}{
+		{"a late, fast request", recovers, run.Fail, ops{ackedPutOp(7*s, 7*s+2*ms)}, true},
+		{"a late, slow request", recovers, run.Fail, ops{ackedPutOp(7*s, 7*s+3*ms)}, false},
+		{"a late failure", recovers, run.Fail, ops{failedOpAt(history.Put, 7*s, "refused")}, false},
+		{"slow within the limit", recovers, run.Fail, ops{ackedPutOp(5*s, 6*s)}, true},
+		{"recovered", recovers, run.Pass, nil, false},
+		{"no pause", keepsUp, run.Fail, pausing(200 * ms), false},
+		{"a pause", keepsUp, run.Fail, pausing(201 * ms), true},
+		{"met despite a pause", keepsUp, run.Pass, pausing(s), false},
+		{"latency", "p50 in recovery < 1ms", run.Fail, pausing(s), false},
+	} {
+		j := steeredJudgement(t, tt.afterHeal...)
+		p := parsedExpectationOf(t, tt.expect)
+		assertEqual(t, tt.name, j.findPauseOfTest(p, tt.verdict).why != "", tt.isExcused)
+
+		j.rec.plan.Load.Tool = nil
+		assertEqual(t, tt.name+", not steered", j.findPauseOfTest(p, tt.verdict).why, "")
+	}
+}
+
+func TestBadRecoveryOfASteeredRunNeedsALateFailure(t *testing.T) {
+	for failedAt, isUnknown := range map[int64]bool{5900 * ms: true, 6100 * ms: false} {
+		j := steeredJudgement(t, failedOpAt(history.Put, failedAt, "refused"))
+		j.res.Recovery = &run.Recovery{Class: run.Unavailable, Start: 4 * s, End: 8 * s}
+		j.decideVerdict()
+		assertEqual(t, "unknown", j.res.Recovery.Class == run.RecoveryUnknown, isUnknown)
+	}
+}
