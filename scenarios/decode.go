@@ -156,6 +156,7 @@ type decoder struct {
 	failedPaths       []string
 	errs              []*Error
 	enclosingMappings []mappingRef // mappings around the node that is being decoded, outermost first
+	forbidsFiles      bool         // set for the input of a control URL, which must not read the host's files
 }
 
 // A mappingRef identifies a mapping of the scenario by its spec and its path.
@@ -219,6 +220,8 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		}
 	case n.Kind == yamldoc.List && s.itemSpec != nil:
 		d.decodeList(n, s, path)
+	case d.forbidsFiles && s.namesTraceFile(text):
+		d.addError(path, n.At, n.Width(), "a request cannot make brownout read a file", "send the trace's values instead")
 	case isText && s.scalar != nil:
 		if err := s.scalar.parse(text); err != nil {
 			p := problemAt(path, err)

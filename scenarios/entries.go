@@ -22,7 +22,7 @@ func (Entries) ParseFault(text string, p *plan.Plan) (plan.Fault, error) {
 	}
 
 	cluster := scenarioOfCluster(p)
-	cluster.Timeline.forbidsFiles = true
+	cluster.forbidsFiles = true
 	f, err := decodeFault(entry, cluster)
 	if err == nil && f.Params.NewAddress() && p.Load.IsSteered() && hasBuiltInStore(p.Target) {
 		return plan.Fault{}, errors.New("fault: in a steered run, a built-in store finds its peers at fixed addresses — " +
@@ -95,6 +95,11 @@ func parseEntry(text, noun string) (*yamldoc.Node, error) {
 		return nil, notAnEntry
 	}
 
+	for _, e := range doc.root.Keys {
+		if _, isAction := plan.LookupActionKind(e.Key); isAction && noun == "fault" {
+			return nil, Errors{{Msg: e.Key + " is an action", Hint: `send it as {"verb": "action", "action": …}`}}
+		}
+	}
 	for _, key := range []string{"at", "when"} {
 		if doc.root.Entry(key) != nil {
 			return nil, Errors{{Msg: key + " is for scenario files only", Hint: "remove it, and the " + noun + " begins at once"}}
@@ -103,18 +108,24 @@ func parseEntry(text, noun string) (*yamldoc.Node, error) {
 	return doc.root, nil
 }
 
-// scenarioOfCluster returns a scenario with the parts of p that decide whether an entry is valid.
-func scenarioOfCluster(p *plan.Plan) Scenario {
+// A clusterScenario has the parts of a running cluster's scenario that decide whether an entry is valid.
+type clusterScenario struct {
+	Scenario
+	forbidsFiles bool
+}
+
+func scenarioOfCluster(p *plan.Plan) clusterScenario {
 	t := p.Target
-	return Scenario{ClusterOnly: true, Network: p.Network, Target: Target{
+	s := Scenario{ClusterOnly: true, Network: p.Network, Target: Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
 		Groups: t.Groups, Slots: t.Slots, Resources: t.Resources, Restart: t.Restart, Auth: t.Auth, TLS: t.TLS,
 		Actions: p.ActionCommands,
 	}}
+	return clusterScenario{Scenario: s}
 }
 
 // decodeEntry returns cluster with an entry appended to the list timeline.faults or timeline.actions.
-func decodeEntry(entry *yamldoc.Node, list string, cluster Scenario) (*Scenario, error) {
+func decodeEntry(entry *yamldoc.Node, list string, cluster clusterScenario) (*Scenario, error) {
 	root, err := yamldoc.Parse("version: 1\nname: by-hand\nworkload: {keys: {count: 1}, load: {rate: 1/s}}\n" +
 		"timeline: {baseline: 1s, " + list + ": [{at: 0s}]}\n")
 	if err != nil {
@@ -134,10 +145,10 @@ func decodeEntry(entry *yamldoc.Node, list string, cluster Scenario) (*Scenario,
 }
 
 // decodeTimeline decodes root into s, and returns the errors of decoding it and of validating its timeline.
-func decodeTimeline(root *yamldoc.Node, s Scenario) (*Scenario, Errors) {
+func decodeTimeline(root *yamldoc.Node, s clusterScenario) (*Scenario, Errors) {
 	decoded := Scenario{Timeline: s.Timeline}
 	decoded.Timeline.Actions = slices.Clone(s.Timeline.Actions)
-	d := &decoder{spans: map[string]sourceSpan{}}
+	d := &decoder{spans: map[string]sourceSpan{}, forbidsFiles: s.forbidsFiles}
 	d.decode(root, scenarioSpec(&decoded), "")
 	s.Name, s.Workload, s.Timeline = decoded.Name, decoded.Workload, decoded.Timeline
 

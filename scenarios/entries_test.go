@@ -61,8 +61,9 @@ func TestRequestedFaultReadsNoFileAndNoVariable(t *testing.T) {
 		`net.rate: {from: n1, trace: ["@` + trace + `"]}`:    "cannot make brownout read a file",
 		`{at: 1s, net.delay: {from: n1, add: 5ms}}`:          "at is for scenario files only",
 		`{extends: a.yaml, net.delay: {from: n1, add: 5ms}}`: "extends",
-		`[]`: "expected one entry",
-		``:   "expected one entry",
+		`node.restart: {on: n1}`:                             "node.restart is an action",
+		`[]`:                                                 "expected one entry",
+		``:                                                   "expected one entry",
 	} {
 		_, err := Entries{}.ParseFault(entry, p)
 		if !strings.Contains(fmt.Sprint(err), want) {
@@ -138,6 +139,25 @@ func TestFixedTimelineRepeatsTheStepsAsTheyHappened(t *testing.T) {
 		if f.Start != p.Faults[i].Start || f.End-f.Start != steps[i].want {
 			t.Errorf("%s lasts from %v to %v, want %v from %v", steps[i].entry, f.Start, f.End, steps[i].want, p.Faults[i].Start)
 		}
+	}
+}
+
+func TestFixedTimelineLeavesTimeForARestart(t *testing.T) {
+	const s = time.Second
+	p := steeredPlan(t, steeredSource)
+	p.Phases = []plan.Phase{{Name: "baseline", End: 4 * s}}
+	p.Faults = []plan.Fault{{ID: "f1", Kind: "process.kill", Start: 4 * s, End: 6 * s}}
+	p.Actions = []plan.Action{{ID: "a1", At: 5 * s}, {ID: "a2", At: 6 * s}, {ID: "a3", At: 9 * s}}
+	const restart = "node.restart: {on: n2}"
+	entries := map[string]string{"f1": "process.kill: {on: n1}", "a1": restart, "a2": restart, "a3": restart}
+
+	source, err := Entries{}.FixedTimeline([]byte(steeredSource), p, entries, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	actions := steeredPlan(t, string(source)).Actions
+	if got := fmt.Sprint(actions[0].At, actions[1].At, actions[2].At); got != "5s 8s 11s" {
+		t.Errorf("the actions start at %s, want only those after the kill to be 2s late", got)
 	}
 }
 

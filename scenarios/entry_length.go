@@ -12,7 +12,7 @@ const placeholderFaultLength = time.Hour
 
 // decodeFault validates an entry of timeline.faults for a running cluster. Without "for", the result's End equals its
 // Start: the fault lasts until it is removed, or ends by itself.
-func decodeFault(entry *yamldoc.Node, cluster Scenario) (plan.Fault, error) {
+func decodeFault(entry *yamldoc.Node, cluster clusterScenario) (plan.Fault, error) {
 	hasFor := entry.Entry("for") != nil
 	isOpenPause := !hasFor && isPauseWithoutLength(entry)
 	if !hasFor && !endsByItself(entry) {

@@ -456,7 +456,7 @@ func timelineSpec(t *Timeline, w *Workload) *spec {
 		{"faults", false, &spec{
 			doc:      "the faults to inject, each with its time, kind and parameters",
 			maxItems: maxFaults, itemSpec: func(int) *spec {
-				t.Faults = append(t.Faults, Fault{forbidsFiles: t.forbidsFiles})
+				t.Faults = append(t.Faults, Fault{})
 				return faultSpec(&t.Faults[len(t.Faults)-1])
 			},
 		}},

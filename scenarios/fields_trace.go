@@ -99,3 +99,8 @@ func readTraceFile(name string) ([]byte, error) {
 	}
 	return data, err
 }
+
+// namesTraceFile reports whether text, as the value of this field, may be the @FILE of a trace.
+func (s *spec) namesTraceFile(text string) bool {
+	return s.param != nil && s.param.Type.IsTrace() && strings.Contains(text, "@")
+}

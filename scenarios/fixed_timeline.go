@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -48,10 +49,31 @@ func (Entries) FixedTimeline(source []byte, p *plan.Plan, entries map[string]str
 
 // acceptsDefaultLoad reports whether a scenario for the cluster of p needs no workload.
 func acceptsDefaultLoad(p *plan.Plan) bool {
-	s := scenarioOfCluster(p)
+	s := scenarioOfCluster(p).Scenario
 	s.ClusterOnly = false
 	s = s.withDefaults()
 	return slices.Concat(s.validateEndpoints(), s.validateTargetSupport(), s.validateWorkloadKind()) == nil
+}
+
+// A fixedStep is a fault or action of a steered run.
+type fixedStep struct {
+	list, id, name string
+	start, end     time.Duration // the actual times
+	fault          *plan.Fault   // nil for an action
+	fixedEnd       time.Duration // when it is over at the latest in the fixed timeline
+}
+
+func stepsInOrder(p *plan.Plan) (steps []*fixedStep) {
+	for _, f := range p.Faults {
+		if f.End > f.Start { // otherwise it was never injected
+			steps = append(steps, &fixedStep{list: "faults", id: f.ID, name: f.Name, start: f.Start, end: f.End, fault: &f})
+		}
+	}
+	for _, a := range p.Actions {
+		steps = append(steps, &fixedStep{list: "actions", id: a.ID, name: a.Name, start: a.At, end: a.At + a.For})
+	}
+	slices.SortStableFunc(steps, func(a, b *fixedStep) int { return cmp.Compare(a.start, b.start) })
+	return steps
 }
 
 func fixedTimelineOf(p *plan.Plan, entries map[string]string) (*yamldoc.Node, error) {
@@ -62,40 +84,27 @@ func fixedTimelineOf(p *plan.Plan, entries map[string]string) (*yamldoc.Node, er
 	timeline := &yamldoc.Node{Kind: yamldoc.Mapping}
 	timeline.Keys = append(timeline.Keys, durationEntry("baseline", max(origin, minFixedBaseline)))
 
-	usedNames := map[string]bool{}
-	appendStep := func(list, id, name string, start time.Duration) (*yamldoc.Node, error) {
-		entry, err := yamldoc.Parse(yamldoc.Normalize([]byte(entries[id])))
+	var delay time.Duration // keeps the steps apart that did not overlap
+	steps := stepsInOrder(p)
+	for i, step := range steps {
+		entry, err := yamldoc.Parse(yamldoc.Normalize([]byte(entries[step.id])))
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", id, err)
+			return nil, fmt.Errorf("%s: %w", step.id, err)
 		}
-		if usedNames[name] { // a test may reuse a name, but a scenario may not
-			removeKeys(entry, "name")
+		for _, earlier := range steps[:i] {
+			if earlier.name == step.name { // a test may reuse a name, but a scenario may not
+				removeKeys(entry, "name")
+			}
+			if earlier.end <= step.start {
+				delay = max(delay, earlier.fixedEnd-step.start)
+			}
 		}
-		usedNames[name] = true
-		entry.Keys = slices.Insert(entry.Keys, 0, durationEntry("at", max(start-origin, 0)))
 
-		if timeline.Entry(list) == nil {
-			timeline.Keys = append(timeline.Keys, yamldoc.Entry{Key: list, Value: &yamldoc.Node{Kind: yamldoc.List}})
+		if step.fault != nil {
+			step.fixedEnd = step.start + delay + setActualLength(entry, *step.fault, scenarioOfCluster(p))
 		}
-		steps := timeline.Entry(list).Value
-		steps.Items = append(steps.Items, entry)
-		return entry, nil
-	}
-
-	for _, f := range p.Faults {
-		if f.End <= f.Start { // it was never injected
-			continue
-		}
-		entry, err := appendStep("faults", f.ID, f.Name, f.Start)
-		if err != nil {
-			return nil, err
-		}
-		setActualLength(entry, f, scenarioOfCluster(p))
-	}
-	for _, a := range p.Actions {
-		if _, err := appendStep("actions", a.ID, a.Name, a.At); err != nil {
-			return nil, err
-		}
+		entry.Keys = slices.Insert(entry.Keys, 0, durationEntry("at", max(step.start+delay-origin, 0)))
+		appendItem(timeline, step.list, entry)
 	}
 
 	timeline.Keys = append(timeline.Keys, durationEntry("recovery", recovery))
@@ -103,31 +112,44 @@ func fixedTimelineOf(p *plan.Plan, entries map[string]string) (*yamldoc.Node, er
 	return timeline, nil
 }
 
-// setActualLength gives an entry the length that its fault f had, unless f ended as the entry says. If a scenario
-// rejects so short a fault, it gets the shortest of a few longer lengths.
-func setActualLength(entry *yamldoc.Node, f plan.Fault, cluster Scenario) {
-	const tolerance = 20 * time.Millisecond
-	actual := max(f.End-f.Start, time.Millisecond)
+// appendItem appends an item to the list under a key, which it creates if needed.
+func appendItem(mapping *yamldoc.Node, key string, item *yamldoc.Node) {
+	if mapping.Entry(key) == nil {
+		mapping.Keys = append(mapping.Keys, yamldoc.Entry{Key: key, Value: &yamldoc.Node{Kind: yamldoc.List}})
+	}
+	list := mapping.Entry(key).Value
+	list.Items = append(list.Items, item)
+}
 
-	requested := entry.Clone()
-	removeKeys(requested, "at")
-	s, err := decodeEntry(requested, "faults", cluster) // it fails if the fault has no end
+// setActualLength gives an entry the length that its fault f had, unless f ended as the entry says. If a scenario
+// rejects so short a fault, it doubles that length. It returns how long the entry may then take, including a restart.
+func setActualLength(entry *yamldoc.Node, f plan.Fault, cluster clusterScenario) time.Duration {
+	const tolerance, maxRestartTime = 20 * time.Millisecond, 5 * time.Second
+	actual := max(f.End-f.Start, time.Millisecond)
+	s, err := decodeEntry(entry, "faults", cluster) // it fails if the fault has no end
 	if err == nil && (actual+tolerance >= s.Timeline.Faults[0].length() || f.Params.StaysDown()) {
-		return
+		return actual
 	}
 
-	if endsByItself(requested) {
-		_, fields := faultKindOf(requested)
+	changed := entry.Clone()
+	if endsByItself(changed) {
+		_, fields := faultKindOf(changed)
 		removeKeys(fields, "length", "restart") // "for" implies them
 	}
+	var restartTime time.Duration
+	if f.Effects().Any(plan.EndsProcess) {
+		restartTime = min(actual, maxRestartTime) // the actual length includes it
+	}
+
 	for length := actual; length <= maxRunDuration; length *= 2 {
-		removeKeys(requested, "for")
-		requested.Keys = slices.Insert(requested.Keys, 0, durationEntry("for", length))
-		if _, err := decodeEntry(requested, "faults", cluster); err == nil {
-			entry.Keys = append(entry.Keys[:1], requested.Keys...)
-			return
+		removeKeys(changed, "for")
+		changed.Keys = slices.Insert(changed.Keys, 0, durationEntry("for", length))
+		if _, err := decodeEntry(changed, "faults", cluster); err == nil {
+			entry.Keys = changed.Keys
+			return length + restartTime
 		}
 	}
+	return actual
 }
 
 func durationEntry(key string, d time.Duration) yamldoc.Entry {

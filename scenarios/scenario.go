@@ -153,8 +153,6 @@ type Timeline struct {
 	// must then be empty.
 	Steered   bool          `json:",omitempty"`
 	TimeLimit time.Duration `json:",omitempty"`
-
-	forbidsFiles bool // set if the faults come from a control URL, which must not read the host's files
 }
 
 // A Fault is a fault to inject, as one entry of the timeline.
@@ -182,8 +180,6 @@ type Fault struct {
 	When *plan.Trigger `json:",omitempty"`
 
 	Name string `json:",omitempty"` // optional name, which may be used in place of an ID such as f1
-
-	forbidsFiles bool // as in its [Timeline]
 }
 
 // A Fix is a mitigation that is applied while faults are active, such as moving the leader or raising a limit.

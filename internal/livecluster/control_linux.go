@@ -1,6 +1,7 @@
 package livecluster
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -57,13 +58,16 @@ func (s *Server) handleControl(ctx context.Context, req request) (reply, error) 
 	return reply{}, fmt.Errorf("unknown verb %q; write one of %s", req.Verb, controlVerbs)
 }
 
-// entryText returns an entry of a timeline as YAML. A JSON object is YAML already.
+// entryText returns an entry of a timeline as YAML. A JSON object is YAML already, once it has no tabs.
 func entryText(entry json.RawMessage) string {
 	var text string
-	if err := json.Unmarshal(entry, &text); err != nil {
-		return string(entry)
+	if err := json.Unmarshal(entry, &text); err == nil {
+		return text
 	}
-	return text
+
+	var compact bytes.Buffer
+	_ = json.Compact(&compact, entry) // it fails only if the entry is missing
+	return compact.String()
 }
 
 func (s *Server) addFault(entry string) (id string, err error) {

@@ -44,7 +44,7 @@ func Enter(ctx context.Context, info Info, node string, argv []string) (int, err
 				return err
 			}
 		}
-		code, err = runInside(ctx, node, argv, info.controlURL)
+		code, err = runInside(ctx, node, argv, info.ControlURL)
 		return err
 	})
 	if err != nil && code == 0 {

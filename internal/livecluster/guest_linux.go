@@ -64,7 +64,7 @@ func FindClusterToEnter(ctx context.Context, id, node string) (info Info, inRun 
 	if err != nil || rep.Info == nil {
 		return Info{}, false, err
 	}
-	rep.Info.controlURL = rep.Control
+	rep.Info.ControlURL = rep.Control
 	return *rep.Info, inRun, nil
 }
 

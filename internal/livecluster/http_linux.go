@@ -2,6 +2,7 @@ package livecluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -26,7 +27,8 @@ const (
 	headerTimeout   = 10 * time.Second
 
 	controlVerbs   = "info, add, wait, list, remove and action"
-	exampleRequest = `{"verb": "add", "fault": {"net.delay": {"from": "leader", "add": "20ms"}}}`
+	exampleRequest = `{"verb": "add", "fault": {"for": "5s", "net.delay": {"from": "leader", "add": "20ms"}}, ` +
+		`"wait": true, "timeout": "30s"}`
 )
 
 // A controlHandler carries requests and replies over HTTP.
@@ -102,9 +104,14 @@ func readRequest(body io.Reader) (req request, err error) {
 		return req, errTooLarge
 	}
 
+	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&req); err != nil {
+	err = decoder.Decode(&req)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field, "it"), wrong.Value)
+	}
+	if err != nil {
 		return req, fmt.Errorf("read the request: %w; write it like %s", err, exampleRequest)
 	}
 	if len(bytes.TrimSpace(data[decoder.InputOffset():])) > 0 {

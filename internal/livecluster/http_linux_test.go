@@ -28,6 +28,7 @@ func TestControlURLAnswersWithAStatusAndRecordsRefusals(t *testing.T) {
 		isRefusal                bool
 	}{
 		{"valid", "POST", "/token", info, http.StatusOK, false},
+		{"a byte order mark", "POST", "/token", "\ufeff" + info, http.StatusOK, false},
 		{"no token", "POST", "/", info, http.StatusForbidden, false},
 		{"a part of the token", "POST", "/toke", info, http.StatusForbidden, false},
 		{"GET", "GET", "/token", info, http.StatusMethodNotAllowed, false},
@@ -55,6 +56,14 @@ func TestControlURLRefusesThePrivilegedVerbs(t *testing.T) {
 		_, err := new(Server).handleControl(t.Context(), request{Verb: verb})
 		if err == nil || !strings.Contains(err.Error(), "unknown verb") {
 			t.Errorf("%s: got %v, want an unknown verb", verb, err)
+		}
+	}
+}
+
+func TestEntryIsAnObjectOrYAMLText(t *testing.T) {
+	for entry, want := range map[string]string{"{\n\t\"a\": 1\n}": `{"a":1}`, `"a: 1"`: "a: 1", "": ""} {
+		if got := entryText([]byte(entry)); got != want {
+			t.Errorf("%q: got %q, want %q", entry, got, want)
 		}
 	}
 }

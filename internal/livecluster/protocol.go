@@ -124,7 +124,7 @@ type Info struct {
 
 	Leader string `json:"leader"` // the leader of shard 0, or "" if none is known
 
-	controlURL string // set only by [FindClusterToEnter]
+	ControlURL string `json:"-"` // set only by [FindClusterToEnter]
 }
 
 // allNodes returns the nodes of all groups.
