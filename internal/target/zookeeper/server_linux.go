@@ -254,7 +254,22 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		return st, err
 	}
 	st.Ready = st.Leader != ""
+	st.Applied = t.followerPosition(s.zxid, st.Leader)
+	st.Term = st.Applied >> 32
 	return st, nil
+}
+
+// followerPosition returns the position of a serving follower. A new leader reports the start of its term, which is no
+// transaction, while its followers keep their last zxid until the next write. A follower serves only once it has
+// synchronized with its leader, so it has reached that start too.
+func (t *Target) followerPosition(zxid uint64, leader string) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	seen := t.terms[leader]
+	if seen.leaderSince.IsZero() {
+		return zxid
+	}
+	return max(zxid, seen.lastTerm<<32)
 }
 
 // roleMatchesTerm records the node's term, and reports whether its role and term are consistent. A newly elected leader

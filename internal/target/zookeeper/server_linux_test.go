@@ -135,3 +135,23 @@ func TestExternalEmbeddedClassFileMatchesItsJavaSource(t *testing.T) {
 			err)
 	}
 }
+
+func TestFollowerHasReachedTheStartOfItsLeadersTerm(t *testing.T) {
+	target := &Target{terms: map[string]termHistory{}}
+	target.roleMatchesTerm(cluster.NewNode(t.TempDir(), 0, 3), server{mode: "leader", zxid: 2<<32 + 9})
+	target.roleMatchesTerm(cluster.NewNode(t.TempDir(), 1, 3), server{mode: "follower", zxid: 2<<32 + 9})
+	for _, tt := range []struct {
+		leader     string
+		zxid, want uint64
+	}{
+		{"n1", 0, 2 << 32},
+		{"n1", 1<<32 + 5, 2 << 32},
+		{"n1", 2<<32 + 1, 2<<32 + 1},
+		{"n2", 1<<32 + 5, 1<<32 + 5},
+		{"", 1<<32 + 5, 1<<32 + 5},
+	} {
+		if got := target.followerPosition(tt.zxid, tt.leader); got != tt.want {
+			t.Errorf("follower of %q at %#x: position %#x, want %#x", tt.leader, tt.zxid, got, tt.want)
+		}
+	}
+}
