@@ -153,7 +153,7 @@ func (s *Server) handle(ctx context.Context, req request) (reply, error) {
 }
 
 // Info describes the cluster and the current roles of its nodes.
-func (s *Server) Info(ctx context.Context) Info { return s.describe(s.Cluster.Statuses(ctx)) }
+func (s *Server) Info(ctx context.Context) Info { return s.describe(s.Nemesis.LiveStatuses(ctx)) }
 
 // describe returns the cluster's Info, with the nodes' roles taken from statuses, which may be empty.
 func (s *Server) describe(statuses []cluster.Status) Info {

@@ -107,6 +107,12 @@ func (b *Bench) Statuses(ctx context.Context) []cluster.Status { return b.Cluste
 // Layout is like [Bench.Statuses], but queries no node. Its result has no roles.
 func (b *Bench) Layout() []cluster.Status { return b.Cluster.Layout() }
 
+// IsDown reports whether a node of this name exists and is not running.
+func (b *Bench) IsDown(node string) bool {
+	n, err := b.Node(node)
+	return err == nil && !n.Running()
+}
+
 // StatusesDespite is like [Bench.Statuses], but waits only briefly for the nodes that are expected to be silent.
 func (b *Bench) StatusesDespite(ctx context.Context, silent []string) []cluster.Status {
 	const silentNodeTimeout = 10 * time.Millisecond

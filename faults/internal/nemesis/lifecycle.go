@@ -107,8 +107,10 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 	}
 	if l.onRequest { // its duration does not include the baseline
 		delay := n.clock.Now() - l.Start
+		n.mu.Lock()
 		l.Start += delay
 		l.End += delay
+		n.mu.Unlock()
 	}
 	l.awaitDependentTriggers(ctx)
 	n.injectUntilEnd(ctx, l, a)
@@ -117,6 +119,11 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 // recordFailure records that a fault could not be applied or healed.
 func (n *Nemesis) recordFailure(l *faultRun, err error) {
 	n.mu.Lock()
+	if errors.Is(err, errNothingToPause) {
+		l.refusal = err
+		n.mu.Unlock()
+		return
+	}
 	l.failure = err
 	if !errors.Is(err, errNotApplied) {
 		n.healErrs = append(n.healErrs, fmt.Errorf("%s %s: %w", l.ID, l.Kind, err))
@@ -156,6 +163,9 @@ func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadl
 			return nil, err
 		}
 		selectedAt := n.clock.Now()
+		if err := n.admitRequest(ctx, l, a.site); err != nil {
+			return nil, err
+		}
 		a.meter, err = n.newMeter(l, a.site)
 		if err != nil {
 			a.noMeterReason = "no probe: " + err.Error()
@@ -496,7 +506,11 @@ func (r *faultRun) plannedTime(t time.Duration) dueTimeFunc {
 
 // selectDeadline returns the time until which a fault waits for a node to take the role that the fault selects.
 func (n *Nemesis) selectDeadline(l *faultRun) dueTimeFunc {
-	return func() time.Duration { return l.timeline.At(l.Start) + selectTimeout }
+	timeout := selectTimeout
+	if l.onRequest && selectsLeader(l.Fault) { // it has no planned time to keep, so it can wait for a failover
+		timeout = actionRoleTimeout
+	}
+	return func() time.Duration { return l.timeline.At(l.Start) + timeout }
 }
 
 // sleepUntil waits until the time due. It returns false if ctx ends first.

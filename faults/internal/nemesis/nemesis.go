@@ -156,6 +156,9 @@ type faultRun struct {
 	state    State
 	failure  error
 
+	refusal       error        // why a request was refused; no event mentions such a fault
+	reservedLinks []fault.Link // see [Nemesis.reserveLinks]
+
 	isJudged       bool // true if a longer measurement is not expected to change state
 	isHealDeferred bool // true once the heal or its verification has had to wait for other faults
 }

@@ -41,7 +41,7 @@ func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err = cmp.Or(l.failure, err, fmt.Errorf("%s was cancelled before its injection", f.Kind))
+	err = cmp.Or(l.refusal, l.failure, err, fmt.Errorf("%s was cancelled before its injection", f.Kind))
 	if !l.hasEvents() {
 		return "", err
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -23,49 +22,6 @@ const (
 	// maxHinderedRestart is how long Remove waits for a restarted node that other faults may keep from becoming ready.
 	maxHinderedRestart = 3 * time.Second
 )
-
-// A promptStatusReader is an environment that can select nodes without waiting for all of them.
-type promptStatusReader interface {
-	Layout() []cluster.Status
-	StatusesDespite(ctx context.Context, silent []string) []cluster.Status
-}
-
-// statusesFor returns the statuses that the selectors of a fault need.
-func (n *Nemesis) statusesFor(ctx context.Context, l *faultRun) []cluster.Status {
-	reader, ok := n.env.(promptStatusReader)
-	switch {
-	case !ok || !l.onRequest:
-		return n.env.Statuses(ctx)
-	case roleShards(l.Fault) == nil:
-		return reader.Layout()
-	case n.clock.Now()-l.Start > selectTimeout/2: // the role may belong to a node that is only slow
-		return n.env.Statuses(ctx)
-	}
-	return reader.StatusesDespite(ctx, n.silencedNodes())
-}
-
-// silencedNodes returns the nodes that an active fault has frozen or cut off from the clients.
-func (n *Nemesis) silencedNodes() (nodes []string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, l := range n.faultRuns {
-		isPartial := slices.ContainsFunc([]string{"every_ns", "process", "port", "protocol"}, l.Params.Has)
-		if !l.active || isPartial || l.Profile != nil {
-			continue
-		}
-		if freezesNodes(l.Fault) {
-			nodes = append(nodes, l.site.Nodes...)
-		}
-
-		kind, _ := plan.LookupKind(l.Kind)
-		for _, link := range l.site.Links {
-			if kind.SelectorForm == plan.OnPartition && link.Touches(cluster.ClientName) {
-				nodes = append(nodes, link.From, link.To)
-			}
-		}
-	}
-	return nodes
-}
 
 func freezesNodes(f plan.Fault) bool {
 	kind, _ := plan.LookupKind(f.Kind)
