@@ -104,6 +104,13 @@ func (n *Node) Running() bool {
 	return n.sandbox.target != nil
 }
 
+// Stopping reports whether the node is still running although it has been told to exit.
+func (n *Node) Stopping() bool {
+	n.sandbox.mu.Lock()
+	defer n.sandbox.mu.Unlock()
+	return n.sandbox.target != nil && n.sandbox.target.exitExpected
+}
+
 // Crashed reports whether the target has exited by itself, and has not been started again.
 func (n *Node) Crashed() bool {
 	b := &n.sandbox

@@ -45,7 +45,15 @@ func hasManyLeaders(p plan.Program) bool {
 	return p.Leaders == cluster.ManyLeaders || p.Leader.Node == "all" || strings.Contains(p.Leader.Node, ",")
 }
 
+// disconnectIfStopping lets a node shut down. After SIGTERM, PostgreSQL waits until all its sessions have ended.
+func (t *Target) disconnectIfStopping(n *cluster.Node) {
+	if n.Stopping() {
+		t.sql.Disconnect(n.Addr(t.spec.Port))
+	}
+}
+
 func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, error) {
+	defer t.disconnectIfStopping(n)
 	role, err := t.sql.Role(ctx, inside.Dialer(n), n.Access(), n.Addr(t.spec.Port))
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		err = t.ports.explainConnectError(fmt.Errorf("client port %d: %w", t.spec.Port, err), n, t.spec.Port)
@@ -92,6 +100,7 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *ProbeReport)
 
 // sqlPosition queries a server's replication log, and relates it to what the node's peers last reported.
 func (t *Target) sqlPosition(ctx context.Context, n *cluster.Node, role string) (uint64, cluster.Replication, error) {
+	defer t.disconnectIfStopping(n)
 	state, err := t.sql.LogState(ctx, inside.Dialer(n), n.Access(), n.Addr(t.spec.Port))
 	if err != nil {
 		return 0, cluster.Replication{}, err

@@ -89,6 +89,14 @@ func (p *Probe) withSession(
 	return nil
 }
 
+// Disconnect closes the idle session for addr, if there is one.
+func (p *Probe) Disconnect(addr string) {
+	s := p.takeIdle(addr)
+	if s != nil {
+		s.quit()
+	}
+}
+
 // takeIdle removes and returns the idle session for addr, or nil if there is no usable one.
 func (p *Probe) takeIdle(addr string) *session {
 	p.mu.Lock()
