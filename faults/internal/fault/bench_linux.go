@@ -107,10 +107,10 @@ func (b *Bench) Statuses(ctx context.Context) []cluster.Status { return b.Cluste
 // Layout is like [Bench.Statuses], but queries no node. Its result has no roles.
 func (b *Bench) Layout() []cluster.Status { return b.Cluster.Layout() }
 
-// IsDown reports whether a node of this name exists and is not running.
+// IsDown reports whether a node is not running or was removed. A removed member may still be about to exit.
 func (b *Bench) IsDown(node string) bool {
 	n, err := b.Node(node)
-	return err == nil && !n.Running()
+	return err == nil && (!n.Running() || n.Membership() == cluster.Removed)
 }
 
 // StatusesDespite is like [Bench.Statuses], but waits only briefly for the nodes that are expected to be silent.

@@ -16,7 +16,7 @@ import (
 
 var (
 	errPaused         = errors.New("paused")
-	errNothingToPause = errors.New("only a running node can be paused")
+	errNothingToPause = errors.New("only a running member can be paused")
 )
 
 // A promptStatusReader is an environment that can select nodes without waiting for all of them.
@@ -122,7 +122,7 @@ func (n *Nemesis) admitRequest(ctx context.Context, l *faultRun, site fault.Site
 	reader, ok := n.env.(promptStatusReader)
 	for _, node := range site.Nodes {
 		if ok && freezesNodes(l.Fault) && reader.IsDown(node) {
-			return fmt.Errorf("%s is down, and %w; start it again, or select another node", node, errNothingToPause)
+			return fmt.Errorf("%s is down or removed, and %w; select another node", node, errNothingToPause)
 		}
 	}
 
