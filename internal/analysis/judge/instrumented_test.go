@@ -59,11 +59,17 @@ func TestOnlyAReportOfTheRaceDetectorFailsTheRun(t *testing.T) {
 func TestOnlyAViolationOutranksADataRace(t *testing.T) {
 	rec := &record{fsys: fstest.MapFS{"nodes/n1/stdout.log": {Data: []byte(raceReport)}}}
 	for _, before := range []run.Verdict{run.Violation, run.Fail, run.Inconclusive} {
-		res := run.Result{Verdict: before, Why: "earlier"}
+		res := run.Result{Verdict: before, Why: "earlier", FailedStep: "setup", WhyParts: run.WhyParts{Expectation: 1}}
 		(&judgement{rec: rec, res: &res}).failOnDataRace()
 		if (res.Reason == run.DataRace) == (before == run.Violation) || len(res.Warnings) != 1 {
 			t.Errorf("after %s: reason %q, warnings %q", before, res.Reason, res.Warnings)
 		}
+
+		assertEqual(t, "keeps the step", res.FailedStep != "", before == run.Violation)
+		assertEqual(t, "keeps the parts", res.WhyParts.Expectation != 0, before == run.Violation)
+		check := res.Checks[0]
+		assertEqual(t, "check", []any{check.Name, check.Verdict, check.Reason, check.Brief, len(check.Output)},
+			[]any{"no data race", run.Fail, run.DataRace, "DATA RACE on n1", 1})
 	}
 }
 

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -52,10 +53,42 @@ func TestPauseOfATestIsNotBlamedOnTheStore(t *testing.T) {
 }
 
 func TestBadRecoveryOfASteeredRunNeedsALateFailure(t *testing.T) {
-	for failedAt, isUnknown := range map[int64]bool{5900 * ms: true, 6100 * ms: false} {
-		j := steeredJudgement(t, failedOpAt(history.Put, failedAt, "refused"))
+	for _, tt := range []struct {
+		name                string
+		failedAt            int64
+		isSteered, nodeDown bool
+		isUnknown           bool
+	}{
+		{"an early failure", 5900 * ms, true, false, true},
+		{"a late failure", 6100 * ms, true, false, false},
+		{"after the end", 8 * s, true, false, true},
+		{"a failed node", 5 * s, true, true, false},
+		{"not steered", 5 * s, false, false, false},
+	} {
+		j := steeredJudgement(t, failedOpAt(history.Put, tt.failedAt, "refused"))
 		j.res.Recovery = &run.Recovery{Class: run.Unavailable, Start: 4 * s, End: 8 * s}
+		if !tt.isSteered {
+			j.rec.plan.Load.Tool = nil
+		}
+		if tt.nodeDown {
+			j.rec.failedNodes = []run.FailedNode{{Node: "n1"}}
+		}
+
 		j.decideVerdict()
-		assertEqual(t, "unknown", j.res.Recovery.Class == run.RecoveryUnknown, isUnknown)
+		assertEqual(t, tt.name, j.res.Recovery.Class == run.RecoveryUnknown, tt.isUnknown)
+	}
+}
+
+func TestLaterRequestOfATestMeetsOnlyABriefPause(t *testing.T) {
+	for _, tt := range []struct {
+		timeLimit time.Duration
+		length    int64
+		isMet     bool
+	}{{time.Minute, minTestPause, true}, {time.Minute, minTestPause + 1, false}, {0, s, true}} {
+		rec := newSmallRecord(t, ackedPutOp(7*s, 7*s+ms))
+		rec.plan.Load.Tool = &plan.Tool{TimeLimit: tt.timeLimit}
+		faults := []run.Fault{{Kind: "process.pause", Provider: "freezer", Start: s, End: s + tt.length}}
+		rec.countInstantFaultOverlaps(faults)
+		assertEqual(t, fmt.Sprint(tt), faults[0].Overlap > 0, tt.isMet)
 	}
 }

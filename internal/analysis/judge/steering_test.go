@@ -91,3 +91,14 @@ func TestSteeredRunHasNoSlowdownOnlyIfItsLatenciesAgree(t *testing.T) {
 		assertEqual(t, tt.name, res.Diagnosis.Answer == run.NotChecked, tt.isWithheld)
 	}
 }
+
+func TestStoredSteeredRunSaysWhatItsFewRequestsCannotShow(t *testing.T) {
+	st := newLoadToolRun(run.Tool{Multiplexed: true, Exit: &run.CheckData{}})
+	st.plan.Load.Tool.TimeLimit = time.Minute
+	st.plan.Faults = nil
+	st.ops = st.ops[:19]
+
+	res := mustJudge(t, st.files(t))
+	assertEqual(t, "diagnosis withheld", strings.Contains(res.Diagnosis.Text, "steady requests"), true)
+	assertEqual(t, "warns of HTTP/2", strings.Contains(strings.Join(res.Warnings, ""), "the test speaks HTTP/2"), true)
+}

@@ -230,3 +230,19 @@ func TestQueryIsRejectedByASubcommandThatCannotMeasureIt(t *testing.T) {
 		}
 	}
 }
+
+func TestQueryMayNameAnyFaultOnlyInASteeredRun(t *testing.T) {
+	for _, text := range []string{"p50 during slow < 1s", "p50 in recovery < 2x fault"} {
+		condition, err := ParseCondition(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, tool := range []*plan.Tool{{}, {TimeLimit: 1}} {
+			p := &plan.Plan{Load: plan.Load{Tool: tool}}
+			problems := condition.Check(ScopeOf(p))
+			if (problems == nil) != p.Load.IsSteered() {
+				t.Errorf("%s, steered %v: %v", text, p.Load.IsSteered(), problems)
+			}
+		}
+	}
+}
