@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -164,5 +165,30 @@ func TestNodeRestartDelayFollowsTheRestartPolicy(t *testing.T) {
 		if got, ok := p.nextRestartDelay(tt.exit, tt.uptime); got != tt.want || ok != (tt.want != never) {
 			t.Errorf("%+v: got %v, %t", tt, got, ok)
 		}
+	}
+}
+
+func TestLiveSignalDuringAStartDoesNotBecomeAKill(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	cfg, events := testConfig(t, 1, shellTarget{mainScript: "exec sleep 1000"})
+	var starting atomic.Pointer[Node]
+	cfg.Emit = func(e run.Event) {
+		events.emit(e)
+		if n := starting.Load(); n != nil && e.Type == run.NodeStarted {
+			_, _ = n.signalExit(t.Context(), syscall.SIGCONT) // it stands for a signal that the program survives
+		}
+	}
+	n := startCluster(t, cfg).Nodes()[0]
+	must(t, n.Stop(t.Context()))
+
+	starting.Store(n)
+	must(t, n.Start(t.Context()))
+	must(t, n.Stop(t.Context()))
+
+	waitUntil(t, t.Context(), "second exit", func() bool { return len(events.ofType(run.NodeExited)) == 2 })
+	exit, err := run.Unpack[run.ExitData](events.ofType(run.NodeExited)[1])
+	if exit.Signal != "SIGTERM" {
+		t.Errorf("got the exit %+v (%v), want SIGTERM", exit, err)
 	}
 }

@@ -212,8 +212,12 @@ func (n *Node) execute(ctx context.Context, t *targetProcess) error {
 		b.cluster.layerKind.Store(&r.Layer.Kind)
 	}
 	n.emit(run.Event{Type: run.NodeStarted})
-	if t.wasSignalled() { // the signal may have come before the process existed
-		return b.cgroup.Kill()
+
+	b.mu.Lock()
+	sig := t.exitSignal
+	b.mu.Unlock()
+	if sig != 0 { // the signal may have come before the process existed
+		return n.sendSignal(replyCtx, t, sig)
 	}
 	return nil
 }
@@ -272,6 +276,7 @@ func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*targetProce
 	t := b.target
 	if t != nil {
 		t.exitExpected = true
+		t.exitSignal = sig
 		if !t.wasSignalled() {
 			close(t.signalled)
 		}
@@ -280,8 +285,14 @@ func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*targetProce
 	if t == nil {
 		return nil, ErrNotRunning
 	}
+	return t, n.sendSignal(ctx, t, sig)
+}
+
+// sendSignal sends SIGKILL to all of the node's processes, and any other signal to its first one.
+func (n *Node) sendSignal(ctx context.Context, t *targetProcess, sig syscall.Signal) error {
+	b := &n.sandbox
 	if sig == syscall.SIGKILL {
-		return t, b.cgroup.Kill()
+		return b.cgroup.Kill()
 	}
 	if sig == syscall.SIGTERM {
 		sig = cmp.Or(t.cmd.StopSignal, sig)
@@ -290,7 +301,7 @@ func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*targetProce
 	if err != nil && err.Error() == syscall.ESRCH.Error() { // the target's first process has just exited
 		err = nil
 	}
-	return t, err
+	return err
 }
 
 // stopGracePeriod is how long a node's program has to exit after SIGTERM, and again after the SIGKILL that follows.

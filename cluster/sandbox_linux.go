@@ -85,10 +85,11 @@ type targetProcess struct {
 	exitedTraced bool
 
 	// The following fields change only while sandbox.mu is held.
-	exit                 exitInfo // the latest exit
-	cause                string   // description of the latest exit
-	exitExpected         bool     // the exit was requested or is otherwise expected
-	exited               bool     // the target's first process has exited
+	exit                 exitInfo       // the latest exit
+	cause                string         // description of the latest exit
+	exitSignal           syscall.Signal // the latest signal that was sent to end the process, or 0
+	exitExpected         bool           // the exit was requested or is otherwise expected
+	exited               bool           // the target's first process has exited
 	startedAt            time.Time
 	oomKillsAtStart      uint64   // OOM kills in the node's cgroup before the latest start
 	logOffsets           [2]int64 // sizes of stderr.log and stdout.log at the latest start
