@@ -56,16 +56,16 @@ func brownoutWithImageCache(t *testing.T, dir string, args ...string) (stdout, s
 
 func TestExternalDockerComposeExampleRunsOnEtcd(t *testing.T) {
 	t.Parallel()
-	runComposeExample(t)
+	runComposeExample(t, "etcd1") // on a busy host, no node may report the leader in time
 }
 
 func TestAccuracyDockerComposeExamplePassesOnEtcd(t *testing.T) {
 	needs.QuietHost(t)
-	checkPassed(t, runComposeExample(t))
+	checkPassed(t, runComposeExample(t, "leader"))
 }
 
 // runComposeExample runs the example on an image of the installed etcd, and checks what holds at any speed.
-func runComposeExample(t *testing.T) run.Result {
+func runComposeExample(t *testing.T, killed string) run.Result {
 	var binary string
 	needs.Host(t, needs.Root, needs.Need{Name: "etcd", External: true, Probe: func() error {
 		path, version, err := etcd.Recipe.Find("")
@@ -85,7 +85,8 @@ func runComposeExample(t *testing.T) run.Result {
 	}
 	dir := copyComposeExample(t, files)
 	stdout, stderr, _ := brownoutWithImageCache(t, dir, "run", "scenario.yaml", "-o", "json", "--out", "out",
-		"--set", "workload.load.rate=50/s", "--set", "timeline.baseline=1s", "--no-stacks")
+		"--set", "workload.load.rate=50/s", "--set", "timeline.baseline=1s", "--no-stacks",
+		"--set", "timeline.faults[1].process.kill.on="+killed)
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("%v\n%s", err, stderr)
