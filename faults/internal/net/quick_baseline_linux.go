@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/stats"
 	"brownout/internal/wire"
 )
 
@@ -15,10 +16,35 @@ const (
 	quickProbesInTotal = 200
 )
 
-// takeQuickBaseline takes the baseline of a fault whose caller is waiting. A link without impairments delivers a probe
+// takeQuickBaseline takes the baseline of a fault whose caller is waiting. Its probes are sent within a millisecond, so
+// one disturbance can delay them all, and the fault would then seem too weak. A slow baseline is therefore taken again.
+func (m *linkMeter) takeQuickBaseline(ctx context.Context, batch, size int) {
+	const maxRepeats = 4
+	m.sampleQuickBaseline(ctx, batch, size)
+	for range maxRepeats {
+		if !m.hasSlowHealthyLink() || !fault.Sleep(ctx, time.Millisecond) {
+			return
+		}
+		m.sampleQuickBaseline(ctx, batch, size)
+	}
+}
+
+func (m *linkMeter) hasSlowHealthyLink() bool {
+	const maxUsualDelay = 100 * time.Microsecond
+	for i, delays := range m.baselineDelays {
+		isHealthy := m.impairments[i].AtBaseline == wire.Impairment{}
+		if isHealthy && stats.Quantile(delays, 0.5) > maxUsualDelay {
+			return true
+		}
+	}
+	return false
+}
+
+// sampleQuickBaseline makes one attempt at a quick baseline. A link without impairments delivers a probe
 // at once, so it gets a few in a row. An impaired link would take long, so its baseline is what its impairments predict.
 // Any deviation from that prediction then counts against the fault.
-func (m *linkMeter) takeQuickBaseline(ctx context.Context, batch, size int) {
+func (m *linkMeter) sampleQuickBaseline(ctx context.Context, batch, size int) {
+	m.impairments = nil
 	perLink := min(max(quickProbesInTotal/len(m.probes.links), minProbes), quickProbesPerLink)
 	from := time.Now()
 	for i, l := range m.probes.links {
