@@ -95,7 +95,7 @@ func newFaultView(f run.Fault) faultView {
 	case f.NotBack:
 		b.After = "the store did not recover"
 	case f.Recovery < 0:
-		b.After = "latency did not return to the baseline before the run ended"
+		b.After = "the run ended before a recovery was observed"
 	case f.Recovery == 0:
 		b.After = "latency recovered immediately"
 	default:
