@@ -1,0 +1,6 @@
+version: 1
+name: nats-slow-store
+extends: ./systems/nats.yaml
+timeline:
+  faults:
+    - {at: 0s, for: 6s, code.delay: {on: n1, function: "(*stream).processJetStreamMsg", add: 6ms}}
