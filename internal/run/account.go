@@ -86,6 +86,15 @@ type Part struct {
 	Share float64 `json:"share"` // fraction of the latency, 0..1
 }
 
+// A Row is the mean time that a slowdown added to one kind of request, in one state and at one node or link. Its share
+// is a fraction of the time that was added to requests of all kinds.
+type Row struct {
+	Part
+	Of      string `json:"of"`                // the kind of request: "reads", "writes" or "requests"
+	InTail  bool   `json:"in_tail,omitempty"` // most of the time falls on a minority of much slower requests
+	Culprit string `json:"culprit,omitempty"` // the cause as which the row is reported; "" if it is none
+}
+
 // A NodeAccount is the breakdown of the thread time of one node or process.
 type NodeAccount struct {
 	Node string `json:"node"`
@@ -106,8 +115,8 @@ type LinkAccount struct {
 	Loss  float64 `json:"loss"`     // fraction of packets that were lost or retransmitted, 0..1
 }
 
-// A Bottleneck is the cause with the largest share of a request's time in one window: the run's worst slowdown, or the
-// whole run if it had none. Without a client history, a request's time is the sum of the estimated waits.
+// A Bottleneck is the first cause of the run's worst slowdown or, without a slowdown, a resource that is slow or
+// saturated throughout. A healthy server has none, and Culprit is then [CulpritUnknown].
 type Bottleneck struct {
 	Culprit  string   `json:"culprit"` // the root cause: one of [Culprits], or [CulpritUnknown]
 	Node     string   `json:"node"`

@@ -21,6 +21,61 @@ func (s Suspect) WithRemedy() Suspect {
 	return s
 }
 
+// ProgramRemedyFor returns what the operator of a well-known server can do about a culprit in the server's own work.
+// program is the name of the server's process. ok is false if there is only the standard remedy.
+func ProgramRemedyFor(program, culprit string) (r Remedy, ok bool) {
+	r, ok = programRemedies[program][culprit]
+	return r, ok
+}
+
+var programRemedies = map[string]map[string]Remedy{
+	"postgres": postgresRemedies, "postmaster": postgresRemedies,
+	"mysqld": mysqlRemedies, "mariadbd": mysqlRemedies,
+	"redis-server": redisRemedies, "valkey-server": redisRemedies,
+	"etcd": {CulpritCPU: {
+		"find the client that sends expensive requests, such as large or sorted ranges, and paginate or limit them",
+		"journalctl -u etcd --grep 'took too long'",
+	}},
+	"pgbouncer": {CulpritOverload: {
+		"enlarge the pool (default_pool_size), or shorten the transactions that hold its connections",
+		"psql -p PORT pgbouncer -c 'SHOW POOLS'",
+	}},
+	"nginx": {CulpritBlocked: {
+		"check the limits that delay requests (limit_req, limit_rate), and raise them if they are too low",
+		"nginx -T | grep limit_",
+	}},
+}
+
+var postgresRemedies = map[string]Remedy{
+	CulpritCPU: {
+		"check the statement's plan and indexes with EXPLAIN, and refresh the statistics with ANALYZE",
+		"psql -c 'EXPLAIN STATEMENT'",
+	},
+	CulpritLocks: {
+		"find the blocking session with pg_blocking_pids(), and end or shorten its transaction; " +
+			"set idle_in_transaction_session_timeout, and lock_timeout for schema changes",
+		"psql -c 'SELECT pid, pg_blocking_pids(pid), state, query FROM pg_stat_activity'",
+	},
+}
+
+var mysqlRemedies = map[string]Remedy{
+	CulpritCPU: {
+		"find the statement in the slow query log, and check its plan and indexes with EXPLAIN",
+		"mysql -e 'SHOW FULL PROCESSLIST'",
+	},
+	CulpritLocks: {
+		"find the session that holds the lock, such as a backup or a long transaction, and end it or run it off-peak",
+		"mysql -e 'SHOW FULL PROCESSLIST; SELECT * FROM information_schema.innodb_trx'",
+	},
+}
+
+var redisRemedies = map[string]Remedy{
+	CulpritCPU: {
+		"find the expensive commands or scripts in the slow log, and split them or send them to a replica",
+		"redis-cli SLOWLOG GET; redis-cli INFO commandstats",
+	},
+}
+
 // remedies maps each root cause in [Culprits] to its standard remedy.
 var remedies = map[string]Remedy{
 	CulpritNetwork: {
@@ -48,11 +103,12 @@ var remedies = map[string]Remedy{
 		"grep throttled /sys/fs/cgroup/CGROUP/cpu.stat",
 	},
 	CulpritLocks: {
-		"shorten the critical section or shard the lock",
+		"find the request or job that holds the lock, and run it less often; in your own code, hold the lock for less time",
 		"offcputime -p PID 10",
 	},
 	CulpritBlocked: {
-		"find the wait in the off-CPU stacks (a sleep, a backoff, a rate limit, a pool) and take it off the request path",
+		"find what the program waits for there (a delay or rate limit in its settings, a backoff, an attached " +
+			"debugger), and remove it or roll back the change that added it",
 		"offcputime -p PID 10; strace -fT -p PID",
 	},
 	CulpritDownstream: {

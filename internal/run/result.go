@@ -3,6 +3,7 @@ package run
 import (
 	"encoding/json"
 	"fmt"
+	"unicode/utf8"
 )
 
 // ResultSchema is the version of result.json.
@@ -549,6 +550,8 @@ type SlowTime struct {
 	Suspects []Suspect  `json:"suspects"`
 	RuledOut []RuledOut `json:"ruled_out,omitempty"`
 	Method   Method     `json:"method,omitempty"`
+	// Table divides the time that the slowdown added to a request. Suspects are its rows that have a culprit.
+	Table []Row `json:"table,omitempty"`
 }
 
 // Felt is one measure of client impact: a client-side metric before and during a slowdown.
@@ -580,6 +583,8 @@ type Suspect struct {
 	Partition bool `json:"partition,omitempty"`
 	// Grew is the factor that rose, if the cause's time is a number of calls times the time of one call.
 	Grew Factor `json:"grew,omitempty"`
+	// Statement is the SQL statement in which the cause takes its time, if statements were sampled.
+	Statement string `json:"statement,omitempty"`
 }
 
 // Function returns the application's function in which the suspected cause takes its time, or "" if no signal names
@@ -591,6 +596,19 @@ func (s Suspect) Function() string {
 		}
 	}
 	return ""
+}
+
+// Where returns the SQL statement, in backquotes, or else the function in which the suspected cause takes its time. It
+// returns "" if neither is known.
+func (s Suspect) Where() string {
+	const maxLength = 60
+	switch {
+	case s.Statement == "":
+		return s.Function()
+	case utf8.RuneCountInString(s.Statement) > maxLength:
+		return fmt.Sprintf("`%.*s…`", maxLength, s.Statement)
+	}
+	return "`" + s.Statement + "`"
 }
 
 // A Factor is one of the two factors of the time that a request spends in calls, such as queries or fsyncs.

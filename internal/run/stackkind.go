@@ -25,41 +25,54 @@ const BreakpointFrame = "[breakpoint]"
 // count only if nothing else matches. An unexplained futex wait counts as a lock, since a stripped binary shows no
 // other sign of a lock. A thread that is serving a request is never idle.
 func StackKind(frames string, onCPU bool) string {
-	tiers := offCPUPatternTiers
-	if onCPU {
-		tiers = onCPUPatternTiers
-	} else if strings.HasSuffix(frames, BreakpointFrame) {
-		tiers = breakpointPatternTiers
-	}
 	// The profiler merges the stacks that have too little time to be listed. Their category is part of the merged name,
 	// as in "[other];[lock]".
 	if _, kind, ok := strings.Cut(frames, "[other];["); ok {
 		return strings.TrimSuffix(kind, "]")
 	}
-	frames = strings.ReplaceAll(";"+frames+";", middlewareFrame, ";")
-	frames = strings.ReplaceAll(frames, passwordHashFrame, "")
+
+	specific, generic := offCPUPatternTiers, [][]stackPatterns(nil)
+	atBreakpoint := strings.HasSuffix(frames, BreakpointFrame)
+	if onCPU {
+		specific, generic = onCPUPatternTiers, genericOnCPUPatternTiers
+	} else if atBreakpoint {
+		specific = breakpointPatternTiers
+	}
+
+	kind := matchTiers(frames, specific)
+	if kind == "" && (onCPU || atBreakpoint) && isInCodec(frames) {
+		return StackSerialization
+	}
+	if kind == "" {
+		kind = matchTiers(frames, generic)
+	}
+	if kind == "" || (kind == StackIdle && strings.HasPrefix(frames, RequestFrame)) {
+		return StackOther
+	}
+	return kind
+}
+
+// matchTiers returns the category of the innermost match in the first tier that has one, or "".
+func matchTiers(frames string, tiers [][]stackPatterns) (kind string) {
+	frames = ";" + frames + ";"
 	for _, tier := range tiers {
-		kind := ""
 		innermost := -1
 		for _, patterns := range tier {
 			for _, name := range patterns.names {
-				// Contains is much faster than LastIndex, and most names do not match
-				if strings.Contains(frames, name) {
-					if at := strings.LastIndex(frames, name); at > innermost {
-						kind = patterns.kind
-						innermost = at
-					}
+				if !strings.Contains(frames, name) { // much faster than LastIndex, and most names do not match
+					continue
+				}
+				if at := strings.LastIndex(frames, name); at > innermost {
+					kind = patterns.kind
+					innermost = at
 				}
 			}
 		}
-		if kind == StackIdle && strings.HasPrefix(frames, ";"+RequestFrame) {
-			return StackOther
-		}
 		if kind != "" {
-			return kind
+			break
 		}
 	}
-	return StackOther
+	return kind
 }
 
 // A stackPatterns lists substrings of function names that indicate one category of stack. A ";" matches the beginning
@@ -130,30 +143,6 @@ var (
 	}
 )
 
-// codecFrames matches the functions of well-known serialization libraries.
-var codecFrames = []string{
-	";encoding/", "json.", "json::", "serde", "rapidjson", "simdjson", "jsoniter", "easyjson", "sonic/", "protobuf",
-	"protowire", "proto.Marshal", "proto.Unmarshal", ";prost::", "flatbuffers", "capnp", "msgpack",
-	"/codec.(*Encoder)", "/codec.(*Decoder)", "avro", "cbor", "bincode", "thrift", "jackson", ".gson.", "kryo",
-	"ObjectOutputStream", "ObjectInputStream", "snakeyaml", "yaml.", "tinyxml", "pugi::xml", "xmlParse",
-	"quick_xml", "boost::archive", "Marshal", "Unmarshal", "Serialize", "Deserialize", ".serialize", ".deserialize",
-	"::serialize", "::deserialize", "SerializeTo", "ParseFrom", ";PyMarshal",
-	";v8::internal::Json", ";v8::internal::Builtin_Json", ";v8::internal::FastJson", ";pickle.", ";_pickle",
-}
-
-// genericCodecFrames matches typical names of encoding and decoding functions, for programs that use no known library.
-var genericCodecFrames = []string{
-	"json", "Json", "JSON", "xml", "Xml", "XML", "serializ", "marshal", "pickle", "_encode", ";encode", "::encode",
-	"_decode", ";decode", "::decode", ".encode", ".decode",
-}
-
-// middlewareFrame is the function of Express that parses JSON bodies. It also calls the handler of each request that
-// has no body, so it is no sign of serialization.
-const middlewareFrame = ";body-parser.jsonParser;"
-
-// passwordHashFrame ends the names of Spring's functions that hash passwords, which is no serialization either.
-const passwordHashFrame = "PasswordEncoder.encode"
-
 // lockFrames matches the functions that acquire a lock or spin on it.
 var lockFrames = []string{
 	";sync.(*Mutex).lockSlow", ";sync.(*Mutex).Lock", ";internal/sync.(*Mutex).lockSlow",
@@ -174,11 +163,13 @@ var onCPUPatternTiers = [][]stackPatterns{
 	{
 		kernelNetworkPatterns, kernelFilePatterns,
 		{StackGC, gcFrames},
-		{StackSerialization, codecFrames},
 		{StackLock, lockFrames},
 	},
+}
+
+// genericOnCPUPatternTiers apply only to a stack that is not in a codec.
+var genericOnCPUPatternTiers = [][]stackPatterns{
 	{
-		{StackSerialization, genericCodecFrames},
 		{StackNetwork, []string{";net.(*", ";internal/poll.(*FD).Write", ";internal/poll.(*FD).Read", ";crypto/tls.", "SocketChannelImpl", "SocketDispatcher"}},
 		{StackIdle, []string{";runtime.findRunnable", ";runtime.schedule;", ";runtime.mcall;runtime.park_m", ";runtime.sysmon", ";do_epoll_wait", ";ep_poll", ";schedule;", ";do_futex"}},
 	},
@@ -224,6 +215,5 @@ var offCPUPatternTiers = [][]stackPatterns{
 
 // breakpointPatternTiers classify a wait at a breakpoint by the work that it lengthens.
 var breakpointPatternTiers = [][]stackPatterns{
-	{{StackGC, gcFrames}, {StackGC, gcWaitFrames}, {StackSerialization, codecFrames}, {StackLock, lockFrames}},
-	{{StackSerialization, genericCodecFrames}, {StackSerialization, []string{".Encode", ".Decode", "::Encode", "::Decode"}}},
+	{{StackGC, gcFrames}, {StackGC, gcWaitFrames}, {StackLock, lockFrames}},
 }

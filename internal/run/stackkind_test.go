@@ -56,6 +56,16 @@ func TestStackKindCategorizesStacksByFunctionNames(t *testing.T) {
 		{true, "render;json.encoder.JSONEncoder.encode;encoder_listencode_obj", StackSerialization},
 		{true, "render;_pickle_dumps;save", StackSerialization},
 		{true, "render;_Py_HandlePending;_PyGC_Collect;dict_traverse", StackGC},
+		// An outer function does not classify the work of its callees.
+		{true, "etcdserver.(*EtcdServer).doSerialize;mvcc.(*keyIndex).get;runtime.memmove", StackOther},
+		{true, "etcdserver.(*EtcdServer).doSerialize", StackOther},
+		{true, "org.apache.thrift.ProcessFunction.process;shop.Prices.compute;java.util.HashMap.get", StackOther},
+		{true, "decodeToken;verifySignature", StackOther},
+		{true, "example.com/jsonapi.(*Router).match", StackOther},
+		{true, "main.hash;encoding/binary.bigEndian.Uint64", StackOther},
+		{true, "main.serve;pb.(*Request).Unmarshal;runtime.mallocgc;asm_exc_page_fault;clear_page", StackSerialization},
+		{false, "main.serve;pb.(*Request).Marshal;" + BreakpointFrame, StackSerialization},
+		{false, "server.doSerialize;mvcc.Range;" + BreakpointFrame, StackOther},
 		{true, "", StackOther},
 		{false, "[other]", StackOther},
 	} {
