@@ -32,6 +32,7 @@ func newIncidentsCommand() *cobra.Command {
 	f.StringVar(&opt.BinaryPath, "brownout", "bin/brownout", "binary to score")
 	f.StringVar(&outDir, "out", "", "new directory for the runs (default runs/incidents-TIME)")
 	f.StringVar(&againDir, "again", "", "directory of recorded runs to score, instead of new runs")
+	f.StringVar(&opt.Set, "set", "", "stock for the incidents in unmodified programs")
 	f.StringSliceVar(&opt.Only, "only", nil, "names of the incidents to score (default all)")
 	f.BoolVar(&opt.ByPID, "pid", false, "score diagnose --pid during each run, instead of the run's diagnosis")
 	cmd.MarkFlagsMutuallyExclusive("out", "again")

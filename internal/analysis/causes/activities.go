@@ -18,10 +18,9 @@ import (
 type storeActivity struct {
 	run.Span
 	*workKind
-	node          string
-	evidenceText  string // a sentence that cites the log message or the function that shows the work
-	lengthUnknown bool   // whether the log has only the start or only the end of the work, so that its length is unknown
-	ended         bool   // whether the end of the work was seen
+	node         string
+	evidenceText string // a sentence that cites the log message or the function that shows the work
+	ended        bool   // whether the end of the work was seen
 }
 
 // A logEvent is a classified log line with its time and a short quote.
@@ -91,19 +90,15 @@ func shortenLogMessage(message string) string {
 func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []storeActivity) {
 	open := map[*workKind]logEvent{}
 	lastEnd := map[*workKind]int64{}
-	add := func(m logEvent, from int64, instant bool) {
+	add := func(m logEvent, from int64) {
 		source := fmt.Sprintf("%s logged %q", node, m.quote)
-		out = append(out, storeActivity{
-			run.Span{Start: from, End: m.at},
-			m.kind, node, source, instant,
-			m.boundary != workBegins,
-		})
+		out = append(out, storeActivity{run.Span{Start: from, End: m.at}, m.kind, node, source, m.boundary != workBegins})
 	}
 	flushUnfinished := func() {
 		for _, m := range slices.SortedFunc(maps.Values(open), func(a, b logEvent) int {
 			return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.kind.name, b.kind.name))
 		}) {
-			add(m, m.at, true)
+			add(m, m.at)
 		}
 		clear(open)
 	}
@@ -122,7 +117,7 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []sto
 		switch {
 		case m.boundary == workBegins:
 			if isOpen && m.at-begun.at > second && !isRecovery {
-				add(begun, begun.at, true)
+				add(begun, begun.at)
 				isOpen = false
 			}
 			if !isOpen {
@@ -131,16 +126,16 @@ func pairLogEvents(node string, logEvents []logEvent, starts []int64) (out []sto
 			continue
 		case m.boundary == nodeBecomesReady && !recovering && !isOpen:
 		case isOpen && m.duration > 0:
-			add(m, min(begun.at, m.at-m.duration), false)
+			add(m, min(begun.at, m.at-m.duration))
 		case isOpen:
-			add(m, begun.at, false)
+			add(m, begun.at)
 		case m.duration > 0:
-			add(m, m.at-m.duration, false)
+			add(m, m.at-m.duration)
 		case isRecovery && starting:
-			add(m, prevStepEnd, false)
+			add(m, prevStepEnd)
 		case !isRecovery && (lastEnd[m.kind] == 0 || m.at-lastEnd[m.kind] > second/2):
 			// Only the end was logged. The condition above skips a second log line about the same end.
-			add(m, m.at, true)
+			add(m, m.at)
 		}
 		delete(open, m.kind)
 		lastEnd[m.kind] = m.at

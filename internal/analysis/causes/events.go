@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// runEvents holds the data from events.jsonl that the detectors need.
+// runEvents holds the data from events.jsonl that the triggers need.
 type runEvents struct {
 	closedLoop    bool
 	valueSize     int
@@ -17,7 +17,6 @@ type runEvents struct {
 	starts        map[string][]int64 // start times of each node's process, ascending
 	exits         map[string][]int64 // exit times of each node's process, ascending
 	leaderChanges []storeActivity    // instants at which a node became the leader
-	stalls        []run.Span         // periods in which a node was down, stopped or unreachable
 	oomKills      []run.Event
 	proxyReports  []proxyReport
 }
@@ -46,8 +45,6 @@ func readEvents(fsys fs.FS) *runEvents {
 			out.proxyReports = append(out.proxyReports, proxyReport{run.Span{Start: e.T - second, End: e.T}, d, e.Node})
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
-			// Count each start as a stall, because a quick restart has no event for its downtime.
-			out.stalls = append(out.stalls, run.Span{Start: e.T, End: e.T})
 		case run.LeaderChanged:
 			d, err := run.Unpack[run.LeaderData](e)
 			if err != nil || e.Node == "" {
@@ -63,9 +60,6 @@ func readEvents(fsys fs.FS) *runEvents {
 			leaders[shard] = now
 		case run.NodeStalled:
 			d, err := run.Unpack[run.StallData](e)
-			if err == nil && d.Kind != run.SupervisorStalled && d.Kind != run.NodeThrottled {
-				out.stalls = append(out.stalls, d.Span)
-			}
 			if err == nil && d.Kind == run.NodeDown {
 				out.exits[e.Node] = append(out.exits[e.Node], d.Start)
 			}

@@ -1,141 +1,52 @@
 package causes
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
-// A clientImpact holds the latency that clients suffered in a window. Operations are grouped into time buckets by their
-// due times.
-type clientImpact struct {
-	run.Span
-	bucketWidth int64
-	buckets     []impactSum
-	total       impactSum
-}
-
-// An impactSum holds the summed latencies of a set of operations.
-type impactSum struct {
-	ops           float64
-	latency       float64 // total latency, in ns
-	excessLatency float64 // total latency above the typical latency, in ns
-	// logSlowdown is the sum of log2(latency / twice the typical latency). The logarithm keeps a few timeouts from
-	// outweighing many slow requests.
-	logSlowdown float64
-	lastReturn  int64 // time of the latest response
-}
-
-func (s *impactSum) add(o impactSum) {
-	s.ops += o.ops
-	s.latency += o.latency
-	s.excessLatency += o.excessLatency
-	s.logSlowdown += o.logSlowdown
-	s.lastReturn = max(s.lastReturn, o.lastReturn)
-}
-
 // minFailureLatency is the minimum latency that a failed operation counts as having had.
 const minFailureLatency = 100 * millisecond
 
-func (w *windowAnalysis) measureImpact() *clientImpact {
-	const maxSteps = 20_000
-	m := &clientImpact{Span: w.Span, bucketWidth: max(5*millisecond, w.Length()/maxSteps)}
-	m.buckets = make([]impactSum, w.Length()/m.bucketWidth+1)
-	var typicalLatency [2]float64
-	for class := range typicalLatency {
-		from := w.load
-		if w.baselineLoad != nil && w.baselineLoad.latency[class].N() > 0 {
-			from = w.baselineLoad
-		}
-		typicalLatency[class] = max(float64(from.latency[class].Quantile(0.5)), 1)
+// isSlowdownConfinedTo reports whether the operations that were due during the spans account for most of the slowdown,
+// while the window's other operations were few or much faster. coversWindow is true if they were few.
+func (w *windowAnalysis) isSlowdownConfinedTo(spans []run.Span) (confined, coversWindow bool) {
+	// Operations that were due just before a span also wait, and the span leaves a queue and dirty pages behind.
+	affects := func(due int64) bool {
+		return slices.ContainsFunc(spans, func(s run.Span) bool {
+			s.End += s.Length() / 2
+			return s.Widen(min(max(s.Length()/5, 20*millisecond), second/2)).Contains(due)
+		})
 	}
+
+	usual := cmp.Or(w.baselineLoad, w.load)
+	typical := [2]int64{usual.service[0].Quantile(0.5), usual.service[1].Quantile(0.5)}
+	var inside, outside struct{ ops, slowdown float64 }
 	for op := range w.table.During(w.Start, w.End) {
 		if !w.Contains(op.Due) {
 			continue
 		}
-		latency, typical := float64(op.Return-op.Due), typicalLatency[readWriteIndex(op)]
+		latency := op.Return - op.Due
 		if op.Outcome != history.OK {
-			latency = max(latency, float64(minFailureLatency))
+			latency = max(latency, minFailureLatency)
 		}
-		h := impactSum{1, latency, max(latency-typical, 0), math.Log2(max(latency/(2*typical), 1)), op.Return}
-		m.buckets[(op.Due-w.Start)/m.bucketWidth].add(h)
-		m.total.add(h)
-	}
-	return m
-}
 
-// affectedBy returns the summed latencies of the operations that were due during the spans, or while the queue that
-// built up in a span drained. It excludes operations that were due long before a span began.
-func (c *clientImpact) affectedBy(spans []run.Span) (sum impactSum) {
-	counted := make([]bool, len(c.buckets))
-	for _, s := range spans {
-		// Widen the span: operations that were due just before it also wait, and the work leaves dirty pages to flush
-		// and files to delete.
-		margin := min(max(s.Length()/5, 20*millisecond), second/2)
-		from, to := c.bucketRange(run.Span{Start: s.Start - margin, End: max(c.drainedAt(s.End), s.End+margin)})
-		for i := from; i < to; i++ {
-			if !counted[i] {
-				counted[i] = true
-				sum.add(c.buckets[i])
-			}
+		sum := &outside
+		if affects(op.Due) {
+			sum = &inside
 		}
+		sum.ops++
+		// The logarithm keeps a few timeouts from outweighing many slow requests.
+		sum.slowdown += math.Log2(max(float64(latency)/float64(2*typical[readWriteIndex(op)]+1), 1))
 	}
-	return sum
-}
 
-// bucketRange returns the half-open range of indices into c.buckets that s touches.
-func (c *clientImpact) bucketRange(s run.Span) (from, to int64) {
-	if !s.Touches(c.Span) {
-		return 0, 0
-	}
-	return max(s.Start-c.Start, 0) / c.bucketWidth, (min(s.End, c.End)-c.Start)/c.bucketWidth + 1
-}
-
-func (c *clientImpact) sumDuring(s run.Span) (sum impactSum) {
-	from, to := c.bucketRange(s)
-	for _, h := range c.buckets[from:to] {
-		sum.add(h)
-	}
-	return sum
-}
-
-// drainedAt returns the time at which the queue that existed at t had drained. The queue lasts as long as new
-// operations are due before earlier operations finish, and their latency keeps falling. If latency stays high, it has
-// another cause.
-func (c *clientImpact) drainedAt(t int64) int64 {
-	const stride, minFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
-	queue := c.sumDuring(run.Span{Start: t - stride, End: t})
-	limit := 1.1 * queue.latency / max(queue.ops, 1)
-	for ; t < min(queue.lastReturn, c.End); t += stride {
-		next := c.sumDuring(run.Span{Start: t, End: t + stride})
-		limit -= minFall * float64(stride)
-		if next.latency > limit*next.ops {
-			break
-		}
-		queue.add(next)
-	}
-	return t
-}
-
-// latencyShareOf returns the fraction of the window's added latency that the operations in h account for. If there is
-// no baseline, it returns their added latency as a fraction of the window's total latency.
-func (w *windowAnalysis) latencyShareOf(h impactSum) float64 {
-	if w.baselineLoad == nil {
-		return h.excessLatency / max(w.impact.total.latency, 1)
-	}
-	return h.excessLatency / max(w.impact.total.excessLatency, 1)
-}
-
-// isSlowdownConfinedTo reports whether the slowdown is confined to the operations in h: they account for at least half
-// of the added latency, and the window's other operations were few or much faster.
-func (w *windowAnalysis) isSlowdownConfinedTo(h impactSum) bool {
-	all := w.impact.total
-	if w.latencyShareOf(h) < 0.5 || h.logSlowdown < 0.5*all.logSlowdown {
-		return false
-	}
-	others := all.ops - h.ops
-	return others < 0.1*all.ops || (all.logSlowdown-h.logSlowdown)/others < 0.4*h.logSlowdown/h.ops
+	coversWindow = outside.ops < 0.2*inside.ops
+	othersAreFast := outside.slowdown*inside.ops < 0.4*inside.slowdown*outside.ops
+	return inside.slowdown > outside.slowdown && (coversWindow || othersAreFast), coversWindow
 }
 
 // outageAround returns the longest period near t in which no read (class 0) or no write (class 1) succeeded.

@@ -1,6 +1,7 @@
 package causes
 
 import (
+	"slices"
 	"strings"
 
 	"brownout/internal/history"
@@ -8,67 +9,53 @@ import (
 	"brownout/internal/stats"
 )
 
-// A loadStats summarizes the operations of some periods, in bounded memory.
+// A loadStats summarizes the operations of a period, in bounded memory.
 type loadStats struct {
-	opCounts
-	seconds        float64
-	writes         float64 // number of offered operations that are not reads
-	retries        float64 // number of retries that were sent
-	writesSent     float64 // number of writes that were sent
-	peakRate       float64 // highest offered rate in any half second, per second
-	backlogSeconds float64 // seconds in which the store served requests but had a backlog
+	seconds  float64
+	offered  float64 // operations that were due, excluding retries
+	writes   float64 // offered operations that are not reads
+	queued   float64 // offered operations that had to wait for a free client
+	served   float64 // operations whose successful response arrived in the period
+	retries  float64 // retries that were sent
+	peakRate float64 // highest offered rate in any half second, per second
 
-	latency     [2]stats.Hist // latency of reads and of writes, indexed by readWriteIndex
-	service     [2]stats.Hist // latency of successful operations without the wait for a free client, indexed by readWriteIndex
+	// service holds the latency of successful operations without the wait for a free client, by readWriteIndex.
+	service     [2]stats.Hist
 	keys, nodes frequencyCounter
-}
-
-// opCounts counts the operations of one period.
-type opCounts struct {
-	offered float64 // operations that were due, excluding retries
-	served  float64 // operations whose successful response arrived in the period
-	queued  float64 // operations that were due and had to wait for a free client
 }
 
 // queuedThreshold is the wait for a free client above which an operation counts as queued.
 const queuedThreshold = 20 * millisecond
 
-// measureLoad returns the statistics of the load in the given periods.
-func (e *Evidence) measureLoad(spans ...run.Span) *loadStats {
+func (e *Evidence) measureLoad(s run.Span) *loadStats {
 	const step = second / 2
-	l := &loadStats{}
-	for _, s := range spans {
-		l.seconds += s.Seconds()
-		steps := make([]opCounts, s.Length()/step+1)
-		for op := range e.table.During(s.Start, s.End) {
-			if s.Contains(op.Return) && op.Outcome == history.OK {
-				steps[(op.Return-s.Start)/step].served++
-				l.nodes.add(op.Node)
-				l.service[readWriteIndex(op)].Record(op.Return - op.Call)
-			}
-			if s.Contains(op.Call) && op.Return > op.Call {
-				l.writesSent += float64(readWriteIndex(op))
-				l.retries += float64(min(op.ID/history.RetryIDStep, 1))
-			}
-			if !s.Contains(op.Due) || op.ID >= history.RetryIDStep {
-				continue
-			}
-			l.writes += float64(readWriteIndex(op))
-			steps[(op.Due-s.Start)/step].offered++
-			if op.Call-op.Due > queuedThreshold {
-				steps[(op.Due-s.Start)/step].queued++
-			}
-			l.latency[readWriteIndex(op)].Record(op.Return - op.Due)
-			l.keys.add(op.Key)
+	l := &loadStats{seconds: s.Seconds()}
+	offeredInStep := make([]float64, s.Length()/step+1)
+	for op := range e.table.During(s.Start, s.End) {
+		if s.Contains(op.Return) && op.Outcome == history.OK {
+			l.served++
+			l.nodes.add(op.Node)
+			l.service[readWriteIndex(op)].Record(op.Return - op.Call)
 		}
-		for i, f := range steps {
-			l.opCounts = opCounts{l.offered + f.offered, l.served + f.served, l.queued + f.queued}
-			l.peakRate = max(l.peakRate, f.offered/run.Span{Start: 0, End: min(step, s.Length())}.Seconds())
-			if f.served > 0 && f.hasBacklog() {
-				l.backlogSeconds += run.Span{Start: 0, End: min(step, s.Length()-int64(i)*step)}.Seconds()
-			}
+
+		isRetry := op.ID >= history.RetryIDStep
+		if isRetry && s.Contains(op.Call) && op.Return > op.Call {
+			l.retries++
+		}
+		if isRetry || !s.Contains(op.Due) {
+			continue
+		}
+
+		l.offered++
+		offeredInStep[(op.Due-s.Start)/step]++
+		l.writes += float64(readWriteIndex(op))
+		l.keys.add(op.Key)
+		if op.Call-op.Due > queuedThreshold {
+			l.queued++
 		}
 	}
+
+	l.peakRate = slices.Max(offeredInStep) / run.Span{End: min(step, s.Length())}.Seconds()
 	return l
 }
 
@@ -83,17 +70,18 @@ func readWriteIndex(op *history.Op) int {
 func (l *loadStats) rate(count float64) float64 { return count / l.seconds }
 
 // hasBacklog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
-func (c opCounts) hasBacklog() bool {
-	return c.offered >= minSampleOps && (c.served < 0.8*c.offered-minSampleOps/2 || c.queued > 0.6*c.offered)
+func (l *loadStats) hasBacklog() bool {
+	return l.offered >= minSampleOps && (l.served < 0.8*l.offered-minSampleOps/2 || l.queued > 0.6*l.offered)
 }
 
-// Rates returns the operations per second that were due in a period, and those that succeeded in it.
-func (e *Evidence) Rates(s run.Span) (offered, served float64) {
-	if e == nil || s.Length() <= 0 {
-		return 0, 0
+func (l *loadStats) sentRate() float64 { return l.rate(l.offered + l.retries) }
+
+// bytesPerWrite divides a rate of bytes among the writes. It returns 0 if l is nil or has too few writes.
+func (l *loadStats) bytesPerWrite(bytesPerSecond float64) float64 {
+	if l == nil || l.writes < minSampleOps {
+		return 0
 	}
-	l := e.measureLoad(s)
-	return l.rate(l.offered), l.rate(l.served)
+	return bytesPerSecond / l.rate(l.writes)
 }
 
 // HasBacklog reports whether the store served clearly less than it was offered in a period.

@@ -16,17 +16,12 @@ type proxyReport struct {
 	node string
 }
 
-// nodeResourceCauses are the causes that a proxy's delays and errors do not produce.
-var nodeResourceCauses = []string{
-	run.CulpritDown, run.CulpritPause, run.CulpritThrottling, run.CulpritMemory, run.CulpritDisk, run.CulpritGC,
-}
-
 // minAffectedOps is the number of failed or slow operations below which a proxy's hits had no impact on the clients.
 const minAffectedOps = 3
 
-// detectProxy finds a proxy that has delayed or failed enough requests to explain the slowdown. Without it, the proxy's
+// findProxy finds a proxy that has delayed or failed enough requests to explain the slowdown. Without it, the proxy's
 // errors would count as refusals by a node, and its delays as those of a link or a dependency.
-func (w *windowAnalysis) detectProxy() *run.Suspect {
+func (w *windowAnalysis) findProxy() *Trigger {
 	totals := map[string]run.ProxyData{}
 	var busiest string
 	var hits float64
@@ -40,16 +35,19 @@ func (w *windowAnalysis) detectProxy() *run.Suspect {
 			busiest = r.node
 		}
 	}
-	if hits == 0 || w.topSuspectIsIn(0.5, nodeResourceCauses) {
+	if hits == 0 {
 		return nil
 	}
 	affected := w.countFailedOrSlow()
 	if affected < minAffectedOps || hits < affected/2 {
 		return nil
 	}
-	s := w.newSuspect(run.CulpritProxy, confidenceLikely, hits/affected, describeProxy(busiest, totals[busiest]))
-	s.Node = busiest
-	return s
+
+	states := []run.State{run.OnLink, run.OnDownstream, run.Queued, run.OnLocks, run.AsleepInProgram, run.Unexplained}
+	t := w.newTrigger(run.CulpritProxy, states, describeProxy(busiest, totals[busiest]))
+	t.Node = busiest
+	t.FailsRequests = totals[busiest].Hits() > totals[busiest].Delayed
+	return t
 }
 
 // countFailedOrSlow returns how many operations of the window failed, or took twice as long as nearly all did in the

@@ -1,6 +1,7 @@
 package causes
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -66,44 +67,8 @@ func classifyRefusal(text string) refusalKind {
 // minRefusedShare is the fraction of the reads or of the writes that must be refused for refusals to be reported.
 const minRefusedShare = 0.1
 
-// RefusalPeriods returns the periods in which the store refused operations.
-func (e *Evidence) RefusalPeriods() (spans []run.Span) {
-	if e == nil {
-		return nil
-	}
-	type period struct {
-		run.Span
-		refused int
-	}
-	var periods []period
-	var errs refusalClassifier
-	for op := range e.table.All() {
-		if errs.classify(op) == notRefused {
-			continue
-		}
-		s := run.Span{Start: op.Call, End: op.Return}
-		if n := len(periods) - 1; n >= 0 && periods[n].Widen(second).Touches(s) {
-			periods[n] = period{
-				run.Span{Start: min(periods[n].Start, s.Start), End: max(periods[n].End, s.End)},
-				periods[n].refused + 1,
-			}
-		} else if n >= 0 && periods[n].refused < minSampleOps {
-			periods[n] = period{s, 1}
-		} else {
-			periods = append(periods, period{s, 1})
-		}
-	}
-	for _, p := range periods {
-		if p.refused >= minSampleOps && e.countRefused(p.Span, refusedOther).share >= minRefusedShare {
-			spans = append(spans, p.Span)
-		}
-	}
-	return spans
-}
-
 // refusalStats describes either the reads or the writes that a store refused.
 type refusalStats struct {
-	run.Span
 	count, share    float64 // share is count as a fraction of the operations sent
 	className       string
 	messages, nodes frequencyCounter
@@ -125,10 +90,6 @@ func (e *Evidence) countRefused(s run.Span, minKind refusalKind) *refusalStats {
 			continue
 		}
 		r.count++
-		if r.count == 1 {
-			r.Span = run.Span{Start: op.Call, End: op.Return}
-		}
-		r.Span = run.Span{Start: min(r.Start, op.Call), End: max(r.End, op.Return)}
 		r.messages.add(strings.TrimPrefix(op.Error, op.Node+": "))
 		r.nodes.add(op.Node)
 		if !op.Kind.KeyValue() {
@@ -144,48 +105,36 @@ func (e *Evidence) countRefused(s run.Span, minKind refusalKind) *refusalStats {
 	return all[1]
 }
 
-// detectRefusalsAtLimit finds a store that rejects operations because of a limit. When clients retry those operations,
-// requests queue up, which looks like any other bottleneck.
-func (w *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
-	if w.topSuspectIsIn(0.5, outageCauses) {
-		return nil
-	}
-	return w.findRefusalSuspect(refusedByLimit, confidenceLikely)
+// RefusesRequests reports whether the store refused a notable share of the reads or of the writes in s.
+func (e *Evidence) RefusesRequests(s run.Span) bool {
+	return e != nil && e.countRefused(s, refusedOther).isNotable()
 }
 
-// detectOtherRefusals finds error replies that no slow resource explains. A slow store also sheds load, so a suspected
-// resource takes precedence.
-func (w *windowAnalysis) detectOtherRefusals() *run.Suspect {
-	slow := w.baselineLoad != nil && w.load.latency[1].Quantile(0.5) > 2*w.baselineLoad.latency[1].Quantile(0.5)
-	if w.topSuspectIsIn(0.3, outageCauses) ||
-		(slow && w.topSuspectIsIn(0.3, externalCauses, deviceCauses, internalCauses, []string{run.CulpritCPU})) {
-		return nil
-	}
-	return w.findRefusalSuspect(refusedOther, confidencePossible)
-}
+func (r *refusalStats) isNotable() bool { return r.count >= minSampleOps && r.share >= minRefusedShare }
 
-// findRefusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or
-// nil.
-func (w *windowAnalysis) findRefusalSuspect(minKind refusalKind, confidence float64) *run.Suspect {
-	r := w.countRefused(w.Span, minKind)
-	if r.count < minSampleOps || r.share < minRefusedShare {
+// findRefusals finds clearly more refused operations than in the baseline. A slow store also sheds load, so only
+// refusals because of a limit count as the reason for any measured wait.
+func (w *windowAnalysis) findRefusals() *Trigger {
+	t := w.newTrigger(run.CulpritRefused, busyStates)
+	t.FailsRequests = true
+	r := w.countRefused(w.Span, refusedByLimit)
+	if !r.isNotable() {
+		r = w.countRefused(w.Span, refusedOther)
+		t.States = []run.State{run.Unexplained}
+		t.Confidence = confidencePossible
+		t.FailsRequests = false
+	}
+	if !r.isNotable() || w.countRefused(w.Baseline, refusedOther).share > r.share/2 {
 		return nil
 	}
-	if n := len(w.Baseline); w.baselineLoad != nil && w.countRefused(w.Baseline[n-1], minKind).share > r.share/2 {
-		return nil // the baseline had a similar share of refusals
-	}
-	s := w.newSuspect(run.CulpritRefused, confidence,
-		max(r.share, w.latencyShareOf(w.impact.affectedBy([]run.Span{r.Span}))))
-	if node, _ := r.nodes.mostFrequent(); node != "" {
-		s.Node = node
-	}
+
+	node, _ := r.nodes.mostFrequent()
 	message, _ := r.messages.mostFrequent()
 	message, _, _ = strings.Cut(clientErrorPrefixPattern().ReplaceAllString(message, ""), "\n")
-	s.Onset = max(r.Start, w.Start)
-	s.End = min(r.End, w.End)
-	s.Evidence = []string{
-		fmt.Sprintf("%s refused %.0f %s: %.200s", s.Node, r.count, r.className, message),
+	t.Node = cmp.Or(node, t.Node)
+	t.Evidence = []string{
+		fmt.Sprintf("%s refused %.0f %s: %.200s", t.Node, r.count, r.className, message),
 		fmt.Sprintf("that is %.0f %% of the %s that were sent", 100*r.share, r.className),
 	}
-	return s
+	return t
 }

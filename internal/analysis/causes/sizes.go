@@ -38,29 +38,12 @@ func readValueSizes(fsys fs.FS, defaultSize int) valueSizes {
 	return sizes
 }
 
-// during returns the number and the total size of the writes that were due in the given periods.
-func (v valueSizes) during(spans ...run.Span) (total sizeSum) {
-	for _, s := range spans {
-		for step := s.Start / sizeStep; step < s.End/sizeStep; step++ {
-			total.writes += v[step].writes
-			total.bytes += v[step].bytes
-		}
+// meanDuring returns the mean size of the writes that were due in s, or 0 if there was none.
+func (v valueSizes) meanDuring(s run.Span) float64 {
+	var total sizeSum
+	for step := s.Start / sizeStep; step < s.End/sizeStep; step++ {
+		total.writes += v[step].writes
+		total.bytes += v[step].bytes
 	}
-	return total
-}
-
-// mean returns the mean size of a write, or 0 if there was none.
-func (s sizeSum) mean() float64 { return s.bytes / max(s.writes, 1) }
-
-// estimatedWriteBytes estimates how many bytes the clients wrote in s, for a load whose sizes are not recorded. It
-// returns the bytes that the nodes received from clients. Any other bulk transfer inflates that counter, so the result
-// is 0 if the traced requests measured a cause, or if most of the bytes did not arrive over the network.
-func (w *windowAnalysis) estimatedWriteBytes(s run.Span) float64 {
-	m := w.metrics()
-	received := m.counterIncrease(clientBytesMetric, s)
-	wereLocal := m.counters[interfaceBytesMetric] != nil && m.counterIncrease(interfaceBytesMetric, s) < received/2
-	if w.hasMeasuredSuspect() || wereLocal {
-		return 0
-	}
-	return received
+	return total.bytes / max(total.writes, 1)
 }

@@ -1,9 +1,13 @@
 package diagnose
 
 import (
+	"cmp"
 	"maps"
+	"math"
 	"slices"
+	"sort"
 
+	"brownout/internal/analysis/trace"
 	"brownout/internal/run"
 )
 
@@ -13,43 +17,44 @@ type period struct {
 	run.Span
 	leader string
 
-	requestClass int // class of the requests whose time is broken down: 0 for reads, 1 for writes
-	// latency and serviceTime are the mean times of the requests in requestClass, in ns. latency runs from the
-	// scheduled start to the response, and serviceTime from the actual call to the response. Both are 0 if there were
-	// no requests.
+	classes [2]classTimes // of reads and of writes
+	// The remaining times and rates describe the writes, or the reads if there are no writes.
 	latency, serviceTime          float64
-	requestRate, classRequestRate float64 // requests per ns: of all classes, and of requestClass only
+	requestRate, classRequestRate float64 // requests per ns: of both classes, and of that class only
 
-	links                          map[linkEnds]linkStats
-	hostBusyCPUs, otherProcessCPUs float64 // CPUs in use on the whole host, and by processes other than the nodes
-	host                           hostUsage
+	links map[linkEnds]linkStats
+	host  hostUsage
 }
 
-// A timeBreakdown shows where requests spent their time in one period. It holds the result of every [stateMeter] on
-// every node, and keeps no reference to the raw observations.
+// classTimes holds the mean times of the reads or of the writes in a period, in ns.
+type classTimes struct {
+	count       float64
+	latency     float64 // from the scheduled start to the response
+	serviceTime float64 // from the actual call to the response
+	failedShare float64
+}
+
+// failureLatency is the time, in ns, with which a request that fails at once is weighed against slow requests.
+const failureLatency = 100e6
+
+// addedTo returns how much worse the requests fared than usual, in ns.
+func (c classTimes) addedTo(usual classTimes) float64 {
+	return max(c.latency-usual.latency, failureLatency*(c.failedShare-2*usual.failedShare), 0)
+}
+
+// A timeBreakdown holds the result of every [stateMeter] on every node in one period. It keeps no reference to the raw
+// observations.
 type timeBreakdown struct {
 	period
-	nodeNames        []string
-	nodes            map[string]*nodeBreakdown
-	stages           *stageTimes // time per request stage, from the store's trace records; nil if there are none
-	hostFsyncLatency float64     // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
-
-	// meanLatency and meanServiceTime are the means over all requests of the period, in ns. They are kept because
-	// breakdownPerSecond overwrites period.latency and period.serviceTime.
-	meanLatency, meanServiceTime float64
-
-	beforeLeaderSwap *timeBreakdown // the original breakdown, if withLeader swapped two nodes in this copy
-	isForDisplay     bool           // whether this breakdown is shown in the report; set by forDisplay
-	// reference is the baseline against which the service time is compared, and also each measurement that is
-	// meaningful only as a rise over a baseline. It may be nil.
-	reference *timeBreakdown
+	nodeNames []string
+	nodes     map[string]*nodeBreakdown
+	stages    trace.Breakdown // from the store's trace records; empty if there are none
 }
 
 // A nodeBreakdown is the part of a [timeBreakdown] that describes one node.
 type nodeBreakdown struct {
 	role         string
 	requestShare float64       // fraction of the requests that cannot complete without this node
-	isStandby    bool          // whether the node is a replica with almost no client traffic
 	allowedCPUs  float64       // number of CPUs that the node may use
 	runQueueWait float64       // total run-queue wait, in thread-seconds per second
 	measurements []measurement // one measurement for each entry of stateMeters, in the same order
@@ -59,129 +64,111 @@ type nodeBreakdown struct {
 // attributed to the few requests.
 const minRequestRate = 20e-9
 
-// measureBreakdown measures how long requests of one class (0 for reads, 1 for writes) waited in each state during s.
-// leader is the node that was the leader when s began.
-func (o *Observations) measureBreakdown(s run.Span, class int, leader string) *timeBreakdown {
+// measureBreakdown reads all meters during s. A node that loses its leadership keeps the role in which it failed.
+func (o *Observations) measureBreakdown(s run.Span) *timeBreakdown {
+	earlier := run.Span{Start: s.Start - 2*scanWindow, End: s.Start}
 	a := &timeBreakdown{
-		period: period{observed: o, Span: s, requestClass: class, leader: leader},
-		nodes:  map[string]*nodeBreakdown{},
+		period:    period{observed: o, Span: s, leader: cmp.Or(o.leaderIn(earlier), o.leaderIn(s))},
+		nodeNames: o.storeNodes(), nodes: map[string]*nodeBreakdown{},
 	}
-	a.nodeNames = o.storeNodes()
 	a.readRequests()
-	a.meanLatency = a.latency
-	a.meanServiceTime = a.serviceTime
 	a.links = a.readLinks()
-	a.hostBusyCPUs, _ = o.nodes[hostNode]["host.busy_ns"].rate(s.Start, s.End)
-	a.hostFsyncLatency = median(o.nodes[hostNode]["host.fsync_ns"].valuesIn(s.Start, s.End))
-	a.otherProcessCPUs = a.hostBusyCPUs
-	traffic := map[string]float64{}
-	all := 0.0
-	for _, name := range append(a.nodeNames, cacheNode) {
-		w := nodePeriod{&a.period, name}
-		a.otherProcessCPUs = max(0, a.otherProcessCPUs-w.cpuUsage().threadTime)
-		if name != cacheNode {
-			traffic[name], _ = w.series("tcp.client_received_bytes").growth(s.Start, s.End)
-			all += traffic[name]
-		}
-	}
 	a.host = a.readHostUsage()
+
+	traffic := o.clientTrafficShares(run.Span{Start: earlier.Start, End: s.End})
 	for _, name := range a.nodeNames {
 		w := nodePeriod{&a.period, name}
-		n := &nodeBreakdown{role: o.role(name, s), measurements: make([]measurement, len(stateMeters))}
+		n := &nodeBreakdown{role: o.role(name, s), requestShare: traffic[name]}
+		if n.role == roleFollower && o.role(name, earlier) == roleLeader {
+			n.role = roleLeader
+		}
+		if name == a.leader || n.role == roleLeader || (a.leader == "" && len(traffic) == 0) {
+			n.requestShare = 1
+		}
+
 		n.allowedCPUs, _ = w.series("sched.cpus").mean(s.Start, s.End)
 		queue, _ := w.runQueueWait()
 		n.runQueueWait = queue.threadTime
-		switch {
-		case name == leader && n.role == roleFollower: // the node lost its leadership during the span
-			n.role = roleLeader
-			n.requestShare = 1
-		case name == leader || n.role == roleLeader || len(a.nodeNames) == 1 || (leader == "" && all == 0):
-			n.requestShare = 1
-		case traffic[name] > all/10:
-			n.requestShare = traffic[name] / all
-		}
-		for i, m := range stateMeters {
-			n.measurements[i] = m.read(w)
+		for i := range stateMeters {
+			n.measurements = append(n.measurements, stateMeters[i].read(w))
 		}
 		a.nodes[name] = n
 	}
-	a.markStandbys(traffic, all)
 	a.observed = nil
 	return a
 }
 
-// markStandbys marks the replicas that have no client traffic. It marks none if a proxy hides which replica serves the
-// clients.
-func (a *timeBreakdown) markStandbys(traffic map[string]float64, all float64) {
-	replica := func(name string) bool { return a.nodes[name].role == roleFollower || a.nodes[name].role == roleLeader }
-	direct := slices.ContainsFunc(a.nodeNames, func(name string) bool { return replica(name) && traffic[name] > all/2 })
-	for _, name := range a.nodeNames {
-		a.nodes[name].isStandby = direct && replica(name) && traffic[name] < all/10
-	}
-}
-
-// breakdownPerSecond computes the waits separately for each second of s, and then combines the seconds with statistic.
-// Requests arrive evenly but calls such as fsync do not: in a single sum, the many fast calls of a good second would
-// hide the few slow calls of a bad second.
-func (o *Observations) breakdownPerSecond(
-	s run.Span, class int, leader string, statistic func([]float64) float64,
-) *timeBreakdown {
-	a := o.measureBreakdown(s, class, leader)
-	n := min(s.Length()/minStatsWindow, 60)
-	if n < 3 {
-		return a
-	}
-	var parts []*timeBreakdown
-	for i := range n {
-		parts = append(parts, o.measureBreakdown(run.Span{
-			Start: s.Start + s.Length()*i/n,
-			End:   s.Start + s.Length()*(i+1)/n,
-		}, class, leader))
-	}
-	all := func(of func(*timeBreakdown) (float64, bool)) []float64 { return collectValues(parts, of) }
-	a.latency = statistic(all(func(p *timeBreakdown) (float64, bool) { return p.latency, p.latency > 0 }))
-	a.serviceTime = statistic(all(func(p *timeBreakdown) (float64, bool) { return p.serviceTime, p.latency > 0 }))
-	for name, node := range a.nodes {
-		for i := range node.measurements {
-			r := &node.measurements[i]
-			// An event at either end of the period, such as a crash, can make the measurement for the whole period
-			// unknown. Use the measurement of the middle second instead.
-			if !r.known {
-				*r = parts[n/2].measurementAt(name, i)
-			}
-			if r.sampled || (stateMeters[i].state == run.OnLink && stateMeters[i].unit != "ns") {
-				continue // one second has too few samples for this meter
-			}
-			var waits, loads, latencies []float64
-			for _, p := range parts {
-				if x := p.measurementAt(name, i); x.known {
-					waits = append(waits, x.wait)
-					loads = append(loads, x.utilization)
-					latencies = append(latencies, x.value)
+// measureSlices measures s as a whole, and in time slices that each have a few requests. A meter that has too few
+// samples in a slice has the result for the whole period there.
+func (o *Observations) measureSlices(s run.Span) (whole *timeBreakdown, parts []*timeBreakdown) {
+	const maxSlices = 60
+	whole = o.measureBreakdown(s)
+	n := max(min(s.Length()/scanWindow, int64(whole.requestCount())/minMedianOps, maxSlices), 1)
+	for _, slice := range splitIntoWindows([]run.Span{s}, s.Length()/n) {
+		a := o.measureBreakdown(slice)
+		for name, node := range a.nodes {
+			for i, m := range whole.nodes[name].measurements {
+				if m.sampled {
+					node.measurements[i] = m
 				}
 			}
-			r.wait = statistic(waits)
-			r.utilization = max(r.utilization, median(loads))
-			if stateMeters[i].unit == "ns" {
-				// Take the larger of the median and the statistic. The median ignores fast seconds at the ends of the
-				// period, and the statistic keeps a short fault visible if a long backlog follows it.
-				latencies = slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 })
-				r.value = max(median(latencies), statistic(latencies))
-			}
 		}
+		parts = append(parts, a)
 	}
-	return a
+	return whole, parts
+}
+
+// typicalBreakdown returns a baseline in which each measurement is the q-quantile of those in parts, with the given
+// node as the leader.
+func typicalBreakdown(parts []*timeBreakdown, leader string, q float64) *timeBreakdown {
+	var all []*timeBreakdown
+	for _, a := range parts {
+		all = append(all, a.withLeader(leader))
+	}
+	// pick returns the breakdown at the quantile of a value. It avoids those in which the value is not known.
+	pick := func(q float64, value func(*timeBreakdown) (_ float64, known bool)) *timeBreakdown {
+		key := func(a *timeBreakdown) float64 {
+			if v, known := value(a); known {
+				return v
+			}
+			return math.Inf(1)
+		}
+		slices.SortStableFunc(all, func(a, b *timeBreakdown) int { return cmp.Compare(key(a), key(b)) })
+		known := sort.Search(len(all), func(i int) bool { return math.IsInf(key(all[i]), 1) })
+		return all[int(q*float64(known))]
+	}
+
+	base := *pick(0.5, func(a *timeBreakdown) (float64, bool) { return a.host.otherCPUs(), true })
+	probe := func(a *timeBreakdown) (float64, bool) { return a.host.fsyncLatency, a.host.fsyncLatency > 0 }
+	base.host.fsyncLatency = pick(0.5, probe).host.fsyncLatency
+	for c := range base.classes {
+		latency := func(a *timeBreakdown) (float64, bool) { return a.classes[c].latency, a.classes[c].count > 0 }
+		base.classes[c] = pick(q, latency).classes[c]
+	}
+
+	base.nodes = map[string]*nodeBreakdown{}
+	for _, name := range base.nodeNames {
+		n := *pick(1-q, func(a *timeBreakdown) (float64, bool) { return a.nodes[name].allowedCPUs, true }).nodes[name]
+		n.measurements = nil
+		for i := range stateMeters {
+			wait := func(a *timeBreakdown) (float64, bool) {
+				return a.measurementAt(name, i).wait, a.measurementAt(name, i).known
+			}
+			n.measurements = append(n.measurements, pick(q, wait).measurementAt(name, i))
+		}
+		base.nodes[name] = &n
+	}
+	return &base
 }
 
 // withLeader returns the breakdown as if the given node had been the leader, by swapping that node's measurements with
 // the actual leader's. A leader does work that a follower does not, so a leader must be compared with a leader.
 func (a *timeBreakdown) withLeader(leader string) *timeBreakdown {
-	if leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
+	if a == nil || leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
 		return a
 	}
 	out := *a
 	out.leader = leader
-	out.beforeLeaderSwap = a
 	out.nodes = maps.Clone(a.nodes)
 	exchange := func(name, with string) {
 		n := *a.nodes[with]
@@ -196,38 +183,35 @@ func (a *timeBreakdown) withLeader(leader string) *timeBreakdown {
 // fitsInLatency reports whether requests took long enough to have included a wait of ns.
 func (p *period) fitsInLatency(ns float64) bool { return ns <= 1.5*p.latency }
 
-// collectValues calls get for each breakdown, and returns the values for which get returns true.
-func collectValues(all []*timeBreakdown, get func(*timeBreakdown) (float64, bool)) (v []float64) {
-	for _, a := range all {
-		if x, ok := get(a); ok {
-			v = append(v, x)
-		}
+// readRequests sets the period's latencies and request rates.
+func (p *period) readRequests() {
+	for _, op := range p.observed.opsDue(p.Span) {
+		c := &p.classes[op.class()]
+		c.count++
+		c.latency += (float64(op.latency()) - c.latency) / c.count
+		c.serviceTime += (op.serviceTime() - c.serviceTime) / c.count
+		c.failedShare += (float64(btoi(!op.hasFlag(flagOK))) - c.failedShare) / c.count
 	}
-	return v
+
+	main := p.classes[btoi(p.classes[1].count > 0)]
+	p.latency, p.serviceTime = main.latency, main.serviceTime
+	p.requestRate = max(p.requestCount()/float64(p.Length()), minRequestRate)
+	p.classRequestRate = max(main.count/float64(p.Length()), minRequestRate)
 }
 
-// readRequests sets the period's latencies and request rates. Without a history, the TCP segments sent to clients count
-// as requests.
-func (p *period) readRequests() {
-	ops := p.observed.opsDue(p.Span)
-	n := 0.0
-	for _, op := range ops {
-		if op.class() == p.requestClass {
-			n, p.latency, p.serviceTime = n+1, p.latency+float64(op.latency()), p.serviceTime+op.serviceTime()
-		}
+func (p *period) requestCount() float64 { return p.classes[0].count + p.classes[1].count }
+
+// meanOverClasses returns the mean over all requests of a time that is given for a read and for a write.
+func (p *period) meanOverClasses(ns [2]float64) float64 {
+	return safeDiv(ns[0]*p.classes[0].count+ns[1]*p.classes[1].count, p.requestCount())
+}
+
+// class returns the times of the reads (0) or the writes (1). The receiver may be nil.
+func (a *timeBreakdown) class(class int) classTimes {
+	if a == nil {
+		return classTimes{}
 	}
-	p.latency = p.latency / max(n, 1)
-	p.serviceTime = p.serviceTime / max(n, 1)
-	p.requestRate, p.classRequestRate = float64(len(ops))/float64(p.Length()), n/float64(p.Length())
-	if len(p.observed.ops) == 0 {
-		for _, n := range p.observed.nodes {
-			responses, _ := n["tcp.client_segments"].rate(p.Start, p.End)
-			p.requestRate = max(p.requestRate, responses)
-		}
-		p.classRequestRate = p.requestRate
-	}
-	p.requestRate = max(p.requestRate, minRequestRate)
-	p.classRequestRate = max(p.classRequestRate, minRequestRate)
+	return a.classes[class]
 }
 
 // measurementAt returns what stateMeters[i] measured at a node. The receiver may be nil.

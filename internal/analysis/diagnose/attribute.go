@@ -122,8 +122,9 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return run.Queued
 	case root == run.AsleepInProgram && s.blockingWorkUnchanged(w) && w.State == run.StateUnread:
 		return run.Queued
-	case w.State == run.StateUnread && w.WakerWhy == run.WhyClient:
-		return run.Queued // the worker is occupied by another connection
+	case w.State == run.StateUnread && w.WakerWhy == run.WhyClient,
+		w.State == run.StateQueued && w.WakerWhy == run.WhyMessage:
+		return run.Queued // another client occupies the worker or the pooled connection
 	case w.Why == run.WhyAccept && (root == run.Unexplained || (root == run.AsleepInProgram && w.Syscall == "epoll")):
 		return run.Queued // the server has reached its connection limit
 	}

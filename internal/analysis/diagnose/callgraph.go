@@ -28,14 +28,14 @@ func (r *requestAnalysis) accountedDelays() []siteDelay {
 }
 
 // callGraph returns the part of the call graph that is reachable from the clients.
-func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
+func (r *requestAnalysis) callGraph() *run.CallGraph {
 	g := &run.CallGraph{Start: r.now.Start, End: r.now.End, NoBaseline: r.before == nil}
 	g.Nodes = []run.CallNode{{Name: clientEnd}}
 	for i := 0; i < len(g.Nodes); i++ {
 		from := g.Nodes[i]
 		edges := r.calleeEdges(from.Name)
 		if i == 0 {
-			edges = r.clientEdges(selects)
+			edges = r.clientEdges()
 		}
 		for _, e := range edges {
 			g.Edges = append(g.Edges, e)
@@ -71,9 +71,9 @@ func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
 }
 
 // clientEdges returns the call graph's edges from the clients to the nodes.
-func (r *requestAnalysis) clientEdges(selects requestSelector) (out []run.CallEdge) {
+func (r *requestAnalysis) clientEdges() (out []run.CallEdge) {
 	for _, name := range slices.Sorted(maps.Keys(r.now.nodes)) {
-		wanted := func(g run.RequestTotals) bool { return selects(name, g) }
+		wanted := func(g run.RequestTotals) bool { return r.selects(name, g) }
 		n := r.now.nodes[name]
 		now := sumRequests(n.served, wanted)
 		if now.count == 0 {

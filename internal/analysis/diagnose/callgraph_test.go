@@ -21,7 +21,7 @@ func webAndDatabase(diskMS, linkMS float64) *clusterTraffic {
 }
 
 func TestCallGraphShowsLatencyAddedByEachNodeAndLink(t *testing.T) {
-	assertEqual(t, "with a baseline", analysisOf(webAndDatabase(1, 1), webAndDatabase(12, 4)).callGraph(isFromClient),
+	assertEqual(t, "with a baseline", analysisOf(webAndDatabase(1, 1), webAndDatabase(12, 4)).callGraph(),
 		&run.CallGraph{
 			End: 1e9,
 			Nodes: []run.CallNode{
@@ -34,7 +34,7 @@ func TestCallGraphShowsLatencyAddedByEachNodeAndLink(t *testing.T) {
 				{From: "web", To: "db", PerS: 10, Latency: 16e6, Before: 2e6, Added: 3e6, PerRequest: 1, PerRequestBefore: 1},
 			},
 		})
-	assertEqual(t, "without a baseline", analysisOf(nil, webAndDatabase(12, 4)).callGraph(isFromClient),
+	assertEqual(t, "without a baseline", analysisOf(nil, webAndDatabase(12, 4)).callGraph(),
 		&run.CallGraph{
 			End: 1e9, NoBaseline: true,
 			Nodes: []run.CallNode{
@@ -56,7 +56,7 @@ func TestCallGraphSortsPeersByHowLongRequestsWaitedForThem(t *testing.T) {
 		parsePart(8, "unsent peer=x:1"), // not a call
 	)}})
 	traffic.nodes["web"].calls = map[run.Endpoint]run.CallTotals{endpoint("b:1"): {Count: 2, NS: 6e6}}
-	g := analysisOf(nil, traffic).callGraph(isFromClient)
+	g := analysisOf(nil, traffic).callGraph()
 	assertEqual(t, "edges", g.Edges, []run.CallEdge{
 		{From: clientEnd, To: "web", PerS: 1, Latency: 15e6},
 		{From: "web", To: "z:1"},
@@ -74,7 +74,7 @@ func TestCallGraphShowsTheTimeOfExtraCallsWhereItWasSpent(t *testing.T) {
 	now := webAndDatabase(4, 4)
 	now.nodes["db"].served = []run.RequestTotals{requestsFromCaller("web", 40, parsePart(1, "disk"))}
 	now.nodes["web"].calls[endpoint("db")] = run.CallTotals{Count: 40, NS: 80e6, MatchedAtCallee: 40, NetworkNS: 40e6}
-	g := analysisOf(webAndDatabase(1, 1), now).callGraph(isFromClient)
+	g := analysisOf(webAndDatabase(1, 1), now).callGraph()
 	assertEqual(t, "database", g.Nodes[2], run.CallNode{
 		Name: "db", Depth: 2, Observed: true, Latency: 1e6, Before: 1e6, Added: 3e6, State: run.InDisk,
 	})

@@ -1,10 +1,6 @@
 package diagnose
 
-import (
-	"slices"
-
-	"brownout/internal/run"
-)
+import "brownout/internal/run"
 
 // Confidence levels of a suspected cause. docs/evidence/accuracy.md shows how often each level was right in the blind
 // test.
@@ -14,84 +10,41 @@ const (
 	confidenceDoubtful = 0.4 // most of the latency is unattributed
 )
 
-// confidenceOf returns the confidence for a suspect that explains the given share of the latency.
-func confidenceOf(share float64) float64 {
-	switch {
-	case share >= 0.6:
-		return confidenceLikely
-	case share >= minMainShare:
+// confidenceIn returns the confidence in the cause that has the given rows.
+func (f *finding) confidenceIn(rows []*row) float64 {
+	const minLikelyShare = 0.6
+	switch t := &f.table; {
+	case 2*t.unattributed() > t.total && t.share(rows...) < minMainShare:
+		return confidenceDoubtful
+	case t.share(rows...) < minLikelyShare:
+		return confidencePossible
+	case rows[0].trigger != nil:
+		return rows[0].trigger.Confidence
+	case f.isAmbiguous(rows[0]):
 		return confidencePossible
 	}
-	return confidenceDoubtful
+	return confidenceLikely
 }
 
-// confidenceIn returns the confidence that the delay c is the cause, judged by the traced requests alone.
-func (r *requestAnalysis) confidenceIn(c siteDelay) float64 {
-	confidence := confidenceOf(r.latencyShare(c))
-	unattributed := r.unattributedShare()
-	// Only a baseline shows whether a queue is too short, or the calls ahead in it too slow or too many.
-	needsBaseline := c.peerAhead() != "" || c.state == inExtraCalls
-	// A goroutine's lock may be held during a slow call that the stacks do not connect with the lock.
-	holderIsUnknown := c.state == run.OnLocks && isFromGoroutineSamples(c.waits[0].RequestWait) &&
-		c.waits[0].WakerState == ""
-	// The wait for an untraced peer includes all of the link's time beyond one round trip.
-	mayBeLink := c.state == run.OnDownstream && r.isLinkSlower(c.node, c.peer)
-	switch {
-	case unattributed >= 0.5:
-		return confidenceDoubtful
-	case holderIsUnknown, mayBeLink:
-		return min(confidence, confidencePossible)
-	case unattributed >= minMainShare, !c.isMeasured(), c.state == run.Runnable, needsBaseline && r.before == nil:
-		return min(confidence, confidencePossible)
-	}
-	return confidence
-}
-
-// doubtUnnamedCPUWork lowers the confidence in CPU work that no function was found for. Such work may as well be
-// garbage collection or serialization.
-func doubtUnnamedCPUWork(s *run.Suspect, c siteDelay) {
-	if c.state == run.OnCPU && s.Function() == "" {
-		s.Confidence = min(s.Confidence, confidencePossible)
-	}
-}
-
-// doubtIfMetricsDisagree lowers the confidence in the suspects from traced requests, if node metrics clearly point to a
-// cause that is not among them.
-func (f *finding) doubtIfMetricsDisagree(suspects []run.Suspect) {
-	waits, total := f.mainWaits()
-	if len(waits) == 0 || len(suspects) == 0 {
-		return
-	}
-	w := waits[0]
-	if w.mayBeNoise() || w.mayBeSideEffect() || confidenceOf(safeDiv(w.reportedNS, total)) < confidenceLikely ||
-		slices.ContainsFunc(f.requests.mainDelays(), w.agreesWith) {
-		return
-	}
-	for i := range suspects {
-		suspects[i].Confidence = min(suspects[i].Confidence, confidencePossible)
-	}
-	suspects[0].Evidence = append(suspects[0].Evidence,
-		"the node metrics disagree, and point to "+rootCauseOf(w.state)+" on "+w.node)
-}
-
-// requestsDisagreeWith reports whether the traced requests name other causes than the wait w from node metrics,
-// although they could have shown it.
-func (f *finding) requestsDisagreeWith(w stateWait) bool {
-	named := f.requests.mainDelays()
-	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented {
+// isAmbiguous reports whether another cause could have produced the same row.
+func (f *finding) isAmbiguous(r *row) bool {
+	if r.isExact {
 		return false
 	}
-	return named[0].state != run.OnDownstream && !f.isHiddenFromRequests([]stateWait{w}, named[0]) &&
-		!slices.ContainsFunc(named, w.agreesWith)
-}
-
-// mayBeRetransmissions reports whether w is a wait for a downstream service at a node that loses packets on some link.
-// A few seconds have too few probes to show that the link to the service loses none.
-func (p *period) mayBeRetransmissions(w stateWait) bool {
-	for ends, l := range p.links {
-		if _, ok := ends.otherEnd(w.node); ok && w.state == run.OnDownstream && l.probesLost > 0 {
-			return true
-		}
+	_, hasFunction := f.functions[r.cause()]
+	mayBeHost := r.isShared || r.state == run.Runnable || r.ns < driftFactor*f.usualLatency()
+	mayBeGCOrCodec := r.state == run.OnCPU && !hasFunction
+	if !r.standsOut || r.isIndirect || mayBeHost || mayBeGCOrCodec {
+		return true
 	}
-	return false
+	if r.traced == nil {
+		return false
+	}
+
+	wait := r.traced.waits[0].RequestWait
+	holderIsUnknown := r.state == run.OnLocks && isFromGoroutineSamples(wait) && wait.WakerState == ""
+	mayBeReplica := r.state == run.OnDownstream && rootWaitReason(wait) == run.WhyRelayed
+	// Only a baseline shows whether a queue is too short or the calls in it too slow, and whether long polls are usual.
+	needsBaseline := r.traced.peerAhead() != "" || r.state == inExtraCalls || awaitsEvent(wait)
+	return holderIsUnknown || mayBeReplica || (needsBaseline && f.before == nil)
 }

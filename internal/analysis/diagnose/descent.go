@@ -26,8 +26,6 @@ type siteDelay struct {
 	inferredNS float64
 	waits      []measuredWait // the individual waits that the kernel measured
 	callPath   []string       // the call path from the clients to this node
-	// mergedPeers lists the other ends of the links, if the delay is the sum of several links. peer is then empty.
-	mergedPeers []string
 }
 
 // A measuredWait is one of the waits that make up a [siteDelay].
@@ -165,9 +163,10 @@ func (gw *callGraphWalk) addDelay(path []string, state run.State, peer string, w
 	pooled := all.handedOff > maxHandOffShare*all.count
 	// The state is only a guess if the request is unread and its thread sleeps: a runtime that has paused all its
 	// threads, as for garbage collection, looks the same.
-	parked := w.State == run.StateUnread && state == run.AsleepInProgram && (pooled || w.Syscall == "futex")
-	blockedByGuess := w.State == run.StateBlocked && pooled &&
-		(!isFromGoroutineSamples(w.RequestWait) || w.Syscall == string(run.WaitChannel))
+	parked := w.State == run.StateUnread && (state == run.AsleepInProgram || state == run.Queued) &&
+		(pooled || w.Syscall == "futex")
+	blockedByGuess := w.Syscall == string(run.WaitChannel) ||
+		(w.State == run.StateBlocked && pooled && !isFromGoroutineSamples(w.RequestWait))
 	if parked || blockedByGuess || (w.State == run.StateQueued && w.Queue != run.QueueEventLoop) {
 		c.inferredNS += w.ns
 	}
@@ -207,18 +206,12 @@ func (gw *callGraphWalk) delaysComparedWith(base *callGraphWalk) (out []siteDela
 	return out
 }
 
-// exportParts divides latency among the places where requests spent time, in the report's format. The argument covered
-// is the fraction of latency that tracing explains, and the rest is reported as unexplained.
-func (gw *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
+// exportParts divides latency among the places where requests spent time, in the report's format.
+func (gw *callGraphWalk) exportParts(latency float64) (parts []run.Part) {
 	for _, c := range gw.account.delaysComparedWith(nil) {
-		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / gw.latency})
+		parts = append(parts, run.Part{State: c.state, Node: c.node, Peer: c.peer, NS: c.ns})
 	}
-	out = append(out, run.Part{State: run.Unexplained, Share: 1 - covered})
-	for i := range out {
-		out[i].NS = out[i].Share * latency
-	}
-	slices.SortStableFunc(out, func(a, b run.Part) int { return cmp.Compare(b.NS, a.NS) })
-	return slices.DeleteFunc(out, func(p run.Part) bool { return p.Share <= 1e-4 })
+	return completeParts(parts, latency)
 }
 
 // addSlowRequestBreakdown adds to a the time breakdown of the slowest requests: the highest latency buckets that
@@ -239,7 +232,7 @@ func (gw *callGraphWalk) addSlowRequestBreakdown(a *run.Account, selects request
 		if share >= 0.01 {
 			slow := gw.walkCallGraph(gw.loads,
 				func(n string, g run.RequestTotals) bool { return g.BucketLimitNS >= below && selects(n, g) })
-			a.SlowParts = slow.exportParts(slow.latency, 1)
+			a.SlowParts = slow.exportParts(slow.latency)
 			a.SlowFrom = float64(below) / 4
 			a.SlowShare = share
 			return

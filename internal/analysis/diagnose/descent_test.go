@@ -217,21 +217,6 @@ func TestCausesOfDelayAreSortedByIncreaseOverBaseline(t *testing.T) {
 	})
 }
 
-func TestUntracedLatencyIsReportedAsUnexplained(t *testing.T) {
-	walk := func(cpu, disk float64) *callGraphWalk {
-		g := requestsFromCaller(clientEnd, 1, parsePart(cpu, "cpu"), parsePart(disk, "disk"))
-		return oneSecondOfTraffic(requestsByNode{"n1": {g}}).walkCallGraph(nil, isFromClient)
-	}
-	assertEqual(t, "half is covered", walk(1, 3).exportParts(8e6, 0.5), []run.Part{
-		{State: run.Unexplained, NS: 4e6, Share: 0.5},
-		{State: run.InDisk, Node: "n1", NS: 3e6, Share: 0.375},
-		{State: run.OnCPU, Node: "n1", NS: 1e6, Share: 0.125},
-	})
-	assertEqual(t, "a part of 0.01 % is left out", walk(1, 9999).exportParts(1e10, 1), []run.Part{
-		{State: run.InDisk, Node: "n1", NS: 9999e6, Share: 0.9999},
-	})
-}
-
 // The breakdown covers at least 1 % of the requests, and is omitted if it would cover more than half.
 func TestLatencyOfSlowestRequestsIsExplainedSeparatelyFromTheRest(t *testing.T) {
 	onDisk := []run.Part{{State: run.InDisk, Node: "n1", NS: 100e6, Share: 1}}
@@ -314,5 +299,5 @@ func TestAccountKeepsALockThatIsBlamedOnTheLinkToAClient(t *testing.T) {
 	walk := now.walkCallGraph(map[string]server{"n1": {slowerLinks: map[string]bool{"web": true}}}, isFromClient)
 	assertEqual(t, "blame", timeBySiteOf(walk), timeBySite{{run.OnLink, "n1", "web"}: 40e6})
 	assertEqual(t, "account", timeBySiteOf(walk.account), timeBySite{{run.OnLocks, "n1", ""}: 40e6})
-	assertEqual(t, "exported parts", walk.exportParts(40e6, 1), []run.Part{{State: run.OnLocks, Node: "n1", Share: 1, NS: 40e6}})
+	assertEqual(t, "exported parts", walk.exportParts(40e6), []run.Part{{State: run.OnLocks, Node: "n1", Share: 1, NS: 40e6}})
 }

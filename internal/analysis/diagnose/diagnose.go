@@ -3,20 +3,15 @@
 // The diagnosis does not know which faults were injected. Through [OperatorView] it reads only what an operator could
 // see (telemetry, stacks, client latencies, trace records, logs), and never the plan or the scenario.
 //
-// If the kernel timed the requests, a [callGraphWalk] follows their time from the clients down the call graph.
-// Otherwise, and for causes that requests do not show, the diagnosis uses the nodes' metrics: see
-// [finding.usesTracedRequests].
-//
-// Each [stateMeter] derives from telemetry the time that a node spends in one state, such as waiting for the disk. A
-// [timeBreakdown] holds all these measurements for one period. It shows where a request's time went, and needs no
-// baseline. The bottleneck is the largest part of a breakdown, and a slowdown is explained by the difference between
-// two breakdowns. Package causes then decides whether the load or the store's own work caused the slowdown.
+// The clients' latencies decide whether there was a slowdown: see [Observations.slowPeriods]. Each slowdown gets one
+// [table] of the time that it added to a request. Meters ([stateMeter]), the store's stages and traced requests
+// ([callGraphWalk]) only fill the table's rows, and package causes only annotates them. The answer is the rows that
+// alone would be a slowdown. Without a baseline, as for an [Inspection], it is the rows that exceed a fixed limit.
 package diagnose
 
 import (
 	"cmp"
 	"io/fs"
-	"maps"
 	"math"
 	"slices"
 
@@ -82,186 +77,128 @@ func (o *Observations) analyzeWithoutBaseline(s run.Span) *finding {
 	if s.Length() <= 0 {
 		return nil
 	}
-	return o.analyzePeriod(&slowdownCandidate{Span: s}, nil)
+	return o.analyzePeriod(s, run.Span{})
 }
 
 // findSlowdowns finds and analyzes the periods in which the clients or a node were slow.
 func (o *Observations) findSlowdowns() (out []*finding) {
-	severe, moderate := o.slowPeriods()
-	// periods in which the store refused operations; they are detected without a baseline
-	failing := o.causes.RefusalPeriods()
-	severe = unionSpans(slices.Concat(severe, failing))
-	episodes := o.findEpisodes(mergeAndDropShort(severe, mergeGap))
-	busy := append(mergeAndDropShort(severe, mergeGap), o.idlePeriods()...)
-	for _, e := range episodes {
-		if e.ns >= significantWait/2 {
-			busy = append(busy, e.Span)
-		}
-	}
 	all := run.Span{Start: o.start, End: o.end}
-	baselines := subtractSpans(all, slices.Concat(busy, mergeAndDropShort(moderate, mergeGap/2)))
-	// If no baseline is long enough, accept a noisy one or the start of the run.
-	if len(o.ops) > 0 && len(splitIntoWindows(baselines, minStatsWindow)) == 0 {
-		baselines = subtractSpans(run.Span{Start: o.ops[0].due, End: o.end}, busy)
+	if len(o.opsDue(all)) == 0 {
+		return nil
 	}
-	baselines = slices.DeleteFunc(baselines, func(s run.Span) bool { return o.causes.HasBacklog(s) })
-	if len(splitIntoWindows(baselines, minStatsWindow/2)) == 0 &&
-		(mostlyFailed(o.opsDue(all)) || o.causes.HasBacklog(all)) {
+	slow, blips := o.slowPeriods()
+	episodes := o.findEpisodes(slow)
+	baselines := o.findBaselines(slow, episodes)
+
+	neverKeptUp := len(baselines) == 0 && (mostlyFailed(o.opsDue(all)) || o.causes.HasBacklog(all))
+	if neverKeptUp || (len(slow) == 0 && o.causes.RefusesRequests(all)) {
 		f := o.analyzeWithoutBaseline(all)
 		f.failing = true
 		return []*finding{f}
 	}
-
-	// A stall shortly before a slowdown was merged with it above, which may have left no baseline.
-	hasBaseline := len(splitIntoWindows(baselines, minStatsWindow/2)) > 0
-	if fast, ok := fastPeriodAfterStall(severe); ok && !hasBaseline && !o.causes.HasBacklog(fast) {
-		baselines = []run.Span{fast}
-		severe = severe[1:]
-		moderate = excludeSpan(moderate, run.Span{Start: o.start, End: fast.End})
+	for _, s := range slow {
+		out = append(out, o.analyzePeriod(s, nearestBaseline(baselines, s)))
 	}
 
-	found := groupIntoCandidates(episodes, severe, moderate)
-	for _, s := range slices.Concat(failing, o.causes.LeaderHandovers()) {
-		if i := slices.IndexFunc(found,
-			func(candidate *slowdownCandidate) bool { return candidate.Overlap(s) > 0 }); i < 0 && s.Length() > 0 {
-			found = append(found, &slowdownCandidate{Span: s, severe: true})
-		} else if i >= 0 && found[i].hasWeakEvidence() {
-			*found[i] = slowdownCandidate{Span: s, severe: true}
+	// A search through all of a run has to ignore mild and short rises, because a host produces many. It is different
+	// if a node's meters or its log point to the period.
+	for _, e := range episodes {
+		if slices.ContainsFunc(out, func(f *finding) bool { return f.Touches(e.active) && f.names(e.state) }) {
+			continue
+		}
+		for _, s := range subtractSpans(e.active, slow) {
+			if s != e.active && s.Length() < minSlowdownLength {
+				continue
+			}
+			if f := o.analyzeEpisode(e, s, excludeSpan(baselines, s)); f != nil {
+				out, slow = append(out, f), append(slow, s)
+			}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b *slowdownCandidate) int { return cmp.Compare(a.Start, b.Start) })
-	for _, candidate := range found {
-		f := o.analyzePeriod(candidate, excludeSpan(baselines, candidate.Span))
-		if f.usesTracedRequests() && candidate.widen(severe, found) {
-			f = o.analyzePeriod(candidate, excludeSpan(baselines, candidate.Span))
+	for _, s := range blips {
+		baseline := nearestBaseline(excludeSpan(baselines, s), s)
+		if baseline.Length() == 0 || slices.ContainsFunc(slow, s.Touches) {
+			continue
 		}
-		f.failing = mostlyFailed(o.opsDue(candidate.Span)) || slices.ContainsFunc(failing, func(s run.Span) bool {
-			return 2*s.Overlap(candidate.Span) > min(candidate.Length(), s.Length())
-		})
-		if f.failing || f.isReportable() || o.explainedByLoadOrWork(f) {
+		f := o.analyzePeriod(s, baseline)
+		o.completeTable(f)
+		if causes := f.table.causes(); len(causes) > 0 && (causes[0][0].trigger != nil || causes[0][0].isExact) {
 			out = append(out, f)
 		}
 	}
+
+	slices.SortStableFunc(out, func(a, b *finding) int { return cmp.Compare(a.Start, b.Start) })
 	return out
 }
 
-// widen extends c to cover each slow period that overlaps c and no other candidate, and reports whether c grew. This is
-// needed because c can start out as a wait that is only a side effect of the real cause, and that ends before the
-// slowdown does.
-func (c *slowdownCandidate) widen(slow []run.Span, all []*slowdownCandidate) bool {
-	was := c.Span
-	for _, s := range slow {
-		if was.Overlap(s) > 0 &&
-			!slices.ContainsFunc(all, func(x *slowdownCandidate) bool { return x != c && x.Overlap(s) > 0 }) {
-			c.Span = run.Span{Start: min(c.Start, s.Start+scanStep), End: max(c.End, s.End-scanStep)}
-		}
-	}
-	return c.Span != was
+// names reports whether one of f's causes has time in a state.
+func (f *finding) names(state run.State) bool {
+	return slices.ContainsFunc(slices.Concat(f.table.causes()...), func(r *row) bool { return r.state == state })
 }
 
-// explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own
-// work.
-func (o *Observations) explainedByLoadOrWork(f *finding) bool {
-	if f.before == nil || (!f.severe && f.Length() <= maxNoiseDuration) ||
-		(f.impactFactor == 1 && f.latencyRatio() < 3) {
-		return false
+// completeTable fills f's table again, with the sources that are read only once for a whole run.
+func (o *Observations) completeTable(f *finding) {
+	isHealthy := f.before == nil && f.table.total < slowWaitLimit
+	if !isHealthy {
+		f.triggers = o.findTriggers(f)
 	}
-	f.impactFactor = max(f.impactFactor, f.latencyRatio())
-	t := o.explainFinding(f)
-	if len(t.Suspects) == 0 {
-		return false
-	}
-	culprit := t.Suspects[0].Culprit
-	return !slices.Contains(slices.Collect(maps.Values(rootCauseByState)), culprit) &&
-		!slices.ContainsFunc(f.requests.mainDelays(), func(c siteDelay) bool { return rootCauseOf(c.state) == culprit })
+	f.fillTable()
 }
 
 // report builds the diagnosis from the analyzed slowdowns. whole is the analysis of all observed time, and may be nil.
 func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 	d := run.Diagnosis{BlackBox: o.blackbox, Suspects: []run.Suspect{}, Answer: run.AnswerNoSlowdown}
-	d.Text = "no operations to diagnose"
 	o.addStages(slow, whole)
 	o.useToolMetrics(whole)
+
 	var worst *finding
-	var worstRank float64
 	distortion := ""
 	for _, f := range slow {
 		o.useToolMetrics(f)
+		o.completeTable(f)
 		t := o.explainFinding(f)
 		if why := o.externalDistortion(f, t.Suspects); why != "" {
 			distortion = why
 			continue
 		}
-		o.missingData = f.statements.addEvidence(t.Suspects, o.missingData)
 		d.Slow = append(d.Slow, t)
 		d.Suspects = append(d.Suspects, t.Suspects...)
-		if rank := f.rank(t.Suspects); worst == nil || rank > worstRank {
+		if worst == nil || f.severity() > worst.severity() {
 			worst = f
-			worstRank = rank
-			d.Answer = t.Answer
-			d.Text = t.Text
-			d.Brief = briefSummary(t)
+			d.Answer, d.Text, d.Brief = t.Answer, t.Text, briefSummary(t)
 		}
 	}
-	if whole != nil {
-		if why := o.externalDistortion(whole, nil); why != "" {
-			distortion = why
-			whole = nil
-		}
-	}
-	if distortion != "" && worst == nil {
-		d.Answer = run.NotChecked
-		d.Text = "not checked: " + distortion
-		d.Missing = append(slices.Clone(o.missingData), distortion)
-		return d
-	}
-	if whole != nil && whole.now.latency > 0 && worst == nil {
+	if whole != nil && worst == nil {
+		distortion = cmp.Or(o.externalDistortion(whole, nil), distortion)
 		d.Text = "no slowdown (" + formatHighestMedian(whole.impact) + ")"
 	}
-	if f := chooseBottleneckPeriod(worst, whole); f != nil {
-		isWhole := whole != nil && f.Span == whole.Span
-		d.Bottleneck = o.bottleneck(f, isWhole)
-		d.Accounts = o.exportBreakdowns(f, isWhole)
-		d.Method = f.method()
-		if f.usesTracedRequests() {
-			f.requests.replaceEstimatedBreakdowns(d.Accounts, isFromClient)
-			d.Graph = f.requests.callGraph(isFromClient)
-		} else {
-			d.MethodWhy = f.fallbackReason
-		}
+
+	switch {
+	case worst == nil && distortion != "":
+		d.Answer = run.NotChecked
+		d.Text = "not checked: " + distortion
+		o.missingData = append(o.missingData, distortion)
+	case worst != nil && worst.hidden == nil && (whole == nil || worst.Span != whole.Span):
+		o.addBottleneck(&d, worst, run.SlowdownWindow)
+	case whole != nil:
+		o.completeTable(whole)
+		o.addBottleneck(&d, whole, run.WholeRun)
+	default:
+		d.Text = cmp.Or(d.Text, "no operations to diagnose")
 	}
 	d.Missing = o.missingData
 	return d
 }
 
-// chooseBottleneckPeriod chooses the period for which the bottleneck is reported. It returns the worst slowdown. It
-// returns the whole run instead if that slowdown had no client impact, or if it resembles host noise and added little
-// to the whole run's latency.
-func chooseBottleneckPeriod(worst, whole *finding) *finding {
-	if worst == nil || worst.severity() < 0 {
-		return whole
+// addBottleneck adds the bottleneck, the accounts and the call graph of f's period to d.
+func (o *Observations) addBottleneck(d *run.Diagnosis, f *finding, window run.Window) {
+	d.Bottleneck = f.bottleneck(o.suspects(f), window)
+	d.Accounts = o.exportAccounts(f, window)
+	d.Method = f.method()
+	if d.Method == run.MethodNodeMetrics {
+		d.MethodWhy = f.fallbackReason
+		return
 	}
-	named, _ := worst.mainWaits()
-	if whole != nil && !worst.failing && !worst.requestsProveSlowdown() && (len(named) == 0 || named[0].mayBeNoise()) &&
-		worst.addedLatency()*float64(worst.Length()) < minMainShare*whole.now.latency*float64(whole.Length()) {
-		return whole
-	}
-	return worst
-}
-
-// severity returns a score that ranks slowdowns by their slowdown factor and duration. It is negative if there was no
-// client impact.
-func (f *finding) severity() float64 {
-	if f.impactFactor == 1 && !f.failing {
-		return -1 / float64(f.Length()+1)
-	}
-	factor := 1.0
-	if f.before != nil && len(f.impact) > 0 {
-		factor = degradationFactor(slices.MaxFunc(f.impact,
-			func(a, b run.Felt) int { return cmp.Compare(degradationFactor(a), degradationFactor(b)) }))
-	}
-	if f.failing {
-		factor = max(factor, 100)
-	}
-	return math.Log(max(factor, 1)) * float64(f.Length())
+	f.requests.replaceEstimatedBreakdowns(d.Accounts)
+	d.Graph = f.requests.callGraph()
 }

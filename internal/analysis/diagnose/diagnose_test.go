@@ -171,17 +171,6 @@ func TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds(t *testing.T) {
 	}
 }
 
-// The fault lasts for only 6 s of the 20 s that are analyzed. The time after it, in which a backlog would drain, must
-// not hide the fault.
-func TestBriefDiskFaultIsFoundInLongSlowdown(t *testing.T) {
-	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6}.observations()
-	f := o.analyzePeriod(&slowdownCandidate{Span: run.Span{Start: faultStart, End: runEnd}},
-		[]run.Span{{Start: 0, End: faultStart}})
-	if named, _ := f.mainWaits(); len(named) == 0 || named[0].state != run.InDisk {
-		t.Errorf("causes %+v, want the disk", named)
-	}
-}
-
 // The fault starts just after the run does.
 func TestCauseIsFoundWithLessThanOneSecondOfBaseline(t *testing.T) {
 	o := syntheticRun{faultRates: slowDiskRates, writeDelay: 60e6, readDelay: 60e6}.observations().limitTo(run.Span{Start: faultStart - 13e8, End: faultStart + 17e8})
@@ -293,11 +282,6 @@ func TestLeaderChangeNeitherCreatesNorHidesSlowdown(t *testing.T) {
 		}
 		if d := o.diagnoseAndCheck(t, Options{}); formatDiagnosis(d) != want {
 			t.Errorf("%s, want %s: %s", formatDiagnosis(d), want, d.Text)
-		}
-		for _, e := range o.findEpisodes(nil) {
-			if e.state == run.OnDownstream && e.Length() > maxNoiseDuration {
-				t.Errorf("%s: the new leader's writes to the cache are an episode: %+v", want, e)
-			}
 		}
 	}
 }

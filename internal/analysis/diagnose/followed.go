@@ -11,9 +11,10 @@ import (
 type requestAnalysis struct {
 	now, before *callGraphWalk // before is nil without a baseline
 	// latency is the mean request latency seen by the clients, in ns. Index 0 is the period, and index 1 its baseline.
-	latency          [2]float64
-	delays           []siteDelay // sorted by increase over the baseline, largest first
-	droppedLongPolls bool        // whether an [Inspection] excluded long polls
+	latency    [2]float64
+	delays     []siteDelay // sorted by increase over the baseline, largest first
+	selects    requestSelector
+	stolenCPUs float64
 }
 
 // Reasons why a diagnosis used node metrics instead of the traced requests.
@@ -55,6 +56,10 @@ func (o *Observations) representativePart(slowdown, baseline run.Span) run.Span 
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
+	if !o.blackbox && o.nodes[f.now.leader]["runtime.lock_apply_wait_ns"] != nil {
+		return nil, reasonInstrumented
+	}
+
 	read := func(s, traced run.Span) *clusterTraffic {
 		t := collectTraffic(o.requests, traced)
 		o.addProfiles(t)
@@ -65,9 +70,6 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		return t
 	}
 	now := read(f.Span, o.representativePart(f.Span, f.baselineSpan))
-	if len(now.nodes) == 0 {
-		return nil, reasonNotTraced
-	}
 	var before *clusterTraffic
 	if f.before == nil {
 		now.dropLongPolls(now)
@@ -78,7 +80,9 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		before.resolveGuessedWaits()
 	}
 	now.resolveGuessedWaits()
-	r := &requestAnalysis{now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
+
+	r := &requestAnalysis{selects: isFromClient, stolenCPUs: f.now.host.stolenCPUs}
+	r.now = now.walkCallGraph(nodeLoads(now, before), isFromClient)
 	if before != nil && 2*r.now.latency*r.now.requestRate < o.meanOpsInFlight(now.Span) {
 		now.addHangingRequests(isResourceWait)
 		r.now = now.walkCallGraph(nodeLoads(now, before), isFromClient)
@@ -90,15 +94,8 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		if d == nil {
 			break
 		}
-		streams := 0.0
-		for _, n := range d.nodes {
-			streams += n.streamMessages[clientEnd]
-		}
-		switch {
-		case streams > d.requestCount:
-			return nil, reasonMultiplexed
-		case d.requestCount < minTracedRequests:
-			return nil, reasonFewRequests
+		if why := d.whyUnusable(clientEnd); why != "" {
+			return nil, why
 		}
 		// One operation can consist of several requests, so compare clients and nodes by their total time in flight.
 		seen := o.meanOpsInFlight(d.Span) / d.requestRate
@@ -107,8 +104,38 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		}
 		r.latency[i] = max(seen, d.latency)
 	}
+
+	// Requests that failed at once, or that the tracer's samples missed, leave nothing to divide.
+	if r.latency[0] < (1+minImpact/2)*r.latency[1] || f.addedLatency(f.class) > f.now.classes[f.class].latency {
+		return nil, reasonMetricsExplainMore
+	}
+	if before != nil && !f.failing {
+		r.now.addTimeOutsideNodes(r.latency[0] - r.now.latency - (r.latency[1] - r.before.latency))
+	}
 	r.delays = r.now.delaysComparedWith(r.before)
 	return r, reasonMetricsExplainMore
+}
+
+// whyUnusable returns the reason why the walk does not describe the requests of the given callers, or "".
+func (gw *callGraphWalk) whyUnusable(callers ...string) string {
+	switch {
+	case len(gw.nodes) == 0:
+		return reasonNotTraced
+	case gw.streamMessagesFrom(callers...) > max(gw.requestCount, minTracedRequests):
+		return reasonMultiplexed
+	case gw.requestCount < minTracedRequests:
+		return reasonFewRequests
+	}
+	return ""
+}
+
+func (t *clusterTraffic) streamMessagesFrom(callers ...string) (count float64) {
+	for _, n := range t.nodes {
+		for _, caller := range callers {
+			count += n.streamMessages[caller]
+		}
+	}
+	return count
 }
 
 // limitClientLinks lowers the queueing delay of the clients' links to what the requests can have spent on them. The
@@ -146,109 +173,33 @@ func (o *Observations) meanOpsInFlight(s run.Span) (n float64) {
 	return n / float64(s.Length())
 }
 
-// usesTracedRequests reports whether the slowdown is explained from the traced requests. An estimate from node metrics
-// never replaces what the requests measured. Node metrics are used only if they show a cause that requests cannot show,
-// or if the requests' own answer is a guess or leaves most of the latency unattributed.
-func (f *finding) usesTracedRequests() bool {
-	named := f.requests.mainDelays()
-	if len(named) == 0 || f.now.stages != nil || f.targetIsInstrumented || f.beganWithReplicaExit() {
-		return false
+// addTimeOutsideNodes gives the clients' link the ns that clients waited while their requests were at no node, as when
+// a request is retransmitted. If the tracer only sampled, or the time is small, it may be an error of measurement.
+func (gw *callGraphWalk) addTimeOutsideNodes(ns float64) {
+	served := map[string]float64{}
+	for name, n := range gw.nodes {
+		served[name] = sumRequests(n.served, func(g run.RequestTotals) bool { return isFromClient(name, g) }).count
 	}
-	lead := named[0]
-	waits, total := f.mainWaits()
-	if len(waits) == 0 {
-		return true
+	node, _ := maxEntry(served)
+	if ns < gw.latency || gw.nodes[node].tracedNS < 0.8*float64(gw.Length()) {
+		return
 	}
-	w := waits[0]
-	linkExplains := w.ns >= total/2 || f.requests.isLinkSlower(lead.node, lead.peer)
-	switch {
-	case f.isHiddenFromRequests(waits, lead):
-		return false
-	case lead.state == run.OnDownstream && (w.node == lead.peer || (w.state == run.OnLink && linkExplains)):
-		return false // the peer's requests were not traced, and the metrics look further
-	case lead.isMeasured() && f.requests.unattributedShare() <= 0.5, slices.ContainsFunc(named, w.agreesWith):
-		return true
-	}
-	return w.mayBeNoise() || (w.mayBeSideEffect() && w.state != run.OnDownstream)
-}
 
-// isHiddenFromRequests reports whether the waits from node metrics show a cause that requests cannot show, and that
-// explains the requests' largest delay. A node that is down or stopped has no requests, and a node that has lost its
-// peers makes no calls. Memory reclaim, a flood of packets and an exhausted CPU quota slow down whatever else the node
-// does.
-func (f *finding) isHiddenFromRequests(waits []stateWait, lead siteDelay) bool {
-	w := waits[0]
-	sameNode := w.node == lead.node || w.node == lead.peer
-	usesHostResource := slices.Contains(hostStates, lead.state)
-	switch {
-	case w.loadsHost, w.state == run.Exited && f.failing:
-		return true
-	case usesHostResource && slices.ContainsFunc(waits, stateWait.isReclaim):
-		return true // memory reclaim on any node loads the host's disk
+	for _, walk := range []*callGraphWalk{gw, gw.account} {
+		walk.addDelay([]string{clientEnd, node}, run.OnLink, clientEnd, measuredWait{ns: ns})
+		walk.delays[delaySite{run.OnLink, node, clientEnd}].inferredNS += ns
 	}
-	return sameNode && (w.state == run.Exited || w.state == run.NotRunning || w.isDisconnected || w.isReclaim() ||
-		(w.state == run.Throttled && usesHostResource))
-}
-
-// agreesWith reports whether a wait from node metrics and a delay of the traced requests are at the same node, and have
-// the same cause or are both kinds of CPU work.
-func (w stateWait) agreesWith(c siteDelay) bool {
-	cpuWork := []run.State{run.OnCPU, run.InGC, run.InCodec}
-	atSameNode := w.node == c.node || w.node == c.peer || slices.Contains(c.mergedPeers, w.node)
-	return atSameNode && (rootCauseOf(w.state) == rootCauseOf(c.state) ||
-		(slices.Contains(cpuWork, w.state) && slices.Contains(cpuWork, c.state)))
-}
-
-// requestsProveSlowdown reports whether the traced requests show a slowdown that host noise cannot explain.
-func (f *finding) requestsProveSlowdown() bool {
-	if f.before == nil || !f.usesTracedRequests() || f.latencyRatio() < 1+minImpact {
-		return false
-	}
-	lead := f.requests.mainDelays()[0]
-	if lead.increase() < 2*minAddedWait || f.requests.latencyShare(lead) < 0.5 || lead.state == run.Runnable {
-		return false
-	}
-	if slices.Contains(hostStates, lead.state) || !lead.isMeasured() || lead.increase() < 2*significantWait {
-		return f.Length() > maxNoiseDuration && lead.ns > 4*lead.baselineNS && f.latencyRatio() > 2
-	}
-	return f.Length() > minSlowdownLength
-}
-
-// filterRuledOut narrows the list of causes that node metrics ruled out. Probe packets bypass the store's sockets, so
-// only traced requests can rule out the network, and only if nearly all their time is attributed. r may be nil.
-func (r *requestAnalysis) filterRuledOut(byMeters []run.RuledOut, suspects []run.Suspect) (out []run.RuledOut) {
-	if r == nil {
-		return slices.DeleteFunc(byMeters, func(x run.RuledOut) bool { return x.Culprit == run.CulpritNetwork })
-	}
-	const small = 0.05
-	shares := map[string]float64{}
-	attributed := 0.0
-	for _, c := range r.delays {
-		shares[rootCauseOf(c.state)] += max(r.latencyShare(c), 0)
-		if c.state != run.Unexplained && c.isMeasured() {
-			attributed += max(r.latencyShare(c), 0)
-		}
-	}
-	for _, s := range suspects {
-		shares[s.Culprit] = 1
-	}
-	for _, x := range byMeters {
-		if shares[x.Culprit] < small && (x.Culprit != run.CulpritNetwork || attributed > 1-2*small) {
-			out = append(out, x)
-		}
-	}
-	return out
 }
 
 // replaceEstimatedBreakdowns replaces each estimated time breakdown of the report with the breakdown measured from the
 // traced requests.
-func (r *requestAnalysis) replaceEstimatedBreakdowns(accounts []run.Account, selects requestSelector) {
+func (r *requestAnalysis) replaceEstimatedBreakdowns(accounts []run.Account) {
 	for i, d := range []*callGraphWalk{r.now, r.before}[:len(accounts)] {
 		a := &accounts[i]
 		a.Source = run.FromSockets
 		a.Of = "round trips"
 		a.Latency = r.latency[i]
-		a.Parts = d.exportParts(a.Latency, safeDiv(d.latency, a.Latency))
-		d.addSlowRequestBreakdown(a, selects)
+		a.Parts = d.exportParts(a.Latency)
+		d.addSlowRequestBreakdown(a, r.selects)
 	}
 }

@@ -194,35 +194,30 @@ func (o *Observations) callIncreases(
 	return calls, now * threadPollsPerSecond
 }
 
-// chooseFunction returns the innermost function that accounts for much of the increase, or "" if there is none. It
-// begins with the function whose calls rose most. It then moves to a callee as long as that callee has risen more than
-// the function's own time, and by at least a third of the function's total.
-func chooseFunction(calls []callIncrease) (function string) {
-	for {
-		var own, total increase
-		callees := map[string]increase{}
-		for _, c := range calls {
-			total = total.plus(c.increase)
-			if len(c.functions) == 0 {
-				own = own.plus(c.increase)
-			}
-			for _, name := range c.functions {
-				callees[name] = callees[name].plus(c.increase)
-			}
+// chooseFunction returns the innermost function that accounts for most of the increase, or for about as much of it as
+// any function does. It returns "" if none has risen.
+func chooseFunction(calls []callIncrease) string {
+	const shareOfTotal, shareOfLargest = 0.6, 0.95
+	var total increase
+	inclusive := map[string]increase{}
+	depths := map[string]float64{} // the distance from the innermost function, weighted by time
+	for _, c := range calls {
+		total = total.plus(c.increase)
+		for i, name := range c.functions {
+			inclusive[name] = inclusive[name].plus(c.increase)
+			depths[name] += c.now * float64(len(c.functions)-i)
 		}
-		callee := largestIncrease(callees)
-		if callee == "" || (function != "" && callees[callee].size() < max(own.size(), total.size()/3)) {
-			return function
-		}
-		function = callee
-		var inside []callIncrease
-		for _, c := range calls {
-			if at := slices.Index(c.functions, function); at >= 0 {
-				inside = append(inside, callIncrease{increase: c.increase, functions: c.functions[at+1:]})
-			}
-		}
-		calls = inside
 	}
+
+	needed := min(shareOfTotal*total.size(), shareOfLargest*inclusive[largestIncrease(inclusive)].size())
+	nearness := map[string]float64{}
+	for name, time := range inclusive {
+		if time.size() > max(needed, 0) {
+			nearness[name] = time.now / depths[name]
+		}
+	}
+	function, _ := maxEntry(nearness)
+	return function
 }
 
 // choosePath returns a short call path that follows the largest increase at each step. The callees of each of calls

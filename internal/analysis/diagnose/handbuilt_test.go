@@ -74,9 +74,9 @@ func leaderWait(meter string, ns float64) measurementsByMeter {
 func clusterBreakdown(latency float64, measured measurementsByMeter) *timeBreakdown {
 	a := &timeBreakdown{
 		period: period{
-			Span: run.Span{Start: 2e9, End: 4e9}, leader: "n1", requestClass: 1, latency: latency, serviceTime: latency,
+			Span: run.Span{Start: 2e9, End: 4e9}, leader: "n1", latency: latency, serviceTime: latency,
 		},
-		meanLatency: latency, meanServiceTime: latency,
+
 		nodeNames: []string{"n1", "n2", "n3"}, nodes: map[string]*nodeBreakdown{},
 	}
 	for _, name := range a.nodeNames {
@@ -92,7 +92,7 @@ func clusterBreakdown(latency float64, measured measurementsByMeter) *timeBreakd
 
 // findingBetween returns the finding for the period of now. before may be nil.
 func findingBetween(before, now *timeBreakdown) *finding {
-	return &finding{slowdownCandidate: &slowdownCandidate{Span: now.Span}, before: before, now: now}
+	return &finding{Span: now.Span, before: before, now: now}
 }
 
 // gaugeFrom returns a series with one value every 100 ms.
@@ -170,7 +170,7 @@ func analysisOf(before, now *clusterTraffic) *requestAnalysis {
 	if before != nil {
 		before.resolveGuessedWaits()
 	}
-	r := &requestAnalysis{now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
+	r := &requestAnalysis{selects: isFromClient, now: now.walkCallGraph(nodeLoads(now, before), isFromClient)}
 	r.latency[0] = r.now.latency
 	if before != nil {
 		r.before = before.walkCallGraph(r.now.loads, isFromClient)

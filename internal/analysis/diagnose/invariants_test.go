@@ -120,7 +120,7 @@ func TestAccountAndBlameDivideTheSameTimeForRandomRequests(t *testing.T) {
 				t.Fatalf("the sites have %s in all, but requests took %s", formatNS(total), formatNS(measured))
 			}
 		}
-		checkCalleesAreChargedOnlyTheirOwnTime(t, analysis.callGraph(isFromClient),
-			run.Account{Parts: analysis.now.exportParts(measured, 1)})
+		checkCalleesAreChargedOnlyTheirOwnTime(t, analysis.callGraph(),
+			run.Account{Parts: analysis.now.exportParts(measured)})
 	}
 }

@@ -293,7 +293,7 @@ func (p nodePeriod) attributedLoss(counts func(linkStats) (sent, lost float64)) 
 func readPacketLoss(w nodePeriod) measurement {
 	share, n := w.attributedLoss(func(l linkStats) (float64, float64) { return l.probesSent, l.probesLost })
 	return measurement{
-		known: n > 0, value: share, wait: 2 * share * minRetransmitTimeout,
+		known: n > 0, sampled: true, value: share, wait: 2 * share * minRetransmitTimeout, length: minRetransmitTimeout,
 		utilization: min(0.5+2*share, 1),
 	}
 }
@@ -307,6 +307,7 @@ func readRetransmissions(w nodePeriod) measurement {
 	}
 	r := measurementFromSamples(share, n, func(share float64) float64 { return share * minRetransmitTimeout / 2 })
 	r.utilization = 0.5
+	r.length = minRetransmitTimeout
 	return r
 }
 
@@ -322,13 +323,10 @@ func readReconnects(w nodePeriod) measurement {
 	}
 	if earlier := w.series("tcp.peer_conns").valuesIn(w.Start-reconnectLookback, w.Start); len(earlier) > 0 &&
 		fractionPositive(earlier) < 0.5 {
-		return measurement{known: true, sampled: true} // the node had no connection to lose, so these are new calls
+		return measurement{known: true} // the node had no connection to lose, so these are new calls
 	}
 	stalled := opened.threadTime / max(conns, 1) * float64(sampleInterval)
-	return measurement{
-		known: true, sampled: true, value: 1e9 * opened.threadTime, utilization: 0.5,
-		wait: stallWait(stalled),
-	}
+	return measurement{known: true, value: 1e9 * opened.threadTime, utilization: 1, wait: stallWait(stalled)}
 }
 
 // readDisconnected measures the time in which a node had no connection to any peer. Some stores wait seconds before

@@ -23,7 +23,7 @@ type codeLocation struct {
 }
 
 const (
-	maxLocationFunctions = 4 // number of application functions that a location keeps
+	maxLocationFunctions = 16 // number of application functions that a location keeps
 	ellipsis             = "…"
 )
 

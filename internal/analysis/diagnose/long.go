@@ -89,8 +89,10 @@ func diagnoseLongRun(fsys fs.FS, table *history.Table, tool *toolLoad, load run.
 	baselines := subtractSpans(load, busy)
 	// the buffer shifted the baselines in time, so find them again at their original times
 	for _, f := range s.slowdowns {
-		f.baselineSpan = nearestBaseline(baselines, f.Span)
-		f.baselines = []run.Span{f.baselineSpan}
+		if f.baseline != nil {
+			f.baselineSpan = nearestBaseline(baselines, f.Span)
+			f.baseline.Span = f.baselineSpan
+		}
 	}
 	return s.wholeRun.report(s.slowdowns, s.lastChunk)
 }
@@ -188,9 +190,9 @@ func (s *chunkedDiagnosis) recordSlowdown(f *finding) {
 		if f.Start > was.End || (was.mainCause() != f.mainCause() && f.End > was.End+mergeGap) {
 			continue
 		}
-		for k := range was.episodes {
-			if e := &was.episodes[k]; e.End > s.diagnosedUntil {
-				e.End = max(e.End, f.End)
+		for _, r := range was.estimated {
+			if r.active.End > s.diagnosedUntil {
+				r.active.End = max(r.active.End, f.End)
 			}
 		}
 		was.End = max(was.End, f.End)
@@ -200,12 +202,15 @@ func (s *chunkedDiagnosis) recordSlowdown(f *finding) {
 	s.slowdowns = append(s.slowdowns, f)
 }
 
-// mainCause returns the state and node of the strongest episode in f, or the zero value if f has no episode.
+// mainCause returns the state and node of f's first cause, or the zero value if it has none.
 func (f *finding) mainCause() cause {
-	if len(f.episodes) == 0 {
-		return cause{}
+	if f.hidden != nil {
+		return f.hidden.cause()
 	}
-	return f.episodes[0].cause
+	if causes := f.table.causes(); len(causes) > 0 {
+		return causes[0][0].cause()
+	}
+	return cause{}
 }
 
 // keepBaseline removes all data before the time diagnosedUntil except the latest baseline. If there is too little

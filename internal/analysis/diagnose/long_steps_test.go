@@ -37,7 +37,7 @@ func spansOfFindings(all []*finding) (out []run.Span) {
 	return out
 }
 
-// The chunk ends at 30 s, and is normally diagnosed up to 25 s. A slowdown ends 250 ms (scanStep) after its fault. The
+// The chunk ends at 30 s, and is normally diagnosed up to 25 s. A slowdown ends 250 ms (scriptedStep) after its fault. The
 // next chunk ends at 30 s + 1.3 × the kept baseline - the time that is left undiagnosed.
 func TestIncrementalDiagnosisPostponesSlowdownThatHasJustBegun(t *testing.T) {
 	type state struct {
@@ -118,44 +118,6 @@ func TestIncrementalDiagnosisSkipsDowntimeItAlreadyAnalyzed(t *testing.T) {
 	assertEqual(t, "stalls", o.stalls, map[string][]run.StallData{"n1": {down(10, 12), down(22, 25)}})
 	assertEqual(t, "groups", o.nonReplicaGroups, s.wholeRun.nonReplicaGroups)
 	assertEqual(t, "black box", o.blackbox, true)
-}
-
-// findingWithEpisodes returns a finding that has only a span and episodes.
-func findingWithEpisodes(s run.Span, episodes ...waitEpisode) *finding {
-	return &finding{slowdownCandidate: &slowdownCandidate{Span: s, episodes: episodes}}
-}
-
-// The previous chunk was diagnosed up to 20 s, and had a slow disk.
-func TestIncrementalDiagnosisMergesConsecutiveSlowdownsWithSameCause(t *testing.T) {
-	for _, tt := range []struct {
-		name      string
-		was, next run.Span
-		state     run.State // the state that the next slowdown waits in; "" if no wait rose
-		want      []run.Span
-	}{
-		{"the same cause", secs(10, 25), secs(25, 40), run.InDisk, []run.Span{secs(10, 40)}},
-		{"after a gap", secs(10, 25), secs(26, 40), run.InDisk, []run.Span{secs(10, 25), secs(26, 40)}},
-		{"another cause ends soon", secs(10, 25), secs(18, 27), run.OnLocks, []run.Span{secs(10, 27)}},
-		{"another cause lasts", secs(10, 25), secs(18, 28), run.OnLocks, []run.Span{secs(10, 25), secs(20, 28)}},
-		{"no cause", secs(10, 25), secs(18, 28), "", []run.Span{secs(10, 25), secs(20, 28)}},
-		{"the earlier one was over", secs(10, 20), secs(19, 40), run.InDisk, []run.Span{secs(10, 20), secs(20, 40)}},
-	} {
-		s := &chunkedDiagnosis{diagnosedUntil: 20e9}
-		s.slowdowns = []*finding{findingWithEpisodes(tt.was, raisedDuring(run.InDisk, "n1", tt.was)...)}
-		next := findingWithEpisodes(tt.next)
-		if tt.state != "" {
-			next.episodes = raisedDuring(tt.state, "n1", tt.next)
-		}
-		s.recordSlowdown(next)
-		assertEqual(t, tt.name, spansOfFindings(s.slowdowns), tt.want)
-	}
-}
-
-func TestContinuingSlowdownExtendsOnlyCausesThatAreStillActive(t *testing.T) {
-	was := findingWithEpisodes(secs(10, 25), waitEpisode{Span: secs(10, 25)}, waitEpisode{Span: secs(10, 20)})
-	s := &chunkedDiagnosis{diagnosedUntil: 20e9, slowdowns: []*finding{was}}
-	s.recordSlowdown(findingWithEpisodes(secs(20, 40)))
-	assertEqual(t, "episodes", spansOfEpisodes(was.episodes), []run.Span{secs(10, 40), secs(10, 20)})
 }
 
 func TestIncrementalDiagnosisKeepsOnlyTheMostRecentBaseline(t *testing.T) {

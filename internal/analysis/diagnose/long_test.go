@@ -120,20 +120,6 @@ func TestMetricAllowlistContainsEveryMetricNamedInSourceCode(t *testing.T) {
 	}
 }
 
-func TestNthSmallestAgreesWithSorting(t *testing.T) {
-	rng := rand.New(rand.NewPCG(3, 4))
-	for range 500 {
-		v, distinct := make([]int64, minQuantileOps+rng.IntN(300)), 1+rng.Int64N(1<<rng.IntN(12))
-		for i := range v {
-			v[i] = rng.Int64N(distinct)
-		}
-		k, sorted := rng.IntN(len(v)), slices.Sorted(slices.Values(v))
-		if got := nthSmallest(v, k); got != float64(sorted[k]) {
-			t.Fatalf("rank %d of %v is %v", k, sorted, got)
-		}
-	}
-}
-
 func TestNodeOutsideClusterMembershipDoesNotCountAsDown(t *testing.T) {
 	down := func(node string, from, to int) string {
 		return fmt.Sprintf(`{"t_ns":%d,"type":"node.stood","node":%q,"data":{"how":%q,"start_ns":%d,"end_ns":%[1]d}}`,

@@ -1,36 +1,34 @@
 package diagnose
 
 import (
+	"brownout/internal/analysis/interference"
 	"brownout/internal/run"
 )
 
 // A stateMeter estimates from telemetry the time that a node spends in one state, such as waiting for the disk.
 type stateMeter struct {
 	state           run.State
-	name            string // name of the measured value, as shown in the evidence
-	unit            string // unit of the measured value: ns, share, count, per_s or bytes_per_s
-	explanation     string // explanation of why the value is evidence for the state
-	needsBaseline   bool   // whether only a rise over a baseline counts, because idle threads also contribute to the value
-	loadsHost       bool   // whether the measured cause also loads the host's CPUs
-	mayBeSideEffect bool   // whether the value also rises when another state delays the node, possibly by more than that state
-	mayMissState    bool   // whether the meter can miss time in its state, so that a low value rules nothing out
+	name            string  // name of the measured value, as shown in the evidence
+	unit            string  // unit of the measured value: ns, share, count, per_s or bytes_per_s
+	explanation     string  // explanation of why the value is evidence for the state
+	needsBaseline   bool    // whether only a rise over a baseline counts, because idle threads also contribute to the value
+	loadsHostFrom   float64 // the utilization from which the measured cause also loads the host; 0 if it never does
+	mayBeSideEffect bool    // whether the value also rises when another state delays the node, possibly by more than that state
+	mayMissState    bool    // whether the meter can miss time in its state, so that a low value rules nothing out
 	read            func(nodePeriod) measurement
 }
 
 // waitIncrease returns how much the measured wait rose between two measurements, in ns. More calls with the same
 // latency do not count as an increase.
 func (m *stateMeter) waitIncrease(now, before measurement) float64 {
-	if m.unit == "ns" && !now.sampled {
-		return min(now.wait-before.wait, now.value-before.value)
+	hasSameCost := m.unit == "ns" && !now.sampled && now.value <= (1+minShare)*before.value
+	if !now.known || (m.needsBaseline && !before.known) || hasSameCost {
+		return 0
 	}
 	return now.wait - before.wait
 }
 
-// Names of the meters that other code refers to.
-const (
-	clientRTTName    = "round-trip time to the clients"
-	disconnectedName = "time without a connection to any peer"
-)
+const clientRTTName = "round-trip time to the clients"
 
 // stateMeters lists all meters. For each state, the meter that measures it most directly comes first. The waits from
 // the meters of one state are summed.
@@ -54,8 +52,8 @@ var stateMeters = []stateMeter{
 	},
 	{
 		state: run.OnMemory, name: "memory pressure", unit: "share",
-		explanation: "its threads stalled on memory reclaim and page faults",
-		read:        readMemoryStalls,
+		explanation:   "its threads stalled on memory reclaim and page faults",
+		loadsHostFrom: minStallShare, read: readMemoryStalls,
 	},
 	{
 		state: run.Runnable, name: "run-queue wait behind other processes", unit: "share",
@@ -95,8 +93,8 @@ var stateMeters = []stateMeter{
 		read:        readCodecCalls,
 	},
 	{
-		state: run.InCodec, name: "CPU time in codec functions", unit: "share",
-		explanation: "encoding and decoding used the CPU", read: readCodecStacks,
+		state: run.InCodec, name: "time in codec functions", unit: "share",
+		explanation: "its threads were encoding and decoding", read: readCodecStacks,
 	},
 	{
 		state: run.OnDownstream, name: "cache write latency", unit: "ns",
@@ -134,6 +132,11 @@ var stateMeters = []stateMeter{
 		},
 	},
 	{
+		state: run.AsleepInProgram, name: "threads waiting at the entry of a function", unit: "count",
+		explanation: "they did no work there", mayMissState: true,
+		read: func(w nodePeriod) measurement { return w.readHeld(kindHeld) },
+	},
+	{
 		state: run.OnLink, name: "round-trip time to its peers", unit: "ns",
 		explanation: "the link delayed packets, whatever the processes did", read: readPeerRTT,
 	},
@@ -161,13 +164,13 @@ var stateMeters = []stateMeter{
 		read: readReconnects,
 	},
 	{
-		state: run.OnLink, name: disconnectedName, unit: "share",
+		state: run.OnLink, name: "time without a connection to any peer", unit: "share",
 		explanation: "its connections to all peers ended", needsBaseline: true, mayBeSideEffect: true,
 		mayMissState: true, read: readDisconnected,
 	},
 	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
-		explanation: "the store's packets competed with it", mayMissState: true, loadsHost: true,
+		explanation: "the store's packets competed with it", mayMissState: true, loadsHostFrom: saturatedUtilization,
 		read: readOtherTraffic,
 	},
 	{
@@ -259,7 +262,15 @@ func readCodecStacks(w nodePeriod) measurement {
 	if w.series("runtime.codec_decode_ns") != nil {
 		return measurement{}
 	}
-	return w.withCPUUtilization(w.readStacks("on.serialization", w.workPerRequest))
+	return largestWait(w.withCPUUtilization(w.readStacks("on.serialization", w.workPerRequest)), w.readHeld(kindHeldInCodec))
+}
+
+// readHeld measures waits at breakpoints. They are timed, so they have no sampling noise.
+func (p nodePeriod) readHeld(kind string) measurement {
+	r := p.readStacks(kind, p.workPerRequest)
+	r.wait = r.threadTime / p.classRequestRate
+	r.utilization = min(r.threadTime, 1)
+	return r
 }
 
 // readOtherCPU measures the CPU time outside GC and codecs.
@@ -291,15 +302,16 @@ func (p nodePeriod) runQueueWait() (r measurement, otherProcessShare float64) {
 	if p.readRate("cgroup.throttled_ns").threadTime > minStallShare {
 		return measurement{}, 0 // sched.wait_ns includes throttled time, so it is unusable while the node is throttled
 	}
-	if p.hostBusyCPUs <= 0 {
+	if p.host.busyCPUs <= 0 {
 		return r, 1
 	}
-	return r, p.otherProcessCPUs / p.hostBusyCPUs
+	return r, p.host.otherCPUs() / p.host.busyCPUs
 }
 
 func readRunQueueWait(w nodePeriod) measurement {
 	r, foreign := w.runQueueWait()
-	r.threadTime *= foreign
+	stolen := w.cpuUsage().threadTime * (interference.CPUStretch(0, w.host.stolenShare()) - 1)
+	r.threadTime = r.threadTime*foreign + stolen
 	r.value = r.threadTime
 	r.utilization = r.threadTime / max(r.threadTime+w.cpuUsage().threadTime, 1e-9) * min(r.threadTime, 1)
 	return r.withWaitPerRequest(w)

@@ -99,14 +99,6 @@ func TestDelayPerResourceIsEstimatedFromMostPreciseAvailableMetric(t *testing.T)
 	}
 }
 
-// The wait behind other processes is estimated from their share of the host's CPU use.
-func TestRunQueueWaitIsEstimatedWithoutTracepoints(t *testing.T) {
-	w := nodeWithConstantMetrics(metricRates{"sched.wait_ns": 8e8})
-	w.hostBusyCPUs = 4
-	w.otherProcessCPUs = 1
-	assertEqual(t, "reading", readRunQueueWait(w), timeShareMeasurement(0.2, 2e6))
-}
-
 func TestFrozenNodeCountsAsStoppedForDurationOfTheFreeze(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"sched.stopped": 1})
 	w.observed.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
@@ -118,7 +110,7 @@ func TestServerThatExitsUnderSupervisorIsBlamedInsteadOfNetwork(t *testing.T) {
 	outage := secs(8, 12)
 	gauge := func(usual, inOutage float64) *series {
 		s := &series{}
-		for at := int64(0); at <= 20e9; at += scanStep {
+		for at := int64(0); at <= 20e9; at += scriptedStep {
 			s.add(at, map[bool]float64{false: usual, true: inOutage}[outage.Contains(at)])
 		}
 		return s

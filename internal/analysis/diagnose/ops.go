@@ -2,8 +2,8 @@ package diagnose
 
 import (
 	"cmp"
+	"hash/crc32"
 	"iter"
-	"math"
 	"slices"
 
 	"brownout/internal/analysis/opstats"
@@ -29,7 +29,8 @@ const (
 	// queueShift is the bit offset of the fraction of the latency that passed before the call was sent. That fraction
 	// is stored in units of 1/255.
 	queueShift   = iota
-	kindShift    = queueShift + 8 // offset of the kind's index in history.Kinds
+	kindShift    = queueShift + 8 // offset of [packedOp.kindIndex]
+	kindMask     = 1<<6 - 1
 	latencyShift = kindShift + 6
 )
 
@@ -49,7 +50,10 @@ func (p *opPacker) pack(o *history.Op) packedOp {
 		flags := flagWrite*btoi(!o.Kind.IsRead()) | flagToolRequest*btoi(request) |
 			flagIntervalMean*btoi(o.Kind == history.IntervalMean)
 		row := slices.IndexFunc(history.Kinds, func(r history.KindRow) bool { return r.Kind == o.Kind })
-		flags |= max(row, 0) << kindShift
+		if row < 0 {
+			row = int(crc32.ChecksumIEEE([]byte(o.Kind)) & kindMask)
+		}
+		flags |= row << kindShift
 		i = len(p.kinds)
 		p.kinds = append(p.kinds, o.Kind)
 		p.flags = append(p.flags, int64(flags))
@@ -111,10 +115,13 @@ func (o packedOp) serviceTime() float64 {
 // class returns 0 for a read and 1 for a write.
 func (o packedOp) class() int { return int(o.bits & flagWrite) }
 
+// kindIndex returns the index of the operation's kind in history.Kinds or, for a user's request, a hash of its name.
+func (o packedOp) kindIndex() int64 { return o.bits >> kindShift & kindMask }
+
 // classNames returns the names under which reads and writes are reported for the operation's workload: the workload's
 // first read kind and first write kind, ignoring background kinds.
 func (o packedOp) classNames() (kinds [2]string) {
-	workload := history.Kinds[o.bits>>kindShift&63].Workloads[0]
+	workload := history.Kinds[o.kindIndex()].Workloads[0]
 	for _, row := range slices.Backward(history.Kinds) {
 		if !row.Background && slices.Contains(row.Workloads, workload) {
 			kinds[btoi(!row.Read)] = string(row.Kind)
@@ -123,84 +130,8 @@ func (o packedOp) classNames() (kinds [2]string) {
 	return kinds
 }
 
-// sortByDue sorts operations that are mostly in order already. It uses insertion sort, and falls back to a general sort
-// if that moves too many.
 func sortByDue(ops []packedOp) {
-	budget := 32 * len(ops)
-	for i := 1; i < len(ops); i++ {
-		o := ops[i]
-		j := i
-		for ; j > 0 && ops[j-1].due > o.due; j-- {
-			ops[j] = ops[j-1]
-		}
-		ops[j] = o
-		budget -= i - j
-		if budget < 0 {
-			slices.SortStableFunc(ops, func(a, b packedOp) int { return cmp.Compare(a.due, b.due) })
-			return
-		}
-	}
-}
-
-// latencies returns the latencies of reads and of writes, in buffers that the next call reuses.
-func (o *Observations) latencies(ops []packedOp) [2][]int64 {
-	times := [2][]int64{o.latencyBuffers[0][:0], o.latencyBuffers[1][:0]}
-	for _, op := range ops {
-		times[op.class()] = append(times[op.class()], op.latency())
-	}
-	o.latencyBuffers = times
-	return times
-}
-
-// medianLatencies returns the median latency of reads and of writes in s. A median is NaN if there were too few
-// operations.
-func (o *Observations) medianLatencies(s run.Span) (p50 [2]float64) {
-	for c, v := range o.latencies(o.opsDue(s)) {
-		p50[c] = nthSmallest(v, len(v)/2)
-	}
-	return p50
-}
-
-// nthSmallest returns the value that would be at index k if v were sorted, in linear time. It reorders v, and returns
-// NaN if v has fewer than minQuantileOps values.
-func nthSmallest(v []int64, k int) float64 {
-	if len(v) < minQuantileOps {
-		return math.NaN()
-	}
-	for rounds := 0; len(v) > 12 && rounds < 64; rounds++ {
-		a := v[0]
-		b := v[len(v)/2]
-		c := v[len(v)-1]
-		pivot := max(min(a, b), min(max(a, b), c))
-		less := partition(v, pivot)
-		switch {
-		case k < less:
-			v = v[:less]
-		case less > 0:
-			v = v[less:]
-			k -= less
-		default: // the pivot is the minimum
-			equal := partition(v, pivot+1)
-			if k < equal {
-				return float64(pivot)
-			}
-			v = v[equal:]
-			k -= equal
-		}
-	}
-	slices.Sort(v)
-	return float64(v[k])
-}
-
-// partition moves the values below limit to the front of v and returns their number. It avoids branches, which would be
-// mispredicted.
-func partition(v []int64, limit int64) (n int) {
-	for i, x := range v {
-		v[i] = v[n]
-		v[n] = x
-		n += btoi(x < limit)
-	}
-	return n
+	slices.SortStableFunc(ops, func(a, b packedOp) int { return cmp.Compare(a.due, b.due) })
 }
 
 func btoi(b bool) int {

@@ -2,12 +2,9 @@ package diagnose
 
 import (
 	"fmt"
-	"math"
-	"slices"
 	"testing"
 
 	"brownout/internal/history"
-	"brownout/internal/run"
 )
 
 func TestBitPackedOperationKeepsItsLatencyOutcomeAndKind(t *testing.T) {
@@ -62,24 +59,4 @@ func TestSortingOperationsByScheduledTimeIsStable(t *testing.T) {
 		sortByDue(ops)
 		assertEqual(t, fmt.Sprint(n, " pairs"), ops, want)
 	}
-}
-
-func TestMedianReadLatencyIsUnknownWithUnderTwentyReads(t *testing.T) {
-	o := observedOps(opsTaking(history.Get, 19, 0, 5), opsTaking(history.Put, 10, 0, 9),
-		opsTaking(history.Put, 10, 0, 7))
-	assertEqual(t, "medians", o.medianLatencies(run.Span{Start: 0, End: 99}), [2]float64{math.NaN(), 9})
-}
-
-func TestNthSmallestFindsEveryRankAmongRepeatedValues(t *testing.T) {
-	sorted := slices.Concat(slices.Repeat([]int64{1}, 25), slices.Repeat([]int64{2}, 15), []int64{3, 4, 5})
-	for k, want := range sorted {
-		assertEqual(t, fmt.Sprint("rank ", k), nthSmallest(slices.Clone(sorted), k), float64(want))
-	}
-}
-
-func TestQuickselectPartitionMovesValuesBelowPivotToFront(t *testing.T) {
-	v := []int64{7, 5, 1, 9, 2}
-	n := partition(v, 5)
-	assertEqual(t, "front", slices.Sorted(slices.Values(v[:n])), []int64{1, 2})
-	assertEqual(t, "back", slices.Sorted(slices.Values(v[n:])), []int64{5, 7, 9})
 }

@@ -49,7 +49,7 @@ func TestClientCrashInvalidatesDiagnosis(t *testing.T) {
 			{ID: 1, Kind: history.Put, Outcome: history.Unknown, Return: 0.5e9, Error: string(tt.failure)},
 			{ID: 2, Kind: history.Put, Outcome: history.OK, Return: tt.otherTime},
 		})}
-		f := &finding{slowdownCandidate: &slowdownCandidate{Span: run.Span{Start: 0, End: 10e9}}}
+		f := &finding{Span: run.Span{Start: 0, End: 10e9}}
 		assertEqual(t, tt.name, o.externalDistortion(f, nil), tt.want)
 	}
 }

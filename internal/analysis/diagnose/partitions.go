@@ -41,26 +41,6 @@ const (
 	partitionCommand = "ping -c 3 PEER; ip route get PEER; nft list ruleset"
 )
 
-// describePartitions rewrites each network suspect whose links passed nothing, so that its evidence and its remedy
-// describe the partition. Suspects at the same partition become one.
-func (p *period) describePartitions(suspects []run.Suspect) []run.Suspect {
-	out := make([]run.Suspect, 0, len(suspects))
-	described := -1 // index in out of the suspect that describes the partition
-	for _, s := range suspects {
-		if s.Culprit != run.CulpritNetwork || !p.isAtPartition(s) {
-			out = append(out, s)
-			continue
-		}
-		if described < 0 {
-			described = len(out)
-			out = append(out, p.withPartitionEvidence(s))
-		} else {
-			out[described].Share = addShares(out[described].Share, s.Share)
-		}
-	}
-	return out
-}
-
 // isAtPartition reports whether a link of the suspect's node is partitioned. If the suspect names a peer, only the link
 // to that peer counts.
 func (p *period) isAtPartition(s run.Suspect) bool {

@@ -2,8 +2,6 @@ package diagnose
 
 import (
 	"testing"
-
-	"brownout/internal/run"
 )
 
 // probedPeriod returns the period from 1 s to 6 s, in which n1 sends a probe to n2 every 100 ms. delayOf returns the
@@ -69,24 +67,4 @@ func TestPartitionIsDescribedByItsSidesAndDirection(t *testing.T) {
 	} {
 		assertEqual(t, want, (&period{links: cutLinks}).partitionSides(), want)
 	}
-}
-
-func TestNetworkSuspectsAtPartitionBecomeOneThatNamesThePartition(t *testing.T) {
-	both := linkStats{cutFor: [2]int64{3e9, 3e9}}
-	p := &period{links: map[linkEnds]linkStats{{"n1", "n2"}: both, {"n1", "n3"}: both, {clientEnd, "n1"}: {}}}
-	network := func(peer string) run.Suspect {
-		return run.Suspect{
-			Culprit: run.CulpritNetwork, Node: "n1", Peer: peer, Share: new(0.25),
-			Evidence: []string{"packet loss 60 %"},
-		}
-	}
-	disk := run.Suspect{Culprit: run.CulpritDisk, Node: "n1"}
-	got := p.describePartitions([]run.Suspect{network("n2"), disk, network("n3"), network(clientEnd)})
-	assertEqual(t, "other suspects", got[1:], []run.Suspect{disk, network(clientEnd)})
-	assertEqual(t, "headline", describeSuspect(got[0])+": "+firstEvidence(got[0]),
-		"network on n1: partition between n1 and {n2, n3}: no packet passed for 3s")
-	assertEqual(t, "lines of evidence", len(got[0].Evidence), 1)
-	assertEqual(t, "share", *got[0].Share, 0.5)
-	assertEqual(t, "remedy", got[0].Remedy, partitionRemedy)
-	assertEqual(t, "is marked", got[0].Partition, true)
 }

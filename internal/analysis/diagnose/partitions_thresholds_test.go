@@ -2,8 +2,6 @@ package diagnose
 
 import (
 	"testing"
-
-	"brownout/internal/run"
 )
 
 func TestCutNeedsTenProbesInARowThatMakeUpMostOfTheLoss(t *testing.T) {
@@ -32,30 +30,6 @@ func TestCutIsRecordedForTheDirectionOfTheLostProbes(t *testing.T) {
 	p := probedPeriod(func(probe int) int64 { return -int64(btoi(probe >= 20 && probe < 40)) })
 	p.observed.nodes = map[string]nodeMetrics{"n3": p.observed.nodes["n1"]}
 	assertEqual(t, "from n3 to n2", p.readLinks()[newLinkEnds("n2", "n3")].cutFor, [2]int64{0, 2e9})
-}
-
-func TestPartitionEvidenceReplacesMeasurementsOnlyOfSuspectsAtTheCut(t *testing.T) {
-	p := &period{links: map[linkEnds]linkStats{
-		{"n1", "n2"}: {cutFor: [2]int64{2e9, 3e9}}, {"n1", "n3"}: {}, {"n4", "n5"}: {cutFor: [2]int64{1e9, 0}},
-	}}
-	network := func(node, peer string) run.Suspect {
-		return run.Suspect{
-			Culprit: run.CulpritNetwork, Node: node, Peer: peer, Grew: run.FactorCount, Share: new(0.25),
-			Signals: []run.Signal{{Name: "packet loss"}},
-		}
-	}
-	const why = "all probe packets were lost, although no node on these links was down"
-	want := run.Suspect{
-		Culprit: run.CulpritNetwork, Node: "n1", Peer: "n2", Partition: true, Share: new(0.5),
-		Signals: []run.Signal{{Name: "time in which no packet passed", Node: "n1", Unit: "ns", Now: 3e9, Why: why}},
-		Evidence: []string{
-			"partition between n1 and n2, from n4 to n5 (one way): no packet passed for 3s; " + why,
-		},
-		Remedy: partitionRemedy, Command: partitionCommand,
-	}
-	assertEqual(t, "suspects",
-		p.describePartitions([]run.Suspect{network("n3", ""), network("n1", "n2"), network("n2", "")}),
-		[]run.Suspect{network("n3", ""), want})
 }
 
 func TestPartitionDescriptionListsAtMostThreeGroupsOfLinks(t *testing.T) {

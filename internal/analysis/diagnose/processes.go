@@ -1,11 +1,8 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
-	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/analysis/interference"
@@ -57,124 +54,111 @@ var ErrTooShort = fmt.Errorf("the processes were observed for less than %v", min
 
 const minInspectionTime = 300 * time.Millisecond
 
-// Diagnose names the resource that delays the processes most, if one exceeds its limit.
+// Diagnose names the rows of the processes' table that exceed their limits.
 func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	recent := NewLiveBuffer()
 	recent.Add(in.Samples, nil)
 	recent.AddStacks(in.Stacks)
-	d := run.Diagnosis{Suspects: []run.Suspect{}, Accounts: recent.Summary(Options{}).Accounts}
-	d.Missing = slices.Concat(in.Missing, recent.observed.missingData)
-	if len(d.Accounts) == 0 {
-		return d, ErrTooShort
+	recent.AddRequests(in.Requests)
+	o := recent.observed
+	o.missingData = slices.Concat(in.Missing, o.missingData)
+	if len(in.Samples) == 0 {
+		return run.Diagnosis{}, ErrTooShort
 	}
-	account := &d.Accounts[0]
-	account.Source = ""
-	account.Parts = nil
-	account.Links = nil
-	requests, why := in.analyzeRequests(&d, recent.observed)
-	var overLimit, withinLimit []resourceDelay
-	var stolen float64
+
+	f := &finding{Span: run.Span{Start: in.Samples[0].T}}
+	for _, s := range in.Samples {
+		f.Span = run.Span{Start: min(f.Start, s.T), End: max(f.End, s.T)}
+	}
+	f.now = o.measureBreakdown(f.Span)
+	for _, n := range f.now.nodes {
+		n.role = "" // unrelated processes have no leader
+	}
+	account := f.now.export()
+	account.Window = run.WholeRun
+	if err := in.addResources(f, o, &account); err != nil {
+		return run.Diagnosis{}, err
+	}
+
+	d := run.Diagnosis{Accounts: []run.Account{account}}
+	resources := slices.Clone(f.table.rows)
+	longPolls := in.addRequests(f, o)
+	if f.requests != nil {
+		f.requests.replaceEstimatedBreakdowns(d.Accounts)
+		d.Graph = f.requests.callGraph()
+	}
+	o.locateRows(f)
+
+	d.Suspects = o.suspects(f)
+	d.Missing = o.missingData
+	f.concludeInspection(&d, resources)
+	if d.Answer == run.AnswerNoSlowdown && longPolls > 0 {
+		d.Text += fmt.Sprintf(", apart from %d slow requests that look like long polls", longPolls)
+	}
+	in.reportUnanswered(&d)
+	return d, nil
+}
+
+// addResources adds a row for each resource of each process to f's table, and completes the account.
+func (in *Inspection) addResources(f *finding, o *Observations, account *run.Account) error {
 	for _, p := range in.Processes {
 		u := in.usageOf(p)
-		stolen = max(stolen, u.values["host.steal_ns"])
 		if u.observedNS < float64(minInspectionTime) && p.Exited == 0 {
-			return d, ErrTooShort
+			return ErrTooShort
 		}
-		at := slices.IndexFunc(account.Nodes, func(n run.NodeAccount) bool { return n.Node == p.Name })
-		node := &run.NodeAccount{}
-		if at >= 0 {
+		node := &run.NodeAccount{Time: map[run.State]float64{}}
+		if at := slices.IndexFunc(account.Nodes, func(n run.NodeAccount) bool { return n.Node == p.Name }); at >= 0 {
 			node = &account.Nodes[at]
 		}
-		if cpus, name := in.tracedCPU(p.Name); at >= 0 && cpus > u.values["sched.run_ns"]+waitShareLimit {
+		if cpus, name := in.tracedCPU(p.Name); cpus > u.values["sched.run_ns"]+waitShareLimit {
 			u.values["sched.run_ns"] = cpus
 			u.shortLivedThreadName = name
 			node.Time[run.OnCPU] = cpus
 		}
 		u.gcCPUs = node.Time[run.InGC]
+
 		node.Saturated = nil
-		for _, w := range u.resourceDelays() {
-			if !w.exceedsLimit {
-				withinLimit = append(withinLimit, w)
-				continue
+		for _, r := range u.resourceRows() {
+			f.table.rows = append(f.table.rows, r)
+			if r.isCause {
+				node.Saturated = append(node.Saturated, r.culprit())
 			}
-			overLimit = append(overLimit, w)
-			node.Saturated = append(node.Saturated, w.rootCause)
 		}
 		for _, path := range p.Paths[:min(len(p.Paths), maxLinksPerProcess)] {
-			if l := u.exportLink(path); path.Segments > 0 {
-				account.Links = append(account.Links, l)
+			if path.Segments > 0 {
+				account.Links = append(account.Links, u.exportLink(path))
 			}
 		}
-		d.Missing = append(d.Missing, u.ambiguousRTTNotes()...)
+		o.missingData = append(o.missingData, u.ambiguousRTTNotes()...)
 	}
-	slices.SortStableFunc(overLimit, func(a, b resourceDelay) int { return cmp.Compare(b.delayNS, a.delayNS) })
-	measured := requests.suspectsBeyondLimits(recent.observed, stolen, overLimit)
-	d.Suspects = append(d.Suspects, mergeSuspects(measured, overLimit)...)
-	if requests != nil && len(d.Suspects) == 0 && interference.IsMeasurable(stolen) {
-		d.Missing = append(d.Missing,
-			fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
-				"a CPU and can look like any wait", formatPrecisePercent(stolen)))
-	}
-	for i := range d.Suspects {
-		d.Suspects[i].Onset = account.Start
-		d.Suspects[i].End = account.End
-	}
-	whole := run.Span{Start: 0, End: math.MaxInt64}
-	d.Missing = recent.observed.measureStatements(whole, nil).addEvidence(d.Suspects, d.Missing)
-	d.Method = run.MethodRequestTracing
-	if requests == nil || (len(d.Suspects) > 0 && d.Suspects[0].Share == nil) {
-		d.Method = run.MethodNodeMetrics
-		d.MethodWhy = why
-	}
-	if requests != nil {
-		requests.replaceEstimatedBreakdowns(d.Accounts[:1], isFromUninspectedCaller)
-		d.Graph = requests.callGraph(isFromUninspectedCaller)
-	}
-	d.Bottleneck = &run.Bottleneck{Window: account.Window, Start: account.Start, End: account.End, NoBaseline: true}
-	concludeInspection(&d, withinLimit)
-	in.reportUnanswered(&d)
-	return d, nil
+	return nil
 }
 
-// concludeInspection fills in the verdict and the bottleneck of d. withinLimit holds the resources that did not exceed
-// their limits.
-func concludeInspection(d *run.Diagnosis, withinLimit []resourceDelay) {
-	b := d.Bottleneck
-	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
-	if len(d.Suspects) == 0 {
-		d.Answer = run.AnswerNoSlowdown
-		d.Text = "no bottleneck found (" + observed + ")"
-		b.Culprit = run.CulpritUnknown
-		b.Evidence = []string{}
-		b.Text = "unknown: no measured resource is slow or saturated"
-		for _, w := range withinLimit {
-			if len(w.evidence) > 0 {
-				b.Evidence = append(b.Evidence, w.node+": "+w.evidence[0])
-			}
-		}
+// concludeInspection fills in the answer and the bottleneck of d. For a healthy server, it lists the resources.
+func (f *finding) concludeInspection(d *run.Diagnosis, resources []*row) {
+	d.Bottleneck = f.bottleneck(d.Suspects, run.WholeRun)
+	d.Method = f.method()
+	if d.Method == run.MethodNodeMetrics {
+		d.MethodWhy = f.fallbackReason
+	}
+
+	observed := fmt.Sprintf(" (observed for %s, no baseline)", quantity.Time(f.Length()))
+	if len(d.Suspects) > 0 {
+		d.Answer = run.AnswerSingleCause
+		d.Text = joinSuspects(d.Suspects[:min(len(d.Suspects), 4)]) + observed
 		return
 	}
-	var names []string
-	for _, s := range d.Suspects[:min(len(d.Suspects), 4)] {
-		name := s.Culprit + " on " + s.Node
-		if function := s.Function(); function != "" {
-			name += " in " + function
+
+	d.Answer = run.AnswerNoSlowdown
+	d.Text = "no bottleneck found" + observed
+	for _, r := range resources {
+		if len(r.notes) > 0 {
+			d.Bottleneck.Evidence = append(d.Bottleneck.Evidence, r.node+": "+r.notes[0])
 		}
-		names = append(names, name)
 	}
-	s := d.Suspects[0]
-	d.Answer = run.AnswerSingleCause
-	d.Text = strings.Join(names, ", then ") + " (" + observed + ")"
-	b.Culprit = s.Culprit
-	b.Node = s.Node
-	b.Peer = s.Peer
-	b.Evidence = s.Evidence
-	b.Remedy = s.Remedy
-	b.Command = s.Command
-	b.Text = names[0] + ": " + firstEvidence(s)
-	if s.Share != nil {
-		b.Share = *s.Share
-		b.Text += "; " + formatPercent(b.Share) + " of a request's time"
+	if stolen := f.now.host.stolenCPUs; f.requests != nil && interference.IsMeasurable(stolen) {
+		d.Missing = append(d.Missing, fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
+			"a CPU and can look like any wait", formatPrecisePercent(stolen)))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Fixed limits above which a resource is a suspected cause, for inspections, which have no baseline.
+// Fixed limits above which a resource is a suspected cause, if there is no baseline.
 // docs/evidence/methods.md lists them.
 const (
 	stallShareLimit = 0.05 // fraction of the time throttled, stopped or stalled on memory
@@ -22,7 +22,7 @@ const (
 	utilizationLimit      = 0.85 // fraction of the time in which the resource is in use
 	runQueueWaitLimit     = 1e6  // run-queue wait per wake-up, in ns
 	fsyncLatencyLimit     = 4e6  // latency of one fsync, in ns
-	rttLimit              = 2e6  // round-trip time, in ns
+	slowWaitLimit         = 2e6  // round-trip time, or any other wait of a request, in ns
 	lossLimit             = 0.005
 	minLostSegments       = 5    // minimum number of lost segments for loss to count
 	minPathSegments       = 10   // a path with fewer segments than this is ignored
@@ -32,60 +32,46 @@ const (
 // Assumptions for estimating how long each cause delays one request. The estimates only order the suspects, and are not
 // reported as shares of the latency.
 const (
-	wakeupsPerRequest   = 3     // thread wake-ups while a server handles one request
-	assumedStallLength  = 50e6  // mean remainder of a quota period in ns; also assumed for other stalls
-	retransmissionDelay = 200e6 // Linux's lowest retransmission timeout, in ns
+	wakeupsPerRequest  = 3    // thread wake-ups while a server handles one request
+	assumedStallLength = 50e6 // mean remainder of a quota period in ns; also assumed for other stalls
 )
 
-// A resourceDelay is one resource as a possible cause, with an estimate of how long it delays a process's requests.
-type resourceDelay struct {
-	rootCause, node, peer string
-	delayNS               float64 // estimated delay of one request, in ns
-	exceedsLimit          bool    // whether the resource exceeds its limit
-	isOwnWork             bool    // whether the resource is the CPU, and the process's own work saturates it
-	evidence              []string
+func newResourceRow(state run.State, delayNS float64, exceedsLimit bool) *row {
+	return &row{delaySite: delaySite{state: state}, ownNS: delayNS, standsOut: exceedsLimit}
 }
 
-// confirms reports whether c is a saturated CPU that explains why requests spend time in the given cause on a node.
-func (c resourceDelay) confirms(rootCause, node string) bool {
-	cpuWork := []string{run.CulpritCPU, run.CulpritGC, run.CulpritSerialization}
-	return c.isOwnWork && c.node == node && slices.Contains(cpuWork, rootCause)
+func (r *row) addEvidence(format string, a ...any) {
+	r.notes = append(r.notes, fmt.Sprintf(format, a...))
 }
 
-func (c *resourceDelay) addEvidence(format string, a ...any) {
-	c.evidence = append(c.evidence, fmt.Sprintf(format, a...))
-}
-
-// resourceDelays estimates how long each resource delays the process.
-func (u *processUsage) resourceDelays() []resourceDelay {
-	var all []resourceDelay
+// resourceRows returns a row for each resource, with an estimate of how long it delays a request.
+func (u *processUsage) resourceRows() (rows []*row) {
 	if u.observedNS >= float64(minInspectionTime) {
-		all = []resourceDelay{
-			u.throttlingDelay(), u.cpuDelay(), u.diskDelay(), u.memoryDelay(), u.networkDelay(),
-			u.pauseDelay(),
-		}
-		locks := u.lockDelay()
-		// Blame locks only if nothing else exceeds its limit, because threads also queue for a lock whose holder waits
-		// for another resource.
-		if !slices.ContainsFunc(all, func(w resourceDelay) bool { return w.exceedsLimit }) {
-			all = append(all, locks)
+		rows = []*row{u.throttlingDelay(), u.cpuDelay(), u.diskDelay(), u.memoryDelay(), u.networkDelay(), u.pauseDelay()}
+		// Threads also queue for a lock whose holder waits for another resource.
+		if !slices.ContainsFunc(rows, func(r *row) bool { return r.standsOut }) {
+			rows = append(rows, u.lockDelay())
 		}
 	}
-	for i := range all {
-		all[i].node = u.Name
+
+	down := newResourceRow(run.Exited, 0, true)
+	if share := min(u.values[exitedServersMetric], 1); u.Exited > 0 {
+		down.addEvidence("the last process exited after %s", quantity.Time(u.Exited))
+		rows = append(rows, down)
+	} else if share > 0 {
+		down.ownNS = share * min(share*u.observedNS, maxSampleGap) / 2
+		down.addEvidence("server process down for %s of the time; %s", formatPercent(share), serverExitExplanation)
+		rows = append(rows, down)
 	}
-	if share := min(u.values[exitedServersMetric], 1); share > 0 && u.Exited == 0 {
-		w := resourceDelay{rootCause: run.CulpritDown, node: u.Name, exceedsLimit: true}
-		w.delayNS = share * min(share*u.observedNS, maxSampleGap) / 2
-		w.addEvidence("server process down for %s of the time; %s", formatPercent(share), serverExitExplanation)
-		all = append(all, w)
+
+	for _, r := range rows {
+		r.node = u.Name
+		r.isCause = r.standsOut
+		r.isIndirect = r.state == run.OnLocks
+		r.loadsHost = r.state == run.OnMemory
+		r.isExact = slices.Contains(exactStates, r.state) || r.loadsHost
 	}
-	if u.Exited > 0 { // an exit adds no delay, so it ranks after the resources that delayed the process while it ran
-		w := resourceDelay{rootCause: run.CulpritDown, node: u.Name, exceedsLimit: true}
-		w.addEvidence("the last process exited after %s", quantity.Time(u.Exited))
-		all = append(all, w)
-	}
-	return all
+	return rows
 }
 
 // hasTracepoints reports whether the kernel's tracepoints were available.
@@ -107,12 +93,9 @@ func (u *processUsage) throttledShare() float64 {
 	return min(threads, v["cgroup.throttled_ns"], 1) // the cgroup may hold other processes too
 }
 
-func (u *processUsage) throttlingDelay() resourceDelay {
+func (u *processUsage) throttlingDelay() *row {
 	v, share := u.values, u.throttledShare()
-	w := resourceDelay{
-		rootCause: run.CulpritThrottling, delayNS: share * assumedStallLength,
-		exceedsLimit: share >= stallShareLimit,
-	}
+	w := newResourceRow(run.Throttled, share*assumedStallLength, share >= stallShareLimit)
 	if share > 0 {
 		w.addEvidence("throttled %s of the time", formatPrecisePercent(share))
 	}
@@ -125,7 +108,7 @@ func (u *processUsage) throttlingDelay() resourceDelay {
 	return w
 }
 
-func (u *processUsage) cpuDelay() resourceDelay {
+func (u *processUsage) cpuDelay() *row {
 	v := u.values
 	running := v["sched.run_ns"] - v["kernel.reclaim_ns"]
 	runnable := v["kernel.runnable_ns"]
@@ -142,14 +125,14 @@ func (u *processUsage) cpuDelay() resourceDelay {
 	// period.
 	queued := runnable - v["kernel.behind_own_ns"]
 	saturated := busiest >= utilizationLimit || running >= utilizationLimit*cpus
-	w := resourceDelay{
-		rootCause: run.CulpritCPU, delayNS: wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"]),
-		exceedsLimit: saturated || (queued >= waitShareLimit && waitPerWakeup >= runQueueWaitLimit) ||
-			(queued >= 0.5 && queued >= 2*running),
-		isOwnWork: saturated && queued < running/2,
+	isCrowdedOut := (queued >= waitShareLimit && waitPerWakeup >= runQueueWaitLimit) || queued >= max(0.5, 2*running)
+	delay := wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"])
+	w := newResourceRow(run.Runnable, delay, saturated || isCrowdedOut)
+	if saturated && queued < running/2 {
+		w.state = run.OnCPU
 	}
 	if saturated { // requests also queue inside the process, where the kernel cannot time them
-		w.delayNS = min(max(w.delayNS, fsyncLatencyLimit/2), assumedStallLength)
+		w.ownNS = min(max(w.ownNS, fsyncLatencyLimit/2), assumedStallLength)
 	}
 	w.addEvidence("on a CPU %s and runnable %s of the time, with %s of run-queue wait for each wake-up",
 		formatPrecisePercent(v["sched.run_ns"]), formatPrecisePercent(runnable), formatNS(waitPerWakeup))
@@ -168,9 +151,9 @@ func (u *processUsage) cpuDelay() resourceDelay {
 			formatPrecisePercent(v["host.steal_ns"]/total))
 	}
 	if u.gcCPUs >= waitShareLimit && u.gcCPUs >= running/2 {
-		w.rootCause = run.CulpritGC
-		w.exceedsLimit = true
-		w.evidence = slices.Insert(w.evidence, 0,
+		w.state = run.InGC
+		w.standsOut = true
+		w.notes = slices.Insert(w.notes, 0,
 			"the garbage collector uses "+formatPrecisePercent(u.gcCPUs)+" of a CPU")
 	}
 	return w
@@ -190,16 +173,16 @@ func (u *processUsage) formatCPUCompetitors(runnable float64) string {
 	return strings.Join(names, ", ")
 }
 
-func (u *processUsage) diskDelay() resourceDelay {
+func (u *processUsage) diskDelay() *row {
 	v := u.values
-	w := resourceDelay{rootCause: run.CulpritDisk}
+	w := newResourceRow(run.InDisk, 0, false)
 	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.memoryStallShare())
 	blocked := v["kernel.disk_blocked_ns"]
 	syncs := v["kernel.fsync_count"]
 	// Fall back to sampled thread states if needed: tracepoints miss a call that began before they were attached.
 	if sampled-u.memoryStallShare() >= blocked+0.5 || !u.hasTracepoints() {
-		w.delayNS = fsyncLatencyLimit * 2 * sampled
-		w.exceedsLimit = sampled >= 0.5
+		w.ownNS = fsyncLatencyLimit * 2 * sampled
+		w.standsOut = sampled >= 0.5
 		w.addEvidence("%s threads are blocked on files on average, by sampling", quantity.ThreeDigits(sampled))
 		return w
 	}
@@ -211,12 +194,12 @@ func (u *processUsage) diskDelay() resourceDelay {
 		inSyncs = 0
 		calls = v["kernel.disk_count"]
 	}
-	w.delayNS = min(safeDiv(blocked, max(calls, 1/u.observedNS)), 1e9)
-	w.exceedsLimit = (blocked >= diskBlockedShareLimit && w.delayNS >= fsyncLatencyLimit) || blocked >= utilizationLimit
+	w.ownNS = min(safeDiv(blocked, max(calls, 1/u.observedNS)), 1e9)
+	w.standsOut = (blocked >= diskBlockedShareLimit && w.ownNS >= fsyncLatencyLimit) || blocked >= utilizationLimit
 	if blocked >= utilizationLimit {
-		w.delayNS = max(w.delayNS, fsyncLatencyLimit)
+		w.ownNS = max(w.ownNS, fsyncLatencyLimit)
 	}
-	w.delayNS *= min(1, blocked/diskBlockedShareLimit)
+	w.ownNS *= min(1, blocked/diskBlockedShareLimit)
 	switch {
 	case inSyncs > 0 && syncs == 0:
 		w.addEvidence("an fsync has not returned for %s", formatNS(inSyncs*u.observedNS))
@@ -245,19 +228,16 @@ func (u *processUsage) memoryStallShare() float64 {
 	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], faults)
 }
 
-func (u *processUsage) memoryDelay() resourceDelay {
+func (u *processUsage) memoryDelay() *row {
 	v, share := u.values, u.memoryStallShare()
-	w := resourceDelay{
-		rootCause: run.CulpritMemory, delayNS: min(share, 1) * assumedStallLength,
-		exceedsLimit: share >= stallShareLimit,
-	}
+	w := newResourceRow(run.OnMemory, min(share, 1)*assumedStallLength, share >= stallShareLimit)
 	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", formatPrecisePercent(share),
 		quantity.ThreeDigits(v["io.major_faults"]*1e9))
-	if pressure := v["cgroup.memory_some_ns"]; !w.exceedsLimit && share > 0 && pressure >= memoryPressureLimit {
+	if pressure := v["cgroup.memory_some_ns"]; !w.standsOut && share > 0 && pressure >= memoryPressureLimit {
 		// Reclaim writes pages out and reads them again, so add the disk wait to the delay from memory.
-		w.delayNS = pressure*assumedStallLength + u.diskDelay().delayNS
-		w.exceedsLimit = true
-		w.evidence = slices.Insert(w.evidence, 0,
+		w.ownNS = pressure*assumedStallLength + u.diskDelay().ownNS
+		w.standsOut = true
+		w.notes = slices.Insert(w.notes, 0,
 			"its cgroup is under memory pressure "+formatPrecisePercent(pressure)+" of the time")
 	}
 	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
@@ -267,27 +247,24 @@ func (u *processUsage) memoryDelay() resourceDelay {
 	return w
 }
 
-func (u *processUsage) pauseDelay() resourceDelay {
+func (u *processUsage) pauseDelay() *row {
 	v := u.values
 	share := max(safeDiv(v["sched.stopped"], v["io.processes"]), v["cgroup.frozen"])
-	w := resourceDelay{
-		rootCause: run.CulpritPause, delayNS: share * u.observedNS / 2,
-		exceedsLimit: share >= stallShareLimit,
-	}
+	w := newResourceRow(run.NotRunning, share*u.observedNS/2, share >= stallShareLimit)
 	if share > 0 {
 		w.addEvidence("stopped or frozen %s of the time", formatPrecisePercent(share))
 	}
 	return w
 }
 
-func (u *processUsage) lockDelay() resourceDelay {
+func (u *processUsage) lockDelay() *row {
 	waiting := u.values["kernel.lock_ns"]
 	count := u.values["kernel.lock_count"]
-	w := resourceDelay{rootCause: run.CulpritLocks, exceedsLimit: waiting >= 0.5 && count*1e9 >= 2}
-	if w.exceedsLimit {
-		w.delayNS = waiting / count
+	w := newResourceRow(run.OnLocks, 0, waiting >= 0.5 && count*1e9 >= 2)
+	if w.standsOut {
+		w.ownNS = waiting / count
 		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.ThreeDigits(waiting),
-			formatNS(w.delayNS))
+			formatNS(w.ownNS))
 	}
 	return w
 }
@@ -322,13 +299,13 @@ func (u *processUsage) isCutOff(p TCPPath) bool {
 	return p.Stuck >= max(minLostSegments, waitShareLimit*sum)
 }
 
-func (u *processUsage) networkDelay() resourceDelay {
-	var slow []resourceDelay
-	worst := resourceDelay{rootCause: run.CulpritNetwork}
+func (u *processUsage) networkDelay() *row {
+	var slow []*row
+	worst := newResourceRow(run.OnLink, 0, false)
 	for _, p := range u.busyPaths() {
 		l := u.exportLink(p)
-		w := resourceDelay{rootCause: run.CulpritNetwork, peer: p.Peer, delayNS: l.Delay + l.Queue}
-		w.exceedsLimit = w.delayNS >= rttLimit
+		w := newResourceRow(run.OnLink, l.Delay+l.Queue, l.Delay+l.Queue >= slowWaitLimit)
+		w.peer = p.Peer
 		text := fmt.Sprintf("RTT to %s is %s", p.Peer, formatNS(l.Delay))
 		if upper := median(p.Most); upper > 2*l.Delay {
 			text += " to " + formatNS(upper)
@@ -337,69 +314,51 @@ func (u *processUsage) networkDelay() resourceDelay {
 			text += ", and data wait " + formatNS(l.Queue) + " in the send queue"
 		}
 		if l.Loss >= lossLimit && p.Lost >= minLostSegments {
-			w.delayNS += l.Loss * retransmissionDelay
-			w.exceedsLimit = true
+			w.ownNS += l.Loss * minRetransmitTimeout
+			w.standsOut = true
 			text += ", and " + formatPrecisePercent(l.Loss) + " of the segments are lost"
 		}
 		if u.isCutOff(p) {
-			w.delayNS += retransmissionDelay
-			w.exceedsLimit = true
+			w.ownNS += minRetransmitTimeout
+			w.standsOut = true
 			text = p.Peer + " does not acknowledge data: retransmissions time out"
 		}
 		w.addEvidence("%s", text)
-		if w.exceedsLimit {
+		if w.standsOut {
 			slow = append(slow, w)
-		} else if w.delayNS >= worst.delayNS {
+		} else if w.ownNS >= worst.ownNS {
 			worst = w
 		}
 	}
 	if len(slow) == 0 {
 		return worst
 	}
-	slices.SortStableFunc(slow, func(a, b resourceDelay) int { return cmp.Compare(b.delayNS, a.delayNS) })
+	slices.SortStableFunc(slow, func(a, b *row) int { return cmp.Compare(b.ownNS, a.ownNS) })
 	worst = slow[0]
 	for _, w := range slow[1:] {
 		worst.peer = ""
-		worst.evidence = append(worst.evidence, w.evidence...)
+		worst.notes = append(worst.notes, w.notes...)
 	}
 	// Both ends of a slow link report it. Prefer the process that has more slow links and fewer fast links.
 	bias := 0.0
 	for _, p := range u.Paths {
-		if len(p.Least) > 0 && median(p.Least) < rttLimit {
+		if len(p.Least) > 0 && median(p.Least) < slowWaitLimit {
 			bias -= 0.05
 		} else if len(p.Least) > 0 {
 			bias += 0.1
 		}
 	}
-	worst.delayNS *= 1 + min(max(bias+0.2*float64(len(slow)-1), -0.2), 0.6)
+	worst.ownNS *= 1 + min(max(bias+0.2*float64(len(slow)-1), -0.2), 0.6)
 	return worst
 }
 
 // ambiguousRTTNotes returns a note for each path whose delay cannot be distinguished from the peer's delayed ACKs.
 func (u *processUsage) ambiguousRTTNotes() (notes []string) {
 	for _, p := range u.busyPaths() {
-		if lower, upper := median(p.Least), median(p.Most); !p.Local && lower < rttLimit && upper >= 2*rttLimit {
+		if lower, upper := median(p.Least), median(p.Most); !p.Local && lower < slowWaitLimit && upper >= 2*slowWaitLimit {
 			notes = append(notes, fmt.Sprintf("RTT from %s to %s: the peer acknowledges after %s, which may be the "+
 				"network or its own delay. Compare with ping", u.Name, p.Peer, formatNS(upper)))
 		}
 	}
 	return notes
 }
-
-// safeDiv returns a / b, or 0 if b is not positive.
-func safeDiv(a, b float64) float64 {
-	if b <= 0 {
-		return 0
-	}
-	return a / b
-}
-
-// formatPrecisePercent is like [formatPercent], but shows one decimal for shares below 10 %.
-func formatPrecisePercent(share float64) string {
-	if share < 0.1 {
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", 100*max(share, 0)), ".0") + " %"
-	}
-	return formatPercent(share)
-}
-
-func formatNS(ns float64) string { return quantity.Time(int64(ns)) }

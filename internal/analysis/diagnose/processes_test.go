@@ -244,34 +244,6 @@ func TestProcessDiagnosisStatesItsDataSourceAndWarnsOfCPUSteal(t *testing.T) {
 	}
 }
 
-func TestProcessDiagnosisReportsTopRankedCauseAsBottleneck(t *testing.T) {
-	first := run.Suspect{
-		Culprit: run.CulpritNetwork, Node: "a", Peer: "b", Share: new(0.5), Evidence: []string{"slow RTT"},
-		Remedy: "move it", Command: "ping",
-	}
-	d := run.Diagnosis{Suspects: []run.Suspect{first}, Bottleneck: &run.Bottleneck{End: 2e9}}
-	concludeInspection(&d, nil)
-	assertEqual(t, "answer", d.Answer, run.AnswerSingleCause)
-	assertEqual(t, "bottleneck", *d.Bottleneck, run.Bottleneck{
-		Culprit: run.CulpritNetwork, Node: "a", Peer: "b", Share: 0.5, Evidence: []string{"slow RTT"},
-		Remedy: "move it", Command: "ping", End: 2e9, Text: "network on a: slow RTT; 50 % of a request's time",
-	})
-}
-
-func TestProcessDiagnosisThatFindsNoCauseListsWhatWasMeasured(t *testing.T) {
-	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}}
-	concludeInspection(&d, []resourceDelay{{node: "a"}, {node: "b", evidence: []string{"idle", "more"}}})
-	assertEqual(t, "diagnosis", d, run.Diagnosis{
-		Answer: run.AnswerNoSlowdown, Text: "no bottleneck found (observed for 2s, no baseline)",
-		Bottleneck: &run.Bottleneck{
-			Culprit: run.CulpritUnknown, End: 2e9, Evidence: []string{"b: idle"},
-			Text: "unknown: no measured resource is slow or saturated",
-		},
-	})
-	concludeInspection(&d, nil)
-	assertEqual(t, "no evidence is an empty list", d.Bottleneck.Evidence != nil && len(d.Bottleneck.Evidence) == 0, true)
-}
-
 // The usage includes the host's metrics, but not those of other processes.
 func TestResourceUsageOfAProcessIsMeasuredUntilItExits(t *testing.T) {
 	sample := func(at int64, node, source string, values usageValues) run.Sample {
@@ -315,14 +287,4 @@ func TestProcessDiagnosisIncludesWhatTheStackSamplesShowAndLack(t *testing.T) {
 			t.Errorf("%s: no %q in\n%s", tt.name, tt.wantEvidence, evidence)
 		}
 	}
-}
-
-func TestVerdictOfAnInspectionNamesTheFunctionOfEachSuspect(t *testing.T) {
-	d := run.Diagnosis{Bottleneck: &run.Bottleneck{End: 2e9}, Suspects: []run.Suspect{
-		{Culprit: run.CulpritCPU, Node: "a", Signals: []run.Signal{{Place: &run.Place{Function: "hash"}}}},
-		{Culprit: run.CulpritDisk, Node: "b"},
-	}}
-	concludeInspection(&d, nil)
-	verdict, _, _ := strings.Cut(d.Text, " (observed")
-	assertEqual(t, "verdict", verdict, "cpu on a in hash, then disk on b")
 }

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,11 +39,9 @@ type Observations struct {
 	blackbox    bool
 
 	// The remaining fields are caches.
-	nodeNames      []string
-	probePaths     []probePath
-	statsCache     map[run.Span]clientStats
-	maxLatency     int64      // highest latency of any operation, in ns
-	latencyBuffers [2][]int64 // buffers that the latencies method reuses
+	nodeNames  []string
+	probePaths []probePath
+	maxLatency int64 // highest latency of any operation, in ns
 }
 
 // nodeMetrics holds the series of one node by "source.name".
@@ -77,6 +76,12 @@ func (o *Observations) seriesOf(id run.Series) *series {
 		o.nodes[id.Node] = nodeMetrics{}
 	}
 	n := o.nodes[id.Node]
+	if lo, hi, isBucket := run.ParseFsyncBucketName(id.Name); isBucket {
+		const name = "device.fsync" + squaresSuffix
+		n[name] = cmp.Or(n[name], &series{resolution: o.resolution})
+		return &series{squares: n[name], bucketLength: float64(lo+min(hi, 2*lo)) / 2}
+	}
+
 	name := id.Source + "." + id.Name
 	perPeer := strings.HasPrefix(name, "tcp.to_") &&
 		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))

@@ -39,25 +39,6 @@ func TestHostClientAndCacheServerDoNotCountAsStoreNodes(t *testing.T) {
 	assertEqual(t, "nodes", o.storeNodes(), []string{"n1", "n2"})
 }
 
-func TestLoadingARunReadsOperationsMetricsStacksRequestsAndEvents(t *testing.T) {
-	r := scriptedRun{seconds: 2}
-	files := fstest.MapFS{
-		run.TelemetryFile: asJSONLines(t, r.samples()...),
-		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 2), 0.5)...),
-		run.RequestsFile:  asJSONLines(t, run.RequestSample{T: 7, Node: "n1"}),
-		run.EventsFile:    asJSONLines(t, leaderEventAt(3, "n2")),
-	}
-	o := readRun(files, tableWithOps(t, r.ops()...), secs(0, 2))
-	assertEqual(t, "missing", o.missingData, nil)
-	assertEqual(t, "operations", len(o.ops), 100)
-	assertEqual(t, "nodes", o.storeNodes(), scriptedNodes)
-	assertEqual(t, "GC stacks", o.nodes["n1"]["on.gc"].valuesIn(0, 2e9), []float64{0.5, 0.5})
-	assertEqual(t, "requests", o.requests, []run.RequestSample{{T: 7, Node: "n1"}})
-	assertEqual(t, "leader events", len(o.leaderEvents), 1)
-	offered, _ := o.causes.Rates(secs(0, 2))
-	assertEqual(t, "rate that package causes sees", offered, 50)
-}
-
 func TestWarmUpIsSkippedOnlyInRunsOverEightSeconds(t *testing.T) {
 	for load, want := range map[run.Span]int64{secs(1, 9): 1e9, secs(1, 9.5): 2e9} {
 		assertEqual(t, "start", readRun(fstest.MapFS{}, tableWithOps(t), load).start, want)

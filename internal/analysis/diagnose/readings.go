@@ -16,7 +16,8 @@ type measurement struct {
 	value       float64 // the measured value, in the meter's unit
 	threadTime  float64 // time in the state, in thread-seconds per second
 	utilization float64 // utilization of the resource, 0..1
-	wait        float64 // time in ns that the state adds to a request that needs the node, without queueing
+	wait        float64 // mean time in ns that the state adds to a request that needs the node
+	length      float64 // length in ns of the call or stall that is in progress at a random instant; 0 if unknown
 }
 
 // A nodePeriod selects one node in one period. It is the input of a [stateMeter].
@@ -52,6 +53,9 @@ func (r measurement) withWaitPerRequest(w nodePeriod) measurement {
 // readTimedCalls measures calls, such as fsync, from the metrics name_ns and name_count. Each request is assumed to
 // wait for one call if there are as many calls as requests, or if calls are so frequent that one starts during every
 // request, as with group commit. Rarer calls are background work.
+//
+// A request also queues behind the call that is in progress. For calls of length d in a period T, that takes Σd²/2T on
+// average, so a few slow calls cost far more than their mean suggests.
 func (p nodePeriod) readTimedCalls(name string) measurement {
 	r := p.readRate(name + "_ns")
 	calls, ok := p.series(name+"_count").rate(p.Start, p.End)
@@ -61,6 +65,11 @@ func (p nodePeriod) readTimedCalls(name string) measurement {
 	calls = max(calls, 1/float64(p.Length())) // assume at least one call, because a call that hangs is never counted
 	r.value = r.threadTime / calls
 	r.wait = r.value * min(1, calls/p.classRequestRate+calls*max(p.serviceTime, r.value))
+
+	busy := r.threadTime * float64(p.Length())
+	squares := sumOf(p.series(name+squaresSuffix).valuesIn(p.Start, p.End))
+	r.length = max(r.value, min(safeDiv(squares, busy), math.Sqrt(squares)))
+	r.wait += r.utilization * r.length / 2
 	return r
 }
 
@@ -68,7 +77,8 @@ func (p nodePeriod) readTimedCalls(name string) measurement {
 // stall waits for half of the stall.
 func (p nodePeriod) readStall(name string) measurement {
 	r := p.readRate(name)
-	r.wait = r.utilization * p.series(name).typicalStallLength(p.Start, p.End) / max(r.threadTime, 1) / 2
+	r.length = p.series(name).typicalStallLength(p.Start, p.End) / max(r.threadTime, 1)
+	r.wait = r.utilization * r.length / 2
 	return r
 }
 
@@ -99,6 +109,7 @@ func (p nodePeriod) measureStalls(stalls []run.Span, known bool) measurement {
 		r.wait += share * min(float64(s.Length()), maxSampleGap) / 2
 	}
 	r.threadTime = min(r.threadTime, 1)
+	r.length = safeDiv(2*r.wait, r.threadTime)
 	r.value = r.threadTime
 	r.utilization = r.threadTime
 	return r

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"brownout/internal/history"
@@ -118,20 +117,6 @@ func (l *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
 	}
 	l.compact(all)
 	return d, true
-}
-
-// Summary returns the bottleneck and the time breakdown of all the data added so far. It needs neither operations nor a
-// baseline.
-func (l *LiveBuffer) Summary(opt Options) run.Diagnosis {
-	o := l.observed.withoutCaches()
-	o.blackbox = opt.BlackBox
-	all := run.Span{Start: math.MaxInt64, End: 0}
-	for _, s := range l.allSeries() {
-		if len(s.times) > 0 {
-			all = run.Span{Start: min(all.Start, s.times[0]), End: max(all.End, s.times[len(s.times)-1])}
-		}
-	}
-	return o.report(nil, o.analyzeWithoutBaseline(all))
 }
 
 // originalTime converts a time in the buffer, which removeInterval may have shifted, back to the real time.

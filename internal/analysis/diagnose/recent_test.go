@@ -137,16 +137,6 @@ func TestContinuousDiagnosisKeepsSlowdownStartTimeAfterDiscardingSamples(t *test
 	}
 }
 
-func TestContinuousDiagnosisSummaryCoversTimeRangeOfAllRetainedSamples(t *testing.T) {
-	r := NewLiveBuffer()
-	r.Add(scriptedRun{seconds: 3}.samples(), nil)
-	r.dropBefore(1e9)
-	r.observed.nodes["n1"]["sched.cpus"] = &series{}
-	d := r.Summary(Options{BlackBox: true})
-	assertEqual(t, "window", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(1, 3))
-	assertEqual(t, "black box", d.BlackBox, true)
-}
-
 func TestContinuousDiagnosisDiscardsOldestDataAndMiddleOfLongSlowdowns(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -173,7 +163,7 @@ func TestContinuousDiagnosisDiscardsOldestDataAndMiddleOfLongSlowdowns(t *testin
 		r.observed.end = tt.end
 		var slow []*finding
 		for _, s := range tt.slow {
-			slow = append(slow, &finding{slowdownCandidate: &slowdownCandidate{Span: s}})
+			slow = append(slow, &finding{Span: s})
 		}
 		r.compact(slow)
 		assertEqual(t, tt.name+": removed", r.removedIntervals, tt.removed)

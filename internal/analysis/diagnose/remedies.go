@@ -9,9 +9,21 @@ import (
 const (
 	remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
 	remedySendLess     = "send less over the link, or raise its bandwidth"
-	remedyComputeLess  = "profile the program and do less work for each request, or spread the requests over more " +
-		"processes"
+	remedyComputeLess  = "find the requests or the setting that cause this work, and limit them or make them cheaper; " +
+		"or spread the requests over more processes"
 )
+
+// chooseRemedy sets the most specific remedy for the row r. The operator of a well-known server cannot change its
+// code, so advice for that server comes before the advice from traced requests, which s may already have.
+func (f *finding) chooseRemedy(s *run.Suspect, r *row) {
+	s.Command = run.RemedyFor(s.Culprit).Command
+	isOwnWork := r.state != run.Runnable || s.Function() != ""
+	if remedy, ok := run.ProgramRemedyFor(f.programs[s.Node], s.Culprit); ok && isOwnWork {
+		s.Remedy, s.Command = remedy.Action, remedy.Command
+	} else if s.Remedy == "" && s.Culprit == run.CulpritCPU && isOwnWork {
+		s.Remedy = remedyComputeLess
+	}
+}
 
 // remedyFor returns advice for the delay c that is more specific than the general advice for its cause, or "" if there
 // is none. grew is the factor of the delay that rose.
@@ -40,7 +52,7 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 	case c.state == run.InDisk && c.mainQueue() == run.QueueEventLoop && grew != run.FactorCost:
 		return "take the file I/O off the event loop, or use a faster disk"
 	case c.state == run.AsleepInProgram && c.mainQueue() == run.QueueEventLoop:
-		return "do not sleep or wait on the event loop: use an asynchronous call, or a worker thread"
+		return run.RemedyFor(run.CulpritBlocked).Action + "; in your own code, do not wait on the event loop"
 	case c.state == run.InCodec:
 		return remedyForSerialization(c)
 	case c.state == run.OnCPU:
@@ -124,7 +136,7 @@ func (o *Observations) withLeaderRemedy(s run.Suspect, a *timeBreakdown) run.Sus
 	leaderIsKnown := len(o.leaderEvents) > 0 || o.nodes[s.Node]["runtime.raft_role"] != nil
 	hasFollower := slices.ContainsFunc(a.nodeNames, func(name string) bool { return a.nodes[name].role == roleFollower })
 	if advice := leaderRemedies[s.Culprit]; advice != "" && s.Role == roleLeader && leaderIsKnown && hasFollower &&
-		s.Grew != run.FactorCount && !s.Shared {
+		s.Grew != run.FactorCount && !s.Shared && !s.Partition {
 		s.Remedy += "; " + advice
 	}
 	return s

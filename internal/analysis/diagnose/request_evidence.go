@@ -10,54 +10,16 @@ import (
 	"brownout/internal/run"
 )
 
-// suspectsFromRequests returns the causes that the traced requests show for a slowdown, with supporting evidence from
-// node metrics and stack samples.
-func (f *finding) suspectsFromRequests() (out []run.Suspect) {
-	waits := f.now.addedWaits(f.before)
-	for _, c := range f.rankedDelays() {
-		s := f.requests.buildSuspect(c)
-		s.Onset = f.Start
-		s.End = f.End
-		var signals []run.Signal
-		for _, w := range waits {
-			if w.state != c.state || (w.node != c.node && w.node != c.peer) || w.rawWait < minAddedWait {
-				continue
-			}
-			if w.node == c.peer && c.node == f.now.leader && f.now.nodes[w.node].role == roleFollower {
-				s.Node, s.Peer = s.Peer, s.Node // blame the follower, because the leader's other links are fast
-			}
-			s.Shared = w.causedByHost && w.state != run.OnCPU
-			signals = f.now.evidenceMetrics(w.cause(), f.before)
-		}
-		s.Shared = s.Shared || f.isWaitForHostCPUs(c)
-		if sig, ok := f.functionEvidence[c.cause()]; ok {
-			signals = append(signals, sig)
-		}
-		for _, sig := range signals {
-			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatMetric(sig, f.before), sig.Why))
-		}
-		// Put the node metrics first, because package causes takes a device's latency from the first entry of Signals.
-		s.Signals = append(signals, s.Signals...)
-		doubtUnnamedCPUWork(&s, c)
-		out = append(out, s)
-	}
-	f.doubtIfMetricsDisagree(out)
-	return out
-}
-
 // cause returns the key under which to look up the function in which the delay occurs.
-func (c siteDelay) cause() cause {
+func (c delaySite) cause() cause {
 	if c.state == inExtraCalls {
 		return cause{run.OnDownstream, c.node}
 	}
 	return cause{c.state, c.node}
 }
 
-// buildSuspect returns the suspected cause to report for the delay c, with its evidence and remedy.
-func (r *requestAnalysis) buildSuspect(c siteDelay) run.Suspect {
-	share := min(r.latencyShare(c), 1)
-	s := run.Suspect{Culprit: rootCauseOf(c.state), Node: c.node, Peer: c.peer, Share: &share}
-	s.Confidence = r.confidenceIn(c)
+// describe adds the evidence and the remedy for the delay c to a suspect.
+func (r *requestAnalysis) describe(s *run.Suspect, c siteDelay) {
 	note := func(format string, a ...any) { s.Evidence = append(s.Evidence, fmt.Sprintf(format, a...)) }
 	expensive := r.expensiveRequestEvidence(c)
 	for _, text := range []string{expensive, r.gcPauseEvidence(c)} {
@@ -80,7 +42,7 @@ func (r *requestAnalysis) buildSuspect(c siteDelay) run.Suspect {
 		signal.Before = c.baselineNS
 		signal.Now = c.ns
 	}
-	s.Signals = []run.Signal{signal}
+	s.Signals = append(s.Signals, signal)
 	note("%s %s; %s", signal.Name, r.formatChange(signal.Before, signal.Now), signal.Why)
 	for i, w := range c.waits {
 		if w.State != "" && c.state != inExtraCalls && (i == 0 || w.ns >= c.ns/10) {
@@ -105,8 +67,6 @@ func (r *requestAnalysis) buildSuspect(c siteDelay) run.Suspect {
 		s.Remedy = "find these requests in the server's slow log, and make them cheaper or send them elsewhere; " +
 			"more CPUs do not help a single thread"
 	}
-	s.Command = run.RemedyFor(s.Culprit).Command
-	return s.WithRemedy()
 }
 
 // includesQueue reports whether a notable part of the delay was spent in a caller's queue, and not at the site itself.
@@ -115,7 +75,7 @@ func (c siteDelay) includesQueue() bool { return c.state != inExtraCalls && c.ns
 // loadEvidence describes how busy the node of the delay c was.
 func (r *requestAnalysis) loadEvidence(c siteDelay) (out []string) {
 	n := r.now.node(c.node)
-	if name, ns := maxEntry(n.cpuByThread); (rootCauseOf(c.state) == run.CulpritCPU || c.state == run.InGC) && ns > 0 {
+	if name, ns := maxEntry(n.cpuByThread); (culprits[c.state] == run.CulpritCPU || c.state == run.InGC) && ns > 0 {
 		out = append(out,
 			fmt.Sprintf("threads named %s used %s of a CPU together", name, formatPrecisePercent(ns/n.tracedNS)))
 	}
@@ -126,11 +86,32 @@ func (r *requestAnalysis) loadEvidence(c siteDelay) (out []string) {
 			"calls were in progress", peerText(peer), r.formatChange(mean(before.NS, before.Count),
 			mean(calls.NS, calls.Count)), quantity.ThreeDigits(float64(calls.NS)/n.tracedNS)))
 	}
-	if demand := r.now.loads[c.node].requestRateRatio; demand > growthThreshold {
-		out = append(out,
-			fmt.Sprintf("%s got %s times as many requests as in the baseline", c.node, quantity.ThreeDigits(demand)))
+	if caller, share := r.newCaller(c.node); share >= minShare {
+		out = append(out, fmt.Sprintf("requests from %s, which the baseline did not have, had %s of all requests' CPU time",
+			caller, formatPercent(share)))
 	}
 	return out
+}
+
+// newCaller returns the caller of a node that the baseline did not have, and its share of the requests' CPU time.
+func (r *requestAnalysis) newCaller(node string) (caller string, share float64) {
+	if r.before == nil {
+		return "", 0
+	}
+	times := map[string]float64{}
+	all := 0.0
+	for _, g := range r.now.node(node).served {
+		for _, p := range g.Parts {
+			ns := float64(p.NS) * float64(btoi(p.Root() == run.StateCPU && p.State != run.StateUnread))
+			times[endpointName(g.Caller)] += ns
+			all += ns
+		}
+	}
+	for _, g := range r.before.node(node).served {
+		delete(times, endpointName(g.Caller))
+	}
+	caller, ns := maxEntry(times)
+	return caller, safeDiv(ns, all)
 }
 
 // peerAhead returns the peer whose calls occupy the lock or the workers for which requests wait in the delay c. It
@@ -185,9 +166,6 @@ func (r *requestAnalysis) factorEvidence(c siteDelay) (text string, grew run.Fac
 		if now.perRequest > 0 {
 			return r.describeCalls("fsyncs", before, now, grew), grew
 		}
-	}
-	if c.mergedPeers != nil {
-		return "", ""
 	}
 	from := c.node
 	to := c.peer
@@ -274,7 +252,7 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteDelay) string {
 func siteText(c siteDelay) string {
 	switch c.state {
 	case run.OnLink:
-		return "between " + c.node + " and " + cmp.Or(c.peer, strings.Join(slices.Sorted(slices.Values(c.mergedPeers)), ", "))
+		return "between " + c.node + " and " + c.peer
 	case run.OnDownstream:
 		return "waiting for " + peerText(c.peer)
 	case inExtraCalls:

@@ -13,142 +13,6 @@ func eightRequests(parts ...run.RequestPart) *clusterTraffic {
 	return oneSecondOfTraffic(requestsByNode{"n1": {requestsFromCaller(clientEnd, 8, parts...)}})
 }
 
-func topSuspect(r *requestAnalysis) run.Suspect { return r.buildSuspect(r.mainDelays()[0]) }
-
-func TestCauseFoundByRequestTracingHasEvidenceAndRemedy(t *testing.T) {
-	const timed = "the kernel timed each request"
-	slowDisk := analysisOf(webAndDatabase(1, 1), webAndDatabase(10, 2))
-	assertEqual(t, "a slow disk behind a web server", topSuspect(slowDisk),
-		run.Suspect{
-			Culprit: run.CulpritDisk, Node: "db", Share: new(0.9), Confidence: confidenceLikely,
-			Signals: []run.Signal{
-				{
-					Name: "time of a request waiting for the disk", Node: "db", Before: 1e6, Now: 10e6, Unit: "ns",
-					Why: timed,
-				},
-			},
-			Evidence: []string{
-				"time of a request waiting for the disk 1ms → 10ms; " + timed,
-				"100 % of it in file I/O",
-				"call path: client → web → db",
-				"calls from web to db became slower (2ms → 12ms each), and not more numerous (1 → 1 per request)",
-			},
-			Grew:   run.FactorCost,
-			Remedy: run.RemedyFor(run.CulpritDisk).Action, Command: run.RemedyFor(run.CulpritDisk).Command,
-		})
-
-	s := topSuspect(analysisOf(nil, eightRequests(parsePart(9, "unsent/nagle"))))
-	assertEqual(t, "a specific remedy keeps the general command", []string{s.Remedy, s.Command}, []string{
-		"set TCP_NODELAY on the socket, or send each message with one write", run.RemedyFor(run.CulpritNetwork).Command,
-	})
-}
-
-// A cause is uncertain if most of its time is a guess, or if it is run-queue wait.
-func TestGuessedCauseOrRunQueueWaitIsBlamedWithReducedConfidence(t *testing.T) {
-	for _, tt := range []struct {
-		name    string
-		traffic *clusterTraffic
-		want    float64
-	}{
-		{"half is a guess", eightRequests(parsePart(4, "disk"), parsePart(4, "queued disk")), confidenceLikely},
-		{"most is a guess", eightRequests(parsePart(4, "disk"), parsePart(5, "queued disk")), confidencePossible},
-		{"the run queue", eightRequests(parsePart(4, "runnable")), confidencePossible},
-	} {
-		assertEqual(t, tt.name, topSuspect(analysisOf(nil, tt.traffic)).Confidence, tt.want)
-	}
-}
-
-func TestEvidenceFromRequestTracingOmitsSmallDelaysAndLoadChanges(t *testing.T) {
-	withThreads := func(wait string) *clusterTraffic {
-		traffic := eightRequests(parsePart(4, wait))
-		traffic.nodes["n1"].cpuByThread = map[string]float64{"worker": 0.5e9, "main": 0.1e9}
-		return traffic
-	}
-	distantClients := eightRequests()
-	distantClients.links = statsByLink{{clientEnd, "n1"}: {baseRTT: 4e6}}
-	var manyWaits []run.RequestPart
-	for i := range 20 {
-		manyWaits = append(manyWaits, parsePart(1, fmt.Sprint("cpu/child by=job", i)))
-	}
-	const threads = "threads named worker used 50 % of a CPU together"
-	for _, tt := range []struct {
-		name    string
-		traffic *clusterTraffic
-		demand  float64  // factor by which the request rate rose
-		want    []string // expected lines of evidence, without the first line, which gives the total time
-	}{
-		{
-			"waits of at least a tenth",
-			eightRequests(parsePart(17, "disk/sync"), parsePart(2, "disk"), parsePart(1, "unread disk")), 0,
-			[]string{"85 % of it in fsync", "10 % of it in file I/O"},
-		},
-		{
-			"the largest of many small waits", eightRequests(manyWaits...), 0,
-			[]string{"5 % of it on a CPU in a child process (child job0)"},
-		},
-		{"a link's delay is no wait in the kernel", distantClients, 0, nil},
-		{
-			"half a request waits at a time", eightRequests(parsePart(62.5, "disk")), 0,
-			[]string{"100 % of it in file I/O", "0.5 requests were in this state on average"},
-		},
-		{"the busiest threads for CPU time", withThreads("cpu"), 0, []string{"100 % of it on a CPU", threads}},
-		{
-			"the busiest threads for GC", withThreads("blocked by=ZDriver"), 0,
-			[]string{"100 % of it blocked (released by ZDriver[0])", threads},
-		},
-		{"no threads for a disk, and no more load", withThreads("disk"), 1.5, []string{"100 % of it in file I/O"}},
-		{
-			"twice the load", withThreads("disk"), 2,
-			[]string{"100 % of it in file I/O", "n1 got 2 times as many requests as in the baseline"},
-		},
-	} {
-		r := analysisOf(nil, tt.traffic)
-		r.now.loads["n1"] = server{requestRateRatio: tt.demand}
-		assertEqual(t, tt.name, topSuspect(r).Evidence[1:], tt.want)
-	}
-}
-
-func TestReportPointsOutUnusuallyCPUHeavyRequests(t *testing.T) {
-	slow := func(caller string, ms float64) run.SlowRequest {
-		return run.SlowRequest{Caller: endpoint(caller), Steps: []run.RequestStep{
-			{RequestPart: parsePart(ms, "cpu")}, {RequestPart: parsePart(500, "disk")},
-		}}
-	}
-	type requests = []run.SlowRequest
-	const prefix = "a few expensive requests computed for up to "
-	for _, tt := range []struct {
-		name  string
-		usual run.RequestTotals
-		slow  requests
-		want  string
-	}{
-		{
-			"the first of the longest", requestsFromClients(100, 1, "cpu"),
-			requests{slow("a:1", 12), slow("b:1", 20), slow("c:1", 20)},
-			prefix + "20ms each, the longest from b:1",
-		},
-		{
-			"15 % of the CPU time", requestsFromClients(100, 1, "cpu"),
-			requests{slow("a:1", 15)},
-			prefix + "15ms each, the longest from a:1",
-		},
-		{"less of the CPU time", requestsFromClients(100, 1, "cpu"), requests{slow("a:1", 14)}, ""},
-		{"10 ms", requestsFromClients(20, 1, "cpu"), requests{slow("a:1", 10)}, prefix + "10ms each, the longest from a:1"},
-		{"less than 10 ms", requestsFromClients(20, 1, "cpu"), requests{slow("a:1", 9)}, ""},
-		{"less than five times the mean", requestsFromClients(20, 4, "cpu"), requests{slow("a:1", 19)}, ""},
-		{"no slow requests, and no CPU time of their own", requestsFromClients(20, 4, "unread cpu"), nil, ""},
-	} {
-		traffic := oneSecondOfTraffic(requestsByNode{"n1": {tt.usual}})
-		traffic.nodes["n1"].slowRequests = tt.slow
-		r := analysisOf(nil, traffic)
-		assertEqual(t, tt.name, r.expensiveRequestEvidence(r.delays[0]), tt.want)
-		assertEqual(t, tt.name+": for a disk", r.expensiveRequestEvidence(delayAt(run.InDisk, "n1", "", 1)), "")
-		if s := topSuspect(r); tt.want != "" && (s.Evidence[0] != tt.want || !strings.Contains(s.Remedy, "slow log")) {
-			t.Errorf("%s: got %+v, want this evidence first, and a remedy with the slow log", tt.name, s)
-		}
-	}
-}
-
 func TestDescriptionOfNetworkOrDownstreamDelayNamesThePeer(t *testing.T) {
 	for site, want := range map[delaySite]string{
 		{run.OnLink, "n1", "n2"}:                    "between n1 and n2",
@@ -206,77 +70,6 @@ func TestSuggestedRemedyDependsOnWhatRequestsWaitedForLongest(t *testing.T) {
 	}
 }
 
-func TestCauseFoundByRequestTracingCitesNodeMetricsThatConfirmIt(t *testing.T) {
-	on := func(node, meter string) measurementsByMeter {
-		return measurementsByMeter{{node, meter}: waitMeasurement(8e6)}
-	}
-	onAll := func(meter string) measurementsByMeter {
-		r := waitMeasurement(8e6)
-		return measurementsByMeter{{"n1", meter}: r, {"n2", meter}: r, {"n3", meter}: r}
-	}
-	type blame struct {
-		node, peer string
-		shared     bool
-		support    string // name of the node metric that is cited as evidence
-	}
-	for _, tt := range []struct {
-		name, node, wait string
-		readings         measurementsByMeter
-		want             blame
-	}{
-		{"the same disk", "n1", "disk", on("n1", fsyncCallMeter), blame{node: "n1", support: fsyncCallMeter}},
-		{
-			"the smallest wait", "n1", "disk", leaderWait(fsyncCallMeter, minAddedWait),
-			blame{node: "n1", support: fsyncCallMeter},
-		},
-		{"a smaller wait", "n1", "disk", leaderWait(fsyncCallMeter, minAddedWait-1), blame{node: "n1"}},
-		{"another node's disk", "n1", "disk", on("n2", fsyncCallMeter), blame{node: "n1"}},
-		{"another state", "n1", "disk", on("n1", quotaMeter), blame{node: "n1"}},
-		{"all disks", "n1", "disk", onAll(fsyncCallMeter), blame{"n1", "", true, fsyncCallMeter}},
-		{"CPU time is never shared", "n1", "cpu", onAll(cpuTimeMeter), blame{"n1", "", false, cpuTimeMeter}},
-		{
-			"the leader's link to a slow follower", "n1", "unsent peer=n2", on("n2", peerRTTMeter),
-			blame{"n2", "n1", false, peerRTTMeter},
-		},
-		{
-			"the leader's own link", "n1", "unsent peer=n2", on("n1", peerRTTMeter),
-			blame{"n1", "n2", false, peerRTTMeter},
-		},
-		{
-			"a link between followers", "n3", "unsent peer=n2", on("n2", peerRTTMeter),
-			blame{"n3", "n2", false, peerRTTMeter},
-		},
-	} {
-		f := findingBetween(nil, clusterBreakdown(10e6, tt.readings))
-		f.requests = analysisOf(nil, oneSecondOfTraffic(requestsByNode{tt.node: {requestsFromClients(8, 10, tt.wait)}}))
-		s := f.suspectsFromRequests()[0]
-		got := blame{node: s.Node, peer: s.Peer, shared: s.Shared}
-		if len(s.Signals) > 1 {
-			got.support = s.Signals[0].Name
-		}
-		assertEqual(t, tt.name, got, tt.want)
-	}
-}
-
-func TestSlowLinkToProxyIsBlamedOnLeader(t *testing.T) {
-	f := findingBetween(nil, clusterBreakdown(10e6, measurementsByMeter{{"n2", peerRTTMeter}: waitMeasurement(8e6)}))
-	f.now.nodes["n2"].role = "proxy"
-	f.requests = analysisOf(nil, eightRequests(parsePart(10, "unsent peer=n2")))
-	assertEqual(t, "suspect", formatSuspect(f.suspectsFromRequests()[0]), "network n1 n2")
-}
-
-func TestCauseFoundByRequestTracingNamesTimeRangeAndSlowFunction(t *testing.T) {
-	f := findingBetween(nil, clusterBreakdown(10e6, nil))
-	f.requests = analysisOf(nil, eightRequests(parsePart(10, "disk")))
-	sig := run.Signal{Name: "threads blocked in flush", Node: "n1", Now: 2, Unit: "count", Why: "most samples"}
-	f.functionEvidence = map[cause]run.Signal{{run.InDisk, "n1"}: sig}
-	want := topSuspect(f.requests)
-	want.Onset, want.End = 2e9, 4e9
-	want.Signals = []run.Signal{sig, want.Signals[0]}
-	want.Evidence = append(want.Evidence, "n1: threads blocked in flush 2; most samples")
-	assertEqual(t, "suspects", f.suspectsFromRequests(), []run.Suspect{want})
-}
-
 // delayOfParts returns a delay at n1 that has one wait for each part, and no time in a caller's queue.
 func delayOfParts(state run.State, parts ...run.RequestPart) siteDelay {
 	c := siteDelay{delaySite: delaySite{state: state, node: "n1"}, callPath: []string{clientEnd, "n1"}}
@@ -303,7 +96,7 @@ func analysisOfOneNode(before, now *nodeTraffic) *requestAnalysis {
 		}
 		return &callGraphWalk{clusterTraffic: &clusterTraffic{nodes: map[string]*nodeTraffic{"n1": n}}}
 	}
-	return &requestAnalysis{now: walk(now), before: walk(before)}
+	return &requestAnalysis{selects: isFromClient, now: walk(now), before: walk(before)}
 }
 
 // nodeCallingDatabase returns one second in which a node served 10 requests, and called db for ms milliseconds each
@@ -388,58 +181,6 @@ func TestEvidenceSaysWhetherCallsBecameMoreNumerousOrSlower(t *testing.T) {
 	}
 }
 
-func TestDelayOnSeveralLinksNamesAllPeersAndDescribesNoCalls(t *testing.T) {
-	c := siteDelay{
-		delaySite: delaySite{state: run.OnLink, node: "db"}, callPath: []string{clientEnd, "n1", "db"},
-		mergedPeers: []string{"n3", "n2"},
-	}
-	text, _ := analysisOfOneNode(nil, nodeCallingDatabase(10, 1, 0)).factorEvidence(c)
-	assertEqual(t, "calls", text, "")
-	assertEqual(t, "site", siteText(c), "between db and n2, n3")
-}
-
-func TestEvidenceForExtraCallsBeginsWithTheirCount(t *testing.T) {
-	const timed = "; the kernel timed each request"
-	c := delayOfParts(inExtraCalls, parsePart(6, "peer peer=db"))
-	c.peer = "db"
-	c.baselineNS = 1e6
-	c.spentNS = 0
-	r := analysisOfOneNode(nodeCallingDatabase(10, 1, 0), nodeCallingDatabase(40, 2, 0))
-	r.now.requestRate = 500e-9
-	s := r.buildSuspect(c)
-	assertEqual(t, "factor", s.Grew, run.FactorBoth)
-	assertEqual(t, "evidence", s.Evidence, []string{
-		"calls from n1 to db per request rose from 1 to 4, and the time of each from 1ms to 2ms",
-		"time of a request in or behind the extra calls 1ms → 6ms" + timed,
-		"3 requests were in this state on average",
-	})
-	assertEqual(t, "key for the function", c.cause(), cause{run.OnDownstream, "n1"})
-}
-
-func TestEvidenceForNewFsyncsBeginsWithTheirCount(t *testing.T) {
-	now := nodeCallingDatabase(0, 0, 0)
-	now.profile = nodeProfile{fsyncsPerNS: 20e-9, fsyncLatency: 1e6}
-	s := analysisOfOneNode(&nodeTraffic{}, now).buildSuspect(delayOfParts(run.InDisk, parsePart(2, "disk/sync")))
-	assertEqual(t, "evidence", s.Evidence, []string{
-		"fsyncs per request rose from 0 to 2, and each took 1ms",
-		"time of a request waiting for the disk 0s → 2ms; the kernel timed each request",
-		"100 % of it in fsync",
-	})
-	assertEqual(t, "advises fewer fsyncs", strings.HasPrefix(s.Remedy, "sync less often"), true)
-}
-
-func TestEvidenceSeparatesTheCallersQueueFromTheTimeAtTheSite(t *testing.T) {
-	c := delayOfParts(run.InDisk, parsePart(25, "disk"))
-	c.spentNS = 10e6
-	assertEqual(t, "evidence", analysisOfOneNode(nil, &nodeTraffic{}).buildSuspect(c).Evidence, []string{
-		"time of a request waiting for the disk 10ms; the kernel timed each request",
-		"100 % of it in file I/O",
-		"a request also queued for 15ms in the caller, behind other requests' calls",
-	})
-	c.ns = 1.1 * c.spentNS
-	assertEqual(t, "a queue of a tenth is mentioned", c.includesQueue(), false)
-}
-
 func TestQueueIsBehindAPeerIfItsCallsFillMoreThanHalfOfTheWait(t *testing.T) {
 	const behindCall = "unread peer peer=db"
 	other := parsePart(4, "unread cpu peer=cache")
@@ -460,25 +201,6 @@ func TestQueueIsBehindAPeerIfItsCallsFillMoreThanHalfOfTheWait(t *testing.T) {
 	assertEqual(t, "evidence", r.loadEvidence(delayOfParts(run.Queued, parsePart(1, behindCall))), []string{
 		"the requests ahead were in calls to db, which took 5ms → 50ms; on average, 2 such calls were in progress",
 	})
-}
-
-func TestEvidenceForGarbageCollectionBeginsWithTheLongestPause(t *testing.T) {
-	const total = "time of a request waiting for the garbage collector 5ms; the kernel timed each request"
-	for _, tt := range []struct {
-		measured int64
-		sampled  float64
-		want     string
-	}{
-		{1e6, 20e6, "GC pause of 1ms, the longest of 3 that took 2ms in all"},
-		{0.9e6, 20e6, "GC pause of about 20ms, the longest in the stack samples"},
-		{0.9e6, 0, total},
-	} {
-		r := analysisOfOneNode(nil, &nodeTraffic{
-			gcPauses: run.Pauses{Count: 3, NS: 2e6, Max: tt.measured}, profile: nodeProfile{longestGCPause: tt.sampled},
-		})
-		assertEqual(t, "first line", r.buildSuspect(delayOfParts(run.InGC, parsePart(5, "cpu"))).Evidence[0], tt.want)
-		assertEqual(t, "for a disk", r.gcPauseEvidence(delayOfParts(run.InDisk)), "")
-	}
 }
 
 func TestDescriptionOfDelayNamesTheQueueOrTheKindOfLock(t *testing.T) {
@@ -512,14 +234,6 @@ func TestMainQueueOfDelayHoldsANotablePartOfItsTime(t *testing.T) {
 		c := delayOfParts(run.OnCPU, parsePart(100-ms, "cpu"),
 			partInQueue(10, "blocked cpu", run.QueueGIL), partInQueue(ms-10, "blocked", run.QueueGIL))
 		assertEqual(t, fmt.Sprint(ms, " of 100 ms"), c.mainQueue(), want)
-	}
-}
-
-func TestTracedWaitForACPUIsSharedOnlyOnABusyHost(t *testing.T) {
-	for cpus, want := range map[float64]bool{2: true, 16: false} {
-		f := findingSpec{before: 1e6, now: 11e6, tracedState: run.Runnable}.build()
-		f.now.host.cpus = cpus // other programs use one CPU
-		assertEqual(t, fmt.Sprint(cpus, " CPUs"), f.suspectsFromRequests()[0].Shared, want)
 	}
 }
 

@@ -153,7 +153,7 @@ func mean(ns, count int64) float64 { return safeDiv(float64(ns), float64(count))
 
 // Mean latencies, in ns, at or above which a wait inside a server may be a long poll that the client requested.
 const (
-	minTimeoutPollTime = 200e6 // threshold for a wait with a timeout, or for a request that an event loop has set aside
+	minTimeoutPollTime = 450e6 // threshold for a wait with a timeout, or for a request that an event loop has set aside
 	// threshold for other idle waits too, such as a sleep or a wait for a thread that was itself idle
 	longPollTime = 900e6
 )
@@ -179,6 +179,11 @@ func looksLikeLongPoll(g run.RequestTotals) bool {
 	return 2*idle > g.NS
 }
 
+// isParked reports whether slow requests spent most of their time set aside by the server.
+func isParked(g run.RequestTotals) bool {
+	return len(g.Parts) > 0 && g.Parts[0].State == run.StateQueued && mean(g.NS, g.Count) >= slowRequestLatency
+}
+
 // rootWaitReason returns the reason why the thread that blocks w is waiting, or w's own reason if no other thread
 // blocks it.
 func rootWaitReason(w run.RequestWait) string {
@@ -192,12 +197,19 @@ func rootWaitReason(w run.RequestWait) string {
 // removed. Long polls from other callers are new, so they are kept and count as a slowdown.
 func (t *clusterTraffic) dropLongPolls(reference *clusterTraffic) (dropped int64) {
 	for name, n := range t.nodes {
-		usual := map[string]bool{}
+		polls, parked := map[string]float64{}, map[string]float64{}
 		for _, g := range reference.node(name).served {
-			usual[g.Caller.Node] = usual[g.Caller.Node] || (looksLikeLongPoll(g) && g.Max >= significantWait)
+			if looksLikeLongPoll(g) && g.Max >= significantWait {
+				polls[g.Caller.Node] += float64(g.NS)
+			} else if isParked(g) {
+				parked[g.Caller.Node] += float64(g.NS)
+			}
 		}
+
+		// An event loop's other work is attributed to any request that it has set aside. So a few long polls look
+		// like a queue, and a few queued requests look like long polls. The majority decides.
 		n.served = slices.DeleteFunc(n.served, func(g run.RequestTotals) bool {
-			drop := usual[g.Caller.Node] && looksLikeLongPoll(g)
+			drop := polls[g.Caller.Node] > parked[g.Caller.Node] && (looksLikeLongPoll(g) || (t == reference && isParked(g)))
 			dropped += g.Count * int64(btoi(drop))
 			return drop
 		})

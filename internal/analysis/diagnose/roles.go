@@ -36,15 +36,20 @@ func (o *Observations) role(node string, s run.Span) string {
 	return roleFollower
 }
 
-// keepLeaderRoles marks as a leader each node that was one just before a slowdown began. A node that loses its shard in
-// the slowdown is reported with the role in which it failed.
-func (a *timeBreakdown) keepLeaderRoles(o *Observations, beforeOnset run.Span) {
-	for name, n := range a.nodes {
-		if n.role == roleFollower && o.role(name, beforeOnset) == roleLeader {
-			n.role = roleLeader
-			n.requestShare = 1
-		}
+// clientTrafficShares returns the fraction of the clients' bytes that each node received in s. It leaves out the nodes
+// that received hardly any.
+func (o *Observations) clientTrafficShares(s run.Span) map[string]float64 {
+	shares := map[string]float64{}
+	all := 0.0
+	for _, name := range o.storeNodes() {
+		shares[name], _ = o.nodes[name]["tcp.client_received_bytes"].growth(s.Start, s.End)
+		all += shares[name]
 	}
+	for name, bytes := range shares {
+		shares[name] = safeDiv(bytes, all)
+	}
+	maps.DeleteFunc(shares, func(_ string, share float64) bool { return share <= 0.1 })
+	return shares
 }
 
 // isOneOfSeveralLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or
@@ -77,9 +82,11 @@ func (o *Observations) leaderIn(s run.Span) (node string) {
 			}
 		}
 	}
-	if node != "" {
+	// If no leader was ever reported and several nodes serve the clients, the store may have none.
+	if node != "" || (!o.blackbox && len(o.clientTrafficShares(run.Span{Start: o.start, End: o.end})) > 1) {
 		return node
 	}
+
 	maxNetSent := 0.0
 	for _, name := range o.storeNodes() {
 		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].growth(s.Start, s.End)

@@ -83,34 +83,3 @@ func TestLeadersOfMultiLeaderClusterAreRecognizedFromEventLog(t *testing.T) {
 		assertEqual(t, tt.name, o.isOneOfSeveralLeaders("n1", run.Span{Start: 0, End: 10}), tt.want)
 	}
 }
-
-// The role metric describes shard 0, which n2 leads throughout.
-func TestKilledShardLeaderIsReportedAsLeaderAfterTheFailover(t *testing.T) {
-	shard := run.Pack(run.LeaderData{Shard: new(1)})
-	o := scriptedRun{}.observations()
-	o.nodes["n1"]["runtime.raft_role"] = seriesEvery(scanStep, make([]float64, 80)...)
-	o.leaderEvents = []run.Event{
-		{Type: run.LeaderChanged, Node: "n1", Data: shard},
-		{Type: run.LeaderChanged, Node: "n2"},
-		{T: 5.5e9, Type: run.LeaderChanged, Node: "n2", Data: shard},
-	}
-	role := func(node string, s run.Span) string {
-		return o.analyzePeriod(&slowdownCandidate{Span: s}, []run.Span{secs(0, 4)}).now.nodes[node].role
-	}
-	assertEqual(t, "the killed leader", role("n1", secs(5, 8)), roleLeader)
-	assertEqual(t, "the same node later", role("n1", secs(9, 12)), roleFollower)
-	assertEqual(t, "another node", role("n3", secs(5, 8)), roleFollower)
-}
-
-func TestOnlyFollowerThatLedBeforeTheOnsetBecomesLeaderAgain(t *testing.T) {
-	o := &Observations{leaderEvents: []run.Event{{Node: "n2"}}}
-	for role, want := range map[string]nodeBreakdown{
-		roleFollower: {role: roleLeader, requestShare: 1},
-		"":           {},
-	} {
-		a := &timeBreakdown{nodes: map[string]*nodeBreakdown{"n2": {role: role}, "n3": {role: roleFollower}}}
-		a.keepLeaderRoles(o, secs(1, 2))
-		assertEqual(t, "the former leader", *a.nodes["n2"], want)
-		assertEqual(t, "another node", *a.nodes["n3"], nodeBreakdown{role: roleFollower})
-	}
-}

@@ -48,6 +48,8 @@ func tableWithOps(t *testing.T, ops ...history.Op) *history.Table {
 	return table
 }
 
+const scriptedStep = int64(250e6)
+
 // A scriptedRun is a run without noise of the nodes n1 (the leader), n2 and n3. A write is due every 20 ms, and the
 // nodes are sampled every 250 ms.
 type scriptedRun struct {
@@ -136,10 +138,10 @@ func (r scriptedRun) ops() (ops []history.Op) {
 
 func (r scriptedRun) samples() (out []run.Sample) {
 	// The counters count one system call every 2^24 ns. A power of two keeps the means exact.
-	const callsPerSample = float64(scanStep) / (1 << 24)
+	const callsPerSample = float64(scriptedStep) / (1 << 24)
 	totals := map[[2]string]float64{}
-	for at := int64(0); at <= r.end(); at += scanStep {
-		count := float64(at/scanStep) * callsPerSample
+	for at := int64(0); at <= r.end(); at += scriptedStep {
+		count := float64(at/scriptedStep) * callsPerSample
 		for _, node := range scriptedNodes {
 			device := map[string]float64{"fsync_count": count, "fsync_ns": totals[[2]string{node, fsyncCalls}]}
 			runtime := map[string]float64{"raft_role": 2 * float64(btoi(node == "n1"))}

@@ -18,12 +18,25 @@ type series struct {
 	resolution int64
 	times      []int64
 	values     []float64
+
+	// A bucket of a histogram keeps no samples. It adds the squared lengths of its calls to the series squares.
+	squares      *series
+	bucketLength float64 // in ns
 }
+
+// squaresSuffix ends the name of the series that holds Σd² for the calls of length d in each sample.
+const squaresSuffix = "_squares"
 
 // probeInterval is the interval between the probe packets that measure a link's delay, in ns.
 const probeInterval = int64(100e6)
 
 func (s *series) add(t int64, v float64) {
+	if sum := s.squares; sum != nil {
+		sum.add(t, 0)
+		sum.values[len(sum.values)-1] += v * s.bucketLength * s.bucketLength
+		return
+	}
+
 	if n := len(s.times); n > 0 && t <= s.times[n-1] {
 		return // ignore a duplicate or out-of-order sample
 	}
@@ -206,3 +219,11 @@ func median(v []float64) float64 {
 }
 
 func average(v []float64) float64 { return sumOf(v) / float64(max(len(v), 1)) }
+
+// safeDiv returns a / b, or 0 if b is not positive.
+func safeDiv(a, b float64) float64 {
+	if b <= 0 {
+		return 0
+	}
+	return a / b
+}

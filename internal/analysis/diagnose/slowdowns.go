@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -8,88 +9,226 @@ import (
 	"brownout/internal/stats"
 )
 
-// slowPeriods returns the periods in which client latency was higher than usual, regardless of node metrics. In severe
-// periods the mean latency was much higher, or most requests failed. In moderate periods the median was somewhat
-// higher, or unusually many requests were very late.
-func (o *Observations) slowPeriods() (severe, moderate []run.Span) {
-	numWindows := int((o.end-o.start-scanWindow)/scanStep) + 1
-	if numWindows < 1 {
-		return nil, nil
+// What counts as a slowdown. Times are in ns.
+const (
+	minImpact       = 0.3   // the smallest relative rise in latency
+	minAddedWait    = 250e3 // the smallest absolute rise
+	significantWait = 1e6
+	// A host's speed drifts, so a smaller rise than driftWait must be at least driftFactor times the usual latency.
+	driftWait, driftFactor = 2e6, 1.5
+
+	// A request is late if it takes lateFactor times as long as the slowest of a usual second. A host's own stalls
+	// are short, so below hostStall more it must take hostStallFactor times as long, and always minLateness more.
+	lateFactor, minLateness    = 2, 10e6
+	hostStall, hostStallFactor = 25e6, 4
+
+	tailFactor     = 3     // a wait belongs to the tail if it is this many times the mean
+	minTailShare   = 0.01  // the fraction of the requests that must be late
+	minStalls      = 3     // how often late requests must recur
+	outageLateness = 500e6 // a stall of this length need not recur
+
+	minSlowdownLength = int64(15e8)
+	mergeGap          = int64(2e9) // a stall that returns within this time continues the same slowdown
+)
+
+// isNoticeable reports whether a rise of a time over its usual value is more than drift.
+func isNoticeable(rise, usual float64) bool { return rise >= noticeableRise(usual) }
+
+func noticeableRise(usual float64) float64 {
+	return max(minImpact*usual, minAddedWait, min(driftFactor*usual, driftWait))
+}
+
+// slowPeriods returns the slowdowns that the clients' latencies show for any kind of request, in time order. blips
+// are the stalls that are too short and too rare to be slowdowns by themselves.
+func (o *Observations) slowPeriods() (slow, blips []run.Span) {
+	byKind := map[int64][]packedOp{}
+	for _, op := range o.opsDue(run.Span{Start: o.start, End: o.end + 1}) {
+		byKind[op.kindIndex()] = append(byKind[op.kindIndex()], op)
 	}
-	mean := make([]float64, numWindows)
-	late := make([]float64, numWindows)
-	failed := make([]bool, numWindows)
-	limit := o.lateThresholds()
-	for i := range mean {
-		from := o.start + int64(i)*scanStep
-		ops := o.opsDue(run.Span{Start: from, End: from + scanWindow})
-		failed[i] = mostlyFailed(ops)
-		for j := range ops {
-			took := float64(ops[j].latency())
-			mean[i] += took / float64(len(ops))
-			if took > limit[ops[j].class()] {
-				late[i]++
+
+	var late []stall
+	var unbroken []run.Span
+	for _, ops := range byKind {
+		limits := measureLimits(ops)
+		most, nearlyAll := limits.sustainedPeriods(ops)
+		slow, unbroken = append(slow, most...), append(unbroken, nearlyAll...)
+		for _, op := range ops {
+			if limits.isLate(op) {
+				lateness := max(float64(op.latency())-limits.slow, failureLatency*float64(btoi(!op.hasFlag(flagOK))))
+				late = append(late, stall{run.Span{Start: op.due, End: op.due + 1}, 1, lateness})
 			}
 		}
 	}
-	withRequests := slices.DeleteFunc(slices.Clone(mean), func(latency float64) bool { return latency == 0 })
-	usual := min(stats.UpperQuantile(withRequests, 0.35), 2*lowestSustainedLatency(mean))
-	lateNearby := make([]float64, numWindows) // number of late requests in and around each scan window
-	for i := range late {
-		for j := max(0, i-lateCountRadius); j <= min(numWindows-1, i+lateCountRadius); j += 2 {
-			lateNearby[i] += late[j]
+
+	late = slices.DeleteFunc(late, func(s stall) bool { return slices.ContainsFunc(unbroken, s.Touches) })
+	for _, chain := range chainStalls(late) {
+		chain = withoutStrays(chain)
+		all := mergeStalls(chain...)
+		isFrequent := float64(all.requests) >= minTailShare/2*float64(len(o.opsDue(all.Span))) // of reads or of writes
+		recurs := len(chain) >= minStalls && all.Length() >= mergeGap && isFrequent
+		all.End = min(max(all.End+int64(minLateness), all.Start+int64(all.lateness)), o.end+1)
+		if recurs || all.lateness >= outageLateness {
+			slow = append(slow, all.Span)
+		} else if all.requests >= minMedianOps {
+			blips = append(blips, all.Span)
 		}
 	}
-	typicalLate := stats.UpperQuantile(lateNearby, 0.5)
-	mild := o.mildlySlowWindows(numWindows)
-	severe = o.spansWhere(numWindows,
-		func(i int) bool { return failed[i] || mean[i] >= max(3*usual, usual+2*minAddedWait) })
-	moderate = o.spansWhere(numWindows, func(i int) bool {
-		return mild[i] || (late[i] > 0 && lateNearby[i] >= typicalLate+4*math.Sqrt(typicalLate+1)+2)
-	})
-	return o.extendWhileMildlySlow(severe, mild), moderate
+	return joinSpans(slow, scanWindow), blips
 }
 
-// idlePeriods returns the long pauses between requests, as when a test waits. They cannot serve as a baseline.
-func (o *Observations) idlePeriods() (idle []run.Span) {
-	const minPause, minMissingRequests = int64(1e9), 20
-	meanGap := (o.end - o.start) / int64(max(len(o.ops), 1))
-	for i := 1; i < len(o.ops); i++ {
-		pause := run.Span{Start: o.ops[i-1].due, End: o.ops[i].due}
-		if pause.Length() >= max(minPause, minMissingRequests*meanGap) {
-			idle = append(idle, pause)
-		}
-	}
-	return idle
+// latencyLimits holds the latencies, in ns, above which one kind of request is slow and late.
+type latencyLimits struct {
+	slow, late   float64
+	usuallyFails bool // whether some requests fail in a usual second
 }
 
-// lowestSustainedLatency returns the latency of the fastest two seconds, given the mean latency of each scan window. It
-// takes the median of the windows in those two seconds. The result serves as the baseline if a run was slow for most of
-// its time.
-func lowestSustainedLatency(means []float64) float64 {
-	const n = int(2e9 / scanStep)
-	lowest := math.Inf(1)
-	for i := 0; i+n <= len(means); i++ {
-		if !slices.Contains(means[i:i+n], 0) {
-			lowest = min(lowest, median(means[i:i+n]))
+// measureLimits derives the limits from the usual seconds among ops. At a low rate, a "second" is as long as it takes
+// to collect a few requests.
+func measureLimits(ops []packedOp) latencyLimits {
+	var medians, quartiles, tails, failures []float64
+	var block []int64
+	from := 0
+	for i, op := range ops {
+		if op.hasFlag(flagOK) {
+			block = append(block, op.latency())
 		}
+		isFull := len(block) >= minMedianOps && op.due-ops[from].due >= minStatsWindow
+		isOnlyBlock := i == len(ops)-1 && medians == nil && len(block) > 0
+		if !isFull && !isOnlyBlock {
+			continue
+		}
+
+		slices.Sort(block)
+		medians = append(medians, float64(block[len(block)/2]))
+		quartiles = append(quartiles, float64(block[len(block)*3/4]))
+		tails = append(tails, float64(block[len(block)*99/100]))
+		failures = append(failures, float64(i+1-from-len(block)))
+		block, from = block[:0], i+1
 	}
-	return lowest
+
+	if medians == nil {
+		return latencyLimits{}
+	}
+
+	// The faster seconds show how much the median varies without a fault.
+	median, tail := usualValue(medians), usualValue(tails)
+	variation := min(math.Pow(safeDiv(median, stats.UpperQuantile(medians, 0.1)), 5), 1+driftFactor)
+	return latencyLimits{
+		slow:         max(median+noticeableRise(median), variation*median, usualValue(quartiles)),
+		late:         max(lateFactor*tail, min(hostStallFactor*tail, tail+hostStall), tail+minLateness),
+		usuallyFails: usualValue(failures) > 0,
+	}
 }
 
-// typicalLatencyRadius is the number of scan windows on each side of a window that define its typical latency. The
-// reference is local because a host's speed drifts.
-const typicalLatencyRadius = 80
+// typicalQuantile is the quantile that is taken as a typical value. It is below the median, because a fault may be
+// active for most of a run.
+const typicalQuantile = 0.3
 
-// extendWhileMildlySlow extends each span for as long as the following scan windows are mildly slow, and joins spans
-// that then overlap.
-func (o *Observations) extendWhileMildlySlow(times []run.Span, mild []bool) []run.Span {
-	for k := range times {
-		for i := int((times[k].End - o.start) / scanStep); i < len(mild) && mild[i]; i++ {
-			times[k].End += scanStep
+// usualValue returns the typical value among those of consecutive seconds. If a run was slow for nearly all of its
+// time, its best seconds decide.
+func usualValue(values []float64) float64 {
+	usual := stats.UpperQuantile(values, typicalQuantile)
+	n := min(1+len(values)/8, 3)
+	for i := 0; i+n <= len(values); i++ {
+		usual = min(usual, 2*slices.Max(values[i:i+n]))
+	}
+	return usual
+}
+
+func (l latencyLimits) isLate(op packedOp) bool {
+	return float64(op.latency()) > l.late || (!op.hasFlag(flagOK) && !l.usuallyFails)
+}
+
+// sustainedPeriods returns the periods in which most requests were slow or failed, and those of them in which nearly
+// all were. It keeps a cumulative sum (CUSUM) of slow minus fast requests, and a period lasts from the sum's last zero
+// to its peak. That works at any request rate.
+func (l latencyLimits) sustainedPeriods(ops []packedOp) (most, nearlyAll []run.Span) {
+	const minLead, endingDeficit = 8, 3
+	var sum, peak, first, last int
+	for i, op := range ops {
+		if sum == 0 {
+			first = i
+		}
+		sum += 2*btoi(float64(op.latency()) > l.slow || !op.hasFlag(flagOK)) - 1
+		if sum > peak {
+			peak, last = sum, i
+		}
+
+		hasEnded := sum <= peak-endingDeficit && op.due-ops[last].due > scanWindow
+		if sum > 0 && !hasEnded && i < len(ops)-1 {
+			continue
+		}
+		period := run.Span{Start: ops[first].due, End: ops[last].due + 1}
+		if peak >= minLead && period.Length() >= minSlowdownLength {
+			most = append(most, period)
+			if 10*peak > 9*(last-first) {
+				nearlyAll = append(nearlyAll, period)
+			}
+		}
+		sum, peak = 0, 0
+	}
+	return most, nearlyAll
+}
+
+// A stall is a span in which late requests were due.
+type stall struct {
+	run.Span
+	requests int
+	lateness float64 // the longest delay, in ns
+}
+
+func mergeStalls(stalls ...stall) stall {
+	all := stalls[0]
+	for _, s := range stalls[1:] {
+		all = stall{run.Span{Start: all.Start, End: s.End}, all.requests + s.requests, max(all.lateness, s.lateness)}
+	}
+	return all
+}
+
+// chainStalls groups late requests into stalls, and the stalls into chains that recur.
+func chainStalls(late []stall) (chains [][]stall) {
+	const maxStallSpread = int64(250e6)
+	slices.SortFunc(late, func(a, b stall) int { return cmp.Compare(a.Start, b.Start) })
+	var stalls []stall
+	for _, s := range late {
+		if n := len(stalls) - 1; n >= 0 && s.Start-stalls[n].Start < maxStallSpread {
+			stalls[n] = mergeStalls(stalls[n], s)
+		} else {
+			stalls = append(stalls, s)
 		}
 	}
-	return unionSpans(times)
+
+	var last stall
+	for _, s := range stalls {
+		if len(chains) == 0 || s.Start-max(last.End, last.Start+int64(last.lateness)) > mergeGap {
+			chains = append(chains, nil)
+		}
+		chains[len(chains)-1] = append(chains[len(chains)-1], s)
+		last = s
+	}
+	return chains
+}
+
+// withoutStrays drops the weak and isolated stalls at both ends of a chain, so that a host's noise does not prolong it.
+func withoutStrays(chain []stall) []stall {
+	var lateness []float64
+	for _, s := range chain {
+		lateness = append(lateness, s.lateness)
+	}
+	typical := stats.UpperQuantile(lateness, 1-typicalQuantile)
+	isStrong := func(s stall) bool { return 2*s.lateness >= typical }
+
+	first, last := slices.IndexFunc(chain, isStrong), len(chain)-1
+	for !isStrong(chain[last]) {
+		last--
+	}
+	for first > 0 && chain[first].Start-chain[first-1].End < scanWindow {
+		first--
+	}
+	for last < len(chain)-1 && chain[last+1].Start-chain[last].End < scanWindow {
+		last++
+	}
+	return chain[first : last+1]
 }
 
 // mostlyFailed reports whether most reads or most writes failed or got no response. Such a period never counts as a
@@ -103,85 +242,4 @@ func mostlyFailed(ops []packedOp) bool {
 	}
 	return slices.ContainsFunc([]int{0, 1},
 		func(c int) bool { return all[c] >= minQuantileOps/4 && failed[c] > all[c]/2 })
-}
-
-// spansWhere returns the union of the scan windows whose index satisfies match.
-func (o *Observations) spansWhere(numWindows int, match func(int) bool) (out []run.Span) {
-	for i := range numWindows {
-		if from := o.start + int64(i)*scanStep; match(i) {
-			out = append(out, run.Span{Start: from, End: from + scanWindow})
-		}
-	}
-	return unionSpans(out)
-}
-
-// fastPeriodAfterStall returns the gap between the first two slow periods. It reports whether the first is short enough
-// to be noise, the second is not, and the gap is long enough for a baseline.
-func fastPeriodAfterStall(slow []run.Span) (gap run.Span, ok bool) {
-	if len(slow) < 2 || slow[0].Length() > maxNoiseDuration || slow[1].Length() <= maxNoiseDuration {
-		return run.Span{}, false
-	}
-	gap = run.Span{Start: slow[0].End, End: slow[1].Start}
-	return gap, gap.Length() >= minStatsWindow
-}
-
-// mergeAndDropShort merges sorted spans that are less than gap apart, and then drops the short ones.
-func mergeAndDropShort(all []run.Span, gap int64) (out []run.Span) {
-	for _, s := range all {
-		if n := len(out); n > 0 && s.Start-out[n-1].End < gap {
-			out[n-1].End = s.End
-		} else {
-			out = append(out, s)
-		}
-	}
-	return slices.DeleteFunc(out, func(s run.Span) bool { return s.Length() < minEpisodeLength+2*scanStep })
-}
-
-// lateCountRadius is the number of scan windows on each side of a window over which very slow requests are counted.
-// They are too rare to count in a single window.
-const lateCountRadius = 4
-
-// lateThresholds returns the latencies above which a read and a write count as very late: three times the typical 95th
-// percentile.
-func (o *Observations) lateThresholds() (out [2]float64) {
-	var p95s [2][]float64
-	for at := o.start; at+2*scanWindow <= o.end; at += 2 * scanWindow {
-		for c, v := range o.latencies(o.opsDue(run.Span{Start: at, End: at + 2*scanWindow})) {
-			if len(v) >= minQuantileOps {
-				p95s[c] = append(p95s[c], nthSmallest(v, int(0.95*float64(len(v)))))
-			}
-		}
-	}
-	for c := range out {
-		out[c] = 3 * stats.UpperQuantile(p95s[c], 0.35)
-		if math.IsNaN(out[c]) {
-			out[c] = math.Inf(1)
-		}
-	}
-	return out
-}
-
-// mildlySlowWindows reports, for each scan window, whether the median latency of reads or writes was higher than in
-// most of the surrounding time, by more than its normal variation.
-func (o *Observations) mildlySlowWindows(numWindows int) []bool {
-	out := make([]bool, numWindows)
-	var logs [2][]float64
-	for i := range numWindows {
-		from := o.start + int64(i)*scanStep
-		for c, p50 := range o.medianLatencies(run.Span{Start: from - scanWindow, End: from + 2*scanWindow}) {
-			logs[c] = append(logs[c], math.Log(p50))
-		}
-	}
-	for _, typical := range logs {
-		for i, current := range typical {
-			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-typicalLatencyRadius):min(numWindows, i+typicalLatencyRadius)]),
-				math.IsNaN)
-			// Use a quantile below the median, because a fault may be active for most of the time.
-			usual := stats.UpperQuantile(near, 0.35)
-			// Estimate the standard deviation from two quantiles, assuming a normal distribution.
-			spread := (usual - stats.UpperQuantile(near, 0.1)) / 0.9
-			out[i] = out[i] || current-usual > max(math.Log(1+minImpact), 4*spread)
-		}
-	}
-	return out
 }

@@ -5,21 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
 	"brownout/internal/analysis/trace"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
-
-// A stageTimes holds the mean time that requests spent in each processing stage, according to the store's own trace
-// records.
-type stageTimes struct {
-	trace.Path
-	// quorum holds, for each node, how often its acknowledgement completed a quorum.
-	quorum map[string]trace.QuorumCompletions
-}
 
 // stageStates maps a substring of a stage's name to its state. The first matching row applies. Stages without a match
 // are CPU work or queues.
@@ -84,7 +76,7 @@ func (o *Observations) addStages(slow []*finding, whole *finding) {
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
 	if errors.Is(err, trace.ErrNoRecords) {
 		err = errors.New("only kvserver records the stages of its requests")
-		if !slices.ContainsFunc(slow, func(f *finding) bool { return !f.usesTracedRequests() }) {
+		if !slices.ContainsFunc(slow, func(f *finding) bool { return f.method() == run.MethodNodeMetrics }) {
 			return
 		}
 	}
@@ -93,83 +85,61 @@ func (o *Observations) addStages(slow []*finding, whole *finding) {
 		return
 	}
 	for i, a := range accounts {
-		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.requestClass]]; path.N >= minTraceSamples {
-			a.stages = &stageTimes{path, all[i].Quorum}
-		}
+		a.stages = all[i]
 	}
 }
 
-// stageIncrease returns how much longer the stages of a state took than in base: the total, and the name and increase
-// of the stage that rose most. ok is false without trace records.
-func (a *timeBreakdown) stageIncrease(
-	state run.State, base *timeBreakdown,
-) (sum float64, stage string, maxRise float64, ok bool) {
-	if a.stages == nil || (base != nil && base.stages == nil) {
-		return 0, "", 0, false
-	}
-	// Sum over all nodes, because the leader, or the node that completes the quorum, may differ from the baseline's.
+// stageIncreases returns how much longer one class of requests spent in each stage of a state than in the baseline.
+// It sums over the nodes, because the node that completes the quorum may change. It returns nil without trace records.
+func (f *finding) stageIncreases(state run.State, class int) map[string]float64 {
 	rise := map[string]float64{}
-	for step, ns := range a.stages.Stages {
-		rise[step.Stage] += ns
-	}
-	if base != nil {
-		for step, ns := range base.stages.Stages {
-			rise[step.Stage] -= ns
+	for i, a := range []*timeBreakdown{f.now, f.before} {
+		if a == nil {
+			break
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(rise)) {
-		if ns := rise[name]; stateOfStage(name) == state {
-			sum += ns
-			if ns > maxRise {
-				stage = name
-				maxRise = ns
+		path := a.stages.Classes[[]trace.Class{trace.Reads, trace.Writes}[class]]
+		if path.N < minTraceSamples {
+			return nil
+		}
+		for step, ns := range path.Stages {
+			if stateOfStage(step.Stage) == state {
+				rise[step.Stage] += []float64{1, -1}[i] * math.Round(ns) // whole numbers add up in any order
 			}
 		}
 	}
-	return sum, stage, maxRise, true
+	return rise
 }
 
-// withStages replaces estimated waits with the times in the trace records. A stage also takes longer if its node is
-// delayed for another reason, so the stage's time is capped according to the wait that the node's metrics show.
-func (a *timeBreakdown) withStages(all []stateWait, base *timeBreakdown) []stateWait {
-	for i, w := range all {
-		ns, _, _, ok := a.stageIncrease(w.state, base)
-		// Cap the time at twice the measured wait: once for the request itself, and once for the batch ahead of it.
-		ns = min(max(ns, 0), 2*w.rawWait/w.idleShare())
-		switch {
-		case !ok || !a.fitsInLatency(w.rawWait) || w.loadsHost:
-		case slices.Contains(fullyTracedStates, w.state):
-			all[i].ns = ns
-			all[i].fromTraceRecords = true
-		default:
-			all[i].ns = max(w.ns, ns)
+// timeByStages returns the time that a meter's row added to one class of requests, corrected by the trace records. A
+// stage also takes longer if its node is delayed for another reason, so it can raise the estimate only so far.
+func (f *finding) timeByStages(r *row, class int) float64 {
+	estimate := r.byClass[class]
+	rise := f.stageIncreases(r.state, class)
+	measured := min(max(sumOf(slices.Collect(maps.Values(rise))), 0), reachOfSameTime*estimate)
+
+	// Only successful requests have records, and the quorum can go around a slow follower in any stage.
+	coversAll := rise != nil && f.now.classes[class].failedShare == 0 && f.now.nodes[r.node].requestShare > 0
+	if coversAll && slices.Contains(fullyTracedStates, r.state) && !r.loadsHost && !r.isInTail() {
+		return measured
+	}
+	return max(estimate, measured)
+}
+
+// stageEvidence states that most quorums formed without the row's node, or else names the stage in which requests
+// waited.
+func (f *finding) stageEvidence(r *row) []string {
+	if f.before != nil {
+		was, is := f.before.stages.Quorum[r.node], f.now.stages.Quorum[r.node]
+		if min(was.Of, is.Of) >= minTraceSamples && is.Share <= was.Share/2 && f.now.nodes[r.node].requestShare == 0 {
+			return []string{fmt.Sprintf("%s: share of quorums completed %s → %s; most writes did not wait for it",
+				r.node, formatPercent(was.Share), formatPercent(is.Share))}
 		}
 	}
-	return all
-}
 
-// stageEvidence returns evidence from the trace records for the wait w. The evidence either names the processing stage
-// in which requests waited, or states that most quorums formed without w's node.
-func (a *timeBreakdown) stageEvidence(w stateWait, base *timeBreakdown) []string {
-	_, stage, ns, ok := a.stageIncrease(w.state, base)
-	switch {
-	case !ok:
-		return nil
-	case ns >= minShare*w.ns && a.fitsInLatency(w.rawWait) && base == nil:
-		return []string{fmt.Sprintf("traced requests spent %s of %s in %q, queueing included",
-			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.StageLabel(stage))}
-	case ns >= minShare*w.ns && a.fitsInLatency(w.rawWait):
-		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
-			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)),
-			trace.StageLabel(stage))}
-	case base == nil:
+	stage, ns := maxEntry(f.stageIncreases(r.state, f.class))
+	if ns <= minShare*r.ns {
 		return nil
 	}
-	was := base.stages.quorum[w.node]
-	is := a.stages.quorum[w.node]
-	if min(was.Of, is.Of) < minTraceSamples || is.Share > was.Share/2 {
-		return nil
-	}
-	return []string{fmt.Sprintf("%s: share of quorums completed %s → %s; most writes did not wait for it",
-		w.node, formatPercent(was.Share), formatPercent(is.Share))}
+	return []string{fmt.Sprintf("the stage %q added %s to traced requests, queueing included",
+		trace.StageLabel(stage), formatNS(ns))}
 }

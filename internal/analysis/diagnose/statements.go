@@ -141,11 +141,26 @@ func (loads statementLoads) addEvidence(suspects []run.Suspect, missing []string
 		}
 		s.Signals = append(s.Signals, signal)
 		s.Evidence = append(s.Evidence, evidence)
+		s.Statement = key.text
 		if wanted.state == run.StatementOnLock {
+			s.Evidence = append(s.Evidence, loads.describeNewWaiter(key)...)
 			s.Evidence = append(s.Evidence, loads.describeLockHolder(s.Node, load.now)...)
 		}
 	}
 	return missing
+}
+
+// describeNewWaiter returns evidence about a further statement that began to wait for a lock. Other statements queue
+// behind one that waits for an exclusive lock, such as ALTER TABLE.
+func (loads statementLoads) describeNewWaiter(main statementKey) (evidence []string) {
+	for key, load := range loads {
+		if key != main && key.node == main.node && key.state == run.StatementOnLock && load.hasRisen() {
+			evidence = append(evidence,
+				fmt.Sprintf("`%s` also waited for a lock, and the others may queue behind it", key.text))
+		}
+	}
+	slices.Sort(evidence)
+	return evidence[:min(len(evidence), 4)]
 }
 
 // describeLockHolder returns evidence about what another backend did for at least half of the time in which the given

@@ -90,13 +90,13 @@ func (o *Observations) useToolMetrics(f *finding) {
 	}
 
 	var measured [2]clientStats
-	for i, s := range []run.Span{f.Span, f.baselineSpan} {
-		if s.Length() == 0 {
+	for i, period := range []*finding{f, f.baseline} {
+		if period == nil {
 			continue
 		}
-		measured[i] = o.measureClients(o.tool.Load, s)
+		measured[i] = measureClients(o.tool.Load, period.Span)
 		if !math.IsNaN(measured[i].throughput) {
-			f.offeredRate[i], f.servedRate[i] = measured[i].offered, measured[i].throughput
+			period.offeredRate, period.servedRate = measured[i].offered, measured[i].throughput
 		}
 	}
 
@@ -110,14 +110,9 @@ func (o *Observations) useToolMetrics(f *finding) {
 		metrics = []clientMetric{mean, throughputMetric}
 	}
 
-	var impact []run.Felt
-	for _, m := range metrics {
-		if now, before := m.value(measured[0]), m.value(measured[1]); !math.IsNaN(now) && !math.IsNaN(before) {
-			impact = append(impact, run.Felt{What: m.name, Before: before, Now: now, Unit: m.unit})
-		}
-	}
+	impact := compareClients(metrics, measured[0], measured[1])
 
-	// If no percentile shows a stall, the finding has the mean of the round trips; see [Observations.analyzePeriod].
+	// If no percentile shows a stall, the finding has the mean of the round trips; see [Observations.clientImpact].
 	if last := len(f.impact) - 1; last > 0 && f.impact[last].What == meanMetric.name && o.tool.RoundTrips != nil {
 		impact = append(impact, f.impact[last])
 	}

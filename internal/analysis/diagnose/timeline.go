@@ -27,7 +27,7 @@ func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 	}
 	var out []run.Account
 	for s := (run.Span{Start: 0, End: step}); s.End <= o.loadEndTime; s = (run.Span{Start: s.End, End: s.End + step}) {
-		out = append(out, o.measureBreakdown(s, 0, o.leaderIn(s)).export())
+		out = append(out, o.measureBreakdown(s).export())
 	}
 	return out, nil
 }

@@ -36,8 +36,8 @@ func (e *evaluation) evalDiagnosis() {
 		return
 	}
 	for _, s := range t.Suspects {
-		if s.Culprit == e.expr.Culprit &&
-			(e.expr.At == "" || e.expr.At == s.Role || strings.EqualFold(e.expr.At, s.Node)) {
+		isAtPlace := e.expr.At == "" || e.expr.At == s.Role || strings.EqualFold(e.expr.At, s.Node)
+		if s.Culprit == e.expr.Culprit && isAtPlace && (len(t.Suspects) == 1 || wasActiveDuring(s, spans)) {
 			e.passIf(true, "the diagnosis names %s, confidence %.2f", formatSuspect(s), s.Confidence)
 			return
 		}
@@ -47,6 +47,12 @@ func (e *evaluation) evalDiagnosis() {
 		return
 	}
 	e.passIf(false, "diagnosis: %s", t.Text)
+}
+
+// wasActiveDuring reports whether a suspect overlaps spans. One slowdown can have causes that follow each other.
+func wasActiveDuring(s run.Suspect, spans []run.Span) bool {
+	_, overlaps := findMostOverlappingSlowdown([]run.SlowTime{{Start: s.Onset, End: s.End}}, spans)
+	return overlaps || s.End == 0
 }
 
 // formatSuspect formats a suspect as culprit@node, followed by the node's role if it has one.

@@ -2,13 +2,14 @@
 //
 // Each incident is a scenario in testdata. The table testdata/truth.json has the true causes, which were written down
 // before any incident was diagnosed. In each scenario, n1 is the application or the database, and n2 is the service
-// that n1 calls.
+// that n1 calls. The directory testdata/stock has a second set with its own table, in unmodified programs.
 package incidents
 
 import (
 	"embed"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 )
 
@@ -20,13 +21,13 @@ type incident struct {
 	Name    string  `json:"name"` // the scenario's file name without ".yaml"
 	Runtime string  `json:"runtime"`
 	Event   string  `json:"event"`  // what happens, in one sentence
-	Causes  []cause `json:"causes"` // one cause, or two simultaneous causes of comparable size
+	Causes  []cause `json:"causes"` // one cause, or two simultaneous causes
 	Remedy  string  `json:"remedy"`
 }
 
 // A cause is a true cause of an incident.
 type cause struct {
-	// Answers lists the answers that are equally right, as CULPRIT@NODE. For example, a slow link may be reported at
+	// Answers lists the answers that are equally right, as CULPRIT@NODE or CULPRIT@ROLE. A slow link may be reported at
 	// either end, and a slow service as its caller's "downstream" or as the service's own wait.
 	Answers []string `json:"answers"`
 	// Functions lists the application's functions of which the diagnosis should name one, such as the function that
@@ -34,11 +35,11 @@ type cause struct {
 	Functions []string `json:"functions"`
 }
 
-// loadIncidents returns the incidents with the given names, or all incidents if names is empty.
-func loadIncidents(names []string) ([]incident, error) {
-	text, err := testdata.ReadFile("testdata/truth.json")
+// loadIncidents returns the incidents of a set that have the given names, or all of the set if names is empty.
+func loadIncidents(set string, names []string) ([]incident, error) {
+	text, err := testdata.ReadFile(path.Join("testdata", set, "truth.json"))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("unknown set %q: use stock, or leave it out", set)
 	}
 	var all []incident
 	if err := json.Unmarshal(text, &all); err != nil {

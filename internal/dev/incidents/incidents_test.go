@@ -11,16 +11,22 @@ import (
 )
 
 func TestEachIncidentHasAValidScenarioAndKnownCulprits(t *testing.T) {
-	all, err := loadIncidents(nil)
+	checkSet(t, "")
+	checkSet(t, "stock")
+}
+
+func checkSet(t *testing.T, set string) {
+	t.Helper()
+	all, err := loadIncidents(set, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, err := filepath.Glob("testdata/*.yaml")
+	files, err := filepath.Glob(filepath.Join("testdata", set, "*.yaml"))
 	if err != nil || len(files) != len(all) {
 		t.Fatalf("%d scenarios for %d incidents, error %v", len(files), len(all), err)
 	}
 	for _, truth := range all {
-		if _, _, err := scenarios.Load(filepath.Join("testdata", truth.Name+".yaml"), nil); err != nil {
+		if _, _, err := scenarios.Load(filepath.Join("testdata", set, truth.Name+".yaml"), nil); err != nil {
 			t.Errorf("%s: %v", truth.Name, err)
 		}
 		for _, c := range truth.Causes {

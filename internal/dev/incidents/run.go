@@ -23,6 +23,7 @@ type Options struct {
 	BinaryPath string    // path of the brownout binary
 	Dir        string    // directory that has one run for each incident
 	Again      bool      // score the runs that Dir already has, instead of recording them
+	Set        string    // subdirectory of testdata that has the incidents; empty for the top directory
 	Only       []string  // names of the incidents to score; empty for all
 	ByPID      bool      // score "diagnose --pid" during each run, instead of the run's own diagnosis
 	Out        io.Writer // receives the outcome of each incident
@@ -32,7 +33,7 @@ type Options struct {
 // diagnosed is left out of the score, and is reported in the error.
 func Run(ctx context.Context, opt Options) (Score, error) {
 	var score Score
-	selected, err := loadIncidents(opt.Only)
+	selected, err := loadIncidents(opt.Set, opt.Only)
 	if err != nil {
 		return score, err
 	}
@@ -102,7 +103,7 @@ func (opt Options) diagnoseIncident(ctx context.Context, name string) (run.SlowT
 
 // record runs the incident's scenario. A verdict other than a pass is no error.
 func (opt Options) record(ctx context.Context, name, runDir string) error {
-	args := []string{"run", filepath.Join(opt.Dir, scenarioDir, name+".yaml"), "--out", runDir}
+	args := []string{"run", filepath.Join(opt.Dir, scenarioDir, opt.Set, name+".yaml"), "--out", runDir}
 	if opt.ByPID {
 		args = append(args, "--no-stacks") // so that only "diagnose --pid" traces the processes
 	}

@@ -67,7 +67,8 @@ func (s *Score) add(truth incident, suspects []run.Suspect) bool {
 }
 
 func (c cause) matches(suspect run.Suspect) bool {
-	return slices.Contains(c.Answers, suspect.Culprit+"@"+suspect.Node)
+	return slices.Contains(c.Answers, suspect.Culprit+"@"+suspect.Node) ||
+		slices.Contains(c.Answers, suspect.Culprit+"@"+suspect.Role)
 }
 
 func (c cause) matchesWithFunction(suspect run.Suspect) bool {

@@ -241,7 +241,7 @@ func describeCause(s run.Suspect, calls run.CallEdge) string {
 	case s.Peer != "":
 		cause += " (peer " + s.Peer + ")"
 	}
-	if function := s.Function(); function != "" {
+	if function := s.Where(); function != "" {
 		cause += ", in " + function
 	}
 	return cause

@@ -22,7 +22,7 @@ func DescribeSuspect(s run.Suspect) string {
 	default:
 		text += withLabel(", on its link to ", s.Peer)
 	}
-	return text + withLabel(", in ", s.Function())
+	return text + withLabel(", in ", s.Where())
 }
 
 // QualifySuspect returns the clauses that follow the name of a suspected cause of the slowdown t: its onset if that is
@@ -88,7 +88,8 @@ func DistinctBottleneck(d run.Diagnosis) *run.Bottleneck {
 	}
 	isBottleneck := func(s run.Suspect) bool { return isSameCause(s, BottleneckAsSuspect(*b)) }
 	for _, t := range d.Slow {
-		if t.Start == b.Start && t.End == b.End && slices.ContainsFunc(t.Suspects, isBottleneck) {
+		isRepeated := slices.ContainsFunc(t.Suspects, isBottleneck) || (t.Table != nil && b.Culprit == run.CulpritUnknown)
+		if t.Start == b.Start && t.End == b.End && isRepeated {
 			return nil
 		}
 	}
@@ -129,7 +130,7 @@ func GroupSlowdowns(d run.Diagnosis) (groups []SlowdownGroup) {
 func haveSameCauses(a, b run.SlowTime) bool {
 	isSame := func(x, y run.Suspect) bool {
 		return isSameCause(x, y) && x.Role == y.Role && x.Grew == y.Grew && x.Remedy == y.Remedy &&
-			x.Function() == y.Function()
+			x.Where() == y.Where()
 	}
 	return len(a.Suspects) > 0 && a.Answer == b.Answer && slices.EqualFunc(a.Suspects, b.Suspects, isSame)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -53,7 +54,9 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		causes.printBottleneck(*bottleneck)
 	}
 	if len(d.Accounts) > 0 {
-		printLatencyBreakdown(b, d.Accounts)
+		if !slices.ContainsFunc(d.Slow, func(t run.SlowTime) bool { return t.Table != nil }) {
+			printLatencyBreakdown(b, d.Accounts)
+		}
 		printCallGraph(b, d.Graph)
 		printThreadTime(b, d.Accounts[0])
 		printLinks(b, d.Accounts[0])
@@ -102,6 +105,7 @@ func (p causePrinter) printSlowdown(group SlowdownGroup) {
 		p.printf("%s%s%s\n", indent, DescribeSuspect(s), QualifySuspect(t, s))
 		p.printEvidence(indent+"  ", s)
 	}
+	p.printTable(t)
 	if len(t.Felt) > 0 {
 		p.WriteString("  client impact\n")
 	}
@@ -120,6 +124,44 @@ func (p causePrinter) printSlowdown(group SlowdownGroup) {
 	for _, repeat := range group.Repeats {
 		p.printf("    %s\n", DescribeRepeat(repeat))
 	}
+}
+
+// printTable prints how the time that a slowdown added to requests divides, and which rows are its causes.
+func (p causePrinter) printTable(t run.SlowTime) {
+	if len(t.Table) == 0 {
+		return
+	}
+	width := 0
+	for _, r := range t.Table {
+		width = max(width, len(DescribeRowSite(r)))
+	}
+
+	p.printf("  %s\n", TableTitle(t))
+	for _, r := range t.Table {
+		p.printf("    %-*s  %-14s %8s %4.0f %%%s\n", width, DescribeRowSite(r), DescribeRowRequests(r),
+			quantity.Time(int64(r.NS)), 100*r.Share, withLabel("  cause: ", r.Culprit))
+	}
+}
+
+// TableTitle says what the times in a slowdown's table are.
+func TableTitle(t run.SlowTime) string {
+	if HasBaseline(t) {
+		return "mean time added to a request"
+	}
+	return "mean time of a request"
+}
+
+// DescribeRowSite names the state of a row and its node or link, as in "network n1 to n2".
+func DescribeRowSite(r run.Row) string {
+	return stateName(r.State) + withLabel(" ", r.Node) + withLabel(" to ", r.Peer)
+}
+
+// DescribeRowRequests names the requests to which a row added time, as in "writes" or "writes, tail".
+func DescribeRowRequests(r run.Row) string {
+	if r.InTail {
+		return r.Of + ", tail"
+	}
+	return r.Of
 }
 
 // printInspection prints the suspected causes of a diagnosis that has no slowdowns, as that of inspected processes. The

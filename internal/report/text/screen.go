@@ -217,6 +217,8 @@ func briefDiagnosis(d run.Diagnosis) string {
 	case d.Answer == run.AnswerNoSlowdown && b != nil && b.Culprit != run.CulpritUnknown:
 		return "no slowdown; the bottleneck is " +
 			DescribeSuspect(run.Suspect{Culprit: b.Culprit, Node: b.Node, Shared: b.Shared})
+	case d.Answer == run.AnswerNoSlowdown && b != nil:
+		return "no slowdown; nothing is saturated"
 	case d.Answer == run.AnswerNoSlowdown:
 		return "no slowdown"
 	case d.Answer == run.AnswerUnexplained:

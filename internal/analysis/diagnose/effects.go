@@ -1,0 +1,102 @@
+package diagnose
+
+import (
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// Groups of states.
+var (
+	// stalls stop a whole node, while the timers of its other states keep running. The outermost comes first.
+	stalls = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnMemory, run.Runnable, run.InGC}
+	// hostStates use or wait for a resource that all nodes on a host share.
+	hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
+	cpuWork    = []run.State{run.OnCPU, run.InGC, run.InCodec}
+)
+
+// Values of [row.reach].
+const (
+	reachOfSideEffect = 1    // a cause takes more time than its side effects do
+	reachOfSameTime   = 2    // two meters measured the same time, with some error
+	reachOfQueue      = 8    // several requests wait behind each one that the cause delays
+	unlimitedReach    = 1000 // the size of the cause says nothing about that of its effect
+)
+
+// reach returns how much time in the row effect the row r can account for, as a multiple of its own wait.
+func (r *row) reach(effect *row) float64 {
+	if r == effect || !r.standsOut {
+		return 0
+	}
+	sameNode := r.node == effect.node
+	depth := slices.Index(stalls, r.state)
+	isOuterStall := depth >= 0 && !slices.Contains(stalls[:depth+1], effect.state)
+
+	switch {
+	case isOuterStall && r.state == run.Exited && (sameNode || !effect.isExact):
+		return reachOfQueue
+	case effect.isExact:
+		return 0
+	case effect.traced != nil && effect.state == run.OnDownstream:
+		// The peer's requests were not traced, so only meters can show what delayed the peer or the link to it.
+		return unlimitedReach * float64(btoi(r.traced == nil && r.node == effect.peer || r.isLinkOf(effect)))
+	case r.loadsHost && (effect.isIndirect || slices.Contains(hostStates, effect.state)):
+		return unlimitedReach
+	case r.isLockHeldDuring(effect):
+		return reachOfSameTime
+	case r.isIndirect, r.peer == clientEnd, effect.isAtCallee && !sameNode && effect.traced.isReachedVia(r.node):
+		return 0
+	case effect.isIndirect && r.state != run.OnCPU:
+		return reachOfQueue
+	case isOuterStall && sameNode && r.isExact:
+		return reachOfSameTime
+	case effect.traced != nil:
+		return reachOfSideEffect * float64(btoi(effect.isQueueBehind(r)))
+	case isOuterStall, slices.Contains(cpuWork, r.state), effect.state == run.Runnable:
+		return reachOfSideEffect
+	case effect.state == run.OnCPU && (r.state == run.OnLocks || r.state == run.AsleepInProgram):
+		return reachOfSideEffect // the lock's holder computes, or its waiters spin
+	}
+	return 0
+}
+
+// isLinkOf reports whether r is a slow link that the calls in the given row pass.
+func (r *row) isLinkOf(calls *row) bool {
+	atEitherEnd := r.node == calls.node || r.node == calls.peer
+	return r.state == run.OnLink && atEitherEnd && r.peer != clientEnd && len(r.signals)+len(r.notes) > 0
+}
+
+// isQueueBehind reports whether the traced requests of r queued behind threads that were in the state of cause.
+func (r *row) isQueueBehind(cause *row) bool {
+	isQueue := r.state == run.OnLocks || r.state == run.Queued
+	if !isQueue || r.traced == nil {
+		return false
+	}
+	ahead := rootState(r.traced.waits[0].RequestWait)
+	return ahead == cause.state || (ahead == run.OnDownstream && (cause.node != r.node || cause.peer != ""))
+}
+
+// isLockHeldDuring reports whether r is a contended lock, and work is what the holders compute or sleep under it.
+func (r *row) isLockHeldDuring(work *row) bool {
+	isInProgram := work.state == run.OnCPU || work.state == run.AsleepInProgram
+	return r.state == run.OnLocks && !r.isIndirect && r.node == work.node && isInProgram && r.isQueueBehind(work)
+}
+
+// absorbEffects gives the time of each candidate that other rows can account for to those rows, and returns the
+// remaining rows. Without this, a throttled node would also be reported for its slow fsyncs and its contended locks.
+func absorbEffects(rows, candidates []*row) []*row {
+	candidates = slices.Clone(candidates)
+	sortByTime(candidates)
+	for _, effect := range candidates {
+		capacity := func(r *row) float64 { return r.reach(effect) * r.ownNS }
+		all := 0.0
+		for _, r := range rows {
+			all += capacity(r)
+		}
+		if all >= effect.ownNS {
+			grant(rows, effect.ns, capacity)
+			rows = rowsWhere(rows, func(r *row) bool { return r != effect })
+		}
+	}
+	return rows
+}

@@ -1,0 +1,247 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// exactStates are the states that a busy host never causes.
+var exactStates = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnLink}
+
+const (
+	noiseDrift           = 0.5   // the relative amount by which a wait in any other state varies without a fault
+	minStallShare        = 0.003 // the fraction of the time from which stalls count as significant
+	saturatedUtilization = 0.8
+	similarWaitShare     = 0.4 // the fraction of the largest wait from which another node's wait counts as similar
+)
+
+// addedWaits returns a row for each state in which the meters show a longer wait than in base. If base is nil, it
+// returns the full waits. The rows are not yet fitted to the clients' latency.
+func (a *timeBreakdown) addedWaits(base *timeBreakdown) (rows []*row) {
+	for _, state := range run.States {
+		var byNode []*row
+		for _, node := range a.nodeNames {
+			if r := a.addedWait(delaySite{state: state, node: node}, base); r != nil {
+				byNode = append(byNode, r)
+			}
+		}
+		if len(byNode) > 0 {
+			rows = append(rows, a.originOf(byNode, base))
+		}
+	}
+	return absorbEffects(rows, rows)
+}
+
+// addedWait sums the meters of one state at one node. It returns nil if the wait has not risen.
+func (a *timeBreakdown) addedWait(at delaySite, base *timeBreakdown) *row {
+	r := row{delaySite: at}
+	var usual, direct, toClients float64
+	for i := range stateMeters {
+		m := &stateMeters[i]
+		if m.state != at.state {
+			continue
+		}
+		now, before := a.measurementAt(at.node, i), base.measurementAt(at.node, i)
+		usual += before.wait
+		rise := m.waitIncrease(now, before)
+		if rise <= 0 {
+			continue
+		}
+
+		r.ownNS += rise
+		r.tailNS += rise * float64(btoi(now.length > tailFactor*now.wait))
+		direct += rise * float64(btoi(!m.mayBeSideEffect))
+		toClients += rise * float64(btoi(m.name == clientRTTName))
+		r.utilization = max(r.utilization, now.utilization)
+		r.loadsHost = r.loadsHost || (m.loadsHostFrom > 0 && now.utilization >= m.loadsHostFrom)
+	}
+
+	r.ns = r.ownNS
+	r.isIndirect = direct < min(minAddedWait, r.ownNS)/2
+	r.isExact = (slices.Contains(exactStates, at.state) && !r.isIndirect) || r.loadsHost
+	if toClients > (1-minShare)*r.ownNS {
+		r.peer = clientEnd
+	}
+
+	r.standsOut = isNoticeable(r.ownNS, usual) || (r.isExact && r.ownNS >= max(minAddedWait, minImpact*usual))
+	if base == nil {
+		r.standsOut = r.exceedsLimit()
+	}
+	isDrift := !r.standsOut && r.ownNS <= noiseDrift*usual
+	if r.ownNS == 0 || isDrift || (at.state == run.Runnable && !a.hasCompetitors(base)) {
+		return nil
+	}
+	return new(r)
+}
+
+// exceedsLimit reports whether a row is too slow or too busy for a healthy server, if there is no baseline.
+func (r *row) exceedsLimit() bool {
+	limit := slowWaitLimit
+	switch r.state {
+	case run.InDisk:
+		limit = fsyncLatencyLimit
+	case run.OnCPU, run.Runnable:
+		limit = slowRequestLatency
+	}
+	isSaturated := r.utilization >= saturatedUtilization && slices.Contains(hostStates, r.state)
+	return r.ownNS >= limit || isSaturated
+}
+
+// originOf chooses among the nodes' rows of one state. Nodes share CPUs and a disk, and replicas repeat the leader's
+// work, so the origin is the node that requests depend on most, unless another node waits far longer.
+func (a *timeBreakdown) originOf(rows []*row, base *timeBreakdown) *row {
+	sortByTime(rows)
+	largest := rows[0].ownNS
+	similar := rowsWhere(rows, func(r *row) bool { return r.ownNS >= similarWaitShare*largest })
+	candidates := similar
+	if !a.fitsInLatency(largest) && base == nil {
+		candidates = rows // no request waits for the slowest node
+	}
+	origin := slices.MaxFunc(candidates, func(x, y *row) int {
+		return cmp.Or(cmp.Compare(a.nodes[x.node].requestShare, a.nodes[y.node].requestShare),
+			btoi(x.node == a.leader)-btoi(y.node == a.leader))
+	})
+
+	origin.onAllNodes = len(similar) > 1 && len(similar) == len(a.nodeNames)
+	if origin.state == run.OnLink && origin.peer == "" && a.nodes[origin.node].requestShare == 0 {
+		origin.peer = a.leader
+	}
+	a.attributeToHost(origin, base)
+	return origin
+}
+
+// fit returns copies of the rows, with the part of one class's added latency that each accounts for. The replication
+// protocol is unknown, so latency decides: requests can have waited for a node only if they took about that long.
+// usual is the latency of the baseline, or 0.
+func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
+	var needed, replicas, bypassed, ordinary []*row
+	estimate := map[*row]float64{}
+	for _, w := range waits {
+		r := new(*w)
+		estimate[r], r.ns = r.ns, 0
+		isServing := a.nodes[r.node].requestShare > 0
+		hitsFew := slices.Contains(stalls, r.state) || r.isInTail() || r.loadsHost
+		switch {
+		case !r.standsOut:
+			ordinary = append(ordinary, r)
+		case isServing && (hitsFew || r.ownNS*a.nodes[r.node].requestShare <= reachOfSameTime*added):
+			needed = append(needed, r)
+		case r.ownNS <= reachOfSameTime*added:
+			replicas = append(replicas, r)
+		default:
+			bypassed = append(bypassed, r)
+		}
+	}
+
+	wantsEstimate := func(r *row) float64 { return estimate[r] }
+	rest := grant(replicas, grant(needed, added, wantsEstimate), wantsEstimate)
+	onPath := slices.Concat(needed, replicas)
+	if len(onPath) == 0 && usual > 0 {
+		// Most requests went around the slow node, but had to wait for a slower quorum.
+		onPath = bypassed
+		rest = grant(onPath, rest, func(r *row) float64 { return max(usual, a.nodes[r.node].requestShare*added) })
+	}
+	if len(onPath) > 0 && usual > 0 {
+		ordinary = nil
+	}
+	rest = grant(ordinary, rest, wantsEstimate)
+
+	// The queue of a busy resource grows as 1/(1-utilization).
+	grant(onPath, rest, func(r *row) float64 { return r.ns * r.utilization / max(1-r.utilization, 0.02) })
+	return slices.Concat(onPath, ordinary)
+}
+
+// A rowSum collects one row over the time slices of a period.
+type rowSum struct {
+	row
+	strongest float64
+	slowFor   [2]int64         // by class: for how long the row alone was a slowdown
+	seenIn    []*timeBreakdown // the slices in which the row stood out
+}
+
+// estimateRows returns the rows that the meters show in a period. base may be nil. Each time slice is divided on its
+// own, because the many fast calls of a good second would hide the few slow calls of a bad one.
+func estimateRows(whole *timeBreakdown, parts []*timeBreakdown, base *timeBreakdown) (rows []*row) {
+	var sums []*rowSum
+	for _, a := range parts {
+		waits := a.addedWaits(base.withLeader(a.leader))
+		for class, requests := range a.classes {
+			usual := base.class(class)
+			for _, r := range a.fit(waits, requests.addedTo(usual), usual.latency) {
+				i := slices.IndexFunc(sums, func(s *rowSum) bool { return s.state == r.state && s.node == r.node })
+				if i < 0 {
+					i = len(sums)
+					sums = append(sums, &rowSum{})
+				}
+				sums[i].add(r, a, whole, class, usual.latency)
+			}
+		}
+	}
+
+	for _, s := range sums {
+		s.isCause = s.aloneIsSlowdown(whole, base)
+		s.standsOut = s.isCause || 2*len(s.seenIn) > len(parts)
+		if s.state == run.InDisk {
+			whole.attributeToHost(&s.row, base) // a slice has too few probes
+		}
+		s.signals = whole.evidenceMetrics(s.cause(), s.seenIn, base)
+		rows = append(rows, new(s.row))
+	}
+
+	// In a few slices, another node may seem to be the origin of the same wait.
+	for _, r := range rows {
+		isOrigin := func(x *row) bool { return x.state == r.state && x.ownNS > r.ownNS && x.active.Overlap(r.active) > 0 }
+		if !r.isExact && slices.ContainsFunc(rows, isOrigin) {
+			r.isCause, r.standsOut = false, false
+		}
+	}
+	return rows
+}
+
+// add adds the row r of one class of requests in the time slice a. The sum has the properties of its strongest slice.
+func (s *rowSum) add(r *row, a, whole *timeBreakdown, class int, usual float64) {
+	if sum := s.row; r.ns >= s.strongest {
+		s.strongest = r.ns
+		s.row = *r
+		s.byClass, s.ownNS, s.tailNS, s.active = sum.byClass, sum.ownNS, sum.tailNS, sum.active
+	}
+
+	count := a.classes[class].count
+	own := min(r.ownNS, r.ns) * safeDiv(count, whole.requestCount())
+	s.byClass[class] += r.ns * safeDiv(count, whole.classes[class].count)
+	s.ownNS += own
+	s.tailNS += own * r.tailNS / r.ownNS
+	if !r.standsOut || r.ns == 0 {
+		return
+	}
+
+	if !slices.Contains(s.seenIn, a) {
+		s.seenIn = append(s.seenIn, a)
+		s.active = run.Span{Start: s.seenIn[0].Start, End: a.End}
+	}
+	if r.slowsDown(min(r.ownNS, r.ns), usual) {
+		s.slowFor[class] += a.Length()
+	}
+}
+
+// slowsDown reports whether ns more in this row is a slowdown of requests that usually take the given time.
+func (r *row) slowsDown(ns, usual float64) bool {
+	if r.isInTail() && r.isExact {
+		return ns >= max(minAddedWait, minTailShare*tailFactor*usual)
+	}
+	return isNoticeable(ns, usual) || (r.isExact && ns >= minImpact*usual)
+}
+
+// aloneIsSlowdown reports whether the row slowed one class of requests for longer than a disturbance of the host does.
+func (s *rowSum) aloneIsSlowdown(whole, base *timeBreakdown) bool {
+	needed := whole.Length() / 2
+	if base != nil {
+		needed = min(needed, minSlowdownLength)
+	}
+	if base != nil && s.isExact && s.state != run.OnLink {
+		needed = 1
+	}
+	return max(s.slowFor[0], s.slowFor[1]) >= needed
+}

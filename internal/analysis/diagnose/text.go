@@ -1,0 +1,138 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// formatMetric formats a metric's name and value, preceded by its baseline value if base is not nil.
+func formatMetric(s run.Signal, base *timeBreakdown) string {
+	now := formatValue(s.Now, s.Unit)
+	if s.Place != nil && s.Unit == "count" { // the mean number of threads or goroutines that wait there
+		now += " waiters"
+	}
+
+	if base == nil {
+		return s.Name + " " + now
+	}
+	return fmt.Sprintf("%s %s → %s", s.Name, formatValue(s.Before, s.Unit), now)
+}
+
+func formatValue(v float64, unit string) string {
+	switch unit {
+	case "ns":
+		return quantity.Time(int64(v))
+	case "share":
+		return fmt.Sprintf("%.3g %%", 100*v)
+	case "bytes_per_s":
+		return quantity.ThreeDigits(v/1e6) + " MB/s"
+	case "per_s":
+		return quantity.ThreeDigits(v) + "/s"
+	}
+	return fmt.Sprintf("%.3g", v)
+}
+
+// summaryText summarizes a slowdown in one sentence, with the strongest evidence and the strongest client impact.
+func (f *finding) summaryText(t run.SlowTime) string {
+	impact := formatStrongestImpact(t.Felt)
+	if f.before == nil {
+		impact = formatHighestMedian(t.Felt) + ", no baseline"
+	}
+	if len(t.Suspects) == 0 {
+		return "unknown: clients were slowed down (" + impact + "), and no measurement explains it"
+	}
+	if t.Answer == run.AnswerNoClientImpact {
+		return joinSuspects(t.Suspects) + ", with no client impact: " + firstEvidence(t.Suspects[0])
+	}
+	return briefSummary(t) + "; " + impact
+}
+
+// briefSummary returns the causes of a slowdown with the strongest evidence. It returns "" if the slowdown has no known
+// cause or no client impact.
+func briefSummary(t run.SlowTime) string {
+	if len(t.Suspects) == 0 || t.Answer == run.AnswerNoClientImpact {
+		return ""
+	}
+	return joinSuspects(t.Suspects) + ": " + firstEvidence(t.Suspects[0])
+}
+
+func joinSuspects(suspects []run.Suspect) string {
+	var names []string
+	for _, s := range suspects {
+		names = append(names, describeSuspect(s))
+	}
+	return strings.Join(names, " and ")
+}
+
+// firstEvidence returns a suspect's first line of evidence without the node prefix and the explanation.
+func firstEvidence(s run.Suspect) string {
+	if len(s.Evidence) == 0 {
+		return ""
+	}
+	text := strings.TrimPrefix(s.Evidence[0], s.Node+": ")
+	for _, sig := range s.Signals {
+		text = strings.TrimSuffix(text, "; "+sig.Why)
+	}
+	return text
+}
+
+// describeSuspect formats a suspect, as in "disk on n1 (leader)".
+func describeSuspect(s run.Suspect) string {
+	if s.Shared {
+		return s.Culprit + " on the host"
+	}
+	text := s.Culprit
+	if s.Node != "" {
+		text += " on " + s.Node
+	}
+	if s.Role != "" && s.Role != s.Node {
+		text += " (" + s.Role + ")"
+	}
+	switch {
+	case s.Peer != "" && s.Culprit == run.CulpritDownstream:
+		text += ", calling " + s.Peer
+	case s.Peer != "":
+		text += ", on its link to " + s.Peer
+	}
+	if where := s.Where(); where != "" {
+		text += " in " + where
+	}
+	return text
+}
+
+// formatStrongestImpact formats the client metric that got worse by the largest factor.
+func formatStrongestImpact(all []run.Felt) string {
+	if len(all) == 0 {
+		return "too few operations"
+	}
+	f := strongestImpact(all)
+	return fmt.Sprintf("%s %s → %s", f.What, formatValue(f.Before, f.Unit), formatValue(f.Now, f.Unit))
+}
+
+// formatHighestMedian formats the highest median latency among the client metrics.
+func formatHighestMedian(all []run.Felt) string {
+	text := "too few operations"
+	highest := 0.0
+	for _, f := range all {
+		if f.Unit == "ns" && !strings.HasPrefix(f.What, "p99") && f.Now > highest {
+			text = f.What + " " + formatValue(f.Now, f.Unit)
+			highest = f.Now
+		}
+	}
+	return text
+}
+
+func formatPercent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
+
+// formatPrecisePercent is like [formatPercent], but shows one decimal for shares below 10 %.
+func formatPrecisePercent(share float64) string {
+	if share < 0.1 {
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", 100*max(share, 0)), ".0") + " %"
+	}
+	return formatPercent(share)
+}
+
+func formatNS(ns float64) string { return quantity.Time(int64(ns)) }

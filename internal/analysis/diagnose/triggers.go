@@ -1,0 +1,80 @@
+package diagnose
+
+import (
+	"slices"
+
+	"brownout/internal/analysis/causes"
+	"brownout/internal/run"
+)
+
+// findTriggers returns the changes in the load and the store's own work that coincide with f.
+func (o *Observations) findTriggers(f *finding) []*causes.Trigger {
+	w := causes.Window{
+		Span: f.Span, Leader: f.now.leader, CPUsAreBusy: f.now.host.areCPUsBusy(), StoredRate: f.now.host.storedRate,
+	}
+	if f.before != nil {
+		w.Baseline = f.baselineSpan
+		w.BaselineStoredRate = f.before.host.storedRate
+	}
+	return o.causes.Triggers(w)
+}
+
+// annotate names each row after the first trigger that accounts for it. The row keeps its state, node and time.
+func (f *finding) annotate(triggers []*causes.Trigger) {
+	t := &f.table
+	for _, trigger := range triggers {
+		rows := rowsWhere(t.rows, func(r *row) bool { return r.trigger == nil && f.isDueTo(r, trigger) })
+		others := rowsWhere(t.rows, func(r *row) bool {
+			return r.isCause && !r.isIndirect && r.trigger == nil && !slices.Contains(rows, r)
+		})
+
+		// A measured cause is the better explanation of the time that was not measured.
+		explainsRest := slices.Contains(trigger.States, run.Unexplained) && t.share(others...) < minShare
+		if explainsRest || trigger.FailsRequests {
+			rest := &row{delaySite: delaySite{state: run.Unexplained, node: trigger.Node}, ns: t.unattributed()}
+			rest.isCause = trigger.FailsRequests || t.share(rest) >= minMainShare
+			t.rows = append(t.rows, rest)
+			rows = rowsWhere(t.rows, func(r *row) bool { return r.trigger == nil && !slices.Contains(others, r) })
+		}
+
+		for _, r := range rows {
+			if trigger.Coverage < 1 && r.state == run.Exited {
+				uncovered := new(*r)
+				uncovered.ns *= 1 - trigger.Coverage
+				r.ns -= uncovered.ns
+				t.rows = append(t.rows, uncovered)
+			}
+			r.trigger = trigger
+		}
+	}
+}
+
+// slowDeviceLatency is the latency of an fsync, in ns, that no load explains.
+const slowDeviceLatency = 10e6
+
+// isDueTo reports whether a trigger accounts for a row. A row's time is a count times a cost. A trigger raises the
+// count of requests or bytes, so it does not account for a cost that rose on its own.
+func (f *finding) isDueTo(r *row, trigger *causes.Trigger) bool {
+	switch {
+	case !slices.Contains(trigger.States, r.state):
+		return false
+	case r.state == run.Exited, r.state == run.OnMemory:
+		return r.node == trigger.Node
+	case r.isExact:
+		return false
+	case r.state == run.InDisk && len(r.signals) > 0:
+		cost := r.signals[0]
+		if f.before == nil {
+			return trigger.AddsWork || cost.Unit != "ns" || cost.Now < slowDeviceLatency
+		}
+		moreBytes := f.now.host.writeRate / max(f.before.host.writeRate, 1e-9)
+		return cost.Now <= moreBytes*cost.Before || (trigger.AddsWork && f.now.wroteMoreThan(f.before))
+	case trigger.AddsWork:
+		return true
+	case f.before == nil:
+		return r.state != run.InCodec || !r.isCause
+	}
+	return !slices.Contains(cpuWork, r.state) || f.now.cpuPerRequest() <= growthThreshold*f.before.cpuPerRequest()
+}
+
+func (a *timeBreakdown) cpuPerRequest() float64 { return a.host.nodeCPUs / a.requestRate }
