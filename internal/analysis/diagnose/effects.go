@@ -33,37 +33,46 @@ func (r *row) reach(effect *row) float64 {
 	isOuterStall := depth >= 0 && !slices.Contains(stalls[:depth+1], effect.state)
 
 	switch {
-	case isOuterStall && r.state == run.Exited && (sameNode || !effect.isExact):
+	case isOuterStall && sameNode && r.state == run.Exited:
 		return reachOfQueue
-	case effect.isExact:
+	case effect.isExact, effect.isOwnDisk() && (!sameNode || !isOuterStall):
 		return 0
 	case effect.traced != nil && effect.state == run.OnDownstream:
 		// The peer's requests were not traced, so only meters can show what delayed the peer or the link to it.
-		return unlimitedReach * float64(btoi(r.traced == nil && r.node == effect.peer || r.isLinkOf(effect)))
+		return unlimitedReach * float64(btoi((r.hasMeter() && r.node == effect.peer) || r.isLinkOf(effect)))
 	case r.loadsHost && (effect.isIndirect || slices.Contains(hostStates, effect.state)):
 		return unlimitedReach
 	case r.isLockHeldDuring(effect):
 		return reachOfSameTime
 	case r.isIndirect, r.peer == clientEnd, effect.isAtCallee && !sameNode && effect.traced.isReachedVia(r.node):
 		return 0
-	case effect.isIndirect && r.state != run.OnCPU:
+	case effect.isIndirect && r.state != run.OnCPU, effect.isQueueBehind(r) && r.isExact:
 		return reachOfQueue
 	case isOuterStall && sameNode && r.isExact:
 		return reachOfSameTime
 	case effect.traced != nil:
 		return reachOfSideEffect * float64(btoi(effect.isQueueBehind(r)))
-	case isOuterStall, slices.Contains(cpuWork, r.state), effect.state == run.Runnable:
+	case isOuterStall && sameNode, r.takesCPUs() && (effect.takesCPUs() || effect.state == run.InDisk):
 		return reachOfSideEffect
-	case effect.state == run.OnCPU && (r.state == run.OnLocks || r.state == run.AsleepInProgram):
-		return reachOfSideEffect // the lock's holder computes, or its waiters spin
+	case effect.takesCPUs() && sameNode && (r.state == run.OnLocks || r.state == run.AsleepInProgram):
+		return reachOfSameTime // the lock's holder computes, or its waiters spin
 	}
 	return 0
+}
+
+func (r *row) hasMeter() bool { return len(r.signals)+len(r.notes) > 0 }
+
+func (r *row) takesCPUs() bool { return r.state == run.Runnable || slices.Contains(cpuWork, r.state) }
+
+// isOwnDisk reports whether meters show that the disk of r's node became slow while the others did not.
+func (r *row) isOwnDisk() bool {
+	return r.state == run.InDisk && r.standsOut && !r.onAllNodes && !r.isShared && (r.traced == nil || r.hasMeter())
 }
 
 // isLinkOf reports whether r is a slow link that the calls in the given row pass.
 func (r *row) isLinkOf(calls *row) bool {
 	atEitherEnd := r.node == calls.node || r.node == calls.peer
-	return r.state == run.OnLink && atEitherEnd && r.peer != clientEnd && len(r.signals)+len(r.notes) > 0
+	return r.state == run.OnLink && atEitherEnd && r.peer != clientEnd && r.hasMeter()
 }
 
 // isQueueBehind reports whether the traced requests of r queued behind threads that were in the state of cause.
@@ -72,8 +81,11 @@ func (r *row) isQueueBehind(cause *row) bool {
 	if !isQueue || r.traced == nil {
 		return false
 	}
-	ahead := rootState(r.traced.waits[0].RequestWait)
-	return ahead == cause.state || (ahead == run.OnDownstream && (cause.node != r.node || cause.peer != ""))
+	ahead := r.traced.waits[0].RequestWait
+	if rootState(ahead) == run.OnDownstream {
+		return cause.node == endpointName(ahead.Peer) || cause.state == run.OnLink
+	}
+	return rootState(ahead) == cause.state && cause.node == r.node
 }
 
 // isLockHeldDuring reports whether r is a contended lock, and work is what the holders compute or sleep under it.

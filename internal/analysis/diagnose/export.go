@@ -15,7 +15,7 @@ func (f *finding) bottleneck(suspects []run.Suspect, window run.Window) *run.Bot
 		b.Culprit = run.CulpritUnknown
 		b.Evidence = []string{}
 		b.Share = safeDiv(f.table.unattributed(), f.table.total)
-		b.Text = "none found: no measured resource is slow or saturated"
+		b.Text = "no measured resource is slow or saturated"
 		return b
 	}
 
@@ -26,6 +26,9 @@ func (f *finding) bottleneck(suspects []run.Suspect, window run.Window) *run.Bot
 	if s.Share != nil {
 		b.Share = *s.Share * f.table.total / (f.table.total + f.usualLatency())
 		b.Text += "; " + formatPercent(b.Share) + " of a request's time"
+	}
+	if b.NoBaseline {
+		b.Text += " (no faster period to compare)"
 	}
 	return b
 }

@@ -161,8 +161,7 @@ func (f *finding) isMostlyTraced(rows []*row) bool {
 			traced += r.traced.increase() / f.requests.addedLatency()
 		}
 	}
-	hasNoMeter := len(rows[0].signals)+len(rows[0].notes) == 0
-	return 2*traced > f.table.share(rows...) || (traced > 0 && hasNoMeter)
+	return 2*traced > f.table.share(rows...) || (traced > 0 && !rows[0].hasMeter())
 }
 
 // severity ranks slowdowns by their factor and duration. It is negative if there was no client impact.

@@ -93,7 +93,7 @@ func (a *timeBreakdown) cpuLimitedNode(base *timeBreakdown) string {
 		usual = max(usual, n.allowedCPUs)
 	}
 	for _, name := range a.nodeNames {
-		if base != nil {
+		if base != nil && base.nodes[name] != nil {
 			usual = base.nodes[name].allowedCPUs
 		}
 		if cpus := a.nodes[name].allowedCPUs; cpus > 0 && cpus <= usual-0.3 {

@@ -138,10 +138,10 @@ func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
 	wantsEstimate := func(r *row) float64 { return estimate[r] }
 	rest := grant(replicas, grant(needed, added, wantsEstimate), wantsEstimate)
 	onPath := slices.Concat(needed, replicas)
-	if len(onPath) == 0 && usual > 0 {
+	if len(onPath) == 0 && len(bypassed) > 0 && usual > 0 {
 		// Most requests went around the slow node, but had to wait for a slower quorum.
-		onPath = bypassed
-		rest = grant(onPath, rest, func(r *row) float64 { return max(usual, a.nodes[r.node].requestShare*added) })
+		grant(bypassed, added, func(r *row) float64 { return max(usual, a.nodes[r.node].requestShare*added) })
+		return bypassed
 	}
 	if len(onPath) > 0 && usual > 0 {
 		ordinary = nil
@@ -182,7 +182,7 @@ func estimateRows(whole *timeBreakdown, parts []*timeBreakdown, base *timeBreakd
 
 	for _, s := range sums {
 		s.isCause = s.aloneIsSlowdown(whole, base)
-		s.standsOut = s.isCause || 2*len(s.seenIn) > len(parts)
+		s.standsOut = s.isCause || 2*len(s.seenIn) > len(parts) || (base != nil && len(s.seenIn) >= minStalls)
 		if s.state == run.InDisk {
 			whole.attributeToHost(&s.row, base) // a slice has too few probes
 		}

@@ -136,7 +136,7 @@ func (f *finding) stageEvidence(r *row) []string {
 		}
 	}
 
-	stage, ns := maxEntry(f.stageIncreases(r.state, f.class))
+	stage, ns := maxEntry(f.stageIncreases(r.state, btoi(r.byClass[1] >= r.byClass[0])))
 	if ns <= minShare*r.ns {
 		return nil
 	}

@@ -46,7 +46,7 @@ func (r *requestAnalysis) rows(scale float64) (rows []*row) {
 		// A guess, or a single stall of the host, can add a little time to many states. Such a small row is a cause
 		// only if a meter confirms it.
 		isGuess := x.isIndirect && !(x.isAtCallee && c.node != r.delays[0].node)
-		mayBeNoise := isGuess || x.isInTail() || slices.Contains(hostStates, c.state) || c.state == run.InGC
+		mayBeNoise := isGuess || (x.isInTail() && c.peer != "") || slices.Contains(hostStates, c.state) || c.state == run.InGC
 		isLarge := c.increase() >= minMainShare*r.addedLatency()
 		x.standsOut = isNoticeable(c.increase(), c.baselineNS) && (isLarge || !mayBeNoise)
 		x.isCause = x.standsOut && x.slowsDown(c.increase(), r.latency[1])
@@ -108,7 +108,7 @@ func (t *table) addTraced(requests *requestAnalysis) {
 	grant(t.rows, t.unattributed(), missing)
 
 	guesses := rowsWhere(traced, func(r *row) bool { return !r.traced.isMeasured() && missing(r) == 0 })
-	claimants := rowsWhere(t.rows, func(r *row) bool { return r.isCause && r.state != run.OnCPU && r.peer != clientEnd })
+	claimants := rowsWhere(t.rows, func(r *row) bool { return r.state != run.OnCPU && r.peer != clientEnd })
 	guessed := totalTime(guesses)
 	kept := safeDiv(grant(claimants, guessed, missing), guessed)
 	for _, r := range guesses {
