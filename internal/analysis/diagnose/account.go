@@ -206,10 +206,14 @@ func (p *period) meanOverClasses(ns [2]float64) float64 {
 	return safeDiv(ns[0]*p.classes[0].count+ns[1]*p.classes[1].count, p.requestCount())
 }
 
-// class returns the times of the reads (0) or the writes (1). The receiver may be nil.
+// class returns a baseline's times of the reads (0) or the writes (1), or else of the class that it has. The receiver
+// may be nil.
 func (a *timeBreakdown) class(class int) classTimes {
 	if a == nil {
 		return classTimes{}
+	}
+	if a.classes[class].count == 0 {
+		return a.classes[1-class]
 	}
 	return a.classes[class]
 }

@@ -34,7 +34,7 @@ func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 		d := tt.world.observations().limitTo(run.Span{Start: faultStart, End: faultEnd}).diagnoseAndCheck(t, Options{})
 		b := d.Bottleneck
 		if d.Answer != run.AnswerNoSlowdown || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.5 ||
-			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no faster period") {
+			!b.NoBaseline || b.Window != run.WholeRun || strings.Contains(b.Text, "no faster period") != (b.Node != "") {
 			t.Errorf("%s: %s; %+v", tt.name, d.Text, b)
 		}
 		sum := 0.0
@@ -77,5 +77,12 @@ func TestSlowLinksToAsynchronousReplicasHaveNoClientImpact(t *testing.T) {
 	d := syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observations().diagnoseAndCheck(t, Options{})
 	if d.Answer != run.AnswerNoClientImpact || d.Bottleneck.Culprit == run.CulpritNetwork {
 		t.Errorf("%s; %s", d.Text, d.Bottleneck.Text)
+	}
+}
+
+func TestHealthyStoreHasNoBottleneckAndNoRemedy(t *testing.T) {
+	d := syntheticRun{}.observations().diagnoseAndCheck(t, Options{})
+	if b := d.Bottleneck; b.Culprit != run.CulpritUnknown || b.Remedy != "" || len(d.Accounts[0].Parts) < 2 {
+		t.Errorf("bottleneck %+v with the parts %+v", b, d.Accounts[0].Parts)
 	}
 }

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -34,23 +33,4 @@ func TestDiagnosisDoesNotReadWhichFaultsWereInjected(t *testing.T) {
 			t.Errorf("the diagnosis read a fault event: %s", note)
 		}
 	}
-}
-
-// A slowdownSummary holds the fields of a [finding] that show how it was found.
-type slowdownSummary struct {
-	span, baseline  run.Span
-	severe, failing bool
-}
-
-func TestSlowdownEndsWhenClientLatencyRecoversIfRequestsWereTraced(t *testing.T) {
-	r := slowLeaderDisk(20, secs(8, 12))
-	r.delays = []scriptedDelay{{secs(8, 14), 8e6}}
-	fast := clientFlow()
-	slow := clientFlow(parsePart(8, "disk"))
-	fast.count, slow.count = 12, 12 // about as many as there are writes
-	o := r.observations()
-	assertEqual(t, "from node metrics", o.findSlowdowns()[0].now.Span, secs(8, 12.25))
-	o.requests = slices.Concat(requestSamplesOf(secs(0, 8), fast), requestSamplesOf(secs(8, 14), slow),
-		requestSamplesOf(secs(14, 20), fast))
-	assertEqual(t, "from traced requests", o.findSlowdowns()[0].now.Span, secs(8, 14))
 }

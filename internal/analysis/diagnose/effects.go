@@ -52,7 +52,8 @@ func (r *row) reach(effect *row) float64 {
 		return reachOfSameTime
 	case effect.traced != nil:
 		return reachOfSideEffect * float64(btoi(effect.isQueueBehind(r)))
-	case isOuterStall && sameNode, r.takesCPUs() && (effect.takesCPUs() || effect.state == run.InDisk):
+	case isOuterStall && sameNode, effect.state == run.Runnable,
+		r.takesCPUs() && (effect.takesCPUs() || effect.state == run.InDisk):
 		return reachOfSideEffect
 	case effect.takesCPUs() && sameNode && (r.state == run.OnLocks || r.state == run.AsleepInProgram):
 		return reachOfSameTime // the lock's holder computes, or its waiters spin
@@ -85,7 +86,7 @@ func (r *row) isQueueBehind(cause *row) bool {
 	if rootState(ahead) == run.OnDownstream {
 		return cause.node == endpointName(ahead.Peer) || cause.state == run.OnLink
 	}
-	return rootState(ahead) == cause.state && cause.node == r.node
+	return culprits[rootState(ahead)] == culprits[cause.state] && cause.node == r.node
 }
 
 // isLockHeldDuring reports whether r is a contended lock, and work is what the holders compute or sleep under it.

@@ -77,7 +77,8 @@ func (o *Observations) analyzeEpisode(e *row, s run.Span, baselines []run.Span) 
 	}
 
 	f := o.analyzePeriod(s, baseline)
-	if o.clientsWereSlower(s, baselines) {
+	servesClients := f.now.nodes[e.node].requestShare > 0
+	if o.clientsWereSlower(s, baselines) || (servesClients && isNoticeable(f.table.total, f.usualLatency())) {
 		return f
 	}
 	for _, r := range f.now.addedWaits(f.before) {

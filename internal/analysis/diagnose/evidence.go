@@ -68,7 +68,10 @@ func (o *Observations) describeCause(f *finding, rows []*row) run.Suspect {
 		measured := s
 		s = r.trigger.Suspect
 		s.Evidence = slices.Concat(s.Evidence, measured.Evidence)
-		s.Signals = slices.Concat(s.Signals, r.signals)
+		s.Signals = slices.Concat(s.Signals, measured.Signals)
+		if s.Culprit == run.CulpritOverload && r.isAtCallee {
+			s.Node = r.node
+		}
 	case s.Shared:
 		f.describeHost(&s)
 	case r.state == run.OnLink && f.now.isAtPartition(s):

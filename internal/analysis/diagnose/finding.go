@@ -101,6 +101,22 @@ func (f *finding) fillTable() {
 	if f.before != nil || len(t.causes()) > 0 {
 		t.markLargestCause(f.usualLatency())
 	}
+	if f.before != nil && len(t.causes()) == 0 && 2*t.unattributed() > t.total {
+		f.addSaturatedResource()
+	}
+}
+
+// addSaturatedResource gives the unattributed time to a resource that was saturated in the baseline too. Its queue
+// can grow while its meters stay the same.
+func (f *finding) addSaturatedResource() {
+	for _, r := range f.now.addedWaits(nil) {
+		if r.utilization >= saturatedUtilization && r.standsOut && f.now.nodes[r.node].requestShare > 0 {
+			r.ns, r.isCause, r.isIndirect = f.table.unattributed(), true, true
+			r.addEvidence("%s busy, so requests queued for it", formatPercent(r.utilization))
+			f.table.rows = append(f.table.rows, r)
+			return
+		}
+	}
 }
 
 // completeClass corrects the meters' estimates for one class of requests with the stages, and adds the wait for a
@@ -169,6 +185,12 @@ func (f *finding) severity() float64 {
 	if f.hidden != nil {
 		return -1 / float64(f.Length()+1)
 	}
+	causes := f.table.causes()
+	isHostNoise := len(causes) == 0 || causes[0][0].isShared
+	if isHostNoise && f.table.total < driftFactor*f.usualLatency() {
+		return 0 // a mild slowdown that says nothing about the nodes
+	}
+
 	factor := 1.0
 	if f.before != nil && len(f.impact) > 0 {
 		factor = max(factor, degradationFactor(strongestImpact(f.impact)))

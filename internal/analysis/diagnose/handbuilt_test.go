@@ -38,7 +38,7 @@ const (
 	fsyncCallMeter  = "fsync latency"
 	fileIOMeter     = "threads blocked in file I/O"
 	fileWriteMeter  = "time in file writes" // needs a baseline
-	codecStackMeter = "CPU time in codec functions"
+	codecStackMeter = "time in codec functions"
 	cacheCallMeter  = "cache write latency" // may be a side effect
 	lockTimeMeter   = "state lock wait and hold time per batch"
 	lockThreadMeter = "threads blocked on locks" // may be a side effect
@@ -75,8 +75,8 @@ func clusterBreakdown(latency float64, measured measurementsByMeter) *timeBreakd
 	a := &timeBreakdown{
 		period: period{
 			Span: run.Span{Start: 2e9, End: 4e9}, leader: "n1", latency: latency, serviceTime: latency,
+			classes: [2]classTimes{1: {count: 100, latency: latency, serviceTime: latency}}, requestRate: 50e-9,
 		},
-
 		nodeNames: []string{"n1", "n2", "n3"}, nodes: map[string]*nodeBreakdown{},
 	}
 	for _, name := range a.nodeNames {

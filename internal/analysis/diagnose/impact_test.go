@@ -25,22 +25,45 @@ func TestOfferedLoadCountsScheduledOperationsAndThroughputSuccessfulOnes(t *test
 	assertEqual(t, "served", served, 2)
 }
 
-func TestClientLatencyStatisticsAreCachedPerTimeRange(t *testing.T) {
+func TestClientLatencyStatisticsHaveQuantilesOnlyForClassesWithRequests(t *testing.T) {
 	o := observedOps(opsTaking(history.Put, 98, 0, 5), opsTaking(history.Put, 2, 0, 8))
 	want := clientStats{
 		p50: [2]float64{math.NaN(), 5}, p99: [2]float64{math.NaN(), 8}, mean: 5.06, offered: 100, throughput: 100,
 	}
-	assertEqual(t, "first call", o.clientStatsIn(secs(0, 1)), want)
-	o.ops = nil
-	assertEqual(t, "another span", o.clientStatsIn(secs(0, 2)).throughput, 0)
-	assertEqual(t, "second call", o.clientStatsIn(secs(0, 1)), want)
+	assertEqual(t, "statistics", o.clientStatsIn(secs(0, 1)), want)
 }
 
-func TestExcludingATimeRangeAlsoExcludesHalfASecondAroundIt(t *testing.T) {
+func TestExcludingATimeRangeAlsoExcludesAMarginAroundIt(t *testing.T) {
 	all := secs(0, 10)
 	assertEqual(t, "unsorted", subtractSpans(all, []run.Span{secs(6, 7), secs(2, 3)}),
-		[]run.Span{secs(0, 1.5), secs(3.5, 5.5), secs(7.5, 10)})
-	assertEqual(t, "only margins remain", subtractSpans(all, []run.Span{secs(0.5, 9.5)}), nil)
+		[]run.Span{secs(0, 1.75), secs(3.25, 5.75), secs(7.25, 10)})
+	assertEqual(t, "only margins remain", subtractSpans(all, []run.Span{secs(0.25, 9.75)}), nil)
 	assertEqual(t, "from two spans", excludeSpan([]run.Span{secs(0, 3), secs(4, 9)}, secs(2, 5)),
-		[]run.Span{secs(0, 1.5), secs(5.5, 9)})
+		[]run.Span{secs(0, 1.75), secs(5.25, 9)})
+}
+
+func TestClientsWereSlowerOnlyIfWorseThanBeforeAndAfter(t *testing.T) {
+	period, baselines := secs(8, 12), []run.Span{secs(0, 8), secs(12, 20)}
+	for _, tt := range []struct {
+		name  string
+		delay scriptedDelay
+		want  bool
+	}{
+		{"31 % slower", scriptedDelay{period, 31e4}, true},
+		{"29 % slower", scriptedDelay{period, 29e4}, false},
+		{"as slow afterwards", scriptedDelay{secs(8, 20), 31e4}, false},
+		{"as slow before", scriptedDelay{secs(0, 12), 31e4}, false},
+		{"twice the p99", scriptedDelay{secs(9, 9.2), 1e6}, true},
+		{"a little less", scriptedDelay{secs(9, 9.2), 9e5}, false},
+	} {
+		o := scriptedRun{delays: []scriptedDelay{tt.delay}}.observations()
+		assertEqual(t, tt.name, o.clientsWereSlower(period, baselines), tt.want)
+	}
+}
+
+func TestMeanIsReportedOnlyIfNoPercentileShowsAsMuch(t *testing.T) {
+	for want, delay := range map[string]scriptedDelay{"mean": {secs(9, 9.01), 1e9}, "throughput": {secs(9, 10), 1e7}} {
+		impact := scriptedRun{delays: []scriptedDelay{delay}}.observations().clientImpact(secs(8, 12), secs(0, 8))
+		assertEqual(t, "last metric", impact[len(impact)-1].What, want)
+	}
 }

@@ -27,15 +27,27 @@ func (a *timeBreakdown) addedWaits(base *timeBreakdown) (rows []*row) {
 				byNode = append(byNode, r)
 			}
 		}
-		if len(byNode) > 0 {
-			rows = append(rows, a.originOf(byNode, base))
+		if len(byNode) == 0 {
+			continue
 		}
+
+		// A very slow replica must not hide a slow node that requests depend on.
+		origin := a.originOf(byNode, base)
+		rows = append(rows, rowsWhere(byNode, func(r *row) bool {
+			isNeeded := a.nodes[r.node].requestShare == 1 && a.nodes[origin.node].requestShare == 0
+			return r == origin || (isNeeded && r.standsOut && r.ownNS >= driftWait && state != run.Runnable)
+		})...)
 	}
 	return absorbEffects(rows, rows)
 }
 
 // addedWait sums the meters of one state at one node. It returns nil if the wait has not risen.
 func (a *timeBreakdown) addedWait(at delaySite, base *timeBreakdown) *row {
+	joinedLater := base != nil && base.nodes[at.node].allowedCPUs == 0 && a.nodes[at.node].allowedCPUs > 0
+	if joinedLater && !slices.Contains(stalls, at.state) {
+		return nil
+	}
+
 	r := row{delaySite: at}
 	var usual, direct, toClients float64
 	for i := range stateMeters {
@@ -116,17 +128,20 @@ func (a *timeBreakdown) originOf(rows []*row, base *timeBreakdown) *row {
 // protocol is unknown, so latency decides: requests can have waited for a node only if they took about that long.
 // usual is the latency of the baseline, or 0.
 func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
-	var needed, replicas, bypassed, ordinary []*row
+	var links, needed, replicas, bypassed, ordinary []*row
 	estimate := map[*row]float64{}
 	for _, w := range waits {
 		r := new(*w)
 		estimate[r], r.ns = r.ns, 0
 		isServing := a.nodes[r.node].requestShare > 0
 		hitsFew := slices.Contains(stalls, r.state) || r.isInTail() || r.loadsHost
+		fits := r.ownNS*a.nodes[r.node].requestShare <= reachOfSameTime*added
 		switch {
-		case !r.standsOut:
+		case !r.standsOut, r.state == run.OnCPU && !isServing:
 			ordinary = append(ordinary, r)
-		case isServing && (hitsFew || r.ownNS*a.nodes[r.node].requestShare <= reachOfSameTime*added):
+		case isServing && fits && r.peer == clientEnd: // every request passes this link
+			links = append(links, r)
+		case isServing && (fits || hitsFew):
 			needed = append(needed, r)
 		case r.ownNS <= reachOfSameTime*added:
 			replicas = append(replicas, r)
@@ -136,8 +151,11 @@ func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
 	}
 
 	wantsEstimate := func(r *row) float64 { return estimate[r] }
-	rest := grant(replicas, grant(needed, added, wantsEstimate), wantsEstimate)
-	onPath := slices.Concat(needed, replicas)
+	rest := added
+	for _, rows := range [][]*row{links, needed, replicas} {
+		rest = grant(rows, rest, wantsEstimate)
+	}
+	onPath := slices.Concat(links, needed, replicas)
 	if len(onPath) == 0 && len(bypassed) > 0 && usual > 0 {
 		// Most requests went around the slow node, but had to wait for a slower quorum.
 		grant(bypassed, added, func(r *row) float64 { return max(usual, a.nodes[r.node].requestShare*added) })
@@ -183,8 +201,9 @@ func estimateRows(whole *timeBreakdown, parts []*timeBreakdown, base *timeBreakd
 	for _, s := range sums {
 		s.isCause = s.aloneIsSlowdown(whole, base)
 		s.standsOut = s.isCause || 2*len(s.seenIn) > len(parts) || (base != nil && len(s.seenIn) >= minStalls)
-		if s.state == run.InDisk {
-			whole.attributeToHost(&s.row, base) // a slice has too few probes
+		if r := whole.addedWait(s.delaySite, base); r != nil && r.state == run.InDisk {
+			whole.attributeToHost(r, base) // a slice has too few probes
+			s.isShared = r.isShared
 		}
 		s.signals = whole.evidenceMetrics(s.cause(), s.seenIn, base)
 		rows = append(rows, new(s.row))

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -50,49 +49,37 @@ func (o *Observations) slowPeriods() (slow, blips []run.Span) {
 	var unbroken []run.Span
 	for _, ops := range byKind {
 		limits := measureLimits(ops)
-		most, nearlyAll := limits.sustainedPeriods(ops)
-		slow, unbroken = append(slow, most...), append(unbroken, nearlyAll...)
-		for _, op := range ops {
-			if limits.isLate(op) {
-				lateness := max(float64(op.latency())-limits.slow, failureLatency*float64(btoi(!op.hasFlag(flagOK))))
-				late = append(late, stall{run.Span{Start: op.due, End: op.due + 1}, 1, lateness})
-			}
+		isBrokenEndpoint := limits.slow == 0 && len(byKind) > 1 && ops[0].hasFlag(flagToolRequest)
+		if isBrokenEndpoint {
+			continue
 		}
+		many, nearlyAll := limits.sustainedPeriods(ops)
+		slow, unbroken = append(slow, many...), append(unbroken, nearlyAll...)
+		late = append(late, limits.lateRequests(ops)...)
 	}
 
 	late = slices.DeleteFunc(late, func(s stall) bool { return slices.ContainsFunc(unbroken, s.Touches) })
-	for _, chain := range chainStalls(late) {
-		chain = withoutStrays(chain)
-		all := mergeStalls(chain...)
-		isFrequent := float64(all.requests) >= minTailShare/2*float64(len(o.opsDue(all.Span))) // of reads or of writes
-		recurs := len(chain) >= minStalls && all.Length() >= mergeGap && isFrequent
-		all.End = min(max(all.End+int64(minLateness), all.Start+int64(all.lateness)), o.end+1)
-		if recurs || all.lateness >= outageLateness {
-			slow = append(slow, all.Span)
-		} else if all.requests >= minMedianOps {
-			blips = append(blips, all.Span)
-		}
-	}
-	return joinSpans(slow, scanWindow), blips
+	tails, blips := o.tailPeriods(late, slow)
+	return joinSpans(append(slow, tails...), scanWindow), blips
 }
 
-// latencyLimits holds the latencies, in ns, above which one kind of request is slow and late.
+// latencyLimits holds the latencies, in ns, above which one kind of request is slow, very slow and late.
 type latencyLimits struct {
-	slow, late   float64
-	usuallyFails bool // whether some requests fail in a usual second
+	slow, verySlow, late float64
+	failedShare          float64 // the fraction of the requests that fail in a usual second
 }
 
 // measureLimits derives the limits from the usual seconds among ops. At a low rate, a "second" is as long as it takes
-// to collect a few requests.
+// to collect enough requests to show their tail.
 func measureLimits(ops []packedOp) latencyLimits {
 	var medians, quartiles, tails, failures []float64
 	var block []int64
-	from := 0
+	from, minBlock := 0, min(max(len(ops)/12, minMedianOps), 100)
 	for i, op := range ops {
 		if op.hasFlag(flagOK) {
 			block = append(block, op.latency())
 		}
-		isFull := len(block) >= minMedianOps && op.due-ops[from].due >= minStatsWindow
+		isFull := len(block) >= minBlock && op.due-ops[from].due >= minStatsWindow
 		isOnlyBlock := i == len(ops)-1 && medians == nil && len(block) > 0
 		if !isFull && !isOnlyBlock {
 			continue
@@ -102,7 +89,7 @@ func measureLimits(ops []packedOp) latencyLimits {
 		medians = append(medians, float64(block[len(block)/2]))
 		quartiles = append(quartiles, float64(block[len(block)*3/4]))
 		tails = append(tails, float64(block[len(block)*99/100]))
-		failures = append(failures, float64(i+1-from-len(block)))
+		failures = append(failures, 1-float64(len(block))/float64(i+1-from))
 		block, from = block[:0], i+1
 	}
 
@@ -113,10 +100,10 @@ func measureLimits(ops []packedOp) latencyLimits {
 	// The faster seconds show how much the median varies without a fault.
 	median, tail := usualValue(medians), usualValue(tails)
 	variation := min(math.Pow(safeDiv(median, stats.UpperQuantile(medians, 0.1)), 5), 1+driftFactor)
+	slow := max(median+noticeableRise(median), variation*median, usualValue(quartiles))
 	return latencyLimits{
-		slow:         max(median+noticeableRise(median), variation*median, usualValue(quartiles)),
-		late:         max(lateFactor*tail, min(hostStallFactor*tail, tail+hostStall), tail+minLateness),
-		usuallyFails: usualValue(failures) > 0,
+		slow: slow, verySlow: max(lateFactor*slow, tail), failedShare: usualValue(failures),
+		late: max(lateFactor*tail, min(hostStallFactor*tail, tail+hostStall), tail+minLateness),
 	}
 }
 
@@ -135,21 +122,50 @@ func usualValue(values []float64) float64 {
 	return usual
 }
 
-func (l latencyLimits) isLate(op packedOp) bool {
-	return float64(op.latency()) > l.late || (!op.hasFlag(flagOK) && !l.usuallyFails)
+// lateRequests returns a stall for each request that was late, or failed among unusually many that did.
+func (l latencyLimits) lateRequests(ops []packedOp) (late []stall) {
+	const neighbours = 10
+	for i, op := range ops {
+		lateness := float64(op.latency()) - l.slow
+		isLate := float64(op.latency()) > l.late
+		if !op.hasFlag(flagOK) {
+			failed := 0
+			for _, other := range ops[max(i-neighbours, 0):min(i+neighbours, len(ops))] {
+				failed += btoi(!other.hasFlag(flagOK))
+			}
+			isLate = isLate || float64(failed) > 2*neighbours*(minShare+3*l.failedShare)
+			lateness = max(lateness, failureLatency)
+		}
+		if isLate {
+			late = append(late, stall{run.Span{Start: op.due, End: op.due + 1}, 1, lateness, lateness})
+		}
+	}
+	return late
 }
 
-// sustainedPeriods returns the periods in which most requests were slow or failed, and those of them in which nearly
-// all were. It keeps a cumulative sum (CUSUM) of slow minus fast requests, and a period lasts from the sum's last zero
-// to its peak. That works at any request rate.
-func (l latencyLimits) sustainedPeriods(ops []packedOp) (most, nearlyAll []run.Span) {
-	const minLead, endingDeficit = 8, 3
+// score returns how much a request speaks for a slowdown: a majority of slow requests outweighs the fast ones, and so
+// does a quarter of very slow ones.
+func (l latencyLimits) score(op packedOp) int {
+	switch latency := float64(op.latency()); {
+	case latency > l.verySlow:
+		return 3
+	case latency > l.slow, !op.hasFlag(flagOK):
+		return 1
+	}
+	return -1
+}
+
+// sustainedPeriods returns the periods in which many requests were slow or failed, and those of them in which nearly
+// all were. It keeps a cumulative sum (CUSUM) of the requests' scores, and a period lasts from the sum's last zero to
+// its peak. That works at any request rate.
+func (l latencyLimits) sustainedPeriods(ops []packedOp) (many, nearlyAll []run.Span) {
+	const minLead, endingDeficit = 10, 5
 	var sum, peak, first, last int
 	for i, op := range ops {
 		if sum == 0 {
 			first = i
 		}
-		sum += 2*btoi(float64(op.latency()) > l.slow || !op.hasFlag(flagOK)) - 1
+		sum += l.score(op)
 		if sum > peak {
 			peak, last = sum, i
 		}
@@ -160,75 +176,15 @@ func (l latencyLimits) sustainedPeriods(ops []packedOp) (most, nearlyAll []run.S
 		}
 		period := run.Span{Start: ops[first].due, End: ops[last].due + 1}
 		if peak >= minLead && period.Length() >= minSlowdownLength {
-			most = append(most, period)
-			if 10*peak > 9*(last-first) {
+			many = append(many, period)
+			fast := slices.DeleteFunc(slices.Clone(ops[first:last]), func(op packedOp) bool { return l.score(op) > 0 })
+			if 20*len(fast) < last-first {
 				nearlyAll = append(nearlyAll, period)
 			}
 		}
 		sum, peak = 0, 0
 	}
-	return most, nearlyAll
-}
-
-// A stall is a span in which late requests were due.
-type stall struct {
-	run.Span
-	requests int
-	lateness float64 // the longest delay, in ns
-}
-
-func mergeStalls(stalls ...stall) stall {
-	all := stalls[0]
-	for _, s := range stalls[1:] {
-		all = stall{run.Span{Start: all.Start, End: s.End}, all.requests + s.requests, max(all.lateness, s.lateness)}
-	}
-	return all
-}
-
-// chainStalls groups late requests into stalls, and the stalls into chains that recur.
-func chainStalls(late []stall) (chains [][]stall) {
-	const maxStallSpread = int64(250e6)
-	slices.SortFunc(late, func(a, b stall) int { return cmp.Compare(a.Start, b.Start) })
-	var stalls []stall
-	for _, s := range late {
-		if n := len(stalls) - 1; n >= 0 && s.Start-stalls[n].Start < maxStallSpread {
-			stalls[n] = mergeStalls(stalls[n], s)
-		} else {
-			stalls = append(stalls, s)
-		}
-	}
-
-	var last stall
-	for _, s := range stalls {
-		if len(chains) == 0 || s.Start-max(last.End, last.Start+int64(last.lateness)) > mergeGap {
-			chains = append(chains, nil)
-		}
-		chains[len(chains)-1] = append(chains[len(chains)-1], s)
-		last = s
-	}
-	return chains
-}
-
-// withoutStrays drops the weak and isolated stalls at both ends of a chain, so that a host's noise does not prolong it.
-func withoutStrays(chain []stall) []stall {
-	var lateness []float64
-	for _, s := range chain {
-		lateness = append(lateness, s.lateness)
-	}
-	typical := stats.UpperQuantile(lateness, 1-typicalQuantile)
-	isStrong := func(s stall) bool { return 2*s.lateness >= typical }
-
-	first, last := slices.IndexFunc(chain, isStrong), len(chain)-1
-	for !isStrong(chain[last]) {
-		last--
-	}
-	for first > 0 && chain[first].Start-chain[first-1].End < scanWindow {
-		first--
-	}
-	for last < len(chain)-1 && chain[last+1].Start-chain[last].End < scanWindow {
-		last++
-	}
-	return chain[first : last+1]
+	return many, nearlyAll
 }
 
 // mostlyFailed reports whether most reads or most writes failed or got no response. Such a period never counts as a

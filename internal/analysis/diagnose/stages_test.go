@@ -69,7 +69,8 @@ func findingInMilliseconds(from, to int64) *finding {
 }
 
 func TestMissingStoreTracesAreReportedOnlyForSlowdownsWithoutKernelTraces(t *testing.T) {
-	traced := tracedSlowdown(nil, delayAt(run.AsleepInProgram, "n1", "", 10e6))
+	traced := findingInMilliseconds(0, 50)
+	traced.requests = &requestAnalysis{}
 	for _, tt := range []struct {
 		name string
 		slow []*finding
@@ -96,5 +97,39 @@ func TestRequestProcessingStepIsMappedToTheResourceItUses(t *testing.T) {
 		"apply queue": "", "wake": "",
 	} {
 		assertEqual(t, stage, stateOfStage(stage), want)
+	}
+}
+
+func TestStagesCorrectTheEstimateOfAMeter(t *testing.T) {
+	withStages := func(ns float64) *timeBreakdown {
+		a := clusterBreakdown(50e6, nil)
+		stages := map[trace.NodeStage]float64{{Stage: "fsync", Node: "n1"}: ns, {Stage: "lock wait", Node: "n1"}: ns}
+		a.stages.Classes = map[trace.Class]trace.Path{trace.Writes: {N: minTraceSamples, Stages: stages}}
+		return a
+	}
+	for _, tt := range []struct {
+		name        string
+		row         *row
+		stage, want float64
+	}{
+		{"requests waited less", newRow(run.InDisk, "n1", 10), 5e6, 4e6},
+		{"requests waited more", newRow(run.InDisk, "n1", 10), 16e6, 15e6},
+		{"far more than the meter shows", newRow(run.InDisk, "n1", 10), 41e6, 20e6},
+		{"a follower", newRow(run.InDisk, "n2", 10), 5e6, 10e6},
+		{"stages show only a part of a lock's queue", newRow(run.OnLocks, "n1", 10), 5e6, 10e6},
+	} {
+		tt.row.byClass = [2]float64{3e6, 10e6}
+		f := findingBetween(withStages(1e6), withStages(tt.stage))
+		assertEqual(t, tt.name, f.timeByStages(tt.row, 1), tt.want)
+		assertEqual(t, tt.name+": reads have no records", f.timeByStages(tt.row, 0), 3e6)
+	}
+}
+
+func TestEvidenceSaysThatQuorumsFormedWithoutASlowFollower(t *testing.T) {
+	for share, want := range map[float64]int{0.25: 1, 0.26: 0} {
+		f := findingBetween(clusterBreakdown(1e6, nil), clusterBreakdown(1e6, nil))
+		f.before.stages.Quorum = map[string]trace.QuorumCompletions{"n2": {Share: 0.5, Of: minTraceSamples}}
+		f.now.stages.Quorum = map[string]trace.QuorumCompletions{"n2": {Share: share, Of: minTraceSamples}}
+		assertEqual(t, "lines", len(f.stageEvidence(newRow(run.InDisk, "n2", 10))), want)
 	}
 }

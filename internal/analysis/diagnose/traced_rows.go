@@ -100,8 +100,10 @@ func (t *table) addTraced(requests *requestAnalysis) {
 			estimates[traced[i]] += m.ns
 			continue
 		}
-		estimates[m], m.ns = m.ns, 0
-		t.rows = append(t.rows, m)
+		if m.state != run.OnLocks || !m.isIndirect { // the tracer would have seen requests among the blocked threads
+			estimates[m], m.ns = m.ns, 0
+			t.rows = append(t.rows, m)
+		}
 	}
 
 	missing := func(r *row) float64 { return max(estimates[r]-r.ns, 0) }
@@ -122,7 +124,7 @@ func (r *row) confirmWith(m *row) {
 	traced := *r
 	*r = *m
 	r.ns = traced.ns
-	r.traced = traced.traced
+	r.traced, r.isAtCallee = traced.traced, traced.isAtCallee
 	r.ownNS = max(m.ownNS, traced.ownNS)
 	r.isCause = m.isCause || traced.isCause
 	r.isIndirect = m.isIndirect && traced.isIndirect
@@ -130,7 +132,7 @@ func (r *row) confirmWith(m *row) {
 		return
 	}
 
-	r.tailNS = r.ownNS * traced.tailNS / traced.ownNS
+	r.tailNS = r.ownNS * safeDiv(traced.tailNS, traced.ownNS)
 	if m.peer == "" && m.node == traced.node {
 		r.peer = traced.peer
 	}

@@ -63,18 +63,32 @@ func (f *finding) isDueTo(r *row, trigger *causes.Trigger) bool {
 	case r.isExact:
 		return false
 	case r.state == run.InDisk && len(r.signals) > 0:
-		cost := r.signals[0]
-		if f.before == nil {
-			return trigger.AddsWork || cost.Unit != "ns" || cost.Now < slowDeviceLatency
-		}
-		moreBytes := f.now.host.writeRate / max(f.before.host.writeRate, 1e-9)
-		return cost.Now <= moreBytes*cost.Before || (trigger.AddsWork && f.now.wroteMoreThan(f.before))
+		return f.isDiskCostDueTo(r.signals[0], trigger)
 	case trigger.AddsWork:
-		return true
+		return r.node == trigger.Node || !r.isAtCallee
 	case f.before == nil:
 		return r.state != run.InCodec || !r.isCause
+	case slices.Contains(cpuWork, r.state):
+		return f.now.cpuPerRequest() <= growthThreshold*f.before.cpuPerRequest()
 	}
-	return !slices.Contains(cpuWork, r.state) || f.now.cpuPerRequest() <= growthThreshold*f.before.cpuPerRequest()
+
+	// More requests explain a measured wait for a lock or a peer only if the store no longer keeps up with them.
+	keepsUp := f.now.latency < growthThreshold*f.now.serviceTime
+	hasOwnCause := r.isCause && !r.isIndirect && r.state != run.Queued && r.state != run.Runnable
+	return trigger.Culprit != run.CulpritOverload || !keepsUp || !hasOwnCause
+}
+
+func (f *finding) isDiskCostDueTo(cost run.Signal, trigger *causes.Trigger) bool {
+	isSlowAtAnyLoad := cost.Unit == "ns" && cost.Now >= slowDeviceLatency
+	switch {
+	case f.before == nil:
+		return trigger.AddsWork || !isSlowAtAnyLoad
+	case trigger.AddsWork:
+		return f.now.wroteMoreThan(f.before)
+	case isSlowAtAnyLoad && !f.now.host.areCPUsBusy():
+		return false
+	}
+	return cost.Now*f.before.host.writeRate < cost.Before*f.now.host.writeRate
 }
 
 func (a *timeBreakdown) cpuPerRequest() float64 { return a.host.nodeCPUs / a.requestRate }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"brownout/internal/dev/tablecheck"
 	"brownout/internal/run"
 )
 
@@ -92,5 +93,5 @@ func scoreRun(dir string, diagnose DiagnoseFunc, allSignals, blackBox, baro *Sco
 	injected := l // BARO needs a fault's start time, so it is not scored on other causes
 	injected.Cause = nil
 	baro.Add(injected, r.Diagnosis(l))
-	return l, nil
+	return l, errors.Join(tablecheck.Check(diagnoses[FullDiagnosisFile]), tablecheck.Check(diagnoses[BlackBoxDiagnosisFile]))
 }

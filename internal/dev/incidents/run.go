@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"brownout/internal/dev/tablecheck"
 	"brownout/internal/run"
 )
 
@@ -98,7 +99,7 @@ func (opt Options) diagnoseIncident(ctx context.Context, name string) (run.SlowT
 		return readProcessAnswer(runDir)
 	}
 	diagnosis, err := opt.diagnose(ctx, runDir)
-	return worstSlowdown(diagnosis), err
+	return worstSlowdown(diagnosis), errors.Join(err, tablecheck.Check(diagnosis))
 }
 
 // record runs the incident's scenario. A verdict other than a pass is no error.

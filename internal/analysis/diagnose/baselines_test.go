@@ -6,25 +6,6 @@ import (
 	"brownout/internal/run"
 )
 
-// rampDuring returns a counter of 20 s that grows by rate per ns during s.
-func rampDuring(s run.Span, rate float64) *series {
-	var totals []float64
-	for at := int64(0); at <= 20e9; at += scriptedStep {
-		totals = append(totals, rate*float64(s.Overlap(run.Span{Start: 0, End: at})))
-	}
-	return seriesEvery(scriptedStep, totals...)
-}
-
-// writeMetrics returns the client metrics of a [scriptedRun] whose write latency changed between the two given values,
-// in ns.
-func writeMetrics(before, now float64) []run.Felt {
-	return []run.Felt{
-		{What: "p50(put)", Before: before, Now: now, Unit: "ns"},
-		{What: "p99(put)", Before: before, Now: now, Unit: "ns"},
-		{What: "throughput", Before: 50 * float64(btoi(before > 0)), Now: 50, Unit: "per_s"},
-	}
-}
-
 func TestBaselineNearestToSlowdownIsChosenIfLongEnough(t *testing.T) {
 	for _, tt := range []struct {
 		name      string

@@ -3,26 +3,9 @@ package diagnose
 import (
 	"fmt"
 	"testing"
-	"testing/fstest"
 
-	"brownout/internal/analysis/causes"
-	"brownout/internal/history"
 	"brownout/internal/run"
 )
-
-// diskAndQuota returns a time breakdown in which the leader waits for its disk and for its CPU quota. Times are in ms.
-func diskAndQuota(latency, disk, quota float64) *timeBreakdown {
-	return clusterBreakdown(latency*1e6, measurementsByMeter{
-		{"n1", fsyncCallMeter}: waitMeasurement(disk * 1e6), {"n1", quotaMeter}: waitMeasurement(quota * 1e6),
-	})
-}
-
-// observedOOMKill returns the observations of a run in which the OOM killer ended n1 at the given time.
-func observedOOMKill(at int64) *Observations {
-	event := fmt.Sprintf(`{"t_ns":%d,"type":"node.oom","node":"n1","text":"killed","data":{"limit_bytes":1}}`, at)
-	files := fstest.MapFS{run.EventsFile: {Data: []byte(event + "\n")}}
-	return &Observations{causes: causes.NewEvidence(files, history.NewTable(nil))}
-}
 
 func TestReportListsResourceUsePerNodeAndDelayPerLink(t *testing.T) {
 	busy := func(threads, utilization float64) measurement {
@@ -55,4 +38,25 @@ func TestReportListsResourceUsePerNodeAndDelayPerLink(t *testing.T) {
 			{Node: "n3", Peer: clientEnd, Delay: 5}, {Node: "n1", Peer: "n2", Delay: 3, Queue: 4, Loss: 0.25},
 		},
 	})
+}
+
+func TestTableHasARowForEachKindOfRequestThatACauseSlows(t *testing.T) {
+	links := map[string]float64{"n1 link.to_n2_ns": 4e6, "n1 link.to_n3_ns": 4e6}
+	world := syntheticRun{faultRates: slowDiskRates, faultGauges: links, writeDelay: 36e6, readDelay: 4e6}
+	d := world.observations().diagnoseAndCheck(t, Options{})
+
+	var rows []string
+	for _, r := range d.Slow[0].Table {
+		rows = append(rows, fmt.Sprintf("%s %s %.0fms %s", r.Culprit, r.Of, r.NS/1e6, formatPercent(r.Share)))
+	}
+	assertEqual(t, "rows", rows, []string{"disk writes 32ms 80 %", "network writes 4ms 10 %", "network reads 4ms 10 %"})
+	assertEqual(t, "bottleneck", formatPercent(d.Bottleneck.Share), "75 %")
+	assertEqual(t, "largest part", d.Accounts[0].Parts[0].State, run.InDisk)
+}
+
+func TestRequestsThatFailAtOnceAddNoTimeToTheTable(t *testing.T) {
+	o := scriptedRun{failureSpan: secs(8, 12)}.observations()
+	o.stalls = downDuring("n1", secs(8, 12.1))
+	want := run.Row{Part: run.Part{State: run.Exited, Node: "n1", Share: 1}, Of: "requests", Culprit: run.CulpritDown}
+	assertEqual(t, "table", o.diagnoseAndCheck(t, Options{}).Slow[0].Table, []run.Row{want})
 }

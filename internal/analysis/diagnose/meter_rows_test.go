@@ -1,0 +1,77 @@
+package diagnose
+
+import (
+	"slices"
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestAddedLatencyGoesToTheRowsThatRequestsWaitedFor(t *testing.T) {
+	halfBusy := func(r *row) { r.utilization = 0.5 }
+	for _, tt := range []struct {
+		name string
+		rows []*row
+		want string
+	}{
+		{"the rest is unattributed", []*row{newRow(run.InDisk, "n1", 4)}, "disk 4"},
+		{"a busy resource has a queue", []*row{newRow(run.InDisk, "n1", 4, halfBusy)}, "disk 8"},
+		{"too much in all", []*row{newRow(run.InDisk, "n1", 20), newRow(run.OnLink, "n1", 5)}, "disk 8, network 2"},
+		{"a wait that cannot have occurred", []*row{newRow(run.InDisk, "n1", 21), newRow(run.OnLink, "n1", 5)}, "network 5"},
+		{"a stall hits only some", []*row{newRow(run.InGC, "n1", 45), newRow(run.OnLink, "n1", 5)}, "gc 9, network 1"},
+		{"the clients' link is certain", []*row{newRow(run.InDisk, "n1", 20), newRow(run.OnLink, "n1", 9, towards(clientEnd))}, "network 9, disk 1"},
+		{"a follower gets the rest", []*row{newRow(run.InDisk, "n2", 20), newRow(run.OnLink, "n1", 7)}, "network 7, disk 3"},
+		{"a bypassed follower", []*row{newRow(run.InDisk, "n2", 21)}, "disk 1"},
+		{"drift beside a cause", []*row{newRow(run.InDisk, "n1", 4), newRow(run.OnCPU, "n1", 2, asOrdinary)}, "disk 4"},
+		{"drift alone", []*row{newRow(run.OnCPU, "n1", 2, asOrdinary)}, "cpu 2"},
+		{"a busy job", []*row{newRow(run.InDisk, "n1", 4), newRow(run.OnCPU, "n2", 5)}, "disk 4"},
+	} {
+		assertEqual(t, tt.name, formatRows(clusterBreakdown(11e6, nil).fit(tt.rows, 10e6, 1e6)), tt.want)
+	}
+}
+
+func TestWaitIsReportedAtTheNodeWhereItOriginates(t *testing.T) {
+	for leader, want := range map[float64]string{40e6: "disk 40", 39e6: "disk 100, disk 39", 1e6: "disk 100"} {
+		measured := leaderWait(fsyncCallMeter, leader)
+		measured[[2]string{"n2", fsyncCallMeter}] = waitMeasurement(100e6)
+		assertEqual(t, "rows", formatRows(clusterBreakdown(50e6, measured).addedWaits(clusterBreakdown(1e6, nil))), want)
+	}
+}
+
+func TestNodeThatJoinedLaterAddsNoWait(t *testing.T) {
+	now := allowCPUs(clusterBreakdown(9e6, leaderWait(fsyncCallMeter, 5e6)), 2, 2, 2)
+	assertEqual(t, "rows", formatRows(now.addedWaits(allowCPUs(clusterBreakdown(1e6, nil), 0, 2, 2))), "")
+}
+
+func TestRowStandsOutWithoutBaselineFromItsLimit(t *testing.T) {
+	for state, limit := range map[run.State]float64{run.InDisk: 4, run.OnCPU: 10, run.OnLink: 2} {
+		assertEqual(t, "at the limit", newRow(state, "n1", limit).exceedsLimit(), true)
+		below := newRow(state, "n1", limit-0.01)
+		assertEqual(t, "below it", below.exceedsLimit(), false)
+		below.utilization = saturatedUtilization
+		assertEqual(t, "saturated", below.exceedsLimit(), state != run.OnLink)
+	}
+}
+
+func TestSecondCauseMustLastAndKeepsItsOwnOnset(t *testing.T) {
+	for end, want := range map[float64]string{12: "8.0-14.0 10.0-12.0", 10.5: "8.0-14.0"} {
+		r := slowLeaderDisk(20, secs(8, 14.01))
+		r.delays = append(r.delays, scriptedDelay{secs(10, end), 4e6})
+		r.calls = append(r.calls, scriptedCalls{secs(10, end), "n1", lockCalls, 4e6})
+
+		var spans []run.Span
+		for _, s := range r.observations().diagnoseAndCheck(t, Options{}).Suspects {
+			spans = append(spans, run.Span{Start: s.Onset, End: s.End})
+		}
+		assertEqual(t, "suspects", inTenths(spans), want)
+	}
+}
+
+func TestQueueOfAResourceThatWasAlreadySaturatedIsItsRow(t *testing.T) {
+	for utilization, want := range map[float64]string{0.8: "disk 40", 0.79: ""} {
+		disk := measurementsByMeter{{"n1", fsyncCallMeter}: busyMeasurement(5e6, utilization)}
+		f := findingBetween(clusterBreakdown(10e6, disk), clusterBreakdown(50e6, disk))
+		f.fillTable()
+		assertEqual(t, "causes", formatRows(slices.Concat(f.table.causes()...)), want)
+	}
+}
