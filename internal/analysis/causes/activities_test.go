@@ -18,9 +18,6 @@ func describeActivities(all []storeActivity) string {
 	var texts []string
 	for _, a := range all {
 		text := fmt.Sprintf("%s %d-%d", a.name, a.Start/millisecond, a.End/millisecond)
-		if a.lengthUnknown {
-			text += " untimed"
-		}
 		if !a.ended {
 			text += " unfinished"
 		}
@@ -43,7 +40,7 @@ func TestStartAndEndLogLinesArePairedIntoOneBackgroundTask(t *testing.T) {
 		{
 			"a later second begin", nil,
 			log{100: begin, 1101: begin, 1200: end},
-			"snapshot 100-100 untimed unfinished, snapshot 1101-1200",
+			"snapshot 100-100 unfinished, snapshot 1101-1200",
 		},
 		{
 			"a recovery keeps its first begin", nil,
@@ -54,22 +51,22 @@ func TestStartAndEndLogLinesArePairedIntoOneBackgroundTask(t *testing.T) {
 		{"only a duration", nil, log{900: "snapshot took 300ms"}, "snapshot 600-900"},
 		{"a duration beyond the begin", nil, log{800: begin, 900: "snapshot took 300ms"}, "snapshot 600-900"},
 		{"a duration within the pair", nil, log{100: begin, 900: "snapshot took 300ms"}, "snapshot 100-900"},
-		{"two lines about one end", nil, log{100: end, 600: end}, "snapshot 100-100 untimed"},
-		{"two ends", nil, log{100: end, 601: end}, "snapshot 100-100 untimed, snapshot 601-601 untimed"},
+		{"two lines about one end", nil, log{100: end, 600: end}, "snapshot 100-100"},
+		{"two ends", nil, log{100: end, 601: end}, "snapshot 100-100, snapshot 601-601"},
 		{
 			"no ends", nil,
 			log{100: "starting vacuum", 200: begin},
-			"vacuum 100-100 untimed unfinished, snapshot 200-200 untimed unfinished",
+			"vacuum 100-100 unfinished, snapshot 200-200 unfinished",
 		},
 		{
 			"a restart in between",
 			[]int64{200e6},
 			log{100: begin, 200: end},
-			"snapshot 100-100 untimed unfinished, snapshot 200-200 untimed",
+			"snapshot 100-100 unfinished, snapshot 200-200",
 		},
 		{"the latest start counts", []int64{100e6, 200e6, 900e6}, log{500: "replayed"}, "recovery 200-500"},
 		{"recovered without a start", nil, log{500: "replayed", 2000: "replayed"}, ""},
-		{"ready without a recovery", []int64{100e6}, log{200: "became leader", 500: ready}, "election 200-200 untimed"},
+		{"ready without a recovery", []int64{100e6}, log{200: "became leader", 500: ready}, "election 200-200"},
 		{"ready ends an open recovery", []int64{100e6}, log{200: "replaying", 500: ready}, "recovery 200-500"},
 		{
 			"ready twice",
@@ -107,7 +104,7 @@ func TestSnapshotsAndOtherBackgroundWorkAreReadFromEveryNodeLog(t *testing.T) {
 		clock:  nodelog.Clock{Zero: runStart, To: time.Minute},
 		starts: map[string][]int64{"n2": {2 * second}},
 	})
-	const want = "recovery 2000-2500, checkpoint 4000-4000 untimed unfinished, snapshot 5000-7000, vacuum 8000-9000"
+	const want = "recovery 2000-2500, checkpoint 4000-4000 unfinished, snapshot 5000-7000, vacuum 8000-9000"
 	if describeActivities(got) != want {
 		t.Fatalf("%q, want %q", describeActivities(got), want)
 	}

@@ -148,11 +148,11 @@ func (w *windowAnalysis) findLargeValues() *Trigger {
 		before = w.baselineLoad.bytesPerWrite(w.BaselineStoredRate)
 	}
 
-	switch {
-	case w.baselineLoad == nil && size >= largeValueBytes:
+	switch canCompare := w.baselineLoad != nil && before > 0; {
+	case !canCompare && size >= largeValueBytes:
 		t.Confidence = confidencePossible
 		t.Evidence = []string{fmt.Sprintf("the %s of a write was %s", subject, formatBytes(size))}
-	case w.baselineLoad != nil && size >= max(notableValueBytes, 4*before):
+	case canCompare && size >= max(notableValueBytes, 4*before):
 		t.Evidence = []string{
 			fmt.Sprintf("the %s of a write rose from %s to %s", subject, formatBytes(before), formatBytes(size)),
 		}

@@ -56,7 +56,6 @@ func TestNodeStallsAndLeaderChangesAreReadFromTheEventLog(t *testing.T) {
 	want := &runEvents{
 		dropped: 7, clock: got.clock,
 		starts: map[string][]int64{"n1": {1}}, exits: map[string][]int64{"n1": {2}},
-		stalls:        []run.Span{{Start: 1, End: 1}, {Start: 2, End: 3}, {Start: 4, End: 5}},
 		leaderChanges: []storeActivity{{Span: run.Span{Start: 14, End: 14}, node: "n1"}, {Span: run.Span{Start: 15, End: 15}, node: "n3"}},
 		oomKills:      []run.Event{{T: 17, Type: run.NodeOOM, Node: "n2", Data: map[string]any{"limit_bytes": 0.0}}},
 	}

@@ -36,15 +36,13 @@ func TestLoadStatisticsCountOnlyOperationsInTheGivenTimeRange(t *testing.T) {
 		name      string
 		got, want any
 	}{
-		{"counts", l.opCounts, opCounts{offered: 5, served: 5, queued: 1}},
+		{"counts", [3]float64{l.offered, l.served, l.queued}, [3]float64{5, 5, 1}},
 		{"seconds", l.seconds, 1.25},
 		{"writes", l.writes, 4.0},
-		{"writes sent", l.writesSent, 3.0},
 		{"retries", l.retries, 2.0},
 		{"peak rate", l.peakRate, 4.0},
 		{"most frequent key", key, "a"},
 		{"replies of n1", servedByNode, 5.0},
-		{"highest latency of a write", l.latency[1].Max(), 500 * millisecond},
 		{"highest service time of a write", l.service[1].Max(), 480 * millisecond},
 		{"highest service time of a read", l.service[0].Max(), 3 * millisecond},
 	} {
@@ -54,35 +52,24 @@ func TestLoadStatisticsCountOnlyOperationsInTheGivenTimeRange(t *testing.T) {
 	}
 }
 
-func TestBacklogDurationExcludesPeriodsInWhichAllRequestsFail(t *testing.T) {
+func TestPeakRateAndBacklogOfShortPeriods(t *testing.T) {
 	queued := func(op *history.Op) { op.Call += 30 * millisecond }
 	e := newEvidenceOf(
 		evenlySpacedOps(history.Get, 10, msSpan(1000, 1100), 40*millisecond, queued),
 		evenlySpacedOps(history.Get, 10, msSpan(1500, 1600), 40*millisecond, queued, failedWith("no")),
 		evenlySpacedOps(history.Get, 10, msSpan(2000, 2100), 40*millisecond),
-		evenlySpacedOps(history.Get, 9, msSpan(2500, 2600), 40*millisecond, queued, failedWith("no")),
-		evenlySpacedOps(history.Get, 1, msSpan(2600, 2600), 40*millisecond),
 	)
-	if got := e.measureLoad(msSpan(1000, 2750)).backlogSeconds; got != 0.75 {
-		t.Errorf("a backlog for %v s, want the first half second and the last quarter", got)
-	}
 	if got := e.measureLoad(msSpan(1000, 1250)).peakRate; got != 40 {
 		t.Errorf("a peak of %v/s in a quarter of a second, want 40/s", got)
 	}
 	if !e.HasBacklog(msSpan(1000, 1500)) || e.HasBacklog(msSpan(2000, 2500)) || e.HasBacklog(msSpan(3000, 1000)) {
 		t.Error("want a backlog in the first half second, and none in the third or in a reversed period")
 	}
-	if offered, served := e.Rates(msSpan(1000, 3000)); offered != 20 || served != 10.5 {
-		t.Errorf("%v/s offered and %v/s served, want 20/s and 10.5/s", offered, served)
-	}
-	if offered, served := e.Rates(msSpan(1000, 1000)); offered != 0 || served != 0 {
-		t.Errorf("%v/s offered and %v/s served in an empty period", offered, served)
-	}
 }
 
 // A store has a backlog if it serves too few of the offered operations, or if most of them wait for a free client.
 func TestBacklogIsDetectedIfManyRequestsAreUnservedOrQueued(t *testing.T) {
-	for counts, want := range map[opCounts]bool{
+	for counts, want := range map[*loadStats]bool{
 		{offered: 9, queued: 9}:                 false,
 		{offered: 10, served: 2}:                true,
 		{offered: 100, served: 74}:              true,

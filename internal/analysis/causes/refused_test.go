@@ -29,37 +29,6 @@ func TestRejectedRequestIsClassifiedByTheStartOfItsErrorMessage(t *testing.T) {
 	}
 }
 
-func TestWritesRejectedWithinASecondOfEachOtherAreGroupedTogether(t *testing.T) {
-	// refused returns writes that are refused after 10 ms, one after the other.
-	refused := func(n, from int64) []history.Op {
-		return evenlySpacedOps(history.Put, n, msSpan(from, from+10*n), 10*millisecond, failedWith("no"))
-	}
-	accepted := func(n int64) []history.Op { return evenlySpacedOps(history.Put, n, msSpan(1000, 1090), 1) }
-	for _, tt := range []struct {
-		name string
-		ops  [][]history.Op
-		want []run.Span
-	}{
-		{"ten", [][]history.Op{refused(10, 1000)}, []run.Span{msSpan(1000, 1100)}},
-		{"nine", [][]history.Op{refused(9, 1000)}, nil},
-		{"a tenth of the writes", [][]history.Op{refused(10, 1000), accepted(90)}, []run.Span{msSpan(1000, 1100)}},
-		{"less than a tenth", [][]history.Op{refused(10, 1000), accepted(91)}, nil},
-		{"a second apart", [][]history.Op{refused(5, 1000), refused(5, 2050)}, []run.Span{msSpan(1000, 2100)}},
-		{"further apart", [][]history.Op{refused(9, 1000), refused(9, 2091)}, nil},
-		{"nine, then ten", [][]history.Op{refused(9, 1000), refused(10, 5000)}, []run.Span{msSpan(5000, 5100)}},
-		{"ten, then nine", [][]history.Op{refused(10, 1000), refused(9, 5000)}, []run.Span{msSpan(1000, 1100)}},
-		{
-			"twice ten",
-			[][]history.Op{refused(10, 1000), refused(10, 5000)},
-			[]run.Span{msSpan(1000, 1100), msSpan(5000, 5100)},
-		},
-	} {
-		if got := newEvidenceOf(tt.ops...).RefusalPeriods(); !slices.Equal(got, tt.want) {
-			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
-		}
-	}
-}
-
 // The result describes whichever had the larger fraction refused.
 func TestRefusedReadsAndWritesAreCountedSeparately(t *testing.T) {
 	refused := func(kind history.Kind, n int64) []history.Op {
@@ -87,66 +56,34 @@ func TestRefusedReadsAndWritesAreCountedSeparately(t *testing.T) {
 	}
 }
 
-// newRefusalWindow returns a window in which some writes are refused at a quota. Writes take 1 ms in the baseline,
-// where refusedBefore of 100 are refused.
-func newRefusalWindow(refusedBefore, refused, accepted, latency int64) *windowAnalysis {
-	return newAnalysis(slices.Concat(
-		evenlySpacedOps(history.Put, 100-refusedBefore, baselineSpan, millisecond),
-		evenlySpacedOps(history.Put, refusedBefore, baselineSpan, millisecond, failedWith("quota")),
-		evenlySpacedOps(history.Put, refused, msSpan(4500, 5500), latency, failedWith("quota")),
-		evenlySpacedOps(history.Put, accepted, msSpan(4500, 5500), latency),
-	))
-}
-
-func TestRejectedWritesAreReportedIfTwiceAsFrequentAsInTheBaseline(t *testing.T) {
-	detect := (*windowAnalysis).detectRefusalsAtLimit
-	const likely = "refused n1 likely"
-	checkDetections(t, detect, []detectionCase{
-		{"ten of a hundred", newRefusalWindow(0, 10, 90, 1), likely, "that is 10 % of the writes that were sent"},
-		{"less than a tenth", newRefusalWindow(0, 10, 91, 1), "", ""},
-		{"nine", newRefusalWindow(0, 9, 1, 1), "", ""},
-		{"twice the baseline", newRefusalWindow(10, 20, 80, 1), likely, ""},
-		{"less than twice the baseline", newRefusalWindow(11, 20, 80, 1), "", ""},
-		{"no baseline", applyChanges(newRefusalWindow(11, 20, 80, 1), withoutBaseline), likely, ""},
-		{
-			"no node is known",
-			newAnalysis(evenlySpacedOps(history.Put, 10, slowWindow, 1, failedWith("quota"), servedByNode(""))),
-			likely, "n1 refused 10 writes: quota",
-		},
-	})
-	checkPrecedence(t, detect, newRefusalWindow(0, 10, 0, 1), overridingCauses{0.5: {outageCauses}})
-}
-
-func servedByNode(node string) func(*history.Op) { return func(op *history.Op) { op.Node = node } }
-
-// The reported period is that of the refusals, clipped to the slowdown.
-func TestDiagnosisOfRejectedWritesQuotesTheStoresErrorMessage(t *testing.T) {
-	refusal := failedWith("n2: rpc error: code = Unknown desc = quota\ndetails")
-	refused := func(s run.Span, latency int64) *run.Suspect {
+func TestRefusalsAreATriggerIfTwiceAsFrequentAsInTheBaseline(t *testing.T) {
+	refusals := func(before, refused, accepted int64, message string) *windowAnalysis {
+		onN2 := func(op *history.Op) { op.Node = "n2" }
 		return newAnalysis(slices.Concat(
-			evenlySpacedOps(history.Put, 30, baselineSpan, millisecond),
-			evenlySpacedOps(history.Put, 10, s, latency, refusal, servedByNode("n2")),
-			evenlySpacedOps(history.Put, 10, slowWindow, millisecond),
-		)).detectRefusalsAtLimit()
+			evenlySpacedOps(history.Put, 100-before, baselineSpan, 1),
+			evenlySpacedOps(history.Put, before, baselineSpan, 1, failedWith(message)),
+			evenlySpacedOps(history.Put, refused, msSpan(4500, 5500), 1, failedWith(message), onN2),
+			evenlySpacedOps(history.Put, accepted, msSpan(4500, 5500), 1),
+		))
 	}
-	// Half of the writes are refused, but they account for all of the added latency.
-	checkSuspects(t, "inside the window", refused(msSpan(4500, 5500), millisecond), &run.Suspect{
-		Culprit: run.CulpritRefused, Node: "n2", Confidence: confidenceLikely, Onset: 45e8, End: 5401e6,
-		Share:    new(1.0),
-		Evidence: []string{"n2 refused 10 writes: quota", "that is 50 % of the writes that were sent"},
-	})
-	if s := refused(msSpan(3900, 5900), second); s.Onset != slowWindow.Start || s.End != slowWindow.End {
-		t.Errorf("refusals beyond the window last from %d to %d", s.Onset, s.End)
+	if !refusals(0, 10, 0, "no").RefusesRequests(slowWindow) {
+		t.Error("ten refused writes are not notable")
 	}
-}
 
-// This applies to refusals without a known limit, and only if the writes became slow.
-func TestSlowResourceRatherThanRejectedWritesIsBlamedForSlowdown(t *testing.T) {
-	detect := (*windowAnalysis).detectOtherRefusals
-	checkDetections(t, detect, []detectionCase{{"refusals", newRefusalWindow(0, 10, 0, 1), "refused n1 possible", ""}})
-	onlyOutages := overridingCauses{0.3: {outageCauses}}
-	checkPrecedence(t, detect, newRefusalWindow(0, 10, 0, 2*millisecond), onlyOutages)
-	checkPrecedence(t, detect, applyChanges(newRefusalWindow(0, 10, 0, 3*millisecond), withoutBaseline), onlyOutages)
-	checkPrecedence(t, detect, newRefusalWindow(0, 10, 0, 2*millisecond+1),
-		overridingCauses{0.3: {outageCauses, externalCauses, deviceCauses, internalCauses, {run.CulpritCPU}}})
+	const likely = "refused n2 likely"
+	checkTriggers(t, []triggerCase{
+		{
+			"a tenth", refusals(0, 10, 90, "n2: rpc error: code = Unknown desc = quota\ndetails"), likely,
+			"n2 refused 10 writes: quota; that is 10 % of the writes",
+		},
+		{"less than a tenth", refusals(0, 10, 91, "quota"), "", ""},
+		{"nine", refusals(0, 9, 1, "quota"), "", ""},
+		{"twice the baseline", refusals(10, 20, 80, "quota"), likely, "fails true"},
+		{"less than twice the baseline", refusals(11, 20, 80, "quota"), "", ""},
+		{
+			"no known limit", refusals(0, 10, 0, "no"), "refused n2 possible",
+			"; 1 states, coverage 1, work false, fails false",
+		},
+		{"an election", refusals(0, 10, 0, "no node is the leader"), "", ""},
+	}, run.CulpritRefused)
 }

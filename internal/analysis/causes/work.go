@@ -34,8 +34,9 @@ func (w *windowAnalysis) findBackgroundWork() *Trigger {
 	work := slices.DeleteFunc(w.activities(run.CulpritBackground, w.Span), isOutside)
 	confidence := confidenceLikely
 	if confined, _ := w.isSlowdownConfinedTo(spansOf(work)); !confined {
+		w.extendToOutages(work)
 		work = append(work, slices.DeleteFunc(slices.Clone(w.stackActivities()), isOutside)...)
-		confidence = confidencePossible // stack samples give the time of the work only to the second
+		confidence = confidencePossible // these times are not exact
 	}
 	confined, coversWindow := w.isSlowdownConfinedTo(spansOf(work))
 	if !confined {
@@ -52,8 +53,7 @@ func (w *windowAnalysis) findBackgroundWork() *Trigger {
 	}
 	main := slices.MaxFunc(work, func(a, b storeActivity) int { return cmp.Compare(weight(a), weight(b)) })
 
-	isSameWork := func(a storeActivity) bool { return a.workKind == main.workKind && a.node == main.node }
-	if slices.ContainsFunc(w.activities(run.CulpritBackground, w.Baseline), isSameWork) {
+	if w.isRoutine(main) {
 		if coversWindow && len(work) > 2 {
 			return nil // a slow resource has prolonged routine work
 		}
@@ -68,6 +68,25 @@ func (w *windowAnalysis) findBackgroundWork() *Trigger {
 		main.evidenceText,
 	}
 	return t
+}
+
+// isRoutine reports whether a node logged the same kind of work in the baseline.
+func (w *windowAnalysis) isRoutine(work storeActivity) bool {
+	return slices.ContainsFunc(w.activities(run.CulpritBackground, w.Baseline), func(a storeActivity) bool {
+		return a.workKind == work.workKind && a.node == work.node
+	})
+}
+
+// extendToOutages gives rare work that the serving node logged in only one line, as Redis does for SAVE, the length of
+// the outage around that line.
+func (w *windowAnalysis) extendToOutages(work []storeActivity) {
+	const maxRareWork = 10
+	serving, _ := w.load.nodes.mostFrequent()
+	for i, a := range work {
+		if len(work) <= maxRareWork && a.Length() == 0 && a.node == cmp.Or(serving, w.Leader) && !w.isRoutine(a) {
+			work[i].Span = w.clientOutageAround(a.End)
+		}
+	}
 }
 
 // findOOMKill finds a process that the kernel killed for lack of memory.
@@ -95,8 +114,11 @@ func (w *windowAnalysis) findDiskError() *Trigger {
 	}
 
 	a := logged[0]
-	t := w.newTrigger(run.CulpritDisk, []run.State{run.Exited, run.Unexplained},
-		a.name+" at "+quantity.TimeOffset(a.Start), a.evidenceText)
+	states := []run.State{run.Exited}
+	if w.Leader == "" || w.Leader == a.node { // requests do not wait for one follower
+		states = append(states, run.Unexplained)
+	}
+	t := w.newTrigger(run.CulpritDisk, states, a.name+" at "+quantity.TimeOffset(a.Start), a.evidenceText)
 	t.Node = a.node
 	t.Confidence = confidencePossible
 	t.Remedy = "free space on the data directory's disk, or replace the disk"
