@@ -113,3 +113,20 @@ func joinSpans(all []run.Span, gap int64) (out []run.Span) {
 	}
 	return out
 }
+
+// spansFrom returns the parts of the spans that lie after start.
+func spansFrom(start int64, all []run.Span) (out []run.Span) {
+	for _, s := range all {
+		if s.End > start {
+			out = append(out, run.Span{Start: max(s.Start, start), End: s.End})
+		}
+	}
+	return out
+}
+
+func totalLength(all []run.Span) (sum int64) {
+	for _, s := range all {
+		sum += s.Length()
+	}
+	return sum
+}

@@ -82,13 +82,15 @@ func (o *Observations) analyzeWithoutBaseline(s run.Span) *finding {
 
 // findSlowdowns finds and analyzes the periods in which the clients or a node were slow.
 func (o *Observations) findSlowdowns() (out []*finding) {
-	all := run.Span{Start: o.start, End: o.end}
+	all := o.recent()
 	if len(o.opsDue(all)) == 0 {
 		return nil
 	}
 	slow, blips := o.slowPeriods()
-	episodes := o.findEpisodes(slow)
-	baselines := o.findBaselines(slow, episodes)
+	unusable := slices.Concat(slow, subtractSpans(run.Span{Start: o.start, End: o.end}, o.keptSpans()))
+	episodes := o.findEpisodes(unusable)
+	baselines := o.findBaselines(unusable, episodes)
+	slow, blips = spansFrom(all.Start, slow), spansFrom(all.Start, blips)
 
 	neverKeptUp := len(baselines) == 0 && (mostlyFailed(o.opsDue(all)) || o.causes.HasBacklog(all))
 	if neverKeptUp || (len(slow) == 0 && o.causes.RefusesRequests(all)) {
@@ -106,7 +108,7 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 		if slices.ContainsFunc(out, func(f *finding) bool { return f.Touches(e.active) && f.names(e.state) }) {
 			continue
 		}
-		for _, s := range subtractSpans(e.active, slow) {
+		for _, s := range spansFrom(all.Start, subtractSpans(e.active, slow)) {
 			if s != e.active && s.Length() < minSlowdownLength {
 				continue
 			}

@@ -4,9 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -100,59 +97,67 @@ func TestLongRunKeepsTheLeaderRemedyAndTheNotesOfStackSamples(t *testing.T) {
 	}
 }
 
-func TestMetricAllowlistContainsEveryMetricNamedInSourceCode(t *testing.T) {
-	files, _ := filepath.Glob("*.go")
-	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
-	for _, name := range files {
-		if strings.HasPrefix(name, "processes") {
-			continue // these files implement Inspection, which keeps all metrics
-		}
-		source, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range metric.FindAllStringSubmatch(string(source), -1) {
-			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(usedMetrics, m[1]) &&
-				!slices.Contains(usedMetrics, m[1]+"_count") && m[1] != "tcp.to_" && m[1] != "tcp.client" {
-				t.Errorf("%s reads %s, which is not in used", name, m[1])
-			}
+func TestSlowdownInLongRunIsReportedWithCorrectStartAndEnd(t *testing.T) {
+	r := slowLeaderDisk(50, secs(24, 44))
+	r.failureSpan = secs(30, 40)
+	r.failure = "quota exceeded"
+	// The last sample was taken long after the load, and has a metric that a diagnosis does not use.
+	values := map[string]float64{"cpu_ns": 1, "memory_bytes": 1}
+	late := run.Sample{T: 90e9, Node: "n1", Source: run.CgroupSource, Values: values}
+	files := fstest.MapFS{
+		run.TelemetryFile: asJSONLines(t, append(r.samples(), late)...),
+		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 2), 0)...),
+	}
+	d := diagnoseLongRun(files, tableWithOps(t, r.ops()...), nil, secs(0, 50), Options{BlackBox: true})
+	if len(d.Slow) != 1 {
+		t.Fatalf("%d slowdowns, want 1: %s", len(d.Slow), d.Text)
+	}
+	assertEqual(t, "start and end in whole seconds", []int64{d.Slow[0].Start / 1e9, d.Slow[0].End / 1e9}, []int64{24, 43})
+	assertEqual(t, "culprit", d.Suspects[0].Culprit, run.CulpritRefused)
+	assertEqual(t, "black box", d.BlackBox, true)
+}
+
+func TestLongRunWithoutTelemetryIsDiagnosedToItsEnd(t *testing.T) {
+	ops := scriptedRun{seconds: 130}.ops()[5000:] // from 100 s on
+	for i := range ops {
+		ops[i].Kind = history.ToolRequest
+	}
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, ops...), nil, secs(100, 130), Options{})
+	assertEqual(t, "answer", d.Answer, run.AnswerNoSlowdown)
+	// The first chunk ends after 20 s, and its last 5 s are left to the second chunk.
+	assertEqual(t, "last step", run.Span{Start: d.Bottleneck.Start, End: d.Bottleneck.End}, secs(115, 130))
+	assertEqual(t, "name of the requests", d.Accounts[0].Of, "requests")
+}
+
+func TestHotKeyIsBlamedForBothSlowdownsOfALongRun(t *testing.T) {
+	hot := []run.Span{secs(8, 30), secs(37, 50)}
+	r := scriptedRun{seconds: 50, hotKeySpans: hot, delays: []scriptedDelay{{hot[0], 8e6}, {hot[1], 8e6}}}
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), nil, secs(0, 50), Options{})
+	assertEqual(t, "suspects", len(d.Suspects), 2)
+	for _, s := range d.Suspects {
+		if s.Culprit != run.CulpritHotKey || s.Signals[0].Before > 0.01 {
+			t.Errorf("%s: %q, want a key that was not hot in the baseline", s.Culprit, s.Evidence)
 		}
 	}
 }
 
-func TestNodeOutsideClusterMembershipDoesNotCountAsDown(t *testing.T) {
-	down := func(node string, from, to int) string {
-		return fmt.Sprintf(`{"t_ns":%d,"type":"node.stood","node":%q,"data":{"how":%q,"start_ns":%d,"end_ns":%[1]d}}`,
-			to, node, run.NodeDown, from)
-	}
-	var o Observations
-	if err := o.readEvents(OperatorView(fstest.MapFS{run.EventsFile: {Data: []byte(strings.Join([]string{
-		`{"t_ns":-5,"type":"node.started","node":"n1"}`, `{"t_ns":40,"type":"node.started","node":"n4"}`,
-		`{"t_ns":60,"type":"member","node":"n1","kind":"removed"}`,
-		down("n1", 10, 20), down("n1", 61, 99), down("n4", 0, 40), down("n4", 70, 80), down("n5", 0, 99),
-	}, "\n"))}})); err != nil {
-		t.Fatal(err)
-	}
-	for node, want := range map[string]float64{"n1": 0.1, "n4": 0.1, "n5": 0} {
-		if got := (nodePeriod{&period{observed: &o, Span: run.Span{Start: 0, End: 100}}, node}).readRecordedStalls(run.NodeDown).threadTime; got != want {
-			t.Errorf("%s was down for %v of the time, want %v", node, got, want)
-		}
-	}
+func TestLongRunIsNotDiagnosedIfClientProcessCrashed(t *testing.T) {
+	r := scriptedRun{seconds: 30, failureSpan: secs(8, 12), failure: string(history.ClientExited)}
+	d := diagnoseLongRun(fstest.MapFS{}, tableWithOps(t, r.ops()...), nil, secs(0, 30), Options{})
+	assertEqual(t, "answer", d.Answer, run.NotChecked)
 }
 
-func TestTimelineShowsDiskWaitOnlyWhileDiskIsSlow(t *testing.T) {
-	files, table := longRunWithSlowDisk(100e9, []run.Span{{Start: 40e9, End: 60e9}})
-	defer table.Close()
-	files[run.EventsFile].Data = append(files[run.EventsFile].Data,
-		`{"t_ns":100000000000,"type":"node.started","node":"n9"}`+"\n"...)
-	got, err := Timeline(files, 5)
-	if err != nil || len(got) != 5 {
-		t.Fatalf("%d accounts, want 5: %v", len(got), err)
+func TestLongRunReportsAChangeOfTheCause(t *testing.T) {
+	r := slowLeaderDisk(100, secs(12, 50))
+	r.delays[0].End = 90e9
+	r.calls = append(r.calls, scriptedCalls{secs(50, 90), "n1", codecCalls, 8e6})
+	files := fstest.MapFS{run.TelemetryFile: asJSONLines(t, r.samples()...)}
+	d := diagnoseLongRun(files, tableWithOps(t, r.ops()...), nil, secs(0, 100), Options{})
+	if len(d.Slow) != 2 {
+		t.Fatalf("%d slowdowns, want 2", len(d.Slow))
 	}
-	for i, a := range got {
-		want := 0.015 + 0.4*float64(btoi(i == 2))
-		if n := a.Nodes[0]; n.Node != "n1" || n.Time[run.InDisk] < want-0.03 || n.Time[run.InDisk] > want+0.03 {
-			t.Errorf("window %d: %+v, want %v in the disk", i, n, want)
-		}
-	}
+	first, second := d.Slow[0].Suspects[0], d.Slow[1].Suspects[0]
+	assertEqual(t, "culprits", []string{first.Culprit, second.Culprit}, []string{"disk", "serialization"})
+	assertEqual(t, "seconds", []int64{first.Onset / 1e9, second.End / 1e9}, []int64{12, 89})
+	assertEqual(t, "start of the second", d.Slow[1].Start, d.Slow[0].End)
 }

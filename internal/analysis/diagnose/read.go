@@ -38,6 +38,10 @@ type Observations struct {
 	resolution  int64 // minimum distance between kept samples in ns; see [series]
 	blackbox    bool
 
+	// A [LiveBuffer] has dropped the data before recentStart, except in keptBaselines.
+	recentStart   int64
+	keptBaselines []run.Span
+
 	// The remaining fields are caches.
 	nodeNames  []string
 	probePaths []probePath
@@ -92,17 +96,25 @@ func (o *Observations) seriesOf(id run.Series) *series {
 	return n[name]
 }
 
-// readRun reads a whole run whose operations were scheduled in the span load. Missing or damaged files are listed in
-// the diagnosis.
-func readRun(fsys fs.FS, table *history.Table, load run.Span) *Observations {
+// openRun reads the events of a run whose operations were scheduled in the span load.
+func openRun(fsys fs.FS, table *history.Table, load run.Span) *Observations {
 	o := &Observations{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.Start, end: load.End}
 	if load.Length() > 8*warmUpTime {
 		o.start += warmUpTime
 	}
+	o.causes = causes.NewEvidence(fsys, table)
+	if err := o.readEvents(fsys); err != nil {
+		o.recordMissingData("events", err)
+	}
+	return o
+}
+
+// readRun reads a whole run. Missing or damaged files are listed in the diagnosis.
+func readRun(fsys fs.FS, table *history.Table, load run.Span) *Observations {
+	o := openRun(fsys, table, load)
 	o.ops = make([]packedOp, 0, table.Len())
 	o.addOps(table, run.Span{Start: load.Start, End: load.End + 1})
-	o.causes = causes.NewEvidence(fsys, table)
-	if err := o.readTelemetry(fsys); err != nil {
+	if err := o.readTelemetry(fsys, func(int64) {}); err != nil {
 		o.recordMissingData("telemetry", err)
 	}
 	known := map[stackKey]codeLocation{}
@@ -110,18 +122,20 @@ func readRun(fsys fs.FS, table *history.Table, load run.Span) *Observations {
 		o.addStacks(s, known)
 	}
 	o.requests = slices.Collect(o.readRequestSamples(fsys))
-	if err := o.readEvents(fsys); err != nil {
-		o.recordMissingData("events", err)
-	}
 	return o
 }
 
-func (o *Observations) readTelemetry(fsys fs.FS) error {
+// readTelemetry reads the metrics, and calls beforeSample with the time of each sample.
+func (o *Observations) readTelemetry(fsys fs.FS, beforeSample func(t int64)) error {
 	return run.ReadSeries(fsys, func(id run.Series) run.Sink {
-		if line := o.seriesOf(id); line != nil {
-			return line.add
+		line := o.seriesOf(id)
+		if line == nil {
+			return nil
 		}
-		return nil
+		return func(t int64, v float64) {
+			beforeSample(t)
+			line.add(t, v)
+		}
 	})
 }
 
@@ -139,10 +153,20 @@ func (o *Observations) addOps(table *history.Table, s run.Span) {
 
 // withoutCaches returns a shallow copy of o's data, without the caches of an earlier diagnosis.
 func (o *Observations) withoutCaches() *Observations {
-	return &Observations{
-		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaderEvents: o.leaderEvents,
-		start: o.start, end: o.end, statements: o.statements, missingData: slices.Clone(o.missingData),
-	}
+	view := *o
+	view.nodeNames, view.probePaths, view.maxLatency = nil, nil, 0
+	view.missingData = slices.Clone(o.missingData)
+	return &view
+}
+
+// recent returns the span that is searched for slowdowns.
+func (o *Observations) recent() run.Span {
+	return run.Span{Start: max(o.start, o.recentStart), End: o.end}
+}
+
+// keptSpans returns the spans for which o has data, in time order.
+func (o *Observations) keptSpans() []run.Span {
+	return joinSpans(append(slices.Clone(o.keptBaselines), o.recent()), 0)
 }
 
 // readEvents reads the nodes' stalls, their leader changes and the end of the load.

@@ -1,7 +1,12 @@
 package diagnose
 
 import (
+	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -167,4 +172,61 @@ func TestMembershipLastsFromStartOrJoinUntilLeaving(t *testing.T) {
 	}
 	assertEqual(t, "memberships", memberships(events),
 		map[string][]run.Span{"n1": {{Start: 2, End: 6}, {Start: 8, End: 10}}})
+}
+
+func TestMetricAllowlistContainsEveryMetricNamedInSourceCode(t *testing.T) {
+	files, _ := filepath.Glob("*.go")
+	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
+	for _, name := range files {
+		if strings.HasPrefix(name, "processes") {
+			continue // these files implement Inspection, which keeps all metrics
+		}
+		source, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range metric.FindAllStringSubmatch(string(source), -1) {
+			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(usedMetrics, m[1]) &&
+				!slices.Contains(usedMetrics, m[1]+"_count") && m[1] != "tcp.to_" && m[1] != "tcp.client" {
+				t.Errorf("%s reads %s, which is not in used", name, m[1])
+			}
+		}
+	}
+}
+
+func TestNodeOutsideClusterMembershipDoesNotCountAsDown(t *testing.T) {
+	down := func(node string, from, to int) string {
+		return fmt.Sprintf(`{"t_ns":%d,"type":"node.stood","node":%q,"data":{"how":%q,"start_ns":%d,"end_ns":%[1]d}}`,
+			to, node, run.NodeDown, from)
+	}
+	var o Observations
+	if err := o.readEvents(OperatorView(fstest.MapFS{run.EventsFile: {Data: []byte(strings.Join([]string{
+		`{"t_ns":-5,"type":"node.started","node":"n1"}`, `{"t_ns":40,"type":"node.started","node":"n4"}`,
+		`{"t_ns":60,"type":"member","node":"n1","kind":"removed"}`,
+		down("n1", 10, 20), down("n1", 61, 99), down("n4", 0, 40), down("n4", 70, 80), down("n5", 0, 99),
+	}, "\n"))}})); err != nil {
+		t.Fatal(err)
+	}
+	for node, want := range map[string]float64{"n1": 0.1, "n4": 0.1, "n5": 0} {
+		if got := (nodePeriod{&period{observed: &o, Span: run.Span{Start: 0, End: 100}}, node}).readRecordedStalls(run.NodeDown).threadTime; got != want {
+			t.Errorf("%s was down for %v of the time, want %v", node, got, want)
+		}
+	}
+}
+
+func TestLoadingARunReadsOperationsMetricsStacksRequestsAndEvents(t *testing.T) {
+	r := scriptedRun{seconds: 2}
+	files := fstest.MapFS{
+		run.TelemetryFile: asJSONLines(t, r.samples()...),
+		run.StacksFile:    asJSONLines(t, gcStackSamples(secs(0, 2), 0.5)...),
+		run.RequestsFile:  asJSONLines(t, run.RequestSample{T: 7, Node: "n1"}),
+		run.EventsFile:    asJSONLines(t, leaderEventAt(3, "n2")),
+	}
+	o := readRun(files, tableWithOps(t, r.ops()...), secs(0, 2))
+	assertEqual(t, "missing", o.missingData, nil)
+	assertEqual(t, "operations", len(o.ops), 100)
+	assertEqual(t, "nodes", o.storeNodes(), scriptedNodes)
+	assertEqual(t, "GC stacks", o.nodes["n1"]["on.gc"].valuesIn(0, 2e9), []float64{0.5, 0.5})
+	assertEqual(t, "requests", o.requests, []run.RequestSample{{T: 7, Node: "n1"}})
+	assertEqual(t, "leader events", len(o.leaderEvents), 1)
 }

@@ -10,26 +10,18 @@ import (
 
 // Limits on the data that [LiveBuffer] keeps, in ns.
 const (
-	maxKeptBaseline   = int64(60e9)
-	maxKeptSlowdown   = int64(20e9) // the maximum length that is kept of an ongoing slowdown
-	minKeptSlowdown   = int64(6e9)  // no slowdown is shortened to less than this
-	keptOnsetLength   = int64(2e9)  // length of the start of a slowdown, which is always kept to show when it began
-	slowdownEndGap    = mergeGap    // a slowdown is over once it has not been observed for this long
-	minBaselineLength = int64(5e9)  // the length of data that is needed before a diagnosis is possible
+	maxKeptBaseline = int64(40e9)
+	minRecentLength = int64(5e9) // also the length of data that is needed before a diagnosis is possible
+	sampleMargin    = int64(3e9) // how far beyond a period the samples that describe it may lie
 )
 
-// LiveBuffer is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown,
-// which would otherwise become the new baseline. To do so, it removes the middle of the slowdown and shifts older data
-// forward in time.
+// LiveBuffer diagnoses a stream of observations in bounded memory. It searches only the recent data for slowdowns. Of
+// the older data it keeps the latest baselines, so a slowdown that lasts for hours never becomes the baseline.
 type LiveBuffer struct {
-	observed         *Observations
-	seriesCache      map[run.Series]*series
-	removedIntervals []removedInterval
+	observed    *Observations
+	seriesCache map[run.Series]*series
+	slowdowns   []*finding // in time order
 }
-
-// A removedInterval records that length ns of data were removed from the buffer. Data with a timestamp before at really
-// happened length ns earlier.
-type removedInterval struct{ at, length int64 }
 
 // NewLiveBuffer returns an empty buffer.
 func NewLiveBuffer() *LiveBuffer {
@@ -81,144 +73,133 @@ func (l *LiveBuffer) RecordLeader(node string, at int64) {
 	}
 }
 
-// allSeries returns the series of all metrics, code locations and SQL statements.
-func (l *LiveBuffer) allSeries() []*series {
-	all := slices.Collect(maps.Values(l.observed.locations))
-	all = slices.AppendSeq(all, maps.Values(l.observed.statements))
-	for _, node := range l.observed.nodes {
-		all = slices.AppendSeq(all, maps.Values(node))
-	}
-	return all
-}
-
 // Now diagnoses the slowdowns that are ongoing, and drops old data. ok is false until there is enough data for a
 // baseline.
 func (l *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
-	if l.observed.end-l.observed.start < minBaselineLength {
+	o := l.observed
+	if o.end-o.start < minRecentLength {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
-	o := l.observed.withoutCaches()
+
 	o.blackbox = opt.BlackBox
-	all := o.findSlowdowns()
-	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.End > slowdownEndGap })
-	d = o.report(ongoing, o.analyzeWithoutBaseline(run.Span{Start: o.end - minBaselineLength, End: o.end}))
-	for i := range d.Slow {
-		t := &d.Slow[i]
-		t.Start, t.End = l.originalTime(t.Start), l.originalTime(t.End)
-		for k := range t.Suspects {
-			t.Suspects[k].Onset = l.originalTime(t.Suspects[k].Onset)
-		}
+	l.updateSlowdowns()
+	ongoing := slices.DeleteFunc(slices.Clone(l.slowdowns), o.hasEnded)
+	view := o.withoutCaches()
+	d = view.report(ongoing, view.analyzeWithoutBaseline(run.Span{Start: o.end - minRecentLength, End: o.end}))
+
+	l.retireOldData()
+	l.slowdowns = slices.DeleteFunc(l.slowdowns, func(f *finding) bool { return f.End+baselineMargin < o.recentStart })
+	for len(o.leaderEvents) > 1 && o.leaderEvents[1].T <= o.start {
+		o.leaderEvents = o.leaderEvents[1:]
 	}
-	for i := range d.Suspects {
-		d.Suspects[i].Onset = l.originalTime(d.Suspects[i].Onset)
-	}
-	if b := d.Bottleneck; b != nil {
-		b.Start = l.originalTime(b.Start)
-	}
-	l.compact(all)
 	return d, true
 }
 
-// originalTime converts a time in the buffer, which removeInterval may have shifted, back to the real time.
-func (l *LiveBuffer) originalTime(t int64) int64 {
-	for _, c := range l.removedIntervals {
-		if t < c.at {
-			t -= c.length
+func (o *Observations) hasEnded(f *finding) bool { return o.end-f.End > mergeGap }
+
+// updateSlowdowns finds the slowdowns in the recent data anew, and continues one that began earlier.
+func (l *LiveBuffer) updateSlowdowns() {
+	o := l.observed.withoutCaches()
+	l.slowdowns = slices.DeleteFunc(l.slowdowns, func(f *finding) bool { return f.Start >= o.recentStart })
+	for _, f := range o.findSlowdowns() {
+		last := len(l.slowdowns) - 1
+		if last < 0 || f.Start >= l.slowdowns[last].End {
+			l.slowdowns = append(l.slowdowns, f)
+			continue
+		}
+
+		switch earlier := l.slowdowns[last]; {
+		case f.mainCause() != earlier.mainCause() && f.End > earlier.End+mergeGap:
+			f.Start = earlier.End
+			l.slowdowns = append(l.slowdowns, f)
+		case o.hasEnded(f): // f may have seen only the last moments
+			earlier.extendOver(f)
+		default:
+			f.extendOver(earlier)
+			l.slowdowns[last] = f
 		}
 	}
-	return t
 }
 
-// compact removes the middle of long slowdowns, and drops data that is too old.
-func (l *LiveBuffer) compact(slow []*finding) {
+// extendOver extends the times of f and its causes over another part of the same slowdown.
+func (f *finding) extendOver(other *finding) {
+	union := func(a, b run.Span) run.Span { return run.Span{Start: min(a.Start, b.Start), End: max(a.End, b.End)} }
+	f.Span = union(f.Span, other.Span)
+	for _, r := range f.estimated {
+		for _, same := range other.estimated {
+			if same.cause() == r.cause() && same.active.Overlap(r.active) > 0 {
+				r.active = union(r.active, same.active)
+			}
+		}
+	}
+}
+
+// mainCause returns the state and node of f's first cause, or the zero value if it has none.
+func (f *finding) mainCause() cause {
+	if f.hidden != nil {
+		return f.hidden.cause()
+	}
+	if causes := f.table.causes(); len(causes) > 0 {
+		return causes[0][0].cause()
+	}
+	return cause{}
+}
+
+// retireOldData moves the start of the recent data forward, and keeps only the latest baselines before it. The recent
+// data stay short relative to these, so that most of the buffer shows the usual latency.
+func (l *LiveBuffer) retireOldData() {
 	o := l.observed
-	baseline := o.end - o.start
-	for _, t := range slow {
-		baseline -= t.Length()
+	retired := run.Span{Start: o.recent().Start, End: o.end - max(totalLength(o.keptBaselines)/2, minRecentLength)}
+	const minRecentOps = 40 // at a low rate, it takes longer to see a slowdown
+	if len(o.ops) > 0 {
+		enoughOpsFrom := o.ops[max(len(o.ops)-minRecentOps, 0)].due
+		retired.End = max(min(retired.End, enoughOpsFrom), o.end-maxKeptBaseline)
 	}
-	done := o.start
-	// removing an interval shifts only earlier data, so the times of later slowdowns stay valid
-	for _, t := range slow {
-		keep := minKeptSlowdown
-		if o.end-t.End <= slowdownEndGap {
-			keep = min(max(baseline/2, minKeptSlowdown), maxKeptSlowdown)
+	if retired.Length() <= 0 {
+		return
+	}
+
+	var slow []run.Span
+	for _, f := range l.slowdowns {
+		slow = append(slow, f.Span)
+	}
+	kept := joinSpans(append(o.keptBaselines, subtractSpans(retired, slow)...), 0)
+	for totalLength(kept) > maxKeptBaseline {
+		kept[0].Start += totalLength(kept) - maxKeptBaseline
+		if kept[0].Length() <= 0 {
+			kept = kept[1:]
 		}
-		if from, to := max(t.Start+keptOnsetLength, done), t.End-(keep-keptOnsetLength); to-from >= int64(1e9) {
-			l.removeInterval(from, to)
-			done = to
-		}
 	}
-	if from := o.end - maxKeptBaseline - maxKeptSlowdown; from > o.start {
-		l.dropBefore(from)
-	}
+
+	o.keptBaselines, o.recentStart = kept, retired.End
+	o.start = o.keptSpans()[0].Start
+	o.dropUnkeptData()
 }
 
-// dropBefore removes all data from before the given time.
-func (l *LiveBuffer) dropBefore(before int64) {
-	for _, s := range l.allSeries() {
-		i, _ := slices.BinarySearch(s.times, before)
-		s.times = slices.Delete(s.times, 0, i)
-		s.values = slices.Delete(s.values, 0, i)
+// dropUnkeptData frees the data that describe neither a kept baseline nor the recent time.
+func (o *Observations) dropUnkeptData() {
+	isDropped := func(t, margin int64) bool {
+		isNear := func(s run.Span) bool { return s.Widen(margin).Contains(t) }
+		return t < o.recentStart-margin && !slices.ContainsFunc(o.keptBaselines, isNear)
 	}
-	maps.DeleteFunc(l.observed.locations, func(_ codeLocation, s *series) bool { return len(s.times) == 0 })
-	maps.DeleteFunc(l.observed.statements, func(_ statementKey, s *series) bool { return len(s.times) == 0 })
-	l.observed.ops = slices.DeleteFunc(l.observed.ops, func(op packedOp) bool { return op.due < before })
-	l.observed.requests = slices.DeleteFunc(l.observed.requests, func(s run.RequestSample) bool { return s.T < before })
-	for len(l.observed.leaderEvents) > 1 && l.observed.leaderEvents[1].T <= before {
-		l.observed.leaderEvents = l.observed.leaderEvents[1:]
-	}
-	l.removedIntervals = slices.DeleteFunc(l.removedIntervals, func(c removedInterval) bool { return c.at <= before })
-	l.observed.start = before
-}
+	o.ops = slices.DeleteFunc(o.ops, func(op packedOp) bool { return isDropped(op.due, 0) })
+	o.requests = slices.DeleteFunc(o.requests, func(s run.RequestSample) bool { return isDropped(s.T, sampleMargin) })
 
-// removeInterval removes the interval [from, to), and shifts all earlier data forward to close the gap.
-func (l *LiveBuffer) removeInterval(from, to int64) {
-	length := to - from
-	for _, s := range l.allSeries() {
-		s.removeInterval(from, to)
-	}
-	l.observed.ops = slices.DeleteFunc(l.observed.ops, func(op packedOp) bool { return op.due >= from && op.due < to })
-	for i := range l.observed.ops {
-		op := &l.observed.ops[i]
-		if op.due >= from {
-			break
+	thin := func(s *series) (isEmpty bool) {
+		times, values := s.times[:0], s.values[:0]
+		for i, t := range s.times {
+			if !isDropped(t, sampleMargin) {
+				times, values = append(times, t), append(values, s.values[i])
+			}
 		}
-		op.due += length
+		s.times, s.values = times, values
+		return len(times) == 0
 	}
-	l.observed.requests = slices.DeleteFunc(l.observed.requests,
-		func(s run.RequestSample) bool { return s.T >= from && s.T < to })
-	for i := range l.observed.requests {
-		if s := &l.observed.requests[i]; s.T < from {
-			s.T += length
+	maps.DeleteFunc(o.locations, func(_ codeLocation, s *series) bool { return thin(s) })
+	maps.DeleteFunc(o.statements, func(_ statementKey, s *series) bool { return thin(s) })
+	for _, node := range o.nodes {
+		for _, s := range node {
+			thin(s)
 		}
 	}
-	for i := range l.observed.leaderEvents {
-		if e := &l.observed.leaderEvents[i]; e.T < to {
-			e.T = min(e.T+length, to)
-		}
-	}
-	for i := range l.removedIntervals {
-		if c := &l.removedIntervals[i]; c.at < to {
-			c.at = min(c.at+length, to)
-		}
-	}
-	l.removedIntervals = append([]removedInterval{{to, length}}, l.removedIntervals...)
-	l.observed.start += length
-}
-
-// removeInterval removes the samples in [from, to) and shifts earlier samples forward. For a counter, it also removes
-// the growth in that interval.
-func (s *series) removeInterval(from, to int64) {
-	i, _ := slices.BinarySearch(s.times, from)
-	j, _ := slices.BinarySearch(s.times, to)
-	grown := 0.0
-	if s.isCounter && i < len(s.times) {
-		grown = s.values[min(j, len(s.times)-1)] - s.values[i]
-	}
-	for k := range i {
-		s.times[k] = s.times[k] + to - from
-		s.values[k] += grown
-	}
-	s.times = slices.Delete(s.times, i, j)
-	s.values = slices.Delete(s.values, i, j)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -120,4 +121,43 @@ func TestDroppedRequestIsASampleWithTheLatencyOfTheStallAroundIt(t *testing.T) {
 		latencies = append(latencies, op.Return-op.Due)
 	}
 	assertEqual(t, "latencies", latencies, []int64{3e9, 3e9})
+}
+
+func TestClientImpactHasOnlyTheMetricsThatALoadToolMeasured(t *testing.T) {
+	// The baseline is the first second, and the slowdown the second one.
+	requests := func(kind history.Kind, droppedBefore, droppedNow int64) opstats.Load {
+		ops := slices.Concat(toolSecond(kind, 0, 40, droppedBefore), toolSecond(kind, 1, 20, droppedNow))
+		return opstats.Load{Ops: tableWithOps(t, ops...).During}
+	}
+	summaries := requests(history.IntervalMean, 0, 0)
+	summaries.Summaries = opstats.Summaries{0: secs(0, 1), 1: secs(1, 2)}
+	withRoundTrips := summaries
+	withRoundTrips.RoundTrips = requests(history.ToolRequest, 0, 0).Ops
+
+	latency := func(name string) run.Felt { return run.Felt{What: name, Before: 1e6, Now: 1e6, Unit: "ns"} }
+	p50, p99, meanOfSent := latency("p50"), latency("p99"), latency("mean of sent requests")
+	throughput := run.Felt{What: "throughput", Before: 40, Now: 20, Unit: "per_s"}
+	stall := run.Felt{What: "mean", Before: 1e6, Now: 9e6, Unit: "ns"}
+
+	for _, tt := range []struct {
+		name    string
+		load    opstats.Load
+		offered float64
+		want    []run.Felt
+	}{
+		{"each request", requests(history.ToolRequest, 0, 0), 20, []run.Felt{p50, p99, throughput}},
+		{"drops in the slowdown", requests(history.ToolRequest, 0, 5), 25, []run.Felt{p50, throughput, meanOfSent}},
+		{"drops in the baseline", requests(history.ToolRequest, 5, 0), 20, []run.Felt{p50, throughput, meanOfSent}},
+		{"summaries", summaries, 20, []run.Felt{latency("mean"), throughput}},
+		{"summaries and round trips", withRoundTrips, 20, []run.Felt{p50, p99, throughput, stall}},
+	} {
+		f := &finding{
+			Span: secs(1, 2), baseline: &finding{Span: secs(0, 1)},
+			impact: []run.Felt{p50, stall},
+		}
+		(&Observations{tool: &toolLoad{Load: tt.load}}).useToolMetrics(f)
+
+		assertEqual(t, tt.name, f.impact, tt.want)
+		assertEqual(t, tt.name+": rates", []float64{f.offeredRate, f.servedRate}, []float64{tt.offered, 20})
+	}
 }

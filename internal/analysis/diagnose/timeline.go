@@ -16,7 +16,7 @@ func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 	}
 	step := max(o.loadEndTime/int64(max(n, 1)), scanWindow)
 	o.resolution = step / 10
-	if err := o.readTelemetry(fsys); err != nil {
+	if err := o.readTelemetry(fsys, func(int64) {}); err != nil {
 		return nil, err
 	}
 	known := map[stackKey]codeLocation{}
