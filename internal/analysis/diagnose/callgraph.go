@@ -80,10 +80,8 @@ func (r *requestAnalysis) clientEdges() (out []run.CallEdge) {
 			continue
 		}
 		ends := newLinkEnds(name, clientEnd)
-		e := run.CallEdge{
-			From: clientEnd, To: name, PerS: 1e9 * now.count / n.tracedNS, Latency: now.meanLatency() +
-				r.now.links[ends].rtt(),
-		}
+		e := run.CallEdge{From: clientEnd, To: name, PerS: 1e9 * now.count / n.tracedNS}
+		e.Latency = now.meanLatency() + r.now.links[ends].rtt() + n.outsideNS
 		if r.before != nil {
 			e.Before = sumRequests(r.before.node(name).served, wanted).meanLatency() + r.before.links[ends].rtt()
 		}

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"strings"
 	"testing"
 
 	"brownout/internal/history"
@@ -100,4 +101,103 @@ func TestPeersRequestsExplainOnlyAsMuchTimeAsTheyTook(t *testing.T) {
 	assertEqual(t, "time", timeBySiteOf(analysisOf(nil, traffic).now), timeBySite{
 		{run.OnLink, "web", "db"}: 2e6, {run.InDisk, "db", ""}: 2e6, {run.OnDownstream, "web", "db"}: 4e6,
 	})
+}
+
+func TestPeerThatIsBlamedForAQueueIsShownWithItsOwnTime(t *testing.T) {
+	s := topSuspect(analysisOf(directCalls(1, 1),
+		callingTraffic(1, 5, parsePart(5, "peer peer=db"), parsePart(20, "unread peer peer=db"))))
+	assertEqual(t, "share and time", []float64{*s.Share, s.Signals[0].Now}, []float64{1, 5e6})
+	if !strings.Contains(strings.Join(s.Evidence, "\n"), "also queued for 20ms in the caller") {
+		t.Errorf("the evidence does not mention the queue: %q", s.Evidence)
+	}
+}
+
+func TestQueueWithoutABaselineNamesThePeerAndIsNotCertain(t *testing.T) {
+	s := topSuspect(analysisOf(nil,
+		callingTraffic(1, 38, parsePart(38, "peer peer=db"), parsePart(200, "unread peer peer=db"))))
+	if formatSuspect(s) != "overload web" || s.Confidence != confidencePossible ||
+		!strings.Contains(s.Remedy, "add workers") || !strings.Contains(s.Remedy, "calls to db") {
+		t.Errorf("got %+v, want a possible overload of web, with a remedy for its workers and for db", s)
+	}
+}
+
+func TestAnswerSaysWhetherTheCountOrTheCostOfCallsGrew(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		before, now *clusterTraffic
+		want        string
+		grew        run.Factor
+		says        string
+	}{
+		{"more calls", directCalls(1, 1), directCalls(40, 1), "downstream web db", run.FactorCount, "1 → 40"},
+		{"slower calls", directCalls(2, 1), directCalls(2, 9), "disk db", run.FactorCost, "1ms → 9ms"},
+		{"mostly more calls", directCalls(1, 1), directCalls(40, 2), "downstream web db", run.FactorBoth, "batch"},
+		{"mostly slower calls", directCalls(1, 1), directCalls(2, 40), "disk db", run.FactorBoth, "1ms → 40ms"},
+		{"many fast calls", nil, directCalls(manyCalls, 2), "downstream web db", run.FactorCount, "batch"},
+		{"few fast calls", nil, directCalls(manyCalls-1, 2), "disk db", "", "7 per request"},
+		{"many slow calls", nil, directCalls(manyCalls, 10), "disk db", "", "10ms each"},
+	} {
+		s := topSuspect(analysisOf(tt.before, tt.now))
+		if formatSuspect(s) != tt.want || s.Grew != tt.grew ||
+			!strings.Contains(strings.Join(s.Evidence, "\n")+s.Remedy, tt.says) {
+			t.Errorf("%s: got %+v, want %s, with the factor %q and the text %q", tt.name, s, tt.want, tt.grew, tt.says)
+		}
+	}
+}
+
+func TestHealthyDiskIsNotRepairedIfOnlyTheNumberOfFsyncsGrew(t *testing.T) {
+	syncing := func(perRequest, ms float64) *clusterTraffic {
+		traffic := eightRequests(parsePart(0.1, "cpu"), parsePart(perRequest*ms, "disk/sync"))
+		traffic.nodes["n1"].profile = nodeProfile{fsyncsPerNS: 8 * perRequest / 1e9, fsyncLatency: ms * 1e6}
+		return traffic
+	}
+	for _, tt := range []struct {
+		name        string
+		before, now *clusterTraffic
+		want        run.Factor
+	}{
+		{"more fsyncs", syncing(1, 1), syncing(10, 1), run.FactorCount},
+		{"slower fsyncs", syncing(1, 1), syncing(1, 10), run.FactorCost},
+		{"new fsyncs on a fast disk", syncing(0, 0), syncing(1, 1), run.FactorCount},
+		{"new fsyncs on a slow disk", syncing(0, 0), syncing(1, 30), ""},
+	} {
+		s := topSuspect(analysisOf(tt.before, tt.now))
+		assertEqual(t, tt.name, s.Grew, tt.want)
+		assertEqual(t, tt.name+": remedy", strings.HasPrefix(s.Remedy, "sync less often"), tt.want == run.FactorCount)
+	}
+}
+
+func TestLockOfAnOpenTransactionIsBlamedOnASlowerLinkToItsClient(t *testing.T) {
+	for rtt, want := range map[float64]string{0.1e6: "locks n1", 5e6: "network n1 client"} {
+		before := eightRequests(parsePart(1, "cpu"))
+		before.links = statsByLink{{clientEnd, "n1"}: {baseRTT: 0.1e6}}
+		now := eightRequests(parsePart(1, "cpu"), parsePart(40, "blocked/request blocked/client peer=client"))
+		now.links = statsByLink{{clientEnd, "n1"}: {baseRTT: rtt}}
+		assertEqual(t, formatNS(rtt), formatSuspect(topSuspect(analysisOf(before, now))), want)
+	}
+}
+
+func TestSaturatedLinkIsOneCauseForBothEndsAndNeedsMoreBandwidth(t *testing.T) {
+	for queueDelay, wantRemedy := range map[float64]string{0: "repair it", 5e6: remedySendLess} {
+		traffic := oneSecondOfTraffic(requestsByNode{
+			"web": {requestsFromClients(10, 50, "peer peer=db")},
+			"db":  {requestsFromCaller("web", 10, parsePart(30, "unsent/congestion"))},
+		})
+		traffic.nodes["web"].calls = map[run.Endpoint]run.CallTotals{
+			endpoint("db"): {Count: 10, NS: 500e6, MatchedAtCallee: 10, NetworkNS: 200e6},
+		}
+		traffic.links = statsByLink{{"db", "web"}: {queueDelay: queueDelay}}
+		r := analysisOf(nil, traffic)
+		if s := topSuspect(r); len(findingOfRequests(r).table.groups()) != 1 || *s.Share < 0.99 || !strings.HasSuffix(s.Remedy, wantRemedy) {
+			t.Errorf("got %+v, want one link that explains everything, with the remedy %q", s, wantRemedy)
+		}
+	}
+}
+
+func TestSimilarDelaysOnTheLinksOfOneNodeAreOneCause(t *testing.T) {
+	r := analysisOf(nil, eightRequests(
+		parsePart(5, "unsent peer=n3"), parsePart(4, "unsent peer=n2"), parsePart(1, "unsent peer=n4")))
+	s := topSuspect(r)
+	assertEqual(t, "suspects", len(findingOfRequests(r).table.groups()), 1)
+	assertEqual(t, "peer", s.Peer, "")
 }

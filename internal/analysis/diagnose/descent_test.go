@@ -264,7 +264,7 @@ func TestSampledLocksAndEventLoopQueuesAreNoGuesses(t *testing.T) {
 		{"blocked in=futex", "", 0, true},
 		{"blocked in=mutex", "", 1, true},
 		{"blocked in=channel", "", 1, false},
-		{"blocked in=channel", "", 0, true},
+		{"blocked in=channel", "", 0, false},
 		{"cpu", "", 1, true},
 		{"queued cpu", "", 0, false},
 		{"queued cpu", run.QueueEventLoop, 0, true},
@@ -300,4 +300,19 @@ func TestAccountKeepsALockThatIsBlamedOnTheLinkToAClient(t *testing.T) {
 	assertEqual(t, "blame", timeBySiteOf(walk), timeBySite{{run.OnLink, "n1", "web"}: 40e6})
 	assertEqual(t, "account", timeBySiteOf(walk.account), timeBySite{{run.OnLocks, "n1", ""}: 40e6})
 	assertEqual(t, "exported parts", walk.exportParts(40e6), []run.Part{{State: run.OnLocks, Node: "n1", Share: 1, NS: 40e6}})
+}
+
+func TestUntracedLatencyIsReportedAsUnexplained(t *testing.T) {
+	walk := func(cpu, disk float64) *callGraphWalk {
+		g := requestsFromCaller(clientEnd, 1, parsePart(cpu, "cpu"), parsePart(disk, "disk"))
+		return oneSecondOfTraffic(requestsByNode{"n1": {g}}).walkCallGraph(nil, isFromClient)
+	}
+	assertEqual(t, "half is covered", walk(1, 3).exportParts(8e6), []run.Part{
+		{State: run.Unexplained, NS: 4e6, Share: 0.5},
+		{State: run.InDisk, Node: "n1", NS: 3e6, Share: 0.375},
+		{State: run.OnCPU, Node: "n1", NS: 1e6, Share: 0.125},
+	})
+	assertEqual(t, "a part of 0.01 % is left out", walk(1, 9999).exportParts(1e10), []run.Part{
+		{State: run.InDisk, Node: "n1", NS: 9999e6, Share: 0.9999},
+	})
 }

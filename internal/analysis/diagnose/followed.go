@@ -56,7 +56,8 @@ func (o *Observations) representativePart(slowdown, baseline run.Span) run.Span 
 // analyzeRequests breaks down the time of the traced requests in f's period along the call graph. It returns nil if the
 // requests cannot be used. The string is the reason to report if the diagnosis uses node metrics instead.
 func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
-	if !o.blackbox && o.nodes[f.now.leader]["runtime.lock_apply_wait_ns"] != nil {
+	isInstrumented := !o.blackbox && o.nodes[f.now.leader]["runtime.lock_apply_wait_ns"] != nil
+	if isInstrumented && len(o.requests) > 0 {
 		return nil, reasonInstrumented
 	}
 
@@ -185,6 +186,7 @@ func (gw *callGraphWalk) addTimeOutsideNodes(ns float64) {
 		return
 	}
 
+	gw.nodes[node].outsideNS = ns * gw.requestCount / served[node]
 	for _, walk := range []*callGraphWalk{gw, gw.account} {
 		walk.addDelay([]string{clientEnd, node}, run.OnLink, clientEnd, measuredWait{ns: ns})
 		walk.delays[delaySite{run.OnLink, node, clientEnd}].inferredNS += ns

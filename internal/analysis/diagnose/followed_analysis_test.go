@@ -172,8 +172,9 @@ func TestGuessedWaitsAreResolvedInTheSlowdownAndInItsBaseline(t *testing.T) {
 	f := findingBetween(clusterBreakdown(1, nil), clusterBreakdown(1, nil))
 	f.baselineSpan = run.Span{End: 2e9}
 	o := &Observations{
-		requests: requestSamplesOf(run.Span{End: 4e9}, flowOf(4, 4, "unattributed")),
-		nodes:    metricsByNode{"n1": {"goroutines.sleep": gaugeFrom(0, slices.Repeat([]float64{0.0625}, 40)...)}},
+		requests: slices.Concat(requestSamplesOf(f.baselineSpan, flowOf(4, 4, "unattributed")),
+			requestSamplesOf(f.Span, flowOf(4, 5, "unattributed"))),
+		nodes: metricsByNode{"n1": {"goroutines.sleep": gaugeFrom(0, slices.Repeat([]float64{0.0625}, 40)...)}},
 	}
 	r, _ := o.analyzeRequests(f)
 	for name, walk := range map[string]*callGraphWalk{"slowdown": r.now, "baseline": r.before} {
@@ -231,5 +232,45 @@ func TestEdgesOfASlowdownAreLeftOutIfTheRestHasHalfOfItsAddedLoad(t *testing.T) 
 		}}
 		assertEqual(t, formatNS(float64(edgeNS)), o.representativePart(slowdown, baseline), want)
 		assertEqual(t, "without a baseline", o.representativePart(slowdown, run.Span{}), inner)
+	}
+}
+
+func TestLatencyComponentsFromRequestTracingReplaceEstimatedOnes(t *testing.T) {
+	r := analysisOf(oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(4, 1, "cpu")}}),
+		oneSecondOfTraffic(requestsByNode{"n1": {requestsFromClients(3, 1, "disk"), requestsFromClients(1, 9, "disk")}}))
+	r.latency[0] = 4e6
+	got := []run.Account{{Source: run.FromKernel, Of: "writes"}, {}}
+	r.replaceEstimatedBreakdowns(got)
+	assertEqual(t, "accounts", got, []run.Account{
+		{
+			Source: run.FromSockets, Of: "round trips", Latency: 4e6,
+			Parts: []run.Part{
+				{State: run.InDisk, Node: "n1", NS: 3e6, Share: 0.75}, {State: run.Unexplained, NS: 1e6, Share: 0.25},
+			},
+			SlowParts: []run.Part{{State: run.InDisk, Node: "n1", NS: 9e6, Share: 1}}, SlowFrom: 4e6, SlowShare: 0.25,
+		},
+		{
+			Source: run.FromSockets, Of: "round trips", Latency: 1e6,
+			Parts: []run.Part{{State: run.OnCPU, Node: "n1", NS: 1e6, Share: 1}},
+		},
+	})
+}
+
+func TestTimeOutsideNodesGoesToTheClientsLinkIfItIsLargeAndTracingWasComplete(t *testing.T) {
+	for _, tt := range []struct{ outside, traced, want float64 }{{2e6, 0.8e9, 2e6}, {1.9e6, 1e9, 0}, {2e6, 0.79e9, 0}} {
+		traffic := oneSecondOfTraffic(requestsByNode{
+			"n1": {requestsFromClients(8, 2, "cpu")}, "n2": {requestsFromClients(2, 2, "cpu")},
+		})
+		traffic.nodes["n1"].tracedNS = tt.traced
+		r := analysisOf(nil, traffic)
+		r.now.addTimeOutsideNodes(tt.outside)
+
+		link := delaySite{run.OnLink, "n1", clientEnd}
+		assertEqual(t, "blame", r.now.timeAt(link), tt.want)
+		assertEqual(t, "account", r.now.account.timeAt(link), tt.want)
+		assertEqual(t, "edge", r.clientEdges()[0].Latency, 2e6+tt.want*10/8)
+		if tt.want > 0 {
+			assertEqual(t, "is measured", r.now.delays[link].isMeasured(), false)
+		}
 	}
 }

@@ -198,7 +198,7 @@ func TestLatencyBlamedOnNetworkMatchesMeasuredLinkDelay(t *testing.T) {
 		delay      float64
 		answer     run.Answer
 		confidence float64
-	}{{3e6, run.AnswerUnexplained, 0}, {6e6, run.AnswerSingleCause, confidenceDoubtful}, {15e6, run.AnswerSingleCause, confidencePossible}, {33e6, run.AnswerSingleCause, confidenceLikely}} {
+	}{{3e6, run.AnswerSingleCause, confidenceDoubtful}, {6e6, run.AnswerSingleCause, confidenceDoubtful}, {15e6, run.AnswerSingleCause, confidencePossible}, {33e6, run.AnswerSingleCause, confidenceLikely}} {
 		links := map[string]float64{"n1 link.to_n2_ns": tt.delay, "n1 link.to_n3_ns": tt.delay}
 		d := syntheticRun{faultGauges: links, writeDelay: 33e6}.observations().diagnoseAndCheck(t, Options{})
 		if d.Answer != tt.answer || d.Method != run.MethodNodeMetrics || d.MethodWhy != reasonNotTraced {
@@ -216,14 +216,15 @@ func TestNetworkIsRuledOutOnlyIfTracedRequestsExplainLatency(t *testing.T) {
 	stream := clientFlow(parsePart(30, "blocked/timer"))
 	stream.stream = true
 	for _, tt := range []struct {
-		during requestFlow
-		why    string
-	}{{clientFlow(parsePart(30, "blocked/timer")), ""}, {clientFlow(), reasonMetricsExplainMore}, {stream, reasonMultiplexed}} {
+		during   requestFlow
+		why      string
+		ruledOut bool
+	}{{clientFlow(parsePart(30, "blocked/timer")), "", true}, {clientFlow(), "", false}, {stream, reasonMultiplexed, false}} {
 		d := diagnoseWithFlows(t, syntheticRun{}, nil, []requestFlow{tt.during})
 		out := slices.ContainsFunc(d.Slow[0].RuledOut, func(r run.RuledOut) bool {
 			return r.Culprit == run.CulpritNetwork
 		})
-		if d.MethodWhy != tt.why || out != (tt.why == "") {
+		if d.MethodWhy != tt.why || out != tt.ruledOut {
 			t.Errorf("%q, network ruled out: %v; want %q", d.MethodWhy, out, tt.why)
 		}
 	}

@@ -2,8 +2,8 @@ package diagnose
 
 import (
 	"cmp"
-	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -56,6 +56,19 @@ func (i increase) plus(other increase) increase {
 }
 
 func (i increase) size() float64 { return i.now - i.before }
+
+// isSignificant reports whether the time has at least doubled, and has risen by more than the noise of so many samples.
+func (i increase) isSignificant(samples float64) bool {
+	return i.size() > 2*math.Sqrt(i.now/samples) && i.now >= 2*i.before
+}
+
+// sumDuring returns the sum of a series' values in the given spans.
+func sumDuring(values *series, spans ...run.Span) (sum float64) {
+	for _, s := range spans {
+		sum += sumOf(values.valuesIn(s.Start, s.End))
+	}
+	return sum
+}
 
 // A callIncrease is the increase at one location, whose functions and callees are split into names.
 type callIncrease struct {
@@ -122,13 +135,13 @@ func (o *Observations) findHotFunction(
 	const minShareOfActivity = 0.25
 	calls, samples := o.callIncreases(node, a, s, baselines)
 	f := hotFunction{activity: a, place: run.Place{Function: chooseFunction(calls)}}
-	var total increase
-	callers := map[string]increase{}
+	total := 0.0
+	callers := map[string]float64{}
 	var paths []callIncrease
 	for _, c := range calls {
 		// A collector's own threads have no function of the application, and take most of the GC's time.
 		if len(c.functions) > 0 || a.name != allocating.name {
-			total = total.plus(c.increase)
+			total += c.size()
 		}
 		at := slices.Index(c.functions, f.place.Function)
 		if at < 0 {
@@ -137,14 +150,13 @@ func (o *Observations) findHotFunction(
 		f.increase = f.plus(c.increase)
 		paths = append(paths, callIncrease{increase: c.increase, callees: slices.Concat(c.functions[at:], c.callees)})
 		if at > 0 {
-			callers[c.functions[at-1]] = callers[c.functions[at-1]].plus(c.increase)
+			callers[c.functions[at-1]] += c.size()
 		}
 	}
-	if len(paths) == 0 || f.size() <= 2*math.Sqrt(f.now/samples) || f.now < 2*f.before ||
-		f.size() < minShareOfActivity*total.size() {
+	if !f.isSignificant(samples) || f.size() < minShareOfActivity*total {
 		return hotFunction{}, false
 	}
-	if caller := largestIncrease(callers); callers[caller].size() > f.size()/2 {
+	if caller, size := maxEntry(callers); size > f.size()/2 {
 		f.caller = caller
 	}
 	f.place.Path = choosePath(paths)
@@ -182,9 +194,11 @@ func (o *Observations) callIncreases(
 	split := func(names string) []string { return strings.FieldsFunc(names, func(r rune) bool { return r == ';' }) }
 	for _, l := range locations {
 		c := callIncrease{functions: split(l.functions), callees: split(l.callees)}
-		c.now = sumOf(o.locations[l].valuesIn(s.Start, s.End)) / now
-		for _, baseline := range baselines {
-			c.before += sumOf(o.locations[l].valuesIn(baseline.Start, baseline.End)) / before
+		c.now = sumDuring(o.locations[l], s) / now
+		c.before = safeDiv(sumDuring(o.locations[l], baselines...), before)
+		if a.isOnCPU() {
+			end := startOfTraversal(c.functions)
+			c.functions, c.callees = c.functions[:end], slices.Concat(c.functions[end:], c.callees)
 		}
 		calls = append(calls, c)
 	}
@@ -194,26 +208,45 @@ func (o *Observations) callIncreases(
 	return calls, now * threadPollsPerSecond
 }
 
+// containerMethod matches a function whose type or package is named after a data structure.
+var containerMethod = regexp.MustCompile(`(?i)^[^@]*(index|tree|trie|list|map|heap|iter|iterator|cursor)\)?(\.|::)`)
+
+// startOfTraversal returns the index at which a stack descends into a data structure for good, or its length if it
+// does not. All operations share such code, so the CPU time belongs to the one that called it.
+func startOfTraversal(functions []string) int {
+	const minDepth = 3 // a method or two of such a type may be the operation itself
+	start := len(functions)
+	for start > 1 && containerMethod.MatchString(functions[start-1]) {
+		start--
+	}
+	if len(functions)-start < minDepth {
+		return len(functions)
+	}
+	return start
+}
+
 // chooseFunction returns the innermost function that accounts for most of the increase, or for about as much of it as
 // any function does. It returns "" if none has risen.
 func chooseFunction(calls []callIncrease) string {
 	const shareOfTotal, shareOfLargest = 0.6, 0.95
-	var total increase
-	inclusive := map[string]increase{}
+	total := 0.0
+	rises, times := map[string]float64{}, map[string]float64{}
 	depths := map[string]float64{} // the distance from the innermost function, weighted by time
 	for _, c := range calls {
-		total = total.plus(c.increase)
+		total += c.size()
 		for i, name := range c.functions {
-			inclusive[name] = inclusive[name].plus(c.increase)
+			rises[name] += c.size()
+			times[name] += c.now
 			depths[name] += c.now * float64(len(c.functions)-i)
 		}
 	}
 
-	needed := min(shareOfTotal*total.size(), shareOfLargest*inclusive[largestIncrease(inclusive)].size())
+	_, largest := maxEntry(rises)
+	needed := min(shareOfTotal*total, shareOfLargest*largest)
 	nearness := map[string]float64{}
-	for name, time := range inclusive {
-		if time.size() > max(needed, 0) {
-			nearness[name] = time.now / depths[name]
+	for name, rise := range rises {
+		if rise > max(needed, 0) {
+			nearness[name] = times[name] / depths[name]
 		}
 	}
 	function, _ := maxEntry(nearness)
@@ -224,18 +257,18 @@ func chooseFunction(calls []callIncrease) string {
 // begin with the same function. The path is nil if that function calls nothing that matters.
 func choosePath(calls []callIncrease) (path []string) {
 	const maxLength, minShareOfCalls = 4, 0.1
-	var total increase
+	total := 0.0
 	for _, c := range calls {
-		total = total.plus(c.increase)
+		total += c.size()
 	}
 	for depth := 0; ; depth++ {
 		calls = slices.DeleteFunc(calls, func(c callIncrease) bool { return len(c.callees) <= depth })
-		next := map[string]increase{}
+		next := map[string]float64{}
 		for _, c := range calls {
-			next[c.callees[depth]] = next[c.callees[depth]].plus(c.increase)
+			next[c.callees[depth]] += c.size()
 		}
-		name := largestIncrease(next)
-		if name == "" || (depth == 1 && next[name].size() < minShareOfCalls*total.size()) {
+		name, rise := maxEntry(next)
+		if name == "" || (depth == 1 && rise < minShareOfCalls*total) {
 			break
 		}
 		path = append(path, name)
@@ -248,14 +281,4 @@ func choosePath(calls []callIncrease) (path []string) {
 		return []string{path[0], path[1], ellipsis, path[len(path)-1]}
 	}
 	return path
-}
-
-// largestIncrease returns the name with the largest increase, or "" if none has risen. A tie goes to the first name.
-func largestIncrease(increases map[string]increase) (largest string) {
-	for _, name := range slices.Sorted(maps.Keys(increases)) {
-		if increases[name].size() > increases[largest].size() {
-			largest = name
-		}
-	}
-	return largest
 }

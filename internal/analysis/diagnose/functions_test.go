@@ -335,7 +335,7 @@ func TestCallIncreasesAreSortedMeansOverAllStackSamples(t *testing.T) {
 	assertEqual(t, "no samples in the baseline", calls, nil)
 }
 
-func TestCalleeIsChosenIfItOutweighsItsCallersOwnTimeAndAThirdOfTheTotal(t *testing.T) {
+func TestInnermostFunctionWithMostOfTheIncreaseIsChosen(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		threads threadsByStack
@@ -344,10 +344,10 @@ func TestCalleeIsChosenIfItOutweighsItsCallersOwnTimeAndAThirdOfTheTotal(t *test
 		{"no calls", nil, ""},
 		{"nothing has risen", threadsByStack{"a": 0, "b": -1}, ""},
 		{"a small function beside a runtime's frames", threadsByStack{"": 9, "a": 1}, "a"},
-		{"as much as the caller's own time", threadsByStack{"a": 2, "a;b": 2}, "b"},
-		{"less than the caller's own time", threadsByStack{"a": 3, "a;b": 2}, "a"},
-		{"a third", threadsByStack{"a;b": 1, "a;c": 1, "a;d": 1}, "b"},
-		{"less than a third", threadsByStack{"a;b": 1, "a;c": 1, "a;d": 1, "a;e": 0.5}, "a"},
+		{"over 60 %", threadsByStack{"a": 39, "a;b": 61}, "b"},
+		{"under 60 %", threadsByStack{"a": 41, "a;b": 59}, "a"},
+		{"nearly as much as the largest", threadsByStack{"": 900, "a": 4, "a;b": 96}, "b"},
+		{"clearly less than the largest", threadsByStack{"": 900, "a": 6, "a;b": 94}, "a"},
 		{"calls outside the function", threadsByStack{"a;b": 2, "x": 1.5, "y": 1.5, "z": 1.5, "": 9}, "b"},
 		{"a long chain", threadsByStack{"a;b;c;d": 1}, "d"},
 	} {
@@ -371,5 +371,20 @@ func TestCallPathFollowsTheLargestIncrease(t *testing.T) {
 		{"five names", threadsByStack{"f;a;b;c;d": 1}, "f a … d"},
 	} {
 		assertEqual(t, tt.name, choosePath(tt.threads.callIncreases()), strings.Fields(tt.want))
+	}
+}
+
+func TestCPUTimeDeepInADataStructureBelongsToTheOperation(t *testing.T) {
+	const scan = "serve;scan;db.(*treeIndex).visit;btree.(*node).iterate;SkipList::Next"
+	for _, tt := range []struct{ kind, functions, want string }{
+		{"on.other", scan, "scan"},
+		{"off.lock", scan, "SkipList::Next"},
+		{"on.other", scan + ";render", "render"},
+		{"on.other", "serve;Index.search;Index.rank", "Index.rank"},
+		{"on.other", "Tree.a;Tree.b;Tree.c;Tree.d", "Tree.a"},
+	} {
+		o := stackSeries(map[codeLocation]*series{{"n1", tt.kind, tt.functions, ""}: gaugeFrom(0, 9, 9)})
+		signal, _ := o.functionEvidence(cause{run.OnLocks, "n1"}, secs(0, 1), nil)
+		assertEqual(t, tt.functions, signal.Place.Function, tt.want)
 	}
 }

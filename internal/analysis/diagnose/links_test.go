@@ -243,8 +243,8 @@ func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
 	lost := func(n float64) linkStats { return linkStats{probesSent: 100, probesLost: n} }
 	aroundN2 := statsByLink{{"n1", "n2"}: lost(10), {"n2", "n3"}: lost(30), {"n1", "n3"}: lost(0)}
 	toLeader := statsByLink{{"n1", "n2"}: lost(20), {cacheNode, "n2"}: lost(50)}
-	blamed := measurement{known: true, value: 0.2, wait: 80e6, utilization: 0.9}
-	healthy := measurement{known: true, utilization: 0.5}
+	blamed := measurement{known: true, value: 0.2, wait: 80e6, utilization: 0.9, sampled: true, length: minRetransmitTimeout}
+	healthy := measurement{known: true, sampled: true, length: minRetransmitTimeout, utilization: 0.5}
 	for _, tt := range []struct {
 		name, node string
 		links      statsByLink
@@ -255,7 +255,7 @@ func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
 		{"the leader in a tie", "n1", toLeader, blamed},
 		{"the follower in a tie, whose link to the cache is ignored", "n2", toLeader, healthy},
 		{"a tie between followers", "n2", statsByLink{{"n2", "n3"}: lost(20)}, blamed},
-		{"no probes", "n3", toLeader, measurement{utilization: 0.5}},
+		{"no probes", "n3", toLeader, measurement{sampled: true, length: minRetransmitTimeout, utilization: 0.5}},
 	} {
 		assertEqual(t, tt.name, readPacketLoss(nodePeriod{linkedPeriod(nil, tt.links), tt.node}), tt.want)
 	}
@@ -264,7 +264,7 @@ func TestPacketLossIsAttributedToTheNodeThatLosesMost(t *testing.T) {
 func TestRetransmissionDelayIsEstimatedFromLowerConfidenceBound(t *testing.T) {
 	p := linkedPeriod(nil, statsByLink{{"n1", "n2"}: {segments: 100, retransmits: 25}})
 	// The bound is 0.25 - 2*sqrt(0.25/100) = 0.15, and a retransmission takes 100 ms.
-	want := measurement{known: true, sampled: true, value: 0.25, threadTime: 0.25, utilization: 0.5, wait: 15e6}
+	want := measurement{known: true, sampled: true, value: 0.25, threadTime: 0.25, utilization: 0.5, wait: 15e6, length: 2e8}
 	assertEqual(t, "a quarter of the segments", readRetransmissions(nodePeriod{p, "n1"}), want)
 	assertEqual(t, "no segments", readRetransmissions(nodePeriod{p, "n3"}), measurement{})
 }
@@ -275,7 +275,7 @@ func TestReconnectsAreNotBlamedOnNetworkWhileAPeerIsDown(t *testing.T) {
 	p := linkedPeriod(metricsByNode{"n1": n1}, nil)
 	// Each of three connections is reopened once a second, and stalls for 100 ms.
 	assertEqual(t, "reconnects", readReconnects(nodePeriod{p, "n1"}),
-		measurement{known: true, sampled: true, value: 3, utilization: 0.5, wait: 2.5e6})
+		measurement{known: true, value: 3, utilization: 1, wait: 2.5e6})
 	assertEqual(t, "time without connections", readDisconnected(nodePeriod{p, "n1"}),
 		measurement{known: true, value: 0.25, utilization: 0.25, wait: 6.25e6})
 	assertEqual(t, "reconnects without metrics", readReconnects(nodePeriod{p, "n2"}), measurement{})
@@ -346,7 +346,7 @@ func TestNewConnectionsCountAsResetsIfNodeWasConnectedHalfOfTheTime(t *testing.T
 	}
 	assertEqual(t, "half of the time", reconnects(0, 1).value, 5)
 	assertEqual(t, "no earlier samples", reconnects().value, 5)
-	assertEqual(t, "a third of the time", reconnects(0, 0, 1), measurement{known: true, sampled: true})
+	assertEqual(t, "a third of the time", reconnects(0, 0, 1), measurement{known: true})
 }
 
 // n2 is down from 1 s to 2 s, and the period lasts from 5 s to 7 s.

@@ -28,7 +28,7 @@ func TestStackIsLocatedByItsKindAndItsApplicationFunctions(t *testing.T) {
 			stackKey{"on", "express.next;price;Builtins_ArrayMap;anonymous@app.js:7", "lara"},
 			codeLocation{"", "on.other", "price", "anonymous@app.js:7"},
 		},
-		{stackKey{"on", "a;b;c;b;d;e", "aaaaaa"}, codeLocation{"", "on.other", "b;c;d;e", ""}},
+		{stackKey{"on", "a;b;c;b;d;e", "aaaaaa"}, codeLocation{"", "on.other", "a;b;c;d;e", ""}},
 		// A library is named only if no function of the application can be on the stack.
 		{stackKey{"on", "go.etcd.io/bbolt.spill", "l"}, codeLocation{"", "on.other", "bbolt.spill", ""}},
 		{stackKey{"on", "org.eclipse.jetty.Server.handle;[unknown]", "lr"}, codeLocation{kind: "on.other"}},

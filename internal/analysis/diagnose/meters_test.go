@@ -9,8 +9,9 @@ import (
 
 func TestMoreFrequentCallsToAResourceAreNotMistakenForSlowerCalls(t *testing.T) {
 	before := measurement{value: 4, wait: 1}
-	now := measurement{value: 5, wait: 4}
-	assertEqual(t, "timed calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 1)
+	now := measurement{known: true, value: 4.5, wait: 4}
+	assertEqual(t, "timed calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 0)
+	assertEqual(t, "slower calls", (&stateMeter{unit: "ns"}).waitIncrease(now, measurement{value: 3.9, wait: 1}), 3)
 	assertEqual(t, "a share", (&stateMeter{unit: "share"}).waitIncrease(now, before), 3)
 	now.sampled = true
 	assertEqual(t, "sampled calls", (&stateMeter{unit: "ns"}).waitIncrease(now, before), 3)
@@ -95,14 +96,14 @@ func TestDelayPerResourceIsEstimatedFromMostPreciseAvailableMetric(t *testing.T)
 			measurement{},
 		},
 	} {
-		assertEqual(t, tt.name, tt.read(nodeWithConstantMetrics(tt.rates)), tt.want)
+		assertEqual(t, tt.name, tt.read(nodeWithConstantMetrics(tt.rates)).withLength(0), tt.want)
 	}
 }
 
 func TestFrozenNodeCountsAsStoppedForDurationOfTheFreeze(t *testing.T) {
 	w := nodeWithConstantMetrics(metricRates{"sched.stopped": 1})
 	w.observed.stalls = map[string][]run.StallData{"n1": {stallOf(run.NodeFrozen, secs(0, 0.5))}}
-	assertEqual(t, "reading", readStopped(w), timeShareMeasurement(0.5, 125e6))
+	assertEqual(t, "reading", readStopped(w), timeShareMeasurement(0.5, 125e6).withLength(5e8))
 }
 
 // In each run, n1 has no connection to a peer from 8 s to 12 s.
@@ -149,7 +150,23 @@ func TestServerOutageDelaysRequestsByItsWholeLength(t *testing.T) {
 		o := &Observations{nodes: map[string]nodeMetrics{"n1": {exitedServersMetric: exited}}}
 		return readExitedServers(nodePeriod{&period{observed: o, Span: secs(2, 4)}, "n1"})
 	}
-	assertEqual(t, "down from 1 s to 3 s", read(seriesEvery(1e9, 0, 0, 1, 1, 0)), timeShareMeasurement(0.5, 5e8))
+	assertEqual(t, "down from 1 s to 3 s", read(seriesEvery(1e9, 0, 0, 1, 1, 0)), timeShareMeasurement(0.5, 5e8).withLength(2e9))
 	assertEqual(t, "never down", read(seriesEvery(1e9, 0, 0, 0, 0, 0)), measurement{known: true})
 	assertEqual(t, "not recorded", read(nil), measurement{})
+}
+
+// The wait behind other processes is estimated from their share of the host's CPU use.
+func TestRunQueueWaitIsEstimatedWithoutTracepoints(t *testing.T) {
+	w := nodeWithConstantMetrics(metricRates{"sched.wait_ns": 8e8})
+	w.host.busyCPUs = 4
+	w.host.nodeCPUs = 3
+	assertEqual(t, "reading", readRunQueueWait(w), timeShareMeasurement(0.2, 2e6))
+}
+
+func TestWaitAtABreakpointIsDividedAmongOneClassWithoutSamplingNoise(t *testing.T) {
+	for threads, utilization := range map[float64]float64{0.01: 0.01, 2: 1} {
+		w := nodeWithConstantMetrics(metricRates{kindHeld: threads})
+		w.classRequestRate = 50e-9
+		assertEqual(t, "reading", w.readHeld(kindHeld), sampledMeasurement(threads, utilization, threads*20e6))
+	}
 }

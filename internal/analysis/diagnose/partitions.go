@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -84,63 +83,42 @@ const maxPartitionSides = 3
 
 // partitionSides describes the links that were cut, as in "between n1 and {n2, n3}" or "from n1 to n2 (one way)".
 func (p *period) partitionSides() string {
-	bothWays := map[string][]string{}
-	oneWay := map[string][]string{}
-	for ends, l := range p.links {
-		for i, from := range ends {
-			switch to := ends[1-i]; {
-			case l.cutFor[i] == 0:
-			case l.cutFor[1-i] == 0:
-				oneWay[from] = append(oneWay[from], to)
-			default:
-				bothWays[from] = append(bothWays[from], to)
-			}
-		}
-	}
-	var texts []string
-	listed := map[linkEnds]bool{}
-	for _, c := range groupCuts(bothWays) {
-		isNew := false
-		for _, from := range c.from {
-			for _, to := range c.to {
-				isNew = isNew || !listed[newLinkEnds(from, to)]
-				listed[newLinkEnds(from, to)] = true
-			}
-		}
-		if isNew {
-			texts = append(texts, "between "+formatSide(c.from)+" and "+formatSide(c.to))
-		}
-	}
-	for _, c := range groupCuts(oneWay) {
-		texts = append(texts, "from "+formatSide(c.from)+" to "+formatSide(c.to)+" (one way)")
-	}
+	texts := slices.Concat(p.describeCuts(true, "between %s and %s"), p.describeCuts(false, "from %s to %s (one way)"))
 	if len(texts) > maxPartitionSides {
 		texts = append(texts[:maxPartitionSides], "and on more links")
 	}
 	return strings.Join(texts, ", ")
 }
 
-// A cut is a group of senders, none of which could reach any of a group of receivers. Both lists are sorted.
-type cut struct{ from, to []string }
-
-// groupCuts groups the senders that could not reach the same receivers. unreachable holds the receivers of each sender.
-// The groups with the most receivers come first.
-func groupCuts(unreachable map[string][]string) (out []cut) {
-	for _, from := range slices.Sorted(maps.Keys(unreachable)) {
-		to := slices.Sorted(slices.Values(unreachable[from]))
-		if i := slices.IndexFunc(out, func(c cut) bool { return slices.Equal(c.to, to) }); i >= 0 {
-			out[i].from = append(out[i].from, from)
-		} else {
-			out = append(out, cut{from: []string{from}, to: to})
+// describeCuts formats each group of senders that could not reach the same receivers, and those receivers.
+func (p *period) describeCuts(bothWays bool, format string) (texts []string) {
+	receivers := map[string][]string{}
+	for ends, l := range p.links {
+		for i, from := range ends {
+			if l.cutFor[i] > 0 && (l.cutFor[1-i] > 0) == bothWays {
+				receivers[from] = append(receivers[from], ends[1-i])
+			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b cut) int { return len(b.to) - len(a.to) })
-	return out
+	senders := map[string][]string{}
+	for from, to := range receivers {
+		senders[formatSide(to)] = append(senders[formatSide(to)], from)
+	}
+
+	for to, group := range senders {
+		from := formatSide(group)
+		isMirrorImage := from > to && formatSide(senders[from]) == to
+		if !isMirrorImage {
+			texts = append(texts, fmt.Sprintf(format, from, to))
+		}
+	}
+	slices.Sort(texts)
+	return texts
 }
 
 func formatSide(ends []string) string {
 	if len(ends) == 1 {
 		return ends[0]
 	}
-	return "{" + strings.Join(ends, ", ") + "}"
+	return "{" + strings.Join(slices.Sorted(slices.Values(ends)), ", ") + "}"
 }

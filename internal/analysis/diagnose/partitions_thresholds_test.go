@@ -2,6 +2,8 @@ package diagnose
 
 import (
 	"testing"
+
+	"brownout/internal/run"
 )
 
 func TestCutNeedsTenProbesInARowThatMakeUpMostOfTheLoss(t *testing.T) {
@@ -41,11 +43,30 @@ func TestPartitionDescriptionListsAtMostThreeGroupsOfLinks(t *testing.T) {
 	assertEqual(t, "four", p.partitionSides(), three+", and on more links")
 }
 
-// The group of c begins with a link that is new, and ends with one that the group of d has listed.
-func TestPartitionDescriptionListsEachGroupThatHasANewLink(t *testing.T) {
-	both := linkStats{cutFor: [2]int64{3e9, 3e9}}
+func TestPartitionEvidenceReplacesMeasurementsOnlyOfSuspectsAtTheCut(t *testing.T) {
 	p := &period{links: map[linkEnds]linkStats{
-		{"a", "c"}: both, {"c", "d"}: both, {"d", "e"}: both, {"d", "f"}: both,
+		{"n1", "n2"}: {cutFor: [2]int64{2e9, 3e9}}, {"n1", "n3"}: {}, {"n4", "n5"}: {cutFor: [2]int64{1e9, 0}},
 	}}
-	assertEqual(t, "sides", p.partitionSides(), "between d and {c, e, f}, between c and {a, d}")
+	network := func(node, peer string) run.Suspect {
+		return run.Suspect{
+			Culprit: run.CulpritNetwork, Node: node, Peer: peer, Grew: run.FactorCount, Share: new(0.25),
+			Signals: []run.Signal{{Name: "packet loss"}},
+		}
+	}
+	const why = "all probe packets were lost, although no node on these links was down"
+	want := run.Suspect{
+		Culprit: run.CulpritNetwork, Node: "n1", Peer: "n2", Partition: true, Share: new(0.25),
+		Signals: []run.Signal{{Name: "time in which no packet passed", Node: "n1", Unit: "ns", Now: 3e9, Why: why}},
+		Evidence: []string{
+			"partition between n1 and n2, from n4 to n5 (one way): no packet passed for 3s; " + why,
+		},
+		Remedy: partitionRemedy, Command: partitionCommand,
+	}
+	assertEqual(t, "suspect", p.withPartitionEvidence(network("n1", "n2")), want)
+	for ends, want := range map[linkEnds]bool{{"n1", "n2"}: true, {"n2", ""}: true, {"n1", "n3"}: false, {"n3", ""}: false} {
+		assertEqual(t, ends[0]+ends[1], p.isAtPartition(network(ends[0], ends[1])), want)
+	}
+
+	p.links[linkEnds{"n1", "n3"}] = linkStats{cutFor: [2]int64{1e9, 1e9}}
+	assertEqual(t, "peer if two links are cut", p.withPartitionEvidence(network("n1", "n2")).Peer, "")
 }

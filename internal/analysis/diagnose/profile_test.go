@@ -199,3 +199,44 @@ func TestCallUnderAMutexNeedsAMutexWaiterAndANetworkWait(t *testing.T) {
 	assertEqual(t, "a pool", makesCallsUnderMutex(stacks(run.WaitPool, run.WaitNetwork)), false)
 	assertEqual(t, "a sleep", makesCallsUnderMutex(stacks(run.WaitMutex, run.WaitSleep)), false)
 }
+
+func TestEvidenceNamesTheGILTheEventLoopAndGCPauses(t *testing.T) {
+	behind := func(queue, wait string) *clusterTraffic {
+		p := parsePart(20, wait)
+		p.Queue = queue
+		return eightRequests(p)
+	}
+	paused := eightRequests(parsePart(20, "blocked/thread cpu by=ZDriver"))
+	paused.nodes["n1"].gcPauses = run.Pauses{Count: 4, NS: 400e6, Max: 150e6}
+	for _, tt := range []struct {
+		traffic                   *clusterTraffic
+		culprit, evidence, remedy string
+	}{
+		{behind(run.QueueGIL, "blocked/request cpu in=futex"), run.CulpritCPU, "GIL", "more processes"},
+		{behind(run.QueueEventLoop, "unread cpu"), run.CulpritCPU, "event loop", "off the event loop"},
+		{behind(run.QueueEventLoop, "unread peer peer=db"), run.CulpritOverload, "event loop", "block an event loop"},
+		{paused, run.CulpritGC, "GC pause of 150ms", "allocate less"},
+	} {
+		s := topSuspect(analysisOf(nil, tt.traffic))
+		if s.Culprit != tt.culprit || !strings.Contains(s.Evidence[0], tt.evidence) || !strings.Contains(s.Remedy, tt.remedy) {
+			t.Errorf("got %+v, want %s with %q and %q", s, tt.culprit, tt.evidence, tt.remedy)
+		}
+	}
+}
+
+func TestContendedLockRanksBeforeTheWorkOfItsHolder(t *testing.T) {
+	for _, tt := range []struct {
+		name, work, holder string
+		lockMS             float64
+		want               run.State
+	}{
+		{"the holder computes", "cpu", "cpu", 4, run.OnLocks},
+		{"the holder sleeps", "blocked/timer", "blocked/timer", 4, run.OnLocks},
+		{"the holder does something else", "cpu", "blocked/timer", 4, run.OnCPU},
+		{"little contention", "cpu", "cpu", 2, run.OnCPU},
+		{"the holder waits for the disk", "disk", "disk", 4, run.InDisk},
+	} {
+		r := analysisOf(eightRequests(), eightRequests(parsePart(6, tt.work), parsePart(tt.lockMS, "blocked/request "+tt.holder)))
+		assertEqual(t, tt.name, findingOfRequests(r).table.groups()[0][0].state, tt.want)
+	}
+}

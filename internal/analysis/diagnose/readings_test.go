@@ -62,17 +62,17 @@ func TestFsyncDelayPerRequestIsSmallerIfFsyncsAreRare(t *testing.T) {
 		{
 			"a call for each request",
 			metricRates{"device.fsync_ns": 2e8, "device.fsync_count": 100},
-			measurement{known: true, value: 2e6, threadTime: 0.2, utilization: 0.2, wait: 2e6},
+			measurement{known: true, value: 2e6, threadTime: 0.2, utilization: 0.2, wait: 2.2e6, length: 2e6},
 		},
 		{
 			"one request in ten makes a call, and one in fifty arrives during a call",
 			metricRates{"device.fsync_ns": 2e7, "device.fsync_count": 10},
-			measurement{known: true, value: 2e6, threadTime: 0.02, utilization: 0.02, wait: 0.12 * 2e6},
+			measurement{known: true, value: 2e6, threadTime: 0.02, utilization: 0.02, wait: 0.13 * 2e6, length: 2e6},
 		},
 		{
 			"a call that hangs",
 			metricRates{"device.fsync_ns": 1e9, "device.fsync_count": 0},
-			measurement{known: true, value: 1e9, threadTime: 1, utilization: 1, wait: 1e9},
+			measurement{known: true, value: 1e9, threadTime: 1, utilization: 1, wait: 1.5e9, length: 1e9},
 		},
 	} {
 		assertEqual(t, tt.name, nodeWithConstantMetrics(tt.rates).readTimedCalls("device.fsync"), tt.want)
@@ -90,8 +90,8 @@ func TestRequestDuringOutageIsAssumedToWaitHalfItsDuration(t *testing.T) {
 	}{
 		{"stalls were not recorded", nil, measurement{}},
 		{"another kind", stalls{"n1": {stallOf(run.NodeFrozen, secs(0, 1))}}, timeShareMeasurement(0, 0)},
-		{"half of the requests meet a stall of 2 s", stalls{"n1": {half}}, timeShareMeasurement(0.5, 5e8)},
-		{"stalls overlap", stalls{"n1": {half, whole}}, timeShareMeasurement(1, 1e9)},
+		{"half of the requests meet a stall of 2 s", stalls{"n1": {half}}, timeShareMeasurement(0.5, 5e8).withLength(2e9)},
+		{"stalls overlap", stalls{"n1": {half, whole}}, timeShareMeasurement(1, 1e9).withLength(2e9)},
 	} {
 		w := nodeWithConstantMetrics(nil)
 		w.observed.stalls = tt.stalls
@@ -124,4 +124,20 @@ func TestCombiningDelayEstimatesSkipsTheUnknownOnes(t *testing.T) {
 	assertEqual(t, "sum in the other order", addMeasurements(long, short), sum)
 	assertEqual(t, "unknown plus known", addMeasurements(measurement{}, short), short)
 	assertEqual(t, "known plus unknown", addMeasurements(short, measurement{}), short)
+}
+
+func (r measurement) withLength(ns float64) measurement {
+	r.length = ns
+	return r
+}
+
+func TestRequestsQueueBehindRareSlowFsyncs(t *testing.T) {
+	// 100 calls take 200 ms in all. A histogram's bucket can overstate a call, but none is longer than √Σd².
+	for squares, length := range map[float64]float64{1e14: 2e6, 1e16: 50e6, 9e16: 300e6} {
+		w := nodeWithConstantMetrics(metricRates{"device.fsync_ns": 2e8, "device.fsync_count": 100})
+		w.observed.nodes["n1"]["device.fsync"+squaresSuffix] = gaugeFrom(5e8, squares)
+		got := w.readTimedCalls("device.fsync")
+		assertEqual(t, "length", got.length, length)
+		assertEqual(t, "wait", got.wait, 2e6+0.2*length/2)
+	}
 }

@@ -6,12 +6,23 @@ import (
 	"brownout/internal/run"
 )
 
+// Each remedy begins with what the operator of an unmodified program can do. Advice for programmers follows inOwnCode.
 const (
-	remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
-	remedySendLess     = "send less over the link, or raise its bandwidth"
-	remedyComputeLess  = "find the requests or the setting that cause this work, and limit them or make them cheaper; " +
-		"or spread the requests over more processes"
+	inOwnCode = "; in your own code, "
+
+	remedyCommitSooner = "find the client that keeps its transaction open between statements, and end its session or " +
+		"set an idle timeout" + inOwnCode + "commit sooner"
+	remedySendLess    = "raise the link's bandwidth, or send less over it"
+	remedyComputeLess = "find the requests or the setting (such as a compression level) that cause this work, and " +
+		"limit them or make them cheaper; or spread the requests over more processes"
 )
+
+// socketRemedies holds the advice for each reason why a socket holds data back.
+var socketRemedies = map[string]string{
+	run.WhyNagle:  "turn on the program's setting for TCP_NODELAY" + inOwnCode + "set it, or write each message at once",
+	run.WhyCork:   "turn off the program's setting for TCP_CORK" + inOwnCode + "uncork at the end of each message",
+	run.WhyWindow: "enlarge the receiver's buffer (net.ipv4.tcp_rmem), or find why the receiver reads slowly",
+}
 
 // chooseRemedy sets the most specific remedy for the row r. The operator of a well-known server cannot change its
 // code, so advice for that server comes before the advice from traced requests, which s may already have.
@@ -28,18 +39,16 @@ func (f *finding) chooseRemedy(s *run.Suspect, r *row) {
 // remedyFor returns advice for the delay c that is more specific than the general advice for its cause, or "" if there
 // is none. grew is the factor of the delay that rose.
 func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
-	w := c.waits[0]
-	switch why := rootWaitReason(w.RequestWait); {
+	why := rootWaitReason(c.waits[0].RequestWait)
+	isOwnWork := c.state == run.InDisk || c.state == run.AsleepInProgram || c.state == run.InCodec
+	switch {
 	case c.state == inExtraCalls:
-		return "make fewer calls for each request: batch or join them, or cache their results"
+		return "roll back the release or setting that added the calls, or cache their results" + inOwnCode + "batch them"
 	case c.state == run.InDisk && grew == run.FactorCount:
-		return "sync less often: write once for each request, or let several requests share one fsync"
-	case why == run.WhyNagle:
-		return "set TCP_NODELAY on the socket, or send each message with one write"
-	case why == run.WhyCork:
-		return "clear TCP_CORK, or leave out MSG_MORE, at the end of each message"
-	case why == run.WhyWindow:
-		return "make the receiver read faster, enlarge its receive buffer, or send less"
+		return "sync less often, if the program's durability settings allow it, or use a faster disk" +
+			inOwnCode + "let several writes share one fsync"
+	case socketRemedies[why] != "":
+		return socketRemedies[why]
 	// Packet loss also holds data back, but leaves the link's queue empty. Only a run has probes that measure that queue.
 	case c.isHeldByCongestion() && r.now.links[newLinkEnds(c.node, c.peer)].queueDelay >= significantWait:
 		return remedySendLess
@@ -49,14 +58,10 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 		return "check the peer's listen backlog and firewall, and reuse connections"
 	case c.state == run.Queued, c.state == run.OnLocks:
 		return r.remedyForQueue(c)
-	case c.state == run.InDisk && c.mainQueue() == run.QueueEventLoop && grew != run.FactorCost:
-		return "take the file I/O off the event loop, or use a faster disk"
-	case c.state == run.AsleepInProgram && c.mainQueue() == run.QueueEventLoop:
-		return run.RemedyFor(run.CulpritBlocked).Action + "; in your own code, do not wait on the event loop"
-	case c.state == run.InCodec:
-		return remedyForSerialization(c)
 	case c.state == run.OnCPU:
-		return remedyForCPUWork(c)
+		return remedyComputeLess + c.adviceOnThreads()
+	case isOwnWork && c.mainQueue() == run.QueueEventLoop && grew != run.FactorCost:
+		return run.RemedyFor(culprits[c.state]).Action + c.adviceOnThreads()
 	}
 	return ""
 }
@@ -73,52 +78,37 @@ func (r *requestAnalysis) remedyForQueue(c siteDelay) (remedy string) {
 	w := c.waits[0]
 	peer := c.peerAhead()
 	switch wait := run.GoroutineWait(w.Syscall); {
-	case c.state == run.Queued && peer != "" && c.mainQueue() == run.QueueEventLoop:
-		remedy = "do not block the event loop during a call"
-	case c.state == run.Queued && peer != "" && w.State == run.StateQueued: // the program has read the requests
-		remedy = "let more calls run at once: enlarge the connection pool or the limit, and hold no lock during a call"
-	case c.state == run.Queued && peer != "":
-		remedy = "add workers, or enlarge the pool or the limit for which the requests wait"
 	case c.state == run.Queued:
-		remedy = "add workers or raise the connection limit, or shed load"
+		remedy = "add workers, enlarge the connection pool or the limit for which the requests wait, or shed load"
 	case rootWaitReason(w.RequestWait) == run.WhyClient:
 		return remedyCommitSooner
-	case wait == run.WaitPool:
-		remedy = "enlarge the pool, or return its connections sooner"
-	case wait == run.WaitChannel:
-		remedy = "raise the limit that the channel enforces, or add workers behind it"
-	case wait == run.WaitMutex && peer != "":
-		remedy = "do not hold the mutex during a call"
+	case wait == run.WaitPool, wait == run.WaitChannel:
+		remedy = "enlarge the pool or the limit for which the requests wait, or run the jobs that occupy it less often"
 	case peer != "":
-		remedy = "do not hold the lock during a call; if it guards a connection pool, enlarge the pool"
+		remedy = "run the request or job that holds the lock less often; if the lock guards a pool, enlarge the pool"
 	}
+	if peer == "" {
+		return remedy
+	}
+
 	// Without a baseline, a pool that a slow peer fills looks the same as a pool that is too small.
-	if r.before == nil && peer != "" {
+	if r.before == nil {
 		remedy += "; if the calls to " + peerText(peer) + " are slower than usual, repair that first"
 	}
-	return remedy
+	return remedy + inOwnCode + "do not hold a lock or block an event loop during a call"
 }
 
-func remedyForSerialization(c siteDelay) string {
-	if c.mainQueue() == run.QueueEventLoop {
-		return "encode and decode less (smaller messages, cached results), or do it outside the event loop"
+// adviceOnThreads returns the end of a remedy that depends on where the program runs the work, or "".
+func (c siteDelay) adviceOnThreads() string {
+	switch w := c.waits[0]; {
+	case rootWaitReason(w.RequestWait) == run.WhyChild, w.Syscall == "child":
+		return inOwnCode + "do not start a child process for each request"
+	case c.mainQueue() == run.QueueEventLoop:
+		return inOwnCode + "move it off the event loop"
+	case c.mainQueue() == run.QueueGIL, w.State == run.StateBlocked && w.Syscall == "futex":
+		return "; the threads of one process take turns, so more CPUs alone do not help"
 	}
 	return ""
-}
-
-func remedyForCPUWork(c siteDelay) string {
-	w := c.waits[0]
-	switch {
-	case rootWaitReason(w.RequestWait) == run.WhyChild, w.Syscall == "child":
-		return "make the child process cheaper, or do not start one for each request"
-	case c.mainQueue() == run.QueueEventLoop:
-		return "make this work cheaper, or move it off the event loop, to a worker thread or another process"
-	case c.mainQueue() == run.QueueGIL:
-		return "make this work cheaper, or run more processes: only one thread holds the GIL, so more CPUs do not help"
-	case w.State == run.StateBlocked && w.Syscall == "futex":
-		return "run more processes or do less work: the threads take turns on one CPU, so more CPUs do not help"
-	}
-	return remedyComputeLess
 }
 
 // leaderRemedies holds further advice for a cause on the leader of a replicated store.
@@ -134,10 +124,27 @@ var leaderRemedies = map[string]string{
 // guess from the traffic.
 func (o *Observations) withLeaderRemedy(s run.Suspect, a *timeBreakdown) run.Suspect {
 	leaderIsKnown := len(o.leaderEvents) > 0 || o.nodes[s.Node]["runtime.raft_role"] != nil
-	hasFollower := slices.ContainsFunc(a.nodeNames, func(name string) bool { return a.nodes[name].role == roleFollower })
-	if advice := leaderRemedies[s.Culprit]; advice != "" && s.Role == roleLeader && leaderIsKnown && hasFollower &&
-		s.Grew != run.FactorCount && !s.Shared && !s.Partition {
+	advice := leaderRemedies[s.Culprit]
+	followsLeader := s.Grew == run.FactorCount || s.Shared || s.Partition
+	if advice == "" || s.Role != roleLeader || followsLeader {
+		return s
+	}
+
+	canTakeOver := func(node string) bool {
+		hasSlowDiskToo := s.Culprit == run.CulpritDisk && a.diskWaitAt(node) > similarWaitShare*a.diskWaitAt(s.Node)
+		return a.nodes[node].role == roleFollower && !hasSlowDiskToo
+	}
+	if leaderIsKnown && slices.ContainsFunc(a.nodeNames, canTakeOver) {
 		s.Remedy += "; " + advice
 	}
 	return s
+}
+
+func (a *timeBreakdown) diskWaitAt(node string) (ns float64) {
+	for i, m := range stateMeters {
+		if m.state == run.InDisk {
+			ns += a.measurementAt(node, i).wait
+		}
+	}
+	return ns
 }

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,64 +13,77 @@ func TestRemedyFitsTheWaitsOfTheDelay(t *testing.T) {
 	inLoop := func(state run.State, wait string) siteDelay {
 		return delayOfParts(state, partInQueue(1, wait, run.QueueEventLoop))
 	}
-	const (
-		behindCall = "blocked/request peer peer=db"
-		addWorkers = "add workers or raise the connection limit"
-		offTheLoop = "take the file I/O off the event loop"
-	)
+	const behindCall = "blocked/request peer peer=db"
 	for _, tt := range []struct {
-		name      string
-		delay     siteDelay
-		grew      run.Factor
-		wantStart string // "" if the general remedy applies
+		delay siteDelay
+		grew  run.Factor
+		want  string // a pattern for the whole remedy; "" if the general remedy applies
 	}{
-		{"extra calls", on(inExtraCalls, "peer"), run.FactorCount, "make fewer calls"},
-		{"more fsyncs", on(run.InDisk, "disk/sync"), run.FactorCount, "sync less often"},
-		{"slower fsyncs", on(run.InDisk, "disk/sync"), run.FactorCost, ""},
-		{"a higher count outside the disk", on(run.OnDownstream, "peer"), run.FactorCount, ""},
-		{"file I/O in an event loop", inLoop(run.InDisk, "unread disk"), "", offTheLoop},
-		{"a slower disk under an event loop", inLoop(run.InDisk, "unread disk"), run.FactorCost, ""},
-		{"file I/O in a thread", on(run.InDisk, "disk"), "", ""},
-		{"GC in an event loop", inLoop(run.InGC, "unread cpu"), "", ""},
-		{"a codec in an event loop", inLoop(run.InCodec, "unread cpu"), "", "encode and decode less"},
-		{"a codec in a thread", on(run.InCodec, "cpu"), "", ""},
-		{"CPU work in an event loop", inLoop(run.OnCPU, "unread cpu"), "", "make this work cheaper, or move it off"},
-		{
-			"CPU work under the GIL", delayOfParts(run.OnCPU, partInQueue(1, "blocked in=futex", run.QueueGIL)), "",
-			"make this work cheaper, or run more processes",
-		},
-		{"a call in an event loop", inLoop(run.Queued, "unread peer peer=db"), "", "do not block the event loop"},
-		{"a sleep in an event loop", inLoop(run.AsleepInProgram, "unread blocked/timer"), "", "do not sleep"},
-		{"a sleep in a thread", on(run.AsleepInProgram, "blocked/timer"), "", ""},
-		{"calls that take turns", on(run.Queued, "queued peer peer=db"), "", "let more calls run at once"},
-		{"a queue in the program without calls", on(run.Queued, "queued cpu"), "", addWorkers},
-		{"a full event loop", inLoop(run.Queued, "unread cpu"), "", addWorkers},
-		{"workers in calls", on(run.Queued, "unread peer peer=db"), "", "add workers, or enlarge the pool"},
-		{"workers that wait for clients", on(run.Queued, "unread blocked/client"), "", addWorkers},
-		{"a pool", on(run.OnLocks, behindCall+" in=pool"), "", "enlarge the pool"},
-		{"a channel", on(run.OnLocks, "blocked/request in=channel"), "", "raise the limit that the channel"},
-		{"a mutex around a call", on(run.OnLocks, behindCall+" in=mutex"), "", "do not hold the mutex"},
-		{"a mutex around CPU work", on(run.OnLocks, "blocked/request cpu in=mutex"), "", ""},
-		{"a lock around a call", on(run.OnLocks, behindCall), "", "do not hold the lock"},
-		{"a lock around a call in an event loop", inLoop(run.OnLocks, behindCall), "", "do not hold the lock"},
+		{on(inExtraCalls, "peer"), run.FactorCount, "roll back.*batch them"},
+		{on(run.InDisk, "disk/sync"), run.FactorCount, "sync less often.*"},
+		{on(run.InDisk, "disk"), "", ""},
+		{on(run.OnDownstream, "peer"), run.FactorCount, ""},
+		{on(run.OnDownstream, "peer/connect"), "", "check the peer's listen backlog.*"},
+		{on(run.OnLink, "peer/connect"), "", ""},
+		{on(run.OnLink, "unsent/nagle"), "", "turn on.*TCP_NODELAY.*"},
+		{inLoop(run.InDisk, "unread disk"), "", "repair the disk.*off the event loop"},
+		{inLoop(run.InDisk, "unread disk"), run.FactorCost, ""},
+		{inLoop(run.InGC, "unread cpu"), "", ""},
+		{inLoop(run.InCodec, "unread cpu"), "", ".*smaller messages.*off the event loop"},
+		{inLoop(run.AsleepInProgram, "unread blocked/timer"), "", "find what.*off the event loop"},
+		{inLoop(run.OnCPU, "unread cpu"), "", "find the requests or the setting.*off the event loop"},
+		{delayOfParts(run.OnCPU, partInQueue(1, "blocked", run.QueueGIL)), "", "find.*do not help"},
+		{on(run.OnCPU, "blocked/request cpu in=futex"), "", "find.*do not help"},
+		{on(run.OnCPU, "unread cpu in=futex"), "", "find.*more processes"},
+		{on(run.OnCPU, "blocked/thread cpu in=pipe"), "", "find.*more processes"},
+		{on(run.OnCPU, "cpu/child"), "", "find.*child process.*"},
+		{on(run.OnCPU, "blocked/thread cpu in=child"), "", "find.*child process.*"},
+		{on(run.Queued, "unread blocked/client"), "", "add workers.*shed load"},
+		{on(run.Queued, "unread peer peer=db"), "", "add workers.*shed load; in your own code.*"},
+		{on(run.OnLocks, "blocked/request blocked/client"), "", "find the client.*commit sooner"},
+		{on(run.OnLocks, behindCall+" in=pool"), "", "enlarge the pool.*"},
+		{on(run.OnLocks, "blocked/request in=channel"), "", "enlarge the pool.*less often"},
+		{on(run.OnLocks, behindCall), "", "run the request or job.*during a call"},
+		{on(run.OnLocks, "blocked/request cpu in=mutex"), "", ""},
 	} {
 		got := analysisOfOneNode(&nodeTraffic{}, &nodeTraffic{}).remedyFor(tt.delay, tt.grew)
-		if !strings.HasPrefix(got, tt.wantStart) || (tt.wantStart == "" && got != "") {
-			t.Errorf("%s: got %q, want %q", tt.name, got, tt.wantStart)
+		if !regexp.MustCompile("^" + tt.want + "$").MatchString(got) {
+			t.Errorf("%s, %s: got %q, want %q", tt.delay.state, tt.delay.waits[0], got, tt.want)
 		}
 	}
 }
 
-func TestRemedyForQueueBehindCallsMentionsThePeerOnlyWithoutBaseline(t *testing.T) {
-	const remedy = "enlarge the pool, or return its connections sooner"
-	behindCalls := delayOfParts(run.OnLocks, parsePart(1, "blocked/request peer peer=db in=pool"))
-	unknownHolder := delayOfParts(run.OnLocks, parsePart(1, "blocked/request in=pool"))
-	r := analysisOfOneNode(&nodeTraffic{}, &nodeTraffic{})
-	assertEqual(t, "with a baseline", r.remedyForQueue(behindCalls), remedy)
-	r.before = nil
-	assertEqual(t, "without a baseline", r.remedyForQueue(behindCalls),
-		remedy+"; if the calls to db are slower than usual, repair that first")
-	assertEqual(t, "without calls", r.remedyForQueue(unknownHolder), remedy)
+func TestRemedyForAKnownServerComesFirstIfItsOwnWorkIsTheCause(t *testing.T) {
+	postgres, _ := run.ProgramRemedyFor("postgres", run.CulpritCPU)
+	for _, tt := range []struct {
+		program      string
+		state        run.State
+		traced, want string
+	}{
+		{"postgres", run.OnCPU, "traced", postgres.Action},
+		{"postgres", run.Runnable, "", ""},
+		{"app", run.OnCPU, "traced", "traced"},
+		{"app", run.OnCPU, "", remedyComputeLess},
+		{"app", run.InDisk, "", ""},
+	} {
+		s := run.Suspect{Culprit: culprits[tt.state], Node: "n1", Remedy: tt.traced}
+		f := &finding{programs: map[string]string{"n1": tt.program}}
+		f.chooseRemedy(&s, &row{delaySite: delaySite{state: tt.state}})
+		assertEqual(t, tt.program+" "+string(tt.state), s.Remedy, tt.want)
+	}
+}
+
+func TestLeaderIsMovedOnlyIfAFollowerHasAHealthyDisk(t *testing.T) {
+	o := &Observations{nodes: map[string]nodeMetrics{"n1": {"runtime.raft_role": gaugeFrom(0, 2)}}}
+	for wait, want := range map[float64]bool{4e6: true, 4.1e6: false} {
+		a := clusterBreakdown(1, measurementsByMeter{
+			{"n1", fsyncCallMeter}: waitMeasurement(10e6),
+			{"n2", fsyncCallMeter}: waitMeasurement(10e6),
+			{"n3", fsyncCallMeter}: waitMeasurement(wait),
+		})
+		s := o.withLeaderRemedy(run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Role: roleLeader}, a)
+		assertEqual(t, formatNS(wait), strings.Contains(s.Remedy, "healthy disk"), want)
+	}
 }
 
 func TestRemedyForCongestionDependsOnTheQueueOfTheLink(t *testing.T) {

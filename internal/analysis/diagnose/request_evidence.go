@@ -3,7 +3,6 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"brownout/internal/quantity"
@@ -195,27 +194,21 @@ func (r *requestAnalysis) factorEvidence(c siteDelay) (text string, grew run.Fac
 	return text, grew
 }
 
+var factorAdjectives = map[run.Factor]string{
+	run.FactorCount: "more ", run.FactorCost: "slower ", run.FactorBoth: "more and slower ",
+}
+
 // describeCalls formats the count and the cost of some calls. what names the calls, as in "fsyncs".
 func (r *requestAnalysis) describeCalls(what string, before, now callLoad, grew run.Factor) string {
-	count := quantity.ThreeDigits(now.perRequest)
-	usual := quantity.ThreeDigits(before.perRequest)
-	cost := formatNS(now.cost)
-	switch {
-	case r.before == nil:
-		return fmt.Sprintf("%s: %s per request, which took %s each", what, count, cost)
-	case grew == run.FactorCount && before.cost > 0:
-		return fmt.Sprintf("%s per request rose from %s to %s, while each is about as fast as before (%s → %s)",
-			what, usual, count, formatNS(before.cost), cost)
-	case before.cost == 0:
-		return fmt.Sprintf("%s per request rose from 0 to %s, and each took %s", what, count, cost)
-	case grew == run.FactorBoth:
-		return fmt.Sprintf("%s per request rose from %s to %s, and the time of each from %s to %s",
-			what, usual, count, formatNS(before.cost), cost)
-	case grew == run.FactorCost:
-		return fmt.Sprintf("%s became slower (%s → %s each), and not more numerous (%s → %s per request)",
-			what, formatNS(before.cost), cost, usual, count)
+	count, cost := quantity.ThreeDigits(now.perRequest), formatNS(now.cost)
+	if r.before != nil {
+		what = factorAdjectives[grew] + what
+		count = quantity.ThreeDigits(before.perRequest) + " → " + count
 	}
-	return fmt.Sprintf("%s took %s → %s each, with %s → %s per request", what, formatNS(before.cost), cost, usual, count)
+	if before.cost > 0 {
+		cost = r.formatChange(before.cost, now.cost)
+	}
+	return fmt.Sprintf("%s: %s per request, which took %s each", what, count, cost)
 }
 
 // expensiveRequestEvidence describes the request with the most CPU time, if a few requests far above the mean used much
@@ -224,28 +217,25 @@ func (r *requestAnalysis) expensiveRequestEvidence(c siteDelay) string {
 	if c.state != run.OnCPU {
 		return ""
 	}
-	var worst run.SlowRequest
-	var times []float64
-	maxCPU := 0.0
+	all := r.now.loads[c.node].now
+	usual := all.meanBlockingWorkTime(run.RequestWait{WakerState: run.StateCPU})
+	longest := map[string]float64{} // by caller
+	total := 0.0
 	for _, request := range r.now.node(c.node).slowRequests {
 		ns := 0.0
 		for _, step := range request.Steps {
 			ns += float64(step.NS * int64(btoi(step.State == run.StateCPU)))
 		}
-		times = append(times, ns)
-		if ns > maxCPU {
-			worst = request
-			maxCPU = ns
+		if caller := cmp.Or(request.Caller.Addr, request.Caller.Node); ns >= max(slowRequestLatency, 5*usual) {
+			longest[caller] = max(longest[caller], ns)
+			total += ns
 		}
 	}
-	all := r.now.loads[c.node].now
-	usual := all.meanBlockingWorkTime(run.RequestWait{WakerState: run.StateCPU})
-	times = slices.DeleteFunc(times, func(ns float64) bool { return ns < max(slowRequestLatency, 5*usual) })
-	if len(times) == 0 || sumOf(times) < minShare*usual*all.count {
+	if total == 0 || total < minShare*usual*all.count {
 		return ""
 	}
-	return fmt.Sprintf("a few expensive requests computed for up to %s each, the longest from %s",
-		formatNS(maxCPU), cmp.Or(worst.Caller.Addr, worst.Caller.Node))
+	caller, ns := maxEntry(longest)
+	return fmt.Sprintf("a few expensive requests computed for up to %s each, the longest from %s", formatNS(ns), caller)
 }
 
 // siteText describes where the time of the delay c is spent. The text follows "time of a request".

@@ -37,39 +37,6 @@ func TestDescriptionOfBlockedRequestNamesBlockingThreadOrPeer(t *testing.T) {
 	}
 }
 
-func TestSuggestedRemedyDependsOnWhatRequestsWaitedForLongest(t *testing.T) {
-	for _, tt := range []struct {
-		state     run.State
-		wait      string
-		wantStart string // "" if the general remedy applies
-	}{
-		{run.OnLink, "unsent/nagle", "set TCP_NODELAY"},
-		{run.OnLink, "unsent/cork", "clear TCP_CORK"},
-		{run.OnLink, "unsent/window", "make the receiver read faster"},
-		{run.Queued, "unread/accept", "add workers"},
-		{run.OnDownstream, "peer/connect", "check the peer's listen backlog"},
-		{run.OnLink, "peer/connect", ""},
-		{run.OnDownstream, "blocked/thread peer", ""},
-		{run.OnLocks, "blocked/request blocked/client", "commit sooner"},
-		{run.Unexplained, "blocked/client", ""},
-		{run.OnLocks, "blocked/request peer peer=db", "do not hold the lock during a call"},
-		{run.OnLocks, "blocked/request cpu in=futex", ""},
-		{run.OnCPU, "cpu/child", "make the child process cheaper"},
-		{run.OnCPU, "blocked/thread cpu in=child", "make the child process cheaper"},
-		{run.AsleepInProgram, "blocked/child", ""},
-		{run.OnCPU, "blocked/request cpu in=futex", "run more processes"},
-		{run.OnCPU, "blocked/thread cpu in=pipe", "profile the program"},
-		{run.OnCPU, "unread cpu in=futex", "profile the program"},
-	} {
-		c := delayAt(tt.state, "n1", "", 1)
-		c.waits[0].RequestWait = parseWait(tt.wait)
-		got := (&requestAnalysis{}).remedyFor(c, "")
-		if !strings.HasPrefix(got, tt.wantStart) || (tt.wantStart == "" && got != "") {
-			t.Errorf("%s, %s: got %q, want %q", tt.state, tt.wait, got, tt.wantStart)
-		}
-	}
-}
-
 // delayOfParts returns a delay at n1 that has one wait for each part, and no time in a caller's queue.
 func delayOfParts(state run.State, parts ...run.RequestPart) siteDelay {
 	c := siteDelay{delaySite: delaySite{state: state, node: "n1"}, callPath: []string{clientEnd, "n1"}}
@@ -123,20 +90,20 @@ func TestEvidenceSaysWhetherFsyncsBecameMoreNumerousOrSlower(t *testing.T) {
 	}{
 		{
 			node(1, 2), node(4, 1), run.FactorCount,
-			"fsyncs per request rose from 1 to 4, while each is about as fast as before (2ms → 1ms)",
+			"more fsyncs: 1 → 4 per request, which took 2ms → 1ms each",
 		},
 		{
 			node(1, 2), node(4, 6), run.FactorBoth,
-			"fsyncs per request rose from 1 to 4, and the time of each from 2ms to 6ms",
+			"more and slower fsyncs: 1 → 4 per request, which took 2ms → 6ms each",
 		},
 		{
 			node(2, 1), node(1, 3), run.FactorCost,
-			"fsyncs became slower (1ms → 3ms each), and not more numerous (2 → 1 per request)",
+			"slower fsyncs: 2 → 1 per request, which took 1ms → 3ms each",
 		},
-		{node(2, 3), node(1, 2), "", "fsyncs took 3ms → 2ms each, with 2 → 1 per request"},
-		{node(0, 0), node(1, 3), run.FactorCount, "fsyncs per request rose from 0 to 1, and each took 3ms"},
-		{node(0, 0), node(1, 4), "", "fsyncs per request rose from 0 to 1, and each took 4ms"},
-		{node(0, 0), node(0.5, 3), "", "fsyncs per request rose from 0 to 0.5, and each took 3ms"},
+		{node(2, 3), node(1, 2), "", "fsyncs: 2 → 1 per request, which took 3ms → 2ms each"},
+		{node(0, 0), node(1, 3), run.FactorCount, "more fsyncs: 0 → 1 per request, which took 3ms each"},
+		{node(0, 0), node(1, 4), "", "fsyncs: 0 → 1 per request, which took 4ms each"},
+		{node(0, 0), node(0.5, 3), "", "fsyncs: 0 → 0.5 per request, which took 3ms each"},
 		{nil, node(1, 3), "", "fsyncs: 1 per request, which took 3ms each"},
 		{node(1, 1), node(0, 0), "", ""},
 	} {
@@ -160,14 +127,14 @@ func TestEvidenceSaysWhetherCallsBecameMoreNumerousOrSlower(t *testing.T) {
 		wantGrew run.Factor
 		wantEnd  string // "" if the calls are not described
 	}{
-		{"extra calls", inExtraCalls, nodeCallingDatabase(40, 1, 0), run.FactorCount, "as before (1ms → 1ms)"},
-		{"extra calls to one port", inExtraCalls, nodeCallingDatabase(12, 1, 0), run.FactorCount, "(1ms → 1ms)"},
-		{"extra calls that are slower", inExtraCalls, nodeCallingDatabase(40, 2, 0), run.FactorBoth, "1ms to 2ms"},
-		{"the peer of extra calls", run.OnDownstream, nodeCallingDatabase(40, 1, 0), "", "with 1 → 4 per request"},
-		{"a slower peer", run.OnDownstream, nodeCallingDatabase(10, 2, 0), run.FactorCost, "(1 → 1 per request)"},
-		{"a rarely called peer", run.OnDownstream, nodeCallingDatabase(1, 2, 0), run.FactorCost, "0.1 per request)"},
+		{"extra calls", inExtraCalls, nodeCallingDatabase(40, 1, 0), run.FactorCount, "1ms → 1ms each"},
+		{"extra calls to one port", inExtraCalls, nodeCallingDatabase(12, 1, 0), run.FactorCount, "1ms → 1ms each"},
+		{"extra calls that are slower", inExtraCalls, nodeCallingDatabase(40, 2, 0), run.FactorBoth, "1ms → 2ms each"},
+		{"the peer of extra calls", run.OnDownstream, nodeCallingDatabase(40, 1, 0), "", "1ms → 1ms each"},
+		{"a slower peer", run.OnDownstream, nodeCallingDatabase(10, 2, 0), run.FactorCost, "1ms → 2ms each"},
+		{"a rarely called peer", run.OnDownstream, nodeCallingDatabase(1, 2, 0), run.FactorCost, "1ms → 2ms each"},
 		{"no calls", run.OnDownstream, nodeCallingDatabase(0, 0, 0), "", ""},
-		{"a link with frequent calls", run.OnLink, nodeCallingDatabase(10, 2, 0), run.FactorCost, "1 per request)"},
+		{"a link with frequent calls", run.OnLink, nodeCallingDatabase(10, 2, 0), run.FactorCost, "1ms → 2ms each"},
 		{"a link with rare calls", run.OnLink, nodeCallingDatabase(1, 2, 0), "", ""},
 		{"a link with a failed call", run.OnLink, nodeCallingDatabase(1, 2, 1), run.FactorCost, "; 1 of 1 got no reply"},
 	} {
@@ -175,7 +142,7 @@ func TestEvidenceSaysWhetherCallsBecameMoreNumerousOrSlower(t *testing.T) {
 		c.peer = "db"
 		text, grew := analysisOfOneNode(nodeCallingDatabase(10, 1, 0), tt.now).factorEvidence(c)
 		assertEqual(t, tt.name, grew, tt.wantGrew)
-		if !strings.HasSuffix(text, tt.wantEnd) || strings.HasPrefix(text, "calls from n1 to db") != (tt.wantEnd != "") {
+		if !strings.HasSuffix(text, tt.wantEnd) || strings.Contains(text, "calls from n1 to db") != (tt.wantEnd != "") {
 			t.Errorf("%s: got %q, want the end %q", tt.name, text, tt.wantEnd)
 		}
 	}
@@ -242,5 +209,213 @@ func TestEventLoopIsNamedOnlyIfMostUnreadRequestsWaitForIt(t *testing.T) {
 		c := delayOfParts(run.OnCPU,
 			parsePart(20, "cpu"), parsePart(ms, "unread cpu"), partInQueue(10, "unread cpu", run.QueueEventLoop))
 		assertEqual(t, fmt.Sprint(ms, " ms outside the loop"), c.mainQueue(), want)
+	}
+}
+
+func TestCauseFoundByRequestTracingHasEvidenceAndRemedy(t *testing.T) {
+	const timed = "the kernel timed each request"
+	slowDisk := analysisOf(webAndDatabase(1, 1), webAndDatabase(10, 2))
+	assertEqual(t, "a slow disk behind a web server", topSuspect(slowDisk),
+		run.Suspect{
+			Culprit: run.CulpritDisk, Node: "db", Share: new(0.9), Confidence: confidenceLikely,
+			Signals: []run.Signal{
+				{
+					Name: "time of a request waiting for the disk", Node: "db", Before: 1e6, Now: 10e6, Unit: "ns",
+					Why: timed,
+				},
+			},
+			Evidence: []string{
+				"time of a request waiting for the disk 1ms → 10ms; " + timed,
+				"100 % of it in file I/O",
+				"call path: client → web → db",
+				"slower calls from web to db: 1 → 1 per request, which took 2ms → 12ms each",
+			},
+			Grew:   run.FactorCost,
+			Remedy: run.RemedyFor(run.CulpritDisk).Action, Command: run.RemedyFor(run.CulpritDisk).Command,
+		})
+
+	s := topSuspect(analysisOf(nil, eightRequests(parsePart(9, "unsent/nagle"))))
+	assertEqual(t, "a specific remedy keeps the general command", []string{s.Remedy, s.Command}, []string{
+		socketRemedies[run.WhyNagle], run.RemedyFor(run.CulpritNetwork).Command,
+	})
+}
+
+func TestEvidenceFromRequestTracingOmitsSmallDelays(t *testing.T) {
+	withThreads := func(wait string) *clusterTraffic {
+		traffic := eightRequests(parsePart(4, wait))
+		traffic.nodes["n1"].cpuByThread = map[string]float64{"worker": 0.5e9, "main": 0.1e9}
+		return traffic
+	}
+	distantClients := eightRequests()
+	distantClients.links = statsByLink{{clientEnd, "n1"}: {baseRTT: 4e6}}
+	var manyWaits []run.RequestPart
+	for i := range 20 {
+		manyWaits = append(manyWaits, parsePart(1, fmt.Sprint("cpu/child by=job", i)))
+	}
+	const threads = "threads named worker used 50 % of a CPU together"
+	for _, tt := range []struct {
+		name    string
+		traffic *clusterTraffic
+		want    []string // expected lines of evidence, without the first line, which gives the total time
+	}{
+		{
+			"waits of at least a tenth",
+			eightRequests(parsePart(17, "disk/sync"), parsePart(2, "disk"), parsePart(1, "unread disk")),
+			[]string{"85 % of it in fsync", "10 % of it in file I/O"},
+		},
+		{
+			"the largest of many small waits", eightRequests(manyWaits...),
+			[]string{"5 % of it on a CPU in a child process (child job0)"},
+		},
+		{"a link's delay is no wait in the kernel", distantClients, nil},
+		{
+			"half a request waits at a time", eightRequests(parsePart(62.5, "disk")),
+			[]string{"100 % of it in file I/O", "0.5 requests were in this state on average"},
+		},
+		{"the busiest threads for CPU time", withThreads("cpu"), []string{"100 % of it on a CPU", threads}},
+		{
+			"the busiest threads for GC", withThreads("blocked by=ZDriver"),
+			[]string{"100 % of it blocked (released by ZDriver[0])", threads},
+		},
+		{"no threads for a disk", withThreads("disk"), []string{"100 % of it in file I/O"}},
+	} {
+		r := analysisOf(nil, tt.traffic)
+		assertEqual(t, tt.name, topSuspect(r).Evidence[1:], tt.want)
+	}
+}
+
+func TestReportPointsOutUnusuallyCPUHeavyRequests(t *testing.T) {
+	slow := func(caller string, ms float64) run.SlowRequest {
+		return run.SlowRequest{Caller: endpoint(caller), Steps: []run.RequestStep{
+			{RequestPart: parsePart(ms, "cpu")}, {RequestPart: parsePart(500, "disk")},
+		}}
+	}
+	type requests = []run.SlowRequest
+	const prefix = "a few expensive requests computed for up to "
+	for _, tt := range []struct {
+		name  string
+		usual run.RequestTotals
+		slow  requests
+		want  string
+	}{
+		{
+			"the first of the longest", requestsFromClients(100, 1, "cpu"),
+			requests{slow("a:1", 12), slow("b:1", 20), slow("c:1", 20)},
+			prefix + "20ms each, the longest from b:1",
+		},
+		{
+			"15 % of the CPU time", requestsFromClients(100, 1, "cpu"),
+			requests{slow("a:1", 15)},
+			prefix + "15ms each, the longest from a:1",
+		},
+		{"less of the CPU time", requestsFromClients(100, 1, "cpu"), requests{slow("a:1", 14)}, ""},
+		{"10 ms", requestsFromClients(20, 1, "cpu"), requests{slow("a:1", 10)}, prefix + "10ms each, the longest from a:1"},
+		{"less than 10 ms", requestsFromClients(20, 1, "cpu"), requests{slow("a:1", 9)}, ""},
+		{"less than five times the mean", requestsFromClients(20, 4, "cpu"), requests{slow("a:1", 19)}, ""},
+		{"no slow requests, and no CPU time of their own", requestsFromClients(20, 4, "unread cpu"), nil, ""},
+	} {
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {tt.usual}})
+		traffic.nodes["n1"].slowRequests = tt.slow
+		r := analysisOf(nil, traffic)
+		assertEqual(t, tt.name, r.expensiveRequestEvidence(r.delays[0]), tt.want)
+		assertEqual(t, tt.name+": for a disk", r.expensiveRequestEvidence(delayAt(run.InDisk, "n1", "", 1)), "")
+		if s := topSuspect(r); tt.want != "" && (s.Evidence[0] != tt.want || !strings.Contains(s.Remedy, "slow log")) {
+			t.Errorf("%s: got %+v, want this evidence first, and a remedy with the slow log", tt.name, s)
+		}
+	}
+}
+
+func TestEvidenceForExtraCallsBeginsWithTheirCount(t *testing.T) {
+	const timed = "; the kernel timed each request"
+	c := delayOfParts(inExtraCalls, parsePart(6, "peer peer=db"))
+	c.peer = "db"
+	c.baselineNS = 1e6
+	c.spentNS = 0
+	r := analysisOfOneNode(nodeCallingDatabase(10, 1, 0), nodeCallingDatabase(40, 2, 0))
+	r.now.requestRate = 500e-9
+	s := r.suspectFor(c)
+	assertEqual(t, "factor", s.Grew, run.FactorBoth)
+	assertEqual(t, "evidence", s.Evidence, []string{
+		"more and slower calls from n1 to db: 1 → 4 per request, which took 1ms → 2ms each",
+		"time of a request in or behind the extra calls 1ms → 6ms" + timed,
+		"3 requests were in this state on average",
+	})
+	assertEqual(t, "key for the function", c.cause(), cause{run.OnDownstream, "n1"})
+}
+
+func TestEvidenceForNewFsyncsBeginsWithTheirCount(t *testing.T) {
+	now := nodeCallingDatabase(0, 0, 0)
+	now.profile = nodeProfile{fsyncsPerNS: 20e-9, fsyncLatency: 1e6}
+	s := analysisOfOneNode(&nodeTraffic{}, now).suspectFor(delayOfParts(run.InDisk, parsePart(2, "disk/sync")))
+	assertEqual(t, "evidence", s.Evidence, []string{
+		"more fsyncs: 0 → 2 per request, which took 1ms each",
+		"time of a request waiting for the disk 0s → 2ms; the kernel timed each request",
+		"100 % of it in fsync",
+	})
+	assertEqual(t, "advises fewer fsyncs", strings.HasPrefix(s.Remedy, "sync less often"), true)
+}
+
+func TestEvidenceSeparatesTheCallersQueueFromTheTimeAtTheSite(t *testing.T) {
+	c := delayOfParts(run.InDisk, parsePart(25, "disk"))
+	c.spentNS = 10e6
+	assertEqual(t, "evidence", analysisOfOneNode(nil, &nodeTraffic{}).suspectFor(c).Evidence, []string{
+		"time of a request waiting for the disk 10ms; the kernel timed each request",
+		"100 % of it in file I/O",
+		"a request also queued for 15ms in the caller, behind other requests' calls",
+	})
+	c.ns = 1.1 * c.spentNS
+	assertEqual(t, "a queue of a tenth is mentioned", c.includesQueue(), false)
+}
+
+func TestEvidenceForGarbageCollectionBeginsWithTheLongestPause(t *testing.T) {
+	const total = "time of a request waiting for the garbage collector 5ms; the kernel timed each request"
+	for _, tt := range []struct {
+		measured int64
+		sampled  float64
+		want     string
+	}{
+		{1e6, 20e6, "GC pause of 1ms, the longest of 3 that took 2ms in all"},
+		{0.9e6, 20e6, "GC pause of about 20ms, the longest in the stack samples"},
+		{0.9e6, 0, total},
+	} {
+		r := analysisOfOneNode(nil, &nodeTraffic{
+			gcPauses: run.Pauses{Count: 3, NS: 2e6, Max: tt.measured}, profile: nodeProfile{longestGCPause: tt.sampled},
+		})
+		assertEqual(t, "first line", r.suspectFor(delayOfParts(run.InGC, parsePart(5, "cpu"))).Evidence[0], tt.want)
+		assertEqual(t, "for a disk", r.gcPauseEvidence(delayOfParts(run.InDisk)), "")
+	}
+}
+
+// findingOfRequests returns a finding whose table has only the traced requests.
+func findingOfRequests(r *requestAnalysis) *finding {
+	f := &finding{now: clusterBreakdown(r.latency[0], nil), requests: r, table: table{total: r.addedLatency()}}
+	if r.before != nil {
+		f.before = clusterBreakdown(r.latency[1], nil)
+	}
+	f.table.addTraced(r)
+	return f
+}
+
+// topSuspect returns the suspect for the largest delay, however small that is.
+func topSuspect(r *requestAnalysis) run.Suspect {
+	f := findingOfRequests(r)
+	f.table.groups()[0][0].isCause = true
+	return (&Observations{}).suspects(f)[0]
+}
+
+func (r *requestAnalysis) suspectFor(c siteDelay) (s run.Suspect) {
+	r.describe(&s, c)
+	return s
+}
+
+func TestNewCallerIsNamedIfItsRequestsUseMuchOfTheCPUTime(t *testing.T) {
+	const named = "requests from n2, which the baseline did not have, had 15 % of all requests' CPU time"
+	for ms, want := range map[float64][]string{15: {named}, 14: nil} {
+		usual := requestsFromClients(1, 100-ms, "cpu")
+		added := requestsFromCaller("n2", 1, parsePart(ms, "cpu"), parsePart(50, "unread cpu"), parsePart(50, "disk"))
+		now := &nodeTraffic{served: []run.RequestTotals{usual, added}}
+		before := &nodeTraffic{served: []run.RequestTotals{usual}}
+		assertEqual(t, "evidence", analysisOfOneNode(before, now).loadEvidence(delayOfParts(run.OnCPU)), want)
+		assertEqual(t, "without a baseline", analysisOfOneNode(nil, now).loadEvidence(delayOfParts(run.OnCPU)), nil)
 	}
 }

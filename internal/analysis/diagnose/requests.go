@@ -49,6 +49,7 @@ type nodeTraffic struct {
 	calls          map[run.Endpoint]run.CallTotals
 	slowRequests   []run.SlowRequest
 	cpuByThread    map[string]float64 // CPU time in ns, by thread name
+	outsideNS      float64            // mean time for which a client waited beyond its request and the round trip
 	gcPauses       run.Pauses
 	profile        nodeProfile
 }

@@ -120,11 +120,11 @@ func TestRequestCountsAsLongPollIfAwaitingAnEventNotAResource(t *testing.T) {
 		{1, "blocked/client", true},
 		{1, "queued blocked/message", true},
 		{1, "blocked/thread blocked/message", false},
-		{200, "queued", true},
-		{199, "queued", false},
-		{200, "blocked/timer in=futex", true},
-		{199, "blocked/timer in=futex", false},
-		{200, "blocked/timer in=sleep", false},
+		{450, "queued", true},
+		{449, "queued", false},
+		{450, "blocked/timer in=futex", true},
+		{449, "blocked/timer in=futex", false},
+		{450, "blocked/timer in=sleep", false},
 	} {
 		if got := looksLikeLongPoll(requestsFromClients(2, tt.ms, tt.wait)); got != tt.want {
 			t.Errorf("%v ms in %q: got %v, want %v", tt.ms, tt.wait, got, tt.want)
@@ -227,4 +227,14 @@ func TestGCPausesAreSummedOverTheSamplesOfThePeriod(t *testing.T) {
 		sample(3e9, run.Pauses{Count: 1, NS: 50e6, Max: 50e6}), // after the period
 	}, secs(0, 2))
 	assertEqual(t, "pauses", traffic.node("n1").gcPauses, run.Pauses{Count: 3, NS: 12e6, Max: 7e6})
+}
+
+func TestMajorityOfTheTimeDecidesWhetherParkedRequestsAreLongPolls(t *testing.T) {
+	for parkedMS, want := range map[float64]int64{9: 1, 10: 11, 49: 11, 50: 0} {
+		traffic := oneSecondOfTraffic(requestsByNode{"n1": {
+			requestsFromClients(1, 500, "queued"), requestsFromClients(10, parkedMS, "queued cpu"),
+			requestsFromClients(100, 20, "cpu"),
+		}})
+		assertEqual(t, formatNS(parkedMS*1e6), traffic.dropLongPolls(traffic), want)
+	}
 }

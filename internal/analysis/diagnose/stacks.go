@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"iter"
@@ -74,7 +75,7 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 	for _, wait := range goroutineWaits {
 		kinds["goroutines."+string(wait)] = 0
 	}
-	places := map[codeLocation]float64{}
+	places := map[codeLocation]int64{}
 	addStack := func(source string, st run.Stack) {
 		key := stackKey{source, st.Frames, st.Origins}
 		p, ok := known[key]
@@ -87,7 +88,7 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 		}
 		if p.kind != "on.idle" && p.kind != "off.idle" {
 			p.node = s.Node
-			places[p] += float64(st.NS)
+			places[p] += st.NS
 		}
 		if source == "on" && p.kind != "on.idle" {
 			kinds["on.all"] += float64(st.NS)
@@ -114,14 +115,17 @@ func (o *Observations) addStacks(s run.StackSample, known map[stackKey]codeLocat
 	add("gc.longest_pause_ns", float64(s.GCPauses.Max))
 	add("stacks.hz", float64(s.OnCPUHz()))
 	add(callsUnderMutexSeries, float64(btoi(makesCallsUnderMutex(s.Goroutines))))
-	if o.locations == nil {
-		o.locations = map[codeLocation]*series{}
+	addSample(&o.locations, s, places, float64(s.IntervalNS))
+}
+
+// addSample adds each of the times in a stack sample, divided by unit, to the series that has its key.
+func addSample[K comparable](all *map[K]*series, s run.StackSample, times map[K]int64, unit float64) {
+	if *all == nil {
+		*all = map[K]*series{}
 	}
-	for p, ns := range places {
-		if o.locations[p] == nil {
-			o.locations[p] = &series{}
-		}
-		o.locations[p].add(s.T-s.IntervalNS/2, ns/float64(s.IntervalNS))
+	for key, ns := range times {
+		(*all)[key] = cmp.Or((*all)[key], &series{})
+		(*all)[key].add(s.T-s.IntervalNS/2, float64(ns)/unit)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"brownout/internal/run"
@@ -45,15 +44,7 @@ func (o *Observations) addStatements(s run.StackSample) {
 			times[statementKey{node: s.Node, measure: timeDuringLockWait, text: st.Text}] += st.DuringLockWaitNS
 		}
 	}
-	if o.statements == nil {
-		o.statements = map[statementKey]*series{}
-	}
-	for key, ns := range times {
-		if o.statements[key] == nil {
-			o.statements[key] = &series{}
-		}
-		o.statements[key].add(s.T-s.IntervalNS/2, float64(ns))
-	}
+	addSample(&o.statements, s, times, 1)
 }
 
 // statementLoads holds the mean of each series of statements in one period.
@@ -68,28 +59,20 @@ type statementLoad struct {
 
 // hasRisen reports whether the load has at least doubled, and by more than sampling noise.
 func (l statementLoad) hasRisen() bool {
-	return l.now-l.before > 2*math.Sqrt(l.now/l.polls) && l.now >= 2*l.before
+	return increase{l.before, l.now}.isSignificant(l.polls)
 }
 
 // measureStatements returns the loads of the statements that were sampled in a period.
 func (o *Observations) measureStatements(period run.Span, baselines []run.Span) statementLoads {
-	total := func(key statementKey, spans ...run.Span) (ns float64) {
-		for _, s := range spans {
-			ns += sumOf(o.statements[key].valuesIn(s.Start, s.End))
-		}
-		return ns
-	}
 	loads := statementLoads{}
-	for key := range o.statements {
-		ns := total(key, period)
-		if ns == 0 {
-			continue
-		}
-		sampled := statementKey{node: key.node, measure: sampledTime}
-		baselineNS := total(sampled, baselines...)
-		loads[key] = statementLoad{
-			now: ns / total(sampled, period), before: safeDiv(total(key, baselines...), baselineNS),
-			hasBaseline: baselineNS > 0, polls: total(sampled, period) / 1e9 * statementPollsPerSecond,
+	for key, times := range o.statements {
+		sampled := o.statements[statementKey{node: key.node, measure: sampledTime}]
+		periodNS, baselineNS := sumDuring(sampled, period), sumDuring(sampled, baselines...)
+		if ns := sumDuring(times, period); ns > 0 {
+			loads[key] = statementLoad{
+				now: ns / periodNS, before: safeDiv(sumDuring(times, baselines...), baselineNS),
+				hasBaseline: baselineNS > 0, polls: periodNS / 1e9 * statementPollsPerSecond,
+			}
 		}
 	}
 	return loads

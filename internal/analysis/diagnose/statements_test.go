@@ -168,6 +168,7 @@ func TestStatementIsAddedToTheSignalsOfEachSuspectThatItExplains(t *testing.T) {
 		Name: "backends asleep in `a`", Node: "n1", Unit: "count", Before: 1, Now: 4,
 		Why: "the statement with the largest increase",
 	}}
+	want[2].Statement, want[3].Statement = "a", "b"
 	want[2].Evidence = []string{"n1: backends asleep in `a` 1 → 4; the statement with the largest increase"}
 	want[3].Signals = []run.Signal{{
 		Name: "backends waiting for the disk in `b`", Node: "n1", Unit: "count", Now: 2,
@@ -216,4 +217,18 @@ func TestStatementWithTheLargestIncreaseIsChosenInAFixedOrder(t *testing.T) {
 		key, _ := loads.largestIncrease(func(k statementKey) bool { return k.text != "unwanted" })
 		assertEqual(t, "statement", key.text, "b")
 	}
+}
+
+func TestOtherStatementsThatBeganToWaitForALockAreNamed(t *testing.T) {
+	risen := statementLoad{now: 1, polls: 100}
+	main := statementKey{"n1", timeInState, "SELECT", run.StatementOnLock}
+	loads := statementLoads{
+		main: risen,
+		{"n1", timeInState, "ALTER", run.StatementOnLock}:     risen,
+		{"n2", timeInState, "elsewhere", run.StatementOnLock}: risen,
+		{"n1", timeInState, "running", run.StatementOnCPU}:    risen,
+		{"n1", timeInState, "usual", run.StatementOnLock}:     {before: 1, now: 1, polls: 100},
+	}
+	assertEqual(t, "evidence", loads.describeNewWaiter(main),
+		[]string{"`ALTER` also waited for a lock, and the others may queue behind it"})
 }
