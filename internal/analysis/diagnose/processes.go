@@ -56,16 +56,11 @@ const minInspectionTime = 300 * time.Millisecond
 
 // Diagnose names the rows of the processes' table that exceed their limits.
 func (in *Inspection) Diagnose() (run.Diagnosis, error) {
-	recent := NewLiveBuffer()
-	recent.Add(in.Samples, nil)
-	recent.AddStacks(in.Stacks)
-	recent.AddRequests(in.Requests)
-	o := recent.observed
-	o.missingData = slices.Concat(in.Missing, o.missingData)
 	if len(in.Samples) == 0 {
 		return run.Diagnosis{}, ErrTooShort
 	}
 
+	o := in.observations()
 	f := &finding{Span: run.Span{Start: in.Samples[0].T}}
 	for _, s := range in.Samples {
 		f.Span = run.Span{Start: min(f.Start, s.T), End: max(f.End, s.T)}
@@ -88,6 +83,7 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.Graph = f.requests.callGraph()
 	}
 	o.locateRows(f)
+	f.qualifyCauses()
 
 	d.Suspects = o.suspects(f)
 	d.Missing = o.missingData
@@ -99,10 +95,40 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	return d, nil
 }
 
+// observations returns the series of all metrics. Those of a process end when it exits.
+func (in *Inspection) observations() *Observations {
+	buffer := NewLiveBuffer()
+	o := buffer.observed
+	o.requests, o.missingData = in.Requests, slices.Clone(in.Missing)
+
+	for _, s := range in.Samples {
+		hasExited := func(p Process) bool { return p.Name == s.Node && p.Exited > 0 && s.T >= p.Exited }
+		if slices.ContainsFunc(in.Processes, hasExited) {
+			continue
+		}
+		if o.nodes[s.Node] == nil {
+			o.nodes[s.Node] = nodeMetrics{}
+		}
+		for name, v := range s.Values {
+			line := o.nodes[s.Node][s.Source+"."+name]
+			if line == nil {
+				m, _ := run.LookupMetric(s.Source, name)
+				line = &series{isCounter: m.Kind == run.Counter}
+				o.nodes[s.Node][s.Source+"."+name] = line
+			}
+			line.lastRawValue = min(line.lastRawValue, v) // a total drops when a child exits, which is not a reset
+			line.add(s.T, v)
+		}
+	}
+
+	buffer.AddStacks(in.Stacks)
+	return o
+}
+
 // addResources adds a row for each resource of each process to f's table, and completes the account.
 func (in *Inspection) addResources(f *finding, o *Observations, account *run.Account) error {
 	for _, p := range in.Processes {
-		u := in.usageOf(p)
+		u := newProcessUsage(p, o, f.now)
 		if u.observedNS < float64(minInspectionTime) && p.Exited == 0 {
 			return ErrTooShort
 		}
@@ -110,12 +136,9 @@ func (in *Inspection) addResources(f *finding, o *Observations, account *run.Acc
 		if at := slices.IndexFunc(account.Nodes, func(n run.NodeAccount) bool { return n.Node == p.Name }); at >= 0 {
 			node = &account.Nodes[at]
 		}
-		if cpus, name := in.tracedCPU(p.Name); cpus > u.values["sched.run_ns"]+waitShareLimit {
-			u.values["sched.run_ns"] = cpus
-			u.shortLivedThreadName = name
-			node.Time[run.OnCPU] = cpus
+		if u.shortLivedThreadName != "" {
+			node.Time[run.OnCPU] = u.usedCPUs
 		}
-		u.gcCPUs = node.Time[run.InGC]
 
 		node.Saturated = nil
 		for _, r := range u.resourceRows() {
@@ -132,6 +155,23 @@ func (in *Inspection) addResources(f *finding, o *Observations, account *run.Acc
 		o.missingData = append(o.missingData, u.ambiguousRTTNotes()...)
 	}
 	return nil
+}
+
+// qualifyCauses keeps the evidence of each cause to what an inspection can tell without a baseline.
+func (f *finding) qualifyCauses() {
+	for _, rows := range f.table.causes() {
+		r := rows[0]
+		if f.requests != nil && r.traced == nil {
+			r.addEvidence("the resource's own metrics show this; the time of the traced requests does not list it")
+		}
+
+		// The usual work of a process is not why other programs take its CPU.
+		isOwnWork := func(x *row) bool { return x.state == run.OnCPU && x.isCause }
+		if r.state == run.Runnable && !slices.ContainsFunc(rows, isOwnWork) {
+			delete(f.functions, cause{run.Runnable, r.node})
+			delete(f.functions, cause{run.OnCPU, r.node})
+		}
+	}
 }
 
 // concludeInspection fills in the answer and the bottleneck of d. For a healthy server, it lists the resources.
@@ -160,48 +200,4 @@ func (f *finding) concludeInspection(d *run.Diagnosis, resources []*row) {
 		d.Missing = append(d.Missing, fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
 			"a CPU and can look like any wait", formatPrecisePercent(stolen)))
 	}
-}
-
-// A processUsage holds the metrics of one process over the time in which it ran.
-type processUsage struct {
-	Process
-	observedNS float64            // how long the process was observed, in ns
-	values     map[string]float64 // by "source.name": the rate of a counter per ns, or the mean of a gauge
-	gcCPUs     float64            // CPUs used by the garbage collector
-
-	shortLivedThreadName string // name of the busiest threads if polling missed much of the CPU time, else ""
-}
-
-func (in *Inspection) usageOf(p Process) *processUsage {
-	lines := map[string]*series{}
-	for _, s := range in.Samples {
-		if (s.Node != p.Name && s.Source != run.HostSource) || (p.Exited > 0 && s.T >= p.Exited) {
-			continue
-		}
-		for name, v := range s.Values {
-			key := s.Source + "." + name
-			if lines[key] == nil {
-				m, _ := run.LookupMetric(s.Source, name)
-				lines[key] = &series{isCounter: m.Kind == run.Counter}
-			}
-			if lines[key].isCounter && v < lines[key].lastRawValue {
-				lines[key].lastRawValue = v // the total dropped because a process exited, so do not treat it as a counter reset
-			}
-			lines[key].add(s.T, v)
-		}
-	}
-	u := &processUsage{Process: p, values: map[string]float64{}}
-	for key, line := range lines {
-		last := len(line.times) - 1
-		switch length := float64(line.times[last] - line.times[0]); {
-		case !line.isCounter:
-			u.values[key] = sumOf(line.values) / float64(len(line.values))
-		case length > 0:
-			u.values[key] = line.values[last] / length
-			if key == "sched.run_ns" {
-				u.observedNS = length
-			}
-		}
-	}
-	return u
 }

@@ -47,8 +47,20 @@ func (in *Inspection) addRequests(f *finding, o *Observations) (longPolls int64)
 	f.requests, f.fallbackReason = r, reasonMetricsExplainMore
 	f.table.total = r.now.latency
 	f.table.rows = rowsWhere(f.table.rows, func(r *row) bool { return !r.isIndirect })
+	for _, resource := range f.table.rows {
+		r.nameCPUWork(resource)
+	}
 	f.table.addTraced(r)
 	return longPolls
+}
+
+// nameCPUWork gives the row of a saturated CPU the state in which the requests computed most, such as GC. The row then
+// confirms that cause, instead of being a second one.
+func (r *requestAnalysis) nameCPUWork(resource *row) {
+	isWork := func(c siteDelay) bool { return c.node == resource.node && slices.Contains(cpuWork, c.state) }
+	if i := slices.IndexFunc(r.delays, isWork); i >= 0 && resource.state == run.OnCPU {
+		resource.state = r.delays[i].state
+	}
 }
 
 // awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. Such a wait
@@ -112,15 +124,4 @@ func (in *Inspection) links(t *clusterTraffic) map[linkEnds]linkStats {
 		}
 	}
 	return out
-}
-
-// tracedCPU returns the number of CPUs that a process used, including children that exited between two samples, and the
-// name of the threads that used the most.
-func (in *Inspection) tracedCPU(name string) (cpus float64, busiest string) {
-	n := collectTraffic(in.Requests, run.Span{Start: math.MinInt64, End: math.MaxInt64}).node(name)
-	for _, ns := range n.cpuByThread {
-		cpus += ns
-	}
-	busiest, _ = maxEntry(n.cpuByThread)
-	return safeDiv(cpus, n.tracedNS), busiest
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -36,6 +37,40 @@ const (
 	assumedStallLength = 50e6 // mean remainder of a quota period in ns; also assumed for other stalls
 )
 
+// A processUsage reads the metrics of one inspected process. The meters of a run assume root and a cgroup for each
+// node, so their results are checked against the process's own threads.
+type processUsage struct {
+	Process
+	nodePeriod
+	observedNS float64
+	usedCPUs   float64
+
+	shortLivedThreadName string // name of the busiest threads if polling missed much of the CPU time, else ""
+}
+
+func newProcessUsage(p Process, o *Observations, a *timeBreakdown) *processUsage {
+	u := &processUsage{Process: p, nodePeriod: nodePeriod{new(a.period), p.Name}}
+	u.observed = o
+	u.usedCPUs = u.rate("sched.run_ns")
+	if s := u.series("sched.run_ns"); s != nil {
+		u.observedNS = float64(s.times[len(s.times)-1] - s.times[0])
+	}
+
+	// The tracer also sees children that exit between two samples.
+	n := collectTraffic(o.requests, run.Span{Start: math.MinInt64, End: math.MaxInt64}).node(p.Name)
+	if cpus := safeDiv(sumOf(slices.Collect(maps.Values(n.cpuByThread))), n.tracedNS); cpus > u.usedCPUs+waitShareLimit {
+		u.usedCPUs = cpus
+		u.shortLivedThreadName, _ = maxEntry(n.cpuByThread)
+	}
+	return u
+}
+
+func (u *processUsage) rate(counter string) float64 { return u.readRate(counter).value }
+
+func (u *processUsage) mean(gauge string) float64 { return u.readSampledThreads(gauge).value }
+
+func (u *processUsage) hasTracepoints() bool { return u.series("kernel.runs") != nil }
+
 func newResourceRow(state run.State, delayNS float64, exceedsLimit bool) *row {
 	return &row{delaySite: delaySite{state: state}, ownNS: delayNS, standsOut: exceedsLimit}
 }
@@ -47,20 +82,26 @@ func (r *row) addEvidence(format string, a ...any) {
 // resourceRows returns a row for each resource, with an estimate of how long it delays a request.
 func (u *processUsage) resourceRows() (rows []*row) {
 	if u.observedNS >= float64(minInspectionTime) {
-		rows = []*row{u.throttlingDelay(), u.cpuDelay(), u.diskDelay(), u.memoryDelay(), u.networkDelay(), u.pauseDelay()}
+		rows = []*row{u.throttlingRow(), u.cpuRow(), u.diskRow(), u.memoryRow(), u.networkRow(), u.pauseRow()}
+
 		// Threads also queue for a lock whose holder waits for another resource.
-		if !slices.ContainsFunc(rows, func(r *row) bool { return r.standsOut }) {
-			rows = append(rows, u.lockDelay())
+		locks := u.readTimedCalls("kernel.lock")
+		isContended := locks.threadTime >= lockWaitersLimit && u.rate("kernel.lock_count")*1e9 >= 2
+		if isContended && !slices.ContainsFunc(rows, func(r *row) bool { return r.standsOut }) {
+			r := newResourceRow(run.OnLocks, locks.value, true)
+			r.addEvidence("%s threads wait for locks on average, for %s each time",
+				quantity.ThreeDigits(locks.threadTime), formatNS(locks.value))
+			rows = append(rows, r)
 		}
 	}
 
-	down := newResourceRow(run.Exited, 0, true)
-	if share := min(u.values[exitedServersMetric], 1); u.Exited > 0 {
+	if u.Exited > 0 {
+		down := newResourceRow(run.Exited, 0, true)
 		down.addEvidence("the last process exited after %s", quantity.Time(u.Exited))
 		rows = append(rows, down)
-	} else if share > 0 {
-		down.ownNS = share * min(share*u.observedNS, maxSampleGap) / 2
-		down.addEvidence("server process down for %s of the time; %s", formatPercent(share), serverExitExplanation)
+	} else if exited := readExitedServers(u.nodePeriod); exited.value > 0 {
+		down := newResourceRow(run.Exited, exited.wait, true)
+		down.addEvidence("server process down for %s of the time; %s", formatPercent(exited.value), serverExitExplanation)
 		rows = append(rows, down)
 	}
 
@@ -74,89 +115,77 @@ func (u *processUsage) resourceRows() (rows []*row) {
 	return rows
 }
 
-// hasTracepoints reports whether the kernel's tracepoints were available.
-func (u *processUsage) hasTracepoints() bool {
-	_, ok := u.values["kernel.runs"]
-	return ok
-}
-
-// throttledShare returns the fraction of the time in which a CPU quota throttled the process.
-func (u *processUsage) throttledShare() float64 {
-	v := u.values
-	threads := v["sched.wait_ns"]
-	if u.hasTracepoints() {
-		threads = v["kernel.throttled_ns"]
-	}
-	if _, ok := v["cgroup.throttled_ns"]; !ok && u.hasTracepoints() {
-		return min(threads, 1)
-	}
-	return min(threads, v["cgroup.throttled_ns"], 1) // the cgroup may hold other processes too
-}
-
-func (u *processUsage) throttlingDelay() *row {
-	v, share := u.values, u.throttledShare()
-	w := newResourceRow(run.Throttled, share*assumedStallLength, share >= stallShareLimit)
+// stallRow returns the row of a state that stops the process for a share of the time.
+func stallRow(state run.State, name string, share float64) *row {
+	r := newResourceRow(state, min(share, 1)*assumedStallLength, share >= stallShareLimit)
 	if share > 0 {
-		w.addEvidence("throttled %s of the time", formatPrecisePercent(share))
+		r.addEvidence("%s %s of the time", name, formatPrecisePercent(share))
 	}
-	if u.Quota > 0 {
-		w.addEvidence("uses %s of a CPU with a quota of %s; throttled in %s of the periods",
-			formatPrecisePercent(v["sched.run_ns"]),
-			formatPrecisePercent(u.Quota/100),
-			formatPrecisePercent(safeDiv(v["cgroup.throttled"], v["cgroup.periods"])))
-	}
-	return w
+	return r
 }
 
-func (u *processUsage) cpuDelay() *row {
-	v := u.values
-	running := v["sched.run_ns"] - v["kernel.reclaim_ns"]
-	runnable := v["kernel.runnable_ns"]
-	busiest := v["sched.busiest_run_ns"] + v["sched.busiest_wait_ns"]
-	if u.throttledShare() >= stallShareLimit { // the scheduler counts throttled time as run-queue wait
-		busiest = v["sched.busiest_run_ns"]
-	} else if !u.hasTracepoints() {
-		runnable = v["sched.wait_ns"]
+func (u *processUsage) pauseRow() *row {
+	share := max(safeDiv(u.mean("sched.stopped"), u.mean("io.processes")), u.mean("cgroup.frozen"))
+	r := stallRow(run.NotRunning, "stopped or frozen", share)
+	r.ownNS = share * u.observedNS / 2
+	return r
+}
+
+func (u *processUsage) throttlingRow() *row {
+	traced := u.readRate("kernel.throttled_ns")
+	threads := firstKnown(traced, u.readRate("sched.wait_ns"))
+	cgroup := firstKnown(readThrottled(u.nodePeriod), traced) // it may hold other processes too
+	r := stallRow(run.Throttled, "throttled", min(threads.utilization, cgroup.value))
+	if u.Quota > 0 {
+		r.addEvidence("uses %s of a CPU with a quota of %s", formatPrecisePercent(u.usedCPUs),
+			formatPrecisePercent(u.Quota/100))
 	}
-	busiest -= v["kernel.reclaim_ns"]
-	cpus := max(v["sched.cpus"], 1)
-	waitPerWakeup := safeDiv(runnable, v["sched.slices"])
-	// Exclude the wait behind the process's own threads: they wake each other, and all wake at once after a throttled
-	// period.
-	queued := runnable - v["kernel.behind_own_ns"]
-	saturated := busiest >= utilizationLimit || running >= utilizationLimit*cpus
+	return r
+}
+
+func (u *processUsage) cpuRow() *row {
+	running := max(u.usedCPUs-u.rate("kernel.reclaim_ns"), 0)
+	busiest := u.rate("sched.busiest_run_ns") - u.rate("kernel.reclaim_ns")
+	queue, _ := u.runQueueWait()
+	if !u.throttlingRow().standsOut { // the scheduler counts throttled time as run-queue wait
+		busiest += u.rate("sched.busiest_wait_ns")
+		queue = firstKnown(queue, u.readRate("sched.wait_ns"))
+	}
+	cpus := max(u.mean("sched.cpus"), 1)
+	saturated := max(busiest, running/cpus) >= utilizationLimit
+
+	// Exclude the wait behind the process's own threads, which wake each other.
+	queued := queue.value - u.rate("kernel.behind_own_ns")
+	waitPerWakeup := safeDiv(queue.value, u.rate("sched.slices"))
 	isCrowdedOut := (queued >= waitShareLimit && waitPerWakeup >= runQueueWaitLimit) || queued >= max(0.5, 2*running)
-	delay := wakeupsPerRequest * safeDiv(max(running, 0)+runnable, v["sched.slices"])
-	w := newResourceRow(run.Runnable, delay, saturated || isCrowdedOut)
-	if saturated && queued < running/2 {
-		w.state = run.OnCPU
+
+	delay := wakeupsPerRequest * safeDiv(running+queue.value, u.rate("sched.slices"))
+	r := newResourceRow(run.Runnable, delay, saturated || isCrowdedOut)
+	if gc := readGCCPU(u.nodePeriod).value; gc >= max(waitShareLimit, running/2) {
+		r.state, r.standsOut = run.InGC, true
+		r.addEvidence("the garbage collector uses %s of a CPU", formatPrecisePercent(gc))
+	} else if saturated && queued < running/2 {
+		r.state = run.OnCPU
 	}
+
+	r.addEvidence("on a CPU %s and runnable %s of the time, with %s of run-queue wait for each wake-up",
+		formatPrecisePercent(u.usedCPUs), formatPrecisePercent(queue.value), formatNS(waitPerWakeup))
 	if saturated { // requests also queue inside the process, where the kernel cannot time them
-		w.ownNS = min(max(w.ownNS, fsyncLatencyLimit/2), assumedStallLength)
-	}
-	w.addEvidence("on a CPU %s and runnable %s of the time, with %s of run-queue wait for each wake-up",
-		formatPrecisePercent(v["sched.run_ns"]), formatPrecisePercent(runnable), formatNS(waitPerWakeup))
-	if saturated {
-		w.addEvidence("the busiest thread is on a CPU or runnable %s of the time; the process may use %.0f CPUs",
+		r.ownNS = min(max(r.ownNS, slowWaitLimit), assumedStallLength)
+		r.addEvidence("the busiest thread is on a CPU or runnable %s of the time; the process may use %.0f CPUs",
 			formatPrecisePercent(min(busiest, 1)), cpus)
 	}
 	if u.shortLivedThreadName != "" {
-		w.addEvidence("short-lived processes are included; %s used the most CPU time", u.shortLivedThreadName)
+		r.addEvidence("short-lived processes are included; %s used the most CPU time", u.shortLivedThreadName)
 	}
-	if names := u.formatCPUCompetitors(runnable); names != "" {
-		w.addEvidence("the CPU was taken by %s", names)
+	if names := u.formatCPUCompetitors(queue.value); names != "" {
+		r.addEvidence("the CPU was taken by %s", names)
 	}
-	if total := v["host.total_ns"]; total > 0 {
-		w.addEvidence("the host's CPUs are %s busy, with %s steal", formatPrecisePercent(v["host.busy_ns"]/total),
-			formatPrecisePercent(v["host.steal_ns"]/total))
+	if h := u.host; h.cpus > 0 {
+		r.addEvidence("the host's CPUs are %s busy, with %s steal", formatPrecisePercent(min(h.busyCPUs/h.cpus, 1)),
+			formatPrecisePercent(h.stolenShare()))
 	}
-	if u.gcCPUs >= waitShareLimit && u.gcCPUs >= running/2 {
-		w.state = run.InGC
-		w.standsOut = true
-		w.notes = slices.Insert(w.notes, 0,
-			"the garbage collector uses "+formatPrecisePercent(u.gcCPUs)+" of a CPU")
-	}
-	return w
+	return r
 }
 
 // formatCPUCompetitors lists up to three tasks behind which the process waited longest for a CPU.
@@ -173,100 +202,61 @@ func (u *processUsage) formatCPUCompetitors(runnable float64) string {
 	return strings.Join(names, ", ")
 }
 
-func (u *processUsage) diskDelay() *row {
-	v := u.values
-	w := newResourceRow(run.InDisk, 0, false)
-	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.memoryStallShare())
-	blocked := v["kernel.disk_blocked_ns"]
-	syncs := v["kernel.fsync_count"]
-	// Fall back to sampled thread states if needed: tracepoints miss a call that began before they were attached.
-	if sampled-u.memoryStallShare() >= blocked+0.5 || !u.hasTracepoints() {
-		w.ownNS = fsyncLatencyLimit * 2 * sampled
-		w.standsOut = sampled >= 0.5
-		w.addEvidence("%s threads are blocked on files on average, by sampling", quantity.ThreeDigits(sampled))
-		return w
-	}
+func (u *processUsage) diskRow() *row {
 	// Count only the time asleep: a call that waits for a CPU is not delayed by the disk.
-	inSyncs := min(blocked, v["kernel.fsync_ns"])
-	calls := syncs
-	others := v["kernel.file_read_ns"] + v["kernel.file_write_ns"] + v["kernel.file_other_ns"]
-	if others > v["kernel.fsync_ns"] {
-		inSyncs = 0
-		calls = v["kernel.disk_count"]
+	blocked := u.rate("kernel.disk_blocked_ns")
+
+	// Fall back to sampled thread states if needed: tracepoints miss a call that began before they were attached.
+	sampled := max(u.mean("threads.in_fsync")+u.mean("threads.in_file"),
+		u.mean("threads.uninterruptible")-u.memoryStallShare())
+	if sampled-u.memoryStallShare() >= blocked+0.5 || !u.hasTracepoints() {
+		r := newResourceRow(run.InDisk, fsyncLatencyLimit*2*sampled, sampled >= 0.5)
+		r.addEvidence("%s threads are blocked on files on average, by sampling", quantity.ThreeDigits(sampled))
+		return r
 	}
-	w.ownNS = min(safeDiv(blocked, max(calls, 1/u.observedNS)), 1e9)
-	w.standsOut = (blocked >= diskBlockedShareLimit && w.ownNS >= fsyncLatencyLimit) || blocked >= utilizationLimit
-	if blocked >= utilizationLimit {
-		w.ownNS = max(w.ownNS, fsyncLatencyLimit)
+
+	name, calls := "fsync", u.rate("kernel.fsync_count")
+	if 2*readFileIO(u.nodePeriod).value > blocked {
+		name, calls = "a blocking file operation", u.rate("kernel.disk_count")
 	}
-	w.ownNS *= min(1, blocked/diskBlockedShareLimit)
-	switch {
-	case inSyncs > 0 && syncs == 0:
-		w.addEvidence("an fsync has not returned for %s", formatNS(inSyncs*u.observedNS))
-	case inSyncs > 0:
-		w.addEvidence("fsync takes %s on average, %s times a second", formatNS(v["kernel.fsync_ns"]/syncs),
-			quantity.ThreeDigits(syncs*1e9))
+	each := blocked / max(calls, 1/u.observedNS) // a call that hangs is never counted
+	isSlow := blocked >= diskBlockedShareLimit && each >= fsyncLatencyLimit
+	r := newResourceRow(run.InDisk, each*min(1, blocked/diskBlockedShareLimit), isSlow || blocked >= utilizationLimit)
+	if blocked > 0 && calls == 0 {
+		r.addEvidence("%s has not returned for %s", name, formatNS(each))
+	} else if blocked > 0 {
+		r.addEvidence("%s takes %s on average, %s times a second", name, formatNS(each), quantity.ThreeDigits(calls*1e9))
 	}
-	w.addEvidence("blocked on files %s of the time (in calls: fsync %s, read %s, write %s, other %s)",
-		formatPrecisePercent(blocked),
-		formatPrecisePercent(v["kernel.fsync_ns"]), formatPrecisePercent(v["kernel.file_read_ns"]),
-		formatPrecisePercent(v["kernel.file_write_ns"]),
-		formatPrecisePercent(v["kernel.file_other_ns"]))
-	return w
+	r.addEvidence("blocked on files %s of the time", formatPrecisePercent(blocked))
+	return r
 }
 
 // memoryStallShare returns the thread time spent in memory stalls, in thread-seconds per second.
 func (u *processUsage) memoryStallShare() float64 {
-	v := u.values
 	if u.hasTracepoints() {
-		return max(v["kernel.fault_ns"]+v["kernel.reclaim_ns"], v["threads.in_fault"]-0.5)
+		return max(u.rate("kernel.fault_ns")+u.rate("kernel.reclaim_ns"), u.mean("threads.in_fault")-0.5)
 	}
-	if v["io.major_faults"] == 0 && v["threads.uninterruptible"] == 0 {
+	asleep, faults := u.mean("threads.uninterruptible"), u.rate("io.major_faults")
+	if asleep+faults == 0 {
 		return 0 // any memory pressure comes from other processes in the cgroup
 	}
-	faults := min(v["threads.uninterruptible"], v["io.major_faults"]*1e6) // assume at most 1 ms per major fault
-	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], faults)
+	// Assume at most 1 ms for each major fault.
+	return max(u.rate("cgroup.memory_some_ns"), u.mean("threads.in_fault"), min(asleep, faults*1e6))
 }
 
-func (u *processUsage) memoryDelay() *row {
-	v, share := u.values, u.memoryStallShare()
-	w := newResourceRow(run.OnMemory, min(share, 1)*assumedStallLength, share >= stallShareLimit)
-	w.addEvidence("stalled on memory %s of the time, with %s major page faults a second", formatPrecisePercent(share),
-		quantity.ThreeDigits(v["io.major_faults"]*1e9))
-	if pressure := v["cgroup.memory_some_ns"]; !w.standsOut && share > 0 && pressure >= memoryPressureLimit {
-		// Reclaim writes pages out and reads them again, so add the disk wait to the delay from memory.
-		w.ownNS = pressure*assumedStallLength + u.diskDelay().ownNS
-		w.standsOut = true
-		w.notes = slices.Insert(w.notes, 0,
-			"its cgroup is under memory pressure "+formatPrecisePercent(pressure)+" of the time")
+func (u *processUsage) memoryRow() *row {
+	r := stallRow(run.OnMemory, "stalled on memory", u.memoryStallShare())
+	if pressure := u.rate("cgroup.memory_some_ns"); !r.standsOut && r.ownNS > 0 && pressure >= memoryPressureLimit {
+		r = stallRow(run.OnMemory, "its cgroup is under memory pressure", pressure)
+		r.ownNS += u.diskRow().ownNS // reclaim writes pages out and reads them again
+		r.standsOut = true
 	}
-	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
-		w.addEvidence("the cgroup uses %s of its limit of %s", formatPrecisePercent(used/float64(u.MemoryLimit)),
-			quantity.Size(u.MemoryLimit))
-	}
-	return w
-}
 
-func (u *processUsage) pauseDelay() *row {
-	v := u.values
-	share := max(safeDiv(v["sched.stopped"], v["io.processes"]), v["cgroup.frozen"])
-	w := newResourceRow(run.NotRunning, share*u.observedNS/2, share >= stallShareLimit)
-	if share > 0 {
-		w.addEvidence("stopped or frozen %s of the time", formatPrecisePercent(share))
+	r.addEvidence("%s major page faults a second", quantity.ThreeDigits(u.rate("io.major_faults")*1e9))
+	if used := safeDiv(u.mean("cgroup.memory_bytes"), float64(u.MemoryLimit)); used > 0 {
+		r.addEvidence("the cgroup uses %s of its limit of %s", formatPrecisePercent(used), quantity.Size(u.MemoryLimit))
 	}
-	return w
-}
-
-func (u *processUsage) lockDelay() *row {
-	waiting := u.values["kernel.lock_ns"]
-	count := u.values["kernel.lock_count"]
-	w := newResourceRow(run.OnLocks, 0, waiting >= 0.5 && count*1e9 >= 2)
-	if w.standsOut {
-		w.ownNS = waiting / count
-		w.addEvidence("%s threads wait for locks on average, for %s each time", quantity.ThreeDigits(waiting),
-			formatNS(w.ownNS))
-	}
-	return w
+	return r
 }
 
 // exportLink returns the delay, loss and queueing time of the connections to one peer.
@@ -299,7 +289,7 @@ func (u *processUsage) isCutOff(p TCPPath) bool {
 	return p.Stuck >= max(minLostSegments, waitShareLimit*sum)
 }
 
-func (u *processUsage) networkDelay() *row {
+func (u *processUsage) networkRow() *row {
 	var slow []*row
 	worst := newResourceRow(run.OnLink, 0, false)
 	for _, p := range u.busyPaths() {

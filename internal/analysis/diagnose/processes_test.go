@@ -25,18 +25,31 @@ var healthyServer = metricRates{
 func newInspection(p Process, change metricRates) *Inspection {
 	all := maps.Clone(healthyServer)
 	maps.Copy(all, change)
-	in := &Inspection{Processes: []Process{p}}
-	for second := range int64(6) {
-		for key, v := range all {
-			source, name, _ := strings.Cut(key, ".")
-			if m, _ := run.LookupMetric(source, name); m.Kind == run.Counter {
+	return &Inspection{Processes: []Process{p}, Samples: all.samples(p.Name, 5)}
+}
+
+// samples returns a sample of each metric at the start, and after every second.
+func (m metricRates) samples(node string, seconds int64) (out []run.Sample) {
+	for second := range seconds + 1 {
+		for key, v := range m {
+			if isCounterMetric(key) {
 				v *= float64(second)
 			}
-			in.Samples = append(in.Samples,
-				run.Sample{T: second * 1e9, Node: p.Name, Source: source, Values: map[string]float64{name: v}})
+			source, name, _ := strings.Cut(key, ".")
+			s := run.Sample{T: second * 1e9, Node: node, Source: source, Values: map[string]float64{name: v}}
+			if source == run.HostSource {
+				s.Node = hostNode
+			}
+			out = append(out, s)
 		}
 	}
-	return in
+	return out
+}
+
+func isCounterMetric(key string) bool {
+	source, name, _ := strings.Cut(key, ".")
+	m, _ := run.LookupMetric(source, name)
+	return m.Kind == run.Counter
 }
 
 func TestProcessDiagnosisBlamesOnlySlowOrSaturatedResources(t *testing.T) {
@@ -49,7 +62,7 @@ func TestProcessDiagnosisBlamesOnlySlowOrSaturatedResources(t *testing.T) {
 		change         metricRates
 		culprit, shows string
 	}{
-		{"healthy", Process{}, nil, run.CulpritUnknown, "fsync takes 1ms"},
+		{"healthy", Process{}, nil, run.CulpritUnknown, "fsync takes 950µs"},
 		{
 			"a supervisor without its server",
 			Process{},
@@ -158,9 +171,9 @@ func mustDiagnoseInspection(t *testing.T, in *Inspection) run.Diagnosis {
 func TestProcessDiagnosisRanksResourcesByTheDelayTheyCause(t *testing.T) {
 	paths := []TCPPath{pathWithRTT("a", 1e5, 4e6), {Peer: "idle"}}
 	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []UnansweredRequest{{Port: 80, Age: time.Second}}},
-		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1, "link.to_n2_ns": 5e4})
+		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1})
 	d := mustDiagnoseInspection(t, in)
-	assertEqual(t, "text", d.Text, "pause on n1, then cpu on n1 (observed for 5s, no baseline)")
+	assertEqual(t, "text", d.Text, "pause on n1 and cpu on n1 (observed for 5s, no baseline)")
 	for _, s := range d.Suspects {
 		assertEqual(t, "end of "+s.Culprit, s.End, 5e9)
 	}
@@ -259,10 +272,13 @@ func TestResourceUsageOfAProcessIsMeasuredUntilItExits(t *testing.T) {
 		sample(45, hostNode, "host", usageValues{"steal_ns": 9}),
 		sample(50, "p", "sched", usageValues{"run_ns": 99, "cpus": 9}),
 	}}
-	p := Process{Name: "p", Exited: 50}
-	assertEqual(t, "usage", in.usageOf(p), &processUsage{
-		Process: p, observedNS: 40, values: usageValues{"sched.run_ns": 0.25, "sched.cpus": 2, "host.steal_ns": 0.2},
-	})
+	in.Processes = []Process{{Name: "p", Exited: 50}}
+	o := in.observations()
+	u := newProcessUsage(in.Processes[0], o, o.measureBreakdown(run.Span{End: 51}))
+	assertEqual(t, "observed time", u.observedNS, 40)
+	assertEqual(t, "used CPUs", u.usedCPUs, 0.25)
+	assertEqual(t, "allowed CPUs", u.mean("sched.cpus"), 2)
+	assertEqual(t, "steal", u.host.stolenCPUs, 0.2)
 }
 
 func TestProcessDiagnosisIncludesWhatTheStackSamplesShowAndLack(t *testing.T) {
@@ -286,5 +302,25 @@ func TestProcessDiagnosisIncludesWhatTheStackSamplesShowAndLack(t *testing.T) {
 		if evidence := strings.Join(d.Bottleneck.Evidence, "\n"); !strings.Contains(evidence, tt.wantEvidence) {
 			t.Errorf("%s: no %q in\n%s", tt.name, tt.wantEvidence, evidence)
 		}
+	}
+}
+
+func TestFunctionIsNamedOnlyIfTheProcessComputesTooMuch(t *testing.T) {
+	for _, computes := range []bool{false, true} {
+		queue := &row{delaySite: delaySite{state: run.Runnable, node: "n1"}, ns: 2, isCause: true}
+		work := &row{delaySite: delaySite{state: run.OnCPU, node: "n1"}, ns: 1, isCause: computes}
+		f := &finding{functions: map[cause]run.Signal{queue.cause(): {}, work.cause(): {}}}
+		f.table.rows = []*row{queue, work}
+		f.qualifyCauses()
+		assertEqual(t, "has a function", len(f.functions) > 0, computes)
+		assertEqual(t, "notes without traced requests", queue.notes, nil)
+	}
+}
+
+func TestCauseThatTracedRequestsDoNotShowSaysSo(t *testing.T) {
+	for wait, want := range map[string]bool{"cpu": true, "disk": false} {
+		in := inspectionServing(metricRates{"kernel.fsync_count": 10}, requestsFromClients(40, 1, wait))
+		evidence := strings.Join(mustDiagnoseInspection(t, in).Bottleneck.Evidence, "\n")
+		assertEqual(t, wait, strings.Contains(evidence, "does not list it"), want)
 	}
 }
