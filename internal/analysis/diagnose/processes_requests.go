@@ -22,7 +22,7 @@ func (in *Inspection) addRequests(f *finding, o *Observations) (longPolls int64)
 		}
 	}
 
-	longPolls = t.dropLongPolls(t) + t.dropEventWaiters()
+	longPolls = t.dropLongPolls(t) + t.dropEventWaiters() + t.dropShortPolls()
 	leaveOut("the reason why %d requests waited for a timeout or another client. They look like long polls and are "+
 		"left out; if the server has none, look for a sleep or a lock", longPolls)
 	leaveOut("the end of %d requests that were unanswered for a second or more: long polls, or waits for a lock that "+
@@ -43,24 +43,34 @@ func (in *Inspection) addRequests(f *finding, o *Observations) (longPolls int64)
 	}
 
 	r.latency[0] = r.now.latency
-	r.delays = r.now.delaysComparedWith(nil)
+	r.delays = slices.DeleteFunc(r.now.delaysComparedWith(nil), func(c siteDelay) bool {
+		return c.state == run.OnLink && c.ns < significantWait // a fast link must not be named with a slow one
+	})
 	f.requests, f.fallbackReason = r, reasonMetricsExplainMore
 	f.table.total = r.now.latency
-	f.table.rows = rowsWhere(f.table.rows, func(r *row) bool { return !r.isIndirect })
-	for _, resource := range f.table.rows {
-		r.nameCPUWork(resource)
-	}
+	f.table.rows = r.matchResources(f.table.rows)
 	f.table.addTraced(r)
 	return longPolls
 }
 
-// nameCPUWork gives the row of a saturated CPU the state in which the requests computed most, such as GC. The row then
-// confirms that cause, instead of being a second one.
-func (r *requestAnalysis) nameCPUWork(resource *row) {
-	isWork := func(c siteDelay) bool { return c.node == resource.node && slices.Contains(cpuWork, c.state) }
-	if i := slices.IndexFunc(r.delays, isWork); i >= 0 && resource.state == run.OnCPU {
-		resource.state = r.delays[i].state
+// matchResources returns the resources that can confirm or explain the traced requests, with one row for each cause.
+func (r *requestAnalysis) matchResources(resources []*row) (out []*row) {
+	resources = rowsWhere(resources, func(x *row) bool { return x.standsOut && !x.isIndirect })
+	sortByTime(resources)
+	for _, x := range resources {
+		// A saturated CPU confirms the work in which the requests computed most, such as GC.
+		isWork := func(c siteDelay) bool { return c.node == x.node && slices.Contains(cpuWork, c.state) }
+		if i := slices.IndexFunc(r.delays, isWork); i >= 0 && x.state == run.OnCPU {
+			x.state = r.delays[i].state
+		}
+
+		// Both ends measure a slow link. Keep the end at which requests wait, or else the slower one.
+		isFarEnd := r.exceedsLimits(delaySite{state: x.state, node: x.peer, peer: x.node})
+		if !isFarEnd && !slices.ContainsFunc(out, x.hasSameCause) {
+			out = append(out, x)
+		}
 	}
+	return out
 }
 
 // awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. Such a wait
@@ -81,6 +91,30 @@ func (t *clusterTraffic) dropEventWaiters() (dropped int64) {
 		if count := sumRequests(n.served, waits).count; count > 0.45*sumRequests(n.served, anyRequest).count {
 			n.served = slices.DeleteFunc(n.served, waits)
 			dropped += int64(count)
+		}
+	}
+	return dropped
+}
+
+// dropShortPolls removes a node's requests that wait for a timeout, if some take 200 ms, and returns their number.
+// They look the same as requests that a rate limit delays, so they are kept if the program is known for such limits.
+func (t *clusterTraffic) dropShortPolls() (dropped int64) {
+	const minPollTime = 200e6
+	timesOut := func(g run.RequestTotals) bool {
+		if len(g.Parts) == 0 {
+			return false
+		}
+		w := g.Parts[0].RequestWait
+		return (isParked(g) || w.Why == run.WhyTimer) && rootWaitReason(w) == run.WhyTimer && w.Syscall != "sleep"
+	}
+	isPoll := func(g run.RequestTotals) bool { return timesOut(g) && mean(g.NS, g.Count) >= minPollTime }
+
+	for _, n := range t.nodes {
+		program, _ := maxEntry(n.cpuByThread)
+		_, delaysRequests := run.ProgramRemedyFor(program, run.CulpritBlocked)
+		if !delaysRequests && slices.ContainsFunc(n.served, isPoll) {
+			dropped += int64(sumRequests(n.served, timesOut).count)
+			n.served = slices.DeleteFunc(n.served, timesOut)
 		}
 	}
 	return dropped

@@ -259,3 +259,37 @@ func TestProcessDiagnosisResolvesGuessedWaitsWithSamplesOfGoroutines(t *testing.
 	f, _ := requestsOf(inspectionServing(nil, requestsFromClients(50, 20, "queued cpu")), o)
 	assertEqual(t, "time asleep", timeBySiteOf(f.requests.now)[delaySite{run.AsleepInProgram, "n1", ""}], 20e6)
 }
+
+func TestWaitsForATimeoutArePollsUnlessTheProgramHasRateLimits(t *testing.T) {
+	for _, tt := range []struct {
+		program, wait string
+		ms            float64
+		want          string
+	}{
+		{"redis-server", "queued blocked/timer", 200, ""},
+		{"redis-server", "queued blocked/timer", 199, "blocked n1"},
+		{"nginx", "queued blocked/timer", 200, "blocked n1"},
+		{"java", "blocked/timer in=futex", 200, ""},
+		{"java", "blocked/timer in=sleep", 200, "blocked n1"},
+	} {
+		in := inspectionServing(nil, requestsFromClients(8, tt.ms, tt.wait), requestsFromClients(8, 150, tt.wait))
+		in.Requests[0].CPU = map[string]int64{tt.program: 1e6}
+		assertEqual(t, tt.program+": "+tt.wait, inspectionSuspects(t, in), tt.want)
+	}
+}
+
+func TestLinkThatBothEndsFindSlowIsOneSuspect(t *testing.T) {
+	for wait, want := range map[string]string{"peer peer=n2": "network n1 n2", "unattributed": "network n2 n1"} {
+		in := inspectionServing(nil, requestsFromClients(40, 20, wait))
+		in.Processes[0].Paths = []TCPPath{pathWithRTT("n2", 20e6, 20e6)}
+		in.Processes = append(in.Processes, Process{Name: "n2", Paths: []TCPPath{pathWithRTT("n1", 21e6, 21e6)}})
+		in.Samples = append(in.Samples, healthyServer.samples("n2", 5)...)
+		assertEqual(t, wait, inspectionSuspects(t, in), want)
+	}
+}
+
+func TestFastLinkIsNotNamedWithASlowOne(t *testing.T) {
+	in := inspectionServing(nil, requestsFromClients(40, 0.9, "peer peer=db"))
+	in.Processes[0].Paths = []TCPPath{pathWithRTT("db", 9e5, 9e5), pathWithRTT("far", 20e6, 20e6)}
+	assertEqual(t, "suspects", inspectionSuspects(t, in), "network n1 far")
+}
