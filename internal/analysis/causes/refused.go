@@ -124,7 +124,8 @@ func (w *windowAnalysis) findRefusals() *Trigger {
 		t.Confidence = confidencePossible
 		t.FailsRequests = false
 	}
-	if !r.isNotable() || w.countRefused(w.Baseline, refusedOther).share > r.share/2 {
+	isUsual := w.baselineLoad != nil && w.countRefused(w.Baseline, refusedOther).share > r.share/2
+	if !r.isNotable() || isUsual {
 		return nil
 	}
 

@@ -99,7 +99,7 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 		return []*finding{f}
 	}
 	for _, s := range slow {
-		out = append(out, o.analyzePeriod(s, nearestBaseline(baselines, s)))
+		out = append(out, o.analyzeSlowdown(s, nearestBaseline(baselines, s)))
 	}
 
 	// A search through all of a run has to ignore mild and short rises, because a host produces many. It is different
@@ -131,6 +131,23 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 
 	slices.SortStableFunc(out, func(a, b *finding) int { return cmp.Compare(a.Start, b.Start) })
 	return out
+}
+
+// analyzeSlowdown analyzes a slow period. It leaves out a beginning that precedes all causes and is too short to be a
+// slowdown of its own, as when the host stalled shortly before a fault.
+func (o *Observations) analyzeSlowdown(s, baseline run.Span) *finding {
+	f := o.analyzePeriod(s, baseline)
+	onset := s.End
+	for _, rows := range f.table.causes() {
+		onset = min(onset, rows[0].active.Start)
+	}
+
+	lead := run.Span{Start: s.Start, End: max(onset, s.Start)}
+	isMinor := o.clientStatsIn(lead).mean < o.clientStatsIn(s).mean
+	if lead.Length() > minStatsWindow && lead.Length() < mergeGap+scanWindow && isMinor {
+		return o.analyzePeriod(run.Span{Start: onset, End: s.End}, baseline)
+	}
+	return f
 }
 
 // names reports whether one of f's causes has time in a state.
@@ -173,6 +190,9 @@ func (o *Observations) report(slow []*finding, whole *finding) run.Diagnosis {
 	if whole != nil && worst == nil {
 		distortion = cmp.Or(o.externalDistortion(whole, nil), distortion)
 		d.Text = "no slowdown (" + formatHighestMedian(whole.impact) + ")"
+		if len(o.ops) < minQuantileOps {
+			distortion = "there were too few requests to tell whether some were slow"
+		}
 	}
 
 	switch {

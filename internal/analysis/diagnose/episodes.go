@@ -16,7 +16,7 @@ const scanWindow = int64(500e6)
 // outside the spans in slow.
 func (o *Observations) findEpisodes(slow []run.Span) (episodes []*row) {
 	var windows, usual []*timeBreakdown
-	for _, s := range splitIntoWindows([]run.Span{{Start: o.start, End: o.end}}, scanWindow) {
+	for _, s := range splitIntoWindows(o.keptSpans(), scanWindow) {
 		a := o.measureBreakdown(s)
 		windows = append(windows, a)
 		if !slices.ContainsFunc(slow, s.Touches) {

@@ -147,3 +147,23 @@ func TestSlowdownIsFoundForOneKindOrShardAndAtALowRate(t *testing.T) {
 		assertEqual(t, name, inTenths(slow), "9.0-15.0")
 	}
 }
+
+func TestTooFewRequestsAreNotCalledNoSlowdown(t *testing.T) {
+	for count, want := range map[int]run.Answer{19: run.NotChecked, 20: run.AnswerNoSlowdown} {
+		o := scriptedRun{}.observations()
+		o.ops = o.ops[:count]
+		assertEqual(t, "answer", o.Diagnose(Options{}).Answer, want)
+	}
+}
+
+func TestShortAndMildLeadIsNotPartOfASlowdown(t *testing.T) {
+	for lead, want := range map[scriptedDelay]string{
+		{secs(8, 10), 2e6}: "10.0-14.0",
+		{secs(7, 10), 2e6}: "7.0-14.0",
+		{secs(8, 10), 9e6}: "8.0-14.0",
+	} {
+		r := slowLeaderDisk(20, secs(10, 14.01))
+		r.delays = append(r.delays, lead)
+		assertEqual(t, "slowdown", inTenths([]run.Span{r.observations().findSlowdowns()[0].Span}), want)
+	}
+}
