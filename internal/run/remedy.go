@@ -91,11 +91,12 @@ var remedies = map[string]Remedy{
 		"iostat -x 1; strace -fT -e trace=fsync,fdatasync -p PID",
 	},
 	CulpritGC: {
-		"allocate less, or give the heap more room (GOGC or GOMEMLIMIT, -Xmx, --max-old-space-size)",
+		"give the heap more room (GOGC or GOMEMLIMIT, -Xmx, --max-old-space-size); in your own code, allocate less",
 		"jstat -gcutil PID 1s; GODEBUG=gctrace=1 PROGRAM",
 	},
 	CulpritSerialization: {
-		"encode and decode less: send smaller messages, cache the encoded form, or use a faster codec",
+		"find the large messages, and send fewer or smaller ones; in your own code, cache the encoded form or use a " +
+			"faster codec",
 		"perf record -g -p PID -- sleep 10; perf report",
 	},
 	CulpritThrottling: {

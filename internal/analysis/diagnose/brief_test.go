@@ -12,3 +12,13 @@ func TestBriefSummaryNamesNoCauseWithoutClientImpact(t *testing.T) {
 		t.Errorf("the summary is %q, want none", got)
 	}
 }
+
+func TestBriefSummarySaysIfMostTimeIsUnattributed(t *testing.T) {
+	for share, want := range map[float64]string{0.5: "disk: slow", 0.6: "disk: slow, but 60 % of the time is unattributed"} {
+		slow := run.SlowTime{
+			Suspects: []run.Suspect{{Culprit: run.CulpritDisk, Evidence: []string{"slow"}}},
+			Table:    []run.Row{{Part: run.Part{State: run.Unexplained, Share: share}}},
+		}
+		assertEqual(t, "summary", briefSummary(slow), want)
+	}
+}

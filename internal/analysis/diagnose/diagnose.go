@@ -124,7 +124,8 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 		}
 		f := o.analyzePeriod(s, baseline)
 		o.completeTable(f)
-		if causes := f.table.causes(); len(causes) > 0 && (causes[0][0].trigger != nil || causes[0][0].isExact) {
+		certain := rowsWhere(f.table.rows, func(r *row) bool { return r.isCause && (r.trigger != nil || r.isExact) })
+		if 2*f.table.share(certain...) > 1 {
 			out = append(out, f)
 		}
 	}

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -18,8 +19,8 @@ func TestRunWithoutOperationsHasNothingToDiagnose(t *testing.T) {
 
 func TestOnlyRunsOverFiveMinutesAreDiagnosedIncrementally(t *testing.T) {
 	for length, stepped := range map[int64]bool{longRunThreshold: false, longRunThreshold + 1: true} {
-		last := history.Op{Kind: history.Get, Due: length, Call: length}
-		table := tableWithOps(t, history.Op{Kind: history.Get}, last)
+		last := history.Op{Kind: history.Get, Outcome: history.OK, Due: length, Call: length, Return: length}
+		table := tableWithOps(t, append([]history.Op{{Kind: history.Get}}, slices.Repeat([]history.Op{last}, minQuantileOps)...)...)
 		b := RunWithTable(fstest.MapFS{}, table, Options{}).Bottleneck
 		assertEqual(t, "the bottleneck covers only the last step", b.Start > warmUpTime, stepped)
 		assertEqual(t, "end", b.End, length)

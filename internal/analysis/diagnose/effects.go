@@ -35,11 +35,17 @@ func (r *row) reach(effect *row) float64 {
 	switch {
 	case isOuterStall && sameNode && r.state == run.Exited:
 		return reachOfQueue
+	case effect.isOwnDisk() && r.state == run.OnMemory && !sameNode:
+		return reachOfQueue // reclaim writes to the disk that all nodes share
 	case effect.isExact, effect.isOwnDisk() && (!sameNode || !isOuterStall):
 		return 0
 	case effect.traced != nil && effect.state == run.OnDownstream:
 		// The peer's requests were not traced, so only meters can show what delayed the peer or the link to it.
 		return unlimitedReach * float64(btoi((r.hasMeter() && r.node == effect.peer) || r.isLinkOf(effect)))
+	case effect.state == run.OnDownstream && r.state == run.OnLink && sameNode && r.isInTail():
+		return unlimitedReach // the calls wait for retransmissions
+	case r.loadsHost && effect.state == run.OnCPU:
+		return reachOfQueue
 	case r.loadsHost && (effect.isIndirect || slices.Contains(hostStates, effect.state)):
 		return unlimitedReach
 	case r.isLockHeldDuring(effect):

@@ -29,8 +29,8 @@ func TestRowAccountsOnlyForItsPossibleEffects(t *testing.T) {
 			newRow(run.OnMemory, "n2", 1, loadingHost), newRow(run.InDisk, "n1", 1, onAllNodes), unlimitedReach,
 		},
 		{
-			"but not only that of another node",
-			newRow(run.OnMemory, "n2", 1, loadingHost), newRow(run.InDisk, "n1", 1), 0,
+			"and, less so, only that of another node",
+			newRow(run.OnMemory, "n2", 1, loadingHost), newRow(run.InDisk, "n1", 1), reachOfQueue,
 		},
 		{"a flood holds no lock", newRow(run.OnLink, "n1", 1, loadingHost), newRow(run.OnLocks, "n1", 1), 0},
 		{"a guess", newRow(run.InDisk, "n1", 1), newRow(run.OnLocks, "n1", 1, asIndirect), reachOfQueue},
@@ -90,6 +90,10 @@ func TestRowAccountsOnlyForItsPossibleEffects(t *testing.T) {
 		{
 			"a codec takes CPU time from others",
 			newRow(run.InCodec, "n1", 1), newRow(run.OnCPU, "n2", 1), reachOfSideEffect,
+		},
+		{
+			"calls over a lossy link",
+			newRow(run.OnLink, "n1", 1, func(r *row) { r.tailNS = r.ownNS }), newRow(run.OnDownstream, "n1", 1), unlimitedReach,
 		},
 		{"a busy lock", newRow(run.OnLocks, "n1", 1), newRow(run.OnCPU, "n1", 1), reachOfSameTime},
 		{"a disk does not compute", newRow(run.InDisk, "n1", 1), newRow(run.OnCPU, "n1", 1), 0},

@@ -120,8 +120,9 @@ func (f *finding) addEvidence(s *run.Suspect, rows []*row) {
 	addSignals(r.signals...)
 	s.Evidence = slices.Concat(s.Evidence, r.notes, f.stageEvidence(r))
 
+	// The usual work of a process is not why other programs take its CPU.
 	for _, other := range rows {
-		if sig, ok := f.functions[other.cause()]; ok {
+		if sig, ok := f.functions[other.cause()]; ok && (other == r || other.standsOut) {
 			addSignals(sig)
 			break
 		}

@@ -97,6 +97,13 @@ func (f *finding) fillTable() {
 		}
 	}
 
+	// The backlog of an outage adds a little time to every resource.
+	for _, r := range t.rows {
+		if t.total >= outageLateness && !r.isExact && (r.traced != nil || r.takesCPUs()) {
+			r.isCause = r.isCause && t.share(r) >= minShare/3
+		}
+	}
+
 	f.annotate(f.triggers)
 	if f.before != nil || len(t.causes()) > 0 {
 		t.markLargestCause(f.usualLatency())

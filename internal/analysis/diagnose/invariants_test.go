@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"brownout/internal/dev/tablecheck"
 	"brownout/internal/run"
 )
 
@@ -31,6 +32,9 @@ const roundingError = 0.01
 
 func checkInvariants(t *testing.T, d run.Diagnosis) {
 	t.Helper()
+	if err := tablecheck.Check(d); err != nil {
+		t.Error(err)
+	}
 	for _, a := range d.Accounts {
 		total := 0.0
 		for _, p := range a.Parts {

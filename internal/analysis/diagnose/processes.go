@@ -83,7 +83,11 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.Graph = f.requests.callGraph()
 	}
 	o.locateRows(f)
-	f.qualifyCauses()
+	for _, rows := range f.table.causes() {
+		if f.requests != nil && rows[0].traced == nil {
+			rows[0].addEvidence("the resource's own metrics show this; the time of the traced requests does not list it")
+		}
+	}
 
 	d.Suspects = o.suspects(f)
 	d.Missing = o.missingData
@@ -155,23 +159,6 @@ func (in *Inspection) addResources(f *finding, o *Observations, account *run.Acc
 		o.missingData = append(o.missingData, u.ambiguousRTTNotes()...)
 	}
 	return nil
-}
-
-// qualifyCauses keeps the evidence of each cause to what an inspection can tell without a baseline.
-func (f *finding) qualifyCauses() {
-	for _, rows := range f.table.causes() {
-		r := rows[0]
-		if f.requests != nil && r.traced == nil {
-			r.addEvidence("the resource's own metrics show this; the time of the traced requests does not list it")
-		}
-
-		// The usual work of a process is not why other programs take its CPU.
-		isOwnWork := func(x *row) bool { return x.state == run.OnCPU && x.isCause }
-		if r.state == run.Runnable && !slices.ContainsFunc(rows, isOwnWork) {
-			delete(f.functions, cause{run.Runnable, r.node})
-			delete(f.functions, cause{run.OnCPU, r.node})
-		}
-	}
 }
 
 // concludeInspection fills in the answer and the bottleneck of d. For a healthy server, it lists the resources.

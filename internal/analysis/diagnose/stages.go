@@ -119,7 +119,8 @@ func (f *finding) timeByStages(r *row, class int) float64 {
 
 	// Only successful requests have records, and the quorum can go around a slow follower in any stage.
 	coversAll := rise != nil && f.now.classes[class].failedShare == 0 && f.now.nodes[r.node].requestShare > 0
-	if coversAll && slices.Contains(fullyTracedStates, r.state) && !r.loadsHost && !r.isInTail() {
+	delaysOtherStages := r.loadsHost || r.isInTail() || (r.isIndirect && r.state == run.OnLink)
+	if coversAll && slices.Contains(fullyTracedStates, r.state) && !delaysOtherStages {
 		return measured
 	}
 	return max(estimate, measured)

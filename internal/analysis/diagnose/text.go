@@ -56,7 +56,14 @@ func briefSummary(t run.SlowTime) string {
 	if len(t.Suspects) == 0 || t.Answer == run.AnswerNoClientImpact {
 		return ""
 	}
-	return joinSuspects(t.Suspects) + ": " + firstEvidence(t.Suspects[0])
+
+	text := joinSuspects(t.Suspects) + ": " + firstEvidence(t.Suspects[0])
+	for _, r := range t.Table {
+		if r.State == run.Unexplained && r.Culprit == "" && r.Share > 0.5 {
+			text += ", but " + formatPercent(r.Share) + " of the time is unattributed"
+		}
+	}
+	return text
 }
 
 func joinSuspects(suspects []run.Suspect) string {

@@ -46,7 +46,8 @@ func (r *requestAnalysis) rows(scale float64) (rows []*row) {
 		// A guess, or a single stall of the host, can add a little time to many states. Such a small row is a cause
 		// only if a meter confirms it.
 		isGuess := x.isIndirect && !(x.isAtCallee && c.node != r.delays[0].node)
-		mayBeNoise := isGuess || (x.isInTail() && c.peer != "") || slices.Contains(hostStates, c.state) || c.state == run.InGC
+		mayBePeersNoise := c.peer != "" && (x.isInTail() || rootWaitReason(c.waits[0].RequestWait) == run.WhyRelayed)
+		mayBeNoise := isGuess || mayBePeersNoise || slices.Contains(hostStates, c.state) || c.state == run.InGC
 		isLarge := c.increase() >= minMainShare*r.addedLatency()
 		x.standsOut = isNoticeable(c.increase(), c.baselineNS) && (isLarge || !mayBeNoise)
 		x.isCause = x.standsOut && x.slowsDown(c.increase(), r.latency[1])
@@ -116,7 +117,9 @@ func (t *table) addTraced(requests *requestAnalysis) {
 	for _, r := range guesses {
 		r.ns *= kept
 	}
-	t.rows = absorbEffects(t.rows, traced)
+
+	// Without a baseline, the rows include a request's ordinary work, which is no effect.
+	t.rows = absorbEffects(t.rows, rowsWhere(traced, func(r *row) bool { return r.standsOut || requests.before != nil }))
 }
 
 // confirmWith adds what the meters know about the same state to a traced row.
