@@ -2,8 +2,7 @@ package diagnose
 
 import "brownout/internal/run"
 
-// Confidence levels of a suspected cause. docs/evidence/accuracy.md shows how often each level was right in the blind
-// test.
+// Confidence levels of a suspected cause. The blind test prints how often each level was right.
 const (
 	confidenceLikely   = 0.9 // one cause explains most of the latency
 	confidencePossible = 0.6

@@ -33,6 +33,10 @@ func (r *row) reach(effect *row) float64 {
 	isOuterStall := depth >= 0 && !slices.Contains(stalls[:depth+1], effect.state)
 
 	switch {
+	case r.state == run.Exited && sameNode && effect.state == run.OnLocks && effect.traced != nil:
+		return unlimitedReach // after a restart, commits hold their locks until the replicas have reconnected
+	case r.state == run.Exited && effect.state == run.AsleepInProgram && effect.hasMeter():
+		return 0 // the meter saw this wait while the node was running
 	case isOuterStall && sameNode && r.state == run.Exited:
 		return reachOfQueue
 	case effect.isOwnDisk() && r.state == run.OnMemory && !sameNode:
@@ -41,7 +45,9 @@ func (r *row) reach(effect *row) float64 {
 		return 0
 	case effect.traced != nil && effect.state == run.OnDownstream:
 		// The peer's requests were not traced, so only meters can show what delayed the peer or the link to it.
-		return unlimitedReach * float64(btoi((r.hasMeter() && r.node == effect.peer) || r.isLinkOf(effect)))
+		isReplica := rootWaitReason(effect.traced.waits[0].RequestWait) == run.WhyRelayed
+		isAtPeer := r.hasMeter() && (r.node == effect.peer || (isReplica && (r.onAllNodes || r.isShared)))
+		return unlimitedReach * float64(btoi(isAtPeer || r.isLinkOf(effect)))
 	case effect.state == run.OnDownstream && r.state == run.OnLink && sameNode && r.isInTail():
 		return unlimitedReach // the calls wait for retransmissions
 	case r.loadsHost && effect.state == run.OnCPU:

@@ -95,6 +95,12 @@ func TestRowAccountsOnlyForItsPossibleEffects(t *testing.T) {
 			"calls over a lossy link",
 			newRow(run.OnLink, "n1", 1, func(r *row) { r.tailNS = r.ownNS }), newRow(run.OnDownstream, "n1", 1), unlimitedReach,
 		},
+		{"locks after a restart", newRow(run.Exited, "n1", 1), newRow(run.OnLocks, "n1", 1, tracedAs("blocked")), unlimitedReach},
+		{"a timed sleep beside a restart", newRow(run.Exited, "n1", 1), newRow(run.AsleepInProgram, "n1", 1, withMeter), 0},
+		{
+			"a wait that the replica has too", newRow(run.Runnable, "n1", 1, withMeter, onAllNodes),
+			newRow(run.OnDownstream, "n1", 1, towards("n2"), tracedAs("peer/relayed")), unlimitedReach,
+		},
 		{"a busy lock", newRow(run.OnLocks, "n1", 1), newRow(run.OnCPU, "n1", 1), reachOfSameTime},
 		{"a disk does not compute", newRow(run.InDisk, "n1", 1), newRow(run.OnCPU, "n1", 1), 0},
 	} {

@@ -61,7 +61,7 @@ func (o *Observations) findEpisodes(slow []run.Span) (episodes []*row) {
 func (a *timeBreakdown) mayBeHostNoise(r *row, base *timeBreakdown) bool {
 	switch r.state {
 	case run.InDisk:
-		return r.onAllNodes || r.isShared
+		return r.onAllNodes && !r.isShared
 	case run.Runnable:
 		return !r.isExact && !interference.BeganCompeting(base.host.otherCPUs(), a.host.otherCPUs())
 	}

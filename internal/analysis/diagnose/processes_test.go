@@ -307,13 +307,14 @@ func TestProcessDiagnosisIncludesWhatTheStackSamplesShowAndLack(t *testing.T) {
 
 func TestFunctionIsNamedOnlyIfTheProcessComputesTooMuch(t *testing.T) {
 	for _, computes := range []bool{false, true} {
-		queue := &row{delaySite: delaySite{state: run.Runnable, node: "n1"}, ns: 2, isCause: true}
-		work := &row{delaySite: delaySite{state: run.OnCPU, node: "n1"}, ns: 1, isCause: computes}
-		f := &finding{functions: map[cause]run.Signal{queue.cause(): {}, work.cause(): {}}}
-		f.table.rows = []*row{queue, work}
-		f.qualifyCauses()
-		assertEqual(t, "has a function", len(f.functions) > 0, computes)
-		assertEqual(t, "notes without traced requests", queue.notes, nil)
+		work := newRow(run.OnCPU, "n1", 1)
+		work.standsOut = computes
+		f := findingBetween(nil, clusterBreakdown(3e6, nil))
+		f.functions = map[cause]run.Signal{work.cause(): {Place: &run.Place{Function: "serve"}}}
+
+		var s run.Suspect
+		f.addEvidence(&s, []*row{newRow(run.Runnable, "n1", 2), work})
+		assertEqual(t, "has a function", s.Function() != "", computes)
 	}
 }
 

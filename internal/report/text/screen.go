@@ -217,7 +217,7 @@ func briefDiagnosis(d run.Diagnosis) string {
 	case d.Answer == run.AnswerNoSlowdown && b != nil && b.Culprit != run.CulpritUnknown:
 		return "no slowdown; the bottleneck is " +
 			DescribeSuspect(run.Suspect{Culprit: b.Culprit, Node: b.Node, Shared: b.Shared})
-	case d.Answer == run.AnswerNoSlowdown && b != nil:
+	case d.Answer == run.AnswerNoSlowdown && len(d.Accounts) > 0 && len(d.Accounts[0].Nodes) > 0:
 		return "no slowdown; nothing is saturated"
 	case d.Answer == run.AnswerNoSlowdown:
 		return "no slowdown"
