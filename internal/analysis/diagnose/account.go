@@ -104,8 +104,8 @@ func (o *Observations) measureSlices(s run.Span) (whole *timeBreakdown, parts []
 	const maxSlices = 60
 	whole = o.measureBreakdown(s)
 	n := max(min(s.Length()/scanWindow, int64(whole.requestCount())/minMedianOps, maxSlices), 1)
-	for _, slice := range splitIntoWindows([]run.Span{s}, s.Length()/n) {
-		a := o.measureBreakdown(slice)
+	for k := range n {
+		a := o.measureBreakdown(run.Span{Start: s.Start + s.Length()*k/n, End: s.Start + s.Length()*(k+1)/n})
 		for name, node := range a.nodes {
 			for i, m := range whole.nodes[name].measurements {
 				if m.sampled {

@@ -61,7 +61,7 @@ func (r *requestAnalysis) remedyFor(c siteDelay, grew run.Factor) string {
 	case c.state == run.OnCPU:
 		return remedyComputeLess + c.adviceOnThreads()
 	case isOwnWork && c.mainQueue() == run.QueueEventLoop && grew != run.FactorCost:
-		return run.RemedyFor(culprits[c.state]).Action + c.adviceOnThreads()
+		return run.RemedyFor(culprits[c.state]).Action + "; if you can, move it off the event loop"
 	}
 	return ""
 }

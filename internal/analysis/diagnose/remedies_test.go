@@ -29,7 +29,7 @@ func TestRemedyFitsTheWaitsOfTheDelay(t *testing.T) {
 		{inLoop(run.InDisk, "unread disk"), "", "repair the disk.*off the event loop"},
 		{inLoop(run.InDisk, "unread disk"), run.FactorCost, ""},
 		{inLoop(run.InGC, "unread cpu"), "", ""},
-		{inLoop(run.InCodec, "unread cpu"), "", ".*smaller messages.*off the event loop"},
+		{inLoop(run.InCodec, "unread cpu"), "", ".*large messages.*off the event loop"},
 		{inLoop(run.AsleepInProgram, "unread blocked/timer"), "", "find what.*off the event loop"},
 		{inLoop(run.OnCPU, "unread cpu"), "", "find the requests or the setting.*off the event loop"},
 		{delayOfParts(run.OnCPU, partInQueue(1, "blocked", run.QueueGIL)), "", "find.*do not help"},

@@ -86,3 +86,12 @@ func TestSlowdownThatOverlapsTheExpectationsPeriodMostIsChosen(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspectCountsOnlyForThePeriodInWhichItWasActive(t *testing.T) {
+	fault := []run.Span{{Start: 0, End: 10}}
+	for active, want := range map[run.Span]bool{{Start: 1, End: 9}: true, {Start: 9, End: 20}: false, {}: true} {
+		if got := wasActiveDuring(run.Suspect{Onset: active.Start, End: active.End}, fault); got != want {
+			t.Errorf("%v: got %v", active, got)
+		}
+	}
+}

@@ -99,6 +99,6 @@ func TestStoredSteeredRunSaysWhatItsFewRequestsCannotShow(t *testing.T) {
 	st.ops = st.ops[:19]
 
 	res := mustJudge(t, st.files(t))
-	assertEqual(t, "diagnosis withheld", strings.Contains(res.Diagnosis.Text, "steady requests"), true)
+	assertEqual(t, "diagnosis withheld", res.Diagnosis.Answer, run.NotChecked)
 	assertEqual(t, "warns of HTTP/2", strings.Contains(strings.Join(res.Warnings, ""), "the test speaks HTTP/2"), true)
 }
