@@ -142,12 +142,6 @@ func delayAt(state run.State, node, peer string, ns float64) siteDelay {
 	return siteDelay{delaySite: delaySite{state, node, peer}, ns: ns, waits: []measuredWait{{ns: ns}}}
 }
 
-// inferredDelay returns c with the given fraction of its time marked as a guess.
-func inferredDelay(c siteDelay, share float64) siteDelay {
-	c.inferredNS = share * c.ns
-	return c
-}
-
 // tenMillisecondsAdded returns an analysis in which the latency rose from 1 ms to 11 ms.
 func tenMillisecondsAdded(costs ...siteDelay) *requestAnalysis {
 	return &requestAnalysis{latency: [2]float64{11e6, 1e6}, delays: costs}
@@ -158,14 +152,6 @@ func TestResourceThatGotFasterDoesNotOffsetThoseThatGotSlower(t *testing.T) {
 	fallen := siteDelay{baselineNS: 5e6}
 	assertEqual(t, "costs explain a part", tenMillisecondsAdded(siteDelay{ns: 4e6}).addedLatency(), 10e6)
 	assertEqual(t, "another cost fell", tenMillisecondsAdded(siteDelay{ns: 15e6}, fallen).addedLatency(), 15e6)
-}
-
-// tracedSlowdown returns a slowdown from 1 ms to 11 ms, with the given node measurements and one delay in the traced
-// requests.
-func tracedSlowdown(measured measurementsByMeter, lead siteDelay) *finding {
-	f := findingBetween(clusterBreakdown(1e6, nil), clusterBreakdown(11e6, measured))
-	f.requests = tenMillisecondsAdded(lead)
-	return f
 }
 
 func TestGuessedWaitsAreResolvedInTheSlowdownAndInItsBaseline(t *testing.T) {

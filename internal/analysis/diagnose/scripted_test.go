@@ -89,14 +89,6 @@ var (
 	entireRun     = secs(0, 1000)
 )
 
-// onEveryNode returns the same calls for all three nodes.
-func onEveryNode(s run.Span, kind string, ns float64) (out []scriptedCalls) {
-	for _, node := range scriptedNodes {
-		out = append(out, scriptedCalls{s, node, kind, ns})
-	}
-	return out
-}
-
 // slowLeaderDisk returns a run in which n1's fsyncs, and so the writes, take 8 ms longer in each of the spans.
 func slowLeaderDisk(seconds int64, spans ...run.Span) scriptedRun {
 	r := scriptedRun{seconds: seconds}
