@@ -23,3 +23,8 @@ func TestBaselineNearestToSlowdownIsChosenIfLongEnough(t *testing.T) {
 		assertEqual(t, tt.name, nearestBaseline(tt.baselines, secs(30, 40)), tt.want)
 	}
 }
+
+func TestGapBetweenSlowdownsIsABaselineFromHalfASecond(t *testing.T) {
+	slow := []run.Span{secs(4, 6), secs(6.9, 9), secs(10, 20)}
+	assertEqual(t, "baselines", scriptedRun{}.observations().findBaselines(slow, nil), []run.Span{secs(0, 3.75), secs(9.25, 9.75)})
+}

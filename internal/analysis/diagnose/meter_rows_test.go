@@ -75,3 +75,19 @@ func TestQueueOfAResourceThatWasAlreadySaturatedIsItsRow(t *testing.T) {
 		assertEqual(t, "causes", formatRows(slices.Concat(f.table.causes()...)), want)
 	}
 }
+
+func TestSlowLinkOfAFollowerLeadsToTheLeader(t *testing.T) {
+	now := clusterBreakdown(9e6, measurementsByMeter{{"n2", peerRTTMeter}: waitMeasurement(8e6)})
+	assertEqual(t, "site", now.addedWaits(clusterBreakdown(1e6, nil))[0].delaySite, delaySite{run.OnLink, "n2", "n1"})
+}
+
+func TestClassThatTheBaselineLacksIsComparedWithTheOther(t *testing.T) {
+	assertEqual(t, "usual latency of reads", clusterBreakdown(3e6, nil).class(0).latency, 3e6)
+}
+
+func TestAccountDescribesReadsOnlyIfTheyLostMuchMoreTime(t *testing.T) {
+	for readDelay, want := range map[int64]string{15e6: "writes", 25e6: "reads"} {
+		d := syntheticRun{writeDelay: 10e6, readDelay: readDelay}.observations().diagnoseAndCheck(t, Options{})
+		assertEqual(t, "kind of request", d.Accounts[0].Of, want)
+	}
+}

@@ -101,10 +101,16 @@ func (t *table) addTraced(requests *requestAnalysis) {
 			estimates[traced[i]] += m.ns
 			continue
 		}
-		if m.state != run.OnLocks || !m.isIndirect { // the tracer would have seen requests among the blocked threads
-			estimates[m], m.ns = m.ns, 0
-			t.rows = append(t.rows, m)
+
+		// The tracer would have seen it if the blocked or computing threads had been serving requests.
+		if m.state == run.OnLocks && m.isIndirect {
+			continue
 		}
+		if m.state != run.OnCPU {
+			estimates[m] = m.ns
+		}
+		m.ns = 0
+		t.rows = append(t.rows, m)
 	}
 
 	missing := func(r *row) float64 { return max(estimates[r]-r.ns, 0) }

@@ -19,6 +19,7 @@ func TestMetersGetOnlyTheTimeThatTheTracerDidNotMeasure(t *testing.T) {
 		{"a guess beside a small wait", "queued blocked/timer", newRow(run.InDisk, "n1", 1), "blocked 9, disk 1"},
 		{"the same state", "disk", newRow(run.InDisk, "n1", 6), "disk 10"},
 		{"an ordinary wait", "unattributed", newRow(run.InDisk, "n1", 6, asOrdinary), ""},
+		{"a busy job", "unattributed", newRow(run.OnCPU, "n2", 6), ""},
 		{"blocked threads without requests", "unattributed", newRow(run.OnLocks, "n1", 6, asIndirect), ""},
 	} {
 		table := table{rows: []*row{tt.meter}, total: 10e6}
@@ -34,6 +35,8 @@ func TestSmallTracedRowIsACauseUnlessTheHostCanProduceIt(t *testing.T) {
 	}{
 		{parsePart(1.5, "blocked/timer"), true},
 		{parsePart(1.4, "blocked/timer"), false},
+		{parsePart(9, "peer peer=n2"), true},
+		{parsePart(9, "peer/relayed peer=n2"), false},
 		{parsePart(9, "disk"), false},
 		{parsePart(10, "disk"), true},
 		{parsePart(9, "queued blocked/timer"), false},
