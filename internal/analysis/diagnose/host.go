@@ -68,8 +68,7 @@ func (a *timeBreakdown) wroteMoreThan(base *timeBreakdown) bool {
 // attributeToHost marks a wait for the CPUs or the disk as the host's, if other programs took them.
 func (a *timeBreakdown) attributeToHost(r *row, base *timeBreakdown) {
 	if r.state == run.InDisk && base != nil {
-		rise := a.host.fsyncLatency - base.host.fsyncLatency
-		r.isShared = rise > max(r.ownNS/4, noiseDrift*base.host.fsyncLatency) && !a.wroteMoreThan(base)
+		r.isShared = a.isHostDiskSlower(r, base)
 	}
 	if r.state != run.Runnable {
 		return
@@ -83,6 +82,15 @@ func (a *timeBreakdown) attributeToHost(r *row, base *timeBreakdown) {
 	r.node = confined
 	r.isExact = base != nil
 	r.notes = []string{fmt.Sprintf("%s: confined to %.0f of the host's CPUs", confined, a.nodes[confined].allowedCPUs)}
+}
+
+// isHostDiskSlower reports whether the host's fsync probe slowed down like the row r. The probe can also queue behind
+// one node's fsyncs, so all nodes must wait, or the probe must have slowed down by a similar factor.
+func (a *timeBreakdown) isHostDiskSlower(r *row, base *timeBreakdown) bool {
+	now, before := a.host.fsyncLatency, base.host.fsyncLatency
+	probeRose := now-before > max(r.ownNS/4, noiseDrift*before)
+	bySimilarFactor := 2*now*base.diskWaitAt(r.node) >= before*a.diskWaitAt(r.node)
+	return probeRose && (r.onAllNodes || bySimilarFactor) && !a.wroteMoreThan(base)
 }
 
 // cpuLimitedNode returns a node that may use fewer CPUs than in base or, if base is nil, than another node. It returns

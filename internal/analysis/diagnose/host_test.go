@@ -69,3 +69,11 @@ func TestCPUsAreBusyIfOneNodeOrTheWholeHostIs(t *testing.T) {
 		assertEqual(t, fmt.Sprint(host), host.areCPUsBusy(), want)
 	}
 }
+
+func TestOneNodesDiskIsTheHostsOnlyIfTheProbeSlowedByASimilarFactor(t *testing.T) {
+	for probe, want := range map[float64]bool{25e6: true, 24e6: false} {
+		before, now := clusterBreakdown(2e6, leaderWait(fsyncCallMeter, 1e6)), clusterBreakdown(11e6, leaderWait(fsyncCallMeter, 10e6))
+		before.host.fsyncLatency, now.host.fsyncLatency = 5e6, probe
+		assertEqual(t, "is shared", now.addedWaits(before)[0].isShared, want)
+	}
+}

@@ -202,6 +202,7 @@ func estimateRows(whole *timeBreakdown, parts []*timeBreakdown, base *timeBreakd
 		s.isCause = s.aloneIsSlowdown(whole, base)
 		s.standsOut = s.isCause || 2*len(s.seenIn) > len(parts) || (base != nil && len(s.seenIn) >= minStalls)
 		if r := whole.addedWait(s.delaySite, base); r != nil && r.state == run.InDisk {
+			r.onAllNodes = s.onAllNodes
 			whole.attributeToHost(r, base) // a slice has too few probes
 			s.isShared = r.isShared
 		}
