@@ -97,7 +97,7 @@ func (l *LiveBuffer) Now(opt Options) (d run.Diagnosis, ok bool) {
 
 func (o *Observations) hasEnded(f *finding) bool { return o.end-f.End > mergeGap }
 
-// updateSlowdowns finds the slowdowns in the recent data anew, and continues one that began earlier.
+// updateSlowdowns finds the slowdowns in the recent data again, and continues one that began earlier.
 func (l *LiveBuffer) updateSlowdowns() {
 	o := l.observed.withoutCaches()
 	l.slowdowns = slices.DeleteFunc(l.slowdowns, func(f *finding) bool { return f.Start >= o.recentStart })
