@@ -44,8 +44,8 @@ timeline:
 	if res.Verdict != run.Inconclusive || !strings.Contains(last.Rejected, "exit code 3: n4 refuses") {
 		t.Errorf("%s (%s); rejected: %q", res.Verdict, res.Why, last.Rejected)
 	}
-	if recovery := res.Phases[len(res.Phases)-1]; recovery.Start < last.Start {
-		t.Errorf("the recovery began at %d ns, before the last action at %d ns", recovery.Start, last.Start)
+	if p := res.Phases[len(res.Phases)-1]; p.Name != "recovery" || p.Start < last.Start {
+		t.Errorf("the last phase is %s from %d ns, want recovery after the last action at %d ns", p.Name, p.Start, last.Start)
 	}
 	var compared []string
 	for _, r := range res.Replicas.States {

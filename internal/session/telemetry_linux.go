@@ -152,34 +152,39 @@ func (s *session) createSampleLog(name string) (*telemetry.Log, error) {
 // the host during the phase. That load is reported per phase, because a total for the run would hide a disturbance of
 // only one phase.
 func (s *session) trackPhases(ctx context.Context) error {
-	var watch errgroup.Group // runs watchHost for the previous phase
-	end := func() {}
-	for _, p := range append(slices.Clip(s.Plan.Phases), plan.Phase{Start: s.loadSpec().End}) {
+	return s.observePhases(ctx, s.watchHost)
+}
+
+// observePhases emits the start of each phase, and calls observe with a context that ends with the phase. No phase waits
+// for the observer of the previous one: on a busy host, reading /proc can take longer than a short phase lasts.
+func (s *session) observePhases(ctx context.Context, observe func(context.Context, plan.Phase) error) error {
+	observers, ctx := errgroup.WithContext(ctx)
+	endPhase := func() {}
+
+	var afterLoad plan.Phase
+	if n := len(s.Plan.Phases); n > 0 {
+		afterLoad.Start = s.Plan.Phases[n-1].End
+	}
+
+	for _, p := range append(slices.Clip(s.Plan.Phases), afterLoad) {
 		start, err := s.awaitPhase(ctx, p)
-		end()
-		if err := errors.Join(err, watch.Wait()); err != nil || ctx.Err() != nil || p.Name == "" {
-			return err
+		endPhase()
+		if err != nil || ctx.Err() != nil || p == afterLoad {
+			return errors.Join(err, observers.Wait())
 		}
+
 		s.events.Emit(run.Event{T: max(int64(start), 1), Type: run.PhaseStarted, Phase: p.Name})
-		host, err := s.newHostMonitor()
-		if err != nil {
-			return err
-		}
 		during, cancel := context.WithCancel(ctx)
-		end = cancel
-		watch.Go(func() error { return s.watchHost(during, host, p) })
+		endPhase = cancel
+		observers.Go(func() error { return observe(during, p) })
 	}
 	return nil
 }
 
 // watchHostWithoutPhases records the host's external load until ctx ends, for a run whose phases are known only later.
 func (s *session) watchHostWithoutPhases(ctx context.Context) error {
-	host, err := s.newHostMonitor()
-	if err != nil {
-		return err
-	}
 	likelyLength := min(s.Plan.Load.Tool.TimeLimit/10, 10*time.Minute) // it sets the resolution
-	return s.watchHost(ctx, host, plan.Phase{End: likelyLength})
+	return s.watchHost(ctx, plan.Phase{End: likelyLength})
 }
 
 func (s *session) newHostMonitor() (*telemetry.HostMonitor, error) {
@@ -194,7 +199,12 @@ func (s *session) newHostMonitor() (*telemetry.HostMonitor, error) {
 }
 
 // watchHost records the host's external load during a phase. The phase ends when ctx ends.
-func (s *session) watchHost(ctx context.Context, host *telemetry.HostMonitor, p plan.Phase) error {
+func (s *session) watchHost(ctx context.Context, p plan.Phase) error {
+	host, err := s.newHostMonitor()
+	if err != nil {
+		return err
+	}
+
 	var parts []run.HostCPUInterval
 	var watch errgroup.Group
 	watch.Go(func() (err error) {
