@@ -1,15 +1,20 @@
 package session
 
 import (
+	"errors"
 	"testing"
 
 	"brownout/cluster"
+	"brownout/internal/faultfs"
 	"brownout/internal/plan"
 	"brownout/internal/sys/seccomp"
 )
 
 // kvserver must run on slowfs whenever its own fsync metrics could mislead or do not cover what the run needs.
 func TestKVServerUsesFUSEDiskOnlyWhenNeeded(t *testing.T) {
+	// Without FUSE, as in a default container, faults on fsync fall back to seccomp on a plain disk.
+	lacksFUSE := errors.Is(faultfs.CheckSupport(), errors.ErrUnsupported)
+
 	for _, tt := range []struct {
 		name, fault, log, expect string
 		pair                     *Pair
@@ -17,9 +22,9 @@ func TestKVServerUsesFUSEDiskOnlyWhenNeeded(t *testing.T) {
 	}{
 		{name: "a network fault", fault: "net.delay", expect: "p99(fsync) < 1s", plain: true},
 		{name: "a kill", fault: "process.kill", plain: true},
-		{name: "an fsync delay", fault: "disk.delay", plain: seccomp.Probe() == nil},
-		{name: "an fsync delay and an expectation on fsyncs", fault: "disk.delay", expect: "p99(fsync) < 1s"},
-		{name: "an fsync that hangs", fault: "disk.hang"},
+		{name: "an fsync delay", fault: "disk.delay", plain: lacksFUSE || seccomp.Probe() == nil},
+		{name: "an fsync delay and an expectation on fsyncs", fault: "disk.delay", expect: "p99(fsync) < 1s", plain: lacksFUSE},
+		{name: "an fsync that hangs", fault: "disk.hang", plain: lacksFUSE},
 		{name: "a pause", fault: "process.pause"},
 		{name: "no WAL", fault: "net.delay", log: "bolt"},
 		{name: "an expectation on a slowfs metric", fault: "net.delay", expect: "max(disk.waiting) < 1"},
