@@ -61,7 +61,7 @@ test-examples: build ## every example on Debian's and conda-forge's builds; SOUR
 	@.ci/test-examples
 
 unit: ## the quick tests, without root
-	@$(GO) test -short -skip '^Test(Live|Exclusive|External|Accuracy)' ./...
+	@$(GO) test -short ./...
 
 race: ## the quick tests of concurrent packages under the race detector (needs a C compiler)
 	@GO="$(GO)" CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 BROWNOUT_REQUIRE= .ci/test -race
@@ -115,7 +115,7 @@ mutants: ## mutation test of probes, verdicts and diagnoses: SAMPLE (300) mutant
 fuzz: ## every fuzz target for FUZZTIME each (default 20s), and a million random histories
 	@GO="$(GO)" .ci/fuzz
 
-container: build ## a run in a privileged container, exit 5 with the reason in others (root, podman)
+container: build ## a run in a privileged container, exit 5 with the reason in others, make test in a default one (root, podman)
 	@.ci/container
 
 installtest: ## the README's install command, from a local git URL into an empty directory

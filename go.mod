@@ -122,3 +122,16 @@ tool (
 	honnef.co/go/tools/cmd/staticcheck
 	mvdan.cc/gofumpt
 )
+
+// The directories of .gitignore. A run may leave Go files in them.
+ignore (
+	bin
+	crashtests
+	dist
+	hunts
+	node_modules
+	out
+	profiles
+	runs
+	sweeps
+)

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/undo"
 )
@@ -26,6 +27,7 @@ import (
 // TestMain lets the test binary be re-executed as a cluster's helper processes, as its target, and as a supervisor that
 // a test kills.
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
 		case "_init":

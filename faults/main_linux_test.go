@@ -27,6 +27,7 @@ import (
 
 // TestMain lets the test binary be re-executed as each of brownout's helper processes.
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
 		case "_init":

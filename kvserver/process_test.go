@@ -11,10 +11,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"brownout/internal/dev/needs"
 )
 
 // TestMain runs the test binary as a node if KVSERVER_TEST_NODE is set. Tests that kill nodes need them as processes.
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	if path := os.Getenv("KVSERVER_TEST_NODE"); path != "" {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		err := Main(ctx, []string{"--config", path}, os.Stdout, os.Stderr)

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"brownout/internal/dev/needs"
+	"brownout/internal/dev/treetest"
 	"brownout/internal/run"
 	"brownout/internal/target/compose/image"
 	"brownout/internal/target/compose/image/imagetest"
@@ -22,7 +23,7 @@ import (
 // path in the image to the host file to copy.
 func copyComposeExample(t *testing.T, files map[string]string) (dir string) {
 	dir = t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../../docs/examples/compose")); err != nil {
+	if err := os.CopyFS(dir, treetest.DirFS("../../docs/examples/compose")); err != nil {
 		t.Fatal(err)
 	}
 	var entries []imagetest.Entry

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"brownout/internal/dev/needs"
+	"brownout/internal/dev/treetest"
 	"brownout/internal/run"
 )
 
@@ -28,7 +29,7 @@ func followCustomStoreGuide(t *testing.T) run.Result {
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Python)
 	const doc = "docs/targets/your-own-system.md"
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("../../docs/examples/mystore")); err != nil {
+	if err := os.CopyFS(dir, treetest.DirFS("../../docs/examples/mystore")); err != nil {
 		t.Fatal(err)
 	}
 	var results []run.Result

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/escape"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -25,6 +26,7 @@ import (
 // TestMain lets the test binary act as brownout when it is invoked under that name, and as a helper process when
 // brownout re-executes itself.
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	if code, ok := runner.RunHelperProcess(os.Args, scenarios.Entries{}); ok {
 		os.Exit(code)
 	}

@@ -31,6 +31,7 @@ const childEnv = "BROWNOUT_TEST_CHILD"
 // TestMain runs the tests in their own mount namespace. The server runs in a separate process, as in a node, because a
 // process that uses the mount must not serve it.
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	switch os.Getenv(childEnv) {
 	case "":
 		if needs.Root.Check() == "" {

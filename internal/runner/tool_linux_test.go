@@ -16,6 +16,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	if len(os.Args) == 3 && os.Args[1] == "pinger" {
 		fmt.Println(runPingLoadTool(os.Args[2]))
 		os.Exit(1)

@@ -30,6 +30,7 @@ import (
 // This file defines a complete extra target, "memo": an in-memory register store with its own line protocol.
 
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	// Appending this row is all that it takes to register a target.
 	target.Defs = append(target.Defs, target.Def{Kind: memoKind, New: openMemo, Dialer: memoDialer})
 	if len(os.Args) == 3 && os.Args[1] == "_memo" {

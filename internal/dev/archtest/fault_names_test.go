@@ -5,12 +5,12 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"brownout/internal/dev/treetest"
 	"brownout/internal/plan"
 )
 
@@ -94,7 +94,7 @@ func isFromPackage(e ast.Expr, name string) bool {
 
 // parseProductFiles parses the Go files in and below dir, except for tests.
 func parseProductFiles(t *testing.T, positions *token.FileSet, dir string) (files []*ast.File) {
-	tree := os.DirFS("../../..")
+	tree := treetest.DirFS("../../..")
 	err := fs.WalkDir(tree, dir, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err

@@ -2,10 +2,11 @@ package archtest
 
 import (
 	"io/fs"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"brownout/internal/dev/treetest"
 )
 
 // Code that handles stored runs and campaigns must not use file functions that follow symbolic links.
@@ -15,7 +16,7 @@ func TestRunFilesAreAccessedWithoutFollowingSymlinks(t *testing.T) {
 	exempt := map[string]bool{
 		"cmd/brownout/pcap_linux.go": true, "cmd/brownout/init_example.go": true, "internal/campaign/suite/patterns.go": true,
 	}
-	tree := os.DirFS("../../..")
+	tree := treetest.DirFS("../../..")
 	visit := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || exempt[path] {
 			return err

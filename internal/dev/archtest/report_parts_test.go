@@ -5,11 +5,12 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"brownout/internal/dev/treetest"
 )
 
 // presentationDirs hold the code that shows results. It may not cut or search a sentence even for another field's text,
@@ -106,7 +107,7 @@ func findSentenceSearches(t *testing.T, name, src string) (sites []string) {
 }
 
 func TestReportsTakeTheirPartsFromFields(t *testing.T) {
-	tree := os.DirFS("../../..")
+	tree := treetest.DirFS("../../..")
 	var found []string
 	for _, dir := range presentationDirs {
 		err := fs.WalkDir(tree, dir, func(path string, _ fs.DirEntry, err error) error {

@@ -6,11 +6,12 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"brownout/internal/dev/treetest"
 )
 
 // allowedMessageParsers lists the code that may search the text of a message, because the message comes from another
@@ -101,13 +102,13 @@ func findMessageParsers(name string, src []byte) (sites []string, err error) {
 }
 
 func TestNoCodeParsesBrownoutsOwnMessages(t *testing.T) {
-	tree := os.DirFS("../../..")
+	tree := treetest.DirFS("../../..")
 	var found []string
 	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains([]string{".git", "testdata", "node_modules"}, d.Name()):
+		case d.IsDir() && d.Name() == "testdata":
 			return fs.SkipDir
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "test/"):
 			return nil

@@ -7,12 +7,13 @@ import (
 	"go/token"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"brownout/internal/dev/treetest"
 )
 
 // seededRandNames are the names in math/rand and math/rand/v2 that do not use the global random source.
@@ -145,17 +146,14 @@ func findUntypedEventData(n ast.Node) ast.Node {
 }
 
 func TestAllGoFilesPassTheLintRules(t *testing.T) {
-	root, err := filepath.Abs("../../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	tree := treetest.DirFS("../../..")
 	files := 0
-	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		if d.IsDir() {
-			if n := d.Name(); path != root && (strings.HasPrefix(n, ".") || n == "testdata" || n == "vendor") {
+			if n := d.Name(); n == "testdata" || n == "vendor" {
 				return filepath.SkipDir
 			}
 			return nil
@@ -163,17 +161,16 @@ func TestAllGoFilesPassTheLintRules(t *testing.T) {
 		if !strings.HasSuffix(path, ".go") {
 			return nil
 		}
-		src, err := os.ReadFile(path)
+		src, err := fs.ReadFile(tree, path)
 		if err != nil {
 			return err
 		}
 		files++
-		rel, _ := filepath.Rel(root, path)
 		rules := checkSource
 		if strings.HasSuffix(path, "_test.go") {
 			rules = findSkipsOnAnyError
 		}
-		for _, w := range rules(rel, src) {
+		for _, w := range rules(path, src) {
 			t.Error(w)
 		}
 		return nil

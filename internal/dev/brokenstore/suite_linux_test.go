@@ -39,6 +39,7 @@ timeline:
 var binDir string
 
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	var err error
 	if binDir, err = os.MkdirTemp("", "brokenstore"); err != nil {
 		log.Fatal(err)

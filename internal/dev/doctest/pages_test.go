@@ -5,11 +5,12 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"brownout/internal/dev/treetest"
 )
 
 const (
@@ -31,12 +32,9 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 // findFiles returns the files below dir that have one of the extensions.
 func findFiles(t *testing.T, dir string, extensions ...string) (files []string) {
 	t.Helper()
-	err := filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
-		if path.Base(file) == "node_modules" {
-			return fs.SkipDir
-		}
+	err := fs.WalkDir(treetest.DirFS(dir), ".", func(file string, _ fs.DirEntry, err error) error {
 		if slices.Contains(extensions, path.Ext(file)) {
-			files = append(files, file)
+			files = append(files, path.Join(dir, file))
 		}
 		return err
 	})

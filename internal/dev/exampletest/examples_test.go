@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/dev/treetest"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
@@ -172,7 +173,7 @@ func (e example) name() string {
 }
 
 func TestEveryExampleFileHasATestCase(t *testing.T) {
-	err := fs.WalkDir(os.DirFS(repoRoot+"/docs"), ".", func(file string, _ fs.DirEntry, err error) error {
+	err := fs.WalkDir(treetest.DirFS(repoRoot+"/docs"), ".", func(file string, _ fs.DirEntry, err error) error {
 		isYAML := path.Ext(file) == ".yaml" || path.Ext(file) == ".yml"
 		hasRow := slices.ContainsFunc(examples, func(e example) bool { return e.file == file })
 		if isYAML && !hasRow && !slices.Contains(nonScenarioFiles, file) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/dev/treetest"
 	"brownout/scenarios"
 )
 
@@ -19,7 +20,7 @@ func prepareExample(t *testing.T, e example, b installation) string {
 		return e.file
 	}
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(repoRoot, "docs", filepath.Dir(e.file)))); err != nil {
+	if err := os.CopyFS(dir, treetest.DirFS(filepath.Join(repoRoot, "docs", filepath.Dir(e.file)))); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, filepath.Base(e.file))

@@ -1,6 +1,11 @@
 package needs
 
-import "strings"
+import (
+	"flag"
+	"os"
+	"slices"
+	"strings"
+)
 
 // The prefix of a test's name decides which make target runs the test. `make test` runs the tests without one.
 const (
@@ -28,4 +33,23 @@ func PrefixOf(testName string) string {
 		}
 	}
 	return ""
+}
+
+// DefaultTier makes a plain `go test` run only the tests of `make test`. With -run, it has no effect. A package that has
+// a test with one of [Prefixes] calls it at the start of its TestMain.
+//
+// It does not parse the flags, because many test binaries also serve as helper processes with other arguments.
+func DefaultTier() {
+	selectsTests := func(arg string) bool { return strings.HasPrefix(arg, "-test.run") }
+	if slices.ContainsFunc(os.Args, selectsTests) {
+		return
+	}
+
+	otherTiers := "^" + strings.Join(Prefixes, "|^")
+	_ = flag.Set("test.skip", otherTiers) // package testing defines this flag before it calls TestMain
+	for i, arg := range os.Args {
+		if pattern, ok := strings.CutPrefix(arg, "-test.skip="); ok {
+			os.Args[i] = strings.TrimSuffix("-test.skip="+otherTiers+"|"+pattern, "|")
+		}
+	}
 }

@@ -60,11 +60,10 @@ func callFor(packages []testedPackage, prefix string, flags ...string) []goTestC
 		return nil
 	}
 
-	selection := []string{"-run", "^" + prefix}
-	if prefix == "" {
-		selection = []string{"-skip", "^" + strings.Join(needs.Prefixes, "|^")}
+	if prefix != "" { // without -run, [needs.DefaultTier] selects the tests
+		flags = append(flags, "-run", "^"+prefix)
 	}
-	return []goTestCall{slices.Concat(flags, selection, paths)}
+	return []goTestCall{slices.Concat(flags, paths)}
 }
 
 // callForEachTest returns one call for each test with a prefix.

@@ -9,7 +9,6 @@ import (
 )
 
 func TestEachTestRunsInTheSuiteOfItsPrefix(t *testing.T) {
-	const prefixed = "^TestLive|^TestExclusive|^TestExternal|^TestAccuracy"
 	packages := []testedPackage{
 		{path: "internal/logic", tests: testNames([]byte("func FuzzParse(f *testing.F) {}"))},
 		{path: "store", tests: testNames([]byte("func TestMain(m *testing.M) {}\nfunc TestExternalA(t *testing.T) {}"))},
@@ -17,13 +16,13 @@ func TestEachTestRunsInTheSuiteOfItsPrefix(t *testing.T) {
 		{path: "cluster", concurrent: true, tests: []string{"TestLiveA", "TestExclusiveA"}},
 	}
 	for s, want := range map[suite][]goTestCall{
-		defaultSuite: {{"-p", strconv.Itoa(defaultJobs()), "-skip", prefixed, "faults", "internal/logic"}},
+		defaultSuite: {{"-p", strconv.Itoa(defaultJobs()), "faults", "internal/logic"}},
 		liveSuite: {
 			{"-p", "2", "-run", "^TestLive", "faults", "cluster"},
 			{"-p", "1", "-run", "^TestExclusive", "cluster"},
 		},
 		storesSuite:   {{"-p", "3", "-run", "^TestExternal", "store"}},
-		raceSuite:     {{"-race", "-short", "-gcflags=all=-N -l -dwarf=false -c=1", "-skip", prefixed, "faults"}},
+		raceSuite:     {{"-race", "-short", "-gcflags=all=-N -l -dwarf=false -c=1", "faults"}},
 		accuracySuite: {{"-run", "^TestAccuracyA$", "faults"}, {"-run", "^TestAccuracyB$", "faults"}},
 	} {
 		if diff := cmp.Diff(want, scheduleTests(packages, s)); diff != "" {

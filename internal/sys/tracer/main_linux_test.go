@@ -13,6 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	switch os.Args[len(os.Args)-1] {
 	case "_tracer":
 		os.Exit(Main())

@@ -16,7 +16,10 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
+func TestMain(m *testing.M) {
+	needs.DefaultTier()
+	targettest.Main(m, Kind.Name, NewDialer())
+}
 
 // startCluster starts a cluster of three etcd nodes.
 func startCluster(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {

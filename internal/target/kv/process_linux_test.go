@@ -25,6 +25,7 @@ import (
 
 // TestMain also lets the test binary run as kvserver.
 func TestMain(m *testing.M) {
+	needs.DefaultTier()
 	if len(os.Args) > 1 && os.Args[1] == "kvserver" {
 		if err := kvserver.Main(context.Background(), os.Args[2:], os.Stdout, os.Stderr); err != nil {
 			fmt.Fprintln(os.Stderr, err)

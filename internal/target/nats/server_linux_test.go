@@ -174,4 +174,7 @@ func TestExternalQueueRedeliversUnacknowledgedMessages(t *testing.T) {
 	targettest.CheckQueues(t, dial(t, to), dial(t, to))
 }
 
-func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
+func TestMain(m *testing.M) {
+	needs.DefaultTier()
+	targettest.Main(m, Kind.Name, NewDialer())
+}

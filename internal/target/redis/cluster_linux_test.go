@@ -74,4 +74,7 @@ func waitUntil(t *testing.T, ctx context.Context, what string, cond func() bool)
 	}
 }
 
-func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
+func TestMain(m *testing.M) {
+	needs.DefaultTier()
+	targettest.Main(m, Kind.Name, NewDialer())
+}

@@ -11,7 +11,10 @@ import (
 	"brownout/internal/workload"
 )
 
-func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
+func TestMain(m *testing.M) {
+	needs.DefaultTier()
+	targettest.Main(m, Kind.Name, NewDialer())
+}
 
 // The leader of a real ensemble is killed under load. The clients' history must be linearizable, and every node must
 // report metrics from its GC log.
