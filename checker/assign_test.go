@@ -94,11 +94,11 @@ func TestCheckDecidesDuplicateValuesFromManyClientsWithoutSearching(t *testing.T
 		for range 1 + n%5 { // make up to five values occur twice
 			duplicateValue(ops, written[rng.IntN(len(written))], written[rng.IntN(len(written))])
 		}
-		if res := mustCheck(t, ops, Options{}); res.Verdict != OK || res.Engine != "blocks" {
+		if res := mustCheck(t, ops, Options{Engine: Blocks}); res.Verdict != OK || res.Engine != "blocks" {
 			t.Fatalf("%s by %s: %s %v\n%s", res.Verdict, res.Engine, res.Why, res.Conflicts, formatHistory(ops))
 		}
 		late := history.Op{ID: 1000, Client: 1000, Key: "k0", Kind: history.Get, Outcome: history.OK, Call: 1 << 40, Return: 1 << 40}
-		if res := mustCheck(t, append(ops, late), Options{}); res.Verdict != Illegal || res.Engine != "blocks" {
+		if res := mustCheck(t, append(ops, late), Options{Engine: Blocks}); res.Verdict != Illegal || res.Engine != "blocks" {
 			t.Fatalf("with an absent key at the end: %s by %s: %s\n%s", res.Verdict, res.Engine, res.Why, formatHistory(ops))
 		}
 	}

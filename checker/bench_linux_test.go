@@ -54,7 +54,7 @@ func BenchmarkCheck(b *testing.B) {
 			for b.Loop() {
 				runtime.GC() // do not count the collection of the previous iteration's garbage
 				before := processCPUTime()
-				res, err := Check(context.Background(), ops, Options{Workers: 1})
+				res, err := Check(context.Background(), ops, Options{Workers: 1, Engine: Blocks})
 				if err != nil || res.Verdict != want {
 					b.Fatal(res.Verdict, res.Why, res.Conflicts, err)
 				}
@@ -87,7 +87,7 @@ func generateBenchmarkHistory(b *testing.B, c generatorConfig, bg injectedBug) [
 		if bg == noBug {
 			return ops
 		}
-		if res, err := Check(context.Background(), ops, Options{Workers: 1}); err == nil && res.Verdict == Illegal {
+		if res, err := Check(context.Background(), ops, Options{Workers: 1, Engine: Blocks}); err == nil && res.Verdict == Illegal {
 			return ops
 		}
 	}
@@ -158,7 +158,7 @@ func BenchmarkCheckFiles(b *testing.B) {
 				if err != nil {
 					b.Fatal(err)
 				}
-				if res, err := Check(context.Background(), ops, Options{Workers: 1}); err != nil || res.Verdict != OK {
+				if res, err := Check(context.Background(), ops, Options{Workers: 1, Engine: Blocks}); err != nil || res.Verdict != OK {
 					b.Fatal(res.Verdict, err)
 				}
 			}

@@ -23,8 +23,8 @@
 // matches (assign.go, choice.go), alternating with porcupine's search (porcupine.go) within a time and memory budget.
 // If the budget runs out, the verdict is Unknown with a reason, never a pass. explain.go describes conflicts.
 //
-// Tests cross-check both engines on random histories: they replay each linearization that the block engine finds, and
-// confirm each contradiction with porcupine.
+// porcupine also checks each key by itself, as far as a small budget lasts (engines.go). If the two engines disagree, one
+// of them has a defect, and the key is undecided.
 package checker
 
 import (
@@ -64,6 +64,7 @@ type Options struct {
 	Names   Names         // names the operations in messages; the default is like "client 3's put"
 	Lock    bool          // set if each key is a lock, initially free, that cas operations acquire and release
 	Explain time.Duration // the wall time limit for explaining conflicts and shrinking them; default 5 s
+	Engine  Engine        // default [BothEngines]
 }
 
 // Names returns an operation's name in the terms of the tool that recorded it.
@@ -82,6 +83,7 @@ func (o Options) withDefaults() Options {
 	o.Workers = cmp.Or(max(o.Workers, 0), runtime.GOMAXPROCS(0))
 	o.Keys = cmp.Or(max(o.Keys, 0), 20)
 	o.Explain = cmp.Or(max(o.Explain, 0), 5*time.Second)
+	o.Engine = cmp.Or(o.Engine, BothEngines)
 	return o
 }
 
@@ -89,7 +91,7 @@ func (o Options) withDefaults() Options {
 type Result struct {
 	Model   string // always "kv"
 	Verdict Verdict
-	Engine  string // the algorithm: "blocks" (see blocks.go), or "porcupine" if any key needed its search
+	Engine  string // "porcupine" if porcupine decided any key or ran alone, and otherwise "blocks" (see blocks.go)
 	Ops     int    // the number of operations of all outcomes, excluding a synthetic initial write
 	Keys    int
 	CPU     time.Duration // the total time that the workers spent checking keys
@@ -103,6 +105,11 @@ type Result struct {
 
 	// Counts shows how much evidence the history holds. An OK verdict without reads proves nothing.
 	Counts Counts
+
+	CheckedBy CheckedBy
+	// Disagreements holds the first few keys on which the engines disagree. If there is one, only a violation that both
+	// engines found counts, and without such a violation the verdict is Unknown.
+	Disagreements []Disagreement
 }
 
 // Counts classify the operations of a history.
@@ -133,6 +140,10 @@ type Conflict struct {
 
 	Arrows []string     // one sentence for each ordering constraint; together the constraints form a cycle
 	Core   []history.Op // the counterexample: the operations in Ops and the writes that they read, in call order
+
+	// Excerpt is the first part of the key's history in which porcupine found no linearization, for [Visualize]. It is
+	// nil if porcupine did not decide the key, or if that part is too long to draw.
+	Excerpt []history.Op
 
 	Steps []Step // the events of the conflict; other workloads set this instead of Key, Arrows and Core
 
@@ -448,8 +459,8 @@ func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	all := resultBuilder{res: res, maxConflicts: opt.Keys}
-	for i, a := range checkKeys(keys, backToBack, newCheckBudget(ctx, opt), opt.Workers) {
+	all := newResultBuilder(res, opt)
+	for i, a := range newCrossCheck(ctx, opt, backToBack).checkKeys(keys) {
 		all.add(keys[i].key, &a)
 	}
 	if err := ctx.Err(); err != nil {
@@ -464,21 +475,41 @@ type resultBuilder struct {
 	maxConflicts                  int // the maximum number of conflicts to keep
 	numUndecided                  int
 	undecidedKey, undecidedReason string // the undecided key that sorts first, and the reason why it is undecided
+	bothFoundViolation            bool
+}
+
+func newResultBuilder(counted Result, opt Options) resultBuilder {
+	if opt.Engine == Porcupine {
+		counted.Engine = string(Porcupine)
+	}
+	return resultBuilder{res: counted, maxConflicts: opt.Keys}
 }
 
 func (r *resultBuilder) add(key string, a *keyResult) {
 	res := &r.res
 	res.Keys++
 	res.CPU += a.busyTime
-	if !a.withoutSearch {
-		res.Engine = "porcupine"
+	if a.byPorcupine {
+		res.Engine = string(Porcupine)
+		res.CheckedBy.Porcupine++
 	}
+	if a.byBlocks {
+		res.CheckedBy.Blocks++
+	}
+
+	if a.disagreement != nil {
+		all := append(res.Disagreements, *a.disagreement)
+		slices.SortFunc(all, func(a, b Disagreement) int { return cmp.Compare(a.Key, b.Key) })
+		res.Disagreements = all[:min(len(all), maxDisagreements)]
+	}
+
 	res.Counts.Pruned += a.prunedWrites
 	res.Counts.Bounded += a.boundedWrites
 	res.Counts.Pieces += a.numSegments
 	res.Counts.Longest = max(res.Counts.Longest, a.longestSegmentOps)
 	switch a.verdict {
 	case Illegal:
+		r.bothFoundViolation = r.bothFoundViolation || (a.byPorcupine && a.byBlocks)
 		res.Illegal++
 		res.Found += 1 + a.conflict.More
 		i, _ := slices.BinarySearchFunc(res.Conflicts, a.conflict, func(a, b Conflict) int {
@@ -503,6 +534,16 @@ func (r *resultBuilder) result() Result {
 		res.Why = fmt.Sprintf("%d of %d keys undecided; key %s: %s", r.numUndecided, res.Keys, r.undecidedKey,
 			r.undecidedReason)
 	}
+
+	if len(res.Disagreements) > 0 {
+		res.Why = res.Disagreements[0].String()
+		if !r.bothFoundViolation { // either engine may be the defective one
+			res.Illegal = 0
+			res.Found = 0
+			res.Conflicts = nil
+		}
+	}
+
 	if res.Illegal > 0 {
 		res.Verdict = Illegal
 	}
@@ -565,31 +606,31 @@ type keyResult struct {
 	boundedWrites     int
 	numSegments       int
 	longestSegmentOps int
+
+	// [crossCheck.reconcile] sets these.
+	byPorcupine, byBlocks bool
+	disagreement          *Disagreement
 }
 
-// checkKeys checks all keys in parallel. It starts with the smallest keys, so that as few as possible stay undecided if
-// the budget runs out.
-func checkKeys(keys []keyHistory, backToBack backToBackClients, limit *checkBudget, workers int) []keyResult {
+// forEachKey calls check with the index of each key, on several workers. It starts with the smallest keys, so that as few
+// as possible stay undecided if the budget runs out.
+func forEachKey(keys []keyHistory, workers int, check func(int)) {
 	order := make([]int, len(keys))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(keys[a].ops), len(keys[b].ops)) })
-	results := make([]keyResult, len(keys))
+
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	for range min(workers, len(keys)) {
 		wg.Go(func() {
 			for n := next.Add(1); n <= int64(len(order)); n = next.Add(1) {
-				i := order[n-1]
-				start := time.Now()
-				results[i] = checkKey(&keys[i], limit, backToBack)
-				results[i].busyTime = time.Since(start)
+				check(order[n-1])
 			}
 		})
 	}
 	wg.Wait()
-	return results
 }
 
 // maxFullExplainOps is the largest number of operations for which a whole key is searched for the clearest conflict.
@@ -653,14 +694,18 @@ func checkKeyByTimes(k *keyHistory, limit *checkBudget) keyResult {
 			return a
 		case Unknown:
 			a.verdict = Unknown
-			a.undecidedReason = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops),
-				maxConcurrency(p.ops))
+			a.undecidedReason = describeUndecided(why, p)
 			if limit.exhausted() {
 				return a
 			}
 		}
 	}
 	return a
+}
+
+// describeUndecided adds the size of a segment to the reason why it is undecided.
+func describeUndecided(why string, p segment) string {
+	return fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops), maxConcurrency(p.ops))
 }
 
 // maxConcurrency returns the largest number of operations that are in flight at the same time.

@@ -31,7 +31,8 @@ func canceledCheckContext(t *testing.T) context.Context {
 
 func TestZeroOrNegativeCheckOptionsGetTheirDefaults(t *testing.T) {
 	defaults := Options{Budget: 2 * time.Minute, Workers: runtime.GOMAXPROCS(0), Keys: 20, Explain: 5 * time.Second}
-	smallest := Options{Budget: 1, Memory: 1, Workers: 1, Keys: 1, Explain: 1}
+	defaults.Engine = BothEngines
+	smallest := Options{Budget: 1, Memory: 1, Workers: 1, Keys: 1, Explain: 1, Engine: Blocks}
 	for given, want := range map[Options]Options{
 		{}: defaults,
 		{Budget: -1, Memory: -1, Workers: -1, Keys: -1, Explain: -1}: defaults,
@@ -181,7 +182,6 @@ func TestOverallResultHasTheWorstVerdictOfAnyKey(t *testing.T) {
 		verdict: Unknown, undecidedReason: "slow", busyTime: 1, numSegments: 1, longestSegmentOps: 2,
 	})
 	want.Verdict = Unknown
-	want.Engine = "porcupine"
 	want.Keys = 2
 	want.CPU = 2
 	want.Counts.Pieces = 5

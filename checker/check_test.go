@@ -369,20 +369,20 @@ func TestCheckResultReportsOperationCountsAndAlgorithmUsed(t *testing.T) {
 		t.Errorf("%+v, want 4 reads, 4 writes, 2 unknown, 1 failed", c)
 	}
 	for _, tt := range []struct {
-		name    string
-		hist    *testHistory
-		engine  string
-		verdict Verdict
+		name      string
+		hist      *testHistory
+		checkedBy CheckedBy
+		verdict   Verdict
 	}{
-		{"unique values", newTestHistory().put("a", 0, 1).get("a", 2, 3), "blocks", OK},
-		{"unique values with a stale read", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), "blocks", Illegal},
-		{"one value written twice", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), "blocks", OK},
-		{"append of an empty value", newTestHistory().append("a", 0, 1).append("", 2, 3).get("a", 4, 5), "porcupine", OK},
-		{"repeated values with a stale read", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), "blocks", Illegal},
-		{"one of two keys needs the search", &testHistory{append(newTestHistory().put("a", 0, 1).append("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, "porcupine", OK},
+		{"unique values", newTestHistory().put("a", 0, 1).get("a", 2, 3), CheckedBy{1, 1}, OK},
+		{"unique values with a stale read", newTestHistory().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), CheckedBy{1, 1}, Illegal},
+		{"one value written twice", newTestHistory().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), CheckedBy{1, 1}, OK},
+		{"append of an empty value", newTestHistory().append("a", 0, 1).append("", 2, 3).get("a", 4, 5), CheckedBy{1, 0}, OK},
+		{"repeated values with a stale read", newTestHistory().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), CheckedBy{1, 1}, Illegal},
+		{"one of two keys needs the search", &testHistory{append(newTestHistory().put("a", 0, 1).append("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, CheckedBy{2, 1}, OK},
 	} {
-		if res := mustCheck(t, tt.hist.ops, Options{}); res.Engine != tt.engine || res.Verdict != tt.verdict {
-			t.Errorf("%s: %v by %s, want %v by %s", tt.name, res.Verdict, res.Engine, tt.verdict, tt.engine)
+		if res := mustCheck(t, tt.hist.ops, Options{}); res.CheckedBy != tt.checkedBy || res.Verdict != tt.verdict {
+			t.Errorf("%s: %v by %+v, want %v by %+v", tt.name, res.Verdict, res.CheckedBy, tt.verdict, tt.checkedBy)
 		}
 	}
 }

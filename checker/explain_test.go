@@ -696,11 +696,10 @@ func TestVisualizeLabelsEachOperation(t *testing.T) {
 	}
 	want := []string{
 		`1: put@n1 "a" until 1000000`, `2: get found "a" until 3000000`, `3: cas@n3 "a"→"b" found "a" until 5000000`,
-		// A write with an unknown outcome is drawn as ending after all other operations.
-		`4: put@n4 "c" (unknown) until 9900001`,
 		`5: get@n5 found "b" until 8000000`,
-		"and", `6: get@n6 (unknown)`, `7: put@n4 "c" (failed)`, "net.delay",
-		"order", `"a"`, `"a"`, `"b"`, `"b"`, `"c"`,
+		// A write with an unknown outcome that no read observed is not part of the search.
+		"and", `4: put@n4 "c" (unknown)`, `7: put@n4 "c" (failed)`, `6: get@n6 (unknown)`, "net.delay",
+		"order", `"a"`, `"a"`, `"b"`, `"b"`,
 	}
 	if !slices.Equal(texts, want) {
 		t.Errorf("picture\n%s\nwant\n%s", strings.Join(texts, "\n"), strings.Join(want, "\n"))

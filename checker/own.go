@@ -3,6 +3,7 @@ package checker
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"sort"
 	"time"
@@ -211,17 +212,8 @@ func (cb *checkBudget) passesOnOneClock(p segment, runs []backToBackRun) bool {
 }
 
 // searchClientOrders completes the result a of a key with repeated values that is linearizable on each fine clock.
-// Segments end at instants without an operation, so each run lies within one segment.
 func (cb *checkBudget) searchClientOrders(k *keyHistory, all []backToBackRun, a keyResult) keyResult {
-	ops := slices.Clone(k.ops)
-	sortOps(ops)
-	ops, _, _, _ = pruneUnknownWrites(ops)
-
-	for _, p := range splitIntoSegments(ops, minSegmentOps) {
-		n := sort.Search(len(all), func(i int) bool { return all[i].timestamp > p.ops[len(p.ops)-1].Call })
-		runs := all[:n]
-		all = all[n:]
-
+	for p, runs := range segmentsWithRuns(k, all) {
 		within := runsWithin(k.ops, runs, p.ops)
 		if !shareTimestamp(runs) || cb.passesOnOneClock(p, within) {
 			continue
@@ -245,6 +237,26 @@ func (cb *checkBudget) searchClientOrders(k *keyHistory, all []backToBackRun, a 
 	return a
 }
 
+// segmentsWithRuns yields the segments of a key, each with those of the key's runs that lie in it. Segments end at
+// instants without an operation, so no run spans two of them. k does not change.
+func segmentsWithRuns(k *keyHistory, runs []backToBackRun) iter.Seq2[segment, []backToBackRun] {
+	return func(yield func(segment, []backToBackRun) bool) {
+		ops := slices.Clone(k.ops)
+		sortOps(ops)
+		if slices.ContainsFunc(ops, func(o op) bool { return !o.completed() }) { // pruning indexes all values
+			ops, _, _, _ = pruneUnknownWrites(ops)
+		}
+
+		for _, p := range splitIntoSegments(ops, minSegmentOps) {
+			n := sort.Search(len(runs), func(i int) bool { return runs[i].timestamp > p.ops[len(p.ops)-1].Call })
+			if !yield(p, runs[:n]) {
+				return
+			}
+			runs = runs[n:]
+		}
+	}
+}
+
 // shareTimestamp reports whether two of the sorted runs have the same timestamp. If not, one fine clock is exact.
 func shareTimestamp(runs []backToBackRun) bool {
 	for i := 1; i < len(runs); i++ {
@@ -263,6 +275,10 @@ func (cb *checkBudget) shortDeadline() time.Time {
 
 // runsWithin returns the parts of the runs that lie in subset. It converts their indexes from all to subset.
 func runsWithin(all []op, runs []backToBackRun, subset []op) (within []backToBackRun) {
+	if len(runs) == 0 {
+		return nil
+	}
+
 	at := make(map[*history.Op]int32, len(subset))
 	for i := range subset {
 		at[subset[i].Op] = int32(i)
@@ -300,13 +316,19 @@ func (cb *checkBudget) decideClientOrder(p segment, runs []backToBackRun, until 
 		}
 	}
 
-	before := slices.Repeat([]int32{-1}, len(p.ops))
+	verdict, _ := cb.searchAsFallback(p, predecessors(runs, len(p.ops)), until)
+	return verdict
+}
+
+// predecessors returns, for each of n operations, the index of the previous operation in its run, or -1.
+func predecessors(runs []backToBackRun, n int) []int32 {
+	before := slices.Repeat([]int32{-1}, n)
 	for _, t := range runs {
-		for n := 1; n < len(t.ops); n++ {
-			before[t.ops[n]] = t.ops[n-1]
+		for i := 1; i < len(t.ops); i++ {
+			before[t.ops[i]] = t.ops[i-1]
 		}
 	}
-	return searchOrderedLinearization(p, before, cb, until)
+	return before
 }
 
 // violatesClientOrder reports whether a short search proves that p, a part of a key's operations, has no linearization

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,6 +25,7 @@ type drawnBar struct {
 // A drawnPage is the data that porcupine's page displays.
 type drawnPage struct {
 	rows       []string
+	html       string
 	Partitions []struct {
 		History               []drawnBar
 		PartialLinearizations [][]struct{ StateDescription string }
@@ -46,18 +48,19 @@ func visualizeAndParse(t *testing.T, ops []history.Op, marks []Mark) (page drawn
 	if strings.Count(html.String(), "const clientNames") != 1 || !strings.Contains(html.String(), "clientNames[i]") {
 		t.Error("the page does not define the row names once and use them")
 	}
+	page.html = html.String()
 	return page
 }
 
 func TestVisualizationDrawsFailedWritesAndTimedOutReadsAsAnnotations(t *testing.T) {
-	ops := newTestHistory().put("a", 100, 110).put("b", 120, 130).asUnknown().
+	ops := newTestHistory().put("a", 100, 110).deleteLeavingAbsent(120, 130).asUnknown().
 		put("c", 140, 150).asFailed().get("-", 160, 170).asUnknown().unscaledOps()
 	page := visualizeAndParse(t, ops, []Mark{{Row: "faults", Start: 200, End: 900, Text: "crash"}})
-	// The time axis runs from 100 to 200, where the mark starts. The put with an unknown outcome is drawn just over a
+	// The time axis runs from 100 to 200, where the mark starts. The delete with an unknown outcome is drawn just over a
 	// tenth of that length past the end, until 211.
 	wantOps := []drawnBar{
 		{0, "", 0, 100, "100", "110", `1: put@n1 "a"`},
-		{1, "", 200, 800, "120", "211", `2: put@n2 "b" (unknown)`},
+		{1, "", 200, 800, "120", "211", `2: delete@n2 (unknown)`},
 	}
 	wantNotes := []drawnBar{
 		{ClientID: 2, Start: 300, End: 400, Description: `3: put@n3 "c" (failed)`},
@@ -117,5 +120,47 @@ func TestOperationLabelGivesTheRequestAndItsResult(t *testing.T) {
 		if got := operationLabel(&op{Op: &hist.ops[0]}); got != want {
 			t.Errorf("label = %s, want %s", got, want)
 		}
+	}
+}
+
+func TestVisualizationOfALongKeyShowsItsViolationOrItsStart(t *testing.T) {
+	const n = 3 * maxDrawnOps
+	for name, tt := range map[string]struct {
+		staleReadAt      int
+		wantOp, wantText string
+	}{
+		"linearizable":   {-1, `1: put@n1 "0"`, "found a linearization. The page shows"},
+		"late violation": {n / 2, `found "2"`, "not linearizable. The page shows"},
+	} {
+		page := visualizeAndParse(t, sequentialHistory(n, tt.staleReadAt), nil)
+		bars := page.Partitions[0].History
+		at := slices.IndexFunc(bars, func(b drawnBar) bool { return strings.HasSuffix(b.Description, tt.wantOp) })
+		if len(bars) > maxDrawnOps || at < 0 || !strings.Contains(page.html, tt.wantText) || len(page.Annotations) > 0 {
+			t.Fatalf("%s: %d operations, %q is at %d; want the caption %q", name, len(bars), tt.wantOp, at, tt.wantText)
+		}
+
+		wantValid := len(bars)
+		if tt.staleReadAt >= 0 {
+			wantValid = at
+		}
+		if got := len(page.Partitions[0].PartialLinearizations[0]); got != wantValid {
+			t.Errorf("%s: the longest valid order has %d operations, want %d", name, got, wantValid)
+		}
+	}
+}
+
+func TestVisualizationSaysThatAnUnfinishedSearchProvesNothing(t *testing.T) {
+	page := visualizeAndParse(t, hardHistory(), nil)
+	if !strings.Contains(page.html, "could not decide") || !strings.Contains(page.html, "proves nothing") {
+		t.Error("the caption does not say that the search is unfinished")
+	}
+}
+
+func TestVisualizationKeepsKeysAndValuesAsText(t *testing.T) {
+	const markup = "</script><img src=x>"
+	ops := newTestHistory().put(markup, 0, 1).ops
+	ops[0].Key = markup
+	if page := visualizeAndParse(t, ops, nil); strings.Contains(page.html, "<img") || !strings.Contains(page.html, "&lt;img") {
+		t.Error("the page has the key or the value as markup, or lacks the key")
 	}
 }

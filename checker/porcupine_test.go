@@ -181,7 +181,7 @@ func newZeroMemoryBudget(ctx context.Context) *checkBudget {
 }
 
 func TestSearchThatRunsOutOfMemoryIsUndecided(t *testing.T) {
-	p := hardIllegalSegment(12)
+	p := hardIllegalSegment(14)
 	// the empty append leaves only porcupine's search
 	p.ops = append(p.ops, newTestHistory().append("", 4, 5).unscaledKey().ops...)
 	budget := newZeroMemoryBudget(t.Context())
@@ -193,7 +193,7 @@ func TestSearchThatRunsOutOfMemoryIsUndecided(t *testing.T) {
 
 func TestSearchWithOrderingConstraintsIsUndecidedWhenOutOfMemory(t *testing.T) {
 	budget := newZeroMemoryBudget(t.Context())
-	p := hardIllegalSegment(12)
+	p := hardIllegalSegment(14)
 	unordered := slices.Repeat([]int32{-1}, len(p.ops))
 	if got := searchOrderedLinearization(segment{ops: p.ops}, unordered, budget, budget.deadline); got != Unknown {
 		t.Errorf("verdict = %s, want unknown", got)
@@ -378,4 +378,13 @@ func TestSearchReturnsUnknownAfterItsDeadlineOrCancellation(t *testing.T) {
 			t.Errorf("%s: %s %q, searched = %t, want unknown for lack of time", name, got, why, searched)
 		}
 	}
+}
+
+func searchLinearization(p segment, budget *checkBudget) (Verdict, string) {
+	return budget.searchAsFallback(p, nil, budget.deadline)
+}
+
+func searchOrderedLinearization(p segment, before []int32, budget *checkBudget, until time.Time) Verdict {
+	verdict, _ := budget.searchAsFallback(p, before, until)
+	return verdict
 }

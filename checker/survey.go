@@ -11,7 +11,8 @@ import (
 )
 
 // A Survey checks a streamed key-value history in bounded memory. It keeps the operations in a [history.Store], and
-// checks a batch of keys at a time. A key that is larger than a batch is checked with a sliding window (window.go).
+// checks a batch of keys at a time. A key that is larger than a batch, and that porcupine does not check, is checked
+// with a sliding window (window.go).
 //
 // A history that breaks the rules of [Validate], or lists a client's operations out of order, is loaded whole.
 type Survey struct {
@@ -21,7 +22,7 @@ type Survey struct {
 	mayBeInvalid bool // set once the validator has rejected an operation
 
 	batchSize      int // the number of operations that are checked at a time
-	maxWholeKeyOps int // the maximum length of an illegal key that is loaded whole to explain its conflict
+	maxWholeKeyOps int // the maximum length of a key that is loaded whole, for porcupine or to explain its conflict
 
 	durability durabilityCheck
 	// distantWrites holds, for each key whose long history has a violation, the writes outside the sliding window
@@ -68,20 +69,20 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		return res, cmp.Or(s.store.Err(), ctx.Err())
 	}
 	opt = opt.withDefaults()
-	all, l := resultBuilder{res: s.res, maxConflicts: opt.Keys}, newCheckBudget(ctx, opt)
-	start := time.Now()
+	all, l := newResultBuilder(s.res, opt), newCrossCheck(ctx, opt, s.validator.backToBack)
+	start, timeLeft := time.Now(), opt.Budget
 	// endStep ends a step of the check. The time budget is only for searches and explanations, so a step that takes
 	// linear time extends the deadline by its duration.
 	endStep := func(linear bool) {
 		if linear {
-			l.deadline = l.deadline.Add(time.Since(start))
+			l.deadline = time.Now().Add(timeLeft)
 		}
-		start = time.Now()
+		start, timeLeft = time.Now(), time.Until(l.deadline)
 	}
 	checkBatch := func(ops []history.Op) {
 		keys := splitByKey(ops)
 		needsLossCheck := map[string]bool{}
-		for i, a := range checkKeys(keys, s.validator.backToBack, l, opt.Workers) {
+		for i, a := range l.checkKeys(keys) {
 			all.add(keys[i].key, &a)
 			if a.verdict == OK && a.uniqueValues {
 				s.durability.addCounts(s.durability.countWrites(keys[i].ops))
@@ -92,7 +93,17 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		s.durability.addAll(ctx, slices.DeleteFunc(ops, func(o history.Op) bool { return !needsLossCheck[o.Key] }))
 		endStep(len(needsLossCheck) == 0)
 	}
+	addWindowResult := func(p *history.Part, a keyResult) {
+		a.byBlocks = true
+		all.add(p.Key(), &a)
+	}
 	s.forEachBatch(ctx, checkBatch, func(p *history.Part) {
+		mayLoadWhole := p.Len() <= s.maxWholeKeyOps || opt.Engine == Porcupine
+		if mayLoadWhole && l.canAfford(p.Len()) { // porcupine needs the whole key
+			checkBatch(appendOps(nil, p))
+			return
+		}
+
 		w := slidingWindow{
 			minStepOps: s.batchSize, backToBack: s.validator.backToBack,
 			writes: writeCounter{crashes: s.durability.crashes},
@@ -103,16 +114,16 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		if a.verdict == Illegal && p.Len() > s.maxWholeKeyOps {
 			e := w.buildExcerpt(p)
 			endStep(true)
-			a = e.explain(l, w.backToBack)
+			a = e.explain(l.checkBudget, w.backToBack)
 			if a.verdict == Illegal {
 				s.distantWrites[p.Key()] = e.distantWrites
 				s.durability.addLongKey(ctx, p, s.batchSize)
-				all.add(p.Key(), &a)
+				addWindowResult(p, a)
 				return
 			}
 		} else if a.verdict == OK {
 			s.durability.addCounts(w.writes)
-			all.add(p.Key(), &a)
+			addWindowResult(p, a)
 			return
 		}
 		checkBatch(appendOps(nil, p))

@@ -13,7 +13,8 @@ import (
 	"brownout/internal/history"
 )
 
-// checkStreamed checks ops with a Survey that has the given batchSize and maxWholeKeyOps.
+// checkStreamed checks ops with a Survey that has the given batchSize and maxWholeKeyOps. It leaves out porcupine, so
+// that each long key goes through the sliding window.
 func checkStreamed(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) {
 	t.Helper()
 	s := NewSurvey()
@@ -22,7 +23,7 @@ func checkStreamed(t *testing.T, ops []history.Op, batch, whole int) (*Survey, R
 	for _, op := range ops {
 		s.Add(&op)
 	}
-	res, err := s.Check(t.Context(), Options{})
+	res, err := s.Check(t.Context(), Options{Engine: Blocks})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +61,7 @@ func TestStreamingCheckGivesTheSameResultsAsInMemoryCheck(t *testing.T) {
 		if seed%3 == 0 {
 			rand.New(rand.NewPCG(seed, 1)).Shuffle(len(ops), func(i, j int) { ops[i], ops[j] = ops[j], ops[i] })
 		}
-		want, err := Check(t.Context(), ops, Options{})
+		want, err := Check(t.Context(), ops, Options{Engine: Blocks})
 		if want.CPU = 0; err != nil {
 			t.Fatal(err)
 		}
@@ -140,7 +141,7 @@ func TestSlidingWindowGivesTheSameVerdictAsCheckingTheWholeHistory(t *testing.T)
 			ops = perturbHistory(rng, ops)
 		}
 		slices.SortStableFunc(ops, func(a, b history.Op) int { return int(a.Call - b.Call) })
-		want, err := Check(t.Context(), ops, Options{})
+		want, err := Check(t.Context(), ops, Options{Engine: Blocks})
 		if err != nil {
 			t.Fatal(err)
 		}

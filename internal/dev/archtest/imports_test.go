@@ -123,7 +123,7 @@ var dependencyOwners = []struct {
 	by         []string
 	why        string
 }{
-	{"github.com/anishathalye/porcupine", splitPaths("checker"), "one engine among others, behind one file"},
+	{"github.com/anishathalye/porcupine", splitPaths("checker"), "one package decides linearizability"},
 	{"github.com/vishvananda/netlink", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
 	{"github.com/vishvananda/netns", splitPaths("internal/sys"), "kernel mechanisms are in internal/sys"},
 	{"github.com/miekg/dns", splitPaths("internal/sys/nameserver"), "one package speaks DNS"},

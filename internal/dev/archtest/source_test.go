@@ -58,8 +58,8 @@ func checkSource(name string, src []byte) []string {
 			!isKernelFile(name) {
 			report(imp.Pos(), "imports %s: files that touch the kernel end in _linux.go (or _unix.go)", path)
 		}
-		if path == "github.com/anishathalye/porcupine" && filepath.Base(name) != "porcupine.go" {
-			report(imp.Pos(), "imports porcupine outside porcupine.go")
+		if path == "github.com/anishathalye/porcupine" && !strings.HasPrefix(filepath.Base(name), "porcupine") {
+			report(imp.Pos(), "imports porcupine outside porcupine*.go")
 		}
 	}
 	// importsRun is false in package run itself, which may therefore treat an event's data as a map.
@@ -198,7 +198,7 @@ func TestLintDetectsEachForbiddenConstruct(t *testing.T) {
 		{"event data built as a map literal", "a.go", "package a\nimport \"brownout/internal/run\"\nvar e = run.Event{Data: map[string]any{\"term\": 1}}", "use the struct"},
 		{"event data built from its struct", "a.go", "package a\nimport \"brownout/internal/run\"\nvar e = run.Event{Data: run.Pack(run.LeaderData{Term: 1})}", ""},
 		{"a Data field that does not belong to an event", "a.go", "package a\nfunc f(p packet) byte { return p.Data[n] }", ""},
-		{"porcupine imported outside its own file", "checker/check.go", "package a\nimport \"github.com/anishathalye/porcupine\"\nvar x = porcupine.Ok", "outside porcupine.go"},
+		{"porcupine imported outside its own file", "checker/check.go", "package a\nimport \"github.com/anishathalye/porcupine\"\nvar x = porcupine.Ok", "outside porcupine*.go"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := strings.Join(checkSource(tt.file, []byte(tt.src)), "\n")
