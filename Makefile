@@ -35,7 +35,7 @@ install: build ## the binary, manual pages and completions below PREFIX (default
 package: ## .deb, .rpm, .tar.gz and checksums in dist/; ARCHES="amd64 arm64" cross-builds
 	@GO="$(GO)" .ci/package
 
-demo: ## build, run the quickstart scenario and print the verdict (root)
+demo: ## build, run five faults on a Raft cluster and print the verdict (root)
 	@.ci/check-privileges $@
 	@$(MAKE) --no-print-directory build
 	@$(BIN) demo

@@ -91,6 +91,7 @@ With several files, the precedence is 2, 3, 4, 0.`,
 	f := cmd.Flags()
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (the consistency object)")
 	addDetailsFlag(cmd, &opt.details)
+	addCheckerFlag(cmd, &opt.judgeOptions.Engine)
 	f.DurationVar(&opt.judgeOptions.Budget, "budget", 0,
 		"time limit of the linearizability check of each run or history (default 2m)")
 	f.StringVar(&opt.format, "format", "",
@@ -359,14 +360,24 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 	return result, err
 }
 
-// writeConflictDiagrams writes diagrams of the consistency violations if --explain is set. A failure to write them does
-// not change the verdict.
+// writeConflictDiagrams writes diagrams of the consistency violations if --explain is set. The history of a key on which
+// the engines disagree is kept even without that flag. A failure to write does not change the verdict.
 func writeConflictDiagrams(o *output, opt checkOptions, c run.Consistency, faults []run.Fault) {
-	if opt.explainDir == "" {
-		return
+	dir := opt.explainDir
+	enginesDisagree := len(c.Disagreements) > 0
+
+	var err error
+	if dir == "" && enginesDisagree {
+		dir, err = os.MkdirTemp("", "brownout-")
 	}
-	if err := text.WriteViolationDiagrams(opt.explainDir, c, faults); err != nil {
+	if dir != "" {
+		err = text.WriteViolationDiagrams(dir, c, faults)
+	}
+
+	if err != nil {
 		o.printError("--explain: " + err.Error())
+	} else if enginesDisagree {
+		o.printError(c.Disagreements[0].Text + "; its history is in " + filepath.Join(dir, run.DisagreementFile(1)))
 	}
 }
 

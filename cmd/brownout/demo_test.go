@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,7 +9,7 @@ import (
 )
 
 func TestDemoViewKeepsItsIntroductionIfThatFits(t *testing.T) {
-	l, err := loadScenario("quickstart", runOptions{}, 0)
+	l, err := loadScenario(demoScenario, runOptions{}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -18,6 +19,26 @@ func TestDemoViewKeepsItsIntroductionIfThatFits(t *testing.T) {
 		screen := (&teaModel{liveView: view, width: 80, height: height}).View().Content
 		if strings.HasPrefix(screen, demoIntro) != want || strings.Count(screen, "\n") != height-1 {
 			t.Errorf("want %d lines, with the introduction: %t\n%s", height, want, screen)
+		}
+	}
+}
+
+func TestDemoLeavesOutAndNamesAFaultThatTheHostLacks(t *testing.T) {
+	all := []string{"net.delay", "net.rate", "cpu.quota", "disk.delay", "gc.pause"}
+	for _, lacking := range append([]string{""}, all...) {
+		overrides, note := leaveOutUnsupportedFaults(func(kind string) bool { return kind != lacking })
+		l, err := loadScenario(demoScenario, runOptions{overrides: overrides}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		var got []string
+		for _, f := range l.plan.Faults {
+			got = append(got, f.Kind)
+		}
+		want := slices.DeleteFunc(slices.Clone(all), func(kind string) bool { return kind == lacking })
+		if !slices.Equal(got, want) || !strings.Contains(note, lacking) || (note == "") != (lacking == "") {
+			t.Errorf("without %q: faults %q, note %q", lacking, got, note)
 		}
 	}
 }

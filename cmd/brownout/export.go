@@ -19,7 +19,7 @@ import (
 )
 
 func newExportCommand() *cobra.Command {
-	var format, outDir string
+	var format, outDir, key string
 	cmd := &cobra.Command{
 		Use:   "export RUN...",
 		Short: "Export runs as tables, or in the formats of other tools",
@@ -30,14 +30,18 @@ faults, load, actions and resources. Column names include the unit. RUN may also
 be a directory of runs, of a sweep or of a profile. The other formats write one
 file per run: openmetrics (telemetry, for Prometheus), hlog (latencies, for
 HdrHistogram), edn (histories, for Jepsen and Knossos), and pprof and folded
-(on-CPU and off-CPU stacks, for go tool pprof and flame graph tools).`,
+(on-CPU and off-CPU stacks, for go tool pprof and flame graph tools).
+
+The format porcupine is porcupine's visualization of one key, as an HTML page.`,
 		Example: "  brownout export latest --out tables\n  brownout export runs --format csv --out tables\n" +
-			"  brownout export latest --format edn --out histories\n  brownout export latest --format pprof --out profiles",
+			"  brownout export latest --format edn --out histories\n  brownout export latest --format pprof --out profiles\n" +
+			"  brownout export latest --format porcupine --key k7 --out pages",
 		Args: withUsageHint(cobra.MinimumNArgs(1)),
 	}
 	f := cmd.Flags()
 	f.StringVar(&format, "format", string(export.Parquet),
-		"file format: parquet, csv, openmetrics, hlog, edn, pprof or folded")
+		"file format: parquet, csv, openmetrics, hlog, edn, pprof, folded or porcupine")
+	f.StringVar(&key, "key", "", "key that --format porcupine shows (default: that of the first violation)")
 	f.StringVar(&outDir, "out", "", "output directory (required); an earlier export in it is replaced")
 	return withOutputFlag(cmd, "(the list of files)", func(ctx context.Context, o *output, args []string) error {
 		if outDir == "" {
@@ -46,15 +50,18 @@ HdrHistogram), edn (histories, for Jepsen and Knossos), and pprof and folded
 		if err := export.Format(format).Check(); err != nil {
 			return &usageError{err}
 		}
+		if key != "" && export.Format(format) != export.Porcupine {
+			return &usageError{errors.New("--key selects the key of a visualization: add --format porcupine")}
+		}
 		if isSweepDir(outDir) {
 			return &usageError{fmt.Errorf("--out %s: the export would overwrite the sweep's table; "+
 				"use %s", outDir, filepath.Join(outDir, "tables"))}
 		}
-		return exportRuns(ctx, o, args, export.Format(format), outDir)
+		return exportRuns(ctx, o, args, export.Format(format), key, outDir)
 	})
 }
 
-func exportRuns(ctx context.Context, o *output, runRefs []string, format export.Format, outDir string) error {
+func exportRuns(ctx context.Context, o *output, runRefs []string, format export.Format, key, outDir string) error {
 	dirs, err := expandRunDirs(runRefs)
 	if err != nil {
 		return &usageError{err}
@@ -72,7 +79,7 @@ func exportRuns(ctx context.Context, o *output, runRefs []string, format export.
 			}
 			seen[res.Run] = true
 			files, done, recordErr := runner.OpenRunFiles(dir)
-			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, recordErr))
+			more := yield(export.Run{Files: files, Result: res, Key: key}, errors.Join(err, recordErr))
 			done()
 			if !more {
 				return

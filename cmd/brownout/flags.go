@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"brownout/checker"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -34,6 +36,7 @@ type runOptions struct {
 	varySeed    bool
 	failfast    bool
 	onViolation string // "stop" or "continue"
+	engine      checker.Engine
 	statements  bool
 	details     bool
 	plainOutput bool
@@ -121,8 +124,17 @@ func addSuiteFlags(cmd *cobra.Command, opt *runOptions) {
 		"sample PostgreSQL's SQL statements, without their literals, for the diagnosis")
 	f.BoolVar(&opt.plainOutput, "plain", false, "print plain lines, without a live view or a status line")
 	addDetailsFlag(cmd, &opt.details)
+	addCheckerFlag(cmd, &opt.engine)
 
 	f.Lookup("keep").Usage += "; if it does not, and on a terminal, keep the nodes running until Ctrl-C or brownout down"
+}
+
+func addCheckerFlag(cmd *cobra.Command, engine *checker.Engine) {
+	const usage = "linearizability `engine`: porcupine or blocks alone, or both (default)"
+	cmd.Flags().Func("checker", usage, func(name string) (err error) {
+		*engine, err = checker.ParseEngine(name)
+		return err
+	})
 }
 
 // newSuiteOutput validates the flags of [addSuiteFlags], and returns the output that they select.

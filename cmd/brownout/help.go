@@ -27,7 +27,7 @@ const exitCodesHelp = `Exit codes:
   130  interrupted`
 
 const firstStepsHelp = `First steps:
-  sudo brownout demo                  run a guided example
+  sudo brownout demo                  run five faults on a Raft cluster
   brownout init                       write scenario.yaml
   sudo brownout run scenario.yaml     run it
   brownout report --open              open its report in a browser`
@@ -39,7 +39,7 @@ const moreHelp = `More help:
 
 // mainCommands are the commands that the top-level help lists.
 var mainCommands = []string{
-	"init", "run", "test", "list", "show", "report", "diagnose", "compare", "profile", "hunt", "doctor",
+	"init", "try", "run", "test", "list", "show", "report", "diagnose", "compare", "sweep", "profile", "hunt", "doctor",
 }
 
 // addCommands adds all commands to root, grouped by purpose, and sets the layout of the help.

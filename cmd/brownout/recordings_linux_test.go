@@ -65,6 +65,18 @@ var mitigationsRecording = recording{
 	},
 }
 
+// demoRecording is the run that the binary embeds for "brownout demo --recorded".
+var demoRecording = recording{
+	name:  demoScenario,
+	files: slices.Concat(diagnosedFiles, []string{run.ScenarioFile, run.CleanupFile, "nodes/*/notes/stages.bin"}),
+	record: func(t *testing.T) string {
+		dir := t.TempDir()
+		res, _ := runForJSON[run.Result](t, dir, "demo", "--out", "r")
+		checkDemoShowsFiveFaults(t, res)
+		return filepath.Join(dir, "r")
+	},
+}
+
 var profileRecording = recording{
 	name:   "profile",
 	files:  []string{"*.json", "*.yaml", "scenarios/*", "runs/*/" + sweep.TrialsFile},
@@ -77,7 +89,8 @@ func TestAccuracyRecordOutputOfCommands(t *testing.T) {
 		t.Skip("overwrites the recordings: run make record")
 	}
 	needs.Host(t, needs.Root)
-	for _, r := range []recording{slowFsyncRecording, networkLessonRecording, mitigationsRecording, profileRecording} {
+	all := []recording{slowFsyncRecording, networkLessonRecording, mitigationsRecording, profileRecording, demoRecording}
+	for _, r := range all {
 		t.Run(r.name, func(t *testing.T) { r.save(t, r.record(t)) })
 	}
 }
@@ -94,7 +107,12 @@ func recordRun(t *testing.T, dir, scenario string, overrides ...string) string {
 	return filepath.Join(dir, "r")
 }
 
-func (r recording) path() string { return filepath.Join("testdata", "recordings", r.name+".zip") }
+func (r recording) path() string {
+	if r.name == demoScenario {
+		return "demo.zip"
+	}
+	return filepath.Join("testdata", "recordings", r.name+".zip")
+}
 
 // hostFieldPattern matches the JSON fields that name the recording host.
 var hostFieldPattern = regexp.MustCompile(`("(?:host|kernel|cpu_model)": ?)"[^"]*"`)

@@ -241,6 +241,7 @@ func newRunnerOptions(o *output, l loadedScenario, dir, id, label string) runner
 	opt := runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, StoreDir: run.StoreDir,
 		StopOnViolation: l.flags.onViolation == "stop",
+		Engine:          l.flags.engine,
 		KeepData:        l.flags.keep, NoStacks: l.flags.noStacks, Statements: l.flags.statements,
 		Event:  func(e run.Event) { lines.printEvent(tui.WithNames(e, l.plan)) },
 		Status: lines.showLoad, LocateError: scenarios.Locate, Entries: scenarios.Entries{},

@@ -146,7 +146,9 @@ func TestGeneratedTutorialOutputIsUpToDate(t *testing.T) {
 	}
 	doctest.CheckGenerated(t, "../../"+tutorialPath, "plan", doctest.CodeBlock("text", plan))
 	pass := formatStoredResult(t, "pass")
-	doctest.CheckGenerated(t, "../../README.md", "result", pass)
+
+	_, demo := demoRecording.judge(t)
+	doctest.CheckGenerated(t, "../../README.md", "result", formatResult(t, demo))
 	doctest.CheckGenerated(t, "../../"+tutorialPath, "result", pass)
 	doctest.CheckGenerated(t, "../../"+tutorialPath, "failure", formatStoredResult(t, "fail"))
 }
@@ -158,6 +160,13 @@ func formatStoredResult(t *testing.T, name string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return formatResult(t, res)
+}
+
+func formatResult(t *testing.T, res run.Result) string {
+	t.Helper()
+	res.Reproduce = ""
+
 	var b strings.Builder
 	term := text.Terminal{Width: 80}
 	if err := term.PrintResult(&b, res); err != nil {

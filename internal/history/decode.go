@@ -111,7 +111,7 @@ func (d *lineDecoder) decodeInto(op *Op, line string) error {
 	if d.pos != len(d.in) {
 		return fmt.Errorf("column %d: %q after the operation", d.pos+1, excerpt(d.in[d.pos:]))
 	}
-	if d.lenient && op.Client == -1 && op.Return < 0 {
+	if d.lenient && op.Client == -1 {
 		return nil
 	}
 	if d.lenient && op.Kind == CAS && op.Outcome == OK && !op.Swapped && seen&fieldResult == 0 {

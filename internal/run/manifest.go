@@ -28,6 +28,8 @@ type Manifest struct {
 	Mechanisms map[string]string `json:"mechanisms"`
 
 	Placement *Placement `json:"placement,omitempty"` // nil in runs recorded by older versions
+
+	Recording bool `json:"recording,omitempty"` // set if the run is a copy of one that ships with brownout
 }
 
 // Placement records on which CPUs the testbed and the nodes ran, as lists such as "0-3,8".

@@ -65,6 +65,16 @@ type Result struct {
 	// Reproduce is the command that repeats the run's plan. It names the run's directory, relative to the directory in
 	// which brownout was started. Older results lack it.
 	Reproduce string `json:"reproduce,omitempty"`
+
+	Recording bool `json:"recording,omitempty"` // see [Manifest.Recording]
+}
+
+// RecordingNotice returns the text that precedes the result of a recording, or "" for any other run.
+func (r Result) RecordingNotice() string {
+	if !r.Recording {
+		return ""
+	}
+	return "This is a recording from another host, judged again. No cluster ran here."
 }
 
 // WhyParts names what [Result.Why] was built from, so that a report can word the reason differently. It is zero unless
@@ -326,7 +336,7 @@ type Consistency struct {
 	// Model is the data model of the history, such as kv or cas-register.
 	Model      string     `json:"model"`
 	Verdict    string     `json:"verdict"` // "ok", "illegal", "unknown" or "not_checked"
-	Engine     string     `json:"engine"`  // the algorithm that decided: "porcupine" or "blocks"
+	Engine     string     `json:"engine"`  // "porcupine" if porcupine decided any key or ran alone, else "blocks"
 	Ops        int        `json:"ops"`
 	Keys       int        `json:"keys"`
 	CPU        int64      `json:"cpu_ns"`
@@ -347,6 +357,9 @@ type Consistency struct {
 	// Conflicts is the number of conflicts found. Violations holds only the clearest conflict of some of the keys.
 	Conflicts   int `json:"conflicts,omitempty"`
 	IllegalKeys int `json:"illegal_keys,omitempty"` // number of keys whose history is not linearizable
+
+	CheckedBy     *CheckedBy     `json:"checked_by,omitempty"` // nil in older results, and without a key-value history
+	Disagreements []Disagreement `json:"disagreements,omitempty"`
 }
 
 // Counts holds the numbers of operations in a history by outcome. They show how much evidence the history provides.
@@ -405,8 +418,10 @@ type Conflict struct {
 	Context []string `json:"context,omitempty"`
 	Again   string   `json:"again,omitempty"` // the command that repeats the run
 	// Core holds the operations in Ops and the writes whose values they read, in the format of history.jsonl.
-	Core  []json.RawMessage `json:"core,omitempty"`
-	Steps []ConflictStep    `json:"steps,omitempty"` // set instead of Core if a workload's own check found the conflict
+	Core []json.RawMessage `json:"core,omitempty"`
+	// Excerpt holds, in the same format, the part of the key's history that porcupine found illegal. It is only drawn.
+	Excerpt []json.RawMessage `json:"-"`
+	Steps   []ConflictStep    `json:"steps,omitempty"` // set instead of Core if a workload's own check found the conflict
 
 	Anomaly string `json:"anomaly,omitempty"` // formal name of an isolation anomaly, such as G2-item
 	// Cycle holds one dependency for each element of Steps, if the steps form a cycle of transactions.

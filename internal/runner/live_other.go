@@ -25,6 +25,9 @@ func Abort() { os.Exit(ExitInterrupted) }
 // RequireClusterPrivileges always returns [ErrNeedsLinux].
 func RequireClusterPrivileges() error { return ErrNeedsLinux }
 
+// RequireCluster always returns [ErrNeedsLinux].
+func RequireCluster(context.Context) error { return ErrNeedsLinux }
+
 // RunHelperProcess always returns false, because helper processes exist only on Linux.
 func RunHelperProcess([]string, livecluster.EntryParser) (int, bool) { return 0, false }
 

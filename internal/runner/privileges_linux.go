@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/cluster"
 	"brownout/internal/report/text"
 	"brownout/internal/sys/privileges"
 )
@@ -41,6 +43,14 @@ func RequireClusterPrivileges() error {
 		command = currentInvocation().inPrivilegedContainer()
 	}
 	return &privilegeError{"start a cluster", *lack, command}
+}
+
+// RequireCluster is like [RequireClusterPrivileges], and also tries the kernel features that every cluster needs.
+func RequireCluster(ctx context.Context) error {
+	if err := RequireClusterPrivileges(); err != nil {
+		return err
+	}
+	return cluster.Probe(ctx)
 }
 
 // RequireRoot returns an error with a remedy unless this process runs as root. It is for commands that start no cluster.

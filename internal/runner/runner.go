@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/checker"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/livecluster"
 	"brownout/internal/plan"
@@ -50,6 +51,8 @@ type Options struct {
 	Statements       bool // sample the SQL statements of PostgreSQL nodes
 	MinimalTelemetry bool // record no stacks, request traces or node telemetry; for runs that do not measure latency
 	RecordFileOps    bool // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
+
+	Engine checker.Engine // decides linearizability; the default is both engines
 
 	// Reproduce is the shell command that repeats the run, if that is not "brownout run". It is stored with the run.
 	Reproduce string
@@ -232,10 +235,10 @@ func (a *activeRun) judge(ctx context.Context, nodesRunning bool) (int, error) {
 		return 0, &NothingToJudgeError{a.Dir, err}
 	}
 	defer done()
-	var opt judge.Options
+	opt := judge.Options{Engine: a.Engine}
 	if a.WillDiscard != nil {
 		opt.SkipDiagnosis = func(res run.Result) bool {
-			a.disposable = a.WillDiscard(res)
+			a.disposable = a.WillDiscard(res) && len(res.Consistency.Disagreements) == 0
 			return a.disposable || a.MinimalTelemetry // without telemetry, a diagnosis would be a guess
 		}
 	}

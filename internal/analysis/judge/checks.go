@@ -3,6 +3,7 @@ package judge
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -142,12 +143,39 @@ func convertConsistency(c checker.Result) run.Consistency {
 		if c.Brief != "" {
 			c.Overtaken = (*run.Overtaken)(v.Overtaken)
 		}
-		for i := range v.Core {
-			c.Core = append(c.Core, history.AppendJSON(nil, &v.Core[i]))
-		}
+		c.Core = encodeOps(v.Core)
+		c.Excerpt = encodeOps(v.Excerpt)
 		out.Violations = append(out.Violations, c)
 	}
+
+	if c.Keys > 0 {
+		out.CheckedBy = new(run.CheckedBy(c.CheckedBy))
+	}
+	for _, d := range c.Disagreements {
+		out.Disagreements = append(out.Disagreements, run.Disagreement{
+			Key:       d.Key,
+			Porcupine: string(d.Porcupine),
+			Blocks:    string(d.Blocks),
+			Text:      d.String(),
+			History:   encodeOps(d.Ops),
+		})
+	}
 	return out
+}
+
+func encodeOps(ops []history.Op) (lines []json.RawMessage) {
+	for i := range ops {
+		lines = append(lines, history.AppendJSON(nil, &ops[i]))
+	}
+	return lines
+}
+
+// findDisagreement returns a finding if porcupine and the block engine gave opposite verdicts on a key.
+func (j *judgement) findDisagreement() finding {
+	if all := j.res.Consistency.Disagreements; len(all) > 0 {
+		return finding{run.TestbedBroken, all[0].Text}
+	}
+	return finding{}
 }
 
 // convertConsistencyLevels converts the checker's results for the weaker consistency levels. It returns nil if err is

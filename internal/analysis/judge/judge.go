@@ -30,16 +30,17 @@ import (
 
 // Options limits the checker's resources. A zero field selects the default that its comment names.
 type Options struct {
-	Budget time.Duration // wall time limit of the checker; default 2 min
-	Memory int64         // bytes that the checker may use; default half of the available memory, at most 2 GiB
-	Assume Assumptions   // applies only to a standalone history
+	Budget time.Duration  // wall time limit of the checker; default 2 min
+	Memory int64          // bytes that the checker may use; default half of the available memory, at most 2 GiB
+	Engine checker.Engine // default both engines
+	Assume Assumptions    // applies only to a standalone history
 
 	// SkipDiagnosis, if not nil, receives the result with its verdict and reports whether the diagnosis can be skipped.
 	SkipDiagnosis func(run.Result) bool
 }
 
 func (o Options) checkerOptions() checker.Options {
-	return checker.Options{Budget: o.Budget, Memory: o.Memory}
+	return checker.Options{Budget: o.Budget, Memory: o.Memory, Engine: o.Engine}
 }
 
 // A record is the parsed content of a run directory.
@@ -74,7 +75,7 @@ type record struct {
 
 // Judge returns the result of the run in fsys. If a file is missing or corrupt, there is no verdict, and the error
 // names the file and, if possible, the line. The same files always give the same result, except for the checker's CPU
-// time (cpu_ns).
+// time (cpu_ns) and, if porcupine's budget runs out, the number of keys that it checked.
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
 	rec := &record{
 		fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{},
@@ -203,6 +204,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 		Wire:       rec.linkEmulatorMetrics(),
 		Overhead:   rec.testbed.overhead,
 		Calls:      rec.testbed.calls,
+		Recording:  rec.manifest.Recording,
 		Downstream: rec.downstreamMetrics(),
 	}
 	res.Load = rec.assessLoad(res.Phases)

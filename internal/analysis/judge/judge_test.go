@@ -213,7 +213,8 @@ func TestJudgeMatchesGoldenResults(t *testing.T) {
 			if string(got.Verdict) != name || got.ExitCode != got.Verdict.ExitCode() {
 				t.Errorf("verdict = %s (%s), exit code %d", got.Verdict, got.Why, got.ExitCode)
 			}
-			if d := cmp.Diff(want, got, cmpopts.IgnoreFields(run.Consistency{}, "CPU"), compactJSON); d != "" {
+			notStored := cmpopts.IgnoreFields(run.Conflict{}, "Excerpt")
+			if d := cmp.Diff(want, got, cmpopts.IgnoreFields(run.Consistency{}, "CPU"), notStored, compactJSON); d != "" {
 				t.Errorf("Judge of %s (-stored +now):\n%s", dir, d)
 			}
 		})

@@ -73,6 +73,7 @@ func (j *judgement) decideVerdict() {
 	}
 	consider(run.Fail, j.firstCommandWithVerdict(run.Fail, j.findRunProblem()))
 	consider(run.Fail, j.firstExpectationWithVerdict(run.Fail))
+	consider(run.Inconclusive, j.findDisagreement())
 	consider(run.Inconclusive, uncertainty)
 	consider(run.Inconclusive, j.stalledLoadFinding())
 	consider(run.Inconclusive, j.firstCommandWithVerdict(run.Inconclusive, finding{}))
@@ -106,6 +107,9 @@ func (j *judgement) decideVerdict() {
 	if hidden := cmp.Or(j.findNodeCrash(), failed); hidden.why != "" && hidden != found {
 		res.Warnings = append(res.Warnings, oneLine(hidden.why))
 		res.HiddenReason = hidden.reason
+	}
+	if d := j.findDisagreement(); d.why != "" && d != found {
+		res.Warnings = append(res.Warnings, oneLine(d.why))
 	}
 	if crash.why != "" && found.reason != crash.reason {
 		res.Warnings = append(res.Warnings, oneLine(crash.why))

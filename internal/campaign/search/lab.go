@@ -161,6 +161,9 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 	if err != nil || res.Verdict == "" {
 		return RunResult{Outcome: Outcome{Why: res.Why}}, err
 	}
+	if all := res.Consistency.Disagreements; len(all) > 0 {
+		return RunResult{}, l.stopAtDisagreement(r, all[0])
+	}
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	outcome := r.OutcomeOf(res, events)
 	if res.Verdict == run.Violation && outcome.Why == res.Why {
@@ -175,6 +178,17 @@ func (l *Lab) RunRound(ctx context.Context, r Round) (RunResult, error) {
 		out.Requests += int(phase.Ops["all"].OK)
 	}
 	return out, err
+}
+
+// stopAtDisagreement returns the error that ends a search whose checkers disagree, since none of its further verdicts
+// could be trusted. It moves the key's history out of the run's directory, which the search may remove.
+func (l *Lab) stopAtDisagreement(r Round, d run.Disagreement) error {
+	name := run.DisagreementFile(1)
+	kept := filepath.Join(l.Dir, filepath.Base(r.Dir)+"-"+name)
+	if err := os.Rename(filepath.Join(r.Dir, run.ViolationsDir, name), kept); err != nil {
+		return fmt.Errorf("%s; keep its history: %w", d.Text, err)
+	}
+	return fmt.Errorf("%s; its history is in %s", d.Text, kept)
 }
 
 // StartedTrials returns the trials (plans or crash points) that a run has started, according to its events.

@@ -93,7 +93,8 @@ func TestGeneratedDocsListTheFilesOfARunDirectory(t *testing.T) {
 		{run.TimelineFile, "the faults and actions of a steered run, as a scenario"},
 		{text.ReproduceFile, "the command that repeats the run, if a Go test started it"},
 		{gocover.Dir + "/", "the coverage of nodes built with `-cover`; `missing.txt` names those that wrote none"},
-		{run.ViolationsDir + "/", "the operations and a diagram of each of the first ten violations"},
+		{run.ViolationsDir + "/", "the operations, a diagram and porcupine's visualization of each of the first ten " +
+			"violations, and the history of a key on which the checkers disagree"},
 		{run.NodesDir + "/", "each node's logs and traces; also its data, with `--keep` or if the run did not " +
 			"pass"},
 		{run.CleanupFile, "what the run created on the host, and whether it was removed, in JSON lines"},

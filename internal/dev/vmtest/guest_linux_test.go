@@ -157,6 +157,9 @@ func (g guest) mustPass(command string, providers ...string) {
 // runScenarioPrefix is the start of a command that runs a scenario. Sampling stacks is slow under emulation.
 const runScenarioPrefix = "sudo ~/brownout run --no-stacks --out out "
 
+const demoWithNetemCommand = "sudo ~/brownout demo --no-stacks --out out " +
+	"--set 'timeline.faults[0].net.delay.provider=netem' --set 'timeline.faults[1].net.rate.provider=netem'"
+
 // inContainerPrefix is the start of a command that runs in a container.
 const inContainerPrefix = "sudo sh container.sh "
 
@@ -176,6 +179,7 @@ func TestGuestScenarios(t *testing.T) {
 	}{
 		{"readme", runScenarioPrefix + "readme.yaml", []string{"wire"}},
 		{"netem", runScenarioPrefix + "netem.yaml", []string{"netem"}},
+		{"demo", demoWithNetemCommand, []string{"netem", "netem", "cgroup2", "fuse", "agent"}},
 		{"cpu-quota", runScenarioPrefix + "cpu-quota.yaml", []string{"cgroup2"}},
 		{"dm-delay", runScenarioPrefix + "dm-delay.yaml", []string{"dm-delay"}},
 		{"exec", runScenarioPrefix + "exec.yaml", []string{"signal"}},

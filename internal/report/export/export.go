@@ -28,10 +28,11 @@ const (
 	EDN          Format = "edn"         // histories, for Jepsen's and Knossos' checkers
 	Pprof        Format = "pprof"       // sampled stacks, for go tool pprof
 	FoldedStacks Format = "folded"      // sampled stacks, for flame graph tools
+	Porcupine    Format = "porcupine"   // porcupine's visualization of one key, for a browser
 )
 
 // Formats lists all formats.
-var Formats = []Format{Parquet, CSV, OpenMetrics, HDR, EDN, Pprof, FoldedStacks}
+var Formats = []Format{Parquet, CSV, OpenMetrics, HDR, EDN, Pprof, FoldedStacks, Porcupine}
 
 // Check returns an error if the format is unknown.
 func (f Format) Check() error {
@@ -45,6 +46,7 @@ func (f Format) Check() error {
 type Run struct {
 	Files  fs.FS // the run's directory
 	Result run.Result
+	Key    string // the key that the format [Porcupine] shows; the default is that of the first violation
 }
 
 // A WrittenFile describes one file that an export has written.

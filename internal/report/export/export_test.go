@@ -50,7 +50,7 @@ func recordedRun(t *testing.T) Run {
 `)},
 		run.TelemetryFile: {Data: []byte(`{"t_ns":5,"node":"n1","source":"cgroup","values":{"throttled":3,"cpu_ns":7}}` + "\n")},
 	}
-	return Run{files, run.Result{
+	return Run{Files: files, Result: run.Result{
 		Run: "r1", Scenario: "s", Seed: 3, Verdict: run.Pass, Why: "all well",
 		Target: run.Target{Kind: "kvserver", Nodes: 1, Config: map[string]string{"log": "wal"}},
 		Phases: []run.Phase{

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"maps"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,6 +27,7 @@ var perRunWriters = map[Format]func(w io.Writer, r Run, dir string) (int, error)
 	EDN:          writeEDNHistory,
 	Pprof:        writePprofProfile,
 	FoldedStacks: writeFoldedStacks,
+	Porcupine:    writePorcupinePage,
 }
 
 // writePerRunFiles writes a file for each run.
@@ -45,6 +47,9 @@ func writePerRunFiles(folder string, format Format, runs iter.Seq2[Run, error]) 
 
 func writeRunFile(folder string, format Format, r Run) (WrittenFile, error) {
 	base := r.Result.Run + "." + string(format)
+	if format == Porcupine {
+		base = fmt.Sprintf("%s.%.100s%s", r.Result.Run, url.QueryEscape(r.keyToDraw()), run.PorcupineSuffix)
+	}
 	if base != filepath.Base(base) {
 		return WrittenFile{}, fmt.Errorf("%s: the run's id is not a file name: use parquet or csv", run.ResultFile)
 	}

@@ -14,11 +14,11 @@ import (
 	"brownout/internal/run"
 )
 
-// A ViolationDiagram holds the diagram of one consistency violation, and the path of the violation's own page if the
-// run has one.
+// A ViolationDiagram holds the diagram of one consistency violation, and the paths of the violation's own page and of
+// porcupine's visualization, if the run has them.
 type ViolationDiagram struct {
 	text.Diagram
-	Page string
+	Page, PorcupinePage string
 }
 
 // maxConflicts is the maximum number of consistency violations that the page draws. result.json may list more.
@@ -36,11 +36,14 @@ func conflictDiagrams(fsys fs.FS, r run.Result) (out []ViolationDiagram, err err
 		if diagramErr != nil {
 			err = fmt.Errorf("%s: %w", run.ResultFile, diagramErr)
 		}
-		page := fmt.Sprintf("%s/%d.html", run.ViolationsDir, i+1)
-		if _, err := fs.Stat(fsys, page); err != nil {
-			page = ""
+		existingPage := func(suffix string) string {
+			page := fmt.Sprintf("%s/%d%s", run.ViolationsDir, i+1, suffix)
+			if _, err := fs.Stat(fsys, page); err != nil {
+				return ""
+			}
+			return page
 		}
-		out = append(out, ViolationDiagram{diagram, page})
+		out = append(out, ViolationDiagram{diagram, existingPage(".html"), existingPage(run.PorcupineSuffix)})
 	}
 	return out, err
 }

@@ -98,6 +98,10 @@ func NextStepAdvice(r run.Result) string {
 		}
 		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile
 	case run.Inconclusive:
+		if len(r.Consistency.Disagreements) > 0 {
+			return "report this defect of brownout with the key's history, " + run.DisagreementFile(1) + " in " +
+				run.ViolationsDir + "/; brownout check RUN --checker porcupine gives one engine's verdict"
+		}
 		if r.EndedInTracedCrash() {
 			return fmt.Sprintf("read %s. Then run it again with the shortest delay, and with process.pause instead: "+
 				"a crash without the tracer is the store's, and one at any delay points to brownout", failedNodeLog(r))

@@ -48,7 +48,7 @@ func passingResult() run.Result {
 			{Text: "p99(put) during disk.delay < 3x baseline", File: "slow-leader-disk.yaml", Line: 21, Verdict: run.Pass, Observed: floatPtr(1.07), Limit: floatPtr(3), Unit: "x"},
 			{Text: "time_to_recover(disk.delay) < 5s", File: "slow-leader-disk.yaml", Line: 24, Verdict: run.Pass, Observed: floatPtr(1.3e9), Limit: floatPtr(5e9), Unit: "ns"},
 		},
-		Consistency: run.Consistency{Model: "kv", Verdict: "ok", Engine: "porcupine", Ops: 1_030_000, Keys: 128, CPU: 2_100_000_000},
+		Consistency: run.Consistency{Model: "kv", Verdict: "ok", Engine: "porcupine", CheckedBy: &run.CheckedBy{Porcupine: 120, Blocks: 128}, Ops: 1_030_000, Keys: 128, CPU: 2_100_000_000},
 		Durability:  run.Durability{Verdict: "ok", Acknowledged: 500_000},
 		Load:        run.Load{OfferedPerS: 20600, MaxPerS: 41200, Lateness: run.Quantiles{N: 600, P50: 50_000, P99: 400_000}, Verdict: "ok"},
 		Host:        run.Noise{Noise: "quiet", ForeignCPU: 0.04, FsyncP50: 900_000},

@@ -21,6 +21,9 @@ const maxSummaryBytes = 900 << 10
 func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 	r = MarkSkippedChecks(r)
 	b := newMarkdownPrinter()
+	if r.Recording {
+		b.printf("**%s**\n\n", r.RecordingNotice())
+	}
 	b.printf("# %s %s: %s\n\n%s\n\n", VerdictSymbol(string(r.Verdict)), strings.ToUpper(string(r.Verdict)),
 		r.Scenario, r.Why)
 	for _, note := range VerdictNotes(r) {
@@ -66,7 +69,7 @@ func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 		b.WriteByte('\n')
 	}
 	b.WriteString("\n## History\n\n")
-	numbers := fmt.Sprintf("%d operations, %d keys, engine %s", c.Ops, c.Keys, c.Engine) + c.Evidence.Note()
+	numbers := fmt.Sprintf("%d operations, %d keys", c.Ops, c.Keys) + c.CheckedBy.Note() + c.Evidence.Note()
 	item("linearizable", c.Verdict, formatCheckDetails(c.Verdict, numbers, c.Why))
 	for _, v := range c.Violations {
 		b.printf("  - %s: %s\n", v.Label, v.Text)

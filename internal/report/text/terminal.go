@@ -82,6 +82,12 @@ func WriteFullResult(w io.Writer, r run.Result, colour bool) error {
 
 // PrintResult prints a run's verdict with its reason, then the findings, and then the closing line.
 func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
+	if r.Recording {
+		if _, err := io.WriteString(w, Wrap(r.RecordingNotice(), t.withScreenWidth().Width, 0)+"\n\n"); err != nil {
+			return err
+		}
+	}
+
 	if !t.Details {
 		return t.withScreenWidth().fitToScreen(r).write(w)
 	}

@@ -202,9 +202,9 @@ func describeDurability(d run.Durability) string {
 const maxListedViolations = 5
 
 func printConsistency(b *printer, c run.Consistency) {
-	numbers := quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key")
+	numbers := quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key") + c.CheckedBy.Note()
 	if b.Details {
-		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, FormatDuration(c.CPU))
+		numbers += fmt.Sprintf(", model %s, %s CPU time", c.Model, FormatDuration(c.CPU))
 	}
 	if c.Verdict == "ok" {
 		numbers += c.Evidence.Note()

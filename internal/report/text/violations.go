@@ -22,22 +22,23 @@ import (
 // maxDrawnConflicts is the maximum number of consistency violations for which diagrams are written.
 const maxDrawnConflicts = 10
 
-// WriteViolationDiagrams writes three files into dir for each of a history's first conflicts: N.json (the conflicting
-// operations), N.svg (their timeline, with nodes and active faults) and N.html (a page with its diagram). It removes
-// the files of an earlier call and leaves other files alone.
+// WriteViolationDiagrams writes four files into dir for each of a history's first conflicts: N.json (the conflicting
+// operations), N.svg (their timeline, with nodes and active faults), N.html (a page with its diagram) and
+// N.porcupine.html (porcupine's visualization). It removes the diagrams of an earlier call and leaves other files alone.
+// It also writes the history of each key on which the checker's engines disagree.
 func WriteViolationDiagrams(dir string, c run.Consistency, faults []run.Fault) error {
 	return writeViolations(dir, run.Result{Consistency: c, Faults: faults})
 }
 
 // writeViolations is like [WriteViolationDiagrams] for all [AllViolations] of a result. Conflicts from a workload's
-// checks get no N.svg.
+// checks get only N.json and N.html.
 func writeViolations(dir string, r run.Result) error {
 	c := r.Consistency
 	all := AllViolations(r)
 	if err := removeOldDiagrams(dir); err != nil {
 		return err
 	}
-	if len(all) == 0 {
+	if len(all)+len(c.Disagreements) == 0 {
 		return nil
 	}
 	terms := historyformat.Terminology{Format: historyformat.Format(c.Format), Model: historyformat.Model(c.Model)}
@@ -72,8 +73,11 @@ func writeViolations(dir string, r run.Result) error {
 				return err
 			}
 		}
+		if err := writePorcupinePage(filepath.Join(dir, fmt.Sprint(i+1)+run.PorcupineSuffix), v); err != nil {
+			return err
+		}
 	}
-	return nil
+	return writeDisagreements(dir, c.Disagreements)
 }
 
 // removeOldDiagrams removes the files that an earlier call of writeViolations wrote into dir. It returns an error if a
@@ -86,7 +90,7 @@ func removeOldDiagrams(dir string) error {
 		writtenByBrownout := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" &&
 			len(old.Core)+len(old.Text) > 0
 		// Remove N.json last, because it identifies the other files as brownout's.
-		for _, ext := range []string{".svg", ".html", ".json"} {
+		for _, ext := range []string{".svg", ".html", run.PorcupineSuffix, ".json"} {
 			if _, err := os.Lstat(base + ext); errors.Is(err, fs.ErrNotExist) {
 				continue
 			} else if err != nil {

@@ -142,7 +142,11 @@ func TestWritingViolationDiagramsDoesNotDeleteOrOverwriteUnrelatedFiles(t *testi
 	for _, tt := range []struct {
 		n    int
 		want string
-	}{{2, "1.html 1.json 1.svg 2.html 2.json 2.svg notes.txt"}, {1, "1.html 1.json 1.svg notes.txt"}, {0, "notes.txt"}} {
+	}{
+		{2, "1.html 1.json 1.porcupine.html 1.svg 2.html 2.json 2.porcupine.html 2.svg notes.txt"},
+		{1, "1.html 1.json 1.porcupine.html 1.svg notes.txt"},
+		{0, "notes.txt"},
+	} {
 		if err := write(tt.n); err != nil || names() != tt.want {
 			t.Errorf("after %d conflicts: %v, %s; want %s", tt.n, err, names(), tt.want)
 		}
