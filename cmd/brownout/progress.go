@@ -80,7 +80,7 @@ func (p *progressPrinter) stopBuffering() {
 // showLoad shows the load's throughput, latency and requests in flight in the status line.
 func (p *progressPrinter) showLoad(l workload.Progress) {
 	p.setStatus(fmt.Sprintf("%6.0f op/s  p50 %v  p99 %v  in flight %d", l.OKPerS,
-		text.FormatDuration(int64(l.P50)), text.FormatDuration(int64(l.P99)), l.InFlight))
+		text.FormatBounded(l.P50, l.AtLeastFrom), text.FormatBounded(l.P99, l.AtLeastFrom), l.InFlight))
 }
 
 // setStatus redraws the status line, or erases it if text is empty. It prints nothing unless the output is a terminal.

@@ -233,7 +233,7 @@ func printSweepSettings(o *output, r sweep.Results) {
 	nameWidth, numbersWidth := 0, 0
 	for i, m := range r.Settings {
 		names = append(names, escape.SingleLine(m.Setting))
-		numbers = append(numbers, fmt.Sprintf("%9s  %s", sweep.Format(m.Mean, r.Unit),
+		numbers = append(numbers, fmt.Sprintf("%9s  %s", m.FormatMean(r.Unit),
 			strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures())))
 		nameWidth = max(nameWidth, utf8.RuneCountInString(names[i]))
 		numbersWidth = max(numbersWidth, utf8.RuneCountInString(numbers[i]))

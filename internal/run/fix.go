@@ -36,4 +36,6 @@ type Pace struct {
 	P99        int64   `json:"p99_ns"`
 	Throughput float64 `json:"throughput_per_s"`
 	N          int64   `json:"n"`
+	// AtLeastFrom, if not 0, is the latency from which a percentile is only a lower bound.
+	AtLeastFrom int64 `json:"at_least_from_ns,omitempty"`
 }

@@ -58,6 +58,7 @@ const (
 	// NothingObserved means that a check had no operations to examine.
 	NothingObserved        Reason = "nothing_observed"
 	TooLittleData          Reason = "too_little_observed" // too little data for an expectation
+	RequestsUnanswered     Reason = "requests_unanswered" // only a lower bound of a latency is known
 	SetupFailed            Reason = "setup_failed"        // an init or setup step of the scenario failed
 	LoginRefused           Reason = "login_refused"       // a login or a certificate was refused
 	ToolBroken             Reason = "load_tool_failed"    // the load tool never worked, or did not resume after a failure
@@ -83,7 +84,7 @@ func Reasons() []Reason {
 		NodesWereStalled, LoadNotSent, FaultNotFired, FaultHadNoEffect, FaultUnmeasured, FaultOverlappedNoOps,
 		FaultNotHealed,
 		FixUnverified, ActionUnverified, ActionRejected, BaselineUnstable, Undecided, NothingObserved, TooLittleData,
-		ExpectationUnsupported,
+		ExpectationUnsupported, RequestsUnanswered,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy, DelayExceeded,

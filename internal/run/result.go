@@ -143,6 +143,7 @@ type Phase struct {
 	// Shards has the same metrics for each shard, if there are several.
 	Shards []Ops `json:"shards,omitempty"`
 	ReadWriteLatency
+	ByNode *NodeLoads `json:"by_node,omitempty"` // like [Period.ByNode]; only in the baseline
 }
 
 // ReadWriteLatency holds the latency of all reads and of all writes in an interval, measured like [Ops.Response]. It is
@@ -159,6 +160,31 @@ type Period struct {
 	Kind string `json:"kind"`
 	Ops  Ops    `json:"ops"`
 	ReadWriteLatency
+	Downtime Downtime `json:"downtime,omitzero"` // set if the entry caused an outage
+	// ByNode is set if the load was spread over several nodes, and their latencies or shares differed greatly.
+	ByNode *NodeLoads `json:"by_node,omitempty"`
+}
+
+// Downtime describes the outages of a timeline entry. Each repetition of the entry counts with its longest outage.
+type Downtime struct {
+	Of          string `json:"of"` // the requests that had the longest outage, such as "writes" or "reads of shard 1"
+	Max         int64  `json:"max_ns"`
+	Median      int64  `json:"median_ns"`
+	Repetitions int    `json:"repetitions"`
+	AtLeast     bool   `json:"at_least,omitempty"` // an outage had not ended when the load did
+}
+
+// NodeLoads compares the nodes that got the requests of a period.
+type NodeLoads struct {
+	Of    string     `json:"of"` // reads, writes or requests
+	Nodes []NodeLoad `json:"nodes"`
+}
+
+// A NodeLoad is one node's part of the load.
+type NodeLoad struct {
+	Node    string    `json:"node"`
+	Share   float64   `json:"share"` // from 0 to 1
+	Latency Quantiles `json:"latency"`
 }
 
 // Ops holds counts and latencies of the operations scheduled in an interval.
@@ -167,8 +193,7 @@ type Ops struct {
 	Fail    int64   `json:"fail"`
 	Unknown int64   `json:"unknown"`
 	Rate    float64 `json:"rate_per_s"` // successful completions per second
-	// Response is the latency from an operation's scheduled time to its return. It includes operations that failed or
-	// have an unknown outcome.
+	// Response is the latency from an operation's scheduled time to its return.
 	Response Quantiles `json:"response"`
 	Service  Quantiles `json:"service"` // service time, from call to return
 	// Mean is the mean latency. It replaces the quantiles if a load tool printed only interval summaries.
@@ -210,7 +235,17 @@ type Quantiles struct {
 	P999 int64 `json:"p999_ns"`
 	Max  int64 `json:"max_ns"`
 	N    int64 `json:"n"`
+
+	// Unanswered counts the requests among N that timed out or were never sent. If there are any, each percentile of
+	// AtLeastFrom or more is only a lower bound.
+	Unanswered  int64 `json:"unanswered,omitempty"`
+	AtLeastFrom int64 `json:"at_least_from_ns,omitempty"`
+	// Refused counts the quick errors, which have no latency and are not among N.
+	Refused int64 `json:"refused,omitempty"`
 }
+
+// IsLowerBound reports whether ns, which is one of the percentiles, depends on unanswered requests.
+func (q Quantiles) IsLowerBound(ns int64) bool { return q.Unanswered > 0 && ns >= q.AtLeastFrom }
 
 // Fault records the requested and the measured effect of one fault.
 type Fault struct {
@@ -281,6 +316,10 @@ type Expectation struct {
 	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count, bytes, bytes_per_s
 	Reason   Reason   `json:"reason,omitempty"` // set if the verdict is inconclusive
 	Why      string   `json:"why"`
+	// AtLeast is set if Observed is only a lower bound.
+	AtLeast bool `json:"at_least,omitempty"`
+	// Refused counts the requests that a latency leaves out, because they got a quick error.
+	Refused int64 `json:"refused,omitempty"`
 	// Brief is Why without the caveat, and without a quoted measurement or lost write. It is "" if Why has none of them.
 	Brief string `json:"brief,omitempty"`
 	// Caveat is the last clause of Why, if that clause names a possible cause of the result other than the store.

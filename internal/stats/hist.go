@@ -22,20 +22,25 @@ const maxHistValue = int64(24 * 3600 * 1e9)
 
 // A Hist is a histogram of durations in nanoseconds. The zero value is an empty histogram.
 type Hist struct {
+	// Exact keeps every value, however many there are.
+	Exact bool
+
 	// exactValues holds the values until there are more than maxExactValues of them. From then on, hdr holds all
 	// values.
 	exactValues []int64
 	sorted      bool
 	hdr         *hdr.Histogram
 	n, max      int64
+	sum         float64
 }
 
 // Record adds one value to the histogram. A negative value counts as 0.
 func (h *Hist) Record(v int64) {
 	v = max(v, 0)
 	h.n++
+	h.sum += float64(v)
 	h.max = max(h.max, v)
-	if h.hdr == nil && len(h.exactValues) < maxExactValues {
+	if h.hdr == nil && (h.Exact || len(h.exactValues) < maxExactValues) {
 		h.exactValues = append(h.exactValues, v)
 		h.sorted = false
 		return
@@ -67,6 +72,7 @@ func (h *Hist) Merge(other *Hist) {
 	h.convertToHDR()
 	h.hdr.Merge(other.hdr)
 	h.n += other.n
+	h.sum += other.sum
 	h.max = max(h.max, other.max)
 }
 
@@ -75,6 +81,19 @@ func (h *Hist) N() int64 { return h.n }
 
 // Max returns the exact largest value, or 0 if there is none.
 func (h *Hist) Max() int64 { return h.max }
+
+// Mean returns the exact arithmetic mean, or 0 if h is empty.
+func (h *Hist) Mean() float64 { return h.sum / float64(max(h.n, 1)) }
+
+// MeanOfLowest returns the mean of the n lowest values, and of at least one.
+func (h *Hist) MeanOfLowest(n int64) float64 {
+	n = max(n, 1)
+	var sum float64
+	for rank := range n {
+		sum += float64(h.Quantile((float64(rank) + 0.5) / float64(h.n)))
+	}
+	return sum / float64(n)
+}
 
 // Quantile returns the q-quantile by nearest rank: the smallest value that is at least as large as the fraction q of
 // all values. It returns 0 if h is empty. q is clamped to the range 0 to 1.

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 )
 
@@ -258,5 +259,5 @@ func (c *caller) record(a *attempt) {
 	if c.watcher != nil {
 		sampleCPU(&c.checkerCPU, sent, func() { c.watcher.check(op, c.clock.Now) })
 	}
-	c.meter.Add(op.Served(), op.Return-op.Due)
+	c.meter.Add(opstats.LatencyRule{Timeout: int64(c.spec.Load.Timeout)}.Latency(op))
 }

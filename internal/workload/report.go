@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // A Report holds a load's operation counts and the generator's own scheduling delay.
@@ -23,11 +23,13 @@ const (
 
 // A Progress holds the load's metrics of the last second, for live views.
 type Progress struct {
-	OKPerS   float64       `json:"ok_per_s"`
-	P50      time.Duration `json:"p50_ns"` // median latency
-	P99      time.Duration `json:"p99_ns"`
-	InFlight int64         `json:"in_flight"`
-	Queued   int64         `json:"queued"` // operations waiting for a free client
+	OKPerS float64       `json:"ok_per_s"`
+	P50    time.Duration `json:"p50_ns"` // median latency
+	P99    time.Duration `json:"p99_ns"`
+	// AtLeastFrom, if not 0, is the latency from which a percentile is only a lower bound.
+	AtLeastFrom time.Duration `json:"at_least_from_ns,omitempty"`
+	InFlight    int64         `json:"in_flight"`
+	Queued      int64         `json:"queued"` // operations waiting for a free client
 
 	// Totals since the start of the load.
 
@@ -53,38 +55,30 @@ type LoadUpdate struct {
 // the current and the previous half second.
 type LatencyMeter struct {
 	mu      sync.Mutex
-	current latencyWindow
-	last    latencyWindow
+	current opstats.Distribution
+	last    opstats.Distribution
 }
 
-// A latencyWindow holds the number of successful operations and the latencies of one half second.
-type latencyWindow struct {
-	ok   int64
-	hist stats.Hist
-}
-
-// Add counts an operation with its latency in ns.
-func (m *LatencyMeter) Add(ok bool, latency int64) {
+// Add counts an operation.
+func (m *LatencyMeter) Add(latency opstats.Latency) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if ok {
-		m.current.ok++
-	}
-	m.current.hist.Record(latency)
+	m.current.Add(latency)
 }
 
 // RotateWindow ends the current half-second window and returns the metrics of the last two windows.
 func (m *LatencyMeter) RotateWindow() Progress {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	var all stats.Hist
-	all.Merge(&m.last.hist)
-	all.Merge(&m.current.hist)
-	p := Progress{
-		OKPerS: float64(m.last.ok + m.current.ok),
-		P50:    time.Duration(all.Quantile(0.5)), P99: time.Duration(all.Quantile(0.99)),
-	}
+	var both opstats.Distribution
+	both.Merge(&m.last)
+	both.Merge(&m.current)
 	m.last = m.current
-	m.current = latencyWindow{}
-	return p
+	m.current = opstats.Distribution{}
+	m.mu.Unlock()
+
+	q := both.Quantiles()
+	return Progress{
+		OKPerS: float64(both.Count(opstats.Answered)),
+		P50:    time.Duration(q.P50), P99: time.Duration(q.P99), AtLeastFrom: time.Duration(q.AtLeastFrom),
+	}
 }

@@ -199,7 +199,8 @@ func TestCustomWorkloadRunsEndToEnd(t *testing.T) {
 				t.Errorf("why = %q, want element %s", res.Why, lost)
 			}
 			for _, op := range setWorkload.Ops {
-				if got := res.Phases[0].Ops[op].Response; got.N < 50 || got.P50 != int64(3*time.Millisecond) {
+				got := res.Phases[0].Ops[op].Response
+				if got.N+got.Refused < 50 || (got.N > 0 && got.P50 != int64(3*time.Millisecond)) {
 					t.Errorf("latency of %s = %+v, want a p50 of 3 ms in simulated time", op, got)
 				}
 			}

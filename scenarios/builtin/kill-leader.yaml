@@ -23,7 +23,8 @@ expect:
   - linearizable
   - no acknowledged write is lost
   - leader_changes in run >= 1
-  - p99 during process.kill > 500ms
+  - downtime during process.kill > 500ms
   - throughput in recovery > 60% of baseline
+  - downtime during process.kill < 8s
   - time_to_recover(process.kill) < 7s
 seed: 42

@@ -24,5 +24,6 @@ expect:
   - leader_changes in run >= 1
   - throughput during net.partition > 40% of baseline
   - errors during net.partition < 40%
+  - downtime during net.partition < 7s
   - time_to_recover(net.partition) < 6s
 seed: 42

@@ -23,7 +23,8 @@ expect:
   - linearizable
   - no acknowledged write is lost
   - leader_changes in run >= 1
-  - p99 during net.partition > 500ms
+  - downtime during net.partition > 500ms
   - throughput during net.partition > 50% of baseline
+  - downtime during net.partition < 7s
   - time_to_recover(net.partition) < 6s
 seed: 42

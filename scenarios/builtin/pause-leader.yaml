@@ -22,6 +22,7 @@ expect:
   - linearizable
   - no acknowledged write is lost
   - leader_changes in run >= 1
-  - p99 during process.pause > 500ms
+  - downtime during process.pause > 500ms
+  - downtime during process.pause < 8s
   - time_to_recover(process.pause) < 6s
 seed: 42

@@ -21,5 +21,6 @@ expect:
   - linearizable
   - no acknowledged write is lost
   - leader_changes in run >= 1
+  - downtime during process.term < 8s
   - time_to_recover(process.term) < 8s
 seed: 42

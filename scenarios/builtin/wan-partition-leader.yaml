@@ -25,5 +25,6 @@ expect:
   - p50(put) in baseline > 130ms
   - leader_changes in run >= 1
   - throughput during net.partition > 30% of baseline
+  - downtime during net.partition < 8s
   - time_to_recover(net.partition) < 7s
 seed: 42

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -51,9 +52,16 @@ func (w *windowAnalysis) isSlowdownConfinedTo(spans []run.Span) (confined, cover
 
 // outageAround returns the longest period near t in which no read (class 0) or no write (class 1) succeeded.
 func (e *Evidence) outageAround(t int64, class int) run.Span {
-	const reach, step, slack = 60 * second, 2 * millisecond, 100 * millisecond
-	near := run.Span{Start: t - reach, End: t + reach}
-	answered := make([]bool, near.Length()/step)
+	const reach, slack = 60 * second, 100 * millisecond
+	instant := run.Span{Start: t, End: t}
+	longest := instant
+	finder := opstats.OutageFinder{Found: func(o opstats.Outage) {
+		if o.Touches(instant.Widen(slack)) && o.Length() > longest.Length() {
+			longest = o.Span
+		}
+	}}
+
+	near := instant.Widen(reach)
 	load := run.Span{Start: near.End, End: near.Start}
 	for op := range e.table.During(near.Start, near.End) {
 		if readWriteIndex(op) != class {
@@ -61,21 +69,14 @@ func (e *Evidence) outageAround(t int64, class int) run.Span {
 		}
 		load = run.Span{Start: min(load.Start, op.Due), End: max(load.End, op.Return)}
 		if near.Contains(op.Return) && op.Outcome == history.OK {
-			answered[(op.Return-near.Start)/step] = true
+			finder.AddSuccess(op.Return)
 		}
 	}
-	longest := run.Span{Start: t, End: t}
-	from := max(load.Start, near.Start)
-	for at := from; at <= min(load.End, near.End); at += step {
-		if at+step <= min(load.End, near.End) && !answered[(at-near.Start)/step] {
-			continue
-		}
-		if gap := (run.Span{Start: from, End: at}); gap.Touches(run.Span{Start: t, End: t}.Widen(slack)) &&
-			gap.Length() > longest.Length() {
-			longest = gap
-		}
-		from = at
-	}
+
+	// A cause may begin before any request meets it, so the outage counts from the last success.
+	load = run.Span{Start: max(load.Start, near.Start), End: min(load.End, near.End)}
+	finder.AddRequest(load)
+	finder.Finish(load.End)
 	return longest
 }
 

@@ -33,7 +33,14 @@ func (e *evaluation) evalCondition() {
 		e.setInconclusive(run.TooLittleData, "the run has no such period (during faults)")
 		return
 	}
-	switch m := e.expr.Measure(e.source, samplePolicy); {
+
+	m := e.expr.Measure(e.source, samplePolicy)
+	e.result.Refused = m.Refused
+	switch {
+	case e.wereMostRefused(m):
+		_, periodText := e.expr.Spans(e.source)
+		e.setVerdict(run.Fail, "%d of %d requests were refused %s; if that is expected, add a limit on errors that "+
+			"allows it, or time the refusals with first_answer", m.Refused, m.Requests, periodText)
 	case m.Problem != "":
 		e.setInconclusive(m.Reason, "%s", m.Problem)
 	case e.expr.Metric.Name == metric.TimeToRecover && m.IsLowerBound:
@@ -42,12 +49,15 @@ func (e *evaluation) evalCondition() {
 		e.compareRatio(m)
 	case e.expr.IsShare():
 		e.compareWithLimit(m.AsPercentOfOps().Value, e.expr.Threshold(), "%", m.Text)
-	case e.expr.IsSeries() || e.expr.IsLatency() || e.expr.Metric.Name == metric.Throughput:
+	case e.expr.IsSeries(), e.expr.IsLatency(),
+		e.expr.Metric.Name == metric.Throughput, e.expr.Metric.Name == metric.Downtime:
 		e.compareWithLimit(m.Value, e.expr.Threshold(), e.expr.Unit(), e.expr.MetricText()+" "+m.Text)
 		e.markInconclusiveIfImprecise(m.Bounds())
 	default:
 		e.compareWithLimit(m.Value, e.expr.Threshold(), e.expr.Unit(), m.Text)
 	}
+	e.result.AtLeast = e.result.Observed != nil && m.IsOnlyBound()
+
 	if e.expr.IsSeries() || e.expr.CountsFromHeal() {
 		return
 	}
@@ -113,11 +123,22 @@ func (e *evaluation) measureReference() metric.Measurement {
 func (e *evaluation) markInconclusiveIfImprecise(low, high float64) {
 	limit := *e.result.Limit
 	coarse := high >= 2*low
-	low = math.Nextafter(low, high) // a histogram's bucket excludes its lower bound
+	low = math.Nextafter(low, high) // the true value is above the lower bound
 	inside := low < limit && limit < high
 	if !inside && metric.ComparisonHolds(low, e.expr.Cmp, limit) == metric.ComparisonHolds(high, e.expr.Cmp, limit) {
 		return
 	}
+	if e.expr.IsLatency() {
+		e.setInconclusive(run.RequestsUnanswered, "%s", e.result.Why)
+		e.result.AddCaveat("the result depends on requests that got no reply within workload.timeout")
+		return
+	}
+	if e.expr.Metric.Name == metric.Downtime {
+		e.setInconclusive(run.TooLittleData, "%s; the load ended before the outage did: lengthen timeline.recovery",
+			e.result.Why)
+		return
+	}
+
 	known := "between " + metric.FormatValue(low, e.result.Unit) + " and " + metric.FormatValue(high, e.result.Unit)
 	if math.IsInf(high, 1) {
 		known = "more than " + metric.FormatValue(low, e.result.Unit)

@@ -9,13 +9,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 const sec = int64(1e9)
 
-func repeatValue(v, n int64) iter.Seq[int64] { return slices.Values(slices.Repeat([]int64{v}, int(n))) }
+func repeatValue(v, n int64) iter.Seq[opstats.Latency] {
+	return slices.Values(slices.Repeat([]opstats.Latency{{NS: v}}, int(n)))
+}
 
 // newFakeSource returns the measurements of a run whose fault f1 lasts from 10s to 20s. Latency is 2ms in the baseline
 // and 22ms in the fault phase. Each kind of operation runs 100 times a second.
@@ -35,7 +38,7 @@ func newFakeSource() metric.Source {
 	return metric.Source{
 		Phases: phases,
 		Load:   plan.Load{}.Source(),
-		Latencies: func(op metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
+		Latencies: func(op metric.Ops, service bool, spans []run.Span) iter.Seq[opstats.Latency] {
 			v := int64(2e6)
 			if op.Shard != "" {
 				return repeatValue(v, length(spans)/1e8)

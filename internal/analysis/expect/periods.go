@@ -28,6 +28,11 @@ func MeasuredPeriods(s Expression, source metric.Source) (own, reference []run.S
 	}
 	if s.Metric.Name != "time_to_recover" {
 		own, _ = e.expr.Spans(e.source)
+		if s.Metric.Name == metric.Downtime && source.Outages != nil { // an outage may outlast its period
+			if m := s.Measure(source, samplePolicy); m.Problem == "" {
+				own = metric.Union(append(own, m.Outage))
+			}
+		}
 		return own, reference
 	}
 	all, _ := e.source.Phase("run")

@@ -49,7 +49,8 @@ const availability = "availability"
 // "failed requests", the first row wins.
 var metricWords = []struct{ metric, words string }{
 	{availability, "availability available uptime success successful succeed succeeds checks"},
-	{metric.TimeToRecover, "recover recovers recovery recovered mttr rto ttr failover heals"},
+	{metric.Downtime, "downtime outage outages failover unavailability"},
+	{metric.TimeToRecover, "recover recovers recovery recovered mttr rto ttr heals"},
 	{metric.Errors, "error errors err failed failure failures 5xx"},
 	{metric.LeaderChanges, "election elections leader changes change failovers"},
 	{metric.Throughput, "throughput rps qps tps goodput reqs"},
@@ -130,7 +131,7 @@ func (t translator) candidates(text string) (out []string) {
 		limits = []string{formatPercent(percent)}
 	case name == metric.Throughput:
 		limits = append(limits, limit+"/s")
-	case name == metric.TimeToRecover:
+	case name == metric.TimeToRecover, name == metric.Downtime:
 		limits = append(limits, limit+"s")
 	case metric.Metric{Name: name}.IsLatency():
 		limits = append(limits, limit+"ms")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 )
@@ -24,9 +25,26 @@ func Warnings(p *plan.Plan) (warnings []string) {
 			warnings = append(warnings, s.Warning(subject, "be inconclusive"))
 		} else if s := findRateShortfall(e.Condition, p); s != nil {
 			warnings = append(warnings, s.Warning(subject, "fail"))
+		} else if isAboveTimeout(e.Condition, p) {
+			warnings = append(warnings, fmt.Sprintf("%s is inconclusive if requests time out, because the clients "+
+				"wait only %s: raise workload.timeout above the limit", subject, quantity.Time(int64(p.Load.Timeout))))
 		}
 	}
 	return warnings
+}
+
+// isAboveTimeout reports whether the clients give up on a request before it has reached a limit on latency.
+func isAboveTimeout(c metric.Condition, p *plan.Plan) bool {
+	isSentByClients := p.Load.Source().Adjustable && !history.Kind(c.Op).Row().Background
+	if !c.IsLatency() || c.Limit.Form != metric.Time || !isSentByClients {
+		return false
+	}
+
+	patience := float64(p.Load.Timeout)
+	if !c.Service {
+		patience *= float64(1 + p.Load.Retries)
+	}
+	return patience > 0 && c.Threshold() > patience
 }
 
 // findRateShortfall returns a shortfall if c requires a throughput above the rate that the plan offers.

@@ -40,6 +40,13 @@ func TestWarningsNameTheOutcomesThatThePlanDecides(t *testing.T) {
 			"  use for: 22s in f1, or workload.load.rate: 740/s"},
 		{"suggested rate", tail, func(p *plan.Plan) { p.Load.Rate = 740 }, ""},
 		{"suggested length", tail, func(p *plan.Plan) { p.Faults[0].End += 19 * time.Second }, ""},
+		{"limit at the timeout", "p95 < 1s", func(p *plan.Plan) { p.Load.Timeout = time.Second }, ""},
+		{"retries", "p95 < 2s", func(p *plan.Plan) { p.Load.Timeout, p.Load.Retries = time.Second, 1 }, ""},
+		{
+			"limit above the timeout", "p95 < 2s", func(p *plan.Plan) { p.Load.Timeout = time.Second },
+			"is inconclusive if requests time out, because the clients wait only 1s: " +
+				"raise workload.timeout above the limit",
+		},
 		{"enough", "p95(put) < 5ms", nil, ""},
 		{
 			"borderline baseline", "P(99) of service < 2x baseline", func(p *plan.Plan) { p.Load.Rate = 50 },

@@ -175,5 +175,8 @@ func (rec *record) performanceIn(start, end int64) *run.Pace {
 	if o.NotMeasured {
 		return nil
 	}
-	return &run.Pace{P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Rate, N: o.Response.N}
+	return &run.Pace{
+		P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Rate, N: o.Response.N + o.Response.Refused,
+		AtLeastFrom: o.Response.AtLeastFrom,
+	}
 }

@@ -217,7 +217,7 @@ func TestRequestErrorsFailRunDespiteCPUStealOnIdleHost(t *testing.T) {
 		st := newHealthyRun()
 		st.plan.Expect = st.plan.Expect[:1]
 		st.plan.Expect[0].Text = tt.expect
-		st.setOutcomes(5*s, 7*s, history.Fail, 100*ms, "refused")
+		st.setOutcomes(5*s, 6*s, history.Fail, 100*ms, "refused")
 		st.addHostData("fault", run.HostData{CPUIntervals: []run.HostCPUInterval{{
 			Span: run.Span{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4,
 			Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},

@@ -37,8 +37,8 @@ func (rec *record) wasDrainingBacklog(p run.Progress) bool {
 		return false
 	}
 	var service stats.Hist
-	for ns := range rec.latencies(metric.Ops{Kind: allKinds}, true, []run.Span{{End: disruptedAt}}) {
-		service.Record(ns)
+	for l := range rec.latencies(metric.Ops{Kind: allKinds}, true, []run.Span{{End: disruptedAt}}) {
+		service.Record(l.NS)
 	}
 	medianService := service.Quantile(0.5)
 	minQueueTime := min(max(timeout/10, 3*medianService), timeout/2)

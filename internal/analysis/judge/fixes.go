@@ -110,7 +110,7 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 	minOps := min(before.N, slow.N, fixed.N)
 	fraction := func(before, slow, fixed float64) *float64 { return new((slow - fixed) / (slow - before)) }
 	switch {
-	case minOps < minOpsForP50:
+	case minOps < minOpsForP50, fixed.P50 == 0: // the latter if all requests were refused
 		return "", nil
 	case float64(slow.P50) >= degradedP50Factor*float64(before.P50):
 		return "p50", fraction(float64(before.P50), float64(slow.P50), float64(fixed.P50))

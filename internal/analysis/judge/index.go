@@ -30,6 +30,7 @@ type recordIndex struct {
 	interference func() *interference.Model
 	summaries    func() opstats.Summaries
 	dropModel    func() opstats.DropModel
+	retryIDs     func() []int64
 }
 
 // index returns the record's index, and builds it on the first call. Copies of the record that are made after that call
@@ -46,6 +47,7 @@ func (rec *record) index() *recordIndex {
 		interference: sync.OnceValue(rec.findLosses),
 		summaries:    sync.OnceValue(func() opstats.Summaries { return opstats.FindSummaries(rec.measuredOps) }),
 		dropModel:    sync.OnceValue(rec.newDropModel),
+		retryIDs:     sync.OnceValue(rec.findRetryIDs),
 	}
 	x.deadline = NewDeadline(rec.measuredOps, &rec.plan)
 	slices.SortStableFunc(x.sortedEvents, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })

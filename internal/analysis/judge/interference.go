@@ -87,7 +87,7 @@ func correctionFor(model *interference.Model, q metric.Query, period []run.Span)
 		quantile, isQuantile = q.Series.Quantile()
 	}
 	switch {
-	case q.IsOutcome() || q.Name == metric.TimeToRecover: // the slowest requests decide these
+	case q.IsOutcome() || q.Name == metric.TimeToRecover || q.Name == metric.Downtime: // set by the slowest requests
 		quantile = 1
 	case !isQuantile:
 		quantile = 0.5

@@ -179,7 +179,7 @@ func TestUnplannedStallOrHostNoiseMakesOnlyAffectedExpectationsInconclusive(t *t
 		{"a closed loop with a few quick refusals", "p50(put) during disk.delay < 100ms", func(st *fakeRun) {
 			freezeClosedLoop(st)
 			st.setOutcomes(5*s, 8*s, history.Fail, ms, "refused")
-		}, run.Inconclusive, "only 5"},
+		}, run.Inconclusive, "5 more were refused"},
 		{"a stall explains an unsteady baseline", "p50(put) during disk.delay > 3x baseline", func(st *fakeRun) { st.stallLoadGenerator(1*s, 2200*ms) }, run.Pass, ""},
 		{"steady noise cancels out of a median", "p50(put) in recovery < 1.2x baseline", func(st *fakeRun) { st.addForeignCPU(0, 13*s, 0.6) }, run.Pass, ""},
 		{"but not out of a tail", "p99(put) in recovery < 1.2x baseline", func(st *fakeRun) { st.addForeignCPU(0, 13*s, 0.6) }, run.Inconclusive, "60 %"},

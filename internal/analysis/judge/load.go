@@ -7,10 +7,10 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // Limits above which the testbed distorts the measurements too much.
@@ -51,7 +51,7 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	b, hasBaseline := findPhase(phases, "baseline")
 	if l := rec.testbed.load; l != nil {
 		out.Dropped = l.Dropped
-		out.Lateness = run.Quantiles(l.Lateness)
+		out.Lateness = latenessQuantiles(l.Lateness)
 		if l.Pool != nil {
 			out.Retries = l.Pool.Retries
 			out.RetriesDenied = l.Pool.RetriesDenied
@@ -60,13 +60,13 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 		}
 	}
 	if out.Lateness.N == 0 {
-		var base stats.Hist
+		var base opstats.Distribution
 		for o := range rec.opsDuring(b.Start, b.End) {
 			if hasBaseline && o.Due >= b.Start && o.Due < b.End {
-				base.Record(o.Call - o.Due)
+				base.Add(opstats.Latency{NS: o.Call - o.Due})
 			}
 		}
-		out.Lateness = quantiles(&base)
+		out.Lateness = base.Quantiles()
 	}
 	puts, ok := b.Ops[string(history.Put)]
 	if !ok {
@@ -152,4 +152,8 @@ func (rec *record) findTimingProblem(res *run.Result) finding {
 			quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxLinkEmulatorLateness)))}
 	}
 	return finding{}
+}
+
+func latenessQuantiles(l run.Lateness) run.Quantiles {
+	return run.Quantiles{P50: l.P50, P90: l.P90, P99: l.P99, P999: l.P999, Max: l.Max, N: l.N}
 }

@@ -59,7 +59,7 @@ func TestLoadGeneratorCountsAsStarvedIfItDelaysOrDropsTooManyOperations(t *testi
 		rec := recordEndingAt(4*s, slices.Repeat([]history.Op{ackedPutOp(5*s, 6*s)}, tt.ops)...)
 		rec.testbed.load = &tt.report
 		want := run.Load{
-			Verdict: loadOK, Why: tt.why, Dropped: tt.report.Dropped, Lateness: run.Quantiles(tt.report.Lateness),
+			Verdict: loadOK, Why: tt.why, Dropped: tt.report.Dropped, Lateness: latenessQuantiles(tt.report.Lateness),
 		}
 		if tt.why != "" {
 			want.Verdict = loadStarved

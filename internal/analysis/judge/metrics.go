@@ -16,7 +16,7 @@ import (
 func (j *judgement) metricSource() metric.Source {
 	source := metric.Source{
 		Latencies: j.rec.latencies, Count: j.rec.countOutcomes, Completed: j.rec.countCompleted,
-		MeasurableTime: j.rec.coveredTime, LeaderChanges: j.rec.countLeaderChanges,
+		MeasurableTime: j.rec.coveredTime, LeaderChanges: j.rec.countLeaderChanges, Outages: j.rec.findOutages,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability,
 		Diagnosis: j.res.Diagnosis,
 	}
@@ -27,6 +27,12 @@ func (j *judgement) metricSource() metric.Source {
 	if summaries := j.rec.index().summaries(); summaries != nil {
 		source.Means = j.rec.meanLatencies
 		source.LacksSummary = summaries.NoneWithin
+	}
+
+	for _, p := range j.rec.expectations {
+		if p.err == nil && p.countsErrors() {
+			source.ErrorLimits = append(source.ErrorLimits, p.Condition)
+		}
 	}
 
 	faults := slices.Clone(j.res.Faults)
@@ -140,47 +146,61 @@ func (rec *record) countCompleted(ops metric.Ops, period []run.Span) int64 {
 		completed = min(completed, c.MaxCompleted(measured.count(ops, period).Completed))
 	}
 	if more := rec.moreClients; more != nil {
-		limited := rec.count(ops, intersectSpans(period, more.spans)).Completed
+		limited := rec.count(ops, metric.Intersect(period, more.spans)).Completed
 		completed += int64(more.replyFactor*float64(limited)) - limited
 	}
 	return completed
 }
 
-// intersectSpans returns the spans that lie in both a and b.
-func intersectSpans(a, b []run.Span) (both []run.Span) {
-	for _, x := range a {
-		for _, y := range b {
-			if x.Overlap(y) > 0 {
-				both = append(both, run.Span{Start: max(x.Start, y.Start), End: min(x.End, y.End)})
-			}
-		}
-	}
-	return both
-}
-
 // latencies yields the latency, or the service time, of the selected operations of a period.
-func (rec *record) latencies(ops metric.Ops, service bool, period []run.Span) iter.Seq[int64] {
+func (rec *record) latencies(ops metric.Ops, service bool, period []run.Span) iter.Seq[opstats.Latency] {
 	return rec.latenciesIn(rec.timedLoad(ops), ops, service, period)
 }
 
 // meanLatencies is like latencies, but prefers the means in a load tool's summaries to the round trips on the link.
-func (rec *record) meanLatencies(ops metric.Ops, service bool, period []run.Span) iter.Seq[int64] {
+func (rec *record) meanLatencies(ops metric.Ops, service bool, period []run.Span) iter.Seq[opstats.Latency] {
 	if t := rec.testbed.tool; t != nil && t.LinkMean {
 		return rec.latencies(ops, service, period)
 	}
 	return rec.latenciesIn(rec.countedLoad(ops), ops, service, period)
 }
 
-func (rec *record) latenciesIn(load opstats.Load, ops metric.Ops, service bool, period []run.Span) iter.Seq[int64] {
-	return func(yield func(int64) bool) {
+func (rec *record) latenciesIn(
+	load opstats.Load, ops metric.Ops, service bool, period []run.Span,
+) iter.Seq[opstats.Latency] {
+	rule := rec.latencyRule()
+	rule.TimesRefusals = ops.FirstReply
+	return func(yield func(opstats.Latency) bool) {
 		wanted := true
 		rec.measure(load, ops, period, func(o *history.Op) {
 			if service && o.DroppedByTool() {
 				return
 			}
-			wanted = wanted && yield(rec.timedSpan(o, service, ops.FirstReply).Length())
+			wanted = wanted && yield(rule.LatencyOver(o, rec.timedSpan(o, service, ops.FirstReply)))
 		})
 	}
+}
+
+func (rec *record) latencyRule() opstats.LatencyRule {
+	return opstats.LatencyRule{
+		Timeout: int64(rec.plan.Load.Timeout), FailuresTimeOut: rec.forCampaign, WasRetried: rec.wasRetried,
+	}
+}
+
+func (rec *record) wasRetried(o *history.Op) bool {
+	_, found := slices.BinarySearch(rec.index().retryIDs(), o.ID+history.RetryIDStep)
+	return found
+}
+
+// findRetryIDs returns the sorted IDs of all attempts but the first of each request.
+func (rec *record) findRetryIDs() (ids []int64) {
+	for o := range rec.measuredOps.All() {
+		if o.ID >= history.RetryIDStep {
+			ids = append(ids, o.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // timedSpan returns the span whose length is an operation's latency, its service time or its time to the first reply.
@@ -192,11 +212,6 @@ func (rec *record) timedSpan(o *history.Op, service, firstReply bool) run.Span {
 	case service:
 		span.Start = rec.moreClients.serviceStart(o, o.Call)
 	}
-
-	if rec.forCampaign && o.Outcome != history.OK {
-		span.End = max(span.End, o.Call+int64(rec.plan.Load.Timeout))
-	}
-	span.End = max(span.End, span.Start)
 	return span
 }
 

@@ -1,12 +1,13 @@
 package judge
 
 import (
-	"slices"
+	"iter"
 	"testing"
 	"time"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -49,20 +50,21 @@ func TestLatencyStartsWhenScheduledAndServiceTimeStartsWhenSent(t *testing.T) {
 	puts := metric.Ops{Kind: "put"}
 	firstReply := metric.Ops{Kind: "put", FirstReply: true}
 	rec := recordEndingAt(s, resent)
-	assertEqual(t, "latency", slices.Collect(rec.latencies(puts, false, all)), []int64{90})
-	assertEqual(t, "service time", slices.Collect(rec.latencies(puts, true, all)), []int64{70})
-	assertEqual(t, "first reply", slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
+	assertEqual(t, "latency", timesOf(rec.latencies(puts, false, all)), []int64{90})
+	assertEqual(t, "service time", timesOf(rec.latencies(puts, true, all)), []int64{70})
+	assertEqual(t, "first reply", timesOf(rec.latencies(firstReply, true, all)), []int64{5})
 
 	rec.moreClients = &moreClientsModel{spans: []run.Span{{Start: 0, End: s}}}
-	assertEqual(t, "service time with more clients", slices.Collect(rec.latencies(puts, true, all)), []int64{90})
+	assertEqual(t, "service time with more clients", timesOf(rec.latencies(puts, true, all)), []int64{90})
 	assertEqual(t, "first reply with more clients",
-		slices.Collect(rec.latencies(firstReply, true, all)), []int64{5})
+		timesOf(rec.latencies(firstReply, true, all)), []int64{5})
 
 	rec = recordEndingAt(s, resent, unsentPutOp(20, 50))
-	assertEqual(t, "unsent as recorded", slices.Collect(rec.latencies(puts, false, all)), []int64{90, 30})
+	assertEqual(t, "unsent as recorded", timesOf(rec.latencies(puts, false, all)), []int64{90, 30})
 	rec.unsentMode = unsentAsSlowest
-	assertEqual(t, "unsent as slowest", slices.Collect(rec.latencies(puts, false, all)), []int64{90, infiniteLatency})
-	for ns := range rec.latencies(puts, false, all) {
+	assertEqual(t, "unsent as slowest", timesOf(rec.latencies(puts, false, all)), []int64{90, infiniteLatency})
+	for first := range rec.latencies(puts, false, all) {
+		ns := first.NS
 		assertEqual(t, "stopping after the first", ns, 90)
 		break
 	}
@@ -207,4 +209,11 @@ func TestFailedRecoveryIsPassedOnToMetricEvaluation(t *testing.T) {
 		[]metric.Fault{{Fault: run.Fault{ID: "f1", Start: s, End: 2 * s, NotBack: true, Recovery: -1}, Fired: true}})
 	assertEqual(t, "recovery", src.Recovery, res.Recovery)
 	assertEqual(t, "load", src.Load, plan.Source{Scheduled: true, Keyed: true, Adjustable: true, PerRequest: true})
+}
+
+func timesOf(latencies iter.Seq[opstats.Latency]) (ns []int64) {
+	for l := range latencies {
+		ns = append(ns, l.NS)
+	}
+	return ns
 }

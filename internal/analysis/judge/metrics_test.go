@@ -11,10 +11,10 @@ import (
 func TestMeanLatencyCoversOnlySelectedOperationsInPeriod(t *testing.T) {
 	rec := &record{
 		measuredOps: history.NewTable([]history.Op{
-			{Kind: history.Put, Due: 0, Call: 2, Return: 10},
-			{Kind: history.Put, Due: 10, Call: 14, Return: 40},
-			{Kind: history.Get, Due: 20, Call: 20, Return: 22},
-			{Kind: history.Put, Due: 100, Call: 100, Return: 900}, // after the period
+			{Kind: history.Put, Outcome: history.OK, Due: 0, Call: 2, Return: 10},
+			{Kind: history.Put, Outcome: history.OK, Due: 10, Call: 14, Return: 40},
+			{Kind: history.Get, Outcome: history.OK, Due: 20, Call: 20, Return: 22},
+			{Kind: history.Put, Outcome: history.OK, Due: 100, Call: 100, Return: 900}, // after the period
 		}),
 		dropped: history.NewTable([]history.Op{{Due: 50, Call: 50, Return: 50}}),
 	}

@@ -16,6 +16,8 @@ func (rec *record) timelineEntryMetrics(res *run.Result) []run.Period {
 		periods[i].Ops = measured.Ops[allKinds]
 		periods[i].ReadWriteLatency = measured.ReadWriteLatency
 	}
+	rec.addDowntime(periods, spans, res.Phases)
+	rec.addNodeLoads(res, periods, spans)
 	return periods
 }
 

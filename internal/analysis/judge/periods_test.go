@@ -31,11 +31,13 @@ func TestMetricsAreReportedOncePerFaultLoadChangeOrActionThatRan(t *testing.T) {
 		Actions: []run.Action{{ID: "a1", Kind: plan.MemberAdd, Start: 8 * s, End: 9 * s}},
 	}
 	oneMilli := func(n int64) run.Quantiles { return run.Quantiles{P50: ms, P90: ms, P99: ms, P999: ms, Max: ms, N: n} }
+	withRefusal := oneMilli(2)
+	withRefusal.Refused = 1
 	assertEqual(t, "periods", rec.timelineEntryMetrics(res), []run.Period{
 		{
 			ID: "f1", Kind: "net.delay",
-			Ops:              run.Ops{OK: 1, Fail: 1, Aborts: 1, Rate: 1, Response: oneMilli(3), Service: oneMilli(3)},
-			ReadWriteLatency: run.ReadWriteLatency{Writes: oneMilli(3)},
+			Ops:              run.Ops{OK: 1, Fail: 1, Aborts: 1, Rate: 1, Response: withRefusal, Service: withRefusal},
+			ReadWriteLatency: run.ReadWriteLatency{Writes: withRefusal},
 		},
 		{
 			ID: "l1", Kind: "burst", Ops: run.Ops{OK: 2, Rate: 1, Response: oneMilli(2), Service: oneMilli(2)},

@@ -181,6 +181,9 @@ func TestPeriodLatencyUsesScheduledTimeAndThroughputUsesCompletionTime(t *testin
 		ops.Service = took(ns)
 		return ops
 	}
+	refused := run.Quantiles{Refused: 1}
+	unanswered := took(s)
+	unanswered.Unanswered, unanswered.AtLeastFrom = 1, s
 	resent := ackedPutOp(s, s+ms)
 	resent.Resent = &history.Resent{Sends: 3, FirstAnswer: s}
 	queued := ackedPutOp(s, 2500*ms)
@@ -196,8 +199,8 @@ func TestPeriodLatencyUsesScheduledTimeAndThroughputUsesCompletionTime(t *testin
 		{"completed at the end", ackedPutOp(3*s-ms, 3*s), timed(ms, run.Ops{OK: 1})},
 		{"due at the end", ackedPutOp(3*s, 3*s+ms), run.Ops{}},
 		{"due earlier and failed", failedOpAt(history.Put, s-ms, "refused"), run.Ops{}},
-		{"failed", failedOpAt(history.Put, s, "refused"), timed(ms, run.Ops{Fail: 1})},
-		{"timed out", timedOutPutsAt(s)[0], timed(s, run.Ops{Unknown: 1})},
+		{"failed", failedOpAt(history.Put, s, "refused"), run.Ops{Fail: 1, Response: refused, Service: refused}},
+		{"timed out", timedOutPutsAt(s)[0], run.Ops{Unknown: 1, Response: unanswered, Service: unanswered}},
 		{"aborted", abortedTxnOp(history.OK, s, s+ms), timed(ms, run.Ops{Aborts: 1})},
 		{"late", ackedPutOp(s, 2500*ms), timed(1500*ms, run.Ops{OK: 1, Late: 1, Rate: 0.5})},
 		{

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -172,70 +173,50 @@ type writeGapTracker struct {
 	// longest is the longest gap so far. A gap lasts from a write's call to the next acknowledgement, or to the end of
 	// the period.
 	longest            run.Progress
-	current            run.Progress // the gap since the last acknowledgement
 	anyAttempt, anyAck bool
 	firstAck           int64
 }
 
-func (t *writeGapTracker) recordCall(at int64) {
-	if t.current.Tried == 0 {
-		t.current.Start = at
-	}
-	t.current.Tried++
-	t.anyAttempt = true
-}
-
-func (t *writeGapTracker) endGap(at int64) {
-	t.current.End = at
-	if t.current.Tried > 0 && at-t.current.Start > t.longest.End-t.longest.Start {
-		t.longest = t.current
-	}
-	t.current = run.Progress{}
-}
-
-// addCallsAndAcks updates the gaps with the times of write calls and acknowledgements. Both slices must be sorted. If a
-// call and an acknowledgement have the same time, the acknowledgement is processed first.
-func (t *writeGapTracker) addCallsAndAcks(calls, acks []int64) {
-	if len(acks) > 0 && !t.anyAck {
-		t.anyAck = true
-		t.firstAck = acks[0]
-	}
-	for _, ack := range acks {
-		for ; len(calls) > 0 && calls[0] < ack; calls = calls[1:] {
-			t.recordCall(calls[0])
-		}
-		t.endGap(ack)
-	}
-	for _, at := range calls {
-		t.recordCall(at)
+func (t *writeGapTracker) addGap(gap opstats.Outage) {
+	if gap.Length() > t.longest.End-t.longest.Start {
+		t.longest = run.Progress{Start: gap.Start, End: gap.End, Tried: gap.Requests}
 	}
 }
 
-// writeGapsByShard returns the write gaps of each shard in a period.
+func (t *writeGapTracker) noteAck(at int64) {
+	if !t.anyAck || at < t.firstAck {
+		t.anyAck, t.firstAck = true, at
+	}
+}
+
+// writeGapsByShard returns the write gaps of each shard in a period. Only the writes that reached the store can show a
+// hang, so a gap begins with a call.
 func (rec *record) writeGapsByShard(period run.Span) []writeGapTracker {
 	out := make([]writeGapTracker, rec.plan.Target.Shards())
-	calls := make([][]int64, len(out))
-	acks := make([][]int64, len(out))
+	finders := make([]opstats.OutageFinder, len(out))
+	for shard := range finders {
+		finders[shard].Found = out[shard].addGap
+	}
+
 	for part := range rec.splitForSorting(period) {
 		for o := range rec.opsDuring(part.Start, part.End) {
 			shard := shardOf(&rec.plan.Target, o.Key)
 			if part.Contains(o.Return) && isAcknowledgedWrite(o) {
-				acks[shard] = append(acks[shard], o.Return)
+				finders[shard].AddSuccess(o.Return)
+				out[shard].noteAck(o.Return)
 			}
 			if part.Contains(o.Call) && isAttemptedWrite(o) {
-				calls[shard] = append(calls[shard], o.Call)
+				finders[shard].AddRequest(run.Span{Start: o.Call, End: o.Call})
+				out[shard].anyAttempt = true
 			}
 		}
-		for i := range out {
-			slices.Sort(calls[i])
-			slices.Sort(acks[i])
-			out[i].addCallsAndAcks(calls[i], acks[i])
-			calls[i] = calls[i][:0]
-			acks[i] = acks[i][:0]
+		for shard := range finders {
+			finders[shard].Advance(part.End)
 		}
 	}
-	for i := range out {
-		out[i].endGap(period.End)
+
+	for shard := range finders {
+		finders[shard].Finish(period.End)
 	}
 	return out
 }

@@ -267,15 +267,6 @@ func TestWriteOutageLastsFromFirstUnansweredWriteToNextAcknowledgement(t *testin
 	}
 }
 
-func TestTimeOfFirstAcknowledgedWriteIsKeptWhenMoreWritesAreAdded(t *testing.T) {
-	var got writeGapTracker
-	got.addCallsAndAcks([]int64{1, 5}, []int64{2})
-	got.addCallsAndAcks([]int64{7}, []int64{9})
-	assertEqual(t, "tracker", got, writeGapTracker{
-		longest: run.Progress{Start: 5, End: 9, Tried: 2}, anyAttempt: true, anyAck: true, firstAck: 2,
-	})
-}
-
 func TestFaultFreeTimeExcludesInjectedFaultsAndUnplannedNodeStalls(t *testing.T) {
 	healed := func(start, end int64) run.Fault { return run.Fault{Start: start, End: end, Healed: run.HealedYes} }
 	stall := func(how run.StallKind) []interference.NodeStall {

@@ -11,6 +11,7 @@ import (
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -122,11 +123,11 @@ func (r *Recording) Operations(ops metric.Ops, s run.Span) iter.Seq[*history.Op]
 	}
 }
 
-// Latency returns the time from which an operation's latency counts, and the latency in ns. If service is true, it
+// Latency returns the time from which an operation's latency counts, and the latency. If service is true, it
 // counts from the call instead of the due time.
-func (r *Recording) Latency(o *history.Op, service bool) (start, ns int64) {
+func (r *Recording) Latency(o *history.Op, service bool) (start int64, _ opstats.Latency) {
 	span := r.rec.timedSpan(o, service, false)
-	return span.Start, span.Length()
+	return span.Start, r.rec.latencyRule().LatencyOver(o, span)
 }
 
 // WithMetrics returns a phase with the metrics of its period, as a result holds them.
@@ -144,9 +145,10 @@ func (rec *record) ownTimeSlices(spans []run.Span) (own []run.Span) {
 		return spans
 	}
 	slice := int64(turns.Slice)
+	handover := min(timeSliceHandoverNanos, slice/4)
 	for _, s := range spans {
 		for at := s.Start / slice * slice; at < s.End; at += slice {
-			part := run.Span{Start: max(at+timeSliceHandoverNanos, s.Start), End: min(at+slice, s.End)}
+			part := run.Span{Start: max(at+handover, s.Start), End: min(at+slice, s.End)}
 			if turns.Has(time.Duration(at)) && part.Start < part.End {
 				own = append(own, part)
 			}

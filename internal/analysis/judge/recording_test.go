@@ -49,7 +49,7 @@ func TestMetricsOfInterleavedRunsExcludeEachOthersTimeSlices(t *testing.T) {
 		period := []run.Span{{End: 4 * s}}
 		assertEqual(t, tt.name, outcome{
 			r.Count(all, period).OK, r.Completed(all, period),
-			int64(len(slices.Collect(r.Latencies(all, false, period)))),
+			int64(len(timesOf(r.Latencies(all, false, period)))),
 			r.MeasurableTime(period), r.RecoveryConfirmTime,
 		}, tt.want)
 	}
@@ -79,7 +79,7 @@ func TestCapturedLatenciesAreNotRestrictedToWholeLoadToolReportingIntervals(t *t
 	})
 	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
 	assertEqual(t, "latencies",
-		slices.Collect(r.Latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{End: s}})), []int64{7 * ms})
+		timesOf(r.Latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{End: s}})), []int64{7 * ms})
 }
 
 // The workload's checker derives some metrics, such as delivery latency, and the checker needs the manifest.
@@ -128,9 +128,9 @@ func TestOperationsOfARecordedRunCanBeFilteredByKind(t *testing.T) {
 	assertEqual(t, "watches", calls(history.Watch, 9), []int64{4})
 
 	latencies := rec.latencies(metric.Ops{Kind: "put"}, false, []run.Span{period})
-	assertEqual(t, "latencies of puts", slices.Collect(latencies), []int64{1, 3})
+	assertEqual(t, "latencies of puts", timesOf(latencies), []int64{1, 3})
 	for ns := range latencies {
-		assertEqual(t, "latency of the first put", ns, 1)
+		assertEqual(t, "latency of the first put", ns.NS, 1)
 		break
 	}
 }
@@ -148,7 +148,8 @@ func TestLatencyOfAFailedOperationCountsAsAtLeastTheTimeout(t *testing.T) {
 		{"the latency of a failure", history.Fail, false, [2]int64{10, 115}},
 		{"the service time of an unknown outcome", history.Unknown, true, [2]int64{25, 100}},
 	} {
-		start, ns := r.Latency(&history.Op{Outcome: tt.outcome, Due: 10, Call: 25, Return: 30}, tt.service)
+		start, latency := r.Latency(&history.Op{Outcome: tt.outcome, Due: 10, Call: 25, Return: 30}, tt.service)
+		ns := latency.NS
 		assertEqual(t, tt.name, [2]int64{start, ns}, tt.want)
 	}
 }

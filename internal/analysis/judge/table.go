@@ -8,7 +8,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // allKinds is the name under which operations of every kind are counted together.
@@ -17,15 +16,15 @@ const allKinds = metric.AllOps
 // A tableRow accumulates the counts and latencies of one group of a period's operations.
 type tableRow struct {
 	opstats.Tally
-	response, service stats.Hist
+	response, service opstats.Distribution
 }
 
-func newTableRow() *tableRow {
+func newTableRow(rule opstats.LatencyRule) *tableRow {
 	row := &tableRow{}
 	row.Observe = func(o *history.Op) {
-		row.response.Record(o.Return - o.Due)
+		row.response.Add(rule.Latency(o))
 		if !o.DroppedByTool() {
-			row.service.Record(o.Return - o.Call)
+			row.service.Add(rule.LatencyOver(o, run.Span{Start: o.Call, End: o.Return}))
 		}
 	}
 	return row
@@ -34,17 +33,18 @@ func newTableRow() *tableRow {
 // A periodTable holds the rows of one period.
 type periodTable struct {
 	target  *plan.Target
+	rule    opstats.LatencyRule
 	all     *tableRow
 	byKind  map[history.Kind]*tableRow
 	byShard []*tableRow      // nil if there is only one shard
 	groups  []*opstats.Tally // buffer that groupsOf reuses
 }
 
-func newPeriodTable(target *plan.Target) *periodTable {
-	t := &periodTable{target: target, all: newTableRow(), byKind: map[history.Kind]*tableRow{}}
+func newPeriodTable(target *plan.Target, rule opstats.LatencyRule) *periodTable {
+	t := &periodTable{target: target, rule: rule, all: newTableRow(rule), byKind: map[history.Kind]*tableRow{}}
 	if n := target.Shards(); n > 1 {
 		for range n {
-			t.byShard = append(t.byShard, newTableRow())
+			t.byShard = append(t.byShard, newTableRow(t.rule))
 		}
 	}
 	return t
@@ -59,7 +59,7 @@ func (t *periodTable) groupsOf(o *history.Op) []*opstats.Tally {
 
 	row := t.byKind[o.Kind]
 	if row == nil {
-		row = newTableRow()
+		row = newTableRow(t.rule)
 		t.byKind[o.Kind] = row
 	}
 	t.groups = append(t.groups, &row.Tally)
@@ -70,7 +70,7 @@ func (t *periodTable) groupsOf(o *history.Op) []*opstats.Tally {
 }
 
 func (t *periodTable) readWriteLatency() run.ReadWriteLatency {
-	var reads, writes stats.Hist
+	var reads, writes opstats.Distribution
 	for kind, row := range t.byKind {
 		if kind.IsRead() {
 			reads.Merge(&row.response)
@@ -78,7 +78,7 @@ func (t *periodTable) readWriteLatency() run.ReadWriteLatency {
 			writes.Merge(&row.response)
 		}
 	}
-	return run.ReadWriteLatency{Reads: quantiles(&reads), Writes: quantiles(&writes)}
+	return run.ReadWriteLatency{Reads: reads.Quantiles(), Writes: writes.Quantiles()}
 }
 
 // withMetrics returns a phase with the metrics of its period.
@@ -92,14 +92,16 @@ func (rec *record) withMetrics(p run.Phase) run.Phase {
 func (rec *record) tabulate(period []run.Span) run.Phase {
 	period = mergeSpans(period)
 	load := rec.timedLoad(metric.Ops{Kind: allKinds})
-	table := newPeriodTable(&rec.plan.Target)
+	rule := rec.latencyRule()
+	rule.FailuresTimeOut = false // a campaign's phases read like those of a run
+	table := newPeriodTable(&rec.plan.Target, rule)
 	length := rec.measurableTime(load.Measure(period, table.groupsOf))
 	metricsOf := func(row *tableRow) run.Ops {
 		ops := row.Counts
 		ops.Rate = opstats.PerSecond(row.Completed, length)
 		if load.Summaries == nil || load.RoundTrips != nil { // the means of summaries have no percentiles
-			ops.Response = quantiles(&row.response)
-			ops.Service = quantiles(&row.service)
+			ops.Response = row.response.Quantiles()
+			ops.Service = row.service.Quantiles()
 		}
 		return ops
 	}
@@ -123,11 +125,4 @@ func (rec *record) tabulate(period []run.Span) run.Phase {
 		out.ReadWriteLatency = table.readWriteLatency()
 	}
 	return out
-}
-
-func quantiles(h *stats.Hist) run.Quantiles {
-	return run.Quantiles{
-		P50: h.Quantile(0.5), P90: h.Quantile(0.9), P99: h.Quantile(0.99), P999: h.Quantile(0.999),
-		Max: h.Max(), N: h.N(),
-	}
 }

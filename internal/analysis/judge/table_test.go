@@ -191,11 +191,11 @@ func TestDroppedRequestsFailAnExpectationOnlyIfTheStoreWouldHaveMissedThem(t *te
 		want   run.Reason
 		why    string
 	}{
-		{paused, "p95 in run < 100ms", run.ExpectationMissed, "more than 3s in run (n=550, 147 dropped"},
+		{paused, "p95 in run < 100ms", run.ExpectationMissed, ">3s in run (n=550, 147 dropped"},
 		{paused, "mean in run < 100ms", run.ExpectationMissed, "147 dropped"},
-		{paused, "mean in run < 10s", run.AllChecksPassed, ""},
+		{paused, "mean in run < 10s", run.LoadNotSent, "more clients"},
 		{paused, "errors in run < 5%", run.ExpectationMissed, "150 errors of 550"},
-		{paused, "p95 in run < 10s", run.LoadNotSent, "more than 3s"},
+		{paused, "p95 in run < 10s", run.LoadNotSent, ">3s"},
 		{paused, "p50 in run < 100ms", run.AllChecksPassed, ""},
 		{paused, "max in baseline < 100ms", run.AllChecksPassed, ""},
 		{tooFewClients, "p95 in run < 100ms", run.LoadNotSent, "more clients"},

@@ -179,7 +179,7 @@ func (j *judgement) assessTool() {
 func (j *judgement) findToolDowntime(p expectation, v run.Verdict) finding {
 	t := j.res.Load.Tool
 	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !isHarderIfSlow(p.Expression) ||
-		!(p.countsErrors() || p.Metric.IsLatency()) {
+		!(p.countsErrors() || p.Metric.IsLatency() || p.Metric.Name == metric.Downtime) {
 		return finding{}
 	}
 	own, _ := expect.MeasuredPeriods(p.Expression, j.metricSource())

@@ -87,7 +87,7 @@ func TestPacketCaptureReplacesLoadToolLatencies(t *testing.T) {
 		period := []run.Span{{End: s}}
 		ops := rec.tabulate(period).Ops[allKinds]
 		assertEqual(t, tt.name, latencies{
-			slices.Collect(rec.latencies(all, false, period)), slices.Collect(rec.meanLatencies(all, false, period)),
+			timesOf(rec.latencies(all, false, period)), timesOf(rec.meanLatencies(all, false, period)),
 			ops.Response.Max, ops.Service.Max, ops.Mean,
 		}, tt.want)
 	}

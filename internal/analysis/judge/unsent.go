@@ -189,11 +189,26 @@ func (j *judgement) findUnsentOps(p expectation, v run.Verdict) finding {
 	return finding{run.LoadNotSent, why}
 }
 
+// explainBoundByUnsentOps changes the reason of an expectation that only has a lower bound, if that is due to requests
+// that were never sent. A longer timeout would not help then.
+func (j *judgement) explainBoundByUnsentOps(p expectation, e *run.Expectation) {
+	onTime := j.evaluateWith(p, func(rec *record) { rec.unsentMode = unsentAsSentOnTime })
+	if onTime.Reason == run.RequestsUnanswered && !j.rec.history.anyDroppedByTool {
+		return
+	}
+
+	// The bound alone would have passed or failed; the unsent requests are the cause if they can change that.
+	if f := cmp.Or(j.findUnsentOps(p, run.Pass), j.findUnsentOps(p, run.Fail)); f.why != "" {
+		e.Why, e.Brief, e.Caveat = e.Brief, "", ""
+		markInconclusive(e, f)
+	}
+}
+
 // failIfUnanswered makes an inconclusive expectation fail if the clients were all waiting for a store that did not
 // reply. The requests that they did send show how the others would have ended.
 func (j *judgement) failIfUnanswered(p expectation, e *run.Expectation) {
 	measured, _ := j.evaluate(p)
-	if measured.Verdict != run.Pass || !isHarderIfSlow(p.Expression) || p.Metric.Name == metric.Throughput {
+	if measured.Verdict == run.Fail || !isHarderIfSlow(p.Expression) || p.Metric.Name == metric.Throughput {
 		return
 	}
 

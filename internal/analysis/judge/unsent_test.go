@@ -33,7 +33,7 @@ func TestOperationsDroppedByLoadGeneratorHaveALatencyOnlyInTheUpperBound(t *test
 	for mode, want := range map[unsentMode][]int64{unsentAsRecorded: {1, 2}, unsentAsSlowest: {1, 2, infiniteLatency}} {
 		rec.unsentMode = mode
 		latencies := rec.latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{Start: 10, End: 20}})
-		assertEqual(t, "latencies", slices.Collect(latencies), want)
+		assertEqual(t, "latencies", timesOf(latencies), want)
 		checkStopsAfterFirst(t, rec.scheduledOps(10, 20))
 	}
 }
@@ -142,7 +142,7 @@ func TestDroppedRequestIsEstimatedFromTheLinkIfThatWasTimed(t *testing.T) {
 func TestDroppedRequestHasNoServiceTime(t *testing.T) {
 	rec := newSmallRecord(t, okPutAt(s, ms), toolDropAt(2*s))
 	times := rec.latencies(metric.Ops{Kind: allKinds}, true, []run.Span{{End: 4 * s}})
-	assertEqual(t, "service times", slices.Collect(times), []int64{ms})
+	assertEqual(t, "service times", timesOf(times), []int64{ms})
 }
 
 func TestOperationWithoutAKeyBelongsToAShardOnlyInABound(t *testing.T) {

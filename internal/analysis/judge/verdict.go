@@ -417,15 +417,14 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 	for _, p := range j.rec.expectations {
 		e, category := j.evaluate(p)
 		j.needsTiming = j.needsTiming || category != categoryHistory
+		canFail := runProblem.why == "" && (category != categoryRelativeMetric || unsteady == "")
 		switch {
+		case e.Reason == run.RequestsUnanswered:
+			j.explainBoundByUnsentOps(p, &e)
 		case category == categoryHistory || e.Verdict == run.Inconclusive:
 		case e.Verdict == run.Fail && runProblem.why != "":
 			markInconclusive(&e, runProblem)
 		case j.applyExcuses(p, &e):
-			canFail := runProblem.why == "" && (category != categoryRelativeMetric || unsteady == "")
-			if canFail && e.Reason == run.LoadNotSent {
-				j.failIfUnanswered(p, &e)
-			}
 		case category == categoryRelativeMetric && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
 			e.Why = joinReasons(e.Why,
 				fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
@@ -433,6 +432,9 @@ func (j *judgement) evaluateExpectations(runProblem finding) {
 			e.Verdict = run.Inconclusive
 			e.Reason = run.BaselineUnstable
 			e.Why = joinReasons(e.Why, "the baseline was not steady: "+unsteady)
+		}
+		if canFail && e.Reason == run.LoadNotSent {
+			j.failIfUnanswered(p, &e)
 		}
 		j.excuseReactionToProxyErrors(p, &e)
 		j.excuseReactionToTracedCrash(&e)

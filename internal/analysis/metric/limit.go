@@ -73,7 +73,7 @@ func (m Metric) limitForms() []LimitForm {
 		return []LimitForm{Count, Percent}
 	case LeaderChanges:
 		return []LimitForm{Count}
-	case TimeToRecover:
+	case TimeToRecover, Downtime:
 		return []LimitForm{Time}
 	}
 	return []LimitForm{Time, Ratio}
@@ -133,7 +133,7 @@ func limitExample(m Metric) string {
 		return "a count or a share, as in 0 or 1%"
 	case LeaderChanges:
 		return "a count, as in 0"
-	case TimeToRecover:
+	case TimeToRecover, Downtime:
 		return "a duration, as in 5s"
 	}
 	return "a duration, or a multiple of the baseline or the fault phase, as in 20ms, 3x baseline or 0.5x fault"

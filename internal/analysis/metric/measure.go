@@ -43,6 +43,12 @@ type Measurement struct {
 	High         float64 `json:"high,omitempty"`
 	IsLowerBound bool    `json:"at_least,omitempty"`
 
+	// Unanswered counts the requests among N whose latency is only a lower bound. Refused counts the quick errors among
+	// Requests, which have no latency.
+	Unanswered int64 `json:"unanswered,omitempty"`
+	Refused    int64 `json:"-"`
+	Requests   int64 `json:"-"`
+
 	// SetByDropped is set if a percentile falls on the requests that a load tool dropped; see [run.Ops.Dropped].
 	SetByDropped bool `json:"set_by_dropped,omitempty"`
 
@@ -51,6 +57,7 @@ type Measurement struct {
 	Interference      float64 `json:"interference,omitempty"`
 	InterferenceLevel float64 `json:"interference_level_ns,omitempty"`
 
+	Outage run.Span   `json:"-"` // the time that a downtime measures
 	Reason run.Reason `json:"-"` // the reason code for Problem
 	Text   string     `json:"-"` // the formatted value with its period and sample size
 }
@@ -142,6 +149,8 @@ func (q Query) MeasureOver(src Source, policy SamplePolicy, spans []run.Span, pe
 		return newMeasurementWithoutSummary(periodText)
 	case q.IsLatency():
 		return q.measureLatency(src, policy, spans, periodText)
+	case q.Name == Downtime:
+		return q.measureDowntime(src, spans, periodText)
 	case q.Name == Throughput:
 		return q.measureThroughput(src, policy, spans, periodText)
 	case q.Name == LeaderChanges:

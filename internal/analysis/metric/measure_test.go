@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -20,8 +21,12 @@ func verifiedFault(id, kind string, start, end int64) Fault {
 }
 
 // latenciesOf returns a function for [Source.Latencies] that yields the same values for any operations and spans.
-func latenciesOf(values ...int64) func(Ops, bool, []run.Span) iter.Seq[int64] {
-	return func(Ops, bool, []run.Span) iter.Seq[int64] { return slices.Values(values) }
+func latenciesOf(values ...int64) func(Ops, bool, []run.Span) iter.Seq[opstats.Latency] {
+	var answered []opstats.Latency
+	for _, ns := range values {
+		answered = append(answered, opstats.Latency{NS: ns})
+	}
+	return func(Ops, bool, []run.Span) iter.Seq[opstats.Latency] { return slices.Values(answered) }
 }
 
 func countsOf(c Counts) func(Ops, []run.Span) Counts {
@@ -269,11 +274,15 @@ func TestMeanAndPercentileLatenciesAreComputedFromEnoughOperations(t *testing.T)
 
 func TestLatencyQuantileHasNoHistogramRoundingInExactMode(t *testing.T) {
 	// A histogram would round these values to three digits.
-	latencies := slices.Values(append(slices.Repeat([]int64{1_234_567}, 5000), 9e6))
-	if v, n := quantile(latencies, 0.5, true); v != 1_234_567 || n != 5001 {
+	src := Source{Latencies: latenciesOf(append(slices.Repeat([]int64{1_234_567}, 5000), 9e6)...)}
+	median := func(exact bool) (float64, int64) {
+		m := Metric{Name: "p50"}.measureLatency(src, SamplePolicy{Exact: exact}, nil, "")
+		return m.Value, m.N
+	}
+	if v, n := median(true); v != 1_234_567 || n != 5001 {
 		t.Errorf("exact median %v of %d, want 1234567 of 5001", v, n)
 	}
-	if v, n := quantile(latencies, 0.5, false); math.Abs(v/1_234_567-1) > 0.001 || n != 5001 {
+	if v, n := median(false); math.Abs(v/1_234_567-1) > 0.001 || n != 5001 {
 		t.Errorf("estimated median %v of %d, want about 1234567 of 5001", v, n)
 	}
 }

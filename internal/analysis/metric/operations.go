@@ -60,8 +60,28 @@ func (p *Parser) parseOp(statistic string) (string, error) {
 
 // opHint suggests the known operation that is most similar to text, or returns "".
 func opHint(statistic, text string, known []string) string {
+	if isEntryID(text) {
+		return fmt.Sprintf("did you mean %s during %s?", statistic, text)
+	}
 	if op := nearest.BestMatch(text, known); op != "" {
 		return fmt.Sprintf("did you mean %s(%s)?", statistic, op)
 	}
 	return ""
+}
+
+// ClassNoun returns the [opstats.Class.Noun] of a kind of operation.
+func ClassNoun(load *plan.Load, kind history.Kind) string {
+	isRead := kind.IsRead()
+	if load.HTTP != nil {
+		request := load.HTTP.Request(string(kind))
+		isRead = request != nil && (request.Method == "GET" || request.Method == "HEAD")
+	}
+
+	switch {
+	case kind == history.ToolRequest || kind == history.IntervalMean:
+		return "request"
+	case isRead:
+		return "read"
+	}
+	return "write"
 }

@@ -3,7 +3,6 @@ package metric
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -134,7 +133,7 @@ func TestLatencyStatisticsAreComputedOnlyWithEnoughOperations(t *testing.T) {
 	src := Source{
 		Load:      plan.Load{}.Source(),
 		Phases:    []run.Phase{{Name: "baseline", End: 1e9}},
-		Latencies: func(Ops, bool, []run.Span) iter.Seq[int64] { return slices.Values(latencies) },
+		Latencies: latenciesOf(latencies...),
 	}
 	for _, tt := range []struct {
 		name   string

@@ -142,6 +142,12 @@ func (p *Parser) UnexpectedWordError(w Word, expected string, known ...string) e
 		e.Hint = "a percentile is above p0 and at most p100"
 		return e
 	}
+	meansDowntime := strings.HasSuffix(w.Text, "failover") || strings.Contains(w.Text, "failover_time") ||
+		strings.Contains(w.Text, "outage")
+	if meansDowntime && slices.Contains(known, Downtime) {
+		e.Hint = `did you mean "downtime", as in downtime during f1?`
+		return e
+	}
 	e.Suggestion = nearest.Suggest(w.Text, known)
 	e.Hint = e.Suggestion.Hint()
 	return e

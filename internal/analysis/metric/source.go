@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -21,17 +22,20 @@ type Ops struct {
 // to them do not overlap.
 type Source struct {
 	// Latencies yields the latencies in spans, from the send time if service is set, else from the due time.
-	Latencies func(ops Ops, service bool, spans []run.Span) iter.Seq[int64]
+	Latencies func(ops Ops, service bool, spans []run.Span) iter.Seq[opstats.Latency]
 
 	// Means, if set, replaces Latencies for computing the mean. It is needed because a load tool's summaries give a
 	// mean latency, but no latencies of single requests.
-	Means func(ops Ops, service bool, spans []run.Span) iter.Seq[int64]
+	Means func(ops Ops, service bool, spans []run.Span) iter.Seq[opstats.Latency]
 
 	// Count returns the outcomes of the operations that were due in spans.
 	Count func(ops Ops, spans []run.Span) Counts
 
 	// Completed returns the number of operations that succeeded within spans, whenever they were due.
 	Completed func(ops Ops, spans []run.Span) int64
+
+	// Outages passes each outage of the run to found, with a name for the requests that had it, such as "writes".
+	Outages func(ops Ops, found func(class string, o opstats.Outage))
 
 	// MeasurableTime returns the time within spans that counts toward a rate. If the function is nil, all of the time
 	// counts.
@@ -53,6 +57,9 @@ type Source struct {
 	LacksSummary func(spans []run.Span) bool
 	// ToolDropped is set if a load tool dropped any request of the run.
 	ToolDropped bool
+
+	// ErrorLimits holds the scenario's expectations on the number of errors.
+	ErrorLimits []Condition
 
 	// RecoveryConfirmTime is how long the clients must perform normally before a recovery is confirmed. A recovery
 	// within this time of the run's end is not detected.
@@ -100,6 +107,18 @@ func Union(spans []run.Span) []run.Span {
 		}
 	}
 	return out
+}
+
+// Intersect returns the spans that lie in both a and b.
+func Intersect(a, b []run.Span) (both []run.Span) {
+	for _, x := range a {
+		for _, y := range b {
+			if x.Overlap(y) > 0 {
+				both = append(both, run.Span{Start: max(x.Start, y.Start), End: min(x.End, y.End)})
+			}
+		}
+	}
+	return both
 }
 
 // A SeriesValue is the value of a statistic of a telemetry [Series], in the unit of the series. A rate is per second.

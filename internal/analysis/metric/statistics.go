@@ -44,6 +44,8 @@ var Statistics = []Statistic{
 		LeaderChanges, "the number of times that the leader changed or was elected again in a new term",
 		"leader_changes", "= 0",
 	},
+	{Downtime, "the longest time in which requests were due and none succeeded, as in a failover. Without an " +
+		"operation, it is the worst of reads and writes", "downtime", "< 3s"},
 	{TimeToRecover, "the time from the end of a fault until the clients see about the same performance as in the " +
 		"baseline", "time_to_recover(f1)", "< 1s"},
 	{
@@ -79,6 +81,7 @@ const (
 	Aborts        = "aborts"
 	Redeliveries  = "redeliveries"
 	LeaderChanges = "leader_changes"
+	Downtime      = "downtime"
 	TimeToRecover = "time_to_recover"
 )
 
@@ -105,7 +108,7 @@ const firstAnswerKeyword = "first_answer"
 // QueryStartWords returns the words that a query can begin with.
 func QueryStartWords() []string {
 	others := []string{LeaderChanges, TimeToRecover, TimeToCatchUp, "service", "response", firstAnswerKeyword}
-	return slices.Concat(latencyStatistics, []string{Throughput}, outcomeStatistics, others, seriesOnlyStatistics)
+	return slices.Concat(latencyStatistics, []string{Throughput, Downtime}, outcomeStatistics, others, seriesOnlyStatistics)
 }
 
 // IsOutcome reports whether the metric counts operations by their outcome.

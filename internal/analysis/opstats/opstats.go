@@ -5,6 +5,7 @@
 //   - Throughput counts the successes that returned in the period, whenever they were due.
 //   - A load tool's summary belongs only to a period that contains its whole interval.
 //   - An operation that was never sent is an error. If a load tool dropped it, it is also slower than all others.
+//   - A failure never improves a latency; see [LatencyRule].
 package opstats
 
 import (

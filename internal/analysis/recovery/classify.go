@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -242,18 +243,19 @@ func (c *classifier) isOutage(r rates) bool {
 // longestOutage returns the longest part of the observed window in which no request succeeded, and the window after
 // that part.
 func (c *classifier) longestOutage() (outage, after binWindow) {
-	outage = c.observed.slice(0, 0)
-	after = c.observed
-	from := 0
+	var longest opstats.Outage // its times are indexes of bins
+	finder := opstats.OutageFinder{Found: opstats.KeepLongest(&longest)}
 	for i, counts := range c.observed.bins {
 		if counts.ok > 0 {
-			from = i + 1
-		} else if i+1-from > len(outage.bins) {
-			outage = c.observed.slice(from, i+1)
-			after = c.observed.slice(i+1, len(c.observed.bins))
+			finder.AddSuccess(int64(i))
+		} else {
+			finder.AddRequest(run.Span{Start: int64(i), End: int64(i)})
 		}
 	}
-	return outage, after
+
+	bins := len(c.observed.bins)
+	finder.Finish(int64(bins))
+	return c.observed.slice(int(longest.Start), int(longest.End)), c.observed.slice(int(longest.End), bins)
 }
 
 // resumedAfterOutage reports whether the store served nothing for most of the time, and then immediately served as much

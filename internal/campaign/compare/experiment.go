@@ -304,7 +304,7 @@ func formatMeasurement(q metric.Gate, f, other metric.Measurement) string {
 	case f.Problem != "":
 		return ""
 	case f.IsLowerBound:
-		return "over " + formatValue(q, f.Low)
+		return ">" + formatValue(q, f.Low)
 	}
 	return formatValue(q, f.Value)
 }

@@ -30,8 +30,10 @@ func markInconclusiveIfImprecise(q metric.Gate, a, b []metric.Measurement, margi
 	for i := range lower {
 		if lower[i].IsLowerBound {
 			why := fmt.Sprintf("in pair %d, only a lower bound of %s is known", i+1, side)
-			if q.CountsFromHeal() {
+			if q.CountsFromHeal() || q.Name == metric.Downtime {
 				why += ": lengthen timeline.recovery"
+			} else if q.IsLatency() {
+				why += ": " + unansweredText
 			}
 			out.markInconclusive(why)
 			return
@@ -39,7 +41,13 @@ func markInconclusiveIfImprecise(q metric.Gate, a, b []metric.Measurement, margi
 		_, lower[i].Value = lower[i].Bounds()
 		higher[i].Value, _ = higher[i].Bounds()
 	}
-	if estimateChange(q, a, b, out.Risk, margin).Finding != out.Finding {
+	switch {
+	case estimateChange(q, a, b, out.Risk, margin).Finding == out.Finding:
+	case q.IsLatency():
+		out.markInconclusive(unansweredText)
+	default:
 		out.markInconclusive("the histogram's buckets are too wide for this limit: use mean, or a wider limit")
 	}
 }
+
+const unansweredText = "requests failed or got no reply within workload.timeout"

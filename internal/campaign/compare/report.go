@@ -149,7 +149,7 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 				if i < len(arm.Measurements) && arm.Measurements[i].Problem == "" {
 					value = a.Unit.format(arm.Measurements[i].Value)
 					if arm.Measurements[i].IsLowerBound {
-						value = "over " + value
+						value = ">" + value
 					}
 				}
 				runRow.Cells = append(runRow.Cells, value)
@@ -244,7 +244,7 @@ func (c RunComparison) Report() *Report {
 
 // exceedsNoise reports whether the two values differ by more than two runs of one target usually do.
 func (m Row) exceedsNoise() bool {
-	return m.NoiseFactor > 0 && m.Ratio != nil && max(*m.Ratio, 1 / *m.Ratio) > m.NoiseFactor
+	return m.NoiseFactor > 0 && m.Ratio != nil && !m.isOrderUnknown() && max(*m.Ratio, 1 / *m.Ratio) > m.NoiseFactor
 }
 
 // metricCells returns the cells of one row of the table of metrics.
@@ -252,6 +252,7 @@ func (c RunComparison) metricCells(m Row) []string {
 	u := metricFormat{Unit: unitOf(metric.NewQuery(m.Name, m.Op, metric.Phase(m.Phase)))}
 	cells := []string{fmt.Sprintf("%s(%s) in %s", m.Name, m.Op, m.Phase), "-", "-", "-", "-", "1", ""}
 	values := [2]*float64{m.A, m.B}
+	isLowerBound := [2]bool{m.AAtLeast, m.BAtLeast}
 	for i, res := range []run.Result{c.A.Result, c.B.Result} {
 		ran := func(o run.Ops) float64 { return float64(o.OK) }
 		if values[i] == nil && u.Unit == Percent && phaseValue(res, m.Phase, m.Op, ran) != nil {
@@ -260,6 +261,12 @@ func (c RunComparison) metricCells(m Row) []string {
 		if values[i] != nil {
 			cells[1+i] = u.format(*values[i])
 		}
+		if isLowerBound[i] {
+			cells[1+i] = ">" + cells[1+i]
+		}
+	}
+	if m.isOrderUnknown() {
+		return cells
 	}
 	if values[0] != nil && values[1] != nil {
 		cells[3] = u.formatSigned(u.printedChange(*values[0], *values[1]))

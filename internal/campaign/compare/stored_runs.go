@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -67,6 +68,9 @@ type Row struct {
 	A     *float64 `json:"a"` // A and B are the values in the two runs. Each is nil if its run has no value.
 	B     *float64 `json:"b"`
 	Ratio *float64 `json:"ratio,omitempty"` // b divided by a
+	// AAtLeast and BAtLeast are set if A or B is only a lower bound.
+	AAtLeast bool `json:"a_at_least,omitempty"`
+	BAtLeast bool `json:"b_at_least,omitempty"`
 	// NoiseFactor is the run-to-run variation. Two runs of the same target differ by less than this factor in two of
 	// three cases.
 	NoiseFactor float64 `json:"usual"`
@@ -133,6 +137,7 @@ func NewRunComparison(a, b StoredRun, repeats [][]run.Result) RunComparison {
 			for _, n := range storedRunMetrics {
 				value := func(res run.Result) *float64 { return phaseValue(res, phase, kind, n.of) }
 				row := Row{Phase: phase, Op: kind, Name: n.name, A: value(a.Result), B: value(b.Result)}
+				row.AAtLeast, row.BAtLeast = row.isLowerBound(a.Result, row.A), row.isLowerBound(b.Result, row.B)
 				if row.A != nil && row.B != nil {
 					ratio := *row.B / *row.A
 					row.Ratio = &ratio
@@ -146,6 +151,18 @@ func NewRunComparison(a, b StoredRun, repeats [][]run.Result) RunComparison {
 		}
 	}
 	return out
+}
+
+// isLowerBound reports whether the row's value in one of the runs depends on unanswered requests.
+func (m Row) isLowerBound(res run.Result, value *float64) bool {
+	return value != nil && m.Name != metric.Throughput && slices.ContainsFunc(res.Phases, func(p run.Phase) bool {
+		return p.Name == m.Phase && p.Ops[m.Op].Response.IsLowerBound(int64(*value))
+	})
+}
+
+// isOrderUnknown reports whether the lower of the row's two values is only a bound.
+func (m Row) isOrderUnknown() bool {
+	return m.Ratio != nil && ((m.AAtLeast && *m.Ratio >= 1) || (m.BAtLeast && *m.Ratio <= 1))
 }
 
 // phaseValue returns a metric of an operation kind in a phase, or nil if the phase is missing or the value is not

@@ -110,6 +110,19 @@ func (opt Options) NewExperiment(scenario string) (*compare.Experiment, error) {
 	return e, nil
 }
 
+// downtimeSlice is the time slice of a comparison of downtime. A target has no load for up to two slices, in which the
+// start or the end of an outage goes unnoticed.
+const downtimeSlice = 20 * time.Millisecond
+
+// sliceFor returns the length of the time slices in which two plans take turns.
+func (opt Options) sliceFor(a, b *plan.Plan) time.Duration {
+	gates, _ := opt.parseGates(a, b) // [Options.NewExperiment] has reported an error
+	if slices.ContainsFunc(gates, func(g metric.Gate) bool { return g.Name == metric.Downtime }) {
+		return downtimeSlice
+	}
+	return opt.Slice
+}
+
 // parseGates parses the --gate conditions. It returns an error unless both plans can measure each of them.
 func (opt Options) parseGates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 	for _, text := range opt.Gates {
@@ -149,7 +162,7 @@ func (opt Options) Warnings(e *compare.Experiment, scenario string) []string {
 	for _, arm := range arms {
 		for _, second := range []bool{false, true} { // the order of the two loads alternates from pair to pair
 			p := *arm.Plan
-			p.Load.Turns = &plan.Turns{Slice: opt.Slice, Second: second}
+			p.Load.Turns = &plan.Turns{Slice: opt.sliceFor(arms[0].Plan, arms[1].Plan), Second: second}
 			plans = append(plans, &p)
 		}
 	}
@@ -166,7 +179,7 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 	}
 	first := len(e.Pairs) % 2
 	out := compare.Pair{First: [...]string{"a", "b"}[first]}
-	pairSession := session.NewPair(arms[first].Plan, arms[1-first].Plan, opt.Slice)
+	pairSession := session.NewPair(arms[first].Plan, arms[1-first].Plan, opt.sliceFor(arms[0].Plan, arms[1].Plan))
 	var outcomes [2]text.Outcome
 	var runs sync.WaitGroup
 	for i, arm := range arms {

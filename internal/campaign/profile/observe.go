@@ -271,7 +271,7 @@ func (v *clientView) isWithinLimit(span run.Span) bool {
 	if m.Problem != "" {
 		return v.finished.Load.Scheduled
 	}
-	return metric.ComparisonHolds(m.Value, v.condition.Cmp, v.limit)
+	return m.Meets(v.condition.Cmp, v.limit)
 }
 
 // whyUnfitBaseline returns a reason if the clients were already harmed in the period before a fault, or "".

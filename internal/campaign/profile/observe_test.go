@@ -250,7 +250,7 @@ func TestObservationOfATrial(t *testing.T) {
 		{
 			"nor are they if the heal comes a little early",
 			recordedTrial{role: Leader, limit: "p95 < 2s", latency: stalledUntil(2950 * ms), healedAfter: 2950 * ms},
-			Observation{Goodput: 0.35},
+			Observation{OverLimit: true, Goodput: 0.35}, // a p95 above the timeout meets no limit
 		},
 		{
 			"late replies are no goodput",

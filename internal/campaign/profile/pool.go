@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -35,7 +36,7 @@ func (v *clientView) observePool(trial sweep.Trial, limit run.ClientLimit, obser
 
 	if observation.OverLimit {
 		best := v.measureIn(v.withoutClientWaits(), span)
-		isWithinLimit := best.Problem == "" && metric.ComparisonHolds(best.Value, v.condition.Cmp, v.limit)
+		isWithinLimit := best.Problem == "" && best.Meets(v.condition.Cmp, v.limit)
 		if isWithinLimit && differ(best.Value, observation.Metric) {
 			observation.OverLimitBy = limit
 		}
@@ -98,11 +99,11 @@ func (v *clientView) sentDuring(ops metric.Ops, span run.Span) iter.Seq[*history
 }
 
 // serviceTimes yields the service times of the requests that the store got in spans.
-func (v *clientView) serviceTimes(ops metric.Ops, _ bool, spans []run.Span) iter.Seq[int64] {
-	return func(yield func(int64) bool) {
+func (v *clientView) serviceTimes(ops metric.Ops, _ bool, spans []run.Span) iter.Seq[opstats.Latency] {
+	return func(yield func(opstats.Latency) bool) {
 		for _, span := range spans {
 			for op := range v.sentDuring(ops, span) {
-				if _, ns := v.finished.Latency(op, true); !yield(ns) {
+				if _, latency := v.finished.Latency(op, true); !yield(latency) {
 					return
 				}
 			}

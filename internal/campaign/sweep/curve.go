@@ -17,6 +17,8 @@ type Point struct {
 	N         int
 	Mid       float64 // geometric mean of the trials' values, or their arithmetic mean if the metric may be 0
 	Low, High float64 // 95 % confidence interval of the mean, or the range of the values if the metric counts events
+	// Bounds is the number of trials whose value is only a lower bound. Mid is then one too.
+	Bounds int
 
 	values    []float64 // the metric's value in each valid trial
 	logStdDev float64   // standard deviation of the logarithms of values
@@ -36,6 +38,7 @@ const (
 
 // newPoint summarizes a metric over the valid trials of a setting.
 func newPoint(f Metric, s Setting, trials []Trial) Point {
+	p := Point{Setting: s}
 	var values []float64
 	for i := range trials {
 		if trials[i].Excluded != "" || !trials[i].equal(s) {
@@ -43,15 +46,18 @@ func newPoint(f Metric, s Setting, trials []Trial) Point {
 		}
 		if x, ok := f.ValueIn(trials[i]); ok {
 			values = append(values, x)
+			if f.isLowerBoundIn(trials[i]) {
+				p.Bounds++
+			}
 		}
 	}
-	return Point{Setting: s}.withValues(f, values)
+	return p.withValues(f, values)
 }
 
 // withValues returns a point with p's setting and swept value, whose statistics are computed from the given values of
 // the metric f.
 func (p Point) withValues(f Metric, values []float64) Point {
-	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
+	p = Point{Setting: p.Setting, Dose: p.Dose, Bounds: p.Bounds, values: values}
 	p.N = len(values)
 	if p.N == 0 {
 		return p

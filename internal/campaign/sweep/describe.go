@@ -188,16 +188,16 @@ func (d *Design) Line(v Trial) string {
 	if d.FindsStabilityMap {
 		text += fmt.Sprintf("  %-10s", v.Recovery)
 	}
-	value, ok := d.Metric.ValueIn(v)
-	if !ok {
+	value := d.Metric.FormatIn(v)
+	if value == "" {
 		return text + "  no value for " + d.Metric.String()
 	}
-	text = fmt.Sprintf("%s  %s %s", text, d.Metric, Format(value, d.Metric.Unit()))
+	text = fmt.Sprintf("%s  %s %s", text, d.Metric, value)
 	shown := map[string]bool{d.Metric.String(): true}
 	for _, l := range d.Limits {
-		if value, ok := l.Metric.ValueIn(v); ok && !shown[l.Metric.String()] {
+		if value := l.Metric.FormatIn(v); value != "" && !shown[l.Metric.String()] {
 			shown[l.Metric.String()] = true
-			text += fmt.Sprintf("  %s %s", l.Metric, Format(value, l.Metric.Unit()))
+			text += fmt.Sprintf("  %s %s", l.Metric, value)
 		}
 	}
 	if v.Verdict == run.Violation {

@@ -175,7 +175,7 @@ func (f Metric) Title() string {
 	}
 	name := map[string]string{
 		"throughput": "throughput", "errors": "errors", "unknown": "unknown outcomes", "fails": "failures",
-		"aborts":         "aborts",
+		"aborts": "aborts", metric.Downtime: "downtime",
 		"leader_changes": "leader changes", "p999": "p99.9" + latency, "max": "maximum" + latency,
 		metric.Mean: "mean" + latency, metric.TrimmedMean: "trimmed mean" + latency,
 	}[f.Name]

@@ -68,6 +68,25 @@ func (f Metric) ValueIn(v Trial) (float64, bool) {
 	return value / reference, ok && known && reference > 0
 }
 
+// isLowerBoundIn reports whether the metric's value in a trial is only a lower bound.
+func (f Metric) isLowerBoundIn(v Trial) bool { return v.Values[f.Query.String()].IsOnlyBound() }
+
+// FormatIn formats the metric's value in a trial, or returns "" if the trial has none.
+func (f Metric) FormatIn(v Trial) string {
+	value, ok := f.ValueIn(v)
+	if !ok {
+		return ""
+	}
+	return formatBound(value, f.Unit(), f.isLowerBoundIn(v))
+}
+
+func formatBound(value float64, unit string, isLowerBound bool) string {
+	if isLowerBound {
+		return ">" + Format(value, unit)
+	}
+	return Format(value, unit)
+}
+
 // absoluteValue returns the metric's value in a trial without dividing it by a reference, and whether the trial has it.
 func (f Metric) absoluteValue(v Trial) (float64, bool) {
 	m, ok := v.Values[f.Query.String()]

@@ -51,8 +51,12 @@ type SettingResult struct {
 	Mean          float64 `json:"mean"`
 	Low           float64 `json:"low,omitempty"` // lower end of the 95 % confidence interval; 0 with fewer than two trials
 	High          float64 `json:"high,omitempty"`
+	AtLeast       bool    `json:"at_least,omitempty"`   // the mean is only a lower bound
 	FailedPercent float64 `json:"failed_pct,omitempty"` // percentage of operations that failed or have an unknown outcome
 }
+
+// FormatMean formats the mean, with ">" if it is a lower bound.
+func (r SettingResult) FormatMean(unit string) string { return formatBound(r.Mean, unit, r.AtLeast) }
 
 // Interval formats the confidence interval and the number of trials.
 func (r SettingResult) Interval(unit string) string {
@@ -105,7 +109,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 			r.Missing = append(r.Missing, d.Label(s))
 			return
 		}
-		m := SettingResult{Setting: d.Label(s), Legend: d.Legend(s), N: p.N, Mean: p.Mid}
+		m := SettingResult{Setting: d.Label(s), Legend: d.Legend(s), N: p.N, Mean: p.Mid, AtLeast: p.Bounds > 0}
 		m.FailedPercent = failedPercent(d.Metric, s, trials)
 		if p.N > 1 {
 			m.Low, m.High = p.Low, p.High

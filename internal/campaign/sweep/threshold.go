@@ -43,11 +43,27 @@ func FindThreshold(l Limit, points []Point) Crossing {
 	if !l.Metric.MayBeZero() {
 		l.noise = estimateNoise(points)
 	}
-	c := l.findThreshold(kept)
+	c := l.findThreshold(l.withBoundsAboveLimit(kept))
 	c.Runs = countTrials(points)
 	c.Outliers = countTrials(points) - countTrials(kept)
 	c.pointsWithOutliers = suspect
 	return c
+}
+
+// withBoundsAboveLimit moves the points above the limit whose latency or downtime is mostly known as a lower bound.
+// Such a point never shows that the store stayed below a limit.
+func (l Limit) withBoundsAboveLimit(points []Point) []Point {
+	if l.Metric.Op == "" {
+		return points
+	}
+	moved := slices.Clone(points)
+	for i, p := range moved {
+		if 2*p.Bounds >= p.N && p.Mid <= l.Value {
+			tooFarToInterpolate := 2 * maxSmoothRatio * l.Value
+			moved[i] = p.withValues(l.Metric, slices.Repeat([]float64{tooFarToInterpolate}, p.N))
+		}
+	}
+	return moved
 }
 
 // findThreshold finds the threshold on a curve without outliers, whether the limit's condition holds above or below it.

@@ -47,7 +47,8 @@ func (t *Trial) measure(rec *judge.Recording, src metric.Source, queries []metri
 		m := rec.WithBound(q, spans, q.Measure(src, metric.SamplePolicy{}))
 		if m.Reason == run.TooLittleData && spans != nil && allClientsHung(src, spans) {
 			if q.IsLatency() {
-				m = metric.Measurement{Value: float64(metric.TotalLength(spans))}
+				waited := float64(metric.TotalLength(spans))
+				m = metric.Measurement{Value: waited, Low: waited, IsLowerBound: true}
 			} else if q.IsOutcome() {
 				m = metric.Measurement{}
 			}
@@ -136,7 +137,9 @@ func (f Metric) whyLowerBound(v Trial) string {
 	switch m := v.Values[f.Query.String()]; {
 	case !m.IsLowerBound || m.Problem != "":
 		return ""
-	case f.CountsFromHeal():
+	case f.IsLatency():
+		return "the value is a lower bound, because requests failed or got no reply within workload.timeout"
+	case f.CountsFromHeal() || f.Name == metric.Downtime:
 		return "the run ended first, so the value is a lower bound; lengthen timeline.recovery"
 	}
 	return "the value is a lower bound, from the last bucket of a histogram"

@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/analysis/traffic"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -140,7 +141,11 @@ func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64
 		return metric.Query{Metric: m.Metric}.MeasureOver(src, metric.SamplePolicy{Exact: true}, spans(until), "")
 	}
 	median := func(until int64) int64 {
-		return stats.Median(slices.Collect(r.latencies(m.Ops(), m.Service, spans(until))))
+		var all []int64
+		for l := range r.latencies(m.Ops(), m.Service, spans(until)) {
+			all = append(all, l.NS)
+		}
+		return stats.Median(all)
 	}
 	if m.Name == throughput {
 		n := over(s.to).N
@@ -157,11 +162,11 @@ func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64
 
 // latencies returns the latencies of the operations that start within spans. For service times, an operation starts
 // when it is sent, because with a backlog it may have been due in an earlier time slice.
-func (r *recordedRun) latencies(ops metric.Ops, service bool, spans []run.Span) iter.Seq[int64] {
-	return func(yield func(int64) bool) {
+func (r *recordedRun) latencies(ops metric.Ops, service bool, spans []run.Span) iter.Seq[opstats.Latency] {
+	return func(yield func(opstats.Latency) bool) {
 		for _, s := range spans {
 			for o := range r.ops.Operations(ops, s) {
-				if start, ns := r.ops.Latency(o, service); start >= s.Start && start < s.End && !yield(ns) {
+				if start, latency := r.ops.Latency(o, service); s.Contains(start) && !yield(latency) {
 					return
 				}
 			}

@@ -27,6 +27,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.HostBusy:               "other work took the host's CPUs or disk",
 	run.HostNoiseUnmeasured:    "host noise was not recorded",
 	run.NodesWereStalled:       "something other than a fault stalled nodes",
+	run.RequestsUnanswered:     "a latency is known only as a lower bound",
 	run.LoadNotSent:            "requests were not sent on schedule",
 	run.FaultNotFired:          "a fault was never injected, as when no node had its role or its trigger expired",
 	run.FaultHadNoEffect:       "a fault did not have the requested effect",

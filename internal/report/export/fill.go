@@ -31,7 +31,6 @@ func phaseRows(res *run.Result) (rows []runRow, err error) {
 	if s := res.Diagnosis.Suspects; len(s) > 0 {
 		culprit = strings.TrimSuffix(s[0].Culprit+"@"+s[0].Role, "@")
 	}
-	timed := res.Load.PerRequest()
 	for _, p := range res.Phases {
 		all := p.Ops["all"]
 		get := p.Ops["get"].Response
@@ -46,10 +45,10 @@ func phaseRows(res *run.Result) (rows []runRow, err error) {
 			Aborted:     all.Aborts,
 			Late:        all.Late,
 			NotMeasured: all.NotMeasured,
-			ResponseP50: nullUnless(all.Response.P50, timed), ResponseP90: nullUnless(all.Response.P90, timed),
-			ResponseP99: nullUnless(all.Response.P99, timed), ResponseMax: nullUnless(all.Response.Max, timed),
-			GetP50: nullUnless(get.P50, get.N > 0), GetP99: nullUnless(get.P99, get.N > 0), PutP50: nullUnless(put.P50,
-				put.N > 0), PutP99: nullUnless(put.P99, put.N > 0),
+			Refused:     all.Response.Refused,
+		}
+		if res.Load.PerRequest() {
+			row.setLatencies(all.Response, get, put)
 		}
 		if r := res.Recovery; r != nil {
 			row.Recovery = string(r.Class)
@@ -62,6 +61,27 @@ func phaseRows(res *run.Result) (rows []runRow, err error) {
 		rows = append(rows, row)
 	}
 	return rows, nil
+}
+
+// setLatencies fills the latency columns, and lists those that are lower bounds.
+func (row *runRow) setLatencies(all, get, put run.Quantiles) {
+	var bounds []string
+	column := func(name string, q run.Quantiles, ns int64) *int64 {
+		if q.IsLowerBound(ns) {
+			bounds = append(bounds, name)
+		}
+		return nullUnless(ns, q.N > 0)
+	}
+
+	row.ResponseP50 = column("response_p50_ns", all, all.P50)
+	row.ResponseP90 = column("response_p90_ns", all, all.P90)
+	row.ResponseP99 = column("response_p99_ns", all, all.P99)
+	row.ResponseMax = column("response_max_ns", all, all.Max)
+	row.GetP50 = column("get_p50_ns", get, get.P50)
+	row.GetP99 = column("get_p99_ns", get, get.P99)
+	row.PutP50 = column("put_p50_ns", put, put.P50)
+	row.PutP99 = column("put_p99_ns", put, put.P99)
+	row.LowerBounds = strings.Join(bounds, " ")
 }
 
 // nullUnless returns a pointer to n if valid is true, and otherwise nil, which is written as null.

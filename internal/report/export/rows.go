@@ -39,6 +39,8 @@ type runRow struct {
 	Late          int64    `parquet:"late_ops" doc:"successful operations that took longer than the timeout"`
 	Aborted       int64    `parquet:"aborted_ops" doc:"transactions that were rolled back after a conflict"`
 	NotMeasured   bool     `parquet:"not_measured" doc:"the load tool printed no whole summary, so the counts are unknown"`
+	LowerBounds   string   `parquet:"lower_bounds" doc:"latency columns that depend on unanswered requests, separated by spaces"`
+	Refused       int64    `parquet:"refused_ops" doc:"operations with a quick error, which the latencies leave out"`
 }
 
 // An operationRow is one operation of a client.

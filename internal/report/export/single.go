@@ -14,7 +14,9 @@ import (
 	"strconv"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
 )
@@ -88,18 +90,23 @@ func writeLatencyLog(w io.Writer, r Run, _ string) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	var planned plan.Plan
+	_ = run.ReadJSON(r.Files, run.PlanFile, &planned) // The rule has a default for the timeout.
+	rule := opstats.LatencyRule{Timeout: int64(planned.Load.Timeout)}
+
 	for _, p := range r.Result.Phases {
 		for start := p.Start; start < p.End; start += histogramInterval {
 			end := min(start+histogramInterval, p.End)
 			times := map[history.Kind]*stats.Hist{}
 			for o := range table.During(start, end) {
-				if o.Due < start || o.Due >= end {
+				latency := rule.Latency(o)
+				if o.Due < start || o.Due >= end || latency.Ending == opstats.Refused {
 					continue
 				}
 				if times[o.Kind] == nil {
 					times[o.Kind] = &stats.Hist{}
 				}
-				times[o.Kind].Record(o.Return - o.Due)
+				times[o.Kind].Record(latency.NS)
 			}
 			for _, kind := range slices.Sorted(maps.Keys(times)) {
 				tag := p.Name + "-" + string(kind)

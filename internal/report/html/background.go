@@ -44,6 +44,6 @@ func (c *clientStats) addBackground(fsys fs.FS, kinds []history.Kind, end int64)
 		if op.Outcome == history.OK && op.Return < end {
 			t.sliceAt(op.Return)[k].completed++
 		}
-		c.medians.add(&history.Op{Kind: kinds[i], Due: op.Due, Return: op.Return})
+		c.medians.add(&history.Op{Kind: kinds[i], Outcome: op.Outcome, Due: op.Due, Return: op.Return}, 0)
 	})
 }

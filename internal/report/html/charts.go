@@ -68,9 +68,10 @@ type Chart struct {
 // A Line is one series of a chart.
 type Line struct {
 	Text   string  `json:"text"`
-	Values Numbers `json:"values"`         // NaN for missing values
-	Colour int     `json:"colour"`         // index into the page's palette
-	Dash   int     `json:"dash,omitempty"` // the dash pattern, which distinguishes lines of one colour; 0 is solid
+	Values Numbers `json:"values"`           // NaN for missing values
+	Colour int     `json:"colour"`           // index into the page's palette
+	Dash   int     `json:"dash,omitempty"`   // the dash pattern, which distinguishes lines of one colour; 0 is solid
+	Bounds []int   `json:"bounds,omitempty"` // the indexes of the values that are only lower bounds
 }
 
 // A Limit is the threshold of an expectation over the interval to which it applies.
@@ -164,6 +165,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	drawn := map[string]int{}
 	for _, c := range curves {
 		line := Line{Text: c.String(), Colour: colours[c.kind], Dash: drawn[c.kind], Values: t.latencies(c)}
+		line.Bounds = t.lowerBounds(c)
 		response.Lines = append(response.Lines, line)
 		drawn[c.kind]++
 	}
@@ -206,7 +208,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		if !slices.Contains(t.background, kind) {
 			c := latencyCurve{"p50", string(kind)}
-			line := Line{Text: c.String(), Colour: colours[c.kind], Values: t.latencies(c)}
+			line := Line{Text: c.String(), Colour: colours[c.kind], Values: t.latencies(c), Bounds: t.lowerBounds(c)}
 			medians.Lines = append(medians.Lines, line)
 		}
 	}
@@ -313,20 +315,39 @@ func (t *timeline) latencies(c latencyCurve) Numbers {
 	q, ok := metric.Metric{Name: c.quantile}.Quantile()
 	if !ok {
 		// The curve is the mean, which is NaN in a slice without operations.
-		return t.mapSlices(c.kind, func(s *opCounts) float64 { return float64(s.totalLatency) / float64(s.due) })
+		return t.mapSlices(c.kind, func(s *opCounts) float64 { return float64(s.totalLatency) / float64(s.timed()) })
 	}
 	return t.mapSlices(c.kind, func(s *opCounts) float64 { return s.quantile(q) })
+}
+
+// lowerBounds returns the indexes of the time slices in which a curve's value depends on unanswered requests.
+func (t *timeline) lowerBounds(c latencyCurve) (indexes []int) {
+	q, isPercentile := metric.Metric{Name: c.quantile}.Quantile()
+	if !isPercentile {
+		q = 1 // a mean depends on the slowest request
+	}
+	for i := range t.slices {
+		if t.countsOf(c.kind, i).isLowerBound(q) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// countsOf returns the counts of one kind of operation in a time slice.
+func (t *timeline) countsOf(kind string, slice int) *opCounts {
+	k := slices.Index(t.kinds, history.Kind(kind)) + 1
+	if k == 0 && kind != string(allKinds) {
+		return &opCounts{}
+	}
+	return &t.slices[slice][k]
 }
 
 // mapSlices applies f to the counts of one kind of operation in each time slice, and returns the results.
 func (t *timeline) mapSlices(kind string, f func(*opCounts) float64) Numbers {
 	out := make(Numbers, len(t.slices))
 	for i := range t.slices {
-		if k := slices.Index(t.kinds, history.Kind(kind)) + 1; k > 0 || kind == string(allKinds) {
-			out[i] = f(&t.slices[i][k])
-		} else {
-			out[i] = f(&opCounts{})
-		}
+		out[i] = f(t.countsOf(kind, i))
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -27,7 +28,7 @@ func TestChartsDrawExpectationThresholds(t *testing.T) {
 	}
 	line := newTimeline()
 	for due := int64(0); due < 12e9; due += 1e7 {
-		line.add(&history.Op{Kind: history.Put, Due: due, Return: due + 2e6*(1+due/5e9)})
+		line.add(&history.Op{Kind: history.Put, Outcome: history.OK, Due: due, Return: due + 2e6*(1+due/5e9)})
 	}
 	line.finish()
 	for _, tt := range []struct {
@@ -74,23 +75,26 @@ func TestChartNumbersMarshalWithFourSignificantDigits(t *testing.T) {
 // TestBlockedWritesCountAsAnOutageButIdleGapsDoNot checks that blocked writes are reported as an outage, and that the
 // pauses between infrequent operations are not.
 func TestBlockedWritesCountAsAnOutageButIdleGapsDoNot(t *testing.T) {
-	s := outageDetector{opClass: "write"}
+	var got []Outage
+	s := collectOutages(&plan.Load{}, nil, &got)
 	for at := int64(0); at < 10e9; at += 1e7 {
-		op := history.Op{Due: at, Return: at + 1e6, Outcome: history.OK}
+		op := history.Op{Kind: history.Put, Due: at, Return: at + 1e6, Outcome: history.OK}
 		if at > 3e9 && at < 4.5e9 { // these operations block until the store recovers at 4.5 s
 			op.Return = 4.5e9
 		}
-		s.add(&op)
+		s.Add(&op)
 	}
-	got := s.outages()
+	s.Finish(10e9)
 	if len(got) != 1 || !strings.HasPrefix(got[0].Text, "No write succeeded for 1.49s, starting at 3.01s") {
 		t.Errorf("%+v", got)
 	}
-	sparse := outageDetector{opClass: "read"}
+	got = nil
+	sparse := collectOutages(&plan.Load{}, nil, &got)
 	for at := int64(0); at < 10e9; at += 5e8 {
-		sparse.add(&history.Op{Due: at, Return: at + 1e6, Outcome: history.OK})
+		sparse.Add(&history.Op{Kind: history.Put, Due: at, Return: at + 1e6, Outcome: history.OK})
 	}
-	if got := sparse.outages(); len(got) > 0 {
+	sparse.Finish(10e9)
+	if len(got) > 0 {
 		t.Errorf("two operations a second leave pauses, and no outages: %+v", got)
 	}
 }

@@ -41,7 +41,7 @@ func (l *phaseLatencies) charts() (out []Chart) {
 		c := Chart{ID: "spread-" + class, Unit: "ns", XAxis: "share", Log: true}
 		maxCount := int64(0)
 		for i := range l.phases {
-			maxCount = max(maxCount, l.counts[2*i+k].due)
+			maxCount = max(maxCount, l.counts[2*i+k].timed())
 		}
 		if maxCount < 2 {
 			continue
@@ -52,18 +52,24 @@ func (l *phaseLatencies) charts() (out []Chart) {
 		}
 		for i, p := range l.phases {
 			t := &l.counts[2*i+k]
-			if t.due == 0 || p.Name == "warmup" {
+			if t.timed() == 0 || p.Name == "warmup" {
 				continue
 			}
 			values := make(Numbers, len(c.X))
 			for at, x := range c.X {
 				values[at] = math.NaN()
-				if above := float64(t.due) * math.Pow(10, -x); above >= math.Pow(10, -1.0/pointsPerPercentileNine) {
+				if above := float64(t.timed()) * math.Pow(10, -x); above >= math.Pow(10, -1.0/pointsPerPercentileNine) {
 					values[at] = t.quantile(1 - math.Pow(10, -x))
 				}
 			}
 			colour := seriesColours[len(c.Lines)%len(seriesColours)]
-			c.Lines = append(c.Lines, Line{Text: p.Name, Values: values, Colour: colour})
+			line := Line{Text: p.Name, Values: values, Colour: colour}
+			for at, x := range c.X {
+				if !math.IsNaN(values[at]) && t.isLowerBound(1-math.Pow(10, -x)) {
+					line.Bounds = append(line.Bounds, at)
+				}
+			}
+			c.Lines = append(c.Lines, line)
 		}
 		if len(c.Lines) > 0 {
 			out = append(out, c)

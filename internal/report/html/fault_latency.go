@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"sort"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // maxPeriods is the maximum number of faults, load changes and actions whose latency is compared with the baseline.
@@ -66,7 +66,7 @@ func periodsOf(r run.Result) (out []period, omitted int) {
 // is available for every target.
 type periodLatencies struct {
 	periods    []period
-	histograms map[periodKindKey]*stats.Hist
+	histograms map[periodKindKey]*opstats.Distribution
 }
 
 type periodKindKey struct {
@@ -74,16 +74,16 @@ type periodKindKey struct {
 	kind   history.Kind
 }
 
-func (l *periodLatencies) add(op *history.Op) {
+func (l *periodLatencies) add(op *history.Op, timeout int64) {
 	for i, p := range l.periods {
 		if !p.contains(op) {
 			continue
 		}
 		key := periodKindKey{i, op.Kind}
 		if l.histograms[key] == nil {
-			l.histograms[key] = &stats.Hist{}
+			l.histograms[key] = &opstats.Distribution{}
 		}
-		l.histograms[key].Record(op.Return - op.Due)
+		l.histograms[key].Add(opstats.LatencyRule{Timeout: timeout}.Latency(op))
 	}
 }
 
@@ -102,7 +102,8 @@ func (l *periodLatencies) table(kinds []history.Kind) [][]string {
 		for _, k := range kinds {
 			cell := "–"
 			if h := l.histograms[periodKindKey{i, k}]; h != nil {
-				cell = quantity.Time(h.Quantile(0.5))
+				q := h.Quantiles()
+				cell = text.FormatQuantile(q, q.P50)
 			}
 			row = append(row, cell)
 		}

@@ -72,6 +72,7 @@ var reasonTexts = map[run.Reason]string{
 	run.HostNoiseUnmeasured:    "host noise was not measured",
 	run.NodesWereStalled:       "nodes stalled for a reason other than a fault",
 	run.LoadNotSent:            "the load was not sent as requested",
+	run.RequestsUnanswered:     "a latency depends on requests that timed out",
 	run.FaultNotFired:          "a fault was never injected",
 	run.FaultHadNoEffect:       "a fault did not take effect",
 	run.FaultUnmeasured:        "a fault could not be verified",
@@ -153,7 +154,7 @@ func failedExpectationsText(missed []run.Expectation) string {
 	e := missed[0]
 	msg := "Expectation failed: " + e.Text
 	if e.Observed != nil {
-		msg += ". Observed " + text.FormatQuantity(*e.Observed, e.Unit)
+		msg += ". Observed " + text.FormatObservedValue(e)
 	}
 	if more := len(missed) - 1; more > 0 {
 		msg += fmt.Sprintf("; %d more failed", more)

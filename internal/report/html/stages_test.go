@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/analysis/trace"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // sampleTraces returns 5 s of request traces: writes that take 10 ms, half of it on the leader's disk, and reads that
@@ -77,9 +77,10 @@ func TestLatencyIsReportedPerFault(t *testing.T) {
 		{ID: "f3", Kind: "net.partition", Start: 8e9, End: 9e9},
 		{ID: "f4", Kind: "never.injected"},
 	}})
-	medians := periodLatencies{periods, map[periodKindKey]*stats.Hist{}}
+	medians := periodLatencies{periods, map[periodKindKey]*opstats.Distribution{}}
 	for _, s := range sampleTraces() {
-		medians.add(&s.Op)
+		s.Op.Outcome = history.OK
+		medians.add(&s.Op, 0)
 	}
 	table := medians.table([]history.Kind{history.Get, history.Put})
 	for i, want := range []string{

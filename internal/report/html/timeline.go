@@ -8,6 +8,7 @@ import (
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // allKinds is the pseudo-kind that stands for all operations together.
@@ -62,6 +63,7 @@ type opCounts struct {
 	completed                int64 // operations that returned OK within the slice, whenever they were due
 	fail, unknown            int64
 	late                     int64    // operations that succeeded after the timeout
+	refused, unanswered      int64    // operations without a latency, and with only a lower bound of it
 	maxLatency, totalLatency int64    // maximum and sum of the latencies, in ns
 	buckets                  []uint32 // latency histogram, indexed by [bucketOf]
 }
@@ -100,11 +102,29 @@ func (t *timeline) add(op *history.Op) {
 
 // recordOp counts an operation with its latency. Operations must arrive in the order of their calls.
 func (c *opCounts) recordOp(op *history.Op, timeout int64) {
+	latency := opstats.LatencyRule{Timeout: timeout}.Latency(op)
 	if op.DroppedByTool() {
-		c.record(opstats.MissedLatency(c.maxLatency, timeout))
-	} else {
-		c.record(max(op.Return-op.Due, 0))
+		latency.NS = opstats.MissedLatency(c.maxLatency, timeout)
 	}
+
+	switch latency.Ending {
+	case opstats.Refused:
+		c.due++
+		c.refused++
+	case opstats.Unanswered:
+		c.unanswered++
+		c.record(latency.NS)
+	default:
+		c.record(latency.NS)
+	}
+}
+
+// timed returns the number of operations in the histogram.
+func (c *opCounts) timed() int64 { return c.due - c.refused }
+
+// isLowerBound reports whether the q-quantile falls on an unanswered request.
+func (c *opCounts) isLowerBound(q float64) bool {
+	return c.unanswered > 0 && int64(stats.Rank(q, int(c.timed()))) >= c.timed()-c.unanswered
 }
 
 // record counts an operation with a latency of ns nanoseconds.
@@ -140,6 +160,8 @@ func (c *opCounts) merge(o *opCounts) {
 	c.completed += o.completed
 	c.fail += o.fail
 	c.late += o.late
+	c.refused += o.refused
+	c.unanswered += o.unanswered
 	c.unknown += o.unknown
 	c.maxLatency = max(c.maxLatency, o.maxLatency)
 	c.totalLatency += o.totalLatency
@@ -235,13 +257,13 @@ func bucketStart(bucket int) int64 {
 
 // quantile returns the q-quantile of the latencies in ns, by nearest rank. It returns NaN if no operation was counted.
 func (c *opCounts) quantile(q float64) float64 {
-	if c.due == 0 {
+	if c.timed() == 0 {
 		return math.NaN()
 	}
 	if q >= 1 {
 		return float64(c.maxLatency)
 	}
-	rank := max(int64(math.Ceil(q*float64(c.due)-1e-9)), 1)
+	rank := max(int64(math.Ceil(q*float64(c.timed())-1e-9)), 1)
 	for bucket, n := range c.buckets {
 		rank -= int64(n)
 		if rank <= 0 {

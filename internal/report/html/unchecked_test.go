@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -82,15 +83,17 @@ func TestWarningAppearsInPageHeader(t *testing.T) {
 
 func TestOutageLastingToEndOfLoadIsReported(t *testing.T) {
 	for served, want := range map[int64]int{0: 1, 1e9: 1, 2990e6: 0, 3e9: 0} {
-		s := outageDetector{opClass: "write"}
+		var got []Outage
+		s := collectOutages(&plan.Load{}, nil, &got)
 		for due := int64(0); due < 3e9; due += 10e6 {
-			op := history.Op{Due: due, Return: due + 1e6, Outcome: history.Fail}
+			op := history.Op{Kind: history.Put, Due: due, Return: due + 1e6, Outcome: history.Fail}
 			if due < served {
 				op.Outcome = history.OK
 			}
-			s.add(&op)
+			s.Add(&op)
 		}
-		if got := s.outages(); len(got) != want || (want > 0 && got[0].Start != served) {
+		s.Finish(3e9)
+		if len(got) != want || (want > 0 && got[0].Start != served) {
 			t.Errorf("writes succeed for %v of 3s: outages %v, want %d", time.Duration(served), got, want)
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // A pageView is the data that the page template renders.
@@ -171,8 +170,9 @@ var templateFuncs = template.FuncMap{
 	"time":        quantity.Time,
 	"opsRate":     text.FormatIfMeasured[float64],
 	"opsCount":    text.FormatIfMeasured[int64],
+	"observed":    text.FormatObservedValue,
 	"percentile":  text.FormatPercentile,
-	"toolNotes":   text.LoadToolNotes,
+	"toolNotes":   text.LatencyTableNotes,
 	"at":          text.FormatRunTime,
 	"planned":     text.FormatPlannedStart,
 	"rounded":     text.RoundMeasurements,
@@ -259,27 +259,28 @@ func (r *runData) runTasks(tasks ...*pageTask) {
 	}
 }
 
+// HasBounds reports whether a latency may be only a lower bound.
+func (v *pageView) HasBounds() bool {
+	return slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return p.Ops["all"].Response.Unanswered > 0 })
+}
+
 // clientStats holds the statistics of the history, collected in one pass.
 type clientStats struct {
-	timeline      *timeline
-	distribution  *phaseLatencies
-	reads, writes outageDetector
-	medians       periodLatencies
-	hasErrors     bool
-	hasDropped    bool // a load tool dropped requests
+	timeline     *timeline
+	distribution *phaseLatencies
+	availability *opstats.Availability
+	medians      periodLatencies
+	hasErrors    bool
+	hasDropped   bool // a load tool dropped requests
 }
 
 func (c *clientStats) add(op *history.Op) {
 	c.timeline.add(op)
 	c.distribution.add(op, c.timeline.timeout)
-	c.medians.add(op)
+	c.medians.add(op, c.timeline.timeout)
 	c.hasDropped = c.hasDropped || op.DroppedByTool()
 	c.hasErrors = c.hasErrors || op.Outcome != history.OK || opstats.IsLate(op, c.timeline.timeout)
-	if op.Kind.IsRead() {
-		c.reads.add(op)
-	} else {
-		c.writes.add(op)
-	}
+	c.availability.Add(op)
 }
 
 // buildView reads the remaining files of the run, and returns the template's data and the charts.
@@ -311,18 +312,13 @@ func (r *runData) buildView() (*pageView, Charts) {
 	for _, f := range listed {
 		v.Broken = append(v.Broken, newFaultView(f))
 	}
-	c := clientStats{
-		timeline: newTimeline(), distribution: newPhaseLatencies(res.Phases), reads: outageDetector{opClass: "read"},
-		writes: outageDetector{opClass: "write"},
-	}
-	if !res.Load.Keyed() {
-		c.writes.opClass = "request"
-	}
+	c := clientStats{timeline: newTimeline(), distribution: newPhaseLatencies(res.Phases)}
 	var p plan.Plan
 	if run.ReadJSON(r.fsys, run.PlanFile, &p) == nil {
 		c.timeline.timeout = int64(p.Load.Timeout)
 	}
-	c.medians.histograms = map[periodKindKey]*stats.Hist{}
+	c.availability = collectOutages(&p.Load, res.Phases, &v.Outages)
+	c.medians.histograms = map[periodKindKey]*opstats.Distribution{}
 	c.medians.periods, v.Omitted.Medians = periodsOf(res)
 	end := int64(0)
 	for _, p := range res.Phases {
@@ -381,8 +377,8 @@ func (r *runData) buildView() (*pageView, Charts) {
 	}})
 	c.timeline.finish()
 	v.Charted = len(c.timeline.slices) > 0
-	v.Outages, v.Omitted.Outages = keepMostImportant(slices.Concat(c.writes.outages(), c.reads.outages()),
-		func(o Outage) int64 { return o.Start - o.End })
+	c.availability.Finish(end)
+	v.Outages, v.Omitted.Outages = keepMostImportant(v.Outages, func(o Outage) int64 { return o.Start - o.End })
 	data := Charts{ // Use empty lists instead of nil, so that the JSON has no null.
 		End: seconds(end), Phases: []Band{}, Faults: entryBands(res, end), Marks: append([]Mark{}, r.marks()...),
 		Charts: clientCharts(res, c.timeline),

@@ -86,9 +86,20 @@ func (l *layout) drawLine(surface canvas, index int) {
 		}
 		line.drawMark(surface, x, y)
 	}
+	for _, i := range line.Bounds {
+		line.drawUpArrow(surface, path[i][0], path[i][1])
+	}
 	if (l.Categories == nil || line.JoinPoints) && len(path) > 1 {
 		surface.line(path, line.stroke(curveWidth))
 	}
+}
+
+// drawUpArrow marks the point at x and y as a lower bound.
+func (style Style) drawUpArrow(surface canvas, x, y float64) {
+	const length, head = 13, 4
+	solid := Style{Colour: style.Colour}.stroke(1.2)
+	surface.line([][2]float64{{x, y}, {x, y - length}}, solid)
+	surface.line([][2]float64{{x - head, y - length + head}, {x, y - length}, {x + head, y - length + head}}, solid)
 }
 
 // sidewaysOffset returns how many pixels a line's point at x is moved, so that the error bars of the lines that have a

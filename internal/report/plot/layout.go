@@ -132,6 +132,11 @@ func (c Chart) computeLayout() *layout {
 			r.draw(surface, margin, margin+legendKeyWidth, y, y+4, y-4)
 		})
 	}
+	if slices.ContainsFunc(c.Lines, func(line Line) bool { return len(line.Bounds) > 0 }) {
+		l.addLegendEntry("Lower bound", func(surface canvas, y float64) {
+			Style{Colour: Grey}.drawUpArrow(surface, margin+legendKeyWidth/2, y+6)
+		})
+	}
 	for _, name := range offChart {
 		l.addLegendEntry(name, func(canvas, float64) {})
 	}

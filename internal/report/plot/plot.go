@@ -34,7 +34,8 @@ type Line struct {
 	Name   string
 	Points []Point
 	Style
-	JoinPoints bool // whether a line joins the points although the x axis has categories
+	JoinPoints bool  // whether a line joins the points although the x axis has categories
+	Bounds     []int // the indexes of the points that are only lower bounds
 }
 
 // A Style is the appearance of a line. Its zero value is a solid blue line with dots.

@@ -78,11 +78,11 @@ func DescribeActionImpact(a run.Action) string {
 	if a.During == nil || (a.During.N == 0 && a.Errors == 0) {
 		return ""
 	}
-	p50 := FormatDuration(a.During.P50)
-	p99 := FormatDuration(a.During.P99)
+	p50 := FormatBounded(a.During.P50, a.During.AtLeastFrom)
+	p99 := FormatBounded(a.During.P99, a.During.AtLeastFrom)
 	if a.Before != nil {
-		p50 = FormatDuration(a.Before.P50) + " → " + p50
-		p99 = FormatDuration(a.Before.P99) + " → " + p99
+		p50 = FormatBounded(a.Before.P50, a.Before.AtLeastFrom) + " → " + p50
+		p99 = FormatBounded(a.Before.P99, a.Before.AtLeastFrom) + " → " + p99
 	}
 	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, quantity.Plural(int(a.Errors), "error"))
 }

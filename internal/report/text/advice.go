@@ -21,6 +21,7 @@ var adviceByReason = map[run.Reason]string{
 	run.HostNoiseUnmeasured: "run it again: " + run.EventsFile + " has no record of the host's other load",
 	run.NodesWereStalled:    "find out what stalled the nodes, and run it again without that",
 	run.LoadNotSent:         "use a lower rate (workload.load.rate)",
+	run.RequestsUnanswered:  "raise workload.timeout above the limit, or limit errors or downtime instead",
 	run.FaultNotFired:       "increase the fault's duration (for), or select a node instead of a role",
 	run.FaultHadNoEffect: "see the probe's measurement in the verdict; " +
 		"brownout calibrate shows which faults this host can inject accurately",

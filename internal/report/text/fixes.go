@@ -63,10 +63,10 @@ func describeFix(r run.Result, f run.Fix) (what, effect string) {
 // mitigation f and after it.
 func formatFixMetric(f run.Fix) string {
 	name := f.Lost
-	show := func(p *run.Pace) string { return FormatDuration(p.P50) }
+	show := func(p *run.Pace) string { return FormatBounded(p.P50, p.AtLeastFrom) }
 	switch f.Lost {
 	case "p99":
-		show = func(p *run.Pace) string { return FormatDuration(p.P99) }
+		show = func(p *run.Pace) string { return FormatBounded(p.P99, p.AtLeastFrom) }
 	case "throughput":
 		show = func(p *run.Pace) string { return quantity.ThreeDigits(p.Throughput) + "/s" }
 	default:
@@ -110,8 +110,8 @@ func printFixesMarkdown(b *printer, r run.Result) {
 		}
 		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, what,
 			VerdictSymbol(string(f.TookHold)), f.TookHold,
-			column(func(p *run.Pace) string { return FormatDuration(p.P50) }),
-			column(func(p *run.Pace) string { return FormatDuration(p.P99) }),
+			column(func(p *run.Pace) string { return FormatBounded(p.P50, p.AtLeastFrom) }),
+			column(func(p *run.Pace) string { return FormatBounded(p.P99, p.AtLeastFrom) }),
 			column(func(p *run.Pace) string { return quantity.ThreeDigits(p.Throughput) + "/s" }), about)
 	}
 }

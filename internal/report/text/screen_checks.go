@@ -119,10 +119,7 @@ func (s *shortReport) printOutputTail(lines []string) {
 }
 
 func (s *shortReport) expectationRow(e run.Expectation) verdictRow {
-	row := verdictRow{verdict: string(e.Verdict), name: e.Text}
-	if e.Observed != nil {
-		row.value = FormatQuantity(*e.Observed, e.Unit)
-	}
+	row := verdictRow{verdict: string(e.Verdict), name: e.Text, value: FormatObservedValue(e)}
 	if e.Verdict == run.Pass {
 		return row
 	}

@@ -26,7 +26,8 @@ func (r intervalRow) readsAndWritesDiffer() bool {
 		return float64(slow) >= minRatio*float64(fast) && slow-fast >= int64(minGap)
 	}
 	n := min(r.Reads.N, r.Writes.N)
-	return (n >= 10 && differ(r.Reads.P50, r.Writes.P50, 1.5, 2*time.Millisecond)) ||
+	onlyOneIsRefused := n == 0 && r.Reads.N+r.Writes.N >= 10 && r.Reads.Refused+r.Writes.Refused >= 10
+	return onlyOneIsRefused || (n >= 10 && differ(r.Reads.P50, r.Writes.P50, 1.5, 2*time.Millisecond)) ||
 		(n >= 100 && differ(r.Reads.P99, r.Writes.P99, 3, 20*time.Millisecond))
 }
 
@@ -64,10 +65,10 @@ func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
 		add("mean", 8, func(r intervalRow) string { return formatLatency(r.Mean, r.All()) })
 		add("ops", 8, count)
 	case slices.ContainsFunc(rows, intervalRow.readsAndWritesDiffer):
-		add("read p50", 9, func(r intervalRow) string { return formatLatency(r.Reads.P50, r.Reads.N) })
-		add("read p99", 9, func(r intervalRow) string { return formatLatency(r.Reads.P99, r.Reads.N) })
-		add("write p50", 10, func(r intervalRow) string { return formatLatency(r.Writes.P50, r.Writes.N) })
-		add("write p99", 10, func(r intervalRow) string { return formatLatency(r.Writes.P99, r.Writes.N) })
+		add("read p50", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P50) })
+		add("read p99", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P99) })
+		add("write p50", 10, func(r intervalRow) string { return FormatQuantile(r.Writes, r.Writes.P50) })
+		add("write p99", 10, func(r intervalRow) string { return FormatQuantile(r.Writes, r.Writes.P99) })
 	default:
 		add("p50", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P50) })
 		add("p99", 8, func(r intervalRow) string { return FormatPercentile(r.Ops, r.Response.P99) })
@@ -111,7 +112,7 @@ func (s *shortReport) printLatency() {
 		}
 		s.printf("%-*s%s\n", nameWidth, escapedText(name), numbers[i])
 	}
-	for _, note := range LoadToolNotes(s.result) {
+	for _, note := range LatencyTableNotes(s.result) {
 		s.printLine("  ", note, 2)
 	}
 	if s.density < densityEssentialsOnly {
@@ -192,7 +193,7 @@ func formatP99ByRequest(r run.Result) (line string) {
 		var each []string
 		for _, row := range phaseRows(p) {
 			if row.name != "all" && row.Response.N > 0 {
-				each = append(each, row.name+" "+FormatDuration(row.Response.P99))
+				each = append(each, row.name+" "+FormatPercentile(row.Ops, row.Response.P99))
 			}
 		}
 		if !r.Load.Keyed() && len(each) > 1 && (p.Name == "baseline" || p.Name == "fault") {

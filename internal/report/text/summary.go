@@ -152,7 +152,7 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 	if origin := r.Load.Origin(); origin != "" {
 		note = "Source: " + origin
 	}
-	defer b.printf("\n%s.\n", strings.Join(append([]string{note}, LoadToolNotes(r)...), "; "))
+	defer b.printf("\n%s.\n", strings.Join(append([]string{note}, LatencyTableNotes(r)...), "; "))
 	if !r.Load.PerRequest() {
 		printMeanLatenciesMarkdown(b, r.Phases)
 		return
@@ -190,8 +190,8 @@ func printReadsAndWritesMarkdown(b *printer, r run.Result) {
 	b.WriteString("|---|---|---|---|---|---|---|\n")
 	for _, row := range rows {
 		b.printf("| %s | %.0f | %s | %s | %s | %s | %d |\n", row.name, row.Rate,
-			formatLatency(row.Reads.P50, row.Reads.N), formatLatency(row.Reads.P99, row.Reads.N),
-			formatLatency(row.Writes.P50, row.Writes.N), formatLatency(row.Writes.P99, row.Writes.N), row.Errors())
+			FormatQuantile(row.Reads, row.Reads.P50), FormatQuantile(row.Reads, row.Reads.P99),
+			FormatQuantile(row.Writes, row.Writes.P50), FormatQuantile(row.Writes, row.Writes.P99), row.Errors())
 	}
 }
 

@@ -81,9 +81,9 @@ func FormatObserved(e run.Expectation) string {
 		return ""
 	}
 	if e.Limit == nil {
-		return FormatQuantity(*e.Observed, e.Unit)
+		return FormatObservedValue(e)
 	}
-	return fmt.Sprintf("%s (limit %s)", FormatQuantity(*e.Observed, e.Unit), FormatQuantity(*e.Limit, e.Unit))
+	return fmt.Sprintf("%s (limit %s)", FormatObservedValue(e), FormatQuantity(*e.Limit, e.Unit))
 }
 
 // ExpectationPosition returns an expectation's position in its scenario file as FILE:LINE, or "--set" if the
@@ -396,7 +396,7 @@ func printPhases(b *printer, r run.Result) {
 	if origin := r.Load.Origin(); origin != "" {
 		defer b.printf("  source: %s\n", origin)
 	}
-	for _, note := range LoadToolNotes(r) {
+	for _, note := range LatencyTableNotes(r) {
 		defer b.printf("  %s\n", note)
 	}
 	if !r.Load.PerRequest() {

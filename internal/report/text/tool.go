@@ -51,15 +51,6 @@ func FormatIfMeasured[T int64 | float64](o run.Ops, value T) string {
 	return fmt.Sprint(int64(math.Round(float64(value))))
 }
 
-// FormatPercentile formats one of the percentiles in o.Response. One that falls on the requests that a load tool
-// dropped is a lower bound.
-func FormatPercentile(o run.Ops, ns int64) string {
-	if o.Dropped > 0 && ns == o.Response.Max {
-		return ">" + FormatDuration(ns)
-	}
-	return formatLatency(ns, o.Response.N)
-}
-
 // LoadToolNotes returns the notes on a latency table that name the periods without a whole summary of the load tool,
 // and count the requests that the tool dropped.
 func LoadToolNotes(r run.Result) (notes []string) {

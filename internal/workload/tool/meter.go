@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/workload"
@@ -82,7 +83,8 @@ func (rr *requestRecorder) add(source run.Source, r request) {
 		return
 	}
 	if r.err != history.DroppedByToolText {
-		rr.liveMetrics.Add(r.outcome == history.OK, int64(r.done-r.due))
+		op := history.Op{Kind: history.ToolRequest, Outcome: r.outcome, Due: int64(r.due), Return: int64(r.done)}
+		rr.liveMetrics.Add(opstats.LatencyRule{}.Latency(&op))
 	}
 	rr.counts.Sent++
 	switch r.outcome {

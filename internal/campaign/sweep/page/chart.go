@@ -25,6 +25,9 @@ func newMetricChart(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r swe
 				p.Dose = float64(len(c.Categories))
 				line = plot.Line{}
 			}
+			if p.Bounds > 0 {
+				line.Bounds = append(line.Bounds, len(line.Points))
+			}
 			line.Points = append(line.Points, newPoint(p))
 			xs = append(xs, p.Dose)
 			ys = append(ys, p.Mid)

@@ -145,8 +145,8 @@ func headline(d *sweep.Design, r sweep.Results, metric string) string {
 		return "No setting has a valid trial."
 	}
 	byMean := func(a, b sweep.SettingResult) int { return cmp.Compare(a.Mean, b.Mean) }
-	return fmt.Sprintf("%s: from %s to %s.", metric, sweep.Format(slices.MinFunc(r.Settings, byMean).Mean, r.Unit),
-		sweep.Format(slices.MaxFunc(r.Settings, byMean).Mean, r.Unit))
+	return fmt.Sprintf("%s: from %s to %s.", metric, slices.MinFunc(r.Settings, byMean).FormatMean(r.Unit),
+		slices.MaxFunc(r.Settings, byMean).FormatMean(r.Unit))
 }
 
 // fileName turns a metric's name into a portable file name of lower-case letters, digits and hyphens.
@@ -219,10 +219,7 @@ func (r trialRow) BlockNumber() int { return r.Block + 1 }
 
 func trialRows(dir string, d *sweep.Design, trials []sweep.Trial) (out []trialRow) {
 	for _, v := range trials {
-		r := trialRow{Trial: v, Legend: d.Legend(v.Setting)}
-		if value, ok := d.Metric.ValueIn(v); ok {
-			r.Value = sweep.Format(value, d.Metric.Unit())
-		}
+		r := trialRow{Trial: v, Legend: d.Legend(v.Setting), Value: d.Metric.FormatIn(v)}
 		if to, err := filepath.Rel(dir, v.Dir()); err == nil {
 			r.Link = filepath.ToSlash(to) + "/report.html"
 		}

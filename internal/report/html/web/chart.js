@@ -1,11 +1,20 @@
 // Draws one chart of the page's data with uPlot, and makes it usable by keyboard.
 import { lineColour, colour } from "./colours.js";
 import { labelLimits, labelTimes } from "./labels.js";
-import { drawFaults, drawHeat, drawLimits, drawMarks } from "./marks.js";
+import { drawBounds, drawFaults, drawHeat, drawLimits, drawMarks } from "./marks.js";
 import { clock, isCounted, show } from "./units.js";
 
 /** @typedef {import("./data.js").Data} Data */
 /** @typedef {import("./data.js").Chart} Chart */
+
+/**
+ * Formats one value of a line, with ">" if it is a lower bound.
+ * @param {Chart} chart
+ * @param {import("./data.js").Line} line
+ * @param {number} i
+ * @returns {string}
+ */
+const valueAt = (chart, line, i) => (line.bounds?.includes(i) ? ">" : "") + show(line.values[i], chart.unit);
 
 /** All charts over time share one cursor. */
 const together = uPlot.sync("time");
@@ -166,7 +175,7 @@ function listen(u, chart, at) {
 		point(u.data[0][i]);
 		const reading = document.getElementById("reading");
 		const x = u.data[0][i];
-		if (reading) reading.textContent = [timed ? clock(x) : shareName(x), ...chart.lines.map((l) => `${l.text}: ${show(l.values[i], chart.unit)}`)].join(", ");
+		if (reading) reading.textContent = [timed ? clock(x) : shareName(x), ...chart.lines.map((l) => `${l.text}: ${valueAt(chart, l, i)}`)].join(", ");
 	};
 }
 
@@ -203,12 +212,12 @@ export function draw(data, chart, at) {
 				fill: chart.stack ? lineColour(line.colour) : undefined,
 				points: { show: (!chart.stack || values[i].includes(null)) && values[i].filter((v) => v !== null).length < 40, size: 4 },
 				/** @type {uPlot.Series.Value} */
-				value: (_u, _v, _s, at) => (at === null || at === undefined ? "–" : show(line.values[at], chart.unit)),
+				value: (_u, _v, _s, at) => (at === null || at === undefined ? "–" : valueAt(chart, line, at)),
 			})),
 		],
 		hooks: {
 			drawClear: [(u) => timed && drawFaults(u, data, !chart.heat), (u) => chart.heat && drawHeat(u, chart.heat)],
-			draw: [(u) => timed && drawMarks(u, data), (u) => drawLimits(u, chart), (u) => labelLimits(u, chart, spill)],
+			draw: [(u) => timed && drawMarks(u, data), (u) => drawBounds(u, chart), (u) => drawLimits(u, chart), (u) => labelLimits(u, chart, spill)],
 			setCursor: [
 				(u) => {
 					const out = at.parentElement?.querySelector(".now");

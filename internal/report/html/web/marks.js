@@ -112,3 +112,28 @@ export function drawHeat(u, heat) {
 	});
 	ctx.restore();
 }
+
+/**
+ * Draws an arrowhead on each value that is only a lower bound.
+ * @param {uPlot} u
+ * @param {Chart} chart
+ */
+export function drawBounds(u, chart) {
+	const { ctx } = u;
+	const size = 4 * devicePixelRatio;
+	ctx.save();
+	chart.lines.forEach((line, n) => {
+		if (!u.series[n + 1].show) return;
+		ctx.fillStyle = lineColour(line.colour);
+		for (const i of line.bounds ?? []) {
+			const x = across(u, u.data[0][i]);
+			const y = u.valToPos(line.values[i] ?? 0, "y", true);
+			ctx.beginPath();
+			ctx.moveTo(x - size, y);
+			ctx.lineTo(x, y - 2 * size);
+			ctx.lineTo(x + size, y);
+			ctx.fill();
+		}
+	});
+	ctx.restore();
+}

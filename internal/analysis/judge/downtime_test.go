@@ -1,0 +1,64 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+func TestDowntimeIsTheLongestTimeWithoutASuccess(t *testing.T) {
+	fault := run.Span{Start: 2 * s, End: 6 * s}
+	failover := newSteadyLoad(failPuts(s, run.Span{Start: 2*s - 20*ms, End: 3480 * ms}), fault)
+	outlasting := newSteadyLoad(failPuts(ms, run.Span{Start: 5 * s, End: 8 * s}), fault)
+	endless := newSteadyLoad(failPuts(s, run.Span{Start: 5 * s, End: 10 * s}), fault)
+	idle := newSteadyLoad(func(o *history.Op) {
+		failPuts(ms, run.Span{Start: 3 * s, End: 3*s + 1})(o)
+		if o.Due > 3*s && o.Due < 5*s {
+			o.Kind = ""
+		}
+	}, fault)
+	sparse := newSteadyLoad(func(o *history.Op) {
+		failPuts(ms, run.Span{Start: 3 * s, End: 5*s + 1})(o)
+		if o.Due%s != 0 {
+			o.Kind = ""
+		}
+	}, fault)
+
+	for _, tt := range []struct {
+		load        *judgement
+		expectation string
+		want        run.Verdict
+		says        string
+	}{
+		{failover, "downtime during f1 < 1s", run.Fail, "1.5s during f1 (writes"},
+		{failover, "downtime(get) during f1 < 1s", run.Pass, " 1ms"},
+		{failover, "downtime in baseline < 1s", run.Pass, " 20ms"},
+		{failover, "downtime(cas) < 1s", run.Inconclusive, "no cas operation"},
+		{outlasting, "downtime during f1 < 2s", run.Fail, " 3s"},
+		{outlasting, "downtime < 4s", run.Pass, " 3s"},
+		{outlasting, "downtime in recovery < 1s", run.Fail, " 2s"},
+		{endless, "downtime during f1 < 4s", run.Fail, ">5s"},
+		{endless, "downtime during f1 < 1m", run.Inconclusive, "timeline.recovery"},
+		{endless, "downtime in baseline < 1s", run.Pass, " 1ms"},
+		{sparse, "downtime during f1 < 1s", run.Fail, " 2s"},
+		{idle, "downtime during f1 < 1s", run.Pass, " 1ms"},
+	} {
+		if e := evaluateFirstOf(tt.load, tt.expectation); e.Verdict != tt.want || !strings.Contains(e.Why, tt.says) {
+			t.Errorf("%s: %s (%s), want %s with %q", tt.expectation, e.Verdict, e.Why, tt.want, tt.says)
+		}
+	}
+}
+
+func TestOnlyTheFaultThatCausedAnOutageHasADowntime(t *testing.T) {
+	lasting := func(start, length int64) run.Span { return run.Span{Start: start, End: start + length} }
+	j := newSteadyLoad(failPuts(ms, lasting(3*s, 100*ms), lasting(4*s, 700*ms), lasting(5*s, 200*ms)),
+		lasting(3*s, 50*ms), lasting(4*s, 50*ms), lasting(5*s, 50*ms))
+	j.res.Faults = append(j.res.Faults, run.Fault{ID: "f2", Start: 2 * s, End: 6 * s})
+
+	periods := j.rec.timelineEntryMetrics(j.res)
+	assertEqual(t, "repeated fault", periods[0].Downtime,
+		run.Downtime{Of: "writes", Max: 701 * ms, Median: 201 * ms, Repetitions: 3})
+	assertEqual(t, "harmless fault around it", periods[1].Downtime, run.Downtime{})
+}

@@ -1,0 +1,90 @@
+package metric
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/opstats"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// faultEdgeSlack is how far an outage may begin outside the recorded time of its fault. It may begin with the last
+// success before the fault, or with the first request after a short one.
+const faultEdgeSlack = int64(100 * time.Millisecond)
+
+// CausesOf returns the indexes of the faults that an outage belongs to. Of those that were active when it began, these
+// are the ones that started last.
+func CausesOf(outage run.Span, faults []run.Span) (causes []int) {
+	var lastStart int64
+	for i, f := range faults {
+		if f.Widen(faultEdgeSlack).Contains(outage.Start) && f.Start < outage.End {
+			causes = append(causes, i)
+			lastStart = max(lastStart, f.Start)
+		}
+	}
+	return slices.DeleteFunc(causes, func(i int) bool { return faults[i].Start < lastStart-faultEdgeSlack })
+}
+
+// measureDowntime returns the longest outage in spans. One that a fault in spans caused counts whole, and any other
+// with the part that lies in them.
+func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string) Measurement {
+	if src.LacksSummary != nil {
+		return newMeasurementWithoutValue(run.NoPercentiles,
+			"%s is unknown: the load tool prints only a summary of each interval", m.Name)
+	}
+	var faults []run.Span
+	for _, f := range src.Faults {
+		if f.Fired {
+			faults = append(faults, run.Span{Start: f.Start, End: src.faultEnd(f)})
+		}
+	}
+
+	out := Measurement{N: src.Count(m.Ops(), spans).All()}
+	var worstClass string
+	src.Outages(m.Ops(), func(class string, o opstats.Outage) {
+		if float64(o.Length()) <= out.Value && !o.IsOpenEnded() {
+			return
+		}
+
+		counted := countedPart(o.Span, spans, faults)
+		if o.IsOpenEnded() && counted.Length() > 0 && counted.End+faultEdgeSlack >= o.End {
+			out.IsLowerBound = true
+		}
+		if float64(counted.Length()) > out.Value {
+			out.Value, out.Outage, worstClass = float64(counted.Length()), counted, class
+		}
+	})
+
+	if worstClass == "" {
+		return newMeasurementWithoutValue(run.TooLittleData, "no %soperation%s was due %s", opPrefix(m.Op),
+			m.shardSuffix(), periodText)
+	}
+	if out.IsLowerBound {
+		out.Low = out.Value
+	}
+	out.Text = fmt.Sprintf("%s %s (%s, from %s)", out.formatTime(), periodText, worstClass,
+		quantity.TimeOffset(out.Outage.Start))
+	return out
+}
+
+// countedPart returns the part of an outage that counts in a period.
+func countedPart(outage run.Span, period, faults []run.Span) (longest run.Span) {
+	for _, part := range Intersect([]run.Span{outage}, period) {
+		if part.Length() > longest.Length() {
+			longest = part
+		}
+	}
+	if longest.Length() == 0 && outage.Length() < faultEdgeSlack {
+		return longest // an ordinary request of another period
+	}
+
+	for _, i := range CausesOf(outage, faults) {
+		soonAfterStart := faults[i].Start + min(faultEdgeSlack, faults[i].Length()/2)
+		if slices.ContainsFunc(period, func(s run.Span) bool { return s.Contains(soonAfterStart) }) {
+			return outage
+		}
+	}
+	return longest
+}

@@ -1,0 +1,136 @@
+package opstats
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// An Outage is a time in which requests were due and none succeeded. Every request is a short one until its reply.
+type Outage struct {
+	run.Span
+	Requests int  // the requests that became due in it
+	Unended  bool // no request succeeded afterwards, so the length is a lower bound
+}
+
+// IsOpenEnded reports whether the store was still down when the load ended, and did not merely fail a last request.
+func (o Outage) IsOpenEnded() bool { return o.Unended && o.Length() >= MinNotableOutage }
+
+// An OutageFinder finds the outages of one class of requests. An outage begins when a request is waiting after the last
+// success, and ends with the next success.
+type OutageFinder struct {
+	// Found receives the outages in time order.
+	Found func(Outage)
+
+	// maxIdle is the longest time between two failed requests that an outage continues through. If it is 0, an outage
+	// lasts until a success, however idle the load is.
+	maxIdle int64
+
+	requests  []request // not processed yet
+	successes []int64   // not processed yet
+
+	current     Outage // its End is the time until which a request is waiting
+	isOpen      bool
+	lastSuccess int64
+	anySuccess  bool
+}
+
+type request struct {
+	run.Span
+	succeeds bool
+}
+
+// AddRequest adds a request of any outcome, with the time from when it was due until it ended.
+func (f *OutageFinder) AddRequest(waiting run.Span) {
+	f.requests = append(f.requests, request{Span: waiting})
+}
+
+// AddSuccess adds the time at which a request succeeded.
+func (f *OutageFinder) AddSuccess(at int64) { f.successes = append(f.successes, at) }
+
+// Advance processes what happened before a time, which frees its memory. No earlier success may be added afterwards.
+func (f *OutageFinder) Advance(until int64) {
+	slices.SortFunc(f.requests, func(a, b request) int { return cmp.Compare(a.Start, b.Start) })
+	slices.Sort(f.successes)
+
+	for len(f.successes) > 0 && f.successes[0] < until {
+		f.processRequestsBefore(f.successes[0])
+		f.processSuccess(f.successes[0])
+		f.successes = f.successes[1:]
+	}
+	f.processRequestsBefore(until)
+}
+
+// Finish reports the remaining outages. One that has not ended lasts until the end of the load.
+func (f *OutageFinder) Finish(loadEnd int64) {
+	f.Advance(math.MaxInt64)
+	if !f.isOpen {
+		return
+	}
+
+	f.current.Unended = true
+	if f.wasIdleUntil(loadEnd, false) {
+		loadEnd = f.current.End
+	}
+	f.closeAt(loadEnd)
+}
+
+func (f *OutageFinder) processRequestsBefore(until int64) {
+	for ; len(f.requests) > 0 && f.requests[0].Start < until; f.requests = f.requests[1:] {
+		request := f.requests[0]
+		if f.anySuccess { // a request from an old backlog may have been added late
+			request.Start = max(request.Start, f.lastSuccess)
+		}
+		if f.isOpen && f.wasIdleUntil(request.Start, !request.succeeds) {
+			f.closeAt(f.current.End)
+		}
+
+		if !f.isOpen {
+			f.current, f.isOpen = Outage{Span: request.Span}, true
+		}
+		f.current.End = max(f.current.End, request.End)
+		f.current.Requests++
+	}
+}
+
+func (f *OutageFinder) processSuccess(at int64) {
+	f.lastSuccess, f.anySuccess = at, true
+	if !f.isOpen {
+		return
+	}
+
+	waitingUntil := f.current.End
+	f.closeAt(at)
+	if waitingUntil > at {
+		f.current, f.isOpen = Outage{Span: run.Span{Start: at, End: waitingUntil}}, true
+	}
+}
+
+// wasIdleUntil reports whether the time since the last request is too long to count as down. Unless another failure
+// follows, the store may have recovered at any point in it.
+func (f *OutageFinder) wasIdleUntil(t int64, failureFollows bool) bool {
+	limit := f.maxIdle
+	if !failureFollows {
+		limit = min(limit, MinNotableOutage/2)
+	}
+	return limit > 0 && t-f.current.End > limit
+}
+
+func (f *OutageFinder) closeAt(end int64) {
+	f.isOpen = false
+	f.current.End = end
+	if f.current.Length() > 0 {
+		f.Found(f.current)
+	}
+}
+
+// KeepLongest returns a value for [OutageFinder.Found] that stores the first of the longest outages in longest.
+func KeepLongest(longest *Outage) func(Outage) {
+	return func(o Outage) {
+		if o.Length() > longest.Length() {
+			*longest = o
+		}
+	}
+}

@@ -1,0 +1,20 @@
+package sweep
+
+import (
+	"testing"
+
+	"brownout/internal/analysis/metric"
+)
+
+func TestLatencyThatIsOnlyALowerBoundCountsAsAboveTheLimit(t *testing.T) {
+	f := Metric{Query: metric.NewQuery("p99", metric.AllOps, metric.Period{})}
+	for bounds, wantFound := range map[int]bool{0: false, 2: true} {
+		points := []Point{
+			Point{Dose: 1}.withValues(f, []float64{1e8, 1.1e8}),
+			Point{Dose: 2, Bounds: bounds}.withValues(f, []float64{1e9, 1e9}),
+		}
+		if c := FindThreshold(Limit{Metric: f, Cmp: ">", Value: 2e9}, points); c.Found != wantFound {
+			t.Errorf("with %d bounds: %+v", bounds, c)
+		}
+	}
+}
