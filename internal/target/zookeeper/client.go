@@ -24,7 +24,11 @@ const optionReads = "reads"
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
-			return newSessionCaller(to, sessionTimeout), nil
+			c := newSessionCaller(to, sessionTimeout)
+			if to.Extra && to.Shared != nil {
+				c.shared = joinSharedSessions(to)
+			}
+			return c, nil
 		},
 	}
 }
@@ -49,6 +53,8 @@ type caller struct {
 	requestedSessionTimeout time.Duration // the session timeout to request
 	// leaseHolder is the caller whose session holds the most recently acquired lease. It is nil before the first lease.
 	leaseHolder *caller
+	// shared, if set, replaces the caller's own session and connection.
+	shared *sharedSessions
 }
 
 // A session holds the state that a client needs to resume its ZooKeeper session on another node.
@@ -67,6 +73,10 @@ const sessionTimeout = 10 * time.Minute
 
 // Close implements [client.Caller].
 func (c *caller) Close() error {
+	if c.shared != nil {
+		c.shared.leave()
+		c.shared = nil
+	}
 	if c.leaseHolder != nil {
 		return errors.Join(c.leaseHolder.Close(), c.conns.Close())
 	}
@@ -124,10 +134,19 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 }
 
 // IsOpen implements [client.Opener].
-func (c *caller) IsOpen(addr string) bool { return c.conns.IsOpen(addr) }
+func (c *caller) IsOpen(addr string) bool {
+	if c.shared != nil {
+		return c.shared.pipelineTo(addr) != nil
+	}
+	return c.conns.IsOpen(addr)
+}
 
 // Open implements [client.Opener].
 func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
+	if c.shared != nil {
+		_, err := c.shared.open(ctx, addr, deadline)
+		return err
+	}
 	c.attachSessionTo(addr)
 	err := c.conns.Open(ctx, addr, deadline)
 	if errors.Is(err, errSessionExpired) { // The node is up, so a second attempt gets a new session.
@@ -402,11 +421,17 @@ func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
 func (o *operation) roundTrip(
 	ifUnanswered client.Result, read func(in *bufio.Reader) (replyCode, error),
 ) (code replyCode, err error) {
-	wasSent, err := o.caller.conns.RoundTrip(o.ctx, o.addr, o.deadline, o.caller.sendBuf,
-		func(in *bufio.Reader) (err error) {
-			code, err = read(in)
-			return err
-		})
+	readCode := func(in *bufio.Reader) (err error) {
+		code, err = read(in)
+		return err
+	}
+
+	var wasSent bool
+	if o.caller.shared != nil {
+		wasSent, err = o.sharedRoundTrip(ifUnanswered == client.NotApplied, readCode)
+	} else {
+		wasSent, err = o.caller.conns.RoundTrip(o.ctx, o.addr, o.deadline, o.caller.sendBuf, readCode)
+	}
 	if err != nil {
 		o.result = client.NotApplied
 		o.nodeUnresponsive = !errors.Is(err, errSessionExpired)
