@@ -117,6 +117,7 @@ const apiMismatchInterval = 4
 
 // prepare builds the request of a planned operation in a.
 func (c *caller) prepare(a *attempt, it plannedOp) {
+	c.sendToPlannedNode(a.slot)
 	kind := history.Kind(it.row.Kind)
 	if it.paddedValue == "" && it.row.Value != "" {
 		it.paddedValue = c.spec.padding().PadForKind(kind, it.row.Value)

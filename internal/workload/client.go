@@ -114,6 +114,8 @@ type Cluster struct {
 	Extra bool
 	// DefersConnects is set for the extra clients of a large pool, which return [ErrNotConnected] after an outage.
 	DefersConnects bool
+	// KeepsSlowNodes is set if a timeout is no reason to leave a node that can be reached.
+	KeepsSlowNodes bool
 	// Shared is the same for all clients of a load. It is nil for a client on its own, such as that of a probe.
 	Shared *SharedState
 

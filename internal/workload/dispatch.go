@@ -2,6 +2,7 @@ package workload
 
 import (
 	"iter"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,27 +28,30 @@ type plannedOp struct {
 
 // A dispatcher gives each due operation of an open loop to a free client, or queues it. The pool's base clients take
 // turns. If all are busy, the extra client that worked last is next, so that the others become idle and can be closed.
-// If the pool can grow, each shard may use at most maxPerShard clients, so that a dead shard does not delay the others.
+// Each [lane] may use at most maxPerLane clients, so that a dead shard or a slow node does not delay the others.
 //
-// mu guards the fields below it. No operation waits while a client is idle, unless its shard has reached that limit.
+// mu guards the fields below it. No operation waits while a client of its node is idle, unless its lane is full.
 // busyClients is the number of clients that are not free, and can be read without the lock.
 type dispatcher struct {
 	busyClients  atomic.Int64  // number of busy clients
 	clientNeeded chan struct{} // signals that an operation was queued for lack of a client
 	sizes        poolSizes
+	growsSlowly  bool             // a new client takes long to start
+	refusals     *refusalDetector // knows which clients are established
 
-	mu           sync.Mutex
-	freeSlots    []int        // the free base clients, longest idle first
-	freeExtras   []idleClient // the free extra clients, longest idle first
-	retiredSlots []int        // clients that have left the pool and are not closed yet
-	vacantSlots  []int        // slots without a client, in descending order
-	limit        sizeLimit
-	lastQueuedAt time.Duration
-	size         int // current number of clients
-	maxPerShard  int // maximum number of clients that one shard may occupy
-	shards       []shardQueue
-	shardOf      []int // the shard of each client's operation, indexed by slot
-	queuedOps    int   // number of operations in all queues
+	mu             sync.Mutex
+	freeSlots      []int        // the free base clients, longest idle first
+	freeExtras     []idleClient // the free extra clients, longest idle first
+	retiredSlots   []int        // clients that have left the pool and are not closed yet
+	vacantSlots    []int        // slots without a client, in descending order
+	limit          sizeLimit
+	lastQueuedAt   time.Duration
+	size           int // current number of clients
+	maxPerLane     int // maximum number of clients that one lane may occupy
+	lanes          []lane
+	slots          []clientState
+	newClientsBusy int // number of busy clients that are not established
+	queuedOps      int // number of operations in all queues
 	// dropped counts the operations that found their queue full. maxQueued is the highest value of queuedOps.
 	dropped, maxQueued int64
 	usage              poolUsage
@@ -58,9 +62,22 @@ type idleClient struct {
 	since time.Duration
 }
 
-// A shardQueue is the state of one shard in a [dispatcher].
-type shardQueue struct {
-	busyClients int // number of clients that are busy with this shard's operations
+// A clientState describes a client's current or latest operation.
+type clientState struct {
+	lane, node   int
+	isBusy       bool
+	isNew        bool // the client's previous operation did not succeed, so it may have to connect
+	began, ended time.Duration
+	mayEvictAt   time.Duration // see [dispatcher.evictForBlockedClients]
+}
+
+// anyNode stands for all nodes when a client or a lane is selected.
+const anyNode = -1
+
+// A lane holds the operations for one shard on one node. Its node is 0 if the clients choose the nodes.
+type lane struct {
+	node        int
+	busyClients int // number of clients that are busy with this lane's operations
 	queue       []plannedOp
 
 	// handedBack holds the operations that retired clients have returned, by due time. They are older than those in
@@ -69,21 +86,22 @@ type shardQueue struct {
 }
 
 // front returns the list that begins with the oldest waiting operation. It is empty if none is waiting.
-func (s *shardQueue) front() *[]plannedOp {
+func (s *lane) front() *[]plannedOp {
 	if len(s.handedBack) > 0 {
 		return &s.handedBack
 	}
 	return &s.queue
 }
 
-func (s *shardQueue) oldestDue() time.Duration { return (*s.front())[0].due }
+func (s *lane) oldestDue() time.Duration { return (*s.front())[0].due }
 
 // newDispatcher returns a dispatcher with sizes.start free clients.
 func newDispatcher(sizes poolSizes, shards int) *dispatcher {
 	d := &dispatcher{
 		clientNeeded: make(chan struct{}, 1), sizes: sizes, size: sizes.start,
-		shards: make([]shardQueue, shards), shardOf: make([]int, sizes.max),
-		usage: poolUsage{PoolData: run.PoolData{IntervalNS: int64(initialUsageInterval)}},
+		lanes: make([]lane, shards), slots: make([]clientState, sizes.max),
+		refusals: &refusalDetector{established: make([]bool, sizes.max)},
+		usage:    poolUsage{PoolData: run.PoolData{IntervalNS: int64(initialUsageInterval)}},
 	}
 	for slot := range sizes.start {
 		d.markFree(slot, 0)
@@ -97,21 +115,22 @@ func newDispatcher(sizes poolSizes, shards int) *dispatcher {
 
 // offer returns the slot of a free client for an operation. If no client is available, it queues or drops the operation
 // and free is false.
-func (d *dispatcher) offer(it plannedOp, shard int, now time.Duration) (slot int, free bool) {
+func (d *dispatcher) offer(it plannedOp, lane int, now time.Duration) (slot int, free bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := &d.shards[shard]
-	shardIsFull := s.busyClients >= d.maxPerShard
-	free = d.freeClients() > 0 && !shardIsFull
-	if !free && (shardIsFull || d.size >= d.limit.clients) {
+	s := &d.lanes[lane]
+	laneIsFull := s.busyClients >= d.maxPerLane
+	if !laneIsFull {
+		slot, free = d.takeFreeFor(s.node)
+	}
+	if !free && (laneIsFull || d.size >= d.limit.clients) {
 		d.noteBound()
 	}
 
 	switch {
 	case free:
-		slot = d.takeFree()
-		d.assign(slot, shard)
-	case len(s.queue) < maxQueueSize/len(d.shards):
+		d.assign(slot, lane, now)
+	case len(s.queue) < maxQueueSize/len(d.lanes):
 		it.paddedValue = "" // saves memory: a full queue of padded values would be large
 		s.queue = append(s.queue, it)
 		d.queuedOps++
@@ -133,16 +152,45 @@ func (d *dispatcher) signalClientNeeded() {
 
 func (d *dispatcher) freeClients() int { return len(d.freeSlots) + len(d.freeExtras) }
 
-func (d *dispatcher) takeFree() (slot int) {
-	if len(d.freeSlots) > 0 {
-		slot = d.freeSlots[0]
-		d.freeSlots = d.freeSlots[1:]
-		return slot
+// takeFreeFor takes a free client for an operation on a node.
+func (d *dispatcher) takeFreeFor(node int) (slot int, found bool) {
+	slot, found = d.takeFree(node)
+	if !found && d.mayMoveClients() {
+		return d.takeFree(anyNode)
 	}
-	last := len(d.freeExtras) - 1
-	slot = d.freeExtras[last].slot
-	d.freeExtras = d.freeExtras[:last]
-	return slot
+	return slot, found
+}
+
+// hasFreeFor reports whether [dispatcher.takeFreeFor] would find a client.
+func (d *dispatcher) hasFreeFor(node int) bool {
+	if d.mayMoveClients() {
+		node = anyNode
+	}
+	return slices.ContainsFunc(d.freeSlots, func(slot int) bool { return d.isOn(slot, node) }) ||
+		slices.ContainsFunc(d.freeExtras, func(c idleClient) bool { return d.isOn(c.slot, node) })
+}
+
+func (d *dispatcher) isOn(slot, node int) bool { return node == anyNode || d.slots[slot].node == node }
+
+func (d *dispatcher) takeFree(node int) (slot int, found bool) {
+	for i, slot := range d.freeSlots {
+		if d.isOn(slot, node) {
+			copy(d.freeSlots[1:], d.freeSlots[:i]) // the client is near the front, so this moves few others
+			d.freeSlots = d.freeSlots[1:]
+			return slot, true
+		}
+	}
+	return d.takeFreeExtra(node)
+}
+
+func (d *dispatcher) takeFreeExtra(node int) (slot int, found bool) {
+	for i, c := range slices.Backward(d.freeExtras) {
+		if d.isOn(c.slot, node) {
+			d.freeExtras = slices.Delete(d.freeExtras, i, i+1)
+			return c.slot, true
+		}
+	}
+	return 0, false
 }
 
 func (d *dispatcher) markFree(slot int, now time.Duration) {
@@ -153,9 +201,24 @@ func (d *dispatcher) markFree(slot int, now time.Duration) {
 	}
 }
 
-func (d *dispatcher) assign(slot, shard int) {
-	d.shards[shard].busyClients++
-	d.shardOf[slot] = shard
+func (d *dispatcher) assign(slot, lane int, now time.Duration) {
+	d.lanes[lane].busyClients++
+	d.slots[slot] = clientState{
+		lane: lane, node: d.lanes[lane].node, isBusy: true, isNew: !d.refusals.established[slot],
+		began: now, mayEvictAt: now + minBlockedTime,
+	}
+	if d.slots[slot].isNew {
+		d.newClientsBusy++
+	}
+}
+
+func (d *dispatcher) unassign(slot int, now time.Duration) {
+	c := &d.slots[slot]
+	c.isBusy, c.ended = false, now
+	d.lanes[c.lane].busyClients--
+	if c.isNew {
+		d.newClientsBusy--
+	}
 }
 
 // release is called when a client has finished an operation. It returns the client's next operation from the queue, or
@@ -163,8 +226,8 @@ func (d *dispatcher) assign(slot, shard int) {
 func (d *dispatcher) release(slot int, now time.Duration) (it plannedOp, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.shards[d.shardOf[slot]].busyClients--
-	return d.dequeueFor(slot, now)
+	d.unassign(slot, now)
+	return d.dequeueFor(slot, d.slots[slot].node, now)
 }
 
 // takeJob pairs a queued operation with a free client. There are both only after [dispatcher.retireBusy], or after
@@ -172,9 +235,13 @@ func (d *dispatcher) release(slot int, now time.Duration) (it plannedOp, queued 
 func (d *dispatcher) takeJob(now time.Duration) (j job, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for !ok && d.freeClients() > 0 && d.nextShard() >= 0 {
-		j.slot = d.takeFree()
-		j.plannedOp, ok = d.dequeueFor(j.slot, now)
+	for !ok {
+		lane := d.nextLane(d.hasFreeFor)
+		if lane < 0 {
+			break
+		}
+		j.slot, _ = d.takeFreeFor(d.lanes[lane].node)
+		j.plannedOp, ok = d.dequeueFor(j.slot, d.lanes[lane].node, now)
 	}
 	return j, ok
 }
@@ -190,37 +257,39 @@ func (d *dispatcher) startableJobs(now time.Duration) iter.Seq[job] {
 	}
 }
 
-// dequeueFor takes the next queued operation for a client, or marks the client as free. The caller must hold d.mu.
-func (d *dispatcher) dequeueFor(slot int, now time.Duration) (it plannedOp, queued bool) {
+// dequeueFor gives a client the next queued operation, preferably of a node, or marks the client as free. The caller
+// must hold d.mu.
+func (d *dispatcher) dequeueFor(slot, node int, now time.Duration) (it plannedOp, queued bool) {
 	defer d.recordUsage(now)
 	if slot >= d.sizes.base && d.size > d.limit.clients {
 		d.retire(slot)
 		return it, false
 	}
 
-	shard := d.nextShard()
-	if shard < 0 {
+	mayMove := node == anyNode || d.mayMoveClients()
+	lane := d.nextLane(func(n int) bool { return n == node || (mayMove && !d.hasFreeFor(n)) })
+	if lane < 0 {
 		d.markFree(slot, now)
 		return it, false
 	}
 
-	s := &d.shards[shard]
+	s := &d.lanes[lane]
 	waiting := s.front()
 	it = (*waiting)[0]
 	*waiting = (*waiting)[1:]
-	d.assign(slot, shard)
+	d.assign(slot, lane, now)
 	d.queuedOps--
 	return it, true
 }
 
-// nextShard returns the shard with the oldest queued operation, or -1 if there is none. It considers only shards that
-// occupy fewer than maxPerShard clients.
-func (d *dispatcher) nextShard() int {
+// nextLane returns the lane with the oldest queued operation, or -1 if there is none. It considers only the lanes that
+// are not full, and whose node is eligible.
+func (d *dispatcher) nextLane(isEligible func(node int) bool) int {
 	next := -1
-	for i := 0; i < len(d.shards) && d.queuedOps > 0; i++ {
-		s := &d.shards[i]
-		if len(*s.front()) > 0 && s.busyClients < d.maxPerShard &&
-			(next < 0 || s.oldestDue() < d.shards[next].oldestDue()) {
+	for i := 0; i < len(d.lanes) && d.queuedOps > 0; i++ {
+		s := &d.lanes[i]
+		canStart := len(*s.front()) > 0 && s.busyClients < d.maxPerLane && isEligible(s.node)
+		if canStart && (next < 0 || s.oldestDue() < d.lanes[next].oldestDue()) {
 			next = i
 		}
 	}
@@ -234,6 +303,9 @@ func (d *dispatcher) recordUsage(now time.Duration) {
 	busy := int64(d.size - d.freeClients())
 	d.busyClients.Store(busy)
 	d.usage.set(now, busy, int64(d.queuedOps))
+	d.usage.isLaneFull = d.queuedOps > 0 && slices.ContainsFunc(d.lanes, func(s lane) bool {
+		return s.busyClients >= d.maxPerLane && len(s.queue) > 0
+	})
 }
 
 func (d *dispatcher) queueLength() int64 {
@@ -248,82 +320,4 @@ func (d *dispatcher) countDeniedRetry(now time.Duration) {
 	defer d.mu.Unlock()
 	d.usage.RetriesDenied++
 	d.usage.RetriesDeniedPerInterval[d.usage.advance(now)]++
-}
-
-// Time resolution of the series in [run.PoolData]. The interval doubles whenever the series reach maxUsageIntervals
-// entries, so their size is bounded.
-const (
-	initialUsageInterval = 100 * time.Millisecond
-	maxUsageIntervals    = 4096
-)
-
-// A poolUsage accumulates the time series of [run.PoolData].
-type poolUsage struct {
-	run.PoolData
-	clients int64
-	// recordedUntil is the time in ns up to which usage is recorded. busy and queued are the numbers of busy clients
-	// and queued operations at that time.
-	recordedUntil, busy, queued int64
-}
-
-// set records the numbers of busy clients and queued operations from now on.
-func (u *poolUsage) set(now time.Duration, busy, queued int64) {
-	i := u.advance(now)
-	u.busy = busy
-	u.queued = queued
-	u.Busy[i] = max(u.Busy[i], busy)
-	u.Queued[i] = max(u.Queued[i], queued)
-}
-
-// markAllBusy records that no client was available in the intervals that ended between since and now.
-func (u *poolUsage) markAllBusy(since, now time.Duration) {
-	current := u.advance(now)
-	for i := int(max(int64(since), 0) / u.IntervalNS); i < current; i++ {
-		u.AllBusyNS += u.IntervalNS - u.AllBusyNSPerInterval[i]
-		u.AllBusyNSPerInterval[i] = u.IntervalNS
-	}
-}
-
-// advance records the latest numbers of busy clients and queued operations up to the time now. It returns the index of
-// the current interval.
-func (u *poolUsage) advance(now time.Duration) int {
-	for {
-		i := int(u.recordedUntil / u.IntervalNS)
-		if i == maxUsageIntervals {
-			u.coarsen()
-			continue
-		}
-		if i == len(u.Busy) {
-			u.Busy = append(u.Busy, u.busy)
-			u.Queued = append(u.Queued, u.queued)
-			u.AllBusyNSPerInterval = append(u.AllBusyNSPerInterval, 0)
-			u.RetriesDeniedPerInterval = append(u.RetriesDeniedPerInterval, 0)
-		}
-		if u.recordedUntil >= int64(now) {
-			return i
-		}
-		until := min(int64(now), int64(i+1)*u.IntervalNS)
-		if u.busy >= u.clients {
-			u.AllBusyNS += until - u.recordedUntil
-			u.AllBusyNSPerInterval[i] += until - u.recordedUntil
-		}
-		u.recordedUntil = until
-	}
-}
-
-// coarsen doubles the length of the intervals by merging each pair of adjacent entries.
-func (u *poolUsage) coarsen() {
-	const n = maxUsageIntervals / 2
-	for i := range n {
-		a, b := 2*i, 2*i+1
-		u.Busy[i] = max(u.Busy[a], u.Busy[b])
-		u.Queued[i] = max(u.Queued[a], u.Queued[b])
-		u.AllBusyNSPerInterval[i] = u.AllBusyNSPerInterval[a] + u.AllBusyNSPerInterval[b]
-		u.RetriesDeniedPerInterval[i] = u.RetriesDeniedPerInterval[a] + u.RetriesDeniedPerInterval[b]
-	}
-	u.Busy = u.Busy[:n]
-	u.Queued = u.Queued[:n]
-	u.AllBusyNSPerInterval = u.AllBusyNSPerInterval[:n]
-	u.RetriesDeniedPerInterval = u.RetriesDeniedPerInterval[:n]
-	u.IntervalNS *= 2
 }

@@ -41,12 +41,12 @@ type sizeLimit struct {
 func (d *dispatcher) needsClient(now time.Duration) (wait time.Duration, needed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	shard := d.nextShard()
+	lane := d.nextLane(func(node int) bool { return !d.hasFreeFor(node) })
 	canGrow := d.size < d.limit.clients && len(d.vacantSlots) > 0
-	if shard < 0 || !canGrow || d.freeClients() > 0 {
+	if lane < 0 || !canGrow {
 		return 0, false
 	}
-	return now - d.shards[shard].oldestDue(), true
+	return now - d.lanes[lane].oldestDue(), true
 }
 
 // takeVacantSlot returns the slot for a new client. There is one if [dispatcher.needsClient] has returned true.
@@ -64,7 +64,7 @@ func (d *dispatcher) add(slot int, now time.Duration) (it plannedOp, queued bool
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.size++
-	return d.dequeueFor(slot, now)
+	return d.dequeueFor(slot, anyNode, now)
 }
 
 // stopGrowth limits the pool to its current size, because the host could not create another client.
@@ -89,8 +89,8 @@ func (d *dispatcher) noteSlowGrowth() {
 func (d *dispatcher) retireBusy(slot int, it *plannedOp, now time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := &d.shards[d.shardOf[slot]]
-	s.busyClients--
+	s := &d.lanes[d.slots[slot].lane]
+	d.unassign(slot, now)
 	if it != nil {
 		at, _ := slices.BinarySearchFunc(s.handedBack, it.due, func(q plannedOp, due time.Duration) int {
 			return cmp.Compare(q.due, due)
@@ -133,6 +133,8 @@ func (d *dispatcher) takeSurplus(now time.Duration) (slots []int) {
 		d.retireLongestIdle()
 	}
 
+	d.evictForBlockedClients(now)
+
 	// Unused clients leave one at a time, because hundreds of disconnects at once would stall the store.
 	hasUnused := len(d.freeExtras) > 0 && now-d.freeExtras[0].since >= idleTimeout
 	if hasUnused && d.size > d.sizes.start {
@@ -173,7 +175,7 @@ func (d *dispatcher) setLimit(clients int, reason run.ClientLimit, now time.Dura
 		reason = d.sizes.maxReason
 	}
 	d.limit = sizeLimit{clients: max(clients, d.sizes.base), reason: reason, setAt: now}
-	d.maxPerShard = max(d.limit.clients/len(d.shards), 1)
+	d.maxPerLane = max(d.limit.clients/len(d.lanes), 1)
 	d.recordUsage(now)
 	d.usage.clients = int64(d.limit.clients)
 }

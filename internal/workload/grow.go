@@ -62,14 +62,6 @@ func (p *pool) maxSize() (int, run.ClientLimit) {
 	return len(p.clients), run.LimitHost
 }
 
-// shardOf returns the index of the dispatcher's queue for a key's operations.
-func (l *load) shardOf(key string) int {
-	if l.sharder == nil {
-		return 0
-	}
-	return l.sharder.ShardOf(key)
-}
-
 // growPool adds clients to the pool while operations wait for one, until ctx ends.
 func (l *load) growPool(ctx context.Context) {
 	const none = time.Duration(math.MaxInt64)
@@ -154,6 +146,7 @@ func (l *load) addExtraClient(ctx context.Context) error {
 func (p *pool) dialExtra(ctx context.Context, slot int, warm bool) (Client, error) {
 	to := p.spec.cluster(p.spec.Load.Endpoints)
 	to.Extra = true
+	to.KeepsSlowNodes = p.spec.keepsSlowNodes()
 	to.DefersConnects = slot >= maxReconnectingClients
 	c, err := p.dialer.Dial(ctx, to)
 	if err != nil || !warm {

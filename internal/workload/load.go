@@ -111,7 +111,9 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 		p.lastSeen.values = map[string]*string{}
 	}
 	for i := range spec.Load.Clients {
-		c, err := d.Dial(ctx, spec.cluster(spec.Load.Endpoints))
+		to := spec.cluster(spec.Load.Endpoints)
+		to.KeepsSlowNodes = spec.keepsSlowNodes()
+		c, err := d.Dial(ctx, to)
 		if err != nil {
 			p.close()
 			return nil, fmt.Errorf("create client %d: %w", i, err)
@@ -162,7 +164,8 @@ type load struct {
 	stream      *Stream
 	mu          sync.Mutex // guards stream in a closed loop
 	dispatcher  *dispatcher
-	sharder     Sharder // nil if all keys share one queue
+	sharder     Sharder       // nil if all keys share one queue
+	rotation    *nodeRotation // nil if the clients choose the nodes
 	retry       *retryPolicy
 	jobs        chan job  // passes jobs to idle worker goroutines
 	spawnWorker func(job) // starts a new worker goroutine with a first job
@@ -202,6 +205,8 @@ func (p *pool) run(
 		shards = p.spec.Shards
 	}
 	l.dispatcher = newDispatcher(sizes, shards)
+	l.dispatcher.refusals = &p.refusals
+	l.spreadOverNodes()
 	defer p.shrinkTo(sizes.base) // the final reads may need the connections
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -384,7 +389,7 @@ func (l *load) dispatchOnSchedule(ctx context.Context, d *readAhead) {
 			}
 			l.offeredOps++
 			it.dispatchDelay = now - it.due
-			if slot, free := l.dispatcher.offer(it, l.shardOf(it.row.Key), now); free {
+			if slot, free := l.dispatcher.offer(it, l.laneOf(it.row), now); free {
 				it.clientWasFree = true
 				d.start(slot, it)
 			}

@@ -111,6 +111,15 @@ type refusalDetector struct {
 
 	mu    sync.Mutex
 	nodes map[string]nodeService
+	// freedConnections counts the evicted clients whose place no new client has taken. A server admits that many
+	// although it is at its limit.
+	freedConnections int
+}
+
+func (r *refusalDetector) noteEviction() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.freedConnections++
 }
 
 // A nodeService describes how a node has served the clients since an established client last failed at it.
@@ -132,6 +141,7 @@ func (r *refusalDetector) noteOutcome(a *attempt, served bool) {
 	if !served {
 		if wasEstablished {
 			delete(r.nodes, a.rep.Node)
+			r.freedConnections = 0
 		}
 		return
 	}
@@ -140,7 +150,9 @@ func (r *refusalDetector) noteOutcome(a *attempt, served bool) {
 	if n.successes == 0 {
 		n.since = a.ret
 	}
-	if !wasEstablished {
+	if !wasEstablished && r.freedConnections > 0 {
+		r.freedConnections--
+	} else if !wasEstablished {
 		n.lastAdmitted = max(n.lastAdmitted, a.call)
 	}
 	if roundTripsOfNewClient*(a.ret-a.call) > r.timeout {

@@ -77,6 +77,8 @@ type Attempt struct {
 	From        string
 	Broken      bool // the node did not reply at all, so the next attempt should use another node
 	SawElection bool // the reply shows that a leader election has taken place
+
+	timedOut bool // the client reached the node, and waited until the deadline
 }
 
 // A Result classifies an attempt.
@@ -123,6 +125,7 @@ type Client struct {
 	isExtra        bool // see [workload.Cluster.Extra]
 	defersConnects bool // see [workload.Cluster.DefersConnects]
 
+	keepsSlowNodes    bool // see [workload.Cluster.KeepsSlowNodes]
 	homeIndex         int  // index of the endpoint to try first
 	roundRobin        bool // set for "endpoints: round_robin"
 	followsLeader     bool // set for "endpoints: leader"
@@ -327,6 +330,7 @@ func (c *Client) routeAndSend(
 		a := Attempt{Result: NotApplied, Err: err, Broken: true}
 		if err == nil {
 			a = c.caller.Call(ctx, addr, deadline, req)
+			a.timedOut = time.Until(deadline) < minBackoff
 		}
 		// Follow redirects only to known nodes. Any other address means that the reply is corrupt.
 		if a.Result == Redirected && (c.nodeName(a.To) == "" || redirects == maxRedirects) {

@@ -58,7 +58,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		endpoints: to.Endpoints, leaders: make([]string, shards), suspectLeaders: make([]suspectLeader, shards),
 		shardOf: func(string) int { return 0 }, followersRedirect: d.Redirects != nil && d.Redirects(to),
 		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1},
-		isExtra: to.Extra, defersConnects: to.DefersConnects,
+		isExtra: to.Extra, defersConnects: to.DefersConnects, keepsSlowNodes: to.KeepsSlowNodes,
 	}
 	switch to.Routing {
 	case "leader", "":

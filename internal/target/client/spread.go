@@ -11,6 +11,15 @@ import (
 // then tries the node again, because only requests can reveal that a node returns wrong results after a restart.
 const avoidDuration = time.Second
 
+// Home implements [workload.Homed].
+func (c *Client) Home() int { return c.homeIndex }
+
+// SetHome implements [workload.Homed].
+func (c *Client) SetHome(endpoint int) {
+	c.homeIndex = endpoint
+	c.membership.clientIndex = -1 // the load now decides which clients a new member gets
+}
+
 // nextEndpoint returns the endpoint index for the next request of a client that does not follow the leader. That is the
 // home endpoint, or the first one after it that has not failed recently. If all have failed recently, it returns the
 // one with the oldest failure.
@@ -35,14 +44,16 @@ func (c *Client) nextEndpoint() int {
 // updateNonLeaderRouting updates the routing state of a client that does not follow the leader with the result of an
 // attempt at addr.
 func (c *Client) updateNonLeaderRouting(addr string, a Attempt) {
-	if !a.Broken && !c.roundRobin {
+	isMerelySlow := a.timedOut && c.keepsSlowNodes
+	mustLeave := a.Broken && !isMerelySlow
+	if !mustLeave && !c.roundRobin {
 		return
 	}
 	at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
 	if at < 0 {
 		return
 	}
-	if a.Broken {
+	if mustLeave {
 		if c.failedAt == nil {
 			c.failedAt = make([]time.Time, len(c.endpoints))
 		}
