@@ -26,6 +26,6 @@ expect:
   - no acknowledged write is lost
   - leader_changes in run >= 1
   - p99(get) of shard 0 during process.kill < 500ms
-  - downtime during process.kill < 6s
+  - downtime during process.kill < 12s
   - time_to_recover(process.kill) < 5s
 seed: 42

@@ -62,7 +62,7 @@ func (rec *record) longestOutagesOf(faults []run.Span) []run.Downtime {
 		if o.Length() < negligible {
 			return
 		}
-		for _, i := range metric.CausesOf(o.Span, faults) {
+		for _, i := range metric.CausesOf(o, faults) {
 			keepLonger(&longest[i], run.Downtime{Of: class, Max: o.Length(), AtLeast: o.IsOpenEnded()})
 		}
 	})

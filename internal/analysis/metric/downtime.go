@@ -16,10 +16,15 @@ const faultEdgeSlack = int64(100 * time.Millisecond)
 
 // CausesOf returns the indexes of the faults that an outage belongs to. Of those that were active when it began, these
 // are the ones that started last.
-func CausesOf(outage run.Span, faults []run.Span) (causes []int) {
+func CausesOf(outage opstats.Outage, faults []run.Span) (causes []int) {
+	// In a light load, the last success may precede the fault by several of the gaps between requests.
+	const gaps = 5
+	lead := min(gaps*outage.Length()/int64(max(outage.Requests, 1)), outage.Length()/4, int64(time.Second))
+	onset := run.Span{Start: outage.Start - faultEdgeSlack, End: min(outage.Start+max(lead, faultEdgeSlack), outage.End)}
+
 	var lastStart int64
 	for i, f := range faults {
-		if f.Widen(faultEdgeSlack).Contains(outage.Start) && f.Start < outage.End {
+		if f.Overlap(onset) > 0 {
 			causes = append(causes, i)
 			lastStart = max(lastStart, f.Start)
 		}
@@ -48,7 +53,7 @@ func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string)
 			return
 		}
 
-		counted := countedPart(o.Span, spans, faults)
+		counted := countedPart(o, spans, faults)
 		if o.IsOpenEnded() && counted.Length() > 0 && counted.End+faultEdgeSlack >= o.End {
 			out.IsLowerBound = true
 		}
@@ -70,8 +75,8 @@ func (m Metric) measureDowntime(src Source, spans []run.Span, periodText string)
 }
 
 // countedPart returns the part of an outage that counts in a period.
-func countedPart(outage run.Span, period, faults []run.Span) (longest run.Span) {
-	for _, part := range Intersect([]run.Span{outage}, period) {
+func countedPart(outage opstats.Outage, period, faults []run.Span) (longest run.Span) {
+	for _, part := range Intersect([]run.Span{outage.Span}, period) {
 		if part.Length() > longest.Length() {
 			longest = part
 		}
@@ -83,7 +88,7 @@ func countedPart(outage run.Span, period, faults []run.Span) (longest run.Span) 
 	for _, i := range CausesOf(outage, faults) {
 		soonAfterStart := faults[i].Start + min(faultEdgeSlack, faults[i].Length()/2)
 		if slices.ContainsFunc(period, func(s run.Span) bool { return s.Contains(soonAfterStart) }) {
-			return outage
+			return outage.Span
 		}
 	}
 	return longest
