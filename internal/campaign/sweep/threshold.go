@@ -29,6 +29,9 @@ type Crossing struct {
 	// guess.
 	OnlyRangeKnown bool `json:"between,omitempty"`
 
+	// CountsBounds is set if a point counts as above the limit only because its value is a lower bound.
+	CountsBounds bool `json:"counts_bounds,omitempty"`
+
 	pointsWithOutliers []Point // points that had outliers
 	bracket            []Point // the points on both sides of the threshold, or the nearest end point if none was found
 	// whether the metric jumps between the two points around the threshold, so that no line can be fitted
@@ -44,21 +47,23 @@ func FindThreshold(l Limit, points []Point) Crossing {
 		l.noise = estimateNoise(points)
 	}
 	c := l.findThreshold(l.withBoundsAboveLimit(kept))
+	c.CountsBounds = slices.ContainsFunc(kept, l.isBoundBelowLimit)
 	c.Runs = countTrials(points)
 	c.Outliers = countTrials(points) - countTrials(kept)
 	c.pointsWithOutliers = suspect
 	return c
 }
 
-// withBoundsAboveLimit moves the points above the limit whose latency or downtime is mostly known as a lower bound.
-// Such a point never shows that the store stayed below a limit.
+// isBoundBelowLimit reports whether a point's latency or downtime is mostly known as a lower bound below the limit.
+func (l Limit) isBoundBelowLimit(p Point) bool {
+	return l.Metric.Op != "" && 2*p.Bounds >= p.N && p.Mid <= l.Value
+}
+
+// withBoundsAboveLimit moves such points above the limit, because they do not show that the store stayed below it.
 func (l Limit) withBoundsAboveLimit(points []Point) []Point {
-	if l.Metric.Op == "" {
-		return points
-	}
 	moved := slices.Clone(points)
 	for i, p := range moved {
-		if 2*p.Bounds >= p.N && p.Mid <= l.Value {
+		if l.isBoundBelowLimit(p) {
 			tooFarToInterpolate := 2 * maxSmoothRatio * l.Value
 			moved[i] = p.withValues(l.Metric, slices.Repeat([]float64{tooFarToInterpolate}, p.N))
 		}

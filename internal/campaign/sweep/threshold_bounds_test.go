@@ -13,7 +13,8 @@ func TestLatencyThatIsOnlyALowerBoundCountsAsAboveTheLimit(t *testing.T) {
 			Point{Dose: 1}.withValues(f, []float64{1e8, 1.1e8}),
 			Point{Dose: 2, Bounds: bounds}.withValues(f, []float64{1e9, 1e9}),
 		}
-		if c := FindThreshold(Limit{Metric: f, Cmp: ">", Value: 2e9}, points); c.Found != wantFound {
+		c := FindThreshold(Limit{Metric: f, Cmp: ">", Value: 2e9}, points)
+		if c.Found != wantFound || c.CountsBounds != wantFound {
 			t.Errorf("with %d bounds: %+v", bounds, c)
 		}
 	}

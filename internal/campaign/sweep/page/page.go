@@ -182,6 +182,9 @@ func describeCrossing(d *sweep.Design, z sweep.CurveThreshold) string {
 	default:
 		text += " holds at no tested value"
 	}
+	if z.CountsBounds {
+		text += ", counting failed requests as above the limit"
+	}
 	return text
 }
 
