@@ -100,8 +100,11 @@ func TestMemberCanBeReplacedAndChangeSurvivesRestart(t *testing.T) {
 		}
 	}
 
-	for shard, key := range keys {
+	// A node compacts all of its shards, and raft refuses that while one of them is applying a change of members.
+	for shard := range keys {
 		k.mustPost(k.waitForLeaderOf(shard), "/compact", "")
+	}
+	for shard, key := range keys {
 		for range 2 { // a repeated request succeeds
 			if status, why := k.changeMember("add", shard, all[3]); status != 200 {
 				t.Fatal(status, why)
