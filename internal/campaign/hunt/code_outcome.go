@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -136,30 +137,48 @@ func (e holdEvidence) findStall(minLength int64, minCount int) (_ holdResult, is
 // findOutage looks for at least minCount failures over at least minLength, of the kinds of request that did not succeed
 // in the last minLength of the hold.
 func (e holdEvidence) findOutage(requests []request, minLength int64, minCount int) (_ outage, isFound bool) {
-	lastSuccess := map[string]request{}
-	for _, r := range requests {
-		if e.succeeded(r) && r.End > lastSuccess[r.kind].End {
-			lastSuccess[r.kind] = r
-		}
-	}
-
 	o := outage{Span: run.Span{Start: e.End, End: e.Start}, failures: map[string]int{}}
+	byKind := e.unendedOutages(requests)
 	var count int
-	var anySuccess int64
+	var allDownSince int64
 	for _, r := range requests {
-		last := lastSuccess[r.kind]
-		if e.failed(r) && r.End > last.End && e.End-last.End >= minLength {
+		down := byKind[r.kind]
+		if e.failed(r) && r.End > down.Start && down.Length() >= minLength {
 			count++
 			o.failures[r.kind]++
 			o.Span = run.Span{Start: min(o.Start, r.Start), End: max(o.End, min(r.End, e.End))}
-			anySuccess = max(anySuccess, last.End)
+			allDownSince = max(allDownSince, down.Start)
 		}
 	}
-	o.Start = max(o.Start, anySuccess)
+	o.Start = max(o.Start, allDownSince)
 
 	// Without a late failure, the store may have recovered unobserved.
 	isRecent := e.End-o.End <= max(e.Length()/3, 2*minWait)
 	return o, count >= minCount && o.Length() >= minLength && isRecent
+}
+
+// unendedOutages returns, for each kind of request, the outage with which the hold ended.
+func (e holdEvidence) unendedOutages(requests []request) map[string]opstats.Outage {
+	unended := map[string]opstats.Outage{}
+	finders := map[string]*opstats.OutageFinder{}
+	for _, r := range requests {
+		if finders[r.kind] == nil {
+			finders[r.kind] = &opstats.OutageFinder{Found: func(o opstats.Outage) {
+				if o.Unended {
+					unended[r.kind] = o
+				}
+			}}
+			finders[r.kind].AddRequest(e.Span) // The load goes on, even while no client is free to send it.
+		}
+		if e.succeeded(r) {
+			finders[r.kind].AddSuccess(r.End)
+		}
+	}
+
+	for _, finder := range finders {
+		finder.Finish(e.End)
+	}
+	return unended
 }
 
 func (e holdEvidence) decideWithoutStall() holdResult {
