@@ -615,6 +615,15 @@ type Felt struct {
 	// Now is the metric's value during the slowdown.
 	Now  float64 `json:"now"`
 	Unit string  `json:"unit"` // "ns" or "per_s"
+
+	AtLeast       bool `json:"at_least,omitempty"`        // the value during the slowdown is only a lower bound
+	BeforeAtLeast bool `json:"before_at_least,omitempty"` // the earlier value is only a lower bound
+}
+
+// Values formats both values with format, and puts ">" before a lower bound.
+func (f Felt) Values(format func(value float64, unit string) string) (before, now string) {
+	marks := map[bool]string{true: ">"}
+	return marks[f.BeforeAtLeast] + format(f.Before, f.Unit), marks[f.AtLeast] + format(f.Now, f.Unit)
 }
 
 // Suspect is one candidate root cause.

@@ -24,5 +24,6 @@ expect:
   - linearizable
   - no acknowledged write is lost
   - leader_changes in run >= 1
+  - downtime during net.partition < 6s
   - time_to_recover(net.partition) < 6s
 seed: 42

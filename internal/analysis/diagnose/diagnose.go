@@ -144,7 +144,7 @@ func (o *Observations) analyzeSlowdown(s, baseline run.Span) *finding {
 	}
 
 	lead := run.Span{Start: s.Start, End: max(onset, s.Start)}
-	isMinor := o.clientStatsIn(lead).mean < o.clientStatsIn(s).mean
+	isMinor := o.clientStatsIn(lead).mean.value < o.clientStatsIn(s).mean.value
 	if lead.Length() > minStatsWindow && lead.Length() < mergeGap+scanWindow && isMinor {
 		return o.analyzePeriod(run.Span{Start: onset, End: s.End}, baseline)
 	}

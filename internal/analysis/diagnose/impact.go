@@ -9,7 +9,6 @@ import (
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // opsDue returns the operations that were scheduled to start in s.
@@ -38,11 +37,17 @@ func (o *Observations) offeredAndServedRates(s run.Span) (offered, served float6
 
 // clientStats holds the clients' latency quantiles, in ns, and their throughput in one span.
 type clientStats struct {
-	p50, p99   [2]float64 // indexed by class (reads, writes); NaN if there were too few operations
-	mean       float64    // of the operations that were sent; NaN if there were too few
-	offered    float64    // operations that were due, per second
-	throughput float64    // successful operations per second; NaN if a load tool has no whole summary in the span
-	anyDropped bool       // a load tool dropped requests
+	p50, p99   [2]clientValue // indexed by class (reads, writes)
+	mean       clientValue    // of the operations that were sent
+	offered    float64        // operations that were due, per second
+	throughput float64        // successful operations per second; NaN if a load tool has no whole summary in the span
+	anyDropped bool           // a load tool dropped requests
+}
+
+// A clientValue is the value of a client metric. It is NaN if there were too few operations.
+type clientValue struct {
+	value        float64
+	isLowerBound bool
 }
 
 // The smallest numbers of operations for which a median and a higher quantile are reported.
@@ -54,70 +59,74 @@ func (o *Observations) clientStatsIn(s run.Span) clientStats {
 
 // measureClients returns the metrics of a load in s. Only a get counts as a read; see [packedOp.unpack].
 func measureClients(load opstats.Load, s run.Span) clientStats {
-	var latencies [2][]int64
-	var sum, dropped int64
+	byClass := [2]opstats.Distribution{{Exact: true}, {Exact: true}}
+	sent := opstats.Distribution{Exact: true}
+	dropped := 0
 	all := []*opstats.Tally{{Observe: func(op *history.Op) {
 		if op.DroppedByTool() {
 			dropped++
 			return
 		}
-		class := btoi(op.Kind != history.Get)
-		latencies[class] = append(latencies[class], op.Return-op.Due)
-		sum += op.Return - op.Due
+		latency := opstats.LatencyRule{Timeout: assumedTimeout}.Latency(op)
+		byClass[btoi(op.Kind != history.Get)].Add(latency)
+		sent.Add(latency)
 	}}}
 	covered := load.Measure([]run.Span{s}, func(*history.Op) []*opstats.Tally { return all })
 
-	m := clientStats{mean: math.NaN(), throughput: math.NaN(), anyDropped: dropped > 0}
+	m := clientStats{mean: valueOf(&sent, opstats.Mean(), 1), throughput: math.NaN(), anyDropped: dropped > 0}
 	if len(covered) > 0 {
 		m.offered = opstats.PerSecond(all[0].Counts.All(), covered[0].Length())
 		m.throughput = opstats.PerSecond(all[0].Completed, covered[0].Length())
 	}
-	if n := len(latencies[0]) + len(latencies[1]); n > 0 {
-		m.mean = float64(sum) / float64(n)
-	}
-	for class, sent := range latencies {
-		slices.Sort(sent)
-		m.p50[class] = quantileWithDropped(sent, int(dropped), 0.5)
-		m.p99[class] = quantileWithDropped(sent, int(dropped), 0.99)
+
+	for class := range byClass {
+		latencies := &byClass[class]
+		for range dropped {
+			latencies.Add(opstats.Latency{NS: droppedLatency})
+		}
+		m.p50[class] = valueOf(latencies, opstats.Quantile(0.5), minMedianOps+dropped)
+		m.p99[class] = valueOf(latencies, opstats.Quantile(0.99), minQuantileOps+dropped)
 	}
 	return m
 }
 
-// quantileWithDropped returns the q-quantile of the sorted latencies of the sent requests, and of the slower ones
-// that a load tool dropped. It returns NaN if the quantile falls on a dropped request.
-func quantileWithDropped(sent []int64, dropped int, q float64) float64 {
-	rank := stats.Rank(q, len(sent)+dropped)
-	tooFew := len(sent) < minMedianOps || (q > 0.5 && len(sent) < minQuantileOps)
-	if rank >= len(sent) || tooFew {
-		return math.NaN()
+// droppedLatency ranks a request that a load tool dropped after all others. A quantile that falls on it is unknown.
+const droppedLatency = 1 << 62
+
+func valueOf(latencies *opstats.Distribution, statistic opstats.Statistic, minOps int) clientValue {
+	low, high := latencies.Bounds(statistic)
+	if latencies.N() < int64(minOps) || low >= droppedLatency {
+		return clientValue{value: math.NaN()}
 	}
-	return float64(sent[rank])
+	return clientValue{low, opstats.IsOnlyBound(low, high)}
 }
 
 // A clientMetric is one value of [clientStats], such as the median latency of reads.
 type clientMetric struct {
 	name, unit string
-	value      func(clientStats) float64
+	value      func(clientStats) clientValue
 	minFactor  float64 // the factor by which the metric must get worse to show a slowdown
 }
 
 var impactMetrics = []clientMetric{
-	{"p50(get)", "ns", func(m clientStats) float64 { return m.p50[0] }, 1 + minImpact},
-	{"p99(get)", "ns", func(m clientStats) float64 { return m.p99[0] }, lateFactor},
-	{"p50(put)", "ns", func(m clientStats) float64 { return m.p50[1] }, 1 + minImpact},
-	{"p99(put)", "ns", func(m clientStats) float64 { return m.p99[1] }, lateFactor},
+	{"p50(get)", "ns", func(m clientStats) clientValue { return m.p50[0] }, 1 + minImpact},
+	{"p99(get)", "ns", func(m clientStats) clientValue { return m.p99[0] }, lateFactor},
+	{"p50(put)", "ns", func(m clientStats) clientValue { return m.p50[1] }, 1 + minImpact},
+	{"p99(put)", "ns", func(m clientStats) clientValue { return m.p99[1] }, lateFactor},
 	throughputMetric,
 }
 
 var (
-	throughputMetric = clientMetric{"throughput", "per_s", func(m clientStats) float64 { return m.throughput }, 1 + minImpact}
-	meanMetric       = clientMetric{"mean", "ns", func(m clientStats) float64 { return m.mean }, lateFactor}
+	throughputMetric = clientMetric{"throughput", "per_s", throughputOf, 1 + minImpact}
+	meanMetric       = clientMetric{"mean", "ns", func(m clientStats) clientValue { return m.mean }, lateFactor}
 )
+
+func throughputOf(m clientStats) clientValue { return clientValue{value: m.throughput} }
 
 // requestMetrics are the metrics of a load whose requests are not known to be reads or writes.
 var requestMetrics = []clientMetric{
-	{"p50", "ns", func(m clientStats) float64 { return m.p50[1] }, 1 + minImpact},
-	{"p99", "ns", func(m clientStats) float64 { return m.p99[1] }, lateFactor},
+	{"p50", "ns", func(m clientStats) clientValue { return m.p50[1] }, 1 + minImpact},
+	{"p99", "ns", func(m clientStats) clientValue { return m.p99[1] }, lateFactor},
 	throughputMetric,
 }
 
@@ -157,9 +166,18 @@ func (o *Observations) clientImpact(s, baseline run.Span) []run.Felt {
 // compareClients returns those of the metrics that both periods have.
 func compareClients(metrics []clientMetric, now, before clientStats) (impact []run.Felt) {
 	for _, m := range metrics {
-		if !math.IsNaN(m.value(now)) && !math.IsNaN(m.value(before)) {
-			impact = append(impact, run.Felt{What: m.name, Before: m.value(before), Now: m.value(now), Unit: m.unit})
+		is, was := m.value(now), m.value(before)
+		if math.IsNaN(is.value) || math.IsNaN(was.value) {
+			continue
 		}
+		impact = append(impact, run.Felt{
+			What:          m.name,
+			Before:        was.value,
+			BeforeAtLeast: was.isLowerBound,
+			Now:           is.value,
+			AtLeast:       is.isLowerBound,
+			Unit:          m.unit,
+		})
 	}
 	return impact
 }

@@ -28,7 +28,11 @@ func TestOfferedLoadCountsScheduledOperationsAndThroughputSuccessfulOnes(t *test
 func TestClientLatencyStatisticsHaveQuantilesOnlyForClassesWithRequests(t *testing.T) {
 	o := observedOps(opsTaking(history.Put, 98, 0, 5), opsTaking(history.Put, 2, 0, 8))
 	want := clientStats{
-		p50: [2]float64{math.NaN(), 5}, p99: [2]float64{math.NaN(), 8}, mean: 5.06, offered: 100, throughput: 100,
+		p50:        [2]clientValue{{value: math.NaN()}, {value: 5}},
+		p99:        [2]clientValue{{value: math.NaN()}, {value: 8}},
+		mean:       clientValue{value: 5.06},
+		offered:    100,
+		throughput: 100,
 	}
 	assertEqual(t, "statistics", o.clientStatsIn(secs(0, 1)), want)
 }

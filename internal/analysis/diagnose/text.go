@@ -116,7 +116,8 @@ func formatStrongestImpact(all []run.Felt) string {
 		return "too few operations"
 	}
 	f := strongestImpact(all)
-	return fmt.Sprintf("%s %s → %s", f.What, formatValue(f.Before, f.Unit), formatValue(f.Now, f.Unit))
+	before, now := f.Values(formatValue)
+	return fmt.Sprintf("%s %s → %s", f.What, before, now)
 }
 
 // formatHighestMedian formats the highest median latency among the client metrics.
@@ -125,7 +126,8 @@ func formatHighestMedian(all []run.Felt) string {
 	highest := 0.0
 	for _, f := range all {
 		if f.Unit == "ns" && !strings.HasPrefix(f.What, "p99") && f.Now > highest {
-			text = f.What + " " + formatValue(f.Now, f.Unit)
+			_, now := f.Values(formatValue)
+			text = f.What + " " + now
 			highest = f.Now
 		}
 	}

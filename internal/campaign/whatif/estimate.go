@@ -55,6 +55,8 @@ func (r *recordedRun) trialsOf(resource int, m rankingMetric, from, to int64) (t
 			why = all[failed].errorText
 		case all[0].from < from || all[n].to > to:
 			why = "the leader changed"
+		case slices.ContainsFunc(all, func(s recordedSlice) bool { return s.isLowerBound }):
+			why = "the metric depends on requests that got no reply; raise workload.timeout"
 		case slices.ContainsFunc(all, func(s recordedSlice) bool { return !s.hasValue }):
 			why = fmt.Sprintf("a slice had fewer than %d operations; use a longer --slice", m.requiredOps())
 		default:

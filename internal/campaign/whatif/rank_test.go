@@ -245,3 +245,14 @@ func TestRankingIsInconclusiveWithoutACluster(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeoutsAreNotRankedAsLatencies(t *testing.T) {
+	dir := latencyModel{latency: func(c func(string) float64) float64 { return c("disk n1") }}.simulateRun(t, "")
+	ops := dir[run.HistoryFile]
+	ops.Data = bytes.ReplaceAll(ops.Data, []byte(`"outcome":"ok"`), []byte(`"outcome":"unknown","error":"timeout"`))
+
+	r, err := Analyze(dir, "")
+	if err != nil || r.ExitCode != 4 || !strings.Contains(fmt.Sprint(r), "workload.timeout") {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

@@ -43,6 +43,7 @@ type recordedSlice struct {
 	errorText     string
 	value         float64 // the metric's value in this slice, as computed by measureSlice
 	hasValue      bool
+	isLowerBound  bool    // the metric falls on unanswered requests, so the slice has no value
 	medianLatency float64 // the median latency, unless the metric is throughput
 }
 
@@ -132,7 +133,7 @@ func (r *recordedRun) countCompleted(from, to int64) int64 {
 }
 
 // measureSlice returns the metric's value in a time slice, in nanoseconds. For throughput, that is the time per
-// operation. ok is false if the slice has too few operations.
+// operation. ok is false if the slice has too few operations, or only a lower bound.
 func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64, ok bool) {
 	src := r.ops.Source
 	src.Latencies = r.latencies
@@ -157,7 +158,8 @@ func (r *recordedRun) measureSlice(s *recordedSlice, m rankingMetric) (v float64
 	until := max(middle, s.to-median(middle))
 	s.medianLatency = float64(median(until))
 	got := over(until)
-	return got.Value, int(got.N) >= m.requiredOps()
+	s.isLowerBound = got.IsLowerBound
+	return got.Value, int(got.N) >= m.requiredOps() && !got.IsLowerBound
 }
 
 // latencies returns the latencies of the operations that start within spans. For service times, an operation starts

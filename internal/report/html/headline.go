@@ -295,8 +295,7 @@ func describeClientImpact(impacts []run.Felt) string {
 			}
 		}
 		if best.What != "" {
-			before := quantity.Time(int64(best.Before))
-			now := quantity.Time(int64(best.Now))
+			before, now := best.Values(func(ns float64, _ string) string { return quantity.Time(int64(ns)) })
 			return fmt.Sprintf(": %s latency rose from %s to %s", best.What, before, now)
 		}
 	}

@@ -13,16 +13,17 @@ import (
 
 // A Summary is a run's entry in the list of runs. It is built from the run's result and manifest only.
 type Summary struct {
-	Run         string   `json:"run"` // name of the run's directory
-	Scenario    string   `json:"scenario"`
-	Started     string   `json:"started"`
-	Target      string   `json:"target"`
-	Verdict     string   `json:"verdict"` // a [run.Verdict], [VerdictRunning], [VerdictLinkedOutside], or "" if there is none
-	Headline    string   `json:"headline"`
-	Notes       []string `json:"notes,omitempty"` // warnings, the target's guarantee, and skipped checks
-	Cause       string   `json:"cause"`
-	P99Slowdown float64  `json:"factor"` // p99 in the fault phase divided by the baseline's; 0 if unknown
-	Lacks       []string `json:"lacks"`  // descriptions of the data that could not be read, with the reasons
+	Run          string   `json:"run"` // name of the run's directory
+	Scenario     string   `json:"scenario"`
+	Started      string   `json:"started"`
+	Target       string   `json:"target"`
+	Verdict      string   `json:"verdict"` // a [run.Verdict], [VerdictRunning], [VerdictLinkedOutside], or "" if there is none
+	Headline     string   `json:"headline"`
+	Notes        []string `json:"notes,omitempty"` // warnings, the target's guarantee, and skipped checks
+	Cause        string   `json:"cause"`
+	P99Slowdown  float64  `json:"factor"`             // p99 in the fault phase divided by the baseline's; 0 if unknown
+	IsLowerBound bool     `json:"at_least,omitempty"` // applies to P99Slowdown
+	Lacks        []string `json:"lacks"`              // descriptions of the data that could not be read, with the reasons
 }
 
 // Values of Summary.Verdict for runs without a verdict.
@@ -57,8 +58,9 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	}
 	s := Summary{
 		Scenario: res.Scenario, Started: formatStartTime(m), Target: describeTarget(res.Target),
-		Verdict: string(res.Verdict), Headline: headline(res), P99Slowdown: p99Slowdown(res), Lacks: []string{},
+		Verdict: string(res.Verdict), Headline: headline(res), Lacks: []string{},
 	}
+	s.P99Slowdown, s.IsLowerBound = p99Slowdown(res)
 	if judged {
 		s.Cause = slowdownCause(res.Verdict, text.MarkSkippedChecks(res).Diagnosis)
 		s.Notes = text.VerdictNotes(res)
@@ -94,13 +96,15 @@ func describeTarget(t run.Target) string {
 }
 
 // p99Slowdown returns the p99 latency of the fault phase divided by that of the baseline, or 0 if either is unknown.
-func p99Slowdown(r run.Result) float64 {
-	p99 := map[string]float64{}
+func p99Slowdown(r run.Result) (factor float64, isLowerBound bool) {
+	latencies := map[string]run.Quantiles{}
 	for _, p := range r.Phases {
-		p99[p.Name] = float64(p.Ops["all"].Response.P99)
+		latencies[p.Name] = p.Ops["all"].Response
 	}
-	if p99["baseline"] <= 0 {
-		return 0
+
+	baseline, fault := latencies["baseline"], latencies["fault"]
+	if baseline.P99 <= 0 || baseline.IsLowerBound(baseline.P99) {
+		return 0, false
 	}
-	return math.Round(100*p99["fault"]/p99["baseline"]) / 100
+	return math.Round(100*float64(fault.P99)/float64(baseline.P99)) / 100, fault.IsLowerBound(fault.P99)
 }

@@ -172,6 +172,7 @@ var templateFuncs = template.FuncMap{
 	"opsCount":    text.FormatIfMeasured[int64],
 	"observed":    text.FormatObservedValue,
 	"percentile":  text.FormatPercentile,
+	"downtime":    text.DescribeDowntime,
 	"toolNotes":   text.LatencyTableNotes,
 	"at":          text.FormatRunTime,
 	"planned":     text.FormatPlannedStart,

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -23,9 +23,14 @@ func clientMetrics(res run.Result) [][]string {
 		if n := all.Errors(); n > 0 {
 			errorRate = fmt.Sprintf("%.2g %%", 100*float64(n)/float64(all.OK+all.Fail+all.Unknown))
 		}
+		put, get := ops["put"].Response, ops["get"].Response
 		rows = append(rows, []string{
-			phase, quantity.Time(ops["put"].Response.P50), quantity.Time(ops["get"].Response.P50),
-			quantity.Time(all.Response.P99), fmt.Sprintf("%.0f/s", all.Rate), errorRate,
+			phase,
+			text.FormatBounded(put.P50, put.AtLeastFrom),
+			text.FormatBounded(get.P50, get.AtLeastFrom),
+			text.FormatBounded(all.Response.P99, all.Response.AtLeastFrom),
+			fmt.Sprintf("%.0f/s", all.Rate),
+			errorRate,
 		})
 	}
 	return rows

@@ -163,8 +163,9 @@ func degradation(f run.Felt) float64 {
 
 // formatImpact formats the value of a client metric, preceded by its baseline value if it has one.
 func formatImpact(f run.Felt) string {
+	before, now := f.Values(FormatQuantity)
 	if f.Before > 0 {
-		return FormatQuantity(f.Before, f.Unit) + " → " + FormatQuantity(f.Now, f.Unit)
+		return before + " → " + now
 	}
-	return FormatQuantity(f.Now, f.Unit)
+	return now
 }

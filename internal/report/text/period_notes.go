@@ -11,7 +11,7 @@ import (
 func LatencyTableNotes(r run.Result) (notes []string) {
 	for _, p := range r.Periods {
 		if p.Downtime.Max > 0 {
-			notes = append(notes, fmt.Sprintf("downtime of %s %s: %s", p.ID, p.Kind, describeDowntime(p.Downtime)))
+			notes = append(notes, fmt.Sprintf("downtime of %s %s: %s", p.ID, p.Kind, DescribeDowntime(p.Downtime)))
 		}
 	}
 
@@ -28,7 +28,8 @@ func LatencyTableNotes(r run.Result) (notes []string) {
 	return append(notes, LoadToolNotes(r)...)
 }
 
-func describeDowntime(d run.Downtime) string {
+// DescribeDowntime returns the length of an outage, and which requests it concerns.
+func DescribeDowntime(d run.Downtime) string {
 	text := markBound(FormatDuration(d.Max), d.AtLeast)
 	if d.Repetitions > 1 {
 		text = fmt.Sprintf("median %s, max %s, n=%d", FormatDuration(d.Median), text, d.Repetitions)

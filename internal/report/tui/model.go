@@ -68,6 +68,8 @@ type loadPoint struct {
 	at     time.Duration
 	p99    float64 // the p99 latency in ns
 	okPerS float64
+
+	atLeastFrom time.Duration // see [workload.Progress]
 }
 
 // baselineLoad holds the load's median metrics in the baseline phase.
@@ -244,7 +246,7 @@ func (m *Model) Load(p workload.Progress, now time.Time) {
 	if m.startTime.IsZero() || m.phase == "" || p.OK+p.Failed+p.Unknown == 0 {
 		return
 	}
-	m.loadPoints = append(m.loadPoints, loadPoint{now.Sub(m.startTime), float64(p.P99), p.OKPerS})
+	m.loadPoints = append(m.loadPoints, loadPoint{now.Sub(m.startTime), float64(p.P99), p.OKPerS, p.AtLeastFrom})
 }
 
 // AddSample records a node's telemetry sample.

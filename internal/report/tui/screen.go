@@ -335,6 +335,9 @@ func (m *Model) loadMetrics() (p99, p99Ratio, perS, rateRatio string) {
 	}
 	latest := m.loadPoints[len(m.loadPoints)-1]
 	p99 = quantity.Time(int64(latest.p99))
+	if latest.atLeastFrom > 0 && latest.p99 >= float64(latest.atLeastFrom) {
+		p99 = ">" + p99
+	}
 	perS = fmt.Sprintf("%.0f op/s", latest.okPerS)
 	if latest.p99 == 0 && latest.okPerS > 0 { // Some load tools print only mean latencies, so there is no p99.
 		p99 = "-"

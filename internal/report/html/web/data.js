@@ -63,6 +63,7 @@
  * @property {string[]} [notes] warnings, the store's guarantee, and checks that were not made
  * @property {string} cause
  * @property {number} factor 0 if it is not known
+ * @property {boolean} [at_least] the factor is only a lower bound
  * @property {string[]} lacks
  */
 

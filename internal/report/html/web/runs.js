@@ -68,7 +68,7 @@ function row(run) {
 	for (const text of run.lacks) what.append(element("small", `Missing: ${text}`, "lacks"));
 	const time = element("td", run.started.replace(" UTC", ""), "time");
 	time.title = run.run;
-	tr.append(choose, time, scenario, element("td", verdictWords(run.verdict), `result ${run.verdict}`), what, element("td", run.factor ? `${show(run.factor, "")}x` : "", "number factor"));
+	tr.append(choose, time, scenario, element("td", verdictWords(run.verdict), `result ${run.verdict}`), what, element("td", run.factor ? `${run.at_least ? ">" : ""}${show(run.factor, "")}x` : "", "number factor"));
 	return tr;
 }
 

@@ -43,7 +43,7 @@ for (const [width, height, colorScheme] of /** @type {[number, number, "light" |
 	await page.waitForSelector("html[data-ready]", { state: "attached" });
 	if ((await rows.count()) !== 2) say("a filter is forgotten when the page is loaded again");
 	await page.getByLabel("Verdict").selectOption("");
-	const factors = async () => (await page.locator("#runs tbody .factor").allTextContents()).map((text) => Number.parseFloat(text) || 0);
+	const factors = async () => (await page.locator("#runs tbody .factor").allTextContents()).map((text) => Number.parseFloat(text.replace(">", "")) || 0);
 	await page.getByRole("button", { name: "p99 factor" }).click();
 	const sorted = await factors();
 	if (sorted.some((v, i) => i > 0 && v > sorted[i - 1])) say(`not sorted by factor: ${sorted}`);
