@@ -55,6 +55,7 @@ type fsm struct {
 	appliedIndex uint64 // index of the last entry that this state machine has applied
 	openViews    int    // number of stateViews that have not been released
 
+	position atomic.Uint64 // a copy of appliedIndex that can be read while an entry is being applied
 	restores atomic.Uint64 // number of snapshots that have replaced the state
 
 	ops       []op  // scratch space of Raft's goroutine: the commands of the current batch
@@ -92,6 +93,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	defer f.mu.Unlock()
 	defer func() {
 		f.keys.Publish()
+		f.position.Store(f.appliedIndex)
 		f.locks.end(&t)
 		f.tracer.Note(&stages.Record{
 			Kind: stages.Apply, Group: f.group, Peer: stages.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
@@ -353,6 +355,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	f.keys.Replace(fresh.keys)
 	f.sessions = fresh.sessions
 	f.appliedIndex = fresh.appliedIndex
+	f.position.Store(f.appliedIndex)
 	f.restores.Add(1)
 	return nil
 }

@@ -38,12 +38,15 @@ type GroupStatus struct {
 	LeaderClient string `json:"leader_client"` // the leader's client address
 	Readable     bool   `json:"readable"`      // whether this node leads and has applied its term's barrier
 	Commit       uint64 `json:"commit"`
-	Applied      uint64 `json:"applied"` // Raft's applied index, which includes Raft's own entries
+	Applied      uint64 `json:"applied"` // index of the last entry that Raft has queued for the state machine
 	LastIndex    uint64 `json:"last_index"`
 	Snapshot     uint64 `json:"snapshot"` // index of the last snapshot
 	Keys         int    `json:"keys"`
 	Won          int    `json:"won"`  // how often this process became leader
 	Lost         int    `json:"lost"` // how often this process lost its leadership
+
+	// Position is the index of the last entry that the state machine has applied. Raft's barriers do not count.
+	Position uint64 `json:"position"`
 }
 
 // A ShardStatus is a GroupStatus with the shard's slots.
@@ -102,7 +105,8 @@ func (g *group) status() GroupStatus {
 	st := GroupStatus{
 		Role: strings.ToLower(stats["state"]), Term: g.raft.CurrentTerm(),
 		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(),
-		Keys: g.fsm.keys.Reader().Size(),
+		Keys:     g.fsm.keys.Reader().Size(),
+		Position: g.fsm.position.Load(),
 	}
 	if p, known := g.leader(); known {
 		st.Leader = p.ID

@@ -180,6 +180,9 @@ type NodeInfo struct {
 	Leads  []int  `json:"leads,omitempty"` // shards that the node leads; set only if the cluster has several shards
 
 	SwitchPort int `json:"switch_port"`
+
+	// Position is how much of the replicated log the node has applied, summed over its shards. It is nil if unknown.
+	Position *uint64 `json:"position,omitempty"`
 }
 
 // FaultState is an active fault of a running cluster.

@@ -1,6 +1,7 @@
 package livecluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -176,6 +177,7 @@ func (s *Server) describe(statuses []cluster.Status) Info {
 		node := NodeInfo{
 			Name: n.Name(), IP4: n.IP4().String(), IP6: n.IP6().String(), Client: cluster.ClientAddr(n.Target(), n),
 			SwitchPort: n.Index(),
+			Position:   totalPosition(st),
 			Group:      groups[n.Name()], Init: n.InitPid(), Role: st.Role, Term: st.Term,
 		}
 		if n == s.Cluster.Nodes()[0].Cache() {
@@ -217,4 +219,14 @@ func peerUID(conn net.Conn) (uint32, error) {
 		return 0, credErr
 	}
 	return cred.Uid, nil
+}
+
+func totalPosition(status cluster.Status) (total *uint64) {
+	for shard := range max(len(status.Shards), 1) {
+		if position, isKnown := status.Shard(shard).Position(); isKnown {
+			total = cmp.Or(total, new(uint64))
+			*total += position
+		}
+	}
+	return total
 }

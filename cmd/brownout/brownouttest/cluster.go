@@ -96,9 +96,25 @@ func (c *Cluster) DialTCP(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Nodes returns all nodes, with their current roles.
-func (c *Cluster) Nodes(t testing.TB) []Node {
+func (c *Cluster) Nodes(t testing.TB) (nodes []Node) {
 	t.Helper()
-	return c.mustDo(t, map[string]any{"verb": "info"}).Info.Nodes
+	for _, n := range c.mustDo(t, map[string]any{"verb": "info"}).Info.Nodes {
+		nodes = append(nodes, n.Node)
+	}
+	return nodes
+}
+
+// Positions returns how much of the replicated log each node has applied, by the node's name. A node that reports no
+// position, for example because it is down, is missing.
+func (c *Cluster) Positions(t testing.TB) map[string]uint64 {
+	t.Helper()
+	positions := map[string]uint64{}
+	for _, n := range c.mustDo(t, map[string]any{"verb": "info"}).Info.Nodes {
+		if n.Position != nil {
+			positions[n.Name] = *n.Position
+		}
+	}
+	return positions
 }
 
 // Leader returns the node that leads now. It waits up to a minute for one. Just after a fault, that may still be the
@@ -112,7 +128,7 @@ func (c *Cluster) Leader(t testing.TB) Node {
 		info := c.mustDo(t, map[string]any{"verb": "info"}).Info
 		for _, n := range info.Nodes {
 			if n.Name == info.Leader {
-				return n
+				return n.Node
 			}
 		}
 	}

@@ -17,7 +17,10 @@ type controlReply struct {
 	Unsupported bool   `json:"unsupported"`
 	ID          string `json:"id"`
 	Info        struct {
-		Nodes  []Node `json:"nodes"`
+		Nodes []struct {
+			Node
+			Position *uint64 `json:"position"`
+		} `json:"nodes"`
 		Leader string `json:"leader"`
 	} `json:"info"`
 }

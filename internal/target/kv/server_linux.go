@@ -284,12 +284,12 @@ func (server *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Stat
 	// leader.
 	ready := func(g kvserver.GroupStatus) bool { return g.Leader != "" && (g.Role != "leader" || g.Readable) }
 	out := cluster.Status{
-		Node: n.Name(), Role: st.Role, Leader: st.Leader, Term: st.Term, Applied: st.Applied,
+		Node: n.Name(), Role: st.Role, Leader: st.Leader, Term: st.Term, Applied: st.Position,
 		Ready: ready(st.GroupStatus), Replication: cluster.Replication{Known: true},
 	}
 	for _, g := range st.Shards {
 		out.Shards = append(out.Shards,
-			cluster.ShardStatus{Role: g.Role, Leader: g.Leader, Term: g.Term, Applied: g.Applied})
+			cluster.ShardStatus{Role: g.Role, Leader: g.Leader, Term: g.Term, Applied: g.Position})
 		out.Ready = out.Ready && ready(g.GroupStatus)
 	}
 	return out, nil
