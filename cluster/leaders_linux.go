@@ -21,22 +21,37 @@ type leaderState struct {
 	leader string
 	term   uint64
 
+	lastLeader     string // like leader, but kept while there is none
+	hasSteppedDown bool   // since it last led, lastLeader has answered that it does not
+
 	contestedSince   time.Time // time since which several nodes have claimed to be the only leader; zero if they do not
 	conflictReported bool      // set once an event has reported the current conflict between leaders
 }
 
-// next returns the state that follows prev after the statuses in g were observed at the given time.
-func (prev leaderState) next(g ReplicaGroup, at time.Time) leaderState {
+// next returns the state that follows s after the statuses in g were observed at the given time.
+func (s leaderState) next(g ReplicaGroup, at time.Time) leaderState {
 	now := leaderState{ReplicaGroup: g}
 	now.leader, now.term = leaderOf(g.Statuses)
-	if g.allowsManyLeaders() && slices.Contains(g.Leaders(), prev.leader) {
-		now.leader = prev.leader
+	if g.allowsManyLeaders() && slices.Contains(g.Leaders(), s.leader) {
+		now.leader = s.leader
 	}
+
+	now.lastLeader = cmp.Or(now.leader, s.lastLeader)
+	deniesLeading := func(s Status) bool {
+		return s.Node == now.lastLeader && !s.RoleAssumed && deniesLeadership(g.Statuses, s.Node, 0)
+	}
+	now.hasSteppedDown = now.leader == "" && (s.hasSteppedDown || slices.ContainsFunc(g.Statuses, deniesLeading))
+
 	if g.Rivals() != nil {
-		now.contestedSince = cmp.Or(prev.contestedSince, at)
+		now.contestedSince = cmp.Or(s.contestedSince, at)
 		now.conflictReported = at.Sub(now.contestedSince) > multipleLeadersGracePeriod
 	}
 	return now
+}
+
+// isReelectionAfter reports whether a leader without a term has stepped down and now leads again.
+func (s leaderState) isReelectionAfter(prev leaderState) bool {
+	return s.term == 0 && prev.hasSteppedDown && s.leader == prev.lastLeader
 }
 
 // recordLeaders derives each replica group's leader from st and stores it. It emits an event for each change.
@@ -63,7 +78,7 @@ func (c *Cluster) recordLeaders(st []Status) {
 		if slices.Equal(now.Leaders(), was.Leaders()) && (now.leader == "" || now.term == was.term) {
 			continue
 		}
-		d := run.LeaderData{Term: now.term}
+		d := run.LeaderData{Term: now.term, Reelected: now.isReelectionAfter(was)}
 		if len(groups) > 1 {
 			d.Shard = &i
 		}

@@ -62,7 +62,8 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 		// During startup, an exit that the restart policy will follow with a restart is expected: services that start
 		// together crash until their dependencies are up.
 		isTolerated := willRestart && (faulted || !b.clusterUp.Load())
-		n.emitExit(t, cause, expect || isCompletion || (isTolerated && !t.exitedTraced), willRestart)
+		isBlamedOnDelay := t.exitedTraced || (b.isDelayed() && !isExplained)
+		n.emitExit(t, cause, expect || isCompletion || (isTolerated && !isBlamedOnDelay), willRestart)
 	}
 	if willRestart && n.restart(t, wait) {
 		return

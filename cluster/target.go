@@ -47,6 +47,10 @@ type Status struct {
 	// Unmatched is set if the node's reply to the leader query did not match the expected pattern, and then describes
 	// that reply. The node's role is then reported as follower.
 	Unmatched string
+	// RoleAnswer is the node's reply to the leader query, if that is neither a known role nor a node.
+	RoleAnswer string
+	// RoleAssumed is set if Role is follower only for lack of a proper reply, which an overloaded leader may send too.
+	RoleAssumed bool
 	// Absent is true if the node holds no copy of the shard. The node then names the leader, but has no role and no
 	// applied index.
 	Absent bool

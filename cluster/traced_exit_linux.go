@@ -2,18 +2,15 @@ package cluster
 
 import (
 	"context"
-	"slices"
 	"syscall"
 	"time"
 
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
 	"brownout/internal/sys/proc"
-	"brownout/internal/sys/tracer"
 )
 
-// detachGracePeriod is how long after the detach any exit may still be due to the tracer. The detach interrupts system
-// calls, which a program may take for an error.
+// detachGracePeriod is how long after the detach an exit still belongs to the delay. Held calls return only then.
 const detachGracePeriod = time.Second
 
 // A tracedPeriod is the latest period in which a node was traced for a delay.
@@ -22,13 +19,14 @@ type tracedPeriod struct {
 	end      time.Time
 }
 
-// mayExplain reports whether the tracer may have ended a process. Damage can show long after the detach, as a crash.
-func (p tracedPeriod) mayExplain(started, exited time.Time, isCrash func() bool) bool {
-	if p.isActive {
-		return true
-	}
-	wasTraced := started.Before(p.end)
-	return wasTraced && (exited.Sub(p.end) <= detachGracePeriod || isCrash())
+// covers reports whether a process that was alive at or after t has been traced.
+func (p tracedPeriod) covers(t time.Time) bool { return p.isActive || t.Before(p.end) }
+
+// isDelayed reports whether a function of the node is delayed, or was until a moment ago.
+func (b *sandbox) isDelayed() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.traced.covers(time.Now().Add(-detachGracePeriod))
 }
 
 // setTraced records that the tracer is about to attach for a delay, or that the last delay has ended.
@@ -41,26 +39,29 @@ func (b *sandbox) setTraced(isActive bool) {
 	b.traced.isActive = isActive
 }
 
-// tracerMayExplain reports whether the tracer may have caused e, an exit of t that has just happened.
+// tracerMayExplain reports whether there is evidence that the tracer has caused e, an exit of t that has just happened.
+// Damage can show long after the detach.
 func (n *Node) tracerMayExplain(t *targetProcess, e exitInfo) bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	period, started, logOffsets := b.traced, t.startedAt, t.logOffsets
 	b.mu.Unlock()
 
-	isCrash := func() bool { return e.isByCrashSignal() || n.log().ShowsGoCrash(logOffsets) }
-	return period.mayExplain(started, time.Now(), isCrash)
-}
-
-// isByCrashSignal reports whether a crash signal ended the process or, if that is a shell, its command.
-func (e exitInfo) isByCrashSignal() bool {
-	return slices.Contains(tracer.CrashSignals, syscall.Signal(e.shellExitCode()-128))
+	if !period.covers(started) {
+		return false
+	}
+	hitStrayTrap := e.shellExitCode() == 128+int(syscall.SIGTRAP)
+	wasInterrupted := b.isDelayed() && nodelog.MentionsEINTR(n.LogTail(3))
+	return hitStrayTrap || wasInterrupted || n.log().ShowsTracerDamage(logOffsets)
 }
 
 // recordWorkerCrash records that a traced process other than the node's first one has crashed.
 func (n *Node) recordWorkerCrash(sig syscall.Signal) {
-	text := "a process of " + n.name + " was killed by " + signalName(sig)
-	n.emit(run.Event{Type: run.Note, Kind: run.TracedCrashNote, Text: text})
+	kind := run.WorkerCrashNote
+	if sig == syscall.SIGTRAP {
+		kind = run.TracedCrashNote
+	}
+	n.emit(run.Event{Type: run.Note, Kind: kind, Text: "a process of " + n.name + " was killed by " + signalName(sig)})
 }
 
 // watchTracedWorkers records it if one of the node's present child processes ends in a crash of the Go runtime. The
@@ -94,7 +95,11 @@ func (n *Node) awaitWorkerExit(pid int, logSince nodelog.Position) {
 		return
 	}
 	n.sandbox.cluster.flushLogs(context.Background())
-	if n.log().ShowsGoCrash(logSince) {
-		n.emit(run.Event{Type: run.Note, Kind: run.TracedCrashNote, Text: "a Go process of " + n.name + " crashed"})
+
+	text := "a Go process of " + n.name + " crashed"
+	if n.log().ShowsTracerDamage(logSince) {
+		n.emit(run.Event{Type: run.Note, Kind: run.TracedCrashNote, Text: text})
+	} else if n.sandbox.isDelayed() && n.log().ShowsGoCrash(logSince) {
+		n.emit(run.Event{Type: run.Note, Kind: run.WorkerCrashNote, Text: text})
 	}
 }

@@ -13,45 +13,29 @@ import (
 	"brownout/internal/sys/tracer"
 )
 
-func TestTracerExplainsAnyExitUntilJustAfterTheDetach(t *testing.T) {
-	detach := time.Now()
+func TestTracerExplainsAnExitOnlyWithEvidence(t *testing.T) {
+	active, ended := tracedPeriod{isActive: true}, tracedPeriod{end: time.Now().Add(-time.Hour)}
 	for _, tt := range []struct {
-		name            string
-		period          tracedPeriod
-		started, exited time.Duration // after the detach
-		isCrash, want   bool
+		period tracedPeriod
+		exit   exitInfo
+		log    string
+		want   bool
 	}{
-		{"never traced", tracedPeriod{}, -1, 0, true, false},
-		{"still traced", tracedPeriod{isActive: true}, -1, time.Hour, false, true},
-		{"just detached", tracedPeriod{end: detach}, -1, time.Second, false, true},
-		{"a later exit", tracedPeriod{end: detach}, -1, time.Second + 1, false, false},
-		{"a later crash", tracedPeriod{end: detach}, -1, time.Hour, true, true},
-		{"a later process", tracedPeriod{end: detach}, 1, 2, true, false},
-	} {
-		got := tt.period.mayExplain(detach.Add(tt.started), detach.Add(tt.exited), func() bool { return tt.isCrash })
-		if got != tt.want {
-			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
-		}
-	}
-}
-
-func TestTracerExplainsOnlyCrashesLongAfterTheDetach(t *testing.T) {
-	for _, tt := range []struct {
-		exit exitInfo
-		log  string
-		want bool
-	}{
-		{exitInfo{Signal: syscall.SIGTRAP}, "", true},
-		{exitInfo{Signal: syscall.SIGFPE}, "", false},
-		{exitInfo{Code: 139}, "", true},
-		{exitInfo{Code: 11}, "", false},
-		{exitInfo{Code: 2}, "fatal error: found bad pointer in Go heap", true},
-		{exitInfo{Code: 2}, "SIGTRAP: trace trap", true},
-		{exitInfo{Code: 2}, "panic: runtime error\n[signal SIGSEGV: segmentation violation code=0x1]", true},
-		{exitInfo{Code: 2}, "panic: tocommit(9) is out of range", false},
+		{tracedPeriod{}, exitInfo{Signal: syscall.SIGTRAP}, "", false},
+		{ended, exitInfo{Signal: syscall.SIGTRAP}, "", true},
+		{active, exitInfo{Code: 133}, "", true},
+		{ended, exitInfo{Code: 2}, "fatal error: found bad pointer in Go heap", true},
+		{ended, exitInfo{Code: 2}, "SIGTRAP: trace trap", true},
+		{active, exitInfo{Code: 1}, "epoll_wait: Interrupted system call", true},
+		{ended, exitInfo{Code: 1}, "epoll_wait: Interrupted system call", false},
+		{active, exitInfo{Code: 1}, "", false},
+		{active, exitInfo{Signal: syscall.SIGABRT}, "Assertion `n > 0' failed.", false},
+		{active, exitInfo{Signal: syscall.SIGSEGV}, "", false},
+		{active, exitInfo{Code: 2}, "panic: runtime error\n[signal SIGSEGV: segmentation violation code=0x1]", false},
+		{active, exitInfo{Code: 2}, "fatal error: concurrent map writes\nruntime.entersyscallblock()", false},
 	} {
 		n := &Node{dir: t.TempDir()}
-		n.sandbox.traced.end = time.Now().Add(-time.Hour)
+		n.sandbox.traced = tt.period
 		if err := os.WriteFile(filepath.Join(n.dir, "stderr.log"), []byte(tt.log), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -2,6 +2,8 @@ package livecluster
 
 import (
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -77,6 +79,10 @@ func suggestRemedy(err error, steps []Step) string {
 	case notReady && node.Group != nil && node.Group.Rivals() != nil:
 		return "check the store's replication settings and target.leader. If several leaders are intended, " +
 			"write target.leaders: many, or give each replica set's groups a set"
+	case notReady && node.Group != nil && uniqueRoleAnswer(node.Group.Statuses).Node != "":
+		odd := uniqueRoleAnswer(node.Group.Statuses)
+		return fmt.Sprintf("only %s gives this answer. If it means that %[1]s leads, add to target.leader: match: %q",
+			odd.Node, "^"+regexp.QuoteMeta(odd.RoleAnswer)+"$")
 	case notReady && node.Group != nil:
 		return "one node's leader answer has to be a word such as leader, primary or true, or all answers have to " +
 			"name the same node. For a fixed primary, write leader: " + node.Group.Statuses[0].Node +
@@ -103,4 +109,20 @@ func suggestRemedy(err error, steps []Step) string {
 			"last write. If the store needs a table, a stream or a user first, add a step to target.setup"
 	}
 	return ""
+}
+
+// uniqueRoleAnswer returns the first status with a short, unknown role that no other node has, or the zero value.
+func uniqueRoleAnswer(statuses []cluster.Status) cluster.Status {
+	const maxRoleLength = 40
+	counts := map[string]int{}
+	for _, s := range statuses {
+		counts[s.RoleAnswer]++
+	}
+
+	for _, s := range statuses {
+		if s.RoleAnswer != "" && len(s.RoleAnswer) <= maxRoleLength && counts[s.RoleAnswer] == 1 {
+			return s
+		}
+	}
+	return cluster.Status{}
 }

@@ -90,7 +90,9 @@ const (
 const (
 	ClusterNote = "cluster" // the cluster is up, and its setup has run
 	DetailNote  = "detail"  // a detail about the testbed, which the live display does not show
-	// TracedCrashNote records that a process of Node, such as a forked worker, crashed while it was traced for a delay.
+	// WorkerCrashNote records that a process of Node, such as a forked worker, crashed while a function was delayed.
+	WorkerCrashNote = "worker_crash"
+	// TracedCrashNote is like WorkerCrashNote, for a crash with evidence against the tracer, such as a stray trap.
 	TracedCrashNote = "traced_crash"
 )
 

@@ -66,6 +66,9 @@ type LeaderData struct {
 	// sets.
 	Shard *int   `json:"shard,omitempty"`
 	Set   string `json:"set,omitempty"` // the replica set, if there are several: "east" or "shard 1 of east"
+
+	// Reelected is set if the store reports no term, and its previous leader has stepped down and won again.
+	Reelected bool `json:"reelected,omitempty"`
 }
 
 // ExitData is the data of a [NodeExited] event.

@@ -215,8 +215,7 @@ func (rec *record) timedSpan(o *history.Op, service, firstReply bool) run.Span {
 	return span
 }
 
-// leaderChanges returns the changes of each shard's leader node or term since the start of the load. The first election
-// does not count.
+// leaderChanges returns each shard's elections since the start of the load, apart from its first.
 func (rec *record) leaderChanges() (out []leaderChange) {
 	last := map[int]leaderEvent{} // the latest leader, by shard
 	hasLed := map[string]bool{}
@@ -231,8 +230,10 @@ func (rec *record) leaderChanges() (out []leaderChange) {
 		if event.node == "" || event.allLeaders != nil {
 			continue
 		}
-		if previous, hasPrevious := last[event.shard]; hasPrevious &&
-			(event.node != previous.node || event.term != previous.term) && event.at >= 0 {
+
+		previous, hasPrevious := last[event.shard]
+		wasElected := event.node != previous.node || event.term != previous.term || event.isReelection
+		if hasPrevious && wasElected && event.at >= 0 {
 			out = append(out, leaderChange{event.at, strconv.Itoa(event.shard)})
 		}
 		last[event.shard] = event

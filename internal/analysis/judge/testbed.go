@@ -28,6 +28,7 @@ type testbedEvents struct {
 	numShards    int           // number of shards, derived from the leader events
 	firstFailure *run.Event    // the first testbed failure or unexpected node exit, apart from traced crashes
 	tracedCrash  *run.Event    // the first exit or crash that brownout's tracer may have caused
+	workerCrash  *run.Event    // the first [run.WorkerCrashNote]
 
 	tool      *run.Tool // the load tool's report; nil if no load tool ran to its end
 	toolExits []toolExit
@@ -38,11 +39,12 @@ type testbedEvents struct {
 
 // A leaderEvent records which node became the leader of a shard at a given time. node is "" if the shard had no leader.
 type leaderEvent struct {
-	at         int64
-	node       string
-	shard      int
-	term       uint64
-	allLeaders []string // all leaders, if the replica set has several
+	at           int64
+	node         string
+	shard        int
+	term         uint64
+	allLeaders   []string // all leaders, if the replica set has several
+	isReelection bool     // see [run.LeaderData.Reelected]
 }
 
 // A replicaState is the state of one shard on a node.
@@ -67,6 +69,10 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 		}
 
 		switch e.Type {
+		case run.Note:
+			if e.Kind == run.WorkerCrashNote {
+				t.workerCrash = cmp.Or(t.workerCrash, &e)
+			}
 		case run.LoadStarted:
 			t.loadStart, err = unpackEventData[run.LoadStartData](e)
 		case run.CacheReport:
@@ -112,7 +118,7 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 		case run.LeaderChanged:
 			var d *run.LeaderData
 			if d, err = unpackEventData[run.LeaderData](e); err == nil {
-				t.leaders = append(t.leaders, leaderEvent{e.T, e.Node, valueOrZero(d.Shard), d.Term, e.Nodes})
+				t.leaders = append(t.leaders, leaderEvent{e.T, e.Node, valueOrZero(d.Shard), d.Term, e.Nodes, d.Reelected})
 				t.numShards = max(t.numShards, valueOrZero(d.Shard)+1)
 			}
 		case run.TestbedFailed:

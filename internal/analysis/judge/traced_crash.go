@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 
@@ -9,8 +10,8 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// To delay a function, brownout's tracer changes a program's registers and interrupts its system calls. So neither a
-// crash of that program nor the outage that follows is the store's failure. A violation still is.
+// To delay a function, brownout's tracer changes a program's registers and interrupts its system calls. If a crash
+// shows signs of that, neither it nor the outage that follows is the store's failure. A violation still is.
 
 // isTracedCrash reports whether an event is the end of a process that the tracer may have caused.
 func isTracedCrash(e run.Event) bool {
@@ -23,13 +24,26 @@ func isTracedCrash(e run.Event) bool {
 
 // addNodeOfTracedCrash lists a node as failed if it outlived the crash of one of its processes.
 func (rec *record) addNodeOfTracedCrash(fsys fs.FS) {
-	e := rec.testbed.tracedCrash
+	e := cmp.Or(rec.testbed.workerCrash, rec.testbed.tracedCrash)
 	if e == nil || rec.isFailedNode(e.Node) {
 		return
 	}
 	node := nodelog.NewLog(fsys, e.Node).DescribeExitedNode(e.Node, "lost a process", "")
-	node.Traced = true
+	node.Traced = isTracedCrash(*e)
+	if !node.Traced {
+		node.Exited = e.T
+	}
 	rec.failedNodes = append(rec.failedNodes, node)
+}
+
+// findWorkerCrash returns a finding if a node's child process crashed under a delay, with no evidence against the tracer.
+func (rec *record) findWorkerCrash() finding {
+	e := rec.testbed.workerCrash
+	if e == nil || rec.testbed.tracedCrash != nil {
+		return finding{}
+	}
+	why := fmt.Sprintf("%s before %s; its log is in %s/%s/", e.Text, quantity.TimeOffset(e.T), run.NodesDir, e.Node)
+	return finding{run.NodeEnded, why}
 }
 
 // findTracedCrash returns a finding for the first crash that the tracer may have caused.

@@ -254,7 +254,10 @@ func (j *judgement) findNodeCrash() finding {
 		return declared
 	}
 	e := j.rec.testbed.firstFailure
-	if e == nil || e.Type != run.NodeExited {
+	if e == nil {
+		return j.rec.findWorkerCrash()
+	}
+	if e.Type != run.NodeExited {
 		return finding{}
 	}
 	d, err := run.Unpack[run.ExitData](*e)

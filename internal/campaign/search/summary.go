@@ -96,6 +96,8 @@ func (f Findings) headline(e Effort, failures []describedFailure) string {
 		return "no " + e.Unit + " was tested"
 	case f.StopReason != "" || len(f.Started) > 0:
 		return "no failure found, but the " + e.Command + " is incomplete"
+	case len(f.InconclusiveRuns) > 0:
+		return "no failure found, but " + quantity.Plural(len(f.InconclusiveRuns), "run") + " could not be judged"
 	}
 	return "no failure found"
 }

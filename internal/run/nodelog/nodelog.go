@@ -109,11 +109,20 @@ func (l Log) ExitReason(started Position, exitedWithError bool) string {
 	return stderr[len(stderr)-1].displayText()
 }
 
-// ShowsGoCrash reports whether Go's runtime has logged a fatal error or signal since a position.
+// ShowsGoCrash reports whether Go's runtime has logged a panic, a fatal error or a signal since a position.
 func (l Log) ShowsGoCrash(started Position) bool {
 	isCrash := func(line logLine) bool { return goCrashPattern().MatchString(line.text) }
 	return slices.ContainsFunc(l.readLinesSince(started), isCrash)
 }
+
+// ShowsTracerDamage reports whether Go's runtime has logged a crash since a position that a debugger's bug would cause.
+func (l Log) ShowsTracerDamage(started Position) bool {
+	isDamage := func(line logLine) bool { return tracerDamagePattern().MatchString(line.text) }
+	return slices.ContainsFunc(l.readLinesSince(started), isDamage)
+}
+
+// MentionsEINTR reports whether a program's output names an interrupted system call.
+func MentionsEINTR(output string) bool { return eintrPattern().MatchString(output) }
 
 // readLinesSince returns the lines after a position, or the last of them if there are too many.
 func (l Log) readLinesSince(from Position) []logLine {

@@ -51,7 +51,12 @@ var (
 	crashPattern = lazyRegexp(`^(fatal error: |Exception in thread|Traceback|Segmentation fault)|OutOfMemoryError` +
 		`|BUG REPORT START|\bpanicked at\b`)
 	// goCrashPattern matches what Go's runtime prints for a fatal error or signal, before it exits with code 2.
-	goCrashPattern = lazyRegexp(`^(fatal error: |(\[signal )?SIG(TRAP|SEGV|BUS|ILL|ABRT): )`)
+	goCrashPattern = lazyRegexp(`^(panic: |fatal error: |(\[signal )?SIG(TRAP|SEGV|BUS|ILL|ABRT): )`)
+	// tracerDamagePattern matches Go's reports of a stray trap, and of a stack, heap or system call state that no
+	// ordinary Go code can produce.
+	tracerDamagePattern = lazyRegexp(`^(\[signal )?SIGTRAP: |^fatal error: .*((enter|exit)syscall|unknown caller pc` +
+		`|traceback|stackmap|(bad|invalid) pointer|pointer to free object|stack (split|growth)|g(->)?status)`)
+	eintrPattern = lazyRegexp(`(?i)\bEINTR\b|interrupted system call`)
 	// sessionFatalPattern matches PostgreSQL's FATAL, which ends one session and not the server.
 	sessionFatalPattern = lazyRegexp(`\bFATAL:  `)
 	rootCausePattern    = lazyRegexp(`(?i)no space left|disk (is )?full|space exceeded|quota exceeded|input/output error` +

@@ -30,12 +30,34 @@ func parseRole(answer string, self int, nodes []NodeInfo) (role, leader string) 
 		})
 	}
 	switch {
-	case at == self || slices.Contains(leaderWords, text):
+	case at == self || slices.Contains(leaderWords, roleWord(answer)):
 		return cluster.RoleLeader, nodes[self].Name
 	case at >= 0:
 		return cluster.RoleFollower, nodes[at].Name
 	}
 	return cluster.RoleFollower, ""
+}
+
+// roleWord returns the role in an answer, without the prefix of an enum's constant such as StateLeader or ROLE_LEADER.
+func roleWord(answer string) string {
+	word := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
+	for _, prefix := range []string{"raft", "state", "role"} {
+		word = strings.TrimLeft(strings.TrimPrefix(word, prefix), "_")
+	}
+	return word
+}
+
+// headOfChain returns the primary from which a node gets its data, through any number of replicas. upstreams maps each
+// node to the one that it replicates, and a primary to itself. If the chain has no primary, the result is node.
+func headOfChain(node string, upstreams map[string]string) string {
+	head := node
+	for range upstreams {
+		if head != "" && upstreams[head] == head {
+			return head
+		}
+		head = upstreams[head]
+	}
+	return node
 }
 
 // fixedRole returns the role of nodes[self] and the name of its leader, for a scenario that names the primaries itself.

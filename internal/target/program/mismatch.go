@@ -15,7 +15,7 @@ const readyProbe, leaderProbe, positionProbe = "ready", "leader", "position"
 // followerWords are the responses with which a node reports that it is not the leader, or knows no leader.
 var followerWords = []string{
 	"", "follower", "slave", "replica", "standby", "secondary", "candidate", "learner", "observer", "following",
-	"looking", "passive", "backup", "false", "f", "no", "none", "null", "0",
+	"precandidate", "looking", "passive", "backup", "false", "f", "no", "none", "null", "0",
 }
 
 // describeMismatch returns the error message for a response that does not match the probe's regular expression.
@@ -41,7 +41,7 @@ func describeUnrecognizedRole(q plan.Question, response []byte) string {
 	switch {
 	case !matched:
 		return describeMismatch(leaderProbe, q, response)
-	case slices.Contains(followerWords, strings.Trim(strings.ToLower(answer), `"`)):
+	case slices.Contains(followerWords, roleWord(answer)):
 		return ""
 	}
 	return fmt.Sprintf("target.leader got the answer %.200q, which is neither a role nor a node", secret.Mask(answer))

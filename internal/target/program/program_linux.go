@@ -42,6 +42,8 @@ type Target struct {
 	dir              string              // the scenario's directory
 	overrides        nodeOverrides
 	hasRoles         atomic.Bool
+	followersAnswer  atomic.Bool // see [answersAsFollower]
+	upstreams        sync.Map    // for each Redis node, the node that it last replicated; a primary names itself
 	prober           prober
 
 	wasHealthy sync.Map // the names of the nodes whose scheduled health check has passed

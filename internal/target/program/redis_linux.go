@@ -35,10 +35,23 @@ func (t *Target) redisStatus(
 		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.spec.Port)
 	case text != "":
 		st.Role, st.Leader = parseRole(text, slices.Index(n.All(), n), NodeInfos(n))
+		t.upstreams.Store(n.Name(), st.Leader)
+		st.Leader = headOfChain(st.Leader, upstreamsOf(n.Replicas()))
 	case access.IsRefused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF):
 		// Report refusals and TLS errors. EOF is not reported, because a proxy may close the connection when it
 		// receives ROLE.
 		a.Err = err
 	}
 	return st, []byte(text)
+}
+
+func upstreamsOf(nodes []*cluster.Node) map[string]string {
+	upstreams := map[string]string{}
+	for _, n := range nodes {
+		if t := programOf(n); t != nil {
+			upstream, _ := t.upstreams.Load(n.Name())
+			upstreams[n.Name()], _ = upstream.(string)
+		}
+	}
+	return upstreams
 }

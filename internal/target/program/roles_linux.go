@@ -1,6 +1,7 @@
 package program
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/escape/secret"
+	"brownout/internal/plan"
 	"brownout/internal/target/inside"
 )
 
@@ -73,16 +76,12 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 	if isStandbyResponse(a.Err) {
 		st.Role = cluster.RoleFollower
 		st.RoleOnly = true
+		st.RoleAssumed = slices.ContainsFunc(n.Replicas(), answersAsFollower)
 		a.Err = nil
 	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
-		var text string
-		text, _, a.Err = extractProbeValue(response, q)
-		st.Role, st.Leader = parseRole(text, self, places)
-		st.RoleOnly = st.Leader == ""
-		if a.Err != nil {
-			a.Err = &cluster.MismatchError{Text: "target.leader.field: " + a.Err.Error()}
-		} else if st.RoleOnly {
-			st.Unmatched = describeUnrecognizedRole(q, response)
+		a.Err = interpretLeaderProbe(&st, q, response, self, places)
+		if a.Err == nil && st.Role == cluster.RoleFollower {
+			t.followersAnswer.Store(true)
 		}
 	}
 	a.Response = string(response)
@@ -99,6 +98,42 @@ func (t *Target) roleStatus(ctx context.Context, n *cluster.Node) (st cluster.St
 	return st, nil
 }
 
+// interpretLeaderProbe sets the role of nodes[self] from its response to the scenario's probe.
+func interpretLeaderProbe(st *cluster.Status, q plan.Question, response []byte, self int, nodes []NodeInfo) error {
+	answer, _, err := extractProbeValue(response, q)
+	if err != nil {
+		return &cluster.MismatchError{Text: "target.leader.field: " + err.Error()}
+	}
+
+	st.Role, st.Leader = parseRole(answer, self, nodes)
+	st.RoleOnly = st.Leader == ""
+	if st.RoleOnly {
+		st.Unmatched = describeUnrecognizedRole(q, response)
+		st.RoleAssumed = q.Command != nil && len(bytes.TrimSpace(response)) == 0 // A pipeline hides its failure.
+	}
+	if st.Unmatched != "" {
+		st.RoleAnswer = secret.Mask(strings.TrimSpace(answer))
+	}
+	return nil
+}
+
+// answersAsFollower reports whether a follower in n's group has answered the leader probe with a success. One of the
+// standbyStatusCodes is then a sign of overload.
+func answersAsFollower(n *cluster.Node) bool {
+	t := programOf(n)
+	return t != nil && t.followersAnswer.Load()
+}
+
+// programOf returns the target of a node, or nil if the node runs a built-in store.
+func programOf(n *cluster.Node) *Target {
+	if wrapper, ok := n.Target().(interface{ program() *Target }); ok {
+		return wrapper.program()
+	}
+	return nil
+}
+
+func (t *Target) program() *Target { return t }
+
 func describeStatus(st cluster.Status) string {
 	for i, s := range st.Shards {
 		if !s.Absent {
@@ -108,6 +143,8 @@ func describeStatus(st cluster.Status) string {
 	switch {
 	case st.Role == "":
 		return "no role"
+	case st.RoleAnswer != "":
+		return "unknown role"
 	case st.Role == cluster.RoleFollower && st.Leader != "":
 		return "follower of " + st.Leader
 	}
@@ -121,9 +158,9 @@ func (t *Target) leaderPollInterval(n *cluster.Node, s probeResult) time.Duratio
 		return t.spec.Leader.Interval
 	}
 	for _, peer := range n.Peers() {
-		o, ok := peer.Target().(interface{ isReportedLeader(*cluster.Node) bool })
+		o := programOf(peer)
 		switch {
-		case !ok || !o.isReportedLeader(peer) || s.err != nil:
+		case o == nil || !o.isReportedLeader(peer) || s.err != nil:
 		case t.isReportedLeader(n):
 			return leaderPace.pauseAfter(s.duration)
 		default:
