@@ -35,6 +35,7 @@ func (s Scenario) withDefaults() Scenario {
 	w.Keys.Count = cmp.Or(w.Keys.Count, workloadKind.Keys, 100)
 	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
 	w.Value = cmp.Or(w.Value, 256)
+	w.DefaultEndpoints = w.DefaultEndpoints || (w.Endpoints == "" && s.Target.isDeclaredLinearizable())
 	w.Endpoints = cmp.Or(w.Endpoints, "leader")
 	w.Timeout = cmp.Or(w.Timeout, time.Second)
 	if w.Keys.Dist == "zipf" {

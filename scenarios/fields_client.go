@@ -189,6 +189,10 @@ func (t *Target) clientAPI() *plan.ClientAPI {
 	return nil
 }
 
+func (t *Target) isDeclaredLinearizable() bool {
+	return slices.ContainsFunc(t.replicaPrograms(), program.IsLinearizable)
+}
+
 // withClientAPIDefaults spreads the clients of a key-value API over all nodes if the target has no leader.
 func (s Scenario) withClientAPIDefaults() Scenario {
 	hasLeader := slices.ContainsFunc(s.Target.replicaPrograms(), func(p *plan.Program) bool { return p.Leader.Asked() })

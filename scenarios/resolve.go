@@ -199,6 +199,8 @@ func (s *Scenario) planLoad() plan.Load {
 	}
 	l.Zipf, l.Hot = w.Keys.distributionParams()
 	l.HTTP = w.planHTTPLoad()
+	choseEndpoints := !w.DefaultEndpoints || w.Endpoints != selector.Leader
+	l.LimitsGuarantee = s.Target.isDeclaredLinearizable() && choseEndpoints && !l.IsSpread()
 	if api := s.Target.clientAPI(); api != nil && l.Kind == "" {
 		l.RemovesKeys = true
 		// An absent key does not identify its delete, so the checker could blame a cas for another client's stale read.

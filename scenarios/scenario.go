@@ -110,6 +110,10 @@ type Workload struct {
 
 	Tool *plan.Tool `json:",omitempty"` // external load tool; of the other fields, only Timeout applies to it
 	HTTP *HTTP      `json:",omitempty"` // requests to send if Kind is http
+
+	// DefaultEndpoints is set by parsing if the program is declared linearizable, and Endpoints is leader only by
+	// default. The guarantee then covers the reads of every replica.
+	DefaultEndpoints bool `json:"-"`
 }
 
 // Keys describes the key space.

@@ -30,6 +30,8 @@ type clientFactory struct {
 	cluster  workload.Cluster
 	load     plan.Load // defines the operations and keys to send
 	workload catalog.Workload
+
+	apiProfile *kvapi.Profile // set by prepare for a key-value API over HTTP
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
@@ -106,6 +108,7 @@ func (c *clientFactory) prepare(
 	ctx context.Context, p *plan.Plan, on *cluster.Cluster, opt kvapi.PrepareOptions,
 ) error {
 	profile, err := testbed.PrepareClients(ctx, p, on, opt)
+	c.apiProfile = profile
 	c.cluster.Options = profile.AddTo(c.cluster.Options)
 	return err
 }

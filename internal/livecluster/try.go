@@ -12,6 +12,7 @@ import (
 	"brownout/internal/analysis/traffic"
 	"brownout/internal/sys/access"
 	"brownout/internal/target/kvapi"
+	"brownout/internal/testbed"
 )
 
 // Values of [Step.Kind].
@@ -29,6 +30,7 @@ const (
 	StepRequest  = "request" // a request of an HTTP workload
 	StepLoad     = "load"    // the scenario's external load tool (workload.command) was run
 	StepTraffic  = "traffic" // whether the replicas exchange data
+	StepChecks   = "checks"  // what a run would have to check
 )
 
 // A Step is one action or observation of "brownout try", which starts a scenario's cluster to test its configuration.
@@ -54,8 +56,6 @@ type TryResult struct {
 
 	Warnings []string `json:"warnings,omitempty"`
 }
-
-var errNoPosition = errors.New("the position probe works on no node")
 
 // suggestRemedy returns advice on what the user should check after a failure with err, given the steps that preceded
 // it.
@@ -95,7 +95,7 @@ func suggestRemedy(err error, steps []Step) string {
 	case notReady:
 		return "the program has to listen on {ip} or 0.0.0.0 at target.port, and pass target.ready. " +
 			"If it starts slowly, raise target.start_timeout"
-	case errors.Is(err, errNoPosition):
+	case errors.Is(err, testbed.ErrNoPosition):
 		return "correct target.position: its answer has to be a number, such as the index of the last applied entry"
 	case failed(StepTraffic, ""):
 		return traffic.Remedy

@@ -46,6 +46,8 @@ type trySession struct {
 	show      func(Step)
 	warnings  []string
 
+	readableReplicas []string
+
 	mu           sync.Mutex
 	steps        []Step
 	repeatCounts map[[2]string]int // number of consecutive steps with the same interpretation, keyed by step kind and node
@@ -84,7 +86,8 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 		if err := t.watchTraffic(ctx, c, func() error { return sendLoad(ctx, c) }); err != nil {
 			return err
 		}
-		return t.showPositions(ctx, c)
+		t.showPositions(ctx, c)
+		return t.showChecks(ctx, c)
 	})
 	stopPolling()
 	if err == nil {
@@ -212,18 +215,24 @@ func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) err
 		t.addStep(Step{Kind: StepClient}, err)
 		return err
 	}
-	defer client.Close()
 	clients.workload.Try(clients.load, func(req history.Request, want string) (rep history.Reply) {
 		if err == nil {
 			rep, err = t.sendWithRetries(ctx, client, req, want)
 		}
 		return rep
 	})
-	if err == nil && t.Plan.Load.HTTP.ReadsBack() {
-		_ = client.Close() // The server may serve one connection at a time.
+	_ = client.Close() // The server may serve one connection at a time.
+	if err != nil {
+		return err
+	}
+
+	if t.Plan.Load.HTTP.ReadsBack() {
 		return t.runPreflight(ctx, c, clients)
 	}
-	return err
+	if route := testbed.ReplicaRoute(t.Plan, c, clients.apiProfile); route != nil {
+		t.readableReplicas = workload.FindReadableReplicas(ctx, clients.dialer, clients.cluster, *route, t.Plan.Load.Timeout)
+	}
+	return nil
 }
 
 // stepOf returns the step that describes a request.

@@ -14,36 +14,40 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/target/jsonfield"
+	"brownout/internal/target/program"
+	"brownout/internal/testbed"
 	"brownout/internal/testbed/replication"
 )
 
 // positionTimeout is how long "brownout try" waits for the replicas to apply its writes.
 const positionTimeout = 8 * time.Second
 
-// showPositions shows each replica's position after the writes, or the line that would declare it. It returns an error
-// if the scenario's own probe works on no node.
-func (t *trySession) showPositions(ctx context.Context, c *cluster.Cluster) error {
+// showPositions shows each replica's position after the writes, or the line that would declare it.
+func (t *trySession) showPositions(ctx context.Context, c *cluster.Cluster) {
 	if len(c.Nodes()) < 2 {
-		return nil
+		return
 	}
 	if !t.Plan.Target.ReportsPositions() {
 		t.addStep(Step{Kind: StepPosition, Interpretation: "replicas are not checked; " + t.suggestPosition()}, nil)
-		return nil
+		return
 	}
 
 	statuses, results := awaitPositions(ctx, c)
 	for i, status := range statuses {
 		t.addStep(Step{Kind: StepPosition, Node: status.Node, Interpretation: describePosition(status, results[i])}, nil)
 	}
+}
 
-	target := t.Plan.Target
-	hasProbe := slices.ContainsFunc(target.NodeGroups(), func(g plan.Group) bool {
-		return cmp.Or(target.Of(g).Program, &plan.Program{}).Position.HasProbe()
-	})
-	anyKnown := slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Replication.Known })
-	if failed := slices.IndexFunc(statuses, hasPositionProblem); hasProbe && !anyKnown && failed >= 0 {
-		return fmt.Errorf("%w: %s", errNoPosition, statuses[failed].Replication.Problem)
+// showChecks shows what a run of the scenario would have to check in order to pass.
+func (t *trySession) showChecks(ctx context.Context, c *cluster.Cluster) error {
+	ofReplicas, err := testbed.ListReplicaChecks(ctx, t.Plan, c, new(replication.Tracker), t.readableReplicas)
+	if err != nil {
+		return err
 	}
+
+	list := testbed.PlannedChecks(t.Plan, program.AllowsStaleReads(cmp.Or(t.Plan.Target.Program, &plan.Program{})))
+	list.Checks = append(list.Checks, ofReplicas...)
+	t.addStep(Step{Kind: StepChecks, Interpretation: cmp.Or(list.String(), "none on the store's data")}, nil)
 	return nil
 }
 

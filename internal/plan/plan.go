@@ -327,12 +327,19 @@ type Load struct {
 	// CreatesKeys is set if a compare-and-swap expects an absent key when no client has seen a value of the key.
 	CreatesKeys bool `json:"creates_keys,omitempty"`
 
+	// LimitsGuarantee is set if the scenario declares its program linearizable, but sends the load to endpoints of its
+	// own choice. The guarantee then covers only those.
+	LimitsGuarantee bool `json:"limits_guarantee,omitempty"`
+
 	// Settings holds the workload-specific settings, with defaults filled in.
 	Settings map[string]string `json:"settings,omitempty"`
 }
 
 // PoolSize returns the maximum number of clients that the load can have.
 func (l Load) PoolSize() int { return max(l.Clients, l.MaxClients) }
+
+// IsSpread reports whether the load goes to all nodes.
+func (l Load) IsSpread() bool { return l.Endpoints == RouteAny || l.Endpoints == RouteRoundRobin }
 
 // These values of [Load.Endpoints] spread a load over all nodes.
 const (

@@ -16,6 +16,8 @@ var eventDataTypes = map[EventType]reflect.Type{
 	PolicyDenied: reflect.TypeFor[DenialData](),
 	LoadStarted:  reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
 	CatchUpEnded: reflect.TypeFor[CatchUpData](),
+	ChecksListed: reflect.TypeFor[Checklist](),
+	ReplicasRead: reflect.TypeFor[ReplicaReadsData](),
 	TrialStarted: reflect.TypeFor[TrialData](),
 
 	ViolationFound: reflect.TypeFor[ViolationData](), FaultMeasured: reflect.TypeFor[MeasureData](),

@@ -58,6 +58,10 @@ const (
 	ReplicaState EventType = "replica.state"
 	// CatchUpEnded records the end of the wait for the replicas after the load. Data is a [CatchUpData].
 	CatchUpEnded EventType = "catch_up.ended"
+	// ChecksListed records what the run can check, before the load starts. Data is a [Checklist].
+	ChecksListed EventType = "checks.listed"
+	// ReplicasRead records the untimed reads of each replica. Data is a [ReplicaReadsData].
+	ReplicasRead EventType = "replicas.read"
 	// TrialStarted records that a search begins its next trial, which is a generated fault plan or a crash point. Data
 	// is a [TrialData].
 	TrialStarted  EventType = "trial.started"

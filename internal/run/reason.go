@@ -66,6 +66,7 @@ const (
 	ClientBroken           Reason = "client_failed"       // the client program exited or broke its protocol
 	ReplyUnreadable        Reason = "unreadable_reply"    // a built-in client cannot represent a reply of the store
 	CheckNotRun            Reason = "check_not_run"       // a check command could not start, or timed out
+	CheckMissed            Reason = "check_missed"        // a check on the [Checklist] could not be made
 	NoPercentiles          Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
 	ExpectationUnsupported Reason = "not_understood"      // an expectation was written for another version of brownout
 )
@@ -85,6 +86,7 @@ func Reasons() []Reason {
 		FaultNotHealed,
 		FixUnverified, ActionUnverified, ActionRejected, BaselineUnstable, Undecided, NothingObserved, TooLittleData,
 		ExpectationUnsupported, RequestsUnanswered,
+		CheckMissed,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy, DelayExceeded,

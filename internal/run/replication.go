@@ -12,7 +12,7 @@ const (
 	ReplicaCatchingUp ReplicaOutcome = "catching_up" // it was still advancing when the wait ended
 	ReplicaStuck      ReplicaOutcome = "stuck"
 	ReplicaUnknown    ReplicaOutcome = "unknown"     // it stopped reporting its position, or may only be pausing
-	ReplicaNotChecked ReplicaOutcome = "not_checked" // it never had a position that could be compared
+	ReplicaNotChecked ReplicaOutcome = "not_checked" // its position could not be compared before the load either
 	ReplicaExempt     ReplicaOutcome = "exempt"      // it is not meant to follow a log, such as an arbiter
 )
 
@@ -31,6 +31,8 @@ type ReplicaCatchUp struct {
 	Delay int64  `json:"delay_ns,omitempty"` // how long it is configured to wait before it applies an entry
 	// ReachedAt is when it reached the position that its leader had after the load.
 	ReachedAt int64 `json:"reached_ns,omitempty"`
+	// NeverMoved is set if no position in its log changed during the run.
+	NeverMoved bool `json:"never_moved,omitempty"`
 }
 
 // Replication says whether all replicas kept up with their leaders.

@@ -45,6 +45,7 @@ type Result struct {
 	Checks        []Check       `json:"checks,omitempty"`
 	Replicas      Replicas      `json:"replicas"`
 	Replication   *Replication  `json:"replication,omitempty"` // nil with one replica, and in older results
+	Checklist     Checklist     `json:"checklist,omitzero"`    // empty in older results
 	Progress      Progress      `json:"progress"`
 	Partitions    []Partition   `json:"partitions,omitempty"` // the progress of a connected majority in each partition
 	Recovery      *Recovery     `json:"recovery,omitempty"`   // nil without a disturbance and a recovery phase
@@ -397,7 +398,8 @@ type Consistency struct {
 	Conflicts   int `json:"conflicts,omitempty"`
 	IllegalKeys int `json:"illegal_keys,omitempty"` // number of keys whose history is not linearizable
 
-	CheckedBy     *CheckedBy     `json:"checked_by,omitempty"` // nil in older results, and without a key-value history
+	CheckedBy     *CheckedBy     `json:"checked_by,omitempty"`     // nil in older results, and without a key-value history
+	FollowerReads *FollowerReads `json:"follower_reads,omitempty"` // nil if the verdict covers all answered reads
 	Disagreements []Disagreement `json:"disagreements,omitempty"`
 }
 
@@ -534,6 +536,11 @@ type Replicas struct {
 	Verdict string    `json:"verdict"` // "ok", "diverged", "unknown" or "not_checked"
 	Why     string    `json:"why,omitempty"`
 	States  []Replica `json:"states"`
+
+	// ComparedKeys is the number of keys on which each compared replica agreed with the others, if they have no digests.
+	ComparedKeys int `json:"compared_keys,omitempty"`
+	// NotCompared lists the replicas that caught up, but whose data could not be read.
+	NotCompared []string `json:"not_compared,omitempty"`
 }
 
 // Replica is the digest of one node's state at an applied log index.

@@ -56,6 +56,7 @@ type lossDetector struct {
 	replicated, hasLeader bool
 	activeDisruptions     map[string]bool // the active faults, and the nodes that have exited and are not ready yet
 	failedOver            bool            // whether the leader has changed since activeDisruptions was last empty
+	requestFaults         []string        // the active faults on requests
 }
 
 // noticeFor returns the notice to send to the load generator for an event. It returns false if the event needs no
@@ -75,9 +76,13 @@ func (d *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
 		loss = d.replicated && e.Node != ""
 	case run.FaultFired:
 		d.activeDisruptions[e.Fault] = true
+		if plan.EffectsOf(e.Kind, e.Requested).Any(plan.AltersRequests) {
+			d.requestFaults = append(d.requestFaults, e.Fault)
+		}
 		loss = silentFailover
 	case run.FaultHealed, run.FaultFailed:
 		delete(d.activeDisruptions, e.Fault)
+		d.requestFaults = slices.DeleteFunc(d.requestFaults, func(id string) bool { return id == e.Fault })
 		loss = silentFailover || (d.replicated && d.failedOver) // a deposed leader discards its writes
 	case run.ActionStarted, run.ActionEnded:
 		loss = silentFailover
@@ -85,7 +90,11 @@ func (d *lossDetector) noticeFor(e run.Event) (workload.AuditNotice, bool) {
 		return workload.AuditNotice{}, false
 	}
 	d.failedOver = d.failedOver && len(d.activeDisruptions) > 0
-	return workload.AuditNotice{Loss: loss, Faulty: len(d.activeDisruptions) > 0}, true
+	return workload.AuditNotice{
+		Loss:         loss,
+		Faulty:       len(d.activeDisruptions) > 0,
+		RequestFault: len(d.requestFaults) > 0,
+	}, true
 }
 
 // forwardEvents passes all further events to the tracker of healed faults and, as notices of possible write loss, to
@@ -111,6 +120,7 @@ func (s *session) forwardEvents() {
 // onEvent is called by the event log for each event. It is never called concurrently.
 func (s *session) onEvent(e run.Event) {
 	s.recordDisturbanceTime(e)
+	s.notePlannedChange(e)
 	if f := s.eventHook.Load(); f != nil {
 		(*f)(e)
 	}

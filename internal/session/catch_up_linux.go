@@ -54,9 +54,15 @@ func (s *session) recordCatchUp(results []replication.Result) {
 	}
 
 	var data run.CatchUpData
+	s.caughtUpLogs = map[string]string{}
 	for _, r := range results {
+		if r.Outcome == run.ReplicaCaughtUp {
+			s.caughtUpLogs[r.Node] = r.Details.Log
+		}
+
 		replica := run.ReplicaCatchUp{
 			Node: r.Node, Outcome: r.Outcome, Why: r.Why, Unit: r.Details.Unit, Delay: int64(r.Details.Delay),
+			NeverMoved: r.NeverMoved,
 		}
 		if !r.ReachedAt.IsZero() {
 			replica.ReachedAt = int64(r.ReachedAt.Sub(s.clock.Time(0)))

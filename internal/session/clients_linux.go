@@ -46,6 +46,7 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	g := &generatedLoad{Generator: generator, s: s, usesClientPrograms: entry.Protocol == program.LinesProtocol}
 	g.workload, _ = catalog.ForLoad(s.Plan.Load) // Prepare reports an unknown workload
 	s.auditSpec = newAuditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
+	s.replicaReads = s.replicaReadSpec()
 	g.OnKeyProgress(func(p workload.KeyProgress) {
 		s.emitNote("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Elapsed.Seconds())
 	})
@@ -73,6 +74,9 @@ func (g *generatedLoad) Prepare(ctx context.Context) error {
 		return err
 	}
 	if err := g.calibrateRate(ctx); err != nil {
+		return err
+	}
+	if err := g.openReplicaReaders(ctx); err != nil {
 		return err
 	}
 	return g.connectSpares(ctx)
@@ -140,6 +144,7 @@ func (g *generatedLoad) verifyFirstWrite(ctx context.Context) error {
 	if !testbed.ResolveClientTarget(s.Plan, s.cluster).Proxied || first.VisibleAtReplicas {
 		return nil
 	}
+	s.replicaReads = nil
 	g.SetLeaderLookup(nil) // proxies have no roles
 	if g.workload.FinalRead != nil {
 		s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(

@@ -162,7 +162,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 	}
 	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || errors.Is(err, errNoFirstWrite) ||
-		errors.Is(err, errReadBackUnusable) || isLoadToolFailure(err) {
+		errors.Is(err, errReadBackUnusable) || errors.Is(err, testbed.ErrNoPosition) || isLoadToolFailure(err) {
 		s.earlyEndErr = err
 		return nil
 	} else if err != nil {
@@ -212,6 +212,11 @@ type session struct {
 	eventLogSealed  atomic.Bool // set once the final event is written and the event log is sealed
 
 	readsReplicas bool // whether durability is checked directly at the replicas, bypassing the load's proxy
+
+	checklist        run.Checklist
+	replicaReads     *workload.ReplicaReadSpec // nil if the replicas are not read one by one
+	readableReplicas []string                  // those that served a read before the load
+	caughtUpLogs     map[string]string         // see [workload.ReplicaComparison.Logs]
 
 	auditSpec   workload.AuditSpec
 	apiProfile  *kvapi.Profile // nil unless the clients use a key-value API over HTTP
@@ -356,7 +361,10 @@ func (s *session) setup(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.load.Prepare(ctx); err != nil || s.Lean {
+	if err := s.load.Prepare(ctx); err != nil {
+		return err
+	}
+	if err := s.listChecks(ctx); err != nil || s.Lean {
 		return err
 	}
 	telemetry.AwaitWriteback(ctx)
@@ -469,6 +477,7 @@ func (s *session) loadSpec() workload.Spec {
 	sp.Target = entry.Protocol
 	sp.Options = s.apiProfile.AddTo(entry.Options)
 	sp.Access = entry.Access
+	sp.ReplicaReads = s.replicaReads
 	sp.ReadBackRoutes = testbed.ReadBackRoutes(s.Plan, s.cluster)
 	if s.readsReplicas {
 		sp.Replicas = s.apiProfile.AddToDirectRoute(entry.DirectRoute)

@@ -85,6 +85,9 @@ func (g *generatedLoad) readBackAllKeys(
 	wait := cluster.StartWait(s.events.Emit, "the final reads")
 	back, err := g.ReadBack(ctx, s.loadSpec(), nil, timeout)
 	wait.End()
+	if err == nil && len(back.Missing) == 0 {
+		err = g.compareReplicas(ctx, settled)
+	}
 	if err == nil {
 		err = g.Release(ctx, s.loadSpec(), 0)
 	}
@@ -113,6 +116,7 @@ func (g *generatedLoad) readBackAllKeys(
 				return fmt.Errorf("final reads: %w", err)
 			}
 			back.Missing = rest.Missing
+			return g.compareReplicas(ctx, settled)
 		}
 	case g.wasDisrupted() && back.Keys > 0 && len(writes) > 0:
 		// This test write may use one of the load's keys: no recorded read follows it, so it cannot affect the

@@ -36,6 +36,9 @@ type AuditNotice struct {
 	Loss bool `json:"loss"` // the store may have lost writes just now
 	// Faulty is set if a fault is active or a node is not ready. It holds until the next notice.
 	Faulty bool `json:"faulty"`
+	// RequestFault is set while a fault on requests is active. The replicas are not read meanwhile, because only the
+	// load's requests may count as having met that fault.
+	RequestFault bool `json:"request_fault,omitempty"`
 }
 
 // Timing of the audit, which reads each key before its first write after a crash or a failover.
@@ -101,8 +104,8 @@ func newLossAudit(s Spec, final func(string) history.Request) *lossAudit {
 	if final != nil && final("").Kind == history.Get {
 		a.auditedEpochs = make([]atomic.Uint32, max(s.Load.Keys, 0))
 	}
-	if a.StaleReads {
-		a.versions = &versionTracker{keys: map[string]*keyVersions{}}
+	if countsStaleReads := s.ReplicaReads != nil && !s.ReplicaReads.InHistory; a.StaleReads || countsStaleReads {
+		a.versions = &versionTracker{keys: map[string]*keyVersions{}, onlyCounts: !a.StaleReads}
 	}
 	return a
 }

@@ -109,6 +109,11 @@ type Cluster struct {
 	// OutsideLoad is set for clients outside the measured load, such as the clients that read the keys back at the end.
 	// These clients ignore settings that send reads to replicas.
 	OutsideLoad bool
+	// ReadsOneReplica is set for a client that only reads, from the node that Routing names. It sends each request
+	// once, follows no redirect, and leaves what the other clients know about the nodes unchanged.
+	ReadsOneReplica bool
+	// KnownToServe is set if that replica is known to serve reads now, so that "not found" is no refusal.
+	KnownToServe bool
 	// Extra is set for a client that the pool adds to its initial ones. Such a client does not retry after
 	// [ErrConnectionLimit], and reports [ErrNoResponse].
 	Extra bool

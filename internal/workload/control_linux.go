@@ -26,6 +26,8 @@ type controlCall struct {
 	Nodes     []Node        `json:"nodes,omitempty"`
 	Notice    AuditNotice   `json:"notice,omitzero"`
 
+	Comparison ReplicaComparison `json:"comparison,omitzero"`
+
 	Roles   bool         `json:"roles,omitempty"`    // true if the supervisor can look up the leader for the clients
 	QueryID int64        `json:"question,omitempty"` // with the verb "role": the id of the query that Role answers
 	Role    *leaderReply `json:"role,omitempty"`
@@ -44,6 +46,9 @@ type controlReply struct {
 
 	Refusal    *Refusal   `json:"refusal,omitempty"` // set if a probe never succeeded
 	FirstWrite FirstWrite `json:"first,omitzero"`
+
+	Readable     []string             `json:"readable,omitempty"`
+	ReplicaReads run.ReplicaReadsData `json:"replica_reads,omitzero"`
 
 	LeaderQueryNode string `json:"role_of,omitempty"` // asks the supervisor to query this node for the leader
 	QueryID         int64  `json:"question,omitempty"`

@@ -445,13 +445,26 @@ func (g *Generator) ReadBack(
 ) (FinalReadResult, error) {
 	replyTimeout := 2*timeout + time.Duration(max(len(keys), s.Load.Keys))*finalTimePerKey + s.Load.Timeout +
 		5*time.Second
-	replyTimeout += extraDrainTime(s.Load) +
-		time.Duration(len(s.Endpoints))*(keysReadPerNode*s.Load.Timeout+dialTimeout)
+	replyTimeout += extraDrainTime(s.Load)
 	a, err := g.callWithTimeout(ctx, replyTimeout, controlCall{Verb: "final", Spec: &s, Keys: keys, TimeLimit: timeout})
 	if a.FinalReads == nil {
 		return FinalReadResult{}, err
 	}
 	return *a.FinalReads, err
+}
+
+// OpenReplicaReaders prepares the reads of [Spec.ReplicaReads], and returns the replicas that serve reads.
+func (g *Generator) OpenReplicaReaders(ctx context.Context, s Spec) ([]string, error) {
+	a, err := g.callWithTimeout(ctx, dialTimeout+2*s.Load.Timeout, controlCall{Verb: "list_replicas", Spec: &s})
+	return a.Readable, err
+}
+
+// CompareReplicas reads each replica after the load, and reports on all reads of the replicas.
+func (g *Generator) CompareReplicas(ctx context.Context, s Spec, want ReplicaComparison) (run.ReplicaReadsData, error) {
+	lastRound := dialTimeout + minKeysPerReplica*max(s.Load.Timeout, minFinalTimeout)
+	call := controlCall{Verb: "compare_replicas", Spec: &s, Comparison: want}
+	a, err := g.callWithTimeout(ctx, maxPatienceFactor*want.Patience+lastRound, call)
+	return a.ReplicaReads, err
 }
 
 // Finish writes the history and ends the process. If the process has already exited, Finish recovers the history from

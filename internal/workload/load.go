@@ -43,6 +43,7 @@ type pool struct {
 	connectionLimit  int      // the most clients that the store can take, if [pool.connectSpares] found that out
 	refusals         refusalDetector
 	readers          *readerPool
+	replicas         replicaReaders
 	nextClientNumber atomic.Int64 // the next unused client number
 	maxOpID          atomic.Int64 // highest operation number so far
 	endTime          atomic.Int64 // end time of the running load, as a time.Duration; 0 if none runs
@@ -148,6 +149,7 @@ func (p *pool) close() {
 		_ = s.client.Close() // the client is discarded even if Close fails
 	}
 	p.sessions = nil
+	p.replicas.close()
 	p.closeClients()
 }
 
@@ -227,6 +229,7 @@ func (p *pool) run(
 	var flusher sync.WaitGroup
 	ended := make(chan struct{})
 	flusher.Go(func() { l.flushAndReport(ended, stop, notify) })
+	l.startReplicaReaders(ctx, &flusher)
 	l.endedAt.Store(0)
 	l.endTime.Store(int64(l.spec.End))
 	if l.spec.Load.Closed {

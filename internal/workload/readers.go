@@ -67,8 +67,10 @@ func (p *pool) clientsAreCostly() bool {
 }
 
 // clientsArePrograms reports whether each client is a process that runs the user's client program.
-func (p *pool) clientsArePrograms() bool {
-	costly, ok := p.dialer.(CostlyDialer)
+func (p *pool) clientsArePrograms() bool { return startsPrograms(p.dialer) }
+
+func startsPrograms(d Dialer) bool {
+	costly, ok := d.(CostlyDialer)
 	return ok && costly.StartsPrograms()
 }
 

@@ -176,6 +176,7 @@ func (s *service) handleControl(c controlCall) (a controlReply, ok bool) {
 		defer s.mu.Unlock()
 		if s.pool != nil {
 			s.pool.audit.handleNotice(c.Notice)
+			s.pool.replicas.handleNotice(c.Notice)
 		}
 	case c.Verb == "health":
 		s.mu.Lock()
@@ -278,10 +279,10 @@ func (s *service) runJob(ctx context.Context, c controlCall, a *controlReply) (e
 		a.FinalReads = &FinalReadResult{Keys: len(keys)}
 		a.FinalReads.Missing, err = s.pool.finalReads(ctx, d, keys, c.TimeLimit, notify)
 		a.FinalReads.Elapsed = time.Since(began)
-		if err == nil && a.FinalReads.Missing == nil && !s.pool.singleFinalReader {
-			err = s.pool.readFromEachNode(ctx, d, keys)
-		}
-		return err
+	case "list_replicas":
+		a.Readable = s.pool.openReplicaReaders(ctx)
+	case "compare_replicas":
+		a.ReplicaReads, err = s.pool.compareReplicas(ctx, c.Comparison)
 	default:
 		err = errors.New("unknown verb")
 	}

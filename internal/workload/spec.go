@@ -39,6 +39,8 @@ type Spec struct {
 	// Replicas is set if the endpoints are proxies, and the replicas behind them speak the same protocol. The reads
 	// that check durability then go directly to the replicas.
 	Replicas *Route `json:"replicas,omitempty"`
+	// ReplicaReads is nil unless the load is of keys and values, and has several replicas.
+	ReplicaReads *ReplicaReadSpec `json:"replica_reads,omitempty"`
 	// ReadBackRoutes has the other servers that the read-backs of an HTTP load ask, by [plan.HTTPVerify.Server].
 	ReadBackRoutes map[string]Route `json:"read_back_routes,omitempty"`
 

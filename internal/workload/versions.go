@@ -28,6 +28,9 @@ const (
 type versionTracker struct {
 	mu   sync.Mutex
 	keys map[string]*keyVersions
+
+	// onlyCounts is set if the load's own reads are all current, and the tracker only serves [versionTracker.isOutdated].
+	onlyCounts bool
 }
 
 // keyVersions is the state of one key in a [versionTracker].
@@ -148,7 +151,7 @@ func (k *keyVersions) observe(value *string, seenAt int64) bool {
 // isCurrent reports whether a completed read returned a value that may be the key's latest. It also updates whether the
 // key counts as stale.
 func (v *versionTracker) isCurrent(read *history.Op) bool {
-	if v == nil {
+	if v == nil || v.onlyCounts {
 		return true
 	}
 	v.mu.Lock()
@@ -159,6 +162,17 @@ func (v *versionTracker) isCurrent(read *history.Op) bool {
 	k.stale = !current && k.lastAck < read.Call
 	k.lastRead = time.Duration(read.Return)
 	return current
+}
+
+// isOutdated reports whether a read returned a value that had been replaced before the read began. It changes nothing.
+func (v *versionTracker) isOutdated(read *history.Op) bool {
+	if v == nil {
+		return false
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	k := v.versionsOf(read.Key)
+	return k.indexOfValue(read.Result) < 0 && k.lastAck <= read.Call
 }
 
 func (v *versionTracker) isStale(key string) bool {

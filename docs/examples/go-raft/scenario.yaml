@@ -20,7 +20,6 @@ target:
       after: leader of first  # only a leader can add members
       command: ./raftkv -http {addr} -raft {ip}:7000 -data {data} -join {first.addr}
 workload:
-  endpoints: any  # the clients use all nodes, not only the leader
   keys: {count: 20}
   load: {rate: 100/s}
 timeline:

@@ -1,10 +1,12 @@
 package judge
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"brownout/checker"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -48,4 +50,36 @@ func crashesDuringLoad(r CheckerInput) (all []checker.Crash) {
 		}
 	}
 	return all
+}
+
+// doubtUnfamiliarWrites makes durability unknown if the key-value history is correct only because writes with a reply of
+// another form count as unacknowledged.
+func (rec *record) doubtUnfamiliarWrites(ctx context.Context, opt Options, findings []checker.Finding) error {
+	isViolated := func(f checker.Finding) bool { return f.Verdict == checker.Illegal }
+	reply := rec.history.unfamiliarReplies.doubtfulWrite
+	if reply == "" || slices.ContainsFunc(findings, isViolated) || rec.workloadName() != "kv" {
+		return nil
+	}
+
+	strict := newKeyValueChecker(CheckerInput{Plan: &rec.plan, Manifest: &rec.manifest, Events: rec.events})
+	defer strict.Close()
+	_, err := history.Scan(rec.fsys, func(recorded *history.Op) {
+		op := *recorded
+		if op.MayBeAcknowledged() {
+			op.Outcome, op.Error = history.OK, ""
+			op.Swapped, op.Result = op.Kind == history.CAS, op.Expect
+		}
+		strict.Add(&op)
+	}, run.HistoryFile, run.SpoolFile)
+	if err != nil {
+		return err
+	}
+
+	ifAcknowledged, err := strict.Findings(ctx, opt.checkerOptions())
+	if slices.ContainsFunc(ifAcknowledged, isViolated) {
+		durable := &findings[slices.IndexFunc(findings, func(f checker.Finding) bool { return f.Name == checker.Durable })]
+		durable.Verdict = checker.Unknown
+		durable.Why = "a write is missing that got a " + reply + "; set the request's success in target.client"
+	}
+	return err
 }

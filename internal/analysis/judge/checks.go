@@ -23,6 +23,9 @@ func (rec *record) runChecks(ctx context.Context, opt Options) (checks []run.Che
 	if err != nil {
 		return nil, err
 	}
+	if err := rec.doubtUnfamiliarWrites(ctx, opt, findings); err != nil {
+		return nil, err
+	}
 	if d, ok := rec.checker.(checker.Deriver); ok {
 		for o := range d.Derived {
 			rec.backgroundOps.Add(o)
@@ -97,6 +100,10 @@ func (rec *record) addDurability(res *run.Result, d checker.DurabilityResult, ch
 		res.Durability.Brief = fmt.Sprintf("%d read back", res.Durability.Kept)
 		res.Durability.Why = rec.durabilityFinding.WithNote(res.Durability.Brief)
 		res.Durability.Caveat = rec.durabilityFinding.Caveat
+	}
+	if check.Reason == run.Undecided && d.Verdict == checker.OK {
+		res.Durability.Verdict = verdictUnknown
+		res.Durability.Why = check.Why
 	}
 	if check.Reason == run.NothingObserved {
 		res.Durability.Verdict = run.NotChecked

@@ -15,7 +15,7 @@ import (
 // the node's state.
 func (rec *record) unexercisedReplicaWarnings(faults []run.Fault) (warnings []string) {
 	load := rec.plan.Load
-	if !load.Source().Keyed || (load.Endpoints != plan.RouteAny && load.Endpoints != plan.RouteRoundRobin) {
+	if !load.Source().Keyed || !load.IsSpread() || rec.testbed.replicaReads != nil {
 		return nil
 	}
 	for _, n := range rec.nodes.Replicas() {

@@ -27,11 +27,16 @@ func (j *judgement) httpWarnings() []string {
 type unfamiliarReplies struct {
 	count int
 	first string
+
+	doubtfulWrite string // the error of the first write that may have been acknowledged
 }
 
 func (u *unfamiliarReplies) add(o *history.Op) {
 	if !o.HasUnfamiliarReply() {
 		return
+	}
+	if u.doubtfulWrite == "" && o.MayBeAcknowledged() {
+		u.doubtfulWrite = strings.Clone(o.Error)
 	}
 	u.count++
 	if u.count == 1 {

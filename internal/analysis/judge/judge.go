@@ -228,6 +228,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	rec.classifyRecovery(&res)
 	rec.applySearchLimits(&res.Progress)
 	res.Replicas = rec.compareReplicas()
+	rec.addReplicaReads(&res)
 	res.Replication = rec.assessReplication(res.Faults)
 	for _, e := range rec.events {
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
@@ -242,6 +243,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: rec.commandChecks()}
 	res.Checks = append(res.Checks, j.commandChecks...)
 	j.assessTool()
+	res.Checklist = j.reviewChecklist()
 	j.decideVerdict()
 	j.failOnDataRace()
 	j.warnOfMissingCoverage()

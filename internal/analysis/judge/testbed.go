@@ -15,7 +15,9 @@ type testbedEvents struct {
 	violation    *run.ViolationData
 	replicas     []replicaState
 	catchUp      *run.CatchUpData // nil if the run did not wait for the replicas
-	load         *run.LoadData    // nil if the load generator did not report
+	checklist    run.Checklist
+	replicaReads *run.ReplicaReadsData // nil if the replicas were not read one by one
+	load         *run.LoadData         // nil if the load generator did not report
 	overhead     *run.Overhead
 	calls        []run.Call       // nil unless the plan records calls
 	waits        *run.WaitsData   // nil unless the plan expects calls to time out
@@ -86,6 +88,10 @@ func parseTestbedEvents(events []run.Event) (t testbedEvents, err error) {
 			}
 		case run.CatchUpEnded:
 			t.catchUp, err = unpackEventData[run.CatchUpData](e)
+		case run.ChecksListed:
+			t.checklist, err = run.Unpack[run.Checklist](e)
+		case run.ReplicasRead:
+			t.replicaReads, err = unpackEventData[run.ReplicaReadsData](e)
 		case run.LoadEnded:
 			t.load, err = unpackEventData[run.LoadData](e)
 		case run.ToolReport:

@@ -100,6 +100,7 @@ func (j *judgement) decideVerdict() {
 		consider(run.Inconclusive, unverifiedFixFinding(&res.Fixes[i]))
 	}
 	consider(run.Inconclusive, j.firstExpectationWithVerdict(run.Inconclusive))
+	consider(run.Inconclusive, finding{run.CheckMissed, res.Checklist.DescribeMissed()})
 	if found.why == "" {
 		found = finding{run.AllChecksPassed, j.passMessage()}
 	}

@@ -41,7 +41,7 @@ var Statistics = []Statistic{
 	{Redeliveries, "messages that a queue delivered again although no consumer had returned them. A percentage " +
 		"is relative to the enqueued messages", "redeliveries", "< 1%"},
 	{
-		LeaderChanges, "the number of times that the leader changed or was elected again in a new term",
+		LeaderChanges, "the number of times that the leader changed or was elected again",
 		"leader_changes", "= 0",
 	},
 	{Downtime, "the longest time in which requests were due and none succeeded, as in a failover. Without an " +

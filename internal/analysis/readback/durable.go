@@ -42,6 +42,11 @@ func (c *Checker) judgeDurability(r *request) (lost, unknown string) {
 	return "", unknown
 }
 
+// mayBeLost reports whether a request without a clear acknowledgement is lost if its reply was one.
+func (r *request) mayBeLost() bool {
+	return r.doubtfulReply != "" && slices.ContainsFunc(r.effects, func(e effect) bool { return e.Count == 0 })
+}
+
 // checkDurable checks that all effects of every acknowledged request are present.
 func (c *Checker) checkDurable() checker.Finding {
 	d := &c.durability
@@ -49,6 +54,10 @@ func (c *Checker) checkDurable() checker.Finding {
 	var inUse int
 	for _, r := range c.inOrder {
 		if !r.last.acknowledged {
+			if r.mayBeLost() {
+				unknown.add(fmt.Sprintf("%s %d: it was not found, and got a %s; set the request's success",
+					r.planned.Name, r.id, r.doubtfulReply))
+			}
 			continue
 		}
 		d.Acknowledged++

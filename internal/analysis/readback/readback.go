@@ -66,6 +66,8 @@ type request struct {
 	unreached int64 // the other attempts, such as those that could not connect
 	last      attempt
 	effects   []effect // one for each of planned.Verify
+
+	doubtfulReply string // the error of an attempt that may have been acknowledged
 }
 
 // An attempt is one sending of a request.
@@ -121,6 +123,9 @@ func (c *Checker) addAttempt(planned *plan.HTTPRequest, op *checker.Operation) {
 		r.attempts++
 	}
 
+	if op.MayBeAcknowledged() {
+		r.doubtfulReply = strings.Clone(op.Error)
+	}
 	if !r.last.acknowledged {
 		reply, acknowledged := payload.Acknowledgement(op)
 		reply.Fields = nil // The read-backs have those that matter.

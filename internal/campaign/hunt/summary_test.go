@@ -35,6 +35,11 @@ func TestResultScreenBeginsWithTheFinding(t *testing.T) {
 		findings search.Findings
 		want     []string // the beginning of the screen, and other parts of it
 	}{
+		{
+			"a run without a verdict", 9,
+			search.Findings{InconclusiveRuns: []search.InconclusiveRun{{Run: "r"}}},
+			[]string{"INCONCLUSIVE  no failure found, but 1 run could not be judged"},
+		},
 		{"no failure", 9, search.Findings{}, []string{"PASS  no failure found", "Tested     9 plans", "Coverage   7 of 7"}},
 		{"no plan", 0, search.Findings{}, []string{"INCONCLUSIVE  no plan was tested"}},
 		{

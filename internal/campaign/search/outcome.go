@@ -186,6 +186,7 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
 	noCluster := slices.IndexFunc(res.Faults, run.Fault.MetNoCluster)
 	exitedUnderTracer := slices.ContainsFunc(c.Faults, Fault.tracesNode) && FirstUnexpectedExit(events) != nil
+	missed := res.Checklist.DescribeMissed()
 	switch oomKill := findMemoryPressureKill(events); {
 	case res.Reason == run.TestbedBroken, res.Reason == run.ClientBroken, res.Reason == run.ReplyUnreadable:
 		// The history may be incomplete.
@@ -214,6 +215,8 @@ func (c Case) classifyRunWithoutFailure(o *Outcome, res run.Result, events []run
 		o.Kept = c.checksPassed(res) // The application recovered late, since it served the probes after the load.
 	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittleData):
 		// The stall may be caused by the load and not by the store.
+	case missed != "" && !res.Interrupted:
+		o.Why = missed
 	default:
 		o.Kept = c.checksPassed(res)
 	}

@@ -14,9 +14,10 @@ import (
 // holds no data.
 type forwarder struct {
 	*switchSet
-	shards    []string // addresses of the upstream stores, among which keys are divided by hash
-	restarted bool
-	entries   sync.Map // maps each key to its *cacheEntry
+	shards      []string // addresses of the upstream stores, among which keys are divided by hash
+	restarted   bool
+	readLocally func(key string) reply // answers the gets of a follower that has its own copy; may be nil
+	entries     sync.Map               // maps each key to its *cacheEntry
 }
 
 // A cacheEntry is a forwarder's cached state for one key.
@@ -26,10 +27,10 @@ type cacheEntry struct {
 	hasPendingWrite bool   // a write of unknown outcome may still take effect
 }
 
-func runForwarder(address, dir string, shards []string, sw *switchSet) error {
+func runForwarder(address, dir string, shards []string, sw *switchSet, readLocally func(string) reply) error {
 	marker := filepath.Join(dir, "started")
 	_, err := os.Stat(marker)
-	f := &forwarder{switchSet: sw, shards: shards, restarted: err == nil}
+	f := &forwarder{switchSet: sw, shards: shards, restarted: err == nil, readLocally: readLocally}
 	if err := os.WriteFile(marker, nil, 0o644); err != nil {
 		return err
 	}
@@ -77,6 +78,8 @@ func (f *forwarder) handleRequest(upstream *client, req request) reply {
 	switch {
 	case req.Op == "get" && f.restarted && f.isOn("empty-after-restart"), req.Op == "get" && f.isOn("empty-follower"):
 		return successReply(nil)
+	case req.Op == "get" && f.readLocally != nil && f.isOn("local-reads"):
+		return f.readLocally(req.Key)
 	case (req.Op == "get" || req.Op == "put") && f.isOn("caches"):
 		return f.handleWithCache(upstream, req)
 	}

@@ -8,7 +8,12 @@ import (
 // staleReadAge is the age of the state that reads return with the switch "stale-reads".
 const staleReadAge = 300 * time.Millisecond
 
+// slowLookup is the time that a store with the switch "panics-if-slow" assumes no lookup to take.
+const slowLookup = 100 * time.Millisecond
+
 // lookup returns a key's current value, if it has one.
+//
+//go:noinline
 func (s *store) lookup(key string) (record, bool) {
 	for _, r := range slices.Backward(s.versions[key]) {
 		if time.Since(r.Time) < staleReadAge && s.isOn("stale-reads") {
@@ -30,7 +35,11 @@ func (s *store) successWithRevision(data jsonObject) reply {
 }
 
 func (s *store) get(req request) reply {
+	began := time.Now()
 	current, found := s.lookup(req.Key)
+	if time.Since(began) > slowLookup && s.isOn("panics-if-slow") {
+		panic("the lookup took too long")
+	}
 	if !found {
 		return s.successWithRevision(jsonObject{})
 	}

@@ -36,7 +36,7 @@ func main() {
 	case len(args) >= 3 && args[0] == "engine":
 		err = serveEngine(args[1], args[2], newSwitchSet(append(args[3:], os.Getenv("BUG"))))
 	case len(args) >= 4 && args[0] == "forward":
-		err = runForwarder(args[1], args[2], strings.Split(args[3], ","), newSwitchSet(args[4:]))
+		err = runForwarder(args[1], args[2], strings.Split(args[3], ","), newSwitchSet(args[4:]), nil)
 	case len(args) >= 4 && args[0] == "replica":
 		err = serveReplica(args[1], args[2], args[3], newSwitchSet(args[4:]))
 	default:

@@ -35,6 +35,9 @@ func serveObjects(address, dir string, sw *switchSet) error {
 	return server.ListenAndServe()
 }
 
+// thankYouPage is a reply of another form than the usual one, which may or may not acknowledge a write.
+const thankYouPage = "<html><body>Thank you</body></html>"
+
 func (s objectStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	value, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -67,12 +70,16 @@ func (s objectStore) handleObjectRequest(r *http.Request, value string) objectRe
 		return objectError(http.StatusNotFound, "NoSuchBucket")
 	case r.Method == http.MethodGet:
 		return s.getObject(key)
+	case s.isPastDefectOnset() && s.isOnEveryNth(20, "drops-with-page"):
+		return objectReply{status: http.StatusOK, body: thankYouPage}
 	}
 	reply := s.writeObject(r, key, value)
 	switch {
 	case reply.status != http.StatusOK || !s.isPastDefectOnset():
 	case s.isOnEveryNth(20, "fails-after-commit"):
 		return objectError(http.StatusServiceUnavailable, "SlowDown")
+	case s.isOnEveryNth(20, "commits-with-page"):
+		reply.body = thankYouPage
 	case s.isOnEveryNth(20, "resets-after-commit"):
 		return objectReply{}
 	case r.Header.Get("If-Match") != "" && s.isOnEveryNth(5, "applies-refused"):

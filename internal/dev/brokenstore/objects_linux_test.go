@@ -46,6 +46,8 @@ var objectVariants = map[string][]storeVariant{
 	},
 	"http": {
 		{switches: "has-no-conditions", fault: delayFault, verdict: "inconclusive", reason: "target.client.http.cas"},
+		{switches: "drops-with-page", fault: delayFault, verdict: "inconclusive", reason: "a write is missing"},
+		{switches: "commits-with-page", fault: delayFault, verdict: "pass"},
 		{switches: "finds-bucket-late", fault: killFault, verdict: "pass"},
 	},
 }

@@ -26,6 +26,16 @@ var recordedVariants = []string{
 
 	"replicas/fail/freezes",
 	"replicas/pass/slow-catch-up",
+	"replicas/violation/local-reads skips-snapshot",
+	"replicas/pass/local-reads stores-late",
+	"replicas/inconclusive/local-reads stops-serving",
+	"replicas/inconclusive/plain",
+	"replicas/fail/steps-down",
+
+	"objects-http/inconclusive/drops-with-page",
+	"objects-http/pass/commits-with-page",
+	"http/inconclusive/drops-with-other-200",
+	"http/pass/pays-with-other-200",
 
 	"objects-s3/violation/keeps-deleted",
 	"objects-s3/pass/fails-after-commit resets-after-commit",

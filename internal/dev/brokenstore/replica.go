@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -22,26 +23,27 @@ const (
 )
 
 // serveReplica runs one node of a replicated store. The leader serves the data. Followers forward their clients to it,
-// and copy its log, so no client can notice a broken one. Only the node n1 obeys the switches.
+// and copy its log, so no client of the load notices a broken one. Only the node n1 obeys the switches.
 func serveReplica(address, dir, leader string, sw *switchSet) error {
 	if name, _ := os.Hostname(); name != "n1" {
 		sw = newSwitchSet(nil)
 	}
+	serveRole(sw, address == leader)
 	go func() { log.Fatal(http.ListenAndServe(":"+replicationPort, nil)) }()
 
 	if address != leader {
 		host, _, _ := net.SplitHostPort(leader)
 		f := &follower{switchSet: sw, logURL: "http://" + net.JoinHostPort(host, replicationPort) + "/log"}
-		serveStatus(f.applied.Load)
+		serveStatus(sw, f.applied.Load)
 		go f.follow()
-		return runForwarder(address, dir, []string{leader}, sw)
+		return runForwarder(address, dir, []string{leader}, sw, f.read)
 	}
 
 	s, err := openStore(dir, sw)
 	if err != nil {
 		return err
 	}
-	serveStatus(func() int64 { return int64(len(s.changesFrom(0))) })
+	serveStatus(sw, func() int64 { return int64(len(s.changesFrom(0))) })
 	http.HandleFunc("/log", func(w http.ResponseWriter, r *http.Request) {
 		from, _ := strconv.Atoi(r.FormValue("from"))
 		_ = json.NewEncoder(w).Encode(s.changesFrom(from)) // The follower asks again.
@@ -49,9 +51,29 @@ func serveReplica(address, dir, leader string, sw *switchSet) error {
 	return listen(address, s.serveConnection)
 }
 
-func serveStatus(applied func() int64) {
+// serveRole reports a role without a term. A leader with a switch is troubled for one second out of three.
+func serveRole(sw *switchSet, isLeader bool) {
+	startedAt := time.Now()
+	http.HandleFunc("/role", func(w http.ResponseWriter, _ *http.Request) {
+		isTroubled := time.Since(startedAt)%(3*time.Second) > 2*time.Second
+		switch {
+		case !isLeader, isTroubled && sw.isOn("steps-down"):
+			fmt.Fprint(w, "StateFollower")
+		case isTroubled && sw.isOn("sheds-probes"):
+			w.WriteHeader(http.StatusServiceUnavailable)
+		default:
+			fmt.Fprint(w, "StateLeader")
+		}
+	})
+}
+
+func serveStatus(sw *switchSet, applied func() int64) {
 	http.HandleFunc("/status", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"applied": %d}`, applied())
+		if sw.isOn("hides-position") {
+			fmt.Fprint(w, `{"applied": null}`)
+			return
+		}
+		fmt.Fprintf(w, `{"applied": %d, "version": 3}`, applied())
 	})
 	http.HandleFunc("/metrics", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "applied{log=\"data\"} %d\n", applied())
@@ -67,8 +89,40 @@ func (s *store) changesFrom(index int) []record {
 // A follower fetches the leader's log, and counts the entries that it has applied.
 type follower struct {
 	*switchSet
-	logURL  string
-	applied atomic.Int64
+	logURL            string
+	applied           atomic.Int64
+	latest            sync.Map // maps each key to its last record
+	hasLoadedSnapshot atomic.Bool
+}
+
+func (f *follower) read(key string) reply {
+	if f.hasLoadedSnapshot.Load() && f.isOn("stops-serving") {
+		return failureReply("loading")
+	}
+
+	stored, _ := f.latest.Load(key)
+	if r, _ := stored.(record); r.Op == "put" {
+		return reply{Outcome: "ok", Result: &r.Value}
+	}
+	return successReply(nil)
+}
+
+// store copies the data of entries, independently of the position.
+func (f *follower) store(entries []record) {
+	isSnapshot := len(entries) > trailingEntries
+	if isSnapshot {
+		f.hasLoadedSnapshot.Store(true)
+	}
+	if isSnapshot && f.isOn("skips-snapshot") {
+		return
+	}
+
+	if len(entries) > 0 && f.isOn("stores-late") {
+		time.Sleep(applyDelay)
+	}
+	for _, r := range entries {
+		f.latest.Store(r.Key, r)
+	}
 }
 
 func (f *follower) follow() {
@@ -78,11 +132,12 @@ func (f *follower) follow() {
 
 	var received int64
 	for range time.Tick(fetchInterval) {
-		count, err := f.fetch(received)
+		entries, err := f.fetch(received)
 		if err != nil {
 			continue
 		}
 
+		count := int64(len(entries))
 		needsSnapshot := count > trailingEntries
 		switch {
 		case needsSnapshot && f.isOn("freezes"):
@@ -95,21 +150,22 @@ func (f *follower) follow() {
 		}
 		received += count
 		f.apply(count)
+		f.store(entries[:count])
 	}
 }
 
-// fetch returns the number of entries that the leader sends from an index on.
-func (f *follower) fetch(from int64) (int64, error) {
+// fetch returns the entries that the leader sends from an index on.
+func (f *follower) fetch(from int64) ([]record, error) {
 	client := http.Client{Timeout: fetchTimeout}
 	response, err := client.Get(fmt.Sprint(f.logURL, "?from=", from))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer response.Body.Close()
 
 	var entries []record
 	err = json.NewDecoder(response.Body).Decode(&entries)
-	return int64(len(entries)), err
+	return entries, err
 }
 
 func (f *follower) apply(count int64) {

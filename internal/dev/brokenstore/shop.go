@@ -76,6 +76,11 @@ func (s shop) placeOrder(r *http.Request, body []byte) (int, jsonObject) {
 		return http.StatusOK, jsonObject{"errors": []string{"not saved"}}
 	case s.isOnEveryNth(20, "drops-with-200"):
 		return http.StatusOK, jsonObject{"receipt": 1}
+	case s.isOnEveryNth(20, "drops-with-other-200"):
+		return http.StatusOK, jsonObject{"queued": true}
+	case s.isOnEveryNth(20, "pays-with-other-200"):
+		s.pay(ref, item)
+		return http.StatusOK, jsonObject{"queued": true}
 	case s.isOnEveryNth(20, "swallows-errors"), isRetry && !s.isOn("ignores-idempotency-key"):
 		return http.StatusCreated, nil
 	case s.isOn("queues-in-memory"):

@@ -42,6 +42,9 @@ func shopVariants() []storeVariant {
 		{byRefSoon, storeVariant{switches: "drops-with-200", fault: delayFault, verdict: "violation", reason: "lost"}},
 		{byRef, storeVariant{switches: "refuses-with-200", fault: delayFault, verdict: "pass"}},
 
+		{byRef, storeVariant{switches: "drops-with-other-200", fault: delayFault, verdict: "inconclusive", reason: "not found"}},
+		{byRef, storeVariant{switches: "pays-with-other-200", fault: delayFault, verdict: "pass"}},
+
 		{byCount, storeVariant{
 			switches: "pays-twice-and-declines", fault: delayFault, verdict: "violation", reason: "count of 2",
 		}},

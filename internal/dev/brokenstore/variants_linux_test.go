@@ -4,9 +4,10 @@ import "brownout/internal/run"
 
 // These are the faults that the test scenarios inject.
 const (
-	delayFault     = "for: 1s, net.delay: {from: client, to: n1, add: 5ms}"
-	killFault      = "process.kill: {on: n1, restart: 300ms}"
-	powerLossFault = "power.loss: {on: n1, restart: 300ms}"
+	slowLookupFault = `for: 2s, code.delay: {on: n1, function: "(*store).lookup", add: 200ms}`
+	delayFault      = "for: 1s, net.delay: {from: client, to: n1, add: 5ms}"
+	killFault       = "process.kill: {on: n1, restart: 300ms}"
+	powerLossFault  = "power.loss: {on: n1, restart: 300ms}"
 )
 
 // These scenario overrides are for the test cases that need another load or other guarantees than the default.
@@ -37,6 +38,9 @@ type storeVariant struct {
 // bug reports, not from what the checkers look for.
 var storeVariants = map[string][]storeVariant{
 	"kv": {
+		{switches: "panics-if-slow", fault: slowLookupFault, verdict: "fail", reason: "panic: the lookup"},
+		{switches: "sheds-load", fault: slowLookupFault, verdict: "pass"},
+
 		{switches: "no-fsync", fault: powerLossFault, verdict: "violation", reason: "lost"},
 		{switches: "forgets-all", fault: killFault, verdict: "violation", reason: "lost"},
 		{switches: "forgets-one", fault: killFault, verdict: "violation", reason: "lost"},

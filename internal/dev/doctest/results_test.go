@@ -46,6 +46,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.ToolBroken:             "the load tool never worked or did not resume",
 	run.ClientBroken:           "the client program exited or broke its protocol",
 	run.ReplyUnreadable:        "a reply was malformed, or beyond a limit of the built-in client",
+	run.CheckMissed:            "a check that was listed before the load could not be made at the end",
 	run.CheckNotRun:            "a check command did not start or timed out",
 	run.NoPercentiles:          "the load tool's summaries lack the metric",
 	run.ExpectationUnsupported: "an expectation is from another version",

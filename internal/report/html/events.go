@@ -90,6 +90,8 @@ var eventLabels = map[run.EventType]struct {
 	run.ResourceMeasured:  {"resource measured", rankRoutine},
 	run.Note:              {"note", rankRoutine},
 	run.HostNoise:         {"", rankHidden},
+	run.ChecksListed:      {"", rankHidden},
+	run.ReplicasRead:      {"", rankHidden},
 	run.CatchUpEnded:      {"", rankHidden},
 	run.ReplicaState:      {"", rankHidden},
 	run.TrialStarted:      {"", rankHidden},

@@ -94,6 +94,7 @@ var reasonTexts = map[run.Reason]string{
 	run.MemoryExceeded:         "a node exceeded its memory limit",
 	run.ToolBroken:             "the load tool did not work, or did not resume",
 	run.RequestFailing:         "a request of the load did not succeed",
+	run.CheckMissed:            "a planned check could not be made",
 	run.CheckNotRun:            "a check did not run to its end",
 	run.NoPercentiles:          "the load tool's summaries cannot answer an expectation",
 	run.ExpectationUnsupported: "an expectation needs another version of brownout",

@@ -53,6 +53,7 @@ var adviceByReason = map[run.Reason]string{
 		"workload.port; if the application needs longer to recover, lengthen timeline.recovery",
 	run.ClientBroken:    "correct the client program (target.client); its standard error is in " + run.LoadLogFile,
 	run.ReplyUnreadable: "check that the port speaks the client's protocol; if it does, report this limit of brownout",
+	run.CheckMissed:     "read the nodes' logs, since the check's failure may be the damage; brownout try lists the checks",
 	run.CheckNotRun:     "correct the check's command, or raise its timeout",
 	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +
 		"print one line for each, or set workload.output: ignore to measure on the clients' link",
@@ -68,6 +69,9 @@ func NextStepAdvice(r run.Result) string {
 
 	switch r.Verdict {
 	case run.Violation:
+		if r.Reason == run.ReplicasDiffer {
+			return "compare the replicas' logs in " + run.NodesDir + "/, above all around a snapshot or a restart"
+		}
 		where := run.HistoryFile
 		if len(r.Consistency.Violations) > 0 {
 			where = where + " or the diagrams in " + run.ViolationsDir + "/"

@@ -70,7 +70,8 @@ func MarkSkippedChecks(r run.Result) run.Result {
 	}
 	markUnchecked(&r.Durability.Verdict, &r.Durability.Why, "ok", r.Durability.Acknowledged == 0,
 		"no write was acknowledged")
-	markUnchecked(&r.Replicas.Verdict, &r.Replicas.Why, "ok", len(r.Replicas.States) < 2, "")
+	wasCompared := len(r.Replicas.States) >= 2 || r.Replicas.ComparedKeys > 0
+	markUnchecked(&r.Replicas.Verdict, &r.Replicas.Why, "ok", !wasCompared, "")
 	markUnchecked(&r.Replicas.Verdict, &r.Replicas.Why, "unknown", r.Replicas.Why == "", "")
 	markUnchecked(&r.Progress.Verdict, &r.Progress.Why, "unknown", idle, noOps)
 	markUnchecked(&r.Load.Verdict, &r.Load.Why, "ok", idle, noOps)

@@ -2,9 +2,11 @@ package text
 
 import (
 	"slices"
+	"strings"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -18,12 +20,25 @@ func DescribeReplicas(r run.Result) (verdict, why string) {
 	switch {
 	case positions == nil, data.Verdict == "diverged":
 		return data.Verdict, data.Why
-	case positions.Verdict == run.NotChecked && data.Verdict == "ok":
+	case positions.Verdict == run.NotChecked && data.Verdict == "ok" && data.ComparedKeys == 0:
 		return data.Verdict, "all held the same data at the end"
 	case positions.Verdict == "ok" && data.Verdict == "unknown":
 		return data.Verdict, joinNonEmpty("; ", positions.Why, data.Why)
 	}
-	return positions.Verdict, positions.Why
+	return positions.Verdict, joinNonEmpty("; ", positions.Why, describeComparedData(data))
+}
+
+// describeComparedData says how far the final reads have compared the replicas, or returns "".
+func describeComparedData(data run.Replicas) string {
+	switch {
+	case data.NotCompared != nil && data.ComparedKeys == 0:
+		return "data not compared, since followers serve no reads"
+	case data.NotCompared != nil:
+		return "data of " + strings.Join(data.NotCompared, ", ") + " not compared, for lack of reads"
+	case data.ComparedKeys > 0:
+		return "equal on " + quantity.Plural(data.ComparedKeys, "key")
+	}
+	return ""
 }
 
 // anyReplicaFellBehind reports whether the line on the replicas has more to say than its verdict.
@@ -58,7 +73,7 @@ func undecidedReplicaAdvice(r run.Result) string {
 	case has(run.ReplicaCatchingUp):
 		return "lower the load or shorten the fault, so that the replica has less to catch up on"
 	case has(run.ReplicaUnknown):
-		return "check the node's log; if the node only needs more time, set delay or max_pause in target.position"
+		return "check the node's log and target.position; if the node only needs more time, set delay or max_pause there"
 	case needsPositions && has(run.ReplicaNotChecked):
 		return "check the node's log and target.position; brownout try shows each node's position"
 	case needsPositions && slices.ContainsFunc(r.Replication.Replicas, wasReadRarely):

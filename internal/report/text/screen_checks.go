@@ -56,13 +56,14 @@ func expectedCheckName(e run.Expectation, r run.Result) string {
 }
 
 // printFoldedChecks prints the passed and skipped checks together on one line, and every other check on a row of its
-// own. A replica that fell behind also keeps its row.
+// own. A replica that fell behind or was stale also keeps its row.
 func (s *shortReport) printFoldedChecks(checks []verdictRow) {
 	var passed, skipped []string
 	var rest []verdictRow
 	for _, c := range checks {
 		switch {
-		case c.name == replicasCheckName && anyReplicaFellBehind(s.result):
+		case c.name == replicasCheckName && anyReplicaFellBehind(s.result),
+			c.name == "linearizable" && s.result.Consistency.FollowerReads.AnyStale():
 			rest = append(rest, c)
 		case VerdictSymbol(c.verdict) == "✓":
 			passed = append(passed, c.name)
@@ -194,6 +195,8 @@ func (s *shortReport) consistencyRow() verdictRow {
 	switch c.Verdict {
 	case "ok":
 		row.value = quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key") + c.CheckedBy.Note()
+		row.value += c.FollowerReads.Scope()
+		row.notes = []string{c.FollowerReads.Note()}
 	case "illegal":
 		row.value = c.Why
 		if c.IllegalKeys > 0 && c.Conflicts > 0 {

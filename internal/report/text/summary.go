@@ -70,6 +70,7 @@ func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 	}
 	b.WriteString("\n## History\n\n")
 	numbers := fmt.Sprintf("%d operations, %d keys", c.Ops, c.Keys) + c.CheckedBy.Note() + c.Evidence.Note()
+	numbers += c.FollowerReads.Suffix()
 	item("linearizable", c.Verdict, formatCheckDetails(c.Verdict, numbers, c.Why))
 	for _, v := range c.Violations {
 		b.printf("  - %s: %s\n", v.Label, v.Text)

@@ -203,6 +203,7 @@ const maxListedViolations = 5
 
 func printConsistency(b *printer, c run.Consistency) {
 	numbers := quantity.Plural(c.Ops, "operation") + ", " + quantity.Plural(c.Keys, "key") + c.CheckedBy.Note()
+	numbers += c.FollowerReads.Suffix()
 	if b.Details {
 		numbers += fmt.Sprintf(", model %s, %s CPU time", c.Model, FormatDuration(c.CPU))
 	}

@@ -125,6 +125,7 @@ type Client struct {
 	isExtra        bool // see [workload.Cluster.Extra]
 	defersConnects bool // see [workload.Cluster.DefersConnects]
 
+	readsOneReplica   bool // see [workload.Cluster.ReadsOneReplica]
 	keepsSlowNodes    bool // see [workload.Cluster.KeepsSlowNodes]
 	homeIndex         int  // index of the endpoint to try first
 	roundRobin        bool // set for "endpoints: round_robin"
@@ -174,6 +175,10 @@ func (c *Client) ShardOf(key string) int { return c.shardOf(key) }
 // Warm implements [workload.Warmer]: it finds the leaders and connects to the nodes that the
 // client will use. A node that cannot be reached is left for the operations to report.
 func (c *Client) Warm(ctx context.Context) error {
+	if c.readsOneReplica {
+		return c.startAtHome(ctx)
+	}
+
 	c.adaptToMembership()
 	var addrs []string
 	if !c.followsLeader {
@@ -224,6 +229,9 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	}
 	if c.callerRoutes {
 		return c.sendUnrouted(ctx, deadline, req)
+	}
+	if c.readsOneReplica {
+		return c.sendToHome(ctx, deadline, req)
 	}
 	if c.defersConnects {
 		c.connectBy = time.Now().Add(maxWaitBeforeConnect)

@@ -59,6 +59,7 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		shardOf: func(string) int { return 0 }, followersRedirect: d.Redirects != nil && d.Redirects(to),
 		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1},
 		isExtra: to.Extra, defersConnects: to.DefersConnects, keepsSlowNodes: to.KeepsSlowNodes,
+		readsOneReplica: to.ReadsOneReplica,
 	}
 	switch to.Routing {
 	case "leader", "":
@@ -87,6 +88,11 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		c.shardOf = func(key string) int { return s.ShardOf(key, shards) }
 	}
 	c.opener, _ = c.caller.(Opener)
+	if c.readsOneReplica {
+		c.releaseShared = func() {}
+		return c, nil
+	}
+
 	c.direct.c = c
 	c.direct.caller, _ = c.caller.(DirectCaller)
 	_, canQueryLeader := c.caller.(LeaderQuerier)

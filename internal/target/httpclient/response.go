@@ -86,5 +86,9 @@ func (r Response) maskedStart() string {
 
 // UnfamiliarError returns the error for a response of another form; see [Pattern.Fits].
 func (r Response) UnfamiliarError() error {
-	return fmt.Errorf("%w: %s", history.ErrUnfamiliarReply, r.Describe())
+	class := history.ErrUnfamiliarReply
+	if isSuccess := r.Status/100 == 2; isSuccess && !r.Form(Outline).HasErrors {
+		class = history.ErrUnfamiliarSuccess
+	}
+	return fmt.Errorf("%w: %s", class, r.Describe())
 }

@@ -61,12 +61,15 @@ type caller struct {
 
 	staleReads  bool
 	outsideLoad bool // see [workload.Cluster.OutsideLoad]
+
+	readsOneReplica, knownToServe bool // see [workload.Cluster.ReadsOneReplica]
 	// setupMissingSince is the time of the first response since the last success that asked for the step setup.
 	setupMissingSince time.Time
 }
 
 func newCaller(to workload.Cluster, seen *observations) (*caller, error) {
 	c := &caller{dialPlain: to.Connect, seen: seen, shared: to.Shared, outsideLoad: to.OutsideLoad}
+	c.readsOneReplica, c.knownToServe = to.ReadsOneReplica, to.KnownToServe
 	c.staleReads = to.Options[optionStaleReads] == "true"
 	err := errors.Join(
 		json.Unmarshal([]byte(to.Options[optionAPI]), &c.api),
@@ -175,7 +178,7 @@ func (c *caller) repeatLostSetup(ctx context.Context, to destination, s step, r 
 	if r.class == classOK || r.class == classConflict {
 		c.setupMissingSince = time.Time{}
 	}
-	if !c.dialect.needsSetup(s, r) {
+	if c.readsOneReplica || !c.dialect.needsSetup(s, r) {
 		return
 	}
 

@@ -16,6 +16,10 @@ var errNotServing = errors.New("the node also fails a test write, so its reply p
 // sendAndConfirm sends a step for a key of the load. A reply that would accuse the store counts only if the node serves
 // requests: a web server whose application has not started may answer every request like that for an absent key.
 func (c *caller) sendAndConfirm(ctx context.Context, to destination, s step) result {
+	if c.readsOneReplica {
+		return c.readReplica(ctx, to, s)
+	}
+
 	before := c.seen.key(s.key)
 	sentAt := time.Now()
 
@@ -26,6 +30,20 @@ func (c *caller) sendAndConfirm(ctx context.Context, to destination, s step) res
 
 	c.seen.noteKey(s, before, r)
 	return r
+}
+
+// readReplica is like [caller.sendAndConfirm], but writes nothing.
+func (c *caller) readReplica(ctx context.Context, to destination, s step) result {
+	r := c.send(ctx, to, s)
+	isTrusted := c.knownToServe || c.profile.WrittenKey == "" || errorCode(r) == "NoSuchKey"
+	if isTrusted || !isSuspect(s, keyState{mayExist: true}, r) {
+		return r
+	}
+
+	if !c.returnsWrittenKey(ctx, to) {
+		return result{err: fmt.Errorf("%s: %w (%s)", s.name, workload.ErrNoTestWrite, r.Describe())}
+	}
+	return c.send(ctx, to, s) // The node may have started just after its first reply.
 }
 
 // isSuspect reports whether a reply denies a key that has had a value, or returns something that no client has written.
@@ -84,6 +102,10 @@ func (c *caller) isServing(ctx context.Context, to destination, suspect result) 
 		return true
 	}
 
-	other := c.send(ctx, to, step{name: stepGet, key: write.key})
-	return other.class == classOK && startsLikeValue(other.value)
+	return c.returnsWrittenKey(ctx, to)
+}
+
+func (c *caller) returnsWrittenKey(ctx context.Context, to destination) bool {
+	r := c.send(ctx, to, step{name: stepGet, key: c.profile.WrittenKey})
+	return r.class == classOK && startsLikeValue(r.value)
 }

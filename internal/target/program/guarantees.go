@@ -13,7 +13,8 @@ var GuaranteeSettings = []kind.Setting{
 	{
 		Name: "consistency", Type: kind.Enum, Choices: []string{"linearizable", "stale_reads"},
 		Doc: "what your program guarantees for reads. With `linearizable`, every read returns the latest " +
-			"write. With `stale_reads`, a read may return an older value",
+			"write, on any replica unless you set `workload.endpoints`. With `stale_reads`, " +
+			"a read may return an older value",
 	},
 	{
 		Name: "durability", Type: kind.Enum, Choices: []string{"always", "unless_power_loss", "none"},
@@ -62,6 +63,9 @@ func workloadClaim(declared map[string]string, workload string) *run.Claim {
 
 // AllowsStaleReads reports whether the scenario declares that a read of p may return an old value.
 func AllowsStaleReads(p *plan.Program) bool { return p.Guarantees["consistency"] == "stale_reads" }
+
+// IsLinearizable reports whether the scenario declares that each read of p returns the latest write.
+func IsLinearizable(p *plan.Program) bool { return p.Guarantees["consistency"] == "linearizable" }
 
 // Guarantees returns the claims that a scenario declares.
 func Guarantees(declared map[string]string) run.Guarantees {

@@ -51,9 +51,10 @@ type Result struct {
 	Outcome run.ReplicaOutcome // what holds if the wait ends now
 	Why     string             // continues a sentence that begins with Node
 	// Pending is set while the node still has time for a better outcome.
-	Pending   bool
-	ReachedAt time.Time
-	Details   cluster.Replication
+	Pending    bool
+	ReachedAt  time.Time
+	NeverMoved bool // see [run.ReplicaCatchUp.NeverMoved]
+	Details    cluster.Replication
 }
 
 // StartCatchUp begins a wait in which a replica that makes no progress for timeout is stuck.
@@ -99,6 +100,10 @@ func (c *CatchUp) Update(statuses []cluster.Status, now time.Time) []Result {
 	var results []Result
 	for _, status := range statuses {
 		worst := slices.MaxFunc(append(byNode[status.Node], Result{Outcome: run.ReplicaExempt}), compareSeverity)
+		if byNode[status.Node] == nil && c.tracker.isNodeListed(status.Node) {
+			worst = Result{Outcome: run.ReplicaUnknown, Why: "no longer holds a copy of the data"}
+			worst.Pending = now.Sub(c.began) < c.timeout
+		}
 		worst.Node = status.Node
 		results = append(results, worst)
 	}
@@ -114,7 +119,7 @@ func compareSeverity(a, b Result) int {
 func (c *CatchUp) assess(g group, r *replica, now time.Time) Result {
 	p := cmp.Or(c.progress[r.replicaID], &progress{target: math.MaxUint64, advancedAt: c.began})
 	c.progress[r.replicaID] = p
-	if c.isFresh(r) {
+	if c.isFresh(r) && !r.hasLeft {
 		p.record(r.position, now)
 		p.recordPause(r.details.PauseReason)
 	}
@@ -153,6 +158,12 @@ func (c *CatchUp) compare(g group, r *replica, p *progress, now time.Time) Resul
 	if len(g.replicas) == 1 {
 		return Result{Outcome: run.ReplicaExempt}
 	}
+	if peer := g.abandonedPeerOf(r); peer != nil {
+		return pending(run.ReplicaCatchingUp, "no longer follows the same log as %s%s", peer.node, g.In())
+	}
+	if r.isListed() && !r.hadPosition() {
+		return pending(run.ReplicaUnknown, "never reported a position%s", r.problemSuffix())
+	}
 	if why := g.whyNotComparable(r); why != "" {
 		return Result{Outcome: run.ReplicaNotChecked, Why: why}
 	}
@@ -179,7 +190,7 @@ func (c *CatchUp) compare(g group, r *replica, p *progress, now time.Time) Resul
 	}
 
 	if !slices.ContainsFunc(g.peersOf(r), func(peer *replica) bool { return !peer.movedAt.IsZero() }) {
-		return Result{Outcome: run.ReplicaNotChecked, Why: "had the same position in every reading"}
+		return Result{Outcome: run.ReplicaNotChecked, Why: "had the same position in every reading", NeverMoved: true}
 	}
 	return Result{Outcome: run.ReplicaCaughtUp, ReachedAt: p.reachedAt}
 }

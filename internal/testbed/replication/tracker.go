@@ -17,6 +17,8 @@ type Tracker struct {
 	mu       sync.Mutex
 	replicas map[replicaID]*replica
 	epochs   map[groupID]epochLengths
+
+	plannedUntil time.Time // see [Tracker.ExpectChange]
 }
 
 // A groupID identifies one shard of one replica set.
@@ -44,6 +46,10 @@ type replica struct {
 	details  cluster.Replication
 	readAt   time.Time
 	movedAt  time.Time // when position last changed; zero if it never did
+
+	// listedWith holds the replicas, including this one, that it must still be comparable with at the end of the run.
+	listedWith []*replica
+	hasLeft    bool // as of the latest status, it no longer follows their log
 
 	sample sampleState
 }
@@ -73,6 +79,7 @@ func (t *Tracker) observe(statuses cluster.ReplicaGroup, now time.Time) group {
 		}
 	}
 	g.epochs = t.updateEpochs(g)
+	t.notePlannedDepartures(g, now)
 	return g
 }
 

@@ -1,0 +1,90 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A run lists its checks before the load. A listed check that cannot be made at the end forbids a pass, because the
+// damage that it should find may be the reason. Where the store is certainly the cause, as with a replica that left its
+// leader, the run has recorded a failure instead.
+
+// reviewChecklist returns the run's checklist, with the reason for each check that could not be made.
+func (j *judgement) reviewChecklist() run.Checklist {
+	list := run.Checklist{Checks: slices.Clone(j.rec.testbed.checklist.Checks)}
+	for i, c := range list.Checks {
+		list.Checks[i].Missed = j.whyMissed(c)
+	}
+	return list
+}
+
+func (j *judgement) whyMissed(c run.ListedCheck) string {
+	switch {
+	case c.Nodes == nil:
+		return j.whyUndecided(c.Name)
+	case j.rec.testbed.catchUp == nil:
+		return "the run did not reach its final wait for the replicas"
+	case c.Name == run.CheckCatchUp:
+		return j.rec.whyCatchUpIsUnknown(c.Nodes)
+	case c.Name == run.CheckReplicaReads && j.rec.testbed.replicaReads == nil:
+		return "the run did not read the replicas after the load"
+	case c.Name == run.CheckReplicaReads:
+		return describeUnreadReplica(j.rec.testbed.replicaReads)
+	case j.res.Replicas.Verdict == verdictUnknown:
+		return j.res.Replicas.Why
+	}
+	return ""
+}
+
+// whyUndecided returns why a check of the workload or a check command has no verdict, or "".
+func (j *judgement) whyUndecided(name string) string {
+	for _, c := range slices.Concat(j.checks, j.commandChecks) {
+		if c.Name == name && (c.Verdict == run.NotChecked || c.Verdict == run.Inconclusive) {
+			return c.Why
+		}
+	}
+	return ""
+}
+
+func (rec *record) whyCatchUpIsUnknown(nodes []string) string {
+	for _, node := range nodes {
+		switch final := rec.catchUpOf(node); {
+		case final.Outcome == run.ReplicaUnknown, final.Outcome == run.ReplicaCatchingUp:
+			return node + " " + final.Why
+		case final.NeverMoved && rec.wroteToSetOf(node):
+			return node + " " + final.Why + ", although writes were acknowledged; correct target.position"
+		}
+	}
+	return ""
+}
+
+// wroteToSetOf reports whether the load has certainly changed the data of a node's replica set.
+func (rec *record) wroteToSetOf(node string) bool {
+	sets := map[string]string{}
+	for _, n := range rec.nodes {
+		sets[n.Name] = n.Set
+	}
+
+	load := rec.plan.Load
+	changedSet := func(o *history.Op) bool {
+		isWrite := load.Source().Keyed || (load.HTTP.ReadsBack() && load.HTTP.Request(string(o.Kind)).Verify != nil)
+		return isWrite && isAcknowledgedWrite(o) && sets[o.Node] == sets[node]
+	}
+	return rec.findOp(allTime, changedSet) != nil
+}
+
+// describeUnreadReplica returns why the final reads leave a replica unchecked, or "".
+func describeUnreadReplica(reads *run.ReplicaReadsData) string {
+	if reads.StillConverging {
+		return "the replicas' data was still converging: " + reads.Example
+	}
+	for _, r := range reads.Replicas {
+		if r.Error != "" {
+			return fmt.Sprintf("%s served reads before the load, but not after it: %s", r.Node, r.Error)
+		}
+	}
+	return ""
+}
