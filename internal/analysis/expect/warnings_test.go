@@ -41,6 +41,7 @@ func TestWarningsNameTheOutcomesThatThePlanDecides(t *testing.T) {
 		{"suggested rate", tail, func(p *plan.Plan) { p.Load.Rate = 740 }, ""},
 		{"suggested length", tail, func(p *plan.Plan) { p.Faults[0].End += 19 * time.Second }, ""},
 		{"limit at the timeout", "p95 < 1s", func(p *plan.Plan) { p.Load.Timeout = time.Second }, ""},
+		{"no latency", "downtime < 2s", func(p *plan.Plan) { p.Load.Timeout = time.Second }, ""},
 		{"retries", "p95 < 2s", func(p *plan.Plan) { p.Load.Timeout, p.Load.Retries = time.Second, 1 }, ""},
 		{
 			"limit above the timeout", "p95 < 2s", func(p *plan.Plan) { p.Load.Timeout = time.Second },

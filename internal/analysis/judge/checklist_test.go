@@ -31,6 +31,7 @@ func TestListedCheckThatWasNotMadeForbidsAPass(t *testing.T) {
 		{"no hash", run.CheckStateHash, events{caughtUp, noHash}, run.CheckMissed},
 		{"no hash, and never had one", run.CheckCatchUp, events{caughtUp, noHash}, run.AllChecksPassed},
 		{"read", run.CheckReplicaReads, reads(run.ReplicaReadsData{}), run.AllChecksPassed},
+		{"no reply", run.CheckReplicaReads, reads(run.ReplicaReadsData{Replicas: []run.ReplicaReads{{Error: "EOF"}}}), run.CheckMissed},
 		{"not read", run.CheckReplicaReads, events{caughtUp}, run.CheckMissed},
 		{"converging", run.CheckReplicaReads, reads(run.ReplicaReadsData{DifferingKeys: 1, StillConverging: true}), run.CheckMissed},
 		{"different", run.CheckReplicaReads, reads(run.ReplicaReadsData{DifferingKeys: 1}), run.ReplicasDiffer},

@@ -51,3 +51,14 @@ func TestListedReplicaCannotRetireItsCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestPlannedChangeKeepsTheReplicasThatStay(t *testing.T) {
+	var tracker Tracker
+	tracker.List(parseStatuses("*1 1 1"), nil, zero)
+	tracker.ExpectChange(zero.Add(time.Second))
+	tracker.StartCatchUp(zero, time.Second).Update(parseStatuses("*2 2 2"), zero)
+
+	if !tracker.isNodeListed("n3") {
+		t.Error("n3 left the list, although it still follows its leader")
+	}
+}
