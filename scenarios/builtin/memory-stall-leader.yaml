@@ -1,9 +1,9 @@
 # A memory stall in one thread stalls the whole leader
 #
-# For 100 ms of every second, each new page allocation blocks. One blocked goroutine is
+# For two seconds at a time, each new page allocation blocks. One blocked goroutine is
 # enough, because the next GC must stop all of them and waits for it. Large values and many
-# keys keep the heap growing, so one is always blocked. On a host with only cgroup v2,
-# stalls last at least 2 s: use `length: 2s, every: 5s` there.
+# keys keep the heap growing, so one is always blocked. cgroup v2 stalls only in steps of 2 s.
+# On cgroup v1, also try `length: 100ms, every: 1s`.
 version: 1
 name: memory-stall-leader
 target: {kind: kvserver, nodes: 3}
@@ -17,7 +17,7 @@ timeline:
   warmup: 2s
   baseline: 6s
   faults:
-    - {at: 0s, for: 6s, memory.stall: {on: leader, length: 100ms, every: 1s}}
+    - {at: 0s, for: 8s, memory.stall: {on: leader, length: 2s, every: 5s}}
   recovery: 6s
 expect:
   - linearizable

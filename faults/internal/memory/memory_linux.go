@@ -153,6 +153,13 @@ func flushDirtyPages(dir string, drop bool) {
 // stallMemory blocks all further allocations in a cgroup.
 func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 	if version == 2 {
+		// Any limit turns swap off. The kernel would otherwise swap the node out before it throttles.
+		const unreachableLimit = 1 << 50
+		if limit, _ := g.MemoryLimit(); limit == cgroup.NoMemoryLimit {
+			if err := g.SetMemoryLimit(unreachableLimit); err != nil {
+				return err
+			}
+		}
 		return g.SetMemoryHigh(0)
 	}
 	if err := g.SetOOMPause(true); err != nil {
@@ -508,14 +515,17 @@ func checkStallLength(version int, length time.Duration) error {
 	if version == 1 || plan.MemoryHighCanStallFor(length) {
 		return nil
 	}
-	return fault.ErrorWithRemedy(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1",
+	return fault.ErrorWithRemedy(fmt.Sprintf("use length: %s or a multiple of it",
 		fault.FormatDuration(memoryHighSleepTime)),
 		"length: %s: cgroup v2 can only stall in steps of %s", fault.FormatDuration(length),
 		fault.FormatDuration(memoryHighSleepTime))
 }
 
+func (p *stallProvider) Bound(d fault.Dose) error {
+	return checkStallLength(p.cgroupVersion, d.Duration("length"))
+}
+
 func (p *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	validate := func(d fault.Dose) error { return checkStallLength(p.cgroupVersion, d.Duration("length")) }
 	l := &p.b.requests
 	hold := l.NewInjection(site.Nodes,
 		func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
@@ -525,7 +535,7 @@ func (p *stallProvider) Inject(ctx context.Context, site fault.Site, d fault.Dos
 		lengths = func(d fault.Dose) time.Duration { return fullLength(d) - memoryHighLiftMargin }
 	}
 	intervals := fault.NewIntervalGenerator(p.b.Seed, site.Nodes)
-	return process.StartPauseLoop(ctx, d, validate, lengths, intervals, hold.Heal, hold.Pulse)
+	return process.StartPauseLoop(ctx, d, p.Bound, lengths, intervals, hold.Heal, hold.Pulse)
 }
 
 // Undone returns a reason if a load process is stopped or has left its cgroup. It ignores processes that have exited,

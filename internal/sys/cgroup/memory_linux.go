@@ -16,7 +16,7 @@ import (
 type Memory struct {
 	Usage int64 // total usage in bytes, including the page cache
 	Anon  int64 // bytes of anonymous memory, which only swapping can reclaim
-	File  int64 // bytes of reclaimable page cache
+	File  int64 // bytes of reclaimable page cache, which leaves out shared memory and tmpfs
 	// Hits is the number of times that the usage has reached the limit.
 	Hits     uint64
 	OOMKills uint64
@@ -40,10 +40,12 @@ func (g *Group) Memory() (Memory, error) {
 	used := "memory.usage_in_bytes"
 	anon := "total_rss"
 	file := "total_cache"
+	shared := "total_shmem"
 	if version == 2 {
 		used = "memory.current"
 		anon = "anon"
 		file = "file"
+		shared = "shmem"
 	}
 	if m.Usage, err = readInt(filepath.Join(dir, used)); err != nil {
 		return m, fmt.Errorf("read memory of group %s: %w", g.name, err)
@@ -53,7 +55,7 @@ func (g *Group) Memory() (Memory, error) {
 		return m, fmt.Errorf("read memory of group %s: %w", g.name, err)
 	}
 	m.Anon = int64(kv[anon])
-	m.File = int64(kv[file])
+	m.File = max(int64(kv[file])-int64(kv[shared]), 0)
 	if version == 2 {
 		kv, err = readFlatFile(nil, filepath.Join(dir, "memory.events"))
 		m.Hits = kv["max"] + kv["high"]
