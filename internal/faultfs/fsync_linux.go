@@ -148,12 +148,6 @@ func (n *fuseNode) mayHaveDirtyPages() bool {
 	return mappable && !n.server.passesThrough()
 }
 
-// passesThrough reports whether the kernel reads, writes and maps the backing files itself. If the kernel refuses a
-// backing file after all, the result is wrong, but there is then no journal that could lose its dirty pages.
-func (s *Server) passesThrough() bool {
-	return s.opt.Passthrough && !s.armed.Load() && s.kernelCapabilities&fuse.CAP_PASSTHROUGH != 0
-}
-
 func (h *fileHandle) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	n := h.node
 	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it

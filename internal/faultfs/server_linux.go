@@ -179,6 +179,7 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	}
 	s.conn.preferSingleListener = opt.Lean
 	s.kernelCapabilities = s.fuse.KernelSettings().Flags64()
+	s.opt.Passthrough = opt.Passthrough && s.kernelAcceptsBackingFiles()
 	s.device, _, _ = identifyFile(s.mountPoint) // without the device, fsyncs arrive as FUSE requests
 	if err := s.SetRules(Rules{}); err != nil {
 		return nil, errors.Join(err, unix.Unmount(s.mountPoint, unix.MNT_DETACH))
@@ -215,6 +216,7 @@ func mountFUSE(point string) (fd int, err error) {
 func (s *Server) mountOptions() *fuse.MountOptions {
 	return &fuse.MountOptions{
 		MaxWrite:          maxWriteBytes,
+		MaxStackDepth:     s.stackDepth(),
 		MaxBackground:     256, // the limit on asynchronous reads and writes in flight
 		ExtraCapabilities: directIOCapabilities,
 		// With extended attributes, the kernel would query security.capability before every write.
@@ -292,8 +294,8 @@ func (s *Server) Stats() Stats {
 		Ops:     make(map[Op]OpStats, len(Ops)),
 		Waiting: s.counters.waitingOps.Load(), Killed: s.killedWaits.Load(), Released: s.releasedWaits.Load(),
 		Passthrough: s.passthroughFiles.Load(), Panics: s.panics.Load(),
-		Locking: s.counters.lockingOps.Load(),
-		Limits:  s.engine.Load().limitStats(""), Misses: s.engine.Load().Misses(),
+		Locking: s.counters.lockingOps.Load(), PassesThrough: s.passesThrough(),
+		Limits: s.engine.Load().limitStats(""), Misses: s.engine.Load().Misses(),
 	}
 	for i, op := range Ops {
 		o := s.counters.classes[i].stats(time.Since(s.epoch))

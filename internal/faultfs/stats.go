@@ -22,6 +22,8 @@ type Stats struct {
 	// Locking counts the store's operations that are being delayed now, while the kernel may hold their file's lock.
 	Locking int64 `json:"locking,omitempty"`
 
+	PassesThrough bool `json:"passes_through,omitempty"` // files that are opened now bypass slowfs
+
 	Limits []LimitStats      `json:"limits,omitempty"`
 	Misses map[string][]Miss `json:"misses,omitempty"` // see [Engine.Misses]
 }
