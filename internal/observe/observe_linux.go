@@ -121,6 +121,11 @@ func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 	return stacks.LoadSymbols(toStackNodes(nodes, nil))
 }
 
+// AddSymbols is like [LoadSymbols], for a symbolizer that already has the kernel's symbols.
+func AddSymbols(to *symbols.Symbolizer, nodes []Node) {
+	stacks.AddSymbols(to, toStackNodes(nodes, nil))
+}
+
 // SampleStacks emits stack samples of the nodes until ctx ends, and returns the number of records that the kernel
 // dropped. The error matches [errors.ErrUnsupported] if the host does not allow stack sampling. tracer may be nil.
 func SampleStacks(

@@ -14,6 +14,7 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/session"
+	"brownout/internal/sys/symbols"
 	"brownout/internal/testbed"
 )
 
@@ -91,3 +92,6 @@ func saveDisks(ctx context.Context, o Options) (first, copied time.Duration, err
 		Plan: o.Plan, FileOps: o.RecordFileOps, Dir: o.Dir, Short: ShortID(o.ID), Exe: SelfExePath,
 	})
 }
+
+// WarmUp reads the kernel's symbols in the background, for a process that is about to sample the stacks of a run.
+func WarmUp() { go symbols.NewSymbolizer() }

@@ -41,3 +41,6 @@ func savedDisksKey(Options) string { return "" }
 func saveDisks(context.Context, Options) (first, copied time.Duration, err error) {
 	return 0, 0, ErrNeedsLinux
 }
+
+// WarmUp does nothing, because runs start only on Linux.
+func WarmUp() {}

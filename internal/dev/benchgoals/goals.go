@@ -19,6 +19,7 @@ var sideBySideGoals = []goal{
 	{"planted bugs that only the baseline's hunt finds", "PlantedBugs/hunt/total", "lost", atMost, 0, ""},
 	{"findings of a crashtest on the correct kvserver", "PlantedBugs/crashtest/correct", "findings", atMost, 0, ""},
 	{"findings of a hunt on the correct kvserver", "PlantedBugs/hunt/correct", "findings", atMost, 0, ""},
+	{"a run's time beyond its timeline ÷ that of 780f436d", "FixedCost", "ratio", atMost, 0.4, ""},
 	{"testbed's CPU time ÷ the baseline's, 100 operations/s", "TestbedCPU/kvserver_100", "ratio", atMost, 1, ""},
 	{"the same, on slowfs", "TestbedCPU/kvserver_100_slowfs", "ratio", atMost, 0.7, ""},
 	{"the same, PostgreSQL under sysbench", "TestbedCPU/sysbench_100", "ratio", atMost, 1, ""},

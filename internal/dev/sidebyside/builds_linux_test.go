@@ -25,12 +25,14 @@ var needsPostgres = needs.File("/usr/lib/postgresql/15/bin/postgres")
 type build struct{ name, path string }
 
 // prepareBuilds returns the two binaries to compare, and compiles them if necessary.
-func prepareBuilds(b *testing.B) (baseline, current build) {
+func prepareBuilds(b *testing.B) (baseline, current build) { return prepareBuildsOf(b, baselineCommit) }
+
+func prepareBuildsOf(b *testing.B, commit string) (baseline, current build) {
 	b.Helper()
 	requireOrSkip(b, needs.Root)
 	baseline = build{"baseline", os.Getenv("BROWNOUT_BASELINE")}
 	if baseline.path == "" {
-		baseline.path = buildBaseline(b)
+		baseline.path = buildBaseline(b, commit)
 	}
 	current = build{"current", os.Getenv("BROWNOUT")}
 	if current.path == "" {
@@ -40,9 +42,9 @@ func prepareBuilds(b *testing.B) (baseline, current build) {
 	return baseline, current
 }
 
-func buildBaseline(b *testing.B) string {
+func buildBaseline(b *testing.B, commit string) string {
 	b.Helper()
-	binary, err := filepath.Abs(filepath.Join(repoRoot, "bin", "brownout-"+baselineCommit))
+	binary, err := filepath.Abs(filepath.Join(repoRoot, "bin", "brownout-"+commit))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -50,13 +52,13 @@ func buildBaseline(b *testing.B) string {
 		return binary
 	}
 	requireOrSkip(b, needs.Need{Name: "history", Check: func() string {
-		if err := exec.Command("git", "cat-file", "-e", baselineCommit+"^{commit}").Run(); err != nil {
-			return "git does not find commit " + baselineCommit + "; in a shallow clone, run git fetch --unshallow"
+		if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+			return "git does not find commit " + commit + "; in a shallow clone, run git fetch --unshallow"
 		}
 		return ""
 	}})
 	source := b.TempDir()
-	mustRun(b, repoRoot, "git", "archive", "-o", filepath.Join(source, "source.tar"), baselineCommit)
+	mustRun(b, repoRoot, "git", "archive", "-o", filepath.Join(source, "source.tar"), commit)
 	mustRun(b, source, "tar", "-xf", "source.tar")
 	compile(b, source, binary)
 	return binary

@@ -44,7 +44,11 @@ func (t *goTable) findFuncdata(f *elf.File, first []goFunction) (byteView, error
 		if i < 0 {
 			continue
 		}
-		if data := loadSection(f, f.Sections[i]).sliceFrom(addr - f.Sections[i].Addr); t.readInlined(first, data) {
+		section := t.section
+		if f.Sections[i].Addr != t.sectionAddr {
+			section = loadSection(f, f.Sections[i])
+		}
+		if data := section.sliceFrom(addr - f.Sections[i].Addr); t.readInlined(first, data) {
 			return data, nil
 		}
 	}

@@ -13,6 +13,9 @@ import (
 // one, even if it is stripped. debug/gosym does not expose its frame sizes, wrappers and inlined calls.
 type goTable struct {
 	goLayout
+	section     byteView // the section that holds the table
+	sectionAddr uint64
+
 	numFuncs, pcQuantum uint64 // number of functions; unit of PC deltas in bytes
 	names, pcTables     byteView
 	index, funcInfos    byteView
@@ -54,7 +57,7 @@ func (b byteView) uint(at, size uint64) uint64 {
 // loadSection returns a section's contents with relocations applied, as if the file were loaded at its link-time
 // addresses. In a position-independent program, the linker may store pointers only in the relocations.
 func loadSection(f *elf.File, s *elf.Section) byteView {
-	data, _ := s.Data() // treat an unreadable section as empty
+	data := readSection(s)
 	for _, r := range f.Sections {
 		if r.Type != elf.SHT_RELA || r.Flags&elf.SHF_ALLOC == 0 || s.Flags&elf.SHF_WRITE == 0 {
 			continue
@@ -66,6 +69,20 @@ func loadSection(f *elf.File, s *elf.Section) byteView {
 			}
 		}
 	}
+	return data
+}
+
+// readSection returns a section's contents, or nothing if it is unreadable.
+func readSection(s *elf.Section) []byte {
+	// Section.Data distrusts the size and grows its buffer in steps, which copies a large section several times.
+	if s.ReaderAt != nil && s.Type != elf.SHT_NOBITS {
+		if n, _ := s.ReadAt(make([]byte, 1), int64(s.Size)-1); n == 1 {
+			data := make([]byte, s.Size)
+			n, _ = s.ReadAt(data, 0)
+			return data[:n]
+		}
+	}
+	data, _ := s.Data()
 	return data
 }
 
@@ -91,6 +108,7 @@ func readGoTable(f *elf.File) (*goTable, error) {
 	for addr, data := range loadSections(f, ".gopclntab", ".data.rel.ro.gopclntab", ".data.rel.ro") {
 		for at := uint64(0); at < uint64(len(data)); at += 8 {
 			if t := parseGoTable(data[at:]); t != nil && t.locateText(f, addr+at) {
+				t.section, t.sectionAddr = data, addr
 				return t, nil
 			}
 		}

@@ -1,12 +1,14 @@
 package symbols
 
 import (
+	"bytes"
 	"debug/elf"
 	"os"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -24,14 +26,35 @@ type Symbolizer struct {
 
 // NewSymbolizer reads the kernel's symbols.
 func NewSymbolizer() *Symbolizer {
-	f := &Symbolizer{
+	return &Symbolizer{
 		binaries: map[string]*elfImage{}, goCode: map[string]*GoCode{}, demangled: map[string]string{},
+		kernel: kernelSymbols(),
 	}
-	if k, err := os.Open("/proc/kallsyms"); err == nil {
-		f.kernel = readKallsyms(k)
-		k.Close()
+}
+
+// kernelCache holds the kernel's symbols, which take 0.1 s to read, until a module is loaded or unloaded.
+var kernelCache struct {
+	sync.Mutex
+	isLoaded bool
+	modules  int
+	symbols  symbolTable
+}
+
+func kernelSymbols() symbolTable {
+	kernelCache.Lock()
+	defer kernelCache.Unlock()
+
+	list, _ := os.ReadFile("/proc/modules") // a kernel without modules has no such file
+	modules := bytes.Count(list, []byte("\n"))
+	if kernelCache.isLoaded && kernelCache.modules == modules {
+		return kernelCache.symbols
 	}
-	return f
+
+	if file, err := os.Open("/proc/kallsyms"); err == nil {
+		defer file.Close()
+		kernelCache.isLoaded, kernelCache.modules, kernelCache.symbols = true, modules, readKallsyms(file)
+	}
+	return kernelCache.symbols
 }
 
 // Preload reads the symbols of the files that a process has mapped, so that later lookups of its addresses are fast.

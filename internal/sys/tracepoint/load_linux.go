@@ -13,6 +13,7 @@ import (
 	"github.com/cilium/ebpf"
 	"github.com/cilium/ebpf/btf"
 	"github.com/cilium/ebpf/link"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/sys/syscalls"
@@ -118,9 +119,12 @@ func (a *attachedObject) mmap(m *ebpf.Map, offset, size, protection int) ([]byte
 }
 
 func (a *attachedObject) close() (err error) {
+	var detaching errgroup.Group // the kernel may wait for a grace period after each link
 	for _, l := range a.links {
-		err = errors.Join(err, l.Close())
+		detaching.Go(l.Close)
 	}
+	err = detaching.Wait()
+
 	for _, memory := range a.mappings {
 		err = errors.Join(err, unix.Munmap(memory))
 	}

@@ -119,13 +119,18 @@ type polledThread struct {
 // so call it before measuring.
 func LoadSymbols(nodes []Node) *symbols.Symbolizer {
 	f := symbols.NewSymbolizer()
+	AddSymbols(f, nodes)
+	return f
+}
+
+// AddSymbols loads the symbols of the nodes' current programs.
+func AddSymbols(f *symbols.Symbolizer, nodes []Node) {
 	for _, n := range nodes {
 		pids, _ := n.Pids() // a node that is down has no processes
 		for _, pid := range pids {
 			f.Preload(pid)
 		}
 	}
-	return f
 }
 
 // Open starts recording stacks at a rate such as [TestbedRate]. names, which comes from [LoadSymbols], resolves
