@@ -17,10 +17,10 @@ SHELL       := .ci/with-go
 help clean demo: SHELL := /bin/sh
 help clean demo: .SHELLFLAGS := -c
 
-.PHONY: help build dev install package demo test test-live accuracy record test-stores test-examples unit race vmtest bench bench-kv bugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
+.PHONY: help build dev install package demo test test-live accuracy record test-stores test-examples unit race vmtest arm64test bench bench-kv bugs blindtest incidents defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 15
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):[^#]*## /\1\t/' | expand -t 15
 
 build: ## build bin/brownout, one static binary
 	@GO="$(GO)" .ci/build $(BIN) ./cmd/brownout "$(VERSION)"
@@ -68,6 +68,9 @@ race: ## the quick tests of concurrent packages under the race detector (needs a
 
 vmtest: ## scenarios and kernel tests on Debian's kernels 6.1 and 6.12 in QEMU; VMTEST=-quick is the gate's part (root)
 	@GO="$(GO)" .ci/vmtest $(VMTEST)
+
+arm64test: ## the demo on Debian's arm64 kernel in QEMU (root, Debian)
+	@GO="$(GO)" .ci/arm64-demo
 
 bench: build ## benchmarks as ratios within one run, then a table of goals and measurements (root)
 	@GO="$(GO)" .ci/bench

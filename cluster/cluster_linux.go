@@ -45,9 +45,11 @@ type Cluster struct {
 	// stages holds the duration of each step of Up, for benchmarks.
 	stages []startupStage
 
-	placement   run.Placement
-	nameService nameService
-	proxies     proxies
+	placement run.Placement
+
+	hasSupervisorGroup bool
+	nameService        nameService
+	proxies            proxies
 
 	plugMu          sync.Mutex     // held during the steps that connect a node to the switch
 	background      sync.WaitGroup // tracks the goroutines that Down waits for
@@ -150,6 +152,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	}
 	endStage("ready")
 	c.markStartupDone()
+	c.startLimitingBackingCaches(ctx)
 	for _, n := range c.allNodes {
 		if !n.Serves() && n.name != CacheName { // the cache needs no event: the diagnosis recognizes it by its name
 			n.emit(run.Event{Type: run.NonReplica, Group: n.GroupName()})
@@ -166,7 +169,15 @@ func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 	for _, n := range c.allNodes {
 		n.sandbox.cluster = c
 	}
-	c.assignCPUs() // do this before starting any child process, because children inherit the CPU affinity
+	// Start the reaper, the process that cleans up after a crash, before creating the resources that it removes.
+	if c.reaper, err = startReaper(c.cfg.Exe, c.owner); err != nil {
+		return fmt.Errorf("start reaper: %w", err)
+	}
+	if err := c.joinSupervisorGroup(); err != nil {
+		return fmt.Errorf("start reaper: %w", err)
+	}
+	endStage("reaper")
+	c.assignCPUs() // do this before starting any other process, because children inherit the CPU affinity
 	c.parentThread = newParentThread()
 	parentCtx := ctx
 	g, ctx := errgroup.WithContext(ctx)
@@ -203,11 +214,6 @@ func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 		return fmt.Errorf("make the nodes' directories: %w", err)
 	}
 	endStage("dirs")
-	// Start the reaper, the process that cleans up after a crash, before creating the resources that it removes.
-	if c.reaper, err = startReaper(c.cfg.Exe, c.owner); err != nil {
-		return fmt.Errorf("start reaper: %w", err)
-	}
-	endStage("reaper")
 	record := undo.Record{Kind: undo.KindCgroup, Name: c.owner.String(), Run: c.owner.String()}
 	if err := c.cfg.Journal.Do(record, c.makeCgroups); err != nil {
 		return fmt.Errorf("make cgroups: %w", err)

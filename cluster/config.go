@@ -65,6 +65,9 @@ type Config struct {
 	// system directories, on slowfs. If only one replica writes to a shared volume, that volume also moves to the
 	// replica's disk. WatchFiles implies LayersOnDisk.
 	LayersOnDisk bool
+	// NoFsyncFilter makes slowfs take fsyncs from FUSE instead of a seccomp filter. No signal then interrupts an fsync,
+	// but the fsyncs of one file wait for each other. It turns Passthrough off.
+	NoFsyncFilter bool
 
 	Resources plan.ResourceMap // resource limits that apply from the nodes' start; a disk limit implies slowfs
 	// Place enables CPU pinning. If the host has enough CPUs, each node gets dedicated CPUs, and this process runs on

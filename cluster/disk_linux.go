@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 
 	"brownout/internal/faultfs"
+	"brownout/internal/run"
 )
 
 // errPlainDisk means that a node's disk does not support fault injection.
@@ -256,4 +258,20 @@ func (n *Node) requestPowerLoss(ctx context.Context, req request) (faultfs.Loss,
 		return faultfs.Loss{}, fmt.Errorf("power loss of %s's disk: %w", n.name, err)
 	}
 	return *r.Loss, nil
+}
+
+// servesFsync reports whether slowfs takes the nodes' fsyncs from a seccomp filter.
+func (c *Cluster) servesFsync() bool {
+	isLean := c.cfg.LeanDisk && c.cfg.Block == ""
+	return c.cfg.Disk == DiskSlowFS && !isLean && !c.cfg.NoFsyncFilter
+}
+
+// DiskPath reports what brownout has put between the nodes and their disks.
+func (c *Cluster) DiskPath(ctx context.Context) run.DiskPath {
+	path := run.DiskPath{SlowFS: c.cfg.Disk == DiskSlowFS, Filter: c.servesFsync() || len(c.cfg.Trap) > 0}
+	path.Passthrough = !slices.ContainsFunc(c.allNodes, func(n *Node) bool {
+		stats, err := n.DiskCounts(ctx)
+		return err != nil || !stats.PassesThrough
+	})
+	return path
 }

@@ -67,7 +67,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	} else {
 		errs = append(errs, c.cfg.Journal.UnwindTo(c.journalMark))
 	}
-	errs = append(errs, c.releaseCPUs())
+	errs = append(errs, c.releaseCPUs(), c.leaveSupervisorGroup())
 	if c.parentThread != nil {
 		c.parentThread.stop()
 	}

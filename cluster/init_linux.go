@@ -13,7 +13,6 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
-	"brownout/internal/sys/sched"
 	"brownout/internal/sys/sysmon"
 	"brownout/internal/sys/tracer"
 )
@@ -125,7 +124,6 @@ func (in *initProcess) run() error {
 					return err // the sandbox could not be built, so init exits
 				}
 				diskExited = in.disk.exitErr
-				sched.KeepUpWithNodes() // it needs the sandbox's own /proc
 			}
 		case <-children:
 			if err := in.reapChildren(); err != nil {
@@ -172,6 +170,9 @@ func (in *initProcess) handle(req request) (response, error) {
 		pid, notes, err := in.startCommand(req, stdout, stderr)
 		in.targetPID = pid
 		return response{PID: pid, Notes: notes, Layer: in.spec.layer}, err
+	case verbSetCPUs:
+		in.spec.CPUs = req.CPUs
+		return response{}, nil
 	case verbRunInitCommand:
 		in.watcher.Suspend()
 		req.Verb = verbExec

@@ -1,18 +1,20 @@
 package cluster
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+
+	"golang.org/x/sys/unix"
 
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -26,7 +28,7 @@ import (
 // assignment, clusters of other processes cannot pin their nodes to the same CPUs.
 var cpuClaims struct {
 	sync.Mutex
-	lock io.Closer // a host-wide lock, held as an abstract Unix socket so that it disappears with the process
+	lock io.Closer // see lockCPUs
 	// testbedCPUs holds the CPUs that each cluster leaves for brownout's own processes.
 	testbedCPUs map[*Cluster][]int
 }
@@ -47,9 +49,8 @@ func (c *Cluster) assignCPUs() {
 		return
 	}
 	c.placement.Testbed = plan.FormatCPUs(l.testbed)
-	c.placement.Nodes = map[string]string{}
 	for i, n := range c.allNodes {
-		n.sandbox.cpus, n.numDedicatedCPUs, c.placement.Nodes[n.name] = l.nodes[i], len(l.nodes[i]), plan.FormatCPUs(l.nodes[i])
+		n.sandbox.cpus, n.numDedicatedCPUs = l.nodes[i], len(l.nodes[i])
 	}
 }
 
@@ -93,7 +94,7 @@ func (c *Cluster) claimCPUs(testbed []int) error {
 	cpuClaims.Lock()
 	defer cpuClaims.Unlock()
 	if cpuClaims.lock == nil {
-		lock, err := net.Listen("unix", fmt.Sprintf("@bo-cpus-%x", crc32.ChecksumIEEE([]byte(c.placement.Allowed))))
+		lock, err := lockCPUs(proc.AllowedCPUs())
 		if err != nil {
 			return fmt.Errorf("another cluster on this host has these CPUs (%w)", err)
 		}
@@ -106,6 +107,27 @@ func (c *Cluster) claimCPUs(testbed []int) error {
 		return errors.Join(err, pinToUnassignedCPUs())
 	}
 	return nil
+}
+
+// lockCPUs takes a lock on each of the CPUs, which ends with this process. It locks bytes of the user namespace's file,
+// which the host and its privileged containers share.
+func lockCPUs(cpus []int) (io.Closer, error) {
+	f, err := os.Open("/proc/self/ns/user")
+	if err != nil {
+		return nil, err
+	}
+
+	for _, cpu := range cpus {
+		// The file is read-only, so take a shared lock, and then look for another holder.
+		own := unix.Flock_t{Type: unix.F_RDLCK, Start: int64(cpu), Len: 1}
+		other := unix.Flock_t{Type: unix.F_WRLCK, Start: int64(cpu), Len: 1}
+		err := errors.Join(unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &own), unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &other))
+		if err != nil || other.Type != unix.F_UNLCK {
+			f.Close()
+			return nil, cmp.Or(err, fmt.Errorf("CPU %d is locked", cpu))
+		}
+	}
+	return f, nil
 }
 
 // releaseCPUs lets this process use the CPUs of the cluster's nodes again.
@@ -133,8 +155,43 @@ func pinToUnassignedCPUs() error {
 	return proc.PinToCPUs(os.Getpid(), cpus)
 }
 
-// Placement returns the CPUs on which brownout's own processes and each node run; see [Config.Place].
-func (c *Cluster) Placement() run.Placement { return c.placement }
+// Placement returns the CPUs of brownout's own processes and of each pinned node; see [Config.Place]. Those of a
+// running node are read from the kernel.
+func (c *Cluster) Placement() run.Placement {
+	p := c.placement
+	for _, n := range c.allNodes {
+		cpus := plan.FormatCPUs(n.readAffinity())
+		if n.OwnCPUs() == 0 && cpus == p.Allowed {
+			continue
+		}
+		if p.Nodes == nil {
+			p.Nodes = map[string]string{}
+		}
+		p.Nodes[n.name] = cpus
+	}
+	return p
+}
+
+// readAffinity returns the CPUs on which any of the node's processes may run, or its usual ones while it has none.
+func (n *Node) readAffinity() (all []int) {
+	pids, _ := n.Pids()
+	for _, pid := range pids {
+		cpus, _ := proc.Affinity(pid) // the process may have exited
+		all = append(all, cpus...)
+	}
+	if all == nil {
+		return n.CPUs()
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
 
 // CPUs returns the CPUs on which the node runs when no fault is active.
 func (n *Node) CPUs() []int { return slices.Clone(n.sandbox.cpus) }
+
+// SetCPUs changes [Node.CPUs] for the programs that the node starts from now on. Call it before any fault.
+func (n *Node) SetCPUs(ctx context.Context, cpus []int) error {
+	n.sandbox.cpus = slices.Clone(cpus)
+	_, err := n.sandbox.call(ctx, request{Verb: verbSetCPUs, CPUs: cpus})
+	return err
+}

@@ -27,6 +27,7 @@ type request struct {
 	Run         *Command       `json:"run,omitempty"`
 	Signal      syscall.Signal `json:"signal,omitempty"`
 	ClockOffset time.Duration  `json:"offset_ns,omitempty"` // offset of the target's monotonic and boot clocks
+	CPUs        []int          `json:"cpus,omitempty"`
 	Rules       *faultfs.Rules `json:"rules,omitempty"`
 	PID         int            `json:"pid,omitempty"`
 	// JobID is the ID of a one-off command, or of a trigger that pauses a file operation.
@@ -73,6 +74,7 @@ const (
 	verbReleaseTrigger    verb = "release" // disarm a trigger and let its paused operation continue
 	verbTrace             verb = "trace"   // pass a request to the tracer
 	verbRunInitCommand    verb = "init"    // run [Command.Init] like verbExec, and suspend the triggers until the next start
+	verbSetCPUs           verb = "cpus"    // change the CPUs of the programs that start from now on
 	verbFileOps           verb = "fileops" // list the kinds of file operation that the node has performed
 )
 
@@ -96,6 +98,7 @@ type sandboxSpec struct {
 
 	NumProcsFiles int `json:"procs"` // number of cgroup.procs files that init inherits, which follow the tasks files
 
+	ServesFsync  bool           `json:"fsync,omitempty"` // slowfs takes fsyncs from a seccomp filter
 	WatchFiles   bool           `json:"watch,omitempty"` // slowfs observes file operations; see [Config.WatchFiles]
 	SkipHostSync bool           `json:"lean,omitempty"`  // slowfs syncs nothing to the host's disk; see [Config.LeanDisk]
 	DiskLimits   faultfs.Volume `json:"volume,omitzero"` // the disk's latency, IOPS and bandwidth limits without faults

@@ -14,7 +14,8 @@ import (
 func (c *Cluster) newSandboxSpec(n *Node, hosts string) sandboxSpec {
 	f, isExternal := n.sandboxOptions()
 	s := sandboxSpec{
-		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, TrappedOps: c.cfg.Trap,
+		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, TrappedOps: c.cfg.Trap,
+		Pass: c.cfg.Passthrough && !c.cfg.NoFsyncFilter, ServesFsync: c.servesFsync(),
 		UseLoopDevice:  c.cfg.Loop,
 		TrackedChanges: c.cfg.Keep, HostsFile: extraHostsLines(f) + hosts, HostPaths: f.Show, Image: f.Image,
 		UID:      n.sandbox.uid,
@@ -119,20 +120,4 @@ func (c *Cluster) makeCgroups() (err error) {
 		}
 	}
 	return nil
-}
-
-// priorityWeight is the weight of the run's cgroup, as a multiple of the weight of one host process. A much higher
-// weight would starve brownout itself, and the kernel threads that the nodes' fsyncs wait for.
-const priorityWeight = 8
-
-// raisePriority gives the run's cgroup priority over its siblings for the CPUs and the disks. Faults act inside that
-// cgroup, so their intensities do not change. Without the priority, the run only measures more interference.
-func (c *Cluster) raisePriority() {
-	weight := max(priorityWeight, len(c.allNodes))
-	if err := c.runCgroup.SetCPUShares(weight * cgroup.DefaultShares); err != nil {
-		c.setMechanism("cpu weight", err.Error())
-	}
-	if err := c.runCgroup.MultiplyIOWeight(priorityWeight); err != nil {
-		c.setMechanism("io weight", err.Error())
-	}
 }

@@ -43,6 +43,7 @@ func startReaper(exe string, owner undo.Owner) (*reaper, error) {
 
 // stop makes the reaper remove anything that is left, and waits for it to exit.
 func (r *reaper) stop(ctx context.Context) error {
+	_, _ = r.pipe.WriteString("alive") // a reaper that has died is reported below
 	r.pipe.Close()
 	done := make(chan error, 1)
 	go func() { done <- r.cmd.Wait() }()
@@ -65,10 +66,14 @@ func ReaperMain(args []string) int {
 	if len(args) != 1 {
 		return 2
 	}
-	if _, ok := undo.ParseOwner(args[0]); !ok {
+	owner, ok := undo.ParseOwner(args[0])
+	if !ok {
 		return 2
 	}
-	_, _ = io.Copy(io.Discard, os.NewFile(3, "supervisor"))
+	farewell, _ := io.ReadAll(os.NewFile(3, "supervisor"))
+	if hasSupervisorDied := len(farewell) == 0; hasSupervisorDied {
+		defer undo.Revert(undo.Record{Kind: undo.KindCgroup, Name: supervisorGroupName(owner)})
+	}
 	// Ignore the error: most hosts have no AppArmor namespace to remove.
 	defer undo.Revert(undo.Record{Kind: undo.KindAppArmor, Name: args[0]})
 	const tries, pause = 40, 50 * time.Millisecond // retry, because killed processes may be slow to exit

@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"brownout/internal/sys/proc"
-	"brownout/internal/sys/sched"
 )
 
 // startCommand runs the command of a request as the node's user, and returns its PID inside the sandbox. The verb
@@ -108,6 +107,11 @@ func (in *initProcess) startCommand(req request, stdout, stderr uintptr) (pid in
 	if err == nil && useLauncher && inNodeCgroup {
 		err = in.joinCgroup(pid)
 	}
+	if err == nil && inNodeCgroup {
+		// Before Linux 6.2, entering a cpuset resets the CPU affinity, so set it again. That fails only while a fault's
+		// cpuset excludes all of these CPUs.
+		_ = proc.PinToCPUs(pid, cpus)
+	}
 	if err != nil {
 		return 0, nil, fmt.Errorf("execute %s: %w", l.Argv[0], err)
 	}
@@ -153,9 +157,6 @@ func (in *initProcess) joinCgroup(pid int) error {
 			return errors.Join(fmt.Errorf("join cgroup: %w", err), syscall.Kill(pid, syscall.SIGKILL))
 		}
 	}
-	// Before Linux 6.2, joining a cpuset resets the CPU affinity, so set it again. That fails only while a fault's
-	// cpuset excludes all of these CPUs.
-	_ = proc.PinToCPUs(pid, in.spec.CPUs)
 	return nil
 }
 
@@ -191,7 +192,6 @@ func shiftClocks(offset time.Duration) error {
 func spawn(
 	path string, argv []string, attr *syscall.ProcAttr, numTasksFiles int, cpus []int, trap *syscallTrap,
 ) (pid int, notes []string, err error) {
-	sched.ResetThreadNice()
 	for i := range numTasksFiles {
 		if _, err := syscall.Write(fdFirstTasksFile+i, []byte("0")); err != nil {
 			return 0, nil, fmt.Errorf("join cgroup: %w", err)

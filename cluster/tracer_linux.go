@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"brownout/internal/sys/proc"
+	"brownout/internal/sys/sched"
 	"brownout/internal/sys/tracer"
 )
 
@@ -138,6 +139,7 @@ func (n *Node) findTracer(innerPID int) {
 		status, _ := proc.ReadStatus(pid)
 		if len(status.NSPID) > 0 && status.NSPID[len(status.NSPID)-1] == innerPID {
 			n.sandbox.tracerPID.Store(int64(pid))
+			sched.AdmitProcess(pid)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func newSyscallTrap(s *sandboxSpec, disk *diskServer) *syscallTrap {
 	onSlowFS := s.Disk == DiskSlowFS
 	t := &syscallTrap{
 		classes: classes, disk: disk, createdAt: time.Now(),
-		servesSyncfs: onSlowFS || s.UseLoopDevice, servesFsync: onSlowFS && !s.SkipHostSync,
+		servesSyncfs: onSlowFS || s.UseLoopDevice, servesFsync: s.ServesFsync,
 		opBySyscall: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.StoreOpCounter{},
 	}
 	if len(classes) == 0 && !t.servesSyncfs {

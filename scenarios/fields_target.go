@@ -38,8 +38,9 @@ func targetSpec(t *Target) *spec {
 			{"downstream", false, downstream},
 			{"disk", false, textSpec("the file system that holds the nodes' data. `slowfs` is brownout's "+
 				"fault-injecting file system, which most disk faults need. `plain` is the host's file system, "+
-				"which is faster. By default, brownout chooses one that suits the target and the faults",
-				diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
+				"which is faster, and the default unless a fault or an expectation needs slowfs. `fuse` is slowfs "+
+				"without its fsync filter: no signal interrupts an fsync, but the fsyncs of one file wait for each other",
+				diskSlowFS, &t.Disk, diskSlowFS, diskPlain, plan.DiskFUSE)},
 			{"resources", false, resourcesSpec(&t.Resources)},
 			{"placement", false, textSpec("how the host's CPUs are divided. With `auto`, brownout itself and each "+
 				"node get CPUs of their own, if the host has enough. With `off`, they all share all CPUs",

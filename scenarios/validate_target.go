@@ -25,7 +25,7 @@ func (t *Target) validate() (out []problem) {
 			msg:  fmt.Sprintf("%d nodes is out of range (1 to %d)", t.Nodes, maxNodes),
 		})
 	}
-	if disks := []string{diskSlowFS, diskPlain}; t.Disk != "" && !slices.Contains(disks, t.Disk) {
+	if disks := []string{diskSlowFS, diskPlain, plan.DiskFUSE}; t.Disk != "" && !slices.Contains(disks, t.Disk) {
 		out = append(out, problem{path: "target.disk", msg: fmt.Sprintf("%q is not one of %s",
 			t.Disk, strings.Join(disks, ", ")), hint: nearest.Hint(strings.ToLower(t.Disk), disks)})
 	}

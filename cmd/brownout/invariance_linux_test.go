@@ -125,6 +125,13 @@ func checkInvariance(t *testing.T, e experiment) {
 		t.Setenv("BROWNOUT_PROBES", "off")
 		check(t, e.measure(t, run.Inconclusive))
 	})
+	t.Run("from a child cgroup", func(t *testing.T) {
+		defer enterChildCgroup(t)()
+		check(t, e.measure(t, run.Pass))
+	})
+	if e.syncsEachWrite {
+		t.Run("without passthrough", func(t *testing.T) { check(t, e.measure(t, run.Pass, "target.disk=fuse")) })
+	}
 	if e.resource != "" {
 		t.Run("as a resource", func(t *testing.T) {
 			check(t, e.measure(t, run.Pass, e.resource, "timeline={warmup: 500ms, baseline: 3s}"))

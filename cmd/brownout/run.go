@@ -112,6 +112,9 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		return err
 	}
 	o.allowFullScreen()
+	if !opt.dryRun && !opt.noStacks {
+		runner.WarmUp()
+	}
 
 	all, err := loadAllScenarios(args, opt) // validate all scenarios before any of them starts
 	if err != nil {

@@ -32,7 +32,7 @@ func runForResult(t *testing.T, file string, set ...string) (res run.Result, dir
 var reasonsOfBrokenRuns = []run.Reason{
 	run.TestbedBroken, run.NodeEnded, run.EndedEarly, run.WasInterrupted, run.ChangedByHand, run.SetupFailed,
 	run.LoginRefused, run.ToolBroken, run.ClientBroken, run.ReplyUnreadable, run.ExpectationUnsupported,
-	run.DiskFull, run.FileLimit, run.HostPolicy,
+	run.DiskFull, run.FileLimit, run.HostPolicy, run.FsyncInterrupted,
 }
 
 // checkRunOfCorrectStore checks what holds at any speed for a run on a correct store: the run reached its end, injected

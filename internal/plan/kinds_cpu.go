@@ -61,8 +61,8 @@ var cpuKinds = []Kind{
 			},
 			{
 				Name: "cpus", Type: CPUs,
-				Doc: "the CPUs that the node shares with the competing threads. By default, each node gets one " +
-					"CPU, and different nodes get different ones if the host has enough",
+				Doc: "the CPUs that the node shares with the competing threads during the fault. Weights " +
+					"divide only a single CPU exactly. So by default, the node runs on one CPU from the baseline on",
 			},
 		},
 	},
@@ -72,8 +72,8 @@ var cpuKinds = []Kind{
 		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Check:     checkCPUSteal,
 		Providers: []string{"cgroup2", "cgroup1"},
-		Mechanism: "brownout pins the node to some CPUs, and runs a busy loop with the highest scheduler " +
-			"weight on them. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +
+		Mechanism: "on each of the node's CPUs, brownout runs a busy loop with the highest scheduler " +
+			"weight. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +
 			"is not throttled",
 		Probe: "brownout reads from the kernel how much time the loop used on the node's CPUs, and how long the " +
 			"node waited for a CPU. The loop's weight must give it priority over the node",
@@ -89,8 +89,8 @@ var cpuKinds = []Kind{
 			},
 			{
 				Name: "cpus", Type: CPUs,
-				Doc: "the CPUs to which the node is pinned during the fault. By default, each node gets one " +
-					"CPU, and different nodes get different ones if the host has enough",
+				Doc: "the CPUs to which the node is pinned during the fault. By default, it keeps its CPUs. " +
+					"If it shares them with nodes that the fault spares, it runs on its part of them from the baseline on",
 			},
 		},
 	},

@@ -43,6 +43,10 @@ type Plan struct {
 	WorkDir string `json:"workdir,omitempty"`
 	Ops     Ops    `json:"ops"`
 
+	// ComparedFaults are faults of the runs that this one is compared with. They are not injected, but the nodes get the
+	// disk and the CPUs that they need.
+	ComparedFaults []Fault `json:"compared_faults,omitempty"`
+
 	// RecordCalls makes the run watch every TCP port of every node, and list the calls that it sees in its result.
 	RecordCalls bool `json:"record_calls,omitempty"`
 
@@ -61,7 +65,7 @@ type Target struct {
 
 	Program *Program `json:"program,omitempty"` // set only if Kind is [ExecKind]
 
-	Disk string `json:"disk,omitempty"` // [DiskSlowFS] or [DiskPlain]; if "", brownout chooses at the start of the run
+	Disk string `json:"disk,omitempty"` // such as [DiskSlowFS]; if "", brownout chooses at the start of the run
 
 	Warnings []string `json:"warnings,omitempty"` // parts of a compose file that do not take effect
 
@@ -191,10 +195,18 @@ func (p *Plan) OnlyDelaysFsyncs() bool {
 	return p.HurtsDisks() && !p.Target.Resources.LimitsDisk() && !p.HasFileTriggers()
 }
 
+// WithComparedFaults returns the plan for which the nodes are set up.
+func (p *Plan) WithComparedFaults() *Plan {
+	all := *p
+	all.Faults = slices.Concat(p.Faults, p.ComparedFaults)
+	return &all
+}
+
 // Values of [Target.Disk].
 const (
 	DiskSlowFS = "slowfs" // brownout's FUSE file system, which most disk faults need
 	DiskPlain  = "plain"  // the host's file system
+	DiskFUSE   = "fuse"   // slowfs without its seccomp filter for fsyncs, which a signal can interrupt
 )
 
 // A Program is the program of an exec target. Its command, environment and files may hold placeholders (see

@@ -40,6 +40,24 @@ type Placement struct {
 	Why     string            `json:"why,omitempty"`     // the reason why no CPUs were assigned
 }
 
+// A DiskPath is what brownout has put between the nodes and their disks. It slows them even while no fault is active.
+type DiskPath struct {
+	SlowFS      bool `json:"slowfs"`
+	Passthrough bool `json:"passthrough"` // the kernel reads and writes files without asking slowfs
+	Filter      bool `json:"filter"`      // a seccomp filter intercepts fsyncs, or other file operations
+}
+
+// String returns a phrase such as "on slowfs", or "" for a plain disk.
+func (p DiskPath) String() string {
+	switch {
+	case p.SlowFS:
+		return "on slowfs"
+	case p.Filter:
+		return "with fsync filter"
+	}
+	return ""
+}
+
 // Host describes the machine.
 type Host struct {
 	Kernel      string   `json:"kernel"`

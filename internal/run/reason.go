@@ -29,7 +29,10 @@ const (
 	DiskFull       Reason = "host_disk_full"  // the file system of the run directory ran out of space
 	FileLimit      Reason = "host_file_limit" // a process reached the limit of open files that brownout inherited
 	HostPolicy     Reason = "host_policy"     // the host's security policy denied access to a process of the run
-	NodeEnded      Reason = "node_ended"      // a node exited unexpectedly
+
+	FsyncInterrupted Reason = "fsync_interrupted" // the fsync filter may have made an fsync fail with EINTR
+
+	NodeEnded Reason = "node_ended" // a node exited unexpectedly
 	// DelayExceeded means that a node got more than the requested delay, and that the excess may explain a failure.
 	DelayExceeded Reason = "delay_exceeded"
 	// FunctionTooHot means that a breakpoint slowed the calls that were not to be delayed, which may explain a failure.
@@ -89,7 +92,7 @@ func Reasons() []Reason {
 		CheckMissed,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceUnverified, MemoryExceeded, ClientBroken,
 		ReplyUnreadable,
-		LoginRefused, FileLimit, HostPolicy, DelayExceeded,
+		LoginRefused, FileLimit, HostPolicy, DelayExceeded, FsyncInterrupted,
 		RequestFailing, FunctionTooHot, DataRace,
 	}
 }

@@ -125,6 +125,8 @@ type Target struct {
 	Program string `json:"program,omitempty"`
 	Version string `json:"version,omitempty"`
 
+	Disk DiskPath `json:"disk,omitzero"` // zero on a plain disk, and in older runs
+
 	Guarantees *Guarantees `json:"guarantees,omitempty"` // nil in older runs, which did not record the guarantees
 
 	// FailoverTime is how long a built-in store may need to replace its leader, with these settings. Only the manifest

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -323,6 +324,8 @@ func (s *session) setup(ctx context.Context) error {
 	if s.Lean {
 		cfg.Unplaced = "the clusters of a search share all CPUs"
 	}
+	awaitInstruments := s.startInstruments(ctx)
+	defer awaitInstruments()
 	if err := s.startCluster(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
@@ -352,14 +355,11 @@ func (s *session) setup(ctx context.Context) error {
 	if s.load, err = s.newLoadSource(ctx); err != nil {
 		return err
 	}
-	if !s.NoStacks {
-		s.openTracer()
-		s.symbols = observe.LoadSymbols(testbed.MonitoredSubjects(s.cluster))
+	if err := awaitInstruments(); err != nil {
+		return err
 	}
-	if !s.Lean {
-		if err := s.measureHostNoise(ctx); err != nil {
-			return err
-		}
+	if !s.NoStacks {
+		observe.AddSymbols(s.symbols, testbed.MonitoredSubjects(s.cluster))
 	}
 	if err := s.load.Prepare(ctx); err != nil {
 		return err
@@ -369,6 +369,25 @@ func (s *session) setup(ctx context.Context) error {
 	}
 	telemetry.AwaitWriteback(ctx)
 	return nil
+}
+
+// startInstruments does the slow preparations that need no cluster, while the nodes start and elect a leader.
+func (s *session) startInstruments(ctx context.Context) (wait func() error) {
+	var g errgroup.Group
+	if !s.Lean {
+		g.Go(func() error { return s.measureHostDisk(ctx) })
+	}
+	if !s.NoStacks {
+		g.Go(func() error { s.openTracer(); return nil })
+		g.Go(func() error {
+			s.symbols = symbols.NewSymbolizer()
+			if s.Plan.Target.Kind == "kvserver" { // it is a part of this program
+				s.symbols.Preload(os.Getpid())
+			}
+			return nil
+		})
+	}
+	return g.Wait
 }
 
 // startEnterServer starts the server for "brownout enter", which lets users run commands in the nodes until the run's
@@ -390,29 +409,6 @@ func (s *session) newClusterServer() *livecluster.Server {
 	}
 }
 
-// diskConfig returns the disk setup for the nodes. slowfs, the FUSE file system that injects disk faults, adds latency.
-// By default it is therefore skipped if the store reports its own fsync latency and no disk fault needs it. On a
-// cluster that may be kept running, a user can still inject a disk fault by hand.
-func (s *session) diskConfig() cluster.Disk {
-	if s.Plan.Load.IsSteered() {
-		return testbed.DiskForAnyFault(s.Plan)
-	}
-
-	reportsFsync := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
-		_, ok := g.Target.(cluster.Syncing)
-		return !ok
-	})
-	needs := faults.Needs(s.Plan.Faults)
-	if s.FileOps || s.Plan.HasFileTriggers() {
-		needs = needs.Watched()
-	}
-	slowfs := !reportsFsync || s.Keep != nil || s.faultsNeedSlowFS() || needs.WatchFiles || s.needsSlowFSMetrics()
-	if d := s.Plan.Target.Disk; d == plan.DiskPlain || (d == "" && !slowfs) {
-		return faults.NeedsOnPlain(s.Plan.Faults)
-	}
-	return needs
-}
-
 // prepareFaults applies the network links' fault-free settings, chooses an injection mechanism for every fault, and
 // records both in the manifest.
 func (s *session) prepareFaults(ctx context.Context) (err error) {
@@ -430,7 +426,11 @@ func (s *session) prepareFaults(ctx context.Context) (err error) {
 		return s.withLocation(err)
 	}
 	s.manifest.Mechanisms = s.cluster.Mechanisms()
+	s.manifest.Target.Disk = s.cluster.DiskPath(ctx)
 	if !s.Lean {
+		if err := s.faultInjector.PrepareSites(ctx, s.Plan.WithComparedFaults().Faults); err != nil {
+			return err
+		}
 		s.measureDiskCost(ctx)
 	}
 	s.recordClusterInfo()

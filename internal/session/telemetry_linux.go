@@ -18,9 +18,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// noiseSampleDuration is how long the host's background load is measured before a run. It spans enough of the 10 ms
-// ticks in which the kernel counts CPU time.
-const noiseSampleDuration = 500 * time.Millisecond
+// diskSampleDuration is how long the fsync latency of the host's disk is measured before a run.
+const diskSampleDuration = 100 * time.Millisecond
 
 // ownCPU returns the CPU time that brownout and its nodes have used so far. Any other CPU time on the host is external
 // load.
@@ -78,15 +77,13 @@ func (s *session) loadCPU() time.Duration {
 	return s.load.CPUTime()
 }
 
-// measureHostNoise records the load that other programs put on the host, and the fsync latency of the host's disk.
-func (s *session) measureHostNoise(ctx context.Context) error {
-	n, err := telemetry.MeasureNoise(ctx, s.Dir, noiseSampleDuration, s.ownCPU)
+// measureHostDisk records the fsync latency of the host's disk. Other programs' load is measured in every phase.
+func (s *session) measureHostDisk(ctx context.Context) error {
+	n, err := telemetry.MeasureNoise(ctx, s.Dir, diskSampleDuration)
 	if err != nil {
 		return fmt.Errorf("measure host noise: %w", err)
 	}
-	d := newHostData(n)
-	d.FsyncP50 = &n.FsyncP50
-	s.emitHostNoise("before", d)
+	s.emitHostNoise("before", run.HostData{FsyncP50: &n.FsyncP50})
 	return nil
 }
 

@@ -61,3 +61,13 @@ func (t *TracepointGroup) metrics() map[string]float64 {
 	}
 	return v
 }
+
+// tracedFsyncs returns the metrics of [run.DeviceSource] for a node whose fsyncs only the kernel times.
+func (p *processPoller) tracedFsyncs() map[string]float64 {
+	if p.kernel == nil {
+		return nil
+	}
+	return map[string]float64{
+		run.DeviceFsyncCount: p.kernel[run.KernelFsyncCount], run.DeviceFsyncTime: p.kernel[run.KernelFsyncTime],
+	}
+}

@@ -99,7 +99,11 @@ func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) 
 		} else {
 			p.skipRounds = counters
 		}
-		sources = append(sources, p.source(n.Name))
+		source := p.source(n.Name)
+		if n.Tracepoints.Threads != nil && n.Disk == nil && n.DeriveFsyncMetrics == nil {
+			source.ExtraSources = append(source.ExtraSources, ExtraSource{run.DeviceSource, p.tracedFsyncs})
+		}
+		sources = append(sources, source)
 	}
 	if n.NetNS != nil {
 		s, err := tcpdiag.NewWatcher(n.NetNS)

@@ -33,13 +33,16 @@ func ClusterConfig(p *plan.Plan) (cluster.Config, error) {
 	if err == nil {
 		err = newOpenFileDemand(p).checkLimit(proc.FileLimit())
 	}
+
+	faults := p.WithComparedFaults().Faults
 	return cluster.Config{
 		Groups: groups, Setup: systems.SetupSteps(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
 		Resources: p.Target.Resources, Place: true, Unplaced: sharedCPUReason(p),
 		DNS: p.NeedsDNS(), NewAddresses: p.ChangesAddresses(),
 		ProxyPorts: p.ProxyPorts(), ProxyAllPorts: p.RecordCalls,
-		LayersOnDisk: slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles),
+		LayersOnDisk:  slices.ContainsFunc(faults, plan.Fault.ActsOnFiles),
+		NoFsyncFilter: p.Target.Disk == plan.DiskFUSE,
 	}, err
 }
 
@@ -51,7 +54,7 @@ func sharedCPUReason(p *plan.Plan) string {
 	if p.Load.Turns != nil {
 		return "the two clusters of a comparison share all CPUs"
 	}
-	for _, f := range p.Faults {
+	for _, f := range p.WithComparedFaults().Faults {
 		if f.Params.Has("cpus") || f.Kind == "neighbour.noisy" {
 			return fmt.Sprintf("fault %s %s is defined on the host's CPUs", f.ID, f.Kind)
 		}

@@ -52,8 +52,12 @@ const killWaitTimeout = time.Second
 
 // revertCgroup kills the processes of the cgroups with the given name, and removes those cgroups from all hierarchies.
 func revertCgroup(name string) error {
-	if _, ok := ParseOwner(name); !ok && name != cgroup.ContainerLeaf {
+	owner, ok := ParseOwner(name)
+	if !ok && name != cgroup.ContainerLeaf {
 		return fmt.Errorf("cgroup %q is not named after a run", name)
+	}
+	if owner.ID == cgroup.SupervisorID {
+		return cgroup.RemoveSupervisorGroup(name)
 	}
 	host, err := cgroup.Discover()
 	if err != nil {

@@ -373,7 +373,7 @@ func raisePriority() Sched {
 	if sched.SetRealTimePriority(realTimePriority, realTimeCPULimit, true) == nil {
 		return SchedFIFO
 	}
-	if sched.SetOwnNice(-20) == nil {
+	if sched.SetNormal(-20) == nil {
 		return SchedNice
 	}
 	return SchedNormal

@@ -81,8 +81,7 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	cmd.ExtraFiles = []*os.File{childEnd}
 	cmd.Env = []string{undo.RunEnvVar + "=" + owner.String(), "PATH=/usr/bin:/bin", "HOME=/"}
 	cmd.Env = append(cmd.Env, secret.Environ()...)
-	// Start a new session for two reasons: Ctrl-C at the terminal must reach only the supervisor, which handles it, and
-	// the kernel shares CPU time among sessions; see sched.SetOwnNice.
+	// Start a new session, because Ctrl-C at the terminal must reach only the supervisor, which handles it.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 
 	g := &Generator{

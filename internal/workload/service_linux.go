@@ -24,7 +24,6 @@ import (
 const (
 	realTimePriority      = 10 // lower than that of the link emulator
 	maxNonBlockingRunTime = 500 * time.Millisecond
-	niceness              = -10
 )
 
 // Serve is the main function of the load generator's process, "brownout _load". It returns the exit code when the
@@ -34,7 +33,7 @@ func Serve(dialers Dialers) int {
 	// resident.
 	ballast := make([]byte, 12<<20)
 	defer runtime.KeepAlive(&ballast[0])
-	warn(sched.SetOwnNice(niceness))
+	warn(sched.SetNormal(0))
 	if err := syscall.SetNonblock(fdControl, true); err != nil {
 		fmt.Fprintln(os.Stderr, "load: this is an internal process of brownout, not a command:", err)
 		return 2
@@ -54,8 +53,7 @@ func Serve(dialers Dialers) int {
 }
 
 // raisePriority gives this process a real-time priority until end is called. The process falls back to normal
-// scheduling with a favourable nice value if real-time scheduling is not permitted, or if a thread runs for
-// maxNonBlockingRunTime without blocking.
+// scheduling if real-time scheduling is not permitted, or if a thread runs for maxNonBlockingRunTime without blocking.
 //
 // An open loop needs the priority to send on time: its clients represent separate machines, which busy nodes would not
 // slow down. A closed loop does not use it, because it has no schedule to keep and would preempt the nodes for each
@@ -66,7 +64,7 @@ func raisePriority() (end func()) {
 	signal.Notify(busy, syscall.SIGXCPU)
 	if err := sched.SetRealTimePriority(realTimePriority, maxNonBlockingRunTime, false); err != nil {
 		signal.Stop(busy)
-		warn(errors.Join(err, sched.SetOwnNice(niceness))) // some threads may already have the real-time priority
+		warn(errors.Join(err, sched.SetNormal(0))) // some threads may already have the real-time priority
 		return func() {}
 	}
 	var watch sync.WaitGroup
@@ -76,7 +74,7 @@ func raisePriority() (end func()) {
 			warn(fmt.Errorf("real-time priority dropped: a thread ran for %v without blocking", maxNonBlockingRunTime))
 		case <-over:
 		}
-		warn(sched.SetOwnNice(niceness))
+		warn(sched.SetNormal(0))
 	})
 	return func() {
 		close(over)

@@ -38,6 +38,7 @@ func weightedLossPercent(burners, cpus, burnerShares, nodeShares int) float64 {
 type contendSample struct {
 	Node             string
 	CPUs             int           // the number of CPUs that the node shares with the burners
+	BaselineCPUs     int           // the number that it has without the fault
 	RequestedPercent float64       // how much the burners should take from a node that is always busy
 	Burst            time.Duration // the CPU time that cpu.steal takes in one piece
 	Interval         time.Duration // the time between two readings of the counters
@@ -125,7 +126,14 @@ func summarizeContention(nodes []contendSample, got float64) (values map[string]
 	var want, stolen float64
 	var total cpuActivity
 	var wait, burnerUsage time.Duration
+	scope, lost := "a CPU", ""
 	for _, s := range nodes {
+		if s.CPUs > 1 {
+			scope = "each CPU"
+		}
+		if s.CPUs < s.BaselineCPUs {
+			lost = fmt.Sprintf(", with %s pinned to %d of its %d CPUs", s.Node, s.CPUs, s.BaselineCPUs)
+		}
 		want += s.RequestedPercent / float64(len(nodes))
 		stolen = max(stolen, s.percentOfCPUs(s.HostSteal))
 		total.add(s.Activity)
@@ -142,9 +150,9 @@ func summarizeContention(nodes []contendSample, got float64) (values map[string]
 		"throttled_periods": int64(total.ThrottledPeriods),
 		"n":                 len(nodes),
 	}
-	summary = fmt.Sprintf("%.1f%% of a CPU taken (requested %.4g%%), run-queue wait %.1f%%; "+
+	summary = fmt.Sprintf("%.1f%% of %s taken (requested %.4g%%)%s, run-queue wait %.1f%%; "+
 		"the node used %.1f%% of a CPU, and the burners %.1f%%",
-		got, want, waited, total.percent(), percentOf(burnerUsage, total.Elapsed))
+		got, scope, want, lost, waited, total.percent(), percentOf(burnerUsage, total.Elapsed))
 	if stolen >= minReportedStealPercent {
 		summary += fmt.Sprintf("; hypervisor steal was another %.0f%%", stolen)
 	}

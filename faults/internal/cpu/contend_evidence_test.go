@@ -139,7 +139,7 @@ func TestStealReadingAveragesTheNodes(t *testing.T) {
 	nodes[0].Wait = 300 * ms
 	want := evidencetest.Want{
 		Verdict: evidencetest.Yes,
-		Why: "31.5% of a CPU taken (requested 30%), run-queue wait 15.0%; " +
+		Why: "31.5% of each CPU taken (requested 30%), run-queue wait 15.0%; " +
 			"the node used 20.0% of a CPU, and the burners 63.0%",
 		Values: map[string]any{
 			"percent": 31.5, "asked_percent": 30.0, "node_percent": 20.0, "node_wait_percent": 15.0,

@@ -89,7 +89,7 @@ func (p *contendProvider) Probe(context.Context) error {
 }
 
 func (p *contendProvider) Bound(d fault.Dose) error {
-	_, err := p.b.assignCPUs(nil, d.String("cpus"))
+	_, err := p.b.assignCPUs(p.kind, nil, d.String("cpus"))
 	return err
 }
 
@@ -99,10 +99,11 @@ func (p *contendProvider) Inject(ctx context.Context, site fault.Site, d fault.D
 	if err != nil {
 		return nil, err
 	}
-	if _, err := p.b.Nodes(site.Nodes); err != nil {
+	nodes, err := p.b.Nodes(site.Nodes)
+	if err != nil {
 		return nil, err
 	}
-	cpusByNode, err := p.b.assignCPUs(site.Nodes, d.String("cpus"))
+	cpusByNode, err := p.b.assignCPUs(p.kind, nodes, d.String("cpus"))
 	if err != nil {
 		return nil, err
 	}
@@ -120,22 +121,23 @@ func (p *contendProvider) Inject(ctx context.Context, site fault.Site, d fault.D
 		return nil, err
 	}
 	for _, n := range site.Nodes {
-		if excludesSomeCPU(cpusByNode[n]) {
+		list := tenant.FormatCPUs(cpusByNode[n])
+		if excludesSomeCPU(list) {
 			hold, err := p.b.pins.Inject(ctx, []string{n}, nil,
-				func(fault.Dose) (cpuPin, error) { return cpuPin{cpusByNode[n], pinMechanism(p.b.Cluster.Group())}, nil })
+				func(fault.Dose) (cpuPin, error) { return cpuPin{list, pinMechanism(p.b.Cluster.Group())}, nil })
 			if err != nil {
 				return nil, err
 			}
 			inj.pins = append(inj.pins, hold)
 		}
-		if inj.burners[cpusByNode[n]] == nil {
-			started, err := p.b.startBurners(cpusByNode[n], w)
+		if inj.burners[list] == nil {
+			started, err := p.b.startBurners(list, w)
 			if err != nil {
 				return nil, err
 			}
-			inj.burners[cpusByNode[n]] = started
+			inj.burners[list] = started
 		}
-		p.b.burners.add(p.kind, n, inj.burners[cpusByNode[n]])
+		p.b.burners.add(p.kind, n, inj.burners[list])
 	}
 	return inj, nil
 }
@@ -295,11 +297,11 @@ func (i *contendInjection) Heal(ctx context.Context) error {
 // wait for seconds, and so does every fsync on the host.
 const runWeightWithBurners = 8 << 10
 
-// applyRunWeight gives the run's cgroup the CPU weight runWeightWithBurners while any fault runs busy loops, and
-// restores its original weight afterwards.
+// applyRunWeight gives a parallel cluster the CPU weight runWeightWithBurners while any fault runs busy loops, and
+// restores its original weight afterwards. Other clusters have their priority from the start.
 func (b *Bench) applyRunWeight(_ context.Context, _ string, requested []bool) error {
 	g := b.Cluster.Group()
-	if len(requested) > 0 {
+	if len(requested) > 0 && b.Cluster.IsParallel() {
 		if b.originalWeight == 0 {
 			was, err := g.CPUShares()
 			if err != nil {

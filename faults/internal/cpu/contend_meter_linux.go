@@ -65,23 +65,17 @@ func newContendMeter(b *Bench, site fault.Site, d fault.Dose, variant contendVar
 	if err != nil {
 		return nil, err
 	}
-	cpusByNode, err := b.assignCPUs(site.Nodes, d.String("cpus"))
+	cpusByNode, err := b.assignCPUs(variant.kind, nodes, d.String("cpus"))
 	if err != nil {
 		return nil, err
 	}
 
-	m := &contendMeter{
+	return &contendMeter{
 		b: b, nodes: nodes, contendVariant: variant,
-		cpus:          map[string][]int{},
+		cpus:          cpusByNode,
 		samples:       make([]contendSample, len(nodes)),
 		burnerWindows: make([]usageWindow, len(nodes)),
-	}
-	for name, list := range cpusByNode {
-		if m.cpus[name], err = tenant.ParseCPUs(list); err != nil {
-			return nil, err
-		}
-	}
-	return m, nil
+	}, nil
 }
 
 func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -122,6 +116,7 @@ func (m *contendMeter) extendSample(
 ) (_ contendSample, err error) {
 	s.Node = n.Name()
 	s.CPUs = len(m.cpus[n.Name()])
+	s.BaselineCPUs = len(n.CPUs())
 	s.Burst = settings.burst
 	s.Interval = settings.roundUpToPeriods(counterInterval)
 	s.HasBusyLoop = !m.b.Played

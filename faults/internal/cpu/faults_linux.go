@@ -32,6 +32,7 @@ func newBench(base *fault.Bench) *Bench {
 	b := &Bench{Bench: base}
 	b.quotas.Apply = fault.ApplyPerNode(base, b.applyQuota)
 	b.pins.Apply = fault.ApplyPerNode(base, b.applyPin)
+	b.OnStart(b.pins.Again) // unlike a cpuset, an affinity ends with its process
 	b.runWeights.Apply = b.applyRunWeight
 	return b
 }

@@ -29,27 +29,6 @@ func parseUsableCPUs(list string) ([]int, error) {
 	return cpus, nil
 }
 
-// assignCPUs returns the list of CPUs for each node, for faults that take CPU time from some nodes only. All nodes get
-// list if it is not empty. Otherwise each node gets a single CPU.
-func (b *Bench) assignCPUs(nodes []string, list string) (map[string]string, error) {
-	out := map[string]string{}
-	if list != "" {
-		cpus, err := parseUsableCPUs(list)
-		for _, n := range nodes {
-			out[n] = tenant.FormatCPUs(cpus)
-		}
-		return out, err
-	}
-	have := tenant.UsableCPUs()
-	for i, n := range nodes { // start at the last CPU, because the host's own work runs on the first CPU
-		out[n] = strconv.Itoa(have[len(have)-1-i%len(have)])
-		if node, err := b.Node(n); err == nil && node.OwnCPUs() > 0 {
-			out[n] = strconv.Itoa(slices.Max(node.CPUs()))
-		}
-	}
-	return out, nil
-}
-
 // excludesSomeCPU reports whether a list omits at least one usable CPU.
 func excludesSomeCPU(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
 
@@ -105,8 +84,7 @@ func (p *pinProvider) Bound(d fault.Dose) error { _, err := p.pinOf(d); return e
 // A cpuPin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
 type cpuPin struct{ cpus, mechanism string }
 
-// applyPin binds a node to the CPUs of the latest requested pin, or unpins it if there is none. A pin survives a
-// restart of the node if it uses the node's cgroup.
+// applyPin binds a node to the CPUs of the latest requested pin, or unpins it if there is none.
 func (b *Bench) applyPin(_ context.Context, n *cluster.Node, requested []cpuPin) error {
 	if len(requested) == 0 {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
@@ -116,8 +94,8 @@ func (b *Bench) applyPin(_ context.Context, n *cluster.Node, requested []cpuPin)
 	}
 	p := requested[len(requested)-1]
 	if p.mechanism != "affinity" {
-		if err := n.Group().SetCPUs(p.cpus); err != nil || n.OwnCPUs() == 0 {
-			return err // done, unless the node has dedicated CPUs: its old affinity would then narrow the new cpuset
+		if err := n.Group().SetCPUs(p.cpus); err != nil || len(n.CPUs()) == NumUsableCPUs() {
+			return err // done, unless the node is pinned already: its old affinity would then narrow the new cpuset
 		}
 	}
 	cpus, err := tenant.ParseCPUs(p.cpus)

@@ -55,6 +55,12 @@ type Preparer interface {
 	Prepare(ctx context.Context, d Dose) error
 }
 
+// A SitePreparer is a provider whose faults need a change of their nodes that is not part of the fault. It makes that
+// change before the baseline.
+type SitePreparer interface {
+	PrepareSite(ctx context.Context, site Site, d Dose) error
+}
+
 // A MeteredProvider is a provider whose faults need another meter than the one of their kind.
 type MeteredProvider interface {
 	NewMeter(site Site, d Dose) (Meter, error)

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/sys/sched"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -31,6 +33,7 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 	s.wg.Go(func() {
 		runtime.LockOSThread() // never unlocked, so that the thread and its priority end with the goroutine
 		if realtime {
+			sched.AdmitThread()
 			// If this is not permitted, the worst outcome is that the probe overestimates the latency of real-time
 			// threads.
 			_ = unix.SchedSetAttr(0, &unix.SchedAttr{

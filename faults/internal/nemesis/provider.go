@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/seed"
 )
 
 // probeTimeout is the timeout of one [fault.Provider.Probe]. A probe sets up what it needs and removes it again, which
@@ -162,6 +165,27 @@ func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.
 		report[f.ID] = c.report
 	}
 	return report, errors.Join(errs...)
+}
+
+// PrepareSites sets up the nodes that the faults would select now; see [fault.SitePreparer]. Call it before the load.
+func (n *Nemesis) PrepareSites(ctx context.Context, fs []plan.Fault) error {
+	statuses := sync.OnceValue(func() []cluster.Status { return n.env.Statuses(ctx) })
+	for _, f := range fs {
+		for _, c := range n.env.Candidates(f.Kind) {
+			p, ok := c.Provider.(fault.SitePreparer)
+			if !ok {
+				continue
+			}
+
+			// A selector may match no node before its fault is due.
+			site, _ := resolveSite(f, statuses(), seed.Stream(n.seed, "fault/"+f.ID))
+			if err := p.PrepareSite(ctx, site, f.Params); err != nil {
+				return fmt.Errorf("prepare the nodes of %s: %w", f.ID, err)
+			}
+			break
+		}
+	}
+	return nil
 }
 
 // chooseProvider chooses and prepares the provider of a fault, and prepares its trigger. The choice is cached by fault

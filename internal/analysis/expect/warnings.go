@@ -2,6 +2,7 @@ package expect
 
 import (
 	"fmt"
+	"slices"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
@@ -62,4 +63,12 @@ func findRateShortfall(c metric.Condition, p *plan.Plan) *metric.Shortfall {
 		Problem: fmt.Sprintf("the load offers only %s/s %s", quantity.ThreeDigits(f.Ops/f.Length.Seconds()), f.Period),
 		Remedy:  "raise workload.load.rate, or lower the limit",
 	}
+}
+
+// UsesSource reports whether one of the plan's expectations refers to a metric of these telemetry sources.
+func UsesSource(p *plan.Plan, sources ...string) bool {
+	return slices.ContainsFunc(p.Expect, func(e plan.Expectation) bool {
+		parsed, err := Parse(e.Text)
+		return err == nil && slices.Contains(sources, parsed.Series.Source)
+	})
 }

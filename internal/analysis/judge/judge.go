@@ -266,6 +266,7 @@ func (rec *record) effectiveTarget() run.Target {
 	out.Program = rec.manifest.Target.Program
 	out.Version = rec.manifest.Target.Version
 	out.Guarantees = rec.manifest.Target.Guarantees
+	out.Disk = rec.manifest.Target.Disk
 	out.Stores = rec.manifest.Target.Stores
 	return out
 }

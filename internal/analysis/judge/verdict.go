@@ -150,6 +150,7 @@ func (j *judgement) decideVerdict() {
 	j.markInconclusiveIfOutOfFiles()
 	j.markInconclusiveIfAccessDenied()
 	j.markInconclusiveIfProxyFailed()
+	j.markInconclusiveIfFsyncInterrupted()
 }
 
 // setVerdict stores the verdict and its reason, both as a sentence and in parts.

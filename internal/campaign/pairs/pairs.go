@@ -14,11 +14,13 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/compare"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
+	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/internal/session"
 	"brownout/scenarios"
@@ -58,11 +60,29 @@ func (opt Options) runnerOptions(scenario string, pair int) (arms [2]runner.Opti
 		arms[i].NoStacks = opt.NoStacks
 		arms[i].LocateError = scenarios.Locate
 	}
-	// If only one target has a disk fault, run both on the slowfs file system, so that its overhead affects both.
-	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() {
+	shareSetup(arms[0].Plan, arms[1].Plan)
+	return arms, compare.CheckPlans(arms[0].Plan, arms[1].Plan)
+}
+
+// shareSetup gives both runs the disk and the CPUs that either needs, so that the testbed slows both alike.
+func shareSetup(a, b *plan.Plan) {
+	needsSlowFS := func(p *plan.Plan) bool {
+		return p.HurtsDisks() || p.HasFileTriggers() || expect.UsesSource(p, run.DiskSource, run.DeviceSource)
+	}
+	if needsSlowFS(a) || needsSlowFS(b) {
 		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
 	}
-	return arms, compare.CheckPlans(arms[0].Plan, arms[1].Plan)
+	a.ComparedFaults, b.ComparedFaults = faultsToShare(b, a), faultsToShare(a, b)
+}
+
+// faultsToShare returns the faults of from, unless the user has chosen different disks or providers for the two runs.
+func faultsToShare(from, to *plan.Plan) []plan.Fault {
+	namesProvider := func(f plan.Fault) bool { return f.Provider != "" }
+	comparesProviders := to.HurtsDisks() && slices.ContainsFunc(slices.Concat(from.Faults, to.Faults), namesProvider)
+	if from.Target.Disk != to.Target.Disk || comparesProviders {
+		return nil
+	}
+	return from.Faults
 }
 
 // attributeToFlag corrects the errors about the overrides in set. The scenario loader attributes them to --set, and

@@ -260,6 +260,7 @@ func (c Case) checksPassed(res run.Result) bool {
 	// Without a history to check, the run must have served requests and reached its end.
 	unfinished := []run.Reason{
 		run.WasInterrupted, run.SetupFailed, run.DiskFull, run.FileLimit, run.HostPolicy, run.RequestFailing,
+		run.FsyncInterrupted,
 	}
 	served := slices.ContainsFunc(res.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
 	return served && !slices.Contains(unfinished, res.Reason)

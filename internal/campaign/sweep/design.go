@@ -46,6 +46,7 @@ type Design struct {
 
 	// type of file operation that each fault affects, by fault index; see [Design.fileOpOfFault]
 	faultFileOps map[int]string
+	diskNeeds    diskNeeds
 }
 
 // faultsPath is the path of the list of faults in a scenario.
@@ -149,6 +150,7 @@ func (d *Design) expandSettings(maxRuns int) error {
 		}
 		d.settings = append(d.settings, Setting{Levels: row})
 		d.recordFileOps(sc)
+		d.diskNeeds.add(sc)
 		d.recordMetricScope(sc)
 		if sc.Timeline.Faulty() == 0 || d.FindsStabilityMap {
 			continue

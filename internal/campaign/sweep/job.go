@@ -1,7 +1,6 @@
 package sweep
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -66,9 +65,8 @@ func (d *Design) NextJob(done []Trial, version string) (_ Job, ok bool, err erro
 // as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j, err := d.planJob(next, version)
-	// Use the same disk in every run: kvserver's default disk depends on its settings and on the faults.
-	if err == nil && j.Plan.Target.Kind == "kvserver" {
-		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
+	if err == nil {
+		d.shareDisk(j.Plan)
 	}
 	j.queries = d.queries()
 	j.forStabilityMap = d.FindsStabilityMap
@@ -95,10 +93,9 @@ func (d *Design) planJob(next []Trial, version string) (Job, error) {
 	if err != nil || !v.Control {
 		return j, err
 	}
-	needsSlowFS := j.Plan.HurtsDisks() && !j.Plan.OnlyDelaysFsyncs()
-	if j.Plan, err = planWithoutFaults(sc, runSeed, version); err == nil && needsSlowFS {
-		// A fault-free control uses the same type of disk as the runs that it is compared with.
-		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
+	omitted := j.Plan.Faults
+	if j.Plan, err = planWithoutFaults(sc, runSeed, version); err == nil {
+		j.Plan.ComparedFaults = omitted
 	}
 	return j, err
 }

@@ -4,28 +4,37 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
-	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
 
-// A fault-free control must differ from the runs that it is compared with only in having no fault.
-func TestFaultFreeControlRunUsesSameDiskTypeAsFaultyRuns(t *testing.T) {
-	for _, tt := range []struct{ name, vary, want string }{
-		{"disk faults with the default disk", "timeline.faults[0].disk.delay.add: [1ms, 10ms]", plan.DiskSlowFS},
-		{"the disk type is set explicitly", "timeline.faults[0].disk.delay.add: [1ms, 10ms]\n  target.disk: [plain]", plan.DiskPlain},
+// The runs of a sweep, including its fault-free controls, must differ only in what it varies.
+func TestAllRunsOfASweepAreSetUpForTheSameDisk(t *testing.T) {
+	const delay = "timeline.faults[0].disk.delay."
+	for vary, want := range map[string]string{
+		delay + "add: [1ms, 10ms]":                        "[fsync]",
+		delay + "op: [fsync, write]":                      "[fsync write]",
+		delay + "add: [1ms, 2ms]\n  target.disk: [plain]": "plain[fsync]",
+		"target.kind: [kvserver, redis]":                  "slowfs[fsync]",
 	} {
-		d := mustDesign(t, "vary:\n  "+tt.vary+"\nrepeats: 1\n")
+		d := mustDesign(t, "vary:\n  "+vary+"\nrepeats: 1\n")
 		for _, v := range d.Next(nil) {
 			j, err := d.Job([]Trial{v}, "v")
 			if err != nil {
 				t.Fatal(err)
 			}
-			if v.Control && j.Plan.Target.Disk != tt.want {
-				t.Errorf("%s: the control has the disk %q, want %q", tt.name, j.Plan.Target.Disk, tt.want)
+
+			var ops []string
+			for _, f := range j.Plan.WithComparedFaults().Faults {
+				ops = append(ops, f.Params.String("op"))
+			}
+			slices.Sort(ops)
+			if got := fmt.Sprint(j.Plan.Target.Disk, slices.Compact(ops)); got != want {
+				t.Errorf("%s: %s is set up for %s, want %s", vary, j.Name, got, want)
 			}
 		}
 	}

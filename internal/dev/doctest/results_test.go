@@ -20,6 +20,7 @@ var inconclusiveCauses = map[run.Reason]string{
 	run.DiskFull:               "the host's disk filled up",
 	run.DelayExceeded:          "delayed operations also queued for a file's lock",
 	run.FunctionTooHot:         "a breakpoint slowed calls more than requested",
+	run.FsyncInterrupted:       "a node failed after an fsync error that brownout's fsync filter may have caused",
 	run.HostPolicy:             "AppArmor, SELinux or permissions denied an access",
 	run.NodeEnded:              "another program, the host's lack of memory, `memory.stall` or brownout's tracer may have ended a node",
 	run.EndedEarly:             "the run stopped early, or calibration failed",

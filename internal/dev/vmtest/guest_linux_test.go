@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -179,7 +180,7 @@ func TestGuestScenarios(t *testing.T) {
 	}{
 		{"readme", runScenarioPrefix + "readme.yaml", []string{"wire"}},
 		{"netem", runScenarioPrefix + "netem.yaml", []string{"netem"}},
-		{"demo", demoWithNetemCommand, []string{"netem", "netem", "cgroup2", "fuse", "agent"}},
+		{"demo", demoWithNetemCommand, []string{"netem", "netem", "cgroup2", "seccomp", "agent"}},
 		{"cpu-quota", runScenarioPrefix + "cpu-quota.yaml", []string{"cgroup2"}},
 		{"dm-delay", runScenarioPrefix + "dm-delay.yaml", []string{"dm-delay"}},
 		{"exec", runScenarioPrefix + "exec.yaml", []string{"signal"}},
@@ -191,6 +192,26 @@ func TestGuestScenarios(t *testing.T) {
 			g := newGuest(t)
 			g.mustRun(unloadModulesCommand)
 			g.mustPass(tt.command, tt.providers...)
+		})
+	}
+}
+
+func TestGuestPlacementHoldsAndSparesOtherPrograms(t *testing.T) {
+	needs.Host(t, inGuest)
+	if runtime.NumCPU() < 2 {
+		t.Skip("needs two CPUs")
+	}
+
+	for _, cpuset := range []string{"-cpuset", "+cpuset"} {
+		t.Run(cpuset, func(t *testing.T) {
+			g := newGuest(t)
+			g.mustRun("echo " + cpuset + " | sudo tee /sys/fs/cgroup/cgroup.subtree_control")
+			out := g.mustRun(`taskset -c 1 sleep 1000 >/dev/null 2>&1 &
+				` + runScenarioPrefix + `affinity.yaml >&2 || true
+				grep -h Cpus_allowed_list /proc/$!/status out/nodes/n1/stdout.log; kill $!`)
+			if out != strings.Repeat("Cpus_allowed_list:\t1\n", 2) {
+				t.Errorf("another program and the node should both be on CPU 1:\n%s", out)
+			}
 		})
 	}
 }

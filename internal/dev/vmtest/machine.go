@@ -19,14 +19,15 @@ type machine struct {
 	rootImage  string // image of the system disk, which a run does not modify
 	homeImage  string // image of the disk mounted at /home; see writeHomeImage
 	consoleLog string // file that receives the kernel's log
+	hasTwoCPUs bool
 }
 
 // cpuModel omits features that an emulator has to do in software: fast string instructions and five-level page tables.
 const cpuModel = "max,-erms,-la57"
 
 // icountOption derives the machine's clock from the instructions that it has executed, 2 ns for each, and skips idle
-// time. A busy host then makes the machine take longer, but does not change what a test measures in it. The machine has
-// one CPU: QEMU 7 cannot start a second CPU on this clock, and on the host's clock two CPUs can lock up.
+// time. A busy host then makes the machine take longer, but does not change what a test measures in it. QEMU 7 cannot
+// start a second CPU on this clock. Two CPUs therefore run on the host's clock, and in one thread, or they can lock up.
 const icountOption = "shift=1,sleep=off"
 
 var kernelParameters = []string{
@@ -48,18 +49,22 @@ var kernelParameters = []string{
 // qemuArgs describes the machine to QEMU. The home disk is persistent memory, which completes each request at once, so
 // its latency does not depend on the host.
 func (m machine) qemuArgs() []string {
-	return []string{
+	cpus := []string{"-accel", "tcg", "-icount", icountOption, "-smp", "1"}
+	if m.hasTwoCPUs {
+		cpus = []string{"-accel", "tcg,thread=single", "-smp", "2"}
+	}
+	return append(cpus,
 		// The machine type microvm is not used, because without KVM its clock is wrong or does not start.
-		"-M", "pc,nvdimm=on", "-accel", "tcg", "-icount", icountOption, "-cpu", cpuModel, "-smp", "1",
+		"-M", "pc,nvdimm=on", "-cpu", cpuModel,
 		"-m", "2G,slots=1,maxmem=8G",
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
 		"-kernel", m.kernel, "-append", strings.Join(kernelParameters, " "),
-		"-drive", "if=none,id=root,format=raw,snapshot=on,file=" + m.rootImage, "-device",
+		"-drive", "if=none,id=root,format=raw,snapshot=on,file="+m.rootImage, "-device",
 		"nvme,drive=root,serial=root",
-		"-object", "memory-backend-file,id=home,share=on,size=" + homeSize + ",mem-path=" + m.homeImage,
+		"-object", "memory-backend-file,id=home,share=on,size="+homeSize+",mem-path="+m.homeImage,
 		"-device", "nvdimm,memdev=home",
-		"-serial", "file:" + m.consoleLog, "-serial", "stdio",
-	}
+		"-serial", "file:"+m.consoleLog, "-serial", "stdio",
+	)
 }
 
 // run boots the machine, and converts the output of its second serial port to the events of `go test -json`.

@@ -24,6 +24,7 @@ type options struct {
 	keepDir string
 	script  string
 	timeout time.Duration
+	twoCPUs bool
 	selection
 }
 
@@ -38,6 +39,7 @@ func main() {
 	flag.StringVar(&opt.run, "run", "", "pattern of the tests to run, in place of each package's own")
 	flag.BoolVar(&opt.fullRuns, "runs", true, "include whole runs of brownout, which take minutes")
 	flag.BoolVar(&opt.quick, "quick", false, "the gate's subset: the first kernel, one whole run, and no tolerances")
+	flag.BoolVar(&opt.twoCPUs, "two-cpus", false, "give the machines two CPUs, on which no tolerance holds")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := testKernels(ctx, opt)
@@ -80,6 +82,13 @@ func testKernels(ctx context.Context, opt options) error {
 		}
 		fmt.Fprintf(os.Stderr, "vmtest: kernel %s ran for %.0fs\n", kernel, time.Since(begin).Seconds())
 	}
+
+	if isFull := opt.selection == (selection{fullRuns: true}) && opt.script == ""; isFull && !opt.twoCPUs {
+		opt.twoCPUs = true
+		guest := chosen[0]
+		guest.run = "^TestGuestPlacement"
+		errs = append(errs, testKernel(ctx, opt, kernels[0], tree, []suite{guest}))
+	}
 	return errors.Join(errs...)
 }
 
@@ -90,6 +99,7 @@ func testKernel(ctx context.Context, opt options, kernel, tree string, chosen []
 		rootImage:  filepath.Join(opt.image, "root.ext4"),
 		homeImage:  filepath.Join(opt.keepDir, "home-"+kernel+".ext4"),
 		consoleLog: filepath.Join(opt.keepDir, "console-"+kernel),
+		hasTwoCPUs: opt.twoCPUs,
 	}
 	if _, err := os.Stat(m.kernel); err != nil {
 		return err

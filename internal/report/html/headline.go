@@ -65,6 +65,7 @@ var reasonTexts = map[run.Reason]string{
 	run.DiskFull:               "the host's disk ran out of space",
 	run.DelayExceeded:          "a disk delay was longer than requested",
 	run.FunctionTooHot:         "a breakpoint slowed calls more than requested",
+	run.FsyncInterrupted:       "brownout may have made an fsync fail",
 	run.HostPolicy:             "the host's security policy denied an access",
 	run.EndedEarly:             "it ended early",
 	run.TestbedLate:            "brownout fell behind its schedule",

@@ -32,6 +32,7 @@ var adviceByReason = map[run.Reason]string{
 		"--dry-run shows the estimate",
 	run.DelayExceeded:        "use provider: seccomp, without file; for O_SYNC or io_uring, use fewer clients",
 	run.FunctionTooHot:       "delay a function that is called less often, such as a caller of this one, or reduce the load",
+	run.FsyncInterrupted:     "run it again with --set target.disk=fuse, and without provider: seccomp",
 	run.HostPolicy:           "allow the access that the verdict names, and run it again",
 	run.FaultUnmeasured:      "see the verdict for why the probe could not measure; run it again with no overlapping fault",
 	run.FaultOverlappedNoOps: "increase the fault's duration (for) or the load",

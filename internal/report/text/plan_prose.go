@@ -32,7 +32,7 @@ func ClusterSentences(p *plan.Plan) string {
 	settings := joinNonEmpty("; ", formatSettings(target.Config), programCommand(target.Program),
 		describeDeployment(target), withLabel("write-through cache: ", formatSettings(target.Downstream)))
 	disk := ""
-	if target.Disk == plan.DiskSlowFS {
+	if target.Disk == plan.DiskSlowFS || target.Disk == plan.DiskFUSE {
 		disk = ", with their data on slowfs, brownout's FUSE file system"
 	}
 	links := joinNonEmpty("; ", append([]string{describeNetwork(p.Network)}, describePlannedLinks(p)...)...)

@@ -44,7 +44,8 @@ func DescribeCluster(t run.Target) string {
 	if launcherPattern.MatchString(name) {
 		name = ""
 	}
-	return quantity.Plural(t.Nodes, "node") + withLabel(" of ", joinNonEmpty(" ", name, t.Version))
+	return quantity.Plural(t.Nodes, "node") + withLabel(" of ", joinNonEmpty(" ", name, t.Version)) +
+		withLabel(" ", t.Disk.String())
 }
 
 func printExpectations(b *printer, r run.Result) {

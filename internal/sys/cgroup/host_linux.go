@@ -86,7 +86,23 @@ func (realCgroupFS) writable(dir string) bool { return unix.Access(dir, unix.W_O
 
 func (realCgroupFS) controllers(dir string) ([]string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))
-	return strings.Fields(string(b)), err
+	names := strings.Fields(string(b))
+	if slices.Contains(names, "cpuset") && wouldUnpinPrograms(dir) {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "cpuset" })
+	}
+	return names, err
+}
+
+// wouldUnpinPrograms reports whether enabling cpuset in a v2 cgroup would reset the CPU affinity of all processes below
+// it, as it does before Linux 6.2.
+func wouldUnpinPrograms(dir string) bool {
+	var major, minor int
+	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
+	_, _ = fmt.Sscanf(string(release), "%d.%d", &major, &minor)
+	isOldKernel := major < 6 || (major == 6 && minor < 2)
+
+	enabled, _ := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control"))
+	return isOldKernel && !slices.Contains(strings.Fields(string(enabled)), "cpuset")
 }
 
 // Mode returns the cgroup versions in use; "" if there are none.
@@ -142,6 +158,10 @@ func (h *Host) Controller(name string) (Controller, error) {
 	case V2:
 		e.Why = "not among the controllers of " + h.v2Hierarchy().dir
 		e.Cure = "in a container: --privileged --cgroupns=host; on a host: boot without cgroup_disable=" + name
+		if dir := h.v2Hierarchy().dir; name == "cpuset" && wouldUnpinPrograms(dir) {
+			e.Why = "enabling it would reset the CPU affinity of other programs on this kernel"
+			e.Cure = "echo +cpuset > " + dir + "/cgroup.subtree_control"
+		}
 	default:
 		e.Why = "in no mounted hierarchy of cgroup v1 or v2"
 		e.Cure = "mount -t cgroup -o " + name + " cgroup /sys/fs/cgroup/" + name

@@ -5,8 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"time"
+
+	"brownout/internal/sys/cgroup"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,35 +29,27 @@ func SetRealTimePriority(priority uint32, limit time.Duration, kill bool) error 
 	if err := unix.Setrlimit(unix.RLIMIT_RTTIME, &rlimit); err != nil {
 		return fmt.Errorf("limit real-time threads: %w", err)
 	}
+	AdmitProcess(os.Getpid())
 	fifo := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: priority}
 	return forEachThread("give real-time priority to", func(tid int) error { return unix.SchedSetAttr(tid, &fifo, 0) })
 }
 
-// SetOwnNice gives all current and future threads of this process normal scheduling and a nice value (-20 to 19). With
-// autogroups (sched(7)), the nice value counts only within the session, so a session leader also sets the autogroup's
-// value.
-func SetOwnNice(nice int32) error {
-	if err := setSessionNice(nice); err != nil {
-		return err
-	}
-	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
-	return forEachThread("favour", func(tid int) error {
-		// Minimize the timer slack; by default a sleep ends up to 50 µs late.
-		_ = os.WriteFile(fmt.Sprintf("/proc/%d/timerslack_ns", tid), []byte("1"), 0)
-		return unix.SchedSetAttr(tid, &ordinary, 0)
-	})
+func normal(nice int32) *unix.SchedAttr {
+	return &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
 }
 
-// setSessionNice sets the nice value of this process's autogroup, if the process leads its session.
-func setSessionNice(nice int32) error {
-	if sid, _ := unix.Getsid(0); sid != os.Getpid() {
-		return nil
-	}
-	err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("set nice value of the session: %w", err)
-	}
-	return nil
+// SetNormal gives all current and future threads of this process normal scheduling and exact timers. The nice value
+// ranks them only among the processes of their cgroup.
+func SetNormal(nice int32) error {
+	err := forEachThread("reset scheduling of", func(tid int) error {
+		err := unix.SchedSetAttr(tid, normal(nice), 0)
+		// Minimize the timer slack; by default a sleep ends up to 50 µs late.
+		_ = os.WriteFile(fmt.Sprintf("/proc/%d/timerslack_ns", tid), []byte("1"), 0)
+		return err
+	})
+	returnToOwnCgroup(os.Getpid())
+	leftCgroup.Store(nil)
+	return err
 }
 
 // forEachThread calls f for each current thread of this process. action describes f in error messages.
@@ -74,24 +70,44 @@ func forEachThread(action string, f func(tid int) error) error {
 	return nil
 }
 
-// SetNormalScheduling gives a newly started child normal scheduling and a nice value, whatever priority it inherited.
-func SetNormalScheduling(pid int, nice int32) error {
-	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
-	if err := unix.SchedSetAttr(pid, &ordinary, 0); err != nil && !errors.Is(err, unix.ESRCH) {
+// SetChildNormal gives a newly started child normal scheduling, whatever priority it inherited.
+func SetChildNormal(pid int) error {
+	if err := unix.SchedSetAttr(pid, normal(0), 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("reset scheduling of process %d: %w", pid, err)
 	}
+	returnToOwnCgroup(pid)
 	return nil
 }
 
-// helperNice gives a thread three times the default weight.
-const helperNice = -5
+// leftCgroup is the directory of the cgroup that this process has left to get real-time priority, or nil.
+var leftCgroup atomic.Pointer[string]
 
-// KeepUpWithNodes raises the CPU weight of this process and its future children. It is for a process that requests pass
-// through, and that runs outside the nodes' prioritized cgroup. Without the permission, the process only waits longer.
-func KeepUpWithNodes() {
-	_ = setSessionNice(helperNice)
-	_ = forEachThread("favour", func(tid int) error { return unix.Setpriority(unix.PRIO_PROCESS, tid, helperNice) })
+// AdmitProcess moves a process to a cgroup that admits real-time threads, if necessary; see [cgroup.RealTimeDirs].
+func AdmitProcess(pid int) {
+	own, top := cgroup.RealTimeDirs(pid)
+	move(top, "cgroup.procs", pid)
+	if own != "" && pid == os.Getpid() {
+		leftCgroup.Store(&own)
+	}
 }
 
-// ResetThreadNice undoes [KeepUpWithNodes] for the calling thread, so that a process that it starts has the default.
-func ResetThreadNice() { _ = unix.Setpriority(unix.PRIO_PROCESS, 0, 0) }
+// AdmitThread is like [AdmitProcess] for the calling thread, which must be locked, and exit afterwards.
+func AdmitThread() {
+	if unix.Gettid() != os.Getpid() { // the main thread never exits
+		_, top := cgroup.RealTimeDirs(os.Getpid())
+		move(top, "tasks", 0)
+	}
+}
+
+func returnToOwnCgroup(pid int) {
+	if own := leftCgroup.Load(); own != nil {
+		move(*own, "cgroup.procs", pid)
+	}
+}
+
+// move moves a task to the cgroup at dir, unless dir is "". After an error, the task merely has a lower priority.
+func move(dir, file string, id int) {
+	if dir != "" {
+		_ = os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(id)), 0)
+	}
+}

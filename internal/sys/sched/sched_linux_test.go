@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 // The test checks that new threads inherit real-time priority, that a thread that never sleeps causes SIGXCPU, and that
-// [SetOwnNice] restores normal scheduling. It uses a child process, because the priority applies to all threads.
+// [SetNormal] restores normal scheduling. It uses a child process, because the priority applies to all threads.
 func TestRealTimePriorityCanBeSetAndReverted(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe")
@@ -75,16 +75,13 @@ func runChildChecks() error {
 	if err := <-result; err != nil {
 		return err
 	}
-	if err := SetOwnNice(-5); err != nil {
+	if err := SetNormal(-5); err != nil {
 		return err
 	}
 	runtime.LockOSThread()
 	attr, err := unix.SchedGetAttr(0, 0)
 	if err != nil || attr.Policy != unix.SCHED_NORMAL || attr.Nice != -5 {
 		return errors.Join(err, errors.New("a thread is not an ordinary one of niceness -5"))
-	}
-	if b, err := os.ReadFile("/proc/self/autogroup"); err == nil && !strings.Contains(string(b), "nice -5") {
-		return errors.New("the session's niceness: " + string(b))
 	}
 	return nil
 }

@@ -19,7 +19,6 @@ import (
 	"brownout/internal/sys/mount"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/proc"
-	"brownout/internal/sys/sched"
 	"brownout/internal/undo"
 )
 
@@ -217,7 +216,6 @@ func InitMain(args []string) int {
 	cmd.Stdout = os.Stdout
 	cmd.Stderr = os.Stderr
 	if err == nil {
-		sched.KeepUpWithNodes()
 		err = cmd.Start()
 	}
 	if err != nil {

@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"sync"
+
+	"brownout/internal/sys/cgroup"
+	"brownout/internal/undo"
+)
+
+// These are the weights of brownout's cgroups, as multiples of the weight of one host process.
+const (
+	// nodesWeight is for the nodes and the faults. Much more would starve the kernel threads that fsyncs wait for.
+	nodesWeight = 8
+	// supervisorWeight is for the load, the link emulator, slowfs and this process. They stand for other machines.
+	supervisorWeight         = 12
+	parallelSupervisorWeight = 3 // each of the parallel clusters has the weight 1
+)
+
+// supervisor is the cgroup of this process while it has a cluster. Its helper processes inherit it.
+var supervisor struct {
+	sync.Mutex
+	group    *cgroup.SupervisorGroup
+	clusters int
+}
+
+func supervisorGroupName(o undo.Owner) string {
+	o.ID = cgroup.SupervisorID
+	return o.String()
+}
+
+// joinSupervisorGroup moves this process into a cgroup of its own, or records why it stays in the caller's.
+func (c *Cluster) joinSupervisorGroup() error {
+	supervisor.Lock()
+	defer supervisor.Unlock()
+
+	if supervisor.clusters == 0 {
+		weight := supervisorWeight
+		if c.cfg.Parallel {
+			weight = parallelSupervisorWeight
+		}
+		group, err := cgroup.JoinSupervisorGroup(supervisorGroupName(c.owner), weight*cgroup.DefaultShares)
+		if err != nil {
+			c.setMechanism("cpu weight", "the caller's: "+err.Error())
+			return nil
+		}
+		supervisor.group = group
+	}
+	supervisor.clusters++
+	c.hasSupervisorGroup = true
+
+	// The reaper must outlive the group. It also keeps the caller's cgroup from being removed as empty.
+	return supervisor.group.Release(c.reaper.cmd.Process.Pid)
+}
+
+// leaveSupervisorGroup moves this process back to the caller's cgroup, if this is its last cluster.
+func (c *Cluster) leaveSupervisorGroup() error {
+	if !c.hasSupervisorGroup {
+		return nil
+	}
+	supervisor.Lock()
+	defer supervisor.Unlock()
+
+	supervisor.clusters--
+	if supervisor.clusters > 0 {
+		return nil
+	}
+	return supervisor.group.Remove()
+}
+
+// raisePriority gives the run's cgroup priority over its siblings for the CPUs and the disks. Faults act inside that
+// cgroup, so their intensities do not change. Without the priority, the run only measures more interference.
+func (c *Cluster) raisePriority() {
+	if err := c.runCgroup.MultiplyIOWeight(nodesWeight); err != nil {
+		c.setMechanism("io weight", err.Error())
+	}
+	if !c.hasSupervisorGroup {
+		return // the nodes would starve brownout itself
+	}
+	if err := c.runCgroup.SetCPUShares(max(nodesWeight, len(c.allNodes)) * cgroup.DefaultShares); err != nil {
+		c.setMechanism("cpu weight", err.Error())
+	}
+}
+
+// IsParallel reports whether other clusters share this cluster's CPUs; see [Config.Parallel].
+func (c *Cluster) IsParallel() bool { return c.cfg.Parallel }

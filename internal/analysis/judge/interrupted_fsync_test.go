@@ -1,0 +1,33 @@
+package judge
+
+import (
+	"testing"
+	"testing/fstest"
+
+	"brownout/internal/run"
+)
+
+func TestFailureAfterAnInterruptedFsyncIsNotTheStores(t *testing.T) {
+	const eintr = "fsync: Interrupted system call"
+	for _, tt := range []struct {
+		node, log string
+		hasFilter bool
+		want      run.Reason
+	}{
+		{"n1", eintr, true, run.FsyncInterrupted},
+		{"n1", "sqlite3.OperationalError: disk I/O error", true, run.FsyncInterrupted},
+		{"n1", "fdatasync failed", true, run.FsyncInterrupted},
+		{"n1", "fsync failed: it took too long", true, run.NotRecovered},
+		{"n1", eintr, false, run.NotRecovered},
+		{"n2", eintr, true, run.NotRecovered},
+	} {
+		st := newHealthyRun()
+		st.enableStallRecording()
+		st.manifest.Target.Disk.Filter = tt.hasFilter
+		withNodeNotReady("n1", "is not ready")(st)
+
+		files := st.files(t)
+		files["nodes/"+tt.node+"/stderr.log"] = &fstest.MapFile{Data: []byte(tt.log + "\n")}
+		assertEqual(t, tt.node+" logs "+tt.log, mustJudge(t, files).Reason, tt.want)
+	}
+}

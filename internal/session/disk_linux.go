@@ -1,0 +1,60 @@
+package session
+
+import (
+	"slices"
+
+	"brownout/cluster"
+	"brownout/faults"
+	"brownout/internal/analysis/expect"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/seccomp"
+	"brownout/internal/testbed"
+)
+
+// diskConfig returns the disk setup for the nodes. slowfs, the FUSE file system that injects disk faults, slows a store
+// even while it is idle. So the nodes get the host's plain disk, unless the run needs more.
+func (s *session) diskConfig() cluster.Disk {
+	p := s.Plan.WithComparedFaults()
+	if p.Load.IsSteered() {
+		return testbed.DiskForAnyFault(p)
+	}
+
+	watchesFiles := s.FileOps || p.HasFileTriggers()
+	switch isChosen := p.Target.Disk != ""; {
+	case p.Target.Disk == plan.DiskPlain:
+		return faults.NeedsOnPlain(p.Faults)
+	case watchesFiles:
+		return faults.Needs(p.Faults).Watched()
+	case isChosen || s.needsSlowFS(p):
+		return faults.Needs(p.Faults)
+	default:
+		return faults.NeedsOnPlain(p.Faults)
+	}
+}
+
+func (s *session) needsSlowFS(p *plan.Plan) bool {
+	// A user may add any fault to a cluster that is kept running, and all runs of a search share one kind of disk.
+	hasUnknownFaults := s.Keep != nil || s.Lean
+	if hasUnknownFaults || expect.UsesSource(p, run.DiskSource) {
+		return true
+	}
+
+	expectsFsyncs := expect.UsesSource(p, run.DeviceSource)
+	if !p.HurtsDisks() {
+		return expectsFsyncs && !s.storeTimesFsyncs()
+	}
+
+	// A store that times its own fsyncs syncs only with system calls, which seccomp delays at a lower cost.
+	isFilterEnough := p.OnlyDelaysFsyncs() && s.storeTimesFsyncs() && seccomp.Probe() == nil
+	return expectsFsyncs || !isFilterEnough
+}
+
+// storeTimesFsyncs reports whether the metrics of all nodes include their fsync latency. kvserver times only its WAL.
+func (s *session) storeTimesFsyncs() bool {
+	lacksMetric := func(g cluster.Group) bool {
+		_, ok := g.Target.(cluster.Syncing)
+		return !ok
+	}
+	return !slices.ContainsFunc(s.config.Groups, lacksMetric) && s.Plan.Target.Config["log"] != "bolt"
+}
