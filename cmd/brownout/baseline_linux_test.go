@@ -131,7 +131,7 @@ func TestAccuracyBaselineAgreesWithRedisStartedByHand(t *testing.T) {
 	const server = "redis-server --protected-mode no --appendonly yes"
 	counter := filepath.Join(t.TempDir(), "counter")
 	load := func(address string) string {
-		return fmt.Sprintf("timeout 2 redis-benchmark %s -q -n 100000000 incr n; redis-cli %[1]s get n >%s", address, counter)
+		return fmt.Sprintf("timeout 2 redis-benchmark %s -q -n 100000000 incr n || redis-cli %[1]s get n >%s", address, counter)
 	}
 	readCounter := func() float64 {
 		text, _ := os.ReadFile(counter)
