@@ -11,6 +11,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
+	"brownout/internal/plan"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/wire"
 )
@@ -113,7 +114,8 @@ func (s clusterState) hasSetting(kind, provider string, d faults.Dose) bool {
 	case "cpu.quota":
 		return provider == "freezer2" || math.Round(node.Quota.Percent()) == d.Float("percent")
 	case "cpu.steal":
-		return len(s.LoadQuotas) == 1 && math.Round(s.LoadQuotas[0]) == d.Float("percent")
+		cpus, _ := plan.ParseCPUs(node.CPUs)
+		return len(s.LoadQuotas) == 1 && math.Round(s.LoadQuotas[0]/float64(len(cpus))) == d.Float("percent")
 	case "cpu.contend", "disk.contend", "neighbour.noisy":
 		return len(s.LoadQuotas) > 0
 	case "cpu.pin":
