@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/target/inside"
 	"brownout/internal/target/resp"
 )
 
@@ -22,7 +23,13 @@ const handoverTimeout = 1500 * time.Millisecond
 func (s *Server) sendAdminCommands(
 	ctx context.Context, n *cluster.Node, port int, commands ...[]string,
 ) ([]resp.Reply, error) {
-	replies, err := s.probe.query(ctx, n, port, commands...)
+	// A slow server still executes a command that has timed out, so wait as long as the action may take.
+	timeout := inside.QueryTimeout
+	if deadline, ok := ctx.Deadline(); ok && port == serverPort {
+		timeout = time.Until(deadline)
+	}
+
+	replies, err := s.probe.queryWithin(ctx, timeout, n, port, commands...)
 	for _, r := range replies {
 		switch {
 		case err != nil || r.Kind != '-':

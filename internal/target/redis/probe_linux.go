@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 
 	"brownout/cluster"
 	"brownout/internal/plan"
@@ -33,7 +34,13 @@ type Probe struct {
 
 // query sends pipelined commands to a port of a node and returns the replies.
 func (p *Probe) query(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.QueryTimeout)
+	return p.queryWithin(ctx, inside.QueryTimeout, n, port, commands...)
+}
+
+func (p *Probe) queryWithin(
+	ctx context.Context, timeout time.Duration, n *cluster.Node, port int, commands ...[]string,
+) ([]resp.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	var request []byte
