@@ -31,7 +31,7 @@ func resolveSite(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site,
 		if s.Is(selector.Others) {
 			return allNodeNames(st, kind.SelectorForm == plan.OnPartition), nil
 		}
-		return cluster.SelectParsed(s, st, rng)
+		return cluster.SelectParsed(s, withRejoiningFollowers(f, s, st), rng)
 	}
 	var site fault.Site
 	var err error
