@@ -51,7 +51,7 @@ func TestAccuracyMemoryMetersLeaveTheMemoryToTheNode(t *testing.T) {
 	m := newMeterWithBaseline(t.Context(), t, bench, "memory.limit", siteN1, d)
 	heal := injectOnN1(t, bench, "memory.limit", "cgroup2 cgroup1", d)
 	r := awaitMeasureResult(t, m, d, 500*time.Millisecond, measureResult.isConclusive)
-	if run.CauseOf(r.Values) != run.CauseLimitNotReached {
+	if r.Values[run.LimitReachedKey] != false {
 		t.Errorf("an idle node reached the limit: %s", r.Why)
 	}
 	heal()

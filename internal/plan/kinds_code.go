@@ -1,5 +1,7 @@
 package plan
 
+import "fmt"
+
 // CodeDelay is the fault that delays the calls of a function.
 const CodeDelay = "code.delay"
 
@@ -9,6 +11,7 @@ var codeKinds = []Kind{
 		Name: CodeDelay, Doc: "delay the calls of one function in a Go, C, C++ or Rust program",
 		Subsystem: SubsystemProcess,
 		Effects:   always(DelaysCode | LoadsHostCPU),
+		Check:     checkFunctionName,
 		Providers: []string{"ptrace"},
 		Mechanism: "brownout sets a hardware breakpoint at the function's entry, and holds the thread that " +
 			"reaches it. In Go it holds only the goroutine, as a blocking system call would. A function that " +
@@ -51,4 +54,14 @@ var codeKinds = []Kind{
 			},
 		},
 	},
+}
+
+// maxFunctionNameBytes bounds the search for similar names, whose cost grows with a name's length.
+const maxFunctionNameBytes = 1024
+
+func checkFunctionName(f Fault) []Problem {
+	if n := len(f.Params.String("function")); n > maxFunctionNameBytes {
+		return reject("function", fmt.Sprintf("the name has %d bytes; write only its end, in at most %d", n, maxFunctionNameBytes))
+	}
+	return nil
 }

@@ -12,8 +12,7 @@ var cpuKinds = []Kind{
 			"controller, brownout freezes the node for the rest of the period instead",
 		Probe: "brownout reads the quota back from the kernel. The CPU time and the throttled periods of the " +
 			"node's cgroup must agree with it. A quota that never throttles the node counts only if the kernel " +
-			"enforces it and the node uses at least half of it in some 100 ms. The result then says that the " +
-			"node was never throttled",
+			"enforces it. The result then says that it was not reached",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "of_demand"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Min: "1%", Max: "6400%", Worse: LowerIsWorse,

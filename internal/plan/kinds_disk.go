@@ -142,7 +142,7 @@ var diskKinds = []Kind{
 		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:        diskLimitProbeNote,
-		Met:          "the target's own I/O reaches the limit",
+		Met:          "the target performs some of the limited operations",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: LowerIsWorse,
@@ -163,7 +163,7 @@ var diskKinds = []Kind{
 		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
 		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:        diskLimitProbeNote,
-		Met:          "the target's own I/O reaches the limit",
+		Met:          "the target performs some of the limited operations",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: LowerIsWorse,

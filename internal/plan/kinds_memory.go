@@ -15,7 +15,7 @@ var memoryKinds = []Kind{
 		Mechanism: "brownout sets a memory limit on the node's cgroup (memory.max in cgroup v2, limit_in_bytes " +
 			"in v1). The node cannot use swap",
 		Probe: "brownout reads the limit back from the kernel, checks the cgroup's peak memory usage, and counts " +
-			"how often the node hit the limit. The run is inconclusive if the node never reaches it",
+			"how often the node hit the limit",
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: LowerIsWorse,

@@ -1,6 +1,9 @@
 package run
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // A Cause explains why a probe could not verify a fault or its removal. It is stored in [Fault.Measured] and selects
 // the advice that reports print. Runs recorded by older versions have no Cause.
@@ -10,7 +13,7 @@ type Cause string
 const (
 	CauseTooShort          Cause = "too_short"         // the probe got too few samples; see [Fault.NeedsFor]
 	CauseNoAffectedCall    Cause = "not_called"        // the store made no call that the fault affects
-	CauseLimitNotReached   Cause = "limit_not_reached" // the store, or this host, stays below the limit
+	CauseLimitNotReached   Cause = "limit_not_reached" // nothing could show the limit, as on a host that is slower
 	CauseOtherFault        Cause = "other_fault"       // another fault hides the effect of this fault
 	CauseProbeStarved      Cause = "host_busy"         // the probe or the injector got too little CPU time
 	CauseRemovedExternally Cause = "undone"            // something outside the run removed the fault
@@ -22,6 +25,28 @@ const (
 // OnlyRestartLateKey is a key in [Fault.Measured]. Its value is true if an injected crash took effect, and the only
 // deviation from the request was that the node restarted too late.
 const OnlyRestartLateKey = "only_restart_late"
+
+// Keys in [Fault.Measured] of a limit on bandwidth, CPU, disk or memory. Older runs have neither.
+const (
+	LimitReachedKey = "limit_reached" // whether any of the fault's nodes or links needed more than the limit
+	LimitUsageKey   = "limit_usage"   // if none did, what the busiest one used, as in "n1 used 11% of 50%"
+)
+
+// UnaffectedKey is the key in [Fault.Measured] for those nodes of a disk fault that did nothing that it affects.
+const UnaffectedKey = "unaffected"
+
+// IsUnreachedLimit reports whether the fault is a limit that was in place, and that the store stayed below.
+func (f Fault) IsUnreachedLimit() bool {
+	return f.Bit == EffectVerified && f.Measured[LimitReachedKey] == false
+}
+
+// DescribeUnreached returns a phrase such as "not reached: n1 used 11% of 50%", or "" for any other fault.
+func (f Fault) DescribeUnreached() string {
+	if !f.IsUnreachedLimit() {
+		return ""
+	}
+	return fmt.Sprint("not reached: ", f.Measured[LimitUsageKey])
+}
 
 // Keys in [Fault.Measured] of a disk delay, which are set only if the node's operations queued for the lock of a file
 // that a delayed operation held. That wait was not requested.

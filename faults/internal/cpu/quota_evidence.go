@@ -27,9 +27,6 @@ const (
 	minSaturatedFraction = 0.9
 	minSaturatedPeriods  = 4
 
-	// A quota that never throttles a node still tests its headroom, if the node's peak usage is this fraction of it.
-	minPeakFraction = 0.5
-
 	// The number of periods that a verdict needs. A freezer's quota cannot be read back, so it needs more.
 	minKernelPeriods  = 1
 	minFreezerPeriods = 5
@@ -82,6 +79,12 @@ func (s quotaSample) check(found *fault.Findings) {
 	own := 100 * s.OwnLimitCPUs
 	isAboveOwnLimit := !s.IsBaselineLimit && own > 0 && own <= requested
 	minUsage, maxUsage := s.usageBounds()
+	if !s.HasBusyLoop {
+		found.RecordUsage(fault.Usage{
+			Place: s.Node, Used: used, Limit: requested, IsReached: s.Activity.ThrottledPeriods > 0,
+			Format: func(percent float64) string { return fmt.Sprint(fault.Round1(percent), "%") },
+		})
+	}
 
 	switch {
 	case isAboveOwnLimit:
@@ -104,7 +107,7 @@ func (s quotaSample) check(found *fault.Findings) {
 	}
 }
 
-// checkUnthrottled records that a quota had no effect, unless the kernel enforces it and the node came near it.
+// checkUnthrottled records that a quota had no effect, unless the kernel is known to enforce it.
 func (s quotaSample) checkUnthrottled(found *fault.Findings) {
 	requested, used := s.RequestedPercent, s.Activity.percent()
 	if s.HasBusyLoop {
@@ -116,8 +119,7 @@ func (s quotaSample) checkUnthrottled(found *fault.Findings) {
 		return
 	}
 
-	canThrottle := s.KernelQuota != nil && requested < 100*float64(s.CPUs)
-	if !canThrottle || s.PeakPercent < minPeakFraction*requested {
+	if s.KernelQuota == nil {
 		found.BelowLimit("%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
 			s.Node, requested, used)
 	}

@@ -110,9 +110,7 @@ func TestQuotaIsVerifiedByTheKernelsCounters(t *testing.T) {
 		{"the processes left the controller", underQuota(20, 1400*ms, 0, peak(19), escaped), above},
 
 		{"a peak of half the quota", underQuota(20, 500*ms, 0, peak(10)), hasHeadroom},
-		{"a lower peak", underQuota(20, 500*ms, 0, peak(9.9)), noEffect},
-		{"nearly all CPUs", underQuota(199, 500*ms, 0, peak(150)), yes},
-		{"all CPUs", underQuota(200, 500*ms, 0, peak(150)), noEffect},
+		{"all CPUs", underQuota(200, 500*ms, 0, peak(150)), evidencetest.Want{Verdict: evidencetest.Yes, Values: map[string]any{run.LimitReachedKey: false}}},
 		{"the same own limit", underQuota(50, 500*ms, 1, ownLimit(0.5)), notReached("own limit is 50%")},
 		{"a higher own limit", underQuota(50, 500*ms, 1, ownLimit(0.51)), yes},
 

@@ -51,12 +51,20 @@ func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 			s.formatRate(upperQuantile(n.ProbeRates, 1)), s.formatRate(upperQuantile(n.ProbeRates, 0.5)))
 		details = append(details, s.describeNode(n.Node, n.Own, probeText))
 		slowest = min(slowest, s.judgeRate(&found, n.Node, n.Own, rate))
+		if n.Own.Time > 0 {
+			found.RecordUsage(s.usageOf(n.Node, n.Own, n.Own.rate() >= s.minRate()))
+		}
 		bursts += len(n.ProbeRates)
 	}
 
 	values := map[string]any{"n": bursts}
 	if !math.IsInf(slowest, 1) {
 		values[s.Unit+"_per_s"] = slowest
+	}
+	for _, n := range s.Nodes {
+		if n.Own.Amount > 0 {
+			values[limitedIOKey] = true
+		}
 	}
 	return found.Answer(values, s.summary(slowest, details))
 }

@@ -31,23 +31,37 @@ type impactNode struct {
 // operation.
 type nodeOpCounts map[faultfs.Op]faultfs.Own
 
-// judgeImpact keeps the probe's verdict, unless that is yes and the fault affected no operation of some node.
+// limitedIOKey is the key of a measured value that is true if a limit counted some of the nodes' own I/O.
+const limitedIOKey = "own_io"
+
+// minQueuedFraction is the part of a node's operations that must wait for a limit to count as reached. A few wait by
+// chance, even far below it.
+const minQueuedFraction = 0.02
+
+// judgeImpact keeps the probe's verdict, unless that is yes and the fault met no operation, or spared all those of a
+// node. Beside a node that met it, an idle one does not count.
 func judgeImpact(s impactSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	var affected, unaffected []string
+	var affected, unaffected, unaffectedNodes []string
 	var totalOps, totalHits uint64
-	cause := run.CauseNoAffectedCall
+	wasAnySpared := false
+	values := s.Probe.copyValues()
 	for _, n := range s.Nodes {
 		ops, hits := n.Now.countSince(n.Before, s.Kind, s.Op, n.HasDevice)
 		totalOps += ops
 		totalHits += hits
-		if hits > 0 {
+		if isLimit(s.Kind) && float64(hits) > minQueuedFraction*float64(ops) {
+			values[run.LimitReachedKey] = true
+			delete(values, run.LimitUsageKey)
+		}
+
+		passedLimit := isLimit(s.Kind) && ops > 0 && values[limitedIOKey] == true
+		if hits > 0 || passedLimit {
 			affected = append(affected, fmt.Sprintf("%s: %d operations affected", n.Node, hits))
 			continue
 		}
 
-		if ops > 0 && isLimit(s.Kind) {
-			cause = run.CauseLimitNotReached
-		}
+		wasAnySpared = wasAnySpared || ops > 0
+		unaffectedNodes = append(unaffectedNodes, n.Node)
 		why := explainUnaffected(s.Kind, s.Op, ops, n.Now.classesSince(n.Before))
 		if file := d.String("file"); file != "" {
 			why = fmt.Sprintf("the fault reached no %s of a file like %s", opName(faultfs.Op(d.String("op"))), file)
@@ -56,17 +70,19 @@ func judgeImpact(s impactSamples, d fault.Dose) (fault.Reading, fault.Answer, er
 		unaffected = append(unaffected, n.Node+" was not affected: "+why)
 	}
 
-	values := s.Probe.copyValues()
 	values["node_n"] = totalOps
 	values["node_hits"] = totalHits
 	switch {
 	case !s.Probe.Answer.Yes:
 		return fault.Reading{Values: values}, s.Probe.Answer, nil
-	case s.allAffected():
+	case affected != nil && !wasAnySpared:
+		if unaffectedNodes != nil {
+			values[run.UnaffectedKey] = strings.Join(unaffectedNodes, ", ")
+		}
 		return fault.AnswerYes(values, "%s; %s", s.Probe.Answer.Why, strings.Join(affected, ", "))
 	}
 	why := fmt.Sprintf("the fault was active (%s), but %s", s.Probe.Answer.Why, strings.Join(unaffected, "; "))
-	return fault.Reading{Values: cause.Mark(values), LacksOnlyLoad: true}, fault.Answer{Why: why}, nil
+	return fault.Reading{Values: run.CauseNoAffectedCall.Mark(values), LacksOnlyLoad: true}, fault.Answer{Why: why}, nil
 }
 
 // allAffected reports whether the fault has affected an operation of every node.
@@ -147,7 +163,7 @@ func explainUnaffected(kind string, op faultfs.Op, ops uint64, classes []string)
 	case ops == 0:
 		return "the target performed no such operation during the fault; send it writes, or make the fault longer"
 	case isLimit(kind):
-		return performed + ", which is below the limit; set a lower limit, or send the node more requests"
+		return performed + ", but the limit counted none of them"
 	}
 	return performed + ", and the fault affected none of them; make the fault longer, or raise its percentage"
 }

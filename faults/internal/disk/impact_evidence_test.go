@@ -24,7 +24,7 @@ func TestMessageForADiskFaultWithoutEffectSuggestsARemedy(t *testing.T) {
 		{"disk.error", faultfs.Rename, "op: write, fsync"},
 		{"disk.hang", faultfs.Open, "op: write, fsync"},
 		{"disk.error", faultfs.Fsync, "it performed 2 fsyncs"},
-		{"disk.iops", faultfs.All, "a lower limit"},
+		{"disk.iops", faultfs.All, "counted none"},
 	} {
 		ops, hits := now.countSince(before, tt.kind, tt.op, false)
 		if got := explainUnaffected(tt.kind, tt.op, ops, now.classesSince(before)); hits != 0 ||
@@ -79,8 +79,12 @@ func TestDiskFaultMustAffectTheNodesOwnOperations(t *testing.T) {
 		{"no fsync", wrote("disk.delay", "fsync", hit), missed("a setting that syncs")},
 		{"another class", wrote("disk.delay", "read", hit), missed("(op: write)")},
 		{"idle", wrote("disk.rate", "write", idle), missed("no such operation")},
-		{"below the limit", wrote("disk.rate", "write", spared), noEffect(run.CauseLimitNotReached, "a lower limit")},
+		{"one node is idle", wrote("disk.delay", "write", hit, idle), yes("n1: 1 operations")},
+		{"outside the limit", wrote("disk.rate", "write", spared), missed("counted none")},
 	})
+	below := wrote("disk.rate", "write", spared)
+	below.Probe.Values = map[string]any{limitedIOKey: true}
+	checkFault(t, judgeImpact, nil, []row[impactSamples]{{"below the limit", below, yes("")}})
 	checkFault(t, judgeImpact, fault.Dose{"file": "*.wal", "op": "write"}, []row[impactSamples]{
 		{"other files", wrote("disk.delay", "write", spared), missed("no write of a file like *.wal")},
 	})

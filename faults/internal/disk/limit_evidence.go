@@ -94,6 +94,10 @@ func (l rateLimit) judgeRate(found *fault.Findings, node string, own nodeIO, pro
 	return rate
 }
 
+func (l rateLimit) usageOf(node string, own nodeIO, isReached bool) fault.Usage {
+	return fault.Usage{Place: node, Used: own.rate(), Limit: l.Limit, Format: l.formatRate, IsReached: isReached}
+}
+
 // describeNode describes a node's own I/O. It adds probeText unless that I/O verifies the limit.
 func (l rateLimit) describeNode(node string, own nodeIO, probeText string) string {
 	ownText := "the node's own I/O ran at " + l.formatRate(own.rate())

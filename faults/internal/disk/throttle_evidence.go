@@ -26,7 +26,7 @@ type throttleSamples struct {
 	OpSize     float64       // the size of one operation: its bytes, or 1 if the unit is "ops"
 	Busy, Idle time.Duration // the lengths of the phases
 	Measured   time.Duration // the total length of the measurements
-	InRealRun  bool          // whether the nodes have a load, with which they must reach the limit
+	InRealRun  bool          // whether the nodes have a load
 	Nodes      []throttleNode
 }
 
@@ -63,8 +63,8 @@ func judgeThrottle(s throttleSamples, _ fault.Dose) (fault.Reading, fault.Answer
 		slowest = min(slowest, s.judgeRate(&found, n.Node, n.Own, rate))
 
 		mayHaveWaited := n.Own.BusiestSlice >= minSliceUse*s.Limit*throttleSlice.Seconds()
-		if s.InRealRun && !mayHaveWaited && found.IsEmpty() {
-			found.BelowLimit("%s: the node itself never reached the limit", n.Node)
+		if s.InRealRun {
+			found.RecordUsage(s.usageOf(n.Node, n.Own, mayHaveWaited))
 		}
 	}
 

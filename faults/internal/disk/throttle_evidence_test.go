@@ -68,16 +68,19 @@ func TestThrottledRateIsMeasuredFromBatchToBatch(t *testing.T) {
 	}
 }
 
-func TestCgroupLimitThatTheNodeNeverReachesHasNoEffect(t *testing.T) {
+func TestCgroupLimitThatTheNodeNeverReachesIsMarked(t *testing.T) {
 	underLoad := func(probeRate int, busiestSlice float64) throttleSamples {
 		s := throttled(probeRate)
 		s.InRealRun = true
 		s.Nodes[0].Own = nodeIO{Amount: 10, Time: sec, BusiestSlice: busiestSlice}
 		return s
 	}
+	for busiestSlice, want := range map[float64]bool{1: true, 0.99: false} {
+		if r, _, _ := judgeThrottle(underLoad(100, busiestSlice), nil); r.Values[run.LimitReachedKey] != want {
+			t.Errorf("with %v operations in a slice: %v", busiestSlice, r.Values)
+		}
+	}
 	checkFault(t, judgeThrottle, nil, []row[throttleSamples]{
-		{"half of a slice's budget", underLoad(100, 1), yes("")},
-		{"less", underLoad(100, 0.99), noEffect(run.CauseLimitNotReached, "never reached the limit")},
 		{"a wrong limit comes first", underLoad(200, 0), no("above the limit")},
 	})
 }

@@ -16,6 +16,7 @@ type Findings struct {
 	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFewSamples].
 	minDuration  time.Duration
 	idleFindings int // how much of the counter-evidence more load would remove
+	usages       []Usage
 }
 
 // A findingList holds the messages recorded so far, and the cause of the first message that had one.
@@ -42,7 +43,7 @@ func (f *Findings) NoEffect(c run.Cause, format string, args ...any) {
 	}
 }
 
-// BelowLimit records that a limit is in place, but that the node's load has not reached it.
+// BelowLimit records that only the node's load could show a limit, and has not reached it.
 func (f *Findings) BelowLimit(format string, args ...any) {
 	f.NoEffect(run.CauseLimitNotReached, format, args...)
 	f.idleFindings++
@@ -72,6 +73,7 @@ func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answe
 	const maxMessages = 4 // a fault on many links can have one message per link
 	messages := slices.Concat(f.counterEvidence.messages, f.inconclusive.messages)
 	if f.IsEmpty() {
+		f.reportUsage(values)
 		return Reading{Values: values}, Answer{Yes: true, Why: summary}, nil
 	}
 	lacksOnlyLoad := f.idleFindings == len(messages)

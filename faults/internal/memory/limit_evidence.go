@@ -74,13 +74,13 @@ func (s limitSample) check(found *fault.Findings, limit int64) {
 			formatMiB(limitTolerance(limit)))
 	case s.Peak > limit+limitTolerance(limit):
 		found.Mismatch("%s: tolerance %s", s.Node, formatMiB(limitTolerance(limit)))
-	case !s.wasLimited():
-		found.BelowLimit("%s: the node itself never reached the limit", s.Node)
 	}
+	found.RecordUsage(fault.Usage{
+		Place: s.Node, Used: float64(s.Peak), Limit: float64(limit), Format: formatMiB[float64], IsReached: s.wasLimited(),
+	})
 }
 
-// judgeLimit checks that each node's usage peaked at the limit, and that the node itself needed more. It reports the
-// values of the last node.
+// judgeLimit checks that the kernel has the limit, and that no node exceeded it. It reports the values of the last node.
 func judgeLimit(nodes []limitSample, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	limit := requestedLimit(d)
 	values := map[string]any{"n": len(nodes)}

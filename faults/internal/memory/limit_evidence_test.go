@@ -51,13 +51,13 @@ func TestPeakUsageVerifiesALimit(t *testing.T) {
 	}
 }
 
-func TestLimitMustAffectTheNodeItself(t *testing.T) {
+func TestLimitSaysWhetherTheNodeReachedIt(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		node limitSample
 		want evidencetest.Want
 	}{
-		{"never reached", limitSample{BaselineUsage: 100 * mib}, notReached("the node itself never reached")},
+		{"never reached", limitSample{BaselineUsage: 100 * mib}, evidencetest.Want{Verdict: evidencetest.Yes, Values: map[string]any{run.LimitReachedKey: false}}},
 		{"the node used more before", limitSample{BaselineUsage: 100*mib + 1}, yes},
 		{"the node exceeded it later", limitSample{Hits: 1, Peak: 105*mib + 1}, no("tolerance 5.0 MiB")},
 		{"the node exceeded it by 5%", limitSample{Hits: 1, Peak: 105 * mib}, yes},

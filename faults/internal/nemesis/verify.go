@@ -77,7 +77,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 	}
 	var lastMeasuredAt time.Time // when the latest successful call of Measure ended
 	for {
-		if obs.effect != run.EffectVerified {
+		if mayYetBeReached := obs.values[run.LimitReachedKey] == false; obs.effect != run.EffectVerified || mayYetBeReached {
 			// Refresh the list of interfering faults. It may include a fault that has ended since, and waiting for that
 			// fault to be active again would never end.
 			others = n.interferingFaults(l, a.site)

@@ -1,6 +1,7 @@
 package net
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -42,7 +43,7 @@ type rateSamples struct {
 	Links        []linkTrains
 	Shape        trainShape
 	Limit        float64 // the requested limit; after a heal or a raise, the former limit
-	BaselineRate float64 // bandwidth of the slowest link at the baseline
+	BaselineRate float64 // bandwidth of the slowest link at the baseline; 0 if other faults limited all
 
 	// Only [judgeRate] uses the remaining fields.
 	Duration  time.Duration // length of the measurement
@@ -57,6 +58,7 @@ type linkTrains struct {
 	linkImpairments
 	Trains   []arrivals
 	Received throughput
+	Offered  offeredLoad
 	CutShort bool // whether a change of other faults ended the sampling after a heal early
 }
 
@@ -64,6 +66,18 @@ type linkTrains struct {
 type throughput struct {
 	Bytes    int64
 	Duration time.Duration
+}
+
+// An offeredLoad is the traffic that was sent to a link, without the meter's trains.
+type offeredLoad struct {
+	throughput
+	PeakBitsPerSec float64 // between two readings
+}
+
+func (o *offeredLoad) add(t throughput) {
+	o.Bytes += t.Bytes
+	o.Duration += t.Duration
+	o.PeakBitsPerSec = max(o.PeakBitsPerSec, t.bitsPerSec())
 }
 
 func (t throughput) bitsPerSec() float64 { return float64(8*t.Bytes) / max(t.Duration, 1).Seconds() }
@@ -82,7 +96,7 @@ func (t throughput) exceeds(limit float64, queueBytes int) bool {
 // judgeRate compares the bandwidth of each link with the limit.
 func judgeRate(s rateSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	var f fault.Findings
-	if s.BaselineRate < s.Limit*(1+maxRateTolerance) {
+	if s.BaselineRate > 0 && s.BaselineRate < s.Limit*(1+maxRateTolerance) {
 		f.Unknown(run.CauseLimitNotReached, "the baseline bandwidth of %s is not clearly above the limit",
 			fault.FormatBitRate(s.BaselineRate))
 	}
@@ -99,6 +113,12 @@ func judgeRate(s rateSamples, d fault.Dose) (fault.Reading, fault.Answer, error)
 		rates = append(rates, s.checkLink(&f, l, got, queueBytesOf(d)))
 		busiest = max(busiest, l.Received.bitsPerSec())
 		stdDevs = append(stdDevs, got.stdDev)
+		if l.Offered.Duration > 0 {
+			f.RecordUsage(fault.Usage{
+				Place: l.Link.String(), Used: l.Offered.bitsPerSec(), Limit: s.Limit, Format: fault.FormatBitRate,
+				IsReached: l.Offered.PeakBitsPerSec >= s.Limit*(1-rateTolerance) || l.Received.saturates(s.Limit),
+			})
+		}
 	}
 	noteIfAllMasked(&f, len(rates))
 
@@ -118,13 +138,13 @@ func judgeRate(s rateSamples, d fault.Dose) (fault.Reading, fault.Answer, error)
 
 // checkLink records what is wrong with a link, and returns its bandwidth.
 func (s rateSamples) checkLink(f *fault.Findings, l linkTrains, got rateEstimate, queueBytes int) float64 {
+	if otherLimit := float64(l.Others.RateBitsPerSec); otherLimit > 0 {
+		s.Limit = min(s.Limit, otherLimit) // a link enforces the lowest of its limits
+	}
 	// If the trains are faster, the target only happens to send at the rate of the limit.
 	isSaturated := l.Received.saturates(s.Limit) && got.bitsPerSec <= s.Limit*(1+maxRateTolerance)
 
-	switch otherLimit := float64(l.Others.RateBitsPerSec); {
-	case otherLimit > 0 && otherLimit <= s.Limit:
-		f.Unknown(run.CauseOtherFault, "%s: another limit of %s masks this one", l.Link,
-			fault.FormatBitRate(otherLimit))
+	switch {
 	case l.Received.exceeds(s.Limit, queueBytes):
 		f.Mismatch("%s: the target received %s, beyond the tolerance", l.Link,
 			fault.FormatBitRate(l.Received.bitsPerSec()))
@@ -180,7 +200,7 @@ func (s rateSamples) timeForTrains(queueBytes int) time.Duration {
 
 // judgeRateHeal checks that every link is far above the former limit, or at least halfway back to the baseline.
 func judgeRateHeal(s rateSamples) (fault.Reading, fault.Answer, error) {
-	needed := min(healedRateFactor*s.Limit, (s.BaselineRate+s.Limit)/2)
+	unlimited := min(healedRateFactor*s.Limit, (cmp.Or(s.BaselineRate, math.Inf(1))+s.Limit)/2)
 	var rates []float64
 	trains := 0
 	for _, l := range s.Links {
@@ -189,8 +209,12 @@ func judgeRateHeal(s rateSamples) (fault.Reading, fault.Answer, error) {
 		rates = append(rates, got.bitsPerSec)
 
 		hadNoTime := got.trains == 0 && l.CutShort
-		hasOtherLimit := l.Combined.RateBitsPerSec > 0 && float64(l.Combined.RateBitsPerSec) < needed
-		if hadNoTime || hasOtherLimit || l.Combined.Partition {
+		needed := unlimited
+		if otherLimit := float64(l.Combined.RateBitsPerSec); otherLimit > 0 {
+			needed = min(needed, otherLimit*(1-maxRateTolerance))
+			hadNoTime = got.trains == 0 // the trains may still wait in its queue
+		}
+		if hadNoTime || l.Combined.Partition {
 			return fault.AnswerUnknown(run.CauseOtherFault, map[string]any{"n": got.trains},
 				"%s: other faults mask its bandwidth", l.Link)
 		}

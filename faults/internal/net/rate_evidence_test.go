@@ -76,7 +76,7 @@ func TestRateLimitIsVerifiedFromPacketTrains(t *testing.T) {
 		{"slowest baseline", steadyRate(10e6).withBaseline(11e6), yes("")},
 		{"too slow a baseline", steadyRate(10e6).withBaseline(10.99e6), notReached},
 		{"a higher limit", otherLimit(10e6 + 1), yes("")},
-		{"an equal limit", otherLimit(10e6), masked("another limit of 10 Mbit/s")},
+		{"an equal limit", otherLimit(10e6), yes("")},
 		{"partitioned", limitedLink().beside(wire.Impairment{Partition: true}), masked("partitions all")},
 		{"duplicates use the rate", steadyRate(8e6).beside(wire.Impairment{Duplicate: 0.25}), yes("bandwidth 10 M")},
 		{"corrupted packets use it", steadyRate(5e6).beside(wire.Impairment{Corrupt: 0.5}), yes("bandwidth 10 M")},
@@ -174,7 +174,8 @@ func TestRateLimitIsHealedWellAboveTheLimit(t *testing.T) {
 		{"no trains before another fault", changed(limitedLink(), cutShort), masked("mask its bandwidth")},
 		{"one train before another fault", changed(limitedLink(trainAt(1e9)), cutShort), yes("")},
 		{"lowest other limit", steadyRate(20e6).beside(wire.Impairment{RateBitsPerSec: 20e6}), yes("")},
-		{"too low another limit", steadyRate(20e6).beside(wire.Impairment{RateBitsPerSec: 20e6 - 1}), masked("mask")},
+		{"at another limit", steadyRate(15e6).beside(wire.Impairment{RateBitsPerSec: 15e6}), yes("")},
+		{"below another limit", steadyRate(10e6).beside(wire.Impairment{RateBitsPerSec: 15e6}), no("expected at least")},
 		{"partitioned", limitedLink().beside(wire.Impairment{Partition: true}), masked("mask its bandwidth")},
 	})
 }

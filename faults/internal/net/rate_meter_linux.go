@@ -28,6 +28,8 @@ type rateMeter struct {
 	trains            [][]packetTrain
 	mu                sync.Mutex // guards trains
 	sendMu            sync.Mutex // ensures that only one train is sent at a time
+	trainBytes        []int64    // sent on each link; guarded by sendMu
+	offered           []offeredLoad
 }
 
 // A packetTrain is a series of probes that were sent back to back on one link. firstSeq is the sequence number of its
@@ -49,6 +51,7 @@ func newRateMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 	r := &rateMeter{
 		linkMeter: m, limitBitsPerSec: d.Float("limit_bits_per_s"),
 		trains: make([][]packetTrain, len(m.links)), pacers: make([]pacer, len(m.links)),
+		trainBytes: make([]int64, len(m.links)), offered: make([]offeredLoad, len(m.links)),
 	}
 	r.trainShape = b.trainShapeFor(r.limitBitsPerSec, queueBytesOf(d), m.packet)
 	r.packet.Size = r.Size + ipUDPHeadersLen
@@ -108,18 +111,20 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, ctx.Err()
 	}
 	w := fault.Spans{{From: m.startTime, To: time.Now()}}
-	n := 0
+	n, hasLimitedLink := 0, false
 	for i, l := range m.links {
 		_, _, asked := m.longestStablePeriod(l, m.startTime, time.Now())
 		imp, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
 		m.impairments = append(m.impairments, linkImpairments{AtBaseline: imp, Others: imp, Combined: imp})
 		got := m.newSamples().estimate(m.sampleLink(i, w))
 		n += got.trains
-		if got.trains > 0 && (m.baselineRate == 0 || got.bitsPerSec < m.baselineRate) {
+		isLimited := imp.RateBitsPerSec > 0
+		hasLimitedLink = hasLimitedLink || isLimited
+		if got.trains > 0 && !isLimited && (m.baselineRate == 0 || got.bitsPerSec < m.baselineRate) {
 			m.baselineRate = got.bitsPerSec
 		}
 	}
-	if n == 0 {
+	if n == 0 && !hasLimitedLink {
 		return fault.Reading{}, errors.New("no probe train arrived")
 	}
 	values := map[string]any{"bits_per_s": m.baselineRate, "n": n}
@@ -160,6 +165,7 @@ func (m *rateMeter) sendTrain(i int) {
 	defer m.sendMu.Unlock()
 	t := packetTrain{sentAt: time.Now()}
 	t.firstSeq = m.probes.send(i, m.Size, m.Count)
+	m.trainBytes[i] += int64(m.Count * m.frameBytes())
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.trains[i]) == maxProbes/m.Count+1 { // drop the oldest train
@@ -207,6 +213,7 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	}
 	linkDelay := m.maxDelay()
 	sampling.Go(func() { m.countThroughput(ctx, linkDelay) })
+	sampling.Go(func() { m.countOfferedLoad(ctx) })
 	m.observe(ctx, d)
 	sampling.Wait()
 
@@ -217,7 +224,7 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	m.probes.mu.Unlock()
 	for i, link := range m.links {
 		l := m.sampleLink(i, m.measuredSpans)
-		l.Received = m.received.total(link)
+		l.Received, l.Offered = m.received.total(link), m.offered[i]
 		s.Links = append(s.Links, l)
 	}
 	s.TCP = m.tcp.summarize()

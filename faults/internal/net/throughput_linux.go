@@ -1,6 +1,7 @@
 package net
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -94,4 +95,45 @@ func (c *throughputCounter) add(s connSnapshot) {
 
 func (c *throughputCounter) total(l fault.Link) throughput {
 	return throughput{Bytes: c.bytes[l], Duration: c.previous.to.Sub(c.since)}
+}
+
+// A switchReading holds the bytes that the switch has seen on each of a meter's links, less the meter's trains.
+type switchReading struct {
+	at    time.Time
+	bytes []int64
+}
+
+// countOfferedLoad reads the switch's counters until ctx ends. Unlike TCP's, they include UDP and brief connections.
+func (m *rateMeter) countOfferedLoad(ctx context.Context) {
+	const interval = 100 * time.Millisecond
+	if !m.b.Played {
+		return
+	}
+
+	before, err := m.readSwitch()
+	for err == nil && fault.Sleep(ctx, interval) {
+		var now switchReading
+		now, err = m.readSwitch()
+		for i, bytes := range now.bytes {
+			m.offered[i].add(throughput{Bytes: max(bytes-before.bytes[i], 0), Duration: now.at.Sub(before.at)})
+		}
+		before = now
+	}
+}
+
+func (m *rateMeter) readSwitch() (switchReading, error) {
+	m.sendMu.Lock()
+	defer m.sendMu.Unlock()
+
+	r := switchReading{at: time.Now()}
+	for i, l := range m.links {
+		from, _ := m.b.Cluster.Index(l.From)
+		to, _ := m.b.Cluster.Index(l.To)
+		counters, err := m.b.Cluster.Switch().Counters(from, to)
+		if err != nil {
+			return switchReading{}, err
+		}
+		r.bytes = append(r.bytes, int64(counters.Bytes)-m.trainBytes[i])
+	}
+	return r, nil
 }

@@ -50,6 +50,8 @@ func (p *parser) parseExpression() (Expression, error) {
 		return p.parseIsolationLevel()
 	case first.Text == "no":
 		return p.parseNegation()
+	case first.Text == "limits":
+		return Expression{Kind: LimitsReached}, p.ExpectPhrase(strings.Fields(string(LimitsReached))...)
 	case first.Text == "every":
 		return p.parseCallsTimeOut()
 	case first.Text == "recovers" || first.Text == "recovery":

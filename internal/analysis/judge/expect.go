@@ -51,6 +51,11 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, expectationCategor
 	if e, ok := j.evaluateCallers(p); ok {
 		return e, categoryHistory
 	}
+	if p.Kind == expect.LimitsReached {
+		e := expect.EvalLimitsReached(j.res.Faults)
+		e.Text, e.File, e.Line = p.Text, j.rec.plan.File, p.Line
+		return e, categoryHistory
+	}
 	if p.IsAboutMajority() { // a partition's outcome already allows for the host and the testbed
 		return j.evaluateMajority(p), categoryHistory
 	}

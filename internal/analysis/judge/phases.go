@@ -242,7 +242,7 @@ func (rec *record) readFaultEvents(f *run.Fault) (fired, healed bool) {
 		case run.FaultMeasured:
 			f.Measured = cloneOrEmpty(e.Measured)
 			f.Bit = cmp.Or(e.Bit, run.EffectUnmeasured)
-			f.Why = e.Text
+			f.Why = joinReasons(f.DescribeUnreached(), e.Text)
 			f.Remedy = cmp.Or(f.Remedy, e.Remedy)
 		case run.FaultHealed:
 			healed = true

@@ -63,7 +63,7 @@ type Observation struct {
 	// RecoveryIncludesBacklog is set if the clients spent most of that time on requests that had waited for a client.
 	RecoveryIncludesBacklog bool `json:"recovery_includes_backlog,omitempty"`
 	// NeededLess is set if the fault was a quota or a bandwidth that the node never reached, and the clients were
-	// within the limit. The fault then had no effect, and the trial is excluded; see [cellState.admitUnreachedLimits].
+	// within the limit. If that left the fault unverified, see [cellState.admitUnreachedLimits].
 	NeededLess bool `json:"needed_less,omitempty"`
 	// OverLimitBy and CollapsedBy are set if the trial might not have had that effect with more clients. They say what
 	// limited the pool.
@@ -186,7 +186,7 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 			}
 			clients.observe(*trial, nextStart, &observation)
 			clients.observePool(*trial, d.poolLimit(finished.Result), &observation)
-			observation.NeededLess = isUnreached && !observation.OverLimit
+			observation.NeededLess = (isUnreached || faultOf(finished, *trial).IsUnreachedLimit()) && !observation.OverLimit
 			if !d.options.AllowBusyHost {
 				unfit = cmp.Or(clients.whyInterferenceDecides(*trial),
 					clients.whyInterferenceCollapses(spanOf(*trial, "fault"), observation.Goodput))

@@ -104,7 +104,7 @@ func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial
 // was verified. They show that the threshold lies beyond them. Without a verified trial, the fault may simply not work.
 func (c *cellState) admitUnreachedLimits() {
 	for _, t := range c.trials {
-		if t.NeededLess && c.countValid(float64(t.step+1), math.Inf(1)) > 0 {
+		if t.NeededLess && t.FaultUnverified && c.countValid(float64(t.step+1), math.Inf(1)) > 0 {
 			t.Excluded = ""
 			t.FaultUnverified = false
 		}

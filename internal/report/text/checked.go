@@ -8,6 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
+// unreachedLimit stands in place of a verdict for a limit that the store stayed below.
+const unreachedLimit = "not_reached"
+
 // VerdictSymbol returns the symbol for a verdict, such as ✓ or ✗. Only a check that ran and passed gets ✓.
 func VerdictSymbol(verdict string) string {
 	switch verdict {
@@ -17,6 +20,8 @@ func VerdictSymbol(verdict string) string {
 		return "✗"
 	case run.NotChecked:
 		return "–"
+	case unreachedLimit:
+		return "○"
 	}
 	return "?"
 }

@@ -79,7 +79,7 @@ func (t Terminal) renderShortReport(r run.Result, d density) *shortReport {
 	if d == densitySpacious {
 		s.WriteByte('\n')
 	}
-	s.printClosingLine(string(r.Verdict), r.Scenario, r.ExitCode)
+	s.printClosingLine(string(r.Verdict), r.Scenario, r.ExitCode, unreachedLimitsNote(r.Faults))
 	return s
 }
 

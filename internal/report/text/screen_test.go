@@ -228,3 +228,17 @@ func TestClusterDescriptionGivesNodeCountProgramAndVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreachedLimitHasItsOwnMarkAndEndsTheResult(t *testing.T) {
+	r := run.Result{Verdict: run.Pass, Faults: []run.Fault{{
+		ID: "f1", Kind: "net.rate", Provider: "wire", Bit: run.EffectVerified, Healed: run.HealedYes, End: 1,
+		Selector: "leader → followers", Nodes: []string{"n1>n2", "n1>n3"},
+		Measured: map[string]any{run.LimitReachedKey: false, run.LimitUsageKey: "1 of 5"},
+	}}}
+
+	got := Terminal{Width: 200}.fitToScreen(r).String()
+	const line = "○ f1 net.rate leader → followers (n1 → n2,n3): not reached: 1 of 5"
+	if !strings.Contains(got, line) || !strings.HasSuffix(got, "limit not reached: f1\n") {
+		t.Error(got)
+	}
+}

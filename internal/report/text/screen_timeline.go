@@ -43,7 +43,7 @@ type timelineEntry struct {
 // mergeRepetitions replaces the repetitions of each timeline entry with a single one: the first repetition that was not
 // verified, or the first repetition if all were verified.
 func mergeRepetitions(all []timelineEntry) (out []timelineEntry) {
-	unverified := func(e timelineEntry) bool { return e.verified != run.EffectVerified }
+	unverified := func(e timelineEntry) bool { return e.verified != run.EffectVerified && e.verified != unreachedLimit }
 	for _, group := range groupRepetitions(all, func(e timelineEntry) string { return e.id }) {
 		e := group[max(slices.IndexFunc(group, unverified), 0)]
 		if n := len(group); n > 1 {
@@ -106,6 +106,10 @@ func timelineHeading(r run.Result) string {
 }
 
 func (s *shortReport) printEntry(e timelineEntry) {
+	if e.verified == unreachedLimit {
+		s.printItem(unreachedLimit, e.label+": "+e.notes[0], unlimitedRows)
+		return
+	}
 	if s.density >= densityOneLineEach && e.verified == run.EffectVerified {
 		s.printItem("yes", joinNonEmpty(": ", e.label, e.notes[0]), oneRow)
 		return
@@ -136,6 +140,9 @@ func newFaultEntry(f run.Fault) timelineEntry {
 		e.verified = run.EffectUnmeasured
 		e.timing += ": " + HealLabel(f.Healed)
 		e.notes = []string{RoundMeasurements(f.Why)}
+	case f.IsUnreachedLimit():
+		e.verified = unreachedLimit
+		e.notes = []string{f.DescribeUnreached()}
 	default:
 		measured := cmp.Or(RoundMeasurements(cmp.Or(f.Brief, f.Why)), withLabel("measured ", FormatParams(f.Measured)))
 		// Append the requested parameters, except those whose values the measurement already shows.
@@ -146,7 +153,8 @@ func newFaultEntry(f run.Fault) timelineEntry {
 			return slices.Contains(words, value) || (key == "op" && strings.Contains(measured, value))
 		})
 		requested := FormatRequested(f.Kind, rest)
-		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), f.DescribeIdleLinks(), requested)}
+		unaffected := withLabel("no operation met it on ", plan.Params(f.Measured).String(run.UnaffectedKey))
+		e.notes = []string{joinNonEmpty("; ", measured, requestsHit(f), unaffected, f.DescribeIdleLinks(), requested)}
 	}
 	if t := f.Trigger; t != nil {
 		e.notes = append(e.notes, "triggered "+t.Event)
@@ -175,7 +183,9 @@ func faultLocation(f run.Fault) string {
 		nodes = quantity.Plural(len(f.Nodes), "node")
 	}
 	switch {
-	case strings.ContainsAny(f.Selector, "→|"):
+	case strings.Contains(f.Selector, "→"):
+		return f.Selector + inParentheses(describeLinkEnds(f))
+	case strings.Contains(f.Selector, "|"):
 		return f.Selector
 	case f.Selector == "" || f.Selector == strings.Join(f.Nodes, ",") || f.Selector == nodes:
 		return withLabel("on ", nodes)
@@ -183,6 +193,36 @@ func faultLocation(f run.Fault) string {
 		return "on " + f.Selector
 	}
 	return "on " + f.Selector + " (" + nodes + ")"
+}
+
+// describeLinkEnds names the senders and receivers of a fault's links, as in "n1 → n2,n3". It returns "" if the selector
+// already does.
+func describeLinkEnds(f run.Fault) string {
+	var senders, receivers []string
+	for _, l := range f.Site().Links {
+		senders, receivers = append(senders, l.From), append(receivers, l.To)
+	}
+	list := func(names []string) string {
+		slices.Sort(names)
+		return strings.Join(slices.Compact(names), ",")
+	}
+
+	ends := list(senders) + " → " + list(receivers)
+	if senders == nil || ends == f.Selector || f.Selector == "all → all" {
+		return ""
+	}
+	return ends
+}
+
+// unreachedLimitsNote returns a phrase such as "limit not reached: f1", or "".
+func unreachedLimitsNote(faults []run.Fault) string {
+	var ids []string
+	for _, repetitions := range groupRepetitions(faults, faultID) {
+		if !slices.ContainsFunc(repetitions, func(f run.Fault) bool { return !f.IsUnreachedLimit() }) {
+			ids = append(ids, plan.EntryID(repetitions[0].ID))
+		}
+	}
+	return withLabel("limit not reached: ", strings.Join(ids, ", "))
 }
 
 // FormatPlannedStart returns a fault's start time as the scenario specifies it, as in "(baseline + 7s)". It returns ""

@@ -139,17 +139,17 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 func (t Terminal) PrintClosingLine(w io.Writer, verdict, subject string, code int) error {
 	b := t.newPrinter()
 	b.WriteByte('\n')
-	b.printClosingLine(verdict, subject, code)
+	b.printClosingLine(verdict, subject, code, "")
 	return b.write(w)
 }
 
 // printClosingLine prints a verdict on exactly one line. It omits a subject that does not fit.
-func (p *printer) printClosingLine(verdict, subject string, code int) {
+func (p *printer) printClosingLine(verdict, subject string, code int, note string) {
 	start := p.Len()
-	p.printHeadline(verdict, subject, code, "")
+	p.printHeadline(verdict, subject, code, note)
 	if wrappedHeight(p.String()[start:], cmp.Or(p.Width, screenColumns)) > 1 {
 		p.Truncate(start)
-		p.printHeadline(verdict, "", code, "")
+		p.printHeadline(verdict, "", code, note)
 	}
 }
 
