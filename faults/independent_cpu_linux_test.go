@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,12 +40,22 @@ func TestAccuracyCPUFaultsAgreeWithTheKernelsAccounting(t *testing.T) {
 				{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 30.0}, 30, 30},
 				{"cpu.quota", "freezer2", faults.Dose{"percent": 30.0}, 30, 30},
 				{"cpu.contend", "cgroup2 cgroup1", faults.Dose{"burners": int64(4), "weight": int64(3072)}, 25, 75},
-				{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 40.0}, 60, 40},
+				{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 40.0, "cpus": "1"}, 60, 40},
 				{"cpu.pin", "cgroup2 cgroup1 affinity", faults.Dose{"cpus": "1"}, 100, 100},
 			} {
 				t.Run(tt.kind+" by "+tt.providers, func(t *testing.T) { tt.check(t, c) })
 			}
 		})
+	}
+}
+
+func TestAccuracyCPUStealLeavesItsShareOfEveryCPU(t *testing.T) {
+	needs.QuietHost(t)
+	cpus := runtime.NumCPU()
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = busyShellTarget{loops: 2 * cpus} })
+	for _, percent := range []float64{5, 40} {
+		left := (100 - percent) * float64(cpus)
+		cpuFaultCase{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": percent}, left, percent}.check(t, c)
 	}
 }
 

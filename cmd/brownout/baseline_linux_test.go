@@ -128,10 +128,27 @@ func TestAccuracyBaselineAgreesWithRedisStartedByHand(t *testing.T) {
 	needs.QuietHost(t)
 	needs.Host(t, needs.Root, needs.Program("redis-server"), needs.Program("redis-benchmark"))
 
+	t.Run("the store is the bottleneck", func(t *testing.T) {
+		inBrownout, byHand := countRedisRequests(t, "eval 'for i=1,40000 do end return redis.call(ARGV[1],KEYS[1])' 1 n incr")
+		checkRatio(t, inBrownout, byHand)
+	})
+	// The tool shares its CPUs with the virtual network, and with the packet capture that times its requests.
+	t.Run("the tool is the bottleneck", func(t *testing.T) {
+		inBrownout, byHand := countRedisRequests(t, "incr n")
+		t.Logf("ratio %.3f", inBrownout/byHand)
+		if inBrownout < byHand/2 {
+			t.Errorf("the testbed costs more than the tool: %v requests against %v", inBrownout, byHand)
+		}
+	})
+}
+
+// countRedisRequests lets redis-benchmark send a command that increments the key n, and returns Redis's own counts.
+func countRedisRequests(t *testing.T, command string) (float64, float64) {
 	const server = "redis-server --protected-mode no --appendonly yes"
 	counter := filepath.Join(t.TempDir(), "counter")
 	load := func(address string) string {
-		return fmt.Sprintf("timeout 2 redis-benchmark %s -q -n 100000000 incr n || redis-cli %[1]s get n >%s", address, counter)
+		return fmt.Sprintf("timeout 2 redis-benchmark %s -q -n 100000000 %s || redis-cli %[1]s get n >%[3]s",
+			address, command, counter)
 	}
 	readCounter := func() float64 {
 		text, _ := os.ReadFile(counter)
@@ -166,7 +183,7 @@ timeline: {warmup: 0s, baseline: 2500ms, recovery: 0s}
 		return readCounter()
 	}
 	medians := mediansByTurns(inBrownout, byHand)
-	checkRatio(t, medians[0], medians[1])
+	return medians[0], medians[1]
 }
 
 func pickLoopbackPort(t *testing.T) string {

@@ -73,7 +73,7 @@ var cpuKinds = []Kind{
 		Providers: []string{"cgroup2", "cgroup1"},
 		Mechanism: "on each of the node's CPUs, brownout runs a busy loop with the highest scheduler " +
 			"weight. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +
-			"is not throttled",
+			"is not throttled. A node with fewer busy threads than CPUs loses less, because the scheduler moves them",
 		Probe: "brownout reads from the kernel how much time the loop used on the node's CPUs, and how long the " +
 			"node waited for a CPU. The loop's weight must give it priority over the node",
 		SelectorForm: OnNodes, Params: []Param{

@@ -1,9 +1,9 @@
 # A memory stall in one thread stalls the whole leader
 #
-# For two seconds at a time, each new page allocation blocks. One blocked goroutine is
+# For two seconds, each new page allocation blocks. One blocked goroutine is
 # enough, because the next GC must stop all of them and waits for it. Large values and many
 # keys keep the heap growing, so one is always blocked. cgroup v2 stalls only in steps of 2 s.
-# On cgroup v1, also try `length: 100ms, every: 1s`.
+# On cgroup v1, also try `length: 100ms, every: 1s`, with `for: 6s`.
 version: 1
 name: memory-stall-leader
 target: {kind: kvserver, nodes: 3}
@@ -17,7 +17,7 @@ timeline:
   warmup: 2s
   baseline: 6s
   faults:
-    - {at: 0s, for: 8s, memory.stall: {on: leader, length: 2s, every: 5s}}
+    - {at: 0s, memory.stall: {on: leader, length: 2s}}
   recovery: 6s
 expect:
   - linearizable
