@@ -209,7 +209,7 @@ func serve(ctx context.Context, o StartOptions, ready *os.File) (err error) {
 		func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
 }
 
-// withCluster starts a cluster whose disks support every fault, calls use, and stops the cluster.
+// withCluster starts a cluster and stops it after use. Unless cfg chooses a disk, the disks support every fault.
 func withCluster(
 	ctx context.Context, o StartOptions, cfg cluster.Config, use func(*cluster.Cluster) error,
 ) (err error) {
@@ -232,7 +232,7 @@ func withCluster(
 	cfg.Journal = journal
 	cfg.Ready = cmp.Or(o.Wait, cfg.Ready)
 	disk := testbed.DiskForAnyFault(o.Plan)
-	cfg.Disk = disk.Disk
+	cfg.Disk = cmp.Or(cfg.Disk, disk.Disk)
 	cfg.Keep = disk.Keep
 	cl, err := cluster.Up(ctx, cfg)
 	if err != nil {

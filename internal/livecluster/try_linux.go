@@ -76,6 +76,9 @@ func TryScenario(ctx context.Context, o StartOptions, show func(Step)) (TryResul
 	})
 	stopPolling := sync.OnceFunc(func() { stop(); watch.Wait(); t.showProbeReplies(nodes) })
 	cfg.Emit = t.showEvent
+	if p := o.Plan; p.Target.Disk == "" && !p.HurtsDisks() && !p.HasFileTriggers() && !p.Load.IsSteered() {
+		cfg.Disk = cluster.DiskPlain // as in a run of this scenario
+	}
 	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
 		stopPolling()
 		t.showStatuses(ctx, c)

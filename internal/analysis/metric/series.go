@@ -291,3 +291,6 @@ func (s Series) scaleAndUnit() (scale float64, unit string) {
 		return 1, units[form]
 	}
 }
+
+// IsOfDisk reports whether the series describes a node's file operations, which only slowfs measures for every store.
+func (s Series) IsOfDisk() bool { return s.Source == run.DiskSource || s.Source == run.DeviceSource }

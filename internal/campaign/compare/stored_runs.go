@@ -238,6 +238,7 @@ func settingDifferences(a, b StoredRun) []Difference {
 		p.File = ""
 		p.SHA256 = ""
 		p.Expect = nil
+		p.ComparedFaults = nil
 		p.Ops = plan.Ops{}
 		p.Version = ""
 		all := map[string]string{}

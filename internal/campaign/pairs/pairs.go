@@ -60,16 +60,18 @@ func (opt Options) runnerOptions(scenario string, pair int) (arms [2]runner.Opti
 		arms[i].NoStacks = opt.NoStacks
 		arms[i].LocateError = scenarios.Locate
 	}
-	shareSetup(arms[0].Plan, arms[1].Plan)
+	opt.shareSetup(arms[0].Plan, arms[1].Plan)
 	return arms, compare.CheckPlans(arms[0].Plan, arms[1].Plan)
 }
 
 // shareSetup gives both runs the disk and the CPUs that either needs, so that the testbed slows both alike.
-func shareSetup(a, b *plan.Plan) {
+func (opt Options) shareSetup(a, b *plan.Plan) {
+	gates, _ := opt.parseGates(a, b) // an invalid gate is reported before the first pair
+	measuresDisk := slices.ContainsFunc(gates, func(g metric.Gate) bool { return g.Series.IsOfDisk() })
 	needsSlowFS := func(p *plan.Plan) bool {
 		return p.HurtsDisks() || p.HasFileTriggers() || expect.UsesSource(p, run.DiskSource, run.DeviceSource)
 	}
-	if needsSlowFS(a) || needsSlowFS(b) {
+	if measuresDisk || needsSlowFS(a) || needsSlowFS(b) {
 		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
 	}
 	a.ComparedFaults, b.ComparedFaults = faultsToShare(b, a), faultsToShare(a, b)

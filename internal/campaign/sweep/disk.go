@@ -8,7 +8,6 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 	"brownout/scenarios"
 )
 
@@ -23,7 +22,7 @@ func (n *diskNeeds) add(sc *scenarios.Scenario) {
 	n.needsSlowFS = n.needsSlowFS || sc.Target.Resources.LimitsDisk()
 	for _, e := range sc.Expect {
 		parsed, _ := expect.Parse(e.Text) // the scenario is valid
-		n.needsSlowFS = n.needsSlowFS || isDiskSeries(parsed.Series)
+		n.needsSlowFS = n.needsSlowFS || parsed.Series.IsOfDisk()
 	}
 
 	sortOf := func(f plan.Fault) [3]string {
@@ -50,12 +49,8 @@ func (d *Design) shareDisk(p *plan.Plan) {
 	variesStore := slices.ContainsFunc(d.Sweep.Factors, func(f scenarios.Factor) bool {
 		return strings.HasPrefix(f.Path, "target")
 	})
-	measuresDisk := slices.ContainsFunc(d.queries(), func(q metric.Query) bool { return isDiskSeries(q.Series) })
+	measuresDisk := slices.ContainsFunc(d.queries(), func(q metric.Query) bool { return q.Series.IsOfDisk() })
 	if d.diskNeeds.needsSlowFS || measuresDisk || (variesStore && d.diskNeeds.faults != nil) {
 		p.Target.Disk = cmp.Or(p.Target.Disk, plan.DiskSlowFS)
 	}
-}
-
-func isDiskSeries(s metric.Series) bool {
-	return s.Source == run.DiskSource || s.Source == run.DeviceSource
 }
