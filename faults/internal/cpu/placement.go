@@ -1,5 +1,35 @@
 package cpu
 
+// A cpuLayout holds the CPUs of all nodes of a cluster.
+type cpuLayout struct {
+	hostCPUs int
+	nodes    map[string][]int
+}
+
+func (l cpuLayout) isPinned(node string) bool { return len(l.nodes[node]) < l.hostCPUs }
+
+// placeBurners returns the CPUs that each target of a fault shares with its busy loops; see [burnerSite].
+func (l cpuLayout) placeBurners(targets []string, needsOneCPU bool) map[string][]int {
+	pinned := 0
+	for node := range l.nodes {
+		if l.isPinned(node) {
+			pinned++
+		}
+	}
+	takesWholeHost := len(targets) == len(l.nodes) && pinned == 0 && !needsOneCPU
+
+	placed := map[string][]int{}
+	for _, node := range targets {
+		site := burnerSite{cpus: l.nodes[node], sharers: 1, needsOneCPU: needsOneCPU}
+		if !l.isPinned(node) && !takesWholeHost {
+			site.sharers, site.earlier = len(l.nodes), pinned
+			pinned++
+		}
+		placed[node] = site.chooseCPUs()
+	}
+	return placed
+}
+
 // A burnerSite describes a node from which busy loops (burners) are to take CPU time.
 type burnerSite struct {
 	cpus    []int // those on which the node runs

@@ -3,6 +3,7 @@ package cpu
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
@@ -24,26 +25,16 @@ func (b *Bench) assignCPUs(kind string, nodes []*cluster.Node, list string) (map
 		return assigned, nil
 	}
 
-	all := b.Cluster.Boxes()
-	isPinned := func(n *cluster.Node) bool { return len(n.CPUs()) < NumUsableCPUs() }
-	pinned := 0
-	for _, n := range all {
-		if isPinned(n) {
-			pinned++
+	layout := cpuLayout{hostCPUs: NumUsableCPUs(), nodes: map[string][]int{}}
+	var targets []string
+	for _, n := range b.Cluster.Boxes() {
+		layout.nodes[n.Name()] = n.CPUs()
+		if slices.Contains(nodes, n) {
+			targets = append(targets, n.Name())
 		}
 	}
-
 	needsOneCPU := kind == "cpu.contend" || b.Cluster.IsParallel() // the other clusters need the other CPUs
-	takesWholeHost := len(nodes) == len(all) && pinned == 0 && !needsOneCPU
-	for _, n := range nodes {
-		site := burnerSite{cpus: n.CPUs(), sharers: 1, needsOneCPU: needsOneCPU}
-		if !isPinned(n) && !takesWholeHost {
-			site.sharers, site.earlier = len(all), pinned
-			pinned++
-		}
-		assigned[n.Name()] = site.chooseCPUs()
-	}
-	return assigned, nil
+	return layout.placeBurners(targets, needsOneCPU), nil
 }
 
 // PrepareSite moves the nodes to the CPUs that they will have during the fault, so that the baseline has those too.

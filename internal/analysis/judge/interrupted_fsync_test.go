@@ -4,6 +4,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -29,5 +30,27 @@ func TestFailureAfterAnInterruptedFsyncIsNotTheStores(t *testing.T) {
 		files := st.files(t)
 		files["nodes/"+tt.node+"/stderr.log"] = &fstest.MapFile{Data: []byte(tt.log + "\n")}
 		assertEqual(t, tt.node+" logs "+tt.log, mustJudge(t, files).Reason, tt.want)
+	}
+}
+
+func TestInterruptedFsyncExplainsErrorsButNotLatency(t *testing.T) {
+	for expectation, want := range map[string]run.Reason{
+		"linearizable":              run.AllChecksPassed,
+		"p99(put) during f1 < 10ms": run.ExpectationMissed,
+		"errors during f1 < 1%":     run.FsyncInterrupted,
+	} {
+		st := newHealthyRun()
+		st.enableStallRecording()
+		st.manifest.Target.Disk.Filter = true
+		withExpectation(expectation)(st)
+		if want == run.FsyncInterrupted {
+			st.setOutcomes(6*s, 7*s, history.Fail, ms, "status 500")
+		}
+
+		files := st.files(t)
+		files["nodes/n2/stdout.log"] = &fstest.MapFile{Data: []byte("fsync: EINTR\n")}
+		res := mustJudge(t, files)
+		assertEqual(t, expectation, res.Reason, want)
+		assertEqual(t, "disk", res.Target.Disk.String(), "with fsync filter")
 	}
 }
