@@ -25,7 +25,7 @@ func (s *session) listChecks(ctx context.Context) error {
 	return fmt.Errorf("%w; correct it, and test it with brownout try", err)
 }
 
-// notePlannedChange tells the tracker of positions when the scenario's own command may change who replicates whom.
+// notePlannedChange marks the period in which the scenario's own command may change the replication topology.
 func (s *session) notePlannedChange(e run.Event) {
 	const whileRunning, afterwards = 24 * time.Hour, 3 * time.Second
 	isCommand := e.Kind == plan.Exec

@@ -33,11 +33,7 @@ func (j *judgement) markInconclusiveIfFsyncInterrupted() {
 		return
 	}
 
-	if !j.showsInterruptedFsync() {
-		if res.Reason == run.NodeEnded && j.rec.plan.Target.Program != nil {
-			res.Warnings = append(res.Warnings, "if the program exited because a signal interrupted an fsync, "+
-				withoutFsyncFilter)
-		}
+	if !j.showsInterruptedFsync() && !j.hasOnlySilentExits() {
 		return
 	}
 	if res.Progress.Verdict == progressHang {
@@ -66,4 +62,27 @@ func (j *judgement) showsInterruptedFsync() bool {
 	return slices.ContainsFunc(lines, func(line string) bool {
 		return nodelog.MentionsEINTR(line) || (!errorsArePlanned && failedFsyncPattern().MatchString(line))
 	})
+}
+
+// hasOnlySilentExits reports whether the run failed because a user's program exited with an error code that neither its
+// log nor a fault explains. A program may treat a failed fsync that way.
+func (j *judgement) hasOnlySilentExits() bool {
+	const explainsExit = plan.EndsProcess | plan.FailsFileOps | plan.DamagesData | plan.DelaysCode
+	isExplained := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool { return effectsOf(f).Any(explainsExit) })
+	if j.res.Reason != run.NodeEnded || j.rec.plan.Target.Kind != plan.ExecKind || isExplained {
+		return false
+	}
+
+	found := false
+	for _, e := range j.rec.events {
+		if e.Type != run.NodeExited {
+			continue
+		}
+		exit, _ := run.Unpack[run.ExitData](e) // the event was validated when it was read
+		if !exit.Expected && (exit.ExitCode == 0 || exit.LogError != "") {
+			return false
+		}
+		found = found || !exit.Expected
+	}
+	return found
 }
