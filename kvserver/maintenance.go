@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -53,11 +55,27 @@ func (s *server) actionForAllShards(op func(*group, context.Context) error) admi
 	}
 }
 
+// takeSnapshot takes a snapshot if the log has new entries. raft refuses one between the commit of a membership change
+// and its application, so that refusal is retried.
 func (g *group) takeSnapshot(ctx context.Context) error {
-	if err := awaitFuture(ctx, g.raft.Snapshot()); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
-		return err
+	const retryInterval, maxAttempts = 10 * time.Millisecond, 500
+
+	for attempt := 1; ; attempt++ {
+		err := awaitFuture(ctx, g.raft.Snapshot())
+		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
+			return nil
+		}
+		awaitsMembership := strings.HasPrefix(err.Error(), "cannot take snapshot now") // raft has no value for it
+		if !awaitsMembership || attempt == maxAttempts {
+			return err
+		}
+
+		select {
+		case <-time.After(retryInterval):
+		case <-ctx.Done():
+			return err
+		}
 	}
-	return nil
 }
 
 // compact takes a snapshot and deletes the log entries before the snapshot's last entry, regardless of

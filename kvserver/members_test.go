@@ -100,7 +100,6 @@ func TestMemberCanBeReplacedAndChangeSurvivesRestart(t *testing.T) {
 		}
 	}
 
-	// A node compacts all of its shards, and raft refuses that while one of them is applying a change of members.
 	for shard := range keys {
 		k.mustPost(k.waitForLeaderOf(shard), "/compact", "")
 	}
