@@ -28,6 +28,7 @@ type diskServer struct {
 	rules                  faultfs.Rules // the active fault rules
 	trackedChanges         faultfs.Keep  // the kinds of unsynced changes that the server tracks
 	holds                  faultfs.HoldLog
+	tallies                faultfs.TallyBook
 	// exitErr receives the server's error if the server exits for a reason other than a power loss.
 	exitErr chan error
 }
@@ -106,6 +107,7 @@ func (d *diskServer) losePower(torn *float64, names, zeros bool) (faultfs.Loss, 
 func (d *diskServer) setRules(r *faultfs.Rules) error {
 	err := d.server.Load().SetRules(*r)
 	if err == nil {
+		d.tallies.SetRules(*r)
 		d.rules = *r
 		d.rules.Release = false
 	}
@@ -144,6 +146,15 @@ func (n *Node) DiskHolds(ctx context.Context, q faultfs.HoldQuery) ([]faultfs.Ho
 		return nil, fmt.Errorf("read the delays of %s's disk: %w", n.name, err)
 	}
 	return r.Holds, nil
+}
+
+// EnforcedDisk reads back the rules of [Node.SetDisk] and of [Node.SetTrap], and what they did to the node's calls.
+func (n *Node) EnforcedDisk(ctx context.Context) (slowfs, trap faultfs.Enforced, err error) {
+	r, err := n.sandbox.call(ctx, request{Verb: verbDiskTallies})
+	if err != nil {
+		return slowfs, trap, fmt.Errorf("read the faults of %s's disk: %w", n.name, err)
+	}
+	return r.SlowfsFaults, r.TrapFaults, nil
 }
 
 // mountCounters are the counters of one mount of a node's disk.

@@ -49,7 +49,7 @@ func (s filterSlot) action() bpf.Rule {
 		return bpf.Pass
 	case s.usesNetem:
 		return bpf.Device
-	case s.imp.Partition && s.imp.TooBig == 0:
+	case s.imp.IsBlackHole():
 		return bpf.Drop
 	}
 	return bpf.Wire

@@ -76,6 +76,7 @@ func (s *Switch) configureFilterNetems(pair [2]int, slots filterSlots) (map[uint
 			if err := s.netem.conn.Set(e.index, n); err != nil {
 				return nil, err
 			}
+			e.params = n
 		}
 		e.imp = classes[set]
 	}

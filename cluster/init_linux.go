@@ -259,6 +259,12 @@ func (in *initProcess) handle(req request) (response, error) {
 		return response{MatchedCalls: in.watcher.Release(int(req.JobID))}, nil
 	case verbFileOps:
 		return response{FileOps: in.watcher.Tallies()}, nil
+	case verbDiskTallies:
+		r := response{SlowfsFaults: in.disk.tallies.Read()}
+		if in.trap != nil {
+			r.TrapFaults = in.trap.tallies.Read()
+		}
+		return r, nil
 	case verbDiskHolds:
 		return response{Holds: in.disk.holds.Recent(*req.HoldQuery)}, nil
 	case verbDiskStats:
@@ -311,7 +317,13 @@ func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 		}
 		return nil
 	}
-	options := faultfs.Options{Passthrough: s.Pass, Volume: s.DiskLimits, Lean: s.SkipHostSync, Holds: &in.disk.holds}
+	options := faultfs.Options{
+		Passthrough: s.Pass,
+		Volume:      s.DiskLimits,
+		Lean:        s.SkipHostSync,
+		Holds:       &in.disk.holds,
+		Tallies:     &in.disk.tallies,
+	}
 	if s.WatchFiles {
 		options.Watcher = &in.watcher
 	}

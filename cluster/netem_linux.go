@@ -28,8 +28,9 @@ type netemState struct {
 
 // A netemDevice is a veth device whose queue is a netem.
 type netemDevice struct {
-	index int             // interface index of the device
-	imp   wire.Impairment // the active impairment
+	index  int             // interface index of the device
+	imp    wire.Impairment // the active impairment
+	params qdisc.Netem     // what the kernel was given for imp
 }
 
 var errNetemAndEmulator = errors.New(
@@ -133,7 +134,7 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	pair := [2]int{src, dst}
 	other := s.impairments[pair]
 	healthy := wire.Impairment{}
-	if imp != healthy && ((other != healthy && !other.Partition) || s.filters.usesAction(pair, bpf.Wire)) {
+	if imp != healthy && ((other != healthy && !other.IsBlackHole()) || s.filters.usesAction(pair, bpf.Wire)) {
 		return errNetemAndEmulator
 	}
 	p := s.netem.pairs[pair]
@@ -154,6 +155,7 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 		if err := s.netem.conn.Set(p.index, n); err != nil {
 			return err
 		}
+		p.params = n
 	}
 	p.imp = imp
 	defer func() {

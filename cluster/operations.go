@@ -6,8 +6,9 @@ import (
 )
 
 // The interfaces in this file describe the actions that an operator can perform on a store. Each method sends one
-// request and returns by the deadline of its context. The caller verifies the effect, and repeats a request whose
-// outcome is unknown, so a method must succeed if its work is already done.
+// request and returns by the deadline of its context. The caller verifies the effect. It repeats a request that did not
+// arrive or that the store turned away, but not one that timed out. A change of members may take several calls, so its
+// method must skip the work that is already done.
 
 // A Rejection is a store's definite refusal of an operator's request. After any other error the outcome is unknown.
 type Rejection struct {

@@ -57,6 +57,7 @@ const (
 	verbSignal            verb = "signal"  // send the target a signal
 	verbDiskRules         verb = "rules"   // replace the disk's fault rules
 	verbDiskStats         verb = "stats"   // return the disk's statistics
+	verbDiskTallies       verb = "tallies" // return the active fault rules, and what they did
 	verbDiskHolds         verb = "holds"   // return how long the latest file operations were delayed
 	verbTrapRules         verb = "trap"    // replace the fault rules for intercepted system calls
 	verbTrapStats         verb = "trapped" // return how many intercepted calls the fault rules affected
@@ -137,6 +138,11 @@ type response struct {
 	// CountersFD is set for verbDiskStats: init's descriptor of the counters of the current mount.
 	CountersFD int            `json:"counters_fd,omitempty"`
 	Holds      []faultfs.Hold `json:"holds,omitempty"` // the result of verbDiskHolds
+
+	// The results of verbDiskTallies.
+	SlowfsFaults faultfs.Enforced `json:"slowfs_faults,omitzero"`
+	TrapFaults   faultfs.Enforced `json:"trap_faults,omitzero"`
+
 	// TrapStats is the result of verbTrapStats: how many of the node's calls of each class the fault rules affected.
 	TrapStats map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss      *faultfs.Loss              `json:"loss,omitempty"`

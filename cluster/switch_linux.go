@@ -334,7 +334,7 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	}
 	healthy := wire.Impairment{}
 	pair := [2]int{src, dst}
-	throughWire := imp != healthy && !imp.Partition
+	throughWire := imp != healthy && !imp.IsBlackHole()
 	if throughWire {
 		if err := s.Prepare(ctx); err != nil {
 			return err

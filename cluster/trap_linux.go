@@ -25,6 +25,7 @@ type syscallTrap struct {
 	classes      []faultfs.Op
 	disk         *diskServer
 	holds        *faultfs.HoldLog // nil on slowfs, which logs the calls itself
+	tallies      faultfs.TallyBook
 	opBySyscall  map[int]faultfs.Op
 	createdAt    time.Time
 	engine       atomic.Pointer[faultfs.Engine]
@@ -108,6 +109,7 @@ func (t *syscallTrap) setRules(r faultfs.Rules) error {
 		return err
 	}
 	t.engine.Store(e)
+	t.tallies.SetRules(r)
 	next := make(chan struct{})
 	close(*t.rulesChanged.Swap(&next))
 	return nil
@@ -205,12 +207,15 @@ func (t *syscallTrap) applyRules(l *seccomp.Listener, c seccomp.Call, op faultfs
 	}
 
 	call := faultfs.Call{Op: op, Own: !byProbe}
+	receipt := t.tallies.Open(call)
+	e = t.engine.Load() // no older than the receipt
 	decide := e.Decide
 	if byProbe {
 		decide = e.DecideForProbe
 	}
 	d := decide(op, 0, begin.Sub(t.createdAt))
 	if call.Own {
+		receipt.Begin(call, d)
 		t.counts[op].Begin(call, d)
 		defer t.counts[op].End(d, d.Errno)
 	}
@@ -221,7 +226,11 @@ func (t *syscallTrap) applyRules(l *seccomp.Listener, c seccomp.Call, op faultfs
 		t.delayCall(l, c.ID, begin.Add(d.Delay), func(e *faultfs.Engine) bool { return e.HasRulesFor(op) })
 		if held := time.Since(begin); l.IsPending(c.ID) {
 			t.holds.Add(call, clock.MonotonicNow()-int64(held), held)
+			receipt.Held(d, held)
 		}
+	}
+	if receipt != nil && l.IsPending(c.ID) {
+		receipt.End(call, d, d.Errno)
 	}
 	return d.Errno
 }

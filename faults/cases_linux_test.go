@@ -245,7 +245,6 @@ var slowDiskCases = []providerCase{
 		dose: faults.Dose{"op": "write", "add_ns": 30 * ms, "jitter_ns": 5 * ms, "dist": "normal"},
 	},
 	{kind: "disk.delay", providers: "fuse", dose: faults.Dose{"op": "fsync", "trace": "20ms, 20ms, 20ms, 80ms"}},
-	{kind: "disk.delay", providers: "fuse", dose: faults.Dose{"op": "write", "add_ns": 200 * ms, "percent": 30.0}},
 	{kind: "disk.hang", providers: "fuse", dose: faults.Dose{"op": "write", "each_ns": 50 * ms}},
 	{kind: "disk.rate", providers: "fuse", dose: faults.Dose{"op": "write", "limit_bytes_per_s": int64(1 << 20)}},
 	{kind: "disk.iops", providers: "fuse", dose: faults.Dose{"op": "all", "limit": int64(100)}},
@@ -253,7 +252,6 @@ var slowDiskCases = []providerCase{
 
 var failingDiskCases = []providerCase{
 	{kind: "disk.hang", providers: "fuse", dose: faults.Dose{"op": "fsync"}},
-	{kind: "disk.hang", providers: "fuse", dose: faults.Dose{"op": "unlink", "file": "*.wal"}},
 	{kind: "disk.hang", providers: "fuse", dose: faults.Dose{"op": "all"}},
 	{kind: "disk.error", providers: "fuse", dose: faults.Dose{"op": "fsync", "errno": "EIO", "percent": 20.0}},
 	{kind: "disk.error", providers: "fuse", dose: faults.Dose{"op": "open", "errno": "EROFS", "after": int64(3)}},

@@ -8,7 +8,6 @@ import (
 	"brownout/faults/internal/disk"
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/memory"
-	"brownout/faults/internal/net"
 	"brownout/internal/wire"
 )
 
@@ -46,20 +45,6 @@ func (b Bench) NetemImpairment(l fault.Link) wire.Impairment {
 	from, _ := b.Cluster.Index(l.From)
 	to, _ := b.Cluster.Index(l.To)
 	return b.Cluster.Switch().Emulated(from, to)
-}
-
-// PacketMeterConstructors maps each kind of fault that affects a fraction of the packets to the constructor of its
-// meter. The meters work with any provider.
-var PacketMeterConstructors = map[string]func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error){
-	"net.loss": net.NewLossMeter, "net.duplicate": net.NewDuplicationMeter, "net.reorder": net.NewReorderMeter,
-	"net.corrupt": net.NewCorruptionMeter,
-}
-
-// NewMeterWith creates a meter with one of the constructors in [PacketMeterConstructors].
-func (b Bench) NewMeterWith(
-	m func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error), s fault.Site, d fault.Dose,
-) (fault.Meter, error) {
-	return m(net.BenchOf(b.Bench), s, d)
 }
 
 var (

@@ -114,7 +114,7 @@ func checkFaultsOnSelectedTraffic(t *testing.T, accept criterion) {
 	start("together", func(t *testing.T, site faults.Site) {
 		verifyTogether(t, bench, site, accept,
 			filteredFault{kind: "net.delay", provider: "wire", params: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
-			filteredFault{kind: "net.partition", provider: "ebpf", params: faults.Dose{"protocol": "udp"}},
+			filteredFault{kind: "net.partition", provider: "ebpf", params: faults.Dose{"protocol": "udp", "port": "53"}},
 			filteredFault{kind: "net.delay", provider: "wire", params: faults.Dose{"add_ns": 10 * ms}})
 	})
 	for _, f := range []filteredFault{
@@ -122,10 +122,10 @@ func checkFaultsOnSelectedTraffic(t *testing.T, accept criterion) {
 		{"net.reset", "sock_diag", faults.Dose{"idle_ns": 700 * ms, "port": "6379"}, "survived"},
 		{"net.halfopen", "ebpf", faults.Dose{"new": "drop", "port": "6379"}, "still delivered"},
 		{"net.reset", "sock_diag", faults.Dose{"every_ns": 100 * ms, "port": "6379"}, "not reset"},
-		{"net.rate", "wire", faults.Dose{"limit_bits_per_s": int64(1e6), "port": "6379"}, "tolerance"},
-		{"net.mtu", "ebpf", faults.Dose{"size_bytes": int64(1400)}, "arrived"},
-		{"net.mtu", "ebpf", faults.Dose{"size_bytes": int64(1400), "icmp": true}, "arrived"},
-		{"net.corrupt", "wire", faults.Dose{"percent": 30.0, "port": "53,6379", "protocol": "udp"}, "lost"},
+		{"net.rate", "wire", faults.Dose{"limit_bits_per_s": int64(1e6), "port": "6379"}, "not limited"},
+		{"net.mtu", "ebpf", faults.Dose{"size_bytes": int64(1400)}, "not dropped"},
+		{"net.mtu", "ebpf", faults.Dose{"size_bytes": int64(1400), "icmp": true}, "not dropped"},
+		{"net.corrupt", "wire", faults.Dose{"percent": 30.0, "port": "53,6379", "protocol": "udp"}, "corrupted"},
 	} {
 		start(f.kind, func(t *testing.T, site faults.Site) {
 			t.Run("not injected", func(t *testing.T) {
@@ -179,7 +179,7 @@ func TestAccuracyTimeVaryingBandwidthLimitIsVerifiedOnlyIfInjected(t *testing.T)
 	needs.QuietHost(t)
 	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
-	f := filteredFault{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
+	f := filteredFault{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "never had"}
 	t.Run("not injected", func(t *testing.T) {
 		checkNotVerified(t, bench, f.kind, site, f.params, 400*time.Millisecond, f.whyNotVerified)
 	})
@@ -193,6 +193,7 @@ func TestLiveNetworkFaultIsNotVerifiedIfItHitsTheWrongTraffic(t *testing.T) {
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	bench.Played = true
+	probing := faults.NewBench(faults.Bed{Cluster: c})
 	start, wait := subtestsOnSeparateLinks(t, c)
 	defer wait()
 	for _, f := range []filteredFault{
@@ -201,7 +202,7 @@ func TestLiveNetworkFaultIsNotVerifiedIfItHitsTheWrongTraffic(t *testing.T) {
 	} {
 		start("nothing of the target", func(t *testing.T, site faults.Site) {
 			// this meter's probes must not count as the target's traffic
-			newMeterWithBaseline(t.Context(), t, bench, "net.partition", site, nil)
+			newMeterWithBaseline(t.Context(), t, probing, "net.partition", site, nil)
 			m := newMeterWithBaseline(t.Context(), t, bench, f.kind, site, f.params)
 			defer f.inject(t, bench, site, nil)()
 			r := awaitMeasureResult(t, m, f.params, 400*time.Millisecond, func(r measureResult) bool {
@@ -214,13 +215,13 @@ func TestLiveNetworkFaultIsNotVerifiedIfItHitsTheWrongTraffic(t *testing.T) {
 	}
 	start("too much", func(t *testing.T, site faults.Site) {
 		params := faults.Dose{"size_bytes": int64(1400)}
-		m := newMeterWithBaseline(t.Context(), t, bench, "net.mtu", site, params)
+		m := newMeterWithBaseline(t.Context(), t, probing, "net.mtu", site, params)
 		from, _ := c.Index(site.Links[0].From)
 		to, _ := c.Index(site.Links[0].To)
 		oneByteOff := []wire.Impairment{{Partition: true, Match: wire.Filter{Above: 1399}}}
 		needs.Supported(t, c.Switch().ImpairMatching(t.Context(), from, to, oneByteOff))
 		awaitMeasureResult(t, m, params, 400*time.Millisecond, func(r measureResult) bool {
-			return !r.Yes && strings.Contains(r.Why, "probes of 1400B: ")
+			return !r.Yes && strings.Contains(r.Why, "should be unaffected")
 		})
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"brownout/faults"
 	"brownout/internal/dev/needs"
+	"brownout/internal/run"
 )
 
 // Each fault is injected twice. With half of the requested intensity, its meter must not verify it. With the full
@@ -100,6 +101,9 @@ func TestAccuracyFaultsInjectedAtHalfIntensityAreNotVerified(t *testing.T) {
 				enough := measureResult.isConclusive
 				if tt.kind == "disk.rate" || tt.kind == "disk.iops" { // a busy host can halve the rate of one burst
 					enough = func(r measureResult) bool { return r.isConclusive() && (!r.Yes || r.Values["n"].(int) >= 3) }
+				}
+				if tt.kind == "code.delay" { // other lengths may be those of another fault, so they refute nothing
+					enough = func(r measureResult) bool { return r.value(run.FunctionHitsKey) >= 10 }
 				}
 				if r := awaitMeasureResult(t, m, tt.whole, hold, enough); r.Yes {
 					t.Errorf("verified: %s", r.Why)

@@ -19,6 +19,7 @@ func TestLiveLinkGraphIsNotVerifiedIfAnotherLinkIsDead(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
+	bench.Played = true
 	cut := func(from, to string) {
 		i, _ := c.Index(from)
 		j, _ := c.Index(to)

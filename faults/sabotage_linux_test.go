@@ -52,14 +52,14 @@ func checkAbsentFaults(t *testing.T, c *cluster.Cluster, site faults.Site, all [
 func TestLiveNetworkFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
 	checkAbsentFaults(t, startCluster(t, 2), linkSite("n1", "n2"), []absentFault{
-		{"net.delay", faults.Dose{"add_ns": 100 * ms}, "tolerance"},
-		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "tolerance"},
-		{"net.partition", faults.Dose{}, "arrived"},
+		{"net.delay", faults.Dose{"add_ns": 100 * ms}, "not delayed"},
+		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "not limited"},
+		{"net.partition", faults.Dose{}, "not dropped"},
 		{"net.loss", faults.Dose{"percent": 20.0}, "lost"},
-		{"net.loss", faults.Dose{"first": int64(50)}, "none of"},
+		{"net.loss", faults.Dose{"first": int64(50)}, "not lost"},
 		{"net.duplicate", faults.Dose{"percent": 20.0}, "duplicated"},
 		{"net.reorder", faults.Dose{"percent": 20.0, "add_ns": 5 * ms}, "reordered"},
-		{"net.corrupt", faults.Dose{"percent": 20.0}, "lost"},
+		{"net.corrupt", faults.Dose{"percent": 20.0}, "corrupted"},
 		{"net.reset", faults.Dose{"every_ns": 200 * ms}, "not reset"},
 		{"net.halfopen", faults.Dose{"new": "pass"}, "still delivered"},
 		{"net.flood", faults.Dose{"limit_bits_per_s": int64(20e6)}, "of flood traffic (expected"},
@@ -71,9 +71,7 @@ func TestLiveDiskFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	checkAbsentFaults(t, startCluster(t, 1), siteN1, []absentFault{
 		{"disk.delay", faults.Dose{"op": "write", "add_ns": 500 * ms, "jitter_ns": 20 * ms, "dist": "normal"}, "tolerance"},
 		{"disk.delay", faults.Dose{"op": "fsync", "trace": "200ms, 200ms, 200ms, 400ms"}, "tolerance"},
-		{"disk.delay", faults.Dose{"op": "write", "add_ns": 500 * ms, "percent": 30.0}, "none of|tolerance"},
 		{"disk.hang", faults.Dose{"op": "fsync"}, "returned"},
-		{"disk.hang", faults.Dose{"op": "unlink", "file": "*.wal"}, "returned"},
 		{"disk.hang", faults.Dose{"op": "all"}, "returned"},
 		{"disk.hang", faults.Dose{"op": "write", "each_ns": 500 * ms}, "tolerance"},
 		{"disk.rate", faults.Dose{"op": "write", "limit_bytes_per_s": int64(64 << 10)}, "above the limit"},

@@ -178,7 +178,7 @@ func TestLiveTriggeredDiskErrorFailsTheCallThatFiredTheTrigger(t *testing.T) {
 	if log := n.LogTail(2); !strings.Contains(log, "open /data/"+file+": no space left") {
 		t.Errorf("the trigger held the create of %s, and the program logged %q", file, log)
 	}
-	if e := events["f1 fault.measured"]; e.Bit != run.EffectVerified || !strings.Contains(e.Text, "were unaffected") {
+	if e := events["f1 fault.measured"]; e.Bit != run.EffectVerified || !strings.Contains(e.Text, "failed with ENOSPC") {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 }

@@ -2,11 +2,9 @@ package faultfs
 
 import (
 	"cmp"
-	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/seed"
@@ -18,7 +16,7 @@ type Filter struct {
 	File string `json:"file,omitempty"` // a glob for [MatchGlob]; a rename matches by its old or its new name
 }
 
-func (f Filter) matches(c Call) bool { return f.matchesWith(c, selectsFile) }
+func (f Filter) matches(c Call) bool { return f.matchesWith(c, MatchGlob) }
 
 func (f Filter) matchesWith(c Call, selects func(glob, file string) bool) bool {
 	opensByCreating := f.Name == "open" && c.Name == "create"
@@ -29,14 +27,6 @@ func (f Filter) matchesWith(c Call, selects func(glob, file string) bool) bool {
 		return true
 	}
 	return c.To != "" && selects(f.File, c.To)
-}
-
-// selectsFile is [MatchGlob] for a file of the node. A probe's file is selected by its [ProbeGlobMarker].
-func selectsFile(glob, file string) bool {
-	if isNodeFile(file) {
-		return MatchGlob(glob, file)
-	}
-	return strings.Contains(file, ProbeGlobMarker(glob))
 }
 
 // contentCalls are the names of the calls that a directory never receives.
@@ -63,10 +53,6 @@ func ClassOf(name string) Op {
 	}
 	return Meta
 }
-
-// ProbeGlobMarker returns a marker to append to the name of a probe's file. Filters treat a file with that marker as if
-// its name matched glob, so that the probe experiences a fault that is limited to such files.
-func ProbeGlobMarker(glob string) string { return "@" + hex.EncodeToString([]byte(glob)) + "@" }
 
 // Scoped is a set of fault rules that applies only to the calls that a filter selects.
 type Scoped struct {
@@ -116,6 +102,7 @@ func (e *scopedEngine) decide(call Call, now time.Duration, d *Decision) {
 
 	own := e.engine.decide(call, now)
 	d.limits = append(d.limits, own.limits...)
+	d.delays = append(d.delays, own.delays...)
 	d.Hang = d.Hang || own.Hang
 	d.Throttled = d.Throttled || own.Throttled
 	d.QueuedUntil = max(d.QueuedUntil, own.QueuedUntil)

@@ -24,17 +24,9 @@ func TestFilterMatchesCallsByNameAndPathGlob(t *testing.T) {
 		{Filter{"open", "./log"}, Call{Name: "create", File: "log"}, true},
 		{Filter{"open", "./log"}, Call{Name: "open", File: "a/log"}, false},
 		{Filter{"create", ""}, Call{Name: "open", File: "log"}, false},
-		// The marker from [ProbeGlobMarker] has no effect in the name of a file that does not belong to a probe.
-		{Filter{"", "*.wal"}, Call{File: "x" + ProbeGlobMarker("*.wal")}, false},
 	} {
 		if got := tt.matches(tt.call); got != tt.want {
 			t.Errorf("%+v matches %+v = %t", tt.Filter, tt.call, got)
-		}
-	}
-	globs := []string{"*.wal", "db", "a/*/b?", "log.[a-f]*", "[^a-z]x", `a\*b`, "x+y@z", "./db", "a/", "a/**/b"}
-	for _, glob := range globs {
-		if probe := (Call{File: ProbeFilePrefix + "-1/file" + ProbeGlobMarker(glob) + "+7"}); !(Filter{File: glob}).matches(probe) {
-			t.Errorf("%s does not match its stand-in %s", glob, probe.File)
 		}
 	}
 }

@@ -94,12 +94,14 @@ func (s *Server) performCall(
 ) (errno syscall.Errno) {
 	op, c := call.Op, &s.counters.classes[opIndex(call.Op)]
 	begin := time.Now()
+	receipt := s.opt.Tallies.Open(call)
 	d := s.engine.Load().decide(call, begin.Sub(s.epoch))
 	if !call.Part {
 		c.n.Add(1)
 	}
 	if call.Own {
 		c.storeCounts.Begin(call, d)
+		receipt.Begin(call, d)
 		from := begin.Sub(s.epoch)
 		c.storeTotalTime.begin(from)
 		defer func() {
@@ -109,10 +111,11 @@ func (s *Server) performCall(
 				c.storeLatencies.add(to - from)
 			}
 			c.storeCounts.End(d, errno)
+			receipt.End(call, d, errno)
 		}()
 	}
 	if d.Hang || d.QueuedUntil > 0 || d.Delay > 0 {
-		if errno := s.waitBeforeCall(ctx, call, d); errno != 0 {
+		if errno := s.waitBeforeCall(ctx, call, d, receipt); errno != 0 {
 			return errno
 		}
 		if isAbandoned(ctx) {

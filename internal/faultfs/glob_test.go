@@ -105,7 +105,6 @@ func TestNodesCallsAreListedUntilAPatternSelectsOne(t *testing.T) {
 	call(Fsync, "b/1")
 	e = mustNewEngine(t, rules, e)
 	call(Fsync, "b/1")
-	call(Fsync, ProbeFilePrefix+ProbeGlobMarker("a/"))
 	if got, want := e.Misses()["a/"], []Miss{{"fsync", "b/1", 2}, {"write", "a/1", 1}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -44,8 +44,9 @@ type Rules struct {
 	Full    []Full         `json:"full,omitempty"`
 	Lie     bool           `json:"lie,omitempty"` // fsync only pretends to sync, which durability tests must catch
 	// operations that are waiting when these rules are set continue at once
-	Release bool     `json:"release,omitempty"`
-	Scoped  []Scoped `json:"scoped,omitempty"`
+	Release bool        `json:"release,omitempty"`
+	Scoped  []Scoped    `json:"scoped,omitempty"`
+	Faults  []Selection `json:"faults,omitempty"` // the faults whose calls are tallied
 
 	NoVolume bool `json:"no_volume,omitempty"` // the baseline latency and limits of the [Volume] do not apply
 }
@@ -104,7 +105,8 @@ type Delay struct {
 	// Trace, if set, replaces the other fields: one delay per operation, replayed in a loop.
 	Trace []time.Duration `json:"trace_ns,omitempty"`
 
-	Part Parts `json:"-"` // the field of the [Volume] that this delay implements; 0 for a fault's delay
+	Part Parts `json:"-"`            // the field of the [Volume] that this delay implements; 0 for a fault's delay
+	ID   int   `json:"id,omitempty"` // of the fault; see [Selection]
 }
 
 // MaxDelay is the longest delay, so that no delay blocks forever.
@@ -191,6 +193,7 @@ type Decision struct {
 	FlipBits    []uint64      // offsets of bits to flip, modulo the length read
 
 	limits []*limitState // the rate limits of faults that apply to an operation of the node
+	delays []faultDelay
 }
 
 // An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
@@ -380,7 +383,11 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	if !call.Part {
 		for _, x := range c.delays {
 			if x.Part&call.exemptParts == 0 {
-				d.Delay = min(d.Delay+x.nextDelay(), MaxDelay)
+				length := x.nextDelay()
+				d.Delay = min(d.Delay+length, MaxDelay)
+				if x.ID != 0 {
+					d.delays = append(d.delays, faultDelay{x.ID, length})
+				}
 			}
 		}
 	}

@@ -31,6 +31,7 @@ type Options struct {
 	Log           io.Writer     // destination of warnings; default os.Stderr
 	CacheTTL      time.Duration // lifetime of the kernel's name and attribute cache; default 1s
 	Watcher       *Watcher      // counts the store's calls, and blocks those that triggers select; may be nil
+	Tallies       *TallyBook    // counts the calls of each fault; its owner gives it the rules; may be nil
 	Holds         *HoldLog      // records how long each call was delayed; may be nil
 	PreviousStats Stats         // the last statistics of the previous mount, if a power loss ended it
 

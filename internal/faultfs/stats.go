@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// Stats are a server's own counters since it was mounted. They do not replace the independent measurement that verifies
-// a fault.
+// Stats are a server's own counters since it was mounted.
 type Stats struct {
 	Ops         map[Op]OpStats `json:"ops"`
 	Waiting     int64          `json:"waiting"`     // operations that are being delayed now

@@ -31,7 +31,7 @@ const (
 // waitBeforeCall blocks until an operation may begin. It waits for a hang to end, for the operations queued ahead at a
 // rate limit, and for the operation's own delay. It returns early with EINTR if the caller was killed, and without an
 // error if [Rules.Release] ends the wait.
-func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) syscall.Errno {
+func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision, receipt Receipt) syscall.Errno {
 	s.counters.waitingOps.Add(1)
 	defer s.counters.waitingOps.Add(-1)
 	w := waiter{server: s, ctx: ctx, release: *s.releaseWaits.Load()}
@@ -50,7 +50,7 @@ func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) sysc
 		}
 	}
 	if d.Delay > 0 {
-		return w.delay(call, d.Delay)
+		return w.delay(call, d, receipt)
 	}
 	return 0
 }
@@ -69,17 +69,19 @@ type waiter struct {
 	released bool
 }
 
-// delay holds a call for the given time, and records how long that took.
-func (w *waiter) delay(call Call, length time.Duration) syscall.Errno {
+// delay holds a call for its delay, and records how long that took.
+func (w *waiter) delay(call Call, d Decision, receipt Receipt) syscall.Errno {
 	if call.Own && call.Op != Read && !isIntercepted(w.ctx) {
 		w.server.counters.lockingOps.Add(1)
 		defer w.server.counters.lockingOps.Add(-1)
 	}
 
 	began := time.Now()
-	errno := w.waitUntil(began.Add(length), nil)
+	errno := w.waitUntil(began.Add(d.Delay), nil)
 	if errno == 0 && !w.released {
-		w.server.logHold(call, began, time.Since(began))
+		held := time.Since(began)
+		w.server.logHold(call, began, held)
+		receipt.Held(d, held)
 	}
 	return errno
 }

@@ -13,11 +13,9 @@ const (
 		"connections, as a rebooted machine does"
 	nodeSilentProbeNote = "While the node is down, brownout's attempts to connect to it must get no reply. " +
 		"brownout also measures the time until the node has a new process"
-	diskLimitProbeNote = "brownout counts the node's own I/O. If the node does not saturate the limit, a probe " +
-		"measures the rate with bursts of operations on a small file in the node's data directory. The probe has a " +
-		"separate budget of the same size: its own queue in slowfs, or its own cgroup with a copy of the node's limits"
-	nodeFailuresNote = ". Without `file`, brownout usually also judges the percentage of the target's own " +
-		"operations, if there are enough of them"
+	ruleReadBackNote   = "brownout reads the rule back from slowfs or the seccomp filter, which also "
+	diskLimitProbeNote = "brownout reads the limit back from slowfs, which also counts the node's own I/O. Under a " +
+		"cgroup's limit, a probe measures the rate in its own cgroup, which has a copy of the node's limits"
 	restartDoc = "how long the node stays down, counted from the exit of its last process. By default, it " +
 		"restarts at the end of the fault's duration (`for`)"
 	restartOrNeverDoc = restartDoc + ". With `never`, it stays down for the rest of the run, and brownout checks " +
@@ -74,11 +72,8 @@ var diskKinds = []Kind{
 			"reads and direct writes wait at the same time, and a file can be written during its fsync. The " +
 			"provider `seccomp` holds the system call instead, on any disk. It is the default for etcd and " +
 			"kvserver if the fault delays fsyncs and nothing else in the run needs slowfs",
-		Probe: "brownout times how long the node's own operations are held, and samples whether they also queue for " +
-			"a file's lock. A probe performs the same operation on a small file in the node's data " +
-			"directory. Its latency decides if the node performs too few operations. For an fsync, it is compared " +
-			"with the latency of the host's disk at the same time. With `percent` below 100%, brownout measures " +
-			"the percentage of slow probe operations instead",
+		Probe: ruleReadBackNote + "times how long it held the node's own operations. brownout samples whether " +
+			"they also queue for a file's lock. With `dm-delay`, a probe times the operation on a small file instead",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
 		SelectorForm: OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
 			{
@@ -112,15 +107,13 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
-		Subsystem: SubsystemDisk,
-		Effects:   always(LoadsHostDisk),
-		Check:     checkDiskHang,
-		Advice:    diskAdvice,
-		Providers: []string{"fuse", "seccomp"},
-		Mechanism: slowfsNote + "It blocks each matching operation until the hang ends",
-		Probe: "A probe performs the same operation on a small file in the node's data directory, " +
-			"and that operation must block. Meanwhile a different operation, or one on the underlying disk, must " +
-			"complete. With `each`, or with `percent` below 100%, the fault is verified like `disk.delay`",
+		Subsystem:    SubsystemDisk,
+		Effects:      always(LoadsHostDisk),
+		Check:        checkDiskHang,
+		Advice:       diskAdvice,
+		Providers:    []string{"fuse", "seccomp"},
+		Mechanism:    slowfsNote + "It blocks each matching operation until the hang ends",
+		Probe:        ruleReadBackNote + "counts the node's blocked operations. None of them may return",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
 		SelectorForm: OnNodes, Params: []Param{
 			{
@@ -186,8 +179,8 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + "It returns an error instead of performing the operation. A program that reads " +
 			"a file through mmap cannot receive such an error: when a read fails, it gets SIGBUS and crashes. " +
 			"kvserver reads its log in this way",
-		Probe: "A probe performs the same operation on a small file in the node's data directory, " +
-			"and measures the percentage of calls that fail with the requested error" + nodeFailuresNote,
+		Probe: ruleReadBackNote + "counts the node's operations that failed with the requested error. With " +
+			"`dm-flakey`, a probe performs the operation on a small file too",
 		Met:          "at least one of the target's own operations fails",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
 			{
@@ -218,8 +211,8 @@ var diskKinds = []Kind{
 		Providers: []string{"fuse"},
 		Mechanism: slowfsNote + "Once the space in `free` is used up, it fails every operation that would grow " +
 			"a file",
-		Probe: "brownout appends to a small file in the node's data directory until the disk is full. If " +
-			"`free` is above 32KiB and you do not set `file`, it reads the free space with statfs instead",
+		Probe: "slowfs counts the node's operations that failed with ENOSPC. If `free` is above 32KiB and you do " +
+			"not set `file`, brownout reads the free space with statfs instead",
 		Met: "the target allocates new space. kvserver preallocates each log segment " +
 			"(`target.config.segment_bytes`), so it needs new space only when a segment is full",
 		SelectorForm: OnNodes, Params: []Param{
@@ -266,8 +259,7 @@ var diskKinds = []Kind{
 		Mechanism: slowfsNote + "It flips bits in the data that a read returns, and leaves the stored data " +
 			"intact. brownout drops the node's files from the page cache, so that the node has to read them " +
 			"again",
-		Probe: "brownout repeatedly reads a test file in the node's data directory, bypassing the cache, and " +
-			"counts the corrupted reads" + nodeFailuresNote,
+		Probe: "brownout reads the rule back from slowfs, which also counts the node's corrupted reads",
 		Met: "the target reads from its disk. kvserver does so when it starts, so combine the fault with " +
 			"`process.restart`",
 		SelectorForm: OnNodes, Params: []Param{

@@ -13,8 +13,7 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "An eBPF program redirects the link's packets to brownout's link emulator, which holds each " +
 			"packet for the length of the delay",
-		Probe: "brownout sends test packets over the link, and compares their one-way latency with the latency " +
-			"before the fault",
+		Probe:        linkReadBackNote + "times how long it held each of the target's packets",
 		SelectorForm: OnLinks, OneOf: []string{"add", "trace"}, Params: []Param{
 			{
 				Name: "add", Type: Duration, Min: "10us", Max: "60s", Worse: HigherIsWorse,
@@ -56,8 +55,7 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator decides for each packet whether to drop it. The random choices of " +
 			"one link are independent of those of other links",
-		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that is " +
-			"lost",
+		Probe:        linkReadBackNote + "counts the target's packets that it dropped",
 		SelectorForm: OnLinks, OneOf: []string{"percent", "to_bad", "every", "first"}, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Min: "0.01%", Max: "100%",
@@ -104,13 +102,12 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.duplicate", Doc: "duplicate packets in one direction of a link",
-		Subsystem: SubsystemNetwork,
-		Effects:   always(AltersPackets),
-		Advice:    netAdvice,
-		Providers: []string{"wire", "netem"},
-		Mechanism: "brownout's link emulator sends a copy of a packet directly after the original",
-		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that " +
-			"arrives twice",
+		Subsystem:    SubsystemNetwork,
+		Effects:      always(AltersPackets),
+		Advice:       netAdvice,
+		Providers:    []string{"wire", "netem"},
+		Mechanism:    "brownout's link emulator sends a copy of a packet directly after the original",
+		Probe:        linkReadBackNote + "counts the target's packets that it duplicated",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: HigherIsWorse,
@@ -126,8 +123,7 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator delays packets by `add`, but lets some of them pass at once. " +
 			"Those packets overtake the delayed ones",
-		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that arrives out " +
-			"of order",
+		Probe:        linkReadBackNote + "counts the target's packets that it reordered",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.1%", Max: "90%",
@@ -148,8 +144,7 @@ var netKinds = []Kind{
 		Providers: []string{"wire", "netem"},
 		Mechanism: "brownout's link emulator flips one bit of a packet after its checksums have been computed. " +
 			"The receiver's kernel notices the wrong checksum and discards the packet",
-		Probe: "brownout sends bursts of test packets over the link, and measures the percentage that is lost. It " +
-			"also counts the checksum errors at the receiver",
+		Probe:        linkReadBackNote + "counts the target's packets that it corrupted",
 		SelectorForm: OnLinks, Params: []Param{
 			{
 				Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%",
@@ -170,9 +165,7 @@ var netKinds = []Kind{
 		Mechanism: "Packets wait in a queue of brownout's link emulator, which sends them on at the limited " +
 			"rate. When the queue is full, new packets are dropped. With `provider: netem`, the size of the " +
 			"queue is converted to a number of full-size packets",
-		Probe: "brownout counts the target's own TCP traffic that arrives over the link. It also sends test " +
-			"packets back to back, and computes the bandwidth from the gaps between their arrivals. These packets " +
-			"decide if the target does not reach the limit, or if you set `trace`",
+		Probe:        linkReadBackNote + "measures the rate at which the target's packets left its queue",
 		SelectorForm: OnLinks, OneOf: []string{"limit", "trace"}, Params: []Param{
 			{
 				Name: "limit", Type: BitRate, Min: "8kbit/s", Max: "10Gbit/s", Worse: LowerIsWorse,
@@ -209,8 +202,7 @@ var netKinds = []Kind{
 			"`size`. The nodes' interfaces keep their MTU. The kernel may send several packets as one large " +
 			"batch (segmentation offload). brownout then compares `size` with the packets in the batch, and not " +
 			"with the whole batch",
-		Probe: "brownout sends test packets over the link. Those of exactly `size` bytes must arrive, and " +
-			"those that are one byte larger must not",
+		Probe:        "brownout reads the filter back from the kernel, and counts the packets that it selected",
 		Met:          "the target sends a packet that is larger than `size`",
 		SelectorForm: OnLinks, Params: []Param{
 			{
@@ -232,13 +224,18 @@ var netKinds = []Kind{
 		Providers: []string{"ebpf"},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
 			"partitioned links",
-		Probe: "brownout sends test packets between the nodes. All packets on partitioned links must be lost, and " +
-			"at least 90% of those on other links must arrive",
+		Probe: "brownout reads the rules of these links and of the others back from the kernel, and counts the " +
+			"packets that were dropped or rejected",
 		SelectorForm: OnPartition, Params: []Param{
 			{
 				Name: "one_way", Type: Flag, Default: "false",
 				Doc: "if true, only packets from the `from` nodes to the `to` nodes are dropped. With `split`, " +
 					"only packets from each group to the groups listed after it are dropped",
+			},
+			{
+				Name: "reject", Type: Flag,
+				Doc: "if true, the links reject traffic instead of dropping it silently. Open TCP connections are " +
+					"reset, and new ones are refused at once. A UDP sender gets \"port unreachable\"",
 			},
 			{
 				Name: "isolate", Type: Selector,
@@ -298,3 +295,6 @@ func packetLossEffects(p Params) Effects {
 	}
 	return blackHoleEffects(p)
 }
+
+const linkReadBackNote = "brownout reads each link's setting back from the link emulator or from netem. The link " +
+	"emulator also "

@@ -39,8 +39,8 @@ var netTCPKinds = []Kind{
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops the packets of the connections " +
 			"that were open when the fault began. It drops them in both directions unless you set `one_way`, and " +
 			"neither end is told that its connection is broken",
-		Probe: "Test connections that brownout opened before the fault must stay open but carry no data. UDP " +
-			"packets must still pass, and new connections must behave as `new` says. brownout also inspects the " +
+		Probe: "Test connections that brownout opened before the fault must stay open but carry no data. " +
+			"New connections must behave as `new` says. brownout also inspects the " +
 			"nodes' own connections. With `idle`, it checks only that silent test connections break and busy ones " +
 			"do not",
 		SelectorForm: OnLinks, Params: []Param{

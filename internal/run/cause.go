@@ -32,7 +32,15 @@ const (
 	LimitUsageKey   = "limit_usage"   // if none did, what the busiest one used, as in "n1 used 11% of 50%"
 )
 
-// UnaffectedKey is the key in [Fault.Measured] for those nodes of a disk fault that did nothing that it affects.
+// ReadBackKey is true in [Fault.Measured] if no packet or call could be timed. The values are then the enforcer's
+// setting, as it was read back.
+const ReadBackKey = "read_back"
+
+// LinksUsedKey is the key in [Fault.Measured] for whether a program other than brownout used any link of a fault on
+// packets while it was active. Older runs lack it.
+const LinksUsedKey = "links_used"
+
+// UnaffectedKey is the key in [Fault.Measured] for those nodes of a fault that did nothing that it affects.
 const UnaffectedKey = "unaffected"
 
 // IsUnreachedLimit reports whether the fault is a limit that was in place, and that the store stayed below.

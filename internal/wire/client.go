@@ -69,6 +69,12 @@ func (c *Client) Stats(ctx context.Context, reset bool) (Stats, error) {
 	return *r.Stats, nil
 }
 
+// Tally reads back the impairment of one stage of a link, and what it has done to packets.
+func (c *Client) Tally(ctx context.Context, src, dst, stage int) (Tally, error) {
+	r, err := c.roundTrip(ctx, request{Op: opTally, Src: src, Dst: dst, Stage: stage})
+	return r.Tally, err
+}
+
 // Ping waits for a reply from the link emulator.
 func (c *Client) Ping(ctx context.Context) error {
 	_, err := c.roundTrip(ctx, request{Op: opPing})

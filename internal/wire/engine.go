@@ -39,6 +39,8 @@ type Frame struct {
 	pendingFilters uint8         // bit mask of the matched filters whose stages the frame has yet to pass
 	dequeueTime    time.Duration // when the frame leaves the rate limit's queue
 	seq            uint64
+	size           int64 // bytes on a link without offloads
+	isBacklogged   bool  // whether the frame found a backlog at the rate limit
 }
 
 // An Engine decides whether and when each frame between two ports is forwarded. All times must come from one clock. It
@@ -69,6 +71,7 @@ type linkStage struct {
 	rng        *rand.Rand
 	trace      []time.Duration
 	lanes      [trafficClasses]lane
+	tally      runningTally
 	Counters
 }
 
@@ -129,6 +132,7 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 	}
 	oldRate := p.impairment.RateBitsPerSec
 	p.impairment = imp
+	p.tally = runningTally{Tally: Tally{Since: now}, lastOldSeq: e.seq}
 	e.minDelay = 0
 	for _, q := range e.stages {
 		if q.impairment != (Impairment{}) {
@@ -215,7 +219,7 @@ func (e *Engine) PushMatched(src, dst int, matched uint8, b []byte, arrival time
 // rejectTooBig queues the ICMP reply to a frame that exceeds the MTU. It returns false if a router would fragment the
 // frame instead.
 func (e *Engine) rejectTooBig(p *linkStage, b []byte, arrival time.Duration) bool {
-	reply := buildICMPTooBig(e.scratch, b, p.impairment.TooBig)
+	reply := buildICMPError(e.scratch, b, p.impairment.TooBig)
 	if reply == nil {
 		return false
 	}
@@ -228,6 +232,12 @@ func (e *Engine) rejectTooBig(p *linkStage, b []byte, arrival time.Duration) boo
 // pendingFilters is the bit mask of the filters whose stages follow.
 func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
 	if p.impairment.Partition && (p.impairment.TooBig == 0 || e.rejectTooBig(p, b, arrival)) {
+		if p.impairment.Reject {
+			e.reject(p, b, arrival)
+		}
+		tally := p.tally.of(classOf(b))
+		tally.Packets++
+		tally.Lost++
 		p.Seen++
 		p.Bytes += uint64(segmentedSize(b))
 		p.Dropped++
@@ -263,13 +273,20 @@ func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arri
 	size := segmentedSize(b)
 	p.Seen++
 	p.Bytes += uint64(size)
-	if p.dropsNextPacket(&p.lanes[classOf(b)]) {
+	class := classOf(b)
+	tally := p.tally.of(class)
+	tally.Packets++
+	tally.Bytes += size
+
+	if p.dropsNextPacket(&p.lanes[class]) {
+		tally.Lost++
 		p.Dropped++
 		e.pool.put(b)
 		return
 	}
 	if p.trueWithProbability(p.impairment.Duplicate) {
 		p.Duplicated++
+		tally.Duplicated++
 		c := e.Alloc(len(b))
 		copy(c, b)
 		e.forward(p, pendingFilters, c, size, arrival)
@@ -287,6 +304,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 	}
 
 	due := arrival
+	isBacklogged := own.busyUntil-arrival >= minBacklog
 	if imp.RateBitsPerSec > 0 {
 		start := max(arrival, ahead.busyUntil, own.busyUntil)
 		backlog := int64(float64(start-arrival) * float64(imp.RateBitsPerSec) / 8e9)
@@ -301,10 +319,13 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 		}
 	}
 
+	tally := p.tally.of(class)
+	tally.Admitted++
 	dequeueTime := due
 	due += p.nextDelay(own)
 	if p.trueWithProbability(imp.Reorder) {
 		p.Reordered++
+		tally.Reordered++
 		due = max(dequeueTime, due-imp.skippedDelay())
 	} else if (imp.Jitter == 0 && imp.Trace == "") || imp.Ordered {
 		due = max(due, ahead.lastDue, own.lastDue)
@@ -313,6 +334,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 
 	if p.trueWithProbability(imp.Corrupt) {
 		p.Corrupted++
+		tally.Corrupted++
 		finishChecksum(b)
 		bit := p.randomIntN((len(b) - virtioHeaderLen - etherHeaderLen) * 8)
 		b[virtioHeaderLen+etherHeaderLen+bit/8] ^= 1 << (bit % 8)
@@ -331,6 +353,7 @@ func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int6
 	e.queuedFrames.push(Frame{
 		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Delayed: held,
 		class: class, stage: p.stage, pendingFilters: pendingFilters, dequeueTime: dequeueTime, seq: e.seq,
+		size: size, isBacklogged: isBacklogged,
 	})
 }
 
@@ -426,6 +449,7 @@ func (e *Engine) Pop(now time.Duration) (Frame, bool) {
 		if f.pendingFilters == 0 {
 			return f, true
 		}
+		e.RecordSent(&f, now)
 		e.enterStage(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.pendingFilters)+1),
 			f.pendingFilters&(f.pendingFilters-1), f.Data, f.Due)
 	}

@@ -52,6 +52,8 @@ type Impairment struct {
 	// TooBig, if not 0, makes a partition act as a router with this MTU. The router rejects a packet with an ICMP
 	// reply, or forwards the packet if fragmentation is allowed.
 	TooBig int `json:"too_big,omitzero"`
+	// Reject makes a partition answer TCP with resets, and UDP with "port unreachable".
+	Reject bool `json:"reject,omitzero"`
 
 	// Match selects the packets that are impaired. The virtual switch applies the filter; the engine and [Compose]
 	// ignore it.
@@ -87,6 +89,9 @@ func (g GE) Mean() float64 {
 	return bad*g.LossBad + (1-bad)*g.LossGood
 }
 
+// IsBlackHole reports whether the impairment drops every packet without a reply, which needs no link emulator.
+func (i Impairment) IsBlackHole() bool { return i.Partition && i.TooBig == 0 && !i.Reject }
+
 // actsPerPacket reports whether the impairment treats each packet individually, so that a GSO packet must be split
 // first.
 func (i Impairment) actsPerPacket() bool {
@@ -97,6 +102,8 @@ func (i Impairment) actsPerPacket() bool {
 // minDelay returns a lower bound for the delay of any frame that is not dropped.
 func (i Impairment) minDelay() time.Duration {
 	switch {
+	case i.Reject:
+		return 0
 	case i.Reorder > 0:
 		return max(0, Impairment{
 			Delay: i.Delay, Jitter: i.Jitter, Dist: i.Dist,
@@ -228,7 +235,7 @@ func (i Impairment) Validate() error {
 
 // Compose combines several faults on one link:
 //
-//   - A partition overrides everything, and a partition without TooBig overrides one with TooBig.
+//   - A partition overrides everything, and a silent partition overrides one that replies.
 //   - Delays add. Jitters add in quadrature, with the distribution and correlation of the largest jitter.
 //   - Losses, duplications, reorderings and corruptions are independent: 1-(1-a)(1-b).
 //   - A reordered packet skips only the delay of its own fault, or the longest of several such delays.
@@ -248,6 +255,9 @@ func Compose(faults ...Impairment) Impairment {
 	for _, f := range faults {
 		if f.Partition && (!all.Partition || f.TooBig < all.TooBig) {
 			all.TooBig = f.TooBig
+		}
+		if f.Partition {
+			all.Reject = f.Reject && (all.Reject || !all.Partition)
 		}
 		all.Partition = all.Partition || f.Partition
 		all.Ordered = all.Ordered || f.Ordered

@@ -165,7 +165,7 @@ func (l *forwardingLoop) serveRequests(conn net.Conn) error {
 		switch q.Op {
 		case opQuit:
 			return nil
-		case opSet, opStats, opPing:
+		case opSet, opStats, opTally, opPing:
 			l.requests <- q
 			if _, err := unix.Write(l.wakeFD, one); err != nil {
 				return fmt.Errorf("wake the forwarding loop: %w", err)
@@ -195,12 +195,16 @@ func (l *forwardingLoop) serveRequests(conn net.Conn) error {
 
 // handleRequest executes one request on the loop's goroutine.
 func (l *forwardingLoop) handleRequest(q request) (r reply) {
+	if q.Src < 0 || q.Src >= MaxPorts || q.Dst < 0 || q.Dst >= MaxPorts || q.Stage < 0 || q.Stage > MaxFilters {
+		r.Error = fmt.Sprintf("no pair %d to %d", q.Src, q.Dst)
+		return r
+	}
+
 	switch q.Op {
+	case opTally:
+		_, _ = l.receive() // run gets the same read error again and handles it
+		r.Tally = l.engine.Tally(q.Src, q.Dst, q.Stage)
 	case opSet:
-		if q.Src < 0 || q.Src >= MaxPorts || q.Dst < 0 || q.Dst >= MaxPorts || q.Stage < 0 || q.Stage > MaxFilters {
-			r.Error = fmt.Sprintf("no pair %d to %d", q.Src, q.Dst)
-			return r
-		}
 		// Frames that arrived before the change get the previous impairment. Frames that the change releases are
 		// written before the reply, so that no later frame overtakes them if the caller then routes the pair around the
 		// emulator.
@@ -317,6 +321,7 @@ func (l *forwardingLoop) send(now time.Duration, maxWrites int) time.Duration {
 				l.recordStall(f.Due, now)
 			}
 			l.saturation.recordWrite(&f, now)
+			l.engine.RecordSent(&f, now)
 			l.engine.Free(f.Data)
 		}
 	}

@@ -15,6 +15,7 @@ type operation string
 const (
 	opSet   operation = "set"   // sets the impairment of a link; the zero Impairment clears it
 	opStats operation = "stats" // reads the metrics; with Reset, also clears the histograms
+	opTally operation = "tally" // reads the [Tally] of one stage of a link
 	opPing  operation = "ping"
 	opQuit  operation = "quit"
 )
@@ -31,6 +32,7 @@ type request struct {
 type reply struct {
 	Error string `json:"error,omitempty"`
 	Stats *Stats `json:"stats,omitempty"`
+	Tally Tally  `json:"tally,omitzero"`
 }
 
 // Stats are the link emulator's own metrics. The counters cover its lifetime. Lateness and Transit cover the time since

@@ -1,8 +1,10 @@
 package code
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,8 +90,8 @@ type provider struct{ bench *Bench }
 
 func (provider) Probe(ctx context.Context) error { return cluster.ProbeCodeDelays(ctx) }
 
-// Prepare searches for the function before the run is timed, and while all nodes are up. Only the injection reports a
-// failure, because a node may load the function later.
+// Prepare searches for the function before the run is timed, and while all nodes are up. CheckName and the injection
+// report a failure.
 func (p provider) Prepare(_ context.Context, d fault.Dose) error {
 	for _, n := range p.bench.Cluster.Boxes() {
 		programs := p.bench.Programs.Running(n)
@@ -97,6 +99,18 @@ func (p provider) Prepare(_ context.Context, d fault.Dose) error {
 		_, _ = p.bench.search(programs, loaderHooks)
 	}
 	return nil
+}
+
+// CheckName returns an error unless the function is in the programs of some node.
+func (p provider) CheckName(d fault.Dose) (err error) {
+	for _, n := range slices.Concat(p.bench.Cluster.Nodes(), p.bench.Cluster.Boxes()) {
+		_, ofNode := p.bench.search(p.bench.Programs.Of(n), requestOf(d))
+		if ofNode == nil {
+			return nil
+		}
+		err = cmp.Or(err, ofNode)
+	}
+	return err
 }
 
 func (p provider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {

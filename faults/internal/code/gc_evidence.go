@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -19,12 +20,17 @@ const (
 	lengthenedKey  = "lengthened_n"
 )
 
-// judgeCollections verifies that each node had a collection that was held for the requested time.
+// judgeCollections verifies that collections were held for the requested time. Not every node has to have one.
 func judgeCollections(s samples, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	var f fault.Findings
 	var collections, lengthened int
 	var sampled []tracer.Hit
+	var idle []string
 	for _, l := range s.Nodes {
+		if l.calls() == 0 && l.Now.Problem == "" {
+			idle = append(idle, l.Node)
+			continue
+		}
 		judgePauses(&f, l, s.Elapsed)
 		collections += l.calls()
 		lengthened += l.hits()
@@ -32,9 +38,17 @@ func judgeCollections(s samples, d fault.Dose) (fault.Reading, fault.Answer, err
 	}
 
 	values := map[string]any{collectionsKey: collections, lengthenedKey: lengthened}
+	if len(idle) == len(s.Nodes) {
+		f.NoEffect(run.CauseNoAffectedCall, "%s had no garbage collection in %s",
+			strings.Join(idle, ", "), fault.FormatDuration(s.Elapsed))
+	}
 	if collections == 0 {
 		return f.Answer(values, "")
 	}
+	if idle != nil {
+		values[run.UnaffectedKey] = strings.Join(idle, ", ")
+	}
+
 	summary := fmt.Sprintf("lengthened %d of %s", lengthened, quantity.Plural(collections, "collection")) +
 		describeLengths(values, lengthsOf(sampled), d.Duration("length"))
 
@@ -53,8 +67,6 @@ func judgePauses(f *fault.Findings, l callLog, elapsed time.Duration) {
 	switch {
 	case l.Now.Problem != "":
 		f.Mismatch("%s: %s", l.Node, l.Now.Problem)
-	case l.calls() == 0:
-		f.NoEffect(run.CauseNoAffectedCall, "%s had no garbage collection in %s", l.Node, fault.FormatDuration(elapsed))
 	case len(hits) == 0:
 		f.Mismatch("%s: no collection was held", l.Node)
 	case len(finished) == 0:

@@ -16,7 +16,7 @@ func collectionsOf(hits ...tracer.Hit) []callLog {
 	return []callLog{callsOf("n1", tracer.Stats{Calls: 9, Hits: len(hits)}, hits...)}
 }
 
-func TestEachNodeNeedsACollectionOfTheRequestedLength(t *testing.T) {
+func TestSomeNodeNeedsACollectionOfTheRequestedLength(t *testing.T) {
 	const ms = time.Millisecond
 	held := func(length time.Duration) tracer.Hit { return tracer.Hit{Requested: 100 * ms, Length: length} }
 	cutShort := tracer.Hit{Requested: 100 * ms, Length: ms, Unfinished: true}
@@ -42,7 +42,9 @@ func TestEachNodeNeedsACollectionOfTheRequestedLength(t *testing.T) {
 		"none held":          {collectionsOf(), no},
 		"no breakpoint":      {[]callLog{callsOf("n1", tracer.Stats{Problem: "no debug register"})}, no},
 		"no collection":      {[]callLog{idle}, none},
-		"one idle node":      {append(collectionsOf(held(100*ms)), idle), none},
+		"one idle node": {append(collectionsOf(held(100*ms)), idle), wanted{
+			Verdict: evidencetest.Yes, Values: map[string]any{run.UnaffectedKey: "n2"},
+		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := samples{Elapsed: 4 * time.Second, Nodes: tt.nodes}

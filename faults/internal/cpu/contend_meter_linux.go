@@ -85,7 +85,7 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	m.lastEarlierID = m.b.burners.latestID()
 	m.confinement.Members.DescribeEscape(m.nodes) // remembers the processes, so that Undone misses no early escape
-	return readMeanUsage(ctx, m.nodes)
+	return fault.Reading{}, nil
 }
 
 func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {

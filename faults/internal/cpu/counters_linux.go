@@ -57,19 +57,6 @@ func watchActivity(ctx context.Context, n *cluster.Node, length time.Duration) (
 	return after.since(before), err
 }
 
-// readMeanUsage returns the nodes' mean CPU usage as a baseline. It is only reported, and affects no verdict.
-func readMeanUsage(ctx context.Context, nodes []*cluster.Node) (fault.Reading, error) {
-	all, err := sampleNodes(nodes, func(_ int, n *cluster.Node) (cpuActivity, error) {
-		return watchActivity(ctx, n, 2*counterInterval)
-	})
-
-	var total cpuActivity
-	for _, activity := range all {
-		total.add(activity)
-	}
-	return fault.Reading{Values: map[string]any{"percent": fault.Round1(total.percent())}}, cmp.Or(err, ctx.Err())
-}
-
 // sampleNodes samples all nodes concurrently, and returns their samples in order.
 func sampleNodes[S any](nodes []*cluster.Node, sample func(int, *cluster.Node) (S, error)) ([]S, error) {
 	samples := make([]S, len(nodes))

@@ -108,13 +108,9 @@ func copyNodeAffinity(pid int, n *cluster.Node) error {
 	return proc.PinToCPUs(pid, cpus)
 }
 
-func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	reading, err := readMeanUsage(ctx, m.nodes)
-	if err != nil {
-		return reading, err
-	}
-	reading.Values["cpus"], err = AllowedCPUs(m.nodes[0])
-	return reading, err
+func (m *pinMeter) Baseline(context.Context) (fault.Reading, error) {
+	cpus, err := AllowedCPUs(m.nodes[0])
+	return fault.Reading{Values: map[string]any{"cpus": cpus}}, err
 }
 
 func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {

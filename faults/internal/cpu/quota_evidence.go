@@ -27,8 +27,7 @@ const (
 	minSaturatedFraction = 0.9
 	minSaturatedPeriods  = 4
 
-	// The number of periods that a verdict needs. A freezer's quota cannot be read back, so it needs more.
-	minKernelPeriods  = 1
+	// A freezer's quota cannot be read back, so its verdict needs this many periods.
 	minFreezerPeriods = 5
 
 	// A quota that a freezer enforces counts as reverted if the node exceeds it by this multiple of the tolerance.
@@ -90,8 +89,8 @@ func (s quotaSample) check(found *fault.Findings) {
 	case isAboveOwnLimit:
 		found.NoEffect(run.CauseLimitNotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
 			s.Node, requested, own)
-	case s.hasWrongSetting() && s.HasOtherQuota:
-		found.Unknown(run.CauseOtherFault, "%s: another fault has set the quota to %s", s.Node, s.KernelQuota)
+	case s.HasOtherQuota && s.KernelQuota != nil && s.KernelQuota.Percent() <= requested*(1+readBackToleranceFraction):
+		return // the kernel enforces the lowest of the quotas
 	case s.hasWrongSetting():
 		found.Mismatch("%s: the kernel's quota is %s", s.Node, s.KernelQuota)
 	case s.Activity.Elapsed < s.minElapsed():
@@ -138,7 +137,10 @@ func (s quotaSample) minElapsed() time.Duration {
 	if s.KernelQuota == nil {
 		return minFreezerPeriods * s.Period
 	}
-	return minKernelPeriods * s.Period
+	if s.HasBusyLoop {
+		return s.Period
+	}
+	return 0
 }
 
 // usageBounds returns the least CPU time that explains the throttled periods, and the most that all periods allow. The

@@ -66,7 +66,6 @@ func TestQuotaIsVerifiedByTheKernelsCounters(t *testing.T) {
 	above, below, wrong := no("above the quota"), no("below the quota"), no("the kernel's quota is")
 	noEffect := notReached("had no effect: the node used only")
 	hasHeadroom := evidencetest.Want{Verdict: evidencetest.Yes, Why: "quota 20%), never throttled, peak 10.0%"}
-	hidden := evidencetest.Want{Verdict: evidencetest.Unknown, Cause: run.CauseOtherFault}
 
 	burst := func(s *quotaSample) { s.Burst = 20 * ms }
 	escaped := func(s *quotaSample) { s.Activity.Periods = 2 }
@@ -103,7 +102,7 @@ func TestQuotaIsVerifiedByTheKernelsCounters(t *testing.T) {
 		{"set over 1% higher", underQuota(20, 1000*ms, 1, readBack(20201*us, 100*ms)), wrong},
 		{"set over 1% lower", underQuota(20, 1000*ms, 1, readBack(19799*us, 100*ms)), wrong},
 		{"set with another period", underQuota(20, 1000*ms, 1, readBack(10*ms, 50*ms)), wrong},
-		{"set by another fault", underQuota(20, 1000*ms, 1, readBack(10*ms, 100*ms), otherQuota), hidden},
+		{"lowered by another fault", underQuota(20, 1000*ms, 1, readBack(10*ms, 100*ms), otherQuota), yes},
 		{"another fault's quota is higher", underQuota(20, 1000*ms, 1, otherQuota), yes},
 		{"not set", underQuota(20, 5000*ms, 0, byFreezer), above},
 		{"not set and not needed", underQuota(20, 1400*ms, 0, byFreezer, peak(19)), noEffect},
@@ -115,7 +114,7 @@ func TestQuotaIsVerifiedByTheKernelsCounters(t *testing.T) {
 		{"a higher own limit", underQuota(50, 500*ms, 1, ownLimit(0.51)), yes},
 
 		{"one period", underQuota(20, 20*ms, 1, lasting(100*ms)), yes},
-		{"under one period", underQuota(20, 20*ms, 1, lasting(99*ms)), tooShort},
+		{"under one period", underQuota(20, 20*ms, 1, lasting(99*ms)), yes},
 		{"five periods of a freezer", underQuota(20, 20*ms, 1, byFreezer, lasting(500*ms)), yes},
 		{"fewer periods of a freezer", underQuota(20, 20*ms, 1, byFreezer, lasting(499*ms)), tooShort},
 

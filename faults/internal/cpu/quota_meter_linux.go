@@ -3,6 +3,7 @@ package cpu
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"time"
 
 	"brownout/cluster"
@@ -48,7 +49,7 @@ func newQuotaMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	return &quotaMeter{b: b, nodes: nodes, params: d, hasBusyLoop: !b.Played}, err
 }
 
-func (m *quotaMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+func (m *quotaMeter) Baseline(context.Context) (fault.Reading, error) {
 	if m.isBaselineLimit {
 		return fault.Reading{}, nil
 	}
@@ -58,7 +59,7 @@ func (m *quotaMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		m.otherQuotaCounts[n.Name()] = m.b.quotas.NumFaults(n.Name())
 	}
 	m.confinement.Members.DescribeEscape(m.nodes) // remembers the processes, so that Undone misses no early escape
-	return readMeanUsage(ctx, m.nodes)
+	return fault.Reading{}, nil
 }
 
 func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -137,20 +138,32 @@ func (m *quotaMeter) extendSample(
 		read = startFreezeCounter(ctx, n, s.Period).read
 	}
 
+	last, err := read()
+	if err != nil {
+		return s, err
+	}
+
 	var window cpuActivity
-	err := fault.SampleEvery(ctx, counterInterval, read, func(before, now cpuCounters) {
-		step := now.since(before)
+	add := func(_, now cpuCounters) {
+		step := now.since(last)
+		last = now
 		window.add(step)
 		// A reading that follows a late one covers too little time to show a peak.
 		s.PeakPercent = max(s.PeakPercent, percentOf(step.Usage, max(step.Elapsed, counterInterval)))
 		if periods > 0 && window.Elapsed.Round(counterInterval) >= time.Duration(periods)*s.Period {
 			cancel()
 		}
-	})
+	}
+	err = fault.SampleEvery(ctx, counterInterval, read, add)
+
+	// The time since the last tick counts too, unless a heal has changed the quota already.
+	if now, err := read(); err == nil && kernelQuota != nil && reflect.DeepEqual(kernelQuota, m.readKernelQuota(n)) {
+		add(last, now)
+	}
 
 	if window.Elapsed > 0 {
 		s.KernelQuota = kernelQuota
-		s.HasOtherQuota = hasOtherQuota
+		s.HasOtherQuota = s.HasOtherQuota || hasOtherQuota || !m.b.quotas.HasAtMostOneFault(n.Name())
 		s.Activity.add(window)
 		s.Windows++
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/stats"
 )
 
 // burstQuantile is the quantile of the bursts' rates that is compared with the limit.
@@ -27,7 +26,6 @@ type burstNode struct {
 	BurstOps      int
 	BurstDuration time.Duration // how long a burst takes at the limit
 	ProbeRates    []float64     // the probe's rate in each burst
-	Own           nodeIO
 	InFlight      time.Duration // how long the current burst has been running
 }
 
@@ -38,7 +36,7 @@ func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 	bursts := 0
 	slowest := math.Inf(1)
 	for _, n := range s.Nodes {
-		if len(n.ProbeRates) == 0 && !s.saturates(n.Own) {
+		if len(n.ProbeRates) == 0 {
 			// Ask for extra time, because the first burst may begin before the measurement and so not count.
 			found.TooFewSamples(max(3*n.BurstDuration+s.MaxPause, 2*s.Measured),
 				"%s: no burst of %d operations completed (one has been running for %s)", n.Node, n.BurstOps,
@@ -49,22 +47,14 @@ func judgeBursts(s burstSamples, _ fault.Dose) (fault.Reading, fault.Answer, err
 		rate := upperQuantile(n.ProbeRates, burstQuantile)
 		probeText := fmt.Sprintf("%s at p90 of %d bursts, max %s, p50 %s", s.formatRate(rate), len(n.ProbeRates),
 			s.formatRate(upperQuantile(n.ProbeRates, 1)), s.formatRate(upperQuantile(n.ProbeRates, 0.5)))
-		details = append(details, s.describeNode(n.Node, n.Own, probeText))
-		slowest = min(slowest, s.judgeRate(&found, n.Node, n.Own, rate))
-		if n.Own.Time > 0 {
-			found.RecordUsage(s.usageOf(n.Node, n.Own, n.Own.rate() >= s.minRate()))
-		}
+		details = append(details, n.Node+": "+probeText)
+		slowest = min(slowest, s.judgeRate(&found, n.Node, nodeIO{}, rate))
 		bursts += len(n.ProbeRates)
 	}
 
 	values := map[string]any{"n": bursts}
 	if !math.IsInf(slowest, 1) {
 		values[s.Unit+"_per_s"] = slowest
-	}
-	for _, n := range s.Nodes {
-		if n.Own.Amount > 0 {
-			values[limitedIOKey] = true
-		}
 	}
 	return found.Answer(values, s.summary(slowest, details))
 }
@@ -87,15 +77,6 @@ func (s burstSamples) availableRate(q float64) float64 {
 		slowest = min(slowest, upperQuantile(n.ProbeRates, q))
 	}
 	return slowest
-}
-
-// peakRate returns the highest rate that every node's probe has reached in some burst, or 0 if one has no burst.
-func (s burstSamples) peakRate() float64 {
-	var peaks []float64
-	for _, n := range s.Nodes {
-		peaks = append(peaks, stats.Quantile(n.ProbeRates, 1))
-	}
-	return stats.Quantile(peaks, 0)
 }
 
 // upperQuantile returns the q-quantile of rates, or NaN if there are none. Between two rates, it picks the higher one.

@@ -15,11 +15,6 @@ func bursts(rates ...float64) burstSamples {
 	}
 }
 
-func (s burstSamples) own(amount, minAmount float64) burstSamples {
-	s.Nodes[0].Own = nodeIO{Amount: amount, MinAmount: minAmount, Time: sec}
-	return s
-}
-
 func (s burstSamples) and(other burstSamples) burstSamples {
 	s.Nodes = slices.Concat(s.Nodes, other.Nodes)
 	return s
@@ -40,15 +35,6 @@ func TestBurstsReachTheLimitButDoNotExceedIt(t *testing.T) {
 		{"one fast burst in eleven", bursts(append(times(10, 100.0), 500)...), yes("p90 of 11 bursts, max 500")},
 		{"one fast burst in ten", bursts(append(times(9, 100.0), 500)...), no("above the limit")},
 
-		{"the node 8 % below", bursts(50).own(92, 0), yes("").with(values{"ops_per_s": 92.0})},
-		{"the node over 8 % below", bursts(50).own(91.9, 0), no("below the limit")},
-		{"the node 8 % above", bursts().own(108, 108), yes("n1: the node's own I/O ran at 108 ops/s")},
-		{"the node over 8 % above", bursts(100).own(110, 108.1), no("got 110 ops/s, above the limit")},
-		{"the node may be above", bursts(100).own(108.1, 108), yes("rate 100 ops/s")},
-		{"the node needs less", bursts(100).own(30, 29), yes("p50 100 ops/s, and the node's own I/O ran at 30")},
-		{"the node needs just the limit", bursts(200).own(100, 99), no("above the limit")},
-		{"the node is faster than a probe", withBaseline(50).own(100, 99), yes("")},
-
 		{"baseline 8 % above", withBaseline(108), yes("")},
 		{"lower baseline", withBaseline(107.9), noEffect(run.CauseLimitNotReached, "the limit has no effect")},
 		{"no burst", bursts(), tooShort("rate not measured").with(values{"n": 0, "ops_per_s": nil})},
@@ -62,10 +48,6 @@ func TestFastestBurstOfTheSlowestNodeShowsThatALimitIsGone(t *testing.T) {
 		{"one node is still limited", bursts(100).and(bursts(900)), no("rate 100")},
 		{"stalled probe", bursts(900).and(bursts()), no("no probe burst completed")},
 	})
-
-	if got := bursts(100, 300).and(bursts(400)).peakRate(); got != 300 {
-		t.Errorf("peak rate %v, want 300", got)
-	}
 }
 
 func TestRateNearTheBaselineDoesNotVerifyALimit(t *testing.T) {

@@ -60,7 +60,7 @@ type delaySamples struct {
 	Nodes           []delayNode
 }
 
-// A delayNode holds the latencies of one node's probe, and the delays of the node's own operations.
+// A delayNode holds the latencies of one node's probe.
 type delayNode struct {
 	Node         string
 	Baseline     latencyBaseline
@@ -71,10 +71,6 @@ type delayNode struct {
 	// Control holds the latencies of a concurrent probe on the host's disk, which no fault affects.
 	Control         []time.Duration
 	ControlBaseline latencyBaseline
-
-	Held         []time.Duration // how long the node's own operations were held
-	HeldBaseline latencyBaseline // the delay that other faults and the disk's latency had added before the fault
-	Queue        lockQueue
 }
 
 // A latencyBaseline is the latency of a probe before the fault.
@@ -116,37 +112,15 @@ func isVarying(d faultfs.Delay) bool { return d.Jitter > 0 || d.Trace != nil }
 func judgeDelay(s delaySamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
 	var judged []delayNode
-	allOwn := true
 	for _, n := range s.Nodes {
-		n, own := s.chooseEvidence(n)
+		n.Baseline = n.currentBaseline()
+		n.Latencies = s.latenciesDuringFault(n)
 		if !s.matchesTracePrefix(n) {
 			s.judgeNode(&found, n)
 		}
 		judged = append(judged, n)
-		allOwn = allOwn && own
 	}
-	return found.Answer(s.summarize(judged, allOwn))
-}
-
-// chooseEvidence returns the latencies by which to judge a node. own reports whether they are the delays of the node's
-// own operations, which contain no noise of the disk. Otherwise they are the probe's.
-func (s delaySamples) chooseEvidence(n delayNode) (_ delayNode, own bool) {
-	n.Baseline = n.currentBaseline()
-	n.Latencies = s.latenciesDuringFault(n)
-	held := delayNode{Node: n.Node, Baseline: n.HeldBaseline, Latencies: n.Held, Queue: n.Queue}
-
-	// The provider times the node's operations itself, so the probe must not contradict it.
-	if len(n.Latencies) == 0 || s.isFasterThanDelay(n.Latencies, comparedQuantile) {
-		return n, false
-	}
-	// A longer delay than requested proves nothing, because another fault may select some of the node's files.
-	var found fault.Findings
-	s.judgeNode(&found, held)
-	tooShort := len(n.Held) >= minDelaySamples && !isVarying(s.Delay) && s.isFasterThanDelay(n.Held, 0.5)
-	if found.IsEmpty() || tooShort {
-		return held, true
-	}
-	return n, false
+	return found.Answer(s.summarize(judged))
 }
 
 // isFasterThanDelay reports whether the q-quantile of total latencies is below that of the delay alone, which no noise
@@ -156,11 +130,8 @@ func (s delaySamples) isFasterThanDelay(latencies []time.Duration, q float64) bo
 	return stats.Quantile(latencies, q) < shortest
 }
 
-// ownOpsKey is the key of a measured value that is true if the nodes' own operations decided, and not the probes.
-const ownOpsKey = "own_operations"
-
 // summarize returns the measured values and the message for the latencies that were judged.
-func (s delaySamples) summarize(nodes []delayNode, own bool) (map[string]any, string) {
+func (s delaySamples) summarize(nodes []delayNode) (map[string]any, string) {
 	var added, addedP10s []time.Duration
 	var baseline, tolerance time.Duration
 	for _, n := range nodes {
@@ -175,33 +146,25 @@ func (s delaySamples) summarize(nodes []delayNode, own bool) (map[string]any, st
 	}
 	if len(added) == 0 {
 		return map[string]any{"n": 0},
-			fmt.Sprintf("%s latency not measured (requested %s)", opName(s.Op), s.describeRequest())
+			fmt.Sprintf("%s latency not measured (requested %s)", opName(s.Op), describeDelay(s.Delay))
 	}
 
 	// The baseline's median can exceed its p10 by more than the latencies during the fault vary.
 	p10 := slices.Min(addedP10s)
 	p50 := max(stats.Quantile(added, 0.5), p10)
 	p99 := max(stats.Quantile(added, 0.99), p10)
-	values := map[string]any{"p10_ns": int64(p10), "n": len(added), ownOpsKey: own}
+	values := map[string]any{"p10_ns": int64(p10), "n": len(added), ownOpsKey: false}
 
 	headline := fault.FormatSigned(p50)
-	if queue := longestQueue(nodes); queue.isEvident() {
-		wait := queue.addValues(values, s.Delay)
-		p50 += wait
-		p99 += queue.maxWait(s.Delay)
-		headline = fmt.Sprintf("%s with %s of lock wait", fault.FormatSigned(p50), fault.FormatDuration(wait))
-	} else if !isVarying(s.Delay) && p50 > max(p10, s.Delay.Add+tolerance) { // the median is mostly noise
+	if !isVarying(s.Delay) && p50 > max(p10, s.Delay.Add+tolerance) { // the median is mostly noise
 		headline = fault.FormatSigned(p10) + " at p10"
 	}
 	values["p50_ns"] = int64(p50)
 	values["p99_ns"] = int64(p99)
 
-	source := ", baseline " + fault.FormatDuration(baseline)
-	if own {
-		source = " of the node's own"
-	}
-	return values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d%s", opName(s.Op), headline,
-		s.describeRequest(), fault.FormatSigned(p10), fault.FormatSigned(p99), len(added), source)
+	return values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s", opName(s.Op), headline,
+		describeDelay(s.Delay), fault.FormatSigned(p10), fault.FormatSigned(p99), len(added),
+		fault.FormatDuration(baseline))
 }
 
 // latenciesDuringFault returns the latencies of a node's operations during the fault. An operation that began before
@@ -362,16 +325,16 @@ func (s delaySamples) samplingError(q float64, n int) time.Duration {
 	return max(at-s.Delay.Quantile(max(q-off, 0)), s.Delay.Quantile(min(q+off, 0.999))-at)
 }
 
-func (s delaySamples) describeRequest() string {
+func describeDelay(d faultfs.Delay) string {
 	switch {
-	case s.Delay.Trace != nil:
-		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(s.Delay.Trace),
-			fault.FormatDuration(s.delayP10()), fault.FormatDuration(s.Delay.Quantile(0.5)))
-	case s.Delay.Jitter > 0:
-		return fmt.Sprintf("+%s ± %s %s", fault.FormatDuration(s.Delay.Add), fault.FormatDuration(s.Delay.Jitter),
-			s.Delay.Dist)
+	case d.Trace != nil:
+		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(d.Trace),
+			fault.FormatDuration(d.Quantile(comparedQuantile)), fault.FormatDuration(d.Quantile(0.5)))
+	case d.Jitter > 0:
+		return fmt.Sprintf("+%s ± %s %s", fault.FormatDuration(d.Add), fault.FormatDuration(d.Jitter),
+			d.Dist)
 	}
-	return fault.FormatSigned(s.delayP10())
+	return fault.FormatSigned(d.Quantile(comparedQuantile))
 }
 
 // judgeDelayHeal checks that each node's latency is near its baseline again. It reports the values of the first node

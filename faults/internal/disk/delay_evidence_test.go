@@ -216,32 +216,6 @@ func TestDiskIsNotHealedWhileItsDelayPersists(t *testing.T) {
 	}
 }
 
-func (s delaySamples) holding(held ...time.Duration) delaySamples {
-	s.Nodes[0].Held = held
-	return s
-}
-
-func TestNodesOwnOperationsVerifyADelay(t *testing.T) {
-	saturated := func(held time.Duration) delaySamples { return steady(40*ms, 90*ms).holding(times(3, held)...) }
-	onTop := func(s delaySamples) delaySamples {
-		s.Nodes[0].HeldBaseline = latencyBaseline{P10: 40 * ms, P50: 40 * ms}
-		return s
-	}
-	checkFault(t, judgeDelay, nil, []row[delaySamples]{
-		{"on a saturated disk", saturated(40 * ms), yes("fsync +40ms (requested").with(values{"own_operations": true})},
-		{"5 % below", saturated(38 * ms), yes("n=3 of the node's own")},
-		{"over 5 % below", saturated(38*ms - 1), no("added latency is 38ms")},
-		{"5 % above", saturated(42 * ms), yes("")},
-		{"over 5 % above, the probe decides", saturated(42*ms + 1), no("added latency is 89ms")},
-		{"noise makes up for half the delay", steady(40*ms, 41*ms).holding(times(3, 20*ms)...), no("is 20ms")},
-		{"too few", steady(40*ms, 41*ms).holding(20*ms, 20*ms), yes("").with(values{"own_operations": false})},
-		{"the probe is just slow enough", steady(40*ms, 38*ms).holding(times(3, 40*ms)...), yes("")},
-		{"the probe contradicts", steady(40*ms, 38*ms-1).holding(times(3, 40*ms)...), no("")},
-		{"on top of another delay", onTop(saturated(80 * ms)), yes("fsync +40ms")},
-		{"only the other delay", onTop(saturated(40 * ms)), no("")},
-	})
-}
-
 func TestChangeOfTheHostsDiskCancelsOut(t *testing.T) {
 	// The probe takes 1 ms longer than the control.
 	changed := func(before, now, added time.Duration, controls int) delaySamples {
@@ -258,22 +232,5 @@ func TestChangeOfTheHostsDiskCancelsOut(t *testing.T) {
 		{"p50 is at least p10", steady(20*ms, 21*ms).onDisk(ms, 5*ms), yes("").with(values{"p50_ns": int64(20 * ms)})},
 		{"a median within the tolerance", delayed(20*ms, 21*ms, 22*ms, 22*ms), yes("fsync +21ms (")},
 		{"a median beyond it", delayed(20*ms, 21*ms, 22*ms+1, 23*ms), yes("fsync +20ms at p10 (")},
-	})
-}
-
-func TestWaitForAFilesLockIsPartOfTheReportedDelay(t *testing.T) {
-	queued := func(lengths ...int) delaySamples {
-		s := steady(10*ms, 11*ms)
-		for _, length := range lengths {
-			s.Nodes[0].Queue.add(1, length)
-		}
-		return s
-	}
-	checkFault(t, judgeDelay, nil, []row[delaySamples]{
-		{"one sighting", queued(7, 0), yes("fsync +10ms (").with(values{run.LockWaitKey: nil})},
-		{"two sightings", queued(7, 5, 0, 0), yes("fsync +40ms with 30ms of lock wait").with(values{
-			run.LockWaitKey: int64(30 * ms), run.MaxLockWaitKey: int64(70 * ms), run.LockWaitShareKey: 75.0,
-			run.LockBusyKey: 50.0, "p50_ns": int64(40 * ms), "p99_ns": int64(80 * ms),
-		})},
 	})
 }

@@ -3,7 +3,6 @@ package disk
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"brownout/faults/internal/fault"
@@ -11,22 +10,16 @@ import (
 	"brownout/internal/stats"
 )
 
-// checkProbeInterval is the time between two probes while the nodes' own operations verify a fixed delay.
-const checkProbeInterval = 200 * time.Millisecond
-
-// A delayMeter verifies a disk delay by how long the node's own operations were held. A probe on the node's file system
-// checks that, and decides if the node performs too few operations.
+// A delayMeter measures a disk delay with a probe on the node's file system.
 type delayMeter struct {
 	op    faultfs.Op
 	delay faultfs.Delay
 
 	// Each of these slices is empty, or has one element for each node.
-	probers   diskProbers
-	controls  diskProbers // probe the host's disk
-	observers []*delayObserver
+	probers  diskProbers
+	controls diskProbers // probe the host's disk
 
-	baselines        []latencyBaseline // of the probers, and then of the controls
-	verifiedByOwnOps bool              // the result of the latest Measure
+	baselines []latencyBaseline // of the probers, and then of the controls
 	// windows are the time ranges in which Measure ran. Only operations in these ranges count.
 	windows         fault.Spans
 	wakeupLatencies []time.Duration // the host's wake-up latencies during the measurement
@@ -47,7 +40,7 @@ func newDelayMeter(b *Bench, site fault.Site, d fault.Dose, delay faultfs.Delay)
 	}
 
 	op := diskOp(d)
-	m := &delayMeter{op: op, delay: delay, observers: newDelayObservers(b, nodes, d)}
+	m := &delayMeter{op: op, delay: delay}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
 		// the preparatory write before each fsync would be delayed too, which would halve the number of samples
@@ -72,9 +65,6 @@ func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	for _, o := range m.observers {
-		o.takeBaseline(ctx, w.Length())
-	}
 
 	var all []time.Duration
 	for i, p := range m.allProbers() {
@@ -84,23 +74,19 @@ func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 			all = append(all, took...)
 		}
 	}
-	m.paceProbes(false)
+	m.paceProbes()
 	return fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(all, 0.5)), "n": len(all)}}, ctx.Err()
 }
 
 // paceProbes makes the probes as rare as their role allows.
-func (m *delayMeter) paceProbes(verifiedByOwnOps bool) {
-	m.verifiedByOwnOps = verifiedByOwnOps
+func (m *delayMeter) paceProbes() {
 	interval := slowProbeInterval
-	if verifiedByOwnOps {
-		interval = checkProbeInterval
-	}
 	for _, p := range m.controls {
 		p.setInterval(interval)
 	}
 
 	if isVarying(m.delay) { // a distribution needs more samples
-		interval /= slowProbeInterval / fastProbeInterval
+		interval = fastProbeInterval
 	}
 	for _, p := range m.probers {
 		p.setInterval(interval)
@@ -115,28 +101,15 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	s.WakeupLatencies = m.wakeupLatencies
 
-	r, answer, err := fault.Judge(judgeDelay, s, d)
-	if verified := answer.Yes && r.Values[ownOpsKey] == true; verified != m.verifiedByOwnOps {
-		m.paceProbes(verified)
-	}
-	return r, answer, err
+	return fault.Judge(judgeDelay, s, d)
 }
 
 // observe collects samples until ctx ends, and adds that time to the meter's windows.
 func (m *delayMeter) observe(ctx context.Context) {
 	from := time.Now()
-	var observing sync.WaitGroup
-	defer observing.Wait()
-	for _, o := range m.observers {
-		observing.Go(func() { o.collectHolds(ctx) })
-		observing.Go(func() { o.sampleQueue(ctx) })
-	}
-	if !m.verifiedByOwnOps {
-		wakeups := fault.StartWakeupProbe(false)
-		defer func() { m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...) }()
-	}
-
+	wakeups := fault.StartWakeupProbe(false)
 	<-ctx.Done()
+	m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...)
 	m.windows.Extend(from, time.Now(), min(maxMeasurementGap, m.delay.Quantile(0.5)/4))
 }
 
@@ -161,20 +134,12 @@ func (m *delayMeter) samplesIn(w fault.Spans) (delaySamples, error) {
 			n.Control, _, _ = m.controls[i].latencies(w) // without a control, the earlier baseline counts
 			n.ControlBaseline = m.baselines[len(m.probers)+i]
 		}
-		if m.observers != nil {
-			n.Held = m.observers[i].heldIn(w)
-			n.HeldBaseline = m.observers[i].baseline
-			n.Queue = m.observers[i].queue
-		}
 		s.Nodes = append(s.Nodes, n)
 	}
 	return s, nil
 }
 
 func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	if m.verifiedByOwnOps {
-		m.paceProbes(false)
-	}
 	from := time.Now()
 	fault.Sleep(ctx, baselineDuration)
 	s, err := m.samplesIn(fault.Spans{{From: from, To: time.Now()}})
@@ -185,19 +150,3 @@ func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 
 func (m *delayMeter) Close() error { m.allProbers().close(); return nil }
-
-// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, and shortens the probe
-// interval to repeatedFaultProbeInterval.
-func (m *delayMeter) Again() {
-	m.windows = nil
-	m.wakeupLatencies = nil
-	m.verifiedByOwnOps = false
-	for _, o := range m.observers {
-		o.queue = lockQueue{}
-	}
-	for _, p := range m.allProbers() {
-		p.setInterval(repeatedFaultProbeInterval)
-	}
-}
-
-const repeatedFaultProbeInterval = 2 * fastProbeInterval

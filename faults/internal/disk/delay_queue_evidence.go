@@ -46,14 +46,6 @@ func (q lockQueue) addValues(values map[string]any, d faultfs.Delay) time.Durati
 	return wait
 }
 
-// longestQueue returns the evident queue in which the most time was spent, or the zero value.
-func longestQueue(nodes []delayNode) (longest lockQueue) {
-	for _, n := range nodes {
-		longest = longest.orLonger(n.Queue)
-	}
-	return longest
-}
-
 // orLonger returns other if that queue is evident and more time was spent in it, and otherwise q.
 func (q lockQueue) orLonger(other lockQueue) lockQueue {
 	if other.isEvident() && other.Queued > q.Queued {

@@ -49,14 +49,20 @@ func rulesOfFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error
 	if slices.Contains(plan.FileOps, string(op)) {
 		op = faultfs.ClassOf(string(op))
 	}
+	selection := faultfs.Selection{ID: id, Op: op, Filter: faultfs.Filter{File: d.String("file")}}
+	if op != diskOp(d) {
+		selection.Filter.Name = string(diskOp(d))
+	}
+
 	switch kind {
 	case "disk.delay":
 		var delay faultfs.Delay
 		delay, err = diskDelayOf(d)
+		delay.ID = id
 		r.Delay = map[faultfs.Op][]faultfs.Delay{op: {delay}}
 	case "disk.hang":
 		if each := d.Duration("each"); each > 0 {
-			r.Delay = map[faultfs.Op][]faultfs.Delay{op: {{Add: each}}}
+			r.Delay = map[faultfs.Op][]faultfs.Delay{op: {{Add: each, ID: id}}}
 		} else {
 			r.Hang = []faultfs.Op{op}
 		}
@@ -72,26 +78,40 @@ func rulesOfFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error
 		if d.Has("percent") == d.Has("after") {
 			return r, fmt.Errorf("%s: set either percent or after", kind)
 		}
+		selection.Errno = errno
 		r.Error = []faultfs.Error{{ID: id, Op: op, Errno: errno, Share: d.Float("percent") / 100, After: int64(d.Float("after"))}}
 	case "disk.full":
+		selection.Op, selection.Errno = faultfs.All, syscall.ENOSPC
 		r.Full = []faultfs.Full{{ID: id, Free: int64(d.Float("free_bytes"))}}
 	case "disk.corrupt":
+		selection.Op = faultfs.Read
 		r.Corrupt = []faultfs.Corrupt{{ID: id, Share: d.Float("percent") / 100, Bits: max(int(d.Float("bits")), 1)}}
 	}
 	if err == nil {
 		err = r.Validate()
 	}
 	if plan.FineSelectorParam(kind, d) != "" {
-		scoped := faultfs.Scoped{ID: id, Filter: faultfs.Filter{File: d.String("file")}, Rules: r}
-		if op != diskOp(d) {
-			scoped.Filter.Name = string(diskOp(d))
-		}
+		scoped := faultfs.Scoped{ID: id, Filter: selection.Filter, Rules: r}
 		if r.Error == nil && r.Corrupt == nil && d.Float("percent") < 100 {
 			scoped.Share = d.Float("percent") / 100
 		}
 		r = faultfs.Rules{Scoped: []faultfs.Scoped{scoped}}
 	}
+	r.Faults = []faultfs.Selection{selection}
 	return r, err
+}
+
+// newRuleMaker returns the function that makes the rules of a new fault, each time that its intensity is set.
+func newRuleMaker(kind string) func(fault.Dose) (faultfs.Rules, error) {
+	id, revision := int(tenant.UniqueIDs.Add(1)), 0
+	return func(d fault.Dose) (faultfs.Rules, error) {
+		r, err := rulesOfFault(kind, id, d)
+		if err == nil {
+			revision++
+			r.Faults[0].Revision = revision
+		}
+		return r, err
+	}
 }
 
 // combineRules merges the rules of several faults: delays add up, and the lowest limit and the first error win. If no
@@ -108,6 +128,7 @@ func combineRules(requested []faultfs.Rules) faultfs.Rules {
 		r.Corrupt = append(r.Corrupt, a.Corrupt...)
 		r.Full = append(r.Full, a.Full...)
 		r.Scoped = append(r.Scoped, a.Scoped...)
+		r.Faults = append(r.Faults, a.Faults...)
 		r.NoVolume = r.NoVolume || a.NoVolume
 	}
 	return r
@@ -136,9 +157,7 @@ func (p *slowfsProvider) Probe(ctx context.Context) error {
 }
 
 func (p *slowfsProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	id := int(tenant.UniqueIDs.Add(1))
-	return p.b.slowfsRules.Inject(ctx, site.Nodes, d,
-		func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(p.kind, id, d) })
+	return p.b.slowfsRules.Inject(ctx, site.Nodes, d, newRuleMaker(p.kind))
 }
 
 func (b *Bench) applySlowfsRules(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
@@ -177,7 +196,7 @@ func (p *seccompProvider) Probe(ctx context.Context) error {
 }
 
 func (p *seccompProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	id := int(tenant.UniqueIDs.Add(1))
+	makeRules := newRuleMaker(p.kind)
 	return p.b.seccompRules.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) {
 		nodes, err := p.b.Nodes(site.Nodes)
 		if err != nil {
@@ -189,7 +208,7 @@ func (p *seccompProvider) Inject(ctx context.Context, site fault.Site, d fault.D
 					n.Name(), n.Trapped(), op)
 			}
 		}
-		return rulesOfFault(p.kind, id, d)
+		return makeRules(d)
 	})
 }
 

@@ -50,7 +50,7 @@ var (
 // Mechanisms is the table of storage faults.
 var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	{
-		Kind: "disk.delay", Meter: withDiskChecks("disk.delay", withPartialMeter(newDiskDelayMeter)),
+		Kind: "disk.delay", Meter: ruleMeter("disk.delay", newDiskDelayMeter),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.delay")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.delay")).WithDisk(needsSeccomp),
@@ -66,7 +66,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.hang", Meter: withDiskChecks("disk.hang", withPartialMeter(newHangMeter)),
+		Kind: "disk.hang", Meter: ruleMeter("disk.hang", newHangMeter),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.hang")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.hang")).WithDisk(needsSeccomp),
@@ -78,7 +78,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.rate", Data: true, Meter: withDiskChecks("disk.rate", newDiskRateMeter),
+		Kind: "disk.rate", Data: true, Meter: ruleMeter("disk.rate", newDiskRateMeter),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.rate")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("io.max", newThrottleProvider("disk.rate", "io.max")).WithDisk(needsLoopDevice),
@@ -92,7 +92,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.iops", Data: true, Meter: withDiskChecks("disk.iops", newIOPSMeter),
+		Kind: "disk.iops", Data: true, Meter: ruleMeter("disk.iops", newIOPSMeter),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.iops")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("io.max", newThrottleProvider("disk.iops", "io.max")).WithDisk(needsLoopDevice),
@@ -105,7 +105,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.error", Meter: withDiskChecks("disk.error", withNodeFailures("disk.error", newDiskErrorMeter)),
+		Kind: "disk.error", Meter: ruleMeter("disk.error", newDiskErrorMeter),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("fuse", newSlowfsProvider("disk.error")).WithDisk(needsSlowFS),
 			fault.NewProviderSpec("seccomp", newSeccompProvider("disk.error")).WithDisk(needsSeccomp),
@@ -119,7 +119,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 			100), Share: operationSampling, Print: fault.PrintPercent},
 	},
 	{
-		Kind: "disk.full", Data: true, Meter: withDiskChecks("disk.full", newDiskFullMeter),
+		Kind: "disk.full", Data: true, Meter: ruleMeter("disk.full", newDiskFullMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newSlowfsProvider("disk.full")).WithDisk(needsSlowFS)},
 		Calibration: fault.Calibration[Bench]{
 			Hold:  time.Second,
@@ -127,7 +127,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", newPowerMeter),
+		Kind: "disk.torn", Data: true, Meter: withMountCheck(newPowerMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newPowerLossProvider(true)).WithDisk(needsSlowFS)},
 		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Doses: tornWriteParamSets(0, 25, 50, 75, 99),
@@ -136,7 +136,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "disk.corrupt", Data: true,
-		Meter:     withDiskChecks("disk.corrupt", withNodeFailures("disk.corrupt", newBitFlipMeter)),
+		Meter:     ruleMeter("disk.corrupt", newBitFlipMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("fuse", newSlowfsProvider("disk.corrupt")).WithDisk(needsSlowFS)},
 		Calibration: fault.Calibration[Bench]{Hold: 2 * time.Second, Doses: fault.PercentParamSets(5, 10, 25, 50,
 			100), Share: operationSampling, Print: fault.PrintPercent},
@@ -161,7 +161,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "disk.contend", Meter: withDiskChecks("disk.contend", newDiskContendMeter),
+		Kind: "disk.contend", Meter: withMountCheck(newDiskContendMeter),
 		Providers: []fault.ProviderSpec[Bench]{fault.ProviderFromFuncs("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
 		Calibration: fault.Calibration[Bench]{
 			Hold: 2 * time.Second, Doses: integerParamSets("rate", 10, 25, 50, 100, 200),

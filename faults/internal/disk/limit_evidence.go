@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/faultfs"
 	"brownout/internal/run"
 )
 
@@ -33,25 +32,9 @@ func (l rateLimit) maxRate() float64 { return l.Limit * (1 + limitToleranceFract
 
 // A nodeIO holds the bytes or operations of a node's own processes under a limit.
 type nodeIO struct {
-	Amount float64
-	// MinAmount leaves out what a correct limit may let through early or late, at the ends of each measurement. It is
-	// 0 if that is unknown.
-	MinAmount    float64
+	Amount       float64
 	BusiestSlice float64 // the largest amount in one [throttleSlice]; measured only under a cgroup's limit
 	Time         time.Duration
-}
-
-// addSlowfsCounts adds the I/O between two readings of a limit's counters, unless the limit has changed.
-func (io *nodeIO) addSlowfsCounts(before, after faultfs.LimitStats, elapsed time.Duration) {
-	isSameLimit := before.Limit == after.Limit && after.Limit != faultfs.Limit{}
-	if !isSameLimit || after.Passed < before.Passed { // a power loss resets the counters
-		return
-	}
-
-	credit := max(after.Limit.Bytes*faultfs.BandwidthCredit.Seconds(), 1)
-	io.Amount += float64(after.Passed - before.Passed)
-	io.MinAmount += max(float64(after.Passed-before.Arrived)-credit, 0)
-	io.Time += elapsed
 }
 
 // rate returns the node's mean rate, or 0 if it was not measured.
@@ -69,13 +52,7 @@ func (l rateLimit) saturates(io nodeIO) bool {
 
 // judgeRate compares a node's rate with the limit, and returns that rate. If the node did not saturate the limit, the
 // rate is that of its probe, which has a separate budget of the same size.
-func (l rateLimit) judgeRate(found *fault.Findings, node string, own nodeIO, probe float64) float64 {
-	exceedsLimit := own.MinAmount > l.maxRate()*own.Time.Seconds()
-	rate := probe
-	if exceedsLimit {
-		rate = own.rate()
-	}
-
+func (l rateLimit) judgeRate(found *fault.Findings, node string, own nodeIO, rate float64) float64 {
 	switch {
 	case rate > l.maxRate():
 		found.Mismatch("%s got %s, above the limit of %s (tolerance %.0f%%)", node, l.formatRate(rate),

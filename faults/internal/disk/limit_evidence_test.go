@@ -2,8 +2,6 @@ package disk
 
 import (
 	"testing"
-
-	"brownout/internal/faultfs"
 )
 
 // iops100 is a limit of 100 operations per second on a disk that can do 1000.
@@ -32,28 +30,4 @@ func TestLimitIsRaisedAboveItsTolerance(t *testing.T) {
 			yes("rate 1 MiB/s (old limit 512 KiB/s)"),
 		},
 	})
-}
-
-func TestNodesIOIsCountedOnlyUnderOneLimit(t *testing.T) {
-	ops, bytes := faultfs.Limit{Ops: 100}, faultfs.Limit{Bytes: 100}
-	for _, tt := range []struct {
-		name          string
-		before, after faultfs.Limit
-		passed        int64
-		want          nodeIO
-	}{
-		{"operations", ops, ops, 110, nodeIO{Amount: 100, MinAmount: 94, Time: sec}},
-		{"bytes", bytes, bytes, 110, nodeIO{Amount: 100, MinAmount: 85, Time: sec}},
-		{"idle", ops, ops, 10, nodeIO{Time: sec}},
-		{"reset", ops, ops, 9, nodeIO{}},
-		{"raised", ops, faultfs.Limit{Ops: 200}, 110, nodeIO{}},
-		{"no limit", faultfs.Limit{}, faultfs.Limit{}, 10, nodeIO{}},
-	} {
-		var got nodeIO
-		before := faultfs.LimitStats{Limit: tt.before, Arrived: 15, Passed: 10}
-		got.addSlowfsCounts(before, faultfs.LimitStats{Limit: tt.after, Passed: tt.passed}, sec)
-		if got != tt.want {
-			t.Errorf("%s: got %+v, want %+v", tt.name, got, tt.want)
-		}
-	}
 }

@@ -3,7 +3,6 @@ package disk
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"brownout/cluster"
@@ -11,8 +10,7 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// A limitMeter verifies a limit of slowfs on bytes or operations per second. A node that saturates the limit verifies
-// it with its own I/O. Otherwise a probe does, which slowfs limits in a separate queue.
+// A limitMeter measures a limit of slowfs on bytes or operations per second, with a probe that has its own queue.
 //
 // The probe runs bursts of back-to-back operations. Its rate is taken from the end of a burst's first operation to the
 // end of its last.
@@ -66,7 +64,6 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int)
 	if m.nodes, err = b.Nodes(site.Nodes); err != nil {
 		return nil, err
 	}
-	m.ownIO = make([]nodeIO, len(m.nodes))
 	for _, n := range m.nodes {
 		op := m.op
 		if op == faultfs.All || op == "" {
@@ -83,40 +80,10 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int)
 	return m, nil
 }
 
-// readSlowfsCounts reads the counters of a node's slowfs, even if ctx has ended. They are empty after an error, which
-// leaves the verdict to the probe.
-func readSlowfsCounts(ctx context.Context, n *cluster.Node) faultfs.Stats {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
-	defer cancel()
-	st, _ := n.DiskCounts(ctx)
-	return st
-}
-
-// readLimits returns, for each node, the counters of the lowest limit on the operations that d selects.
-func (m *limitMeter) readLimits(ctx context.Context, d fault.Dose) []faultfs.LimitStats {
-	lowest := make([]faultfs.LimitStats, len(m.nodes))
-	for i, n := range m.nodes {
-		lowestRate := math.Inf(1)
-		for _, l := range readSlowfsCounts(ctx, n).Limits {
-			rate := l.Limit.Ops
-			if m.Unit == "bytes" {
-				rate = l.Limit.Bytes
-			}
-
-			selectsSameCalls := l.Limit.Op == m.op && l.File == d.String("file")
-			if selectsSameCalls && rate > 0 && rate < lowestRate {
-				lowestRate = rate
-				lowest[i] = l
-			}
-		}
-	}
-	return lowest
-}
-
 // samplesIn returns the rates of the bursts within w.
 func (m *limitMeter) samplesIn(w fault.Spans) (burstSamples, error) {
 	s := burstSamples{rateLimit: m.rateLimit, MaxPause: maxBurstPause, Measured: w.Length()}
-	for i, p := range m.probers {
+	for _, p := range m.probers {
 		seen, inFlight, err := p.resultsIn(w)
 		if err != nil {
 			return s, err
@@ -124,7 +91,6 @@ func (m *limitMeter) samplesIn(w fault.Spans) (burstSamples, error) {
 
 		n := burstNode{
 			Node: p.node, BurstOps: p.burstOps, BurstDuration: m.burstDuration(p), InFlight: inFlight,
-			Own: m.ownIO[i],
 		}
 		for _, x := range seen {
 			if t := x.to.Sub(x.from).Seconds(); t > 0 {
@@ -155,19 +121,15 @@ func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	before := m.readLimits(ctx, d)
 	<-ctx.Done()
 	m.windows.Extend(from, time.Now(), min(maxMeasurementGap, m.burstDuration(m.probers[0])/8))
-	for i, after := range m.readLimits(ctx, d) {
-		m.ownIO[i].addSlowfsCounts(before[i], after, time.Since(from))
-	}
 
 	s, err := m.samplesIn(m.windows)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	for i, n := range s.Nodes {
-		if len(n.ProbeRates) >= enoughBursts || m.saturates(n.Own) {
+		if len(n.ProbeRates) >= enoughBursts {
 			m.probers[i].setInterval(time.Second)
 		}
 	}
@@ -200,27 +162,8 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 
 func (m *limitMeter) Close() error { m.probers.close(); return nil }
 
-// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, so that only later
-// bursts count.
-func (m *limitMeter) Again() {
-	m.windows = nil
-	clear(m.ownIO)
-}
-
 // raisedPollInterval is how often the rate is checked after a limit was raised.
 const raisedPollInterval = 100 * time.Millisecond
-
-// Raised waits until the probes' bursts are faster than the old limit allows.
-func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	for _, p := range m.probers {
-		p.setInterval(unlimitedBurstPause)
-		defer p.setInterval(maxBurstPause)
-	}
-	return m.waitForRaise(ctx, func(w fault.Spans) (float64, error) {
-		s, err := m.samplesIn(w)
-		return s.peakRate(), err
-	})
-}
 
 // waitForRaise polls until the rate that peakRateIn returns is clearly above the old limit, or ctx ends.
 func (m *limitMeterState) waitForRaise(

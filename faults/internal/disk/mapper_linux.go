@@ -6,6 +6,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/faultfs"
+	"brownout/internal/run"
 )
 
 // deviceMapperTargets maps each provider to the device-mapper target that injects its fault.
@@ -54,6 +55,65 @@ func (p *deviceMapperProvider) Probe(context.Context) error {
 
 func (p *deviceMapperProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	return p.b.blockFaults.Inject(ctx, site.Nodes, d, p.faultOf)
+}
+
+// NewMeter returns a probe, because the device mapper does not report what it did to a request.
+func (p *deviceMapperProvider) NewMeter(site fault.Site, d fault.Dose) (fault.Meter, error) {
+	if err := fault.CheckProbesEnabled(); err != nil {
+		return nil, err
+	}
+
+	kind, newProbe := "disk.delay", newDiskDelayMeter
+	if p.provider == "dm-flakey" {
+		kind, newProbe = "disk.error", newDiskErrorMeter
+	}
+	probe, err := withMountCheck(newProbe)(p.b, site, d)
+	if err != nil || !p.b.Played {
+		return probe, err
+	}
+	return &deviceMeter{mountMeter: probe.(*mountMeter), kind: kind, op: diskOp(d)}, nil
+}
+
+// A deviceMeter also requires that a node's own calls reached the device. slowfs counts them on their way.
+type deviceMeter struct {
+	*mountMeter
+	kind        string
+	atInjection faultfs.Own
+	op          faultfs.Op
+}
+
+func (m *deviceMeter) Fires() { m.atInjection = m.countCalls(context.Background()) }
+
+func (m *deviceMeter) countCalls(ctx context.Context) (sum faultfs.Own) {
+	for _, n := range m.nodes {
+		for class, counts := range readSlowfsCounts(ctx, n).Ops {
+			if class == m.op || m.op == faultfs.All {
+				sum = sum.Plus(counts.Total)
+			}
+		}
+	}
+	return sum
+}
+
+func (m *deviceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	r, answer, err := m.mountMeter.Measure(ctx, d)
+	if err != nil || !answer.Yes {
+		return r, answer, err
+	}
+
+	now := m.countCalls(ctx)
+	calls := int(now.N - m.atInjection.N)
+	hits := calls
+	if m.kind == "disk.error" {
+		hits = int(now.Failed - m.atInjection.Failed)
+	}
+	r.Values["node_n"], r.Values["node_hits"] = calls, hits
+
+	var found fault.Findings
+	if hits == 0 {
+		found.NoEffect(run.CauseNoAffectedCall, "%s", explainUnaffected(m.kind, m.op, calls, nil))
+	}
+	return found.Answer(r.Values, answer.Why)
 }
 
 // blockDelayOf returns the dm-delay settings for a disk.delay fault with the parameters d. dm-delay counts in whole

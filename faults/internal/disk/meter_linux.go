@@ -145,10 +145,15 @@ func expectErrno(want syscall.Errno) func(_, _ []byte, err error) any {
 	}
 }
 
+// isVerifiedByStatfs reports whether d leaves so much space that it can affect a store even if no operation fails.
+func isVerifiedByStatfs(d fault.Dose) bool {
+	return d.Float("free_bytes") > maxProbeFillBytes && d.String("file") == ""
+}
+
 func newDiskFullMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if free := int64(d.Float("free_bytes")); free > maxProbeFillBytes && d.String("file") == "" {
+	if isVerifiedByStatfs(d) {
 		nodes, err := b.Nodes(site.Nodes)
-		return &spaceMeter{nodes: nodes, requestedFreeBytes: free}, err
+		return &spaceMeter{nodes: nodes, requestedFreeBytes: int64(d.Float("free_bytes"))}, err
 	}
 	m := &failureRateMeter{wantFraction: 1, allAfterOnset: true, effectText: "failed with ENOSPC"}
 	return m.addProbers(b, site, appendOp, expectErrno(syscall.ENOSPC))
@@ -241,7 +246,3 @@ func (m *failureRateMeter) Healed(ctx context.Context) (fault.Reading, fault.Ans
 }
 
 func (m *failureRateMeter) Close() error { m.probers.close(); return nil }
-
-// Again prepares the meter for a repetition of its fault. It discards the earlier measurements, so that only later
-// operations count.
-func (m *failureRateMeter) Again() { m.windows = nil }

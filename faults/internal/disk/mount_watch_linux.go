@@ -19,6 +19,18 @@ type mountMeter struct {
 	knownMounts map[string]mountState // maps each node to the mount that Undone saw first, or first after a remount
 }
 
+// withMountCheck wraps each meter of a constructor in a mountMeter.
+func withMountCheck(newMeter meterConstructor) meterConstructor {
+	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+		m, err := newMeter(b, site, d)
+		if err != nil {
+			return nil, err
+		}
+		nodes, err := b.Nodes(site.Nodes)
+		return &mountMeter{Meter: m, nodes: nodes}, err
+	}
+}
+
 // A mountState is the topmost mount at a node's data directory, and the node's remount count at that time.
 type mountState struct {
 	mount    string

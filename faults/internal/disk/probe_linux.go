@@ -37,7 +37,6 @@ const (
 type diskProber struct {
 	node        string
 	path        string // the path of the probe's file, which the node never uses
-	dir         string // the prober's own directory, or ""; see moveToOwnDir
 	op          faultfs.Op
 	skipSetup   bool   // whether to skip the preparatory I/O before each operation
 	useDirectIO bool   // whether to use O_DIRECT; opBytes must then be a multiple of the page size
@@ -146,9 +145,6 @@ const renamedSuffix = "-renamed"
 func (p *diskProber) removeFiles() {
 	_ = os.Remove(p.path + renamedSuffix)
 	_ = os.Remove(p.path)
-	if p.dir != "" {
-		_ = os.Remove(p.dir)
-	}
 }
 
 // waitForRemount waits until no remount is in progress, and returns the remount count. The count is odd during a
@@ -184,14 +180,11 @@ func (p *diskProber) close() {
 // createFile creates and opens the probe's file. After a power loss, a fault that makes opens fail may already be
 // active. Each attempt then counts as a probe.
 func (p *diskProber) createFile(ctx context.Context) (fd int, err error) {
-	if p.dir != "" {
-		_ = os.Mkdir(p.dir, 0o700) // if this fails, the open reports the error
-	}
 	open := func() error {
 		fd, err = unix.Open(p.path, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
 		return err
 	}
-	probed := p.classify != nil && (p.op == faultfs.Open || p.op == "create")
+	probed := p.classify != nil && p.op == faultfs.Open
 	for _ = open(); err != nil && probed && ctx.Err() == nil && !p.wasRemounted(); p.waitInterval(ctx) {
 		_ = p.probeOnce(open, nil) // open sets err
 	}
@@ -275,14 +268,9 @@ func (p *diskProber) run(ctx context.Context) error {
 			}
 			return err
 		}
-	// the operation is a metadata operation or fsync; for "all", the probe uses fsync, which is the most important
-	// class
-	default:
-		op = p.metadataOp(fd)
-		if op == nil {
-			before = write
-			op = sync
-		}
+	default: // for "all", the probe uses fsync, which is the most important class
+		before = write
+		op = sync
 	}
 	if p.skipSetup {
 		before = noop
@@ -300,22 +288,6 @@ func (p *diskProber) run(ctx context.Context) error {
 		p.waitInterval(ctx)
 	}
 	return nil
-}
-
-// metadataOp returns a function that performs the prober's operation if that operation changes a file's name or size,
-// and otherwise nil.
-func (p *diskProber) metadataOp(fd int) func() error {
-	name := p.path + renamedSuffix
-	create, unlink := func() error { return unix.Mknod(name, 0o600, 0) }, func() error { return unix.Unlink(name) }
-	mkdir, rmdir := func() error { return unix.Mkdir(name, 0o700) }, func() error { return unix.Rmdir(name) }
-	after := func(undo, op func() error) func() error { return func() error { _ = undo(); return op() } }
-	return map[faultfs.Op]func() error{
-		"create": after(unlink, func() error { return os.WriteFile(name, nil, 0o600) }),
-		"unlink": after(create, unlink), "mkdir": after(rmdir, mkdir), "rmdir": after(mkdir, rmdir),
-		"link":      after(unlink, func() error { return unix.Link(p.path, name) }),
-		"truncate":  func() error { return unix.Ftruncate(fd, 0) },
-		"fallocate": func() error { return unix.Fallocate(fd, 0, 0, int64(p.opBytes)) },
-	}[p.op]
 }
 
 // newCacheEvictor returns evict, which drops the first size bytes of a file from the page cache, and release, which

@@ -49,7 +49,6 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	var probers diskProbers
 	switch m := m.Meter.(type) {
 	case *delayMeter:
-		m.observers = nil // the node's own operations have no baseline without the latency
 		probers = m.probers
 	case *limitMeter:
 		probers = m.probers

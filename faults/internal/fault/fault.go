@@ -61,6 +61,9 @@ type SitePreparer interface {
 	PrepareSite(ctx context.Context, site Site, d Dose) error
 }
 
+// A NameChecker is a provider whose faults name something in the nodes' programs, such as a function.
+type NameChecker interface{ CheckName(d Dose) error }
+
 // A MeteredProvider is a provider whose faults need another meter than the one of their kind.
 type MeteredProvider interface {
 	NewMeter(site Site, d Dose) (Meter, error)
@@ -89,8 +92,8 @@ type EndTimeReporter interface {
 	EndedAt() time.Time
 }
 
-// A Meter measures a fault independently of its provider. Each fault has its own meter, which measures before the
-// injection (its baseline), during the fault, and after the heal.
+// A Meter verifies a fault, by probes or as an [EnforcerMeter]. Each fault has its own meter, which measures before
+// the injection (its baseline), during the fault, and after the heal.
 type Meter interface {
 	// Baseline measures the state before the injection. Later measurements are compared with it.
 	Baseline(ctx context.Context) (Reading, error)

@@ -35,6 +35,7 @@ const lockPollInterval = 2 * time.Millisecond
 // A ledgerEntry is the request of the fault with this id.
 type ledgerEntry[V any] struct {
 	id      int
+	owner   Owner
 	request V
 }
 
@@ -66,7 +67,7 @@ func (l *RequestLedger[K, V]) set(ctx context.Context, id int, places []K, v V) 
 		if i := slices.IndexFunc(updated, func(e ledgerEntry[V]) bool { return e.id == id }); i >= 0 {
 			updated[i].request = v
 		} else {
-			updated = append(updated, ledgerEntry[V]{id, v})
+			updated = append(updated, ledgerEntry[V]{id, OwnerOf(ctx), v})
 		}
 		l.entries[k] = updated
 		if err := l.applyAndRecord(ctx, k); err != nil {
@@ -133,6 +134,22 @@ func (l *RequestLedger[K, V]) ApplyCurrentState(ctx context.Context, places []K)
 	return nil
 }
 
+// View calls read with the requests for k, which stay as they are until it returns. own is the index of the owner's
+// request, or -1.
+func (l *RequestLedger[K, V]) View(k K, owner Owner, read func(requests []V, own int)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	read(l.requestsFor(k), slices.IndexFunc(l.entries[k], func(e ledgerEntry[V]) bool { return e.owner == owner }))
+}
+
+func (l *RequestLedger[K, V]) requestsFor(k K) []V {
+	requests := make([]V, len(l.entries[k]))
+	for i, e := range l.entries[k] {
+		requests[i] = e.request
+	}
+	return requests
+}
+
 // HasFault reports whether the node or link k has an active fault.
 func (l *RequestLedger[K, V]) HasFault(k K) bool { return l.NumFaults(k) > 0 }
 
@@ -157,11 +174,7 @@ func (l *RequestLedger[K, V]) HasAtMostOneFault(k K) bool { return l.NumFaults(k
 // applyAndRecord calls Apply with the current requests for k, and adds the change to k's timeline. The caller holds
 // l.mu.
 func (l *RequestLedger[K, V]) applyAndRecord(ctx context.Context, k K) error {
-	vs := make([]V, len(l.entries[k]))
-	for i, e := range l.entries[k] {
-		vs[i] = e.request
-	}
-	begun := time.Now()
+	vs := l.requestsFor(k)
 	if err := l.Apply(ctx, k, vs); err != nil {
 		return err
 	}
@@ -171,7 +184,7 @@ func (l *RequestLedger[K, V]) applyAndRecord(ctx context.Context, k K) error {
 	if l.Past[k] == nil {
 		l.Past[k] = &Timeline[V]{}
 	}
-	l.Past[k].add(Change[V]{begun, time.Now(), vs})
+	l.Past[k].add(Change[V]{time.Now(), vs})
 	return nil
 }
 

@@ -261,15 +261,7 @@ func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.VerifyFunc, 
 		if !n.handleIsValid(l, h) {
 			return fault.Reading{}, fault.Answer{}, errors.New("the fault ended before the fix was measured")
 		}
-		m := h.meter
-		for {
-			w, ok := m.(interface{ About() fault.Meter })
-			if !ok {
-				break
-			}
-			m = w.About()
-		}
-		g, ok := m.(fault.RaisableMeter)
+		g, ok := fault.Unwrap(h.meter).(fault.RaisableMeter)
 		if !ok {
 			return fault.Reading{}, fault.Answer{}, errors.New("the fault's probe cannot verify a raised limit")
 		}

@@ -11,13 +11,12 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/seed"
 )
 
 // registerFault creates the state of a fault and adds it to n.faultRuns. The returned context ends when the fault is
 // cancelled.
 func (n *Nemesis) registerFault(ctx context.Context, f plan.Fault) (*faultRun, context.Context) {
-	ctx, cancelContext := context.WithCancelCause(ctx)
+	ctx, cancelContext := context.WithCancelCause(fault.WithNewOwner(ctx))
 	cancel := func(cause error) {
 		if errors.Is(cause, errRemoved) {
 			fault.MarkRemoved(ctx)
@@ -72,9 +71,6 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 			close(l.injectionDone) // the fault was never injected, so unblock the goroutines that wait for that
 		}
 	}()
-	if l.successor != nil {
-		defer l.successor.handover.closeOffer()
-	}
 	if l.When != nil {
 		n.runTriggered(ctx, l)
 		return
@@ -83,9 +79,9 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 		n.runRounds(ctx, l)
 		return
 	}
-	a := n.inheritMeter(ctx, l)
+	var a *placement
 	var err error
-	if a == nil && n.sleepUntil(ctx, l.plannedTime(l.baselineAt)) {
+	if n.sleepUntil(ctx, l.plannedTime(l.baselineAt)) {
 		a, err = n.selectAndBaseline(ctx, l, l.plannedTime(l.Start), n.selectDeadline(l))
 	}
 	if ctx.Err() != nil {
@@ -95,15 +91,6 @@ func (n *Nemesis) runFault(ctx context.Context, l *faultRun) {
 	if err != nil {
 		n.recordFailure(l, fmt.Errorf("%w: %w", errNotApplied, err))
 		return
-	}
-	switch resetMeter, ok := meterResetFunc(a.meter); {
-	case l.successor == nil:
-	case !ok:
-		l.successor.handover.closeOffer()
-	case l.handover == nil:
-		// This is the first of a series of faults that share a meter. Each later fault resets the meter before it
-		// starts, so do the same here.
-		resetMeter()
 	}
 	if l.onRequest { // its duration does not include the baseline
 		delay := n.clock.Now() - l.Start
@@ -134,98 +121,6 @@ func (n *Nemesis) recordFailure(l *faultRun, err error) {
 		Remedy: fault.RemedyOf(err),
 	}
 	n.emit(e.WithError(err))
-}
-
-// A placement holds the nodes or links that were selected for a fault, and the meter that has taken its baseline there.
-type placement struct {
-	site          fault.Site
-	roleHolders   []roleHolder
-	meter         fault.Meter // nil if the fault cannot be measured
-	noMeterReason string      // why meter is nil
-	// baselineFaults are the other faults that were active during the baseline and that affect the meter's
-	// measurements.
-	baselineFaults []activeFault
-}
-
-func (p *placement) close() {
-	if p != nil && p.meter != nil {
-		p.meter.Close() // a meter only observes, so an error from Close does not matter
-	}
-}
-
-// selectAndBaseline resolves the fault's selectors, takes the meter's baseline, and waits until the time due. It then
-// resolves the selectors again, because a fault must hit the node that has the role at that time. If the selected nodes
-// or links have changed, it starts over. Selectors that match no node are retried until the deadline.
-func (n *Nemesis) selectAndBaseline(ctx context.Context, l *faultRun, due, deadline dueTimeFunc) (*placement, error) {
-	for try := 1; ; try++ {
-		a, err := n.resolvePlacement(ctx, l, deadline)
-		if err != nil {
-			return nil, err
-		}
-		selectedAt := n.clock.Now()
-		if err := n.admitRequest(ctx, l, a.site); err != nil {
-			return nil, err
-		}
-		a.meter, err = n.newMeter(l, a.site)
-		if err != nil {
-			a.noMeterReason = "no probe: " + err.Error()
-		} else {
-			baselineCtx, cancel := context.WithTimeout(ctx, fault.BaselineTimeout)
-			a.baselineFaults = n.interferingFaults(l, a.site)
-			if _, err = a.meter.Baseline(baselineCtx); err != nil {
-				a.close()
-				a.meter = nil
-				a.noMeterReason = "no baseline: " + err.Error()
-			}
-			cancel()
-		}
-		if !n.sleepUntil(ctx, due) || !dependsOnRoles(l.Fault) || try == maxBaselineAttempts {
-			return a, ctx.Err()
-		}
-		if l.onRequest && n.clock.Now()-selectedAt < rolePollInterval/2 {
-			return a, nil
-		}
-		current, err := n.resolvePlacement(ctx, l, deadline)
-		if err != nil {
-			a.close()
-			return nil, err
-		}
-		if slices.Equal(current.site.Names(), a.site.Names()) {
-			a.roleHolders = current.roleHolders
-			return a, nil
-		}
-		a.close()
-	}
-}
-
-func (n *Nemesis) newMeter(l *faultRun, site fault.Site) (fault.Meter, error) {
-	provider, hasOwnMeter := l.provider.Provider.(fault.MeteredProvider)
-	if hasOwnMeter {
-		return provider.NewMeter(site, l.injectionParams)
-	}
-	return n.env.Meter(l.Kind, site, l.injectionParams)
-}
-
-// resolvePlacement reads the nodes' statuses and applies the fault's selectors. If the selectors match no node, an
-// election may be in progress, so it retries until the deadline.
-func (n *Nemesis) resolvePlacement(ctx context.Context, l *faultRun, deadline dueTimeFunc) (*placement, error) {
-	for {
-		st := n.statusesFor(ctx, l)
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		// Each attempt restarts the same random stream, so the same roles select the same nodes.
-		site, err := resolveSite(l.Fault, st, seed.Stream(n.seed, "fault/"+l.ID))
-		if err == nil {
-			return &placement{site: site, roleHolders: roleHoldersOf(l.Fault, site, st)}, nil
-		}
-		if n.clock.Now() > deadline() {
-			return nil, fmt.Errorf("select %s: %w", describeSelectors(l.Fault), err)
-		}
-		if !fault.Sleep(ctx, rolePollInterval/4) {
-			return nil, ctx.Err()
-		}
-	}
 }
 
 // injectUntilEnd injects a fault, keeps it active until its end, and always heals it.
@@ -287,6 +182,8 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	gracePeriod := meterGracePeriod
 	if fault.WasRemoved(ctx) {
 		gracePeriod = removalGracePeriod
+	} else if a.readsEnforcer() {
+		gracePeriod = enforcerGracePeriod
 	}
 	var obs *observation
 	select {
@@ -372,10 +269,6 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		return nil
 	}
 	n.markHealed(l, healed, a.site.Names())
-	if l.passMeter(ctx, a) {
-		n.reportHealFromSuccessor(l)
-		return nil
-	}
 	n.verifyHeal(ctx, l, a)
 	return nil
 }

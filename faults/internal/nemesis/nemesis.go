@@ -28,6 +28,7 @@ const (
 	maxBaselineAttempts = 3                     // limit on the baselines that are taken if the selected role keeps moving
 	settleTime          = 30 * time.Millisecond // time from the injection until the meter starts measuring
 	meterGracePeriod    = 5 * time.Millisecond  // how long after a fault's end the heal waits for the meter
+	enforcerGracePeriod = 50 * time.Millisecond // the same for the final reading of a [fault.EnforcerMeter]
 	rolePollInterval    = 200 * time.Millisecond
 	firstMeasureTime    = time.Second // length of the first measurement, after which a live view can show a result
 	maxHealAttempts     = 3
@@ -133,9 +134,6 @@ type faultRun struct {
 
 	onRequest bool // true if [Nemesis.Add] started the fault
 
-	successor *faultRun      // the fault that takes over this fault's meter, or nil; see meterSuccessors
-	handover  *meterHandover // delivers the meter of the preceding fault; nil if there is none
-
 	timeline     *clock.Line // converts Start and End to clock times; it is the plan's line until a trigger fires
 	injected     atomic.Bool
 	progress     *triggerProgress // progress of the fault's trigger; nil if the fault has no trigger
@@ -145,9 +143,9 @@ type faultRun struct {
 	triggerWatch      *triggerWatch // the armed trigger of the fault; nil until the trigger has fired
 
 	// Guarded by Nemesis.mu.
-	healEvent        run.Event // the event with the result of the heal verification
-	healCheckedAfter string    // id of the fault after which healEvent was measured; "" if it was not
-	active           bool
+	healEvent     run.Event // the event with the result of the heal verification
+	readsEnforcer bool      // true if the fault's meter is a [fault.EnforcerMeter]
+	active        bool
 	// true once the fault has ended for good, and only the verification of its heal remains
 	healed   bool
 	handle   *faultHandle // nil while fixes cannot change the fault
@@ -229,10 +227,6 @@ func (n *Nemesis) startFaults(ctx context.Context, fs []plan.Fault) (runs []*fau
 		}
 		runs = append(runs, faultRun)
 		contexts = append(contexts, ctx)
-	}
-	for i, next := range meterSuccessors(fs) {
-		runs[i].successor = runs[next]
-		runs[next].handover = newMeterHandover()
 	}
 	for i, faultRun := range runs {
 		go n.runFault(contexts[i], faultRun)

@@ -30,7 +30,13 @@ func freezesNodes(f plan.Fault) bool {
 }
 
 // firstMeasurement returns how long after the injection the meter starts, and when it gives its first result.
-func (r *faultRun) firstMeasurement() (settle, length time.Duration) {
+func (r *faultRun) firstMeasurement(a *placement) (settle, length time.Duration) {
+	if a.readsEnforcer() && r.onRequest {
+		return 0, firstMeasureTime / 64
+	}
+	if a.readsEnforcer() {
+		return 0, firstMeasureTime
+	}
 	if !r.onRequest || r.Profile != nil {
 		return settleTime, firstMeasureTime
 	}
@@ -42,6 +48,8 @@ func (r *faultRun) firstMeasurement() (settle, length time.Duration) {
 	}
 
 	switch plan.SubsystemOf(r.Kind) {
+	case plan.SubsystemCPU:
+		return 0, firstMeasureTime
 	case plan.SubsystemDisk, plan.SubsystemRequests, plan.SubsystemDNS, plan.SubsystemNetwork:
 		return settleTime, firstMeasureTime / 4
 	}
@@ -89,7 +97,7 @@ func (n *Nemesis) hasFailedForGood(l *faultRun, obs *observation, elapsed time.D
 func (n *Nemesis) excuseEarlyRemoval(l *faultRun, a *placement, obs *observation) {
 	cause := run.CauseOf(obs.values)
 	isTooShort := cause == run.CauseTooShort || (cause == "" && obs.duration < n.timeToJudge(l))
-	if a.meter == nil || obs.effect == run.EffectVerified || !isTooShort {
+	if a.meter == nil || a.readsEnforcer() || obs.effect == run.EffectVerified || !isTooShort {
 		return
 	}
 

@@ -167,6 +167,28 @@ func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.
 	return report, errors.Join(errs...)
 }
 
+// CheckNames returns a [*Refusal] for each prepared fault that names a function that no node has.
+func (n *Nemesis) CheckNames(fs []plan.Fault) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	triggers, hasTriggers := n.env.(interface{ CheckFunction(*plan.Trigger) error })
+
+	var errs []error
+	for _, f := range fs {
+		var err error
+		if provider, ok := n.providerChoices[f.ID].Provider.(fault.NameChecker); ok {
+			err = provider.CheckName(f.Params)
+		}
+		if err == nil && hasTriggers && f.When != nil && f.When.Function != "" {
+			err = triggers.CheckFunction(f.When)
+		}
+		if err != nil {
+			errs = append(errs, &Refusal{f.ID, err})
+		}
+	}
+	return errors.Join(errs...)
+}
+
 // PrepareSites sets up the nodes that the faults would select now; see [fault.SitePreparer]. Call it before the load.
 func (n *Nemesis) PrepareSites(ctx context.Context, fs []plan.Fault) error {
 	statuses := sync.OnceValue(func() []cluster.Status { return n.env.Statuses(ctx) })

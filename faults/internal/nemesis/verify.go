@@ -58,7 +58,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		n.updateState(l, obs)
 		return obs
 	}
-	settle, length := l.firstMeasurement()
+	settle, length := l.firstMeasurement(a)
 	if at, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, at.Add(-min(healMargin, time.Until(at)/4)))
@@ -81,7 +81,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 			// Refresh the list of interfering faults. It may include a fault that has ended since, and waiting for that
 			// fault to be active again would never end.
 			others = n.interferingFaults(l, a.site)
-			note = overlapNote(l.Kind, a.baselineFaults, others)
+			note = overlapNote(a.baselineFaults, others)
 		}
 		window, cancel := n.contextWhileFaultsUnchanged(ctx, l, a.site, others)
 		if c != nil {
@@ -115,7 +115,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		cancel()
 
 		elapsed := n.clock.Now() - began
-		if l.onRequest && err == nil && !answer.Yes {
+		if l.onRequest && err == nil && !answer.Yes && !a.readsEnforcer() {
 			if obs.effect == run.EffectVerified && !l.canRefute(ctx, r, windowStart) {
 				r, answer = fault.Reading{Values: obs.values}, fault.Answer{Yes: true, Why: strings.TrimSuffix(obs.why, note)}
 			} else if r.LacksOnlyLoad && early { // the user may send load later
@@ -161,9 +161,9 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		} else if early && obs.effect == run.EffectVerified { // the meter failed early: measure again after a pause
 			early = !fault.Sleep(ctx, verifyRetryInterval)
 		}
-		// A pause may end while its meter still waits for the node. That measurement has missed the end.
-		missedEnd := errors.Is(context.Cause(limited), errInterimMeasurement) && endsItself(l.Fault) &&
-			obs.effect != run.EffectVerified
+		// A fault may end while its meter is still busy with an interim result, which has then missed the end.
+		needsEnd := a.readsEnforcer() || ((endsItself(l.Fault) || l.onRequest) && obs.effect != run.EffectVerified)
+		missedEnd := needsEnd && errors.Is(context.Cause(limited), errInterimMeasurement)
 		if (ctx.Err() != nil && !missedEnd) || early {
 			return obs
 		}
@@ -176,7 +176,8 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		}
 		// Double the length of the next measurement. Keep it short while the fault has not yet affected a node, so that
 		// the first effect is reported promptly.
-		if m, ok := a.meter.(interface{ UnmetYet() bool }); !ok || !m.UnmetYet() || length < firstMeasureTime {
+		m, ok := a.meter.(interface{ UnmetYet() bool })
+		if isUnmet := obs.lacksOnlyLoad || (ok && m.UnmetYet()); !isUnmet || length < firstMeasureTime {
 			length *= 2
 		}
 	}
@@ -195,33 +196,15 @@ func (n *Nemesis) updateState(l *faultRun, obs *observation) {
 
 // overlapNote returns a suffix for a meter's message that names the other faults that were active at the baseline and
 // during the measurement, or "" if there were none.
-func overlapNote(kind string, base, now []activeFault) string {
+func overlapNote(base, now []activeFault) string {
 	if slices.Equal(base, now) {
 		if now == nil {
 			return ""
 		}
 		return "; on top of " + listFaults(now) + ", already active at baseline"
 	}
-	if canSubtractOtherFaults(kind, base, now) {
-		return fmt.Sprintf("; other active faults: %s (at baseline: %s); their effect is subtracted",
-			cmp.Or(listFaults(now), "none"), cmp.Or(listFaults(base), "none"))
-	}
 	return fmt.Sprintf("; note: other active faults changed between the baseline (%s) and the measurement (%s)",
 		cmp.Or(listFaults(base), "none"), cmp.Or(listFaults(now), "none"))
-}
-
-// canSubtractOtherFaults reports whether the meter of a kind of fault can subtract the effect of the faults that began
-// or ended since its baseline. Network meters can do so for other network faults, except for net.flood, which sends
-// real traffic.
-func canSubtractOtherFaults(kind string, base, now []activeFault) bool {
-	predictable := func(kind string) bool { return plan.EffectsOf(kind, nil).Any(plan.AltersPackets) }
-	for _, f := range slices.Concat(base, now) {
-		unchanged := slices.Contains(base, f) && slices.Contains(now, f)
-		if !unchanged && !predictable(f.kind) {
-			return false
-		}
-	}
-	return predictable(kind)
 }
 
 // An activeFault is another active fault that affects the meter of the fault being measured.
@@ -288,7 +271,7 @@ func (n *Nemesis) interferingFaults(l *faultRun, site fault.Site) []activeFault 
 
 func (n *Nemesis) interferingFaultsLocked(l *faultRun, site fault.Site) (others []activeFault) {
 	for _, o := range n.faultRuns {
-		if o != l && o.active && meterIsAffectedBy(l.Kind, site, o.Kind, o.site) {
+		if o != l && o.active && !l.readsEnforcer && meterIsAffectedBy(l.Kind, site, o.Kind, o.site) {
 			f := activeFault{id: o.ID, kind: o.Kind, hasProfile: o.Profile != nil}
 			if f.hasProfile {
 				f.percent = int(math.Round(o.severity * 100))
@@ -372,7 +355,10 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	e := run.Event{Type: run.FaultHealVerified, Fault: l.ID, Kind: l.Kind, Healed: run.HealedNo}
 	defer func() {
 		if e.T != 0 {
-			n.recordHealResult(l, e)
+			n.mu.Lock()
+			l.healEvent = e
+			n.mu.Unlock()
+			n.emit(e)
 		}
 	}()
 	if a.meter == nil {
@@ -392,9 +378,6 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 		defer stop()
 	}
 	canCheckBeside := func(now []activeFault) bool {
-		if l.onRequest && canSubtractOtherFaults(l.Kind, a.baselineFaults, now) {
-			return true
-		}
 		return !slices.ContainsFunc(now, func(o activeFault) bool { return !slices.Contains(a.baselineFaults, o) })
 	}
 	if l.onRequest && !canCheckBeside(n.interferingFaults(l, a.site)) {
@@ -409,7 +392,7 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	}
 	note := ""
 	if !slices.Equal(others, a.baselineFaults) {
-		note = overlapNote(l.Kind, a.baselineFaults, others)
+		note = overlapNote(a.baselineFaults, others)
 	}
 	timeout := fault.VerifyTimeout
 	if ctx.Err() != nil {
@@ -462,16 +445,6 @@ func (n *Nemesis) verifyHeal(ctx context.Context, l *faultRun, a *placement) {
 	}
 }
 
-// recordHealResult emits the result of verifying the heal of the fault l. It also stores the result in l, so that
-// earlier faults that passed their meter on to l can report it too.
-func (n *Nemesis) recordHealResult(l *faultRun, e run.Event) {
-	n.mu.Lock()
-	l.healEvent = e
-	l.healCheckedAfter = l.ID
-	n.mu.Unlock()
-	n.emit(e)
-}
-
 // A measureTimeEstimator is an environment that knows how long its meters need to verify a fault.
 type measureTimeEstimator interface {
 	// LooksFor returns how long the meter of a kind of fault must observe to verify the intensity d.
@@ -483,7 +456,7 @@ type measureTimeEstimator interface {
 // short is no evidence against the fault.
 func (n *Nemesis) checkTooShort(l *faultRun, a *placement, obs *observation) string {
 	timer, ok := n.env.(measureTimeEstimator)
-	if !ok || a.meter == nil || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) ||
+	if !ok || a.meter == nil || a.readsEnforcer() || l.hasNoPlannedEnd || l.Profile != nil || endsItself(l.Fault) ||
 		obs.effect == run.EffectVerified ||
 		len(n.interferingFaults(l, a.site)) > 0 {
 		return ""

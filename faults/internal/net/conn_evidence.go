@@ -13,7 +13,7 @@ import (
 const (
 	minResetFraction = 2.0 / 3 // fraction of the periodic resets that each probe connection must get
 	maxLateBytes     = 2       // bytes that may have arrived before a fault and be read only after it began
-	// minHalfOpenPassRate is the fraction of the UDP probes and of the unaffected connection attempts that must
+	// minHalfOpenPassRate is the fraction of the unaffected connection attempts that must
 	// succeed.
 	minHalfOpenPassRate = 0.8
 )
@@ -108,13 +108,12 @@ func judgeResetHeal(conns []connSample) (fault.Reading, fault.Answer, error) {
 type halfOpenSamples struct {
 	Conns     []connSample  // the probe connections that were opened before the fault
 	Dials     proportion    // the attempts to open a new connection that succeeded
-	UDP       proportion    // the UDP probes that arrived
 	Duration  time.Duration // length of the measurement
 	Survivors proportion    // the target's connections from the baseline that are still open
 }
 
 // judgeHalfOpen checks that established connections stay open but carry no data, that new connections pass or fail as
-// requested, and that UDP is unaffected.
+// requested.
 func judgeHalfOpen(s halfOpenSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	var f fault.Findings
 	silent := 0
@@ -141,17 +140,14 @@ func judgeHalfOpen(s halfOpenSamples, d fault.Dose) (fault.Reading, fault.Answer
 	case !dropsNew && float64(s.Dials.K) < minHalfOpenPassRate*float64(s.Dials.N):
 		f.Mismatch("only %d of %d connection attempts succeeded", s.Dials.K, s.Dials.N)
 	}
-	if s.UDP.N > 0 && s.UDP.fraction() < minHalfOpenPassRate {
-		f.Mismatch("only %d of %d UDP probes arrived, so more than TCP is affected", s.UDP.K, s.UDP.N)
-	}
 
 	values := map[string]any{
 		"silent": silent, "n": len(s.Conns), "connects": s.Dials.K, "connects_n": s.Dials.N,
-		"udp_passed": s.UDP.K, "udp_n": s.UDP.N, "tcp_conns": s.Survivors.N, "tcp_open": s.Survivors.K,
+		"tcp_conns": s.Survivors.N, "tcp_open": s.Survivors.K,
 	}
 	why := fmt.Sprintf("%d of %d probe connections are half-open; %d of %d new connections succeeded, "+
-		"%d of %d UDP probes arrived; %d of the target's %d connections are still open",
-		silent, len(s.Conns), s.Dials.K, s.Dials.N, s.UDP.K, s.UDP.N, s.Survivors.K, s.Survivors.N)
+		"%d of the target's %d connections are still open",
+		silent, len(s.Conns), s.Dials.K, s.Dials.N, s.Survivors.K, s.Survivors.N)
 	return f.Answer(values, why)
 }
 

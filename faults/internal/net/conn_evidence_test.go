@@ -64,22 +64,19 @@ func TestResetIsHealedWhenConnectionsStayUp(t *testing.T) {
 func TestHalfOpenConnectionsStayOpenAndSilent(t *testing.T) {
 	conn := func(c connSample) halfOpenSamples {
 		return halfOpenSamples{
-			Conns: []connSample{c}, Dials: proportion{9, 10}, UDP: proportion{99, 100},
+			Conns: []connSample{c}, Dials: proportion{9, 10},
 			Duration: time.Second, Survivors: proportion{3, 4},
 		}
 	}
 	dials := func(succeeded, tried int) halfOpenSamples {
 		return changed(conn(connSample{}), func(s *halfOpenSamples) { s.Dials = proportion{succeeded, tried} })
 	}
-	udp := func(arrived, sent int) halfOpenSamples {
-		return changed(conn(connSample{}), func(s *halfOpenSamples) { s.UDP = proportion{arrived, sent} })
-	}
 
 	checkRows(t, judgeHalfOpen, fault.Dose{"new": "pass"}, []row[halfOpenSamples]{
 		{"no effect", conn(connSample{Delivered: 50, Echoed: 50}), no("0 of 1 probe connections are half-open")},
 		{"most late bytes", conn(connSample{Delivered: 2, Echoed: 2}), yes("").with(map[string]any{
 			"silent": 1, "n": 1, "connects": 9, "connects_n": 10,
-			"udp_passed": 99, "udp_n": 100, "tcp_conns": 4, "tcp_open": 3,
+			"tcp_conns": 4, "tcp_open": 3,
 		})},
 		{"too many delivered", conn(connSample{Delivered: 3}), no("still delivered 3 bytes")},
 		{"too many echoed", conn(connSample{Echoed: 3}), no("still returned 3 bytes")},
@@ -87,9 +84,6 @@ func TestHalfOpenConnectionsStayOpenAndSilent(t *testing.T) {
 		{"fewest new connections", dials(80, 100), yes("")},
 		{"too few new connections", dials(79, 100), no("only 79 of 100 connection attempts")},
 		{"stalled dialer", dials(0, 0), tooShort(2, "no connection attempt in 1s")},
-		{"fewest UDP probes", udp(80, 100), yes("")},
-		{"too few UDP probes", udp(79, 100), no("more than TCP is affected")},
-		{"no UDP probe was free of other faults", udp(0, 0), yes("")},
 	})
 	checkRows(t, judgeHalfOpen, fault.Dose{"one_way": true}, []row[halfOpenSamples]{
 		{"the other way still works", conn(connSample{Echoed: 3}), yes("")},

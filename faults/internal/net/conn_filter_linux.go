@@ -48,8 +48,7 @@ func (b *Bench) watchSelectedConns(links []fault.Link, d fault.Dose) (*tcpWatche
 	return w, nil
 }
 
-// newConnMeter is like [newLinkMeter] for a fault on TCP connections. The fault's filter applies only to connections,
-// not to the meter's packet probes.
+// newConnMeter is like [newLinkMeter] for a fault on TCP connections.
 func newConnMeter(b *Bench, site fault.Site, d fault.Dose) (m linkMeter, err error) {
 	if m, err = newLinkMeter(b, site, nil); err == nil {
 		m.filter, err = connFilterOf(d)
@@ -159,13 +158,12 @@ func (m *connFilterMeter) Fires() {
 
 // impairmentsOf returns the impairments that other faults have applied to the packets of the probe connection c.
 func (m *connFilterMeter) impairmentsOf(c *tcpProbe) (all []wire.Impairment) {
-	probeMeter := linkMeter{b: m.bench, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
 	for _, l := range withReverseLinks([]fault.Link{c.link}) {
-		for _, s := range probeMeter.impairmentHistory(l, m.startTime, time.Now()) {
-			all = append(all, wire.Compose(s.Requests...))
-		}
+		all = append(all, m.bench.linkFaults.Timeline(l).Since(m.startTime)...)
+		all = append(all, m.bench.netemFaults.Timeline(l).Since(m.startTime)...)
 	}
-	return all
+	packet := wire.Packet{Protocol: wire.TCP, Port: c.port}
+	return slices.DeleteFunc(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(packet) })
 }
 
 func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -193,7 +191,7 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 		control.Impairments = m.impairmentsOf(c)
 		s.Controls = append(s.Controls, control)
 	}
-	s.Target = m.sampleTarget(int64(m.maxMatchingConns))
+	s.Target = m.bench.sampleTarget(m.links, m.filter, int64(m.maxMatchingConns))
 	return fault.Judge(judgeConnFilter, s, d)
 }
 

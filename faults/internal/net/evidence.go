@@ -6,49 +6,19 @@ import (
 
 	"brownout/faults/internal/fault"
 	"brownout/internal/quantity"
-	"brownout/internal/run"
-	"brownout/internal/wire"
 )
 
 const (
 	arrivalTimeout = 100 * time.Millisecond // longer than a packet takes on a healthy link on a busy host
 	minProbes      = 3                      // smallest number of probes on a link that allows a conclusion
-	// medianErrorFactor is the standard error of a median, as a multiple of the standard error of a mean.
-	medianErrorFactor = 1.25
 )
 
-// A linkImpairments holds the impairments of one link at the baseline and during the measurement of a fault.
-type linkImpairments struct {
-	AtBaseline wire.Impairment // the fault-free impairment combined with the other faults at the baseline
-	Others     wire.Impairment // the fault-free impairment combined with the other faults during the measurement
-	Combined   wire.Impairment // Others combined with the meter's own fault
-}
-
-// A probedLink is a link with its baseline and its impairments, from which a meter predicts the results of its probes.
-type probedLink struct {
-	Link fault.Link
-	linkImpairments
-	BaselineDelays []time.Duration
-	BaselineLoss   proportion
-
-	delayDists distributionCache
-}
-
-// noteIfAllMasked records an inconclusive finding if other faults partition all of a fault's links. unmasked is the
-// number of links that they do not partition.
-func noteIfAllMasked(f *fault.Findings, unmasked int) {
-	if unmasked == 0 {
-		f.Unknown(run.CauseOtherFault, "another fault partitions all of its links and masks it")
+// describeSampled formats a number of links, as in "2 links" or "50 of 600 links".
+func describeSampled(sampled, total int) string {
+	if sampled < total {
+		return fmt.Sprintf("%d of %s", sampled, quantity.Plural(total, "link"))
 	}
-}
-
-// describeProbed formats a count of n links. If only a sample of the fault's links was probed, it adds their total, as
-// in "50 of 600 links".
-func describeProbed(n, probed, total int, noun string) string {
-	if probed < total {
-		return fmt.Sprintf("%d of %s", n, quantity.Plural(total, noun))
-	}
-	return quantity.Plural(n, noun)
+	return quantity.Plural(total, "link")
 }
 
 // A tcpSummary holds the kernel's statistics of the target's connections. A meter reports them, but they do not affect

@@ -9,7 +9,6 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/fault/evidencetest"
 	"brownout/internal/run"
-	"brownout/internal/wire"
 )
 
 const (
@@ -84,28 +83,6 @@ func changed[S any](samples S, change func(*S)) S {
 }
 
 func repeat[T any](n int, value T) []T { return slices.Repeat([]T{value}, n) }
-
-// quietLink returns a link with these impairments, on a host that neither delays nor loses packets.
-func quietLink(own, others wire.Impairment) probedLink {
-	return probedLink{
-		Link:            n1n2,
-		linkImpairments: linkImpairments{Others: others, Combined: wire.Compose(own, others)},
-		BaselineDelays:  make([]time.Duration, 10),
-		BaselineLoss:    proportion{0, 10},
-	}
-}
-
-// quietControl returns the reverse direction of [quietLink], without any impairment.
-func quietControl() probedLink {
-	l := quietLink(wire.Impairment{}, wire.Impairment{})
-	l.Link = n2n1
-	return l
-}
-
-// jitteryBaseline returns delays with a median of 0 and this p90.
-func jitteryBaseline(p90 time.Duration) []time.Duration {
-	return append(make([]time.Duration, 8), p90, p90)
-}
 
 // busyWakeups returns the wake-up latencies of a host that is usually late by 1ms.
 func busyWakeups() []time.Duration { return append(make([]time.Duration, 20), repeat(80, ms)...) }

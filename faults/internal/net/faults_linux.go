@@ -20,8 +20,7 @@ type Bench struct {
 	baselineRemovals fault.RequestLedger[fault.Link, bool]
 	baselineRemoved  sync.Map // maps a link to whether [Bench.RemoveBaselineImpairment] has removed its baseline delay and limit
 
-	plannedFilters plannedFilters
-	connDrops      connDropCounts
+	connDrops connDropCounts
 }
 
 // BenchOf returns the state of the network faults that is stored in b, and creates it on first use.
@@ -63,7 +62,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.delay", Meter: withPacketFilter(newDelayMeter),
+		Kind: "net.delay", Meter: packetMeter(effectDelayed, delayImpairment),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("wire", emulatorProviderFor(delayImpairment)),
 			fault.NewProviderSpec("netem", netemProviderFor(delayImpairment)),
@@ -74,7 +73,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.loss", Meter: withPacketFilter(NewLossMeter),
+		Kind: "net.loss", Meter: packetMeter(effectLost, lossImpairment),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("wire", emulatorProviderFor(lossImpairment)),
 			fault.NewProviderSpec("netem", netemProviderFor(lossImpairment)),
@@ -85,7 +84,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.duplicate", Meter: withPacketFilter(NewDuplicationMeter),
+		Kind: "net.duplicate", Meter: packetMeter(effectDuplicated, duplicateImpairment),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("wire", emulatorProviderFor(duplicateImpairment)),
 			fault.NewProviderSpec("netem", netemProviderFor(duplicateImpairment)),
@@ -96,7 +95,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.reorder", Meter: withPacketFilter(NewReorderMeter),
+		Kind: "net.reorder", Meter: packetMeter(effectReordered, reorderImpairment),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("wire", emulatorProviderFor(reorderImpairment)),
 			fault.NewProviderSpec("netem", netemProviderFor(reorderImpairment)),
@@ -107,7 +106,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.corrupt", Meter: withPacketFilter(NewCorruptionMeter),
+		Kind: "net.corrupt", Meter: packetMeter(effectCorrupted, corruptImpairment),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("wire", emulatorProviderFor(corruptImpairment)),
 			fault.NewProviderSpec("netem", netemProviderFor(corruptImpairment)),
@@ -118,7 +117,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.rate", Meter: withPacketFilter(newRateMeter),
+		Kind: "net.rate", Meter: packetMeter(effectLimited, rateImpairment),
 		Providers: []fault.ProviderSpec[Bench]{
 			fault.NewProviderSpec("wire", newRateProvider),
 			fault.NewProviderSpec("netem", netemProviderFor(rateImpairment)),
@@ -129,7 +128,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.mtu", Meter: withPacketFilter(newMTUMeter),
+		Kind: "net.mtu", Meter: packetMeter(effectDropped, dropImpairment),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("ebpf", newPartitionProvider)},
 		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Doses: mtuCalibrationParams, Links: calibrationLinks,
@@ -137,7 +136,7 @@ var Mechanisms = fault.ToCommonBench(BenchOf, []fault.Mechanism[Bench]{
 		},
 	},
 	{
-		Kind: "net.partition", Meter: withPacketFilter(newPartitionMeter),
+		Kind: "net.partition", Meter: packetMeter(effectDropped, dropImpairment),
 		Providers: []fault.ProviderSpec[Bench]{fault.NewProviderSpec("ebpf", newPartitionProvider)},
 		Calibration: fault.Calibration[Bench]{
 			Hold: time.Second, Doses: partitionCalibrationParams, Links: calibrationLinks,
@@ -224,13 +223,11 @@ func packetSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
 
 // lossSampling is like packetSampling, for net.loss. It returns zeros if the loss is not random.
 func lossSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
-	m := packetEffectMeter{effect: effectLost}
-	m.impairmentOf = lossImpairment
-	share, errorFactor, err := m.requestedFraction(d)
-	if d.Has("every") || err != nil {
+	imp, err := lossImpairment(d)
+	if d.Has("every") || d.Has("first") || err != nil {
 		return 0, 0, 0
 	}
-	return share, errorFactor, idleBurstProbeRate * achievableProbeFraction
+	return lossRate(imp), burstErrorFactor(imp), idleBurstProbeRate * achievableProbeFraction
 }
 
 func printDelay(r *fault.Row, d, v fault.Dose) {

@@ -34,77 +34,6 @@ func (t targetTraffic) answerMissed(values map[string]any, what string) (fault.R
 	return f.Answer(values, "")
 }
 
-// packetFilterSamples are the samples of a fault with a packet filter, once its effect on the selected packets is
-// verified.
-type packetFilterSamples struct {
-	Selected passedCheck
-	Target   targetTraffic
-	Controls []controlPackets
-}
-
-// A controlPackets holds the probes that fail one condition of a filter, from the periods in which no fault selected
-// them.
-type controlPackets struct {
-	Name  string // such as "another port"
-	Links []controlPacketLink
-}
-
-type controlPacketLink struct {
-	controlDelays
-	Affected proportion // the probes that were lost or duplicated
-}
-
-// judgePacketFilter checks that the fault spares the packets that its filter does not select, and that the target sent
-// some that it does select.
-func judgePacketFilter(s packetFilterSamples, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	packets := describeFilter(s.Target.Filter, "packets")
-	why := fmt.Sprintf("%s; the target sent %d %s", s.Selected.Why, s.Target.Matched, packets)
-
-	var f fault.Findings
-	total := 0
-	for _, c := range s.Controls {
-		sent, deviations := c.check()
-		total += sent
-		for _, deviation := range deviations {
-			f.Mismatch("probes of %s: %s", c.Name, deviation)
-		}
-		if sent == 0 {
-			why += fmt.Sprintf("; no probe of %s was free of other faults", c.Name)
-		} else if deviations == nil {
-			why += fmt.Sprintf("; %d probes of %s were unaffected", sent, c.Name)
-		}
-	}
-
-	values := maps.Clone(s.Selected.Values)
-	values["matched_packets"] = s.Target.Matched
-	values["control_n"] = total
-	if f.IsEmpty() && s.Target.isMissed() {
-		return s.Target.answerMissed(values, "sent no "+packets)
-	}
-	return f.Answer(values, why)
-}
-
-// check returns the number of probes, and describes any effect on them.
-func (c controlPackets) check() (sent int, deviations []string) {
-	var delays []controlDelays
-	for _, l := range c.Links {
-		delays = append(delays, l.controlDelays)
-	}
-	_, deviations = checkControlDelays(delays)
-
-	for _, l := range c.Links {
-		got := l.Affected
-		sent += got.N
-		exceedsNoise := got.K > minProbes && got.fraction() > hostNoiseFraction
-		mayBeFullQueue := l.FaultFree.RateBitsPerSec > 0 && got.K < got.N
-		if exceedsNoise && !mayBeFullQueue {
-			deviations = append(deviations,
-				fmt.Sprintf("%s should be unaffected, but lost or duplicated %d of %d", l.Link, got.K, got.N))
-		}
-	}
-	return sent, deviations
-}
-
 // connFilterSamples are the samples of a fault that drops only some TCP connections, once it is verified on those.
 type connFilterSamples struct {
 	Selected    passedCheck
@@ -153,7 +82,7 @@ func judgeConnFilter(s connFilterSamples, _ fault.Dose) (fault.Reading, fault.An
 }
 
 func mayDropPackets(imp wire.Impairment) bool {
-	return imp.Partition || lossRate(imp) > 0 || imp.RateBitsPerSec > 0
+	return lossRate(imp) > 0 || imp.RateBitsPerSec > 0
 }
 
 // describeFilter describes what a filter selects, as in "TCP packets on port 2380".

@@ -22,10 +22,18 @@ const (
 // floodSamples are the samples of net.flood. Rates are in bits per second.
 type floodSamples struct {
 	Receivers []floodReceiver
-	Links     []linkDelays
+	Links     []floodedLink
 	Capacity  float64 // bandwidth of the slowest link at the baseline
 	SentRate  float64 // traffic that the virtual switch forwarded or dropped on the links; 0 if it has no counters
 	TCP       tcpSummary
+}
+
+// A floodedLink holds the probes that shared a link with the flood.
+type floodedLink struct {
+	Link          fault.Link
+	Limit         int64 // of other faults, in bits per second; 0 if there is none
+	BaselineDelay time.Duration
+	arrivals
 }
 
 // A floodReceiver holds the rates of all traffic that arrived at an endpoint, in bits per second.
@@ -85,7 +93,7 @@ func judgeFlood(s floodSamples, d fault.Dose) (fault.Reading, fault.Answer, erro
 func (s floodSamples) currentCapacity() float64 {
 	capacity := s.Capacity
 	for _, l := range s.Links {
-		if limit := float64(l.Others.RateBitsPerSec); limit > 0 {
+		if limit := float64(l.Limit); limit > 0 {
 			capacity = min(capacity, limit)
 		}
 	}
@@ -94,15 +102,14 @@ func (s floodSamples) currentCapacity() float64 {
 
 func (s floodSamples) effectOnProbes() (addedDelays []time.Duration, lost proportion) {
 	for _, l := range s.Links {
-		addedDelays = append(addedDelays, subtractDelay(l.Delays, stats.Quantile(l.BaselineDelays, 0.5))...)
+		addedDelays = append(addedDelays, subtractDelay(l.Delays, l.BaselineDelay)...)
 		lost.add(l.lost())
 	}
 	return addedDelays, lost
 }
 
-// floodHealSamples are the samples after the heal of net.flood, once the links' latency is back at the baseline.
+// floodHealSamples are the samples after the heal of net.flood.
 type floodHealSamples struct {
-	Latency   passedCheck
 	Receivers []floodReceiver
 	Requested float64 // the flood's rate on each link; 0 if it was never measured
 }
@@ -112,10 +119,10 @@ func judgeFloodHeal(s floodHealSamples) (fault.Reading, fault.Answer, error) {
 	for _, r := range s.Receivers {
 		maxRate := max(healedFloodFraction*r.FloodRate, r.BaselineRate) + healedFloodMargin
 		if r.HealedRate > maxRate || r.stillReceives(s.Requested) {
-			return fault.AnswerNo(s.Latency.Values, "%s still receives %s", r.Name, fault.FormatBitRate(r.HealedRate))
+			return fault.AnswerNo(nil, "%s still receives %s", r.Name, fault.FormatBitRate(r.HealedRate))
 		}
 	}
-	return fault.AnswerYes(s.Latency.Values, "%s", s.Latency.Why)
+	return fault.AnswerYes(nil, "the receivers' traffic has dropped")
 }
 
 // stillReceives reports whether a flood of the requested rate clearly remains, even if it is below healedFloodMargin:

@@ -10,15 +10,14 @@ import (
 func TestFloodMustReachItsReceivers(t *testing.T) {
 	// The receiver got 1 Mbit/s at the baseline.
 	receiving := func(rate, capacity float64) floodSamples {
-		link := probedLink{Link: n1n2, BaselineDelays: []time.Duration{ms}}
 		return floodSamples{
 			Receivers: []floodReceiver{{Name: "n2", BaselineRate: 1e6, FloodRate: rate}},
-			Links:     []linkDelays{{link, arrivals{4, []time.Duration{2 * ms, 3 * ms, 4 * ms}}}},
+			Links:     []floodedLink{{n1n2, 0, ms, arrivals{4, []time.Duration{2 * ms, 3 * ms, 4 * ms}}}},
 			Capacity:  capacity,
 			SentRate:  12e6,
 		}
 	}
-	limited := func(s *floodSamples) { s.Links[0].Others.RateBitsPerSec = 5e6 }
+	limited := func(s *floodSamples) { s.Links[0].Limit = 5e6 }
 	twoLinks := func(s *floodSamples) { s.Links = repeat(2, s.Links[0]) }
 	stalled := func(s *floodSamples) { s.Links[0].arrivals = arrivals{} }
 
@@ -42,11 +41,11 @@ func TestFloodMustReachItsReceivers(t *testing.T) {
 func TestFloodIsHealedWhenTrafficDrops(t *testing.T) {
 	// The request was 1 Mbit/s on each link.
 	rates := func(baseline, flood, healed float64) floodHealSamples {
-		return floodHealSamples{somePassedCheck(), []floodReceiver{{"n2", baseline, flood, healed}}, 1e6}
+		return floodHealSamples{[]floodReceiver{{"n2", baseline, flood, healed}}, 1e6}
 	}
 	checkHealRows(t, judgeFloodHeal, []row[floodHealSamples]{
 		{"the flood outlasts the heal", rates(1e6, 20e6, 20e6), no("n2 still receives 20 Mbit/s")},
-		{"most", rates(1e6, 20e6, 11e6), yes("verified").with(map[string]any{"percent": 5.0})},
+		{"most", rates(1e6, 20e6, 11e6), yes("has dropped")},
 		{"too much", rates(1e6, 20e6, 11.01e6), no("still receives")},
 		{"a small flood outlasts the heal", rates(0, 1e6, 1e6), no("still receives 1 Mbit/s")},
 		{"half of a small flood", rates(1e6, 2e6, 1.5e6), yes("")},

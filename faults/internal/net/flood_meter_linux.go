@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,18 +13,21 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/internal/stats"
 	"brownout/internal/sys/netns"
+	"brownout/internal/sys/stamp"
 )
 
 // A floodMeter measures how much more traffic than at the baseline arrives at the receivers' network devices. It also
 // measures the effect on other traffic, as the delay and loss of probes.
 type floodMeter struct {
 	linkMeter
-	capacity      float64 // bandwidth of the slowest link in bits per second; 0 if unknown
-	trainShape    trainShape
-	receivers     []receiver
-	baselineRates []float64 // each receiver's traffic at the baseline, in bits per second
-	totals        floodTotals
-	requested     float64 // the rate on each link in the latest measurement, in bits per second
+	probes         *prober
+	baselineDelays []time.Duration // the median of each link
+	capacity       float64         // bandwidth of the slowest link in bits per second; 0 if unknown
+	trainShape     trainShape
+	receivers      []receiver
+	baselineRates  []float64 // each receiver's traffic at the baseline, in bits per second
+	totals         floodTotals
+	requested      float64 // the rate on each link in the latest measurement, in bits per second
 }
 
 // floodTotals are the counts summed over all measurements of a flood.
@@ -38,7 +42,7 @@ func newFloodMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	if err != nil {
 		return nil, err
 	}
-	f := &floodMeter{linkMeter: m, trainShape: b.trainShapeFor(d.Float("limit_bits_per_s"), 0, m.packet)}
+	f := &floodMeter{linkMeter: m, trainShape: b.trainShapeFor(d.Float("limit_bits_per_s"), 0)}
 	if f.receivers, err = b.receivers(m.links); err != nil {
 		return nil, err
 	}
@@ -47,17 +51,22 @@ func newFloodMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	ctx = fault.WithRequest(ctx, nil) // the rate of the other traffic needs a full baseline
 	from := time.Now()
 	bits, err := m.receivedBits()
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2,
-		totalProbeRate), 1, probeSize)
-	if err != nil {
+	r := m.watchConns(m.links)
+	if m.probes, err = newProber(m.b, m.links, stamp.Flow{}); err != nil {
 		return r, err
 	}
+	m.probes.startSparse()
+	fault.Sleep(ctx, baselineDuration)
+	for i := range m.links {
+		probes := m.probes.completedIn(i, fault.Spans{{To: time.Now()}}, 0)
+		m.baselineDelays = append(m.baselineDelays, stats.Quantile(probeDelays(probes), 0.5))
+	}
+
 	after, err := m.receivedBits()
 	if err != nil {
 		return r, err
@@ -67,7 +76,7 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 
 	// Measure the capacity last, so that the packets of that measurement do not count as baseline traffic.
-	trains, err := newProber(m.b, m.links, m.probeFlow())
+	trains, err := newProber(m.b, m.links, stamp.Flow{})
 	if err != nil {
 		return r, err
 	}
@@ -134,15 +143,7 @@ func (m *floodMeter) receivedBits() (bits []float64, err error) {
 // counters.
 func (m *floodMeter) offeredBits() (bits float64) {
 	for _, l := range m.links {
-		from, to, err := m.b.switchPorts(l)
-		if err != nil {
-			return 0
-		}
-		c, err := m.b.Cluster.Switch().Counters(from, to)
-		if err != nil {
-			return 0
-		}
-		bits += 8 * float64(c.Bytes)
+		bits += 8 * float64(m.b.counters(l).Bytes)
 	}
 	return bits
 }
@@ -154,7 +155,7 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	m.observe(ctx, d)
+	m.observe(ctx)
 	after, err := m.receivedBits()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
@@ -173,9 +174,9 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 
 	seconds := m.totals.elapsed.Seconds()
 	s := floodSamples{Receivers: m.receiverRates(seconds), Capacity: m.capacity, SentRate: m.totals.sentBits / seconds}
-	for i := range m.links {
+	for i, l := range m.links {
 		seen := m.probes.completedIn(i, m.measuredSpans, time.Second/2)
-		s.Links = append(s.Links, linkDelays{m.probedLink(i), arrivalsOf(seen)})
+		s.Links = append(s.Links, floodedLink{l, m.impairments[i].RateBitsPerSec, m.baselineDelays[i], arrivalsOf(seen)})
 	}
 	s.TCP = m.tcp.summarize()
 	return fault.Judge(judgeFlood, s, d)
@@ -197,21 +198,23 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	from := time.Now()
-	r, answer, err := m.checkDelayHealed(ctx, maxHealedDelay)
-	if err != nil || !answer.Yes {
-		return r, answer, err
-	}
+	fault.Sleep(ctx, healCheckDuration)
 	after, err := m.receivedBits()
 	if err != nil {
-		return r, answer, err
+		return fault.Reading{}, fault.Answer{}, err
 	}
 
 	receivers := m.receiverRates(max(m.totals.elapsed.Seconds(), 1e-3))
 	for i := range receivers {
 		receivers[i].HealedRate = (after[i] - before[i]) / time.Since(from).Seconds()
 	}
-	s := floodHealSamples{Latency: newPassedCheck(r, answer), Receivers: receivers, Requested: m.requested}
+	s := floodHealSamples{Receivers: receivers, Requested: m.requested}
 	return fault.JudgeHeal(judgeFloodHeal, s)
+}
+
+func (m *floodMeter) Close() error {
+	m.probes.close()
+	return m.linkMeter.Close()
 }
 
 // receivedBytes returns how many bytes the devices of a network namespace have received, excluding loopback.
@@ -239,4 +242,24 @@ func parseReceivedBytes(text string) (sum int64, err error) {
 		}
 	}
 	return sum, nil
+}
+
+// A receiver is the endpoint at which a link ends, with its network namespace.
+type receiver struct {
+	name string
+	ns   *os.File
+}
+
+// receivers returns the distinct receiving ends of links.
+func (b *Bench) receivers(links []fault.Link) (all []receiver, err error) {
+	for _, l := range links {
+		_, ns, err := b.Endpoint(l.To)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(all, func(p receiver) bool { return p.name == l.To }) {
+			all = append(all, receiver{l.To, ns})
+		}
+	}
+	return all, nil
 }

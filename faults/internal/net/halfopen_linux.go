@@ -132,12 +132,7 @@ func newHalfOpenMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 const dialInterval = 150 * time.Millisecond // time between connection attempts on each link
 
 func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
-	r, err = m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2,
-		totalProbeRate), 1, probeSize)
-	if err != nil {
-		return r, err
-	}
-	// Open the probe connections only after startProbing has counted the target's connections.
+	r = m.watchConns(m.links) // before the probes connect, so that only the target's connections count
 	if m.establishedConns, err = startTCPProbes(ctx, m.b, m.links, m.filter.Ports[0]); err != nil {
 		return r, err
 	}
@@ -171,7 +166,7 @@ func (m *halfOpenMeter) dialLoop(ctx context.Context, l fault.Link) {
 }
 
 func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	m.observe(ctx, d)
+	m.observe(ctx)
 
 	s := halfOpenSamples{Duration: m.measuredSpans.Length()}
 	for _, c := range m.establishedConns.probes {
@@ -180,9 +175,6 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		s.Conns = append(s.Conns, c.sample(m.measuredSpans.TrimStart(inFlightTime)))
 	}
 	s.Dials = m.countDials()
-	for i := range m.probes.links {
-		s.UDP.add(countProbes(m.faultFreeProbes(i, arrivalTimeout), (*probeRecord).arrived))
-	}
 	s.Survivors = m.tcp.countSurvivors()
 	return fault.Judge(judgeHalfOpen, s, d)
 }

@@ -96,7 +96,7 @@ func corruptImpairment(d fault.Dose) (wire.Impairment, error) {
 
 // dropImpairment converts the parameters of net.partition or net.mtu to an impairment that drops the selected packets.
 func dropImpairment(d fault.Dose) (wire.Impairment, error) {
-	imp := wire.Impairment{Partition: true}
+	imp := wire.Impairment{Partition: true, Reject: d.Bool("reject")}
 	if d.Bool("icmp") {
 		imp.TooBig = int(d.Float("size_bytes"))
 	}

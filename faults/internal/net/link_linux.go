@@ -46,7 +46,20 @@ func (p *linkProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	if err == nil && d.Bool("icmp") {
 		inj = icmpMTUInjection{inj, p.bench, site.Links}
 	}
+	if err == nil && d.Bool("reject") && d.String("protocol") != "udp" {
+		p.bench.resetIdleConns(ctx, site.Links, d)
+	}
 	return inj, err
+}
+
+// resetIdleConns resets the connections on rejecting links at once, so that a client that only waits learns of the
+// fault too. Where the kernel cannot destroy sockets, a connection is reset by its next packet instead.
+func (b *Bench) resetIdleConns(ctx context.Context, links []fault.Link, d fault.Dose) {
+	// A destroyed socket reports ECONNABORTED. The client's must get ECONNRESET, as from a real server.
+	fromNodes := slices.DeleteFunc(withReverseLinks(links), func(l fault.Link) bool { return l.From == cluster.ClientName })
+	if reset, err := b.injectReset(ctx, fault.Site{Links: fromNodes}, d); err == nil {
+		_ = reset.Heal(ctx) // a single reset leaves nothing to undo
+	}
 }
 
 func (p *linkProvider) Prepare(ctx context.Context, d fault.Dose) error {

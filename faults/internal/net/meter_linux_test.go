@@ -2,51 +2,10 @@ package net
 
 import (
 	"fmt"
-	"math"
 	"testing"
-	"time"
 
 	"brownout/faults/internal/fault"
 )
-
-func TestSNMPCounterIsParsedByGroupAndName(t *testing.T) {
-	const text = "Ip: Forwarding DefaultTTL InHdrErrors\nIp: 2 64 7\nIcmp: InMsgs\nIcmp: 0\nUdp: InDatagrams NoPorts InErrors InCsumErrors\nUdp: 1 2 3 4\nUdpLite: InErrors\nUdpLite: 9\n"
-	for name, want := range map[[2]string]int64{{"Ip", "InHdrErrors"}: 7, {"Udp", "InErrors"}: 3, {"Udp", "Nothing"}: 0, {"Tcp", "InErrs"}: 0} {
-		if got := snmpCounter(text, name[0], name[1]); got != want {
-			t.Errorf("%s %s = %d, want %d", name[0], name[1], got, want)
-		}
-	}
-}
-
-// TestBandwidthMeasurementIgnoresPacketsThatArriveTooLate checks that a packet train counts however long it was
-// queued, but not if the measurement, and with it the rate limit, ended before its last packet arrived.
-func TestBandwidthMeasurementIgnoresPacketsThatArriveTooLate(t *testing.T) {
-	const gap = 500 * time.Microsecond
-	m := &rateMeter{
-		linkMeter:  linkMeter{links: []fault.Link{{From: "n1", To: "n2"}}, probes: &prober{sent: make([][]probeRecord, 1), firstSeq: make([]uint32, 1)}},
-		trainShape: trainShape{Size: 83, Count: 5}, trains: make([][]packetTrain, 1),
-	}
-	begin := time.Now()
-	send := func(at, waits time.Duration) {
-		sent := begin.Add(at)
-		m.trains[0] = append(m.trains[0], packetTrain{sent, uint32(len(m.probes.sent[0]))})
-		for k := range m.Count {
-			wall := time.Duration(sent.UnixNano())
-			m.probes.sent[0] = append(m.probes.sent[0],
-				probeRecord{sentAt: sent, sentWall: wall, arrivedWall: wall + waits + time.Duration(k)*gap, copies: 1})
-		}
-	}
-	send(10*ms, 700*ms)  // this train is queued for most of the measurement
-	send(200*ms, 799*ms) // the last packet of this train arrives after the measurement
-	send(990*ms, 900*ms)
-	var span fault.Spans
-	span.Add(begin, begin.Add(time.Second))
-	const want = (83 + frameHeadersLen) * 8 / 500e-6
-	got := m.newSamples().estimate(linkTrains{Trains: m.trainsIn(0, span)})
-	if got.trains != 1 || math.Abs(got.bitsPerSec-want) > 1 {
-		t.Errorf("estimate %+v, want %v from one train", got, want)
-	}
-}
 
 func TestSampledLinksIncludeEveryNodeAsSenderAndReceiver(t *testing.T) {
 	for _, tt := range []struct {

@@ -35,37 +35,6 @@ func (m icmpMTUInjection) Heal(ctx context.Context) error {
 	return nil
 }
 
-// An mtuMeter verifies that packets that exceed the fault's size limit by one byte are lost, and that their senders get
-// an ICMP message if the fault requests that.
-type mtuMeter struct{ partitionMeter }
-
-func newMTUMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m, err := newLinkMeter(b, site, d)
-	if err != nil {
-		return nil, err
-	}
-	if m.filter.Above >= b.linkMTU() {
-		return nil, fault.ErrorWithRemedy("lower size", "no packet is above %dB, since network.mtu is %d",
-			m.filter.Above, b.linkMTU())
-	}
-	m.impairmentOf = dropImpairment
-	return &mtuMeter{partitionMeter{m}}, nil
-}
-
-func (m *mtuMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	r, answer, err := m.partitionMeter.Measure(ctx, d)
-	if err != nil || !answer.Yes || !d.Bool("icmp") {
-		return r, answer, err
-	}
-
-	s := icmpSamples{Drops: newPassedCheck(r, answer)}
-	for _, l := range m.links {
-		sender := m.probes.sockets[l.From].(craftedSocket)
-		s.Links = append(s.Links, icmpLink{l, sender.FragmentationNeeded.Load()})
-	}
-	return fault.Judge(judgeICMP, s, d)
-}
-
 var mtuCalibrationParams = []fault.Dose{
 	{"size_bytes": int64(576)},
 	{"size_bytes": int64(1400)},

@@ -7,14 +7,45 @@ import (
 	"brownout/internal/wire"
 )
 
-// A packetEffect is an effect on packets that probes can count. Its value describes an affected probe in messages.
+// A packetEffect is what a fault does to packets. Its value describes an affected packet in messages.
 type packetEffect string
 
 const (
+	effectDelayed    packetEffect = "delayed"
+	effectLimited    packetEffect = "limited"
+	effectDropped    packetEffect = "dropped" // all that the fault selects
 	effectLost       packetEffect = "lost"
 	effectDuplicated packetEffect = "duplicated"
 	effectReordered  packetEffect = "reordered"
+	effectCorrupted  packetEffect = "corrupted"
 )
+
+// countIn returns how many packets the link emulator has affected, out of those that it could have affected.
+func (e packetEffect) countIn(t wire.Tally) proportion {
+	switch e {
+	case effectDuplicated:
+		return proportion{t.Duplicated, t.Packets - t.Lost}
+	case effectReordered:
+		return proportion{t.Reordered, t.Admitted}
+	case effectCorrupted:
+		return proportion{t.Corrupted, t.Admitted}
+	}
+	return proportion{t.Lost, t.Packets}
+}
+
+// enforcedRate returns the expected result of countIn under an impairment.
+func (e packetEffect) enforcedRate(imp wire.Impairment) float64 {
+	switch e {
+	case effectDuplicated:
+		return imp.Duplicate
+	case effectReordered:
+		return imp.Reorder
+	case effectCorrupted:
+		return imp.Corrupt
+	}
+	imp.Corrupt = 0
+	return lossRate(imp)
+}
 
 // burstLen is the number of probes sent back to back.
 const burstLen = 10

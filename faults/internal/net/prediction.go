@@ -48,23 +48,12 @@ func delayDistribution(imp wire.Impairment) fault.Distribution {
 
 func fractionalPart(x float64) float64 { return x - math.Floor(x) }
 
-// A distributionCache holds results of [delayDistribution], which can be slow to compute. A nil cache stores nothing.
-type distributionCache map[wire.Impairment]fault.Distribution
-
-func (c distributionCache) of(imp wire.Impairment) fault.Distribution {
-	if dist, ok := c[imp]; ok {
-		return dist
-	}
-	dist := delayDistribution(imp)
-	if c != nil {
-		c[imp] = dist
-	}
-	return dist
-}
-
 // lossRate returns the fraction of packets that an impairment drops or corrupts. It does not include drops from a full
 // queue.
 func lossRate(imp wire.Impairment) float64 {
+	if imp.Partition {
+		return 1
+	}
 	pass := (1 - imp.Loss) * (1 - imp.GE.Mean()) * (1 - imp.Corrupt)
 	if imp.LossEvery > 0 {
 		pass *= 1 - 1/float64(imp.LossEvery)
@@ -78,10 +67,6 @@ func duplicateRate(imp wire.Impairment) float64 {
 	p := imp.Duplicate
 	c := imp.Corrupt
 	return p * (1 - c) / (1 + p*c)
-}
-
-func delayVaries(imp wire.Impairment) bool {
-	return imp.Jitter > 0 || imp.Trace != "" || imp.Reorder > 0
 }
 
 // jitterReorders reports whether the jitter or the delay trace of an impairment reorders packets.

@@ -18,9 +18,7 @@ type probeRecord struct {
 	sentWall    time.Duration // send time on CLOCK_REALTIME
 	arrivedWall time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
 	copies      int
-	round       int   // number of the send on its link, counting the sends that a stride skipped
-	size        int32 // bytes of payload
-	corrupted   bool  // true if the probe arrived with a changed payload
+	corrupted   bool // true if the probe arrived with a changed payload
 }
 
 func (p *probeRecord) lost() bool { return p.arrivedWall == 0 }

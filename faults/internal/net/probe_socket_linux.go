@@ -1,6 +1,7 @@
 package net
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -35,13 +36,35 @@ func (s craftedSocket) send(to probeSocket, _ []byte, frames [][]byte) {
 
 var lastFlowID atomic.Uint32
 
-// probeFlow returns the flow of the meter's probes, or the zero value if they use ordinary UDP sockets.
-func (m *linkMeter) probeFlow() stamp.Flow {
-	if m.packet.Port == 0 {
+// probePacketsFor returns a packet of this size that a filter selects, and one that fails each of its conditions. Port 0
+// stands for an ordinary UDP socket.
+func probePacketsFor(f wire.Filter, size int) []wire.Packet {
+	if f == (wire.Filter{}) {
+		return []wire.Packet{{Protocol: wire.UDP, Size: size}}
+	}
+
+	protocol, port := cmp.Or(f.Protocol, wire.TCP), cmp.Or(f.Ports[0], discardPort)
+	packets := []wire.Packet{{Protocol: protocol, Port: port, Size: size}}
+	if f.Ports[0] != 0 {
+		packets = append(packets, wire.Packet{Protocol: protocol, Port: discardPort, Size: size})
+	}
+	if f.Protocol != 0 {
+		packets = append(packets, wire.Packet{Protocol: wire.TCP + wire.UDP - protocol, Port: port, Size: size})
+	}
+	if f.Above > 0 {
+		packets = append(packets, wire.Packet{Protocol: protocol, Port: port, Size: f.Above})
+	}
+	return packets
+}
+
+const discardPort = 9
+
+// flowFor returns a new flow for probes like p, or the zero value if they use ordinary UDP sockets.
+func flowFor(p wire.Packet) stamp.Flow {
+	if p.Port == 0 {
 		return stamp.Flow{}
 	}
-	ports := [2]uint16{m.packet.Port, unlistedPort(append(m.b.plannedFilters.list(), m.filter))}
-	return stamp.Flow{ID: uint16(lastFlowID.Add(1)), Protocol: m.packet.Protocol, Ports: ports}
+	return stamp.Flow{ID: uint16(lastFlowID.Add(1)), Protocol: p.Protocol, Ports: [2]uint16{p.Port, discardPort}}
 }
 
 func openProbeSocket(at endpointResolver, name string, flow stamp.Flow) (probeSocket, error) {
@@ -64,12 +87,9 @@ func openProbeSocket(at endpointResolver, name string, flow stamp.Flow) (probeSo
 	return udpSocket{s}, s.MarkProbe()
 }
 
-// trainShapeFor returns the shape of the packet trains for a link with a rate of limit bits per second and a queue of
-// queue bytes. It keeps the packet size within the range that probes like p can have on this cluster.
-func (b *Bench) trainShapeFor(limit float64, queue int, p wire.Packet) trainShape {
-	minSize := minProbeSize
-	if p.Port != 0 {
-		minSize = probeHeaderSize + stamp.TCPExtraHeaderBytes
-	}
-	return trainShapeFor(limit, queue, minSize, b.maxProbeSize())
+// trainShapeFor returns the shape of the packet trains for a link of this cluster, with a rate of limit bits per second
+// and a queue of queue bytes.
+func (b *Bench) trainShapeFor(limit float64, queue int) trainShape {
+	minSize := max(minProbeSize, probeHeaderSize+stamp.TCPExtraHeaderBytes)
+	return trainShapeFor(limit, queue, minSize, min(mtu, b.linkMTU())-ipUDPHeadersLen)
 }

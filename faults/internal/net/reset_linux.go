@@ -109,19 +109,14 @@ func newResetMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 		return newIdleMeter(b, site, d, true)
 	}
 	m, err := newConnMeter(b, site, d)
-	m.controlLinks = nil
 	return &resetMeter{linkMeter: m, interval: d.Interval().Max()}, err
 }
 
 func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.tcp = newTCPWatcher(m.b, m.links)
-	m.tcp.filter = m.filter
-	values := map[string]any{"n": len(m.links)}
-	// do this before opening probe connections, so that only the target's connections are counted
-	m.tcp.recordBaseline(values)
+	r := m.watchConns(m.links) // before the probes connect, so that only the target's connections count
 	var err error
 	m.conns, err = startTCPProbes(ctx, m.b, m.links, m.filter.Ports[0])
-	return fault.Reading{Values: values}, err
+	return r, err
 }
 
 // Undone always returns "", because resets do not depend on the state of the switch.
@@ -132,7 +127,7 @@ const resetNoticeTimeout = time.Second
 
 func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if m.interval > 0 {
-		m.observe(ctx, d)
+		m.observe(ctx)
 	} else { // a single reset has already happened, or is about to
 		for end := time.Now().Add(resetNoticeTimeout); time.Now().Before(end) && m.minClosedConns() == 0; {
 			fault.Sleep(context.WithoutCancel(ctx), tcpProbeRedialDelay)

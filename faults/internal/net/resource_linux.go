@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"brownout/faults/internal/fault"
+	"brownout/internal/sys/stamp"
 )
 
 // Resources returns the fault-free delays that the network's topology configures, each with the links that it applies
@@ -31,7 +32,7 @@ func (b *Bench) Resources() (all []fault.Resource) {
 			Name: "network.delay", Site: fault.Site{Links: links[i]}, Dose: params,
 			NewMeter: func() (fault.Meter, error) {
 				m := linkMeter{b: b, links: sampleLinks(links[i]), allFaultLinks: links[i]}
-				return &topologyMeter{delayMeter{linkMeter: m}}, nil
+				return &topologyMeter{linkMeter: m}, nil
 			},
 		})
 	}
@@ -39,17 +40,37 @@ func (b *Bench) Resources() (all []fault.Resource) {
 }
 
 // A topologyMeter compares the absolute one-way latency of fault-free links with their requested delay.
-type topologyMeter struct{ delayMeter }
+type topologyMeter struct {
+	linkMeter
+	probes *prober
+}
+
+func (m *topologyMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
+	if m.probes, err = newProber(m.b, m.links, stamp.Flow{}); err == nil {
+		m.probes.startSparse()
+		fault.Sleep(ctx, baselineDuration)
+	}
+	return fault.Reading{}, err
+}
+
+func (m *topologyMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
+	return fault.AnswerNo(nil, "the delays of the topology are permanent")
+}
+
+func (m *topologyMeter) Close() error {
+	m.probes.close()
+	return nil
+}
 
 func (m *topologyMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	s := topologySamples{Requested: m.b.faultFreeImpairment(m.links[0]), TotalLinks: len(m.allFaultLinks)}
-	timeout := m.delayDists.of(s.Requested)(1) + arrivalTimeout
+	timeout := delayDistribution(s.Requested)(1) + arrivalTimeout
 
 	wakeups := fault.StartWakeupProbe(true)
 	fault.Sleep(ctx, timeout)
 	s.WakeupLatencies = wakeups.Stop()
 
-	sent := fault.Spans{{From: m.startTime, To: time.Now()}}
+	sent := fault.Spans{{To: time.Now()}}
 	for i, l := range m.links {
 		s.Links = append(s.Links, topologyLink{l, probeDelays(m.probes.completedIn(i, sent, timeout))})
 	}

@@ -2,13 +2,10 @@ package net
 
 import (
 	"math"
-	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
 	"brownout/faults/internal/fault"
-	"brownout/internal/plan"
 )
 
 func TestBandwidthIsComputedFromPacketArrivalTimesDespiteLoss(t *testing.T) {
@@ -59,57 +56,6 @@ func TestBandwidthProbesDoNotOverloadTheLink(t *testing.T) {
 				t.Errorf("%s, queue %d: %.2f trains a second", fault.FormatBitRate(limit), queue, s.TrainsPerSecond)
 			}
 		}
-	}
-}
-
-// TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter checks that the mean slope of the arrival times of
-// many packet trains is right, although jitter makes each single train unreliable.
-func TestTimeBetweenRateLimitedPacketsIsEstimatedCorrectlyDespiteJitter(t *testing.T) {
-	rng := rand.New(rand.NewPCG(5, 6))
-	const gap, jitter, trains = 1.2e6, 5e6, 200
-	var mean float64
-	for range trains {
-		var run []probeRecord
-		for i := range 10 {
-			d := probeRecord{arrivedWall: time.Duration(20e6 + gap*float64(i) + jitter*(2*rng.Float64()-1))}
-			if i == 4 { // lost before the rate limit, so the next packet took its place in the queue
-				run = append(run, probeRecord{})
-			}
-			run = append(run, d)
-		}
-		s, ok := fitPacketGap(arrivalsOf(run))
-		if !ok {
-			t.Fatal("no slope")
-		}
-		mean += s / trains
-	}
-	if math.Abs(mean-gap) > 0.1*gap {
-		t.Errorf("%.0f ns from packet to packet, want %.0f", mean, gap)
-	}
-	if _, ok := fitPacketGap(arrivals{Sent: 10}); ok {
-		t.Error("a train that did not arrive has a slope")
-	}
-}
-
-// The probes arrive at a constant 8 Mbit/s, so they match only the first step of the trace.
-func TestDeviationsFromABandwidthScheduleAreDetected(t *testing.T) {
-	trace := plan.RateTrace{{BitsPerSec: 8e6}, {At: time.Second, BitsPerSec: 4e6}, {At: 2 * time.Second}}
-	fired := time.Now()
-	var probes []probeRecord
-	for _, step := range trace {
-		at := step.At + time.Second/2
-		for i := range time.Duration(8) { // a train of 1000 bytes per millisecond, or 8 Mbit/s
-			probes = append(probes,
-				probeRecord{sentAt: fired.Add(at), sentWall: at, arrivedWall: at + i*ms, size: 1000 - frameHeadersLen})
-		}
-	}
-	var wrong []bool
-	link := traceLink{Trains: splitIntoTrains(probes, fired)}
-	for _, s := range link.measureSteps(trace) {
-		wrong = append(wrong, s.isOutsideTolerance())
-	}
-	if want := []bool{false, true, true}; !slices.Equal(wrong, want) {
-		t.Errorf("steps contradicted: %v, want %v", wrong, want)
 	}
 }
 

@@ -45,19 +45,9 @@ type prober struct {
 	sent          [][]probeRecord // the probes sent on each link, oldest first
 	maxKeptProbes int             // maximum number of probes in sent, per link
 	firstSeq      []uint32        // sequence number of the oldest probe in sent, per link
-	sentBytes     int64           // total bytes sent, including Ethernet headers
-
-	// With a stride of n, the prober sends only every nth round of probes. Only the meter sets it, with mu held.
-	stride int
-	rounds []int // the latest round of each link
-
-	ticker       *time.Ticker
-	tickInterval time.Duration // at a stride of 1
 
 	// maxCatchUpTicks is how many missed ticks are sent at once after this process was delayed.
 	maxCatchUpTicks int
-
-	readInterval time.Duration // time between reads; must be short enough that the receive buffers do not overflow
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -76,7 +66,6 @@ func newProber(at endpointResolver, links []fault.Link, flow stamp.Flow) (_ *pro
 	p := &prober{
 		links: links, sockets: map[string]probeSocket{},
 		sent: make([][]probeRecord, len(links)), firstSeq: make([]uint32, len(links)), maxKeptProbes: maxProbes,
-		readInterval: probeReadInterval, stride: 1, rounds: make([]int, len(links)),
 	}
 	defer func() {
 		if err != nil {
@@ -121,7 +110,7 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
 	p.wg.Go(func() {
-		t := beat.New(p.readInterval, 0)
+		t := beat.New(probeReadInterval, 0)
 		defer t.Stop()
 		for {
 			select {
@@ -136,16 +125,15 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 	// Use a plain ticker rather than beat.New, whose ticks are aligned. With aligned ticks, the probes of two meters on
 	// one link would always collide.
 	every := time.Duration(float64(time.Second) / perSecond)
-	p.tickInterval = every
-	p.ticker = time.NewTicker(every)
+	ticker := time.NewTicker(every)
 	p.wg.Go(func() {
-		defer p.ticker.Stop()
+		defer ticker.Stop()
 		due := time.Now().Add(every)
 		for n := 0; ; {
 			select {
 			case <-ctx.Done():
 				return
-			case <-p.ticker.C:
+			case <-ticker.C:
 			}
 			now := time.Now()
 			for made := 0; made == 0 || (made <= p.maxCatchUpTicks && !due.After(now)); made++ {
@@ -160,18 +148,16 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 	})
 }
 
-// setStride divides the rate of the probes by stride. [prober.completedIn] thins the earlier probes to the same rate,
-// so that the beginning of a fault does not outweigh its end.
-func (p *prober) setStride(stride int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if stride != p.stride {
-		p.stride = stride
-		p.ticker.Reset(time.Duration(stride) * p.tickInterval)
-	}
+// startSparse sends single probes on each link in turn, at a rate that does not disturb the nodes.
+func (p *prober) startSparse() {
+	const maxTotalRate = 1000
+	p.start(float64(min(probeRate*len(p.links), maxTotalRate)), func(n int) { p.send(n%len(p.links), probeSize, 1) })
 }
 
 func (p *prober) close() {
+	if p == nil {
+		return
+	}
 	if p.cancel != nil {
 		p.cancel()
 	}
@@ -209,12 +195,10 @@ func (p *prober) send(i, size, count int) uint32 {
 		}
 		frames[k] = b
 	}
-	p.sentBytes += int64(count * (size + frameHeadersLen))
-	p.rounds[i] += p.stride - p.rounds[i]%p.stride
 	now := time.Now()
 	for range count {
 		p.sent[i] = append(p.sent[i],
-			probeRecord{sentAt: now, sentWall: time.Duration(now.UnixNano()), size: int32(size), round: p.rounds[i]})
+			probeRecord{sentAt: now, sentWall: time.Duration(now.UnixNano())})
 	}
 	p.mu.Unlock()
 	p.sockets[l.From].send(p.sockets[l.To], all, frames)
@@ -268,21 +252,7 @@ func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out [
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pr := range p.sent[i] {
-		if pr.round%p.stride == 0 && w.Contain(pr.sentAt, pr.sentAt.Add(timeout)) {
-			out = append(out, pr)
-		}
-	}
-	return out
-}
-
-// sentIn returns the probes of link i that were sent within one of the time ranges w, at least timeout ago.
-func (p *prober) sentIn(i int, w fault.Spans, timeout time.Duration) (out []probeRecord) {
-	last := time.Now().Add(-timeout)
-	p.read()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, pr := range p.sent[i] {
-		if !pr.sentAt.After(last) && w.Contain(pr.sentAt, pr.sentAt) {
+		if w.Contain(pr.sentAt, pr.sentAt.Add(timeout)) {
 			out = append(out, pr)
 		}
 	}

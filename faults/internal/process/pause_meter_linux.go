@@ -113,7 +113,7 @@ func (m *pauseMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	<-ctx.Done()
 	end := fault.MeasurementEnd(ctx)
 	if m.QuickBaseline && m.isInFirstPause(end) {
-		return fault.Judge(judgeOngoingPause, m.sampleOngoingPause(end), d)
+		return m.measureOngoingPause(ctx, d, end)
 	}
 
 	emulated := m.isGCPause && (!m.realGC || m.bench.isEmulated(m.nodes))
@@ -154,6 +154,22 @@ func (m *pauseMeter) isInFirstPause(end time.Time) bool {
 		}
 	}
 	return m.Interval.Mean == 0 && end.Sub(m.measureStart) < m.Length+late
+}
+
+// measureOngoingPause judges a pause that lasts at the time end. If it was removed before the threads were sampled once,
+// it waits for that sample, as the heal waits for the meter.
+func (m *pauseMeter) measureOngoingPause(
+	ctx context.Context, d fault.Dose, end time.Time,
+) (fault.Reading, fault.Answer, error) {
+	const maxWait = 200 * time.Millisecond
+
+	for removedAt := end; ; end = time.Now() {
+		reading, answer, err := fault.Judge(judgeOngoingPause, m.sampleOngoingPause(end), d)
+		if err == nil || !fault.WasRemoved(ctx) || time.Since(removedAt) > maxWait {
+			return reading, answer, err
+		}
+		fault.Sleep(context.WithoutCancel(ctx), time.Millisecond)
+	}
 }
 
 func (m *pauseMeter) sampleOngoingPause(end time.Time) ongoingPauseSamples {

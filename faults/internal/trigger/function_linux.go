@@ -1,13 +1,16 @@
 package trigger
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"syscall"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/sys/symbols"
 	"brownout/internal/sys/uprobe"
@@ -44,9 +47,38 @@ func (ts *Triggers) armFunctionTrigger(
 	n *cluster.Node, f plan.Fault, fire func(string),
 ) (_ fault.ArmedTrigger, err error) {
 	t := &functionTrigger{node: n, spec: f.When, programs: ts.programs.Of(n), faultPauses: f.Provider == "sigstop"}
+	sites, err := t.findSites()
+	if err != nil {
+		return nil, err
+	}
+	t.trap, err = uprobe.StopAtNthHit(n.InitPid(), sites, f.When.Nth,
+		func(site int) { fire("call of " + t.functionNames[site]) })
+	return t, err
+}
+
+// CheckFunction returns an error unless the function of a trigger is in the programs of some node.
+func (ts *Triggers) CheckFunction(spec *plan.Trigger) (err error) {
+	for _, n := range ts.cluster.Boxes() {
+		t := &functionTrigger{node: n, spec: spec, programs: ts.programs.Of(n)}
+		_, ofNode := t.findSites()
+		if ofNode == nil {
+			return nil
+		}
+		err = cmp.Or(err, ofNode)
+	}
+
+	if missing, ok := errors.AsType[*fault.NoEventError](err); ok && missing.Similar != nil {
+		const maxSuggestions = 5
+		return fmt.Errorf("%w; %s", err, nearest.DidYouMean(missing.Similar[:min(len(missing.Similar), maxSuggestions)]))
+	}
+	return err
+}
+
+func (t *functionTrigger) findSites() ([]uprobe.Site, error) {
+	n := t.node
 	var sites []uprobe.Site
 	for _, p := range t.programs {
-		entries, err := p.Entries(f.When.Function)
+		entries, err := p.Entries(t.spec.Function)
 		if err != nil {
 			return nil, &fault.NoEventError{Why: n.Name() + ": " + err.Error() + "; a trigger on a file or a log line needs no symbols"}
 		}
@@ -67,9 +99,7 @@ func (ts *Triggers) armFunctionTrigger(
 		return nil, &fault.NoEventError{Similar: t.functionNames, Why: fmt.Sprintf(
 			"%d functions have that name (at most %d); write more of it", len(sites), maxFunctions)}
 	}
-	t.trap, err = uprobe.StopAtNthHit(n.InitPid(), sites, f.When.Nth,
-		func(site int) { fire("call of " + t.functionNames[site]) })
-	return t, err
+	return sites, nil
 }
 
 func (t *functionTrigger) Release(context.Context) {

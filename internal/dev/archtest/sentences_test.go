@@ -24,6 +24,7 @@ var allowedMessageParsers = []string{
 	"cmd/brownout/usage.go", // errors of cobra and the kernel
 
 	"internal/analysis/historyformat/etcd_report.go", // errors of encoding/json
+	"kvserver/maintenance.go:takeSnapshot",           // an error of hashicorp/raft
 	"kvserver/config.go",                             // errors of encoding/json
 }
 

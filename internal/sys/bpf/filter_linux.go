@@ -153,6 +153,13 @@ func (f *Filters) Set(src, dst int, slots [NumFilterSlots]FilterSlot, devices ma
 	return nil
 }
 
+// ActionMasks reads back from the kernel which slots of a pair have the actions Drop, Wire and Device.
+func (f *Filters) ActionMasks(src, dst int) [3]uint8 {
+	var m pairMasks
+	_ = f.masksByPair.Lookup(pairKey(src, dst), &m) // a pair that never had a filter has no entry
+	return [3]uint8{uint8(m.Drop), uint8(m.Wire), uint8(m.Device)}
+}
+
 // MatchCounts returns the total number of packets that have matched each slot of a pair, excluding link probes.
 func (f *Filters) MatchCounts(src, dst int) (packets [NumFilterSlots]uint64) {
 	_ = f.matchCounts.Lookup(pairKey(src, dst), &packets) // a pair that never had a filter has no entry

@@ -48,16 +48,17 @@ type Counters struct {
 	Dropped uint64 // packets dropped at the port or on their return from the link emulator
 	Wired   uint64 // packets sent to the link emulator, or to a device by a [RedirectTo] rule
 
-	// These two count frames at the source port, and leave out brownout's probes.
+	// These count frames at the source port, and leave out brownout's probes.
 	Data     uint64 // datagrams, and TCP segments with a payload
 	Connects uint64 // attempts to open a TCP connection
+	Foreign  uint64 // the part of Data and Connects that no connection of brownout sent
 }
 
 const (
 	// Byte offsets of the fields of Counters.
 	offSeen, offBytes, offDropped, offWired = 0, 8, 16, 24
-	offData, offConnects                    = 32, 40
-	countersSize                            = 48
+	offData, offConnects, offForeign        = 32, 40, 48
+	countersSize                            = 56
 	maxPairs                                = 64 * 64
 	emulatorPortNumber                      = 0
 
@@ -204,6 +205,14 @@ func (s *Steering) Set(src, dst int, r Rule) error {
 		return fmt.Errorf("set rule of %d to %d: %w", src, dst, err)
 	}
 	return nil
+}
+
+// Rule reads the rule of a directed pair of ports back from the kernel.
+func (s *Steering) Rule(src, dst int) (r Rule, err error) {
+	if err := s.rules.Lookup(pairKey(src, dst), &r); err != nil {
+		return r, fmt.Errorf("read rule of %d to %d: %w", src, dst, err)
+	}
+	return r, nil
 }
 
 // Counters reads the counters of a directed pair of ports.

@@ -7,18 +7,20 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// countTrafficCode returns code that updates [Counters.Data] and [Counters.Connects]. It must follow the code of
-// Steering.lookupPairCode, whose registers and variables it keeps.
+// countTrafficCode returns code that updates [Counters.Data], [Counters.Connects] and [Counters.Foreign]. It must follow
+// the code of Steering.lookupPairCode, whose registers and variables it keeps.
 func countTrafficCode() asm.Instructions {
 	const (
 		ip             = 14  // offset of the IP header in a frame
 		ipHeaderLength = -80 // stack offset of a variable, below those of Filters.classifyCode
+		isForeign      = -84 // likewise; 1 or 0
 		withoutECN     = 0xfc
 		fragmentOffset = 0x1fff
 		syn, ack       = 0x02, 0x10
 		done           = "traffic_done"
 	)
 	return asm.Instructions{
+		asm.StoreImm(asm.RFP, isForeign, 1, asm.Word),
 		asm.LoadAbs(12, asm.Half),
 		asm.JEq.Imm(asm.R0, unix.ETH_P_IPV6, "traffic_ipv6"),
 		asm.JNE.Imm(asm.R0, unix.ETH_P_IP, done),
@@ -27,7 +29,9 @@ func countTrafficCode() asm.Instructions {
 		asm.LoadAbs(ip+8, asm.Byte),
 		asm.JEq.Imm(asm.R0, netns.ProbeTTL, done),
 		asm.JEq.Imm(asm.R0, netns.CraftedProbeTTL, done),
-		asm.LoadAbs(ip+1, asm.Byte),
+		asm.JNE.Imm(asm.R0, netns.DialTTL, "traffic_tos"),
+		asm.StoreImm(asm.RFP, isForeign, 0, asm.Word),
+		asm.LoadAbs(ip+1, asm.Byte).WithSymbol("traffic_tos"),
 		asm.And.Imm(asm.R0, withoutECN),
 		asm.JEq.Imm(asm.R0, int32(netns.ProbeTOS), done),
 
@@ -55,6 +59,8 @@ func countTrafficCode() asm.Instructions {
 		asm.JNE.Imm(asm.R1, syn, "traffic_payload"),
 		asm.Mov.Imm(asm.R1, 1),
 		addToCounter(offConnects, asm.R1),
+		asm.LoadMem(asm.R1, asm.RFP, isForeign, asm.Word),
+		addToCounter(offForeign, asm.R1),
 
 		// A segment has a payload if its frame is longer than its headers. A veth pair does not pad frames.
 		asm.RSh.Imm(asm.R0, 12).WithSymbol("traffic_payload"),
@@ -67,6 +73,8 @@ func countTrafficCode() asm.Instructions {
 
 		asm.Mov.Imm(asm.R1, 1).WithSymbol("traffic_data"),
 		addToCounter(offData, asm.R1),
+		asm.LoadMem(asm.R1, asm.RFP, isForeign, asm.Word),
+		addToCounter(offForeign, asm.R1),
 		jumpLabel(done),
 	}
 }

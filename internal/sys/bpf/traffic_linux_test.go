@@ -54,6 +54,7 @@ func TestSwitchCountsOnlyTheTargetsDataAndConnections(t *testing.T) {
 		{"ICMPv6", ipv6(unix.IPPROTO_ICMPV6, datagram), 0, 0},
 		{"ARP", []byte{0x08, 0x06, 29: 0}, 0, 0},
 		{"short last fragment", with(ipv4(tcp, []byte("x")), fragment, 100), 0, 0},
+		{"sent by brownout", with(ipv4(udp, datagram), ttl, netns.DialTTL), 1, 0},
 		{"link probe", with(ipv4(udp, datagram), ttl, netns.ProbeTTL), 0, 0},
 		{"crafted probe", with(ipv4(udp, datagram), ttl, netns.CraftedProbeTTL), 0, 0},
 		{"test request with ECN", with(ipv4(tcp, segment(ack, "x")), tos, byte(netns.ProbeTOS)|2), 0, 0},
@@ -64,6 +65,9 @@ func TestSwitchCountsOnlyTheTargetsDataAndConnections(t *testing.T) {
 		}
 
 		want := Counters{Seen: 1, Bytes: uint64(len(frame)), Data: tt.data, Connects: tt.connects}
+		if tt.packet[ttl] != netns.DialTTL {
+			want.Foreign = tt.data + tt.connects
+		}
 		if got, err := s.Counters(port, port+1); err != nil || got != want {
 			t.Errorf("%s: counters = %+v, %v; want %+v", tt.name, got, err, want)
 		}

@@ -58,17 +58,3 @@ func (c *Conn) Direct(index int, to netip.Addr) (bool, error) {
 	}
 	return len(routes) == 1 && routes[0].LinkIndex == index && len(routes[0].Gw) == 0 && routes[0].Via == nil, nil
 }
-
-// Queue returns the kind of a device's root qdisc.
-func (c *Conn) Queue(index int) (string, error) {
-	all, err := c.handle.QdiscList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}})
-	if err != nil {
-		return "", fmt.Errorf("list queues of link %d: %w", index, err)
-	}
-	for _, q := range all {
-		if q.Attrs().Parent == netlink.HANDLE_ROOT {
-			return q.Type(), nil
-		}
-	}
-	return "", nil
-}

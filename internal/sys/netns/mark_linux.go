@@ -23,6 +23,9 @@ const DialMark = 0x626e
 // leave its namespace.
 const ProbeTTL = 211
 
+// DialTTL is the IPv4 TTL of the connections that [Dial] opens.
+const DialTTL = 212
+
 // CraftedProbeTTL is the TTL of hand-built probe packets, whose destination address does not exist. It is 1, so that no
 // namespace forwards them.
 const CraftedProbeTTL = 1
@@ -34,9 +37,13 @@ var ProxyAddr = netip.MustParseAddrPort("127.0.0.12:1")
 // MarkProbe gives a socket the [ProbeMark], the [ProbeTTL] and the [ProbeTOS]. It can be used as the Control function
 // of a [net.Dialer] or [net.ListenConfig].
 func MarkProbe(_, _ string, c syscall.RawConn) error {
+	return cmp.Or(setTTL(c, ProbeTTL), setMark(c, ProbeMark), setTOS(c, ProbeTOS))
+}
+
+func setTTL(c syscall.RawConn, ttl int) error {
 	var setErr error
-	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ProbeTTL) })
-	return cmp.Or(err, setErr, setMark(c, ProbeMark), setTOS(c, ProbeTOS))
+	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ttl) })
+	return cmp.Or(err, setErr)
 }
 
 // SetTOS sets the TOS of the packets that a connection sends from now on.
@@ -54,7 +61,10 @@ func setTOS(c syscall.RawConn, tos TOS) error {
 	return cmp.Or(err, setErr)
 }
 
-func setDialMark(_, _ string, c syscall.RawConn) error { return setMark(c, DialMark) }
+func setDialMark(_, _ string, c syscall.RawConn) error {
+	_ = setTTL(c, DialTTL) // a Unix socket has none
+	return setMark(c, DialMark)
+}
 
 func setMark(c syscall.RawConn, mark int) error {
 	var setErr error

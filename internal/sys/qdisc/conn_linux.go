@@ -57,14 +57,23 @@ func (c *Conn) Set(index int, n Netem) error {
 	if err != nil {
 		return fmt.Errorf("set netem of link %d: %w", index, err)
 	}
+	difference, err := c.Compare(index, n)
+	if difference != "" {
+		return fmt.Errorf("set netem of link %d: read back: %s", index, difference)
+	}
+	return err
+}
+
+// Compare reads a device's root qdisc, and describes how it differs from n. It returns "" if it does not.
+func (c *Conn) Compare(index int, n Netem) (difference string, err error) {
 	got, _, err := c.Get(index)
+	if errors.Is(err, os.ErrNotExist) {
+		return "netem was removed", nil
+	}
 	if err != nil {
-		return err
+		return "", err
 	}
-	if bad := n.firstDifference(got); bad != "" {
-		return fmt.Errorf("set netem of link %d: read back: %s", index, bad)
-	}
-	return nil
+	return n.firstDifference(got), nil
 }
 
 // Get reads a device's root qdisc, or returns os.ErrNotExist if it is not netem. seeded reports whether the kernel

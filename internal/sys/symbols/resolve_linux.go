@@ -176,8 +176,9 @@ func (p *Program) architectureError() error {
 // explainUnknown returns the error for a name that no function has.
 func (ps Programs) explainUnknown(suffix string) error {
 	err := &NameError{
-		Why:    fmt.Sprintf("no function is named %q", suffix),
-		Remedy: "a function that is inlined or stripped, or whose library is not loaded yet, has no address: name its caller",
+		Why: fmt.Sprintf("no function is named %q", suffix),
+		Remedy: "a function that is inlined or stripped, or whose library is not loaded yet, has no address: " +
+			"name its caller, or make the program load that library at its start",
 	}
 	for _, p := range ps {
 		switch {

@@ -1,0 +1,105 @@
+package net
+
+import (
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/wire"
+)
+
+// emulate returns the evidence of n packets of 1000 bytes, one every gap. The link emulator claims to enforce requested
+// and others, but applies actual in place of requested.
+func emulate(effect packetEffect, requested, actual, others wire.Impairment, n int, gap time.Duration) packetEvidence {
+	const virtioHeader = 10
+	e := wire.New(7, 1<<30)
+	e.Set(0, 1, wire.Compose(actual, others), 1)
+	for i := range time.Duration(n) {
+		e.Push(0, 1, e.Alloc(virtioHeader+1000), 1+i*gap)
+	}
+	for due, ok := e.Next(); ok; due, ok = e.Next() {
+		f, _ := e.Pop(due)
+		e.RecordSent(&f, due)
+	}
+
+	tally := e.Tally(0, 1, 0)
+	tally.Impairment = wire.Compose(requested, others)
+	l := linkEvidence{Link: n1n2, WasRequested: true}
+	l.addTally(linkTally{tally, others})
+	l.addTally(linkTally{tally, others}) // a second reading replaces the first
+	l.setOffered(wire.Transfer{Bytes: l.tallyBytes, Time: time.Duration(n) * gap})
+	return packetEvidence{Effect: effect, Requested: requested, Links: []linkEvidence{l}, TotalLinks: 1}
+}
+
+func TestEmulatorThatAppliesHalfOfAFaultIsCaught(t *testing.T) {
+	type imp = wire.Impairment
+	for _, tt := range []struct {
+		effect      packetEffect
+		whole, half imp
+		packets     int
+		summary     string
+	}{
+		{effectDelayed, imp{Delay: 50 * ms}, imp{Delay: 25 * ms}, 1, "latency +50ms (requested +50ms)"},
+		{effectDelayed, imp{Delay: 20 * ms, Jitter: 10 * ms}, imp{Delay: 10 * ms, Jitter: 10 * ms}, 500, "500 packets"},
+		{effectLimited, imp{RateBitsPerSec: 1e6}, imp{RateBitsPerSec: 2e6}, 1, "1 Mbit/s (read back)"},
+		{effectLimited, imp{RateBitsPerSec: 1e6}, imp{RateBitsPerSec: 2e6}, 1000, "1 Mbit/s (requested 1 Mbit/s)"},
+		{effectLost, imp{Loss: 0.2}, imp{Loss: 0.1}, 2000, "lost (requested 20%)"},
+		{effectLost, imp{LossEvery: 4}, imp{LossEvery: 8}, 2000, "500 of 2000"},
+		{effectDuplicated, imp{Duplicate: 0.2}, imp{Duplicate: 0.1}, 2000, "duplicated (requested 20%)"},
+		{effectReordered, imp{Reorder: 0.2, Delay: ms}, imp{Reorder: 0.1, Delay: ms}, 2000, "reordered (requested 20%)"},
+		{effectCorrupted, imp{Corrupt: 0.2}, imp{Corrupt: 0.1}, 2000, "corrupted (requested 20%)"},
+	} {
+		for _, others := range []imp{{}, {Delay: 30 * ms, RateBitsPerSec: 5e6, QueueBytes: 1 << 30}} {
+			checkRows(t, judgePackets, nil, []row[packetEvidence]{
+				{string(tt.effect), emulate(tt.effect, tt.whole, tt.whole, others, tt.packets, ms), yes(tt.summary)},
+				{"half " + string(tt.effect), emulate(tt.effect, tt.whole, tt.half, others, tt.packets, ms), no("n1>n2: ")},
+			})
+		}
+	}
+}
+
+func TestPacketFaultNeedsItsSettingOnItsLinksOnly(t *testing.T) {
+	delay := wire.Impairment{Delay: ms}
+	idle := func(change func(*packetEvidence)) packetEvidence {
+		return changed(emulate(effectDelayed, delay, delay, wire.Impairment{}, 0, ms), change)
+	}
+	missed := no("sent no UDP packets")
+	missed.Cause = run.CauseNoAffectedCall
+	udp := targetTraffic{Filter: wire.Filter{Protocol: wire.UDP}, InRealRun: true}
+
+	checkRows(t, judgePackets, nil, []row[packetEvidence]{
+		{"idle", idle(func(*packetEvidence) {}), yes("+1ms (read back)").with(map[string]any{run.ReadBackKey: true})},
+		{"never set", idle(func(s *packetEvidence) { s.Links[0].WasRequested = false }), no("never had")},
+		{"changed", idle(func(s *packetEvidence) { s.Links[0].Mismatch = "another" }), no("n1>n2: another")},
+		{"elsewhere too", idle(func(s *packetEvidence) { s.Stray = "n2>n1" }), no("n2>n1")},
+		{"always cut", idle(func(s *packetEvidence) { s.Links[0].Tallies = nil }), masked("no packet reached it")},
+		{"wrong filter", idle(func(s *packetEvidence) { s.Target = udp }), missed},
+	})
+}
+
+func TestBandwidthLimitIsReachedByTheOfferedLoad(t *testing.T) {
+	limit := wire.Impairment{RateBitsPerSec: 1e6}
+	every := func(gap time.Duration, otherLimit int64) packetEvidence {
+		return emulate(effectLimited, limit, limit, wire.Impairment{RateBitsPerSec: otherLimit}, 200, gap)
+	}
+	half := map[string]any{run.LimitReachedKey: false, run.LimitUsageKey: "n1>n2 used 500 kbit/s of 1 Mbit/s"}
+	checkRows(t, judgePackets, nil, []row[packetEvidence]{
+		{"at the limit", every(8*ms, 0), yes("").with(map[string]any{run.LimitReachedKey: true})},
+		{"below it", every(16*ms, 0), yes("").with(half)},
+		{"behind a lower one", every(16*ms, 100e3), yes("").with(half)},
+	})
+}
+
+func TestPartitionMustDropWhatTheSwitchSees(t *testing.T) {
+	dropping := func(dropped int) packetEvidence {
+		l := linkEvidence{Link: n1n2, WasRequested: true, Tallies: []linkTally{{}}}
+		l.addCounts(switchCounts{Seen: 50}) // before the rule was set
+		l.addCounts(switchCounts{Seen: 70, Dropped: dropped})
+		return packetEvidence{Effect: effectDropped, Requested: wire.Impairment{Partition: true}, Links: []linkEvidence{l}}
+	}
+	checkRows(t, judgePackets, nil, []row[packetEvidence]{
+		{"all", dropping(20), yes("20 packets dropped").with(map[string]any{"lost_percent": 100.0})},
+		{"some are being dropped", dropping(15), yes("")},
+		{"too few", dropping(14), no("6 of 20 packets passed")},
+	})
+}
