@@ -17,15 +17,18 @@ import (
 
 // These are the timeouts of a leadership transfer.
 const (
-	transferRequestTimeout = 2 * time.Second  // the timeout of one transfer request
-	transferTimeout        = 10 * time.Second // the timeout for transferring all shards of a node
+	stepDownTimeout = 2 * time.Second  // for a node that is about to stop
+	transferTimeout = 10 * time.Second // the timeout for transferring all shards of a node
 )
 
-// shardsLedBy returns the shards that a node leads.
+// shardsLedBy returns the shards that a node leads. If it is too slow to answer, its followers' word counts.
 func shardsLedBy(st []cluster.Status, node string) (shards []int) {
 	for i := range cluster.Shards(st) {
-		for _, s := range cluster.Shard(st, i) {
-			if s.Node == node && s.Role == cluster.RoleLeader {
+		replicas := cluster.Shard(st, i)
+		named, _ := cluster.Select("leader", replicas, nil)
+		for _, s := range replicas {
+			isSlow := s.Err != nil && !errors.Is(s.Err, cluster.ErrNotRunning)
+			if s.Node == node && (s.Role == cluster.RoleLeader || (isSlow && slices.Contains(named, node))) {
 				shards = append(shards, i)
 			}
 		}
@@ -112,30 +115,50 @@ func chooseNewLeader(b *fault.Bench, st []cluster.Status, oldLeader *cluster.Nod
 func transferLeadership(
 	ctx context.Context, b *fault.Bench, t cluster.Transferring, oldLeader, newLeader *cluster.Node, shards []int,
 ) (leaders []*cluster.Node, err error) {
+	asked := map[leadership]bool{}
 	err = retry(ctx, "transfer the leadership from "+oldLeader.Name(), func() (err error) {
 		st := oldLeader.PeerStatuses(ctx)
 		leaders = nil
 		for _, shard := range shards {
 			leader, noLeaderErr := leaderOf(b, st, shard)
+			if noLeaderErr != nil && slices.Contains(shardsLedBy(st, oldLeader.Name()), shard) {
+				leader, noLeaderErr = oldLeader, nil
+			}
+
 			switch {
 			case noLeaderErr != nil:
 				err = errors.Join(err, noLeaderErr)
 			case leader == newLeader, newLeader == nil && leader != oldLeader:
 				leaders = append(leaders, leader)
 			default:
-				requestCtx, cancel := context.WithTimeout(ctx, transferRequestTimeout)
-				// a user's command runs only once, so it gets the whole timeout
-				if c, ok := t.(*commandRunner); ok && !c.hasRun {
-					requestCtx = ctx
+				var sendErr error
+				if current := leadershipOf(leader, st, shard); !asked[current] {
+					sendErr = t.TransferLeader(ctx, leader, newLeader, shard)
+					asked[current] = mayTakeEffect(sendErr)
 				}
-				stillLeaderErr := fmt.Errorf("%s is still the leader", leader.Name())
-				err = errors.Join(err, cmp.Or(t.TransferLeader(requestCtx, leader, newLeader, shard), stillLeaderErr))
-				cancel()
+				err = errors.Join(err, cmp.Or(sendErr, fmt.Errorf("%s is still the leader", leader.Name())))
 			}
 		}
 		return err
 	})
 	return leaders, err
+}
+
+// A leadership is one term of a node as the leader of a shard. It gets one request to hand over.
+type leadership struct {
+	node  *cluster.Node
+	shard int
+	term  uint64
+}
+
+func leadershipOf(leader *cluster.Node, st []cluster.Status, shard int) leadership {
+	l := leadership{node: leader, shard: shard}
+	for _, s := range cluster.Shard(st, shard) {
+		if s.Node == leader.Name() || s.Leader == leader.Name() {
+			l.term = max(l.term, s.Term)
+		}
+	}
+	return l
 }
 
 // stepDown tries to move the leadership away from a node that is about to stop. If that fails, the other nodes hold an
@@ -145,7 +168,7 @@ func stepDown(ctx context.Context, b *fault.Bench, n *cluster.Node) {
 	if !ok || len(n.Peers()) == 1 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, transferRequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, stepDownTimeout)
 	defer cancel()
 	_, _ = transferLeadership(ctx, b, t, n, nil, shardsLedBy(b.Statuses(ctx), n.Name()))
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"strings"
 
 	"brownout/cluster"
@@ -58,7 +60,7 @@ func runMaintenanceOnNode(
 			sent = false
 		}
 		if !sent {
-			if err := t.Maintain(ctx, n, op); err != nil {
+			if err := t.Maintain(ctx, n, op); !mayTakeEffect(err) {
 				return err
 			}
 			sent = true
@@ -69,4 +71,13 @@ func runMaintenanceOnNode(
 		return err
 	})
 	return before, after, err
+}
+
+// mayTakeEffect reports whether a request that ended with err must not be sent again. A slow node still executes a
+// request that has timed out.
+func mayTakeEffect(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	neverConnected := op != nil && op.Op == "dial"
+	timedOut := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+	return err == nil || (timedOut && !neverConnected)
 }

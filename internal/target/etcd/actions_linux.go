@@ -25,10 +25,12 @@ func asRejection(err error) error {
 	switch text := s.Message(); {
 	case err == nil:
 		return nil
+	case s.Code() == codes.DeadlineExceeded, strings.Contains(text, "timed out"):
+		return fmt.Errorf("%s: %w", text, context.DeadlineExceeded)
 	case !strings.HasPrefix(text, "etcdserver: "), strings.HasSuffix(text, "not leader"),
 		strings.Contains(text, "in sync with leader"), strings.Contains(text, "too many requests"):
 	case s.Code() == codes.Unavailable && !strings.HasSuffix(text, "unhealthy cluster"):
-	case s.Code() == codes.DeadlineExceeded, s.Code() == codes.Canceled, strings.Contains(text, "timed out"):
+	case s.Code() == codes.Canceled:
 	default:
 		return &cluster.Rejection{Message: text}
 	}

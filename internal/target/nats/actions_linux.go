@@ -19,6 +19,7 @@ import (
 
 // Subjects of the administrative requests, and of the advisory that a snapshot is complete.
 const (
+	apiAccountInfo          = "$JS.API.INFO"
 	apiStepDown             = "$JS.API.STREAM.LEADER.STEPDOWN." + streamName
 	apiUpdateStream         = "$JS.API.STREAM.UPDATE." + streamName
 	apiSnapshot             = "$JS.API.STREAM.SNAPSHOT." + streamName
@@ -30,8 +31,10 @@ const (
 // exists only in runs that change the membership.
 const systemUser = "operator"
 
-// adminTimeout bounds an administrative request. A server without a leader does not respond at all.
-const adminTimeout = 2 * time.Second
+const (
+	leaderTimeout = 2 * time.Second // a server without a leader does not respond at all
+	adminTimeout  = time.Minute     // long, since a slow server still executes a request that has timed out
+)
 
 // adminConnCount counts administrative connections, to give each a unique inbox.
 var adminConnCount atomic.Int64
@@ -41,6 +44,23 @@ func (s *Server) AllowMemberChanges() { s.systemAccount = true }
 
 // adminRequest sends an administrative request to n. If system is true, it logs in as the system account's user.
 func adminRequest(ctx context.Context, n *cluster.Node, system bool, subject string, body []byte) error {
+	if err := checkLeader(ctx, n); err != nil {
+		return err
+	}
+	return sendAdminRequest(ctx, n, system, subject, body)
+}
+
+// checkLeader returns an error if JetStream would ignore a request to n. Unlike that request, it is safe to repeat.
+func checkLeader(ctx context.Context, n *cluster.Node) error {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	if sendAdminRequest(ctx, n, false, apiAccountInfo, nil) != nil {
+		return errNoLeader
+	}
+	return nil
+}
+
+func sendAdminRequest(ctx context.Context, n *cluster.Node, system bool, subject string, body []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
@@ -135,18 +155,23 @@ func (s *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 // Maintain implements [cluster.Maintained] for snapshots. It reads a backup of the bucket through n, as nats stream
 // backup does, and discards it.
 func (s *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Maintenance) error {
+	if err := checkLeader(ctx, n); err != nil {
+		return err
+	}
+
 	c := newConn(fmt.Sprint(systemUser, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
 	defer c.Close()
-	if err := c.Open(ctx, n.Addr(clientPort), time.Now().Add(2*adminTimeout)); err != nil {
+	if err := c.Open(ctx, n.Addr(clientPort), time.Now().Add(2*leaderTimeout)); err != nil {
 		return err
 	}
 	conn := c.To(n.Addr(clientPort))
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	inbox := strings.TrimSuffix(c.inbox, ".")
 	out := appendMessage([]byte("SUB "+snapshotCompleteSubject+" 2\r\n"), apiSnapshot, inbox+".answer", "",
 		fmt.Appendf(nil, `{"deliver_subject":%q}`, inbox+".chunk"))
 	for in := conn.In; ctx.Err() == nil; out = nil {
 		// If the connection is closed, the write below reports the error.
-		_ = conn.SetDeadline(time.Now().Add(2 * adminTimeout))
+		_ = conn.SetDeadline(time.Now().Add(adminTimeout))
 		if _, err := conn.Write(out); err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ const (
 	typeReconfig    = 16
 	typeClose       = -11
 	configZnodePath = "/zookeeper/config"
-	reconfigTimeout = 3 * time.Second
+	reconfigTimeout = time.Minute // long, since a slow server still executes a request that has timed out
 )
 
 // Error codes of a reconfiguration.
