@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/selector"
 )
 
 // The load tool of a steered run is a test. It decides when to send requests, so a pause in them proves nothing.
@@ -70,7 +71,7 @@ func (j *judgement) steeringWarnings() []string {
 
 	var unmet []string
 	for _, f := range j.res.Faults {
-		if f.Overlap == 0 && f.Bit == run.EffectVerified {
+		if f.Overlap == 0 && f.Bit == run.EffectVerified && !heldTestsPackets(f) {
 			unmet = append(unmet, f.ID)
 		}
 	}
@@ -79,6 +80,13 @@ func (j *judgement) steeringWarnings() []string {
 			"the test sent no request during %s, so the client impact is not checked", strings.Join(unmet, ", ")))
 	}
 	return warnings
+}
+
+// heldTestsPackets reports whether a fault on the test's own links met its traffic. That may be only a handshake, which
+// is no request.
+func heldTestsPackets(f run.Fault) bool {
+	isBetweenNodes := func(l run.Link) bool { return !l.Touches(selector.Client) }
+	return f.Measured[run.LinksUsedKey] == true && !slices.ContainsFunc(f.Site().Links, isBetweenNodes)
 }
 
 // findUnverifiedFault is like unverifiedFaultFinding, but a test may send its requests only after a fault.

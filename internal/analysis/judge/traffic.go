@@ -6,6 +6,7 @@ import (
 	"brownout/internal/analysis/traffic"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/selector"
 )
 
 // trafficGraph returns the traffic while the load ran. ok is false if the run did not record it.
@@ -17,15 +18,16 @@ func (rec *record) trafficGraph() (_ traffic.Graph, ok bool) {
 }
 
 // assessLinkTraffic marks the network faults between replicas that formed no cluster as having no effect, whatever
-// their probes measured. It names the idle links of the others. The meters of faults on requests and on DNS require
+// their meters found, and likewise those on unused links.
+// It names the idle links of the others. The meters of faults on requests and on DNS require
 // the target's traffic themselves.
 func (rec *record) assessLinkTraffic(faults []run.Fault) {
 	g, ok := rec.trafficGraph()
-	if !ok {
-		return
+	var splits []traffic.Split
+	if ok {
+		splits = g.Splits()
 	}
 
-	splits := g.Splits()
 	for i := range faults {
 		f := &faults[i]
 		if plan.SubsystemOf(f.Kind) != plan.SubsystemNetwork {
@@ -39,9 +41,37 @@ func (rec *record) assessLinkTraffic(faults []run.Fault) {
 			f.Why = describeSplit(split)
 			continue
 		}
+		if rec.metNoTraffic(*f, splits) {
+			f.Bit = run.EffectAbsent
+			f.Measured = run.CauseNoAffectedCall.Mark(f.Measured)
+			f.Why = "it was in place, but nothing used " + describeLinks(links) + " meanwhile"
+			continue
+		}
+		if !ok {
+			continue
+		}
 		f.IdleLinks = idleReplicaLinks(links, g)
 		f.Why = joinReasons(f.Why, f.DescribeIdleLinks())
 	}
+}
+
+// metNoTraffic reports whether a verified fault was only on unused links. Replicas of a working cluster may have
+// nothing to say to each other, and brownout's own clients may send to any node that serves them.
+func (rec *record) metNoTraffic(f run.Fault, splits []traffic.Split) bool {
+	g := traffic.Graph{Target: rec.plan.Target, Nodes: rec.nodes}
+	mayBeIdle := func(l run.Link) bool {
+		isSplit := slices.ContainsFunc(splits, func(s traffic.Split) bool { return s.Separates(l) })
+		return (g.IsBetweenReplicas(l) && !isSplit) || (rec.plan.Load.Tool == nil && l.Touches(selector.Client))
+	}
+	wasUnused := f.Bit == run.EffectVerified && f.Measured[run.LinksUsedKey] == false
+	return wasUnused && !slices.ContainsFunc(f.Site().Links, mayBeIdle)
+}
+
+func describeLinks(links []run.Link) string {
+	if len(links) == 1 {
+		return "the link " + links[0].From + " → " + links[0].To
+	}
+	return "its links"
 }
 
 // findSplitAcross returns the split that makes a fault on the links meaningless.

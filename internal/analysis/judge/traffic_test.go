@@ -63,3 +63,26 @@ func TestFaultBetweenReplicasNeedsACluster(t *testing.T) {
 		})
 	}
 }
+
+func TestFaultOnUnusedLinksIsNoPass(t *testing.T) {
+	for _, tt := range []struct {
+		name, site string
+		wereUsed   any
+		want       run.Reason
+	}{
+		{"a link to a cache", "n1>cache", false, run.FaultHadNoEffect},
+		{"a used one", "n1>cache", true, run.AllChecksPassed},
+		{"a run from before the count", "n1>cache", nil, run.AllChecksPassed},
+		{"between replicas", "n2>n3 n2>cache", false, run.AllChecksPassed},
+		{"to brownout's clients", "n1>client", false, run.AllChecksPassed},
+	} {
+		r := newHealthyRun()
+		r.plan.Expect = r.plan.Expect[:2]
+		r.plan.Faults[0].Kind = "net.delay"
+		r.event(run.FaultFired).Kind = "net.delay"
+		r.event(run.FaultFired).Nodes = strings.Fields(tt.site)
+		r.event(run.FaultMeasured).Measured = map[string]any{run.LinksUsedKey: tt.wereUsed}
+
+		assertEqual(t, tt.name, mustJudge(t, r.files(t)).Reason, tt.want)
+	}
+}

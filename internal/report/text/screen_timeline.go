@@ -172,46 +172,62 @@ func requestsHit(f run.Fault) string {
 		measured.Float(run.RequestsMatchedKey))
 }
 
-// faultLocation describes where a fault was injected: its selector, followed by the selected nodes unless it selected
-// links.
+// faultLocation describes where a fault was injected: its selector, followed by the selected nodes.
 func faultLocation(f run.Fault) string {
+	if links := f.Site().Links; links != nil {
+		ends := describeLinkEnds(links)
+		namesSameNodes := slices.Equal(wordsOf(f.Selector), wordsOf(ends))
+		switch {
+		case f.Selector == "all → all":
+			return f.Selector
+		case f.Selector == "" || namesSameNodes:
+			return ends
+		}
+		return f.Selector + inParentheses(ends)
+	}
+
 	nodes := strings.Join(f.Nodes, ", ")
-	links := len(f.Site().Links) > 0
-	if len(f.Nodes) > 3 && links {
-		nodes = quantity.Plural(len(f.Nodes), "link")
-	} else if len(f.Nodes) > 3 {
+	if len(f.Nodes) > 3 {
 		nodes = quantity.Plural(len(f.Nodes), "node")
 	}
 	switch {
-	case strings.Contains(f.Selector, "→"):
-		return f.Selector + inParentheses(describeLinkEnds(f))
-	case strings.Contains(f.Selector, "|"):
+	case strings.ContainsAny(f.Selector, "→|"):
 		return f.Selector
 	case f.Selector == "" || f.Selector == strings.Join(f.Nodes, ",") || f.Selector == nodes:
 		return withLabel("on ", nodes)
-	case links || nodes == "":
-		return "on " + f.Selector
 	}
-	return "on " + f.Selector + " (" + nodes + ")"
+	return "on " + f.Selector + inParentheses(nodes)
 }
 
-// describeLinkEnds names the senders and receivers of a fault's links, as in "n1 → n2,n3". It returns "" if the selector
-// already does.
-func describeLinkEnds(f run.Fault) string {
-	var senders, receivers []string
-	for _, l := range f.Site().Links {
+// wordsOf returns the sorted names in a description of links.
+func wordsOf(links string) []string {
+	return slices.Sorted(strings.FieldsFuncSeq(links, func(r rune) bool { return strings.ContainsRune(" ,|→↔", r) }))
+}
+
+// describeLinkEnds names the senders and receivers of links, as in "n1 → n2,n3" or "n1 ↔ n2,n3".
+func describeLinkEnds(links []run.Link) string {
+	var senders, receivers, farSide []string
+	for _, l := range links {
 		senders, receivers = append(senders, l.From), append(receivers, l.To)
+		if l.From == links[0].From {
+			farSide = append(farSide, l.To)
+		}
 	}
-	list := func(names []string) string {
-		slices.Sort(names)
-		return strings.Join(slices.Compact(names), ",")
+	slices.Sort(senders)
+	slices.Sort(receivers)
+	slices.Sort(farSide)
+	senders, receivers = slices.Compact(senders), slices.Compact(receivers)
+	if !slices.Equal(senders, receivers) {
+		return strings.Join(senders, ",") + " → " + strings.Join(receivers, ",")
 	}
 
-	ends := list(senders) + " → " + list(receivers)
-	if senders == nil || ends == f.Selector || f.Selector == "all → all" {
-		return ""
+	isFar := func(name string) bool { return slices.Contains(farSide, name) }
+	nearSide := slices.DeleteFunc(senders, isFar)
+	staysOnOneSide := func(l run.Link) bool { return isFar(l.From) == isFar(l.To) }
+	if len(links) == 2*len(nearSide)*len(farSide) && !slices.ContainsFunc(links, staysOnOneSide) {
+		return strings.Join(nearSide, ",") + " ↔ " + strings.Join(farSide, ",")
 	}
-	return ends
+	return quantity.Plural(len(links), "link") + " among " + strings.Join(receivers, ",")
 }
 
 // unreachedLimitsNote returns a phrase such as "limit not reached: f1", or "".
