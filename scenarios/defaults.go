@@ -37,6 +37,9 @@ func (s Scenario) withDefaults() Scenario {
 	w.Value = cmp.Or(w.Value, 256)
 	w.DefaultEndpoints = w.DefaultEndpoints || (w.Endpoints == "" && s.Target.isDeclaredLinearizable())
 	w.Endpoints = cmp.Or(w.Endpoints, "leader")
+	if s.Timeline.Steered { // only the test decides which reply is too late
+		w.Timeout = cmp.Or(w.Timeout, defaultTimeLimit)
+	}
 	w.Timeout = cmp.Or(w.Timeout, time.Second)
 	if w.Keys.Dist == "zipf" {
 		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipfExponent)

@@ -22,7 +22,7 @@ const Version = 1
 // Upper limits for the values in a scenario.
 const (
 	maxNodes        = 25
-	maxFaults       = 300
+	maxFaults       = 1000 // as many as a steered run may request
 	maxFixes        = 20
 	maxExpectations = 200
 	maxTags         = 50
@@ -280,7 +280,8 @@ func workloadSpec(w *Workload) *spec {
 					"handshake. You can also name a node or group, or write `client` to let your client program "+
 					"choose",
 				"leader", &w.Endpoints))},
-			{"timeout", false, parsedSpec("how long a client waits for the reply to an operation (default 1s)",
+			{"timeout", false, parsedSpec("how long a client waits for the reply to an operation (default 1s). "+
+				"In a steered run, it is 10m, because the test decides how long to wait",
 				"1s", durationPattern, &w.Timeout,
 				func(t string) (time.Duration, error) {
 					v, err := quantity.ParseDuration(t)

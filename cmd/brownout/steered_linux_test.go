@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cluster"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -74,13 +75,62 @@ func TestExternalGuideToOwnTestsWorksInEachLanguage(t *testing.T) {
 			files := map[string]string{tt.file: codeBlocks(t, ownTestGuide, tt.language)[0]}
 			res, _ := runSteered(t, files, tt.overrides...)
 
-			// The example asserts that its fault is verified. A busy host may still make the run inconclusive.
+			// A busy host may make the run inconclusive.
 			exit := res.Load.Tool.Exit
 			hasPassed := exit != nil && exit.ExitCode == 0 && exit.Error == ""
 			if !hasPassed || len(res.Faults) != 1 {
 				t.Errorf("the test ended with %+v after %d faults: %s", exit, len(res.Faults), res.Why)
 			}
 		})
+	}
+}
+
+func TestExternalOneCallVerifiesASteeredFaultOnItsOwnLinkOnly(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root, needs.Program("redis-server"))
+	const script = `set -e
+for fault in "net.delay from=client to=n2 add=1ms" "net.delay from=n1 to=client add=1100ms" \
+	"net.rate from=client to=n1 limit=1Mbit/s" "cpu.quota on=n1 percent=50%" "disk.delay on=n1 add=10ms"; do
+	id=$(brownout fault add $fault)
+	redis-cli -h n1 set key value
+	brownout fault rm "$id"
+done`
+	res, _ := runSteered(t, map[string]string{"test.sh": script}, "workload.command=sh test.sh",
+		`target={kind: exec, nodes: 2, port: 6379, client: redis, leaders: many, `+
+			`command: "redis-server --protected-mode no --dir {data} --appendonly yes --appendfsync always"}`)
+
+	if len(res.Faults) != 5 {
+		t.Fatalf("%d faults: %s", len(res.Faults), res.Why)
+	}
+	for i, f := range res.Faults {
+		if isOnUnusedLink := i == 0; (f.Bit == run.EffectVerified) == isOnUnusedLink {
+			t.Errorf("%s: verified: %s: %s", f.ID, f.Bit, f.Why)
+		}
+	}
+	for _, p := range res.Periods {
+		if p.Ops.Late > 0 {
+			t.Errorf("%s has %d late replies, although the test waited for them", p.ID, p.Ops.Late)
+		}
+	}
+}
+
+func TestLiveUnknownFunctionEndsTheRunBeforeTheLoad(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	needs.Supported(t, cluster.ProbeCodeDelays(t.Context()))
+	dir := t.TempDir()
+	writeMatrixFile(t, filepath.Join(dir, "s.yaml"), `version: 1
+name: s
+target: {nodes: 1}
+workload: {load: {rate: 1/s}}
+timeline:
+  baseline: 30s
+  faults: [{at: 0s, for: 5s, code.delay: {on: n1, function: ApplyBach, add: 1ms}}]
+`)
+
+	_, stderr, code := runBrownoutIn(t, dir, "run", "s.yaml")
+	if code != run.Inconclusive.ExitCode() || strings.Count(stderr, "s.yaml:7") != 1 || !strings.Contains(stderr, "ApplyBach") {
+		t.Errorf("exit %d\n%s", code, stderr)
 	}
 }
 

@@ -367,8 +367,20 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.listChecks(ctx); err != nil || s.Lean {
 		return err
 	}
+	if !mayStartOtherPrograms(s.Plan) { // only now, since the first requests may have loaded a library
+		if err := s.faultInjector.CheckNames(s.Plan.Faults); err != nil {
+			return &testbed.TargetError{Err: s.withLocation(err)}
+		}
+	}
 	telemetry.AwaitWriteback(ctx)
 	return nil
+}
+
+// mayStartOtherPrograms reports whether an action may make a node run code that it has not loaded yet.
+func mayStartOtherPrograms(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Operations(), func(a plan.Fix) bool {
+		return a.Kind == plan.NodeRestart || a.Kind == plan.Exec || a.Commands != nil
+	})
 }
 
 // startInstruments does the slow preparations that need no cluster, while the nodes start and elect a leader.

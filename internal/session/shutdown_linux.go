@@ -19,8 +19,8 @@ var errStopTimeout = fmt.Errorf("timeout after %v", testbed.StopTimeout)
 func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
-		if !s.spaceGuard.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) &&
-			!isStoreError(err) {
+		isRefusal := errors.Is(err, errors.ErrUnsupported) || errors.As(err, new(*testbed.TargetError))
+		if !s.spaceGuard.Check(err) && err != nil && !interrupted && !isRefusal && !isStoreError(err) {
 			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(err))
 		}
 	}

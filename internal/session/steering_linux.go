@@ -1,8 +1,13 @@
 package session
 
 import (
+	"cmp"
 	"context"
+	"debug/buildinfo"
 	"errors"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,8 +20,12 @@ import (
 	"brownout/internal/testbed"
 )
 
-// maxRefusalNotes bounds the events about refused requests.
-const maxRefusalNotes = 20
+const (
+	maxRefusalNotes = 20     // bounds the events about refused requests
+	toolBinDir      = ".bin" // in the run directory, while the load tool runs
+	// savePauseFactor limits the saving of the plan, which grows with each step, to 2 % of the time.
+	savePauseFactor = 50
+)
 
 // A steering serves the control URL to a load tool, and records its requests in place of a planned timeline.
 type steering struct {
@@ -45,7 +54,22 @@ func (s *session) startSteering(ctx context.Context, server *livecluster.Server)
 	st.stopServing = stop
 	s.steering = st
 	s.commands.ToolEnv = []string{livecluster.ControlVariable + "=" + url}
-	return nil
+	return s.putSelfOnPath()
+}
+
+// putSelfOnPath lets the load tool call this very brownout, whatever its file is called. sudo often resets the PATH.
+func (s *session) putSelfOnPath() error {
+	exe, _ := filepath.EvalSymlinks(s.Exe)
+	info, err := buildinfo.ReadFile(exe)
+	if isOtherProgram := err != nil || !strings.Contains(info.Path, "cmd/brownout"); isOtherProgram {
+		return nil // it only uses brownout as a library
+	}
+
+	dir := s.path(toolBinDir)
+	searchPath := cmp.Or(s.Plan.Load.Tool.Env["PATH"], os.Getenv("PATH"))
+	s.commands.ToolEnv = append(s.commands.ToolEnv, "PATH="+dir+":"+searchPath)
+	exe, err = filepath.Abs(exe)
+	return cmp.Or(err, os.Mkdir(dir, 0o755), os.Symlink(exe, filepath.Join(dir, "brownout")))
 }
 
 func (st *steering) recordRefusal(err error) {
@@ -83,13 +107,19 @@ func (st *steering) run(ctx context.Context) error {
 	if isStoreError(healErr) { // the verdict reports a node that did not recover
 		healErr = nil
 	}
-	return errors.Join(loadErr, healErr, st.savePlan(end), st.saveTimeline())
+	return errors.Join(loadErr, healErr, st.savePlan(end), st.saveTimeline(), os.RemoveAll(s.path(toolBinDir)))
 }
 
 // saveEachChange keeps the stored plan current until ctx ends, so that even a killed run can be judged.
 func (st *steering) saveEachChange(ctx context.Context) {
 	for {
+		began := time.Now()
 		_ = st.savePlan(clock.Never) // the final call reports an error
+		select {
+		case <-ctx.Done():
+		case <-time.After(min(savePauseFactor*time.Since(began), time.Second)):
+		}
+
 		select {
 		case <-ctx.Done():
 			return

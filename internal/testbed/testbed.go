@@ -13,7 +13,7 @@ import (
 // StopTimeout bounds each step of a shutdown.
 const StopTimeout = 10 * time.Second
 
-// A TargetError reports that a target cannot be run. Nothing has been created yet.
+// A TargetError reports that a target cannot be run as the scenario asks. The load has not begun.
 type TargetError struct{ Err error }
 
 func (e *TargetError) Error() string { return e.Err.Error() }

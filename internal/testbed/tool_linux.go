@@ -43,7 +43,8 @@ func CheckCommandsExist(p *plan.Plan) error {
 
 	find := func(field string, argv []string, env map[string]string) error {
 		name := argv[0]
-		if _, ownPath := env["PATH"]; ownPath || strings.Contains(name, "{") {
+		isProvided := name == "brownout" && field == "workload" && p.Load.IsSteered()
+		if _, ownPath := env["PATH"]; ownPath || isProvided || strings.Contains(name, "{") {
 			return nil
 		}
 		if strings.Contains(name, "/") && !filepath.IsAbs(name) {

@@ -132,7 +132,11 @@ func Start(ctx context.Context, o Options) (*Load, error) {
 	if err := l.openLogAndCapture(); err != nil {
 		return nil, err
 	}
-	l.link = newLinkTracker(o.Nodes, o.Load.Timeout, func(r request) { l.add(run.FromLink, r) })
+	unansweredAfter := o.Load.Timeout
+	if o.Load.IsSteered() { // a request that the test has abandoned is an error, however long it might have waited
+		unansweredAfter = min(unansweredAfter, trafficRequestTimeout)
+	}
+	l.link = newLinkTracker(o.Nodes, unansweredAfter, func(r request) { l.add(run.FromLink, r) })
 	l.finish = sync.OnceValue(l.writeHistory)
 	var running context.Context
 	running, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
