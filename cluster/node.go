@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -8,6 +9,9 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/sys/access"
 )
+
+// ErrNotRunning means that a node's target is not running.
+var ErrNotRunning = errors.New("not running")
 
 // ClientName is the name of the load generator's switch port.
 const ClientName = "client"

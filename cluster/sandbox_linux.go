@@ -23,9 +23,6 @@ import (
 	"brownout/internal/undo"
 )
 
-// ErrNotRunning means that a node's target is not running.
-var ErrNotRunning = errors.New("not running")
-
 // A sandbox is the supervisor's record of a node: its init process and the state of its program.
 type sandbox struct {
 	blockDevice *blockDevice // the block device with the node's data; nil if the data is on the host's file system

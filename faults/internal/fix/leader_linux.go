@@ -27,13 +27,30 @@ func shardsLedBy(st []cluster.Status, node string) (shards []int) {
 		replicas := cluster.Shard(st, i)
 		named, _ := cluster.Select("leader", replicas, nil)
 		for _, s := range replicas {
-			isSlow := s.Err != nil && !errors.Is(s.Err, cluster.ErrNotRunning)
-			if s.Node == node && (s.Role == cluster.RoleLeader || (isSlow && slices.Contains(named, node))) {
+			if s.Node == node && (s.Role == cluster.RoleLeader || (isSlowToAnswer(s) && slices.Contains(named, node))) {
 				shards = append(shards, i)
 			}
 		}
 	}
 	return shards
+}
+
+func isSlowToAnswer(s cluster.Status) bool {
+	return s.Err != nil && !errors.Is(s.Err, cluster.ErrNotRunning)
+}
+
+// awaitRoleOf returns the nodes' statuses once they show whether a node leads, or else the last ones before ctx ends.
+func awaitRoleOf(ctx context.Context, b *fault.Bench, node string) []cluster.Status {
+	const interval = 50 * time.Millisecond
+	isSilent := func(s cluster.Status) bool { return s.Node == node && isSlowToAnswer(s) }
+
+	for {
+		statuses := b.Statuses(ctx)
+		isKnown := !slices.ContainsFunc(statuses, isSilent) || shardsLedBy(statuses, node) != nil
+		if isKnown || !fault.Sleep(ctx, interval) {
+			return statuses
+		}
+	}
 }
 
 // leaderOf returns the member that claims to lead a shard in the highest term.
@@ -57,7 +74,7 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 	defer cancel()
 	var leaders []*cluster.Node
 	for _, n := range nodes {
-		statuses := b.Statuses(ctx)
+		statuses := awaitRoleOf(ctx, b, n.Name())
 		shards := shardsLedBy(statuses, n.Name())
 		if len(shards) == 0 {
 			return nil, fmt.Errorf("%s is not the leader of any shard", n.Name())

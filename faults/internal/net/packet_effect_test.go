@@ -40,13 +40,3 @@ func TestCountedFractionOfReorderedPacketsMatchesTheTheoreticalRate(t *testing.T
 		}
 	}
 }
-
-// binomialProbability returns the probability that exactly k of n packets are lost at the loss rate p.
-func binomialProbability(k, n int, p float64) float64 {
-	logFactorial := func(n int) float64 {
-		x, _ := math.Lgamma(float64(n + 1))
-		return x
-	}
-	logWays := logFactorial(n) - logFactorial(k) - logFactorial(n-k)
-	return math.Exp(logWays + float64(k)*math.Log(p) + float64(n-k)*math.Log1p(-p))
-}
