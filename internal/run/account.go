@@ -93,6 +93,7 @@ type Row struct {
 	Of      string `json:"of"`                // the kind of request: "reads", "writes" or "requests"
 	InTail  bool   `json:"in_tail,omitempty"` // most of the time falls on a minority of much slower requests
 	Culprit string `json:"culprit,omitempty"` // the cause as which the row is reported; "" if it is none
+	Queueing
 }
 
 // A NodeAccount is the breakdown of the thread time of one node or process.

@@ -65,11 +65,17 @@ func (all Reigns) String() string {
 		case omitted > 1 && i > maxListedReigns/2 && i < len(all)-maxListedReigns/2:
 		case r.Node == "":
 			texts = append(texts, "none")
-		case r.Term == 0:
-			texts = append(texts, r.Node)
 		default:
-			texts = append(texts, fmt.Sprintf("%s (term %d)", r.Node, r.Term))
+			texts = append(texts, r.Node+TermNote(r.Term))
 		}
 	}
 	return strings.Join(texts, ", ")
+}
+
+// TermNote returns a suffix such as " (term 3)". It returns "" for term 0, which stores without terms report.
+func TermNote[T int64 | uint64](term T) string {
+	if term == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (term %d)", term)
 }

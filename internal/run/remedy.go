@@ -37,12 +37,12 @@ var programRemedies = map[string]map[string]Remedy{
 		"journalctl -u etcd --grep 'took too long'",
 	}},
 	"pgbouncer": {CulpritOverload: {
-		"enlarge the pool (default_pool_size), or shorten the transactions that hold its connections",
+		"enlarge the pool that has waiting clients, or shorten the transactions that hold its connections",
 		"psql -p PORT pgbouncer -c 'SHOW POOLS'",
 	}},
 	"nginx": {CulpritBlocked: {
-		"check the limits that delay requests (limit_req, limit_rate), and raise them if they are too low",
-		"nginx -T | grep limit_",
+		"find the directive or module that delays these requests, and relax or remove it",
+		"nginx -T",
 	}},
 }
 
@@ -52,8 +52,7 @@ var postgresRemedies = map[string]Remedy{
 		"psql -c 'EXPLAIN STATEMENT'",
 	},
 	CulpritLocks: {
-		"find the blocking session with pg_blocking_pids(), and end or shorten its transaction; " +
-			"set idle_in_transaction_session_timeout, and lock_timeout for schema changes",
+		"find the blocking session with pg_blocking_pids(), and end or shorten its transaction",
 		"psql -c 'SELECT pid, pg_blocking_pids(pid), state, query FROM pg_stat_activity'",
 	},
 }
@@ -108,8 +107,7 @@ var remedies = map[string]Remedy{
 		"offcputime -p PID 10",
 	},
 	CulpritBlocked: {
-		"find what the program waits for there (a delay or rate limit in its settings, a backoff, an attached " +
-			"debugger), and remove it or roll back the change that added it",
+		"find what the program waits for there and remove it, or roll back the change that added it",
 		"offcputime -p PID 10; strace -fT -p PID",
 	},
 	CulpritDownstream: {

@@ -106,9 +106,10 @@ type Stopped struct {
 
 // A ClientError groups similar errors of operations that failed or have an unknown outcome.
 type ClientError struct {
-	Outcome string `json:"outcome"`
-	Text    string `json:"text"` // the first error message; the others may differ in the numbers they contain
-	Count   int64  `json:"count"`
+	Outcome  string `json:"outcome"`
+	Text     string `json:"text"` // the first error message; the others may differ in the numbers they contain
+	Count    int64  `json:"count"`
+	InWarmup int64  `json:"in_warmup,omitempty"` // the part of Count that was due in the warm-up
 }
 
 // Target describes the system under test.
@@ -147,6 +148,8 @@ type Phase struct {
 	Shards []Ops `json:"shards,omitempty"`
 	ReadWriteLatency
 	ByNode *NodeLoads `json:"by_node,omitempty"` // like [Period.ByNode]; only in the baseline
+	// Disturbed says how the host disturbed the phase, if that may show in its latencies.
+	Disturbed string `json:"disturbed,omitempty"`
 }
 
 // ReadWriteLatency holds the latency of all reads and of all writes in an interval, measured like [Ops.Response]. It is
@@ -165,7 +168,8 @@ type Period struct {
 	ReadWriteLatency
 	Downtime Downtime `json:"downtime,omitzero"` // set if the entry caused an outage
 	// ByNode is set if the load was spread over several nodes, and their latencies or shares differed greatly.
-	ByNode *NodeLoads `json:"by_node,omitempty"`
+	ByNode    *NodeLoads `json:"by_node,omitempty"`
+	Disturbed string     `json:"disturbed,omitempty"` // like [Phase.Disturbed]
 }
 
 // Downtime describes the outages of a timeline entry. Each repetition of the entry counts with its longest outage.
@@ -585,6 +589,9 @@ type Diagnosis struct {
 	// if there is one.
 	Accounts []Account `json:"accounts,omitempty"`
 
+	// Table divides all of a request's time at inspected processes. A run has a table for each slowdown instead.
+	Table []Row `json:"table,omitempty"`
+
 	Method    Method     `json:"method,omitempty"`     // how Bottleneck and Accounts were computed; "" in older results
 	MethodWhy string     `json:"method_why,omitempty"` // the reason why Method is not [MethodRequestTracing]
 	Graph     *CallGraph `json:"call_graph,omitempty"` // nil unless requests were traced
@@ -657,6 +664,7 @@ type Suspect struct {
 	Grew Factor `json:"grew,omitempty"`
 	// Statement is the SQL statement in which the cause takes its time, if statements were sampled.
 	Statement string `json:"statement,omitempty"`
+	Queueing
 }
 
 // Function returns the application's function in which the suspected cause takes its time, or "" if no signal names

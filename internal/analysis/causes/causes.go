@@ -36,8 +36,9 @@ type Trigger struct {
 	States []run.State // the states in which it can add time
 	// Coverage is the fraction of the time in these states that coincides with the trigger.
 	Coverage      float64
-	AddsWork      bool // whether it can raise the CPU time per request
-	FailsRequests bool // whether it harms clients even if it adds no time
+	MaxWait       float64 // the longest wait of a mean request that it can cause, in ns; 0 if there is no bound
+	AddsWork      bool    // whether it can raise the CPU time per request
+	FailsRequests bool    // whether it harms clients even if it adds no time
 }
 
 // busyStates are the states in which requests wait for a store that has too much to do.

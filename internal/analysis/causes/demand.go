@@ -133,6 +133,9 @@ const (
 	largeValueBytes   = 64 << 10 // Values of this size cost more than a request's fixed overhead in any store.
 )
 
+// maxNSPerByte is the most time that a healthy store with idle CPUs takes for a byte of a value. It equals 5 MB/s.
+const maxNSPerByte = 200
+
 // findLargeValues finds writes that became much larger with the slowdown or, without a baseline, are very large.
 func (w *windowAnalysis) findLargeValues() *Trigger {
 	t := w.newTrigger(run.CulpritLargeValues, busyStates)
@@ -159,6 +162,10 @@ func (w *windowAnalysis) findLargeValues() *Trigger {
 		t.addSignal("bytes per write", "bytes", before, size, "each byte is replicated and synced")
 	default:
 		return nil
+	}
+
+	if !w.CPUsAreBusy {
+		t.MaxWait = size * maxNSPerByte
 	}
 	return t
 }

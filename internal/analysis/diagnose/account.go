@@ -108,7 +108,9 @@ func (o *Observations) measureSlices(s run.Span) (whole *timeBreakdown, parts []
 		a := o.measureBreakdown(run.Span{Start: s.Start + s.Length()*k/n, End: s.Start + s.Length()*(k+1)/n})
 		for name, node := range a.nodes {
 			for i, m := range whole.nodes[name].measurements {
-				if m.sampled {
+				// A partition loses every probe, so a slice has enough of them to show when it began.
+				isCut := stateMeters[i].state == run.OnLink && whole.isAtPartition(run.Suspect{Node: name})
+				if m.sampled && !isCut {
 					node.measurements[i] = m
 				}
 			}

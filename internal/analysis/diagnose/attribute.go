@@ -15,6 +15,7 @@ type server struct {
 	gcHeavy          bool    // whether garbage collection used over a third of the node's CPU time
 	hasGILWaits      bool    // whether the tracer recognized waits for CPython's global interpreter lock
 	fsyncSlowed      bool    // whether one fsync takes longer than in the baseline
+	syncsInTurn      bool    // see [takesTurnsToSync]
 
 	baselineCalls map[run.Endpoint]callLoad
 	// longerCalls holds the peers for which a request's own calls wait longer than in the baseline. The value is false
@@ -35,6 +36,7 @@ func nodeLoads(now, before *clusterTraffic) map[string]server {
 		s.requestRateRatio = safeDiv(s.now.count/n.tracedNS, safeDiv(s.before.count, was.tracedNS))
 		s.gcHeavy = 3*max(n.gcThreadShare(), safeDiv(n.profile.gcCPUs, n.profile.cpus)) > 1
 		s.fsyncSlowed = was.profile.fsyncLatency > 0 && n.profile.fsyncLatency > growthThreshold*was.profile.fsyncLatency
+		s.syncsInTurn = takesTurnsToSync(n, was)
 		s.hasGILWaits = slices.ContainsFunc(s.now.parts, func(p run.RequestPart) bool { return p.Queue == run.QueueGIL })
 		if s.before.count > 0 {
 			s.compareCalls(n, was)
@@ -99,6 +101,16 @@ func (s server) blockingWorkUnchanged(w run.RequestWait) bool {
 	return s.before.meanBlockingWorkTime(w) > minShare*s.before.meanLatency() && !s.blockingWorkSlowed(w)
 }
 
+// lacksWorkers reports whether the unread requests of w wait because workers are too few, and not because the workers
+// sleep for longer. Without a baseline, a worker's sleep counts as its usual work. An event loop should never sleep,
+// and a futex may be a pause of the whole runtime.
+func (s server) lacksWorkers(w run.RequestWait) bool {
+	if s.before.count == 0 {
+		return w.Why == run.WhyAccept || (w.Queue != run.QueueEventLoop && w.Syscall != "futex")
+	}
+	return s.blockingWorkUnchanged(w)
+}
+
 // stateOf returns the state to which a wait that the kernel measured is attributed. [run.OnDownstream] means that the
 // request waits for a call to a peer, either its own or that of a request ahead of it.
 func (s server) stateOf(w run.RequestWait) run.State {
@@ -120,7 +132,7 @@ func (s server) stateOf(w run.RequestWait) run.State {
 		return root
 	case root == run.OnCPU && s.requestRateRatio > 2*growthThreshold && !s.blockingWorkSlowed(w):
 		return run.Queued
-	case root == run.AsleepInProgram && s.blockingWorkUnchanged(w) && w.State == run.StateUnread:
+	case root == run.AsleepInProgram && w.State == run.StateUnread && s.lacksWorkers(w):
 		return run.Queued
 	case w.State == run.StateUnread && w.WakerWhy == run.WhyClient,
 		w.State == run.StateQueued && w.WakerWhy == run.WhyMessage:
@@ -141,6 +153,8 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 		return root
 	case root == run.OnCPU && w.Syscall == string(run.WaitChannel): // a goroutine waits for a worker's result
 		return root
+	case w.WakerWhy == run.WhySync && s.syncsInTurn:
+		return run.OnLocks
 	case root == run.InDisk && (s.fsyncSlowed || s.blockingWorkSlowed(w) || w.Why == run.WhyThread):
 		return root
 	case root == run.InDisk && w.WakerWhy == run.WhySync && !s.blockingWorkUnchanged(w): // usually a group commit

@@ -64,14 +64,15 @@ func TestOverloadIsBlamedForQueueingOnlyIfProcessingDidNotSlow(t *testing.T) {
 		{"workers sleep as long as before", steady, "unread blocked/timer", run.Queued},
 		{"workers sleep for longer", slowed, "unread blocked/timer", run.AsleepInProgram},
 		{"the sleeps were a minor part", minor, "unread blocked/timer", run.AsleepInProgram},
-		{"no baseline", server{now: workTotals(3)}, "unread blocked/timer", run.AsleepInProgram},
+		{"no baseline", server{now: workTotals(3)}, "unread blocked/timer", run.Queued},
+		{"no baseline, and a paused runtime", server{}, "unread blocked/timer in=futex", run.AsleepInProgram},
 		{"the request was already read", steady, "queued blocked/timer", run.AsleepInProgram},
 		{"the worker waits for another client", server{}, "unread blocked/client", run.Queued},
 		{"the same after the request was read", server{}, "queued blocked/client", run.Unexplained},
 		{"not accepted for an unknown reason", server{}, "unread/accept", run.Queued},
 		{"not read for an unknown reason", server{}, "unread", run.Unexplained},
 		{"not accepted by an idle event loop", server{}, "unread/accept blocked/timer in=epoll", run.Queued},
-		{"not accepted by a sleeping thread", server{}, "unread/accept blocked/timer in=sleep", run.AsleepInProgram},
+		{"not accepted by a thread that sleeps for longer", slowed, "unread/accept blocked/timer in=sleep", run.AsleepInProgram},
 		{"not accepted during a call", server{}, "unread/accept peer in=epoll", run.OnDownstream},
 	} {
 		assertEqual(t, tt.name, tt.server.stateOf(parseWait(tt.wait)), tt.want)

@@ -70,7 +70,7 @@ func (gw *callGraphWalk) attributeCall(path []string, w measuredWait) {
 		return g.Caller.Node == node && strings.HasSuffix(":"+w.Peer.Addr, ":"+g.Port)
 	})
 	peerLink := gw.links[newLinkEnds(node, peer)]
-	onLink := 0.0
+	onLink, unexplained := 0.0, 0.0 // of the call, and of its time outside the callee
 	switch why := rootWaitReason(w.RequestWait); {
 	case (why == run.WhyConnect || why == run.WhyNoReply) && peerLink.probesLost > 0:
 		onLink = 1
@@ -80,12 +80,15 @@ func (gw *callGraphWalk) attributeCall(path []string, w measuredWait) {
 	case callee.count > 0 && calls.MatchedAtCallee > 0:
 		network := mean(calls.NetworkNS, calls.MatchedAtCallee)
 		onLink = safeDiv(network, network+callee.meanLatency())
+		unexplained = 1 - safeDiv(min(network, peerLink.longestCall()), network)
 	case why == run.WhyRelayed || calls.Count == 0:
 		onLink = gw.roundTripShare(node, w.RequestWait, peerLink)
 	default:
 		onLink = safeDiv(peerLink.rtt(), mean(calls.NS, calls.Count))
 	}
-	gw.addDelay(path, run.OnLink, peer, w.take(onLink))
+	outside := w.take(onLink)
+	gw.addDelay(path, run.Unexplained, "", outside.take(unexplained))
+	gw.addDelay(path, run.OnLink, peer, outside)
 	if callee.ns == 0 && onLink > 0.4 {
 		gw.addDelay(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
 		return

@@ -28,7 +28,7 @@ func (f *finding) confidenceIn(rows []*row) float64 {
 // isAmbiguous reports whether another cause could have produced the same row.
 func (f *finding) isAmbiguous(r *row) bool {
 	if r.isExact {
-		return false
+		return r.isIndirect && !r.loadsHost
 	}
 	_, hasFunction := f.functions[r.cause()]
 	mayBeHost := r.isShared || r.state == run.Runnable || r.ns < driftFactor*f.usualLatency()

@@ -92,14 +92,14 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 	baselines := o.findBaselines(unusable, episodes)
 	slow, blips = spansFrom(all.Start, slow), spansFrom(all.Start, blips)
 
-	neverKeptUp := len(baselines) == 0 && (mostlyFailed(o.opsDue(all)) || o.causes.HasBacklog(all))
+	neverKeptUp := len(baselines) == 0 && mostlyFailed(o.opsDue(all))
 	if neverKeptUp || (len(slow) == 0 && o.causes.RefusesRequests(all)) {
 		f := o.analyzeWithoutBaseline(all)
 		f.failing = true
 		return []*finding{f}
 	}
 	for _, s := range slow {
-		out = append(out, o.analyzeSlowdown(s, nearestBaseline(baselines, s)))
+		out = append(out, o.analyzeSlowdown(s, nearestBaseline(baselines, s))...)
 	}
 
 	// A search through all of a run has to ignore mild and short rises, because a host produces many. It is different
@@ -134,13 +134,29 @@ func (o *Observations) findSlowdowns() (out []*finding) {
 	return out
 }
 
-// analyzeSlowdown analyzes a slow period. It leaves out a beginning that precedes all causes and is too short to be a
-// slowdown of its own, as when the host stalled shortly before a fault.
-func (o *Observations) analyzeSlowdown(s, baseline run.Span) *finding {
-	f := o.analyzePeriod(s, baseline)
+// analyzeSlowdown analyzes a slow period, in parts if its main cause changes.
+func (o *Observations) analyzeSlowdown(s, baseline run.Span) (parts []*finding) {
+	whole := o.analyzePeriod(s, baseline)
+	if len(whole.byCause) == 1 {
+		return []*finding{o.withoutLeadIn(whole)}
+	}
+
+	for _, part := range whole.byCause {
+		parts = append(parts, o.analyzePeriod(part, baseline))
+	}
+	return parts
+}
+
+// withoutLeadIn leaves out a beginning that precedes all causes and is too short to be a slowdown of its own, as when
+// the host stalled shortly before a fault.
+func (o *Observations) withoutLeadIn(f *finding) *finding {
+	s, baseline := f.Span, f.baselineSpan
 	onset := s.End
 	for _, rows := range f.table.causes() {
 		onset = min(onset, rows[0].active.Start)
+	}
+	for _, r := range rowsWhere(f.estimated, func(r *row) bool { return r.isCause }) { // too small to be named
+		onset = min(onset, r.active.Start)
 	}
 
 	lead := run.Span{Start: s.Start, End: max(onset, s.Start)}

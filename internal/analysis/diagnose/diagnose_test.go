@@ -163,7 +163,7 @@ func TestDiskIsBlamedOnlyIfStillSlowAfterCPUThrottlingEnds(t *testing.T) {
 		want  string
 	}{
 		{syntheticRun{faultRates: one, writeDelay: 60e6, readDelay: 60e6}, "named throttling@n1 leader"},
-		{syntheticRun{faultRates: quota, secondFaultRates: disk, writeDelay: 60e6, readDelay: 60e6}, "several throttling@n1 leader disk@n1 leader"},
+		{syntheticRun{faultRates: quota, secondFaultRates: disk, writeDelay: 60e6, readDelay: 60e6}, "named throttling@n1 leader disk@n1 leader"},
 	} {
 		if got := formatDiagnosis(tt.world.observations().diagnoseAndCheck(t, Options{})); got != tt.want {
 			t.Errorf("%s, want %s", got, tt.want)

@@ -54,6 +54,8 @@ func (r *row) reach(effect *row) float64 {
 		return reachOfQueue
 	case r.loadsHost && (effect.isIndirect || slices.Contains(hostStates, effect.state)):
 		return unlimitedReach
+	case r.state == run.Runnable && r.utilization >= saturatedUtilization && effect.state == run.InDisk && effect.isInTail():
+		return unlimitedReach // a starved thread is also late to return from some fsyncs
 	case r.isLockHeldDuring(effect):
 		return reachOfSameTime
 	case r.isIndirect, r.peer == clientEnd, effect.isAtCallee && !sameNode && effect.traced.isReachedVia(r.node):

@@ -61,6 +61,10 @@ func (o *Observations) describeCause(f *finding, rows []*row) run.Suspect {
 	if r.state == run.OnLink {
 		s.Peer = f.farEndOf(rows)
 	}
+	// Requests queue behind any slow resource, so that is left to the table.
+	if r.state == run.OnLocks || r.state == run.Queued || r.lacksBandwidth {
+		s.Queueing = f.queueingOf(r)
+	}
 	f.addEvidence(&s, rows)
 
 	switch {
@@ -74,7 +78,7 @@ func (o *Observations) describeCause(f *finding, rows []*row) run.Suspect {
 		}
 	case s.Shared:
 		f.describeHost(&s)
-	case r.state == run.OnLink && f.now.isAtPartition(s):
+	case r.state == run.OnLink && !r.isLinkDelay() && f.now.isAtPartition(s):
 		s = f.now.withPartitionEvidence(s)
 	default:
 		f.chooseRemedy(&s, r)
@@ -163,7 +167,9 @@ func (a *timeBreakdown) evidenceMetrics(c cause, seenIn []*timeBreakdown, base *
 			signal.Why = "a few slow calls made other requests queue; each call is weighted by its duration"
 			signal.Before, signal.Now = before.length, median(lengths)
 		}
-		out = append(out, signal)
+		if out == nil || signal.Now > signal.Before {
+			out = append(out, signal)
+		}
 	}
 	return out
 }

@@ -8,15 +8,15 @@ import (
 
 func TestDescriptionOfACauseNamesItsNodeAndPeer(t *testing.T) {
 	for want, s := range map[string]run.Suspect{
-		"overload":                            {Culprit: run.CulpritOverload},
-		"cpu on n1":                           {Culprit: run.CulpritCPU, Node: "n1"},
-		"cpu on proxy":                        {Culprit: run.CulpritCPU, Node: "proxy", Role: "proxy"},
-		"disk on the host":                    {Culprit: run.CulpritDisk, Node: "n1", Shared: true},
-		"downstream on n1":                    {Culprit: run.CulpritDownstream, Node: "n1"},
-		"downstream on n1, calling db":        {Culprit: run.CulpritDownstream, Node: "n1", Peer: "db"},
-		"network on n1, on its link to proxy": {Culprit: run.CulpritNetwork, Node: "n1", Peer: "proxy"},
+		"overload":                     {Culprit: run.CulpritOverload},
+		"cpu on n1":                    {Culprit: run.CulpritCPU, Node: "n1"},
+		"cpu on proxy":                 {Culprit: run.CulpritCPU, Node: "proxy", Role: "proxy"},
+		"disk on the host":             {Culprit: run.CulpritDisk, Node: "n1", Shared: true},
+		"downstream on n1":             {Culprit: run.CulpritDownstream, Node: "n1"},
+		"downstream on n1, calling db": {Culprit: run.CulpritDownstream, Node: "n1", Peer: "db"},
+		"network on n1, link to proxy": {Culprit: run.CulpritNetwork, Node: "n1", Peer: "proxy"},
 	} {
-		assertEqual(t, "text", describeSuspect(s), want)
+		assertEqual(t, "text", s.Describe(), want)
 	}
 	assertEqual(t, "no evidence", firstEvidence(run.Suspect{}), "")
 }
@@ -37,7 +37,7 @@ func TestDescriptionOfACauseNamesTheFirstKnownFunctionUnlessItIsOnTheHost(t *tes
 	s := run.Suspect{Culprit: run.CulpritDisk, Node: "n1", Signals: []run.Signal{
 		{}, {Place: &run.Place{}}, {Place: &run.Place{Function: "save"}}, {Place: &run.Place{Function: "load"}},
 	}}
-	assertEqual(t, "on a node", describeSuspect(s), "disk on n1 in save")
+	assertEqual(t, "on a node", s.Describe(), "disk on n1, in save")
 	s.Shared = true
-	assertEqual(t, "on the host", describeSuspect(s), "disk on the host")
+	assertEqual(t, "on the host", s.Describe(), "disk on the host")
 }

@@ -22,7 +22,7 @@ func (f *finding) bottleneck(suspects []run.Suspect, window run.Window) *run.Bot
 	s := suspects[0]
 	b.Culprit, b.Node, b.Role, b.Peer, b.Shared = s.Culprit, s.Node, s.Role, s.Peer, s.Shared
 	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
-	b.Text = describeSuspect(s) + ": " + firstEvidence(s)
+	b.Text = s.Describe() + ": " + firstEvidence(s)
 	if s.Share != nil {
 		b.Share = *s.Share * f.table.total / (f.table.total + f.usualLatency())
 		b.Text += "; " + formatPercent(b.Share) + " of a request's time"
@@ -56,8 +56,12 @@ func (o *Observations) exportTable(f *finding) (out []run.Row) {
 		if slices.Contains(causes, r) {
 			x.Culprit = r.culprit()
 		}
+		x.Queueing = f.queueingOf(r)
 		times := [2]float64{f.timeOfClass(r, 0), f.timeOfClass(r, 1)}
 		x.Of, x.NS, x.Share = "requests", f.now.meanOverClasses(times), f.table.share(r)
+		if f.now.requestCount() == 0 { // an inspection has only traced requests
+			x.NS = r.ns
+		}
 
 		switch {
 		case x.Share < minListedShare && !r.isCause:

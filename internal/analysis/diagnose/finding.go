@@ -13,6 +13,7 @@ import (
 type finding struct {
 	run.Span
 	table        table
+	byCause      []run.Span // the parts of the period that have different main causes
 	baselineSpan run.Span
 	now, before  *timeBreakdown // before holds the baseline's typical measurements, and is nil without a baseline
 	baseline     *finding       // the analysis of the baseline itself; may be nil
@@ -26,6 +27,7 @@ type finding struct {
 	estimated      []*row           // the meters' rows
 	requests       *requestAnalysis // the traced requests; nil if they cannot be used
 	fallbackReason string           // why the meters explain the period, if they do
+	longPolls      []run.Row        // the rows of an inspection's possible long polls
 	triggers       []*causes.Trigger
 
 	functions           map[cause]run.Signal // the function to which the stack samples attribute each cause
@@ -52,13 +54,15 @@ func (o *Observations) analyzePeriod(s, baseline run.Span) *finding {
 	if baseline.Length() > 0 {
 		whole, usual := o.measureSlices(baseline)
 		f.before = typicalBreakdown(usual, f.now.leader, 0.5)
-		f.baseline = &finding{Span: baseline, now: whole, estimated: estimateRows(whole, usual, nil)}
+		f.baseline = &finding{Span: baseline, now: whole, estimated: estimateRows(whole, fitSlices(usual, nil, nil), nil)}
 		f.baseline.offeredRate, f.baseline.servedRate = o.offeredAndServedRates(baseline)
 	}
 
 	// Writes pass through more states than reads, so they are preferred unless reads lost clearly more time.
 	f.class = btoi(f.now.classes[1].count > 0 && 2*f.addedLatency(1) >= f.addedLatency(0))
-	f.estimated = estimateRows(f.now, parts, f.before)
+	fitted := fitSlices(parts, f.before, o.harmlessWaits(f))
+	f.estimated = estimateRows(f.now, fitted, f.before)
+	f.byCause = splitByCause(fitted, f.usualLatency())
 	f.requests, f.fallbackReason = o.analyzeRequests(f)
 	f.fillTable()
 	o.locateRows(f)
@@ -93,14 +97,7 @@ func (f *finding) fillTable() {
 	if f.requests != nil {
 		t.addTraced(f.requests)
 		for _, r := range t.rows { // the tracer may have found that requests did not wait for what a meter shows
-			r.isCause = r.isCause && r.ns >= minMainShare*r.ownNS && (r.isExact || r.ns >= minShare*f.usualLatency())
-		}
-	}
-
-	// The backlog of an outage adds a little time to every resource.
-	for _, r := range t.rows {
-		if t.total >= outageLateness && !r.isExact && (r.traced != nil || r.takesCPUs()) {
-			r.isCause = r.isCause && t.share(r) >= minShare/3
+			r.isCause = r.isCause && r.ns >= minMainShare*r.ownNS
 		}
 	}
 
@@ -108,6 +105,7 @@ func (f *finding) fillTable() {
 	if f.before != nil || len(t.causes()) > 0 {
 		t.markLargestCause(f.usualLatency())
 	}
+	t.unmarkSmallCauses()
 	if f.before != nil && len(t.causes()) == 0 && 2*t.unattributed() > t.total {
 		f.addSaturatedResource()
 	}
@@ -191,11 +189,6 @@ func (f *finding) isMostlyTraced(rows []*row) bool {
 func (f *finding) severity() float64 {
 	if f.hidden != nil {
 		return -1 / float64(f.Length()+1)
-	}
-	causes := f.table.causes()
-	isHostNoise := len(causes) == 0 || causes[0][0].isShared
-	if isHostNoise && f.table.total < driftFactor*f.usualLatency() {
-		return 0 // a mild slowdown that says nothing about the nodes
 	}
 
 	factor := 1.0

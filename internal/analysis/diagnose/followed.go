@@ -46,6 +46,9 @@ func (o *Observations) representativePart(slowdown, baseline run.Span) run.Span 
 	if baseline.Length() == 0 {
 		return inner
 	}
+	if slowdown.Length() < minStatsWindow {
+		return slowdown.Widen(baselineMargin) // a sample tells only roughly when its requests began
+	}
 	usual := o.meanOpsInFlight(baseline)
 	if 2*(o.meanOpsInFlight(inner)-usual) < o.meanOpsInFlight(slowdown)-usual {
 		return slowdown
@@ -111,7 +114,8 @@ func (o *Observations) analyzeRequests(f *finding) (*requestAnalysis, string) {
 		return nil, reasonMetricsExplainMore
 	}
 	if before != nil && !f.failing {
-		r.now.addTimeOutsideNodes(r.latency[0] - r.now.latency - (r.latency[1] - r.before.latency))
+		outside := r.latency[0] - r.now.latency - (r.latency[1] - r.before.latency)
+		r.now.addTimeOutsideNodes(outside, o.countPossiblyResent(now.Span))
 	}
 	r.delays = r.now.delaysComparedWith(r.before)
 	return r, reasonMetricsExplainMore
@@ -174,15 +178,32 @@ func (o *Observations) meanOpsInFlight(s run.Span) (n float64) {
 	return n / float64(s.Length())
 }
 
-// addTimeOutsideNodes gives the clients' link the ns that clients waited while their requests were at no node, as when
-// a request is retransmitted. If the tracer only sampled, or the time is small, it may be an error of measurement.
-func (gw *callGraphWalk) addTimeOutsideNodes(ns float64) {
+// countPossiblyResent counts the operations in s that took just over TCP's retransmission timeout.
+func (o *Observations) countPossiblyResent(s run.Span) (count float64) {
+	for _, op := range o.opsDue(s) {
+		if excess := op.serviceTime() - minRetransmitTimeout; excess >= 0 && excess < minShare*minRetransmitTimeout {
+			count++
+		}
+	}
+	return count
+}
+
+// addTimeOutsideNodes gives the clients' link the ns that clients waited while their requests were at no node. That time
+// may be an error of measurement. So it must be large and fit the link's own measurements, or else match the timeouts
+// of the requests that may have been resent.
+func (gw *callGraphWalk) addTimeOutsideNodes(ns, resent float64) {
 	served := map[string]float64{}
 	for name, n := range gw.nodes {
 		served[name] = sumRequests(n.served, func(g run.RequestTotals) bool { return isFromClient(name, g) }).count
 	}
 	node, _ := maxEntry(served)
-	if ns < gw.latency || gw.nodes[node].tracedNS < 0.8*float64(gw.Length()) {
+	tracedShare := gw.nodes[node].tracedNS / float64(gw.Length())
+	inTimeouts := minRetransmitTimeout * resent * tracedShare / gw.requestCount
+
+	isLarge := ns >= gw.latency && tracedShare >= 0.8
+	fitsLink := ns <= gw.links[newLinkEnds(node, clientEnd)].longestCall()
+	isRetransmission := resent >= minMedianOps && 2*min(inTimeouts, ns) > max(inTimeouts, ns)
+	if (!isLarge || !fitsLink) && !isRetransmission {
 		return
 	}
 

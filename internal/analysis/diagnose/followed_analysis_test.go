@@ -249,7 +249,7 @@ func TestTimeOutsideNodesGoesToTheClientsLinkIfItIsLargeAndTracingWasComplete(t 
 		})
 		traffic.nodes["n1"].tracedNS = tt.traced
 		r := analysisOf(nil, traffic)
-		r.now.addTimeOutsideNodes(tt.outside)
+		r.now.addTimeOutsideNodes(tt.outside, 0)
 
 		link := delaySite{run.OnLink, "n1", clientEnd}
 		assertEqual(t, "blame", r.now.timeAt(link), tt.want)

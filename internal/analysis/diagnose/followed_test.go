@@ -129,7 +129,7 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 		want, shows   string
 	}{
 		{name: "a row lock", during: one("blocked/request blocked/client"), want: "locks n1", shows: "commit sooner"},
-		{name: "the lock holder waits for fsync", during: one("blocked/request disk/sync"), want: "disk n1"},
+		{name: "a lock around an unchanged fsync", during: one("blocked/request disk/sync"), want: "locks n1"},
 		{name: "Ruby's global interpreter lock", during: one("blocked/request cpu in=futex by=ruby"), want: "cpu n1", shows: "turns"},
 		{name: "a JVM safepoint", during: one("blocked/thread cpu in=futex by=ZDriver"), want: "gc n1"},
 		{name: "CPU time in a child process", during: one("cpu/child by=awk"), want: "cpu n1", shows: "awk"},
@@ -146,6 +146,7 @@ func TestTracedRequestsIdentifyCauseAndNodeOfSlowdown(t *testing.T) {
 		},
 		{
 			name: "slow link between two backend nodes", want: "network n2 n3",
+			world: syntheticRun{faultGauges: map[string]float64{"n2 link.to_n3_ns": 3e7}},
 			during: append(one("peer peer=n2"),
 				nodeFlow("n1", "n2", 0, parsePart(30, "peer peer=n3")), nodeFlow("n2", "n3", 30e6,
 					parsePart(0.1, "cpu"))),
@@ -295,17 +296,17 @@ func TestProcessDiagnosisCountsCPUOfShortLivedChildren(t *testing.T) {
 	}
 }
 
-func TestWaitingSubscribersAreNotReportedAsLockContention(t *testing.T) {
-	waiting := clientFlow(parsePart(150, "blocked/request blocked/client in=futex"))
-	waiting.count = 6
-	for fast, want := range map[int64]run.Answer{2: run.AnswerNoSlowdown, 6: run.AnswerNoSlowdown, 12: run.AnswerSingleCause} {
-		others := clientFlow()
-		others.count = fast
+func TestPossibleLongPollsStayInTheTableAndAreMarked(t *testing.T) {
+	for wait, want := range map[string]string{
+		"blocked/request blocked/client in=futex": "locks n1", // as behind an open transaction
+		"queued blocked/message":                  "",
+	} {
 		in := newInspection(Process{Name: "n1"}, nil)
-		in.Requests = requestSamplesOf(run.Span{Start: 0, End: 5e9}, waiting, others)
-		if d, err := in.diagnoseAndCheck(t); err != nil || d.Answer != want {
-			t.Errorf("%d fast requests for 6 that wait: %s, %v; want %s", fast, d.Text, err, want)
-		}
+		in.Requests = requestSamplesOf(run.Span{End: 5e9}, clientFlow(parsePart(150, wait)))
+
+		assertEqual(t, wait, inspectionSuspects(t, in), want)
+		first := mustDiagnoseInspection(t, in).Table[0]
+		assertEqual(t, wait+": marked", first.MayBeLongPoll && first.NS >= 149e6, true)
 	}
 }
 

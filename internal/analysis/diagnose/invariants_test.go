@@ -51,7 +51,7 @@ func checkInvariants(t *testing.T, d run.Diagnosis) {
 	}
 	for _, s := range d.Suspects {
 		if s.Confidence <= 0 || s.Confidence > confidenceLikely || s.Remedy == "" {
-			t.Errorf("%s has the confidence %g and the remedy %q", describeSuspect(s), s.Confidence, s.Remedy)
+			t.Errorf("%s has the confidence %g and the remedy %q", s.Describe(), s.Confidence, s.Remedy)
 		}
 	}
 	if d.Graph != nil {

@@ -24,12 +24,23 @@ type linkStats struct {
 	probesSent, probesLost float64 // numbers of probe packets that were sent and lost
 	segments, retransmits  float64 // TCP segments sent and retransmitted on the store's own connections
 	lostSegmentTimeShare   float64 // fraction of the time in which the store's connections had lost segments
+	socketRTT              float64 // of the store's own connections, in ns; a fault on one port does not delay the probes
 	// cutFor holds for how long no packet passed, in ns: index 0 from the first of the [linkEnds] to the second, and
 	// index 1 in the other direction. It is 0 for a direction that was not cut.
 	cutFor [2]int64
 }
 
 func (l linkStats) rtt() float64 { return l.baseRTT + l.queueDelay }
+
+// longestCall returns how much of a call's time the link's own measurements can explain, in ns. There is no bound if
+// the link was not measured, or lost packets.
+func (l linkStats) longestCall() float64 {
+	const maxRoundTrips = 4
+	if l.rtt() == 0 || l.probesLost > 0 || l.retransmits > 0 {
+		return math.Inf(1)
+	}
+	return maxRoundTrips * max(l.rtt(), l.socketRTT)
+}
 
 // isPartitioned reports whether the link passed nothing for some time, in one direction or in both. Its loss rate and
 // its round-trip time then describe only the rest of the period.
@@ -119,6 +130,8 @@ func (p *period) readLinks() map[linkEnds]linkStats {
 			}
 			segments, _ := p.observed.nodes[k.from][own+"_segments"].growth(p.Start, p.End)
 			resent, _ := p.observed.nodes[k.from][own+"_retrans"].growth(p.Start, p.End)
+			socketRTT, _ := p.observed.nodes[k.from][own+"_rtt_low_ns"].mean(p.Start, p.End)
+			l.socketRTT = max(l.socketRTT, socketRTT)
 			l.segments += segments
 			l.retransmits = l.retransmits + min(resent, segments)
 		}

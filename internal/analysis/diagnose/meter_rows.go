@@ -157,8 +157,7 @@ func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
 	}
 	onPath := slices.Concat(links, needed, replicas)
 	if len(onPath) == 0 && len(bypassed) > 0 && usual > 0 {
-		// Most requests went around the slow node, but had to wait for a slower quorum.
-		grant(bypassed, added, func(r *row) float64 { return max(usual, a.nodes[r.node].requestShare*added) })
+		a.fitBypassed(bypassed, added, usual)
 		return bypassed
 	}
 	if len(onPath) > 0 && usual > 0 {
@@ -171,6 +170,20 @@ func (a *timeBreakdown) fit(waits []*row, added, usual float64) []*row {
 	return slices.Concat(onPath, ordinary)
 }
 
+// fitBypassed gives time to waits that are longer than the requests were. Requests that go around a slow node wait for
+// a slower quorum. If the node is gone, they may wait for any timeout, so its time is a guess.
+func (a *timeBreakdown) fitBypassed(rows []*row, added, usual float64) {
+	wanted := map[*row]float64{}
+	for _, r := range rows {
+		wanted[r] = max(usual, a.nodes[r.node].requestShare*added)
+		isGone := r.state == run.Exited || r.state == run.NotRunning
+		if isGone && wanted[r] < added {
+			wanted[r], r.isIndirect = added, true
+		}
+	}
+	grant(rows, added, func(r *row) float64 { return wanted[r] })
+}
+
 // A rowSum collects one row over the time slices of a period.
 type rowSum struct {
 	row
@@ -181,19 +194,17 @@ type rowSum struct {
 
 // estimateRows returns the rows that the meters show in a period. base may be nil. Each time slice is divided on its
 // own, because the many fast calls of a good second would hide the few slow calls of a bad one.
-func estimateRows(whole *timeBreakdown, parts []*timeBreakdown, base *timeBreakdown) (rows []*row) {
+func estimateRows(whole *timeBreakdown, parts []timeSlice, base *timeBreakdown) (rows []*row) {
 	var sums []*rowSum
 	for _, a := range parts {
-		waits := a.addedWaits(base.withLeader(a.leader))
-		for class, requests := range a.classes {
-			usual := base.class(class)
-			for _, r := range a.fit(waits, requests.addedTo(usual), usual.latency) {
+		for class, fitted := range a.rows {
+			for _, r := range fitted {
 				i := slices.IndexFunc(sums, func(s *rowSum) bool { return s.state == r.state && s.node == r.node })
 				if i < 0 {
 					i = len(sums)
 					sums = append(sums, &rowSum{})
 				}
-				sums[i].add(r, a, whole, class, usual.latency)
+				sums[i].add(r, a.timeBreakdown, whole, class, base.class(class).latency)
 			}
 		}
 	}
@@ -201,12 +212,16 @@ func estimateRows(whole *timeBreakdown, parts []*timeBreakdown, base *timeBreakd
 	for _, s := range sums {
 		s.isCause = s.aloneIsSlowdown(whole, base)
 		s.standsOut = s.isCause || 2*len(s.seenIn) > len(parts) || (base != nil && len(s.seenIn) >= minStalls)
+		if s.state == run.OnLink && s.isIndirect {
+			s.isCause = false // the link itself measured healthy, so it is named only if no other row has more time
+		}
 		if r := whole.addedWait(s.delaySite, base); r != nil && r.state == run.InDisk {
 			r.onAllNodes = s.onAllNodes
 			whole.attributeToHost(r, base) // a slice has too few probes
 			s.isShared = r.isShared
 		}
 		s.signals = whole.evidenceMetrics(s.cause(), s.seenIn, base)
+		s.noteLackOfBandwidth()
 		rows = append(rows, new(s.row))
 	}
 

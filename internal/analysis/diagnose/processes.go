@@ -90,6 +90,10 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	}
 
 	d.Suspects = o.suspects(f)
+	if f.requests != nil {
+		d.Table = o.exportTable(f)
+	}
+	d.Table = append(d.Table, f.longPolls...)
 	d.Missing = o.missingData
 	f.concludeInspection(&d, resources)
 	if d.Answer == run.AnswerNoSlowdown && longPolls > 0 {
@@ -172,7 +176,7 @@ func (f *finding) concludeInspection(d *run.Diagnosis, resources []*row) {
 	observed := fmt.Sprintf(" (observed for %s, no baseline)", quantity.Time(f.Length()))
 	if len(d.Suspects) > 0 {
 		d.Answer = run.AnswerSingleCause
-		d.Text = joinSuspects(d.Suspects[:min(len(d.Suspects), 4)]) + observed
+		d.Text = d.Suspects[0].Describe() + listFurtherSuspects(d.Suspects) + observed
 		return
 	}
 

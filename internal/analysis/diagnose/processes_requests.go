@@ -11,7 +11,7 @@ import (
 )
 
 // addRequests fills f's table with the requests from callers that were not inspected, if they can be used. It
-// describes those that it leaves out in o.missingData, and returns the number of long polls among them.
+// describes those that it leaves out in o.missingData, and returns the number of possible long polls.
 func (in *Inspection) addRequests(f *finding, o *Observations) (longPolls int64) {
 	t := collectTraffic(in.Requests, run.Span{Start: math.MinInt64, End: math.MaxInt64})
 	t.Span = f.Span
@@ -22,9 +22,8 @@ func (in *Inspection) addRequests(f *finding, o *Observations) (longPolls int64)
 		}
 	}
 
-	longPolls = t.dropLongPolls(t) + t.dropEventWaiters() + t.dropShortPolls()
-	leaveOut("the reason why %d requests waited for a timeout or another client. They look like long polls and are "+
-		"left out; if the server has none, look for a sleep or a lock", longPolls)
+	longPolls = t.dropLongPolls(t) + t.dropShortPolls()
+	f.longPolls = t.longPollRows()
 	leaveOut("the end of %d requests that were unanswered for a second or more: long polls, or waits for a lock that "+
 		"was not released. Observe for longer with --for", in.countUnanswered())
 	t.addHangingRequests(isResourceWait)
@@ -80,22 +79,6 @@ func awaitsEvent(w run.RequestWait) bool {
 		(w.Why == run.WhyThread || w.WakerWhy == run.WhyClient || w.WakerWhy == run.WhyMessage)
 }
 
-// dropEventWaiters removes a node's requests that wait for an event, if they are about half of the node's requests or
-// more. It returns how many it removed. Such requests are long polls and not lock contention: contention would come
-// with more fast requests, which take and release the lock or find it free.
-func (t *clusterTraffic) dropEventWaiters() (dropped int64) {
-	waits := func(g run.RequestTotals) bool {
-		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequestLatency
-	}
-	for _, n := range t.nodes {
-		if count := sumRequests(n.served, waits).count; count > 0.45*sumRequests(n.served, anyRequest).count {
-			n.served = slices.DeleteFunc(n.served, waits)
-			dropped += int64(count)
-		}
-	}
-	return dropped
-}
-
 // dropShortPolls removes a node's requests that wait for a timeout, if some take 200 ms, and returns their number.
 // They look the same as requests that a rate limit delays, so they are kept if the program is known for such limits.
 func (t *clusterTraffic) dropShortPolls() (dropped int64) {
@@ -113,8 +96,7 @@ func (t *clusterTraffic) dropShortPolls() (dropped int64) {
 		program, _ := maxEntry(n.cpuByThread)
 		_, delaysRequests := run.ProgramRemedyFor(program, run.CulpritBlocked)
 		if !delaysRequests && slices.ContainsFunc(n.served, isPoll) {
-			dropped += int64(sumRequests(n.served, timesOut).count)
-			n.served = slices.DeleteFunc(n.served, timesOut)
+			dropped += n.markLongPolls(timesOut)
 		}
 	}
 	return dropped

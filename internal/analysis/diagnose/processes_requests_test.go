@@ -65,8 +65,8 @@ func TestProcessDiagnosisExcludesLongPollsFromRequestLatency(t *testing.T) {
 		},
 		{
 			name:        "long polls",
-			served:      groups{work, requestsFromClients(2, 50, "blocked/message"), requestsFromClients(5, 50, conditionWait)},
-			wantLatency: 4e6, wantMissing: "the reason why 7 requests waited for a timeout", wantDropped: true,
+			served:      groups{work, requestsFromClients(2, 50, "blocked/message")},
+			wantLatency: 4e6, wantDropped: true,
 		},
 		{
 			name: "requests that are still asleep", served: groups{work},
@@ -123,24 +123,6 @@ func TestThreadWokenByAnIdleThreadCountsAsAwaitingAnEvent(t *testing.T) {
 		"blocked/thread cpu in=futex":              false,
 	} {
 		assertEqual(t, wait, awaitsEvent(parseWait(wait)), want)
-	}
-}
-
-// They must be about half of the node's requests or more.
-func TestRequestsWaitingOnConditionVariablesAreIgnoredIfCommon(t *testing.T) {
-	for _, tt := range []struct {
-		name    string
-		waiters run.RequestTotals
-		want    int64
-	}{
-		{"46 % wait 10 ms", requestsFromClients(46, 10, conditionWait), 46},
-		{"45 %", requestsFromClients(45, 10, conditionWait), 0},
-		{"a shorter wait", requestsFromClients(46, 9, conditionWait), 0},
-		{"a wait for the disk", requestsFromClients(46, 10, "disk"), 0},
-	} {
-		traffic := oneSecondOfTraffic(requestsByNode{"n1": {tt.waiters, {Count: 100 - tt.waiters.Count}}})
-		assertEqual(t, tt.name, traffic.dropEventWaiters(), tt.want)
-		assertEqual(t, tt.name+": left", sumRequests(traffic.node("n1").served, anyRequest).count, float64(100-tt.want))
 	}
 }
 

@@ -173,7 +173,7 @@ func TestProcessDiagnosisRanksResourcesByTheDelayTheyCause(t *testing.T) {
 	in := newInspection(Process{Name: "n1", Paths: paths, Unanswered: []UnansweredRequest{{Port: 80, Age: time.Second}}},
 		metricRates{"sched.busiest_run_ns": 9e8, "sched.stopped": 1})
 	d := mustDiagnoseInspection(t, in)
-	assertEqual(t, "text", d.Text, "pause on n1 and cpu on n1 (observed for 5s, no baseline)")
+	assertEqual(t, "text", d.Text, "pause on n1; also cpu on n1 (observed for 5s, no baseline)")
 	for _, s := range d.Suspects {
 		assertEqual(t, "end of "+s.Culprit, s.End, 5e9)
 	}

@@ -12,8 +12,10 @@ const (
 
 	remedyCommitSooner = "find the client that keeps its transaction open between statements, and end its session or " +
 		"set an idle timeout" + inOwnCode + "commit sooner"
+	remedySplitLock = "find the row or lock that all these requests need, and split it or update it in batches; " +
+		"a faster fsync only shortens each turn"
 	remedySendLess    = "raise the link's bandwidth, or send less over it"
-	remedyComputeLess = "find the requests or the setting (such as a compression level) that cause this work, and " +
+	remedyComputeLess = "find the requests or the setting that cause this work, and " +
 		"limit them or make them cheaper; or spread the requests over more processes"
 )
 
@@ -29,9 +31,17 @@ var socketRemedies = map[string]string{
 func (f *finding) chooseRemedy(s *run.Suspect, r *row) {
 	s.Command = run.RemedyFor(s.Culprit).Command
 	isOwnWork := r.state != run.Runnable || s.Function() != ""
-	if remedy, ok := run.ProgramRemedyFor(f.programs[s.Node], s.Culprit); ok && isOwnWork {
-		s.Remedy, s.Command = remedy.Action, remedy.Command
-	} else if s.Remedy == "" && s.Culprit == run.CulpritCPU && isOwnWork {
+	program, isWellKnown := run.ProgramRemedyFor(f.programs[s.Node], s.Culprit)
+	if isWellKnown && isOwnWork {
+		s.Remedy, s.Command = program.Action, program.Command
+	}
+
+	switch {
+	case s.Queue == run.QueueLock && s.Behind == run.BehindFsync:
+		s.Remedy = remedySplitLock
+	case s.Queue == run.QueueBandwidth:
+		s.Remedy = remedySendLess
+	case s.Remedy == "" && s.Culprit == run.CulpritCPU && isOwnWork:
 		s.Remedy = remedyComputeLess
 	}
 }

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"brownout/internal/quantity"
@@ -43,7 +44,7 @@ func (r *requestAnalysis) describe(s *run.Suspect, c siteDelay) {
 	}
 	s.Signals = append(s.Signals, signal)
 	note("%s %s; %s", signal.Name, r.formatChange(signal.Before, signal.Now), signal.Why)
-	for i, w := range c.waits {
+	for i, w := range c.distinctWaits() {
 		if w.State != "" && c.state != inExtraCalls && (i == 0 || w.ns >= c.ns/10) {
 			note("%s of it %s", formatPercent(w.ns/c.ns), w)
 		}
@@ -66,6 +67,19 @@ func (r *requestAnalysis) describe(s *run.Suspect, c siteDelay) {
 		s.Remedy = "find these requests in the server's slow log, and make them cheaper or send them elsewhere; " +
 			"more CPUs do not help a single thread"
 	}
+}
+
+// distinctWaits adds up the waits that have the same description.
+func (c siteDelay) distinctWaits() (waits []measuredWait) {
+	for _, w := range c.waits {
+		i := slices.IndexFunc(waits, func(x measuredWait) bool { return x.String() == w.String() })
+		if i < 0 {
+			waits = append(waits, w)
+		} else {
+			waits[i].ns += w.ns
+		}
+	}
+	return waits
 }
 
 // includesQueue reports whether a notable part of the delay was spent in a caller's queue, and not at the site itself.
@@ -254,9 +268,9 @@ func siteText(c siteDelay) string {
 		return "waiting for the event loop"
 	case c.state == run.Runnable, c.state == run.Throttled: // the host delays the thread, whatever queues behind it
 	case queue == run.QueueEventLoop:
-		return text + ", which blocks the event loop,"
+		return text + " (blocking the event loop)"
 	case queue == run.QueueGIL:
-		return text + ", which holds the GIL,"
+		return text + " (holding the GIL)"
 	case c.state == run.OnLocks:
 		return cmp.Or(goroutineLockTexts[run.GoroutineWait(c.waits[0].Syscall)], text)
 	}

@@ -177,11 +177,11 @@ func TestDescriptionOfDelayNamesTheQueueOrTheKindOfLock(t *testing.T) {
 	}{
 		{run.Queued, "unread", run.QueueEventLoop, "waiting for the event loop"},
 		{run.Queued, "unread", "", "waiting for a free worker or connection slot"},
-		{run.InDisk, "unread disk", run.QueueEventLoop, "waiting for the disk, which blocks the event loop,"},
+		{run.InDisk, "unread disk", run.QueueEventLoop, "waiting for the disk (blocking the event loop)"},
 		{run.Runnable, "unread runnable", run.QueueEventLoop, "waiting for a CPU"},
 		{run.Throttled, "unread runnable/throttled", run.QueueEventLoop, "under CPU throttling"},
 		{run.Throttled, "blocked runnable/throttled", run.QueueGIL, "under CPU throttling"},
-		{run.OnCPU, "blocked cpu", run.QueueGIL, "in or behind CPU work, which holds the GIL,"},
+		{run.OnCPU, "blocked cpu", run.QueueGIL, "in or behind CPU work (holding the GIL)"},
 		{run.OnCPU, "blocked cpu in=channel", "", "in or behind CPU work"},
 		{run.OnLocks, "blocked in=channel", "", "waiting on a channel"},
 		{run.OnLocks, "blocked in=mutex", "", "waiting for a mutex"},

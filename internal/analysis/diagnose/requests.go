@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"iter"
 	"maps"
-	"slices"
 
 	"brownout/internal/run"
 )
@@ -39,8 +38,9 @@ type clusterTraffic struct {
 
 // A nodeTraffic holds the requests that one node served and the calls that it made.
 type nodeTraffic struct {
-	tracedNS float64             // time during which new requests were traced, in ns
-	served   []run.RequestTotals // requests that began in the span, excluding streams
+	tracedNS  float64             // time during which new requests were traced, in ns
+	served    []run.RequestTotals // requests that began in the span, excluding streams
+	longPolls []run.RequestTotals // possible long polls, which are not in served
 	// servedCount is the number of requests in served. It is set by [clusterTraffic.resolveGuessedWaits].
 	servedCount float64
 	// unfinished holds the requests that had no reply yet when a sample was taken.
@@ -209,10 +209,8 @@ func (t *clusterTraffic) dropLongPolls(reference *clusterTraffic) (dropped int64
 
 		// An event loop's other work is attributed to any request that it has set aside. So a few long polls look
 		// like a queue, and a few queued requests look like long polls. The majority decides.
-		n.served = slices.DeleteFunc(n.served, func(g run.RequestTotals) bool {
-			drop := polls[g.Caller.Node] > parked[g.Caller.Node] && (looksLikeLongPoll(g) || (t == reference && isParked(g)))
-			dropped += g.Count * int64(btoi(drop))
-			return drop
+		dropped += n.markLongPolls(func(g run.RequestTotals) bool {
+			return polls[g.Caller.Node] > parked[g.Caller.Node] && (looksLikeLongPoll(g) || (t == reference && isParked(g)))
 		})
 	}
 	return dropped

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"math"
 	"slices"
 
 	"brownout/internal/run"
@@ -97,10 +96,8 @@ func measureLimits(ops []packedOp) latencyLimits {
 		return latencyLimits{}
 	}
 
-	// The faster seconds show how much the median varies without a fault.
 	median, tail := usualValue(medians), usualValue(tails)
-	variation := min(math.Pow(safeDiv(median, stats.UpperQuantile(medians, 0.1)), 5), 1+driftFactor)
-	slow := max(median+noticeableRise(median), variation*median, usualValue(quartiles))
+	slow := max(median+noticeableRise(median), usualValue(quartiles))
 	return latencyLimits{
 		slow: slow, verySlow: max(lateFactor*slow, tail), failedShare: usualValue(failures),
 		late: max(lateFactor*tail, min(hostStallFactor*tail, tail+hostStall), tail+minLateness),

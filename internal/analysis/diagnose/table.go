@@ -25,15 +25,16 @@ type row struct {
 	tailNS  float64    // the part of ownNS that falls on a minority of much slower requests
 	active  run.Span   // when the row stood out; empty if that is unknown
 
-	standsOut   bool // the wait rose by more than it varies or, without a baseline, exceeds its limit
-	isCause     bool // the row alone would be a slowdown
-	isExact     bool // a busy host cannot produce the measurement
-	isIndirect  bool // the state is a guess, or is a wait that also grows when another state delays the node
-	isShared    bool // the wait is for a resource that other programs on the host took
-	isAtCallee  bool // the tracer measured the time at a node that only other nodes call
-	onAllNodes  bool
-	loadsHost   bool    // the state, such as memory reclaim, also takes the host's CPUs and disk
-	utilization float64 // of the resource, 0..1
+	standsOut      bool // the wait rose by more than it varies or, without a baseline, exceeds its limit
+	isCause        bool // the row alone would be a slowdown
+	isExact        bool // a busy host cannot produce the measurement
+	isIndirect     bool // the state is a guess, or is a wait that also grows when another state delays the node
+	isShared       bool // the wait is for a resource that other programs on the host took
+	isAtCallee     bool // the tracer measured the time at a node that only other nodes call
+	onAllNodes     bool
+	lacksBandwidth bool
+	loadsHost      bool    // the state, such as memory reclaim, also takes the host's CPUs and disk
+	utilization    float64 // of the resource, 0..1
 
 	signals []run.Signal    // the meters' evidence
 	notes   []string        // further evidence
@@ -43,8 +44,9 @@ type row struct {
 
 // Shares of a table's total.
 const (
-	minShare     = 0.15 // a smaller part of some time is not worth mentioning
-	minMainShare = 0.25 // the largest row explains a slowdown if it has this share, even if it does not stand out
+	minCauseShare = 0.02 // no smaller row is a cause
+	minShare      = 0.15 // a smaller part of some time is not worth mentioning
+	minMainShare  = 0.25 // the largest row explains a slowdown if it has this share, even if it does not stand out
 )
 
 // culprits maps each state to the name under which it is reported as a cause.
@@ -140,8 +142,18 @@ func (t *table) markLargestCause(usual float64) {
 		return
 	}
 	largest := t.groups()[0]
-	isDistinct := largest[0].standsOut || largest[0].isExact || isNoticeable(totalTime(largest), usual)
+	isStall := largest[0].isInTail() && 2*t.share(largest...) > 1
+	isDistinct := isStall || largest[0].standsOut || largest[0].isExact || isNoticeable(totalTime(largest), usual)
 	if (t.share(largest...) >= minMainShare && isDistinct) || len(t.causes()) > 0 {
 		largest[0].isCause = true
+	}
+}
+
+// unmarkSmallCauses keeps a wait that is tiny beside the others from being named with them.
+func (t *table) unmarkSmallCauses() {
+	for _, rows := range t.causes() {
+		for _, r := range rows {
+			r.isCause = r.isCause && totalTime(rows) >= minCauseShare*t.total
+		}
 	}
 }

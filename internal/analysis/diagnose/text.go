@@ -45,7 +45,7 @@ func (f *finding) summaryText(t run.SlowTime) string {
 		return "unknown: clients were slowed down (" + impact + "), and no measurement explains it"
 	}
 	if t.Answer == run.AnswerNoClientImpact {
-		return joinSuspects(t.Suspects) + ", with no client impact: " + firstEvidence(t.Suspects[0])
+		return t.Suspects[0].Describe() + ", with no client impact: " + firstEvidence(t.Suspects[0])
 	}
 	return briefSummary(t) + "; " + impact
 }
@@ -57,21 +57,25 @@ func briefSummary(t run.SlowTime) string {
 		return ""
 	}
 
-	text := joinSuspects(t.Suspects) + ": " + firstEvidence(t.Suspects[0])
+	text := t.Suspects[0].Describe() + ": " + firstEvidence(t.Suspects[0])
 	for _, r := range t.Table {
 		if r.State == run.Unexplained && r.Culprit == "" && r.Share > 0.5 {
 			text += ", but " + formatPercent(r.Share) + " of the time is unattributed"
 		}
 	}
-	return text
+	return text + listFurtherSuspects(t.Suspects)
 }
 
-func joinSuspects(suspects []run.Suspect) string {
-	var names []string
-	for _, s := range suspects {
-		names = append(names, describeSuspect(s))
+// listFurtherSuspects returns a clause for each suspect after the first, with its share.
+func listFurtherSuspects(suspects []run.Suspect) (text string) {
+	const maxListed = 4
+	for _, s := range suspects[1:min(len(suspects), maxListed)] {
+		text += "; also " + s.Describe()
+		if s.Share != nil {
+			text += ", " + formatPercent(*s.Share)
+		}
 	}
-	return strings.Join(names, " and ")
+	return text
 }
 
 // firstEvidence returns a suspect's first line of evidence without the node prefix and the explanation.
@@ -82,30 +86,6 @@ func firstEvidence(s run.Suspect) string {
 	text := strings.TrimPrefix(s.Evidence[0], s.Node+": ")
 	for _, sig := range s.Signals {
 		text = strings.TrimSuffix(text, "; "+sig.Why)
-	}
-	return text
-}
-
-// describeSuspect formats a suspect, as in "disk on n1 (leader)".
-func describeSuspect(s run.Suspect) string {
-	if s.Shared {
-		return s.Culprit + " on the host"
-	}
-	text := s.Culprit
-	if s.Node != "" {
-		text += " on " + s.Node
-	}
-	if s.Role != "" && s.Role != s.Node {
-		text += " (" + s.Role + ")"
-	}
-	switch {
-	case s.Peer != "" && s.Culprit == run.CulpritDownstream:
-		text += ", calling " + s.Peer
-	case s.Peer != "":
-		text += ", on its link to " + s.Peer
-	}
-	if where := s.Where(); where != "" {
-		text += " in " + where
 	}
 	return text
 }

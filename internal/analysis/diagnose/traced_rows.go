@@ -47,7 +47,7 @@ func (r *requestAnalysis) rows(scale float64) (rows []*row) {
 		// only if a meter confirms it.
 		isGuess := x.isIndirect && !(x.isAtCallee && c.node != r.delays[0].node)
 		mayBePeersNoise := c.peer != "" && (x.isInTail() || rootWaitReason(c.waits[0].RequestWait) == run.WhyRelayed)
-		mayBeNoise := isGuess || mayBePeersNoise || slices.Contains(hostStates, c.state) || c.state == run.InGC
+		mayBeNoise := isGuess || mayBePeersNoise || slices.Contains(hostStates, c.state)
 		isLarge := c.increase() >= minMainShare*r.addedLatency()
 		x.standsOut = isNoticeable(c.increase(), c.baselineNS) && (isLarge || !mayBeNoise)
 		x.isCause = x.standsOut && x.slowsDown(c.increase(), r.latency[1])

@@ -60,7 +60,7 @@ func (f *finding) isDueTo(r *row, trigger *causes.Trigger) bool {
 		return false
 	case r.state == run.Exited, r.state == run.OnMemory:
 		return r.node == trigger.Node
-	case r.isExact:
+	case r.isExact, trigger.MaxWait > 0 && r.ownNS > trigger.MaxWait:
 		return false
 	case r.state == run.InDisk && len(r.signals) > 0:
 		return f.isDiskCostDueTo(r.signals[0], trigger)

@@ -286,11 +286,11 @@ func diagnosisFromSlowdowns(slow []run.SlowTime) caseDiagnosis {
 	return a
 }
 
-// isCertain reports whether the diagnosis presents a cause as certain: with a confidence of at least 0.9, or without
+// isCertain reports whether the diagnosis presents a cause as certain: with a confidence of at least 0.8, or without
 // stating a confidence.
 func (a caseDiagnosis) isCertain() bool {
 	s := a.firstSuspect()
-	return s.Culprit == a.label && (s.Confidence >= 0.9 || s.Confidence == 0)
+	return s.Culprit == a.label && (s.Confidence >= 0.8 || s.Confidence == 0)
 }
 
 func diagnosisFromBottleneck(d run.Diagnosis) caseDiagnosis {

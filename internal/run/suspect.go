@@ -1,0 +1,38 @@
+package run
+
+// Describe names a suspect and its place, as in "disk on n1 (leader)". Every report uses these words.
+func (s Suspect) Describe() string {
+	if s.Shared {
+		return s.Culprit + " on the host"
+	}
+
+	text := s.Culprit
+	if s.Node != "" {
+		text += " on " + s.Node
+	}
+	if s.Role != "" && s.Role != s.Node {
+		text += " (" + s.Role + ")"
+	}
+
+	switch {
+	case s.Peer == "":
+	case s.Culprit != CulpritDownstream:
+		text += ", link to " + s.Peer
+	case s.Grew == FactorCount:
+		text += ", calling " + s.Peer + " too often"
+	default:
+		text += ", calling " + s.Peer
+	}
+
+	switch {
+	case s.Partition:
+		text += ", partitioned"
+	case s.WaitsFor() != "":
+		text += ", waiting for " + s.WaitsFor()
+	}
+
+	if where := s.Where(); where != "" {
+		text += ", in " + where
+	}
+	return text
+}
