@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/run"
 	"brownout/internal/selector"
 )
 
@@ -179,7 +180,7 @@ func describeStatuses(st []Status) string {
 		case s.Role == "":
 			words[i] = s.Node + " has no role"
 		default:
-			words[i] = fmt.Sprintf("%s is %s in term %d", s.Node, s.Role, s.Term)
+			words[i] = fmt.Sprintf("%s is %s%s", s.Node, s.Role, run.TermNote(s.Term))
 		}
 	}
 	return strings.Join(words, ", ")

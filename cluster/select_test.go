@@ -71,7 +71,7 @@ func TestSelectResolvesNodeNamesRolesAndShards(t *testing.T) {
 		{"leader fails if there is none", "leader", []Status{{Node: "n1", Role: RoleCandidate, Term: 3}, {
 			Node: "n2",
 			Err:  errors.New("timeout"),
-		}}, "error: no leader: n1 is candidate in term 3, n2 did not respond (timeout)"},
+		}}, "error: no leader: n1 is candidate (term 3), n2 did not respond (timeout)"},
 		{"follower fails if the target has no roles", "follower", []Status{{Node: "n1", Ready: true}}, "error: no follower: n1 has no role"},
 		{"an unknown node name fails", "n6", fiveNodeStatuses(), `error: "n6" is not a node (n1 n2 n3 n4 n5), a group or one of: n1`},
 		{"a shard's leader", "leader of shard 1", threeShardStatuses(), "n3"},

@@ -78,7 +78,7 @@ var outputCases = map[string][]outputCase{
 		{args: "pass/history.jsonl violation", begins: `VIOLATION  2 inputs`},
 		{args: "traced/nodes", begins: `brownout: `, isMistake: true},
 	},
-	"diagnose": {{print: printExampleDiagnosis, begins: `8s to 14s +disk on n1`}},
+	"diagnose": {{print: printExampleDiagnosis, begins: `Client impact, 8s to 14s`}},
 	"trace": {
 		{args: "traced", begins: `(?s)confirm leadership \+.*\nop \d+ [^\n]*during[^|]*f6 disk.delay`},
 		{args: "traced --slowest 1", begins: `op \d+ +get`},

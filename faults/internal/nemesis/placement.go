@@ -10,6 +10,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 	"brownout/internal/selector"
 )
 
@@ -354,13 +355,11 @@ func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 		}
 		switch {
 		case w.role == "leader" && leader != "" && leader != w.node:
-			changes = append(changes, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node,
-				shardSuffix, leader,
-				term))
+			changes = append(changes,
+				fmt.Sprintf("%s is no longer the leader%s: %s is%s", w.node, shardSuffix, leader, run.TermNote(term)))
 		case w.role != "leader" && leader == w.node:
-			changes = append(changes, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role,
-				shardSuffix,
-				term))
+			changes = append(changes,
+				fmt.Sprintf("%s was %s and is now the leader%s%s", w.node, w.role, shardSuffix, run.TermNote(term)))
 		}
 	}
 	return strings.Join(changes, "; ")

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/selector"
 )
 
-// fiveNodeStatuses returns the statuses of five nodes, of which n2 is the leader in term 7.
+// fiveNodeStatuses returns the statuses of five nodes, of which n2 is the leader (term 7).
 func fiveNodeStatuses() []cluster.Status {
 	st := make([]cluster.Status, 5)
 	for i := range st {
@@ -207,11 +207,11 @@ func TestLeaderChangeIsReportedOnlyForALeaderOfALaterTerm(t *testing.T) {
 		{"an unreachable leader keeps its role", func(st []cluster.Status) { st[1].Err = errors.New("no answer") }, ""},
 		{
 			"another node leads in a later term", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 8 },
-			"n2 is no longer the leader: n1 is, since term 8",
+			"n2 is no longer the leader: n1 is (term 8)",
 		},
 		{
 			"the follower leads now", func(st []cluster.Status) { st[2].Role, st[2].Term = "leader", 9 },
-			"n2 is no longer the leader: n3 is, since term 9; n3 was follower and is now the leader, since term 9",
+			"n2 is no longer the leader: n3 is (term 9); n3 was follower and is now the leader (term 9)",
 		},
 		{"a stale leader of an earlier term is ignored", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 6 }, ""},
 	} {
@@ -227,7 +227,7 @@ func TestLeaderChangeIsReportedOnlyForALeaderOfALaterTerm(t *testing.T) {
 
 func TestLeaderChangeIsReportedOnlyForTheShardThatTheFaultTargets(t *testing.T) {
 	shards := func() []cluster.Status {
-		st := fiveNodeStatuses() // n2 leads shard 0 in term 7
+		st := fiveNodeStatuses() // n2 leads shard 0 (term 7)
 		for i := range st {
 			st[i].Shards = []cluster.ShardStatus{{Role: st[i].Role, Leader: "n2", Term: 7}, {Role: "follower", Leader: "n4", Term: 3}}
 		}
@@ -251,7 +251,7 @@ func TestLeaderChangeIsReportedOnlyForTheShardThatTheFaultTargets(t *testing.T) 
 	}
 	st[0].Shards[1] = cluster.ShardStatus{Role: "leader", Leader: "n1", Term: 4}
 	if got, want := describeRoleChanges(was,
-		st), "n4 is no longer the leader of shard 1: n1 is, since term 4"; got != want {
+		st), "n4 is no longer the leader of shard 1: n1 is (term 4)"; got != want {
 		t.Errorf("moved = %q, want %q", got, want)
 	}
 }

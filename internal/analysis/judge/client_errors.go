@@ -24,6 +24,7 @@ type errorTally struct {
 	byText map[string]*run.ClientError
 	// keyBuf is a reusable buffer for building the keys of byText.
 	keyBuf []byte
+	warmup run.Span
 }
 
 func (t *errorTally) add(o *history.Op) {
@@ -31,16 +32,21 @@ func (t *errorTally) add(o *history.Op) {
 		return
 	}
 	t.keyBuf = appendWithoutNumbers(append(t.keyBuf[:0], o.Outcome...), o.Error)
-	if e := t.byText[string(t.keyBuf)]; e != nil {
-		e.Count++
-	} else if len(t.byText) < maxErrorTexts {
+	e := t.byText[string(t.keyBuf)]
+	if e == nil {
+		if len(t.byText) >= maxErrorTexts {
+			return
+		}
 		if t.byText == nil {
 			t.byText = map[string]*run.ClientError{}
 		}
-		t.byText[string(t.keyBuf)] = &run.ClientError{
-			Outcome: string(o.Outcome),
-			Text:    strings.Clone(o.Error), Count: 1,
-		}
+		e = &run.ClientError{Outcome: string(o.Outcome), Text: strings.Clone(o.Error)}
+		t.byText[string(t.keyBuf)] = e
+	}
+
+	e.Count++
+	if t.warmup.Contains(o.Due) {
+		e.InWarmup++
 	}
 }
 

@@ -74,8 +74,8 @@ func (rec *record) describeLeadersIn(shard int, from, to int64) (out []string) {
 		if r.since > to || (i+1 < len(all) && all[i+1].since < from) {
 			continue
 		}
-		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardSuffix(shard),
-			r.term, quantity.TimeOffset(r.since)))
+		out = append(out, fmt.Sprintf("%s led%s%s, as reported from %s", r.node, rec.shardSuffix(shard),
+			run.TermNote(r.term), quantity.TimeOffset(r.since)))
 	}
 	return out
 }

@@ -38,9 +38,9 @@ func TestViolationReportListsFaultsAndLeadersActiveAtTheTime(t *testing.T) {
 	assertEqual(t, "conflict", got, run.Conflict{Context: []string{
 		"f2 net.loss on n1, n2 was active from 0s to 3s",
 		"f3 net.loss on n1, n2 was active from 6s to 7s",
-		"n2 led in term 2, as reported from 1s",
-		"n3 led in term 3, as reported from 3s",
-		"n1 led in term 5, as reported from 6s",
+		"n2 led (term 2), as reported from 1s",
+		"n3 led (term 3), as reported from 3s",
+		"n1 led (term 5), as reported from 6s",
 	}})
 }
 
@@ -53,8 +53,8 @@ func TestViolationReportOmitsFaultsThatNeverRanAndLeadersOfOtherShards(t *testin
 		write.Key += "x"
 	}
 	for want, conflict := range map[string]checker.Conflict{
-		"n2 led shard 1 in term 1, as reported from 0s": {Ops: []int64{write.ID}, Core: []history.Op{write}},
-		"n1 led shard 0 in term 1, as reported from 0s": {},
+		"n2 led shard 1 (term 1), as reported from 0s": {Ops: []int64{write.ID}, Core: []history.Op{write}},
+		"n1 led shard 0 (term 1), as reported from 0s": {},
 	} {
 		var got run.Conflict
 		rec.explainConflict(&got, &conflict, []run.Fault{{ID: "never injected"}})

@@ -217,6 +217,7 @@ func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosi
 	res.FailedNodes = rec.failedNodes
 	res.Actions = rec.actionResults(res.Phases)
 	res.Periods = rec.timelineEntryMetrics(&res)
+	rec.markDisturbedPeriods(&res)
 	rec.addPlannedDetails(res.Faults)
 	res.Fixes = rec.fixResults(res.Phases)
 	res.Resources = rec.resourceResults()

@@ -21,6 +21,19 @@ func (rec *record) timelineEntryMetrics(res *run.Result) []run.Period {
 	return periods
 }
 
+// markDisturbedPeriods notes in each phase and period how the host disturbed it.
+func (rec *record) markDisturbedPeriods(res *run.Result) {
+	for i, p := range res.Phases {
+		span := run.Span{Start: p.Start, End: p.End}
+		res.Phases[i].Disturbed = rec.interference().Disturbance(p.Ops[allKinds].Response.P99, span)
+	}
+
+	_, spans := timelinePeriods(res)
+	for i, p := range res.Periods {
+		res.Periods[i].Disturbed = rec.interference().Disturbance(p.Ops.Response.P99, mergeSpans(spans[p.ID])...)
+	}
+}
+
 // timelinePeriods returns a period without metrics for each fault, load entry and action that started, and the time
 // spans of each period by its id.
 func timelinePeriods(res *run.Result) (out []run.Period, spans map[string][]run.Span) {

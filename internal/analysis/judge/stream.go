@@ -60,6 +60,7 @@ func (rec *record) addOp(o *history.Op) {
 		h.lastCall = o.Call
 		h.anyUnsent = h.anyUnsent || opstats.IsUnsent(o)
 		h.anyDroppedByTool = h.anyDroppedByTool || o.DroppedByTool()
+		h.errors.warmup = rec.plannedSpan("warmup")
 		h.errors.add(o)
 		rec.measuredOps.Add(o)
 	} else if o.Phase == history.Background {

@@ -23,14 +23,12 @@ var allowedSentenceSearches = []string{
 	"internal/report/text/reason.go:repeatsVerdict",
 	"internal/report/text/screen_timeline.go:newFaultEntry",
 	"internal/report/html/events.go:newEventRow",
-	"internal/report/html/view.go:furtherEvidence",
 
 	// These drop a leading node name or key that the heading already has.
 	"internal/report/text/diagnosis.go:printEvidence",
 	"internal/report/text/diagram.go:NewDiagram",
 
 	// These read the logs and the errors of the store under test.
-	"internal/report/html/headline.go:describeCause",
 	"internal/report/html/logs_read.go:keepIfSevere",
 	"internal/campaign/hunt/coverage.go:Add",
 	"internal/campaign/hunt/coverage.go:readStateLogLines",

@@ -160,7 +160,7 @@ func newEventRow(e run.Event) eventRow {
 			kind.label = "no leader"
 		}
 		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
-			detail = fmt.Sprintf("%s, term %d", strings.TrimPrefix(d.ShardSuffix(), " of "), d.Term)
+			detail = strings.TrimPrefix(d.ShardSuffix(), " of ") + run.TermNote(d.Term)
 		} else if err == nil && d.Term > 0 {
 			detail = fmt.Sprintf("term %d", d.Term)
 		}

@@ -6,34 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
-
-// causeDescriptions holds a description of each cause of slowness that a diagnosis can name. %s stands for the node.
-var causeDescriptions = map[string]string{
-	run.CulpritNetwork:       "network latency or packet loss on %s",
-	run.CulpritCPU:           "CPU contention on %s",
-	run.CulpritDisk:          "slow disk on %s",
-	run.CulpritGC:            "garbage collection on %s",
-	run.CulpritSerialization: "slow serialization on %s",
-	run.CulpritThrottling:    "CPU throttling on %s",
-	run.CulpritLocks:         "lock contention on %s",
-	run.CulpritDownstream:    "slow downstream dependency of %s",
-	run.CulpritBlocked:       "requests blocked inside %s",
-	run.CulpritMemory:        "memory pressure on %s",
-	run.CulpritPause:         "process paused on %s",
-	run.CulpritDown:          "process down on %s",
-	run.CulpritOverload:      "overload of %s",
-	run.CulpritHotKey:        "a hot key on %s",
-	run.CulpritLargeValues:   "large values on %s",
-	run.CulpritBackground:    "background work on %s",
-	run.CulpritElection:      "leader election on %s",
-	run.CulpritRecovery:      "recovery after a restart on %s",
-	run.CulpritProxy:         "the proxy in front of %s",
-	run.CulpritRefused:       "requests refused by %s",
-}
 
 // anomalyTexts maps the checker's anomaly labels to explanations.
 var anomalyTexts = map[string]string{
@@ -172,95 +147,13 @@ func withFullStop(s string) string {
 	return strings.TrimSuffix(s, ".") + "."
 }
 
-// slowdownCause returns a sentence on what slowed the clients down, or "" if no diagnosis was made. It also
-// returns "" for a violation, where a reader would take the cause of a slowdown for the cause of the violation.
-func slowdownCause(verdict run.Verdict, d run.Diagnosis) string {
-	if verdict == run.Violation {
-		return ""
+// slowdownCauses returns a line for each cause that slowed the clients down. It returns nil for a violation, where a
+// reader would take the cause of a slowdown for the cause of the violation.
+func slowdownCauses(r run.Result) []string {
+	if r.Verdict == run.Violation {
+		return nil
 	}
-	var worst run.SlowTime
-	if w := worstSlowdown(d); w != nil {
-		worst = *w
-	}
-	switch d.Answer {
-	case run.NotChecked:
-		return withFullStop(text.SummarizeDiagnosis(d))
-	case run.AnswerNoSlowdown:
-		if d.Bottleneck != nil { // The store may have been slow throughout the run.
-			return withFullStop(d.Text)
-		}
-		return "no client impact."
-	case run.AnswerUnexplained:
-		return "clients were slowed down" + describeClientImpact(worst.Felt) + ", and no measured metric explains it."
-	case run.AnswerNoClientImpact, run.AnswerSingleCause, run.AnswerSeveralCauses:
-	default:
-		return ""
-	}
-	var reasons []string
-	for _, s := range worst.Suspects {
-		reason := describeCause(s, callsDuring(worst, d.Graph, s))
-		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.AnswerSeveralCauses) {
-			reasons = append(reasons, reason)
-		}
-	}
-	if len(reasons) == 0 {
-		return withFullStop(d.Text)
-	}
-	because := strings.Join(reasons, " and ")
-	if d.Answer == run.AnswerNoClientImpact {
-		return because + ", with no client impact."
-	}
-	return because + describeClientImpact(worst.Felt) + "."
-}
-
-// callsDuring returns the edge from a suspected node to its peer in the slowdown t. It returns the zero value if g,
-// which may be nil, lacks that edge or covers another period.
-func callsDuring(t run.SlowTime, g *run.CallGraph, s run.Suspect) run.CallEdge {
-	if g == nil || g.Start < t.Start || g.End > t.End {
-		return run.CallEdge{}
-	}
-	if i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return e.From == s.Node && e.To == s.Peer }); i >= 0 {
-		return g.Edges[i]
-	}
-	return run.CallEdge{}
-}
-
-// describeCause describes a suspected cause for the page's header. calls holds the calls from its node to its peer.
-func describeCause(s run.Suspect, calls run.CallEdge) string {
-	cause := strings.Replace(cmp.Or(causeDescriptions[s.Culprit], s.Culprit+" on %s"), "%s", nodeWithRole(s), 1)
-	switch {
-	case s.Shared:
-		return cause
-	case s.Partition:
-		return "a network partition at " + nodeWithRole(s)
-	case s.Culprit == run.CulpritRefused && len(s.Evidence) > 0: // The evidence quotes the store's error message.
-		return strings.TrimSuffix(s.Evidence[0], ".")
-	case s.Grew == run.FactorCount && s.Peer != "":
-		cause = describeCallCount(s, calls)
-	case s.Grew == run.FactorCount && s.Culprit == run.CulpritDisk:
-		cause = "more disk operations per request on " + nodeWithRole(s)
-	case s.Grew == run.FactorBoth && s.Peer != "":
-		cause = describeCallCount(s, calls) + ", and each call took longer"
-	case s.Peer != "":
-		cause += " (peer " + s.Peer + ")"
-	}
-	if function := s.Where(); function != "" {
-		cause += ", in " + function
-	}
-	return cause
-}
-
-// describeCallCount describes a cause that is the number of calls from its node to its peer.
-func describeCallCount(s run.Suspect, calls run.CallEdge) string {
-	route := "calls per request from " + nodeWithRole(s) + " to " + s.Peer
-	now := text.FormatCallCount(calls.PerRequest)
-	switch {
-	case calls.PerRequest == 0:
-		return "more " + route
-	case calls.PerRequestBefore == 0:
-		return now + " " + route
-	}
-	return route + " rose from " + text.FormatCallCount(calls.PerRequestBefore) + " to " + now
+	return text.DiagnosisLines(r)
 }
 
 // worstSlowdown returns the slowdown that the text of d describes, or the first if none matches. It returns nil if d
@@ -270,42 +163,4 @@ func worstSlowdown(d run.Diagnosis) *run.SlowTime {
 		return nil
 	}
 	return &d.Slow[max(slices.IndexFunc(d.Slow, func(t run.SlowTime) bool { return t.Text == d.Text }), 0)]
-}
-
-// nodeWithRole names the location of a suspected cause: its node, or the host if all nodes share the cause.
-func nodeWithRole(s run.Suspect) string {
-	if s.Shared {
-		return "the host"
-	}
-	if s.Role == "" || s.Role == s.Node {
-		return s.Node
-	}
-	return fmt.Sprintf("%s (%s)", s.Node, s.Role)
-}
-
-// describeClientImpact returns a clause on the largest change in a client metric, or "" if none worsened by more than
-// 1.5 times. It prefers p50 latency, then mean latency, p99 latency and throughput.
-func describeClientImpact(impacts []run.Felt) string {
-	const minFactor = 1.5
-	best := run.Felt{}
-	maxFactor := minFactor
-	for _, prefix := range []string{"p50", "mean", "p99"} {
-		for _, f := range impacts {
-			if strings.HasPrefix(f.What, prefix) && f.Before > 0 && f.Now/f.Before > maxFactor {
-				best = f
-				maxFactor = f.Now / f.Before
-			}
-		}
-		if best.What != "" {
-			before, now := best.Values(func(ns float64, _ string) string { return quantity.Time(int64(ns)) })
-			return fmt.Sprintf(": %s latency rose from %s to %s", best.What, before, now)
-		}
-	}
-	for _, f := range impacts {
-		if f.What == "throughput" && f.Now > 0 && f.Before/f.Now > minFactor {
-			return fmt.Sprintf(": throughput fell from %s/s to %s/s", quantity.ThreeDigits(f.Before),
-				quantity.ThreeDigits(f.Now))
-		}
-	}
-	return ""
 }

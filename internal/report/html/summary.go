@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"strings"
 	"time"
 
 	"brownout/internal/report/text"
@@ -62,7 +63,7 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	}
 	s.P99Slowdown, s.IsLowerBound = p99Slowdown(res)
 	if judged {
-		s.Cause = slowdownCause(res.Verdict, text.MarkSkippedChecks(res).Diagnosis)
+		s.Cause = strings.Join(slowdownCauses(text.MarkSkippedChecks(res)), "; ")
 		s.Notes = text.VerdictNotes(res)
 		if unchecked := text.SkippedChecksNote(res); unchecked != "" {
 			s.Notes = append(s.Notes, unchecked)

@@ -33,8 +33,8 @@ type pageView struct {
 	Started  string
 	Headline string
 	Notes    []string
-	Cause    string
-	// Violation replaces Cause and Recovered in the header if the verdict is a violation.
+	Causes   []string
+	// Violation replaces Causes and Recovered in the header if the verdict is a violation.
 	Violation violationSummary
 	// Ranking is the result of a whatif experiment, or nil for any other run.
 	Ranking *ranking
@@ -139,21 +139,7 @@ func (v *pageView) Has(id string) bool {
 // During returns the ids of the faults, load changes and actions that were active during the slowdown t. Such an entry
 // overlaps t by more than half of its own length or of the length of t, whichever is shorter.
 func (v *pageView) During(t run.SlowTime) string {
-	var ids []string
-	add := func(id string, start, end int64) {
-		if common := min(end, t.End) - max(start, t.Start); common > 0 && 2*common > min(end-start, t.End-t.Start) {
-			ids = append(ids, id)
-		}
-	}
-	for _, f := range v.Faults {
-		add(f.ID, f.Start, f.End)
-	}
-	for _, e := range v.LoadEntries {
-		add(e.ID, e.Start, e.End)
-	}
-	for _, a := range v.Actions {
-		add(a.ID, a.Start, a.End)
-	}
+	ids := text.EntriesDuring(v.Result, t)
 	if len(ids) > maxListed {
 		ids = append(ids[:maxListed], "…")
 	}
@@ -162,62 +148,43 @@ func (v *pageView) During(t run.SlowTime) string {
 
 // templateFuncs are the functions that the page template can call.
 var templateFuncs = template.FuncMap{
-	"mark":        verdictMark,
-	"word":        text.VerdictLabel,
-	"stores":      text.StoreSentences,
-	"injected":    text.WasInjected,
-	"where":       text.ExpectationPosition,
-	"time":        quantity.Time,
-	"opsRate":     text.FormatIfMeasured[float64],
-	"opsCount":    text.FormatIfMeasured[int64],
-	"observed":    text.FormatObservedValue,
-	"percentile":  text.FormatPercentile,
-	"downtime":    text.DescribeDowntime,
-	"toolNotes":   text.LatencyTableNotes,
-	"at":          text.FormatRunTime,
-	"planned":     text.FormatPlannedStart,
-	"rounded":     text.RoundMeasurements,
-	"lost":        text.DescribeLostWriteCount,
-	"losses":      text.DescribeLostWriteGroups,
-	"example":     text.DescribeLostWrite,
-	"join":        func(s []string) string { return strings.Join(s, ", ") },
-	"length":      func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
-	"value":       func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
-	"quantity":    formatMetricValue,
-	"least":       func(a, b int) int { return min(a, b) },
-	"target":      describeTarget,
-	"place":       describeLocation,
-	"entry":       plan.EntryID,
-	"suspect":     text.DescribeSuspect,
-	"qualify":     text.QualifySuspect,
-	"repeat":      text.DescribeRepeat,
-	"bottleneck":  text.DescribeBottleneck,
-	"tableTitle":  text.TableTitle,
-	"rowSite":     text.DescribeRowSite,
-	"rowRequests": text.DescribeRowRequests,
-	"remedy":      func(b run.Bottleneck) run.Suspect { return text.BottleneckAsSuspect(b).WithRemedy() },
-	"evidence":    furtherEvidence,
-	"signalUnit":  signalUnit,
-	"compared":    text.HasBaseline,
-	"effect":      text.EffectLabel,
-	// Results of older versions store a stage's increase instead of its values before and during the slowdown.
-	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") },
-}
-
-// furtherEvidence returns the evidence for a suspected cause that the table of its metrics does not already show.
-func furtherEvidence(s run.Suspect) []string {
-	return slices.DeleteFunc(slices.Clone(s.Evidence), func(note string) bool {
-		return slices.ContainsFunc(s.Signals, func(sig run.Signal) bool { return strings.HasSuffix(note, sig.Why) })
-	})
-}
-
-// signalUnit returns the unit in which a signal is shown. A count at a place in the program is the mean number of
-// threads or goroutines that wait there.
-func signalUnit(s run.Signal) string {
-	if s.Place != nil && s.Unit == "count" {
-		return "waiters"
-	}
-	return s.Unit
+	"mark":         verdictMark,
+	"word":         text.VerdictLabel,
+	"stores":       text.StoreSentences,
+	"injected":     text.WasInjected,
+	"where":        text.ExpectationPosition,
+	"time":         quantity.Time,
+	"opsRate":      text.FormatIfMeasured[float64],
+	"opsCount":     text.FormatIfMeasured[int64],
+	"observed":     text.FormatObservedValue,
+	"percentile":   text.FormatPercentile,
+	"downtime":     text.DescribeDowntime,
+	"toolNotes":    text.LatencyTableNotes,
+	"at":           text.FormatRunTime,
+	"planned":      text.FormatPlannedStart,
+	"rounded":      text.RoundMeasurements,
+	"lost":         text.DescribeLostWriteCount,
+	"losses":       text.DescribeLostWriteGroups,
+	"example":      text.DescribeLostWrite,
+	"join":         func(s []string) string { return strings.Join(s, ", ") },
+	"length":       func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
+	"value":        func(v *float64, unit string) string { return text.FormatQuantity(*v, unit) },
+	"quantity":     formatMetricValue,
+	"least":        func(a, b int) int { return min(a, b) },
+	"target":       describeTarget,
+	"place":        describeLocation,
+	"entry":        plan.EntryID,
+	"qualify":      text.QualifySuspect,
+	"repeat":       text.DescribeRepeat,
+	"bottleneck":   text.DescribeBottleneck,
+	"tableTitle":   text.TableTitle,
+	"rowSite":      text.DescribeRowSite,
+	"rowRequests":  text.DescribeRowRequests,
+	"remedy":       func(b run.Bottleneck) run.Suspect { return text.BottleneckAsSuspect(b).WithRemedy() },
+	"rowShare":     text.FormatRowShare,
+	"impact":       text.FormatImpact,
+	"unknownCause": func() string { return text.UnknownCause },
+	"effect":       text.EffectLabel,
 }
 
 // formatMetricValue formats a metric value from the diagnosis with its unit.
@@ -291,7 +258,7 @@ func (r *runData) buildView() (*pageView, Charts) {
 	res.FailedNodes = r.failedNodes()
 	v := &pageView{
 		Result: res, Manifest: r.manifest, Started: formatStartTime(r.manifest), Headline: headline(res),
-		Cause: slowdownCause(res.Verdict, res.Diagnosis), Next: text.NextStepAdvice(res),
+		Causes: slowdownCauses(res), Next: text.NextStepAdvice(res),
 		Entries: entryLists(res), Recovered: text.RecoveryLines(res.Recovery),
 		Trust: reliabilityItems(res),
 		Notes: text.VerdictNotes(res), Measured: text.HasOperations(res), Summarized: text.HasOnlyMeanLatencies(res),

@@ -31,6 +31,10 @@ func printLatencyBreakdown(b *printer, breakdowns []run.Account) {
 	if len(breakdowns) > 1 {
 		b.printf("  reference: %s to %s\n", FormatRunTime(breakdowns[1].Start), FormatRunTime(breakdowns[1].End))
 	}
+	printSlowestRequests(b, a)
+}
+
+func printSlowestRequests(b *printer, a run.Account) {
 	if len(a.SlowParts) > 0 {
 		b.printf("\nMean time of the slowest %s %%, which took %s or more\n",
 			quantity.ThreeDigits(100*a.SlowShare), quantity.Time(int64(a.SlowFrom)))

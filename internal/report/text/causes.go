@@ -4,51 +4,20 @@ import (
 	"fmt"
 	"slices"
 
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
-// DescribeSuspect names a suspected cause and its location, as in "disk on n1 (leader)".
-func DescribeSuspect(s run.Suspect) string {
-	text := s.Culprit + withLabel(" on ", s.Node)
-	if s.Role != "" && s.Role != s.Node {
-		text += " (" + s.Role + ")"
-	}
-	switch {
-	case s.Shared:
-		return s.Culprit + " on the host"
-	case s.Culprit == run.CulpritDownstream:
-		text += withLabel(", calling ", s.Peer)
-	default:
-		text += withLabel(", on its link to ", s.Peer)
-	}
-	return text + withLabel(", in ", s.Where())
-}
-
 // QualifySuspect returns the clauses that follow the name of a suspected cause of the slowdown t: its onset if that is
-// later than the slowdown's, its confidence and its share. It leaves out what is unknown.
+// later than the slowdown's, and its confidence. Its share is added only if t has no table.
 func QualifySuspect(t run.SlowTime, s run.Suspect) (text string) {
+	if t.Table == nil {
+		text = describeShare(t, s)
+	}
 	if s.Onset > t.Start {
 		text += ", since " + FormatRunTime(s.Onset)
 	}
-	if t.Answer == run.AnswerNoClientImpact {
-		s.Share = nil
-		text += ", with no client impact"
-	}
-	if !HasBaseline(t) {
-		return text + ", no baseline" + confidenceAndShare(s, "a request's time")
-	}
-	return text + confidenceAndShare(s, "the added latency")
-}
-
-// confidenceAndShare returns clauses with the confidence in a suspected cause and with its share of whole, as far as
-// they are known.
-func confidenceAndShare(s run.Suspect, whole string) (text string) {
 	if s.Confidence > 0 {
 		text += fmt.Sprintf(", confidence %.2f", s.Confidence)
-	}
-	if s.Share != nil {
-		text += fmt.Sprintf("; it explains %s %% of %s", quantity.ThreeDigits(100**s.Share), whole)
 	}
 	return text
 }
@@ -72,7 +41,7 @@ func DescribeBottleneck(b run.Bottleneck) string {
 	if b.Culprit == run.CulpritUnknown {
 		return RoundMeasurements(b.Text)
 	}
-	text := DescribeSuspect(BottleneckAsSuspect(b))
+	text := BottleneckAsSuspect(b).Describe()
 	if b.Share > 0 {
 		text += fmt.Sprintf(", %.0f %% of a request's time", 100*b.Share)
 	}
@@ -106,8 +75,8 @@ type SlowdownGroup struct {
 	Repeats      []run.SlowTime // the other slowdowns, in time order
 }
 
-// GroupSlowdowns groups the slowdowns of d by their causes, in the order of first occurrence. Each slowdown without a
-// known cause is a group of its own.
+// GroupSlowdowns groups the slowdowns of d by their causes. The group of the worst slowdown comes first, and the
+// others follow in time order. Each slowdown without a known cause is a group of its own.
 func GroupSlowdowns(d run.Diagnosis) (groups []SlowdownGroup) {
 	var members [][]run.SlowTime
 	for _, t := range d.Slow {
@@ -120,7 +89,11 @@ func GroupSlowdowns(d run.Diagnosis) (groups []SlowdownGroup) {
 	}
 	for _, group := range members {
 		worst := max(slices.IndexFunc(group, func(t run.SlowTime) bool { return t.Text == d.Text }), 0)
-		groups = append(groups, SlowdownGroup{group[worst], slices.Concat(group[:worst], group[worst+1:])})
+		at := len(groups)
+		if group[worst].Text == d.Text {
+			at = 0
+		}
+		groups = slices.Insert(groups, at, SlowdownGroup{group[worst], slices.Concat(group[:worst], group[worst+1:])})
 	}
 	return groups
 }
@@ -147,7 +120,7 @@ func DescribeRepeat(t run.SlowTime) string {
 			worst = f
 		}
 	}
-	return period + ": " + worst.What + " " + formatImpact(worst)
+	return period + ": " + worst.What + " " + FormatImpact(worst)
 }
 
 // degradation returns the factor by which a client metric got worse, or 0 if the metric has no baseline.
@@ -161,8 +134,8 @@ func degradation(f run.Felt) float64 {
 	return f.Now / f.Before
 }
 
-// formatImpact formats the value of a client metric, preceded by its baseline value if it has one.
-func formatImpact(f run.Felt) string {
+// FormatImpact formats the value of a client metric, preceded by its baseline value if it has one.
+func FormatImpact(f run.Felt) string {
 	before, now := f.Values(FormatQuantity)
 	if f.Before > 0 {
 		return before + " → " + now

@@ -44,10 +44,11 @@ func TestDiagnosisPrintsEachFactOnce(t *testing.T) {
 		}
 	}
 	const (
-		diskHeading = "disk on n1, confidence 0.90; it explains 80 % of "
-		diskDetails = "fsync 30ms remedy: replace it in production: iostat"
-		first       = "1s to 2s " + diskHeading + "the added latency " + diskDetails + " client impact p50 1ms → 10ms"
-		lockText    = "locks on n1, in main.reserve, confidence 0.60 3 waiters remedy: shard it"
+		diskDetails = ", 80%, confidence 0.90 fsync 30ms remedy: replace it in production: iostat"
+		impact      = "Client impact, 1s to 2s p50 1ms → 10ms "
+		first       = impact + "Cause: disk on n1" + diskDetails
+		otherText   = " Cause: disk on n2, 80%, confidence 0.90 fsync 9ms remedy: as for "
+		lockText    = " Cause: locks on n1, in main.reserve, confidence 0.60 3 waiters remedy: shard it"
 	)
 	once := []run.SlowTime{slowdown(1e9, "disk on n1: fsync 30ms", disk)}
 	for _, tt := range []struct {
@@ -65,26 +66,22 @@ func TestDiagnosisPrintsEachFactOnce(t *testing.T) {
 		{
 			"the worst of two slowdowns with one cause has the evidence",
 			run.Diagnosis{Text: "worst", Slow: []run.SlowTime{slowdown(5e8, "mild", disk), slowdown(1e9, "worst", disk)}},
-			first + " other slowdowns with the same cause 0.5s to 1.5s: p50 1ms → 5ms",
+			first + " Other slowdowns with the same cause 0.5s to 1.5s: p50 1ms → 5ms",
 		},
 		{
-			"another node is another cause",
-			run.Diagnosis{Slow: []run.SlowTime{once[0], slowdown(3e9, "", otherDisk)}},
-			first + " 3s to 4s disk on n2, confidence 0.90; it explains 80 % of the added latency fsync 9ms " +
-				"remedy: as for disk on n1, above client impact p50 1ms → 30ms",
+			"another node is another cause, and the worst comes first",
+			run.Diagnosis{Text: once[0].Text, Slow: []run.SlowTime{slowdown(5e8, "", otherDisk), once[0]}},
+			first + " Client impact, 0.5s to 1.5s p50 1ms → 5ms" + otherText + "disk on n1, above",
 		},
 		{
 			"a remedy refers to the host by that name",
 			run.Diagnosis{Slow: []run.SlowTime{slowdown(1e9, "", hostDisk, otherDisk)}},
-			"1s to 2s 2 causes disk on the host, confidence 0.90; it explains 80 % of the added latency " + diskDetails +
-				" disk on n2, confidence 0.90; it explains 80 % of the added latency fsync 9ms " +
-				"remedy: as for disk on the host, above client impact p50 1ms → 10ms",
+			impact + "Cause: disk on the host" + diskDetails + otherText + "disk on the host, above",
 		},
 		{
 			"a slowdown has two causes",
 			run.Diagnosis{Slow: []run.SlowTime{slowdown(1e9, "", disk, lock)}},
-			"1s to 2s 2 causes " + diskHeading + "the added latency " + diskDetails + " " + lockText +
-				" client impact p50 1ms → 10ms",
+			first + lockText,
 		},
 		{
 			"inspected processes have two suspects",
@@ -92,16 +89,12 @@ func TestDiagnosisPrintsEachFactOnce(t *testing.T) {
 				Text: "summary", Suspects: []run.Suspect{disk, lock},
 				Bottleneck: bottleneck(0, "n1: fsync 30ms", "n1: no reply"),
 			},
-			"summary " + diskHeading + "a request's time " + diskDetails + " " + lockText +
-				" Also observed n1: no reply",
+			"summary Cause: disk on n1" + diskDetails + lockText + " Also observed n1: no reply",
 		},
 	} {
 		if got := printDiagnosis(t, tt.d); got != tt.want {
 			t.Errorf("%s:\n got %s\nwant %s", tt.name, got, tt.want)
 		}
-	}
-	if got := BottleneckLines(run.Diagnosis{Slow: once, Bottleneck: bottleneck(1e9)}); got != nil {
-		t.Errorf("summaries repeat the suspect as the bottleneck: %q", got)
 	}
 }
 

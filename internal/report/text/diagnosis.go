@@ -1,7 +1,6 @@
 package text
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -11,50 +10,27 @@ import (
 	"brownout/internal/run"
 )
 
-// SummarizeDiagnosis returns a one-sentence diagnosis of what slowed a run's clients, or "" if there is no diagnosis.
-func SummarizeDiagnosis(d run.Diagnosis) string {
-	if d.Answer == "" {
-		return ""
-	}
-	text := d.Text
-	slow := 0
-	for _, t := range d.Slow {
-		if t.Answer != run.AnswerNoClientImpact {
-			slow++
-		}
-	}
-	if slow > 1 {
-		text += fmt.Sprintf(" (worst of %d slowdowns)", slow)
-	}
-	return text
-}
-
-// BottleneckLines returns the sentence about a run's bottleneck as a one-element list. It returns nil if the run has no
-// bottleneck, or if [SummarizeDiagnosis] already names it.
-func BottleneckLines(d run.Diagnosis) []string {
-	if DistinctBottleneck(d) == nil || d.Answer == run.NotChecked {
-		return nil
-	}
-	return []string{d.Bottleneck.Text}
-}
-
 // Diagnosis prints the diagnosis of a run or of inspected processes, with its evidence, as terminal text.
 func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	b := t.newPrinter()
 	causes := causePrinter{printer: b, remedyOwners: map[run.Remedy]string{}}
-	if why := cmp.Or(SummarizeDiagnosis(d), d.Text); len(d.Slow) == 0 && why != "" {
-		b.printf("%s\n", why)
+	isInspection := len(d.Slow) == 0 && (len(d.Suspects) > 0 || d.Table != nil)
+	if len(d.Slow) == 0 && d.Text != "" {
+		b.printf("%s\n", d.Text)
 	}
 	for _, group := range GroupSlowdowns(d) {
 		causes.printSlowdown(group)
 	}
-	if len(d.Slow) == 0 && len(d.Suspects) > 0 {
+	if isInspection {
 		causes.printInspection(d)
 	} else if bottleneck := DistinctBottleneck(d); bottleneck != nil {
 		causes.printBottleneck(*bottleneck)
 	}
 	if len(d.Accounts) > 0 {
-		if !slices.ContainsFunc(d.Slow, func(t run.SlowTime) bool { return t.Table != nil }) {
+		switch {
+		case d.Table != nil:
+			printSlowestRequests(b, d.Accounts[0])
+		case !slices.ContainsFunc(d.Slow, func(t run.SlowTime) bool { return t.Table != nil }):
 			printLatencyBreakdown(b, d.Accounts)
 		}
 		printCallGraph(b, d.Graph)
@@ -87,73 +63,93 @@ func (p causePrinter) startParagraph() {
 	}
 }
 
-// printSlowdown prints a slowdown with its causes, and lists the other slowdowns that have the same causes.
+// printSlowdown prints a slowdown's client impact, its table and its causes, the largest first. It then lists the other
+// slowdowns that have the same causes.
 func (p causePrinter) printSlowdown(group SlowdownGroup) {
 	t := group.SlowTime
 	p.startParagraph()
-	p.printf("%s to %s  ", FormatRunTime(t.Start), FormatRunTime(t.End))
-	indent := "  "
-	switch {
-	case len(t.Suspects) == 0, t.Answer == run.AnswerUnexplained:
-		p.printf("%s\n", t.Text)
-	case len(t.Suspects) > 1:
-		p.printf("%d causes\n", len(t.Suspects))
-	default: // The only cause continues the line of the period.
-		indent = ""
-	}
-	for _, s := range t.Suspects {
-		p.printf("%s%s%s\n", indent, DescribeSuspect(s), QualifySuspect(t, s))
-		p.printEvidence(indent+"  ", s)
-	}
-	p.printTable(t)
-	if len(t.Felt) > 0 {
-		p.WriteString("  client impact\n")
-	}
+	p.printf("Client impact, %s to %s\n", FormatRunTime(t.Start), FormatRunTime(t.End))
 	for _, f := range t.Felt {
-		p.printf("    %-12s %s\n", f.What, formatImpact(f))
+		p.printf("  %-12s %s\n", f.What, FormatImpact(f))
 	}
+
+	p.printTable(TableTitle(t), t.Table)
+	p.printCauses(t)
+	if len(t.Suspects) == 0 {
+		p.printf("Cause: %s\n", UnknownCause)
+	}
+
 	if len(t.RuledOut) > 0 {
-		p.WriteString("  ruled out\n")
+		p.WriteString("Ruled out\n")
 	}
 	for _, r := range t.RuledOut {
-		p.printf("    %-14s %s\n", r.Culprit, r.Because)
+		p.printf("  %-14s %s\n", r.Culprit, r.Because)
 	}
 	if len(group.Repeats) > 0 {
-		p.WriteString("  other slowdowns with the same cause\n")
+		p.WriteString("Other slowdowns with the same cause\n")
 	}
 	for _, repeat := range group.Repeats {
-		p.printf("    %s\n", DescribeRepeat(repeat))
+		p.printf("  %s\n", DescribeRepeat(repeat))
 	}
 }
 
-// printTable prints how the time that a slowdown added to requests divides, and which rows are its causes.
-func (p causePrinter) printTable(t run.SlowTime) {
-	if len(t.Table) == 0 {
+// UnknownCause stands for the cause of a slowdown that has no suspect.
+const UnknownCause = "unknown, no measurement explains it"
+
+func (p causePrinter) printCauses(t run.SlowTime) {
+	for _, s := range t.Suspects {
+		p.printf("Cause: %s%s\n", s.Describe(), QualifySuspect(t, s))
+		p.printEvidence(s)
+	}
+}
+
+// printTable prints how the time of requests divides.
+func (p causePrinter) printTable(title string, rows []run.Row) {
+	if len(rows) == 0 {
 		return
 	}
-	width := 0
-	for _, r := range t.Table {
-		width = max(width, len(DescribeRowSite(r)))
+	siteWidth, requestsWidth := 0, 0
+	for _, r := range rows {
+		siteWidth = max(siteWidth, len(DescribeRowSite(r)))
+		requestsWidth = max(requestsWidth, len(DescribeRowRequests(r)))
 	}
 
-	p.printf("  %s\n", TableTitle(t))
-	for _, r := range t.Table {
-		p.printf("    %-*s  %-14s %8s %4.0f %%%s\n", width, DescribeRowSite(r), DescribeRowRequests(r),
-			quantity.Time(int64(r.NS)), 100*r.Share, withLabel("  cause: ", r.Culprit))
+	p.printf("%s\n", title)
+	for _, r := range rows {
+		p.printf("  %-*s  %-*s %7s %4s\n", siteWidth, DescribeRowSite(r), requestsWidth, DescribeRowRequests(r),
+			quantity.Time(int64(r.NS)), FormatRowShare(r))
+		if r.WaitsFor() != "" && (r.Culprit != "" || r.MayBeLongPoll) {
+			p.printf("    waiting for %s\n", r.WaitsFor())
+		}
 	}
 }
+
+// FormatRowShare formats a row's share. Long polls may have none.
+func FormatRowShare(r run.Row) string {
+	if r.MayBeLongPoll && r.Share == 0 {
+		return "–"
+	}
+	return fmt.Sprintf("%.0f%%", 100*r.Share)
+}
+
+const wholeTimeTitle = "Mean time of a request (no baseline)"
 
 // TableTitle says what the times in a slowdown's table are.
 func TableTitle(t run.SlowTime) string {
 	if HasBaseline(t) {
-		return "mean time added to a request"
+		return "Mean time added to a request"
 	}
-	return "mean time of a request"
+	return wholeTimeTitle
 }
 
-// DescribeRowSite names the state of a row and its node or link, as in "network n1 to n2".
+// DescribeRowSite names the state of a row and its node or link, as in "network n1 to n2". It adds the name under which
+// the row is a cause, if that differs.
 func DescribeRowSite(r run.Row) string {
-	return stateName(r.State) + withLabel(" ", r.Node) + withLabel(" to ", r.Peer)
+	site := stateName(r.State) + withLabel(" ", r.Node) + withLabel(" to ", r.Peer)
+	if r.Culprit == string(r.State) {
+		return site
+	}
+	return site + inParentheses(r.Culprit)
 }
 
 // DescribeRowRequests names the requests to which a row added time, as in "writes" or "writes, tail".
@@ -167,13 +163,20 @@ func DescribeRowRequests(r run.Row) string {
 // printInspection prints the suspected causes of a diagnosis that has no slowdowns, as that of inspected processes. The
 // bottleneck is the first of these causes, so only its further evidence is printed.
 func (p causePrinter) printInspection(d run.Diagnosis) {
+	p.startParagraph()
+	if len(d.Accounts) > 0 && d.Accounts[0].Latency > 0 {
+		p.printf("Client impact\n  mean  %s\n", quantity.Time(int64(d.Accounts[0].Latency)))
+	}
+	p.printTable(wholeTimeTitle, d.Table)
+
 	var printed []string
+	whole := run.SlowTime{Table: d.Table, Suspects: d.Suspects}
 	for _, s := range d.Suspects {
-		p.startParagraph()
-		p.printf("%s%s\n", DescribeSuspect(s), confidenceAndShare(s, "a request's time"))
-		p.printEvidence("  ", s)
+		whole.Start = max(whole.Start, s.Onset)
 		printed = append(printed, s.Evidence...)
 	}
+	p.printCauses(whole)
+
 	if d.Bottleneck == nil {
 		return
 	}
@@ -197,25 +200,25 @@ func (p causePrinter) printBottleneck(b run.Bottleneck) {
 	}
 	p.startParagraph()
 	p.printf("Bottleneck: %s%s\n", DescribeBottleneck(b), period)
-	p.printEvidence("  ", BottleneckAsSuspect(b))
+	p.printEvidence(BottleneckAsSuspect(b))
 }
 
 // printEvidence prints the evidence for a cause, then the remedy and the command to run in production.
-func (p causePrinter) printEvidence(indent string, s run.Suspect) {
+func (p causePrinter) printEvidence(s run.Suspect) {
 	for _, line := range s.Evidence {
-		p.printf("%s%s\n", indent, strings.TrimPrefix(line, s.Node+": "))
+		p.printf("  %s\n", strings.TrimPrefix(line, s.Node+": "))
 	}
 	if s.Remedy == "" {
 		return
 	}
 	remedy := run.Remedy{Action: s.Remedy, Command: s.Command}
 	if owner, isPrinted := p.remedyOwners[remedy]; isPrinted {
-		p.printf("%sremedy: as for %s, above\n", indent, owner)
+		p.printf("  remedy: as for %s, above\n", owner)
 		return
 	}
-	p.remedyOwners[remedy] = DescribeSuspect(run.Suspect{Culprit: s.Culprit, Node: s.Node, Shared: s.Shared})
-	p.printf("%sremedy: %s\n", indent, s.Remedy)
+	p.remedyOwners[remedy] = run.Suspect{Culprit: s.Culprit, Node: s.Node, Shared: s.Shared}.Describe()
+	p.printf("  remedy: %s\n", s.Remedy)
 	if s.Command != "" {
-		p.printf("%sin production: %s\n", indent, s.Command)
+		p.printf("  in production: %s\n", s.Command)
 	}
 }

@@ -42,11 +42,8 @@ func newJUnitSuite(r run.Result) ci.Suite {
 	for _, line := range RecoveryLines(r.Recovery) {
 		out = append(out, "recovery: "+line)
 	}
-	if why := SummarizeDiagnosis(r.Diagnosis); why != "" {
-		out = append(out, "diagnosis: "+why)
-	}
-	for _, line := range BottleneckLines(r.Diagnosis) {
-		out = append(out, "bottleneck: "+line)
+	for _, line := range DiagnosisLines(r) {
+		out = append(out, "diagnosis: "+line)
 	}
 	s.Output = escape.NonGraphic(strings.Join(out, "\n"))
 	add := func(name string, v run.Verdict, kind, message, details string) {

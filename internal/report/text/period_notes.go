@@ -1,6 +1,7 @@
 package text
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -9,11 +10,10 @@ import (
 
 // LatencyTableNotes returns the notes that belong under every latency table.
 func LatencyTableNotes(r run.Result) (notes []string) {
-	for _, p := range r.Periods {
-		if p.Downtime.Max > 0 {
-			notes = append(notes, fmt.Sprintf("downtime of %s %s: %s", p.ID, p.Kind, DescribeDowntime(p.Downtime)))
-		}
+	if disturbance := describeDisturbance(r); disturbance != "" {
+		notes = append(notes, disturbance)
 	}
+	notes = append(notes, downtimeNotes(r)...)
 
 	for _, p := range r.Phases {
 		if p.ByNode != nil {
@@ -26,6 +26,72 @@ func LatencyTableNotes(r run.Result) (notes []string) {
 		}
 	}
 	return append(notes, LoadToolNotes(r)...)
+}
+
+// namePeriod names a timeline entry and those that overlap it, as in "f1 cpu.quota +f2,f3".
+func namePeriod(p run.Period, spans []entrySpan) string {
+	return p.ID + " " + p.Kind + withLabel(" +", abbreviateIDs(overlappingEntries(spans, p.ID), ","))
+}
+
+func disturbanceMark(disturbed string) string {
+	if disturbed == "" {
+		return ""
+	}
+	return " *"
+}
+
+// describeDisturbance names the periods that the host disturbed, and says how it disturbed the first.
+func describeDisturbance(r run.Result) string {
+	var names []string
+	first := ""
+	add := func(name, disturbed string) {
+		if disturbed != "" {
+			names = append(names, name)
+			first = cmp.Or(first, disturbed)
+		}
+	}
+
+	for _, p := range r.Phases {
+		if hasRow(r, p) {
+			add(p.Name, p.Disturbed)
+		}
+	}
+	for _, p := range r.Periods {
+		add(p.ID, p.Disturbed)
+	}
+	return withLabel("* the host disturbed "+abbreviateIDs(names, ", ")+": ", RoundMeasurements(first))
+}
+
+// hasRow reports whether the short latency table shows a phase. The timeline's periods replace the phase "fault".
+func hasRow(r run.Result, p run.Phase) bool {
+	switch p.Name {
+	case "warmup":
+		return len(r.Phases) == 1
+	case "fault":
+		return len(r.Periods) == 0
+	}
+	return true
+}
+
+// downtimeNotes returns a note for each outage. Faults that overlap share theirs.
+func downtimeNotes(r run.Result) (notes []string) {
+	ids := map[run.Downtime][]string{}
+	for _, p := range r.Periods {
+		ids[p.Downtime] = append(ids[p.Downtime], p.ID)
+	}
+
+	for _, p := range r.Periods {
+		sharing := ids[p.Downtime]
+		if p.Downtime.Max == 0 || sharing[0] != p.ID {
+			continue
+		}
+		name := namePeriod(p, entrySpans(r))
+		if len(sharing) > 1 {
+			name = abbreviateIDs(sharing, ", ") + " together"
+		}
+		notes = append(notes, fmt.Sprintf("downtime of %s: %s", name, DescribeDowntime(p.Downtime)))
+	}
+	return notes
 }
 
 // DescribeDowntime returns the length of an outage, and which requests it concerns.

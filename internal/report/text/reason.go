@@ -32,11 +32,23 @@ func briefReason(r run.Result) string {
 	case isExpectation:
 		e := r.Expectations[parts.Expectation-1]
 		if e.Caveat == "" {
-			return r.Why
+			return clipReason(r.Why)
 		}
-		return joinNonEmpty("; ", e.Text+": "+findingWithCaveat(e), parts.Note)
+		return clipReason(joinNonEmpty("; ", e.Text+": "+findingWithCaveat(e), parts.Note))
 	}
-	return RoundMeasurements(r.Why)
+	return clipReason(RoundMeasurements(r.Why))
+}
+
+// clipReason limits a reason to about four lines. Its first finding comes first, and the sections below have the rest.
+func clipReason(reason string) string {
+	const maxRunes = 290
+	runes := []rune(reason)
+	if len(runes) <= maxRunes {
+		return reason
+	}
+
+	words := strings.Fields(string(runes[:maxRunes]))
+	return strings.TrimRight(strings.Join(words[:max(len(words)-1, 1)], " "), ",;:") + "…"
 }
 
 // describeFirstViolation describes the first violation of the named check. It returns "" if the result lists none.

@@ -2,7 +2,6 @@ package text
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"strings"
 
@@ -47,7 +46,8 @@ func (t Terminal) fitToScreen(r run.Result) *shortReport {
 	if r.Verdict == run.Pass {
 		limit = maxLinesIfPassed
 	}
-	limit += 3*max(len(groupRepetitions(r.Faults, faultID))-2, 0) + max(len(r.Expectations)-5, 0)
+	limit += 4*max(len(groupRepetitions(r.Faults, faultID))-2, 0) + max(len(r.Expectations)-5, 0)
+	limit += max(len(DiagnosisLines(r))-max(len(r.Periods), 1), 0)
 	sized := t
 	sized.Width = max(t.Width, screenColumns)
 	d := densitySpacious
@@ -193,7 +193,7 @@ func (s *shortReport) printExplanation() {
 		}
 		s.printClippedField("Recovery", text, s.rowLimit(densityClippedNotes, 4))
 	}
-	s.printClippedField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityVerifiedOnOneLine, 2))
+	s.printList("Diagnosis", DiagnosisLines(r))
 	if st := r.Stopped; st != nil {
 		s.printClippedField("Run",
 			"stopped at "+FormatRunTime(st.Returned+st.StoppedIn)+s.runFlagHint("; --on-violation continue finishes it"),
@@ -209,24 +209,6 @@ func (s *shortReport) printExplanation() {
 	if s.density < densityNoHints {
 		s.printVerbatimField("Details", s.DetailsCommand)
 	}
-}
-
-// briefDiagnosis returns the cause of the worst slowdown. It omits the client impact, which the latency table shows.
-func briefDiagnosis(d run.Diagnosis) string {
-	switch b := d.Bottleneck; {
-	case d.Answer == run.AnswerNoSlowdown && b != nil && b.Culprit != run.CulpritUnknown:
-		return "no slowdown; the bottleneck is " +
-			DescribeSuspect(run.Suspect{Culprit: b.Culprit, Node: b.Node, Shared: b.Shared})
-	case d.Answer == run.AnswerNoSlowdown && len(d.Accounts) > 0 && len(d.Accounts[0].Nodes) > 0:
-		return "no slowdown; nothing is saturated"
-	case d.Answer == run.AnswerNoSlowdown:
-		return "no slowdown"
-	case d.Answer == run.AnswerUnexplained:
-		return "a slowdown that no node metric explains"
-	case d.Answer == run.NotChecked:
-		return SummarizeDiagnosis(d)
-	}
-	return RoundMeasurements(cmp.Or(d.Brief, d.Text))
 }
 
 // printVerdict prints the verdict, its reason and its notes.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	hist "brownout/internal/history"
 	"brownout/internal/plan"
@@ -19,16 +18,20 @@ type intervalRow struct {
 	run.ReadWriteLatency
 }
 
-// readsAndWritesDiffer reports whether reads and writes differ so clearly that their pooled percentiles would mislead.
-func (r intervalRow) readsAndWritesDiffer() bool {
-	differ := func(a, b int64, minRatio float64, minGap time.Duration) bool {
-		fast, slow := min(a, b), max(a, b)
-		return float64(slow) >= minRatio*float64(fast) && slow-fast >= int64(minGap)
+// hasReadsAndWrites reports whether the run's load had both. It does not depend on what a fault did to them.
+func hasReadsAndWrites(r run.Result) bool {
+	var reads, writes int64
+	for _, p := range r.Phases {
+		reads += p.Reads.N + p.Reads.Refused
+		writes += p.Writes.N + p.Writes.Refused
 	}
-	n := min(r.Reads.N, r.Writes.N)
-	onlyOneIsRefused := n == 0 && r.Reads.N+r.Writes.N >= 10 && r.Reads.Refused+r.Writes.Refused >= 10
-	return onlyOneIsRefused || (n >= 10 && differ(r.Reads.P50, r.Writes.P50, 1.5, 2*time.Millisecond)) ||
-		(n >= 100 && differ(r.Reads.P99, r.Writes.P99, 3, 20*time.Millisecond))
+	return reads > 0 && writes > 0
+}
+
+func hasTransactions(r run.Result) bool {
+	return slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
+		return p.Ops["all"].Aborts > 0 || p.Ops[string(hist.Transact)].All() > 0
+	})
 }
 
 func (r intervalRow) formatRate() string {
@@ -54,8 +57,8 @@ func formatLatency(ns, n int64) string {
 }
 
 // latencyColumns returns the columns that follow the name of each row.
-func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
-	columns := []latencyColumn{{"ok/s", 6, intervalRow.formatRate}}
+func (s *shortReport) latencyColumns() []latencyColumn {
+	columns := []latencyColumn{{"ok/s", 4, intervalRow.formatRate}}
 	add := func(heading string, minWidth int, cell func(intervalRow) string) {
 		columns = append(columns, latencyColumn{heading, minWidth, cell})
 	}
@@ -64,7 +67,7 @@ func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
 	case !s.result.Load.PerRequest():
 		add("mean", 8, func(r intervalRow) string { return formatLatency(r.Mean, r.All()) })
 		add("ops", 8, count)
-	case slices.ContainsFunc(rows, intervalRow.readsAndWritesDiffer):
+	case hasReadsAndWrites(s.result):
 		add("read p50", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P50) })
 		add("read p99", 9, func(r intervalRow) string { return FormatQuantile(r.Reads, r.Reads.P99) })
 		add("write p50", 10, func(r intervalRow) string { return FormatQuantile(r.Writes, r.Writes.P50) })
@@ -76,14 +79,14 @@ func (s *shortReport) latencyColumns(rows []intervalRow) []latencyColumn {
 		add("ops", 8, count)
 	}
 	add("errors", 7, func(r intervalRow) string { return FormatIfMeasured(r.Ops, r.Errors()) })
-	if slices.ContainsFunc(rows, func(r intervalRow) bool { return r.Aborts > 0 }) {
+	if hasTransactions(s.result) {
 		add("aborts", 7, func(r intervalRow) string { return fmt.Sprint(r.Aborts) })
 	}
 	return columns
 }
 
 // printLatency prints the latency table: a row for the baseline, a row for each fault, action or load change, and a row
-// for the recovery. It shows reads and writes apart if they differ in any row.
+// for the recovery.
 func (s *shortReport) printLatency() {
 	if !HasOperations(s.result) {
 		return
@@ -94,7 +97,7 @@ func (s *shortReport) printLatency() {
 		names = append(names, "  "+s.escape(row.name))
 	}
 	numbers := make([]string, len(names))
-	for _, column := range s.latencyColumns(rows) {
+	for _, column := range s.latencyColumns() {
 		cells := []string{column.heading}
 		for _, row := range rows {
 			cells = append(cells, column.cell(row))
@@ -112,11 +115,14 @@ func (s *shortReport) printLatency() {
 		}
 		s.printf("%-*s%s\n", nameWidth, escapedText(name), numbers[i])
 	}
+	if anyEntriesOverlap(s.result) {
+		s.printLine("  ", "+ active at the same time, so the row includes their effect", oneRow)
+	}
 	for _, note := range LatencyTableNotes(s.result) {
 		s.printLine("  ", note, 2)
 	}
 	if s.density < densityEssentialsOnly {
-		s.printLatencyNotes()
+		s.printLatencyNotes(slices.ContainsFunc(rows, func(r intervalRow) bool { return r.Errors() > 0 }))
 	}
 }
 
@@ -127,20 +133,21 @@ func maxVisibleWidth(texts []string) (width int) {
 	return width
 }
 
-// latencyRows returns the rows of the latency table. The phase "fault" gets a row only if the result has no separate
-// statistics (Periods) for each fault, action or load change.
+// latencyRows returns the rows of the latency table.
 func (s *shortReport) latencyRows() (rows []intervalRow) {
 	for _, p := range s.result.Phases {
-		if (p.Name == "warmup" && len(s.result.Phases) > 1) || (p.Name == "fault" && len(s.result.Periods) > 0) {
+		if !hasRow(s.result, p) {
 			continue
 		}
-		rows = append(rows, intervalRow{p.Name, p.Ops["all"], p.ReadWriteLatency})
+		rows = append(rows, intervalRow{p.Name + disturbanceMark(p.Disturbed), p.Ops["all"], p.ReadWriteLatency})
 	}
 	at := slices.IndexFunc(rows, func(r intervalRow) bool { return r.name == "baseline" }) + 1
+	spans := entrySpans(s.result)
 	for i, p := range s.result.Periods {
 		fault := slices.ContainsFunc(s.result.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
 		if fault || i < 2 || s.density < densityVerifiedOnOneLine {
-			rows = slices.Insert(rows, at, intervalRow{p.ID + " " + p.Kind, p.Ops, p.ReadWriteLatency})
+			name := namePeriod(p, spans) + disturbanceMark(p.Disturbed)
+			rows = slices.Insert(rows, at, intervalRow{name, p.Ops, p.ReadWriteLatency})
 			at++
 		}
 	}
@@ -148,10 +155,10 @@ func (s *shortReport) latencyRows() (rows []intervalRow) {
 }
 
 // printLatencyNotes prints the most frequent client error, and caveats on how to read the latency table.
-func (s *shortReport) printLatencyNotes() {
+func (s *shortReport) printLatencyNotes(tableHasErrors bool) {
 	rows := s.rowLimit(densityClippedNotes, 2)
-	if all := s.result.ClientErrors; len(all) > 0 && all[0].Text != hist.DroppedByToolText {
-		s.printLine("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
+	if text, count := mostFrequentError(s.result); tableHasErrors && count > 0 && text != hist.DroppedByToolText {
+		s.printLine("  ", fmt.Sprintf("most frequent error (%d×): %s", count, text), rows)
 	}
 	if t := s.result.Load.Tool; t != nil && t.Restarts > 0 {
 		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", quantity.Plural(t.Restarts, "restart"),
@@ -162,6 +169,9 @@ func (s *shortReport) printLatencyNotes() {
 	}
 	var resent, sends int64
 	for _, p := range s.result.Phases {
+		if p.Name == "warmup" {
+			continue
+		}
 		resent += p.Ops["all"].Resent
 		sends += p.Ops["all"].ResentSends
 	}
@@ -184,6 +194,16 @@ func (s *shortReport) printLatencyNotes() {
 		s.printLine("  ", "latency includes time queued in brownout, waiting for a free client "+
 			"(workload.load.clients) or for an audit read", rows)
 	}
+}
+
+// mostFrequentError returns the most frequent error after the warm-up, which the table leaves out.
+func mostFrequentError(r run.Result) (text string, count int64) {
+	for _, e := range r.ClientErrors {
+		if later := e.Count - e.InWarmup; later > count {
+			text, count = e.Text, later
+		}
+	}
+	return text, count
 }
 
 // formatP99ByRequest returns a line with the p99 latency of each request that the scenario names, in the fault phase or

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestLatencyTableShowsReadsAndWritesApartOnlyIfTheyDiffer(t *testing.T) {
+func TestLatencyTableShowsReadsAndWritesApartIfTheLoadHasBoth(t *testing.T) {
 	reads := run.Quantiles{P50: 5e5, P99: 4e6, N: 200}
 	for _, tt := range []struct {
 		name   string
@@ -15,13 +15,13 @@ func TestLatencyTableShowsReadsAndWritesApartOnlyIfTheyDiffer(t *testing.T) {
 		want   string // the fault's row, or "" if the table pools reads and writes
 	}{
 		{"slow writes", run.Quantiles{P50: 46e6, P99: 62e6, N: 200}, "f1 disk.delay 99 500µs 4ms 46ms 62ms 0"},
-		{"a slow tail", run.Quantiles{P50: 6e5, P99: 62e6, N: 200}, "f1 disk.delay 99 500µs 4ms 600µs 62ms 0"},
-		{"a small difference", run.Quantiles{P50: 14e5, P99: 9e6, N: 200}, ""},
-		{"too few writes", run.Quantiles{P50: 46e6, P99: 62e6, N: 3}, ""},
+		{"no difference", reads, "f1 disk.delay 99 500µs 4ms 500µs 4ms 0"},
 		{"no writes", run.Quantiles{}, ""},
 	} {
 		r := twoFaultResult()
 		r.Periods[0].ReadWriteLatency = run.ReadWriteLatency{Reads: reads, Writes: tt.writes}
+		r.Phases[0].ReadWriteLatency = r.Periods[0].ReadWriteLatency
+		r.Faults = r.Faults[:1]
 		var markdown strings.Builder
 		if err := WriteMarkdownSummary(&markdown, nil, r); err != nil {
 			t.Fatal(err)
@@ -44,6 +44,7 @@ func TestResultFitsEightyColumnsByDefaultAndKeepsItsCommandWhole(t *testing.T) {
 		r.Periods[1].Ops.Aborts = 12_345_678
 		r.Periods[1].Reads = run.Quantiles{P50: 1e6, N: 50}
 		r.Periods[1].Writes = run.Quantiles{P50: writeP50, N: 50}
+		r.Phases[0].ReadWriteLatency = r.Periods[1].ReadWriteLatency
 		var b strings.Builder
 		if err := (Terminal{}).PrintResult(&b, r); err != nil {
 			t.Fatal(err)

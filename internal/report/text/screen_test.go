@@ -135,12 +135,12 @@ func TestRunSummaryStatesEachFactOnlyOnce(t *testing.T) {
 	r.Upgrade()
 	text := renderShortForm(t, r)
 	for fact, want := range map[string]int{
-		"f2 net.delay leader → followers at 20s (baseline + 7s) for 5s":                       1,
+		"f2 net.delay leader → followers at 20s for 5s":                                       1,
 		`k0: put "v441" acknowledged by n1 at 4.81s; n2 returned the older "v2" at 19.2s not`: 1,
 		"710 of 851 acknowledged writes lost, on 100 keys":                                    1,
 		"700 acknowledged by n1 from 3.01s to 17s; 10 others":                                 1,
 
-		"+10.1ms": 1, "f2 net.delay 99 14ms": 1, "v441": 1, "710": 1, "linearizable": 1, "no slowdown": 1,
+		"+10.1ms": 1, "f2 net.delay +f1 99 14ms": 1, "v441": 1, "710": 1, "linearizable": 1, "during f2: unknown": 1,
 		"order free": 0, "add 10ms": 0, "277": 0, "durable": 0, "recovered": 0, "Testbed": 0,
 	} {
 		if got := strings.Count(strings.Join(strings.Fields(text), " "), fact); got != want {

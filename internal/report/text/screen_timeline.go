@@ -130,8 +130,7 @@ func newFaultEntry(f run.Fault) timelineEntry {
 		e.notes = []string{f.Explanation()}
 		return e
 	}
-	e.timing = joinNonEmpty(" ", "at", FormatRunTime(f.Start), FormatPlannedStart(f), "for",
-		FormatDuration(f.End-f.Start))
+	e.timing = "at " + FormatRunTime(f.Start) + " for " + FormatDuration(f.End-f.Start)
 	switch {
 	case f.Bit != run.EffectVerified:
 		e.timing += ": " + EffectLabel(f.Bit)
@@ -147,6 +146,9 @@ func newFaultEntry(f run.Fault) timelineEntry {
 		measured := cmp.Or(RoundMeasurements(cmp.Or(f.Brief, f.Why)), withLabel("measured ", FormatParams(f.Measured)))
 		// Append the requested parameters, except those whose values the measurement already shows.
 		words := strings.FieldsFunc(measured, func(r rune) bool { return strings.ContainsRune(" +,()", r) })
+		for i := range len(words) - 1 { // a unit may follow its number after a space
+			words = append(words, words[i]+words[i+1])
+		}
 		rest := NonDefaultParams(f.Kind, f.Requested)
 		maps.DeleteFunc(rest, func(key string, v any) bool {
 			value := formatParamValue(key, v)
@@ -242,9 +244,9 @@ func unreachedLimitsNote(faults []run.Fault) string {
 }
 
 // FormatPlannedStart returns a fault's start time as the scenario specifies it, as in "(baseline + 7s)". It returns ""
-// if the scenario specifies none.
+// if the scenario specifies none, or the fault starts right after the baseline.
 func FormatPlannedStart(f run.Fault) string {
-	if f.At == nil {
+	if f.At == nil || *f.At == 0 {
 		return ""
 	}
 	return formatBaselineOffset(time.Duration(*f.At))

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"brownout/internal/escape"
@@ -32,11 +31,8 @@ func WriteMarkdownSummary(w io.Writer, runDir fs.FS, r run.Result) error {
 	for _, line := range RecoveryLines(r.Recovery) {
 		b.printf("Recovery: %s.\n\n", line)
 	}
-	if why := SummarizeDiagnosis(r.Diagnosis); why != "" {
-		b.printf("Diagnosis: %s.\n\n", why)
-	}
-	for _, line := range BottleneckLines(r.Diagnosis) {
-		b.printf("Bottleneck: %s.\n\n", line)
+	for _, line := range DiagnosisLines(r) {
+		b.printf("Diagnosis: %s.\n\n", line)
 	}
 	b.printf("%s, run %s, exit code %d.\n", describeTarget(r), r.Run, r.ExitCode)
 	if st := r.Stopped; st != nil {
@@ -181,10 +177,10 @@ func printPhasesMarkdown(b *printer, r run.Result) {
 }
 
 // printReadsAndWritesMarkdown prints the latency of reads and of writes in each phase and during each entry of the
-// timeline, if they differ.
+// timeline, if the load has both.
 func printReadsAndWritesMarkdown(b *printer, r run.Result) {
 	rows := (&shortReport{result: r}).latencyRows()
-	if !slices.ContainsFunc(rows, intervalRow.readsAndWritesDiffer) {
+	if !hasReadsAndWrites(r) {
 		return
 	}
 	b.WriteString("\n## Latency\n\n| | ok/s | read p50 | read p99 | write p50 | write p99 | errors |\n")

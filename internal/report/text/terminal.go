@@ -111,10 +111,7 @@ func (t Terminal) PrintResult(w io.Writer, r run.Result) error {
 	printFailedNodes(b, r.FailedNodes)
 	b.WriteByte('\n')
 	b.printList("Recovery", RecoveryLines(r.Recovery))
-	if why := SummarizeDiagnosis(r.Diagnosis); why != "" {
-		b.printField("Diagnosis", "%s", why)
-	}
-	b.printList("Bottleneck", BottleneckLines(r.Diagnosis))
+	b.printList("Diagnosis", DiagnosisLines(r))
 	if st := r.Stopped; st != nil {
 		b.printField("Run", "%s%s", describeStop(st), t.runFlagHint(" (use --on-violation continue to finish the run)"))
 	}

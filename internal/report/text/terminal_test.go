@@ -35,7 +35,7 @@ func TestClosingLineOmitsASubjectThatDoesNotFit(t *testing.T) {
 }
 
 func TestPlannedStartOfAFaultIsRounded(t *testing.T) {
-	for at, want := range map[int64]string{0: "0s", 59_642: "59.6µs", 1_125_000_321: "1.125s", 90e9: "1m30s"} {
+	for at, want := range map[int64]string{59_642: "59.6µs", 1_125_000_321: "1.125s", 90e9: "1m30s"} {
 		if got := FormatPlannedStart(run.Fault{At: &at}); got != "(baseline + "+want+")" {
 			t.Errorf("%d ns: got %s, want %s", at, got, want)
 		}

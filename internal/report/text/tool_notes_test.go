@@ -19,7 +19,7 @@ func TestLatencyTableMarksUnmeasuredPeriodsAndDroppedRequests(t *testing.T) {
 	var got []string
 	for _, row := range rows {
 		line := row.name
-		for _, column := range report.latencyColumns(rows) {
+		for _, column := range report.latencyColumns() {
 			line += " " + column.cell(row)
 		}
 		got = append(got, line)

@@ -88,7 +88,7 @@ func EventLine(e run.Event) string {
 		if e.Node == "" {
 			return "leader     none" + shardSuffix
 		}
-		return fmt.Sprintf("leader     %s (term %d)%s", e.Node, d.Term, shardSuffix)
+		return "leader     " + e.Node + run.TermNote(d.Term) + shardSuffix
 	case run.NodeExited:
 		if eventData[run.ExitData](e).Expected {
 			return fmt.Sprintf("node %s    stopped: %s", e.Node, firstLine(e.Text))

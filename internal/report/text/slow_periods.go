@@ -1,0 +1,225 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// The diagnosis does not know the timeline. This file places its slowdowns on it.
+
+// A slowPeriod is a time in which requests were slow, with one text for each cause.
+type slowPeriod struct {
+	run.Span
+	when   string
+	causes []string
+}
+
+// DiagnosisLines returns one line for each cause of each slow period, as in "during f1: disk on n1 (leader), 97 %".
+// Without slow periods, it returns one line that says so, or nil if there is no diagnosis.
+func DiagnosisLines(r run.Result) (lines []string) {
+	d := r.Diagnosis
+	if d.Answer == "" {
+		return nil
+	}
+
+	periods := slices.Concat(diagnosedPeriods(r), undiagnosedPeriods(r))
+	if periods == nil || d.Answer == run.NotChecked {
+		return []string{describeWholeRun(d)}
+	}
+
+	slices.SortStableFunc(periods, func(a, b slowPeriod) int { return cmp.Compare(a.Start, b.Start) })
+	for _, p := range periods {
+		for _, cause := range p.causes {
+			lines = append(lines, p.when+": "+cause)
+		}
+	}
+
+	const maxLines = 20
+	if len(lines) > maxLines {
+		lines = append(lines[:maxLines], fmt.Sprintf("and %d more; see brownout diagnose", len(lines)-maxLines))
+	}
+	return lines
+}
+
+// describeWholeRun returns the answer of a diagnosis that lists no slowdown.
+func describeWholeRun(d run.Diagnosis) string {
+	switch b := d.Bottleneck; {
+	case d.Answer != run.AnswerNoSlowdown:
+		return RoundMeasurements(cmp.Or(d.Brief, d.Text))
+	case b != nil && b.Culprit != run.CulpritUnknown:
+		return "no slowdown; the bottleneck is " + BottleneckAsSuspect(*b).Describe()
+	case len(d.Accounts) > 0 && len(d.Accounts[0].Nodes) > 0:
+		return "no slowdown; nothing is saturated"
+	}
+	return "no slowdown"
+}
+
+// diagnosedPeriods returns the slowdowns of the diagnosis. One that recurs during the same fault is listed once.
+func diagnosedPeriods(r run.Result) (periods []slowPeriod) {
+	type key struct{ when, culprit, node string }
+	listed := map[key]bool{}
+
+	for _, t := range r.Diagnosis.Slow {
+		p := slowPeriod{Span: run.Span{Start: t.Start, End: t.End}, when: describeWhen(r, t)}
+		add := func(s run.Suspect, text string) {
+			if k := (key{p.when, s.Culprit, s.Node}); !listed[k] {
+				listed[k] = true
+				p.causes = append(p.causes, text)
+			}
+		}
+
+		// A slow node that clients did not wait for is no news next to one that they did wait for.
+		isBesideSlowdown := t.Answer == run.AnswerNoClientImpact && slices.ContainsFunc(r.Diagnosis.Slow,
+			func(x run.SlowTime) bool { return x.Answer != t.Answer && describeWhen(r, x) == p.when })
+		if isBesideSlowdown {
+			continue
+		}
+
+		for _, s := range t.Suspects {
+			add(s, s.Describe()+describeShare(t, s))
+		}
+		if len(t.Suspects) == 0 {
+			add(run.Suspect{}, UnknownCause)
+		}
+		periods = append(periods, p)
+	}
+	return periods
+}
+
+func describeShare(t run.SlowTime, s run.Suspect) string {
+	switch {
+	case t.Answer == run.AnswerNoClientImpact:
+		return ", with no client impact"
+	case s.Share == nil:
+		return ""
+	}
+	return fmt.Sprintf(", %.0f%%", 100**s.Share)
+}
+
+// describeWhen names the timeline entries during which a slowdown occurred, or else its time and phase.
+func describeWhen(r run.Result, t run.SlowTime) string {
+	if ids := EntriesDuring(r, t); ids != nil {
+		return "during " + abbreviateIDs(ids, ", ")
+	}
+
+	when := FormatRunTime(t.Start) + " to " + FormatRunTime(t.End)
+	for _, p := range r.Phases {
+		isMostlyInside := 2*(min(p.End, t.End)-max(p.Start, t.Start)) > t.End-t.Start
+		if isMostlyInside && p.Name != "fault" {
+			return when + inParentheses(p.Name)
+		}
+	}
+	return when
+}
+
+// abbreviateIDs joins the first few ids.
+func abbreviateIDs(ids []string, separator string) string {
+	const maxIDs = 3
+	if len(ids) > maxIDs {
+		return strings.Join(ids[:maxIDs], separator) + "…"
+	}
+	return strings.Join(ids, separator)
+}
+
+// An entrySpan is the time of one repetition of a fault, load change or action.
+type entrySpan struct {
+	id string
+	run.Span
+}
+
+func entrySpans(r run.Result) (spans []entrySpan) {
+	add := func(id string, start, end int64) {
+		if end > start {
+			spans = append(spans, entrySpan{plan.EntryID(id), run.Span{Start: start, End: end}})
+		}
+	}
+
+	for _, f := range r.Faults {
+		add(f.ID, f.Start, f.End)
+	}
+	for _, e := range r.LoadEntries {
+		add(e.ID, e.Start, e.End)
+	}
+	for _, a := range r.Actions {
+		add(a.ID, a.Start, a.End)
+	}
+	return spans
+}
+
+// EntriesDuring returns the ids of the faults, load changes and actions that coincide with much of a slowdown.
+func EntriesDuring(r run.Result, t run.SlowTime) (ids []string) {
+	slow := run.Span{Start: t.Start, End: t.End}
+	for _, e := range entrySpans(r) {
+		coincides := 3*e.Overlap(slow) > min(e.Length(), slow.Length())
+		if coincides && !slices.Contains(ids, e.id) {
+			ids = append(ids, e.id)
+		}
+	}
+	return ids
+}
+
+// overlappingEntries returns the ids of the other timeline entries that were active together with an entry. Entries
+// that merely follow each other do not count, although a heal takes a moment.
+func overlappingEntries(spans []entrySpan, id string) (ids []string) {
+	for _, own := range spans {
+		if own.id != id {
+			continue
+		}
+		for _, other := range spans {
+			overlaps := 20*own.Overlap(other.Span) > min(own.Length(), other.Length())
+			if overlaps && other.id != id && !slices.Contains(ids, other.id) {
+				ids = append(ids, other.id)
+			}
+		}
+	}
+	return ids
+}
+
+func anyEntriesOverlap(r run.Result) bool {
+	spans := entrySpans(r)
+	return slices.ContainsFunc(r.Periods, func(p run.Period) bool { return overlappingEntries(spans, p.ID) != nil })
+}
+
+// undiagnosedPeriods returns the timeline entries that are clearly slow in the latency table, but in which the
+// diagnosis found no slowdown. It needs more time and more slow requests than a percentile does.
+func undiagnosedPeriods(r run.Result) (periods []slowPeriod) {
+	i := slices.IndexFunc(r.Phases, func(p run.Phase) bool { return p.Name == "baseline" })
+	if i < 0 {
+		return nil
+	}
+	baseline := r.Phases[i]
+
+	var covered []string
+	for _, t := range r.Diagnosis.Slow {
+		covered = append(covered, EntriesDuring(r, t)...)
+	}
+
+	spans := entrySpans(r)
+	for _, p := range r.Periods {
+		first := slices.IndexFunc(spans, func(e entrySpan) bool { return e.id == p.ID })
+		if first < 0 || slices.Contains(covered, p.ID) {
+			continue
+		}
+
+		isSlow := isClearlySlower(p.Ops.Response, baseline.Ops["all"].Response) ||
+			isClearlySlower(p.Reads, baseline.Reads) || isClearlySlower(p.Writes, baseline.Writes)
+		if isSlow {
+			const cause = "unknown, too brief or too irregular to diagnose"
+			periods = append(periods, slowPeriod{spans[first].Span, "during " + p.ID, []string{cause}})
+		}
+	}
+	return periods
+}
+
+func isClearlySlower(now, before run.Quantiles) bool {
+	const medianFactor, tailFactor, minTailRise = 3, 5, int64(50 * time.Millisecond)
+
+	tailRose := now.P99 >= max(tailFactor*before.P99, before.P99+minTailRise)
+	return before.P50 > 0 && (now.P50 >= medianFactor*before.P50 || tailRose)
+}
