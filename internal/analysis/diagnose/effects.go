@@ -31,6 +31,8 @@ func (r *row) reach(effect *row) float64 {
 	sameNode := r.node == effect.node
 	depth := slices.Index(stalls, r.state)
 	isOuterStall := depth >= 0 && !slices.Contains(stalls[:depth+1], effect.state)
+	// A thread that gets little CPU time is also late to return from its fsyncs.
+	starvesFsyncs := r.state == run.Runnable && r.utilization >= saturatedUtilization && effect.state == run.InDisk
 
 	switch {
 	case r.state == run.Exited && sameNode && effect.state == run.OnLocks && effect.traced != nil:
@@ -54,8 +56,10 @@ func (r *row) reach(effect *row) float64 {
 		return reachOfQueue
 	case r.loadsHost && (effect.isIndirect || slices.Contains(hostStates, effect.state)):
 		return unlimitedReach
-	case r.state == run.Runnable && r.utilization >= saturatedUtilization && effect.state == run.InDisk && effect.isInTail():
-		return unlimitedReach // a starved thread is also late to return from some fsyncs
+	case starvesFsyncs && effect.isInTail():
+		return unlimitedReach
+	case starvesFsyncs:
+		return reachOfQueue
 	case r.isLockHeldDuring(effect):
 		return reachOfSameTime
 	case r.isIndirect, r.peer == clientEnd, effect.isAtCallee && !sameNode && effect.traced.isReachedVia(r.node):

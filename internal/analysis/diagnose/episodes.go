@@ -82,9 +82,8 @@ func (o *Observations) analyzeEpisode(e *row, s run.Span, baselines []run.Span) 
 	}
 	for _, r := range f.now.addedWaits(f.before) {
 		isLong := r.ownNS >= max(3*significantWait, f.before.class(1).latency) || r.loadsHost
-		isConfined := r.state == run.Runnable && r.isExact
 		isReplica := f.now.nodes[r.node].requestShare < 1 && o.nonReplicaGroups[r.node] == ""
-		if r.state == e.state && (isLong || isConfined) && isReplica {
+		if r.state == e.state && isLong && isReplica {
 			r.signals = f.now.evidenceMetrics(r.cause(), nil, f.before)
 			f.hidden = r
 			return f

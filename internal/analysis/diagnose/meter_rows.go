@@ -23,7 +23,7 @@ func (a *timeBreakdown) addedWaits(base *timeBreakdown) (rows []*row) {
 	for _, state := range run.States {
 		var byNode []*row
 		for _, node := range a.nodeNames {
-			if r := a.addedWait(delaySite{state: state, node: node}, base); r != nil {
+			if r := a.addedWait(delaySite{state: state, node: node}, base); r != nil && !a.isOfThrottledReplica(r, base) {
 				byNode = append(byNode, r)
 			}
 		}
@@ -39,6 +39,13 @@ func (a *timeBreakdown) addedWaits(base *timeBreakdown) (rows []*row) {
 		})...)
 	}
 	return absorbEffects(rows, rows)
+}
+
+// isOfThrottledReplica reports whether r is an effect of its replica's CPU quota. Only one of several throttled replicas
+// keeps its row, so that row could not absorb the effects on the others.
+func (a *timeBreakdown) isOfThrottledReplica(r *row, base *timeBreakdown) bool {
+	throttled := a.addedWait(delaySite{state: run.Throttled, node: r.node}, base)
+	return throttled != nil && a.nodes[r.node].requestShare == 0 && throttled.reach(r)*throttled.ownNS >= r.ownNS
 }
 
 // addedWait sums the meters of one state at one node. It returns nil if the wait has not risen.

@@ -66,6 +66,8 @@ func TestEachSpecialRuleDecidesARecordedRun(t *testing.T) {
 		"memory-stall": "memory on n1 0.9",
 		// Traced requests that were fast do not explain an outage.
 		"crash": "down on n3 0.9",
+		// The slow fsyncs of throttled replicas are an effect.
+		"throttled-majority": "throttling on n5 0.4; throttling on n2 0.4",
 		// Starved threads have slow fsyncs.
 		"starved-nodes": "cpu on n1 0.6 | cpu on the host 0.6",
 	} {
