@@ -1,6 +1,6 @@
 # The quorum masks CPU contention on a follower
 #
-# A busy thread with twice the follower's weight competes for its CPU. Its responses are
+# A busy thread with 16 times the follower's weight competes for its CPU. Its responses are
 # late, and the other follower completes the quorum.
 version: 1
 name: lesson-cpu-follower
@@ -15,7 +15,7 @@ timeline:
   warmup: 1s
   baseline: 4s
   faults:
-    - {at: 0s, for: 11s, cpu.contend: {on: one follower, burners: 1, weight: 2048}}
+    - {at: 0s, for: 11s, cpu.contend: {on: one follower, burners: 1, weight: 16384}}
   fixes:
     - {at: 5s, fault.heal: {fault: f1}}
   recovery: 2s
