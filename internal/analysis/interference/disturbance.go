@@ -27,7 +27,7 @@ func (m *Model) Disturbance(p99 int64, period ...run.Span) string {
 		if l.isStall() {
 			wait = float64(l.Length())
 		}
-		if wait >= longest && Overlap(period, l.Span) > 0 {
+		if wait >= longest && Distorts(l.Measured) && Overlap(period, l.Span) > 0 {
 			text, longest = l.String(), wait
 		}
 	}

@@ -135,13 +135,17 @@ func maxVisibleWidth(texts []string) (width int) {
 
 // latencyRows returns the rows of the latency table.
 func (s *shortReport) latencyRows() (rows []intervalRow) {
+	at := 0 // where the next period goes
 	for _, p := range s.result.Phases {
 		if !hasRow(s.result, p) {
 			continue
 		}
 		rows = append(rows, intervalRow{p.Name + disturbanceMark(p.Disturbed), p.Ops["all"], p.ReadWriteLatency})
+		if p.Name == "baseline" {
+			at = len(rows)
+		}
 	}
-	at := slices.IndexFunc(rows, func(r intervalRow) bool { return r.name == "baseline" }) + 1
+
 	spans := entrySpans(s.result)
 	for i, p := range s.result.Periods {
 		fault := slices.ContainsFunc(s.result.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })

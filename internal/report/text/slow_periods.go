@@ -105,7 +105,11 @@ func describeShare(t run.SlowTime, s run.Suspect) string {
 // describeWhen names the timeline entries during which a slowdown occurred, or else its time and phase.
 func describeWhen(r run.Result, t run.SlowTime) string {
 	if ids := EntriesDuring(r, t); ids != nil {
-		return "during " + abbreviateIDs(ids, ", ")
+		when := "during " + abbreviateIDs(ids, ", ")
+		if slowRecovery(r).Overlap(run.Span{Start: t.Start, End: t.End}) > 0 {
+			when += " and recovery"
+		}
+		return when
 	}
 
 	when := FormatRunTime(t.Start) + " to " + FormatRunTime(t.End)
@@ -186,40 +190,64 @@ func anyEntriesOverlap(r run.Result) bool {
 	return slices.ContainsFunc(r.Periods, func(p run.Period) bool { return overlappingEntries(spans, p.ID) != nil })
 }
 
-// undiagnosedPeriods returns the timeline entries that are clearly slow in the latency table, but in which the
-// diagnosis found no slowdown. It needs more time and more slow requests than a percentile does.
+// undiagnosedPeriods returns the rows of the latency table that are clearly slow, but in which the diagnosis found no
+// slowdown. It needs more time and more slow requests than a percentile does.
 func undiagnosedPeriods(r run.Result) (periods []slowPeriod) {
-	i := slices.IndexFunc(r.Phases, func(p run.Phase) bool { return p.Name == "baseline" })
-	if i < 0 {
-		return nil
-	}
-	baseline := r.Phases[i]
+	unknown := []string{"unknown, too brief or too irregular to diagnose"}
 
 	var covered []string
+	recovery := slowRecovery(r)
 	for _, t := range r.Diagnosis.Slow {
+		if t.Answer == run.AnswerNoClientImpact {
+			continue
+		}
 		covered = append(covered, EntriesDuring(r, t)...)
+		if recovery.Overlap(run.Span{Start: t.Start, End: t.End}) > 0 {
+			recovery = run.Span{}
+		}
 	}
 
 	spans := entrySpans(r)
 	for _, p := range r.Periods {
 		first := slices.IndexFunc(spans, func(e entrySpan) bool { return e.id == p.ID })
-		if first < 0 || slices.Contains(covered, p.ID) {
-			continue
+		medianRose, tailRose := compareWithBaseline(r, p.Ops, p.ReadWriteLatency)
+		if first >= 0 && !slices.Contains(covered, p.ID) && (medianRose || tailRose) {
+			periods = append(periods, slowPeriod{spans[first].Span, "during " + p.ID, unknown})
 		}
-
-		isSlow := isClearlySlower(p.Ops.Response, baseline.Ops["all"].Response) ||
-			isClearlySlower(p.Reads, baseline.Reads) || isClearlySlower(p.Writes, baseline.Writes)
-		if isSlow {
-			const cause = "unknown, too brief or too irregular to diagnose"
-			periods = append(periods, slowPeriod{spans[first].Span, "during " + p.ID, []string{cause}})
-		}
+	}
+	if recovery.Length() > 0 {
+		periods = append(periods, slowPeriod{recovery, "during recovery", unknown})
 	}
 	return periods
 }
 
-func isClearlySlower(now, before run.Quantiles) bool {
-	const medianFactor, tailFactor, minTailRise = 3, 5, int64(50 * time.Millisecond)
+// slowRecovery returns the recovery phase if most of its requests were slow, and otherwise an empty span.
+func slowRecovery(r run.Result) run.Span {
+	for _, p := range r.Phases {
+		medianRose, _ := compareWithBaseline(r, p.Ops["all"], p.ReadWriteLatency)
+		if p.Name == "recovery" && medianRose {
+			return run.Span{Start: p.Start, End: p.End}
+		}
+	}
+	return run.Span{}
+}
 
-	tailRose := now.P99 >= max(tailFactor*before.P99, before.P99+minTailRise)
-	return before.P50 > 0 && (now.P50 >= medianFactor*before.P50 || tailRose)
+// compareWithBaseline reports which percentiles of a row's reads, writes or all requests are far above the baseline's.
+func compareWithBaseline(r run.Result, all run.Ops, byClass run.ReadWriteLatency) (medianRose, tailRose bool) {
+	const medianFactor, tailFactor, minTailRise = 3, 5, int64(50 * time.Millisecond)
+	compare := func(now, before run.Quantiles) {
+		if before.P50 > 0 {
+			medianRose = medianRose || now.P50 >= medianFactor*before.P50
+			tailRose = tailRose || now.P99 >= max(tailFactor*before.P99, before.P99+minTailRise)
+		}
+	}
+
+	for _, p := range r.Phases {
+		if p.Name == "baseline" {
+			compare(all.Response, p.Ops["all"].Response)
+			compare(byClass.Reads, p.Reads)
+			compare(byClass.Writes, p.Writes)
+		}
+	}
+	return medianRose, tailRose
 }

@@ -64,16 +64,25 @@ func TestEachSlowPeriodHasALineForEachCause(t *testing.T) {
 func TestScreenQualifiesItsRowsOnlyWhereNeeded(t *testing.T) {
 	overlap := func(r *run.Result) { r.Faults[1].Start = 7e9 }
 	disturb := func(r *run.Result) { r.Phases[1].Disturbed = "its disk stalled" }
+	recoverSlowly := func(r *run.Result) {
+		slow := map[string]run.Ops{"all": {Response: run.Quantiles{P50: 3e6}}}
+		r.Phases = append(r.Phases, run.Phase{Name: "recovery", Start: 13e9, End: 15e9, Ops: slow})
+	}
 	outage := run.Downtime{Of: "writes", Max: 2e9}
 
 	for want, change := range map[string]func(*run.Result){
-		"f2 net.rate +f1":           overlap,
-		"+ active at the same time": overlap,
-		"baseline *":                disturb,
+		"f2 net.rate +f1":                                 overlap,
+		"+ active at the same time":                       overlap,
 		"* the host disturbed baseline: its disk stalled": disturb,
 		"most frequent error (2×): timeout":               func(r *run.Result) { r.Periods[0].Ops.Fail = 2 },
 		"downtime of f1, f2 together: 2s": func(r *run.Result) {
 			r.Periods[0].Downtime, r.Periods[1].Downtime = outage, outage
+		},
+		"errors\n  baseline *":     disturb,
+		"during recovery: unknown": recoverSlowly,
+		"during f2 and recovery: ": func(r *run.Result) {
+			recoverSlowly(r)
+			r.Diagnosis.Slow = []run.SlowTime{{Start: 9e9, End: 14e9}}
 		},
 		"word…": func(r *run.Result) { r.Verdict, r.Why = run.Inconclusive, strings.Repeat("word ", 99) },
 	} {
