@@ -136,8 +136,7 @@ func (v *pageView) Has(id string) bool {
 	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
 }
 
-// During returns the ids of the faults, load changes and actions that were active during the slowdown t. Such an entry
-// overlaps t by more than half of its own length or of the length of t, whichever is shorter.
+// During lists the timeline entries that coincide with the slowdown t.
 func (v *pageView) During(t run.SlowTime) string {
 	ids := text.EntriesDuring(v.Result, t)
 	if len(ids) > maxListed {
