@@ -53,7 +53,7 @@ type runningTally struct {
 	delays      stats.Reservoir
 	lastDequeue time.Duration
 	lastOldSeq  uint64 // frames up to this number got an earlier impairment
-	probes      Tally  // takes the counts of probes, which nobody reads
+	probes      Tally  // collects the counts of probes, which are discarded
 }
 
 func (t *runningTally) of(class trafficClass) *Tally {
