@@ -34,6 +34,13 @@ type OnDemandOpener interface {
 	ConnectsOnDemand()
 }
 
+// A Preconnector is a [Caller] whose handshakes are expensive. It connects to the candidates during an election.
+// Otherwise all clients would connect to the new leader at once, and that would count as the store's downtime.
+type Preconnector interface {
+	// Preconnect starts to connect to a node, and does not wait.
+	Preconnect(addr string)
+}
+
 // LeaderQuerier is a [Caller] that can ask a node for the leader.
 type LeaderQuerier interface {
 	Caller

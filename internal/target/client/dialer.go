@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,9 @@ type Dialer struct {
 	// Redirects reports whether the cluster's followers redirect all operations to the leader. The field is nil if the
 	// target's followers serve operations themselves.
 	Redirects func(to workload.Cluster) bool
+	// LeaderPollInterval is how often a [LeaderQuerier] asks each node while clients wait for a leader. On average,
+	// half of it adds to a failover's downtime. The default is 25 ms, which suits expensive queries.
+	LeaderPollInterval time.Duration
 
 	// Most is the maximum number of clients that perform the final reads, or 0 for no limit.
 	Most int
@@ -127,6 +131,7 @@ func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sha
 				a, _ := c.(LeaderQuerier)
 				return a, err
 			}))
+			s.discovery.pollInterval = cmp.Or(d.LeaderPollInterval, queryInterval)
 		}
 		if d.shared == nil {
 			d.shared = map[string]*sharedState{}

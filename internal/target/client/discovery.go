@@ -39,6 +39,8 @@ type leaderDiscovery struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	pollInterval time.Duration // see [Dialer.LeaderPollInterval]
+
 	mu         sync.Mutex
 	nodes      []nodeStatus
 	numWaiting int             // number of clients that are waiting for a leader
@@ -87,7 +89,7 @@ func (s *nodeStatus) claimsLead(shard int) bool {
 }
 
 func newLeaderDiscovery(to workload.Cluster, ask leaderQueryFunc) *leaderDiscovery {
-	d := &leaderDiscovery{query: ask}
+	d := &leaderDiscovery{query: ask, pollInterval: queryInterval}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	for _, e := range to.Endpoints {
 		d.nodes = append(d.nodes, nodeStatus{Endpoint: e})
@@ -140,6 +142,22 @@ func (d *leaderDiscovery) findLeader(
 		d.mu.Lock()
 		d.numWaiting--
 	}
+}
+
+// candidates returns the addresses of the nodes that respond, or none if the shard has a leader.
+func (d *leaderDiscovery) candidates(shard int) (addrs []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.bestLeader(shard, "") != nil {
+		return nil
+	}
+
+	for _, v := range d.nodes {
+		if v.err == nil && time.Since(v.repliedAt) < maxClaimAge {
+			addrs = append(addrs, v.Addr)
+		}
+	}
+	return addrs
 }
 
 // stillLeads reports whether a suspect leader has claimed to lead the shard since it became suspect. It waits only
@@ -266,7 +284,7 @@ func (d *leaderDiscovery) statusOf(addr string) *nodeStatus {
 
 // poll queries the nodes periodically for as long as any client is waiting for a leader.
 func (d *leaderDiscovery) poll() {
-	tick := time.NewTicker(queryInterval)
+	tick := time.NewTicker(d.pollInterval)
 	defer tick.Stop()
 	for more := true; more; {
 		select {
@@ -277,7 +295,7 @@ func (d *leaderDiscovery) poll() {
 		d.mu.Lock()
 		more = d.numWaiting > 0
 		if more {
-			d.queryAll(queryInterval / 2) // Use half the interval, because ticks are not evenly spaced.
+			d.queryAll(d.pollInterval / 2) // Use half the interval, because ticks are not evenly spaced.
 		}
 		d.polling = more
 		d.mu.Unlock()

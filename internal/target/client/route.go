@@ -54,6 +54,12 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 	if c.isExtra { // keep the claims fresh, so that the next new clients need not wait for a reply
 		d.refresh(maxClaimAge / 4)
 	}
+	if p, ok := c.caller.(Preconnector); ok {
+		for _, addr := range d.candidates(shard) {
+			p.Preconnect(addr)
+		}
+	}
+
 	addr, err := d.findLeader(ctx, deadline, shard, c.suspectLeaders[shard])
 	if errors.Is(err, ErrNoRoles) {
 		c.discovery = nil

@@ -29,7 +29,7 @@ const optionReads = "reads"
 // NewDialer returns the dialer for etcd. Its nodes forward requests to the leader instead of redirecting clients.
 func NewDialer() *client.Dialer {
 	amongExtras := new(sharedConns)
-	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
+	newCaller := func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
 		c := &caller{connect: to.Connect, access: to.Access, staleReads: stale, conns: map[string]*conn{}}
 		c.shared = new(sharedConns)
@@ -41,7 +41,8 @@ func NewDialer() *client.Dialer {
 			c.options = watchDialOptions
 		}
 		return c, nil
-	}}
+	}
+	return &client.Dialer{New: newCaller, LeaderPollInterval: 5 * time.Millisecond}
 }
 
 // A caller sends operations to etcd's nodes.
@@ -111,6 +112,18 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		c.drop(addr)
 	}
 	return err
+}
+
+// Preconnect implements [client.Preconnector].
+func (c *caller) Preconnect(addr string) {
+	if c.conns[addr] == nil {
+		conn, err := c.acquire(addr)
+		if err != nil {
+			return // Open reports the error, if the node is needed.
+		}
+		c.conns[addr] = conn
+	}
+	c.conns[addr].Connect()
 }
 
 func (c *caller) acquire(addr string) (*conn, error) {
