@@ -99,20 +99,22 @@ func showSweep(_ context.Context, o *output, dir string) error {
 	return printSweep(o, d, trials, dir)
 }
 
-// writeSweepPage renews the page and the figures in a sweep's directory, and copies the page to path.
+// writeSweepPage renews the page, the figures and the tables in a sweep's directory, and copies the page to path.
 func writeSweepPage(dir, path string) error {
 	d, trials, _, err := readSweep(dir)
 	if err != nil {
 		return err
 	}
-	err = sweeppage.Write(dir, d, trials)
-	if isCopy := path != filepath.Join(dir, sweeppage.File); isCopy && errors.Is(err, fs.ErrPermission) {
-		err = nil // a read-only sweep still has its page
+	return copyRenewedReport(dir, sweeppage.File, path, sweeppage.Write(dir, d, trials))
+}
+
+// copyRenewedReport is [copyReport] after an attempt to renew the report. A read-only directory still has its old one.
+func copyRenewedReport(dir, name, path string, renewErr error) error {
+	canUseOld := path != filepath.Join(dir, name) && errors.Is(renewErr, fs.ErrPermission)
+	if renewErr != nil && !canUseOld {
+		return renewErr
 	}
-	if err != nil {
-		return err
-	}
-	return copyReport(dir, sweeppage.File, path)
+	return copyReport(dir, name, path)
 }
 
 // copyReport copies the named report of dir to path, unless path is that report.

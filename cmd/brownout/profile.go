@@ -34,12 +34,12 @@ func newProfileCommand() *cobra.Command {
 		Use:   "profile [FILE|NAME | DIR DIR…]",
 		Short: "Measure how slow a node may get before clients notice (root)",
 		Long: `Measure a store's degradation profile. Under an open load at a share of the
-store's capacity, vary link delay, packet loss, bandwidth, fsync latency, CPU
-quota and pauses, on the leader and on a follower. For each, find the intensity
-that clients tolerate, the intensity that halves goodput, and the intensity from
-which the store rescues itself. The scenario supplies the target and the
-workload; it needs no timeline. Run the same command again to resume, or with a
-longer --for to narrow the confidence intervals.
+store's capacity, vary link delay, bandwidth, fsync latency, CPU quota, GC
+pauses, packet loss and one long pause, on the leader and on a follower. Draw
+latency, goodput and downtime against each. Find the intensity that clients
+tolerate, the one that halves goodput, and the one from which the store rescues
+itself. The scenario supplies the target and the workload; it needs no timeline.
+Run the same command again to resume, or with a longer --for to add trials.
 
 With the directories of stored profiles, show them side by side (no root).
 
@@ -82,13 +82,13 @@ recover, 4 if a cell has no valid trial, 0 otherwise.`,
 	f.DurationVar(&opt.Hold, "hold", 0,
 		"length of each fault; a failover that takes longer is not seen "+
 			"(default 5s; etcd, zookeeper 3s; nats 10s)")
-	f.BoolVar(&opt.Quick, "quick", false, "use a quarter of the default time limit, with wider confidence intervals")
+	f.BoolVar(&opt.Quick, "quick", false, "finish within 6 minutes (more if --hold is above 5s), with few points")
 	f.StringSliceVar(&opt.Faults, "fault", nil,
-		"faults or families to vary (default: all of "+profileFaultKinds()+")")
+		"faults or families to vary: "+profileFaultKinds()+" (default: all but the last two)")
 	f.StringSliceVar(&opt.Roles, "role", nil,
 		"roles to degrade in a store with one leader and followers: leader or follower (default: both)")
 	f.BoolVar(&opt.AllowBusyHost, "busy-host", false,
-		"keep trials whose result a busy host may have decided")
+		"keep trials that lost half of their time to a busy host")
 	addShardFlag(cmd, &opt.shard)
 	return cmd
 }
@@ -151,7 +151,8 @@ func runProfile(ctx context.Context, o *output, opt profileOptions) error {
 		return &silentError{cmp.Or(failed.Verdict.ExitCode(), run.Inconclusive.ExitCode())}
 	}
 	if err != nil && !errors.Is(err, errNoValidTrials) {
-		printResumeHint(o, trials, dir)
+		page := filepath.Join(dir, profilereport.PageFile)
+		saveUnfinished(o, trials, dir, func() error { return writeProfilePage(dir, page) })
 		return err
 	}
 	if err != nil {

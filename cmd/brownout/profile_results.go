@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +16,6 @@ import (
 
 	"brownout/internal/campaign/profile"
 	profilereport "brownout/internal/campaign/profile/report"
-	"brownout/internal/escape"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
@@ -57,7 +55,7 @@ func concludeProfile(o *output, dir string) error {
 		return err
 	}
 	o.warn(notes...)
-	if err := errors.Join(results.WriteTables(dir), profilereport.Write(dir, results)); err != nil {
+	if err := profilereport.Write(dir, results); err != nil {
 		return err
 	}
 	return printProfile(o, results)
@@ -74,20 +72,12 @@ func printProfile(o *output, r profile.Results) error {
 		if finding, ok := r.MainFinding(); ok {
 			fmt.Fprintf(o.out, "Finding    %s\n", commandLine("show", finding.Run))
 		}
-		printProfilePage(o, r.Dir)
+		printPageAndPoints(o, r.Dir, profilereport.PageFile)
 	}
 	if verdict := r.Verdict(); verdict != run.Pass {
 		return &silentError{verdict.ExitCode()}
 	}
 	return nil
-}
-
-func printProfilePage(o *output, dir string) {
-	location := filepath.Join(dir, profilereport.PageFile)
-	if !isFile(location) {
-		location = commandLine("report", dir)
-	}
-	fmt.Fprintf(o.out, "Page       %s\n", escape.SingleLine(location))
 }
 
 func showProfile(_ context.Context, o *output, dir string) error {
@@ -105,14 +95,7 @@ func writeProfilePage(dir, path string) error {
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(profilereport.Write(dir, results), results.WriteTables(dir))
-	if isCopy := path != filepath.Join(dir, profilereport.PageFile); isCopy && errors.Is(err, fs.ErrPermission) {
-		err = nil // a read-only profile still has its page
-	}
-	if err != nil {
-		return err
-	}
-	return copyReport(dir, profilereport.PageFile, path)
+	return copyRenewedReport(dir, profilereport.PageFile, path, profilereport.Write(dir, results))
 }
 
 func mergeProfiles(o *output, dirs []string, opt mergeOptions) error {
@@ -179,6 +162,6 @@ func compareProfiles(o *output, dirs []string, outDir string) error {
 		return o.printJSON(comparison)
 	}
 	fmt.Fprint(o.out, profilereport.ComparisonScreen(comparison, o.term.Width))
-	printProfilePage(o, outDir)
+	printPageAndPoints(o, outDir, profilereport.PageFile)
 	return nil
 }

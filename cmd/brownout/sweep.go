@@ -16,7 +16,6 @@ import (
 	"brownout/internal/campaign/sweep"
 	sweeppage "brownout/internal/campaign/sweep/page"
 	"brownout/internal/escape"
-	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 	"brownout/scenarios"
@@ -63,7 +62,7 @@ the time limit expired, 0 otherwise.`,
 	f.IntVar(&opt.repeat, "repeat", 0, "number of runs per setting; overrides repeats")
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
 	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
-		"keep trials whose result a busy host may have decided")
+		"keep trials that lost half of their time to a busy host")
 	addShardFlag(cmd, &opt.shard)
 	return cmd
 }
@@ -118,68 +117,25 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 		j.Busy = opt.allowBusyHost
 		return opt.measureJob(ctx, o, j, dir, d.Line)
 	}, version)
+	if err != nil {
+		d.IsUnfinished = true
+		saveUnfinished(o, trials, dir, func() error { return sweeppage.Write(dir, d, trials) })
+	}
 	if errors.Is(err, errTimeLimit) {
 		o.printError(err.Error())
-		printResumeHint(o, trials, dir)
 		return cmp.Or(reportSweepViolation(o, trials), error(&silentError{run.Inconclusive.ExitCode()}))
 	}
 	if err != nil {
-		printResumeHint(o, trials, dir)
 		return err
 	}
 	fmt.Fprintf(o.wrappedErrOut(), "%d runs in %v\n", n, time.Since(began).Round(time.Second))
 	return concludeSweep(o, d, trials, dir)
 }
 
-// printResumeHint says how to continue a sweep or a profile that ended early, if it has saved any trials.
-func printResumeHint(o *output, saved []sweep.Trial, dir string) {
-	if len(saved) > 0 {
-		fmt.Fprintf(o.wrappedErrOut(), "%s saved in %s; run the same command to resume\n",
-			quantity.Plural(len(saved), "trial"), dir)
-	}
-}
-
-// measureJob executes one run of a sweep or a profile, and returns its measurements (trials). It prints each trial's
-// progressLine.
-func (opt *runOptions) measureJob(
-	ctx context.Context, o *output, j sweep.Job, dir string, progressLine func(sweep.Trial) string,
-) ([]sweep.Trial, error) {
-	live := newProgressPrinter(o, j.Name)
-	began := time.Now()
-	done := runner.Run(ctx, runner.Options{
-		Plan: j.Plan, Source: j.Source, LocateError: scenarios.Locate, Entries: scenarios.Entries{},
-		Dir: dir, ID: runner.NewID(j.Plan.Scenario),
-		Trials: j.Schedule, NoStacks: j.NoStacks || opt.noStacks, KeepData: opt.keep,
-		Status: live.showLoad, OnExecutionEnded: live.clearStatus,
-		Warn: func(err error) { fmt.Fprintln(o.wrappedErrOut(), "brownout:", err) },
-	})
-	if _, unjudged := errors.AsType[*runner.NothingToJudgeError](done.Err); done.Err != nil && !unjudged {
-		return nil, done.Err
-	}
-	if endedOnFullDisk(done.Result, dir) {
-		o.printError("the disk of " + dir + " is full; free some space, or choose another directory with --out")
-		return nil, &silentError{run.Inconclusive.ExitCode()}
-	}
-	trials, err := j.Measure(run.FS(dir), done.Result, done.Err, time.Since(began))
-	if err != nil {
-		return nil, err
-	}
-	for _, v := range trials {
-		fmt.Fprintln(o.wrappedErrOut(), escape.SingleLine(progressLine(v)))
-	}
-	return trials, nil
-}
-
-// endedOnFullDisk reports whether the run in dir has no verdict on the store because the host's disk is full. Every
-// further run would end in the same way.
-func endedOnFullDisk(res run.Result, dir string) bool {
-	return res.Reason == run.DiskFull || (res.Verdict == "" && isDiskFull(dir))
-}
-
 // concludeSweep writes the tables and the HTML page of a parameter sweep into dir, and prints a summary. It returns a
 // nonzero exit code as an error.
 func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) error {
-	if err := errors.Join(d.WriteTables(dir, trials), sweeppage.Write(dir, d, trials)); err != nil {
+	if err := sweeppage.Write(dir, d, trials); err != nil {
 		return err
 	}
 	return printSweep(o, d, trials, dir)
@@ -201,8 +157,8 @@ func printSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) er
 		for _, l := range r.LeftOut {
 			fmt.Fprintf(o.wrappedOut(), "excluded %d: %s\n", l.N, escape.SingleLine(l.Why))
 		}
-		fmt.Fprintf(o.wrappedOut(), "\nPage       %s\nTable      %s\n", filepath.Join(dir, sweeppage.File),
-			filepath.Join(dir, "runs.parquet"))
+		fmt.Fprintln(o.out)
+		printPageAndPoints(o, dir, sweeppage.File)
 	}
 	switch {
 	case len(r.Violations) > 0:
@@ -233,8 +189,9 @@ func printSweepSettings(o *output, r sweep.Results) {
 	nameWidth, numbersWidth := 0, 0
 	for i, m := range r.Settings {
 		names = append(names, escape.SingleLine(m.Setting))
-		numbers = append(numbers, fmt.Sprintf("%9s  %s", m.FormatMean(r.Unit),
-			strings.TrimSpace(m.Interval(r.Unit)+"  "+m.Failures())))
+		spread := strings.TrimPrefix(fmt.Sprintf("%s, n=%d", m.Spread(r.Unit), m.N), ", ")
+		row := fmt.Sprintf("%9s  (%s)  %s", m.FormatMean(r.Unit), spread, m.Remarks())
+		numbers = append(numbers, strings.TrimRight(row, " "))
 		nameWidth = max(nameWidth, utf8.RuneCountInString(names[i]))
 		numbersWidth = max(numbersWidth, utf8.RuneCountInString(numbers[i]))
 	}

@@ -47,7 +47,11 @@ type Def struct {
 	RecoveryTimeout time.Duration
 	// ProfileHold is how long a degradation profile holds each fault, which must leave time for a failover. Zero
 	// selects the profile's default.
-	ProfileHold   time.Duration
+	ProfileHold time.Duration
+	// UsualEndpoints is the value of workload.endpoints that imitates the store's own client, if it is not leader.
+	UsualEndpoints string
+	LacksGC        bool // the store has no garbage collector, so a profile leaves out GC pauses
+
 	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
 	// LowThresholds holds settings that make the store take snapshots and compact its files within seconds. A crashtest
 	// uses them unless the scenario sets one of them.
@@ -70,25 +74,31 @@ var Defs = []Def{
 	},
 	{
 		Kind: etcd.Kind, New: etcd.Open, Dialer: etcd.NewDialer(), Recipe: &etcd.Recipe, ProfileHold: 3 * time.Second,
-		LowThresholds: map[string]string{"snapshot_count": "100"},
-		FastElections: map[string]string{"heartbeat": "30ms", "election": "300ms"},
+		LowThresholds:  map[string]string{"snapshot_count": "100"},
+		FastElections:  map[string]string{"heartbeat": "30ms", "election": "300ms"},
+		UsualEndpoints: plan.RouteRoundRobin,
 	},
 	{
 		Kind: redis.Kind, New: redis.Open, Dialer: redis.NewDialer(), DurableConfig: redis.DurableConfig,
-		LowThresholds: redis.LowThresholds,
+		LowThresholds: redis.LowThresholds, LacksGC: true,
 	},
-	{Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.DurableConfig, LowThresholds: redis.LowThresholds},
+	{
+		Kind: redis.ValkeyKind, New: redis.Open, DurableConfig: redis.DurableConfig,
+		LowThresholds: redis.LowThresholds, LacksGC: true,
+	},
 	{
 		Kind: zookeeper.Kind, New: zookeeper.Open, Dialer: zookeeper.NewDialer(),
 		LowThresholds:   map[string]string{"snap_count": "200"},
 		RecoveryTimeout: 10 * time.Second, // a JVM takes seconds to start
 		ProfileHold:     3 * time.Second,
+		UsualEndpoints:  plan.RouteAny,
 	},
 	{
 		Kind: nats.Kind, New: nats.Open, Dialer: nats.NewDialer(), Recipe: &nats.Recipe,
 		DurableConfig:   nats.DurableConfig,
 		RecoveryTimeout: 15 * time.Second, // followers wait 4 to 9 s before an election
 		ProfileHold:     10 * time.Second,
+		UsualEndpoints:  plan.RouteAny,
 	},
 	{Kind: program.Kind, New: program.Open, Dialer: program.NewDialer(), Protocol: program.LinesProtocol},
 	{Kind: compose.Kind, New: compose.Open},

@@ -28,7 +28,7 @@ const (
 	DefaultHold  = 5 * time.Second
 	// DefaultTimeLimit and QuickTimeLimit grow with the length of a trial, if that exceeds [DefaultHold].
 	DefaultTimeLimit = 20 * time.Minute
-	QuickTimeLimit   = 5 * time.Minute
+	QuickTimeLimit   = 340 * time.Second
 )
 
 // maxDefaultInFlight limits the requests that the default load has in flight while the store stalls. Each needs a
@@ -51,7 +51,7 @@ type Options struct {
 	Hold      time.Duration // 0 selects the target's default
 	TimeLimit time.Duration // 0 selects the default
 	Quick     bool          // whether the default time limit is [QuickTimeLimit]
-	// Faults and Roles restrict the cells. If one is empty, it allows all.
+	// Faults and Roles restrict the cells. If one is empty, it selects the defaults.
 	Faults, Roles []string
 	Shard         shard.Shard
 	AllowBusyHost bool // whether trials stay valid even if other processes or CPU steal may have slowed them
@@ -74,6 +74,7 @@ type Design struct {
 	condition metric.Condition
 	// fixedClients is the number of clients that the scenario sets, or 0 if the pool may grow.
 	fixedClients int
+	diskFaults   []plan.Fault // every run prepares its disks for these, so that all have the same
 }
 
 // New validates the options and the scenario, and returns the design of their profile.
@@ -86,6 +87,19 @@ func New(options Options) (*Design, error) {
 	if d.basePlan, err = scenarios.ResolveBrief(d.Scenario, d.Scenario.Seed, ""); err != nil {
 		return nil, err
 	}
+
+	// The built-in scenario routes requests as the store's own client does. A user's scenario keeps its routing.
+	def, _ := target.Lookup(d.basePlan.Target.Kind)
+	routing := "workload.endpoints=" + def.UsualEndpoints
+	hasUsualRouting := options.Scenario == scenarios.Profiled && def.UsualEndpoints != ""
+	if hasUsualRouting && !slices.Contains(options.Overrides, routing) {
+		options.Overrides = append([]string{routing}, options.Overrides...)
+		return New(options)
+	}
+	if d.basePlan.Load.Source().Adjustable {
+		d.Endpoints = d.basePlan.Load.Endpoints
+	}
+
 	d.Name = d.Scenario.Name
 	if options.Scenario == scenarios.Profiled {
 		d.Name = d.basePlan.Target.Kind
@@ -133,7 +147,7 @@ func (d *Design) chooseTimes() error {
 		timeLimit = QuickTimeLimit
 	}
 	growth := max(1, float64(d.Hold+pauseBetweenTrials)/float64(DefaultHold+pauseBetweenTrials))
-	d.TimeLimit = cmp.Or(d.options.TimeLimit, time.Duration(growth*float64(timeLimit)).Round(time.Minute))
+	d.TimeLimit = cmp.Or(d.options.TimeLimit, time.Duration(growth*float64(timeLimit)).Round(10*time.Second))
 	return nil
 }
 
@@ -175,18 +189,26 @@ func (d *Design) chooseLoad() (err error) {
 
 // chooseCells selects the cells, and records the faults that this host or this target does not support.
 func (d *Design) chooseCells() error {
-	roles, err := filterNames("--role", d.options.Roles, d.roles())
-	if err != nil {
-		return err
-	}
-	faults, err := filterNames("--fault", d.options.Faults, FaultNames())
-	if err != nil {
-		return err
-	}
-	for _, role := range roles {
-		for _, fault := range faults {
-			d.Cells = append(d.Cells, CellID{Fault: fault, Role: role})
+	roles := d.roles()
+	for _, role := range d.options.Roles {
+		if !slices.Contains(roles, role) {
+			return fmt.Errorf("--role %q: want %s", role, metric.JoinWithOr(roles))
 		}
+	}
+	if len(d.options.Roles) > 0 {
+		roles = slices.DeleteFunc(roles, func(role string) bool { return !slices.Contains(d.options.Roles, role) })
+	}
+
+	faults := d.faultNames()
+	for _, role := range roles {
+		for _, name := range faults {
+			if fault, _ := LookupFault(name); role != Follower || !fault.isLeaderOnly {
+				d.Cells = append(d.Cells, CellID{Fault: name, Role: role})
+			}
+		}
+	}
+	if d.Cells == nil {
+		return fmt.Errorf("--fault %s acts only on the leader; remove --role", strings.Join(d.options.Faults, ","))
 	}
 	if count := d.options.Shard.Count; count > len(d.Cells) {
 		return fmt.Errorf("%s cannot be split into %d shards; use at most %d",
@@ -194,7 +216,7 @@ func (d *Design) chooseCells() error {
 	}
 	d.Unsupported = map[string]string{}
 	for _, name := range faults {
-		if why := d.whyUnsupported(CellID{Fault: name, Role: roles[0]}); why != "" {
+		if why := d.prepareFault(CellID{Fault: name, Role: roles[0]}); why != "" {
 			d.Unsupported[name] = why
 		}
 	}
@@ -204,24 +226,17 @@ func (d *Design) chooseCells() error {
 	return nil
 }
 
-// FaultNames returns the names of all [Faults].
-func FaultNames() (names []string) {
+// faultNames returns the faults that the user has named, or else the default ones.
+func (d *Design) faultNames() (names []string) {
+	def, _ := target.Lookup(d.basePlan.Target.Kind)
+	canRepeatGC := !def.LacksGC && d.Hold > time.Second
 	for _, f := range Faults {
-		names = append(names, f.Name)
-	}
-	return names
-}
-
-// filterNames returns those of all names that the user selected with a flag, or all of them if the flag is not set.
-func filterNames(flag string, selected, all []string) ([]string, error) {
-	for _, name := range selected {
-		if !slices.Contains(all, name) {
-			return nil, fmt.Errorf("%s %q: want %s", flag, name, metric.JoinWithOr(all))
+		isDefault := f.Rank != OnRequest && (f.Name != "gc" || canRepeatGC)
+		if slices.Contains(d.options.Faults, f.Name) || (isDefault && len(d.options.Faults) == 0) {
+			names = append(names, f.Name)
 		}
 	}
-	return slices.DeleteFunc(all, func(name string) bool {
-		return len(selected) > 0 && !slices.Contains(selected, name)
-	}), nil
+	return names
 }
 
 // roles returns the roles of the target's first replica set.
@@ -246,19 +261,23 @@ func (d *Design) selectorOf(role string) string {
 	return d.basePlan.Target.Layout().Replicas()[0].Name
 }
 
-// whyUnsupported returns why the cell's fault cannot be injected, or "" if it can.
-func (d *Design) whyUnsupported(id CellID) string {
+// prepareFault records what the cell's fault needs of the disk, or returns why it cannot be injected.
+func (d *Design) prepareFault(id CellID) (whyUnsupported string) {
 	fault, _ := LookupFault(id.Fault)
 	if !d.options.HostSupports(fault.Kind) {
 		return "this host cannot inject " + fault.Kind + "; see brownout doctor"
 	}
 	timeline := d.timeline([]plannedTrial{{CellID: id, intensity: fault.strongest(d.Hold)}})
-	_, err := d.resolve(d.openLoad(quantity.Rate{PerS: 1}), timeline)
+	p, err := d.resolve(d.openLoad(quantity.Rate{PerS: 1}), timeline)
 	if problems, ok := errors.AsType[scenarios.Errors](err); ok {
 		return problems[0].Msg
 	}
 	if err != nil {
 		return run.FirstLine(err.Error())
+	}
+
+	if plan.SubsystemOf(fault.Kind) == plan.SubsystemDisk {
+		d.diskFaults = append(d.diskFaults, plan.Fault{Kind: fault.Kind, Params: p.Faults[0].Params})
 	}
 	return ""
 }
@@ -278,9 +297,8 @@ func (d *Design) parseLimit() (err error) {
 	if problems := d.condition.Check(scope); problems != nil {
 		return fmt.Errorf("--limit %q: %w", d.Limit, problems[0])
 	}
-	plotted := sweep.Metric{Query: d.condition.Query, Percent: d.condition.IsShare()}
-	d.Metric = plotted.Title()
-	d.MetricUnit = plotted.Unit()
+	d.Metric = d.LimitMetric().Title()
+	d.MetricUnit = d.LimitMetric().Unit()
 	return nil
 }
 

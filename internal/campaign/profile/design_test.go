@@ -188,7 +188,7 @@ func TestProfileOfAnOlderMethodIsReadButNotContinued(t *testing.T) {
 	if _, err := Open(dir, state, d.Source); err == nil || !strings.Contains(err.Error(), "another method") {
 		t.Errorf("continuing: %v", err)
 	}
-	if r := mustRead(t, dir); r.Method != 0 || len(r.Cells) != 12 {
+	if r := mustRead(t, dir); r.Method != 0 || len(r.Cells) != 14 {
 		t.Errorf("method %d with %d cells", r.Method, len(r.Cells))
 	}
 }
@@ -277,7 +277,8 @@ func TestEveryIntensityIsAValidFault(t *testing.T) {
 					t.Errorf("%s: %v follows %v", fault.Name, intensity, scale[step-1])
 				}
 			}
-			if _, _, err := d.load(d.openLoad(quantity.Rate{PerS: 100}), d.timeline(trials)); err != nil {
+			isOffered := fault.Rank == OnRequest || slices.Contains(d.faultNames(), fault.Name)
+			if _, _, err := d.load(d.openLoad(quantity.Rate{PerS: 100}), d.timeline(trials)); err != nil && isOffered {
 				t.Errorf("%s for %v: %v", fault.Name, hold, err)
 			}
 		}
@@ -369,4 +370,25 @@ func FuzzReadStoredProfile(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestBuiltInScenarioRoutesAsTheStoresOwnClientDoes(t *testing.T) {
+	for overrides, want := range map[string]string{
+		"":                 "leader",
+		"target.kind=etcd": "round_robin",
+		"target.kind=etcd workload.endpoints=leader": "leader",
+	} {
+		options := defaultOptions()
+		options.Overrides = strings.Fields(overrides)
+		job, _, err := mustDesign(t, options).NextJob(nil, "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := job.Plan.Load.Endpoints; got != want {
+			t.Errorf("%q: endpoints %s, want %s", overrides, got, want)
+		}
+		if compared := job.Plan.ComparedFaults; len(compared) != 1 || compared[0].Kind != "disk.delay" {
+			t.Errorf("%q: the first run prepares its disks for %+v", overrides, compared)
+		}
+	}
 }

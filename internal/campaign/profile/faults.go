@@ -16,14 +16,26 @@ type Fault struct {
 	Title string // the name in sentences
 	Kind  string // the kind of fault in a scenario
 	Unit  string // the unit of all its intensities, as a scenario writes it
+	Rank  Rank
 
 	params  string // the fault's parameters in YAML, with verbs for the selector and the intensity
 	mildest float64
 	// strongest returns the strongest intensity that a probe can verify within hold.
 	strongest func(hold time.Duration) float64
 	// follows is [FollowsHold] or [FollowsLoad] if that condition sets the fault's tolerated intensity and collapse.
-	follows string
+	follows      string
+	isLeaderOnly bool
 }
+
+// A Rank says how much of a profile's time a fault gets.
+type Rank int
+
+// Values of [Rank], in the order of the figure's columns.
+const (
+	Main      Rank = iota // its curve comes first
+	OnRequest             // the same, but only if the user names it
+	Secondary             // its curve comes after the others
+)
 
 // The conditions of a profile from which a threshold may follow, whatever the store.
 const (
@@ -41,7 +53,7 @@ var Faults = []Fault{
 		params: "from: %s, plane: both, add: %s", mildest: 0.1, strongest: longestDelay,
 	},
 	{
-		Name: "loss", Title: "packet loss", Kind: "net.loss", Unit: "%",
+		Name: "loss", Title: "packet loss", Kind: "net.loss", Unit: "%", Rank: Secondary,
 		params: "from: %s, plane: both, percent: %s", mildest: 0.5, strongest: fixedIntensity(100),
 	},
 	{
@@ -59,9 +71,22 @@ var Faults = []Fault{
 		follows: FollowsLoad,
 	},
 	{
-		Name: "pause", Title: "pause", Kind: "process.pause", Unit: "ms",
+		Name: "pause", Title: "pause", Kind: "process.pause", Unit: "ms", Rank: Secondary,
 		params: "on: %s, length: %s", mildest: 5, strongest: milliseconds,
 		follows: FollowsHold,
+	},
+	{
+		Name: "gc", Title: "GC pause each second", Kind: "gc.pause", Unit: "ms",
+		params: "on: %s, length: %s, every: 1s", mildest: 5, strongest: fixedIntensity(800),
+	},
+	{
+		Name: "lock", Title: "lock hold time", Kind: "lock.hold", Unit: "ms", Rank: OnRequest,
+		params: "on: %s, add: %s", mildest: 0.2, strongest: fixedIntensity(1000),
+	},
+	{
+		Name: "codec", Title: "padding in JSON", Kind: "codec.switch", Unit: "kB", Rank: OnRequest,
+		params: "on: %s, codec: json, bloat: %s", mildest: 1, strongest: fixedIntensity(250),
+		follows: FollowsLoad, isLeaderOnly: true,
 	},
 }
 

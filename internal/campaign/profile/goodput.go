@@ -58,18 +58,6 @@ func (v *clientView) countRequests(span run.Span, counts *requestCounts) {
 	}
 }
 
-// goodput returns the rate of the requests that succeeded in a period and within their timeout.
-func (v *clientView) goodput(span run.Span) float64 {
-	all := metric.Ops{Kind: metric.AllOps}
-	inTime := v.finished.Completed(all, []run.Span{span})
-	for op := range v.finished.Operations(all, span) {
-		if span.Contains(op.Return) && v.deadline.Late(op) && !op.Aborted() {
-			inTime--
-		}
-	}
-	return float64(inTime) / span.Seconds()
-}
-
 // goodputShare returns the goodput in a period as a share of the fault-free goodput. For brownout's own load, that is
 // the worse of the reads' and the writes'.
 func (v *clientView) goodputShare(span run.Span) float64 {
@@ -80,7 +68,7 @@ func (v *clientView) goodputShare(span run.Span) float64 {
 	if share, ok := counts.worstShare(v.baselineRequests); ok {
 		return share
 	}
-	return v.goodput(span) / v.baselineGoodput
+	return v.finished.Goodput(span) / v.baselineGoodput
 }
 
 // throughputShare returns the rate of all successes in a period, as a share of the fault-free goodput. It includes late

@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/seed"
 	"brownout/scenarios"
@@ -28,7 +29,7 @@ const (
 const (
 	minTrialsPerRun       = 6
 	preferredTrialsPerRun = 12
-	maxTrialsPerRun       = 24
+	maxTrialsPerRun       = 18
 )
 
 // NextJob implements [sweep.Planner].
@@ -46,8 +47,8 @@ func (d *Design) NextJob(done []sweep.Trial, version string) (_ sweep.Job, ok bo
 		return job, true, err
 	}
 
-	timeLeft := d.timeLeft(state)
-	trials := chooseRun(state.wantedTrials(), int(timeLeft/d.trialDuration(state)))
+	timeLeft := state.timeLeft(d.TimeLimit)
+	trials := chooseRun(state.wantedTrials(), int(timeLeft/state.trialDuration(d.Hold)))
 	if len(trials) == 0 {
 		return sweep.Job{}, false, nil
 	}
@@ -55,23 +56,31 @@ func (d *Design) NextJob(done []sweep.Trial, version string) (_ sweep.Job, ok bo
 	if err != nil {
 		return job, false, err
 	}
-	lastStart := time.Now().Add(timeLeft - d.trialDuration(state))
+	lastStart := time.Now().Add(timeLeft - state.trialDuration(d.Hold))
 	job.Pace(d.Hold, max(minRecoveryTimeout, 2*d.Hold), func() bool { return time.Now().Before(lastStart) })
 	return job, true, nil
 }
 
 // timeLeft returns how long further trials may take. It keeps a reserve for judging the last run.
-func (d *Design) timeLeft(state progress) time.Duration {
-	reserve := min(d.TimeLimit/20, 30*time.Second)
-	return d.TimeLimit - reserve - state.timeSpent
+func (p progress) timeLeft(limit time.Duration) time.Duration {
+	reserve := min(limit/20, 30*time.Second)
+	return max(limit-reserve-p.timeSpent, 0)
 }
 
 // trialDuration estimates how long one more trial takes.
-func (d *Design) trialDuration(state progress) time.Duration {
-	if state.faultTrials < preferredTrialsPerRun {
-		return d.Hold + pauseBetweenTrials
+func (p progress) trialDuration(hold time.Duration) time.Duration {
+	if p.faultTrials < preferredTrialsPerRun {
+		return hold + pauseBetweenTrials
 	}
-	return state.timeSpent / time.Duration(state.faultTrials)
+	return max(p.timeSpent/time.Duration(p.faultTrials), hold)
+}
+
+// isUnfinished returns the value of [Results.Unfinished].
+func (p progress) isUnfinished(hold time.Duration) bool {
+	hasTime := p.timeLeft(p.timeLimit) >= p.trialDuration(hold)
+	return slices.ContainsFunc(p.wantedTrials(), func(t plannedTrial) bool {
+		return hasTime || t.urgency >= firstPointsUrgency
+	})
 }
 
 // chooseRun returns the most urgent of the wanted trials that can share a run. limit is the number of trials for which
@@ -124,6 +133,11 @@ func (d *Design) trialsJob(state progress, trials []plannedTrial, version string
 	for _, t := range trials {
 		job.Trials = append(job.Trials, sweep.Trial{Setting: t.setting(), Block: state.runs, Attempt: 1})
 	}
+	for _, f := range d.FigureRows() {
+		if f != sweep.Goodput {
+			job.Queries = append(job.Queries, f.Query)
+		}
+	}
 	job.Evaluate = func(finished sweep.FinishedRun, trials []sweep.Trial) error {
 		return d.evaluateTrials(finished, job.Plan, trials)
 	}
@@ -139,7 +153,16 @@ func (d *Design) newJob(state progress, label, load, timeline, version string) (
 	job := sweep.Job{Name: fmt.Sprintf("%03d-%s", state.runs+1, label), Source: source}
 	job.Busy = d.options.AllowBusyHost
 	job.NoStacks = true
-	job.Plan, err = scenarios.Resolve(sc, sc.Seed+uint64(state.runs), version)
+	job.Progress = sweep.Progress{
+		TrialsDone: state.faultTrials,
+		TrialsLeft: int(state.timeLeft(d.TimeLimit) / (d.Hold + plan.TrialLeadTime)),
+		TimeLeft:   d.TimeLimit - state.timeSpent,
+		Qualifier:  "at most",
+	}
+
+	if job.Plan, err = scenarios.Resolve(sc, sc.Seed+uint64(state.runs), version); err == nil {
+		job.Plan.ComparedFaults = d.diskFaults
+	}
 	return job, err
 }
 
@@ -182,9 +205,9 @@ func (d *Design) Outline(done []sweep.Trial) (Outline, error) {
 			Mildest: cell.scale[0], Strongest: cell.scale[len(cell.scale)-1],
 		})
 		if cell.unsupported == "" {
-			minTrials += minTrialsAtStrongest + len(spotChecks)
+			minTrials += sweep.MinTrialsForInterval * (1 + len(curvePoints))
 		}
 	}
-	outline.MinDuration = min(time.Duration(max(minTrials, 0))*d.trialDuration(state), outline.MaxDuration)
+	outline.MinDuration = min(time.Duration(max(minTrials, 0))*state.trialDuration(d.Hold), outline.MaxDuration)
 	return outline, nil
 }

@@ -37,7 +37,7 @@ func (d *Design) loadCheckJob(state progress, version string) (sweep.Job, error)
 	job, err := d.controlJob(state, "load", quantity.Rate{PerS: state.load.Rate}, version)
 	job.Evaluate = func(finished sweep.FinishedRun, trials []sweep.Trial) (err error) {
 		trial := &trials[0]
-		span := spanOf(*trial, "baseline")
+		span := trial.Span("baseline")
 		check := LoadCheck{Rate: state.load.Rate, CPUShare: finished.Host.Mean(span).Own()}
 		if !check.passed() { // A saturated host makes a run inconclusive, but is a valid result here.
 			trial.Excluded = ""

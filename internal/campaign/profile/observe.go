@@ -47,6 +47,7 @@ type Observation struct {
 	// LoadCheck is set for a run that tests whether the host can carry the rate.
 	LoadCheck *LoadCheck `json:"load_check,omitempty"`
 
+	Provider string `json:"provider,omitempty"` // the mechanism that injected the fault
 	// Metric is the value of the limit's metric during the fault, and Limit is the value that it was compared with.
 	Metric    float64 `json:"metric"`
 	Limit     float64 `json:"limit"`
@@ -62,13 +63,15 @@ type Observation struct {
 	NotRecovered bool          `json:"not_recovered,omitempty"`
 	// RecoveryIncludesBacklog is set if the clients spent most of that time on requests that had waited for a client.
 	RecoveryIncludesBacklog bool `json:"recovery_includes_backlog,omitempty"`
-	// NeededLess is set if the fault was a quota or a bandwidth that the node never reached, and the clients were
-	// within the limit. If that left the fault unverified, see [cellState.admitUnreachedLimits].
+	// NeededLess is [sweep.Trial.LimitUnreached] in the trials of methods 0 and 1.
 	NeededLess bool `json:"needed_less,omitempty"`
 	// OverLimitBy and CollapsedBy are set if the trial might not have had that effect with more clients. They say what
 	// limited the pool.
 	OverLimitBy run.ClientLimit `json:"over_limit_by,omitempty"`
 	CollapsedBy run.ClientLimit `json:"collapsed_by,omitempty"`
+	// IsDisturbed is set if a busy host may have moved Metric by much.
+	IsDisturbed bool          `json:"disturbed,omitempty"`
+	TimeLimit   time.Duration `json:"time_limit_ns,omitempty"` // that of the command which ran the trial
 
 	Consistency Consistency `json:"consistency"`       // the verdict of the trial's whole run
 	Finding     *Finding    `json:"finding,omitempty"` // set if the store violated a guarantee or failed in that run
@@ -132,7 +135,7 @@ func (d *Design) evaluateCapacity(finished sweep.FinishedRun, trials []sweep.Tri
 	if cmp.Or(res.Load.MaxPerS, all.Rate) == 0 || res.Verdict == run.Fail {
 		return &StoreError{Verdict: res.Verdict, Run: trial.Run, Why: run.FirstLine(res.Why)}
 	}
-	span := spanOf(*trial, "baseline")
+	span := trial.Span("baseline")
 	limit := newClientView(finished, d.condition, d.basePlan).measure(span)
 	if limit.Reason == run.NoPercentiles {
 		return fmt.Errorf("--limit %q: %s; use a limit such as 'mean < 50ms'", d.Limit, limit.Problem)
@@ -166,33 +169,28 @@ type StoreError struct {
 
 func (e *StoreError) Error() string { return "the store does not work without a fault: " + e.Why }
 
-// evaluateTrials stores an [Observation] in each trial of a finished run. It excludes the trials whose harm may have
-// another cause than their fault.
+// evaluateTrials stores an [Observation] in each trial of a finished run.
 func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials []sweep.Trial) (err error) {
 	clients := newClientView(finished, d.condition, p)
-	clients.calibrate(trials)
+	pointless := clients.calibrate(trials)
 	whole, _ := finished.Phase("run")
+
 	for i := range trials {
 		trial := &trials[i]
+		trial.Excluded = cmp.Or(trial.Excluded, pointless)
 		observation := observeRun(trial.Run, finished.Result)
 		observation.Replicas = replicasAfterTrial(finished.Result, i == len(trials)-1)
-		cause := run.CauseOf(faultOf(finished, *trial).Measured)
-		isUnreached := trial.FaultUnverified && cause == run.CauseLimitNotReached
-		unfit := clients.whyUnfitBaseline(spanOf(*trial, "baseline"))
-		if (trial.Excluded == "" || isUnreached) && unfit == "" {
+		observation.TimeLimit = d.TimeLimit
+
+		if trial.Excluded == "" {
 			nextStart := whole.End
 			if i+1 < len(trials) {
-				nextStart = spanOf(trials[i+1], "fault").Start
+				nextStart = trials[i+1].Span("fault").Start
 			}
 			clients.observe(*trial, nextStart, &observation)
 			clients.observePool(*trial, d.poolLimit(finished.Result), &observation)
-			observation.NeededLess = (isUnreached || faultOf(finished, *trial).IsUnreachedLimit()) && !observation.OverLimit
-			if !d.options.AllowBusyHost {
-				unfit = cmp.Or(clients.whyInterferenceDecides(*trial),
-					clients.whyInterferenceCollapses(spanOf(*trial, "fault"), observation.Goodput))
-			}
 		}
-		trial.Excluded = cmp.Or(trial.Excluded, unfit)
+
 		details, marshalErr := json.Marshal(observation)
 		trial.Details = details
 		err = errors.Join(err, marshalErr)
@@ -200,19 +198,10 @@ func (d *Design) evaluateTrials(finished sweep.FinishedRun, p *plan.Plan, trials
 	return err
 }
 
-// faultOf returns the result of a trial's fault, or the zero value if the run has none.
+// faultOf returns the result of a valid trial's fault.
 func faultOf(finished sweep.FinishedRun, trial sweep.Trial) run.Fault {
-	for _, fault := range finished.Result.Faults {
-		if fault.ID == trial.FaultID {
-			return fault
-		}
-	}
-	return run.Fault{}
-}
-
-func spanOf(trial sweep.Trial, phase string) run.Span {
-	p, _ := trial.Phase(phase)
-	return run.Span{Start: p.Start, End: p.End}
+	i := slices.IndexFunc(finished.Result.Faults, func(f run.Fault) bool { return f.ID == trial.FaultID })
+	return finished.Result.Faults[i]
 }
 
 // A clientView measures what the clients of a finished run saw in any period.
@@ -234,12 +223,12 @@ func newClientView(finished sweep.FinishedRun, condition metric.Condition, p *pl
 }
 
 // calibrate sets the fault-free goodput, and resolves a limit that is relative to the baseline. It uses the median of
-// all baselines in the run, because a single baseline is short.
-func (v *clientView) calibrate(trials []sweep.Trial) {
+// all baselines in the run, because a single baseline is short. It returns a reason if the run can show no threshold.
+func (v *clientView) calibrate(trials []sweep.Trial) (whyPointless string) {
 	var goodputs, values []float64
 	for _, trial := range trials {
-		baseline := spanOf(trial, "baseline")
-		goodputs = append(goodputs, v.goodput(baseline))
+		baseline := trial.Span("baseline")
+		goodputs = append(goodputs, v.finished.Goodput(baseline))
 		values = append(values, v.measure(baseline).Value)
 		v.countRequests(baseline, &v.baselineRequests)
 	}
@@ -247,6 +236,19 @@ func (v *clientView) calibrate(trials []sweep.Trial) {
 	if v.condition.Reference() != "" {
 		v.limit *= stats.Median(values)
 	}
+
+	if v.baselineGoodput == 0 {
+		return "too few requests without a fault: raise --load"
+	}
+	if typical := stats.Median(values); !metric.ComparisonHolds(typical, v.condition.Cmp, v.limit) {
+		return "the limit was not met before the fault: " + v.condition.MetricText() + " was " +
+			sweep.Format(typical, v.limitMetric().Unit())
+	}
+	return ""
+}
+
+func (v *clientView) limitMetric() sweep.Metric {
+	return sweep.Metric{Query: v.condition.Query, Percent: v.condition.IsShare()}
 }
 
 // measure returns the value of the limit's metric in a period.
@@ -274,30 +276,14 @@ func (v *clientView) isWithinLimit(span run.Span) bool {
 	return m.Meets(v.condition.Cmp, v.limit)
 }
 
-// whyUnfitBaseline returns a reason if the clients were already harmed in the period before a fault, or "".
-func (v *clientView) whyUnfitBaseline(baseline run.Span) string {
-	switch {
-	case v.baselineGoodput == 0:
-		return "too few requests without a fault: raise --load"
-	case !v.isWithinLimit(baseline):
-		value := sweep.Format(v.measure(baseline).Value, sweep.Metric{
-			Query: v.condition.Query, Percent: v.condition.IsShare(),
-		}.Unit())
-		return "the limit was not met before the fault: " + v.condition.MetricText() + " was " + value
-	}
-	return ""
-}
-
 // observe measures a valid trial. nextStart is when the next fault of the run began.
 func (v *clientView) observe(trial sweep.Trial, nextStart int64, observation *Observation) {
-	span := spanOf(trial, "fault")
+	span := trial.Span("fault")
 	healed := faultOf(v.finished, trial).End
 
-	m := v.measure(span)
-	if m.Problem != "" && v.condition.IsLatency() && !v.finished.Load.Scheduled { // every client waited throughout
-		m.Value = float64(span.Length())
-	}
-	observation.Metric = m.Value
+	observation.Provider = faultOf(v.finished, trial).Provider
+	observation.Metric, _ = v.limitMetric().ValueIn(trial)
+	observation.IsDisturbed = v.limitMetric().IsDisturbedIn(trial)
 	observation.Limit = v.limit
 	observation.OverLimit = !v.isWithinLimit(span)
 	observation.Goodput = v.goodputShare(span)
@@ -324,7 +310,7 @@ func (v *clientView) findRescue(trial sweep.Trial, span run.Span, healed int64) 
 	switch {
 	case !v.servedNewRequest(lastPart) || !v.isWithinLimit(lastPart) || v.goodputShare(lastPart) < CollapseGoodput:
 		return ""
-	case v.requestShare(trial, lastPart) < v.requestShare(trial, spanOf(trial, "baseline"))/2:
+	case v.requestShare(trial, lastPart) < v.requestShare(trial, trial.Span("baseline"))/2:
 		return ByAvoiding
 	}
 	return ByLeavingBehind

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/sweep"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -40,7 +41,7 @@ type recordedTrial struct {
 	movesAfter   time.Duration
 	steal        float64
 	isUnverified bool
-	isUnreached  bool // whether the fault is unverified because the node stayed below its quota
+	isUnreached  bool // whether the node stayed below its quota
 }
 
 const healthyLatency = 2 * ms
@@ -85,6 +86,7 @@ func (r recordedTrial) events(t *testing.T) (lines []byte) {
 	hostUsage := []run.HostCPUInterval{{Span: run.Span{End: int64(loadEnd)}, StolenCPU: r.steal}}
 	events := []run.Event{
 		{Type: run.TrialStarted, Data: run.Pack(run.TrialData{Start: int64(faultStart)})},
+		{T: int64(faultStart), Type: run.FaultFired, Fault: "f1"},
 		{Type: run.HostNoise, Phase: "fault", Data: run.Pack(run.HostData{CPUIntervals: hostUsage})},
 	}
 	if r.failoverAfter > 0 {
@@ -100,9 +102,20 @@ func (r recordedTrial) events(t *testing.T) (lines []byte) {
 	return lines
 }
 
-// measure returns the trial's observation, and the reason why it is excluded. A second trial is planned but never
-// starts.
+// measure returns the trial's observation, and the reason why it is excluded.
 func (r recordedTrial) measure(t *testing.T) (Observation, string) {
+	t.Helper()
+	trial := r.run(t)
+	observation, err := observationOf(trial)
+	if err != nil {
+		t.Fatal(err)
+	}
+	observation.TimeLimit, observation.IsDisturbed = 0, false
+	return observation, trial.Excluded
+}
+
+// run returns the measured trial. A second trial is planned but never starts.
+func (r recordedTrial) run(t *testing.T) sweep.Trial {
 	t.Helper()
 	options := defaultOptions()
 	options.Faults = []string{"fsync"}
@@ -123,7 +136,7 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	job.Pace(testHold, time.Second, nil)
 	fault := run.Fault{
 		ID: "f1", Nodes: []string{"n1>n2", "n1>client"}, Start: int64(faultStart), End: int64(faultEnd),
-		Bit: run.EffectVerified,
+		Bit: run.EffectVerified, Overlap: 1,
 	}
 	if r.healedAfter > 0 {
 		fault.End = int64(faultStart + r.healedAfter)
@@ -132,7 +145,7 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 		fault.Bit = run.EffectAbsent
 	}
 	if r.isUnreached {
-		fault.Measured = map[string]any{"cause": string(run.CauseLimitNotReached)}
+		fault.Measured = map[string]any{run.LimitReachedKey: false}
 	}
 	res := run.Result{
 		Verdict: run.Pass, Faults: []run.Fault{fault}, Phases: []run.Phase{{Name: "fault", End: int64(loadEnd)}},
@@ -149,11 +162,7 @@ func (r recordedTrial) measure(t *testing.T) (Observation, string) {
 	if got := waitedForClients(trials[0]); r.serviceTime == 0 && got != r.waitsForClients {
 		t.Errorf("waited for clients: %v, want %v", got, r.waitsForClients)
 	}
-	observation, err := observationOf(trials[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	return observation, trials[0].Excluded
+	return trials[0]
 }
 
 func TestObservationOfATrial(t *testing.T) {
@@ -299,9 +308,8 @@ func TestALimitInPercentIsComparedWithAShareOfTheRequests(t *testing.T) {
 func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
 	slow := slowBetween(0, testHold, 60*ms)
 	for want, trial := range map[string]recordedTrial{
-		"CPU steal was 30 %":                              {role: Leader, latency: slow, steal: 0.3},
-		"may have caused the collapse":                    {role: Leader, latency: slowBetween(0, testHold, 1100*ms), steal: 0.6},
-		"was not verified":                                {role: Leader, latency: slow, isUnverified: true},
+		"CPU steal was 60 %": {role: Leader, latency: slow, steal: 0.6},
+		"was not verified":   {role: Leader, latency: slow, isUnverified: true},
 		"the limit was not met before the fault: p95 was": {role: Leader, latency: slowBetween(-time.Second, 0, 60*ms)},
 	} {
 		if _, excluded := trial.measure(t); !strings.Contains(excluded, want) {
@@ -310,8 +318,8 @@ func TestTrialsThatProveNothingAreExcluded(t *testing.T) {
 	}
 }
 
-func TestClearTrialsCountOnABusyHost(t *testing.T) {
-	for _, latency := range []time.Duration{20 * ms, 150 * ms, time.Minute} {
+func TestTrialsCountOnAModeratelyBusyHostWhateverTheirOutcome(t *testing.T) {
+	for _, latency := range []time.Duration{20 * ms, 60 * ms, 150 * ms, time.Minute} {
 		trial := recordedTrial{role: Leader, latency: slowBetween(0, testHold, latency), steal: 0.3}
 		if _, excluded := trial.measure(t); excluded != "" {
 			t.Errorf("a latency of %v is excluded: %s", latency, excluded)
@@ -319,21 +327,24 @@ func TestClearTrialsCountOnABusyHost(t *testing.T) {
 	}
 }
 
-func TestAnUnreachedQuotaCountsAsToleratedOnlyIfTheClientsWereWell(t *testing.T) {
-	for _, tt := range []struct {
-		name    string
-		latency func(time.Duration) time.Duration
-		want    bool
-	}{
-		{"no harm", slowBetween(0, 0, 0), true},
-		{"harm during the fault", slowBetween(0, testHold, 60*ms), false},
-		{"harm before the fault", slowBetween(-time.Second, 0, 60*ms), false},
-	} {
-		trial := recordedTrial{role: Leader, latency: tt.latency, isUnverified: true, isUnreached: true}
-		got, excluded := trial.measure(t)
-		if got.NeededLess != tt.want || excluded == "" {
-			t.Errorf("%s: %+v, excluded because %q", tt.name, got, excluded)
+func TestAnUnreachedQuotaCountsWhateverTheClientsSaw(t *testing.T) {
+	for _, latency := range []time.Duration{healthyLatency, 60 * ms} {
+		trial := recordedTrial{role: Leader, latency: slowBetween(0, testHold, latency), isUnreached: true}.run(t)
+		if trial.Excluded != "" || !trial.LimitUnreached {
+			t.Errorf("at %v: unreached: %v, excluded because %q", latency, trial.LimitUnreached, trial.Excluded)
 		}
+	}
+}
+
+func TestATrialHasTheValuesOfTheFigure(t *testing.T) {
+	// The requests of the first 500 ms time out, which are a sixth.
+	trial := recordedTrial{role: Leader, latency: stalledUntil(1500 * ms)}.run(t)
+	var got []string
+	for _, f := range mustDesign(t, defaultOptions()).FigureRows() {
+		got = append(got, f.String()+" "+f.FormatIn(trial))
+	}
+	if want := "p95 >1s, goodput 166/s, downtime 1.5s"; strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %s", got, want)
 	}
 }
 

@@ -31,7 +31,7 @@ func (v *clientView) observePool(trial sweep.Trial, limit run.ClientLimit, obser
 	if !v.finished.Load.Adjustable { // A load tool has its own clients.
 		return
 	}
-	span := spanOf(trial, "fault")
+	span := trial.Span("fault")
 	differ := func(a, b float64) bool { return logDistance(a, b) > math.Log(maxPoolFactor) }
 
 	if observation.OverLimit {

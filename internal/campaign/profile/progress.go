@@ -1,9 +1,9 @@
 package profile
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -22,6 +22,7 @@ type progress struct {
 	runs         int
 	faultTrials  int
 	timeSpent    time.Duration
+	timeLimit    time.Duration // that of the latest trial
 }
 
 // A cellState holds the finished trials of one cell.
@@ -95,20 +96,13 @@ func newProgress(settings storedSettings, part shard.Shard, trials []sweep.Trial
 		}
 	}
 	for _, cell := range p.cells {
-		cell.admitUnreachedLimits()
-	}
-	return p, nil
-}
-
-// admitUnreachedLimits makes the trials valid whose quota or bandwidth the node never reached, if a stronger intensity
-// was verified. They show that the threshold lies beyond them. Without a verified trial, the fault may simply not work.
-func (c *cellState) admitUnreachedLimits() {
-	for _, t := range c.trials {
-		if t.NeededLess && t.FaultUnverified && c.countValid(float64(t.step+1), math.Inf(1)) > 0 {
-			t.Excluded = ""
-			t.FaultUnverified = false
+		for _, t := range cell.trials {
+			if settings.Method < CurrentMethod {
+				t.upgrade(settings.Settings)
+			}
 		}
 	}
+	return p, nil
 }
 
 // add records a finished trial.
@@ -118,6 +112,7 @@ func (p *progress) add(trial sweep.Trial, hadOwnRun bool) error {
 		return err
 	}
 	p.runs = max(p.runs, trial.Block+1)
+	p.timeLimit = cmp.Or(observation.TimeLimit, p.timeLimit)
 	p.timeSpent += time.Duration(trial.Duration)
 	if finding := observation.Finding; finding != nil {
 		finding.Run = trial.Dir()

@@ -93,9 +93,12 @@ func (r *Results) addShard(dir string, state sweep.State, trials []sweep.Trial) 
 		r.ValidTrials += len(cell.validTrials())
 		for _, t := range cell.trials {
 			r.faultTrials = append(r.faultTrials, t.Trial)
+			r.EmulatesGC = r.EmulatesGC || t.Provider == "emulated"
 		}
+		r.Cells[i].Plotted = r.placePoints(r.Cells[i], r.faultTrials)
 		r.trialRows = append(r.trialRows, newTrialRows(cell)...)
 	}
+	r.Unfinished = r.Unfinished || (settings.Method == CurrentMethod && p.isUnfinished(settings.Hold))
 	r.Trials += p.faultTrials
 	r.Duration += p.timeSpent
 	r.Findings = append(r.Findings, p.findings...)

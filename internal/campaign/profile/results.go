@@ -21,10 +21,14 @@ type Results struct {
 	Version string `json:"version"` // brownout's version
 	// Shard is set if the results have only the cells of one shard.
 	Shard shard.Shard `json:"shard,omitzero"`
+	// Unfinished is set if the profile was stopped before its time limit, or before each curve had its first points.
+	Unfinished bool `json:"unfinished,omitempty"`
 	Settings
 	Target string   `json:"target"` // such as "3 nodes of etcd 3.7.4"
 	Hosts  []string `json:"hosts"`  // the hardware of each kind of host that ran a shard
 	Setup  string   `json:"setup"`  // sentences on the cluster and the load
+	// EmulatesGC is set if the node was frozen in place of a real GC pause.
+	EmulatesGC bool `json:"emulates_gc,omitempty"`
 
 	Cells       []Cell                 `json:"cells"`
 	Findings    []Finding              `json:"findings"` // all runs in which the store violated a guarantee or failed
@@ -75,12 +79,14 @@ type Cell struct {
 	Scenario     string `json:"scenario,omitempty"`
 	ScenarioText string `json:"-"`
 
-	Points []Point `json:"points"` // from the mildest to the strongest tested intensity
+	Points  []Point             `json:"points"` // from the mildest to the strongest tested intensity
+	Plotted []sweep.PlacedPoint `json:"-"`
 }
 
 // The reasons why a threshold is open.
 const (
 	OpenByTimeLimit    = "time_limit"
+	OpenByBusyHost     = "busy_host"
 	OpenByNoise        = "noise"
 	OpenByVerification = "unverified" // the probes cannot verify the intensities that would decide it
 )
@@ -261,6 +267,12 @@ func (c *cellState) newThreshold(l location) Threshold {
 	if l.isDoubtful || l.width() > openWidth || (l.state == BelowTested && l.at > 0) {
 		_, _, stop := c.nextStepsFor(l)
 		t.Open = cmp.Or(string(stop), OpenByTimeLimit)
+	}
+
+	deciding := c.trialsJustBeyond(l.at, l.high)
+	undisturbed := slices.DeleteFunc(slices.Clone(deciding), func(t *cellTrial) bool { return t.IsDisturbed })
+	if t.HasEffect() && 2*len(undisturbed) < len(deciding) {
+		t.Open = OpenByBusyHost
 	}
 	return t
 }

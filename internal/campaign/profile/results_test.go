@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/run"
 )
@@ -135,11 +136,11 @@ func TestProgressLineSummarizesATrial(t *testing.T) {
 		"80ms, goodput 60 %, over the limit, failover": {
 			Metric: 8e7, Goodput: 0.6, OverLimit: true, RescuedBy: ByFailover,
 		},
-		"the node needed less": {NeededLess: true},
 	} {
 		trial := sweep.Trial{Setting: plannedTrial{CellID: leaderDelay, intensity: 8}.setting()}
 		trial.Details, _ = json.Marshal(observation) // An Observation has only plain fields.
-		got := strings.Join(strings.Fields(Settings{MetricUnit: "ns"}.Line(trial)), " ")
+		trial.Values = map[string]metric.Measurement{"p95": {Value: observation.Metric}}
+		got := strings.Join(strings.Fields(Settings{Limit: DefaultLimit}.Line(trial)), " ")
 		if got != "leader delay 8ms "+want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -1,6 +1,7 @@
 package profile
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -28,17 +29,24 @@ const (
 // Urgencies of the trials that do not narrow an interval. A trial that does has the interval's width as its urgency.
 const (
 	firstTrialUrgency   = 100
+	firstPointsUrgency  = 90 // without such a trial, a curve has no shape
 	attributionUrgency  = 12 // finds the cell that caused a finding
 	doubtUrgency        = 6
 	confirmationUrgency = 3.5
+	repeatUrgency       = 2 // gives a point of the curve its interval
 )
 
-// spotChecks are the further trials of a cell whose strongest intensity is harmless, in steps below that intensity. A
-// store may drop a very slow node at once and still wait for a moderately slow one.
-var spotChecks = []struct {
-	stepsBelow int
-	urgency    float64
-}{{8, 5}, {4, 3}, {14, 3}}
+// curvePoints are tested in every cell, besides the strongest intensity. They give the curve its shape away from the
+// thresholds. A harmless cell needs them too: a store may drop a very slow node, and wait for a moderately slow one.
+var curvePoints = []struct {
+	position                           float64 // as a share of the scale
+	ifHarmful, ifHarmless, ifSecondary float64 // urgencies
+}{
+	{0.67, firstPointsUrgency + 1, firstPointsUrgency + 1, 50},
+	{0.22, firstPointsUrgency, firstPointsUrgency, 5},
+	{0.83, 80, 5, 5},
+	{0.45, 60, 3, 3},
+}
 
 // A plannedTrial is a trial that the search wants to run.
 type plannedTrial struct {
@@ -129,15 +137,34 @@ func (c *cellState) wantedSteps() map[int]float64 {
 			want(steps[1], openWidth)
 		}
 	}
-	if locations.tolerated.state == NotReached {
-		for _, check := range spotChecks {
-			position := float64(strongest - check.stepsBelow)
-			if step, _ := c.nearestVerifiable(position); c.countValid(float64(step), float64(step)) == 0 {
-				want(step, check.urgency)
-			}
+
+	want(strongest, c.urgencyOfPoint(strongest, repeatUrgency))
+	isHarmful := locations.tolerated.state == Found || locations.tolerated.state == BelowTested
+	for _, point := range curvePoints {
+		urgency := point.ifHarmless
+		if isHarmful {
+			urgency = point.ifHarmful
 		}
+		if c.fault.Rank == Secondary {
+			urgency = min(urgency, point.ifSecondary)
+		}
+		step, _ := c.nearestVerifiable(point.position * float64(len(c.scale)-1))
+		want(step, c.urgencyOfPoint(step, urgency))
 	}
+
+	maps.DeleteFunc(urgencies, func(_ int, urgency float64) bool { return urgency == 0 })
 	return urgencies
+}
+
+// urgencyOfPoint returns how much a point of the curve needs another trial, given the urgency of its first one.
+func (c *cellState) urgencyOfPoint(step int, first float64) float64 {
+	switch trials := c.countValid(float64(step), float64(step)); {
+	case trials == 0:
+		return first
+	case trials < sweep.MinTrialsForInterval:
+		return repeatUrgency
+	}
+	return 0
 }
 
 // searchedThresholds returns those of the cell's thresholds that deserve trials. If the harm follows from the hold, it

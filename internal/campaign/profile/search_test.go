@@ -3,7 +3,9 @@ package profile
 import (
 	"slices"
 	"testing"
+	"time"
 
+	"brownout/internal/campaign/shard"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/run"
 )
@@ -128,24 +130,52 @@ func TestIntervalsCoverTheTruthAndTwoProfilesAgree(t *testing.T) {
 }
 
 func TestOneStallOfTheHostDoesNotMakeAHarmlessCellHarmful(t *testing.T) {
-	for stalled := range minTrialsAtStrongest + len(spotChecks) {
+	for stalled := range minTrialsAtStrongest + len(curvePoints) {
 		store := newSimulatedStore(1, nil)
 		store.stalls = func(trial int) bool { return trial == stalled }
 		r, _ := store.search(t, unlimitedTrials, followerFsync)
-		if got := r.Cells[0].Tolerated; got.State != NotReached || got.Open != "" || r.Trials > 10 {
+		if got := r.Cells[0].Tolerated; got.State != NotReached || got.Open != "" || r.Trials > 22 {
 			t.Errorf("with a stall in trial %d: %+v after %d trials", stalled, got, r.Trials)
 		}
 	}
 }
 
-func TestAQuotaThatTheNodeNeverReachesCountsOnlyBesideAVerifiedOne(t *testing.T) {
-	leaderCPU := CellID{Fault: "cpu", Role: Leader}
-	cell := searchOne(t, leaderCPU, simulatedCell{tolerated: 30, demand: 30})
-	if got := cell.Tolerated; got.Open != "" || !isWithinFactor(got.Value, 30, 1.2) {
-		t.Errorf("a busy node: %+v, want 30", got)
+func TestEveryMainCurveGetsItsShapeBeforeAnyThresholdIsNarrowed(t *testing.T) {
+	store := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: {tolerated: 22, collapse: 180}})
+	r, _ := store.search(t, 36, mustDesign(t, defaultOptions()).Cells...)
+	for _, cell := range r.Cells {
+		want := 3
+		if fault, _ := LookupFault(cell.Fault); fault.Rank == Secondary {
+			want = 1
+		} else if cell.CellID == leaderDelay {
+			want = 5
+		}
+		if len(cell.Points) != want {
+			t.Errorf("%v has %d points, want %d", cell.CellID, len(cell.Points), want)
+		}
 	}
-	if idle := searchOne(t, leaderCPU, simulatedCell{demand: 0.5}); idle.NotMeasured == "" {
-		t.Errorf("an idle node: %+v, want that it is not measured", idle.Tolerated)
+}
+
+func TestAProfileIsUnfinishedIfItHasTimeLeftOrACurveHasNoShape(t *testing.T) {
+	settings := storedSettings{Settings: Settings{Hold: testHold, Method: CurrentMethod}, Cells: []CellID{leaderDelay}}
+	for _, tt := range []struct {
+		trials    int
+		timeLimit time.Duration
+		want      bool
+	}{{2, time.Second, true}, {3, time.Second, false}, {3, time.Hour, true}, {unlimitedTrials, time.Hour, false}} {
+		_, trials := newSimulatedStore(1, nil).search(t, tt.trials, leaderDelay)
+		p, err := newProgress(settings, shard.Shard{}, trials)
+		p.timeLimit = tt.timeLimit
+		if got := p.isUnfinished(testHold); got != tt.want || err != nil {
+			t.Errorf("%+v: unfinished: %v, error %v", tt, got, err)
+		}
+	}
+}
+
+func TestThresholdThatRestsOnDisturbedTrialsIsOpen(t *testing.T) {
+	cell := searchOne(t, leaderDelay, simulatedCell{tolerated: 22, collapse: 400, disturbedUpTo: 100})
+	if cell.Tolerated.Open != OpenByBusyHost || cell.Collapse.Open != "" {
+		t.Errorf("thresholds %+v", cell.Thresholds())
 	}
 }
 
@@ -177,7 +207,7 @@ func TestOpenThresholdsGiveTheirReason(t *testing.T) {
 
 func TestOneTrialWithoutARescueLeavesTheRescueOpen(t *testing.T) {
 	store := newSimulatedStore(1, map[CellID]simulatedCell{leaderDelay: {tolerated: 20}})
-	for trials, want := range map[int]string{1: OpenByTimeLimit, 3: ""} {
+	for trials, want := range map[int]string{1: OpenByTimeLimit, 10: ""} {
 		r, _ := store.search(t, trials, leaderDelay)
 		if got := r.Cells[0].Rescue; got.State != NotReached || got.Open != want {
 			t.Errorf("after %d trials: %+v, want it open by %q", trials, got, want)
@@ -193,7 +223,7 @@ func TestUnverifiedFaultsNeverCountAsTolerated(t *testing.T) {
 	never := simulatedCell{unverifiedAt: func(float64) bool { return true }}
 	store := newSimulatedStore(1, map[CellID]simulatedCell{followerFsync: never})
 	r, _ := store.search(t, unlimitedTrials, followerFsync)
-	if r.Cells[0].NotMeasured == "" || r.Verdict() != run.Inconclusive || r.Trials != maxExcessUnverified {
+	if r.Cells[0].NotMeasured == "" || r.Verdict() != run.Inconclusive || r.Trials > 2*maxExcessUnverified {
 		t.Errorf("%+v, verdict %s, %d trials", r.Cells[0], r.Verdict(), r.Trials)
 	}
 }
@@ -239,7 +269,7 @@ func TestAPauseIsSearchedOnlyForItsRescue(t *testing.T) {
 	if !isLeftOut || !isWithinFactor(cell.Rescue.Value, 1400, 1.2) {
 		t.Errorf("thresholds %+v", cell.Thresholds())
 	}
-	if mildest := cell.Points[0].Intensity; mildest < 50 {
+	if mildest := cell.Points[1].Intensity; mildest < 50 {
 		t.Errorf("a trial was spent on %v ms", mildest)
 	}
 	if harmless := searchOne(t, leaderPause, simulatedCell{}); harmless.Tolerated.State != NotReached {

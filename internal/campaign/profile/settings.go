@@ -63,6 +63,8 @@ type Settings struct {
 	MaxRate float64 `json:"max_rate_per_s,omitempty"`
 	// Disk is the kind of disk that the nodes have in every run, as in target.disk.
 	Disk string `json:"disk,omitempty"`
+	// Endpoints is where the clients send requests, as in workload.endpoints.
+	Endpoints string `json:"endpoints,omitempty"`
 	// Stores has the failure detectors, and the settings that differ from the stores' own defaults.
 	Stores []run.StoreSettings `json:"stores,omitempty"`
 	// Method is the version of the method of measurement. Trials of different methods must not be mixed.
@@ -70,8 +72,8 @@ type Settings struct {
 }
 
 // CurrentMethod is the [Settings.Method] of new profiles. Method 0 took the throughput of 16 clients as the capacity,
-// and had a small pool of clients.
-const CurrentMethod = 1
+// and had a small pool of clients. Method 1 recorded no downtime, and excluded some trials by their outcome.
+const CurrentMethod = 2
 
 // rateFor returns the load that the trials offer to a store with the given capacity.
 func (s Settings) rateFor(capacity float64) float64 {

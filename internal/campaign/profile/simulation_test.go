@@ -23,7 +23,7 @@ type simulatedCell struct {
 	droppedFrom   float64
 	isAvoided     bool // whether it is the clients that drop the node
 	violatesFrom  float64
-	demand        float64 // a higher quota has no effect
+	disturbedUpTo float64 // a busy host may have moved the milder trials
 	unverifiedAt  func(intensity float64) bool
 	relativeNoise float64         // the standard deviation of the logarithm of the effective intensity
 	collapsedBy   run.ClientLimit // set if the pool of clients causes the collapse
@@ -77,7 +77,7 @@ func (s *simulatedStore) observe(trial sweep.Trial) (o Observation, violates boo
 		o.Metric = 3 * simulatedLimit
 	}
 	s.trials++
-	o.NeededLess = cell.demand > 0 && intensityOf(trial) > cell.demand
+	o.IsDisturbed = intensityOf(trial) <= cell.disturbedUpTo
 	o.OverLimit = o.Metric >= simulatedLimit
 	switch {
 	case severity(cell.failover) >= 1:
@@ -115,7 +115,7 @@ func (s *simulatedStore) run(name string, trials []sweep.Trial) []sweep.Trial {
 		trial.Duration = int64(5 * time.Second)
 		trial.Details, _ = json.Marshal(o) // An Observation has only plain fields.
 		unverifiedAt := s.cells[cellOf(*trial)].unverifiedAt
-		if o.NeededLess || (unverifiedAt != nil && unverifiedAt(intensityOf(*trial))) {
+		if unverifiedAt != nil && unverifiedAt(intensityOf(*trial)) {
 			trial.Excluded = "the fault was not verified"
 			trial.FaultUnverified = true
 		}

@@ -75,20 +75,26 @@ type trialRow struct {
 
 	OverLimitBy string `parquet:"over_limit_by"`
 	CollapsedBy string `parquet:"collapsed_by"`
+
+	GoodputRate *float64 `parquet:"goodput_per_s"`
+	Downtime    *float64 `parquet:"downtime_ns"`
 }
 
 func newTrialRows(cell *cellState) (rows []trialRow) {
 	for _, t := range cell.trials {
 		isValid := t.Excluded == ""
+		goodput, hasGoodput := sweep.Goodput.ValueIn(t.Trial)
+		downtime, hasDowntime := sweep.Downtime.ValueIn(t.Trial)
 		rows = append(rows, trialRow{
 			Role: cell.Role, Fault: cell.Fault, Intensity: cell.scale[t.step], Unit: cell.fault.Unit,
 			Excluded: t.Excluded,
 			Metric:   optional(t.Metric, isValid), Limit: optional(t.Limit, isValid), OverLimit: t.OverLimit,
 			Goodput: optional(t.Goodput, isValid), RescuedBy: t.RescuedBy,
 			Recovery: optional(float64(t.Observation.Recovery), isValid), NotRecovered: t.NotRecovered,
-			WaitedForClients: waitedForClients(t.Trial), NeededLess: t.NeededLess,
+			WaitedForClients: waitedForClients(t.Trial), NeededLess: t.LimitUnreached,
 			Run: t.Run, FaultID: t.FaultID, Consistency: string(t.Consistency), Host: t.Host,
 			OverLimitBy: string(t.OverLimitBy), CollapsedBy: string(t.CollapsedBy),
+			GoodputRate: optional(goodput, isValid && hasGoodput), Downtime: optional(downtime, isValid && hasDowntime),
 		})
 	}
 	return rows
@@ -141,8 +147,6 @@ func (s Settings) Line(trial sweep.Trial) string {
 	switch {
 	case err != nil:
 		facts = []string{err.Error()}
-	case observation.NeededLess:
-		facts = []string{"the node needed less"}
 	case trial.Excluded != "":
 		facts = []string{"excluded: " + trial.Excluded}
 	case observation.LoadCheck != nil:
@@ -152,8 +156,11 @@ func (s Settings) Line(trial sweep.Trial) string {
 		facts = []string{DescribeCapacity(observation.Capacity, observation.CapacityClients, observation.CapacityBound)}
 	default:
 		facts = []string{
-			sweep.Format(observation.Metric, s.MetricUnit),
+			s.LimitMetric().FormatIn(trial),
 			"goodput " + quantity.ThreeDigits(quantity.RoundToDigits(100*observation.Goodput, 2)) + " %",
+		}
+		if trial.LimitUnreached {
+			facts = append(facts, "not reached")
 		}
 		if observation.OverLimit {
 			facts = append(facts, "over the limit")

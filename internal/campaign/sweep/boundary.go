@@ -57,29 +57,10 @@ func (d *Design) prepareStabilityMap(limit scenarios.Words) error {
 // is still valid.
 func whyRecoveryUnclassified(r run.Result) string {
 	switch {
-	case r.Interrupted:
-		return "interrupted"
 	case r.Recovery == nil:
 		return r.Why
 	case r.Recovery.Class == run.RecoveryUnknown:
 		return "recovery unknown: " + r.Recovery.Why
-	case r.Recovery.Class == run.Overloaded:
-		return ""
-	}
-	for _, f := range r.Faults {
-		if why := whyUnverified(f); why != "" {
-			return why
-		}
-	}
-	for _, a := range r.Actions {
-		if a.Verified != run.EffectVerified {
-			return fmt.Sprintf("%s %s was not verified: %s", a.ID, a.Kind, a.Why)
-		}
-	}
-	for _, e := range r.LoadEntries {
-		if e.Verified != run.EffectVerified {
-			return e.Label() + " was not verified: " + e.Why
-		}
 	}
 	return ""
 }

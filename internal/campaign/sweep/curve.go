@@ -19,8 +19,10 @@ type Point struct {
 	Low, High float64 // 95 % confidence interval of the mean, or the range of the values if the metric counts events
 	// Bounds is the number of trials whose value is only a lower bound. Mid is then one too.
 	Bounds int
+	// These count the trials that had a new leader, stayed below the fault's limit, or that a busy host may have moved.
+	Failovers, Unreached, Disturbed int
 
-	values    []float64 // the metric's value in each valid trial
+	Values    []float64 // the metric's value in each valid trial
 	logStdDev float64   // standard deviation of the logarithms of values
 }
 
@@ -31,66 +33,73 @@ type Curve struct {
 	Settings []Setting
 }
 
-const (
-	confidence       = 0.95
-	minPositiveValue = 1e-3 // replaces smaller metric values, because 0 has no logarithm
-)
+const confidence = 0.95
 
-// newPoint summarizes a metric over the valid trials of a setting.
-func newPoint(f Metric, s Setting, trials []Trial) Point {
+// MinTrialsForInterval is the number of trials that a reported interval needs. With two, it is 13 times as wide as
+// their difference.
+const MinTrialsForInterval = 3
+
+// HasInterval reports whether the point's interval means anything. That of a bound would describe only the timeout.
+func (p Point) HasInterval() bool { return p.N >= MinTrialsForInterval && p.Bounds == 0 }
+
+// NewPoint summarizes a metric over the valid trials of a setting.
+func NewPoint(f Metric, s Setting, trials []Trial) Point {
 	p := Point{Setting: s}
-	var values []float64
+	count := func(n *int, applies bool) {
+		if applies {
+			*n++
+		}
+	}
+
 	for i := range trials {
 		if trials[i].Excluded != "" || !trials[i].equal(s) {
 			continue
 		}
-		if x, ok := f.ValueIn(trials[i]); ok {
-			values = append(values, x)
-			if f.isLowerBoundIn(trials[i]) {
-				p.Bounds++
-			}
+		if value, ok := f.ValueIn(trials[i]); ok {
+			p.Values = append(p.Values, value)
+			count(&p.Bounds, f.isLowerBoundIn(trials[i]))
+			count(&p.Failovers, trials[i].LeaderChanges > 0)
+			count(&p.Unreached, trials[i].LimitUnreached)
+			count(&p.Disturbed, f.IsDisturbedIn(trials[i]))
 		}
 	}
-	return p.withValues(f, values)
+	return p.withValues(f, p.Values)
 }
 
-// withValues returns a point with p's setting and swept value, whose statistics are computed from the given values of
-// the metric f.
+// withValues returns the point with statistics that are computed from the given values of the metric f.
 func (p Point) withValues(f Metric, values []float64) Point {
-	p = Point{Setting: p.Setting, Dose: p.Dose, Bounds: p.Bounds, values: values}
+	p.Values = values
 	p.N = len(values)
 	if p.N == 0 {
 		return p
 	}
-	if f.MayBeZero() {
-		for _, x := range values {
-			p.Mid += x / float64(p.N)
-		}
-		p.Low, p.High = slices.Min(values), slices.Max(values)
-		if !f.countsEvents() && p.N > 1 {
-			half := stats.NewMean(values).HalfWidth(p.N, confidence)
-			p.Low, p.High = p.Mid-half, p.Mid+half
-			if slices.Min(values) >= 0 {
-				p.Low = max(p.Low, 0)
-			}
-		}
+
+	if !f.MayBeZero() && slices.Min(values) > 0 {
+		g := stats.NewGeometricMean(values)
+		p.Mid = g.Mean
+		p.logStdDev = g.SD
+		p.Low, p.High = g.Interval(confidence)
 		return p
 	}
-	for i := range values {
-		values[i] = max(values[i], minPositiveValue)
+
+	mean := stats.NewMean(values)
+	p.Mid = mean.Mean
+	p.Low, p.High = slices.Min(values), slices.Max(values)
+	if !f.countsEvents() && p.N > 1 {
+		half := mean.HalfWidth(p.N, confidence)
+		p.Low, p.High = p.Mid-half, p.Mid+half
+		if slices.Min(values) >= 0 {
+			p.Low = max(p.Low, 0)
+		}
 	}
-	g := stats.NewGeometricMean(values)
-	p.Mid = g.Mean
-	p.logStdDev = g.SD
-	p.Low, p.High = g.Interval(confidence)
 	return p
 }
 
 // Points returns a curve's points for a metric, in ascending order of the swept value.
 func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	for _, s := range c.Settings {
-		p := newPoint(f, s, trials)
-		if d.Dose >= 0 && s.Levels[d.Dose] != "" { // A control has no value for a field of a fault.
+		p := NewPoint(f, s, trials)
+		if d.Dose >= 0 {
 			p.Dose = d.sweptFormat.parseValue(s.Levels[d.Dose])
 		}
 		if p.N > 0 {
@@ -99,18 +108,6 @@ func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 	}
 	slices.SortStableFunc(out, func(a, b Point) int { return cmp.Compare(a.Dose, b.Dose) })
 	return out
-}
-
-// ControlCurve returns the fault-free settings that a curve's settings are compared with. isFlat reports that they do
-// not depend on the swept value, so that there is only one.
-func (d *Design) ControlCurve(c Curve) (controls Curve, isFlat bool) {
-	controls.Setting = d.controlOf(c.Levels)
-	for _, s := range c.Settings {
-		if control := d.controlOf(s.Levels); !slices.ContainsFunc(controls.Settings, control.equal) {
-			controls.Settings = append(controls.Settings, control)
-		}
-	}
-	return controls, d.Dose < 0 || d.isFaultField[d.Dose]
 }
 
 // Curves returns the curves of all planned and tested settings.

@@ -134,7 +134,7 @@ func (d *Design) Describe(w io.Writer, done []Trial) error {
 		fmt.Fprintf(&b, ", until the confidence interval of %s is within ±%s", d.Metric,
 			quantity.Percent(d.TargetPrecision*100))
 	}
-	fmt.Fprintf(&b, "\nan inconclusive run is retried, at most %d times per setting\n", s.Retries)
+	fmt.Fprintf(&b, "\nan invalid trial is retried, at most %d times per setting\n", s.Retries)
 	for _, l := range d.Limits {
 		fmt.Fprintf(&b, "threshold to find: %s\n", l.Text)
 	}
@@ -199,6 +199,9 @@ func (d *Design) Line(v Trial) string {
 			shown[l.Metric.String()] = true
 			text += fmt.Sprintf("  %s %s", l.Metric, value)
 		}
+	}
+	if v.LimitUnreached {
+		text += "  not reached"
 	}
 	if v.Verdict == run.Violation {
 		text += "  VIOLATION"

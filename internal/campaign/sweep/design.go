@@ -35,6 +35,7 @@ type Design struct {
 	Dose              int // index of the varied field that is numeric and goes on the x axis; -1 if there is none
 	Shard             Shard
 	FindsStabilityMap bool // whether the sweep searches for the load above which the store fails metastably
+	IsUnfinished      bool // whether the sweep was stopped before its last trial
 
 	settings     []Setting
 	controls     []Setting
@@ -299,13 +300,13 @@ func (d *Design) isPreciseEnough(s Setting, trials []Trial) bool {
 	if d.TargetPrecision == 0 {
 		return true
 	}
-	p := newPoint(d.Metric, s, trials)
+	p := NewPoint(d.Metric, s, trials)
 	if p.N < 2 {
 		return false
 	}
 	shards := math.Sqrt(float64(max(1, d.Shard.Count)))
-	if d.Metric.MayBeZero() {
-		return stats.NewMean(p.values).HalfWidth(p.N, confidence)/shards <= d.TargetPrecision*math.Abs(p.Mid)
+	if d.Metric.MayBeZero() || p.Low <= 0 {
+		return stats.NewMean(p.Values).HalfWidth(p.N, confidence)/shards <= d.TargetPrecision*math.Abs(p.Mid)
 	}
 	return math.Log(p.High/p.Low)/2/shards <= math.Log1p(d.TargetPrecision)
 }

@@ -137,7 +137,7 @@ func TestRunsRepeatUntilConfidenceIntervalIsNarrowEnough(t *testing.T) {
 	d := mustDesign(t, varyThreeDelays+"until: p50(put) / baseline ±5%\nrepeats: 3 to 40\n")
 	done := fakeStore{noise: 0.08, slowdown: func(levels []string, block int) float64 { return 2 }}.runSweep(t, d)
 	for _, s := range d.settings {
-		p := newPoint(d.Metric, s, done)
+		p := NewPoint(d.Metric, s, done)
 		if width := math.Log(p.High / p.Low); width > 2*math.Log(1.05)+1e-9 || p.N < 4 || p.N > 30 {
 			t.Errorf("%v: %d runs, %.3f to %.3f", s.Levels, p.N, p.Low, p.High)
 		}
@@ -151,7 +151,7 @@ func TestConfidenceIntervalsStayValidWithEarlyStopping(t *testing.T) {
 	const sweeps = 400
 	hit := 0
 	for i := range sweeps {
-		p := newPoint(d.Metric, d.settings[0],
+		p := NewPoint(d.Metric, d.settings[0],
 			fakeStore{noise: 0.15, seed: uint64(i), slowdown: constantSlowdown(3)}.runSweep(t, d))
 		if p.Low <= 3 && 3 <= p.High {
 			hit++

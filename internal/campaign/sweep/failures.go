@@ -4,11 +4,7 @@ import (
 	"fmt"
 
 	"brownout/internal/analysis/metric"
-	"brownout/internal/run"
 )
-
-// failedOps returns the number of operations that failed or have an unknown outcome.
-func failedOps(o run.Ops) int64 { return o.Fail + o.Unknown }
 
 // failedPercent returns the percentage of a metric's operations that did not succeed in the valid trials of a setting.
 func failedPercent(f Metric, s Setting, trials []Trial) float64 {
@@ -23,25 +19,23 @@ func failedPercent(f Metric, s Setting, trials []Trial) float64 {
 		} else if p, ok := f.phase(v); ok {
 			o := p.Ops[f.opKind()]
 			bad += o.Errors()
-			all += failedOps(o) + o.OK + o.Aborts
+			all += o.All()
 		}
 	}
 	return 100 * float64(bad) / float64(max(1, all))
 }
 
-// whyTooFewClients returns a reason to exclude a trial if most errors in one of the metrics are operations that waited
-// for a free client, or if such operations set a percentile. Otherwise it returns "".
-func whyTooFewClients(v Trial, metrics []Metric) string {
-	for _, f := range metrics {
-		m := v.Values[f.Query.String()]
-		if errs := v.Values[f.errorsQuery().String()]; m.SetByDropped && 2*errs.Queued > errs.Value {
-			return fmt.Sprintf("the load tool dropped %.0f requests that the store could have answered in time: "+
-				"give the tool more clients", errs.Queued)
-		}
-		if f.Name == metric.Errors && 2*m.Queued > m.Value {
-			return fmt.Sprintf("%.0f of %.0f errors are operations that waited for a free client: "+
-				"raise workload.load.clients, or the store's connection limit", m.Queued, m.Value)
-		}
+// whyTooFewClients returns a warning if most of the metric's errors in a trial are operations that waited for a free
+// client, or if such operations set a percentile. Otherwise it returns "".
+func (f Metric) whyTooFewClients(v Trial) string {
+	m := v.Values[f.Query.String()]
+	if errs := v.Values[f.errorsQuery().String()]; m.SetByDropped && 2*errs.Queued > errs.Value {
+		return fmt.Sprintf("the load tool dropped %.0f requests that the store could have answered in time: "+
+			"give the tool more clients", errs.Queued)
+	}
+	if f.Name == metric.Errors && 2*m.Queued > m.Value {
+		return fmt.Sprintf("%.0f of %.0f errors are operations that waited for a free client: "+
+			"raise workload.load.clients, or the store's connection limit", m.Queued, m.Value)
 	}
 	return ""
 }

@@ -134,3 +134,38 @@ func (l Limit) fitLineNear(points []Point, at int) fittedLine {
 		}
 	}
 }
+
+// atPositiveMedians prepares points for a fit. Their medians keep one stall of the host from tilting a line through few
+// trials, and their values get a floor, because 0 has no logarithm.
+func atPositiveMedians(f Metric, points []Point) (prepared []Point) {
+	const floor = 1e-3
+	for _, p := range points {
+		var values []float64
+		for _, value := range p.Values {
+			values = append(values, max(value, floor))
+		}
+		p = p.withValues(f, values)
+		if p.N > 2 {
+			p.Mid = stats.Median(values)
+		}
+		prepared = append(prepared, p)
+	}
+	return prepared
+}
+
+// estimateNoise estimates the standard deviation of the logarithms of a curve's values. It uses the median difference
+// between two trials of the same setting, which is robust to outliers. It returns 0 if there are too few such pairs.
+func estimateNoise(points []Point) float64 {
+	// Two samples of a normal distribution differ by a median of 0.954 standard deviations.
+	const minPairs, medianSDs = 5, 0.954
+	var steps []float64
+	for _, p := range points {
+		for i := 1; i < p.N; i++ {
+			steps = append(steps, math.Log(maxRatio(p.Values[i-1], p.Values[i])))
+		}
+	}
+	if len(steps) < minPairs {
+		return 0
+	}
+	return stats.Median(steps) / medianSDs
+}

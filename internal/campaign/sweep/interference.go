@@ -3,22 +3,14 @@ package sweep
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
 
-// measuredSpans returns the trial's baseline and fault phases.
-func (t Trial) measuredSpans() (spans []run.Span) {
-	for _, p := range t.Phases {
-		if p.Name == "baseline" || p.Name == "fault" {
-			spans = append(spans, run.Span{Start: p.Start, End: p.End})
-		}
-	}
-	return spans
-}
+// measuredSpans returns the trial's baseline and fault phases. One that it lacks is empty.
+func (t Trial) measuredSpans() []run.Span { return []run.Span{t.Span("baseline"), t.Span("fault")} }
 
 // maxForeignCPU returns the value of [Trial.ForeignCPU].
 func (t Trial) maxForeignCPU(host interference.Intervals) (share float64) {
@@ -26,27 +18,6 @@ func (t Trial) maxForeignCPU(host interference.Intervals) (share float64) {
 		share = max(share, host.Mean(span).OtherPrograms)
 	}
 	return share
-}
-
-// whyDisturbed returns a reason to exclude a trial: a busy host may have put it on the wrong side of a limit, or took
-// most of its time and may have moved its metrics. Any other trial stays on the curve, and a note gives its bounds.
-func (j Job) whyDisturbed(v Trial, model *interference.Model) string {
-	if j.Busy {
-		return ""
-	}
-	isMoved := func(f Metric) bool { return f.CountsFromHeal() || f.whyDistorted(v) != "" }
-	isDecided := func(l Limit) bool { return isMoved(l.Metric) && l.whyInterferenceDecides(v) != "" }
-
-	for _, span := range v.measuredSpans() {
-		lost := model.LostShare(span)
-		if i := slices.IndexFunc(j.limits, isDecided); i >= 0 && interference.Distorts(lost) {
-			return model.Describe(span) + ", which may have decided " + j.limits[i].Text
-		}
-		if interference.Dominates(lost) && slices.ContainsFunc(j.requestedMetrics, isMoved) {
-			return model.Describe(span)
-		}
-	}
-	return ""
 }
 
 // undisturbedRange returns the values between which the metric of a trial would have been without interference.
@@ -64,12 +35,14 @@ func (f Metric) undisturbedRange(v Trial) (low, high float64) {
 	return estimate(f.Query).Range()
 }
 
+// IsDisturbedIn reports whether a busy host may have moved the metric's value in a trial by much.
+func (f Metric) IsDisturbedIn(v Trial) bool { return interference.IsWide(f.undisturbedRange(v)) }
+
 func (f Metric) whyDistorted(v Trial) string {
-	low, high := f.undisturbedRange(v)
-	if !interference.IsWide(low, high) {
+	if !f.IsDisturbedIn(v) {
 		return ""
 	}
-	return "the host was busy; " + f.describeRange(low, high)
+	return "the host was busy; " + f.describeRange(f.undisturbedRange(v))
 }
 
 func (l Limit) whyInterferenceDecides(v Trial) string {

@@ -2,6 +2,7 @@ package sweep
 
 import (
 	"fmt"
+	"sort"
 	"strings"
 	"time"
 
@@ -19,6 +20,9 @@ type Job struct {
 	Source []byte
 	Trials []Trial
 
+	Queries  []metric.Query // the queries whose values each trial stores
+	Progress Progress
+
 	Busy     bool // whether trials stay valid even if other processes keep the host busy
 	NoStacks bool // whether the run saves the cost of sampling stacks and tracing requests
 
@@ -27,11 +31,23 @@ type Job struct {
 	// Evaluate, if set, adds its own measurements to the trials of the finished run. It may exclude trials.
 	Evaluate func(finished FinishedRun, trials []Trial) error
 
-	forStabilityMap  bool           // whether the run is part of a search for the load above which the store fails metastably
-	queries          []metric.Query // the queries whose values each trial stores
-	requestedMetrics []Metric       // the main metric and the metrics in the sweep's limits
-	limits           []Limit
-	timeSlices       []timeSlice // one for each trial if the trials share a cluster; otherwise nil
+	forStabilityMap bool        // whether the run is part of a search for the load above which the store fails metastably
+	timeSlices      []timeSlice // one for each trial if the trials share a cluster; otherwise nil
+}
+
+// Progress is how far a sweep or a profile is when a job starts.
+type Progress struct {
+	TrialsDone, TrialsLeft int
+	TimeLeft               time.Duration
+	Qualifier              string // "about", "at least" or "at most"
+}
+
+// TrialsStartedBy returns how many trials have started at a time of the run. That is unknown for a paced job.
+func (j Job) TrialsStartedBy(t time.Duration) int {
+	if j.Schedule != nil {
+		return 0
+	}
+	return sort.Search(len(j.timeSlices), func(i int) bool { return j.timeSlices[i].start > int64(t) })
 }
 
 // A timeSlice is the period of one trial in a run that holds several trials. Times are in nanoseconds.
@@ -58,6 +74,13 @@ func (d *Design) NextJob(done []Trial, version string) (_ Job, ok bool, err erro
 		return Job{}, false, nil
 	}
 	job, err := d.Job(next, version)
+
+	minRuns, maxRuns := d.Runs(done)
+	left := max(minRuns, len(next))
+	job.Progress = Progress{len(done), left, time.Duration(left) * d.trialDuration(done), "about"}
+	if maxRuns > left || d.Sweep.Search {
+		job.Progress.Qualifier = "at least"
+	}
 	return job, true, err
 }
 
@@ -68,10 +91,8 @@ func (d *Design) Job(next []Trial, version string) (Job, error) {
 	if err == nil {
 		d.shareDisk(j.Plan)
 	}
-	j.queries = d.queries()
+	j.Queries = d.queries()
 	j.forStabilityMap = d.FindsStabilityMap
-	j.requestedMetrics = d.requestedMetrics()
-	j.limits = d.Limits
 	return j, err
 }
 

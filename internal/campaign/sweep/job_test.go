@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/run"
 	"brownout/scenarios"
 )
 
@@ -79,28 +78,6 @@ func TestSameFieldOfTwoFaultsGetsTwoCSVColumns(t *testing.T) {
 	table, err := os.ReadFile(filepath.Join(filepath.Dir(file), "runs.csv"))
 	if err != nil || !strings.Contains(string(table), "faults_0_disk_delay_add_ns,faults_1_disk_delay_add_ns") {
 		t.Errorf("%v: %s", err, table)
-	}
-}
-
-func TestReadOnlyWorkloadGivesValidMeasurements(t *testing.T) {
-	ops := func(ok, all int64) []run.Phase {
-		return []run.Phase{{Ops: map[string]run.Ops{"get": {OK: ok, Response: run.Quantiles{N: 10}}, "all": {OK: ok, Response: run.Quantiles{N: all}}}}}
-	}
-	for _, tt := range []struct {
-		name   string
-		phases []run.Phase
-		bit    run.Bit
-		want   string
-	}{
-		{"only reads", ops(10, 10), run.EffectVerified, ""},
-		{"the fault was not verified", ops(10, 10), run.EffectAbsent, "net.delay was not verified"},
-		{"no read was answered", ops(0, 10), run.EffectVerified, "nothing observed"},
-		{"all writes were refused", ops(10, 20), run.EffectVerified, "nothing observed"},
-	} {
-		r := run.Result{Verdict: run.Inconclusive, Reason: run.NothingObserved, Why: "nothing observed", Phases: tt.phases, Faults: []run.Fault{{Kind: "net.delay", Bit: tt.bit}}}
-		if got := whyInvalid(r); !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
-		}
 	}
 }
 

@@ -175,7 +175,7 @@ func (f Metric) Title() string {
 	}
 	name := map[string]string{
 		"throughput": "throughput", "errors": "errors", "unknown": "unknown outcomes", "fails": "failures",
-		"aborts": "aborts", metric.Downtime: "downtime",
+		"aborts": "aborts", metric.Downtime: "downtime", Goodput.Name: "goodput",
 		"leader_changes": "leader changes", "p999": "p99.9" + latency, "max": "maximum" + latency,
 		metric.Mean: "mean" + latency, metric.TrimmedMean: "trimmed mean" + latency,
 	}[f.Name]
@@ -230,17 +230,19 @@ var displayUnits = map[string][]displayUnit{
 	"x":              {{"× baseline", 1}},
 	"x_fault":        {{"× fault phase", 1}},
 	"events_per_s":   {{"1/s", 1}},
-	"%":              {{"%", 1}},
-	"count":          {{"count", 1}},
 }
 
 // AxisLabel returns the label of an axis with values from low to high in a unit, and the size of the unit that the
 // label names. It chooses the largest unit that does not exceed the middle of the range on a logarithmic scale.
 func AxisLabel(name, unit string, low, high float64) (label string, size float64) {
-	units := displayUnits[unit]
-	if units == nil {
+	if unit == "" {
 		return Capitalize(name), 1
 	}
+	units := displayUnits[unit]
+	if units == nil {
+		units = []displayUnit{{unit, 1}}
+	}
+
 	best := units[0]
 	for _, u := range units {
 		if u.size <= math.Sqrt(max(low, high/1e4)*high) {

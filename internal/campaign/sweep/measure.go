@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"slices"
 	"time"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/analysis/judge"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // A FinishedRun is what the run of a job has recorded.
@@ -21,6 +21,20 @@ type FinishedRun struct {
 	Result run.Result
 	Events []run.Event
 	Host   interference.Intervals
+
+	timeout int64
+}
+
+// Goodput returns the rate of the requests that succeeded in a period and within their timeout.
+func (r FinishedRun) Goodput(span run.Span) float64 {
+	all := metric.Ops{Kind: metric.AllOps}
+	inTime := r.Completed(all, []run.Span{span})
+	for op := range r.Operations(all, span) {
+		if span.Contains(op.Return) && opstats.IsLate(op, r.timeout) && !op.Aborted() {
+			inTime--
+		}
+	}
+	return float64(inTime) / span.Seconds()
 }
 
 // Measure returns the trials of the finished run in fsys. runErr is why the run has no result, or nil.
@@ -45,7 +59,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 			return nil, err
 		}
 	}
-	rec, err := judge.OpenRecording(context.Background(), fsys, res, j.queries...)
+	rec, err := judge.OpenRecording(context.Background(), fsys, res, j.Queries...)
 	if err != nil {
 		return nil, err
 	}
@@ -55,16 +69,22 @@ func (j Job) Measure(fsys fs.FS, res run.Result, runErr error, took time.Duratio
 	} else {
 		j.measureSlices(rec, res, out)
 	}
+
+	finished := FinishedRun{rec, res, events, others, int64(j.Plan.Load.Timeout)}
 	for i, v := range out {
 		if res.Verdict == run.Fail && res.Reason.IsStoreFailure() {
 			out[i].StoreFailure = run.FirstLine(res.Why)
 		}
 		out[i].ForeignCPU = v.maxForeignCPU(others)
-		out[i].Excluded = cmp.Or(v.Excluded, j.whyDisturbed(v, rec.Interference),
-			whyTooFewClients(v, j.requestedMetrics))
+		out[i].LimitUnreached = slices.ContainsFunc(j.faultsOf(i, res), run.Fault.IsUnreachedLimit)
+		if p, ok := Goodput.phase(v); ok && p.End > p.Start {
+			v.Values[Goodput.String()] = metric.Measurement{Value: finished.Goodput(v.Span(p.Name))}
+		}
 	}
+	j.excludeInvalid(finished, out)
+
 	if j.Evaluate != nil {
-		err = j.Evaluate(FinishedRun{rec, res, events, others}, out)
+		err = j.Evaluate(finished, out)
 	}
 	return out, errors.Join(err, rec.Close())
 }
@@ -81,80 +101,26 @@ func (j Job) finishedTrials(verdict run.Verdict, took time.Duration) []Trial {
 	return out
 }
 
-// measureWholeRun fills in the phases, values and exclusion reason of a trial that has a run of its own.
+// measureWholeRun fills in the phases and values of a trial that has a run of its own.
 func (j Job) measureWholeRun(rec *judge.Recording, res run.Result, v *Trial) {
 	v.Phases = res.Phases
 	v.LeaderChanges = res.LeaderChanges
-	v.measure(rec, rec.Source, j.queries)
-	invalid := whyInvalid
-	if j.forStabilityMap {
-		invalid = whyRecoveryUnclassified
-	}
-	v.Excluded = invalid(res)
+	v.measure(rec, rec.Source, j.Queries)
 	if res.Recovery != nil {
 		v.Recovery = res.Recovery.Class
 	}
 }
 
-// whyInvalid returns why a run's measurements cannot be used, or "" if they can. A failed expectation or a violated
-// guarantee does not invalidate them.
-func whyInvalid(r run.Result) string {
-	switch {
-	case r.Verdict == run.Inconclusive && !isInconclusiveBecauseReadOnly(r):
-		return r.Why
-	case r.Load.Verdict == "starved":
-		return r.Load.Why
-	case r.Interrupted:
-		return "interrupted"
-	}
-	for _, f := range r.Faults {
-		// The verdict gives only its first reason, which may hide an unverified fault.
-		if why := whyUnverified(f); why != "" && isInconclusiveBecauseReadOnly(r) {
-			return why
-		}
-	}
-	return ""
-}
-
-// isInconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
-// run shows nothing about consistency, but its latencies are valid.
-func isInconclusiveBecauseReadOnly(r run.Result) bool {
-	return r.Reason == run.NothingObserved && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
-		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
-	})
-}
-
-// whyUnverified returns why a fault is not known to have taken effect, or "" if it was verified.
-func whyUnverified(f run.Fault) string {
-	if f.Bit == run.EffectVerified {
-		return ""
-	}
-	return fmt.Sprintf("%s was not verified: %s (verified: %s)", f.Kind, f.Why, f.Bit)
-}
-
-// perTrialReasons are the reasons for an inconclusive verdict that may concern only some trials of a run. The run's
-// other trials stay valid.
-var perTrialReasons = []run.Reason{
-	run.HostBusy, run.FaultHadNoEffect, run.FaultUnmeasured, run.FaultOverlappedNoOps,
-	run.FaultNotHealed, run.FaultNotFired, run.BaselineUnstable, run.LoadNotSent,
-}
-
-// maxBaselineRatio is the largest ratio of a valid trial's baseline latency to the median baseline latency of its run.
-const maxBaselineRatio = 1.5
-
-// measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
+// measureSlices fills in the phases and values of trials that share one run.
 func (j Job) measureSlices(rec *judge.Recording, res run.Result, trials []Trial) {
-	for i := range trials {
-		v := &trials[i]
-		start, end, why := j.timeSlices[i].activeSpan(res)
-		v.FaultUnverified = why != ""
+	for i, slice := range j.timeSlices {
+		start, end := slice.activeSpan(j.faultsOf(i, res))
 		if j.Schedule != nil { // Each paced trial has the same length, even if its fault ends by itself.
 			end = start + int64(j.Schedule.MinLength)
 		}
-		before := j.timeSlices[i].baseline
-		if before[1] == 0 {
-			before = [2]int64{start - j.timeSlices[i].baselineLength, start}
-		}
+		before := cmp.Or(slice.baseline, [2]int64{start - slice.baselineLength, start})
+
+		v := &trials[i]
 		for _, p := range []run.Phase{
 			{Name: "baseline", Start: before[0], End: before[1]},
 			{Name: "fault", Start: start, End: end},
@@ -162,50 +128,27 @@ func (j Job) measureSlices(rec *judge.Recording, res run.Result, trials []Trial)
 			p.Ops = rec.WithMetrics(p).Ops
 			v.Phases = append(v.Phases, p)
 		}
-		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) &&
-			!isInconclusiveBecauseReadOnly(res) {
-			why = res.Why
-			v.FaultUnverified = false
-		}
-		v.Excluded = why
-		v.LeaderChanges = rec.LeaderChanges("", []run.Span{{Start: start, End: end}})
-		v.measure(rec, j.timeSlices[i].withOwnFaults(rec.Source), j.queries)
-	}
-	if j.Schedule == nil { // A paced trial has waited for the store to recover.
-		excludeUnstableBaselines(trials)
+		v.LeaderChanges = rec.LeaderChanges("", []run.Span{v.Span("fault")})
+		v.measure(rec, slice.withOwnFaults(rec.Source), j.Queries)
 	}
 }
 
-// excludeUnstableBaselines excludes the trials of one run that began before the store had recovered from earlier ones.
-func excludeUnstableBaselines(trials []Trial) {
-	var baseline []float64
-	for _, v := range trials {
-		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
-	}
-	median := stats.Median(baseline)
-	for i := range trials {
-		if trials[i].Excluded == "" && baseline[i] > maxBaselineRatio*median {
-			trials[i].Excluded = fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials",
-				baseline[i]/median)
-		}
-	}
+// faultsOf returns the results of the faults of the trial with the given index.
+func (j Job) faultsOf(trial int, res run.Result) []run.Fault {
+	return slices.DeleteFunc(slices.Clone(res.Faults), func(f run.Fault) bool {
+		return j.timeSlices != nil && !slices.Contains(j.timeSlices[trial].faults, f.ID)
+	})
 }
 
-// activeSpan returns the period in which the time slice's faults were active. why is the reason to exclude the trial,
-// or "" if all of its faults were active and verified.
-func (t timeSlice) activeSpan(res run.Result) (start, end int64, why string) {
-	start, end = t.start, t.end
-	for i, id := range t.faults {
-		k := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == id })
-		if k < 0 || res.Faults[k].End <= res.Faults[k].Start {
-			return start, end, "a fault was never active: " + id
-		}
-		f := res.Faults[k]
-		why = cmp.Or(whyUnverified(f), why)
-		if i == 0 {
-			start, end = f.Start, f.End
-		}
+// activeSpan returns the period in which the time slice's faults were active, or its planned period if one never was.
+func (t timeSlice) activeSpan(faults []run.Fault) (start, end int64) {
+	if len(faults) == 0 || slices.ContainsFunc(faults, func(f run.Fault) bool { return f.End <= f.Start }) {
+		return t.start, t.end
+	}
+
+	start, end = faults[0].Start, faults[0].End
+	for _, f := range faults {
 		start, end = min(start, f.Start), max(end, f.End)
 	}
-	return start, end, why
+	return start, end
 }

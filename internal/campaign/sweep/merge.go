@@ -25,6 +25,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 		return nil, nil, nil, err
 	}
 	notes = set.Skipped
+	isUnfinished := false
 	for _, part := range set.Parts {
 		dir := part.Dir
 		shardDesign, _, err := Load(dir)
@@ -37,6 +38,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 			return nil, nil, nil, err
 		}
 		if left := len(shardDesign.Next(shardTrials)); left > 0 {
+			isUnfinished = true
 			notes = append(notes, fmt.Sprintf("%s is incomplete; brownout sweep resumes it", dir))
 		}
 		// Measure the latencies again, one run at a time, because older versions did not count failed operations as
@@ -55,6 +57,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 		trials = append(trials, shardTrials...)
 	}
 	d.Shard = Shard{}
+	d.IsUnfinished = isUnfinished
 	return d, trials, append(notes, set.Missing...), nil
 }
 
@@ -105,7 +108,7 @@ func (d *Design) CheckHostsComparable(trials []Trial) (hostSummary string, err e
 	}
 	baseline := d.Metric
 	if baseline.MayBeZero() { // The hosts are compared by a geometric mean, which needs a positive metric.
-		baseline = Metric{Query: metric.NewQuery("p50", metric.AllOps, metric.Period{})}
+		baseline = NewMetric("p50")
 	}
 	baseline.Relative = false
 	baseline.Period = metric.Phase("baseline")

@@ -15,6 +15,17 @@ type Metric struct {
 	Percent         bool // whether a count of outcomes is given as a percentage of the operations
 }
 
+// Every trial has these metrics. Goodput is the rate of the requests that succeeded within their timeout.
+var (
+	Goodput  = NewMetric("goodput")
+	Downtime = NewMetric(metric.Downtime)
+)
+
+// NewMetric returns a statistic, such as p99, of all operations during the fault.
+func NewMetric(statistic string) Metric {
+	return Metric{Query: metric.NewQuery(statistic, metric.AllOps, metric.Period{})}
+}
+
 // newRelativeMetric returns a metric whose value is that of q, divided by q's value in the named phase. If phase is "",
 // the value is not divided.
 func newRelativeMetric(q metric.Query, phase string) Metric {
@@ -49,6 +60,8 @@ func (f Metric) Unit() string {
 		return "x"
 	case f.Percent:
 		return "%"
+	case f == Goodput:
+		return "per_s"
 	}
 	return f.Query.Unit()
 }

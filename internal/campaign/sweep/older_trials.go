@@ -15,7 +15,7 @@ import (
 
 // valueFromPhases returns the metric's absolute value in a trial that has no stored value for it.
 func (f Metric) valueFromPhases(v Trial) (float64, bool) {
-	if f.IsSeries() || f.CountsFromHeal() || f.Percent || f.Shard != "" {
+	if f.IsSeries() || f.CountsFromHeal() || f.Percent || f.Shard != "" || f == Goodput || f == Downtime {
 		return 0, false // Older versions did not support these metrics.
 	}
 	if f.Name == metric.LeaderChanges {
@@ -82,7 +82,7 @@ func (t Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, b
 func (d *Design) remeasureOldTrials(fsys fs.FS, trials []Trial) error {
 	uncharged := func(v Trial) bool {
 		return v.Values == nil && v.FailuresAsTimeouts == nil &&
-			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failedOps(p.Ops[metric.AllOps]) > 0 })
+			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return p.Ops[metric.AllOps].Errors() > 0 })
 	}
 	if !slices.ContainsFunc(trials, uncharged) {
 		return nil

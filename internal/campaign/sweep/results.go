@@ -20,6 +20,8 @@ type Results struct {
 	Name   string `json:"name"`
 	Dir    string `json:"dir"`
 	Trials int    `json:"visits"`
+	// Unfinished is set if the sweep was stopped before its last trial.
+	Unfinished bool `json:"unfinished,omitempty"`
 	// Counted is the number of valid trials. LeftOut counts the excluded trials by reason.
 	Counted    int              `json:"counted"`
 	LeftOut    []ExclusionCount `json:"left_out"`
@@ -49,29 +51,39 @@ type SettingResult struct {
 	// N is the number of valid trials.
 	N             int     `json:"n"`
 	Mean          float64 `json:"mean"`
-	Low           float64 `json:"low,omitempty"` // lower end of the 95 % confidence interval; 0 with fewer than two trials
+	Low           float64 `json:"low,omitempty"` // lower end of the 95 % confidence interval; see [Point.HasInterval]
 	High          float64 `json:"high,omitempty"`
-	AtLeast       bool    `json:"at_least,omitempty"`   // the mean is only a lower bound
-	FailedPercent float64 `json:"failed_pct,omitempty"` // percentage of operations that failed or have an unknown outcome
+	AtLeast       bool    `json:"at_least,omitempty"`    // the mean is only a lower bound
+	FailedPercent float64 `json:"failed_pct,omitempty"`  // percentage of operations that failed or have an unknown outcome
+	Unreached     int     `json:"not_reached,omitempty"` // number of trials in which the node stayed below the limit
+
+	Values []float64 `json:"-"`
 }
 
 // FormatMean formats the mean, with ">" if it is a lower bound.
 func (r SettingResult) FormatMean(unit string) string { return formatBound(r.Mean, unit, r.AtLeast) }
 
-// Interval formats the confidence interval and the number of trials.
-func (r SettingResult) Interval(unit string) string {
-	if r.N < 2 {
-		return "(n=1)"
+// Spread formats the confidence interval, or the values of the trials if there are just two.
+func (r SettingResult) Spread(unit string) string {
+	switch {
+	case r.AtLeast || r.N == 1:
+		return ""
+	case r.N < MinTrialsForInterval:
+		return "trials " + Format(r.Values[0], unit) + " and " + Format(r.Values[1], unit)
 	}
-	return fmt.Sprintf("(%s to %s, n=%d)", Format(r.Low, unit), Format(r.High, unit), r.N)
+	return Format(r.Low, unit) + " to " + Format(r.High, unit)
 }
 
-// Failures formats the error rate, or returns "" if it is 0.
-func (r SettingResult) Failures() string {
-	if r.FailedPercent == 0 {
-		return ""
+// Remarks formats the error rate, and marks a limit that the node stayed below.
+func (r SettingResult) Remarks() string {
+	var remarks []string
+	if r.FailedPercent > 0 {
+		remarks = append(remarks, quantity.ThreeDigits(r.FailedPercent)+" % errors")
 	}
-	return quantity.ThreeDigits(r.FailedPercent) + " % errors"
+	if r.Unreached > 0 {
+		remarks = append(remarks, fmt.Sprintf("not reached in %d of %d", r.Unreached, r.N))
+	}
+	return strings.Join(remarks, ", ")
 }
 
 // A CurveThreshold is the threshold of one limit on one curve: the swept value at which the limit's condition starts or
@@ -89,7 +101,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		Unit: d.Metric.Unit(), StabilityMap: d.stabilityMap(trials),
 		Notes:   append(storeFailureNotes(trials), d.incompleteValueNotes(trials)...),
 		LeftOut: CountExclusions(trials), Violations: []string{}, Missing: []string{}, Settings: []SettingResult{},
-		Zones: []CurveThreshold{},
+		Zones: []CurveThreshold{}, Unfinished: d.IsUnfinished,
 	}
 	if d.Dose >= 0 {
 		r.SweptField = d.Sweep.Factors[d.Dose].Path
@@ -104,14 +116,16 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		}
 	}
 	measure := func(s Setting) {
-		p := newPoint(d.Metric, s, trials)
+		p := NewPoint(d.Metric, s, trials)
 		if p.N == 0 {
 			r.Missing = append(r.Missing, d.Label(s))
 			return
 		}
 		m := SettingResult{Setting: d.Label(s), Legend: d.Legend(s), N: p.N, Mean: p.Mid, AtLeast: p.Bounds > 0}
 		m.FailedPercent = failedPercent(d.Metric, s, trials)
-		if p.N > 1 {
+		m.Unreached = p.Unreached
+		m.Values = p.Values
+		if p.HasInterval() {
 			m.Low, m.High = p.Low, p.High
 		}
 		r.Settings = append(r.Settings, m)

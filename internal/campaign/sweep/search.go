@@ -47,10 +47,6 @@ func (d *Design) nextCurveSettings(c Curve, before []Trial) (pending []Setting) 
 		points := d.Points(c, l.Metric, before)
 		crossing := FindThreshold(l, points)
 		add(d.informativeSettings(l, crossing, points), d.Sweep.Repeats.Most)
-		// Repeat the point, to distinguish an outlier from a curve that is not monotonic.
-		for _, p := range crossing.pointsWithOutliers {
-			add([]Setting{p.Setting}, min(3, d.Sweep.Repeats.Most))
-		}
 	}
 	return pending
 }

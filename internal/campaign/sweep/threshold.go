@@ -23,8 +23,6 @@ type Crossing struct {
 	NonMonotonicValues []float64 `json:"turns_back,omitempty"`
 	Runs               int       `json:"runs"` // number of trials on the curve
 
-	Outliers int `json:"outliers,omitempty"` // number of those trials excluded as outliers
-
 	// OnlyRangeKnown is set if only a range is known. Low and High are then adjacent tested values, and Dose is a
 	// guess.
 	OnlyRangeKnown bool `json:"between,omitempty"`
@@ -32,8 +30,7 @@ type Crossing struct {
 	// CountsBounds is set if a point counts as above the limit only because its value is a lower bound.
 	CountsBounds bool `json:"counts_bounds,omitempty"`
 
-	pointsWithOutliers []Point // points that had outliers
-	bracket            []Point // the points on both sides of the threshold, or the nearest end point if none was found
+	bracket []Point // the points on both sides of the threshold, or the nearest end point if none was found
 	// whether the metric jumps between the two points around the threshold, so that no line can be fitted
 	isDiscontinuous bool
 	linearRange     float64 // see [fittedLine.linearRange]; set only if a line was fitted
@@ -42,15 +39,16 @@ type Crossing struct {
 // FindThreshold finds the threshold at which a curve crosses a limit. points must be in ascending order of the swept
 // value.
 func FindThreshold(l Limit, points []Point) Crossing {
-	kept, suspect := withoutOutliers(l.Metric, points)
 	if !l.Metric.MayBeZero() {
+		points = atPositiveMedians(l.Metric, points)
 		l.noise = estimateNoise(points)
 	}
-	c := l.findThreshold(l.withBoundsAboveLimit(kept))
-	c.CountsBounds = slices.ContainsFunc(kept, l.isBoundBelowLimit)
-	c.Runs = countTrials(points)
-	c.Outliers = countTrials(points) - countTrials(kept)
-	c.pointsWithOutliers = suspect
+
+	c := l.findThreshold(l.withBoundsAboveLimit(points))
+	c.CountsBounds = slices.ContainsFunc(points, l.isBoundBelowLimit)
+	for _, p := range points {
+		c.Runs += p.N
+	}
 	return c
 }
 

@@ -22,7 +22,7 @@ type Trial struct {
 	FaultID string `json:"fault_id,omitempty"`
 
 	Excluded string `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
-	// FaultUnverified is set if a trial on a shared cluster is invalid because one of its faults was not verified.
+	// FaultUnverified is set if the trial is invalid because one of its faults was not verified.
 	FaultUnverified bool        `json:"fault_unverified,omitempty"`
 	Verdict         run.Verdict `json:"verdict"`
 	Phases          []run.Phase `json:"phases"`
@@ -31,6 +31,9 @@ type Trial struct {
 	ForeignCPU    float64 `json:"foreign_cpu"`
 	LeaderChanges int     `json:"leader_changes"`
 	Duration      int64   `json:"took_ns"` // duration in nanoseconds, including setup and judging
+
+	// LimitUnreached is set if a fault was a quota or another limit that the node stayed below.
+	LimitUnreached bool `json:"limit_unreached,omitempty"`
 
 	Recovery run.RecoveryClass `json:"recovery,omitempty"`
 	// StoreFailure describes the crash, hang or failed recovery of the trial's run, if there was one.
@@ -64,6 +67,12 @@ func (t Trial) Phase(name string) (run.Phase, bool) {
 		return run.Phase{}, false
 	}
 	return t.Phases[i], true
+}
+
+// Span returns the period of one of the trial's phases, or the zero value if it has no such phase.
+func (t Trial) Span(phase string) run.Span {
+	p, _ := t.Phase(phase)
+	return run.Span{Start: p.Start, End: p.End}
 }
 
 // ownSuspects filters the suspected causes that the diagnosis found in a run with several trials. It returns those that

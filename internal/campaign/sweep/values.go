@@ -26,6 +26,7 @@ func (d *Design) queries() (all []metric.Query) {
 		}
 	}
 	add(d.Metric.errorsQuery())
+	add(Downtime.Query)
 	return all
 }
 
@@ -117,12 +118,21 @@ func (d *Design) incompleteValueNotes(trials []Trial) (notes []string) {
 		add(f.String(), f.whyMissing)
 		add(f.String(), f.whyLowerBound)
 		add(f.String(), f.whyDistorted)
+		add(f.String(), f.whyTooFewClients)
 	}
+	add("the verdict", whyInconclusive)
 	for _, l := range d.Limits {
 		add(l.Text, l.whyUndecided)
 		add(l.Text, l.whyInterferenceDecides)
 	}
 	return notes
+}
+
+func whyInconclusive(v Trial) string {
+	if v.Verdict != run.Inconclusive {
+		return ""
+	}
+	return "inconclusive, although the timings are valid; see the run " + v.Run
 }
 
 func (f Metric) whyMissing(v Trial) string {

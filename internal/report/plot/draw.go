@@ -1,49 +1,77 @@
 package plot
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // curveWidth is the width of a curve's line, in px.
 const curveWidth = 1.6
 
 // draw draws the chart on a canvas of its size.
 func (l *layout) draw(surface canvas) {
-	left := l.x.from
-	right := l.x.to
-	bottom := l.y.from
-	top := l.y.to
-	horizontalLine := func(y float64, s strokeStyle) { surface.line([][2]float64{{left, y}, {right, y}}, s) }
-	verticalLine := func(x float64, s strokeStyle) { surface.line([][2]float64{{x, top}, {x, bottom}}, s) }
-	// write draws lines of text below each other, or from left to right if they are rotated.
-	write := func(x, y float64, lines []string, a anchor, upwards bool) {
-		for _, line := range lines {
-			surface.text(x, y, line, textStyle{colour: textColour, size: fontSize, anchor: a, rotated: upwards})
-			if upwards {
-				x += lineHeight
-			} else {
-				y += lineHeight
-			}
-		}
-	}
 	surface.rect(0, 0, l.width, l.height, "#ffffff", 1)
-	for i, line := range l.title {
+	drawTitle(surface, l.title)
+	l.drawPlot(surface)
+	l.labelX(surface)
+	l.labelY(surface)
+	l.legend.draw(surface, l.legendTop, l.width)
+}
+
+func drawTitle(surface canvas, lines []string) {
+	for i, line := range lines {
 		surface.text(margin, margin+12+17*float64(i), line,
 			textStyle{colour: textColour, size: 14, bold: true, anchor: anchorStart})
 	}
-	for i, v := range l.ticks {
-		verticalLine(l.x.position(v), strokeStyle{colour: gridColour, width: 1})
-		if lines := l.tickLabels[i]; l.rotateTickLabels {
-			write(l.x.position(v)+4-lineHeight*float64(len(lines)-1)/2, bottom+6, lines, anchorEnd, true)
+}
+
+// writeLines draws lines of text below each other, or from left to right if they are rotated.
+func writeLines(surface canvas, x, y float64, lines []string, a anchor, upwards bool) {
+	for _, line := range lines {
+		surface.text(x, y, line, textStyle{colour: textColour, size: fontSize, anchor: a, rotated: upwards})
+		if upwards {
+			x += lineHeight
 		} else {
-			write(l.x.position(v), bottom+16, lines, anchorMiddle, false)
+			y += lineHeight
 		}
 	}
-	for _, v := range l.y.ticks() {
-		if l.IntegerTicksY && v != math.Trunc(v) {
-			continue
+}
+
+func (l *layout) labelX(surface canvas) {
+	for i, v := range l.ticks {
+		x := l.x.position(v)
+		if lines := l.tickLabels[i]; l.rotateTickLabels {
+			writeLines(surface, x+4-lineHeight*float64(len(lines)-1)/2, l.y.from+6, lines, anchorEnd, true)
+		} else {
+			writeLines(surface, x, l.y.from+16, lines, anchorMiddle, false)
 		}
-		horizontalLine(l.y.position(v), strokeStyle{colour: gridColour, width: 1})
-		write(left-6, l.y.position(v)+4, []string{formatTick(v)}, anchorEnd, false)
 	}
+	writeLines(surface, (l.x.from+l.x.to)/2, l.xLabelY, l.xLabel, anchorMiddle, false)
+}
+
+func (l *layout) labelY(surface canvas) {
+	for _, v := range l.yTicks() {
+		writeLines(surface, l.x.from-6, l.y.position(v)+4, []string{formatTick(v)}, anchorEnd, false)
+	}
+	writeLines(surface, margin+8, (l.y.from+l.y.to)/2, l.yLabel, anchorMiddle, true)
+}
+
+func (l *layout) yTicks() []float64 {
+	return slices.DeleteFunc(l.y.ticks(), func(v float64) bool { return l.IntegerTicksY && v != math.Trunc(v) })
+}
+
+// drawPlot draws everything but text.
+func (l *layout) drawPlot(surface canvas) {
+	left, right := l.x.from, l.x.to
+	bottom, top := l.y.from, l.y.to
+	grid := strokeStyle{colour: gridColour, width: 1}
+	for _, v := range l.ticks {
+		surface.line([][2]float64{{l.x.position(v), top}, {l.x.position(v), bottom}}, grid)
+	}
+	for _, v := range l.yTicks() {
+		surface.line([][2]float64{{left, l.y.position(v)}, {right, l.y.position(v)}}, grid)
+	}
+
 	for _, r := range l.References {
 		r.draw(surface, left, right, l.y.position(r.Y), l.y.position(r.Low), l.y.position(r.High))
 	}
@@ -59,39 +87,59 @@ func (l *layout) draw(surface canvas) {
 		l.drawLine(surface, i)
 	}
 	surface.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, strokeStyle{colour: "#57606a", width: 1})
-	write((left+right)/2, l.xLabelY, l.xLabel, anchorMiddle, false)
-	write(margin+8, (top+bottom)/2, l.yLabel, anchorMiddle, true)
-	for _, e := range l.legend {
-		e.drawKey(surface, e.y-4)
-		write(margin+legendKeyWidth+6, e.y, e.lines, anchorStart, false)
-	}
 }
 
 // drawLine draws the line with the given index, with its marks and error bars.
 func (l *layout) drawLine(surface canvas, index int) {
-	const capWidth = 3 // on each side of an error bar
 	line := l.Lines[index]
 	var path [][2]float64
 	for _, p := range line.Points {
 		x := l.x.position(p.X) + l.sidewaysOffset(index, p.X)
 		y := l.y.position(p.Y)
 		path = append(path, [2]float64{x, y})
+
 		if p.High > 0 {
-			low := l.y.position(p.Low)
-			high := l.y.position(p.High)
-			solid := Style{Colour: line.Colour}.stroke(1)
-			surface.line([][2]float64{{x - capWidth, low}, {x + capWidth, low}}, solid)
-			surface.line([][2]float64{{x, low}, {x, high}}, solid)
-			surface.line([][2]float64{{x - capWidth, high}, {x + capWidth, high}}, solid)
+			l.drawErrorBar(surface, x, p, line.Colour)
 		}
-		line.drawMark(surface, x, y)
+		if p.Trials == nil {
+			line.drawMark(surface, x, y)
+		}
+		for _, value := range p.Trials {
+			line.drawMark(surface, x, l.y.position(value))
+		}
+		if p.IsLowerBound {
+			line.drawUpArrow(surface, x, y)
+		}
+		if p.HasFailover {
+			drawRing(surface, x, y)
+		}
 	}
-	for _, i := range line.Bounds {
-		line.drawUpArrow(surface, path[i][0], path[i][1])
-	}
+
 	if (l.Categories == nil || line.JoinPoints) && len(path) > 1 {
 		surface.line(path, line.stroke(curveWidth))
 	}
+}
+
+// drawErrorBar draws a point's interval at x. An end beyond the axis gets no cap.
+func (l *layout) drawErrorBar(surface canvas, x float64, p Point, colour string) {
+	const capWidth = 3 // on each side
+	solid := Style{Colour: colour}.stroke(1)
+	surface.line([][2]float64{{x, l.y.position(p.Low)}, {x, l.y.position(p.High)}}, solid)
+	for _, end := range []float64{p.Low, p.High} {
+		if y := l.y.position(end); l.y.covers(end) {
+			surface.line([][2]float64{{x - capWidth, y}, {x + capWidth, y}}, solid)
+		}
+	}
+}
+
+func drawRing(surface canvas, x, y float64) {
+	const radius, corners = 6.5, 16
+	var ring [][2]float64
+	for i := range corners + 1 {
+		sin, cos := math.Sincos(2 * math.Pi * float64(i) / corners)
+		ring = append(ring, [2]float64{x + radius*cos, y + radius*sin})
+	}
+	surface.line(ring, strokeStyle{colour: textColour, width: 1})
 }
 
 // drawUpArrow marks the point at x and y as a lower bound.
@@ -123,7 +171,7 @@ func (l *layout) sidewaysOffset(index int, x float64) float64 {
 	if !hasErrorBars {
 		return 0
 	}
-	step := math.Min(maxStep, maxSpread/count)
+	step := min(maxStep, maxSpread/count, (l.x.to-l.x.from)/40)    // A small plot has less room.
 	first := math.Max(-step*(count-1)/2, l.x.from-l.x.position(x)) // No point moves to the left of the y axis.
 	return first + rank*step
 }

@@ -31,13 +31,8 @@ type layout struct {
 	rotateTickLabels bool       // whether the tick labels are rotated by 90 degrees
 	xLabel           []string
 	xLabelY          float64
-	legend           []legendEntry
-}
-
-type legendEntry struct {
-	lines   []string
-	drawKey func(surface canvas, y float64) // draws the sample of the line at the height y
-	y       float64
+	legend           legend
+	legendTop        float64
 }
 
 func textWidth(s string) float64 { return letterWidth * float64(utf8.RuneCountInString(s)) }
@@ -73,16 +68,7 @@ func formatTick(v float64) string {
 
 func (c Chart) computeLayout() *layout {
 	l := &layout{Chart: c, width: cmp.Or(c.Width, 720)}
-	var xs, ys []float64
-	for _, line := range c.Lines {
-		for _, p := range line.Points {
-			xs = append(xs, p.X)
-			ys = append(ys, p.Y)
-			if p.High > 0 {
-				ys = append(ys, p.Low, p.High)
-			}
-		}
-	}
+	xs, ys := c.valuesToCover()
 	l.References = nil
 	var offChart []string
 	for _, r := range c.References {
@@ -94,17 +80,11 @@ func (c Chart) computeLayout() *layout {
 	}
 	for _, r := range l.References {
 		ys = append(ys, r.Y)
-		if r.High > 0 {
-			ys = append(ys, r.Low, r.High)
-		}
 	}
 	// The title's font is larger and bold, so about 1.2 times as wide.
 	l.title = wrapText(c.Title, (l.width-2*margin)/1.2, 3)
 	top := margin + 17*float64(len(l.title)) + 8 + thresholdRowHeight*float64(len(c.Thresholds))
 	plotHeight := min(310, 0.65*l.width)
-	if c.IsLinearY {
-		ys = append(ys, 0)
-	}
 	l.y = newAxis(ys, top+plotHeight, top)
 	l.yLabel = wrapText(c.Y, plotHeight, 3)
 	left := 0.0
@@ -119,44 +99,13 @@ func (c Chart) computeLayout() *layout {
 	l.xLabelY = l.y.from + l.placeTicks() + lineHeight + 8
 	l.xLabel = wrapText(c.X, l.x.to-l.x.from, 2)
 	l.height = l.xLabelY + lineHeight*float64(len(l.xLabel)-1) + 4
-	for _, line := range c.Lines {
-		l.addLegendEntry(line.Name, func(surface canvas, y float64) {
-			if c.Categories == nil || line.JoinPoints {
-				surface.line([][2]float64{{margin, y}, {margin + legendKeyWidth, y}}, line.stroke(curveWidth))
-			}
-			line.drawMark(surface, margin+legendKeyWidth/2, y)
-		})
-	}
-	for _, r := range l.References {
-		l.addLegendEntry(r.Name, func(surface canvas, y float64) {
-			r.draw(surface, margin, margin+legendKeyWidth, y, y+4, y-4)
-		})
-	}
-	if slices.ContainsFunc(c.Lines, func(line Line) bool { return len(line.Bounds) > 0 }) {
-		l.addLegendEntry("Lower bound", func(surface canvas, y float64) {
-			Style{Colour: Grey}.drawUpArrow(surface, margin+legendKeyWidth/2, y+6)
-		})
-	}
+	l.legend = l.legendEntries()
 	for _, name := range offChart {
-		l.addLegendEntry(name, func(canvas, float64) {})
+		l.legend = append(l.legend, legendEntry{name, func(canvas, float64, float64) {}})
 	}
-	for _, t := range c.Thresholds {
-		l.addLegendEntry(t.Name, func(surface canvas, y float64) {
-			t.drawBar(surface, margin+3, margin+legendKeyWidth/2, margin+legendKeyWidth-3, y)
-		})
-	}
-	l.height = math.Ceil(l.height + margin)
+	l.legendTop = l.height
+	l.height = l.legend.draw(&svgCanvas{}, l.legendTop, l.width) // A trial drawing finds the end of the legend.
 	return l
-}
-
-// addLegendEntry adds an entry at the bottom of the chart, unless name is empty.
-func (l *layout) addLegendEntry(name string, drawKey func(surface canvas, y float64)) {
-	if name == "" {
-		return
-	}
-	lines := wrapText(name, l.width-2*margin-legendKeyWidth-6, 4)
-	l.legend = append(l.legend, legendEntry{lines, drawKey, l.height + lineHeight + 2})
-	l.height += lineHeight*float64(len(lines)) + 2
 }
 
 // distantSide returns "above" or "below" if the reference is optional and so far from the values that an axis which

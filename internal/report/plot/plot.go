@@ -34,8 +34,7 @@ type Line struct {
 	Name   string
 	Points []Point
 	Style
-	JoinPoints bool  // whether a line joins the points although the x axis has categories
-	Bounds     []int // the indexes of the points that are only lower bounds
+	JoinPoints bool // whether a line joins the points although the x axis has categories
 }
 
 // A Style is the appearance of a line. Its zero value is a solid blue line with dots.
@@ -99,7 +98,12 @@ func (style Style) drawMark(surface canvas, x, y float64) {
 }
 
 // A Point is a value with a confidence interval for Y, from Low to High. Both are 0 if there is no interval.
-type Point struct{ X, Y, Low, High float64 }
+type Point struct {
+	X, Y, Low, High float64
+	Trials          []float64 // if set, these values get the marks, and only the line passes through Y
+	IsLowerBound    bool
+	HasFailover     bool
+}
 
 // A Reference is a horizontal line across the chart, such as a limit or a control. The band from Low to High is its
 // confidence interval; both are 0 if there is none.
@@ -136,6 +140,8 @@ func (a axis) position(v float64) float64 {
 	return a.from + (a.to-a.from)*min(1, max(0, (v-a.min)/(a.max-a.min)))
 }
 
+func (a axis) covers(v float64) bool { return min(a.min, a.max) <= v && v <= max(a.min, a.max) }
+
 // newAxis returns an axis that covers all values. Its scale is logarithmic if the values are positive and differ by
 // more than a factor of five.
 func newAxis(values []float64, from, to float64) axis {
@@ -159,6 +165,34 @@ func newAxis(values []float64, from, to float64) axis {
 	return a
 }
 
+// valuesToCover returns the values that a chart's axes must cover. They follow the measurements, so an interval
+// extends the y axis only a little.
+func (c Chart) valuesToCover() (xs, ys []float64) {
+	const maxExtension = 1.5
+	var intervalEnds []float64
+	for _, line := range c.Lines {
+		for _, p := range line.Points {
+			xs = append(xs, p.X)
+			ys = append(append(ys, p.Y), p.Trials...)
+			if p.High > 0 {
+				intervalEnds = append(intervalEnds, p.Low, p.High)
+			}
+		}
+	}
+	if ys == nil {
+		return nil, nil
+	}
+
+	lowest, highest := slices.Min(ys)/maxExtension, slices.Max(ys)*maxExtension
+	for _, end := range intervalEnds {
+		ys = append(ys, min(max(end, lowest), highest))
+	}
+	if c.IsLinearY {
+		ys = append(ys, 0)
+	}
+	return xs, ys
+}
+
 // ticks returns about six round values within the axis's range, in the direction of the axis.
 func (a axis) ticks() (out []float64) {
 	if a.min > a.max {
@@ -180,8 +214,10 @@ func (a axis) ticks() (out []float64) {
 		}
 		return out
 	}
+	const minDecadeLength = 60 // in px, for ticks between the powers of ten
 	steps := []float64{1, 2, 5}
-	if a.max/a.min > 1000 {
+	decades := math.Log10(a.max / a.min)
+	if isCrowded := math.Abs(a.to-a.from) < minDecadeLength*decades; decades > 3 || (isCrowded && decades > 1.7) {
 		steps = []float64{1}
 	}
 	for decade := math.Pow(10, math.Floor(math.Log10(a.min))); decade <= a.max; decade *= 10 {

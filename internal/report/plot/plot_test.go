@@ -43,3 +43,23 @@ func TestDistantLimitDoesNotStretchTheAxis(t *testing.T) {
 		t.Error("the legend does not name the distant limit")
 	}
 }
+
+func TestWideIntervalDoesNotStretchTheAxis(t *testing.T) {
+	points := []Point{{X: 1, Y: 10, Low: 1e-5, High: 3e7}, {X: 2, Y: 100, Trials: []float64{50, 200}}}
+	if y := (Chart{Lines: []Line{{Points: points}}}).computeLayout().y; y.min < 5 || y.max < 200 || y.max > 400 {
+		t.Errorf("the axis spans %v to %v, for values from 10 to 200", y.min, y.max)
+	}
+}
+
+func TestGridLabelsSharedAxesOnceAndWrapsItsColumns(t *testing.T) {
+	line := Line{Name: "curve", Points: []Point{{X: 1, Y: 2, HasFailover: true}}}
+	column := []Chart{{X: "x", Y: "upper", Lines: []Line{line}}, {X: "x", Y: "lower"}}
+	for width, blocks := range map[float64]int{0: 1, 360: 2} {
+		svg := Grid{Columns: [][]Chart{column, column, column}, Width: width}.SVG()
+		for text, want := range map[string]int{">x<": 3, ">upper<": blocks, ">curve<": 1, ">Failover<": 1, "NaN": 0} {
+			if got := strings.Count(svg, text); got != want {
+				t.Errorf("at the width %v, %s occurs %d times, want %d", width, text, got, want)
+			}
+		}
+	}
+}

@@ -1,4 +1,4 @@
-# Reads and writes of small values, sent to the leader: the default workload of brownout profile
+# Reads and writes of small values: the default workload of brownout profile
 version: 1
 name: profile
 target: {kind: kvserver, nodes: 3}

@@ -14,6 +14,9 @@ import (
 // Notes explains the marks in a profile's table, and says what is missing and how to get it.
 func Notes(r profile.Results) []string {
 	notes := slices.Concat(openNotes(r), markNotes(r))
+	if r.Unfinished {
+		notes = append(notes, "This profile is unfinished. Repeat its command, if need be with a longer --for.")
+	}
 	if r.Shard.Count > 1 {
 		notes = append(notes, "This is shard "+r.Shard.String()+"; brownout merge joins it with the others.")
 	}
@@ -62,6 +65,12 @@ func setupSentences(r profile.Results) (sentences []string) {
 			sentences = append(sentences, sentence)
 		}
 	}
+	if r.Endpoints != "" {
+		sentences = append(sentences, "Routing (workload.endpoints): "+r.Endpoints+".")
+	}
+	if r.EmulatesGC {
+		sentences = append(sentences, "GC pauses were emulated by freezing the node.")
+	}
 	return append(sentences, text.StoreSentences(r.Stores)...)
 }
 
@@ -87,6 +96,7 @@ func openNotes(r profile.Results) []string {
 	var reasons []string
 	for _, open := range []struct{ reason, text string }{
 		{profile.OpenByNoise, "by noise"},
+		{profile.OpenByBusyHost, "by a busy host"},
 		{profile.OpenByVerification, "because the fault cannot be verified there"},
 		{profile.OpenByTimeLimit, unfinished},
 	} {
@@ -177,7 +187,8 @@ func hasFailover(r profile.Results) bool {
 
 // failoverNotes warns if the trials may be too short for the store's failover.
 func failoverNotes(r profile.Results) []string {
-	if notes := shortHoldNotes(r.Settings); notes != nil && slices.Contains(rolesOf(r), profile.Leader) {
+	hasLeader := slices.ContainsFunc(r.Cells, func(c profile.Cell) bool { return c.Role == profile.Leader })
+	if notes := shortHoldNotes(r.Settings); notes != nil && hasLeader {
 		return notes
 	}
 

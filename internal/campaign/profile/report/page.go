@@ -6,30 +6,21 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"brownout/internal/campaign/figure"
 	"brownout/internal/campaign/profile"
 	"brownout/internal/escape"
-	"brownout/internal/report/plot"
 	"brownout/internal/report/theme"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
 )
 
-// Names of the files and the directory that this package writes.
+// Names of the files that this package writes.
 const (
 	PageFile    = "profile.html"
-	FiguresDir  = "figures"
 	MethodsFile = "methods.md"
-)
-
-// Widths of the figures, in px.
-const (
-	chartWidth = 400 // fits a phone, and one column of a two-column paper
-	phoneWidth = 360
 )
 
 //go:embed page.html
@@ -39,13 +30,13 @@ var pageTemplate = template.Must(theme.NewTemplate("page.html").ParseFS(template
 
 // A page holds the data of page.html. It shows one profile, or several side by side.
 type page struct {
-	Header         theme.Header
-	IsComparison   bool
-	Statements     []string // the weaknesses of one profile, or the differences between two
-	Profiles       []pageProfile
-	Overview       figure
-	NarrowOverview template.HTML
-	Cells          []pageCell
+	Header       theme.Header
+	IsComparison bool
+	Statements   []string // the weaknesses of one profile, or the differences between two
+	Profiles     []pageProfile
+	Figure       *figure.Figure
+	Caption      string
+	Cells        []pageCell
 }
 
 // A pageProfile holds the facts about one profile.
@@ -59,9 +50,10 @@ type pageLink struct{ Text, Path string }
 
 // A pageCell is one cell in all profiles.
 type pageCell struct {
-	Anchor, Title string
-	Rows          []pageRow // one for each profile that has the cell
-	Figures       []figure
+	profile.CellID
+	Title   string
+	Rows    []pageRow // one for each profile that has the cell
+	Figures []*figure.Figure
 }
 
 type pageRow struct {
@@ -72,24 +64,22 @@ type pageRow struct {
 	ScenarioPath            string
 }
 
-// A figure is a drawing on the page.
-type figure struct {
-	SVG  template.HTML
-	Path string // of its SVG and PDF files, relative to the page and without an extension
-}
-
-// Write writes a profile's page, figures and methods paragraph into dir.
+// Write writes a profile's tables, page, figures and methods paragraph into dir.
 func Write(dir string, r profile.Results) error {
 	header := theme.Header{Command: "profile", Name: r.Name, Headline: Headline(r), Label: "measured"}
 	if verdict := r.Verdict(); verdict != run.Pass {
 		header.Verdict = verdict
 		header.Label = ""
 	}
+	if r.Unfinished && len(r.Findings) == 0 {
+		header.Verdict = run.Inconclusive
+		header.Label = "unfinished"
+	}
 	p := page{Header: header}
 	if weaknesses := Weaknesses(r); len(weaknesses) > 1 {
 		p.Statements = weaknesses[1:] // The headline is the first.
 	}
-	return p.write(dir, profile.Comparison{Profiles: []profile.Results{r}})
+	return errors.Join(r.WriteTables(dir), p.write(dir, profile.Comparison{Profiles: []profile.Results{r}}))
 }
 
 // WriteComparison writes the page, the figures and the methods paragraphs of several profiles into dir.
@@ -102,31 +92,20 @@ func WriteComparison(dir string, c profile.Comparison) error {
 	return page{Header: header, IsComparison: true, Statements: comparisonNotes(c)}.write(dir, c)
 }
 
-func (p page) write(dir string, c profile.Comparison) (err error) {
-	if err := run.CheckInsideDir(dir, FiguresDir); err != nil {
-		return err
-	}
-	if err := owner.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
-		return err
-	}
-	overview := newOverview(c.Profiles)
-	if p.Overview, err = writeFigure(dir, "profile", overview); err != nil {
-		return err
-	}
-	overview.Width = phoneWidth
-	p.NarrowOverview = template.HTML(overview.SVG())
+func (p page) write(dir string, c profile.Comparison) error {
+	p.Caption = figure.Caption
 	var paragraphs []string
 	for _, r := range c.Profiles {
 		p.Profiles = append(p.Profiles, newPageProfile(dir, r))
 		paragraphs = append(paragraphs, escape.Markdown(methods(r))+"\n")
 	}
 	for _, id := range allCellIDs(c.Profiles) {
-		cell, err := newPageCell(dir, c, id)
-		if err != nil {
-			return err
-		}
-		p.Cells = append(p.Cells, cell)
+		p.Cells = append(p.Cells, newPageCell(dir, c, id))
 	}
+	if err := p.writeFigures(dir, c.Profiles); err != nil {
+		return err
+	}
+
 	var html bytes.Buffer
 	if err := pageTemplate.Execute(&html, p); err != nil {
 		return fmt.Errorf("render %s: %w", PageFile, err)
@@ -161,29 +140,14 @@ func allCellIDs(profiles []profile.Results) (ids []profile.CellID) {
 	return ids
 }
 
-// newPageCell returns the rows of a cell, and writes its charts.
-func newPageCell(dir string, c profile.Comparison, id profile.CellID) (pageCell, error) {
-	section := pageCell{Anchor: id.FileName(), Title: cellTitle(id)}
+func newPageCell(dir string, c profile.Comparison, id profile.CellID) pageCell {
+	section := pageCell{CellID: id, Title: cellTitle(id)}
 	for _, r := range c.Profiles {
 		if cell, ok := r.Cell(id); ok {
 			section.Rows = append(section.Rows, newPageRow(dir, r, cell, c.Pairs))
 		}
 	}
-	for _, chart := range []struct {
-		name string
-		plot.Chart
-	}{{limitCurve.name, newLimitChart(c.Profiles, id)}, {goodputCurve.name, newGoodputChart(c.Profiles, id)}} {
-		if len(chart.Lines) == 0 {
-			continue
-		}
-		chart.Width = chartWidth
-		f, err := writeFigure(dir, id.FileName()+"-"+chart.name, chart)
-		if err != nil {
-			return section, err
-		}
-		section.Figures = append(section.Figures, f)
-	}
-	return section, nil
+	return section
 }
 
 func newPageRow(dir string, r profile.Results, cell profile.Cell, pairs []profile.ThresholdPair) pageRow {
@@ -220,22 +184,4 @@ func relativeLink(dir, path string) string {
 		return path
 	}
 	return filepath.ToSlash(link)
-}
-
-// A drawing is a figure of package plot.
-type drawing interface {
-	SVG() string
-	PDF(io.Writer) error
-}
-
-// writeFigure writes a drawing as SVG and as PDF.
-func writeFigure(dir, name string, d drawing) (figure, error) {
-	var pdf bytes.Buffer
-	if err := d.PDF(&pdf); err != nil {
-		return figure{}, fmt.Errorf("draw %s: %w", name, err)
-	}
-	svg := d.SVG()
-	path := filepath.Join(dir, FiguresDir, name)
-	err := errors.Join(run.WriteFile(path+".svg", []byte(svg)), run.WriteFile(path+".pdf", pdf.Bytes()))
-	return figure{SVG: template.HTML(svg), Path: FiguresDir + "/" + name}, err
 }

@@ -11,8 +11,10 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"brownout/internal/campaign/figure"
 	"brownout/internal/campaign/profile"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/campaign/sweep"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -36,6 +38,12 @@ func harmlessCell(fault profile.Fault, role string) profile.Cell {
 			Intensity: intensity, Trials: 2, Limit: 50e6, Metric: profile.Spread{Median: 5e6, Min: 4e6, Max: 6e6},
 			Goodput: profile.Spread{Median: 1, Min: 0.9, Max: 1},
 		})
+		place := sweep.Place{Axis: fault.Axis(), X: intensity, Fault: fault.Name, Role: role}
+		place.Curve = sweep.Capitalize(role)
+		for _, f := range []sweep.Metric{sweep.NewMetric("p95"), sweep.Goodput} {
+			point := sweep.Point{N: 2, Mid: 5e6, Values: []float64{4e6, 6e6}}
+			cell.Plotted = append(cell.Plotted, sweep.PlacedPoint{Place: place, Point: point, Metric: f})
+		}
 	}
 	if role == profile.Follower {
 		cell.RescuedBy = profile.ByLeavingBehind
@@ -53,7 +61,7 @@ func exampleProfile() profile.Results {
 		},
 	}
 	for _, role := range []string{profile.Leader, profile.Follower} {
-		for _, fault := range profile.Faults {
+		for _, fault := range profile.Faults[:6] {
 			r.Cells = append(r.Cells, harmlessCell(fault, role))
 		}
 	}
@@ -307,7 +315,7 @@ func TestComparisonPageHasBothProfilesAndEveryFigure(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"profile", "leader-delay-limit", "leader-loss-goodput"} {
-		pdf, err := os.ReadFile(filepath.Join(dir, FiguresDir, name+".pdf"))
+		pdf, err := os.ReadFile(filepath.Join(dir, figure.Dir, name+".pdf"))
 		if !bytes.HasPrefix(pdf, []byte("%PDF-")) {
 			t.Errorf("%s is no PDF: %v", name, err)
 		}
@@ -327,7 +335,7 @@ func TestPageOfOneProfileHasItsWeaknessesZonesAndScenarios(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"<li>Bandwidth of 4.1Mbit/s", "failover from 1300", ">21 to 1300ms<", ">from 4.1Mbit/s on<", ">leader<",
+		"<li>Bandwidth of 4.1Mbit/s", "failover from 1300", ">21 to 1300ms<", ">from 4.1Mbit/s on<", ">Leader<",
 		`href="scenarios/leader-delay.yaml"`,
 	} {
 		if !bytes.Contains(page, []byte(want)) {
@@ -336,21 +344,20 @@ func TestPageOfOneProfileHasItsWeaknessesZonesAndScenarios(t *testing.T) {
 	}
 }
 
-func TestChartHasANamedLineForEachProfileThatIsComparable(t *testing.T) {
-	a, b, otherMetric, unmeasured := exampleProfile(), exampleProfile(), exampleProfile(), exampleProfile()
+func TestFigureHasALineForEachProfileAndRoleAndTheMainFaultsFirst(t *testing.T) {
+	a, b := exampleProfile(), exampleProfile()
 	b.Name = "b"
-	otherMetric.Metric = "throughput"
-	unmeasured.Cells[0].Points = nil
-	id := a.Cells[0].CellID
-	lines := newLimitChart([]profile.Results{a, otherMetric, unmeasured, b}, id).Lines
-	if len(lines) != 2 || lines[0].Name != a.Name || lines[1].Name != b.Name {
-		t.Fatalf("lines %+v", lines)
+	columns := plottedPoints([]profile.Results{a, b}).Grid("", a.FigureRows(), nil).Columns
+
+	var names []string
+	for _, line := range columns[0][0].Lines {
+		names = append(names, line.Name)
 	}
-	if point := lines[0].Points[0]; point.Y != 5 || point.Low != 4 || point.High != 6 {
-		t.Errorf("point %+v, want 5 ms within 4 to 6", point)
+	if want := []string{"etcd leader", "etcd follower", "b leader", "b follower"}; !slices.Equal(names, want) {
+		t.Errorf("lines %q, want %q", names, want)
 	}
-	if name := newLimitChart([]profile.Results{a}, id).Lines[0].Name; name != "" {
-		t.Errorf("the only line has the name %q", name)
+	if second := columns[1][0]; second.X != "Bandwidth (Mbit/s)" || !second.ReverseX {
+		t.Errorf("the second column is %+v", second)
 	}
 }
 
@@ -360,24 +367,6 @@ func TestScenarioOfACellSaysWhetherItBreaksTheLimit(t *testing.T) {
 		if got := DescribeExample(r, r.Cells[cell]); !strings.Contains(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}
-	}
-}
-
-func TestOverviewLeavesUntestedIntensitiesBlank(t *testing.T) {
-	cell := exampleProfile().Cells[0]
-	classes := func() (all []int) {
-		for _, r := range newOverviewRow(cell, 0.1).Ranges {
-			all = append(all, r.Class)
-		}
-		return all
-	}
-	want := []int{withinLimitClass, overLimitClass, collapsedClass, rescuedClass}
-	if got := classes(); !slices.Equal(got, want) {
-		t.Errorf("classes %v, want %v", got, want)
-	}
-	cell.Tolerated.State = profile.BelowTested
-	if got := classes(); slices.Contains(got, withinLimitClass) {
-		t.Errorf("classes %v, although no tested intensity was within the limit", got)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"text/tabwriter"
 	"unicode/utf8"
 
 	"brownout/internal/campaign/profile"
@@ -139,20 +140,13 @@ func (l tableLayout) headings(r profile.Results, role string) []string {
 
 // alignColumns pads the columns of a table to equal widths.
 func alignColumns(table [][]string, gap int) (lines []string) {
-	widths := map[int]int{}
+	var aligned strings.Builder
+	w := tabwriter.NewWriter(&aligned, 0, 0, gap, ' ', 0)
 	for _, row := range table {
-		for i, column := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(column))
-		}
+		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
-	for _, row := range table {
-		var line strings.Builder
-		for i, column := range row {
-			fmt.Fprintf(&line, "%-*s", widths[i]+gap, column)
-		}
-		lines = append(lines, strings.TrimRight(line.String(), " "))
-	}
-	return lines
+	_ = w.Flush() // A strings.Builder cannot fail.
+	return strings.Split(strings.TrimSuffix(aligned.String(), "\n"), "\n")
 }
 
 // OutlineText describes the work that a profile has left, for a dry run.

@@ -289,6 +289,7 @@ func methods(r profile.Results) string {
 		"Each trial injected one fault into one node, once the store had recovered from the previous trial, and " +
 			"its intensity was verified.",
 		goodputDefinition(r),
+		"A point of a curve is the mean of its trials, geometric for latency, with Student's 95 % interval.",
 		"A threshold is the intensity at which half of the trials show an effect. Its 95 % interval comes from the " +
 			"posterior of a logistic dose-response curve of unknown steepness, which also chose the next intensity.",
 		fmt.Sprintf("%d of %d trials were valid.", r.ValidTrials, r.Trials),
@@ -308,7 +309,7 @@ func goodputDefinition(r profile.Results) string {
 	}
 
 	if isOwnLoad := r.MaxClients > 0; isOwnLoad {
-		definition += " It is that of the reads or of the writes, whichever fell more."
+		definition += " A collapse is judged on the reads or on the writes, whichever fell more."
 	}
 	return definition + " A trial with a failover did not count as a collapse."
 }

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// stabilityMapFile is the name of the stability map's chart in [FiguresDir], without an extension.
+// stabilityMapFile is the name of the stability map's chart in the directory of figures, without an extension.
 const stabilityMapFile = "stability-map"
 
 // newStabilityChart returns the chart of the stability map: a column for each triggering fault, a mark at each trial's

@@ -2,7 +2,6 @@ package page
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -17,7 +16,7 @@ import (
 func roundToThreeDigits(v float64) float64 { return quantity.RoundToDigits(v, 3) }
 
 // MethodsParagraph returns a methods paragraph for a paper, generated from the runs' manifests and plans.
-func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, error) {
+func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) string {
 	var hosts, targets []string
 	var first run.Manifest
 	seen := map[string]bool{}
@@ -88,33 +87,23 @@ func MethodsParagraph(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (s
 		b.WriteString("In the figures, points at the same value are drawn side by side. ")
 	}
 	if len(r.Zones) > 0 {
-		b.WriteString("A threshold is where a weighted least-squares line through the nearby trials " +
+		b.WriteString("A threshold is where a weighted least-squares line through the medians of nearby settings " +
 			"meets the limit, with Fieller's 95 % confidence interval, widened to at least ±2.5 %; " +
 			"if the metric jumps or can be 0, or no value near the limit was tested, " +
 			"we report the range between the two adjacent tested values. ")
 	}
-	for _, z := range r.Zones {
-		if z.Outliers > 0 {
-			fmt.Fprintf(&b, "For the threshold of “%s” only, a Hampel filter excluded %d of %d trials. ",
-				strings.TrimPrefix(z.Curve+": "+z.Limit, ": "), z.Outliers, z.Runs)
-		}
-	}
-	return strings.TrimSpace(b.String()), nil
+	return strings.TrimSpace(b.String())
 }
 
 // formatTrialCounts formats the number of valid trials per setting, as a range if the settings differ.
 func formatTrialCounts(r sweep.Results) string {
-	if len(r.Settings) == 0 {
+	var counts []int
+	for _, m := range r.Settings {
+		counts = append(counts, m.N)
+	}
+	if counts == nil {
 		return "0"
 	}
-	minN := math.MaxInt
-	maxN := 0
-	for _, m := range r.Settings {
-		minN = min(minN, m.N)
-		maxN = max(maxN, m.N)
-	}
-	if minN == maxN {
-		return fmt.Sprint(minN)
-	}
-	return fmt.Sprintf("%d to %d", minN, maxN)
+	ends := []string{fmt.Sprint(slices.Min(counts)), fmt.Sprint(slices.Max(counts))}
+	return strings.Join(slices.Compact(ends), " to ")
 }

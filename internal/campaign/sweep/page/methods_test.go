@@ -35,11 +35,7 @@ func methodsOfStoredJob(t *testing.T, d *sweep.Design, job sweep.Job) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := MethodsParagraph(d, trials, d.Results(trials, dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return got
+	return MethodsParagraph(d, trials, d.Results(trials, dir))
 }
 
 func TestMethodsParagraphDescribesClusterLoadAndFault(t *testing.T) {

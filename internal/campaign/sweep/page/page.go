@@ -2,103 +2,71 @@
 package page
 
 import (
-	"bytes"
 	"cmp"
 	"embed"
-	"errors"
 	"fmt"
 	"html/template"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"brownout/internal/campaign/figure"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
-	"brownout/internal/report/plot"
 	"brownout/internal/report/theme"
 	"brownout/internal/run"
-	"brownout/internal/run/owner"
 )
 
-// Names of the files and the directory that this package writes into a sweep's directory.
+// Names of the files that this package writes into a sweep's directory.
 const (
 	File        = "sweep.html"
-	FiguresDir  = "figures"
 	MethodsFile = "methods.md"
 )
 
 //go:embed page.html
 var templateFiles embed.FS
 
-var pageTemplate = template.Must(theme.NewTemplate("page.html").Funcs(template.FuncMap{"show": sweep.Format}).
-	ParseFS(templateFiles, "page.html"))
+var pageTemplate = template.Must(theme.NewTemplate("page.html").ParseFS(templateFiles, "page.html"))
 
-// Widths of a chart, in px.
-const (
-	phoneWidth = 360
-	// At paperWidth, the text of a figure is 7 pt when the figure is scaled to one column of a two-column paper.
-	paperWidth = 400
-	// maxPaperCategories is the number of categories that fit into paperWidth. A chart with more spans both columns.
-	maxPaperCategories = 4
-)
+// writeFigures writes the table of points, the figure of latency, goodput and downtime, and a chart for each metric.
+func writeFigures(
+	d *sweep.Design, trials []sweep.Trial, r sweep.Results,
+) (main *figure.Figure, charts []*figure.Figure, err error) {
+	metrics := d.Metrics()
+	rows := []sweep.Metric{metrics[slices.IndexFunc(metrics, sweep.Metric.IsLatency)], sweep.Goodput, sweep.Downtime}
+	for _, f := range rows {
+		if !slices.Contains(metrics, f) {
+			metrics = append(metrics, f)
+		}
+	}
+	points := figure.Points(d.PlacedPoints(metrics, trials))
 
-// A figure is a chart on the page.
-type figure struct {
-	Wide, Narrow template.HTML // the chart as SVG; a phone shows Narrow, because scaling Wide would shrink its text
-	Path         string        // of its SVG and PDF files, relative to the page and without an extension
+	w := figure.Writer{PageDir: r.Dir}
+	main = w.Grid("sweep", points.Grid(figure.Title(r.Name, r.Unfinished), rows, nil))
+	if chart, ok := newStabilityChart(d, r); ok {
+		charts = append(charts, w.Chart(stabilityMapFile, chart))
+	}
+	for _, f := range metrics {
+		if chart, ok := newMetricChart(d, f, points, r); ok {
+			charts = append(charts, w.Chart(fileName(f.String()), chart))
+		}
+	}
+	return main, charts, cmp.Or(w.Err, figure.WriteTable(r.Dir, points))
 }
 
-// writeFigure writes a chart as SVG and PDF in the size for a paper, and returns it in the sizes for the page.
-func writeFigure(dir, name string, chart plot.Chart) (figure, error) {
-	narrow, paper := chart, chart
-	narrow.Width = phoneWidth
-	if len(chart.Categories) <= maxPaperCategories {
-		paper.Width = paperWidth
-	}
-	var pdf bytes.Buffer
-	if err := paper.PDF(&pdf); err != nil {
-		return figure{}, fmt.Errorf("draw %s: %w", name, err)
-	}
-	path := filepath.Join(dir, FiguresDir, name)
-	err := errors.Join(run.WriteFile(path+".svg", []byte(paper.SVG())), run.WriteFile(path+".pdf", pdf.Bytes()))
-	return figure{template.HTML(chart.SVG()), template.HTML(narrow.SVG()), FiguresDir + "/" + name}, err
-}
-
-// Write writes the page, the charts and the methods paragraph into dir.
+// Write writes the tables, the figures, the methods paragraph and the page into dir.
 func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	results := d.Results(trials, dir)
-	methods, err := MethodsParagraph(d, trials, results)
-	if err != nil {
+	main, figures, err := writeFigures(d, trials, results)
+	if err = cmp.Or(err, d.WriteTables(dir, trials)); err != nil {
 		return err
 	}
-	if err := run.CheckInsideDir(dir, FiguresDir); err != nil {
-		return err
-	}
-	if err := owner.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
-		return err
-	}
-	var figures []figure
-	draw := func(name string, chart plot.Chart) error {
-		f, err := writeFigure(dir, name, chart)
-		figures = append(figures, f)
-		return err
-	}
-	if chart, ok := newStabilityChart(d, results); ok {
-		if err := draw(stabilityMapFile, chart); err != nil {
-			return err
-		}
-	}
-	for _, f := range d.Metrics() {
-		if chart, ok := newMetricChart(d, f, trials, results); ok {
-			if err := draw(fileName(f.String()), chart); err != nil {
-				return err
-			}
-		}
-	}
+	methods := MethodsParagraph(d, trials, results)
 	if err := run.WriteFile(filepath.Join(dir, MethodsFile), []byte(escape.Markdown(methods)+"\n")); err != nil {
 		return err
 	}
+
 	var b strings.Builder
 	title := sweep.Capitalize(d.Metric.Title())
 	if d.Metric.Relative {
@@ -107,6 +75,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	data := map[string]any{
 		"Header": newHeader(d, results, title), "Results": results, "Metric": title, "Figures": figures,
 		"Methods": methods, "Zones": DescribeThresholds(d, results), "Runs": trialRows(dir, d, trials),
+		"Main": main, "Caption": figure.Caption,
 	}
 	if err := pageTemplate.Execute(&b, data); err != nil {
 		return fmt.Errorf("render %s: %w", File, err)
@@ -121,6 +90,9 @@ func newHeader(d *sweep.Design, r sweep.Results, metric string) theme.Header {
 	case len(r.Violations) > 0:
 		header.Verdict = run.Violation
 		header.Headline = "The store violated a guarantee in " + quantity.Plural(len(r.Violations), "run") + "."
+	case r.Unfinished:
+		header.Verdict = run.Inconclusive
+		header.Label = "unfinished"
 	case len(r.Missing) > 0:
 		header.Verdict = run.Inconclusive
 		header.Label = "incomplete"
@@ -200,9 +172,6 @@ func DescribeThresholds(d *sweep.Design, r sweep.Results) (out []string) {
 				d.FormatSweptValue(z.NonMonotonicValues[0]))
 		}
 		text += fmt.Sprintf("; n=%d", z.Runs)
-		if z.Outliers > 0 {
-			text += ", " + quantity.Plural(z.Outliers, "outlier") + " excluded"
-		}
 		if hint := d.NarrowingHint(z); hint != "" {
 			text += "; " + hint
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/campaign/figure"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
@@ -93,9 +94,9 @@ func TestPageShowsThresholdsAndWritesValidSVGAndPDFCharts(t *testing.T) {
 			t.Errorf("the page has no %q", want)
 		}
 	}
-	drawn, err := filepath.Glob(filepath.Join(dir, FiguresDir, "*.svg"))
-	if err != nil || len(drawn) != 4 {
-		t.Errorf("figures %q, %v; want 4", drawn, err)
+	drawn, err := filepath.Glob(filepath.Join(dir, figure.Dir, "*.svg"))
+	if err != nil || len(drawn) != 5 {
+		t.Errorf("figures %q, %v; want 5", drawn, err)
 	}
 	for _, name := range drawn {
 		pdf := strings.TrimSuffix(name, ".svg") + ".pdf"
@@ -142,5 +143,21 @@ repeats: 2
 	}
 	if out, err := exec.CommandContext(t.Context(), "node", args...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestStoppedSweepHasItsTablesAndSaysThatItIsUnfinished(t *testing.T) {
+	d, trials := simulateSweep(t, sweepFile)
+	d.IsUnfinished = true
+	for _, done := range []int{0, 2} {
+		dir := t.TempDir()
+		if err := Write(dir, d, trials[:done]); err != nil {
+			t.Fatal(err)
+		}
+		for name, want := range map[string]string{File: "is unfinished", "points.csv": "estimate", "runs.csv": "block"} {
+			if text, err := os.ReadFile(filepath.Join(dir, name)); !bytes.Contains(text, []byte(want)) {
+				t.Errorf("after %d trials, %s lacks %q: %v", done, name, want, err)
+			}
+		}
 	}
 }

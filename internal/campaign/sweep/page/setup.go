@@ -47,7 +47,7 @@ func describeSetup(d *sweep.Design, trials []sweep.Trial) string {
 	case d.Sweep.Stairs > 0:
 		intro = "The following setup is that of the highest load."
 	case d.Sweep.Standing: // The plan has the faults of many trials.
-		faultPhase := phaseOf(trial, "fault")
+		faultPhase := trial.Span("fault")
 		p.Faults = slices.DeleteFunc(p.Faults, func(f plan.Fault) bool {
 			return int64(f.End) <= faultPhase.Start || int64(f.Start) >= faultPhase.End
 		})
@@ -56,7 +56,7 @@ func describeSetup(d *sweep.Design, trials []sweep.Trial) string {
 				return cmp.Compare(a.Start, b.Start)
 			}).Start
 		}
-		baseline := phaseOf(trial, "baseline")
+		baseline := trial.Span("baseline")
 		phases = fmt.Sprintf("The trial had a baseline of %s and a fault phase of %s.",
 			quantity.Time(baseline.End-baseline.Start), quantity.Time(faultPhase.End-faultPhase.Start))
 	}
@@ -67,16 +67,6 @@ func describeSetup(d *sweep.Design, trials []sweep.Trial) string {
 	}
 	sentences = append(sentences, text.LoadSentences(p), phases, timeline)
 	return strings.TrimSpace(strings.Join(sentences, " ")) + " "
-}
-
-// phaseOf returns the trial's phase with the given name, or the zero value if it has none.
-func phaseOf(trial sweep.Trial, name string) run.Phase {
-	for _, phase := range trial.Phases {
-		if phase.Name == name {
-			return phase
-		}
-	}
-	return run.Phase{}
 }
 
 // firstStoredPlan returns a valid trial of the first setting that has one with a readable plan, and that plan. The plan
@@ -122,7 +112,10 @@ func describeOrder(d *sweep.Design, trials []sweep.Trial) string {
 // describeMetrics returns sentences on what each trial contributes to the main metric and to each limit, each followed
 // by a space.
 func describeMetrics(d *sweep.Design, trials []sweep.Trial) string {
-	hasFaultPhase := slices.ContainsFunc(trials, func(t sweep.Trial) bool { return phaseOf(t, "fault").Name != "" })
+	hasFaultPhase := slices.ContainsFunc(trials, func(t sweep.Trial) bool {
+		_, ok := t.Phase("fault")
+		return ok
+	})
 	sentences := "Each trial gave one value of the main metric: " + defineMetric(d.Metric, hasFaultPhase) + ". "
 	for _, limit := range d.Limits {
 		definition := "the main metric"
