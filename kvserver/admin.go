@@ -220,7 +220,7 @@ func (s *server) handleGCPause(_ context.Context, in json.RawMessage) (any, erro
 	if req.LengthNS <= 0 || req.LengthNS > int64(maxGCPause) {
 		return nil, fmt.Errorf("%w: length_ns must be in 1..%d", errBadRequest, int64(maxGCPause))
 	}
-	pause, err := stopTheWorld(time.Duration(req.LengthNS))
+	pause, err := causeGCPause(time.Duration(req.LengthNS))
 	return struct {
 		PauseNS int64 `json:"pause_ns"`
 	}{pause.Nanoseconds()}, err

@@ -1,6 +1,8 @@
 package kvserver
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"runtime"
 	"sync/atomic"
@@ -10,14 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopTheWorld causes a real stop-the-world GC pause of length d. It returns the time from the start of the collection
+// causeGCPause causes a real stop-the-world GC pause of length d. It returns the time from the start of the collection
 // until the pause ended.
 //
 // One thread holds its P (a processor of Go's scheduler) in a raw nanosleep: the scheduler does not know that the
 // thread is in the kernel, and cannot preempt it because its signals are blocked. Another goroutine starts a
 // collection, whose sweep termination must stop every P and so waits for the held one. The runtime reports the wait as
 // a GC pause (/sched/pauses/total/gc:seconds, GODEBUG=gctrace=1).
-func stopTheWorld(d time.Duration) (time.Duration, error) {
+func causeGCPause(d time.Duration) (time.Duration, error) {
 	// Allow only one pause at a time. The lock also blocks changes of GOMAXPROCS. Such a change stops the world too,
 	// which must not happen between blocking the P (a scheduler processor) and starting the collection.
 	procsMu.Lock()
@@ -26,6 +28,24 @@ func stopTheWorld(d time.Duration) (time.Duration, error) {
 		runtime.GOMAXPROCS(2)
 		defer runtime.GOMAXPROCS(1)
 	}
+
+	const maxAttempts = 100
+	for range maxAttempts {
+		if took, err := stopTheWorld(d); !errors.Is(err, errCollectionLate) {
+			return took, err
+		}
+	}
+	return 0, fmt.Errorf("%w in %d attempts", errCollectionLate, maxAttempts)
+}
+
+var errCollectionLate = errors.New("the collection did not start in time")
+
+// maxIdleNaps bounds the wait for the collection to a few milliseconds. If something else stops the world first, such
+// as a heap profile, the collection cannot start until the P is released.
+const maxIdleNaps = 100
+
+// stopTheWorld is one attempt of [causeGCPause].
+func stopTheWorld(d time.Duration) (time.Duration, error) {
 	// Finish any garbage collection first. A collection in progress would wait for the blocked P in one of its
 	// concurrent phases, without stopping the world. Collecting now also leaves too little garbage to trigger another
 	// collection.
@@ -43,7 +63,10 @@ func stopTheWorld(d time.Duration) (time.Duration, error) {
 			uintptr(unsafe.Pointer(&old)), 8, 0, 0)
 		held.Store(true) // from here to the end of the loop there is no preemption point
 		var now, nap unix.Timespec
-		for {
+		for naps := 0; ; naps++ {
+			if naps == maxIdleNaps {
+				until.CompareAndSwap(0, 1) // a time in the past
+			}
 			unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(&now)), 0)
 			nap.Sec = 0
 			nap.Nsec = 20_000
@@ -68,7 +91,9 @@ func stopTheWorld(d time.Duration) (time.Duration, error) {
 		return 0, os.NewSyscallError("clock_gettime", err)
 	}
 	start := now.Nano()
-	until.Store(start + int64(d)) // the pause is measured from here, however late this goroutine was scheduled
+	if !until.CompareAndSwap(0, start+int64(d)) { // the pause is measured from here
+		return 0, errCollectionLate
+	}
 	runtime.GC()
 	return time.Duration(<-ended - start), nil
 }

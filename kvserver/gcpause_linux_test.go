@@ -2,10 +2,13 @@ package kvserver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -16,7 +19,7 @@ func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 	const requested, childEnv = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
 	if os.Getenv(childEnv) != "" {
 		procs := runtime.GOMAXPROCS(0)
-		took, err := stopTheWorld(requested)
+		took, err := causeGCPause(requested)
 		if err != nil || took < requested || runtime.GOMAXPROCS(0) != procs {
 			t.Errorf("stopped for %v, %v, %d CPUs after %d; want %v or more", took, err, runtime.GOMAXPROCS(0),
 				procs, requested)
@@ -32,4 +35,25 @@ func TestStopTheWorldPausesForRequestedTimeWithAnyGOMAXPROCS(t *testing.T) {
 			t.Errorf("with GOMAXPROCS %d: %v\n%s", procs, err, out)
 		}
 	}
+}
+
+// A deadlock here also stops the test's own timer, so go test has to kill the process.
+func TestPauseEndsAlthoughSomethingElseStopsTheWorld(t *testing.T) {
+	var done atomic.Bool
+	var other sync.WaitGroup
+	other.Go(func() {
+		for !done.Load() {
+			runtime.ReadMemStats(new(runtime.MemStats))
+			runtime.Gosched()
+		}
+	})
+
+	for range 30 {
+		took, err := causeGCPause(time.Millisecond)
+		if took < time.Millisecond && !errors.Is(err, errCollectionLate) {
+			t.Errorf("paused for %v: %v", took, err)
+		}
+	}
+	done.Store(true)
+	other.Wait()
 }

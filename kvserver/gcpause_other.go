@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// stopTheWorld is implemented only on Linux.
-func stopTheWorld(time.Duration) (time.Duration, error) {
+// causeGCPause is implemented only on Linux.
+func causeGCPause(time.Duration) (time.Duration, error) {
 	return 0, fmt.Errorf("stop the world: %w", errors.ErrUnsupported)
 }

@@ -9,7 +9,7 @@ import (
 // work on up to GOMAXPROCS CPUs, so a larger share would cost the other nodes more than this node gains.
 func cpusPerNode(cpus, peers int) int { return max(1, (cpus+peers-1)/max(1, peers)) }
 
-// procsMu is held while GOMAXPROCS is changed, and while stopTheWorld blocks a processor of Go's scheduler.
+// procsMu is held while GOMAXPROCS is changed, and while causeGCPause blocks a processor of Go's scheduler.
 var procsMu sync.Mutex
 
 // addProcs adds n to GOMAXPROCS; n may be negative. A goroutine that sleeps in the kernel for a fault keeps its P (a
