@@ -43,10 +43,19 @@ func (d *Design) nextCurveSettings(c Curve, before []Trial) (pending []Setting) 
 		}
 	}
 	add(c.Settings, d.Sweep.Repeats.Least)
+
+	var deciding []Setting
 	for _, l := range d.Limits {
 		points := d.Points(c, l.Metric, before)
 		crossing := FindThreshold(l, points)
 		add(d.informativeSettings(l, crossing, points), d.Sweep.Repeats.Most)
+		for _, p := range crossing.bracket {
+			deciding = append(deciding, p.Setting)
+		}
+	}
+
+	if pending == nil { // With fewer trials, one stall of the host could decide a median.
+		add(deciding, min(MinTrialsForInterval, d.Sweep.Repeats.Most))
 	}
 	return pending
 }
