@@ -19,7 +19,7 @@ const Dir = "figures"
 // Caption explains the marks of all charts.
 const Caption = "From three trials on, a point is their mean, with its 95 % confidence interval (for a count of " +
 	"events, their range). A bar without a cap goes beyond the axis. With fewer trials, each has its own mark. " +
-	"An arrow marks a lower bound, as after timeouts, and a ring a new leader in at least one trial. " +
+	"An arrow marks a lower bound, as after timeouts, and a ring an election in at least one trial. " +
 	"Goodput counts the requests that succeeded within their timeout. " +
 	"Downtime is the longest time in which reads or writes were due and none succeeded."
 

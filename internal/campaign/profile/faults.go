@@ -76,7 +76,7 @@ var Faults = []Fault{
 		follows: FollowsHold,
 	},
 	{
-		Name: "gc", Title: "GC pause each second", Kind: "gc.pause", Unit: "ms",
+		Name: "gc", Title: "periodic GC pause", Kind: "gc.pause", Unit: "ms",
 		params: "on: %s, length: %s, every: 1s", mildest: 5, strongest: fixedIntensity(800),
 	},
 	{

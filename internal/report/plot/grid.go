@@ -16,12 +16,12 @@ type Grid struct {
 
 // Sizes of a [Grid], in px.
 const (
-	pageWidth       = 860 // scaled to 18 cm, it has text of 7 pt
+	pageWidth       = 890 // scaled to 18 cm, it has text of 7 pt
 	gridLabelsWidth = 80
 	minColumnWidth  = 108
 	maxColumnWidth  = 300
 	panelHeight     = 120
-	panelGap        = 18
+	panelGap        = 16
 	gridFootHeight  = 56
 )
 

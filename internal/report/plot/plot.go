@@ -217,7 +217,7 @@ func (a axis) ticks() (out []float64) {
 	const minDecadeLength = 60 // in px, for ticks between the powers of ten
 	steps := []float64{1, 2, 5}
 	decades := math.Log10(a.max / a.min)
-	if isCrowded := math.Abs(a.to-a.from) < minDecadeLength*decades; decades > 3 || (isCrowded && decades > 1.7) {
+	if isCrowded := math.Abs(a.to-a.from) < minDecadeLength*decades; decades > 3 || (isCrowded && decades >= 2) {
 		steps = []float64{1}
 	}
 	for decade := math.Pow(10, math.Floor(math.Log10(a.min))); decade <= a.max; decade *= 10 {
