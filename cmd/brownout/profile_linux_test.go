@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -74,6 +76,11 @@ func checkProfileShowsThatDiskMatters(t *testing.T, profileDir string) {
 		if !isFile(filepath.Join(dir, "merged", file)) {
 			t.Errorf("the profile has no %s", file)
 		}
+	}
+
+	points, err := os.ReadFile(filepath.Join(dir, "merged", "points.csv"))
+	if !bytes.Contains(points, []byte("\nfsync,node,670,ms,max,ns,")) {
+		t.Errorf("the points lack the longest delay: %v\n%s", err, points)
 	}
 
 	results, _ := runForJSON[profile.Results](t, dir, "show", name)

@@ -81,7 +81,7 @@ var Faults = []Fault{
 	},
 	{
 		Name: "lock", Title: "lock hold time", Kind: "lock.hold", Unit: "ms", Rank: OnRequest,
-		params: "on: %s, add: %s", mildest: 0.2, strongest: fixedIntensity(1000),
+		params: "on: %s, add: %s", mildest: 0.2, strongest: longestLockHold,
 	},
 	{
 		Name: "codec", Title: "padding in JSON", Kind: "codec.switch", Unit: "kB", Rank: OnRequest,
@@ -98,6 +98,9 @@ func fixedIntensity(intensity float64) func(time.Duration) float64 {
 func longestDelay(hold time.Duration) float64 {
 	return quantity.RoundToDigits(milliseconds(min(hold*2/3, time.Minute)), 2)
 }
+
+// longestLockHold leaves time to verify several holds of the lock.
+func longestLockHold(hold time.Duration) float64 { return longestDelay(min(hold, time.Minute) / 5) }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Milliseconds()) }
 

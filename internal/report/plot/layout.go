@@ -132,7 +132,7 @@ func (l *layout) placeTicks() float64 {
 			if at := l.x.position(v); at-half >= free && at+half <= l.width &&
 				(!l.IntegerTicksX || v == math.Trunc(v)) {
 				l.ticks, l.tickLabels, free = append(l.ticks, v), append(l.tickLabels,
-					[]string{formatTick(v)}), at+half+2
+					[]string{formatTick(v)}), at+half+4
 			}
 		}
 		return lineHeight
