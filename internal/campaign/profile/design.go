@@ -88,16 +88,17 @@ func New(options Options) (*Design, error) {
 		return nil, err
 	}
 
+	if d.basePlan.Load.Source().Adjustable {
+		d.Endpoints = d.basePlan.Load.Endpoints
+	}
+
 	// The built-in scenario routes requests as the store's own client does. A user's scenario keeps its routing.
 	def, _ := target.Lookup(d.basePlan.Target.Kind)
 	routing := "workload.endpoints=" + def.UsualEndpoints
-	hasUsualRouting := options.Scenario == scenarios.Profiled && def.UsualEndpoints != ""
+	hasUsualRouting := options.Scenario == scenarios.Profiled && def.UsualEndpoints != "" && d.Endpoints != ""
 	if hasUsualRouting && !slices.Contains(options.Overrides, routing) {
 		options.Overrides = append([]string{routing}, options.Overrides...)
 		return New(options)
-	}
-	if d.basePlan.Load.Source().Adjustable {
-		d.Endpoints = d.basePlan.Load.Endpoints
 	}
 
 	d.Name = d.Scenario.Name
