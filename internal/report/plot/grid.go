@@ -16,13 +16,12 @@ type Grid struct {
 
 // Sizes of a [Grid], in px.
 const (
-	pageWidth       = 890 // scaled to 18 cm, it has text of 7 pt
-	gridLabelsWidth = 80
-	minColumnWidth  = 108
-	maxColumnWidth  = 300
-	panelHeight     = 120
-	panelGap        = 16
-	gridFootHeight  = 56
+	pageWidth      = 890 // scaled to 18 cm, it has text of 7 pt
+	minColumnWidth = 108
+	maxColumnWidth = 300
+	panelHeight    = 120
+	panelGap       = 16
+	gridFootHeight = 56
 )
 
 // SVG returns the figure as a self-contained SVG element.
@@ -32,7 +31,7 @@ func (g Grid) SVG() string { return g.drawing().svg() }
 func (g Grid) PDF(w io.Writer) error { return g.drawing().writePDF(w) }
 
 func (g Grid) drawing() drawing {
-	g.Width = cmp.Or(g.Width, min(pageWidth, gridLabelsWidth+maxColumnWidth*float64(len(g.Columns))))
+	g.Width = cmp.Or(g.Width, min(pageWidth, g.labelsWidth()+maxColumnWidth*float64(len(g.Columns))))
 	height := g.draw(&svgCanvas{}) // A trial drawing finds the height.
 	return drawing{title: g.Title, width: g.Width, height: height, draw: func(surface canvas) {
 		surface.rect(0, 0, g.Width, height, "#ffffff", 1)
@@ -44,13 +43,13 @@ func (g Grid) draw(surface canvas) (height float64) {
 	title := wrapText(g.Title, (g.Width-2*margin)/1.2, 3)
 	drawTitle(surface, title)
 
-	room := g.Width - gridLabelsWidth
+	room := g.Width - g.labelsWidth()
 	sideBySide := min(int(room/minColumnWidth), len(g.Columns))
 	columnWidth := room / float64(sideBySide)
 	top := margin + 17*float64(len(title))
 	for columns := range slices.Chunk(g.Columns, sideBySide) {
 		for i, column := range columns {
-			left := gridLabelsWidth + columnWidth*float64(i)
+			left := g.labelsWidth() + columnWidth*float64(i)
 			g.drawColumn(surface, column, left, left+columnWidth-panelGap, top)
 		}
 		top += float64(len(columns[0]))*(panelGap+panelHeight) + gridFootHeight
@@ -72,7 +71,7 @@ func (g Grid) drawColumn(surface canvas, column []Chart, left, right, top float6
 		l.placeTicks()
 		l.drawPlot(surface)
 
-		if left == gridLabelsWidth {
+		if left == g.labelsWidth() {
 			l.yLabel = wrapText(chart.Y, panelHeight+panelGap, 2)
 			l.labelY(surface)
 		}
@@ -82,6 +81,17 @@ func (g Grid) drawColumn(surface canvas, column []Chart, left, right, top float6
 			l.labelX(surface)
 		}
 	}
+}
+
+// labelsWidth returns the room that the names and the ticks of the y axes need.
+func (g Grid) labelsWidth() float64 {
+	var widestTick float64
+	for row := range g.Columns[0] {
+		for _, tick := range newAxis(g.valuesOfRow(row), panelHeight, 0).ticks() {
+			widestTick = max(widestTick, textWidth(formatTick(tick)))
+		}
+	}
+	return margin + 2*lineHeight + widestTick + 10
 }
 
 func (g Grid) valuesOfRow(row int) (values []float64) {
