@@ -97,7 +97,7 @@ var outputCases = map[string][]outputCase{
 		{args: "-n sweep.yaml", begins: `disk: \d+ runs remaining`},
 		{print: printExampleSettings, begins: ` +disk.delay.add 50ms`},
 	},
-	"profile":   {{args: "-n", begins: `kvserver: 12 cells`}},
+	"profile":   {{args: "-n", begins: `kvserver: 14 cells`}},
 	"merge":     {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
 	"hunt":      {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
 	"crashtest": {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},

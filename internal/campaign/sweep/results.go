@@ -66,7 +66,7 @@ func (r SettingResult) FormatMean(unit string) string { return formatBound(r.Mea
 // Spread formats the confidence interval, or the values of the trials if there are just two.
 func (r SettingResult) Spread(unit string) string {
 	switch {
-	case r.AtLeast || r.N == 1:
+	case r.AtLeast || r.N < 2:
 		return ""
 	case r.N < MinTrialsForInterval:
 		return "trials " + Format(r.Values[0], unit) + " and " + Format(r.Values[1], unit)

@@ -39,6 +39,9 @@ var (
 
 var examples = []example{
 	{file: "examples/compose/scenario.yaml", software: "etcd", replicas: "ok"},
+	{file: "examples/failover/failover.yaml", software: kvserver},
+	{file: "examples/failover/slow-failover.yaml", software: kvserver},
+
 	{file: "examples/go-raft/scenario.yaml", software: kvserver},
 	{
 		file: "examples/go-raft/scenario.yaml", variant: "stale-reads", software: kvserver,
@@ -120,6 +123,7 @@ var examples = []example{
 	{file: "examples/whatif/quota.yaml", software: kvserver, command: "whatif", flags: whatifBudgetFlags},
 
 	{file: "sweep/depfast.yaml", software: "etcd", command: "sweep"},
+	{file: "sweep/election-timeout.yaml", software: "etcd", command: "sweep"},
 	{file: "sweep/leader-disk.yaml", software: kvserver, command: "sweep"},
 	{file: "sweep/leader-disk-grid.yaml", software: kvserver, command: "sweep"},
 	{file: "sweep/retry-storm-map.yaml", software: kvserver, command: "sweep"},
