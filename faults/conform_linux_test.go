@@ -35,7 +35,7 @@ func TestAccuracyProvidersAreVerifiedWithinTolerance(t *testing.T) {
 func TestEveryProviderHasAConformanceCase(t *testing.T) {
 	covered := map[string]bool{}
 	for _, g := range providerGroups {
-		for _, c := range g.cases {
+		for _, c := range g.cases() {
 			for provider := range strings.FieldsSeq(c.providers) {
 				covered[c.kind+" by "+provider] = true
 			}
@@ -46,13 +46,13 @@ func TestEveryProviderHasAConformanceCase(t *testing.T) {
 		for _, p := range m.Providers {
 			name := m.Kind + " by " + p.Name
 			if !covered[name] {
-				t.Errorf("providerGroups has no case for %s", name)
+				t.Errorf("kindCases has no case for %s", name)
 			}
 			delete(covered, name)
 		}
 	}
 	for name := range covered {
-		t.Errorf("providerGroups has a case for %s, which does not exist", name)
+		t.Errorf("kindCases has a case for %s, which does not exist", name)
 	}
 }
 
@@ -62,7 +62,7 @@ func (g providerGroup) run(t *testing.T, conform func(*testing.T, faults.Bench, 
 	needs.Host(t, g.needs...)
 	bench := faults.NewBench(faults.Bed{Cluster: g.start(t)})
 
-	for _, c := range g.cases {
+	for _, c := range g.cases() {
 		t.Run(c.kind+" by "+c.providers, func(t *testing.T) {
 			t.Log(c.dose)
 			conform(t, bench, c, g.newSubject(t, bench, c))

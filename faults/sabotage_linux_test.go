@@ -11,6 +11,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/dev/needs"
+	"brownout/internal/plan"
 )
 
 // checkNotVerified measures a fault that has not been injected. It fails the test unless the meter rejects the fault
@@ -29,81 +30,42 @@ func checkNotVerified(
 	}
 }
 
-// An absentFault is measured but never injected, so its meter must not verify it. This is what makes a run inconclusive
-// if its faults had no effect. The intensities are too high for a busy host to imitate.
-type absentFault struct {
-	kind   string
-	params faults.Dose
-	why    string // see checkNotVerified
-}
-
-func checkAbsentFaults(t *testing.T, c *cluster.Cluster, site faults.Site, all []absentFault) {
+// checkAbsentFaults checks the absent faults of the kinds in some subsystems.
+func checkAbsentFaults(t *testing.T, c *cluster.Cluster, site faults.Site, selects func(plan.Subsystem) bool) {
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	for _, f := range all {
-		t.Run(f.kind, func(t *testing.T) {
-			if f.kind == "cpu.pin" {
-				needs.Host(t, needsTwoCPUs)
-			}
-			checkNotVerified(t, bench, f.kind, site, f.params, 300*time.Millisecond, f.why)
-		})
+	for _, row := range kindCases {
+		if !selects(plan.SubsystemOf(row.kind)) {
+			continue
+		}
+		for _, f := range row.absent {
+			t.Run(row.kind, func(t *testing.T) {
+				if f.params.Has("cpus") {
+					needs.Host(t, needsTwoCPUs)
+				}
+				checkNotVerified(t, bench, row.kind, site, f.params, 300*time.Millisecond, f.why)
+			})
+		}
 	}
 }
 
+func isNetwork(s plan.Subsystem) bool { return s == plan.SubsystemNetwork }
+
+func isDisk(s plan.Subsystem) bool { return s == plan.SubsystemDisk }
+
 func TestLiveNetworkFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
-	checkAbsentFaults(t, startCluster(t, 2), linkSite("n1", "n2"), []absentFault{
-		{"net.delay", faults.Dose{"add_ns": 100 * ms}, "not delayed"},
-		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "not limited"},
-		{"net.partition", faults.Dose{}, "not dropped"},
-		{"net.loss", faults.Dose{"percent": 20.0}, "lost"},
-		{"net.loss", faults.Dose{"first": int64(50)}, "not lost"},
-		{"net.duplicate", faults.Dose{"percent": 20.0}, "duplicated"},
-		{"net.reorder", faults.Dose{"percent": 20.0, "add_ns": 5 * ms}, "reordered"},
-		{"net.corrupt", faults.Dose{"percent": 20.0}, "corrupted"},
-		{"net.reset", faults.Dose{"every_ns": 200 * ms}, "not reset"},
-		{"net.halfopen", faults.Dose{"new": "pass"}, "still delivered"},
-		{"net.flood", faults.Dose{"limit_bits_per_s": int64(20e6)}, "of flood traffic (expected"},
-	})
+	checkAbsentFaults(t, startCluster(t, 2), linkSite("n1", "n2"), isNetwork)
 }
 
 func TestLiveDiskFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
-	checkAbsentFaults(t, startCluster(t, 1), siteN1, []absentFault{
-		{"disk.delay", faults.Dose{"op": "write", "add_ns": 500 * ms, "jitter_ns": 20 * ms, "dist": "normal"}, "tolerance"},
-		{"disk.delay", faults.Dose{"op": "fsync", "trace": "200ms, 200ms, 200ms, 400ms"}, "tolerance"},
-		{"disk.hang", faults.Dose{"op": "fsync"}, "returned"},
-		{"disk.hang", faults.Dose{"op": "all"}, "returned"},
-		{"disk.hang", faults.Dose{"op": "write", "each_ns": 500 * ms}, "tolerance"},
-		{"disk.rate", faults.Dose{"op": "write", "limit_bytes_per_s": int64(64 << 10)}, "above the limit"},
-		{"disk.iops", faults.Dose{"op": "all", "limit": int64(20)}, "above the limit"},
-		{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 20.0}, "none of"},
-		{"disk.error", faults.Dose{"op": "open", "errno": "EROFS", "after": int64(3)}, "none of"},
-		{"disk.full", faults.Dose{"free_bytes": int64(8192)}, "none of"},
-		{"disk.full", faults.Dose{"free_bytes": int64(20e6)}, "more space is free"},
-		{"disk.torn", faults.Dose{"prefix": 50.0, "restart_ns": 100 * ms}, "still alive"},
-		{"disk.corrupt", faults.Dose{"percent": 30.0, "bits": int64(3)}, "none of"},
-		{
-			"disk.contend",
-			faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(2)},
-			"the load process is not running",
-		},
-		{"power.loss", faults.Dose{"restart_ns": 100 * ms}, "still alive"},
-	})
+	checkAbsentFaults(t, startCluster(t, 1), siteN1, isDisk)
 }
 
-// The table leaves out the kinds in TestAccuracyFaultsInjectedAtHalfIntensityAreNotVerified, since a meter that rejects
-// half of the intensity also rejects an absent fault.
-func TestLiveCPUMemoryAndProcessFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
+func TestLiveOtherFaultsAreNotVerifiedUnlessInjected(t *testing.T) {
 	t.Parallel()
-	checkAbsentFaults(t, startClusterOnDisk(t, 1), siteN1, []absentFault{
-		{"cpu.pin", faults.Dose{"cpus": "0"}, "n1 may run on CPUs"},
-		{"memory.limit", faults.Dose{"limit_bytes": int64(32 << 20)}, "tolerance"},
-		{"memory.oom", faults.Dose{}, "still alive"},
-		{"memory.stall", faults.Dose{"length_ns": 5000 * ms}, "tolerance"},
-		{"process.term", faults.Dose{}, "still alive"},
-		{"process.restart", faults.Dose{"data": "lost"}, "still alive"},
-		{"process.kill", faults.Dose{}, "still alive"},
-	})
+	isOther := func(s plan.Subsystem) bool { return !isNetwork(s) && !isDisk(s) }
+	checkAbsentFaults(t, startClusterOnDisk(t, 1), siteN1, isOther)
 }
 
 // The meter must count crashes per node: over a few rounds, two nodes crash nearly as often in total as three should.
