@@ -62,8 +62,6 @@ func (p *actionPlayer) runTriggered(ctx context.Context, a plan.Action) {
 		}
 		return
 	}
-	n.triggeredActions.Add(1)
-	defer n.triggeredActions.Add(-1)
 	go w.release(outcome.Node)
 	unblocked := make(chan struct{})
 	unblock := sync.OnceValue(func() time.Duration {

@@ -97,15 +97,6 @@ func (p *actionPlayer) markEnded(a plan.Action) {
 	}
 }
 
-// Acting reports whether an action is running.
-func (n *Nemesis) Acting() bool {
-	if n.triggeredActions.Load() > 0 || !n.actionMu.TryLock() {
-		return true
-	}
-	n.actionMu.Unlock()
-	return false
-}
-
 // lockMembersFor keeps the actions that restart, add or remove nodes from overlapping. For other kinds it does nothing.
 func (n *Nemesis) lockMembersFor(kind string) (unlock func()) {
 	if kind != plan.NodeRestart && kind != plan.MemberAdd && kind != plan.MemberRemove {

@@ -68,9 +68,8 @@ type Nemesis struct {
 	addMu    sync.Mutex // held from the check of a new fault's name until its registration
 	actionMu sync.Mutex // held during an action without a trigger, so that only one of them runs at a time
 	// membersMu is held during an action that restarts, adds or removes nodes. It is locked after actionMu.
-	membersMu        sync.Mutex
-	triggeredActions atomic.Int32 // the number of running actions that a trigger has started
-	healedAt         sync.Map     // maps a node's name to the time.Time at which a fault was last healed there
+	membersMu sync.Mutex
+	healedAt  sync.Map // maps a node's name to the time.Time at which a fault was last healed there
 
 	mu              sync.Mutex
 	emitMu          sync.Mutex
