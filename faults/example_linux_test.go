@@ -13,6 +13,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/faults/internal/fault"
+	"brownout/faults/internal/fault/evidencetest"
 	"brownout/faults/internal/nemesis"
 	"brownout/internal/clock"
 	"brownout/internal/plan"
@@ -20,31 +21,48 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// This file adds a fault in the way that CONTRIBUTING.md explains: process.nice, which lowers the scheduling priority
-// of a node's threads. For a real fault, niceKind would be a row of plan.Kinds, and niceMechanism a row of its family's
-// table.
+// This file follows steps 1 to 3 of "Adding a fault" in CONTRIBUTING.md, for process.nice. A real fault has each part
+// in the file that its comment names, and needs the other steps too.
 
-// niceKind declares the fault's name and parameters. Scenario validation, the schema, the docs and doctor are derived
-// from such a declaration.
+// niceKind would be a row in internal/plan/kinds_process.go.
 var niceKind = plan.Kind{
-	Name: "process.nice", Doc: "have the kernel prefer other programs to a node's",
-	Providers:    []string{"setpriority"},
-	Mechanism:    "the nice value of each of the node's threads",
-	Probe:        "the nice values that the kernel says they have",
-	SelectorForm: plan.OnNodes, Params: []plan.Param{
-		{Name: "by", Type: plan.Count, Required: true, Min: "1", Max: "19", Worse: plan.HigherIsWorse, Doc: "levels, of which each costs a tenth of the CPU time that others want, too"},
-	},
+	Name:         "process.nice",
+	Doc:          "lower the scheduling priority of a node's threads",
+	Subsystem:    plan.SubsystemCPU,
+	Effects:      func(plan.Params) plan.Effects { return plan.StarvesProcess },
+	Culprit:      "cpu",
+	Providers:    []plan.Provider{{Name: "setpriority", Needs: "`CAP_SYS_NICE`"}},
+	Mechanism:    "brownout sets the nice value of each of the node's threads",
+	Probe:        "brownout reads each thread's nice value from the kernel",
+	SelectorForm: plan.OnNodes,
+	Params: []plan.Param{{
+		Name:     "by",
+		Type:     plan.Count,
+		Unit:     "levels",
+		Required: true,
+		Min:      "1",
+		Max:      "19",
+		Worse:    plan.HigherIsWorse,
+		Doc:      "the nice value that the threads get",
+	}},
 }
 
-// niceMechanism names the fault's provider, its meter, and the intensities at which `brownout calibrate` measures it.
+// niceMechanism would be a row in faults/internal/process/faults_linux.go, with that family's Bench. The provider and
+// the meter would be beside it, in nice_linux.go.
 var niceMechanism = fault.Mechanism[fault.Bench]{
-	Kind: "process.nice", Meter: newNiceMeter,
-	Providers:   []fault.ProviderSpec[fault.Bench]{fault.NewProviderSpec("setpriority", func(b *fault.Bench) faults.Provider { return &niceProvider{b} })},
-	Calibration: fault.Calibration[fault.Bench]{Hold: time.Second, Doses: []faults.Dose{{"by": int64(5)}, {"by": int64(19)}}},
+	Kind:      "process.nice",
+	Meter:     newNiceMeter,
+	Providers: []fault.ProviderSpec[fault.Bench]{fault.NewProviderSpec("setpriority", newNiceProvider)},
+	Calibration: fault.Calibration[fault.Bench]{
+		Hold:  time.Second,
+		Doses: []fault.Dose{{"by": int64(5)}, {"by": int64(19)}},
+	},
 }
 
 // A niceProvider injects process.nice.
 type niceProvider struct{ b *fault.Bench }
+
+func newNiceProvider(b *fault.Bench) fault.Provider { return &niceProvider{b} }
 
 // Probe reports whether this host supports the fault. Healing lowers the nice value again, which needs a capability.
 func (*niceProvider) Probe(context.Context) error {
@@ -53,13 +71,13 @@ func (*niceProvider) Probe(context.Context) error {
 		return fmt.Errorf("read capabilities: %w", err)
 	}
 	if caps[0].Effective&(1<<unix.CAP_SYS_NICE) == 0 {
-		return &faults.Unsupported{What: "process.nice", Why: "CAP_SYS_NICE is missing", Cure: "run as root"}
+		return &fault.Unsupported{What: "process.nice", Why: "CAP_SYS_NICE is missing", Cure: "run as root"}
 	}
 	return nil
 }
 
 // Inject applies the fault to all nodes of a site, or to none.
-func (p *niceProvider) Inject(ctx context.Context, site faults.Site, d faults.Dose) (faults.Injection, error) {
+func (p *niceProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	nodes, err := p.b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
@@ -74,7 +92,7 @@ func (p *niceProvider) Inject(ctx context.Context, site faults.Site, d faults.Do
 // A niceInjection is an active process.nice fault. It holds the affected nodes.
 type niceInjection []*cluster.Node
 
-func (ns niceInjection) Set(_ context.Context, d faults.Dose) error {
+func (ns niceInjection) Set(_ context.Context, d fault.Dose) error {
 	return ns.setNice(int(d.Float("by")))
 }
 func (ns niceInjection) Heal(context.Context) error { return ns.setNice(0) }
@@ -86,35 +104,33 @@ func (ns niceInjection) setNice(level int) error {
 // A niceMeter measures process.nice independently of the provider.
 type niceMeter struct{ nodes []*cluster.Node }
 
-func newNiceMeter(b *fault.Bench, site faults.Site, _ faults.Dose) (faults.Meter, error) {
+func newNiceMeter(b *fault.Bench, site fault.Site, _ fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	return &niceMeter{nodes}, err
 }
 
-func (m *niceMeter) Baseline(context.Context) (faults.Reading, error) { return faults.Reading{}, nil }
+func (m *niceMeter) Baseline(context.Context) (fault.Reading, error) { return fault.Reading{}, nil }
 
-func (m *niceMeter) Measure(_ context.Context, d faults.Dose) (faults.Reading, faults.Answer, error) {
-	return m.checkNiceValues(int(d.Float("by")))
-}
-
-func (m *niceMeter) Healed(context.Context) (faults.Reading, faults.Answer, error) {
-	return m.checkNiceValues(0)
-}
-func (m *niceMeter) Close() error { return nil }
-
-// checkNiceValues compares the nice value of every thread, as the kernel reports it, with want.
-func (m *niceMeter) checkNiceValues(want int) (faults.Reading, faults.Answer, error) {
-	n, off := 0, 0
+func (m *niceMeter) Measure(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	var samples niceSamples
 	err := eachThread(m.nodes, func(tid int) error {
-		got, err := unix.Getpriority(unix.PRIO_PROCESS, tid) // the system call returns 20 minus the nice value
-		if n++; err == nil && 20-got != want {
-			off++
+		priority, err := unix.Getpriority(unix.PRIO_PROCESS, tid)
+		if err == nil {
+			samples.NiceValues = append(samples.NiceValues, 20-priority) // see getpriority(2)
 		}
 		return err
 	})
-	seen := faults.Reading{Values: map[string]any{"n": n, "off": off}}
-	return seen, faults.Answer{Yes: n > 0 && off == 0, Why: fmt.Sprintf("%d of %d threads have the nice value %d", n-off, n, want)}, err
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	return fault.Judge(judgeNice, samples, d)
 }
+
+func (m *niceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	return m.Measure(ctx, fault.Dose{"by": int64(0)})
+}
+
+func (m *niceMeter) Close() error { return nil }
 
 func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 	for _, n := range nodes {
@@ -134,8 +150,38 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 	return nil
 }
 
-// The code above is all that a new fault needs. The nemesis then selects its nodes, and injects, measures, heals and
-// verifies it. This test is not parallel, because it changes plan.Kinds.
+// niceSamples and judgeNice would be in nice_evidence.go, and their test in nice_evidence_test.go.
+type niceSamples struct{ NiceValues []int }
+
+// judgeNice requires the requested nice value of every thread. It does no I/O.
+func judgeNice(s niceSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	threads := len(s.NiceValues)
+	if threads == 0 {
+		return fault.Reading{}, fault.Answer{}, &fault.InconclusiveError{Why: "the node has no threads"}
+	}
+
+	want := int(d.Float("by"))
+	others := slices.DeleteFunc(slices.Clone(s.NiceValues), func(value int) bool { return value == want })
+	why := fmt.Sprintf("%d of %d threads have the nice value %d", threads-len(others), threads, want)
+	return fault.Reading{Values: map[string]any{"n": threads}}, fault.Answer{Yes: len(others) == 0, Why: why}, nil
+}
+
+func TestNiceIsVerifiedOnlyIfEveryThreadHasTheValue(t *testing.T) {
+	for _, tt := range []struct {
+		values []int
+		want   evidencetest.Want
+	}{
+		{[]int{10, 10}, evidencetest.Want{Verdict: evidencetest.Yes}},
+		{[]int{10, 9}, evidencetest.Want{Verdict: evidencetest.No, Why: "1 of 2"}},
+		{nil, evidencetest.Want{Verdict: evidencetest.Unknown}},
+	} {
+		reading, answer, err := judgeNice(niceSamples{tt.values}, fault.Dose{"by": int64(10)})
+		tt.want.Check(t, reading, answer, err)
+	}
+}
+
+// The nemesis selects the nodes of the new fault, and injects, measures, heals and verifies it. This test is not
+// parallel, because it changes plan.Kinds.
 func TestLiveCustomFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	savedKinds := plan.Kinds
 	plan.Kinds = append(slices.Clone(savedKinds), niceKind)
@@ -145,7 +191,10 @@ func TestLiveCustomFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.MechanismTable), niceMechanism)),
 		bed.Clock,
 		bed.Seed, bed.Emit)
-	f := plan.Fault{ID: "f1", Kind: "process.nice", On: "one follower", Start: 900 * time.Millisecond, End: 1300 * time.Millisecond, Params: faults.Dose{"by": int64(10)}}
+	f := plan.Fault{
+		ID: "f1", Kind: "process.nice", On: "one follower", Start: 900 * time.Millisecond,
+		End: 1300 * time.Millisecond, Params: fault.Dose{"by": int64(10)},
+	}
 	if err := errors.Join(n.Play(t.Context(), []plan.Fault{f}), n.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/cluster"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 func TestFaultImplementationsMatchTheNamesDeclaredInThePlanPackage(t *testing.T) {
@@ -46,6 +48,28 @@ func TestEveryFaultImplementationHasIntensitiesAndADurationForCalibration(t *tes
 			if len(trial.Doses) == 0 || trial.Hold <= 0 {
 				t.Errorf("%s by %s is calibrated at %v, held for %v", m.Kind, s.Name, trial.Doses, trial.Hold)
 			}
+		}
+	}
+}
+
+// Validation reads the disks from package plan, because it must also work on systems other than Linux.
+func TestProvidersGetTheDiskThatThePlanPackageDeclares(t *testing.T) {
+	for _, k := range plan.Kinds {
+		for _, p := range k.Providers {
+			got := Needs([]plan.Fault{{Kind: k.Name, Provider: p.Name, Params: plan.Params{"op": "fsync"}}})
+			if (got.Disk == cluster.DiskSlowFS) != (p.Disk == plan.OnSlowFS) ||
+				got.Loop != (p.Disk == plan.OnLoopDevice) {
+				t.Errorf("%s by %s gets %+v, but declares the disk %d", k.Name, p.Name, got, p.Disk)
+			}
+		}
+	}
+}
+
+// Package plan cannot import the constants.
+func TestKindsNameCulpritsOfTheDiagnosis(t *testing.T) {
+	for _, k := range plan.Kinds {
+		if k.Culprit != "" && !slices.Contains(run.Culprits, k.Culprit) {
+			t.Errorf("%s has the culprit %q, want one of %q", k.Name, k.Culprit, run.Culprits)
 		}
 	}
 }

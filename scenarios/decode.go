@@ -135,7 +135,7 @@ func (s *spec) summarizeFields() string {
 
 // summarizeOneOf describes the fields of s.oneOf for an error message.
 func (s *spec) summarizeOneOf() string {
-	if slices.Contains(s.oneOf, "disk.delay") {
+	if slices.Equal(s.oneOf, faultKindNames()) {
 		return "a fault such as disk.delay (see brownout help faults)"
 	}
 	return "one of " + strings.Join(s.oneOf, ", ")

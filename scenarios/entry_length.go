@@ -42,7 +42,7 @@ func decodeFault(entry *yamldoc.Node, cluster clusterScenario) (plan.Fault, erro
 // isPauseWithoutLength reports whether an entry of timeline.faults freezes nodes once, and has no field "length".
 func isPauseWithoutLength(entry *yamldoc.Node) bool {
 	kind, fields := faultKindOf(entry)
-	return kind.Name == "process.pause" && fields.Entry("length") == nil && fields.Entry("every") == nil
+	return kind.MayBeOpenEnded && fields.Entry("length") == nil && fields.Entry("every") == nil
 }
 
 // endsByItself reports whether a scenario accepts an entry of timeline.faults without "for".

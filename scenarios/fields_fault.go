@@ -274,11 +274,11 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if acceptsJitter {
 		sp.scalar.pattern = delayWithJitterPattern
 	}
-	sp.scalar.normalize = func(t string) string { return normalizeParam(k.Name, p, t) }
-	switch name := joinPath(k.Name, p.Name); {
-	case slices.Contains(cpuParams, name):
+	sp.scalar.normalize = func(t string) string { return normalizeParam(p, t) }
+	switch {
+	case p.AllowsCPUs:
 		sp.scalar.pattern = cpuAmountPattern
-	case slices.Contains(rateParams, name):
+	case p.IsPerSecond():
 		sp.scalar.pattern = countPattern + "|" + ratePattern
 	case p.Type == plan.Selector || p.Type == plan.CPUs || p.Type == plan.Ports:
 		sp.scalar.separators = []string{","}
@@ -319,13 +319,13 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 			return fmt.Errorf("%s sets the %s a second time", t, p.Name)
 		}
 		amount, negative := strings.CutPrefix(t, "-")
-		if negative && strings.HasPrefix(k.Name, "clock.") && p.Type != plan.Word {
+		if _, hasDirection := k.Param("direction"); negative && hasDirection && p.Type != plan.Word {
 			return fmt.Errorf("%s is negative; write %s: %s, direction: back", t, p.Name, amount)
 		}
 		v, err := parseParam(p, t)
 		if e, ok := errors.AsType[*quantity.UnitError](err); ok {
 			n, _ := strconv.ParseFloat(e.Number, 64)
-			if n > 1 && n <= 16 && slices.Contains(cpuParams, joinPath(k.Name, p.Name)) {
+			if n > 1 && n <= 16 && p.AllowsCPUs {
 				e.Choices = append(e.Choices, e.Number+" cores")
 			}
 			e.KeepValidChoices(func(c string) bool {

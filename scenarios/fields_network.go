@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -174,23 +173,6 @@ func validateNetwork(n plan.Network) (out []problem) {
 	}
 	if !known {
 		add("profile", "unknown network profile %q", n.Profile)
-	}
-	return out
-}
-
-// validateMTUFaults rejects a net.mtu fault whose size is at least the network's MTU, because no packet can exceed that
-// size.
-func (s *Scenario) validateMTUFaults() (out []problem) {
-	mtu := cmp.Or(s.Network.MTU, defaultMTU)
-	for i, f := range s.Timeline.Faults {
-		if size := int(f.Params.Float("size_bytes")); f.Kind == "net.mtu" && size >= mtu {
-			out = append(out, problem{
-				path:      fmt.Sprintf("timeline.faults[%d].net.mtu.size", i),
-				msg:       fmt.Sprintf("no packet is above %dB, since network.mtu is %d", size, mtu),
-				hint:      fmt.Sprintf("write size: %dB, or network.mtu: %d", mtu-100, maxMTU),
-				dependsOn: []string{"network.mtu"},
-			})
-		}
 	}
 	return out
 }

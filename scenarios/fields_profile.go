@@ -115,7 +115,7 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	switch {
 	case f.Params.Has("idle_ns"):
 		reject("", "a fault with idle cannot have a profile", remedy{"no profile"})
-	case k.Name == "net.rate" && f.Params.Has("trace"):
+	case k.FollowsRateTrace(f.Params):
 		reject("", "the trace already sets the rate over time", remedy{"no profile"})
 	case k.Instant:
 		reject("", fmt.Sprintf("%s is instantaneous and cannot have a profile", k.Name), remedy{"no profile"})

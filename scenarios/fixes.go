@@ -269,7 +269,7 @@ func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) 
 	case fault.Profile != nil:
 		return reject("fault", "", "%s has a profile, so its limit is not constant", f.Fault)
 	}
-	to, err := parseParam(limit, normalizeParam(fault.Kind, limit, f.Params.String("to")))
+	to, err := parseParam(limit, normalizeParam(limit, f.Params.String("to")))
 	if err == nil {
 		err = checkBounds(limit, to)
 	}
@@ -338,7 +338,7 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	if k.Effect == plan.RaisesFaultLimit {
 		kind := s.faultByID(f.Fault).Kind
 		limit, _ := plan.LimitParamOf(kind)
-		to, err := parseParam(limit, normalizeParam(kind, limit, f.Params.String("to")))
+		to, err := parseParam(limit, normalizeParam(limit, f.Params.String("to")))
 		if err != nil {
 			panic(errors.Join(errors.New("scenarios: limit of a checked fix"), err))
 		}

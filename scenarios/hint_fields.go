@@ -394,9 +394,8 @@ func (d *decoder) reportMissingField(n *yamldoc.Node, f field, path string) {
 	if to.path() != "version" { // There is only one version.
 		hint += exampleMark
 	}
-	// No single memory limit suits every store and load, so add a caveat to the example value.
-	if lastFieldName(path) == "memory.limit" {
-		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"
+	if p := f.spec.param; p != nil && p.ExampleCaveat != "" {
+		hint += " " + p.ExampleCaveat
 	}
 	d.offerCorrections("", correction{
 		hint: hint, name: words, example: f.name, addAt: to,

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -89,7 +90,9 @@ func correctionsOfValue(text, path string) (out []correction) {
 		out = append(out, correction{hint: "write " + short, addAt: keyLocation{parent: path}, value: scalarNode(short)})
 	}
 	parent := strings.TrimSuffix(path, "."+name)
-	if amount, ok := strings.CutPrefix(text, "-"); ok && strings.HasPrefix(lastFieldName(parent), "clock.") {
+	kind, _ := plan.LookupKind(lastFieldName(parent))
+	_, hasDirection := kind.Param("direction")
+	if amount, ok := strings.CutPrefix(text, "-"); ok && hasDirection {
 		setAmount := correction{addAt: keyLocation{parent: path}, value: scalarNode(amount)}
 		setDirection := correction{addAt: keyLocation{parent, "direction"}, value: scalarNode("back")}
 		out = append(out, correction{

@@ -65,7 +65,7 @@ func (s Scenario) withGraphsPlaced() Scenario {
 	s.Timeline.Faults = slices.Clone(s.Timeline.Faults)
 	for i := range s.Timeline.Faults {
 		f := &s.Timeline.Faults[i]
-		if f.Kind != plan.Partition {
+		if k, _ := plan.LookupKind(f.Kind); k.SelectorForm != plan.OnPartition {
 			continue
 		}
 		f.Params = f.Params.Clone()

@@ -136,9 +136,8 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 			r.Params[p.Key()] = v
 		}
 	}
-	// A cgroup freezer cannot stop only some of a node's processes.
-	if f.Kind == "process.pause" && f.Params.Has("process") {
-		r.Provider = "sigstop"
+	if k.ProviderFor != nil {
+		r.Provider = cmp.Or(k.ProviderFor(f.Params), r.Provider)
 	}
 	for _, p := range k.Params {
 		if words := r.Params.String(p.Name); p.Type == plan.Selector && words != "" {

@@ -82,23 +82,16 @@ func joinList(n *yamldoc.Node, separators []string) (string, bool) {
 }
 
 // Fault parameters that accept more spellings than other parameters of their type. Each is listed as KIND.NAME.
-var (
-	// cpuParams lists percentages that may also be written as a number of CPUs. 100% is one CPU, so 500m is 50%.
-	cpuParams = []string{"cpu.quota.percent", "neighbour.noisy.cpu"}
-	// rateParams lists counts that may also be written as rates per second.
-	rateParams = []string{"disk.iops.limit", "disk.contend.rate"}
-)
-
 // normalizeParam converts the value of a fault parameter to the unit and spelling that the parameter's type expects.
-func normalizeParam(kind string, p plan.Param, t string) string {
-	switch name := joinPath(kind, p.Name); {
-	case slices.Contains(cpuParams, name):
+func normalizeParam(p plan.Param, t string) string {
+	switch {
+	case p.AllowsCPUs:
 		return quantity.AsCPUPercent(t)
-	case slices.Contains(rateParams, name):
+	case p.IsPerSecond():
 		if r, err := quantity.ParseRate(t); err == nil && r.OfMax == 0 {
 			return strconv.FormatFloat(r.PerS, 'f', -1, 64)
 		}
-	case name == plan.GRPCError+".code":
+	case slices.Equal(p.Words, plan.GRPCCodes):
 		return normalizeGRPCCode(t)
 	case p.Type == plan.BitRate:
 		return quantity.AsBitRate(t)

@@ -188,7 +188,7 @@ func (t Timeline) withDefaultDowntimes() Timeline {
 			t.Faults[i].For = cmp.Or(f.For, neverRestartFaultDuration)
 			continue
 		}
-		if restart, ok := k.Param("restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) &&
+		if restart, ok := k.Param("restart"); ok && (f.When != nil || k.RestartsByDefault) &&
 			f.length() == 0 {
 			t.Faults[i].Params = plan.Params{restart.Key(): int64(defaultDowntime)}
 			maps.Copy(t.Faults[i].Params, f.Params)

@@ -92,7 +92,6 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.validatePlainDisk()...)
 	out = append(out, s.validateCompose()...)
 	out = append(out, validateNetwork(s.Network)...)
-	out = append(out, s.validateMTUFaults()...)
 	out = append(out, s.validateCallees()...)
 	out = append(out, s.validateResources()...)
 	out = append(out, s.Workload.validate()...)
@@ -100,12 +99,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.validateClientAPI()...)
 	out = append(out, s.validateEndpoints()...)
 	out = append(out, s.Timeline.validate(s.selectorCluster())...)
-	for i, f := range s.Timeline.Faults {
-		for _, p := range f.validateAgainstTargetConfig(s.Target.Config) {
-			p.path = fmt.Sprintf("timeline.faults[%d].%s", i, p.path)
-			out = append(out, p)
-		}
-	}
+	out = append(out, s.validateFaultsAgainstSetup()...)
 	out = append(out, s.validateEntryNames()...)
 	out = append(out, s.validateTriggers()...)
 	out = append(out, s.validateLoadEntries()...)

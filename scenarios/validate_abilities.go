@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"brownout/internal/plan"
+	"brownout/internal/run"
 	"brownout/internal/selector"
 	"brownout/internal/target"
 )
@@ -50,10 +51,10 @@ var exampleFunctions = map[string]struct{ locked, encoder string }{
 // alternativeTo returns what to use instead of a kind of fault that the target cannot inject into itself.
 func (t *Target) alternativeTo(k plan.Kind, on string) string {
 	var function string
-	switch k.Name {
-	case "lock.hold", "lock.convoy":
+	switch k.Culprit {
+	case run.CulpritLocks:
 		function = exampleFunctions[t.Kind].locked
-	case "codec.switch":
+	case run.CulpritSerialization:
 		function = exampleFunctions[t.Kind].encoder
 	default:
 		return k.Alternative

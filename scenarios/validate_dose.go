@@ -2,40 +2,27 @@ package scenarios
 
 import (
 	"cmp"
-	"fmt"
 
 	"brownout/internal/plan"
 )
 
-// validateAgainstTargetConfig rejects a fault that would have no effect, or could not be verified, on a target with the
-// settings in config.
-func (f *Fault) validateAgainstTargetConfig(config map[string]string) []problem {
-	p := f.Params
-	configured := cmp.Or(config["codec"], "binary")
-	switch log := cmp.Or(config["log"], "wal"); {
-	case f.Kind == "lock.hold" && config["lock"] == "lockfree-read" && p.String("which") != "" &&
-		p.String("which") != "apply":
-		return []problem{{
-			path:      joinPath(f.Kind, "which"),
-			msg:       "readers hold no lock where target.config.lock is lockfree-read",
-			remedies:  newRemedies("which: apply"),
-			dependsOn: []string{"target.config"},
-		}}
-	case f.Kind == "codec.switch" && log != "wal":
-		return []problem{{
-			path: f.Kind, msg: fmt.Sprintf("codec.switch can only be verified with log: wal, but "+
-				"target.config.log is %s", log), hint: "write log: wal in target.config",
-			dependsOn: []string{"target.config"},
-		}}
-	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 &&
-		p.Float("fields") == 0:
-		return []problem{{
-			path:     joinPath(f.Kind, "codec"),
-			msg:      fmt.Sprintf("codec.switch would change nothing: the target's codec is %s already", configured),
-			remedies: []remedy{plan.OtherCodec}, dependsOn: []string{"target.config"},
-		}}
+// validateFaultsAgainstSetup rejects the faults that would have no effect, or could not be verified, with the settings
+// of the target and the network.
+func (s *Scenario) validateFaultsAgainstSetup() (out []problem) {
+	setup := plan.Setup{Config: s.Target.Config, MTU: cmp.Or(s.Network.MTU, defaultMTU), MaxMTU: maxMTU}
+	for i, f := range s.Timeline.Faults {
+		k, _ := plan.LookupKind(f.Kind)
+		if k.CheckSetup == nil {
+			continue
+		}
+		for _, found := range k.CheckSetup(f.asWritten(), setup) {
+			p := f.problemOf(found)
+			p.path = joinPath(itemPath("timeline.faults", i), p.path)
+			p.dependsOn = []string{"target.config", "network.mtu"}
+			out = append(out, p)
+		}
 	}
-	return nil
+	return out
 }
 
 // validateFeasibility checks a fault's parameters against each other and against its length. It rejects a fault that no
@@ -44,15 +31,24 @@ func (f *Fault) validateFeasibility(k plan.Kind) (out []problem) {
 	if k.Check == nil {
 		return nil
 	}
-	for _, found := range k.Check(plan.Fault{Kind: f.Kind, End: f.For, Profile: f.Profile, Params: f.Params}) {
-		p := problem{path: joinPath(f.Kind, found.Param), msg: found.Why, hint: found.Hint, remedies: found.Remedies}
-		if found.Param == "" {
-			p.path = f.Kind
-			p.dependsOn = []string{f.Kind}
-		}
-		out = append(out, p)
+	for _, found := range k.Check(f.asWritten()) {
+		out = append(out, f.problemOf(found))
 	}
 	return out
+}
+
+// asWritten returns the fault for its kind's checks, without defaults.
+func (f *Fault) asWritten() plan.Fault {
+	return plan.Fault{Kind: f.Kind, End: f.For, Profile: f.Profile, Params: f.Params}
+}
+
+func (f *Fault) problemOf(found plan.Problem) problem {
+	p := problem{path: joinPath(f.Kind, found.Param), msg: found.Why, hint: found.Hint, remedies: found.Remedies}
+	if found.Param == "" {
+		p.path = f.Kind
+		p.dependsOn = []string{f.Kind}
+	}
+	return p
 }
 
 // validateNewAddress checks address: new, with which a crashed node restarts at a new address.

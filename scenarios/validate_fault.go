@@ -2,17 +2,14 @@ package scenarios
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
-	"brownout/internal/sys/cgroup"
 )
 
 // validate checks one fault of the timeline. The paths of the returned problems are relative to the fault. If mustEnd
@@ -28,12 +25,11 @@ func (f *Fault) validate(cluster selector.Cluster, mustEnd bool) (out []problem)
 	out = append(out, f.validateDuration(k, mustEnd)...)
 	out = append(out, f.validateSpread(k)...)
 	out = append(out, f.validateProfile(k)...)
-	out = append(out, f.validateNetworkParams()...)
-	out = append(out, f.validateCPUQuota()...)
 	out = append(out, f.validateNewAddress()...)
 	out = append(out, f.validateFeasibility(k)...)
-	out = append(out, f.validateFunctionName()...)
-	out = append(out, f.validateFileParams()...)
+	if err := checkGlob(f.Params.String("file")); err != nil {
+		out = append(out, problemAt(joinPath(f.Kind, "file"), err))
+	}
 	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
 		out = append(out, problem{
 			path: joinPath(k.Name, "provider"),
@@ -137,95 +133,6 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	for _, name := range f.Params.Names() {
 		if !known[name] {
 			out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s has no parameter %q", k.Name, name)})
-		}
-	}
-	return out
-}
-
-// validateFunctionName rejects a name that no program has. Other names are looked up when the nodes run.
-func (f *Fault) validateFunctionName() []problem {
-	name := f.Params.String("function")
-	if !f.Params.Has("function") || strings.ContainsFunc(name, unicode.IsLetter) {
-		return nil
-	}
-	return []problem{{
-		path: joinPath(f.Kind, "function"), msg: fmt.Sprintf("%q is not the name of a function", name),
-		hint: "name one function of the node's program, such as (*Server).Put, setCommand or DBImpl::Write",
-	}}
-}
-
-// validateCPUQuota checks that the kernel accepts the quota of a cpu.quota fault.
-func (f *Fault) validateCPUQuota() []problem {
-	percent := f.Params.Float("percent")
-	if f.Kind != "cpu.quota" || percent <= 0 {
-		return nil
-	}
-	period := f.Params.Duration("period")
-	if period <= 0 {
-		period = cgroup.DefaultPeriod
-	}
-	if period < cgroup.MinPeriod || period > cgroup.MaxPeriod {
-		return nil // validateParams reports a period that is out of range
-	}
-	q, err := cgroup.QuotaFor(percent, period)
-	if err != nil {
-		return []problem{{path: joinPath(f.Kind, "percent"), msg: err.Error()}}
-	}
-	if burst := f.Params.Duration("burst"); burst > q.Quota {
-		return []problem{{
-			path: joinPath(f.Kind, "burst"),
-			msg:  fmt.Sprintf("burst %v exceeds the kernel's maximum of %v, the quota of one period", burst, q.Quota),
-		}}
-	}
-	return nil
-}
-
-// validateNetworkParams checks the parameters of a network fault against each other and against the fault's duration.
-func (f *Fault) validateNetworkParams() (out []problem) {
-	reject := func(name, format string, args ...any) {
-		out = append(out, problem{path: joinPath(f.Kind, name), msg: fmt.Sprintf(format, args...)})
-	}
-	suggest := func(r ...remedy) { out[len(out)-1].remedies = r }
-	p := f.Params
-	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
-		reject("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could "+
-			"not be verified", quantity.Duration(add), quantity.Duration(f.For))
-		suggest(plan.LongerDuration(add + time.Second))
-	}
-	switch idle := p.Duration("idle"); {
-	case idle == 0:
-	case p.Has("every_ns"):
-		reject("idle", "idle and every are mutually exclusive: both set the time of a reset")
-		suggest(newRemedies("no every", "no idle")...)
-	case p.String("new") == "drop":
-		reject("idle", "idle and new: drop are mutually exclusive: a new connection is not idle")
-		suggest(newRemedies("no new", "no idle")...)
-	case f.For > 0 && f.For < idle+time.Second:
-		reject("idle", "the fault ends too soon (for: %s) to verify that it drops a connection after %s",
-			quantity.Duration(f.For), quantity.Duration(idle))
-		suggest(plan.LongerDuration(idle + 2*time.Second))
-	}
-	switch f.Kind {
-	case "net.loss":
-		percent := p.Float("percent")
-		burst := p.Float("burst")
-		if burst > 0 && percent < 100 && percent/(100-percent) > burst {
-			reject("burst", "a mean burst length of %g cannot produce %g %% loss", burst, percent)
-			suggest(newRemedies(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
-		}
-		if p.Has("to_bad") && p.Float("to_bad") > 0 && p.Has("bad") && p.Float("bad") == 0 && p.Float("good") == 0 {
-			reject("bad", "nothing is lost in either state")
-		}
-	case "net.rate":
-		if p.Has("queue_bytes") && p.Has("queue_time_ns") {
-			reject("queue_time", "queue_time and queue are mutually exclusive: both set the queue size; remove one")
-		}
-		if limit := p.Float("limit_bits_per_s"); p.Has("queue_time_ns") && limit > 0 {
-			if queueBytes := p.Duration("queue_time").Seconds() * limit / 8; queueBytes < 1514 {
-				reject("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514",
-					quantity.Duration(p.Duration("queue_time")), queueBytes)
-				suggest(remedy{plan.DurationField("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
-			}
 		}
 	}
 	return out

@@ -55,7 +55,7 @@ func (s *Scenario) validateResources() (out []problem) {
 			})
 		}
 		for i, f := range s.Timeline.Faults {
-			if slices.Contains(loopDeviceProviders, f.Provider) {
+			if f.diskNeed() == plan.OnLoopDevice {
 				out = append(out, problem{
 					path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind), hint: "write provider: fuse",
 					msg: f.Provider + " needs a loop device, but resources.disk needs slowfs",

@@ -19,26 +19,34 @@ const (
 	requestVerifyMargin = 400 * time.Millisecond // the meter needs this time to send its test requests
 )
 
-func checkNetDelay(f Fault) []Problem {
-	out := checkJitter(f.Params)
+// The kernel's bounds for a CPU quota.
+const minQuota, maxPeriod = time.Millisecond, time.Second
 
-	activeFor := f.length()
-	if f.Profile != nil && f.Profile.Flap > 0 {
-		activeFor = min(activeFor, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, DefaultDuty)))
+const defaultQuotaPeriod = 100 * time.Millisecond
+
+func checkCPUQuota(f Fault) []Problem {
+	percent := f.Params.Float("percent")
+	period := cmp.Or(f.Params.Duration("period"), defaultQuotaPeriod)
+	if percent <= 0 || period < minQuota || period > maxPeriod {
+		return nil // The quota is not known yet, or the parameters' bounds reject it.
 	}
 
-	// Packets that are in flight when the fault ends are released early, so they show less than the full delay.
-	add := f.Params.Duration("add")
-	if activeFor > 0 && add >= activeFor/2 && add+delayVerifyMargin > activeFor {
-		longer := Remedy{LongerDuration(add + time.Second)[0], "profile: {" + DurationField("flap", 4*add) + "}"}
-		weaker := Remedy{DurationField("add", activeFor/4)}
-		out = append(out, reject("add", tooShortText("packets take", add, activeFor), longer, weaker)...)
+	quota := time.Duration(float64(period) * percent / 100).Round(time.Microsecond)
+	if quota < minQuota {
+		minPercent := 100 * float64(minQuota) / float64(period)
+		minPeriod := time.Duration(math.Ceil(float64(minQuota.Microseconds())*100/percent)) * time.Microsecond
+		return reject("percent", fmt.Sprintf("cpu quota of %v%% of %v is %v: the kernel takes %v or more; "+
+			"with this period %.4g%% or more, or with %v%% a period of %v or more",
+			percent, period, quota, minQuota, minPercent, percent, minPeriod))
 	}
-	return out
+	if burst := f.Params.Duration("burst"); burst > quota {
+		why := fmt.Sprintf("burst %v exceeds the kernel's maximum of %v, the quota of one period", burst, quota)
+		return reject("burst", why)
+	}
+	return nil
 }
 
 func checkCPUSteal(f Fault) []Problem {
-	const minQuota, maxPeriod = time.Millisecond, time.Second // the kernel's bounds
 	percent := f.Params.Float("percent")
 	burst := f.Params.Duration("burst")
 	limit := time.Duration(percent / 100 * float64(maxPeriod))
@@ -60,6 +68,18 @@ func checkDiskDelay(f Fault) (out []Problem) {
 
 func checkDiskHang(f Fault) []Problem {
 	return checkOutlasts(f, "each", "each operation would hang for", Remedy{"no each"})
+}
+
+func checkDiskDamage(f Fault) (out []Problem) {
+	for _, p := range []struct{ name, key, how string }{
+		{"bits", "bits", "flip"}, {"size", "size_bytes", "truncate"}, {"age", "age_ns", "stale"},
+	} {
+		if f.Params.Has(p.key) && cmp.Or(f.Params.String("how"), "flip") != p.how {
+			why := p.name + " applies only to how: " + p.how
+			out = append(out, reject(p.name, why, Remedy{"how: " + p.how}, Remedy{"no " + p.name})...)
+		}
+	}
+	return out
 }
 
 func checkProcessName(f Fault) []Problem {
@@ -102,6 +122,14 @@ func checkClockSkew(f Fault) []Problem {
 	return nil
 }
 
+func checkReadersHoldLock(f Fault, setup Setup) []Problem {
+	slowsReaders := cmp.Or(f.Params.String("which"), "apply") != "apply"
+	if slowsReaders && setup.Config["lock"] == "lockfree-read" {
+		return reject("which", "readers hold no lock where target.config.lock is lockfree-read", Remedy{"which: apply"})
+	}
+	return nil
+}
+
 const defaultConvoyPeriod = 100 * time.Millisecond
 
 func checkLockConvoy(f Fault) (out []Problem) {
@@ -123,13 +151,26 @@ func checkLockConvoy(f Fault) (out []Problem) {
 	return append(out, checkOutlasts(f, "period", "the tasks run every")...)
 }
 
-// OtherCodec lists the corrections for a codec.switch fault that would change nothing.
-var OtherCodec = Remedy{"codec: json", "codec: xml"}
+// otherCodec lists the corrections for a codec.switch fault that would change nothing.
+var otherCodec = Remedy{"codec: json", "codec: xml"}
 
 func checkCodecSwitch(f Fault) []Problem {
 	keepsCodec := cmp.Or(f.Params.String("codec"), "same") == "same"
 	if keepsCodec && f.Params.Float("bloat_bytes") == 0 && f.Params.Float("fields") == 0 {
-		return reject("", "codec.switch changes nothing", OtherCodec, Remedy{"bloat: 1KiB"}, Remedy{"fields: 10"})
+		return reject("", "codec.switch changes nothing", otherCodec, Remedy{"bloat: 1KiB"}, Remedy{"fields: 10"})
+	}
+	return nil
+}
+
+func checkCodecSettings(f Fault, setup Setup) []Problem {
+	if log := cmp.Or(setup.Config["log"], "wal"); log != "wal" {
+		why := "codec.switch can only be verified with log: wal, but target.config.log is " + log
+		return []Problem{{Why: why, Hint: "write log: wal in target.config"}}
+	}
+
+	codec := cmp.Or(setup.Config["codec"], "binary")
+	if f.Params.String("codec") == codec && f.Params.Float("bloat_bytes") == 0 && f.Params.Float("fields") == 0 {
+		return reject("codec", "codec.switch would change nothing: the target's codec is "+codec+" already", otherCodec)
 	}
 	return nil
 }

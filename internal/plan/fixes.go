@@ -115,7 +115,7 @@ var mitigationKinds = []FixKind{
 // These parameters set GOGC and GOMEMLIMIT of a Go program's garbage collector.
 var (
 	gogcParam = Param{
-		Name: "gogc", Type: Count, Min: "1", Max: "10k",
+		Name: "gogc", Type: Count, Unit: "%", Min: "1", Max: "10k",
 		Doc: "the value of GOGC for kvserver, which is the percentage by which the heap may grow before the next " +
 			"GC cycle starts",
 	}

@@ -1,6 +1,9 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // A Type determines how a parameter is written in a scenario and stored in [Params].
 type Type string
@@ -54,7 +57,17 @@ type Param struct {
 	Worse         WorseDirection // whether higher or lower values are more severe; "" if a profile does not scale the value
 	AllowsNever   bool           // whether a duration may also be "never", stored under the name without _ns
 	Doc           string
+
+	Unit          string // what a [Count] counts, or [NoUnit]. With a unit such as "ops/s", a scenario may write 50/s
+	AllowsCPUs    bool   // whether a percentage may also be written as a number of CPUs, so that 500m is 50%
+	ExampleCaveat string // follows the example in an error's hint, if no value suits every store
 }
+
+// IsPerSecond reports whether the parameter is a count per second.
+func (p Param) IsPerSecond() bool { return strings.HasSuffix(p.Unit, "/s") }
+
+// NoUnit is the [Param.Unit] of a count whose name says what it counts, or that is not an amount.
+const NoUnit = "none"
 
 // SelectorForm identifies the fields with which a kind of fault selects its nodes or links in a scenario.
 type SelectorForm string
@@ -70,15 +83,16 @@ const (
 // A Kind describes a fault that a scenario can name: its parameters, effects and documentation. Package faults has the
 // implementation, in one table row for each Kind.
 type Kind struct {
-	Name         string
-	Doc          string
-	Providers    []string // the mechanisms that can inject the fault, in order of preference
-	Mechanism    string   // sentences on how the fault is injected, without the last period
-	Probe        string   // sentences on how the fault is verified, without the last period
-	Met          string   // the condition, if any, that must hold for the fault to affect the target; shown in the docs
-	AdminPath    string   // URL path that the admin socket must serve, if the target injects the fault itself
-	Alternative  string   // the closest alternative to this fault, for a target that does not serve AdminPath
-	Emulated     bool     // whether another provider emulates the fault if the target does not serve AdminPath
+	Name      string
+	Doc       string
+	Providers []Provider // the mechanisms that can inject the fault, in order of preference
+	Mechanism string     // sentences on how the fault is injected, without the last period
+	Probe     string     // sentences on how the fault is verified, without the last period
+	// the condition, if any, that must hold for the fault to affect the target; shown in the docs
+	Met          string
+	AdminPath    string // URL path that the admin socket must serve, if the target injects the fault itself
+	Alternative  string // the closest alternative to this fault, for a target that does not serve AdminPath
+	Emulated     bool   // whether another provider emulates the fault if the target does not serve AdminPath
 	SelectorForm SelectorForm
 	Params       []Param
 	Instant      bool     // whether the fault is instantaneous, and so needs no `for` duration
@@ -90,8 +104,25 @@ type Kind struct {
 	Effects func(Params) Effects
 	// Check returns the reasons why no mechanism could inject a fault, or no probe could verify it. It may be nil. The
 	// fault has only the parameters that the scenario sets, and its length is 0 if the scenario sets none.
-	Check  func(Fault) []Problem
-	Advice Advice
+	Check func(Fault) []Problem
+	// CheckSetup is like Check, for the reasons that lie in the rest of the scenario.
+	CheckSetup func(Fault, Setup) []Problem
+	// ProviderFor returns the only provider that supports the given parameters, or "". It may be nil.
+	ProviderFor func(Params) string
+	Advice      Advice
+
+	// Culprit is the resource that the fault slows down, as the diagnosis names it, such as "cpu". `brownout whatif`
+	// ranks the fault under it. It is "" for a fault that causes errors or crashes instead.
+	Culprit           string
+	LeavesBacklog     bool // whether queued work or a large heap outlasts the fault
+	RestartsByDefault bool // whether a scenario may leave out both `for` and the parameter restart
+	MayBeOpenEnded    bool // whether, in a running cluster, the fault without a length lasts until it is removed
+}
+
+// Setup holds the settings of a scenario on which a fault can depend.
+type Setup struct {
+	Config      map[string]string // target.config
+	MTU, MaxMTU int               // network.mtu, and its highest value
 }
 
 // Advice holds a kind's own remedies for a fault that could not be verified. Where a field is empty, the report gives
@@ -146,12 +177,17 @@ func LookupKind(name string) (Kind, bool) {
 	return Kind{}, false
 }
 
-// Providers maps each fault kind to the valid values of its `provider` field, in order of preference. The table lets
-// scenarios be validated on any OS. A test in package faults compares it with the implementations.
-var Providers = func() map[string][]string {
-	all := map[string][]string{}
+// KindsWith returns the names of the kinds that have one of the given effects by default.
+func KindsWith(effects Effects) (names []string) {
 	for _, k := range Kinds {
-		all[k.Name] = k.Providers
+		if EffectsOf(k.Name, nil).Any(effects) {
+			names = append(names, k.Name)
+		}
 	}
-	return all
-}()
+	return names
+}
+
+// FollowsRateTrace reports whether a fault with the given parameters replays recorded rates.
+func (k Kind) FollowsRateTrace(given Params) bool {
+	return slices.ContainsFunc(k.Params, func(p Param) bool { return p.Type == Rates && given.Has(p.Key()) })
+}

@@ -6,7 +6,7 @@ var clockKinds = []Kind{
 		Name: "clock.offset", Doc: "restart a node with its monotonic clocks shifted, as after a reboot",
 		Subsystem: SubsystemMonotonicClock,
 		Effects:   always(EndsProcess | LoadsHostDisk),
-		Providers: []string{"timens"},
+		Providers: []Provider{{Name: "timens", Needs: "time namespaces"}},
 		Mechanism: "brownout runs the node in a time namespace, which needs Linux 6.3. A process gets its " +
 			"clocks when it starts, so brownout kills and restarts the node when the fault begins, and again " +
 			"when it ends.\n" +
@@ -32,7 +32,7 @@ var clockKinds = []Kind{
 		Name: "clock.skew", Doc: "shift a running node's time of day, or make it drift",
 		Subsystem: SubsystemWallClock,
 		Check:     checkClockSkew,
-		Providers: []string{"agent", "vdso"},
+		Providers: []Provider{providerAgent, {Name: "vdso", Needs: "an x86-64 host with ptrace"}},
 		AdminPath: "/fault/clock", Alternative: "other programs need the provider vdso", Emulated: true,
 		Mechanism: "In kvserver, the provider `agent` uses a hook in the server. It changes the time that the " +
 			"TIME command returns, and the clock that decides when the leader's lease expires under kvserver's " +

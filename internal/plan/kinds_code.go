@@ -1,6 +1,10 @@
 package plan
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+	"unicode"
+)
 
 // CodeDelay is the fault that delays the calls of a function.
 const CodeDelay = "code.delay"
@@ -12,7 +16,8 @@ var codeKinds = []Kind{
 		Subsystem: SubsystemProcess,
 		Effects:   always(DelaysCode | LoadsHostCPU),
 		Check:     checkFunctionName,
-		Providers: []string{"ptrace"},
+		Culprit:   "blocked",
+		Providers: []Provider{{Name: "ptrace", Needs: "an x86-64 host with ptrace and hardware breakpoints"}},
 		Mechanism: "brownout sets a hardware breakpoint at the function's entry, and holds the thread that " +
 			"reaches it. In Go it holds only the goroutine, as a blocking system call would. A function that " +
 			"runs under a lock thus causes lock contention, and an encoder causes slow serialization. The " +
@@ -60,8 +65,18 @@ var codeKinds = []Kind{
 const maxFunctionNameBytes = 1024
 
 func checkFunctionName(f Fault) []Problem {
-	if n := len(f.Params.String("function")); n > maxFunctionNameBytes {
-		return reject("function", fmt.Sprintf("the name has %d bytes; write only its end, in at most %d", n, maxFunctionNameBytes))
+	name := f.Params.String("function")
+	if len(name) > maxFunctionNameBytes {
+		why := fmt.Sprintf("the name has %d bytes; write only its end, in at most %d", len(name), maxFunctionNameBytes)
+		return reject("function", why)
 	}
-	return nil
+
+	if !f.Params.Has("function") || strings.ContainsFunc(name, unicode.IsLetter) {
+		return nil // The name is looked up when the nodes run.
+	}
+	return []Problem{{
+		Param: "function",
+		Why:   fmt.Sprintf("%q is not the name of a function", name),
+		Hint:  "name one function of the node's program, such as (*Server).Put, setCommand or DBImpl::Write",
+	}}
 }

@@ -4,9 +4,12 @@ package plan
 var cpuKinds = []Kind{
 	{
 		Name: "cpu.quota", Doc: "limit a node's CPU time, as a container's CPU limit does",
-		Subsystem: SubsystemCPU,
-		Effects:   always(StarvesProcess | LoadsHostDisk),
-		Providers: []string{"cgroup2", "cgroup1", "freezer2"},
+		Subsystem:     SubsystemCPU,
+		Effects:       always(StarvesProcess | LoadsHostDisk),
+		Culprit:       "throttling",
+		LeavesBacklog: true,
+		Check:         checkCPUQuota,
+		Providers:     []Provider{providerCgroup2, providerCgroup1, providerFreezer2},
 		Mechanism: "brownout sets a CPU quota on the node's cgroup (cpu.max in cgroup v2, cfs_quota in v1). " +
 			"Once the node has used its quota, it stalls until the next period begins. On a host without that " +
 			"controller, brownout freezes the node for the rest of the period instead",
@@ -15,7 +18,7 @@ var cpuKinds = []Kind{
 			"enforces it. The result then says that it was not reached",
 		SelectorForm: OnNodes, OneOf: []string{"percent", "of_demand"}, Params: []Param{
 			{
-				Name: "percent", Type: Percent, Min: "1%", Max: "6400%", Worse: LowerIsWorse,
+				Name: "percent", Type: Percent, AllowsCPUs: true, Min: "1%", Max: "6400%", Worse: LowerIsWorse,
 				Doc: "the CPU time that the node may use, where 100% is one CPU",
 			},
 			{
@@ -26,7 +29,7 @@ var cpuKinds = []Kind{
 					"`percent`",
 			},
 			{
-				Name: "period", Type: Duration, Default: "100ms", Min: "1ms", Max: "1s",
+				Name: "period", Type: Duration, Default: defaultQuotaPeriod.String(), Min: "1ms", Max: "1s",
 				Doc: "the period after which the node gets a new quota. A stall usually ends within one period",
 			},
 			{
@@ -40,7 +43,8 @@ var cpuKinds = []Kind{
 		Name: "cpu.contend", Doc: "make other processes compete for the node's CPUs",
 		Subsystem: SubsystemCPU,
 		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
-		Providers: []string{"cgroup2", "cgroup1"},
+		Culprit:   "cpu",
+		Providers: []Provider{providerCgroup2, providerCgroup1},
 		Mechanism: "brownout starts threads that run busy loops, called burners, in a cgroup next to the " +
 			"node's. It pins both cgroups to the same CPUs",
 		Probe: "brownout reads the weights, the CPUs and the CPU time of the node and the burners from the kernel. " +
@@ -48,11 +52,12 @@ var cpuKinds = []Kind{
 			"the node waited for a CPU",
 		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "burners", Type: Count, Default: "4", Min: "1", Max: "256",
+				Name: "burners", Type: Count, Unit: NoUnit, Default: "4", Min: "1", Max: "256",
 				Doc: "the number of busy threads that compete with the node",
 			},
 			{
-				Name: "weight", Type: Count, Default: "1024", Min: "2", Max: "262144", Worse: HigherIsWorse,
+				Name: "weight", Type: Count, Unit: NoUnit, Default: "1024", Min: "2", Max: "262144",
+				Worse: HigherIsWorse,
 				Doc: "the scheduler weight of all competing threads together. The kernel divides a busy CPU in " +
 					"proportion to the weights, and a node has the weight 1024. So 1024 leaves the node half of " +
 					"the CPU time, and 3072 a quarter. The kernel needs about 0.4 s to reach this split, at the " +
@@ -70,7 +75,8 @@ var cpuKinds = []Kind{
 		Subsystem: SubsystemCPU,
 		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
 		Check:     checkCPUSteal,
-		Providers: []string{"cgroup2", "cgroup1"},
+		Culprit:   "cpu",
+		Providers: []Provider{providerCgroup2, providerCgroup1},
 		Mechanism: "on each of the node's CPUs, brownout runs a busy loop with the highest scheduler " +
 			"weight. A quota limits the loop to the stolen share. The node has to wait for a CPU, but " +
 			"is not throttled. A node with fewer busy threads than CPUs loses less, because the scheduler moves them",
@@ -97,7 +103,8 @@ var cpuKinds = []Kind{
 		Name: "cpu.pin", Doc: "restrict a node to some of the host's CPUs",
 		Subsystem: SubsystemCPU,
 		Effects:   always(StarvesProcess | LoadsHostDisk),
-		Providers: []string{"cgroup2", "cgroup1", "affinity"},
+		Culprit:   "cpu",
+		Providers: []Provider{providerCgroup2, providerCgroup1, {Name: "affinity"}},
 		Mechanism: "brownout sets the cpuset of the node's cgroup. On a host without that controller, it sets " +
 			"the CPU affinity of each of the node's threads",
 		Probe: "brownout reads from the kernel on which CPUs the node's threads may run, on which they ran, and " +

@@ -67,7 +67,12 @@ var diskKinds = []Kind{
 		Effects:   always(LoadsHostDisk),
 		Check:     checkDiskDelay,
 		Advice:    diskAdvice,
-		Providers: []string{"fuse", "seccomp", "dm-delay"},
+		Culprit:   "disk",
+		Providers: []Provider{
+			providerFUSE,
+			providerSeccomp,
+			{Name: "dm-delay", Needs: "the device mapper", Disk: OnSlowFS},
+		},
 		Mechanism: slowfsNote + "It holds each matching operation for the length of the delay. Concurrent fsyncs, " +
 			"reads and direct writes wait at the same time, and a file can be written during its fsync. The " +
 			"provider `seccomp` holds the system call instead, on any disk. It is the default for etcd and " +
@@ -111,7 +116,8 @@ var diskKinds = []Kind{
 		Effects:      always(LoadsHostDisk),
 		Check:        checkDiskHang,
 		Advice:       diskAdvice,
-		Providers:    []string{"fuse", "seccomp"},
+		Culprit:      "disk",
+		Providers:    []Provider{providerFUSE, providerSeccomp},
 		Mechanism:    slowfsNote + "It blocks each matching operation until the hang ends",
 		Probe:        ruleReadBackNote + "counts the node's blocked operations. None of them may return",
 		Met:          "the target performs the operation that `op` selects while the fault is active",
@@ -132,7 +138,8 @@ var diskKinds = []Kind{
 		Subsystem:    SubsystemDisk,
 		Effects:      always(LoadsHostDisk),
 		Advice:       diskAdvice,
-		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
+		Culprit:      "disk",
+		Providers:    []Provider{providerFUSE, providerIOMax, providerBlkio},
 		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:        diskLimitProbeNote,
 		Met:          "the target performs some of the limited operations",
@@ -153,13 +160,14 @@ var diskKinds = []Kind{
 		Subsystem:    SubsystemDisk,
 		Effects:      always(LoadsHostDisk),
 		Advice:       diskAdvice,
-		Providers:    []string{"fuse", "io.max", "blkio.throttle"},
+		Culprit:      "disk",
+		Providers:    []Provider{providerFUSE, providerIOMax, providerBlkio},
 		Mechanism:    slowfsNote + "It queues the operations, and lets them through no faster than the limit",
 		Probe:        diskLimitProbeNote,
 		Met:          "the target performs some of the limited operations",
 		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "limit", Type: Count, Required: true, Min: "1", Max: "10k", Worse: LowerIsWorse,
+				Name: "limit", Type: Count, Unit: "ops/s", Required: true, Min: "1", Max: "10k", Worse: LowerIsWorse,
 				Doc: "the number of operations per second to which the disk is limited",
 			},
 			{
@@ -175,7 +183,11 @@ var diskKinds = []Kind{
 		Subsystem: SubsystemDisk,
 		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Advice:    diskAdvice,
-		Providers: []string{"fuse", "seccomp", "dm-flakey"},
+		Providers: []Provider{
+			providerFUSE,
+			providerSeccomp,
+			{Name: "dm-flakey", Needs: "the device mapper", Disk: OnSlowFS},
+		},
 		Mechanism: slowfsNote + "It returns an error instead of performing the operation. A program that reads " +
 			"a file through mmap cannot receive such an error: when a read fails, it gets SIGBUS and crashes. " +
 			"kvserver reads its log in this way",
@@ -196,7 +208,7 @@ var diskKinds = []Kind{
 				Doc: "the percentage of operations that fail, chosen at random",
 			},
 			{
-				Name: "after", Type: Count, Min: "0", Max: "1M",
+				Name: "after", Type: Count, Unit: "ops", Min: "0", Max: "1M",
 				Doc: "lets this many operations succeed, and fails all later ones. The operations with which " +
 					"brownout verifies the fault do not count. Use it instead of `percent`",
 			},
@@ -208,7 +220,7 @@ var diskKinds = []Kind{
 		Subsystem: SubsystemDisk,
 		Effects:   always(FailsFileOps | LoadsHostDisk),
 		Advice:    diskAdvice,
-		Providers: []string{"fuse"},
+		Providers: []Provider{providerFUSE},
 		Mechanism: slowfsNote + "Once the space in `free` is used up, it fails every operation that would grow " +
 			"a file",
 		Probe: "slowfs counts the node's operations that failed with ENOSPC. If `free` is above 32KiB and you do " +
@@ -229,7 +241,7 @@ var diskKinds = []Kind{
 		Subsystem: SubsystemDisk,
 		Effects:   always(EndsProcess | LosesUnsyncedData | DropsConnections | LoadsHostDisk),
 		Advice:    diskAdvice,
-		Providers: []string{"fuse"},
+		Providers: []Provider{providerFUSE},
 		Mechanism: slowfsNote + "It records the writes that have not been fsynced. brownout blocks the node's " +
 			"fsyncs for up to 500 ms, until there is such a write. It then kills the node, keeps only the " +
 			"beginning of the last such write to each file, and mounts the disk again. Earlier writes and all file " +
@@ -255,7 +267,7 @@ var diskKinds = []Kind{
 		Subsystem: SubsystemDisk,
 		Effects:   always(DamagesData | LoadsHostDisk),
 		Advice:    diskAdvice,
-		Providers: []string{"fuse"},
+		Providers: []Provider{providerFUSE},
 		Mechanism: slowfsNote + "It flips bits in the data that a read returns, and leaves the stored data " +
 			"intact. brownout drops the node's files from the page cache, so that the node has to read them " +
 			"again",
@@ -268,7 +280,7 @@ var diskKinds = []Kind{
 				Worse: HigherIsWorse, Doc: "the percentage of disk reads that are corrupted, chosen at random",
 			},
 			{
-				Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k",
+				Name: "bits", Type: Count, Unit: NoUnit, Default: "1", Min: "1", Max: "1k",
 				Doc: "the number of bits that are flipped in each corrupted read, at random positions",
 			},
 			fileParam,
@@ -276,10 +288,12 @@ var diskKinds = []Kind{
 	},
 	{
 		Name: DiskDamage, Doc: "kill a node, damage its files on disk, and start it again",
-		Subsystem: SubsystemDisk,
-		Effects:   always(EndsProcess | DamagesData | LoadsHostDisk),
-		Advice:    diskAdvice,
-		Providers: []string{"files"},
+		Subsystem:         SubsystemDisk,
+		Effects:           always(EndsProcess | DamagesData | LoadsHostDisk),
+		Advice:            diskAdvice,
+		Check:             checkDiskDamage,
+		RestartsByDefault: true,
+		Providers:         []Provider{{Name: "files"}},
 		Mechanism: "brownout kills the node with SIGKILL, and then changes files in its data directory. The " +
 			"scenario's seed decides which files and which 4 KiB blocks are damaged. Blocks that hold only " +
 			"zeros, such as preallocated space, are skipped. The files that match `file` may hold at most 512 " +
@@ -301,11 +315,11 @@ var diskKinds = []Kind{
 					"selects everything below it",
 			},
 			{
-				Name: "files", Type: Count, Default: "1", Min: "1", Max: "10k",
+				Name: "files", Type: Count, Unit: NoUnit, Default: "1", Min: "1", Max: "10k",
 				Doc: "the largest number of files to damage, among those that match `file`",
 			},
 			{
-				Name: "bits", Type: Count, Min: "1", Max: "100k",
+				Name: "bits", Type: Count, Unit: NoUnit, Min: "1", Max: "100k",
 				Doc: "the number of bits that `how: flip` flips in each file (default 1)",
 			},
 			{
@@ -329,7 +343,7 @@ var diskKinds = []Kind{
 		Name: "power.loss", Doc: "cut a node's power, so that it loses the data that is not yet durable",
 		Subsystem: SubsystemDisk,
 		Effects:   always(EndsProcess | LosesUnsyncedData | DropsConnections | LoadsHostDisk),
-		Providers: []string{"fuse", "ext4"},
+		Providers: []Provider{providerFUSE, {Name: "ext4", Needs: "a loop device", Disk: OnLoopDevice}},
 		Mechanism: "brownout kills the node, discards the changes that were not yet durable, and mounts the " +
 			"disk again. With the provider `fuse`, brownout's file system slowfs records such changes from the " +
 			"node's first start. With the provider `ext4`, the node has a real ext4 file system on a loop " +
@@ -393,14 +407,16 @@ var diskKinds = []Kind{
 		Subsystem: SubsystemDisk,
 		Effects:   always(LoadsHostDisk),
 		Advice:    diskAdvice,
-		Providers: []string{"tenant"},
+		Culprit:   "disk",
+		Providers: []Provider{{Name: "tenant"}},
 		Mechanism: "A process outside the node's cgroup writes and fsyncs its own files, on the file system " +
 			"that holds the node's data",
 		Probe: "brownout reads from the kernel how many bytes the competing process wrote. It also measures " +
 			"the disk's fsync latency before and during the fault",
 		SelectorForm: OnNodes, Params: []Param{
 			{
-				Name: "rate", Type: Count, Required: true, Min: "1", Max: "100k", Worse: HigherIsWorse,
+				Name: "rate", Type: Count, Unit: "writes/s", Required: true, Min: "1", Max: "100k",
+				Worse: HigherIsWorse,
 				Doc: "the number of writes per second, each followed by an fsync. The verification fails if the " +
 					"disk cannot keep up",
 			},
@@ -409,7 +425,7 @@ var diskKinds = []Kind{
 				Doc: "the size of each write of the competing process",
 			},
 			{
-				Name: "workers", Type: Count, Default: "4", Min: "1", Max: "64",
+				Name: "workers", Type: Count, Unit: NoUnit, Default: "4", Min: "1", Max: "64",
 				Doc: "the number of writes that the competing process runs at the same time",
 			},
 		},

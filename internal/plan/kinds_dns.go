@@ -34,7 +34,7 @@ var dnsKinds = []Kind{
 		Subsystem: SubsystemDNS,
 		Check:     checkDNSDelay,
 		Advice:    dnsAdvice,
-		Providers: []string{"nameserver"},
+		Providers: []Provider{{Name: "nameserver"}},
 		Mechanism: dnsServerNote + "waits before it sends each answer",
 		Probe: dnsProbeNote + "It measures their median latency. Queries for a name that does not match `name` " +
 			"must not be delayed",
@@ -52,7 +52,7 @@ var dnsKinds = []Kind{
 		Subsystem: SubsystemDNS,
 		Check:     checkHostName,
 		Advice:    dnsAdvice,
-		Providers: []string{"nameserver"},
+		Providers: []Provider{{Name: "nameserver"}},
 		Mechanism: dnsServerNote + "returns an error or drops the query",
 		Probe: dnsProbeNote + "It measures the percentage that fails with the requested error. Queries for a " +
 			"name that does not match `name` must not fail",
@@ -78,7 +78,7 @@ var dnsKinds = []Kind{
 		Advice: Advice{
 			NoAffectedCall: "restart another node with address: new during the fault, and configure the nodes by name",
 		},
-		Providers:    []string{"nameserver"},
+		Providers:    []Provider{{Name: "nameserver"}},
 		Mechanism:    dnsServerNote + "answers from a copy of its records that it made when the fault began",
 		Probe:        dnsProbeNote + "A name whose address has changed must still resolve to the old address",
 		Met:          "a restart with `address: new` changes an address during the fault, and the node then looks it up",

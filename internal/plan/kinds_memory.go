@@ -11,7 +11,8 @@ var memoryKinds = []Kind{
 			LimitNotReached: "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
 				"or use memory.pressure, which needs no limit",
 		},
-		Providers: []string{"cgroup2", "cgroup1"},
+		Culprit:   "memory",
+		Providers: []Provider{providerCgroup2, providerCgroup1},
 		Mechanism: "brownout sets a memory limit on the node's cgroup (memory.max in cgroup v2, limit_in_bytes " +
 			"in v1). The node cannot use swap",
 		Probe: "brownout reads the limit back from the kernel, checks the cgroup's peak memory usage, and counts " +
@@ -19,6 +20,7 @@ var memoryKinds = []Kind{
 		SelectorForm: OnNodes, Params: []Param{
 			{
 				Name: "limit", Type: ByteSize, Required: true, Min: "1MiB", Max: "64TiB", Worse: LowerIsWorse,
+				ExampleCaveat: "if the load fills that much; otherwise use memory.pressure, which needs no limit",
 				Doc: "the memory limit. It must be at least 2 MiB above what the node uses without its page " +
 					"cache, and at most the host's memory. To run a node out of memory, use `memory.oom`",
 			},
@@ -28,7 +30,8 @@ var memoryKinds = []Kind{
 		Name: "memory.pressure", Doc: "make the kernel reclaim a node's memory constantly",
 		Subsystem: SubsystemMemory,
 		Effects:   always(StallsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk),
-		Providers: []string{"cgroup2", "cgroup1"},
+		Culprit:   "memory",
+		Providers: []Provider{providerCgroup2, providerCgroup1},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node uses without its page cache, " +
 			"plus some headroom. A helper process in the same cgroup keeps writing to a file that is twice as " +
 			"large as the headroom. Its writes fill the page cache, so the kernel has to keep reclaiming " +
@@ -55,7 +58,8 @@ var memoryKinds = []Kind{
 		Name: "memory.oom", Doc: "make the kernel's out-of-memory (OOM) killer kill a node",
 		Subsystem: SubsystemMemory,
 		Effects:   always(EndsProcess | StarvesProcess | ExhaustsMemory | LoadsHostCPU | LoadsHostDisk),
-		Providers: []string{"cgroup2", "cgroup1"},
+		Culprit:   "memory",
+		Providers: []Provider{providerCgroup2, providerCgroup1},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node uses, or to 64 MiB if that " +
 			"is more. A helper process in the cgroup then allocates more memory. The kernel kills the node's " +
 			"processes, and none outside the cgroup",
@@ -70,7 +74,8 @@ var memoryKinds = []Kind{
 		Subsystem: SubsystemMemory,
 		Effects: always(StallsProcess | StarvesProcess | ExhaustsMemory | BlocksAllocations |
 			LoadsHostCPU | LoadsHostDisk),
-		Providers: []string{"cgroup1", "cgroup2"},
+		Culprit:   "memory",
+		Providers: []Provider{providerCgroup1, providerCgroup2},
 		Mechanism: "brownout limits the node's cgroup to the memory that the node already uses, so that further " +
 			"allocations block. With cgroup v1 (memory.oom_control), they block exactly until the stall ends. " +
 			"With cgroup v2 (memory.high), the kernel blocks them in steps of two seconds, so a stall lasts " +

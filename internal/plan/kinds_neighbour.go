@@ -6,7 +6,8 @@ var neighbourKinds = []Kind{
 		Name: "neighbour.noisy", Doc: "run processes that compete for the host's CPU, disk, network and memory",
 		Subsystem: SubsystemHost,
 		Effects:   always(StarvesProcess | LoadsHostCPU | LoadsHostDisk),
-		Providers: []string{"cgroup2", "cgroup1"},
+		Culprit:   "cpu",
+		Providers: []Provider{providerCgroup2, providerCgroup1},
 		Mechanism: "brownout starts processes in cgroups of their own, with the default scheduler weight. " +
 			"Depending on the parameters, they run busy loops, write and fsync files, send UDP packets to the " +
 			"node, and keep accessing memory",
@@ -14,7 +15,7 @@ var neighbourKinds = []Kind{
 			"virtual switch count it. It also measures how long the node's threads waited for a CPU",
 		SelectorForm: OnNodes, AnyOf: []string{"cpu", "disk", "net", "memory"}, Params: []Param{
 			{
-				Name: "cpu", Type: Percent, Min: "1%", Max: "6400%", Worse: HigherIsWorse,
+				Name: "cpu", Type: Percent, AllowsCPUs: true, Min: "1%", Max: "6400%", Worse: HigherIsWorse,
 				Doc: "the CPU time that the competing processes use, where 100% is one CPU. The kernel's " +
 					"scheduler chooses the CPUs",
 			},

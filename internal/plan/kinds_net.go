@@ -10,7 +10,8 @@ var netKinds = []Kind{
 		Effects:   always(AltersPackets),
 		Check:     checkNetDelay,
 		Advice:    netAdvice,
-		Providers: []string{"wire", "netem"},
+		Culprit:   "network",
+		Providers: []Provider{providerWire, providerNetem},
 		Mechanism: "An eBPF program redirects the link's packets to brownout's link emulator, which holds each " +
 			"packet for the length of the delay",
 		Probe:        linkReadBackNote + "times how long it held each of the target's packets",
@@ -52,7 +53,9 @@ var netKinds = []Kind{
 		Subsystem: SubsystemNetwork,
 		Effects:   packetLossEffects,
 		Advice:    netAdvice,
-		Providers: []string{"wire", "netem"},
+		Culprit:   "network",
+		Check:     checkNetLoss,
+		Providers: []Provider{providerWire, providerNetem},
 		Mechanism: "brownout's link emulator decides for each packet whether to drop it. The random choices of " +
 			"one link are independent of those of other links",
 		Probe:        linkReadBackNote + "counts the target's packets that it dropped",
@@ -64,7 +67,7 @@ var netKinds = []Kind{
 					"others, unless you set `burst`",
 			},
 			{
-				Name: "burst", OnlyWith: []string{"percent"}, Type: Count, Min: "2", Max: "10k",
+				Name: "burst", OnlyWith: []string{"percent"}, Type: Count, Unit: "packets", Min: "2", Max: "10k",
 				Doc: "makes packets get lost in bursts, and sets the average number of packets in a burst. " +
 					"`percent` still sets the overall loss",
 			},
@@ -90,12 +93,12 @@ var netKinds = []Kind{
 					"describes (default 0%)",
 			},
 			{
-				Name: "every", Type: Count, Min: "2", Max: "1M",
+				Name: "every", Type: Count, Unit: "packets", Min: "2", Max: "1M",
 				Doc: "drops packets at regular intervals instead of at random. For example, 10 drops every " +
 					"tenth packet",
 			},
 			{
-				Name: "first", Type: Count, Min: "1", Max: "1M",
+				Name: "first", Type: Count, Unit: "packets", Min: "1", Max: "1M",
 				Doc: "drops this many packets on each link when the fault begins, and no later ones",
 			},
 		},
@@ -105,7 +108,8 @@ var netKinds = []Kind{
 		Subsystem:    SubsystemNetwork,
 		Effects:      always(AltersPackets),
 		Advice:       netAdvice,
-		Providers:    []string{"wire", "netem"},
+		Culprit:      "network",
+		Providers:    []Provider{providerWire, providerNetem},
 		Mechanism:    "brownout's link emulator sends a copy of a packet directly after the original",
 		Probe:        linkReadBackNote + "counts the target's packets that it duplicated",
 		SelectorForm: OnLinks, Params: []Param{
@@ -120,7 +124,9 @@ var netKinds = []Kind{
 		Subsystem: SubsystemNetwork,
 		Effects:   always(AltersPackets),
 		Advice:    netAdvice,
-		Providers: []string{"wire", "netem"},
+		Culprit:   "network",
+		Check:     checkPacketsArrive,
+		Providers: []Provider{providerWire, providerNetem},
 		Mechanism: "brownout's link emulator delays packets by `add`, but lets some of them pass at once. " +
 			"Those packets overtake the delayed ones",
 		Probe:        linkReadBackNote + "counts the target's packets that it reordered",
@@ -141,7 +147,8 @@ var netKinds = []Kind{
 		Subsystem: SubsystemNetwork,
 		Effects:   packetLossEffects,
 		Advice:    netAdvice,
-		Providers: []string{"wire", "netem"},
+		Culprit:   "network",
+		Providers: []Provider{providerWire, providerNetem},
 		Mechanism: "brownout's link emulator flips one bit of a packet after its checksums have been computed. " +
 			"The receiver's kernel notices the wrong checksum and discards the packet",
 		Probe:        linkReadBackNote + "counts the target's packets that it corrupted",
@@ -161,7 +168,10 @@ var netKinds = []Kind{
 			TooShort: "The probe waits in the link's queue: if the store keeps that full, reduce the load or " +
 				"raise the limit",
 		},
-		Providers: []string{"wire", "netem"},
+		Culprit:       "network",
+		LeavesBacklog: true,
+		Check:         checkNetRate,
+		Providers:     []Provider{providerWire, providerNetem},
 		Mechanism: "Packets wait in a queue of brownout's link emulator, which sends them on at the limited " +
 			"rate. When the queue is full, new packets are dropped. With `provider: netem`, the size of the " +
 			"queue is converted to a number of full-size packets",
@@ -194,10 +204,11 @@ var netKinds = []Kind{
 	},
 	{
 		Name: "net.mtu", Doc: "drop large packets in one direction of a link (an MTU black hole)",
-		Subsystem: SubsystemNetwork,
-		Effects:   blackHoleEffects,
-		Advice:    Advice{NoAffectedCall: "lower size, or raise workload.value"},
-		Providers: []string{"ebpf"},
+		Subsystem:  SubsystemNetwork,
+		Effects:    blackHoleEffects,
+		Advice:     Advice{NoAffectedCall: "lower size, or raise workload.value"},
+		CheckSetup: checkBelowMTU,
+		Providers:  []Provider{providerEBPF},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops packets that are larger than " +
 			"`size`. The nodes' interfaces keep their MTU. The kernel may send several packets as one large " +
 			"batch (segmentation offload). brownout then compares `size` with the packets in the batch, and not " +
@@ -221,7 +232,7 @@ var netKinds = []Kind{
 		Subsystem: SubsystemNetwork,
 		Effects:   blackHoleEffects,
 		Advice:    netAdvice,
-		Providers: []string{"ebpf"},
+		Providers: []Provider{providerEBPF},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops every packet on the " +
 			"partitioned links",
 		Probe: "brownout reads the rules of these links and of the others back from the kernel, and counts the " +

@@ -15,7 +15,8 @@ var netTCPKinds = []Kind{
 		Subsystem: SubsystemNetwork,
 		Effects:   always(AltersPackets | ResetsConnections),
 		Advice:    netAdvice,
-		Providers: []string{"sock_diag"},
+		Check:     checkIdleTimeout,
+		Providers: []Provider{{Name: "sock_diag", Needs: "`CONFIG_INET_DIAG_DESTROY`"}},
 		Mechanism: "brownout has the kernel destroy the sockets on the `from` side of the link (SOCK_DESTROY). " +
 			"The program on that side gets an error, and the other side gets a TCP reset (RST)",
 		Probe: "brownout opens test connections over the link. On the `to` side, they must fail with ECONNRESET. " +
@@ -35,7 +36,8 @@ var netTCPKinds = []Kind{
 		Subsystem: SubsystemNetwork,
 		Effects:   blackHoleEffects,
 		Advice:    netAdvice,
-		Providers: []string{"ebpf"},
+		Check:     checkIdleTimeout,
+		Providers: []Provider{providerEBPF},
 		Mechanism: "An eBPF program in the virtual switch between the nodes drops the packets of the connections " +
 			"that were open when the fault began. It drops them in both directions unless you set `one_way`, and " +
 			"neither end is told that its connection is broken",
@@ -60,7 +62,8 @@ var netTCPKinds = []Kind{
 		Name: "net.flood", Doc: "flood a link with TCP and UDP traffic that competes with the target's",
 		Subsystem: SubsystemNetwork,
 		Advice:    netAdvice,
-		Providers: []string{"flows"},
+		Culprit:   "network",
+		Providers: []Provider{{Name: "flows"}},
 		Mechanism: "A separate process sends real TCP and UDP traffic over the link at a steady rate. It uses " +
 			"the nodes' network interfaces, but runs outside their cgroups",
 		Probe: "brownout compares the bytes that the receiver's interface counts with those before the fault. To " +
@@ -72,7 +75,7 @@ var netTCPKinds = []Kind{
 				Doc: "the total rate at which the flood is sent over each link, as far as the link can carry it",
 			},
 			{
-				Name: "flows", Type: Count, Default: "4", Min: "1", Max: "64",
+				Name: "flows", Type: Count, Unit: NoUnit, Default: "4", Min: "1", Max: "64",
 				Doc: "the number of TCP connections that the flood uses on each link",
 			},
 			{

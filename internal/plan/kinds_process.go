@@ -18,7 +18,12 @@ var processKinds = []Kind{
 		Name: "gc.pause", Doc: "cause a stop-the-world pause of the garbage collector (GC)",
 		Subsystem: SubsystemProcess,
 		Effects:   always(StallsProcess | LoadsHostCPU),
-		Providers: []string{"agent", "emulated", RuntimeProvider},
+		Culprit:   "gc",
+		Providers: []Provider{
+			providerAgent,
+			{Name: "emulated"},
+			{Name: RuntimeProvider, Needs: "the same as `code.delay`"},
+		},
 		AdminPath: "/fault/gcpause", Emulated: true,
 		Alternative: "the provider runtime lengthens real GC pauses in Go, the JVM and Node.js, and " +
 			"process.pause stops any program",
@@ -47,7 +52,7 @@ var processKinds = []Kind{
 			"agree with the GC pauses that the Go runtime reports. With `emulated`, brownout checks that none " +
 			"of the node's threads can run during a pause. With `runtime`, it counts each node's collections, " +
 			"and measures how long they were held. The median must be within 10% of `length`",
-		Met: "with the provider `runtime`, each selected node collects garbage during the fault",
+		Met: "a pause begins during the fault. The provider `runtime` has to wait until the node collects garbage",
 		Advice: Advice{
 			NoAffectedCall: "raise the fault's duration (for), the load or workload.value. A program of your own " +
 				"collects more often with GOGC=10 (Go), -Xmn8m (Java) or --max-semi-space-size=1 (Node.js)",
@@ -72,10 +77,17 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "process.pause", Doc: "freeze a node's processes",
-		Subsystem: SubsystemProcess,
-		Effects:   always(StallsProcess | LoadsHostDisk),
-		Check:     checkProcessName,
-		Providers: []string{"freezer2", "sigstop", "freezer1"},
+		Subsystem:      SubsystemProcess,
+		Effects:        always(StallsProcess | LoadsHostDisk),
+		Check:          checkProcessName,
+		Culprit:        "pause",
+		MayBeOpenEnded: true,
+		ProviderFor:    pauseProviderFor,
+		Providers: []Provider{
+			providerFreezer2,
+			{Name: "sigstop"},
+			{Name: "freezer1", Needs: "the cgroup v1 freezer"},
+		},
 		Mechanism: "brownout freezes the node with the cgroup v2 freezer. If the host lacks that, it uses " +
 			"SIGSTOP, or else the cgroup v1 freezer. A thread in uninterruptible sleep, as on a hung disk, " +
 			"freezes only when it wakes up, but before it runs any more of the program's code. The result " +
@@ -109,10 +121,12 @@ var processKinds = []Kind{
 	},
 	{
 		Name: "gc.storm", Doc: "keep a target's garbage collector (GC) constantly busy",
-		Subsystem: SubsystemProcess,
-		Effects:   always(StarvesProcess | LoadsHostCPU),
-		Providers: []string{"agent"},
-		AdminPath: "/fault/gcstorm", Alternative: "cpu.quota has most of the effect of a GC storm",
+		Subsystem:     SubsystemProcess,
+		Effects:       always(StarvesProcess | LoadsHostCPU),
+		Culprit:       "gc",
+		LeavesBacklog: true,
+		Providers:     []Provider{providerAgent},
+		AdminPath:     "/fault/gcstorm", Alternative: "cpu.quota has most of the effect of a GC storm",
 		Mechanism: "A hook in the target allocates a large structure full of pointers, which the GC has to " +
 			"scan in every cycle. It then keeps allocating garbage. In kvserver, the hook also sets GOGC, and " +
 			"GOMEMLIMIT if you give `limit`. Goroutines that allocate memory have to help with the GC's work",
@@ -127,7 +141,7 @@ var processKinds = []Kind{
 					"give the fault a long enough `for`",
 			},
 			{
-				Name: "gogc", Type: Count, Default: "10", Min: "1", Max: "1000", Worse: LowerIsWorse,
+				Name: "gogc", Type: Count, Unit: "%", Default: "10", Min: "1", Max: "1000", Worse: LowerIsWorse,
 				Doc: "the value of GOGC, which is the percentage by which the heap may grow before the next GC " +
 					"cycle starts",
 			},
@@ -148,7 +162,7 @@ var processKinds = []Kind{
 		Subsystem:    SubsystemProcess,
 		Effects:      always(EndsProcess | LoadsHostDisk),
 		Check:        checkProcessName,
-		Providers:    []string{"signal"},
+		Providers:    []Provider{{Name: "signal"}},
 		Mechanism:    "brownout sends SIGKILL to the node's processes, and later restarts the node with the same data",
 		Probe:        exitProbeNote,
 		SelectorForm: OnNodes, Instant: true, Params: []Param{
@@ -161,7 +175,7 @@ var processKinds = []Kind{
 		Subsystem: SubsystemProcess,
 		Effects:   always(EndsProcess | StallsProcess | LoadsHostDisk),
 		Check:     checkProcessName,
-		Providers: []string{"signal"},
+		Providers: []Provider{{Name: "signal"}},
 		Mechanism: "brownout sends SIGTERM to the node's first process, or the stop signal that a compose " +
 			"service or its image sets. When that process exits or the `grace` time is over, brownout kills all " +
 			"remaining processes with SIGKILL. It later restarts the node with the same data. The fault counts " +
@@ -182,7 +196,7 @@ var processKinds = []Kind{
 		Subsystem: SubsystemProcess,
 		Effects:   restartEffects,
 		Check:     checkRestart,
-		Providers: []string{"signal"},
+		Providers: []Provider{{Name: "signal"}},
 		Mechanism: "brownout kills a node with SIGKILL and starts it again. As soon as that node is ready, it " +
 			"continues with the next selected node. The parameter `data` decides whether a node keeps its " +
 			"data. With `data: older`, the node is frozen for a moment while brownout copies its data",
@@ -211,7 +225,7 @@ var processKinds = []Kind{
 		Name: "process.crashloop", Doc: "kill a node with SIGKILL and restart it, again and again",
 		Subsystem: SubsystemProcess,
 		Effects:   always(EndsProcess | LoadsHostDisk),
-		Providers: []string{"signal"},
+		Providers: []Provider{{Name: "signal"}},
 		Mechanism: "brownout kills the node with SIGKILL at regular intervals, even if the node is not ready " +
 			"yet. After each kill, it restarts the node at once",
 		Probe: "brownout watches the node's first process after each start, and counts how many of these " +
@@ -243,4 +257,11 @@ func restartEffects(p Params) Effects {
 		effects |= LosesSyncedData | StallsProcess // the node is frozen while its data is copied
 	}
 	return effects
+}
+
+func pauseProviderFor(p Params) string {
+	if p.Has("process") { // A cgroup freezer cannot stop only some of a node's processes.
+		return "sigstop"
+	}
+	return ""
 }

@@ -34,7 +34,7 @@ var GRPCCodes = []string{
 var requestKinds = slices.Concat(
 	newRequestKinds("http", "HTTP requests", checkHTTPRequests,
 		Param{
-			Name: "status", Type: Count, Default: "503", Min: "400", Max: "599",
+			Name: "status", Type: Count, Unit: NoUnit, Default: "503", Min: "400", Max: "599",
 			Doc: "the status code of the reply",
 		},
 		Param{
@@ -58,7 +58,7 @@ var requestKinds = slices.Concat(
 // newRequestKinds returns the three kinds of faults on the requests of one protocol.
 func newRequestKinds(family, requests string, check func(Fault) []Problem, status Param, filters ...Param) []Kind {
 	common := append([]Param{{
-		Name: "port", Type: Count, Min: "1", Max: "65535",
+		Name: "port", Type: Count, Unit: NoUnit, Min: "1", Max: "65535",
 		Doc: "the callee's TCP port. The default is its client port",
 	}}, append(filters, Param{
 		Name: "percent", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Worse: HigherIsWorse,
@@ -66,12 +66,14 @@ func newRequestKinds(family, requests string, check func(Fault) []Problem, statu
 	})...)
 	newKind := func(name, doc, mechanism, probe string, own Param) Kind {
 		return Kind{
-			Name: family + "." + name, Doc: doc, Providers: []string{"proxy"}, SelectorForm: OnCalls,
-			Subsystem: SubsystemRequests,
-			Effects:   always(AltersRequests),
-			Check:     check,
-			Advice:    Advice{NoAffectedCall: "select a caller, port, method and path that the application uses"},
-			Mechanism: "An eBPF program hands the callee's incoming connections to a proxy, which " + mechanism,
+			Name: family + "." + name, Doc: doc,
+			Providers:    []Provider{{Name: "proxy", Needs: "eBPF, Linux 5.7 and `CONFIG_IP_MULTIPLE_TABLES`"}},
+			SelectorForm: OnCalls,
+			Subsystem:    SubsystemRequests,
+			Effects:      always(AltersRequests),
+			Check:        check,
+			Advice:       Advice{NoAffectedCall: "select a caller, port, method and path that the application uses"},
+			Mechanism:    "An eBPF program hands the callee's incoming connections to a proxy, which " + mechanism,
 			Probe: "On up to 16 links, brownout sends test requests through the proxy to a server of its own. " +
 				probe + ". A request that does not match must be served as usual",
 			Met:    "it hits at least one request that is not a test request",

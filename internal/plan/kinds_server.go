@@ -7,9 +7,11 @@ const slowLockAlternative = "cpu.quota or process.pause slow down any program, a
 var serverKinds = []Kind{
 	{
 		Name: "lock.hold", Doc: "make a target hold the lock on its data longer, as slow code would",
-		Subsystem: SubsystemLock,
-		Providers: []string{"agent"},
-		AdminPath: "/fault/lock", Alternative: slowLockAlternative,
+		Subsystem:  SubsystemLock,
+		Culprit:    "locks",
+		CheckSetup: checkReadersHoldLock,
+		Providers:  []Provider{providerAgent},
+		AdminPath:  "/fault/lock", Alternative: slowLockAlternative,
 		Mechanism: "The target locks its data once for each batch of log entries that it applies, and for each " +
 			"batch of reads. A hook in the target waits for the added time before it releases the lock",
 		Probe: "The target reports how long its requests held the lock. brownout sends a few requests of its own " +
@@ -40,7 +42,8 @@ var serverKinds = []Kind{
 		Name: "lock.convoy", Doc: "make requests queue behind background tasks that hold the target's lock",
 		Subsystem: SubsystemLock,
 		Check:     checkLockConvoy,
-		Providers: []string{"agent"},
+		Culprit:   "locks",
+		Providers: []Provider{providerAgent},
 		AdminPath: "/fault/lock", Alternative: slowLockAlternative,
 		Mechanism: "At regular intervals, a hook in the target starts background tasks that take the lock on its " +
 			"data one after another. Each holds the lock for a while, as a scan of all keys would. With " +
@@ -59,7 +62,7 @@ var serverKinds = []Kind{
 					"lock for at most 90% of this time",
 			},
 			{
-				Name: "contenders", Type: Count, Default: "0", Max: "256",
+				Name: "contenders", Type: Count, Unit: NoUnit, Default: "0", Max: "256",
 				Doc: "the number of further background tasks that wait for the lock behind the first one",
 			},
 			{
@@ -70,12 +73,15 @@ var serverKinds = []Kind{
 	},
 	{
 		Name: "codec.switch", Doc: "change how the leader encodes its log entries, or make them larger",
-		Subsystem:   SubsystemProcess,
-		Effects:     always(LoadsHostCPU | LoadsHostDisk),
-		Check:       checkCodecSwitch,
-		Providers:   []string{"agent"},
-		AdminPath:   "/fault/codec",
-		Alternative: "cpu.quota and net.rate slow down any program, and code.delay slows down an encoding function",
+		Subsystem:     SubsystemProcess,
+		Effects:       always(LoadsHostCPU | LoadsHostDisk),
+		Check:         checkCodecSwitch,
+		Culprit:       "serialization",
+		LeavesBacklog: true,
+		CheckSetup:    checkCodecSettings,
+		Providers:     []Provider{providerAgent},
+		AdminPath:     "/fault/codec",
+		Alternative:   "cpu.quota and net.rate slow down any program, and code.delay slows down an encoding function",
 		Mechanism: "A codec is a serialization format, such as JSON. From the next log entry on, a hook in the " +
 			"target uses another codec, and adds padding and unused fields to each command. Every node has to " +
 			"decode these when it applies the entry. This imitates the cost of a new API or schema",
@@ -93,7 +99,7 @@ var serverKinds = []Kind{
 				Doc: "the padding that is added to each command, in addition to the target's setting `codec_bloat`",
 			},
 			{
-				Name: "fields", Type: Count, Default: "0", Max: "1k", Worse: HigherIsWorse,
+				Name: "fields", Type: Count, Unit: NoUnit, Default: "0", Max: "1k", Worse: HigherIsWorse,
 				Doc: "the number of unused fields, of about 40 bytes each, that are added to each command, in " +
 					"addition to the target's setting `codec_fields`",
 			},

@@ -3,8 +3,9 @@
 package turns
 
 import (
-	"strings"
 	"time"
+
+	"brownout/internal/plan"
 )
 
 const (
@@ -14,19 +15,13 @@ const (
 	BaselineDuration = 4 * time.Second
 )
 
-// slowSettlingKinds lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed
-// pages, a large heap, or a node that has to catch up.
-var slowSettlingKinds = []string{
-	"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.",
-	"process.kill",
-}
-
-// SettleTime returns how long the effects of a fault kind may last after it ends.
+// SettleTime returns how long the effects of a fault kind may last after it ends: a backlog, reclaimed pages, or a node
+// that has to catch up.
 func SettleTime(kind string) time.Duration {
-	for _, l := range slowSettlingKinds {
-		if strings.HasPrefix(kind, l) {
-			return 4 * time.Second
-		}
+	k, _ := plan.LookupKind(kind)
+	disturbsPageCache := k.Subsystem == plan.SubsystemDisk || k.Subsystem == plan.SubsystemMemory
+	if k.LeavesBacklog || disturbsPageCache || plan.EffectsOf(kind, nil).Any(plan.EndsProcess) {
+		return 4 * time.Second
 	}
 	return 2 * time.Second
 }

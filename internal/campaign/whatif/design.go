@@ -146,7 +146,7 @@ func chooseSliceLength(p *plan.Plan, m rankingMetric) time.Duration {
 		disk = max(disk, r.Latency)
 	}
 	for _, f := range p.Faults {
-		if strings.HasPrefix(f.Kind, "net.") {
+		if plan.SubsystemOf(f.Kind) == plan.SubsystemNetwork {
 			link += f.Params.Duration("add")
 		} else {
 			disk += f.Params.Duration("add")
@@ -164,7 +164,7 @@ func chooseSliceLength(p *plan.Plan, m rankingMetric) time.Duration {
 func hasConstantEffect(f plan.Fault) bool {
 	kind, _ := plan.LookupKind(f.Kind)
 	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
-	varies := f.Params.Has("idle_ns") || (f.Kind == "net.rate" && f.Params.Has("trace"))
+	varies := f.Params.Has("idle_ns") || kind.FollowsRateTrace(f.Params)
 	return (!kind.Instant || pauses) && !varies && f.Profile == nil && f.When == nil
 }
 

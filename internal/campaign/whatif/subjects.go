@@ -1,7 +1,6 @@
 package whatif
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -11,20 +10,13 @@ import (
 	"brownout/internal/target/program"
 )
 
-// The fault kinds that affect a node's disk, a node's CPU and the network links.
-var (
-	diskFaults = []string{"disk.delay", "disk.hang", "disk.rate", "disk.iops", "disk.contend"}
-	cpuFaults  = []string{"cpu.contend", "cpu.steal", "cpu.pin"}
-	linkFaults = []string{
-		"net.delay", "net.loss", "net.rate", "net.reorder", "net.corrupt", "net.duplicate", "net.flood",
+// isOwnResource reports whether a fault is ranked by itself, and not as a part of a node's disk, its CPU or a link.
+func isOwnResource(k plan.Kind) bool {
+	switch k.Culprit {
+	case run.CulpritDisk, run.CulpritCPU, run.CulpritThrottling, run.CulpritNetwork:
+		return k.Subsystem == plan.SubsystemHost
 	}
-)
-
-// standaloneResourceTypes lists the fault kinds and families that are ranked as resources of their own, such as memory.
-// It maps each to the type of that resource.
-var standaloneResourceTypes = map[string]string{
-	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
-	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause, "code": run.CulpritBlocked,
+	return k.Culprit != ""
 }
 
 // resourcesToMeasure returns the resources of a plan that the experiment measures.
@@ -50,9 +42,8 @@ func resourcesToMeasure(p *plan.Plan) (all []plan.Subject) {
 	}
 	all = append(all, linkResources(p, nodes, replicas)...)
 	for _, f := range p.Faults {
-		family, _, _ := strings.Cut(f.Kind, ".")
-		if culprit := cmp.Or(standaloneResourceTypes[f.Kind], standaloneResourceTypes[family]); culprit != "" {
-			all = append(all, plan.Subject{Culprit: culprit, Name: f.ID + " " + f.Kind, Faults: []string{f.ID}})
+		if k, _ := plan.LookupKind(f.Kind); isOwnResource(k) {
+			all = append(all, plan.Subject{Culprit: k.Culprit, Name: f.ID + " " + f.Kind, Faults: []string{f.ID}})
 		}
 	}
 	return all
@@ -64,14 +55,14 @@ func nodeResources(
 ) []plan.Subject {
 	disk := plan.Subject{
 		Culprit: run.CulpritDisk, Name: "the fsync latency of " + name, Delay: plan.DeviceDisk,
-		Faults: faultsOf(p, diskFaults...),
+		Faults: faultsOf(p, run.CulpritDisk),
 	}
 	cpu := plan.Subject{
 		Culprit: run.CulpritCPU, Name: "the CPU time of " + name, Delay: plan.DeviceCPU,
-		Faults: faultsOf(p, cpuFaults...),
+		Faults: faultsOf(p, run.CulpritCPU),
 	}
 	limit := plan.Subject{
-		Culprit: run.CulpritThrottling, Name: "the CPU limit of " + name, Faults: faultsOf(p, "cpu.quota"),
+		Culprit: run.CulpritThrottling, Name: "the CPU limit of " + name, Faults: faultsOf(p, run.CulpritThrottling),
 	}
 	var names []string
 	for _, n := range nodes {
@@ -121,7 +112,7 @@ func linkResources(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Su
 				}
 			}
 		}
-		s.Faults = faultsOf(p, linkFaults...)
+		s.Faults = faultsOf(p, run.CulpritNetwork)
 		same := func(o plan.Subject) bool { return slices.Equal(o.Links, s.Links) }
 		if s.Links != nil && !slices.ContainsFunc(all, same) {
 			all = append(all, s)
@@ -158,10 +149,10 @@ func linkResources(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Su
 	return all
 }
 
-// faultsOf returns the IDs of the plan's faults that have one of the given kinds.
-func faultsOf(p *plan.Plan, kinds ...string) (ids []string) {
+// faultsOf returns the IDs of the plan's faults on a resource of the nodes or the links.
+func faultsOf(p *plan.Plan, culprit string) (ids []string) {
 	for _, f := range p.Faults {
-		if slices.Contains(kinds, f.Kind) {
+		if k, _ := plan.LookupKind(f.Kind); k.Culprit == culprit && !isOwnResource(k) {
 			ids = append(ids, f.ID)
 		}
 	}

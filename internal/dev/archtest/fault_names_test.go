@@ -17,6 +17,7 @@ import (
 // packagesWithoutFaultNames must ask for a fault's effects instead of its name. So must the packages below them.
 var packagesWithoutFaultNames = []string{
 	"internal/analysis/judge", "faults/internal/nemesis", "internal/session", "internal/report",
+	"scenarios", "internal/campaign/whatif", "internal/campaign/turns",
 }
 
 // faultNames holds the ways in which code can name faults.
@@ -65,6 +66,26 @@ func (names faultNames) isUsedBy(n ast.Node) bool {
 		return len(n.Elts) > 0 && !slices.ContainsFunc(n.Elts, isOther)
 	}
 	return false
+}
+
+// nameThatDecidesNothing returns the child of n that may name a fault, or nil: the translation of another tool's word,
+// a prefix that builds a name, or the fault from which a resource limit borrows a parameter.
+func nameThatDecidesNothing(n ast.Node) ast.Node {
+	switch n := n.(type) {
+	case *ast.KeyValueExpr:
+		if stringValue(n.Key) != "" {
+			return n.Value
+		}
+	case *ast.BinaryExpr:
+		if n.Op == token.ADD {
+			return n.X
+		}
+	case *ast.CallExpr:
+		if name, ok := n.Fun.(*ast.Ident); ok && name.Name == "faultParam" {
+			return n.Args[0]
+		}
+	}
+	return nil
 }
 
 // isFamily reports whether an expression, or the key of a map's entry, is the name of a family.
@@ -118,8 +139,10 @@ func TestDecisionsReadAFaultsEffectsInsteadOfItsName(t *testing.T) {
 	positions := token.NewFileSet()
 	for _, dir := range packagesWithoutFaultNames {
 		for _, file := range parseProductFiles(t, positions, dir) {
+			harmless := map[ast.Node]bool{}
 			for n := range ast.Preorder(file) {
-				if names.isUsedBy(n) {
+				harmless[nameThatDecidesNothing(n)] = true
+				if names.isUsedBy(n) && !harmless[n] {
 					t.Errorf("%s names a fault or a family, and would miss a new kind: declare the property in "+
 						"plan.Kind, and read that", positions.Position(n.Pos()))
 				}

@@ -1,6 +1,7 @@
 package doctest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func TestGeneratedDocsDescribeEveryFault(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "\n\n**How it is injected.** %s\n\n", AsSentence(k.Mechanism))
 		fmt.Fprintf(&b, "**How it is verified.** %s\n\n", AsSentence(k.Probe))
-		fmt.Fprintf(&b, "**[Providers](#providers):** %s.\n\n", CodeSpans(k.Providers...))
+		fmt.Fprintf(&b, "**[Providers](#providers):** %s.\n\n", CodeSpans(plan.Providers[k.Name]...))
 		b.WriteString("**Parameters.**")
 		if k.OneOf != nil {
 			fmt.Fprintf(&b, " Set exactly one of %s.", CodeSpans(k.OneOf...))
@@ -43,7 +44,7 @@ func describeInstantDuration(k plan.Kind) string {
 		return slices.ContainsFunc(k.Params, func(p plan.Param) bool { return p.Name == name })
 	}
 	switch {
-	case has("restart") && k.Name != plan.DiskDamage:
+	case has("restart") && !k.RestartsByDefault:
 		return "Set how long the node stays down with `restart` or with the fault's duration (`for`). If the " +
 			"fault waits for an event (`when`), you can leave out both, and the node then stays down for 1s."
 	case has("idle"):
@@ -125,7 +126,7 @@ func formatParameter(p plan.Param) string {
 func TestGeneratedDocsListFaultInjectionLimitations(t *testing.T) {
 	table := TableHeader("fault", "provider", "parameter", "why some values are refused", "what to write instead")
 	for _, k := range plan.Kinds {
-		for _, provider := range k.Providers {
+		for _, provider := range plan.Providers[k.Name] {
 			for _, r := range plan.Refusals(k.Name, provider) {
 				table += TableRow(CodeSpans(k.Name), CodeSpans(provider), CodeSpans(r.Param), r.Why, r.Cure)
 			}
@@ -152,49 +153,23 @@ func TestGeneratedDocsDescribeEveryMitigation(t *testing.T) {
 	CheckGenerated(t, faultsPage, "fixes", list)
 }
 
-const needsNothingSpecial = "no special feature of the host"
-
-// providerNeeds maps each mechanism that is the preferred way to inject some fault to what it requires of the host, as
-// "brownout doctor" checks it.
-var providerNeeds = map[string]string{
-	"wire":       "eBPF and `/dev/net/tun`",
-	"ebpf":       "eBPF",
-	"sock_diag":  "`CONFIG_INET_DIAG_DESTROY`",
-	"fuse":       "`/dev/fuse`",
-	"cgroup1":    "the cgroup controller for the resource",
-	"cgroup2":    "the cgroup controller for the resource",
-	"freezer2":   "the cgroup v2 freezer",
-	"timens":     "time namespaces",
-	"agent":      "a hook in the target, as kvserver has",
-	"ptrace":     "an x86-64 host with ptrace and hardware breakpoints",
-	"proxy":      "eBPF, Linux 5.7 and `CONFIG_IP_MULTIPLE_TABLES`",
-	"nameserver": needsNothingSpecial,
-	"flows":      needsNothingSpecial,
-	"files":      needsNothingSpecial,
-	"tenant":     needsNothingSpecial,
-	"signal":     needsNothingSpecial,
-}
-
-// emulationNeeds maps each fault that prefers a hook in the target, but also works without one, to what it requires.
-var emulationNeeds = map[string]string{
-	"gc.pause": "a hook in the target for a real pause, which kvserver has. Any other program is frozen instead. " +
-		"The provider `runtime` needs what `code.delay` needs",
-	"clock.skew": "an x86-64 host with ptrace, on which it works with any program. kvserver uses its own hook instead",
+// describeNeeds returns what a fault needs with its preferred provider. For a fault that also works without a hook in
+// the target, it adds the other providers.
+func describeNeeds(k plan.Kind) string {
+	const nothing = "no special feature of the host"
+	text := cmp.Or(k.Providers[0].Needs, nothing)
+	if k.Emulated {
+		for _, p := range k.Providers[1:] {
+			text += fmt.Sprintf("; or, with the provider `%s`, %s", p.Name, cmp.Or(p.Needs, nothing))
+		}
+	}
+	return text
 }
 
 func TestGeneratedDocsListHostRequirementsOfEveryFault(t *testing.T) {
 	kinds := map[string][]string{}
 	for _, k := range plan.Kinds {
-		need := providerNeeds[plan.Providers[k.Name][0]]
-		if need == "" {
-			t.Errorf("providerNeeds lacks the first provider of %s", k.Name)
-		}
-		if k.Emulated {
-			need = emulationNeeds[k.Name]
-			if need == "" {
-				t.Errorf("emulationNeeds lacks %s", k.Name)
-			}
-		}
+		need := describeNeeds(k)
 		kinds[need] = append(kinds[need], k.Name)
 	}
 	table := TableHeader("faults", "what they need")

@@ -11,18 +11,6 @@ import (
 	"brownout/internal/run"
 )
 
-// countUnits has the unit of each parameter of the type [plan.Count] whose name does not say what it counts. The key is
-// the kind and the parameter.
-var countUnits = map[string]string{
-	"disk.iops limit":   " ops/s",
-	"limit.raise limit": " ops/s",
-	"disk.contend rate": " writes/s",
-	"disk.error after":  " ops",
-	"net.loss burst":    " packets",
-	"net.loss every":    " packets",
-	"net.loss first":    " packets",
-}
-
 // FormatRequested formats the parameters of a fault, an action or a fix with their units: "limit 50 ops/s, op fsync".
 func FormatRequested(kind string, params map[string]any) string {
 	var words []string
@@ -41,11 +29,20 @@ func declaredUnit(kind, key string) string {
 	fix, _ := plan.LookupFixKind(kind)
 	action, _ := plan.LookupActionKind(kind)
 
-	isPercent := func(p plan.Param) bool { return p.Key() == key && p.Type == plan.Percent }
-	if key == "gogc" || slices.ContainsFunc(slices.Concat(fault.Params, fix.Params, action.Params), isPercent) {
-		return " %"
+	params := slices.Concat(fault.Params, fix.Params, action.Params)
+	if slices.ContainsFunc(params, func(p plan.Param) bool { return p.Type == plan.Limit }) {
+		for _, k := range plan.Kinds { // The value is stored as the parameter of the fault whose limit it raises.
+			params = append(params, k.Params...)
+		}
 	}
-	return countUnits[kind+" "+key]
+
+	switch i := slices.IndexFunc(params, func(p plan.Param) bool { return p.Key() == key }); {
+	case key == "gogc" || (i >= 0 && params[i].Type == plan.Percent): // A meter reports gogc too.
+		return " %"
+	case i >= 0 && params[i].Type == plan.Count && params[i].Unit != plan.NoUnit:
+		return " " + params[i].Unit
+	}
+	return ""
 }
 
 // formatParamsOrNothing is [FormatParams], but returns "nothing" for an empty map.

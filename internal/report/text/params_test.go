@@ -9,17 +9,12 @@ import (
 )
 
 func TestEveryNumericParameterIsPrintedWithItsUnit(t *testing.T) {
-	// These name what they count, or are not amounts.
-	unitless := []string{
-		"bits", "burners", "contenders", "fields", "files", "flows", "port", "status", "weight", "workers",
-	}
-
 	check := func(kind string, params []plan.Param) {
 		for _, p := range params {
 			isNumeric := p.Type == plan.Count || p.Type == plan.Percent || p.Key() != p.Name
 			got := FormatRequested(kind, map[string]any{p.Key(): 7.0})
-			if isNumeric && strings.HasSuffix(got, "7") && !slices.Contains(unitless, p.Name) {
-				t.Errorf("%s prints %q: add its unit to countUnits", kind, got)
+			if isNumeric && strings.HasSuffix(strings.TrimSpace(got), "7") && p.Unit != plan.NoUnit {
+				t.Errorf("%s prints %q: set the parameter's Unit", kind, got)
 			}
 		}
 	}

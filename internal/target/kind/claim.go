@@ -1,9 +1,12 @@
 package kind
 
-import "brownout/internal/run"
+import (
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
 
 // PowerLossFaults lists the fault kinds that drop unsynced data.
-var PowerLossFaults = []string{"power.loss", "disk.torn"}
+var PowerLossFaults = plan.KindsWith(plan.LosesUnsyncedData)
 
 // Promised returns a claim that the store documents a guarantee. except lists the faults after which the guarantee need
 // not hold.
