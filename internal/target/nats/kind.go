@@ -78,7 +78,11 @@ var settings = []kind.Setting{
 		Doc: "the number of CPUs that each node's Go runtime uses (GOMAXPROCS). With 0, the host's CPUs are " +
 			"divided among the nodes",
 	},
-	{Name: settingConf, Type: kind.Text, Doc: "further lines for the server's configuration file"},
+	{
+		Name: settingConf, Type: kind.Text,
+		Doc: "further lines for the server's configuration file. A `jetstream` or `cluster` block adds " +
+			"to brownout's own",
+	},
 }
 
 // checkSettings returns an error if sync_interval is neither "always" nor a duration of at least 1 ms.

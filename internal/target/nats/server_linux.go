@@ -101,7 +101,9 @@ func (s *Server) configFileContents(n *cluster.Node, config map[string]string) [
 	line("server_name: %s", n.Name())
 	line("listen: %s", at(clientPort))
 	line("http: %s", at(monitorPort))
-	line("jetstream {\n  store_dir: /data\n  sync_interval: %q\n}", config[settingSync])
+	conf := withBlock(config[settingConf], "jetstream",
+		confEntry{"store_dir|storedir|store", "/data"},
+		confEntry{"sync_interval|sync", strconv.Quote(config[settingSync])})
 	if len(n.Replicas()) > 1 {
 		var routes []string
 		for _, p := range n.Replicas() {
@@ -109,12 +111,14 @@ func (s *Server) configFileContents(n *cluster.Node, config map[string]string) [
 				routes = append(routes, strconv.Quote("nats://"+p.Host()+":"+strconv.Itoa(clusterPort)))
 			}
 		}
-		line("cluster {\n  name: brownout\n  listen: %s\n  routes: [%s]\n}", at(clusterPort),
-			strings.Join(routes, ", "))
+		conf = withBlock(conf, "cluster",
+			confEntry{"name", "brownout"},
+			confEntry{"listen|port", at(clusterPort)},
+			confEntry{"routes", "[" + strings.Join(routes, ", ") + "]"})
 	}
 	if s.systemAccount {
 		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", systemUser)
 	}
-	line("%s%s", accessConfigLines(n.Access(), config[settingConf]), config[settingConf])
+	line("%s%s", accessConfigLines(n.Access(), config[settingConf]), conf)
 	return b.Bytes()
 }
