@@ -55,15 +55,16 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 		a.Request = "search the log for " + q.Log
 		response, a.Err = t.searchLog(n, q.Log)
 	case q.HTTP != "":
-		a.Request, response, a.Err = t.httpProbe(ctx, n, q, q.Match == "")
-		if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && e.Code < 500 && q.Match == "" {
+		acceptsAnyBody := q.Match == "" && q.Field == ""
+		a.Request, response, a.Err = t.httpProbe(ctx, n, q, acceptsAnyBody)
+		if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && e.Code < 500 && acceptsAnyBody {
 			a.Interpretation = fmt.Sprintf("ready (status %d is below 500)", e.Code)
 			a.Err = nil
 		} else if a.Err == nil {
 			a.Err = checkResponse(response, q)
 		}
 	case q.Command != nil:
-		passed := func(s probeResult) bool { return s.err == nil && (q.Match == "" || checkResponse(s.out, q) == nil) }
+		passed := func(s probeResult) bool { return s.err == nil && checkResponse(s.out, q) == nil }
 		s := t.prober.run(ctx, n, readyProbe, q, func(s probeResult) time.Duration {
 			switch {
 			case passed(s) && !fresh:
@@ -92,12 +93,14 @@ func (t *Target) checkReady(ctx context.Context, n *cluster.Node, fresh bool) er
 }
 
 // checkResponse returns an error if a response lacks the JSON field q.Field or does not match the regular expression
-// q.Match.
+// q.Match. Without q.Match, the field must not be false.
 func checkResponse(response []byte, q plan.Question) error {
-	_, ok, err := extractProbeValue(response, q)
+	answer, ok, err := extractProbeValue(response, q)
 	switch {
 	case err != nil:
 		return &cluster.MismatchError{Text: "target.ready.field: " + err.Error()}
+	case q.Field != "" && q.Match == "" && answer == "false":
+		return &cluster.MismatchError{Text: "target.ready.field: " + q.Field + " is false"}
 	case !ok:
 		return &cluster.MismatchError{Text: describeMismatch(readyProbe, q, response)}
 	}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"brownout/internal/plan"
 )
 
 func TestReadinessLogSearchIgnoresOutputOfEarlierProcesses(t *testing.T) {
@@ -22,6 +24,20 @@ func TestReadinessLogSearchIgnoresOutputOfEarlierProcesses(t *testing.T) {
 		line, err := scan.search(dir, `^listening on \d+$`)
 		if string(line) != tt.want || (err == nil) != (tt.want != "") {
 			t.Errorf("%q: found %q, %v", tt.stdout, line, err)
+		}
+	}
+}
+
+func TestReadinessFieldCountsWithoutMatch(t *testing.T) {
+	for response, isReady := range map[string]bool{
+		`{"ready": true}`:  true,
+		`{"ready": "yes"}`: true,
+		`{"ready": false}`: false,
+		`{"other": true}`:  false,
+		`starting`:         false,
+	} {
+		if err := checkResponse([]byte(response), plan.Question{Field: "ready"}); (err == nil) != isReady {
+			t.Errorf("%s: %v, want ready = %v", response, err, isReady)
 		}
 	}
 }
