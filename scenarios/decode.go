@@ -258,7 +258,8 @@ func (d *decoder) runAfterDecode(s *spec, path string, fieldsValid bool) {
 	}
 	p := problemAt(joinPath(path, name), err)
 	if m := d.spanOf(p.path); fieldsValid {
-		d.addError(p.path, m.pos, m.width, p.msg, p.hint).suggestion = p.suggestion
+		e := d.addError(p.path, m.pos, m.width, p.msg, p.hint)
+		e.suggestion, e.Code = p.suggestion, p.code
 	} else {
 		d.failedPaths = append(d.failedPaths, p.path)
 	}

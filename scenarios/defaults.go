@@ -58,7 +58,7 @@ func (s Scenario) withDefaults() Scenario {
 		w.Load.Clients = s.defaultClientCount()
 		w.Load.MaxClients = cmp.Or(w.Load.MaxClients, s.maxClientPoolSize())
 	}
-	if w.Retries > 0 {
+	if w.Retries > 0 && w.Tool == nil {
 		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)
 	}
 	return s

@@ -210,7 +210,8 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 		return key == "description" && child.Entry("name") != nil
 	case "target": // If the child changes the target's kind, it inherits only the fields nodes and disk.
 		kind := value(child, "kind")
-		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.DefaultKind)
+		isShared := slices.Contains([]string{"nodes", "disk"}, key)
+		return !isShared && kind != "" && kind != cmp.Or(value(base, "kind"), target.DefaultKind)
 	case "workload.load":
 		return (key == "closed" && value(child, "rate") != "") ||
 			(key == "rate" && slices.Contains(boolSpellings[0], value(child, "closed")))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -193,9 +194,8 @@ func versionSpec() *spec {
 // useTimelineHint begins the advice for a field that tries to change the load over time. An example follows it.
 const useTimelineHint = "a load that changes belongs in the timeline: write timeline.load: "
 
-// workloadSpec returns the spec that decodes a scenario's workload field into w.
-func workloadSpec(w *Workload) *spec {
-	l := &w.Load
+// offeredLoadSpec returns the spec that decodes workload.load into l.
+func offeredLoadSpec(l *Offer) *spec {
 	load := &spec{doc: "how fast the clients send requests. By default, they send at a set rate with random " +
 		"(Poisson) gaps, however slowly the store replies. This is called an open loop. Write `load: closed` " +
 		"to make each client wait for its reply instead", fields: []field{
@@ -240,8 +240,11 @@ func workloadSpec(w *Workload) *spec {
 		"retries": "write workload.retries",
 		"backoff": "write workload.backoff",
 	}
-	mix := operationMixSpec("the percentage of each kind of operation, as in `{get: 90%, put: 10%}`. The "+
-		"percentages must add up to 100%. The `kv` workload defaults to half get and half put", &w.Mix, w)
+	return load
+}
+
+// workloadSpec returns the spec that decodes a scenario's workload field into w.
+func workloadSpec(w *Workload) *spec {
 	misplacedKeys := map[string]string{
 		"jitter":       "write workload.load.jitter",
 		"retry_budget": "write workload.load.retry_budget",
@@ -249,57 +252,139 @@ func workloadSpec(w *Workload) *spec {
 		"read_ratio":   "the share of reads is part of the mix: write mix: {get: 90%, put: 10%}",
 		"duration":     "the timeline sets the length of a run: write timeline: {baseline: 30s}",
 	}
+
+	var written *yamldoc.Node
+	var fields []field
+	for _, f := range workloadFields(w) {
+		fields = append(fields, field{f.name, false, f.spec})
+	}
 	return &spec{
 		doc:          "the requests that the clients send to the system under test",
-		rejectedKeys: misplacedKeys, fields: append([]field{
-			{"kind", false, textSpec("the kind of workload, which decides what the clients do and what brownout "+
-				"checks (default "+catalog.Default+")", catalog.Default, &w.Kind,
-				catalog.Names()...)},
-			{"keys", false, &spec{doc: "the keys that the clients read and write", fields: []field{
-				{"count", false, keyCountSpec("the number of different keys, or of queues or streams in those "+
-					"workloads. The default is 100, but 4 in the `lease` and `txn` workloads, and 2 in `queue` "+
-					"and `stream`", "1000", &w.Keys.Count)},
-				{"dist", false, keyDistributionSpec(&w.Keys)},
-				{"hot", false, hotKeySpec(&w.Keys)},
-				{"preload", false, boolSpec("if true, brownout writes every key once before the warm-up phase. Only "+
-					"the `kv` and `watch` workloads support this",
-					func(v bool) { w.Keys.Preload = v })},
-			}}},
-			{"value", false, valueSizeSpec("the size of each value that the clients write (default 256B). An "+
-				"`append` adds at most 16B, and the `lease` and `txn` workloads ignore this field", &w.Value)},
-			{"compression", false, parsedSpec("how well the written values compress. For example, `3x` gives "+
-				"values that shrink to about a third. The default, 1x, gives random characters", "3x",
-				ratioPattern, &w.Compression, parseCompression)},
-			{"mix", false, mix},
-			{"load", false, load},
-			{"endpoints", false, withLowerCasing(textSpec(
-				"the nodes to which the clients send requests. `leader` sends them to the leader. It is the "+
-					"default, except that the `http` workload and the clients `http` and `s3` use `any` if the "+
-					"target has no `leader`. `any` spreads the clients over the nodes of the first replica set, "+
-					"`round_robin` changes the node with each request, and `nearest` uses the node with the fastest "+
-					"handshake. You can also name a node or group, or write `client` to let your client program "+
-					"choose",
-				"leader", &w.Endpoints))},
-			{"timeout", false, parsedSpec("how long a client waits for the reply to an operation (default 1s). "+
-				"In a steered run, it is 10m, because the test decides how long to wait",
-				"1s", durationPattern, &w.Timeout,
-				func(t string) (time.Duration, error) {
-					v, err := quantity.ParseDuration(t)
-					if err == nil && v == 0 {
-						err = errors.New("a timeout of 0s would fail every operation")
-					}
-					return v, err
-				})},
-			{"retries", false, intSpec("how many times a client retries an operation of the `mix` that failed or "+
-				"timed out (default 0, at most 10). Each retry is recorded as an operation of its own",
-				"3",
-				"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
-			{"backoff", false, parsedSpec("the time that a client waits before its first retry. It doubles with "+
-				"each further retry (default 20ms)", "20ms",
-				durationPattern, &w.Backoff, quantity.ParseDuration)},
-			{"keepalive", false, keepaliveSpec(&w.Keepalive)},
-		}, slices.Concat(workloadKindFields(w), httpFields(w), loadToolFields(w))...),
+		rejectedKeys: misplacedKeys,
+		fields:       slices.Concat(fields, workloadKindFields(w), httpFields(w), loadToolFields(w)),
+		beforeDecode: func(n *yamldoc.Node) { written = n },
+		afterDecode:  func() (string, error) { return rejectRetrySettingsWithoutRetries(written) },
 	}
+}
+
+// rejectRetrySettingsWithoutRetries accepts retries: 0, with which a sweep or an override turns them off.
+func rejectRetrySettingsWithoutRetries(workload *yamldoc.Node) (path string, err error) {
+	if workload.Entry("retries") != nil || workload.Entry("command") != nil {
+		return "", nil
+	}
+	for _, path := range []string{"backoff", "load.jitter", "load.retry_budget"} {
+		if workload.Find(path) != nil {
+			return path, problem{
+				msg:  path + " has no effect without retries",
+				hint: "remove it, or write workload.retries: 3",
+				code: UnusedField,
+			}
+		}
+	}
+	return "", nil
+}
+
+// A workloadField is a field of a workload that does not belong to one kind of workload.
+type workloadField struct {
+	name string
+	// appliesTo is [everyLoad], [ownClients] or [paddedValues]. Any other load refuses a value that is not the default.
+	appliesTo func(w *Workload) (whyNot string)
+	value     any
+	spec      *spec
+}
+
+func everyLoad(*Workload) (whyNot string) { return "" }
+
+func ownClients(w *Workload) (whyNot string) {
+	if w.Tool != nil {
+		return "applies to the built-in clients, not to workload.command"
+	}
+	return ""
+}
+
+func paddedValues(w *Workload) (whyNot string) {
+	if kind, _ := catalog.ByName(w.Kind); kind.HasFixedValues {
+		return "does not apply to the workload " + kind.Name + ", which chooses its own values"
+	}
+	return ownClients(w)
+}
+
+// workloadFields has a row for each such field. [Scenario.planLoad] copies their values into the plan.
+func workloadFields(w *Workload) []workloadField {
+	return []workloadField{
+		{"kind", ownClients, w.Kind, textSpec("the kind of workload, which decides what the clients do and what "+
+			"brownout checks (default "+catalog.Default+")", catalog.Default, &w.Kind,
+			catalog.Names()...)},
+		{"keys", ownClients, w.Keys, &spec{doc: "the keys that the clients read and write", fields: []field{
+			{"count", false, keyCountSpec("the number of different keys, or of queues or streams in those "+
+				"workloads. The default is 100, but 4 in the `lease` and `txn` workloads, and 2 in `queue` "+
+				"and `stream`", "1000", &w.Keys.Count)},
+			{"dist", false, keyDistributionSpec(&w.Keys)},
+			{"hot", false, hotKeySpec(&w.Keys)},
+			{"preload", false, boolSpec("if true, brownout writes every key once before the warm-up phase. Only "+
+				"the `kv` and `watch` workloads support this",
+				func(v bool) { w.Keys.Preload = v })},
+		}}},
+		{"value", paddedValues, w.Value, valueSizeSpec("the size of each value that the clients write (default "+
+			"256B). An `append` adds at most 16B, and the `lease` and `txn` workloads refuse this field", &w.Value)},
+		{"compression", paddedValues, w.Compression, parsedSpec("how well the written values compress. For example, "+
+			"`3x` gives values that shrink to about a third. The default, 1x, gives random characters", "3x",
+			ratioPattern, &w.Compression, parseCompression)},
+		{"mix", ownClients, w.Mix, operationMixSpec("the percentage of each kind of operation, as in `{get: 90%, "+
+			"put: 10%}`. The percentages must add up to 100%. The `kv` workload defaults to half get and half put",
+			&w.Mix, w)},
+		{"load", ownClients, w.Load, offeredLoadSpec(&w.Load)},
+		{"endpoints", ownClients, w.Endpoints, withLowerCasing(textSpec(
+			"the nodes to which the clients send requests. `leader` sends them to the leader. It is the "+
+				"default, except that the `http` workload and the clients `http` and `s3` use `any` if the "+
+				"target has no `leader`. `any` spreads the clients over the nodes of the first replica set, "+
+				"`round_robin` changes the node with each request, and `nearest` uses the node with the fastest "+
+				"handshake. You can also name a node or group, or write `client` to let your client program "+
+				"choose",
+			"leader", &w.Endpoints))},
+		{"timeout", everyLoad, w.Timeout, parsedSpec("how long a client waits for the reply to an operation (default "+
+			"1s). In a steered run, it is 10m, because the test decides how long to wait",
+			"1s", durationPattern, &w.Timeout,
+			func(t string) (time.Duration, error) {
+				v, err := quantity.ParseDuration(t)
+				if err == nil && v == 0 {
+					err = errors.New("a timeout of 0s would fail every operation")
+				}
+				return v, err
+			})},
+		{"retries", ownClients, w.Retries, intSpec("how many times a client retries an operation of the `mix` that "+
+			"failed or timed out (default 0, at most 10). Each retry is recorded as an operation of its own",
+			"3",
+			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
+		{"backoff", ownClients, w.Backoff, parsedSpec("the time that a client waits before its first retry. It "+
+			"doubles with each further retry (default 20ms). With 0s, it retries at once", "20ms",
+			durationPattern, &w.Backoff, parseBackoff)},
+		{"keepalive", ownClients, w.Keepalive, keepaliveSpec(&w.Keepalive)},
+	}
+}
+
+// validateUnusedFields rejects the fields that are set, but do not apply to the load.
+func (w *Workload) validateUnusedFields() (out []problem) {
+	unset := Scenario{Workload: Workload{Tool: w.Tool}}.withDefaults().Workload
+	unset.Load.MaxClients = w.Load.MaxClients // a file cannot set it
+	defaults := workloadFields(&unset)
+
+	hint := "remove it"
+	if w.Tool != nil {
+		hint += ", and use the tool's own options"
+	}
+	for i, f := range workloadFields(w) {
+		if why := f.appliesTo(w); why != "" && !reflect.DeepEqual(f.value, defaults[i].value) {
+			out = append(out,
+				problem{path: "workload." + f.name, msg: f.name + " " + why, hint: hint, code: UnusedField})
+		}
+	}
+	return out
+}
+
+func parseBackoff(t string) (time.Duration, error) {
+	v, err := quantity.ParseDuration(t)
+	return cmp.Or(v, NoBackoff), err
 }
 
 // operationMixSpec returns a spec that decodes the percentage of each operation, such as {get: 50%, put: 50%}, into

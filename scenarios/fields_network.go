@@ -27,7 +27,11 @@ func networkSpec(n *plan.Network) *spec {
 	sp := profile()
 	sp.doc = "the latency and bandwidth that the links have throughout the run, even without a fault. By " +
 		"default, brownout neither delays nor limits them"
-	latency := latencyDecoder{&n.Delay, &n.Jitter}
+	latency := &latencyDecoder{delay: &n.Delay, jitter: &n.Jitter}
+	sp.afterDecode = func() (string, error) {
+		latency.keepZeros(n)
+		return "", nil
+	}
 	sp.fields = []field{
 		{"profile", false, profile()},
 		{"delay", false, latency.delaySpec("the one-way latency of every link. A value such as `5ms ± 1ms` "+
@@ -101,7 +105,7 @@ func linkDelaysSpec(n *plan.Network) *spec {
 		top := ensureTopology(n)
 		top.Delays = append(top.Delays, plan.LinkDelay{})
 		d := &top.Delays[len(top.Delays)-1]
-		latency := latencyDecoder{&d.Delay, &d.Jitter}
+		latency := &latencyDecoder{delay: &d.Delay, jitter: &d.Jitter}
 		return &spec{doc: "a link delay", oneOf: []string{"delay", "rtt"}, oneOfNoun: "latency", fields: []field{
 			{"between", false, namesSpec("a list of nodes, groups or regions. The entry applies to the links "+
 				"between any two of them, in both directions. If you give only one name, it applies to the "+

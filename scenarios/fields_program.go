@@ -174,14 +174,25 @@ func probeSpec(doc string, probe func() *plan.Question) *spec {
 	command := func() *[]string { return &probe().Command }
 	return &spec{
 		doc: doc, beforeDecode: func(*yamldoc.Node) { *probe() = plan.Question{} },
-		afterDecode: func() (string, error) { probe().Timeout, probe().Interval = q.Timeout, q.Interval; return "", nil },
+		afterDecode: func() (string, error) {
+			p := probe()
+			p.Timeout, p.Interval = q.Timeout, q.Interval
+			if p.Field != "" && p.HTTP == "" && p.Command == nil {
+				return "field", problem{
+					msg:  "the probe has no response to take a field from",
+					hint: "remove field, or use http or command",
+					code: UnusedField,
+				}
+			}
+			return "", nil
+		},
 		fields: []field{
 			{"http", false, lazyTextSpec("the port and path to which the probe sends an HTTP GET request, such "+
 				"as `:8080/status`", ":8080/status",
 				func() *string { return &probe().HTTP })},
 			{"field", false, lazyTextSpec("the field of the probe's JSON response that holds the answer, such "+
-				"as `raft.state`. By default, the whole response is the answer. A `ready` probe that runs a "+
-				"command ignores `field` unless it also has `match`",
+				"as `raft.state`. By default, the whole response is the answer. Without `match`, a node "+
+				"is `ready` once the field exists and is not `false`",
 				"role", func() *string { return &probe().Field })},
 			{"command", false, commandSpec("the command to run inside the node", "mystore-cli status", command)},
 			{"shell", false, scriptSpec("a command for the probe to run, as an alternative to `command`",

@@ -86,7 +86,7 @@ func checksSpec(checks *[]plan.Check) *spec {
 					"nodes, on the same network as the clients", "leader", &c.On)},
 				{"env", false, stringMapSpec("the environment variables of the command",
 					func() *map[string]string { return &c.Env })},
-				{"timeout", false, durationSpec("the time that the check may take (default 1m)", "30s", &c.Timeout)},
+				{"timeout", false, timeoutSpec("the time that the check may take (default 1m)", &c.Timeout)},
 			}}
 		},
 	}
@@ -162,7 +162,7 @@ func (s *Scenario) validateChecks() (out []problem) {
 	return out
 }
 
-// validateLoadTool validates an external load tool, and rejects the settings that only the built-in clients support.
+// validateLoadTool validates an external load tool, and rejects the fixes that only the built-in clients support.
 func (s *Scenario) validateLoadTool() (out []problem) {
 	w := s.Workload
 	if w.Tool == nil && w.Kind == plan.ToolKind {
@@ -173,29 +173,6 @@ func (s *Scenario) validateLoadTool() (out []problem) {
 	out = s.validateCommandPlaceholders("workload", w.Tool.Command, w.Tool.Env, false)
 	if err := tool.CheckOutput(w.Tool.Output); err != nil {
 		out = append(out, problemAt("workload.output", err))
-	}
-	defaults := Scenario{}.withDefaults().Workload
-	defaults.Load.MaxClients = w.Load.MaxClients // a file cannot set MaxClients, so exclude it from the comparison
-	for _, f := range []struct {
-		name string
-		set  bool
-	}{
-		{"kind", w.Kind != ""},
-		{"keys", w.Keys != defaults.Keys},
-		{"value", w.Value != defaults.Value},
-		{"compression", w.Compression != 0},
-		{"mix", !slices.Equal(w.Mix, defaults.Mix)},
-		{"load", w.Load != defaults.Load},
-		{"endpoints", w.Endpoints != defaults.Endpoints},
-		{"retries", w.Retries != 0},
-		{"keepalive", w.Keepalive != 0},
-	} {
-		if f.set {
-			out = append(out, problem{
-				path: "workload." + f.name, msg: f.name + " applies to the built-in clients, not to workload.command",
-				hint: "remove it, and use the tool's own options",
-			})
-		}
 	}
 	for i, f := range s.Timeline.Fixes {
 		if f.Kind == "load.thin" {

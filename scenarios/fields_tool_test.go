@@ -40,6 +40,8 @@ func TestInvalidExternalLoadToolSettingsAreRejected(t *testing.T) {
 		tool + "expect: [no acknowledged write is lost]": "not checked",
 		tool + "expect: ['p99(put) in run < 1s']":        "no kinds",
 		tool + "  load: {rate: 9/s}":                     "built-in clients",
+		tool + "  backoff: 20ms":                         "built-in clients",
+		tool + "  backoff: 0s":                           "built-in clients",
 		tool + "  output: {regex: '('}":                  "missing closing",
 		tool + "  output: {regex: '(?P<node>.*)'}":       "no latency",
 		tool + "  output: {json: {latncy_ms: a}}":        "latency_ms",

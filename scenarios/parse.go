@@ -348,6 +348,9 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 		}
 		d.errs = append(d.errs, e)
 	}
+	if doc.analysisOnly { // The version that recorded the runs may have accepted such a field.
+		d.errs = slices.DeleteFunc(d.errs, func(e *Error) bool { return e.Code == UnusedField })
+	}
 	slices.SortStableFunc(d.errs, func(a, b *Error) int {
 		if a.Line != b.Line {
 			return a.Line - b.Line

@@ -48,7 +48,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	}
 	full = full.withDefaults()
 	for _, p := range full.validateWithRemedies() {
-		errs = append(errs, &Error{File: s.File, Path: p.path, Msg: p.msg, Hint: p.hint})
+		errs = append(errs, &Error{File: s.File, Path: p.path, Msg: p.msg, Hint: p.hint, Code: p.code})
 	}
 	if errs != nil {
 		return nil, errs
@@ -192,8 +192,8 @@ func (s *Scenario) planLoad() plan.Load {
 	l := plan.Load{
 		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value), Compression: cmp.Or(w.Compression, 1),
 		Closed: w.Load.Closed, Rate: w.Load.Rate, OfMax: w.Load.OfMax / 100, Clients: w.Load.Clients,
-		Kind: w.Kind, Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries, Backoff: w.Backoff,
-		Keepalive: w.Keepalive, MaxClients: w.Load.MaxClients,
+		Kind: w.Kind, Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries,
+		Backoff: max(w.Backoff, 0), Keepalive: w.Keepalive, MaxClients: w.Load.MaxClients,
 		Jitter: w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
 	}
 	l.Zipf, l.Hot = w.Keys.distributionParams()

@@ -98,7 +98,7 @@ type Workload struct {
 	Endpoints string
 	Timeout   time.Duration // timeout per operation; default 1s
 	Retries   int           // how often a failed operation is retried; default 0
-	Backoff   time.Duration // delay before the first retry; default 20ms if Retries is set
+	Backoff   time.Duration // delay before the first retry, or [NoBackoff]; default 20ms if Retries is set
 
 	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
 	Kind        string  `json:",omitempty"` // workload type; "" means kv, the key-value workload
@@ -115,6 +115,9 @@ type Workload struct {
 	// default. The guarantee then covers the reads of every replica.
 	DefaultEndpoints bool `json:"-"`
 }
+
+// NoBackoff is the [Workload.Backoff] of clients that retry at once, because 0 selects the default.
+const NoBackoff time.Duration = -1
 
 // Keys describes the key space.
 type Keys struct {

@@ -21,6 +21,7 @@ import (
 type problem struct {
 	path        string
 	msg, hint   string
+	code        string       // see [Error.Code]
 	suggestion  *suggestion  // the replacement values that msg or hint proposes; nil if there are none
 	corrections []correction // edits of the file that might remove the problem
 	shortMsg    string       // see [Error.shortMsg]
@@ -37,7 +38,7 @@ func (p problem) Error() string { return p.msg }
 // toError converts the problem to an [Error] without a position.
 func (p problem) toError() *Error {
 	return &Error{
-		Path: p.path, Msg: p.msg, Hint: p.hint,
+		Path: p.path, Msg: p.msg, Hint: p.hint, Code: p.code,
 		suggestion: p.suggestion, corrections: pointerToCorrections(p.corrections), fallbackHint: p.hint,
 		shortMsg: p.shortMsg,
 	}
@@ -106,6 +107,7 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.validateActions()...)
 	out = append(out, s.validateFixes()...)
 	out = append(out, s.validateLoadTool()...)
+	out = append(out, s.Workload.validateUnusedFields()...)
 	out = append(out, s.validateSteering()...)
 	out = append(out, s.validateChecks()...)
 	for i, e := range s.Expect {
@@ -179,7 +181,7 @@ func (w *Workload) validate() (out []problem) {
 	if !(l.RetryBudget >= 0 && l.RetryBudget <= 100*maxRetries) {
 		add("load.retry_budget", "%s is out of range (up to %d%%)", quantity.Percent(l.RetryBudget), 100*maxRetries)
 	}
-	if w.Backoff < 0 || w.Backoff > time.Minute {
+	if w.Backoff < NoBackoff || w.Backoff > time.Minute {
 		add("backoff", "%v is out of range (0s to 1m)", w.Backoff)
 	}
 	return out

@@ -37,6 +37,8 @@ type Workload struct {
 	Rate        float64      // the default operations per second; 0 to use the default of the kv workload
 	OptionalOps []string     // the Ops that are available only if the target lists them as supported
 	Settings    []Setting
+	// HasFixedValues is set if the size and the compression of the written values cannot be chosen.
+	HasFixedValues bool
 	// Background lists the operations that the Actors send, and derived latencies such as delivery. Expectations can
 	// refer to these names. They are excluded from the latency of "all" operations, from the throughput and from the
 	// diagnosis.

@@ -60,6 +60,8 @@ var leaseWorkload = Workload{
 	ReadFirstWrite: func(acquire history.Request, _ history.Reply) history.Request { return inspectRequest(acquire.Key) },
 	TryOperations:  acquireAndRelease,
 	Actors:         newLeaseActors,
+
+	HasFixedValues: true,
 }
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }

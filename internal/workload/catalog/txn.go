@@ -56,6 +56,8 @@ var txnWorkload = Workload{
 	WrittenKeys:        appendedLists,
 	TryOperations:      appendAndRead,
 	FinalRead:          readList,
+
+	HasFixedValues: true,
 }
 
 // StepsOf decodes the steps of a transaction request that this package built.

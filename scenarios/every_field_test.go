@@ -1,0 +1,235 @@
+package scenarios
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/scenarios/internal/yamldoc"
+)
+
+// The test sets each field to several values, in real scenarios, with each kind of target and load. Two values that are
+// both accepted must give different plans.
+func TestEveryFieldChangesThePlanOrIsRefused(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("takes seconds")
+	}
+	trial := fieldTrial{t: t, isDone: map[string]bool{}, hadEffect: map[string]bool{}}
+	trial.schema = scenarioSpec(new(Scenario))
+	files, _ := filepath.Glob("testdata/fields/*.yaml")
+	for _, name := range slices.Concat(files, builtinNames()) {
+		s, _, err := Load(name, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source, file, _ := readScenario(name) // Load has done both.
+		trial.doc, _ = openDocument(source, file)
+		trial.doc.root.Keys = slices.DeleteFunc(trial.doc.root.Keys, func(e yamldoc.Entry) bool {
+			return e.Key == "expect" // Expectations would refuse many changes.
+		})
+		load := fmt.Sprint(s.planLoad().Kind, s.Workload.Retries > 0)
+		trial.variants = map[string]string{"target": s.Target.Kind, "workload": load}
+		trial.unchanged = planOf(trial.doc)
+
+		if slices.Contains(files, name) {
+			trial.walk(trial.schema, "")
+			continue
+		}
+		for _, section := range []string{"target.config", "workload", "timeline"} { // what built-in scenarios vary
+			steps, _ := trial.schema.parsePath(section)
+			trial.walk(steps[len(steps)-1].spec, section)
+		}
+	}
+
+	// If the scenarios refused most changes, the test would show nothing.
+	refused := slices.DeleteFunc(slices.Sorted(maps.Keys(trial.hadEffect)), func(f string) bool {
+		return trial.hadEffect[f]
+	})
+	t.Logf("%d of %d fields were always refused: %v", len(refused), len(trial.hadEffect), refused)
+	if 3*len(refused) > len(trial.hadEffect) {
+		t.Error("too many fields were always refused: add scenarios to testdata/fields")
+	}
+}
+
+// fieldsWithoutPlan act while a file is read or stored, or once an action needs them. They have tests of their own.
+var fieldsWithoutPlan = []string{"version", "extends", "secrets", "target.actions"}
+
+// anyName is the key in the mappings whose keys the user chooses. The scenarios in testdata have such a group.
+const anyName = "db"
+
+// A fieldTrial changes the fields of one scenario after another.
+type fieldTrial struct {
+	t         *testing.T
+	schema    *spec
+	doc       *document
+	unchanged string            // the plan of doc
+	variants  map[string]string // the scenario's kind of target and of load, by section
+
+	isDone    map[string]bool // by field and the kind of scenario in which it was tried
+	hadEffect map[string]bool // by field
+}
+
+var (
+	listIndexes     = regexp.MustCompile(`\[\d+\]`)
+	numbers         = regexp.MustCompile(`\d+`)
+	positiveDefault = regexp.MustCompile(`default (is )?[1-9]`)
+)
+
+func (f *fieldTrial) walk(s *spec, path string) {
+	if slices.Contains(fieldsWithoutPlan, path) {
+		return
+	}
+	if s.scalar != nil {
+		f.change(s, path)
+	}
+
+	for _, field := range s.fields {
+		isOtherKind := slices.Contains(s.oneOf, field.name) && f.doc.root.Find(joinPath(path, field.name)) == nil
+		if !isOtherKind {
+			f.walk(field.spec, joinPath(path, field.name))
+		}
+	}
+	if s.specForKey != nil {
+		f.walk(s.specForKey(anyName), joinPath(path, anyName))
+	}
+	if list := f.doc.root.Find(path); list != nil && s.itemSpec != nil {
+		for i := range list.Items {
+			f.walk(s.itemSpec(i), itemPath(path, i))
+		}
+	}
+}
+
+// change tries a field once in each kind of scenario.
+func (f *fieldTrial) change(s *spec, path string) {
+	field := listIndexes.ReplaceAllString(path, "")
+	parent := path[:max(strings.LastIndex(path, "."), 0)]
+	section, _, _ := strings.Cut(path, ".")
+	isSet := f.doc.root.Find(path) != nil
+
+	kindOfScenario := "without the parent"
+	if section == "workload" || f.doc.root.Find(parent) != nil {
+		kindOfScenario = fmt.Sprint(f.variants[section], isSet && !f.hadEffect[field])
+	}
+	if f.isDone[field+kindOfScenario] {
+		return
+	}
+	f.isDone[field+kindOfScenario] = true
+
+	valueOfPlan := map[string]string{}
+	for _, value := range valuesToTry(s) {
+		got := f.planWith(path, value)
+		f.hadEffect[field] = f.hadEffect[field] || (got != "" && got != f.unchanged)
+
+		if other, isSame := valueOfPlan[got]; isSame && got != "" {
+			f.t.Errorf("%s: %s gives the same plan with %s and with %s", f.doc.name, path, other, value)
+		}
+		isZero := value != s.scalar.example && strings.HasPrefix(value, "0") && positiveDefault.MatchString(s.doc)
+		if isZero && !isSet && got == f.unchanged {
+			f.t.Errorf("%s: %s: %s is taken for the default", f.doc.name, path, value)
+		}
+		valueOfPlan[got] = value
+	}
+}
+
+// valuesToTry returns different values of a field: its words, or its example with other numbers in it.
+func valuesToTry(s *spec) []string {
+	if words := s.scalar.enum; words != nil {
+		return words[:min(len(words), 3)]
+	}
+
+	example := s.scalar.example
+	if !numbers.MatchString(example) {
+		return []string{example, "n2"}
+	}
+	other := numbers.ReplaceAllStringFunc(example, func(digits string) string {
+		n, _ := strconv.Atoi(digits)
+		if n > 2 { // Many examples are the highest value.
+			return strconv.Itoa(n - 1)
+		}
+		return strconv.Itoa(n + 1)
+	})
+	if positiveDefault.MatchString(s.doc) {
+		return slices.Compact([]string{other, example, numbers.ReplaceAllString(example, "0")})
+	}
+	return []string{other, example}
+}
+
+func (f *fieldTrial) planWith(path, value string) string {
+	doc := f.doc.clone()
+	steps, err := f.schema.parsePath(path)
+	if err != nil || setInTree(doc.root, steps, scalarNode(value)) != nil {
+		return ""
+	}
+	return planOf(doc)
+}
+
+// planOf returns the plan of a scenario, or "" if that is invalid. It skips the slow search for hints.
+func planOf(doc *document) string {
+	s, errs := doc.decodeAndValidate(&decoder{spans: map[string]sourceSpan{}})
+	if len(errs) > 0 {
+		return ""
+	}
+	s.File = doc.name
+	s.Hash = "the same for every text"
+	p, err := resolve(s, s.Seed, "", describeNoOps)
+	if err != nil {
+		return ""
+	}
+	unmasked, _ := json.Marshal(p) // A plan is plain data.
+	return string(unmasked)
+}
+
+func TestZeroOverridesTheNetworkProfile(t *testing.T) {
+	const ms = time.Millisecond
+	for fields, want := range map[string][2]time.Duration{
+		"delay: 5ms":      {5 * ms, ms / 2},
+		"delay: 5ms ± 0s": {5 * ms, 0},
+		"jitter: 0s":      {33 * ms, 0},
+		"delay: 0s":       {0, 0},
+	} {
+		s, _, err := Load(Steady, []string{"network={profile: wan, " + fields + "}"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := s.Network.WithProfile(); [2]time.Duration{n.Delay, n.Jitter} != want {
+			t.Errorf("%s gives %+v, want %v", fields, n, want)
+		}
+	}
+}
+
+func TestUnusedFieldIsRefusedExceptInAStoredSweep(t *testing.T) {
+	for _, fields := range []string{
+		"workload: {command: bench, backoff: 1s}",
+		"workload: {backoff: 1s}",
+		"target: {kind: etcd}\nworkload: {kind: txn, value: 1KiB}",
+		"target: {kind: exec, command: db, port: 80, client: redis, ready: {tcp: 80, field: ok}}",
+	} {
+		source := "version: 1\nname: old\ntimeline: {baseline: 2s}\n" + fields
+		_, err := Parse([]byte(source), "old.yaml")
+		if e, ok := errors.AsType[*Error](err); !ok || e.Code != UnusedField {
+			t.Errorf("%s: %v, want an unused field", fields, err)
+		}
+
+		file := filepath.Join(t.TempDir(), "sweep.yaml")
+		if err := os.WriteFile(file, []byte(source+"\nvary: {seed: [1, 2]}"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		stored, err := LoadStoredSweep(file, nil)
+		if err == nil {
+			_, _, err = stored.Scenario([]string{"1"})
+		}
+		if err != nil {
+			t.Errorf("stored sweep with %s: %v", fields, err)
+		}
+	}
+}

@@ -1,0 +1,3 @@
+version: 1
+name: fields
+timeline: {baseline: 5s}
