@@ -159,6 +159,9 @@ type decoder struct {
 	forbidsFiles      bool         // set for the input of a control URL, which must not read the host's files
 }
 
+// newDecoder returns a decoder for one file.
+func newDecoder() *decoder { return &decoder{spans: map[string]sourceSpan{}} }
+
 // A mappingRef identifies a mapping of the scenario by its spec and its path.
 type mappingRef struct {
 	spec *spec

@@ -175,3 +175,14 @@ func pointerToCorrections(list []correction) *[]correction {
 	}
 	return &list
 }
+
+// relocatedTo returns an error with the message and the corrections of e, in a source that has no lines.
+func relocatedTo(source string, e *Error) *Error {
+	return &Error{
+		File: source, Path: e.Path, Msg: e.Msg, Hint: e.Hint,
+		suggestion: e.suggestion, corrections: e.corrections, fallbackHint: e.fallbackHint,
+	}
+}
+
+// dropCorrections makes the hint of e final.
+func dropCorrections(e *Error) { e.suggestion, e.corrections = nil, nil }

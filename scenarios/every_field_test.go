@@ -175,7 +175,7 @@ func (f *fieldTrial) planWith(path, value string) string {
 
 // planOf returns the plan of a scenario, or "" if that is invalid. It skips the slow search for hints.
 func planOf(doc *document) string {
-	s, errs := doc.decodeAndValidate(&decoder{spans: map[string]sourceSpan{}})
+	s, errs := doc.decodeAndValidate(newDecoder())
 	if len(errs) > 0 {
 		return ""
 	}

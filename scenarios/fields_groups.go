@@ -99,7 +99,7 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 		}
 		// Ignore the errors of this decoder. The first pass over the groups, with groupsSpec, has already reported
 		// them.
-		(&decoder{spans: map[string]sourceSpan{}}).decode(e.Value, groupSpec(&g, &groupTarget), "")
+		newDecoder().decode(e.Value, groupSpec(&g, &groupTarget), "")
 		g.Program = groupTarget.Program
 		if r, ok := groupTarget.Resources[plan.AllNodes]; ok {
 			addResources(&t.Resources, g.Name, r)

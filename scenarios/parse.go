@@ -263,10 +263,7 @@ func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 func (doc *document) locateError(e *Error) *Error {
 	e.File = doc.name
 	if o := doc.overrideToBlame(e.Path); o != nil {
-		return &Error{
-			File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint,
-			suggestion: e.suggestion, corrections: e.corrections, fallbackHint: e.fallbackHint,
-		}
+		return relocatedTo("--set "+o.text, e)
 	}
 	if e.Line == 0 {
 		return e
@@ -282,7 +279,7 @@ func (doc *document) locateError(e *Error) *Error {
 			}
 			e.Hint = hint
 			// Drop the corrections, because verifyHints would otherwise replace the hint about the character.
-			e.suggestion, e.corrections = nil, nil
+			dropCorrections(e)
 		}
 	}
 	return e
@@ -314,7 +311,7 @@ func (doc *document) resolveTracePaths() {
 // lead to another error.
 func (doc *document) decodeScenario() (*Scenario, Errors) {
 	doc.resolveTracePaths()
-	d := &decoder{spans: map[string]sourceSpan{}}
+	d := newDecoder()
 	s, errs := doc.decodeAndValidate(d)
 	return s, verifyHints(doc.root, errs, doc.errorsWithTree)
 }
@@ -323,7 +320,7 @@ func (doc *document) decodeScenario() (*Scenario, Errors) {
 func (doc *document) errorsWithTree(root *yamldoc.Node) Errors {
 	changed := *doc
 	changed.root = root
-	_, errs := changed.decodeAndValidate(&decoder{spans: map[string]sourceSpan{}})
+	_, errs := changed.decodeAndValidate(newDecoder())
 	return errs
 }
 

@@ -79,7 +79,7 @@ func itemNames(list string, i int, item *yamldoc.Node) (names []string) {
 		names = append(names, name.Text)
 	} else if list == "workload.requests" { // A request has a default name.
 		var r Request
-		d := &decoder{spans: map[string]sourceSpan{}}
+		d := newDecoder()
 		d.decode(item, requestSpec(&r), itemPath(list, i))
 		names = append(names, r.toPlan(nil).Name)
 	}

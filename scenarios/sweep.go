@@ -214,7 +214,7 @@ func (s *Sweep) decode() Errors {
 	}
 	sp := sweepSpec(s)
 	sweepKeys := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}
-	d := &decoder{spans: map[string]sourceSpan{}}
+	d := newDecoder()
 	sweepKeys.Keys = slices.DeleteFunc(slices.Clone(root.Keys),
 		func(e yamldoc.Entry) bool { return sp.findField(e.Key) == nil })
 	s.base = s.file.withoutFields(sweepKeys)

@@ -171,7 +171,7 @@ func (f *Fault) applyEdit(edit string) bool {
 	if err != nil {
 		return false
 	}
-	d := &decoder{spans: map[string]sourceSpan{}}
+	d := newDecoder()
 	for _, e := range root.Keys {
 		remove(e.Key)
 		at := faultKindSpec(k, f).findField(e.Key)
