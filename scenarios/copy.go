@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"brownout/internal/target/program"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -30,12 +31,12 @@ func Copy(source []byte, from, to, comment string) ([]byte, error) {
 	// A command such as make can depend on its directory without naming any file.
 	hasHostCommands := root.Find("workload.command") != nil || root.Entry("checks") != nil
 	if hasHostCommands && root.Entry("workdir") == nil {
-		root.Keys = append(root.Keys, scalarEntry("workdir", "."))
+		root.Keys = append(root.Keys, spec.ScalarEntry("workdir", "."))
 	}
 	relocation{from, to}.rewrite(root, "")
 
 	// Overrides add their fields at the top. Restore the usual order.
-	order := fileSpec().fieldNames()
+	order := fileSpec().FieldNames()
 	slices.SortStableFunc(root.Keys, func(a, b yamldoc.Entry) int {
 		return slices.Index(order, a.Key) - slices.Index(order, b.Key)
 	})
@@ -94,9 +95,9 @@ type relocation struct{ from, to string }
 func (r relocation) rewrite(n *yamldoc.Node, path string) {
 	for _, e := range n.Keys {
 		if path == "checks" && n.Entry("on") != nil { // such a check runs inside nodes, like a setup step
-			r.rewrite(e.Value, joinPath("target.setup", e.Key))
+			r.rewrite(e.Value, spec.JoinPath("target.setup", e.Key))
 		} else {
-			r.rewrite(e.Value, joinPath(path, e.Key))
+			r.rewrite(e.Value, spec.JoinPath(path, e.Key))
 		}
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"brownout/internal/plan"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -59,9 +60,9 @@ func awkwardText(rng *rand.Rand) string {
 func TestAnyTextSurvivesBeingWritten(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 1000 {
-		inner := mappingNode(scalarEntry("a", awkwardText(rng)), scalarEntry(awkwardText(rng), "b"))
-		list := &yamldoc.Node{Kind: yamldoc.List, Items: []*yamldoc.Node{inner, scalarNode(awkwardText(rng))}}
-		want := mappingNode(yamldoc.Entry{Key: "list", Value: list}, scalarEntry("last", awkwardText(rng)))
+		inner := spec.MappingNode(spec.ScalarEntry("a", awkwardText(rng)), spec.ScalarEntry(awkwardText(rng), "b"))
+		list := &yamldoc.Node{Kind: yamldoc.List, Items: []*yamldoc.Node{inner, spec.ScalarNode(awkwardText(rng))}}
+		want := spec.MappingNode(yamldoc.Entry{Key: "list", Value: list}, spec.ScalarEntry("last", awkwardText(rng)))
 		text := yamldoc.Comment(awkwardText(rng)) + want.Readable()
 		if got, err := yamldoc.Parse(yamldoc.Normalize([]byte(text))); err != nil || !got.Equal(want) {
 			t.Fatalf("%v: %s was written as\n%s", err, want.FormatInline(), text)

@@ -6,4 +6,14 @@
 //
 // Run and the functions for long-running clusters, such as StartServer, exist only on Linux and need root. To run a
 // scenario from a Go test, use package scenariotest.
+//
+// # Files
+//
+// parse.go opens a file, with extends.go and variables.go, applies the overrides (override*.go), and has package
+// internal/spec decode it. scenario.go then fills in the defaults and calls the validation, and resolve.go builds the
+// plan. Each section of the YAML file has Go files of its name, with its fields, validation and resolution: target*.go,
+// network.go, workload*.go, timeline*.go, fault*.go and expect.go.
+//
+// entries.go validates the faults and actions that are requested from a running cluster. copy.go and recorded.go write
+// and read the scenario that is stored with a run, and secrets.go keeps secrets out of it.
 package scenarios

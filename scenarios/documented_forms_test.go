@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"brownout/internal/quantity"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -33,26 +34,26 @@ func documentedExamples(t *testing.T, typeName string) (examples []string) {
 }
 
 // forEachScalarSpec calls visit for each scalar field of the schema, including the parameters of every fault and fix.
-func forEachScalarSpec(visit func(path string, s *scalarSpec)) {
-	var walk func(s *spec, path string)
-	walk = func(s *spec, path string) {
-		if s.beforeDecode != nil {
-			s.beforeDecode(&yamldoc.Node{})
+func forEachScalarSpec(visit func(path string, s *spec.Scalar)) {
+	var walk func(s *spec.Spec, path string)
+	walk = func(s *spec.Spec, path string) {
+		if s.BeforeDecode != nil {
+			s.BeforeDecode(&yamldoc.Node{})
 		}
-		if s.scalar != nil {
-			visit(path, s.scalar)
+		if s.Scalar != nil {
+			visit(path, s.Scalar)
 		}
-		for _, f := range s.fields {
-			walk(f.spec, joinPath(path, f.name))
+		for _, f := range s.Fields {
+			walk(f.Spec, spec.JoinPath(path, f.Name))
 		}
-		for _, other := range s.extraSchemaForms {
+		for _, other := range s.ExtraSchemaForms {
 			walk(other, path)
 		}
-		if s.itemSpec != nil {
-			walk(s.itemSpec(0), path+"[]")
+		if s.ItemSpec != nil {
+			walk(s.ItemSpec(0), path+"[]")
 		}
-		if s.specForKey != nil {
-			walk(s.specForKey("name"), joinPath(path, "name"))
+		if s.SpecForKey != nil {
+			walk(s.SpecForKey("name"), spec.JoinPath(path, "name"))
 		}
 	}
 	walk(scenarioSpec(new(Scenario)), "")
@@ -69,23 +70,23 @@ func TestEveryFieldAcceptsTheDocumentedUnitsOfItsType(t *testing.T) {
 	}{
 		{
 			"duration",
-			[]string{durationPattern, delayWithJitterPattern, durationPattern + "|^never$"},
+			[]string{spec.DurationPattern, spec.DelayWithJitterPattern, spec.DurationPattern + "|^never$"},
 			func(s string) float64 { v, _ := quantity.ParseDuration(s); return float64(v) },
 		},
-		{"size", []string{sizePattern}, func(s string) float64 {
+		{"size", []string{spec.SizePattern}, func(s string) float64 {
 			v, _ := quantity.ParseSize(quantity.AsSize(s))
 			return float64(v)
 		}},
-		{"bandwidth", []string{bitRatePattern}, func(s string) float64 {
+		{"bandwidth", []string{spec.BitRatePattern}, func(s string) float64 {
 			v, _ := quantity.ParseBitRate(quantity.AsBitRate(s))
 			return float64(v)
 		}},
-		{"byte rate", []string{byteRatePattern}, func(s string) float64 {
+		{"byte rate", []string{spec.ByteRatePattern}, func(s string) float64 {
 			v, _ := quantity.ParseByteRate(quantity.AsByteRate(s))
 			return float64(v)
 		}},
-		{"rate", []string{ratePattern}, func(s string) float64 { v, _ := quantity.ParseRate(s); return v.PerS }},
-		{"CPU", []string{cpuAmountPattern}, func(s string) float64 {
+		{"rate", []string{spec.RatePattern}, func(s string) float64 { v, _ := quantity.ParseRate(s); return v.PerS }},
+		{"CPU", []string{spec.CPUAmountPattern}, func(s string) float64 {
 			v, _ := quantity.ParsePercent(quantity.AsCPUPercent(s))
 			return v
 		}},
@@ -94,23 +95,23 @@ func TestEveryFieldAcceptsTheDocumentedUnitsOfItsType(t *testing.T) {
 			parts := lastNumber.FindStringSubmatch(documented)
 			prefix, unit := regexp.MustCompile(`[0-9]+`).ReplaceAllString(parts[1], "0"), parts[2]
 			fields := 0
-			forEachScalarSpec(func(path string, s *scalarSpec) {
-				if !slices.Contains(tt.patterns, s.pattern) || s.example == "" {
+			forEachScalarSpec(func(path string, s *spec.Scalar) {
+				if !slices.Contains(tt.patterns, s.Pattern) || s.Example == "" {
 					return
 				}
 				// Bandwidths and byte rates share a pattern, and differ in the unit of their examples.
-				if s.pattern == bitRatePattern && strings.Contains(s.example, "bit") != (tt.name == "bandwidth") {
+				if s.Pattern == spec.BitRatePattern && strings.Contains(s.Example, "bit") != (tt.name == "bandwidth") {
 					return
 				}
 				fields++
 				text := documented // a share of the maximum has no equivalent in other units
 				if unitValue := tt.value("1" + unit); unitValue > 0 {
-					text = prefix + strconv.FormatFloat(tt.value(s.example)/unitValue, 'f', -1, 64) + unit
+					text = prefix + strconv.FormatFloat(tt.value(s.Example)/unitValue, 'f', -1, 64) + unit
 				}
-				if err := s.parse(text); err != nil {
-					t.Errorf("%s refuses %s, which is %s in the form of %s: %v", path, text, s.example, documented, err)
+				if err := s.Parse(text); err != nil {
+					t.Errorf("%s refuses %s, which is %s in the form of %s: %v", path, text, s.Example, documented, err)
 				}
-				if !regexp.MustCompile(makeCaseInsensitive(s.pattern)).MatchString(text) {
+				if !regexp.MustCompile(spec.MakeCaseInsensitive(s.Pattern)).MatchString(text) {
 					t.Errorf("the schema of %s refuses %s", path, text)
 				}
 			})
@@ -123,16 +124,16 @@ func TestEveryFieldAcceptsTheDocumentedUnitsOfItsType(t *testing.T) {
 
 func TestEveryDurationAcceptsASpreadOrSaysWhatToWrite(t *testing.T) {
 	for _, sign := range []string{"±", "+-"} {
-		forEachScalarSpec(func(path string, s *scalarSpec) {
-			if (s.pattern != durationPattern && s.pattern != delayWithJitterPattern) || s.example == "" {
+		forEachScalarSpec(func(path string, s *spec.Scalar) {
+			if (s.Pattern != spec.DurationPattern && s.Pattern != spec.DelayWithJitterPattern) || s.Example == "" {
 				return
 			}
-			err := s.parse(s.example + " " + sign + " 0s")
-			hinted, _ := errors.AsType[*hintedError](err)
+			err := s.Parse(s.Example + " " + sign + " 0s")
+			hinted, _ := errors.AsType[*spec.HintedError](err)
 			switch {
-			case s.pattern == delayWithJitterPattern && err != nil:
+			case s.Pattern == spec.DelayWithJitterPattern && err != nil:
 				t.Errorf("%s refuses a spread: %v", path, err)
-			case s.pattern == durationPattern && (hinted == nil || hinted.hint != "write "+s.example):
+			case s.Pattern == spec.DurationPattern && (hinted == nil || hinted.Hint != "write "+s.Example):
 				t.Errorf("%s does not suggest the value without its spread: %v", path, err)
 			}
 		})

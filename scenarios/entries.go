@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"brownout/internal/plan"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -138,7 +140,7 @@ func decodeEntry(entry *yamldoc.Node, list string, cluster clusterScenario) (*Sc
 	if errs == nil {
 		return s, nil
 	}
-	return nil, verifyHints(root, errs, func(root *yamldoc.Node) Errors {
+	return nil, spec.VerifyHints(root, errs, func(root *yamldoc.Node) Errors {
 		_, errs := decodeTimeline(root, cluster)
 		return errs
 	})
@@ -148,21 +150,21 @@ func decodeEntry(entry *yamldoc.Node, list string, cluster clusterScenario) (*Sc
 func decodeTimeline(root *yamldoc.Node, s clusterScenario) (*Scenario, Errors) {
 	decoded := Scenario{Timeline: s.Timeline}
 	decoded.Timeline.Actions = slices.Clone(s.Timeline.Actions)
-	d := &decoder{spans: map[string]sourceSpan{}, forbidsFiles: s.forbidsFiles}
-	d.decode(root, scenarioSpec(&decoded), "")
+	d := &spec.Decoder{Spans: map[string]spec.SourceSpan{}, ForbidsFiles: s.forbidsFiles}
+	d.Decode(root, scenarioSpec(&decoded), "")
 	s.Name, s.Workload, s.Timeline = decoded.Name, decoded.Workload, decoded.Timeline
 
 	full := s.withDefaults()
 	for _, p := range full.validateWithRemedies() {
-		isReported := d.decodeFailed(p.path) || slices.ContainsFunc(p.dependsOn, d.decodeFailed)
-		if strings.HasPrefix(p.path, "timeline") && !isReported {
-			d.errs = append(d.errs, p.toError())
+		isReported := d.DecodeFailed(p.Path) || slices.ContainsFunc(p.DependsOn, d.DecodeFailed)
+		if strings.HasPrefix(p.Path, "timeline") && !isReported {
+			d.Errs = append(d.Errs, p.ToError())
 		}
 	}
-	for _, e := range d.errs {
+	for _, e := range d.Errs {
 		e.Line = 0 // The position is in a generated file, whose corrected entry would not help the user.
 	}
-	return &full, d.errs
+	return &full, d.Errs
 }
 
 // entryError formats the errors of an entry, each with its field in place of a position.
@@ -186,4 +188,70 @@ func entryError(noun string, err error) error {
 
 func removeKeys(mapping *yamldoc.Node, keys ...string) {
 	mapping.Keys = slices.DeleteFunc(mapping.Keys, func(e yamldoc.Entry) bool { return slices.Contains(keys, e.Key) })
+}
+
+// placeholderFaultLength is the duration that validation assumes for a fault that lasts until it is removed.
+const placeholderFaultLength = time.Hour
+
+// decodeFault validates an entry of timeline.faults for a running cluster. Without "for", the result's End equals its
+// Start: the fault lasts until it is removed, or ends by itself.
+func decodeFault(entry *yamldoc.Node, cluster clusterScenario) (plan.Fault, error) {
+	hasFor := entry.Entry("for") != nil
+	isOpenPause := !hasFor && isPauseWithoutLength(entry)
+	if !hasFor && !endsByItself(entry) {
+		length := placeholderFaultLength
+		if isOpenPause {
+			length = time.Minute // a scenario limits the length of a pause
+		}
+		entry = entry.Clone()
+		entry.Keys = append(entry.Keys, spec.ScalarEntry("for", length.String()))
+	}
+
+	s, err := decodeEntry(entry, "faults", cluster)
+	if err != nil {
+		return plan.Fault{}, err
+	}
+	f := s.Timeline.Faults[0].resolve(0, s.Target.toPlan().ShardSlots())
+	f.Line = 0
+	if !hasFor {
+		f.End = 0
+	}
+	if isOpenPause {
+		delete(f.Params, "length_ns")
+	}
+	return f, nil
+}
+
+// isPauseWithoutLength reports whether an entry of timeline.faults freezes nodes once, and has no field "length".
+func isPauseWithoutLength(entry *yamldoc.Node) bool {
+	kind, fields := faultKindOf(entry)
+	return kind.MayBeOpenEnded && fields.Entry("length") == nil && fields.Entry("every") == nil
+}
+
+// endsByItself reports whether a scenario accepts an entry of timeline.faults without "for".
+func endsByItself(entry *yamldoc.Node) bool {
+	kind, fields := faultKindOf(entry)
+	if !kind.Instant || isPauseWithoutLength(entry) {
+		return false
+	}
+
+	provider := fields.Entry("provider")
+	waitsForCollection := provider != nil && plan.WaitsForCollection(provider.Value.Text)
+	if fields.Entry("every") != nil || fields.Entry("idle") != nil || waitsForCollection {
+		return false
+	}
+
+	_, restarts := kind.Param("restart")
+	return !restarts || fields.Entry("restart") != nil
+}
+
+// faultKindOf returns the kind of an entry of timeline.faults, and the mapping under its name. Both are zero if the entry
+// names no kind.
+func faultKindOf(entry *yamldoc.Node) (plan.Kind, *yamldoc.Node) {
+	for _, e := range entry.Keys {
+		if kind, ok := plan.LookupKind(e.Key); ok {
+			return kind, e.Value
+		}
+	}
+	return plan.Kind{}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -46,8 +47,8 @@ func TestEveryFieldChangesThePlanOrIsRefused(t *testing.T) {
 			continue
 		}
 		for _, section := range []string{"target.config", "workload", "timeline"} { // what built-in scenarios vary
-			steps, _ := trial.schema.parsePath(section)
-			trial.walk(steps[len(steps)-1].spec, section)
+			steps, _ := trial.schema.ParsePath(section)
+			trial.walk(steps[len(steps)-1].Spec, section)
 		}
 	}
 
@@ -70,7 +71,7 @@ const anyName = "db"
 // A fieldTrial changes the fields of one scenario after another.
 type fieldTrial struct {
 	t         *testing.T
-	schema    *spec
+	schema    *spec.Spec
 	doc       *document
 	unchanged string            // the plan of doc
 	variants  map[string]string // the scenario's kind of target and of load, by section
@@ -85,32 +86,32 @@ var (
 	positiveDefault = regexp.MustCompile(`default (is )?[1-9]`)
 )
 
-func (f *fieldTrial) walk(s *spec, path string) {
+func (f *fieldTrial) walk(s *spec.Spec, path string) {
 	if slices.Contains(fieldsWithoutPlan, path) {
 		return
 	}
-	if s.scalar != nil {
+	if s.Scalar != nil {
 		f.change(s, path)
 	}
 
-	for _, field := range s.fields {
-		isOtherKind := slices.Contains(s.oneOf, field.name) && f.doc.root.Find(joinPath(path, field.name)) == nil
+	for _, field := range s.Fields {
+		isOtherKind := slices.Contains(s.OneOf, field.Name) && f.doc.root.Find(spec.JoinPath(path, field.Name)) == nil
 		if !isOtherKind {
-			f.walk(field.spec, joinPath(path, field.name))
+			f.walk(field.Spec, spec.JoinPath(path, field.Name))
 		}
 	}
-	if s.specForKey != nil {
-		f.walk(s.specForKey(anyName), joinPath(path, anyName))
+	if s.SpecForKey != nil {
+		f.walk(s.SpecForKey(anyName), spec.JoinPath(path, anyName))
 	}
-	if list := f.doc.root.Find(path); list != nil && s.itemSpec != nil {
+	if list := f.doc.root.Find(path); list != nil && s.ItemSpec != nil {
 		for i := range list.Items {
-			f.walk(s.itemSpec(i), itemPath(path, i))
+			f.walk(s.ItemSpec(i), spec.ItemPath(path, i))
 		}
 	}
 }
 
 // change tries a field once in each kind of scenario.
-func (f *fieldTrial) change(s *spec, path string) {
+func (f *fieldTrial) change(s *spec.Spec, path string) {
 	field := listIndexes.ReplaceAllString(path, "")
 	parent := path[:max(strings.LastIndex(path, "."), 0)]
 	section, _, _ := strings.Cut(path, ".")
@@ -133,7 +134,7 @@ func (f *fieldTrial) change(s *spec, path string) {
 		if other, isSame := valueOfPlan[got]; isSame && got != "" {
 			f.t.Errorf("%s: %s gives the same plan with %s and with %s", f.doc.name, path, other, value)
 		}
-		isZero := value != s.scalar.example && strings.HasPrefix(value, "0") && positiveDefault.MatchString(s.doc)
+		isZero := value != s.Scalar.Example && strings.HasPrefix(value, "0") && positiveDefault.MatchString(s.Doc)
 		if isZero && !isSet && got == f.unchanged {
 			f.t.Errorf("%s: %s: %s is taken for the default", f.doc.name, path, value)
 		}
@@ -142,12 +143,12 @@ func (f *fieldTrial) change(s *spec, path string) {
 }
 
 // valuesToTry returns different values of a field: its words, or its example with other numbers in it.
-func valuesToTry(s *spec) []string {
-	if words := s.scalar.enum; words != nil {
+func valuesToTry(s *spec.Spec) []string {
+	if words := s.Scalar.Enum; words != nil {
 		return words[:min(len(words), 3)]
 	}
 
-	example := s.scalar.example
+	example := s.Scalar.Example
 	if !numbers.MatchString(example) {
 		return []string{example, "n2"}
 	}
@@ -158,7 +159,7 @@ func valuesToTry(s *spec) []string {
 		}
 		return strconv.Itoa(n + 1)
 	})
-	if positiveDefault.MatchString(s.doc) {
+	if positiveDefault.MatchString(s.Doc) {
 		return slices.Compact([]string{other, example, numbers.ReplaceAllString(example, "0")})
 	}
 	return []string{other, example}
@@ -166,8 +167,8 @@ func valuesToTry(s *spec) []string {
 
 func (f *fieldTrial) planWith(path, value string) string {
 	doc := f.doc.clone()
-	steps, err := f.schema.parsePath(path)
-	if err != nil || setInTree(doc.root, steps, scalarNode(value)) != nil {
+	steps, err := f.schema.ParsePath(path)
+	if err != nil || setInTree(doc.root, steps, spec.ScalarNode(value)) != nil {
 		return ""
 	}
 	return planOf(doc)
@@ -175,7 +176,7 @@ func (f *fieldTrial) planWith(path, value string) string {
 
 // planOf returns the plan of a scenario, or "" if that is invalid. It skips the slow search for hints.
 func planOf(doc *document) string {
-	s, errs := doc.decodeAndValidate(newDecoder())
+	s, errs := doc.decodeAndValidate(spec.NewDecoder())
 	if len(errs) > 0 {
 		return ""
 	}

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/nearest"
 	"brownout/internal/target"
 	"brownout/internal/target/program"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -76,7 +77,8 @@ func (doc *document) mergeParent(root *yamldoc.Node, chain []string) *Error {
 	root.Keys = slices.Delete(root.Keys, i, i+1)
 	if e.Value.Kind != yamldoc.Scalar || root.Entry("extends") != nil {
 		at := &yamldoc.Node{At: e.At, Raw: e.Key}
-		return doc.errorAt(at, &hintedError{"extends takes one file or built-in scenario", "write extends: base.yaml"})
+		return doc.errorAt(at,
+			&spec.HintedError{Msg: "extends takes one file or built-in scenario", Hint: "write extends: base.yaml"})
 	}
 	name, src, err := readParent(e.Value.Text, chain)
 	if err != nil {
@@ -121,9 +123,9 @@ func readParent(extendsValue string, chain []string) (name string, src []byte, e
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", nil, &hintedError{
-			"no such file or built-in scenario: " + name,
-			cmp.Or(nearest.Hint(short, builtinNames()), "the path is relative to the directory of this file"),
+		return "", nil, &spec.HintedError{
+			Msg:  "no such file or built-in scenario: " + name,
+			Hint: cmp.Or(nearest.Hint(short, builtinNames()), "the path is relative to the directory of this file"),
 		}
 	case err != nil:
 		return "", nil, err
@@ -173,7 +175,7 @@ func mergeNodes(base, child *yamldoc.Node, path string) *yamldoc.Node {
 		case at >= 0 && e.Value.Kind == yamldoc.Null:
 			out.Keys = slices.Delete(out.Keys, at, at+1)
 		case at >= 0:
-			e.Value = mergeNodes(out.Keys[at].Value, e.Value, joinPath(path, e.Key))
+			e.Value = mergeNodes(out.Keys[at].Value, e.Value, spec.JoinPath(path, e.Key))
 			out.Keys[at] = e
 		}
 	}
@@ -214,7 +216,7 @@ func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 		return !isShared && kind != "" && kind != cmp.Or(value(base, "kind"), target.DefaultKind)
 	case "workload.load":
 		return (key == "closed" && value(child, "rate") != "") ||
-			(key == "rate" && slices.Contains(boolSpellings[0], value(child, "closed")))
+			(key == "rate" && slices.Contains(spec.BoolSpellings[0], value(child, "closed")))
 	}
 	return false
 }

@@ -11,6 +11,7 @@ import (
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/target"
+	"brownout/scenarios/internal/spec"
 )
 
 // ParseFault parses a fault from command-line arguments such as "on=leader", "add=20ms", "for=30s" and
@@ -53,7 +54,7 @@ func (Entries) ParseArgs(kind string, args []string, p *plan.Plan) (f plan.Fault
 	if f.Params.Has("trace") {
 		fields := node.Entry(kind).Value
 		removeKeys(fields, "trace", "unit", "column", "decimal")
-		fields.Keys = append(fields.Keys, scalarEntry("trace", f.Params.String("trace")))
+		fields.Keys = append(fields.Keys, spec.ScalarEntry("trace", f.Params.String("trace")))
 	}
 	return f, node.FormatInline(), nil
 }
@@ -63,7 +64,7 @@ func argsToEntry(kind string, args []string) (string, error) {
 	k, ok := plan.LookupKind(kind)
 	if !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
-		if hint := nearest.Hint(kind, faultKindNames()); hint != "" {
+		if hint := nearest.Hint(kind, spec.FaultKindNames()); hint != "" {
 			err = fmt.Errorf("%w — %s", err, hint)
 		}
 		return "", err

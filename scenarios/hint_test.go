@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -64,7 +65,7 @@ type mutatedScenario struct {
 func (s mutatedScenario) withEntryMoved(parent, key, text string) mutatedScenario {
 	root := s.root.Clone()
 	n := root.Find(s.parent)
-	value := scalarNode(text)
+	value := spec.ScalarNode(text)
 	if text == "" {
 		value = n.Entry(s.key).Value
 	}
@@ -72,7 +73,7 @@ func (s mutatedScenario) withEntryMoved(parent, key, text string) mutatedScenari
 	if key == "" {
 		return mutatedScenario{root, s.parent, s.key}
 	}
-	to := ensurePath(root, parent)
+	to := spec.EnsurePath(root, parent)
 	to.Keys = append(to.Keys, yamldoc.Entry{Key: key, Value: value})
 	return mutatedScenario{root, parent, key}
 }
@@ -86,8 +87,9 @@ func generateMistakes(root *yamldoc.Node, path string, ancestors []string, seen 
 		out = append(out, generateMistakes(root, fmt.Sprintf("%s[%d]", path, i), ancestors, seen)...)
 	}
 	for _, e := range n.Keys {
-		out = append(out, generateMistakes(root, joinPath(path, e.Key), append(slices.Clip(ancestors), path), seen)...)
-		id := strings.TrimRight(lastFieldName(path), "[]0123456789") + " " + e.Key
+		out = append(out,
+			generateMistakes(root, spec.JoinPath(path, e.Key), append(slices.Clip(ancestors), path), seen)...)
+		id := strings.TrimRight(spec.LastFieldName(path), "[]0123456789") + " " + e.Key
 		if seen[id] {
 			continue
 		}
@@ -97,7 +99,7 @@ func generateMistakes(root *yamldoc.Node, path string, ancestors []string, seen 
 		places := slices.Clone(ancestors[max(0, len(ancestors)-2):])
 		for _, other := range n.Keys {
 			if other.Key != e.Key && other.Value.Kind == yamldoc.Mapping {
-				places = append(places, joinPath(path, other.Key))
+				places = append(places, spec.JoinPath(path, other.Key))
 			}
 		}
 		for _, p := range places {
@@ -129,7 +131,7 @@ func (s mutatedScenario) followHint(e *Error) (out []mutatedScenario) {
 	case matches(`^unknown field .* — did you mean (?:(.*)\.)?(\w+)\?$`):
 		out = append(out, s.withEntryMoved(m[1], m[2], ""))
 	case matches(`is a field of (\S+): write`):
-		out = append(out, s.withEntryMoved(joinPath(s.parent, m[1]), s.key, ""))
+		out = append(out, s.withEntryMoved(spec.JoinPath(s.parent, m[1]), s.key, ""))
 	case matches(`at the same level as (\S+)$`):
 		out = append(out, s.withEntryMoved(strings.TrimSuffix(s.parent[:strings.LastIndex(s.parent, m[1])], "."), s.key, ""))
 	case matches(` — remove ` + s.key + `$`):
@@ -164,7 +166,7 @@ func TestApplyingTheSuggestedCorrectionCausesNoNewError(t *testing.T) {
 				continue
 			}
 			before := parseErrors(s.root.Block(""))
-			i := slices.IndexFunc(before, func(e *Error) bool { return e.Path == joinPath(s.parent, s.key) })
+			i := slices.IndexFunc(before, func(e *Error) bool { return e.Path == spec.JoinPath(s.parent, s.key) })
 			if i < 0 {
 				continue
 			}
@@ -196,12 +198,5 @@ func TestUnitErrorsExplainHowToWriteTheUnit(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "if you mean") {
 			t.Errorf("%s: got %v, want %q", yaml, err, want)
 		}
-	}
-}
-
-func TestErrorsCanBeComparedAndUsedAsMapKeys(t *testing.T) {
-	seen := map[Error]bool{{Msg: "unknown field"}: true}
-	if !seen[Error{Msg: "unknown field"}] || seen[Error{Msg: "other"}] {
-		t.Errorf("lookups in %v", seen)
 	}
 }

@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"brownout/internal/plan"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -25,9 +26,9 @@ func (doc *document) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		if err := doc.applyOverride(text); err != nil {
 			e := &Error{File: "--set " + text, Msg: err.Error()}
-			if h, ok := errors.AsType[*hintedError](err); ok {
-				e.Msg = h.msg
-				e.Hint = h.hint
+			if h, ok := errors.AsType[*spec.HintedError](err); ok {
+				e.Msg = h.Msg
+				e.Hint = h.Hint
 			}
 			if u, ok := err.(*unknownPathError); ok {
 				_, value, _ := strings.Cut(text, "=")
@@ -43,7 +44,7 @@ func (doc *document) applyOverrides(set []string) (errs Errors) {
 func (doc *document) applyOverride(text string) error {
 	path, value, ok := strings.Cut(text, "=")
 	if !ok || path == "" {
-		return &hintedError{"expected PATH=VALUE", "for example workload.load.rate=500/s"}
+		return &spec.HintedError{Msg: "expected PATH=VALUE", Hint: "for example workload.load.rate=500/s"}
 	}
 	steps, err := doc.parsePath(path)
 	if err != nil {
@@ -51,7 +52,7 @@ func (doc *document) applyOverride(text string) error {
 	}
 	last := steps[len(steps)-1]
 
-	yaml, err := last.spec.overrideAsYAML(value)
+	yaml, err := last.Spec.OverrideAsYAML(value)
 	if err != nil {
 		return err
 	}
@@ -64,10 +65,10 @@ func (doc *document) applyOverride(text string) error {
 		return err
 	}
 
-	applied := override{path: last.path, text: text}
+	applied := override{path: last.Path, text: text}
 	for _, step := range steps[:len(steps)-1] {
-		if doc.root.Find(step.path) == nil {
-			applied.newParents = append(applied.newParents, step.path)
+		if doc.root.Find(step.Path) == nil {
+			applied.newParents = append(applied.newParents, step.Path)
 		}
 	}
 
@@ -85,12 +86,12 @@ func (doc *document) applyOverride(text string) error {
 // which that value is missing. It returns nil if there is neither.
 func (doc *document) overrideToBlame(path string) *override {
 	for _, o := range doc.overrides {
-		if path == o.path || isDescendantPath(path, o.path) {
+		if path == o.path || spec.IsDescendantPath(path, o.path) {
 			return &o
 		}
 	}
 
-	parent := strings.TrimSuffix(path, "."+lastFieldName(path))
+	parent := strings.TrimSuffix(path, "."+spec.LastFieldName(path))
 	for _, o := range doc.overrides {
 		if slices.Contains(o.newParents, path) || slices.Contains(o.newParents, parent) {
 			return &o
@@ -102,12 +103,12 @@ func (doc *document) overrideToBlame(path string) *override {
 // isOverridden reports whether an override has set the value at path, or a list or mapping that contains it.
 func (doc *document) isOverridden(path string) bool {
 	return slices.ContainsFunc(doc.overrides, func(o override) bool {
-		return path == o.path || isDescendantPath(path, o.path)
+		return path == o.path || spec.IsDescendantPath(path, o.path)
 	})
 }
 
 // parsePath splits the path of an override into steps. An error for an unknown field suggests other paths.
-func (doc *document) parsePath(path string) ([]pathStep, error) {
+func (doc *document) parsePath(path string) ([]spec.PathStep, error) {
 	root := scenarioSpec(new(Scenario))
 	if doc.root.Entry("vary") != nil && isSweepPath(path) {
 		root = sweepSpec(new(Sweep))
@@ -117,36 +118,144 @@ func (doc *document) parsePath(path string) ([]pathStep, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps, err := root.parsePath(path)
-	if e, ok := errors.AsType[*unknownStepError](err); ok {
-		return nil, doc.newUnknownPathError(e.spec, e.rest, e.prefix)
+	steps, err := root.ParsePath(path)
+	if e, ok := errors.AsType[*spec.UnknownStepError](err); ok {
+		return nil, doc.newUnknownPathError(e.Spec, e.Rest, e.Prefix)
 	}
 	return steps, err
 }
 
-// overrideAsYAML returns the value of an override of s as YAML that is valid in both block and flow context. A value
-// that starts with a brace or bracket is a mapping or list, unless the field takes only free text, such as a JSON body.
-func (s *spec) overrideAsYAML(value string) (string, error) {
-	if yamldoc.NeedsNoQuotes(value) {
-		return value, nil
-	}
-	if strings.IndexAny(value, "{[") != 0 || s.takesOnlyText() {
-		return strconv.Quote(value), nil
+// setInTree stores value at the path that steps describe. On the way, it creates what is absent and expands shorthands.
+// New nodes get the source position of the node that they replace or are added to.
+func setInTree(root *yamldoc.Node, steps []spec.PathStep, value *yamldoc.Node) (err error) {
+	if root.Kind != yamldoc.Mapping {
+		return fmt.Errorf("the file is %s and has no fields", root.Kind)
 	}
 
-	n, err := yamldoc.Parse(value)
-	if err != nil {
-		return "", err
+	n, path := root, ""
+	for i, step := range steps {
+		if step.Key == "" {
+			n, err = ensureItem(n, path, step, i == len(steps)-1)
+		} else {
+			n, err = ensureField(n, path, step)
+		}
+		if err != nil {
+			return err
+		}
+		path = step.Path
 	}
-	if !n.FlowStyle || strings.Contains(value, "\n") {
-		return "", fmt.Errorf("%s is not one YAML mapping or list on one line", value)
+
+	value.EachNode(func(added *yamldoc.Node) {
+		added.At = n.At
+		added.Raw = ""
+		added.FlowStyle = false
+		for i := range added.Keys {
+			added.Keys[i].At = n.At
+		}
+	})
+	*n = *value
+	spec.LowerCaseMixKeys(root)
+
+	// As with extends, a rate replaces a closed loop, and the reverse.
+	if key, ok := strings.CutPrefix(path, "workload.load."); ok {
+		load, change := root.Find("workload.load"), spec.MappingNode(yamldoc.Entry{Key: key, Value: value})
+		isClosed := func(e yamldoc.Entry) bool {
+			return slices.Contains(spec.BoolSpellings[0], strings.ToLower(e.Value.Text))
+		}
+		load.Keys = slices.DeleteFunc(load.Keys, func(e yamldoc.Entry) bool {
+			return isSuperseded(load, change, "workload.load", e.Key) && (e.Key == "rate" || isClosed(e))
+		})
 	}
+	return nil
+}
+
+// ensureItem turns n, the node at path, into a list and returns the item that step selects. The index after the last
+// item appends one.
+func ensureItem(n *yamldoc.Node, path string, step spec.PathStep, setsWholeItem bool) (*yamldoc.Node, error) {
+	if n.Kind != yamldoc.List {
+		items, err := step.Parent.ItemsOfShorthand(n)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+		*n = yamldoc.Node{Kind: yamldoc.List, At: n.At, Items: items}
+	}
+
+	count := len(n.Items)
+	// A single field of the item after the last is more likely a count from 1, as in f1, than a new item.
+	mayAppend := step.Index == count && (setsWholeItem || count == 0)
+	if step.Index >= count && !mayAppend {
+		entries := "entries"
+		if count == 1 {
+			entries = "entry"
+		}
+		return nil, &spec.HintedError{
+			Msg:  fmt.Sprintf("%s does not exist: %s has %d %s", step.Path, path, count, entries),
+			Hint: "indexes count from 0; to add an entry, set " + spec.ItemPath(path, count) + " as a whole",
+		}
+	}
+	if step.Index == count {
+		n.Items = append(n.Items, &yamldoc.Node{Kind: yamldoc.Null, At: n.At})
+	}
+	return n.Items[step.Index], nil
+}
+
+// ensureField turns n, the node at path, into a mapping and returns the value of the field that step selects.
+func ensureField(n *yamldoc.Node, path string, step spec.PathStep) (*yamldoc.Node, error) {
+	if err := convertToMapping(step.Parent, n, path); err != nil {
+		return nil, err
+	}
+	if e := n.Entry(step.Key); e != nil {
+		return e.Value, nil
+	}
+
+	alternatives := step.Parent.OneOf
+	i := slices.IndexFunc(n.Keys, func(e yamldoc.Entry) bool { return slices.Contains(alternatives, e.Key) })
+	if i >= 0 && slices.Contains(alternatives, step.Key) {
+		// Another kind of timeline entry is more likely a wrong index than a wish to replace the entry.
+		if other := n.Keys[i].Key; isEntryKind(other) {
+			return nil, &spec.HintedError{
+				Msg:  fmt.Sprintf("%s is %s, not %s", path, other, step.Key),
+				Hint: fmt.Sprintf("name a field of %s, or set %s as a whole", other, path),
+			}
+		}
+		n.Keys = slices.Delete(n.Keys, i, i+1)
+	}
+
+	value := &yamldoc.Node{Kind: yamldoc.Null, At: n.At}
+	n.Keys = append(n.Keys, yamldoc.Entry{Key: step.Key, At: n.At, Value: value})
 	return value, nil
 }
 
-func (s *spec) takesOnlyText() bool {
-	if s.acceptsShape(mappingNode()) || s.acceptsShape(&yamldoc.Node{Kind: yamldoc.List}) {
-		return false
+// isEntryKind reports whether name is a kind of fault, fix or action.
+func isEntryKind(name string) bool {
+	_, isFault := plan.LookupKind(name)
+	_, isFix := plan.LookupFixKind(name)
+	return isFault || isFix
+}
+
+// convertToMapping replaces n, the node at path, by the mapping that it stands for. A form that no mapping can express,
+// such as the name of a fixed leader in place of a probe, becomes an empty mapping.
+func convertToMapping(s *spec.Spec, n *yamldoc.Node, path string) error {
+	if len(n.Items) > 0 && n.Items[0].Kind == yamldoc.Mapping {
+		if len(n.Items) > 1 {
+			return spec.MissingIndexError(path)
+		}
+		*n = *n.Items[0]
 	}
-	return s.scalar != nil && s.scalar.pattern == "" && s.scalar.enum == nil
+
+	*n = *expandShorthand(n, path)
+	if n.Kind == yamldoc.Mapping {
+		return nil
+	}
+	if n.Kind != yamldoc.Null && !s.AcceptsShape(n) {
+		return fmt.Errorf("%s is %s in this file; expected %s", path, n.Kind, s.DescribeExpected())
+	}
+
+	mapping := yamldoc.Node{Kind: yamldoc.Mapping, At: n.At}
+	i := slices.IndexFunc(s.Fields, func(f spec.Field) bool { return f.Spec.Scalar == s.Scalar })
+	if n.Kind == yamldoc.Scalar && i >= 0 {
+		mapping.Keys = []yamldoc.Entry{{Key: s.Fields[i].Name, At: n.At, Value: n.Clone()}}
+	}
+	*n = mapping
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -17,7 +18,7 @@ type overrideSite struct {
 
 // withEditedText returns a copy of the document whose text has the YAML value at the path that steps describe. It
 // returns nil if the layout of the text does not allow that.
-func (doc *document) withEditedText(steps []pathStep, value string) *document {
+func (doc *document) withEditedText(steps []spec.PathStep, value string) *document {
 	if doc.treeDiffersFromText {
 		return nil
 	}
@@ -25,15 +26,15 @@ func (doc *document) withEditedText(steps []pathStep, value string) *document {
 	site := overrideSite{node: doc.root}
 	for _, step := range steps {
 		exists := site.missingFields == nil
-		switch e := site.node.Entry(step.key); {
-		case step.key == "" && exists && step.index < len(site.node.Items):
-			site = overrideSite{node: site.node.Items[step.index]}
-		case step.key == "":
+		switch e := site.node.Entry(step.Key); {
+		case step.Key == "" && exists && step.Index < len(site.node.Items):
+			site = overrideSite{node: site.node.Items[step.Index]}
+		case step.Key == "":
 			return nil
 		case exists && e != nil:
 			site = overrideSite{node: e.Value, entry: e}
 		default:
-			site.missingFields = append(site.missingFields, step.key)
+			site.missingFields = append(site.missingFields, step.Key)
 		}
 	}
 

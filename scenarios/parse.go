@@ -13,6 +13,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -173,7 +174,7 @@ type document struct {
 // parseText parses doc.text into doc.root.
 func (doc *document) parseText() (err error) {
 	if doc.root, err = yamldoc.Parse(doc.text); err == nil {
-		lowerCaseMixKeys(doc.root)
+		spec.LowerCaseMixKeys(doc.root)
 	}
 	return err
 }
@@ -242,7 +243,7 @@ func (doc *document) yamlError(err error) *Error {
 		if line < 1 || line > len(lines) {
 			continue
 		}
-		if col, _ := findLookalike(lines[line-1]); col > 0 {
+		if col, _ := spec.FindLookalike(lines[line-1]); col > 0 {
 			e.Line = line
 			e.Col = col
 			e.Hint = ""
@@ -254,8 +255,8 @@ func (doc *document) yamlError(err error) *Error {
 
 // errorAt converts err to an [Error] that has the position of the YAML node n.
 func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
-	p := problemAt("", err)
-	return doc.locateError(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: p.msg, Hint: p.hint})
+	p := spec.ProblemAt("", err)
+	return doc.locateError(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: p.Msg, Hint: p.Hint})
 }
 
 // locateError completes an error whose Line and Col refer to doc.text: it sets the file name, the user's line number
@@ -263,23 +264,23 @@ func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 func (doc *document) locateError(e *Error) *Error {
 	e.File = doc.name
 	if o := doc.overrideToBlame(e.Path); o != nil {
-		return relocatedTo("--set "+o.text, e)
+		return spec.RelocatedTo("--set "+o.text, e)
 	}
 	if e.Line == 0 {
 		return e
 	}
 	from, line := doc.fileOfLine(e.Line)
 	lines := from.lines()
-	e.File, e.Line, e.Excerpt = from.name, from.userLine(line), formatExcerpt(lines, from.userLine, line,
+	e.File, e.Line, e.Excerpt = from.name, from.userLine(line), spec.FormatExcerpt(lines, from.userLine, line,
 		e.Col, e.Width)
 	if line <= len(lines) {
-		if _, hint := findLookalike(lines[line-1]); hint != "" {
+		if _, hint := spec.FindLookalike(lines[line-1]); hint != "" {
 			if e.Hint != "" {
 				hint += "; " + e.Hint
 			}
 			e.Hint = hint
-			// Drop the corrections, because verifyHints would otherwise replace the hint about the character.
-			dropCorrections(e)
+			// Drop the corrections, because VerifyHints would otherwise replace the hint about the character.
+			spec.DropCorrections(e)
 		}
 	}
 	return e
@@ -311,55 +312,55 @@ func (doc *document) resolveTracePaths() {
 // lead to another error.
 func (doc *document) decodeScenario() (*Scenario, Errors) {
 	doc.resolveTracePaths()
-	d := newDecoder()
+	d := spec.NewDecoder()
 	s, errs := doc.decodeAndValidate(d)
-	return s, verifyHints(doc.root, errs, doc.errorsWithTree)
+	return s, spec.VerifyHints(doc.root, errs, doc.errorsWithTree)
 }
 
 // errorsWithTree returns the errors that the document would have if its tree were root.
 func (doc *document) errorsWithTree(root *yamldoc.Node) Errors {
 	changed := *doc
 	changed.root = root
-	_, errs := changed.decodeAndValidate(newDecoder())
+	_, errs := changed.decodeAndValidate(spec.NewDecoder())
 	return errs
 }
 
 // decodeAndValidate decodes the document's YAML tree with d, fills in the defaults and validates the result. The errors
 // are sorted by position.
-func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
+func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 	s := &Scenario{ClusterOnly: doc.clusterOnly}
-	d.decode(doc.root, scenarioSpec(s), "")
+	d.Decode(doc.root, scenarioSpec(s), "")
 	if errs := doc.loadCompose(&s.Target, d); errs != nil {
 		return s, errs
 	}
 	full := s.withDefaults()
 	for _, p := range full.validateWithRemedies() {
-		if d.decodeFailed(p.path) || slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
+		if d.DecodeFailed(p.Path) || slices.ContainsFunc(p.DependsOn, d.DecodeFailed) {
 			continue // the decoder has already reported an error in this field or in one that it depends on
 		}
-		m := d.spanOf(p.path)
-		e := p.toError()
-		e.Line, e.Col, e.Width = m.pos.Line, m.pos.Col, m.width
-		if p.width > 0 {
-			e.Col, e.Width = spanInsideValue(doc.root.Find(p.path), m, p)
+		m := d.SpanOf(p.Path)
+		e := p.ToError()
+		e.Line, e.Col, e.Width = m.Pos.Line, m.Pos.Col, m.Width
+		if p.Width > 0 {
+			e.Col, e.Width = spanInsideValue(doc.root.Find(p.Path), m, p)
 		}
-		d.errs = append(d.errs, e)
+		d.Errs = append(d.Errs, e)
 	}
 	if doc.analysisOnly { // The version that recorded the runs may have accepted such a field.
-		d.errs = slices.DeleteFunc(d.errs, func(e *Error) bool { return e.Code == UnusedField })
+		d.Errs = slices.DeleteFunc(d.Errs, func(e *Error) bool { return e.Code == UnusedField })
 	}
-	slices.SortStableFunc(d.errs, func(a, b *Error) int {
+	slices.SortStableFunc(d.Errs, func(a, b *Error) int {
 		if a.Line != b.Line {
 			return a.Line - b.Line
 		}
 		return a.Col - b.Col
 	})
 	// Remove duplicate errors. A value with a YAML anchor is decoded once for each alias of it.
-	d.errs = slices.CompactFunc(d.errs, func(a, b *Error) bool {
+	d.Errs = slices.CompactFunc(d.Errs, func(a, b *Error) bool {
 		return doc.treeDiffersFromText && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
 	})
-	for i, e := range d.errs {
-		d.errs[i] = doc.locateError(e)
+	for i, e := range d.Errs {
+		d.Errs[i] = doc.locateError(e)
 	}
 	for i := range full.Expect {
 		full.Expect[i].Line = doc.userLine(full.Expect[i].Line)
@@ -376,35 +377,53 @@ func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 	for _, f := range full.Timeline.actionsAndFixes() {
 		f.Line = doc.userLine(f.Line)
 	}
-	return &full, d.errs
-}
-
-// spanOf returns the position of the node at path, or of its nearest ancestor that exists.
-func (d *decoder) spanOf(path string) sourceSpan {
-	for {
-		if m, ok := d.spans[path]; ok {
-			return m
-		}
-		i := strings.LastIndexAny(path, ".[")
-		if i < 0 {
-			return d.spans[""]
-		}
-		path = path[:i]
-	}
+	return &full, d.Errs
 }
 
 // spanInsideValue returns the column and width of a problem that concerns only part of the scalar n. It accounts for an
 // opening quote. If the value spans several lines, it returns the position of the whole value.
-func spanInsideValue(n *yamldoc.Node, m sourceSpan, p problem) (col, width int) {
+func spanInsideValue(n *yamldoc.Node, m spec.SourceSpan, p spec.Problem) (col, width int) {
 	if n == nil || n.Raw == "" {
-		return m.pos.Col, m.width
+		return m.Pos.Col, m.Width
 	}
 	shift := 0
 	if n.Raw != n.Text {
 		shift = strings.Index(n.Raw, n.Text)
 		if shift < 0 {
-			return m.pos.Col, m.width
+			return m.Pos.Col, m.Width
 		}
 	}
-	return m.pos.Col + shift + p.start, p.width
+	return m.Pos.Col + shift + p.Start, p.Width
+}
+
+// LoadText is like [Load] for a scenario in memory. name is the file name in errors, and paths in the scenario are
+// relative to its directory.
+func LoadText(src []byte, name string, set []string) (*Scenario, []byte, error) {
+	return parse(src, name, set)
+}
+
+// flattenedHeader is the first line of a scenario source that was generated from a YAML tree, after parent files,
+// aliases and variables were expanded. The line numbers of such a source differ from those of the user's file.
+const flattenedHeader = "# Flattened by brownout: extends, aliases, variables and overrides are resolved.\n"
+
+// storedSource returns a self-contained scenario file that matches the document's current state. original is the
+// content of the file as it was read. Each secret is replaced by a reference to an environment variable.
+func (doc *document) storedSource(original []byte) []byte {
+	secrets := doc.findSecrets()
+	root, masked := treeForStorage(doc.root, "", secrets)
+	switch {
+	case doc.treeDiffersFromText && (masked || doc.hadSecrets):
+	case masked:
+		// Keep the user's formatting if replacing the secrets in the text gives the same tree as replacing them in the
+		// tree.
+		text := secret.Replace(doc.text, secrets.Find(secret.Field{Text: doc.text}, true), secretReference)
+		if same := (&document{text: text}); same.parseText() == nil && same.root.FormatInline() == root.FormatInline() {
+			return []byte(text)
+		}
+	case !doc.hasExternalInput && len(doc.overrides) == 0:
+		return original
+	case !doc.treeDiffersFromText && root.Equal(doc.root): // They differ if an override has a literal ${.
+		return []byte(doc.text)
+	}
+	return []byte(flattenedHeader + root.Block(""))
 }

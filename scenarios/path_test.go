@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -21,20 +22,20 @@ func pathsOfSchema(t *testing.T) []string {
 	paths := map[string]bool{}
 	var walk func(value any, path string)
 	walk = func(value any, path string) {
-		schema, ok := value.(jsonObject)
+		schema, ok := value.(spec.JSONObject)
 		if !ok {
 			return
 		}
 		paths[path] = true
-		fields, _ := schema["properties"].(jsonObject)
+		fields, _ := schema["properties"].(spec.JSONObject)
 		for name, inner := range fields {
-			walk(inner, joinPath(path, name))
+			walk(inner, spec.JoinPath(path, name))
 		}
 		forms, _ := schema["anyOf"].([]any)
 		for _, form := range forms {
 			walk(form, path)
 		}
-		walk(schema["additionalProperties"], joinPath(path, "mine"))
+		walk(schema["additionalProperties"], spec.JoinPath(path, "mine"))
 		walk(schema["items"], path+"[0]")
 	}
 	walk(root, "")
@@ -47,31 +48,31 @@ func pathsOfSchema(t *testing.T) []string {
 }
 
 // formsOf returns a value in each form that s accepts.
-func formsOf(s *spec) []*yamldoc.Node {
-	forms := []*yamldoc.Node{mappingNode(), {Kind: yamldoc.List}}
-	if s.scalar != nil {
-		forms = append(forms, scalarNode(s.scalar.example))
+func formsOf(s *spec.Spec) []*yamldoc.Node {
+	forms := []*yamldoc.Node{spec.MappingNode(), {Kind: yamldoc.List}}
+	if s.Scalar != nil {
+		forms = append(forms, spec.ScalarNode(s.Scalar.Example))
 	}
-	forms = slices.DeleteFunc(forms, func(n *yamldoc.Node) bool { return !s.acceptsShape(n) })
+	forms = slices.DeleteFunc(forms, func(n *yamldoc.Node) bool { return !s.AcceptsShape(n) })
 	return append(forms, &yamldoc.Node{Kind: yamldoc.Null})
 }
 
 func TestOverrideReachesEveryPathOfTheSchemaThroughEveryForm(t *testing.T) {
 	whole := fileSpec()
 	for _, path := range pathsOfSchema(t) {
-		steps, err := whole.parsePath(path)
+		steps, err := whole.ParsePath(path)
 		if err != nil {
 			t.Errorf("%s: %v", path, err)
 			continue
 		}
 		for i, step := range steps {
-			for _, form := range formsOf(step.spec) {
-				root := mappingNode()
+			for _, form := range formsOf(step.Spec) {
+				root := spec.MappingNode()
 				if err = setInTree(root, steps[:i+1], form); err == nil {
-					err = setInTree(root, steps, scalarNode("new"))
+					err = setInTree(root, steps, spec.ScalarNode("new"))
 				}
 				if got := root.Find(path); err != nil || got == nil || got.Text != "new" {
-					t.Errorf("%s, if %s is %s: %v, %s", path, step.path, form.Kind, err, root.FormatInline())
+					t.Errorf("%s, if %s is %s: %v, %s", path, step.Path, form.Kind, err, root.FormatInline())
 				}
 			}
 		}

@@ -1,21 +1,17 @@
 package scenarios
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"brownout/internal/plan"
-	"brownout/internal/selector"
-	"brownout/internal/target/program"
 	"brownout/internal/workload"
-	"brownout/internal/workload/catalog"
-	"brownout/kvserver/slots"
 )
 
 // Resolve validates a scenario and turns it into a plan, which fixes all times, parameters and operations. It is
@@ -48,7 +44,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	}
 	full = full.withDefaults()
 	for _, p := range full.validateWithRemedies() {
-		errs = append(errs, &Error{File: s.File, Path: p.path, Msg: p.msg, Hint: p.hint, Code: p.code})
+		errs = append(errs, &Error{File: s.File, Path: p.Path, Msg: p.Msg, Hint: p.Hint, Code: p.Code})
 	}
 	if errs != nil {
 		return nil, errs
@@ -111,129 +107,6 @@ func phasesFromEndTimes(ends ...time.Duration) []plan.Phase {
 	return out
 }
 
-// resolve converts a fault to its plan form, with times that count from the start of the run and with the default
-// parameters of its kind. Node selectors remain text, because the nodes' roles are known only when the fault is
-// injected. A selector that names a key is changed to name that key's shard.
-func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault {
-	k, _ := plan.LookupKind(f.Kind) // validation has checked the kind
-	withShards := func(words string) string { return keysToShards(words, shards) }
-	r := plan.Fault{
-		Kind: f.Kind, Name: f.Name, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
-		On: withShards(f.On), From: withShards(f.From), To: withShards(f.To), Split: withShards(f.Split),
-		Plane: f.Plane, Follow: f.Follow,
-		Provider: f.Provider, Profile: withDefaultDutyCycle(f.Profile), Params: plan.Params{}, Line: f.Line,
-	}
-	for _, p := range k.Params {
-		if v, ok := f.Params[p.Key()]; ok {
-			r.Params[p.Key()] = v
-		} else if p.AllowsNever && f.Params.StaysDown() {
-			r.Params[p.Name] = plan.RestartNever
-		} else if defaultApplies(k, p, f.Params) {
-			v, err := parseParam(p, p.Default)
-			if err != nil {
-				panic(fmt.Sprintf("scenarios: default of %s %s: %v", k.Name, p.Name, err)) // a test parses all defaults
-			}
-			r.Params[p.Key()] = v
-		}
-	}
-	if k.ProviderFor != nil {
-		r.Provider = cmp.Or(k.ProviderFor(f.Params), r.Provider)
-	}
-	for _, p := range k.Params {
-		if words := r.Params.String(p.Name); p.Type == plan.Selector && words != "" {
-			r.Params[p.Name] = withShards(words)
-		}
-	}
-	if cuts := r.Params.Cuts(); cuts != nil {
-		r.Params["cut"] = cuts.Replace(withShards).String()
-	}
-	delete(r.Params, "graph") // [Scenario.withGraphsPlaced] has set the field of that name
-	return r
-}
-
-// keysToShards replaces each key name in a node selector with the key's shard. For example, "leader of key a" may
-// become "leader of shard 2".
-func keysToShards(text string, shards plan.Slots) string {
-	return selector.ReplaceKeysWithShards(text, func(key string) int { return shards.Shard(slots.Of(key)) })
-}
-
-// withDefaultDutyCycle returns a copy of the intensity profile p. If p is an on/off cycle without a duty cycle, the
-// copy has the default duty cycle.
-func withDefaultDutyCycle(p *plan.Profile) *plan.Profile {
-	if p == nil {
-		return nil
-	}
-	profile := *p
-	if profile.Flap > 0 && profile.Duty == 0 {
-		profile.Duty = plan.DefaultDuty
-	}
-	return &profile
-}
-
-// defaultApplies reports whether the default value of the omitted fault parameter p applies, considering the parameters
-// that the user has given. The default does not apply if p needs another parameter that is missing, or if an
-// alternative to p is given.
-func defaultApplies(k plan.Kind, p plan.Param, given plan.Params) bool {
-	has := func(name string) bool {
-		other, _ := k.Param(name)
-		return given.Has(other.Key())
-	}
-	return p.Default != "" && (p.OnlyWith == nil || slices.ContainsFunc(p.OnlyWith, has)) &&
-		(p.DefaultUnless == "" || !has(p.DefaultUnless))
-}
-
-// planLoad converts the workload to a [plan.Load]. It sorts the operation mix into the fixed order of the workload
-// kind, so that reordering the fields of a file does not change the generated operations.
-func (s *Scenario) planLoad() plan.Load {
-	w := s.Workload
-	if !w.Source().Adjustable {
-		return w.planLoadForTool()
-	}
-	l := plan.Load{
-		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value), Compression: cmp.Or(w.Compression, 1),
-		Closed: w.Load.Closed, Rate: w.Load.Rate, OfMax: w.Load.OfMax / 100, Clients: w.Load.Clients,
-		Kind: w.Kind, Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries,
-		Backoff: max(w.Backoff, 0), Keepalive: w.Keepalive, MaxClients: w.Load.MaxClients,
-		Jitter: w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
-	}
-	l.Zipf, l.Hot = w.Keys.distributionParams()
-	l.HTTP = w.planHTTPLoad()
-	choseEndpoints := !w.DefaultEndpoints || w.Endpoints != selector.Leader
-	l.LimitsGuarantee = s.Target.isDeclaredLinearizable() && choseEndpoints && !l.IsSpread()
-	if api := s.Target.clientAPI(); api != nil && l.Kind == "" {
-		l.RemovesKeys = true
-		// An absent key does not identify its delete, so the checker could blame a cas for another client's stale read.
-		l.CreatesKeys = api.CanCreate() && !program.AllowsStaleReads(s.Target.replicaPrograms()[0])
-	}
-	workloadKind, _ := catalog.ForLoad(l) // validation has checked the kind
-	l.Mix = sharesInOrder(w.Mix, workloadKind.Ops)
-	l.Settings = workloadKind.WithDefaults(w.Settings)
-	return l
-}
-
-// distributionParams returns the exponent of a Zipf distribution, and the fraction of the operations that use the hot
-// key. Each result is 0 if the keys have a different distribution.
-func (k Keys) distributionParams() (zipf, hot float64) {
-	switch k.Dist {
-	case "zipf":
-		return cmp.Or(k.Zipf, defaultZipfExponent), 0
-	case plan.HotDist:
-		return 0, cmp.Or(k.Hot, defaultHotKeyPercent) / 100
-	}
-	return 0, 0
-}
-
-// sharesInOrder returns the elements of mix that have a positive share and whose operation is in ops, in the order of
-// ops.
-func sharesInOrder(mix []plan.Share, ops []string) (out []plan.Share) {
-	for _, kind := range ops {
-		if i := slices.IndexFunc(mix, func(m plan.Share) bool { return m.Kind == kind && m.P > 0 }); i >= 0 {
-			out = append(out, mix[i])
-		}
-	}
-	return out
-}
-
 // hashScenarioValue returns the SHA-256 of s encoded as JSON. The hash identifies a scenario that was built in Go code
 // and has no file.
 func hashScenarioValue(s Scenario) string {
@@ -247,3 +120,41 @@ func hashScenarioValue(s Scenario) string {
 
 // Encode returns the plan as JSON, in the form that is stored as plan.json.
 func Encode(p *plan.Plan) []byte { return plan.Encode(p) }
+
+// maxOpsCacheEntries is the maximum number of entries in opsCache.
+const maxOpsCacheEntries = 64
+
+// An opsCacheKey holds the inputs that determine the operations of a plan.
+type opsCacheKey struct {
+	load string // the load encoded as JSON
+	seed uint64
+}
+
+var (
+	opsCacheMu sync.Mutex // guards opsCache; not held while operations are hashed
+	opsCache   = map[opsCacheKey]plan.Ops{}
+)
+
+// describeOpsCached is like [workload.Describe], but caches its results. Hashing the generated operations takes most of
+// the time needed to resolve a plan, and the plans of a test suite or a series of runs often have the same load.
+func describeOpsCached(l plan.Load, seed uint64) plan.Ops {
+	encoded, err := json.Marshal(l)
+	if err != nil {
+		return workload.Describe(l, seed)
+	}
+	key := opsCacheKey{string(encoded), seed}
+	opsCacheMu.Lock()
+	ops, ok := opsCache[key]
+	opsCacheMu.Unlock()
+	if !ok {
+		ops = workload.Describe(l, seed)
+		opsCacheMu.Lock()
+		if len(opsCache) >= maxOpsCacheEntries {
+			clear(opsCache)
+		}
+		opsCache[key] = ops
+		opsCacheMu.Unlock()
+	}
+	ops.Rows = slices.Clone(ops.Rows) // copy the rows, because the plan may modify them
+	return ops
+}

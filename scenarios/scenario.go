@@ -1,9 +1,21 @@
 package scenarios
 
 import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/target"
+	"brownout/internal/workload/catalog"
+	"brownout/scenarios/internal/spec"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // A Scenario describes a test: which faults to inject, when to inject them, and what must hold. A Scenario that is
@@ -35,236 +47,228 @@ type Scenario struct {
 	ClusterOnly bool `json:",omitempty"`
 }
 
-// Target is the system under test.
-type Target struct {
-	Kind   string            // which system to run, such as etcd, redis or exec; default kvserver
-	Nodes  int               // number of nodes; default 3
-	Config map[string]string // settings of the target kind; [Schema] lists them
+// Version is the version of the scenario format.
+const Version = 1
 
-	// Downstream holds the settings of a cache that the leader writes through to. It is nil if there is no cache.
-	Downstream map[string]string
-
-	Program *plan.Program // the user's command and its client protocol, if Kind is exec
-
-	// Compose specifies the compose files if Kind is compose. Program then holds only the port, the client protocol and
-	// the probes.
-	Compose *Compose `json:",omitempty"`
-	// Warnings describes the parts of the compose file that have no effect. It is set when the file is read.
-	Warnings []string `json:"-"`
-
-	// Disk is the file system that holds the nodes' data: slowfs (brownout's FUSE file system, which most disk faults
-	// need) or plain (the host's). If it is "", the choice depends on the target and the faults.
-	Disk string
-
-	Metrics *plan.Scrape `json:",omitempty"` // Prometheus endpoint to scrape on each replica
-
-	// Groups divides the nodes into named groups. If it is set, Nodes becomes the number of replicas in the groups. A
-	// group's Program must be complete: unlike in a file, it inherits no fields. A group without a Program runs the
-	// target's Program.
-	Groups       []plan.Group  `json:",omitempty"`
-	Setup        []plan.Step   `json:",omitempty"` // commands that run once, when all nodes are ready
-	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s or more
-
-	Resources plan.ResourceMap `json:",omitempty"` // CPU, memory and disk limits by node, group or "all"
-	// Placement is the CPU placement: auto (the default) gives each node CPUs of its own, and off lets the nodes share
-	// all CPUs.
-	Placement string `json:",omitempty"`
-
-	Actions map[string]*plan.Commands `json:",omitempty"` // the user's commands for operator actions, by action kind
-
-	Auth *plan.Auth `json:",omitempty"` // credentials of brownout's clients and probes
-	TLS  *plan.TLS  `json:",omitempty"` // TLS files of brownout's clients and probes
-	// Restart is the restart policy for nodes that exit by themselves. By default they are not restarted.
-	Restart *plan.Restart `json:",omitempty"`
-	// Slots holds the first hash slot of each shard of a Redis Cluster. By default it is inferred from the target's
-	// commands.
-	Slots plan.Slots `json:",omitempty"`
-}
-
-// Values of Target.Disk: brownout's fault-injecting FUSE file system, and the host's own file system.
+// Upper limits for the values in a scenario.
 const (
-	diskSlowFS = plan.DiskSlowFS
-	diskPlain  = plan.DiskPlain
+	maxNodes        = 25
+	maxFaults       = 1000 // as many as a steered run may request
+	maxFixes        = 20
+	maxExpectations = 200
+	maxTags         = 50
+	maxClients      = 10_000
+	maxRetries      = 10
+	maxKeys         = 1_000_000
+	maxValueBytes   = 1 << 20
+	// maxRate is in operations per second.
+	maxRate        = 1_000_000
+	maxRunDuration = 24 * time.Hour
 )
 
-// Workload describes the client load.
-type Workload struct {
-	Keys  Keys
-	Value int64        // size of a written value in bytes; default 256
-	Mix   []plan.Share // fraction of each kind of operation, 1 in total; default half gets and half puts
-	Load  Offer        // rate and number of clients; default 500 operations per second
-	// Endpoints selects where requests are sent: leader (the default), any, round_robin, nearest, a node, a group, or
-	// client (the client program decides).
-	Endpoints string
-	Timeout   time.Duration // timeout per operation; default 1s
-	Retries   int           // how often a failed operation is retried; default 0
-	Backoff   time.Duration // delay before the first retry, or [NoBackoff]; default 20ms if Retries is set
-
-	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
-	Kind        string  `json:",omitempty"` // workload type; "" means kv, the key-value workload
-
-	// Settings holds the settings that only this Kind has, such as watchers, in the syntax of a scenario file.
-	Settings map[string]string `json:",omitempty"`
-
-	Keepalive time.Duration `json:",omitempty"` // TCP keepalive interval of clients; default 15s, negative for none
-
-	Tool *plan.Tool `json:",omitempty"` // external load tool; of the other fields, only Timeout applies to it
-	HTTP *HTTP      `json:",omitempty"` // requests to send if Kind is http
-
-	// DefaultEndpoints is set by parsing if the program is declared linearizable, and Endpoints is leader only by
-	// default. The guarantee then covers the reads of every replica.
-	DefaultEndpoints bool `json:"-"`
-}
-
-// NoBackoff is the [Workload.Backoff] of clients that retry at once, because 0 selects the default.
-const NoBackoff time.Duration = -1
-
-// Keys describes the key space.
-type Keys struct {
-	Count int64   // number of keys; default 100
-	Dist  string  // key distribution: uniform (default), zipf, sequential or hot
-	Zipf  float64 // exponent of the zipf distribution; default 0.99
-	Hot   float64 `json:",omitempty"` // percent of the operations that use the hot key, if Dist is hot; default 90
-
-	Preload bool `json:",omitempty"` // whether every key is written once before the warm-up
-}
-
-// An Offer describes the offered load: how fast the clients send requests, and how many clients there are. Rate, OfMax
-// and Closed are mutually exclusive.
-type Offer struct {
-	Rate    float64 // rate of an open loop, in operations per second
-	OfMax   float64 // rate of an open loop, in percent of the measured maximum throughput
-	Closed  bool    // selects a closed loop: each client waits for a response before its next request
-	Clients int     // number of client connections; default 16
-
-	// MaxClients is the number of clients to which an open loop may grow. It has a default only if Clients is 0.
-	MaxClients int `json:"-"`
-
-	Jitter      float64 `json:",omitempty"` // percent by which each retry's backoff varies, up or down
-	RetryBudget float64 `json:",omitempty"` // limit for retries, in percent of the operations; 0 for no limit
-}
-
-// A Timeline schedules the phases, faults and fixes of a run. Phases of zero length are skipped.
-type Timeline struct {
-	Warmup   time.Duration // length of the first phase, which is measured but not used in comparisons
-	Baseline time.Duration // length of the fault-free phase that the fault phase is compared with
-	Faults   []Fault
-	Actions  []Action `json:",omitempty"`
-	Fixes    []Fix
-	Recovery time.Duration // length of the phase after the last fault
-
-	Load   []LoadEntry `json:",omitempty"` // temporary changes of the client load, such as bursts
-	Repeat *Repeat     `json:",omitempty"` // how to repeat the faults, load entries and actions; nil to run them once
-
-	// Steered lets the load tool request the faults and actions while it runs, for at most TimeLimit. The other fields
-	// must then be empty.
-	Steered   bool          `json:",omitempty"`
-	TimeLimit time.Duration `json:",omitempty"`
-}
-
-// A Fault is a fault to inject, as one entry of the timeline.
-type Fault struct {
-	At   time.Duration // start time, counted from the end of the baseline phase
-	For  time.Duration // duration; required unless faults of this kind end by themselves
-	Kind string        // one of the names in [plan.Kinds]
-	// On, From, To and Split are node selectors, such as "leader" or "n1,n2". On selects the affected nodes, From and
-	// To select the senders and receivers of network traffic, and Split lists the sides of a partition. The kind's
-	// [plan.SelectorForm] determines which of these fields apply.
-	On       string
-	From, To string
-	Split    string
-	// Plane selects the traffic that a network fault affects: peer (between nodes, the default), client or both.
-	Plane string
-	// Follow is "role" if the fault moves with the selected role, for example to a new leader. If it is "", the fault
-	// stays on the original node.
-	Follow   string
-	Provider string        // injection mechanism; "" selects the first that works on the host
-	Profile  *plan.Profile // intensity over time; nil means constant full intensity
-	Params   plan.Params
-	Line     int // line number in the file
-
-	// When is an event at which to inject the fault. If it is set, At is the time at which the trigger is armed.
-	When *plan.Trigger `json:",omitempty"`
-
-	Name string `json:",omitempty"` // optional name, which may be used in place of an ID such as f1
-}
-
-// A Fix is a mitigation that is applied while faults are active, such as moving the leader or raising a limit.
-type Fix struct {
-	At     time.Duration // start time, counted from the end of the baseline phase
-	Kind   string        // one of the names in [plan.FixKinds]
-	On     string        // node selector; the default depends on Kind
-	Fault  string        // ID or name of the fault that the fix heals or changes, such as f1
-	Params plan.Params
-	Config map[string]string // new settings of the target, for a node.restart; [Schema] lists them
-	Line   int               // line number in the file
-
-	// For is used only by an [Action]. It is the minimum duration of the period that is attributed to the action, by
-	// default 1s.
-	For      time.Duration  `json:",omitempty"`
-	Commands *plan.Commands `json:",omitempty"` // commands of a fix or action of kind exec or node.restart
-
-	// When is used only by an [Action]. It is an event at which to start the action. If it is set, At is the time at
-	// which the trigger is armed.
-	When *plan.Trigger `json:",omitempty"`
-
-	// Name is used only by an [Action]. It is optional, and may be used in place of an ID such as a1.
-	Name string `json:",omitempty"`
-}
-
-// An Expectation is one assertion about the run, with its position in the scenario file. Package expect defines the
-// syntax of Text.
-type Expectation struct {
-	Text string
-	Line int
-	Col  int
-}
-
-// Faulty returns the duration of the fault phase. The phase starts at the end of the baseline. It ends with the last
-// fault, load entry or action or, if the timeline repeats, at the end of the repetitions.
-func (t Timeline) Faulty() (end time.Duration) {
-	if t.Repeat != nil {
-		return t.Repeat.For + t.faultPhaseMargin()
+// scenarioSpec returns the spec of a whole scenario file. Decoding a file with this spec fills s.
+func scenarioSpec(s *Scenario) *spec.Spec {
+	return &spec.Spec{
+		Doc: "A brownout scenario: which faults to inject, when, and what must hold.", RejectedKeys: sweepFieldErrors(),
+		BeforeDecode: s.Workload.inferHTTPKind,
+		Fields: []spec.Field{
+			spec.Required("version", versionSpec()),
+			spec.Required("name", spec.Text("the scenario's name, which appears in reports and in the name of the "+
+				"run's directory", "slow-leader-disk", &s.Name)),
+			spec.Optional("extends", &spec.Spec{Doc: "another scenario from which this one inherits its fields. Give " +
+				"the name of a built-in scenario, or a path relative to this file", Scalar: &spec.Scalar{
+				// Only a --set override reaches this function, because openDocument removes the file's own extends
+				// field.
+				Example: "quickstart", Set: func(string) error {
+					return &spec.HintedError{
+						Msg:  "extends cannot be overridden",
+						Hint: "write extends: ${BASE:-base.yaml} in the file",
+					}
+				},
+			}}),
+			spec.Optional("description", spec.Text("a description of what the scenario tests, which reports show",
+				"A slow disk", &s.Description)),
+			spec.Optional("tags", tagsSpec(&s.Tags)),
+			spec.Optional("secrets", spec.StringOrList("the names of variables, flags and settings whose values "+
+				"brownout hides in its output, in addition to those that it recognizes as secrets",
+				"LICENSE", func() *[]string { return &s.Secrets })),
+			spec.Optional("target", targetSpec(&s.Target)),
+			spec.Optional("network", networkSpec(&s.Network)),
+			spec.Optional("workload", workloadSpec(&s.Workload)),
+			spec.Required("timeline", timelineSpec(&s.Timeline, &s.Workload)),
+			spec.Optional("expect", &spec.Spec{
+				Doc: "the expectations, which are conditions that the run must meet to pass, such as `errors < " +
+					"1%`. brownout checks the workload's correctness properties, such as linearizability and " +
+					"durability for the `kv` workload, even if you do not list them",
+				MaxItems: maxExpectations, ItemSpec: func(int) *spec.Spec {
+					s.Expect = append(s.Expect, Expectation{})
+					e := &s.Expect[len(s.Expect)-1]
+					sp := spec.Text("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
+					sp.BeforeDecode = func(n *yamldoc.Node) {
+						e.Line = n.At.Line
+						e.Col = n.At.Col
+					}
+					return sp
+				},
+			}),
+			spec.Optional("checks", checksSpec(&s.Checks)),
+			spec.Optional("workdir", spec.Text("the directory in which the load tool and the checks outside the "+
+				"nodes run, relative to this file. The default is the directory of the scenario that you run", "..",
+				&s.WorkDir)),
+			spec.Optional("seed", &spec.Spec{
+				Doc: "the number from which brownout derives its random choices. The same seed gives the same " +
+					"plan (default 0)",
+				Scalar: &spec.Scalar{Example: "42", IsNumber: true, MaxValue: 1<<63 - 1, Set: func(t string) error {
+					v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
+					if err != nil {
+						return fmt.Errorf("%q is not an integer from 0 to 18446744073709551615", t)
+					}
+					s.Seed = v
+					return nil
+				}},
+			}),
+		},
 	}
-	_, end = t.entriesTimeRange()
-	return end + t.faultPhaseMargin()
 }
 
-// A timelineEntry summarizes a fault, a load entry or an action. It holds the ID, kind and name by which expectations
-// refer to the entry, and the period in which the entry is active.
-type timelineEntry struct {
-	id, kind, name string
-	start, end     time.Duration
+// tagsSpec returns a spec that decodes a list of tags, or a comma-separated string of tags, and drops duplicates.
+func tagsSpec(tags *[]string) *spec.Spec {
+	tag := &spec.Scalar{Example: "disk", Set: func(t string) error {
+		for name := range strings.SplitSeq(t, ",") {
+			name = strings.TrimSpace(name)
+			if !slices.Contains(*tags, name) {
+				*tags = append(*tags, name)
+			}
+		}
+		return nil
+	}}
+	item := func(int) *spec.Spec { return &spec.Spec{Doc: "a label", Scalar: tag} }
+	return &spec.Spec{
+		Doc: "labels for the scenario, which reports show", Scalar: tag, ItemSpec: item, MaxItems: maxTags,
+		SplitScalar: func(t string) ([]string, error) { return strings.Split(t, ","), nil },
+	}
 }
 
-// timelineEntryPaths lists the paths of the YAML lists that hold faults, load entries and actions.
-var timelineEntryPaths = []string{"timeline.faults", "timeline.load", "timeline.actions"}
+// versionSpec returns a spec that accepts only [Version] as the version of the file format.
+func versionSpec() *spec.Spec {
+	return &spec.Spec{Doc: "the version of the scenario file format, which must be 1", Scalar: &spec.Scalar{
+		Example: strconv.Itoa(Version), IsNumber: true, MinValue: Version, MaxValue: Version,
+		Set: func(t string) error {
+			if v, err := strconv.Atoi(t); err != nil || v != Version {
+				return fmt.Errorf("unsupported version %s; this brownout reads version %d", t, Version)
+			}
+			return nil
+		},
+	}}
+}
 
-// entries returns the faults, load entries and actions, which make up the fault phase.
-func (t Timeline) entries() (out []timelineEntry) {
-	for i, f := range t.Faults {
-		out = append(out, timelineEntry{faultID(i), f.Kind, f.Name, f.At, f.At + f.length()})
+// Default values for key distributions and parameter sweeps.
+const (
+	defaultZipfExponent  = 0.99
+	defaultHotKeyPercent = 90 // percent of the operations that use the hot key
+	defaultMinRepeats    = 3  // minimum number of runs for each combination of values in a sweep
+	defaultMaxRepeats    = 10
+	defaultSweepRetries  = 2 // how often a sweep retries an inconclusive run
+)
+
+// withDefaults returns s with every zero field set to its default.
+func (s Scenario) withDefaults() Scenario {
+	s.Network = s.Network.WithProfile()
+	s = s.withRegionsExpanded()
+	s.Target.Kind = cmp.Or(s.Target.Kind, target.DefaultKind)
+	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
+	s.Target = s.Target.withNodeCountFromGroups().withInferredSlots()
+	s.Timeline = s.Timeline.withDefaultDowntimes().withImpliedLengths()
+	s = s.withGraphsPlaced()
+	s = s.withHTTPDefaults().withClientAPIDefaults()
+	w := &s.Workload
+	workloadKind, _ := catalog.ByName(w.Kind) // validation reports an unknown kind
+	w.Keys.Count = cmp.Or(w.Keys.Count, workloadKind.Keys, 100)
+	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
+	w.Value = cmp.Or(w.Value, 256)
+	w.DefaultEndpoints = w.DefaultEndpoints || (w.Endpoints == "" && s.Target.isDeclaredLinearizable())
+	w.Endpoints = cmp.Or(w.Endpoints, "leader")
+	if s.Timeline.Steered { // only the test decides which reply is too late
+		w.Timeout = cmp.Or(w.Timeout, defaultTimeLimit)
 	}
-	for i, e := range t.Load {
-		out = append(out, timelineEntry{loadEntryID(i), plan.LoadKind, e.Name, e.At, e.At + e.For})
+	w.Timeout = cmp.Or(w.Timeout, time.Second)
+	if w.Keys.Dist == "zipf" {
+		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipfExponent)
 	}
-	for i, a := range t.Actions {
-		out = append(out, timelineEntry{plan.ActionID(i), a.Kind, a.Name, a.At, a.At + a.actionLength()})
+	if w.Kind == catalog.Default {
+		w.Kind = "" // A plan omits the default workload kind, for compatibility with older plans.
+	}
+	if len(w.Mix) == 0 {
+		k, _ := target.LookupKind(s.Target.clientProtocol())
+		w.Mix = workloadKind.DefaultMix(k.Operations)
+	}
+	if w.Load.OfMax == 0 && !w.Load.Closed {
+		w.Load.Rate = cmp.Or(w.Load.Rate, workloadKind.Rate, 500)
+	}
+	if w.Load.Clients == 0 {
+		w.Load.Clients = s.defaultClientCount()
+		w.Load.MaxClients = cmp.Or(w.Load.MaxClients, s.maxClientPoolSize())
+	}
+	if w.Retries > 0 && w.Tool == nil {
+		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)
+	}
+	return s
+}
+
+var scenarioNameRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
+
+// validate returns all problems of a scenario whose defaults are filled in. Unlike [Scenario.validateWithRemedies], it
+// does not test the corrections that the problems suggest.
+func (s *Scenario) validate() (out []spec.Problem) {
+	if !scenarioNameRegexp().MatchString(s.Name) {
+		out = append(out, spec.Problem{
+			Path: "name",
+			Msg: fmt.Sprintf("invalid name %q; use at most 64 of a-z, 0-9, ., _ and -",
+				s.Name), Hint: "it is used in directory and file names",
+		})
+	}
+	if slices.Contains(s.Tags, "") {
+		out = append(out, spec.Problem{Path: "tags", Msg: "a tag is empty"})
+	}
+	out = append(out, s.Target.validate()...)
+	out = append(out, s.validateTargetSupport()...)
+	out = append(out, s.validateNeverRestartFaults()...)
+	out = append(out, s.validatePlainDisk()...)
+	out = append(out, s.validateCompose()...)
+	out = append(out, validateNetwork(s.Network)...)
+	out = append(out, s.validateCallees()...)
+	out = append(out, s.validateResources()...)
+	out = append(out, s.Workload.validate()...)
+	out = append(out, s.validateWorkloadKind()...)
+	out = append(out, s.validateClientAPI()...)
+	out = append(out, s.validateEndpoints()...)
+	out = append(out, s.Timeline.validate(s.selectorCluster())...)
+	out = append(out, s.validateFaultsAgainstSetup()...)
+	out = append(out, s.validateEntryNames()...)
+	out = append(out, s.validateTriggers()...)
+	out = append(out, s.validateLoadEntries()...)
+	out = append(out, s.validateActions()...)
+	out = append(out, s.validateFixes()...)
+	out = append(out, s.validateLoadTool()...)
+	out = append(out, s.Workload.validateUnusedFields()...)
+	out = append(out, s.validateSteering()...)
+	out = append(out, s.validateChecks()...)
+	for i, e := range s.Expect {
+		out = append(out, s.validateExpectation(fmt.Sprintf("expect[%d]", i), e.Text)...)
 	}
 	return out
 }
 
-// entriesTimeRange returns the earliest start and the latest end of the faults, load entries and actions, without
-// repetitions.
-func (t Timeline) entriesTimeRange() (start, end time.Duration) {
-	for i, e := range t.entries() {
-		if i == 0 || e.start < start {
-			start = e.start
-		}
-		end = max(end, e.end)
+// checkTimeRange returns a problem if d is negative or above limit.
+func checkTimeRange(path string, d, limit time.Duration) []spec.Problem {
+	switch {
+	case d < 0:
+		return []spec.Problem{{Path: path, Msg: fmt.Sprintf("%v is negative", d)}}
+	case d > limit:
+		return []spec.Problem{{
+			Path: path,
+			Msg:  fmt.Sprintf("%s is more than %s", quantity.Duration(d), quantity.Duration(limit)),
+		}}
 	}
-	return start, end
+	return nil
 }
-
-// Length returns the total length of all phases, which is how long the load runs.
-func (t Timeline) Length() time.Duration { return t.Warmup + t.Baseline + t.Faulty() + t.Recovery }

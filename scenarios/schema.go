@@ -6,72 +6,37 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/scenarios/internal/spec"
 )
 
 // schemaID is the $id of the JSON schema. The URL is never fetched.
 const schemaID = "https://brownout.invalid/schema/scenario-1.json"
 
-// Regular expressions for values in the JSON schema. They are written in lower case, and makeCaseInsensitive makes them
-// match both cases. They accept everything that package quantity accepts, and reject the mistakes that an editor can
-// detect.
-const (
-	numberPattern       = `\s*\+?[0-9.][0-9_,.]*(e[+-]?[0-9]+)?\s*`
-	zeroPattern         = `^\s*[0.]+\s*$`
-	timeUnitPattern     = `([nuµμm]?s(ecs?)?|(nano|micro|milli)?seconds?|millis?|m(in(ute)?s?)?|h((ou)?rs?)?|d(ays?)?)`
-	timePattern         = `(` + numberPattern + timeUnitPattern + `\s*)+`
-	percentValuePattern = numberPattern + `(%|percent|pct)\s*`
-	perSecondPattern    = `\s*(ps|/\s*s(ec(ond)?)?)`
-
-	durationPattern = `^` + timePattern + `$|` + zeroPattern
-	// delayWithJitterPattern matches a duration with an optional jitter, such as 5ms ± 1ms.
-	delayWithJitterPattern = `^(` + timePattern + `|0\s*)((±|\+/?-)(` + timePattern + `|\s*0))?$`
-	sizePattern            = `^` + numberPattern + `(([kmgt]i?)?b(ytes?)?|[kmgt]i?)\s*$|` + zeroPattern
-	bitRatePattern         = `^` + numberPattern + `([kmgt]i?)?(bits?(` + perSecondPattern + `)?|b(ytes?)?` +
-		perSecondPattern +
-		`)\s*$|` + zeroPattern
-	byteRatePattern  = bitRatePattern
-	percentPattern   = `^` + percentValuePattern + `$|` + zeroPattern
-	cpuAmountPattern = `^` + numberPattern + `(%|percent|pct|m|(m|v|milli)?(cpu|core)s?)\s*$`
-	ratioPattern     = `^` + numberPattern + `(x|×|\*|times)\s*$`
-	ratePattern      = `^` + percentValuePattern + `of\s+(the\s+)?max(imum)?\s*$|^` +
-		numberPattern + `\D*(ops|(/|per|p)\s*` + timeUnitPattern + `)\s*$`
-	countPattern = `^` + numberPattern + `(k|m)?\s*$`
-	// anyUnitPattern matches a number with any unit. The new limit of a fault has this form, because its unit depends
-	// on the fault.
-	anyUnitPattern         = `^` + numberPattern + `\D*$`
-	cpuListPattern         = `^[0-9]+(-[0-9]+)?(, ?[0-9]+(-[0-9]+)?)*$`
-	keyDistributionPattern = `^(uniform|sequential|zipf(ian)?(\s` + numberPattern + `)?|hot(spot)?(\s` +
-		percentValuePattern + `)?)$`
-	repeatsPattern  = `^\s*[0-9]+\s*((to|-|–|\.\.)\s*[0-9]+\s*)?$`
-	variablePattern = `\$\{`
-)
-
-// sharedPatternNames maps each regular expression that many fields use to its key in the JSON schema's $defs.
-var sharedPatternNames = map[string]string{
-	durationPattern: "duration", delayWithJitterPattern: "spread", sizePattern: "size", bitRatePattern: "bandwidth",
-	percentPattern: "percent", countPattern: "count", variablePattern: "variable",
-}
-
 // Schema returns the JSON schema (draft 2020-12) of scenario and sweep files, for editors. It is generated from the
 // tables that the parser reads. The parser may reject a file that the schema accepts, because it also knows how fields
 // depend on each other.
 func Schema() ([]byte, error) {
-	needsVary := jsonObject{}
-	for _, f := range sweepSpec(new(Sweep)).fields {
-		needsVary[f.name] = jsonObject{"anyOf": []any{requiredFieldSchema("vary"), requiredFieldSchema("extends")}}
+	needsVary := spec.JSONObject{}
+	for _, f := range sweepSpec(new(Sweep)).Fields {
+		needsVary[f.Name] = spec.JSONObject{"anyOf": []any{
+			spec.RequiredFieldSchema("vary"),
+			spec.RequiredFieldSchema("extends"),
+		}}
 	}
-	s := schemaOf(fileSpec(), true)
+	s := spec.SchemaOf(fileSpec(), true)
 	s["type"] = "object"
-	s["if"], s["else"] = requiredFieldSchema("extends"), jsonObject{"required": s["required"]}
+	s["if"], s["else"] = spec.RequiredFieldSchema("extends"), spec.JSONObject{"required": s["required"]}
 	delete(s, "required")
 	s["dependentSchemas"] = needsVary
-	s["patternProperties"] = jsonObject{"^x-": jsonObject{"description": "ignored: a place to define YAML anchors"}}
-	defs := jsonObject{}
-	for pattern, name := range sharedPatternNames {
-		defs[name] = jsonObject{"type": "string", "pattern": makeCaseInsensitive(pattern)}
+	s["patternProperties"] = spec.JSONObject{"^x-": spec.JSONObject{"description": "ignored: a place to " +
+		"define YAML anchors"}}
+	defs := spec.JSONObject{}
+	for pattern, name := range spec.SharedPatternNames {
+		defs[name] = spec.JSONObject{"type": "string", "pattern": spec.MakeCaseInsensitive(pattern)}
 	}
 	s["$defs"] = defs
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
@@ -85,167 +50,187 @@ func Schema() ([]byte, error) {
 }
 
 // fileSpec returns a spec with the fields of both scenario and sweep files.
-func fileSpec() *spec {
+func fileSpec() *spec.Spec {
 	whole := scenarioSpec(new(Scenario))
-	for _, f := range sweepSpec(new(Sweep)).fields {
-		f.spec.doc = "in a sweep, " + f.spec.doc
-		whole.fields = append(whole.fields, field{f.name, false, f.spec})
+	for _, f := range sweepSpec(new(Sweep)).Fields {
+		f.Spec.Doc = "in a sweep, " + f.Spec.Doc
+		whole.Fields = append(whole.Fields, spec.Optional(f.Name, f.Spec))
 	}
 	return whole
 }
 
-// A jsonObject is a JSON object, such as a schema or a part of one.
-type jsonObject = map[string]any
+// userKey stands for a key that the user chooses, in the path of a [FieldHelp].
+const userKey = "NAME"
 
-// requiredFieldSchema returns the schema of an object that must have the named field.
-func requiredFieldSchema(name string) jsonObject { return jsonObject{"required": []string{name}} }
+// FieldHelp describes one field of scenario and sweep files.
+type FieldHelp struct {
+	Name     string
+	Path     string // such as timeline.faults[0].at or target.groups.NAME.nodes; "" for the whole file
+	Doc      string
+	Required bool
+	Forms    []string    // the ways to write the value, such as "a list"
+	Param    *plan.Param // the definition of the field if it is a parameter of a fault, a fix or an action
+	Fields   []FieldHelp // the fields of the value, or of its items if it is a list
+	OneOf    []string    // the names of the Fields of which exactly one must be present
 
-// schemaOf returns the JSON schema for the values that s describes. inheritable is true if a file can inherit the value
-// through extends. Such a value may be null, which removes the inherited value.
-func schemaOf(s *spec, inheritable bool) jsonObject {
-	var forms []any
-	if s.schemaAcceptsAny {
-		return jsonObject{"description": s.doc}
-	}
-	if s.scalar != nil {
-		forms = s.scalar.schemaAlternatives()
-	}
-	if len(s.fields) > 0 {
-		forms = append(forms, s.mappingSchema(inheritable))
-	}
-	if s.specForKey != nil {
-		forms = append(forms, jsonObject{
-			"type":                 "object",
-			"additionalProperties": schemaOf(s.specForKey(""), inheritable),
-		})
-	}
-	for _, other := range s.extraSchemaForms {
-		forms = append(forms, schemaOf(other, false))
-	}
-	if s.itemSpec != nil {
-		forms = append(forms, jsonObject{
-			"type": "array", "items": schemaOf(s.itemSpec(0), false),
-			"maxItems": s.maxItems,
-		})
-	}
-	out := forms[0].(jsonObject)
-	switch {
-	case len(forms) > 1 && inheritable:
-		out = jsonObject{"anyOf": append(forms, jsonObject{"type": "null"})}
-	case len(forms) > 1:
-		out = jsonObject{"anyOf": forms}
-	case inheritable:
-		out["type"] = []any{out["type"], "null"}
-	}
-	out["description"] = s.doc
-	return out
+	InTimeline bool // whether the field is below timeline, where a Name such as exec is the kind of an entry
 }
 
-// mappingSchema returns the JSON schema of a mapping with the fields of s. inheritable has the same meaning as for
-// [schemaOf].
-func (s *spec) mappingSchema(inheritable bool) jsonObject {
-	properties := jsonObject{}
-	patterns := jsonObject{}
-	required := []string{}
-	out := jsonObject{"type": "object", "properties": properties, "additionalProperties": false}
-	for _, f := range s.fields {
-		properties[f.name] = schemaOf(f.spec, inheritable)
-		if s.ignoreCase {
-			patterns[makeCaseInsensitive("^"+f.name+"$")] = properties[f.name]
-		}
-		if f.spec.optionalWithField != "" {
-			out["anyOf"] = []any{requiredFieldSchema(f.name), requiredFieldSchema(f.spec.optionalWithField)}
-		} else if f.required && !f.spec.mayBeImplied {
-			required = append(required, f.name)
-		}
-	}
-	if s.ignoreCase {
-		out["patternProperties"] = patterns
-	}
-	if len(required) > 0 {
-		out["required"] = required
-	}
-	if either := slices.Concat(s.oneOf, s.oneOfCheckedByValidation); len(either) > 0 {
-		var one []any
-		for _, name := range either {
-			one = append(one, requiredFieldSchema(name))
-		}
-		out["oneOf"] = one
-	}
-	return out
+// pathIndexRegexp matches a list index, or a placeholder for one.
+var pathIndexRegexp = regexp.MustCompile(`\[[^\]]*\]|\.[0-9]+\b`)
+
+func plainPath(path string) string {
+	return strings.ToLower(pathIndexRegexp.ReplaceAllString(path, ""))
 }
 
-// schemaAlternatives returns one JSON schema for each way in which the scalar may be written.
-func (s *scalarSpec) schemaAlternatives() (out []any) {
-	switch {
-	case len(s.enum) > 0:
-		out = s.enumSchemaAlternatives()
-	case s.isNumber:
-		number := jsonObject{"type": "number", "minimum": s.minValue, "maximum": s.maxValue}
-		if v, err := strconv.ParseInt(s.example, 10, 64); err == nil {
-			number["examples"] = []int64{v}
-		}
-		out = []any{number, patternSchema(cmp.Or(s.pattern, countPattern), s.example)}
-	case s.pattern == "":
-		out = []any{jsonObject{"type": []string{"string", "number", "boolean"}, "examples": []string{s.example}}}
-	default:
-		out = []any{patternSchema(s.pattern, s.example)}
-		if strings.HasSuffix(s.pattern, zeroPattern) || s.pattern == delayWithJitterPattern {
-			out = append(out, jsonObject{"type": "number", "minimum": 0, "maximum": 0})
+// DescribeFields returns the fields that path may mean, the most likely first. The path may lack its beginning, list
+// indexes and user-chosen keys. The empty path means the whole file.
+func DescribeFields(path string) (found []FieldHelp) {
+	root := describeField(spec.Field{Spec: fileSpec()}, "")
+	path = plainPath(path)
+	if f, ok := root.find(path); ok {
+		return []FieldHelp{f}
+	}
+
+	for _, start := range root.descendants() {
+		if f, ok := start.findFromName(path); ok {
+			found = append(found, f)
 		}
 	}
-	if s.separators != nil {
-		out = append(out, jsonObject{"type": "array", "minItems": 1})
+	// An action is defined in the timeline. target.actions only maps it to a command.
+	rank := func(f FieldHelp) int {
+		if strings.HasPrefix(f.Path, "target.actions") {
+			return 1
+		}
+		return 0
 	}
-	return append(out, jsonObject{"$ref": "#/$defs/variable"})
+	slices.SortStableFunc(found, func(a, b FieldHelp) int { return rank(a) - rank(b) })
+	return found
 }
 
-// enumSchemaAlternatives returns the JSON schemas of an enumeration. One schema lists the allowed values, for
-// completion in an editor, and the other schemas accept alternative spellings of these values.
-func (s *scalarSpec) enumSchemaAlternatives() []any {
-	out := []any{jsonObject{"type": "string", "enum": s.enum}}
-	if s.isBool {
-		out = nil
+// SimilarField returns a path for [DescribeFields] that resembles an unknown path, or else the longest beginning of the
+// path that is valid. It returns "" if there is neither.
+func SimilarField(path string) string {
+	path = plainPath(path)
+	var candidates []string
+	for _, f := range describeField(spec.Field{Spec: fileSpec()}, "").descendants() {
+		candidates = append(candidates, f.Name, plainPath(f.Path))
 	}
-	var spellings []string
-	for _, w := range slices.Concat(s.enum, boolSpellings[0], boolSpellings[1]) {
-		if _, ok := matchEnum(w, s.enum); ok {
-			spellings = append(spellings, regexp.QuoteMeta(strings.ToLower(w)))
+
+	for end := strings.LastIndexByte(path, '.'); end > 0; end = strings.LastIndexByte(path[:end], '.') {
+		parents := DescribeFields(path[:end])
+		if parents == nil {
+			continue
 		}
+		var below []string
+		for _, f := range parents[0].descendants() {
+			below = append(below, strings.TrimPrefix(plainPath(f.Path), plainPath(parents[0].Path)+"."))
+		}
+		if match := nearest.BestMatch(path[end+1:], below); match != "" {
+			return path[:end+1] + match
+		}
+		return cmp.Or(nearest.BestMatch(path, candidates), path[:end])
 	}
-	if len(spellings) > len(s.enum) {
-		out = append(out, jsonObject{"type": "boolean"})
-	}
-	return append(out, jsonObject{
-		"type":    "string",
-		"pattern": makeCaseInsensitive("^(" + strings.Join(spellings, "|") + ")$"),
-	})
+	return nearest.BestMatch(path, candidates)
 }
 
-// patternSchema returns the schema of a string that matches pattern.
-func patternSchema(pattern, example string) jsonObject {
-	if name, ok := sharedPatternNames[pattern]; ok {
-		return jsonObject{"$ref": "#/$defs/" + name, "examples": []string{example}}
+// describeField describes f, which is at path, and all fields below it.
+func describeField(f spec.Field, path string) FieldHelp {
+	s := f.Spec
+	help := FieldHelp{
+		Name: f.Name, Path: path, Doc: s.Doc, Param: s.Param, InTimeline: spec.IsDescendantPath(path, "timeline"),
+		Required: f.Required && s.OptionalWithField == "" && !s.MayBeImplied,
 	}
-	return jsonObject{"type": "string", "pattern": makeCaseInsensitive(pattern), "examples": []string{example}}
-}
+	if s.SchemaAcceptsAny {
+		return help
+	}
 
-// makeCaseInsensitive makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for
-// that. A character class with a range of letters must list both cases itself.
-func makeCaseInsensitive(pattern string) string {
-	var b strings.Builder
-	inClass := false
-	for i, r := range pattern {
-		escaped := i > 0 && pattern[i-1] == '\\'
-		switch {
-		case r < 'a' || r > 'z' || escaped || (inClass && (pattern[i-1] == '-' || pattern[i+1] == '-')):
-			b.WriteRune(r)
-			inClass = (inClass || (r == '[' && !escaped)) && r != ']'
-		case inClass:
-			b.WriteString(string([]rune{r, unicode.ToUpper(r)}))
-		default:
-			b.WriteString(string([]rune{'[', r, unicode.ToUpper(r), ']'}))
+	for _, form := range append([]*spec.Spec{s}, s.ExtraSchemaForms...) {
+		if form != s && form.Doc != "" {
+			help.Doc += "; " + form.Doc
+		}
+		for _, text := range describeForms(form) {
+			if !slices.Contains(help.Forms, text) {
+				help.Forms = append(help.Forms, text)
+			}
 		}
 	}
-	return b.String()
+
+	if s.ItemSpec != nil && s.Fields == nil && s.SpecForKey == nil {
+		s, path = s.ItemSpec(0), spec.ItemPath(path, 0)
+	}
+	help.OneOf = s.OneOf
+	for _, inner := range s.Fields {
+		help.Fields = append(help.Fields, describeField(inner, spec.JoinPath(path, inner.Name)))
+	}
+	if specForKey := s.UserKeySpec(); specForKey != nil {
+		value := describeField(spec.Optional(userKey, specForKey(userKey)), spec.JoinPath(path, userKey))
+		if value.Fields == nil {
+			value.Doc = "one entry of " + path + ": " + s.Doc
+		}
+		help.Fields = append(help.Fields, value)
+	}
+	return help
+}
+
+// describeForms returns the ways to write a value of s.
+func describeForms(s *spec.Spec) (forms []string) {
+	if s.Scalar != nil {
+		example := strings.TrimSuffix("a value such as "+s.Scalar.Example, " such as ")
+		forms = append(forms, cmp.Or(strings.Join(s.Scalar.Enum, ", "), example))
+	}
+	if s.Fields != nil || s.SpecForKey != nil {
+		forms = append(forms, "a mapping")
+	}
+	if s.ItemSpec == nil {
+		return forms
+	}
+
+	if item := s.ItemSpec(0); item.Scalar != nil && s.Scalar == nil && !item.SchemaAcceptsAny {
+		return append(forms, "a list of values such as "+item.Scalar.Example)
+	}
+	return append(forms, "a list")
+}
+
+// descendants returns all fields below f, in breadth-first order.
+func (f FieldHelp) descendants() []FieldHelp {
+	all := slices.Clone(f.Fields)
+	for i := 0; i < len(all); i++ {
+		all = append(all, all[i].Fields...)
+	}
+	return all
+}
+
+// find returns the field at a path below f. The path is in lower case, and has no indexes.
+func (f FieldHelp) find(path string) (FieldHelp, bool) {
+	if path == "" {
+		return f, true
+	}
+	for _, inner := range f.Fields {
+		if found, ok := inner.findFromName(path); ok {
+			return found, true
+		}
+		if inner.Name != userKey {
+			continue
+		}
+
+		if inner.Fields == nil {
+			return inner, true
+		}
+		if found, ok := inner.find(path); ok { // the path omits the key
+			return found, true
+		}
+		_, afterKey, _ := strings.Cut(path, ".")
+		return inner.find(afterKey)
+	}
+	return FieldHelp{}, false
+}
+
+// findFromName is like find for a path that begins with the name of f.
+func (f FieldHelp) findFromName(path string) (FieldHelp, bool) {
+	rest, ok := strings.CutPrefix(path+".", strings.ToLower(f.Name)+".")
+	if !ok || f.Name == userKey {
+		return FieldHelp{}, false
+	}
+	return f.find(strings.TrimSuffix(rest, "."))
 }

@@ -9,17 +9,18 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
 // decodedSchema returns the result of [Schema] as a decoded JSON object.
-func decodedSchema(t testing.TB) jsonObject {
+func decodedSchema(t testing.TB) spec.JSONObject {
 	t.Helper()
 	b, err := Schema()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var s jsonObject
+	var s spec.JSONObject
 	if err := json.Unmarshal(b, &s); err != nil {
 		t.Fatal(err)
 	}
@@ -82,13 +83,13 @@ func TestJSONSchemaRejectsUnknownFieldsAndMalformedValues(t *testing.T) {
 
 // schemaViolation returns why n is not valid against s, a subschema of root, or "" if n is valid. It implements only
 // the part of JSON Schema that Schema uses.
-func schemaViolation(root, s jsonObject, n *yamldoc.Node, path string) string {
-	valid := func(s any) bool { return schemaViolation(root, s.(jsonObject), n, path) == "" }
+func schemaViolation(root, s spec.JSONObject, n *yamldoc.Node, path string) string {
+	valid := func(s any) bool { return schemaViolation(root, s.(spec.JSONObject), n, path) == "" }
 	if ref, ok := s["$ref"].(string); ok {
-		s = root["$defs"].(jsonObject)[strings.TrimPrefix(ref, "#/$defs/")].(jsonObject)
+		s = root["$defs"].(spec.JSONObject)[strings.TrimPrefix(ref, "#/$defs/")].(spec.JSONObject)
 	}
 	if forms, ok := s["anyOf"].([]any); ok && !slices.ContainsFunc(forms, valid) {
-		return path + " has none of its forms; the first: " + schemaViolation(root, forms[0].(jsonObject), n, path)
+		return path + " has none of its forms; the first: " + schemaViolation(root, forms[0].(spec.JSONObject), n, path)
 	}
 	if cond, ok := s["if"]; ok && !valid(cond) && !valid(s["else"]) {
 		return path + " lacks a field"
@@ -106,7 +107,7 @@ func schemaViolation(root, s jsonObject, n *yamldoc.Node, path string) string {
 	if words, ok := s["enum"].([]any); ok && !slices.Contains(words, any(n.Text)) {
 		return fmt.Sprintf("%s: %q is not one of %v", path, n.Text, words)
 	}
-	if items, ok := s["items"].(jsonObject); ok {
+	if items, ok := s["items"].(spec.JSONObject); ok {
 		if float64(len(n.Items)) > s["maxItems"].(float64) {
 			return path + " is too long"
 		}
@@ -141,14 +142,14 @@ func jsonType(n *yamldoc.Node) (string, float64) {
 
 // fieldsViolation returns why the fields of the mapping n are not valid against s, a subschema of root, or "" if they
 // are valid.
-func fieldsViolation(root, s jsonObject, n *yamldoc.Node, path string) string {
-	properties, _ := s["properties"].(jsonObject)
-	patterns, _ := s["patternProperties"].(jsonObject)
-	dependent, _ := s["dependentSchemas"].(jsonObject)
+func fieldsViolation(root, s spec.JSONObject, n *yamldoc.Node, path string) string {
+	properties, _ := s["properties"].(spec.JSONObject)
+	patterns, _ := s["patternProperties"].(spec.JSONObject)
+	dependent, _ := s["dependentSchemas"].(spec.JSONObject)
 	for _, e := range n.Keys {
 		p, limited := s["additionalProperties"]
 		if !limited {
-			p = jsonObject{}
+			p = spec.JSONObject{}
 		}
 		for pattern, matched := range patterns {
 			if regexp.MustCompile(pattern).MatchString(e.Key) {
@@ -158,10 +159,10 @@ func fieldsViolation(root, s jsonObject, n *yamldoc.Node, path string) string {
 		if named, ok := properties[e.Key]; ok {
 			p = named
 		}
-		if d, ok := dependent[e.Key].(jsonObject); p == false || (ok && schemaViolation(root, d, n, path) != "") {
+		if d, ok := dependent[e.Key].(spec.JSONObject); p == false || (ok && schemaViolation(root, d, n, path) != "") {
 			return path + " may not have " + e.Key
 		}
-		if why := schemaViolation(root, p.(jsonObject), e.Value, joinPath(path, e.Key)); why != "" {
+		if why := schemaViolation(root, p.(spec.JSONObject), e.Value, spec.JoinPath(path, e.Key)); why != "" {
 			return why
 		}
 	}
@@ -176,26 +177,27 @@ func fieldsViolation(root, s jsonObject, n *yamldoc.Node, path string) string {
 
 // TestEveryScenarioFieldHasADescriptionAndAValidExample walks the specs of all scenario fields.
 func TestEveryScenarioFieldHasADescriptionAndAValidExample(t *testing.T) {
-	var walk func(s *spec, path string)
-	walk = func(s *spec, path string) {
-		if s.doc == "" {
+	var walk func(s *spec.Spec, path string)
+	walk = func(s *spec.Spec, path string) {
+		if s.Doc == "" {
 			t.Errorf("%s has no words of explanation", path)
 		}
-		if s.beforeDecode != nil {
-			s.beforeDecode(&yamldoc.Node{})
+		if s.BeforeDecode != nil {
+			s.BeforeDecode(&yamldoc.Node{})
 		}
-		for _, f := range s.fields {
-			walk(f.spec, joinPath(path, f.name))
+		for _, f := range s.Fields {
+			walk(f.Spec, spec.JoinPath(path, f.Name))
 		}
-		if s.itemSpec != nil {
-			walk(s.itemSpec(0), path+"[]")
+		if s.ItemSpec != nil {
+			walk(s.ItemSpec(0), path+"[]")
 		}
-		if s.scalar != nil && len(s.scalar.enum) == 0 && path != "extends" {
-			if err := s.scalar.parse(s.scalar.example); err != nil {
-				t.Errorf("%s: the example %q is refused: %s", path, s.scalar.example, err)
+		if s.Scalar != nil && len(s.Scalar.Enum) == 0 && path != "extends" {
+			if err := s.Scalar.Parse(s.Scalar.Example); err != nil {
+				t.Errorf("%s: the example %q is refused: %s", path, s.Scalar.Example, err)
 			}
-			if p := s.scalar.pattern; p != "" && !regexp.MustCompile(makeCaseInsensitive(p)).MatchString(s.scalar.example) {
-				t.Errorf("%s: the example %q does not match the schema's %s", path, s.scalar.example, p)
+			if p := s.Scalar.Pattern; p != "" &&
+				!regexp.MustCompile(spec.MakeCaseInsensitive(p)).MatchString(s.Scalar.Example) {
+				t.Errorf("%s: the example %q does not match the schema's %s", path, s.Scalar.Example, p)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -35,7 +36,7 @@ func forEachSecretCandidate(
 		earlier = append(earlier, text)
 	}
 	for _, e := range n.Keys {
-		forEachSecretCandidate(e.Value, joinPath(path, e.Key), e.Key, nil, visit)
+		forEachSecretCandidate(e.Value, spec.JoinPath(path, e.Key), e.Key, nil, visit)
 	}
 }
 

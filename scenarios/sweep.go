@@ -15,6 +15,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -214,16 +215,16 @@ func (s *Sweep) decode() Errors {
 	}
 	sp := sweepSpec(s)
 	sweepKeys := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}
-	d := newDecoder()
+	d := spec.NewDecoder()
 	sweepKeys.Keys = slices.DeleteFunc(slices.Clone(root.Keys),
-		func(e yamldoc.Entry) bool { return sp.findField(e.Key) == nil })
+		func(e yamldoc.Entry) bool { return sp.FindField(e.Key) == nil })
 	s.base = s.file.withoutFields(sweepKeys)
-	d.decode(sweepKeys, sp, "")
-	for i, e := range d.errs {
-		d.errs[i] = s.file.locateError(e)
+	d.Decode(sweepKeys, sp, "")
+	for i, e := range d.Errs {
+		d.Errs[i] = s.file.locateError(e)
 	}
-	if len(d.errs) > 0 {
-		return d.errs
+	if len(d.Errs) > 0 {
+		return d.Errs
 	}
 	if s.base == nil {
 		return Errors{s.errorAt(root, "the file has sweep fields but no scenario", "add extends: FILE")}
@@ -261,65 +262,65 @@ func (doc *document) withoutFields(sweepKeys *yamldoc.Node) *document {
 
 // sweepSpec returns the spec of the fields that a sweep file has in addition to the fields of a scenario. Decoding
 // stores them in s.
-func sweepSpec(s *Sweep) *spec {
-	expression := func(doc, example string, to *Words) *spec {
-		sp := textSpec(doc, example, &to.Text)
-		sp.beforeDecode = func(n *yamldoc.Node) { to.node = n }
+func sweepSpec(s *Sweep) *spec.Spec {
+	expression := func(doc, example string, to *Words) *spec.Spec {
+		sp := spec.Text(doc, example, &to.Text)
+		sp.BeforeDecode = func(n *yamldoc.Node) { to.node = n }
 		return sp
 	}
-	value := acceptAnyValue(&spec{doc: "a value of a field, or a list of them", schemaAcceptsAny: true})
-	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
-		{"vary", true, &spec{
-			doc: "the fields to vary. Give the path of each field with a list of values, or list the " +
+	value := acceptAnyValue(&spec.Spec{Doc: "a value of a field, or a list of them", SchemaAcceptsAny: true})
+	return &spec.Spec{Doc: "a sweep: a scenario with fields that vary", Fields: []spec.Field{
+		spec.Required("vary", &spec.Spec{
+			Doc: "the fields to vary. Give the path of each field with a list of values, or list the " +
 				"combinations of values to run",
-			beforeDecode: func(n *yamldoc.Node) { s.varyNode = n },
-			specForKey:   func(string) *spec { return value }, itemSpec: func(int) *spec { return value },
-			maxItems: maxFactorValues,
-			hintIfMissing: "add vary at the top level, with the path of a field and its values, as in " +
+			BeforeDecode: func(n *yamldoc.Node) { s.varyNode = n },
+			SpecForKey:   func(string) *spec.Spec { return value }, ItemSpec: func(int) *spec.Spec { return value },
+			MaxItems: maxFactorValues,
+			HintIfMissing: "add vary at the top level, with the path of a field and its values, as in " +
 				"vary: {workload.load.rate: [100/s, 200/s]}",
-		}},
-		{"until", false, expression("a metric and the precision that you need, such as `p50(put) ±5%`. brownout "+
+		}),
+		spec.Optional("until", expression("a metric and the precision that you need, such as `p50(put) ±5%`. brownout "+
 			"repeats each combination of values until the metric's 95% confidence interval is that narrow, but "+
 			"not more often than the maximum of `repeats`",
 			"p50(put) ±5%",
-			&s.Until)},
-		{"repeats", false, &spec{doc: "how many times each combination of values is run. Give a number, or a " +
-			"range such as `3 to 10` (the default). brownout goes beyond the minimum of a range only if `until` " +
-			"or `search` needs more runs", scalar: &scalarSpec{
-			example: "3 to 10", isNumber: true, minValue: 1, maxValue: maxSweepRepeats, pattern: repeatsPattern,
-			set: func(t string) (err error) {
+			&s.Until)),
+		spec.Optional("repeats", &spec.Spec{Doc: "how many times each combination of values is run. Give a number, " +
+			"or a range such as `3 to 10` (the default). brownout goes beyond the minimum of a range only if `until` " +
+			"or `search` needs more runs", Scalar: &spec.Scalar{
+			Example: "3 to 10", IsNumber: true, MinValue: 1, MaxValue: maxSweepRepeats, Pattern: spec.RepeatsPattern,
+			Set: func(t string) (err error) {
 				s.Repeats, err = parseRepeats(t)
 				return err
 			},
-		}}},
-		{"retries", false, intSpec("how many invalid runs, such as inconclusive ones, brownout repeats for each "+
-			"combination of values (default 2)", "2",
-			"%d retries", 0, maxSweepRepeats, func(v int) { s.Retries = v })},
-		{"limits", false, &spec{doc: "conditions that are written like expectations, such as `throughput < 90% " +
-			"of baseline`. For each one, the sweep reports the value of the varied field at which the condition " +
-			"becomes true, if that happens within the tested " +
-			"range", maxItems: maxExpectations, itemSpec: func(int) *spec {
+		}}),
+		spec.Optional("retries", spec.Int("how many invalid runs, such as inconclusive ones, brownout repeats for "+
+			"each combination of values (default 2)", "2",
+			"%d retries", 0, maxSweepRepeats, func(v int) { s.Retries = v })),
+		spec.Optional("limits", &spec.Spec{Doc: "conditions that are written like expectations, such as `throughput " +
+			"< 90% of baseline`. For each one, the sweep reports the value of the varied field at which the " +
+			"condition becomes true, if that happens within the tested " +
+			"range", MaxItems: maxExpectations, ItemSpec: func(int) *spec.Spec {
 			s.Limits = append(s.Limits, Words{})
 			return expression("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
-		}}},
-		{"search", false, boolSpec("whether brownout chooses further values between those in `vary`, to locate "+
-			"each threshold in `limits` more precisely", func(v bool) { s.Search = v })},
-		{"stairs", false, durationSpec("how long each value of `workload.load.rate` is held. With this field, "+
-			"brownout tries all rates in one run, first in rising and then in falling order", "5s", &s.Stairs)},
-		{"standing", false, boolSpec("whether several trials run one after another on the same cluster. A trial "+
-			"is one measurement of one combination of values. By default, each trial starts a new cluster",
-			func(v bool) { s.Standing = v })},
-		{"rest", false, durationSpec("the time without faults between two trials that run on the same cluster "+
-			"(see `standing`)", "1s", &s.Rest)},
+		}}),
+		spec.Optional("search", spec.Bool("whether brownout chooses further values between those in `vary`, to locate "+
+			"each threshold in `limits` more precisely", func(v bool) { s.Search = v })),
+		spec.Optional("stairs", spec.Duration("how long each value of `workload.load.rate` is held. With this field, "+
+			"brownout tries all rates in one run, first in rising and then in falling order", "5s", &s.Stairs)),
+		spec.Optional("standing", spec.Bool("whether several trials run one after another on the same cluster. A "+
+			"trial is one measurement of one combination of values. By default, each trial starts a new cluster",
+			func(v bool) { s.Standing = v })),
+		spec.Optional("rest", spec.Duration("the time without faults between two trials that run on the same cluster "+
+			"(see `standing`)", "1s", &s.Rest)),
 	}}
 }
 
 // acceptAnyValue makes sp accept any YAML value, and returns sp. readFactors validates such values later.
-func acceptAnyValue(sp *spec) *spec {
-	sp.scalar = &scalarSpec{example: "[1ms, 10ms]", set: func(string) error { return nil }}
-	sp.specForKey = func(string) *spec { return sp }
-	sp.itemSpec = func(int) *spec { return sp }
-	sp.maxItems = maxFactorValues
+func acceptAnyValue(sp *spec.Spec) *spec.Spec {
+	sp.Scalar = &spec.Scalar{Example: "[1ms, 10ms]", Set: func(string) error { return nil }}
+	sp.SpecForKey = func(string) *spec.Spec { return sp }
+	sp.ItemSpec = func(int) *spec.Spec { return sp }
+	sp.MaxItems = maxFactorValues
 	return sp
 }
 
@@ -442,8 +443,8 @@ func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 		return n.FormatInline()
 	}
 	if steps, err := s.base.parsePath(path); err == nil {
-		if scalar := steps[len(steps)-1].spec.scalar; scalar != nil && scalar.normalize != nil {
-			return scalar.normalize(n.Text)
+		if scalar := steps[len(steps)-1].Spec.Scalar; scalar != nil && scalar.Normalize != nil {
+			return scalar.Normalize(n.Text)
 		}
 	}
 	return n.Text
@@ -457,7 +458,7 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 		path, _ = s.base.indexedPath(path) // applying the override reports the error
 		if slices.ContainsFunc(s.Factors,
 			func(f Factor) bool {
-				return f.Path == path || isDescendantPath(f.Path, path) || isDescendantPath(path, f.Path)
+				return f.Path == path || spec.IsDescendantPath(f.Path, path) || spec.IsDescendantPath(path, f.Path)
 			}) {
 			errs = append(errs, &Error{File: "--set " + text, Msg: path + " varies in this sweep"})
 		}
@@ -474,9 +475,9 @@ func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 				Path: f.Path, Line: f.pos.Line, Col: f.pos.Col, Width: utf8.RuneCountInString(f.Path),
 				Msg: err.Error(),
 			}
-			if h, ok := errors.AsType[*hintedError](err); ok {
-				e.Msg = h.msg
-				e.Hint = h.hint
+			if h, ok := errors.AsType[*spec.HintedError](err); ok {
+				e.Msg = h.Msg
+				e.Hint = h.Hint
 			}
 			errs = append(errs, s.file.locateError(e))
 		}
@@ -493,13 +494,13 @@ func (s *Sweep) checkFactorPath(path string) error {
 	if err != nil {
 		return err
 	}
-	return setInTree(s.base.root.Clone(), steps, scalarNode(""))
+	return setInTree(s.base.root.Clone(), steps, spec.ScalarNode(""))
 }
 
 // isSweepPath reports whether a path, or an override that begins with it, leads into a field that only a sweep has.
 func isSweepPath(text string) bool {
 	path, _, _ := strings.Cut(text, "=")
-	return sweepSpec(new(Sweep)).matchField(path) != nil
+	return sweepSpec(new(Sweep)).MatchField(path) != nil
 }
 
 // validateLevels parses the scenario once with each value of each varying field, so that every invalid value is
@@ -614,8 +615,8 @@ func (s *Sweep) errorAt(n *yamldoc.Node, msg, hint string) *Error {
 // scenario, these messages replace "unknown field".
 func sweepFieldErrors() map[string]string {
 	out := map[string]string{}
-	for _, f := range sweepSpec(new(Sweep)).fields {
-		out[f.name] = f.name + " is a sweep field; run this file with brownout sweep"
+	for _, f := range sweepSpec(new(Sweep)).Fields {
+		out[f.Name] = f.Name + " is a sweep field; run this file with brownout sweep"
 	}
 	return out
 }

@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/target"
 	"brownout/internal/target/kind"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -54,9 +55,9 @@ func expandSelectedVariables(
 		case strings.HasPrefix(whole, "$${"):
 			return whole[1:]
 		case name == "":
-			err = &hintedError{
-				"invalid variable reference",
-				"write ${NAME} or ${NAME:-default}, or $${ for a literal ${",
+			err = &spec.HintedError{
+				Msg:  "invalid variable reference",
+				Hint: "write ${NAME} or ${NAME:-default}, or $${ for a literal ${",
 			}
 		case set && (value != "" || !strings.HasPrefix(operator, ":")):
 			return use(value)
@@ -64,10 +65,11 @@ func expandSelectedVariables(
 			return use(operand)
 		case m[1] != "":
 			hint := fmt.Sprintf("set the environment variable (sudo %s=VALUE brownout ...)", name)
-			err = &hintedError{"the secret " + name + " is not set", cmp.Or(operand, hint)}
+			err = &spec.HintedError{Msg: "the secret " + name + " is not set", Hint: cmp.Or(operand, hint)}
 		default:
 			hint := fmt.Sprintf("set it (sudo %s=VALUE brownout ...), or write ${%[1]s:-DEFAULT}", name)
-			err = &hintedError{"the environment variable " + name + " is not set", cmp.Or(operand, hint)}
+			err = &spec.HintedError{Msg: "the environment variable " + name +
+				" is not set", Hint: cmp.Or(operand, hint)}
 		}
 		return ""
 	})
@@ -88,8 +90,8 @@ func isExemptFromExpansion(path, value string) bool {
 		return true
 	}
 	for _, f := range programFields(new(Target)) {
-		if top := "target." + f.name; path == top || isDescendantPath(path, top) {
-			if slices.Contains([]string{"port", "guarantees", "tmp_size", "shm_size"}, f.name) {
+		if top := "target." + f.Name; path == top || spec.IsDescendantPath(path, top) {
+			if slices.Contains([]string{"port", "guarantees", "tmp_size", "shm_size"}, f.Name) {
 				break
 			}
 			return true
@@ -118,7 +120,7 @@ func forEachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, pat
 		forEachScalar(item, path, visit)
 	}
 	for _, e := range n.Keys {
-		forEachScalar(e.Value, joinPath(path, e.Key), visit)
+		forEachScalar(e.Value, spec.JoinPath(path, e.Key), visit)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"brownout/internal/selector"
 	"brownout/internal/target/httpload"
 	"brownout/internal/workload/catalog"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -48,78 +49,80 @@ type Request struct {
 }
 
 // httpFields returns the YAML fields of a workload that describe an HTTP load.
-func httpFields(w *Workload) []field {
+func httpFields(w *Workload) []spec.Field {
 	h := func() *HTTP {
 		if w.HTTP == nil {
 			w.HTTP = &HTTP{}
 		}
 		return w.HTTP
 	}
-	requests := &spec{
-		doc:      "in the `http` workload, the requests to send. By default, the clients send `GET /`",
-		maxItems: maxRequests,
-		itemSpec: func(int) *spec {
+	requests := &spec.Spec{
+		Doc:      "in the `http` workload, the requests to send. By default, the clients send `GET /`",
+		MaxItems: maxRequests,
+		ItemSpec: func(int) *spec.Spec {
 			h().Requests = append(h().Requests, Request{})
 			return requestSpec(&h().Requests[len(h().Requests)-1])
 		},
 	}
-	scheme := &spec{
-		doc: "in the `http` workload, whether requests use `http` or `https`. The default is `https` if " +
+	scheme := &spec.Spec{
+		Doc: "in the `http` workload, whether requests use `http` or `https`. The default is `https` if " +
 			"`target.tls` is set, except for a server that is not a replica and has no TLS",
-		scalar: &scalarSpec{
-			example: "http", enum: []string{"http", "https"},
-			set: func(v string) error { h().Scheme = v; return nil },
+		Scalar: &spec.Scalar{
+			Example: "http", Enum: []string{"http", "https"},
+			Set: func(v string) error { h().Scheme = v; return nil },
 		},
 	}
-	return []field{
-		{"requests", false, requests},
-		{"headers", false, stringMapSpec("in the `http` workload, the headers that are sent with every request",
-			func() *map[string]string { return &h().Headers })},
-		{"port", false, intSpec("in the `http` workload, the port to which requests are sent. By default, it "+
+	return []spec.Field{
+		spec.Optional("requests", requests),
+		spec.Optional("headers", spec.StringMap("in the `http` workload, the headers that are sent with every request",
+			func() *map[string]string { return &h().Headers })),
+		spec.Optional("port", spec.Int("in the `http` workload, the port to which requests are sent. By default, it "+
 			"is the client port of the nodes in `workload.endpoints`", "8080",
-			"port %d", 1, 65535, func(v int) { h().Port = v })},
-		{"scheme", false, scheme},
+			"port %d", 1, 65535, func(v int) { h().Port = v })),
+		spec.Optional("scheme", scheme),
 	}
 }
 
 // requestSpec returns the spec that decodes one entry of workload.requests into r.
-func requestSpec(r *Request) *spec {
-	weight := parsedSpec("how often this request is sent, relative to the other requests (default 1). With 0, "+
+func requestSpec(r *Request) *spec.Spec {
+	weight := spec.Parsed("how often this request is sent, relative to the other requests (default 1). With 0, "+
 		"it is sent only where a `mix` names it", "3", "", &r.Weight,
 		func(t string) (*float64, error) {
 			v, err := strconv.ParseFloat(strings.TrimSuffix(t, "%"), 64)
 			if err != nil {
-				return nil, &hintedError{fmt.Sprintf("%q is not a number", t), "write weight: 3"}
+				return nil, &spec.HintedError{Msg: fmt.Sprintf("%q is not a number", t), Hint: "write weight: 3"}
 			}
 			return &v, nil
 		})
 	const accepted = "the accepted statuses are in status: write status: [200, 404]"
-	return &spec{
-		doc: "a request; its path, headers and body may use " + httpload.Placeholders,
-		rejectedKeys: map[string]string{
+	return &spec.Spec{
+		Doc: "a request; its path, headers and body may use " + httpload.Placeholders,
+		RejectedKeys: map[string]string{
 			"url":    "write path: /items; workload.endpoints and workload.port select the server",
 			"json":   `write the JSON as text: body: '{"id": {id}}'`,
 			"accept": accepted, "expect": accepted, "statuses": accepted,
 		},
-		fields: []field{
-			{"name", false, textSpec("the name by which results and expectations refer to this request, as in "+
+		Fields: []spec.Field{
+			spec.Optional("name", spec.Text("the name by which results and expectations refer to this request, as in "+
 				"`p99(checkout)`. By default, brownout derives it from the method and the path",
-				"checkout", &r.Name)},
-			{"weight", false, weight},
-			{"method", false, textSpec("the HTTP method. The default is GET, or POST if the request has a body",
-				"POST", &r.Method)},
-			{"path", true, textSpec("the path of the request's URL, including any query string", "/items", &r.Path)},
-			{"headers", false, stringMapSpec("the headers of this request, in addition to those in "+
-				"`workload.headers`", func() *map[string]string { return &r.Headers })},
-			{"body", false, parsedSpec("the body of the request. A body that starts with { or [ is sent as "+
+				"checkout", &r.Name)),
+			spec.Optional("weight", weight),
+			spec.Optional("method", spec.Text("the HTTP method. The default is GET, or POST if the request has a body",
+				"POST", &r.Method)),
+			spec.Required("path",
+				spec.Text("the path of the request's URL, including any query string", "/items", &r.Path)),
+			spec.Optional("headers", spec.StringMap("the headers of this request, in addition to those in "+
+				"`workload.headers`", func() *map[string]string { return &r.Headers })),
+			spec.Optional("body", spec.Parsed("the body of the request. A body that starts with { or [ is sent as "+
 				"application/json", "text", "", &r.Body,
-				func(t string) (string, error) { return t, nil })},
-			{"status", false, stringOrListSpec("the HTTP status codes that count as success, such as 404 or a "+
+				func(t string) (string, error) { return t, nil })),
+			spec.Optional("status", spec.StringOrList("the HTTP status codes that count as success, such as 404 or a "+
 				"whole class like 2xx. The default is 2xx and 3xx", "2xx",
-				func() *[]string { return &r.Status })},
-			{"success", false, replyMatchSpec("what a successful reply looks like, for an application that also refuses "+
-				"with 2xx or 3xx. By default, it must have the form of the replies before the faults", &r.Success)},
-			{"verify", false, verifySpec(r)},
+				func() *[]string { return &r.Status })),
+			spec.Optional("success", replyMatchSpec("what a successful reply looks like, for an application that "+
+				"also refuses with 2xx or 3xx. By default, it must have the form of the replies before the faults",
+				&r.Success)),
+			spec.Optional("verify", verifySpec(r)),
 		},
 	}
 }
@@ -224,15 +227,15 @@ func (s Scenario) withHTTPDefaults() Scenario {
 }
 
 // validateHTTP validates the requests of an HTTP load.
-func (w *Workload) validateHTTP() (out []problem) {
+func (w *Workload) validateHTTP() (out []spec.Problem) {
 	if w.Kind != plan.HTTPKind {
 		if w.HTTP == nil {
 			return nil
 		}
-		return []problem{{
-			path: "workload", msg: "requests, headers, port and scheme apply only to an HTTP load",
-			hint:      "remove them, or write workload.kind: http without workload.command",
-			dependsOn: []string{"workload.kind"},
+		return []spec.Problem{{
+			Path: "workload", Msg: "requests, headers, port and scheme apply only to an HTTP load",
+			Hint:      "remove them, or write workload.kind: http without workload.command",
+			DependsOn: []string{"workload.kind"},
 		}}
 	}
 	h := cmp.Or(w.HTTP, &HTTP{})
@@ -242,7 +245,7 @@ func (w *Workload) validateHTTP() (out []problem) {
 	for i, r := range w.requests() {
 		path := fmt.Sprintf("workload.requests[%d].", i)
 		add := func(field, hint, format string, a ...any) {
-			out = append(out, problem{path: path + field, msg: fmt.Sprintf(format, a...), hint: hint})
+			out = append(out, spec.Problem{Path: path + field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 		}
 		p := r.toPlan(nil)
 		out = append(out, mistakesToProblems(path, httpload.Check(p))...)
@@ -262,7 +265,7 @@ func (w *Workload) validateHTTP() (out []problem) {
 		sum += r.weightOrDefault()
 	}
 	if sum == 0 && out == nil {
-		return []problem{{path: "workload.requests", msg: "every weight is 0", hint: "give a request weight: 1"}}
+		return []spec.Problem{{Path: "workload.requests", Msg: "every weight is 0", Hint: "give a request weight: 1"}}
 	}
 	return out
 }
@@ -275,27 +278,28 @@ func isReservedOperation(name history.Kind) bool {
 
 // validateHTTPEndpoints checks that the nodes that workload.endpoints selects can serve an HTTP load. groupTarget is
 // the target as it applies to those nodes.
-func (s *Scenario) validateHTTPEndpoints(groupTarget plan.Target) []problem {
+func (s *Scenario) validateHTTPEndpoints(groupTarget plan.Target) []spec.Problem {
 	load := s.Workload.planHTTPLoad()
-	p := problem{path: "workload.endpoints", dependsOn: []string{"target"}}
+	p := spec.Problem{Path: "workload.endpoints", DependsOn: []string{"target"}}
 	switch {
 	case groupTarget.Program == nil && groupTarget.Kind != plan.ExecKind:
-		p.path = "workload.kind"
-		p.msg = groupTarget.Kind + " does not support the workload http"
-		p.hint = "it runs on exec and compose; or add the application to target.groups and name it in workload.endpoints"
+		p.Path = "workload.kind"
+		p.Msg = groupTarget.Kind + " does not support the workload http"
+		p.Hint = "it runs on exec and compose; or add the application to target.groups and name " +
+			"it in workload.endpoints"
 	case s.Workload.Endpoints == selector.Client:
-		p.msg = "endpoints: client needs a client program"
-		p.hint = "use leader, any, nearest, a node or a group"
+		p.Msg = "endpoints: client needs a client program"
+		p.Hint = "use leader, any, nearest, a node or a group"
 	case load.Port == 0 && groupTarget.Program != nil && groupTarget.Program.Port == 0 &&
 		!s.Target.isRoutingKeyword(s.Workload.Endpoints):
-		p.msg = s.Workload.Endpoints + " has no client port"
-		p.hint = "write workload.port: 8080"
+		p.Msg = s.Workload.Endpoints + " has no client port"
+		p.Hint = "write workload.port: 8080"
 	case load.Scheme == "https" && s.Target.toPlan().TLS == nil:
-		p.path = "workload.scheme"
-		p.msg = "https needs target.tls"
-		p.hint = "write target.tls: {ca: ./ca.pem}"
+		p.Path = "workload.scheme"
+		p.Msg = "https needs target.tls"
+		p.Hint = "write target.tls: {ca: ./ca.pem}"
 	default:
 		return nil
 	}
-	return []problem{p}
+	return []spec.Problem{p}
 }

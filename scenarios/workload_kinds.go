@@ -14,21 +14,22 @@ import (
 	"brownout/internal/target"
 	"brownout/internal/target/program"
 	"brownout/internal/workload/catalog"
+	"brownout/scenarios/internal/spec"
 )
 
 // workloadKindFields returns the YAML fields of a workload that only some workload kinds have, such as watchers.
-func workloadKindFields(w *Workload) (fields []field) {
+func workloadKindFields(w *Workload) (fields []spec.Field) {
 	for _, workloadKind := range catalog.Workloads {
 		for _, s := range workloadKind.Settings {
 			doc := fmt.Sprintf("in the `%s` workload, %s", workloadKind.Name, s.Doc)
 			if s.Default != "" {
 				doc += " (default " + s.Default + ")"
 			}
-			if i := slices.IndexFunc(fields, func(f field) bool { return f.name == s.Name }); i >= 0 {
-				fields[i].spec.doc += ". Likewise, " + doc
+			if i := slices.IndexFunc(fields, func(f spec.Field) bool { return f.Name == s.Name }); i >= 0 {
+				fields[i].Spec.Doc += ". Likewise, " + doc
 				continue
 			}
-			l := &scalarSpec{example: cmp.Or(s.Default, strconv.FormatInt(s.Min, 10)), set: func(t string) error {
+			l := &spec.Scalar{Example: cmp.Or(s.Default, strconv.FormatInt(s.Min, 10)), Set: func(t string) error {
 				if w.Settings == nil {
 					w.Settings = map[string]string{}
 				}
@@ -37,18 +38,18 @@ func workloadKindFields(w *Workload) (fields []field) {
 			}}
 			switch s.Type {
 			case catalog.Count:
-				l.pattern = countPattern
-				l.isNumber = true
-				l.minValue = s.Min
-				l.maxValue = s.Max
+				l.Pattern = spec.CountPattern
+				l.IsNumber = true
+				l.MinValue = s.Min
+				l.MaxValue = s.Max
 			case catalog.Duration:
-				l.pattern = durationPattern
+				l.Pattern = spec.DurationPattern
 			case catalog.Word:
 				doc += ". It is one of " + strings.Join(s.AllowedWords, ", ")
 			case catalog.Percent:
-				l.pattern = percentPattern
+				l.Pattern = spec.PercentPattern
 			}
-			fields = append(fields, field{s.Name, false, &spec{doc: doc, scalar: l}})
+			fields = append(fields, spec.Optional(s.Name, &spec.Spec{Doc: doc, Scalar: l}))
 		}
 	}
 	return fields
@@ -56,7 +57,7 @@ func workloadKindFields(w *Workload) (fields []field) {
 
 // validateWorkloadKind validates the settings of the workload's kind, and checks that the target's client supports that
 // kind.
-func (s *Scenario) validateWorkloadKind() (out []problem) {
+func (s *Scenario) validateWorkloadKind() (out []spec.Problem) {
 	w := s.Workload
 	workloadKind, err := catalog.ByName(w.Kind)
 	if err != nil {
@@ -71,9 +72,9 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 		return out
 	}
 	if w.Keys.Preload && !slices.Contains(workloadKind.Ops, string(history.Put)) {
-		out = append(out, problem{
-			path: "workload.keys.preload",
-			msg:  "the workload " + workloadKind.Name + " has no preload",
+		out = append(out, spec.Problem{
+			Path: "workload.keys.preload",
+			Msg:  "the workload " + workloadKind.Name + " has no preload",
 		})
 	}
 	if w.Kind == plan.HTTPKind {
@@ -101,16 +102,16 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 		if !known {
 			hint = "write workload.kind: " + strings.Join(workloads, " or ")
 		}
-		return append(out, problem{
-			path: "workload.kind", msg: fmt.Sprintf("%s does not support the workload %s", k.Name, workloadKind.Name),
-			hint: hint, dependsOn: []string{"target"},
+		return append(out, spec.Problem{
+			Path: "workload.kind", Msg: fmt.Sprintf("%s does not support the workload %s", k.Name, workloadKind.Name),
+			Hint: hint, DependsOn: []string{"target"},
 		})
 	}
 	for _, op := range workloadKind.OptionalOps {
 		if s.sendsOperation(op) && !slices.Contains(k.Operations, op) {
-			out = append(out, problem{
-				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
-				hint: supportedByHint(workloadKind.Name, op), dependsOn: []string{"target"},
+			out = append(out, spec.Problem{
+				Path: "workload.mix." + op, Msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
+				Hint: supportedByHint(workloadKind.Name, op), DependsOn: []string{"target"},
 			})
 		}
 	}
@@ -118,29 +119,29 @@ func (s *Scenario) validateWorkloadKind() (out []problem) {
 }
 
 // validateKeylessExpectations rejects the expectations about data that a load without keys and values cannot check.
-func (s *Scenario) validateKeylessExpectations() (out []problem) {
+func (s *Scenario) validateKeylessExpectations() (out []spec.Problem) {
 	source := s.Workload.Source()
 	if source.Keyed {
 		return nil
 	}
 	http := s.Workload.planHTTPLoad()
 	for i, e := range s.Expect {
-		p := problem{path: fmt.Sprintf("expect[%d]", i), dependsOn: []string{"workload.requests"}}
+		p := spec.Problem{Path: fmt.Sprintf("expect[%d]", i), DependsOn: []string{"workload.requests"}}
 		switch expectation, err := expect.Parse(e.Text); {
 		case err != nil:
 			continue
 		case http == nil && (expectation.Kind == expect.Linearizable || expectation.Kind == expect.Durable):
-			p.msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
-			p.hint = "verify the data with checks: [{command: …}], or use target.client"
+			p.Msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
+			p.Hint = "verify the data with checks: [{command: …}], or use target.client"
 		case expectation.Kind == expect.Linearizable:
-			p.msg = "linearizability is not checked with an HTTP load"
-			p.hint = "use target.client; or add verify to a request, and expect that no acknowledged write is lost"
+			p.Msg = "linearizability is not checked with an HTTP load"
+			p.Hint = "use target.client; or add verify to a request, and expect that no acknowledged write is lost"
 		case expectation.Kind == expect.Durable && !http.ReadsBack():
-			p.msg = "durability is not checked, because no request has verify"
-			p.hint = `add verify: {path: "/orders/{id}"} to a request that writes`
+			p.Msg = "durability is not checked, because no request has verify"
+			p.Hint = `add verify: {path: "/orders/{id}"} to a request that writes`
 		case expectation.Name == expect.AtMostOnce && http != nil && !http.CountsEffects():
-			p.msg = "duplicates are not checked, because no request has verify with a count"
-			p.hint = `add verify: {path: "/payments?order={id}", count: .} to a request that writes`
+			p.Msg = "duplicates are not checked, because no request has verify with a count"
+			p.Hint = `add verify: {path: "/payments?order={id}", count: .} to a request that writes`
 		default:
 			continue
 		}
@@ -150,27 +151,28 @@ func (s *Scenario) validateKeylessExpectations() (out []problem) {
 }
 
 // validateWorkloadSetting checks that the workload kind has a setting called name, and that value is valid for it.
-func validateWorkloadSetting(workloadKind catalog.Workload, name, value string) []problem {
+func validateWorkloadSetting(workloadKind catalog.Workload, name, value string) []spec.Problem {
 	path := "workload." + name
 	named := func(s catalog.Setting) bool { return s.Name == name }
 	if i := slices.IndexFunc(workloadKind.Settings, named); i >= 0 {
 		if _, err := workloadKind.Settings[i].Canonical(value); err != nil {
-			p := problemAt(path, err)
+			p := spec.ProblemAt(path, err)
 			if name == catalog.Isolation {
-				p.hint = "name the SQL level to ask for here, and a level to judge by, such as snapshot isolation, in expect"
+				p.Hint = "name the SQL level to ask for here, and a level to judge by, such as " +
+					"snapshot isolation, in expect"
 			}
-			return []problem{p}
+			return []spec.Problem{p}
 		}
 		return nil
 	}
-	p := problem{path: path, msg: fmt.Sprintf("the workload %s has no setting %s", workloadKind.Name, name)}
+	p := spec.Problem{Path: path, Msg: fmt.Sprintf("the workload %s has no setting %s", workloadKind.Name, name)}
 	for _, other := range catalog.Workloads {
 		if slices.ContainsFunc(other.Settings, named) {
-			p.hint = "remove it, or write workload.kind: " + other.Name
-			p.dependsOn = []string{"workload.kind"}
+			p.Hint = "remove it, or write workload.kind: " + other.Name
+			p.DependsOn = []string{"workload.kind"}
 		}
 	}
-	return []problem{p}
+	return []spec.Problem{p}
 }
 
 // supportedByHint returns a hint that names the targets and client protocols that support a workload, and also its
@@ -208,8 +210,8 @@ func (s *Scenario) CheckWorkload() error {
 	loaded := *s
 	loaded.ClusterOnly = false
 	for _, p := range loaded.validateWorkloadKind() {
-		if p.path == "workload.kind" {
-			return &Error{File: s.File, Path: p.path, Msg: p.path + ": " + p.msg, Hint: p.hint}
+		if p.Path == "workload.kind" {
+			return &Error{File: s.File, Path: p.Path, Msg: p.Path + ": " + p.Msg, Hint: p.Hint}
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/target/httpload"
 	"brownout/internal/target/program"
+	"brownout/scenarios/internal/spec"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -38,18 +39,18 @@ type Verify struct {
 }
 
 // verifySpec returns the spec that decodes a request's verify, which is one read-back or a list of them.
-func verifySpec(r *Request) *spec {
+func verifySpec(r *Request) *spec.Spec {
 	var single Verify
 	s := readBackSpec(&single)
-	s.doc = "how to find the effect of this request after the faults, or a list for a request with several effects. " +
+	s.Doc = "how to find the effect of this request after the faults, or a list for a request with several effects. " +
 		"The run then checks that no acknowledged request is lost"
-	s.beforeDecode = func(*yamldoc.Node) { r.Verify = nil }
-	s.afterDecode = func() (string, error) {
+	s.BeforeDecode = func(*yamldoc.Node) { r.Verify = nil }
+	s.AfterDecode = func() (string, error) {
 		r.Verify = []Verify{single}
 		return "", nil
 	}
-	s.maxItems = maxVerifies
-	s.itemSpec = func(int) *spec {
+	s.MaxItems = maxVerifies
+	s.ItemSpec = func(int) *spec.Spec {
 		r.Verify = append(r.Verify, Verify{inList: true})
 		return readBackSpec(&r.Verify[len(r.Verify)-1])
 	}
@@ -57,38 +58,43 @@ func verifySpec(r *Request) *spec {
 }
 
 // readBackSpec returns the spec that decodes one read-back into v.
-func readBackSpec(v *Verify) *spec {
+func readBackSpec(v *Verify) *spec.Spec {
 	const compare = `write field: state and value: paid`
-	return &spec{
-		doc: "a read that finds one effect of the request",
-		rejectedKeys: map[string]string{
+	return &spec.Spec{
+		Doc: "a read that finds one effect of the request",
+		RejectedKeys: map[string]string{
 			"url":     `write path: "/orders/{id}"; on and port select the server`,
 			"method":  "a read-back is a GET, or a POST if it has a body; remove method",
 			"headers": "a read-back has the headers of its request and those in workload.headers",
 			"timeout": "write within: 30s",
 			"json":    compare, "equals": compare, "expect": compare,
 		},
-		fields: []field{
-			{"path", true, textSpec("the path to read. It or `body` must have `{id}` or `{value}`, or `{reply.FIELD}` "+
-				"for a JSON field of the request's reply", `"/orders/{id}"`, &v.Path)},
-			{"body", false, textSpec("a body to send with POST, such as a GraphQL query. It must not change any data",
-				"text", &v.Body)},
-			{"status", false, stringOrListSpec("the statuses that mean that the effect is present (default 2xx). "+
-				"Otherwise 404, 410 and 2xx mean that it is absent", "200", func() *[]string { return &v.Status })},
-			{"field", false, textSpec("a JSON field that the response must have, such as `order.state` or `items.0.id`",
-				"state", &v.Field)},
-			{"value", false, textSpec("the expected text of `field`, or of the whole body if there is no `field`. It "+
-				"may have placeholders", "paid", &v.Value)},
-			{"count", false, textSpec("the JSON number or array that states how often the request took effect; `.` "+
-				"is the whole response", "payments", &v.Count)},
-			{"absent", false, replyMatchSpec("what the response looks like if the effect is missing. By default, it "+
-				"must have the form of the response for an unsent id before the load", &v.Absent)},
-			{"on", false, textSpec("the service, group or node to read from. By default, it is the server of the load",
-				"ledger", &v.On)},
-			{"port", false, intSpec("the port to read from. By default, it is the port of the load, or the client "+
-				"port of `on`", "8080", "port %d", 1, 65535, func(port int) { v.Port = port })},
-			{"within", false, durationSpec("how long to wait for a missing effect before it counts as lost. The "+
-				"default is at least 40s. A search takes it from `--recover`", "30s", &v.Within)},
+		Fields: []spec.Field{
+			spec.Required("path", spec.Text("the path to read. It or `body` must have `{id}` or `{value}`, or "+
+				"`{reply.FIELD}` for a JSON field of the request's reply", `"/orders/{id}"`, &v.Path)),
+			spec.Optional("body",
+				spec.Text("a body to send with POST, such as a GraphQL query. It must not change any data",
+					"text", &v.Body)),
+			spec.Optional("status", spec.StringOrList("the statuses that mean that the effect is present (default "+
+				"2xx). Otherwise 404, 410 and 2xx mean that it is absent", "200", func() *[]string {
+				return &v.Status
+			})),
+			spec.Optional("field",
+				spec.Text("a JSON field that the response must have, such as `order.state` or `items.0.id`",
+					"state", &v.Field)),
+			spec.Optional("value", spec.Text("the expected text of `field`, or of the whole body if there is no "+
+				"`field`. It may have placeholders", "paid", &v.Value)),
+			spec.Optional("count", spec.Text("the JSON number or array that states how often the request took "+
+				"effect; `.` is the whole response", "payments", &v.Count)),
+			spec.Optional("absent", replyMatchSpec("what the response looks like if the effect is missing. By "+
+				"default, it must have the form of the response for an unsent id before the load", &v.Absent)),
+			spec.Optional("on",
+				spec.Text("the service, group or node to read from. By default, it is the server of the load",
+					"ledger", &v.On)),
+			spec.Optional("port", spec.Int("the port to read from. By default, it is the port of the load, or the "+
+				"client port of `on`", "8080", "port %d", 1, 65535, func(port int) { v.Port = port })),
+			spec.Optional("within", spec.Duration("how long to wait for a missing effect before it counts as lost. "+
+				"The default is at least 40s. A search takes it from `--recover`", "30s", &v.Within)),
 		},
 	}
 }
@@ -109,7 +115,7 @@ func (v Verify) toPlan() plan.HTTPVerify {
 }
 
 // validateReadBacks validates the verify of each request of an HTTP load.
-func (s *Scenario) validateReadBacks() (out []problem) {
+func (s *Scenario) validateReadBacks() (out []spec.Problem) {
 	h := cmp.Or(s.Workload.HTTP, &HTTP{})
 	for i, r := range h.Requests {
 		for j, v := range r.Verify {
@@ -119,12 +125,12 @@ func (s *Scenario) validateReadBacks() (out []problem) {
 			}
 			out = append(out, mistakesToProblems(path, httpload.CheckVerify(r.toPlan(h.Headers), v.toPlan()))...)
 			if v.Within < 0 || v.Within > maxVerifyWithin {
-				out = append(out, problem{
-					path: path + "within", msg: "the time is out of range (0s to 1h)", hint: "write within: 30s",
+				out = append(out, spec.Problem{
+					Path: path + "within", Msg: "the time is out of range (0s to 1h)", Hint: "write within: 30s",
 				})
 			}
 			if p := s.checkReadBackServer(v); p != nil {
-				out = append(out, problemAt(path+"on", p, clusterFieldPaths...))
+				out = append(out, spec.ProblemAt(path+"on", p, clusterFieldPaths...))
 			}
 		}
 	}
@@ -143,12 +149,12 @@ func (s *Scenario) checkReadBackServer(v Verify) error {
 		nodes := s.Target.selectorCluster().Nodes
 		known := slices.Compact(slices.Sorted(slices.Values(append(nodes.Groups(), nodes.Example(0)))))
 		msg := fmt.Sprintf("%q is not one of %s", v.On, strings.Join(known, ", "))
-		return newUnknownWordProblem(msg, v.On, known, "")
+		return spec.NewUnknownWordProblem(msg, v.On, known, "")
 	}
 	groups := planned.NodeGroups()
 	group := groups[slices.IndexFunc(groups, func(g plan.Group) bool { return g.Name == places[i].Group })]
 	if p := planned.Of(group).Program; v.Port == 0 && p != nil && p.Port == 0 {
-		return &hintedError{v.On + " has no client port", "add port: 8080 to this verify"}
+		return &spec.HintedError{Msg: v.On + " has no client port", Hint: "add port: 8080 to this verify"}
 	}
 	return nil
 }

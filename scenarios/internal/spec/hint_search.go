@@ -1,0 +1,235 @@
+package spec
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"brownout/scenarios/internal/yamldoc"
+)
+
+// A repair is a sequence of corrections, and the tree that results from them.
+type repair struct {
+	steps   []step
+	root    *yamldoc.Node
+	errs    Errors // all errors of root
+	pending Errors // the errors that the repair has caused, or has yet to remove
+}
+
+// A step is a correction, and the error that it was made for.
+type step struct {
+	Correction
+	err *Error
+}
+
+// minCost returns the lowest cost that the repair can have when it is complete, if each pending error needs a step.
+func (r *repair) minCost() int {
+	cost := len(r.pending)
+	for _, s := range r.steps {
+		cost += s.cost()
+	}
+	return cost
+}
+
+// onlyDiscards reports whether the repair drops a field and otherwise only adds examples. Such a repair makes the entry
+// valid without finding out what the user meant.
+func (r *repair) onlyDiscards() bool {
+	return slices.ContainsFunc(r.steps, func(s step) bool { return s.discards }) &&
+		!slices.ContainsFunc(r.steps, func(s step) bool { return !s.discards && s.Example == "" })
+}
+
+// search returns a repair that removes all errors in group and causes no other. It applies a correction, then a
+// correction of an error that is left, and so on. It follows the cheapest correction first, and once it has a repair,
+// it looks briefly for a cheaper one (depth-first branch and bound). If it finds no repair, ok is false, and the result
+// is the most promising single correction, or nil.
+func (v *hintVerifier) search(group Errors) (best *repair, ok bool) {
+	var closest *repair
+	stop := max(0, v.attemptsLeft-maxAttemptsPerSearch)
+	var extend func(from *repair)
+	extend = func(from *repair) {
+		var incomplete []*repair
+		for _, s := range from.nextSteps() {
+			if v.attemptsLeft <= stop || (best != nil && best.minCost() <= from.minCost()) {
+				return
+			}
+			switch r := v.try(from, s, group); {
+			case r == nil:
+			case len(r.pending) > 0:
+				isCloser := r.isWorthNaming() && (closest == nil || errorScore(r.pending) < errorScore(closest.pending))
+				if isCloser || (from == closest && r.respellsName()) {
+					closest = r
+				}
+				if !r.isDeadEnd(from) {
+					incomplete = append(incomplete, r)
+				}
+			case !r.onlyDiscards() && (best == nil || r.minCost() < best.minCost()):
+				best = r
+				stop = max(stop, v.attemptsLeft-maxAttemptsToImprove)
+			}
+		}
+		slices.SortStableFunc(incomplete, func(a, b *repair) int { return a.minCost() - b.minCost() })
+		for _, r := range incomplete {
+			extend(r)
+		}
+	}
+	extend(&repair{root: v.root, pending: group})
+	return cmp.Or(best, closest), best != nil
+}
+
+// isDeadEnd reports whether the step from previous to r has caused an error that has no correction. An error outside
+// the changed field may still disappear with the correction of an unknown field.
+func (r *repair) isDeadEnd(previous *repair) bool {
+	hasUnknownField := slices.ContainsFunc(r.pending, func(e *Error) bool { return e.Code == UnknownField })
+	last := r.steps[len(r.steps)-1]
+	changed := last.AddAt.path()
+	leavesItem := strings.Contains(last.RemoveAt.Parent, "[") && !strings.Contains(changed, "[")
+	return slices.ContainsFunc(r.pending, func(e *Error) bool {
+		if leavesItem && e.Path == changed {
+			return true // A field that must both leave its fault and change its value is a coincidence of names.
+		}
+		return !e.isCorrectable() && !previous.pending.contains(e) && (!hasUnknownField || e.Path == changed)
+	})
+}
+
+func (e *Error) isCorrectable() bool { return e.corrections != nil || e.suggestion != nil }
+
+// obstacle returns the pending error that best explains why the repair is incomplete.
+func (r *repair) obstacle() *Error {
+	return r.pending[max(0, slices.IndexFunc(r.pending, func(e *Error) bool { return !e.isCorrectable() }))]
+}
+
+// nextSteps returns the corrections of one pending error. An unknown field comes first, because it often causes the
+// other errors.
+func (r *repair) nextSteps() (out []step) {
+	for _, e := range unknownFieldsFirst(r.pending) {
+		for _, c := range append(e.suggestedCorrections(r.root), e.possibleCorrections()...) {
+			out = append(out, step{c, e})
+		}
+		if out != nil {
+			break
+		}
+	}
+	return out
+}
+
+func unknownFieldsFirst(errs Errors) Errors {
+	isUnknown := func(e *Error) bool { return e.Code == UnknownField }
+	isOther := func(e *Error) bool { return !isUnknown(e) }
+	return append(slices.DeleteFunc(slices.Clone(errs), isOther), slices.DeleteFunc(slices.Clone(errs), isUnknown)...)
+}
+
+// try returns the repair that extends from by one step. group lists the errors that the repair is to remove. It returns
+// nil if the step does not apply or no attempts are left.
+func (v *hintVerifier) try(from *repair, s step, group Errors) *repair {
+	// A correction that can only be made valid by overwriting the user's other values is not what the user meant.
+	distorts := s.Overwrites && !group.contains(s.err)
+	if v.attemptsLeft == 0 || distorts || slices.ContainsFunc(from.steps, s.undoes) {
+		return nil
+	}
+	v.attemptsLeft--
+	r := &repair{steps: append(slices.Clip(from.steps), s), root: from.root.Clone()}
+	if !s.apply(r.root) {
+		return nil
+	}
+	r.errs = v.check(r.root)
+	for _, e := range r.errs {
+		// An expectation is not fully validated while a fault is invalid, so its error may be new but unrelated.
+		revealed := strings.HasPrefix(e.Path, "expect[") && strings.HasPrefix(group[0].Path, "timeline.faults[")
+		if group.contains(e) || (!v.errs.contains(e) && !revealed) {
+			r.pending = append(r.pending, e)
+		}
+	}
+	return r
+}
+
+// undoes reports whether s moves or removes the field that an earlier step has added.
+func (s step) undoes(earlier step) bool { return s.RemoveAt.Key != "" && s.RemoveAt == earlier.AddAt }
+
+// isWorthNaming reports whether an incomplete repair is a single correction that the user has probably meant.
+func (r *repair) isWorthNaming() bool {
+	first := r.pending[0]
+	return len(r.steps) == 1 && r.steps[0].Name != "" &&
+		(first.Path != r.steps[0].AddAt.path() || first.Code != UnknownField)
+}
+
+// respellsName reports whether the repair is a correction followed by the respelling of a word in that correction's
+// name, as when {kind: bank} becomes {kind: txn}.
+func (r *repair) respellsName() bool {
+	return len(r.steps) == 2 && r.steps[1].isSuggestion &&
+		strings.Contains(r.steps[0].Name, ": "+r.steps[1].err.suggestion.wrongText+"}")
+}
+
+// name returns the field or value that an incomplete repair introduces.
+func (r *repair) name() string {
+	if !r.respellsName() {
+		return r.steps[0].Name
+	}
+	return strings.Replace(r.steps[0].Name, r.steps[1].err.suggestion.wrongText+"}", r.steps[1].Name+"}", 1)
+}
+
+// errorScore rates the errors that a correction causes; lower is better. An unknown field counts twice, because it
+// indicates that the user meant something else.
+func errorScore(errs Errors) int {
+	n := len(errs)
+	for _, e := range errs {
+		if e.Code == UnknownField {
+			n++
+		}
+	}
+	return n
+}
+
+// distinctMistakes returns the errors of group that deserve a message of their own: the one that the repair began
+// with, and each wrong value that needed its own step. Unknown and missing fields of one mapping or list item count as
+// one mistake.
+func (r *repair) distinctMistakes(group Errors) (out Errors) {
+	first := r.steps[0]
+	for _, e := range group {
+		i := slices.IndexFunc(r.steps, func(s step) bool { return Errors{s.err}.contains(e) })
+		if i < 0 {
+			continue
+		}
+		s := r.steps[i]
+		sameMapping := strings.Contains(e.Path, "[") || s.RemoveAt.Parent == first.RemoveAt.Parent
+		if i == 0 || (s.Example == "" && (e.Code != UnknownField || !sameMapping)) {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// caveats returns what the user should know about the repaired entry: what it assumes, which fields it lacks, and which
+// of its values the user did not write.
+func (r *repair) caveats() string {
+	var notes, assumed, discarded, examples []string
+	for _, s := range r.steps {
+		if s.Caveat != "" {
+			notes = append(notes, s.Caveat)
+		}
+		switch {
+		case s.note != "":
+			notes = append(notes, s.note)
+		case s.Overwrites:
+			notes = append(notes, s.err.Msg+", so "+s.Hint)
+		case s.RemoveAt.Key != "" && s.AddAt == KeyLocation{}:
+			discarded = append(discarded, s.RemoveAt.Key)
+		case s.IsGuess && s.RemoveAt.Key != "":
+			assumed = append(assumed, s.RemoveAt.Key+" means "+s.AddAt.Key)
+		case s.isSuggestion && s.err.suggestion.msgWithoutChoices != "": // a number without a clear unit
+			assumed = append(assumed, s.err.suggestion.wrongText+" means "+s.Name)
+		case s.Example != "" && !slices.Contains(examples, s.Example):
+			examples = append(examples, s.Example)
+		}
+	}
+
+	if assumed != nil {
+		notes = append(notes, "the correction assumes that "+strings.Join(assumed, " and "))
+	}
+	if discarded != nil {
+		notes = append(notes, "the correction leaves out "+strings.Join(discarded, ", "))
+	}
+	if examples != nil {
+		notes = append(notes, "choose your own value for "+strings.Join(examples, ", "))
+	}
+	return strings.Join(notes, "; ")
+}
