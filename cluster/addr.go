@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"brownout/internal/plan"
 	"brownout/internal/sys/nameserver"
 )
 
@@ -21,7 +22,7 @@ func IP6(i int) netip.Addr {
 
 // portPrefixes returns the addresses of a switch port with their subnet lengths: the main IPv4 address, the main IPv6
 // address, and then any further static addresses.
-func portPrefixes(index int, static Instance) []netip.Prefix {
+func portPrefixes(index int, static plan.Instance) []netip.Prefix {
 	all := []netip.Prefix{netip.PrefixFrom(IP4(index), 24), netip.PrefixFrom(IP6(index), 64)}
 	for _, p := range static.Addresses {
 		if p.Addr() == static.IP4() {

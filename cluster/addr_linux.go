@@ -56,7 +56,7 @@ func (s *Switch) addNeighbour(p, q *port) error {
 			return err
 		}
 	}
-	if s.hasProbeAddrs {
+	if s.cfg.ProbeAddrs {
 		return addProbeRoute(p, q)
 	}
 	return nil

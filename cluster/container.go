@@ -30,8 +30,8 @@ type Container struct {
 	ReadOnly bool                // the root file system is read-only
 	Ulimits  map[string][2]int64 // soft and hard limit by name, such as nofile; -1 is unlimited
 
-	Instances []Instance // names and static addresses of the group's nodes, in order; optional
-	Omit      []string   // host paths that are skipped when the source of a bind mount is copied
+	Instances []plan.Instance // names and static addresses of the group's nodes, in order; optional
+	Omit      []string        // host paths that are skipped when the source of a bind mount is copied
 }
 
 // An Instance holds the name and the static addresses of one node of a [Container].

@@ -337,7 +337,9 @@ func TestLivePowerLossDropsUnsyncedContainerFiles(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
 	needs.Supported(t, checkContainerSupport())
-	must(t, copyFile(image+"/bin/cat", image+"/var/lib/program"))
+	program, err := os.ReadFile(image + "/bin/cat")
+	must(t, err)
+	must(t, os.WriteFile(image+"/var/lib/program", program, 0o600))
 	service := func(readOnly bool) Target {
 		return shellTarget{
 			mainScript: "echo x > /etc/conf; : > /dev/shm/up; exec sleep 1000", readyScript: "test -e /dev/shm/up",
@@ -362,7 +364,7 @@ func TestLivePowerLossDropsUnsyncedContainerFiles(t *testing.T) {
 	// The sleeps are needed because file modification times have a coarse resolution.
 	wantOutput(t, n, "sleep 0.02; echo x > /both/f; echo x > /lib/f; sleep 0.02", "")
 	must(t, n.Kill(ctx, syscall.SIGKILL))
-	_, err := n.LoseDisk(ctx, -1)
+	_, err = n.LoseDisk(ctx, -1)
 	must(t, errors.Join(err, n.Start(ctx), n.WaitReady(ctx)))
 	wantOutput(t, n, "test -s /var/lib/program && cat /new/conf /var/lib/db/seed "+files, "conf seed kept kept kept")
 	wantOutput(t, c.Nodes()[1], "cat /one/f", "kept")

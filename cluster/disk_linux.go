@@ -10,11 +10,12 @@ import (
 	"sync/atomic"
 
 	"brownout/internal/faultfs"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 // errPlainDisk means that a node's disk does not support fault injection.
-var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
+var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", plan.DiskPlain, errors.ErrUnsupported)
 
 // A diskServer manages the slowfs file system that a sandbox's init process serves at /data. If the node has a plain
 // disk instead, the supervisor never asks init to set fault rules, track unsynced changes or return statistics.

@@ -13,6 +13,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
+	"brownout/internal/plan"
 	"brownout/internal/sys/sysmon"
 	"brownout/internal/sys/tracer"
 )
@@ -310,7 +311,7 @@ func (in *initProcess) buildSandbox(s *sandboxSpec) error {
 			return fmt.Errorf("create a cgroup namespace: %w", err)
 		}
 	}
-	if s.Disk != DiskSlowFS {
+	if s.Disk != plan.DiskSlowFS {
 		if len(s.TrappedOps) > 0 { // the runtime's monitor thread would cost more than the intercepted calls
 			sysmon.Relax()
 			sysmon.Doze()

@@ -22,6 +22,7 @@ import (
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/undo"
+	"brownout/internal/wire"
 )
 
 // TestMain lets the test binary be re-executed as a cluster's helper processes, as its target, and as a supervisor that
@@ -34,6 +35,8 @@ func TestMain(m *testing.M) {
 			os.Exit(InitMain(args))
 		case "_reaper":
 			os.Exit(ReaperMain(args))
+		case "_wire":
+			os.Exit(wire.Main(args))
 		case "_target":
 			os.Exit(targetMain(args))
 		case "_writer":

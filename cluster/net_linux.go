@@ -16,11 +16,11 @@ import (
 func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	c.sw, err = NewSwitch(ctx, SwitchConfig{
 		Run: c.owner.String(), Exe: c.cfg.Exe, Seed: c.cfg.Seed, MTU: c.cfg.MTU, Congestion: c.cfg.Congestion,
+		ProbeAddrs: c.cfg.NewAddresses,
 	})
 	if err != nil {
 		return err
 	}
-	c.sw.hasProbeAddrs = c.cfg.NewAddresses
 	c.background.Go(c.newEmulatorMonitor(c.sw))
 	if c.clientNS, err = netns.New(); err != nil {
 		return fmt.Errorf("make the client's namespace: %w", err)
@@ -69,7 +69,7 @@ var tcpSettings = []string{
 
 // Network returns the kernel's link and TCP settings, which are equal on all ports. Unreadable ones are omitted.
 func (c *Cluster) Network() run.Network {
-	n := run.Network{MTU: c.sw.cfg.MTU, TCP: map[string]string{}}
+	n := run.Network{MTU: c.sw.MTU(), TCP: map[string]string{}}
 	for _, p := range c.sw.Ports() {
 		n.Congestion = p.Congestion
 	}

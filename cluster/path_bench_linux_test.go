@@ -93,9 +93,12 @@ func startPathCluster(b *testing.B) *Cluster {
 	needs.Supported(b, err)
 
 	client, _ := c.Index(ClientName)
-	s := testSwitch{Switch: c.Switch()}
-	s.impair(b, client, emulatorPath, wire.Impairment{Delay: 10 * time.Microsecond})
-	s.impair(b, emulatorPath, client, wire.Impairment{Delay: 10 * time.Microsecond})
+	for _, link := range [][2]int{{client, emulatorPath}, {emulatorPath, client}} {
+		delay := wire.Impairment{Delay: 10 * time.Microsecond}
+		if err := c.Switch().Impair(b.Context(), link[0], link[1], delay); err != nil {
+			b.Fatal(err)
+		}
+	}
 	return c
 }
 

@@ -65,11 +65,6 @@ func TestLivePoweredOffNodeSendsNoPackets(t *testing.T) {
 			needs.Supported(t, err)
 			mustSucceed(t, s.Emulate(t.Context(), 0, 1, delay))
 		},
-		"no eBPF": func(t *testing.T, s *Switch) {
-			steer := s.steering
-			s.steering = nil
-			t.Cleanup(func() { s.steering = steer })
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, n := startPlainNode(t)
@@ -85,7 +80,6 @@ func TestLivePoweredOffNodeSendsNoPackets(t *testing.T) {
 				client, server := connectToNode(t, c, n, ip)
 				clients, servers = append(clients, client), append(servers, server)
 			}
-			// Without eBPF, the node's port leaves the bridge, so capture the frames at the clients' end.
 			captured, err := capture.Open(c.ClientNetNS(), eth0Name)
 			mustSucceed(t, err)
 			defer captured.Close()

@@ -43,8 +43,9 @@ type proxies struct {
 type nodeProxy struct {
 	*httpproxy.Proxy
 	node     *Node
-	port     *port    // the node's port on the switch
-	diverted []uint16 // the ports that the proxy gets; guarded by proxies.mu
+	netlink  *link.Conn // in the node's namespace
+	device   int        // the index of the node's network device
+	diverted []uint16   // the ports that the proxy gets; guarded by proxies.mu
 
 	mu         sync.Mutex      // guards the fields below
 	routed     map[uint16]bool // the ports whose replies to the proxy stay inside the node
@@ -128,7 +129,7 @@ func (n *Node) divertToProxy(port uint16) (p *nodeProxy, isNew bool, err error) 
 	} else if err := p.routeReplies(port); err != nil {
 		return nil, false, err
 	}
-	if err := bpf.Divert(p.port.conn, p.port.eth0Index, selected, netns.ProxyAddr); err != nil {
+	if err := bpf.Divert(p.netlink, p.device, selected, netns.ProxyAddr); err != nil {
 		return nil, false, err
 	}
 	p.diverted = ports
@@ -140,7 +141,7 @@ func (n *Node) startProxy() (*nodeProxy, error) {
 	if err := bpf.ProbeDivert(); err != nil {
 		return nil, err
 	}
-	if c.sw.steering == nil {
+	if !c.sw.HasEBPF() {
 		return nil, fmt.Errorf("the switch runs without eBPF: %w", errors.ErrUnsupported)
 	}
 	// The kernel gives a SYN that meets a socket in TIME_WAIT to the node's own listener, past the proxy.
@@ -157,9 +158,8 @@ func (n *Node) startProxy() (*nodeProxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.sw.mu.Lock()
-	p := &nodeProxy{node: n, port: c.sw.ports[n.index], routed: map[uint16]bool{}}
-	c.sw.mu.Unlock()
+	p := &nodeProxy{node: n, routed: map[uint16]bool{}}
+	p.netlink, p.device = c.sw.Device(n.index)
 	p.Proxy = httpproxy.Serve(listener,
 		httpproxy.Config{Dial: p.dial, NameOf: c.endpointAt, Report: p.report, Seed: c.cfg.Seed, Name: n.name})
 	return p, nil
@@ -189,7 +189,7 @@ func (p *nodeProxy) routeReplies(port uint16) error {
 	if p.routed[port] {
 		return nil
 	}
-	err := p.port.conn.DeliverLocally(port, firstProxyPort, lastProxyPort)
+	err := p.netlink.DeliverLocally(port, firstProxyPort, lastProxyPort)
 	p.routed[port] = err == nil
 	return err
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/plan"
 	"brownout/internal/sys/dm"
 	"brownout/internal/sys/mount"
 )
@@ -68,7 +69,7 @@ func buildRoot(s *sandboxSpec) error {
 	defer notes.Close()
 	disk := "data"
 	devices := []string{"null", "zero", "full", "random", "urandom", "tty"}
-	if s.Disk == DiskSlowFS {
+	if s.Disk == plan.DiskSlowFS {
 		disk = backingDir
 		devices = append(devices, "fuse") // /dev/fuse is used only by the init process, which serves slowfs
 	}

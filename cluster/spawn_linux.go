@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/plan"
 	"brownout/internal/sys/proc"
 )
 
@@ -136,7 +137,7 @@ func (in *initProcess) prepareLaunch(req request) (launchSpec, error) {
 
 	if s.Container == nil || req.Verb == verbStartSidecar {
 		for name, content := range c.Files {
-			if err := writeCommandFile(name, content, s.UID, s.Disk == DiskSlowFS); err != nil {
+			if err := writeCommandFile(name, content, s.UID, s.Disk == plan.DiskSlowFS); err != nil {
 				return launchSpec{}, err
 			}
 		}

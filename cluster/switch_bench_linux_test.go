@@ -45,7 +45,7 @@ func BenchmarkSwitchBoot(b *testing.B) {
 			b.Fatal(err)
 		}
 		for i := range ns {
-			if _, err := s.Plug(b.Context(), i, NodeName(i), ns[i]); err != nil {
+			if _, err := s.Plug(b.Context(), i, fmt.Sprint("n", i+1), ns[i]); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/sys/bpf"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
@@ -30,6 +31,7 @@ type SwitchConfig struct {
 	MTU  int    // MTU of all links; default 1500
 	// Congestion is the TCP congestion control; default cubic, or reno if the kernel lacks it.
 	Congestion string
+	ProbeAddrs bool // gives each port a [probeIP] address too
 }
 
 // A Port is a switch port as seen from the network namespace that is plugged into it.
@@ -53,8 +55,6 @@ type Switch struct {
 	ns      *os.File
 	conn    *link.Conn
 	hasIPv6 bool
-
-	hasProbeAddrs bool // gives each port a [probeIP] address; must be set before the first port is plugged in
 
 	steering    *bpf.Steering // the eBPF programs that pass, drop or redirect frames; nil if the host lacks eBPF
 	steeringErr error         // the reason why steering is nil
@@ -87,7 +87,7 @@ type port struct {
 	// eth0Index is the interface index of eth0 in the plugged-in namespace.
 	eth0Index   int
 	connected   bool
-	staticAddrs Instance
+	staticAddrs plan.Instance
 
 	newAddrs []netip.Prefix // if set, replaces the port's initial addresses; guarded by Switch.mu
 }
@@ -148,15 +148,28 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	return s, nil
 }
 
+// MTU returns the MTU of all links.
+func (s *Switch) MTU() int { return s.cfg.MTU }
+
+// HasEBPF reports whether the switch could load its eBPF programs. Without them, it is a plain bridge.
+func (s *Switch) HasEBPF() bool { return s.steering != nil }
+
+// Device returns a netlink connection in the namespace at a port, and the index of that namespace's device.
+func (s *Switch) Device(port int) (conn *link.Conn, index int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ports[port].conn, s.ports[port].eth0Index
+}
+
 // Plug connects a namespace, which must have no eth0 yet, to port index. On return, its loopback and eth0 are up with
 // both addresses, and it can reach every earlier port.
 func (s *Switch) Plug(ctx context.Context, index int, name string, portNS *os.File) (Port, error) {
-	return s.plug(ctx, index, name, portNS, Instance{})
+	return s.plug(ctx, index, name, portNS, plan.Instance{})
 }
 
 // plug is like [Switch.Plug], for a port that may have static addresses.
 func (s *Switch) plug(
-	ctx context.Context, index int, name string, portNS *os.File, static Instance,
+	ctx context.Context, index int, name string, portNS *os.File, static plan.Instance,
 ) (_ Port, err error) {
 	defer func() {
 		if err != nil {

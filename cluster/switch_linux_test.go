@@ -28,13 +28,6 @@ import (
 	"brownout/internal/wire"
 )
 
-// init lets the test binary be re-executed as a switch's link emulator.
-func init() {
-	if len(os.Args) > 1 && os.Args[1] == "_wire" {
-		os.Exit(wire.Main(os.Args[2:]))
-	}
-}
-
 // A testSwitch is a switch with an empty network namespace plugged into each port.
 type testSwitch struct {
 	*Switch
@@ -74,7 +67,7 @@ func (s *testSwitch) addPort(tb testing.TB, i int) Port {
 		tb.Fatal(err)
 	}
 	s.ns = append(s.ns, ns)
-	p, err := s.Plug(tb.Context(), i, NodeName(i), ns)
+	p, err := s.Plug(tb.Context(), i, fmt.Sprint("n", i+1), ns)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -1085,5 +1078,28 @@ func TestLiveLinksRecoverAfterConcurrentFaultChanges(t *testing.T) {
 	}
 	if st, _, err := r.WireStats(t.Context(), false); err != nil || st.Held != 0 {
 		t.Errorf("the wire holds %d frames, %v", st.Held, err)
+	}
+}
+
+func TestPortIsMutedWithoutEBPF(t *testing.T) {
+	s := newTestSwitch(t, 2)
+	steering := s.steering
+	s.steering = nil
+	defer func() { s.steering = steering }()
+	s.startEcho(t, 1)
+	conn := s.listenUDP(t, 0, IP4(0), 0)
+
+	if err := s.setMuted(1, true); err != nil {
+		t.Fatal(err)
+	}
+	if replies := roundTripTimes(t, conn, IP4(1), 2, 50*time.Millisecond); replies != nil {
+		t.Errorf("a muted port sent %d replies", len(replies))
+	}
+
+	if err := s.setMuted(1, false); err != nil {
+		t.Fatal(err)
+	}
+	if roundTripTimes(t, conn, IP4(1), 1, eventTimeout) == nil {
+		t.Error("the port stayed muted")
 	}
 }

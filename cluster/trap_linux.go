@@ -14,6 +14,7 @@ import (
 
 	"brownout/internal/clock"
 	"brownout/internal/faultfs"
+	"brownout/internal/plan"
 	"brownout/internal/sys/seccomp"
 	"brownout/internal/sys/sysmon"
 )
@@ -42,7 +43,7 @@ type syscallTrap struct {
 // newSyscallTrap returns the trap of a sandbox, or nil if the sandbox needs none.
 func newSyscallTrap(s *sandboxSpec, disk *diskServer) *syscallTrap {
 	classes := s.TrappedOps
-	onSlowFS := s.Disk == DiskSlowFS
+	onSlowFS := s.Disk == plan.DiskSlowFS
 	t := &syscallTrap{
 		classes: classes, disk: disk, createdAt: time.Now(),
 		servesSyncfs: onSlowFS || s.UseLoopDevice, servesFsync: s.ServesFsync,
