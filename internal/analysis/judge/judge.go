@@ -123,7 +123,8 @@ func withLineNumber(err error) error {
 	return err
 }
 
-func (rec *record) read() (err error) {
+// readPlanAndEvents reads all that is needed before the history.
+func (rec *record) readPlanAndEvents() (err error) {
 	fsys := rec.fsys
 	if rec.manifest, err = run.ReadManifest(fsys); err != nil {
 		return explainMissingFile(err)
@@ -142,7 +143,12 @@ func (rec *record) read() (err error) {
 	if rec.plan.Search != nil {
 		markDiskErrorExitsExpected(rec.events)
 	}
-	if rec.testbed, err = parseTestbedEvents(rec.events); err != nil {
+	rec.testbed, err = parseTestbedEvents(rec.events)
+	return err
+}
+
+func (rec *record) read() error {
+	if err := rec.readPlanAndEvents(); err != nil {
 		return err
 	}
 	if err := rec.openChecker(); err != nil {
@@ -151,8 +157,8 @@ func (rec *record) read() (err error) {
 	if err := rec.readHistory(); err != nil {
 		return explainMissingFile(err)
 	}
-	rec.cleanupResidue = run.UnrevertedChanges(fsys)
-	rec.readStoreAndNodeFailures(fsys)
+	rec.cleanupResidue = run.UnrevertedChanges(rec.fsys)
+	rec.readStoreAndNodeFailures(rec.fsys)
 	if err := rec.checkHistoryComplete(rec.measuredOps.Len()); err != nil {
 		return fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}

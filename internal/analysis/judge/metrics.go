@@ -14,20 +14,14 @@ import (
 // metricSource returns the source from which expectations are evaluated. Its metrics are always computed from the
 // individual operations.
 func (j *judgement) metricSource() metric.Source {
-	source := metric.Source{
-		Latencies: j.rec.latencies, Count: j.rec.countOutcomes, Completed: j.rec.countCompleted,
-		MeasurableTime: j.rec.coveredTime, LeaderChanges: j.rec.countLeaderChanges, Outages: j.rec.findOutages,
-		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability,
-		Diagnosis: j.res.Diagnosis,
-	}
+	source := j.rec.newSource()
+	source.Phases = j.res.Phases
+	source.Fixes = j.res.Fixes
+	source.Consistency = j.res.Consistency
+	source.Durability = j.res.Durability
+	source.Diagnosis = j.res.Diagnosis
 	source.Recovery = j.res.Recovery
-	source.Load = j.rec.plan.Load.Source()
 	source.Load.PerRequest = j.res.Load.PerRequest()
-	source.ToolDropped = j.rec.history.anyDroppedByTool
-	if summaries := j.rec.index().summaries(); summaries != nil {
-		source.Means = j.rec.meanLatencies
-		source.LacksSummary = summaries.NoneWithin
-	}
 
 	for _, p := range j.rec.expectations {
 		if p.err == nil && p.countsErrors() {
@@ -42,6 +36,25 @@ func (j *judgement) metricSource() metric.Source {
 		source.Faults = append(source.Faults, metric.Fault{Fault: f, Fired: j.rec.faultFired(f.ID)})
 	}
 	j.addTelemetryAndEntries(&source)
+	return source
+}
+
+// newSource returns a source that measures the clients' operations. The caller adds the phases and the verdicts.
+func (rec *record) newSource() metric.Source {
+	source := metric.Source{
+		Load:           rec.plan.Load.Source(),
+		ToolDropped:    rec.history.anyDroppedByTool,
+		Latencies:      rec.latencies,
+		Count:          rec.countOutcomes,
+		Completed:      rec.countCompleted,
+		MeasurableTime: rec.coveredTime,
+		LeaderChanges:  rec.countLeaderChanges,
+		Outages:        rec.findOutages,
+	}
+	if summaries := rec.index().summaries(); summaries != nil {
+		source.Means = rec.meanLatencies
+		source.LacksSummary = summaries.NoneWithin
+	}
 	return source
 }
 
