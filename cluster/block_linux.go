@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/sys/dm"
 	"brownout/internal/sys/unsupported"
 	"brownout/internal/undo"
@@ -109,14 +110,6 @@ func (c *Cluster) makeBlockDevice(ctx context.Context, n *Node, uid int) error {
 	return err
 }
 
-// mountBlockDevice mounts the device's file system at dir in the current mount namespace, and removes its lost+found.
-func mountBlockDevice(device, dir string) error {
-	if err := unix.Mount(device, dir, "ext4", unix.MS_NOSUID|unix.MS_NODEV, ""); err != nil {
-		return fmt.Errorf("mount %s: %w", device, err)
-	}
-	return os.Remove(filepath.Join(dir, "lost+found"))
-}
-
 // table returns the device-mapper table that implements f.
 func (b *blockDevice) table(f BlockFault) dm.Table {
 	t := dm.Table{Sectors: blockImageSectors, Target: "linear", Args: b.loopPath + " 0"}
@@ -171,3 +164,41 @@ func (n *Node) Block() string {
 	}
 	return n.sandbox.cluster.cfg.Block
 }
+
+// ProbeLoop returns an error unless the host supports [Config.Loop].
+func ProbeLoop() error {
+	unsupportedErr := func(why, cure string) error {
+		return &unsupported.Error{What: "an ext4 on a loop device", Why: why, Cure: cure}
+	}
+	if _, err := findMkfs(); err != nil {
+		return err
+	}
+	f, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
+	if err != nil {
+		return unsupportedErr(err.Error(), "modprobe loop; in a container: --privileged")
+	}
+	defer f.Close()
+	if _, err := unix.IoctlRetInt(int(f.Fd()), unix.LOOP_CTL_GET_FREE); err != nil {
+		return unsupportedErr("get a free loop device: "+err.Error(), "modprobe loop; in a container: --privileged")
+	}
+	return nil
+}
+
+// ProbeFile returns the path of a durable file with which a disk fault can be verified. The file is on the node's own
+// file system, but the node cannot see it. Overwriting it and calling fdatasync makes nothing else durable. There are
+// only a few such files, so the paths repeat as i grows.
+func (n *Node) ProbeFile(i int) string { return sandbox.ProbeFilePath(n.Root(), i) }
+
+// ShutdownDisk drops what the node's ext4 has not written to its device, as a power loss does, and remounts it. The
+// target must be stopped. It returns [errors.ErrUnsupported] without [Config.Loop].
+func (n *Node) ShutdownDisk(ctx context.Context) error {
+	if !n.sandbox.cluster.cfg.Loop {
+		return fmt.Errorf("shut down the disk of %s: it is not on a loop device: %w", n.name, errors.ErrUnsupported)
+	}
+	n.sandbox.remountCounter.Add(1)
+	defer n.sandbox.remountCounter.Add(1)
+	return n.sendRequest(ctx, "shut down the disk", sandbox.Request{Verb: sandbox.VerbShutdownDisk})
+}
+
+// OwnDisk reports whether the node has its own file system; see [Config.Loop].
+func (n *Node) OwnDisk() bool { return n.sandbox.cluster.cfg.Loop }

@@ -14,11 +14,15 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"brownout/cluster/internal/sandbox"
+	"brownout/cluster/network"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/lsm"
+	"brownout/internal/sys/privileges"
 	"brownout/internal/sys/seccomp"
+	"brownout/internal/sys/unsupported"
 	"brownout/internal/undo"
 )
 
@@ -28,14 +32,14 @@ import (
 type Cluster struct {
 	restartHooks atomic.Pointer[RestartHooks]
 	// layerKind records how the containers' writable layers are stored. It is nil until a container has started.
-	layerKind atomic.Pointer[layerKind]
+	layerKind atomic.Pointer[sandbox.LayerKind]
 
 	cfg          Config
 	owner        undo.Owner
 	nodes        []*Node       // the store's replicas, including those that are not members at present
 	allNodes     []*Node       // the nodes of all groups
 	runCgroup    *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
-	sw           *Switch
+	sw           *network.Switch
 	clientNS     *os.File
 	parentThread *parentThread
 	reaper       *reaper
@@ -107,7 +111,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	}
 	c.nodes = servingNodes(c.allNodes)
 	if cfg.NewAddresses {
-		reserveAddresses(c.allNodes, MaxPorts)
+		reserveAddresses(c.allNodes, network.MaxPorts)
 	}
 	if c.owner, err = undo.CurrentOwner(cfg.ID); err != nil {
 		return nil, err
@@ -207,7 +211,8 @@ func (c *Cluster) buildAndStartNodes(ctx context.Context) (err error) {
 	}
 	for _, n := range c.allNodes {
 		if err == nil && c.cfg.Loop {
-			err = makeExt4(ctx, filepath.Join(n.dir, loopImageFile), loopImageBytes, "-E", "nodiscard", "-J", "size=16")
+			err = makeExt4(ctx, filepath.Join(n.dir, sandbox.LoopImageFile), sandbox.LoopImageBytes, "-E", "nodiscard",
+				"-J", "size=16")
 		}
 	}
 	if err != nil {
@@ -259,12 +264,12 @@ func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Nod
 		return nil
 	}
 	c.plugMu.Lock() // the kernel serializes all link changes anyway
-	_, err := c.sw.plug(ctx, n.index, n.name, n.sandbox.netns, n.instance)
+	_, err := c.sw.PlugStatic(ctx, n.index, n.name, n.sandbox.netns, n.instance)
 	c.plugMu.Unlock()
 	if err != nil {
 		return err
 	}
-	if _, err := n.sandbox.awaitResponse(ctx, verbSetup, n.sandbox.setupReply); err != nil {
+	if _, err := n.sandbox.awaitResponse(ctx, sandbox.VerbSetup, n.sandbox.setupReply); err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	// The removal is deferred until the sandbox unmounts the device, and happens even if this process is killed.
@@ -440,4 +445,41 @@ func (c *Cluster) isGoingDown() bool {
 	default:
 		return false
 	}
+}
+
+// Probe checks privileges and cgroups, and returns [errors.ErrUnsupported] if this host cannot run a cluster. The
+// requirements of particular faults are checked separately.
+func Probe(ctx context.Context) error {
+	if err := checkPrivileges(); err != nil {
+		return err
+	}
+	host, err := cgroup.Discover()
+	if err != nil {
+		return err
+	}
+	owner, err := undo.CurrentOwner("probe")
+	if err != nil {
+		return fmt.Errorf("probe cgroups: %w", err)
+	}
+	g, err := host.Create(owner.String())
+	if err != nil {
+		return err
+	}
+	if err := g.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("probe cgroups: %w", err)
+	}
+	return nil
+}
+
+// checkPrivileges returns an unsupported error that names the missing privileges, or nil if none is missing.
+func checkPrivileges() error {
+	lack := privileges.Check()
+	if lack == nil {
+		return nil
+	}
+	remedy := "sudo"
+	if lack.IsConfined {
+		remedy = "run as root, in a container that was started with --privileged"
+	}
+	return &unsupported.Error{What: "nodes", Why: lack.Why, Cure: remedy}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
@@ -63,7 +64,7 @@ func TestEachNodeHasItsOwnNamespacesUserDiskAndCgroup(t *testing.T) {
 	}
 	for i, n := range c.Nodes() {
 		other := c.Nodes()[(i+1)%3]
-		view := inspectNode(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), privateDir+"/disk/secret",
+		view := inspectNode(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), sandbox.PrivateDir+"/disk/secret",
 			"/proc/1/environ", cfg.Dir+"/cleanup.json")
 		if view.UID != uidBase+i || view.GID != uidBase+i {
 			t.Errorf("%s runs as %d:%d, want its own user %d", n.Name(), view.UID, view.GID, uidBase+i)
@@ -491,7 +492,7 @@ func TestNodeRunningAsRootHasNoCapabilities(t *testing.T) {
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.simulateNoFreeUIDs = true
 	c := startCluster(t, cfg)
-	in := inspectNode(t, ctx, c.Nodes()[0], privateDir+"/disk/x", "/etc/shadow")
+	in := inspectNode(t, ctx, c.Nodes()[0], sandbox.PrivateDir+"/disk/x", "/etc/shadow")
 	if in.UID != 0 || in.Caps != "0000000000000000" || in.Bounding != "0000000000000000" || in.NoNewPrivs != "1" {
 		t.Errorf("uid %d has capabilities %s, bounding %s, no_new_privs %s", in.UID, in.Caps, in.Bounding,
 			in.NoNewPrivs)

@@ -13,15 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
-	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/enter"
-	"brownout/internal/sys/mount"
-	"brownout/internal/sys/proc"
 )
 
 // A shellTarget is a target that runs the shell script mainScript. It is ready once readyScript succeeds.
@@ -198,7 +194,7 @@ func TestLiveContainerSettingsAreApplied(t *testing.T) {
 	if after := describeFiles(image) + describeFiles(files); after != before {
 		t.Errorf("the image and the bind mount's source were\n%s\nand are\n%s", before, after)
 	}
-	if _, err := os.Stat(filepath.Join(n.Dir(), layerDir)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(n.Dir(), sandbox.LayerDir)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the writable layer is left: %v", err)
 	}
 }
@@ -229,49 +225,6 @@ func TestLiveSyncedDataInContainerVolumeSurvivesPowerLoss(t *testing.T) {
 	wantOutput(t, n, "cat /var/lib/db/seed /var/lib/db/kept", "seed kept")
 }
 
-// The writable layer falls back to an overlay in memory, and then to a copy of the image. The test relies on overlayfs
-// refusing an upper directory on overlayfs, and a lower directory that is already two overlays deep.
-func TestContainerWritableLayerFallsBackToTmpfsThenToACopy(t *testing.T) {
-	t.Parallel()
-	needs.Host(t, needs.Root)
-	dir := t.TempDir()
-	at := func(name string) string {
-		_ = os.Mkdir(filepath.Join(dir, name), 0o755)
-		return filepath.Join(dir, name)
-	}
-	var noOverlay error
-	proc.RunOnDisposableThread(func() {
-		if noOverlay = unix.Unshare(unix.CLONE_NEWNS); noOverlay == nil {
-			noOverlay = mount.MakePrivate()
-		}
-		if noOverlay != nil {
-			return
-		}
-		noOverlay = errors.Join(mount.Tmpfs(dir, 1<<20, 0o755),
-			os.WriteFile(at("image")+"/f", []byte("x"), 0o644),
-			mount.Overlay(at("image"), at("u1"), at("w1"), at("one")), mount.Overlay(at("one"), at("u2"), at("w2"),
-				at("two")))
-		if noOverlay != nil {
-			return
-		}
-		for _, tt := range []struct{ image, layer, want string }{
-			{"image", "one/layer", "overlay in memory"}, {"two", "layer", "copy of the image"},
-		} {
-			how, err := (&containerSpec{Container: Container{Root: at(tt.image)}}).mountRoot(at(tt.layer))
-			file := filepath.Join(dir, tt.layer, "root/f")
-			text, _ := os.ReadFile(file)
-			err = errors.Join(err, os.WriteFile(file, []byte("changed"), 0))
-			if original, _ := os.ReadFile(at(tt.image) + "/f"); err != nil || string(how.Kind) != tt.want ||
-				string(text)+string(original) != "xx" {
-				t.Errorf("%s: got %q, %v, with %q and %q in the image", tt.want, how, err, text, original)
-			}
-		}
-	})
-	if noOverlay != nil {
-		needs.Supported(t, errors.Join(noOverlay, errors.ErrUnsupported))
-	}
-}
-
 func TestLiveClusterStartRejectsInvalidContainerSettings(t *testing.T) {
 	t.Parallel()
 	image := buildTestImage(t)
@@ -294,41 +247,6 @@ func TestLiveClusterStartRejectsInvalidContainerSettings(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, errors.ErrUnsupported) != cfg.simulateNoFreeUIDs {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
-	}
-}
-
-func TestSymlinkResolutionStaysInsideTheRootDirectory(t *testing.T) {
-	root := t.TempDir()
-	for name, to := range map[string]string{"abs": "/a/b", "up": "../../..", "rel": "abs/c", "loop": "loop"} {
-		must(t, os.Symlink(to, filepath.Join(root, name)))
-	}
-	for path, want := range map[string]string{
-		"/x/y": "/x/y", "/abs/x": "/a/b/x", "/up/etc": "/etc", "/rel/../d": "/a/b/d", "/../up/abs": "/a/b",
-		"/loop/x": "/" + strings.Repeat("loop", 64),
-	} {
-		if got := resolveInRoot(root, path); got != want {
-			t.Errorf("resolveIn(%q) = %q, want %q", path, got, want)
-		}
-	}
-}
-
-// The copy of a bind mount must skip the contents of run directories, and must fail if the source is too large.
-func TestCopyOfBindMountSkipsRunDirectoriesAndRejectsOversizedSources(t *testing.T) {
-	needs.Host(t, needs.Root)
-	from := t.TempDir()
-	to := filepath.Join(from, "runs/1/nodes/copy")
-	must(t, errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), os.WriteFile(from+"/runs/1/"+run.PlanFile, nil, 0o644)))
-	must(t, (&treeCopier{limitSize: true}).copy(from, to))
-	if entries, err := os.ReadDir(to + "/runs/1"); err != nil || len(entries) > 0 {
-		t.Errorf("the copy of a run has %v, %v", entries, err)
-	}
-	// A run creates this directory before it creates its nodes' directories.
-	shared := filepath.Join(from, "runs/2", sharedBindsDir)
-	must(t, os.MkdirAll(shared, 0o755))
-	must(t, (&treeCopier{limitSize: true}).copy(from, shared+"/copy"))
-	must(t, errors.Join(os.WriteFile(from+"/big", nil, 0o644), os.Truncate(from+"/big", maxBindBytes)))
-	if err := (&treeCopier{limitSize: true}).copy(from, to+"2"); !strings.Contains(fmt.Sprint(err), "exceeds 2 GiB") {
-		t.Errorf("copy a large tree: %v", err)
 	}
 }
 
@@ -372,6 +290,6 @@ func TestLivePowerLossDropsUnsyncedContainerFiles(t *testing.T) {
 		t.Errorf("outside the disk: %v, want /both/f and /lib/f", got)
 	}
 	must(t, n.Kill(ctx, syscall.SIGKILL))
-	must(t, errors.Join(os.RemoveAll(n.Root()+diskRoot), n.Start(ctx), n.WaitReady(ctx)))
+	must(t, errors.Join(os.RemoveAll(n.Root()+sandbox.DiskRoot), n.Start(ctx), n.WaitReady(ctx)))
 	wantOutput(t, n, "cat /new/f /var/lib/db/seed", "seed")
 }

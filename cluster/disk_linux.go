@@ -4,116 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
-	"strings"
-	"sync/atomic"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/faultfs"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 )
-
-// errPlainDisk means that a node's disk does not support fault injection.
-var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", plan.DiskPlain, errors.ErrUnsupported)
-
-// A diskServer manages the slowfs file system that a sandbox's init process serves at /data. If the node has a plain
-// disk instead, the supervisor never asks init to set fault rules, track unsynced changes or return statistics.
-type diskServer struct {
-	// server is nil if the node's disk is not slowfs. It is atomic because the handler of intercepted system calls also
-	// reads it.
-	server                 atomic.Pointer[faultfs.Server]
-	backingDir, mountPoint string
-	paths                  diskPaths
-	options                faultfs.Options
-	rules                  faultfs.Rules // the active fault rules
-	trackedChanges         faultfs.Keep  // the kinds of unsynced changes that the server tracks
-	holds                  faultfs.HoldLog
-	tallies                faultfs.TallyBook
-	// exitErr receives the server's error if the server exits for a reason other than a power loss.
-	exitErr chan error
-}
-
-// diskPaths maps each of the target's mount points to whether it is on the node's disk.
-type diskPaths map[string]bool
-
-// contains reports whether a path, as the target sees it, is on the node's disk.
-func (d diskPaths) contains(path string) bool {
-	for ; filepath.IsAbs(path); path = filepath.Dir(path) {
-		if onDisk, mounted := d[path]; mounted || path == "/" {
-			return onDisk
-		}
-	}
-	return false
-}
-
-// isProbeFile reports whether path is a file that brownout uses to verify a disk fault. Such probes see the disk at
-// /data even if the node is a container.
-func isProbeFile(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.ProbeFilePrefix) }
-
-// mount serves the directory backing with slowfs at mountPoint.
-func (d *diskServer) mount(backing, mountPoint string, o faultfs.Options) (err error) {
-	d.backingDir = backing
-	d.mountPoint = mountPoint
-	d.options = o
-	d.exitErr = make(chan error, 1)
-	return d.startServer()
-}
-
-// startServer mounts slowfs with the stored paths and options.
-func (d *diskServer) startServer() error {
-	s, err := faultfs.Mount(d.backingDir, d.mountPoint, d.options)
-	if err != nil {
-		return err
-	}
-	d.server.Store(s)
-	go func() { // this goroutine ends with the server or the process
-		if err := s.Wait(); !s.Lost() {
-			d.exitErr <- err
-		}
-	}()
-	return nil
-}
-
-// trackUnsynced starts tracking the unsynced changes that a power loss drops. k adds to the kinds of changes that are
-// already tracked. While provisioning is set, data written through a shell redirection is durable at once.
-func (d *diskServer) trackUnsynced(k faultfs.Keep, provisioning bool) error {
-	d.server.Load().SetProvisioning(provisioning)
-	d.trackedChanges.Torn = d.trackedChanges.Torn || k.Torn
-	d.trackedChanges.Names = d.trackedChanges.Names || k.Names
-	return d.server.Load().Arm(d.trackedChanges)
-}
-
-// losePower drops the unsynced data, as a power loss does. It then mounts the disk again, restores the active rules and
-// resumes tracking unsynced changes.
-func (d *diskServer) losePower(torn *float64, names, zeros bool) (faultfs.Loss, error) {
-	if d.server.Load() == nil {
-		return faultfs.Loss{}, errPlainDisk
-	}
-	fraction := -1.0
-	if torn != nil {
-		fraction = *torn
-	}
-	loss, err := d.server.Load().LosePower(fraction, names, zeros)
-	if err != nil {
-		return loss, err
-	}
-	d.options.PreviousStats = d.server.Load().Stats()
-	if err := d.startServer(); err != nil {
-		return loss, err
-	}
-	return loss, errors.Join(d.server.Load().SetRules(d.rules), d.server.Load().Arm(d.trackedChanges))
-}
-
-func (d *diskServer) setRules(r *faultfs.Rules) error {
-	err := d.server.Load().SetRules(*r)
-	if err == nil {
-		d.tallies.SetRules(*r)
-		d.rules = *r
-		d.rules.Release = false
-	}
-	return err
-}
 
 // Slowable reports whether the node's data is on slowfs, the FUSE file system that injects disk faults. [Node.SetDisk]
 // and [Node.DiskStats] need slowfs.
@@ -123,26 +19,26 @@ func (n *Node) Slowable() bool { return n.sandbox.cluster.cfg.Disk != DiskPlain 
 // [errors.ErrUnsupported] on a plain disk.
 func (n *Node) SetDisk(ctx context.Context, r faultfs.Rules) error {
 	if n.sandbox.cluster.cfg.Disk == DiskPlain {
-		return fmt.Errorf("set disk of %s: %w", n.name, errPlainDisk)
+		return fmt.Errorf("set disk of %s: %w", n.name, sandbox.ErrPlainDisk)
 	}
-	return n.sendRequest(ctx, "set disk", request{Verb: verbDiskRules, Rules: &r})
+	return n.sendRequest(ctx, "set disk", sandbox.Request{Verb: sandbox.VerbDiskRules, Rules: &r})
 }
 
 // DiskStats returns the disk's statistics since it was mounted, or [errors.ErrUnsupported] on a plain disk.
 func (n *Node) DiskStats(ctx context.Context) (faultfs.Stats, error) {
-	return n.diskStats(ctx, request{Verb: verbDiskStats})
+	return n.diskStats(ctx, sandbox.Request{Verb: sandbox.VerbDiskStats})
 }
 
 // DiskCounts is like [Node.DiskStats], but omits the histograms, which makes it cheap enough to call ten times a
 // second.
 func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
-	return n.diskStats(ctx, request{Verb: verbDiskStats, OmitHistograms: true})
+	return n.diskStats(ctx, sandbox.Request{Verb: sandbox.VerbDiskStats, OmitHistograms: true})
 }
 
 // DiskHolds returns how long slowfs delayed the node's latest file operations. On a plain disk, it returns those that
 // the rules of [Node.SetTrap] delayed.
 func (n *Node) DiskHolds(ctx context.Context, q faultfs.HoldQuery) ([]faultfs.Hold, error) {
-	r, err := n.sandbox.call(ctx, request{Verb: verbDiskHolds, HoldQuery: &q})
+	r, err := n.sandbox.call(ctx, sandbox.Request{Verb: sandbox.VerbDiskHolds, HoldQuery: &q})
 	if err != nil {
 		return nil, fmt.Errorf("read the delays of %s's disk: %w", n.name, err)
 	}
@@ -151,7 +47,7 @@ func (n *Node) DiskHolds(ctx context.Context, q faultfs.HoldQuery) ([]faultfs.Ho
 
 // EnforcedDisk reads back the rules of [Node.SetDisk] and of [Node.SetTrap], and what they did to the node's calls.
 func (n *Node) EnforcedDisk(ctx context.Context) (slowfs, trap faultfs.Enforced, err error) {
-	r, err := n.sandbox.call(ctx, request{Verb: verbDiskTallies})
+	r, err := n.sandbox.call(ctx, sandbox.Request{Verb: sandbox.VerbDiskTallies})
 	if err != nil {
 		return slowfs, trap, fmt.Errorf("read the faults of %s's disk: %w", n.name, err)
 	}
@@ -174,7 +70,7 @@ func (n *Node) SampleDisk(ctx context.Context) (faultfs.Stats, error) {
 		}
 		return n.DiskCounts(ctx)
 	}
-	r, err := n.requestDiskStats(ctx, request{Verb: verbDiskStats, OmitHistograms: true})
+	r, err := n.requestDiskStats(ctx, sandbox.Request{Verb: sandbox.VerbDiskStats, OmitHistograms: true})
 	if err != nil {
 		return faultfs.Stats{}, err
 	}
@@ -185,7 +81,7 @@ func (n *Node) SampleDisk(ctx context.Context) (faultfs.Stats, error) {
 	return *r.Stats, nil
 }
 
-func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error) {
+func (n *Node) diskStats(ctx context.Context, req sandbox.Request) (faultfs.Stats, error) {
 	r, err := n.requestDiskStats(ctx, req)
 	if err != nil {
 		return faultfs.Stats{}, err
@@ -193,14 +89,14 @@ func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error
 	return *r.Stats, nil
 }
 
-// requestDiskStats returns init's response to verbDiskStats. Unless there is an error, the response has statistics.
-func (n *Node) requestDiskStats(ctx context.Context, req request) (response, error) {
+// requestDiskStats returns init's response to VerbDiskStats. Unless there is an error, the response has statistics.
+func (n *Node) requestDiskStats(ctx context.Context, req sandbox.Request) (sandbox.Response, error) {
 	if n.sandbox.cluster.cfg.Disk == DiskPlain {
-		return response{}, fmt.Errorf("statistics of %s's disk: %w", n.name, errPlainDisk)
+		return sandbox.Response{}, fmt.Errorf("statistics of %s's disk: %w", n.name, sandbox.ErrPlainDisk)
 	}
 	r, err := n.sandbox.call(ctx, req)
 	if err != nil || r.Stats == nil {
-		return response{}, fmt.Errorf("statistics of %s's disk: %w", n.name, err)
+		return sandbox.Response{}, fmt.Errorf("statistics of %s's disk: %w", n.name, err)
 	}
 	return r, nil
 }
@@ -218,9 +114,9 @@ func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 // power loss. Those may include directory entries.
 func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	if n.sandbox.cluster.cfg.Disk == DiskPlain {
-		return fmt.Errorf("arm disk of %s: %w", n.name, errPlainDisk)
+		return fmt.Errorf("arm disk of %s: %w", n.name, sandbox.ErrPlainDisk)
 	}
-	req := request{Verb: verbTrackUnsynced, IncludeDirEntries: k.Names}
+	req := sandbox.Request{Verb: sandbox.VerbTrackUnsynced, IncludeDirEntries: k.Names}
 	if k.Torn {
 		req.TornFraction = new(float64)
 	}
@@ -235,20 +131,20 @@ func (n *Node) Remounts() int64 { return n.sandbox.remountCounter.Load() }
 // >= 0, that fraction of each file's last write survives. The disk must be tracking unsynced data (see [Node.ArmDisk]),
 // and the node's program must be stopped.
 func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, TornFraction: tornFraction(torn)})
+	return n.requestPowerLoss(ctx, sandbox.Request{Verb: sandbox.VerbLosePower, TornFraction: tornFraction(torn)})
 }
 
 // LoseNames simulates a power loss like [Node.LoseDisk], and also drops every directory entry whose directory was not
 // synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{Verb: verbLosePower, IncludeDirEntries: true})
+	return n.requestPowerLoss(ctx, sandbox.Request{Verb: sandbox.VerbLosePower, IncludeDirEntries: true})
 }
 
 // LoseToZeros simulates a power loss like [Node.LoseDisk], except that a file that has grown keeps its size, and the
 // lost data reads as zeros. If names is true, unsynced directory entries are dropped too, as in [Node.LoseNames].
 func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (faultfs.Loss, error) {
-	return n.requestPowerLoss(ctx, request{
-		Verb: verbLosePower, TornFraction: tornFraction(torn),
+	return n.requestPowerLoss(ctx, sandbox.Request{
+		Verb: sandbox.VerbLosePower, TornFraction: tornFraction(torn),
 		IncludeDirEntries: names, ZeroFillLostData: true,
 	})
 }
@@ -262,7 +158,7 @@ func tornFraction(torn float64) *float64 {
 	return &torn
 }
 
-func (n *Node) requestPowerLoss(ctx context.Context, req request) (faultfs.Loss, error) {
+func (n *Node) requestPowerLoss(ctx context.Context, req sandbox.Request) (faultfs.Loss, error) {
 	n.sandbox.remountCounter.Add(1)
 	defer n.sandbox.remountCounter.Add(1)
 	r, err := n.sandbox.call(ctx, req)
@@ -286,4 +182,55 @@ func (c *Cluster) DiskPath(ctx context.Context) run.DiskPath {
 		return err != nil || !stats.PassesThrough
 	})
 	return path
+}
+
+// SyncDisk makes everything on the node's disk durable, regardless of active faults. It is meant for data that brownout
+// itself wrote there.
+func (n *Node) SyncDisk(ctx context.Context) error {
+	return n.sendRequest(ctx, "sync the disk", sandbox.Request{Verb: sandbox.VerbSyncDisk})
+}
+
+var errFilesNotWatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w",
+	errors.ErrUnsupported)
+
+// WatchesFiles reports whether slowfs observes the node's file operations, which [Node.HoldFileOp] and [Node.FileOps]
+// need.
+func (n *Node) WatchesFiles() bool { return n.Slowable() && n.sandbox.cluster.cfg.WatchFiles }
+
+// HoldFileOp arms a trigger that pauses a file operation. The trigger stays armed across restarts and power losses. The
+// selected call is passed to held, which must not block, and stays paused until release is called or the calling
+// process dies. release also disarms the trigger, and returns the number of calls that matched.
+func (n *Node) HoldFileOp(
+	ctx context.Context, t faultfs.Trigger, held func(faultfs.Call),
+) (release func(context.Context) int, err error) {
+	if !n.WatchesFiles() {
+		return nil, fmt.Errorf("watch the files of %s: %w", n.name, errFilesNotWatched)
+	}
+	b := &n.sandbox
+	id := b.lastJobID.Add(1)
+	b.triggers.Store(int(id), held)
+	release = func(ctx context.Context) int {
+		b.triggers.Delete(int(id))
+		// Ignore the error: if the sandbox has exited, there is no paused call to release.
+		r, _ := b.call(ctx, sandbox.Request{Verb: sandbox.VerbReleaseTrigger, JobID: id})
+		return r.MatchedCalls
+	}
+	if err := n.sendRequest(ctx, "watch the files",
+		sandbox.Request{Verb: sandbox.VerbArmTrigger, JobID: id, Trigger: &t}); err != nil {
+		release(ctx)
+		return nil, err
+	}
+	return release, nil
+}
+
+// FileOps returns the kinds of file operation that the node has performed since its first start.
+func (n *Node) FileOps(ctx context.Context) ([]faultfs.Tally, error) {
+	if !n.WatchesFiles() {
+		return nil, fmt.Errorf("file operations of %s: %w", n.name, errFilesNotWatched)
+	}
+	r, err := n.sandbox.call(ctx, sandbox.Request{Verb: sandbox.VerbFileOps})
+	if err != nil {
+		return nil, fmt.Errorf("file operations of %s: %w", n.name, err)
+	}
+	return r.FileOps, nil
 }

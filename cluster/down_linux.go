@@ -4,10 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster/internal/sandbox"
+	"brownout/internal/faultfs"
 	"brownout/internal/sys/cgroup"
 )
 
@@ -54,14 +59,14 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 		if n.sandbox.init != nil {
 			n.sandbox.conn.Close()
 		}
-		closeAll(append(n.sandbox.logFiles, n.sandbox.netns)...)
+		sandbox.CloseAll(append(n.sandbox.logFiles, n.sandbox.netns)...)
 		removeIfEmpty(n.dir + "/box.log")
 		if n.sandbox.container != nil {
-			errs = append(errs, os.RemoveAll(filepath.Join(n.dir, layerDir)))
+			errs = append(errs, os.RemoveAll(filepath.Join(n.dir, sandbox.LayerDir)))
 		}
 		punchHoles(filepath.Join(n.dir, "data"), !c.cfg.LeanDisk)
 	}
-	errs = append(errs, os.RemoveAll(filepath.Join(c.cfg.Dir, sharedBindsDir)))
+	errs = append(errs, os.RemoveAll(filepath.Join(c.cfg.Dir, sandbox.SharedBindsDir)))
 	if c.ownsJournal {
 		errs = append(errs, c.cfg.Journal.Unwind())
 	} else {
@@ -86,7 +91,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 
 // thaw unfreezes a node's processes, because a process in a frozen v1 cgroup cannot die. It does nothing if the host
 // has no freezer or the node is not frozen.
-func (b *sandbox) thaw(ctx context.Context) {
+func (b *sandboxState) thaw(ctx context.Context) {
 	if b.cgroup == nil {
 		return
 	}
@@ -103,5 +108,60 @@ func (b *sandbox) thaw(ctx context.Context) {
 func removeIfEmpty(path string) {
 	if st, err := os.Stat(path); err == nil && st.Size() == 0 {
 		_ = os.Remove(path)
+	}
+}
+
+// minHolePunchFileBytes is the size of the smallest file that punchHoles processes. Searching a file for holes starts a
+// write-back, which is not worth it for smaller files.
+const minHolePunchFileBytes = 1 << 20
+
+// punchHoles frees the space that a stopped node has allocated but never written, as in log files that are preallocated
+// with 64 MiB. The files' contents do not change. Errors are ignored, because they only leave the run directory larger
+// than necessary.
+//
+// Unwritten ranges that are in the page cache look like data. If evict is set, punchHoles first evicts the cached
+// pages, so that those ranges are freed too. Eviction starts a write-back, which would delay a later removal of the
+// files.
+func punchHoles(data string, evict bool) {
+	// These deleted files were kept only so that a power loss could restore them.
+	_ = os.RemoveAll(filepath.Join(data, faultfs.TrashDir))
+	_ = filepath.WalkDir(data, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() {
+			return nil
+		}
+		if st, err := e.Info(); err == nil && st.Size() >= minHolePunchFileBytes {
+			punchHolesInFile(path, evict)
+		}
+		return nil
+	})
+}
+
+// punchHolesInFile deallocates the ranges of one file that hold no data; see punchHoles.
+func punchHolesInFile(path string, evict bool) {
+	f, err := os.OpenFile(path, os.O_RDWR|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	st, err := f.Stat()
+	if err != nil {
+		return
+	}
+	fd := int(f.Fd())
+	if evict {
+		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // cached pages count as data even if they were only read
+	}
+	for at := int64(0); at < st.Size(); {
+		written, err := unix.Seek(fd, at, unix.SEEK_DATA)
+		if err != nil { // ENXIO: the rest of the file has no data
+			written = st.Size()
+		}
+		if written > at && unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at,
+			written-at) != nil {
+			return
+		}
+		if at, err = unix.Seek(fd, written, unix.SEEK_HOLE); err != nil {
+			return
+		}
 	}
 }

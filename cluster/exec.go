@@ -8,13 +8,6 @@ import (
 	"brownout/internal/run"
 )
 
-// An ExecResult is the outcome of a one-off command in a node; see [Node.Exec].
-type ExecResult struct {
-	Code   int    // exit code; 128 plus the number of a fatal signal; -1 if the command did not finish
-	Stdout []byte // the first MiB of standard output
-	Tail   string // the last 20 lines of stdout and stderr together
-}
-
 // A StepError reports a one-off command that failed or did not finish.
 type StepError struct {
 	Step   string // name of the step, such as init or setup[0]

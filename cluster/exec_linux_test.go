@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/dev/needs"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
@@ -72,7 +73,7 @@ func TestLiveCommandsRunInsideANodeAndReturnOutputAndExitCode(t *testing.T) {
 		t.Errorf("grep for the node's cgroup: Exec %+v, Poll %+v", inside, outside)
 	}
 	r, err := n.Exec(ctx, "sh", "-c", "sleep 1000 & seq 300000; kill -USR1 $$")
-	if err != nil || r.Code != 128+int(syscall.SIGUSR1) || len(r.Stdout) != maxStdoutBytes ||
+	if err != nil || r.Code != 128+int(syscall.SIGUSR1) || len(r.Stdout) != sandbox.MaxStdoutBytes ||
 		!strings.HasPrefix(r.Tail, "299981\n") {
 		t.Errorf("got code %d, %d bytes, tail %q, %v", r.Code, len(r.Stdout), r.Tail, err)
 	}
@@ -150,16 +151,16 @@ func TestNodeRestartDelayFollowsTheRestartPolicy(t *testing.T) {
 	for _, tt := range []struct {
 		cmd          Command
 		restarts     int
-		exit         exitInfo
+		exit         sandbox.ExitInfo
 		uptime, want time.Duration
 	}{
-		{Command{}, 0, exitInfo{Code: 1}, 0, never},
-		{Command{Restart: RestartOnFailure}, 0, exitInfo{}, 0, never},
-		{Command{Restart: RestartOnFailure}, 2, exitInfo{Signal: syscall.SIGSEGV}, 0, 4 * firstBackoff},
-		{Command{Restart: RestartOnFailure, MaxRestarts: 2}, 2, exitInfo{Code: 1}, 0, never},
-		{Command{Restart: RestartAlways}, 99, exitInfo{}, 0, maxBackoff},
-		{Command{Restart: RestartAlways}, 99, exitInfo{}, backoffResetUptime, firstBackoff},
-		{Command{Restart: RestartAlways, OneShot: true}, 0, exitInfo{}, 0, never},
+		{Command{}, 0, sandbox.ExitInfo{Code: 1}, 0, never},
+		{Command{Restart: RestartOnFailure}, 0, sandbox.ExitInfo{}, 0, never},
+		{Command{Restart: RestartOnFailure}, 2, sandbox.ExitInfo{Signal: syscall.SIGSEGV}, 0, 4 * firstBackoff},
+		{Command{Restart: RestartOnFailure, MaxRestarts: 2}, 2, sandbox.ExitInfo{Code: 1}, 0, never},
+		{Command{Restart: RestartAlways}, 99, sandbox.ExitInfo{}, 0, maxBackoff},
+		{Command{Restart: RestartAlways}, 99, sandbox.ExitInfo{}, backoffResetUptime, firstBackoff},
+		{Command{Restart: RestartAlways, OneShot: true}, 0, sandbox.ExitInfo{}, 0, never},
 	} {
 		p := targetProcess{cmd: tt.cmd, restarts: tt.restarts}
 		if got, ok := p.nextRestartDelay(tt.exit, tt.uptime); got != tt.want || ok != (tt.want != never) {

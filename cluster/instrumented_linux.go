@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/run"
 	"brownout/internal/run/gocover"
 	"brownout/internal/sys/proc"
@@ -28,29 +29,6 @@ type instrumentedProcess struct {
 	hasCoverage bool
 	coverDir    *os.Root // its GOCOVERDIR; nil if that does not exist
 	exitsBefore int      // the number of counter files in coverDir before the signal
-}
-
-// withCoverDir returns env with a default for GOCOVERDIR. Every external program gets it, because a script may start
-// the instrumented binary.
-func (s *sandboxSpec) withCoverDir(env []string) []string {
-	if _, isSet := lookupEnv(env, gocover.DirVariable); isSet || !s.IsExternalProgram {
-		return env
-	}
-
-	dir := "/" + notesDir
-	if s.Container != nil {
-		dir = "/dev/shm" // every user of every image can write there
-	}
-	return append(slices.Clone(env), gocover.DirVariable+"="+dir)
-}
-
-func lookupEnv(env []string, name string) (value string, isSet bool) {
-	for _, entry := range env {
-		if value, ok := strings.CutPrefix(entry, name+"="); ok {
-			return value, true
-		}
-	}
-	return "", false
 }
 
 // stopInstrumented lets the instrumented processes of all nodes exit, and saves their coverage.
@@ -103,7 +81,7 @@ func (n *Node) stopInstrumented(ctx context.Context) (lacksCounters bool, err er
 		p.awaitExit(ctx)
 	}
 
-	notes := run.FS(filepath.Join(n.dir, notesDir)) // it also has the data of processes that exited earlier
+	notes := run.FS(filepath.Join(n.dir, sandbox.NotesDir)) // it also has the data of processes that exited earlier
 	lacksCounters = gocover.HasMetadata(notes) && gocover.CountExits(notes) == 0
 	err = n.sandbox.cluster.saveCoverage(notes)
 	for _, p := range processes {
@@ -157,7 +135,7 @@ func inspectInstrumentation(pid int) (p instrumentedProcess, isInstrumented bool
 	env := strings.Split(string(environ), "\x00")
 	if isOwnBinary(dir + "exe") {
 		p.stopSignal = gocover.ExitSignal
-		_, isInstrumented = lookupEnv(env, gocover.ExitVariable)
+		_, isInstrumented = sandbox.LookupEnv(env, gocover.ExitVariable)
 	} else {
 		isInstrumented = p.hasCoverage || builtWith("-race")
 	}
@@ -176,7 +154,7 @@ func isOwnBinary(path string) bool {
 
 // openCoverDir opens the process's GOCOVERDIR, whose path can be resolved only while the process runs.
 func (p *instrumentedProcess) openCoverDir(env []string) {
-	path, _ := lookupEnv(env, gocover.DirVariable)
+	path, _ := sandbox.LookupEnv(env, gocover.DirVariable)
 	base := "cwd"
 	if filepath.IsAbs(path) {
 		base = "root"

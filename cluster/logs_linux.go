@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/escape/secret"
 	"brownout/internal/run/nodelog"
 )
@@ -25,7 +26,8 @@ func (c *Cluster) flushLogs(ctx context.Context) {
 		defer done()
 		for _, n := range c.allNodes {
 			if n.Running() {
-				_ = n.sendRequest(ctx, "flush the logs", request{Verb: verbFlushLogs}) // the sandbox may be gone
+				// the sandbox may be gone
+				_ = n.sendRequest(ctx, "flush the logs", sandbox.Request{Verb: sandbox.VerbFlushLogs})
 			}
 		}
 	}()
@@ -70,5 +72,5 @@ func readLastLines(path string, lines int) string {
 		_, _ = f.Seek(-maxBytes, io.SeekEnd)
 	}
 	b, _ := io.ReadAll(io.LimitReader(f, maxBytes))
-	return lastLines(string(b), lines)
+	return sandbox.LastLines(string(b), lines)
 }

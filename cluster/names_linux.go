@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 
+	"brownout/cluster/internal/sandbox"
+	"brownout/cluster/network"
 	"brownout/internal/sys/nameserver"
 	"brownout/internal/sys/netns"
 )
@@ -88,7 +90,7 @@ func (n *Node) configureResolver() error {
 		if spec := n.sandbox.container; spec != nil {
 			// The first mount at path is the one that newContainerSpec added. A container keeps its image's
 			// nsswitch.conf.
-			i := slices.IndexFunc(spec.Mounts, func(m mountSpec) bool { return m.Target == path })
+			i := slices.IndexFunc(spec.Mounts, func(m sandbox.MountSpec) bool { return m.Target == path })
 			if i < 0 || path == "/etc/nsswitch.conf" {
 				continue
 			}
@@ -108,7 +110,7 @@ func (c *Cluster) dnsZone() (z nameserver.Zone) {
 		addrs := n.prefixesAfterChanges(n.publishedAddrChanges.Load())
 		z = append(z, hostLines(addrs[0].Addr(), addrs[1].Addr(), n.hostNames())...)
 	}
-	return append(z, hostLines(IP4(client), IP6(client), []string{ClientName})...)
+	return append(z, hostLines(network.IP4(client), network.IP6(client), []string{ClientName})...)
 }
 
 // UpdateHosts keeps a file with the content of [HostsFile] current until [Cluster.Down]. It writes in place, so that a
@@ -152,7 +154,7 @@ func (n *Node) publishAddresses() error {
 func (ns *nameService) close() error {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	closeAll(ns.hostsFiles...)
+	sandbox.CloseAll(ns.hostsFiles...)
 	var errs []error
 	for _, s := range ns.servers {
 		errs = append(errs, s.Close())

@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 
+	"brownout/cluster/network"
 	"brownout/internal/run"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
@@ -14,7 +15,7 @@ import (
 // makeSwitch creates the switch and the load generator's network namespace. The numbered nodes (n1, n2, ...) get the
 // first switch ports, and makeSwitch plugs the new namespace into the next port.
 func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
-	c.sw, err = NewSwitch(ctx, SwitchConfig{
+	c.sw, err = network.NewSwitch(ctx, network.SwitchConfig{
 		Run: c.owner.String(), Exe: c.cfg.Exe, Seed: c.cfg.Seed, MTU: c.cfg.MTU, Congestion: c.cfg.Congestion,
 		ProbeAddrs: c.cfg.NewAddresses,
 	})
@@ -32,7 +33,7 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 
 // newEmulatorMonitor returns a function that waits for the link emulator to exit. If that happens before the cluster
 // goes down, the function emits an event that reports a testbed failure.
-func (c *Cluster) newEmulatorMonitor(s *Switch) func() {
+func (c *Cluster) newEmulatorMonitor(s *network.Switch) func() {
 	return func() {
 		select {
 		case <-s.WireDone():
@@ -56,7 +57,7 @@ func (c *Cluster) closeSwitch() error {
 }
 
 // Switch returns the switch that connects the nodes and the client.
-func (c *Cluster) Switch() *Switch { return c.sw }
+func (c *Cluster) Switch() *network.Switch { return c.sw }
 
 // ClientNetNS returns the load generator's network namespace, which is open for the cluster's lifetime.
 func (c *Cluster) ClientNetNS() *os.File { return c.clientNS }
@@ -73,7 +74,7 @@ func (c *Cluster) Network() run.Network {
 	for _, p := range c.sw.Ports() {
 		n.Congestion = p.Congestion
 	}
-	n.Offloads, _ = link.EnabledOffloads(c.clientNS, eth0Name)
+	n.Offloads, _ = link.EnabledOffloads(c.clientNS, network.DeviceName)
 	_ = netns.Do(c.clientNS, func() error {
 		for _, name := range tcpSettings {
 			if b, err := os.ReadFile("/proc/sys/net/ipv4/" + name); err == nil {

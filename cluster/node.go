@@ -25,7 +25,7 @@ type Node struct {
 	dir              string // host directory with the node's logs and data
 	group            Group
 	allNodes         []*Node // the nodes of all groups, including this one
-	sandbox          sandbox
+	sandbox          sandboxState
 	numDedicatedCPUs int
 
 	instance Instance

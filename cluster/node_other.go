@@ -2,5 +2,5 @@
 
 package cluster
 
-// A sandbox is empty on this platform, because nodes run only on Linux.
-type sandbox struct{}
+// A sandboxState is empty on this platform, because nodes run only on Linux.
+type sandboxState struct{}

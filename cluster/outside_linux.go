@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"brownout/cluster/internal/sandbox"
 )
 
 // An OutsideFile is a file that a node writes outside its disk, where no disk fault reaches it.
@@ -56,19 +58,22 @@ func (n *Node) OutsideFiles() (files []OutsideFile) {
 func (n *Node) writableMounts() map[string]string {
 	c := n.sandbox.container
 	if c == nil {
-		return map[string]string{".": "/", "tmp": "/tmp", "var": "/var", "dev/shm": "/dev/shm", notesDir: "/notes"}
+		return map[string]string{
+			".": "/", "tmp": "/tmp", "var": "/var", "dev/shm": "/dev/shm",
+			sandbox.NotesDir: "/notes",
+		}
 	}
-	layer := containerRoot // without an overlay, the root is a copy of the image
+	layer := sandbox.ContainerRoot // without an overlay, the root is a copy of the image
 	switch n.sandbox.cluster.containerLayer() {
-	case overlayOnDisk:
-		layer = containerDir + "/upper"
-	case overlayInMemory:
-		layer = containerDir + "/memory/upper"
+	case sandbox.OverlayOnDisk:
+		layer = sandbox.ContainerDir + "/upper"
+	case sandbox.OverlayInMemory:
+		layer = sandbox.ContainerDir + "/memory/upper"
 	}
 	places := map[string]string{layer[1:]: "/"}
 	for _, m := range c.Mounts {
-		if (m.Kind == MountShared || m.Kind == MountBind) && !m.ReadOnly && !m.isOnDisk() {
-			places[filepath.Join(m.From[1:], m.Subpath)] = resolveInRoot(c.Root, m.Target)
+		if (m.Kind == MountShared || m.Kind == MountBind) && !m.ReadOnly && !m.IsOnDisk() {
+			places[filepath.Join(m.From[1:], m.Subpath)] = sandbox.ResolveInRoot(c.Root, m.Target)
 		}
 	}
 	return places
@@ -80,7 +85,7 @@ func walkMount(root *os.Root, top string, visit func(name string, st fs.FileInfo
 	var device uint64
 	var walk func(name string)
 	walk = func(name string) {
-		if name == "data" || name == privateDir[1:] {
+		if name == "data" || name == sandbox.PrivateDir[1:] {
 			return
 		}
 		st, err := root.Lstat(name)
@@ -149,7 +154,7 @@ func readFileHead(open func(string, int, fs.FileMode) (*os.File, error), name st
 type startupPeriod struct{ start, end time.Time }
 
 // setStarting records the beginning or the end of a period in which the node is starting up.
-func (b *sandbox) setStarting(starting bool) {
+func (b *sandboxState) setStarting(starting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch last := len(b.startupPeriods) - 1; {
@@ -167,7 +172,7 @@ func (b *sandbox) setStarting(starting bool) {
 
 // wasStarting reports whether the node was starting up at the given time. During startup, scripts write configuration
 // files and programs unpack files.
-func (b *sandbox) wasStarting(at time.Time) bool {
+func (b *sandboxState) wasStarting(at time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.ContainsFunc(b.startupPeriods, func(s startupPeriod) bool {

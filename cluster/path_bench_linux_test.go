@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cluster/network"
 	"brownout/internal/dev/needs"
 	"brownout/internal/sys/netns"
 	"brownout/internal/wire"
@@ -80,7 +81,7 @@ func BenchmarkPath(b *testing.B) {
 // startPathCluster starts one node with nginx and iperf3 for each path.
 func startPathCluster(b *testing.B) *Cluster {
 	needs.Host(b, needs.Root, needs.Program("nginx"), needs.Program("wrk"), needs.Program("iperf3"))
-	needs.Supported(b, ProbeWire(b.Context()))
+	needs.Supported(b, network.ProbeWire(b.Context()))
 	cfg, _ := testConfig(b, len(pathNames), shellTarget{
 		mainScript:  "iperf3 -s -D -I /tmp/iperf3.pid; PATH=$PATH:/usr/sbin exec nginx -e stderr -c /run/nginx.conf",
 		readyScript: "test -s /tmp/nginx.pid -a -s /tmp/iperf3.pid",
@@ -126,7 +127,8 @@ func measureGigabits(b *testing.B, c *Cluster, path int) float64 {
 			} `json:"sum_received"`
 		}
 	}
-	if err := json.Unmarshal(runAsClient(b, c, "iperf3", "-J", "-t1", "-c", IP4(path).String()), &report); err != nil {
+	if err := json.Unmarshal(runAsClient(b, c, "iperf3", "-J", "-t1", "-c", network.IP4(path).String()),
+		&report); err != nil {
 		b.Fatal(err)
 	}
 	return report.End.Received.BitsPerSecond / 1e9
@@ -137,7 +139,7 @@ func runWrk(b *testing.B, c *Cluster, path, connections int, label string) strin
 	out := runAsClient(b, c, "wrk", "--latency", "-d1s",
 		"-t", strconv.Itoa(min(connections, 2)),
 		"-c", strconv.Itoa(connections),
-		fmt.Sprintf("http://%s:8080/", IP4(path)))
+		fmt.Sprintf("http://%s:8080/", network.IP4(path)))
 
 	match := regexp.MustCompile(label + ` +(\S+)`).FindSubmatch(out)
 	if match == nil || regexp.MustCompile("Socket errors|Non-2xx").Match(out) {

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
@@ -192,6 +193,6 @@ func (n *Node) CPUs() []int { return slices.Clone(n.sandbox.cpus) }
 // SetCPUs changes [Node.CPUs] for the programs that the node starts from now on. Call it before any fault.
 func (n *Node) SetCPUs(ctx context.Context, cpus []int) error {
 	n.sandbox.cpus = slices.Clone(cpus)
-	_, err := n.sandbox.call(ctx, request{Verb: verbSetCPUs, CPUs: cpus})
+	_, err := n.sandbox.call(ctx, sandbox.Request{Verb: sandbox.VerbSetCPUs, CPUs: cpus})
 	return err
 }

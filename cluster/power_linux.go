@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"brownout/internal/sys/bpf"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/tcpdiag"
 )
@@ -27,7 +26,7 @@ func (n *Node) PowerOff() error {
 	if b.poweredOff {
 		return nil
 	}
-	if err := b.cluster.sw.setMuted(n.index, true); err != nil {
+	if err := b.cluster.sw.SetMuted(n.index, true); err != nil {
 		return fmt.Errorf("power off %s: %w", n.name, err)
 	}
 	b.cluster.proxies.stopAnsweringKeepalives(n.name)
@@ -54,7 +53,7 @@ func (n *Node) PowerOn() error {
 		err = nil
 	}
 	if err == nil {
-		err = b.cluster.sw.setMuted(n.index, false)
+		err = b.cluster.sw.SetMuted(n.index, false)
 	}
 	if err != nil {
 		return fmt.Errorf("power on %s: %w", n.name, err)
@@ -107,26 +106,6 @@ func (n *Node) resetClientConnections() {
 	}
 }
 
-// setMuted starts or stops dropping the frames that a port's namespace sends. The frames are dropped at that
-// namespace's own device, so the impairments between ports and the frames in transit are not affected. Without eBPF,
-// setMuted takes the port out of the bridge instead.
-func (s *Switch) setMuted(index int, on bool) error {
-	s.mu.Lock()
-	p := s.ports[index]
-	s.mu.Unlock()
-	switch {
-	case p == nil:
-		return fmt.Errorf("nothing is connected to port %d", index)
-	case s.steering == nil && on:
-		return s.conn.SetBridge(firstPortIndex+index, 0)
-	case s.steering == nil:
-		return s.conn.SetBridge(firstPortIndex+index, bridgeIndex)
-	case on:
-		return bpf.BlockEgress(p.conn, p.eth0Index, netns.ProbeMark)
-	}
-	return p.conn.DetachEgressProgram(p.eth0Index)
-}
-
 // DialNode opens a TCP connection from the clients' namespace, for a probe that verifies a fault. If the node at addr
 // reboots, the connection is closed, and a connection attempt in progress is repeated. Otherwise a probe that only
 // waits for a reply would never notice that the node has lost the connection.
@@ -167,7 +146,7 @@ func (c nodeConn) Close() error {
 }
 
 // contextUntilReboot returns a context that ends when the node is next powered on.
-func (b *sandbox) contextUntilReboot() context.Context {
+func (b *sandboxState) contextUntilReboot() context.Context {
 	b.powerMu.Lock()
 	defer b.powerMu.Unlock()
 	if b.bootCtx == nil {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cluster/network"
 	"brownout/internal/dev/needs"
 	"brownout/internal/sys/capture"
 	"brownout/internal/sys/netns"
@@ -54,14 +55,14 @@ func connectToNode(t *testing.T, c *Cluster, n *Node, ip netip.Addr) (client, no
 
 func TestLivePoweredOffNodeSendsNoPackets(t *testing.T) {
 	delay := wire.Impairment{Delay: 5 * time.Millisecond}
-	for name, prepare := range map[string]func(*testing.T, *Switch){
-		"healthy link": func(*testing.T, *Switch) {},
-		"wire": func(t *testing.T, s *Switch) {
-			needs.Supported(t, ProbeWire(t.Context()))
+	for name, prepare := range map[string]func(*testing.T, *network.Switch){
+		"healthy link": func(*testing.T, *network.Switch) {},
+		"wire": func(t *testing.T, s *network.Switch) {
+			needs.Supported(t, network.ProbeWire(t.Context()))
 			mustSucceed(t, s.Impair(t.Context(), 0, 1, delay))
 		},
-		"netem": func(t *testing.T, s *Switch) {
-			_, err := ProbeNetem(t.Context())
+		"netem": func(t *testing.T, s *network.Switch) {
+			_, err := network.ProbeNetem(t.Context())
 			needs.Supported(t, err)
 			mustSucceed(t, s.Emulate(t.Context(), 0, 1, delay))
 		},
@@ -72,7 +73,7 @@ func TestLivePoweredOffNodeSendsNoPackets(t *testing.T) {
 			prepare(t, c.sw)
 			impaired := [2]wire.Impairment{c.sw.Impairment(0, 1), c.sw.Emulated(0, 1)}
 			ips := []netip.Addr{n.IP4()}
-			if HasIP6() {
+			if network.HasIP6() {
 				ips = append(ips, n.IP6())
 			}
 			var clients, servers []net.Conn
@@ -80,7 +81,7 @@ func TestLivePoweredOffNodeSendsNoPackets(t *testing.T) {
 				client, server := connectToNode(t, c, n, ip)
 				clients, servers = append(clients, client), append(servers, server)
 			}
-			captured, err := capture.Open(c.ClientNetNS(), eth0Name)
+			captured, err := capture.Open(c.ClientNetNS(), network.DeviceName)
 			mustSucceed(t, err)
 			defer captured.Close()
 			fromNode := func() (frames int) {
@@ -147,7 +148,7 @@ func TestLivePoweredOffNodeSendsNoPackets(t *testing.T) {
 // A probe can connect while the node is powered off. Its connection must be closed when the node is powered on.
 func TestProbeConnectionIsClosedWhenNodeReboots(t *testing.T) {
 	c, n := startPlainNode(t)
-	needs.Supported(t, ProbeSwitch(t.Context()))
+	needs.Supported(t, network.ProbeSwitch(t.Context()))
 	l, err := netns.ListenProbe(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(n.IP4(), 0).String())
 	mustSucceed(t, err)
 	defer l.Close()

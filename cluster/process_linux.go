@@ -10,13 +10,14 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
 )
 
 // handleTargetExit handles the exit of the main process of the node's program. The node counts as running until its
 // last process is gone.
-func (n *Node) handleTargetExit(e exitInfo, cause string) {
+func (n *Node) handleTargetExit(e sandbox.ExitInfo, cause string) {
 	b := &n.sandbox
 	b.mu.Lock()
 	t := b.target
@@ -41,7 +42,7 @@ func (n *Node) handleTargetExit(e exitInfo, cause string) {
 	if n.handleExitWithSurvivors(t, e, cause) {
 		return
 	}
-	isCompletion := t.cmd.OneShot && e.shellExitCode() == 0
+	isCompletion := t.cmd.OneShot && e.ShellExitCode() == 0
 	isExplained := expect || isCompletion || t.outOfMemory
 	t.exitedTraced = !isExplained && n.tracerMayExplain(t, e)
 
@@ -83,7 +84,7 @@ func (n *Node) emitExit(t *targetProcess, cause string, expected, restarted bool
 		Traced: t.exitedTraced,
 	}
 	if t.exit.Signal != 0 {
-		d.Signal = signalName(t.exit.Signal)
+		d.Signal = sandbox.SignalName(t.exit.Signal)
 	}
 	e := run.Event{Type: run.NodeExited, Text: cause}
 	if !expected {
@@ -201,7 +202,7 @@ func (n *Node) execute(ctx context.Context, t *targetProcess) error {
 	replyCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startReplyTimeout, func() { cancel(context.Cause(ctx)) }) })()
-	r, err := b.call(replyCtx, request{Verb: verbStart, Run: &t.cmd, ClockOffset: offset})
+	r, err := b.call(replyCtx, sandbox.Request{Verb: sandbox.VerbStart, Run: &t.cmd, ClockOffset: offset})
 	if err != nil {
 		return err
 	}
@@ -253,7 +254,7 @@ func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
 	case <-t.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("kill %s: still running after %s: %w", n.name, signalName(sig), context.Cause(ctx))
+		return fmt.Errorf("kill %s: still running after %s: %w", n.name, sandbox.SignalName(sig), context.Cause(ctx))
 	}
 }
 
@@ -298,7 +299,7 @@ func (n *Node) sendSignal(ctx context.Context, t *targetProcess, sig syscall.Sig
 	if sig == syscall.SIGTERM {
 		sig = cmp.Or(t.cmd.StopSignal, sig)
 	}
-	_, err := b.call(ctx, request{Verb: verbSignal, Signal: sig})
+	_, err := b.call(ctx, sandbox.Request{Verb: sandbox.VerbSignal, Signal: sig})
 	if err != nil && err.Error() == syscall.ESRCH.Error() { // the target's first process has just exited
 		err = nil
 	}

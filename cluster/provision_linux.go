@@ -7,13 +7,17 @@ import (
 	"sync"
 	"syscall"
 
+	"brownout/cluster/internal/sandbox"
+	"brownout/cluster/network"
+	"brownout/internal/faultfs"
+	"brownout/internal/plan"
 	"brownout/internal/sys/cgroup"
 )
 
 // newSandboxSpec returns the description of n's sandbox. hosts is the content of the cluster's hosts file.
-func (c *Cluster) newSandboxSpec(n *Node, hosts string) sandboxSpec {
+func (c *Cluster) newSandboxSpec(n *Node, hosts string) sandbox.Spec {
 	f, isExternal := n.sandboxOptions()
-	s := sandboxSpec{
+	s := sandbox.Spec{
 		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, TrappedOps: c.cfg.Trap,
 		Pass: c.cfg.Passthrough && !c.cfg.NoFsyncFilter, ServesFsync: c.servesFsync(),
 		UseLoopDevice:  c.cfg.Loop,
@@ -55,7 +59,7 @@ func (c *Cluster) makeContainers() error {
 		names := extraHostsLines(f) + clusterHostsFile(c.allNodes, countNumberedNodes(c.cfg.Groups))
 		spec, err := newContainerSpec(f, cmp.Or(f.Hostname, n.name), names, c.cfg.Dir)
 		if err == nil {
-			err = spec.makeSharedMounts()
+			err = makeSharedMounts(spec)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
@@ -111,7 +115,7 @@ func (c *Cluster) makeCgroups() (err error) {
 		c.raisePriority()
 	}
 	for _, n := range c.allNodes {
-		n.sandbox.pendingReplies = map[int]chan response{}
+		n.sandbox.pendingReplies = map[int]chan sandbox.Response{}
 		if n.sandbox.cgroup, err = c.runCgroup.Child(n.name); err != nil {
 			return err
 		}
@@ -120,4 +124,42 @@ func (c *Cluster) makeCgroups() (err error) {
 		}
 	}
 	return nil
+}
+
+// clusterHostsFile returns the content of /etc/hosts for the sandboxes, which lists all nodes and the client.
+func clusterHostsFile(nodes []*Node, client int) string {
+	return string(appendHost(HostsFile(nodes), network.IP4(client), network.IP6(client), ClientName))
+}
+
+// Resources returns the resource limits that [Config.Resources] sets for the node.
+func (n *Node) Resources() plan.Resources {
+	if n.sandbox.cluster == nil {
+		return plan.Resources{}
+	}
+	return n.sandbox.cluster.cfg.Resources.Of(n.name, n.group.Name)
+}
+
+// Limits returns the resource limits that the node has while no fault is active. Each is the lower of its container's
+// limit and the limit in [Node.Resources].
+func (n *Node) Limits() Limits {
+	f, _ := n.sandboxOptions()
+	l := f.Limits
+	r := n.Resources()
+	l.CPUs = tighterLimit(l.CPUs, r.CPU/100)
+	l.MemoryBytes = tighterLimit(l.MemoryBytes, r.MemoryBytes)
+	return l
+}
+
+// tighterLimit returns the lower of two limits, where 0 means no limit.
+func tighterLimit[T int64 | float64](a, b T) T {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+// diskLimits returns the latency, IOPS and bandwidth limits that the node's disk has without faults.
+func (n *Node) diskLimits() faultfs.Volume {
+	r := n.Resources()
+	return faultfs.Volume{Latency: r.Latency, IOPS: r.IOPS, Bandwidth: r.Bandwidth}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
@@ -310,4 +311,73 @@ func (ps *proxies) close() error {
 		errs = append(errs, p.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// stopAnsweringKeepalives keeps the proxies from answering TCP keepalives in the name of a caller that has lost power.
+// A callee's data still passes, so that the caller can answer it with a reset after its reboot.
+func (ps *proxies) stopAnsweringKeepalives(caller string) {
+	for _, p := range ps.all() {
+		for _, conn := range p.CalleeConns(caller) {
+			dropBareACKs(conn)
+		}
+	}
+}
+
+// dropBareACKs makes a socket ignore the segments without data, FIN or RST. It does nothing to a closed socket.
+func dropBareACKs(conn *net.TCPConn) {
+	const headerLengthOffset, flagsOffset, fin, rst = 12, 13, 0x01, 0x04
+	filter := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: flagsOffset},
+		{Code: unix.BPF_JMP | unix.BPF_JSET | unix.BPF_K, K: fin | rst, Jt: 7},
+		{Code: unix.BPF_LD | unix.BPF_B | unix.BPF_ABS, K: headerLengthOffset},
+		{Code: unix.BPF_ALU | unix.BPF_RSH | unix.BPF_K, K: 4},
+		{Code: unix.BPF_ALU | unix.BPF_MUL | unix.BPF_K, K: 4},
+		{Code: unix.BPF_MISC | unix.BPF_TAX},
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_LEN},
+		{Code: unix.BPF_JMP | unix.BPF_JGT | unix.BPF_X, Jt: 1}, // the segment is longer than its header
+		{Code: unix.BPF_RET | unix.BPF_K, K: 0},
+		{Code: unix.BPF_RET | unix.BPF_K, K: math.MaxUint32},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			// Without the filter, the callee merely takes its caller for alive.
+			_ = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program)
+		})
+	}
+}
+
+// LongestWaits returns the longest time that a node has waited for a dropped reply to each call, in the order in which
+// the waits began. Times count from zero. anyWaiting reports whether a node still waits. The load's clients do not count.
+func (c *Cluster) LongestWaits(zero time.Time) (waits []run.Wait, anyWaiting bool) {
+	waits = []run.Wait{}
+	isFromNode := func(m httpproxy.Match) bool { return m.Caller != ClientName }
+	for n, p := range c.proxies.all() {
+		longest, waiting := p.LongestWaits()
+		anyWaiting = anyWaiting || slices.ContainsFunc(waiting, isFromNode)
+		for m, w := range longest {
+			if isFromNode(m) {
+				waits = append(waits, recordedWait(n.name, m, w, zero))
+			}
+		}
+	}
+	slices.SortFunc(waits, func(a, b run.Wait) int { return cmp.Compare(a.Since, b.Since) })
+	return waits, anyWaiting
+}
+
+// recordedWait converts the waits for one call, of which the first is the longest.
+func recordedWait(callee string, m httpproxy.Match, waits []httpproxy.Wait, zero time.Time) run.Wait {
+	offset := func(t time.Time) int64 { return int64(t.Sub(zero)) }
+	recorded := run.Wait{
+		From: m.Caller, To: callee, Port: m.Port, Method: m.Method, Path: m.Path,
+		Since: offset(waits[0].Since), Until: offset(waits[0].Until), CutShort: !waits[0].GaveUp,
+	}
+
+	for _, w := range waits[1:] {
+		if w.GaveUp {
+			recorded.Shorter = append(recorded.Shorter, run.Span{Start: offset(w.Since), End: offset(w.Until)})
+		}
+	}
+	return recorded
 }

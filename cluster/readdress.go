@@ -3,15 +3,12 @@ package cluster
 import (
 	"net/netip"
 	"slices"
+
+	"brownout/cluster/network"
 )
 
 // maxReservedAddresses is how many address changes a node can have before its first new address is reused.
 const maxReservedAddresses = 16
-
-// probeIP returns the address at which brownout's probes of network faults reach switch port i, in a cluster whose
-// nodes can change their addresses. The address belongs to no device, so programs do not find it. The range is reserved
-// for benchmarks (RFC 2544).
-func probeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)}) }
 
 // reserveAddresses reserves, for each node, the addresses that the node will get if its address changes. They are in
 // the same subnets as its initial addresses, and no two nodes ever share one. ports is the number of switch ports,
@@ -19,11 +16,11 @@ func probeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 0, byte
 func reserveAddresses(nodes []*Node, ports int) {
 	taken := map[netip.Addr]bool{}
 	for i := range ports {
-		taken[IP4(i)] = true
-		taken[IP6(i)] = true
+		taken[network.IP4(i)] = true
+		taken[network.IP6(i)] = true
 	}
 	for _, n := range nodes {
-		n.probeIP = probeIP(n.index)
+		n.probeIP = network.ProbeIP(n.index)
 		for _, addr := range n.Addrs() {
 			taken[addr] = true
 		}
@@ -56,10 +53,10 @@ func takeFreeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
 }
 
 // prefixesAfterChanges returns the addresses that the node has after the given number of address changes, in the order
-// of [portPrefixes].
+// of [network.PortPrefixes].
 func (n *Node) prefixesAfterChanges(changes int32) []netip.Prefix {
 	if changes == 0 {
-		return portPrefixes(n.index, n.instance)
+		return network.PortPrefixes(n.index, n.instance)
 	}
 	return n.reservedAddrs[int(changes-1)%len(n.reservedAddrs)]
 }

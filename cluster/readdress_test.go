@@ -3,6 +3,8 @@ package cluster
 import (
 	"net/netip"
 	"testing"
+
+	"brownout/cluster/network"
 )
 
 func TestReservedAddressesAreUniqueAndStayInTheirSubnets(t *testing.T) {
@@ -26,7 +28,7 @@ func TestReservedAddressesAreUniqueAndStayInTheirSubnets(t *testing.T) {
 			if got := len(nodes[0].reservedAddrs); got != tt.want {
 				t.Errorf("n1 can get %d addresses, want %d", got, tt.want)
 			}
-			owners := map[netip.Addr]string{IP4(tt.nodes): ClientName}
+			owners := map[netip.Addr]string{network.IP4(tt.nodes): ClientName}
 			for _, n := range nodes {
 				for _, addr := range n.ReservedAddrs() {
 					if owners[addr] != "" {

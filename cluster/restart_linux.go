@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/run"
 )
 
@@ -48,13 +49,13 @@ func (n *Node) command() Command {
 
 // nextRestartDelay returns the delay before the restart policy restarts a process that exited on its own after running
 // for uptime, and counts that restart. ok is false if the policy does not restart the process.
-func (t *targetProcess) nextRestartDelay(e exitInfo, uptime time.Duration) (wait time.Duration, ok bool) {
+func (t *targetProcess) nextRestartDelay(e sandbox.ExitInfo, uptime time.Duration) (wait time.Duration, ok bool) {
 	if uptime >= backoffResetUptime {
 		t.restarts = 0
 	}
 	switch c := t.cmd; {
-	case c.Restart != RestartAlways && (c.Restart != RestartOnFailure || e.shellExitCode() == 0),
-		c.OneShot && e.shellExitCode() == 0,
+	case c.Restart != RestartAlways && (c.Restart != RestartOnFailure || e.ShellExitCode() == 0),
+		c.OneShot && e.ShellExitCode() == 0,
 		c.MaxRestarts > 0 && t.restarts >= c.MaxRestarts:
 		return 0, false
 	}

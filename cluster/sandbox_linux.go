@@ -15,6 +15,9 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
@@ -23,8 +26,8 @@ import (
 	"brownout/internal/undo"
 )
 
-// A sandbox is the supervisor's record of a node: its init process and the state of its program.
-type sandbox struct {
+// A sandboxState is the supervisor's record of a node: its init process and the state of its program.
+type sandboxState struct {
 	blockDevice *blockDevice // the block device with the node's data; nil if the data is on the host's file system
 	cluster     *Cluster
 	cgroup      *cgroup.Group
@@ -37,7 +40,7 @@ type sandbox struct {
 	conn        *os.File
 	cpus        []int // the CPUs on which the node runs when no fault is active
 
-	container *containerSpec // nil if the node runs a program of the host
+	container *sandbox.ContainerSpec // nil if the node runs a program of the host
 	// prepareIncomplete is set if the last prepareDisk did not finish. It needs no lock, because starts never overlap.
 	prepareIncomplete bool
 
@@ -59,8 +62,8 @@ type sandbox struct {
 
 	mu             sync.Mutex
 	lastRequestSeq int
-	setupReply     chan response // receives the response to the setup request
-	pendingReplies map[int]chan response
+	setupReply     chan sandbox.Response // receives the response to the setup request
+	pendingReplies map[int]chan sandbox.Response
 	target         *targetProcess // the running process; nil if there is none
 	lastExited     *targetProcess // the process that exited most recently
 	startCount     int
@@ -82,11 +85,11 @@ type targetProcess struct {
 	exitedTraced bool
 
 	// The following fields change only while sandbox.mu is held.
-	exit                 exitInfo       // the latest exit
-	cause                string         // description of the latest exit
-	exitSignal           syscall.Signal // the latest signal that was sent to end the process, or 0
-	exitExpected         bool           // the exit was requested or is otherwise expected
-	exited               bool           // the target's first process has exited
+	exit                 sandbox.ExitInfo // the latest exit
+	cause                string           // description of the latest exit
+	exitSignal           syscall.Signal   // the latest signal that was sent to end the process, or 0
+	exitExpected         bool             // the exit was requested or is otherwise expected
+	exited               bool             // the target's first process has exited
 	startedAt            time.Time
 	oomKillsAtStart      uint64   // OOM kills in the node's cgroup before the latest start
 	logOffsets           [2]int64 // sizes of stderr.log and stdout.log at the latest start
@@ -122,7 +125,7 @@ func (n *Node) makeDirs(uid int) error {
 	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run directory must be readable without root
 		return err
 	}
-	for name, mode := range map[string]os.FileMode{"data": 0o700, notesDir: 0o755} {
+	for name, mode := range map[string]os.FileMode{"data": 0o700, sandbox.NotesDir: 0o755} {
 		dir := filepath.Join(n.dir, name)
 		if err := os.Mkdir(dir, mode); err != nil && !errors.Is(err, os.ErrExist) {
 			return err
@@ -134,13 +137,9 @@ func (n *Node) makeDirs(uid int) error {
 	return nil
 }
 
-// notesDir is the subdirectory of a node's directory in which the target can leave files other than its data. It is
-// mounted at /notes in the sandbox, and no fault affects it.
-const notesDir = "notes"
-
 // startInit starts the sandbox's init process in new namespaces, and sends it the request to build the sandbox. It does
 // not wait for the response.
-func (n *Node) startInit(s sandboxSpec) error {
+func (n *Node) startInit(s sandbox.Spec) error {
 	b := &n.sandbox
 	parentEnd, childEnd, err := socketPair(n.name)
 	if err != nil {
@@ -169,12 +168,12 @@ func (n *Node) startInit(s sandboxSpec) error {
 	if err != nil {
 		return err
 	}
-	defer closeAll(append(tasksFiles, cgroupDir)...)
+	defer sandbox.CloseAll(append(tasksFiles, cgroupDir)...)
 	procs, err := b.cgroup.ProcsFiles()
 	if err != nil {
 		return err
 	}
-	defer closeAll(procs...)
+	defer sandbox.CloseAll(procs...)
 	s.NumTasksFiles = len(tasksFiles)
 	s.NumProcsFiles = len(procs)
 	s.HasCgroupV2Dir = cgroupDir != nil
@@ -191,9 +190,9 @@ func (n *Node) startInit(s sandboxSpec) error {
 	defer exe.Close()
 	// The setup request waits in the socket's buffer until init reads it.
 	b.lastRequestSeq = 1
-	b.setupReply = make(chan response, 1)
+	b.setupReply = make(chan sandbox.Response, 1)
 	b.pendingReplies[b.lastRequestSeq] = b.setupReply
-	if err := b.send(request{Seq: b.lastRequestSeq, Verb: verbSetup, Setup: &s}); err != nil {
+	if err := b.send(sandbox.Request{Seq: b.lastRequestSeq, Verb: sandbox.VerbSetup, Setup: &s}); err != nil {
 		return err
 	}
 	b.init = exec.Command(b.cluster.cfg.Exe, "_init", n.name)
@@ -222,17 +221,8 @@ func (n *Node) startInit(s sandboxSpec) error {
 	return err
 }
 
-// closeAll closes the files that are not nil, and ignores errors.
-func closeAll(fs ...*os.File) {
-	for _, f := range fs {
-		if f != nil {
-			f.Close()
-		}
-	}
-}
-
 // send writes a request to init without waiting for the response, which [Node.readResponses] delivers.
-func (b *sandbox) send(req request) error {
+func (b *sandboxState) send(req sandbox.Request) error {
 	if err := b.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)); err != nil {
 		return err
 	}
@@ -240,8 +230,8 @@ func (b *sandbox) send(req request) error {
 }
 
 // call sends a request to the sandbox's init process and waits for its response.
-func (b *sandbox) call(ctx context.Context, req request) (response, error) {
-	reply := make(chan response, 1)
+func (b *sandboxState) call(ctx context.Context, req sandbox.Request) (sandbox.Response, error) {
+	reply := make(chan sandbox.Response, 1)
 	b.mu.Lock()
 	b.lastRequestSeq++
 	req.Seq = b.lastRequestSeq
@@ -254,14 +244,14 @@ func (b *sandbox) call(ctx context.Context, req request) (response, error) {
 		b.mu.Unlock()
 	}()
 	if err != nil {
-		return response{}, fmt.Errorf("%s: %w", req.Verb, err)
+		return sandbox.Response{}, fmt.Errorf("%s: %w", req.Verb, err)
 	}
 	return b.awaitResponse(ctx, req.Verb, reply)
 }
 
 // sendRequest sends the sandbox's init process a request that has no result, and waits for it to complete. action
 // describes the request in the error.
-func (n *Node) sendRequest(ctx context.Context, action string, req request) error {
+func (n *Node) sendRequest(ctx context.Context, action string, req sandbox.Request) error {
 	if _, err := n.sandbox.call(ctx, req); err != nil {
 		return fmt.Errorf("%s of %s: %w", action, n.name, err)
 	}
@@ -269,7 +259,9 @@ func (n *Node) sendRequest(ctx context.Context, action string, req request) erro
 }
 
 // awaitResponse waits for the response to a request that was already sent.
-func (b *sandbox) awaitResponse(ctx context.Context, what verb, reply <-chan response) (response, error) {
+func (b *sandboxState) awaitResponse(
+	ctx context.Context, what sandbox.Verb, reply <-chan sandbox.Response,
+) (sandbox.Response, error) {
 	select {
 	case r := <-reply:
 		if r.Error != "" {
@@ -284,9 +276,9 @@ func (b *sandbox) awaitResponse(ctx context.Context, what verb, reply <-chan res
 			}
 		default:
 		}
-		return response{}, fmt.Errorf("%s: the sandbox exited: %s", what, exitText(b.initErr))
+		return sandbox.Response{}, fmt.Errorf("%s: the sandbox exited: %s", what, exitText(b.initErr))
 	case <-ctx.Done():
-		return response{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
+		return sandbox.Response{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	}
 }
 
@@ -302,7 +294,7 @@ func (n *Node) readResponses() {
 	b := &n.sandbox
 	dec := json.NewDecoder(b.conn)
 	for {
-		var r response
+		var r sandbox.Response
 		if err := dec.Decode(&r); err != nil {
 			return
 		}
@@ -338,7 +330,7 @@ func (n *Node) readResponses() {
 func (n *Node) handleInitExit() {
 	b := &n.sandbox
 	if b.cluster.isGoingDown() {
-		n.handleTargetExit(exitInfo{Signal: syscall.SIGKILL}, "the cluster went down")
+		n.handleTargetExit(sandbox.ExitInfo{Signal: syscall.SIGKILL}, "the cluster went down")
 		return
 	}
 	text := fmt.Sprintf("%s: its init process exited: %s", n.name, exitText(b.initErr))
@@ -347,7 +339,7 @@ func (n *Node) handleInitExit() {
 	}
 	n.emit(run.Event{Type: run.TestbedFailed, Text: text})
 	b.cluster.recordFailure(errors.New(text))
-	n.handleTargetExit(exitInfo{Signal: syscall.SIGKILL}, "its sandbox exited")
+	n.handleTargetExit(sandbox.ExitInfo{Signal: syscall.SIGKILL}, "its sandbox exited")
 }
 
 func (n *Node) emit(e run.Event) {
@@ -417,4 +409,35 @@ func (p *parentThread) start(cmd *exec.Cmd) error {
 func (p *parentThread) stop() {
 	close(p.calls)
 	<-p.done
+}
+
+// detachedMount returns a read-only mount of path that is not attached anywhere, for a child process to attach.
+func detachedMount(path string) (*os.File, error) {
+	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("detach a mount of %s: %w", path, err)
+	}
+	// Under systemd the clone is a peer of the host's mount. Make it private, so that mounts on top of it do not
+	// propagate to the host.
+	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID, Propagation: unix.MS_PRIVATE}
+	if err := unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH, &attr); err != nil && !errors.Is(err, unix.ENOSYS) {
+		unix.Close(fd)
+		return nil, fmt.Errorf("make the mount of %s read-only: %w", path, err)
+	}
+	return os.NewFile(uintptr(fd), path), nil
+}
+
+// socketPair returns two connected stream sockets, both closed on exec. The
+// first is for this process and non-blocking, the second for a child.
+func socketPair(name string) (parentEnd, childEnd *os.File, err error) {
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, nil, fmt.Errorf("make socket pair: %w", err)
+	}
+	if err := syscall.SetNonblock(fds[0], true); err != nil {
+		syscall.Close(fds[0])
+		syscall.Close(fds[1])
+		return nil, nil, fmt.Errorf("make socket pair: %w", err)
+	}
+	return os.NewFile(uintptr(fds[0]), name), os.NewFile(uintptr(fds[1]), name), nil
 }

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/plan"
 )
 
@@ -111,14 +112,15 @@ func (c *Cluster) stopNodesInReverseOrder(ctx context.Context) error {
 // filesOutsideDisks returns all files that the nodes may have created outside their disks, as sorted NODE:PATH strings.
 func (c *Cluster) filesOutsideDisks() (files []string) {
 	layer := c.containerLayer()
-	inOverlay := layer == overlayOnDisk || layer == overlayInMemory // an overlay's upper directory holds all changes
+	// an overlay's upper directory holds all changes
+	inOverlay := layer == sandbox.OverlayOnDisk || layer == sandbox.OverlayInMemory
 	for _, n := range c.allNodes {
 		f, _ := n.sandboxOptions()
-		skipped := append([]string{containerDir + "/work", containerDir + "/memory/work"}, f.Show...)
+		skipped := append([]string{sandbox.ContainerDir + "/work", sandbox.ContainerDir + "/memory/work"}, f.Show...)
 		if inOverlay {
-			skipped = append(skipped, containerRoot)
+			skipped = append(skipped, sandbox.ContainerRoot)
 		}
-		for _, top := range []string{"/run", "/tmp", "/var", "/dev/shm", containerDir} {
+		for _, top := range []string{"/run", "/tmp", "/var", "/dev/shm", sandbox.ContainerDir} {
 			_ = filepath.WalkDir(n.Root()+top, func(path string, e fs.DirEntry, err error) error {
 				path = strings.TrimPrefix(path, n.Root())
 				switch {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"brownout/cluster/internal/sandbox"
 )
 
 // KeepSurvivors lets the node's remaining processes (the survivors) keep running if its main process exits, and records
@@ -41,7 +43,7 @@ const survivorPollInterval = 10 * time.Millisecond
 
 // handleExitWithSurvivors handles an exit of the node's main process after which its other processes may keep running;
 // see [Node.KeepSurvivors]. It returns false, and does nothing, for any other exit.
-func (n *Node) handleExitWithSurvivors(t *targetProcess, e exitInfo, cause string) bool {
+func (n *Node) handleExitWithSurvivors(t *targetProcess, e sandbox.ExitInfo, cause string) bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	kept := t.keepSurvivorsRefs > 0

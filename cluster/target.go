@@ -5,26 +5,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"syscall"
 	"time"
 )
-
-// A Command describes a program to run in a node's sandbox.
-type Command struct {
-	Argv []string // Argv[0] is a path inside the sandbox; "/bin/brownout" is this binary
-	Env  []string
-	// Files are written before each start, owned by the node's user. Keys are paths relative to the sandbox's root.
-	Files map[string][]byte
-	// Init is a command that runs before Argv whenever the node's disk is empty, with the same Env and Files. Its
-	// writes are made durable.
-	Init []string
-
-	Restart      RestartPolicy
-	MaxRestarts  int            // maximum number of consecutive restarts by the policy; 0 means no limit
-	RestartDelay time.Duration  // fixed pause before a restart by the policy; 0 selects exponential backoff
-	OneShot      bool           // set if the program is meant to finish with exit code 0; see [Node.Completed]
-	StopSignal   syscall.Signal // signal that [Node.Terminate] sends first; default SIGTERM
-}
 
 // A Status is the state that a node reports at one instant.
 type Status struct {

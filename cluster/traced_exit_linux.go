@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
 	"brownout/internal/sys/proc"
@@ -23,14 +24,14 @@ type tracedPeriod struct {
 func (p tracedPeriod) covers(t time.Time) bool { return p.isActive || t.Before(p.end) }
 
 // isDelayed reports whether a function of the node is delayed, or was until a moment ago.
-func (b *sandbox) isDelayed() bool {
+func (b *sandboxState) isDelayed() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.traced.covers(time.Now().Add(-detachGracePeriod))
 }
 
 // setTraced records that the tracer is about to attach for a delay, or that the last delay has ended.
-func (b *sandbox) setTraced(isActive bool) {
+func (b *sandboxState) setTraced(isActive bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.traced.isActive {
@@ -41,7 +42,7 @@ func (b *sandbox) setTraced(isActive bool) {
 
 // tracerMayExplain reports whether there is evidence that the tracer has caused e, an exit of t that has just happened.
 // Damage can show long after the detach.
-func (n *Node) tracerMayExplain(t *targetProcess, e exitInfo) bool {
+func (n *Node) tracerMayExplain(t *targetProcess, e sandbox.ExitInfo) bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	period, started, logOffsets := b.traced, t.startedAt, t.logOffsets
@@ -50,7 +51,7 @@ func (n *Node) tracerMayExplain(t *targetProcess, e exitInfo) bool {
 	if !period.covers(started) {
 		return false
 	}
-	hitStrayTrap := e.shellExitCode() == 128+int(syscall.SIGTRAP)
+	hitStrayTrap := e.ShellExitCode() == 128+int(syscall.SIGTRAP)
 	wasInterrupted := b.isDelayed() && nodelog.MentionsEINTR(n.LogTail(3))
 	return hitStrayTrap || wasInterrupted || n.log().ShowsTracerDamage(logOffsets)
 }
@@ -61,7 +62,8 @@ func (n *Node) recordWorkerCrash(sig syscall.Signal) {
 	if sig == syscall.SIGTRAP {
 		kind = run.TracedCrashNote
 	}
-	n.emit(run.Event{Type: run.Note, Kind: kind, Text: "a process of " + n.name + " was killed by " + signalName(sig)})
+	n.emit(run.Event{Type: run.Note, Kind: kind, Text: "a process of " + n.name + " was killed by " +
+		sandbox.SignalName(sig)})
 }
 
 // watchTracedWorkers records it if one of the node's present child processes ends in a crash of the Go runtime. The

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/tracer"
@@ -17,22 +18,27 @@ func TestTracerExplainsAnExitOnlyWithEvidence(t *testing.T) {
 	active, ended := tracedPeriod{isActive: true}, tracedPeriod{end: time.Now().Add(-time.Hour)}
 	for _, tt := range []struct {
 		period tracedPeriod
-		exit   exitInfo
+		exit   sandbox.ExitInfo
 		log    string
 		want   bool
 	}{
-		{tracedPeriod{}, exitInfo{Signal: syscall.SIGTRAP}, "", false},
-		{ended, exitInfo{Signal: syscall.SIGTRAP}, "", true},
-		{active, exitInfo{Code: 133}, "", true},
-		{ended, exitInfo{Code: 2}, "fatal error: found bad pointer in Go heap", true},
-		{ended, exitInfo{Code: 2}, "SIGTRAP: trace trap", true},
-		{active, exitInfo{Code: 1}, "epoll_wait: Interrupted system call", true},
-		{ended, exitInfo{Code: 1}, "epoll_wait: Interrupted system call", false},
-		{active, exitInfo{Code: 1}, "", false},
-		{active, exitInfo{Signal: syscall.SIGABRT}, "Assertion `n > 0' failed.", false},
-		{active, exitInfo{Signal: syscall.SIGSEGV}, "", false},
-		{active, exitInfo{Code: 2}, "panic: runtime error\n[signal SIGSEGV: segmentation violation code=0x1]", false},
-		{active, exitInfo{Code: 2}, "fatal error: concurrent map writes\nruntime.entersyscallblock()", false},
+		{tracedPeriod{}, sandbox.ExitInfo{Signal: syscall.SIGTRAP}, "", false},
+		{ended, sandbox.ExitInfo{Signal: syscall.SIGTRAP}, "", true},
+		{active, sandbox.ExitInfo{Code: 133}, "", true},
+		{ended, sandbox.ExitInfo{Code: 2}, "fatal error: found bad pointer in Go heap", true},
+		{ended, sandbox.ExitInfo{Code: 2}, "SIGTRAP: trace trap", true},
+		{active, sandbox.ExitInfo{Code: 1}, "epoll_wait: Interrupted system call", true},
+		{ended, sandbox.ExitInfo{Code: 1}, "epoll_wait: Interrupted system call", false},
+		{active, sandbox.ExitInfo{Code: 1}, "", false},
+		{active, sandbox.ExitInfo{Signal: syscall.SIGABRT}, "Assertion `n > 0' failed.", false},
+		{active, sandbox.ExitInfo{Signal: syscall.SIGSEGV}, "", false},
+		{
+			active,
+			sandbox.ExitInfo{Code: 2},
+			"panic: runtime error\n[signal SIGSEGV: segmentation violation code=0x1]",
+			false,
+		},
+		{active, sandbox.ExitInfo{Code: 2}, "fatal error: concurrent map writes\nruntime.entersyscallblock()", false},
 	} {
 		n := &Node{dir: t.TempDir()}
 		n.sandbox.traced = tt.period

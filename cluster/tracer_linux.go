@@ -1,129 +1,16 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
-	"os"
-	"os/exec"
-	"syscall"
+	"slices"
+	"strings"
 
+	"brownout/cluster/internal/sandbox"
 	"brownout/internal/sys/proc"
 	"brownout/internal/sys/sched"
 	"brownout/internal/sys/tracer"
 )
-
-// tracerFlag makes "brownout _init" run the tracer.
-const tracerFlag = "--tracer"
-
-// A nodeTracer is the init process's handle to the tracer, the helper process that skews the wall clock of the node's
-// processes and delays their functions. The tracer starts on first use. It runs in the sandbox's PID namespace, so it
-// can reach no other process and dies with the sandbox.
-type nodeTracer struct {
-	conn            *tracer.Tracer
-	pid             int
-	skewsClock      bool
-	delaysCode      bool
-	lastRequestDone chan struct{} // closed when the tracer has completed the latest request
-}
-
-// sendTraceRequest passes a request to the tracer, and starts that process if necessary. It does not wait for the
-// reply. Requests keep their order.
-func (in *initProcess) sendTraceRequest(msg request) error {
-	t := &in.tracer
-	reportCrash := func(sig syscall.Signal) { in.traceReplies <- response{WorkerCrash: sig} }
-	if err := t.start(reportCrash); err != nil {
-		return err
-	}
-	req := *msg.Trace
-	if req.StatsOf == "" { // no call is released while the tracer searches for threads
-		if err := in.addProcesses(&req); err != nil {
-			return err
-		}
-	}
-
-	if req.Skew != nil {
-		t.skewsClock = !req.Skew.None()
-	}
-	if req.Delays != nil {
-		t.delaysCode = len(req.Delays.Active) > 0
-	}
-	t.enqueue(req, func(reply tracer.Reply, err error) {
-		r := response{Seq: msg.Seq, Trace: reply, TracerPID: t.pid}
-		if err != nil {
-			r.Error = err.Error()
-		}
-		in.traceReplies <- r
-	})
-	return errResponseDeferred
-}
-
-// addProcesses adds the node's program and commands to a request.
-func (in *initProcess) addProcesses(req *tracer.Request) error {
-	children, err := proc.Children(os.Getpid())
-	for _, pid := range children {
-		if in.jobs[pid] != nil {
-			req.Commands = append(req.Commands, pid)
-		} else if pid != in.tracer.pid && !in.sidecars[pid] {
-			req.Roots = append(req.Roots, pid)
-		}
-	}
-	return err
-}
-
-// start starts the tracer, unless it is running.
-func (t *nodeTracer) start(onCrash func(syscall.Signal)) (err error) {
-	if t.conn != nil {
-		return nil
-	}
-	cmd := &exec.Cmd{
-		Path: selfPath, Args: []string{"brownout", "_init", tracerFlag}, Dir: "/", Stderr: os.Stderr,
-		SysProcAttr: &syscall.SysProcAttr{Setsid: true},
-	}
-	t.conn, err = tracer.Start(cmd, onCrash)
-	if err == nil {
-		t.pid = cmd.Process.Pid
-	}
-	return err
-}
-
-// enqueue sends req to the tracer after all earlier requests, and passes the result to onDone. It does not block.
-func (t *nodeTracer) enqueue(req tracer.Request, onDone func(tracer.Reply, error)) {
-	previous := t.lastRequestDone
-	done := make(chan struct{})
-	t.lastRequestDone = done
-	go func() {
-		if previous != nil {
-			<-previous
-		}
-		reply, err := t.conn.Do(req)
-		close(done)
-		onDone(reply, err)
-	}()
-}
-
-// mustTrace reports whether the process that a verb starts must be traced from its first instruction.
-func (t *nodeTracer) mustTrace(v verb) bool {
-	return (t.skewsClock && v != verbStartSidecar) || (t.delaysCode && v == verbStart)
-}
-
-// releaseLauncher sends a launcher process the command that it is waiting for. If necessary, the tracer attaches to the
-// launcher first.
-func (in *initProcess) releaseLauncher(pid int, v verb, l launchSpec, pipe *os.File) {
-	if pid == 0 || !in.tracer.mustTrace(v) {
-		go l.send(pipe)
-		return
-	}
-
-	req := tracer.Request{Commands: []int{pid}}
-	if v == verbStart {
-		req = tracer.Request{Roots: []int{pid}}
-	}
-	in.tracer.enqueue(req, func(_ tracer.Reply, err error) {
-		if err != nil { // only log the error: the probe that verifies the fault also reports this failure
-			fmt.Fprintln(os.Stderr, "init: trace a new process:", err)
-		}
-		l.send(pipe)
-	})
-}
 
 // TracerPid returns the host PID of the process that skews the node's clock and delays its functions, or 0 if the node
 // has not needed one.
@@ -142,4 +29,59 @@ func (n *Node) findTracer(innerPID int) {
 			sched.AdmitProcess(pid)
 		}
 	}
+}
+
+// ProbeCodeDelays returns an error that matches [errors.ErrUnsupported] if [Node.SetCodeDelays] cannot work here.
+func ProbeCodeDelays(ctx context.Context) error {
+	return tracer.ProbeDelay(ctx, "/proc/self/exe", "_init", sandbox.TracerFlag)
+}
+
+// SetCodeDelays replaces the delays of functions in the node's program. They also apply after a restart, but not to
+// one-off commands.
+func (n *Node) SetCodeDelays(ctx context.Context, delays tracer.Delays) error {
+	attaches := len(delays.Active) > 0
+	if attaches {
+		n.sandbox.setTraced(true)
+	}
+	n.watchTracedWorkers()
+
+	err := n.sendRequest(ctx, "delay the functions",
+		sandbox.Request{Verb: sandbox.VerbTrace, Trace: &tracer.Request{Delays: &delays}})
+	if err == nil && !attaches {
+		n.sandbox.setTraced(false)
+	}
+	return err
+}
+
+// CodeDelayStats returns what the node's delays with the given counter have done so far.
+func (n *Node) CodeDelayStats(ctx context.Context, counter string) (tracer.Stats, error) {
+	r, err := n.sandbox.call(ctx, sandbox.Request{Verb: sandbox.VerbTrace, Trace: &tracer.Request{StatsOf: counter}})
+	return r.Trace.Stats, err
+}
+
+// ProgramPids is like [Node.Pids], but leaves out the processes that still run brownout's code to launch a command.
+func (n *Node) ProgramPids() ([]int, error) {
+	pids, err := n.Pids()
+	return slices.DeleteFunc(pids, func(pid int) bool {
+		argv, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // empty during an exec or an exit
+		return len(argv) == 0 || string(argv) == strings.Join(sandbox.LauncherArgv, "\x00")+"\x00"
+	}), err
+}
+
+// ProbeWallClock returns an error that matches [errors.ErrUnsupported] if [Node.SkewWallClock] cannot work here.
+func ProbeWallClock(ctx context.Context) error {
+	return tracer.ProbeSkew(ctx, "/proc/self/exe", "_init", sandbox.TracerFlag)
+}
+
+// SkewWallClock sets the time of day of the node's processes and commands, including those that start later.
+func (n *Node) SkewWallClock(ctx context.Context, s tracer.Skew) error {
+	req := &tracer.Request{Skew: &s, Restore: tracer.CanRestoreVDSO()}
+	return n.sendRequest(ctx, "skew the wall clock", sandbox.Request{Verb: sandbox.VerbTrace, Trace: req})
+}
+
+// ReadWallClock makes each of the node's processes read the time of day, and returns the readings.
+func (n *Node) ReadWallClock(ctx context.Context) ([]tracer.Reading, error) {
+	req := &tracer.Request{Read: true, Restore: tracer.CanRestoreVDSO()}
+	r, err := n.sandbox.call(ctx, sandbox.Request{Verb: sandbox.VerbTrace, Trace: req})
+	return r.Trace.Readings, err
 }

@@ -27,7 +27,8 @@ var kernelSuites = []suite{
 	{pkg: module + "internal/sys/dm", run: "."},
 	{pkg: module + "internal/sys/tracepoint", run: "Verifier"},
 	{pkg: module + "internal/sys/tracer", run: "HeldGoroutinesSurvive"},
-	{pkg: module + "cluster", run: "HasItsOwnNamespaces|KilledNode|GSOSegments|SeesItsOwnCgroup"},
+	{pkg: module + "cluster", run: "HasItsOwnNamespaces|KilledNode|SeesItsOwnCgroup"},
+	{pkg: module + "cluster/network", run: "GSOSegments"},
 }
 
 // providerGroups are the groups of fault providers to test. "cpu" and "pin" are left out: CPU burners keep the probe
