@@ -5,22 +5,23 @@ import (
 	"errors"
 	"io/fs"
 
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 )
 
 // ForEachBackgroundOp calls visit for each operation of a run's watchers, lease holders and consumers, and for each
 // latency that the run's checker derives, such as delivery. visit must not retain the operation.
 func ForEachBackgroundOp(ctx context.Context, fsys fs.FS, visit func(*history.Op)) error {
-	rec := &record{fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{}}
-	err := rec.read()
+	rec := &record.Record{Fsys: fsys, MeasuredOps: &history.Table{}, BackgroundOps: &history.Table{}}
+	err := readRecord(rec)
 	if err == nil {
-		_, err = rec.runChecks(ctx, Options{})
+		_, err = runChecks(ctx, rec, Options{})
 	}
-	for o := range rec.backgroundOps.All() {
+	for o := range rec.BackgroundOps.All() {
 		visit(o)
 	}
-	if rec.checker != nil {
-		rec.checker.Close()
+	if rec.Checker != nil {
+		rec.Checker.Close()
 	}
-	return errors.Join(err, rec.measuredOps.Close(), rec.backgroundOps.Close())
+	return errors.Join(err, rec.MeasuredOps.Close(), rec.BackgroundOps.Close())
 }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -17,66 +19,61 @@ import (
 
 // readStoreAndNodeFailures records in rec whether the store failed to start or recover, and which nodes exited
 // unexpectedly.
-func (rec *record) readStoreAndNodeFailures(fsys fs.FS) {
+func readStoreAndNodeFailures(rec *record.Record, fsys fs.FS) {
 	var exits, tracedExits []run.Event
-	for _, e := range rec.events {
+	for _, e := range rec.Events {
 		switch {
-		case e.Type == run.NodeExited && isTracedCrash(e):
+		case e.Type == run.NodeExited && record.IsTracedCrash(e):
 			tracedExits = append(tracedExits, e)
-		case e.Type == run.NodeExited && isUnexpectedExit(e):
+		case e.Type == run.NodeExited && record.IsUnexpectedExit(e):
 			exits = append(exits, e)
 		case e.Type == run.TestbedFailed && e.Kind == run.LegacyUnsettledKind:
-			rec.testbed.storeFailure = rec.convertLegacyFailure(fsys, e)
+			rec.Testbed.StoreFailure = convertLegacyFailure(rec, fsys, e)
 		}
 	}
 
 	for _, e := range slices.Concat(exits, tracedExits) { // the verdict names the first node
-		if rec.isFailedNode(e.Node) {
+		if isFailedNode(rec, e.Node) {
 			continue
 		}
 		d, _ := run.Unpack[run.ExitData](e) // the data was validated above
 		node := nodelog.NewLog(fsys, e.Node).DescribeExitedNode(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
 		node.Exited = e.T
 		node.Traced = d.Traced
-		rec.failedNodes = append(rec.failedNodes, node)
+		rec.FailedNodes = append(rec.FailedNodes, node)
 	}
-	rec.addNodeOfTracedCrash(fsys)
+	addNodeOfTracedCrash(rec, fsys)
 }
 
 // confirmStoreFailure discards the recorded store failure unless it is a failure to start or recover; see
-// [record.isRecoveryFailure]. Otherwise it adds the failure's nodes to rec.failedNodes.
-func (rec *record) confirmStoreFailure(faults []run.Fault) {
-	f := rec.testbed.storeFailure
-	if f == nil || !rec.isRecoveryFailure(f.Stage, faults) {
-		rec.testbed.storeFailure = nil
+// [isRecoveryFailure]. Otherwise it adds the failure's nodes to rec.FailedNodes.
+func confirmStoreFailure(rec *record.Record, faults []run.Fault) {
+	f := rec.Testbed.StoreFailure
+	if f == nil || !isRecoveryFailure(rec, f.Stage, faults) {
+		rec.Testbed.StoreFailure = nil
 		return
 	}
 	for _, n := range f.Nodes {
-		if !rec.isFailedNode(n.Node) {
-			rec.failedNodes = append(rec.failedNodes, n)
+		if !isFailedNode(rec, n.Node) {
+			rec.FailedNodes = append(rec.FailedNodes, n)
 		}
 	}
 }
 
-func (rec *record) isFailedNode(node string) bool {
-	return slices.ContainsFunc(rec.failedNodes, func(n run.FailedNode) bool { return n.Node == node })
-}
-
-func isUnexpectedExit(e run.Event) bool {
-	d, err := run.Unpack[run.ExitData](e)
-	return err == nil && !d.Expected
+func isFailedNode(rec *record.Record, node string) bool {
+	return slices.ContainsFunc(rec.FailedNodes, func(n run.FailedNode) bool { return n.Node == node })
 }
 
 // convertLegacyFailure converts the event that older runs record for a store that did not recover. Those runs did not
 // measure the host during the wait, so the measurements from the end of the load are used instead.
-func (rec *record) convertLegacyFailure(fsys fs.FS, e run.Event) *run.FailureData {
-	d := &run.FailureData{Span: run.Span{Start: rec.loadEnd(), End: e.T}, Stage: run.StageReady}
-	d.CPUWait = maxCPUWaitShare(fsys, rec.loadEnd()-int64(hangThreshold))
-	if hosts := rec.testbed.hostPhases; len(hosts) > 0 {
+func convertLegacyFailure(rec *record.Record, fsys fs.FS, e run.Event) *run.FailureData {
+	d := &run.FailureData{Span: run.Span{Start: rec.LoadEnd(), End: e.T}, Stage: run.StageReady}
+	d.CPUWait = maxCPUWaitShare(fsys, rec.LoadEnd()-int64(progress.HangThreshold))
+	if hosts := rec.Testbed.HostPhases; len(hosts) > 0 {
 		h := hosts[len(hosts)-1]
-		d.ForeignCPU = valueOrZero(h.ForeignCPU)
-		d.StolenCPU = valueOrZero(h.StolenCPU)
-		d.DiskStalled = valueOrZero(h.DiskStalled)
+		d.ForeignCPU = record.ValueOrZero(h.ForeignCPU)
+		d.StolenCPU = record.ValueOrZero(h.StolenCPU)
+		d.DiskStalled = record.ValueOrZero(h.DiskStalled)
 	}
 	if e.Node != "" {
 		d.Nodes = []run.FailedNode{nodelog.NewLog(fsys, e.Node).Failed(e.Node, e.Text, nil)}
@@ -104,7 +101,7 @@ func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 		}
 	}
 	for _, share := range shares {
-		maxShare = new(max(valueOrZero(maxShare), share))
+		maxShare = new(max(record.ValueOrZero(maxShare), share))
 	}
 	return maxShare
 }
@@ -112,68 +109,68 @@ func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 // judgeStoreFailure judges a store that did not start or recover. It returns either the failure, or the reason why the
 // run is inconclusive instead. runProblem is the reason why the run did not go as planned, if any; see
 // [judgement.findRunProblem].
-func (j *judgement) judgeStoreFailure(runProblem finding) (failed, inconclusive finding) {
-	f := j.rec.testbed.storeFailure
+func (j *judgement) judgeStoreFailure(runProblem findings.Finding) (failed, inconclusive findings.Finding) {
+	f := j.rec.Testbed.StoreFailure
 	if f == nil {
-		return finding{}, finding{}
+		return findings.Finding{}, findings.Finding{}
 	}
-	switch runProblem.reason {
+	switch runProblem.Reason {
 	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
-		return finding{}, runProblem
+		return findings.Finding{}, runProblem
 	}
 	if failure := history.ClientFailureOf(f.RequestError); failure.Certain() {
-		crash, _ := j.rec.findClientCrash()
+		crash, _ := progress.FindClientCrash(j.rec)
 		j.res.FailedNodes = nil
-		return finding{}, cmp.Or(crash, finding{reasonForClientFailure(failure), f.RequestError})
+		return findings.Finding{},
+			cmp.Or(crash, findings.Finding{Reason: progress.ReasonForClientFailure(failure), Why: f.RequestError})
 	}
 	failed = j.describeFailure(f)
-	var host finding
-	host.reason, host.why = interference.ExplainFailure(f)
-	excuse := cmp.Or(j.findDamagedFiles(f), host, j.findUnhealedFault(), j.rec.findNodesLeftDown())
+	var host findings.Finding
+	host.Reason, host.Why = interference.ExplainFailure(f)
+	excuse := cmp.Or(j.findDamagedFiles(f), host, j.findUnhealedFault(), findNodesLeftDown(j.rec))
 	if f.StillCatchingUp {
-		excuse = cmp.Or(excuse, finding{run.TooLittleData, "it was still catching up"})
+		excuse = cmp.Or(excuse, findings.Finding{Reason: run.TooLittleData, Why: "it was still catching up"})
 	}
-	if excuse.why != "" {
-		return finding{}, finding{excuse.reason, run.WithCaveat(failed.why, excuse.why)}
+	if excuse.Why != "" {
+		return findings.Finding{}, findings.Finding{Reason: excuse.Reason, Why: run.WithCaveat(failed.Why, excuse.Why)}
 	}
-	return failed, finding{}
+	return failed, findings.Finding{}
 }
 
 // isRecoveryFailure reports whether a failure at the given stage counts as a failure to start or recover. A failure to
 // serve writes counts if the store acknowledged writes earlier, but none since the last fault. A failure to serve reads
 // counts if the store served reads earlier. In the other cases the store never worked, or it recovered and then failed
 // for another reason.
-func (rec *record) isRecoveryFailure(stage run.Stage, faults []run.Fault) bool {
+func isRecoveryFailure(rec *record.Record, stage run.Stage, faults []run.Fault) bool {
 	switch stage {
 	case run.StageReads:
-		return rec.history.anyReadOK
+		return rec.History.AnyReadOK
 	case run.StageWrites:
 		// For a load without keys, the run tests recovery only with a request that has succeeded before.
-		if !rec.plan.Load.Source().Keyed {
+		if !rec.Plan.Load.Source().Keyed {
 			return true
 		}
 		last := lastFault(faults, nil)
-		later := func(o *history.Op) bool { return isAcknowledgedWrite(o) && o.Call > last.End }
-		return last != nil && rec.findOp(allTime, isAcknowledgedWrite) != nil &&
-			rec.findOp(run.Span{Start: last.End, End: allTime.End}, later) == nil
+		later := func(o *history.Op) bool { return record.IsAcknowledgedWrite(o) && o.Call > last.End }
+		return last != nil && rec.FindOp(record.AllTime, record.IsAcknowledgedWrite) != nil &&
+			rec.FindOp(run.Span{Start: last.End, End: record.AllTime.End}, later) == nil
 	}
 	return true
 }
 
-func isAcknowledgedWrite(o *history.Op) bool {
-	return !o.Kind.IsRead() && o.Outcome == history.OK && !o.Aborted() && (o.Kind != history.CAS || o.Swapped)
-}
-
 // describeFailure returns the finding for a store that did not start or recover. The message names the failed nodes and
 // quotes the first error in the log of the first one.
-func (j *judgement) describeFailure(f *run.FailureData) finding {
-	out := finding{run.NeverReady, "the store did not start"}
+func (j *judgement) describeFailure(f *run.FailureData) findings.Finding {
+	out := findings.Finding{Reason: run.NeverReady, Why: "the store did not start"}
 	if last := lastFault(j.res.Faults, nil); f.Stage != run.StageStart && last != nil {
-		out = finding{run.NotRecovered, fmt.Sprintf("the store did not recover within %s after %s %s was healed",
-			quantity.Time(max(f.End-last.End, f.End-f.Start)), last.ID, last.Kind)}
+		out = findings.Finding{
+			Reason: run.NotRecovered,
+			Why: fmt.Sprintf("the store did not recover within %s after %s %s was healed",
+				quantity.Time(max(f.End-last.End, f.End-f.Start)), last.ID, last.Kind),
+		}
 	} else if f.Stage != run.StageStart {
-		out = finding{run.NotRecovered, fmt.Sprintf("the store did not recover within %s after the load ended, "+
-			"although no fault was injected", quantity.Time(f.End-f.Start))}
+		out = findings.Finding{Reason: run.NotRecovered, Why: fmt.Sprintf("the store did not recover within %s after "+
+			"the load ended, although no fault was injected", quantity.Time(f.End-f.Start))}
 	}
 	if len(f.Nodes) == 0 {
 		return out
@@ -183,67 +180,59 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 		if f.MultipleLeadersSince > 0 {
 			claims += ", since " + quantity.TimeOffset(f.MultipleLeadersSince)
 		}
-		return finding{out.reason, claims + "; " + out.why}
+		return findings.Finding{Reason: out.Reason, Why: claims + "; " + out.Why}
 	}
 	first := f.Nodes[0]
-	out.why += ": " + first.Node + " " + first.State
+	out.Why += ": " + first.Node + " " + first.State
 	if len(f.Nodes) > 1 {
 		var others []string
 		for _, n := range f.Nodes[1:] {
 			others = append(others, n.Node)
 		}
-		out.why += " (also failed: " + joinWithAnd(others) + ")"
+		out.Why += " (also failed: " + findings.JoinWithAnd(others) + ")"
 	}
 	if first.FirstError != "" {
-		out.why += "; first error in " + first.Log + ": " + first.FirstError
+		out.Why += "; first error in " + first.Log + ": " + first.FirstError
 	} else if first.Log != "" {
-		out.why += "; no error found in " + first.Log
+		out.Why += "; no error found in " + first.Log
 	}
 	return out
 }
 
-// joinWithAnd joins words as "a", "a and b" or "a, b and c".
-func joinWithAnd(words []string) string {
-	if n := len(words); n > 1 {
-		return strings.Join(words[:n-1], ", ") + " and " + words[n-1]
-	}
-	return strings.Join(words, "")
-}
-
 // findDamagedFiles returns a reason not to blame the store if a node is not ready after a fault damaged its files.
 // Otherwise it returns the zero finding.
-func (j *judgement) findDamagedFiles(failure *run.FailureData) finding {
+func (j *judgement) findDamagedFiles(failure *run.FailureData) findings.Finding {
 	for _, f := range j.res.Faults {
-		damagedAtRest := effectsOf(f).All(plan.DamagesData | plan.EndsProcess)
+		damagedAtRest := record.EffectsOf(f).All(plan.DamagesData | plan.EndsProcess)
 		for _, n := range failure.Nodes {
 			if damagedAtRest && slices.Contains(f.Site().Nodes, n.Node) && failure.Stage == run.StageReady {
-				return finding{run.FaultNotHealed, fmt.Sprintf(
+				return findings.Finding{Reason: run.FaultNotHealed, Why: fmt.Sprintf(
 					"%s damaged the files of %s, and a store may refuse to run on damaged data", f.ID, n.Node)}
 			}
 		}
 	}
-	return finding{}
+	return findings.Finding{}
 }
 
 // findUnhealedFault returns a finding for the first fault that may still be active.
-func (j *judgement) findUnhealedFault() finding {
+func (j *judgement) findUnhealedFault() findings.Finding {
 	for _, f := range j.res.Faults {
-		if !j.rec.faultFired(f.ID) || f.Healed == run.HealedYes {
+		if !faultFired(j.rec, f.ID) || f.Healed == run.HealedYes {
 			continue
 		}
-		restarted := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
-			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlackNanos &&
+		restarted := slices.ContainsFunc(j.rec.Events, func(e run.Event) bool {
+			return e.Type == run.NodeStarted && e.T >= f.Start-record.FaultTimeSlackNanos &&
 				slices.Contains(f.Site().Nodes, e.Node)
 		})
-		probed := j.rec.hasEvent(f.ID, run.FaultHealVerified)
+		probed := j.rec.HasEvent(f.ID, run.FaultHealVerified)
 		if !restarted || (probed && !restartProvesHeal(f)) {
-			return finding{
-				run.FaultNotHealed,
-				fmt.Sprintf("fault %s %s was not verified as healed%s", f.ID, f.Kind, explanationSuffix(f)),
+			return findings.Finding{
+				Reason: run.FaultNotHealed,
+				Why:    fmt.Sprintf("fault %s %s was not verified as healed%s", f.ID, f.Kind, explanationSuffix(f)),
 			}
 		}
 	}
-	return finding{}
+	return findings.Finding{}
 }
 
 // restartProvesHeal reports whether the start of a new process proves that a fault was healed. If a fault ends, crashes
@@ -253,9 +242,9 @@ func restartProvesHeal(f run.Fault) bool {
 	case plan.SubsystemMonotonicClock:
 		return false // the injection starts a process too, with the wrong clock
 	case plan.SubsystemProcess:
-		return effectsOf(f).Any(plan.EndsProcess | plan.StallsProcess)
+		return record.EffectsOf(f).Any(plan.EndsProcess | plan.StallsProcess)
 	default:
-		return effectsOf(f).Any(plan.EndsProcess | plan.FailsFileOps)
+		return record.EffectsOf(f).Any(plan.EndsProcess | plan.FailsFileOps)
 	}
 }
 
@@ -276,16 +265,16 @@ func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 // markNotRecovered marks the faults from which a failed node did not recover, and clears their recovery times. The
 // measured times would mislead, because the other nodes may serve the clients well. It marks the last fault on a failed
 // node, and every fault that was active after that fault started.
-func (rec *record) markNotRecovered(faults []run.Fault) {
-	if rec.testbed.storeFailure == nil && rec.failedNodes == nil {
+func markNotRecovered(rec *record.Record, faults []run.Fault) {
+	if rec.Testbed.StoreFailure == nil && rec.FailedNodes == nil {
 		return
 	}
-	last := cmp.Or(lastFault(faults, rec.failedNodes), lastFault(faults, nil))
+	last := cmp.Or(lastFault(faults, rec.FailedNodes), lastFault(faults, nil))
 	if last == nil {
 		return
 	}
 	from := last.Start
-	if e := rec.testbed.firstFailure; e != nil && e.Type == run.NodeExited {
+	if e := rec.Testbed.FirstFailure; e != nil && e.Type == run.NodeExited {
 		from = min(from, e.T)
 	}
 	for i := range faults {
@@ -295,3 +284,5 @@ func (rec *record) markNotRecovered(faults []run.Fault) {
 		}
 	}
 }
+
+func faultFired(rec *record.Record, id string) bool { return rec.HasEvent(id, run.FaultFired) }

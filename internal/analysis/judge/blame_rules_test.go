@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -16,17 +19,17 @@ func TestCrashedNodeIsListedOnce(t *testing.T) {
 		data := run.Pack(run.ExitData{Expected: expected, Cause: "exit code 2", LogError: "panic"})
 		return run.Event{T: at, Type: run.NodeExited, Node: node, Data: data}
 	}
-	rec := &record{events: []run.Event{
+	rec := &record.Record{Events: []run.Event{
 		exit(1, "n1", true), exit(2, "n2", false), exit(3, "n2", false), exit(4, "n3", false),
 		{T: 5, Type: run.TestbedFailed},
 		{T: 6, Type: run.Note, Kind: run.LegacyUnsettledKind},
 	}}
-	rec.readStoreAndNodeFailures(fstest.MapFS{})
-	assertEqual(t, "nodes", rec.failedNodes, []run.FailedNode{
+	readStoreAndNodeFailures(rec, fstest.MapFS{})
+	judgetest.AssertEqual(t, "nodes", rec.FailedNodes, []run.FailedNode{
 		{Node: "n2", State: "exited unexpectedly: exit code 2", FirstError: "panic", Exited: 2},
 		{Node: "n3", State: "exited unexpectedly: exit code 2", FirstError: "panic", Exited: 4},
 	})
-	assertEqual(t, "store failure", rec.testbed.storeFailure, nil)
+	judgetest.AssertEqual(t, "store failure", rec.Testbed.StoreFailure, nil)
 }
 
 func schedWaitSample(node string, at, waited int64) run.Sample {
@@ -37,17 +40,18 @@ func schedWaitSample(node string, at, waited int64) run.Sample {
 // Older runs did not measure the host while they waited for a recovery, so the measurements from the end of the load
 // are used.
 func TestOldFormatFailureEventIsCompletedWithHostCPUAndDiskMetrics(t *testing.T) {
-	rec := &record{events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
+	rec := &record.Record{Events: []run.Event{{T: 12 * s, Type: run.LoadEnded}}}
 	wait := run.Span{Start: 12 * s, End: 27 * s}
-	assertEqual(t, "no measurements", rec.convertLegacyFailure(fstest.MapFS{}, run.Event{T: 27 * s}),
+	judgetest.AssertEqual(t, "no measurements", convertLegacyFailure(rec, fstest.MapFS{}, run.Event{T: 27 * s}),
 		&run.FailureData{Span: wait, Stage: run.StageReady})
 
-	rec.testbed.hostPhases = []hostPhaseData{
-		{"fault", run.HostData{ForeignCPU: new(0.9)}},
-		{"recovery", run.HostData{ForeignCPU: new(0.1), StolenCPU: new(0.2), DiskStalled: new(0.3)}},
+	rec.Testbed.HostPhases = []record.HostPhaseData{
+		{Phase: "fault", HostData: run.HostData{ForeignCPU: new(0.9)}},
+		{Phase: "recovery", HostData: run.HostData{ForeignCPU: new(0.1), StolenCPU: new(0.2), DiskStalled: new(0.3)}},
 	}
-	files := telemetryOf(t, schedWaitSample("n1", 8*s, 0), schedWaitSample("n1", 12*s, s))
-	assertEqual(t, "measurements", rec.convertLegacyFailure(files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
+	files := judgetest.TelemetryOf(t, schedWaitSample("n1", 8*s, 0), schedWaitSample("n1", 12*s, s))
+	judgetest.AssertEqual(t, "measurements",
+		convertLegacyFailure(rec, files, run.Event{T: 27 * s, Node: "n1", Text: "is down"}),
 		&run.FailureData{
 			Span: wait, Stage: run.StageReady, ForeignCPU: 0.1, StolenCPU: 0.2, DiskStalled: 0.3,
 			CPUWait: new(0.25),
@@ -76,8 +80,8 @@ func TestReportedCPUWaitIsTheHighestOfAnyNode(t *testing.T) {
 			new(0.5),
 		},
 	} {
-		files := telemetryOf(t, append([]run.Sample{first}, tt.more...)...)
-		assertEqual(t, tt.name, maxCPUWaitShare(files, s), tt.want)
+		files := judgetest.TelemetryOf(t, append([]run.Sample{first}, tt.more...)...)
+		judgetest.AssertEqual(t, tt.name, maxCPUWaitShare(files, s), tt.want)
 	}
 }
 
@@ -85,22 +89,22 @@ func TestReportedCPUWaitIsTheHighestOfAnyNode(t *testing.T) {
 func TestFailedNodesAreNotListedTwice(t *testing.T) {
 	exited := run.FailedNode{Node: "n1", State: "exited"}
 	failure := &run.FailureData{Stage: run.StageReady, Nodes: []run.FailedNode{{Node: "n1"}, {Node: "n2"}}}
-	rec := &record{failedNodes: []run.FailedNode{exited}, testbed: testbedEvents{storeFailure: failure}}
-	rec.confirmStoreFailure(nil)
-	assertEqual(t, "confirmed failure", rec.testbed.storeFailure, failure)
-	assertEqual(t, "nodes of a confirmed failure", rec.failedNodes, []run.FailedNode{exited, {Node: "n2"}})
+	rec := &record.Record{FailedNodes: []run.FailedNode{exited}, Testbed: record.TestbedEvents{StoreFailure: failure}}
+	confirmStoreFailure(rec, nil)
+	judgetest.AssertEqual(t, "confirmed failure", rec.Testbed.StoreFailure, failure)
+	judgetest.AssertEqual(t, "nodes of a confirmed failure", rec.FailedNodes, []run.FailedNode{exited, {Node: "n2"}})
 
 	failure.Stage = run.StageReads // no read ever succeeded
-	rec = &record{testbed: testbedEvents{storeFailure: failure}}
-	rec.confirmStoreFailure(nil)
-	assertEqual(t, "discarded failure", rec.testbed.storeFailure, nil)
-	assertEqual(t, "nodes of a discarded failure", rec.failedNodes, nil)
+	rec = &record.Record{Testbed: record.TestbedEvents{StoreFailure: failure}}
+	confirmStoreFailure(rec, nil)
+	judgetest.AssertEqual(t, "discarded failure", rec.Testbed.StoreFailure, nil)
+	judgetest.AssertEqual(t, "nodes of a discarded failure", rec.FailedNodes, nil)
 }
 
 // A store with keys must have acknowledged a write earlier, and none since the last fault.
 func TestRecoveryFailsIfWritesSucceededBeforeTheLastFaultButNotAfter(t *testing.T) {
 	faults := []run.Fault{{Start: 2, End: 5}}
-	before := ackedPut(0, 0, 1)
+	before := judgetest.AckedPut(0, 0, 1)
 	for _, tt := range []struct {
 		name, workload string
 		faults         []run.Fault
@@ -108,56 +112,69 @@ func TestRecoveryFailsIfWritesSucceededBeforeTheLastFaultButNotAfter(t *testing.
 		want           bool
 	}{
 		{"a write only before", "", faults, []history.Op{before}, true},
-		{"a write after", "", faults, []history.Op{before, ackedPut(6, 6, 7)}, false},
-		{"a write sent as the fault ends", "", faults, []history.Op{before, ackedPut(5, 5, 7)}, true},
-		{"a read after", "", faults, []history.Op{before, opSentWhenDue(history.Get, history.OK, 6, 7)}, true},
+		{"a write after", "", faults, []history.Op{before, judgetest.AckedPut(6, 6, 7)}, false},
+		{"a write sent as the fault ends", "", faults, []history.Op{before, judgetest.AckedPut(5, 5, 7)}, true},
+		{
+			"a read after", "", faults,
+			[]history.Op{before, judgetest.OpSentWhenDue(history.Get, history.OK, 6, 7)},
+			true,
+		},
 		{"no write ever", "", faults, nil, false},
 		{"no fault", "", nil, []history.Op{before}, false},
 		{"an HTTP load", plan.HTTPKind, nil, nil, true},
 	} {
-		rec := newBareRecord(t, tt.ops...)
-		rec.plan.Load.Kind = tt.workload
-		assertEqual(t, tt.name, rec.isRecoveryFailure(run.StageWrites, tt.faults), tt.want)
+		rec := judgetest.NewBareRecord(t, tt.ops...)
+		rec.Plan.Load.Kind = tt.workload
+		judgetest.AssertEqual(t, tt.name, isRecoveryFailure(rec, run.StageWrites, tt.faults), tt.want)
 	}
 }
 
 func TestStoreFailureIsInconclusiveAfterAnInterruptOrClientCrash(t *testing.T) {
-	failed := finding{run.NeverReady, "the store did not start"}
+	failed := findings.Finding{Reason: run.NeverReady, Why: "the store did not start"}
 	exited := string(history.ClientExited)
-	crashed := clientCrashes{count: 1, firstText: "first crash", firstKind: history.ClientExited}
+	crashed := record.ClientCrashes{Count: 1, FirstText: "first crash", FirstKind: history.ClientExited}
 	for _, tt := range []struct {
 		name                         string
 		failure                      *run.FailureData
-		runProblem                   finding
-		crashes                      clientCrashes
-		wantFailed, wantInconclusive finding
+		runProblem                   findings.Finding
+		crashes                      record.ClientCrashes
+		wantFailed, wantInconclusive findings.Finding
 		wantNodes                    int
 	}{
-		{name: "no failure", runProblem: finding{run.WasInterrupted, "interrupted"}, wantNodes: 1},
+		{
+			name: "no failure", runProblem: findings.Finding{Reason: run.WasInterrupted, Why: "interrupted"},
+			wantNodes: 1,
+		},
 		{name: "no excuse", failure: &run.FailureData{Stage: run.StageStart}, wantFailed: failed, wantNodes: 1},
 		{
-			name: "an interrupt", failure: &run.FailureData{}, runProblem: finding{run.WasInterrupted, "interrupted"},
-			wantInconclusive: finding{run.WasInterrupted, "interrupted"}, wantNodes: 1,
+			name: "an interrupt", failure: &run.FailureData{},
+			runProblem:       findings.Finding{Reason: run.WasInterrupted, Why: "interrupted"},
+			wantInconclusive: findings.Finding{Reason: run.WasInterrupted, Why: "interrupted"}, wantNodes: 1,
 		},
 		{
 			name: "the probe's client exited", failure: &run.FailureData{RequestError: exited},
-			wantInconclusive: finding{run.ClientBroken, exited},
+			wantInconclusive: findings.Finding{Reason: run.ClientBroken, Why: exited},
 		},
 		{
 			name: "the client exited earlier too", failure: &run.FailureData{RequestError: exited}, crashes: crashed,
-			wantInconclusive: finding{run.ClientBroken, "first crash (1 of 9 requests ended that way)"},
+			wantInconclusive: findings.Finding{
+				Reason: run.ClientBroken,
+				Why:    "first crash (1 of 9 requests ended that way)",
+			},
 		},
 		{
 			name: "the nodes make progress", failure: &run.FailureData{Stage: run.StageStart, StillCatchingUp: true},
-			wantInconclusive: finding{run.TooLittleData, failed.why + "; but it was still catching up"}, wantNodes: 1,
+			wantInconclusive: findings.Finding{Reason: run.TooLittleData, Why: failed.Why +
+				"; but it was still catching up"}, wantNodes: 1,
 		},
 	} {
-		j := &judgement{rec: &record{}, res: &run.Result{FailedNodes: []run.FailedNode{{Node: "n1"}}}}
-		j.rec.testbed.storeFailure = tt.failure
-		j.rec.history = historySummary{numOps: 9, clientCrashes: tt.crashes}
+		j := &judgement{rec: &record.Record{}, res: &run.Result{FailedNodes: []run.FailedNode{{Node: "n1"}}}}
+		j.rec.Testbed.StoreFailure = tt.failure
+		j.rec.History = record.HistorySummary{NumOps: 9, ClientCrashes: tt.crashes}
 		gotFailed, gotInconclusive := j.judgeStoreFailure(tt.runProblem)
-		assertEqual(t, tt.name, []finding{gotFailed, gotInconclusive}, []finding{tt.wantFailed, tt.wantInconclusive})
-		assertEqual(t, tt.name+": failed nodes", len(j.res.FailedNodes), tt.wantNodes)
+		judgetest.AssertEqual(t, tt.name, []findings.Finding{gotFailed, gotInconclusive},
+			[]findings.Finding{tt.wantFailed, tt.wantInconclusive})
+		judgetest.AssertEqual(t, tt.name+": failed nodes", len(j.res.FailedNodes), tt.wantNodes)
 	}
 }
 
@@ -166,21 +183,24 @@ func TestFailedRecoveryMessageNamesTheLastFaultAndTheTimeWaited(t *testing.T) {
 	for _, tt := range []struct {
 		stage  run.Stage
 		faults []run.Fault
-		want   finding
+		want   findings.Finding
 	}{
-		{run.StageStart, faults, finding{run.NeverReady, "the store did not start"}},
+		{run.StageStart, faults, findings.Finding{Reason: run.NeverReady, Why: "the store did not start"}},
 		{
 			run.StageReady, faults,
-			finding{run.NotRecovered, "the store did not recover within 19s after f1 net.loss was healed"},
+			findings.Finding{
+				Reason: run.NotRecovered,
+				Why:    "the store did not recover within 19s after f1 net.loss was healed",
+			},
 		},
-		{run.StageReady, nil, finding{
-			run.NotRecovered,
-			"the store did not recover within 15s after the load ended, although no fault was injected",
+		{run.StageReady, nil, findings.Finding{
+			Reason: run.NotRecovered,
+			Why:    "the store did not recover within 15s after the load ended, although no fault was injected",
 		}},
 	} {
 		j := &judgement{res: &run.Result{Faults: tt.faults}}
 		got := j.describeFailure(&run.FailureData{Span: run.Span{Start: 12 * s, End: 27 * s}, Stage: tt.stage})
-		assertEqual(t, string(tt.stage), got, tt.want)
+		judgetest.AssertEqual(t, string(tt.stage), got, tt.want)
 	}
 }
 
@@ -208,26 +228,29 @@ func TestFailureMessageNamesFailedNodesAndFirstError(t *testing.T) {
 	} {
 		j := &judgement{res: &run.Result{}}
 		got := j.describeFailure(&run.FailureData{Stage: run.StageStart, Nodes: tt.nodes, MultipleLeadersSince: tt.contested})
-		assertEqual(t, "message", got, finding{run.NeverReady, tt.want})
+		judgetest.AssertEqual(t, "message", got, findings.Finding{Reason: run.NeverReady, Why: tt.want})
 	}
 }
 
 // The store is still blamed if another node is not ready, or if the damaged node does not catch up.
 func TestNodeMayRefuseToStartOnDamagedFiles(t *testing.T) {
-	excuse := finding{run.FaultNotHealed, "f1 damaged the files of n1, and a store may refuse to run on damaged data"}
+	excuse := findings.Finding{
+		Reason: run.FaultNotHealed,
+		Why:    "f1 damaged the files of n1, and a store may refuse to run on damaged data",
+	}
 	for _, tt := range []struct {
 		name, kind, node string
 		stage            run.Stage
-		want             finding
+		want             findings.Finding
 	}{
 		{"the damaged node is not ready", plan.DiskDamage, "n1", run.StageReady, excuse},
-		{"another fault", "disk.delay", "n1", run.StageReady, finding{}},
-		{"another node", plan.DiskDamage, "n2", run.StageReady, finding{}},
-		{"the node does not catch up", plan.DiskDamage, "n1", run.StageCatchUp, finding{}},
+		{"another fault", "disk.delay", "n1", run.StageReady, findings.Finding{}},
+		{"another node", plan.DiskDamage, "n2", run.StageReady, findings.Finding{}},
+		{"the node does not catch up", plan.DiskDamage, "n1", run.StageCatchUp, findings.Finding{}},
 	} {
 		j := &judgement{res: &run.Result{Faults: []run.Fault{{ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}}}}}
 		got := j.findDamagedFiles(&run.FailureData{Stage: tt.stage, Nodes: []run.FailedNode{{Node: tt.node}}})
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -236,7 +259,7 @@ func TestRestartCanProveThatAFaultWasHealed(t *testing.T) {
 	fired := run.Event{T: s, Type: run.FaultFired, Fault: "f1"}
 	probed := run.Event{T: 3 * s, Type: run.FaultHealVerified, Fault: "f1"}
 	started := func(at int64, node string) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }
-	earliest := s - faultTimeSlackNanos
+	earliest := s - record.FaultTimeSlackNanos
 	for _, tt := range []struct {
 		name, kind   string
 		healed       run.Healed
@@ -259,12 +282,13 @@ func TestRestartCanProveThatAFaultWasHealed(t *testing.T) {
 		{"a restart and no probe", "net.loss", run.HealedNo, []run.Event{fired, started(s, "n1")}, false},
 	} {
 		fault := run.Fault{ID: "f1", Kind: tt.kind, Nodes: []string{"n1"}, Start: s, Healed: tt.healed, Why: "no reply"}
-		j := &judgement{rec: &record{events: tt.events}, res: &run.Result{Faults: []run.Fault{fault}}}
-		var want finding
+		j := &judgement{rec: &record.Record{Events: tt.events}, res: &run.Result{Faults: []run.Fault{fault}}}
+		var want findings.Finding
 		if tt.wantUnhealed {
-			want = finding{run.FaultNotHealed, "fault f1 " + tt.kind + " was not verified as healed: no reply"}
+			want = findings.Finding{Reason: run.FaultNotHealed, Why: "fault f1 " + tt.kind +
+				" was not verified as healed: no reply"}
 		}
-		assertEqual(t, tt.name, j.findUnhealedFault(), want)
+		judgetest.AssertEqual(t, tt.name, j.findUnhealedFault(), want)
 	}
 }
 
@@ -275,9 +299,9 @@ func TestLastFaultOnAFailedNodeIsChosenByEndTime(t *testing.T) {
 		{ID: "f3", Nodes: []string{"n1"}, End: 5},
 		{ID: "never injected", Nodes: []string{"n4"}},
 	}
-	assertEqual(t, "a tie among all nodes", lastFault(faults, nil), &faults[1])
+	judgetest.AssertEqual(t, "a tie among all nodes", lastFault(faults, nil), &faults[1])
 	for node, want := range map[string]*run.Fault{"n1": &faults[0], "n3": &faults[1], "n4": nil} {
-		assertEqual(t, node, lastFault(faults, []run.FailedNode{{Node: node}}), want)
+		judgetest.AssertEqual(t, node, lastFault(faults, []run.FailedNode{{Node: node}}), want)
 	}
 }
 
@@ -287,21 +311,21 @@ func TestFailedRecoveryIsAttributedToTheNodesLastFaultAndLaterFaults(t *testing.
 	for _, tt := range []struct {
 		name    string
 		nodes   []run.FailedNode
-		testbed testbedEvents
+		testbed record.TestbedEvents
 		want    []string
 	}{
-		{"no failure", nil, testbedEvents{}, nil},
-		{"a failure without nodes", nil, testbedEvents{storeFailure: &run.FailureData{}}, []string{"f4"}},
-		{"a failed node", n1, testbedEvents{}, []string{"f2", "f3", "f4"}},
-		{"a failed node without a fault", []run.FailedNode{{Node: "n3"}}, testbedEvents{}, []string{"f4"}},
+		{"no failure", nil, record.TestbedEvents{}, nil},
+		{"a failure without nodes", nil, record.TestbedEvents{StoreFailure: &run.FailureData{}}, []string{"f4"}},
+		{"a failed node", n1, record.TestbedEvents{}, []string{"f2", "f3", "f4"}},
+		{"a failed node without a fault", []run.FailedNode{{Node: "n3"}}, record.TestbedEvents{}, []string{"f4"}},
 		{
 			"an exit before all faults", n1,
-			testbedEvents{firstFailure: &run.Event{Type: run.NodeExited}},
+			record.TestbedEvents{FirstFailure: &run.Event{Type: run.NodeExited}},
 			[]string{"f1", "f2", "f3", "f4"},
 		},
 		{
 			"an early failure of the testbed", n1,
-			testbedEvents{firstFailure: &run.Event{Type: run.TestbedFailed}},
+			record.TestbedEvents{FirstFailure: &run.Event{Type: run.TestbedFailed}},
 			[]string{"f2", "f3", "f4"},
 		},
 	} {
@@ -319,15 +343,15 @@ func TestFailedRecoveryIsAttributedToTheNodesLastFaultAndLaterFaults(t *testing.
 				want[i].Recovery = -1
 			}
 		}
-		rec := &record{failedNodes: tt.nodes, testbed: tt.testbed}
-		rec.markNotRecovered(faults)
-		assertEqual(t, tt.name, faults, want)
+		rec := &record.Record{FailedNodes: tt.nodes, Testbed: tt.testbed}
+		markNotRecovered(rec, faults)
+		judgetest.AssertEqual(t, tt.name, faults, want)
 	}
 }
 
 func TestAbortedTransactionIsNoAcknowledgedWrite(t *testing.T) {
 	o := history.Op{Kind: history.Transact, Outcome: history.OK}
-	assertEqual(t, "committed", isAcknowledgedWrite(&o), true)
+	judgetest.AssertEqual(t, "committed", record.IsAcknowledgedWrite(&o), true)
 	o.Error = history.ErrAborted.Error()
-	assertEqual(t, "aborted", isAcknowledgedWrite(&o), false)
+	judgetest.AssertEqual(t, "aborted", record.IsAcknowledgedWrite(&o), false)
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -199,7 +202,7 @@ func TestRunWithoutSuccessfulWritesReportsChecksAsNotChecked(t *testing.T) {
 		}
 	}
 	n := res.FailedNodes[0]
-	if res.ExitCode != 1 || res.Host.Noise != verdictUnknown || n.FirstError != "ERROR one" || len(n.LogTail) != 2 {
+	if res.ExitCode != 1 || res.Host.Noise != findings.Unknown || n.FirstError != "ERROR one" || len(n.LogTail) != 2 {
 		t.Errorf("exit %d, host %s, node %+v", res.ExitCode, res.Host.Noise, n)
 	}
 
@@ -343,7 +346,7 @@ func TestOnlyAWriteThatTookEffectCountsAsAcknowledged(t *testing.T) {
 		{"a compare-and-swap that swapped", history.Op{Kind: history.CAS, Outcome: history.OK, Swapped: true}, true},
 		{"a compare-and-swap that was refused", history.Op{Kind: history.CAS, Outcome: history.OK}, false},
 	} {
-		if got := isAcknowledgedWrite(&tt.op); got != tt.want {
+		if got := record.IsAcknowledgedWrite(&tt.op); got != tt.want {
 			t.Errorf("%s: acknowledged = %t, want %t", tt.name, got, tt.want)
 		}
 	}
@@ -354,6 +357,6 @@ func TestRestartProvesHealOnlyIfTheFaultStoppedTheOldProcess(t *testing.T) {
 		"process.kill": true, "gc.pause": true, "disk.torn": true, "disk.error": true,
 		"clock.offset": false, "memory.limit": false, "gc.storm": false, "disk.hang": false,
 	} {
-		assertEqual(t, kind, restartProvesHeal(run.Fault{Kind: kind}), want)
+		judgetest.AssertEqual(t, kind, restartProvesHeal(run.Fault{Kind: kind}), want)
 	}
 }

@@ -3,6 +3,7 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -20,21 +21,22 @@ func TestExpectationsOnCallersReportTheirMeasurementAndPosition(t *testing.T) {
 		},
 	} {
 		j := newRetryRun(50, calls).judgement(t)
-		j.rec.plan.File = "shop.yaml"
-		j.rec.testbed.waits = &run.WaitsData{Longest: []run.Wait{{Since: s, Until: 8 * s}, {Since: s, Until: 2 * s}}}
+		j.rec.Plan.File = "shop.yaml"
+		j.rec.Testbed.Waits = &run.WaitsData{Longest: []run.Wait{{Since: s, Until: 8 * s}, {Since: s, Until: 2 * s}}}
 		x := parsedExpectationOf(t, want.Text)
 		x.Line = 9
 
 		got, _ := j.evaluateCallers(x)
 		want.File, want.Line = "shop.yaml", 9
-		assertEqual(t, want.Why, got, want)
+		judgetest.AssertEqual(t, want.Why, got, want)
 	}
 }
 
 func TestRequestFaultWithoutFromSelectsAnyCaller(t *testing.T) {
-	rec := newSmallRecord(t)
-	rec.plan.Faults = []plan.Fault{{Kind: plan.HTTPError, To: "web"}, {Kind: "process.kill", On: "n1"}}
+	rec := judgetest.NewSmallRecord(t)
+	rec.Plan.Faults = []plan.Fault{{Kind: plan.HTTPError, To: "web"}, {Kind: "process.kill", On: "n1"}}
 	faults := make([]run.Fault, 2)
-	rec.addPlannedDetails(faults)
-	assertEqual(t, "selectors", []string{faults[0].Selector, faults[1].Selector}, []string{"any caller → web", "n1"})
+	addPlannedDetails(rec, faults)
+	judgetest.AssertEqual(t, "selectors", []string{faults[0].Selector, faults[1].Selector},
+		[]string{"any caller → web", "n1"})
 }

@@ -2,12 +2,12 @@ package judge
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"testing"
 
-	"brownout/checker"
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/history/payload"
 	"brownout/internal/plan"
@@ -64,7 +64,7 @@ func TestReadBacksDecideTheVerdictOfAnHTTPLoad(t *testing.T) {
 		}
 		st.plan.Expect = []plan.Expectation{{Text: string(expect.Durable)}, {Text: expect.NoDuplicates}}
 		e := mustJudge(t, st.files(t)).Expectations
-		assertEqual(t, "expectations", fmt.Sprintf("%s %s", e[0].Verdict, e[1].Verdict), tt.expected)
+		judgetest.AssertEqual(t, "expectations", fmt.Sprintf("%s %s", e[0].Verdict, e[1].Verdict), tt.expected)
 	}
 }
 
@@ -77,26 +77,10 @@ func TestStoreGuaranteeAppliesToAnHTTPLoadOnlyIfTheStoreServesIt(t *testing.T) {
 		{plan.Target{Nodes: 1, Kind: "etcd"}, false},
 		{plan.Target{Program: &plan.Program{}, Groups: []plan.Group{{Name: "db"}, {Name: "web"}}}, false},
 	} {
-		rec := &record{plan: plan.Plan{Target: tt.target, Load: plan.Load{HTTP: &plan.HTTPLoad{}}}}
-		rec.manifest.Target.Guarantees = &run.Guarantees{}
+		rec := &record.Record{Plan: plan.Plan{Target: tt.target, Load: plan.Load{HTTP: &plan.HTTPLoad{}}}}
+		rec.Manifest.Target.Guarantees = &run.Guarantees{}
 		res := &run.Result{Durability: run.Durability{Lost: []run.LostWrite{{}}}}
-		assertEqual(t, "has a guarantee", (&judgement{rec: rec, res: res}).assessGuarantees() != nil, tt.applies)
+		judgetest.AssertEqual(t, "has a guarantee", (&judgement{rec: rec, res: res}).assessGuarantees() != nil,
+			tt.applies)
 	}
-}
-
-func TestDisruptionsAreFaultsActionsExitsAndFailovers(t *testing.T) {
-	got := disruptions([]run.Event{
-		{T: 1, Type: run.FaultHealed, Fault: "f0"},
-		{T: 2, Type: run.FaultFired, Fault: "f1"},
-		{T: 3, Type: run.NodeExited},
-		{T: 4, Type: run.FaultFired, Fault: "f1"},
-		{T: 5, Type: run.FaultHealed, Fault: "f1"},
-		{T: 6, Type: run.NodeReady},
-		{T: 7, Type: run.LeaderChanged},
-		{T: 8, Type: run.ActionStarted},
-		{T: 9, Type: run.FaultFired, Fault: "f1"},
-	})
-	assertEqual(t, "disruptions", got, []checker.Span{
-		{Start: 2, End: 5}, {Start: 3, End: 3}, {Start: 7, End: 7}, {Start: 8, End: 8}, {Start: 9, End: math.MaxInt64},
-	})
 }

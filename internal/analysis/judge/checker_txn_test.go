@@ -1,44 +1,11 @@
 package judge
 
 import (
-	"fmt"
 	"testing"
 
-	"brownout/checker"
-	"brownout/checker/txn"
-	"brownout/internal/plan"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
-
-// The checker uses the levels that the expectations name, or else the default level.
-func TestIsolationLevelsNamedInExpectationsAreCheckedInsteadOfTheDefault(t *testing.T) {
-	for _, tt := range []struct {
-		requested, documented string
-		expect                []string
-		want                  string
-	}{
-		{"serializable", "", nil, "[serializable durable]"},
-		{"repeatable read", "", nil, "[read committed durable]"},
-		{"repeatable read", "snapshot isolation", []string{"durable"}, "[snapshot isolation durable]"},
-		{"", "serializable", []string{"Snapshot Isolation", "snapshot-isolation"}, "[snapshot isolation durable]"},
-		{"", "", []string{"serializable", "linearizable"}, "[serializable strict serializable durable]"},
-	} {
-		r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
-		r.Plan.Load = plan.Load{Kind: "txn", Settings: map[string]string{"isolation": tt.requested}}
-		r.Manifest.Target.Guarantees = &run.Guarantees{Isolation: tt.documented}
-		for _, text := range tt.expect {
-			r.Plan.Expect = append(r.Plan.Expect, plan.Expectation{Text: text})
-		}
-		found, err := newTxnChecker(r).Findings(t.Context(), checker.Options{})
-		var names []string
-		for _, f := range found {
-			names = append(names, f.Name)
-		}
-		if err != nil || fmt.Sprint(names) != tt.want {
-			t.Errorf("%+v: %v, %v", tt, names, err)
-		}
-	}
-}
 
 func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 	g := &run.Guarantees{
@@ -55,17 +22,10 @@ func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 		{"none", "", run.GuaranteeBroken},
 		{"read uncommitted", run.WriteLost, run.GuaranteeUndeclared},
 	} {
-		j := &judgement{rec: &record{}, checks: []run.Check{{Reason: tt.other}}}
+		j := &judgement{rec: &record.Record{}, checks: []run.Check{{Reason: tt.other}}}
 		got := j.assessTxnViolation(g, run.Check{Strongest: tt.strongest, Violations: []run.Conflict{{}}})
 		if got.Verdict != tt.want {
 			t.Errorf("%+v: %+v", tt, got)
 		}
 	}
-}
-
-// This applies if the run recorded no guarantees of the store.
-func TestWorkloadsIsolationLevelIsCheckedIfStoreDocumentsNone(t *testing.T) {
-	r := CheckerInput{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
-	r.Plan.Load.Settings = map[string]string{"isolation": "read uncommitted"}
-	assertEqual(t, "level", defaultIsolationLevel(r), txn.ReadUncommitted)
 }

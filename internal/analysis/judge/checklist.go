@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/nodemetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -14,7 +17,7 @@ import (
 
 // reviewChecklist returns the run's checklist, with the reason for each check that could not be made.
 func (j *judgement) reviewChecklist() run.Checklist {
-	list := run.Checklist{Checks: slices.Clone(j.rec.testbed.checklist.Checks)}
+	list := run.Checklist{Checks: slices.Clone(j.rec.Testbed.Checklist.Checks)}
 	for i, c := range list.Checks {
 		list.Checks[i].Missed = j.whyMissed(c)
 	}
@@ -25,15 +28,15 @@ func (j *judgement) whyMissed(c run.ListedCheck) string {
 	switch {
 	case c.Nodes == nil:
 		return j.whyUndecided(c.Name)
-	case j.rec.testbed.catchUp == nil:
+	case j.rec.Testbed.CatchUp == nil:
 		return "the run did not reach its final wait for the replicas"
 	case c.Name == run.CheckCatchUp:
-		return j.rec.whyCatchUpIsUnknown(c.Nodes)
-	case c.Name == run.CheckReplicaReads && j.rec.testbed.replicaReads == nil:
+		return whyCatchUpIsUnknown(j.rec, c.Nodes)
+	case c.Name == run.CheckReplicaReads && j.rec.Testbed.ReplicaReads == nil:
 		return "the run did not read the replicas after the load"
 	case c.Name == run.CheckReplicaReads:
-		return describeUnreadReplica(j.rec.testbed.replicaReads)
-	case j.res.Replicas.Verdict == verdictUnknown:
+		return describeUnreadReplica(j.rec.Testbed.ReplicaReads)
+	case j.res.Replicas.Verdict == findings.Unknown:
 		return j.res.Replicas.Why
 	}
 	return ""
@@ -49,12 +52,12 @@ func (j *judgement) whyUndecided(name string) string {
 	return ""
 }
 
-func (rec *record) whyCatchUpIsUnknown(nodes []string) string {
+func whyCatchUpIsUnknown(rec *record.Record, nodes []string) string {
 	for _, node := range nodes {
-		switch final := rec.catchUpOf(node); {
+		switch final := nodemetrics.CatchUpOf(rec, node); {
 		case final.Outcome == run.ReplicaUnknown, final.Outcome == run.ReplicaCatchingUp:
 			return node + " " + final.Why
-		case final.NeverMoved && rec.wroteToSetOf(node):
+		case final.NeverMoved && wroteToSetOf(rec, node):
 			return node + " " + final.Why + ", although writes were acknowledged; correct target.position"
 		}
 	}
@@ -62,18 +65,18 @@ func (rec *record) whyCatchUpIsUnknown(nodes []string) string {
 }
 
 // wroteToSetOf reports whether the load has certainly changed the data of a node's replica set.
-func (rec *record) wroteToSetOf(node string) bool {
+func wroteToSetOf(rec *record.Record, node string) bool {
 	sets := map[string]string{}
-	for _, n := range rec.nodes {
+	for _, n := range rec.Nodes {
 		sets[n.Name] = n.Set
 	}
 
-	load := rec.plan.Load
+	load := rec.Plan.Load
 	changedSet := func(o *history.Op) bool {
 		isWrite := load.Source().Keyed || (load.HTTP.ReadsBack() && load.HTTP.Request(string(o.Kind)).Verify != nil)
-		return isWrite && isAcknowledgedWrite(o) && sets[o.Node] == sets[node]
+		return isWrite && record.IsAcknowledgedWrite(o) && sets[o.Node] == sets[node]
 	}
-	return rec.findOp(allTime, changedSet) != nil
+	return rec.FindOp(record.AllTime, changedSet) != nil
 }
 
 // describeUnreadReplica returns why the final reads leave a replica unchecked, or "".

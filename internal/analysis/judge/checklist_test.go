@@ -3,6 +3,8 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -43,17 +45,18 @@ func TestListedCheckThatWasNotMadeForbidsAPass(t *testing.T) {
 			e.T = 27 * s
 			st.addEvent(e)
 		}
-		assertEqual(t, tt.name, mustJudge(t, st.files(t)).Reason, tt.want)
+		judgetest.AssertEqual(t, tt.name, mustJudge(t, st.files(t)).Reason, tt.want)
 	}
 }
 
 func TestListedCheckOfTheWorkloadNeedsEvidence(t *testing.T) {
-	j := judgement{rec: &record{}, checks: []run.Check{
+	j := judgement{rec: &record.Record{}, checks: []run.Check{
 		{Name: "expires", Verdict: run.NotChecked, Why: "not listed"},
 		{Name: "durable", Verdict: run.NotChecked, Why: "no evidence"},
 	}}
-	j.rec.testbed.checklist.Checks = []run.ListedCheck{{Name: "durable"}}
-	assertEqual(t, "reason", j.reviewChecklist().DescribeMissed(), "durable could not be checked: no evidence")
+	j.rec.Testbed.Checklist.Checks = []run.ListedCheck{{Name: "durable"}}
+	judgetest.AssertEqual(t, "reason", j.reviewChecklist().DescribeMissed(),
+		"durable could not be checked: no evidence")
 }
 
 func TestStaleFollowerReadsAreReportedWithTheirRemedy(t *testing.T) {
@@ -69,7 +72,7 @@ func TestStaleFollowerReadsAreReportedWithTheirRemedy(t *testing.T) {
 		{&plan.Program{}, plan.Load{Endpoints: "any"}, counted + declare},
 		{&plan.Program{}, plan.Load{Endpoints: "n1", LimitsGuarantee: true}, ", through n1" + counted + "remove workload.endpoints"},
 	} {
-		rec := record{plan: plan.Plan{Target: plan.Target{Program: tt.program}, Load: tt.load}}
-		assertEqual(t, "line", rec.countFollowerReads(reads).Suffix(), tt.want)
+		rec := record.Record{Plan: plan.Plan{Target: plan.Target{Program: tt.program}, Load: tt.load}}
+		judgetest.AssertEqual(t, "line", countFollowerReads(&rec, reads).Suffix(), tt.want)
 	}
 }

@@ -3,82 +3,84 @@ package judge
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"brownout/checker"
+	"brownout/internal/analysis/judge/internal/checkers"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/readback"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // runChecks runs the checks of the plan's workload.
-func (rec *record) runChecks(ctx context.Context, opt Options) (checks []run.Check, _ error) {
-	if rec.history.unknownKindErr != nil {
-		return nil, rec.history.unknownKindErr
+func runChecks(ctx context.Context, rec *record.Record, opt Options) (checks []run.Check, _ error) {
+	if rec.History.UnknownKindErr != nil {
+		return nil, rec.History.UnknownKindErr
 	}
-	findings, err := rec.checker.Findings(ctx, opt.checkerOptions())
+	findings, err := rec.Checker.Findings(ctx, opt.CheckerOptions())
 	if err != nil {
 		return nil, err
 	}
-	if err := rec.doubtUnfamiliarWrites(ctx, opt, findings); err != nil {
+	if err := doubtUnfamiliarWrites(ctx, rec, opt, findings); err != nil {
 		return nil, err
 	}
-	if d, ok := rec.checker.(checker.Deriver); ok {
+	if d, ok := rec.Checker.(checker.Deriver); ok {
 		for o := range d.Derived {
-			rec.backgroundOps.Add(o)
+			rec.BackgroundOps.Add(o)
 		}
 	}
 	for _, f := range findings {
 		if f.Name == checker.Durable {
-			rec.durabilityFinding = f
+			rec.DurabilityFinding = f
 		}
-		checks = append(checks, checkFromFinding(f))
+		checks = append(checks, checkers.CheckFromFinding(f))
 	}
 	return checks, nil
 }
 
 // addChecks stores the checks in res. The key-value checks go to res.Consistency and res.Durability, and all others to
 // res.Checks.
-func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.Check) {
-	kv, ok := rec.checker.(registerChecker)
+func addChecks(ctx context.Context, rec *record.Record, res *run.Result, checks []run.Check) {
+	kv, ok := rec.Checker.(checkers.RegisterChecker)
 	if !ok {
-		why := fmt.Sprintf("workload %s has its own checks", rec.workloadName())
-		if source := rec.plan.Load.Source(); !source.Adjustable {
+		why := fmt.Sprintf("workload %s has its own checks", rec.WorkloadName())
+		if source := rec.Plan.Load.Source(); !source.Adjustable {
 			why = "the keys and values of a load tool are unknown"
-		} else if rec.plan.Load.HTTP.ReadsBack() {
+		} else if rec.Plan.Load.HTTP.ReadsBack() {
 			why = "an HTTP load checks the effects of its requests, not their order"
 		} else if !source.Keyed {
 			why = "an HTTP load checks status codes, not data; add verify to a request to check its effect"
 		}
 		res.Checks = checks
 		res.Consistency = run.Consistency{
-			Verdict: run.NotChecked, Why: why, Ops: rec.history.numOps,
+			Verdict: run.NotChecked, Why: why, Ops: rec.History.NumOps,
 			Violations: []run.Conflict{},
 		}
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}
-		if readBacks, ok := rec.checker.(*readback.Checker); ok {
-			rec.addDurability(res, readBacks.Durability(), checks)
+		if readBacks, ok := rec.Checker.(*readback.Checker); ok {
+			addDurability(rec, res, readBacks.Durability(), checks)
 			res.Durability.Attempts = readBacks.Attempts()
 			res.Checks = slices.DeleteFunc(slices.Clone(checks), func(c run.Check) bool { return c.Name == checker.Durable })
 		}
 		return
 	}
 	c := kv.Consistency()
-	res.Consistency = convertConsistency(c)
-	rec.addDurability(res, kv.Durability(), checks)
+	res.Consistency = checkers.ConvertConsistency(c)
+	addDurability(rec, res, kv.Durability(), checks)
 	if c.Verdict == checker.Illegal {
-		res.Consistency.Levels = convertConsistencyLevels(kv.Levels(ctx, rec.newReadModeLabeler()))
+		res.Consistency.Levels = checkers.ConvertConsistencyLevels(kv.Levels(ctx, newReadModeLabeler(rec)))
 	}
 	for i := range c.Conflicts {
-		rec.explainConflict(&res.Consistency.Violations[i], &c.Conflicts[i], res.Faults)
+		explainConflict(rec, &res.Consistency.Violations[i], &c.Conflicts[i], res.Faults)
 	}
 	for _, check := range checks {
 		switch check.Name {
 		case checker.Linearizable:
-			addEvidence(&res.Consistency, check)
+			checkers.AddEvidence(&res.Consistency, check)
 		case checker.Durable:
 		default:
 			res.Checks = append(res.Checks, check)
@@ -87,9 +89,9 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 }
 
 // addDurability stores in res the result d of the durability check, with the evidence from that check in checks.
-func (rec *record) addDurability(res *run.Result, d checker.DurabilityResult, checks []run.Check) {
+func addDurability(rec *record.Record, res *run.Result, d checker.DurabilityResult, checks []run.Check) {
 	res.Durability = convertDurability(d)
-	res.Durability.Losses = rec.lossesByNode(res.Durability.Lost)
+	res.Durability.Losses = lossesByNode(rec, res.Durability.Lost)
 	i := slices.IndexFunc(checks, func(c run.Check) bool { return c.Name == checker.Durable })
 	if i < 0 {
 		return
@@ -98,139 +100,46 @@ func (rec *record) addDurability(res *run.Result, d checker.DurabilityResult, ch
 	res.Durability.Evidence = check.Evidence
 	if check.Verdict == run.Pass {
 		res.Durability.Brief = fmt.Sprintf("%d read back", res.Durability.Kept)
-		res.Durability.Why = rec.durabilityFinding.WithNote(res.Durability.Brief)
-		res.Durability.Caveat = rec.durabilityFinding.Caveat
+		res.Durability.Why = rec.DurabilityFinding.WithNote(res.Durability.Brief)
+		res.Durability.Caveat = rec.DurabilityFinding.Caveat
 	}
 	if check.Reason == run.Undecided && d.Verdict == checker.OK {
-		res.Durability.Verdict = verdictUnknown
+		res.Durability.Verdict = findings.Unknown
 		res.Durability.Why = check.Why
 	}
 	if check.Reason == run.NothingObserved {
 		res.Durability.Verdict = run.NotChecked
-		res.Durability.Why = rec.durabilityFinding.Missing
+		res.Durability.Why = rec.DurabilityFinding.Missing
 	}
-}
-
-// addEvidence copies to c the amount of data that the linearizability check examined. If the check examined nothing, it
-// marks c as not checked.
-func addEvidence(c *run.Consistency, check run.Check) {
-	c.Evidence = check.Evidence
-	if check.Reason == run.NothingObserved {
-		c.Verdict = run.NotChecked
-		c.Why = check.Why
-	}
-}
-
-func convertConsistency(c checker.Result) run.Consistency {
-	out := run.Consistency{
-		Model: c.Model, Verdict: string(c.Verdict), Engine: c.Engine, Ops: c.Ops, Keys: c.Keys, CPU: int64(c.CPU),
-		Why: c.Why, Violations: []run.Conflict{},
-		Counts: run.Counts{
-			Reads: c.Counts.Reads, Writes: c.Counts.Writes, Unknown: c.Counts.Unknown,
-			Failed: c.Counts.Failed,
-		},
-	}
-	if c.Counts.Writes > 0 {
-		out.Counts.ReadsPerWrite = float64(c.Counts.Reads) / float64(c.Counts.Writes)
-	}
-	if c.Ops > 0 {
-		out.Counts.UnknownShare = float64(c.Counts.Unknown) / float64(c.Ops)
-	}
-	if c.Verdict == checker.Illegal {
-		out.Conflicts = c.Found
-		out.IllegalKeys = c.Illegal
-		out.Why = fmt.Sprintf("%d of %d keys are not linearizable, %d conflicts", c.Illegal, c.Keys, c.Found)
-	}
-	for _, v := range c.Conflicts {
-		c := run.Conflict{
-			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: v.Summary(), At: v.At,
-			Arrows: v.Arrows, Brief: v.Brief(),
-		}
-		// Brief is empty for a history imported from another tool, which keeps that tool's terminology.
-		if c.Brief != "" {
-			c.Overtaken = (*run.Overtaken)(v.Overtaken)
-		}
-		c.Core = encodeOps(v.Core)
-		c.Excerpt = encodeOps(v.Excerpt)
-		out.Violations = append(out.Violations, c)
-	}
-
-	if c.Keys > 0 {
-		out.CheckedBy = new(run.CheckedBy(c.CheckedBy))
-	}
-	for _, d := range c.Disagreements {
-		out.Disagreements = append(out.Disagreements, run.Disagreement{
-			Key:       d.Key,
-			Porcupine: string(d.Porcupine),
-			Blocks:    string(d.Blocks),
-			Text:      d.String(),
-			History:   encodeOps(d.Ops),
-		})
-	}
-	return out
-}
-
-func encodeOps(ops []history.Op) (lines []json.RawMessage) {
-	for i := range ops {
-		lines = append(lines, history.AppendJSON(nil, &ops[i]))
-	}
-	return lines
 }
 
 // findDisagreement returns a finding if porcupine and the block engine gave opposite verdicts on a key.
-func (j *judgement) findDisagreement() finding {
+func (j *judgement) findDisagreement() findings.Finding {
 	if all := j.res.Consistency.Disagreements; len(all) > 0 {
-		return finding{run.TestbedBroken, all[0].Text}
+		return findings.Finding{Reason: run.TestbedBroken, Why: all[0].Text}
 	}
-	return finding{}
-}
-
-// convertConsistencyLevels converts the checker's results for the weaker consistency levels. It returns nil if err is
-// set.
-func convertConsistencyLevels(all []checker.Level, err error) (out []run.Level) {
-	convert := func(g checker.Guarantee) run.Guarantee {
-		v := verdictUnknown
-		switch {
-		case g.Broken > 0:
-			v = "no"
-		case g.Checked > 0:
-			v = "ok"
-		}
-		return run.Guarantee{Verdict: v, Checked: g.Checked, Broken: g.Broken, First: g.First}
-	}
-	if err != nil {
-		return nil
-	}
-	for _, l := range all {
-		out = append(out, run.Level{
-			Mode: l.Mode, Reads: l.Reads, Stale: l.Stale, StaleMax: l.StaleMax, StaleP99: l.StaleP99,
-			VersionsMax:    l.VersionsMax,
-			ReadYourWrites: convert(l.ReadYourWrites), MonotonicReads: convert(l.MonotonicReads),
-			MonotonicWrites: convert(l.MonotonicWrites), WritesFollowReads: convert(l.WritesFollowReads),
-		})
-	}
-	return out
+	return findings.Finding{}
 }
 
 // newReadModeLabeler returns a function that labels a read with the target's read mode and the role of the node that
 // served it, such as "readindex by the leader".
-func (rec *record) newReadModeLabeler() func(*history.Op) string {
-	reads := cmp.Or(rec.plan.Target.Config["reads"], rec.manifest.Target.Config["reads"])
-	if reads == "" && rec.plan.Target.Kind == "kvserver" {
+func newReadModeLabeler(rec *record.Record) func(*history.Op) string {
+	reads := cmp.Or(rec.Plan.Target.Config["reads"], rec.Manifest.Target.Config["reads"])
+	if reads == "" && rec.Plan.Target.Kind == "kvserver" {
 		reads = "readindex" // This is kvserver's default read mode, which older manifests do not record.
 	}
 	label := func(role string) string { return strings.TrimSpace(reads + " by " + role) }
 	hasLeader := false
-	all := make([][]leaderTerm, rec.plan.Target.Shards())
+	all := make([][]leaderTerm, rec.Plan.Target.Shards())
 	for shard := range all {
-		all[shard] = rec.leaderTerms(shard)
+		all[shard] = leaderTerms(rec, shard)
 		hasLeader = hasLeader || len(all[shard]) > 0
 	}
 	if !hasLeader {
 		return func(*history.Op) string { return label("any node") }
 	}
 	return func(o *history.Op) string {
-		leaderTerms := all[shardOf(&rec.plan.Target, o.Key)]
+		leaderTerms := all[record.ShardOf(&rec.Plan.Target, o.Key)]
 		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1,
 			func(r leaderTerm, t int64) int { return cmp.Compare(r.since, t) })
 		if n > 0 && leaderTerms[n-1].node == o.Node {
@@ -251,4 +160,36 @@ func convertDurability(d checker.DurabilityResult) run.Durability {
 		out.Lost[0].Brief = d.Lost[0].Brief
 	}
 	return out
+}
+
+// doubtUnfamiliarWrites makes durability unknown if the key-value history is correct only because writes with a reply of
+// another form count as unacknowledged.
+func doubtUnfamiliarWrites(ctx context.Context, rec *record.Record, opt Options, findings []checker.Finding) error {
+	isViolated := func(f checker.Finding) bool { return f.Verdict == checker.Illegal }
+	reply := rec.History.UnfamiliarReplies.DoubtfulWrite
+	if reply == "" || slices.ContainsFunc(findings, isViolated) || rec.WorkloadName() != "kv" {
+		return nil
+	}
+
+	strict := checkers.NewKeyValueChecker(checkers.Input{Plan: &rec.Plan, Manifest: &rec.Manifest, Events: rec.Events})
+	defer strict.Close()
+	_, err := history.Scan(rec.Fsys, func(recorded *history.Op) {
+		op := *recorded
+		if op.MayBeAcknowledged() {
+			op.Outcome, op.Error = history.OK, ""
+			op.Swapped, op.Result = op.Kind == history.CAS, op.Expect
+		}
+		strict.Add(&op)
+	}, run.HistoryFile, run.SpoolFile)
+	if err != nil {
+		return err
+	}
+
+	ifAcknowledged, err := strict.Findings(ctx, opt.CheckerOptions())
+	if slices.ContainsFunc(ifAcknowledged, isViolated) {
+		durable := &findings[slices.IndexFunc(findings, func(f checker.Finding) bool { return f.Name == checker.Durable })]
+		durable.Verdict = checker.Unknown
+		durable.Why = "a write is missing that got a " + reply + "; set the request's success in target.client"
+	}
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/run"
 )
 
@@ -22,11 +23,11 @@ func TestPoolSizeIsWhatThePoolReached(t *testing.T) {
 		{"an older report", 256, &run.LoadData{}, 256},
 		{"no report", 256, nil, 256},
 	} {
-		rec := newSmallRecord(t)
-		rec.plan.Load.Clients = 16
-		rec.plan.Load.MaxClients = tt.maxClients
-		rec.testbed.load = tt.load
-		assertEqual(t, tt.name, rec.poolSize(), tt.want)
+		rec := judgetest.NewSmallRecord(t)
+		rec.Plan.Load.Clients = 16
+		rec.Plan.Load.MaxClients = tt.maxClients
+		rec.Testbed.Load = tt.load
+		judgetest.AssertEqual(t, tt.name, poolSize(rec), tt.want)
 	}
 }
 
@@ -34,21 +35,22 @@ func TestMoreClientsAreAdvisedOnlyIfThePoolCouldHaveThem(t *testing.T) {
 	for bound, want := range map[run.ClientLimit]bool{
 		run.LimitFixedPool: true, run.LimitConnections: false, run.LimitHost: false,
 	} {
-		rec := newSmallRecord(t)
-		rec.history.anyUnsent = true
-		rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Bound: bound}}
+		rec := judgetest.NewSmallRecord(t)
+		rec.History.AnyUnsent = true
+		rec.Testbed.Load = &run.LoadData{Pool: &run.PoolData{Bound: bound}}
 
-		assertEqual(t, string(bound), rec.moreClientsWouldHelp(), want)
-		assertEqual(t, string(bound)+": advice", strings.Contains(rec.clientWaitAdvice(nil), "more clients"), want)
+		judgetest.AssertEqual(t, string(bound), moreClientsWouldHelp(rec), want)
+		judgetest.AssertEqual(t, string(bound)+": advice", strings.Contains(clientWaitAdvice(rec, nil), "more clients"),
+			want)
 	}
 }
 
 func TestResultStatesWhatLimitedTheCapacitySearchAndThePool(t *testing.T) {
-	rec := newSmallRecord(t)
-	rec.testbed.loadStart = &run.LoadStartData{CapacityClients: 64, CapacityBound: run.LimitHost}
-	rec.testbed.load = &run.LoadData{Pool: &run.PoolData{Bound: run.LimitConnections, Clients: 87}}
+	rec := judgetest.NewSmallRecord(t)
+	rec.Testbed.LoadStart = &run.LoadStartData{CapacityClients: 64, CapacityBound: run.LimitHost}
+	rec.Testbed.Load = &run.LoadData{Pool: &run.PoolData{Bound: run.LimitConnections, Clients: 87}}
 
-	got := rec.assessLoad(nil)
-	assertEqual(t, "capacity", []any{got.CapacityClients, got.CapacityBound}, []any{64, run.LimitHost})
-	assertEqual(t, "pool", []any{got.PoolClients, got.PoolBound}, []any{87, run.LimitConnections})
+	got := assessLoad(rec, nil)
+	judgetest.AssertEqual(t, "capacity", []any{got.CapacityClients, got.CapacityBound}, []any{64, run.LimitHost})
+	judgetest.AssertEqual(t, "pool", []any{got.PoolClients, got.PoolBound}, []any{87, run.LimitConnections})
 }

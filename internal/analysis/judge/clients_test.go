@@ -4,13 +4,15 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
-// Two waits are merged if they are at most clientTurnaroundNanos apart.
+// Two waits are merged if they are at most ClientTurnaroundNanos apart.
 func TestNearlyAdjacentWaitsForAFreeClientMergeIntoOnePeriod(t *testing.T) {
-	wait := func(due, call int64) history.Op { return ackedPut(due*ms, call*ms, (call+1)*ms) }
+	wait := func(due, call int64) history.Op { return judgetest.AckedPut(due*ms, call*ms, (call+1)*ms) }
 	retry := wait(10, 20)
 	retry.ID = history.RetryIDStep
 	for _, tt := range []struct {
@@ -30,25 +32,25 @@ func TestNearlyAdjacentWaitsForAFreeClientMergeIntoOnePeriod(t *testing.T) {
 		},
 		{"a wait spans two others", []history.Op{wait(10, 20), wait(30, 40), wait(15, 50)}, []run.Span{{Start: 10 * ms, End: 50 * ms}}},
 	} {
-		rec := newBareRecord(t, tt.ops...)
-		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{MinStallNS: ms, Stalls: []run.Span{{Start: 100 * ms, End: 200 * ms}}}
-		assertEqual(t, tt.name, rec.findQueuedSpans(), tt.want)
+		rec := judgetest.NewBareRecord(t, tt.ops...)
+		rec.Plan.Load.Clients = 1
+		rec.Testbed.Load = &run.LoadData{MinStallNS: ms, Stalls: []run.Span{{Start: 100 * ms, End: 200 * ms}}}
+		judgetest.AssertEqual(t, tt.name, rec.FindQueuedSpans(), tt.want)
 	}
 }
 
 // The load must also have a pool of clients, and must have recorded when the load generator stalled.
 func TestWaitsForAFreeClientAreTrackedOnlyUnderOpenLoopLoad(t *testing.T) {
-	for name, edit := range map[string]func(*record){
-		"a closed loop":  func(rec *record) { rec.plan.Load.Closed = true },
-		"no clients":     func(rec *record) { rec.plan.Load.Clients = 0 },
-		"no stall times": func(rec *record) { rec.testbed.load.MinStallNS = 0 },
+	for name, edit := range map[string]func(*record.Record){
+		"a closed loop":  func(rec *record.Record) { rec.Plan.Load.Closed = true },
+		"no clients":     func(rec *record.Record) { rec.Plan.Load.Clients = 0 },
+		"no stall times": func(rec *record.Record) { rec.Testbed.Load.MinStallNS = 0 },
 	} {
-		rec := newBareRecord(t, ackedPut(0, s, 2*s))
-		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{MinStallNS: ms}
+		rec := judgetest.NewBareRecord(t, judgetest.AckedPut(0, s, 2*s))
+		rec.Plan.Load.Clients = 1
+		rec.Testbed.Load = &run.LoadData{MinStallNS: ms}
 		edit(rec)
-		assertEqual(t, name, rec.findQueuedSpans(), nil)
+		judgetest.AssertEqual(t, name, rec.FindQueuedSpans(), nil)
 	}
 }
 
@@ -56,36 +58,46 @@ func TestWaitsForAFreeClientAreTrackedOnlyUnderOpenLoopLoad(t *testing.T) {
 func TestPeriodHasTooFewClientsIfRequestsWaitedForOverHalfOfIt(t *testing.T) {
 	periods, share := mostlyQueuedPeriods([]run.Span{{Start: 0, End: 7}, {Start: 10, End: 14}, {Start: 20, End: 25}},
 		[]run.Span{{Start: 0, End: 8}, {Start: 10, End: 18}, {Start: 20, End: 28}})
-	assertEqual(t, "periods", periods, []run.Span{{Start: 0, End: 8}, {Start: 20, End: 28}})
-	assertEqual(t, "largest share", share, 0.875)
+	judgetest.AssertEqual(t, "periods", periods, []run.Span{{Start: 0, End: 8}, {Start: 20, End: 28}})
+	judgetest.AssertEqual(t, "largest share", share, 0.875)
 }
 
 // A phase counts if requests were queued for most of it, or if too many operations were never sent.
 func TestPhasesWithTooFewClientsAreDetected(t *testing.T) {
 	phase := run.Phase{Name: "fault", Start: s, End: 2 * s}
 	unsent := history.Op{Kind: history.Put, Outcome: history.Fail, Error: "not sent", Due: s, Call: s, Return: s}
-	punctual := func(n int) []history.Op { return slices.Repeat([]history.Op{ackedPut(s, s, s+ms)}, n) }
-	queued := []history.Op{ackedPut(s, 1750*ms, 1751*ms)}
+	punctual := func(n int) []history.Op { return slices.Repeat([]history.Op{judgetest.AckedPut(s, s, s+ms)}, n) }
+	queued := []history.Op{judgetest.AckedPut(s, 1750*ms, 1751*ms)}
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
-		edit func(*record, *run.Phase)
+		edit func(*record.Record, *run.Phase)
 		want []run.Waited
 	}{
 		{"mostly queued", queued, nil, []run.Waited{{Phase: "fault", Share: 0.75, DuePerS: 1, SentPerS: 1}}},
-		{"queued for half of the time", []history.Op{ackedPut(s, 1500*ms, 1501*ms)}, nil, nil},
-		{"a closed loop", []history.Op{unsent}, func(rec *record, _ *run.Phase) { rec.plan.Load.Closed = true }, nil},
-		{"no stall times", []history.Op{unsent}, func(rec *record, _ *run.Phase) { rec.testbed.load = nil }, nil},
-		{"an empty phase", queued, func(_ *record, p *run.Phase) { p.End = p.Start }, nil},
-		{"the warm-up", queued, func(_ *record, p *run.Phase) { p.Name = "warmup" }, nil},
+		{"queued for half of the time", []history.Op{judgetest.AckedPut(s, 1500*ms, 1501*ms)}, nil, nil},
+		{
+			"a closed loop",
+			[]history.Op{unsent},
+			func(rec *record.Record, _ *run.Phase) { rec.Plan.Load.Closed = true },
+			nil,
+		},
+		{
+			"no stall times",
+			[]history.Op{unsent},
+			func(rec *record.Record, _ *run.Phase) { rec.Testbed.Load = nil },
+			nil,
+		},
+		{"an empty phase", queued, func(_ *record.Record, p *run.Phase) { p.End = p.Start }, nil},
+		{"the warm-up", queued, func(_ *record.Record, p *run.Phase) { p.Name = "warmup" }, nil},
 		{
 			"operations at the edges of the phase",
 			[]history.Op{
-				ackedPut(s-1, s-1, s+ms), // neither due nor sent in the phase
-				ackedPut(s-1, s, s+ms),   // sent in the phase, but due earlier
-				ackedPut(s-1, s, s+ms),   // sent in the phase, but due earlier
-				ackedPut(s, 2*s, 3*s),    // due in the phase, but sent later
-				ackedPut(2*s, 2*s, 3*s),  // due and sent after the phase
+				judgetest.AckedPut(s-1, s-1, s+ms), // neither due nor sent in the phase
+				judgetest.AckedPut(s-1, s, s+ms),   // sent in the phase, but due earlier
+				judgetest.AckedPut(s-1, s, s+ms),   // sent in the phase, but due earlier
+				judgetest.AckedPut(s, 2*s, 3*s),    // due in the phase, but sent later
+				judgetest.AckedPut(2*s, 2*s, 3*s),  // due and sent after the phase
 			},
 			nil,
 			[]run.Waited{{Phase: "fault", Share: 1, DuePerS: 1, SentPerS: 2}},
@@ -96,24 +108,24 @@ func TestPhasesWithTooFewClientsAreDetected(t *testing.T) {
 		},
 		{
 			"one of 1000 is unsent, and one is queued for half of the time",
-			append(punctual(998), unsent, ackedPut(s, 1500*ms, 1501*ms)), nil, nil,
+			append(punctual(998), unsent, judgetest.AckedPut(s, 1500*ms, 1501*ms)), nil, nil,
 		},
 		{
 			"an operation is dropped", punctual(1),
-			func(rec *record, _ *run.Phase) {
-				rec.dropped.Add(&history.Op{Outcome: history.Fail, Due: s, Call: s, Return: s})
+			func(rec *record.Record, _ *run.Phase) {
+				rec.Dropped.Add(&history.Op{Outcome: history.Fail, Due: s, Call: s, Return: s})
 			},
 			[]run.Waited{{Phase: "fault", DuePerS: 2, SentPerS: 1, NeverSent: 1}},
 		},
 	} {
-		rec := newBareRecord(t, tt.ops...)
-		rec.plan.Load.Clients = 1
-		rec.testbed.load = &run.LoadData{MinStallNS: ms}
+		rec := judgetest.NewBareRecord(t, tt.ops...)
+		rec.Plan.Load.Clients = 1
+		rec.Testbed.Load = &run.LoadData{MinStallNS: ms}
 		p := phase
 		if tt.edit != nil {
 			tt.edit(rec, &p)
 		}
-		assertEqual(t, tt.name, rec.clientLimitedPhases([]run.Phase{p}), tt.want)
+		judgetest.AssertEqual(t, tt.name, clientLimitedPhases(rec, []run.Phase{p}), tt.want)
 	}
 }
 
@@ -138,11 +150,12 @@ func TestQueueingMessageSaysWhetherRequestsWaitedForAFreeClient(t *testing.T) {
 			rates + internalWaitsText + ", for 75 % of the phase. Latency includes that wait, and service times do not",
 		},
 	} {
-		rec := &record{}
-		rec.plan.Load.Clients = 4
-		rec.testbed.load = &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{tt.fullFor}}}
+		rec := &record.Record{}
+		rec.Plan.Load.Clients = 4
+		rec.Testbed.Load = &run.LoadData{Pool: &run.PoolData{IntervalNS: s, AllBusyNSPerInterval: []int64{tt.fullFor}}}
 		waited := []run.Waited{{Phase: "fault", DuePerS: 50, SentPerS: 20, Share: 0.75, NeverSent: tt.neverSent}}
-		assertEqual(t, tt.name, rec.explainClientLimit(waited, []run.Phase{{Name: "fault", End: s}}), tt.want)
+		judgetest.AssertEqual(t, tt.name, explainClientLimit(rec, waited, []run.Phase{{Name: "fault", End: s}}),
+			tt.want)
 	}
 }
 
@@ -161,34 +174,35 @@ func TestClientPoolIsNotAssumedToHaveFreeClientsUnlessMeasured(t *testing.T) {
 		{"the pool was not measured", "1", &run.LoadData{}, s, false},
 		{"the generator did not report", "1", nil, s, false},
 	} {
-		rec := &record{testbed: testbedEvents{load: tt.load}}
-		rec.plan.Target.Config = map[string]string{"shards": tt.shards}
-		assertEqual(t, tt.name, rec.poolWasNeverFull([]run.Span{{Start: 0, End: tt.until}}), tt.want)
+		rec := &record.Record{Testbed: record.TestbedEvents{Load: tt.load}}
+		rec.Plan.Target.Config = map[string]string{"shards": tt.shards}
+		judgetest.AssertEqual(t, tt.name, poolWasNeverFull(rec, []run.Span{{Start: 0, End: tt.until}}), tt.want)
 	}
 }
 
 // While requests were queued, the model multiplies the replies by the ratio of due to sent operations.
 func TestEstimatedThroughputWithMoreClientsScalesByRatioOfScheduledToSentRequests(t *testing.T) {
-	rec := newBareRecord(t,
-		ackedPut(s, 3*s, 3*s+ms), // due and sent while requests were queued
-		ackedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
-		ackedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
-		ackedPut(3*s, 3*s, 3*s),  // due while requests were queued, and never sent
-		ackedPut(0, 0, 2*s),      // before the period
-		ackedPut(5*s, 5*s, 6*s),  // after the queue has drained
+	rec := judgetest.NewBareRecord(t,
+		judgetest.AckedPut(s, 3*s, 3*s+ms), // due and sent while requests were queued
+		judgetest.AckedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
+		judgetest.AckedPut(3*s, 8*s, 9*s),  // due while requests were queued, but sent later
+		judgetest.AckedPut(3*s, 3*s, 3*s),  // due while requests were queued, and never sent
+		judgetest.AckedPut(0, 0, 2*s),      // before the period
+		judgetest.AckedPut(5*s, 5*s, 6*s),  // after the queue has drained
 	)
 	// The second wait begins as the period ends.
-	got := rec.newMoreClientsModel([]run.Span{{Start: 0, End: 4 * s}, {Start: 6 * s, End: 8 * s}},
+	got := newMoreClientsModel(rec, []run.Span{{Start: 0, End: 4 * s}, {Start: 6 * s, End: 8 * s}},
 		[]run.Span{{Start: s, End: 6 * s}})
-	assertEqual(t, "model", got, &moreClientsModel{spans: []run.Span{{Start: s, End: 4*s + 1}}, replyFactor: 4})
+	judgetest.AssertEqual(t, "model", got,
+		&record.MoreClientsModel{Spans: []run.Span{{Start: s, End: 4*s + 1}}, ReplyFactor: 4})
 }
 
 // While requests were queued, the model counts an operation's service time from its due time.
 func TestEstimatedServiceTimeWithMoreClientsIncludesTimeSpentQueued(t *testing.T) {
-	model := &moreClientsModel{spans: []run.Span{{Start: 10, End: 20}}}
+	model := &record.MoreClientsModel{Spans: []run.Span{{Start: 10, End: 20}}}
 	for _, tt := range []struct {
 		name            string
-		model           *moreClientsModel
+		model           *record.MoreClientsModel
 		due, call, want int64
 	}{
 		{"due within", model, 10, 25, 10},
@@ -196,8 +210,8 @@ func TestEstimatedServiceTimeWithMoreClientsIncludesTimeSpentQueued(t *testing.T
 		{"neither", model, 20, 25, 25},
 		{"no model", nil, 10, 15, 15},
 	} {
-		o := ackedPut(tt.due, tt.call, 30)
-		assertEqual(t, tt.name, tt.model.serviceStart(&o, o.Call), tt.want)
+		o := judgetest.AckedPut(tt.due, tt.call, 30)
+		judgetest.AssertEqual(t, tt.name, tt.model.ServiceStart(&o, o.Call), tt.want)
 	}
 }
 
@@ -225,7 +239,7 @@ func TestTooFewClientsMakeThroughputInconclusive(t *testing.T) {
 	} {
 		j, p := newTwoPhaseJudgement(t, text, sendAtHalfRateFrom10s)
 		e, _ := j.evaluate(p)
-		assertEqual(t, text, j.findTooFewClients(p, e.Verdict).why, want)
+		judgetest.AssertEqual(t, text, j.findTooFewClients(p, e.Verdict).Why, want)
 	}
 }
 
@@ -239,30 +253,30 @@ func TestQueueingInTheTestbedIsNotBlamedOnTheStore(t *testing.T) {
 		sharedPool = "the shard's service times meet the limit, and its requests waited for the 4 clients that all " +
 			"shards share; use more clients or a lower rate"
 	)
-	unchanged := func(*record) {}
+	unchanged := func(*record.Record) {}
 	for _, tt := range []struct {
 		name, text string
-		edit       func(*record)
+		edit       func(*record.Record)
 		want       string
 	}{
 		{"a pool with spare clients", limit, unchanged, sparePool},
-		{"a full pool", limit, func(rec *record) { rec.testbed.load.Pool.AllBusyNSPerInterval[0] = s }, ""},
-		{"a load with retries", limit, func(rec *record) { rec.plan.Load.Retries = 1 }, ""},
-		{"the generator stalled instead", limit, func(rec *record) {
-			rec.testbed.load.Stalls = []run.Span{{Start: 10 * s, End: 30 * s}}
+		{"a full pool", limit, func(rec *record.Record) { rec.Testbed.Load.Pool.AllBusyNSPerInterval[0] = s }, ""},
+		{"a load with retries", limit, func(rec *record.Record) { rec.Plan.Load.Retries = 1 }, ""},
+		{"the generator stalled instead", limit, func(rec *record.Record) {
+			rec.Testbed.Load.Stalls = []run.Span{{Start: 10 * s, End: 30 * s}}
 		}, ""},
-		{"requests queued only in another phase", limit, func(rec *record) {
-			rec.index().queuedSpans = func() []run.Span { return []run.Span{{Start: 0, End: 10 * s}} }
+		{"requests queued only in another phase", limit, func(rec *record.Record) {
+			rec.Index().QueuedSpans = func() []run.Span { return []run.Span{{Start: 0, End: 10 * s}} }
 		}, ""},
 		{"the limit is met", "max in recovery < 50s", unchanged, ""},
 		{"the service times miss the limit too", "max in recovery < 500us", unchanged, ""},
 		{"a shard in a fixed pool", shardLimit, unchanged, sharedPool},
-		{"a shard in a growing pool", shardLimit, func(rec *record) { rec.plan.Load.MaxClients = 8 }, sparePool},
+		{"a shard in a growing pool", shardLimit, func(rec *record.Record) { rec.Plan.Load.MaxClients = 8 }, sparePool},
 	} {
 		j, p := newTwoPhaseJudgement(t, tt.text, sendAtHalfRateFrom10s)
-		j.rec.testbed.load.Pool = &run.PoolData{IntervalNS: 20 * s, AllBusyNSPerInterval: []int64{0}}
+		j.rec.Testbed.Load.Pool = &run.PoolData{IntervalNS: 20 * s, AllBusyNSPerInterval: []int64{0}}
 		tt.edit(j.rec)
 		e, _ := j.evaluate(p)
-		assertEqual(t, tt.name, j.findClientQueue(p, e.Verdict).why, tt.want)
+		judgetest.AssertEqual(t, tt.name, j.findClientQueue(p, e.Verdict).Why, tt.want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -57,8 +58,8 @@ func TestOnlyTheFaultThatCausedAnOutageHasADowntime(t *testing.T) {
 		lasting(3*s, 50*ms), lasting(4*s, 50*ms), lasting(5*s, 50*ms))
 	j.res.Faults = append(j.res.Faults, run.Fault{ID: "f2", Start: 2 * s, End: 6 * s})
 
-	periods := j.rec.timelineEntryMetrics(j.res)
-	assertEqual(t, "repeated fault", periods[0].Downtime,
+	periods := timelineEntryMetrics(j.rec, j.res)
+	judgetest.AssertEqual(t, "repeated fault", periods[0].Downtime,
 		run.Downtime{Of: "writes", Max: 701 * ms, Median: 201 * ms, Repetitions: 3})
-	assertEqual(t, "harmless fault around it", periods[1].Downtime, run.Downtime{})
+	judgetest.AssertEqual(t, "harmless fault around it", periods[1].Downtime, run.Downtime{})
 }

@@ -3,6 +3,8 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -10,8 +12,8 @@ import (
 
 // The warning needs a replica that served requests before its last fault, and none afterwards.
 func TestWarnsAboutReplicaThatStoppedServing(t *testing.T) {
-	before := ackedPut(1, 1, 2)
-	elsewhere := ackedPut(8, 8, 9)
+	before := judgetest.AckedPut(1, 1, 2)
+	elsewhere := judgetest.AckedPut(8, 8, 9)
 	elsewhere.Node = "n2"
 	background := func(o history.Op) history.Op {
 		o.Phase = history.Background
@@ -29,24 +31,32 @@ func TestWarnsAboutReplicaThatStoppedServing(t *testing.T) {
 		{"requests go to the leader", plan.Load{Endpoints: "leader"}, []history.Op{before}, false},
 		{"an HTTP load", plan.Load{Kind: plan.HTTPKind, Endpoints: plan.RouteAny}, []history.Op{before}, false},
 		{"nothing before either", anyNode, nil, false},
-		{"a request at the heal", anyNode, []history.Op{before, ackedPut(7, 7, 8)}, false},
-		{"a request just before the heal", anyNode, []history.Op{before, ackedPut(6, 6, 8)}, true},
+		{"a request at the heal", anyNode, []history.Op{before, judgetest.AckedPut(7, 7, 8)}, false},
+		{"a request just before the heal", anyNode, []history.Op{before, judgetest.AckedPut(6, 6, 8)}, true},
 		{"a request to another node", anyNode, []history.Op{before, elsewhere}, true},
-		{"a failed request", anyNode, []history.Op{before, opSentWhenDue(history.Put, history.Fail, 8, 9)}, true},
-		{"a background request", anyNode, []history.Op{before, background(ackedPut(8, 8, 9))}, false},
+		{
+			"a failed request", anyNode,
+			[]history.Op{before, judgetest.OpSentWhenDue(history.Put, history.Fail, 8, 9)},
+			true,
+		},
+		{"a background request", anyNode, []history.Op{before, background(judgetest.AckedPut(8, 8, 9))}, false},
 		{"a background request to another node", anyNode, []history.Op{before, background(elsewhere)}, true},
-		{"requests to both nodes", anyNode, []history.Op{before, ackedPut(7, 7, 8), background(elsewhere)}, false},
+		{
+			"requests to both nodes", anyNode,
+			[]history.Op{before, judgetest.AckedPut(7, 7, 8), background(elsewhere)},
+			false,
+		},
 	} {
-		rec := newBareRecord(t, tt.ops...)
-		rec.plan.Load = tt.load
-		rec.nodes = plan.Target{Nodes: 2}.Layout()
+		rec := judgetest.NewBareRecord(t, tt.ops...)
+		rec.Plan.Load = tt.load
+		rec.Nodes = plan.Target{Nodes: 2}.Layout()
 		var want []string
 		if tt.wantWarning {
 			want = []string{"n1 served no request after f1 net.loss was healed, so the checks say nothing about its " +
 				"state; lengthen timeline.recovery"}
 		}
 		faults := []run.Fault{{ID: "f1", Kind: "net.loss", Nodes: []string{"n1"}, Start: 5, End: 7}}
-		assertEqual(t, tt.name, rec.unexercisedReplicaWarnings(faults), want)
+		judgetest.AssertEqual(t, tt.name, unexercisedReplicaWarnings(rec, faults), want)
 	}
 }
 
@@ -68,8 +78,8 @@ func TestViolationWithoutFaultsPointsToTheClientProgram(t *testing.T) {
 		{"no client", &plan.Program{}, run.NodeReady, ""},
 		{"a built-in client", &plan.Program{Client: []string{"redis"}}, run.NodeReady, ""},
 	} {
-		rec := &record{events: []run.Event{{Type: tt.event}}}
-		rec.plan.Target.Program = tt.program
-		assertEqual(t, tt.name, rec.clientProgramWarning(), tt.want)
+		rec := &record.Record{Events: []run.Event{{Type: tt.event}}}
+		rec.Plan.Target.Program = tt.program
+		judgetest.AssertEqual(t, tt.name, clientProgramWarning(rec), tt.want)
 	}
 }

@@ -9,12 +9,14 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
 
 // An excuse returns a finding if something other than the store may have given an expectation the verdict v.
-type excuse func(j *judgement, p expectation, v run.Verdict) finding
+type excuse func(j *judgement, p record.Expectation, v run.Verdict) findings.Finding
 
 // excuses is in the order of precedence. Interference comes first, because it also keeps the clients busy.
 var excuses = []excuse{
@@ -29,9 +31,9 @@ var excuses = []excuse{
 }
 
 // applyExcuses applies the first excuse that holds, and reports whether there was one.
-func (j *judgement) applyExcuses(p expectation, e *run.Expectation) bool {
+func (j *judgement) applyExcuses(p record.Expectation, e *run.Expectation) bool {
 	for _, find := range excuses {
-		if f := find(j, p, e.Verdict); f.why != "" {
+		if f := find(j, p, e.Verdict); f.Why != "" {
 			markInconclusive(e, f)
 			return true
 		}
@@ -41,11 +43,11 @@ func (j *judgement) applyExcuses(p expectation, e *run.Expectation) bool {
 
 // findInterference returns a finding if the time that the run lost could change the verdict. It also marks the host as
 // noisy, or the load as starved.
-func (j *judgement) findInterference(p expectation, v run.Verdict) finding {
+func (j *judgement) findInterference(p record.Expectation, v run.Verdict) findings.Finding {
 	model := j.modelFor(v)
 	changes, bound := j.boundVerdict(model, p, v)
 	if !changes {
-		return finding{}
+		return findings.Finding{}
 	}
 	for source := range interference.NumSources {
 		only := model.Only(source)
@@ -56,7 +58,7 @@ func (j *judgement) findInterference(p expectation, v run.Verdict) finding {
 	}
 
 	own, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	periods := mergeSpans(slices.Concat(own, reference))
+	periods := record.MergeSpans(slices.Concat(own, reference))
 	worst, _ := model.Worst(periods...)
 	worst.MarkNoisy(&j.res.Host, p.Text)
 	why := model.Describe(periods...)
@@ -66,19 +68,19 @@ func (j *judgement) findInterference(p expectation, v run.Verdict) finding {
 	}
 
 	measured, _ := j.evaluate(p)
-	return finding{worst.Source.Reason(), why + describeMargin(measured, bound)}
+	return findings.Finding{Reason: worst.Source.Reason(), Why: why + describeMargin(measured, bound)}
 }
 
 // modelFor returns the losses that count against a verdict. brownout's own CPU use and the side effects of a fault are
 // part of the experiment. They must not get a store accused, but a store may meet an expectation under them.
 func (j *judgement) modelFor(v run.Verdict) *interference.Model {
-	model := j.rec.interference()
+	model := j.rec.Interference()
 	if v != run.Fail {
 		return model.Except(interference.Starvation)
 	}
 	sideEffects := slices.Concat(j.lockQueueLosses(), j.breakpointLosses())
 	if len(sideEffects) > 0 {
-		return j.rec.newModel(slices.Concat(model.Losses, sideEffects))
+		return j.rec.NewModel(slices.Concat(model.Losses, sideEffects))
 	}
 	return model
 }
@@ -86,10 +88,10 @@ func (j *judgement) modelFor(v run.Verdict) *interference.Model {
 // boundVerdict reports whether an expectation might not have had the verdict v without the losses of a model. bound is
 // the value that it might then have observed, if that is known.
 func (j *judgement) boundVerdict(
-	model *interference.Model, p expectation, v run.Verdict,
+	model *interference.Model, p record.Expectation, v run.Verdict,
 ) (changes bool, bound *float64) {
 	own, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
-	if _, anyLoss := model.Worst(mergeSpans(slices.Concat(own, reference))...); !anyLoss {
+	if _, anyLoss := model.Worst(record.MergeSpans(slices.Concat(own, reference))...); !anyLoss {
 		return false, nil
 	}
 
@@ -104,16 +106,16 @@ func (j *judgement) boundVerdict(
 	}
 
 	// These two metrics also depend on the requests of other periods.
-	wholeRun := []run.Span{{End: j.rec.loadEnd()}}
+	wholeRun := []run.Span{{End: j.rec.LoadEnd()}}
 	switch {
-	case p.Metric.Name == metric.Throughput && !j.rec.plan.Load.Closed: // a stall moves replies into a later period
+	case p.Metric.Name == metric.Throughput && !j.rec.Plan.Load.Closed: // a stall moves replies into a later period
 		corrections = append(corrections, correctionFor(model.OnlyStalls(), p.Query, wholeRun))
 	case p.Metric.Name == metric.TimeToRecover && j.baselineMayHideSlowness(model, own, reference):
 		corrections = append(corrections, correctionFor(model, p.Query, wholeRun))
 	}
 
 	for _, c := range corrections {
-		if e := j.evaluateWith(p, func(rec *record) { rec.correction = c }); e.Verdict != v {
+		if e := j.evaluateWith(p, func(rec *record.Record) { rec.Correction = c }); e.Verdict != v {
 			return true, e.Observed
 		}
 	}
@@ -142,7 +144,7 @@ func (j *judgement) baselineMayHideSlowness(model *interference.Model, recoverie
 }
 
 // boundRatio is [judgement.boundVerdict] for a ratio that lies between low and high.
-func boundRatio(p expectation, v run.Verdict, low, high float64) (changes bool, bound *float64) {
+func boundRatio(p record.Expectation, v run.Verdict, low, high float64) (changes bool, bound *float64) {
 	for _, ratio := range []float64{low, high} {
 		if p.Limit.Ratio.Percent {
 			ratio *= 100
@@ -169,18 +171,18 @@ func describeMargin(e run.Expectation, bound *float64) string {
 }
 
 // with returns a judgement of a copy of the record that change has modified.
-func (j *judgement) with(change func(*record)) *judgement {
-	j.rec.index() // the copy must share the index of the measured values
+func (j *judgement) with(change func(*record.Record)) *judgement {
+	j.rec.Index() // the copy must share the index of the measured values
 	rec, res := *j.rec, *j.res
 	change(&rec)
 	return &judgement{rec: &rec, res: &res}
 }
 
 // evaluateWith evaluates an expectation on a copy of the record that change has modified.
-func (j *judgement) evaluateWith(p expectation, change func(*record)) run.Expectation {
+func (j *judgement) evaluateWith(p record.Expectation, change func(*record.Record)) run.Expectation {
 	changed := j.with(change)
 	if p.Metric.Name == metric.TimeToRecover {
-		changed.res.Faults = changed.rec.faultResults(changed.res.Phases)
+		changed.res.Faults = faultResults(changed.rec, changed.res.Phases)
 	}
 	e, _ := changed.evaluate(p)
 	return e

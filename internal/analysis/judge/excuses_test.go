@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -46,9 +48,9 @@ func TestUnplannedStallIsBlamedOnlyIfItCouldChangeTheVerdict(t *testing.T) {
 		{"the expectation is malformed", "max in recovery <", []interference.Loss{disk}, ""},
 	} {
 		j, p := newTwoPhaseJudgement(t, tt.text, slowPutAt(12*s))
-		j.rec.index().interference = func() *interference.Model { return j.rec.newModel(tt.all) }
-		named, _, _ := strings.Cut(j.findInterference(p, run.Fail).why, " ")
-		assertEqual(t, tt.name, named, tt.want)
+		j.rec.Index().Interference = func() *interference.Model { return j.rec.NewModel(tt.all) }
+		named, _, _ := strings.Cut(j.findInterference(p, run.Fail).Why, " ")
+		judgetest.AssertEqual(t, tt.name, named, tt.want)
 	}
 }
 
@@ -60,20 +62,27 @@ func TestInconclusiveExpectationNamesTheStallOrHostNoiseThatCausedIt(t *testing.
 		HostMetric string // the measurement that marks the host as noisy
 		Load       string
 	}
-	host := func(part run.HostCPUInterval) func(*record) {
+	host := func(part run.HostCPUInterval) func(*record.Record) {
 		part.Span = run.Span{Start: 10 * s, End: 20 * s}
-		return func(rec *record) {
-			rec.manifest.Host.CPUs = 2
-			rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
+		return func(rec *record.Record) {
+			rec.Manifest.Host.CPUs = 2
+			rec.Testbed.HostPhases = []record.HostPhaseData{{
+				Phase:    "recovery",
+				HostData: run.HostData{CPUIntervals: []run.HostCPUInterval{part}},
+			}}
 		}
 	}
 	stall := run.Span{Start: 12 * s, End: 12100 * ms}
-	stallGenerator := func(rec *record) { rec.testbed.load.Stalls = []run.Span{stall} }
-	stallDisk := func(rec *record) {
-		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{DiskStalls: []run.Span{stall}}}}
+	stallGenerator := func(rec *record.Record) { rec.Testbed.Load.Stalls = []run.Span{stall} }
+	stallDisk := func(rec *record.Record) {
+		rec.Testbed.HostPhases = []record.HostPhaseData{{
+			Phase:    "recovery",
+			HostData: run.HostData{DiskStalls: []run.Span{stall}},
+		}}
 	}
-	stopNode := func(rec *record) {
-		rec.testbed.nodeStalls = []interference.NodeStall{stallOf("n1", run.StallData{Span: stall, Kind: run.NodeStopped})}
+	stopNode := func(rec *record.Record) {
+		rec.Testbed.NodeStalls = []interference.NodeStall{judgetest.StallOf("n1",
+			run.StallData{Span: stall, Kind: run.NodeStopped})}
 	}
 	saturated := &run.CPUUse{Testbed: 0.9}
 	busy := host(run.HostCPUInterval{ForeignCPU: 0.2})
@@ -85,35 +94,39 @@ func TestInconclusiveExpectationNamesTheStallOrHostNoiseThatCausedIt(t *testing.
 	const limit = "max in recovery < 50ms"
 	for _, tt := range []struct {
 		name, text string
-		edits      []func(*record)
+		edits      []func(*record.Record)
 		want       outcome
 	}{
 		{"no disturbance", limit, nil, missed},
-		{"a generator stall", limit, []func(*record){stallGenerator}, lateGenerator},
-		{"a generator stall on a busy host", limit, []func(*record){stallGenerator, busy}, lateGenerator},
-		{"a stopped node", limit, []func(*record){stopNode}, outcome{run.Inconclusive, run.NodesWereStalled, "", ""}},
+		{"a generator stall", limit, []func(*record.Record){stallGenerator}, lateGenerator},
+		{"a generator stall on a busy host", limit, []func(*record.Record){stallGenerator, busy}, lateGenerator},
+		{
+			"a stopped node", limit,
+			[]func(*record.Record){stopNode},
+			outcome{run.Inconclusive, run.NodesWereStalled, "", ""},
+		},
 		{
 			"a disk stall", limit,
-			[]func(*record){stallDisk},
+			[]func(*record.Record){stallDisk},
 			outcome{run.Inconclusive, run.HostBusy, "disk_stalled", ""},
 		},
 		{
 			"saturated CPUs", limit,
-			[]func(*record){host(run.HostCPUInterval{Use: saturated})},
+			[]func(*record.Record){host(run.HostCPUInterval{Use: saturated})},
 			outcome{run.Inconclusive, run.TestbedLate, "testbed_cpu", loadStarved},
 		},
 		{
 			"a quota takes precedence over saturated CPUs", limit,
-			[]func(*record){throttled},
+			[]func(*record.Record){throttled},
 			outcome{run.Inconclusive, run.HostBusy, run.BrownoutCPUQuota, ""},
 		},
-		{"a limit is met despite a quota", "max in recovery < 1s", []func(*record){throttled}, met},
-		{"a quota cannot make a store too fast", "max in recovery > 1s", []func(*record){throttled}, missed},
-		{"a close miss on a busy host", "max in recovery < 90ms", []func(*record){busy}, busyHost},
-		{"a clear miss on a busy host", "max in recovery < 30ms", []func(*record){busy}, missed},
-		{"a limit is met despite a busy host", "max in recovery < 1s", []func(*record){busy}, met},
-		{"a busy host cannot make a store too fast", "max in recovery > 1s", []func(*record){busy}, missed},
-		{"a busy host explains no refusal", "errors in recovery = 0", []func(*record){busy}, missed},
+		{"a limit is met despite a quota", "max in recovery < 1s", []func(*record.Record){throttled}, met},
+		{"a quota cannot make a store too fast", "max in recovery > 1s", []func(*record.Record){throttled}, missed},
+		{"a close miss on a busy host", "max in recovery < 90ms", []func(*record.Record){busy}, busyHost},
+		{"a clear miss on a busy host", "max in recovery < 30ms", []func(*record.Record){busy}, missed},
+		{"a limit is met despite a busy host", "max in recovery < 1s", []func(*record.Record){busy}, met},
+		{"a busy host cannot make a store too fast", "max in recovery > 1s", []func(*record.Record){busy}, missed},
+		{"a busy host explains no refusal", "errors in recovery = 0", []func(*record.Record){busy}, missed},
 	} {
 		j, p := newTwoPhaseJudgement(t, tt.text, func(o *history.Op) {
 			slowPutAt(12 * s)(o)
@@ -132,9 +145,9 @@ func TestInconclusiveExpectationNamesTheStallOrHostNoiseThatCausedIt(t *testing.
 		}
 		if cause := j.res.Host.Cause; cause != nil {
 			got.HostMetric = cause.Metric
-			assertEqual(t, tt.name+": expectation of the cause", cause.Expectation, tt.text)
+			judgetest.AssertEqual(t, tt.name+": expectation of the cause", cause.Expectation, tt.text)
 		}
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 		if why := j.res.Load.Why; got.Load != "" && (why == "" || !strings.Contains(e.Why, why)) {
 			t.Errorf("%s: the load's reason %q is not that of the expectation, %q", tt.name, why, e.Why)
 		}
@@ -147,15 +160,15 @@ func TestStallTimeIsSubtractedFromRecoveryTime(t *testing.T) {
 			o.Outcome = history.Fail
 		}
 	})
-	j.rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "net.loss"}}
-	j.rec.events = []run.Event{
+	j.rec.Plan.Faults = []plan.Fault{{ID: "f1", Kind: "net.loss"}}
+	j.rec.Events = []run.Event{
 		{T: 10 * s, Type: run.FaultFired, Fault: "f1"},
 		{T: 11 * s, Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified},
 		{T: 11 * s, Type: run.FaultHealed, Fault: "f1"},
 		{T: 11 * s, Type: run.FaultHealVerified, Fault: "f1", Healed: run.HealedYes},
 	}
-	j.res.Faults = j.rec.faultResults(j.res.Phases)
-	assertEqual(t, "as measured", j.evaluateWith(p, func(*record) {}).Verdict, run.Fail)
-	corrected := j.evaluateWith(p, func(rec *record) { rec.correction = withoutStall(11*s, 14*s) })
-	assertEqual(t, "without a stall", corrected.Verdict, run.Pass)
+	j.res.Faults = faultResults(j.rec, j.res.Phases)
+	judgetest.AssertEqual(t, "as measured", j.evaluateWith(p, func(*record.Record) {}).Verdict, run.Fail)
+	corrected := j.evaluateWith(p, func(rec *record.Record) { rec.Correction = judgetest.WithoutStall(11*s, 14*s) })
+	judgetest.AssertEqual(t, "without a stall", corrected.Verdict, run.Pass)
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge/internal/checkers"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -12,19 +15,19 @@ import (
 )
 
 func TestEvaluatedExpectationKeepsItsFileAndLine(t *testing.T) {
-	for text, want := range map[string]expectationCategory{
-		"linearizable":                  categoryHistory,
-		"no acknowledged write is lost": categoryHistory,
-		"serializable":                  categoryHistory,
-		" MAX  in recovery<1s ":         categoryMetric,
-		"max in recovery < 2x baseline": categoryRelativeMetric,
-		"max in recovery <":             categoryMetric,
+	for text, want := range map[string]record.ExpectationCategory{
+		"linearizable":                  record.CategoryHistory,
+		"no acknowledged write is lost": record.CategoryHistory,
+		"serializable":                  record.CategoryHistory,
+		" MAX  in recovery<1s ":         record.CategoryMetric,
+		"max in recovery < 2x baseline": record.CategoryRelativeMetric,
+		"max in recovery <":             record.CategoryMetric,
 	} {
 		j, p := newTwoPhaseJudgement(t, text, nil)
-		j.rec.checker = registerChecker{}
+		j.rec.Checker = checkers.RegisterChecker{}
 		e, category := j.evaluate(p)
-		assertEqual(t, text, category, want)
-		assertEqual(t, text, fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text), "scenario.yaml:7: "+text)
+		judgetest.AssertEqual(t, text, category, want)
+		judgetest.AssertEqual(t, text, fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Text), "scenario.yaml:7: "+text)
 	}
 }
 
@@ -43,15 +46,15 @@ func TestConsistencyExpectationIsDecidedByTheWorkloadsEquivalentCheck(t *testing
 		{plan.HTTPKind, "linearizable", "linearizable", ""},
 	} {
 		j, p := newTwoPhaseJudgement(t, tt.text, nil)
-		j.rec.plan.Load.Kind = tt.workload
+		j.rec.Plan.Load.Kind = tt.workload
 		j.res.Checks = []run.Check{{Name: tt.check, Verdict: run.Violation, Why: "why"}}
 		var want run.Expectation
 		if tt.wantText != "" {
 			want = run.Expectation{Text: tt.wantText, File: "scenario.yaml", Line: 7, Verdict: run.Fail, Why: "why"}
 		}
 		got, ok := j.evaluateNamedCheck(p)
-		assertEqual(t, tt.workload+": "+tt.text, got, want)
-		assertEqual(t, tt.workload+": "+tt.text, ok, tt.wantText != "")
+		judgetest.AssertEqual(t, tt.workload+": "+tt.text, got, want)
+		judgetest.AssertEqual(t, tt.workload+": "+tt.text, ok, tt.wantText != "")
 	}
 }
 
@@ -69,13 +72,13 @@ func TestInterruptMakesAFailedCheckCommandInconclusive(t *testing.T) {
 		{"a violation in an interrupted run", run.Violation, run.Interrupted, run.Fail, ""},
 		{"an undecided command", run.Inconclusive, run.Interrupted, run.Inconclusive, run.CheckFailed},
 	} {
-		j := &judgement{rec: newBareRecord(t), res: &run.Result{}}
-		j.rec.checker = registerChecker{}
-		j.rec.events = []run.Event{{Type: tt.lastEvent}}
+		j := &judgement{rec: judgetest.NewBareRecord(t), res: &run.Result{}}
+		j.rec.Checker = checkers.RegisterChecker{}
+		j.rec.Events = []run.Event{{Type: tt.lastEvent}}
 		j.res.Checks = []run.Check{{Name: "audit", Verdict: tt.check, Reason: run.CheckFailed}}
-		e, _ := j.evaluate(expectation{Expression: expect.Expression{Kind: expect.NamedCheck, Name: "audit"}})
-		assertEqual(t, tt.name, e.Verdict, tt.want)
-		assertEqual(t, tt.name, e.Reason, tt.wantReason)
+		e, _ := j.evaluate(record.Expectation{Expression: expect.Expression{Kind: expect.NamedCheck, Name: "audit"}})
+		judgetest.AssertEqual(t, tt.name, e.Verdict, tt.want)
+		judgetest.AssertEqual(t, tt.name, e.Reason, tt.wantReason)
 	}
 }
 
@@ -95,9 +98,9 @@ func TestReplicationLagBelowTheExpectedLimitIsNotCorrectedForHostNoise(t *testin
 		"max in recovery < 1s":               true,
 	} {
 		j, p := newTwoPhaseJudgement(t, text, nil)
-		j.rec.fsys = telemetryOf(t, samples...)
-		j.rec.correction = withoutStall(0, 0)
-		assertEqual(t, text, j.adjustedForTelemetry(p).rec.correction != nil, wantCorrected)
+		j.rec.Fsys = judgetest.TelemetryOf(t, samples...)
+		j.rec.Correction = judgetest.WithoutStall(0, 0)
+		judgetest.AssertEqual(t, text, j.adjustedForTelemetry(p).rec.Correction != nil, wantCorrected)
 	}
 }
 
@@ -114,9 +117,9 @@ func TestRecoveryTimeAfterAnActionIsComputedOnlyIfAnExpectationUsesIt(t *testing
 		}
 		var source metric.Source
 		j.addTelemetryAndEntries(&source)
-		assertEqual(t, text, source.Faults[0].Recovery > 0, wantComputed)
+		judgetest.AssertEqual(t, text, source.Faults[0].Recovery > 0, wantComputed)
 		source.Faults[0].Recovery = 0
-		assertEqual(t, text, source.Faults, []metric.Fault{{Fired: true, Fault: run.Fault{
+		judgetest.AssertEqual(t, text, source.Faults, []metric.Fault{{Fired: true, Fault: run.Fault{
 			ID: "a1", Kind: plan.Exec, Nodes: []string{"n1"}, Start: 11 * s, End: 12 * s, Bit: run.EffectVerified,
 			Healed: run.HealedYes,
 		}}})
@@ -124,8 +127,12 @@ func TestRecoveryTimeAfterAnActionIsComputedOnlyIfAnExpectationUsesIt(t *testing
 }
 
 func TestCatchUpTimeIsMeasuredFromTelemetry(t *testing.T) {
-	j := &judgement{rec: &record{fsys: telemetryOf(t, positionSample("n1", 3*s, 10, 10))}, res: &run.Result{}}
+	j := &judgement{
+		rec: &record.Record{Fsys: judgetest.TelemetryOf(t, judgetest.PositionSample("n1", 3*s, 10, 10))},
+		res: &run.Result{},
+	}
 	var source metric.Source
 	j.addTelemetryAndEntries(&source)
-	assertEqual(t, "reading", source.CatchUp(metric.Series{}, faultOnN1HealedAt2s), caughtUpResult("n1", s))
+	judgetest.AssertEqual(t, "reading", source.CatchUp(metric.Series{}, judgetest.FaultOnN1HealedAt2s),
+		judgetest.CaughtUpResult("n1", s))
 }

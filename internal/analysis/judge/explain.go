@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"brownout/checker"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -13,7 +15,7 @@ import (
 
 // explainConflict adds context to a conflict: the faults that were active during its operations, and the leaders at
 // that time.
-func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, faults []run.Fault) {
+func explainConflict(rec *record.Record, out *run.Conflict, c *checker.Conflict, faults []run.Fault) {
 	from, to := int64(math.MaxInt64), c.At
 	byID := map[int64]*history.Op{}
 	for i := range c.Core {
@@ -36,10 +38,10 @@ func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, fault
 	}
 	shard := 0
 	if len(c.Core) > 0 {
-		shard = shardOf(&rec.plan.Target, c.Core[0].Key)
+		shard = record.ShardOf(&rec.Plan.Target, c.Core[0].Key)
 	}
-	out.Context = append(out.Context, rec.describeLeadersIn(shard, from, to)...)
-	if rec.isSplitBrain(c, shard, byID) {
+	out.Context = append(out.Context, describeLeadersIn(rec, shard, from, to)...)
+	if isSplitBrain(rec, c, shard, byID) {
 		const twoLeaders = "two leaders acknowledged writes at the same time: "
 		key := c.Key + ": "
 		out.Text = key + twoLeaders + strings.TrimPrefix(out.Text, key)
@@ -58,23 +60,23 @@ type leaderTerm struct {
 }
 
 // leaderTerms returns the leaders of a shard in chronological order.
-func (rec *record) leaderTerms(shard int) []leaderTerm {
+func leaderTerms(rec *record.Record, shard int) []leaderTerm {
 	var out []leaderTerm
-	for _, l := range rec.testbed.leaders {
-		if l.node != "" && l.shard == shard {
-			out = append(out, leaderTerm{l.node, int64(l.term), l.at})
+	for _, l := range rec.Testbed.Leaders {
+		if l.Node != "" && l.Shard == shard {
+			out = append(out, leaderTerm{l.Node, int64(l.Term), l.At})
 		}
 	}
 	return out
 }
 
-func (rec *record) describeLeadersIn(shard int, from, to int64) (out []string) {
-	all := rec.leaderTerms(shard)
+func describeLeadersIn(rec *record.Record, shard int, from, to int64) (out []string) {
+	all := leaderTerms(rec, shard)
 	for i, r := range all {
 		if r.since > to || (i+1 < len(all) && all[i+1].since < from) {
 			continue
 		}
-		out = append(out, fmt.Sprintf("%s led%s%s, as reported from %s", r.node, rec.shardSuffix(shard),
+		out = append(out, fmt.Sprintf("%s led%s%s, as reported from %s", r.node, progress.ShardSuffix(rec, shard),
 			run.TermNote(r.term), quantity.TimeOffset(r.since)))
 	}
 	return out
@@ -82,13 +84,13 @@ func (rec *record) describeLeadersIn(shard int, from, to int64) (out []string) {
 
 // isSplitBrain reports whether two different leaders acknowledged the conflicting writes, and the leader of the older
 // term did so after the newer leader had been observed.
-func (rec *record) isSplitBrain(c *checker.Conflict, shard int, byID map[int64]*history.Op) bool {
+func isSplitBrain(rec *record.Record, c *checker.Conflict, shard int, byID map[int64]*history.Op) bool {
 	switch c.Label {
 	case "lost update", "diverging appends", "lost append", "missing append", "lost acknowledged write":
 	default:
 		return false
 	}
-	all := rec.leaderTerms(shard)
+	all := leaderTerms(rec, shard)
 	lastTermOf := func(node string, t int64) (r leaderTerm, ok bool) {
 		for _, x := range all {
 			if x.node == node && x.since <= t {

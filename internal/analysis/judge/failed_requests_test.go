@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -18,7 +20,7 @@ func newSteadyLoad(edit func(*history.Op), repetitions ...run.Span) *judgement {
 	var ops []history.Op
 	for due := int64(0); due < 10*s; due += 10 * ms {
 		for _, kind := range []history.Kind{history.Get, history.Put} {
-			o := onTimeOp(kind, history.OK, due, due+ms)
+			o := judgetest.OnTimeOp(kind, history.OK, due, due+ms)
 			edit(&o)
 			if o.Kind != "" {
 				ops = append(ops, o)
@@ -26,8 +28,8 @@ func newSteadyLoad(edit func(*history.Op), repetitions ...run.Span) *judgement {
 		}
 	}
 
-	rec := recordEndingAt(10*s, ops...)
-	rec.plan.Load.Timeout = time.Second
+	rec := judgetest.RecordEndingAt(10*s, ops...)
+	rec.Plan.Load.Timeout = time.Second
 	res := &run.Result{Phases: []run.Phase{
 		{Name: "baseline", End: 2 * s},
 		{Name: "fault", Start: 2 * s, End: 6 * s},
@@ -36,26 +38,26 @@ func newSteadyLoad(edit func(*history.Op), repetitions ...run.Span) *judgement {
 	for i, span := range repetitions {
 		f := run.Fault{ID: fmt.Sprint("f1.", i+1), Bit: run.EffectVerified, Start: span.Start, End: span.End}
 		res.Faults = append(res.Faults, f)
-		rec.events = append(rec.events, run.Event{T: f.Start, Type: run.FaultFired, Fault: f.ID})
+		rec.Events = append(rec.Events, run.Event{T: f.Start, Type: run.FaultFired, Fault: f.ID})
 	}
 	return &judgement{rec: rec, res: res}
 }
 
 // evaluateFirstOf evaluates the first of a scenario's expectations, which are separated by semicolons.
 func evaluateFirstOf(j *judgement, expectations string) run.Expectation {
-	j.rec.plan.Expect = nil
+	j.rec.Plan.Expect = nil
 	for text := range strings.SplitSeq(expectations, "; ") {
-		j.rec.plan.Expect = append(j.rec.plan.Expect, plan.Expectation{Text: text})
+		j.rec.Plan.Expect = append(j.rec.Plan.Expect, plan.Expectation{Text: text})
 	}
-	j.rec.expectations = parseExpectations(&j.rec.plan)
-	e, _ := j.evaluate(j.rec.expectations[0])
+	j.rec.Expectations = record.ParseExpectations(&j.rec.Plan)
+	e, _ := j.evaluate(j.rec.Expectations[0])
 	return e
 }
 
 // failPuts returns an edit that makes the puts that are due in the spans fail after the given time.
 func failPuts(after int64, spans ...run.Span) func(*history.Op) {
 	return func(o *history.Op) {
-		if o.Kind == history.Put && overlapWith(spans, o.Due, o.Due+1) > 0 {
+		if o.Kind == history.Put && record.OverlapWith(spans, o.Due, o.Due+1) > 0 {
 			o.Outcome, o.Return = history.Unknown, o.Due+after
 		}
 	}
@@ -123,7 +125,7 @@ func TestFailuresNeverTurnAMissedLimitIntoAMetOneSilently(t *testing.T) {
 				o.Outcome, o.Return = history.Unknown, o.Due+timeout
 			}
 		})
-		degraded.rec.plan.Load.Timeout = time.Duration(timeout)
+		degraded.rec.Plan.Load.Timeout = time.Duration(timeout)
 		if e := evaluateFirstOf(degraded, limit); e.Verdict == run.Pass && e.Refused == 0 {
 			t.Errorf("seed %d: %s is met with a timeout of %v: %s", seed, limit, time.Duration(timeout), e.Why)
 		}

@@ -6,6 +6,8 @@ import (
 	"math"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -22,28 +24,28 @@ const (
 )
 
 // fixResults returns the outcome of each planned fix, in the plan's order.
-func (rec *record) fixResults(phases []run.Phase) (out []run.Fix) {
-	for _, p := range rec.plan.Fixes {
+func fixResults(rec *record.Record, phases []run.Phase) (out []run.Fix) {
+	for _, p := range rec.Plan.Fixes {
 		f := run.Fix{
 			ID: p.ID, Kind: p.Kind, At: int64(p.At), Nodes: []string{}, Fault: p.Fault, Requested: p.Requested(),
 			Measured: map[string]any{}, TookHold: run.EffectUnmeasured,
 		}
-		rec.readFixEvents(&f)
+		readFixEvents(rec, &f)
 		out = append(out, f)
 	}
 	for i := range out {
-		until := rec.measureFixEffect(&out[i], out, phases)
+		until := measureFixEffect(rec, &out[i], out, phases)
 		if out[i].Kind == "load.thin" && out[i].Done > 0 {
-			rec.verifyLoadReduction(&out[i], until)
+			verifyLoadReduction(rec, &out[i], until)
 		}
 	}
 	return out
 }
 
 // readFixEvents fills in f from the events of that fix.
-func (rec *record) readFixEvents(f *run.Fix) {
+func readFixEvents(rec *record.Record, f *run.Fix) {
 	seen := false
-	for _, e := range rec.events {
+	for _, e := range rec.Events {
 		if e.Fix != f.ID {
 			continue
 		}
@@ -58,7 +60,7 @@ func (rec *record) readFixEvents(f *run.Fix) {
 		case run.FixMeasured:
 			f.TookHold = cmp.Or(e.Bit, run.EffectUnmeasured)
 			f.Why = e.Text
-			f.Measured = cloneOrEmpty(e.Measured)
+			f.Measured = record.CloneOrEmpty(e.Measured)
 		}
 	}
 	if !seen {
@@ -68,13 +70,14 @@ func (rec *record) readFixEvents(f *run.Fix) {
 
 // measureFixEffect fills in the client performance in the baseline, before the fix and after the fix. It returns the
 // end of the period after the fix.
-func (rec *record) measureFixEffect(f *run.Fix, all []run.Fix, phases []run.Phase) (until int64) {
-	if b, ok := findPhase(phases, "baseline"); ok {
-		f.Before = rec.performanceIn(b.Start, b.End)
+func measureFixEffect(rec *record.Record, f *run.Fix, all []run.Fix, phases []run.Phase) (until int64) {
+	if b, ok := record.FindPhase(phases, "baseline"); ok {
+		f.Before = performanceIn(rec, b.Start, b.End)
 	}
-	slow, hasSlow := findPhase(phases, "fault")
-	fixed, hasFixed := findPhase(phases, "fixed")
-	if after, ok := findPhase(phases, "recovery"); ok && f.At >= after.Start { // the fix came after the faults had ended
+	slow, hasSlow := record.FindPhase(phases, "fault")
+	fixed, hasFixed := record.FindPhase(phases, "fixed")
+	// the fix came after the faults had ended
+	if after, ok := record.FindPhase(phases, "recovery"); ok && f.At >= after.Start {
 		fixed = after
 		hasFixed = true
 		if hasSlow {
@@ -95,8 +98,8 @@ func (rec *record) measureFixEffect(f *run.Fix, all []run.Fix, phases []run.Phas
 			until = min(until, o.At)
 		}
 	}
-	f.Slow = rec.performanceIn(from, f.At)
-	f.Fixed = rec.performanceIn(f.Done, until)
+	f.Slow = performanceIn(rec, from, f.At)
+	f.Fixed = performanceIn(rec, f.Done, until)
 	f.Lost, f.Regained = regainedFraction(f.Before, f.Slow, f.Fixed)
 	return until
 }
@@ -124,10 +127,10 @@ func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float6
 
 // verifyLoadReduction verifies a load.thin fix, which reduces the load. It checks that less load was offered from the
 // end of the fix to the time until, and records the outcome in f.
-func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
+func verifyLoadReduction(rec *record.Record, f *run.Fix, until int64) {
 	share := float64(0)
-	first := allTime.End // planned time of the first load reduction
-	for _, p := range rec.plan.Fixes {
+	first := record.AllTime.End // planned time of the first load reduction
+	for _, p := range rec.Plan.Fixes {
 		if p.Kind == f.Kind {
 			first = min(first, int64(p.At))
 		}
@@ -142,18 +145,18 @@ func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 			f.TookHold = run.EffectVerified
 		}
 	}
-	switch dueBefore, dueAfter := rec.countDue(0, first), rec.countDue(f.Done, until); {
+	switch dueBefore, dueAfter := countDue(rec, 0, first), countDue(rec, f.Done, until); {
 	case until <= f.Done || dueBefore < minOpsForP99 || dueAfter == 0:
 		f.Why = "too few operations to verify it"
-	case rec.plan.Load.Closed:
-		clients := rec.countActiveClients(f.Done+int64(rec.plan.Load.Timeout), until)
-		maxClients := max(1, int(share*float64(rec.plan.Load.Clients)))
+	case rec.Plan.Load.Closed:
+		clients := countActiveClients(rec, f.Done+int64(rec.Plan.Load.Timeout), until)
+		maxClients := max(1, int(share*float64(rec.Plan.Load.Clients)))
 		f.Measured = map[string]any{"clients": clients}
-		setOutcome(clients <= maxClients, "%d of %d clients stayed active", clients, rec.plan.Load.Clients)
+		setOutcome(clients <= maxClients, "%d of %d clients stayed active", clients, rec.Plan.Load.Clients)
 	default:
 		got := float64(dueAfter) / float64(until-f.Done) / (float64(dueBefore) / float64(first))
-		if started := rec.testbed.loadStart; started != nil && rec.plan.Load.Entries != nil {
-			fullLoad := rec.plan.Load.Calibrated(started.MaxPerS)
+		if started := rec.Testbed.LoadStart; started != nil && rec.Plan.Load.Entries != nil {
+			fullLoad := rec.Plan.Load.Calibrated(started.MaxPerS)
 			fullLoad.Thin = nil
 			got = float64(dueAfter) / fullLoad.Requested(time.Duration(f.Done), time.Duration(until))
 		}
@@ -163,8 +166,8 @@ func (rec *record) verifyLoadReduction(f *run.Fix, until int64) {
 }
 
 // countDue returns the number of operations that were due in [start, end).
-func (rec *record) countDue(start, end int64) (n int) {
-	for o := range rec.opsDuring(start, end) {
+func countDue(rec *record.Record, start, end int64) (n int) {
+	for o := range rec.OpsDuring(start, end) {
 		if o.Due >= start && o.Due < end {
 			n++
 		}
@@ -174,10 +177,10 @@ func (rec *record) countDue(start, end int64) (n int) {
 
 // countActiveClients returns the number of clients that called operations in [start, end). A client continues under a
 // new id after an unknown outcome, and is counted only once.
-func (rec *record) countActiveClients(start, end int64) int {
+func countActiveClients(rec *record.Record, start, end int64) int {
 	seen := map[int]bool{}
 	renamed := 0
-	for o := range rec.opsDuring(start, end) {
+	for o := range rec.OpsDuring(start, end) {
 		if o.Call >= start && o.Call < end {
 			seen[o.Client] = true
 			if o.Outcome != history.OK && o.Outcome != history.Fail {
@@ -189,16 +192,16 @@ func (rec *record) countActiveClients(start, end int64) int {
 }
 
 // unverifiedFixFinding returns a finding if a fix was not verified to have taken effect.
-func unverifiedFixFinding(f *run.Fix) finding {
+func unverifiedFixFinding(f *run.Fix) findings.Finding {
 	name := f.ID + " " + f.Kind
 	if f.Why != "" {
 		name += ": " + f.Why
 	}
 	switch f.TookHold {
 	case run.EffectVerified:
-		return finding{}
+		return findings.Finding{}
 	case run.EffectAbsent:
-		return finding{run.FixUnverified, "a fix had no effect: " + name}
+		return findings.Finding{Reason: run.FixUnverified, Why: "a fix had no effect: " + name}
 	}
-	return finding{run.FixUnverified, "a fix could not be verified: " + name}
+	return findings.Finding{Reason: run.FixUnverified, Why: "a fix could not be verified: " + name}
 }

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -104,17 +107,17 @@ func TestMetricCountsAsDegradedOnlyIfClearlyWorseThanBaseline(t *testing.T) {
 		{"no time before the fix", healthy, nil, ""},
 	} {
 		lost, _ := regainedFraction(tt.before, tt.slow, healthy)
-		assertEqual(t, tt.name, lost, tt.want)
+		judgetest.AssertEqual(t, tt.name, lost, tt.want)
 	}
 }
 
 func TestEachRemedyIsReportedWithItsOwnTimesAndOutcome(t *testing.T) {
-	rec := newBareRecord(t)
-	rec.plan.Fixes = []plan.Fix{
+	rec := judgetest.NewBareRecord(t)
+	rec.Plan.Fixes = []plan.Fix{
 		{ID: "fix1", Kind: plan.LeaderMove, At: time.Second},
 		{ID: "fix2", Kind: "load.thin", At: 9 * time.Second},
 	}
-	rec.events = []run.Event{
+	rec.Events = []run.Event{
 		{T: 3 * s, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{StartNS: 2 * s})},
 		{
 			T: 4 * s, Type: run.FixMeasured, Fix: "fix1", Nodes: []string{"n2"}, Bit: run.EffectVerified,
@@ -122,7 +125,7 @@ func TestEachRemedyIsReportedWithItsOwnTimesAndOutcome(t *testing.T) {
 			Measured: map[string]any{"term": 3},
 		},
 	}
-	assertEqual(t, "fixes", rec.fixResults(nil), []run.Fix{
+	judgetest.AssertEqual(t, "fixes", fixResults(rec, nil), []run.Fix{
 		{
 			ID: "fix1", Kind: plan.LeaderMove, At: 2 * s, Done: 3 * s, Nodes: []string{"n2"},
 			TookHold: run.EffectVerified,
@@ -139,9 +142,10 @@ func TestEachRemedyIsReportedWithItsOwnTimesAndOutcome(t *testing.T) {
 func TestRemedyIsMeasuredBeforeAndAfterWithoutOverlappingOtherRemedies(t *testing.T) {
 	var ops []history.Op
 	for due := int64(0); due < 20*s; due += 40 * ms {
-		ops = append(ops, ackedPut(due, due, due+ms+due/1000)) // latency grows, so that no two periods are alike
+		// latency grows, so that no two periods are alike
+		ops = append(ops, judgetest.AckedPut(due, due, due+ms+due/1000))
 	}
-	rec := newBareRecord(t, ops...)
+	rec := judgetest.NewBareRecord(t, ops...)
 	fix := func(id string, at, done int64) run.Fix { return run.Fix{ID: id, At: at * s, Done: done * s} }
 	phases := []run.Phase{
 		{Name: "baseline", End: 2 * s},
@@ -168,21 +172,21 @@ func TestRemedyIsMeasuredBeforeAndAfterWithoutOverlappingOtherRemedies(t *testin
 		{"never applied", "", []run.Fix{fix("a", 8, 0)}, run.Span{}, run.Span{}},
 	} {
 		want := tt.fixes[0]
-		want.Before = rec.performanceIn(0, 2*s)
-		want.Slow = rec.performanceIn(tt.slow.Start*s, tt.slow.End*s)
-		want.Fixed = rec.performanceIn(tt.fixed.Start*s, tt.fixed.End*s)
+		want.Before = performanceIn(rec, 0, 2*s)
+		want.Slow = performanceIn(rec, tt.slow.Start*s, tt.slow.End*s)
+		want.Fixed = performanceIn(rec, tt.fixed.Start*s, tt.fixed.End*s)
 		want.Lost, want.Regained = regainedFraction(want.Before, want.Slow, want.Fixed)
 		present := slices.DeleteFunc(slices.Clone(phases), func(p run.Phase) bool { return p.Name == tt.missingPhase })
 		got := tt.fixes[0]
-		until := rec.measureFixEffect(&got, tt.fixes, present)
-		assertEqual(t, tt.name, got, want)
-		assertEqual(t, tt.name+": end", until, tt.fixed.End*s)
+		until := measureFixEffect(rec, &got, tt.fixes, present)
+		judgetest.AssertEqual(t, tt.name, got, want)
+		judgetest.AssertEqual(t, tt.name+": end", until, tt.fixed.End*s)
 	}
 }
 
 // newHalvedLoadRecord returns a record whose plan has 8 clients, and a fix that halves the load at 10 s. before and
 // after are the numbers of operations that are due before and after the fix, and clients is how many clients send them.
-func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record {
+func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record.Record {
 	t.Helper()
 	var ops []history.Op
 	for i := range before + after {
@@ -190,17 +194,17 @@ func newHalvedLoadRecord(t *testing.T, before, after, clients int) *record {
 		if i >= before {
 			due = 11 * s
 		}
-		o := ackedPut(due, due, due+ms)
+		o := judgetest.AckedPut(due, due, due+ms)
 		o.Client = i % clients
 		ops = append(ops, o)
 	}
-	rec := newBareRecord(t, ops...)
-	rec.plan.Fixes = []plan.Fix{
+	rec := judgetest.NewBareRecord(t, ops...)
+	rec.Plan.Fixes = []plan.Fix{
 		{ID: "fix1", Kind: "load.thin", At: 10 * time.Second, Params: plan.Params{"to": 50.0}},
 		{ID: "fix2", Kind: plan.LeaderMove, At: 5 * time.Second},
 	}
-	rec.testbed.loadStart = &run.LoadStartData{}
-	rec.plan.Load = plan.Load{Clients: 8, Rate: 10, Thin: []plan.Thin{{At: 10 * time.Second, To: 0.5}}}
+	rec.Testbed.LoadStart = &run.LoadStartData{}
+	rec.Plan.Load = plan.Load{Clients: 8, Rate: 10, Thin: []plan.Thin{{At: 10 * time.Second, To: 0.5}}}
 	return rec
 }
 
@@ -233,53 +237,54 @@ func TestLoadReductionMustReachHalfOfTheRequestedAmountToBeVerified(t *testing.T
 		{"one client more", 100, 100, 5, true, nil, active(5, run.EffectAbsent)},
 	} {
 		rec := newHalvedLoadRecord(t, tt.before, tt.after, tt.clients)
-		rec.plan.Load.Closed = tt.closed
-		rec.plan.Load.Entries = tt.entries
+		rec.Plan.Load.Closed = tt.closed
+		rec.Plan.Load.Entries = tt.entries
 		got := run.Fix{ID: "fix1", Kind: "load.thin", Done: 10 * s}
-		rec.verifyLoadReduction(&got, 20*s)
-		assertEqual(t, tt.name, run.Fix{TookHold: got.TookHold, Why: got.Why, Measured: got.Measured}, tt.want)
+		verifyLoadReduction(rec, &got, 20*s)
+		judgetest.AssertEqual(t, tt.name, run.Fix{TookHold: got.TookHold, Why: got.Why, Measured: got.Measured},
+			tt.want)
 	}
 }
 
 func TestOperationsAreCountedInHalfOpenPeriods(t *testing.T) {
 	for call, want := range map[int64]int{9: 0, 10: 1, 19: 1, 20: 0} {
-		rec := newBareRecord(t, ackedPut(call, call, 30))
-		assertEqual(t, fmt.Sprint("operations due at ", call), rec.countDue(10, 20), want)
-		assertEqual(t, fmt.Sprint("clients that call at ", call), rec.countActiveClients(10, 20), want)
+		rec := judgetest.NewBareRecord(t, judgetest.AckedPut(call, call, 30))
+		judgetest.AssertEqual(t, fmt.Sprint("operations due at ", call), countDue(rec, 10, 20), want)
+		judgetest.AssertEqual(t, fmt.Sprint("clients that call at ", call), countActiveClients(rec, 10, 20), want)
 	}
 }
 
 func TestClientGivenANewIDAfterATimeoutCountsAsOneClient(t *testing.T) {
 	for outcome, want := range map[history.Outcome]int{history.OK: 2, history.Fail: 2, history.Unknown: 1} {
-		next := ackedPut(3, 3, 4)
+		next := judgetest.AckedPut(3, 3, 4)
 		next.Client = 1
-		rec := newBareRecord(t, opSentWhenDue(history.Put, outcome, 1, 2), next)
-		assertEqual(t, string(outcome), rec.countActiveClients(0, 10), want)
+		rec := judgetest.NewBareRecord(t, judgetest.OpSentWhenDue(history.Put, outcome, 1, 2), next)
+		judgetest.AssertEqual(t, string(outcome), countActiveClients(rec, 0, 10), want)
 	}
 }
 
 func TestUnverifiedRemedyIsReportedAsUnmeasuredOrIneffective(t *testing.T) {
 	fix := run.Fix{ID: "fix1", Kind: plan.LeaderMove, TookHold: run.EffectUnmeasured}
-	assertEqual(t, "unmeasured", unverifiedFixFinding(&fix),
-		finding{run.FixUnverified, "a fix could not be verified: fix1 leader.move"})
+	judgetest.AssertEqual(t, "unmeasured", unverifiedFixFinding(&fix),
+		findings.Finding{Reason: run.FixUnverified, Why: "a fix could not be verified: fix1 leader.move"})
 	fix.TookHold = run.EffectAbsent
 	fix.Why = "n2 still leads"
-	assertEqual(t, "without effect", unverifiedFixFinding(&fix),
-		finding{run.FixUnverified, "a fix had no effect: fix1 leader.move: n2 still leads"})
+	judgetest.AssertEqual(t, "without effect", unverifiedFixFinding(&fix),
+		findings.Finding{Reason: run.FixUnverified, Why: "a fix had no effect: fix1 leader.move: n2 still leads"})
 }
 
 func TestLoadReductionIsVerifiedEvenIfRunFilesAreIncomplete(t *testing.T) {
-	for name, edit := range map[string]func(*record){
-		"the plan lacks load.thin": func(rec *record) { rec.plan.Load.Thin = nil },
-		"the load has no start event": func(rec *record) {
-			rec.plan.Load.Entries = []plan.LoadEntry{{Start: time.Second, End: 2 * time.Second}}
-			rec.testbed.loadStart = nil
+	for name, edit := range map[string]func(*record.Record){
+		"the plan lacks load.thin": func(rec *record.Record) { rec.Plan.Load.Thin = nil },
+		"the load has no start event": func(rec *record.Record) {
+			rec.Plan.Load.Entries = []plan.LoadEntry{{Start: time.Second, End: 2 * time.Second}}
+			rec.Testbed.LoadStart = nil
 		},
 	} {
 		rec := newHalvedLoadRecord(t, 100, 50, 8)
 		edit(rec)
 		fix := run.Fix{ID: "fix1", Kind: "load.thin", Done: 10 * s}
-		rec.verifyLoadReduction(&fix, 20*s)
-		assertEqual(t, name, fix.Why, "50 % of the full load was scheduled")
+		verifyLoadReduction(rec, &fix, 20*s)
+		judgetest.AssertEqual(t, name, fix.Why, "50 % of the full load was scheduled")
 	}
 }

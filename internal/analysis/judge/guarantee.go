@@ -9,7 +9,10 @@ import (
 	"strings"
 
 	"brownout/checker"
+	"brownout/checker/txn"
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -17,19 +20,19 @@ import (
 // assessGuarantees compares the run's violations with the guarantees that the store documents. It returns nil if the
 // run did not record any guarantees. If there are several anomalies, one that breaks a guarantee takes precedence.
 func (j *judgement) assessGuarantees() *run.Breach {
-	g := j.rec.manifest.Target.Guarantees
+	g := j.rec.Manifest.Target.Guarantees
 	if g == nil {
 		return nil
 	}
 	// An application in front of the store may have lost the data itself, so the store's guarantees explain nothing.
-	if t := j.rec.plan.Target; j.rec.plan.Load.HTTP != nil && (t.Program == nil || len(t.NodeGroups()) > 1) {
+	if t := j.rec.Plan.Target; j.rec.Plan.Load.HTTP != nil && (t.Program == nil || len(t.NodeGroups()) > 1) {
 		return nil
 	}
 	var all []run.Breach
 	for _, c := range j.res.Checks {
-		claim := g.Of(j.rec.workloadName())
+		claim := g.Of(j.rec.WorkloadName())
 		// In the key-value workload, a violated c is the check of revision numbers. A lost write violates that check.
-		if j.rec.plan.Load.Kind == "" {
+		if j.rec.Plan.Load.Kind == "" {
 			claim = &g.Durability
 		}
 		at := int64(math.MaxInt64)
@@ -38,13 +41,13 @@ func (j *judgement) assessGuarantees() *run.Breach {
 		}
 		switch {
 		case c.Verdict != run.Violation:
-		case j.rec.workloadName() == "txn":
+		case j.rec.WorkloadName() == "txn":
 			all = append(all, j.assessTxnViolation(g, c))
 		case claim != nil:
 			all = append(all, j.assessAgainstGuarantee(*claim, at))
 		default:
 			all = append(all, j.assessAgainstGuarantee(run.Claim{
-				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.workloadName(),
+				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.WorkloadName(),
 			}, 0))
 		}
 	}
@@ -66,7 +69,7 @@ func (j *judgement) assessGuarantees() *run.Breach {
 	if len(j.res.Durability.Lost) > 0 {
 		all = append(all, j.assessMissingWrite(g, run.Conflict{At: math.MaxInt64, Key: j.res.Durability.Lost[0].Key}))
 	}
-	if j.res.Replicas.Verdict == replicasDiverged {
+	if j.res.Replicas.Verdict == findings.Diverged {
 		all = append(all, j.assessAgainstGuarantee(g.Durability, math.MaxInt64))
 	}
 	if len(all) == 0 {
@@ -105,7 +108,7 @@ func (j *judgement) assessMissingWrite(g *run.Guarantees, v run.Conflict) run.Br
 	switch {
 	case !final:
 		return j.assessAgainstGuarantee(g.Consistency, v.At)
-	case j.rec.testbed.storeFailure != nil && j.rec.testbed.storeFailure.Stage != run.StageWrites:
+	case j.rec.Testbed.StoreFailure != nil && j.rec.Testbed.StoreFailure.Stage != run.StageWrites:
 		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may violate a guarantee: " + g.Durability.Text +
 			", but the nodes had not caught up, so the final reads may be stale"}
 	}
@@ -132,7 +135,7 @@ func (j *judgement) assessAgainstGuarantee(c run.Claim, at int64) run.Breach {
 	case run.PromisedNo:
 		return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store: " + c.Text}
 	case run.PromisedYes:
-		if by := j.rec.describeGuaranteeVoidingEvent(c, at); by != "" {
+		if by := describeGuaranteeVoidingEvent(j.rec, c, at); by != "" {
 			return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store after " + by}
 		}
 		return run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee: " + c.Text}
@@ -140,47 +143,43 @@ func (j *judgement) assessAgainstGuarantee(c run.Claim, at int64) run.Breach {
 	return run.Breach{Verdict: run.GuaranteeUndeclared, Text: "no guarantee declared: " + c.Text}
 }
 
-func emptiesDisk(e run.Event) bool {
-	return e.Requested["data"] == "lost" && effectsOfEvent(e).Any(plan.LosesSyncedData)
-}
-
 // isWipeBeforeLoad reports whether t precedes the first request, and all nodes exited and lost their data before that
 // request. The load then runs against a new cluster, to which all guarantees apply.
-func (rec *record) isWipeBeforeLoad(t int64) bool {
-	first := rec.firstMeasuredOp()
+func isWipeBeforeLoad(rec *record.Record, t int64) bool {
+	first := rec.FirstMeasuredOp()
 	warmsUp := func(p plan.Phase) bool { return !interference.IsJudged(p.Name) && p.End > p.Start }
-	if first == nil || t >= first.Due || rec.plan.Load.Preload || slices.ContainsFunc(rec.plan.Phases, warmsUp) {
+	if first == nil || t >= first.Due || rec.Plan.Load.Preload || slices.ContainsFunc(rec.Plan.Phases, warmsUp) {
 		return false
 	}
 	emptied := map[string]bool{}
 	exited := map[string]bool{}
-	for _, e := range rec.index().sortedEvents {
+	for _, e := range rec.Index().SortedEvents {
 		for _, node := range e.Nodes {
-			emptied[node] = emptied[node] || (e.Type == run.FaultFired && emptiesDisk(e) && e.T < first.Due)
+			emptied[node] = emptied[node] || (e.Type == run.FaultFired && record.EmptiesDisk(e) && e.T < first.Due)
 		}
 		if e.Type == run.NodeExited && e.T < first.Due {
 			exited[e.Node] = true
 		}
 	}
 	maps.DeleteFunc(exited, func(node string, _ bool) bool { return !emptied[node] })
-	return len(exited) >= rec.plan.Target.Nodes
+	return len(exited) >= rec.Plan.Target.Nodes
 }
 
 // describeGuaranteeVoidingEvent describes the first event, up to the time at, after which the guarantee c does not
 // apply, and gives the reason. It returns "" if there is no such event.
-func (rec *record) describeGuaranteeVoidingEvent(c run.Claim, at int64) string {
-	for _, e := range rec.index().sortedEvents {
+func describeGuaranteeVoidingEvent(rec *record.Record, c run.Claim, at int64) string {
+	for _, e := range rec.Index().SortedEvents {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind
 		switch {
-		case e.T-faultTimeSlackNanos > at:
+		case e.T-record.FaultTimeSlackNanos > at:
 			return ""
 		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
 			return fmt.Sprintf("the exit of %s: %s", e.Node, c.Text)
 		case e.Type != run.FaultFired && e.Type != run.FixApplied && e.Type != run.ActionStarted:
 		case isExcepted(c, e.Kind):
 			return name + ": " + c.Text
-		case emptiesDisk(e) && rec.isWipeBeforeLoad(e.T):
-		case effectsOfEvent(e).Any(plan.DamagesData | plan.LosesSyncedData):
+		case record.EmptiesDisk(e) && isWipeBeforeLoad(rec, e.T):
+		case record.EffectsOfEvent(e).Any(plan.DamagesData | plan.LosesSyncedData):
 			return name + ": its guarantees assume that a disk returns what was synced to it"
 		case e.Kind == plan.NodeRestart && e.Requested["reads"] != nil:
 			return name + ": the guarantees apply to the earlier settings"
@@ -193,4 +192,23 @@ func (rec *record) describeGuaranteeVoidingEvent(c run.Claim, at int64) string {
 func isExcepted(c run.Claim, kind string) bool {
 	family, _, _ := strings.Cut(kind, ".")
 	return slices.Contains(c.Except, kind) || slices.Contains(c.Except, family)
+}
+
+// assessTxnViolation decides whether a violated check of the transaction workload breaks one of the store's
+// guarantees. A lost commit also looks like an isolation anomaly, so if commits were lost, only the durability
+// guarantee is considered.
+func (j *judgement) assessTxnViolation(g *run.Guarantees, c run.Check) run.Breach {
+	switch {
+	case slices.ContainsFunc(j.checks, func(c run.Check) bool { return c.Reason == run.WriteLost }):
+		return j.assessAgainstGuarantee(g.Durability, math.MaxInt64)
+	case g.Txn == nil:
+		const add = "to declare a level, add one such as target.guarantees: {isolation: serializable}"
+		return j.assessAgainstGuarantee(run.Claim{Promised: run.Undeclared, Text: add}, 0)
+	case txn.Implies(txn.Level(c.Strongest), txn.Level(g.Isolation)):
+		return j.assessAgainstGuarantee(run.Claim{
+			Promised: run.PromisedNo,
+			Text:     fmt.Sprintf("%s, which held", g.Txn.Text),
+		}, 0)
+	}
+	return j.assessAgainstGuarantee(*g.Txn, c.Violations[0].At)
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"brownout/checker"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -54,10 +56,10 @@ func TestAnomalyIsJudgedAgainstTheStoresReadAndWriteGuarantees(t *testing.T) {
 		{"lost update", no, yes, brokenBreach("writes")},
 	} {
 		c := run.Consistency{Verdict: string(checker.Illegal), Violations: []run.Conflict{{Label: tt.label}}}
-		j := &judgement{rec: &record{}, res: &run.Result{Consistency: c}}
-		j.rec.manifest.Target.Guarantees = guaranteesOf(tt.reads, tt.writes)
+		j := &judgement{rec: &record.Record{}, res: &run.Result{Consistency: c}}
+		j.rec.Manifest.Target.Guarantees = guaranteesOf(tt.reads, tt.writes)
 		name := fmt.Sprintf("%s, reads %s, writes %s", tt.label, tt.reads, tt.writes)
-		assertEqual(t, name, j.assessGuarantees(), &tt.want)
+		judgetest.AssertEqual(t, name, j.assessGuarantees(), &tt.want)
 	}
 }
 
@@ -83,23 +85,23 @@ func TestBrokenGuaranteeIsReportedInPreferenceToAnAnomalyTheStoreAllows(t *testi
 		{"transactions without a level", "txn", violated, new(undeclaredBreach(
 			"to declare a level, add one such as target.guarantees: {isolation: serializable}"))},
 	} {
-		j := &judgement{rec: &record{}, res: &tt.res}
-		j.rec.plan.Load.Kind = tt.workload
-		j.rec.manifest.Target.Guarantees = guaranteesOf(run.PromisedNo, run.PromisedYes)
-		j.rec.manifest.Target.Guarantees.Lease = &run.Claim{Promised: run.PromisedYes, Text: "leases"}
-		assertEqual(t, tt.name, j.assessGuarantees(), tt.want)
+		j := &judgement{rec: &record.Record{}, res: &tt.res}
+		j.rec.Plan.Load.Kind = tt.workload
+		j.rec.Manifest.Target.Guarantees = guaranteesOf(run.PromisedNo, run.PromisedYes)
+		j.rec.Manifest.Target.Guarantees.Lease = &run.Claim{Promised: run.PromisedYes, Text: "leases"}
+		judgetest.AssertEqual(t, tt.name, j.assessGuarantees(), tt.want)
 	}
 }
 
 // The store's guarantees do not apply after the corruption.
 func TestViolationBreaksStoreGuaranteeBeforeDiskCorruptionButNotAfter(t *testing.T) {
 	check := run.Check{Verdict: run.Violation, Violations: []run.Conflict{{At: s}}}
-	rec := &record{events: []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1", Kind: "disk.corrupt"}}}
-	rec.manifest.Target.Guarantees = guaranteesOf(run.PromisedYes, run.PromisedYes)
+	rec := &record.Record{Events: []run.Event{{T: 5 * s, Type: run.FaultFired, Fault: "f1", Kind: "disk.corrupt"}}}
+	rec.Manifest.Target.Guarantees = guaranteesOf(run.PromisedYes, run.PromisedYes)
 	j := &judgement{rec: rec, res: &run.Result{Checks: []run.Check{check}}}
-	assertEqual(t, "before the fault", j.assessGuarantees(), new(brokenBreach("writes")))
+	judgetest.AssertEqual(t, "before the fault", j.assessGuarantees(), new(brokenBreach("writes")))
 	check.Violations[0].At = 6 * s
-	assertEqual(t, "after the fault", j.assessGuarantees().Verdict, run.GuaranteeNotPromised)
+	judgetest.AssertEqual(t, "after the fault", j.assessGuarantees().Verdict, run.GuaranteeNotPromised)
 }
 
 // The store allows stale reads here, so the final reads are proof only if the nodes have caught up.
@@ -119,10 +121,13 @@ func TestFinalReadsProveAWriteLostOnlyIfNodesHaveCaughtUp(t *testing.T) {
 		{"the nodes did not catch up", "k", &run.FailureData{Stage: run.StageCatchUp}, unknown},
 		{"the nodes caught up but refuse writes", "k", &run.FailureData{Stage: run.StageWrites}, brokenBreach("writes")},
 	} {
-		j := &judgement{rec: &record{testbed: testbedEvents{storeFailure: tt.failure}}, res: &run.Result{}}
+		j := &judgement{
+			rec: &record.Record{Testbed: record.TestbedEvents{StoreFailure: tt.failure}},
+			res: &run.Result{},
+		}
 		j.res.Durability.Lost = []run.LostWrite{{Key: tt.lostKey}}
 		got := j.assessMissingWrite(guaranteesOf(run.PromisedNo, run.PromisedYes), run.Conflict{Key: "k"})
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -144,8 +149,11 @@ func TestGuaranteeDoesNotApplyAfterDiskDamageOrADocumentedException(t *testing.T
 	}{
 		{"an excepted family", "net", lossAt(0), "f1 net.loss: claim"},
 		{"another family", "disk", lossAt(0), ""},
-		{"a fault that may have acted early", "net", lossAt(anomalyAt + faultTimeSlackNanos), "f1 net.loss: claim"},
-		{"a later fault", "net", lossAt(anomalyAt + faultTimeSlackNanos + 1), ""},
+		{
+			"a fault that may have acted early", "net", lossAt(anomalyAt + record.FaultTimeSlackNanos),
+			"f1 net.loss: claim",
+		},
+		{"a later fault", "net", lossAt(anomalyAt + record.FaultTimeSlackNanos + 1), ""},
 		{"a fault that failed", "net", run.Event{Type: run.FaultFailed, Kind: "net.loss"}, ""},
 		{"a fix", "node", run.Event{Type: run.FixApplied, Fix: "x1", Kind: "node.restart"}, "x1 node.restart: claim"},
 		{"an action", "exec", run.Event{Type: run.ActionStarted, Fix: "a1", Kind: "exec"}, "a1 exec: claim"},
@@ -165,10 +173,10 @@ func TestGuaranteeDoesNotApplyAfterDiskDamageOrADocumentedException(t *testing.T
 		},
 		{"the same read mode", "", fault("node.restart", nil), ""},
 	} {
-		rec := newBareRecord(t)
-		rec.events = []run.Event{tt.event}
+		rec := judgetest.NewBareRecord(t)
+		rec.Events = []run.Event{tt.event}
 		claim := run.Claim{Text: "claim", Except: []string{tt.except}}
-		assertEqual(t, tt.name, rec.describeGuaranteeVoidingEvent(claim, anomalyAt), tt.want)
+		judgetest.AssertEqual(t, tt.name, describeGuaranteeVoidingEvent(rec, claim, anomalyAt), tt.want)
 	}
 }
 
@@ -179,23 +187,23 @@ func TestWipingAllNodesBeforeTheLoadDoesNotVoidStoreGuarantees(t *testing.T) {
 	const wipeOfN2, exitOfN2 = 2, 3
 	for _, tt := range []struct {
 		name string
-		edit func(*record)
+		edit func(*record.Record)
 		want bool
 	}{
-		{"both nodes are wiped", func(*record) {}, true},
-		{"keys are preloaded", func(rec *record) { rec.plan.Load.Preload = true }, false},
-		{"a warm-up", func(rec *record) { rec.plan.Phases[0].End = time.Second }, false},
-		{"n2 keeps its data", func(rec *record) { rec.events[wipeOfN2].Requested = nil }, false},
-		{"the wipe of n2 fails", func(rec *record) { rec.events[wipeOfN2].Type = run.FaultFailed }, false},
-		{"n2 is wiped at the first request", func(rec *record) { rec.events[wipeOfN2].T = firstDue }, false},
-		{"n2 exits at the first request", func(rec *record) { rec.events[exitOfN2].T = firstDue }, false},
-		{"n2 does not exit", func(rec *record) { rec.events[exitOfN2].Type = run.NodeReady }, false},
+		{"both nodes are wiped", func(*record.Record) {}, true},
+		{"keys are preloaded", func(rec *record.Record) { rec.Plan.Load.Preload = true }, false},
+		{"a warm-up", func(rec *record.Record) { rec.Plan.Phases[0].End = time.Second }, false},
+		{"n2 keeps its data", func(rec *record.Record) { rec.Events[wipeOfN2].Requested = nil }, false},
+		{"the wipe of n2 fails", func(rec *record.Record) { rec.Events[wipeOfN2].Type = run.FaultFailed }, false},
+		{"n2 is wiped at the first request", func(rec *record.Record) { rec.Events[wipeOfN2].T = firstDue }, false},
+		{"n2 exits at the first request", func(rec *record.Record) { rec.Events[exitOfN2].T = firstDue }, false},
+		{"n2 does not exit", func(rec *record.Record) { rec.Events[exitOfN2].Type = run.NodeReady }, false},
 	} {
-		rec := newBareRecord(t, ackedPut(firstDue, firstDue, 6*s))
-		rec.plan.Target.Nodes = 2
-		rec.plan.Phases = []plan.Phase{{Name: "warmup"}, {Name: "fault", End: 9 * time.Second}}
+		rec := judgetest.NewBareRecord(t, judgetest.AckedPut(firstDue, firstDue, 6*s))
+		rec.Plan.Target.Nodes = 2
+		rec.Plan.Phases = []plan.Phase{{Name: "warmup"}, {Name: "fault", End: 9 * time.Second}}
 		lost := map[string]any{"data": "lost"}
-		rec.events = []run.Event{
+		rec.Events = []run.Event{
 			{T: s, Type: run.FaultFired, Kind: "process.restart", Nodes: []string{"n1"}, Requested: lost},
 			{T: s, Type: run.NodeExited, Node: "n1"},
 			{T: s, Type: run.FaultFired, Kind: "process.restart", Nodes: []string{"n2"}, Requested: lost},
@@ -204,10 +212,11 @@ func TestWipingAllNodesBeforeTheLoadDoesNotVoidStoreGuarantees(t *testing.T) {
 			{T: 3 * s, Type: run.FaultFired, Fault: "f3", Kind: "disk.corrupt"},
 		}
 		tt.edit(rec)
-		assertEqual(t, tt.name, rec.isWipeBeforeLoad(s), tt.want)
-		assertEqual(t, tt.name+": a wipe at the first request", rec.isWipeBeforeLoad(firstDue), false)
+		judgetest.AssertEqual(t, tt.name, isWipeBeforeLoad(rec, s), tt.want)
+		judgetest.AssertEqual(t, tt.name+": a wipe at the first request", isWipeBeforeLoad(rec, firstDue), false)
 		// Corruption voids the guarantees even before the first request.
-		voidedBy := rec.describeGuaranteeVoidingEvent(run.Claim{}, 9*s)
-		assertEqual(t, tt.name+": only the corruption voids them", strings.HasPrefix(voidedBy, "f3 "), tt.want)
+		voidedBy := describeGuaranteeVoidingEvent(rec, run.Claim{}, 9*s)
+		judgetest.AssertEqual(t, tt.name+": only the corruption voids them", strings.HasPrefix(voidedBy, "f3 "),
+			tt.want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -90,7 +91,7 @@ func (j *judgement) breakpointLosses() (losses []interference.Loss) {
 		loss := interference.NewStall(interference.Breakpoint, span, what)
 
 		lost := maxMeanStopFactor * count * cost
-		ops := j.rec.busiestKindDuring(span)
+		ops := busiestKindDuring(j.rec, span)
 		dominatesLatency := ops.count > 0 && lost >= dominantStopShare*ops.totalLatency
 		share := lost / float64(span.Length())
 		if share < dominantStopShare {
@@ -112,9 +113,9 @@ type opTotals struct{ count, totalLatency, minLatency float64 }
 
 // busiestKindDuring returns the totals of the kind of operation that took the most time. It may have made all the calls
 // of a hot function.
-func (rec *record) busiestKindDuring(s run.Span) (busiest opTotals) {
+func busiestKindDuring(rec *record.Record, s run.Span) (busiest opTotals) {
 	kinds := map[history.Kind]opTotals{}
-	for o := range rec.measuredOps.During(s.Start, s.End) {
+	for o := range rec.MeasuredOps.During(s.Start, s.End) {
 		isWithin := s.Start <= o.Due && o.Return <= s.End
 		if !isWithin || o.Outcome != history.OK {
 			continue

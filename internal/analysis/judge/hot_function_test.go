@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -33,7 +34,7 @@ func TestBreakpointCostExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
 			withHealedFault("code.delay", run.EffectVerified, measured))
 		j.res.Faults[0].Start = 4 * s
 		j.res.Faults[0].End = 8 * s
-		j.rec.plan.Load.Closed = true
+		j.rec.Plan.Load.Closed = true
 
 		j.decideVerdict()
 		if j.res.Reason != tt.want {
@@ -67,14 +68,15 @@ func TestOnlyAHotFunctionGetsAWarning(t *testing.T) {
 		j.decideVerdict()
 		return strings.Join(j.res.Warnings, "\n")
 	}
-	assertEqual(t, "not hot", warnings(), "")
+	judgetest.AssertEqual(t, "not hot", warnings(), "")
 
 	measured[run.BreakpointShareKey] = 60.0
-	assertEqual(t, "hot", warnings(),
+	judgetest.AssertEqual(t, "hot", warnings(),
 		"b.f is hot: the breakpoint of f1 also cost 900 other calls 100µs each, which is 60% of the added time")
 
 	measured = map[string]any{run.SchedulerWaitKey: 2 * ms}
-	assertEqual(t, "busy CPUs", warnings(), "the calls that f1 delayed waited another 2ms for a CPU; lower the load or percent")
+	judgetest.AssertEqual(t, "busy CPUs", warnings(),
+		"the calls that f1 delayed waited another 2ms for a CPU; lower the load or percent")
 }
 
 func TestUnrequestedWaitIsTheMeanOfStopsAndLateReleases(t *testing.T) {
@@ -95,7 +97,7 @@ func TestUnrequestedWaitIsTheMeanOfStopsAndLateReleases(t *testing.T) {
 
 func TestBreakpointCostIsSharedAmongTheRequestsOfTheBusiestKind(t *testing.T) {
 	const milli = float64(ms)
-	puts := []history.Op{ackedPutOp(s, s+120*ms), ackedPutOp(4*s-30*ms, 4*s)}
+	puts := []history.Op{judgetest.AckedPutOp(s, s+120*ms), judgetest.AckedPutOp(4*s-30*ms, 4*s)}
 	cost := func(share, fastest, typical, stretch float64) []interference.Cost {
 		return []interference.Cost{
 			{Share: share, Fastest: fastest * milli, Typical: typical * milli, Slowest: typical * milli, Stretch: stretch},
@@ -119,7 +121,7 @@ func TestBreakpointCostIsSharedAmongTheRequestsOfTheBusiestKind(t *testing.T) {
 		{"one request", 160, 4 * s, puts[:1], cost(0.08, 120, 240, 1)},
 		{"no request", 20, 4 * s, nil, cost(0.01, 0, 30, 0)},
 	} {
-		j := newSmallJudgement(newSmallRecord(t, tt.ops...))
+		j := newSmallJudgement(judgetest.NewSmallRecord(t, tt.ops...))
 		measured := map[string]any{run.FunctionCallsKey: tt.stops, run.BreakpointCostKey: ms}
 		j.res.Faults = []run.Fault{{Start: s, End: tt.end, Measured: measured}}
 
@@ -127,18 +129,19 @@ func TestBreakpointCostIsSharedAmongTheRequestsOfTheBusiestKind(t *testing.T) {
 		for _, loss := range j.breakpointLosses() {
 			got = append(got, loss.Cost)
 		}
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
 func TestBusiestKindCountsOnlySuccessesWithinTheFault(t *testing.T) {
-	get := ackedPutOp(1500*ms, 1505*ms)
+	get := judgetest.AckedPutOp(1500*ms, 1505*ms)
 	get.Kind = history.Get
-	rec := newSmallRecord(t,
-		ackedPutOp(s-1, s+9*ms), ackedPutOp(s, s+2*ms), ackedPutOp(s+ms, s+5*ms), failedOpAt(history.Put, s+2*ms, "refused"),
-		get, ackedPutOp(2*s-ms, 2*s+1))
+	rec := judgetest.NewSmallRecord(t,
+		judgetest.AckedPutOp(s-1, s+9*ms), judgetest.AckedPutOp(s, s+2*ms), judgetest.AckedPutOp(s+ms, s+5*ms),
+		judgetest.FailedOpAt(history.Put, s+2*ms, "refused"),
+		get, judgetest.AckedPutOp(2*s-ms, 2*s+1))
 
-	got := rec.busiestKindDuring(run.Span{Start: s, End: 2 * s})
+	got := busiestKindDuring(rec, run.Span{Start: s, End: 2 * s})
 	if got != (opTotals{count: 2, totalLatency: float64(6 * ms), minLatency: float64(2 * ms)}) {
 		t.Errorf("got %+v, want the two puts of 2 and 4 ms", got)
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -23,7 +24,9 @@ func TestResultQuotesTheFirstReplyOfAnotherFormAndCountsAllAttempts(t *testing.T
 	if a := res.Durability.Attempts; a.Sent == 0 || a.Proved != a.Sent {
 		t.Errorf("attempts: %+v", a)
 	}
-	assertEqual(t, "further warnings", len(res.Warnings)-len(mustJudge(t, newReadBackRun(1).files(t)).Warnings), 1)
+	judgetest.AssertEqual(t, "further warnings",
+		len(res.Warnings)-len(mustJudge(t, newReadBackRun(1).files(t)).Warnings),
+		1)
 }
 
 func TestReadBacksThroughAnotherNodeGetAWarning(t *testing.T) {
@@ -42,13 +45,13 @@ func TestReadBacksThroughAnotherNodeGetAWarning(t *testing.T) {
 		{"replicas without a count", "n1", "", 2, nil, ""},
 		{"replicas with a count", "n1", ".", 2, nil, "counted through n1, not on each replica of db"},
 	} {
-		rec := newBareRecord(t)
-		rec.events = append(tt.events, run.Event{T: 9 * s, Type: run.LoadEnded})
+		rec := judgetest.NewBareRecord(t)
+		rec.Events = append(tt.events, run.Event{T: 9 * s, Type: run.LoadEnded})
 		groups := []plan.Group{{Name: "web", Count: 1}, {Name: "db", Count: tt.replicas, Serves: true}}
-		rec.nodes = plan.Target{Groups: groups}.Layout()
-		rec.plan.Load.HTTP = &plan.HTTPLoad{Requests: []plan.HTTPRequest{{Verify: []plan.HTTPVerify{{Count: tt.count}}}}}
+		rec.Nodes = plan.Target{Groups: groups}.Layout()
+		rec.Plan.Load.HTTP = &plan.HTTPLoad{Requests: []plan.HTTPRequest{{Verify: []plan.HTTPVerify{{Count: tt.count}}}}}
 
-		got := rec.indirectReadWarning(func(node string) bool { return strings.Contains(tt.readers, node) })
+		got := indirectReadWarning(rec, func(node string) bool { return strings.Contains(tt.readers, node) })
 		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}

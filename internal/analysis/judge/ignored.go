@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
@@ -13,15 +15,15 @@ const maxListedIgnoredKeys = 4
 
 // withIgnoredComposeKeys extends the finding for a failed start with a possible cause: the keys in the Docker Compose
 // file that brownout ignored. The keys of the failed services are listed first.
-func (rec *record) withIgnoredComposeKeys(found finding) finding {
+func withIgnoredComposeKeys(rec *record.Record, found findings.Finding) findings.Finding {
 	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing},
-		found.reason) &&
-		(rec.testbed.storeFailure == nil || rec.testbed.storeFailure.Stage != run.StageStart) {
+		found.Reason) &&
+		(rec.Testbed.StoreFailure == nil || rec.Testbed.StoreFailure.Stage != run.StageStart) {
 		return found
 	}
-	failed := rec.failedGroups()
+	failed := failedGroups(rec)
 	var ofFailed, others []string
-	for _, g := range rec.plan.Target.Groups {
+	for _, g := range rec.Plan.Target.Groups {
 		if g.Program == nil || g.Program.Container == nil {
 			continue
 		}
@@ -39,17 +41,17 @@ func (rec *record) withIgnoredComposeKeys(found finding) finding {
 		keys = append(keys[:maxListedIgnoredKeys], fmt.Sprintf("%d more", len(keys)-maxListedIgnoredKeys))
 	}
 	if len(keys) > 0 {
-		found.why = joinReasons(found.why, "possible cause: brownout ignores "+strings.Join(keys, ", "))
+		found.Why = findings.JoinReasons(found.Why, "possible cause: brownout ignores "+strings.Join(keys, ", "))
 	}
 	return found
 }
 
 // failedGroups returns the names of the node groups in which a node or a setup step failed.
-func (rec *record) failedGroups() map[string]bool {
-	step, _ := rec.lastEvent(run.StepFailed)
+func failedGroups(rec *record.Record) map[string]bool {
+	step, _ := rec.LastEvent(run.StepFailed)
 	groups := map[string]bool{}
-	for _, n := range rec.nodes {
-		if n.Name == step.Node || rec.isFailedNode(n.Name) {
+	for _, n := range rec.Nodes {
+		if n.Name == step.Node || isFailedNode(rec, n.Name) {
 			groups[n.Group] = true
 		}
 	}

@@ -3,6 +3,9 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -11,15 +14,15 @@ func TestFailedStartListsIgnoredComposeKeys(t *testing.T) {
 	service := func(name string, keys ...string) plan.Group {
 		return plan.Group{Name: name, Program: &plan.Program{Container: &plan.Container{Service: name, Ignored: keys}}}
 	}
-	var rec record
-	rec.plan.Target.Groups = []plan.Group{service("app", "a", "b", "c", "d"), service("db", "pid")}
-	rec.nodes = plan.Layout{{Name: "n1", Group: "app"}, {Name: "n2", Group: "db"}}
-	rec.failedNodes = []run.FailedNode{{Node: "n2"}}
+	var rec record.Record
+	rec.Plan.Target.Groups = []plan.Group{service("app", "a", "b", "c", "d"), service("db", "pid")}
+	rec.Nodes = plan.Layout{{Name: "n1", Group: "app"}, {Name: "n2", Group: "db"}}
+	rec.FailedNodes = []run.FailedNode{{Node: "n2"}}
 	for kind, want := range map[run.Reason]string{
 		run.NeverReady: "db exited; possible cause: brownout ignores pid of db, a of app, b of app, c of app, 1 more",
 		run.Hang:       "db exited",
 	} {
-		if got := rec.withIgnoredComposeKeys(finding{kind, "db exited"}).why; got != want {
+		if got := withIgnoredComposeKeys(&rec, findings.Finding{Reason: kind, Why: "db exited"}).Why; got != want {
 			t.Errorf("%s: %q, want %q", kind, got, want)
 		}
 	}
@@ -44,15 +47,16 @@ func TestIgnoredComposeKeysAreListedOnlyForFailureAtStart(t *testing.T) {
 		{"no ignored keys", run.StageStart, "", nil, nil, "failed"},
 		{"after the run", run.StageReady, "", []string{"a"}, nil, "failed"},
 	} {
-		rec := &record{events: []run.Event{{Type: run.StepFailed, Node: tt.failedStep}}}
-		rec.testbed.storeFailure = &run.FailureData{Stage: tt.stage}
-		rec.nodes = plan.Layout{{Name: "n1", Group: "app"}, {Name: "n2", Group: "db"}}
-		rec.plan.Target.Groups = []plan.Group{
+		rec := &record.Record{Events: []run.Event{{Type: run.StepFailed, Node: tt.failedStep}}}
+		rec.Testbed.StoreFailure = &run.FailureData{Stage: tt.stage}
+		rec.Nodes = plan.Layout{{Name: "n1", Group: "app"}, {Name: "n2", Group: "db"}}
+		rec.Plan.Target.Groups = []plan.Group{
 			{Name: "built-in"},
 			{Name: "plain", Program: &plan.Program{}},
 			{Name: "app", Program: &plan.Program{Container: &plan.Container{Service: "app", Ignored: tt.app}}},
 			{Name: "db", Program: &plan.Program{Container: &plan.Container{Service: "db", Ignored: tt.db}}},
 		}
-		assertEqual(t, tt.name, rec.withIgnoredComposeKeys(finding{run.HostBusy, "failed"}).why, tt.want)
+		judgetest.AssertEqual(t, tt.name,
+			withIgnoredComposeKeys(rec, findings.Finding{Reason: run.HostBusy, Why: "failed"}).Why, tt.want)
 	}
 }

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -9,16 +10,16 @@ import (
 // countInstantFaultOverlaps handles instantaneous faults, such as a connection reset, that occurred while no operation
 // was in flight. It counts the next operation as overlapping the fault, because such a fault affects the next operation
 // that uses the connection, the cache or the process.
-func (rec *record) countInstantFaultOverlaps(faults []run.Fault) {
+func countInstantFaultOverlaps(rec *record.Record, faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]
 		if kind, _ := plan.LookupKind(f.Kind); !kind.Instant || f.Overlap > 0 || f.Provider == "" {
 			continue
 		}
-		if rec.plan.Load.IsSteered() && f.End-f.Start > minTestPause {
+		if rec.Plan.Load.IsSteered() && f.End-f.Start > minTestPause {
 			continue // the test had time for a request, and gets a warning
 		}
-		next := rec.findOp(run.Span{Start: f.End, End: allTime.End},
+		next := rec.FindOp(run.Span{Start: f.End, End: record.AllTime.End},
 			func(o *history.Op) bool { return o.Call >= f.End })
 		if next == nil {
 			continue

@@ -3,6 +3,7 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -37,20 +38,21 @@ func TestInstantFaultOverlapsTheNextOperation(t *testing.T) {
 		next                      history.Op
 		wantOverlap, wantAnswered int
 	}{
-		{"a success at the fault's end", "wire", 0, ackedPut(5, 5, 6), 1, 1},
-		{"a failure", "wire", 0, opSentWhenDue(history.Put, history.Fail, 6, 7), 1, 0},
-		{"only an earlier operation", "wire", 0, ackedPut(4, 4, 6), 0, 0},
-		{"operations were in flight", "wire", 3, ackedPut(6, 6, 7), 3, 0},
-		{"the fault was never injected", "", 0, ackedPut(6, 6, 7), 0, 0},
+		{"a success at the fault's end", "wire", 0, judgetest.AckedPut(5, 5, 6), 1, 1},
+		{"a failure", "wire", 0, judgetest.OpSentWhenDue(history.Put, history.Fail, 6, 7), 1, 0},
+		{"only an earlier operation", "wire", 0, judgetest.AckedPut(4, 4, 6), 0, 0},
+		{"operations were in flight", "wire", 3, judgetest.AckedPut(6, 6, 7), 3, 0},
+		{"the fault was never injected", "", 0, judgetest.AckedPut(6, 6, 7), 0, 0},
 	} {
 		faults := []run.Fault{{Kind: "net.reset", Provider: tt.provider, End: 5, Overlap: tt.overlap}}
-		newBareRecord(t, tt.next).countInstantFaultOverlaps(faults)
-		assertEqual(t, tt.name, []int{faults[0].Overlap, faults[0].Answered}, []int{tt.wantOverlap, tt.wantAnswered})
+		countInstantFaultOverlaps(judgetest.NewBareRecord(t, tt.next), faults)
+		judgetest.AssertEqual(t, tt.name, []int{faults[0].Overlap, faults[0].Answered},
+			[]int{tt.wantOverlap, tt.wantAnswered})
 	}
 }
 
 func TestOperationAfterANonInstantFaultIsNotCountedAsOverlappingIt(t *testing.T) {
 	faults := []run.Fault{{Kind: "net.delay", Provider: "wire", End: 5}}
-	newBareRecord(t, ackedPut(6, 6, 7)).countInstantFaultOverlaps(faults)
-	assertEqual(t, "overlap", faults[0].Overlap, 0)
+	countInstantFaultOverlaps(judgetest.NewBareRecord(t, judgetest.AckedPut(6, 6, 7)), faults)
+	judgetest.AssertEqual(t, "overlap", faults[0].Overlap, 0)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 	"brownout/internal/run/gocover"
 	"brownout/internal/run/nodelog"
@@ -18,7 +19,7 @@ const raceCheck = "no data race"
 // failOnDataRace fails a run in which a node reported a data race, unless the verdict is a violation. It follows every
 // other decision, because no problem of the host or of a fault can excuse a race.
 func (j *judgement) failOnDataRace() {
-	check, found := j.rec.findDataRaces()
+	check, found := findDataRaces(j.rec)
 	if !found {
 		return
 	}
@@ -45,11 +46,11 @@ func (j *judgement) failOnDataRace() {
 }
 
 // findDataRaces returns a failed check with the first race of each node, if there is any.
-func (rec *record) findDataRaces() (check run.Check, found bool) {
+func findDataRaces(rec *record.Record) (check run.Check, found bool) {
 	var nodes []string
-	dirs, _ := fs.ReadDir(rec.fsys, run.NodesDir) // a copy of a run may lack the logs
+	dirs, _ := fs.ReadDir(rec.Fsys, run.NodesDir) // a copy of a run may lack the logs
 	for _, dir := range dirs {
-		race, ok := nodelog.NewLog(rec.fsys, dir.Name()).FirstRace()
+		race, ok := nodelog.NewLog(rec.Fsys, dir.Name()).FirstRace()
 		if !ok {
 			continue
 		}
@@ -68,7 +69,7 @@ func (rec *record) findDataRaces() (check run.Check, found bool) {
 
 // warnOfMissingCoverage names the nodes that were built with -cover, but wrote no counters.
 func (j *judgement) warnOfMissingCoverage() {
-	nodes := gocover.ReadMissing(j.rec.fsys)
+	nodes := gocover.ReadMissing(j.rec.Fsys)
 	if len(nodes) == 0 {
 		return
 	}

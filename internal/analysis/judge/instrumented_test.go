@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 	"brownout/internal/run/gocover"
 )
@@ -57,7 +59,7 @@ func TestOnlyAReportOfTheRaceDetectorFailsTheRun(t *testing.T) {
 }
 
 func TestOnlyAViolationOutranksADataRace(t *testing.T) {
-	rec := &record{fsys: fstest.MapFS{"nodes/n1/stdout.log": {Data: []byte(raceReport)}}}
+	rec := &record.Record{Fsys: fstest.MapFS{"nodes/n1/stdout.log": {Data: []byte(raceReport)}}}
 	for _, before := range []run.Verdict{run.Violation, run.Fail, run.Inconclusive} {
 		res := run.Result{Verdict: before, Why: "earlier", FailedStep: "setup", WhyParts: run.WhyParts{Expectation: 1}}
 		(&judgement{rec: rec, res: &res}).failOnDataRace()
@@ -65,10 +67,11 @@ func TestOnlyAViolationOutranksADataRace(t *testing.T) {
 			t.Errorf("after %s: reason %q, warnings %q", before, res.Reason, res.Warnings)
 		}
 
-		assertEqual(t, "keeps the step", res.FailedStep != "", before == run.Violation)
-		assertEqual(t, "keeps the parts", res.WhyParts.Expectation != 0, before == run.Violation)
+		judgetest.AssertEqual(t, "keeps the step", res.FailedStep != "", before == run.Violation)
+		judgetest.AssertEqual(t, "keeps the parts", res.WhyParts.Expectation != 0, before == run.Violation)
 		check := res.Checks[0]
-		assertEqual(t, "check", []any{check.Name, check.Verdict, check.Reason, check.Brief, len(check.Output)},
+		judgetest.AssertEqual(t, "check",
+			[]any{check.Name, check.Verdict, check.Reason, check.Brief, len(check.Output)},
 			[]any{"no data race", run.Fail, run.DataRace, "DATA RACE on n1", 1})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -366,7 +368,7 @@ func TestUnmeasuredHostNoiseMakesRunInconclusive(t *testing.T) {
 		}
 	}
 	res := mustJudge(t, st.files(t))
-	if res.Host.Noise != verdictUnknown || res.Verdict != run.Inconclusive || res.Reason != run.HostNoiseUnmeasured {
+	if res.Host.Noise != findings.Unknown || res.Verdict != run.Inconclusive || res.Reason != run.HostNoiseUnmeasured {
 		t.Errorf("host %+v, %s (%s): %s", res.Host, res.Verdict, res.Reason, res.Why)
 	}
 }
@@ -377,11 +379,11 @@ func TestNodesStoppedWithoutAFaultAreNotReportedAsHang(t *testing.T) {
 	st.plan.Phases[3].End = 16 * time.Second
 	st.extendLoad()
 	st.timeOutWrites(8500*ms, 15*s)
-	if p := mustJudge(t, st.files(t)).Progress; p.Verdict != progressHang {
+	if p := mustJudge(t, st.files(t)).Progress; p.Verdict != findings.Hang {
 		t.Fatalf("progress = %+v", p)
 	}
 	st.stallNodes(run.NodeStopped, 8500*ms, 15*s, "n1", "n2", "n3")
-	if p := mustJudge(t, st.files(t)).Progress; p.Verdict == progressHang {
+	if p := mustJudge(t, st.files(t)).Progress; p.Verdict == findings.Hang {
 		t.Errorf("progress = %+v", p)
 	}
 }
@@ -401,11 +403,12 @@ func TestStallIsPlannedOnlyIfTheActiveFaultCanCauseIt(t *testing.T) {
 		{"cpu.quota", run.NodeThrottled, true},
 		{"process.kill", run.NodeThrottled, false},
 	} {
-		rec := newSmallRecord(t)
-		rec.events = []run.Event{{T: s, Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1"}}}
-		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.kind}}
+		rec := judgetest.NewSmallRecord(t)
+		rec.Events = []run.Event{{T: s, Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1"}}}
+		rec.Plan.Faults = []plan.Fault{{ID: "f1", Kind: tt.kind}}
 		stall := run.StallData{Span: run.Span{Start: 2 * s, End: 3 * s}, Kind: tt.stall}
-		rec.testbed.nodeStalls = []interference.NodeStall{{Node: "n1", StallData: stall}}
-		assertEqual(t, fmt.Sprint(tt.stall, " during ", tt.kind), len(rec.interference().Losses) == 0, tt.planned)
+		rec.Testbed.NodeStalls = []interference.NodeStall{{Node: "n1", StallData: stall}}
+		judgetest.AssertEqual(t, fmt.Sprint(tt.stall, " during ", tt.kind), len(rec.Interference().Losses) == 0,
+			tt.planned)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
@@ -29,18 +31,19 @@ func (j *judgement) markInconclusiveIfFsyncInterrupted() {
 		run.NeverReady, run.NodeEnded, run.NotRecovered, run.Hang, run.RequestFailing, run.SetupFailed,
 		run.TestbedBroken, run.ToolBroken, run.CheckFailed,
 	}, res.Reason) || (res.Reason == run.ExpectationMissed && len(res.ClientErrors) > 0)
-	if !j.rec.manifest.Target.Disk.Filter || res.Verdict == run.Violation || !isExplainable {
+	if !j.rec.Manifest.Target.Disk.Filter || res.Verdict == run.Violation || !isExplainable {
 		return
 	}
 
 	if !j.showsInterruptedFsync() && !j.hasOnlySilentExits() {
 		return
 	}
-	if res.Progress.Verdict == progressHang {
-		res.Progress.Verdict = verdictUnknown
+	if res.Progress.Verdict == findings.Hang {
+		res.Progress.Verdict = findings.Unknown
 	}
-	j.makeRunInconclusive(finding{
-		run.FsyncInterrupted, "brownout's fsync filter lets a signal fail an fsync with EINTR (" + withoutFsyncFilter + ")",
+	j.makeRunInconclusive(findings.Finding{
+		Reason: run.FsyncInterrupted,
+		Why:    "brownout's fsync filter lets a signal fail an fsync with EINTR (" + withoutFsyncFilter + ")",
 	})
 }
 
@@ -50,14 +53,14 @@ func (j *judgement) showsInterruptedFsync() bool {
 	for _, e := range j.res.ClientErrors {
 		lines = append(lines, e.Text)
 	}
-	for _, n := range j.rec.nodes {
-		if j.rec.failedNodes == nil || j.rec.isFailedNode(n.Name) {
-			lines = append(lines, nodelog.NewLog(j.rec.fsys, n.Name).LastLines()...)
+	for _, n := range j.rec.Nodes {
+		if j.rec.FailedNodes == nil || isFailedNode(j.rec, n.Name) {
+			lines = append(lines, nodelog.NewLog(j.rec.Fsys, n.Name).LastLines()...)
 		}
 	}
 
 	errorsArePlanned := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool {
-		return effectsOf(f).Any(plan.FailsFileOps | plan.DamagesData | plan.LosesUnsyncedData)
+		return record.EffectsOf(f).Any(plan.FailsFileOps | plan.DamagesData | plan.LosesUnsyncedData)
 	})
 	return slices.ContainsFunc(lines, func(line string) bool {
 		return nodelog.MentionsEINTR(line) || (!errorsArePlanned && failedFsyncPattern().MatchString(line))
@@ -68,13 +71,15 @@ func (j *judgement) showsInterruptedFsync() bool {
 // log nor a fault explains. A program may treat a failed fsync that way.
 func (j *judgement) hasOnlySilentExits() bool {
 	const explainsExit = plan.EndsProcess | plan.FailsFileOps | plan.DamagesData | plan.DelaysCode
-	isExplained := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool { return effectsOf(f).Any(explainsExit) })
-	if j.res.Reason != run.NodeEnded || j.rec.plan.Target.Kind != plan.ExecKind || isExplained {
+	isExplained := slices.ContainsFunc(j.res.Faults, func(f run.Fault) bool {
+		return record.EffectsOf(f).Any(explainsExit)
+	})
+	if j.res.Reason != run.NodeEnded || j.rec.Plan.Target.Kind != plan.ExecKind || isExplained {
 		return false
 	}
 
 	found := false
-	for _, e := range j.rec.events {
+	for _, e := range j.rec.Events {
 		if e.Type != run.NodeExited {
 			continue
 		}

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -30,7 +32,7 @@ func TestFailureAfterAnInterruptedFsyncIsNotTheStores(t *testing.T) {
 
 		files := st.files(t)
 		files["nodes/"+tt.node+"/stderr.log"] = &fstest.MapFile{Data: []byte(tt.log + "\n")}
-		assertEqual(t, tt.node+" logs "+tt.log, mustJudge(t, files).Reason, tt.want)
+		judgetest.AssertEqual(t, tt.node+" logs "+tt.log, mustJudge(t, files).Reason, tt.want)
 	}
 }
 
@@ -51,8 +53,8 @@ func TestInterruptedFsyncExplainsErrorsButNotLatency(t *testing.T) {
 		files := st.files(t)
 		files["nodes/n2/stdout.log"] = &fstest.MapFile{Data: []byte("fsync: EINTR\n")}
 		res := mustJudge(t, files)
-		assertEqual(t, expectation, res.Reason, want)
-		assertEqual(t, "disk", res.Target.Disk.String(), "with fsync filter")
+		judgetest.AssertEqual(t, expectation, res.Reason, want)
+		judgetest.AssertEqual(t, "disk", res.Target.Disk.String(), "with fsync filter")
 	}
 }
 
@@ -69,10 +71,10 @@ func TestOnlyAnUnexplainedErrorCodeMayBeAnInterruptedFsync(t *testing.T) {
 		{"disk.error", run.ExitData{ExitCode: 1}, false},
 	} {
 		j := judgement{
-			rec: &record{events: []run.Event{{Type: run.NodeExited, Data: run.Pack(tt.exit)}}},
+			rec: &record.Record{Events: []run.Event{{Type: run.NodeExited, Data: run.Pack(tt.exit)}}},
 			res: &run.Result{Reason: run.NodeEnded, Faults: []run.Fault{{Kind: tt.fault}}},
 		}
-		j.rec.plan.Target.Kind = plan.ExecKind
+		j.rec.Plan.Target.Kind = plan.ExecKind
 		if got := j.hasOnlySilentExits(); got != tt.want {
 			t.Errorf("%+v: %v", tt, got)
 		}

@@ -5,164 +5,196 @@
 // expectation, which takes precedence over an inconclusive result. An expectation is inconclusive if something other
 // than the store could have changed its verdict; see excuses.go.
 //
+// # Steps
+//
+// The packages below internal/ read the run (record), and check its history (checkers). They measure the load
+// (loadmetrics) and the nodes (nodemetrics), find hangs (progress), and judge an application's calls (callers).
+// buildResult calls them in order. This package adds the results of the timeline's entries (phases.go, actions.go,
+// fixes.go, load_entries.go), evaluates the expectations (expect.go), and decides the verdict.
+//
+// # Blame
+//
+// blame.go decides whether a store that did not start or recover has failed, or the host may be the cause. A failure
+// is also excused by a security policy (policy.go), a full disk (space.go), a lack of file descriptors (open_files.go),
+// or by errors of brownout's proxy (proxy_errors.go) or tracer (traced_crash.go). Nothing excuses a data race in a
+// node's log (instrumented.go). checklist.go forbids a pass if a planned check was not made.
+//
 // The package does not import the code that records runs.
 package judge
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"sync"
-	"time"
 
-	"brownout/checker"
 	"brownout/internal/analysis/diagnose"
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/checkers"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/nodemetrics"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
-	"brownout/internal/plan"
 	"brownout/internal/run"
 )
-
-// Options limits the checker's resources. A zero field selects the default that its comment names.
-type Options struct {
-	Budget time.Duration  // wall time limit of the checker; default 2 min
-	Memory int64          // bytes that the checker may use; default half of the available memory, at most 2 GiB
-	Engine checker.Engine // default both engines
-	Assume Assumptions    // applies only to a standalone history
-
-	// SkipDiagnosis, if not nil, receives the result with its verdict and reports whether the diagnosis can be skipped.
-	SkipDiagnosis func(run.Result) bool
-}
-
-func (o Options) checkerOptions() checker.Options {
-	return checker.Options{Budget: o.Budget, Memory: o.Memory, Engine: o.Engine}
-}
-
-// A record is the parsed content of a run directory.
-type record struct {
-	manifest          run.Manifest
-	plan              plan.Plan
-	nodes             plan.Layout   // the plan's node layout
-	expectations      []expectation // the plan's expectations, parsed
-	history           historySummary
-	checker           checker.Checker // the workload's checker
-	durabilityFinding checker.Finding // the checker's finding on durability, if any
-	measuredOps       *history.Table  // the operations that the load scheduled
-	backgroundOps     *history.Table  // the background operations, and the latencies that the checker derives
-	cachedIndex       *recordIndex
-	fsys              fs.FS
-	events            []run.Event
-	testbed           testbedEvents
-	// cleanupResidue describes the resources that the run's cleanup left behind.
-	cleanupResidue []string
-	loadEntries    []run.LoadEntry
-	failedNodes    []run.FailedNode
-	correction     *interference.Correction // removes interference from the metrics; nil for the measured values
-	moreClients    *moreClientsModel        // estimates the metrics with enough clients; nil for the measured values
-
-	// dropped holds the operations that were due, but that the load generator dropped and the history therefore lacks.
-	// They have only estimated times and a failed outcome.
-	dropped         *history.Table
-	unsentMode      unsentMode // how operations that were never sent are counted
-	countEdgeErrors bool       // see [opstats.Load.CountEdgeErrors]
-	forCampaign     bool       // queries are measured as [Recording] describes
-}
 
 // Judge returns the result of the run in fsys. If a file is missing or corrupt, there is no verdict, and the error
 // names the file and, if possible, the line. The same files always give the same result, except for the checker's CPU
 // time (cpu_ns) and, if porcupine's budget runs out, the number of keys that it checked.
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
-	rec := &record{
-		fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{},
-		dropped: &history.Table{},
+	rec := &record.Record{
+		Fsys: fsys, MeasuredOps: &history.Table{}, BackgroundOps: &history.Table{},
+		Dropped: &history.Table{},
 	}
-	res, err := rec.judge(ctx, opt)
-	if rec.checker != nil {
-		rec.checker.Close()
+	res, err := judgeRecord(ctx, rec, opt)
+	if rec.Checker != nil {
+		rec.Checker.Close()
 	}
-	if closeErr := cmp.Or(rec.measuredOps.Close(), rec.backgroundOps.Close(), rec.dropped.Close()); closeErr != nil {
+	if closeErr := cmp.Or(rec.MeasuredOps.Close(), rec.BackgroundOps.Close(), rec.Dropped.Close()); closeErr != nil {
 		return run.Result{}, closeErr
 	}
 	return res, err
 }
 
-func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
-	if err := rec.read(); err != nil {
+func judgeRecord(ctx context.Context, rec *record.Record, opt Options) (run.Result, error) {
+	if err := readRecord(rec); err != nil {
 		return run.Result{}, err
 	}
 	// The diagnosis runs concurrently with the checks and the metrics, until its result is needed.
-	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.RunWithTable(rec.fsys, rec.measuredOps, diagnose.Options{}) })
+	diagnosis := sync.OnceValue(func() run.Diagnosis {
+		return diagnose.RunWithTable(rec.Fsys, rec.MeasuredOps, diagnose.Options{})
+	})
 	if opt.SkipDiagnosis == nil {
 		go diagnosis()
-		defer diagnosis() // Wait for the diagnosis, because it reads rec.measuredOps, which the caller closes.
+		defer diagnosis() // Wait for the diagnosis, because it reads rec.MeasuredOps, which the caller closes.
 	}
-	checks, err := rec.runChecks(ctx, opt)
+	checks, err := runChecks(ctx, rec, opt)
 	if err != nil {
-		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, withLineNumber(err))
+		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, checkers.WithLineNumber(err))
 	}
-	res := rec.buildResult(ctx, checks, diagnosis)
+	res := buildResult(ctx, rec, checks, diagnosis)
 	skip := opt.SkipDiagnosis != nil && opt.SkipDiagnosis(res)
 	if !skip && res.Diagnosis.Answer == "" {
 		res.Diagnosis = diagnosis()
 	}
-	rec.withholdUnfoundedNoSlowdown(&res)
+	withholdUnfoundedNoSlowdown(rec, &res)
 	return res, ctx.Err()
 }
 
-// withLineNumber converts the checker's error for an invalid operation to a [*history.LineError]. Other errors are
-// returned unchanged.
-func withLineNumber(err error) error {
-	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
-		return &history.LineError{Line: e.Index + 1, Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
-	}
-	return err
-}
-
-// readPlanAndEvents reads all that is needed before the history.
-func (rec *record) readPlanAndEvents() (err error) {
-	fsys := rec.fsys
-	if rec.manifest, err = run.ReadManifest(fsys); err != nil {
-		return explainMissingFile(err)
-	}
-	if err = run.ReadJSON(fsys, run.PlanFile, &rec.plan); err != nil {
-		return explainMissingFile(err)
-	}
-	rec.nodes = rec.plan.Layout()
-	if rec.plan.Schema != plan.Schema {
-		return fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
-	}
-	rec.expectations = parseExpectations(&rec.plan)
-	if rec.events, err = run.ReadEvents(fsys); err != nil {
-		return explainMissingFile(err)
-	}
-	if rec.plan.Search != nil {
-		markDiskErrorExitsExpected(rec.events)
-	}
-	rec.testbed, err = parseTestbedEvents(rec.events)
-	return err
-}
-
-func (rec *record) read() error {
-	if err := rec.readPlanAndEvents(); err != nil {
+func readRecord(rec *record.Record) error {
+	if err := rec.ReadPlanAndEvents(); err != nil {
 		return err
 	}
-	if err := rec.openChecker(); err != nil {
+	if err := checkers.Open(rec); err != nil {
 		return err
 	}
-	if err := rec.readHistory(); err != nil {
-		return explainMissingFile(err)
+	if err := rec.ReadHistory(); err != nil {
+		return record.ExplainMissingFile(err)
 	}
-	rec.cleanupResidue = run.UnrevertedChanges(rec.fsys)
-	rec.readStoreAndNodeFailures(rec.fsys)
-	if err := rec.checkHistoryComplete(rec.measuredOps.Len()); err != nil {
+	rec.CleanupResidue = run.UnrevertedChanges(rec.Fsys)
+	readStoreAndNodeFailures(rec, rec.Fsys)
+	if err := rec.CheckHistoryComplete(rec.MeasuredOps.Len()); err != nil {
 		return fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}
 	return nil
+}
+
+func buildResult(
+	ctx context.Context, rec *record.Record, checks []run.Check, diagnosis func() run.Diagnosis,
+) run.Result {
+	loadmetrics.EstimateDroppedOps(rec)
+	res := run.Result{
+		Schema: run.ResultSchema, Run: rec.Manifest.Run, Scenario: rec.Plan.Scenario, Number: rec.Manifest.Number,
+		Seed:       rec.Plan.Seed,
+		Target:     effectiveTarget(rec),
+		Phases:     phaseResults(rec),
+		Cleanup:    run.Cleanup{Residue: rec.CleanupResidue},
+		Wire:       linkEmulatorMetrics(rec),
+		Overhead:   rec.Testbed.Overhead,
+		Calls:      rec.Testbed.Calls,
+		Recording:  rec.Manifest.Recording,
+		Downstream: downstreamMetrics(rec),
+	}
+	res.Load = assessLoad(rec, res.Phases)
+	res.Host = assessHost(rec, res.Phases)
+	res.Faults = faultResults(rec, res.Phases)
+	rec.LoadEntries = verifyLoadEntries(rec, res.Phases)
+	res.LoadEntries = rec.LoadEntries
+	confirmStoreFailure(rec, res.Faults)
+	markNotRecovered(rec, res.Faults)
+	res.FailedNodes = rec.FailedNodes
+	res.Actions = actionResults(rec, res.Phases)
+	res.Periods = timelineEntryMetrics(rec, &res)
+	markDisturbedPeriods(rec, &res)
+	addPlannedDetails(rec, res.Faults)
+	res.Fixes = fixResults(rec, res.Phases)
+	res.Resources = resourceResults(rec)
+	progress.CountOpsOverlappingFaults(rec, res.Faults)
+	countInstantFaultOverlaps(rec, res.Faults)
+	addChecks(ctx, rec, &res, checks)
+	res.Progress = progress.AssessProgress(rec, res.Faults)
+	res.Partitions = progress.AssessPartitions(rec, res.Faults)
+	classifyRecovery(rec, &res)
+	applySearchLimits(rec, &res.Progress)
+	res.Replicas = progress.CompareReplicas(rec)
+	addReplicaReads(rec, &res)
+	res.Replication = nodemetrics.AssessReplication(rec, res.Faults)
+	for _, e := range rec.Events {
+		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
+	}
+	res.Stopped = earlyStop(rec)
+	res.LeaderChanges = len(loadmetrics.LeaderChanges(rec))
+	res.ClientErrors = rec.History.Errors.MostCommon()
+	if slices.ContainsFunc(rec.Expectations, func(e record.Expectation) bool { return e.Kind == expect.Diagnosis }) {
+		res.Diagnosis = diagnosis()
+	}
+	markUnchecked(rec, &res)
+	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: commandChecks(rec)}
+	res.Checks = append(res.Checks, j.commandChecks...)
+	j.assessTool()
+	res.Checklist = j.reviewChecklist()
+	j.decideVerdict()
+	j.failOnDataRace()
+	j.warnOfMissingCoverage()
+	res.FillProbeBriefs()
+	if stack, err := fs.ReadFile(rec.Fsys, run.CrashFile); err == nil {
+		res.MarkCrashed(string(stack))
+	}
+	return res
+}
+
+// effectiveTarget describes the target with the settings that it ran with. If the manifest does not record them, it
+// uses the scenario's settings.
+func effectiveTarget(rec *record.Record) run.Target {
+	t := rec.Plan.Target
+	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
+	if m := rec.Manifest.Target; m.Config != nil {
+		out.Config = m.Config
+		out.Downstream = m.Downstream
+	}
+	out.Program = rec.Manifest.Target.Program
+	out.Version = rec.Manifest.Target.Version
+	out.Guarantees = rec.Manifest.Target.Guarantees
+	out.Disk = rec.Manifest.Target.Disk
+	out.Stores = rec.Manifest.Target.Stores
+	return out
+}
+
+// earlyStop describes how a violation that was detected during the run stopped the run. It returns nil if that did not
+// happen.
+func earlyStop(rec *record.Record) *run.Stopped {
+	e, ok := rec.LastEvent(run.ViolationFound)
+	if !ok {
+		return nil
+	}
+	v := rec.Testbed.Violation
+	return &run.Stopped{
+		Why: e.Text, Op: v.Op, Returned: v.OpReturnedAt, Found: v.DetectedAt - v.OpReturnedAt,
+		StoppedIn: e.T - v.OpReturnedAt,
+	}
 }
 
 // CheckHistoryComplete returns an error if the history of the run in fsys is incomplete, that is, if the load generator
@@ -172,129 +204,9 @@ func CheckHistoryComplete(fsys fs.FS, ops int) error {
 	if err != nil {
 		return nil // without the events, completeness cannot be checked
 	}
-	tb, err := parseTestbedEvents(events)
+	tb, err := record.ParseTestbedEvents(events)
 	if err != nil {
 		return err
 	}
-	return (&record{events: events, testbed: tb}).checkHistoryComplete(ops)
-}
-
-// checkHistoryComplete returns an error if the history has fewer operations than the load generator counted, since an
-// incomplete history can lead to any verdict. It skips a run that did not end normally, whose count may be unreliable.
-func (rec *record) checkHistoryComplete(ops int) error {
-	if end, ended := rec.lastEvent(run.RunEnded); rec.testbed.load == nil || !ended || end.Text != "" {
-		return nil
-	}
-	if want := int(rec.testbed.load.Sent + rec.testbed.load.Unsent); ops < want {
-		return fmt.Errorf("%d operations, but the load generator recorded %d: the file is incomplete", ops, want)
-	}
-	return nil
-}
-
-// explainMissingFile rewrites a "file does not exist" error to say that the run directory is incomplete.
-func explainMissingFile(err error) error {
-	if p, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is missing: the run directory is incomplete", p.Path)
-	}
-	return err
-}
-
-func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosis func() run.Diagnosis) run.Result {
-	rec.estimateDroppedOps()
-	res := run.Result{
-		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number,
-		Seed:       rec.plan.Seed,
-		Target:     rec.effectiveTarget(),
-		Phases:     rec.phaseResults(),
-		Cleanup:    run.Cleanup{Residue: rec.cleanupResidue},
-		Wire:       rec.linkEmulatorMetrics(),
-		Overhead:   rec.testbed.overhead,
-		Calls:      rec.testbed.calls,
-		Recording:  rec.manifest.Recording,
-		Downstream: rec.downstreamMetrics(),
-	}
-	res.Load = rec.assessLoad(res.Phases)
-	res.Host = rec.assessHost(res.Phases)
-	res.Faults = rec.faultResults(res.Phases)
-	rec.loadEntries = rec.verifyLoadEntries(res.Phases)
-	res.LoadEntries = rec.loadEntries
-	rec.confirmStoreFailure(res.Faults)
-	rec.markNotRecovered(res.Faults)
-	res.FailedNodes = rec.failedNodes
-	res.Actions = rec.actionResults(res.Phases)
-	res.Periods = rec.timelineEntryMetrics(&res)
-	rec.markDisturbedPeriods(&res)
-	rec.addPlannedDetails(res.Faults)
-	res.Fixes = rec.fixResults(res.Phases)
-	res.Resources = rec.resourceResults()
-	rec.countOpsOverlappingFaults(res.Faults)
-	rec.countInstantFaultOverlaps(res.Faults)
-	rec.addChecks(ctx, &res, checks)
-	res.Progress = rec.assessProgress(res.Faults)
-	res.Partitions = rec.assessPartitions(res.Faults)
-	rec.classifyRecovery(&res)
-	rec.applySearchLimits(&res.Progress)
-	res.Replicas = rec.compareReplicas()
-	rec.addReplicaReads(&res)
-	res.Replication = rec.assessReplication(res.Faults)
-	for _, e := range rec.events {
-		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
-	}
-	res.Stopped = rec.earlyStop()
-	res.LeaderChanges = len(rec.leaderChanges())
-	res.ClientErrors = rec.history.errors.mostCommon()
-	if slices.ContainsFunc(rec.expectations, func(e expectation) bool { return e.Kind == expect.Diagnosis }) {
-		res.Diagnosis = diagnosis()
-	}
-	rec.markUnchecked(&res)
-	j := judgement{rec: rec, res: &res, checks: checks, commandChecks: rec.commandChecks()}
-	res.Checks = append(res.Checks, j.commandChecks...)
-	j.assessTool()
-	res.Checklist = j.reviewChecklist()
-	j.decideVerdict()
-	j.failOnDataRace()
-	j.warnOfMissingCoverage()
-	res.FillProbeBriefs()
-	if stack, err := fs.ReadFile(rec.fsys, run.CrashFile); err == nil {
-		res.MarkCrashed(string(stack))
-	}
-	return res
-}
-
-// effectiveTarget describes the target with the settings that it ran with. If the manifest does not record them, it
-// uses the scenario's settings.
-func (rec *record) effectiveTarget() run.Target {
-	t := rec.plan.Target
-	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
-	if m := rec.manifest.Target; m.Config != nil {
-		out.Config = m.Config
-		out.Downstream = m.Downstream
-	}
-	out.Program = rec.manifest.Target.Program
-	out.Version = rec.manifest.Target.Version
-	out.Guarantees = rec.manifest.Target.Guarantees
-	out.Disk = rec.manifest.Target.Disk
-	out.Stores = rec.manifest.Target.Stores
-	return out
-}
-
-// earlyStop describes how a violation that was detected during the run stopped the run. It returns nil if that did not
-// happen.
-func (rec *record) earlyStop() *run.Stopped {
-	e, ok := rec.lastEvent(run.ViolationFound)
-	if !ok {
-		return nil
-	}
-	v := rec.testbed.violation
-	return &run.Stopped{
-		Why: e.Text, Op: v.Op, Returned: v.OpReturnedAt, Found: v.DetectedAt - v.OpReturnedAt,
-		StoppedIn: e.T - v.OpReturnedAt,
-	}
-}
-
-func cloneOrEmpty(m map[string]any) map[string]any {
-	if m == nil {
-		return map[string]any{}
-	}
-	return maps.Clone(m)
+	return (&record.Record{Events: events, Testbed: tb}).CheckHistoryComplete(ops)
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
@@ -22,7 +24,7 @@ func TestDiagnosisIsSkippedOnRequestUnlessExpectationNeedsIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		assertEqual(t, tt.name, res.Diagnosis.Answer != "", tt.diagnosed)
+		judgetest.AssertEqual(t, tt.name, res.Diagnosis.Answer != "", tt.diagnosed)
 	}
 }
 
@@ -55,32 +57,32 @@ func TestIncompleteHistoryIsAcceptedOnlyFromAnAbortedRun(t *testing.T) {
 		{"the run was killed", nil, 9, true},
 		{"the run ended with an error", []run.Event{{Type: run.RunEnded, Text: "disk full"}}, 9, true},
 	} {
-		rec := &record{events: tt.events, testbed: testbedEvents{load: &run.LoadData{Sent: 8, Unsent: 2}}}
-		assertEqual(t, tt.name, rec.checkHistoryComplete(tt.ops) == nil, tt.accepted)
+		rec := &record.Record{Events: tt.events, Testbed: record.TestbedEvents{Load: &run.LoadData{Sent: 8, Unsent: 2}}}
+		judgetest.AssertEqual(t, tt.name, rec.CheckHistoryComplete(tt.ops) == nil, tt.accepted)
 	}
 }
 
 // The manifest of an older run has no settings, so those of the scenario are used.
 func TestRecordedStoreSettingsArePreferredToThoseInTheScenario(t *testing.T) {
-	rec := &record{}
-	rec.plan.Target.Kind = "etcd"
-	rec.plan.Target.Nodes = 3
-	rec.plan.Target.Config = map[string]string{"heartbeat": "50ms"}
-	rec.plan.Target.Downstream = map[string]string{"mode": "sync"}
-	assertEqual(t, "an older run", rec.effectiveTarget(),
-		run.Target{Kind: "etcd", Nodes: 3, Config: rec.plan.Target.Config, Downstream: rec.plan.Target.Downstream})
+	rec := &record.Record{}
+	rec.Plan.Target.Kind = "etcd"
+	rec.Plan.Target.Nodes = 3
+	rec.Plan.Target.Config = map[string]string{"heartbeat": "50ms"}
+	rec.Plan.Target.Downstream = map[string]string{"mode": "sync"}
+	judgetest.AssertEqual(t, "an older run", effectiveTarget(rec),
+		run.Target{Kind: "etcd", Nodes: 3, Config: rec.Plan.Target.Config, Downstream: rec.Plan.Target.Downstream})
 
-	rec.manifest.Target = run.Target{
+	rec.Manifest.Target = run.Target{
 		Kind: "etcd", Nodes: 3, Program: "etcd", Version: "3.5.0", Guarantees: &run.Guarantees{},
 		Config:     map[string]string{"heartbeat": "50ms", "election": "1s"},
 		Downstream: map[string]string{"mode": "sync", "timeout": "1s"},
 	}
-	assertEqual(t, "recorded settings", rec.effectiveTarget(), rec.manifest.Target)
+	judgetest.AssertEqual(t, "recorded settings", effectiveTarget(rec), rec.Manifest.Target)
 }
 
 func TestCloneOfNilMapIsEmptyAndNotNil(t *testing.T) {
 	// A nil map would appear as null in result.json.
-	if got := cloneOrEmpty(nil); got == nil || len(got) != 0 {
+	if got := record.CloneOrEmpty(nil); got == nil || len(got) != 0 {
 		t.Errorf("got %#v, want an empty map", got)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"brownout/internal/analysis/historyformat"
+	"brownout/internal/analysis/judge/internal/checkers"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -708,13 +709,13 @@ func TestHistoryFileIsJudgedAsPassViolationOrInconclusive(t *testing.T) {
 		{"only a read of the initial value", "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}", run.Inconclusive},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c, err := CheckHistory(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
-			if got := ConsistencyVerdict(c); err != nil || got != tt.want {
+			c, err := checkers.CheckHistory(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
+			if got := checkers.ConsistencyVerdict(c); err != nil || got != tt.want {
 				t.Errorf("History = %s (%+v), %v; want %s", got, c, err, tt.want)
 			}
 		})
 	}
-	if _, err := CheckHistory(t.Context(), strings.NewReader(put+put), historyformat.Options{},
+	if _, err := checkers.CheckHistory(t.Context(), strings.NewReader(put+put), historyformat.Options{},
 		Options{}); err == nil ||
 		!strings.HasPrefix(err.Error(), "line 2: operation 1: ") {
 		t.Errorf("History of a number used twice = %v", err)
@@ -735,7 +736,7 @@ func TestViolationMessageShowsValuesAsWrittenInHistoryFile(t *testing.T) {
 		{"a swap from a value that the register never had", opPair(1, "read", "nil", "0") + opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
 		{"two swaps of one value", opPair(1, "write", "1", "1") + opPair(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + opPair(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
 	} {
-		c, err := CheckHistory(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
+		c, err := checkers.CheckHistory(t.Context(), strings.NewReader(tt.in), historyformat.Options{}, Options{})
 		if err != nil || len(c.Violations) == 0 || !strings.Contains(c.Violations[0].Text, tt.want) {
 			t.Errorf("%s: %+v, %v; want %q", tt.name, c.Violations, err, tt.want)
 		}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -21,14 +23,14 @@ func TestPhasesAndFaultsOfAKilledRunEndAtTheLastRecordedTime(t *testing.T) {
 		})
 		res := mustJudge(t, st.files(t))
 		last := res.Phases[len(res.Phases)-1]
-		if last.Name != phase || last.End != wantEnd || math.Abs(last.Ops[allKinds].Rate-50) > 2 {
+		if last.Name != phase || last.End != wantEnd || math.Abs(last.Ops[loadmetrics.AllKinds].Rate-50) > 2 {
 			t.Errorf("last phase %+v, want %s until %d at 50/s", last, phase, wantEnd)
 		}
 		if phase == "fault" && (res.Faults[0].End != wantEnd || math.Abs(res.Periods[0].Ops.Rate-50) > 2) {
 			t.Errorf("fault until %d at %.1f/s, want until %d at 50/s", res.Faults[0].End, res.Periods[0].Ops.Rate,
 				wantEnd)
 		}
-		assertEqual(t, "verdict", res.Verdict, run.Inconclusive)
+		judgetest.AssertEqual(t, "verdict", res.Verdict, run.Inconclusive)
 	}
 }
 
@@ -43,14 +45,14 @@ func TestRunCountsAsKilledOnlyIfItsEventsEndWhileTheLoadIsRunning(t *testing.T) 
 		{"load ended", []run.Event{{Type: run.LoadStarted}, {Type: run.LoadEnded}}, false},
 		{"run ended during the load", []run.Event{{Type: run.LoadStarted}, {Type: run.RunEnded}}, false},
 	} {
-		rec := newBareRecord(t)
-		rec.events = tt.events
-		assertEqual(t, tt.name, rec.wasKilled(), tt.want)
+		rec := judgetest.NewBareRecord(t)
+		rec.Events = tt.events
+		judgetest.AssertEqual(t, tt.name, rec.WasKilled(), tt.want)
 	}
 }
 
 func TestLastRecordedTimeOfAKilledRunIgnoresEstimatedTimes(t *testing.T) {
-	inFlight := func(call int64) history.Op { return opSentWhenDue(history.Put, history.Unknown, call, 9*s) }
+	inFlight := func(call int64) history.Op { return judgetest.OpSentWhenDue(history.Put, history.Unknown, call, 9*s) }
 	planned := inFlight(6 * s)
 	planned.Node = ""
 	for _, tt := range []struct {
@@ -58,15 +60,15 @@ func TestLastRecordedTimeOfAKilledRunIgnoresEstimatedTimes(t *testing.T) {
 		op   history.Op
 		want int64 // the latest event is at 5 s
 	}{
-		{"return before the latest event", ackedPut(s, s, 2*s), 5 * s},
-		{"return after the latest event", ackedPut(s, s, 7*s), 7 * s},
-		{"failure after the latest event", opSentWhenDue(history.Put, history.Fail, s, 7*s), 7 * s},
+		{"return before the latest event", judgetest.AckedPut(s, s, 2*s), 5 * s},
+		{"return after the latest event", judgetest.AckedPut(s, s, 7*s), 7 * s},
+		{"failure after the latest event", judgetest.OpSentWhenDue(history.Put, history.Fail, s, 7*s), 7 * s},
 		{"operation in flight since before the latest event", inFlight(4 * s), 5 * s},
 		{"operation in flight since after the latest event", inFlight(6 * s), 6 * s},
 		{"planned write that may have been sent", planned, 5 * s},
 	} {
-		rec := newBareRecord(t, tt.op)
-		rec.events = []run.Event{{T: 5 * s}, {T: 3 * s}}
-		assertEqual(t, tt.name, rec.lastRecordedTime(), tt.want)
+		rec := judgetest.NewBareRecord(t, tt.op)
+		rec.Events = []run.Event{{T: 5 * s}, {T: 3 * s}}
+		judgetest.AssertEqual(t, tt.name, rec.LastRecordedTime(), tt.want)
 	}
 }

@@ -7,6 +7,10 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -40,16 +44,16 @@ const (
 // If the report is missing because the run was cut short, lateness is estimated from the operations of the baseline,
 // where clients are mostly free. If the generator also recorded when it stalled, each expectation is checked against
 // those stalls instead; see [judgement.findInterference].
-func (rec *record) assessLoad(phases []run.Phase) run.Load {
+func assessLoad(rec *record.Record, phases []run.Phase) run.Load {
 	out := run.Load{Verdict: loadOK}
-	if b := rec.testbed.loadStart; b != nil {
+	if b := rec.Testbed.LoadStart; b != nil {
 		out.OfferedPerS = b.RatePerS
 		out.MaxPerS = b.MaxPerS
 		out.CapacityClients = b.CapacityClients
 		out.CapacityBound = b.CapacityBound
 	}
-	b, hasBaseline := findPhase(phases, "baseline")
-	if l := rec.testbed.load; l != nil {
+	b, hasBaseline := record.FindPhase(phases, "baseline")
+	if l := rec.Testbed.Load; l != nil {
 		out.Dropped = l.Dropped
 		out.Lateness = latenessQuantiles(l.Lateness)
 		if l.Pool != nil {
@@ -61,7 +65,7 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	}
 	if out.Lateness.N == 0 {
 		var base opstats.Distribution
-		for o := range rec.opsDuring(b.Start, b.End) {
+		for o := range rec.OpsDuring(b.Start, b.End) {
 			if hasBaseline && o.Due >= b.Start && o.Due < b.End {
 				base.Add(opstats.Latency{NS: o.Call - o.Due})
 			}
@@ -70,28 +74,28 @@ func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	}
 	puts, ok := b.Ops[string(history.Put)]
 	if !ok {
-		puts = b.Ops[allKinds]
+		puts = b.Ops[loadmetrics.AllKinds]
 	}
 	limit := max(maxGeneratorLateness, time.Duration(maxGeneratorLatenessFraction*float64(puts.Response.P99)))
 	late := time.Duration(out.Lateness.P99)
-	total := int64(rec.measuredOps.Len()) + out.Dropped
-	out.Waited = rec.clientLimitedPhases(phases)
-	_, starvation := rec.findStarvationInBaseline(phases)
+	total := int64(rec.MeasuredOps.Len()) + out.Dropped
+	out.Waited = clientLimitedPhases(rec, phases)
+	_, starvation := progress.FindStarvationInBaseline(rec, phases)
 	switch {
 	case starvation != "":
 		out.Verdict = loadStarved
 		out.Why = starvation
-	case late > limit && !rec.testbed.hasStallTimes():
+	case late > limit && !rec.Testbed.HasStallTimes():
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)),
 			quantity.Time(int64(limit)))
-	case !rec.testbed.hasStallTimes() && total > 0 && float64(out.Dropped) > maxDroppedShare*float64(total):
+	case !rec.Testbed.HasStallTimes() && total > 0 && float64(out.Dropped) > maxDroppedShare*float64(total):
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total,
 			maxDroppedShare*100)
 	case len(out.Waited) > 0:
 		out.Verdict = loadWaitedForClients
-		out.Why = rec.explainClientLimit(out.Waited, phases)
+		out.Why = explainClientLimit(rec, out.Waited, phases)
 	}
 	return out
 }
@@ -102,8 +106,8 @@ func isHarderIfSlow(s expect.Expression) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
-func (rec *record) downstreamMetrics() *run.Downstream {
-	c := rec.testbed.cache
+func downstreamMetrics(rec *record.Record) *run.Downstream {
+	c := rec.Testbed.Cache
 	if c == nil {
 		return nil
 	}
@@ -114,8 +118,8 @@ func (rec *record) downstreamMetrics() *run.Downstream {
 	}
 }
 
-func (rec *record) linkEmulatorMetrics() run.Wire {
-	d := rec.testbed.linkEmulator
+func linkEmulatorMetrics(rec *record.Record) run.Wire {
+	d := rec.Testbed.LinkEmulator
 	if d == nil {
 		return run.Wire{}
 	}
@@ -131,27 +135,28 @@ func (rec *record) linkEmulatorMetrics() run.Wire {
 
 // findTimingProblem returns a finding if none of the run's timings can be trusted. If the run recorded when the testbed
 // stalled, stalls and host noise are checked for each expectation instead.
-func (rec *record) findTimingProblem(res *run.Result) finding {
-	if loss, why := rec.findStarvationAtUnverifiedFault(res.Faults); why != "" && res.Load.Verdict != loadStarved {
+func findTimingProblem(rec *record.Record, res *run.Result) findings.Finding {
+	if loss, why := progress.FindStarvationAtUnverifiedFault(rec, res.Faults); why != "" &&
+		res.Load.Verdict != loadStarved {
 		loss.MarkNoisy(&res.Host, "")
 		res.Load.Verdict = loadStarved
 		res.Load.Why = why
 	}
 	switch {
 	case res.Load.Verdict == loadStarved:
-		return finding{run.TestbedLate, "testbed starved: " + res.Load.Why}
-	case res.Host.Noise == verdictUnknown:
-		return finding{run.HostNoiseUnmeasured, res.Host.Why}
-	case rec.testbed.hasStallTimes():
-		return finding{}
+		return findings.Finding{Reason: run.TestbedLate, Why: "testbed starved: " + res.Load.Why}
+	case res.Host.Noise == findings.Unknown:
+		return findings.Finding{Reason: run.HostNoiseUnmeasured, Why: res.Host.Why}
+	case rec.Testbed.HasStallTimes():
+		return findings.Finding{}
 	case res.Host.Noise == interference.Noisy:
-		return finding{run.HostBusy, "host too noisy: " + res.Host.Why}
+		return findings.Finding{Reason: run.HostBusy, Why: "host too noisy: " + res.Host.Why}
 	case res.Wire.LatenessP99 > int64(maxLinkEmulatorLateness):
-		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: "+
+		return findings.Finding{Reason: run.TestbedLate, Why: fmt.Sprintf("testbed starved: "+
 			"the link emulator delivered packets %s late at p99 (limit %s)",
 			quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxLinkEmulatorLateness)))}
 	}
-	return finding{}
+	return findings.Finding{}
 }
 
 func latenessQuantiles(l run.Lateness) run.Quantiles {

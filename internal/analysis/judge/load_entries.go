@@ -8,6 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -29,41 +32,41 @@ const (
 )
 
 // verifyLoadEntries verifies the plan's load entries against the history.
-func (rec *record) verifyLoadEntries(phases []run.Phase) (out []run.LoadEntry) {
-	load, end := rec.plan.Load, rec.loadEnd()
-	if b := rec.testbed.loadStart; b != nil {
+func verifyLoadEntries(rec *record.Record, phases []run.Phase) (out []run.LoadEntry) {
+	load, end := rec.Plan.Load, rec.LoadEnd()
+	if b := rec.Testbed.LoadStart; b != nil {
 		load = load.Calibrated(b.MaxPerS)
 	}
 	for i, p := range load.Entries {
 		e := run.LoadEntry{
-			ID: p.ID, Name: p.Name, Requested: rec.plan.Load.Entries[i].Text(), Verified: run.EffectUnmeasured,
+			ID: p.ID, Name: p.Name, Requested: rec.Plan.Load.Entries[i].Text(), Verified: run.EffectUnmeasured,
 			Seconds: []run.LoadSecond{}, Why: "the run ended before it started",
 		}
-		if rec.testbed.loadStart != nil && int64(p.Start) < end {
+		if rec.Testbed.LoadStart != nil && int64(p.Start) < end {
 			e.Start, e.End = int64(p.Start), min(int64(p.End), end)
-			rec.verifyLoadEntry(&e, load, p)
+			verifyLoadEntry(rec, &e, load, p)
 		}
 		out = append(out, e)
 	}
-	return rec.withRecoveryTimes(out, phases)
+	return withRecoveryTimes(rec, out, phases)
 }
 
 // withRecoveryTimes returns a copy of entries in which Recovery is the time from each entry's end until the clients
 // were back at the baseline.
-func (rec *record) withRecoveryTimes(entries []run.LoadEntry, phases []run.Phase) []run.LoadEntry {
+func withRecoveryTimes(rec *record.Record, entries []run.LoadEntry, phases []run.Phase) []run.LoadEntry {
 	if entries == nil {
 		return nil
 	}
 	entries = slices.Clone(entries)
-	var ended []pendingRecoveryTime
+	var ended []loadmetrics.PendingRecoveryTime
 	for i := range entries {
 		e := &entries[i]
 		e.Recovery = -1
 		if e.End > e.Start {
-			ended = append(ended, pendingRecoveryTime{e.End, &e.Recovery})
+			ended = append(ended, loadmetrics.PendingRecoveryTime{End: e.End, RecoveryTime: &e.Recovery})
 		}
 	}
-	rec.setRecoveryTimes(ended, phases)
+	loadmetrics.SetRecoveryTimes(rec, ended, phases)
 	return entries
 }
 
@@ -167,23 +170,23 @@ func (t *loadEntryTally) add(o *history.Op, stalls []run.Span) {
 
 // verifyLoadEntry compares the operations in the history with those that the load entry p requests, and records the
 // rates and the outcome in e.
-func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
+func verifyLoadEntry(rec *record.Record, e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
 	t := loadEntryTally{start: e.Start, end: e.End, requested: map[string]float64{}, observed: map[string]float64{}}
 	t.seconds = make([]struct{ requested, offered, sent float64 }, max(1, (e.End-e.Start)/1e9))
 	if load.Source().Scheduled {
 		t.addRequested(load)
 	} else {
-		t.addRequestedClosedLoop(load, rec.opsDuring(e.Start, e.End))
+		t.addRequestedClosedLoop(load, rec.OpsDuring(e.Start, e.End))
 	}
 	var stalls []run.Span
-	if rec.testbed.load != nil {
-		stalls = rec.testbed.load.Stalls
+	if rec.Testbed.Load != nil {
+		stalls = rec.Testbed.Load.Stalls
 	}
-	for o := range rec.opsDuring(e.Start, e.End) {
+	for o := range rec.OpsDuring(e.Start, e.End) {
 		t.add(o, stalls)
 	}
 	rates := func(from, to int64, requested, offered, sent float64) run.LoadRates {
-		s := float64(max(rec.offeredTime(to)-rec.offeredTime(from), 1)) / 1e9
+		s := float64(max(loadmetrics.OfferedTime(rec, to)-loadmetrics.OfferedTime(rec, from), 1)) / 1e9
 		return run.LoadRates{RequestedPerS: requested / s, OfferedPerS: offered / s, SentPerS: sent / s}
 	}
 	var requested, offered, sent float64
@@ -217,7 +220,7 @@ func (rec *record) verifyLoadEntry(e *run.LoadEntry, load plan.Load, p plan.Load
 	switch {
 	case e.End < int64(p.End):
 		e.Why = "the run ended before the entry did"
-	case rec.offeredTime(e.End) == rec.offeredTime(e.Start):
+	case loadmetrics.OfferedTime(rec, e.End) == loadmetrics.OfferedTime(rec, e.Start):
 		e.Why = "the entry lies within time slices of the other run of the comparison; use a longer entry"
 	case mismatch != "":
 		e.Verified = run.EffectAbsent
@@ -277,11 +280,14 @@ func (t *loadEntryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, reques
 
 // findUnverifiedLoadEntry returns a finding for the first load entry that was not verified, or the zero finding if all
 // were.
-func findUnverifiedLoadEntry(entries []run.LoadEntry) finding {
+func findUnverifiedLoadEntry(entries []run.LoadEntry) findings.Finding {
 	for _, e := range entries {
 		if e.Verified != run.EffectVerified {
-			return finding{run.LoadNotSent, fmt.Sprintf("%s was not verified: %s", e.Label(), e.Why)}
+			return findings.Finding{
+				Reason: run.LoadNotSent,
+				Why:    fmt.Sprintf("%s was not verified: %s", e.Label(), e.Why),
+			}
 		}
 	}
-	return finding{}
+	return findings.Finding{}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -12,17 +14,17 @@ import (
 
 // newBurstRecord returns a run of 10 s whose plan doubles a load of 50 puts per second from 1 s to 3 s. counts holds
 // the number of puts in each second from 1 s on.
-func newBurstRecord(counts ...int64) *record {
+func newBurstRecord(counts ...int64) *record.Record {
 	var ops []history.Op
 	for second, n := range counts {
 		for i := range n {
 			due := int64(second+1)*s + i*s/n
-			ops = append(ops, ackedPutOp(due, due+ms))
+			ops = append(ops, judgetest.AckedPutOp(due, due+ms))
 		}
 	}
-	rec := recordEndingAt(10*s, ops...)
-	rec.testbed.loadStart = &run.LoadStartData{}
-	rec.plan.Load = plan.Load{Rate: 50, Mix: []plan.Share{{Kind: "put", P: 1}}, Entries: []plan.LoadEntry{
+	rec := judgetest.RecordEndingAt(10*s, ops...)
+	rec.Testbed.LoadStart = &run.LoadStartData{}
+	rec.Plan.Load = plan.Load{Rate: 50, Mix: []plan.Share{{Kind: "put", P: 1}}, Entries: []plan.LoadEntry{
 		{ID: "l1", Name: "burst", Start: time.Second, End: 3 * time.Second, LoadChange: plan.LoadChange{Factor: 2}},
 	}}
 	return rec
@@ -45,15 +47,15 @@ func TestLoadChangeIsVerifiedOnlyIfOfferedRateMatchesRequestedRate(t *testing.T)
 		verified run.Bit
 		why      string
 	}
-	unchanged := func(*record) {}
-	change := func(c plan.LoadChange) func(*record) {
-		return func(rec *record) { rec.plan.Load.Entries[0].LoadChange = c }
+	unchanged := func(*record.Record) {}
+	change := func(c plan.LoadChange) func(*record.Record) {
+		return func(rec *record.Record) { rec.Plan.Load.Entries[0].LoadChange = c }
 	}
-	endAt := func(at int64) func(*record) { return func(rec *record) { rec.events[0].T = at } }
+	endAt := func(at int64) func(*record.Record) { return func(rec *record.Record) { rec.Events[0].T = at } }
 	for _, tt := range []struct {
 		name   string
 		counts []int64
-		modify func(*record)
+		modify func(*record.Record)
 		want   outcome
 	}{
 		{
@@ -93,25 +95,25 @@ func TestLoadChangeIsVerifiedOnlyIfOfferedRateMatchesRequestedRate(t *testing.T)
 		{
 			"a closed loop",
 			[]int64{30, 10},
-			func(rec *record) { rec.plan.Load.Closed = true },
+			func(rec *record.Record) { rec.Plan.Load.Closed = true },
 			outcome{run.EffectVerified, "40 operations in a closed loop"},
 		},
 		{
 			"a share of the maximum throughput",
 			[]int64{100, 100},
-			func(rec *record) {
-				rec.plan.Load.Entries[0].LoadChange = plan.LoadChange{OfMax: 0.5}
-				rec.testbed.loadStart.MaxPerS = 200
+			func(rec *record.Record) {
+				rec.Plan.Load.Entries[0].LoadChange = plan.LoadChange{OfMax: 0.5}
+				rec.Testbed.LoadStart.MaxPerS = 200
 			},
 			outcome{run.EffectVerified, asRequested + "0.0 % in each second"},
 		},
 		{
 			"a stall of the generator delays the operations",
 			[]int64{0, 100},
-			func(rec *record) {
-				rec.testbed.load = &run.LoadData{Stalls: []run.Span{{Start: s, End: 2 * s}}}
+			func(rec *record.Record) {
+				rec.Testbed.Load = &run.LoadData{Stalls: []run.Span{{Start: s, End: 2 * s}}}
 				for range 100 {
-					rec.measuredOps.Add(&history.Op{Kind: history.Put, Due: s, Call: 2 * s, Return: 3 * s})
+					rec.MeasuredOps.Add(&history.Op{Kind: history.Put, Due: s, Call: 2 * s, Return: 3 * s})
 				}
 			},
 			outcome{run.EffectAbsent, "offered 0/s (requested 100/s) in the second from 1s" + behind},
@@ -119,12 +121,12 @@ func TestLoadChangeIsVerifiedOnlyIfOfferedRateMatchesRequestedRate(t *testing.T)
 		{"cut short", []int64{100}, endAt(2 * s), outcome{run.EffectUnmeasured, "the run ended before the entry did"}},
 		{"the load ends at its start", nil, endAt(s), outcome{run.EffectUnmeasured, notStarted}},
 		{
-			"the load never started", nil, func(rec *record) { rec.testbed.loadStart = nil },
+			"the load never started", nil, func(rec *record.Record) { rec.Testbed.LoadStart = nil },
 			outcome{run.EffectUnmeasured, notStarted},
 		},
 		{
 			"another load had the host", nil,
-			func(rec *record) { rec.plan.Load.Turns = &plan.Turns{Slice: time.Second} },
+			func(rec *record.Record) { rec.Plan.Load.Turns = &plan.Turns{Slice: time.Second} },
 			outcome{
 				run.EffectUnmeasured,
 				"the entry lies within time slices of the other run of the comparison; use a longer entry",
@@ -133,21 +135,21 @@ func TestLoadChangeIsVerifiedOnlyIfOfferedRateMatchesRequestedRate(t *testing.T)
 	} {
 		rec := newBurstRecord(tt.counts...)
 		tt.modify(rec)
-		e := rec.verifyLoadEntries(nil)[0]
-		assertEqual(t, tt.name, outcome{e.Verified, e.Why}, tt.want)
+		e := verifyLoadEntries(rec, nil)[0]
+		judgetest.AssertEqual(t, tt.name, outcome{e.Verified, e.Why}, tt.want)
 	}
 }
 
 func TestLoadChangeReportsPerSecondRates(t *testing.T) {
 	rec := newBurstRecord(100, 100, 100)
-	rec.plan.Load.Entries[0].End = 3500 * time.Millisecond
+	rec.Plan.Load.Entries[0].End = 3500 * time.Millisecond
 	for range 5 {
-		rec.measuredOps.Add(new(unsentPutOp(s, 10*s)))
+		rec.MeasuredOps.Add(new(judgetest.UnsentPutOp(s, 10*s)))
 	}
 	rates := func(offered float64) run.LoadRates {
 		return run.LoadRates{RequestedPerS: 100, OfferedPerS: offered, SentPerS: 100}
 	}
-	assertEqual(t, "entries", rec.verifyLoadEntries(nil), []run.LoadEntry{{
+	judgetest.AssertEqual(t, "entries", verifyLoadEntries(rec, nil), []run.LoadEntry{{
 		ID: "l1", Name: "burst", Requested: "rate 2x", Start: s, End: 3500 * ms, Verified: run.EffectVerified,
 		Why:       "offered 102/s (requested 100/s), within 5.0 % in each second",
 		LoadRates: rates(102), Deviation: 0.05, Recovery: -1,
@@ -160,9 +162,9 @@ func TestLoadChangeThatNeverRanHasNoRecoveryTime(t *testing.T) {
 	rec := newBurstRecord(20, 20, 20, 20, 20)
 	entries := []run.LoadEntry{{Start: 2 * s, End: 3 * s, Recovery: 7}, {Start: 3 * s, End: 3 * s, Recovery: 7}}
 	original := slices.Clone(entries)
-	assertEqual(t, "result", rec.withRecoveryTimes(entries, []run.Phase{phaseBetween("baseline", s, 2*s)}),
+	judgetest.AssertEqual(t, "result", withRecoveryTimes(rec, entries, []run.Phase{phaseBetween("baseline", s, 2*s)}),
 		[]run.LoadEntry{{Start: 2 * s, End: 3 * s, Recovery: 0}, {Start: 3 * s, End: 3 * s, Recovery: -1}})
-	assertEqual(t, "argument", entries, original)
+	judgetest.AssertEqual(t, "argument", entries, original)
 }
 
 func TestRequestedRatePerSecondIsExactIfLoadChangeStartsMidSecond(t *testing.T) {
@@ -170,7 +172,7 @@ func TestRequestedRatePerSecondIsExactIfLoadChangeStartsMidSecond(t *testing.T) 
 	tally := newLoadEntryTally(10*ms, 2010*ms)
 	tally.addRequested(plan.Load{Rate: 100, Mix: []plan.Share{{Kind: "put", P: 1}}})
 	got := []float64{tally.seconds[0].requested, tally.seconds[1].requested, tally.requested["put"]}
-	assertEqual(t, "each second and all puts", got, []float64{100, 100, 200})
+	judgetest.AssertEqual(t, "each second and all puts", got, []float64{100, 100, 200})
 }
 
 // Each operation is divided among the kinds of the mix that was active at its due time.
@@ -190,7 +192,7 @@ func TestRequestedRateOfClosedLoopLoadExcludesRetries(t *testing.T) {
 	want.seconds[0].requested = 1
 	want.seconds[1].requested = 1
 	want.requested = map[string]float64{"put": 1, "get": 1, hotKeyShareName: 0}
-	assertEqual(t, "tally", got, want)
+	judgetest.AssertEqual(t, "tally", got, want)
 }
 
 // The latest entry takes its fraction of the operations first, and each earlier entry takes its fraction of the rest.
@@ -207,7 +209,7 @@ func TestOverlappingLoadChangesEachApplyToAFractionOfTheOperations(t *testing.T)
 	tally := newLoadEntryTally(0, s)
 	tally.addRequestedShares(plan.Load{Mix: only("put"), Hot: 0.25}, slot, 64)
 	// The hot key gets half of the first entry's 32 operations, and a quarter of the other 32.
-	assertEqual(t, "requested", tally.requested,
+	judgetest.AssertEqual(t, "requested", tally.requested,
 		map[string]float64{"get": 32, "cas": 16, "put": 16, hotKeyShareName: 24})
 }
 
@@ -233,7 +235,7 @@ func TestOperationsScheduledDuringALoadGeneratorStallCountAsOfferedAfterIt(t *te
 		{"due after the stall", put(3*s, 3*s), 2, 2, true},
 		{"due before the entry", put(s-1, s), -1, 0, false},
 		{"due at its end", put(4*s, 4*s), -1, -1, false},
-		{"never sent", unsentPutOp(s, 3*s), 0, -1, true},
+		{"never sent", judgetest.UnsentPutOp(s, 3*s), 0, -1, true},
 		{"a retry", retry, -1, -1, false},
 	} {
 		got := newLoadEntryTally(s, 4*s)
@@ -249,7 +251,7 @@ func TestOperationsScheduledDuringALoadGeneratorStallCountAsOfferedAfterIt(t *te
 			want.due = 1
 			want.observed["put"] = 1
 		}
-		assertEqual(t, tt.name, got, want)
+		judgetest.AssertEqual(t, tt.name, got, want)
 	}
 }
 
@@ -276,8 +278,8 @@ func TestObservedOperationMixMayDifferFromRequestedBySamplingError(t *testing.T)
 			observed: map[string]float64{tt.share: tt.observed},
 		}
 		var e run.LoadEntry
-		assertEqual(t, tt.name, tally.verifyShares(&e, plan.LoadEntry{LoadChange: change}, 100), tt.mismatch)
-		assertEqual(t, tt.name, e.Shares,
+		judgetest.AssertEqual(t, tt.name, tally.verifyShares(&e, plan.LoadEntry{LoadChange: change}, 100), tt.mismatch)
+		judgetest.AssertEqual(t, tt.name, e.Shares,
 			[]run.LoadShare{{Name: tt.share, Requested: tt.requested / 100, Offered: tt.observed / 100}})
 	}
 }

@@ -26,7 +26,7 @@ func (j *judgement) lockQueueLosses() (losses []interference.Loss) {
 		what := fmt.Sprintf("%s %s added %s more than requested, because operations queued for a file's lock",
 			f.ID, f.Kind, quantity.Time(wait))
 		loss := interference.NewStall(interference.LockQueue, run.Span{Start: f.Start, End: f.End}, what)
-		if measured.Float(run.LockBusyKey) < saturatedLockPercent || j.rec.plan.Load.Closed {
+		if measured.Float(run.LockBusyKey) < saturatedLockPercent || j.rec.Plan.Load.Closed {
 			loss.Cost = interference.Cost{
 				Fastest: measured.Float(run.MaxLockWaitKey),
 				Stretch: measured.Float(run.LockWaitShareKey) / 100,

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -37,7 +38,7 @@ func TestLockWaitExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
 			withHealedFault("disk.delay", run.EffectVerified, tt.measured))
 		j.res.Faults[0].Start = 4 * s
 		j.res.Faults[0].End = 8 * s
-		j.rec.plan.Load.Closed = tt.closed
+		j.rec.Plan.Load.Closed = tt.closed
 
 		j.decideVerdict()
 		if j.res.Reason != tt.want {
@@ -48,8 +49,8 @@ func TestLockWaitExcusesOnlyTheFailuresThatItExplains(t *testing.T) {
 
 func TestLockWaitExcusesLostRequestsOnlyIfTheyTimedOutInItsQueue(t *testing.T) {
 	const noErrors, throughput = "errors in recovery = 0", "throughput in recovery > 80/s"
-	timedOut := func(due int64) history.Op { return onTimeOp(history.Put, history.Unknown, due, due+s) }
-	rejected := func(due int64) history.Op { return onTimeOp(history.Put, history.Fail, due, due+s) }
+	timedOut := func(due int64) history.Op { return judgetest.OnTimeOp(history.Put, history.Unknown, due, due+s) }
+	rejected := func(due int64) history.Op { return judgetest.OnTimeOp(history.Put, history.Fail, due, due+s) }
 
 	for _, tt := range []struct {
 		name, expect string
@@ -63,16 +64,17 @@ func TestLockWaitExcusesLostRequestsOnlyIfTheyTimedOutInItsQueue(t *testing.T) {
 		{"throughput at a saturated lock", throughput, timedOut, lockQueueValues(ms, 10, 80), run.DelayExceeded},
 		{"throughput at a lock with idle time", throughput, timedOut, lockQueueValues(ms, 10, 79), ""},
 	} {
-		ops := slices.Concat(okPutsEvery10ms(0, 5*s, ms), okPutsEvery10ms(6500*ms, 8*s, ms))
+		ops := slices.Concat(judgetest.OkPutsEvery10ms(0, 5*s, ms), judgetest.OkPutsEvery10ms(6500*ms, 8*s, ms))
 		for due := 5 * s; due < 6500*ms; due += 10 * ms {
 			ops = append(ops, tt.lost(due))
 		}
-		j := newSmallJudgement(newSmallRecord(t, ops...))
+		j := newSmallJudgement(judgetest.NewSmallRecord(t, ops...))
 		withRecordedEvent(run.Event{T: 4 * s, Type: run.FaultFired, Fault: "f1"})(j)
 		withHealedFault("disk.delay", run.EffectVerified, tt.measured)(j)
 		j.res.Faults[0].Start = 4 * s
 		j.res.Faults[0].End = 8 * s
 
-		assertEqual(t, tt.name, j.findInterference(parsedExpectationOf(t, tt.expect), run.Fail).reason, tt.want)
+		judgetest.AssertEqual(t, tt.name, j.findInterference(parsedExpectationOf(t, tt.expect), run.Fail).Reason,
+			tt.want)
 	}
 }

@@ -5,12 +5,13 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 // lossesByNode groups the lost writes of the load by the node that acknowledged them.
-func (rec *record) lossesByNode(lost []run.LostWrite) (out []run.Loss) {
+func lossesByNode(rec *record.Record, lost []run.LostWrite) (out []run.Loss) {
 	if len(lost) == 0 {
 		return nil
 	}
@@ -18,7 +19,7 @@ func (rec *record) lossesByNode(lost []run.LostWrite) (out []run.Loss) {
 	for _, l := range lost {
 		ids[l.Op] = true
 	}
-	for o := range rec.measuredOps.All() {
+	for o := range rec.MeasuredOps.All() {
 		if !ids[o.ID] || o.Outcome != history.OK {
 			continue
 		}

@@ -4,18 +4,20 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
 func TestLostWritesAreGroupedByNode(t *testing.T) {
-	rec := &record{measuredOps: &history.Table{}}
-	defer rec.measuredOps.Close()
+	rec := &record.Record{MeasuredOps: &history.Table{}}
+	defer rec.MeasuredOps.Close()
 	for i, node := range []string{"n2", "n1", "n1", "n1", "n1"} {
 		id := int64(i)
-		rec.measuredOps.Add(&history.Op{ID: id, Kind: history.Put, Node: node, Outcome: history.OK, Return: 10 + id})
+		rec.MeasuredOps.Add(&history.Op{ID: id, Kind: history.Put, Node: node, Outcome: history.OK, Return: 10 + id})
 	}
-	got := rec.lossesByNode([]run.LostWrite{{Op: 3}, {Op: 0}, {Op: 1}, {Op: 99}})
+	got := lossesByNode(rec, []run.LostWrite{{Op: 3}, {Op: 0}, {Op: 1}, {Op: 99}})
 	want := []run.Loss{{Node: "n1", Writes: 2, First: 11, Last: 13}, {Node: "n2", Writes: 1, First: 10, Last: 10}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -23,11 +25,11 @@ func TestLostWritesAreGroupedByNode(t *testing.T) {
 }
 
 func TestOnlyAcknowledgedWritesCountAsLost(t *testing.T) {
-	rec := recordEndingAt(s,
+	rec := judgetest.RecordEndingAt(s,
 		history.Op{ID: 1, Kind: history.Put, Node: "n1", Outcome: history.OK, Return: 30},
 		history.Op{ID: 2, Kind: history.Put, Node: "n1", Outcome: history.OK, Return: 20},
 		history.Op{ID: 3, Kind: history.Put, Node: "n2", Outcome: history.Unknown, Return: 40},
 	)
-	assertEqual(t, "losses", rec.lossesByNode([]run.LostWrite{{Op: 1}, {Op: 2}, {Op: 3}}),
+	judgetest.AssertEqual(t, "losses", lossesByNode(rec, []run.LostWrite{{Op: 1}, {Op: 2}, {Op: 3}}),
 		[]run.Loss{{Node: "n1", Writes: 2, First: 20, Last: 30}})
 }

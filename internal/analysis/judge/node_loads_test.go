@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -26,14 +27,14 @@ func TestNodesAreListedOnlyIfTheyDifferGreatly(t *testing.T) {
 				tt.affect(o)
 			}
 		}, fault)
-		j.rec.plan.Load.Endpoints = plan.RouteAny
+		j.rec.Plan.Load.Endpoints = plan.RouteAny
 
 		got := ""
-		if loads := j.rec.timelineEntryMetrics(j.res)[0].ByNode; loads != nil {
+		if loads := timelineEntryMetrics(j.rec, j.res)[0].ByNode; loads != nil {
 			for _, n := range loads.Nodes {
 				got += fmt.Sprintf("%s %v %dms, ", n.Node, n.Share, n.Latency.P90/ms)
 			}
 		}
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }

@@ -4,12 +4,15 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
 // hostCPUInPhase returns the measurements of a phase in which other programs and CPU steal took the given shares.
-func hostCPUInPhase(phase string, otherPrograms, stolen float64) hostPhaseData {
-	return hostPhaseData{phase, run.HostData{ForeignCPU: &otherPrograms, StolenCPU: &stolen}}
+func hostCPUInPhase(phase string, otherPrograms, stolen float64) record.HostPhaseData {
+	return record.HostPhaseData{Phase: phase, HostData: run.HostData{ForeignCPU: &otherPrograms, StolenCPU: &stolen}}
 }
 
 // Only the phases that affect the verdict need measurements.
@@ -17,24 +20,32 @@ func TestHostNoiseIsUnknownIfNotMeasured(t *testing.T) {
 	fault := phaseBetween("fault", 4*s, 8*s)
 	quiet := run.Noise{Noise: interference.Quiet}
 	unknown := run.Noise{
-		Noise: verdictUnknown, Why: "the CPU use of other programs on the host was not measured in fault",
+		Noise: findings.Unknown, Why: "the CPU use of other programs on the host was not measured in fault",
 	}
 	for _, tt := range []struct {
 		name  string
 		phase run.Phase
-		host  hostPhaseData
+		host  record.HostPhaseData
 		want  run.Noise
 	}{
 		{"measured", fault, hostCPUInPhase("fault", 0, 0), quiet},
 		{"only another phase was measured", fault, hostCPUInPhase("baseline", 0, 0), unknown},
-		{"CPU steal is missing", fault, hostPhaseData{"fault", run.HostData{ForeignCPU: new(0.0)}}, unknown},
-		{"other programs are missing", fault, hostPhaseData{"fault", run.HostData{StolenCPU: new(0.0)}}, unknown},
-		{"the warm-up", phaseBetween("warmup", 0, s), hostPhaseData{}, quiet},
-		{"an empty phase", phaseBetween("fault", s, s), hostPhaseData{}, quiet},
+		{
+			"CPU steal is missing", fault,
+			record.HostPhaseData{Phase: "fault", HostData: run.HostData{ForeignCPU: new(0.0)}},
+			unknown,
+		},
+		{
+			"other programs are missing", fault,
+			record.HostPhaseData{Phase: "fault", HostData: run.HostData{StolenCPU: new(0.0)}},
+			unknown,
+		},
+		{"the warm-up", phaseBetween("warmup", 0, s), record.HostPhaseData{}, quiet},
+		{"an empty phase", phaseBetween("fault", s, s), record.HostPhaseData{}, quiet},
 	} {
-		rec := recordEndingAt(8 * s)
-		rec.testbed.load = &run.LoadData{MinStallNS: ms}
-		rec.testbed.hostPhases = []hostPhaseData{tt.host}
-		assertEqual(t, tt.name, rec.assessHost([]run.Phase{tt.phase}), tt.want)
+		rec := judgetest.RecordEndingAt(8 * s)
+		rec.Testbed.Load = &run.LoadData{MinStallNS: ms}
+		rec.Testbed.HostPhases = []record.HostPhaseData{tt.host}
+		judgetest.AssertEqual(t, tt.name, assessHost(rec, []run.Phase{tt.phase}), tt.want)
 	}
 }

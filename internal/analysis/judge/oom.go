@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -13,11 +15,11 @@ import (
 // findOOMKills returns two findings for processes that ended for lack of memory. declared is the first kill at a memory
 // limit that the scenario sets, which fails the run. outside is one that the host or a fault's provider caused, which
 // makes the run inconclusive. An OOM kill during a fault that itself consumes the memory is ignored.
-func (j *judgement) findOOMKills() (declared, outside finding) {
-	exhaustsMemory := func(f run.Fault) bool { return effectsOf(f).Any(plan.ExhaustsMemory) }
+func (j *judgement) findOOMKills() (declared, outside findings.Finding) {
+	exhaustsMemory := func(f run.Fault) bool { return record.EffectsOf(f).Any(plan.ExhaustsMemory) }
 	limitsMemory := func(f run.Fault) bool { return plan.SubsystemOf(f.Kind) == plan.SubsystemMemory }
 
-	for _, e := range j.rec.events {
+	for _, e := range j.rec.Events {
 		if e.Type != run.NodeOOM {
 			continue
 		}
@@ -31,22 +33,22 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 		}
 		switch {
 		case active(exhaustsMemory) >= 0:
-		case d.Limit > 0 && j.rec.restartedAfterOOMKill(e):
+		case d.Limit > 0 && restartedAfterOOMKill(j.rec, e):
 		case d.Limit == 0:
-			outside = cmp.Or(outside, finding{run.NodeEnded, fmt.Sprintf("a process of %s was OOM-killed %s because "+
-				"the host, or a cgroup around brownout, ran out of memory", e.Node, when)})
+			outside = cmp.Or(outside, findings.Finding{Reason: run.NodeEnded, Why: fmt.Sprintf("a process of %s was "+
+				"OOM-killed %s because the host, or a cgroup around brownout, ran out of memory", e.Node, when)})
 		default:
 			source := "target.resources.memory"
 			if i := active(limitsMemory); i >= 0 {
 				source = j.res.Faults[i].ID + " " + j.res.Faults[i].Kind
-			} else if j.rec.plan.Target.Kind == "compose" {
+			} else if j.rec.Plan.Target.Kind == "compose" {
 				source = "the compose file or " + source
 			}
 			victim := "one of its processes was"
-			if x := j.rec.testbed.firstFailure; x != nil && x.Node == e.Node && x.T-e.T < lateEffectNanos {
+			if x := j.rec.Testbed.FirstFailure; x != nil && x.Node == e.Node && x.T-e.T < record.LateEffectNanos {
 				victim = "was"
 			}
-			declared = cmp.Or(declared, finding{run.MemoryExceeded, fmt.Sprintf(
+			declared = cmp.Or(declared, findings.Finding{Reason: run.MemoryExceeded, Why: fmt.Sprintf(
 				"%s exceeded its memory limit of %.5g MiB (%s) %s and %s OOM-killed",
 				e.Node, float64(d.Limit)/(1<<20), source, when, victim) + j.restartHint(e)})
 		}
@@ -56,24 +58,24 @@ func (j *judgement) findOOMKills() (declared, outside finding) {
 
 // findCrashWithoutKernelMemory returns a finding if the first node crashed while cgroup v1 blocked its allocations. The
 // kernel's own allocations for the node then fail instead of waiting, so even the delivery of a signal can kill it.
-func (j *judgement) findCrashWithoutKernelMemory() finding {
-	exit := j.rec.testbed.firstFailure
+func (j *judgement) findCrashWithoutKernelMemory() findings.Finding {
+	exit := j.rec.Testbed.FirstFailure
 	if exit == nil || exit.Type != run.NodeExited {
-		return finding{}
+		return findings.Finding{}
 	}
 
 	for _, f := range j.res.Faults {
-		refusesKernelMemory := effectsOf(f).Any(plan.BlocksAllocations) && f.Provider == "cgroup1"
+		refusesKernelMemory := record.EffectsOf(f).Any(plan.BlocksAllocations) && f.Provider == "cgroup1"
 		if refusesKernelMemory && wasActiveAt(f, *exit) {
 			caveat := fmt.Sprintf("%s %s can crash a correct program on a host with cgroup v1", f.ID, f.Kind)
-			return finding{run.NodeEnded, run.WithCaveat(describeUnexpectedExit(*exit), caveat)}
+			return findings.Finding{Reason: run.NodeEnded, Why: run.WithCaveat(describeUnexpectedExit(*exit), caveat)}
 		}
 	}
-	return finding{}
+	return findings.Finding{}
 }
 
 // wasActiveAt reports whether a fault was active on an event's node at about the time of the event.
 func wasActiveAt(f run.Fault, e run.Event) bool {
 	isOnNode := slices.Contains(f.Site().Nodes, e.Node)
-	return isOnNode && f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+lateEffectNanos
+	return isOnNode && f.Start-record.FaultTimeSlackNanos <= e.T && e.T <= f.End+record.LateEffectNanos
 }

@@ -3,6 +3,9 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
@@ -22,12 +25,12 @@ func TestOOMKillAtTheNodesConfiguredMemoryLimitFailsTheRun(t *testing.T) {
 		}
 	}
 	withExit := func(node string, at int64) func(*judgement) {
-		return func(j *judgement) { j.rec.testbed.firstFailure = &run.Event{T: at, Node: node} }
+		return func(j *judgement) { j.rec.Testbed.FirstFailure = &run.Event{T: at, Node: node} }
 	}
 	withRestart := func(node string, at int64, exit run.ExitData) func(*judgement) {
 		return func(j *judgement) {
 			e := run.Event{T: at, Type: run.NodeExited, Node: node, Data: run.Pack(exit)}
-			j.rec.events = append(j.rec.events, e)
+			j.rec.Events = append(j.rec.Events, e)
 		}
 	}
 	restarted := run.ExitData{Expected: true, Restarted: true}
@@ -36,9 +39,9 @@ func TestOOMKillAtTheNodesConfiguredMemoryLimitFailsTheRun(t *testing.T) {
 		modify func(*judgement)
 		why    string // "" if the kill does not count
 	}{
-		{"a second kill", func(j *judgement) { j.rec.events = append(j.rec.events, oomKillOfN1(6*s, 1<<20)) }, plain},
+		{"a second kill", func(j *judgement) { j.rec.Events = append(j.rec.Events, oomKillOfN1(6*s, 1<<20)) }, plain},
 		{
-			"a compose file", func(j *judgement) { j.rec.plan.Target.Kind = "compose" },
+			"a compose file", func(j *judgement) { j.rec.Plan.Target.Kind = "compose" },
 			"n1 exceeded its memory limit of 64 MiB (the compose file or target.resources.memory) at 5s and " +
 				oneProcess,
 		},
@@ -67,14 +70,14 @@ func TestOOMKillAtTheNodesConfiguredMemoryLimitFailsTheRun(t *testing.T) {
 		{"an unexpected restart", withRestart("n1", 5*s, run.ExitData{Restarted: true}), plain},
 		{"an expected exit without a restart", withRestart("n1", 5*s, run.ExitData{Expected: true}), plain},
 	} {
-		j := &judgement{rec: &record{events: []run.Event{oomKillOfN1(5*s, 64<<20)}}, res: &run.Result{}}
+		j := &judgement{rec: &record.Record{Events: []run.Event{oomKillOfN1(5*s, 64<<20)}}, res: &run.Result{}}
 		tt.modify(j)
-		var want finding
+		var want findings.Finding
 		if tt.why != "" {
-			want = finding{run.MemoryExceeded, tt.why}
+			want = findings.Finding{Reason: run.MemoryExceeded, Why: tt.why}
 		}
 		declared, outside := j.findOOMKills()
-		assertEqual(t, tt.name, []finding{declared, outside}, []finding{want, {}})
+		judgetest.AssertEqual(t, tt.name, []findings.Finding{declared, outside}, []findings.Finding{want, {}})
 	}
 }
 
@@ -91,10 +94,11 @@ func TestOOMKillBelowNodesLimitIsBlamedOnHost(t *testing.T) {
 		{"a kill at the start", []run.Event{oomKillOfN1(0, 0)}, "before the load"},
 		{"a kill and a restart", []run.Event{oomKillOfN1(5*s, 0), restart}, "at 5s"},
 	} {
-		declared, outside := (&judgement{rec: &record{events: tt.events}, res: &run.Result{}}).findOOMKills()
+		declared, outside := (&judgement{rec: &record.Record{Events: tt.events}, res: &run.Result{}}).findOOMKills()
 		why := "a process of n1 was OOM-killed " + tt.when + " because the host, or a cgroup around brownout, " +
 			"ran out of memory"
-		assertEqual(t, tt.name, []finding{declared, outside}, []finding{{}, {run.NodeEnded, why}})
+		judgetest.AssertEqual(t, tt.name, []findings.Finding{declared, outside},
+			[]findings.Finding{{}, {Reason: run.NodeEnded, Why: why}})
 	}
 }
 
@@ -109,12 +113,12 @@ func TestCrashIsNotBlamedOnTheStoreIfTheKernelWasRefusedMemory(t *testing.T) {
 		{"another memory fault", "memory.pressure", "cgroup1", "n1", true},
 	} {
 		fault := run.Fault{Kind: tt.kind, Provider: tt.provider, Nodes: []string{tt.node}, Start: 4 * s, End: 6 * s}
-		j := &judgement{rec: &record{}, res: &run.Result{Faults: []run.Fault{fault}}}
-		j.rec.testbed.firstFailure = &run.Event{
+		j := &judgement{rec: &record.Record{}, res: &run.Result{Faults: []run.Fault{fault}}}
+		j.rec.Testbed.FirstFailure = &run.Event{
 			T: 5 * s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Signal: "SIGSEGV"}),
 		}
 
-		assertEqual(t, tt.name, j.findNodeCrash().why != "", tt.wantBlame)
-		assertEqual(t, tt.name+": never a pass", j.findRunProblem().reason, run.NodeEnded)
+		judgetest.AssertEqual(t, tt.name, j.findNodeCrash().Why != "", tt.wantBlame)
+		judgetest.AssertEqual(t, tt.name+": never a pass", j.findRunProblem().Reason, run.NodeEnded)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -17,7 +18,7 @@ const ampleOpenFileLimit = 65535
 // inherited from brownout's caller. It does not change a violation, or a failure under a limit that the scenario sets.
 func (j *judgement) markInconclusiveIfOutOfFiles() {
 	res := j.res
-	limit := j.rec.manifest.Host.FileLimit
+	limit := j.rec.Manifest.Host.FileLimit
 	if limit == 0 || limit >= ampleOpenFileLimit || res.Verdict == run.Pass || res.Verdict == run.Violation {
 		return
 	}
@@ -29,19 +30,19 @@ func (j *judgement) markInconclusiveIfOutOfFiles() {
 		return
 	}
 	why := fmt.Sprintf("a process ran out of open files under the host's limit of %d", limit)
-	if res.Progress.Verdict == progressHang {
-		res.Progress.Verdict = verdictUnknown
-		res.Progress.Why = joinReasons(res.Progress.Why, "but "+why)
+	if res.Progress.Verdict == findings.Hang {
+		res.Progress.Verdict = findings.Unknown
+		res.Progress.Why = findings.JoinReasons(res.Progress.Why, "but "+why)
 	}
 	res.HiddenReason = ""
-	j.makeRunInconclusive(finding{run.FileLimit, why})
+	j.makeRunInconclusive(findings.Finding{Reason: run.FileLimit, Why: why})
 }
 
 // failedUnderOwnFileLimit reports whether the scenario sets the limit of open files of a node that failed. If no node
 // failed, any node counts.
 func (j *judgement) failedUnderOwnFileLimit() bool {
 	failed := j.res.FailedNodes
-	target := j.rec.plan.Target
+	target := j.rec.Plan.Target
 	return slices.ContainsFunc(target.Layout(), func(n plan.Node) bool {
 		hasFailed := slices.ContainsFunc(failed, func(f run.FailedNode) bool { return f.Node == n.Name })
 		return (hasFailed || len(failed) == 0) && setsOpenFileLimit(target, n)

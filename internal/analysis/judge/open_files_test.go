@@ -3,6 +3,9 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -89,10 +92,10 @@ func TestOpenFileLimitIsBlamedOnlyIfAnErrorSaysFileDescriptorsRanOut(t *testing.
 			failedNode(run.FailedNode{State: "No file descriptors available"}), true,
 		},
 	} {
-		rec := &record{plan: plan.Plan{Target: tt.target}}
-		rec.manifest.Host.FileLimit = tt.limit
+		rec := &record.Record{Plan: plan.Plan{Target: tt.target}}
+		rec.Manifest.Host.FileLimit = tt.limit
 		(&judgement{rec: rec, res: &tt.res}).markInconclusiveIfOutOfFiles()
-		assertEqual(t, tt.name, tt.res.Reason == run.FileLimit, tt.excused)
+		judgetest.AssertEqual(t, tt.name, tt.res.Reason == run.FileLimit, tt.excused)
 	}
 }
 
@@ -100,17 +103,17 @@ func TestOpenFileLimitIsBlamedOnlyIfAnErrorSaysFileDescriptorsRanOut(t *testing.
 func TestHangIsInconclusiveIfHostOpenFileLimitWasReached(t *testing.T) {
 	const why = "a process ran out of open files under the host's limit of 1024"
 	for verdict, want := range map[string]run.Progress{
-		progressHang:    {Verdict: verdictUnknown, Why: "no writes; but " + why},
-		progressStalled: {Verdict: progressStalled, Why: "no writes"},
+		findings.Hang:    {Verdict: findings.Unknown, Why: "no writes; but " + why},
+		findings.Stalled: {Verdict: findings.Stalled, Why: "no writes"},
 	} {
-		rec := &record{}
-		rec.manifest.Host.FileLimit = 1024
+		rec := &record.Record{}
+		rec.Manifest.Host.FileLimit = 1024
 		res := run.Result{
 			Verdict: run.Fail, Reason: run.NodeEnded, HiddenReason: run.ExpectationMissed, Why: "too many open files",
 			Progress: run.Progress{Verdict: verdict, Why: "no writes"},
 		}
 		(&judgement{rec: rec, res: &res}).markInconclusiveIfOutOfFiles()
-		assertEqual(t, verdict, res, run.Result{
+		judgetest.AssertEqual(t, verdict, res, run.Result{
 			Verdict: run.Inconclusive, ExitCode: run.Inconclusive.ExitCode(), Reason: run.FileLimit,
 			Why: why + ", which may explain this: too many open files", Progress: want,
 		})

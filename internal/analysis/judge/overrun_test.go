@@ -3,6 +3,8 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
@@ -23,13 +25,13 @@ func TestRecoveryPhaseStartsLaterIfFaultOutlastsItsPlannedEnd(t *testing.T) {
 			e := st.event(run.FaultHealed)
 			e.T, e.Data = tt.healed, run.Pack(run.HealData{Overran: tt.overran})
 			phases := mustJudge(t, st.files(t)).Phases
-			faults, _ := findPhase(phases, "fault")
-			recovery, _ := findPhase(phases, "recovery")
+			faults, _ := record.FindPhase(phases, "fault")
+			recovery, _ := record.FindPhase(phases, "recovery")
 			if faults.End != tt.want || recovery.Start != tt.want || recovery.End != 12*s {
 				t.Errorf("fault ends at %d, recovery is %d to %d; want %d as the boundary",
 					faults.End, recovery.Start, recovery.End, tt.want)
 			}
-			if got, want := recovery.Ops[allKinds].OK, (12*s-tt.want)/(20*ms); got != want {
+			if got, want := recovery.Ops[loadmetrics.AllKinds].OK, (12*s-tt.want)/(20*ms); got != want {
 				t.Errorf("recovery has %d operations, want %d", got, want)
 			}
 		})

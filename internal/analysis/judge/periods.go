@@ -4,33 +4,35 @@ import (
 	"cmp"
 	"fmt"
 
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 // timelineEntryMetrics returns the operation metrics during each fault, load entry and action that started.
-func (rec *record) timelineEntryMetrics(res *run.Result) []run.Period {
+func timelineEntryMetrics(rec *record.Record, res *run.Result) []run.Period {
 	periods, spans := timelinePeriods(res)
 	for i, p := range periods {
-		measured := rec.tabulate(spans[p.ID])
-		periods[i].Ops = measured.Ops[allKinds]
+		measured := loadmetrics.Tabulate(rec, spans[p.ID])
+		periods[i].Ops = measured.Ops[loadmetrics.AllKinds]
 		periods[i].ReadWriteLatency = measured.ReadWriteLatency
 	}
-	rec.addDowntime(periods, spans, res.Phases)
-	rec.addNodeLoads(res, periods, spans)
+	loadmetrics.AddDowntime(rec, periods, spans, res.Phases)
+	loadmetrics.AddNodeLoads(rec, res, periods, spans)
 	return periods
 }
 
 // markDisturbedPeriods notes in each phase and period how the host disturbed it.
-func (rec *record) markDisturbedPeriods(res *run.Result) {
+func markDisturbedPeriods(rec *record.Record, res *run.Result) {
 	for i, p := range res.Phases {
 		span := run.Span{Start: p.Start, End: p.End}
-		res.Phases[i].Disturbed = rec.interference().Disturbance(p.Ops[allKinds].Response.P99, span)
+		res.Phases[i].Disturbed = rec.Interference().Disturbance(p.Ops[loadmetrics.AllKinds].Response.P99, span)
 	}
 
 	_, spans := timelinePeriods(res)
 	for i, p := range res.Periods {
-		res.Periods[i].Disturbed = rec.interference().Disturbance(p.Ops.Response.P99, mergeSpans(spans[p.ID])...)
+		res.Periods[i].Disturbed = rec.Interference().Disturbance(p.Ops.Response.P99, record.MergeSpans(spans[p.ID])...)
 	}
 }
 
@@ -61,14 +63,14 @@ func timelinePeriods(res *run.Result) (out []run.Period, spans map[string][]run.
 }
 
 // addPlannedDetails adds the scenario's selector and planned time to faults, which must be in the plan's order.
-func (rec *record) addPlannedDetails(faults []run.Fault) {
+func addPlannedDetails(rec *record.Record, faults []run.Fault) {
 	origin := int64(0)
-	for _, p := range rec.plan.Phases {
+	for _, p := range rec.Plan.Phases {
 		if p.Name == "warmup" || p.Name == "baseline" {
 			origin = int64(p.End)
 		}
 	}
-	for i, p := range rec.plan.Faults {
+	for i, p := range rec.Plan.Faults {
 		f := &faults[i]
 		f.Selector = cmp.Or(p.On, p.Split)
 		if p.From != "" && p.To != "" {
@@ -81,8 +83,8 @@ func (rec *record) addPlannedDetails(faults []run.Fault) {
 		}
 
 		needsEdit := f.Remedy != "" || run.CauseOf(f.Measured) == run.CauseNoAffectedCall
-		if needsEdit && rec.plan.File != "" && p.Line > 0 {
-			f.Position = fmt.Sprintf("%s:%d", rec.plan.File, p.Line)
+		if needsEdit && rec.Plan.File != "" && p.Line > 0 {
+			f.Position = fmt.Sprintf("%s:%d", rec.Plan.File, p.Line)
 		}
 	}
 }

@@ -4,19 +4,21 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 func TestMetricsAreReportedOncePerFaultLoadChangeOrActionThatRan(t *testing.T) {
-	rec := recordEndingAt(10*s,
-		ackedPutOp(s, s+ms),
-		ackedPutOp(1600*ms, 1601*ms), // between the repetitions of f1
-		failedOpAt(history.Put, 2*s, "refused"),
-		abortedTxnOp(history.OK, 2*s, 2*s+ms),
-		ackedPutOp(4*s, 4*s+ms),
-		ackedPutOp(5*s-ms, 5*s), // due during l1, and completed during l2
+	rec := judgetest.RecordEndingAt(10*s,
+		judgetest.AckedPutOp(s, s+ms),
+		judgetest.AckedPutOp(1600*ms, 1601*ms), // between the repetitions of f1
+		judgetest.FailedOpAt(history.Put, 2*s, "refused"),
+		judgetest.AbortedTxnOp(history.OK, 2*s, 2*s+ms),
+		judgetest.AckedPutOp(4*s, 4*s+ms),
+		judgetest.AckedPutOp(5*s-ms, 5*s), // due during l1, and completed during l2
 	)
 	res := &run.Result{
 		Faults: []run.Fault{
@@ -33,7 +35,7 @@ func TestMetricsAreReportedOncePerFaultLoadChangeOrActionThatRan(t *testing.T) {
 	oneMilli := func(n int64) run.Quantiles { return run.Quantiles{P50: ms, P90: ms, P99: ms, P999: ms, Max: ms, N: n} }
 	withRefusal := oneMilli(2)
 	withRefusal.Refused = 1
-	assertEqual(t, "periods", rec.timelineEntryMetrics(res), []run.Period{
+	judgetest.AssertEqual(t, "periods", timelineEntryMetrics(rec, res), []run.Period{
 		{
 			ID: "f1", Kind: "net.delay",
 			Ops:              run.Ops{OK: 1, Fail: 1, Aborts: 1, Rate: 1, Response: withRefusal, Service: withRefusal},
@@ -75,10 +77,10 @@ func TestFaultIsReportedWithItsPlannedNodesAndStartTime(t *testing.T) {
 		{"no baseline", all[:1], plan.Fault{Start: start}, run.Fault{At: new(6 * s)}},
 		{"a trigger", all, plan.Fault{Start: start, When: &plan.Trigger{}}, run.Fault{}},
 	} {
-		rec := &record{plan: plan.Plan{Phases: tt.phases, Faults: []plan.Fault{tt.fault}}}
+		rec := &record.Record{Plan: plan.Plan{Phases: tt.phases, Faults: []plan.Fault{tt.fault}}}
 		got := make([]run.Fault, 1)
-		rec.addPlannedDetails(got)
-		assertEqual(t, tt.name, got[0], tt.want)
+		addPlannedDetails(rec, got)
+		judgetest.AssertEqual(t, tt.name, got[0], tt.want)
 	}
 }
 
@@ -95,9 +97,9 @@ func TestFaultHasAPositionOnlyIfTheScenarioNeedsAnEdit(t *testing.T) {
 		{"no file", "", 1, run.Fault{Remedy: "rename it"}, ""},
 		{"no line", "a.yaml", 0, run.Fault{Remedy: "rename it"}, ""},
 	} {
-		rec := &record{plan: plan.Plan{File: tt.file, Faults: []plan.Fault{{Line: tt.line}}}}
+		rec := &record.Record{Plan: plan.Plan{File: tt.file, Faults: []plan.Fault{{Line: tt.line}}}}
 		faults := []run.Fault{tt.fault}
-		rec.addPlannedDetails(faults)
-		assertEqual(t, tt.name, faults[0].Position, tt.want)
+		addPlannedDetails(rec, faults)
+		judgetest.AssertEqual(t, tt.name, faults[0].Position, tt.want)
 	}
 }

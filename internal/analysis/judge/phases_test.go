@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -60,13 +63,13 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 			[]run.Phase{phaseBetween("recovery", 8*s, 12*s)},
 		},
 	} {
-		rec := recordEndingAt(12 * s)
-		rec.events = append(rec.events, tt.events...)
-		got := rec.phaseResults()
+		rec := judgetest.RecordEndingAt(12 * s)
+		rec.Events = append(rec.Events, tt.events...)
+		got := phaseResults(rec)
 		for i := range got {
 			got[i].Ops = nil
 		}
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -97,7 +100,7 @@ func TestFaultPhaseIsAddedIfAFaultRanButNoSuchPhaseWasPlanned(t *testing.T) {
 		{"a planned fault phase", withFault, fired(5 * s), withFault},
 		{"no earlier phase", planned[2:], fired(5 * s), faultFrom(5 * s)[2:]},
 	} {
-		assertEqual(t, tt.name, withFaultPhase(slices.Clone(tt.phases), []run.Event{tt.event}), tt.want)
+		judgetest.AssertEqual(t, tt.name, withFaultPhase(slices.Clone(tt.phases), []run.Event{tt.event}), tt.want)
 	}
 }
 
@@ -140,9 +143,9 @@ func TestBaselinePhaseIsExtendedUntilAFaultsTriggerFires(t *testing.T) {
 			nil, slices.Concat(warmup, splitAt(7*s)),
 		},
 	} {
-		rec := &record{events: tt.events}
-		rec.plan.Load.Entries = tt.entries
-		assertEqual(t, tt.name, rec.extendBaselineToTrigger(slices.Clone(tt.phases)), tt.want)
+		rec := &record.Record{Events: tt.events}
+		rec.Plan.Load.Entries = tt.entries
+		judgetest.AssertEqual(t, tt.name, extendBaselineToTrigger(rec, slices.Clone(tt.phases)), tt.want)
 	}
 }
 
@@ -166,10 +169,10 @@ func TestLoadEndsAtPlannedTimeUnlessStoppedEarlyOrDelayed(t *testing.T) {
 		{"the run ends early", planned, []run.Event{{T: 7 * s, Type: run.RunEnded}}, 7 * s},
 		{"only the history is known", nil, nil, 4 * s},
 	} {
-		rec := recordEndingAt(0, ackedPutOp(s, 4*s), ackedPutOp(2*s, 3*s))
-		rec.events = tt.events
-		rec.plan.Phases = tt.phases
-		assertEqual(t, tt.name, rec.loadEnd(), tt.want)
+		rec := judgetest.RecordEndingAt(0, judgetest.AckedPutOp(s, 4*s), judgetest.AckedPutOp(2*s, 3*s))
+		rec.Events = tt.events
+		rec.Plan.Phases = tt.phases
+		judgetest.AssertEqual(t, tt.name, rec.LoadEnd(), tt.want)
 	}
 }
 
@@ -184,9 +187,9 @@ func TestPeriodLatencyUsesScheduledTimeAndThroughputUsesCompletionTime(t *testin
 	refused := run.Quantiles{Refused: 1}
 	unanswered := took(s)
 	unanswered.Unanswered, unanswered.AtLeastFrom = 1, s
-	resent := ackedPutOp(s, s+ms)
+	resent := judgetest.AckedPutOp(s, s+ms)
 	resent.Resent = &history.Resent{Sends: 3, FirstAnswer: s}
-	queued := ackedPutOp(s, 2500*ms)
+	queued := judgetest.AckedPutOp(s, 2500*ms)
 	queued.Call = 2400 * ms
 	// The interval is [1 s, 3 s), so one completion is a rate of 0.5/s. The timeout is 1 s.
 	for _, tt := range []struct {
@@ -194,45 +197,48 @@ func TestPeriodLatencyUsesScheduledTimeAndThroughputUsesCompletionTime(t *testin
 		op   history.Op
 		want run.Ops
 	}{
-		{"due at the start", ackedPutOp(s, s+ms), timed(ms, run.Ops{OK: 1, Rate: 0.5})},
-		{"due earlier and completed at the start", ackedPutOp(s-ms, s), run.Ops{Rate: 0.5}},
-		{"completed at the end", ackedPutOp(3*s-ms, 3*s), timed(ms, run.Ops{OK: 1})},
-		{"due at the end", ackedPutOp(3*s, 3*s+ms), run.Ops{}},
-		{"due earlier and failed", failedOpAt(history.Put, s-ms, "refused"), run.Ops{}},
-		{"failed", failedOpAt(history.Put, s, "refused"), run.Ops{Fail: 1, Response: refused, Service: refused}},
-		{"timed out", timedOutPutsAt(s)[0], run.Ops{Unknown: 1, Response: unanswered, Service: unanswered}},
-		{"aborted", abortedTxnOp(history.OK, s, s+ms), timed(ms, run.Ops{Aborts: 1})},
-		{"late", ackedPutOp(s, 2500*ms), timed(1500*ms, run.Ops{OK: 1, Late: 1, Rate: 0.5})},
+		{"due at the start", judgetest.AckedPutOp(s, s+ms), timed(ms, run.Ops{OK: 1, Rate: 0.5})},
+		{"due earlier and completed at the start", judgetest.AckedPutOp(s-ms, s), run.Ops{Rate: 0.5}},
+		{"completed at the end", judgetest.AckedPutOp(3*s-ms, 3*s), timed(ms, run.Ops{OK: 1})},
+		{"due at the end", judgetest.AckedPutOp(3*s, 3*s+ms), run.Ops{}},
+		{"due earlier and failed", judgetest.FailedOpAt(history.Put, s-ms, "refused"), run.Ops{}},
+		{
+			"failed", judgetest.FailedOpAt(history.Put, s, "refused"),
+			run.Ops{Fail: 1, Response: refused, Service: refused},
+		},
+		{"timed out", judgetest.TimedOutPutsAt(s)[0], run.Ops{Unknown: 1, Response: unanswered, Service: unanswered}},
+		{"aborted", judgetest.AbortedTxnOp(history.OK, s, s+ms), timed(ms, run.Ops{Aborts: 1})},
+		{"late", judgetest.AckedPutOp(s, 2500*ms), timed(1500*ms, run.Ops{OK: 1, Late: 1, Rate: 0.5})},
 		{
 			"late because it waited for a client", queued,
 			run.Ops{OK: 1, Late: 1, Queued: 1, Rate: 0.5, Response: took(1500 * ms), Service: took(100 * ms)},
 		},
 		{"sent three times", resent, timed(ms, run.Ops{OK: 1, Rate: 0.5, Resent: 1, ResentSends: 3})},
 	} {
-		rec := recordEndingAt(10*s, tt.op)
-		rec.plan.Load.Timeout = time.Second
-		want := map[string]run.Ops{allKinds: tt.want}
+		rec := judgetest.RecordEndingAt(10*s, tt.op)
+		rec.Plan.Load.Timeout = time.Second
+		want := map[string]run.Ops{loadmetrics.AllKinds: tt.want}
 		if tt.want != (run.Ops{}) {
 			want[string(tt.op.Kind)] = tt.want
 		}
-		got := rec.withMetrics(run.Phase{Start: s, End: 3 * s})
-		assertEqual(t, tt.name, got.Ops, want)
-		assertEqual(t, tt.name+": shards", got.Shards, nil)
+		got := loadmetrics.WithMetrics(rec, run.Phase{Start: s, End: 3 * s})
+		judgetest.AssertEqual(t, tt.name, got.Ops, want)
+		judgetest.AssertEqual(t, tt.name+": shards", got.Shards, nil)
 	}
 }
 
 func TestMetricsAreSplitByShard(t *testing.T) {
 	ops := slices.Concat(
-		opsOnKey(keyOfFirstShard, ackedPutOp(0, ms)),
-		opsOnKey(keyOfSecondShard, ackedPutOp(0, ms), ackedPutOp(ms, 2*ms)))
-	rec := recordEndingAt(s, ops...)
-	rec.plan.Target.Config = map[string]string{"shards": "2"}
-	got := rec.withMetrics(run.Phase{End: s})
-	rates := []float64{got.Ops[allKinds].Rate}
+		judgetest.OpsOnKey(judgetest.KeyOfFirstShard, judgetest.AckedPutOp(0, ms)),
+		judgetest.OpsOnKey(judgetest.KeyOfSecondShard, judgetest.AckedPutOp(0, ms), judgetest.AckedPutOp(ms, 2*ms)))
+	rec := judgetest.RecordEndingAt(s, ops...)
+	rec.Plan.Target.Config = map[string]string{"shards": "2"}
+	got := loadmetrics.WithMetrics(rec, run.Phase{End: s})
+	rates := []float64{got.Ops[loadmetrics.AllKinds].Rate}
 	for _, shard := range got.Shards {
 		rates = append(rates, shard.Rate)
 	}
-	assertEqual(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})
+	judgetest.AssertEqual(t, "total rate and rate of each shard", rates, []float64{3, 1, 2})
 }
 
 func TestFaultReportSaysWhetherTheFaultTookEffectAndWasHealed(t *testing.T) {
@@ -323,25 +329,25 @@ func TestFaultReportSaysWhetherTheFaultTookEffectAndWasHealed(t *testing.T) {
 		},
 		{"only the intensity changed", []run.Event{{T: 3 * s, Type: run.FaultChanged}}, func(*run.Fault) {}},
 	} {
-		rec := recordEndingAt(10 * s)
-		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "disk.delay", Params: plan.Params{"op": "fsync"}}}
+		rec := judgetest.RecordEndingAt(10 * s)
+		rec.Plan.Faults = []plan.Fault{{ID: "f1", Kind: "disk.delay", Params: plan.Params{"op": "fsync"}}}
 		for _, e := range append(tt.events, fired, healed) {
 			e.Fault = "f1"
-			rec.events = append(rec.events, e)
+			rec.Events = append(rec.Events, e)
 		}
 		want := run.Fault{
 			ID: "f1", Kind: "disk.delay", Nodes: []string{"n1"}, Provider: "fuse", Start: 2 * s, End: 4 * s,
 			Requested: map[string]any{"op": "fsync"}, Bit: run.EffectUnmeasured, Healed: run.HealedNo, Recovery: -1,
 		}
 		tt.want(&want)
-		assertEqual(t, tt.name, rec.faultResults(nil), []run.Fault{want})
+		judgetest.AssertEqual(t, tt.name, faultResults(rec, nil), []run.Fault{want})
 	}
 }
 
 func TestOnlyInjectedAndHealedFaultHasRecoveryTime(t *testing.T) {
 	var steady []history.Op
 	for at := int64(0); at < 10*s; at += 50 * ms {
-		steady = append(steady, ackedPutOp(at, at+ms))
+		steady = append(steady, judgetest.AckedPutOp(at, at+ms))
 	}
 	fired := run.Event{T: 2 * s, Type: run.FaultFired, Fault: "f1", Nodes: []string{"n1"}}
 	healed := run.Event{T: 4 * s, Type: run.FaultHealed, Fault: "f1"}
@@ -363,15 +369,15 @@ func TestOnlyInjectedAndHealedFaultHasRecoveryTime(t *testing.T) {
 		{"healed but never injected", []run.Event{healed}, outcome{run.NeverInjected, 4 * s, 0, -1}},
 		{"the trigger expired", []run.Event{expired}, outcome{"no fsync", 0, 0, -1}},
 	} {
-		rec := recordEndingAt(10*s, steady...)
-		rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "process.kill"}}
-		rec.events = append(tt.events,
+		rec := judgetest.RecordEndingAt(10*s, steady...)
+		rec.Plan.Faults = []plan.Fault{{ID: "f1", Kind: "process.kill"}}
+		rec.Events = append(tt.events,
 			run.Event{T: 3 * s, Type: run.NodeStarted, Node: "n1"},
 			run.Event{T: 4 * s, Type: run.NodeReady, Node: "n1"},
 			run.Event{T: 10 * s, Type: run.LoadEnded})
-		rec.plan.Phases = []plan.Phase{{End: 10 * time.Second}}
-		f := rec.faultResults([]run.Phase{phaseBetween("baseline", 0, 2*s)})[0]
-		assertEqual(t, tt.name, outcome{f.Why, f.End, f.Restart, f.Recovery}, tt.want)
+		rec.Plan.Phases = []plan.Phase{{End: 10 * time.Second}}
+		f := faultResults(rec, []run.Phase{phaseBetween("baseline", 0, 2*s)})[0]
+		judgetest.AssertEqual(t, tt.name, outcome{f.Why, f.End, f.Restart, f.Recovery}, tt.want)
 	}
 }
 
@@ -379,7 +385,7 @@ func TestRestartTimeComesFromTheSlowestNode(t *testing.T) {
 	started := func(node string, at int64) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: node} }
 	ready := func(node string, at int64) run.Event { return run.Event{T: at, Type: run.NodeReady, Node: node} }
 	restart := []run.Event{started("n1", 3*s), ready("n1", 4*s)}
-	const lastCounted = 6*s + faultTimeSlackNanos
+	const lastCounted = 6*s + record.FaultTimeSlackNanos
 	// The fault is active on n1 and n2 from 2 s to 6 s.
 	for _, tt := range []struct {
 		name, kind string
@@ -404,8 +410,8 @@ func TestRestartTimeComesFromTheSlowestNode(t *testing.T) {
 		{"ready just in time", "process.kill", []run.Event{started("n1", 6*s), ready("n1", lastCounted)}, 300 * ms},
 		{"ready after the fault", "process.kill", []run.Event{started("n1", 6*s), ready("n1", lastCounted+1)}, 0},
 	} {
-		rec := &record{events: tt.events}
+		rec := &record.Record{Events: tt.events}
 		f := run.Fault{Kind: tt.kind, Nodes: []string{"n1", "n2"}, Start: 2 * s, End: 6 * s}
-		assertEqual(t, tt.name, rec.restartTime(&f), tt.want)
+		judgetest.AssertEqual(t, tt.name, restartTime(rec, &f), tt.want)
 	}
 }

@@ -3,6 +3,7 @@ package judge
 import (
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/findings"
 	"brownout/internal/run"
 )
 
@@ -10,7 +11,7 @@ import (
 // explain why it did not pass. Otherwise the first denial is a warning.
 func (j *judgement) markInconclusiveIfAccessDenied() {
 	var denials []run.Event
-	for _, e := range j.rec.events {
+	for _, e := range j.rec.Events {
 		if e.Type == run.PolicyDenied {
 			denials = append(denials, e)
 		}
@@ -21,13 +22,13 @@ func (j *judgement) markInconclusiveIfAccessDenied() {
 	res := j.res
 	i := slices.IndexFunc(denials, j.mayExplainVerdict)
 	if i < 0 {
-		res.Warnings = append(res.Warnings, oneLine(denials[0].Text))
+		res.Warnings = append(res.Warnings, findings.OneLine(denials[0].Text))
 		return
 	}
-	denial := finding{run.HostPolicy, oneLine(denials[i].Text)}
-	if res.Progress.Verdict == progressHang {
-		res.Progress.Verdict = verdictUnknown
-		res.Progress.Why = joinReasons(res.Progress.Why, "but "+denial.why)
+	denial := findings.Finding{Reason: run.HostPolicy, Why: findings.OneLine(denials[i].Text)}
+	if res.Progress.Verdict == findings.Hang {
+		res.Progress.Verdict = findings.Unknown
+		res.Progress.Why = findings.JoinReasons(res.Progress.Why, "but "+denial.Why)
 	}
 	j.makeRunInconclusive(denial)
 }
@@ -41,9 +42,9 @@ func (j *judgement) mayExplainVerdict(denial run.Event) bool {
 	case run.ToolBroken, run.ClientBroken, run.CheckNotRun, run.SetupFailed, run.TestbedBroken:
 		return true
 	case run.CheckFailed:
-		return j.res.Verdict == run.Fail && denial.T >= j.rec.loadEnd()
+		return j.res.Verdict == run.Fail && denial.T >= j.rec.LoadEnd()
 	case run.NeverReady, run.NodeEnded, run.NotRecovered, run.Hang, run.RequestFailing:
-		load, started := j.rec.lastEvent(run.LoadStarted)
+		load, started := j.rec.LastEvent(run.LoadStarted)
 		return d.Nodes && (!started || denial.T >= load.T)
 	case run.ExpectationMissed:
 		return d.Nodes && denial.T >= 0 && len(j.res.ClientErrors) > 0

@@ -4,6 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -90,10 +93,10 @@ func TestSecurityPolicyDenialMayExplainAHangButNotALostWrite(t *testing.T) {
 		{"errors after a denial at the start of the load", missed, loadStart, 0, true},
 		{"a lost write", run.Result{Verdict: run.Violation, Reason: run.WriteLost}, loadStart, s, false},
 	} {
-		rec := recordEndingAt(10 * s)
-		rec.events = append(rec.events, tt.events...)
+		rec := judgetest.RecordEndingAt(10 * s)
+		rec.Events = append(rec.Events, tt.events...)
 		denial := run.Event{T: tt.at, Type: run.PolicyDenied, Data: run.Pack(run.DenialData{Nodes: true})}
-		assertEqual(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
+		judgetest.AssertEqual(t, tt.name, (&judgement{rec: rec, res: &tt.res}).mayExplainVerdict(denial), tt.want)
 	}
 }
 
@@ -101,12 +104,12 @@ func TestSecurityPolicyDenialMayExplainAHangButNotALostWrite(t *testing.T) {
 func TestHangIsInconclusiveIfHostSecurityPolicyDeniedAccess(t *testing.T) {
 	denial := run.Event{T: s, Type: run.PolicyDenied, Text: "denied", Data: run.Pack(run.DenialData{Nodes: true})}
 	for verdict, want := range map[string]run.Progress{
-		progressHang:    {Verdict: verdictUnknown, Why: "no writes; but denied"},
-		progressStalled: {Verdict: progressStalled, Why: "no writes"},
+		findings.Hang:    {Verdict: findings.Unknown, Why: "no writes; but denied"},
+		findings.Stalled: {Verdict: findings.Stalled, Why: "no writes"},
 	} {
 		res := &run.Result{Verdict: run.Fail, Reason: run.NodeEnded}
 		res.Progress = run.Progress{Verdict: verdict, Why: "no writes"}
-		(&judgement{rec: &record{events: []run.Event{denial}}, res: res}).markInconclusiveIfAccessDenied()
-		assertEqual(t, verdict, res.Progress, want)
+		(&judgement{rec: &record.Record{Events: []run.Event{denial}}, res: res}).markInconclusiveIfAccessDenied()
+		judgetest.AssertEqual(t, verdict, res.Progress, want)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -12,9 +14,9 @@ import (
 // withPowerLossModelNote extends the reason for a violation or failure with a note on whether it occurs only under the
 // strict power loss model (`names: synced`), which reverts unsynced directory entries. Data loss under only that model
 // is a POSIX compliance gap, whereas data loss under the default model can happen on common file systems.
-func withPowerLossModelNote(v run.Verdict, f finding, faults []run.Fault) finding {
-	if v == run.Violation || (v == run.Fail && f.reason != run.ExpectationMissed) {
-		f.why = joinReasons(f.why, describePowerLossModel(faults))
+func withPowerLossModelNote(v run.Verdict, f findings.Finding, faults []run.Fault) findings.Finding {
+	if v == run.Violation || (v == run.Fail && f.Reason != run.ExpectationMissed) {
+		f.Why = findings.JoinReasons(f.Why, describePowerLossModel(faults))
 	}
 	return f
 }
@@ -55,7 +57,7 @@ func describePowerLossModel(faults []run.Fault) string {
 	var names, files string
 	for _, f := range faults {
 		wasInjected := f.Provider != ""
-		if !wasInjected || !effectsOf(f).Any(plan.LosesUnsyncedData) {
+		if !wasInjected || !record.EffectsOf(f).Any(plan.LosesUnsyncedData) {
 			continue
 		}
 		synced := f.Requested["names"] == "synced"

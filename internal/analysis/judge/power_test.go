@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/run"
 )
 
@@ -66,9 +68,9 @@ func TestDataLossReportSaysWhetherItNeedsTheStrictPowerLossModel(t *testing.T) {
 		{"a missed latency expectation", run.Fail, run.ExpectationMissed, []run.Fault{loss("synced", 1, 0)}, ""},
 		{"a pass", run.Pass, run.AllChecksPassed, []run.Fault{loss("synced", 1, 0)}, ""},
 	} {
-		got := withPowerLossModelNote(tt.verdict, finding{tt.reason, "why"}, tt.faults)
-		added := strings.TrimPrefix(got.why, "why")
-		if got.reason != tt.reason || !strings.HasPrefix(added, tt.want) || (tt.want == "" && added != "") {
+		got := withPowerLossModelNote(tt.verdict, findings.Finding{Reason: tt.reason, Why: "why"}, tt.faults)
+		added := strings.TrimPrefix(got.Why, "why")
+		if got.Reason != tt.reason || !strings.HasPrefix(added, tt.want) || (tt.want == "" && added != "") {
 			t.Errorf("%s: got %+v, want why%s", tt.name, got, tt.want)
 		}
 	}
@@ -104,13 +106,13 @@ func TestOnlyFaultsUpToTheEarliestViolationOfAnyCheckAreBlamed(t *testing.T) {
 		Consistency: run.Consistency{Violations: []run.Conflict{{}}},
 		Checks:      []run.Check{{Violations: []run.Conflict{{}, {At: 6}}}},
 	}
-	assertEqual(t, "faults", faultsBeforeViolation(res), faults[:2])
+	judgetest.AssertEqual(t, "faults", faultsBeforeViolation(res), faults[:2])
 }
 
 func TestNoteOnStrictPOSIXPowerLossIsOmittedIfNoGuaranteeWasBroken(t *testing.T) {
 	breach := run.Breach{Verdict: "not_promised", Text: "the store does not guarantee this"}
 	faults := []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": 2.0}}}
-	assertEqual(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
+	judgetest.AssertEqual(t, "breach", withStrictPowerLossCaveat(breach, faults), breach)
 }
 
 func TestPowerLossesAreDescribedTogether(t *testing.T) {
@@ -161,6 +163,6 @@ func TestPowerLossesAreDescribedTogether(t *testing.T) {
 			"this may require names: synced: rerun with names: ordered, and if that passes, this is " + gap,
 		},
 	} {
-		assertEqual(t, tt.name, describePowerLossModel(tt.faults), tt.want)
+		judgetest.AssertEqual(t, tt.name, describePowerLossModel(tt.faults), tt.want)
 	}
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -64,15 +67,35 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 		want     run.Verdict
 		why      string
 	}{
-		{"nothing wrong", func(*fakeRun) {}, verdictOK, verdictUnknown, run.Pass, ""},
-		{"equal states", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 9, "aa")) }, verdictOK, verdictOK, run.Pass, ""},
-		{"states that differ", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 9, "ab")) }, verdictOK, replicasDiverged, run.Violation, "replicas differ: n1 and n2"},
-		{"states at different log indexes", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 8, "ab")) }, verdictOK, verdictUnknown, run.Pass, ""},
+		{"nothing wrong", func(*fakeRun) {}, findings.OK, findings.Unknown, run.Pass, ""},
+		{"equal states", func(st *fakeRun) {
+			st.addEvent(digestEvent("n1", 9, "aa"))
+			st.addEvent(digestEvent("n2", 9,
+				"aa"))
+		}, findings.OK, findings.OK, run.Pass, ""},
+		{"states " +
+			"that differ", func(st *fakeRun) {
+			st.addEvent(digestEvent("n1", 9, "aa"))
+			st.addEvent(digestEvent("n2", 9,
+				"ab"))
+		}, findings.OK, findings.Diverged, run.Violation, "replicas differ: n1 and n2"},
+		{"states at different log indexes", func(st *fakeRun) {
+			st.addEvent(digestEvent("n1", 9,
+				"aa"))
+			st.addEvent(digestEvent("n2", 8, "ab"))
+		}, findings.OK, findings.Unknown, run.Pass, ""},
 		{"a node without a state", func(st *fakeRun) {
 			st.addEvent(digestEvent("n1", 9, "aa"))
 			st.addEvent(run.Event{Type: run.ReplicaState, Node: "n2", Text: "no answer"})
-		}, verdictOK, verdictUnknown, run.Pass, ""},
-		{"a hang after the fault", func(st *fakeRun) { st.plan.Phases[3].End *= 2; st.extendLoad(); st.timeOutWrites(8500*ms, 15*s) }, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
+		}, findings.OK, findings.Unknown, run.Pass, ""},
+		{"a hang " +
+			"after " +
+			"the fault", func(st *fakeRun) {
+			st.plan.Phases[3].End *= 2
+			st.extendLoad()
+			st.timeOutWrites(8500*ms,
+				15*s)
+		}, findings.Hang, findings.Unknown, run.Fail, "hang: no write was acknowledged for"},
 		{"a stall while a node is killed twice before it is ready", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
@@ -81,34 +104,37 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 				st.addEvent(run.Event{T: at, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true, Signal: "SIGKILL"})})
 			}
 			st.addEvent(run.Event{T: 15 * s, Type: run.NodeReady, Node: "n1"})
-		}, progressStalled, verdictUnknown, "", ""},
+		}, findings.Stalled, findings.Unknown, "", ""},
 		{"a hang after a restart whose heal was not verified", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.event(run.FaultFired).Requested = map[string]any{"restart_ns": 3e9}
 			st.event(run.FaultHealVerified).Healed = run.HealedNo
-		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
-		{"a stall as long as the fault", func(st *fakeRun) { st.extendFault(); st.timeOutWrites(5*s, 11*s) }, progressStalled, verdictUnknown, "", ""},
+		}, findings.Hang, findings.Unknown, run.Fail, "hang: no write was acknowledged for"},
+		{
+			"a stall as long as the fault", func(st *fakeRun) { st.extendFault(); st.timeOutWrites(5*s, 11*s) },
+			findings.Stalled, findings.Unknown, "", "",
+		},
 		{"a write gap while the load generator was late", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.event(run.LoadEnded).Data["lateness_max_ns"] = float64(4 * s)
-		}, verdictUnknown, verdictUnknown, "", ""},
+		}, findings.Unknown, findings.Unknown, "", ""},
 		{"a hang of one shard while the others work", func(st *fakeRun) {
 			useThreeShards(st)
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutShardWrites(1, 8500*ms, 15*s)
-		}, progressHang, verdictUnknown, run.Fail, "hang: no write to shard 1 was acknowledged for"},
+		}, findings.Hang, findings.Unknown, run.Fail, "hang: no write to shard 1 was acknowledged for"},
 		{"equal states of each shard", func(st *fakeRun) {
 			useThreeShards(st)
 			for _, shard := range []float64{0, 1, 2} {
 				st.addEvent(shardDigestEvent("n1", shard, 9+shard, "aa"))
 				st.addEvent(shardDigestEvent("n2", shard, 9+shard, "aa"))
 			}
-		}, verdictOK, verdictOK, run.Pass, ""},
+		}, findings.OK, findings.OK, run.Pass, ""},
 		{
 			"states of one shard differ", func(st *fakeRun) {
 				useThreeShards(st)
@@ -116,7 +142,7 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 					st.addEvent(shardDigestEvent("n1", float64(shard), 9, "aa"))
 					st.addEvent(shardDigestEvent("n2", float64(shard), 9, sum))
 				}
-			}, verdictOK, replicasDiverged, run.Violation,
+			}, findings.OK, findings.Diverged, run.Violation,
 			"replicas differ: n1 and n2 both applied the log of shard 1 up to 9",
 		},
 		{"states of different shards are not compared", func(st *fakeRun) {
@@ -125,36 +151,36 @@ func TestJudgeDetectsHangsAndDivergedReplicas(t *testing.T) {
 			st.addEvent(shardDigestEvent("n2", 0, 9, "aa"))
 			st.addEvent(shardDigestEvent("n1", 1, 9, "bb"))
 			st.addEvent(shardDigestEvent("n2", 1, 9, "bb"))
-		}, verdictOK, verdictOK, run.Pass, ""},
+		}, findings.OK, findings.OK, run.Pass, ""},
 		{"replicas of one shard at different log indexes", func(st *fakeRun) {
 			useThreeShards(st)
 			st.addEvent(shardDigestEvent("n1", 0, 9, "aa"))
 			st.addEvent(shardDigestEvent("n2", 0, 9, "aa"))
 			st.addEvent(shardDigestEvent("n1", 1, 9, "bb"))
 			st.addEvent(shardDigestEvent("n2", 1, 8, "aa"))
-		}, verdictOK, verdictUnknown, run.Pass, ""},
+		}, findings.OK, findings.Unknown, run.Pass, ""},
 		{"a hang after an earlier stall of the load generator", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.setGeneratorStalls(1*s, 4*s)
-		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
+		}, findings.Hang, findings.Unknown, run.Fail, "hang: no write was acknowledged for"},
 		{"a write gap that load generator stalls can explain", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.setGeneratorStalls(9*s, 10*s, 12*s, 13*s)
-		}, verdictUnknown, verdictUnknown, run.Inconclusive, "no write was acknowledged for"},
+		}, findings.Unknown, findings.Unknown, run.Inconclusive, "no write was acknowledged for"},
 		{"a hang with a load generator stall too short to explain it", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
 			st.extendLoad()
 			st.timeOutWrites(8500*ms, 15*s)
 			st.setGeneratorStalls(9*s, 10*s)
-		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
+		}, findings.Hang, findings.Unknown, run.Fail, "hang: no write was acknowledged for"},
 		{"no operation in flight during the fault", func(st *fakeRun) {
 			st.ops = st.ops[:200]
 			st.removeEvents(run.LoadEnded)
-		}, verdictOK, verdictUnknown, "", ""},
+		}, findings.OK, findings.Unknown, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := newHealthyRun()
@@ -210,38 +236,21 @@ func TestAnElectionWithinTheStoresOwnTimeoutIsNoHang(t *testing.T) {
 		failoverTime, elected, end int64
 		want                       string
 	}{
-		{"a timely election", 7 * s, 8*s - 100*ms, 8 * s, progressStalled},
-		{"a store with short timeouts", 6 * s, 8*s - 100*ms, 8 * s, progressHang},
-		{"the clients reconnect slowly", 20 * s, 3100 * ms, 8 * s, progressStalled},
-		{"a hang after the election", 20 * s, 2900 * ms, 8 * s, progressHang},
-		{"the observer is late", 20 * s, 8900 * ms, 8 * s, progressStalled},
-		{"an unrelated election", 20 * s, 9100 * ms, 8 * s, progressHang},
-		{"writes never resume", 20 * s, 10*s - 100*ms, 10 * s, progressHang},
+		{"a timely election", 7 * s, 8*s - 100*ms, 8 * s, findings.Stalled},
+		{"a store with short timeouts", 6 * s, 8*s - 100*ms, 8 * s, findings.Hang},
+		{"the clients reconnect slowly", 20 * s, 3100 * ms, 8 * s, findings.Stalled},
+		{"a hang after the election", 20 * s, 2900 * ms, 8 * s, findings.Hang},
+		{"the observer is late", 20 * s, 8900 * ms, 8 * s, findings.Stalled},
+		{"an unrelated election", 20 * s, 9100 * ms, 8 * s, findings.Hang},
+		{"writes never resume", 20 * s, 10*s - 100*ms, 10 * s, findings.Hang},
 	} {
 		rec := newPassingJudgement(t).rec
-		rec.plan.Phases = []plan.Phase{{Name: "recovery", End: 10 * time.Second}}
-		rec.manifest.Target.FailoverTime = tt.failoverTime
-		rec.events = []run.Event{{T: tt.elected, Type: run.LeaderChanged, Node: "n2"}}
+		rec.Plan.Phases = []plan.Phase{{Name: "recovery", End: 10 * time.Second}}
+		rec.Manifest.Target.FailoverTime = tt.failoverTime
+		rec.Events = []run.Event{{T: tt.elected, Type: run.LeaderChanged, Node: "n2"}}
 
-		gap := writeGapTracker{longest: run.Progress{Start: s, End: tt.end, Tried: 100}, anyAck: true}
-		assertEqual(t, tt.name, rec.shardProgress(gap, []writeGapTracker{gap}, "no write").Verdict, tt.want)
-	}
-}
-
-func TestOnlyANewLeaderEndsAnElection(t *testing.T) {
-	for _, tt := range []struct {
-		event run.Event
-		want  bool
-	}{
-		{run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n2"}, true},
-		{run.Event{T: 7 * s, Type: run.LeaderChanged}, false},
-		{run.Event{T: 7 * s, Type: run.NodeReady, Node: "n2"}, false},
-	} {
-		rec := newSmallRecord(t)
-		rec.manifest.Target.FailoverTime = 20 * s
-		rec.events = []run.Event{tt.event}
-		if got := rec.wasTimelyElection(run.Progress{Start: s, End: 7 * s}); got != tt.want {
-			t.Errorf("%+v: got %v", tt.event, got)
-		}
+		gap := progress.WriteGapTracker{Longest: run.Progress{Start: s, End: tt.end, Tried: 100}, AnyAck: true}
+		judgetest.AssertEqual(t, tt.name,
+			progress.ShardProgress(rec, gap, []progress.WriteGapTracker{gap}, "no write").Verdict, tt.want)
 	}
 }

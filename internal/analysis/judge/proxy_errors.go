@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -18,10 +20,10 @@ import (
 const proxyErrorAftermath = int64(5 * time.Second)
 
 // proxyErrorsDuring returns a finding if errors of a proxy may have affected one of the periods.
-func (rec *record) proxyErrorsDuring(periods ...run.Span) finding {
+func proxyErrorsDuring(rec *record.Record, periods ...run.Span) findings.Finding {
 	count := 0
 	first := ""
-	for _, e := range rec.events {
+	for _, e := range rec.Events {
 		if e.Type != run.ProxyReport {
 			continue
 		}
@@ -34,29 +36,29 @@ func (rec *record) proxyErrorsDuring(periods ...run.Span) finding {
 	}
 
 	if count == 0 {
-		return finding{}
+		return findings.Finding{}
 	}
 	why := fmt.Sprintf("brownout's proxy caused errors (%d, first in front of %s)", count, first)
-	return finding{run.TestbedBroken, oneLine(why)}
+	return findings.Finding{Reason: run.TestbedBroken, Why: findings.OneLine(why)}
 }
 
 // findProxyErrors is the [excuse] for a metric. Errors in the reference period can also make a relative limit too lax.
-func (j *judgement) findProxyErrors(p expectation, v run.Verdict) finding {
+func (j *judgement) findProxyErrors(p record.Expectation, v run.Verdict) findings.Finding {
 	own, reference := expect.MeasuredPeriods(p.Expression, j.metricSource())
 	if v != run.Fail {
-		return j.rec.proxyErrorsDuring(reference...)
+		return proxyErrorsDuring(j.rec, reference...)
 	}
 
 	periods := slices.Concat(own, reference)
 	for i := range periods {
-		periods[i].End += int64(j.rec.plan.Load.Timeout) // a request of the period may fail after its end
+		periods[i].End += int64(j.rec.Plan.Load.Timeout) // a request of the period may fail after its end
 	}
-	return j.rec.proxyErrorsDuring(periods...)
+	return proxyErrorsDuring(j.rec, periods...)
 }
 
 // excuseReactionToProxyErrors withholds the verdict on a retry storm or a stalled majority if a proxy caused errors
 // during the faults. A missing timeout stands, because such errors can only shorten a wait.
-func (j *judgement) excuseReactionToProxyErrors(p expectation, e *run.Expectation) {
+func (j *judgement) excuseReactionToProxyErrors(p record.Expectation, e *run.Expectation) {
 	dependsOnCalls := p.Kind == expect.NoRetryStorm || p.IsAboutMajority()
 	if e.Verdict != run.Fail || !dependsOnCalls {
 		return
@@ -66,7 +68,7 @@ func (j *judgement) excuseReactionToProxyErrors(p expectation, e *run.Expectatio
 	for _, f := range j.res.Faults {
 		periods = append(periods, run.Span{Start: f.Start, End: f.End})
 	}
-	if cause := j.rec.proxyErrorsDuring(periods...); cause.why != "" {
+	if cause := proxyErrorsDuring(j.rec, periods...); cause.Why != "" {
 		markInconclusive(e, cause)
 	}
 }
@@ -75,31 +77,31 @@ func (j *judgement) excuseReactionToProxyErrors(p expectation, e *run.Expectatio
 // Otherwise the errors are a warning.
 func (j *judgement) markInconclusiveIfProxyFailed() {
 	res := j.res
-	if cause := j.proxyErrorsBeforeFailure(); cause.why != "" && res.Verdict == run.Fail {
-		if res.Progress.Verdict == progressHang {
-			res.Progress.Verdict = verdictUnknown
-			res.Progress.Why = joinReasons(res.Progress.Why, "but "+cause.why)
+	if cause := j.proxyErrorsBeforeFailure(); cause.Why != "" && res.Verdict == run.Fail {
+		if res.Progress.Verdict == findings.Hang {
+			res.Progress.Verdict = findings.Unknown
+			res.Progress.Why = findings.JoinReasons(res.Progress.Why, "but "+cause.Why)
 		}
 		res.HiddenReason = ""
 		j.makeRunInconclusive(cause)
-	} else if all := j.rec.proxyErrorsDuring(allTime); all.why != "" {
-		res.Warnings = append(res.Warnings, all.why)
+	} else if all := proxyErrorsDuring(j.rec, record.AllTime); all.Why != "" {
+		res.Warnings = append(res.Warnings, all.Why)
 	}
 }
 
-func (j *judgement) proxyErrorsBeforeFailure() finding {
-	period := allTime
+func (j *judgement) proxyErrorsBeforeFailure() findings.Finding {
+	period := record.AllTime
 	switch j.res.Reason {
 	case run.Hang:
 		period = run.Span{Start: j.res.Progress.Start, End: j.res.Progress.End}
 	case run.NodeEnded:
-		exit := valueOrZero(j.rec.testbed.firstFailure).T
+		exit := record.ValueOrZero(j.rec.Testbed.FirstFailure).T
 		period = run.Span{Start: exit, End: exit}
 	case run.CheckFailed:
-		period.Start = j.rec.loadEnd()
+		period.Start = j.rec.LoadEnd()
 	case run.NeverReady, run.NotRecovered, run.RequestFailing: // the run does not record since when
 	default:
-		return finding{}
+		return findings.Finding{}
 	}
-	return j.rec.proxyErrorsDuring(period)
+	return proxyErrorsDuring(j.rec, period)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -50,8 +52,8 @@ func TestFailureIsInconclusiveIfAnErrorOfTheProxyMayExplainIt(t *testing.T) {
 
 // judgementWithProxyError returns the judgement of a load that ends at 40 s, with a fault from 20 s to 30 s.
 func judgementWithProxyError(t *testing.T, at int64) *judgement {
-	rec := newBareRecord(t)
-	rec.events = []run.Event{
+	rec := judgetest.NewBareRecord(t)
+	rec.Events = []run.Event{
 		{T: at, Type: run.ProxyReport, Data: run.Pack(run.ProxyData{Errors: 1})},
 		{T: 40 * s, Type: run.LoadEnded},
 	}
@@ -70,9 +72,9 @@ func TestProxyErrorDuringAFaultExcusesAStormButNoMissingTimeout(t *testing.T) {
 		{expect.CallsTimeOut, 25 * s, run.Fail, run.Fail},
 	} {
 		e := run.Expectation{Verdict: tt.verdict}
-		planned := expectation{Expression: expect.Expression{Kind: tt.kind}}
+		planned := record.Expectation{Expression: expect.Expression{Kind: tt.kind}}
 		judgementWithProxyError(t, tt.errorAt).excuseReactionToProxyErrors(planned, &e)
-		assertEqual(t, fmt.Sprint(tt), e.Verdict, tt.want)
+		judgetest.AssertEqual(t, fmt.Sprint(tt), e.Verdict, tt.want)
 	}
 }
 
@@ -92,6 +94,6 @@ func TestProxyErrorExcusesOnlyAFailureAtItsTime(t *testing.T) {
 		j.res.Verdict, j.res.Reason = tt.verdict, tt.reason
 		j.res.Progress = run.Progress{Start: 20 * s, End: 30 * s}
 		j.markInconclusiveIfProxyFailed()
-		assertEqual(t, fmt.Sprint(tt), j.res.Verdict, tt.want)
+		judgetest.AssertEqual(t, fmt.Sprint(tt), j.res.Verdict, tt.want)
 	}
 }

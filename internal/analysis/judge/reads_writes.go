@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/loadmetrics"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -20,11 +21,11 @@ func AddReadWriteLatency(ctx context.Context, fsys fs.FS, res *run.Result) error
 		return err
 	}
 	for i, p := range res.Phases {
-		res.Phases[i].ReadWriteLatency = recording.rec.withMetrics(p).ReadWriteLatency
+		res.Phases[i].ReadWriteLatency = loadmetrics.WithMetrics(recording.rec, p).ReadWriteLatency
 	}
 	_, spans := timelinePeriods(res)
 	for i, p := range res.Periods {
-		res.Periods[i].ReadWriteLatency = recording.rec.tabulate(spans[p.ID]).ReadWriteLatency
+		res.Periods[i].ReadWriteLatency = loadmetrics.Tabulate(recording.rec, spans[p.ID]).ReadWriteLatency
 	}
 	return recording.Close()
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -25,22 +27,23 @@ func TestReadsAndWritesAreMeasuredApartAlsoForOlderResults(t *testing.T) {
 	if err := AddReadWriteLatency(t.Context(), files, &older); err != nil {
 		t.Fatal(err)
 	}
-	assertEqual(t, "periods", older.Periods, res.Periods)
-	assertEqual(t, "phases", older.Phases, res.Phases)
+	judgetest.AssertEqual(t, "periods", older.Periods, res.Periods)
+	judgetest.AssertEqual(t, "phases", older.Phases, res.Phases)
 }
 
 func TestReadAndWriteLatencyCountFromTheDueTimeAndOnlyForAKeyValueLoad(t *testing.T) {
-	read := opSentWhenDue(history.Get, history.OK, s+5, s+10)
+	read := judgetest.OpSentWhenDue(history.Get, history.OK, s+5, s+10)
 	read.Due = s
-	ops := []history.Op{read, ackedPut(2*s, 2*s+5, 2*s+20), ackedPut(4*s, 4*s, 5*s)}
+	ops := []history.Op{read, judgetest.AckedPut(2*s, 2*s+5, 2*s+20), judgetest.AckedPut(4*s, 4*s, 5*s)}
 	spans := []run.Span{{Start: s, End: 3 * s}}
-	got := newBareRecord(t, ops...).tabulate(spans).ReadWriteLatency
-	assertEqual(t, "number and latency of reads", []int64{got.Reads.N, got.Reads.P50}, []int64{1, 10})
-	assertEqual(t, "number and latency of writes", []int64{got.Writes.N, got.Writes.P50}, []int64{1, 20})
+	got := loadmetrics.Tabulate(judgetest.NewBareRecord(t, ops...), spans).ReadWriteLatency
+	judgetest.AssertEqual(t, "number and latency of reads", []int64{got.Reads.N, got.Reads.P50}, []int64{1, 10})
+	judgetest.AssertEqual(t, "number and latency of writes", []int64{got.Writes.N, got.Writes.P50}, []int64{1, 20})
 
-	rec := newBareRecord(t, ops...)
-	rec.plan.Load.Kind = plan.HTTPKind
-	assertEqual(t, "latency of an HTTP load", rec.tabulate(spans).ReadWriteLatency, run.ReadWriteLatency{})
+	rec := judgetest.NewBareRecord(t, ops...)
+	rec.Plan.Load.Kind = plan.HTTPKind
+	judgetest.AssertEqual(t, "latency of an HTTP load", loadmetrics.Tabulate(rec, spans).ReadWriteLatency,
+		run.ReadWriteLatency{})
 }
 
 func TestAddReadWriteLatencyOpensTheRecordingOnlyIfTheResultLacksReadLatency(t *testing.T) {
@@ -64,7 +67,7 @@ func TestAddReadWriteLatencyOpensTheRecordingOnlyIfTheResultLacksReadLatency(t *
 			res.Load.HTTP = tt.isHTTP
 			// The directory is empty, so opening the recording fails.
 			err := AddReadWriteLatency(t.Context(), fstest.MapFS{}, &res)
-			assertEqual(t, "failed", err != nil, tt.wantOpened)
+			judgetest.AssertEqual(t, "failed", err != nil, tt.wantOpened)
 		})
 	}
 }

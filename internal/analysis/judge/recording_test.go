@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -45,11 +48,11 @@ func TestMetricsOfInterleavedRunsExcludeEachOthersTimeSlices(t *testing.T) {
 		st := newHealthyRun()
 		st.plan.Load.Turns = tt.turns
 		r := mustOpenRecording(t, st, run.Result{})
-		all := metric.Ops{Kind: allKinds}
+		all := metric.Ops{Kind: loadmetrics.AllKinds}
 		period := []run.Span{{End: 4 * s}}
-		assertEqual(t, tt.name, outcome{
+		judgetest.AssertEqual(t, tt.name, outcome{
 			r.Count(all, period).OK, r.Completed(all, period),
-			int64(len(timesOf(r.Latencies(all, false, period)))),
+			int64(len(judgetest.TimesOf(r.Latencies(all, false, period)))),
 			r.MeasurableTime(period), r.RecoveryConfirmTime,
 		}, tt.want)
 	}
@@ -64,7 +67,7 @@ func TestReopenedRunIncludesDroppedOperationsAndLoadChanges(t *testing.T) {
 		LoadEntries: []run.LoadEntry{{ID: "l1", Start: 8 * s, End: 9 * s, Recovery: 7}},
 	}
 	r := mustOpenRecording(t, st, res, metric.Query{Metric: metric.Metric{Name: metric.TimeToRecover}})
-	assertEqual(t, "failures", r.Count(metric.Ops{Kind: allKinds}, []run.Span{{End: s}}).Fail, 1)
+	judgetest.AssertEqual(t, "failures", r.Count(metric.Ops{Kind: loadmetrics.AllKinds}, []run.Span{{End: s}}).Fail, 1)
 	if len(r.Faults) != 1 || r.Faults[0].ID != "l1" || r.Faults[0].Recovery != 0 {
 		t.Errorf("entries %+v, want l1 with a recomputed recovery time of 0", r.Faults)
 	}
@@ -78,8 +81,9 @@ func TestCapturedLatenciesAreNotRestrictedToWholeLoadToolReportingIntervals(t *t
 		ID: 9000, Kind: history.ToolRequest, Outcome: history.OK, Return: 7 * ms, Phase: history.Background, Data: "{}",
 	})
 	r := mustOpenRecording(t, st, run.Result{Load: run.Load{Tool: &tool}})
-	assertEqual(t, "latencies",
-		timesOf(r.Latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{End: s}})), []int64{7 * ms})
+	judgetest.AssertEqual(t, "latencies",
+		judgetest.TimesOf(r.Latencies(metric.Ops{Kind: loadmetrics.AllKinds}, false, []run.Span{{End: s}})),
+		[]int64{7 * ms})
 }
 
 // The workload's checker derives some metrics, such as delivery latency, and the checker needs the manifest.
@@ -95,7 +99,7 @@ func TestOnlyMetricsComputedByTheCheckerRequireTheRunManifest(t *testing.T) {
 	} {
 		st := newHealthyRun()
 		query := metric.Query{Metric: tt.metric}
-		assertEqual(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).ScheduledOps().Len(), 600)
+		judgetest.AssertEqual(t, tt.name, mustOpenRecording(t, st, run.Result{}, query).ScheduledOps().Len(), 600)
 
 		files := st.files(t)
 		delete(files, run.ManifestFile)
@@ -110,8 +114,9 @@ func TestOnlyMetricsComputedByTheCheckerRequireTheRunManifest(t *testing.T) {
 }
 
 func TestOperationsOfARecordedRunCanBeFilteredByKind(t *testing.T) {
-	rec := recordEndingAt(s, ackedPutOp(1, 2), onTimeOp(history.Get, history.OK, 2, 9), ackedPutOp(3, 6))
-	rec.backgroundOps.Add(new(onTimeOp(history.Watch, history.OK, 4, 5)))
+	rec := judgetest.RecordEndingAt(s, judgetest.AckedPutOp(1, 2), judgetest.OnTimeOp(history.Get, history.OK, 2, 9),
+		judgetest.AckedPutOp(3, 6))
+	rec.BackgroundOps.Add(new(judgetest.OnTimeOp(history.Watch, history.OK, 4, 5)))
 	r := &Recording{rec: rec}
 	period := run.Span{End: s}
 	calls := func(kind history.Kind, limit int) (out []int64) {
@@ -123,20 +128,20 @@ func TestOperationsOfARecordedRunCanBeFilteredByKind(t *testing.T) {
 		}
 		return out
 	}
-	assertEqual(t, "puts", calls(history.Put, 9), []int64{1, 3})
-	assertEqual(t, "the first put", calls(history.Put, 1), []int64{1})
-	assertEqual(t, "watches", calls(history.Watch, 9), []int64{4})
+	judgetest.AssertEqual(t, "puts", calls(history.Put, 9), []int64{1, 3})
+	judgetest.AssertEqual(t, "the first put", calls(history.Put, 1), []int64{1})
+	judgetest.AssertEqual(t, "watches", calls(history.Watch, 9), []int64{4})
 
-	latencies := rec.latencies(metric.Ops{Kind: "put"}, false, []run.Span{period})
-	assertEqual(t, "latencies of puts", timesOf(latencies), []int64{1, 3})
+	latencies := loadmetrics.Latencies(rec, metric.Ops{Kind: "put"}, false, []run.Span{period})
+	judgetest.AssertEqual(t, "latencies of puts", judgetest.TimesOf(latencies), []int64{1, 3})
 	for ns := range latencies {
-		assertEqual(t, "latency of the first put", ns.NS, 1)
+		judgetest.AssertEqual(t, "latency of the first put", ns.NS, 1)
 		break
 	}
 }
 
 func TestLatencyOfAFailedOperationCountsAsAtLeastTheTimeout(t *testing.T) {
-	r := &Recording{rec: &record{forCampaign: true, plan: plan.Plan{Load: plan.Load{Timeout: 100}}}}
+	r := &Recording{rec: &record.Record{ForCampaign: true, Plan: plan.Plan{Load: plan.Load{Timeout: 100}}}}
 	for _, tt := range []struct {
 		name    string
 		outcome history.Outcome
@@ -150,29 +155,6 @@ func TestLatencyOfAFailedOperationCountsAsAtLeastTheTimeout(t *testing.T) {
 	} {
 		start, latency := r.Latency(&history.Op{Outcome: tt.outcome, Due: 10, Call: 25, Return: 30}, tt.service)
 		ns := latency.NS
-		assertEqual(t, tt.name, [2]int64{start, ns}, tt.want)
-	}
-}
-
-func TestInterleavedRunIsNotMeasuredAtTheStartOfEachTimeSlice(t *testing.T) {
-	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: &plan.Turns{Slice: time.Second, Second: true}}}}
-	for _, tt := range []struct {
-		name   string
-		period run.Span
-		want   []run.Span
-	}{
-		{
-			"a whole cycle",
-			run.Span{End: 4 * s},
-			[]run.Span{{Start: 1050 * ms, End: 2 * s}, {Start: 2050 * ms, End: 3 * s}},
-		},
-		{
-			"within a slice",
-			run.Span{Start: 1200 * ms, End: 1300 * ms},
-			[]run.Span{{Start: 1200 * ms, End: 1300 * ms}},
-		},
-		{"up to the end of the handover", run.Span{End: 1050 * ms}, nil},
-	} {
-		assertEqual(t, tt.name, rec.ownTimeSlices([]run.Span{tt.period}), tt.want)
+		judgetest.AssertEqual(t, tt.name, [2]int64{start, ns}, tt.want)
 	}
 }

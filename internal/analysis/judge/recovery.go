@@ -8,6 +8,11 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/nodemetrics"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/analysis/recovery"
 	"brownout/internal/history"
@@ -17,28 +22,28 @@ import (
 
 // classifyRecovery sets res.Recovery from the period after the last fault, load entry or action. It also reclassifies a
 // hang that overload explains.
-func (rec *record) classifyRecovery(res *run.Result) {
-	faultPhase, hasFaultPhase := findPhase(res.Phases, "fault")
-	after, ok := findPhase(res.Phases, "recovery")
+func classifyRecovery(rec *record.Record, res *run.Result) {
+	faultPhase, hasFaultPhase := record.FindPhase(res.Phases, "fault")
+	after, ok := record.FindPhase(res.Phases, "recovery")
 	if !hasFaultPhase || !ok || after.End <= after.Start {
 		return
 	}
-	base, hasBaseline := findPhase(res.Phases, "baseline")
+	base, hasBaseline := record.FindPhase(res.Phases, "baseline")
 	if !hasBaseline {
 		base = run.Phase{Start: faultPhase.Start, End: firstTimelineEntryStart(res, faultPhase.End)}
 	}
-	load := rec.plan.Load
+	load := rec.Plan.Load
 	meter := recovery.NewTrafficCounter(load.Timeout, after.End)
-	for o := range rec.measuredOps.All() {
+	for o := range rec.MeasuredOps.All() {
 		if !o.DroppedByTool() {
 			meter.Add(o)
 		}
 	}
-	covered := rec.coveredSpan(run.Span{Start: base.Start, End: base.End})
+	covered := loadmetrics.CoveredSpan(rec, run.Span{Start: base.Start, End: base.End})
 	r := recovery.RunInfo{
 		Baseline: [2]int64{covered.Start, covered.End}, Start: after.Start, End: after.End,
-		ClosedLoop: !load.Source().Scheduled, Clients: rec.poolSize(), Queue: newStoreQueueLengthFunc(rec.fsys, after),
-		Busy: rec.timeToFirstFinalRead(),
+		ClosedLoop: !load.Source().Scheduled, Clients: poolSize(rec), Queue: newStoreQueueLengthFunc(rec.Fsys, after),
+		Busy: progress.TimeToFirstFinalRead(rec),
 	}
 	var beforeFix *run.Recovery
 	for _, f := range slices.SortedFunc(slices.Values(res.Fixes),
@@ -50,67 +55,67 @@ func (rec *record) classifyRecovery(res *run.Result) {
 			until := r
 			until.End = f.At
 			until.Busy = 0
-			beforeFix = rec.markUnknownIfHostBusy(meter.Classify(until), base)
+			beforeFix = markUnknownIfHostBusy(rec, meter.Classify(until), base)
 		}
 		r.Start = f.At
 	}
-	if _, failed := rec.lastEvent(run.StoreFailed); failed || rec.testbed.storeFailure != nil ||
-		rec.failedNodes != nil {
+	if _, failed := rec.LastEvent(run.StoreFailed); failed || rec.Testbed.StoreFailure != nil ||
+		rec.FailedNodes != nil {
 		r.StuckReason = "it was not serving when the run ended"
 	}
-	_, r.Leaderless = rec.leaderlessSince(run.Span{Start: (r.Start + r.End) / 2, End: r.End})
-	res.Recovery = rec.markUnknownIfHostBusy(meter.Classify(r), base)
+	_, r.Leaderless = leaderlessSince(rec, run.Span{Start: (r.Start + r.End) / 2, End: r.End})
+	res.Recovery = markUnknownIfHostBusy(rec, meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
 	if res.Recovery.Class == run.Unavailable {
-		res.Recovery.Why += rec.explainOutage(r, r.Start+res.Recovery.Time)
+		res.Recovery.Why += explainOutage(rec, r, r.Start+res.Recovery.Time)
 	}
-	if failed := rec.describeUnrecoveredNodes(); failed != "" && res.Recovery.Class == run.Recovered {
+	if failed := nodemetrics.DescribeUnrecoveredNodes(rec); failed != "" && res.Recovery.Class == run.Recovered {
 		res.Recovery.Why += ", but " + failed
 	}
 	crashed := func(o *history.Op) bool { return o.ClientFailure().Certain() }
 	if res.Recovery.Class != run.Recovered &&
-		rec.findOp(run.Span{Start: (r.Start + r.End) / 2, End: r.End}, crashed) != nil {
+		rec.FindOp(run.Span{Start: (r.Start + r.End) / 2, End: r.End}, crashed) != nil {
 		res.Recovery = &run.Recovery{
 			Class: run.RecoveryUnknown, Why: "the client kept failing", Start: r.Start, End: r.End,
 		}
 	}
-	if p := &res.Progress; p.Verdict == progressHang && res.Recovery.Class == run.Recovered && p.End > after.Start {
+	if p := &res.Progress; p.Verdict == findings.Hang && res.Recovery.Class == run.Recovered && p.End > after.Start {
 		r.Start, r.End = after.Start, p.End
 		if meter.Classify(r).Class == run.Draining {
-			p.Verdict = progressStalled
-			p.Why = "no write was acknowledged " + spanText(run.Span{Start: p.Start, End: p.End}) +
+			p.Verdict = findings.Stalled
+			p.Why = "no write was acknowledged " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) +
 				", while a backlog drained"
 		}
 	}
-	rec.reclassifyHang(res)
+	reclassifyHang(rec, res)
 }
 
 // explainOutage returns a message suffix for an outage that lasted at least to the time until. It gives the clients'
 // most common error, and the time at which the outage ended.
-func (rec *record) explainOutage(r recovery.RunInfo, until int64) (why string) {
+func explainOutage(rec *record.Record, r recovery.RunInfo, until int64) (why string) {
 	secondHalf := run.Span{Start: (r.Start + until) / 2, End: until}
-	var tally errorTally
-	for o := range rec.opsDuring(secondHalf.Start, secondHalf.End) {
+	var tally record.ErrorTally
+	for o := range rec.OpsDuring(secondHalf.Start, secondHalf.End) {
 		if !opstats.IsUnsent(o) {
-			tally.add(o)
+			tally.Add(o)
 		}
 	}
-	if common := tally.mostCommon(); len(common) > 0 {
+	if common := tally.MostCommon(); len(common) > 0 {
 		why += fmt.Sprintf(" (commonest error: %.200s)", run.FirstLine(common[0].Text))
 	}
-	if since, leaderless := rec.leaderlessSince(run.Span{Start: secondHalf.Start, End: secondHalf.Start}); leaderless {
+	if since, leaderless := leaderlessSince(rec, run.Span{Start: secondHalf.Start, End: secondHalf.Start}); leaderless {
 		why += "; it had no leader since " + quantity.TimeOffset(since)
 	}
-	servedAt := allTime.End
+	servedAt := record.AllTime.End
 	if r.Busy > 0 {
 		servedAt = r.End + r.Busy
 	}
-	for o := range rec.opsDuring(until, allTime.End) {
+	for o := range rec.OpsDuring(until, record.AllTime.End) {
 		if o.Outcome == history.OK && o.Return >= until {
 			servedAt = min(servedAt, o.Return)
 		}
 	}
-	if servedAt == allTime.End {
+	if servedAt == record.AllTime.End {
 		return why + "; lengthen timeline.recovery"
 	}
 	return why + fmt.Sprintf("; it served again %s after the trigger ended: lengthen timeline.recovery",
@@ -119,14 +124,14 @@ func (rec *record) explainOutage(r recovery.RunInfo, until int64) (why string) {
 
 // leaderlessSince reports whether a store with one shard had no leader during all of s, and returns the time at which
 // it lost its leader.
-func (rec *record) leaderlessSince(s run.Span) (since int64, leaderless bool) {
-	for _, l := range rec.testbed.leaders {
-		if l.at <= s.End {
-			since = l.at
-			leaderless = l.node == "" && l.allLeaders == nil && l.at > 0
+func leaderlessSince(rec *record.Record, s run.Span) (since int64, leaderless bool) {
+	for _, l := range rec.Testbed.Leaders {
+		if l.At <= s.End {
+			since = l.At
+			leaderless = l.Node == "" && l.AllLeaders == nil && l.At > 0
 		}
 	}
-	return since, leaderless && since <= s.Start && rec.testbed.numShards == 1
+	return since, leaderless && since <= s.Start && rec.Testbed.NumShards == 1
 }
 
 // firstTimelineEntryStart returns the start of the first fault, load entry or action, but no later than the time
@@ -146,11 +151,11 @@ func firstTimelineEntryStart(res *run.Result, latest int64) int64 {
 
 // markUnknownIfHostBusy changes the class of r to unknown if a busy host may explain it. That is the case if r blames a
 // loss of the store's capacity, and the host had less CPU time available than in the baseline.
-func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
+func markUnknownIfHostBusy(rec *record.Record, r run.Recovery, base run.Phase) *run.Recovery {
 	if r.SustainedBy != run.SustainedByLostCapacity {
 		return &r
 	}
-	host := rec.interference().Only(
+	host := rec.Interference().Only(
 		interference.OtherPrograms, interference.Steal, interference.Quota, interference.Disk)
 	secondHalf := run.Span{Start: (r.Start + r.End) / 2, End: r.End}
 	if host.IsNoisier([]run.Span{secondHalf}, []run.Span{{Start: base.Start, End: base.End}}) {
@@ -164,40 +169,41 @@ func (rec *record) markUnknownIfHostBusy(r run.Recovery, base run.Phase) *run.Re
 // reclassifyHang revises the verdict on a period without acknowledged writes after the faults ended. An overloaded
 // store does not count as hung, but a metastable failure still fails the run unless a fix ended it or the scenario
 // expects it.
-func (rec *record) reclassifyHang(res *run.Result) {
+func reclassifyHang(rec *record.Record, res *run.Result) {
 	p := &res.Progress
 	r := res.Recovery
 	fixed := r.BeforeFix != nil && r.Class == run.Recovered && p.Start < r.Start
 	if fixed {
 		r = r.BeforeFix
 	}
-	if p.Verdict == progressHang && (r.Class == run.Overloaded || r.Class == run.Unavailable) {
+	if p.Verdict == findings.Hang && (r.Class == run.Overloaded || r.Class == run.Unavailable) {
 		p.Why += "; " + r.Why
 	}
-	if p.Verdict == progressHang && r.Abandoned > 0 && p.End >= r.End &&
-		2*rec.countTimedOutRequests(run.Span{Start: p.Start, End: p.End}) > p.Tried {
-		p.Verdict = verdictUnknown
-		p.Why = "no write was acknowledged " + spanText(run.Span{Start: p.Start, End: p.End}) + ": " + r.Why
+	if p.Verdict == findings.Hang && r.Abandoned > 0 && p.End >= r.End &&
+		2*progress.CountTimedOutRequests(rec, run.Span{Start: p.Start, End: p.End}) > p.Tried {
+		p.Verdict = findings.Unknown
+		p.Why = "no write was acknowledged " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) + ": " + r.Why
 		if fixed {
-			p.Verdict = progressStalled
+			p.Verdict = findings.Stalled
 		} else {
 			p.Reason = run.TooLittleData
 		}
 	}
-	if (p.Verdict != progressHang && p.Verdict != verdictUnknown) || p.End <= r.Start ||
+	if (p.Verdict != findings.Hang && p.Verdict != findings.Unknown) || p.End <= r.Start ||
 		(r.Class != run.Metastable && r.Class != run.Draining && !(fixed && r.Class == run.Unavailable)) {
 		return
 	}
-	expected := slices.ContainsFunc(rec.expectations, func(e expectation) bool {
+	expected := slices.ContainsFunc(rec.Expectations, func(e record.Expectation) bool {
 		return e.Kind == expect.Recovery && e.Class == run.Metastable
 	})
-	why := "no write was acknowledged " + spanText(run.Span{Start: p.Start, End: p.End}) + ": the recovery is " +
+	why := "no write was acknowledged " + findings.SpanText(run.Span{Start: p.Start, End: p.End}) +
+		": the recovery is " +
 		string(r.Class)
 	switch {
 	case fixed || expected || r.Class == run.Draining:
-		p.Verdict = progressStalled
+		p.Verdict = findings.Stalled
 		p.Why = why
-	case p.Verdict == progressHang && r.SustainedBy == run.SustainedByRetries:
+	case p.Verdict == findings.Hang && r.SustainedBy == run.SustainedByRetries:
 		p.Why = why + ": " + r.Why
 	}
 }
@@ -240,22 +246,10 @@ func newStoreQueueLengthFunc(fsys fs.FS, p run.Phase) func(start, end int64) (fl
 	}
 }
 
-// describeUnrecoveredNodes says which nodes did not become ready or catch up after the load, or returns "".
-func (rec *record) describeUnrecoveredNodes() string {
-	f := rec.testbed.storeFailure
-	if f == nil || len(f.Nodes) == 0 {
-		return ""
-	}
-	if rivals := run.CompetingLeaders(f.Nodes); rivals != nil {
-		return run.DescribeCompetingLeaders(rivals)
-	}
-	return f.Nodes[0].Node + " " + f.Nodes[0].State
-}
-
 // failRecoveryIfNodeFailed fails a met "recovers" if a node did not recover. The other nodes may serve the clients well.
-func (j *judgement) failRecoveryIfNodeFailed(p expectation, e *run.Expectation) {
+func (j *judgement) failRecoveryIfNodeFailed(p record.Expectation, e *run.Expectation) {
 	claimsRecovery := p.RecoveryClaim == expect.RecoveryClaim{Class: run.Recovered}
-	if failed := j.rec.describeUnrecoveredNodes(); claimsRecovery && e.Verdict == run.Pass && failed != "" {
+	if failed := nodemetrics.DescribeUnrecoveredNodes(j.rec); claimsRecovery && e.Verdict == run.Pass && failed != "" {
 		e.Verdict = run.Fail
 		e.Reason = run.NotRecovered
 		e.Why = "the clients recovered, but " + failed
@@ -264,9 +258,9 @@ func (j *judgement) failRecoveryIfNodeFailed(p expectation, e *run.Expectation) 
 
 // withholdRecoveryIfRequestFails makes a met "recovers" inconclusive if one request of an HTTP load was still failing
 // at the end. A rare request hardly changes the goodput.
-func (j *judgement) withholdRecoveryIfRequestFails(p expectation, e *run.Expectation) {
+func (j *judgement) withholdRecoveryIfRequestFails(p record.Expectation, e *run.Expectation) {
 	claimsRecovery := p.RecoveryClaim == expect.RecoveryClaim{Class: run.Recovered}
-	if f := j.stalledLoadFinding(); claimsRecovery && e.Verdict == run.Pass && f.reason == run.RequestFailing {
+	if f := j.stalledLoadFinding(); claimsRecovery && e.Verdict == run.Pass && f.Reason == run.RequestFailing {
 		markInconclusive(e, f)
 	}
 }

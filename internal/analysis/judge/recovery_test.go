@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/recovery"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -17,32 +20,32 @@ import (
 
 // newOutageRun returns a run with 20 puts per second, a timeout of 1 s, a fault from 4 s to 6 s, and a recovery phase
 // until 16 s. For each put that is due between 4 s and until, it calls fail to get the put's failed attempts.
-func newOutageRun(until int64, fail func(due int64) []history.Op) (*record, *run.Result) {
+func newOutageRun(until int64, fail func(due int64) []history.Op) (*record.Record, *run.Result) {
 	var ops []history.Op
 	for due := int64(0); due < 16*s; due += 50 * ms {
 		if due >= 4*s && due < until {
 			ops = append(ops, fail(due)...)
 		} else {
-			ops = append(ops, ackedPutOp(due, due+ms))
+			ops = append(ops, judgetest.AckedPutOp(due, due+ms))
 		}
 	}
-	rec := recordEndingAt(16*s, ops...)
-	rec.fsys = fstest.MapFS{}
-	rec.plan.Load.Timeout = time.Second
+	rec := judgetest.RecordEndingAt(16*s, ops...)
+	rec.Fsys = fstest.MapFS{}
+	rec.Plan.Load.Timeout = time.Second
 	return rec, &run.Result{Phases: []run.Phase{
 		phaseBetween("baseline", 0, 4*s), phaseBetween("fault", 4*s, 6*s), phaseBetween("recovery", 6*s, 16*s),
 	}}
 }
 
 func refusedAttempt(due int64) []history.Op {
-	return []history.Op{failedOpAt(history.Put, due, "down")}
+	return []history.Op{judgetest.FailedOpAt(history.Put, due, "down")}
 }
 
-func timedOutAttempt(due int64) []history.Op { return timedOutPutsAt(due) }
+func timedOutAttempt(due int64) []history.Op { return judgetest.TimedOutPutsAt(due) }
 
 // retriedTimedOutAttempt returns a put and its retry, which both time out.
 func retriedTimedOutAttempt(due int64) []history.Op {
-	ops := timedOutPutsAt(due, due+s)
+	ops := judgetest.TimedOutPutsAt(due, due+s)
 	ops[1].ID = history.RetryIDStep
 	ops[1].Due = due
 	return ops
@@ -53,7 +56,7 @@ func summarizeRecovery(r *run.Recovery) string {
 	if r == nil {
 		return ""
 	}
-	text := fmt.Sprintf("%s %s", r.Class, spanText(run.Span{Start: r.Start, End: r.End}))
+	text := fmt.Sprintf("%s %s", r.Class, findings.SpanText(run.Span{Start: r.Start, End: r.End}))
 	if r.BeforeFix != nil {
 		return summarizeRecovery(r.BeforeFix) + ", " + text
 	}
@@ -82,8 +85,8 @@ func TestRecoveryIsJudgedOnlyIfRunHasFaultAndRecoveryPhases(t *testing.T) {
 		rec, res := newOutageRun(6*s, refusedAttempt)
 		res.Phases = tt.phases
 		res.Faults = []run.Fault{{Start: 4 * s}}
-		rec.classifyRecovery(res)
-		assertEqual(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
+		classifyRecovery(rec, res)
+		judgetest.AssertEqual(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
 	}
 }
 
@@ -100,8 +103,8 @@ func TestRecoveryIsJudgedSeparatelyBeforeAndAfterARemedy(t *testing.T) {
 	} {
 		rec, res := newOutageRun(11*s, refusedAttempt)
 		res.Fixes = tt.fixes
-		rec.classifyRecovery(res)
-		assertEqual(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
+		classifyRecovery(rec, res)
+		judgetest.AssertEqual(t, tt.name, summarizeRecovery(res.Recovery), tt.want)
 	}
 }
 
@@ -109,18 +112,18 @@ func TestRecoveryIsJudgedSeparatelyBeforeAndAfterARemedy(t *testing.T) {
 // the time before a fix.
 func TestStoreStillBusyLongAfterTheLoadEndsIndicatesARetryStorm(t *testing.T) {
 	rec, res := newOutageRun(16*s, retriedTimedOutAttempt)
-	rec.history.firstFinalReadAt = 60 * s
-	res.Progress = run.Progress{Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400}
-	rec.classifyRecovery(res)
-	assertEqual(t, "without a fix", summarizeRecovery(res.Recovery), "metastable from 6s to 16s")
-	assertEqual(t, "the hang", res.Progress, run.Progress{
-		Verdict: progressHang, Start: 6 * s, End: 16 * s, Tried: 400,
+	rec.History.FirstFinalReadAt = 60 * s
+	res.Progress = run.Progress{Verdict: findings.Hang, Start: 6 * s, End: 16 * s, Tried: 400}
+	classifyRecovery(rec, res)
+	judgetest.AssertEqual(t, "without a fix", summarizeRecovery(res.Recovery), "metastable from 6s to 16s")
+	judgetest.AssertEqual(t, "the hang", res.Progress, run.Progress{
+		Verdict: findings.Hang, Start: 6 * s, End: 16 * s, Tried: 400,
 		Why: "no write was acknowledged from 6s to 16s: the recovery is metastable: " + res.Recovery.Why,
 	})
 
 	res.Fixes = []run.Fix{{At: 11 * s}}
-	rec.classifyRecovery(res)
-	assertEqual(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
+	classifyRecovery(rec, res)
+	judgetest.AssertEqual(t, "before a fix", summarizeRecovery(res.Recovery.BeforeFix), "unknown from 6s to 11s")
 }
 
 func TestStoreIsClassifiedAsRecoveredUnavailableOrStuckAfterAnOutage(t *testing.T) {
@@ -129,20 +132,20 @@ func TestStoreIsClassifiedAsRecoveredUnavailableOrStuckAfterAnOutage(t *testing.
 		stuck         = "did not recover without load either: it was not serving when the run ended"
 		recovered     = "goodput and backlog were back at the baseline's level within 500ms"
 	)
-	unchanged := func(*record) {}
-	rivals := func(rec *record) {
-		rec.testbed.storeFailure = &run.FailureData{Nodes: []run.FailedNode{
+	unchanged := func(*record.Record) {}
+	rivals := func(rec *record.Record) {
+		rec.Testbed.StoreFailure = &run.FailureData{Nodes: []run.FailedNode{
 			{Node: "n1", State: run.ClaimsLeadership}, {Node: "n2", State: run.ClaimsLeadership},
 		}}
 	}
 	clientCrash := func(due int64) []history.Op {
-		return []history.Op{failedOpAt(history.Put, due, string(history.ClientExited))}
+		return []history.Op{judgetest.FailedOpAt(history.Put, due, string(history.ClientExited))}
 	}
 	for _, tt := range []struct {
 		name      string
 		until     int64
 		fail      func(int64) []history.Op
-		modify    func(*record)
+		modify    func(*record.Record)
 		class     run.RecoveryClass
 		whySuffix string
 	}{
@@ -153,21 +156,21 @@ func TestStoreIsClassifiedAsRecoveredUnavailableOrStuckAfterAnOutage(t *testing.
 		},
 		{
 			"requests time out without a leader", 16 * s, timedOutAttempt,
-			func(rec *record) {
-				rec.testbed.leaders = []leaderEvent{{at: 5 * s}}
-				rec.testbed.numShards = 1
+			func(rec *record.Record) {
+				rec.Testbed.Leaders = []record.LeaderEvent{{At: 5 * s}}
+				rec.Testbed.NumShards = 1
 			},
 			run.Unavailable,
 			servedNothing + " (commonest error: timeout); it had no leader since 5s; lengthen timeline.recovery",
 		},
 		{
 			"an event says that the store failed", 16 * s, refusedAttempt,
-			func(rec *record) { rec.events = append(rec.events, run.Event{T: 20 * s, Type: run.StoreFailed}) },
+			func(rec *record.Record) { rec.Events = append(rec.Events, run.Event{T: 20 * s, Type: run.StoreFailed}) },
 			run.Stuck, stuck,
 		},
 		{
 			"a node failed", 16 * s, refusedAttempt,
-			func(rec *record) { rec.failedNodes = []run.FailedNode{{Node: "n1"}} }, run.Stuck, stuck,
+			func(rec *record.Record) { rec.FailedNodes = []run.FailedNode{{Node: "n1"}} }, run.Stuck, stuck,
 		},
 		{"two leaders serve nothing", 16 * s, refusedAttempt, rivals, run.Stuck, stuck},
 		{
@@ -176,17 +179,17 @@ func TestStoreIsClassifiedAsRecoveredUnavailableOrStuckAfterAnOutage(t *testing.
 		},
 		{
 			"the store fails in another way after serving the clients", 6 * s, refusedAttempt,
-			func(rec *record) { rec.testbed.storeFailure = &run.FailureData{} }, run.Recovered, recovered,
+			func(rec *record.Record) { rec.Testbed.StoreFailure = &run.FailureData{} }, run.Recovered, recovered,
 		},
 		{"the client keeps crashing", 16 * s, clientCrash, unchanged, run.RecoveryUnknown, "the client kept failing"},
 		{
 			"the client crashes once", 6 * s, refusedAttempt,
-			func(rec *record) { rec.measuredOps.Add(&clientCrash(15 * s)[0]) }, run.Recovered, recovered,
+			func(rec *record.Record) { rec.MeasuredOps.Add(&clientCrash(15 * s)[0]) }, run.Recovered, recovered,
 		},
 	} {
 		rec, res := newOutageRun(tt.until, tt.fail)
 		tt.modify(rec)
-		rec.classifyRecovery(res)
+		classifyRecovery(rec, res)
 		if r := res.Recovery; r.Class != tt.class || !strings.HasSuffix(r.Why, tt.whySuffix) {
 			t.Errorf("%s: %s: %s; want %s: …%s", tt.name, r.Class, r.Why, tt.class, tt.whySuffix)
 		}
@@ -202,7 +205,7 @@ func TestShrinkingStoreQueueRulesOutAHang(t *testing.T) {
 	gap := func(verdict, why string) run.Progress {
 		return run.Progress{Verdict: verdict, Why: why, Start: 6 * s, End: 11 * s, Tried: 100}
 	}
-	hang := gap(progressHang, "hang")
+	hang := gap(findings.Hang, "hang")
 	for _, tt := range []struct {
 		name           string
 		until          int64
@@ -211,17 +214,20 @@ func TestShrinkingStoreQueueRulesOutAHang(t *testing.T) {
 	}{
 		{
 			"the queue shrank", 11 * s, shrinking, hang,
-			gap(progressStalled, "no write was acknowledged from 6s to 11s, while a backlog drained"),
+			gap(findings.Stalled, "no write was acknowledged from 6s to 11s, while a backlog drained"),
 		},
 		{"the queue is not known", 11 * s, &fstest.MapFile{}, hang, hang},
 		{"the store did not recover", 16 * s, shrinking, hang, hang},
-		{"the gap was already excused", 11 * s, shrinking, gap(verdictUnknown, "stall"), gap(verdictUnknown, "stall")},
+		{
+			"the gap was already excused", 11 * s, shrinking, gap(findings.Unknown, "stall"),
+			gap(findings.Unknown, "stall"),
+		},
 	} {
 		rec, res := newOutageRun(tt.until, timedOutAttempt)
-		rec.fsys = fstest.MapFS{run.TelemetryFile: tt.telemetry}
+		rec.Fsys = fstest.MapFS{run.TelemetryFile: tt.telemetry}
 		res.Progress = tt.progress
-		rec.classifyRecovery(res)
-		assertEqual(t, tt.name, res.Progress, tt.want)
+		classifyRecovery(rec, res)
+		judgetest.AssertEqual(t, tt.name, res.Progress, tt.want)
 	}
 }
 
@@ -242,43 +248,49 @@ func TestOutageMessageGivesCommonestErrorAndEndTime(t *testing.T) {
 		{
 			"only sent requests of the second half count",
 			ops{
-				failedOpAt(history.Put, 6*s, "early"), failedOpAt(history.Put, 7*s, "early"),
-				unsentPutOp(8*s, 9*s), unsentPutOp(8*s, 9*s), failedOpAt(history.Put, 9*s, "down\nstack"),
+				judgetest.FailedOpAt(history.Put, 6*s, "early"), judgetest.FailedOpAt(history.Put, 7*s, "early"),
+				judgetest.UnsentPutOp(8*s, 9*s), judgetest.UnsentPutOp(8*s, 9*s),
+				judgetest.FailedOpAt(history.Put, 9*s, "down\nstack"),
 			},
 			0, " (commonest error: down)" + lengthen,
 		},
-		{"a request fails afterwards", ops{failedOpAt(history.Put, 11*s, "down")}, 0, lengthen},
-		{"a request succeeds at the end", ops{ackedPutOp(9*s, 10*s), ackedPutOp(9*s, 11*s)}, 0, servedAfter("4s")},
+		{"a request fails afterwards", ops{judgetest.FailedOpAt(history.Put, 11*s, "down")}, 0, lengthen},
+		{
+			"a request succeeds at the end",
+			ops{judgetest.AckedPutOp(9*s, 10*s), judgetest.AckedPutOp(9*s, 11*s)},
+			0,
+			servedAfter("4s"),
+		},
 		{"a final read succeeds", nil, 3 * s, servedAfter("9s")},
 	} {
 		observed := recovery.RunInfo{Start: 6 * s, End: 12 * s, Busy: tt.busy}
-		got := recordEndingAt(12*s, tt.ops...).explainOutage(observed, 10*s)
-		assertEqual(t, tt.name, got, tt.want)
+		got := explainOutage(judgetest.RecordEndingAt(12*s, tt.ops...), observed, 10*s)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
 func TestStoreIsLeaderlessOnlyIfItHadNoLeaderThroughout(t *testing.T) {
-	lost := leaderEvent{at: 2 * s}
+	lost := record.LeaderEvent{At: 2 * s}
 	// The period is from 4 s to 6 s.
 	for _, tt := range []struct {
 		name    string
-		leaders []leaderEvent
+		leaders []record.LeaderEvent
 		shards  int
 		want    bool
 	}{
-		{"lost earlier", []leaderEvent{lost}, 1, true},
-		{"lost at the start", []leaderEvent{{at: 4 * s}}, 1, true},
-		{"lost within the period", []leaderEvent{{at: 5 * s}}, 1, false},
-		{"elected at the end", []leaderEvent{lost, {at: 6 * s, node: "n1"}}, 1, false},
-		{"elected later", []leaderEvent{lost, {at: 7 * s, node: "n1"}}, 1, true},
-		{"one leader", []leaderEvent{{at: 2 * s, node: "n1"}}, 1, false},
-		{"several leaders", []leaderEvent{{at: 2 * s, allLeaders: []string{"n1", "n2"}}}, 1, false},
-		{"no leader since the load started", []leaderEvent{{at: 0}}, 1, false},
-		{"one of several shards", []leaderEvent{lost}, 2, false},
+		{"lost earlier", []record.LeaderEvent{lost}, 1, true},
+		{"lost at the start", []record.LeaderEvent{{At: 4 * s}}, 1, true},
+		{"lost within the period", []record.LeaderEvent{{At: 5 * s}}, 1, false},
+		{"elected at the end", []record.LeaderEvent{lost, {At: 6 * s, Node: "n1"}}, 1, false},
+		{"elected later", []record.LeaderEvent{lost, {At: 7 * s, Node: "n1"}}, 1, true},
+		{"one leader", []record.LeaderEvent{{At: 2 * s, Node: "n1"}}, 1, false},
+		{"several leaders", []record.LeaderEvent{{At: 2 * s, AllLeaders: []string{"n1", "n2"}}}, 1, false},
+		{"no leader since the load started", []record.LeaderEvent{{At: 0}}, 1, false},
+		{"one of several shards", []record.LeaderEvent{lost}, 2, false},
 	} {
-		rec := &record{testbed: testbedEvents{leaders: tt.leaders, numShards: tt.shards}}
-		if since, got := rec.leaderlessSince(run.Span{Start: 4 * s, End: 6 * s}); got != tt.want ||
-			(got && since != tt.leaders[0].at) {
+		rec := &record.Record{Testbed: record.TestbedEvents{Leaders: tt.leaders, NumShards: tt.shards}}
+		if since, got := leaderlessSince(rec, run.Span{Start: 4 * s, End: 6 * s}); got != tt.want ||
+			(got && since != tt.leaders[0].At) {
 			t.Errorf("%s: leaderless = %v since %d, want %v", tt.name, got, since, tt.want)
 		}
 	}
@@ -298,7 +310,7 @@ func TestStartOfTheEarliestFaultLoadChangeOrActionIsFound(t *testing.T) {
 			Faults: []run.Fault{{Start: tt.fault}}, LoadEntries: []run.LoadEntry{{Start: tt.load}},
 			Actions: []run.Action{{Start: tt.action}},
 		}
-		assertEqual(t, tt.name, firstTimelineEntryStart(res, 6), tt.want)
+		judgetest.AssertEqual(t, tt.name, firstTimelineEntryStart(res, 6), tt.want)
 	}
 }
 
@@ -316,17 +328,17 @@ func TestLostStoreCapacityAfterAFaultIsInconclusiveIfHostBecameBusy(t *testing.T
 		{"the host became much busier", run.SustainedByLostCapacity, 0.25, 0.5, true},
 		{"retries sustain the overload", run.SustainedByRetries, 0, 0.5, false},
 	} {
-		rec := recordEndingAt(12 * s)
-		rec.testbed.hostPhases = hostPhaseWithIntervals("",
-			contendedCPUInterval(0, 4*s, tt.before, 0), contendedCPUInterval(8*s, 12*s, tt.now, 0))
+		rec := judgetest.RecordEndingAt(12 * s)
+		rec.Testbed.HostPhases = judgetest.HostPhaseWithIntervals("",
+			judgetest.ContendedCPUInterval(0, 4*s, tt.before, 0), judgetest.ContendedCPUInterval(8*s, 12*s, tt.now, 0))
 		r := run.Recovery{Class: run.Metastable, SustainedBy: tt.sustainedBy, Why: "slow", Start: 4 * s, End: 12 * s}
 		want := r
 		if tt.excused {
 			want.Class = run.RecoveryUnknown
 			want.SustainedBy = ""
-			want.Why = "slow; but " + rec.interference().Describe(run.Span{Start: 8 * s, End: 12 * s})
+			want.Why = "slow; but " + rec.Interference().Describe(run.Span{Start: 8 * s, End: 12 * s})
 		}
-		assertEqual(t, tt.name, *rec.markUnknownIfHostBusy(r, phaseBetween("baseline", 0, 4*s)), want)
+		judgetest.AssertEqual(t, tt.name, *markUnknownIfHostBusy(rec, r, phaseBetween("baseline", 0, 4*s)), want)
 	}
 }
 
@@ -348,35 +360,35 @@ func TestWriteOutageIsNotAHangIfStoreWasDrainingOrARemedyEndedIt(t *testing.T) {
 		return run.Recovery{Class: after, Start: at, End: 16 * s, BeforeFix: &before}
 	}
 	fixed := func(before run.Recovery) run.Recovery { return fixedAt(12*s, before, run.Recovered) }
-	expecting := func(class run.RecoveryClass) []expectation {
+	expecting := func(class run.RecoveryClass) []record.Expectation {
 		claim := expect.RecoveryClaim{Class: class}
-		return []expectation{{Expression: expect.Expression{Kind: expect.Recovery, RecoveryClaim: claim}}}
+		return []record.Expectation{{Expression: expect.Expression{Kind: expect.Recovery, RecoveryClaim: claim}}}
 	}
 	progress := func(verdict, why string) run.Progress {
 		return run.Progress{Verdict: verdict, Why: why, Start: 6 * s, End: 12 * s, Tried: 5}
 	}
-	hang := progress(progressHang, "hang")
-	unknown := progress(verdictUnknown, "excused")
-	stalled := progress(progressStalled, "stalled")
+	hang := progress(findings.Hang, "hang")
+	unknown := progress(findings.Unknown, "excused")
+	stalled := progress(findings.Stalled, "stalled")
 	halfTimedOut := hang
 	halfTimedOut.Tried = 6
-	tooLittle := progress(verdictUnknown, gap+"details")
+	tooLittle := progress(findings.Unknown, gap+"details")
 	tooLittle.Reason = run.TooLittleData
-	stalledAs := func(class string) run.Progress { return progress(progressStalled, gap+"the recovery is "+class) }
+	stalledAs := func(class string) run.Progress { return progress(findings.Stalled, gap+"the recovery is "+class) }
 	for _, tt := range []struct {
 		name           string
 		recovery       run.Recovery
-		expectations   []expectation
+		expectations   []record.Expectation
 		progress, want run.Progress
 	}{
 		{"recovered", classified(run.Recovered), nil, hang, hang},
 		{"recovered after the gap without a fix", run.Recovery{Class: run.Recovered, Start: 8 * s}, nil, hang, hang},
 		{"unknown", classified(run.RecoveryUnknown), nil, hang, hang},
-		{"overloaded", classified(run.Overloaded), nil, hang, progress(progressHang, "hang; details")},
-		{"unavailable", classified(run.Unavailable), nil, hang, progress(progressHang, "hang; details")},
+		{"overloaded", classified(run.Overloaded), nil, hang, progress(findings.Hang, "hang; details")},
+		{"unavailable", classified(run.Unavailable), nil, hang, progress(findings.Hang, "hang; details")},
 		{
 			"unavailable although metastability is expected", classified(run.Unavailable), expecting(run.Metastable),
-			hang, progress(progressHang, "hang; details"),
+			hang, progress(findings.Hang, "hang; details"),
 		},
 		{"unavailable without a hang", classified(run.Unavailable), nil, stalled, stalled},
 
@@ -384,7 +396,7 @@ func TestWriteOutageIsNotAHangIfStoreWasDrainingOrARemedyEndedIt(t *testing.T) {
 		{"only half of the writes timed out", abandoned, nil, halfTimedOut, halfTimedOut},
 		{"the gap ended before the recovery phase did", abandonedLonger, nil, hang, hang},
 		{"timed-out requests without a hang", abandoned, nil, stalled, stalled},
-		{"timed-out requests until a fix", fixed(abandoned), nil, hang, progress(progressStalled, gap+"details")},
+		{"timed-out requests until a fix", fixed(abandoned), nil, hang, progress(findings.Stalled, gap+"details")},
 
 		{"draining", draining, nil, hang, stalledAs("draining")},
 		{"draining during an excused gap", draining, nil, unknown, stalledAs("draining")},
@@ -392,7 +404,7 @@ func TestWriteOutageIsNotAHangIfStoreWasDrainingOrARemedyEndedIt(t *testing.T) {
 		{"draining only after the gap", drainingLater, nil, hang, hang},
 
 		{"metastable", metastable, nil, hang, hang},
-		{"a retry storm", storm, nil, hang, progress(progressHang, gap+"the recovery is metastable: details")},
+		{"a retry storm", storm, nil, hang, progress(findings.Hang, gap+"the recovery is metastable: details")},
 		{"a retry storm during an excused gap", storm, nil, unknown, unknown},
 		{"metastable as expected", metastable, expecting(run.Metastable), hang, stalledAs("metastable")},
 		{"another class is expected", metastable, expecting(run.Recovered), hang, hang},
@@ -403,11 +415,11 @@ func TestWriteOutageIsNotAHangIfStoreWasDrainingOrARemedyEndedIt(t *testing.T) {
 		{"the fix did not help", fixedAt(12*s, metastable, run.Stuck), nil, hang, hang},
 		{"the gap began with the fix", fixedAt(6*s, metastable, run.Recovered), nil, hang, hang},
 	} {
-		rec := recordEndingAt(16*s, timedOutPutsAt(6*s, 7*s, 8*s)...)
-		rec.expectations = tt.expectations
+		rec := judgetest.RecordEndingAt(16*s, judgetest.TimedOutPutsAt(6*s, 7*s, 8*s)...)
+		rec.Expectations = tt.expectations
 		res := &run.Result{Progress: tt.progress, Recovery: &tt.recovery}
-		rec.reclassifyHang(res)
-		assertEqual(t, tt.name, res.Progress, tt.want)
+		reclassifyHang(rec, res)
+		judgetest.AssertEqual(t, tt.name, res.Progress, tt.want)
 	}
 }
 
@@ -455,17 +467,17 @@ func TestRecoversIsNotMetWhileOneHTTPRequestKeepsFailing(t *testing.T) {
 		class          run.RecoveryClass
 		want           run.Verdict
 	}{
-		{"recovers", verdictOK, run.Recovered, run.Pass},
-		{"recovers", progressStalled, run.Recovered, run.Inconclusive},
-		{"recovers", progressStalled, run.Metastable, run.Fail},
-		{"recovery is metastable", progressStalled, run.Metastable, run.Pass},
+		{"recovers", findings.OK, run.Recovered, run.Pass},
+		{"recovers", findings.Stalled, run.Recovered, run.Inconclusive},
+		{"recovers", findings.Stalled, run.Metastable, run.Fail},
+		{"recovery is metastable", findings.Stalled, run.Metastable, run.Pass},
 	} {
-		j := newSmallJudgement(newSmallRecord(t))
-		j.rec.plan.Load.Kind = plan.HTTPKind
-		j.rec.plan.Load.HTTP = &plan.HTTPLoad{}
+		j := newSmallJudgement(judgetest.NewSmallRecord(t))
+		j.rec.Plan.Load.Kind = plan.HTTPKind
+		j.rec.Plan.Load.HTTP = &plan.HTTPLoad{}
 		j.res.Progress.Verdict = tt.progress
 		j.res.Recovery = &run.Recovery{Class: tt.class}
 		e, _ := j.evaluate(parsedExpectationOf(t, tt.text))
-		assertEqual(t, tt.text+", "+tt.progress, e.Verdict, tt.want)
+		judgetest.AssertEqual(t, tt.text+", "+tt.progress, e.Verdict, tt.want)
 	}
 }

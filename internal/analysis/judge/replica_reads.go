@@ -4,53 +4,56 @@ import (
 	"cmp"
 	"fmt"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/nodemetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
 
 // addReplicaReads adds to res what the untimed reads of each replica have shown.
-func (rec *record) addReplicaReads(res *run.Result) {
-	reads := rec.testbed.replicaReads
+func addReplicaReads(rec *record.Record, res *run.Result) {
+	reads := rec.Testbed.ReplicaReads
 	if reads == nil {
 		return
 	}
 
-	hasStateHashes := rec.testbed.checklist.NodesOf(run.CheckStateHash) != nil // These cover more than the reads do.
-	if !hasStateHashes && res.Replicas.Verdict == verdictUnknown && rec.testbed.storeFailure == nil {
-		res.Replicas = rec.compareReadData(reads)
+	hasStateHashes := rec.Testbed.Checklist.NodesOf(run.CheckStateHash) != nil // These cover more than the reads do.
+	if !hasStateHashes && res.Replicas.Verdict == findings.Unknown && rec.Testbed.StoreFailure == nil {
+		res.Replicas = compareReadData(rec, reads)
 	}
-	if !reads.InHistory && res.Consistency.Verdict == verdictOK {
-		res.Consistency.FollowerReads = rec.countFollowerReads(reads)
+	if !reads.InHistory && res.Consistency.Verdict == findings.OK {
+		res.Consistency.FollowerReads = countFollowerReads(rec, reads)
 	}
 }
 
 // compareReadData returns whether the replicas that had caught up returned the same data.
-func (rec *record) compareReadData(reads *run.ReplicaReadsData) run.Replicas {
-	out := run.Replicas{Verdict: verdictUnknown, States: []run.Replica{}}
+func compareReadData(rec *record.Record, reads *run.ReplicaReadsData) run.Replicas {
+	out := run.Replicas{Verdict: findings.Unknown, States: []run.Replica{}}
 	mostKeys := 0
 	for _, r := range reads.Replicas {
 		mostKeys = max(mostKeys, r.ComparedKeys)
 		if r.ComparedKeys > 0 {
 			out.ComparedKeys = min(cmp.Or(out.ComparedKeys, r.ComparedKeys), r.ComparedKeys)
-		} else if rec.catchUpOf(r.Node).Outcome == run.ReplicaCaughtUp {
+		} else if nodemetrics.CatchUpOf(rec, r.Node).Outcome == run.ReplicaCaughtUp {
 			out.NotCompared = append(out.NotCompared, r.Node)
 		}
 	}
 
 	out.Why = describeUnreadReplica(reads)
 	if reads.DifferingKeys > 0 && !reads.StillConverging {
-		out.Verdict = replicasDiverged
+		out.Verdict = findings.Diverged
 		out.Why = fmt.Sprintf("replicas differ on %d of %s, %s after their positions had caught up: %s",
 			reads.DifferingKeys, quantity.Plural(mostKeys, "key"), quantity.Time(reads.Waited), reads.Example)
 	} else if out.Why == "" && out.ComparedKeys > 0 {
-		out.Verdict = verdictOK
+		out.Verdict = findings.OK
 	}
 	return out
 }
 
 // countFollowerReads returns nil if no follower answered a read.
-func (rec *record) countFollowerReads(reads *run.ReplicaReadsData) *run.FollowerReads {
+func countFollowerReads(rec *record.Record, reads *run.ReplicaReadsData) *run.FollowerReads {
 	var out run.FollowerReads
 	for _, r := range reads.Replicas {
 		out.Answered += r.Answered
@@ -60,20 +63,20 @@ func (rec *record) countFollowerReads(reads *run.ReplicaReadsData) *run.Follower
 		return nil
 	}
 
-	if load := rec.plan.Load; !load.IsSpread() {
+	if load := rec.Plan.Load; !load.IsSpread() {
 		routings := map[string]string{selector.Leader: "the leader", "nearest": "the nearest node"}
 		out.Through = cmp.Or(routings[load.Endpoints], load.Endpoints)
 	}
 	if out.Stale > 0 {
-		out.Remedy = rec.howToFailStaleReads()
+		out.Remedy = howToFailStaleReads(rec)
 	}
 	return &out
 }
 
-func (rec *record) howToFailStaleReads() string {
+func howToFailStaleReads(rec *record.Record) string {
 	const declare = "set target.guarantees.consistency: linearizable"
-	load := rec.plan.Load
-	isBuiltIn := rec.plan.Target.Program == nil
+	load := rec.Plan.Load
+	isBuiltIn := rec.Plan.Target.Program == nil
 
 	switch {
 	case load.LimitsGuarantee:

@@ -3,6 +3,9 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -37,24 +40,27 @@ func TestResourceLimitIsReportedWithItsLatestVerificationResult(t *testing.T) {
 	measured := func(kind, node string, bit run.Bit) run.Event {
 		return run.Event{Type: run.ResourceMeasured, Kind: kind, Nodes: []string{node}, Bit: bit, Text: "details"}
 	}
-	rec := &record{events: []run.Event{
+	rec := &record.Record{Events: []run.Event{
 		measured("cpu", "n1", run.EffectAbsent), measured("cpu", "n2", ""), measured("memory", "n1", run.EffectAbsent),
 		measured("cpu", "n1", run.EffectVerified),
 	}}
-	assertEqual(t, "resources", rec.resourceResults(), []run.Resource{
+	judgetest.AssertEqual(t, "resources", resourceResults(rec), []run.Resource{
 		{Name: "cpu", Nodes: []string{"n1"}, Verified: run.EffectVerified, Why: "details"},
 		{Name: "cpu", Nodes: []string{"n2"}, Verified: run.EffectUnmeasured, Why: "details"},
 		{Name: "memory", Nodes: []string{"n1"}, Verified: run.EffectAbsent, Why: "details"},
 	})
-	assertEqual(t, "finding", rec.findUnverifiedResource(),
-		finding{run.ResourceUnverified, "resource cpu of n2 was not verified: details"})
+	judgetest.AssertEqual(t, "finding", findUnverifiedResource(rec),
+		findings.Finding{Reason: run.ResourceUnverified, Why: "resource cpu of n2 was not verified: details"})
 }
 
 func TestUnmeasuredLinkDelayIsReported(t *testing.T) {
-	rec := &record{}
-	rec.plan.Network.Topology = &plan.Topology{}
-	assertEqual(t, "a topology without delays", rec.findUnverifiedResource(), finding{})
-	rec.plan.Network.Topology.Delays = []plan.LinkDelay{{Between: []string{"all"}}}
-	assertEqual(t, "a delay", rec.findUnverifiedResource(),
-		finding{run.ResourceUnverified, "the scenario's resources and link delays were never measured"})
+	rec := &record.Record{}
+	rec.Plan.Network.Topology = &plan.Topology{}
+	judgetest.AssertEqual(t, "a topology without delays", findUnverifiedResource(rec), findings.Finding{})
+	rec.Plan.Network.Topology.Delays = []plan.LinkDelay{{Between: []string{"all"}}}
+	judgetest.AssertEqual(t, "a delay", findUnverifiedResource(rec),
+		findings.Finding{
+			Reason: run.ResourceUnverified,
+			Why:    "the scenario's resources and link delays were never measured",
+		})
 }

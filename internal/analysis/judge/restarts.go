@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -21,9 +23,9 @@ func isPolicyRestart(e run.Event) bool {
 }
 
 // countRestarts adds the number of restarts by a restart policy to the result, with a warning for each node.
-func (rec *record) countRestarts(res *run.Result) {
+func countRestarts(rec *record.Record, res *run.Result) {
 	counts := map[string]int{}
-	for _, e := range rec.events {
+	for _, e := range rec.Events {
 		if isPolicyRestart(e) {
 			counts[e.Node]++
 			res.Restarts++
@@ -40,18 +42,18 @@ func (rec *record) countRestarts(res *run.Result) {
 
 // restartedAfterOOMKill reports whether the exit that followed an OOM kill was expected, and a restart policy restarted
 // the node.
-func (rec *record) restartedAfterOOMKill(kill run.Event) bool {
-	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
-		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < lateEffectNanos && isPolicyRestart(e) &&
-			!isUnexpectedExit(e)
+func restartedAfterOOMKill(rec *record.Record, kill run.Event) bool {
+	return slices.ContainsFunc(rec.Events, func(e run.Event) bool {
+		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < record.LateEffectNanos && isPolicyRestart(e) &&
+			!record.IsUnexpectedExit(e)
 	})
 }
 
 // restartHint suggests target.restart if a node without a restart policy exited during a disk or memory fault.
 func (j *judgement) restartHint(e run.Event) string {
-	t := j.rec.plan.Target
+	t := j.rec.Plan.Target
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
-		wasActive := f.Start-faultTimeSlackNanos <= e.T && e.T <= f.End+lateEffectNanos
+		wasActive := f.Start-record.FaultTimeSlackNanos <= e.T && e.T <= f.End+record.LateEffectNanos
 		return wasActive && slices.Contains(f.Site().Nodes, e.Node) && mayCrashWithoutRestart(f)
 	})
 	if i < 0 || t.Restart != nil || isPolicyRestart(e) {
@@ -64,15 +66,16 @@ func (j *judgement) restartHint(e run.Event) string {
 // mayCrashWithoutRestart reports whether a fault may make a process exit, and does not start it again.
 func mayCrashWithoutRestart(f run.Fault) bool {
 	subsystem := plan.SubsystemOf(f.Kind)
-	return (subsystem == plan.SubsystemDisk || subsystem == plan.SubsystemMemory) && !effectsOf(f).Any(plan.EndsProcess)
+	return (subsystem == plan.SubsystemDisk || subsystem == plan.SubsystemMemory) &&
+		!record.EffectsOf(f).Any(plan.EndsProcess)
 }
 
 // findNodesLeftDown returns a reason not to blame a store that did not recover, if the policy "restart: never" left
 // so many nodes down that the store may have lost its quorum or a whole shard.
-func (rec *record) findNodesLeftDown() finding {
-	t := rec.plan.Target
+func findNodesLeftDown(rec *record.Record) findings.Finding {
+	t := rec.Plan.Target
 	var down []string
-	for _, e := range rec.events {
+	for _, e := range rec.Events {
 		if e.Type == run.MemberChanged && e.Kind == run.MemberDown && !slices.Contains(down, e.Node) {
 			down = append(down, e.Node)
 		}
@@ -86,8 +89,11 @@ func (rec *record) findNodesLeftDown() finding {
 		tolerated = 0
 	}
 	if len(down) <= max(tolerated, 0) {
-		return finding{}
+		return findings.Finding{}
 	}
-	return finding{run.TooLittleData, fmt.Sprintf("restart: never left %s down, which the other nodes may depend on",
-		strings.Join(down, ", "))}
+	return findings.Finding{
+		Reason: run.TooLittleData,
+		Why: fmt.Sprintf("restart: never left %s down, which the other nodes may depend on",
+			strings.Join(down, ", ")),
+	}
 }

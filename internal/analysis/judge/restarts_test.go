@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -35,13 +38,13 @@ func TestStoreIsNotBlamedForAPlannedLossOfQuorum(t *testing.T) {
 		{plan.Target{Kind: "redis", Nodes: 3, Config: sharded}, 1, true},
 		{plan.Target{Kind: "exec", Nodes: 3, Program: new(plan.Program)}, 0, false},
 	} {
-		rec := &record{plan: plan.Plan{Target: tt.target}}
+		rec := &record.Record{Plan: plan.Plan{Target: tt.target}}
 		for i := range tt.down {
-			rec.events = append(rec.events,
+			rec.Events = append(rec.Events,
 				run.Event{Type: run.MemberChanged, Kind: run.MemberDown, Node: fmt.Sprint(i)})
 		}
-		if got := rec.findNodesLeftDown(); (got.why != "") != tt.excused {
-			t.Errorf("%d down of %+v: %q, want excused = %v", tt.down, tt.target, got.why, tt.excused)
+		if got := findNodesLeftDown(rec); (got.Why != "") != tt.excused {
+			t.Errorf("%d down of %+v: %q, want excused = %v", tt.down, tt.target, got.Why, tt.excused)
 		}
 	}
 }
@@ -70,15 +73,15 @@ func TestRestartPolicyIsSuggestedForExitUnderDiskOrMemoryFault(t *testing.T) {
 		{name: "the scenario has a policy", fault: full, policy: new(plan.Restart)},
 		{name: "the node was restarted", fault: full, restarted: true},
 	} {
-		j := &judgement{rec: &record{}, res: &run.Result{Faults: []run.Fault{tt.fault}}}
-		j.rec.plan.Target.Restart = tt.policy
+		j := &judgement{rec: &record.Record{}, res: &run.Result{Faults: []run.Fault{tt.fault}}}
+		j.rec.Plan.Target.Restart = tt.policy
 		data := run.Pack(run.ExitData{Restarted: tt.restarted})
 		exit := run.Event{T: 5 * s, Type: run.NodeExited, Node: "n1", Data: data}
 		want := ""
 		if tt.suggested {
 			want = "; if a supervisor would restart it under disk.full, write target.restart: on-failure"
 		}
-		assertEqual(t, tt.name, j.restartHint(exit), want)
+		judgetest.AssertEqual(t, tt.name, j.restartHint(exit), want)
 	}
 }
 
@@ -86,12 +89,12 @@ func TestRestartsDuringLoadAreCountedForEachNode(t *testing.T) {
 	exit := func(node string, at int64, restarted bool) run.Event {
 		return run.Event{T: at, Type: run.NodeExited, Node: node, Data: run.Pack(run.ExitData{Restarted: restarted})}
 	}
-	rec := &record{events: []run.Event{
+	rec := &record.Record{Events: []run.Event{
 		exit("n3", 0, true), exit("n2", s, true), exit("n1", 2*s, true), exit("n2", 3*s, true), exit("n3", 4*s, false),
 	}}
 	var got run.Result
-	rec.countRestarts(&got)
-	assertEqual(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
+	countRestarts(rec, &got)
+	judgetest.AssertEqual(t, "result", got, run.Result{Restarts: 3, Warnings: []string{
 		"n1 exited once, and its restart policy started it again",
 		"n2 exited 2 times, and its restart policy started it again",
 	}})
@@ -105,22 +108,25 @@ func TestStoreWithFailoverMustSurviveOneNodeDown(t *testing.T) {
 		{Type: run.MemberChanged, Kind: run.MemberRemoved, Node: "n2"},
 		{Type: run.NodeExited, Kind: run.MemberDown, Node: "n3"},
 	}
-	excuse := finding{run.TooLittleData, "restart: never left n1 down, which the other nodes may depend on"}
+	excuse := findings.Finding{
+		Reason: run.TooLittleData,
+		Why:    "restart: never left n1 down, which the other nodes may depend on",
+	}
 	for _, tt := range []struct {
 		name   string
 		target plan.Target
-		want   finding
+		want   findings.Finding
 	}{
-		{"a quorum of three", plan.Target{Kind: "etcd", Nodes: 3}, finding{}},
+		{"a quorum of three", plan.Target{Kind: "etcd", Nodes: 3}, findings.Finding{}},
 		{
 			"all shards on each node",
 			plan.Target{Kind: "kvserver", Nodes: 3, Config: map[string]string{"shards": "3"}},
-			finding{},
+			findings.Finding{},
 		},
 		{"an unknown program", plan.Target{Kind: "exec", Nodes: 3, Program: new(plan.Program)}, excuse},
 		{"groups of programs", plan.Target{Kind: "exec", Nodes: 3, Groups: []plan.Group{{Count: 3}}}, excuse},
 	} {
-		rec := &record{plan: plan.Plan{Target: tt.target}, events: events}
-		assertEqual(t, tt.name, rec.findNodesLeftDown(), tt.want)
+		rec := &record.Record{Plan: plan.Plan{Target: tt.target}, Events: events}
+		judgetest.AssertEqual(t, tt.name, findNodesLeftDown(rec), tt.want)
 	}
 }

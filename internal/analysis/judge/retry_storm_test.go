@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -31,7 +32,7 @@ func newRetryRun(rate int64, callsPerRequest float64) *retryRun {
 
 func requestsFor2s(name history.Kind, outcome history.Outcome, from, rate int64) (ops []history.Op) {
 	for at := from; at < from+2*s; at += s / rate {
-		ops = append(ops, onTimeOp(name, outcome, at, at+ms))
+		ops = append(ops, judgetest.OnTimeOp(name, outcome, at, at+ms))
 	}
 	return ops
 }
@@ -61,10 +62,11 @@ func (r *retryRun) judgement(t *testing.T) *judgement {
 		}
 	}
 
-	j := newSmallJudgement(newSmallRecord(t, slices.Concat(r.before, r.during)...))
-	j.rec.fsys = telemetryOf(t, samples...)
-	j.rec.plan.Load.Tool = r.tool
-	j.rec.testbed.hostPhases = hostPhaseWithIntervals("fault", contendedCPUInterval(2*s, 4*s, 0, r.stolenCPU))
+	j := newSmallJudgement(judgetest.NewSmallRecord(t, slices.Concat(r.before, r.during)...))
+	j.rec.Fsys = judgetest.TelemetryOf(t, samples...)
+	j.rec.Plan.Load.Tool = r.tool
+	j.rec.Testbed.HostPhases = judgetest.HostPhaseWithIntervals("fault",
+		judgetest.ContendedCPUInterval(2*s, 4*s, 0, r.stolenCPU))
 	j.res.Faults = r.faults
 	return j
 }
@@ -199,24 +201,6 @@ func TestRetryVerdictDescribesTheFaultWithTheMostRetries(t *testing.T) {
 	r := newRetryRun(50, 60)
 	r.faults = append(r.faults, errorFaultFor2s("f2", 6*s, 6100, 7000))
 	e, _ := r.judgement(t).evaluate(parsedExpectationOf(t, "no retry storm"))
-	assertEqual(t, "why", e.Why, "during f2 http.error, the calls went from 50/s to 3500/s")
-	assertEqual(t, "calls per request without requests", e.Observed, nil)
-}
-
-func TestCounterRateSkipsAResetAndUnsampledTime(t *testing.T) {
-	rate := counterRate{period: run.Span{End: 100}}
-	sink := newCounterSink([]*counterRate{&rate})
-	for i, v := range []float64{500, 530, 0, 0} {
-		sink(int64(10+10*i), v)
-	}
-	assertEqual(t, "mean", rate.mean(), 1.5)
-}
-
-func TestFaultOfLessThanASecondShowsNoTrendInCPUUse(t *testing.T) {
-	for length, want := range map[int64]bool{s: true, s - 2: false} {
-		r := newNodeCPURates(0, run.Span{End: length})
-		r.onset.add(run.Span{End: s}, 1e9)
-		r.secondHalf.add(run.Span{End: s}, 1e9)
-		assertEqual(t, "peaked at once", r.use().peakedAtOnce, want)
-	}
+	judgetest.AssertEqual(t, "why", e.Why, "during f2 http.error, the calls went from 50/s to 3500/s")
+	judgetest.AssertEqual(t, "calls per request without requests", e.Observed, nil)
 }

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -41,17 +44,32 @@ func TestStallFailsBugSearchRunOnlyIfItExceedsTimeLimits(t *testing.T) {
 		progress           string
 		want               run.Reason
 	}{
-		{"a hang", short, long, nil, progressHang, run.Hang},
-		{"a hang within the recovery timeout", long, long, nil, progressStalled, run.Undecided},
-		{"a short hang hides no crash", long, long, []run.Event{node2ExitEvent(15500*ms, false)}, progressStalled, run.NodeEnded},
-		{"a hang on a busy host", short, long, []run.Event{busyHost}, verdictUnknown, run.HostBusy},
-		{"a slow restart", short, long, []run.Event{down, started(9 * s), ready}, progressStalled, run.Undecided},
-		{"a restart beyond the limit", short, short, []run.Event{down, started(9 * s), ready}, progressStalled, run.NotRecovered},
-		{"the plan left the node down", short, short, []run.Event{down, started(14 * s), ready}, progressStalled, run.Undecided},
+		{"a hang", short, long, nil, findings.Hang, run.Hang},
+		{"a hang within the recovery timeout", long, long, nil, findings.Stalled, run.Undecided},
+		{
+			"a short hang hides no crash", long, long,
+			[]run.Event{node2ExitEvent(15500*ms, false)},
+			findings.Stalled,
+			run.NodeEnded,
+		},
+		{"a hang on a busy host", short, long, []run.Event{busyHost}, findings.Unknown, run.HostBusy},
+		{"a slow restart", short, long, []run.Event{down, started(9 * s), ready}, findings.Stalled, run.Undecided},
+		{
+			"a restart beyond the limit", short, short,
+			[]run.Event{down, started(9 * s), ready},
+			findings.Stalled,
+			run.NotRecovered,
+		},
+		{
+			"the plan left the node down", short, short,
+			[]run.Event{down, started(14 * s), ready},
+			findings.Stalled,
+			run.Undecided,
+		},
 		{
 			"a later plan restarts the node", short, short,
 			[]run.Event{down, laterTrial, started(14 * s), ready},
-			progressStalled, run.NotRecovered,
+			findings.Stalled, run.NotRecovered,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -99,7 +117,7 @@ func TestStalledProxyIsNotBlamedOnTheStore(t *testing.T) {
 			res := mustJudge(t, st.files(t))
 			namesProxy := strings.Contains(res.Why, "but brownout's proxy stalled for 6s")
 			if st.plan.Search != nil && namesProxy {
-				assertEqual(t, "reason of the progress check", res.Progress.Reason, run.TestbedLate)
+				judgetest.AssertEqual(t, "reason of the progress check", res.Progress.Reason, run.TestbedLate)
 			}
 			if res.Reason != tt.want || namesProxy != (tt.want == run.TestbedLate) {
 				t.Errorf("reason = %s (%s), want %s", res.Reason, res.Why, tt.want)
@@ -180,7 +198,7 @@ func TestInjectedDiskErrorExplainsOnlyTheExitOfTheProcessItHit(t *testing.T) {
 			false,
 		},
 	} {
-		assertEqual(t, tt.name, exitedDuringDiskError(tt.events, node2ExitEvent(6*s, false)), tt.want)
+		judgetest.AssertEqual(t, tt.name, record.ExitedDuringDiskError(tt.events, node2ExitEvent(6*s, false)), tt.want)
 	}
 }
 
@@ -191,29 +209,32 @@ func TestBugSearchToleratesShortHangs(t *testing.T) {
 		return run.Progress{Verdict: verdict, Start: 10 * s, End: end, Why: "gap"}
 	}
 	unknown := func(end int64, lost string) run.Progress {
-		return run.Progress{Verdict: verdictUnknown, Reason: run.HostBusy, Start: 10 * s, End: end, Why: busy + lost}
+		return run.Progress{Verdict: findings.Unknown, Reason: run.HostBusy, Start: 10 * s, End: end, Why: busy + lost}
 	}
-	short := gap(progressStalled, 15*s)
+	short := gap(findings.Stalled, 15*s)
 	short.Why = "no write was acknowledged from 10s to 15s"
 	for _, tt := range []struct {
 		name          string
 		otherPrograms float64
 		in, want      run.Progress
 	}{
-		{"a hang as long as the recovery timeout", 0, gap(progressHang, 16*s), gap(progressHang, 16*s)},
-		{"a shorter hang", 0, gap(progressHang, 15*s), short},
-		{"a short gap that is no hang", 0, gap(verdictOK, 11*s), gap(verdictOK, 11*s)},
-		{"a hang with the CPU use at its limit", 0.75, gap(progressHang, 16*s), gap(progressHang, 16*s)},
-		{"a hang on a busy host", 0.9, gap(progressHang, 16*s), unknown(16*s, "3.6s of 6s)")},
-		{"the longest allowed stall on a busy host", 0.9, gap(progressStalled, 20*s), gap(progressStalled, 20*s)},
-		{"a longer stall on a busy host", 0.9, gap(progressStalled, 21*s), unknown(21*s, "6.6s of 11s)")},
+		{"a hang as long as the recovery timeout", 0, gap(findings.Hang, 16*s), gap(findings.Hang, 16*s)},
+		{"a shorter hang", 0, gap(findings.Hang, 15*s), short},
+		{"a short gap that is no hang", 0, gap(findings.OK, 11*s), gap(findings.OK, 11*s)},
+		{"a hang with the CPU use at its limit", 0.75, gap(findings.Hang, 16*s), gap(findings.Hang, 16*s)},
+		{"a hang on a busy host", 0.9, gap(findings.Hang, 16*s), unknown(16*s, "3.6s of 6s)")},
+		{"the longest allowed stall on a busy host", 0.9, gap(findings.Stalled, 20*s), gap(findings.Stalled, 20*s)},
+		{"a longer stall on a busy host", 0.9, gap(findings.Stalled, 21*s), unknown(21*s, "6.6s of 11s)")},
 	} {
-		rec := newSmallRecord(t)
-		rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
+		rec := judgetest.NewSmallRecord(t)
+		rec.Plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
 		part := run.HostCPUInterval{Span: run.Span{End: 30 * s}, ForeignCPU: tt.otherPrograms}
-		rec.testbed.hostPhases = []hostPhaseData{{"recovery", run.HostData{CPUIntervals: []run.HostCPUInterval{part}}}}
-		rec.applySearchLimits(&tt.in)
-		assertEqual(t, tt.name, tt.in, tt.want)
+		rec.Testbed.HostPhases = []record.HostPhaseData{{
+			Phase:    "recovery",
+			HostData: run.HostData{CPUIntervals: []run.HostCPUInterval{part}},
+		}}
+		applySearchLimits(rec, &tt.in)
+		judgetest.AssertEqual(t, tt.name, tt.in, tt.want)
 	}
 }
 
@@ -232,8 +253,8 @@ func TestWriteOutageInBugSearchExcludesTimeBeforeTheNodeIsRestarted(t *testing.T
 		{"a trial that begins at the hang threshold", []run.Event{trial(15 * s), start(17 * s)}, 7 * s},
 		{"a trial that begins later", []run.Event{trial(15*s + 1), start(17 * s)}, 0},
 	} {
-		got := (&record{events: tt.events}).timeUntilLastNodeStart(run.Progress{Start: 10 * s, End: 20 * s})
-		assertEqual(t, tt.name, got, tt.want)
+		got := timeUntilLastNodeStart(&record.Record{Events: tt.events}, run.Progress{Start: 10 * s, End: 20 * s})
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -244,19 +265,29 @@ func TestLongStallFailsABugSearch(t *testing.T) {
 		name, progress string
 		load           plan.Load
 		verdict        run.Verdict
-		want           finding
+		want           findings.Finding
 	}{
-		{"a key-value load", progressStalled, plan.Load{}, run.Fail, finding{run.NotRecovered, why}},
-		{"a load tool", progressStalled, plan.Load{Tool: &plan.Tool{}}, run.Inconclusive, finding{run.TooLittleData, why}},
-		{"an HTTP load", progressStalled, plan.Load{Kind: plan.HTTPKind}, run.Pass, finding{}},
-		{"a gap that is no stall", verdictOK, plan.Load{}, run.Pass, finding{}},
+		{
+			"a key-value load", findings.Stalled,
+			plan.Load{},
+			run.Fail,
+			findings.Finding{Reason: run.NotRecovered, Why: why},
+		},
+		{
+			"a load tool", findings.Stalled,
+			plan.Load{Tool: &plan.Tool{}},
+			run.Inconclusive,
+			findings.Finding{Reason: run.TooLittleData, Why: why},
+		},
+		{"an HTTP load", findings.Stalled, plan.Load{Kind: plan.HTTPKind}, run.Pass, findings.Finding{}},
+		{"a gap that is no stall", findings.OK, plan.Load{}, run.Pass, findings.Finding{}},
 	} {
-		j := newSmallJudgement(newSmallRecord(t))
-		j.rec.plan.Load = tt.load
-		j.rec.plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
+		j := newSmallJudgement(judgetest.NewSmallRecord(t))
+		j.rec.Plan.Load = tt.load
+		j.rec.Plan.Search = &plan.Search{Recover: 6 * time.Second, MaxStall: 10 * time.Second}
 		j.res.Progress = run.Progress{Verdict: tt.progress, End: 11 * s, Why: "gap"}
 		verdict, got := j.longStallVerdict()
-		assertEqual(t, tt.name, verdict, tt.verdict)
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, verdict, tt.verdict)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }

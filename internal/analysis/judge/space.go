@@ -3,6 +3,9 @@ package judge
 import (
 	"fmt"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -15,8 +18,8 @@ type diskSpaceShortage struct {
 	why        string
 }
 
-func (rec *record) findDiskShortage() (s diskSpaceShortage, ok bool) {
-	for _, e := range rec.events {
+func findDiskShortage(rec *record.Record) (s diskSpaceShortage, ok bool) {
+	for _, e := range rec.Events {
 		if e.Type != run.DiskSpaceLow || s.stoppedRun {
 			continue
 		}
@@ -37,17 +40,17 @@ func (rec *record) findDiskShortage() (s diskSpaceShortage, ok bool) {
 // markInconclusiveIfDiskFull makes a run inconclusive if it ended or failed after the host's disk had run out of space.
 // It does not change a violation, or a crash or hang that happened earlier.
 func (j *judgement) markInconclusiveIfDiskFull() {
-	s, ok := j.rec.findDiskShortage()
+	s, ok := findDiskShortage(j.rec)
 	if !ok {
 		return
 	}
 	res := j.res
 	earlier := func(r run.Reason) bool {
-		return (r == run.NodeEnded && j.rec.testbed.firstFailure != nil && j.rec.testbed.firstFailure.T < s.since) ||
-			(r == run.Hang && res.Progress.Start+int64(hangThreshold) < s.since)
+		return (r == run.NodeEnded && j.rec.Testbed.FirstFailure != nil && j.rec.Testbed.FirstFailure.T < s.since) ||
+			(r == run.Hang && res.Progress.Start+int64(progress.HangThreshold) < s.since)
 	}
-	if res.Progress.Verdict == progressHang && !earlier(run.Hang) {
-		res.Progress.Verdict = verdictUnknown
+	if res.Progress.Verdict == findings.Hang && !earlier(run.Hang) {
+		res.Progress.Verdict = findings.Unknown
 		res.Progress.Why = run.WithCaveat(res.Progress.Why, s.why)
 	}
 	if !earlier(res.HiddenReason) {
@@ -59,7 +62,7 @@ func (j *judgement) markInconclusiveIfDiskFull() {
 		res.Warnings = append(res.Warnings, s.why)
 		return
 	}
-	j.makeRunInconclusive(finding{run.DiskFull, s.why})
+	j.makeRunInconclusive(findings.Finding{Reason: run.DiskFull, Why: s.why})
 	if s.stoppedRun {
 		res.Why = s.why + "; the run was stopped, and what it recorded shows no violation"
 	}
@@ -67,7 +70,7 @@ func (j *judgement) markInconclusiveIfDiskFull() {
 
 // makeRunInconclusive makes the run's verdict and its failed expectations and checks inconclusive, because cause, a
 // problem of the host, may explain them.
-func (j *judgement) makeRunInconclusive(cause finding) {
+func (j *judgement) makeRunInconclusive(cause findings.Finding) {
 	res := j.res
 	for i := range res.Expectations {
 		if e := &res.Expectations[i]; e.Verdict == run.Fail {
@@ -77,16 +80,16 @@ func (j *judgement) makeRunInconclusive(cause finding) {
 	for i := range res.Checks {
 		if c := &res.Checks[i]; c.Verdict == run.Fail {
 			c.Verdict = run.Inconclusive
-			c.Reason = cause.reason
-			c.Why = run.WithCaveat(c.Why, cause.why)
+			c.Reason = cause.Reason
+			c.Why = run.WithCaveat(c.Why, cause.Why)
 			if c.Brief != "" && c.Output == nil {
-				c.Brief = run.WithCaveat(c.Brief, cause.why)
+				c.Brief = run.WithCaveat(c.Brief, cause.Why)
 			}
 		}
 	}
 	res.Verdict = run.Inconclusive
 	res.ExitCode = run.Inconclusive.ExitCode()
-	res.Reason = cause.reason
-	res.Why = cause.why + ", which may explain this: " + res.Why
+	res.Reason = cause.Reason
+	res.Why = cause.Why + ", which may explain this: " + res.Why
 	res.WhyParts = run.WhyParts{}
 }

@@ -3,6 +3,9 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -64,9 +67,9 @@ func TestDiskShortageLastsFromTheFirstReportUntilTheRunIsStopped(t *testing.T) {
 			diskSpaceShortage{2 * s, true, "full at 5s"},
 		},
 	} {
-		got, ok := (&record{events: tt.events}).findDiskShortage()
-		assertEqual(t, tt.name, got, tt.want)
-		assertEqual(t, tt.name+": found", ok, tt.want.why != "")
+		got, ok := findDiskShortage(&record.Record{Events: tt.events})
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name+": found", ok, tt.want.why != "")
 	}
 }
 
@@ -98,11 +101,11 @@ func TestFullHostDiskMakesLaterCrashesInconclusiveButNotViolations(t *testing.T)
 	violated := result(run.Violation, run.WriteLost)
 	interrupted := result(run.Inconclusive, run.WasInterrupted)
 	// A write gap becomes a hang after 5 s.
-	earlyHang := with(hung, run.Progress{Verdict: progressHang, Start: 5*s - 1}, "")
-	lateHang := with(hung, run.Progress{Verdict: progressHang, Start: 5 * s, Why: "hang"}, "")
-	doubtfulHang := run.Progress{Verdict: verdictUnknown, Start: 5 * s, Why: "hang; but " + full}
+	earlyHang := with(hung, run.Progress{Verdict: findings.Hang, Start: 5*s - 1}, "")
+	lateHang := with(hung, run.Progress{Verdict: findings.Hang, Start: 5 * s, Why: "hang"}, "")
+	doubtfulHang := run.Progress{Verdict: findings.Unknown, Start: 5 * s, Why: "hang; but " + full}
 	hiddenCrash := with(violated, run.Progress{}, run.NodeEnded)
-	lateSuccess := run.Progress{Verdict: verdictOK, Start: 9 * s}
+	lateSuccess := run.Progress{Verdict: findings.OK, Start: 9 * s}
 	for _, tt := range []struct {
 		name       string
 		stoppedRun bool
@@ -126,10 +129,10 @@ func TestFullHostDiskMakesLaterCrashesInconclusiveButNotViolations(t *testing.T)
 		{"a violation hides a later crash", false, &run.Event{T: 11 * s}, hiddenCrash, warned(violated)},
 	} {
 		data := run.Pack(run.SpaceData{Stopped: tt.stoppedRun})
-		rec := &record{events: []run.Event{{T: 10 * s, Type: run.DiskSpaceLow, Text: "full", Data: data}}}
-		rec.testbed.firstFailure = tt.crash
+		rec := &record.Record{Events: []run.Event{{T: 10 * s, Type: run.DiskSpaceLow, Text: "full", Data: data}}}
+		rec.Testbed.FirstFailure = tt.crash
 		(&judgement{rec: rec, res: &tt.res}).markInconclusiveIfDiskFull()
-		assertEqual(t, tt.name, tt.res, tt.want)
+		judgetest.AssertEqual(t, tt.name, tt.res, tt.want)
 	}
 }
 
@@ -145,8 +148,8 @@ func TestHostProblemMakesOnlyFailedExpectationsAndChecksInconclusive(t *testing.
 			{Verdict: run.Fail, Why: "x", Brief: "x", Output: []string{"99"}},
 		},
 	}
-	(&judgement{res: &res}).makeRunInconclusive(finding{run.DiskFull, "full"})
-	assertEqual(t, "result", res, run.Result{
+	(&judgement{res: &res}).makeRunInconclusive(findings.Finding{Reason: run.DiskFull, Why: "full"})
+	judgetest.AssertEqual(t, "result", res, run.Result{
 		Verdict: run.Inconclusive, ExitCode: run.Inconclusive.ExitCode(), Reason: run.DiskFull,
 		Why: "full, which may explain this: x",
 		Expectations: []run.Expectation{

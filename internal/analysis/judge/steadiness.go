@@ -1,8 +1,11 @@
 package judge
 
 import (
+	"iter"
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -10,7 +13,7 @@ import (
 
 // unsteadyBaselineReason returns the reason why the baseline is too unsteady to compare with, or "" if it is steady.
 func (j *judgement) unsteadyBaselineReason() string {
-	b, ok := findPhase(j.res.Phases, "baseline")
+	b, ok := record.FindPhase(j.res.Phases, "baseline")
 	if !ok {
 		return "the run has no baseline phase"
 	}
@@ -22,21 +25,27 @@ func (j *judgement) unsteadyBaselineReason() string {
 	}
 
 	// If only the summaries at its edges make the baseline too short, what remains of it cannot show any variation.
-	covered := j.rec.coveredSpan(run.Span{Start: b.Start, End: b.End})
+	covered := loadmetrics.CoveredSpan(j.rec, run.Span{Start: b.Start, End: b.End})
 	if covered.Length() < stats.MinSteadyTime && b.End-b.Start >= stats.MinSteadyTime {
 		return ""
 	}
 
-	start, end := j.rec.offeredTime(covered.Start), j.rec.offeredTime(covered.End)
-	_, why := stats.CheckSteadyState(j.rec.latencySamples, start, end)
+	start, end := loadmetrics.OfferedTime(j.rec, covered.Start), loadmetrics.OfferedTime(j.rec, covered.End)
+	_, why := stats.CheckSteadyState(func(from int64,
+		to int64,
+	) iter.Seq[stats.Sample] {
+		return loadmetrics.LatencySamples(j.rec, from, to)
+	}, start, end)
 	if why == "" {
 		return ""
 	}
 
 	// If interference explains the variation, its bound applies instead.
 	baseline := j.modelFor(run.Pass).Correct([]run.Span{covered}, 0.5)
-	corrected := j.with(func(rec *record) { rec.correction = baseline })
-	if _, remains := stats.CheckSteadyState(corrected.rec.latencySamples, start, end); remains == "" {
+	corrected := j.with(func(rec *record.Record) { rec.Correction = baseline })
+	if _, remains := stats.CheckSteadyState(func(from, to int64) iter.Seq[stats.Sample] {
+		return loadmetrics.LatencySamples(corrected.rec, from, to)
+	}, start, end); remains == "" {
 		return ""
 	}
 	return why
@@ -44,18 +53,18 @@ func (j *judgement) unsteadyBaselineReason() string {
 
 // sameVerdictForBaselineThirds reports whether an expectation has the verdict v with each third of the baseline as its
 // reference. If so, the verdict is reliable even though the baseline was not steady.
-func (j *judgement) sameVerdictForBaselineThirds(p expectation, v run.Verdict) bool {
+func (j *judgement) sameVerdictForBaselineThirds(p record.Expectation, v run.Verdict) bool {
 	i := slices.IndexFunc(j.res.Phases, func(p run.Phase) bool { return p.Name == "baseline" })
 	if i < 0 {
 		return false
 	}
 
-	for _, third := range j.rec.thirdsOf(j.res.Phases[i]) {
+	for _, third := range thirdsOf(j.rec, j.res.Phases[i]) {
 		part := *j.res
 		part.Phases = slices.Clone(j.res.Phases)
 		part.Phases[i].Start, part.Phases[i].End = third.Start, third.End
 		if p.Metric.Name == metric.TimeToRecover {
-			part.Faults = j.rec.faultResults(part.Phases)
+			part.Faults = faultResults(j.rec, part.Phases)
 		}
 		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
 			return false
@@ -65,13 +74,13 @@ func (j *judgement) sameVerdictForBaselineThirds(p expectation, v run.Verdict) b
 }
 
 // thirdsOf divides a phase into three parts. If a load tool printed summaries, each part has at least a whole one.
-func (rec *record) thirdsOf(p run.Phase) (thirds [3]run.Span) {
-	covered := rec.coveredSpan(run.Span{Start: p.Start, End: p.End})
+func thirdsOf(rec *record.Record, p run.Phase) (thirds [3]run.Span) {
+	covered := loadmetrics.CoveredSpan(rec, run.Span{Start: p.Start, End: p.End})
 	width := covered.Length() / 3
 	for i := range thirds {
 		start := covered.Start + int64(i)*width
 		middle := run.Span{Start: start + width/2, End: start + width/2 + 1}
-		summary := rec.index().summaries().Widen([]run.Span{middle})[0]
+		summary := rec.Index().Summaries().Widen([]run.Span{middle})[0]
 		thirds[i] = run.Span{Start: min(start, summary.Start), End: max(start+width, summary.End)}
 	}
 	return thirds

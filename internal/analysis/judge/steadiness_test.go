@@ -3,6 +3,7 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -15,7 +16,7 @@ func TestBaselineThatEndsWithItsLastReplyIsLongEnough(t *testing.T) {
 
 	for end, wantSteady := range map[int64]bool{1000 * ms: true, 991 * ms: true, 900 * ms: false} {
 		res := &run.Result{Phases: []run.Phase{{Name: "baseline", Start: 1, End: end}}}
-		j := &judgement{rec: newSmallRecord(t, ops...), res: res}
+		j := &judgement{rec: judgetest.NewSmallRecord(t, ops...), res: res}
 		if why := j.unsteadyBaselineReason(); (why == "") != wantSteady {
 			t.Errorf("a baseline of %d ms: reason %q, want steady = %t", end/ms, why, wantSteady)
 		}
@@ -25,11 +26,11 @@ func TestBaselineThatEndsWithItsLastReplyIsLongEnough(t *testing.T) {
 func TestBaselineIsNotUnsteadyBecauseSummariesSpanItsEdges(t *testing.T) {
 	var ops []history.Op
 	for number := 1; number <= 4; number++ {
-		ops = append(ops, summaryOps(number, 40, okPutAt(0, ms))...)
+		ops = append(ops, summaryOps(number, 40, judgetest.OkPutAt(0, ms))...)
 	}
-	rec := newSmallRecord(t, ops...)
-	rec.testbed.tool = &run.Tool{Source: run.FromIntervals}
+	rec := judgetest.NewSmallRecord(t, ops...)
+	rec.Testbed.Tool = &run.Tool{Source: run.FromIntervals}
 
 	j := &judgement{rec: rec, res: &run.Result{Phases: []run.Phase{{Name: "baseline", Start: s, End: 2 * s}}}}
-	assertEqual(t, "reason", j.unsteadyBaselineReason(), "")
+	judgetest.AssertEqual(t, "reason", j.unsteadyBaselineReason(), "")
 }

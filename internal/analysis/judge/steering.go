@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/selector"
@@ -13,44 +16,47 @@ import (
 // The load tool of a steered run is a test. It decides when to send requests, so a pause in them proves nothing.
 
 // steeringChecks returns the check that holds the exit of a steered run's test, or nil for another run.
-func (rec *record) steeringChecks() []run.Check {
-	if !rec.plan.Load.IsSteered() {
+func steeringChecks(rec *record.Record) []run.Check {
+	if !rec.Plan.Load.IsSteered() {
 		return nil
 	}
 
 	exit := run.CheckData{Error: "the run ended first"}
-	if rec.testbed.tool != nil && rec.testbed.tool.Exit != nil {
-		exit = *rec.testbed.tool.Exit
+	if rec.Testbed.Tool != nil && rec.Testbed.Tool.Exit != nil {
+		exit = *rec.Testbed.Tool.Exit
 	}
-	c := checkCommandRun{CheckData: exit}.judge(run.SteeringCheck)
+	c := judgeCheckCommand(record.CheckCommandRun{CheckData: exit}, run.SteeringCheck)
 	if c.Verdict != run.Pass {
-		c.Why = "the test " + c.Brief + outputTail(c.Output)
+		c.Why = "the test " + c.Brief + findings.OutputTail(c.Output)
 	}
 	return []run.Check{c}
 }
 
 // findUntestedCluster returns a finding if the test of a steered run could not have failed because of the cluster or its
 // faults.
-func (j *judgement) findUntestedCluster() finding {
+func (j *judgement) findUntestedCluster() findings.Finding {
 	rec := j.rec
-	if !rec.plan.Load.IsSteered() {
-		return finding{}
+	if !rec.Plan.Load.IsSteered() {
+		return findings.Finding{}
 	}
 
-	refusals := rec.refusedSteps()
-	if refusals != nil && len(rec.plan.Faults)+len(rec.plan.Actions) == 0 {
-		return finding{run.FaultNotFired, "the run had no fault, because " + refusals[0]}
+	refusals := refusedSteps(rec)
+	if refusals != nil && len(rec.Plan.Faults)+len(rec.Plan.Actions) == 0 {
+		return findings.Finding{Reason: run.FaultNotFired, Why: "the run had no fault, because " + refusals[0]}
 	}
-	if rec.findOp(allTime, func(*history.Op) bool { return true }) == nil {
-		return finding{run.ToolBroken, "the test sent no request to a node, so it says nothing about the cluster"}
+	if rec.FindOp(record.AllTime, func(*history.Op) bool { return true }) == nil {
+		return findings.Finding{
+			Reason: run.ToolBroken,
+			Why:    "the test sent no request to a node, so it says nothing about the cluster",
+		}
 	}
-	return finding{}
+	return findings.Finding{}
 }
 
-func (rec *record) refusedSteps() (texts []string) {
-	for _, e := range rec.events {
+func refusedSteps(rec *record.Record) (texts []string) {
+	for _, e := range rec.Events {
 		if e.Type == run.Note && e.Kind == run.RefusedStepNote {
-			texts = append(texts, oneLine(e.Text))
+			texts = append(texts, findings.OneLine(e.Text))
 		}
 	}
 	return slices.Compact(texts)
@@ -58,12 +64,12 @@ func (rec *record) refusedSteps() (texts []string) {
 
 // steeringWarnings reports the refused requests of a steered run, and the faults that none of its requests met.
 func (j *judgement) steeringWarnings() []string {
-	if !j.rec.plan.Load.IsSteered() {
+	if !j.rec.Plan.Load.IsSteered() {
 		return nil
 	}
 
 	const maxRefusals = 3
-	warnings := j.rec.refusedSteps()
+	warnings := refusedSteps(j.rec)
 	warnings = warnings[:min(len(warnings), maxRefusals)]
 	if warnings == nil && len(j.res.Faults)+len(j.res.Actions) == 0 {
 		return []string{"the test requested no fault and no action"}
@@ -90,8 +96,8 @@ func heldTestsPackets(f run.Fault) bool {
 }
 
 // findUnverifiedFault is like unverifiedFaultFinding, but a test may send its requests only after a fault.
-func (j *judgement) findUnverifiedFault(f run.Fault) finding {
-	if j.rec.plan.Load.IsSteered() {
+func (j *judgement) findUnverifiedFault(f run.Fault) findings.Finding {
+	if j.rec.Plan.Load.IsSteered() {
 		f.Overlap = max(f.Overlap, 1)
 	}
 	return unverifiedFaultFinding(&f)
@@ -99,13 +105,13 @@ func (j *judgement) findUnverifiedFault(f run.Fault) finding {
 
 // withholdUnfoundedNoSlowdown replaces the diagnosis "no slowdown" unless the test's latencies confirm it. The diagnosis
 // needs seconds of steady requests, and a test may send only a few.
-func (rec *record) withholdUnfoundedNoSlowdown(res *run.Result) {
+func withholdUnfoundedNoSlowdown(rec *record.Record, res *run.Result) {
 	const maxRatio, minRequests = 2, 20
-	if !rec.plan.Load.IsSteered() || res.Diagnosis.Answer != run.AnswerNoSlowdown || len(res.Phases) == 0 {
+	if !rec.Plan.Load.IsSteered() || res.Diagnosis.Answer != run.AnswerNoSlowdown || len(res.Phases) == 0 {
 		return
 	}
 
-	baseline := res.Phases[0].Ops[allKinds].Response
+	baseline := res.Phases[0].Ops[loadmetrics.AllKinds].Response
 	mayBeSlow := func(p run.Period) bool {
 		during := p.Ops.Response
 		isSlower := during.P50 > maxRatio*baseline.P50 || during.Max > maxRatio*baseline.Max

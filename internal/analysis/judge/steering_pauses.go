@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -16,9 +19,9 @@ import (
 const minTestPause = int64(200 * time.Millisecond)
 
 // findPauseOfTest returns a finding if the pace of a steered run's test may have decided an expectation.
-func (j *judgement) findPauseOfTest(p expectation, v run.Verdict) finding {
-	if !j.rec.plan.Load.IsSteered() || p.err != nil {
-		return finding{}
+func (j *judgement) findPauseOfTest(p record.Expectation, v run.Verdict) findings.Finding {
+	if !j.rec.Plan.Load.IsSteered() || p.Err != nil {
+		return findings.Finding{}
 	}
 
 	pauseFavoursVerdict := isHarderIfSlow(p.Expression) == (v == run.Fail)
@@ -28,29 +31,36 @@ func (j *judgement) findPauseOfTest(p expectation, v run.Verdict) finding {
 	}
 
 	switch {
-	case p.Metric.Name == "throughput" && slices.ContainsFunc(periods, j.rec.hasPause):
-		return finding{run.TooLittleData, "the test paused its requests, which lowers the throughput"}
+	case p.Metric.Name == "throughput" &&
+		slices.ContainsFunc(periods, func(s run.Span) bool { return hasPause(j.rec, s) }):
+		return findings.Finding{
+			Reason: run.TooLittleData,
+			Why:    "the test paused its requests, which lowers the throughput",
+		}
 	case p.Metric.Name == metric.TimeToRecover && pauseFavoursVerdict:
 		isLate := func(afterHeal run.Span) bool {
 			afterHeal.Start += int64(p.Threshold())
 			return j.hasTroubledRequest(afterHeal)
 		}
 		if !slices.ContainsFunc(periods, isLate) {
-			return finding{run.TooLittleData, "no request failed or was slow after that limit; the test may only have sent fewer"}
+			return findings.Finding{
+				Reason: run.TooLittleData,
+				Why:    "no request failed or was slow after that limit; the test may only have sent fewer",
+			}
 		}
 	}
-	return finding{}
+	return findings.Finding{}
 }
 
 // withholdRecoveryOfIdleTest makes a bad recovery unknown, unless a request or a node confirms it.
 func (j *judgement) withholdRecoveryOfIdleTest() {
 	r := j.res.Recovery
-	if !j.rec.plan.Load.IsSteered() || r == nil || r.Class == run.Recovered {
+	if !j.rec.Plan.Load.IsSteered() || r == nil || r.Class == run.Recovered {
 		return
 	}
 
 	secondHalf := run.Span{Start: (r.Start + r.End) / 2, End: r.End}
-	if j.rec.failedNodes == nil && !j.hasTroubledRequest(secondHalf) {
+	if j.rec.FailedNodes == nil && !j.hasTroubledRequest(secondHalf) {
 		const why = "the test sent too few requests after its last fault"
 		j.res.Recovery = &run.Recovery{Class: run.RecoveryUnknown, Why: why, Start: r.Start, End: r.End}
 	}
@@ -58,20 +68,20 @@ func (j *judgement) withholdRecoveryOfIdleTest() {
 
 // hasTroubledRequest reports whether a request in s failed, or took over twice as long as the baseline's p99.
 func (j *judgement) hasTroubledRequest(s run.Span) bool {
-	baseline, _ := findPhase(j.res.Phases, "baseline")
-	limit := 2 * baseline.Ops[allKinds].Response.P99
+	baseline, _ := record.FindPhase(j.res.Phases, "baseline")
+	limit := 2 * baseline.Ops[loadmetrics.AllKinds].Response.P99
 	isTroubled := func(o *history.Op) bool {
 		isDuring := o.Return > s.Start && o.Call < s.End
 		return isDuring && (o.Outcome != history.OK || o.Return-o.Call > limit)
 	}
-	return j.rec.findOp(s, isTroubled) != nil
+	return j.rec.FindOp(s, isTroubled) != nil
 }
 
 // hasPause reports whether the test paused its requests during s.
-func (rec *record) hasPause(s run.Span) bool {
+func hasPause(rec *record.Record, s run.Span) bool {
 	var busy []run.Span
-	for o := range rec.opsDuring(s.Start, s.End) {
+	for o := range rec.OpsDuring(s.Start, s.End) {
 		busy = append(busy, run.Span{Start: o.Call - minTestPause/2, End: o.Return + minTestPause/2})
 	}
-	return overlapWith(mergeSpans(busy), s.Start, s.End) < s.Length()
+	return record.OverlapWith(record.MergeSpans(busy), s.Start, s.End) < s.Length()
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -13,9 +15,10 @@ import (
 
 // steeredJudgement returns a steered run with a steady baseline until 4 s, a heal at that time, and then these requests.
 func steeredJudgement(t *testing.T, afterHeal ...history.Op) *judgement {
-	j := newSmallJudgement(newSmallRecord(t, slices.Concat(okPutsEvery10ms(0, 4*s, ms), afterHeal)...))
-	j.rec.plan.Load.Tool = &plan.Tool{TimeLimit: time.Minute}
-	j.res.Phases[0] = j.rec.withMetrics(j.res.Phases[0])
+	j := newSmallJudgement(judgetest.NewSmallRecord(t,
+		slices.Concat(judgetest.OkPutsEvery10ms(0, 4*s, ms), afterHeal)...))
+	j.rec.Plan.Load.Tool = &plan.Tool{TimeLimit: time.Minute}
+	j.res.Phases[0] = loadmetrics.WithMetrics(j.rec, j.res.Phases[0])
 	j.res.Faults = []run.Fault{{ID: "f1", Start: 3 * s, End: 4 * s, Recovery: -1}}
 	return j
 }
@@ -24,7 +27,7 @@ func TestPauseOfATestIsNotBlamedOnTheStore(t *testing.T) {
 	type ops = []history.Op
 	const recovers, keepsUp = "time_to_recover(f1) < 2s", "throughput in recovery > 90% of baseline"
 	pausing := func(pause int64) ops {
-		return append(okPutsEvery10ms(4*s, 5*s, 10*ms), okPutsEvery10ms(5*s+pause, 8*s, ms)...)
+		return append(judgetest.OkPutsEvery10ms(4*s, 5*s, 10*ms), judgetest.OkPutsEvery10ms(5*s+pause, 8*s, ms)...)
 	}
 
 	for _, tt := range []struct {
@@ -33,10 +36,10 @@ func TestPauseOfATestIsNotBlamedOnTheStore(t *testing.T) {
 		afterHeal    ops
 		isExcused    bool
 	}{
-		{"a late, fast request", recovers, run.Fail, ops{ackedPutOp(7*s, 7*s+2*ms)}, true},
-		{"a late, slow request", recovers, run.Fail, ops{ackedPutOp(7*s, 7*s+3*ms)}, false},
-		{"a late failure", recovers, run.Fail, ops{failedOpAt(history.Put, 7*s, "refused")}, false},
-		{"slow within the limit", recovers, run.Fail, ops{ackedPutOp(5*s, 6*s)}, true},
+		{"a late, fast request", recovers, run.Fail, ops{judgetest.AckedPutOp(7*s, 7*s+2*ms)}, true},
+		{"a late, slow request", recovers, run.Fail, ops{judgetest.AckedPutOp(7*s, 7*s+3*ms)}, false},
+		{"a late failure", recovers, run.Fail, ops{judgetest.FailedOpAt(history.Put, 7*s, "refused")}, false},
+		{"slow within the limit", recovers, run.Fail, ops{judgetest.AckedPutOp(5*s, 6*s)}, true},
 		{"recovered", recovers, run.Pass, nil, false},
 		{"no pause", keepsUp, run.Fail, pausing(200 * ms), false},
 		{"a pause", keepsUp, run.Fail, pausing(201 * ms), true},
@@ -45,10 +48,10 @@ func TestPauseOfATestIsNotBlamedOnTheStore(t *testing.T) {
 	} {
 		j := steeredJudgement(t, tt.afterHeal...)
 		p := parsedExpectationOf(t, tt.expect)
-		assertEqual(t, tt.name, j.findPauseOfTest(p, tt.verdict).why != "", tt.isExcused)
+		judgetest.AssertEqual(t, tt.name, j.findPauseOfTest(p, tt.verdict).Why != "", tt.isExcused)
 
-		j.rec.plan.Load.Tool = nil
-		assertEqual(t, tt.name+", not steered", j.findPauseOfTest(p, tt.verdict).why, "")
+		j.rec.Plan.Load.Tool = nil
+		judgetest.AssertEqual(t, tt.name+", not steered", j.findPauseOfTest(p, tt.verdict).Why, "")
 	}
 }
 
@@ -65,17 +68,17 @@ func TestBadRecoveryOfASteeredRunNeedsALateFailure(t *testing.T) {
 		{"a failed node", 5 * s, true, true, false},
 		{"not steered", 5 * s, false, false, false},
 	} {
-		j := steeredJudgement(t, failedOpAt(history.Put, tt.failedAt, "refused"))
+		j := steeredJudgement(t, judgetest.FailedOpAt(history.Put, tt.failedAt, "refused"))
 		j.res.Recovery = &run.Recovery{Class: run.Unavailable, Start: 4 * s, End: 8 * s}
 		if !tt.isSteered {
-			j.rec.plan.Load.Tool = nil
+			j.rec.Plan.Load.Tool = nil
 		}
 		if tt.nodeDown {
-			j.rec.failedNodes = []run.FailedNode{{Node: "n1"}}
+			j.rec.FailedNodes = []run.FailedNode{{Node: "n1"}}
 		}
 
 		j.decideVerdict()
-		assertEqual(t, tt.name, j.res.Recovery.Class == run.RecoveryUnknown, tt.isUnknown)
+		judgetest.AssertEqual(t, tt.name, j.res.Recovery.Class == run.RecoveryUnknown, tt.isUnknown)
 	}
 }
 
@@ -85,10 +88,10 @@ func TestLaterRequestOfATestMeetsOnlyABriefPause(t *testing.T) {
 		length    int64
 		isMet     bool
 	}{{time.Minute, minTestPause, true}, {time.Minute, minTestPause + 1, false}, {0, s, true}} {
-		rec := newSmallRecord(t, ackedPutOp(7*s, 7*s+ms))
-		rec.plan.Load.Tool = &plan.Tool{TimeLimit: tt.timeLimit}
+		rec := judgetest.NewSmallRecord(t, judgetest.AckedPutOp(7*s, 7*s+ms))
+		rec.Plan.Load.Tool = &plan.Tool{TimeLimit: tt.timeLimit}
 		faults := []run.Fault{{Kind: "process.pause", Provider: "freezer", Start: s, End: s + tt.length}}
-		rec.countInstantFaultOverlaps(faults)
-		assertEqual(t, fmt.Sprint(tt), faults[0].Overlap > 0, tt.isMet)
+		countInstantFaultOverlaps(rec, faults)
+		judgetest.AssertEqual(t, fmt.Sprint(tt), faults[0].Overlap > 0, tt.isMet)
 	}
 }

@@ -5,6 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -16,12 +20,12 @@ func TestExitOfASteeringTestJoinsTheVerdict(t *testing.T) {
 		passed     = &run.CheckData{}
 		refusal    = withRecordedEvent(run.Event{Type: run.Note, Kind: run.RefusedStepNote, Text: "refused"})
 		otherNote  = withRecordedEvent(run.Event{Type: run.Note, Text: "note"})
-		planned    = func(j *judgement) { j.rec.plan.Faults = []plan.Fault{{ID: "f1"}} }
-		acted      = func(j *judgement) { j.rec.plan.Actions = []plan.Action{{ID: "a1"}} }
+		planned    = func(j *judgement) { j.rec.Plan.Faults = []plan.Fault{{ID: "f1"}} }
+		acted      = func(j *judgement) { j.rec.Plan.Actions = []plan.Action{{ID: "a1"}} }
 		verified   = withHealedFault("net.delay", run.EffectVerified, nil)
 		unverified = withHealedFault("net.delay", run.EffectAbsent, nil)
 		unmet      = func(j *judgement) { j.res.Faults[0].Overlap = 0 }
-		noRequest  = func(j *judgement) { j.rec.measuredOps = history.NewTable(nil) }
+		noRequest  = func(j *judgement) { j.rec.MeasuredOps = history.NewTable(nil) }
 	)
 	for _, tt := range []struct {
 		name         string
@@ -49,18 +53,18 @@ func TestExitOfASteeringTestJoinsTheVerdict(t *testing.T) {
 		},
 	} {
 		j := newPassingJudgement(t, tt.edits...)
-		j.rec.plan.Load.Tool = &plan.Tool{TimeLimit: time.Minute}
-		j.rec.testbed.tool = &run.Tool{Exit: tt.exit}
-		j.commandChecks = j.rec.commandChecks()
+		j.rec.Plan.Load.Tool = &plan.Tool{TimeLimit: time.Minute}
+		j.rec.Testbed.Tool = &run.Tool{Exit: tt.exit}
+		j.commandChecks = commandChecks(j.rec)
 		j.assessTool()
-		j.res.Progress = j.rec.toolProgress(nil)
+		j.res.Progress = progress.ToolProgress(j.rec, nil)
 		j.decideVerdict()
 
 		if j.res.Reason != tt.want || !strings.Contains(j.res.Why, tt.why) {
 			t.Errorf("%s: %s (%s), want %s (%s)", tt.name, j.res.Reason, j.res.Why, tt.want, tt.why)
 		}
-		assertEqual(t, tt.name+": warnings", strings.Join(j.res.Warnings, "\n"), tt.warning)
-		assertEqual(t, tt.name+": progress", j.res.Progress.Verdict, run.NotChecked)
+		judgetest.AssertEqual(t, tt.name+": warnings", strings.Join(j.res.Warnings, "\n"), tt.warning)
+		judgetest.AssertEqual(t, tt.name+": progress", j.res.Progress.Verdict, run.NotChecked)
 	}
 }
 
@@ -82,13 +86,13 @@ func TestSteeredRunHasNoSlowdownOnlyIfItsLatenciesAgree(t *testing.T) {
 		{"a cause", 1, median(s), run.Diagnosis{Answer: run.AnswerSingleCause}, false},
 		{"not steered", 0, median(s), run.Diagnosis{Answer: run.AnswerNoSlowdown}, false},
 	} {
-		rec := &record{plan: plan.Plan{Load: plan.Load{Tool: &plan.Tool{TimeLimit: tt.timeLimit}}}}
+		rec := &record.Record{Plan: plan.Plan{Load: plan.Load{Tool: &plan.Tool{TimeLimit: tt.timeLimit}}}}
 		res := &run.Result{
-			Phases:  []run.Phase{{Ops: map[string]run.Ops{allKinds: median(ms)}}},
+			Phases:  []run.Phase{{Ops: map[string]run.Ops{loadmetrics.AllKinds: median(ms)}}},
 			Periods: []run.Period{{Ops: tt.during}}, Diagnosis: tt.diagnosis,
 		}
-		rec.withholdUnfoundedNoSlowdown(res)
-		assertEqual(t, tt.name, res.Diagnosis.Answer == run.NotChecked, tt.isWithheld)
+		withholdUnfoundedNoSlowdown(rec, res)
+		judgetest.AssertEqual(t, tt.name, res.Diagnosis.Answer == run.NotChecked, tt.isWithheld)
 	}
 }
 
@@ -99,6 +103,7 @@ func TestStoredSteeredRunSaysWhatItsFewRequestsCannotShow(t *testing.T) {
 	st.ops = st.ops[:19]
 
 	res := mustJudge(t, st.files(t))
-	assertEqual(t, "diagnosis withheld", res.Diagnosis.Answer, run.NotChecked)
-	assertEqual(t, "warns of HTTP/2", strings.Contains(strings.Join(res.Warnings, ""), "the test speaks HTTP/2"), true)
+	judgetest.AssertEqual(t, "diagnosis withheld", res.Diagnosis.Answer, run.NotChecked)
+	judgetest.AssertEqual(t, "warns of HTTP/2",
+		strings.Contains(strings.Join(res.Warnings, ""), "the test speaks HTTP/2"), true)
 }

@@ -9,17 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
-
-func toolDropAt(due int64) history.Op {
-	o := onTimeOp(history.ToolRequest, history.Fail, due, due)
-	o.Error = history.DroppedByToolText
-	return o
-}
 
 // summaryOps returns n requests like o, as the summary with the given number reports them. Summary 1 covers the second
 // from 0.5 s.
@@ -37,15 +33,16 @@ func summaryOps(number int, n int64, o history.Op) (ops []history.Op) {
 }
 
 // randomRecord returns a record of 8 s. Its load tool has the given report, which is nil for brownout's own load.
-func randomRecord(t *testing.T, random *rand.Rand, kinds []history.Kind, tool *run.Tool) *record {
+func randomRecord(t *testing.T, random *rand.Rand, kinds []history.Kind, tool *run.Tool) *record.Record {
 	randomOp := func() history.Op {
 		due := random.Int64N(8 * s)
 		outcome := []history.Outcome{history.OK, history.OK, history.OK, history.Fail, history.Unknown}[random.IntN(5)]
-		return onTimeOp(kinds[random.IntN(len(kinds))], outcome, due, due+1+random.Int64N(ms<<random.IntN(12)))
+		return judgetest.OnTimeOp(kinds[random.IntN(len(kinds))], outcome, due,
+			due+1+random.Int64N(ms<<random.IntN(12)))
 	}
-	rec := newBareRecord(t)
-	rec.plan.Load.Timeout = time.Second
-	rec.testbed.tool = tool
+	rec := judgetest.NewBareRecord(t)
+	rec.Plan.Load.Timeout = time.Second
+	rec.Testbed.Tool = tool
 
 	var ops []history.Op
 	for range 300 {
@@ -59,17 +56,17 @@ func randomRecord(t *testing.T, random *rand.Rand, kinds []history.Kind, tool *r
 		due := random.Int64N(8 * s)
 		switch {
 		case tool == nil:
-			ops = append(ops, unsentPutOp(due, 8*s), abortedTxnOp(history.Fail, due, due+ms))
-			rec.dropped.Add(&history.Op{Outcome: history.Fail, Due: due, Call: due, Return: due})
+			ops = append(ops, judgetest.UnsentPutOp(due, 8*s), judgetest.AbortedTxnOp(history.Fail, due, due+ms))
+			rec.Dropped.Add(&history.Op{Outcome: history.Fail, Due: due, Call: due, Return: due})
 		case tool.Source == run.FromRequestLines:
-			ops = append(ops, toolDropAt(due))
+			ops = append(ops, judgetest.ToolDropAt(due))
 		case tool.Source == run.FromIntervals:
 			ops = append(ops, summaryOps(number, random.Int64N(40), randomOp())...)
-			ops = append(ops, summaryOps(number, random.Int64N(3), toolDropAt(0))...)
+			ops = append(ops, summaryOps(number, random.Int64N(3), judgetest.ToolDropAt(0))...)
 		}
 	}
 	for i := range ops {
-		rec.addOp(&ops[i])
+		rec.AddOp(&ops[i])
 	}
 	return rec
 }
@@ -97,15 +94,15 @@ func TestTableAndExpectationsAgreeOnEveryPeriodOfEveryLoad(t *testing.T) {
 				f := run.Fault{ID: fmt.Sprint("f1.", i+1), Bit: run.EffectVerified, Start: start}
 				f.End = start + s/2 + random.Int64N(2*s)
 				res.Faults = append(res.Faults, f)
-				rec.events = append(rec.events, run.Event{T: start, Type: run.FaultFired, Fault: f.ID})
+				rec.Events = append(rec.Events, run.Event{T: start, Type: run.FaultFired, Fault: f.ID})
 			}
 
-			row := rec.timelineEntryMetrics(res)[0].Ops
+			row := timelineEntryMetrics(rec, res)[0].Ops
 			table := map[string]float64{
 				"throughput": row.Rate, "errors": float64(row.Errors()), "fails": float64(row.Fail),
 				"p50": float64(row.Response.P50), "p99": float64(row.Response.P99), "max": float64(row.Response.Max),
 			}
-			if rec.index().summaries() != nil {
+			if rec.Index().Summaries() != nil {
 				table["mean"] = float64(row.Mean)
 			}
 			source := (&judgement{rec: rec, res: res}).metricSource()
@@ -116,9 +113,9 @@ func TestTableAndExpectationsAgreeOnEveryPeriodOfEveryLoad(t *testing.T) {
 				}
 				got := query.Measure(source, metric.SamplePolicy{})
 				label := fmt.Sprintf("%s, seed %d: %s", tt.name, seed, name)
-				assertEqual(t, label, got.Value, want)
+				judgetest.AssertEqual(t, label, got.Value, want)
 				if name == "throughput" {
-					assertEqual(t, label+" is not measured", got.Problem != "", row.NotMeasured)
+					judgetest.AssertEqual(t, label+" is not measured", got.Problem != "", row.NotMeasured)
 				}
 			}
 		}
@@ -142,9 +139,9 @@ func TestSummariesThatSpanAFaultsEdgeCountOnNeitherSide(t *testing.T) {
 	var ops []history.Op
 	means := []int64{1, 1, 1, 1, 410, 790, 1550, 1430, 1, 1, 1, 1}
 	for i, n := range []int64{40, 40, 40, 40, 25, 10, 10, 115, 40, 40, 40, 40} {
-		ops = append(ops, summaryOps(i+1, n, okPutAt(0, means[i]*ms))...)
+		ops = append(ops, summaryOps(i+1, n, judgetest.OkPutAt(0, means[i]*ms))...)
 	}
-	ops = append(ops, summaryOps(5, 2, failedOpAt(history.Put, 0, "refused"))...)
+	ops = append(ops, summaryOps(5, 2, judgetest.FailedOpAt(history.Put, 0, "refused"))...)
 
 	for expect, want := range map[string]run.Reason{
 		"throughput during f1 > 80% of baseline": run.ExpectationMissed,
@@ -159,7 +156,7 @@ func TestSummariesThatSpanAFaultsEdgeCountOnNeitherSide(t *testing.T) {
 		if res.Reason != want || strings.Contains(res.Expectations[0].Why, "steady") {
 			t.Errorf("%s: %s: %s; want %s with a steady baseline", expect, res.Reason, res.Why, want)
 		}
-		assertEqual(t, "throughput", math.Round(res.Periods[0].Ops.Rate), 10)
+		judgetest.AssertEqual(t, "throughput", math.Round(res.Periods[0].Ops.Rate), 10)
 	}
 }
 
@@ -170,7 +167,7 @@ func TestDroppedRequestsFailAnExpectationOnlyIfTheStoreWouldHaveMissedThem(t *te
 		for due := int64(0); due < 12*s; due += 20 * ms {
 			slices.Sort(busyUntil)
 			if busyUntil[0] > due {
-				ops = append(ops, toolDropAt(due))
+				ops = append(ops, judgetest.ToolDropAt(due))
 				continue
 			}
 			done := due + ms
@@ -178,7 +175,7 @@ func TestDroppedRequestsFailAnExpectationOnlyIfTheStoreWouldHaveMissedThem(t *te
 				done = pause.End
 			}
 			busyUntil[0] = done + thinkTime
-			ops = append(ops, onTimeOp(history.ToolRequest, history.OK, due, done))
+			ops = append(ops, judgetest.OnTimeOp(history.ToolRequest, history.OK, due, done))
 		}
 		return ops
 	}

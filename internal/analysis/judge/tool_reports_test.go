@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/progress"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -20,26 +23,26 @@ func toolRequestsReturning(first, last int64) (ops []history.Op) {
 	return ops
 }
 
-func toolExitsAt(times ...int64) (exits []toolExit) {
+func toolExitsAt(times ...int64) (exits []record.ToolExit) {
 	for _, at := range times {
-		exits = append(exits, toolExit{at, run.ToolExitData{ExitCode: 2, Output: "no table"}})
+		exits = append(exits, record.ToolExit{At: at, ToolExitData: run.ToolExitData{ExitCode: 2, Output: "no table"}})
 	}
 	return exits
 }
 
 func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
-	rec := &record{plan: plan.Plan{Checks: []plan.Check{{Name: "sum"}, {Name: "count"}, {Name: "skipped"}}}}
-	rec.testbed.checks = []checkCommandRun{
-		{"", run.CheckData{Index: 1, ExitCode: 126}},
-		{"n1", run.CheckData{DurationNS: s}},
-		{"n2", run.CheckData{ExitCode: 3, Output: "a\nb\nc\n"}},
+	rec := &record.Record{Plan: plan.Plan{Checks: []plan.Check{{Name: "sum"}, {Name: "count"}, {Name: "skipped"}}}}
+	rec.Testbed.Checks = []record.CheckCommandRun{
+		{Node: "", CheckData: run.CheckData{Index: 1, ExitCode: 126}},
+		{Node: "n1", CheckData: run.CheckData{DurationNS: s}},
+		{Node: "n2", CheckData: run.CheckData{ExitCode: 3, Output: "a\nb\nc\n"}},
 	}
 	const (
 		notStarted = "could not be started (exit code 126)"
 		notRun     = "did not run: the run did not reach a recovered cluster"
 	)
 	once := run.Evidence{N: 1, Unit: "execution"}
-	assertEqual(t, "checks", rec.commandChecks(), []run.Check{
+	judgetest.AssertEqual(t, "checks", commandChecks(rec), []run.Check{
 		{Name: "sum on n1", Verdict: run.Pass, Why: "exit code 0 after 1s", Evidence: once},
 		{
 			Name: "sum on n2", Verdict: run.Fail, Reason: run.CheckFailed, Evidence: once, Output: []string{
@@ -59,47 +62,13 @@ func TestEachExecutionOfACheckCommandIsJudgedByItsExitCode(t *testing.T) {
 	})
 }
 
-// The tool's report states whether the capture also replaces the mean.
-func TestPacketCaptureReplacesLoadToolLatencies(t *testing.T) {
-	type latencies struct {
-		single, means           []int64
-		response, service, mean int64
-	}
-	own := []int64{900}
-	captured := []int64{30, 50}
-	for _, tt := range []struct {
-		name string
-		tool *run.Tool
-		want latencies
-	}{
-		{"no report", nil, latencies{own, own, 0, 0, 900}},
-		{"no capture", &run.Tool{}, latencies{own, own, 0, 0, 900}},
-		{"captured latencies", &run.Tool{LinkLatency: true}, latencies{captured, own, 50, 45, 900}},
-		{"a captured mean", &run.Tool{LinkLatency: true, LinkMean: true}, latencies{captured, captured, 50, 45, 40}},
-	} {
-		rec := newSmallRecord(t, onTimeOp(history.IntervalMean, history.OK, 0, 900))
-		rec.testbed.tool = tt.tool
-		rec.backgroundOps = history.NewTable([]history.Op{
-			{Kind: history.ToolRequest, Outcome: history.OK, Call: 5, Return: 30},
-			{Kind: history.ToolRequest, Outcome: history.OK, Call: 5, Return: 50},
-		})
-		all := metric.Ops{Kind: allKinds}
-		period := []run.Span{{End: s}}
-		ops := rec.tabulate(period).Ops[allKinds]
-		assertEqual(t, tt.name, latencies{
-			timesOf(rec.latencies(all, false, period)), timesOf(rec.meanLatencies(all, false, period)),
-			ops.Response.Max, ops.Service.Max, ops.Mean,
-		}, tt.want)
-	}
-}
-
 // newToolJudgement returns the judgement of a run in which the load tool "bench -c" sent ops and left a report. A fault
 // starts at 4 s.
 func newToolJudgement(t *testing.T, report *run.Tool, ops ...history.Op) *judgement {
-	rec := newSmallRecord(t, ops...)
-	rec.plan.Load.Tool = &plan.Tool{Command: []string{"bench", "-c"}}
-	rec.events = []run.Event{{T: s, Type: run.Note}, {T: 4 * s, Type: run.FaultFired}}
-	rec.testbed.tool = report
+	rec := judgetest.NewSmallRecord(t, ops...)
+	rec.Plan.Load.Tool = &plan.Tool{Command: []string{"bench", "-c"}}
+	rec.Events = []run.Event{{T: s, Type: run.Note}, {T: 4 * s, Type: run.FaultFired}}
+	rec.Testbed.Tool = report
 	return newSmallJudgement(rec)
 }
 
@@ -115,18 +84,18 @@ func TestSourceOfLoadToolLatenciesIsInferredFromHistoryIfNotRecorded(t *testing.
 		{"summaries", []history.Op{{Kind: history.IntervalMean}}, run.FromIntervals},
 	} {
 		j := newToolJudgement(t, nil, tt.ops...)
-		j.rec.plan.Load.Tool.Output.Format = "pgbench"
+		j.rec.Plan.Load.Tool.Output.Format = "pgbench"
 		j.res.Load.Lateness.N = 5 // A tool has no schedule, so it cannot be late.
 		j.assessTool()
-		assertEqual(t, tt.name, j.res.Load, run.Load{Tool: &run.Tool{Command: "bench -c", Source: tt.want}})
-		assertEqual(t, tt.name+": warnings", j.res.Warnings, nil)
+		judgetest.AssertEqual(t, tt.name, j.res.Load, run.Load{Tool: &run.Tool{Command: "bench -c", Source: tt.want}})
+		judgetest.AssertEqual(t, tt.name+": warnings", j.res.Warnings, nil)
 	}
 }
 
 func TestLoadToolExitsAndUnparsedOutputAreReportedAsErrorsOrWarnings(t *testing.T) {
 	type report struct {
 		load     run.Load // the load's result, with its Tool field cleared
-		problem  finding
+		problem  findings.Finding
 		warnings []string
 	}
 	const (
@@ -135,53 +104,59 @@ func TestLoadToolExitsAndUnparsedOutputAreReportedAsErrorsOrWarnings(t *testing.
 			run.LoadLogFile + "); latency and throughput come from the clients' link"
 	)
 	warning := func(text string) report { return report{warnings: []string{text}} }
-	exits := func(times ...int64) func(*record) {
-		return func(rec *record) { rec.testbed.toolExits = toolExitsAt(times...) }
+	exits := func(times ...int64) func(*record.Record) {
+		return func(rec *record.Record) { rec.Testbed.ToolExits = toolExitsAt(times...) }
 	}
-	format := func(name string, source run.Source, turns *plan.Turns) func(*record) {
-		return func(rec *record) {
-			rec.plan.Load.Tool.Output.Format = name
-			rec.plan.Load.Turns = turns
-			rec.testbed.tool.Source = source
+	format := func(name string, source run.Source, turns *plan.Turns) func(*record.Record) {
+		return func(rec *record.Record) {
+			rec.Plan.Load.Tool.Output.Format = name
+			rec.Plan.Load.Turns = turns
+			rec.Testbed.Tool.Source = source
 		}
 	}
-	capture := func(packets, dropped int64) func(*record) {
-		return func(rec *record) { rec.testbed.tool = &run.Tool{Packets: packets, Dropped: dropped} }
+	capture := func(packets, dropped int64) func(*record.Record) {
+		return func(rec *record.Record) { rec.Testbed.Tool = &run.Tool{Packets: packets, Dropped: dropped} }
 	}
 	for _, tt := range []struct {
 		name   string
-		change func(*record)
+		change func(*record.Record)
 		want   report
 	}{
-		{"no problem", func(*record) {}, report{}},
+		{"no problem", func(*record.Record) {}, report{}},
 		{
-			"an HTTP load", func(rec *record) { rec.plan.Load = plan.Load{HTTP: &plan.HTTPLoad{}} },
+			"an HTTP load", func(rec *record.Record) { rec.Plan.Load = plan.Load{HTTP: &plan.HTTPLoad{}} },
 			report{load: run.Load{HTTP: true}},
 		},
-		{"the tool never worked", func(rec *record) {
-			rec.events = []run.Event{{Type: run.ToolFailed, Text: "failed:\nbad option"}}
+		{"the tool never worked", func(rec *record.Record) {
+			rec.Events = []run.Event{{Type: run.ToolFailed, Text: "failed:\nbad option"}}
 		}, report{load: run.Load{Output: []string{"bad option"}}}},
 		{"three exits before the fault", exits(s, 2*s, 3*s), report{
-			load:    run.Load{Output: []string{"no table"}},
-			problem: finding{run.ToolBroken, "the load tool failed 3 times before any fault, with exit code 2" + tail},
+			load: run.Load{Output: []string{"no table"}},
+			problem: findings.Finding{
+				Reason: run.ToolBroken,
+				Why:    "the load tool failed 3 times before any fault, with exit code 2" + tail,
+			},
 		}},
 		{
 			"the third exit is at the fault", exits(s, 2*s, 4*s),
 			warning("the load tool exited with code 2 at 1s, before any fault" + tail),
 		},
-		{"no fault", func(rec *record) { rec.events = nil }, report{}},
-		{"no request, but a fault", func(rec *record) { rec.measuredOps = &history.Table{} }, report{}},
-		{"no request and no fault", func(rec *record) {
-			rec.events = nil
-			rec.measuredOps = &history.Table{}
-		}, report{problem: finding{run.ToolBroken, "the load tool completed no request during the timeline"}}},
+		{"no fault", func(rec *record.Record) { rec.Events = nil }, report{}},
+		{"no request, but a fault", func(rec *record.Record) { rec.MeasuredOps = &history.Table{} }, report{}},
+		{"no request and no fault", func(rec *record.Record) {
+			rec.Events = nil
+			rec.MeasuredOps = &history.Table{}
+		}, report{problem: findings.Finding{
+			Reason: run.ToolBroken,
+			Why:    "the load tool completed no request during the timeline",
+		}}},
 		{"dropped packets at the limit", capture(999, 1), report{}},
 		{"more dropped packets", capture(998, 2), report{load: run.Load{
 			Verdict: loadStarved,
 			Why:     "the capture on the clients' link dropped 2 of 1000 packets, so requests are missing",
 		}}},
 		{
-			"multiplexed requests", func(rec *record) { rec.testbed.tool.Multiplexed = true },
+			"multiplexed requests", func(rec *record.Record) { rec.Testbed.Tool.Multiplexed = true },
 			warning("the load tool speaks HTTP/2, whose replies cannot be matched to requests on the link; " +
 				"take latency from its output (workload.output)"),
 		},
@@ -197,7 +172,7 @@ func TestLoadToolExitsAndUnparsedOutputAreReportedAsErrorsOrWarnings(t *testing.
 		tt.change(j.rec)
 		j.assessTool()
 		j.res.Load.Tool = nil
-		assertEqual(t, tt.name, report{j.res.Load, j.toolProblem, j.res.Warnings}, tt.want)
+		judgetest.AssertEqual(t, tt.name, report{j.res.Load, j.toolProblem, j.res.Warnings}, tt.want)
 	}
 }
 
@@ -207,9 +182,9 @@ func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 		return "the load tool exited with code 2 at " + from + " and completed nothing until " + until +
 			", which its output does not count as errors"
 	}
-	failed := okPutAt(5500*ms, ms)
+	failed := judgetest.OkPutAt(5500*ms, ms)
 	failed.Outcome = history.Fail
-	ops := []history.Op{okPutAt(4*s, ms), okPutAt(5*s, ms), failed, okPutAt(6*s, ms)}
+	ops := []history.Op{judgetest.OkPutAt(4*s, ms), judgetest.OkPutAt(5*s, ms), failed, judgetest.OkPutAt(6*s, ms)}
 	for _, tt := range []struct {
 		name, expect string
 		verdict      run.Verdict
@@ -228,8 +203,9 @@ func TestLoadToolDowntimeMakesAPassInconclusive(t *testing.T) {
 	} {
 		j := newToolJudgement(t, nil, ops...)
 		j.res.Load.Tool = &run.Tool{Source: tt.source}
-		j.rec.testbed.toolExits = toolExitsAt(tt.exit)
-		assertEqual(t, tt.name, j.findToolDowntime(parsedExpectationOf(t, tt.expect), tt.verdict).why, tt.want)
+		j.rec.Testbed.ToolExits = toolExitsAt(tt.exit)
+		judgetest.AssertEqual(t, tt.name, j.findToolDowntime(parsedExpectationOf(t, tt.expect), tt.verdict).Why,
+			tt.want)
 	}
 }
 
@@ -240,7 +216,7 @@ func TestStalledLoadToolIsDetected(t *testing.T) {
 	// pause returns requests until 17.1 s, without any between from and to.
 	pause := func(from, to int64) []history.Op { return append(until(from), toolRequestsReturning(to, 17100*ms)...) }
 	stalled := func(start int64, why string) run.Progress {
-		return run.Progress{Verdict: progressStalled, Start: start, End: end, Why: why}
+		return run.Progress{Verdict: findings.Stalled, Start: start, End: end, Why: why}
 	}
 	silent := func(start int64, length, faultFree string) run.Progress {
 		return stalled(start, "the load tool completed no request in the last "+length+
@@ -250,11 +226,11 @@ func TestStalledLoadToolIsDetected(t *testing.T) {
 		return stalled(start, "the load tool kept failing from "+text+
 			" to the end, with no fault active; its output ends: no table")
 	}
-	ok := run.Progress{Verdict: verdictOK}
+	ok := run.Progress{Verdict: findings.OK}
 	reversed := until(end)
 	slices.Reverse(reversed)
 	failure := history.Op{Kind: history.ToolRequest, Outcome: history.Fail, Due: 19 * s, Call: 19 * s, Return: 19 * s}
-	large := slices.Concat([]history.Op{okPutAt(0, 3*s)}, longKeyPutsEvery10ms(ms), until(18*s))
+	large := slices.Concat([]history.Op{judgetest.OkPutAt(0, 3*s)}, judgetest.LongKeyPutsEvery10ms(ms), until(18*s))
 	for _, tt := range []struct {
 		name     string
 		ops      []history.Op
@@ -279,10 +255,10 @@ func TestStalledLoadToolIsDetected(t *testing.T) {
 		{"the first exit is earlier", until(end), 0, []int64{15*s - 1, 19 * s}, ok},
 	} {
 		rec := newToolJudgement(t, &run.Tool{Interval: tt.interval}, tt.ops...).rec
-		rec.plan.Phases[0].End = time.Duration(end)
-		rec.testbed.toolExits = toolExitsAt(tt.exits...)
-		got := rec.toolProgress([]run.Fault{{Start: 4 * s, End: 8 * s, Healed: run.HealedYes}})
-		assertEqual(t, tt.name, got, tt.want)
+		rec.Plan.Phases[0].End = time.Duration(end)
+		rec.Testbed.ToolExits = toolExitsAt(tt.exits...)
+		got := progress.ToolProgress(rec, []run.Fault{{Start: 4 * s, End: 8 * s, Healed: run.HealedYes}})
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -290,26 +266,27 @@ func TestLoadToolSilentDuringAFaultThatOutlastsTheLoadIsReportedAsStalled(t *tes
 	unfinished := run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	faulty := run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	stalled := run.Progress{
-		Verdict: progressStalled, Start: 7 * s, End: 8 * s,
+		Verdict: findings.Stalled, Start: 7 * s, End: 8 * s,
 		Why: "the load tool completed no request in the last 1s, and the timeline ended before the nodes were back",
 	}
-	unchanged := func(*record) {}
+	unchanged := func(*record.Record) {}
 	for _, tt := range []struct {
 		name                    string
 		faultStart, lastSuccess int64 // The fault lasts until the load ends at 8 s.
-		change                  func(*record)
+		change                  func(*record.Record)
 		want                    run.Progress
 	}{
 		{"silent for 1 s", 4 * s, 7 * s, unchanged, stalled},
 		{"silent for less", 4 * s, 7100 * ms, unchanged, faulty},
 		{"a fault from the start", 0, 7 * s, unchanged, stalled},
-		{"no recovery phase", 4 * s, 7 * s, func(rec *record) { rec.plan.Phases[0].Name = "fault" }, faulty},
-		{"no phases", 4 * s, 7 * s, func(rec *record) { rec.plan.Phases = nil }, unfinished},
-		{"no report", 4 * s, 7 * s, func(rec *record) { rec.testbed.tool = nil }, unfinished},
+		{"no recovery phase", 4 * s, 7 * s, func(rec *record.Record) { rec.Plan.Phases[0].Name = "fault" }, faulty},
+		{"no phases", 4 * s, 7 * s, func(rec *record.Record) { rec.Plan.Phases = nil }, unfinished},
+		{"no report", 4 * s, 7 * s, func(rec *record.Record) { rec.Testbed.Tool = nil }, unfinished},
 	} {
 		rec := newToolJudgement(t, &run.Tool{}, toolRequestsReturning(100*ms, tt.lastSuccess)...).rec
 		tt.change(rec)
-		assertEqual(t, tt.name, rec.toolProgress([]run.Fault{{Start: tt.faultStart, End: 8 * s}}), tt.want)
+		judgetest.AssertEqual(t, tt.name, progress.ToolProgress(rec, []run.Fault{{Start: tt.faultStart, End: 8 * s}}),
+			tt.want)
 	}
 }
 
@@ -317,16 +294,24 @@ func TestStalledHTTPLoadOrToolIsNotBlamedOnTheStore(t *testing.T) {
 	for _, tt := range []struct {
 		name, progress string
 		load           plan.Load
-		want           finding
+		want           findings.Finding
 	}{
-		{"a key-value load", progressStalled, plan.Load{}, finding{}},
-		{"an HTTP load", progressStalled, plan.Load{Kind: plan.HTTPKind}, finding{run.RequestFailing, "gap"}},
-		{"a load tool", progressStalled, plan.Load{Tool: &plan.Tool{}}, finding{run.ToolBroken, "gap"}},
-		{"a load tool that did not stall", run.NotChecked, plan.Load{Tool: &plan.Tool{}}, finding{}},
+		{"a key-value load", findings.Stalled, plan.Load{}, findings.Finding{}},
+		{
+			"an HTTP load", findings.Stalled,
+			plan.Load{Kind: plan.HTTPKind},
+			findings.Finding{Reason: run.RequestFailing, Why: "gap"},
+		},
+		{
+			"a load tool", findings.Stalled,
+			plan.Load{Tool: &plan.Tool{}},
+			findings.Finding{Reason: run.ToolBroken, Why: "gap"},
+		},
+		{"a load tool that did not stall", run.NotChecked, plan.Load{Tool: &plan.Tool{}}, findings.Finding{}},
 	} {
-		j := newSmallJudgement(&record{plan: plan.Plan{Load: tt.load}})
+		j := newSmallJudgement(&record.Record{Plan: plan.Plan{Load: tt.load}})
 		j.res.Progress = run.Progress{Verdict: tt.progress, Why: "gap"}
-		assertEqual(t, tt.name, j.stalledLoadFinding(), tt.want)
+		judgetest.AssertEqual(t, tt.name, j.stalledLoadFinding(), tt.want)
 	}
 }
 
@@ -345,7 +330,7 @@ func TestLoadToolCountsAsActiveIfARequestCompletedJustBeforeTheFault(t *testing.
 		{"earlier still", summaries, 2900*ms - 1, false},
 		{"no tool", nil, 4 * s, false},
 	} {
-		rec := newToolJudgement(t, tt.tool, okPutAt(0, tt.returned)).rec
-		assertEqual(t, tt.name, rec.wasToolActiveJustBefore(&run.Fault{Start: 4 * s}), tt.want)
+		rec := newToolJudgement(t, tt.tool, judgetest.OkPutAt(0, tt.returned)).rec
+		judgetest.AssertEqual(t, tt.name, progress.WasToolActiveJustBefore(rec, &run.Fault{Start: 4 * s}), tt.want)
 	}
 }

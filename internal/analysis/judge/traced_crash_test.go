@@ -4,6 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/progress"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -23,9 +26,9 @@ func TestTracedCrashIsNotTheStoresFailure(t *testing.T) {
 		noRecovery  = withRecordedEvent(run.Event{
 			Type: run.StoreFailed, Data: run.Pack(run.FailureData{Stage: run.StageReady}),
 		})
-		hang   = withProgressVerdict(progressHang, "")
-		search = func(j *judgement) { j.rec.plan.Search = &plan.Search{Recover: hangThreshold + 1} }
-		hungAt = s + int64(hangThreshold)
+		hang   = withProgressVerdict(findings.Hang, "")
+		search = func(j *judgement) { j.rec.Plan.Search = &plan.Search{Recover: progress.HangThreshold + 1} }
+		hungAt = s + int64(progress.HangThreshold)
 	)
 	for _, tt := range []struct {
 		name    string
@@ -46,25 +49,25 @@ func TestTracedCrashIsNotTheStoresFailure(t *testing.T) {
 		j := newPassingJudgement(t, tt.edits...)
 		j.res.Recovery = &run.Recovery{Class: run.Unavailable}
 		j.decideVerdict()
-		assertEqual(t, tt.name+": recovery", j.res.Recovery.Class, run.RecoveryUnknown)
+		judgetest.AssertEqual(t, tt.name+": recovery", j.res.Recovery.Class, run.RecoveryUnknown)
 
 		res := j.res
 		if res.Verdict != tt.verdict || res.Reason != tt.reason {
 			t.Errorf("%s: %s, %s (%s), want %s, %s", tt.name, res.Verdict, res.Reason, res.Why, tt.verdict, tt.reason)
 		}
 		mentions := strings.Count(res.Why+strings.Join(res.Warnings, ""), "had traced")
-		assertEqual(t, tt.name+": mentions of the crash", mentions, 1)
+		judgetest.AssertEqual(t, tt.name+": mentions of the crash", mentions, 1)
 	}
 }
 
 func TestResultListsAnUntracedCrashBeforeATracedOne(t *testing.T) {
 	st := newHealthyRun()
 	st.events = append(st.events, tracedExitAt(5*s))
-	assertEqual(t, "ended in a traced crash", mustJudge(t, st.files(t)).EndedInTracedCrash(), true)
+	judgetest.AssertEqual(t, "ended in a traced crash", mustJudge(t, st.files(t)).EndedInTracedCrash(), true)
 
 	st.events = append(st.events,
 		run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{ExitCode: 1})})
-	assertEqual(t, "first failed node", mustJudge(t, st.files(t)).FailedNodes[0].Node, "n2")
+	judgetest.AssertEqual(t, "first failed node", mustJudge(t, st.files(t)).FailedNodes[0].Node, "n2")
 }
 
 func TestResultNamesTheNodeOfATracedCrashOnce(t *testing.T) {
@@ -94,6 +97,6 @@ func TestTracedCrashExcusesOnlyAFailedExpectationWithoutAViolation(t *testing.T)
 	} {
 		e := run.Expectation{Verdict: tt.was}
 		newPassingJudgement(t, tt.edits...).excuseReactionToTracedCrash(&e)
-		assertEqual(t, tt.name, e.Verdict, tt.want)
+		judgetest.AssertEqual(t, tt.name, e.Verdict, tt.want)
 	}
 }

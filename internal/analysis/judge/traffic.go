@@ -3,6 +3,8 @@ package judge
 import (
 	"slices"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/traffic"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -10,19 +12,19 @@ import (
 )
 
 // trafficGraph returns the traffic while the load ran. ok is false if the run did not record it.
-func (rec *record) trafficGraph() (_ traffic.Graph, ok bool) {
-	if rec.testbed.traffic == nil {
+func trafficGraph(rec *record.Record) (_ traffic.Graph, ok bool) {
+	if rec.Testbed.Traffic == nil {
 		return traffic.Graph{}, false
 	}
-	return traffic.Graph{Target: rec.plan.Target, Nodes: rec.nodes, TrafficData: *rec.testbed.traffic}, true
+	return traffic.Graph{Target: rec.Plan.Target, Nodes: rec.Nodes, TrafficData: *rec.Testbed.Traffic}, true
 }
 
 // assessLinkTraffic marks the network faults between replicas that formed no cluster as having no effect, whatever
 // their meters found, and likewise those on unused links.
 // It names the idle links of the others. The meters of faults on requests and on DNS require
 // the target's traffic themselves.
-func (rec *record) assessLinkTraffic(faults []run.Fault) {
-	g, ok := rec.trafficGraph()
+func assessLinkTraffic(rec *record.Record, faults []run.Fault) {
+	g, ok := trafficGraph(rec)
 	var splits []traffic.Split
 	if ok {
 		splits = g.Splits()
@@ -41,7 +43,7 @@ func (rec *record) assessLinkTraffic(faults []run.Fault) {
 			f.Why = describeSplit(split)
 			continue
 		}
-		if rec.metNoTraffic(*f, splits) {
+		if metNoTraffic(rec, *f, splits) {
 			f.Bit = run.EffectAbsent
 			f.Measured = run.CauseNoAffectedCall.Mark(f.Measured)
 			f.Why = "it was in place, but nothing used " + describeLinks(links) + " meanwhile"
@@ -51,17 +53,17 @@ func (rec *record) assessLinkTraffic(faults []run.Fault) {
 			continue
 		}
 		f.IdleLinks = idleReplicaLinks(links, g)
-		f.Why = joinReasons(f.Why, f.DescribeIdleLinks())
+		f.Why = findings.JoinReasons(f.Why, f.DescribeIdleLinks())
 	}
 }
 
 // metNoTraffic reports whether a verified fault was only on unused links. Replicas of a working cluster may have
 // nothing to say to each other, and brownout's own clients may send to any node that serves them.
-func (rec *record) metNoTraffic(f run.Fault, splits []traffic.Split) bool {
-	g := traffic.Graph{Target: rec.plan.Target, Nodes: rec.nodes}
+func metNoTraffic(rec *record.Record, f run.Fault, splits []traffic.Split) bool {
+	g := traffic.Graph{Target: rec.Plan.Target, Nodes: rec.Nodes}
 	mayBeIdle := func(l run.Link) bool {
 		isSplit := slices.ContainsFunc(splits, func(s traffic.Split) bool { return s.Separates(l) })
-		return (g.IsBetweenReplicas(l) && !isSplit) || (rec.plan.Load.Tool == nil && l.Touches(selector.Client))
+		return (g.IsBetweenReplicas(l) && !isSplit) || (rec.Plan.Load.Tool == nil && l.Touches(selector.Client))
 	}
 	wasUnused := f.Bit == run.EffectVerified && f.Measured[run.LinksUsedKey] == false
 	return wasUnused && !slices.ContainsFunc(f.Site().Links, mayBeIdle)
@@ -101,13 +103,13 @@ func idleReplicaLinks(links []run.Link, g traffic.Graph) (idle []string) {
 
 // splitWarnings returns a warning for each replica set that formed no cluster, unless a fault reports that already.
 func (j *judgement) splitWarnings() (warnings []string) {
-	g, ok := j.rec.trafficGraph()
+	g, ok := trafficGraph(j.rec)
 	if !ok || j.res.Interrupted || slices.ContainsFunc(j.res.Faults, run.Fault.MetNoCluster) {
 		return nil
 	}
 
 	for _, s := range g.Splits() {
-		mayBeStateless := !s.HasLeader && !j.rec.plan.Load.Source().Keyed
+		mayBeStateless := !s.HasLeader && !j.rec.Plan.Load.Source().Keyed
 		if !mayBeStateless {
 			warnings = append(warnings, describeSplit(s))
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -55,11 +56,12 @@ func TestFaultBetweenReplicasNeedsACluster(t *testing.T) {
 			}
 
 			res := mustJudge(t, r.files(t))
-			assertEqual(t, "reason", res.Reason, tt.want)
-			assertEqual(t, "idle links", strings.Join(res.Faults[0].IdleLinks, ", "), tt.idle)
-			assertEqual(t, "idle links are named", strings.Contains(res.Faults[0].Why, tt.idle), true)
-			assertEqual(t, "no effect", res.Faults[0].Bit == run.EffectAbsent, res.Faults[0].MetNoCluster())
-			assertEqual(t, "warning", strings.Contains(strings.Join(res.Warnings, " "), "exchanged no data"), tt.warns)
+			judgetest.AssertEqual(t, "reason", res.Reason, tt.want)
+			judgetest.AssertEqual(t, "idle links", strings.Join(res.Faults[0].IdleLinks, ", "), tt.idle)
+			judgetest.AssertEqual(t, "idle links are named", strings.Contains(res.Faults[0].Why, tt.idle), true)
+			judgetest.AssertEqual(t, "no effect", res.Faults[0].Bit == run.EffectAbsent, res.Faults[0].MetNoCluster())
+			judgetest.AssertEqual(t, "warning", strings.Contains(strings.Join(res.Warnings, " "), "exchanged no data"),
+				tt.warns)
 		})
 	}
 }
@@ -83,6 +85,6 @@ func TestFaultOnUnusedLinksIsNoPass(t *testing.T) {
 		r.event(run.FaultFired).Nodes = strings.Fields(tt.site)
 		r.event(run.FaultMeasured).Measured = map[string]any{run.LinksUsedKey: tt.wereUsed}
 
-		assertEqual(t, tt.name, mustJudge(t, r.files(t)).Reason, tt.want)
+		judgetest.AssertEqual(t, tt.name, mustJudge(t, r.files(t)).Reason, tt.want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
@@ -17,8 +18,8 @@ func TestFaultPhaseStartsWhenFaultTriggerFires(t *testing.T) {
 		T: at, Type: run.TriggerFired, Fault: fired.Fault, Data: run.Pack(run.Trigger{At: at, Node: "n1"}),
 	})
 	res := mustJudge(t, st.files(t))
-	baseline, _ := findPhase(res.Phases, "baseline")
-	fault, _ := findPhase(res.Phases, "fault")
+	baseline, _ := record.FindPhase(res.Phases, "baseline")
+	fault, _ := record.FindPhase(res.Phases, "fault")
 	if baseline.End != at || fault.Start != at || res.Faults[0].Trigger.At != at {
 		t.Errorf("the baseline ends at %d and the fault phase starts at %d, want %d", baseline.End, fault.Start, at)
 	}

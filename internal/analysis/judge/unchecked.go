@@ -1,26 +1,30 @@
 package judge
 
-import "brownout/internal/run"
+import (
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/run"
+)
 
 // markUnchecked marks the parts of res as not checked for which the run has no data, so that they do not appear as ok.
-func (rec *record) markUnchecked(res *run.Result) {
-	if r := &res.Replicas; r.Verdict == verdictOK && rec.plan.Target.Nodes == 1 {
+func markUnchecked(rec *record.Record, res *run.Result) {
+	if r := &res.Replicas; r.Verdict == findings.OK && rec.Plan.Target.Nodes == 1 {
 		r.Verdict = run.NotChecked
 		r.Why = "there is only one replica"
 	}
-	if rec.history.numOps > 0 {
+	if rec.History.NumOps > 0 {
 		return
 	}
 	const why = "no operation was recorded"
 	res.Load.Verdict = run.NotChecked
 	res.Load.Why = why
 	res.Diagnosis = run.Diagnosis{Answer: run.NotChecked, Text: "not checked: " + why, Suspects: []run.Suspect{}}
-	if res.Replicas.Verdict != replicasDiverged {
+	if res.Replicas.Verdict != findings.Diverged {
 		res.Replicas.Verdict = run.NotChecked
 		res.Replicas.Why = why
 	}
-	if len(rec.testbed.hostPhases) == 0 {
-		res.Host.Noise = verdictUnknown
+	if len(rec.Testbed.HostPhases) == 0 {
+		res.Host.Noise = findings.Unknown
 		res.Host.Why = "the run ended before the host was measured"
 	}
 }

@@ -3,13 +3,16 @@ package judge
 import (
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/run"
 )
 
 func TestPartsOfAResultWithoutDataAreMarkedAsNotChecked(t *testing.T) {
 	const noOps = "no operation was recorded"
-	same := run.Replicas{Verdict: verdictOK}
-	diverged := run.Replicas{Verdict: replicasDiverged, Why: "replicas differ"}
+	same := run.Replicas{Verdict: findings.OK}
+	diverged := run.Replicas{Verdict: findings.Diverged, Why: "replicas differ"}
 	unchecked := run.Replicas{Verdict: run.NotChecked, Why: noOps}
 	empty := func(replicas run.Replicas, host run.Noise) run.Result {
 		return run.Result{
@@ -33,15 +36,15 @@ func TestPartsOfAResultWithoutDataAreMarkedAsNotChecked(t *testing.T) {
 		{"a divergence is kept without operations", 3, 0, 1, diverged, empty(diverged, run.Noise{})},
 		{
 			"no operations and no host measurements", 3, 0, 0, same,
-			empty(unchecked, run.Noise{Noise: verdictUnknown, Why: "the run ended before the host was measured"}),
+			empty(unchecked, run.Noise{Noise: findings.Unknown, Why: "the run ended before the host was measured"}),
 		},
 	} {
-		rec := &record{}
-		rec.plan.Target.Nodes = tt.nodes
-		rec.history.numOps = tt.ops
-		rec.testbed.hostPhases = make([]hostPhaseData, tt.hostPhases)
+		rec := &record.Record{}
+		rec.Plan.Target.Nodes = tt.nodes
+		rec.History.NumOps = tt.ops
+		rec.Testbed.HostPhases = make([]record.HostPhaseData, tt.hostPhases)
 		res := run.Result{Replicas: tt.replicas}
-		rec.markUnchecked(&res)
-		assertEqual(t, tt.name, res, tt.want)
+		markUnchecked(rec, &res)
+		judgetest.AssertEqual(t, tt.name, res, tt.want)
 	}
 }

@@ -4,6 +4,9 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/loadmetrics"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/analysis/opstats"
 	"brownout/internal/history"
@@ -23,24 +26,13 @@ func TestDroppedOrInstantlyFailedOperationCountsAsNeverSent(t *testing.T) {
 		{"a failure without a message", history.Op{Kind: history.Put, Outcome: history.Fail}, false},
 		{"an unknown outcome", history.Op{Kind: history.Put, Outcome: history.Unknown, Error: "busy"}, false},
 	} {
-		assertEqual(t, tt.name, opstats.IsUnsent(&tt.op), tt.want)
-	}
-}
-
-func TestOperationsDroppedByLoadGeneratorHaveALatencyOnlyInTheUpperBound(t *testing.T) {
-	rec := newSmallRecord(t, okPutAt(5, 10), okPutAt(11, 1), okPutAt(12, 2))
-	rec.dropped.Add(&history.Op{Due: 13, Call: 13, Return: 13})
-	for mode, want := range map[unsentMode][]int64{unsentAsRecorded: {1, 2}, unsentAsSlowest: {1, 2, infiniteLatency}} {
-		rec.unsentMode = mode
-		latencies := rec.latencies(metric.Ops{Kind: allKinds}, false, []run.Span{{Start: 10, End: 20}})
-		assertEqual(t, "latencies", timesOf(latencies), want)
-		checkStopsAfterFirst(t, rec.scheduledOps(10, 20))
+		judgetest.AssertEqual(t, tt.name, opstats.IsUnsent(&tt.op), tt.want)
 	}
 }
 
 func TestDroppedOperationsAreInferredFromMissingIDs(t *testing.T) {
 	op := func(id, due int64) history.Op {
-		o := okPutAt(due, ms)
+		o := judgetest.OkPutAt(due, ms)
 		o.ID = id
 		return o
 	}
@@ -58,24 +50,24 @@ func TestDroppedOperationsAreInferredFromMissingIDs(t *testing.T) {
 		{"an older run without stall times", &run.LoadData{Dropped: 2}, nil},
 		{"no report from the load generator", nil, nil},
 	} {
-		rec := newSmallRecord(t, ops...)
-		rec.testbed.load = tt.load
-		rec.estimateDroppedOps()
-		assertEqual(t, tt.name, collectDueTimes(rec.dropped.All()), tt.want)
+		rec := judgetest.NewSmallRecord(t, ops...)
+		rec.Testbed.Load = tt.load
+		loadmetrics.EstimateDroppedOps(rec)
+		judgetest.AssertEqual(t, tt.name, judgetest.CollectDueTimes(rec.Dropped.All()), tt.want)
 	}
 }
 
 func TestEachMissingIDInALargeHistoryCountsAsOneDroppedOperation(t *testing.T) {
-	ops := longKeyPutsEvery10ms(50 * ms)
+	ops := judgetest.LongKeyPutsEvery10ms(50 * ms)
 	var want []int64
 	for i := range ops { // Every second operation was dropped.
 		ops[i].ID = int64(2*i + 2)
 		want = append(want, ops[i].Due-5*ms)
 	}
-	rec := newSmallRecord(t, ops...)
-	rec.testbed.load = &run.LoadData{Dropped: int64(len(ops)), MinStallNS: ms}
-	rec.estimateDroppedOps()
-	assertEqual(t, "due times", collectDueTimes(rec.dropped.All()), want)
+	rec := judgetest.NewSmallRecord(t, ops...)
+	rec.Testbed.Load = &run.LoadData{Dropped: int64(len(ops)), MinStallNS: ms}
+	loadmetrics.EstimateDroppedOps(rec)
+	judgetest.AssertEqual(t, "due times", judgetest.CollectDueTimes(rec.Dropped.All()), want)
 }
 
 // They matter if they could have changed the expectation's verdict.
@@ -110,46 +102,24 @@ func TestUnsentOperationsAreReportedOnlyIfTheyCouldChangeTheVerdict(t *testing.T
 		{"the only error was never sent", noErrors, run.Fail, oneUnsent, []history.Op{unsent}, tooLate},
 		{"the only error was sent late", noErrors, run.Fail, allSent, []history.Op{late}, tooLate},
 	} {
-		rec := newSmallRecord(t, slices.Concat(okPutsEvery10ms(0, 8*s, ms), tt.extra)...)
-		rec.testbed.load = &tt.load
-		got := newSmallJudgement(rec).findUnsentOps(parsedExpectationOf(t, tt.expect), tt.verdict).why
-		assertEqual(t, tt.name, got, tt.want)
-	}
-}
-
-func TestDroppedRequestIsEstimatedFromTheLinkIfThatWasTimed(t *testing.T) {
-	for _, tt := range []struct {
-		name           string
-		tool           *run.Tool
-		latency        int64
-		isClientsFault bool
-	}{
-		{"no report", nil, 5 * ms, true},
-		{"the tool's own requests were quick", &run.Tool{}, 5 * ms, true},
-		{"the link shows a stall", &run.Tool{LinkLatency: true}, 3 * s, false},
-	} {
-		drop := toolDropAt(2 * s)
-		rec := newSmallRecord(t, okPutAt(s, 5*ms), drop)
-		rec.backgroundOps.Add(new(okPutAt(s, 3*s)))
-		rec.testbed.tool = tt.tool
-
-		assertEqual(t, tt.name, rec.failedByClientWait(&drop), tt.isClientsFault)
-		rec.assumeSentOnTime(&drop)
-		assertEqual(t, tt.name+": latency", drop.Return-drop.Due, tt.latency)
+		rec := judgetest.NewSmallRecord(t, slices.Concat(judgetest.OkPutsEvery10ms(0, 8*s, ms), tt.extra)...)
+		rec.Testbed.Load = &tt.load
+		got := newSmallJudgement(rec).findUnsentOps(parsedExpectationOf(t, tt.expect), tt.verdict).Why
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
 func TestDroppedRequestHasNoServiceTime(t *testing.T) {
-	rec := newSmallRecord(t, okPutAt(s, ms), toolDropAt(2*s))
-	times := rec.latencies(metric.Ops{Kind: allKinds}, true, []run.Span{{End: 4 * s}})
-	assertEqual(t, "service times", timesOf(times), []int64{ms})
+	rec := judgetest.NewSmallRecord(t, judgetest.OkPutAt(s, ms), judgetest.ToolDropAt(2*s))
+	times := loadmetrics.Latencies(rec, metric.Ops{Kind: loadmetrics.AllKinds}, true, []run.Span{{End: 4 * s}})
+	judgetest.AssertEqual(t, "service times", judgetest.TimesOf(times), []int64{ms})
 }
 
 func TestOperationWithoutAKeyBelongsToAShardOnlyInABound(t *testing.T) {
-	rec := newSmallRecord(t)
-	oneShard := metric.Ops{Kind: allKinds, Shard: "1"}
-	assertEqual(t, "as recorded", rec.opFilter(oneShard)(&history.Op{}), false)
+	rec := judgetest.NewSmallRecord(t)
+	oneShard := metric.Ops{Kind: loadmetrics.AllKinds, Shard: "1"}
+	judgetest.AssertEqual(t, "as recorded", loadmetrics.OpFilter(rec, oneShard)(&history.Op{}), false)
 
-	rec.unsentMode = unsentAsSlowest
-	assertEqual(t, "in a bound", rec.opFilter(oneShard)(&history.Op{}), true)
+	rec.UnsentMode = record.UnsentAsSlowest
+	judgetest.AssertEqual(t, "in a bound", loadmetrics.OpFilter(rec, oneShard)(&history.Op{}), true)
 }

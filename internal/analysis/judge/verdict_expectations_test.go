@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -20,8 +22,9 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 	// The thirds of this baseline have latencies of 1, 2 and 4 ms, and the recovery phase has 10 ms.
 	drift := func(j *judgement) {
 		j.res.Phases[0].End = 3 * s
-		j.rec.measuredOps = history.NewTable(slices.Concat(okPutsEvery10ms(0, s, ms), okPutsEvery10ms(s, 2*s, 2*ms),
-			okPutsEvery10ms(2*s, 3*s, 4*ms), okPutsEvery10ms(4*s, 8*s, 10*ms)))
+		j.rec.MeasuredOps = history.NewTable(slices.Concat(judgetest.OkPutsEvery10ms(0, s, ms),
+			judgetest.OkPutsEvery10ms(s, 2*s, 2*ms),
+			judgetest.OkPutsEvery10ms(2*s, 3*s, 4*ms), judgetest.OkPutsEvery10ms(4*s, 8*s, 10*ms)))
 	}
 	busyHost := withRecordedEvent(run.Event{
 		Type: run.HostNoise, Phase: "recovery", Data: run.Pack(run.HostData{ForeignCPU: new(0.2)}),
@@ -38,10 +41,13 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		mentions     string // the expected remark about the baseline in the explanation
 	}{
 		{"a miss", missed, unchanged, run.Fail, "", ""},
-		{"a miss with a write gap", missed, withProgressVerdict(verdictUnknown, ""), run.Inconclusive, run.TestbedLate, ""},
+		{
+			"a miss with a write gap", missed, withProgressVerdict(findings.Unknown, ""), run.Inconclusive,
+			run.TestbedLate, "",
+		},
 		{
 			"a miss with the store's own backlog",
-			missed, withProgressVerdict(verdictUnknown, run.TooLittleData), run.Fail, "", "",
+			missed, withProgressVerdict(findings.Unknown, run.TooLittleData), run.Fail, "", "",
 		},
 		{"a close miss on a busy host", "p50 in recovery < 9ms", busyHost, run.Inconclusive, run.HostBusy, ""},
 		{"a clear miss on a busy host", missed, busyHost, run.Fail, "", ""},
@@ -69,7 +75,7 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 		},
 	} {
 		j := newPassingJudgement(t, tt.edit, withParsedExpectation(t, tt.expect))
-		j.evaluateExpectations(finding{})
+		j.evaluateExpectations(findings.Finding{})
 		e := j.res.Expectations[0]
 		if e.Verdict != tt.verdict || e.Reason != tt.reason || !strings.Contains(e.Why, tt.mentions) ||
 			strings.Contains(e.Why, unsteady) != (tt.mentions != "") {
@@ -81,13 +87,13 @@ func TestExpectationIsInconclusiveIfItsResultCannotBeTrusted(t *testing.T) {
 
 func TestLatencyExpectationMakesTheVerdictDependOnAccurateTestbedTiming(t *testing.T) {
 	j := newPassingJudgement(t, withParsedExpectation(t, "p50 in recovery < 1s"), withParsedExpectation(t, "linearizable"))
-	j.evaluateExpectations(finding{})
-	assertEqual(t, "needs timing", j.needsTiming, true)
+	j.evaluateExpectations(findings.Finding{})
+	judgetest.AssertEqual(t, "needs timing", j.needsTiming, true)
 }
 
 func TestRunWithoutExpectationsHasAnEmptyListOfThem(t *testing.T) {
 	j := newPassingJudgement(t)
-	j.evaluateExpectations(finding{})
+	j.evaluateExpectations(findings.Finding{})
 	if j.res.Expectations == nil {
 		t.Error("the list is nil, which the result file would show as null")
 	}
@@ -98,26 +104,26 @@ func TestRecoveryTimeVerdictIsRecheckedAgainstEachThirdOfTheBaseline(t *testing.
 	// After the heal at 4 s, puts take 4 ms. That is normal only if the first third of the baseline was as slow.
 	for firstThird, want := range map[int64]bool{4 * ms: true, ms: false} {
 		j := newPassingJudgement(t)
-		j.rec.measuredOps = history.NewTable(append(okPutsEvery10ms(0, s, firstThird),
-			okPutsEvery10ms(s, 8*s, 4*ms)...))
-		j.rec.plan.Faults = []plan.Fault{{ID: "f1", Kind: "net.delay"}}
-		j.rec.events = []run.Event{
+		j.rec.MeasuredOps = history.NewTable(append(judgetest.OkPutsEvery10ms(0, s, firstThird),
+			judgetest.OkPutsEvery10ms(s, 8*s, 4*ms)...))
+		j.rec.Plan.Faults = []plan.Fault{{ID: "f1", Kind: "net.delay"}}
+		j.rec.Events = []run.Event{
 			{T: 3 * s, Type: run.FaultFired, Fault: "f1"},
 			{T: 3 * s, Type: run.FaultMeasured, Fault: "f1", Bit: run.EffectVerified},
 			{T: 4 * s, Type: run.FaultHealed, Fault: "f1"},
 			{T: 4 * s, Type: run.FaultHealVerified, Fault: "f1", Healed: run.HealedYes},
 		}
 		j.res.Phases[0].End = 3 * s
-		j.res.Faults = j.rec.faultResults(j.res.Phases)
+		j.res.Faults = faultResults(j.rec, j.res.Phases)
 		got := j.sameVerdictForBaselineThirds(parsedExpectationOf(t, "time_to_recover(f1) < 1s"), run.Pass)
-		assertEqual(t, "first third at "+time.Duration(firstThird).String(), got, want)
+		judgetest.AssertEqual(t, "first third at "+time.Duration(firstThird).String(), got, want)
 	}
 }
 
 func TestMissingBaselinePhaseIsTreatedLikeAnUnstableBaseline(t *testing.T) {
 	j := newPassingJudgement(t)
 	j.res.Phases = j.res.Phases[1:]
-	assertEqual(t, "reason", j.unsteadyBaselineReason(), "the run has no baseline phase")
+	judgetest.AssertEqual(t, "reason", j.unsteadyBaselineReason(), "the run has no baseline phase")
 	same := j.sameVerdictForBaselineThirds(parsedExpectationOf(t, "p50 in recovery < 1s"), run.Pass)
-	assertEqual(t, "same verdict for each third", same, false)
+	judgetest.AssertEqual(t, "same verdict for each third", same, false)
 }

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/judgetest"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -18,27 +21,27 @@ type judgementEdit = func(*judgement)
 // expectations. Its puts take 1 ms in the baseline and 10 ms in the recovery phase.
 func newPassingJudgement(t *testing.T, edits ...judgementEdit) *judgement {
 	t.Helper()
-	ops := slices.Concat(okPutsEvery10ms(0, 4*s, ms), okPutsEvery10ms(4*s, 8*s, 10*ms))
-	j := newSmallJudgement(newSmallRecord(t, ops...))
-	j.rec.events = []run.Event{{T: 9 * s, Type: run.RunEnded}}
+	ops := slices.Concat(judgetest.OkPutsEvery10ms(0, 4*s, ms), judgetest.OkPutsEvery10ms(4*s, 8*s, 10*ms))
+	j := newSmallJudgement(judgetest.NewSmallRecord(t, ops...))
+	j.rec.Events = []run.Event{{T: 9 * s, Type: run.RunEnded}}
 	j.checks = []run.Check{{Name: "linearizable", Verdict: run.Pass, Why: "linearizable"}}
 	for _, edit := range edits {
 		edit(j)
 	}
 	j.res.Checks = j.checks
 	var err error
-	if j.rec.testbed, err = parseTestbedEvents(j.rec.events); err != nil {
+	if j.rec.Testbed, err = record.ParseTestbedEvents(j.rec.Events); err != nil {
 		t.Fatal(err)
 	}
 	return j
 }
 
 func withRecordedEvent(e run.Event) judgementEdit {
-	return func(j *judgement) { j.rec.events = append(j.rec.events, e) }
+	return func(j *judgement) { j.rec.Events = append(j.rec.Events, e) }
 }
 
 func withParsedExpectation(t *testing.T, text string) judgementEdit {
-	return func(j *judgement) { j.rec.expectations = append(j.rec.expectations, parsedExpectationOf(t, text)) }
+	return func(j *judgement) { j.rec.Expectations = append(j.rec.Expectations, parsedExpectationOf(t, text)) }
 }
 
 func withCheckResult(c run.Check) judgementEdit {
@@ -66,8 +69,11 @@ func withHealedFault(kind string, effect run.Bit, measured map[string]any) judge
 
 // addClientCrash adds a crash of the client program at 5 s.
 func addClientCrash(j *judgement) {
-	j.rec.history.numOps = 800
-	j.rec.history.clientCrashes = clientCrashes{1, 5 * s, "the client exited", history.ClientExited}
+	j.rec.History.NumOps = 800
+	j.rec.History.ClientCrashes = record.ClientCrashes{
+		Count: 1, FirstAt: 5 * s, FirstText: "the client exited",
+		FirstKind: history.ClientExited,
+	}
 }
 
 // These are the expected messages after the edits [addClientCrash], [addNodeCrash] and [addHostOOMKill].
@@ -99,13 +105,13 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 		noEffect = "fault f1 net.delay did not take effect as requested: late"
 	)
 	var (
-		hang        = withProgressVerdict(progressHang, "")
-		stall       = withProgressVerdict(progressStalled, "")
+		hang        = withProgressVerdict(findings.Hang, "")
+		stall       = withProgressVerdict(findings.Stalled, "")
 		met         = withParsedExpectation(t, "leader_changes in recovery = 0")
-		search      = func(j *judgement) { j.rec.plan.Search = &plan.Search{Recover: time.Second} }
-		http        = func(j *judgement) { j.rec.plan.Load.Kind = plan.HTTPKind }
+		search      = func(j *judgement) { j.rec.Plan.Search = &plan.Search{Recover: time.Second} }
+		http        = func(j *judgement) { j.rec.Plan.Load.Kind = plan.HTTPKind }
 		starved     = func(j *judgement) { j.res.Load = run.Load{Verdict: loadStarved, Why: "late"} }
-		brokenTool  = func(j *judgement) { j.toolProblem = finding{run.ToolBroken, "broken"} }
+		brokenTool  = func(j *judgement) { j.toolProblem = findings.Finding{Reason: run.ToolBroken, Why: "broken"} }
 		ineffective = withHealedFault("net.delay", run.EffectAbsent, nil)
 		lateStart   = withHealedFault("net.delay", run.EffectAbsent, map[string]any{run.OnlyRestartLateKey: true})
 		overLimit   = withRecordedEvent(run.Event{
@@ -147,7 +153,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 			run.Violation, run.WriteLost, "lost",
 		},
 		{"replicas differ", []judgementEdit{
-			func(j *judgement) { j.res.Replicas = run.Replicas{Verdict: replicasDiverged, Why: "two\nstates"} },
+			func(j *judgement) { j.res.Replicas = run.Replicas{Verdict: findings.Diverged, Why: "two\nstates"} },
 		}, run.Violation, run.ReplicasDiffer, "two states"},
 
 		{"a hang", []judgementEdit{hang}, run.Fail, run.Hang, "no writes"},
@@ -204,7 +210,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 		},
 		{
 			"a write gap on a busy host",
-			[]judgementEdit{withProgressVerdict(verdictUnknown, run.HostBusy)},
+			[]judgementEdit{withProgressVerdict(findings.Unknown, run.HostBusy)},
 			run.Inconclusive, run.HostBusy, "no writes",
 		},
 		{"a starved testbed when timing does not matter", []judgementEdit{starved}, run.Pass, run.AllChecksPassed, passed},
@@ -217,7 +223,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 			withCheckResult(run.Check{Verdict: run.Inconclusive, Reason: run.Undecided, Why: "out of time"}),
 		}, run.Inconclusive, run.Undecided, "out of time"},
 		{"an unmeasured resource limit", []judgementEdit{
-			func(j *judgement) { j.rec.plan.Target.Resources = plan.ResourceMap{"n1": {}} },
+			func(j *judgement) { j.rec.Plan.Target.Resources = plan.ResourceMap{"n1": {}} },
 		}, run.Inconclusive, run.ResourceUnverified, "the scenario's resources and link delays were never measured"},
 		{"a fault without effect", []judgementEdit{ineffective}, run.Inconclusive, run.FaultHadNoEffect, noEffect},
 		{"a late restart when timing does not matter", []judgementEdit{lateStart}, run.Pass, run.AllChecksPassed, passed},
@@ -227,7 +233,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 			run.Inconclusive, run.FaultHadNoEffect, noEffect,
 		},
 		{"an unverified load entry", []judgementEdit{
-			func(j *judgement) { j.rec.loadEntries = []run.LoadEntry{{ID: "l1", Why: "too slow"}} },
+			func(j *judgement) { j.rec.LoadEntries = []run.LoadEntry{{ID: "l1", Why: "too slow"}} },
 		}, run.Inconclusive, run.LoadNotSent, run.LoadEntry{ID: "l1"}.Label() + " was not verified: too slow"},
 		{"an unverified action", []judgementEdit{
 			func(j *judgement) { j.res.Actions = []run.Action{{ID: "a1", Kind: "member.add", Why: "timeout"}} },
@@ -242,7 +248,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 		{
 			"a crash under the host's limit of open files",
 			[]judgementEdit{addNodeCrash, func(j *judgement) {
-				j.rec.manifest.Host.FileLimit = 64
+				j.rec.Manifest.Host.FileLimit = 64
 				j.res.ClientErrors = []run.ClientError{{Text: "too many open files"}}
 			}},
 			run.Inconclusive, run.FileLimit,
@@ -256,7 +262,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 		}, run.Inconclusive, run.HostPolicy, "denied, which may explain this: broken"},
 		{"a crash with ignored compose keys", []judgementEdit{addNodeCrash, func(j *judgement) {
 			container := &plan.Container{Service: "db", Ignored: []string{"sysctls"}}
-			j.rec.plan.Target.Groups = []plan.Group{{Program: &plan.Program{Container: container}}}
+			j.rec.Plan.Target.Groups = []plan.Group{{Program: &plan.Program{Container: container}}}
 		}}, run.Fail, run.NodeEnded, nodeCrashMessage + "; possible cause: brownout ignores sysctls of db"},
 		{
 			"a violation after a power loss",
@@ -270,7 +276,7 @@ func TestMostSevereProblemInARunDecidesItsVerdict(t *testing.T) {
 	} {
 		j := newPassingJudgement(t, tt.edits...)
 		j.decideVerdict()
-		assertEqual(t, tt.name, []any{j.res.Verdict, j.res.ExitCode, j.res.Reason, j.res.Why},
+		judgetest.AssertEqual(t, tt.name, []any{j.res.Verdict, j.res.ExitCode, j.res.Reason, j.res.Why},
 			[]any{tt.verdict, tt.verdict.ExitCode(), tt.reason, tt.why})
 	}
 }
@@ -294,21 +300,21 @@ func TestProblemsThatDoNotDecideTheVerdictAreReportedAsWarnings(t *testing.T) {
 	var (
 		timed      = withParsedExpectation(t, "p50 in recovery < 1s")
 		failedStep = withRecordedEvent(run.Event{Type: run.StepFailed, Kind: "init", Text: "init failed"})
-		unsent     = func(j *judgement) { j.rec.history.anyUnsent = true }
-		tooSlow    = func(j *judgement) { j.rec.loadEntries = []run.LoadEntry{{ID: "l1"}} }
-		http       = func(j *judgement) { j.rec.plan.Load.Kind = plan.HTTPKind }
-		ownClient  = func(j *judgement) { j.rec.plan.Target.Program = &plan.Program{Client: []string{"./client"}} }
-		promised   = func(j *judgement) { j.rec.manifest.Target.Guarantees = &run.Guarantees{} }
-		diverged   = func(j *judgement) { j.res.Replicas = run.Replicas{Verdict: replicasDiverged, Why: "differ"} }
+		unsent     = func(j *judgement) { j.rec.History.AnyUnsent = true }
+		tooSlow    = func(j *judgement) { j.rec.LoadEntries = []run.LoadEntry{{ID: "l1"}} }
+		http       = func(j *judgement) { j.rec.Plan.Load.Kind = plan.HTTPKind }
+		ownClient  = func(j *judgement) { j.rec.Plan.Target.Program = &plan.Program{Client: []string{"./client"}} }
+		promised   = func(j *judgement) { j.rec.Manifest.Target.Guarantees = &run.Guarantees{} }
+		diverged   = func(j *judgement) { j.res.Replicas = run.Replicas{Verdict: findings.Diverged, Why: "differ"} }
 	)
 	refusals := func(j *judgement) {
 		refused := history.Op{Kind: history.Put, Outcome: history.Fail, Return: 1, Error: "read only"}
-		j.rec.measuredOps = history.NewTable(slices.Repeat([]history.Op{refused}, 10))
+		j.rec.MeasuredOps = history.NewTable(slices.Repeat([]history.Op{refused}, 10))
 	}
 	idleAfterFault := func(j *judgement) {
-		j.rec.plan.Load.Endpoints = plan.RouteAny
-		j.rec.nodes = plan.Layout{{Name: "n1", Serves: true}}
-		j.rec.measuredOps.Add(&history.Op{Kind: history.Put, Outcome: history.OK, Node: "n1"})
+		j.rec.Plan.Load.Endpoints = plan.RouteAny
+		j.rec.Nodes = plan.Layout{{Name: "n1", Serves: true}}
+		j.rec.MeasuredOps.Add(&history.Op{Kind: history.Put, Outcome: history.OK, Node: "n1"})
 		withHealedFault("net.delay", run.EffectVerified, nil)(j)
 	}
 	for _, tt := range []struct {
@@ -320,7 +326,7 @@ func TestProblemsThatDoNotDecideTheVerdictAreReportedAsWarnings(t *testing.T) {
 		{"a crash is the reason", []judgementEdit{addNodeCrash}, details{}},
 		{
 			"a hang outranks a crash",
-			[]judgementEdit{addNodeCrash, withProgressVerdict(progressHang, "")},
+			[]judgementEdit{addNodeCrash, withProgressVerdict(findings.Hang, "")},
 			details{warnings: []string{nodeCrashMessage}, hidden: run.NodeEnded},
 		},
 		{"a client crash is the reason", []judgementEdit{addClientCrash}, details{}},
@@ -375,7 +381,7 @@ func TestProblemsThatDoNotDecideTheVerdictAreReportedAsWarnings(t *testing.T) {
 		j.decideVerdict()
 		res := j.res
 		got := details{res.Warnings, res.HiddenReason, res.FailedStep, res.Load.MoreClients, res.Guarantee != nil}
-		assertEqual(t, tt.name, got, tt.want)
+		judgetest.AssertEqual(t, tt.name, got, tt.want)
 	}
 }
 
@@ -385,49 +391,71 @@ func TestAbnormalRunReportsItsRootCause(t *testing.T) {
 	step := func(kind string) judgementEdit {
 		return withRecordedEvent(run.Event{Type: run.StepFailed, Kind: kind, Text: "failed", Tail: []string{"usage"}})
 	}
-	broken := finding{run.TestbedBroken, "the testbed failed: no link"}
-	clientCrash := finding{run.ClientBroken, clientCrashMessage}
+	broken := findings.Finding{Reason: run.TestbedBroken, Why: "the testbed failed: no link"}
+	clientCrash := findings.Finding{Reason: run.ClientBroken, Why: clientCrashMessage}
 	for _, tt := range []struct {
 		name  string
 		edits []judgementEdit
-		want  finding
+		want  findings.Finding
 	}{
-		{"no problem", nil, finding{}},
+		{"no problem", nil, findings.Finding{}},
 		{
 			"no end",
-			[]judgementEdit{func(j *judgement) { j.rec.events = nil }},
-			finding{run.EndedEarly, "the run did not finish: its event log has no end"},
+			[]judgementEdit{func(j *judgement) { j.rec.Events = nil }},
+			findings.Finding{Reason: run.EndedEarly, Why: "the run did not finish: its event log has no end"},
 		},
 		{
 			"a fault that the user healed",
 			[]judgementEdit{withRecordedEvent(run.Event{T: s, Type: run.FaultRemoved, Fault: "f1", Kind: "net.delay"})},
-			finding{run.ChangedByHand, "changed by hand: the user healed f1 net.delay early, at 1s"},
+			findings.Finding{
+				Reason: run.ChangedByHand,
+				Why:    "changed by hand: the user healed f1 net.delay early, at 1s",
+			},
 		},
 		{
 			"a held phase",
 			[]judgementEdit{withRecordedEvent(run.Event{T: s, Type: run.PhaseHeld, Phase: "fault"})},
-			finding{run.ChangedByHand, "changed by hand: the user held the phase fault at 1s"},
+			findings.Finding{Reason: run.ChangedByHand, Why: "changed by hand: the user held the phase fault at 1s"},
 		},
-		{"a failed tool", []judgementEdit{toolFailed}, finding{run.ToolBroken, "bench failed; its output ends: usage"}},
+		{
+			"a failed tool",
+			[]judgementEdit{toolFailed},
+			findings.Finding{Reason: run.ToolBroken, Why: "bench failed; its output ends: usage"},
+		},
 		{"a failed tool on a broken testbed", []judgementEdit{toolFailed, testbedFailed}, broken},
-		{"a refused login", []judgementEdit{step(string(run.LoginRefused))}, finding{run.LoginRefused, "failed"}},
-		{"a failed step", []judgementEdit{step("init")}, finding{run.SetupFailed, "failed; its output ends: usage"}},
-		{"the host ran out of memory", []judgementEdit{addHostOOMKill}, finding{run.NodeEnded, hostOOMKillMessage}},
+		{
+			"a refused login",
+			[]judgementEdit{step(string(run.LoginRefused))},
+			findings.Finding{Reason: run.LoginRefused, Why: "failed"},
+		},
+		{
+			"a failed step",
+			[]judgementEdit{step("init")},
+			findings.Finding{Reason: run.SetupFailed, Why: "failed; its output ends: usage"},
+		},
+		{
+			"the host ran out of memory",
+			[]judgementEdit{addHostOOMKill},
+			findings.Finding{Reason: run.NodeEnded, Why: hostOOMKillMessage},
+		},
 		{"a client crash", []judgementEdit{addClientCrash}, clientCrash},
-		{"a client crash after a fault", []judgementEdit{addClientCrash, addFaultEvent}, finding{}},
+		{"a client crash after a fault", []judgementEdit{addClientCrash, addFaultEvent}, findings.Finding{}},
 		{"a client crash on a broken testbed", []judgementEdit{addClientCrash, testbedFailed}, clientCrash},
 		{
 			"a client crash and a node crash",
 			[]judgementEdit{addClientCrash, addNodeCrash},
-			finding{run.NodeEnded, nodeCrashMessage},
+			findings.Finding{Reason: run.NodeEnded, Why: nodeCrashMessage},
 		},
 		{
 			"one lost packet",
 			[]judgementEdit{func(j *judgement) { j.res.Wire.Lost = 1 }},
-			finding{run.TestbedLate, "testbed starved: the link emulator was overloaded and dropped 1 packets"},
+			findings.Finding{
+				Reason: run.TestbedLate,
+				Why:    "testbed starved: the link emulator was overloaded and dropped 1 packets",
+			},
 		},
 	} {
-		assertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).findRunProblem(), tt.want)
+		judgetest.AssertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).findRunProblem(), tt.want)
 	}
 }
 
@@ -444,53 +472,53 @@ func TestNodeCrashIsNotBlamedOnTheStoreAfterExternalInterference(t *testing.T) {
 		T: 2 * s, Type: run.NodeOOM, Node: "n1",
 		Data: run.Pack(run.OOMData{Limit: 1 << 20}),
 	})
-	crash := finding{run.NodeEnded, nodeCrashMessage}
+	crash := findings.Finding{Reason: run.NodeEnded, Why: nodeCrashMessage}
 	for _, tt := range []struct {
 		name string
 		edit judgementEdit // n1 crashes at 2 s
-		want finding
+		want findings.Finding
 	}{
 		{"an ordinary fault on the node", withHealedFault("net.delay", run.EffectVerified, nil), crash},
-		{"a reverted fault that began at the crash", reverted("n1", 2*s), finding{}},
+		{"a reverted fault that began at the crash", reverted("n1", 2*s), findings.Finding{}},
 		{"a reverted fault on another node", reverted("n2", s), crash},
 		{"a reverted fault that began later", reverted("n1", 2*s+1), crash},
-		{"the host ran out of memory", addHostOOMKill, finding{}},
-		{"the node exceeded its memory limit", overLimit, finding{
-			run.MemoryExceeded,
-			"n1 exceeded its memory limit of 1 MiB (target.resources.memory) at 2s and was OOM-killed",
+		{"the host ran out of memory", addHostOOMKill, findings.Finding{}},
+		{"the node exceeded its memory limit", overLimit, findings.Finding{
+			Reason: run.MemoryExceeded,
+			Why:    "n1 exceeded its memory limit of 1 MiB (target.resources.memory) at 2s and was OOM-killed",
 		}},
 	} {
-		assertEqual(t, tt.name, newPassingJudgement(t, addNodeCrash, tt.edit).findNodeCrash(), tt.want)
+		judgetest.AssertEqual(t, tt.name, newPassingJudgement(t, addNodeCrash, tt.edit).findNodeCrash(), tt.want)
 	}
 }
 
 // The client program must have crashed on at least half of the writes.
 func TestWriteOutageMayBeBlamedOnAClientCrash(t *testing.T) {
-	gap := withProgressVerdict(verdictUnknown, "")
+	gap := withProgressVerdict(findings.Unknown, "")
 	failedWrite := func(j *judgement) {
-		j.rec.measuredOps.Add(&history.Op{
+		j.rec.MeasuredOps.Add(&history.Op{
 			Kind: history.Put, Outcome: history.Unknown, Due: 2 * s, Call: 2 * s, Return: 3 * s,
 			Error: string(history.ClientExited),
 		})
 	}
 	noAttempts := func(j *judgement) { j.res.Progress.Tried = 0 }
-	late := finding{run.TestbedLate, "no writes"}
+	late := findings.Finding{Reason: run.TestbedLate, Why: "no writes"}
 	for _, tt := range []struct {
 		name  string
 		edits []judgementEdit
-		want  finding
+		want  findings.Finding
 	}{
-		{"a hang", []judgementEdit{withProgressVerdict(progressHang, "")}, finding{}},
-		{"an empty period", []judgementEdit{gap, func(j *judgement) { j.res.Progress.End = s }}, finding{}},
+		{"a hang", []judgementEdit{withProgressVerdict(findings.Hang, "")}, findings.Finding{}},
+		{"an empty period", []judgementEdit{gap, func(j *judgement) { j.res.Progress.End = s }}, findings.Finding{}},
 		{"no client crash", []judgementEdit{gap, noAttempts}, late},
 		{"a client crash at another time", []judgementEdit{gap, addClientCrash}, late},
 		{
 			"a client crash on half of the writes",
 			[]judgementEdit{gap, addClientCrash, failedWrite},
-			finding{run.ClientBroken, clientCrashMessage},
+			findings.Finding{Reason: run.ClientBroken, Why: clientCrashMessage},
 		},
 	} {
-		assertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).findUnjudgedWriteGap(), tt.want)
+		judgetest.AssertEqual(t, tt.name, newPassingJudgement(t, tt.edits...).findUnjudgedWriteGap(), tt.want)
 	}
 }
 
@@ -504,29 +532,35 @@ func TestUndecidedCheckIsReportedInPreferenceToACheckWithoutData(t *testing.T) {
 		name       string
 		checks     []run.Check
 		finalReads *run.FinalReadsData
-		want       finding
+		want       findings.Finding
 	}{
 		{
 			"no data twice",
 			[]run.Check{check("a", run.NothingObserved), check("b", run.NothingObserved)},
 			nil,
-			finding{run.NothingObserved, "a"},
+			findings.Finding{Reason: run.NothingObserved, Why: "a"},
 		},
 		{
 			"undecided second",
 			[]run.Check{check("a", run.NothingObserved), check("b", run.Undecided)},
 			unread,
-			finding{run.Undecided, "b"},
+			findings.Finding{Reason: run.Undecided, Why: "b"},
 		},
-		{"no final reads", durable, nil, finding{run.Undecided, "durable"}},
-		{"all keys were read", durable, &run.FinalReadsData{Keys: 5}, finding{run.Undecided, "durable"}},
+		{"no final reads", durable, nil, findings.Finding{Reason: run.Undecided, Why: "durable"}},
+		{
+			"all keys were read", durable, &run.FinalReadsData{Keys: 5},
+			findings.Finding{Reason: run.Undecided, Why: "durable"},
+		},
 		{
 			"a key was not read", durable, unread,
-			finding{run.Undecided, "durable; 1 of 5 written keys could not be read within 2s after the run"},
+			findings.Finding{
+				Reason: run.Undecided,
+				Why:    "durable; 1 of 5 written keys could not be read within 2s after the run",
+			},
 		},
 	} {
-		j := judgement{rec: &record{testbed: testbedEvents{finalReads: tt.finalReads}}, checks: tt.checks}
-		assertEqual(t, tt.name, j.findInconclusiveCheck(), tt.want)
+		j := judgement{rec: &record.Record{Testbed: record.TestbedEvents{FinalReads: tt.finalReads}}, checks: tt.checks}
+		judgetest.AssertEqual(t, tt.name, j.findInconclusiveCheck(), tt.want)
 	}
 }
 
@@ -548,10 +582,10 @@ func TestLinearizabilityNeedsACompletedRead(t *testing.T) {
 		{"only durability is expected", "", "durable", history.Put, history.OK, ""},
 		{"another workload", "watch", "linearizable", history.Put, history.OK, ""},
 	} {
-		j := newSmallJudgement(newSmallRecord(t, history.Op{Kind: tt.kind, Outcome: tt.outcome}))
-		j.rec.plan.Load.Kind = tt.workload
+		j := newSmallJudgement(judgetest.NewSmallRecord(t, history.Op{Kind: tt.kind, Outcome: tt.outcome}))
+		j.rec.Plan.Load.Kind = tt.workload
 		withParsedExpectation(t, tt.expect)(j)
-		assertEqual(t, tt.name, j.noReadsReason(), tt.want)
+		judgetest.AssertEqual(t, tt.name, j.noReadsReason(), tt.want)
 	}
 }
 
@@ -564,28 +598,33 @@ func TestInconclusiveReasonMentionsAnUnverifiedFault(t *testing.T) {
 		run.TestbedLate: appended, run.SetupFailed: "x", run.ToolBroken: "x",
 		run.LoginRefused: "x", run.FaultNotHealed: "x",
 	} {
-		assertEqual(t, string(reason), j.withUnverifiedFault(finding{reason, "x"}), finding{reason, want})
+		judgetest.AssertEqual(t, string(reason), j.withUnverifiedFault(findings.Finding{Reason: reason, Why: "x"}),
+			findings.Finding{Reason: reason, Why: want})
 	}
-	assertEqual(t, "no reason", j.withUnverifiedFault(finding{}), finding{})
-	interrupt := finding{run.WasInterrupted, "interrupted"}
+	judgetest.AssertEqual(t, "no reason", j.withUnverifiedFault(findings.Finding{}), findings.Finding{})
+	interrupt := findings.Finding{Reason: run.WasInterrupted, Why: "interrupted"}
 	j = newPassingJudgement(t, append(faults, addInterrupt)...)
-	assertEqual(t, "an interrupt", j.withUnverifiedFault(interrupt), interrupt)
+	judgetest.AssertEqual(t, "an interrupt", j.withUnverifiedFault(interrupt), interrupt)
 }
 
 func TestFaultCountsAsInjectedIfItsMechanismStartOrEndWasRecorded(t *testing.T) {
-	unmeasured := finding{run.FaultUnmeasured, "fault f1 net.delay could not be verified"}
+	unmeasured := findings.Finding{Reason: run.FaultUnmeasured, Why: "fault f1 net.delay could not be verified"}
 	for _, tt := range []struct {
 		name  string
 		fault run.Fault
-		want  finding
+		want  findings.Finding
 	}{
-		{"neither", run.Fault{}, finding{run.FaultNotFired, "fault f1 net.delay was never injected"}},
+		{
+			"neither",
+			run.Fault{},
+			findings.Finding{Reason: run.FaultNotFired, Why: "fault f1 net.delay was never injected"},
+		},
 		{"a provider", run.Fault{Provider: "wire"}, unmeasured},
 		{"a start", run.Fault{Start: s}, unmeasured},
 		{"an end", run.Fault{End: s}, unmeasured},
 	} {
 		tt.fault.ID = "f1"
 		tt.fault.Kind = "net.delay"
-		assertEqual(t, tt.name, unverifiedFaultFinding(&tt.fault), tt.want)
+		judgetest.AssertEqual(t, tt.name, unverifiedFaultFinding(&tt.fault), tt.want)
 	}
 }

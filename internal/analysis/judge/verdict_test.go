@@ -9,6 +9,8 @@ import (
 	"testing/fstest"
 	"time"
 
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -165,14 +167,25 @@ func TestMetastableFailureCountsAsAHang(t *testing.T) {
 		recovery     run.Recovery
 		want         string
 	}{
-		{"metastable", "linearizable", metastable, progressHang},
-		{"expected", "recovery is metastable", metastable, progressStalled},
-		{"fixed", "linearizable", run.Recovery{Class: run.Recovered, Start: 9 * s, BeforeFix: &metastable}, progressStalled},
-		{"not fixed", "linearizable", run.Recovery{Class: run.Metastable, Start: 9 * s, BeforeFix: &metastable}, progressHang},
+		{"metastable", "linearizable", metastable, findings.Hang},
+		{"expected", "recovery is metastable", metastable, findings.Stalled},
+		{
+			"fixed", "linearizable",
+			run.Recovery{Class: run.Recovered, Start: 9 * s, BeforeFix: &metastable},
+			findings.Stalled,
+		},
+		{
+			"not fixed", "linearizable",
+			run.Recovery{Class: run.Metastable, Start: 9 * s, BeforeFix: &metastable},
+			findings.Hang,
+		},
 	} {
-		rec := record{expectations: parseExpectations(&plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}})}
-		res := run.Result{Recovery: &tt.recovery, Progress: run.Progress{Verdict: progressHang, Start: 4 * s, End: 10 * s}}
-		rec.reclassifyHang(&res)
+		rec := record.Record{Expectations: record.ParseExpectations(&plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}})}
+		res := run.Result{
+			Recovery: &tt.recovery,
+			Progress: run.Progress{Verdict: findings.Hang, Start: 4 * s, End: 10 * s},
+		}
+		reclassifyHang(&rec, &res)
 		if res.Progress.Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, res.Progress, tt.want)
 		}
@@ -256,7 +269,7 @@ func TestNodeCPUWaitIgnoresSamplesBeforeTheMeasuredPeriod(t *testing.T) {
 	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.SchedSource, 12*s, func(at int64) map[string]float64 {
 		return map[string]float64{run.SchedRunQueueWait: float64(max(at-8*s, 0) / 2)}
 	})}
-	if got := valueOrZero(maxCPUWaitShare(files, 8*s)); got != 0.5 {
+	if got := record.ValueOrZero(maxCPUWaitShare(files, 8*s)); got != 0.5 {
 		t.Errorf("share %v, want 0.5", got)
 	}
 }
@@ -290,14 +303,14 @@ func TestEachKindOfViolationIsComparedWithMatchingStoreGuarantee(t *testing.T) {
 	}{
 		{"a revision violation in a durable store", revisions, no, yes, run.GuaranteeBroken},
 		{"a revision violation in a store without durability", revisions, yes, no, run.GuaranteeNotPromised},
-		{"replicas", run.Result{Replicas: run.Replicas{Verdict: replicasDiverged}}, no, yes, run.GuaranteeBroken},
+		{"replicas", run.Result{Replicas: run.Replicas{Verdict: findings.Diverged}}, no, yes, run.GuaranteeBroken},
 		{"a stale read may be a loss", labelled("stale read"), yes, undeclared, run.GuaranteeUndeclared},
 		{"a loss may be a stale read", labelled("lost acknowledged write"), no, yes, run.GuaranteeNotPromised},
 		{"a read of an unwritten value", labelled("phantom value"), no, no, run.GuaranteeBroken},
 		{"a read of an unwritten value without declared guarantees", labelled("phantom value"), undeclared, undeclared, run.GuaranteeUndeclared},
 	} {
-		j := judgement{rec: &record{}, res: &tt.res}
-		j.rec.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
+		j := judgement{rec: &record.Record{}, res: &tt.res}
+		j.rec.Manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
 		if got := j.assessGuarantees(); got == nil || got.Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, got, tt.want)
 		}
@@ -320,8 +333,8 @@ func TestFaultIsVerifiedOnlyIfItTookEffectOverlappedOperationsAndHealed(t *testi
 	} {
 		f := run.Fault{Provider: "fuse", Start: s, End: 2 * s, Bit: run.EffectVerified, Overlap: 1, Healed: run.HealedYes}
 		tt.change(&f)
-		if got := unverifiedFaultFinding(&f); got.reason != tt.want {
-			t.Errorf("%s: reason %q (%s), want %q", tt.name, got.reason, got.why, tt.want)
+		if got := unverifiedFaultFinding(&f); got.Reason != tt.want {
+			t.Errorf("%s: reason %q (%s), want %q", tt.name, got.Reason, got.Why, tt.want)
 		}
 	}
 }

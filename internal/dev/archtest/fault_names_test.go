@@ -113,11 +113,11 @@ func isFromPackage(e ast.Expr, name string) bool {
 	return ok && pkg.Name == name
 }
 
-// parseProductFiles parses the Go files in and below dir, except for tests.
+// parseProductFiles parses the Go files in and below dir, except for tests and their helpers.
 func parseProductFiles(t *testing.T, positions *token.FileSet, dir string) (files []*ast.File) {
 	tree := treetest.DirFS("../../..")
 	err := fs.WalkDir(tree, dir, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "test.go") {
 			return err
 		}
 		src, err := fs.ReadFile(tree, path)

@@ -166,7 +166,11 @@ var dependencyOwners = []struct {
 	{"github.com/prometheus", splitPaths("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
 	{"golang.org/x/net", splitPaths("internal/sys/httpproxy"), "the frames of HTTP/2"},
 	{"golang.org/x/tools", splitPaths("internal/dev/typecheck"), "for the linter only"},
-	{"github.com/google/go-cmp", splitPaths("faults/internal/fault/evidencetest"), "for tests only"},
+	{
+		"github.com/google/go-cmp",
+		splitPaths("faults/internal/fault/evidencetest internal/analysis/judge/internal/judgetest"),
+		"for tests only",
+	},
 	{"github.com/charmbracelet/x/ansi", nil, "for tests only"},
 	{"github.com/rogpeppe/go-internal", nil, "for tests only"},
 }

@@ -96,7 +96,8 @@ func findMutants(paths []string, since string) (all []mutant, err error) {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && (d.Name() == "testdata" || strings.HasSuffix(d.Name(), "checktest")) {
+		if d.IsDir() &&
+			(d.Name() == "testdata" || d.Name() == "judgetest" || strings.HasSuffix(d.Name(), "checktest")) {
 			return fs.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

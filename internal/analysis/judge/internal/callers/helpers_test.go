@@ -1,0 +1,8 @@
+package callers
+
+import "time"
+
+const (
+	ms = int64(time.Millisecond)
+	s  = int64(time.Second)
+)

@@ -1,0 +1,8 @@
+package checkers
+
+import "time"
+
+const (
+	ms = int64(time.Millisecond)
+	s  = int64(time.Second)
+)

@@ -1,0 +1,89 @@
+package loadmetrics
+
+import (
+	"math"
+
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/analysis/opstats"
+	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/stats"
+)
+
+// findOutages implements [metric.Source.Outages].
+func findOutages(rec *record.Record, ops metric.Ops, found func(class string, o opstats.Outage)) {
+	target := &rec.Plan.Target
+	names := map[opstats.Class]string{}
+	availability := opstats.Availability{
+		NounOf:  func(kind history.Kind) string { return metric.ClassNoun(&rec.Plan.Load, kind) },
+		ShardOf: func(key string) int { return record.ShardOf(target, key) },
+		Found: func(class opstats.Class, o opstats.Outage) {
+			if names[class] == "" {
+				names[class] = class.Describe(target.Shards())
+			}
+			found(names[class], o)
+		},
+	}
+
+	selected := OpFilter(rec, ops)
+	for o := range countedLoad(rec, ops).Ops(math.MinInt64, math.MaxInt64) {
+		if selected(o) {
+			availability.Add(o)
+		}
+	}
+	availability.Finish(rec.LoadEnd())
+}
+
+// AddDowntime sets the downtime of each period that caused an outage. spans holds each period's repetitions, by its id.
+func AddDowntime(rec *record.Record, periods []run.Period, spans map[string][]run.Span, phases []run.Phase) {
+	if len(periods) == 0 || rec.Index().Summaries() != nil {
+		return
+	}
+	var repetitions []run.Span
+	for _, p := range periods {
+		repetitions = append(repetitions, spans[p.ID]...)
+	}
+
+	longest := longestOutagesOf(rec, repetitions)
+	for i, p := range periods {
+		own := longest[:len(spans[p.ID])]
+		longest = longest[len(own):]
+		if downtime := summarizeOutages(own); downtime.Max >= opstats.NotableOutage(phases) {
+			periods[i].Downtime = downtime
+		}
+	}
+}
+
+// longestOutagesOf returns the longest outage that each of the faults caused. Only Of, Max and AtLeast are set.
+func longestOutagesOf(rec *record.Record, faults []run.Span) []run.Downtime {
+	const negligible = opstats.MinNotableOutage / 10
+	longest := make([]run.Downtime, len(faults))
+	findOutages(rec, metric.Ops{Kind: AllKinds}, func(class string, o opstats.Outage) {
+		if o.Length() < negligible {
+			return
+		}
+		for _, i := range metric.CausesOf(o, faults) {
+			keepLonger(&longest[i], run.Downtime{Of: class, Max: o.Length(), AtLeast: o.IsOpenEnded()})
+		}
+	})
+	return longest
+}
+
+func summarizeOutages(repetitions []run.Downtime) run.Downtime {
+	summary := run.Downtime{Repetitions: len(repetitions)}
+	var lengths []int64
+	for _, d := range repetitions {
+		keepLonger(&summary, d)
+		lengths = append(lengths, d.Max)
+	}
+	summary.Median = stats.Median(lengths)
+	return summary
+}
+
+func keepLonger(longest *run.Downtime, other run.Downtime) {
+	longest.AtLeast = longest.AtLeast || other.AtLeast
+	if other.Max > longest.Max {
+		longest.Of, longest.Max = other.Of, other.Max
+	}
+}

@@ -1,0 +1,8 @@
+package loadmetrics
+
+import "time"
+
+const (
+	ms = int64(time.Millisecond)
+	s  = int64(time.Second)
+)

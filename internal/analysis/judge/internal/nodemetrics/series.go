@@ -1,0 +1,535 @@
+package nodemetrics
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/analysis/interference"
+	"brownout/internal/analysis/judge/internal/findings"
+	"brownout/internal/analysis/judge/internal/record"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/escape/secret"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/selector"
+)
+
+// sampleIntervalNanos is the time between two samples of a node's telemetry, in ns.
+const sampleIntervalNanos = int64(100e6)
+
+// A seriesScan computes one statistic of a series in a single pass over the telemetry. It keeps the individual values
+// of a gauge only if the statistic is a percentile.
+type seriesScan struct {
+	metric.Series
+	rec        *record.Record
+	nodes      selector.Selector
+	spans      []run.Span
+	correction *interference.Correction // nil for a series that a slow host does not affect
+
+	gauges       map[string]*gauge     // keyed by node and labels
+	hists        map[string]*histogram // keyed by node
+	increases    []*seriesIncrease
+	seenNodes    map[string]bool // the nodes that have data
+	scrapedNames map[string]bool // names of all scraped metrics, for spelling suggestions
+	isSummary    bool            // the gauges hold a quantile of a Prometheus summary
+	// finishFuncs are called after the last sample has been read.
+	finishFuncs []func()
+}
+
+// A gauge accumulates the samples of one gauge series.
+type gauge struct {
+	n                   int64
+	sum, min, max, last float64
+	values              []float64
+}
+
+// A seriesIncrease is the total increase of one series, the time over which it was observed, and the number of samples.
+type seriesIncrease struct {
+	total    float64
+	duration int64
+	n        int64
+}
+
+// MeasureSeries computes a statistic of a telemetry series over spans.
+func MeasureSeries(rec *record.Record, s metric.Series, spans []run.Span) metric.SeriesValue {
+	scan := &seriesScan{
+		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: record.MergeSpans(spans),
+		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seenNodes: map[string]bool{},
+		scrapedNames: map[string]bool{},
+	}
+	if (s.Unit == run.Nanoseconds || s.Name == run.ReplicationLag) && s.Stat != metric.Increase {
+		scan.correction = rec.Correction
+	}
+	var err error
+	if s.Source == run.PrometheusSource {
+		err = scan.readPrometheusSeries()
+	} else {
+		err = run.ReadSeries(rec.Fsys, scan.subscribe)
+	}
+	if err != nil {
+		return metric.SeriesValue{Problem: findings.OneLine(err.Error())}
+	}
+	for _, f := range scan.finishFuncs {
+		f()
+	}
+	return scan.withoutContention(scan.combineNodeStatistics())
+}
+
+// withoutContention applies the record's correction to a statistic. Stalls have been left out of its samples already.
+func (s *seriesScan) withoutContention(v metric.SeriesValue) metric.SeriesValue {
+	c := s.rec.Correction
+	speedup := 1.0
+	isTotal := s.Stat == metric.SeriesRate || s.Stat == metric.Increase
+	if isTotal && c != nil { // a closed loop would have done more in the same time
+		speedup = float64(metric.TotalLength(s.spans)) / float64(max(c.MeasurableTime(s.spans), 1))
+	}
+	for _, value := range []*float64{&v.Value, &v.Low, &v.High} {
+		*value *= speedup
+		if s.Unit == run.Nanoseconds && !isTotal {
+			*value -= c.LostOf(*value)
+		}
+	}
+	return v
+}
+
+// selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
+// t.
+func selectsNode(rec *record.Record, nodes selector.Selector, series run.Series, t int64) bool {
+	return slices.ContainsFunc(nodes.Words, func(w selector.Word) bool {
+		if w.Text == "" || w.Text == selector.All {
+			return series.Node != selector.Client
+		}
+		if w.Text == series.Node || w.Text == series.Group {
+			return true
+		}
+		n, _ := rec.Nodes.Find(series.Node)
+		switch w.Text {
+		case selector.Leader:
+			return isLeaderAt(rec, series.Node, 0, t)
+		case selector.Leaders:
+			for shard := range rec.Testbed.NumShards {
+				if isLeaderAt(rec, series.Node, shard, t) {
+					return true
+				}
+			}
+		case selector.Follower, selector.Followers, selector.AllButLeader:
+			first := slices.IndexFunc(rec.Nodes, func(n plan.Node) bool { return n.Serves })
+			return n.Serves && n.Set == rec.Nodes[first].Set && !isLeaderAt(rec, series.Node, 0, t)
+		}
+		return w.Text == n.Set
+	})
+}
+
+// isLeaderAt reports whether a node was a leader of a shard at time t.
+func isLeaderAt(rec *record.Record, node string, shard int, t int64) bool {
+	all := rec.Testbed.Leaders
+	after, _ := slices.BinarySearchFunc(all, t+1, func(l record.LeaderEvent, t int64) int {
+		return cmp.Compare(l.At, t)
+	})
+	for _, l := range slices.Backward(all[:after]) {
+		if l.Shard == shard {
+			return l.Node == node || slices.Contains(l.AllLeaders, node)
+		}
+	}
+	return false
+}
+
+// acceptSample reports whether to include an observation in the statistic. The observation was made between from and
+// to, and is attributed to the time at. If it is included, its node is marked as having data.
+func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
+	sampled := run.Span{Start: from, End: to}
+	isDisturbed := s.correction.IsStalled(sampled) || (s.Unit != run.Nanoseconds && s.correction.IsDistorted(sampled))
+	if isDisturbed || record.OverlapWith(s.spans, at, at+1) == 0 || !selectsNode(s.rec, s.nodes, series, at) {
+		return false
+	}
+	s.seenNodes[series.Node] = true
+	return true
+}
+
+// subscribe returns the sink that receives the samples of a series, or nil if the scan does not need the series.
+func (s *seriesScan) subscribe(series run.Series) run.Sink {
+	switch {
+	case series.Source != s.Source:
+	case s.Name == metric.Fsync:
+		return s.newFsyncSink(series)
+	case series.Name == s.Name:
+		return s.newSink(series, series.Node)
+	}
+	return nil
+}
+
+// newSink returns the sink that accumulates the samples of a gauge or a counter.
+func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
+	if s.Stat == metric.SeriesRate || s.Stat == metric.Increase {
+		g := &seriesIncrease{}
+		s.increases = append(s.increases, g)
+		return newDifferenceSink(s.Counter, func(from, to int64, delta float64) {
+			if s.acceptSample(series, (from+to)/2, from, to) {
+				g.total += delta
+				g.duration = g.duration + to - from
+				g.n++
+			}
+		})
+	}
+	q, _ := s.Quantile()
+	g := &gauge{min: math.Inf(1), max: math.Inf(-1)}
+	s.gauges[label] = g
+	return func(t int64, v float64) {
+		if !s.acceptSample(series, t, t-sampleIntervalNanos, t) {
+			return
+		}
+		g.n++
+		g.sum += v
+		g.min = min(g.min, v)
+		g.max = max(g.max, v)
+		g.last = v
+		if q > 0 && q < 1 {
+			g.values = append(g.values, v)
+		}
+	}
+}
+
+// newDifferenceSink returns a sink that passes the change between consecutive samples to emit. A counter that decreases
+// is assumed to have restarted from 0.
+func newDifferenceSink(counter bool, emit func(from, to int64, delta float64)) run.Sink {
+	var at int64
+	last := math.NaN()
+	return func(t int64, v float64) {
+		if counter && v < last {
+			last = 0
+		}
+		if !math.IsNaN(last) {
+			emit(at, t, v-last)
+		}
+		at = t
+		last = v
+	}
+}
+
+// newFsyncSink returns a sink that adds a node's fsyncs to its histogram. Each fsync is attributed to the time at which
+// it started, as precisely as the samples allow.
+func (s *seriesScan) newFsyncSink(series run.Series) run.Sink {
+	h := s.histogram(series.Node)
+	add := func(t int64, b bucket, n float64) {
+		if t > h.lastSampleAt && h.lastSampleAt > 0 {
+			h.minInterval = min(cmp.Or(h.minInterval, int64(1e9)), t-h.lastSampleAt)
+		}
+		h.lastSampleAt = t
+		// An fsync in a sample that straddles the start of the period may have started before the period.
+		started := t - int64(b.lo)
+		interval := max(h.minInterval, sampleIntervalNanos)
+		before := started > t-interval && record.OverlapWith(s.spans, t-interval, t) < interval
+		if !before && s.acceptSample(series, started, started-interval, t) {
+			h.counts[b] += n
+		}
+	}
+	if lo, hi, ok := run.ParseFsyncBucketName(series.Name); ok {
+		b := bucket{float64(lo), float64(hi)}
+		if hi == math.MaxInt64 {
+			b.hi = math.Inf(1)
+		}
+		return func(t int64, n float64) { add(t, b, n) }
+	}
+	switch series.Name { // Within a telemetry sample, the number of fsyncs comes before their total time.
+	case run.DeviceFsyncCount:
+		return newDifferenceSink(true, func(_, _ int64, delta float64) { h.fsyncCompleted = delta > 0 })
+	case run.DeviceFsyncTime:
+		// An fsync that never completes is in no histogram bucket, but it makes the total fsync time grow.
+		var pending, until int64
+		s.finishFuncs = append(s.finishFuncs, func() {
+			if pending > sampleIntervalNanos {
+				add(until, bucket{float64(pending), math.Inf(1)}, 1)
+			}
+		})
+		return newDifferenceSink(true, func(from, to int64, delta float64) {
+			pending = pending + min(int64(delta), to-from)
+			until = to
+			if h.fsyncCompleted {
+				pending = 0
+			}
+		})
+	}
+	return nil
+}
+
+func (s *seriesScan) histogram(node string) *histogram {
+	if s.hists[node] == nil {
+		s.hists[node] = &histogram{counts: map[bucket]float64{}, cumulative: map[float64]float64{}}
+	}
+	return s.hists[node]
+}
+
+// readPrometheusSeries reads the Prometheus series that have the metric's name and labels.
+func (s *seriesScan) readPrometheusSeries() error {
+	family, wanted, _ := run.ParseSeries(s.Name)
+	if !s.Counter {
+		family = strings.TrimSuffix(family, "_bucket")
+	}
+	sinks := map[run.Series]run.Sink{}
+	// first holds the time of each node's first scrape, and last the times of its two latest scrapes.
+	first, last := map[string]int64{}, map[string][2]int64{}
+	return run.EachFilledValue(s.rec.Fsys, func(source, name string) bool {
+		if source != run.PrometheusSource {
+			return false
+		}
+		base, _, _ := strings.Cut(name, "{")
+		s.scrapedNames[base] = true
+		return strings.HasPrefix(name, family) || name == run.ScrapeUp
+	}, func(v run.Value) {
+		if _, ok := first[v.Node]; !ok && (v.Name != run.ScrapeUp || v.V == 1) {
+			first[v.Node] = v.T
+		}
+		if last[v.Node][1] != v.T {
+			last[v.Node] = [2]int64{last[v.Node][1], v.T}
+		}
+		series := run.Series{Node: v.Node, Source: v.Source, Group: v.Group, Name: v.Name}
+		sink, known := sinks[series]
+		if !known {
+			var cumulative bool
+			sink, cumulative = s.newPrometheusSink(series, family, wanted)
+			sinks[series] = sink
+			if cumulative && v.T > first[v.Node] {
+				sink(last[v.Node][0], 0) // many counters are exported only after their first increment
+			}
+		}
+		if sink != nil {
+			sink(v.T, v.V)
+		}
+	})
+}
+
+// newPrometheusSink returns the sink for a Prometheus series, or nil if the series does not have the wanted labels or
+// does not contribute to the statistic. cumulative reports whether the sink treats the series as a counter.
+func (s *seriesScan) newPrometheusSink(
+	series run.Series, family string, wanted map[string]string,
+) (_ run.Sink, cumulative bool) {
+	name, labels, _ := run.ParseSeries(series.Name)
+	for label, value := range wanted {
+		label, negated := strings.CutSuffix(label, "!")
+		label = strings.TrimSpace(label)
+
+		// A stored plan is masked like the series, but a campaign's query is not.
+		matches := labels[label] == value || labels[label] == secret.MaskLabel(label, value)
+		if matches == negated {
+			return nil, false
+		}
+	}
+	// A histogram's observation counts only if the scrapes before and after it are both in the period.
+	observed := func(add func(h *histogram, delta float64)) (run.Sink, bool) {
+		h := s.histogram(series.Node)
+		return newDifferenceSink(true, func(from, to int64, delta float64) {
+			if record.OverlapWith(s.spans, from, to) == to-from && s.acceptSample(series, (from+to)/2, from, to) {
+				add(h, delta)
+			}
+		}), true
+	}
+	q, percentile := s.Quantile()
+	switch suffix := strings.TrimPrefix(name, family); {
+	case suffix == "" && labels["quantile"] != "" && wanted["quantile"] == "":
+		if own, err := strconv.ParseFloat(labels["quantile"], 64); err != nil || !percentile || own != q {
+			return nil, false
+		}
+		s.isSummary = true
+		fallthrough
+	case suffix == "":
+		return s.newSink(series, series.Node+strings.TrimPrefix(series.Name, family)), s.Counter
+	case suffix == "_bucket" && percentile:
+		if bound, err := strconv.ParseFloat(labels["le"], 64); err == nil {
+			return observed(func(h *histogram, delta float64) { h.cumulative[bound] += delta })
+		}
+	case suffix == "_sum" && s.Stat == metric.Mean:
+		return observed(func(h *histogram, delta float64) { h.sum += delta })
+	case suffix == "_count" && s.Stat == metric.Mean:
+		return observed(func(h *histogram, delta float64) { h.count += delta })
+	}
+	return nil, false
+}
+
+// combineNodeStatistics returns the statistic over all selected nodes. It sums their rates and increases, takes the
+// lowest value for min, and takes the highest value for all other statistics.
+func (s *seriesScan) combineNodeStatistics() metric.SeriesValue {
+	out := metric.SeriesValue{What: "samples"}
+	var all int64
+	merge := func(label string, r metric.SeriesValue) {
+		all += r.N
+		if r.N == 0 {
+			return
+		}
+		r.Of = label
+		if out.N == 0 {
+			out = r
+			return
+		}
+		pick := math.Max
+		better := r.Value > out.Value
+		if s.Stat == metric.Min {
+			pick = math.Min
+			better = r.Value < out.Value
+		}
+		low, high := pick(out.Low, r.Low), pick(out.High, r.High)
+		if better {
+			out = r
+		}
+		out.Low, out.High = low, high
+	}
+	for _, label := range slices.Sorted(maps.Keys(s.gauges)) {
+		merge(label, s.gaugeStatistic(s.gauges[label]))
+	}
+	// Use histograms only if no gauge has data, because a gauge may share its name with _count or _sum series.
+	if out.N == 0 {
+		for _, node := range slices.Sorted(maps.Keys(s.hists)) {
+			merge(node, s.hists[node].computeStatistic(s.Series))
+		}
+	}
+	for _, g := range s.increases {
+		delta := g.total
+		if s.Stat == metric.SeriesRate {
+			delta *= 1e9 / float64(s.rateDuration(g))
+		}
+		out.Value += delta
+		out.N += g.n
+		all += g.n
+		out.Low, out.High = out.Value, out.Value
+	}
+	out.Value = out.Value * s.Scale
+	out.Low = out.Low * s.Scale
+	out.High = out.High * s.Scale
+	out.Problem = s.noDataReason(all)
+	return out
+}
+
+// rateDuration returns the time, in ns, by which an increase is divided to give a rate. If the selector names a role,
+// such as leader, it returns the whole period: the role moves from node to node, and the increases of those nodes are
+// added up.
+func (s *seriesScan) rateDuration(g *seriesIncrease) int64 {
+	if !slices.ContainsFunc(s.nodes.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
+		return max(slices.MaxFunc(s.increases,
+			func(a, b *seriesIncrease) int { return cmp.Compare(a.duration, b.duration) }).duration, 1)
+	}
+	return max(g.duration, record.OverlapWith(s.spans, math.MinInt64/2, math.MaxInt64/2))
+}
+
+func (s *seriesScan) gaugeStatistic(g *gauge) metric.SeriesValue {
+	if g.n == 0 {
+		return metric.SeriesValue{}
+	}
+	r := metric.SeriesValue{N: g.n, What: "samples"}
+	switch q, _ := s.Quantile(); {
+	case s.Stat == metric.Min:
+		r.Value = g.min
+	case s.isSummary:
+		r.Value = g.max
+		r.What = "scrapes of a summary; its highest value, over the program's own window"
+	case s.Stat == metric.Mean:
+		r.Value = g.sum / float64(g.n)
+	case s.Stat == metric.Last:
+		r.Value = g.last
+	case q == 1:
+		r.Value = g.max
+	default:
+		slices.Sort(g.values)
+		r.Value = g.values[max(int(math.Ceil(q*float64(g.n)))-1, 0)]
+	}
+	r.Low, r.High = r.Value, r.Value
+	return r
+}
+
+// noDataReason returns the reason why a scan with n observations has no value, or "" if it has one.
+func (s *seriesScan) noDataReason(n int64) string {
+	family, _, _ := run.ParseSeries(s.Name)
+	switch scraped := s.Source == run.PrometheusSource; {
+	case n > 0:
+	case scraped && len(s.scrapedNames) <= 1:
+		return "no scrape of target.metrics succeeded"
+	case scraped && !s.scrapedNames[family] && !s.scrapedNames[family+"_count"]:
+		return findings.JoinReasons("the endpoint has no such metric, or target.metrics.keep omits it",
+			nearest.Hint(family, slices.Sorted(maps.Keys(s.scrapedNames))))
+	case scraped && !s.scrapedNames[family] && (s.Counter || s.Stat == metric.Last):
+		return fmt.Sprintf("it is a histogram; write %s(%s_count), a percentile or mean", s.Stat, family)
+	case scraped:
+		return "no series with these labels has an observation between two scrapes in that period"
+	case s.Name == metric.Fsync:
+		return "no fsync was recorded"
+	default:
+		return "telemetry has no such sample; the target may not report this series"
+	}
+	for _, w := range s.nodes.Words {
+		if w.Kind == selector.Node && !s.seenNodes[w.Name] {
+			return "telemetry has no such sample of " + w.Name
+		}
+	}
+	return ""
+}
+
+// A bucket is the range (lo, hi] of one histogram bucket.
+type bucket struct{ lo, hi float64 }
+
+// A histogram holds one node's observations in a period.
+type histogram struct {
+	counts         map[bucket]float64
+	cumulative     map[float64]float64 // for a Prometheus histogram: cumulative counts by upper bound
+	sum, count     float64             // for a Prometheus histogram: the totals that give its mean
+	fsyncCompleted bool                // an fsync completed in the node's latest sample
+	// lastSampleAt is the time of the latest sample with fsyncs, and minInterval the shortest time between such
+	// samples.
+	lastSampleAt, minInterval int64
+}
+
+// computeStatistic computes the statistic s from the histogram, by interpolating within a bucket as Prometheus does.
+// The result's Low and High are the bounds of that bucket.
+func (h *histogram) computeStatistic(s metric.Series) metric.SeriesValue {
+	r := metric.SeriesValue{What: "observations of a histogram"}
+	if s.Name == metric.Fsync {
+		r.What = "fsyncs"
+	}
+	if h.count > 0 {
+		r.Value = h.sum / h.count
+		r.N = int64(h.count)
+		r.Low, r.High = r.Value, r.Value
+		return r
+	}
+	var lo, below, n float64
+	for _, hi := range slices.Sorted(maps.Keys(h.cumulative)) {
+		if h.cumulative[hi] > below {
+			h.counts[bucket{min(lo, hi), hi}] = h.cumulative[hi] - below
+			below = h.cumulative[hi]
+		}
+		lo = hi
+	}
+	buckets := slices.SortedFunc(maps.Keys(h.counts), func(a, b bucket) int { return cmp.Compare(a.lo, b.lo) })
+	for _, b := range buckets {
+		n += h.counts[b]
+	}
+	interpolate := func(b bucket, share float64) float64 {
+		if math.IsInf(b.hi, 1) {
+			return b.lo
+		}
+		return b.lo + share*(b.hi-b.lo)
+	}
+	r.N = int64(n)
+	below = 0
+	q, percentile := s.Quantile()
+	for _, b := range buckets {
+		c := h.counts[b]
+		if !percentile {
+			r.Value = r.Value + interpolate(b, 0.5)*c/n
+			r.Low += b.lo * c / n
+			r.High += b.hi * c / n
+		} else {
+			below += c
+			if below >= q*n {
+				r.Value = interpolate(b, max(1-(below-q*n)/c, 0.01))
+				r.Low = b.lo
+				r.High = b.hi
+				break
+			}
+		}
+	}
+	return r
+}
