@@ -6,18 +6,24 @@ import (
 	"testing"
 
 	"brownout/internal/report/tui"
+	"brownout/scenarios"
 )
 
-func TestDemoViewKeepsItsIntroductionIfThatFits(t *testing.T) {
-	l, err := loadScenario(demoScenario, runOptions{}, 0)
+func TestViewKeepsItsCaptionIfThatFits(t *testing.T) {
+	s, _, err := scenarios.Load("demo", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	view := &liveView{model: tui.New(l.plan, ""), caption: demoIntro}
+	p, err := scenarios.ResolveBrief(s, 0, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	caption := strings.Repeat("an introduction\n", 4)
+	view := &liveView{model: tui.New(p, ""), caption: caption}
 
 	for height, want := range map[int]bool{24: true, 20: true, 19: false} {
 		screen := (&teaModel{liveView: view, width: 80, height: height}).View().Content
-		if strings.HasPrefix(screen, demoIntro) != want || strings.Count(screen, "\n") != height-1 {
+		if strings.HasPrefix(screen, caption) != want || strings.Count(screen, "\n") != height-1 {
 			t.Errorf("want %d lines, with the introduction: %t\n%s", height, want, screen)
 		}
 	}

@@ -51,7 +51,8 @@ func addCommands(root *cobra.Command) {
 			root.AddCommand(cmd)
 		}
 	}
-	add("Run scenarios", newDemoCommand(), newInitCommand(), newTryCommand(), newRunCommand(), newTestCommand(),
+	add("Run scenarios", newDemoCommand(), newInitCommand(goPackageFiles), newTryCommand(), newRunCommand(),
+		newTestCommand(),
 		newListCommand(), newLearnCommand())
 	add("Inspect results", newLsCommand(), newShowCommand(), newReportCommand(), newServeCommand(), newCheckCommand(),
 		newDiagnoseCommand(), newTraceCommand(), newExportCommand())

@@ -3,7 +3,7 @@ package main
 import (
 	"bytes"
 	"cmp"
-	_ "embed"
+	"embed"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -43,10 +43,11 @@ type initOptions struct {
 	force                bool
 	composeFiles         []string
 	images               []string
+	goPackageFiles       embed.FS
 }
 
-func newInitCommand() *cobra.Command {
-	var opt initOptions
+func newInitCommand(goPackageFiles embed.FS) *cobra.Command {
+	opt := initOptions{goPackageFiles: goPackageFiles}
 	cmd := &cobra.Command{
 		Use:   "init [FILE]",
 		Short: "Write a commented scenario to start from",
@@ -80,7 +81,7 @@ that needs no change to go.mod. FILE is then its directory, by default
 							suggestedCommand("init", "--go-package"))
 					}
 				}
-				return initGoPackage(append(args, defaultGoPackageDir)[0], opt.force)
+				return initGoPackage(append(args, defaultGoPackageDir)[0], opt)
 			}
 
 			file := append(args, defaultScenarioFile)[0]

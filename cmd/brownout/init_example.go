@@ -108,7 +108,7 @@ func initExample(file string, opt initOptions) error {
 	if base := filepath.Base(file); base == schemaFile || slices.Contains(e.files, base) {
 		return &usageError{fmt.Errorf("init %q: want the name of a scenario file, such as scenario.yaml", file)}
 	}
-	if err := e.write(file, source, opt.force); err != nil {
+	if err := e.write(file, source, opt); err != nil {
 		return err
 	}
 	e.printNextSteps(stdout, file, source)
@@ -117,14 +117,14 @@ func initExample(file string, opt initOptions) error {
 
 // write creates the scenario file with the given source, and the example's other files. Without force, it writes
 // nothing if one of them exists.
-func (e example) write(file string, source []byte, force bool) error {
+func (e example) write(file string, source []byte, opt initOptions) error {
 	dir := filepath.Dir(file)
 	targets := []string{file}
 	for _, name := range e.files {
 		targets = append(targets, filepath.Join(dir, name))
 	}
 	for _, target := range targets {
-		if _, err := os.Lstat(target); err == nil && !force {
+		if _, err := os.Lstat(target); err == nil && !opt.force {
 			return fmt.Errorf("%s: %w; overwrite it with --force, or use a new directory: %s", target, fs.ErrExist,
 				suggestedCommand("init", filepath.Join(dir, e.name)+"/", "--example", e.name))
 		}
@@ -133,7 +133,7 @@ func (e example) write(file string, source []byte, force bool) error {
 		return err
 	}
 	if e.hasGoTests {
-		if err := writeGoPackage(filepath.Join(dir, defaultGoPackageDir), force); err != nil {
+		if err := writeGoPackage(filepath.Join(dir, defaultGoPackageDir), opt); err != nil {
 			return err
 		}
 	}
@@ -142,11 +142,11 @@ func (e example) write(file string, source []byte, force bool) error {
 		if err != nil {
 			return err
 		}
-		if err := createFile(filepath.Join(dir, name), content, force); err != nil {
+		if err := createFile(filepath.Join(dir, name), content, opt.force); err != nil {
 			return err
 		}
 	}
-	if err := createScenarioAndSchema(file, source, force); err != nil {
+	if err := createScenarioAndSchema(file, source, opt.force); err != nil {
 		return err
 	}
 	if e.files != nil {

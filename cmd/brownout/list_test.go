@@ -9,9 +9,7 @@ import (
 
 func TestListFitsOneScreenWithTheStartersAndAllGroups(t *testing.T) {
 	all := append(scenarios.List(), scenarios.ListLessons()...)
-	var output strings.Builder
-	printOverview(wrappingWriter{&output, 80}, all)
-	screen := output.String()
+	screen := printedBy(func(o *output) { printOverview(o.wrappedOut(), all) })
 
 	if lines := strings.Count(screen, "\n"); lines > 22 { // the command and the next prompt take two more
 		t.Errorf("the list has %d lines:\n%s", lines, screen)
@@ -23,6 +21,14 @@ func TestListFitsOneScreenWithTheStartersAndAllGroups(t *testing.T) {
 	for _, want := range wanted {
 		if !strings.Contains(screen, " "+want) {
 			t.Errorf("the list lacks %q:\n%s", want, screen)
+		}
+	}
+}
+
+func TestFeaturedScenariosAreValid(t *testing.T) {
+	for _, s := range starters {
+		if _, _, err := scenarios.Load(s.name, nil); err != nil {
+			t.Error(err)
 		}
 	}
 }

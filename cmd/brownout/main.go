@@ -3,7 +3,7 @@ package main
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"errors"
 	"fmt"
 	"os"
@@ -20,6 +20,11 @@ import (
 
 // version is set by the Makefile.
 var version = "dev"
+
+// goPackageFiles is what "brownout init --go-package" copies. Only this directory can embed it.
+//
+//go:embed brownouttest/*.go
+var goPackageFiles embed.FS
 
 // These exit codes do not come from a verdict. [run.Verdict] defines the other codes, and exitCodesHelp lists them all.
 const (

@@ -61,7 +61,7 @@ func unknownCommandError(parent *cobra.Command, args []string) error {
 	}
 	for _, related := range relatedCommands {
 		if slices.Contains(related.names, name) {
-			return related.suggest(problem, rest)
+			return related.suggest(parent.Root(), problem, rest)
 		}
 	}
 
@@ -76,13 +76,13 @@ func unknownCommandError(parent *cobra.Command, args []string) error {
 	case isScenario(word) && !parent.HasParent():
 		next = correctedCommand(append([]string{"run"}, args...))
 	case similar != "":
-		next = correctedCommandOrHelp(slices.Concat(path, []string{similar}, rest))
+		next = correctedCommandOrHelp(parent.Root(), slices.Concat(path, []string{similar}, rest))
 	}
 	return usageErrorWithHint(problem, next)
 }
 
 // suggest returns a usage error that suggests the command with the user's arguments.
-func (r relatedCommand) suggest(problem string, args []string) error {
+func (r relatedCommand) suggest(root *cobra.Command, problem string, args []string) error {
 	line := strings.Fields(r.line)
 	if len(args) == 0 && r.withoutArgs != "" {
 		line = strings.Fields(r.withoutArgs)
@@ -98,21 +98,20 @@ func (r relatedCommand) suggest(problem string, args []string) error {
 	if len(args) == 0 {
 		return usageErrorWithHint(problem, correctedCommand(line))
 	}
-	return usageErrorWithHint(problem, correctedCommandOrHelp(line))
+	return usageErrorWithHint(problem, correctedCommandOrHelp(root, line))
 }
 
 // correctedCommandOrHelp returns the command line if its command takes these arguments, and otherwise the line that
 // prints the command's help. Leaving arguments out could change the meaning: "stop n1" must not stop all nodes.
-func correctedCommandOrHelp(line []string) string {
-	if cmd, err := parseCommandLine(line); err != nil {
+func correctedCommandOrHelp(root *cobra.Command, line []string) string {
+	if cmd, err := parseCommandLine(root, line); err != nil {
 		return cmd.CommandPath() + " --help"
 	}
 	return correctedCommand(line)
 }
 
 // parseCommandLine returns the command that a line names, and an error if its flags or arguments are wrong.
-func parseCommandLine(line []string) (*cobra.Command, error) {
-	root := newRootCommand()
+func parseCommandLine(root *cobra.Command, line []string) (*cobra.Command, error) {
 	cmd, args, err := root.Find(normalizeFlags(root, line))
 	if err != nil {
 		return root, err

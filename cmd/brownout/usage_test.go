@@ -13,8 +13,8 @@ func TestSuggestedCommandsExist(t *testing.T) {
 	for _, related := range relatedCommands {
 		// A line must be valid with one argument or with none.
 		for _, line := range []string{related.line, related.withoutArgs} {
-			_, withOne := parseCommandLine(strings.Fields(line))
-			_, withNone := parseCommandLine(strings.Fields(strings.ReplaceAll(line, "ARGS", "")))
+			_, withOne := parseCommandLine(newRootCommand(), strings.Fields(line))
+			_, withNone := parseCommandLine(newRootCommand(), strings.Fields(strings.ReplaceAll(line, "ARGS", "")))
 			if withOne != nil && withNone != nil {
 				t.Errorf("%s suggest %s: %v", related.names, line, withOne)
 			}
@@ -50,16 +50,10 @@ func TestCorrectionsOfFlagsAreValidAndKeepTheirValue(t *testing.T) {
 	}
 }
 
-// The --set overrides that error messages suggest must be valid, and so must the scenarios that "brownout list"
-// features.
-func TestSuggestedOverridesAndScenariosAreValid(t *testing.T) {
+// The --set overrides that error messages suggest must be valid.
+func TestSuggestedOverridesAreValid(t *testing.T) {
 	for _, f := range fieldFlags {
 		if _, _, err := scenarios.Load("quickstart", []string{f.path + "=" + f.example}); err != nil {
-			t.Error(err)
-		}
-	}
-	for _, s := range starters {
-		if _, _, err := scenarios.Load(s.name, nil); err != nil {
 			t.Error(err)
 		}
 	}

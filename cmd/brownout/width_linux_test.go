@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -29,33 +30,28 @@ import (
 type outputCase struct {
 	args string // arguments after the command's name, for a command that can run without a cluster
 	via  string // another command to run, which prints the same result from a stored directory
-	// print calls the function that prints the command's result, for a command that needs a cluster.
-	print func(o *output)
 	// begins is a regular expression for the beginning of the output, which must be the command's answer.
 	begins    string
 	isMistake bool // whether the command must refuse its arguments
 	isListing bool // whether each line is a whole record, which may have any width
 }
 
+// longSentence does not fit one line.
 const longSentence = "other programs used 73 % of the host's CPU time for 726ms at 8.03s, and there were 11 shorter " +
 	"disturbances of 5.99s in total"
 
 // outputCases has the cases of each command. The files that they name come from [writeOutputFixtures].
 var outputCases = map[string][]outputCase{
-	"demo": {{print: func(o *output) { fmt.Fprint(o.out, demoIntro) }, begins: `This run starts`}},
 	"init": {
 		{args: "new/scenario.yaml", begins: `(?i)wrote`},
 		{args: "--example", begins: `postgresql`, isListing: true},
 		{args: "--example postgresql", begins: `Wrote`},
 	},
-	"try": {{print: printExampleTry, begins: `failed: n1 is not ready`}},
 	"run": {
 		{args: "-n -o text everything", begins: `Scenario +everything`},
-		{print: printExampleRun, begins: `INCONCLUSIVE  slow-leader-disk .*\n  other programs`},
 	},
 	"test": {
 		{args: "-n quickstart", begins: `valid +quickstart`},
-		{print: printExampleSuite, begins: `INCONCLUSIVE +2 runs: .*\n\nINCONCLUSIVE +slow-leader-disk`},
 		{args: "traced/nodes", begins: `brownout: `, isMistake: true},
 		{args: "-shuffle in-an-order-that-is-different-every-time quickstart -n", begins: `brownout: `, isMistake: true},
 	},
@@ -78,7 +74,6 @@ var outputCases = map[string][]outputCase{
 		{args: "pass/history.jsonl violation", begins: `VIOLATION  2 inputs`},
 		{args: "traced/nodes", begins: `brownout: `, isMistake: true},
 	},
-	"diagnose": {{print: printExampleDiagnosis, begins: `Client impact, 8s to 14s`}},
 	"trace": {
 		{args: "traced", begins: `(?s)confirm leadership \+.*\nop \d+ [^\n]*during[^|]*f6 disk.delay`},
 		{args: "traced --slowest 1", begins: `op \d+ +get`},
@@ -91,22 +86,14 @@ var outputCases = map[string][]outputCase{
 	},
 	"whatif": {
 		{args: "-n quickstart", begins: `What if +quickstart`},
-		{print: printExampleRanking, begins: `Largest +the fsync latency of n1: 90 %`},
 	},
 	"sweep": {
 		{args: "-n sweep.yaml", begins: `disk: \d+ runs remaining`},
-		{print: printExampleSettings, begins: ` +disk.delay.add 50ms`},
 	},
-	"profile":   {{args: "-n", begins: `kvserver: 14 cells`}},
-	"merge":     {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
-	"hunt":      {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
-	"crashtest": {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},
-	"up":        {{print: printExampleCluster, begins: `n1 +leader`}},
-	"probe":     {{print: printExamplePath, begins: `n1 to n2 +one way`}},
-	"doctor": {{
-		print: func(o *output) { printFaultSupport(o, exampleRows, 1) }, begins: `1 of 2 faults`, isListing: true,
-	}},
-	"calibrate":    {{print: func(o *output) { printCalibration(o.wrappedOut(), exampleRows) }, begins: `1 of 2 fault`}},
+	"profile":      {{args: "-n", begins: `kvserver: 14 cells`}},
+	"merge":        {{args: "crashtest --out merged", begins: `PASS +no failure found`}},
+	"hunt":         {{via: "show", args: "hunt", begins: `VIOLATION +stale read`}},
+	"crashtest":    {{via: "show", args: "crashtest", begins: `PASS +no failure found`}},
 	"target build": {{args: "--list", begins: `etcd +known to work`}},
 	"version":      {{begins: `brownout dev`}},
 	"help": {
@@ -127,6 +114,9 @@ var commandsWithoutLayout = map[string]string{
 	"completion powershell": "a script",
 }
 
+// commandsThatNeedACluster have their output tested in their own packages, with example data.
+var commandsThatNeedACluster = []string{"demo", "try", "diagnose", "up", "probe", "doctor", "calibrate"}
+
 func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -143,19 +133,12 @@ func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
 			if !commandPattern.MatchString("brownout " + name) {
 				t.Error("add this command to commandPattern, so that wrapping keeps it on one line")
 			}
-			if outputCases[name] == nil && commandsWithoutLayout[name] == "" {
+			needsNoCase := commandsWithoutLayout[name] != "" || slices.Contains(commandsThatNeedACluster, name)
+			if outputCases[name] == nil && !needsNoCase {
 				t.Fatal("add a case for this command to outputCases")
 			}
 			for _, c := range outputCases[name] {
-				printed := c.output(t, dir, cmp.Or(c.via, name))
-				if !c.isListing {
-					checkWidth(t, printed)
-				} else if strings.Contains(printed, "\n   ") {
-					t.Errorf("%s %s wraps a record:\n%s", name, c.args, printed)
-				}
-				if !regexp.MustCompile(`\A(?:` + c.begins + `)`).MatchString(printed) {
-					t.Errorf("%s %s does not begin with %q:\n%s", name, c.args, c.begins, printed)
-				}
+				checkLayout(t, c.output(t, dir, cmp.Or(c.via, name)), c.begins, c.isListing)
 			}
 		})
 	}
@@ -171,10 +154,6 @@ func allSubcommands(parent *cobra.Command) (all []*cobra.Command) {
 // output returns what the case prints to a pipe: its results, followed by its messages.
 func (c outputCase) output(t *testing.T, dir, command string) string {
 	var out, errOut strings.Builder
-	if c.print != nil {
-		c.print(&output{out: &out, errOut: &errOut, errOutWidth: defaultWidth, term: text.Terminal{Width: defaultWidth}})
-		return out.String() + errOut.String()
-	}
 	cmd := newCLICommand(t.Context(), dir, strings.Fields(command+" "+c.args)...)
 	cmd.Env = append(cmd.Env, "COLUMNS=", "GITHUB_ACTIONS=")
 	cmd.Stdout, cmd.Stderr = &out, &errOut
@@ -333,4 +312,51 @@ func printExampleCluster(o *output) {
 func printExamplePath(o *output) {
 	path := faults.Path{From: "n1", To: "n2", Sent: 1000, Min: 1234567, P50: 1234567, P90: 1234567, P99: 1234567}
 	printPaths(o, []faults.Path{path}, probeOptions{tcpDuration: 1e9})
+}
+
+// checkLayout checks that an output begins with a regular expression, and fits the default width. A listing may have
+// any width, but must not wrap its records.
+func checkLayout(t *testing.T, printed, begins string, isListing bool) {
+	t.Helper()
+	if !isListing {
+		checkWidth(t, printed)
+	} else if strings.Contains(printed, "\n   ") {
+		t.Errorf("a record is wrapped:\n%s", printed)
+	}
+	if !regexp.MustCompile(`\A(?:` + begins + `)`).MatchString(printed) {
+		t.Errorf("the output does not begin with %q:\n%s", begins, printed)
+	}
+}
+
+// printedBy returns what a function prints to a pipe: its results, followed by its messages.
+func printedBy(print func(*output)) string {
+	var out, errOut strings.Builder
+	print(&output{out: &out, errOut: &errOut, errOutWidth: defaultWidth, term: text.Terminal{Width: defaultWidth}})
+	return out.String() + errOut.String()
+}
+
+func TestResultsOfRunsFitAndBeginWithTheirAnswer(t *testing.T) {
+	checkLayout(t, demoIntro, `This run starts`, false)
+	checkLayout(t, printedBy(printExampleRun), `INCONCLUSIVE  slow-leader-disk .*\n  other programs`, false)
+	checkLayout(t, printedBy(printExampleSuite), `INCONCLUSIVE +2 runs: .*\n\nINCONCLUSIVE +slow-leader-disk`, false)
+}
+
+func TestReportsOnTheHostFitAndBeginWithTheirAnswer(t *testing.T) {
+	checkLayout(t, printedBy(printExampleTry), `failed: n1 is not ready`, false)
+	checkLayout(t, printedBy(printExampleCluster), `n1 +leader`, false)
+	checkLayout(t, printedBy(printExamplePath), `n1 to n2 +one way`, false)
+
+	doctor := printedBy(func(o *output) { printFaultSupport(o, exampleRows, 1) })
+	checkLayout(t, doctor, `1 of 2 faults`, true)
+	calibration := printedBy(func(o *output) { printCalibration(o.wrappedOut(), exampleRows) })
+	checkLayout(t, calibration, `1 of 2 fault`, false)
+}
+
+func TestResultsOfCampaignsFitAndBeginWithTheirAnswer(t *testing.T) {
+	checkLayout(t, printedBy(printExampleRanking), `Largest +the fsync latency of n1: 90 %`, false)
+	checkLayout(t, printedBy(printExampleSettings), ` +disk.delay.add 50ms`, false)
+}
+
+func TestDiagnosisFitsAndBeginsWithItsAnswer(t *testing.T) {
+	checkLayout(t, printedBy(printExampleDiagnosis), `Client impact, 8s to 14s`, false)
 }
