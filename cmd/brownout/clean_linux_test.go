@@ -38,7 +38,8 @@ func TestExclusiveCleanCommandRemovesWhatAKilledRunLeft(t *testing.T) {
 // killRunAndItsReaper kills a run, and the process that would clean up after it. It returns the run's pid.
 func killRunAndItsReaper(t *testing.T) int {
 	needs.Host(t, needs.Root)
-	dir, file := writeScenario(t, "version: 1\nname: killed\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")
+	dir, file := writeScenario(t,
+		"version: 1\nname: killed\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")
 	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

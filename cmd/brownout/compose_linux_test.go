@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
+	"brownout/cmd/brownout/internal/scaffold"
 	"brownout/internal/dev/needs"
 	"brownout/internal/dev/treetest"
 	"brownout/internal/run"
@@ -53,16 +54,6 @@ func brownoutWithImageCache(t *testing.T, dir string, args ...string) (stdout, s
 		t.Fatal(err)
 	}
 	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
-}
-
-func TestExternalDockerComposeExampleRunsOnEtcd(t *testing.T) {
-	t.Parallel()
-	runComposeExample(t, "etcd1") // on a busy host, no node may report the leader in time
-}
-
-func TestAccuracyDockerComposeExamplePassesOnEtcd(t *testing.T) {
-	needs.QuietHost(t)
-	checkPassed(t, runComposeExample(t, "leader"))
 }
 
 // runComposeExample runs the example on an image of the installed etcd, and checks what holds at any speed.
@@ -119,6 +110,16 @@ func runComposeExample(t *testing.T, killed string) run.Result {
 	return res
 }
 
+func TestExternalDockerComposeExampleRunsOnEtcd(t *testing.T) {
+	t.Parallel()
+	runComposeExample(t, "etcd1") // on a busy host, no node may report the leader in time
+}
+
+func TestAccuracyDockerComposeExamplePassesOnEtcd(t *testing.T) {
+	needs.QuietHost(t)
+	checkPassed(t, runComposeExample(t, "leader"))
+}
+
 func TestInitGeneratesValidScenarioFromComposeFile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -159,14 +160,15 @@ func TestCheckedWriteThatInitSuggestsIsValid(t *testing.T) {
 	_, notes, _ := brownoutWithImageCache(t, dir, "init", "new.yaml", "--compose", ".")
 	file := filepath.Join(dir, "new.yaml")
 	source, _ := os.ReadFile(file) // without the file, the dry run fails
-	for _, line := range checkedWriteLines {
+	for _, line := range scaffold.CheckedWriteLines {
 		source = []byte(strings.Replace(string(source), "# "+line, line, 1))
 	}
 	if err := os.WriteFile(file, source, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	stdout, stderr, code := brownoutWithImageCache(t, dir, "run", "new.yaml", "--dry-run", "-o", "text")
-	if code != 0 || !strings.Contains(stdout, "order is read back") || !strings.Contains(notes, checkedWriteLines[1]) {
+	if code != 0 || !strings.Contains(stdout, "order is read back") ||
+		!strings.Contains(notes, scaffold.CheckedWriteLines[1]) {
 		t.Errorf("exit code %d:\n%s%s%s", code, notes, stdout, stderr)
 	}
 }

@@ -6,36 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/scenarios"
 )
-
-// The run has no faults, because a busy host can miss a short one. The recorded demo covers them.
-func TestLiveDemoIntroducesItsRunAndEndsWithAVerdict(t *testing.T) {
-	t.Parallel()
-	needs.Host(t, needs.Root)
-	dir := t.TempDir()
-	stdout, stderr, code := runBrownoutIn(t, dir, "demo", "--out", "r", "--set", "workload.load.rate=50/s",
-		"--set", "timeline.warmup=0s", "--set", "timeline.baseline=500ms", "--set", "timeline.recovery=500ms",
-		"--set", "timeline.faults=[]")
-	res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "r")))
-	if err != nil || code != res.ExitCode {
-		t.Fatalf("exit %d, %v\n%s", code, err, stderr)
-	}
-
-	checkRunOfCorrectStore(t, res)
-	checkHistoryIsCorrect(t, res)
-	checkContainsInOrder(t, stderr, demoIntro, "baseline")
-	checkContainsInOrder(t, stdout, strings.ToUpper(string(res.Verdict))+"  demo")
-}
-
-func TestAccuracyDemoPasses(t *testing.T) {
-	needs.QuietHost(t)
-	needs.Host(t, needs.Root)
-	res, _ := runForJSON[run.Result](t, t.TempDir(), "demo")
-	checkDemoShowsFiveFaults(t, res)
-}
 
 // checkDemoShowsFiveFaults checks that a run of the demo passed, that porcupine decided it, and that each fault at least
 // tripled the p90 of the writes.
@@ -54,6 +30,32 @@ func checkDemoShowsFiveFaults(t *testing.T, res run.Result) {
 	}
 }
 
+// The run has no faults, because a busy host can miss a short one. The recorded demo covers them.
+func TestLiveDemoIntroducesItsRunAndEndsWithAVerdict(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	dir := t.TempDir()
+	stdout, stderr, code := runBrownoutIn(t, dir, "demo", "--out", "r", "--set", "workload.load.rate=50/s",
+		"--set", "timeline.warmup=0s", "--set", "timeline.baseline=500ms", "--set", "timeline.recovery=500ms",
+		"--set", "timeline.faults=[]")
+	res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "r")))
+	if err != nil || code != res.ExitCode {
+		t.Fatalf("exit %d, %v\n%s", code, err, stderr)
+	}
+
+	checkRunOfCorrectStore(t, res)
+	checkHistoryIsCorrect(t, res)
+	checkContainsInOrder(t, stderr, execute.DemoIntro, "baseline")
+	checkContainsInOrder(t, stdout, strings.ToUpper(string(res.Verdict))+"  demo")
+}
+
+func TestAccuracyDemoPasses(t *testing.T) {
+	needs.QuietHost(t)
+	needs.Host(t, needs.Root)
+	res, _ := runForJSON[run.Result](t, t.TempDir(), "demo")
+	checkDemoShowsFiveFaults(t, res)
+}
+
 func TestRecordedDemoIsJudgedAgainAndSaysFirstThatItIsARecording(t *testing.T) {
 	t.Parallel()
 	const notice = "This is a recording"
@@ -67,7 +69,7 @@ func TestRecordedDemoIsJudgedAgainAndSaysFirstThatItIsARecording(t *testing.T) {
 	checkDemoShowsFiveFaults(t, res)
 	checkContainsInOrder(t, stdout, "100 keys (porcupine 100, blocks 0)")
 	checkContainsInOrder(t, readFileText(t, dir, "r/report.html"), "<body>", notice, "<h1>", "by porcupine: 100")
-	if source, _ := scenarios.Get(demoScenario); readFileText(t, dir, "r/"+run.ScenarioFile) != string(source) {
+	if source, _ := scenarios.Get(execute.DemoScenario); readFileText(t, dir, "r/"+run.ScenarioFile) != string(source) {
 		t.Error("the demo has changed since it was recorded: run sudo make record")
 	}
 
@@ -79,7 +81,8 @@ func TestRecordedDemoIsJudgedAgainAndSaysFirstThatItIsARecording(t *testing.T) {
 		"export r --format porcupine --key ../x --out pages": `has no key "../x"`,
 		"export r --key k7 --out pages":                      "add --format porcupine",
 	} {
-		if _, stderr, code := runBrownoutIn(t, dir, strings.Fields(args)...); code != exitUsage || !strings.Contains(stderr, want) {
+		if _, stderr, code := runBrownoutIn(t, dir, strings.Fields(args)...); code != console.ExitUsage ||
+			!strings.Contains(stderr, want) {
 			t.Errorf("%s: exit %d, want an error with %q:\n%s", args, code, want, stderr)
 		}
 	}

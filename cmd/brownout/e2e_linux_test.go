@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/privileges"
@@ -83,18 +84,6 @@ func checkContainsInOrder(t *testing.T, text string, want ...string) {
 	}
 }
 
-// writeScenario writes text to scenario.yaml in a new temporary directory, and returns the directory and the file's
-// path.
-func writeScenario(t *testing.T, text string) (dir, file string) {
-	t.Helper()
-	dir = t.TempDir()
-	file = filepath.Join(dir, "scenario.yaml")
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return dir, file
-}
-
 // checkTelemetryMetricsAreKnown checks that every metric in a run's telemetry is listed in run.Metrics.
 func checkTelemetryMetricsAreKnown(t *testing.T, dir string) {
 	t.Helper()
@@ -128,9 +117,9 @@ func TestRunDoesNotOverwriteExistingRunDirectory(t *testing.T) {
 		}
 	}
 	stdout, stderr, code := runBrownoutIn(t, dir, "run", file, "--out", "old")
-	want := exitUsage
+	want := console.ExitUsage
 	if privileges.Check() != nil {
-		want = exitUnsupported
+		want = console.ExitUnsupported
 	}
 	if code != want || stdout != "" {
 		t.Errorf("exit %d, want %d\n%s%s", code, want, stdout, stderr)
@@ -171,4 +160,16 @@ func TestLiveInterruptHealsFaultsAndWritesResult(t *testing.T) {
 		t.Error("the operations before the interrupt were lost")
 	}
 	checkNothingIsLeft(t, before)
+}
+
+// writeScenario writes text to scenario.yaml in a new temporary directory, and returns the directory and the file's
+// path.
+func writeScenario(t *testing.T, text string) (dir, file string) {
+	t.Helper()
+	dir = t.TempDir()
+	file = filepath.Join(dir, "scenario.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return dir, file
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -16,7 +17,8 @@ import (
 func TestLiveEnterCommandRunsProgramsOnNodesDuringARun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	dir, file := writeScenario(t, "version: 1\nname: visited\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")
+	dir, file := writeScenario(t,
+		"version: 1\nname: visited\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")
 	cmd := newCLICommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
 	progress, err := cmd.StderrPipe()
 	if err != nil {
@@ -40,8 +42,8 @@ func TestLiveEnterCommandRunsProgramsOnNodesDuringARun(t *testing.T) {
 	}{
 		{[]string{"enter", "-c", m.Run, "n1", "--", "hostname"}, 0, "n1\n"},
 		{[]string{"enter", "-c", m.Run, "client", "--", "cat", "/etc/hosts"}, 0, "n1"},
-		{[]string{"enter", "-c", m.Run, "n2"}, exitUsage, `no node "n2"`},
-		{[]string{"down", "-c", m.Run}, exitUsage, "no cluster"},
+		{[]string{"enter", "-c", m.Run, "n2"}, console.ExitUsage, `no node "n2"`},
+		{[]string{"down", "-c", m.Run}, console.ExitUsage, "no cluster"},
 	} {
 		stdout, stderr, code := runBrownoutIn(t, dir, tt.args...)
 		if code != tt.code || !strings.Contains(stdout+stderr, tt.want) {
@@ -57,7 +59,7 @@ func TestLiveEnterCommandRunsProgramsOnNodesDuringARun(t *testing.T) {
 	if err != nil || len(visits) != 2 {
 		t.Errorf("recorded visits: %+v, %v; want n1 and client", visits, err)
 	}
-	if _, stderr, code := runBrownoutIn(t, dir, "enter", "-c", m.Run, "n1"); code != exitUsage {
+	if _, stderr, code := runBrownoutIn(t, dir, "enter", "-c", m.Run, "n1"); code != console.ExitUsage {
 		t.Errorf("enter after the run: exit %d\n%s", code, stderr)
 	}
 }

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
-	"brownout/internal/campaign/profile"
-	"brownout/internal/campaign/shard"
-	"brownout/internal/campaign/suite"
+	"brownout/cmd/brownout/internal/usage"
 )
 
 func TestCommandsThatRunScenariosHaveEachSharedFlagOrSayWhyNot(t *testing.T) {
@@ -15,7 +12,7 @@ func TestCommandsThatRunScenariosHaveEachSharedFlagOrSayWhyNot(t *testing.T) {
 	const flags = "set target nodes seed keep no-stacks for timeout dry-run out output"
 
 	for _, cmd := range newRootCommand().Commands() {
-		if !hasWord(commands, cmd.Name()) {
+		if !usage.HasWord(commands, cmd.Name()) {
 			if cmd.Flag("set") != nil {
 				t.Errorf("add %s to the commands of this test", cmd.Name())
 			}
@@ -60,40 +57,8 @@ func TestFlagsWithOneMeaningAreAccepted(t *testing.T) {
 		"check - -=":                           "check - -=",
 		"":                                     "",
 	} {
-		if got := strings.Join(normalizeFlags(newRootCommand(), strings.Fields(given)), " "); got != want {
+		if got := strings.Join(usage.NormalizeFlags(newRootCommand(), strings.Fields(given)), " "); got != want {
 			t.Errorf("%s: %s, want %s", given, got, want)
 		}
-	}
-}
-
-func TestHuntAndProfileTakeBothNamesOfAFault(t *testing.T) {
-	for _, f := range profile.Faults {
-		for _, filter := range [][]string{{f.Name}, {f.Kind}} {
-			if got, err := selectProfileFaults(filter); !slices.Equal(got, []string{f.Name}) {
-				t.Errorf("profile --fault %s selects %v: %v", filter, got, err)
-			}
-			if validateFaultFilter(filter) != nil || !filterSelects(filter, f.Kind) || filterSelects(filter, "disk.full") {
-				t.Errorf("hunt --fault %s does not select just %s", filter, f.Kind)
-			}
-		}
-	}
-}
-
-func TestSharedFlagsReachTheRunsOfASuite(t *testing.T) {
-	load := func(seed uint64) []loadedScenario {
-		flags := runOptions{repeat: 1, seed: seed, seedSet: true, keep: true, noStacks: true}
-		all, err := testOptions{runOptions: flags}.selectScenarios([]string{"kill-leader"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return all
-	}
-
-	reporter := suiteReporter{o: &output{}, scenarios: load(7)}
-	if got := reporter.beginRun(suite.Job{}); got.Plan.Seed != 7 || !got.KeepData || !got.NoStacks {
-		t.Errorf("seed %d, KeepData %t, NoStacks %t", got.Plan.Seed, got.KeepData, got.NoStacks)
-	}
-	if suiteIdentity(reporter.scenarios, shard.Shard{}).Hash == suiteIdentity(load(8), shard.Shard{}).Hash {
-		t.Error("shards with different seeds would be merged")
 	}
 }

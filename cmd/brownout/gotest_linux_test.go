@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -48,7 +49,7 @@ func TestLiveGoPackageDrivesRunsFromAUsersModule(t *testing.T) {
 		t.Parallel()
 		output, dir := runTest(t, 2, "TestPanics")
 		checkContainsInOrder(t, output, "FAIL  test", `go test -run '^TestPanics$/^it'\''s_a\+b$' -count=1 -exec sudo `)
-		if report := reportLinePattern.FindStringSubmatch(output); report == nil || !isFile(report[1]) {
+		if report := reportLinePattern.FindStringSubmatch(output); report == nil || !console.IsFile(report[1]) {
 			t.Errorf("the log names no report that exists:\n%s", output)
 		}
 		checkContentsBelongTo(t, dir, 1234)

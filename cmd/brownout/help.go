@@ -10,6 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/cmd/brownout/internal/campaigns"
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
+	"brownout/cmd/brownout/internal/host"
+	"brownout/cmd/brownout/internal/inspect"
+	"brownout/cmd/brownout/internal/scaffold"
+	"brownout/cmd/brownout/internal/usage"
 	"brownout/internal/campaign/profile"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
@@ -51,23 +58,27 @@ func addCommands(root *cobra.Command) {
 			root.AddCommand(cmd)
 		}
 	}
-	add("Run scenarios", newDemoCommand(), newInitCommand(goPackageFiles), newTryCommand(), newRunCommand(),
-		newTestCommand(),
-		newListCommand(), newLearnCommand())
-	add("Inspect results", newLsCommand(), newShowCommand(), newReportCommand(), newServeCommand(), newCheckCommand(),
-		newDiagnoseCommand(), newTraceCommand(), newExportCommand())
-	add("Experiment", newCompareCommand(), newWhatifCommand(), newSweepCommand(), newProfileCommand(),
-		newMergeCommand(), newHuntCommand(), newCrashtestCommand())
-	add("Long-running cluster", newUpCommand(), newFaultCommand(), newEnterCommand(), newProbeCommand(),
-		newPcapCommand(),
-		newDownCommand())
-	add("Host", newDoctorCommand(), newCalibrateCommand(), newTargetCommand(), newCleanCommand())
-	root.AddCommand(newSchemaCommand(), newManCommand(), newVersionCommand())
+	add("Run scenarios", execute.NewDemoCommand(), scaffold.NewInitCommand(goPackageFiles), host.NewTryCommand(),
+		execute.NewRunCommand(),
+		execute.NewTestCommand(),
+		execute.NewListCommand(), execute.NewLearnCommand())
+	add("Inspect results", host.NewLsCommand(), campaigns.NewShowCommand(), campaigns.NewReportCommand(),
+		inspect.NewServeCommand(), inspect.NewCheckCommand(),
+		inspect.NewDiagnoseCommand(), inspect.NewTraceCommand(), inspect.NewExportCommand())
+	add("Experiment", campaigns.NewCompareCommand(), campaigns.NewWhatifCommand(), campaigns.NewSweepCommand(),
+		campaigns.NewProfileCommand(),
+		campaigns.NewMergeCommand(), campaigns.NewHuntCommand(), campaigns.NewCrashtestCommand())
+	add("Long-running cluster", host.NewUpCommand(), host.NewFaultCommand(), host.NewEnterCommand(),
+		host.NewProbeCommand(),
+		host.NewPcapCommand(),
+		host.NewDownCommand())
+	add("Host", host.NewDoctorCommand(), host.NewCalibrateCommand(), host.NewTargetCommand(), host.NewCleanCommand())
+	root.AddCommand(scaffold.NewSchemaCommand(), newManCommand(), newVersionCommand())
 
 	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}\n" + exitCodesHelp + "\n{{end}}")
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		if cmd.HasParent() {
-			fmt.Fprint(stdout, commandHelp(cmd, outputWidth(os.Stdout)))
+			fmt.Fprint(console.Stdout, commandHelp(cmd, console.OutputWidth(os.Stdout)))
 			return
 		}
 		printShortHelp(root)
@@ -82,18 +93,18 @@ func commandHelp(cmd *cobra.Command, width int) string {
 	if flags := cmd.LocalFlags(); flags.HasAvailableFlags() {
 		usage = strings.Replace(usage, flags.FlagUsages(), flags.FlagUsagesWrapped(width), 1)
 	}
-	return wrapRows(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n\n"+usage, width)
+	return console.WrapRows(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n\n"+usage, width)
 }
 
 // printShortHelp prints the top-level help, which fits on one screen.
 func printShortHelp(root *cobra.Command) {
-	fmt.Fprintf(stdout, "%s\n\n%s\n\nCommands:\n", root.Short, firstStepsHelp)
+	fmt.Fprintf(console.Stdout, "%s\n\n%s\n\nCommands:\n", root.Short, firstStepsHelp)
 	for _, cmd := range root.Commands() {
 		if slices.Contains(mainCommands, cmd.Name()) {
-			printHelpRow(stdout, 12, "  "+cmd.Name(), cmd.Short)
+			usage.PrintHelpRow(console.Stdout, 12, "  "+cmd.Name(), cmd.Short)
 		}
 	}
-	fmt.Fprintf(stdout, "\n%s\n", moreHelp)
+	fmt.Fprintf(console.Stdout, "\n%s\n", moreHelp)
 }
 
 func newHelpCommand() *cobra.Command {
@@ -110,7 +121,7 @@ func newHelpCommand() *cobra.Command {
 }
 
 func helpTopics(root *cobra.Command) []string {
-	topics := append(commandNames(root), "all", "faults", scenarioTopic)
+	topics := append(usage.CommandNames(root), "all", "faults", usage.ScenarioTopic)
 	for _, k := range plan.Kinds {
 		topics = append(topics, k.Name)
 	}
@@ -130,24 +141,24 @@ func showHelp(root *cobra.Command, args []string) error {
 		return root.Help()
 	}
 	topic := strings.ToLower(args[len(args)-1])
-	if printFaultHelp(stdout, topic) {
-		printFieldPointer(stdout, topic)
+	if usage.PrintFaultHelp(console.Stdout, topic) {
+		usage.PrintFieldPointer(console.Stdout, topic)
 		return nil
 	}
 	if cmd, _, err := root.Find(args); err == nil {
 		cmd.InitDefaultHelpFlag()
 		err := cmd.Help()
-		printFieldPointer(stdout, strings.Join(args, "."))
+		usage.PrintFieldPointer(console.Stdout, strings.Join(args, "."))
 		return err
 	}
 	if topic == "all" {
 		root.InitDefaultHelpFlag()
 		root.InitDefaultVersionFlag()
-		fmt.Fprint(stdout, wrapRows(root.UsageString(), outputWidth(os.Stdout)))
+		fmt.Fprint(console.Stdout, console.WrapRows(root.UsageString(), console.OutputWidth(os.Stdout)))
 		return nil
 	}
 	path := strings.ToLower(strings.Join(args, "."))
-	if printFieldHelp(stdout, path) {
+	if usage.PrintFieldHelp(console.Stdout, path) {
 		return nil
 	}
 
@@ -155,10 +166,10 @@ func showHelp(root *cobra.Command, args []string) error {
 	if strings.Contains(topic, ".") {
 		next = "faults"
 	}
-	next = cmp.Or(nearest.BestMatch(topic, helpTopics(root)), scenarios.SimilarField(fieldPath(path)), next)
+	next = cmp.Or(nearest.BestMatch(topic, helpTopics(root)), scenarios.SimilarField(usage.FieldPath(path)), next)
 	if f, isShortName := profile.LookupFault(topic); isShortName {
 		next = f.Kind
 	}
-	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")),
-		suggestedCommand("help", next))
+	return usage.ErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")),
+		usage.SuggestedCommand("help", next))
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/analysis/historyformat"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/escape"
@@ -131,12 +133,15 @@ func TestUntrustedTextIsEscapedInEveryOutputFormat(t *testing.T) {
 	}
 
 	var b bytes.Buffer
-	o := &output{out: escape.NewWriter(&b), errOut: escape.NewWriter(&b), term: text.Terminal{Colour: true, Width: 40}}
-	if err := o.printResult(res, dir); err != nil || !strings.Contains(b.String(), "\x1b[31m") {
+	o := &console.Output{
+		Out: escape.NewWriter(&b), ErrOut: escape.NewWriter(&b),
+		Term: text.Terminal{Colour: true, Width: 40},
+	}
+	if err := o.PrintResult(res, dir); err != nil || !strings.Contains(b.String(), "\x1b[31m") {
 		t.Errorf("the result has lost its own colours, %v:\n%s", err, &b)
 	}
 	event := run.Event{Type: run.TestbedFailed, Text: hostileText}
-	newProgressPrinter(o, "").printEvent(event)
+	console.NewProgressPrinter(o, "").PrintEvent(event)
 	checkEscaped("the terminal", regexp.MustCompile("\x1b\\[(0|1|3[123])m").ReplaceAllString(b.String(), ""),
 		ciWorkflowCommandPattern)
 	if strings.Contains(b.String(), "\n# heading") {
@@ -152,7 +157,7 @@ func TestUntrustedTextIsEscapedInEveryOutputFormat(t *testing.T) {
 
 	b.Reset()
 	outcome := text.Outcome{Scenario: hostileText, File: hostileText, Dir: hostileText, ExitCode: res.ExitCode, Result: res}
-	(&suiteReporter{o: o, out: o.out, opt: testOptions{github: true}}).reportOutcome(outcome)
+	(&execute.SuiteReporter{Output: o, Out: o.Out, Opt: execute.SuiteOptions{Github: true}}).ReportOutcome(outcome)
 	annotation := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
 	if got, want := len(annotation.FindAllString(b.String(), -1)), len(text.Remarks(outcome)); got != want || got == 0 {
 		t.Errorf("--github has %d annotations, want %d:\n%s", got, want, &b)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/search"
 	"brownout/internal/dev/needs"
@@ -85,7 +86,7 @@ func TestLiveHuntLearnsFunctionsThatItCanHold(t *testing.T) {
 			t.Errorf("hold %d: %+v", i, h)
 		}
 	}
-	if !isFile(filepath.Join(dir, "h", run.JUnitFile)) {
+	if !console.IsFile(filepath.Join(dir, "h", run.JUnitFile)) {
 		t.Error("no JUnit file")
 	}
 }

@@ -1,20 +1,30 @@
 // Command brownout injects faults into a replicated store, checks its guarantees and diagnoses slowdowns.
+//
+// This package builds the tree of commands (help.go), and corrects unknown flags. The commands are below internal/,
+// where each package imports only earlier ones:
+//
+//	console    output, progress, the live view, signals and exit codes
+//	usage      errors that suggest a command line, and the help on faults and fields
+//	execute    run, test, demo, learn, list, and the flags that all runs share
+//	scaffold   init, schema
+//	host       up, down, ls, enter, fault, pcap, probe, try, clean, doctor, calibrate, target
+//	campaigns  compare, sweep, profile, hunt, crashtest, whatif, merge, show, report
+//	inspect    check, diagnose, trace, export, serve
 package main
 
 import (
 	"context"
 	"embed"
 	"errors"
-	"fmt"
 	"os"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/escape/secret"
-	"brownout/internal/run"
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
+	"brownout/cmd/brownout/internal/usage"
 	"brownout/internal/runner"
-	"brownout/internal/testbed"
 	"brownout/scenarios"
 )
 
@@ -26,38 +36,32 @@ var version = "dev"
 //go:embed brownouttest/*.go
 var goPackageFiles embed.FS
 
-// These exit codes do not come from a verdict. [run.Verdict] defines the other codes, and exitCodesHelp lists them all.
-const (
-	exitUsage       = runner.ExitUsage
-	exitUnsupported = runner.ExitUnsupported
-	exitInterrupted = runner.ExitInterrupted
-)
-
 func main() {
+	console.Version = version
 	if code, ok := runner.RunHelperProcess(os.Args, scenarios.Entries{}); ok { // helper processes re-execute this binary
 		os.Exit(code)
 	}
 	runner.HandleCrashes()
-	os.Exit(runCLI(interruptibleContext(), os.Args[1:]))
+	os.Exit(runCLI(console.InterruptibleContext(), os.Args[1:]))
 }
 
 // runCLI executes a command line and returns its exit code.
 func runCLI(ctx context.Context, args []string) int {
-	if len(args) == 1 && args[0] == goTestSubcommand {
-		return exitCode(runGoTestJob(ctx, os.Stdin))
+	if len(args) == 1 && args[0] == execute.GoTestSubcommand {
+		return console.ExitCode(execute.RunGoTestJob(ctx, os.Stdin))
 	}
 
 	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
 	root := newRootCommand()
-	args = normalizeFlags(root, args)
+	args = usage.NormalizeFlags(root, args)
 	root.SetArgs(args)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return rewordFlagError(cmd, args, err) })
 	cmd, err := root.ExecuteContextC(ctx)
-	err = withNextStepHint(cmd, args, err)
-	if err == nil && !errors.Is(trackedStdout.err, syscall.EPIPE) {
-		err = trackedStdout.err
+	err = usage.WithNextStepHint(cmd, args, err)
+	if err == nil && !errors.Is(console.TrackedStdout.Err, syscall.EPIPE) {
+		err = console.TrackedStdout.Err
 	}
-	return exitCode(err)
+	return console.ExitCode(err)
 }
 
 func newRootCommand() *cobra.Command {
@@ -66,66 +70,17 @@ func newRootCommand() *cobra.Command {
 		Short:         "Inject faults into a replicated store, check guarantees, diagnose slowdowns",
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Version:       version,
+		Version:       console.Version,
 	}
-	root.PersistentPreRun = limitDryRun
+	root.PersistentPreRun = execute.LimitDryRun
 	addCommands(root)
-	addFlagAliases(root)
+	usage.AddFlagAliases(root)
 	root.InitDefaultCompletionCmd()
 	for _, group := range root.Commands() { // without this, an unknown subcommand would print help and exit with 0
 		if group.HasSubCommands() && group.RunE == nil {
-			group.Args = withUsageHint(cobra.NoArgs)
+			group.Args = usage.WithHint(cobra.NoArgs)
 			group.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
 	return root
-}
-
-// usageError is a mistake in the command line or in a file the user wrote.
-type usageError struct{ err error }
-
-func (u *usageError) Error() string { return u.err.Error() }
-func (u *usageError) Unwrap() error { return u.err }
-
-// A verdictError carries a verdict other than pass, which determines the exit code.
-type verdictError struct{ verdict run.Verdict }
-
-func (e *verdictError) Error() string { return string(e.verdict) }
-
-// A silentError carries an exit code whose reason has already been printed.
-type silentError struct{ code int }
-
-func (s *silentError) Error() string { return fmt.Sprintf("exit %d", s.code) }
-
-// exitCode maps an error to the documented exit code. It also prints the error, so commands do not print their own.
-func exitCode(err error) int {
-	if err == nil {
-		return 0
-	}
-	if s, ok := errors.AsType[*silentError](err); ok {
-		return s.code
-	}
-	if j, ok := errors.AsType[*verdictError](err); ok {
-		return j.verdict.ExitCode()
-	}
-	if u, ok := errors.AsType[*runner.NothingToJudgeError](err); ok {
-		printError(quoteLog(u.Error()))
-		return run.Inconclusive.ExitCode()
-	}
-	if i, ok := errors.AsType[*interruptError](err); ok {
-		printError(fmt.Sprintf("interrupted: %v (exit %d, regardless of the verdict)", i, exitInterrupted))
-		return exitInterrupted
-	}
-	if _, ok := errors.AsType[*scenarios.Error](err); ok {
-		fmt.Fprintln(stderr, "brownout:", wrapScenarioErrors(err, secret.Mask(plainErrorMessage(err))))
-	} else {
-		printError(plainErrorMessage(err))
-	}
-	if _, ok := err.(*testbed.DirError); ok {
-		fmt.Fprintln(stderr, "Repeat the command with: --out NEW-DIRECTORY")
-	}
-	if errors.Is(err, errors.ErrUnsupported) {
-		return exitUnsupported
-	}
-	return exitUsage
 }

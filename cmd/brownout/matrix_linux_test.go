@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
+	"brownout/cmd/brownout/internal/host"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/escape"
 	"brownout/internal/plan"
@@ -158,13 +161,14 @@ func matrixCommands(stat metric.Statistic) []matrixCommand {
 // validate runs the command as a dry run, which starts no cluster. An error includes the command's output.
 func (c matrixCommand) validate(t *testing.T) error {
 	if c.args[0] == "try" {
-		_, _, err := loadClusterPlan(c.args[1], upOptions{sendsLoad: true})
+		_, _, err := host.LoadClusterPlan(c.args[1], host.UpOptions{SendsLoad: true})
 		return err
 	}
 	var printed strings.Builder
-	defer func(out, errOut *escape.Writer) { stdout, stderr = out, errOut }(stdout, stderr)
-	stdout = escape.NewWriter(&printed)
-	stderr = stdout
+	defer func(out, errOut *escape.Writer) { console.Stdout, console.Stderr = out, errOut }(console.Stdout,
+		console.Stderr)
+	console.Stdout = escape.NewWriter(&printed)
+	console.Stderr = console.Stdout
 	root := newRootCommand()
 	root.SetArgs(append(c.args, "--dry-run"))
 	if err := root.ExecuteContext(t.Context()); err != nil {
@@ -326,7 +330,8 @@ func TestLiveEveryPairOfCommandsAndFeaturesIsSupportedOrRejected(t *testing.T) {
 // checkMatrixCells checks each cell, and returns the names of the statistics that a command accepted.
 func checkMatrixCells(t *testing.T, cells []matrixCell) map[string]bool {
 	t.Chdir(t.TempDir())
-	t.Setenv(dryRunUnlimitedEnv, "1") // the dry-run limits apply to the whole process, which here makes many dry runs
+	// the dry-run limits apply to the whole process, which here makes many dry runs
+	t.Setenv(execute.DryRunUnlimitedEnv, "1")
 	t.Setenv(image.DirEnv, t.TempDir())
 	layer := imagetest.Tar(imagetest.File("serve", []byte("#!/bin/sh\n")))
 	writeMatrixFile(t, "images.tar", string(imagetest.Save(imagetest.Image{Name: "store:1", Layers: [][]byte{layer}})))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/campaign/profile"
 	"brownout/internal/dev/needs"
 )
@@ -54,7 +55,7 @@ workload: {mix: {put: 100%}, load: {clients: 1}}
 	if cell := results.Cells[0]; cell.Role != profile.AnyNode || cell.Consistency == profile.Violated {
 		t.Errorf("unexpected result: %+v", cell)
 	}
-	if !isFile(filepath.Join(dir, "p", "trials.parquet")) {
+	if !console.IsFile(filepath.Join(dir, "p", "trials.parquet")) {
 		t.Error("the profile has no table of its trials")
 	}
 
@@ -73,7 +74,7 @@ func checkProfileShowsThatDiskMatters(t *testing.T, profileDir string) {
 	checkOutput(t, dir, "report merged", "profile.html")
 	checkOutput(t, dir, "compare "+name+" merged", "3 of 3 thresholds agree")
 	for _, file := range []string{"thresholds.csv", "trials.parquet", "figures/node-fsync-goodput.pdf"} {
-		if !isFile(filepath.Join(dir, "merged", file)) {
+		if !console.IsFile(filepath.Join(dir, "merged", file)) {
 			t.Errorf("the profile has no %s", file)
 		}
 	}

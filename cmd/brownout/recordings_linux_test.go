@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/analysis/judge"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/dev/needs"
@@ -67,7 +68,7 @@ var mitigationsRecording = recording{
 
 // demoRecording is the run that the binary embeds for "brownout demo --recorded".
 var demoRecording = recording{
-	name:  demoScenario,
+	name:  execute.DemoScenario,
 	files: slices.Concat(diagnosedFiles, []string{run.ScenarioFile, run.CleanupFile, "nodes/*/notes/stages.bin"}),
 	record: func(t *testing.T) string {
 		dir := t.TempDir()
@@ -108,8 +109,8 @@ func recordRun(t *testing.T, dir, scenario string, overrides ...string) string {
 }
 
 func (r recording) path() string {
-	if r.name == demoScenario {
-		return "demo.zip"
+	if r.name == execute.DemoScenario {
+		return "internal/execute/demo.zip"
 	}
 	return filepath.Join("testdata", "recordings", r.name+".zip")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
@@ -88,7 +89,7 @@ standing: `+standing)
 			t.Fatalf("trials %+v, want a control and a fault", trials)
 		}
 		for len(trials) > 0 {
-			job, err := design.Job(trials, version)
+			job, err := design.Job(trials, console.Version)
 			if err != nil {
 				t.Fatal(err)
 			}

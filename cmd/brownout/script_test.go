@@ -17,6 +17,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/dev/needs"
 	"brownout/internal/escape"
 	"brownout/internal/runner"
@@ -65,7 +67,7 @@ func TestCommandLineSessionsInTestdataGiveTheExpectedOutput(t *testing.T) {
 	}
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("COLUMNS", "0")
-	t.Setenv(dryRunUnlimitedEnv, "1") // the dry-run limits apply to the whole process
+	t.Setenv(execute.DryRunUnlimitedEnv, "1") // the dry-run limits apply to the whole process
 
 	var oneCall sync.Mutex
 	call := func(script *testscript.TestScript, mustFail bool, argv []string) {
@@ -89,12 +91,13 @@ func TestCommandLineSessionsInTestdataGiveTheExpectedOutput(t *testing.T) {
 // callBrownout runs a command line in this process and in the script's directory, and returns its exit code.
 func callBrownout(ctx context.Context, script *testscript.TestScript, argv []string) int {
 	script.Check(os.Chdir(script.MkAbs(".")))
-	printedWarnings.Clear()
+	console.PrintedWarnings.Clear()
 
 	defer func(args []string) { os.Args = args }(os.Args)
 	os.Args = argv
-	defer func(out, errOut *escape.Writer) { stdout, stderr = out, errOut }(stdout, stderr)
-	stdout, stderr = escape.NewWriter(script.Stdout()), escape.NewWriter(script.Stderr())
+	defer func(out, errOut *escape.Writer) { console.Stdout, console.Stderr = out, errOut }(console.Stdout,
+		console.Stderr)
+	console.Stdout, console.Stderr = escape.NewWriter(script.Stdout()), escape.NewWriter(script.Stderr())
 
 	// Commands choose their format by whether these files are terminals.
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)

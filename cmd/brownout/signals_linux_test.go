@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/internal/sys/proc"
@@ -47,7 +48,7 @@ timeline:
 	_ = syscall.Kill(-pid, syscall.SIGINT) // the kernel could merge a second SIGTERM with the first
 	_ = cmd.Wait()
 	_, err = os.Stat(filepath.Join(dir, "r", run.ResultFile))
-	if code := cmd.ProcessState.ExitCode(); code != exitInterrupted || err != nil {
-		t.Errorf("exit %d, want %d; result: %v\n%s", code, exitInterrupted, err, &stderr)
+	if code := cmd.ProcessState.ExitCode(); code != console.ExitInterrupted || err != nil {
+		t.Errorf("exit %d, want %d; result: %v\n%s", code, console.ExitInterrupted, err, &stderr)
 	}
 }

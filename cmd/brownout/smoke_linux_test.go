@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -42,7 +43,7 @@ func TestClusterStaysCorrectUnderFiveKindsOfSlowness(t *testing.T) {
 	dir, file := writeScenario(t, smokeScenario)
 
 	_, stderr, code := runBrownoutIn(t, dir, "run", file, "--out", "r", "--no-stacks")
-	if code == exitUnsupported {
+	if code == console.ExitUnsupported {
 		_, missing, _ := strings.Cut(stderr, "brownout: ")
 		t.Skipf("unsupported on this host: %s", missing)
 	}

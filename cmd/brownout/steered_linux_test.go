@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"brownout/cluster"
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -146,7 +147,7 @@ func TestCommandsThatNeedAFixedTimelineRefuseASteeredScenario(t *testing.T) {
 		"compare s.yaml --b target.nodes=5",
 	} {
 		_, stderr, code := runBrownoutIn(t, dir, strings.Fields(command+" --dry-run")...)
-		if code != exitUsage || !strings.Contains(stderr, "timeline.steered") {
+		if code != console.ExitUsage || !strings.Contains(stderr, "timeline.steered") {
 			t.Errorf("%s: exit %d\n%s", command, code, stderr)
 		}
 	}

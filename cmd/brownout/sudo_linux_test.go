@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 )
 
@@ -24,7 +25,7 @@ expect: [p50(put) in baseline < 1us]
 	for _, line := range []string{"test --out a/b -junit c/j.xml", "export latest --out d", "report scenario.yaml"} {
 		cmd := newCLICommand(t.Context(), dir, strings.Fields(line)...)
 		cmd.Env = append(cmd.Environ(), "SUDO_UID=65534", "SUDO_GID=65533")
-		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() == exitUsage {
+		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() == console.ExitUsage {
 			t.Fatalf("%s: %v\n%s", line, err, out)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 )
@@ -62,7 +64,7 @@ timeline: {baseline: 1s}
 		}
 		checkReproduceLineRepeatsPlan(t, dir, filepath.Join("out", name+"-1"))
 		if !slices.ContainsFunc(lines, func(l string) bool {
-			return strings.HasPrefix(l, statusWord(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") &&
+			return strings.HasPrefix(l, execute.StatusWord(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") &&
 				strings.Contains(l, res.Why)
 		}) {
 			t.Errorf("no line says that %s is a %s:\n%s", name, res.Verdict, out.String())
@@ -71,12 +73,12 @@ timeline: {baseline: 1s}
 
 	worst := run.Fail.ExitCode()
 	if code := cmd.ProcessState.ExitCode(); code != worst || lines[0] != lines[len(lines)-1] ||
-		!strings.HasPrefix(lines[len(lines)-1], statusWord(worst)+" ") {
+		!strings.HasPrefix(lines[len(lines)-1], execute.StatusWord(worst)+" ") {
 		t.Errorf("exit %d, want %d, and the last line is %s\n%s", code, worst, lines[len(lines)-1], errOut.String())
 	}
 	checkContainsInOrder(t, out.String(), "\n"+annotation)
 
-	if !isFile(filepath.Join(dir, "out", "test.html")) {
+	if !console.IsFile(filepath.Join(dir, "out", "test.html")) {
 		t.Error("the suite has no page")
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "page.md"))

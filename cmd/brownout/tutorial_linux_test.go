@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/doctest"
 	"brownout/internal/dev/needs"
 	"brownout/internal/report/text"
@@ -97,7 +98,7 @@ func followTutorial(t *testing.T) (string, []run.Result) {
 	checkNothingIsLeft(t, before)
 
 	const latest = "./runs/latest"
-	if !isFile(filepath.Join(dir, latest, "report.html")) {
+	if !console.IsFile(filepath.Join(dir, latest, "report.html")) {
 		t.Errorf("%s has no report", latest)
 	}
 	checkTelemetryMetricsAreKnown(t, filepath.Join(dir, latest))

@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"brownout/cmd/brownout/internal/usage"
 )
 
 // flagTypeDescriptions describes the values of each type of flag.
@@ -20,19 +22,19 @@ var flagTypeDescriptions = map[string]string{
 func rewordFlagError(cmd *cobra.Command, args []string, err error) error {
 	help := cmd.CommandPath() + " --help"
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
-		_, usage := pflag.UnquoteUsage(e.GetFlag())
-		return usageErrorWithHint(fmt.Sprintf("--%s needs a value: %s", e.GetFlag().Name, usage), help)
+		_, meaning := pflag.UnquoteUsage(e.GetFlag())
+		return usage.ErrorWithHint(fmt.Sprintf("--%s needs a value: %s", e.GetFlag().Name, meaning), help)
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		why := fmt.Sprint(e.Unwrap())
 		if want := flagTypeDescriptions[e.GetFlag().Value.Type()]; want != "" {
 			why = "want " + want
 		}
-		return usageErrorWithHint(fmt.Sprintf("--%s %q: %s", e.GetFlag().Name, e.GetValue(), why), help)
+		return usage.ErrorWithHint(fmt.Sprintf("--%s %q: %s", e.GetFlag().Name, e.GetValue(), why), help)
 	}
 	e, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
-		return usageErrorWithHint(err.Error(), help)
+		return usage.ErrorWithHint(err.Error(), help)
 	}
 	at := slices.IndexFunc(args, func(arg string) bool {
 		if short := e.GetSpecifiedShortnames(); short != "" {
@@ -41,7 +43,7 @@ func rewordFlagError(cmd *cobra.Command, args []string, err error) error {
 		return strings.HasPrefix(arg+"=", "--"+e.GetSpecifiedName()+"=")
 	})
 	if at < 0 {
-		return usageErrorWithHint(err.Error(), help)
+		return usage.ErrorWithHint(err.Error(), help)
 	}
 
 	flag, _, _ := strings.Cut(args[at], "=")
@@ -51,7 +53,7 @@ func rewordFlagError(cmd *cobra.Command, args []string, err error) error {
 		problem += ". " + advice
 	}
 	if corrected == nil {
-		return usageErrorWithHint(problem, help)
+		return usage.ErrorWithHint(problem, help)
 	}
-	return usageErrorWithHint(problem, correctedCommand(corrected))
+	return usage.ErrorWithHint(problem, usage.CorrectedCommand(corrected))
 }

@@ -6,17 +6,19 @@ import (
 	"strings"
 	"testing"
 
+	"brownout/cmd/brownout/internal/usage"
 	"brownout/scenarios"
 )
 
 func TestSuggestedCommandsExist(t *testing.T) {
-	for _, related := range relatedCommands {
+	for _, related := range usage.RelatedCommands {
 		// A line must be valid with one argument or with none.
-		for _, line := range []string{related.line, related.withoutArgs} {
-			_, withOne := parseCommandLine(newRootCommand(), strings.Fields(line))
-			_, withNone := parseCommandLine(newRootCommand(), strings.Fields(strings.ReplaceAll(line, "ARGS", "")))
+		for _, line := range []string{related.Line, related.WithoutArgs} {
+			_, withOne := usage.ParseCommandLine(newRootCommand(), strings.Fields(line))
+			_, withNone := usage.ParseCommandLine(newRootCommand(),
+				strings.Fields(strings.ReplaceAll(line, "ARGS", "")))
 			if withOne != nil && withNone != nil {
-				t.Errorf("%s suggest %s: %v", related.names, line, withOne)
+				t.Errorf("%s suggest %s: %v", related.Names, line, withOne)
 			}
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"brownout/cmd/brownout/internal/execute"
+	"brownout/cmd/brownout/internal/usage"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/workload/catalog"
@@ -63,11 +65,8 @@ func (f fieldFlag) fits(value string) bool {
 	if f.path == "workload.kind" {
 		return slices.ContainsFunc(catalog.Workloads, func(w catalog.Workload) bool { return w.Name == value })
 	}
-	return strings.IndexAny(value, "0123456789") == 0 && !isYAML(value)
+	return strings.IndexAny(value, "0123456789") == 0 && !usage.IsYAML(value)
 }
-
-// hasWord reports whether word is in a list that is separated by spaces.
-func hasWord(list, word string) bool { return slices.Contains(strings.Fields(list), word) }
 
 // An unknownFlag is a flag that its command does not have, with its place in the command line.
 type unknownFlag struct {
@@ -94,7 +93,7 @@ func (u unknownFlag) advise() (advice string, corrected []string) {
 	if why := whyOmitted(command, u.name); why != "" {
 		return fmt.Sprintf("It does not apply to %s: %s", command, why), nil
 	}
-	if hasWord("duration time", u.name) && hasWord("run demo test sweep", command) {
+	if usage.HasWord("duration time", u.name) && usage.HasWord("run demo test sweep", command) {
 		return "A run lasts as long as its timeline: change a phase, as with --set timeline.baseline=TIME. " +
 			"--for TIME cancels the command after that time", nil
 	}
@@ -111,7 +110,7 @@ func (u unknownFlag) advise() (advice string, corrected []string) {
 		}
 	}
 	for _, field := range fieldFlags {
-		if hasWord(field.names, u.name) {
+		if usage.HasWord(field.names, u.name) {
 			return u.suggestField(field)
 		}
 	}
@@ -121,7 +120,7 @@ func (u unknownFlag) advise() (advice string, corrected []string) {
 		return fmt.Sprintf("That is the default, and --no-%s turns it off", u.name), nil
 	}
 	if flag := u.cmd.Flag(strings.TrimPrefix(u.name, "no-")); flag != nil && flag.Name != u.name {
-		if takesValue(flag) || u.isAttached {
+		if usage.TakesValue(flag) || u.isAttached {
 			return "", nil
 		}
 		return "", u.replace("--" + flag.Name + "=false")
@@ -138,12 +137,12 @@ func (u unknownFlag) advise() (advice string, corrected []string) {
 
 // whyOmitted returns the reason why a command lacks a shared flag or its alias, or "".
 func whyOmitted(command, name string) string {
-	for _, row := range flagAliases {
-		if row.command == "" && row.alias == name {
-			name = row.flag
+	for _, row := range usage.FlagAliases {
+		if row.Command == "" && row.Alias == name {
+			name = row.Flag
 		}
 	}
-	return omittedFlags[command][name]
+	return execute.OmittedFlags[command][name]
 }
 
 // isFaultParameter reports whether the flag and its value are a parameter of the fault that "fault add" injects.
@@ -153,17 +152,18 @@ func (u unknownFlag) isFaultParameter() bool {
 		return false
 	}
 	isNamed := func(p plan.Param) bool { return p.Name == u.name }
-	return hasWord("on from to for name", u.name) || slices.ContainsFunc(kind.Params, isNamed)
+	return usage.HasWord("on from to for name", u.name) || slices.ContainsFunc(kind.Params, isNamed)
 }
 
 // namesTheScenario reports whether the flag's value is the only scenario of a command that takes one.
 func (u unknownFlag) namesTheScenario() bool {
 	takesScenario := u.cmd.Flag("set") != nil && u.cmd.ValidateArgs([]string{u.value}) == nil
-	if !takesScenario || !hasWord("f c file config scenario", u.name) {
+	if !takesScenario || !usage.HasWord("f c file config scenario", u.name) {
 		return false
 	}
-	isAnother := func(arg string) bool { return isScenario(arg) && arg != u.cmd.Name() } // hunt is also a scenario
-	return isScenario(u.value) && !slices.ContainsFunc(u.replaceFlagAndValue(), isAnother)
+	// hunt is also a scenario
+	isAnother := func(arg string) bool { return usage.IsScenario(arg) && arg != u.cmd.Name() }
+	return usage.IsScenario(u.value) && !slices.ContainsFunc(u.replaceFlagAndValue(), isAnother)
 }
 
 // suggestFlag describes a flag, so that the user can see whether it does what they meant. It corrects the command line
@@ -181,17 +181,17 @@ func (u unknownFlag) suggestFlag(flag *pflag.Flag) (advice string, corrected []s
 }
 
 func (u unknownFlag) valueSuits(flag *pflag.Flag) bool {
-	if !takesValue(flag) {
+	if !usage.TakesValue(flag) {
 		_, err := strconv.ParseBool(u.value)
 		isBool := err == nil
 		return isBool == u.isAttached // "--keep false" would turn the flag on
 	}
 
-	if flag.Name == "output" && hasFormatFlag(u.cmd) {
-		return hasWord("text json", u.value)
+	if flag.Name == "output" && usage.HasFormatFlag(u.cmd) {
+		return usage.HasWord("text json", u.value)
 	}
 	namesPath := flag.Name == "out" || flag.Name == "output" || flag.Name == "dir"
-	if namesPath && (u.name == "format" || hasWord("text json yaml xml html md csv pdf junit", u.value)) {
+	if namesPath && (u.name == "format" || usage.HasWord("text json yaml xml html md csv pdf junit", u.value)) {
 		return false
 	}
 	return u.value != "" && flag.Value.Set(u.value) == nil // setting it is harmless, because the command will not run
@@ -201,7 +201,7 @@ func (u unknownFlag) suggestField(field fieldFlag) (advice string, corrected []s
 	if field.path == "workload.load.rate" && u.cmd.Flag("load") != nil {
 		return "--load sets the request rate, for example --load " + field.example, nil
 	}
-	if !hasWord(field.commands, u.cmd.Name()) {
+	if !usage.HasWord(field.commands, u.cmd.Name()) {
 		return "", nil
 	}
 
@@ -239,8 +239,8 @@ func (u unknownFlag) similarFlag() *pflag.Flag {
 		return u.cmd.Flag(completions[0])
 	}
 
-	for _, row := range flagAliases {
-		names = append(names, row.alias)
+	for _, row := range usage.FlagAliases {
+		names = append(names, row.Alias)
 	}
 	match := nearest.BestMatch(typed, names)
 	if strings.HasPrefix(typed, "no") && !strings.HasPrefix(match, "no") {

@@ -6,21 +6,25 @@ import (
 	"runtime"
 
 	"github.com/spf13/cobra"
+
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/usage"
 )
 
 func newVersionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Print the version",
-		Args:  withUsageHint(cobra.NoArgs),
+		Args:  usage.WithHint(cobra.NoArgs),
 	}
-	return withOutputFlag(cmd, "", func(_ context.Context, o *output, _ []string) error {
-		if o.json {
-			return o.printJSON(map[string]string{
-				"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
+	return console.WithOutputFlag(cmd, "", func(_ context.Context, o *console.Output, _ []string) error {
+		if o.JSON {
+			return o.PrintJSON(map[string]string{
+				"version": console.Version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
 			})
 		}
-		_, err := fmt.Fprintf(o.out, "brownout %s %s %s/%s\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+		_, err := fmt.Fprintf(o.Out, "brownout %s %s %s/%s\n", console.Version, runtime.Version(), runtime.GOOS,
+			runtime.GOARCH)
 		return err
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/dev/needs"
 	"brownout/internal/escape"
 	"brownout/internal/run"
@@ -103,7 +104,7 @@ func terminalModes(t *testing.T, terminal *os.File) *unix.Termios {
 
 // newAttachedView returns a full-screen display on the pseudo-terminal slave, and run options whose callbacks update
 // it.
-func newAttachedView(t *testing.T, slave *os.File) (*liveView, runner.Options) {
+func newAttachedView(t *testing.T, slave *os.File) (*console.LiveView, runner.Options) {
 	t.Helper()
 	src, _ := scenarios.Get("quickstart")
 	sc, err := scenarios.Parse(src, "quickstart.yaml")
@@ -114,10 +115,10 @@ func newAttachedView(t *testing.T, slave *os.File) (*liveView, runner.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := newProgressPrinter(&output{errOut: escape.NewWriter(slave), canRedraw: true}, "")
-	v := newLiveView(p, "", lines, slave, slave)
-	o := runner.Options{Event: lines.printEvent, Status: lines.showLoad, OnExecutionEnded: lines.clearStatus}
-	v.attach(&o)
+	lines := console.NewProgressPrinter(&console.Output{ErrOut: escape.NewWriter(slave), CanRedraw: true}, "")
+	v := console.NewLiveView(p, "", lines, slave, slave)
+	o := runner.Options{Event: lines.PrintEvent, Status: lines.ShowLoad, OnExecutionEnded: lines.ClearStatus}
+	v.Attach(&o)
 	return v, o
 }
 
@@ -187,9 +188,9 @@ func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 		o.Status(workload.Progress{OK: int64(i)})
 		o.OnSample(run.Sample{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{run.CgroupCPU: float64(i)}})
 	}
-	v.close() // the signal handler closes the display in the same way
+	v.Close() // the signal handler closes the display in the same way
 	select {
-	case <-v.terminalRestored:
+	case <-v.TerminalRestored:
 		t.Error("the terminal took everything: this shows nothing")
 	default:
 	}
@@ -211,8 +212,8 @@ func TestLiveKeyboardShortcutsHealFaultsAndInterruptRun(t *testing.T) {
 	awaitRunEvent(t, dir, run.FaultRemoved)
 	awaitRunEvent(t, dir, run.FaultHealVerified)
 	fmt.Fprint(person, "q")
-	if code := end(); code != exitInterrupted {
-		t.Errorf("exit %d, want %d", code, exitInterrupted)
+	if code := end(); code != console.ExitInterrupted {
+		t.Errorf("exit %d, want %d", code, console.ExitInterrupted)
 	}
 	_, after, _ := strings.Cut(person.text(), leaveAltScreen)
 	for _, want := range []string{"▼ f1 disk.delay", "healed manually", "again to abort", "INCONCLUSIVE"} {
@@ -288,8 +289,8 @@ func TestLivePlainOutputHasNoEscapeSequences(t *testing.T) {
 			"timeline.baseline=5m")
 		person.awaitText(t, 0, "── warmup\r\n")
 		fmt.Fprint(person, "\x03") // Ctrl-C
-		if code := end(); code != exitInterrupted {
-			t.Errorf("%s: exit %d, want %d:\n%s", tt.env, code, exitInterrupted, person.text())
+		if code := end(); code != console.ExitInterrupted {
+			t.Errorf("%s: exit %d, want %d:\n%s", tt.env, code, console.ExitInterrupted, person.text())
 		}
 		if printed, _, _ := strings.Cut(person.text(), "! interrupted"); strings.Contains(printed, "\x1b") {
 			t.Errorf("%s %s: not only plain lines: %q", tt.env, tt.flag, printed)

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"brownout/cmd/brownout/internal/execute"
 	"brownout/internal/dev/needs"
 	"brownout/internal/report/tui"
 	"brownout/internal/run"
@@ -33,11 +34,11 @@ func TestLiveRecordFullScreenDisplayAsSVG(t *testing.T) {
 		t.Skip("BROWNOUT_SVG names no file to write")
 	}
 	needs.Host(t, needs.Root)
-	l, err := loadScenario("quickstart", runOptions{}, 0)
+	l, err := execute.LoadScenario("quickstart", execute.RunOptions{}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := tui.New(l.plan, "")
+	m := tui.New(l.Plan, "")
 	ended, frames := make(chan struct{}), make(chan []string)
 	go func() {
 		var all []string
@@ -54,7 +55,7 @@ func TestLiveRecordFullScreenDisplayAsSVG(t *testing.T) {
 		}
 	}()
 	one := runner.Run(t.Context(), runner.Options{
-		Plan: l.plan, Source: l.source, Dir: filepath.Join(t.TempDir(), "r"), ID: runner.NewID(l.plan.Scenario),
+		Plan: l.Plan, Source: l.Source, Dir: filepath.Join(t.TempDir(), "r"), ID: runner.NewID(l.Plan.Scenario),
 		StopOnViolation:  true,
 		Event:            func(e run.Event) { m.Event(e, time.Now()) },
 		Status:           func(p workload.Progress) { m.Load(p, time.Now()) },

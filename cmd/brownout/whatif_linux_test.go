@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"brownout/cmd/brownout/internal/console"
 	"brownout/internal/campaign/whatif"
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
@@ -37,7 +38,7 @@ timeline: {baseline: 1s}
 	if ranking.Baseline <= 0 || again.Baseline != ranking.Baseline {
 		t.Errorf("the baseline is %v, and %v from the stored run", ranking.Baseline, again.Baseline)
 	}
-	if !isFile(filepath.Join(dir, "r", run.WhatIfFile)) {
+	if !console.IsFile(filepath.Join(dir, "r", run.WhatIfFile)) {
 		t.Errorf("the run has no %s", run.WhatIfFile)
 	}
 }

@@ -7,21 +7,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/rogpeppe/go-internal/txtar"
 	"github.com/spf13/cobra"
 
-	"brownout/faults"
-	"brownout/internal/campaign/sweep"
-	"brownout/internal/campaign/whatif"
-	"brownout/internal/livecluster"
-	"brownout/internal/plan"
-	"brownout/internal/report/text"
+	"brownout/cmd/brownout/internal/console"
+	"brownout/cmd/brownout/internal/consoletest"
 	"brownout/internal/run"
 	"brownout/kvserver/stages/stagefile"
 )
@@ -35,10 +29,6 @@ type outputCase struct {
 	isMistake bool // whether the command must refuse its arguments
 	isListing bool // whether each line is a whole record, which may have any width
 }
-
-// longSentence does not fit one line.
-const longSentence = "other programs used 73 % of the host's CPU time for 726ms at 8.03s, and there were 11 shorter " +
-	"disturbances of 5.99s in total"
 
 // outputCases has the cases of each command. The files that they name come from [writeOutputFixtures].
 var outputCases = map[string][]outputCase{
@@ -126,11 +116,11 @@ func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
 	for _, cmd := range allSubcommands(newRootCommand()) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "brownout ")
 		cmd.InitDefaultHelpFlag()
-		help := commandHelp(cmd, defaultWidth)
+		help := commandHelp(cmd, console.DefaultWidth)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			checkWidth(t, help)
-			if !commandPattern.MatchString("brownout " + name) {
+			consoletest.CheckWidth(t, help)
+			if !console.CommandPattern.MatchString("brownout " + name) {
 				t.Error("add this command to commandPattern, so that wrapping keeps it on one line")
 			}
 			needsNoCase := commandsWithoutLayout[name] != "" || slices.Contains(commandsThatNeedACluster, name)
@@ -138,7 +128,7 @@ func TestEveryCommandFits80ColumnsAndBeginsWithItsAnswer(t *testing.T) {
 				t.Fatal("add a case for this command to outputCases")
 			}
 			for _, c := range outputCases[name] {
-				checkLayout(t, c.output(t, dir, cmp.Or(c.via, name)), c.begins, c.isListing)
+				consoletest.CheckLayout(t, c.output(t, dir, cmp.Or(c.via, name)), c.begins, c.isListing)
 			}
 		})
 	}
@@ -157,24 +147,10 @@ func (c outputCase) output(t *testing.T, dir, command string) string {
 	cmd := newCLICommand(t.Context(), dir, strings.Fields(command+" "+c.args)...)
 	cmd.Env = append(cmd.Env, "COLUMNS=", "GITHUB_ACTIONS=")
 	cmd.Stdout, cmd.Stderr = &out, &errOut
-	if err := cmd.Run(); cmd.ProcessState == nil || (cmd.ProcessState.ExitCode() == exitUsage) != c.isMistake {
+	if err := cmd.Run(); cmd.ProcessState == nil || (cmd.ProcessState.ExitCode() == console.ExitUsage) != c.isMistake {
 		t.Fatalf("%s %s: %v\n%s", command, c.args, err, &errOut)
 	}
 	return out.String() + errOut.String()
-}
-
-// copiedLinePattern matches a line that users copy: a command, a path or an entry of a scenario, with at most a label.
-var copiedLinePattern = regexp.MustCompile(
-	`^\s*([A-Za-z ]+(:|  ) *)?((sudo )?\S*brownout(\.test)? [a-z]+ .*|(\S+  )?\S*/\S*|- \{.*\})$|^ +in production: `)
-
-// checkWidth checks that each line of printed fits the default width, unless users must be able to copy it.
-func checkWidth(t *testing.T, printed string) {
-	t.Helper()
-	for line := range strings.SplitSeq(printed, "\n") {
-		if width := utf8.RuneCountInString(line); width > defaultWidth && !copiedLinePattern.MatchString(line) {
-			t.Errorf("a line has %d columns:\n%s", width, line)
-		}
-	}
 }
 
 // writeOutputFixtures returns a directory with a run of each verdict, a traced run, and the files of width.txtar.
@@ -233,130 +209,4 @@ func tracedRunFiles() []txtar.File {
 		{Name: "traced/" + run.ManifestFile, Data: []byte(`{"schema":"brownout.manifest/1"}`)},
 		{Name: "traced/nodes/n1/notes/stages.bin", Data: stages},
 	}
-}
-
-var exampleRows = []faults.Row{
-	{
-		Kind: "process.crashloop", Provider: "blkio.throttle", Verdict: faults.RowOK, Requested: "100Mbit/s",
-		MeasuredP50: "99.87Mbit/s", MeasuredP99: "100.2Mbit/s", Sigma: "1.2Mbit/s", N: 1000, Why: longSentence,
-	},
-	{Kind: "net.delay", Verdict: faults.RowUnavailable, Why: longSentence, Cure: longSentence},
-}
-
-func printExampleTry(o *output) {
-	steps := []livecluster.Step{{At: 250e6, Kind: "ready", Node: "n1", Interpretation: "not ready: " + longSentence}}
-	tried := livecluster.TryResult{Error: "n1 is not ready: " + longSentence, Remedy: longSentence}
-	printTryResult(o.out, tried, steps, o.term.Width)
-}
-
-var exampleOutcome = text.Outcome{
-	Scenario: "slow-leader-disk", Dir: "runs/1", ExitCode: 4,
-	Result: run.Result{Schema: run.ResultSchema, Scenario: "slow-leader-disk", Verdict: run.Inconclusive, Why: longSentence},
-}
-
-func printExampleRun(o *output) {
-	callbacks := newRunnerOptions(o, loadedScenario{plan: &plan.Plan{}}, exampleOutcome.Dir, "1", "")
-	callbacks.Event(run.Event{T: 1e9, Type: run.Note, Text: longSentence + "\na line of the log"})
-	callbacks.Warn(errors.New(longSentence))
-	_ = callbacks.OnResult(exampleOutcome.Result)
-	printRunEnd(o, exampleOutcome, false, "")
-}
-
-func printExampleSuite(o *output) {
-	passed := run.Result{Schema: run.ResultSchema, Verdict: run.Pass, Why: longSentence}
-	done := []text.Outcome{{Scenario: "steady", Result: passed}, exampleOutcome}
-	reporter := suiteReporter{o: o, out: o.out, scenarios: make([]loadedScenario, len(done))}
-	for _, outcome := range done {
-		reporter.reportProgress(outcome)
-	}
-	_ = reporter.conclude(done, 0, 0)
-}
-
-func printExampleDiagnosis(o *output) {
-	suspect := run.Suspect{Culprit: "disk", Node: "n1", Evidence: []string{longSentence}, Remedy: longSentence}
-	slow := run.SlowTime{Start: 8e9, End: 14e9, Text: "disk on n1: " + longSentence, Suspects: []run.Suspect{suspect}}
-	threadTime := map[run.State]float64{}
-	for _, state := range run.States {
-		threadTime[state] = 0.1
-	}
-	account := run.Account{Nodes: []run.NodeAccount{{Node: "postgres-1", Time: threadTime}}}
-	_ = o.printDiagnosis(run.Diagnosis{Slow: []run.SlowTime{slow}, Accounts: []run.Account{account}})
-}
-
-func printExampleRanking(o *output) {
-	ranking := whatif.Ranking{Scenario: "steady", Metric: "p50(put)", Notes: []string{longSentence}}
-	ranking.Resources = []whatif.Resource{
-		{
-			Culprit: "disk", Node: "n1", Name: "the fsync latency of n1", Share: new(0.9),
-			Interval: &whatif.Interval{Low: 0.8, High: 1}, Forecast: longSentence, Remedy: longSentence,
-		},
-		{Culprit: "cpu", Node: "n2", Why: longSentence},
-	}
-	_ = ranking.Text(o.wrappedOut(), false)
-}
-
-func printExampleSettings(o *output) {
-	var results sweep.Results
-	const setting = "disk.delay.add 50ms, disk.delay.on one follower, workload.load.rate 1000/s"
-	_ = json.Unmarshal([]byte(`{"settings": [{"setting": "`+setting+`"}]}`), &results)
-	printSweepSettings(o, results)
-}
-
-func printExampleCluster(o *output) {
-	printClusterNodes(o, livecluster.Info{
-		ID: "abcd", Dir: "/var/lib/brownout/clusters/2026-01-02T03-04-05_slow-leader-disk_abcd",
-		Nodes: []livecluster.NodeInfo{{Name: "n1", Role: "leader", Client: "10.0.0.1:6379"}},
-	})
-}
-
-func printExamplePath(o *output) {
-	path := faults.Path{From: "n1", To: "n2", Sent: 1000, Min: 1234567, P50: 1234567, P90: 1234567, P99: 1234567}
-	printPaths(o, []faults.Path{path}, probeOptions{tcpDuration: 1e9})
-}
-
-// checkLayout checks that an output begins with a regular expression, and fits the default width. A listing may have
-// any width, but must not wrap its records.
-func checkLayout(t *testing.T, printed, begins string, isListing bool) {
-	t.Helper()
-	if !isListing {
-		checkWidth(t, printed)
-	} else if strings.Contains(printed, "\n   ") {
-		t.Errorf("a record is wrapped:\n%s", printed)
-	}
-	if !regexp.MustCompile(`\A(?:` + begins + `)`).MatchString(printed) {
-		t.Errorf("the output does not begin with %q:\n%s", begins, printed)
-	}
-}
-
-// printedBy returns what a function prints to a pipe: its results, followed by its messages.
-func printedBy(print func(*output)) string {
-	var out, errOut strings.Builder
-	print(&output{out: &out, errOut: &errOut, errOutWidth: defaultWidth, term: text.Terminal{Width: defaultWidth}})
-	return out.String() + errOut.String()
-}
-
-func TestResultsOfRunsFitAndBeginWithTheirAnswer(t *testing.T) {
-	checkLayout(t, demoIntro, `This run starts`, false)
-	checkLayout(t, printedBy(printExampleRun), `INCONCLUSIVE  slow-leader-disk .*\n  other programs`, false)
-	checkLayout(t, printedBy(printExampleSuite), `INCONCLUSIVE +2 runs: .*\n\nINCONCLUSIVE +slow-leader-disk`, false)
-}
-
-func TestReportsOnTheHostFitAndBeginWithTheirAnswer(t *testing.T) {
-	checkLayout(t, printedBy(printExampleTry), `failed: n1 is not ready`, false)
-	checkLayout(t, printedBy(printExampleCluster), `n1 +leader`, false)
-	checkLayout(t, printedBy(printExamplePath), `n1 to n2 +one way`, false)
-
-	doctor := printedBy(func(o *output) { printFaultSupport(o, exampleRows, 1) })
-	checkLayout(t, doctor, `1 of 2 faults`, true)
-	calibration := printedBy(func(o *output) { printCalibration(o.wrappedOut(), exampleRows) })
-	checkLayout(t, calibration, `1 of 2 fault`, false)
-}
-
-func TestResultsOfCampaignsFitAndBeginWithTheirAnswer(t *testing.T) {
-	checkLayout(t, printedBy(printExampleRanking), `Largest +the fsync latency of n1: 90 %`, false)
-	checkLayout(t, printedBy(printExampleSettings), ` +disk.delay.add 50ms`, false)
-}
-
-func TestDiagnosisFitsAndBeginsWithItsAnswer(t *testing.T) {
-	checkLayout(t, printedBy(printExampleDiagnosis), `Client impact, 8s to 14s`, false)
 }

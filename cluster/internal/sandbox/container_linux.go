@@ -44,7 +44,8 @@ type MountSpec struct {
 	From string
 	Host string // for a shared mount, the host path that is mounted at From
 
-	HasSoleWriter bool // set if only this node writes the shared directory, which is then moved to this node's disk
+	// set if only this node writes the shared directory, which is then moved to this node's disk
+	HasSoleWriter bool `json:"-"`
 }
 
 // IsOnDisk reports whether the mount is on the node's disk.

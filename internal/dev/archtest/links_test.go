@@ -14,7 +14,9 @@ func TestRunFilesAreAccessedWithoutFollowingSymlinks(t *testing.T) {
 	follows := regexp.MustCompile(`\bos\.(DirFS|WriteFile|Create)\(`)
 	// These files access paths that the user names, or installed programs, and no stored run.
 	exempt := map[string]bool{
-		"cmd/brownout/pcap_linux.go": true, "cmd/brownout/init_example.go": true, "internal/campaign/suite/patterns.go": true,
+		"cmd/brownout/internal/host/pcap_linux.go":       true,
+		"cmd/brownout/internal/scaffold/init_example.go": true,
+		"internal/campaign/suite/patterns.go":            true,
 	}
 	tree := treetest.DirFS("../../..")
 	visit := func(path string, _ fs.DirEntry, err error) error {

@@ -17,11 +17,12 @@ import (
 // allowedMessageParsers lists the code that may search the text of a message, because the message comes from another
 // program or an older brownout. An entry is a path prefix, or FILE:FUNCTION.
 var allowedMessageParsers = []string{
-	"internal/run/upgrade",  // messages in stored runs
-	"internal/target/",      // errors of the stores under test
-	"internal/run/nodelog/", // logs of the stores under test
-	"internal/sys/nospace/", // errors of the kernel
-	"cmd/brownout/usage.go", // errors of cobra and the kernel
+	"internal/run/upgrade",                  // messages in stored runs
+	"internal/target/",                      // errors of the stores under test
+	"internal/run/nodelog/",                 // logs of the stores under test
+	"internal/sys/nospace/",                 // errors of the kernel
+	"cmd/brownout/internal/usage/usage.go",  // errors of cobra
+	"cmd/brownout/internal/console/exit.go", // errors of the kernel
 
 	"internal/analysis/historyformat/etcd_report.go", // errors of encoding/json
 	"kvserver/maintenance.go:takeSnapshot",           // an error of hashicorp/raft
