@@ -5,9 +5,11 @@ import (
 	"embed"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"brownout/internal/nearest"
 	"brownout/scenarios/internal/yamldoc"
@@ -24,16 +26,36 @@ type Entry struct {
 	Tags    []string `json:"tags,omitempty"` // the scenario's own tags, its target kind and its fault families
 }
 
-// Name prefixes and subdirectories of related scenarios. For example, bug-NAME is stored in bugs/NAME.yaml.
+// A built-in scenario has the name of its file, wherever that is below builtin/. Only these directories are special.
 const (
-	bugPrefix = "bug-" // Scenarios with this prefix test brownout itself: it must find a deliberately planted bug.
-	bugDir    = "bugs/"
-	// Scenarios with this prefix are the tutorials of `brownout learn`. Each shows a cause of slowness, its diagnosis
-	// and a fix.
-	lessonPrefix = "lesson-"
-	lessonDir    = "culprits/"
-	faultFreeDir = "plain/" // This directory holds the scenarios without faults. No List function returns them.
+	bugDir       = "builtin/bugs"     // planted bugs that brownout must find; their names begin with bug-
+	lessonDir    = "builtin/culprits" // the tutorials of `brownout learn`; their names begin with lesson-
+	faultFreeDir = "builtin/plain"    // the scenarios without faults, which no List function returns
 )
+
+// builtinPaths returns the file of each built-in scenario, by its name.
+var builtinPaths = sync.OnceValue(func() map[string]string {
+	prefixes := map[string]string{bugDir: "bug-", lessonDir: "lesson-"}
+	paths := map[string]string{}
+	_ = fs.WalkDir(builtinFS, ".", func(file string, entry fs.DirEntry, _ error) error { // Embedded files can be read.
+		if name, ok := strings.CutSuffix(entry.Name(), ".yaml"); ok {
+			paths[prefixes[path.Dir(file)]+name] = file
+		}
+		return nil
+	})
+	return paths
+})
+
+// builtinNamesIn returns the names of the scenarios in some directories, in the order of their files' names.
+func builtinNamesIn(selects func(dir string) bool) (names []string) {
+	for name, file := range builtinPaths() {
+		if selects(path.Dir(file)) {
+			names = append(names, name)
+		}
+	}
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(a+".yaml", b+".yaml") })
+	return names
+}
 
 // Steady is the name of the built-in scenario, without faults, that `brownout compare` runs by default.
 const Steady = "steady"
@@ -49,19 +71,13 @@ const Profiled = "profile"
 func List() []Entry { return entriesForNames(builtinNames()) }
 
 // ListBugs returns the built-in scenarios that must find a deliberately planted bug, sorted by name.
-func ListBugs() []Entry { return listDir(bugDir, bugPrefix) }
+func ListBugs() []Entry { return listDir(bugDir) }
 
 // ListLessons returns the tutorial scenarios that `brownout learn` runs, sorted by name.
-func ListLessons() []Entry { return listDir(lessonDir, lessonPrefix) }
+func ListLessons() []Entry { return listDir(lessonDir) }
 
-// listDir returns the built-in scenarios in the subdirectory dir. The name of each is prefix plus its file name without
-// the extension.
-func listDir(dir, prefix string) []Entry {
-	files, _ := fs.Glob(builtinFS, "builtin/"+dir+"*.yaml") // Glob fails only for a malformed pattern
-	for i := range files {
-		files[i] = prefix + strings.TrimSuffix(filepath.Base(files[i]), ".yaml")
-	}
-	return entriesForNames(files)
+func listDir(dir string) []Entry {
+	return entriesForNames(builtinNamesIn(func(other string) bool { return other == dir }))
 }
 
 // entriesForNames returns an [Entry] for each of the named built-in scenarios.
@@ -92,17 +108,7 @@ func entriesForNames(names []string) []Entry {
 
 // Get returns the source of a built-in scenario.
 func Get(name string) ([]byte, bool) {
-	if strings.ContainsAny(name, `/\.`) {
-		return nil, false
-	}
-	if bug, ok := strings.CutPrefix(name, bugPrefix); ok {
-		name = bugDir + bug
-	} else if lesson, ok := strings.CutPrefix(name, lessonPrefix); ok {
-		name = lessonDir + lesson
-	} else if name == Steady || name == Hunted || name == Profiled {
-		name = faultFreeDir + name
-	}
-	b, err := builtinFS.ReadFile("builtin/" + name + ".yaml")
+	b, err := builtinFS.ReadFile(builtinPaths()[name])
 	return b, err == nil
 }
 
@@ -131,14 +137,9 @@ func LoadBuiltin(name string, set []string) (*Scenario, []byte, error) {
 
 // builtinNames returns the names of the scenarios that [List] returns, in the same order.
 func builtinNames() []string {
-	files, _ := fs.Glob(builtinFS, "builtin/*.yaml") // Glob fails only for a malformed pattern
-	out := []string{"quickstart", "everything"}
-	for _, f := range files {
-		if n := strings.TrimSuffix(filepath.Base(f), ".yaml"); !slices.Contains(out, n) {
-			out = append(out, n)
-		}
-	}
-	return slices.DeleteFunc(out, func(n string) bool { _, ok := Get(n); return !ok })
+	first := []string{"quickstart", "everything"}
+	all := builtinNamesIn(func(dir string) bool { return dir != bugDir && dir != lessonDir && dir != faultFreeDir })
+	return append(first, slices.DeleteFunc(all, func(name string) bool { return slices.Contains(first, name) })...)
 }
 
 // firstCommentLine returns the text of a scenario's first comment line, skipping the directive for the YAML language

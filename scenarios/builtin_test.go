@@ -1,6 +1,9 @@
 package scenarios
 
 import (
+	"io/fs"
+	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -98,4 +101,14 @@ func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 			t.Errorf("no scenario shows %s alone", k.Name)
 		}
 	}
+}
+
+func TestBuiltInScenariosAreInFoldersAndHaveUniqueNames(t *testing.T) {
+	named := slices.Collect(maps.Values(builtinPaths()))
+	_ = fs.WalkDir(builtinFS, ".", func(file string, entry fs.DirEntry, _ error) error {
+		if !entry.IsDir() && (path.Dir(file) == "builtin" || !slices.Contains(named, file)) {
+			t.Errorf("%s is in no folder, or another file has its name", file)
+		}
+		return nil
+	})
 }
