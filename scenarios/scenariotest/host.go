@@ -5,11 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 
-	"brownout/internal/dev/needs"
 	"brownout/internal/runner"
 	"brownout/internal/sys/privileges"
+	"brownout/internal/sys/proc"
 )
 
 // requirePrivileges ends the test with a remedy unless this process may start a cluster.
@@ -22,7 +24,29 @@ func requirePrivileges(t testing.TB) {
 		}
 		skipUnlessRequired(t, err)
 	}
-	needs.Host(t) // logs the CPU steal if the test fails
+	logStealOnFailure(t)
+}
+
+// logStealOnFailure logs the CPU steal during the test if it fails, and if the host reports any CPU times.
+func logStealOnFailure(t testing.TB) {
+	readCPU := func() proc.CPU {
+		text, _ := os.ReadFile("/proc/stat")
+		host, _ := proc.ParseHost(text)
+		return host.CPU
+	}
+
+	before := readCPU()
+	t.Cleanup(func() {
+		if during := readCPU().Sub(before); t.Failed() && during.Busy() > 0 {
+			t.Logf("host: CPU steal was %.0f %% during the test", 100*during.StealFraction())
+		}
+	})
+}
+
+// isRootRequired reports whether BROWNOUT_REQUIRE forbids skipping a test that this host cannot run.
+func isRootRequired() bool {
+	names := strings.ReplaceAll(os.Getenv("BROWNOUT_REQUIRE"), ",", " ")
+	return slices.Contains(strings.Fields(names), "root")
 }
 
 func goTestRemedy(lack privileges.Lack) string {
@@ -37,7 +61,7 @@ func goTestRemedy(lack privileges.Lack) string {
 // cannot pass without running anything.
 func skipUnlessRequired(t testing.TB, why error) {
 	t.Helper()
-	if needs.Root.IsRequired() {
+	if isRootRequired() {
 		t.Fatalf("BROWNOUT_REQUIRE=root forbids skipping this test: %v", why)
 	} else {
 		t.Skipf("%v", why)

@@ -21,7 +21,6 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/dev/needs"
 	"brownout/internal/report/html"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -119,7 +118,7 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 		skipUnlessRequired(t, out.Err)
 	case out.Err != nil:
 		t.Fatalf("%v\nReproduce  %s", out.Err, reproduceCommand(t))
-	case out.ExitCode == runner.ExitUnsupported && needs.Root.IsRequired():
+	case out.ExitCode == runner.ExitUnsupported && isRootRequired():
 		t.Fatalf("this host could not finish the scenario: %s", out.Result.Why)
 	}
 	return out.Result

@@ -84,7 +84,10 @@ var forbiddenImports = []importRule{
 		"what the searches share is in package search",
 	},
 	{splitPaths("internal/analysis checker"), splitPaths("internal/workload"), "a history is judged without its generator"},
-	{splitPaths("cmd/brownout"), splitPaths("internal/dev"), "developer tools are in cmd/brownout-dev"},
+	{
+		splitPaths("cmd/brownout checker cluster faults kvserver scenarios"), splitPaths("internal/dev"),
+		"users do not build developer tools; those are in cmd/brownout-dev",
+	},
 	{splitPaths("internal/sys"), splitPaths("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
 	{splitPaths("internal checker cluster faults kvserver scenarios"), splitPaths("cmd"), "commands sit on top"},
 }

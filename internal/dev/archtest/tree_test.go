@@ -78,3 +78,18 @@ func TestPlainGoTestSelectsTheDefaultTierInEveryPackage(t *testing.T) {
 		}
 	}
 }
+
+func TestFoldersOfTheMainPathStaySmall(t *testing.T) {
+	for dir, limit := range map[string]int{
+		"cmd/brownout":            12,
+		"cluster":                 55,
+		"scenarios":               55,
+		"internal/analysis/judge": 55,
+	} {
+		files, _ := fs.Glob(treetest.DirFS("../../.."), dir+"/*.go")
+		files = slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
+		if len(files) == 0 || len(files) > limit {
+			t.Errorf("%s has %d source files, want 1 to %d: give a part of it its own package", dir, len(files), limit)
+		}
+	}
+}
