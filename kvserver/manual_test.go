@@ -117,6 +117,13 @@ func markdownCommandsTable() string {
 func markdownSettingsTable(t *testing.T) string {
 	var b strings.Builder
 	b.WriteString("| setting | |\n|---|---|\n")
+	manual, err := os.ReadFile("../docs/reference/stores.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	inManual := regexp.MustCompile(`(?s)# Settings of kvserver\n.*?(\n#|$)`).FindString(string(manual))
+
+	var shared []string
 	list := func(file, name, prefix string) {
 		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 		if err != nil {
@@ -133,6 +140,10 @@ func markdownSettingsTable(t *testing.T) string {
 				if about == "" {
 					t.Errorf("%s: %s%s says nothing", file, prefix, tag)
 				}
+				if name := "`" + prefix + tag + "`"; strings.Contains(inManual, "| "+name+" |") {
+					shared = append(shared, name)
+					continue
+				}
 				fmt.Fprintf(&b, "| `%s%s` | %s |\n", prefix, tag, strings.ReplaceAll(about, "|", `\|`))
 			}
 			return false
@@ -141,5 +152,5 @@ func markdownSettingsTable(t *testing.T) string {
 	list("config.go", "Config", "")
 	list("config.go", "Peer", "peers[].")
 	list("downstream.go", "Downstream", "downstream.")
-	return b.String()
+	return b.String() + "\nThe manual describes these: " + strings.Join(shared, ", ") + ".\n"
 }
