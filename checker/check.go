@@ -25,6 +25,9 @@
 //
 // porcupine also checks each key by itself, as far as a small budget lasts (engines.go). If the two engines disagree, one
 // of them has a defect, and the key is undecided.
+//
+// [Survey] bounds the memory: it checks a batch of keys at a time, and a long key through an exact sliding window
+// (window.go).
 package checker
 
 import (

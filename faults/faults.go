@@ -4,6 +4,10 @@
 // kind of fault is a row in its family's table. The row lists the providers that can inject the fault, in order of
 // preference, and a meter that measures it independently. A [Nemesis] schedules faults without knowing any family. This
 // package connects the nemesis with the families.
+//
+// Below internal, package trigger starts a fault or an action at a file operation, a function or a log line, and
+// package fix runs and verifies actions. A scenario's resource limits and link delays use the faults' mechanisms and
+// probes.
 package faults
 
 import (

@@ -1,5 +1,8 @@
 // Package run defines the files in a run's directory: their names, their types, and functions to read and write them.
 // These files are the only interface between the part of brownout that records a run and the part that judges it.
+//
+// Package nodelog finds the log line that explains a failure, gocover stores the nodes' coverage, and owner gives the
+// files to the user who ran sudo. [FS] and [WriteFile] follow no link out of a run's directory.
 package run
 
 // Names of the files in a run's directory. All paths are relative to it.

@@ -2,6 +2,9 @@
 // returns the result with its exit code.
 //
 // It prints nothing: callers pass progress callbacks in Options. One process can make any number of runs.
+//
+// A run goes from cmd/brownout/internal/execute to [Run], which calls session.Run and then judge.Judge. A [Series]
+// shares saved disks among runs.
 package runner
 
 import (

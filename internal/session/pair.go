@@ -1,5 +1,9 @@
 // Package session runs one plan: it starts the cluster, applies the load, injects the faults and records everything in
 // the run directory. It does not decide whether the run passed.
+//
+// run_linux.go has the steps in order. load_linux.go starts the load generator, and tool_linux.go a user's load tool.
+// After the load, settle_linux.go waits for the store, and replicas_linux.go reads every replica, whatever the routing.
+// With [plan.Trials], each part of a timeline starts on evidence of recovery (trials_linux.go).
 package session
 
 import (

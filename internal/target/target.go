@@ -1,5 +1,9 @@
 // Package target is the registry of systems under test. Each target has its own package, which holds its scenario
 // settings (a kind.Kind), the code that starts and queries a node (a cluster.Target), and its client (a client.Caller).
+//
+// Package program runs any command, and [plan.Protocols] lists the clients that it can name. Package compose resolves a
+// compose file into node groups, before the plan is stored. Packages kvapi and httpload share httpclient, which sends
+// each request and compares its reply with earlier ones. Package client routes requests and finds the leader.
 package target
 
 import (

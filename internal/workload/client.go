@@ -6,6 +6,14 @@
 // namespace.
 //
 // The package does not decide verdicts or inject faults.
+//
+// caller.go sends an operation and takes its times, package history stores them, and package opstats turns them into
+// latency and throughput. retry.go has the backoff. A pool of clients grows while requests wait, and each shard has its
+// own queue (dispatch.go). capacity.go adds clients until the throughput stops rising, for rates such as 50% of max.
+// [plan.Schedule] gives the rates that the generator follows and the judge verifies.
+//
+// replica_*.go read every replica after the load. An HTTP load is read back in rounds (read_back.go), and only the last
+// round, after a wait, can prove a loss.
 package workload
 
 import (

@@ -2,6 +2,8 @@
 //
 // The meters read the kernel's settings and counters, and take no CPU time from a node. Only where there is no load,
 // as in a calibration, they add a busy loop to the node, so that the counters show the fault's full intensity.
+//
+// A quota goes from quota_linux.go to the node's cgroup, through cpu_linux.go of package sys/cgroup.
 package cpu
 
 import (

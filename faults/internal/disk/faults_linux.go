@@ -1,4 +1,7 @@
 // Package disk implements storage faults (through slowfs, seccomp, block devices or cgroups) and their meters.
+//
+// A delay goes from disk_linux.go to the node's pid 1. That applies it in slowfs (Node.SetDisk, package faultfs), or to
+// the system calls that seccomp intercepts (Node.SetTrap). power_linux.go cuts the power.
 package disk
 
 import (

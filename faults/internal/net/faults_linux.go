@@ -1,5 +1,9 @@
 // Package net implements network faults on packets and on TCP connections, and the meters that verify that these faults
 // take effect.
+//
+// Latency and bandwidth limits go from link_linux.go to the switch of package cluster/network. That applies them with
+// the link emulator (package wire, the default) or with netem (package sys/qdisc). One classifier at the switch selects
+// the packets of all link faults.
 package net
 
 import (

@@ -1,4 +1,7 @@
 // Package request implements the faults on single HTTP requests and gRPC calls, and their meter.
+//
+// Package sys/httpproxy injects them. Its sockets are in the callee's namespace, where a BPF program hands it the
+// incoming connections (proxy_linux.go of package cluster).
 package request
 
 import (

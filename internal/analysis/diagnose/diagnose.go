@@ -7,6 +7,9 @@
 // [table] of the time that it added to a request. Meters ([stateMeter]), the store's stages and traced requests
 // ([callGraphWalk]) only fill the table's rows, and package causes only annotates them. The answer is the rows that
 // alone would be a slowdown. Without a baseline, as for an [Inspection], it is the rows that exceed a fixed limit.
+//
+// slowdowns.go finds the slow periods. meter_rows.go and traced_rows.go fill the table of table.go, and effects.go says
+// which row can account for which. To change a rule, score recorded runs with make blindtest AGAIN="DIR…".
 package diagnose
 
 import (

@@ -6,6 +6,8 @@
 //   - A load tool's summary belongs only to a period that contains its whole interval.
 //   - An operation that was never sent is an error. If a load tool dropped it, it is also slower than all others.
 //   - A failure never improves a latency; see [LatencyRule].
+//
+// [OutageFinder] finds the times without a success, which are the downtime.
 package opstats
 
 import (

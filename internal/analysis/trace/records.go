@@ -3,6 +3,9 @@
 //
 // It reads only a run's files. All records use the host's clock, so the network latency between two nodes is the
 // arrival time minus the departure time.
+//
+// Records and history are joined by a hash of key and unique value. Recording costs kvserver about 1 % of its CPU time
+// (BenchmarkNotes).
 package trace
 
 import (

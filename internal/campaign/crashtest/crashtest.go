@@ -4,6 +4,8 @@
 //	                                ▲──────────────── new kinds ────────────┘
 //
 // The next attempt at a crash point depends only on the report and the seed, so a crashtest can resume.
+//
+// order.go ranks the points breadth first, and long_recording.go reaches rare file operations at a high rate.
 package crashtest
 
 import (

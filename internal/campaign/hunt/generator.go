@@ -4,6 +4,9 @@
 // run, and reproduces and shrinks it if it fails. The run's outcome is added to the [CoverageTally] and the [Report].
 //
 // The plans depend only on the seed, the coverage so far and the outcomes.
+//
+// The call*.go files learn an application's calls and schedule the faults on them, in runs with their own numbers. The
+// graph*.go and code_*.go files do the same for link graphs and for held functions.
 package hunt
 
 import (

@@ -5,4 +5,6 @@
 // A [Search] decides what to test, and describes each run as a [Case]. A [Lab] runs several cases in parallel on the
 // caller's [Testbed], and classifies each result as an [Outcome]. Those runs take shortcuts, so a [Failure] becomes a
 // [Finding] only if an ordinary run reproduces it. [Findings] is the part of a report that all searches share.
+//
+// With a time limit, deadline.go bounds the whole command. [plan.Search] has the judge's limits for these runs.
 package search

@@ -5,6 +5,8 @@
 // resource between two fault-free time slices. It first removes the cost that brownout emulates, if there is any, and
 // measures the gain directly. It then adds a small delay, which gives a sensitivity that is multiplied by the remaining
 // cost. Extrapolating from an added delay alone would be wrong for limits and quorums.
+//
+// The experiment is one run, whose time slices package faults/internal/trials injects.
 package whatif
 
 import (

@@ -1,5 +1,7 @@
 // Package nameserver is the testbed's DNS server, and the client that probes it. The server knows only the nodes'
 // names and forwards nothing.
+//
+// It answers inside each node's namespace. A node that changes its address never gets one that another node has had.
 package nameserver
 
 import (

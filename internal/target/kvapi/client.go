@@ -5,6 +5,9 @@
 // caller builds each operation from such steps. It sends each write at most once, and follows no redirect.
 //
 // Before a load, the preflight tests the dialect against the store, and records the form of its replies in a [Profile].
+//
+// testbed.PrepareClients creates the bucket and runs that preflight. A delete removes its key; see
+// [plan.Load.RemovesKeys].
 package kvapi
 
 import (
