@@ -117,8 +117,12 @@ func (s *rowSum) noteLackOfBandwidth() {
 		return
 	}
 	var shares []float64
-	for _, slice := range s.seenIn {
-		shares = append(shares, slice.measurementAt(s.node, meter).utilization)
+	for i, slice := range s.seenIn {
+		// Probes from before a fixed delay began would make that delay look like queueing.
+		mayHoldOnset := i == 0 && withoutEdges(slice.Span) == slice.Span
+		if !mayHoldOnset {
+			shares = append(shares, slice.measurementAt(s.node, meter).utilization)
+		}
 	}
 
 	if share := median(shares); share >= minQueueShare {
