@@ -177,7 +177,7 @@ func (n *Node) startInit(s sandbox.Spec) error {
 	s.NumTasksFiles = len(tasksFiles)
 	s.NumProcsFiles = len(procs)
 	s.HasCgroupV2Dir = cgroupDir != nil
-	if cgroupDir == nil { // fill the slot of fdCgroup, so that later descriptors keep their numbers
+	if cgroupDir == nil { // fill its slot anyway, so that later descriptors keep their numbers
 		if cgroupDir, err = os.Open(os.DevNull); err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ const (
 type ContainerSpec struct {
 	Container
 	Mounts     []MountSpec // sorted so that a directory precedes the mounts inside it
-	RootOnDisk bool        // the container's root is on the node's disk; see splitRoot
+	RootOnDisk bool        // the container's root is on the node's disk; see splitRoot in package cluster
 }
 
 // A MountSpec is a [Mount] together with From, the path of its content in the sandbox. Kind is empty if the sandbox

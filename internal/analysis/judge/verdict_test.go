@@ -180,7 +180,8 @@ func TestMetastableFailureCountsAsAHang(t *testing.T) {
 			findings.Hang,
 		},
 	} {
-		rec := record.Record{Expectations: record.ParseExpectations(&plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}})}
+		p := &plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}}
+		rec := record.Record{Expectations: record.ParseExpectations(p)}
 		res := run.Result{
 			Recovery: &tt.recovery,
 			Progress: run.Progress{Verdict: findings.Hang, Start: 4 * s, End: 10 * s},

@@ -16,7 +16,7 @@ import (
 // Version is brownout's version, which main sets.
 var Version = "dev"
 
-// These exit codes do not come from a verdict. [run.Verdict] defines the other codes, and exitCodesHelp lists them all.
+// These exit codes do not come from a verdict. [run.Verdict] defines the other codes, and the help lists them all.
 const (
 	ExitUsage       = runner.ExitUsage
 	ExitUnsupported = runner.ExitUnsupported

@@ -23,7 +23,7 @@ type Index struct {
 	byFault       map[string][]run.Event // events of each fault id, by time
 	lastByType    map[run.EventType]int  // position in record.events of the last event of each type
 	Deadline      Deadline
-	BaselineBands map[run.Span]stats.BaselineBand // cached results of baselineBand, by baseline span
+	BaselineBands map[run.Span]stats.BaselineBand // cache of package loadmetrics, by baseline span
 
 	// Each of these functions computes its result on the first call and caches it.
 	loadEnd      func() int64
