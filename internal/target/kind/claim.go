@@ -1,12 +1,18 @@
 package kind
 
 import (
+	"slices"
+
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 // PowerLossFaults lists the fault kinds that drop unsynced data.
-var PowerLossFaults = plan.KindsWith(plan.LosesUnsyncedData)
+var PowerLossFaults = func() []string {
+	kinds := plan.KindsWith(plan.LosesUnsyncedData)
+	slices.Reverse(kinds) // Stored results list power.loss first.
+	return kinds
+}()
 
 // Promised returns a claim that the store documents a guarantee. except lists the faults after which the guarantee need
 // not hold.
