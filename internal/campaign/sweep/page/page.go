@@ -165,7 +165,7 @@ func DescribeThresholds(d *sweep.Design, r sweep.Results) (out []string) {
 	for _, z := range r.Zones {
 		text := describeCrossing(d, z)
 		if z.Found && !z.WithinTestedRange {
-			text += ", uncertain: the metric is too noisy near the threshold"
+			text += ", uncertain: the trials near the threshold are too few or too noisy"
 		}
 		if len(z.NonMonotonicValues) > 0 {
 			text += fmt.Sprintf("; not monotonic: it no longer holds at %s",
