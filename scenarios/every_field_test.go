@@ -41,15 +41,19 @@ func TestEveryFieldChangesThePlanOrIsRefused(t *testing.T) {
 		load := fmt.Sprint(s.planLoad().Kind, s.Workload.Retries > 0)
 		trial.variants = map[string]string{"target": s.Target.Kind, "workload": load}
 		trial.unchanged = planOf(trial.doc)
+		trial.walkSection("timeline")
+
+		// Faults are slow to decode, and the other sections do not need them.
+		timeline := trial.doc.root.Find("timeline")
+		timeline.Keys = slices.DeleteFunc(timeline.Keys, func(e yamldoc.Entry) bool { return e.Key != "baseline" })
+		trial.unchanged = planOf(trial.doc)
 
 		if slices.Contains(files, name) {
 			trial.walk(trial.schema, "")
 			continue
 		}
-		for _, section := range []string{"target.config", "workload", "timeline"} { // what built-in scenarios vary
-			steps, _ := trial.schema.ParsePath(section)
-			trial.walk(steps[len(steps)-1].Spec, section)
-		}
+		trial.walkSection("target.config") // Built-in scenarios vary only these sections.
+		trial.walkSection("workload")
 	}
 
 	// If the scenarios refused most changes, the test would show nothing.
@@ -85,6 +89,11 @@ var (
 	numbers         = regexp.MustCompile(`\d+`)
 	positiveDefault = regexp.MustCompile(`default (is )?[1-9]`)
 )
+
+func (f *fieldTrial) walkSection(path string) {
+	steps, _ := f.schema.ParsePath(path) // The callers' paths are valid.
+	f.walk(steps[len(steps)-1].Spec, path)
+}
 
 func (f *fieldTrial) walk(s *spec.Spec, path string) {
 	if slices.Contains(fieldsWithoutPlan, path) {
