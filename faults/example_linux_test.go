@@ -47,25 +47,39 @@ var niceKind = plan.Kind{
 	}},
 }
 
-// niceMechanism would be a row in faults/internal/process/faults_linux.go, with that family's Bench. The provider and
-// the meter would be beside it, in nice_linux.go.
-var niceMechanism = fault.Mechanism[fault.Bench]{
-	Kind:      "process.nice",
-	Meter:     newNiceMeter,
-	Providers: []fault.ProviderSpec[fault.Bench]{fault.NewProviderSpec("setpriority", newNiceProvider)},
-	Calibration: fault.Calibration[fault.Bench]{
+// niceMechanisms would be a row in faults/internal/process/faults_linux.go.
+var niceMechanisms = fault.ToCommonBench(niceBenchOf, []fault.Mechanism[niceBench]{{
+	Kind:  "process.nice",
+	Meter: newNiceMeter,
+	Providers: []fault.ProviderSpec[niceBench]{
+		fault.ProviderFromFuncs("setpriority", (*niceBench).probe, (*niceBench).inject, nil),
+	},
+	Calibration: fault.Calibration[niceBench]{
 		Hold:  time.Second,
 		Doses: []fault.Dose{{"by": int64(5)}, {"by": int64(19)}},
 	},
+}})
+
+// A niceBench stands for the family's Bench in the same file, which would get these fields.
+type niceBench struct {
+	*fault.Bench
+	requests fault.RequestLedger[string, int] // the requested nice values, by node
+	original map[*cluster.Node]int            // the nice value before the first fault; guarded by the ledger
 }
 
-// A niceProvider injects process.nice.
-type niceProvider struct{ b *fault.Bench }
+func niceBenchOf(common *fault.Bench) *niceBench { return fault.FamilyState(common, newNiceBench) }
 
-func newNiceProvider(b *fault.Bench) fault.Provider { return &niceProvider{b} }
+func newNiceBench(common *fault.Bench) *niceBench {
+	b := &niceBench{Bench: common, original: map[*cluster.Node]int{}}
+	b.requests.Apply = fault.ApplyPerNode(common, b.apply)
+	b.OnStart(b.requests.Again) // A restarted process has lost its nice value.
+	return b
+}
 
-// Probe reports whether this host supports the fault. Healing lowers the nice value again, which needs a capability.
-func (*niceProvider) Probe(context.Context) error {
+// The provider and the meter would be in faults/internal/process/nice_linux.go.
+
+// probe reports whether this host supports the fault. Healing lowers the nice value again, which needs a capability.
+func (*niceBench) probe(context.Context) error {
 	var caps [2]unix.CapUserData
 	if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &caps[0]); err != nil {
 		return fmt.Errorf("read capabilities: %w", err)
@@ -76,61 +90,71 @@ func (*niceProvider) Probe(context.Context) error {
 	return nil
 }
 
-// Inject applies the fault to all nodes of a site, or to none.
-func (p *niceProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	nodes, err := p.b.Nodes(site.Nodes)
-	if err != nil {
-		return nil, err
+func (b *niceBench) inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return b.requests.Inject(ctx, site.Nodes, d, func(d fault.Dose) (int, error) { return int(d.Float("by")), nil })
+}
+
+// apply gives a node the highest requested nice value. Without requests, it restores the original one.
+func (b *niceBench) apply(_ context.Context, n *cluster.Node, requested []int) error {
+	nodes := []*cluster.Node{n}
+	if _, isKnown := b.original[n]; !isKnown {
+		values, err := readNiceValues(nodes)
+		if err != nil || len(values) == 0 {
+			return err
+		}
+		b.original[n] = values[0]
 	}
-	all := niceInjection(nodes)
-	if err := all.Set(ctx, d); err != nil {
-		return nil, errors.Join(err, all.Heal(ctx))
-	}
-	return all, nil
+
+	value := slices.Max(append([]int{b.original[n]}, requested...))
+	return eachThread(nodes, func(tid int) error { return unix.Setpriority(unix.PRIO_PROCESS, tid, value) })
 }
 
-// A niceInjection is an active process.nice fault. It holds the affected nodes.
-type niceInjection []*cluster.Node
-
-func (ns niceInjection) Set(_ context.Context, d fault.Dose) error {
-	return ns.setNice(int(d.Float("by")))
-}
-func (ns niceInjection) Heal(context.Context) error { return ns.setNice(0) }
-
-func (ns niceInjection) setNice(level int) error {
-	return eachThread(ns, func(tid int) error { return unix.Setpriority(unix.PRIO_PROCESS, tid, level) })
+// A niceMeter reads the nice values back from the kernel, which makes it a [fault.EnforcerMeter].
+type niceMeter struct {
+	nodes    []*cluster.Node
+	baseline []int
 }
 
-// A niceMeter measures process.nice independently of the provider.
-type niceMeter struct{ nodes []*cluster.Node }
-
-func newNiceMeter(b *fault.Bench, site fault.Site, _ fault.Dose) (fault.Meter, error) {
+func newNiceMeter(b *niceBench, site fault.Site, _ fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
-	return &niceMeter{nodes}, err
+	return &niceMeter{nodes: nodes}, err
 }
 
-func (m *niceMeter) Baseline(context.Context) (fault.Reading, error) { return fault.Reading{}, nil }
+func (*niceMeter) ReadsEnforcer() {}
+
+func (m *niceMeter) Baseline(context.Context) (_ fault.Reading, err error) {
+	m.baseline, err = readNiceValues(m.nodes)
+	return fault.Reading{}, err
+}
 
 func (m *niceMeter) Measure(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	var samples niceSamples
-	err := eachThread(m.nodes, func(tid int) error {
-		priority, err := unix.Getpriority(unix.PRIO_PROCESS, tid)
-		if err == nil {
-			samples.NiceValues = append(samples.NiceValues, 20-priority) // see getpriority(2)
-		}
-		return err
-	})
+	values, err := readNiceValues(m.nodes)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	return fault.Judge(judgeNice, samples, d)
+	return fault.Judge(judgeNice, niceSamples{m.baseline, values}, d)
 }
 
-func (m *niceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	return m.Measure(ctx, fault.Dose{"by": int64(0)})
+func (m *niceMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
+	values, err := readNiceValues(m.nodes)
+	if err != nil {
+		return fault.Reading{}, fault.Answer{}, err
+	}
+	return fault.JudgeHeal(judgeNiceHeal, niceSamples{m.baseline, values})
 }
 
-func (m *niceMeter) Close() error { return nil }
+func (*niceMeter) Close() error { return nil }
+
+func readNiceValues(nodes []*cluster.Node) (values []int, err error) {
+	err = eachThread(nodes, func(tid int) error {
+		priority, err := unix.Getpriority(unix.PRIO_PROCESS, tid)
+		if err == nil {
+			values = append(values, 20-priority) // see getpriority(2)
+		}
+		return err
+	})
+	return values, err
+}
 
 func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 	for _, n := range nodes {
@@ -150,33 +174,52 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 	return nil
 }
 
-// niceSamples and judgeNice would be in nice_evidence.go, and their test in nice_evidence_test.go.
-type niceSamples struct{ NiceValues []int }
+// niceSamples and the functions that judge them would be in nice_evidence.go, and their test in nice_evidence_test.go.
+type niceSamples struct{ Baseline, Now []int }
 
-// judgeNice requires the requested nice value of every thread. It does no I/O.
 func judgeNice(s niceSamples, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	threads := len(s.NiceValues)
-	if threads == 0 {
+	if len(s.Now) == 0 {
 		return fault.Reading{}, fault.Answer{}, &fault.InconclusiveError{Why: "the node has no threads"}
 	}
 
+	lowest := slices.Min(s.Now)
 	want := int(d.Float("by"))
-	others := slices.DeleteFunc(slices.Clone(s.NiceValues), func(value int) bool { return value == want })
-	why := fmt.Sprintf("%d of %d threads have the nice value %d", threads-len(others), threads, want)
-	return fault.Reading{Values: map[string]any{"n": threads}}, fault.Answer{Yes: len(others) == 0, Why: why}, nil
+	why := fmt.Sprintf("lowest nice value %d (requested %d)", lowest, want)
+	return fault.Reading{Values: map[string]any{"by": lowest}}, fault.Answer{Yes: lowest >= want, Why: why}, nil
 }
 
-func TestNiceIsVerifiedOnlyIfEveryThreadHasTheValue(t *testing.T) {
+func judgeNiceHeal(s niceSamples) (fault.Reading, fault.Answer, error) {
+	if len(s.Now) == 0 || len(s.Baseline) == 0 {
+		return fault.Reading{}, fault.Answer{}, &fault.InconclusiveError{Why: "the node has no threads"}
+	}
+
+	highest := slices.Max(s.Now)
+	want := slices.Max(s.Baseline)
+	why := fmt.Sprintf("highest nice value %d (baseline %d)", highest, want)
+	return fault.Reading{Values: map[string]any{"by": highest}}, fault.Answer{Yes: highest <= want, Why: why}, nil
+}
+
+func TestNiceIsVerifiedAndHealedOnlyIfEveryThreadIs(t *testing.T) {
+	yes := evidencetest.Want{Verdict: evidencetest.Yes}
+	no := evidencetest.Want{Verdict: evidencetest.No, Why: "nice value"}
+	unknown := evidencetest.Want{Verdict: evidencetest.Unknown}
+
 	for _, tt := range []struct {
-		values []int
-		want   evidencetest.Want
+		values           []int
+		verified, healed evidencetest.Want
 	}{
-		{[]int{10, 10}, evidencetest.Want{Verdict: evidencetest.Yes}},
-		{[]int{10, 9}, evidencetest.Want{Verdict: evidencetest.No, Why: "1 of 2"}},
-		{nil, evidencetest.Want{Verdict: evidencetest.Unknown}},
+		{[]int{10, 10}, yes, no},
+		{[]int{10, 9}, no, no},
+		{[]int{2, 3}, no, no},
+		{[]int{2, 2}, no, yes},
+		{nil, unknown, unknown},
 	} {
-		reading, answer, err := judgeNice(niceSamples{tt.values}, fault.Dose{"by": int64(10)})
-		tt.want.Check(t, reading, answer, err)
+		samples := niceSamples{Baseline: []int{2}, Now: tt.values}
+		reading, answer, err := judgeNice(samples, fault.Dose{"by": int64(10)})
+		tt.verified.Check(t, reading, answer, err)
+
+		reading, answer, err = judgeNiceHeal(samples)
+		tt.healed.Check(t, reading, answer, err)
 	}
 }
 
@@ -188,7 +231,7 @@ func TestLiveCustomFaultKindIsInjectedVerifiedAndHealed(t *testing.T) {
 	defer func() { plan.Kinds = savedKinds }()
 	events := map[run.EventType]run.Event{}
 	bed := faults.Bed{Cluster: startCluster(t, 3), Clock: clock.StartNow(), Seed: 1, Emit: func(e run.Event) { events[e.Type] = e }}
-	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.MechanismTable), niceMechanism)),
+	n := nemesis.New(t.Context(), fault.NewBench(bed, slices.Concat(faults.MechanismTable, niceMechanisms)),
 		bed.Clock,
 		bed.Seed, bed.Emit)
 	f := plan.Fault{
