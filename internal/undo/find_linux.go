@@ -33,7 +33,7 @@ func FindLeftovers(ctx context.Context, all bool) ([]Record, error) {
 	found := []Record{}
 	live := false
 	wanted := func(o Owner) bool {
-		alive := o.Alive()
+		alive := o.Alive() || o.isAliveInContainer()
 		live = live || alive
 		return all || !alive
 	}
@@ -90,9 +90,11 @@ func FindLeftovers(ctx context.Context, all bool) ([]Record, error) {
 	if live && !all {
 		return found, nil
 	}
-	// The leaf cgroup, into which a run moves a container's own processes, must be reverted after the runs' cgroups.
-	if slices.Contains(names, cgroup.ContainerLeaf) {
-		found = append(found, Record{Kind: KindCgroup, Name: cgroup.ContainerLeaf})
+	// The cgroups that runs share must be reverted after the runs' own.
+	for _, name := range names {
+		if cgroup.IsShared(name) {
+			found = append(found, Record{Kind: KindCgroup, Name: name})
+		}
 	}
 	for _, m := range slices.Backward(readMounts()) { // unmount the innermost mounts first
 		if m.wasCreatedByBrownout() {

@@ -53,7 +53,7 @@ const killWaitTimeout = time.Second
 // revertCgroup kills the processes of the cgroups with the given name, and removes those cgroups from all hierarchies.
 func revertCgroup(name string) error {
 	owner, ok := ParseOwner(name)
-	if !ok && name != cgroup.ContainerLeaf {
+	if !ok && !cgroup.IsShared(name) {
 		return fmt.Errorf("cgroup %q is not named after a run", name)
 	}
 	if owner.ID == cgroup.SupervisorID {
@@ -63,7 +63,7 @@ func revertCgroup(name string) error {
 	if err != nil {
 		return err
 	}
-	if name == cgroup.ContainerLeaf { // the leaf cgroup holds a container's own processes, which must not be killed
+	if cgroup.IsShared(name) { // it may hold a container's own processes or a live run, which must not be killed
 		return host.Restore()
 	}
 	g, err := host.Open(name)

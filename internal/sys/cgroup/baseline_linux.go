@@ -25,7 +25,7 @@ func (g *Group) SetBaseline(b Baseline) error {
 		if err != nil {
 			return err
 		}
-		g.baseQuota = q
+		g.baseQuota = g.withinAncestorQuotas(q)
 	}
 	if b.MemoryBytes > 0 {
 		if err := g.SetMemoryLimit(b.MemoryBytes); err != nil {

@@ -41,6 +41,7 @@ func (g *Group) setQuota(q Quota) error {
 	if g.baseQuota.Percent() < q.Percent() {
 		q = g.baseQuota
 	}
+	q = g.withinAncestorQuotas(q)
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
 		return err
@@ -61,6 +62,25 @@ func (g *Group) setQuota(q Quota) error {
 		return fmt.Errorf("set cpu quota of group %s to %v: read back %v", g.name, q, got)
 	}
 	return nil
+}
+
+// withinAncestorQuotas lowers q to the quota of an ancestor on v1, where the kernel refuses a higher one.
+func (g *Group) withinAncestorQuotas(q Quota) Quota {
+	dir := g.v1Path("cpu")
+	if dir == "" || q.Quota < 0 {
+		return q
+	}
+
+	for {
+		dir = filepath.Dir(dir)
+		outer, err := readQuota(dir, 1)
+		if err != nil { // dir is above the mount point
+			return q
+		}
+		if outer.Percent() < q.Percent() {
+			return outer
+		}
+	}
 }
 
 func (g *Group) setQuotaV2(q Quota) error {

@@ -13,6 +13,7 @@
 //
 // The package changes only cgroups whose names begin with [Prefix], and on v2 the cgroup.subtree_control of their
 // parent. In a container on a v2-only host, it moves that parent's processes to [ContainerLeaf] while runs are active.
+// placement_linux.go chooses that parent, so that the caller's limits hold for the groups.
 package cgroup
 
 // Prefix begins the name of every group that this package creates or removes.

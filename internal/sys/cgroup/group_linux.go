@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,13 +48,18 @@ type Group struct {
 type groupDir struct {
 	path          string
 	hierarchy     *hierarchy
+	placement     placement
 	viaContainerd bool // true if the containerd/cgroups library manages this directory
 }
 
 // Create creates a group with a name such as "bo-<id>" or "bo-<id>/n1", including any missing parents. The error
 // matches [os.ErrExist] if the group exists. If the creation fails, the group's own directories are removed again.
 func (h *Host) Create(name string) (*Group, error) {
-	g, err := h.newGroup(name)
+	return h.createAt(name, (*hierarchy).ownPlacement)
+}
+
+func (h *Host) createAt(name string, placementIn func(*hierarchy) placement) (*Group, error) {
+	g, err := h.newGroup(name, placementIn)
 	if err != nil {
 		return nil, err
 	}
@@ -70,34 +74,47 @@ func (h *Host) Create(name string) (*Group, error) {
 	return g, nil
 }
 
-// createOrRollBack creates the group. For a top-level group in a container on v2, it first moves the container's
-// processes to [ContainerLeaf]. On error it undoes its changes.
+// createOrRollBack creates the group. For a top-level group, it first prepares the placement. On error it undoes its
+// changes.
 func (g *Group) createOrRollBack() error {
-	var top *hierarchy
-	if g.isTopLevel() {
-		t, unlock, err := g.host.lockTop()
-		if err != nil {
-			return err
-		}
-		defer unlock()
-		top = t
-		if top != nil && len(top.delegatedControllers()) > 0 {
-			if err := top.delegateControllers(); err != nil {
-				return err
-			}
-		}
+	p, isInV2 := g.v2Placement()
+	if !isInV2 || !g.isTopLevel() {
+		return g.createDirsOrRemoveThem()
 	}
+
+	unlock, err := p.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+
+	if err = p.prepare(); err == nil {
+		err = g.createDirsOrRemoveThem()
+	}
+	if err != nil {
+		return errors.Join(err, p.restore())
+	}
+	return nil
+}
+
+func (g *Group) createDirsOrRemoveThem() error {
 	err := g.create()
-	if err == nil {
-		return nil
-	}
-	for _, d := range slices.Backward(g.dirs) {
-		_ = unix.Rmdir(d.path)
-	}
-	if top != nil {
-		err = errors.Join(err, top.restore())
+	if err != nil {
+		for _, d := range slices.Backward(g.dirs) {
+			_ = unix.Rmdir(d.path)
+		}
 	}
 	return err
+}
+
+// v2Placement returns the group's placement in the unified hierarchy, if the group is in that hierarchy.
+func (g *Group) v2Placement() (p placement, ok bool) {
+	for _, d := range g.dirs {
+		if d.hierarchy.version == 2 {
+			return d.placement, true
+		}
+	}
+	return placement{}, false
 }
 
 // isTopLevel reports whether the group is a run's top-level group rather than a descendant of one.
@@ -106,7 +123,8 @@ func (g *Group) isTopLevel() bool { return !strings.Contains(g.name, "/") }
 // Open returns a group that exists in at least one hierarchy, or an error
 // matching [os.ErrNotExist].
 func (h *Host) Open(name string) (*Group, error) {
-	g, err := h.newGroup(name)
+	topLevel, _, _ := strings.Cut(name, "/")
+	g, err := h.newGroup(name, func(hi *hierarchy) placement { return hi.findPlacement(topLevel) })
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +132,7 @@ func (h *Host) Open(name string) (*Group, error) {
 		return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 	}
 	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
-		lib, err := cgroup1.Load(cgroup1.StaticPath("/"+name), cgroup1.WithHierarchy(g.containerdSubsystems))
+		lib, err := cgroup1.Load(g.containerdPath, cgroup1.WithHierarchy(g.containerdSubsystems))
 		if err != nil && !errors.Is(err, cgroup1.ErrCgroupDeleted) {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, err)
 		}
@@ -122,8 +140,8 @@ func (h *Host) Open(name string) (*Group, error) {
 			g.v1Manager = lib
 		}
 	}
-	if v2 := h.v2Hierarchy(); v2 != nil && v2.writable {
-		if g.v2Manager, err = cgroup2.Load("/"+name, cgroup2.WithMountpoint(v2.dir)); err != nil {
+	if p, isInV2 := g.v2Placement(); isInV2 {
+		if g.v2Manager, err = cgroup2.Load("/"+name, cgroup2.WithMountpoint(p.dir())); err != nil {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, err)
 		}
 	}
@@ -131,7 +149,7 @@ func (h *Host) Open(name string) (*Group, error) {
 }
 
 // newGroup returns a Group with its directory paths filled in. It does not create the directories.
-func (h *Host) newGroup(name string) (*Group, error) {
+func (h *Host) newGroup(name string, placementIn func(*hierarchy) placement) (*Group, error) {
 	if err := validateGroupName(name); err != nil {
 		return nil, err
 	}
@@ -139,8 +157,11 @@ func (h *Host) newGroup(name string) (*Group, error) {
 	for i := range h.hierarchies {
 		hi := &h.hierarchies[i]
 		if hi.writable {
+			p := placementIn(hi)
 			g.dirs = append(g.dirs, groupDir{
-				path: filepath.Join(hi.dir, name), hierarchy: hi,
+				path:          filepath.Join(p.dir(), name),
+				hierarchy:     hi,
+				placement:     p,
 				viaContainerd: hi.version == 1 && hasStandardLayout(hi),
 			})
 		}
@@ -203,9 +224,18 @@ func (g *Group) containerdSubsystems() ([]cgroup1.Subsystem, error) {
 	return ss, nil
 }
 
+// containerdPath returns the group's path below the mount point of a v1 controller.
+func (g *Group) containerdPath(controller cgroup1.Name) (string, error) {
+	h := g.host.v1Hierarchy(string(controller))
+	if h == nil {
+		return "", cgroup1.ErrControllerNotActive
+	}
+	return strings.TrimPrefix(g.v1Path(string(controller)), h.dir), nil
+}
+
 func (g *Group) create() (err error) {
 	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
-		g.v1Manager, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{},
+		g.v1Manager, err = cgroup1.New(g.containerdPath, &specs.LinuxResources{},
 			cgroup1.WithHierarchy(g.containerdSubsystems))
 		if err != nil {
 			return err
@@ -271,8 +301,9 @@ func inheritCPUs(d groupDir) error {
 // hierarchy offers. cgroup2.NewManager is used only to create the directory: it would fail with ENOENT if it were asked
 // for controllers on a hybrid host, where v2 offers none of them.
 func (g *Group) createUnified(d groupDir) (err error) {
-	if g.v2Manager, err = cgroup2.NewManager(d.hierarchy.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
-		return enableError(d.hierarchy.dir, err)
+	top := d.placement.dir() // the library enables controllers from here down
+	if g.v2Manager, err = cgroup2.NewManager(top, "/"+g.name, &cgroup2.Resources{}); err != nil {
+		return enableError(top, err)
 	}
 	want := d.hierarchy.delegatedControllers()
 	if len(want) == 0 {
@@ -290,7 +321,7 @@ func (g *Group) createUnified(d groupDir) (err error) {
 			return &unsupported.Error{
 				What: c + " controller",
 				Why:  fmt.Sprintf("%s was enabled for %s, but is not listed there", c, d.path),
-				Cure: "run it again: another program has just changed " + d.hierarchy.dir + "/cgroup.subtree_control",
+				Cure: "run it again: another program has just changed " + top + "/cgroup.subtree_control",
 			}
 		}
 	}
@@ -325,7 +356,7 @@ func enableError(parent string, err error) error {
 
 // Child creates a group below this one.
 func (g *Group) Child(name string) (*Group, error) {
-	c, err := g.host.Create(g.name + "/" + name)
+	c, err := g.host.createAt(g.name+"/"+name, func(h *hierarchy) placement { return g.dirIn(h.dir).placement })
 	if err != nil {
 		return nil, err
 	}
@@ -354,7 +385,17 @@ func (g *Group) Dir(controller string) (path string, version int, err error) {
 	if err != nil {
 		return "", 0, err
 	}
-	return filepath.Join(c.Dir, g.name), c.Version, nil
+	return g.dirIn(c.Dir).path, c.Version, nil
+}
+
+// dirIn returns the group's directory in the hierarchy with this mount point, or the zero value if it has none.
+func (g *Group) dirIn(mountPoint string) groupDir {
+	for _, d := range g.dirs {
+		if d.hierarchy.dir == mountPoint {
+			return d
+		}
+	}
+	return groupDir{}
 }
 
 // v2Path returns the group's directory in the unified hierarchy, or "" if there is none.
@@ -466,13 +507,17 @@ func subtreeDirs(dir string) []string {
 	if err := unix.Stat(dir, &st); err == nil && st.Nlink == 2 {
 		return []string{dir} // no child groups: each would add one to the link count
 	}
-	var ds []string
-	_ = filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
-		if err == nil && e.IsDir() {
-			ds = append(ds, p)
-		}
+
+	entries, err := os.ReadDir(dir)
+	if err != nil {
 		return nil
-	})
+	}
+	ds := []string{dir}
+	for _, e := range entries {
+		if e.IsDir() {
+			ds = append(ds, subtreeDirs(filepath.Join(dir, e.Name()))...)
+		}
+	}
 	return ds
 }
 
@@ -565,7 +610,7 @@ func (g *Group) Delete(ctx context.Context) error {
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		left, err := g.removeDirs()
 		if left == 0 {
-			return g.restoreContainerCgroup()
+			return g.releasePlacement()
 		}
 		last = err
 		g.unblockProcesses()
@@ -578,13 +623,13 @@ func (g *Group) Delete(ctx context.Context) error {
 	}
 }
 
-// restoreContainerCgroup moves a container's processes back from [ContainerLeaf] to the container's top cgroup, if g
-// was the last top-level group.
-func (g *Group) restoreContainerCgroup() error {
-	if !g.isTopLevel() {
+// releasePlacement undoes the preparation of the group's placement, if g was the last top-level group there.
+func (g *Group) releasePlacement() error {
+	p, isInV2 := g.v2Placement()
+	if !isInV2 || !g.isTopLevel() {
 		return nil
 	}
-	if err := g.host.Restore(); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, errControllersInUse) {
+	if err := p.release(); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, errControllersInUse) {
 		return fmt.Errorf("delete group %s: %w", g.name, err)
 	}
 	return nil

@@ -172,9 +172,6 @@ func TestDiscoverFindsControllersOnThisHost(t *testing.T) {
 func TestCreatedCgroupCanBeOpenedButNotCreatedAgain(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
-	if want := h.DirsFor(g.Name()); !slices.Equal(g.Paths(), want) {
-		t.Errorf("paths = %v, planned %v", g.Paths(), want)
-	}
 	for _, p := range g.Paths() {
 		if _, err := os.Stat(filepath.Join(p, "cgroup.procs")); err != nil {
 			t.Error(err)

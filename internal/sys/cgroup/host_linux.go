@@ -189,37 +189,25 @@ func (h *Host) v1Hierarchy(controller string) *hierarchy {
 	return nil
 }
 
-// DirsFor returns the directories that [Host.Create] would create for name, so that the caller can record them in a
-// journal first.
-func (h *Host) DirsFor(name string) []string {
-	var dirs []string
-	for _, hi := range h.hierarchies {
-		if hi.writable {
-			dirs = append(dirs, filepath.Join(hi.dir, name))
-		}
-	}
-	return dirs
-}
-
-// List returns the names of brownout's top-level cgroups in all hierarchies, including those that other processes
-// created.
+// List returns the names of brownout's top-level and shared groups in all hierarchies, including those that other
+// processes created in other jobs.
 func (h *Host) List() ([]string, error) {
 	var names []string
 	var errs []error
 	for _, hi := range h.hierarchies {
-		es, err := os.ReadDir(hi.dir)
-		if err != nil {
-			errs = append(errs, err)
+		dirs := subtreeDirs(hi.dir)
+		if dirs == nil {
+			errs = append(errs, fmt.Errorf("cannot list the cgroups in %s", hi.dir))
 			continue
 		}
-		for _, e := range es {
-			if e.IsDir() && validateGroupName(e.Name()) == nil && !slices.Contains(names, e.Name()) {
-				names = append(names, e.Name())
+		for _, dir := range dirs[1:] {
+			if name := filepath.Base(dir); validateGroupName(name) == nil {
+				names = append(names, name)
 			}
 		}
 	}
 	slices.Sort(names)
-	return names, errors.Join(errs...)
+	return slices.Compact(names), errors.Join(errs...)
 }
 
 // readPids reads a cgroup.procs file. It omits processes that are invisible in this PID namespace, which the file lists

@@ -21,7 +21,8 @@ import (
 //
 // On v2, only the host's root cgroup may both hold processes and delegate controllers. A container's processes are in
 // its top cgroup, where brownout creates its groups. The processes therefore move to ContainerLeaf before the first
-// run's group is created, and move back after the last run's group is deleted.
+// run's group is created, and move back after the last run's group is deleted. So do brownout's own processes in a
+// limited job; see [placement].
 const ContainerLeaf = Prefix + "init"
 
 // ownContainerRemedy is the advice that errors give if brownout cannot move a container's processes to [ContainerLeaf].
@@ -34,34 +35,8 @@ const moveTimeout = 2 * time.Second
 // use the delegated controllers. That is harmless.
 var errControllersInUse = errors.New("sibling cgroups that brownout did not create use controllers")
 
-// lockTop takes an exclusive file lock on the top cgroup of the v2 hierarchy, until unlock is called. top is nil if no
-// lock is needed: at the host's root cgroup, or without a writable v2 hierarchy.
-func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
-	top = h.v2Hierarchy()
-	if top == nil || !top.writable {
-		return nil, func() {}, nil
-	}
-	if _, err := os.Stat(filepath.Join(top.dir, "cgroup.type")); errors.Is(err, os.ErrNotExist) {
-		return nil, func() {}, nil // only the host's root cgroup has no cgroup.type file
-	}
-	f, err := os.Open(top.dir)
-	if err != nil {
-		return nil, nil, err
-	}
-	for {
-		if err = unix.Flock(int(f.Fd()), unix.LOCK_EX); !errors.Is(err, syscall.EINTR) {
-			break
-		}
-	}
-	if err != nil {
-		f.Close()
-		return nil, nil, fmt.Errorf("lock %s: %w", top.dir, err)
-	}
-	return top, func() { f.Close() }, nil
-}
-
 // delegateControllers moves the processes of the top cgroup to [ContainerLeaf], and enables the controllers for its
-// children. The caller must hold the lock of lockTop.
+// children. The caller must hold the placement's lock.
 //
 // A process that is exiting cannot be moved and is not listed in cgroup.procs, but the kernel still counts it and
 // returns EBUSY. delegateControllers retries until such a process is gone.
@@ -85,8 +60,11 @@ func (h *hierarchy) delegateControllers() error {
 }
 
 // moveToLeaf moves the processes of the top cgroup to [ContainerLeaf], so that the top cgroup can delegate controllers.
-// The caller must hold the lock of lockTop.
+// The caller must hold the placement's lock.
 func (h *hierarchy) moveToLeaf() error {
+	if isHostRootCgroup(h.dir, 2) {
+		return nil
+	}
 	if ps, err := listMemberPIDs(h.dir); err != nil || len(ps) == 0 {
 		return err
 	}
@@ -126,7 +104,7 @@ func (h *hierarchy) whyNotMovable() string {
 }
 
 // restore moves the processes back from [ContainerLeaf] to the top cgroup, unless a run's group still exists. The
-// caller must hold the lock of lockTop.
+// caller must hold the placement's lock.
 func (h *hierarchy) restore() error {
 	leaf := filepath.Join(h.dir, ContainerLeaf)
 	if _, err := os.Stat(leaf); errors.Is(err, os.ErrNotExist) {
@@ -216,22 +194,4 @@ func listMemberPIDs(dir string) ([]int, error) {
 		ps = append(ps, p)
 	}
 	return ps, nil
-}
-
-// Restore moves a container's processes back from [ContainerLeaf], as deleting the last run's group does. It is needed
-// when a run was killed before it created its group. It returns [os.ErrNotExist] if there is no leaf, and does nothing
-// while a run's group exists.
-func (h *Host) Restore() error {
-	top, unlock, err := h.lockTop()
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	if top == nil {
-		return os.ErrNotExist
-	}
-	if _, err := os.Stat(filepath.Join(top.dir, ContainerLeaf)); err != nil {
-		return err
-	}
-	return top.restore()
 }

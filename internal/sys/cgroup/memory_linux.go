@@ -134,10 +134,6 @@ func setMemoryLimitV1(dir string, bytes int64) error {
 	return write(filepath.Join(dir, "memory.limit_in_bytes"), strconv.FormatInt(bytes, 10))
 }
 
-// unlimitedMemoryThreshold is the value from which a v1 memory limit means no limit. v1 reports no limit as the largest
-// possible number of whole pages.
-const unlimitedMemoryThreshold = int64(1) << 62
-
 // MemoryLimit reads the group's own limit, or [NoMemoryLimit].
 func (g *Group) MemoryLimit() (int64, error) { return g.memoryLimit(nil) }
 

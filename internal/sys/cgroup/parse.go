@@ -24,7 +24,7 @@ const (
 type Controller struct {
 	Name     string
 	Version  int    // 1 or 2
-	Dir      string // directory in which brownout creates its groups
+	Dir      string // mount point of its hierarchy
 	Writable bool
 }
 
@@ -98,7 +98,7 @@ func parseProcCgroup(text string) (map[string]string, error) {
 // A hierarchy is one mounted tree of cgroups: the v2 tree, or the v1 tree of some controllers.
 type hierarchy struct {
 	version     int
-	dir         string // mount point, in which brownout creates its groups
+	dir         string // mount point
 	controllers []string
 	writable    bool
 	// path of the cgroup that is mounted at dir, as seen from this process's cgroup namespace
@@ -131,9 +131,8 @@ type cgroupFS interface {
 	controllers(dir string) ([]string, error)
 }
 
-// findHierarchies returns the usable hierarchies. Groups are created at the top of each mount: on a host that is the
-// root of the hierarchy, and in a container it is the container's own group, whatever its path in /proc/self/cgroup. A
-// later process can thus find the groups without knowing the cgroup of the process that created them.
+// findHierarchies returns the usable hierarchies. The top of a mount is the root of the hierarchy on a host, and in a
+// container it is usually the container's own group, whatever its path in /proc/self/cgroup.
 func findHierarchies(ms []cgroupMount, own map[string]string, k cgroupFS) ([]hierarchy, error) {
 	var hs []hierarchy
 	seen := map[string]int{} // maps a hierarchy's controller list, or "" for v2, to its index in hs

@@ -17,6 +17,8 @@ import (
 // SupervisorID stands in place of a run's ID in the name of a [SupervisorGroup].
 const SupervisorID = "supervisor"
 
+const supervisorPrefix = Prefix + SupervisorID + "-"
+
 // A SupervisorGroup holds the process that runs clusters, and all that it starts outside the nodes. It is a sibling of
 // the runs' groups, so the two share the CPUs in a fixed ratio wherever brownout was started. It exists only in the
 // hierarchy of the cpu controller, and its processes are never killed.
@@ -36,58 +38,42 @@ func cpuOnly() (*Host, error) {
 	return h, err
 }
 
-// cpuDirOf returns the directory of a process's cgroup in this hierarchy, or "" if the mount does not show it.
-func (h *hierarchy) cpuDirOf(pid int) string {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	paths, _ := parseProcCgroup(string(text))
-	path := paths["cpu"]
-	if h.version == 2 {
-		path = paths[""]
-	}
-	if !isAtOrBelow(path, h.root) {
-		return ""
-	}
-	return filepath.Join(h.dir, strings.TrimPrefix(path, h.root))
-}
-
-// JoinSupervisorGroup creates a group with a CPU weight, and moves this process into it. It refuses to leave a limit
-// behind that the caller has set.
+// JoinSupervisorGroup creates a group with a CPU weight, and moves this process into it. The caller's limits hold there
+// too.
 func JoinSupervisorGroup(name string, shares int) (*SupervisorGroup, error) {
 	h, err := cpuOnly()
 	if err != nil {
 		return nil, err
 	}
 	top := &h.hierarchies[0]
-	own := top.cpuDirOf(os.Getpid())
-	if own == "" {
+	if top.dirOf(os.Getpid()) == "" {
 		return nil, fmt.Errorf("this process is outside of %s", top.dir)
 	}
-	if file := findLimit(own, top.dir); file != "" {
-		return nil, fmt.Errorf("%s limits this process", file)
-	}
 
-	g, err := h.Create(name) // in a container, this may move the process to ContainerLeaf
+	g, err := h.Create(name) // this may move the process to ContainerLeaf
 	if err != nil {
 		return nil, err
 	}
-	s := &SupervisorGroup{group: g, origin: top.cpuDirOf(os.Getpid())}
-	if err := errors.Join(g.SetCPUShares(shares), keepAffinity(func() error { return g.Add(os.Getpid()) })); err != nil {
+	s := &SupervisorGroup{group: g, origin: top.dirOf(os.Getpid())}
+
+	err = errors.Join(s.setShares(shares), keepAffinity(func() error { return g.Add(os.Getpid()) }))
+	if err != nil {
 		return nil, errors.Join(err, s.Remove())
 	}
 	return s, nil
 }
 
-// findLimit returns a file that limits the cgroup at dir but not the one at its ancestor top, or "".
-func findLimit(dir, top string) string {
-	for ; len(dir) > len(top); dir = filepath.Dir(dir) {
-		for _, name := range []string{"cpu.cfs_quota_us", "cpu.max", "cpuset.cpus", "memory.max", "memory.high", "io.max"} {
-			text, _ := os.ReadFile(filepath.Join(dir, name))
-			if words := strings.Fields(string(text)); len(words) > 0 && words[0] != "max" && words[0] != "-1" {
-				return filepath.Join(dir, name)
-			}
-		}
+// setShares sets the group's CPU weight. A copy of the job gets it too, because that competes with other programs.
+func (s *SupervisorGroup) setShares(shares int) error {
+	if err := s.group.SetCPUShares(shares); err != nil {
+		return err
 	}
-	return ""
+
+	d := s.group.dirs[0]
+	if d.placement.jobCopy == "" {
+		return nil
+	}
+	return write(filepath.Join(d.placement.dir(), "cpu.weight"), readValue(filepath.Join(d.path, "cpu.weight")))
 }
 
 // keepAffinity restores this process's CPU affinity after a move. Before Linux 6.2, entering a cpuset resets it.
@@ -110,7 +96,12 @@ func (s *SupervisorGroup) Release(pid int) error {
 // destination returns the cgroup that takes the group's processes. systemd removes the origin once that is empty.
 func (s *SupervisorGroup) destination() string {
 	dir := s.group.dirs[0]
-	for _, candidate := range []string{s.origin, filepath.Join(dir.hierarchy.dir, ContainerLeaf)} {
+	candidates := []string{
+		s.origin,
+		filepath.Join(dir.placement.home.dir, ContainerLeaf),
+		filepath.Join(dir.hierarchy.dir, ContainerLeaf),
+	}
+	for _, candidate := range candidates {
 		if _, err := os.Stat(candidate); err == nil && candidate != dir.path {
 			return candidate
 		}
@@ -127,7 +118,7 @@ func (s *SupervisorGroup) Remove() error {
 		moveErr := keepAffinity(func() error { return moveAllProcesses(s.group.dirs[0].path, s.destination()) })
 		left, err := s.group.removeDirs()
 		if left == 0 {
-			return s.group.restoreContainerCgroup()
+			return s.group.releasePlacement()
 		}
 		if sleepContext(ctx, time.Millisecond) != nil {
 			return errors.Join(moveErr, err)
@@ -145,23 +136,24 @@ func RemoveSupervisorGroup(name string) error {
 	if err != nil {
 		return err
 	}
-	return (&SupervisorGroup{group: g, origin: h.hierarchies[0].cpuDirOf(os.Getpid())}).Remove()
+	return (&SupervisorGroup{group: g, origin: h.hierarchies[0].dirOf(os.Getpid())}).Remove()
 }
 
 // RealTimeDirs returns the [SupervisorGroup] of a process, and the cgroup to which it must move to get real-time
 // priority. Both are "" if it need not move.
 //
 // With CONFIG_RT_GROUP_SCHED, a v1 group admits real-time threads only if it takes a part of the host's budget for
-// them, which other runs would then lack. Such threads need no CPU weight, so they run in the top cgroup.
+// them, which other runs would then lack. Such threads need no CPU weight, so they run in the top cgroup. They do not
+// leave a job that has a CPU quota, which would not hold for them there.
 func RealTimeDirs(pid int) (own, top string) {
 	h, err := cpuOnly()
 	if err != nil {
 		return "", ""
 	}
-	own, top = h.hierarchies[0].cpuDirOf(pid), h.hierarchies[0].dir
+	own, top = h.hierarchies[0].dirOf(pid), h.hierarchies[0].dir
 
 	budget, _ := readInt(filepath.Join(top, "cpu.rt_runtime_us"))
-	if budget == 0 || !strings.HasPrefix(filepath.Base(own), Prefix+SupervisorID+"-") {
+	if budget == 0 || !strings.HasPrefix(own, filepath.Join(top, supervisorPrefix)) {
 		return "", ""
 	}
 	return own, top
