@@ -48,7 +48,7 @@ func (c *Cluster) joinSupervisorGroup() error {
 	supervisor.clusters++
 	c.hasSupervisorGroup = true
 
-	// The reaper must outlive the group. It also keeps the caller's cgroup from being removed as empty.
+	// The reaper must outlive the group. It also represents the run in the caller's cgroup; see job_linux.go.
 	return supervisor.group.Release(c.reaper.cmd.Process.Pid)
 }
 

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"syscall"
 	"time"
 
@@ -18,37 +17,65 @@ import (
 // -9. It detects the supervisor's exit by EOF on a pipe, and removes the run's cgroups and AppArmor namespace, which
 // the kernel does not remove on its own.
 type reaper struct {
-	cmd  *exec.Cmd
-	pipe *os.File // write end of the reaper's pipe; closed by stop or when this process dies
+	exe   string
+	owner undo.Owner
+
+	cmd     *exec.Cmd
+	pipe    *os.File // write end of the reaper's pipe; closed by stop or when this process dies
+	signals *os.File // has one byte for each signal that the reaper receives, and ends when the reaper exits
+	exited  chan error
 }
 
 func startReaper(exe string, owner undo.Owner) (*reaper, error) {
-	r, w, err := os.Pipe()
+	r := &reaper{exe: exe, owner: owner, exited: make(chan error, 1)}
+	if err := r.start(); err != nil {
+		return nil, err
+	}
+
+	activeReapers.Store(r, nil)
+	go func() { r.exited <- r.followJob() }()
+	return r, nil
+}
+
+func (r *reaper) start() error {
+	pipeEnd, pipe, err := os.Pipe()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	defer r.Close()
-	cmd := exec.Command(exe, "_reaper", owner.String())
-	cmd.Dir = "/"
-	cmd.Env = []string{undo.RunEnvVar + "=" + owner.String()}
-	cmd.ExtraFiles = []*os.File{r}
+	defer pipeEnd.Close()
+
+	signals, signalsEnd, err := os.Pipe()
+	if err != nil {
+		pipe.Close()
+		return err
+	}
+	defer signalsEnd.Close()
+
+	r.cmd = exec.Command(r.exe, "_reaper", r.owner.String())
+	r.cmd.Dir = "/"
+	r.cmd.Env = []string{undo.RunEnvVar + "=" + r.owner.String()}
+	r.cmd.ExtraFiles = []*os.File{pipeEnd, signalsEnd}
 	// Start a new session, so that the reaper survives a kill of the supervisor's process group.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
-		w.Close()
-		return nil, err
+	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := r.cmd.Start(); err != nil {
+		pipe.Close()
+		signals.Close()
+		return err
 	}
-	return &reaper{cmd: cmd, pipe: w}, nil
+
+	r.pipe = pipe
+	r.signals = signals
+	return nil
 }
 
 // stop makes the reaper remove anything that is left, and waits for it to exit.
 func (r *reaper) stop(ctx context.Context) error {
-	_, _ = r.pipe.WriteString("alive") // a reaper that has died is reported below
+	activeReapers.Delete(r)
+	_, _ = r.pipe.WriteString("alive") // a reaper that has failed is reported below
 	r.pipe.Close()
-	done := make(chan error, 1)
-	go func() { done <- r.cmd.Wait() }()
+
 	select {
-	case err := <-done:
+	case err := <-r.exited:
 		if err != nil {
 			return fmt.Errorf("end reaper: %w", err)
 		}
@@ -60,9 +87,10 @@ func (r *reaper) stop(ctx context.Context) error {
 }
 
 // ReaperMain is the main function of "brownout _reaper NAME". It waits until the process that started it exits, and
-// then kills the processes in the cgroups called NAME and removes those cgroups.
+// then kills the processes in the cgroups called NAME and removes those cgroups. Until then, it passes the
+// signals that end a job on to that process.
 func ReaperMain(args []string) int {
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
+	reportSignals(os.NewFile(4, "signals"))
 	if len(args) != 1 {
 		return 2
 	}

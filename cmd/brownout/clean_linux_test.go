@@ -47,7 +47,8 @@ func killRunAndItsReaper(t *testing.T) int {
 	awaitRunEvent(t, dir, run.NodeReady)
 
 	reaper := findHelperPID(t, cmd.Process.Pid, "_reaper")
-	if err := errors.Join(syscall.Kill(reaper, syscall.SIGKILL), cmd.Process.Kill()); err != nil {
+	stopErr := cmd.Process.Signal(syscall.SIGSTOP) // a running supervisor would replace its reaper
+	if err := errors.Join(stopErr, syscall.Kill(reaper, syscall.SIGKILL), cmd.Process.Kill()); err != nil {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait()

@@ -46,8 +46,10 @@ func RunHelperProcess(argv []string, parser livecluster.EntryParser) (code int, 
 	case "_reaper":
 		return cluster.ReaperMain(args), true
 	case "_wire":
+		outliveJobSignals()
 		return wire.Main(args), true
 	case "_load":
+		outliveJobSignals()
 		return workload.Serve(target.LookupDialer), true
 	case tool.InitSubcommand:
 		return tool.InitMain(args), true
@@ -67,6 +69,12 @@ func RunHelperProcess(argv []string, parser livecluster.EntryParser) (code int, 
 		return kvserverMain(args), true
 	}
 	return 0, false
+}
+
+// outliveJobSignals keeps a helper running when every process of its job is asked to end. The supervisor then collects
+// the helper's data and stops it. Unlike an ignored signal, a caught one is not inherited.
+func outliveJobSignals() {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 }
 
 // kvserverMain runs kvserver, the built-in store under test, which is independent of the rest of brownout.
