@@ -155,6 +155,7 @@ func (rec *Record) ReadPlanAndEvents() (err error) {
 	if rec.Plan.Search != nil {
 		markDiskErrorExitsExpected(rec.Events)
 	}
+	markInterruptedExitsExpected(rec.Events)
 	rec.Testbed, err = ParseTestbedEvents(rec.Events)
 	return err
 }

@@ -3,6 +3,7 @@ package record
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"brownout/internal/analysis/interference"
 	"brownout/internal/plan"
@@ -235,8 +236,24 @@ func IsUnexpectedExit(e run.Event) bool {
 // markDiskErrorExitsExpected marks each node exit during injected disk errors as expected. A store that exits after a
 // failed system call is correct, provided that it starts again and has kept all acknowledged writes.
 func markDiskErrorExitsExpected(events []run.Event) {
+	markExitsExpected(events, func(exit run.Event) bool { return ExitedDuringDiskError(events, exit) })
+}
+
+// signalSpreadNanos bounds the time between the first and the last process of a job receiving the same signal.
+const signalSpreadNanos = int64(time.Second)
+
+// markInterruptedExitsExpected marks the node exits that the signal which interrupted the run may have caused. systemd
+// and container runtimes send that signal to the nodes too.
+func markInterruptedExitsExpected(events []run.Event) {
+	i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.Interrupted })
+	if i >= 0 {
+		markExitsExpected(events, func(exit run.Event) bool { return exit.T >= events[i].T-signalSpreadNanos })
+	}
+}
+
+func markExitsExpected(events []run.Event, isExplained func(exit run.Event) bool) {
 	for i, e := range events {
-		if e.Type != run.NodeExited || !IsUnexpectedExit(e) || !ExitedDuringDiskError(events, e) {
+		if e.Type != run.NodeExited || !IsUnexpectedExit(e) || !isExplained(e) {
 			continue
 		}
 		d, _ := run.Unpack[run.ExitData](e) // IsUnexpectedExit has validated the data
