@@ -96,6 +96,8 @@ func (n *Node) checkOOMWithReader(files *proc.Reader) {
 	text := "a process was OOM-killed: the host or an outer cgroup ran out of memory"
 	if d.Limit > 0 {
 		text = fmt.Sprintf("a process was OOM-killed at the node's memory limit of %.5g MiB", float64(d.Limit)/(1<<20))
+	} else if outer := cgroup.AncestorMemoryLimits(); outer != nil {
+		d.OuterLimit = outer[0].String()
 	}
 	n.emit(run.Event{Type: run.NodeOOM, Text: text, Data: run.Pack(d)})
 }

@@ -26,7 +26,7 @@ type FailureData struct {
 	// time in which a node was stopped, frozen, throttled or unreachable
 	NodeStalled       float64 `json:"stopped"`
 	SupervisorStalled float64 `json:"unwatched"`           // time in which brownout itself was stalled
-	Throttled         float64 `json:"throttled,omitempty"` // time in which a CPU quota on brownout's own cgroup stalled it
+	Throttled         float64 `json:"throttled,omitempty"` // time in which a limit on brownout's own cgroup stalled it
 }
 
 // A Stage is a step in the start or the recovery of a store. [FailureData] names the step that the store failed to

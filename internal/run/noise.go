@@ -42,6 +42,6 @@ type NoiseCause struct {
 	Expectation string `json:"expectation,omitempty"`
 }
 
-// BrownoutCPUQuota is the value of [NoiseCause.Metric] for throttling by a CPU quota on brownout's own cgroup or on one
-// of its ancestors.
+// BrownoutCPUQuota is the value of [NoiseCause.Metric] for throttling by a CPU quota or a memory limit on brownout's own
+// cgroup or on one of its ancestors.
 const BrownoutCPUQuota = "outer_quota"

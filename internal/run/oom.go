@@ -9,4 +9,6 @@ type OOMData struct {
 	// Limit is the node's own memory limit if the node had reached it. It is 0 if the host or an outer cgroup ran out
 	// of memory.
 	Limit int64 `json:"limit_bytes"`
+	// OuterLimit describes the innermost memory limit of brownout's job, if it has one and Limit is 0.
+	OuterLimit string `json:"outer_limit,omitempty"`
 }

@@ -778,8 +778,8 @@ type Noise struct {
 
 	TestbedCPU float64     `json:"testbed_cpu,omitempty"` // brownout's own share of the CPU time in the worst phase
 	Cause      *NoiseCause `json:"cause,omitempty"`       // set if the host was noisy
-	// Throttled is the fraction of the time in which a CPU quota on brownout's own cgroup, or on an ancestor, throttled
-	// brownout.
+	// Throttled is the fraction of the time in which a CPU quota or a memory limit on brownout's own cgroup, or on an
+	// ancestor, stalled the run.
 	Throttled float64 `json:"throttled,omitempty"`
 }
 

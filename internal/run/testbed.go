@@ -195,10 +195,10 @@ type HostCPUInterval struct {
 	// in older runs.
 	ConfinedCPUUse *CPUUse `json:"confined_cpu_use,omitempty"`
 
-	// Throttled is the fraction of the interval in which a CPU quota on brownout's own cgroup, or on an ancestor,
-	// stalled brownout.
+	// Throttled is the fraction of the interval in which a CPU quota or a memory limit on brownout's own cgroup, or on
+	// an ancestor, stalled the run.
 	Throttled float64 `json:"throttled,omitempty"`
-	Quota     string  `json:"quota,omitempty"` // description of the quota that throttled brownout
+	Quota     string  `json:"quota,omitempty"` // description of that limit
 
 	// The remaining fields are not set in older runs.
 

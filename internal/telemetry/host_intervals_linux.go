@@ -75,7 +75,7 @@ func (h *HostMonitor) readEdge(own func() OwnProcesses) (edge intervalEdge, err 
 // intervalBetween returns how the CPUs and the disk were used between two edges.
 func (h *HostMonitor) intervalBetween(last, now intervalEdge, c clock.Clock) run.HostCPUInterval {
 	n := now.noiseSince(last.hostReading)
-	quota, _ := mostThrottledQuota(last.quotas, now.quotas)
+	quota, _ := now.mostThrottlingLimitSince(last.hostReading)
 	interval := run.HostCPUInterval{
 		Span:    run.Span{Start: int64(c.Now() - time.Since(last.at)), End: int64(c.Now() - time.Since(now.at))},
 		CPUs:    len(now.allowedCPUs),

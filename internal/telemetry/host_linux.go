@@ -25,6 +25,7 @@ type HostMonitor struct {
 
 	ownCPUTime   func() time.Duration
 	quotas       []cgroup.AncestorQuota
+	memoryLimits []cgroup.AncestorMemoryLimit
 	mu           sync.Mutex
 	firstReading hostReading
 	lastReading  hostReading
@@ -39,12 +40,14 @@ type hostReading struct {
 	testbedCPU  time.Duration
 	cpuPressure time.Duration // total time in which some task waited for a CPU (PSI)
 	at          time.Time
+
+	memoryLimits []memoryLimitReading
 }
 
 // NewHostMonitor starts measuring the host. own returns the cumulative CPU time of brownout and its nodes; see
 // [CPUTime].
 func NewHostMonitor(own func() time.Duration) (*HostMonitor, error) {
-	h := &HostMonitor{ownCPUTime: own, quotas: cgroup.AncestorQuotas()}
+	h := &HostMonitor{ownCPUTime: own, quotas: cgroup.AncestorQuotas(), memoryLimits: cgroup.AncestorMemoryLimits()}
 	r, _, err := h.read()
 	if err != nil {
 		return nil, fmt.Errorf("watch host: %w", err)
@@ -59,6 +62,7 @@ func (h *HostMonitor) read() (hostReading, proc.Host, error) {
 		return hostReading{}, st, err
 	}
 	r := hostReading{quotas: readThrottling(h.quotas), stat: st, allowedCPUs: proc.AllowedCPUs(), at: time.Now()}
+	r.memoryLimits = readMemoryStalls(h.memoryLimits)
 	if h.TestbedCPUTime != nil {
 		r.testbedCPU = h.TestbedCPUTime()
 	}
@@ -134,7 +138,7 @@ func (r hostReading) noiseSince(first hostReading) run.Noise {
 	n.StolenCPU = d.StealFraction()
 	if wall := r.at.Sub(first.at); wall > 0 {
 		n.CPUPressure = min(1, float64(r.cpuPressure-first.cpuPressure)/float64(wall))
-		_, throttled := mostThrottledQuota(first.quotas, r.quotas)
+		_, throttled := r.mostThrottlingLimitSince(first)
 		n.Throttled = min(1, float64(throttled)/float64(wall))
 	}
 	return n

@@ -33,3 +33,29 @@ func mostThrottledQuota(before, now []quotaReading) (quota string, longest time.
 	}
 	return quota, longest
 }
+
+// A memoryLimitReading holds the waits for memory under a limit on brownout's own cgroup or an ancestor.
+type memoryLimitReading struct {
+	limit cgroup.AncestorMemoryLimit
+	stall cgroup.MemoryStall
+}
+
+func readMemoryStalls(limits []cgroup.AncestorMemoryLimit) (out []memoryLimitReading) {
+	for _, limit := range limits {
+		out = append(out, memoryLimitReading{limit: limit, stall: limit.ReadStall()})
+	}
+	return out
+}
+
+// mostThrottlingLimitSince returns the outer limit on CPU or memory that stalled the run longest since an earlier
+// reading, and for how long.
+func (r hostReading) mostThrottlingLimitSince(first hostReading) (limit string, longest time.Duration) {
+	limit, longest = mostThrottledQuota(first.quotas, r.quotas)
+	for i, now := range r.memoryLimits {
+		if stalled := now.stall.Since(first.memoryLimits[i].stall); stalled > longest {
+			limit = now.limit.String()
+			longest = stalled
+		}
+	}
+	return limit, longest
+}

@@ -21,7 +21,7 @@ type Source int
 // Values of [Source].
 const (
 	Nodes      Source = iota // something other than a fault stopped a node
-	Quota                    // a CPU quota on brownout itself
+	Quota                    // a limit on the CPU time or the memory of brownout's job
 	LockQueue                // operations queued for a lock that a delayed one held
 	Breakpoint               // a breakpoint stopped the calls that were not to be delayed
 	Starvation               // brownout's own work saturated the CPUs

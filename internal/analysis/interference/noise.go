@@ -124,7 +124,7 @@ func ExplainFailure(f *run.FailureData) (run.Reason, string) {
 
 	for _, c := range []cause{
 		{Nodes, "something other than a fault stopped or cut off a node", f.NodeStalled},
-		{Quota, "an outer CPU quota throttled brownout", f.Throttled},
+		{Quota, "an outer CPU quota or memory limit throttled brownout", f.Throttled},
 		cpu,
 		{Steal, "the hypervisor stole the CPUs", f.StolenCPU},
 		{Disk, "the host's disk stalled", f.DiskStalled},

@@ -35,8 +35,12 @@ func (j *judgement) findOOMKills() (declared, outside findings.Finding) {
 		case active(exhaustsMemory) >= 0:
 		case d.Limit > 0 && restartedAfterOOMKill(j.rec, e):
 		case d.Limit == 0:
-			outside = cmp.Or(outside, findings.Finding{Reason: run.NodeEnded, Why: fmt.Sprintf("a process of %s was "+
-				"OOM-killed %s because the host, or a cgroup around brownout, ran out of memory", e.Node, when)})
+			why := fmt.Sprintf("a process of %s was OOM-killed %s because the host, or a cgroup around brownout, "+
+				"ran out of memory", e.Node, when)
+			if d.OuterLimit != "" {
+				why += "; the run has " + d.OuterLimit
+			}
+			outside = cmp.Or(outside, findings.Finding{Reason: run.NodeEnded, Why: why})
 		default:
 			source := "target.resources.memory"
 			if i := active(limitsMemory); i >= 0 {

@@ -130,7 +130,7 @@ func NextStepAdvice(r run.Result) string {
 		}
 		if c := r.Host.Cause; c != nil && c.Metric == run.BrownoutCPUQuota &&
 			(r.Reason == run.HostBusy || r.Reason == run.TestbedLate || r.Reason == run.BaselineUnstable) {
-			return "raise the CPU quota of the job or container, or limit it with a cpuset instead"
+			return "raise that limit of the job or container; a cpuset disturbs less than a CPU quota"
 		}
 		if r.Reason == run.TooLittleData && r.Recovery != nil && r.Recovery.Abandoned > 0 {
 			return "a backlog may still have been draining; lengthen timeline.recovery"

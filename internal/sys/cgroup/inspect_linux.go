@@ -128,11 +128,8 @@ func (h *Host) OpenProcessCgroups(pid int) (r *Reader, limits Limits, err error)
 				limits.CPU = percent
 				at = up
 			}
-			for _, file := range []string{"memory.limit_in_bytes", "memory.max", "memory.high"} {
-				n, err := readInt(filepath.Join(up, file)) // "max" (no limit) fails to parse and is skipped
-				if err == nil && n < unlimitedMemoryThreshold && (limits.Memory == 0 || n < limits.Memory) {
-					limits.Memory = n
-				}
+			if bytes := ownMemoryLimit(up); !math.IsInf(bytes, 1) && (limits.Memory == 0 || int64(bytes) < limits.Memory) {
+				limits.Memory = int64(bytes)
 			}
 		}
 		if !isHostRootCgroup(at, hi.version) {
