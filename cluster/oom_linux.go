@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"brownout/internal/run"
@@ -15,7 +16,8 @@ const oomPollInterval = 200 * time.Millisecond
 
 // An oomWatcher detects the OOM kills in a node's cgroup, including kills of child processes that the node survives.
 type oomWatcher struct {
-	startOnce sync.Once
+	startOnce      sync.Once
+	hasRaisedScore atomic.Bool // see [Node.raiseOOMScore]
 
 	mu sync.Mutex // held until the OOM event is emitted, so that it precedes the exit event
 	// last is the latest sample of the cgroup's OOM counters, and previous is the sample before that. Both are kept

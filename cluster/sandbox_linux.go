@@ -210,6 +210,7 @@ func (n *Node) startInit(s sandbox.Spec) error {
 		b.init = nil
 		return fmt.Errorf("start init in new namespaces: %w", err)
 	}
+	n.raiseOOMScore()
 	b.initExited = make(chan struct{})
 	b.cluster.background.Go(func() {
 		n.readResponses() // returns at EOF, so all responses are delivered before initExited is closed

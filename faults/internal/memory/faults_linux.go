@@ -96,8 +96,7 @@ func StartPageCacheLoad(ctx context.Context, b *Bench, n *cluster.Node) (stop fu
 	if err != nil {
 		return func() {} // without this load, the meter reports that the limit was never reached
 	}
-	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{FileLoopBytes: size, FileLoopBytesPerSec: size},
-		nil, f)
+	t, err := b.startInNode(n, tenant.Load{FileLoopBytes: size, FileLoopBytesPerSec: size}, f)
 	if err != nil || t.Begin() != nil {
 		f.Close()
 		return func() {}

@@ -279,6 +279,12 @@ type pressureInjection struct {
 	files         []*os.File
 }
 
+// startInNode starts a load process in a node's cgroup. At the node's limit, the OOM killer chooses that process first.
+func (b *Bench) startInNode(n *cluster.Node, load tenant.Load, file *os.File) (*tenant.LoadProcess, error) {
+	n.ResetOOMScore()
+	return tenant.StartLoadProcess(b.Bench, n.Group(), load, nil, file)
+}
+
 // startLoad starts a load process in each node's cgroup.
 func (p *pressureInjection) startLoad(d fault.Dose) error {
 	p.mu.Lock()
@@ -290,11 +296,11 @@ func (p *pressureInjection) startLoad(d fault.Dose) error {
 			return err
 		}
 		p.files = append(p.files, file)
-		t, err := tenant.StartLoadProcess(p.b.Bench, n.Group(),
+		t, err := p.b.startInNode(n,
 			tenant.Load{
 				FileLoopBytes: size, FileLoopWrites: true,
 				FileLoopBytesPerSec: int64(d.Float("rate_bytes_per_s")),
-			}, nil, file)
+			}, file)
 		if err != nil {
 			return err
 		}

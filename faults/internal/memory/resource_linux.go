@@ -78,7 +78,7 @@ func (m *resourceMeter) fillPageCache(ctx context.Context, n *cluster.Node) (pea
 	}
 	defer f.Close()
 	defer n.AllowProbeKill()()
-	t, err := tenant.StartLoadProcess(m.b.Bench, n.Group(), tenant.Load{FileLoopBytes: size}, nil, f)
+	t, err := m.b.startInNode(n, tenant.Load{FileLoopBytes: size}, f)
 	if err != nil {
 		return 0, err
 	}

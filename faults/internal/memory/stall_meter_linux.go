@@ -74,7 +74,7 @@ func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
 	}
 	defer setting.Close()
 
-	t, err := tenant.StartLoadProcess(b.Bench, n.Group(), tenant.Load{ReportMemoryStalls: true}, nil, setting)
+	t, err := b.startInNode(n, tenant.Load{ReportMemoryStalls: true}, setting)
 	if err != nil {
 		return nil, err
 	}
