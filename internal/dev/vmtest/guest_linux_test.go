@@ -59,6 +59,7 @@ func newGuest(t *testing.T) guest {
 const listResourcesCommand = `sudo sh -c '
 	udevadm settle
 	find /sys/fs/cgroup -mindepth 1 -maxdepth 1 -type d ! -name "*.slice" ! -name "*.scope" ! -name "*.mount"
+	find /sys/fs/cgroup -mindepth 2 -name "bo-*"
 	cat /proc/1/mounts
 	find /sys/block/dm-* /sys/block/loop*/loop /dev/mapper/bo-* -maxdepth 0 2>/dev/null
 	ls -A /sys/class/net /sys/kernel/security/apparmor/policy/namespaces /tmp /var/tmp /dev/shm
