@@ -33,10 +33,9 @@ func steeredPlan(tb testing.TB, source string) *plan.Plan {
 
 func TestSteeredTimelineLeavesEverythingToTheLoadTool(t *testing.T) {
 	for override, want := range map[string]string{
-		"timeline.time_limit=1m":                  "<nil>",
-		"timeline.baseline=1s":                    "a steered timeline has no baseline",
-		"workload={timeout: 1s}":                  "needs a program that steers it",
-		"timeline={baseline: 1s, time_limit: 1m}": "time_limit applies only with steered",
+		"timeline.time_limit=1m": "<nil>",
+		"timeline.baseline=1s":   "a steered timeline has no baseline",
+		"workload={timeout: 1s}": "needs a program that steers it",
 	} {
 		_, _, err := parse([]byte(steeredSource), "steered.yaml", []string{override})
 		if !strings.Contains(fmt.Sprint(err), want) {

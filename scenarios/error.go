@@ -16,7 +16,7 @@ type Errors = spec.Errors
 const (
 	UnknownField   = spec.UnknownField
 	DuplicateField = spec.DuplicateField
-	UnusedField    = spec.UnusedField // the field would have no effect
+	UnusedField    = spec.UnusedField // the field has no effect; see [Scenario.Warnings]
 )
 
 // A TargetError reports that the system under test cannot be run. It is returned before the run has created anything.

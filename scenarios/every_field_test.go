@@ -2,10 +2,8 @@ package scenarios
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,8 +17,8 @@ import (
 )
 
 // The test sets each field to several values, in real scenarios, with each kind of target and load. Two values that are
-// both accepted must give different plans.
-func TestEveryFieldChangesThePlanOrIsRefused(t *testing.T) {
+// both accepted without a warning must give different plans.
+func TestEveryFieldChangesThePlanOrIsReported(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -32,6 +30,9 @@ func TestEveryFieldChangesThePlanOrIsRefused(t *testing.T) {
 		s, _, err := Load(name, nil)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if s.Warnings != nil {
+			t.Errorf("%s has unused fields:\n%v", name, s.Warnings)
 		}
 		source, file, _ := readScenario(name) // Load has done both.
 		trial.doc, _ = openDocument(source, file)
@@ -56,13 +57,13 @@ func TestEveryFieldChangesThePlanOrIsRefused(t *testing.T) {
 		trial.walkSection("workload")
 	}
 
-	// If the scenarios refused most changes, the test would show nothing.
+	// If the scenarios refused or ignored most changes, the test would show nothing.
 	refused := slices.DeleteFunc(slices.Sorted(maps.Keys(trial.hadEffect)), func(f string) bool {
 		return trial.hadEffect[f]
 	})
-	t.Logf("%d of %d fields were always refused: %v", len(refused), len(trial.hadEffect), refused)
+	t.Logf("%d of %d fields were always refused or unused: %v", len(refused), len(trial.hadEffect), refused)
 	if 3*len(refused) > len(trial.hadEffect) {
-		t.Error("too many fields were always refused: add scenarios to testdata/fields")
+		t.Error("too many fields were always refused or unused: add scenarios to testdata/fields")
 	}
 }
 
@@ -144,7 +145,8 @@ func (f *fieldTrial) change(s *spec.Spec, path string) {
 			f.t.Errorf("%s: %s gives the same plan with %s and with %s", f.doc.name, path, other, value)
 		}
 		isZero := value != s.Scalar.Example && strings.HasPrefix(value, "0") && positiveDefault.MatchString(s.Doc)
-		if isZero && !isSet && got == f.unchanged {
+		zeroIsDocumented := strings.Contains(s.Doc, "0s also selects the default")
+		if isZero && !zeroIsDocumented && !isSet && got == f.unchanged {
 			f.t.Errorf("%s: %s: %s is taken for the default", f.doc.name, path, value)
 		}
 		valueOfPlan[got] = value
@@ -183,10 +185,10 @@ func (f *fieldTrial) planWith(path, value string) string {
 	return planOf(doc)
 }
 
-// planOf returns the plan of a scenario, or "" if that is invalid. It skips the slow search for hints.
+// planOf returns the plan of a scenario, or "" if that is invalid or has a warning. It skips the slow search for hints.
 func planOf(doc *document) string {
 	s, errs := doc.decodeAndValidate(spec.NewDecoder())
-	if len(errs) > 0 {
+	if len(errs) > 0 || len(s.Warnings) > 0 {
 		return ""
 	}
 	s.File = doc.name
@@ -213,33 +215,6 @@ func TestZeroOverridesTheNetworkProfile(t *testing.T) {
 		}
 		if n := s.Network.WithProfile(); [2]time.Duration{n.Delay, n.Jitter} != want {
 			t.Errorf("%s gives %+v, want %v", fields, n, want)
-		}
-	}
-}
-
-func TestUnusedFieldIsRefusedExceptInAStoredSweep(t *testing.T) {
-	for _, fields := range []string{
-		"workload: {command: bench, backoff: 1s}",
-		"workload: {backoff: 1s}",
-		"target: {kind: etcd}\nworkload: {kind: txn, value: 1KiB}",
-		"target: {kind: exec, command: db, port: 80, client: redis, ready: {tcp: 80, field: ok}}",
-	} {
-		source := "version: 1\nname: old\ntimeline: {baseline: 2s}\n" + fields
-		_, err := Parse([]byte(source), "old.yaml")
-		if e, ok := errors.AsType[*Error](err); !ok || e.Code != UnusedField {
-			t.Errorf("%s: %v, want an unused field", fields, err)
-		}
-
-		file := filepath.Join(t.TempDir(), "sweep.yaml")
-		if err := os.WriteFile(file, []byte(source+"\nvary: {seed: [1, 2]}"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		stored, err := LoadStoredSweep(file, nil)
-		if err == nil {
-			_, _, err = stored.Scenario([]string{"1"})
-		}
-		if err != nil {
-			t.Errorf("stored sweep with %s: %v", fields, err)
 		}
 	}
 }

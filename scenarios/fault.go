@@ -341,6 +341,9 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 		Provider: f.Provider, Profile: withDefaultDutyCycle(f.Profile), Params: plan.Params{}, Line: f.Line,
 	}
 	for _, p := range k.Params {
+		if isUnusedParam(k, p, f.Params) {
+			continue
+		}
 		if v, ok := f.Params[p.Key()]; ok {
 			r.Params[p.Key()] = v
 		} else if p.AllowsNever && f.Params.StaysDown() {

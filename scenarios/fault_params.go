@@ -299,10 +299,12 @@ func (f *Fault) validateParams(k plan.Kind) (out []spec.Problem) {
 		path := spec.JoinPath(k.Name, p.Name)
 		switch {
 		case !has(p.Name):
-		case p.OnlyWith != nil && !slices.ContainsFunc(p.OnlyWith, has):
+		case isUnusedParam(k, p, f.Params):
 			out = append(out, spec.Problem{
 				Path: path,
 				Msg:  fmt.Sprintf("%s has no effect without %s", p.Name, strings.Join(p.OnlyWith, " or ")),
+				Hint: "remove it",
+				Code: UnusedField,
 			})
 		case p.Needs != "" && !has(p.Needs):
 			out = append(out, spec.Problem{
@@ -353,6 +355,5 @@ func defaultApplies(k plan.Kind, p plan.Param, given plan.Params) bool {
 		other, _ := k.Param(name)
 		return given.Has(other.Key())
 	}
-	return p.Default != "" && (p.OnlyWith == nil || slices.ContainsFunc(p.OnlyWith, has)) &&
-		(p.DefaultUnless == "" || !has(p.DefaultUnless))
+	return p.Default != "" && !isUnusedParam(k, p, given) && (p.DefaultUnless == "" || !has(p.DefaultUnless))
 }

@@ -29,7 +29,6 @@ func TestDelayTraceFileIsParsedIntoAListOfDurations(t *testing.T) {
 		},
 		{"0.05ms\n", "trace: '@d.csv'", nil, "d.csv:1: the longest delay of the trace: 50us is less than 100us"},
 		{"rtt\n" + strings.Repeat("5ms\n", plan.MaxTraceEntries+1), "trace: '@d.csv'", nil, "head -n 10001"},
-		{"", "add: 5ms, unit: ms", nil, "unit has no effect without trace"},
 	} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, "d.csv"), []byte(tt.file), 0o600); err != nil {

@@ -326,15 +326,19 @@ func (doc *document) errorsWithTree(root *yamldoc.Node) Errors {
 }
 
 // decodeAndValidate decodes the document's YAML tree with d, fills in the defaults and validates the result. The errors
-// are sorted by position.
+// and the scenario's warnings are sorted by position.
 func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 	s := &Scenario{ClusterOnly: doc.clusterOnly}
 	d.Decode(doc.root, scenarioSpec(s), "")
 	if errs := doc.loadCompose(&s.Target, d); errs != nil {
 		return s, errs
 	}
+	_, mentionsRetries := d.Spans["workload.retries"]
+	unused := s.Workload.findUnusedFields(mentionsRetries)
+	s.Workload = s.Workload.withoutClientFields()
+
 	full := s.withDefaults()
-	for _, p := range full.validateWithRemedies() {
+	for _, p := range slices.Concat(d.Unused, unused, full.validateWithRemedies()) {
 		if d.DecodeFailed(p.Path) || slices.ContainsFunc(p.DependsOn, d.DecodeFailed) {
 			continue // the decoder has already reported an error in this field or in one that it depends on
 		}
@@ -346,9 +350,6 @@ func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 		}
 		d.Errs = append(d.Errs, e)
 	}
-	if doc.analysisOnly { // The version that recorded the runs may have accepted such a field.
-		d.Errs = slices.DeleteFunc(d.Errs, func(e *Error) bool { return e.Code == UnusedField })
-	}
 	slices.SortStableFunc(d.Errs, func(a, b *Error) int {
 		if a.Line != b.Line {
 			return a.Line - b.Line
@@ -359,8 +360,15 @@ func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 	d.Errs = slices.CompactFunc(d.Errs, func(a, b *Error) bool {
 		return doc.treeDiffersFromText && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
 	})
-	for i, e := range d.Errs {
-		d.Errs[i] = doc.locateError(e)
+	var errs Errors
+	for _, e := range d.Errs {
+		located := doc.locateError(e)
+		if e.Code != UnusedField {
+			errs = append(errs, located)
+			continue
+		}
+		located.Code = UnusedField // an error in an override has lost its code
+		full.Warnings = append(full.Warnings, located)
 	}
 	for i := range full.Expect {
 		full.Expect[i].Line = doc.userLine(full.Expect[i].Line)
@@ -377,7 +385,7 @@ func (doc *document) decodeAndValidate(d *spec.Decoder) (*Scenario, Errors) {
 	for _, f := range full.Timeline.actionsAndFixes() {
 		f.Line = doc.userLine(f.Line)
 	}
-	return &full, d.Errs
+	return &full, errs
 }
 
 // spanInsideValue returns the column and width of a problem that concerns only part of the scalar n. It accounts for an

@@ -279,7 +279,6 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {bridge: n9}`, "n9", "n9", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, bridge: n2, add: 1ms}`, "bridge", "unknown field", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, add: 5ms, jitter: 6ms}`, "6ms", "more than add", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, add: 5ms, corr: 50%}`, "50%", "without jitter", ""},
 	{
 		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1}`, "{from: n1}",
 		"requires one of add, trace", "",
@@ -325,8 +324,6 @@ var invalidEdits = []struct{ old, new, at, msg, hint string }{
 		"keep, provider: netem}", "keep", "reorders packets", "wire"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "cpu.quota: {on: n1, percent: 0.5%}", "0.5%", "less than 1%", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 5ms, jitter: 6ms}", "6ms", "more than add", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 5ms, dist: normal}", "normal", "without jitter", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, trace: '5ms', jitter: 1ms}", "1ms", "without add", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, trace: '0s, 0s'}", "'0s, 0s'", "less than 100us", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "disk.delay: {on: leader, add: 3s}", "3s}", "ends after 3s", ""},
 	{

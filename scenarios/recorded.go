@@ -59,6 +59,7 @@ func OpenRecorded(dir, version string) (*Recorded, error) {
 	}
 	restoreIntegerParams(r.Plan.Faults, resolved.Faults)
 	r.Plan.Version = version
+	r.Plan.Warnings = resolved.Warnings
 	r.planFollowsScenario = slices.Equal(r.Plan.Phases, resolved.Phases) &&
 		len(r.Plan.Faults) == len(resolved.Faults) && len(r.Plan.Load.Entries) == len(resolved.Load.Entries)
 	return r, nil
@@ -97,8 +98,8 @@ func (r *Recorded) readFiles() (err error) {
 	return nil
 }
 
-// load parses the stored scenario as if it were in the place of the original file. Errors that have a position name the
-// stored file.
+// load parses the stored scenario as if it were in the place of the original file. Errors and warnings that have a
+// position name the stored file.
 func (r *Recorded) load(set []string) (sc *Scenario, source []byte, err error) {
 	doc := &document{name: r.Plan.File, text: yamldoc.Normalize(r.Source), fallbackSecrets: r.fallbackSecrets}
 	if _, errs := doc.parseAndExpand(); errs != nil {
@@ -107,6 +108,9 @@ func (r *Recorded) load(set []string) (sc *Scenario, source []byte, err error) {
 		sc, source, err = doc.load(r.Source, set)
 	}
 	errs, _ := errors.AsType[Errors](err)
+	if err == nil {
+		errs = sc.Warnings
+	}
 	for _, e := range errs {
 		if e.File == r.Plan.File {
 			e.File = filepath.Join(r.dir, run.ScenarioFile)

@@ -16,7 +16,7 @@ import (
 
 // Resolve validates a scenario and turns it into a plan, which fixes all times, parameters and operations. It is
 // deterministic: for the same scenario, seed and version, [Encode] returns the same bytes. Its errors have the type
-// [Errors].
+// [Errors]. A field without an effect is no error: the plan's Warnings name it.
 func Resolve(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
 	return resolve(s, seed, version, describeOpsCached)
 }
@@ -42,9 +42,19 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	if errs != nil {
 		return nil, errs
 	}
+	unused := full.Workload.findUnusedFields(false)
+	full.Workload = full.Workload.withoutClientFields()
 	full = full.withDefaults()
-	for _, p := range full.validateWithRemedies() {
-		errs = append(errs, &Error{File: s.File, Path: p.Path, Msg: p.Msg, Hint: p.Hint, Code: p.Code})
+
+	warnings := slices.Clone(s.Warnings)
+	isBuiltInGo := s.Hash == "" // Otherwise parsing has reported the unused fields, with their lines.
+	for _, p := range append(unused, full.validateWithRemedies()...) {
+		e := &Error{File: s.File, Path: p.Path, Msg: p.Msg, Hint: p.Hint, Code: p.Code}
+		if p.Code != UnusedField {
+			errs = append(errs, e)
+		} else if isBuiltInGo {
+			warnings = append(warnings, e)
+		}
 	}
 	if errs != nil {
 		return nil, errs
@@ -89,6 +99,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		return nil, Errors{{File: s.File, Path: "workload", Msg: err.Error()}}
 	}
 	registerSecrets(p, full.Secrets)
+	p.Warnings = warnings.Lines()
 	p.Ops = describe(p.Load, seed)
 	return p, nil
 }

@@ -45,6 +45,10 @@ type Scenario struct {
 
 	// ClusterOnly is set by [LoadCluster]. It means that no load will run, so the target needs no client protocol.
 	ClusterOnly bool `json:",omitempty"`
+
+	// Warnings lists the fields of the file that have no effect. It is set when the file is read, and each entry has
+	// the code [UnusedField].
+	Warnings Errors `json:"-"`
 }
 
 // Version is the version of the scenario format.
@@ -250,7 +254,6 @@ func (s *Scenario) validate() (out []spec.Problem) {
 	out = append(out, s.validateActions()...)
 	out = append(out, s.validateFixes()...)
 	out = append(out, s.validateLoadTool()...)
-	out = append(out, s.Workload.validateUnusedFields()...)
 	out = append(out, s.validateSteering()...)
 	out = append(out, s.validateChecks()...)
 	for i, e := range s.Expect {

@@ -29,6 +29,8 @@ type Sweep struct {
 	Source  []byte // the file's content, with parent files and variables expanded
 	Seed    uint64
 	Factors []Factor
+	// Warnings lists the fields that have no effect with some of the values; see [Scenario.Warnings].
+	Warnings Errors
 	// Listed holds the combinations of values that the file lists explicitly, each with one value for each factor. If
 	// it is nil, the sweep runs every combination.
 	Listed [][]string
@@ -513,6 +515,7 @@ func (s *Sweep) validateLevels(all bool) error {
 		if err == nil {
 			s.Name = sc.Name
 			s.Seed = sc.Seed
+			s.addWarnings(sc.Warnings)
 			return
 		}
 		for _, e := range err.(Errors) {
@@ -570,6 +573,10 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 		return nil, nil, Errors{doc.errorAt(doc.root.Find("timeline"), plan.ErrSteered)}
 	}
 	if err == nil {
+		for i, w := range sc.Warnings {
+			sc.Warnings[i] = s.relocateError(w, set, setting)
+			sc.Warnings[i].Code = w.Code
+		}
 		return sc, src, nil
 	}
 	errs := err.(Errors)
@@ -577,6 +584,14 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 		errs[i] = s.relocateError(e, set, setting)
 	}
 	return nil, nil, errs
+}
+
+func (s *Sweep) addWarnings(warnings Errors) {
+	for _, w := range warnings {
+		if !slices.Contains(s.Warnings.Lines(), w.OneLine()) {
+			s.Warnings = append(s.Warnings, w)
+		}
+	}
 }
 
 // relocateError changes an error about the value of a varying field so that it points at that value in the sweep file,

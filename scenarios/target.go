@@ -335,7 +335,11 @@ func validateConfig(k kind.Kind, config map[string]string) (out []spec.Problem) 
 // problem is path followed by the setting's name.
 func mistakesToProblems(path string, mistakes []kind.SettingError) (out []spec.Problem) {
 	for _, m := range mistakes {
-		out = append(out, spec.Problem{Path: path + m.Setting, Msg: m.Msg, Hint: m.Hint})
+		p := spec.Problem{Path: path + m.Setting, Msg: m.Msg, Hint: m.Hint}
+		if m.IsUnused {
+			p.Code = UnusedField
+		}
+		out = append(out, p)
 	}
 	return out
 }

@@ -26,7 +26,7 @@ func (s *Scenario) validateSteering() (out []spec.Problem) {
 		}
 		return []spec.Problem{{
 			Path: "timeline.time_limit", Msg: "time_limit applies only with steered: true", Hint: "remove it",
-			DependsOn: []string{"timeline.steered"},
+			DependsOn: []string{"timeline.steered"}, Code: UnusedField,
 		}}
 	}
 

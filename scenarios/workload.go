@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"brownout/internal/target/program"
 	"brownout/internal/workload/catalog"
 	"brownout/scenarios/internal/spec"
-	"brownout/scenarios/internal/yamldoc"
 )
 
 // Workload describes the client load.
@@ -75,7 +73,6 @@ func workloadSpec(w *Workload) *spec.Spec {
 		"duration":     "the timeline sets the length of a run: write timeline: {baseline: 30s}",
 	}
 
-	var written *yamldoc.Node
 	var fields []spec.Field
 	for _, f := range workloadFields(w) {
 		fields = append(fields, spec.Optional(f.name, f.spec))
@@ -84,32 +81,13 @@ func workloadSpec(w *Workload) *spec.Spec {
 		Doc:          "the requests that the clients send to the system under test",
 		RejectedKeys: misplacedKeys,
 		Fields:       slices.Concat(fields, workloadKindFields(w), httpFields(w), loadToolFields(w)),
-		BeforeDecode: func(n *yamldoc.Node) { written = n },
-		AfterDecode:  func() (string, error) { return rejectRetrySettingsWithoutRetries(written) },
 	}
-}
-
-// rejectRetrySettingsWithoutRetries accepts retries: 0, with which a sweep or an override turns them off.
-func rejectRetrySettingsWithoutRetries(workload *yamldoc.Node) (path string, err error) {
-	if workload.Entry("retries") != nil || workload.Entry("command") != nil {
-		return "", nil
-	}
-	for _, path := range []string{"backoff", "load.jitter", "load.retry_budget"} {
-		if workload.Find(path) != nil {
-			return path, spec.Problem{
-				Msg:  path + " has no effect without retries",
-				Hint: "remove it, or write workload.retries: 3",
-				Code: UnusedField,
-			}
-		}
-	}
-	return "", nil
 }
 
 // A workloadField is a field of a workload that does not belong to one kind of workload.
 type workloadField struct {
 	name string
-	// appliesTo is [everyLoad], [ownClients] or [paddedValues]. Any other load refuses a value that is not the default.
+	// appliesTo is [everyLoad], [ownClients] or [paddedValues]. With any other load, the field gets a warning.
 	appliesTo func(w *Workload) (whyNot string)
 	value     any
 	spec      *spec.Spec
@@ -148,7 +126,7 @@ func workloadFields(w *Workload) []workloadField {
 				func(v bool) { w.Keys.Preload = v })),
 		}}},
 		{"value", paddedValues, w.Value, valueSizeSpec("the size of each value that the clients write (default "+
-			"256B). An `append` adds at most 16B, and the `lease` and `txn` workloads refuse this field", &w.Value)},
+			"256B). An `append` adds at most 16B, and the `lease` and `txn` workloads ignore this field", &w.Value)},
 		{"compression", paddedValues, w.Compression, spec.Parsed("how well the written values compress. For example, "+
 			"`3x` gives values that shrink to about a third. The default, 1x, gives random characters", "3x",
 			spec.RatioPattern, &w.Compression, parseCompression)},
@@ -322,25 +300,6 @@ func (w *Workload) validate() (out []spec.Problem) {
 	}
 	if w.Backoff < NoBackoff || w.Backoff > time.Minute {
 		add("backoff", "%v is out of range (0s to 1m)", w.Backoff)
-	}
-	return out
-}
-
-// validateUnusedFields rejects the fields that are set, but do not apply to the load.
-func (w *Workload) validateUnusedFields() (out []spec.Problem) {
-	unset := Scenario{Workload: Workload{Tool: w.Tool}}.withDefaults().Workload
-	unset.Load.MaxClients = w.Load.MaxClients // a file cannot set it
-	defaults := workloadFields(&unset)
-
-	hint := "remove it"
-	if w.Tool != nil {
-		hint += ", and use the tool's own options"
-	}
-	for i, f := range workloadFields(w) {
-		if why := f.appliesTo(w); why != "" && !reflect.DeepEqual(f.value, defaults[i].value) {
-			out = append(out,
-				spec.Problem{Path: "workload." + f.name, Msg: f.name + " " + why, Hint: hint, Code: UnusedField})
-		}
 	}
 	return out
 }

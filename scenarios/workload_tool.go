@@ -87,7 +87,8 @@ func checksSpec(checks *[]plan.Check) *spec.Spec {
 					"nodes, on the same network as the clients", "leader", &c.On)),
 				spec.Optional("env", spec.StringMap("the environment variables of the command",
 					func() *map[string]string { return &c.Env })),
-				spec.Optional("timeout", timeoutSpec("the time that the check may take (default 1m)", &c.Timeout)),
+				spec.Optional("timeout", spec.Duration("the time that the check may take (default 1m). 0s also "+
+					"selects the default", "30s", &c.Timeout)),
 			}}
 		},
 	}

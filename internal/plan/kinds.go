@@ -51,7 +51,7 @@ type Param struct {
 	Default       string         // the default value as written in a scenario; "" if there is none
 	Words         []string       // the allowed values if the type is [Word]; nil allows any value
 	Min, Max      string         // the inclusive bounds as written in a scenario; "" if there is no bound
-	OnlyWith      []string       // this parameter may be set only together with one of these parameters
+	OnlyWith      []string       // this parameter has an effect only together with one of these parameters
 	Needs         string         // a parameter that must also be set if this one is
 	DefaultUnless string         // an alternative parameter; if that is set, the default value does not apply
 	Worse         WorseDirection // whether higher or lower values are more severe; "" if a profile does not scale the value

@@ -52,6 +52,9 @@ type Plan struct {
 
 	// ActionCommands holds the scenario's target.actions, if actions can be requested while the cluster runs.
 	ActionCommands map[string]*Commands `json:"action_commands,omitempty"`
+
+	// Warnings names the fields of the scenario that have no effect, each with its file and line. It is not stored.
+	Warnings []string `json:"-"`
 }
 
 // Target describes the system under test.

@@ -97,6 +97,9 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, warning := range p.Warnings {
+		t.Log("warning:", warning)
+	}
 	if err := substituteRegisteredCommands(p.Target); err != nil {
 		t.Fatal(err)
 	}

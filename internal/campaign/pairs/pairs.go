@@ -174,7 +174,8 @@ func (opt Options) Preview(e *compare.Experiment, scenario string) (compare.Prev
 	return e.Preview(arms[0].Plan, arms[1].Plan), nil
 }
 
-// Warnings returns a warning for each gate or default metric for which the runs will have too little data.
+// Warnings returns a warning for each unused field, and for each gate or default metric for which the runs will have
+// too little data.
 func (opt Options) Warnings(e *compare.Experiment, scenario string) []string {
 	arms, err := opt.runnerOptions(scenario, 0)
 	if err != nil {
@@ -188,7 +189,7 @@ func (opt Options) Warnings(e *compare.Experiment, scenario string) []string {
 			plans = append(plans, &p)
 		}
 	}
-	return e.Warnings(opt.Gates, plans...)
+	return slices.Concat(arms[0].Plan.Warnings, arms[1].Plan.Warnings, e.Warnings(opt.Gates, plans...))
 }
 
 // Run executes the next pair of runs. The target whose load starts first alternates from pair to pair.

@@ -15,7 +15,7 @@ const maxSettingsToCheck = 32
 
 // Warnings returns the mistakes in the sweep file that do not keep the sweep from running.
 func (d *Design) Warnings() []string {
-	warnings := d.shortfallWarnings()
+	warnings := append(d.Sweep.Warnings.Lines(), d.shortfallWarnings()...)
 	if problem, remedy := d.explainZeroValue(); problem != "" {
 		warnings = append(warnings, problem+", so its values are categories instead of an x axis\n  "+remedy)
 	}

@@ -82,6 +82,9 @@ func (k Kind) Validate(config map[string]string) error {
 	}
 	var errs []error
 	for _, m := range mistakes {
+		if m.IsUnused {
+			continue
+		}
 		errs = append(errs, fmt.Errorf("target.config.%s: %s", m.Setting, m.Msg))
 	}
 	return errors.Join(errs...)
@@ -119,6 +122,7 @@ func (e *FieldError) Unwrap() error { return e.Err }
 type SettingError struct {
 	Setting   string
 	Msg, Hint string
+	IsUnused  bool // the setting is valid, but has no effect; this is only a warning
 }
 
 // Setting returns the setting called name.

@@ -148,8 +148,9 @@ func checkSettings(config map[string]string) (out []kind.SettingError) {
 	} {
 		if config[s.name] != "" && (config[s.of] == "" || config[s.of] == "0") {
 			out = append(out, kind.SettingError{
-				Setting: s.name,
-				Msg:     fmt.Sprintf("%s has no effect without %s", s.name, s.of),
+				Setting:  s.name,
+				Msg:      fmt.Sprintf("%s has no effect without %s", s.name, s.of),
+				IsUnused: true,
 			})
 		}
 	}

@@ -88,7 +88,6 @@ func TestInvalidSettingsAreRejected(t *testing.T) {
 		want   string
 	}{
 		{map[string]string{"appendfsync": "sometimes"}, "appendfsync"},
-		{map[string]string{"wait_timeout": "1s"}, "no effect without wait"},
 		{map[string]string{"min_replicas_max_lag": "1500ms", "min_replicas_to_write": "1"}, "whole seconds"},
 		{map[string]string{"speed": "high"}, "unknown setting"},
 	} {

@@ -105,7 +105,12 @@ func checkSettings(config map[string]string) (out []kind.SettingError) {
 			quantity.Size(heap))
 	}
 	if kept > 0 && garbageRate(config) == 0 {
-		addError("garbage_kept", "add garbage: 50MiB/s", "garbage_kept has no effect without garbage")
+		out = append(out, kind.SettingError{
+			Setting:  "garbage_kept",
+			Msg:      "garbage_kept has no effect without garbage",
+			Hint:     "add garbage: 50MiB/s",
+			IsUnused: true,
+		})
 	}
 	for line := range strings.Lines(config["zoo_cfg"]) {
 		name, _, ok := strings.Cut(strings.TrimSpace(line), "=")

@@ -142,7 +142,11 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	}
 	argv := []string{"/bin/sh", "-c", script, strconv.Itoa(n.Index() + 1), t.program.java}
 	argv = append(argv, t.jvmOptions(config, n.Lives()+1)...)
-	argv = append(argv, "Garbage", adminSocket, fmt.Sprint(garbageRate(config)), settingValue(config, "garbage_kept"),
+	kept := "0"
+	if garbageRate(config) != 0 {
+		kept = settingValue(config, "garbage_kept")
+	}
+	argv = append(argv, "Garbage", adminSocket, fmt.Sprint(garbageRate(config)), kept,
 		"org.apache.zookeeper.server.quorum.QuorumPeerMain", file)
 	return cluster.Command{Argv: argv, Files: withKeyStore(n, map[string][]byte{
 		configFile: t.zooConfig(config, n.Peers()), classFile: garbageClass, logConfigFile: []byte(logConfig),

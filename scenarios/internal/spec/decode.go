@@ -161,6 +161,7 @@ type Decoder struct {
 	// reported.
 	failedPaths       []string
 	Errs              []*Error
+	Unused            []Problem    // fields that were decoded, but have no effect
 	EnclosingMappings []MappingRef // mappings around the node that is being decoded, outermost first
 	ForbidsFiles      bool         // set for the input of a control URL, which must not read the host's files
 }
@@ -266,9 +267,13 @@ func (d *Decoder) runAfterDecode(s *Spec, path string, fieldsValid bool) {
 		return
 	}
 	p := ProblemAt(JoinPath(path, name), err)
+	if p.Code == UnusedField {
+		d.Unused = append(d.Unused, p)
+		return
+	}
+
 	if m := d.SpanOf(p.Path); fieldsValid {
-		e := d.addError(p.Path, m.Pos, m.Width, p.Msg, p.Hint)
-		e.suggestion, e.Code = p.Suggestion, p.Code
+		d.addError(p.Path, m.Pos, m.Width, p.Msg, p.Hint).suggestion = p.Suggestion
 	} else {
 		d.failedPaths = append(d.failedPaths, p.Path)
 	}

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -38,7 +39,7 @@ type Error struct {
 const (
 	UnknownField   = "unknown_field"
 	DuplicateField = "duplicate_field"
-	UnusedField    = "unused_field" // the field would have no effect
+	UnusedField    = "unused_field" // the field has no effect, which is only a warning
 )
 
 // Error returns the position, message, hint, excerpt and corrected entry.
@@ -66,6 +67,21 @@ func (e *Error) Error() string {
 		}
 	}
 	return b.String()
+}
+
+// OneLine returns the position, message and hint, in the form of a warning. It omits the column, so that the values in
+// one line of a sweep give the same warning.
+func (e *Error) OneLine() string {
+	place := cmp.Or(secret.Mask(e.File), e.Path)
+	if e.Line > 0 {
+		place += fmt.Sprintf(":%d", e.Line)
+	}
+
+	text := place + ": " + shortenMessage(e.Msg)
+	if e.Hint != "" {
+		text += " — " + shortenMessage(e.Hint)
+	}
+	return text
 }
 
 func (e *Error) Unwrap() error { return e.Err }
@@ -104,6 +120,14 @@ func (e Errors) Error() string {
 		b.WriteString(one.Error())
 	}
 	return b.String()
+}
+
+// Lines returns [Error.OneLine] of each entry.
+func (e Errors) Lines() (lines []string) {
+	for _, one := range e {
+		lines = append(lines, one.OneLine())
+	}
+	return lines
 }
 
 // Unwrap returns the individual errors, for errors.As.

@@ -110,6 +110,7 @@ func (opt *profileOptions) newDesign(ctx context.Context) (_ *profile.Design, er
 	if err != nil {
 		return nil, &console.UsageError{Err: err}
 	}
+	console.WarnOnce(d.Scenario.Warnings.Lines())
 	if opt.DryRun {
 		return d, nil
 	}

@@ -121,6 +121,7 @@ func newFaultSearch(
 	if err != nil {
 		return nil, &console.UsageError{Err: err}
 	}
+	console.WarnOnce(p.Warnings)
 	o.Term.Details = opt.Details
 	live := console.NewProgressPrinter(o, "")
 	s := &faultSearch{

@@ -84,6 +84,7 @@ func loadScenarioOrRun(arg string, opt RunOptions, seedOffset int) (LoadedScenar
 	}
 	set := opt.AllOverrides()
 	if len(set) == 0 && !opt.SeedSet && seedOffset == 0 {
+		console.WarnOnce(recorded.Plan.Warnings)
 		return LoadedScenario{recorded.Plan, recorded.Source, opt}, nil
 	}
 	sc, source, err := recorded.Load(set)
@@ -104,6 +105,7 @@ func resolveScenario(sc *scenarios.Scenario, source []byte, opt RunOptions, seed
 	if err != nil {
 		return LoadedScenario{}, &console.UsageError{Err: err}
 	}
+	console.WarnOnce(p.Warnings)
 	console.WarnOnce(p.Target.Warnings)
 	return LoadedScenario{p, source, opt}, nil
 }

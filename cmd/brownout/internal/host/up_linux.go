@@ -65,6 +65,7 @@ func LoadClusterPlan(file string, opt UpOptions) (*plan.Plan, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	console.WarnOnce(sc.Warnings.Lines())
 	p, err := scenarios.Resolve(sc, sc.Seed, console.Version)
 	return p, source, err
 }
