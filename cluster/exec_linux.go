@@ -66,7 +66,7 @@ func (n *Node) exec(ctx context.Context, v sandbox.Verb, env, argv []string) (Ex
 	if t != nil {
 		return n.runJob(ctx, v, Command{Argv: argv, Env: slices.Concat(t.cmd.Env, env)})
 	}
-	cmd := n.Target().Command(n)
+	cmd := n.targetCommand()
 	cmd.Argv = argv
 	cmd.Env = slices.Concat(cmd.Env, env)
 	return n.runJob(ctx, v, cmd)

@@ -42,6 +42,10 @@ type Group struct {
 
 	Restart *plan.Restart  // replaces the restart policy of the target's [Command]; optional
 	Access  *access.Access // login and TLS for connections to its nodes; optional
+
+	// Env returns further environment variables for each start of n's program, as NAME=VALUE. They replace the defaults
+	// of the sandbox, but not the variables of the target's [Command]. It is optional.
+	Env func(n *Node) []string
 }
 
 // An After delays a group's start until all nodes of another group are ready (the default), have started or

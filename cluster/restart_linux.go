@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"brownout/cluster/internal/sandbox"
@@ -36,9 +38,24 @@ func (c *Cluster) hasActiveFault(n *Node) bool {
 	return h != nil && h.Faulted(n.name)
 }
 
+// targetCommand returns the target's command for n, with its group's environment variables.
+func (n *Node) targetCommand() Command {
+	cmd := n.Target().Command(n)
+	if n.group.Env == nil {
+		return cmd
+	}
+
+	isSetByTarget := func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		return slices.ContainsFunc(cmd.Env, func(own string) bool { return strings.HasPrefix(own, name+"=") })
+	}
+	cmd.Env = slices.Concat(cmd.Env, slices.DeleteFunc(slices.Clone(n.group.Env(n)), isSetByTarget))
+	return cmd
+}
+
 // command returns the target's command for a start of n, with its group's restart policy.
 func (n *Node) command() Command {
-	cmd := n.Target().Command(n)
+	cmd := n.targetCommand()
 	if r := n.group.Restart; r != nil {
 		cmd.Restart = RestartPolicy(r.Policy)
 		cmd.RestartDelay = r.Delay
@@ -79,7 +96,7 @@ func (n *Node) restart(t *targetProcess, wait time.Duration) bool {
 	}
 	ooms, _ := b.cgroup.OOMKills()
 	logs := n.logSizes()
-	cmd := n.Target().Command(n)
+	cmd := n.targetCommand()
 	b.mu.Lock()
 	t.cmd.Argv = cmd.Argv // update only these fields, because the others are read without the lock
 	t.cmd.Env = cmd.Env

@@ -30,6 +30,9 @@ type Target struct {
 
 	Program *plan.Program // the user's command and its client protocol, if Kind is exec
 
+	// Env holds the environment variables of a built-in store's nodes, such as GOGC. A Program has its own.
+	Env map[string]string `json:",omitempty"`
+
 	// Compose specifies the compose files if Kind is compose. Program then holds only the port, the client protocol and
 	// the probes.
 	Compose *Compose `json:",omitempty"`
@@ -129,7 +132,10 @@ func targetSpec(t *Target) *spec.Spec {
 	)
 	sp.Fields = append(sp.Fields, composeFields(t)...)
 	sp.BeforeDecode = func(n *yamldoc.Node) {
-		sp.AfterDecode = func() (string, error) { return t.readGroups(n) }
+		sp.AfterDecode = func() (string, error) {
+			t.Env, t.Program = separateStoreEnv(t.Kind, t.Program)
+			return t.readGroups(n)
+		}
 		name := target.DefaultKind
 		if e := n.Entry("kind"); e != nil {
 			name = strings.ToLower(e.Value.Text)
@@ -176,7 +182,7 @@ func rejectProgramFields(sp *spec.Spec, n *yamldoc.Node, kind string) {
 	sp.KeyCorrections = map[string][]spec.Correction{}
 	for _, f := range programFields(new(Target)) {
 		e := n.Entry(f.Name)
-		if e == nil || (e.Value.Kind == yamldoc.Mapping && len(e.Value.Keys) == 0) {
+		if e == nil || f.Name == "env" || (e.Value.Kind == yamldoc.Mapping && len(e.Value.Keys) == 0) {
 			continue
 		}
 		sp.Fields = slices.DeleteFunc(sp.Fields, func(o spec.Field) bool { return o.Name == f.Name })
@@ -216,6 +222,7 @@ func (t *Target) validate() (out []spec.Problem) {
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)
 	out = append(out, t.validateGroups()...)
+	out = append(out, t.validateStoreEnv()...)
 	out = slices.Concat(out, t.validateAuthAndTLS(k), t.validateRestartPolicies(), t.validateShards(k))
 	if t.Downstream != nil && k.CacheSettings == nil {
 		return append(out, spec.Problem{

@@ -105,7 +105,7 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 		// Ignore the errors of this decoder. The first pass over the groups, with groupsSpec, has already reported
 		// them.
 		spec.NewDecoder().Decode(e.Value, groupSpec(&g, &groupTarget), "")
-		g.Program = groupTarget.Program
+		g.Env, g.Program = separateStoreEnv(cmp.Or(g.Kind, t.Kind), groupTarget.Program)
 		if r, ok := groupTarget.Resources[plan.AllNodes]; ok {
 			addResources(&t.Resources, g.Name, r)
 		}
@@ -204,7 +204,7 @@ func (t Target) toPlan() plan.Target {
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
 		Metrics: t.Metrics, Groups: t.Groups, Setup: t.Setup, StartTimeout: t.StartTimeout,
 		Resources: t.Resources, Placement: t.Placement,
-		Auth: t.Auth, TLS: t.TLS, Restart: t.Restart, Slots: t.Slots,
+		Auth: t.Auth, TLS: t.TLS, Restart: t.Restart, Slots: t.Slots, Env: t.Env,
 	}
 }
 

@@ -39,7 +39,8 @@ func programFields(t *Target) []spec.Field {
 			"database `brownout` for MySQL. For the `amqp` client, it is the virtual host (default /). With `kind: "+
 			"compose`, the project's own setting replaces these defaults",
 			"app", func() *string { return &p().Database })),
-		spec.Optional("env", spec.StringMap("with `kind: exec`, the environment variables of each node's program. "+
+		spec.Optional("env", spec.StringMap("the environment variables of each node's program, which is a built-in "+
+			"store or that of `kind: exec`, as in `{GOGC: 400}`. A value can contain placeholders such as {name}. "+
 			"With `kind: compose`, the values of the variables that the compose file uses",
 			func() *map[string]string { return &p().Env })),
 		spec.Optional("files", spec.StringMap("with `kind: exec`, files that brownout creates on each node, as a "+

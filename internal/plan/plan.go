@@ -67,6 +67,8 @@ type Target struct {
 	Downstream map[string]string `json:"downstream,omitzero"`
 
 	Program *Program `json:"program,omitempty"` // set only if Kind is [ExecKind]
+	// Env holds the environment variables of a built-in store, with placeholders. A Program has its own.
+	Env map[string]string `json:"env,omitempty"`
 
 	Disk string `json:"disk,omitempty"` // such as [DiskSlowFS]; if "", brownout chooses at the start of the run
 
@@ -105,6 +107,7 @@ type Group struct {
 	Count   int               `json:"count"`
 	Program *Program          `json:"program,omitempty"` // replaces the target's kind and program
 	Config  map[string]string `json:"config,omitempty"`  // overrides settings of the target
+	Env     map[string]string `json:"env,omitempty"`     // overrides variables of [Target.Env]
 	// Serves is set if the group's nodes are replicas that serve clients. Only such nodes receive the load and count in
 	// quorum selectors and replica checks.
 	Serves bool `json:"serves"`
@@ -157,6 +160,7 @@ func (t Target) NodeGroups() []Group {
 // Of returns the target as it applies to the nodes of group g: the kind, program and settings that these nodes run.
 func (t Target) Of(g Group) Target {
 	resolved := Target{Kind: t.Kind, Nodes: t.Nodes, Program: cmp.Or(g.Program, t.Program), Config: map[string]string{}}
+	env := map[string]string{}
 	switch {
 	case g.Kind != "" && g.Kind != t.Kind:
 		resolved.Kind = g.Kind
@@ -165,8 +169,16 @@ func (t Target) Of(g Group) Target {
 		resolved.Kind = ExecKind
 	default:
 		maps.Copy(resolved.Config, t.Config)
+		if isCache := g.Name == CacheGroup && t.Downstream != nil; !isCache {
+			maps.Copy(env, t.Env)
+		}
 	}
 	maps.Copy(resolved.Config, g.Config)
+	maps.Copy(env, g.Env)
+	if len(env) > 0 {
+		resolved.Env = env
+	}
+
 	resolved.Program = resolved.Program.withPositionEndpoint(t.ScrapeOf(g))
 	if !g.Serves {
 		resolved.Nodes = g.Count

@@ -54,3 +54,19 @@ func TestBrownoutCommandNeedNotBeInPATH(t *testing.T) {
 		t.Errorf("the command is %q", argv)
 	}
 }
+
+func TestStoreGetsItsEnvWithPlaceholdersAndProcs(t *testing.T) {
+	env := map[string]string{"GOMAXPROCS": "7", "NODE": "{name}"}
+	groups, err := NewGroups(plan.Target{Kind: "kvserver", Nodes: 2, Env: env}, ".")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	n := cluster.NewNodes("/run", groups)[1]
+	if got := strings.Join(groups[0].Env(n), " "); got != "GOMAXPROCS=7 NODE=n2" {
+		t.Errorf("the variables are %s", got)
+	}
+	if config := string(n.Target().Command(n).Files["run/kv.json"]); !strings.Contains(config, `"procs": 7`) {
+		t.Errorf("kvserver would replace GOMAXPROCS: %s", config)
+	}
+}

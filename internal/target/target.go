@@ -152,6 +152,7 @@ func NewGroups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 	for _, g := range t.NodeGroups() {
 		spec := t.Of(g)
 		spec.Setup = setupStepsForGroup(t, g)
+		spec.Config = settingsWithEnv(spec)
 		groupTarget, err := New(spec, dir)
 		if c, ok := groupTarget.(cluster.Caching); ok && err == nil && g.Serves && t.Downstream != nil {
 			err = c.Through(t.Downstream)
@@ -170,6 +171,7 @@ func NewGroups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 			Name: g.Name, Count: g.Count, Target: groupTarget, Serves: g.Serves, Hostname: g.Hostname,
 			Set: layout[g.Name].Set, Leaders: layout[g.Name].Leaders,
 			After: g.After, Job: g.Job, StartTimeout: g.StartTimeout,
+			Env: nodeEnv(spec.Env),
 		})
 	}
 	return groups, nil

@@ -90,7 +90,7 @@ func (t Terminal) PrintPlan(w io.Writer, p *plan.Plan, commands []NodeCommand) e
 func printPlanCluster(b *printer, p *plan.Plan) {
 	t := p.Target
 	b.printField("Cluster", "%s of %s%s", quantity.Plural(t.Nodes, "node"), t.Kind,
-		withLabel("; ", formatSettings(t.Config)))
+		withLabel("; ", describeStore(t.Config, t.Env)))
 	printPlanGroups(b, t)
 	if t.Downstream != nil {
 		b.printField("", "write-through cache%s", withLabel(": ", formatSettings(t.Downstream)))

@@ -24,12 +24,12 @@ func ClusterSentences(p *plan.Plan) string {
 	if len(target.Groups) > 0 {
 		var groups []string
 		for _, g := range target.Groups {
-			details := joinNonEmpty(", ", g.Kind, formatSettings(g.Config), programCommand(target.Of(g).Program))
+			details := joinNonEmpty(", ", g.Kind, describeStore(g.Config, g.Env), programCommand(target.Of(g).Program))
 			groups = append(groups, quantity.Plural(g.Count, "node")+" in group "+g.Name+inParentheses(details))
 		}
 		nodes = strings.Join(groups, " and ")
 	}
-	settings := joinNonEmpty("; ", formatSettings(target.Config), programCommand(target.Program),
+	settings := joinNonEmpty("; ", describeStore(target.Config, target.Env), programCommand(target.Program),
 		describeDeployment(target), withLabel("write-through cache: ", formatSettings(target.Downstream)))
 	disk := ""
 	if target.Disk == plan.DiskSlowFS || target.Disk == plan.DiskFUSE {

@@ -34,7 +34,8 @@ func printPlanGroups(b *printer, t plan.Target) {
 		b.printField("", "group %s: %s", g.Name, joinNonEmpty("; ", nodes, g.Kind, role,
 			withLabel("after ", strings.Join(after, " and ")),
 			labelIfNonZero("start timeout ", g.StartTimeout, quantity.Duration), describeRestart(g.Restart),
-			formatSettings(g.Config), describeProgram(t.Of(g).Program, g.Serves), describeScrape(t.ScrapeOf(g))))
+			describeStore(g.Config, g.Env), describeProgram(t.Of(g).Program, g.Serves),
+			describeScrape(t.ScrapeOf(g))))
 	}
 	if sets := layout.Sets(); len(sets) > 1 {
 		b.printField("", "roles, quorums and the built-in clients default to the replica set %s", sets[0])
@@ -52,6 +53,10 @@ func printPlanGroups(b *printer, t plan.Target) {
 		b.printField("", "start timeout %s", joinNonEmpty(" ", quantity.Duration(t.StartTimeout),
 			labelIfNonZero("and, for health checks, ", t.HealthAllowance(), quantity.Duration)))
 	}
+}
+
+func describeStore(config, env map[string]string) string {
+	return joinNonEmpty("; ", formatSettings(config), withLabel("env ", formatSettings(env)))
 }
 
 // describeDeployment describes a target's login, TLS, sharding and restart settings.

@@ -3,6 +3,7 @@ package program
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -340,6 +341,14 @@ func expandConfig(argv []string, n *cluster.Node) []string {
 		places[i].IP = configuredIP(o, n)
 	}
 	return ExpandArgs(argv, slices.Index(n.All(), n), places)
+}
+
+// ExpandEnv returns the variables in env as NAME=VALUE, sorted by name, with their placeholders expanded for n.
+func ExpandEnv(env map[string]string, n *cluster.Node) (out []string) {
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		out = append(out, name+"="+expandText(env[name], n))
+	}
+	return out
 }
 
 func expandText(text string, n *cluster.Node) string { return expandConfig([]string{text}, n)[0] }
