@@ -29,6 +29,8 @@ const (
 
 const mib = 1 << 20
 
+const defaultGOGC = 100
+
 // A gcSample is the state of a node's memory and garbage collector at one time.
 type gcSample struct {
 	TakenAt   time.Time
@@ -37,6 +39,8 @@ type gcSample struct {
 	Cycles    int64
 	GOGC      uint64
 	CPUTime   time.Duration // total CPU time of the node
+
+	HasMemoryLimit bool // GOMEMLIMIT is set
 }
 
 // A stormNode holds one node's samples of a GC storm.
@@ -171,11 +175,17 @@ func judgeStormHeal(s stormHealSamples) (fault.Reading, fault.Answer, error) {
 // therefore conclusive (known is true) only if GOGC or the scannable heap has changed back.
 func (s stormHealSamples) describeRemains() (remains string, known bool) {
 	minBallast := int64(minBallastFraction * float64(s.Request.HeapBytes))
+
+	// The node's own GOGC and GOMEMLIMIT can cause frequent cycles or a growing heap, which then prove nothing.
+	hasOwnGOGC := s.Now.GOGC == s.Baseline.GOGC
+	collectsOften := hasOwnGOGC && (s.Baseline.GOGC < defaultGOGC || s.Baseline.HasMemoryLimit)
+	keepsGarbage := hasOwnGOGC && s.Baseline.GOGC > defaultGOGC
+
 	switch {
-	case s.Now.Cycles-s.From.Cycles > maxHealedGCCycles:
+	case s.Now.Cycles-s.From.Cycles > maxHealedGCCycles && !collectsOften:
 		return fmt.Sprintf("still %d GC cycles in %s", s.Now.Cycles-s.From.Cycles,
 			fault.FormatDuration(s.Now.TakenAt.Sub(s.From.TakenAt))), true
-	case s.Now.RSS-s.Baseline.RSS > rssToleranceBytes:
+	case s.Now.RSS-s.Baseline.RSS > rssToleranceBytes && !keepsGarbage:
 		return fmt.Sprintf("RSS is still %d MiB above baseline", (s.Now.RSS-s.Baseline.RSS)>>20), true
 	case s.Now.GOGC == math.MaxUint64 && s.Baseline.GOGC != s.Now.GOGC: // the runtime's value for GOGC=off
 		return "the GC is still off while the ballast grows", true

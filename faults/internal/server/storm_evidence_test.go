@@ -126,6 +126,22 @@ func TestHealedGCStormLeavesFewCyclesAndLittleMemory(t *testing.T) {
 	})
 }
 
+func TestNodesOwnGCSettingsAreNotTakenForAStorm(t *testing.T) {
+	own := func(gogc uint64, hasLimit bool, now gcSample) stormHealSamples {
+		s := healedStorm(10, 0, now)
+		s.Baseline.GOGC = gogc
+		s.Baseline.HasMemoryLimit = hasLimit
+		return s
+	}
+	checkRows(t, judgeStormHeal, []row[stormHealSamples]{
+		{"cycles at GOGC=99", own(99, false, gcSample{GOGC: 99, Cycles: 50}), yes("")},
+		{"cycles under GOMEMLIMIT", own(100, true, gcSample{GOGC: 100, Cycles: 50}), yes("")},
+		{"garbage at GOGC=101", own(101, false, gcSample{GOGC: 101, RSS: 64 << 20}), yes("")},
+		{"the storm's GOGC remains", own(5, false, gcSample{GOGC: 10, Cycles: 50}), no("still 50 GC cycles")},
+		{"memory remains at GOGC=5", own(5, false, gcSample{GOGC: 5, RSS: 64 << 20}), no("RSS is still 64 MiB")},
+	})
+}
+
 // On a host that is starved of CPU, a GC storm has few GC cycles and little extra heap. The storm must not count as
 // healed because of that.
 func TestGCStormIsNotMistakenForHealedWhenCPUIsScarce(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"slices"
@@ -89,6 +90,13 @@ func sampleGC(ctx context.Context, n *cluster.Node) (gcSample, error) {
 	}
 	l.ScanBytes = int64(m.Runtime.ScanBytes)
 	l.GOGC = m.Runtime.GOGC
+
+	var settings kvserver.Collector
+	if err := admin.NewClient(n).Call(ctx, http.MethodGet, "/collector", nil, &settings); err != nil {
+		return l, fmt.Errorf("read the GC settings of %s: %w", n.Name(), err)
+	}
+	l.HasMemoryLimit = settings.MemoryBytes != math.MaxInt64
+
 	if l.CPUTime, err = n.Group().CPUUsage(); err != nil {
 		return l, err
 	}
