@@ -110,6 +110,8 @@ type HealData struct {
 	// Overran is set if the fault was active well past its planned end, for example because a shutdown or start was
 	// slow.
 	Overran bool `json:"overran,omitempty"`
+	// LateNS is how long after its planned end the fault ended. Older runs lack it.
+	LateNS int64 `json:"late_ns,omitempty"`
 }
 
 // FixData is the data of a [FixApplied] event.

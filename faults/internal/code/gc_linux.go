@@ -93,12 +93,14 @@ func (p *gcProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	g.request.ID = p.bench.delays.ID()
 	g.delay = p.bench.delays.NewInjection(site.Nodes, g.nextRequest)
 	g.active, g.markHealed = context.WithCancel(context.WithoutCancel(ctx))
+	g.stopAwaitingEnd = fault.OnEnding(ctx, d.Duration("every"), g.forbidPauses)
 
 	lengths := process.BenchOf(p.bench.Bench).PauseLengthGenerator(site.Nodes)
 	intervals := fault.NewIntervalGenerator(p.bench.Seed, site.Nodes)
 	allowOnePause := func(ctx context.Context, d fault.Dose, _ func()) error { return g.delay.Set(ctx, d) }
 	g.Injection, err = process.StartPauseLoop(ctx, d, nil, lengths, intervals, g.removeDelay, allowOnePause)
 	if err != nil {
+		g.stopAwaitingEnd()
 		return nil, err
 	}
 
@@ -117,10 +119,16 @@ type gcInjection struct {
 	delay      fault.Injection // the request's entry in the ledger
 	active     context.Context // ends with the heal
 	markHealed context.CancelFunc
+
+	stopAwaitingEnd func()
+	turnMu          sync.Mutex // guards request.Turn
 }
 
 // nextRequest returns the request that lengthens the next collection, or no collection if d is nil.
 func (g *gcInjection) nextRequest(d fault.Dose) (delayRequest, error) {
+	g.turnMu.Lock()
+	defer g.turnMu.Unlock()
+
 	g.request.Turn++
 	r := g.request
 	if d != nil {
@@ -129,11 +137,17 @@ func (g *gcInjection) nextRequest(d fault.Dose) (delayRequest, error) {
 	return r, nil
 }
 
+// forbidPauses withdraws a pause that still waits for its collection.
+func (g *gcInjection) forbidPauses(ctx context.Context) {
+	_ = g.delay.Set(ctx, nil) // at worst, another pause begins and is cut short
+}
+
 // removeDelay first lets the pauses that have begun end, so that each has the requested length in the GC log.
 func (g *gcInjection) removeDelay(ctx context.Context) error {
 	if g.active.Err() == nil {
 		g.markHealed()
-		_ = g.delay.Set(ctx, nil) // at worst, another pause begins and is cut short
+		g.stopAwaitingEnd()
+		g.forbidPauses(ctx)
 
 		waitCtx, cancel := context.WithTimeout(ctx, maxPauseOverrun)
 		defer cancel()

@@ -53,7 +53,14 @@ func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 // PlayFixes applies and verifies each fix when it is due, one at a time. A failed fix is recorded as an event and does
 // not stop the others.
 func (n *Nemesis) PlayFixes(ctx context.Context, fs []plan.Fix) {
-	for _, f := range sortedByTime(fs) {
+	fs = sortedByTime(fs)
+	for _, f := range fs {
+		if kind, _ := plan.LookupFixKind(f.Kind); kind.Effect == plan.EndsFault {
+			n.healFixTimes.LoadOrStore(f.Fault, f.At)
+		}
+	}
+
+	for _, f := range fs {
 		if !n.sleepUntil(ctx, n.plannedTime(f.At)) {
 			return
 		}

@@ -71,6 +71,8 @@ type Nemesis struct {
 	membersMu sync.Mutex
 	healedAt  sync.Map // maps a node's name to the time.Time at which a fault was last healed there
 
+	healFixTimes sync.Map // maps a fault's id to the plan time of the fix that heals it
+
 	mu              sync.Mutex
 	emitMu          sync.Mutex
 	providerChoices map[string]providerChoice   // the provider of each fault, by fault id

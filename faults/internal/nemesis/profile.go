@@ -31,6 +31,7 @@ type profiledInjection struct {
 // inject injects a fault at site. If the fault has a severity profile, it also starts a goroutine that applies the
 // profile.
 func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
+	ctx = n.withPlannedEnd(ctx, l)
 	if l.Profile == nil {
 		return l.provider.Inject(ctx, site, l.injectionParams)
 	}
@@ -60,6 +61,9 @@ func (i *profiledInjection) followProfile(ctx context.Context, until time.Durati
 		i.nemesis.sleepUntil(ctx, i.faultRun.plannedTime(i.faultRun.Start+until)) {
 		var severity float64
 		severity, until = i.faultRun.Profile.At(max(i.faultRun.timeline.Now()-i.faultRun.Start, until))
+		if beginsAgain := i.severity == 0; beginsAgain && fault.IsEnding(ctx, i.faultRun.Profile.Flap) {
+			continue
+		}
 		if err := i.setSeverity(ctx, severity); err != nil && ctx.Err() == nil {
 			i.mu.Lock()
 			i.err = err

@@ -116,7 +116,7 @@ func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 		switch now := n.clock.Now(); {
 		case err != nil:
 			err = fmt.Errorf("%w: %w", errNotApplied, err)
-		case now >= end():
+		case fault.IsEnding(n.withPlannedEnd(ctx, l), interval.Mean):
 			err = tooLateError(now-n.timeline.At(l.Start), l.End-l.Start)
 		}
 		if err == nil {

@@ -46,6 +46,22 @@ func (n *Nemesis) injectFirstTime(ctx context.Context, l *faultRun, site fault.S
 	return inj, nil
 }
 
+// withPlannedEnd returns the context for an injection that begins now. It holds the time of the heal, if that is known.
+func (n *Nemesis) withPlannedEnd(ctx context.Context, l *faultRun) context.Context {
+	if l.hasNoPlannedEnd {
+		return ctx
+	}
+
+	end := l.End
+	if l.When != nil && fault.IsFastMode(ctx) { // see keepsDurationIfLate
+		end += max(l.siteStart-l.Start, 0)
+	}
+	if at, isHealedByFix := n.healFixTimes.Load(l.ID); isHealedByFix && l.When == nil {
+		end = min(end, at.(time.Duration))
+	}
+	return fault.WithPlannedEnd(ctx, l.timeline, end)
+}
+
 // effectEndTime returns when the effect of an injection ended, given that its heal has just returned. That is the
 // current time, unless the fault had ended by itself earlier.
 func (n *Nemesis) effectEndTime(inj fault.Injection) int64 {
@@ -64,8 +80,8 @@ func (n *Nemesis) markHealed(l *faultRun, at int64, nodes []string) {
 	n.mu.Unlock()
 	e := run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.provider.Name}
 	isOpenEnded := l.onRequest && l.hasNoPlannedEnd
-	if !isOpenEnded && time.Duration(at) > l.timeline.At(l.End)+minEndDeviation {
-		e.Data = run.Pack(run.HealData{Overran: true})
+	if late := time.Duration(at) - l.timeline.At(l.End); !isOpenEnded && late > 0 {
+		e.Data = run.Pack(run.HealData{Overran: late > minEndDeviation, LateNS: int64(late)})
 	}
 	n.emit(e)
 	l.markEnded()

@@ -55,7 +55,7 @@ func (r *resetInjection) run(ctx context.Context, nextInterval fault.IntervalGen
 	for due := time.Now(); ; {
 		interval := nextInterval(r.params)
 		due = due.Add(interval)
-		if interval <= 0 || !fault.Sleep(ctx, time.Until(due)) {
+		if interval <= 0 || !fault.AwaitRepetition(ctx, due, interval) {
 			return
 		}
 		if time.Since(due) > interval { // skip the resets that were missed, instead of sending them in a burst

@@ -281,7 +281,7 @@ func StartPauseLoop(
 			d["length_ns"] = int64(nextLength(d))
 			report(pauseOnce(loopCtx, d, func() { report(nil) }))
 			p.endedAt = time.Now()
-			if every := nextInterval(d); every <= 0 || !fault.Sleep(loopCtx, time.Until(start.Add(every))) {
+			if every := nextInterval(d); every <= 0 || !fault.AwaitRepetition(loopCtx, start.Add(every), every) {
 				return
 			}
 		}

@@ -406,7 +406,7 @@ func (l *crashLoop) run(ctx context.Context, n *cluster.Node, nextInterval fault
 		l.mu.Lock()
 		every := nextInterval(l.params)
 		l.mu.Unlock()
-		if !fault.Sleep(ctx, time.Until(last.Add(every))) {
+		if !fault.AwaitRepetition(ctx, last.Add(every), every) {
 			return
 		}
 		// Crashes that were missed because one took longer than the interval are skipped.

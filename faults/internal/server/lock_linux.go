@@ -16,7 +16,24 @@ func (b *Bench) injectLockHold(ctx context.Context, site fault.Site, d fault.Dos
 }
 
 func (b *Bench) injectLockConvoy(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.locks.Inject(ctx, site.Nodes, d, convoyRequestOf)
+	inj, err := b.locks.Inject(ctx, site.Nodes, d, convoyRequestOf)
+	if err != nil {
+		return nil, err
+	}
+
+	endConvoy := func(ctx context.Context) { _ = inj.Heal(ctx) } // the fault's heal tries again, and reports an error
+	return convoyInjection{inj, fault.OnEnding(ctx, d.Duration("period"), endConvoy)}, nil
+}
+
+// A convoyInjection ends just before its fault does, so that the node begins no round at the fault's end.
+type convoyInjection struct {
+	fault.Injection
+	stopAwaitingEnd func()
+}
+
+func (c convoyInjection) Heal(ctx context.Context) error {
+	c.stopAwaitingEnd()
+	return c.Injection.Heal(ctx)
 }
 
 func newLockHoldMeter(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {

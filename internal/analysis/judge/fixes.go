@@ -77,7 +77,7 @@ func measureFixEffect(rec *record.Record, f *run.Fix, all []run.Fix, phases []ru
 	slow, hasSlow := record.FindPhase(phases, "fault")
 	fixed, hasFixed := record.FindPhase(phases, "fixed")
 	// the fix came after the faults had ended
-	if after, ok := record.FindPhase(phases, "recovery"); ok && f.At >= after.Start {
+	if after, ok := record.FindPhase(phases, "recovery"); ok && f.At >= after.Start-timeLostToLateHeals(rec, after) {
 		fixed = after
 		hasFixed = true
 		if hasSlow {

@@ -2,6 +2,7 @@ package judge
 
 import (
 	"testing"
+	"time"
 
 	"brownout/internal/analysis/judge/internal/loadmetrics"
 	"brownout/internal/analysis/judge/internal/record"
@@ -35,5 +36,23 @@ func TestRecoveryPhaseStartsLaterIfFaultOutlastsItsPlannedEnd(t *testing.T) {
 				t.Errorf("recovery has %d operations, want %d", got, want)
 			}
 		})
+	}
+}
+
+func TestSlightlyLateHealLeavesARecoveryOfOneSecondClassified(t *testing.T) {
+	const due, late = 11 * s, 3 * ms
+	st := newHealthyRun()
+	st.plan.Phases[len(st.plan.Phases)-1].Start = time.Duration(due)
+	for i, e := range st.events {
+		if e.Phase == "recovery" {
+			st.events[i].T = due
+		}
+	}
+	healed := st.event(run.FaultHealed)
+	healed.T, healed.Data = due+late, run.Pack(run.HealData{LateNS: late})
+
+	got := mustJudge(t, st.files(t)).Recovery
+	if got.Class != run.Recovered || got.Start != due+late || got.Time != 0 {
+		t.Errorf("recovery = %+v, want recovered at once from %d", got, due+late)
 	}
 }

@@ -26,9 +26,12 @@ func phaseResults(rec *record.Record) []run.Phase {
 	if n := len(out); n > 0 {
 		out[n-1].End = max(rec.LoadEnd(), out[n-1].Start)
 	}
-	if i := len(out) - 1; i > 0 && out[i].Name == "recovery" && out[i-1].Name != "baseline" {
-		out[i].Start = min(max(out[i].Start, lastOverrunningFaultEnd(rec)), out[i].End)
-		out[i-1].End = out[i].Start
+	if i := len(out) - 1; i >= 0 && out[i].Name == "recovery" {
+		out[i].Start = min(run.RecoveryStart(rec.Events, out[i].Start), out[i].End)
+		if i > 0 && out[i-1].Name != "baseline" {
+			out[i].Start = min(max(out[i].Start, lastOverrunningFaultEnd(rec)), out[i].End)
+			out[i-1].End = out[i].Start
+		}
 	}
 	out = extendBaselineToTrigger(rec, withFaultPhase(out, rec.Index().SortedEvents))
 	for i := range out {
@@ -99,6 +102,13 @@ func lastOverrunningFaultEnd(rec *record.Record) (end int64) {
 		}
 	}
 	return end
+}
+
+// timeLostToLateHeals returns by how much slightly late heals have shortened the recovery phase. Only a fault that
+// overran extends the load.
+func timeLostToLateHeals(rec *record.Record, recovery run.Phase) int64 {
+	due, _ := rec.LastEvent(run.PhaseStarted)
+	return max(recovery.Start-max(due.T, lastOverrunningFaultEnd(rec)), 0)
 }
 
 // faultResults returns the outcome of each planned fault, in the plan's order.

@@ -21,6 +21,9 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 	healed := func(at int64, overran bool) run.Event {
 		return run.Event{T: at, Type: run.FaultHealed, Data: run.Pack(run.HealData{Overran: overran})}
 	}
+	healedLate := func(planned, late int64) run.Event {
+		return run.Event{T: planned + late, Type: run.FaultHealed, Data: run.Pack(run.HealData{LateNS: late})}
+	}
 	baseline := phaseStartEvent("baseline", s)
 	fault := phaseStartEvent("fault", 5*s)
 	recovery := phaseStartEvent("recovery", 8*s)
@@ -40,7 +43,18 @@ func TestPhaseLastsUntilNextPhaseOrEndOfLoad(t *testing.T) {
 			[]run.Event{phaseStartEvent("fault", 13*s)},
 			[]run.Phase{phaseBetween("fault", 13*s, 13*s)},
 		},
-		{"a fault is healed slightly late", []run.Event{fault, recovery, healed(9*s, false)}, recoveryFrom(8 * s)},
+		{"a late pause", []run.Event{fault, recovery, healedLate(8*s, 160*ms)}, recoveryFrom(8*s + 160*ms)},
+		{"a fault is planned to end later", []run.Event{fault, recovery, healedLate(9*s, ms)}, recoveryFrom(8 * s)},
+		{
+			"a fault without a planned length",
+			[]run.Event{baseline, recovery, {T: 8 * s, Type: run.FaultFired}, healedLate(8*s, 150*ms)},
+			[]run.Phase{
+				phaseBetween("baseline", s, 8*s),
+				phaseBetween("fault", 8*s, 8*s+150*ms),
+				phaseBetween("recovery", 8*s+150*ms, 12*s),
+			},
+		},
+		{"an older run's late heal", []run.Event{fault, recovery, healed(9*s, false)}, recoveryFrom(8 * s)},
 		{
 			"two faults overran",
 			[]run.Event{fault, recovery, healed(10*s, true), healed(9*s, true)},

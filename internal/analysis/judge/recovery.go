@@ -43,7 +43,7 @@ func classifyRecovery(rec *record.Record, res *run.Result) {
 	r := recovery.RunInfo{
 		Baseline: [2]int64{covered.Start, covered.End}, Start: after.Start, End: after.End,
 		ClosedLoop: !load.Source().Scheduled, Clients: poolSize(rec), Queue: newStoreQueueLengthFunc(rec.Fsys, after),
-		Busy: progress.TimeToFirstFinalRead(rec),
+		Busy: progress.TimeToFirstFinalRead(rec), Lead: timeLostToLateHeals(rec, after),
 	}
 	var beforeFix *run.Recovery
 	for _, f := range slices.SortedFunc(slices.Values(res.Fixes),
@@ -57,7 +57,7 @@ func classifyRecovery(rec *record.Record, res *run.Result) {
 			until.Busy = 0
 			beforeFix = markUnknownIfHostBusy(rec, meter.Classify(until), base)
 		}
-		r.Start = f.At
+		r.Start, r.Lead = f.At, 0
 	}
 	if _, failed := rec.LastEvent(run.StoreFailed); failed || rec.Testbed.StoreFailure != nil ||
 		rec.FailedNodes != nil {

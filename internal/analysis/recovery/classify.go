@@ -15,6 +15,9 @@ import (
 type RunInfo struct {
 	Baseline [2]int64 // start and end of the baseline phase
 	Start    int64    // when the last fault or load spike (the trigger) ended
+	// Lead is a fraction of a second before Start that is classified too. Without it, a heal that is a millisecond late
+	// would cost a whole bin, and a phase of 1 s or 3 s would be too short for its class.
+	Lead int64
 	// End is the end of the period to classify.
 	End        int64
 	ClosedLoop bool // whether the load is a closed loop, which slows down with the store and so builds no backlog
@@ -67,7 +70,8 @@ type classifier struct {
 // Classify classifies the service's behaviour from r.Start to r.End as recovered, draining, metastable and so on.
 func (tc *TrafficCounter) Classify(r RunInfo) run.Recovery {
 	baseline := tc.window(r.Baseline[0], r.Baseline[1])
-	c := classifier{RunInfo: r, counter: tc, baselineRates: baseline.rates(), observed: tc.window(r.Start, r.End)}
+	observed := tc.window(r.Start-r.Lead, r.End)
+	c := classifier{RunInfo: r, counter: tc, baselineRates: baseline.rates(), observed: observed}
 	now := c.observed.last(min(max(len(c.observed.bins)/3, binsPerSecond), maxRateBins)).rates()
 	c.result = run.Recovery{
 		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.goodput,
@@ -87,7 +91,7 @@ func (tc *TrafficCounter) Classify(r RunInfo) run.Recovery {
 	case len(c.observed.bins) < binsPerSecond:
 		c.setClass(run.RecoveryUnknown, "less than 1s was observed: lengthen timeline.recovery")
 	case recovered:
-		c.result.Time = since.start() - r.Start
+		c.result.Time = max(since.start()-r.Start, 0)
 		c.setClass(run.Recovered, "goodput and backlog were back at the baseline's level within %s",
 			quantity.Time(since.start()-c.observed.start()+binsPerHalfSecond*binWidthNanos))
 	default:

@@ -155,6 +155,9 @@ func (n *Records) setPeriods(last int64) {
 	for _, e := range events {
 		switch e.Type {
 		case run.PhaseStarted:
+			if e.Phase == "recovery" {
+				e.T = run.RecoveryStart(events, e.T)
+			}
 			if i, ok := open["phase"]; ok {
 				out[i].End = e.T
 			}
